@@ -289,7 +289,7 @@ const struct hf_command hf_commands_unwatch[] = {
      .doc = {.group = HF_GROUP_HOLDFAST,
              .summary = "Ends one HF.WATCH, or all watches of this connection in the selected database. Returns the "
                         "number of watches ended.",
-             .since = "1.0.0",
+             .since = "0.2.0",
              .complexity = "O(N) with N the number of keys and prefixes that the connection watches",
              .args = "[name:key [PREFIX]]"}},
     {.name = NULL},

@@ -23,8 +23,9 @@ const struct hf_redis_group hf_redis_groups[] = {
      "zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore "
      "zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore "
      "zrevrank zscan zscore zunion zunionstore"},
-    {"Places", "geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro "
-               "geosearch geosearchstore"},
+    {"Geospatial indexes",
+     "geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro "
+     "geosearch geosearchstore"},
     {"Streams", "xack xackdel xadd xautoclaim xcfgset xclaim xdel xdelex xgroup xgroup|create xgroup|createconsumer "
                 "xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xidmprecord xinfo xinfo|consumers "
                 "xinfo|groups xinfo|help xinfo|stream xlen xnack xpending xrange xread xreadgroup xrevrange xsetid "

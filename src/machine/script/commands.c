@@ -493,7 +493,7 @@ static void local_debug(struct hf_local_ctx *cx, const struct hf_args *args, str
 
 #define EVAL_ARGS    "script:string numkeys:integer [key:key...] [arg:string...]"
 #define EVALSHA_ARGS "sha1:string numkeys:integer [key:key...] [arg:string...]"
-#define COMPLEXITY   "Depends on the script that is executed."
+#define COMPLEXITY   "Depends on the script"
 
 static const struct hf_command script_subcommands[] = {
     {.name = "script|load",

@@ -293,7 +293,7 @@ const struct hf_setting hf_settings_table[] = {
     {"topic-partitions", NUMBER, AT(topic_partitions), "1", 1, 10000, REPLICATED, NULL, NULL, NULL,
      "number of partitions of a topic that is created without one"},
     {"topic-offsets-retention", MILLIS, AT(topic_offsets_retention_ms), "604800000", 0, 3153600000000, REPLICATED, NULL,
-     NULL, NULL, "how long a consumer group without members keeps its offsets, checked hourly; 0 = for ever"},
+     NULL, NULL, "how long a consumer group without members keeps its offsets, checked hourly; 0 = forever"},
     {"topic-block-bytes", BYTES, AT(topic_block_bytes), "256kb", KB, 16 * MB, REPLICATED, NULL, NULL, NULL,
      "amount of new records at which a partition moves them from the database to its segment file"},
     {"topics-dir", TEXT, AT(topics_dir), "", 0, 0, FIXED, NULL, NULL, NULL,

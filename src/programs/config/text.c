@@ -94,6 +94,20 @@ void hf_config_sample(struct hf_buf *out)
     }
 }
 
+static void put_range(const struct hf_setting *s, struct hf_buf *out)
+{
+    char low[32], high[32];
+
+    if (s->type == CHOICE) {
+        for (const char *at = s->choices; *at; at++)
+            hf_buf_put(out, *at == '|' ? ", " : at, *at == '|' ? 2 : 1);
+    } else if (!hf_setting_is_text(s) && s->type != FLAG) {
+        hf_setting_format_limit(low, sizeof low, s->type, s->low);
+        hf_setting_format_limit(high, sizeof high, s->type, s->high);
+        hf_buf_printf(out, "%s to %s%s", low, high, s->type == MILLIS ? " ms" : s->type == SECONDS ? " s" : "");
+    }
+}
+
 void hf_config_markdown(struct hf_buf *out)
 {
     static const char *const live_words[] = {
@@ -133,39 +147,23 @@ void hf_config_markdown(struct hf_buf *out)
         "are not settings here, it names the equivalent if there is one.\n");
     for (size_t i = 0; i < hf_n_settings; i++) {
         const struct hf_setting *s = &hf_settings_table[i];
-        char range[80] = "", low[32], high[32];
 
         if (s->section)
             hf_buf_printf(
                 out, "\n## %s\n\n| name | default | range | live | description |\n| --- | --- | --- | --- | --- |\n",
                 s->section);
-        if (s->type == CHOICE) {
-            size_t used = 0;
-
-            for (const char *at = s->choices; *at && used + 3 < sizeof range; at++) {
-                range[used++] = *at == '|' ? ',' : *at;
-                if (*at == '|')
-                    range[used++] = ' ';
-            }
-            range[used] = 0;
-        } else if (!hf_setting_is_text(s) && s->type != FLAG) {
-            hf_setting_format_limit(low, sizeof low, s->type, s->low);
-            hf_setting_format_limit(high, sizeof high, s->type, s->high);
-            snprintf(range, sizeof range, "%s to %s%s", low, high,
-                     s->type == MILLIS    ? " ms"
-                     : s->type == SECONDS ? " s"
-                                          : "");
-        }
-        hf_buf_printf(out, "| `%s` | %s%s%s | %s | %s | %s |\n", s->name, *s->value ? "`" : "", s->value,
-                      *s->value ? "`" : "", range, live_words[s->scope], s->help);
+        hf_buf_printf(out, "| `%s` | %s%s%s | ", s->name, *s->value ? "`" : "", s->value, *s->value ? "`" : "");
+        put_range(s, out);
+        hf_buf_printf(out, " | %s | %s |\n", live_words[s->scope], s->help);
     }
     hf_buf_printf(
         out,
         "\n## Redis parameters\n\n"
-        "`slowlog-log-slower-than` (microseconds; -1 = none) and `slowlog-max-len` control `SLOWLOG`.\n"
-        "`tracking-table-max-keys` limits the number of keys that a node tracks for\n"
-        "[client-side caching](../use/messages.md#caches-in-clients); 0 = no limit. `CONFIG GET` and `CONFIG SET`\n"
-        "accept the other parameters for the sake of tools, but they have no effect.\n"
+        "`slowlog-log-slower-than` (microseconds; -1 = none) and `slowlog-max-len` control `SLOWLOG`, and\n"
+        "`acllog-max-len` limits `ACL LOG`. `tracking-table-max-keys` limits the number of keys that a node tracks\n"
+        "for [client-side caching](../use/messages.md#caches-in-clients); 0 = no limit. The other parameters exist\n"
+        "for the sake of tools, and have no effect: every write is synced on a majority, whatever `appendfsync` and\n"
+        "`min-replicas-to-write` say. `protected-mode` and `acl-pubsub-default` accept only their defaults.\n\n"
         "`CONFIG GET` also shows `bind` and `port`, the two parts of `listen`. The complete list is:\n");
     for (size_t i = 0; i < hf_n_redis_parameters; i++)
         hf_buf_printf(out, "%s `%s`", i ? "," : "", hf_redis_parameters[i].name);

@@ -258,7 +258,7 @@ static int check_options(struct hf_cli *cli, struct options *o, bool has_command
 {
     o->n_repeats = 1;
     if (o->repeats && (!hf_parse_int64(hf_slice_str(o->repeats), &o->n_repeats) || o->n_repeats < -1))
-        return misuse("-r must be a number, or -1 for ever");
+        return misuse("-r must be a number, or -1 to repeat forever");
     if (o->pause) {
         char *end;
         double seconds = strtod(o->pause, &end);
