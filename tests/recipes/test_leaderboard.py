@@ -10,7 +10,7 @@ import subprocess
 import sys
 import threading
 
-from support import EXAMPLES, PATIENCE, Dev, check_page, run_tests, wait_for
+from support import EXAMPLES, PATIENCE, Cluster, Dev, check_page, harness, run_tests, wait_for
 
 sys.path.insert(0, str(EXAMPLES / "leaderboard"))
 
@@ -173,6 +173,26 @@ def test_players_see_their_scores():
         check_tokens(board, replica)
         check_slow_replicas(dev, replica)
         check_failures(dev, replica)
+
+
+def test_rank_among_a_million_players():
+    """Three players share each score. One node is enough, and loads them in a third of the time."""
+    count, batch = 1_000_002, 5000
+
+    def row(n):
+        return count - 2 - n // 3 * 3, f"p{n:07}", n // 3
+
+    with harness.Cluster(1) as cluster:
+        address = f"127.0.0.1:{cluster.leader().port}"
+        node = Cluster([address], socket_timeout=PATIENCE)
+        node.load(LIBRARY)
+        for first in range(0, count, batch):
+            rows = map(row, range(first, min(first + batch, count)))
+            node.call("ZADD", "board", *(word for _, player, score in rows for word in (score, player)))
+        board = Leaderboard("board", node, address, SECRET.encode(), wait_ms=int(PATIENCE * 1000))
+        for n in 2, count - 3, *random.Random(1).sample(range(2, count - 2), 100):
+            assert board.around(row(n)[1])[:2] == (count, [row(n + i) for i in (2, 1, 0, -1, -2)])
+        assert board.around("p0000000", board.submit("p0000000", count), 0).rows == [(1, "p0000000", count)]
 
 
 def test_page():
