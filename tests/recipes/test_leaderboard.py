@@ -176,7 +176,7 @@ def test_players_see_their_scores():
 
 
 def test_rank_among_a_million_players():
-    """Three players share each score. One node is enough, and loads them in a third of the time."""
+    """Three players share each score. One node is enough, and loads them faster."""
     count, batch = 1_000_002, 5000
 
     def row(n):

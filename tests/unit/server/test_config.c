@@ -634,7 +634,8 @@ END_TEST
 START_TEST(test_settings_kept_by_the_first_release)
 {
     static const char text[] = "holdfast-settings 1\nlog-level info\nrequirepass  a \\\\n\\nb\\\\ \nsave \n"
-                               "maxmemory lots\ndatabases 16\nreplica-read-only yes\nslave-read-only no\n";
+                               "maxmemory lots\ndatabases 16\nreplica-read-only yes\nslave-read-only no\n"
+                               "protected-mode yes\n";
     struct hf_config c;
     enum hf_config_want want;
 
@@ -646,6 +647,7 @@ START_TEST(test_settings_kept_by_the_first_release)
     ck_assert_str_eq(hf_config_unset_warning(&c), "the stored maxmemory has no effect; set it again with CONFIG SET");
     ck_assert_str_eq(get(&c, "databases").last, "databases=16");
     ck_assert_str_eq(get(&c, "replica-read-only").last, "replica-read-only=no");
+    ck_assert_str_eq(get(&c, "protected-mode").last, "protected-mode=no");
     ck_assert(set(&c, "timeout", "9", NULL, NULL));
     hf_config_free(&c);
     ck_assert_int_eq(load(&c, &want, NULL, NULL, NULL), 0);
