@@ -221,12 +221,14 @@ def groups():
 
 @row
 def keys():
+    """A named topic is kept. Deleting one after each turn would stall the disk, and inflate the baseline."""
     with cluster() as c:
-        full = bench(c, "topic")[0]["per_s"]
+        full = bench(c, "topic", "--topic", "kept")[0]["per_s"]
         alone, beside = [], []
         for _ in range(OPTIONS.runs):
-            alone.append(bench(c, "-t", "set", "--rate", 1000)[0]["p99_ms"])
-            producer = start(c, "topic", "--rate", int(full / 2), seconds=OPTIONS.seconds + 1)
+            os.sync()
+            alone.append(bench(c, "-t", "set", "--rate", 1000, "--warmup", 1)[0]["p99_ms"])
+            producer = start(c, "topic", "--topic", "kept", "--rate", int(full / 2), seconds=OPTIONS.seconds + 1)
             beside.append(bench(c, "-t", "set", "--rate", 1000, "--warmup", 1)[0]["p99_ms"])
             finish(producer)
     alone, beside = statistics.median(alone), statistics.median(beside)
