@@ -142,9 +142,12 @@ static enum hj_fate check_exec(struct hj_client *c, enum hj_fate fate, size_t n)
         return hj_too_late(c);
     if (c->reply->type != REDIS_REPLY_ARRAY || c->reply->elements != n)
         return hj_wrong_kind(c);
-    for (size_t i = 0; i < n; i++)
-        if (c->reply->element[i]->type == REDIS_REPLY_ERROR)
-            return hj_wrong_kind(c);
+    for (size_t i = 0; i < n; i++) {
+        if (c->reply->element[i]->type == REDIS_REPLY_ERROR) {
+            snprintf(c->why, sizeof c->why, "command %zu of the transaction: %.80s", i + 1, c->reply->element[i]->str);
+            return HJ_FATE_UNKNOWN;
+        }
+    }
     return fate;
 }
 

@@ -18,11 +18,14 @@ static struct sim *tables_of(uint64_t seed)
     return s;
 }
 
+static void expect_text(const char *text, const char *part)
+{
+    ck_assert_msg(strstr(text, part) != NULL, "\"%s\" does not contain \"%s\"", text, part);
+}
+
 static void expect_rows(struct sim *s, const char *rows)
 {
-    const char *text = topics_ask(s, 0, "SQL.QUERY SELECT\tcount(*),sum(k)\tFROM\tt");
-
-    ck_assert_msg(strstr(text, rows) != NULL, "%s", text);
+    expect_text(topics_ask(s, 0, "SQL.QUERY SELECT\tcount(*),sum(k)\tFROM\tt"), rows);
 }
 
 /* The second attempt violates the primary key on the new leader. */
@@ -85,6 +88,47 @@ START_TEST(test_a_failed_command_undoes_the_row_and_the_other_commands)
 }
 END_TEST
 
+/* The first two commands need no disk space. */
+START_TEST(test_a_full_disk_refuses_the_whole_transaction)
+{
+    const char *txn = "HF.TXN THEN 3 2 DEL key 3 " INSERT " 7 2 SQL.EXEC CREATE\tTABLE\tu(k)";
+    struct sim *s = tables_of(4);
+    struct hf_dispatcher *d = hf_replica_dispatcher(story_leader(s, NULL, WAIT_MS)->node);
+    long long session = strtoll(topics_ask(s, 0, "HF.SESSION OPEN"), NULL, 10);
+
+    topics_ask(s, 0, "SET key value");
+    hf_dispatcher_set_full_node(d, 2);
+    expect_text(topics_ask(s, 0, "%s", txn), "NOSPACE");
+    expect_text(topics_ask(s, 0, "HF.ONCE %lld 1 %s", session, txn), "NOSPACE");
+    expect_rows(s, "[[0 ");
+    ck_assert_str_eq(topics_ask(s, 0, "EXISTS key"), "1");
+    expect_text(topics_ask(s, 0, "HF.TXN THEN 1 3 " INSERT " 1"), "changes 1");
+    hf_dispatcher_set_full_node(d, 0);
+    expect_text(topics_ask(s, 0, "HF.ONCE %lld 1 %s", session, txn), "last-rowid 7");
+    expect_rows(s, "[[2 8]]");
+    ck_assert_str_eq(topics_ask(s, 0, "EXISTS key"), "0");
+    story_end(s);
+}
+END_TEST
+
+/* The last statement sorts more rows than fit into memory. */
+START_TEST(test_a_failed_temporary_file_refuses_the_whole_transaction)
+{
+    const char *txn = "HF.TXN THEN 3 2 INCR n 3 " INSERT " 7 2 SQL.EXEC WITH\tRECURSIVE\tn(i)AS(SELECT\t1\tUNION\tALL\t"
+                      "SELECT\ti+1\tFROM\tn\tLIMIT\t24)INSERT\tINTO\tt\tSELECT\ti+100\tFROM\tn\t"
+                      "ORDER\tBY\tprintf('%.*c',1000000,'x')||i";
+    struct sim *s = tables_of(5);
+    struct node *leader = story_leader(s, NULL, WAIT_MS);
+
+    hf_sim_disk_fail(hf_sim_node_fs(leader->fake), HF_SIM_META, 1, _i ? HF_E_NOSPC : HF_E_IO, false);
+    expect_text(topics_ask(s, 0, "%s", txn), _i ? "NOSPACE the request was not" : "SQLITE_IOERR the request was not");
+    expect_rows(s, "[[0 ");
+    expect_text(topics_ask(s, 0, "%s", txn), "changes 24");
+    ck_assert_str_eq(topics_ask(s, 0, "INCRBY n 0"), "1");
+    story_end(s);
+}
+END_TEST
+
 TCase *sql_nested_cases(void)
 {
     TCase *tc = tcase_create("sql_nested");
@@ -93,5 +137,7 @@ TCase *sql_nested_cases(void)
     tcase_add_test(tc, test_a_repeated_insert_gets_its_first_reply);
     tcase_add_test(tc, test_a_transaction_on_other_pages_runs_again_as_a_whole);
     tcase_add_test(tc, test_a_failed_command_undoes_the_row_and_the_other_commands);
+    tcase_add_test(tc, test_a_full_disk_refuses_the_whole_transaction);
+    tcase_add_loop_test(tc, test_a_failed_temporary_file_refuses_the_whole_transaction, 0, 2);
     return tc;
 }

@@ -4,8 +4,9 @@
  * SQL. The leader therefore runs each statement for every path through the conditions that leads to it. The entry has
  * all these results in place of the statement, and apply takes the one that was built on the current pages.
  *
- * The error of a statement is a result like any other, and never a refusal: a repeated HF.ONCE, whose INSERT now fails,
- * must receive the reply of the first attempt. */
+ * The error of a statement is a result like any other, not a refusal: a repeated HF.ONCE, whose INSERT now fails, must
+ * receive the reply of the first attempt. A full or failing disk refuses the whole command, because the client cannot
+ * prevent that error, and the other commands would take effect without the statement. */
 #include "tables/nested.h"
 
 #include "base/assert.h"
@@ -183,9 +184,9 @@ static bool has_result(const struct instruction *statement, struct hf_pages_sum 
     return false;
 }
 
-static int refuse(struct nested *x, const char *text)
+static int refuse(struct nested *x, const char *code, const char *reason)
 {
-    hf_reply_error(x->refusal, text);
+    hf_reply_errorf(x->refusal, "%s the request was not executed: %s", code, reason);
     return HF_E_LIMIT;
 }
 
@@ -196,6 +197,7 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
     struct hf_pipeline pipeline;
     struct hf_results results;
     const char *problem = hf_pipeline_parse(statement->pipeline, &pipeline);
+    bool lacks_space;
     int err;
 
     HF_ASSERT(problem == NULL);
@@ -205,14 +207,17 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
         caller.limits.result_bytes = x->reply_room + REPLY_BYTES_MIN;
     /* The other commands must not be applied without the statements merely because their client has gone. */
     if (hf_engine_run(x->engine, &pipeline, &caller, &x->results) != HF_ENGINE_DONE)
-        return refuse(x, "SQLITE_INTERRUPT nothing was executed: the transaction was interrupted");
+        return refuse(x, "SQLITE_INTERRUPT", "the transaction was interrupted");
+    problem = hf_engine_storage_error(x->engine, &lacks_space);
+    if (problem != NULL)
+        return refuse(x, lacks_space ? "NOSPACE" : "SQLITE_IOERR", problem);
     err = hf_engine_take(x->engine, &change);
     if (err != 0)
         return err;
     x->change_bytes += change.pages.diffs.len + change.commands.len;
     if (x->change_bytes > caller.limits.transaction_bytes)
-        return refuse(x, "SQLITE_TOOBIG nothing was executed: the statements together change more than "
-                         "sql-transaction-bytes; work in parts");
+        return refuse(x, "SQLITE_TOOBIG",
+                      "the statements together change more than sql-transaction-bytes; work in parts");
     x->grows =
         x->grows || change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
     hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);
@@ -281,7 +286,7 @@ int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, 
         err = run_all(&x, sender, plan);
     else
         hf_reply_errorf(&plan->refusal,
-                        "ERR nothing was executed: the SQL statements depend on more than %u combinations of "
+                        "ERR the request was not executed: the SQL statements depend on more than %u combinations of "
                         "conditions; put them in one HF.TXN or HF.FENCED",
                         NESTED_PATHS_MAX);
     *out = (struct nested_result){x.grows};

@@ -324,6 +324,12 @@ bool hf_engine_is_unreadable(const struct hf_engine *e)
     return e->is_unreadable;
 }
 
+const char *hf_engine_storage_error(const struct hf_engine *e, bool *lacks_space)
+{
+    *lacks_space = e->vfs.lacks_space;
+    return *lacks_space || e->vfs.error == SQLITE_IOERR ? e->vfs.message : NULL;
+}
+
 uint64_t hf_engine_mark(struct hf_engine *e)
 {
     overlay_seal(&e->overlay);

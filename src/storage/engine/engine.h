@@ -122,6 +122,8 @@ HF_MUST_CHECK int hf_engine_read_ahead(struct hf_engine *e, uint64_t number, uin
 void hf_engine_take_schemas(struct hf_engine *e, struct hf_buf *out);
 /* Reports whether the last run failed because this SQLite cannot parse the schema. */
 bool hf_engine_is_unreadable(const struct hf_engine *e);
+/* Returns the message if the last statement failed because a disk is full or returned an error; otherwise NULL. */
+const char *hf_engine_storage_error(const struct hf_engine *e, bool *lacks_space);
 /* The memory of the overlay. */
 uint64_t hf_engine_overlay_bytes(const struct hf_engine *e);
 

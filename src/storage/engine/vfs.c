@@ -27,6 +27,15 @@ static int fail(struct vfs *v, int rc, int error, const char *message)
 {
     v->error = error;
     v->message = message;
+    v->lacks_space = false;
+    return rc;
+}
+
+static int fail_for_space(struct vfs *v, const char *message)
+{
+    int rc = fail(v, SQLITE_FULL, SQLITE_FULL, message);
+
+    v->lacks_space = true;
     return rc;
 }
 
@@ -41,7 +50,7 @@ static int fail_with(struct vfs *v, int rc, int err)
     if (err == HF_E_LIMIT)
         return fail(v, SQLITE_FULL, SQLITE_FULL, "temporary files exceed sql-temp-bytes");
     if (err == HF_E_NOSPC)
-        return fail(v, SQLITE_FULL, SQLITE_FULL, "not enough disk space for temporary files");
+        return fail_for_space(v, "not enough disk space for temporary files");
     return fail(v, rc, SQLITE_IOERR, "cannot create, read or write a temporary file");
 }
 
@@ -196,7 +205,7 @@ static int database_write(sqlite3_file *file, const void *page, int amount, sqli
         (number == 1 && ((const uint8_t *)page)[RESERVE_OFFSET] != HF_PAGE_RESERVE))
         return SQLITE_IOERR_WRITE;
     if (v->caller->is_disk_full && number > overlay_size(v->overlay))
-        return fail(v, SQLITE_FULL, SQLITE_FULL, "the disk is nearly full, so the database cannot grow");
+        return fail_for_space(v, "the disk is nearly full, so the database cannot grow");
     poll_sometimes(v);
     err = overlay_write(v->overlay, number, page);
     return err != 0 ? fail_with(v, SQLITE_IOERR_WRITE, err) : SQLITE_OK;

@@ -24,6 +24,7 @@ struct vfs {
     /* The cause of the last failure, which SQLite reports only as SQLITE_IOERR or SQLITE_FULL. */
     int error;
     const char *message;
+    bool lacks_space;    /* SQLITE_FULL was caused by a disk, not by a limit */
     struct hf_buf spare; /* the memory of the last journal */
 };
 
