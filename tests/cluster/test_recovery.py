@@ -429,7 +429,10 @@ def test_death_while_the_state_is_written():
             node.start(env={"HOLDFAST_CRASH_AT": point})
             if point == "state-checkpointed":  # a checkpoint comes after 16 MiB
                 fill(c.leader(), 40, 500000)
-            dies(node, point)
+                with load.held():  # while writes arrive, a slow commit delays the next one by up to a minute
+                    dies(node, point)
+            else:
+                dies(node, point)
             node.start().wait_ready()
             load.wait(30)
         finish(c, load)
