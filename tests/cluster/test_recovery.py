@@ -482,7 +482,6 @@ def test_death_while_members_change():
                 extra = c.add("extra", extra=["--join-as-learner", "yes"])
                 wait_role(c, "extra", "learner")
                 extra.wait_ready()
-                wait_caught_up(c, "extra")
             for n in everyone:
                 n.stop()
                 n.start(env={"HOLDFAST_CRASH_AT": point}).wait_ready()
@@ -490,6 +489,7 @@ def test_death_while_members_change():
             if leader not in everyone:
                 done(leader, "HF.TRANSFER", everyone[0].name)
                 leader = everyone[0]
+            wait_caught_up(c, "extra")  # a leader that has just restarted refuses to promote it until it reconnects
             conn = leader.conn()
             conn.send("HF.MEMBER", change, "extra")
             dies(leader, point)
@@ -501,6 +501,7 @@ def test_death_while_members_change():
                     n.stop()
                     n.start()
             leader.start().wait_ready()
+            wait_caught_up(c, "extra")
             done(c.leader(), "HF.MEMBER", change, "extra")  # done already, or not at all
             assert role(c, "extra") == wanted and survivors
             load.wait(30)
