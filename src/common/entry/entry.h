@@ -103,6 +103,9 @@ enum hf_level {
     HF_LEVEL_RATES = 6,        /* limits on a user's rate of requests and bytes */
     HF_LEVEL_RESTORES = 6,     /* a restore fences the clients that were connected before it */
     HF_LEVEL_UNDO = 6,         /* entries record all SQL statements; rows and offsets can be put back */
+    HF_LEVEL_DATABASES = 6,    /* named SQL databases */
+    HF_LEVEL_DEFERRED = 6,     /* SQL transactions that take the writer at their first write */
+    HF_LEVEL_DIALECT = 6,      /* every member supplies the SQL functions that its SQLite lacks */
     HF_LEVEL_MAX = 6           /* what this release supports */
 };
 
