@@ -160,7 +160,7 @@ PUBLIC = {
     "http": "admin",
 
     "config": "keep lines",
-    "tool": "archive_status cli client info local options secure stop times tools",
+    "tool": "archive_status cli client info local options secure sql_database stop times tools",
     "follow": "apply compare cut source",
     "replay": "applier moment",
     "shell": "print",

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "shell/shell.h"
-#include "tool/options.h"
+#include "tool/sql_database.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -47,6 +47,7 @@ static void print_help(void)
            "Each table has an additional last column with the database number of the key. Times are milliseconds\n"
            "since 1970; NULL means never. Expired data is not shown. A query with key = '...' stays fast in a\n"
            "large file. The physical tables of the file are main.keys, main.meta and others.\n\n"
+           "      --sql-database NAME     use this SQL database instead of `default`\n"
            "      --table                 print aligned columns (default for the cluster on a terminal)\n"
            "      --list                  separate values with | (default otherwise)\n"
            "      --header                print the column names first\n"
@@ -137,10 +138,15 @@ int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
     uint32_t n = 0;
     int code;
     const struct hf_option options[] = {
-        HF_STATE_INPUT_OPTIONS(&in),      {"--header", .flag = &p.has_header},
-        {"--csv", .style = HF_TOOL_CSV},  {"--table", .style = HF_TOOL_READABLE},
-        {"--list", .style = HF_TOOL_RAW}, {"--level", .text = &level},
-        {"--raw", .flag = &p.is_raw},     {0},
+        HF_STATE_INPUT_OPTIONS(&in),
+        {"--header", .flag = &p.has_header},
+        {"--csv", .style = HF_TOOL_CSV},
+        {"--table", .style = HF_TOOL_READABLE},
+        {"--list", .style = HF_TOOL_RAW},
+        {"--level", .text = &level},
+        {"--raw", .flag = &p.is_raw},
+        HF_SQL_DATABASE_OPTION(tool),
+        {0},
     };
 
     for (int i = 1; (i = hf_options_read(tool, options, argc, argv, i)) != argc; i++) {

@@ -9,6 +9,7 @@
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
+#include "tool/sql_database.h"
 #include "topic/topic.h"
 
 #include <inttypes.h>
@@ -299,7 +300,7 @@ static int run_live(struct hf_tool *tool, struct request *r)
                             p->has_users || p->has_settings || p->has_tables || p->topic_patterns.len != 0 ||
                             *p->topic_prefix || r->existing || r->keeps || p->is_dry || hf_moment_is_given(&r->from) ||
                             r->from.history || r->from.key_file || r->files.is_single || has_tables_or_groups(p) ||
-                            *p->table_prefix || p->group_topic_patterns.len != 0;
+                            *p->table_prefix || p->group_topic_patterns.len != 0 || tool->sql_database;
 
     r->live.follow.folder = r->replay.tmp;
     r->live.follow.restarts = p->restarts;
@@ -341,6 +342,7 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
         {"--single-file", .flag = &r.files.is_single},
         {"--tmp", .text = &r.replay.tmp},
         {"--quiet", .flag = &p->is_quiet},
+        HF_SQL_DATABASE_OPTION(tool),
         HF_MOMENT_OPTIONS(&r.from),
         HF_REPLAY_MEMORY_OPTION(&r.replay),
         IMPORT_LIVE_OPTIONS(&r.live),

@@ -110,6 +110,8 @@ bool import_try(struct import *im, import_reply_cb cb, void *data);
 /* Runs the only pending command, or the given one, like import_run. The caller frees the reply; NULL is for false. */
 redisReply *import_reply(struct import *im);
 redisReply *import_call(struct import *im, const struct hf_slice *words, size_t n);
+/* The same for SQL.EXEC, SQL.QUERY or SQL.RUN, in the database of --sql-database. */
+redisReply *import_call_sql(struct import *im, const struct hf_slice *words, size_t n);
 int64_t import_now_ms(void); /* by the wall clock */
 
 /* ---- report.c: decisions and results --------------------------------------------------------------------- */

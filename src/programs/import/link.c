@@ -2,6 +2,7 @@
 #include "import/internal.h"
 
 #include "resp/resp.h"
+#include "tool/sql_database.h"
 
 #include <poll.h>
 #include <time.h>
@@ -105,5 +106,11 @@ redisReply *import_reply(struct import *im)
 redisReply *import_call(struct import *im, const struct hf_slice *words, size_t n)
 {
     hf_tool_add(&im->request, words, n);
+    return import_reply(im);
+}
+
+redisReply *import_call_sql(struct import *im, const struct hf_slice *words, size_t n)
+{
+    hf_tool_add_sql(&im->request, im->tool->sql_database, words, n);
     return import_reply(im);
 }

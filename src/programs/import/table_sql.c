@@ -114,7 +114,7 @@ redisReply *table_send(struct table_import *t, struct steps *steps, struct hf_re
 
     hf_pipeline_begin(&pipeline, HF_PIPELINE_CLOSE, &(struct hf_sql_stream){.foreign_keys_off = true});
     hf_buf_move(&pipeline, &steps->bytes);
-    reply = import_call(t->im, WORDS(W("SQL.RUN"), hf_buf_slice(&pipeline)));
+    reply = import_call_sql(t->im, WORDS(W("SQL.RUN"), hf_buf_slice(&pipeline)));
     hf_buf_free(&pipeline);
     hf_buf_free(&steps->bytes);
     if (reply == NULL || (reply->type == REDIS_REPLY_STRING &&

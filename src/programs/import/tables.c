@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "inspect/sqlite_file.h"
 #include "sql/sql.h"
+#include "tool/sql_database.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -118,12 +119,31 @@ static bool read_pages(struct transfer *t, uint32_t first, uint32_t n, struct hf
     return true;
 }
 
+static void add_command(const struct transfer *t, const char *subcommand, uint32_t number, struct hf_slice bytes)
+{
+    struct hf_slice words[8] = {W("SQL.IMPORT"), W(subcommand), NUMBER(t->id), NUMBER(number), bytes};
+    const char *database = t->im->tool->sql_database;
+    size_t n = 5;
+
+    if (t->im->plan->existing == IMPORT_REPLACE)
+        words[n++] = W("REPLACE");
+    if (hf_tool_is_named_database(database)) {
+        words[n++] = W("DATABASE");
+        words[n++] = W(database);
+    }
+    hf_tool_add(&t->im->request, words, n);
+}
+
 static bool call(struct transfer *t, const char *subcommand, uint32_t number, struct hf_slice bytes)
 {
-    struct hf_slice words[] = {W("SQL.IMPORT"), W(subcommand), NUMBER(t->id), NUMBER(number), bytes, W("REPLACE")};
-    redisReply *reply = import_call(t->im, words, t->im->plan->existing == IMPORT_REPLACE ? 6 : 5);
+    const char *database = t->im->tool->sql_database;
+    redisReply *reply;
 
-    if (hf_tool_is_error(reply, "EXISTS"))
+    add_command(t, subcommand, number, bytes);
+    reply = import_reply(t->im);
+    if (hf_tool_is_error(reply, "EXISTS") && hf_tool_is_named_database(database))
+        hf_tool_error("the database %s already has tables; --existing replace replaces ALL of them", database);
+    else if (hf_tool_is_error(reply, "EXISTS"))
         hf_tool_error("the cluster already has SQL tables; --existing replace replaces ALL of them");
     else if (hf_tool_is_error(reply, NULL))
         hf_tool_error("%s", reply->str);
@@ -160,9 +180,14 @@ static bool send_pages(struct transfer *t)
 static void abandon(const struct transfer *t)
 {
     redisContext *link = t->im->tool->link;
+    struct hf_tool_request *r = &t->im->request;
+    void *reply = NULL;
 
-    if (link && !link->err)
-        freeReplyObject(redisCommand(link, "SQL.IMPORT PAGES %" PRIu64 " 1 %s", t->id, ""));
+    add_command(t, "PAGES", 1, W(""));
+    if (link && !link->err && redisAppendFormattedCommand(link, (const char *)r->bytes.data, r->bytes.len) == REDIS_OK)
+        (void)redisGetReply(link, &reply);
+    freeReplyObject(reply);
+    hf_tool_discard(r);
 }
 
 static bool finish(struct transfer *t)
@@ -181,7 +206,7 @@ static bool finish(struct transfer *t)
 /* This program's SQLite may be newer than that of the nodes. */
 static void check_schema(struct import *im)
 {
-    redisReply *reply = import_call(im, WORDS(W("SQL.QUERY"), W("SELECT count(*) FROM sqlite_schema")));
+    redisReply *reply = import_call_sql(im, WORDS(W("SQL.QUERY"), W("SELECT count(*) FROM sqlite_schema")));
 
     if (hf_tool_is_error(reply, NULL) && strstr(reply->str, "malformed")) {
         hf_tool_error("the tables were imported, but the cluster's SQLite cannot read their schema; "

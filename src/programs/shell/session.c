@@ -2,6 +2,7 @@
 #include "shell/session.h"
 
 #include "tool/cli.h"
+#include "tool/sql_database.h"
 
 #include <errno.h>
 #include <sys/socket.h>
@@ -96,7 +97,7 @@ static enum hf_tool_outcome send_steps(struct session *s, unsigned flags, struct
 
     hf_pipeline_begin(&pipeline, flags, &s->stream);
     hf_buf_put(&pipeline, steps.ptr, steps.len);
-    hf_tool_add(&s->request, WORDS(W("SQL.RUN"), hf_buf_slice(&pipeline)));
+    hf_tool_add_sql(&s->request, s->tool->sql_database, WORDS(W("SQL.RUN"), hf_buf_slice(&pipeline)));
     hf_buf_free(&pipeline);
     return hf_tool_send(s->tool, &s->request, repeat);
 }

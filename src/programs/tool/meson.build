@@ -21,6 +21,7 @@ tool_files = files(
   'secure.c',
   'shell.c',
   'space_status.c',
+  'sql_database.c',
   'status.c',
   'targets.c',
   'terminal.c',

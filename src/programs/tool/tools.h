@@ -86,6 +86,7 @@ struct hf_tool {
     enum hf_tool_style style;
     uint64_t timeout_ms; /* for one reply; the default is HF_TOOL_TIMEOUT_MS */
     bool is_timeout_given;
+    const char *sql_database;            /* --sql-database; NULL = not given */
     redisContext *link;                  /* NULL = not connected */
     const char *link_server;             /* the address of `link`; stays valid */
     char neighbour[HF_TOOL_SERVER_SIZE]; /* the node used instead of the default one; "" = none */
