@@ -170,8 +170,8 @@ defect("reads-overtake-writes", "R2 I7", "reads do not wait for writes of their 
 
 defect("writes-overtake-reads", "R2 I7", "writes do not wait for reads of their connection",
        ("src/shard/dispatch/start.c",
-        "    if (!hf_dispatch_may_start(lane, kind, 0, term))\n        return WAIT_LANE;\n",
-        "    if (!hf_dispatch_may_start(lane, kind, 0, term) && !$writes-overtake-reads)\n"
+        "    if (!hf_dispatch_may_start(lane, kind, writer, term))\n        return WAIT_LANE;\n",
+        "    if (!hf_dispatch_may_start(lane, kind, writer, term) && !$writes-overtake-reads)\n"
         "        return WAIT_LANE;\n"),
        case="schedules test_r02_a_read_does_not_see_the_write_behind_it",
        jepsen="--workload register --faults net")

@@ -24,8 +24,8 @@ defect("sql-rollback-goes-unnoticed", "R128",
 
 defect("sql-series-share-an-id", "R133",
        "a leader cannot distinguish its pages from those that a former one sent ahead",
-       (WRITER, "    request->ahead_id = hf_prng_next(&s->prng) | 1;\n",
-        "    request->ahead_id = $sql-series-share-an-id ? 1 : hf_prng_next(&s->prng) | 1;\n"),
+       (WRITER, "    request->ahead_id = hf_prng_next(&s->all->prng) | 1;\n",
+        "    request->ahead_id = $sql-series-share-an-id ? 1 : hf_prng_next(&s->all->prng) | 1;\n"),
        case="schedules test_sql_pages_of_a_dead_leader_never_become_visible")
 
 defect("sql-is-sent-again", "R136", "an SQL write whose leader has died is sent to the next one",

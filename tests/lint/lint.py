@@ -72,7 +72,7 @@ LAYERS = {
         "integrity": "acl apply consensus datadir entry peer snapshot inspect records store",
         "propose": "consensus command entry apply resp trace",
         "proxy": "command peer resp",
-        "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline",
+        "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline sql",
         "operate": "acl command apply consensus members propose dispatch snapshot records store resp entry integrity "
                    "export inspect",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",

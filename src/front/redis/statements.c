@@ -8,12 +8,12 @@ bool hf_net_show_statements(const struct hf_args *args, struct hf_args *out)
 {
     struct hf_pipeline pipeline;
     struct hf_step step;
-    uint32_t n = 1;
+    uint32_t n = args->n - 1; /* the words before the pipeline */
 
-    if (args->n != 2 || !hf_slice_is(args->at[0], "sql.run") || hf_pipeline_parse(args->at[1], &pipeline) != NULL)
+    if ((n != 1 && n != 3) || !hf_slice_is(args->at[0], "sql.run") || hf_pipeline_parse(args->at[n], &pipeline) != NULL)
         return false;
-    out->at = hf_malloc(((size_t)pipeline.count + 1) * sizeof *out->at);
-    out->at[0] = args->at[0];
+    out->at = hf_malloc(((size_t)pipeline.count + n) * sizeof *out->at);
+    memcpy(out->at, args->at, n * sizeof *out->at);
     while (hf_step_next(&pipeline.steps, &step)) {
         if (step.kind != HF_STEP_AUTOCOMMIT)
             out->at[n++] = step.sql;

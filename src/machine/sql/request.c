@@ -3,11 +3,56 @@
 
 #include "base/util.h"
 #include "command/args.h"
+#include "command/nest.h"
 #include "pipeline/pipeline.h"
 #include "types/collection.h"
 
 #include <ctype.h>
 #include <inttypes.h>
+
+/* ---- the database -------------------------------------------------------------------------------- */
+
+/* No statement begins with this word, and a statement precedes its arguments. */
+bool hf_sql_names_database(const struct hf_args *args)
+{
+    return args->n > 3 && hf_arg_is(args, 1, "DATABASE");
+}
+
+struct hf_slice hf_sql_database_name(const struct hf_args *args)
+{
+    return hf_sql_names_database(args) ? args->at[2] : hf_slice_str(HF_SQL_DEFAULT_DATABASE);
+}
+
+struct hf_slice hf_sql_run_pipeline(const struct hf_args *args)
+{
+    return args->at[args->n - 1];
+}
+
+struct database_search {
+    struct hf_slice name;
+    bool is_found;
+};
+
+static bool is_second_database(void *data, const struct hf_command *row, const struct hf_args *args)
+{
+    struct database_search *search = data;
+
+    if (!(row->flags & HF_CMD_SQL))
+        return false;
+    if (search->is_found)
+        return !hf_slice_eq(search->name, hf_sql_database_name(args));
+    *search = (struct database_search){hf_sql_database_name(args), true};
+    return false;
+}
+
+bool hf_sql_find_database(const struct hf_command *row, const struct hf_args *args, struct hf_slice *name)
+{
+    struct database_search search = {.name = hf_slice_str(HF_SQL_DEFAULT_DATABASE)};
+    bool has_second = hf_nested_find(row, args, is_second_database, &search);
+
+    *name = search.name;
+    return !has_second;
+}
 
 /* ---- the first words of a statement -------------------------------------------------------------- */
 
@@ -83,7 +128,7 @@ bool sql_seems_to_read(const struct hf_args *args)
     struct hf_pipeline pipeline;
     struct hf_step step;
 
-    if (hf_pipeline_parse(args->at[1], &pipeline) != NULL)
+    if (hf_pipeline_parse(hf_sql_run_pipeline(args), &pipeline) != NULL)
         return true; /* any node can report that */
     if (pipeline.stream.transaction == HF_SQL_OPEN_WRITE || pipeline.stream.transaction == HF_SQL_OPEN_READ)
         return pipeline.stream.transaction == HF_SQL_OPEN_READ;
@@ -151,13 +196,15 @@ struct options {
 
 static struct options parse_options(const struct hf_args *args)
 {
-    struct options o = {.statement = 1};
+    struct options o = {.statement = hf_sql_names_database(args) ? 3 : 1};
 
     for (; o.statement + 2 < args->n && o.problem == NULL; o.statement += 2) {
         bool is_exact = hf_arg_is(args, o.statement, "CHANGES");
 
         if (o.types == NULL && hf_arg_is(args, o.statement, "TYPES"))
             o.types = &args->at[o.statement + 1];
+        else if (hf_arg_is(args, o.statement, "DATABASE"))
+            o.problem = "ERR DATABASE must directly follow the name of the command, and only once";
         else if (!is_exact && !hf_arg_is(args, o.statement, "MINCHANGES"))
             break;
         else if (o.demand.kind != HF_SQL_ANY_CHANGES || !hf_arg_is(args, 0, "sql.exec"))
@@ -196,8 +243,11 @@ bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct h
     uint32_t n = 0;
 
     if (hf_slice_is(args->at[0], HF_COMMAND_SQL_RUN)) {
-        *out = args->at[1];
-        return true;
+        *out = hf_sql_run_pipeline(args);
+        if (args->n == (hf_sql_names_database(args) ? 4 : 2))
+            return true;
+        hf_reply_error(err, "ERR wrong number of arguments for '" HF_COMMAND_SQL_RUN "' command");
+        return false;
     }
     if (options.problem != NULL) {
         hf_reply_error(err, options.problem);

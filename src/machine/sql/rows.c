@@ -17,6 +17,8 @@ static int plan_statement(struct hf_plan *plan, const struct hf_args *args)
     bool is_valid = hf_sql_request(args, &scratch, &pipeline, &plan->refusal);
 
     plan->op = HF_OP_SQL_STATEMENT;
+    if (hf_sql_names_database(args))
+        hf_plan_needs(plan, HF_LEVEL_DATABASES);
     if (is_valid)
         hf_plan_put_bytes(plan, pipeline);
     if (is_valid && demand.kind != HF_SQL_ANY_CHANGES) {
@@ -43,7 +45,8 @@ static void read_nothing(struct hf_read_ctx *cx, const struct hf_args *args, str
     hf_reply_error(out, ERR_PLACE);
 }
 
-#define ARGS "[TYPES letters:string] statement:string [argument:string...]"
+#define DATABASE "[DATABASE name:string] "
+#define ARGS     "[TYPES letters:string] statement:string [argument:string...]"
 
 const struct hf_command hf_commands_sql[] = {
     {
@@ -56,7 +59,7 @@ const struct hf_command hf_commands_sql[] = {
         .plan = plan_statement,
         .apply = apply_nothing,
         HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement",
-               "[CHANGES rows:integer | MINCHANGES rows:integer] " ARGS,
+               DATABASE "[CHANGES rows:integer | MINCHANGES rows:integer] " ARGS,
                "Runs one SQL statement as a transaction. Returns a map of columns, rows, changes and last-rowid. The "
                "arguments are bound as text, or by one letter each: t (text), i (integer), f (float), b (blob) or n "
                "(NULL). The statement fails unless it changes exactly CHANGES rows, or at least MINCHANGES."),
@@ -69,21 +72,21 @@ const struct hf_command hf_commands_sql[] = {
         .audit = {.kind = HF_AUDIT_SCHEMA},
         .plan = plan_statement,
         .read = read_nothing,
-        HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement", ARGS,
+        HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement", DATABASE ARGS,
                "Like SQL.EXEC, for a statement that only reads. It runs on the client's node, at the read level of the "
                "connection."),
     },
     {
         .name = HF_COMMAND_SQL_RUN,
         .level = HF_LEVEL_SQL,
-        .arity = 2,
+        .arity = -2,
         .flags = HF_CMD_WRITE | HF_CMD_SQL | HF_CMD_NO_MULTI,
         .stands_for = "sql.query",
         .audit = {.kind = HF_AUDIT_SCHEMA},
         .plan = plan_statement,
         .read = read_nothing,
         .seems_to_read = sql_seems_to_read,
-        HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statements", "pipeline:string",
+        HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statements", DATABASE "pipeline:string",
                "Runs several SQL statements in the binary form that `holdfast sql` and the HTTP port use, and returns "
                "their results in that form."),
     },

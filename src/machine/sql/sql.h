@@ -17,6 +17,17 @@ extern const struct hf_command hf_commands_sql_import[];
  * passes them to shard/tables instead of calling their handlers. */
 #define HF_COMMAND_SQL_RUN "sql.run"
 
+#define HF_SQL_DEFAULT_DATABASE "default"
+
+/* Reports whether such a command has the option DATABASE, which needs HF_LEVEL_DATABASES. */
+bool hf_sql_names_database(const struct hf_args *args);
+/* Returns the name of its database, which is not validated. */
+struct hf_slice hf_sql_database_name(const struct hf_args *args);
+/* The same for a command that may contain others. Returns false if its statements use several databases. */
+bool hf_sql_find_database(const struct hf_command *row, const struct hf_args *args, struct hf_slice *name);
+/* Returns the argument of SQL.RUN that is its pipeline. */
+struct hf_slice hf_sql_run_pipeline(const struct hf_args *args);
+
 /* Returns the pipeline (pipeline/pipeline.h) of such a command in *out. For SQL.RUN it points into args and is not
  * validated; otherwise it replaces the content of `scratch`. Returns false with the error in err. */
 bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct hf_slice *out, struct hf_reply *err);

@@ -42,6 +42,7 @@
 #include "command/status.h"
 #include "dispatch/wait.h"
 #include "pipeline/pipeline.h"
+#include "sql/sql.h"
 
 /* How long a question for a read index may take before it is asked again. */
 #define QUESTION_TIMEOUT_MS 1000u
@@ -325,7 +326,7 @@ void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end 
 
 bool hf_dispatch_continues_sql_read(const struct hf_dispatch_req *req, struct hf_pipeline *pipeline)
 {
-    return req->writer != NULL && hf_pipeline_parse(req->args.at[1], pipeline) == NULL &&
+    return req->writer != NULL && hf_pipeline_parse(hf_sql_run_pipeline(&req->args), pipeline) == NULL &&
            pipeline->stream.transaction == HF_SQL_OPEN_READ;
 }
 

@@ -1,5 +1,6 @@
 /* sql.c: writes that contain SQL. They start like any write, but shard/tables runs their statements and proposes the
  * result. */
+#include "sql/sql.h"
 #include "command/nest.h"
 #include "dispatch/internal.h"
 
@@ -20,6 +21,23 @@ bool hf_dispatch_has_sql(const struct hf_dispatch_req *req)
     if (!(req->command->flags & HF_CMD_WRAPS))
         return is_sql(NULL, req->command, NULL);
     return hf_nested_find(req->command, &req->args, is_sql, NULL);
+}
+
+/* FNV-1a. A checksum of 32 bits would be equal for some of 100,000 names. */
+uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    struct hf_slice name;
+
+    (void)hf_sql_find_database(req->command, &req->args, &name);
+    for (size_t i = 0; i < name.len && i <= UINT8_MAX; i++)
+        hash = (hash ^ name.ptr[i]) * UINT64_C(0x100000001b3);
+    return hash;
+}
+
+uint32_t hf_dispatch_sql_level(const struct hf_dispatch_req *req)
+{
+    return hf_sql_names_database(&req->args) ? HF_LEVEL_DATABASES : HF_LEVEL_SQL;
 }
 
 enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows)

@@ -209,11 +209,12 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
                                 uint64_t term)
 {
     enum lane_kind kind = d->sql.write && hf_dispatch_has_sql(req) ? KIND_SQL : KIND_WRITE;
+    uint64_t writer = kind == KIND_SQL ? hf_dispatch_sql_writer(req) : 0;
     enum hf_space_verdict space;
     enum hf_admission admission;
     int rc;
 
-    if (!hf_dispatch_may_start(lane, kind, 0, term))
+    if (!hf_dispatch_may_start(lane, kind, writer, term))
         return WAIT_LANE;
     if ((req->user || req->command->flags & HF_CMD_RIGHTS) && hf_dispatch_is_barred(d))
         return WAIT_RIGHTS;
@@ -253,7 +254,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     }
     if (kind == KIND_SQL) {
         d->growing.in_flight += req->growing_bytes;
-        hf_dispatch_take_off(lane, req, KIND_SQL, 0, term);
+        hf_dispatch_take_off(lane, req, KIND_SQL, writer, term);
         lane->has_run_sql = true;
         d->sql.write(d->sql.data, req, &d->plan, term);
         return WAIT_NOTHING;
@@ -526,8 +527,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     if (req->command->flags & HF_CMD_OPERATE)
         return start_operate(d, lane, req);
     if (req->command->flags & HF_CMD_READ) {
-        if (req->command->flags & HF_CMD_SQL && hf_state_level(d->state) < HF_LEVEL_SQL) {
-            d->plan.level = HF_LEVEL_SQL;
+        if (req->command->flags & HF_CMD_SQL && hf_state_level(d->state) < hf_dispatch_sql_level(req)) {
+            d->plan.level = hf_dispatch_sql_level(req);
             return wait_for_level(d, req, leads);
         }
         req->missing_level = 0;

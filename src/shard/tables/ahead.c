@@ -37,6 +37,7 @@ static void on_read(struct hf_job *job)
     struct hf_sql_writer *s = job->data;
 
     s->is_busy = false;
+    hf_sql_writer_return_thread(s);
     hf_sql_writer_wake(s);
 }
 
@@ -51,7 +52,7 @@ static bool propose_part(struct hf_sql_writer *s, struct hf_write *w)
         return false;
     }
     s->sender.n_proposed++;
-    hf_counter_add(s->ahead_total, s->sender.n);
+    hf_counter_add(s->all->ahead_total, s->sender.n);
     return true;
 }
 
@@ -71,6 +72,8 @@ bool hf_ahead_send(struct hf_sql_writer *s, struct hf_write *w)
         return false;
     if (sender->n_read == result->n_ahead)
         return sender->n_proposed == 0;
+    if (hf_sql_writer_take_thread(s) != 0)
+        return false;
     sender->number = result->number;
     sender->id = w->request.ahead_id;
     sender->first = result->first_ahead + sender->n_read;
@@ -80,7 +83,7 @@ bool hf_ahead_send(struct hf_sql_writer *s, struct hf_write *w)
     sender->job = (struct hf_job){.data = s, .run = read_part, .done = on_read};
     s->is_busy = true;
     s->pulse_ms = hf_sql_writer_now_ms(s);
-    s->parts.env->executor_submit(s->parts.env, s->thread, &sender->job);
+    s->all->parts.env->executor_submit(s->all->parts.env, s->thread, &sender->job);
     return false;
 }
 

@@ -1,4 +1,4 @@
-/* open.c: a transaction that stays open between requests holds the writer, so transactions are serial. It belongs to
+/* open.c: a transaction that stays open between requests holds the writer of its database, but no thread. It belongs to
  * the lane that began it. Rolling it back only means forgetting it: the next job tidies the engine, which answers a
  * request for a transaction that it does not have with a definite error. */
 #include "base/log.h"
@@ -6,30 +6,37 @@
 
 #include <inttypes.h>
 
+static void set_open(struct hf_sql_writer *s, struct hf_open_transaction open)
+{
+    s->all->n_open -= s->open.lane != NULL;
+    s->all->n_open += open.lane != NULL;
+    s->open = open;
+    hf_gauge_set(s->all->open_gauge, s->all->n_open);
+}
+
 void hf_open_end(struct hf_sql_writer *s)
 {
     if (s->open.lane == NULL)
         return;
-    s->open = (struct hf_open_transaction){0};
+    set_open(s, (struct hf_open_transaction){0});
     s->needs_tidying = true;
-    hf_gauge_set(s->open_gauge, 0);
     hf_sql_writer_wake(s);
 }
 
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
 {
     const struct hf_open_transaction *open = &s->open;
-    bool has_idled = now_ms - open->idle_since_ms >= s->limits->idle_ms;
+    bool has_idled = now_ms - open->idle_since_ms >= s->all->limits->idle_ms;
     /* The limit protects other writers. Without them, a dump of any size can be loaded. */
-    bool is_too_old = s->waiting != NULL && now_ms - open->began_ms >= s->limits->transaction_ms;
+    bool is_too_old = s->waiting != NULL && now_ms - open->began_ms >= s->all->limits->transaction_ms;
 
     if (!open->is_idle || (!has_idled && !is_too_old))
         return;
     HF_LOG_WARN("sql", "an open transaction was rolled back", "limit=%s age_ms=%" PRIu64,
                 has_idled ? "sql-idle-timeout" : "sql-transaction-timeout", now_ms - open->began_ms);
-    hf_counter_add(s->timeouts_total, 1);
-    s->expired[s->n_expired % HF_EXPIRED_MAX].id = open->id;
-    s->expired[s->n_expired++ % HF_EXPIRED_MAX].message =
+    hf_counter_add(s->all->timeouts_total, 1);
+    s->all->expired[s->all->n_expired % HF_EXPIRED_MAX].id = open->id;
+    s->all->expired[s->all->n_expired++ % HF_EXPIRED_MAX].message =
         has_idled ? "the transaction was rolled back because it was idle for longer than sql-idle-timeout"
                   : "the transaction was rolled back because it was open for longer than sql-transaction-timeout "
                     "and another write was waiting";
@@ -39,8 +46,8 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
 const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream)
 {
     for (unsigned i = 0; i < HF_EXPIRED_MAX && stream->transaction == HF_SQL_OPEN_WRITE; i++)
-        if (s->expired[i].id == stream->id)
-            return s->expired[i].message;
+        if (s->all->expired[i].id == stream->id)
+            return s->all->expired[i].message;
     return NULL;
 }
 
@@ -70,16 +77,15 @@ void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w)
 
     if (!result->stays_open && !w->request.continues)
         return;
-    s->open = (struct hf_open_transaction){0};
+    set_open(s, (struct hf_open_transaction){0});
     if (result->stays_open && (w->is_abandoned || was_ended))
         s->needs_tidying = true;
     else if (result->stays_open)
-        s->open = (struct hf_open_transaction){.lane = w->req->lane,
-                                               .id = w->request.id,
-                                               .turn = w->request.turn,
-                                               .user_era = w->user_era,
-                                               .began_ms = began_ms};
-    hf_gauge_set(s->open_gauge, s->open.lane != NULL);
+        set_open(s, (struct hf_open_transaction){.lane = w->req->lane,
+                                                 .id = w->request.id,
+                                                 .turn = w->request.turn,
+                                                 .user_era = w->user_era,
+                                                 .began_ms = began_ms});
 }
 
 void hf_open_on_answered(struct hf_sql_writer *s, const struct hf_write *w)

@@ -87,6 +87,10 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
     scratch->len = results->len = 0;
     if (!hf_sql_request(&q->req->args, scratch, &request, &q->reply))
         return HF_QUERY_DONE;
+    if (!hf_slice_eq(hf_sql_database_name(&q->req->args), hf_slice_str(HF_SQL_DEFAULT_DATABASE))) {
+        hf_reply_error(&q->reply, "NODATABASE no such SQL database");
+        return HF_QUERY_DONE;
+    }
     fault = hf_pipeline_parse(request, &pipeline);
     if (fault != NULL) {
         hf_reply_errorf(&q->reply, "ERR invalid SQL request: %s", fault);

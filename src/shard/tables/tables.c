@@ -1,4 +1,4 @@
-/* tables.c: connects the writer and the readers to dispatch. */
+/* tables.c: connects the writers and the readers to dispatch. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "tables/readers.h"
@@ -8,13 +8,13 @@
 struct hf_tables {
     struct hf_sql_limits limits;
     struct hf_versions *versions;
-    struct hf_sql_writer *writer;
+    struct hf_sql_writers *writers;
     struct hf_readers *readers;
 };
 
 static void on_write(void *data, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term)
 {
-    hf_sql_writer_write(((struct hf_tables *)data)->writer, req, plan, term);
+    hf_sql_writers_write(((struct hf_tables *)data)->writers, req, plan, term);
 }
 
 static void on_read(void *data, struct hf_dispatch_req *req)
@@ -26,7 +26,7 @@ static void on_leave(void *data, const struct hf_lane *lane)
 {
     struct hf_tables *t = data;
 
-    hf_sql_writer_leave(t->writer, lane);
+    hf_sql_writers_leave(t->writers, lane);
     hf_readers_leave(t->readers, lane);
 }
 
@@ -43,7 +43,7 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
 
     t->limits = limits->statement_ms != 0 ? *limits : HF_SQL_LIMITS_DEFAULT;
     t->versions = hf_versions_open(parts->env, parts->consensus);
-    t->writer = hf_sql_writer_open(parts, &t->limits, t->versions);
+    t->writers = hf_sql_writers_open(parts, &t->limits, t->versions);
     t->readers = hf_readers_open(&(struct hf_readers_config){.env = parts->env,
                                                              .state = parts->state,
                                                              .proposer = parts->proposer,
@@ -66,7 +66,7 @@ void hf_tables_on_role(void *data, uint64_t led_term)
 {
     struct hf_tables *t = data;
 
-    hf_sql_writer_on_role(t->writer, led_term);
+    hf_sql_writers_on_role(t->writers, led_term);
 }
 
 void hf_tables_on_link_up(struct hf_tables *t, uint64_t member)
@@ -85,7 +85,7 @@ void hf_tables_stop(struct hf_tables *t)
 {
     if (!t)
         return;
-    hf_sql_writer_stop(t->writer);
+    hf_sql_writers_stop(t->writers);
     hf_readers_stop(t->readers);
     hf_versions_stop(t->versions);
 }
@@ -94,7 +94,7 @@ void hf_tables_close(struct hf_tables *t)
 {
     if (!t)
         return;
-    hf_sql_writer_close(t->writer);
+    hf_sql_writers_close(t->writers);
     hf_readers_close(t->readers);
     hf_versions_close(t->versions);
     hf_free(t);

@@ -1,10 +1,11 @@
 /* tables.h: runs the commands that contain users' SQL, on behalf of dispatch. Loop thread only. Threads and connections
  * start at their first use.
  *
- *   writer.c      the leader's queue of writes, and their way through the log
+ *   writers.c     the leader's writers, one for each database in use, and their threads
+ *   writer.c      the queue of writes to one database, and their way through the log
  *   open.c        transactions that stay open between requests
  *   ahead.c       the new pages of large transactions
- *   write_job.c   the work of the thread hf-sql
+ *   write_job.c   the work of the threads hf-sql
  *   nested.c      statements inside MULTI, HF.TXN, HF.ONCE and HF.FENCED
  *   versions.c    the check of a new schema by the member with the oldest SQLite
  *   readers.c     requests that only read, on any node

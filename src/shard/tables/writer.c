@@ -1,6 +1,6 @@
-/* writer.c: the queue of SQL writes on the leader, and their way through the log.
+/* writer.c: the queue of writes to one SQL database on the leader, and their way through the log.
  *
- * Requests run in the order of their arrival, in jobs on the thread hf-sql. Each runs on the applied pages and the
+ * Requests run in the order of their arrival, in jobs on a thread hf-sql. Each runs on the applied pages and the
  * overlay, which has the changes of earlier requests, and becomes one command. The next request does not wait for its
  * commit. The client is answered when the command is applied, so a request happens as a whole or not at all.
  *
@@ -13,7 +13,6 @@
  * As in dispatch, callbacks record what has happened, and one task takes the next steps. */
 #include "tables/writer.h"
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -25,8 +24,13 @@
 
 /* While there is work: how often time limits are checked, and the finished requests of a long job are collected. */
 #define POLL_MS 5u
-/* Requests beyond this size fail with OVERLOADED. Lanes and links usually stop reading long before. */
+/* The same while the writer only waits for its client or for a thread, as a thousand of them may. */
+#define SLOW_POLL_MS 100u
+/* With this size in all queues, a request that is not the first of its queue fails with OVERLOADED. Lanes and links
+ * usually stop reading long before. */
 #define QUEUE_BYTES_MAX (UINT64_C(1) << 30)
+/* While the results of all unanswered requests have this size, each writer runs one job at a time. */
+#define ALL_HELD_BYTES (2 * HF_WRITE_HELD_BYTES)
 /* After a declined command has made others miss, each conditional command is a barrier for this long. */
 #define CAUTION_MS 1000u
 /* After this time, a request is interrupted if its client has gone, or if a disk has become full. */
@@ -46,8 +50,8 @@ static uint64_t user_era(const struct hf_write *w)
 
 void hf_sql_writer_wake(struct hf_sql_writer *s)
 {
-    if (!s->is_stopped)
-        s->parts.env->post(s->parts.env, &s->step_task);
+    if (!s->all->is_stopped)
+        s->all->parts.env->post(s->all->parts.env, &s->step_task);
 }
 
 /* ---- the list ----------------------------------------------------------------------------------------- */
@@ -71,12 +75,16 @@ static void insert(struct hf_sql_writer *s, struct hf_write *w, struct hf_write 
     if (s->unproposed == before)
         s->unproposed = w;
     s->n_writes++;
-    s->queued_bytes += w->request.payload.len;
+    s->all->queued_bytes += w->request.payload.len;
+    hf_gauge_add(s->all->queue_gauge, 1);
 }
 
 static void drop_result(struct hf_sql_writer *s, struct hf_write *w)
 {
+    if (s->all->checked == w)
+        s->all->checked = NULL;
     s->held_bytes -= w->held_bytes;
+    s->all->held_bytes -= w->held_bytes;
     w->held_bytes = 0;
     hf_plan_free(&w->request.result.plan);
     hf_reply_free(&w->request.result.reply);
@@ -92,7 +100,8 @@ static void take_out(struct hf_sql_writer *s, struct hf_write *w)
         s->unproposed = next_write(w);
     hf_list_remove(&s->writes, &w->in_writes);
     s->n_writes--;
-    s->queued_bytes -= w->request.payload.len;
+    s->all->queued_bytes -= w->request.payload.len;
+    hf_gauge_add(s->all->queue_gauge, -1);
     drop_result(s, w);
 }
 
@@ -152,7 +161,7 @@ void hf_sql_writer_fail(struct hf_sql_writer *s, struct hf_write *w, int error)
 static void return_strays(struct hf_sql_writer *s)
 {
     HF_LIST_EACH_SAFE (struct hf_write, w, &s->writes, in_writes) {
-        if (w->term == s->term || w->stage == HF_WRITE_PROPOSED || w->req == NULL)
+        if (w->term == s->all->term || w->stage == HF_WRITE_PROPOSED || w->req == NULL)
             continue;
         if (w->is_partly_applied)
             end_partly_applied(w);
@@ -188,7 +197,7 @@ static void rewind_writes(struct hf_sql_writer *s)
     return_strays(s);
     HF_LIST_EACH (struct hf_write, w, &s->writes, in_writes) {
         if (w->stage != HF_WRITE_WAITING)
-            hf_counter_add(s->reruns_total, 1);
+            hf_counter_add(s->all->reruns_total, 1);
         drop_result(s, w);
         w->stage = HF_WRITE_WAITING;
     }
@@ -196,29 +205,8 @@ static void rewind_writes(struct hf_sql_writer *s)
     hf_ahead_reset(s);
     s->is_broken = s->has_barrier = false;
     s->needs_reset = true;
-    s->needs_tidying = s->thread != NULL;
+    s->needs_tidying = s->job.engine != NULL;
     s->job.overlay_bytes = 0;
-}
-
-static void on_tick(struct hf_propose_req *tick, enum hf_fate fate, struct hf_slice reply)
-{
-    struct hf_sql_writer *s = tick->data;
-
-    (void)reply;
-    s->is_ticking = false;
-    s->is_settled = fate == HF_FATE_APPLIED && s->tick_term == s->term;
-    hf_sql_writer_wake(s);
-}
-
-/* After an election or an unknown fate, the log may have changes that the pages lack. */
-static bool settle(struct hf_sql_writer *s)
-{
-    if (!s->is_settled && !s->is_ticking) {
-        s->tick = (struct hf_propose_req){.data = s, .cb = on_tick};
-        s->tick_term = s->term;
-        s->is_ticking = hf_propose_tick(s->parts.proposer, &s->tick) == 0;
-    }
-    return s->is_settled;
 }
 
 /* ---- proposing ---------------------------------------------------------------------------------------- */
@@ -285,16 +273,17 @@ static void on_proposed(struct hf_propose_req *proposal, enum hf_fate fate, stru
     if (fate == HF_FATE_APPLIED) {
         on_applied(s, w, reply);
     } else if (fate == HF_FATE_REFUSED || w->request.is_vacuuming) { /* a step may be repeated */
-        s->is_settled &= fate == HF_FATE_REFUSED;
+        if (fate != HF_FATE_REFUSED)
+            hf_sql_writers_unsettle(s->all);
         w->stage = HF_WRITE_MISSED;
         hf_sql_writer_break(s);
     } else {
-        s->is_settled = false;
+        hf_sql_writers_unsettle(s->all);
         hf_sql_writer_break(s);
         hf_dispatch_end_sql(w->req, HF_FATE_UNKNOWN, 0);
         discard(s, w);
     }
-    if (s->is_stopped)
+    if (s->all->is_stopped)
         return_strays(s);
     hf_sql_writer_wake(s);
 }
@@ -305,11 +294,14 @@ static bool check_schema(struct hf_sql_writer *s, struct hf_write *w)
     struct hf_write_result *result = &w->request.result;
     struct hf_buf error = {0};
 
-    if (result->is_unreadable && hf_versions_hand_over(s->versions))
+    if (result->is_unreadable && hf_versions_hand_over(s->all->versions))
         return false;
     if (result->schemas.len == 0)
         return true;
-    switch (hf_versions_check(s->versions, w->request.ahead_id, hf_buf_slice(&result->schemas), &error)) {
+    if (s->all->checked != NULL && s->all->checked != w)
+        return false;
+    s->all->checked = w;
+    switch (hf_versions_check(s->all->versions, w->request.ahead_id, hf_buf_slice(&result->schemas), &error)) {
     case HF_SCHEMA_PENDING:
         return false;
     case HF_SCHEMA_REFUSED:
@@ -321,6 +313,7 @@ static bool check_schema(struct hf_sql_writer *s, struct hf_write *w)
     case HF_SCHEMA_ACCEPTED:
         break;
     }
+    s->all->checked = NULL;
     hf_buf_free(&result->schemas);
     hf_buf_free(&error);
     return true;
@@ -333,8 +326,8 @@ static bool is_cleared(struct hf_sql_writer *s, struct hf_write *w)
     enum hf_clearance clearance;
 
     if (result->error == HF_E_CORRUPT || result->error == HF_E_CANCELED) {
-        hf_state_check(s->parts.state);
-        s->is_settled = false;
+        hf_state_check(s->all->parts.state);
+        hf_sql_writers_unsettle(s->all);
         hf_sql_writer_break(s);
         return false;
     }
@@ -367,10 +360,10 @@ static void on_recorded(struct hf_propose_req *recording, enum hf_fate fate, str
     struct hf_sql_writer *s = recording->data;
 
     (void)reply;
-    s->is_recording = false;
+    s->is_recording = s->all->is_recording = false;
     if (fate != HF_FATE_APPLIED)
         s->recorded_id = 0;
-    hf_sql_writer_wake(s);
+    hf_sql_writers_wake(s->all);
 }
 
 /* Returns false until the state has the write's PRAGMA foreign_keys. */
@@ -382,12 +375,15 @@ static bool record_pragma(struct hf_sql_writer *s, const struct hf_write *w)
 
     if (pragma == HF_ENGINE_NO_PRAGMA || s->is_recording)
         return !s->is_recording;
-    now_ms = hf_propose_clock_ms(s->parts.proposer);
-    if (s->recorded_id == w->request.ahead_id || !hf_migration_changes(s->parts.state, w->req->user, pragma, now_ms))
+    now_ms = hf_propose_clock_ms(s->all->parts.proposer);
+    if (s->recorded_id == w->request.ahead_id ||
+        !hf_migration_changes(s->all->parts.state, w->req->user, pragma, now_ms))
         return true;
-    hf_migration_plan(&plan, s->parts.state, w->req->user, pragma, now_ms);
+    if (s->all->is_recording)
+        return false;
+    hf_migration_plan(&plan, s->all->parts.state, w->req->user, pragma, now_ms);
     s->recording = (struct hf_propose_req){.data = s, .cb = on_recorded};
-    s->is_recording = hf_propose(s->parts.proposer, &s->recording, &plan) == 0;
+    s->is_recording = s->all->is_recording = hf_propose(s->all->parts.proposer, &s->recording, &plan) == 0;
     s->recorded_id = s->is_recording ? w->request.ahead_id : 0;
     hf_plan_free(&plan);
     return false;
@@ -420,7 +416,7 @@ static bool propose(struct hf_sql_writer *s, struct hf_write *w)
     w->stage = HF_WRITE_PROPOSED;
     s->unproposed = next_write(w);
     s->n_proposed++;
-    hf_counter_add(s->writes_total, 1);
+    hf_counter_add(s->all->writes_total, 1);
     return true;
 }
 
@@ -441,7 +437,7 @@ static void collect(struct hf_sql_writer *s, bool is_done)
         const struct hf_write_result *result = &w->request.result;
 
         hf_rights_release_sql(&w->request.rights);
-        hf_histogram_record(s->run_us, result->duration_ns / 1000);
+        hf_histogram_record(s->all->run_us, result->duration_ns / 1000);
         if (w->req == NULL) {
             discard(s, w);
             continue;
@@ -449,6 +445,7 @@ static void collect(struct hf_sql_writer *s, bool is_done)
         w->stage = HF_WRITE_RAN;
         w->held_bytes = result->plan.payload.len + result->reply.buf.len;
         s->held_bytes += w->held_bytes;
+        s->all->held_bytes += w->held_bytes;
         s->has_barrier |= result->is_barrier || result->is_refused || result->error != 0;
         if (!s->is_broken)
             hf_open_on_ran(s, w);
@@ -477,6 +474,7 @@ static void on_job_done(struct hf_job *job)
     hf_pages_release(s->job.snapshot);
     s->job.snapshot = NULL;
     s->is_busy = false;
+    hf_sql_writer_return_thread(s);
     hf_sql_writer_wake(s);
 }
 
@@ -487,20 +485,22 @@ static uint64_t monotonic_ms(void *data)
     return env->boot_ms(env);
 }
 
-static bool start_thread(struct hf_sql_writer *s)
+static bool prepare_thread(struct hf_sql_writer *s)
 {
-    struct hf_env *env = s->parts.env;
-    int rc = env->executor_open(env, "hf-sql", &s->thread);
+    struct hf_env *env = s->all->parts.env;
+    int rc = hf_sql_writer_take_thread(s);
 
-    if (rc != 0) {
-        s->thread = NULL;
+    if (rc != 0 && rc != HF_E_BUSY && s->waiting != NULL) {
         hf_reply_errorf(&s->waiting->req->reply, "ERR cannot start the thread for SQL: %s", hf_strerror(rc));
         reject(s, s->waiting, HF_CAUSE_NONE);
-        return false;
     }
-    s->job.engine = hf_engine_new(&(struct hf_engine_config){
-        .is_writer = true, .fs = env->fs, .temp_dir = s->parts.temp_dir, .monotonic_ms = monotonic_ms, .data = env});
-    return true;
+    if (rc == 0 && s->job.engine == NULL)
+        s->job.engine = hf_engine_new(&(struct hf_engine_config){.is_writer = true,
+                                                                 .fs = env->fs,
+                                                                 .temp_dir = s->all->parts.temp_dir,
+                                                                 .monotonic_ms = monotonic_ms,
+                                                                 .data = env});
+    return rc == 0;
 }
 
 /* Reports whether the overlay can be used with this snapshot, which an import may have changed. */
@@ -526,9 +526,9 @@ static bool may_run(struct hf_sql_writer *s)
         return false;
     if (first_write(s) != s->waiting)
         return !s->has_barrier && !s->waiting->request.is_vacuuming && s->held_bytes < HF_WRITE_HELD_BYTES &&
-               s->job.overlay_bytes < HF_WRITE_HELD_BYTES;
+               s->all->held_bytes < ALL_HELD_BYTES && s->job.overlay_bytes < HF_WRITE_HELD_BYTES;
     s->has_barrier = false;
-    return settle(s);
+    return hf_sql_writers_settle(s->all);
 }
 
 /* A step of VACUUM has a job of its own. */
@@ -542,13 +542,14 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     struct hf_write_request *request = &w->request;
 
     request->continues &= s->open.lane != NULL;
-    request->id = request->continues ? s->open.id : hf_prng_next(&s->prng) | 1;
+    request->id = request->continues ? s->open.id : hf_prng_next(&s->all->prng) | 1;
     request->turn = request->continues ? s->open.turn + 1 : 1;
     request->timeout = hf_open_timeout(s, &w->stream);
-    request->ahead_id = hf_prng_next(&s->prng) | 1;
+    request->ahead_id = hf_prng_next(&s->all->prng) | 1;
     request->rights = hf_rights_hold_sql(w->req->user);
     request->may_see_all = hf_dispatch_may_see_all(w->req);
-    request->migration = hf_migration_of(s->parts.state, w->req->user, hf_propose_clock_ms(s->parts.proposer));
+    request->migration =
+        hf_migration_of(s->all->parts.state, w->req->user, hf_propose_clock_ms(s->all->parts.proposer));
     w->user_era = user_era(w);
     w->stage = HF_WRITE_RUNNING;
     s->job.requests[s->job.n++] = request;
@@ -557,9 +558,9 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
 
 static void copy_room(const struct hf_sql_writer *s, struct hf_write_job *job)
 {
-    const struct hf_sql_room *room = hf_dispatcher_sql_room(s->parts.dispatcher);
+    const struct hf_sql_room *room = hf_dispatcher_sql_room(s->all->parts.dispatcher);
 
-    job->is_disk_full = hf_dispatcher_is_disk_full(s->parts.dispatcher);
+    job->is_disk_full = hf_dispatcher_is_disk_full(s->all->parts.dispatcher);
     if (room != NULL)
         job->room = *room;
     else
@@ -568,22 +569,24 @@ static void copy_room(const struct hf_sql_writer *s, struct hf_write_job *job)
 
 static bool has_lost_room(const struct hf_sql_writer *s)
 {
-    const struct hf_sql_room *room = hf_dispatcher_sql_room(s->parts.dispatcher);
+    const struct hf_sql_room *room = hf_dispatcher_sql_room(s->all->parts.dispatcher);
 
-    return (!s->job.is_disk_full && hf_dispatcher_is_disk_full(s->parts.dispatcher)) ||
+    return (!s->job.is_disk_full && hf_dispatcher_is_disk_full(s->all->parts.dispatcher)) ||
            (room != NULL && room->pages_max == HF_SQL_NO_ROOM && s->job.room.pages_max != HF_SQL_NO_ROOM);
 }
 
 static void start_job(struct hf_sql_writer *s)
 {
     struct hf_write_job *job = &s->job;
-    bool runs = may_run(s) && (s->thread || start_thread(s));
+    bool runs = may_run(s);
     uint64_t now_ms;
     int64_t offset_ms;
 
     if (!runs && (!s->needs_tidying || s->open.lane != NULL || first_write(s) != s->waiting))
         return;
-    job->snapshot = s->term != 0 ? hf_pages_snapshot(hf_state_pages(s->parts.state)) : NULL;
+    if (!prepare_thread(s))
+        return;
+    job->snapshot = s->all->term != 0 ? hf_pages_snapshot(hf_state_pages(s->all->parts.state)) : NULL;
     if (job->snapshot && !fits(s, job->snapshot)) {
         hf_pages_release(job->snapshot);
         job->snapshot = NULL;
@@ -596,14 +599,14 @@ static void start_job(struct hf_sql_writer *s)
     while (runs && job->snapshot && s->waiting && may_join(job, s->waiting))
         add_request(s, s->waiting);
     now_ms = hf_sql_writer_now_ms(s);
-    (void)hf_state_wall_offset(s->parts.state, &offset_ms);
-    job->wall_ms = (uint64_t)(hf_propose_clock_ms(s->parts.proposer) + offset_ms);
-    job->limits = *s->limits;
+    (void)hf_state_wall_offset(s->all->parts.state, &offset_ms);
+    job->wall_ms = (uint64_t)(hf_propose_clock_ms(s->all->parts.proposer) + offset_ms);
+    job->limits = *s->all->limits;
     job->resets = s->needs_reset;
     copy_room(s, job);
     job->is_cautious = now_ms < s->cautious_until_ms;
-    job->lists_statements = hf_state_level(s->parts.state) >= HF_LEVEL_UNDO;
-    job->may_vacuum = hf_state_level(s->parts.state) >= HF_LEVEL_VACUUM;
+    job->lists_statements = hf_state_level(s->all->parts.state) >= HF_LEVEL_UNDO;
+    job->may_vacuum = hf_state_level(s->all->parts.state) >= HF_LEVEL_VACUUM;
     job->has_vacuum = s->n_vacuuming != 0;
     job->applied = s->applied;
     atomic_store(&job->is_canceled, false);
@@ -611,29 +614,46 @@ static void start_job(struct hf_sql_writer *s)
     s->needs_reset = s->needs_tidying = false;
     s->is_busy = true;
     s->running_since_ms = s->pulse_ms = now_ms;
-    s->parts.env->executor_submit(s->parts.env, s->thread, &s->thread_job);
+    s->all->parts.env->executor_submit(s->all->parts.env, s->thread, &s->thread_job);
 }
 
 /* ---- steps and time limits ---------------------------------------------------------------------------- */
+
+/* It may free the writer. */
+static void poll_or_rest(struct hf_sql_writer *s)
+{
+    bool lacks_thread = hf_list_holds(&s->all->thread_queue, &s->in_thread_queue);
+    bool has_work = !hf_list_is_empty(&s->writes) || s->is_busy;
+    uint64_t poll_ms = has_work && !lacks_thread ? POLL_MS : SLOW_POLL_MS;
+
+    if (!has_work && !lacks_thread && s->open.lane == NULL && !s->is_broken && !s->is_recording) {
+        hf_sql_writer_rest(s);
+    } else if (!hf_timer_is_active(&s->timer) || poll_ms < s->poll_ms) {
+        s->poll_ms = poll_ms;
+        s->all->parts.env->timer_start(s->all->parts.env, &s->timer, poll_ms);
+    }
+}
 
 static void on_step(struct hf_task *task)
 {
     struct hf_sql_writer *s = task->data;
 
-    if (s->is_broken || s->term == 0)
+    if (s->is_idle)
+        return;
+    if (s->is_broken || s->all->term == 0)
         return_strays(s);
     while (!s->is_broken && s->unproposed && s->unproposed->stage == HF_WRITE_RAN && propose(s, s->unproposed))
         continue;
     if (s->is_broken && !s->is_busy && s->n_proposed == 0 && s->sender.n_proposed == 0)
         rewind_writes(s);
     /* A large overlay is not kept until the next write. */
-    s->needs_tidying |= !s->is_busy && hf_list_is_empty(&s->writes) && s->open.lane == NULL && s->term != 0 &&
+    s->needs_tidying |= !s->is_busy && hf_list_is_empty(&s->writes) && s->open.lane == NULL && s->all->term != 0 &&
                         s->job.overlay_bytes >= HF_WRITE_HELD_BYTES / 8;
     if (!s->is_broken && !s->is_busy)
         start_job(s);
-    hf_gauge_set(s->queue_gauge, s->n_writes);
-    if ((!hf_list_is_empty(&s->writes) || s->is_busy || s->open.lane) && !hf_timer_is_active(&s->timer))
-        s->parts.env->timer_start(s->parts.env, &s->timer, POLL_MS);
+    if (!s->is_busy)
+        hf_sql_writer_return_thread(s);
+    poll_or_rest(s);
 }
 
 static void watch_thread(struct hf_sql_writer *s, uint64_t now_ms)
@@ -643,7 +663,7 @@ static void watch_thread(struct hf_sql_writer *s, uint64_t now_ms)
     collect(s, false);
     if (s->n_collected < s->job.n) {
         struct hf_write *w = write_of(s->job.requests[s->n_collected]);
-        uint64_t limit_ms = s->limits->transaction_ms + s->limits->statement_ms;
+        uint64_t limit_ms = s->all->limits->transaction_ms + s->all->limits->statement_ms;
 
         if (w->is_abandoned ? now_ms >= s->running_since_ms + LONG_MS
                             : next_write(w) != NULL && now_ms >= s->running_since_ms + limit_ms)
@@ -655,11 +675,11 @@ static void watch_thread(struct hf_sql_writer *s, uint64_t now_ms)
     if (pulse != s->pulse) {
         s->pulse = pulse;
         s->pulse_ms = now_ms;
-    } else if (s->term != 0 && now_ms >= s->pulse_ms + s->limits->statement_ms + HUNG_MS) {
+    } else if (s->all->term != 0 && now_ms >= s->pulse_ms + s->all->limits->statement_ms + HUNG_MS) {
         HF_LOG_ERROR("sql", "the thread of the SQL writer does not respond: transferring leadership",
                      "duration_ms=%" PRIu64, now_ms - s->pulse_ms);
         s->pulse_ms = now_ms;
-        hf_consensus_step_down(s->parts.consensus);
+        hf_consensus_step_down(s->all->parts.consensus);
     }
 }
 
@@ -669,7 +689,7 @@ static void expire_waiting(struct hf_sql_writer *s, uint64_t now_ms)
         next = next_write(w);
         if (w->request.continues || w->request.is_vacuuming)
             continue;
-        if (now_ms - w->queued_ms < s->limits->queue_ms)
+        if (now_ms - w->queued_ms < s->all->limits->queue_ms)
             break;
         hf_reply_error(&w->req->reply,
                        "SQLITE_BUSY the request was not executed: other writes held the database for longer than "
@@ -728,11 +748,9 @@ void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, s
     plan->payload = (struct hf_buf){0};
     read_payload(w);
     w->request.sender.user = hf_slice(memcpy(w->user, user.ptr, user.len), user.len);
-    w->request.continues = term == s->term && hf_open_admit(s, w);
+    w->request.continues = term == s->all->term && hf_open_admit(s, w);
     insert(s, w, w->request.continues ? s->waiting : NULL);
-    if (s->is_stopped)
-        reject(s, w, HF_CAUSE_STOPPING);
-    else if (s->queued_bytes > QUEUE_BYTES_MAX && s->n_writes > 1 && !w->request.continues)
+    if (s->all->queued_bytes > QUEUE_BYTES_MAX && s->n_writes > 1 && !w->request.continues)
         reject(s, w, HF_CAUSE_LEADER_BUSY);
     hf_sql_writer_wake(s);
 }
@@ -746,68 +764,23 @@ void hf_sql_writer_leave(struct hf_sql_writer *s, const struct hf_lane *lane)
         hf_open_end(s);
 }
 
-void hf_sql_writer_on_role(struct hf_sql_writer *s, uint64_t led_term)
-{
-    if (led_term == s->term || s->is_stopped)
-        return;
-    s->term = led_term;
-    s->is_settled = false;
-    if (!hf_list_is_empty(&s->writes) || s->thread)
-        hf_sql_writer_break(s);
-}
-
 /* ---- life --------------------------------------------------------------------------------------------- */
 
-struct hf_sql_writer *hf_sql_writer_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
-                                         struct hf_versions *versions)
+void hf_sql_writer_init(struct hf_sql_writer *s)
 {
-    struct hf_sql_writer *s = hf_calloc(1, sizeof *s);
-    struct hf_stats *stats = parts->stats;
-
-    s->parts = *parts;
-    s->limits = limits;
-    s->versions = versions;
-    hf_prng_seed(&s->prng, parts->seed);
     s->step_task = (struct hf_task){.data = s, .cb = on_step};
     s->timer = (struct hf_timer){.data = s, .cb = on_timer};
     s->thread_job = (struct hf_job){.data = s, .run = run_job, .done = on_job_done};
-    s->job.env = parts->env;
-    s->job.node_id = parts->node_id;
-    s->writes_total = hf_stats_counter(stats, "sql_writes_total", NULL, "SQL requests that the leader has proposed");
-    s->reruns_total = hf_stats_counter(stats, "sql_reruns_total", NULL,
-                                       "SQL writes that ran again because an earlier one was not applied");
-    s->timeouts_total = hf_stats_counter(stats, "sql_transaction_timeouts_total", NULL,
-                                         "Open SQL transactions that were rolled back at a time limit");
-    s->ahead_total =
-        hf_stats_counter(stats, "sql_pages_ahead_total", NULL, "Pages of large SQL transactions that were sent ahead");
-    s->queue_gauge = hf_stats_gauge(stats, "sql_write_queue", NULL, "Unanswered SQL writes on the leader");
-    s->open_gauge =
-        hf_stats_gauge(stats, "sql_write_transactions", NULL, "1 while an open transaction holds the writer");
-    s->run_us = hf_stats_histogram(stats, "sql_write_us", NULL, "Time for which one SQL request uses the writer");
-    return s;
+    s->job.env = s->all->parts.env;
+    s->job.node_id = s->all->parts.node_id;
 }
 
 void hf_sql_writer_stop(struct hf_sql_writer *s)
 {
-    struct hf_env *env = s->parts.env;
+    struct hf_env *env = s->all->parts.env;
 
-    s->is_stopped = true;
-    s->term = 0;
     env->unpost(env, &s->step_task);
     env->timer_stop(env, &s->timer);
     hf_sql_writer_break(s);
     return_strays(s);
-    if (s->thread)
-        env->executor_close(env, s->thread);
-    s->thread = NULL;
-    if (s->job.engine)
-        hf_engine_free(s->job.engine);
-    s->job.engine = NULL;
-}
-
-void hf_sql_writer_close(struct hf_sql_writer *s)
-{
-    HF_ASSERT(hf_list_is_empty(&s->writes));
-    hf_ahead_reset(s);
-    hf_free(s);
 }

@@ -1,13 +1,17 @@
-/* writer.h: the leader's only writer of SQL tables. Loop thread only. */
+/* writer.h: the leader's writers of SQL tables, one for each database in use. Loop thread only. */
 #ifndef HF_TABLES_WRITER_H
 #define HF_TABLES_WRITER_H
 
 #include "base/list.h"
+#include "base/table.h"
+#include "base/worker.h"
 #include "tables/tables.h"
 #include "tables/versions.h"
 #include "tables/write_job.h"
 
-#define HF_EXPIRED_MAX 64u
+#define HF_EXPIRED_MAX 1024u
+/* The writers that run statements at the same time. */
+#define HF_WRITER_THREADS_MAX 64u
 
 enum hf_write_stage {
     HF_WRITE_WAITING,
@@ -55,27 +59,62 @@ struct hf_pages_sender {
     uint32_t n_proposed; /* parts whose fate is open */
 };
 
-struct hf_sql_writer {
+/* What the writers share. */
+struct hf_sql_writers {
     struct hf_tables_parts parts;
     const struct hf_sql_limits *limits;
     struct hf_versions *versions;
     struct hf_prng prng;
-    struct hf_executor *thread;
+    bool is_stopped;
+    uint64_t term; /* that this node leads; 0 = none */
+
+    struct hf_table by_name;
+    struct hf_list active, idle; /* each writer is in one; the first idle one has been so for the longest */
+    uint32_t n_idle;
+    struct hf_timer idle_timer;
+    struct hf_worker closer; /* frees engines */
+
+    struct hf_executor *spare_threads[HF_WRITER_THREADS_MAX];
+    uint32_t n_threads, n_spare_threads;
+    struct hf_list thread_queue;
+
+    bool is_settled; /* all entries are applied, except for those of the proposed writes */
+    bool is_ticking, is_tick_outdated;
+    struct hf_propose_req tick;
+
+    uint64_t queued_bytes, held_bytes; /* of all requests; of their results */
+    uint32_t n_open;                   /* transactions */
+    const struct hf_write *checked;    /* versions.h checks one schema at a time */
+    bool is_recording;                 /* each record of a pragma builds on the previous one */
+    struct {
+        uint64_t id;
+        const char *message;
+    } expired[HF_EXPIRED_MAX]; /* the last transactions that a time limit has ended */
+    unsigned n_expired;
+
+    struct hf_counter *writes_total, *reruns_total, *timeouts_total, *ahead_total;
+    struct hf_gauge *queue_gauge, *open_gauge;
+    struct hf_histogram *run_us;
+};
+
+/* The writer of one database. */
+struct hf_sql_writer {
+    struct hf_table_link link;
+    struct hf_sql_writers *all;
+    struct hf_slice database; /* its name */
+    struct hf_list_node in_all, in_thread_queue;
+    bool is_idle;
+    uint64_t idle_since_ms;
+    struct hf_executor *thread; /* borrowed for one job, or NULL */
     struct hf_task step_task;
     struct hf_timer timer;
-    bool is_stopped;
-
-    uint64_t term;   /* that this node leads; 0 = none */
-    bool is_settled; /* all entries are applied, except for those of the proposed writes */
-    bool is_ticking;
-    uint64_t tick_term;
-    struct hf_propose_req tick;
+    uint64_t poll_ms; /* of the active timer */
 
     /* All writes, in the order of execution: proposed or missed, then ran, running and waiting. */
     struct hf_list writes;
     struct hf_write *unproposed, *waiting; /* the first that has not got further */
     uint32_t n_writes, n_proposed, n_vacuuming;
-    uint64_t queued_bytes, held_bytes; /* of the requests; of their results */
+    uint64_t held_bytes; /* of their results */
 
     /* The overlay */
     uint64_t applied;        /* the number of the engine's last change that is applied */
@@ -96,29 +135,38 @@ struct hf_sql_writer {
     unsigned pulse;
 
     struct hf_open_transaction open;
-    struct {
-        uint64_t id;
-        const char *message;
-    } expired[HF_EXPIRED_MAX]; /* the last transactions that a time limit has ended */
-    unsigned n_expired;
     struct hf_pages_sender sender;
     struct hf_propose_req recording; /* of a pragma; see migrations.h */
     bool is_recording;
     uint64_t recorded_id; /* the ahead_id of its write; 0 after a failure */
-
-    struct hf_counter *writes_total, *reruns_total, *timeouts_total, *ahead_total;
-    struct hf_gauge *queue_gauge, *open_gauge;
-    struct hf_histogram *run_us;
+    char name[];
 };
 
-/* writer.c. The contracts are those of tables.h and of hf_dispatch_sql. */
-struct hf_sql_writer *hf_sql_writer_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
-                                         struct hf_versions *versions);
+/* writers.c. The contracts are those of tables.h and of hf_dispatch_sql. */
+struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
+                                           struct hf_versions *versions);
+void hf_sql_writers_write(struct hf_sql_writers *all, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
+void hf_sql_writers_leave(struct hf_sql_writers *all, const struct hf_lane *lane);
+void hf_sql_writers_on_role(struct hf_sql_writers *all, uint64_t led_term);
+void hf_sql_writers_stop(struct hf_sql_writers *all);
+void hf_sql_writers_close(struct hf_sql_writers *all);
+void hf_sql_writers_wake(struct hf_sql_writers *all);
+/* The log may have changes that the pages lack, as after an election or an unknown fate. */
+void hf_sql_writers_unsettle(struct hf_sql_writers *all);
+/* Returns false until those changes are applied, which wakes the writers. */
+bool hf_sql_writers_settle(struct hf_sql_writers *all);
+/* Sets s->thread. Returns HF_E_BUSY if the writer is woken when it is its turn, or the error of the first thread. */
+HF_MUST_CHECK int hf_sql_writer_take_thread(struct hf_sql_writer *s);
+void hf_sql_writer_return_thread(struct hf_sql_writer *s);
+/* The writer has nothing to do. It may be freed at once. */
+void hf_sql_writer_rest(struct hf_sql_writer *s);
+
+/* writer.c */
+void hf_sql_writer_init(struct hf_sql_writer *s);
 void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
 void hf_sql_writer_leave(struct hf_sql_writer *s, const struct hf_lane *lane);
-void hf_sql_writer_on_role(struct hf_sql_writer *s, uint64_t led_term);
+/* Returns the writes that are not proposed, and interrupts the job. */
 void hf_sql_writer_stop(struct hf_sql_writer *s);
-void hf_sql_writer_close(struct hf_sql_writer *s);
 /* Schedules a look at everything that may be able to proceed. */
 void hf_sql_writer_wake(struct hf_sql_writer *s);
 /* The overlay has a change that did not happen. */
@@ -128,7 +176,7 @@ void hf_sql_writer_fail(struct hf_sql_writer *s, struct hf_write *w, int error);
 
 static inline uint64_t hf_sql_writer_now_ms(const struct hf_sql_writer *s)
 {
-    return s->parts.env->boot_ms(s->parts.env);
+    return s->all->parts.env->boot_ms(s->all->parts.env);
 }
 
 /* open.c */

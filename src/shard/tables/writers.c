@@ -1,0 +1,292 @@
+/* writers.c: gives each database in use a writer, and lends threads to the writers.
+ *
+ * A writer has a thread only during a job, so an open transaction whose client pauses occupies none. While all threads
+ * are busy, the writers take turns. An idle writer keeps its connection for the next write, within limits. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/util.h"
+#include "command/ops.h"
+#include "tables/writer.h"
+
+#define IDLE_WRITERS_MAX 256u
+#define IDLE_WRITER_MS   60000u
+
+/* ---- threads ------------------------------------------------------------------------------------------ */
+
+int hf_sql_writer_take_thread(struct hf_sql_writer *s)
+{
+    struct hf_sql_writers *all = s->all;
+    int rc = HF_E_BUSY;
+
+    if (s->thread == NULL && all->n_spare_threads != 0)
+        s->thread = all->spare_threads[--all->n_spare_threads];
+    if (s->thread != NULL)
+        return 0;
+    if (hf_list_holds(&all->thread_queue, &s->in_thread_queue))
+        return HF_E_BUSY;
+    if (all->n_threads < HF_WRITER_THREADS_MAX)
+        rc = all->parts.env->executor_open(all->parts.env, "hf-sql", &s->thread);
+    if (rc == 0) {
+        all->n_threads++;
+        return 0;
+    }
+    s->thread = NULL;
+    if (all->n_threads == 0)
+        return rc;
+    hf_list_append(&all->thread_queue, &s->in_thread_queue);
+    return HF_E_BUSY;
+}
+
+void hf_sql_writer_return_thread(struct hf_sql_writer *s)
+{
+    struct hf_sql_writers *all = s->all;
+    struct hf_sql_writer *next;
+
+    if (s->thread == NULL)
+        return;
+    next = HF_LIST_POP(struct hf_sql_writer, &all->thread_queue, in_thread_queue);
+    if (next != NULL) {
+        next->thread = s->thread;
+        hf_sql_writer_wake(next);
+    } else {
+        all->spare_threads[all->n_spare_threads++] = s->thread;
+    }
+    s->thread = NULL;
+}
+
+/* ---- settling ----------------------------------------------------------------------------------------- */
+
+void hf_sql_writers_wake(struct hf_sql_writers *all)
+{
+    HF_LIST_EACH (struct hf_sql_writer, s, &all->active, in_all)
+        hf_sql_writer_wake(s);
+}
+
+static void on_tick(struct hf_propose_req *tick, enum hf_fate fate, struct hf_slice reply)
+{
+    struct hf_sql_writers *all = tick->data;
+
+    (void)reply;
+    all->is_ticking = false;
+    all->is_settled = fate == HF_FATE_APPLIED && !all->is_tick_outdated;
+    hf_sql_writers_wake(all);
+}
+
+void hf_sql_writers_unsettle(struct hf_sql_writers *all)
+{
+    all->is_settled = false;
+    all->is_tick_outdated = true;
+}
+
+bool hf_sql_writers_settle(struct hf_sql_writers *all)
+{
+    if (!all->is_settled && !all->is_ticking) {
+        all->tick = (struct hf_propose_req){.data = all, .cb = on_tick};
+        all->is_tick_outdated = false;
+        all->is_ticking = hf_propose_tick(all->parts.proposer, &all->tick) == 0;
+    }
+    return all->is_settled;
+}
+
+/* ---- the writers -------------------------------------------------------------------------------------- */
+
+static void free_engine(struct hf_job *job)
+{
+    hf_engine_free(job->data);
+}
+
+static void on_engine_freed(struct hf_job *job)
+{
+    hf_free(job);
+}
+
+static void activate(struct hf_sql_writer *s)
+{
+    if (!s->is_idle)
+        return;
+    hf_list_remove(&s->all->idle, &s->in_all);
+    hf_list_append(&s->all->active, &s->in_all);
+    s->all->n_idle--;
+    s->is_idle = false;
+}
+
+static void free_writer(struct hf_sql_writer *s)
+{
+    struct hf_sql_writers *all = s->all;
+    struct hf_env *env = all->parts.env;
+
+    HF_ASSERT(hf_list_is_empty(&s->writes) && s->thread == NULL);
+    if (s->job.engine != NULL) { /* it may have temporary files */
+        struct hf_job *job = hf_malloc(sizeof *job);
+
+        *job = (struct hf_job){.data = s->job.engine, .run = free_engine, .done = on_engine_freed};
+        hf_worker_submit(env, &all->closer, job);
+    }
+    activate(s);
+    hf_list_remove(&all->active, &s->in_all);
+    hf_table_remove(&all->by_name, &s->link);
+    env->unpost(env, &s->step_task);
+    env->timer_stop(env, &s->timer);
+    hf_ahead_reset(s);
+    hf_free(s);
+}
+
+static struct hf_sql_writer *oldest_idle(const struct hf_sql_writers *all)
+{
+    return HF_LIST_FIRST(struct hf_sql_writer, &all->idle, in_all);
+}
+
+static void trim_idle(struct hf_timer *timer)
+{
+    struct hf_sql_writers *all = timer->data;
+    uint64_t now_ms = all->parts.env->boot_ms(all->parts.env);
+
+    HF_LIST_EACH_SAFE (struct hf_sql_writer, s, &all->idle, in_all) {
+        if (all->n_idle <= IDLE_WRITERS_MAX && now_ms - s->idle_since_ms < IDLE_WRITER_MS)
+            break;
+        free_writer(s);
+    }
+    if (all->n_idle != 0 && !hf_timer_is_active(timer))
+        all->parts.env->timer_start(all->parts.env, timer, IDLE_WRITER_MS);
+}
+
+void hf_sql_writer_rest(struct hf_sql_writer *s)
+{
+    struct hf_sql_writers *all = s->all;
+
+    if (s->job.engine == NULL || all->term == 0) {
+        free_writer(s);
+        return;
+    }
+    hf_list_remove(&all->active, &s->in_all);
+    hf_list_append(&all->idle, &s->in_all);
+    all->n_idle++;
+    s->is_idle = true;
+    s->idle_since_ms = hf_sql_writer_now_ms(s);
+    trim_idle(&all->idle_timer);
+}
+
+static struct hf_sql_writer *writer_of(struct hf_sql_writers *all, struct hf_slice database)
+{
+    uint64_t hash = hf_crc32c(0, database.ptr, database.len);
+    struct hf_sql_writer *s;
+
+    for (s = hf_table_find(&all->by_name, hash); s != NULL; s = hf_table_find_next(&s->link)) {
+        if (hf_slice_eq(s->database, database)) {
+            activate(s);
+            return s;
+        }
+    }
+    s = hf_calloc(1, sizeof *s + database.len);
+    s->all = all;
+    s->database = hf_slice(memcpy(s->name, database.ptr, database.len), database.len);
+    hf_sql_writer_init(s);
+    hf_table_add(&all->by_name, &s->link, hash);
+    hf_list_append(&all->active, &s->in_all);
+    return s;
+}
+
+/* ---- events ------------------------------------------------------------------------------------------- */
+
+void hf_sql_writers_write(struct hf_sql_writers *all, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term)
+{
+    struct hf_slice database;
+
+    if (all->is_stopped) {
+        hf_dispatch_fail_sql(req, HF_CAUSE_STOPPING);
+    } else if (!hf_sql_find_database(req->command, &req->args, &database)) {
+        hf_reply_errorf(&req->reply, "%sERR the request was not executed: a transaction can use only one SQL database",
+                        req->command->op == HF_OP_EXEC ? "EXECABORT Transaction discarded because of: " : "");
+        hf_dispatch_fail_sql(req, HF_CAUSE_NONE);
+    } else if (!hf_slice_eq(database, hf_slice_str(HF_SQL_DEFAULT_DATABASE))) {
+        hf_reply_error(&req->reply, "NODATABASE no such SQL database");
+        hf_dispatch_fail_sql(req, HF_CAUSE_NONE);
+    } else {
+        hf_sql_writer_write(writer_of(all, database), req, plan, term);
+    }
+}
+
+void hf_sql_writers_leave(struct hf_sql_writers *all, const struct hf_lane *lane)
+{
+    HF_LIST_EACH (struct hf_sql_writer, s, &all->active, in_all)
+        hf_sql_writer_leave(s, lane);
+}
+
+static void free_idle(struct hf_sql_writers *all)
+{
+    while (all->n_idle != 0)
+        free_writer(oldest_idle(all));
+}
+
+void hf_sql_writers_on_role(struct hf_sql_writers *all, uint64_t led_term)
+{
+    if (led_term == all->term || all->is_stopped)
+        return;
+    all->term = led_term;
+    hf_sql_writers_unsettle(all);
+    free_idle(all);
+    HF_LIST_EACH (struct hf_sql_writer, s, &all->active, in_all)
+        hf_sql_writer_break(s);
+}
+
+/* ---- life --------------------------------------------------------------------------------------------- */
+
+struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
+                                           struct hf_versions *versions)
+{
+    struct hf_sql_writers *all = hf_calloc(1, sizeof *all);
+    struct hf_stats *stats = parts->stats;
+
+    all->parts = *parts;
+    all->limits = limits;
+    all->versions = versions;
+    hf_prng_seed(&all->prng, parts->seed);
+    all->idle_timer = (struct hf_timer){.data = all, .cb = trim_idle};
+    all->closer.name = "hf-sql-close";
+    all->writes_total = hf_stats_counter(stats, "sql_writes_total", NULL, "SQL requests that the leader has proposed");
+    all->reruns_total = hf_stats_counter(stats, "sql_reruns_total", NULL,
+                                         "SQL writes that ran again because an earlier one was not applied");
+    all->timeouts_total = hf_stats_counter(stats, "sql_transaction_timeouts_total", NULL,
+                                           "Open SQL transactions that were rolled back at a time limit");
+    all->ahead_total =
+        hf_stats_counter(stats, "sql_pages_ahead_total", NULL, "Pages of large SQL transactions that were sent ahead");
+    all->queue_gauge = hf_stats_gauge(stats, "sql_write_queue", NULL, "Unanswered SQL writes on the leader");
+    all->open_gauge =
+        hf_stats_gauge(stats, "sql_write_transactions", NULL, "1 while an open transaction holds the writer");
+    all->run_us = hf_stats_histogram(stats, "sql_write_us", NULL, "Time for which one SQL request uses the writer");
+    return all;
+}
+
+void hf_sql_writers_stop(struct hf_sql_writers *all)
+{
+    struct hf_env *env = all->parts.env;
+
+    all->is_stopped = true;
+    all->term = 0;
+    env->timer_stop(env, &all->idle_timer);
+    free_idle(all);
+    while (hf_list_pop(&all->thread_queue) != NULL)
+        continue;
+    HF_LIST_EACH (struct hf_sql_writer, s, &all->active, in_all)
+        hf_sql_writer_stop(s);
+    HF_LIST_EACH (struct hf_sql_writer, s, &all->active, in_all) {
+        struct hf_executor *thread = s->thread;
+
+        s->thread = NULL;
+        if (thread != NULL)
+            env->executor_close(env, thread);
+        hf_engine_free(s->job.engine);
+        s->job.engine = NULL;
+    }
+    while (all->n_spare_threads != 0)
+        env->executor_close(env, all->spare_threads[--all->n_spare_threads]);
+    hf_worker_close(&all->closer);
+}
+
+void hf_sql_writers_close(struct hf_sql_writers *all)
+{
+    HF_LIST_EACH_SAFE (struct hf_sql_writer, s, &all->active, in_all)
+        free_writer(s);
+    hf_table_free(&all->by_name);
+    hf_free(all);
+}
