@@ -2,7 +2,7 @@
  * tests. See bench.h. */
 #include "bench/bench.h"
 #include "base/mem.h"
-#include "tool/options.h"
+#include "tool/sql_database.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -63,6 +63,7 @@ static void print_help(void)
            "  -d BYTES                    size of the values, which are random letters (100)\n"
            "      --seed NUMBER           make the keys and values reproducible\n"
            "      --no-prepare            do not create the keys and tables that tests need\n"
+           "      --sql-database NAME     run SQL.EXEC and SQL.QUERY in this database, which must exist\n"
            "      --hrana                 send SQL.EXEC and SQL.QUERY by HTTP to the servers' sql-listen, as libSQL's\n"
            "                              clients do; the default tests are then those of the type sql\n\n"
            "Load and duration:\n"
@@ -142,6 +143,7 @@ static int read_options(struct hf_tool *tool, struct options *o, int argc, char 
         {"-d", .number = &o->plan.data_size, .low = 0, .high = DATA_MAX},
         {"--seed", .number = &o->plan.seed, .low = 1, .high = REQUESTS_MAX},
         {"--no-prepare", .flag = &is_unprepared},
+        HF_SQL_DATABASE_OPTION(tool),
         {"--hrana", .flag = &o->is_hrana},
         {"-c", .number = &o->clients, .low = 1, .high = CLIENTS_MAX},
         {"-P", .number = &o->pipeline, .low = 1, .high = PIPELINE_MAX},
@@ -218,10 +220,13 @@ static int run_load(struct side *side, struct hf_bench_load *load, bool is_first
     return code;
 }
 
-static void init_load(struct hf_bench_load *load, const struct hf_bench_plan *plan)
+static void init_load(struct hf_bench_load *load, const struct side *side)
 {
+    const struct hf_bench_plan *plan = &side->plan;
+
     hf_bench_load_init(load, plan->keys, &plan->distribution, plan->data_size, plan->seed);
     load->http_head = hf_buf_slice(&plan->http_head);
+    load->sql_database = hf_tool_is_named_database(side->tool.sql_database) ? side->tool.sql_database : NULL;
 }
 
 /* The command of the options. */
@@ -231,7 +236,7 @@ static int run_command(struct options *o, struct side *side)
     struct hf_bench_request *request;
     int code;
 
-    init_load(&load, &side->plan);
+    init_load(&load, side);
     request = hf_bench_load_add(&load, side->plan.name, 1);
     if (o->n_words == 1) { /* one word may hold a whole command */
         hf_bench_add_lines(request, side->plan.name);
@@ -259,7 +264,7 @@ static int run_tests(struct options *o, struct side *side, uint32_t first, uint3
     if (code != HF_TOOL_OK || hf_tool_is_stopped())
         return code;
     side->plan.name = o->mix ? o->mix : o->tests.at[first].test->name;
-    init_load(&load, &side->plan);
+    init_load(&load, side);
     for (uint32_t i = first; i < first + n; i++) {
         const struct hf_bench_test *test = o->tests.at[i].test;
 

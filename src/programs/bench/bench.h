@@ -71,6 +71,7 @@ struct hf_bench_request {
     uint32_t n_pieces;
     size_t data_size;
     struct hf_slice http_head;
+    const char *sql_database;
 };
 /* The session state of one connection. */
 struct hf_bench_session {
@@ -87,6 +88,7 @@ struct hf_bench_load {
     struct hf_buf letters; /* each value is a substring of data_size bytes */
     size_t data_size;
     struct hf_slice http_head; /* of the plan; empty = RESP */
+    const char *sql_database;  /* for the SQL commands that name none; NULL = default */
 };
 void hf_bench_load_init(struct hf_bench_load *load, uint64_t keys, const struct hf_bench_distribution *d,
                         size_t data_size, uint64_t seed);

@@ -2,6 +2,7 @@
  * bench.h. */
 #include "base/mem.h"
 #include "bench/bench.h"
+#include "tool/sql_database.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -63,9 +64,11 @@ static bool has_keys(const struct hf_tool *tool, const char *server, const char 
     return n_found + SAMPLES_MISS >= SAMPLES;
 }
 
-static bool run_sql(redisContext *link, const char *table, char *sql)
+static bool run_sql(const struct hf_tool *tool, redisContext *link, const char *table, char *sql)
 {
-    redisReply *reply = redisCommand(link, "SQL.EXEC %s", sql);
+    redisReply *reply = hf_tool_is_named_database(tool->sql_database)
+                            ? redisCommand(link, "SQL.EXEC DATABASE %s %s", tool->sql_database, sql)
+                            : redisCommand(link, "SQL.EXEC %s", sql);
     bool is_done = reply && reply->type != REDIS_REPLY_ERROR;
 
     if (!is_done)
@@ -89,10 +92,10 @@ static int fill_table(const struct hf_tool *tool, const char *server, const char
         n = FILL_SIZE_MAX / (size + 64);
         hf_tool_error("only %" PRIu64 " rows of %s are written: more would exceed 1 GiB", n, table);
     }
-    is_done =
-        run_sql(link, table, hf_asprintf("CREATE TABLE IF NOT EXISTS %s(id INTEGER PRIMARY KEY, data TEXT)", table));
+    is_done = run_sql(tool, link, table,
+                      hf_asprintf("CREATE TABLE IF NOT EXISTS %s(id INTEGER PRIMARY KEY, data TEXT)", table));
     for (uint64_t first = 0; first < n && is_done && !hf_tool_is_stopped(); first += step)
-        is_done = run_sql(link, table,
+        is_done = run_sql(tool, link, table,
                           hf_asprintf("WITH RECURSIVE n(i) AS (SELECT coalesce(max(id) + 1, 0) FROM %s UNION ALL "
                                       "SELECT i + 1 FROM n WHERE i < %" PRIu64 " LIMIT %" PRIu64 ") INSERT INTO %s "
                                       "SELECT i, substr(hex(randomblob(%" PRIu64 ")), 1, %" PRIu64 ") FROM n "

@@ -2,6 +2,7 @@
  * See bench.h. */
 #include "base/address.h"
 #include "bench/bench.h"
+#include "tool/sql_database.h"
 
 #include <netinet/in.h>
 #include <stdio.h>
@@ -62,6 +63,8 @@ bool hf_bench_hrana_prepare(const struct hf_tool *tool, struct hf_bench_servers 
         if (!use_port(tool, &servers->at[i]))
             return false;
     hf_buf_printf(head, "POST /");
+    if (hf_tool_is_named_database(tool->sql_database))
+        hf_buf_printf(head, "db/%s/", tool->sql_database);
     for (const char *p = level; p && *p; p++)
         hf_buf_put_u8(head, *p == ' ' ? '/' : (uint8_t)*p);
     hf_buf_printf(head, "%sv2/pipeline HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n",

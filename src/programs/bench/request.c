@@ -71,8 +71,11 @@ struct hf_bench_request *hf_bench_load_add(struct hf_bench_load *load, const cha
 {
     struct hf_bench_request *r = &load->requests[load->n++];
 
-    *r = (struct hf_bench_request){
-        .name = name, .weight = weight, .data_size = load->data_size, .http_head = load->http_head};
+    *r = (struct hf_bench_request){.name = name,
+                                   .weight = weight,
+                                   .data_size = load->data_size,
+                                   .http_head = load->http_head,
+                                   .sql_database = load->sql_database};
     load->weight += weight;
     return r;
 }
@@ -224,16 +227,29 @@ static void add_http(struct hf_bench_request *r, uint32_t n, char *const *words,
     hf_buf_free(&body);
 }
 
+static bool lacks_database(uint32_t n, char *const *words, const size_t *len)
+{
+    struct hf_slice name = hf_slice(words[0], len[0]);
+
+    return (hf_slice_is(name, "sql.exec") || hf_slice_is(name, "sql.query")) &&
+           !(n > 2 && hf_slice_is(hf_slice(words[1], len[1]), "database"));
+}
+
 void hf_bench_request_add(struct hf_bench_request *r, uint32_t n, char *const *words, const size_t *len)
 {
+    bool adds_database = r->sql_database && lacks_database(n, words, len);
+
     r->n_replies++;
     if (r->http_head.len > 0) {
         add_http(r, n, words, len);
         return;
     }
-    hf_buf_printf(text_at_end(r), "*%u\r\n", n);
-    for (uint32_t i = 0; i < n; i++)
+    hf_buf_printf(text_at_end(r), "*%u\r\n", adds_database ? n + 2 : n);
+    for (uint32_t i = 0; i < n; i++) {
         add_word(r, words[i], len[i]);
+        if (i == 0 && adds_database)
+            hf_buf_printf(text_at_end(r), "$8\r\nDATABASE\r\n$%zu\r\n%s\r\n", strlen(r->sql_database), r->sql_database);
+    }
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */

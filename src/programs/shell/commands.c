@@ -50,6 +50,63 @@ static bool list_schema(struct shell *sh, const char *pattern)
     return true;
 }
 
+static void print_database(void *data, const struct hf_tool_sql_database *database)
+{
+    (void)data;
+    printf("%s\n", database->name);
+}
+
+/* The listing may move to another node, which would lose a transaction. */
+static bool is_outside_transaction(struct shell *sh, const char *command)
+{
+    if (sh->session.stream.transaction != HF_SQL_AUTOCOMMIT)
+        shell_fail(sh, HF_TOOL_FAILED, sh->input->line, "%s is not allowed inside a transaction", command);
+    return sh->session.stream.transaction == HF_SQL_AUTOCOMMIT;
+}
+
+static bool list_databases(struct shell *sh, const char *pattern)
+{
+    struct hf_tool *tool = sh->session.tool;
+    int code = is_outside_transaction(sh, ".databases")
+                   ? hf_tool_list_sql_databases(tool, pattern ? pattern : "*", print_database, NULL)
+                   : HF_TOOL_OK;
+
+    if (code != HF_TOOL_OK)
+        shell_fail(sh, code, sh->input->line, "%s", tool->client.why);
+    return true;
+}
+
+static bool can_open(struct shell *sh, const char *name)
+{
+    struct hf_tool *tool = sh->session.tool;
+    struct hf_tool_request r = {0};
+    int code = HF_TOOL_OK;
+
+    hf_tool_add_sql(&r, name, WORDS(W("SQL.QUERY"), W("SELECT 1")));
+    if (hf_tool_send(tool, &r, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED)
+        shell_fail(sh, code = HF_TOOL_NO_SERVER, sh->input->line, "%s", tool->client.why);
+    else if (hf_tool_is_error(r.replies[0], NULL))
+        shell_fail(sh, code = HF_TOOL_FAILED, sh->input->line, "%s", r.replies[0]->str);
+    hf_tool_request_free(&r);
+    return code == HF_TOOL_OK;
+}
+
+static bool use_database(struct shell *sh, const char *name)
+{
+    struct session *s = &sh->session;
+
+    if (!name) {
+        printf("%s\n", s->tool->sql_database ? s->tool->sql_database : "default");
+    } else if (is_outside_transaction(sh, ".use") && can_open(sh, name)) {
+        snprintf(s->database, sizeof s->database, "%s", name);
+        s->tool->sql_database = s->database;
+        s->stream = (struct hf_sql_stream){0};
+    } else {
+        sh->is_stopping = true; /* even with .bail off, or the next statements would run in the wrong database */
+    }
+    return true;
+}
+
 static bool set_flag(bool *flag, const char *word)
 {
     bool is_on = word && strcasecmp(word, "on") == 0;
@@ -130,6 +187,8 @@ static const struct command {
     {".schema", "[PATTERN]", "print the CREATE statements", list_schema},
     {".indexes", "[TABLE]", "list the indexes", list_indexes},
     {".indices", "[TABLE]", NULL, list_indexes},
+    {".databases", "[GLOB]", "list the databases of the cluster", list_databases},
+    {".use", "[NAME]", "switch to another database, or print the current one", use_database},
     {".mode", "table|list|csv|json", "set the output format", set_mode},
     {".help", "", "list these commands", help},
     {".headers", "on|off", "print the column names in the formats list and csv", set_headers},

@@ -4,7 +4,7 @@
 #define HF_SHELL_SESSION_H
 
 #include "pipeline/pipeline.h"
-#include "tool/client.h"
+#include "tool/sql_database.h"
 
 #include <signal.h>
 
@@ -12,6 +12,7 @@ struct session {
     struct hf_tool *tool;
     const char *level; /* of reads; NULL = the server's default */
     struct hf_sql_stream stream;
+    char database[HF_TOOL_SQL_DATABASE_SIZE]; /* tool->sql_database points here after .use */
     /* private */
     struct hf_tool_request request;
 };

@@ -144,6 +144,7 @@ static void format_prompt(const struct shell *sh, char *out, size_t cap)
 {
     const struct hf_split *split = &sh->input->split;
     enum hf_sql_transaction transaction = sh->session.stream.transaction;
+    const char *database = sh->session.tool->sql_database;
 
     if (split->sql.len > 0 || split->closing)
         snprintf(out, cap, "%3s> ",
@@ -151,7 +152,7 @@ static void format_prompt(const struct shell *sh, char *out, size_t cap)
                  : split->closing      ? (char[]){(char)split->closing, 0}
                                        : "...");
     else
-        snprintf(out, cap, "sql%s> ",
+        snprintf(out, cap, "%s%s> ", hf_tool_is_named_database(database) ? database : "sql",
                  transaction == HF_SQL_AUTOCOMMIT ? ""
                  : transaction == HF_SQL_ABORTED  ? "(aborted)"
                                                   : "(TX)");
@@ -174,7 +175,7 @@ static void read_terminal(struct shell *sh)
     printf("holdfast " HF_VERSION ", connected to %s. Statements end with a semicolon; .help lists the commands.\n",
            sh->session.tool->link_server);
     while (!sh->is_quitting) {
-        char prompt[32];
+        char prompt[HF_TOOL_SQL_DATABASE_SIZE + 16];
 
         if (sh->is_stopping || session_is_interrupted)
             hf_split_reset(&sh->input->split);

@@ -151,7 +151,7 @@ int hf_tool_check(struct hf_tool *tool, int argc, char **argv)
     char lost[LOST_BYTES] = "";
     int code;
 
-    if (!hf_targets_select(tool, argc, argv, print_help, &all, &code))
+    if (!hf_targets_select(tool, argc, argv, print_help, NULL, &all, &code))
         return code;
     run_checks(tool, &all, lost);
     print_results(&all, lost, tool->style == HF_TOOL_JSON);

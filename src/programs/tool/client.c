@@ -167,6 +167,13 @@ static bool learn_members(struct hf_tool *tool)
     return true;
 }
 
+void hf_tool_allow_long_replies(struct hf_tool *tool, uint32_t seconds)
+{
+    tool->client.long_reply_s = seconds;
+    if (tool->link && seconds != 0 && !tool->is_timeout_given)
+        redisSetTimeout(tool->link, (struct timeval){.tv_sec = seconds});
+}
+
 /* Prepares the new connection in tool->link, if there is one, or closes it. */
 static bool set_up(struct hf_tool *tool, bool probes)
 {
@@ -174,8 +181,10 @@ static bool set_up(struct hf_tool *tool, bool probes)
 
     c->selected = 0;
     if (tool->link && (!probes || hf_tool_is_alive(tool, tool->link) || no_answer(tool)) &&
-        (!c->checks_cluster || (check_cluster(tool) && learn_members(tool))) && (!c->prepare || c->prepare(c->data)))
+        (!c->checks_cluster || (check_cluster(tool) && learn_members(tool))) && (!c->prepare || c->prepare(c->data))) {
+        hf_tool_allow_long_replies(tool, c->long_reply_s);
         return c->has_connected = true;
+    }
     hf_tool_disconnect(tool);
     return false;
 }

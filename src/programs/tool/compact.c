@@ -1,8 +1,7 @@
 /* compact.c: `holdfast compact`: runs VACUUM, compacts one member after the other (HF.COMPACT) and prints the
  * results. */
 #include "base/mem.h"
-#include "tool/client.h"
-#include "tool/options.h"
+#include "tool/sql_database.h"
 #include "tool/targets.h"
 
 #include <inttypes.h>
@@ -21,12 +20,13 @@ struct sizes {
 
 static void print_help(void)
 {
-    printf("usage: holdfast compact [--node HOST:PORT] [--quiet] [options]\n\n"
+    printf("usage: holdfast compact [--node HOST:PORT] [--sql-database NAME] [--quiet] [options]\n\n"
            "Shrinks the database of each member to its live data, one member at a time, and erases all previously\n"
            "deleted data from its data directory. The members keep serving. Each needs free disk space for a copy\n"
            "of its live data. A member that is down will need a copy of the state when it returns, and must be\n"
-           "compacted then. If the cluster has SQL tables, VACUUM runs first.\n\n"
+           "compacted then. VACUUM runs first, in every SQL database that is not empty.\n\n"
            "      --node HOST:PORT        compact this node only\n"
+           "      --sql-database NAME     run VACUUM in this database only\n"
            "      --quiet                 do not show progress\n"
            "%s\n"
            "Exit status: 0 all members were compacted; 1 a member was not, or VACUUM failed; 2 invalid usage;\n"
@@ -36,13 +36,22 @@ static void print_help(void)
 
 /* ---- SQL tables ------------------------------------------------------------------------------------------ */
 
-static bool allow_for_vacuum(void *data)
-{
-    const struct hf_tool *tool = data;
+struct vacuum {
+    struct hf_tool *tool;
+    struct hf_tool_request request;
+    struct hf_buf names; /* of the databases, each with a zero byte */
+    uint64_t n;
+    bool has_failed, is_skipped, is_unavailable;
+};
 
-    if (!tool->is_timeout_given)
-        redisSetTimeout(tool->link, (struct timeval){.tv_sec = VACUUM_S});
-    return true;
+/* A user or a cluster that cannot run VACUUM can still compact the members. */
+static void report(struct vacuum *v, const char *what, const char *error)
+{
+    bool is_refused = strstr(error, "NOPERM") || strstr(error, "SQLITE_AUTH") || strstr(error, "feature level");
+
+    hf_tool_error("%s%s, so deleted rows of SQL tables may remain: %s", is_refused ? "warning: " : "", what, error);
+    v->is_skipped |= is_refused;
+    v->has_failed |= !is_refused;
 }
 
 static bool has_pages(const redisReply *result)
@@ -52,33 +61,85 @@ static bool has_pages(const redisReply *result)
     return count->type != REDIS_REPLY_INTEGER || count->integer != 0;
 }
 
-/* Returns "ok", "skipped" or "failed". A user or a cluster that cannot run VACUUM can still compact the members. */
-static const char *vacuum(struct hf_tool *tool)
+/* Returns NULL or an error. */
+static const char *run_sql(struct vacuum *v, const char *database, const char *command, const char *sql,
+                           unsigned repeat)
 {
-    struct hf_tool_request r = {0};
-    const char *result = "ok", *error = NULL;
-    bool is_answered;
+    hf_tool_add_sql(&v->request, database, WORDS(W(command), W(sql)));
+    v->is_unavailable = hf_tool_send(v->tool, &v->request, repeat) != HF_TOOL_ANSWERED;
+    if (v->is_unavailable)
+        return v->tool->client.why;
+    return hf_tool_is_error(v->request.replies[0], NULL) ? v->request.replies[0]->str : NULL;
+}
 
-    hf_tool_add(&r, WORDS(W("SQL.QUERY"), W("PRAGMA page_count")));
-    is_answered = hf_tool_send(tool, &r, HF_TOOL_NEVER) == HF_TOOL_ANSWERED;
-    if (is_answered && r.replies[0]->type != REDIS_REPLY_ERROR && has_pages(r.replies[0])) {
-        tool->client.prepare = allow_for_vacuum;
-        tool->client.data = tool;
-        (void)allow_for_vacuum(tool);
-        hf_tool_add(&r, WORDS(W("SQL.EXEC"), W("VACUUM")));
-        is_answered = hf_tool_send(tool, &r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED;
-    }
-    if (!is_answered || r.replies[0]->type == REDIS_REPLY_ERROR)
-        error = is_answered ? r.replies[0]->str : tool->client.why;
-    if (error && !strstr(error, "unknown command") && !strstr(error, "needs feature level 5")) { /* else no tables */
-        bool is_refused = strstr(error, "NOPERM") || strstr(error, "SQLITE_AUTH") || strstr(error, "feature level");
+static void vacuum_default(struct vacuum *v)
+{
+    const char *error = run_sql(v, NULL, "SQL.QUERY", "PRAGMA page_count", HF_TOOL_NEVER);
 
-        hf_tool_error("%sVACUUM did not complete, so deleted rows of SQL tables may remain: %s",
-                      is_refused ? "warning: " : "", error);
-        result = is_refused ? "skipped" : "failed";
+    hf_tool_allow_long_replies(v->tool, VACUUM_S);
+    if (!error && has_pages(v->request.replies[0]))
+        error = run_sql(v, NULL, "SQL.EXEC", "VACUUM", HF_TOOL_ALWAYS);
+    if (error && !strstr(error, "unknown command") && !strstr(error, "needs feature level 5")) /* else no tables */
+        report(v, "VACUUM did not complete", error);
+}
+
+static void vacuum_named(struct vacuum *v, const char *name)
+{
+    const char *error;
+    char what[192];
+
+    hf_tool_allow_long_replies(v->tool, VACUUM_S);
+    error = run_sql(v, name, "SQL.EXEC", "VACUUM", HF_TOOL_ALWAYS);
+    snprintf(what, sizeof what, "VACUUM did not complete in the database %s", name);
+    if (error && (v->tool->sql_database || !strstr(error, "NODATABASE"))) /* else it was dropped meanwhile */
+        report(v, what, error);
+}
+
+/* A database without free pages is not skipped, because its other pages can contain the remains of deleted rows. */
+static void add_database(void *data, const struct hf_tool_sql_database *database)
+{
+    struct vacuum *v = data;
+
+    if (database->bytes != 0 && hf_tool_is_named_database(database->name)) {
+        hf_buf_put(&v->names, database->name, strlen(database->name) + 1);
+        v->n++;
     }
-    hf_tool_request_free(&r);
-    return result;
+}
+
+static void vacuum_all_named(struct vacuum *v, bool is_quiet)
+{
+    const char *why = v->tool->client.why;
+    struct hf_tool_progress progress;
+    uint64_t n_done = 0;
+
+    if (hf_tool_list_sql_databases(v->tool, "*", add_database, v) != HF_TOOL_OK &&
+        strcmp(why, HF_TOOL_NO_NAMED_DATABASES) != 0 && !strstr(why, "feature level"))
+        report(v, "the named databases cannot be listed for VACUUM", why);
+    hf_tool_progress_begin(&progress, "vacuuming", v->n, false, is_quiet || v->n == 0);
+    progress.unit = "databases";
+    for (size_t at = 0; at < v->names.len && !v->is_unavailable; at += strlen((char *)v->names.data + at) + 1) {
+        vacuum_named(v, (char *)v->names.data + at);
+        hf_tool_progress_step(&progress, ++n_done);
+    }
+    hf_tool_progress_end(&progress);
+    if (n_done < v->n)
+        hf_tool_error("VACUUM was not attempted in %" PRIu64 " further databases", v->n - n_done);
+}
+
+/* Returns "ok", "skipped" or "failed". */
+static const char *vacuum(struct hf_tool *tool, bool is_quiet)
+{
+    struct vacuum v = {.tool = tool};
+
+    if (hf_tool_is_named_database(tool->sql_database))
+        vacuum_named(&v, tool->sql_database);
+    else
+        vacuum_default(&v);
+    if (!tool->sql_database && !v.is_unavailable)
+        vacuum_all_named(&v, is_quiet);
+    hf_tool_request_free(&v.request);
+    hf_buf_free(&v.names);
+    return v.has_failed ? "failed" : v.is_skipped ? "skipped" : "ok";
 }
 
 /* ---- members --------------------------------------------------------------------------------------------- */
@@ -159,14 +220,15 @@ static void print_line(const struct hf_target *t, const struct sizes *sizes)
 
 int hf_tool_compact(struct hf_tool *tool, int argc, char **argv)
 {
+    const struct hf_option database = HF_SQL_DATABASE_OPTION(tool);
     struct hf_targets all;
     struct hf_buf json = {0};
     const char *vacuumed;
     int code;
 
-    if (!hf_targets_select(tool, argc, argv, print_help, &all, &code))
+    if (!hf_targets_select(tool, argc, argv, print_help, &database, &all, &code))
         return code;
-    vacuumed = vacuum(tool);
+    vacuumed = vacuum(tool, all.is_quiet);
     for (size_t i = 0; i < all.n; i++) {
         struct sizes sizes = {0};
 

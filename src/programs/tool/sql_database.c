@@ -3,14 +3,19 @@
 
 #include <string.h>
 
-#define NAME_BYTES_MAX 128
+#define NAME_BYTES_MAX (HF_TOOL_SQL_DATABASE_SIZE - 1)
 #define ALPHANUMERIC   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
-bool hf_tool_check_sql_database(const char *name)
+static bool is_name(const char *name)
 {
     size_t n = strspn(name, ALPHANUMERIC "-_.");
 
-    if (strspn(name, ALPHANUMERIC) > 0 && name[n] == 0 && n <= NAME_BYTES_MAX)
+    return strspn(name, ALPHANUMERIC) > 0 && name[n] == 0 && n <= NAME_BYTES_MAX;
+}
+
+bool hf_tool_check_sql_database(const char *name)
+{
+    if (is_name(name))
         return true;
     return hf_tool_fail(false,
                         "the name of a SQL database has 1 to %d letters, digits, '-', '_' or '.', and begins with a "
@@ -41,4 +46,69 @@ void hf_tool_add_sql(struct hf_tool_request *r, const char *database, const stru
     }
     for (size_t i = 1; i < n; i++)
         hf_tool_put_word(&r->bytes, words[i]);
+}
+
+static const char *describe_error(const redisReply *reply)
+{
+    return hf_tool_is_error(reply, "ERR unknown command") ? HF_TOOL_NO_NAMED_DATABASES : reply->str;
+}
+
+/* Copies the name after which the next page begins to `after`, which is empty after the last page. */
+static int take_page(struct hf_tool *tool, const redisReply *reply, char *after, hf_tool_sql_database_cb cb, void *data)
+{
+    const redisReply *next = hf_tool_at(reply, 0), *page = hf_tool_at(reply, 1);
+
+    if (reply->type != REDIS_REPLY_ARRAY) {
+        snprintf(tool->client.why, sizeof tool->client.why, "%s",
+                 hf_tool_is_error(reply, NULL) ? describe_error(reply) : "the reply is malformed");
+        return HF_TOOL_FAILED;
+    }
+    snprintf(after, NAME_BYTES_MAX + 1, "%s", next->type == REDIS_REPLY_STRING ? next->str : "");
+    for (size_t i = 0; i < hf_tool_count(page); i++) {
+        const redisReply *map = hf_tool_at(page, i);
+        const struct hf_tool_sql_database database = {hf_tool_text(map, "name"), hf_tool_uint(map, "bytes"),
+                                                      hf_tool_uint(map, "max-bytes")};
+
+        if (is_name(database.name))
+            cb(data, &database);
+    }
+    return HF_TOOL_OK;
+}
+
+int hf_tool_list_sql_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data)
+{
+    struct hf_tool_request r = {0};
+    char after[NAME_BYTES_MAX + 1] = "";
+    int code;
+
+    do {
+        const struct hf_slice words[] = {W("SQL.DATABASE"), W("LIST"), W("MATCH"), W(pattern), W("AFTER"), W(after)};
+
+        hf_tool_add(&r, words, *after ? 6 : 4);
+        if (hf_tool_send(tool, &r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED)
+            code = take_page(tool, r.replies[0], after, cb, data);
+        else
+            code = r.exit == HF_TOOL_NO_SERVER ? HF_TOOL_NO_SERVER : HF_TOOL_FAILED;
+    } while (code == HF_TOOL_OK && *after);
+    hf_tool_request_free(&r);
+    return code;
+}
+
+int hf_tool_change_sql_database(struct hf_tool *tool, const struct hf_slice *words, size_t n)
+{
+    struct hf_tool_request r = {0};
+    enum hf_tool_outcome outcome;
+    int code = HF_TOOL_OK;
+
+    hf_tool_add(&r, words, n);
+    outcome = hf_tool_send(tool, &r, HF_TOOL_IF_NOT_EXECUTED);
+    if (outcome != HF_TOOL_ANSWERED && !*tool->client.why)
+        code = r.exit;
+    else if (outcome != HF_TOOL_ANSWERED)
+        hf_tool_fail_once(&code, r.exit, "%s%s", tool->client.why,
+                          outcome == HF_TOOL_MAYBE_EXECUTED ? "; the command may have been executed" : "");
+    else if (hf_tool_is_error(r.replies[0], NULL))
+        hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", describe_error(r.replies[0]));
+    hf_tool_request_free(&r);
+    return code;
 }

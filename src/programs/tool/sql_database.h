@@ -1,9 +1,12 @@
-/* sql_database.h: the option --sql-database, and commands for the database that it selects. */
+/* sql_database.h: the option --sql-database, and the commands that name or list SQL databases. */
 #ifndef HF_TOOL_SQL_DATABASE_H
 #define HF_TOOL_SQL_DATABASE_H
 
 #include "tool/client.h"
 #include "tool/options.h"
+
+#define HF_TOOL_SQL_DATABASE_SIZE  129 /* the longest name and a zero byte */
+#define HF_TOOL_NO_NAMED_DATABASES "this server has no named SQL databases: upgrade it"
 
 /* Sets tool->sql_database. */
 #define HF_SQL_DATABASE_OPTION(tool)                                                                                   \
@@ -20,5 +23,16 @@ bool hf_tool_is_named_database(const char *database);
 /* Adds SQL.EXEC, SQL.QUERY or SQL.RUN for a database. The default one is not named, because release 0.3.0 has no
  * other. */
 void hf_tool_add_sql(struct hf_tool_request *r, const char *database, const struct hf_slice *words, size_t n);
+
+struct hf_tool_sql_database {
+    const char *name;
+    uint64_t bytes, max_bytes; /* 0 = it has no limit of its own */
+};
+typedef void (*hf_tool_sql_database_cb)(void *data, const struct hf_tool_sql_database *database);
+/* Visits the databases that match a glob, in the order of their names. The callback may use the tool. Returns the exit
+ * code; tool->client.why then has the cause, unless hf_tool_open has printed it. */
+int hf_tool_list_sql_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data);
+/* Runs a subcommand of SQL.DATABASE at most once. Returns the exit code, and has printed any error. */
+int hf_tool_change_sql_database(struct hf_tool *tool, const struct hf_slice *words, size_t n);
 
 #endif

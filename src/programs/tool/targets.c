@@ -3,7 +3,6 @@
 
 #include "base/json.h"
 #include "base/mem.h"
-#include "tool/options.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -42,11 +41,12 @@ static int list_members(struct hf_tool *tool, bool is_self_only, struct hf_targe
     return HF_TOOL_OK;
 }
 
-bool hf_targets_select(struct hf_tool *tool, int argc, char **argv, void (*help)(void), struct hf_targets *out,
-                       int *code)
+bool hf_targets_select(struct hf_tool *tool, int argc, char **argv, void (*help)(void), const struct hf_option *extra,
+                       struct hf_targets *out, int *code)
 {
     const char *node = NULL;
-    const struct hf_option options[] = {{"--node", .text = &node}, {"--quiet", .flag = &out->is_quiet}, {0}};
+    const struct hf_option options[] = {
+        {"--node", .text = &node}, {"--quiet", .flag = &out->is_quiet}, extra ? *extra : (struct hf_option){0}, {0}};
 
     *out = (struct hf_targets){0};
     if (!hf_options_parse(tool, options, argc, argv, help, NULL, 0, code))

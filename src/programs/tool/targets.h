@@ -2,7 +2,7 @@
 #ifndef HF_TOOL_TARGETS_H
 #define HF_TOOL_TARGETS_H
 
-#include "tool/tools.h"
+#include "tool/options.h"
 
 #define HF_TARGET_POLL_MS 100
 
@@ -18,10 +18,10 @@ struct hf_targets {
     bool is_quiet;
 };
 
-/* Parses the command line and lists the members that it selects. Returns false if the subcommand must exit with
- * *code. */
-bool hf_targets_select(struct hf_tool *tool, int argc, char **argv, void (*help)(void), struct hf_targets *out,
-                       int *code);
+/* Parses the command line and lists the members that it selects. `extra` is one more option, or NULL. Returns false if
+ * the subcommand must exit with *code. */
+bool hf_targets_select(struct hf_tool *tool, int argc, char **argv, void (*help)(void), const struct hf_option *extra,
+                       struct hf_targets *out, int *code);
 bool hf_targets_are_ok(const struct hf_targets *all);
 
 /* On failure, the target is finished as "unreachable". */

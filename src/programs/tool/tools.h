@@ -69,6 +69,7 @@ struct hf_tool_client {
     uint32_t n_learned;               /* members that follow the given servers in `servers` */
     uint32_t current;                 /* the index of the server that was tried last */
     bool has_connected;
+    uint32_t long_reply_s; /* see hf_tool_allow_long_replies */
 };
 
 struct hf_tool {
@@ -96,6 +97,7 @@ struct hf_tool {
 /* A subcommand: argv[0] is its name. Returns the exit code. */
 int hf_tool_cli(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_status(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_database(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_topic(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_produce(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_consume(struct hf_tool *tool, int argc, char **argv);
