@@ -3,6 +3,7 @@
 #ifndef HF_BASE_SQL_LIMITS_H
 #define HF_BASE_SQL_LIMITS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_sql_limits {
@@ -17,6 +18,7 @@ struct hf_sql_limits {
     uint64_t transaction_bytes; /* sql-transaction-bytes: the changes of one transaction to existing pages */
     uint64_t temporary_bytes;   /* sql-temp-bytes: the temporary files of one connection */
     uint64_t readers;           /* sql-readers: threads that run queries */
+    bool defers;                /* sql-begin deferred */
 };
 
 /* The defaults of the settings, for programs that have no configuration. */

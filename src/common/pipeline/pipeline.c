@@ -1,6 +1,6 @@
 /* pipeline.c: see pipeline.h.
  *
- *   request   u8 version, u8 flags, stream, steps until the end
+ *   request   u8 version, u8 flags, stream, a slice if it has HF_PIPELINE_RESUMES, steps until the end
  *   step      u8 kind, u8 omits_rows, and three slices: condition, text, arguments
  *   results   u8 version, stream, results until the end
  *   result    u8 status, and then nothing (skipped), code, u32 extended code and message (failed), or the fields below
@@ -176,6 +176,13 @@ void hf_pipeline_set_flags(uint8_t *pipeline, unsigned flags)
     pipeline[1] = (uint8_t)flags;
 }
 
+void hf_pipeline_put_resumed(struct hf_buf *out, const struct hf_pipeline *pipeline, struct hf_slice reads)
+{
+    hf_pipeline_begin(out, pipeline->flags | HF_PIPELINE_RESUMES, &pipeline->stream);
+    hf_buf_put_slice(out, reads);
+    hf_buf_put(out, pipeline->steps.p, hf_reader_left(&pipeline->steps));
+}
+
 void hf_step_put(struct hf_buf *out, const struct hf_step *step)
 {
     hf_buf_put_u8(out, (uint8_t)step->kind);
@@ -197,7 +204,7 @@ bool hf_step_next(struct hf_reader *steps, struct hf_step *step)
     return !steps->failed;
 }
 
-static const char *check_step(const struct hf_step *step, uint32_t index)
+const char *hf_step_fault(const struct hf_step *step, uint32_t index)
 {
     struct hf_reader condition = hf_reader(step->condition), args = hf_reader(step->args);
     struct hf_sql_value value;
@@ -219,11 +226,12 @@ const char *hf_pipeline_parse(struct hf_slice bytes, struct hf_pipeline *pipelin
 
     if (hf_read_u8(&r) != HF_PIPELINE_VERSION)
         return "the version of the pipeline is not supported";
-    pipeline->flags = read_up_to(&r, HF_PIPELINE_CLOSE | HF_PIPELINE_READ_ONLY);
+    pipeline->flags = read_up_to(&r, HF_PIPELINE_CLOSE | HF_PIPELINE_READ_ONLY | HF_PIPELINE_RESUMES);
     pipeline->stream = hf_sql_stream_read(&r);
+    pipeline->reads = pipeline->flags & HF_PIPELINE_RESUMES ? hf_read_slice(&r) : hf_slice(NULL, 0);
     pipeline->steps = r;
     for (pipeline->count = 0; hf_step_next(&r, &step); pipeline->count++) {
-        const char *fault = check_step(&step, pipeline->count);
+        const char *fault = hf_step_fault(&step, pipeline->count);
 
         if (fault != NULL)
             return fault;

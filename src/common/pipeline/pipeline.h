@@ -35,8 +35,8 @@ struct hf_sql_value hf_sql_value_read(struct hf_reader *r);
 
 enum hf_sql_transaction {
     HF_SQL_AUTOCOMMIT,
-    HF_SQL_OPEN_WRITE, /* holds the leader's writer */
-    HF_SQL_OPEN_READ,  /* BEGIN TRANSACTION READONLY: holds a snapshot */
+    HF_SQL_OPEN_WRITE, /* on the leader; it holds the writer, unless it has been deferred */
+    HF_SQL_OPEN_READ,  /* BEGIN TRANSACTION READONLY, or a deferred transaction: holds a snapshot */
     HF_SQL_ABORTED,    /* rolled back by the server: statements fail until ROLLBACK, and COMMIT fails */
 };
 
@@ -49,6 +49,11 @@ struct hf_sql_stream {
     bool foreign_keys_off;
     int64_t last_rowid, changes, total_changes;
 };
+
+/* A bit of `turn` in HF_SQL_OPEN_READ: the next request chooses the snapshot, because the transaction has not read. */
+#define HF_SQL_TURN_UNREAD (UINT64_C(1) << 63)
+/* The `turn` in HF_SQL_ABORTED after a conflict, whose error the following statements repeat. */
+#define HF_SQL_TURN_CONFLICT UINT64_MAX
 
 #define HF_SQL_STREAM_BYTES 50
 void hf_sql_stream_put(struct hf_buf *out, const struct hf_sql_stream *stream);
@@ -91,11 +96,13 @@ bool hf_condition_holds(struct hf_slice condition, const uint8_t *statuses, bool
 enum {
     HF_PIPELINE_CLOSE = 1,     /* the stream ends after the steps: an open transaction is rolled back */
     HF_PIPELINE_READ_ONLY = 2, /* a statement that would write fails with SQLITE_READONLY */
+    HF_PIPELINE_RESUMES = 4,   /* it has `reads`. Only nodes set this, from HF_LEVEL_DEFERRED on */
 };
 
 struct hf_pipeline {
     unsigned flags;
     struct hf_sql_stream stream;
+    struct hf_slice reads; /* of a deferred transaction that continues on another engine; not validated */
     uint32_t count;
     struct hf_reader steps; /* for hf_step_next; copy it to read the steps again */
 };
@@ -108,6 +115,10 @@ void hf_step_put(struct hf_buf *out, const struct hf_step *step);
 /* Returns NULL, or a constant text that describes the fault. */
 HF_MUST_CHECK const char *hf_pipeline_parse(struct hf_slice bytes, struct hf_pipeline *pipeline);
 bool hf_step_next(struct hf_reader *steps, struct hf_step *step);
+/* Like hf_pipeline_parse, for one step that has this index. */
+HF_MUST_CHECK const char *hf_step_fault(const struct hf_step *step, uint32_t index);
+/* Appends a copy of a request, with these reads. */
+void hf_pipeline_put_resumed(struct hf_buf *out, const struct hf_pipeline *pipeline, struct hf_slice reads);
 
 /* ---- results ----------------------------------------------------------------------------------------- */
 

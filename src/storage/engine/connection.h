@@ -3,6 +3,7 @@
 #define HF_ENGINE_CONNECTION_H
 
 #include "engine/memory.h"
+#include "engine/reads.h"
 #include "engine/statement.h"
 #include "engine/vfs.h"
 #include "pipeline/summary.h"
@@ -25,6 +26,7 @@ struct hf_engine {
     bool is_unreadable;
     uint64_t last_schema_change;
     enum hf_engine_pragma pragma;
+    struct reads reads;
 
     /* The connection; db is NULL while there is none. */
     sqlite3 *db;
@@ -46,7 +48,7 @@ struct hf_engine {
     enum interruption interruption;
     bool has_called_interrupt; /* sqlite3_interrupt, during the statement */
     bool has_begun_commit;     /* likewise. An interruption could now report a committed statement as failed */
-    bool wants_vacuum;
+    bool wants_vacuum, has_conflict;
     struct budget budget;
 };
 

@@ -159,6 +159,8 @@ static int open_connection(struct hf_engine *e)
     if (rc == SQLITE_OK)
         rc = commands_attach(e->commands, e->db);
     if (rc == SQLITE_OK)
+        rc = reads_add_functions(&e->reads, e->db);
+    if (rc == SQLITE_OK)
         rc = sqlite3_create_function(e->db, "changes", 0, flags, e, function_changes, NULL, NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_create_function(e->db, "total_changes", 0, flags, e, function_total_changes, NULL, NULL);
@@ -288,6 +290,7 @@ void hf_engine_free(struct hf_engine *e)
     hf_engine_end_vacuum(e);
     vfs_unregister(&e->vfs);
     commands_free(e->commands);
+    hf_buf_free(&e->reads.list);
     hf_free(e->space.dir);
     hf_free(e);
 }
@@ -450,6 +453,11 @@ void hf_engine_shrink(struct hf_engine *e)
 uint64_t hf_engine_overlay_bytes(const struct hf_engine *e)
 {
     return e->overlay.pages * HF_PAGE_SIZE;
+}
+
+bool hf_engine_has_conflict(const struct hf_engine *e)
+{
+    return e->has_conflict;
 }
 
 bool hf_engine_wants_vacuum(const struct hf_engine *e)

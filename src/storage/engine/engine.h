@@ -93,7 +93,7 @@ enum hf_engine_status {
     /* should_stop returned true. The results are complete: the remaining steps have failed with SQLITE_INTERRUPT. */
     HF_ENGINE_STOPPED,
     /* Only on a reader, which then appends no results and has no transaction: */
-    HF_ENGINE_NEEDS_WRITER, /* a step writes, or a transaction that may write stays open */
+    HF_ENGINE_NEEDS_WRITER, /* a step writes, or a transaction stays open that may write and is not deferred */
     HF_ENGINE_UNREADABLE,   /* this SQLite cannot parse the schema */
 };
 
@@ -101,7 +101,7 @@ enum hf_engine_status {
  *
  * If the request continues a transaction and the engine has none, the stream counts as HF_SQL_ABORTED. If it continues
  * none, one that the engine has is rolled back first. The caller must check that an open transaction is the stream's.
- * BEGIN TRANSACTION READONLY that stays open is HF_SQL_OPEN_READ on a reader, and HF_SQL_OPEN_WRITE on the writer. */
+ * A transaction that stays open is HF_SQL_OPEN_READ on a reader, and HF_SQL_OPEN_WRITE on the writer. */
 enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipeline *pipeline,
                                     const struct hf_engine_caller *caller, struct hf_buf *results);
 
@@ -119,6 +119,25 @@ bool hf_engine_in_transaction(const struct hf_engine *e);
 void hf_engine_rollback(struct hf_engine *e);
 /* Frees the cached pages and statements. An open transaction continues. */
 void hf_engine_shrink(struct hf_engine *e);
+
+/* ---- deferred transactions --------------------------------------------------------------------------- */
+
+/* A transaction that has only read, and did not begin with IMMEDIATE, EXCLUSIVE or READONLY, can move to another engine
+ * as the `reads` of its next request. That engine continues it if these statements return the same results there.
+ * Otherwise they fail with SQLITE_BUSY_SNAPSHOT. A reader begins such a transaction only with limits.defers.
+ *
+ * Beyond this size of its statements and their arguments, the transaction continues only on identical pages. With twice
+ * as much in savepoints, it needs the writer. */
+#define HF_ENGINE_READS_BYTES_MAX (1u << 20)
+
+enum hf_engine_deferral { HF_ENGINE_NOT_DEFERRABLE, HF_ENGINE_HAS_NOT_READ, HF_ENGINE_HAS_READ };
+/* Of the open transaction. */
+enum hf_engine_deferral hf_engine_deferral(const struct hf_engine *e);
+/* Appends the reads of the transaction that was open after the last run, or before it if that returned
+ * HF_ENGINE_NEEDS_WRITER. `sum` is that of the pages that it has read. Returns false if it cannot move. */
+bool hf_engine_save_reads(const struct hf_engine *e, struct hf_pages_sum sum, struct hf_buf *out);
+/* Reports whether the last run has failed a transaction because of its reads. */
+bool hf_engine_has_conflict(const struct hf_engine *e);
 
 /* ---- changes: only the writer ------------------------------------------------------------------------ */
 

@@ -19,6 +19,8 @@ struct run {
     size_t results_start, step_start;
     bool is_aborted; /* the server has rolled back the stream's transaction */
     bool needs_writer;
+    const char *conflict; /* the message, if its reads were the reason */
+    bool is_conflict_new; /* no statement has failed for it, so the transaction can still end as one that only read */
     /* The error of the current step; code is NULL if there is none. */
     const char *code;
     uint32_t extended_code;
@@ -304,6 +306,7 @@ static int execute(struct run *r, struct statement *s)
         r->needs_writer = true;
         return SQLITE_READONLY;
     }
+    e->reads.now.is_recording &= !writes;
     if (writes && s->kind == STATEMENT_OTHER &&
         e->open_summary.bytes.len + e->committed_summary.bytes.len > HF_SUMMARY_BYTES_MAX)
         return fail(r, SQLITE_TOOBIG, "the statements that change the schema exceed 64 MiB; split the work");
@@ -469,7 +472,7 @@ static void after_analyze(struct run *r, bool was_open)
 /* A client that does not know of the rollback would otherwise commit the rest of its transaction piecemeal. */
 static void run_aborted(struct run *r, struct statement *s)
 {
-    if (s->kind == STATEMENT_ROLLBACK) {
+    if (s->kind == STATEMENT_ROLLBACK || (s->kind == STATEMENT_COMMIT && r->is_conflict_new)) {
         /* An empty transaction lets the ROLLBACK run, so that SQLite checks its syntax and finds its end. */
         int rc = sqlite3_exec(r->e->db, "BEGIN", NULL, NULL, NULL);
 
@@ -479,6 +482,10 @@ static void run_aborted(struct run *r, struct statement *s)
             fail_as_sqlite(r, rc);
         hf_engine_rollback(r->e);
         r->is_aborted = r->code != NULL;
+    } else if (r->conflict != NULL) {
+        r->is_aborted = s->kind != STATEMENT_COMMIT;
+        r->e->has_conflict |= r->is_conflict_new;
+        fail(r, SQLITE_BUSY_SNAPSHOT, r->conflict);
     } else if (r->e->caller.timeout != NULL) {
         r->is_aborted = s->kind != STATEMENT_COMMIT;
         refuse(r, HF_SQL_TRANSACTION_TIMEOUT, r->e->caller.timeout);
@@ -488,6 +495,9 @@ static void run_aborted(struct run *r, struct statement *s)
     } else {
         refuse(r, HF_SQL_TRANSACTION_ABORTED, "the transaction was rolled back; statements fail until ROLLBACK");
     }
+    r->is_conflict_new = false;
+    if (!r->is_aborted)
+        r->conflict = NULL;
 }
 
 /* `sql` is the text before the statement was compiled. OR FAIL can fail, and yet change rows and commit. */
@@ -508,6 +518,22 @@ static void summarize(const struct run *r, const struct statement *s, struct hf_
     if (!hf_engine_in_transaction(e) &&
         (r->code == NULL ? s->kind != STATEMENT_ROLLBACK : e->has_begun_commit && e->vfs.message == NULL))
         hf_summary_move(&e->committed_summary, &e->open_summary);
+}
+
+/* `sql` is as for summarize. */
+static void note_read(const struct run *r, const struct statement *s, struct hf_slice sql, bool was_open)
+{
+    struct hf_slice result = hf_slice(r->out->data + r->step_start, r->out->len - r->step_start);
+
+    if (s->step->kind == HF_STEP_SEQUENCE && s->sql.len < sql.len)
+        sql.len -= s->sql.len;
+    reads_note(r->e, &(struct reads_statement){.step = s->step,
+                                               .sql = sql,
+                                               .kind = s->kind,
+                                               .was_open = was_open,
+                                               .has_written = (s->flags & HF_RESULT_READONLY) == 0,
+                                               .code = r->code,
+                                               .result = r->code != NULL ? hf_buf_slice(&r->message) : result});
 }
 
 static void run_statement(struct run *r, struct statement *s)
@@ -548,6 +574,7 @@ static void run_statement(struct run *r, struct statement *s)
         after_analyze(r, was_open);
     if (e->config.is_writer)
         summarize(r, s, sql, was_open);
+    note_read(r, s, sql, was_open);
 
     /* The result code does not show whether a transaction has ended: OR ROLLBACK, a limit or an interruption can roll
      * it back, and a deferred foreign key makes COMMIT fail without ending it. */
@@ -632,6 +659,28 @@ static void run_steps(struct run *r, const struct hf_pipeline *pipeline, bool is
         hf_free(statuses);
 }
 
+static void repeat_step(void *data, const struct hf_step *step)
+{
+    struct run *r = data;
+    size_t start = r->out->len;
+
+    (void)run_step(r, step);
+    r->step_start = start;
+    drop_step(r);
+}
+
+/* Continues a deferred transaction that began on another engine. */
+static void resume(struct run *r, struct hf_slice reads)
+{
+    unsigned flags = r->flags;
+
+    r->flags |= HF_PIPELINE_READ_ONLY;
+    r->is_aborted = false;
+    r->conflict = reads_resume(r->e, reads, repeat_step, r);
+    r->is_aborted = r->is_conflict_new = r->conflict != NULL;
+    r->flags = flags;
+}
+
 static enum hf_engine_status finish(struct run *r)
 {
     struct hf_engine *e = r->e;
@@ -645,10 +694,15 @@ static enum hf_engine_status finish(struct run *r)
         e->stream.transaction = r->is_aborted ? HF_SQL_ABORTED : HF_SQL_AUTOCOMMIT;
     else if (e->config.is_writer)
         e->stream.transaction = HF_SQL_OPEN_WRITE;
-    else if (e->is_read_transaction)
+    else if (e->is_read_transaction || e->reads.now.is_recording)
         e->stream.transaction = HF_SQL_OPEN_READ;
     else
         r->needs_writer = true;
+    if (r->is_aborted && r->conflict != NULL)
+        e->stream.turn = HF_SQL_TURN_CONFLICT;
+    else if (e->stream.turn == HF_SQL_TURN_CONFLICT)
+        e->stream.turn = 0;
+    reads_end_run(&e->reads, r->needs_writer);
     if (r->needs_writer) {
         hf_engine_rollback(e);
         r->out->len = r->results_start;
@@ -670,11 +724,14 @@ enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipelin
     e->caller = *caller;
     budget_begin(&e->budget, &caller->limits, e->config.is_writer);
     e->stream = pipeline->stream;
-    e->wants_vacuum = false;
+    e->wants_vacuum = e->has_conflict = false;
     e->interruption = NOT_INTERRUPTED;
     if (transaction == HF_SQL_AUTOCOMMIT || transaction == HF_SQL_ABORTED)
         hf_engine_rollback(e);
     r.is_aborted = transaction != HF_SQL_AUTOCOMMIT && !hf_engine_in_transaction(e);
+    if (transaction == HF_SQL_ABORTED && e->stream.turn == HF_SQL_TURN_CONFLICT)
+        r.conflict = READS_CONFLICT("of a conflict with another write");
+    reads_begin_run(e);
     e->vfs.message = NULL;
     rc = connection_enter(e);
     e->is_unreadable = rc == SQLITE_CORRUPT && e->vfs.message == NULL;
@@ -682,6 +739,8 @@ enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipelin
         fail_as_sqlite(&r, rc);
     if (rc == SQLITE_OK || e->config.is_writer || e->vfs.message != NULL) {
         hf_results_begin(results);
+        if (rc == SQLITE_OK && r.is_aborted && transaction != HF_SQL_ABORTED && pipeline->reads.len != 0)
+            resume(&r, pipeline->reads);
         run_steps(&r, pipeline, rc == SQLITE_OK);
         status = finish(&r);
     }

@@ -132,6 +132,7 @@ const char *run_steps(struct hf_engine *e, const struct hf_step *steps, size_t n
     for (size_t i = 0; i < n; i++)
         hf_step_put(&request, &steps[i]);
     ck_assert_ptr_null(hf_pipeline_parse(hf_buf_slice(&request), &pipeline));
+    pipeline.reads = fx.reads;
     fx.status = hf_engine_run(e, &pipeline, &fx.caller, &reply);
     fx.text.len = 0;
     if (fx.status == HF_ENGINE_DONE || fx.status == HF_ENGINE_STOPPED) {

@@ -25,6 +25,7 @@ struct fixture {
     struct hf_engine_caller caller;
     struct hf_sql_stream stream;
     unsigned flags;
+    struct hf_slice reads;        /* of the next request */
     enum hf_engine_status status; /* of the last run */
     struct hf_buf text, message;  /* its results, and its last error */
     uint64_t now_ms, tick_ms;     /* each reading of the clock advances it by tick_ms */
@@ -75,6 +76,7 @@ void add_interrupt_tests(Suite *suite);
 /* They must be the last, because preemption cannot be disabled. */
 void add_preemption_tests(Suite *suite);
 void add_random_tests(Suite *suite);
+void add_reads_tests(Suite *suite);
 void add_vacuum_tests(Suite *suite);
 
 #endif
