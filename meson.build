@@ -46,7 +46,7 @@ layers = {
   'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'libcurl', 'trace', 'batch', 'object', 'cipher',
     'archive', 'pipeline'],
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
-  'storage': ['disk', 'store', 'records', 'inspect', 'engine'],
+  'storage': ['disk', 'store', 'records', 'dialect', 'inspect', 'engine'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',
     'sql', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',

@@ -48,8 +48,9 @@ LAYERS = {
         "disk": "",
         "store": "disk",
         "records": "disk store",
-        "inspect": "batch disk pipeline records store",
-        "engine": "pipeline store",
+        "dialect": "pipeline",
+        "inspect": "batch dialect disk pipeline records store",
+        "engine": "dialect pipeline store",
     },
     "machine": {
         "rdb": "",
@@ -176,6 +177,7 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "storage",
+    "pcre2.h": "dialect",
     "xxhash.h": "archive storage snapshot types stream coord topic broker compactor quota redis kafka notify data "
                 "follow",
     "zstd.h": "archive batch data",

@@ -2,6 +2,7 @@
 #include "inspect/pages_db.h"
 
 #include "base/mem.h"
+#include "dialect/dialect.h"
 #include "inspect/pages_vfs.h"
 
 #include <stdio.h>
@@ -19,6 +20,8 @@ struct hf_pages_db *hf_pages_db_open(struct hf_store *store)
 
     pages_vfs_register(&db->vfs, hf_pages_snapshot(hf_store_pages(store)));
     db->status = sqlite3_open_v2(db->vfs.uri, &db->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL);
+    if (db->status == SQLITE_OK)
+        db->status = hf_dialect_add(db->db, NULL);
     if (db->status == SQLITE_OK)
         db->status = sqlite3_db_config(db->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
     if (db->status == SQLITE_OK)

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/open.h"
+#include "dialect/dialect.h"
 #include "store/settings.h"
 #include "store/verify.h"
 
@@ -106,6 +107,8 @@ static int open_database(struct hf_show *s, struct refusal *r)
 
     hf_free(uri);
     r->db = s->db;
+    if (rc == SQLITE_OK)
+        rc = hf_dialect_add(s->db, NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     if (rc == SQLITE_OK && s->wal_fd >= 0)

@@ -3,6 +3,7 @@
 #include "inspect/sqlite_file.h"
 
 #include "base/mem.h"
+#include "dialect/dialect.h"
 #include "disk/file.h"
 
 #include <stdio.h>
@@ -60,6 +61,8 @@ static int open_file(struct conversion *c, const char *path)
     sqlite3_close(c->r.db);
     rc = sqlite3_open_v2(uri, &c->r.db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, NULL);
     hf_free(uri);
+    if (rc == SQLITE_OK)
+        rc = hf_dialect_add(c->r.db, NULL);
     if (rc != SQLITE_OK)
         return fail(c, rc, "cannot open");
     sqlite3_busy_timeout(c->r.db, BUSY_MS);
