@@ -2,8 +2,8 @@
  * audit.h.
  *
  * The members of a line are, in this order and omitting empty ones: time, node, event, user, certificate, client,
- * client_id, command, result, error, reason, index, term, objects. All members before the objects have a limited
- * length, so they always fit into a line. */
+ * client_id, command, database, result, error, reason, index, term, objects. All members before the objects have a
+ * limited length, so they always fit into a line. */
 #include "audit/audit.h"
 
 #include "base/address.h"
@@ -20,6 +20,7 @@
 #define NAME_BYTES        255u
 #define CERTIFICATE_BYTES 128u
 #define OBJECT_BYTES      255u
+#define DATABASE_BYTES    128u
 #define ERROR_BYTES       32u
 
 /* Failed logins, and refusals: lines a second, and how many of them one source may have. */
@@ -140,6 +141,7 @@ static void put_head(struct hf_line *l, const struct hf_audit_event *e)
     put_number(l, "client_id", e->client.id);
     if (e->command != NULL)
         hf_line_put_member(l, "command", e->command);
+    put_member(l, "database", e->database, DATABASE_BYTES);
     put_result(l, e);
     if (e->reason != NULL)
         hf_line_put_member(l, "reason", e->reason);

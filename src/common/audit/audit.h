@@ -54,6 +54,7 @@ struct hf_audit_event {
     enum hf_audit_kind kind;
     struct hf_audit_client client;
     const char *command;            /* as in the command table: "acl|setuser" */
+    struct hf_slice database;       /* of an SQL statement, unless it is `default` */
     const struct hf_slice *objects; /* the affected settings, members, users, scripts or key */
     uint32_t n_objects, step;       /* uses objects[0], objects[step] and so on; step 0 means 1 */
     const char *reason;             /* the reason for a refusal, or the enclosing command */

@@ -14,11 +14,16 @@
 static void audit_refusal(const struct hf_audit_event *e, struct hf_slice message)
 {
     const uint8_t *quote = memchr(message.ptr, '"', message.len), *last = message.ptr + message.len - 1;
+    bool has_table = quote != NULL && quote < last;
+    struct hf_slice object = has_table ? hf_slice(quote + 1, (size_t)(last - quote - 1)) : message;
 
-    if (quote != NULL && quote < last)
-        hf_audit_denied(&e->client, e->command, "table", hf_slice(quote + 1, (size_t)(last - quote - 1)));
-    else
-        hf_audit_denied(&e->client, e->command, "statement", message);
+    hf_audit_write(&(struct hf_audit_event){.kind = HF_AUDIT_DENIED,
+                                            .client = e->client,
+                                            .command = e->command,
+                                            .database = e->database,
+                                            .objects = &object,
+                                            .n_objects = 1,
+                                            .reason = has_table ? "table" : "statement"});
 }
 
 static void audit_change(struct hf_audit_event e, const struct hf_ddl *ddl)
@@ -80,6 +85,8 @@ void client_audit_sql(const struct hf_audit_event *event, const struct hf_comman
     bool has_results = tag == HF_REPLY_BULK && hf_results_parse(text, &results) == NULL;
 
     e.command = command->name;
+    if (!hf_slice_eq(hf_sql_database_name(args), hf_slice_str(HF_SQL_DEFAULT_DATABASE)))
+        e.database = hf_sql_database_name(args);
     if (tag == HF_REPLY_ERROR && text.len > e.error.len)
         text = hf_slice(text.ptr + e.error.len + 1, text.len - e.error.len - 1);
     if (hf_sql_request(args, &scratch, &request, &none) && hf_pipeline_parse(request, &pipeline) == NULL) {

@@ -312,6 +312,25 @@ static bool matches_any_case(const struct acl_text *pattern, struct hf_slice tex
     return hf_glob_match(acl_slice(pattern), text, true);
 }
 
+/* The same for "{DATABASE}:...". Some head of the pattern must match the database exactly, since `acme` and `ACME` can
+ * belong to different users. A star at its end may also continue in the rest. */
+static bool matches_in_database(const struct acl_text *pattern, struct hf_slice text)
+{
+    size_t len = (size_t)((const uint8_t *)memchr(text.ptr, '}', text.len) - text.ptr) + 1;
+
+    if (!matches_any_case(pattern, text))
+        return false;
+    for (uint32_t n = 1; n <= pattern->len; n++) {
+        uint32_t rest = n - (pattern->ptr[n - 1] == '*');
+
+        if (hf_glob_match(hf_slice(pattern->ptr, n), hf_slice(text.ptr, len), false) &&
+            hf_glob_match(hf_slice(pattern->ptr + rest, pattern->len - rest), hf_slice(text.ptr + len, text.len - len),
+                          true))
+            return true;
+    }
+    return false;
+}
+
 static bool may_run_named(const struct acl_selector *s, const char *name)
 {
     static const struct hf_args no_args;
@@ -320,18 +339,22 @@ static bool may_run_named(const struct acl_selector *s, const char *name)
     return row != NULL && may_run(s, row, &no_args);
 }
 
-bool hf_acl_may_use_table(const struct hf_acl_user *u, const char *table, enum hf_sql_access access)
+bool hf_acl_may_use_table(const struct hf_acl_user *u, struct hf_slice database, const char *table,
+                          enum hf_sql_access access)
 {
+    bool is_named = database.len != 0 && !hf_slice_eq(database, hf_slice_str("default"));
     bool is_read = access == HF_SQL_ACCESS_READ, may = false;
     struct hf_buf key = {0};
 
+    if (is_named)
+        hf_buf_printf(&key, "{%.*s}:", (int)database.len, (const char *)database.ptr);
     hf_buf_printf(&key, "%s:%s", access == HF_SQL_ACCESS_SCHEMA ? "schema" : "table", table);
     for (uint32_t i = 0; u != NULL && i < u->n && !may; i++) {
         const struct acl_selector *s = &u->selectors[i];
 
         may = (may_run_named(s, "sql.exec") || (is_read && may_run_named(s, "sql.query"))) &&
               may_use(s, (struct hf_resource){HF_RESOURCE_KEY, hf_buf_slice(&key)},
-                      is_read ? HF_ACCESS_READ : HF_ACCESS_WRITE, matches_any_case);
+                      is_read ? HF_ACCESS_READ : HF_ACCESS_WRITE, is_named ? matches_in_database : matches_any_case);
     }
     hf_buf_free(&key);
     return may;

@@ -377,18 +377,28 @@ bool hf_rights_may_write_some(const struct hf_rights_user *u, const struct hf_co
            (u->acl != NULL && command != NULL && acl_may_write_some(u->acl, command, prefix));
 }
 
+/* hf_sql_rights.user */
+struct sql_user {
+    struct hf_acl_user *acl; /* NULL: it was deleted */
+    struct hf_slice database;
+    char name[];
+};
+
 static bool allows_table(const struct hf_sql_rights *rights, const char *table, enum hf_sql_access access)
 {
-    return hf_acl_may_use_table(rights->user, table, access);
+    const struct sql_user *user = rights->user;
+
+    return hf_acl_may_use_table(user->acl, user->database, table, access);
 }
 
 static bool is_claimed(const struct hf_sql_rights *rights, const char *name, const char *table)
 {
     const struct owners *owners = rights->others;
+    struct hf_slice database = ((const struct sql_user *)rights->user)->database;
 
     for (uint32_t i = 0; i < owners->n; i++)
-        if (hf_acl_may_use_table(owners->at[i], name, HF_SQL_ACCESS_SCHEMA) &&
-            !hf_acl_may_use_table(owners->at[i], table, HF_SQL_ACCESS_SCHEMA))
+        if (hf_acl_may_use_table(owners->at[i], database, name, HF_SQL_ACCESS_SCHEMA) &&
+            !hf_acl_may_use_table(owners->at[i], database, table, HF_SQL_ACCESS_SCHEMA))
             return true;
     return false;
 }
@@ -396,10 +406,12 @@ static bool is_claimed(const struct hf_sql_rights *rights, const char *name, con
 static struct owners *hold_owners(struct hf_rights *r)
 {
     if (r->owners == NULL) {
+        const struct hf_command *exec = hf_command_find(hf_slice_str("sql.exec"));
+
         r->owners = hf_calloc(1, sizeof *r->owners + r->users.n * sizeof(struct hf_acl_user *));
         r->owners->n_holders = 1;
         for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link)) {
-            if (!hf_rights_may_write_some(u, hf_command_find(hf_slice_str("sql.exec")), "schema:"))
+            if (!hf_rights_may_write_some(u, exec, "schema:") && !hf_rights_may_write_some(u, exec, "{"))
                 continue;
             u->acl->n_borrowers++;
             r->owners->at[r->owners->n++] = u->acl;
@@ -409,19 +421,28 @@ static struct owners *hold_owners(struct hf_rights *r)
     return r->owners;
 }
 
-struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u)
+struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u, struct hf_slice database)
 {
+    struct sql_user *user;
+
     if (u == NULL || u->may_all)
         return (struct hf_sql_rights){0};
+    user = hf_malloc(sizeof *user + database.len);
+    user->acl = u->acl;
+    user->database = hf_slice(memcpy(user->name, database.ptr, database.len), database.len);
     if (u->acl == NULL)
-        return (struct hf_sql_rights){.allows = allows_table, .user = hf_acl_user_new(), .id = UINT64_MAX};
+        return (struct hf_sql_rights){.allows = allows_table, .user = user, .id = UINT64_MAX};
     u->acl->n_borrowers++;
-    return (struct hf_sql_rights){allows_table, u->acl, u->changed, is_claimed, hold_owners(u->all)};
+    return (struct hf_sql_rights){allows_table, user, u->changed, is_claimed, hold_owners(u->all)};
 }
 
 void hf_rights_release_sql(struct hf_sql_rights *rights)
 {
-    hf_acl_user_free(rights->user);
+    struct sql_user *user = rights->user;
+
+    if (user != NULL)
+        hf_acl_user_free(user->acl);
+    hf_free(user);
     release_owners(rights->others);
     *rights = (struct hf_sql_rights){0};
 }

@@ -89,9 +89,9 @@ bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *co
  * user may do everything. */
 bool hf_rights_may_write_some(const struct hf_rights_user *u, const struct hf_command *command, const char *prefix);
 
-/* Returns the user's current permissions on SQL tables, which later changes of the user do not affect. A NULL user may
- * do everything. Until they are released, any thread may use them. */
-struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u);
+/* Returns the user's current permissions on the tables of a database, which later changes of the user do not affect. A
+ * NULL user may do everything. Until they are released, any thread may use them. */
+struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u, struct hf_slice database);
 void hf_rights_release_sql(struct hf_sql_rights *rights);
 
 #endif

@@ -6,7 +6,10 @@
 #include "command/rows.h"
 #include "sql/ops.h"
 
-#define ERR_PLACE "ERR SQL can not be used here"
+#include <stdio.h>
+
+#define NAME_BYTES_MAX 128
+#define ERR_PLACE      "ERR SQL can not be used here"
 
 /* Only a statement inside another command is proposed in a form that derives from this plan. */
 static int plan_statement(struct hf_plan *plan, const struct hf_args *args)
@@ -45,6 +48,19 @@ static void read_nothing(struct hf_read_ctx *cx, const struct hf_args *args, str
     hf_reply_error(out, ERR_PLACE);
 }
 
+/* Any use of a named database needs read or write access to this key. The tables are checked by the engine. */
+static void visit_database(const struct hf_args *args, const struct hf_inside *inside)
+{
+    static _Thread_local char key[sizeof "{}:database" + NAME_BYTES_MAX]; /* a refusal borrows it */
+    struct hf_slice name = hf_sql_database_name(args);
+    int len = name.len < NAME_BYTES_MAX ? (int)name.len : NAME_BYTES_MAX; /* no database has a longer one */
+
+    if (inside->on_key == NULL || hf_slice_eq(name, hf_slice_str(HF_SQL_DEFAULT_DATABASE)))
+        return;
+    snprintf(key, sizeof key, "{%.*s}:database", len, (const char *)name.ptr);
+    (void)inside->on_key(inside->data, hf_slice_str(key), false, 0);
+}
+
 #define DATABASE "[DATABASE name:string] "
 #define ARGS     "[TYPES letters:string] statement:string [argument:string...]"
 
@@ -57,6 +73,7 @@ const struct hf_command hf_commands_sql[] = {
         .flags = HF_CMD_WRITE | HF_CMD_SQL,
         .audit = {.kind = HF_AUDIT_SCHEMA},
         .plan = plan_statement,
+        .visit = visit_database,
         .apply = apply_nothing,
         HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement",
                DATABASE "[CHANGES rows:integer | MINCHANGES rows:integer] " ARGS,
@@ -71,6 +88,7 @@ const struct hf_command hf_commands_sql[] = {
         .flags = HF_CMD_READ | HF_CMD_SQL,
         .audit = {.kind = HF_AUDIT_SCHEMA},
         .plan = plan_statement,
+        .visit = visit_database,
         .read = read_nothing,
         HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement", DATABASE ARGS,
                "Like SQL.EXEC, for a statement that only reads. It runs on the client's node, at the read level of the "
@@ -84,6 +102,7 @@ const struct hf_command hf_commands_sql[] = {
         .stands_for = "sql.query",
         .audit = {.kind = HF_AUDIT_SCHEMA},
         .plan = plan_statement,
+        .visit = visit_database,
         .read = read_nothing,
         .seems_to_read = sql_seems_to_read,
         HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statements", DATABASE "pipeline:string",

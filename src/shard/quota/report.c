@@ -36,7 +36,7 @@ static bool may_see(const struct hf_rights_user *user, bool is_table, struct hf_
     if (user->acl == NULL)
         return false;
     key = hf_asprintf("%s%.*s", is_table ? "" : "topic:", (int)name.len, (const char *)name.ptr);
-    may = is_table ? hf_acl_may_use_table(user->acl, key, HF_SQL_ACCESS_READ)
+    may = is_table ? hf_acl_may_use_table(user->acl, hf_slice_str("default"), key, HF_SQL_ACCESS_READ)
                    : hf_acl_may_read(user->acl, hf_slice_str(key));
     hf_free(key);
     return may;

@@ -1,10 +1,12 @@
-/* migrations.c: the setting has one line for each user, the latest first: the checksum of the name, the log time of the
- * pragma, and 1 while it is in force. See migrations.h. */
+/* migrations.c: the setting has one line for each user and database, the latest first: the checksum of their names, the
+ * log time of the pragma, and 1 while it is in force. See migrations.h. */
 #include "tables/migrations.h"
 
 #include "base/assert.h"
+#include "base/mem.h"
 #include "base/util.h"
 #include "command/hidden.h"
+#include "sql/sql.h"
 
 #include <inttypes.h>
 
@@ -17,11 +19,27 @@ struct record {
     int64_t user, since_ms, is_in_force;
 };
 
-static int64_t key_of(const struct hf_rights_user *user)
+static bool is_default(struct hf_slice database)
+{
+    return hf_slice_eq(database, hf_slice_str(HF_SQL_DEFAULT_DATABASE));
+}
+
+static int64_t key_of(const struct hf_rights_user *user, struct hf_slice database)
 {
     struct hf_slice name = user != NULL ? hf_rights_name(user) : hf_slice_str("default");
+    uint32_t key = hf_crc32c(0, name.ptr, name.len);
 
-    return hf_crc32c(0, name.ptr, name.len);
+    return is_default(database) ? key : hf_crc32c(hf_crc32c(key, "", 1), database.ptr, database.len);
+}
+
+static bool may_migrate(const struct hf_rights_user *user, struct hf_slice database)
+{
+    char *prefix = is_default(database) ? hf_strdup("schema:")
+                                        : hf_asprintf("{%.*s}:schema:", (int)database.len, (const char *)database.ptr);
+    bool may = hf_rights_may_write_some(user, hf_command_find(hf_slice_str("sql.exec")), prefix);
+
+    hf_free(prefix);
+    return may;
 }
 
 static struct hf_slice records_of(const struct hf_state *state)
@@ -56,38 +74,37 @@ static bool next_record(struct hf_slice *text, int64_t now_ms, struct record *r)
     return false;
 }
 
-static bool find_record(const struct hf_state *state, const struct hf_rights_user *user, int64_t now_ms,
-                        struct record *r)
+static bool find_record(const struct hf_state *state, const struct hf_rights_user *user, struct hf_slice database,
+                        int64_t now_ms, struct record *r)
 {
     for (struct hf_slice text = records_of(state); next_record(&text, now_ms, r);)
-        if (r->user == key_of(user))
+        if (r->user == key_of(user, database))
             return true;
     return false;
 }
 
 enum hf_engine_migration hf_migration_of(const struct hf_state *state, const struct hf_rights_user *user,
-                                         int64_t now_ms)
+                                         struct hf_slice database, int64_t now_ms)
 {
     struct record r;
 
     if (hf_state_level(state) < HF_LEVEL_PRAGMAS) /* no pragma is recorded */
         return HF_ENGINE_MAY_MIGRATE;
-    if (!find_record(state, user, now_ms, &r))
+    if (!find_record(state, user, database, now_ms, &r))
         return HF_ENGINE_NO_MIGRATION;
     return r.is_in_force ? HF_ENGINE_MIGRATES : HF_ENGINE_MAY_MIGRATE;
 }
 
-bool hf_migration_changes(const struct hf_state *state, const struct hf_rights_user *user, enum hf_engine_pragma pragma,
-                          int64_t now_ms)
+bool hf_migration_changes(const struct hf_state *state, const struct hf_rights_user *user, struct hf_slice database,
+                          enum hf_engine_pragma pragma, int64_t now_ms)
 {
     struct record r;
 
-    if (pragma == HF_ENGINE_NO_PRAGMA || hf_state_level(state) < HF_LEVEL_PRAGMAS ||
-        !hf_rights_may_write_some(user, hf_command_find(hf_slice_str("sql.exec")), "schema:"))
+    if (pragma == HF_ENGINE_NO_PRAGMA || hf_state_level(state) < HF_LEVEL_PRAGMAS || !may_migrate(user, database))
         return false;
     if (pragma == HF_ENGINE_PRAGMA_OFF)
         return true;
-    if (!find_record(state, user, now_ms, &r))
+    if (!find_record(state, user, database, now_ms, &r))
         return pragma == HF_ENGINE_PRAGMA_USED;
     return pragma == HF_ENGINE_PRAGMA_ON ? r.is_in_force != 0 : !r.is_in_force && r.since_ms < now_ms - RENEW_MS;
 }
@@ -98,7 +115,7 @@ static void put_record(struct hf_buf *text, struct record r)
 }
 
 void hf_migration_plan(struct hf_plan *plan, const struct hf_state *state, const struct hf_rights_user *user,
-                       enum hf_engine_pragma pragma, int64_t now_ms)
+                       struct hf_slice database, enum hf_engine_pragma pragma, int64_t now_ms)
 {
     struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), hf_slice_str(SETTING), {0}};
     struct hf_slice others = records_of(state);
@@ -106,9 +123,9 @@ void hf_migration_plan(struct hf_plan *plan, const struct hf_state *state, const
     struct record r;
     int rc;
 
-    put_record(&text, (struct record){key_of(user), now_ms, pragma == HF_ENGINE_PRAGMA_OFF});
+    put_record(&text, (struct record){key_of(user, database), now_ms, pragma == HF_ENGINE_PRAGMA_OFF});
     while (text.len + LINE_BYTES_MAX <= HF_SETTING_VALUE_MAX && next_record(&others, now_ms, &r))
-        if (r.user != key_of(user))
+        if (r.user != key_of(user, database))
             put_record(&text, r);
     words[2] = hf_buf_slice(&text);
     rc = hf_command_plan(hf_command_internal(words[0]), plan, &(struct hf_args){words, 3});

@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "base/table.h"
 #include "base/util.h"
+#include "sql/sql.h"
 #include "tables/migrations.h"
 #include "tables/read_job.h"
 #include "tables/versions.h"
@@ -355,7 +356,7 @@ static void wait_for_state(struct hf_readers *r)
 
 static bool have_rights_changed(const struct hf_query *q)
 {
-    struct hf_sql_rights rights = hf_rights_hold_sql(q->req->user);
+    struct hf_sql_rights rights = hf_rights_hold_sql(q->req->user, hf_sql_database_name(&q->req->args));
     bool have_changed = rights.id != q->rights.id;
 
     hf_rights_release_sql(&rights);
@@ -370,7 +371,7 @@ static bool changes_migration(const struct reader *reader, const struct hf_query
 
     return q->pragma != HF_ENGINE_NO_PRAGMA && q->pragma != HF_ENGINE_PRAGMA_USED && q != reader->work.opener &&
            reader->transaction == NULL &&
-           hf_migration_changes(config->state, q->req->user, q->pragma,
+           hf_migration_changes(config->state, q->req->user, hf_sql_database_name(&q->req->args), q->pragma,
                                 hf_propose_cluster_clock(config->proposer, &term));
 }
 
@@ -522,8 +523,11 @@ static struct reader *find_idle(struct hf_readers *r, bool is_quick)
 
 static void add_query(struct reader *reader, struct line *line, struct hf_dispatch_req *req)
 {
-    reader->queries[reader->work.n++] = (struct hf_query){
-        .req = req, .owner = line, .is_canceled = &line->is_canceled, .rights = hf_rights_hold_sql(req->user)};
+    reader->queries[reader->work.n++] =
+        (struct hf_query){.req = req,
+                          .owner = line,
+                          .is_canceled = &line->is_canceled,
+                          .rights = hf_rights_hold_sql(req->user, hf_sql_database_name(&req->args))};
 }
 
 /* Returns the next line whose first request may run at the snapshot. Those that must wait move to `early`. */

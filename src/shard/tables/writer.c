@@ -377,11 +377,11 @@ static bool record_pragma(struct hf_sql_writer *s, const struct hf_write *w)
         return !s->is_recording;
     now_ms = hf_propose_clock_ms(s->all->parts.proposer);
     if (s->recorded_id == w->request.ahead_id ||
-        !hf_migration_changes(s->all->parts.state, w->req->user, pragma, now_ms))
+        !hf_migration_changes(s->all->parts.state, w->req->user, s->database, pragma, now_ms))
         return true;
     if (s->all->is_recording)
         return false;
-    hf_migration_plan(&plan, s->all->parts.state, w->req->user, pragma, now_ms);
+    hf_migration_plan(&plan, s->all->parts.state, w->req->user, s->database, pragma, now_ms);
     s->recording = (struct hf_propose_req){.data = s, .cb = on_recorded};
     s->is_recording = s->all->is_recording = hf_propose(s->all->parts.proposer, &s->recording, &plan) == 0;
     s->recorded_id = s->is_recording ? w->request.ahead_id : 0;
@@ -546,10 +546,10 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     request->turn = request->continues ? s->open.turn + 1 : 1;
     request->timeout = hf_open_timeout(s, &w->stream);
     request->ahead_id = hf_prng_next(&s->all->prng) | 1;
-    request->rights = hf_rights_hold_sql(w->req->user);
+    request->rights = hf_rights_hold_sql(w->req->user, s->database);
     request->may_see_all = hf_dispatch_may_see_all(w->req);
     request->migration =
-        hf_migration_of(s->all->parts.state, w->req->user, hf_propose_clock_ms(s->all->parts.proposer));
+        hf_migration_of(s->all->parts.state, w->req->user, s->database, hf_propose_clock_ms(s->all->parts.proposer));
     w->user_era = user_era(w);
     w->stage = HF_WRITE_RUNNING;
     s->job.requests[s->job.n++] = request;

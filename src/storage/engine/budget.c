@@ -6,7 +6,8 @@
 
 #define STEP_BYTES (UINT64_C(1) << 20)
 /* Enough for the page cache and a sort, so that ordinary requests never wait. */
-#define READER_UNCOUNTED_BYTES (UINT64_C(4) << 20)
+#define UNCOUNTED_BYTES (UINT64_C(4) << 20)
+/* For one writer at a time. */
 #define WRITER_UNCOUNTED_BYTES (UINT64_C(20) << 20)
 #define RESULT_COPIES          2 /* the results and the reply */
 #define POLL_NS                2000000
@@ -14,7 +15,7 @@
 static struct {
     pthread_mutex_t lock;
     uint64_t shared_bytes; /* in use */
-    bool has_large;
+    bool has_large, has_uncounted_writer;
     struct hf_list waiters;
 } node = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -25,7 +26,24 @@ void budget_begin(struct budget *b, const struct hf_sql_limits *limits, bool is_
 
     b->large_bytes = largest < total - total / 8 ? largest : total - total / 8;
     b->shared_bytes = total - b->large_bytes;
-    b->uncounted_bytes = is_writer ? WRITER_UNCOUNTED_BYTES : READER_UNCOUNTED_BYTES;
+    b->is_writer = is_writer;
+    if (b->uncounted_bytes == 0)
+        b->uncounted_bytes = UNCOUNTED_BYTES;
+}
+
+static void adjust_uncounted(struct budget *b, uint64_t bytes)
+{
+    bool has_more = b->uncounted_bytes == WRITER_UNCOUNTED_BYTES;
+    bool wants_more = b->is_writer && bytes > (has_more ? 0 : UNCOUNTED_BYTES + b->granted_bytes);
+
+    if (has_more == wants_more)
+        return;
+    pthread_mutex_lock(&node.lock);
+    if (has_more || !node.has_uncounted_writer) {
+        node.has_uncounted_writer = wants_more;
+        b->uncounted_bytes = wants_more ? WRITER_UNCOUNTED_BYTES : UNCOUNTED_BYTES;
+    }
+    pthread_mutex_unlock(&node.lock);
 }
 
 /* Only the first waiter may take the large part, so that no waiter starves. */
@@ -69,9 +87,11 @@ static bool grant(struct budget *b, uint64_t bytes)
 static bool cover(struct budget *b, uint64_t statement_bytes, uint64_t result_bytes)
 {
     uint64_t all = statement_bytes + RESULT_COPIES * result_bytes;
-    uint64_t counted = all > b->uncounted_bytes ? all - b->uncounted_bytes : 0;
-    uint64_t rounded = (counted + STEP_BYTES - 1) / STEP_BYTES * STEP_BYTES;
+    uint64_t counted, rounded;
 
+    adjust_uncounted(b, all);
+    counted = all > b->uncounted_bytes ? all - b->uncounted_bytes : 0;
+    rounded = (counted + STEP_BYTES - 1) / STEP_BYTES * STEP_BYTES;
     if (counted <= b->granted_bytes) {
         if (rounded + STEP_BYTES < b->granted_bytes)
             (void)grant(b, rounded);

@@ -26,7 +26,7 @@ struct budget {
     /* private */
     uint64_t shared_bytes, uncounted_bytes;
     uint64_t statement_bytes, result_bytes, granted_bytes;
-    bool is_large;
+    bool is_writer, is_large;
     struct hf_list_node in_waiters;
 };
 

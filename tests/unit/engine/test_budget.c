@@ -50,6 +50,26 @@ START_TEST(one_request_at_a_time_exceeds_the_shared_part)
 }
 END_TEST
 
+START_TEST(one_writer_at_a_time_has_more_uncounted_memory)
+{
+    struct hf_sql_limits limits = HF_SQL_LIMITS_DEFAULT;
+    struct budget large = new_budget(at_once), shared = large, a = large, b;
+
+    limits.total_bytes = 64 * MIB;
+    budget_begin(&a, &limits, true);
+    b = a;
+    ck_assert(budget_set_statement(&large, 60 * MIB) && budget_set_statement(&shared, 12 * MIB));
+    ck_assert(budget_set_statement(&a, 20 * MIB) && budget_set_statement(&b, 4 * MIB));
+    ck_assert(!budget_set_statement(&b, 5 * MIB));
+    budget_end_statement(&a, 0);
+    budget_end_statement(&b, 0);
+    ck_assert(budget_set_statement(&b, 20 * MIB));
+    budget_end_statement(&b, 0);
+    budget_end_statement(&shared, 0);
+    budget_end_statement(&large, 0);
+}
+END_TEST
+
 static atomic_uint_least64_t n_used;
 static atomic_bool has_failed;
 
@@ -118,6 +138,7 @@ void add_budget_tests(Suite *suite)
 
     tcase_add_checked_fixture(c, fixture_set_up, fixture_tear_down);
     tcase_set_timeout(c, 100);
+    tcase_add_test(c, one_writer_at_a_time_has_more_uncounted_memory);
     tcase_add_test(c, one_request_at_a_time_exceeds_the_shared_part);
     tcase_add_test(c, requests_that_all_grow_finish_within_the_total);
     tcase_add_test(c, a_statement_waits_until_its_timeout);

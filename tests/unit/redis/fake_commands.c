@@ -433,6 +433,11 @@ uint32_t hf_client_drop_fieldsets(struct hf_client *client)
 }
 
 /* This table has no SQL commands. */
+struct hf_slice hf_sql_database_name(const struct hf_args *args)
+{
+    return args->at[0];
+}
+
 bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct hf_slice *out, struct hf_reply *err)
 {
     (void)args;
