@@ -717,7 +717,8 @@ static void sql_change(struct hf_renderer *r, struct hf_slice summary, const str
 
     while (hf_pages_diff_next(&diffs, &number, &runs))
         n_pages++;
-    if (hf_pages_sum_eq(change->before, change->after.sum) && commands.len == 0)
+    /* A change without a summary fills free pages for a large transaction. */
+    if ((summary.len == 0 || hf_pages_sum_eq(change->before, change->after.sum)) && commands.len == 0)
         r->command.flags |= HF_RENDER_INTERNAL;
     r->in.failed = r->in.failed || diffs.failed;
     if (r->in.failed)

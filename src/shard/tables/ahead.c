@@ -1,10 +1,11 @@
-/* ahead.c: sends the new pages of a large transaction in entries of their own, so that no entry is large and other
- * commands pass between them. The transaction's command makes them visible. A series has a random id, so the pages of
- * an abandoned one never become part of the file. */
+/* ahead.c: sends the pages of a large transaction in entries of their own, so that no entry is large and other
+ * commands pass between them. The transaction's command makes them visible.
+ *
+ * Free pages that it has reused are written by ordinary changes, which do no harm if the transaction is abandoned. New
+ * pages follow as a series. That has a random id, so the pages of an abandoned one never become part of the file. */
 #include "base/mem.h"
 #include "tables/writer.h"
 
-#define PART_PAGES         256u
 #define PARTS_PROPOSED_MAX 2u
 
 static void on_part(struct hf_propose_req *proposal, enum hf_fate fate, struct hf_slice reply)
@@ -19,7 +20,19 @@ static void on_part(struct hf_propose_req *proposal, enum hf_fate fate, struct h
     hf_sql_writer_wake(s);
 }
 
-static void read_part(struct hf_job *job)
+static void read_reused(struct hf_job *job)
+{
+    struct hf_sql_writer *s = job->data;
+    struct hf_pages_sender *sender = &s->sender;
+    struct hf_sql_commit part = {0};
+
+    sender->error =
+        hf_engine_read_reused(s->job.engine, sender->number, sender->n_read - sender->n, &sender->pages, &part.change);
+    if (sender->error == 0)
+        hf_sql_plan_commit(&sender->plan, &part);
+}
+
+static void read_new(struct hf_job *job)
 {
     struct hf_sql_writer *s = job->data;
     struct hf_pages_sender *sender = &s->sender;
@@ -60,6 +73,8 @@ bool hf_ahead_send(struct hf_sql_writer *s, struct hf_write *w)
 {
     const struct hf_write_result *result = &w->request.result;
     struct hf_pages_sender *sender = &s->sender;
+    bool is_reused = sender->n_read < result->n_reused;
+    uint32_t n_left = (is_reused ? result->n_reused : result->n_ahead) - sender->n_read;
 
     /* The series continues the file, which an earlier write may still change. */
     if (s->is_busy || s->n_proposed != 0)
@@ -70,17 +85,17 @@ bool hf_ahead_send(struct hf_sql_writer *s, struct hf_write *w)
     }
     if (sender->plan.payload.len != 0 && (sender->n_proposed == PARTS_PROPOSED_MAX || !propose_part(s, w)))
         return false;
-    if (sender->n_read == result->n_ahead)
+    if (n_left == 0)
         return sender->n_proposed == 0;
     if (hf_sql_writer_take_thread(s) != 0)
         return false;
     sender->number = result->number;
     sender->id = w->request.ahead_id;
-    sender->first = result->first_ahead + sender->n_read;
-    sender->n = result->n_ahead - sender->n_read < PART_PAGES ? result->n_ahead - sender->n_read : PART_PAGES;
+    sender->first = is_reused ? 0 : result->first_ahead + sender->n_read - result->n_reused;
+    sender->n = n_left < HF_ENGINE_AHEAD_PAGES ? n_left : HF_ENGINE_AHEAD_PAGES;
     sender->before = result->before;
     sender->n_read += sender->n;
-    sender->job = (struct hf_job){.data = s, .run = read_part, .done = on_read};
+    sender->job = (struct hf_job){.data = s, .run = is_reused ? read_reused : read_new, .done = on_read};
     s->is_busy = true;
     s->pulse_ms = hf_sql_writer_now_ms(s);
     s->all->parts.env->executor_submit(s->all->parts.env, s->thread, &sender->job);

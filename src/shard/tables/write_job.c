@@ -140,12 +140,11 @@ static void plan_change(struct hf_write_job *job)
         return;
     result->is_conditional = change.commands.len != 0;
     result->grows = change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
-    if (change.n_ahead != 0) {
-        result->is_barrier = true;
-        result->first_ahead = change.n_pages_before + 1;
-        result->n_ahead = change.n_ahead;
-        change.pages.ahead_id = request->ahead_id;
-    }
+    result->n_ahead = change.n_reused + change.n_ahead;
+    result->n_reused = change.n_reused;
+    result->first_ahead = change.n_pages_before + 1;
+    result->is_barrier |= result->n_ahead != 0;
+    change.pages.ahead_id = change.n_ahead != 0 ? request->ahead_id : 0;
     summary = summarize(job, change.summary, &scratch);
     hf_sql_plan_commit(&result->plan, &(struct hf_sql_commit){request->sender, summary, change.pages, change.commands});
     hf_buf_free(&scratch);

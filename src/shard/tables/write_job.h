@@ -27,7 +27,8 @@ struct hf_write_result {
     bool stays_open;       /* the engine has a transaction */
     uint64_t number;       /* of the engine's last change; 0 = it has made none */
     struct hf_pages_sum before, sum; /* of the engine's pages before and afterwards */
-    uint32_t first_ahead, n_ahead;   /* the pages to send before the plan */
+    uint32_t n_ahead;                /* the pages to send before the plan */
+    uint32_t n_reused, first_ahead;  /* of these, free pages come first, and then new ones from this number */
     struct hf_buf schemas;           /* the new ones, which every member must be able to parse */
     bool is_unreadable;              /* this SQLite cannot parse the current schema */
     bool needs_vacuum;               /* a step of VACUUM must follow before the client is answered */

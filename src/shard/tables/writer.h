@@ -52,7 +52,7 @@ struct hf_pages_sender {
     struct hf_buf pages;
     uint64_t number, id;
     struct hf_pages_sum before;
-    uint32_t first, n; /* the part that the job reads */
+    uint32_t first, n; /* the part that the job reads; `first` is 0 for reused pages */
     int error;
     struct hf_plan plan; /* a part that is not proposed yet, if it has a payload */
     uint32_t n_read;     /* pages */

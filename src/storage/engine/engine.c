@@ -443,6 +443,12 @@ int hf_engine_read_ahead(struct hf_engine *e, uint64_t number, uint32_t first, u
     return overlay_read_ahead(&e->overlay, number, first, n, out);
 }
 
+int hf_engine_read_reused(struct hf_engine *e, uint64_t number, uint32_t position, struct hf_buf *diffs,
+                          struct hf_pages_change *part)
+{
+    return overlay_read_reused(&e->overlay, number, position, diffs, part);
+}
+
 void hf_engine_shrink(struct hf_engine *e)
 {
     statement_clear(&e->cache);

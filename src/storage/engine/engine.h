@@ -141,7 +141,8 @@ bool hf_engine_has_conflict(const struct hf_engine *e);
 
 /* ---- changes: only the writer ------------------------------------------------------------------------ */
 
-/* A change with more new pages than this sends them ahead, unless its last caller was nested. */
+/* A change with more new pages than this sends them ahead, in parts of this size, unless its last caller was nested. A
+ * change of several megabytes also sends ahead the free pages that it has reused. */
 #define HF_ENGINE_AHEAD_PAGES 256u
 
 struct hf_engine_change {
@@ -151,6 +152,8 @@ struct hf_engine_change {
     uint32_t n_pages_before;
     /* 0, or the number of new pages, which are then not in the differences: see hf_engine_read_ahead. */
     uint32_t n_ahead;
+    /* The free pages that must be written before those: see hf_engine_read_reused. `pages` is built on the result. */
+    uint32_t n_reused;
     bool changes_schema;
     struct hf_slice commands; /* the rows of hf_commands; valid like the differences */
     struct hf_slice summary;  /* the statements that wrote (pipeline/summary.h); likewise */
@@ -168,6 +171,10 @@ void hf_engine_discard(struct hf_engine *e);
 /* Appends the stored bytes of `n` new pages from `first`, for a change with n_ahead that is still in the overlay. */
 HF_MUST_CHECK int hf_engine_read_ahead(struct hf_engine *e, uint64_t number, uint32_t first, uint32_t n,
                                        struct hf_buf *out);
+/* Likewise returns a part of the reused pages, as a change that leaves the content of the database as it is. `position`
+ * counts these pages, and is a multiple of HF_ENGINE_AHEAD_PAGES. The differences replace the content of `diffs`. */
+HF_MUST_CHECK int hf_engine_read_reused(struct hf_engine *e, uint64_t number, uint32_t position, struct hf_buf *diffs,
+                                        struct hf_pages_change *part);
 /* Appends the new schemas of the changes that were taken since the last call, as a list of engine/schema.h. */
 void hf_engine_take_schemas(struct hf_engine *e, struct hf_buf *out);
 /* Reports whether the last run failed because this SQLite cannot parse the schema. */

@@ -4,9 +4,12 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/table.h"
+#include "engine/page_set.h"
 
 #define LAYER_PAGES_MAX 1024u /* in memory, before the change is taken */
 #define UNTAKEN         UINT64_MAX
+/* A change that has written more counts as large. */
+#define SMALL_BYTES_MAX (UINT64_C(4) << 20)
 
 struct page {
     struct hf_table_link link; /* the hash is the page's number */
@@ -24,6 +27,12 @@ struct layer {
     struct hf_file *file;
     struct hf_buf bits;
     uint64_t charged;
+    /* Until it is taken: the differences up to this layer, as last measured, and the size of the pages written since.
+     */
+    uint64_t measured, unmeasured;
+    /* In the top layer of a change: the u32 numbers of the free pages that it sends ahead, and the state before the
+     * first part of them and after each. */
+    struct hf_buf reused, part_states;
 };
 
 static const uint8_t zeros[HF_PAGE_BYTES];
@@ -37,7 +46,7 @@ static uint32_t number_of(const struct page *p)
 
 static bool is_in_file(const struct layer *l, uint64_t number)
 {
-    return number / 8 < l->bits.len && (l->bits.data[number / 8] >> number % 8 & 1) != 0;
+    return page_set_has(&l->bits, number);
 }
 
 static bool contains(const struct layer *l, uint32_t number)
@@ -64,6 +73,8 @@ static struct layer *drop_layer(struct overlay *o, struct layer *l)
     hf_table_free(&l->pages);
     temp_destroy(o->space, l->file, (uint64_t)l->state.n_pages * HF_PAGE_SIZE, l->charged);
     hf_buf_free(&l->bits);
+    hf_buf_free(&l->reused);
+    hf_buf_free(&l->part_states);
     hf_free(l);
     return below;
 }
@@ -71,17 +82,12 @@ static struct layer *drop_layer(struct overlay *o, struct layer *l)
 static int spill_page(struct overlay *o, struct layer *l, const struct page *p)
 {
     uint32_t number = number_of(p);
-    size_t len = number / 8 + 1;
     int err = is_in_file(l, number) ? 0 : temp_charge(o->space, HF_PAGE_SIZE);
 
     if (err != 0)
         return err;
-    if (len > l->bits.len) {
-        memset(hf_buf_reserve(&l->bits, len - l->bits.len), 0, len - l->bits.len);
-        l->bits.len = len;
-    }
     l->charged += is_in_file(l, number) ? 0 : HF_PAGE_SIZE;
-    l->bits.data[number / 8] |= (uint8_t)(1u << number % 8);
+    page_set_add(&l->bits, number);
     return o->space->fs->write(o->space->fs, l->file, (uint64_t)(number - 1) * HF_PAGE_SIZE, p->bytes, HF_PAGE_BYTES);
 }
 
@@ -118,6 +124,8 @@ static void merge_top(struct overlay *o)
     }
     below->change = top->change;
     below->state = top->state;
+    below->measured = top->measured;
+    below->unmeasured = top->unmeasured;
     o->layers = drop_layer(o, top);
 }
 
@@ -205,12 +213,104 @@ int overlay_read(struct overlay *o, uint32_t number, uint8_t *buffer, const uint
     return read_from(o, top_of(o), number, buffer, page);
 }
 
-int overlay_read_ahead(struct overlay *o, uint64_t change, uint32_t first, uint32_t n, struct hf_buf *out)
+int overlay_read_base(struct overlay *o, uint32_t number, uint8_t *buffer, const uint8_t **page)
+{
+    return read_from(o, last_taken(o), number, buffer, page);
+}
+
+bool overlay_is_written(const struct overlay *o, uint32_t number)
+{
+    for (const struct layer *l = top_of(o); l != NULL && l->change == UNTAKEN; l = l->below)
+        if (contains(l, number))
+            return true;
+    return false;
+}
+
+bool overlay_is_spare(const struct overlay *o, uint32_t number)
+{
+    return number > overlay_taken_state(o).n_pages || page_set_has(&o->free_leaves, number);
+}
+
+static bool add_free(struct hf_buf *set, uint32_t number, uint32_t n_pages)
+{
+    if (number < 2 || number > n_pages || number == LOCK_PAGE || page_set_has(set, number))
+        return false;
+    page_set_add(set, number);
+    return true;
+}
+
+static int list_free(struct overlay *o, const struct layer *l, struct hf_buf *trunks, struct hf_buf *leaves)
+{
+    uint32_t n_pages = state_after(o, l).n_pages, n_found = 0, n_expected;
+    const uint8_t *page;
+    int err = read_from(o, l, 1, o->scratch[0], &page);
+
+    if (err != 0)
+        return err;
+    n_expected = load_number(page + FREE_COUNT_OFFSET);
+    for (uint32_t trunk = load_number(page + FREE_TRUNK_OFFSET); trunk != 0; trunk = load_number(page)) {
+        uint32_t n;
+
+        err = add_free(trunks, trunk, n_pages) ? read_from(o, l, trunk, o->scratch[0], &page) : HF_E_INVALID;
+        if (err != 0)
+            return err;
+        n = load_number(page + TRUNK_COUNT_OFFSET);
+        if (n > TRUNK_LEAVES_MAX)
+            return HF_E_INVALID;
+        for (size_t i = 0; i < n; i++)
+            if (!add_free(leaves, load_number(page + TRUNK_LEAVES_OFFSET + 4 * i), n_pages))
+                return HF_E_INVALID;
+        n_found += 1 + n;
+    }
+    return n_found == n_expected ? 0 : HF_E_INVALID;
+}
+
+int overlay_list_free(struct overlay *o, struct hf_buf *trunks, struct hf_buf *leaves)
+{
+    return list_free(o, top_of(o), trunks, leaves);
+}
+
+static const struct layer *layer_of(const struct overlay *o, uint64_t change)
 {
     const struct layer *l = o->layers;
 
     while (l != NULL && l->change != change)
         l = l->below;
+    return l;
+}
+
+/* Each difference replaces a whole page, because the source is not available here. */
+int overlay_read_reused(struct overlay *o, uint64_t change, uint32_t position, struct hf_buf *diffs,
+                        struct hf_pages_change *part)
+{
+    const struct layer *l = layer_of(o, change);
+    size_t at = (size_t)position * 4, end = at + (size_t)HF_ENGINE_AHEAD_PAGES * 4;
+    struct hf_pages_state states[2];
+
+    if (l == NULL || at >= l->reused.len || position % HF_ENGINE_AHEAD_PAGES != 0)
+        return HF_E_INVALID;
+    for (diffs->len = 0; at < end && at < l->reused.len; at += 4) {
+        uint32_t number = hf_load_u32(l->reused.data + at);
+        const uint8_t *page;
+        int err = read_from(o, l, number, o->scratch[0], &page);
+
+        if (err != 0)
+            return err;
+        hf_buf_put_u32(diffs, number);
+        hf_buf_put_u16(diffs, 1);
+        hf_buf_put_u16(diffs, 0);
+        hf_buf_put_u16(diffs, HF_PAGE_BYTES);
+        hf_buf_put(diffs, page, HF_PAGE_BYTES);
+    }
+    memcpy(states, l->part_states.data + position / HF_ENGINE_AHEAD_PAGES * sizeof states[0], sizeof states);
+    *part = (struct hf_pages_change){.before = states[0].sum, .after = states[1], .diffs = hf_buf_slice(diffs)};
+    return 0;
+}
+
+int overlay_read_ahead(struct overlay *o, uint64_t change, uint32_t first, uint32_t n, struct hf_buf *out)
+{
+    const struct layer *l = layer_of(o, change);
+
     if (l == NULL || first == 0 || (uint64_t)first + n - 1 > l->state.n_pages)
         return HF_E_INVALID;
     for (uint32_t i = 0; i < n; i++) {
@@ -262,6 +362,21 @@ int overlay_write(struct overlay *o, uint32_t number, const uint8_t *page)
     return 0;
 }
 
+int overlay_restore(struct overlay *o, uint32_t number)
+{
+    struct page *p = hf_table_find(&o->open->pages, number);
+    const uint8_t *page;
+    int err;
+
+    if (p != NULL)
+        drop_page(o, o->open, p);
+    page_set_remove(&o->open->bits, number);
+    if (!overlay_is_written(o, number))
+        return 0;
+    err = overlay_read_base(o, number, o->scratch[0], &page);
+    return err != 0 ? err : overlay_write(o, number, page);
+}
+
 void overlay_truncate(struct overlay *o, uint32_t n_pages)
 {
     struct layer *l = o->open;
@@ -274,7 +389,7 @@ void overlay_truncate(struct overlay *o, uint32_t n_pages)
             drop_page(o, l, p);
     }
     for (uint64_t number = (uint64_t)n_pages + 1; number / 8 < l->bits.len; number++)
-        l->bits.data[number / 8] &= (uint8_t) ~(1u << number % 8);
+        page_set_remove(&l->bits, number);
     l->state.n_pages = n_pages;
 }
 
@@ -302,6 +417,8 @@ struct comparison {
     const struct layer *top, *base;
     struct hf_buf *diffs;
     uint64_t limit; /* if not 0, the differences are only counted, until they exceed it */
+    bool estimates; /* each page counts as entirely different */
+    bool omits_reused;
     uint64_t bytes;
     struct hf_engine_change change;
 };
@@ -315,7 +432,8 @@ static struct comparison comparison_of(const struct overlay *o, const struct lay
     c.change.n_pages_before = before.n_pages;
     c.change.pages.before = before.sum;
     c.change.pages.after = (struct hf_pages_state){n_pages, before.sum};
-    if (may_send_ahead && n_pages > (uint64_t)before.n_pages + HF_ENGINE_AHEAD_PAGES)
+    c.omits_reused = may_send_ahead && o->is_large;
+    if (may_send_ahead && n_pages > (uint64_t)before.n_pages + (o->is_large ? 0 : HF_ENGINE_AHEAD_PAGES))
         c.change.n_ahead = n_pages - before.n_pages;
     return c;
 }
@@ -326,11 +444,16 @@ static int compare_page(struct overlay *o, struct comparison *c, const struct la
     const uint8_t *before = NULL, *after;
     int err;
 
-    if (c->limit != 0 && (is_ahead || c->bytes > c->limit))
+    if ((c->limit != 0 && (is_ahead || c->bytes > c->limit)) ||
+        (c->omits_reused && page_set_has(&o->free_leaves, number)))
         return 0;
     for (const struct layer *above = c->top; above != l; above = above->below)
         if (contains(above, number))
             return 0;
+    if (c->estimates) {
+        c->bytes += HF_PAGE_SIZE;
+        return 0;
+    }
     err = read_from(o, l, number, o->scratch[0], &after);
     if (err == 0 && !is_new)
         err = read_from(o, c->base, number, o->scratch[1], &before);
@@ -355,9 +478,9 @@ static int compare(struct overlay *o, struct comparison *c)
     int err = 0;
 
     for (const struct layer *l = c->top; l != c->base; l = l->below) {
-        for (uint64_t number = 1; number / 8 < l->bits.len && err == 0; number++)
-            if (is_in_file(l, number) && hf_table_find(&l->pages, number) == NULL)
-                err = compare_page(o, c, l, (uint32_t)number);
+        for (uint32_t number = 0; err == 0 && (number = page_set_next(&l->bits, number)) != 0;)
+            if (hf_table_find(&l->pages, number) == NULL)
+                err = compare_page(o, c, l, number);
         for (struct page *p = hf_table_first(&l->pages); p != NULL && err == 0; p = hf_table_next(&l->pages, &p->link))
             err = compare_page(o, c, l, number_of(p));
     }
@@ -371,36 +494,110 @@ static int compare(struct overlay *o, struct comparison *c)
     return err;
 }
 
-int overlay_fits(struct overlay *o, bool may_send_ahead, uint64_t limit, bool *fits)
+static bool grows_too_much(const struct comparison *c)
 {
-    struct comparison c = comparison_of(o, top_of(o), may_send_ahead);
-    struct hf_buf diff = {0};
-    uint64_t most = 0;
-    int err;
+    return c->change.pages.after.n_pages - c->change.n_pages_before - c->change.n_ahead > HF_PAGES_RESIZE_MAX;
+}
 
-    *fits = c.change.pages.after.n_pages - c.change.n_pages_before - c.change.n_ahead <= HF_PAGES_RESIZE_MAX;
-    for (const struct layer *l = c.top; l != c.base; l = l->below)
-        most += l->pages.n * HF_PAGE_SIZE + l->charged;
-    if (most > (uint64_t)(c.change.pages.after.n_pages - c.change.n_ahead) * HF_PAGE_SIZE)
-        most = (uint64_t)(c.change.pages.after.n_pages - c.change.n_ahead) * HF_PAGE_SIZE;
-    if (!*fits || most <= limit)
-        return 0;
+bool overlay_is_small(struct overlay *o, uint64_t limit)
+{
+    struct layer *l = o->open;
+
+    if (l == NULL)
+        return true;
+    l->measured = overlay_has_untaken(o) ? o->layers->measured : 0;
+    l->unmeasured = overlay_has_untaken(o) ? o->layers->unmeasured : 0;
+    l->unmeasured += l->pages.n * HF_PAGE_SIZE + l->charged;
+    return l->unmeasured <= SMALL_BYTES_MAX && l->measured + l->unmeasured <= limit &&
+           l->state.n_pages - overlay_committed_size(o) <= SMALL_BYTES_MAX / HF_PAGE_SIZE;
+}
+
+static void forget_free_leaves(struct overlay *o)
+{
+    hf_buf_free(&o->free_leaves);
+    o->is_large = false;
+}
+
+/* A malformed list counts as empty. */
+static int find_free_leaves(struct overlay *o)
+{
+    struct hf_buf trunks = {0};
+    int err = list_free(o, last_taken(o), &trunks, &o->free_leaves);
+
+    for (uint32_t number = 0; (number = page_set_next(&trunks, number)) != 0;)
+        page_set_remove(&o->free_leaves, number);
+    hf_buf_free(&trunks);
+    if (err != 0)
+        forget_free_leaves(o);
+    o->is_large = err == 0 || (err == HF_E_INVALID && o->source_err == 0);
+    return o->is_large ? 0 : err;
+}
+
+int overlay_measure(struct overlay *o, bool may_send_ahead, uint64_t goal, uint64_t limit, uint64_t *bytes)
+{
+    int err = may_send_ahead && !o->is_large ? find_free_leaves(o) : 0;
+    struct comparison c = comparison_of(o, o->open, may_send_ahead);
+    struct hf_buf diff = {0};
+
     c.diffs = &diff;
     c.limit = limit;
-    err = compare(o, &c);
+    c.estimates = true;
+    if (err == 0)
+        err = compare(o, &c);
+    if (err == 0 && c.bytes > goal) {
+        c.estimates = false;
+        c.bytes = 0;
+        err = compare(o, &c);
+    }
     hf_buf_free(&diff);
-    *fits = c.bytes <= limit;
+    *bytes = o->open->measured = grows_too_much(&c) ? UINT64_MAX : c.bytes;
+    o->open->unmeasured = 0;
     return err;
+}
+
+/* Divides the reused free pages into parts. The rest of the change is built on the state after them. */
+static int take_reused(struct overlay *o, struct comparison *c)
+{
+    struct hf_pages_state state = state_after(o, c->base);
+    struct layer *top = o->layers;
+
+    for (uint32_t number = 0; (number = page_set_next(&o->free_leaves, number)) != 0;) {
+        const struct layer *l = top;
+        const uint8_t *before, *after;
+        int err;
+
+        while (l != c->base && !contains(l, number))
+            l = l->below;
+        if (l == c->base)
+            continue;
+        err = read_from(o, l, number, o->scratch[0], &after);
+        if (err == 0)
+            err = read_from(o, c->base, number, o->scratch[1], &before);
+        if (err != 0)
+            return err;
+        if (memcmp(before, after, HF_PAGE_BYTES) == 0)
+            continue;
+        if (c->change.n_reused++ % HF_ENGINE_AHEAD_PAGES == 0)
+            hf_buf_put(&top->part_states, &state, sizeof state);
+        hf_buf_put_u32(&top->reused, number);
+        hf_pages_sum_change(&state.sum, number, before, after);
+    }
+    if (c->change.n_reused != 0)
+        hf_buf_put(&top->part_states, &state, sizeof state);
+    c->change.pages.before = c->change.pages.after.sum = state.sum;
+    return 0;
 }
 
 int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs, struct hf_engine_change *change)
 {
     struct comparison c = comparison_of(o, o->layers, may_send_ahead);
     struct layer *top = o->layers;
-    int err;
+    int err = c.omits_reused ? take_reused(o, &c) : 0;
 
     c.diffs = diffs;
-    err = compare(o, &c);
+    if (err == 0)
+        err = compare(o, &c);
+    forget_free_leaves(o);
     if (err != 0)
         return err;
     c.change.number = ++o->number;
@@ -414,7 +611,7 @@ int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs, s
         for (struct page *p = hf_table_first(&l->pages); p != NULL; p = hf_table_next(&l->pages, &p->link))
             p->change = o->number;
     }
-    top->is_sealed = top->file != NULL || top->below != c.base || change->n_ahead > 0;
+    top->is_sealed = top->file != NULL || top->below != c.base || change->n_ahead > 0 || change->n_reused > 0;
     if (!top->is_sealed && c.base != NULL && !c.base->is_sealed)
         merge_top(o);
     if (o->open != NULL)
@@ -433,6 +630,7 @@ void overlay_seal(struct overlay *o)
 void overlay_rewind(struct overlay *o, uint64_t number)
 {
     overlay_rollback(o);
+    forget_free_leaves(o);
     while (o->layers != NULL && o->layers->change > number)
         o->layers = drop_layer(o, o->layers);
 }

@@ -1,7 +1,10 @@
 /* overlay.h: the database as an engine sees it: a source of pages, under layers of pages that the engine has written.
  *
  * From the top: the layer of SQLite's current transaction, those of committed transactions that were not taken, and
- * those of changes that were taken and are not yet applied. A large layer keeps its pages in a temporary file. */
+ * those of changes that were taken and are not yet applied. A large layer keeps its pages in a temporary file.
+ *
+ * The *base* is the state after the last change that was taken. A page is *spare* if its content has no meaning there:
+ * it is past the end, or a leaf of the free list. A large change sends its spare pages ahead. */
 #ifndef HF_ENGINE_OVERLAY_H
 #define HF_ENGINE_OVERLAY_H
 
@@ -21,6 +24,8 @@ struct overlay {
     uint64_t number;      /* of the last change */
     uint64_t pages;       /* in memory */
     bool has_first;       /* `first` is page 1 of the source */
+    bool is_large;        /* the next change is, so `free_leaves` has those of the base */
+    struct hf_buf free_leaves;
     uint8_t first[HF_PAGE_BYTES];
     uint8_t scratch[2][HF_PAGE_BYTES];
 };
@@ -47,13 +52,31 @@ void overlay_truncate(struct overlay *o, uint32_t n_pages);
 void overlay_commit(struct overlay *o);
 void overlay_rollback(struct overlay *o);
 
-/* Sets *fits to whether the differences of the next change, with the current transaction, have at most `limit` bytes.
- */
-HF_MUST_CHECK int overlay_fits(struct overlay *o, bool may_send_ahead, uint64_t limit, bool *fits);
+/* Reports whether a transaction has written the page since the base. */
+bool overlay_is_written(const struct overlay *o, uint32_t number);
+/* Only after overlay_measure. */
+bool overlay_is_spare(const struct overlay *o, uint32_t number);
+/* Like overlay_read. */
+HF_MUST_CHECK int overlay_read_base(struct overlay *o, uint32_t number, uint8_t *buffer, const uint8_t **page);
+/* Gives the page its content of the base, in the current transaction. */
+HF_MUST_CHECK int overlay_restore(struct overlay *o, uint32_t number);
+/* Adds the free pages of the current state to two page sets, which may be the same. HF_E_INVALID means that the free
+ * list is malformed. */
+HF_MUST_CHECK int overlay_list_free(struct overlay *o, struct hf_buf *trunks, struct hf_buf *leaves);
+
+/* Call it before each commit. Returns true if the differences of the next change, with the current transaction,
+ * certainly have at most `limit` bytes, and have grown little since overlay_measure. It reads no page. */
+bool overlay_is_small(struct overlay *o, uint64_t limit);
+/* Sets *bytes to the size of those differences. Up to `goal` it may be an overestimate, and above `limit` an
+ * underestimate. */
+HF_MUST_CHECK int overlay_measure(struct overlay *o, bool may_send_ahead, uint64_t goal, uint64_t limit,
+                                  uint64_t *bytes);
 /* Fills all of *change but its commands, and appends its differences to `diffs`, which must be empty. */
 HF_MUST_CHECK int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs,
                                struct hf_engine_change *change);
 HF_MUST_CHECK int overlay_read_ahead(struct overlay *o, uint64_t change, uint32_t first, uint32_t n,
                                      struct hf_buf *out);
+HF_MUST_CHECK int overlay_read_reused(struct overlay *o, uint64_t change, uint32_t position, struct hf_buf *diffs,
+                                      struct hf_pages_change *part);
 
 #endif

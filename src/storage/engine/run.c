@@ -390,7 +390,7 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
     reported = hf_guard_end(e->guard, rc, &message);
     if (message != NULL && r->code != NULL)
         fail(r, reported, message);
-    if (connection_is_stuck(e)) {
+    if (connection_is_stuck(e) || e->vfs.has_relocated) {
         if (r->code == NULL && hf_engine_in_transaction(e))
             fail_interrupted(r);
         connection_end(e);
@@ -422,28 +422,6 @@ static void run_guarded(struct run *r, struct statement *s)
         fail_interrupted(r);
     }
     budget_end_statement(&e->budget, r->out->len - r->results_start);
-}
-
-/* Reused free pages count as changes, whereas pages at the end of the file are sent ahead. Without a second attempt
- * that avoids them, a large index could not be created again after it was dropped. */
-static void run_alone(struct run *r, struct statement *s)
-{
-    struct hf_engine *e = r->e;
-    struct hf_sql_stream stream = e->stream;
-    struct statement again = *s;
-
-    run_guarded(r, s);
-    if (r->code == NULL || e->db == NULL || e->vfs.message == NULL || e->vfs.error != SQLITE_TOOBIG ||
-        e->caller.is_nested || e->caller.is_disk_full ||
-        !vfs_hide_free_pages(&e->vfs, e->caller.limits.transaction_bytes / 4))
-        return;
-    e->stream = stream;
-    sqlite3_set_last_insert_rowid(e->db, stream.last_rowid);
-    *s = again;
-    drop_step(r);
-    begin_step(r);
-    run_guarded(r, s);
-    vfs_show_free_pages(&e->vfs);
 }
 
 /* PRAGMA foreign_keys acts when it is compiled. It counts only if it was also run. */
@@ -560,10 +538,8 @@ static void run_statement(struct run *r, struct statement *s)
         fail(r, SQLITE_ERROR, "transaction statements are not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
     else if (s->kind == STATEMENT_VACUUM_INTO)
         fail(r, SQLITE_ERROR, "VACUUM INTO is not supported; holdfast export --sqlite copies the database");
-    else if (was_open)
-        run_guarded(r, s);
     else
-        run_alone(r, s);
+        run_guarded(r, s);
     if (keeps_rows)
         foreign_keys_resume(e);
     if (s->kind == STATEMENT_PRAGMA && e->db != NULL)

@@ -1,12 +1,18 @@
 /* vfs.c: the files of an engine's connection. See vfs.h. */
 #include "engine/vfs.h"
 
+#include "engine/relocate.h"
+
 #include <stdio.h>
 
 #define RESERVE_OFFSET       20
 #define POLL_CALLS           32
 #define SPARE_BYTES_MAX      (256u << 10)
 #define UNIX_EPOCH_JULIAN_MS INT64_C(210866760000000)
+/* A commit with larger differences moves the pages of which REWRITTEN_BYTES differ, so that its entry is applied
+ * quickly. */
+#define DIFFS_BYTES_GOAL (UINT64_C(32) << 20)
+#define REWRITTEN_BYTES  (HF_PAGE_BYTES / 4)
 
 struct file {
     sqlite3_file base;
@@ -46,6 +52,8 @@ static int fail_with(struct vfs *v, int rc, int err)
         v->overlay->source_err = 0;
         return fail(v, rc, is_transient ? SQLITE_ABORT : SQLITE_IOERR, hf_pages_strerror(err));
     }
+    if (err == HF_E_INVALID)
+        return fail(v, rc, SQLITE_CORRUPT, "the database is malformed; run PRAGMA integrity_check");
     if (err == HF_E_LIMIT)
         return fail(v, SQLITE_FULL, SQLITE_FULL, "temporary files exceed sql-temp-bytes");
     if (err == HF_E_NOSPC)
@@ -58,56 +66,6 @@ static void poll_sometimes(struct vfs *v)
 {
     if (++v->calls % POLL_CALLS == 0)
         v->poll(v->data);
-}
-
-/* ---- free pages -------------------------------------------------------------------------------------- */
-
-static int copy_page(struct vfs *v, uint32_t number, uint8_t *out)
-{
-    const uint8_t *page;
-    int err = overlay_read(v->overlay, number, out, &page);
-
-    if (err == 0 && page != out)
-        memcpy(out, page, HF_PAGE_BYTES);
-    return err;
-}
-
-bool vfs_hide_free_pages(struct vfs *v, uint64_t bytes_min)
-{
-    uint8_t first[HF_PAGE_BYTES];
-
-    if (copy_page(v, 1, first) != 0 || (uint64_t)load_number(first + FREE_COUNT_OFFSET) * HF_PAGE_BYTES <= bytes_min)
-        return false;
-    v->hidden_trunk = load_number(first + FREE_TRUNK_OFFSET);
-    v->n_hidden = load_number(first + FREE_COUNT_OFFSET);
-    v->is_cache_stale = true;
-    return true;
-}
-
-void vfs_show_free_pages(struct vfs *v)
-{
-    v->n_hidden = 0;
-    v->is_cache_stale = true;
-}
-
-/* Appends the hidden free list to the list of pages that the committing transaction has freed. */
-static int restore_free_pages(struct vfs *v)
-{
-    uint8_t page[HF_PAGE_BYTES], *link = page + FREE_TRUNK_OFFSET;
-    uint32_t number = 1, n_freed;
-    int err = copy_page(v, 1, page);
-
-    if (err != 0)
-        return err;
-    n_freed = load_number(page + FREE_COUNT_OFFSET);
-    store_number(page + FREE_COUNT_OFFSET, n_freed + v->n_hidden);
-    err = overlay_write(v->overlay, 1, page);
-    for (; err == 0 && load_number(link) != 0; link = page) {
-        number = load_number(link);
-        err = n_freed-- > 0 ? copy_page(v, number, page) : HF_E_CORRUPT;
-    }
-    store_number(link, v->hidden_trunk);
-    return err != 0 ? err : overlay_write(v->overlay, number, page);
 }
 
 /* ---- all files --------------------------------------------------------------------------------------- */
@@ -174,10 +132,6 @@ static int database_read(sqlite3_file *file, void *out, int amount, sqlite3_int6
         memcpy(out, page + start, is_whole ? HF_PAGE_BYTES : n);
     if (is_whole)
         memset((uint8_t *)out + HF_PAGE_BYTES, 0, HF_PAGE_RESERVE);
-    if (is_whole && number == 1 && v->n_hidden > 0) { /* SQLite keeps this page in memory during a transaction */
-        store_number((uint8_t *)out + FREE_TRUNK_OFFSET, 0);
-        store_number((uint8_t *)out + FREE_COUNT_OFFSET, 0);
-    }
     return SQLITE_OK;
 }
 
@@ -217,7 +171,8 @@ static int database_truncate(sqlite3_file *file, sqlite3_int64 size)
     uint32_t n_pages = (uint32_t)(size / HF_PAGE_SIZE), least = overlay_committed_size(o);
 
     /* SQLite takes the size from the header, so pages past that size do no harm. */
-    overlay_truncate(o, n_pages > least ? n_pages : least);
+    if (!vfs_of(file)->has_relocated)
+        overlay_truncate(o, n_pages > least ? n_pages : least);
     return SQLITE_OK;
 }
 
@@ -230,27 +185,48 @@ static int database_size(sqlite3_file *file, sqlite3_int64 *out)
 /* A write transaction ends here. Unless it has committed, its pages are dropped, also if SQLite's rollback failed. */
 static int database_unlock(sqlite3_file *file, int level)
 {
-    (void)level;
+    vfs_of(file)->has_relocated &= level != SQLITE_LOCK_NONE;
     vfs_of(file)->is_committing = false;
     overlay_rollback(vfs_of(file)->overlay);
     return SQLITE_OK;
 }
 
+static int move_pages(struct vfs *v, struct relocation *r, size_t bytes_min)
+{
+    v->has_relocated = v->is_cache_stale = true;
+    return relocate(r, bytes_min);
+}
+
 /* This is the last moment at which a commit can fail: all its pages are written. */
 static int prepare_commit(struct vfs *v)
 {
-    int err = v->n_hidden > 0 && v->overlay->open != NULL ? restore_free_pages(v) : 0;
-    bool fits = false;
+    const struct hf_engine_caller *caller = v->caller;
+    struct relocation r = {v->overlay, v->vacuum, .pages_max = caller->pages_max != 0 ? caller->pages_max : UINT32_MAX};
+    uint64_t limit = caller->limits.transaction_bytes, goal = limit < DIFFS_BYTES_GOAL ? limit : DIFFS_BYTES_GOAL;
+    uint64_t bytes;
+    bool may_move = !caller->is_nested;
+    int err;
 
     v->is_committing = false;
-    if (err == 0)
-        err = overlay_fits(v->overlay, !v->caller->is_nested, v->caller->limits.transaction_bytes, &fits);
+    if (overlay_is_small(v->overlay, limit))
+        return SQLITE_OK;
+    if (caller->is_disk_full)
+        r.pages_max = 0;
+    err = overlay_measure(v->overlay, may_move, goal, limit, &bytes);
+    /* Moving needs disk space, so a transaction that may be meant to release some does it only if it must. */
+    if (err == 0 && may_move && bytes > goal && v->may_add_data && r.pages_max >= overlay_size(v->overlay) &&
+        (err = move_pages(v, &r, REWRITTEN_BYTES)) == 0)
+        err = overlay_measure(v->overlay, may_move, goal, limit, &bytes);
+    if (err == 0 && may_move && bytes > limit && (err = move_pages(v, &r, 1)) == 0)
+        err = overlay_measure(v->overlay, may_move, goal, limit, &bytes);
     if (err != 0)
         return fail_with(v, SQLITE_IOERR_FSYNC, err);
-    if (!fits)
-        return fail(v, SQLITE_FULL, SQLITE_TOOBIG,
-                    "the changes exceed sql-transaction-bytes; divide the work among several requests");
-    return SQLITE_OK;
+    if (bytes <= limit)
+        return SQLITE_OK;
+    return fail(v, SQLITE_FULL, SQLITE_TOOBIG,
+                r.lacks_room ? "the changes exceed sql-transaction-bytes, and the database has no room for a copy of "
+                               "the changed pages; make room, or divide the work among several requests"
+                             : "the changes exceed sql-transaction-bytes; divide the work among several requests");
 }
 
 static int database_control(sqlite3_file *file, int op, void *argument)
@@ -441,7 +417,7 @@ void vfs_abandon(struct vfs *v)
 {
     while (!hf_list_is_empty(&v->temporary_files))
         temporary_close(&HF_LIST_FIRST(struct file, &v->temporary_files, in_vfs)->base);
-    v->is_committing = false;
+    v->is_committing = v->has_relocated = false;
     overlay_rollback(v->overlay);
 }
 

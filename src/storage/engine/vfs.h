@@ -20,10 +20,10 @@ struct vfs {
     void (*poll)(void *data); /* called periodically during reads and writes */
     void *data;
     unsigned calls;
-    bool is_committing;              /* set by the owner; the next sync checks the size of the transaction */
-    bool is_cache_stale;             /* set by the owner; the next transaction drops SQLite's cache */
-    bool may_add_data;               /* set by the owner; the transaction does more than delete and drop */
-    uint32_t hidden_trunk, n_hidden; /* the list of free pages, while it is hidden */
+    bool is_committing;  /* set by the owner; the next sync checks the size of the transaction */
+    bool is_cache_stale; /* set by the owner; the next transaction drops SQLite's cache */
+    bool may_add_data;   /* set by the owner; the transaction does more than delete and drop */
+    bool has_relocated; /* a commit has moved pages, and SQLite has not yet released its lock, so it trusts its cache */
     /* The cause of the last failure, which SQLite reports only as SQLITE_IOERR or SQLITE_FULL. */
     int error;
     const char *message;
@@ -37,11 +37,5 @@ int vfs_register(struct vfs *v);
 void vfs_unregister(struct vfs *v);
 /* Closes the files of a connection that will not be called again, and drops its transaction. */
 void vfs_abandon(struct vfs *v);
-
-/* Between transactions: hides the free pages from the next one, which then takes all its pages from the end of the
- * file. Returns false, without effect, if they have fewer than `bytes_min`. */
-bool vfs_hide_free_pages(struct vfs *v, uint64_t bytes_min);
-/* Call it after that transaction. */
-void vfs_show_free_pages(struct vfs *v);
 
 #endif

@@ -54,6 +54,7 @@ static void drop_proposals(size_t n)
     for (size_t i = 0; i < n; i++) {
         hf_buf_free(&fx.proposals[i].diffs);
         hf_buf_free(&fx.proposals[i].ahead);
+        hf_buf_free(&fx.proposals[i].reused);
     }
     fx.n_proposals -= n;
     memmove(fx.proposals, fx.proposals + n, fx.n_proposals * sizeof fx.proposals[0]);
@@ -204,6 +205,15 @@ static const struct hf_engine_change *enqueue(const struct hf_engine_change *cha
     *p = (struct proposal){.change = *change};
     hf_buf_put(&p->diffs, c->pages.diffs.ptr, c->pages.diffs.len);
     c->pages.diffs = hf_buf_slice(&p->diffs);
+    for (uint32_t i = 0; i < c->n_reused; i += HF_ENGINE_AHEAD_PAGES) {
+        struct hf_pages_change part;
+        struct hf_buf diffs = {0};
+
+        ck_assert_int_eq(hf_engine_read_reused(fx.writer, c->number, i, &diffs, &part), 0);
+        hf_buf_put(&p->reused, &part, sizeof part);
+        hf_buf_put_slice(&p->reused, part.diffs);
+        hf_buf_free(&diffs);
+    }
     if (c->n_ahead > 0)
         ck_assert_int_eq(hf_engine_read_ahead(fx.writer, c->number, c->n_pages_before + 1, c->n_ahead, &p->ahead), 0);
     return c;
@@ -242,6 +252,27 @@ static void patch(uint32_t number, struct hf_slice runs)
     hf_pages_sum_change(&fx.state.sum, number, NULL, page);
 }
 
+static void patch_parts(struct hf_slice parts, size_t n)
+{
+    for (struct hf_reader in = hf_reader(parts); n > 0 && hf_reader_left(&in) != 0; n--) {
+        struct hf_pages_change part;
+        struct hf_reader diffs;
+        struct hf_slice runs;
+        uint32_t number;
+
+        memcpy(&part, hf_read_bytes(&in, sizeof part).ptr, sizeof part);
+        ck_assert(hf_pages_sum_eq(part.before, fx.state.sum) && part.after.n_pages == fx.state.n_pages);
+        for (diffs = hf_reader(hf_read_slice(&in)); hf_pages_diff_next(&diffs, &number, &runs);)
+            patch(number, runs);
+        ck_assert(hf_pages_sum_eq(part.after.sum, fx.state.sum));
+    }
+}
+
+void apply_reused(size_t n)
+{
+    patch_parts(hf_buf_slice(&fx.proposals[0].reused), n);
+}
+
 void apply(size_t n)
 {
     for (const struct proposal *p = fx.proposals; p < fx.proposals + n; p++) {
@@ -250,6 +281,7 @@ void apply(size_t n)
         struct hf_slice runs;
         uint32_t number;
 
+        patch_parts(hf_buf_slice(&p->reused), SIZE_MAX);
         ck_assert(hf_pages_sum_eq(p->change.pages.before, fx.state.sum));
         ck_assert_uint_eq(p->change.n_pages_before, fx.state.n_pages);
         for (uint32_t i = 0; i < p->change.n_ahead; i++)

@@ -17,6 +17,7 @@
 struct proposal {
     struct hf_engine_change change;
     struct hf_buf diffs, ahead;
+    struct hf_buf reused; /* for each part: its struct hf_pages_change, and its differences as a slice */
 };
 
 struct fixture {
@@ -62,6 +63,8 @@ const struct hf_engine_change *propose(void);
 enum hf_engine_progress propose_vacuum(void);
 /* Applies the oldest proposals, and verifies their sums. */
 void apply(size_t n);
+/* Applies up to n parts of the reused pages of the oldest proposal. */
+void apply_reused(size_t n);
 /* Loses all proposals, as at a change of the leader. */
 void lose(void);
 
@@ -75,6 +78,7 @@ void add_command_tests(Suite *suite);
 void add_interrupt_tests(Suite *suite);
 /* They must be the last, because preemption cannot be disabled. */
 void add_preemption_tests(Suite *suite);
+void add_large_tests(Suite *suite);
 void add_random_tests(Suite *suite);
 void add_reads_tests(Suite *suite);
 void add_vacuum_tests(Suite *suite);

@@ -327,28 +327,6 @@ START_TEST(dropping_a_table_does_not_rewrite_it)
 }
 END_TEST
 
-START_TEST(free_pages_do_not_limit_a_large_statement)
-{
-    /* The second one also frees pages. */
-    static const char *const statements[] = {
-        NUMBERS(300) "INSERT INTO large SELECT i, printf('%.3000c', 'b') FROM n",
-        NUMBERS(300) "REPLACE INTO large SELECT i, printf('%.3000c', 'b') FROM n UNION ALL SELECT 0, 'short'"};
-    const struct hf_engine_change *change;
-
-    commit(NUMBERS(300) "INSERT INTO large SELECT i, printf('%.3000c', 'a') FROM n|DELETE FROM large");
-    commit("INSERT INTO large VALUES (0, zeroblob(20000))");
-    fx.caller.limits.transaction_bytes = 100000;
-    EXPECT(run(statements[_i]), _i == 0 ? "(300)" : "(301)");
-    change = propose();
-    ck_assert_uint_ge(change->n_ahead, 300);
-    EXPECT(run("INSERT INTO large VALUES (-1, zeroblob(50000))"), "(1)");
-    change = propose();
-    ck_assert_uint_eq(change->pages.after.n_pages, change->n_pages_before);
-    EXPECT(commit("UPDATE large SET v = upper(v)|SELECT count(*) FROM large WHERE v GLOB 'b*'"), "!SQLITE_TOOBIG|300");
-    sqlite3_close(open_export());
-}
-END_TEST
-
 START_TEST(a_transaction_over_a_limit_leaves_nothing)
 {
     fx.caller.limits.temporary_bytes = 2u << 20;
@@ -360,10 +338,10 @@ START_TEST(a_transaction_over_a_limit_leaves_nothing)
     EXPECT(commit(NUMBERS(100) "INSERT INTO large SELECT i, printf('%.3000c', 'a') FROM n"), "(100)");
 
     fx.caller.limits.transaction_bytes = 100000;
+    fx.caller.is_disk_full = true;
     EXPECT(commit("UPDATE large SET v = upper(v)|UPDATE large SET v = printf('b%.2999c', 'a')"),
            "!SQLITE_TOOBIG|(100)");
     EXPECT_MESSAGE("sql-transaction-bytes");
-    fx.caller.is_disk_full = true;
     EXPECT(commit("INSERT INTO large VALUES (0, zeroblob(9000))|DELETE FROM large WHERE id > 90|"
                   "INSERT INTO large VALUES (0, zeroblob(9000))"),
            "!SQLITE_FULL|(10)|(1)");
@@ -475,7 +453,6 @@ int main(void)
     tcase_add_test(c, a_new_epoch_replaces_the_connection);
     tcase_add_test(c, a_large_transaction_needs_little_memory);
     tcase_add_test(c, dropping_a_table_does_not_rewrite_it);
-    tcase_add_loop_test(c, free_pages_do_not_limit_a_large_statement, 0, 2);
     tcase_add_test(c, a_transaction_over_a_limit_leaves_nothing);
     tcase_add_test(c, a_delete_may_use_half_of_a_small_disk);
     tcase_add_test(c, a_result_over_the_limit_undoes_its_statement);
@@ -485,6 +462,7 @@ int main(void)
     add_budget_tests(suite);
     add_command_tests(suite);
     add_interrupt_tests(suite);
+    add_large_tests(suite);
     add_random_tests(suite);
     add_reads_tests(suite);
     add_vacuum_tests(suite);
