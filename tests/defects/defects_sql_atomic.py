@@ -9,8 +9,8 @@ defect("leader-answers-repeated-insert", "R125", "the leader answers the error o
        case="schedules test_a_repeated_insert_gets_its_first_reply")
 
 defect("keys-without-rows", "R124", "a transaction whose SQL was built on other pages still changes its keys",
-       ("src/machine/sql/apply.c", "    if (!is_current(cx, before)) {\n",
-        "    if (!is_current(cx, before) && !$keys-without-rows) {\n"),
+       ("src/machine/sql/apply.c", " || !is_current(cx, before)) {\n",
+        " || (!is_current(cx, before) && !$keys-without-rows)) {\n"),
        case="schedules test_a_transaction_on_other_pages_runs_again_as_a_whole")
 
 defect("half-of-the-commands", "R137", "the rows of hf_commands before a failed one keep their effects",

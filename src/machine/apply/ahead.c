@@ -32,7 +32,8 @@ uint64_t hf_apply_expect(struct hf_store *s, const struct hf_log_entry *e)
         return 0;
     while (hf_entry_next(&reader, &op, &payload)) {
         hf_planned_keys(op, payload, expect, &w);
-        w.bytes += hf_store_pages_expect(s, hf_sql_planned_diffs(op, payload));
+        w.bytes +=
+            hf_store_pages_expect(s, hf_sql_planned_database(op, payload).file, hf_sql_planned_diffs(op, payload));
     }
     return w.bytes;
 }

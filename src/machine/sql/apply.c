@@ -59,6 +59,26 @@ static struct hf_sql_sender read_sender(struct hf_reader *in)
     return sender;
 }
 
+static void put_database(struct hf_plan *plan, const struct hf_sql_database *database)
+{
+    if (database == NULL || hf_pages_is_default(database->name))
+        return;
+    plan->level = HF_LEVEL_DATABASES;
+    hf_buf_put_slice(&plan->payload, database->name);
+    hf_buf_put_u32(&plan->payload, database->file);
+}
+
+struct hf_sql_database hf_sql_read_database(struct hf_reader *in)
+{
+    struct hf_sql_database database = {0};
+
+    if (hf_reader_left(in) != 0) {
+        database.name = hf_read_slice(in);
+        database.file = hf_read_u32(in);
+    }
+    return database;
+}
+
 static struct hf_buf *begin_plan(struct hf_plan *plan, uint16_t op)
 {
     plan->op = op;
@@ -75,9 +95,11 @@ void hf_sql_plan_commit(struct hf_plan *plan, const struct hf_sql_commit *commit
     put_sender(out, &commit->sender);
     put_change(out, &commit->change);
     hf_buf_put_slice(out, commit->commands);
+    put_database(plan, &commit->sender.database);
 }
 
-void hf_sql_plan_ahead(struct hf_plan *plan, struct hf_pages_sum before, const struct hf_pages_ahead *part)
+void hf_sql_plan_ahead(struct hf_plan *plan, const struct hf_sql_database *database, struct hf_pages_sum before,
+                       const struct hf_pages_ahead *part)
 {
     struct hf_buf *out = begin_plan(plan, HF_OP_SQL_AHEAD);
 
@@ -85,6 +107,7 @@ void hf_sql_plan_ahead(struct hf_plan *plan, struct hf_pages_sum before, const s
     hf_buf_put_u64(out, part->id);
     hf_buf_put_u32(out, part->first);
     hf_buf_put_slice(out, part->pages);
+    put_database(plan, database);
 }
 
 void hf_sql_plan_around(struct hf_plan *plan, const struct hf_sql_sender *sender, struct hf_pages_sum before,
@@ -96,6 +119,7 @@ void hf_sql_plan_around(struct hf_plan *plan, const struct hf_sql_sender *sender
     put_sum(out, before);
     put_sum(out, expected);
     hf_buf_put(out, command.ptr, command.len);
+    put_database(plan, &sender->database);
 }
 
 void hf_sql_put_result(struct hf_buf *out, const struct hf_pages_change *change, struct hf_slice commands,
@@ -115,6 +139,40 @@ struct hf_slice hf_sql_planned_diffs(uint16_t op, struct hf_slice payload)
     (void)hf_read_slice(&in);
     (void)read_sender(&in);
     return hf_sql_read_change(&in).diffs;
+}
+
+struct hf_sql_database hf_sql_planned_database(uint16_t op, struct hf_slice payload)
+{
+    struct hf_reader in = hf_reader(payload);
+
+    switch (op) {
+    case HF_OP_SQL:
+        (void)hf_read_slice(&in);
+        (void)read_sender(&in);
+        (void)hf_sql_read_change(&in);
+        break;
+    case HF_OP_SQL_AROUND:
+        (void)read_sender(&in);
+        (void)hf_read_bytes(&in, 2 * sizeof(struct hf_pages_sum) + sizeof(uint16_t));
+        break;
+    case HF_OP_SQL_AHEAD:
+        (void)hf_read_bytes(&in, sizeof(struct hf_pages_sum) + sizeof(uint64_t) + sizeof(uint32_t));
+        break;
+    case HF_OP_SQL_IMPORT_PAGES:
+    case HF_OP_SQL_IMPORT_FINISH:
+        (void)hf_read_bytes(&in, 1 + sizeof(uint64_t) + sizeof(uint32_t));
+        (void)hf_read_slice(&in);
+        return (struct hf_sql_database){.name = hf_read_slice(&in)};
+    case HF_OP_SQL_CREATE:
+    case HF_OP_SQL_COPY:
+    case HF_OP_SQL_DROP:
+    case HF_OP_SQL_ALTER:
+        return (struct hf_sql_database){.name = hf_read_slice(&in)};
+    default:
+        return (struct hf_sql_database){0};
+    }
+    (void)hf_read_slice(&in);
+    return hf_sql_read_database(&in);
 }
 
 enum hf_sql_fate hf_sql_fate_of(struct hf_slice reply, struct hf_slice *inner)
@@ -139,6 +197,19 @@ enum hf_sql_fate hf_sql_fate_of(struct hf_slice reply, struct hf_slice *inner)
 static bool is_current(const struct hf_apply_ctx *cx, struct hf_pages_sum sum)
 {
     return hf_pages_sum_eq(hf_store_pages_state(cx->store).sum, sum);
+}
+
+/* Returns false if the database was dropped or replaced. In either case, the caller must select `default` afterwards.
+ */
+static bool select_database(const struct hf_apply_ctx *cx, struct hf_sql_database database)
+{
+    return database.name.len == 0 || (hf_store_pages_select(cx->store, database.name) &&
+                                      hf_store_pages_selected(cx->store).file == database.file);
+}
+
+static void select_default(const struct hf_apply_ctx *cx)
+{
+    (void)hf_store_pages_select(cx->store, hf_slice(NULL, 0));
 }
 
 /* NULL ends it. These ops are never nested, so no other sender is in effect. */
@@ -167,14 +238,13 @@ static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     c.sender = read_sender(in);
     c.change = hf_sql_read_change(in);
     c.commands = hf_read_slice(in);
+    c.sender.database = hf_sql_read_database(in);
     if (!hf_reader_done(in))
         return;
-    if (!hf_store_pages_match(cx->store, &c.change)) {
-        hf_reply_int(out, HF_SQL_MISSED);
-        return;
-    }
     set_sender(cx, &c.sender);
-    if (commit(cx, &c.change, c.commands, in, &error)) {
+    if (!select_database(cx, c.sender.database) || !hf_store_pages_match(cx->store, &c.change)) {
+        hf_reply_int(out, HF_SQL_MISSED);
+    } else if (commit(cx, &c.change, c.commands, in, &error)) {
         hf_reply_int(out, HF_SQL_APPLIED);
     } else {
         hf_reply_array(out, 2);
@@ -182,6 +252,7 @@ static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         hf_reply_int(out, HF_SQL_DIVERTED);
     }
     set_sender(cx, NULL);
+    select_default(cx);
     hf_reply_free(&error);
 }
 
@@ -189,14 +260,19 @@ static void apply_ahead(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
 {
     struct hf_pages_sum before = read_sum(in);
     struct hf_pages_ahead part = {.id = hf_read_u64(in)};
+    struct hf_sql_database database;
+    bool is_stored;
 
     part.first = hf_read_u32(in);
     part.pages = hf_read_slice(in);
+    database = hf_sql_read_database(in);
     if (part.id == 0 || part.pages.len % HF_PAGE_BYTES != 0)
         in->failed = true;
-    if (hf_reader_done(in))
-        hf_reply_int(out, is_current(cx, before) && hf_store_pages_put_ahead(cx->store, &part) ? HF_SQL_APPLIED
-                                                                                               : HF_SQL_MISSED);
+    if (!hf_reader_done(in))
+        return;
+    is_stored = select_database(cx, database) && is_current(cx, before) && hf_store_pages_put_ahead(cx->store, &part);
+    hf_reply_int(out, is_stored ? HF_SQL_APPLIED : HF_SQL_MISSED);
+    select_default(cx);
 }
 
 /* It does not count towards HF_NEST_DEPTH_MAX, which the command inside may have reached. */
@@ -208,11 +284,13 @@ static void apply_around(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     const struct hf_command *row = hf_command_by_op(hf_read_u16(in));
     struct hf_reader inner = hf_reader(hf_read_slice(in));
 
+    sender.database = hf_sql_read_database(in);
     if (row == NULL || !(row->flags & HF_CMD_WRAPS))
         in->failed = true;
     if (row == NULL || !hf_reader_done(in))
         return;
-    if (!is_current(cx, before)) {
+    if (!select_database(cx, sender.database) || !is_current(cx, before)) {
+        select_default(cx);
         hf_reply_int(out, HF_SQL_MISSED);
         return;
     }
@@ -221,6 +299,7 @@ static void apply_around(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     row->apply(cx, &inner, out);
     set_sender(cx, NULL);
     hf_reply_int(out, is_current(cx, expected) ? HF_SQL_APPLIED : HF_SQL_DIVERTED);
+    select_default(cx);
     in->failed = !hf_reader_done(&inner);
 }
 
@@ -265,5 +344,11 @@ const struct hf_command hf_commands_sql_internal[] = {
     RESULTS("_sql-results", HF_OP_SQL_RESULTS, HF_LEVEL_SQL, "sql.exec"),
     RESULTS("_sql-query-results", HF_OP_SQL_QUERY_RESULTS, HF_LEVEL_ATOMIC, "sql.query"),
     ROW("_sql-ahead", HF_OP_SQL_AHEAD, HF_CMD_NO_MULTI, apply_ahead),
+    {.name = "_sql-copy",
+     .op = HF_OP_SQL_COPY,
+     .level = HF_LEVEL_DATABASES,
+     .arity = 1,
+     .flags = HF_CMD_NO_MULTI,
+     .apply = sql_apply_copy},
     {.name = NULL},
 };

@@ -1,6 +1,6 @@
-/* import.c: SQL.IMPORT, with which `holdfast import` replaces the SQL database. The pages are sent ahead as a new file,
+/* import.c: SQL.IMPORT, with which `holdfast import` replaces an SQL database. The pages are sent ahead as a new file,
  * and one command makes it the current one. Both subcommands may be repeated after UNKNOWN. */
-#include "sql/sql.h"
+#include "sql/internal.h"
 
 #include "command/args.h"
 #include "command/rows.h"
@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define ERR_EXISTS "EXISTS the cluster has SQL tables, which an import would replace"
+#define ERR_FULL   "SQLITE_FULL the import is larger than the MAXBYTES of the database"
 #define ERR_GONE   "ERR earlier pages of this import are missing: it has expired, or another import has begun"
 
 /* Offsets in page 1: https://sqlite.org/fileformat.html */
@@ -35,20 +36,60 @@ static bool has_schema(struct hf_store *s)
     return hf_store_page_get(s, 1, page) && (page[AT_SCHEMA] != TABLE_LEAF || hf_load_u16(page + AT_SCHEMA + 3) != 0);
 }
 
+static bool names_database(const struct hf_args *args)
+{
+    return args->n >= 7 && hf_arg_is(args, args->n - 2, "DATABASE");
+}
+
+struct hf_slice hf_sql_imported_database(const struct hf_args *args)
+{
+    return names_database(args) ? args->at[args->n - 1] : hf_slice_str("");
+}
+
 /* The arguments that both subcommands have. */
 static int plan_common(struct hf_plan *plan, const struct hf_args *args, uint64_t *number)
 {
+    struct hf_slice name = hf_sql_imported_database(args);
+    uint32_t n = names_database(args) ? args->n - 2 : args->n;
     uint64_t id;
 
-    if (args->n > 6 || (args->n == 6 && !hf_arg_is(args, 5, "replace")))
+    if (names_database(args) && !hf_pages_name_is_valid(name)) {
+        hf_sql_reply_no_database(&plan->refusal, name);
+        return -1;
+    }
+    if (n > 6 || (n == 6 && !hf_arg_is(args, 5, "replace")))
         return hf_plan_refuse(plan, "ERR syntax error");
     if (!hf_arg_id(args, 2, &id) || !hf_arg_id(args, 3, number) || *number >= UINT32_MAX)
         return hf_plan_refuse(plan, "ERR value is not an integer or out of range");
-    hf_buf_put_u8(&plan->payload, args->n == 6);
+    hf_buf_put_u8(&plan->payload, n == 6);
     hf_buf_put_u64(&plan->payload, id);
     hf_buf_put_u32(&plan->payload, (uint32_t)*number);
     hf_plan_put_bytes(plan, args->at[4]);
+    if (names_database(args))
+        hf_plan_needs(plan, HF_LEVEL_DATABASES);
+    if (!hf_pages_is_default(name))
+        hf_plan_put_bytes(plan, name);
     return 0;
+}
+
+/* Reads the end of a payload and selects its database. If it returns true, the caller must select `default` later. */
+static bool select_database(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_slice name = hf_reader_left(in) != 0 ? hf_read_slice(in) : hf_slice(NULL, 0);
+
+    if (!hf_reader_done(in))
+        return false;
+    if (hf_store_pages_select(cx->store, name))
+        return true;
+    hf_sql_reply_no_database(out, name);
+    return false;
+}
+
+static bool exceeds_limit(const struct hf_store *s, uint64_t n_pages)
+{
+    uint64_t max_bytes = hf_store_pages_selected(s).max_bytes;
+
+    return max_bytes != 0 && n_pages > max_bytes / HF_PAGE_SIZE;
 }
 
 static int plan_pages(struct hf_plan *plan, const struct hf_args *args)
@@ -72,17 +113,21 @@ static void apply_pages(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
 
     part.first = hf_read_u32(in);
     part.pages = hf_read_slice(in);
-    if (!hf_reader_done(in))
+    if (!select_database(cx, in, out))
         return;
     is_repeated = hf_store_pages_is_switched(cx->store, part.id) ||
                   (part.pages.len != 0 &&
                    part.first + part.pages.len / HF_PAGE_BYTES - 1 <= hf_store_pages_received(cx->store, part.id));
     if (!is_repeated && part.first == 1 && part.pages.len != 0 && !replaces && has_schema(cx->store))
         hf_reply_error(out, ERR_EXISTS);
+    else if (!is_repeated && part.pages.len != 0 &&
+             exceeds_limit(cx->store, part.first + part.pages.len / HF_PAGE_BYTES - 1))
+        hf_reply_error(out, ERR_FULL);
     else if (is_repeated || hf_store_pages_put_ahead(cx->store, &part) || part.pages.len == 0)
         hf_reply_ok(out);
     else
         hf_reply_error(out, ERR_GONE);
+    (void)hf_store_pages_select(cx->store, hf_slice(NULL, 0));
 }
 
 static bool has_pages(const struct hf_args *args)
@@ -111,24 +156,25 @@ static void apply_finish(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         in->failed = true;
     expected.sum.half[0] = hf_read_u64(in);
     expected.sum.half[1] = hf_read_u64(in);
-    if (!hf_reader_done(in))
+    if (!select_database(cx, in, out))
         return;
     is_repeated = hf_store_pages_is_switched(cx->store, id);
     if (!is_repeated && !replaces && has_schema(cx->store))
         hf_reply_error(out, ERR_EXISTS);
+    else if (!is_repeated && exceeds_limit(cx->store, expected.n_pages))
+        hf_reply_error(out, ERR_FULL);
     else if (is_repeated || hf_store_pages_switch(cx->store, id, expected))
         hf_reply_ok(out);
     else if (hf_store_pages_received(cx->store, id) == expected.n_pages)
         hf_reply_error(out, "ERR the pages of this import have another sum");
     else
         hf_reply_error(out, ERR_GONE);
+    (void)hf_store_pages_select(cx->store, hf_slice(NULL, 0));
 }
 
 static void visit_tables(const struct hf_args *args, const struct hf_inside *inside)
 {
-    (void)args;
-    if (inside->on_key)
-        (void)inside->on_key(inside->data, hf_slice_str("table:"), true, HF_ACCESS_READ | HF_ACCESS_WRITE);
+    sql_visit_all_tables(inside, hf_sql_imported_database(args), HF_ACCESS_READ | HF_ACCESS_WRITE);
 }
 
 #define WRITE(name_, op_, flags_, plan_, apply_)                                                                       \
@@ -139,12 +185,12 @@ static void visit_tables(const struct hf_args *args, const struct hf_inside *ins
 
 static const struct hf_command subcommands[] = {
     {WRITE("pages", HF_OP_SQL_IMPORT_PAGES, HF_CMD_DENYOOM, plan_pages, apply_pages), .may_grow = has_pages,
-     DOC("O(N) with N the number of pages", "id:integer first:integer pages:string [REPLACE]",
+     DOC("O(N) with N the number of pages", "id:integer first:integer pages:string [REPLACE] [DATABASE name:string]",
          "Stores consecutive pages of a new SQL database, without making them visible. An empty string abandons the "
          "import.")},
     {WRITE("finish", HF_OP_SQL_IMPORT_FINISH, 0, plan_finish, apply_finish),
      .audit = {.kind = HF_AUDIT_SCHEMA, .first = 2, .n = 1},
-     DOC("O(1)", "id:integer numpages:integer sum:string [REPLACE]",
+     DOC("O(1)", "id:integer numpages:integer sum:string [REPLACE] [DATABASE name:string]",
          "Makes the stored pages the SQL database. Without REPLACE, it fails if any table exists.")},
     HF_ROW_HELP("sql.import", HF_GROUP_SQL),
     {.name = NULL},
@@ -154,6 +200,6 @@ const struct hf_command hf_commands_sql_import[] = {
     {.name = "sql.import",
      .arity = -2,
      .subcommands = subcommands,
-     DOC("Depends on the subcommand", "", "Replaces the SQL database. `holdfast import` uses it.")},
+     DOC("Depends on the subcommand", "", "Replaces an SQL database. `holdfast import` uses it.")},
     {.name = NULL},
 };

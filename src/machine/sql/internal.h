@@ -8,6 +8,11 @@
  * Malformed rows mark `in` as failed. */
 bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struct hf_reader *in, struct hf_reply *out);
 
+/* databases.c */
+/* Visits the keys that permit this access to all tables of the database. */
+void sql_visit_all_tables(const struct hf_inside *inside, struct hf_slice name, unsigned access);
+void sql_apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+
 /* request.c */
 bool sql_seems_to_read(const struct hf_args *args);
 /* Of a command that hf_sql_request has accepted. */

@@ -4,6 +4,8 @@
  *   change     sum before, sum after, u32 pages after, u64 id of the pages sent ahead, bytes differences
  *   commands   bytes: for each row of hf_commands, (bytes word)*
  *   sender     bytes user, u8 is above maxmemory
+ *   database   nothing for `default`; otherwise bytes name, u32 file. It needs HF_LEVEL_DATABASES
+ *   creation   bytes name, bytes source (may be empty), u64 limit
  *   summary    bytes: the statements, for `holdfast log` (pipeline/summary.h) */
 #ifndef HF_SQL_OPS_H
 #define HF_SQL_OPS_H
@@ -11,14 +13,18 @@
 #include "command/ops.h"
 
 enum hf_sql_op {
-    HF_OP_SQL = HF_OP_FIRST_SQL, /* summary, sender, change, commands */
-    HF_OP_SQL_AROUND,            /* sender, sum before, sum expected, a command with HF_OP_SQL_RESULTS inside */
-    HF_OP_SQL_RESULTS,           /* summary, then to the end (change, commands, bytes reply): one for each sum before */
-    HF_OP_SQL_STATEMENT,         /* bytes pipeline, [u8 kind, i64 rows]. The leader replaces it with its results */
-    HF_OP_SQL_AHEAD,             /* sum of the current pages, u64 id, u32 first page, bytes pages */
+    HF_OP_SQL = HF_OP_FIRST_SQL, /* summary, sender, change, commands, database */
+    HF_OP_SQL_AROUND,    /* sender, sum before, sum expected, a command with HF_OP_SQL_RESULTS inside, database */
+    HF_OP_SQL_RESULTS,   /* summary, then to the end (change, commands, bytes reply): one for each sum before */
+    HF_OP_SQL_STATEMENT, /* bytes pipeline, [u8 kind, i64 rows]. The leader replaces it with its results */
+    HF_OP_SQL_AHEAD,     /* sum of the current pages, u64 id, u32 first page, bytes pages, database */
+    HF_OP_SQL_CREATE,    /* creation. With a source, it is the first step of a copy; its revision is the id */
+    HF_OP_SQL_COPY,      /* creation, u64 id, u32 pages to copy; 0 abandons the copy */
+    HF_OP_SQL_DROP,      /* bytes name */
+    HF_OP_SQL_ALTER,     /* bytes name, u64 limit */
     HF_OP_SQL_QUERY_RESULTS = HF_OP_FIRST_SQL + 9, /* as RESULTS, of SQL.QUERY in an atomic transaction; level 6 */
-    HF_OP_SQL_IMPORT_PAGES = HF_OP_FIRST_SQL + 10, /* u8 replaces, u64 id, u32 first page, bytes pages */
-    HF_OP_SQL_IMPORT_FINISH,                       /* u8 replaces, u64 id, u32 pages, bytes sum */
+    HF_OP_SQL_IMPORT_PAGES = HF_OP_FIRST_SQL + 10, /* u8 replaces, u64 id, u32 first page, bytes pages, [bytes name] */
+    HF_OP_SQL_IMPORT_FINISH,                       /* u8 replaces, u64 id, u32 pages, bytes sum, [bytes name] */
 };
 
 #endif

@@ -8,6 +8,7 @@
 
 extern const struct hf_command hf_commands_sql[];
 extern const struct hf_command hf_commands_sql_internal[];
+extern const struct hf_command hf_commands_sql_database[];
 extern const struct hf_command hf_commands_sql_import[];
 #define HF_SQL_IMPORT_PAGES_MAX 256u /* in one command */
 
@@ -17,7 +18,7 @@ extern const struct hf_command hf_commands_sql_import[];
  * passes them to shard/tables instead of calling their handlers. */
 #define HF_COMMAND_SQL_RUN "sql.run"
 
-#define HF_SQL_DEFAULT_DATABASE "default"
+#define HF_SQL_DEFAULT_DATABASE HF_PAGES_DEFAULT
 
 /* Reports whether such a command has the option DATABASE, which needs HF_LEVEL_DATABASES. */
 bool hf_sql_names_database(const struct hf_args *args);
@@ -51,12 +52,36 @@ void hf_sql_reply_statement(struct hf_slice results, struct hf_reply *out);
 /* Returns the first statement of a pipeline that seems to write, or an empty slice. */
 struct hf_slice hf_sql_first_write(struct hf_slice pipeline);
 
+/* ---- databases ----------------------------------------------------------------------------------- */
+
+/* The database on whose pages an op was built. Zeroed means `default`. */
+struct hf_sql_database {
+    struct hf_slice name;
+    uint32_t file; /* of its snapshot. The op misses if the database has another one, or does not exist */
+};
+/* Reads a `database` of ops.h. */
+struct hf_sql_database hf_sql_read_database(struct hf_reader *in);
+/* Returns the database that an op of ops.h changes; the name is empty for `default` and for other ops. The file is 0
+ * unless the op names it. HF_OP_SQL_RESULTS change the database of the enclosing HF_OP_SQL_AROUND. */
+struct hf_sql_database hf_sql_planned_database(uint16_t op, struct hf_slice payload);
+void hf_sql_reply_no_database(struct hf_reply *out, struct hf_slice name);
+/* Returns the name in SQL.IMPORT; it is empty without the option DATABASE. */
+struct hf_slice hf_sql_imported_database(const struct hf_args *args);
+
+/* Returns the source of SQL.DATABASE CREATE ... FROM, and an empty slice for all other commands. */
+struct hf_slice hf_sql_copied_database(const struct hf_command *row, const struct hf_args *args);
+/* For the reply of that command or of a later step: returns the id of the copy if it needs another step, or else 0. */
+uint64_t hf_sql_incomplete_copy(struct hf_slice reply);
+/* Plans the next step of that command. */
+void hf_sql_plan_copy(struct hf_plan *plan, const struct hf_args *args, uint64_t id, bool abandons);
+
 /* ---- transactions -------------------------------------------------------------------------------- */
 
-/* Determines what the rows of hf_commands may do. They run in database 0. */
+/* Determines what the rows of hf_commands may do, which run in database 0, and which SQL database changes. */
 struct hf_sql_sender {
     struct hf_slice user; /* "" = `default` */
     bool is_full;         /* above maxmemory: hf_carrier */
+    struct hf_sql_database database;
 };
 
 /* A transaction as the leader has run it. A change without differences only confirms the sum. */
@@ -68,8 +93,9 @@ struct hf_sql_commit {
 };
 /* Each of these resets the plan. */
 void hf_sql_plan_commit(struct hf_plan *plan, const struct hf_sql_commit *commit);
-/* A part of a large transaction that is built on the pages with this sum. */
-void hf_sql_plan_ahead(struct hf_plan *plan, struct hf_pages_sum before, const struct hf_pages_ahead *part);
+/* A part of a large transaction that is built on the pages with this sum. `database` may be NULL. */
+void hf_sql_plan_ahead(struct hf_plan *plan, const struct hf_sql_database *database, struct hf_pages_sum before,
+                       const struct hf_pages_ahead *part);
 /* `command` is as in nest.h; `expected` is the sum that the leader assumes afterwards. */
 void hf_sql_plan_around(struct hf_plan *plan, const struct hf_sql_sender *sender, struct hf_pages_sum before,
                         struct hf_pages_sum expected, struct hf_slice command);

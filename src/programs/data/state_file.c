@@ -47,7 +47,7 @@ static struct hf_show *open_database(const struct hf_state_input *in, const char
 
     if ((in->needs_store ? hf_show_open_store : hf_show_open)(path, HF_LEVEL_MAX, &show, why, sizeof why) != 0)
         hf_tool_error("%s", why);
-    else if (in->needs_tables && hf_show_attach_tables(show, why, sizeof why) != 0)
+    else if (in->needs_tables && hf_show_attach_tables(show, NULL, why, sizeof why) != 0)
         hf_tool_error("only the keys can be queried, because the SQL tables cannot be read: %s", why);
     return show;
 }

@@ -375,7 +375,7 @@ bool import_single_tables(struct import *im, struct hf_store *store)
     im->tool->client.prepare = extend_timeout;
     im->tool->client.data = im->tool;
     extend_timeout(im->tool);
-    all.db = hf_pages_db_open(store);
+    all.db = hf_pages_db_open(store, hf_slice_str(""));
     if (table_query(&all, SOURCE, query, NULL, &names))
         check_patterns(im, &names);
     for (uint32_t i = 0; i < names.n_rows && im->exit == HF_TOOL_OK; i++)

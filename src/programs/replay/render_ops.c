@@ -745,6 +745,7 @@ static void sql_commit(struct hf_renderer *r)
     render_layout(r, "_bc");
     change = hf_sql_read_change(&r->in);
     sql_change(r, summary, &change, hf_read_slice(&r->in));
+    (void)hf_sql_read_database(&r->in);
 }
 
 /* Shows the last alternative, which assumes that all conditions are true. */
@@ -770,6 +771,19 @@ static void sql_around(struct hf_renderer *r)
     r->depth--;
     render_nested(r);
     r->depth++;
+    (void)hf_sql_read_database(&r->in);
+}
+
+static void sql_database(struct hf_renderer *r)
+{
+    if (has_more(r))
+        render_layout(r, "DATABASE n _w");
+}
+
+static void sql_imported(struct hf_renderer *r)
+{
+    if (has_more(r))
+        render_layout(r, "DATABASE n");
 }
 
 /* ---- the table ----------------------------------------------------------------------------------- */
@@ -1001,7 +1015,11 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SQL_RESULTS] = ROW("%", 0, sql_results),
     [HF_OP_SQL_QUERY_RESULTS] = ROW("%", 0, sql_results),
     [HF_OP_SQL_STATEMENT] = ROW("$ _b", .flags = INTERNAL),
-    [HF_OP_SQL_AHEAD] = ROW("$ _uuu FIRST w _b", .flags = INTERNAL),
-    [HF_OP_SQL_IMPORT_PAGES] = ROW("$ uw _b", 1, .flags = INTERNAL),
-    [HF_OP_SQL_IMPORT_FINISH] = ROW("$ uwb @0&REPLACE", 1),
+    [HF_OP_SQL_AHEAD] = ROW("$ _uuu FIRST w _b %", 0, sql_database, INTERNAL),
+    [HF_OP_SQL_CREATE] = ROW("$ n FROM?n MAXBYTES?u"),
+    [HF_OP_SQL_COPY] = ROW("$ n FROM n _uuw", .flags = INTERNAL),
+    [HF_OP_SQL_DROP] = ROW("$ n"),
+    [HF_OP_SQL_ALTER] = ROW("$ n MAXBYTES u"),
+    [HF_OP_SQL_IMPORT_PAGES] = ROW("$ uw _b %", 1, sql_imported, INTERNAL),
+    [HF_OP_SQL_IMPORT_FINISH] = ROW("$ uwb @0&REPLACE %", 1, sql_imported),
 };

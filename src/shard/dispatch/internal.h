@@ -295,6 +295,8 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
 bool hf_dispatch_has_sql(const struct hf_dispatch_req *req);
 /* Identifies the writer of such a command. It is the destination of KIND_SQL, in place of a node's id. */
 uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req);
+/* copy.c: the callback of the proposal of SQL.DATABASE CREATE ... FROM. */
+void hf_dispatch_on_copy_step(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply);
 /* The feature level that a READ with HF_CMD_SQL needs. */
 uint32_t hf_dispatch_sql_level(const struct hf_dispatch_req *req);
 /* The client of this lane has gone, so its statements may be interrupted, here or on the leader. */

@@ -17,6 +17,7 @@
 #include "command/operation.h"
 #include "command/ops.h"
 #include "dispatch/internal.h"
+#include "sql/sql.h"
 
 #include <inttypes.h>
 
@@ -209,7 +210,9 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
                                 uint64_t term)
 {
     enum lane_kind kind = d->sql.write && hf_dispatch_has_sql(req) ? KIND_SQL : KIND_WRITE;
-    uint64_t writer = kind == KIND_SQL ? hf_dispatch_sql_writer(req) : 0;
+    bool is_copy = hf_sql_copied_database(req->command, &req->args).len != 0;
+    /* No other write of the lane is in flight with a copy, which has many entries. */
+    uint64_t writer = kind == KIND_SQL ? hf_dispatch_sql_writer(req) : is_copy ? req->seq + 1 : 0;
     enum hf_space_verdict space;
     enum hf_admission admission;
     int rc;
@@ -261,14 +264,14 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     }
     memset(&req->op.propose, 0, sizeof req->op.propose);
     req->op.propose.data = req;
-    req->op.propose.cb = on_proposed;
+    req->op.propose.cb = is_copy ? hf_dispatch_on_copy_step : on_proposed;
     req->op.propose.trace = req->context.trace;
     req->op.propose.user = hf_dispatch_sender(req);
     req->op.propose.reply = &req->reply.buf;
     rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
     if (rc == 0) {
         d->growing.in_flight += req->growing_bytes;
-        hf_dispatch_take_off(lane, req, KIND_WRITE, 0, term);
+        hf_dispatch_take_off(lane, req, KIND_WRITE, writer, term);
         if (req->command->flags & HF_CMD_RIGHTS)
             hf_dispatch_begin_change(d);
         return WAIT_NOTHING;

@@ -41,7 +41,7 @@ static void read_new(struct hf_job *job)
     sender->error = hf_engine_read_ahead(s->job.engine, sender->number, sender->first, sender->n, &sender->pages);
     if (sender->error == 0)
         hf_sql_plan_ahead(
-            &sender->plan, sender->before,
+            &sender->plan, NULL, sender->before,
             &(struct hf_pages_ahead){.id = sender->id, .first = sender->first, .pages = hf_buf_slice(&sender->pages)});
 }
 

@@ -84,7 +84,8 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_DROPPED_DELETE] = "DELETE FROM dropped WHERE id = ?1",
     [STMT_DROPPED_CLEAR] = "DELETE FROM dropped WHERE NOT " SQL_IS_BROKER_TREE,
     [STMT_PAGES_DELETE] = "DELETE FROM pages WHERE id IN "
-                          "(SELECT id FROM pages WHERE id >= ?1 AND id < ?2 ORDER BY id LIMIT ?3)",
+                          "(SELECT id FROM pages WHERE id >= ?1 AND id < ?2 AND version <= ?4 ORDER BY id LIMIT ?3)",
+    [STMT_PAGE_NEXT] = "SELECT id, version, bytes FROM pages WHERE id >= ?1 AND id < ?2 ORDER BY id LIMIT 1",
 };
 
 /* ---- errors -------------------------------------------------------------------------------------- */

@@ -68,7 +68,8 @@ enum stmt {
     STMT_DROPPED_PUT,
     STMT_DROPPED_DELETE,
     STMT_DROPPED_CLEAR, /* except the broker's trees */
-    STMT_PAGES_DELETE,  /* first id, end id, limit */
+    STMT_PAGES_DELETE,  /* first id, end id, limit, latest version */
+    STMT_PAGE_NEXT,     /* first id, end id -> id, version and bytes of the first row */
     STMT_N,
 };
 

@@ -10,42 +10,73 @@
 
 /* ---- the head ------------------------------------------------------------------------------------ */
 
-bool page_is_live(const struct page_head *h, uint64_t id)
+void page_run_write(const struct page_run *run, uint8_t out[PAGE_RUN_BYTES])
 {
-    for (enum page_run_kind kind = RUN_FILE; kind < PAGE_RUNS; kind++)
-        if (id - page_run_start(h, kind) < h->runs[kind].n)
-            return true;
-    return id == 0;
+    hf_store_u32(out, run->n);
+    hf_store_u64(out + 4, run->sum[0]);
+    hf_store_u64(out + 12, run->sum[1]);
+    hf_store_u64(out + 20, run->id);
+    hf_store_u64(out + 28, (uint64_t)run->part_ms);
+}
+
+struct page_run page_run_read(struct hf_reader *in)
+{
+    struct page_run run = {.n = hf_read_u32(in)};
+
+    run.sum[0] = hf_read_u64(in);
+    run.sum[1] = hf_read_u64(in);
+    run.id = hf_read_u64(in);
+    run.part_ms = (int64_t)hf_read_u64(in);
+    return run;
 }
 
 void page_head_write(const struct page_head *h, uint8_t out[PAGE_HEAD_BYTES])
 {
     hf_store_u32(out, h->file);
-    for (size_t i = 0; i < PAGE_RUNS; i++) {
-        uint8_t *at = out + 4 + i * 36;
-
-        hf_store_u32(at, h->runs[i].n);
-        hf_store_u64(at + 4, h->runs[i].sum[0]);
-        hf_store_u64(at + 12, h->runs[i].sum[1]);
-        hf_store_u64(at + 20, h->runs[i].id);
-        hf_store_u64(at + 28, (uint64_t)h->runs[i].part_ms);
-    }
+    for (size_t i = 0; i < PAGE_RUNS; i++)
+        page_run_write(&h->runs[i], out + 4 + i * PAGE_RUN_BYTES);
 }
 
-static bool read_head(sqlite3_stmt *st, struct page_head *h)
+void catalog_head_write(const struct catalog_head *h, uint8_t out[CATALOG_HEAD_BYTES])
 {
-    const void *bytes = sqlite3_column_blob(st, 0);
-    struct hf_reader in = hf_reader(hf_slice(bytes, (size_t)sqlite3_column_bytes(st, 0)));
+    hf_store_u32(out, h->n_pages);
+    hf_store_u32(out + 4, h->first_free);
+    hf_store_u64(out + 8, h->sum[0]);
+    hf_store_u64(out + 16, h->sum[1]);
+    hf_store_u32(out + 24, h->n_files);
+    hf_store_u32(out + 28, h->n_databases);
+    hf_store_u32(out + 32, h->n_copies);
+    hf_store_u64(out + 36, h->database_pages);
+    hf_store_u64(out + 44, (uint64_t)h->due_ms);
+}
 
+static struct hf_reader bytes_of(sqlite3_stmt *row)
+{
+    const void *bytes = sqlite3_column_blob(row, 2);
+
+    return hf_reader(hf_slice(bytes, (size_t)sqlite3_column_bytes(row, 2)));
+}
+
+static bool read_head(struct hf_reader in, struct page_head *h)
+{
     h->file = hf_read_u32(&in);
-    for (size_t i = 0; i < PAGE_RUNS; i++) {
-        h->runs[i].n = hf_read_u32(&in);
-        h->runs[i].sum[0] = hf_read_u64(&in);
-        h->runs[i].sum[1] = hf_read_u64(&in);
-        h->runs[i].id = hf_read_u64(&in);
-        h->runs[i].part_ms = (int64_t)hf_read_u64(&in);
-    }
-    return hf_reader_done(&in) && h->file < INT32_MAX;
+    for (size_t i = 0; i < PAGE_RUNS; i++)
+        h->runs[i] = page_run_read(&in);
+    return hf_reader_done(&in) && h->file < PAGE_FILE_CATALOG - 1;
+}
+
+static bool read_catalog_head(struct hf_reader in, struct catalog_head *h)
+{
+    h->n_pages = hf_read_u32(&in);
+    h->first_free = hf_read_u32(&in);
+    h->sum[0] = hf_read_u64(&in);
+    h->sum[1] = hf_read_u64(&in);
+    h->n_files = hf_read_u32(&in);
+    h->n_databases = hf_read_u32(&in);
+    h->n_copies = hf_read_u32(&in);
+    h->database_pages = hf_read_u64(&in);
+    h->due_ms = (int64_t)hf_read_u64(&in);
+    return hf_reader_done(&in) && h->n_files <= PAGE_FILES_MAX;
 }
 
 int page_head_load(const struct refusal *r, struct page_head *out, bool *is_stored)
@@ -55,17 +86,67 @@ int page_head_load(const struct refusal *r, struct page_head *out, bool *is_stor
     int err = 0, rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'pages'", &has_table);
 
     memset(out, 0, sizeof *out);
+    *is_stored = false;
     if (rc == SQLITE_OK && has_table)
-        rc = sqlite3_prepare_v2(r->db, "SELECT bytes FROM main.pages WHERE id = 0", -1, &st, NULL);
+        rc = sqlite3_prepare_v2(r->db, "SELECT id, version, bytes FROM main.pages WHERE id IN (0, ?1)", -1, &st, NULL);
     if (st)
-        rc = sqlite3_step(st);
-    *is_stored = rc == SQLITE_ROW;
-    if (*is_stored && !read_head(st, out))
-        err = disk_refuse(r, HF_E_CORRUPT, "damaged: the first row of table pages is invalid");
-    else if (!*is_stored && rc != SQLITE_OK && rc != SQLITE_DONE)
+        sqlite3_bind_int64(st, 1, (int64_t)page_id(PAGE_FILE_CATALOG, 0));
+    while (st && err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
+        *is_stored = true;
+        if (sqlite3_column_int64(st, 0) == 0 && !read_head(bytes_of(st), out))
+            err = disk_refuse(r, HF_E_CORRUPT, "damaged: the first row of table pages is invalid");
+        if (sqlite3_column_int64(st, 0) != 0 && !read_catalog_head(bytes_of(st), &out->catalog))
+            err = disk_refuse(r, HF_E_CORRUPT, "damaged: the head of the catalog of SQL databases is invalid");
+    }
+    if (err == 0 && rc != SQLITE_OK && rc != SQLITE_DONE)
         err = disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table pages");
     sqlite3_finalize(st);
     return err;
+}
+
+/* ---- garbage ------------------------------------------------------------------------------------- */
+
+/* The bytes of the row are u32 first. A malformed note marks no garbage. */
+static struct page_note read_note(sqlite3_stmt *row)
+{
+    struct hf_reader in = bytes_of(row);
+    struct page_note note = {(uint32_t)sqlite3_column_int64(row, 0), hf_read_u32(&in), 0};
+
+    if (hf_reader_done(&in) && note.file - PAGE_FILE_NAMED < PAGE_FILES_MAX)
+        note.index = (uint64_t)sqlite3_column_int64(row, 1);
+    else
+        note.file = PAGE_FILE_NAMED;
+    return note;
+}
+
+static bool is_noted(struct page_filter *f, uint64_t id, uint64_t version)
+{
+    for (; f->at < f->notes.len; f->at += sizeof(struct page_note)) {
+        struct page_note note;
+
+        memcpy(&note, f->notes.data + f->at, sizeof note);
+        if (note.file >= id >> 32)
+            return id >= page_id(note.file, note.first) && version <= note.index;
+    }
+    return false;
+}
+
+bool page_is_live(struct page_filter *f, sqlite3_stmt *row)
+{
+    uint64_t id = (uint64_t)sqlite3_column_int64(row, 0);
+
+    if (id >> 32 == PAGE_FILE_NOTES) {
+        struct page_note note = read_note(row);
+
+        hf_buf_put(&f->notes, &note, sizeof note);
+        return false;
+    }
+    if (id >> 32 >= PAGE_FILE_CATALOG)
+        return !is_noted(f, id, (uint64_t)sqlite3_column_int64(row, 1));
+    for (enum page_run_kind kind = RUN_FILE; kind < PAGE_RUNS; kind++)
+        if (id - page_run_start(&f->head, kind) < f->head.runs[kind].n)
+            return true;
+    return id == 0;
 }
 
 /* ---- writing ------------------------------------------------------------------------------------- */
@@ -86,8 +167,8 @@ void writer_begin_pages(struct hf_writer *w)
         qsort(g->at, g->n, sizeof(struct page *), compare_pages);
 }
 
-/* Deletes at most n_max rows with from <= id < to, and returns their number. */
-static uint64_t delete_between(struct hf_writer *w, uint64_t from, uint64_t to, uint64_t n_max)
+/* Deletes at most n_max rows with from <= id < to and a version up to version_max, and returns their number. */
+static uint64_t delete_older(struct hf_writer *w, uint64_t from, uint64_t to, uint64_t version_max, uint64_t n_max)
 {
     sqlite3_stmt *st = connection_stmt(&w->c, STMT_PAGES_DELETE);
 
@@ -96,8 +177,48 @@ static uint64_t delete_between(struct hf_writer *w, uint64_t from, uint64_t to, 
     sqlite3_bind_int64(st, 1, (int64_t)from);
     sqlite3_bind_int64(st, 2, (int64_t)to);
     sqlite3_bind_int64(st, 3, (int64_t)n_max);
+    sqlite3_bind_int64(st, 4, (int64_t)version_max);
     connection_step(&w->c, STMT_PAGES_DELETE);
     return w->c.err == 0 ? (uint64_t)sqlite3_changes64(w->c.db) : 0;
+}
+
+static uint64_t delete_between(struct hf_writer *w, uint64_t from, uint64_t to, uint64_t n_max)
+{
+    return delete_older(w, from, to, INT64_MAX, n_max);
+}
+
+/* Finds the first note from *id on, and sets *id to its row. */
+static bool next_note(struct hf_writer *w, uint64_t *id, struct page_note *note)
+{
+    sqlite3_stmt *st = connection_stmt(&w->c, STMT_PAGE_NEXT);
+
+    if (!st)
+        return false;
+    sqlite3_bind_int64(st, 1, (int64_t)*id);
+    sqlite3_bind_int64(st, 2, (int64_t)page_id(PAGE_FILE_NAMED, 0));
+    if (!connection_step(&w->c, STMT_PAGE_NEXT))
+        return false;
+    *id = (uint64_t)sqlite3_column_int64(st, 0);
+    *note = read_note(st);
+    connection_done(&w->c, STMT_PAGE_NEXT);
+    return true;
+}
+
+/* Returns what is left of n_left. */
+static uint64_t delete_noted(struct hf_writer *w, uint64_t n_left)
+{
+    struct page_note note;
+
+    w->pinned_note_index = 0;
+    for (uint64_t id = page_id(PAGE_FILE_NOTES, 0); n_left != 0 && next_note(w, &id, &note); id++) {
+        if (note.index <= w->gen.pages.pinned_index) {
+            n_left -= delete_older(w, page_id(note.file, note.first), page_id(note.file + 1, 0), note.index, n_left);
+            n_left -= delete_between(w, id, id + 1, n_left);
+        } else if (w->pinned_note_index == 0 || note.index < w->pinned_note_index) {
+            w->pinned_note_index = note.index;
+        }
+    }
+    return n_left;
 }
 
 /* The head is written in the same transaction, so no crash restores a state that needs these rows. */
@@ -109,8 +230,8 @@ static void delete_garbage(struct hf_writer *w)
 
     n_left -= delete_between(w, 1, page_id(g->oldest_file, 0), n_left);
     n_left -= delete_between(w, page_run_start(h, RUN_TAIL) + h->runs[RUN_TAIL].n, new_file, n_left);
-    n_left -= delete_between(w, new_file + h->runs[RUN_NEW_FILE].n, INT64_MAX, n_left);
-    w->has_page_garbage = n_left == 0;
+    n_left -= delete_between(w, new_file + h->runs[RUN_NEW_FILE].n, page_id(PAGE_FILE_CATALOG, 0), n_left);
+    w->has_page_garbage = delete_noted(w, n_left) == 0;
 }
 
 bool writer_put_pages(struct hf_writer *w, uint64_t n_max)

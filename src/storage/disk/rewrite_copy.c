@@ -172,7 +172,7 @@ static int copy_rows(struct copier *c, sqlite3_stmt *from, sqlite3_stmt *to, int
 static bool is_skipped(struct copier *c, int64_t id)
 {
     if (c->part != COPY_NODES)
-        return c->part == COPY_PAGES && c->skips_dropped && !page_is_live(&c->head, (uint64_t)id);
+        return c->part == COPY_PAGES && c->skips_dropped && !page_is_live(&c->pages, c->select[COPY_PAGES]);
     while (c->n_skipped < c->skipped.n && c->skipped.at[c->n_skipped] < id)
         c->n_skipped++;
     return c->n_skipped < c->skipped.n && c->skipped.at[c->n_skipped] == id;
@@ -524,11 +524,12 @@ int rewrite_copy(const struct refusal *from, const char *to_path, const char *vf
     if (err == 0)
         err = skip_dropped(&c);
     if (err == 0)
-        err = page_head_load(from, &c.head, &has_head);
+        err = page_head_load(from, &c.pages.head, &has_head);
     while (err == 0 && c.part != COPY_PARTS)
         err = copier_step(&c, &n_left);
     if (err == 0)
         err = copier_finish(&c);
+    hf_buf_free(&c.pages.notes);
     copier_close(&c);
     return err;
 }

@@ -33,7 +33,7 @@ struct copier {
     struct hf_buf key;         /* ... and its second column, in an index */
     int64_t n_rows;            /* incremented by copier_step for each row; the owner may reset it */
     bool skips_dropped;        /* table `dropped`, the nodes below first_node and those in `skipped` are left out */
-    struct page_head head;     /* with skips_dropped: garbage in table `pages` is left out too */
+    struct page_filter pages;  /* with skips_dropped: garbage in table `pages` is left out too */
     int64_t first_node;
     struct ids skipped;
     size_t n_skipped;

@@ -45,6 +45,7 @@ struct hf_writer {
     uint64_t committed_dropped;     /* rows of `dropped` up to this id are committed and may be freed */
     bool has_garbage;               /* some of those rows remain */
     bool has_page_garbage;          /* the last deletion in table `pages` was incomplete */
+    uint64_t pinned_note_index;     /* the earliest page_note that it has left for snapshots; 0 = none */
     uint64_t database_pages;        /* as of the last commit */
     int wal_pages;                  /* as reported by the last commit */
     uint64_t wal_file_bytes;        /* as of the last checkpoint */

@@ -14,11 +14,15 @@ struct hf_pages_db {
     char why[1024];
 };
 
-struct hf_pages_db *hf_pages_db_open(struct hf_store *store)
+struct hf_pages_db *hf_pages_db_open(struct hf_store *store, struct hf_slice name)
 {
-    struct hf_pages_db *db = hf_calloc(1, sizeof *db);
+    struct hf_pages_snapshot *snapshot;
+    struct hf_pages_db *db;
 
-    pages_vfs_register(&db->vfs, hf_pages_snapshot(hf_store_pages(store)));
+    if (hf_pages_open(hf_store_pages(store), name, true, &snapshot) != 0 && !hf_pages_is_default(name))
+        return NULL;
+    db = hf_calloc(1, sizeof *db);
+    pages_vfs_register(&db->vfs, snapshot);
     db->status = sqlite3_open_v2(db->vfs.uri, &db->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL);
     if (db->status == SQLITE_OK)
         db->status = hf_dialect_add(db->db, NULL);

@@ -16,9 +16,10 @@ struct hf_show;
  * process, most likely a node, has the file open, HF_E_VERSION for a newer schema or a feature level above level_max,
  * HF_E_CORRUPT, HF_E_NOENT and others. `why` names the file. */
 HF_MUST_CHECK int hf_show_open(const char *path, uint32_t level_max, struct hf_show **out, char *why, size_t why_size);
-/* After hf_show_open, while the file still has its name: adds the users' SQL database, if there is one, as the schema
- * `tables`. After an error, the keys can still be queried. */
-HF_MUST_CHECK int hf_show_attach_tables(struct hf_show *s, char *why, size_t why_size);
+/* After hf_show_open, while the file still has its name: adds the SQL database with this name (NULL = `default`) as the
+ * schema `tables`, unless it is empty. Returns HF_E_NOENT if there is no such database. After an error, the keys can
+ * still be queried. */
+HF_MUST_CHECK int hf_show_attach_tables(struct hf_show *s, const char *name, char *why, size_t why_size);
 /* Like hf_show_open, but the file is read through hf_show_store and not through SQL. */
 HF_MUST_CHECK int hf_show_open_store(const char *path, uint32_t level_max, struct hf_show **out, char *why,
                                      size_t why_size);

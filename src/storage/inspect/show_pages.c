@@ -1,8 +1,10 @@
-/* show_pages.c: attaches the users' SQL database of a closed file as the schema `tables`. */
+/* show_pages.c: attaches an SQL database of a closed file as the schema `tables`. */
 #include "inspect/show_internal.h"
 
 #include "base/mem.h"
 #include "inspect/pages_vfs.h"
+
+#include <stdio.h>
 
 struct show_pages {
     struct pages_vfs vfs;
@@ -25,19 +27,34 @@ static int attach(struct hf_show *s, struct show_pages *p, char *why, size_t why
     return rc;
 }
 
-int hf_show_attach_tables(struct hf_show *s, char *why, size_t why_size)
+static int refuse(const struct hf_show *s, int err, const char *name, char *why, size_t why_size)
+{
+    if (err == HF_E_NOENT)
+        snprintf(why, why_size, "%s has no SQL database '%s'", s->path, name);
+    else
+        snprintf(why, why_size, "%s: %s", s->path, hf_pages_strerror(err));
+    return err;
+}
+
+int hf_show_attach_tables(struct hf_show *s, const char *name, char *why, size_t why_size)
 {
     struct show_pages *p;
     int64_t has_pages = 0;
     int err = disk_query_int(s->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'pages'", &has_pages);
 
-    if (err != SQLITE_OK || !has_pages)
-        return err == SQLITE_OK ? 0 : show_fail(s, err, why, why_size);
+    name = name ? name : HF_PAGES_DEFAULT;
+    if (err != SQLITE_OK)
+        return show_fail(s, err, why, why_size);
+    if (!has_pages)
+        return hf_pages_is_default(hf_slice_str(name)) ? 0 : refuse(s, HF_E_NOENT, name, why, why_size);
     p = s->pages = hf_calloc(1, sizeof *p);
     err = hf_show_open_store(s->path, s->info.level, &p->source, why, why_size);
-    if (err == 0)
-        p->snapshot = hf_pages_snapshot(hf_store_pages(hf_show_store(p->source)));
-    return p->snapshot && p->snapshot->state.n_pages > 0 ? attach(s, p, why, why_size) : err;
+    if (err != 0)
+        return err;
+    err = hf_pages_open(hf_store_pages(hf_show_store(p->source)), hf_slice_str(name), true, &p->snapshot);
+    if (err != 0)
+        return refuse(s, err, name, why, why_size);
+    return p->snapshot->state.n_pages > 0 ? attach(s, p, why, why_size) : 0;
 }
 
 void show_pages_free(struct show_pages *p)

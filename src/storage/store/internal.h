@@ -25,6 +25,7 @@
  *   long.c         long strings
  *   dropped.c      queues the trees of deleted collections for the writer
  *   pages.c        changes of the users' SQL pages; page_diff.c has their format
+ *   page_databases.c  named SQL databases; page_catalog.c is their B+tree
  *   page_cache.c   those pages in memory, and snapshots
  *   page_commit.c  their share of the memory, and their part of generations and redo files
  *   page_check.c   their verification
@@ -95,7 +96,7 @@ struct before {
     uint32_t mark;                  /* undo.mark while it is the innermost */
     uint32_t n_rows, n_broker_rows; /* in undo.rows; they belong to outer savepoints */
     size_t steps_len, broker_steps_len;
-    uint32_t n_changes, n_page_steps;
+    uint32_t n_changes, n_page_steps, n_page_notes;
     uint64_t next_dropped, nodes_made;
     struct page_head page_head;
     struct places places;

@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CLEAN_SHARE        16u          /* of the memory: clean pages may always use this much */
+#define CLEAN_SHARE        16u /* of the memory: clean pages may always use this much */
+#define LOOKUPS_MAX        8u
 #define READER_CACHE_BYTES (256u << 10) /* for the upper levels of table `pages` */
 
 /* ---- lists --------------------------------------------------------------------------------------- */
@@ -108,15 +109,16 @@ void page_discard(struct hf_pages *p, struct page *page)
         page_enter_clean(p, page);
 }
 
-/* `newest` is the newest snapshot that precedes the replacement of this version, or NULL. */
+/* `newest` is the newest snapshot of any file that precedes the replacement of this version, or NULL. */
 static void keep_for(struct hf_pages *p, struct snapshot *newest, struct page *page)
 {
-    if (newest && newest->shown.index >= page->version) {
-        page_list_append(&newest->kept, page);
-        p->n_kept++;
-    } else {
-        page_discard(p, page);
-    }
+    for (; newest && newest->shown.index >= page->version; newest = HF_LIST_PREV(struct snapshot, newest, in_snapshots))
+        if (newest->shown.file == page->link.hash >> 32 || newest->shown.file == PAGE_FILE_CATALOG) {
+            page_list_append(&newest->kept, page);
+            p->n_kept++;
+            return;
+        }
+    page_discard(p, page);
 }
 
 void page_retire(struct hf_pages *p, struct page *page)
@@ -143,42 +145,88 @@ static struct snapshot *oldest_snapshot(const struct hf_pages *p)
 
 static void note_oldest_file(struct hf_pages *p)
 {
-    const struct snapshot *oldest = oldest_snapshot(p);
+    struct snapshot *oldest = oldest_snapshot(p);
 
-    atomic_store_explicit(&p->oldest_file, oldest ? oldest->file : p->file, memory_order_relaxed);
+    while (oldest && oldest->shown.file >= PAGE_FILE_CATALOG)
+        oldest = HF_LIST_NEXT(struct snapshot, oldest, in_snapshots);
+    atomic_store_explicit(&p->oldest_file, oldest ? oldest->shown.file : p->head.file, memory_order_relaxed);
+}
+
+/* With file 0, which no named database has, it only updates pinned_index. */
+void pages_outdate(struct hf_pages *p, uint32_t file)
+{
+    uint64_t index = UINT64_MAX;
+
+    HF_LIST_EACH (struct snapshot, snap, &p->snapshots, in_snapshots) {
+        if (file != 0 && (snap->shown.file == file || snap->shown.file == PAGE_FILE_CATALOG))
+            snap->is_outdated = true;
+        if (snap->is_outdated && snap->shown.index < index)
+            index = snap->shown.index;
+    }
+    p->pinned_index = index;
+}
+
+/* Passes each kept version to the newest snapshot from `newest` on that sees it. */
+static void pass_kept(struct hf_pages *p, struct snapshot *snap, struct snapshot *newest)
+{
+    p->n_kept -= snap->kept.n;
+    for (uint32_t n = snap->kept.n; n != 0; n--) {
+        struct page *page = page_list_first(&snap->kept);
+
+        page_list_remove(&snap->kept, page);
+        keep_for(p, newest, page);
+    }
 }
 
 static void end_snapshot(struct hf_pages *p, struct snapshot *snap, int err)
 {
-    struct snapshot *older = HF_LIST_PREV(struct snapshot, snap, in_snapshots);
-    struct page *page;
-
+    pass_kept(p, snap, HF_LIST_PREV(struct snapshot, snap, in_snapshots));
     snap->err = err;
     hf_list_remove(&p->snapshots, &snap->in_snapshots);
-    p->n_kept -= snap->kept.n;
-    while ((page = page_list_first(&snap->kept)) != NULL) {
-        page_list_remove(&snap->kept, page);
-        keep_for(p, older, page);
-    }
-    note_oldest_file(p);
+    if (snap->shown.file < p->head.file)
+        note_oldest_file(p);
+    if (snap->is_outdated)
+        pages_outdate(p, 0);
+}
+
+/* Returns the oldest snapshot of the file for which most versions are kept. */
+static struct snapshot *find_victim(const struct hf_pages *p)
+{
+    struct snapshot *largest = oldest_snapshot(p), *oldest = largest;
+
+    HF_LIST_EACH (struct snapshot, snap, &p->snapshots, in_snapshots)
+        if (snap->kept.n > largest->kept.n)
+            largest = snap;
+    while (oldest->shown.file != largest->shown.file)
+        oldest = HF_LIST_NEXT(struct snapshot, oldest, in_snapshots);
+    return oldest;
 }
 
 void pages_publish(struct hf_pages *p, const struct page_head *head, uint64_t index)
 {
-    const struct page_run *run = &head->runs[RUN_FILE];
+    bool is_switched = p->head.file != head->file;
 
-    p->epoch += p->file != head->file;
-    p->file = head->file;
-    p->state = (struct hf_pages_state){run->n, {{run->sum[0], run->sum[1]}}};
+    p->head = *head;
     p->index = index;
+    if (is_switched)
+        note_oldest_file(p);
     while (p->n_kept * sizeof(struct page) > p->memory_max / PAGES_KEPT_SHARE) {
-        end_snapshot(p, oldest_snapshot(p), HF_E_LIMIT);
+        end_snapshot(p, find_victim(p), HF_E_LIMIT);
         hf_counter_add(p->expired, 1);
     }
-    note_oldest_file(p);
 }
 
-struct hf_pages_snapshot *hf_pages_snapshot(struct hf_pages *p)
+/* The snapshot must have the upper half of its epoch, and the pages of all databases as other_pages. */
+static void show(struct snapshot *snap, uint32_t file, const struct page_run *run)
+{
+    snap->shown.file = file;
+    snap->shown.epoch |= file;
+    snap->shown.state = (struct hf_pages_state){run->n, {{run->sum[0], run->sum[1]}}};
+    snap->shown.other_pages -= run->n;
+}
+
+/* Returns a snapshot of `default`, or with `catalog` one of all files. */
+static struct snapshot *begin_snapshot(struct hf_pages *p, struct catalog_head *catalog)
 {
     struct snapshot *snap = hf_malloc(sizeof *snap);
     bool is_usable;
@@ -186,15 +234,39 @@ struct hf_pages_snapshot *hf_pages_snapshot(struct hf_pages *p)
     pthread_mutex_lock(&p->mutex);
     is_usable = p->is_usable;
     if (is_usable) {
-        *snap = (struct snapshot){
-            .shown = {p->index, p->epoch, p->state}, .pages = hf_pages_ref(p), .n_refs = 1, .file = p->file};
+        *snap = (struct snapshot){.shown = {.index = p->index,
+                                            .epoch = (uint64_t)p->n_cleared << 32,
+                                            .file = PAGE_FILE_CATALOG,
+                                            .other_pages = p->head.runs[RUN_FILE].n + p->head.catalog.database_pages},
+                                  .pages = hf_pages_ref(p),
+                                  .n_refs = 1};
+        if (catalog)
+            *catalog = p->head.catalog;
+        else
+            show(snap, p->head.file, &p->head.runs[RUN_FILE]);
         hf_list_append(&p->snapshots, &snap->in_snapshots);
     }
     pthread_mutex_unlock(&p->mutex);
     if (is_usable)
-        return &snap->shown;
+        return snap;
     hf_free(snap);
     return NULL;
+}
+
+struct hf_pages_snapshot *hf_pages_snapshot(struct hf_pages *p)
+{
+    return (struct hf_pages_snapshot *)begin_snapshot(p, NULL);
+}
+
+struct hf_pages_totals hf_pages_totals(struct hf_pages *p)
+{
+    struct hf_pages_totals totals;
+
+    pthread_mutex_lock(&p->mutex);
+    totals =
+        (struct hf_pages_totals){p->head.catalog.n_databases, p->head.catalog.database_pages, p->head.runs[RUN_FILE].n};
+    pthread_mutex_unlock(&p->mutex);
+    return totals;
 }
 
 struct hf_pages_snapshot *hf_pages_snapshot_ref(struct hf_pages_snapshot *snapshot)
@@ -285,6 +357,12 @@ static int read_memory(struct hf_pages *p, const struct snapshot *snap, uint64_t
     return 0;
 }
 
+static void report_damage(struct hf_pages *p, const char *text)
+{
+    snprintf(p->damage, sizeof p->damage, "%s", text);
+    p->is_damaged = true;
+}
+
 /* Each page is read in a transaction of its own, because a long one would prevent the WAL from being reset (R38). The
  * page may have been replaced and committed since the lookup in memory. The snapshot's version is then in memory, so
  * the row, or the error about its version, counts only if a second lookup fails too. */
@@ -304,10 +382,8 @@ static int read_disk(struct hf_pages *p, const struct snapshot *snap, uint64_t i
     } else if (err == HF_E_NOENT) {
         err = c->err == HF_E_CORRUPT || c->err == HF_E_NOMEM ? c->err : HF_E_IO;
     }
-    if (err == HF_E_CORRUPT) {
-        snprintf(p->damage, sizeof p->damage, "%s", c->err_text);
-        p->is_damaged = true;
-    }
+    if (err == HF_E_CORRUPT)
+        report_damage(p, c->err_text);
     if (reader && is_loaded) {
         reader->next = p->idle;
         p->idle = reader;
@@ -318,25 +394,82 @@ static int read_disk(struct hf_pages *p, const struct snapshot *snap, uint64_t i
     return err;
 }
 
-int hf_pages_read(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *out)
+static int read_page(const struct snapshot *snap, uint32_t number, bool may_wait, uint8_t *out)
 {
-    const struct snapshot *snap = (const struct snapshot *)snapshot;
     struct hf_pages *p = snap->pages;
-    uint64_t id = page_id(snap->file, number);
+    uint64_t id = page_id(snap->shown.file, number);
     int err;
 
-    if (number == 0 || number > snapshot->state.n_pages) {
-        memset(out, 0, PAGE_BYTES);
-        return 0;
-    }
     pthread_mutex_lock(&p->mutex);
     err = read_memory(p, snap, id, out);
     pthread_mutex_unlock(&p->mutex);
     if (err != HF_E_NOENT)
         return err;
+    if (!may_wait)
+        return HF_E_AGAIN;
     pthread_rwlock_rdlock(&p->disk);
     err = p->path ? read_disk(p, snap, id, out) : HF_E_CANCELED;
     pthread_rwlock_unlock(&p->disk);
+    return err;
+}
+
+int hf_pages_read(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *out)
+{
+    if (number != 0 && number <= snapshot->state.n_pages)
+        return read_page((const struct snapshot *)snapshot, number, true, out);
+    memset(out, 0, PAGE_BYTES);
+    return 0;
+}
+
+struct lookup {
+    struct snapshot *snap;
+    bool may_wait;
+};
+
+static int read_catalog(struct catalog *c, uint32_t number, uint8_t *out)
+{
+    const struct lookup *lookup = c->data;
+
+    return read_page(lookup->snap, number, lookup->may_wait, out);
+}
+
+static int open_named(struct hf_pages *p, struct hf_slice name, bool may_wait, struct hf_pages_snapshot **out)
+{
+    struct lookup lookup = {.may_wait = may_wait};
+    struct catalog c = {.read = read_catalog, .data = &lookup};
+    struct snapshot *snap = lookup.snap = begin_snapshot(p, &c.head);
+    struct page_database db = {0};
+    bool is_found = snap && page_catalog_get(&c, name, &db) && db.source.len == 0;
+    int err;
+
+    if (!snap)
+        return HF_E_CANCELED;
+    pthread_mutex_lock(&p->mutex);
+    err = snap->err != 0 ? snap->err : c.err != 0 ? c.err : is_found ? 0 : HF_E_NOENT;
+    if (err == HF_E_CORRUPT && c.is_malformed)
+        report_damage(p, "damaged: " CATALOG_MALFORMED);
+    if (err == 0) {
+        show(snap, db.file, &db.runs[RUN_FILE]);
+        snap->shown.max_bytes = db.max_bytes;
+        pass_kept(p, snap, snap);
+        *out = &snap->shown;
+    }
+    pthread_mutex_unlock(&p->mutex);
+    if (err != 0)
+        hf_pages_release(&snap->shown);
+    return err;
+}
+
+int hf_pages_open(struct hf_pages *p, struct hf_slice name, bool may_wait, struct hf_pages_snapshot **out)
+{
+    int err = HF_E_LIMIT;
+
+    *out = NULL;
+    if (hf_pages_is_default(name))
+        return (*out = hf_pages_snapshot(p)) != NULL ? 0 : HF_E_CANCELED;
+    /* A large change of any database can end the snapshot during the lookup. */
+    for (unsigned i = 0; i < LOOKUPS_MAX && err == HF_E_LIMIT; i++)
+        err = open_named(p, name, may_wait, out);
     return err;
 }
 
@@ -359,6 +492,7 @@ struct hf_pages *hf_pages_new(void)
     pthread_rwlockattr_t attributes;
 
     p->n_refs = 1;
+    p->pinned_index = UINT64_MAX;
     pthread_mutex_init(&p->mutex, NULL);
     pthread_rwlockattr_init(&attributes);
     pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
@@ -415,7 +549,7 @@ void pages_clear(struct hf_pages *p)
     p->clean = (struct page_list){0};
     p->n_allocated = p->n_clean = 0;
     p->is_damaged = false;
-    p->epoch++;
+    p->n_cleared++;
     pthread_mutex_unlock(&p->mutex);
     HF_LIST_EACH_SAFE (struct page, page, &clean.pages, in_list) {
         if (page->is_in_table)

@@ -9,8 +9,7 @@
 
 #include "base/stats.h"
 #include "disk/connection.h"
-#include "disk/page.h"
-#include "store/pages.h"
+#include "store/page_catalog.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -22,14 +21,15 @@ struct page_list {
     uint32_t n;
 };
 
+/* While the name is looked up, the file of a snapshot is PAGE_FILE_CATALOG, and it sees the pages of all files. */
 struct snapshot {
     struct hf_pages_snapshot shown; /* must be first */
     struct hf_pages *pages;
     struct hf_list_node in_snapshots;
     struct page_list kept; /* the replaced versions for which this is the newest snapshot that sees them */
     atomic_uint n_refs;
-    uint32_t file;
-    int err; /* not 0: it has left the list, and reading fails */
+    bool is_outdated; /* its file, of a named database, may have left the state */
+    int err;          /* not 0: it has left the list, and reading fails */
 };
 
 struct page_reader {
@@ -40,20 +40,21 @@ struct page_reader {
 struct hf_pages {
     atomic_uint n_refs;
     atomic_bool is_usable, is_damaged;
-    _Atomic uint64_t index;       /* of the last applied entry */
-    _Atomic uint64_t bytes_max;   /* the part of the memory that rows do not use */
-    _Atomic uint32_t n_allocated; /* pages in memory, including spare ones */
-    _Atomic uint32_t n_clean;     /* clean.n */
-    _Atomic uint32_t oldest_file; /* that of the oldest snapshot, or else the current one */
+    _Atomic uint64_t index;        /* of the last applied entry */
+    _Atomic uint64_t bytes_max;    /* the part of the memory that rows do not use */
+    _Atomic uint32_t n_allocated;  /* pages in memory, including spare ones */
+    _Atomic uint32_t n_clean;      /* clean.n */
+    _Atomic uint32_t oldest_file;  /* of `default`: that of its oldest snapshot, or else the current one */
+    _Atomic uint64_t pinned_index; /* that of the oldest outdated snapshot, or UINT64_MAX */
 
     pthread_mutex_t mutex; /* protects the following, the links and status of pages, and snapshots */
     struct hf_table table;
     struct page_list clean;   /* current versions, least recently used first; spare memory precedes them */
     struct hf_list snapshots; /* oldest first */
     uint32_t n_kept;
-    struct hf_pages_state state; /* as of `index` */
-    uint32_t file;
-    uint64_t epoch, memory_max;
+    struct page_head head; /* as of `index` */
+    uint32_t n_cleared;    /* the upper half of each epoch */
+    uint64_t memory_max;
     struct page_reader *idle;
     struct hf_counter *misses, *expired; /* of the current store */
     char damage[512];
@@ -88,7 +89,9 @@ void page_leave_clean(struct hf_pages *p, struct page *page);
 void page_discard(struct hf_pages *p, struct page *page);
 /* Keeps a replaced version, which is in no list, if a snapshot sees it; otherwise discards it. */
 void page_retire(struct hf_pages *p, struct page *page);
-/* Makes this head visible to new snapshots, and ends the oldest ones if too many versions are kept. */
+/* Marks the snapshots that read this file of a named database, which has left the state. */
+void pages_outdate(struct hf_pages *p, uint32_t file);
+/* Makes this head visible to new snapshots, and ends old ones if too many versions are kept. */
 void pages_publish(struct hf_pages *p, const struct page_head *head, uint64_t index);
 
 /* ---- without it ---------------------------------------------------------------------------------- */

@@ -16,8 +16,9 @@ void pages_init(struct hf_store *s, const char *vfs, struct hf_stats *stats)
 
     t->shared = hf_pages_new();
     t->vfs = vfs ? hf_strdup(vfs) : NULL;
-    t->stats.database_bytes = hf_stats_gauge(stats, "sql_database_bytes", NULL, "Size of the SQL database");
-    t->stats.cache_bytes = hf_stats_gauge(stats, "sql_cache_bytes", NULL, "Memory of the pages of the SQL database");
+    t->stats.database_bytes = hf_stats_gauge(stats, "sql_database_bytes", NULL, "Size of all SQL databases");
+    t->stats.databases = hf_stats_gauge(stats, "sql_databases", NULL, "SQL databases, including `default`");
+    t->stats.cache_bytes = hf_stats_gauge(stats, "sql_cache_bytes", NULL, "Memory of the pages of SQL databases");
     t->stats.misses = hf_stats_counter(stats, "sql_cache_misses_total", NULL, "SQL pages that were read from disk");
     t->stats.expired =
         hf_stats_counter(stats, "sql_snapshots_expired_total", NULL, "Snapshots that kept too many replaced pages");
@@ -47,6 +48,7 @@ void pages_forget(struct hf_store *s)
     pages_clear(t->shared);
     pages_set_database(t->shared, NULL, NULL, NULL);
     t->unsaved = t->saved = (struct page_list){0};
+    t->selected.name.len = 0;
 }
 
 void pages_free(struct hf_store *s)
@@ -55,6 +57,7 @@ void pages_free(struct hf_store *s)
     hf_pages_unref(s->pages.shared);
     hf_free(s->pages.vfs);
     hf_free(s->pages.steps);
+    hf_free(s->pages.notes);
     hf_buf_free(&s->pages.expected);
 }
 
@@ -103,6 +106,7 @@ void pages_rest(struct hf_store *s)
 {
     struct page_state *t = &s->pages;
     struct hf_pages *p = t->shared;
+    const struct page_head *head = &s->settings.page_head;
     uint64_t bytes = p->n_allocated * sizeof(struct page), held = pages_held_bytes(t), half = s->memory_max / 2;
 
     if (p->is_damaged) {
@@ -122,14 +126,17 @@ void pages_rest(struct hf_store *s)
     atomic_store_explicit(&p->bytes_max, s->memory_max - least(bytes, s->memory_max), memory_order_relaxed);
     pages_trim(p);
     hf_gauge_set(t->stats.cache_bytes, (int64_t)(p->n_allocated * sizeof(struct page)));
-    hf_gauge_set(t->stats.database_bytes, (int64_t)s->settings.page_head.runs[RUN_FILE].n * HF_PAGE_SIZE);
+    hf_gauge_set(t->stats.database_bytes,
+                 (int64_t)((head->runs[RUN_FILE].n + head->catalog.database_pages) * HF_PAGE_SIZE));
+    hf_gauge_set(t->stats.databases, (int64_t)head->catalog.n_databases + 1);
 }
 
 /* ---- generations --------------------------------------------------------------------------------- */
 
 bool pages_have_garbage(const struct page_state *t)
 {
-    return t->has_garbage || t->shared->oldest_file > t->collected_file;
+    return t->has_garbage || t->shared->oldest_file > t->collected_file ||
+           (t->pinned_note_index != 0 && t->pinned_note_index <= t->shared->pinned_index);
 }
 
 void pages_freeze_head(struct hf_store *s)
@@ -140,6 +147,10 @@ void pages_freeze_head(struct hf_store *s)
         return;
     page_head_write(&s->settings.page_head, bytes);
     steps_put(&s->table_steps, STMT_PAGE_PUT, "iib", INT64_C(0), INT64_C(0), hf_slice(bytes, sizeof bytes));
+    catalog_head_write(&s->settings.page_head.catalog, bytes);
+    if (s->settings.page_head.catalog.n_files != 0)
+        steps_put(&s->table_steps, STMT_PAGE_PUT, "iib", (int64_t)page_id(PAGE_FILE_CATALOG, 0), INT64_C(0),
+                  hf_slice(bytes, CATALOG_HEAD_BYTES));
     s->settings.is_page_head_changed = false;
 }
 
@@ -156,8 +167,9 @@ void pages_freeze(struct hf_store *s, struct page_generation *out)
 {
     struct page_state *t = &s->pages;
 
-    *out = (struct page_generation){.head = s->settings.page_head, .oldest_file = t->shared->oldest_file};
-    out->has_garbage = t->has_garbage || out->oldest_file > t->collected_file;
+    *out = (struct page_generation){
+        .head = s->settings.page_head, .oldest_file = t->shared->oldest_file, .pinned_index = t->shared->pinned_index};
+    out->has_garbage = pages_have_garbage(t);
     t->has_garbage = false;
     t->collected_file = out->oldest_file;
     t->n_frozen = t->unsaved.n + t->saved.n;
@@ -175,6 +187,8 @@ bool pages_settle(struct hf_store *s, struct page_generation *g, uint64_t n_max)
     struct page_state *t = &s->pages;
 
     t->has_garbage = t->has_garbage || (g->has_garbage && s->writer->has_page_garbage);
+    if (g->has_garbage)
+        t->pinned_note_index = s->writer->pinned_note_index;
     if (g->n_settled == g->n)
         return true;
     pthread_mutex_lock(&t->shared->mutex);

@@ -21,13 +21,17 @@ struct page_state {
     uint32_t n_frozen;
     struct page_step *steps;
     uint32_t n_steps, cap_steps;
-    bool is_entry_changing;  /* the current entry has changed a page or the head */
-    bool has_garbage;        /* table `pages` may have garbage that no generation was asked to delete */
-    uint32_t collected_file; /* the last generation was asked to delete all files before this one */
-    uint64_t claimed_bytes;  /* the memory that rows must leave to pages */
-    struct hf_buf expected;  /* u32 numbers of pages to prefetch */
+    struct page_database selected; /* if it has a name; otherwise `default` is selected */
+    struct page_note *notes;       /* of the current entry; their index is not set */
+    uint32_t n_notes, cap_notes;
+    uint64_t pinned_note_index; /* that of the writer, as of the last settled generation */
+    bool is_entry_changing;     /* the current entry has changed a page or the head */
+    bool has_garbage;           /* table `pages` may have garbage that no generation was asked to delete */
+    uint32_t collected_file;    /* the last generation was asked to delete all files before this one */
+    uint64_t claimed_bytes;     /* the memory that rows must leave to pages */
+    struct hf_buf expected;     /* u64 ids of pages to prefetch */
     struct {
-        struct hf_gauge *database_bytes, *cache_bytes;
+        struct hf_gauge *database_bytes, *databases, *cache_bytes;
         struct hf_counter *misses, *expired;
     } stats;
 };
@@ -41,6 +45,26 @@ void pages_end_entry(struct hf_store *s, uint64_t index);
 void pages_save(struct hf_store *s);
 void pages_undo(struct hf_store *s);
 void pages_read_ahead(struct hf_store *s, const atomic_bool *is_ending);
+
+/* Copies a page of the state. Returns false if the store is poisoned. */
+bool pages_get(struct hf_store *s, uint64_t id, uint8_t *out);
+/* Overwrites a page, and updates the sum of its run. Unless it is new, it must be part of the state. */
+void pages_put(struct hf_store *s, uint64_t id, const uint8_t *bytes, bool is_new, uint64_t sum[2]);
+void pages_set_head(struct hf_store *s, const struct page_head *head);
+void pages_expect(struct hf_store *s, uint64_t id);
+
+/* ---- page_databases.c ---------------------------------------------------------------------------- */
+
+struct page_database pages_selected(const struct hf_store *s);
+/* Stores the changed state of the selected database. */
+void pages_update(struct hf_store *s, const struct page_database *db);
+/* Returns 0 if all numbers have been used. */
+uint32_t pages_new_file(struct hf_store *s);
+/* Repeats a change of the selected database, which is stored already, in its incomplete copies. NULL means that the
+ * file was replaced. */
+void pages_mirror(struct hf_store *s, const struct hf_pages_change *change);
+/* Discards the series and copies that were abandoned. */
+void pages_expire(struct hf_store *s);
 
 /* ---- page_commit.c ------------------------------------------------------------------------------- */
 
@@ -69,6 +93,7 @@ void pages_restore(struct hf_store *s, struct hf_slice pages);
 
 /* ---- page_check.c -------------------------------------------------------------------------------- */
 
+/* The difference between the rows and what the state expects. */
 struct page_sums {
     struct hf_pages_sum sum;
     uint64_t n;
@@ -77,7 +102,7 @@ struct page_sums {
  * returning an error. */
 int pages_add_rows(const struct refusal *r, const struct page_head *head, unsigned share, unsigned n_shares,
                    struct page_sums *sums, int (*report)(void *data), void *data);
-/* Compares the sums of all shares with the head. */
-int pages_check_sums(const struct refusal *r, const struct page_head *head, const struct page_sums *sums);
+/* Checks the total of all shares. */
+int pages_check_sums(const struct refusal *r, const struct page_sums *sums);
 
 #endif

@@ -23,18 +23,26 @@ _Static_assert(PAGE_BYTES == HF_PAGE_BYTES, "the store keeps all used bytes of a
 /* ---- the head ------------------------------------------------------------------------------------ */
 
 /* sign: 1 or -1 */
-static void add_head(uint64_t digest[2], const struct page_head *head, uint64_t sign)
+static void add_row(uint64_t digest[2], const uint8_t *bytes, size_t len, uint64_t sign)
 {
     static const uint8_t empty[PAGE_HEAD_BYTES];
-    uint8_t bytes[PAGE_HEAD_BYTES];
     XXH128_hash_t h;
 
-    page_head_write(head, bytes);
-    if (memcmp(bytes, empty, sizeof bytes) == 0)
+    if (memcmp(bytes, empty, len) == 0)
         return;
-    h = XXH3_128bits_withSeed(bytes, sizeof bytes, HEAD_SEED);
+    h = XXH3_128bits_withSeed(bytes, len, HEAD_SEED);
     digest[0] += sign * h.low64;
     digest[1] += sign * h.high64;
+}
+
+static void add_head(uint64_t digest[2], const struct page_head *head, uint64_t sign)
+{
+    uint8_t bytes[PAGE_HEAD_BYTES];
+
+    page_head_write(head, bytes);
+    add_row(digest, bytes, PAGE_HEAD_BYTES, sign);
+    catalog_head_write(&head->catalog, bytes);
+    add_row(digest, bytes, CATALOG_HEAD_BYTES, sign);
 }
 
 int pages_load_head(const struct refusal *r, struct settings *out)
@@ -46,7 +54,7 @@ int pages_load_head(const struct refusal *r, struct settings *out)
     return err;
 }
 
-static void set_head(struct hf_store *s, const struct page_head *head)
+void pages_set_head(struct hf_store *s, const struct page_head *head)
 {
     uint64_t change[2] = {0};
 
@@ -67,17 +75,14 @@ static struct hf_pages_sum sum_of(const struct page_run *run)
     return (struct hf_pages_sum){{run->sum[0], run->sum[1]}};
 }
 
-static void discard_run(struct hf_store *s, struct page_run *run)
-{
-    s->pages.has_garbage = s->pages.has_garbage || run->n != 0;
-    *run = (struct page_run){0};
-}
-
 struct hf_pages_state hf_store_pages_state(const struct hf_store *s)
 {
-    const struct page_run *file = &s->settings.page_head.runs[RUN_FILE];
+    return hf_store_pages_selected(s).state;
+}
 
-    return (struct hf_pages_state){file->n, sum_of(file)};
+static const struct page_run *selected_runs(const struct hf_store *s)
+{
+    return s->pages.selected.name.len != 0 ? s->pages.selected.runs : s->settings.page_head.runs;
 }
 
 /* ---- versions ------------------------------------------------------------------------------------ */
@@ -187,8 +192,35 @@ static struct page *own(struct hf_store *s, uint64_t id, struct hf_pages_sum *su
     return page;
 }
 
+bool pages_get(struct hf_store *s, uint64_t id, uint8_t *out)
+{
+    const struct page *page;
+
+    if (s->err != 0)
+        return false;
+    pthread_mutex_lock(&s->pages.shared->mutex);
+    page = fetch(s, id);
+    if (page)
+        memcpy(out, page->bytes, PAGE_BYTES);
+    pthread_mutex_unlock(&s->pages.shared->mutex);
+    return page != NULL;
+}
+
+void pages_put(struct hf_store *s, uint64_t id, const uint8_t *bytes, bool is_new, uint64_t sum[2])
+{
+    struct hf_pages_sum changed = {{sum[0], sum[1]}};
+    struct page *page = s->err == 0 ? own(s, id, is_new ? NULL : &changed) : NULL;
+
+    if (!page)
+        return;
+    memcpy(page->bytes, bytes, PAGE_BYTES);
+    add_term(&changed, page, 1);
+    memcpy(sum, changed.half, sizeof changed.half);
+}
+
 void pages_save(struct hf_store *s)
 {
+    s->before.n_page_notes = s->pages.n_notes;
     s->before.n_page_steps = s->pages.n_steps;
     s->before.page_head = s->settings.page_head;
 }
@@ -196,6 +228,7 @@ void pages_save(struct hf_store *s)
 void pages_undo(struct hf_store *s)
 {
     struct page_state *t = &s->pages;
+    struct page_name selected = t->selected.name;
 
     if (!t->is_entry_changing)
         return;
@@ -211,27 +244,34 @@ void pages_undo(struct hf_store *s)
         }
     }
     pthread_mutex_unlock(&t->shared->mutex);
-    set_head(s, &s->before.page_head);
+    t->n_notes = s->before.n_page_notes;
+    pages_set_head(s, &s->before.page_head);
+    (void)hf_store_pages_select(s, page_name_slice(&selected));
 }
 
-static void expire_series(struct hf_store *s, enum page_run_kind kind)
+static void store_notes(struct hf_store *s, uint64_t index)
 {
-    const struct page_run *run = &s->settings.page_head.runs[kind];
-    struct page_head head;
+    struct page_state *t = &s->pages;
 
-    if (run->id == 0 || s->meta.log_time_ms - run->part_ms < HF_PAGES_AHEAD_MS)
-        return;
-    head = s->settings.page_head;
-    discard_run(s, &head.runs[kind]);
-    set_head(s, &head);
+    for (uint32_t i = 0; i < t->n_notes; i++) {
+        uint8_t first[4];
+
+        hf_store_u32(first, t->notes[i].first);
+        steps_put(&s->table_steps, STMT_PAGE_PUT, "iib", (int64_t)page_id(PAGE_FILE_NOTES, t->notes[i].file),
+                  (int64_t)index, hf_slice(first, sizeof first));
+        t->has_garbage = true;
+    }
+    t->n_notes = 0;
 }
 
 void pages_end_entry(struct hf_store *s, uint64_t index)
 {
     struct page_state *t = &s->pages;
 
-    expire_series(s, RUN_TAIL);
-    expire_series(s, RUN_NEW_FILE);
+    t->selected.name.len = 0;
+    pages_expire(s);
+    if (s->err != 0)
+        return;
     if (!t->is_entry_changing) {
         atomic_store_explicit(&t->shared->index, index, memory_order_release);
         return;
@@ -240,8 +280,12 @@ void pages_end_entry(struct hf_store *s, uint64_t index)
     for (uint32_t i = 0; i < t->n_steps; i++)
         if (t->steps[i].replaced)
             page_retire(t->shared, t->steps[i].replaced);
+    for (uint32_t i = 0; i < t->n_notes; i++)
+        if (t->notes[i].first == 0)
+            pages_outdate(t->shared, t->notes[i].file);
     pages_publish(t->shared, &s->settings.page_head, index);
     pthread_mutex_unlock(&t->shared->mutex);
+    store_notes(s, index);
     t->n_steps = 0;
     t->is_entry_changing = false;
 }
@@ -250,7 +294,7 @@ void pages_end_entry(struct hf_store *s, uint64_t index)
 
 bool hf_store_pages_match(const struct hf_store *s, const struct hf_pages_change *change)
 {
-    const struct page_run *runs = s->settings.page_head.runs;
+    const struct page_run *runs = selected_runs(s);
 
     return hf_pages_sum_eq(change->before, sum_of(&runs[RUN_FILE])) &&
            (change->ahead_id == 0 || change->ahead_id == runs[RUN_TAIL].id);
@@ -258,22 +302,21 @@ bool hf_store_pages_match(const struct hf_store *s, const struct hf_pages_change
 
 /* New pages are overwritten, because the table may have garbage with their ids. Pages that are cut off are replaced
  * too, which keeps their last versions for the snapshots that see them. */
-static void resize(struct hf_store *s, uint32_t from, uint32_t to, struct hf_pages_sum *sum)
+static void resize(struct hf_store *s, uint32_t file, uint32_t from, uint32_t to, struct hf_pages_sum *sum)
 {
     bool is_cut = to < from;
 
     for (uint32_t n = is_cut ? to : from; n < (is_cut ? from : to) && s->err == 0; n++) {
-        struct page *page = own(s, page_id(s->settings.page_head.file, n + 1), is_cut ? sum : NULL);
+        struct page *page = own(s, page_id(file, n + 1), is_cut ? sum : NULL);
 
         if (page)
             memset(page->bytes, 0, PAGE_BYTES);
     }
-    s->pages.has_garbage = s->pages.has_garbage || is_cut;
 }
 
-static void patch_page(struct hf_store *s, uint32_t number, struct hf_slice runs, struct hf_pages_sum *sum)
+static void patch_page(struct hf_store *s, uint64_t id, struct hf_slice runs, struct hf_pages_sum *sum)
 {
-    struct page *page = own(s, page_id(s->settings.page_head.file, number), sum);
+    struct page *page = own(s, id, sum);
     struct hf_reader in = hf_reader(runs);
 
     if (!page)
@@ -290,8 +333,8 @@ static void patch_page(struct hf_store *s, uint32_t number, struct hf_slice runs
 
 bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *change)
 {
-    struct page_head head = s->settings.page_head;
-    struct page_run *file = &head.runs[RUN_FILE], *tail = &head.runs[RUN_TAIL];
+    struct page_database db = pages_selected(s);
+    struct page_run *file = &db.runs[RUN_FILE], *tail = &db.runs[RUN_TAIL];
     uint32_t n_pages = change->after.n_pages, n_before = file->n, number;
     struct hf_reader in = hf_reader(change->diffs);
     struct hf_pages_sum sum = sum_of(file);
@@ -304,16 +347,15 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
         n_before += tail->n;
         sum.half[0] += tail->sum[0];
         sum.half[1] += tail->sum[1];
-        *tail = (struct page_run){0};
     }
     in.failed =
         n_pages > PAGES_MAX || (n_pages > n_before ? n_pages - n_before : n_before - n_pages) > HF_PAGES_RESIZE_MAX;
     if (!in.failed)
-        resize(s, n_before, n_pages, &sum);
+        resize(s, db.file, n_before, n_pages, &sum);
     while (s->err == 0 && hf_pages_diff_next(&in, &number, &runs)) {
         in.failed = number > n_pages;
         if (!in.failed)
-            patch_page(s, number, runs, &sum);
+            patch_page(s, page_id(db.file, number), runs, &sum);
     }
     if (in.failed)
         hf_store_fail(s, HF_E_INVALID, "a log entry has malformed changes of SQL pages");
@@ -321,11 +363,13 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
         store_damaged(s, "the SQL pages do not have the sum that the log entry expects");
     if (s->err != 0)
         return false;
-    if (n_pages != file->n || change->diffs.len != 0)
-        discard_run(s, tail);
+    if (n_pages == file->n && change->diffs.len == 0 && change->ahead_id == 0)
+        return true;
+    *tail = (struct page_run){0};
     *file = (struct page_run){.n = n_pages, .sum = {sum.half[0], sum.half[1]}, .id = file->id};
-    set_head(s, &head);
-    return true;
+    pages_update(s, &db);
+    pages_mirror(s, change);
+    return s->err == 0;
 }
 
 /* ---- pages sent ahead ---------------------------------------------------------------------------- */
@@ -333,93 +377,98 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
 bool hf_store_pages_put_ahead(struct hf_store *s, const struct hf_pages_ahead *part)
 {
     enum page_run_kind kind = part->is_new_file ? RUN_NEW_FILE : RUN_TAIL;
-    struct page_head head = s->settings.page_head;
-    struct page_run *run = &head.runs[kind];
-    uint64_t start = page_run_start(&head, kind), n = part->pages.len / PAGE_BYTES;
-    struct hf_pages_sum sum;
+    struct page_database db = pages_selected(s);
+    struct page_run *run = &db.runs[kind];
+    uint64_t n = part->pages.len / PAGE_BYTES;
+    uint32_t next = (uint32_t)page_database_start(&db, kind) + (part->id == run->id ? run->n : 0);
 
     if (s->err != 0 || part->id == 0 || part->pages.len % PAGE_BYTES != 0 || part->first + n > PAGES_MAX)
         return false;
     HF_ASSERT(s->in_entry);
-    if (n == 0 ? part->id != run->id : part->first != (uint32_t)start + (part->id == run->id ? run->n : 0))
+    if (n == 0 ? part->id != run->id : part->first != next)
         return false;
-    if (n == 0 || part->id != run->id)
-        discard_run(s, run);
-    sum = sum_of(run);
-    for (uint32_t i = 0; i < n; i++) {
-        struct page *page = own(s, start + run->n + i, NULL);
-
-        if (!page)
+    if (n != 0 && part->id != run->id && part->is_new_file && db.name.len != 0) {
+        db.new_file = pages_new_file(s);
+        if (db.new_file == 0)
             return false;
-        memcpy(page->bytes, part->pages.ptr + (size_t)i * PAGE_BYTES, PAGE_BYTES);
-        add_term(&sum, page, 1);
     }
-    if (n != 0)
-        *run = (struct page_run){run->n + (uint32_t)n, {sum.half[0], sum.half[1]}, part->id, s->meta.log_time_ms};
-    set_head(s, &head);
-    return true;
+    if (n == 0 || part->id != run->id)
+        *run = (struct page_run){0};
+    for (uint32_t i = 0; i < n; i++)
+        pages_put(s, page_database_start(&db, kind) + run->n++, part->pages.ptr + (size_t)i * PAGE_BYTES, true,
+                  run->sum);
+    if (n != 0) {
+        run->id = part->id;
+        run->part_ms = s->meta.log_time_ms;
+    }
+    pages_update(s, &db);
+    return s->err == 0;
 }
 
 bool hf_store_pages_switch(struct hf_store *s, uint64_t id, struct hf_pages_state expected)
 {
-    const struct page_run *run = &s->settings.page_head.runs[RUN_NEW_FILE];
-    struct page_head head = {.file = s->settings.page_head.file + 1};
+    struct page_database db = pages_selected(s);
+    const struct page_run run = db.runs[RUN_NEW_FILE];
 
-    if (s->err != 0 || id == 0 || id != run->id || run->n != expected.n_pages ||
-        !hf_pages_sum_eq(sum_of(run), expected.sum))
+    if (s->err != 0 || id == 0 || id != run.id || run.n != expected.n_pages ||
+        !hf_pages_sum_eq(sum_of(&run), expected.sum))
         return false;
     HF_ASSERT(s->in_entry);
-    head.runs[RUN_FILE] = (struct page_run){.n = run->n, .sum = {run->sum[0], run->sum[1]}, .id = id};
-    set_head(s, &head);
+    page_database_switch(&db);
+    pages_update(s, &db);
+    pages_mirror(s, NULL);
     return true;
 }
 
 uint32_t hf_store_pages_received(const struct hf_store *s, uint64_t id)
 {
-    const struct page_run *run = &s->settings.page_head.runs[RUN_NEW_FILE];
+    const struct page_run *run = &selected_runs(s)[RUN_NEW_FILE];
 
     return run->id == id ? run->n : 0;
 }
 
 bool hf_store_pages_is_switched(const struct hf_store *s, uint64_t id)
 {
-    return id != 0 && id == s->settings.page_head.runs[RUN_FILE].id;
+    return id != 0 && id == selected_runs(s)[RUN_FILE].id;
 }
 
 bool hf_store_page_get(struct hf_store *s, uint32_t number, uint8_t *out)
 {
-    const struct page_head *head = &s->settings.page_head;
-    const struct page *page;
+    struct hf_pages_info info = hf_store_pages_selected(s);
 
-    if (s->err != 0 || number == 0 || number > head->runs[RUN_FILE].n)
-        return false;
-    pthread_mutex_lock(&s->pages.shared->mutex);
-    page = fetch(s, page_id(head->file, number));
-    if (page)
-        memcpy(out, page->bytes, PAGE_BYTES);
-    pthread_mutex_unlock(&s->pages.shared->mutex);
-    return page != NULL;
+    return number != 0 && number <= info.state.n_pages && pages_get(s, page_id(info.file, number), out);
 }
 
 /* ---- prefetching --------------------------------------------------------------------------------- */
 
-uint64_t hf_store_pages_expect(struct hf_store *s, struct hf_slice diffs)
+static bool may_expect(const struct hf_store *s)
 {
-    struct hf_buf *expected = &s->pages.expected;
+    return s->pages.expected.len / sizeof(uint64_t) < s->memory_max / EXPECT_SHARE / sizeof(struct page);
+}
+
+void pages_expect(struct hf_store *s, uint64_t id)
+{
+    if (may_expect(s))
+        hf_buf_put_u64(&s->pages.expected, id);
+}
+
+uint64_t hf_store_pages_expect(struct hf_store *s, uint32_t file, struct hf_slice diffs)
+{
+    const struct page_head *head = &s->settings.page_head;
     struct hf_reader in = hf_reader(diffs);
-    uint64_t n_max = s->memory_max / EXPECT_SHARE / sizeof(struct page), n = 0;
     struct hf_slice runs;
     uint32_t number;
+    uint64_t n = 0;
 
-    for (; expected->len / sizeof number < n_max && hf_pages_diff_next(&in, &number, &runs); n++)
-        if (number <= s->settings.page_head.runs[RUN_FILE].n)
-            hf_buf_put_u32(expected, number);
+    for (; may_expect(s) && hf_pages_diff_next(&in, &number, &runs); n++)
+        if (file != 0 || number <= head->runs[RUN_FILE].n)
+            pages_expect(s, page_id(file != 0 ? file : head->file, number));
     return n * sizeof(struct page);
 }
 
-static int compare_numbers(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
-    uint32_t x = hf_load_u32(a), y = hf_load_u32(b);
+    uint64_t x = hf_load_u64(a), y = hf_load_u64(b);
 
     return x < y ? -1 : x > y;
 }
@@ -447,9 +496,9 @@ void pages_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
     uint64_t last_id = 0;
 
     if (expected->len != 0)
-        qsort(expected->data, expected->len / 4, 4, compare_numbers);
-    for (size_t at = 0; at < expected->len && !(is_ending && *is_ending); at += 4) {
-        uint64_t id = page_id(s->settings.page_head.file, hf_load_u32(expected->data + at));
+        qsort(expected->data, expected->len / 8, 8, compare_ids);
+    for (size_t at = 0; at < expected->len && !(is_ending && *is_ending); at += 8) {
+        uint64_t id = hf_load_u64(expected->data + at);
         bool is_cached;
 
         if (id == last_id)

@@ -1,8 +1,8 @@
-/* pages.h: the users' SQL database, as pages in the store. The store does not interpret a page.
+/* pages.h: the users' SQL databases, as pages in the store. The store does not interpret a page.
  *
  * The state thread changes pages by applying differences. All other threads read them through snapshots. The pages are
  * part of the digest and of every copy, hf_store_undo reverts their changes, and hf_store_clear does not affect them.
- * Changing them requires HF_LEVEL_SQL. */
+ * Changing them requires HF_LEVEL_SQL, or HF_LEVEL_DATABASES for a database other than `default`. */
 #ifndef HF_STORE_PAGES_H
 #define HF_STORE_PAGES_H
 
@@ -36,6 +36,31 @@ struct hf_pages_state {
     struct hf_pages_sum sum;
 };
 
+/* ---- names (any thread) -------------------------------------------------------------------------- */
+
+#define HF_PAGES_DEFAULT       "default"
+#define HF_PAGES_NAME_MAX      128u
+#define HF_PAGES_DATABASES_MAX 1000000u /* besides `default` */
+#define HF_PAGES_NAME_RULE                                                                                             \
+    "the name of an SQL database has 1 to 128 letters, digits, '-', '_' or '.', and begins with a letter or digit"
+
+static inline bool hf_pages_name_is_valid(struct hf_slice name)
+{
+    for (size_t i = 0; i < name.len && i < HF_PAGES_NAME_MAX; i++) {
+        uint8_t c = name.ptr[i], lower = c | 0x20;
+
+        if ((lower < 'a' || lower > 'z') && (c < '0' || c > '9') && (i == 0 || (c != '-' && c != '_' && c != '.')))
+            return false;
+    }
+    return name.len - 1 < HF_PAGES_NAME_MAX;
+}
+
+/* The functions of this file also accept an empty name for `default`. */
+static inline bool hf_pages_is_default(struct hf_slice name)
+{
+    return name.len == 0 || hf_slice_eq(name, hf_slice_str(HF_PAGES_DEFAULT));
+}
+
 /* ---- differences (any thread) -------------------------------------------------------------------- */
 
 /* Updates *sum for a page that changes from `before` to `after`. Each has HF_PAGE_BYTES, or is NULL for a page that is
@@ -48,6 +73,44 @@ void hf_pages_diff(struct hf_buf *out, struct hf_pages_sum *sum, uint32_t number
                    const uint8_t *after);
 /* Reads the next page of a list of differences. Returns false at the end, and sets in->failed if it is malformed. */
 bool hf_pages_diff_next(struct hf_reader *in, uint32_t *number, struct hf_slice *runs);
+
+/* ---- databases (state thread; changes only between hf_store_begin and hf_store_end) -------------- */
+
+struct hf_pages_info {
+    uint32_t file; /* changes with an import. No two databases ever use the same number */
+    struct hf_pages_state state;
+    uint64_t max_bytes; /* 0 = no limit. The store does not enforce it */
+};
+/* Returns false if there is no such database, or the store is poisoned. */
+bool hf_store_pages_info(struct hf_store *s, struct hf_slice name, struct hf_pages_info *out);
+/* Visits the databases from this name on, in byte order and including `default`, until cb returns false. */
+void hf_store_pages_visit(struct hf_store *s, struct hf_slice from,
+                          bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info), void *data);
+
+/* Returns HF_E_EXISTS, or HF_E_LIMIT if there are too many databases. It abandons an incomplete copy with this name. */
+HF_MUST_CHECK int hf_store_pages_create(struct hf_store *s, struct hf_slice name, uint64_t max_bytes);
+/* These return false if there is no such named database. */
+bool hf_store_pages_drop(struct hf_store *s, struct hf_slice name);
+bool hf_store_pages_set_limit(struct hf_store *s, struct hf_slice name, uint64_t max_bytes);
+
+/* A step of a copy. The copy follows the changes of its source, and becomes visible when it equals it. It is abandoned
+ * HF_PAGES_AHEAD_MS after its last step. */
+struct hf_pages_copy {
+    struct hf_slice name, source;
+    uint64_t max_bytes;
+    uint64_t id;      /* not 0; the same for all steps */
+    bool is_first;    /* it may begin the copy, and then abandons another one with this name */
+    uint32_t n_pages; /* to copy at most; 0 abandons the copy */
+};
+/* Returns 0 if the copy is complete, also when a step is repeated, and HF_E_AGAIN if it needs more steps. It ends with
+ * the errors of hf_store_pages_create, with HF_E_NOENT without a source, with HF_E_NOSPC if that exceeds max_bytes, and
+ * with HF_E_CANCELED if it was abandoned. */
+HF_MUST_CHECK int hf_store_pages_copy(struct hf_store *s, const struct hf_pages_copy *step);
+
+/* Selects the database of the functions in the next section, which is `default` at the start of an entry. Returns false
+ * and selects `default` if there is no such database. The functions above must not change the selected one. */
+bool hf_store_pages_select(struct hf_store *s, struct hf_slice name);
+struct hf_pages_info hf_store_pages_selected(const struct hf_store *s);
 
 /* ---- applying (state thread, between hf_store_begin and hf_store_end) ---------------------------- */
 
@@ -72,7 +135,7 @@ bool hf_store_pages_match(const struct hf_store *s, const struct hf_pages_change
 bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *change);
 
 /* Consecutive whole pages that are stored before they become visible. They either continue the current file, for a
- * large transaction, or form a new file, for an import. The store keeps one series of each kind. It discards a series
+ * large transaction, or form a new file, for an import. A database has one series of each kind. A series is discarded
  * when another of its kind begins, or HF_PAGES_AHEAD_MS after its last part. A series for the current file is also
  * discarded when that file changes. */
 #define HF_PAGES_AHEAD_MS (10 * 60 * 1000)
@@ -94,8 +157,9 @@ bool hf_store_pages_is_switched(const struct hf_store *s, uint64_t id);
 /* Copies HF_PAGE_BYTES of a current page. Returns false if it is past the end, or the store is poisoned. */
 bool hf_store_page_get(struct hf_store *s, uint32_t number, uint8_t *out);
 
-/* Between entries: like hf_store_expect, for the pages that these differences change. Returns their memory. */
-uint64_t hf_store_pages_expect(struct hf_store *s, struct hf_slice diffs);
+/* Between entries: like hf_store_expect, for the pages that these differences change. Returns their memory. `file`
+ * is that of a named database, or 0. */
+uint64_t hf_store_pages_expect(struct hf_store *s, uint32_t file, struct hf_slice diffs);
 
 /* ---- snapshots (any thread) ---------------------------------------------------------------------- */
 
@@ -109,24 +173,39 @@ struct hf_pages *hf_store_pages(struct hf_store *s);
 /* Directly after opening: makes p, which no open store uses, the source of this store's snapshots. */
 void hf_store_use_pages(struct hf_store *s, struct hf_pages *p);
 
-/* The pages after one entry. Several threads may read one snapshot at the same time. */
+/* The pages of one database after one entry. Several threads may read one snapshot at the same time. */
 struct hf_pages_snapshot {
     uint64_t index; /* of that entry */
     /* Changes when an import or an installed copy replaces the database. SQLite's change counter cannot detect that, so
-     * a connection must not be used with two epochs. */
+     * a connection must not be used with two epochs. No two databases have the same epoch. */
     uint64_t epoch;
     struct hf_pages_state state;
+    uint32_t file;        /* as in hf_pages_info */
+    uint64_t max_bytes;   /* likewise */
+    uint64_t other_pages; /* the size of all other databases */
 };
-/* Returns a snapshot after the last applied entry, which is at least hf_state_applied_index; it does not wait for a
- * disk. Returns NULL while there is no usable store. Release it soon: it keeps replaced pages in memory. */
+/* Returns a snapshot of `default` after the last applied entry, which is at least hf_state_applied_index; it does not
+ * wait for a disk. Returns NULL while there is no usable store. Release it soon: it keeps replaced pages in memory. */
 struct hf_pages_snapshot *hf_pages_snapshot(struct hf_pages *p);
+/* The same for any database. The snapshot remains readable if the database is dropped. Returns HF_E_NOENT if there is
+ * none with this name, HF_E_CANCELED while there is no usable store, and the errors of hf_pages_read. Without may_wait,
+ * it returns HF_E_AGAIN instead of reading the catalog from the disk. */
+HF_MUST_CHECK int hf_pages_open(struct hf_pages *p, struct hf_slice name, bool may_wait,
+                                struct hf_pages_snapshot **out);
 struct hf_pages_snapshot *hf_pages_snapshot_ref(struct hf_pages_snapshot *snapshot);
 /* NULL is allowed. A snapshot may outlive its store and its source. */
 void hf_pages_release(struct hf_pages_snapshot *snapshot);
 
+struct hf_pages_totals {
+    uint64_t n_named, named_pages, default_pages;
+};
+/* As of the last applied entry. */
+struct hf_pages_totals hf_pages_totals(struct hf_pages *p);
+
 /* Copies HF_PAGE_BYTES of a page, or zeros if it is past the end. It may wait for the disk. Errors:
  *
- *   HF_E_LIMIT     the snapshot is too old: replaced pages exceeded a quarter of the store's memory
+ *   HF_E_LIMIT     the snapshot is too old: replaced pages exceeded a quarter of the store's memory, and its database
+ *                  had the largest part of them
  *   HF_E_CANCELED  the store was closed, or replaced by a copy
  *   HF_E_CORRUPT   the state database is damaged; the store fails at its next hf_store_rest (hf_state_check)
  *

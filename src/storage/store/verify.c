@@ -314,7 +314,7 @@ static int check_sums(struct verify *v, const struct file_state *f)
         return disk_refuse(v->r, HF_E_CORRUPT, "damaged: the digest of the rows does not match table meta");
     err = check_databases(v);
     if (err == 0)
-        err = pages_check_sums(v->r, &f->settings.page_head, &v->pages);
+        err = pages_check_sums(v->r, &v->pages);
     return err == 0 ? trees_finish(v->r, &v->trees) : err;
 }
 

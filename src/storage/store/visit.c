@@ -331,7 +331,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
     if (err == 0)
         err = pages_add_rows(&refusal, &settings.page_head, 0, 1, &pages, NULL, NULL);
     if (err == 0)
-        err = pages_check_sums(&refusal, &settings.page_head, &pages);
+        err = pages_check_sums(&refusal, &pages);
     settings_free(&settings);
     if (err == 0)
         err = leases_load(&refusal, NULL, leases);

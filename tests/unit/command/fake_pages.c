@@ -1,6 +1,47 @@
 /* fake_pages.c: store/pages.h for the model in fake_store.c. It has no SQL tables, so no change matches. */
 #include "store/pages.h"
 
+bool hf_store_pages_select(struct hf_store *s, struct hf_slice name)
+{
+    (void)s;
+    return hf_pages_is_default(name);
+}
+
+struct hf_pages_info hf_store_pages_selected(const struct hf_store *s)
+{
+    (void)s;
+    return (struct hf_pages_info){0};
+}
+
+void hf_store_pages_visit(struct hf_store *s, struct hf_slice from,
+                          bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info), void *data)
+{
+    (void)s, (void)from, (void)cb, (void)data;
+}
+
+int hf_store_pages_create(struct hf_store *s, struct hf_slice name, uint64_t max_bytes)
+{
+    (void)s, (void)name, (void)max_bytes;
+    return HF_E_LIMIT;
+}
+
+int hf_store_pages_copy(struct hf_store *s, const struct hf_pages_copy *step)
+{
+    return hf_store_pages_create(s, step->name, step->max_bytes);
+}
+
+bool hf_store_pages_drop(struct hf_store *s, struct hf_slice name)
+{
+    (void)s, (void)name;
+    return false;
+}
+
+bool hf_store_pages_set_limit(struct hf_store *s, struct hf_slice name, uint64_t max_bytes)
+{
+    (void)max_bytes;
+    return hf_store_pages_drop(s, name);
+}
+
 struct hf_pages_state hf_store_pages_state(const struct hf_store *s)
 {
     (void)s;

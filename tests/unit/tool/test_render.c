@@ -281,6 +281,7 @@ static void render_sql(void)
     const struct hf_slice words[] = {hf_slice_str("set"), hf_slice_str("k"), hf_slice_str("v")};
     struct hf_sql_commit commit = {.summary = hf_slice_str("DROP TABLE t")};
     struct hf_buf diffs = {0}, commands = {0}, results = {0}, command = {0};
+    struct hf_sql_database acme = {hf_slice_str("acme"), 7};
     struct hf_plan plan = {0};
 
     hf_sql_plan_commit(&plan, &commit);
@@ -306,8 +307,21 @@ static void render_sql(void)
     is_used[HF_OP_SQL_AROUND] = true;
     expect(HF_OP_SQL_QUERY_RESULTS, hf_buf_slice(&results), "SQL \"DROP TABLE t\" PAGES 1; [hf_commands] set k v");
 
-    hf_sql_plan_ahead(&plan, commit.change.before, &(struct hf_pages_ahead){1, false, 9, hf_slice(page, sizeof page)});
+    hf_sql_plan_ahead(&plan, NULL, commit.change.before,
+                      &(struct hf_pages_ahead){1, false, 9, hf_slice(page, sizeof page)});
     expect(plan.op, hf_buf_slice(&plan.payload), "!_SQL-AHEAD FIRST 9");
+    hf_sql_plan_ahead(&plan, &acme, commit.change.before,
+                      &(struct hf_pages_ahead){1, false, 9, hf_slice(page, sizeof page)});
+    expect(plan.op, hf_buf_slice(&plan.payload), "!_SQL-AHEAD FIRST 9 DATABASE acme");
+    ck_assert(plan_line("sql.database create b from a maxbytes 1kb", &plan));
+    expect(plan.op, hf_buf_slice(&plan.payload), "SQL.DATABASE CREATE b FROM a MAXBYTES 1024");
+    hf_buf_put_u64(&plan.payload, 7);
+    hf_buf_put_u32(&plan.payload, 256);
+    expect(HF_OP_SQL_COPY, hf_buf_slice(&plan.payload), "!_SQL-COPY b FROM a");
+    ck_assert(plan_line("sql.database alter b maxbytes 0", &plan));
+    expect(plan.op, hf_buf_slice(&plan.payload), "SQL.DATABASE ALTER b MAXBYTES 0");
+    ck_assert(plan_line("sql.database drop b", &plan));
+    expect(plan.op, hf_buf_slice(&plan.payload), "SQL.DATABASE DROP b");
     ck_assert(plan_line("sql.exec x", &plan));
     expect(plan.op, hf_buf_slice(&plan.payload), "!SQL.EXEC");
     hf_plan_free(&plan);

@@ -1,0 +1,382 @@
+/* databases.c: SQL.DATABASE, which manages the named databases. */
+#include "sql/internal.h"
+
+#include "base/util.h"
+#include "command/args.h"
+#include "command/rows.h"
+#include "sql/ops.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define COPY_STEP_PAGES 256u
+#define COUNT_DEFAULT   1000u
+#define EXAMINED_MAX    10000u /* names in one LIST */
+#define PATTERN_MAX     1024u
+#define SHOWN_NAME_MAX  (HF_PAGES_NAME_MAX + 2)
+
+#define ERR_SYNTAX "ERR syntax error"
+#define ERR_NAME   "ERR " HF_PAGES_NAME_RULE
+
+static int shown_len(struct hf_slice name)
+{
+    return (int)(name.len < SHOWN_NAME_MAX ? name.len : SHOWN_NAME_MAX);
+}
+
+void hf_sql_reply_no_database(struct hf_reply *out, struct hf_slice name)
+{
+    hf_reply_errorf(out, "NODATABASE there is no SQL database '%.*s'", shown_len(name),
+                    name.len != 0 ? (const char *)name.ptr : "");
+}
+
+/* ---- permissions --------------------------------------------------------------------------------- */
+
+/* A refusal borrows the key beyond the visit. */
+static bool visit_key(const struct hf_inside *inside, const char *before, struct hf_slice name, const char *after,
+                      bool is_prefix, unsigned access)
+{
+    static _Thread_local char key[SHOWN_NAME_MAX + 32];
+
+    snprintf(key, sizeof key, "%s%.*s%s", before, shown_len(name), name.len != 0 ? (const char *)name.ptr : "", after);
+    return inside->on_key == NULL || inside->on_key(inside->data, hf_slice_str(key), is_prefix, access);
+}
+
+void sql_visit_all_tables(const struct hf_inside *inside, struct hf_slice name, unsigned access)
+{
+    if (hf_pages_is_default(name))
+        (void)visit_key(inside, "table:", hf_slice_str(""), "", true, access);
+    else if (visit_key(inside, "{", name, "}:database", false, access))
+        (void)visit_key(inside, "{", name, "}:table:", true, access);
+}
+
+/* The key is outside of `{NAME}:*`, so that a tenant cannot raise its own limit. */
+static void visit_name(const struct hf_args *args, const struct hf_inside *inside)
+{
+    (void)visit_key(inside, "database:", args->at[2], "", false, HF_ACCESS_WRITE);
+}
+
+/* ---- arguments ----------------------------------------------------------------------------------- */
+
+/* Returns the position of the value of the option, among the pairs from `first` on, or 0. */
+static uint32_t find_option(const struct hf_args *args, uint32_t first, const char *word)
+{
+    for (uint32_t i = first; i + 1 < args->n; i += 2)
+        if (hf_arg_is(args, i, word))
+            return i + 1;
+    return 0;
+}
+
+/* Appends the u64 limit of argument `at`, or no limit if that is 0. */
+static int plan_limit(struct hf_plan *plan, const struct hf_args *args, uint32_t at)
+{
+    struct hf_slice word = at != 0 ? args->at[at] : hf_slice_str("0");
+    char text[32] = "";
+    uint64_t bytes;
+
+    if (word.len - 1 < sizeof text - 1)
+        memcpy(text, word.ptr, word.len);
+    if (strlen(text) != word.len || !hf_parse_bytes(text, &bytes) || bytes > INT64_MAX)
+        return hf_plan_refuse(plan,
+                              "ERR MAXBYTES must be a number of bytes, such as 1048576 or 1mb, or 0 for no limit");
+    hf_buf_put_u64(&plan->payload, bytes);
+    return 0;
+}
+
+static struct hf_slice read_name(struct hf_reader *in)
+{
+    struct hf_slice name = hf_read_slice(in);
+
+    in->failed = in->failed || !hf_pages_name_is_valid(name);
+    return name;
+}
+
+/* ---- CREATE -------------------------------------------------------------------------------------- */
+
+static void visit_create(const struct hf_args *args, const struct hf_inside *inside)
+{
+    uint32_t from = find_option(args, 3, "FROM");
+
+    if (visit_key(inside, "database:", args->at[2], "", false, HF_ACCESS_WRITE) && from != 0)
+        sql_visit_all_tables(inside, args->at[from], HF_ACCESS_READ);
+}
+
+static int plan_create(struct hf_plan *plan, const struct hf_args *args)
+{
+    uint32_t from = find_option(args, 3, "FROM"), limit = find_option(args, 3, "MAXBYTES");
+
+    if (args->n != 3 + (from != 0 ? 2u : 0) + (limit != 0 ? 2u : 0))
+        return hf_plan_refuse(plan, ERR_SYNTAX);
+    if (!hf_pages_name_is_valid(args->at[2]))
+        return hf_plan_refuse(plan, ERR_NAME);
+    if (from != 0 && !hf_pages_name_is_valid(args->at[from])) {
+        hf_sql_reply_no_database(&plan->refusal, args->at[from]);
+        return -1;
+    }
+    hf_plan_put_bytes(plan, args->at[2]);
+    hf_plan_put_bytes(plan, from != 0 ? args->at[from] : hf_slice_str(""));
+    return plan_limit(plan, args, limit);
+}
+
+struct hf_slice hf_sql_copied_database(const struct hf_command *row, const struct hf_args *args)
+{
+    uint32_t from = row->op == HF_OP_SQL_CREATE ? find_option(args, 3, "FROM") : 0;
+
+    return from != 0 ? args->at[from] : hf_slice_str("");
+}
+
+uint64_t hf_sql_incomplete_copy(struct hf_slice reply)
+{
+    struct hf_reader in = hf_reader(reply);
+
+    return hf_read_u8(&in) == HF_REPLY_INT ? hf_read_u64(&in) : 0;
+}
+
+void hf_sql_plan_copy(struct hf_plan *plan, const struct hf_args *args, uint64_t id, bool abandons)
+{
+    plan->op = HF_OP_SQL_COPY;
+    plan->level = HF_LEVEL_DATABASES;
+    plan->payload.len = 0;
+    (void)plan_create(plan, args);
+    hf_buf_put_u64(&plan->payload, id);
+    hf_buf_put_u32(&plan->payload, abandons ? 0 : COPY_STEP_PAGES);
+}
+
+static struct hf_pages_copy read_creation(struct hf_reader *in)
+{
+    struct hf_pages_copy c = {.name = read_name(in)};
+
+    c.source = hf_read_slice(in);
+    c.max_bytes = hf_read_u64(in);
+    return c;
+}
+
+static void reply_creation(int err, const struct hf_pages_copy *c, struct hf_reply *out)
+{
+    if (err == 0)
+        hf_reply_ok(out);
+    else if (err == HF_E_AGAIN)
+        hf_reply_int(out, (int64_t)c->id);
+    else if (err == HF_E_EXISTS)
+        hf_reply_errorf(out, "EXISTS the SQL database '%.*s' exists", (int)c->name.len, (const char *)c->name.ptr);
+    else if (err == HF_E_NOENT)
+        hf_sql_reply_no_database(out, c->source);
+    else if (err == HF_E_NOSPC)
+        hf_reply_error(out, "SQLITE_FULL the source is larger than MAXBYTES; no database was created");
+    else if (err == HF_E_LIMIT)
+        hf_reply_errorf(out,
+                        "ERR the cluster has the maximum of %u named SQL databases, or has used all of their file "
+                        "numbers",
+                        HF_PAGES_DATABASES_MAX);
+    else
+        hf_reply_error(out, "ERR the copy was abandoned, because another command has begun to create this database, "
+                            "or the source was dropped");
+}
+
+static void apply_create(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_pages_copy c = read_creation(in);
+
+    c.id = cx->revision;
+    c.is_first = true;
+    c.n_pages = COPY_STEP_PAGES;
+    if (hf_reader_done(in))
+        reply_creation(c.source.len != 0 ? hf_store_pages_copy(cx->store, &c)
+                                         : hf_store_pages_create(cx->store, c.name, c.max_bytes),
+                       &c, out);
+}
+
+void sql_apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_pages_copy c = read_creation(in);
+
+    c.id = hf_read_u64(in);
+    c.n_pages = hf_read_u32(in);
+    in->failed = in->failed || c.id == 0;
+    if (hf_reader_done(in))
+        reply_creation(hf_store_pages_copy(cx->store, &c), &c, out);
+}
+
+/* ---- DROP and ALTER ------------------------------------------------------------------------------ */
+
+static int plan_existing(struct hf_plan *plan, struct hf_slice name, const char *about_default)
+{
+    if (!hf_pages_name_is_valid(name)) {
+        hf_sql_reply_no_database(&plan->refusal, name);
+        return -1;
+    }
+    if (hf_pages_is_default(name))
+        return hf_plan_refuse(plan, about_default);
+    hf_plan_put_bytes(plan, name);
+    return 0;
+}
+
+static void reply_change(bool is_found, struct hf_slice name, struct hf_reply *out)
+{
+    if (is_found)
+        hf_reply_ok(out);
+    else
+        hf_sql_reply_no_database(out, name);
+}
+
+static int plan_drop(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_existing(plan, args->at[2], "ERR the SQL database 'default' cannot be dropped");
+}
+
+static void apply_drop(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_slice name = read_name(in);
+
+    if (hf_reader_done(in))
+        reply_change(hf_store_pages_drop(cx->store, name), name, out);
+}
+
+static int plan_alter(struct hf_plan *plan, const struct hf_args *args)
+{
+    if (!hf_arg_is(args, 3, "MAXBYTES"))
+        return hf_plan_refuse(plan, ERR_SYNTAX);
+    if (plan_existing(plan, args->at[2], "ERR only sql-max-bytes limits the SQL database 'default'") != 0)
+        return -1;
+    return plan_limit(plan, args, 4);
+}
+
+static void apply_alter(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_slice name = read_name(in);
+    uint64_t max_bytes = hf_read_u64(in);
+
+    if (hf_reader_done(in))
+        reply_change(hf_store_pages_set_limit(cx->store, name, max_bytes), name, out);
+}
+
+/* ---- LIST ---------------------------------------------------------------------------------------- */
+
+static struct hf_slice pattern_of(const struct hf_args *args)
+{
+    uint32_t match = find_option(args, 2, "MATCH");
+
+    return match != 0 ? args->at[match] : hf_slice_str("*");
+}
+
+/* The start that all matching names share. */
+static struct hf_slice prefix_of(struct hf_slice pattern)
+{
+    size_t len = 0;
+
+    while (len < pattern.len && strchr("*?[\\", pattern.ptr[len]) == NULL)
+        len++;
+    return hf_slice(pattern.ptr, len);
+}
+
+static void visit_list(const struct hf_args *args, const struct hf_inside *inside)
+{
+    struct hf_slice pattern = pattern_of(args), prefix = prefix_of(pattern);
+
+    (void)visit_key(inside, "database:", prefix, "", prefix.len != pattern.len, HF_ACCESS_READ);
+}
+
+struct listing {
+    struct hf_slice pattern, prefix, after;
+    uint64_t count;
+    uint32_t n, n_examined;
+    struct hf_reply items;
+    struct hf_buf last; /* the last name that was examined */
+    bool has_more;
+};
+
+static bool list_one(void *data, struct hf_slice name, const struct hf_pages_info *info)
+{
+    struct listing *l = data;
+
+    if (hf_slice_eq(name, l->after))
+        return true;
+    if (name.len < l->prefix.len || !hf_slice_eq(hf_slice(name.ptr, l->prefix.len), l->prefix) ||
+        (l->prefix.len == l->pattern.len && name.len != l->prefix.len))
+        return false;
+    l->has_more = l->n == l->count || l->n_examined == EXAMINED_MAX;
+    if (l->has_more)
+        return false;
+    l->n_examined++;
+    l->last.len = 0;
+    hf_buf_put(&l->last, name.ptr, name.len);
+    if (!hf_glob_match(l->pattern, name, false))
+        return true;
+    l->n++;
+    hf_reply_map(&l->items, 3);
+    hf_reply_bulk_str(&l->items, "name");
+    hf_reply_bulk(&l->items, name);
+    hf_reply_bulk_str(&l->items, "bytes");
+    hf_reply_int(&l->items, (int64_t)info->state.n_pages * HF_PAGE_SIZE);
+    hf_reply_bulk_str(&l->items, "max-bytes");
+    hf_reply_int(&l->items, (int64_t)info->max_bytes);
+    return true;
+}
+
+static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    uint32_t after = find_option(args, 2, "AFTER"), count = find_option(args, 2, "COUNT");
+    uint32_t n_options = (uint32_t)((find_option(args, 2, "MATCH") != 0) + (after != 0) + (count != 0));
+    struct listing l = {.pattern = pattern_of(args), .count = COUNT_DEFAULT};
+
+    if (args->n != 2 + 2 * n_options) {
+        hf_reply_error(out, ERR_SYNTAX);
+    } else if (count != 0 && !hf_arg_id(args, count, &l.count)) {
+        hf_reply_error(out, "ERR COUNT must be a positive integer");
+    } else if (l.pattern.len > PATTERN_MAX) {
+        hf_reply_errorf(out, "ERR a pattern has at most %u bytes", PATTERN_MAX);
+    } else {
+        l.prefix = prefix_of(l.pattern);
+        l.after = after != 0 ? args->at[after] : hf_slice_str("");
+        hf_store_pages_visit(cx->store, hf_slice_cmp(l.after, l.prefix) > 0 ? l.after : l.prefix, list_one, &l);
+        hf_reply_array(out, 2);
+        if (l.has_more)
+            hf_reply_bulk(out, hf_buf_slice(&l.last));
+        else
+            hf_reply_null(out);
+        hf_reply_array(out, l.n);
+        if (!out->discard)
+            hf_buf_put(&out->buf, l.items.buf.data, l.items.buf.len);
+    }
+    hf_reply_free(&l.items);
+    hf_buf_free(&l.last);
+}
+
+/* ---- rows ---------------------------------------------------------------------------------------- */
+
+#define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
+    .name = "sql.database|" name_, .op = (op_), .level = HF_LEVEL_DATABASES, .arity = (arity_),                        \
+    .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | (flags_), .plan = (plan_), .apply = (apply_),             \
+    .audit = {.kind = HF_AUDIT_SCHEMA, .first = 2}
+#define DOC(...) HF_DOC(HF_GROUP_SQL, "0.4.0", __VA_ARGS__)
+
+static const struct hf_command subcommands[] = {
+    {WRITE("create", HF_OP_SQL_CREATE, -3, HF_CMD_DENYOOM, plan_create, apply_create), .visit = visit_create,
+     DOC("O(log N) with N the number of databases, plus the size of the source",
+         "name:string [FROM source:string] [MAXBYTES bytes:string]",
+         "Creates an empty SQL database, or a consistent copy of another one. MAXBYTES limits its size.")},
+    {WRITE("alter", HF_OP_SQL_ALTER, 5, 0, plan_alter, apply_alter), .visit = visit_name,
+     DOC("O(log N) with N the number of databases", "name:string MAXBYTES bytes:string",
+         "Changes the size limit of an SQL database. 0 removes the limit.")},
+    {WRITE("drop", HF_OP_SQL_DROP, 3, 0, plan_drop, apply_drop), .visit = visit_name,
+     DOC("O(log N) with N the number of databases", "name:string", "Deletes an SQL database with all its tables.")},
+    {.name = "sql.database|list",
+     .level = HF_LEVEL_DATABASES,
+     .arity = -2,
+     .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
+     .read = read_list,
+     .visit = visit_list,
+     DOC("O(N) with N the number of names examined, at most 10,000",
+         "[MATCH pattern:pattern] [AFTER name:string] [COUNT count:integer]",
+         "Returns the AFTER of the next call, which is null at the end, and up to COUNT (1,000) SQL databases in the "
+         "order of their names. Each is a map of name, bytes and max-bytes.")},
+    HF_ROW_HELP("sql.database", HF_GROUP_SQL),
+    {.name = NULL},
+};
+
+const struct hf_command hf_commands_sql_database[] = {
+    {.name = "sql.database",
+     .arity = -2,
+     .subcommands = subcommands,
+     DOC("Depends on the subcommand", "", "Manages the named SQL databases.")},
+    {.name = NULL},
+};
