@@ -83,7 +83,7 @@ LAYERS = {
                     "topic",
         "evictor": "apply command dispatch store",
         "quota": "acl apply command dispatch engine entry propose sql store topic",
-        "tables": "acl apply command consensus coord dispatch engine pipeline propose sql store",
+        "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
                    "store broker compactor records tier archiver evictor quota tables",
     },
@@ -109,7 +109,7 @@ LAYERS = {
                 "script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
-                  "pipeline sql store topic uv",
+                  "dialect entry pipeline sql store topic uv",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",

@@ -2,6 +2,7 @@
  * the format of Redis. INFO runs on the state thread of the client's node, so the store and raft sections describe
  * the same moment. */
 #include "base/series.h"
+#include "base/sqlite_version.h"
 #include "base/util.h"
 #include "command/args.h"
 #include "command/limit.h"
@@ -84,6 +85,7 @@ static void put_server(struct info *info)
     uname(&os);
     put_text(info, "redis_version", HF_REDIS_VERSION);
     put_text(info, "holdfast_version", HF_VERSION);
+    put_text(info, "sqlite_version", hf_sqlite_version_format(st->sqlite_version).text);
     put_text(info, "redis_git_sha1", "00000000");
     put(info, "redis_git_dirty", 0);
     put_text(info, "redis_build_id", "0");
@@ -469,6 +471,8 @@ static void put_members(struct info *info)
                           st->last_index > peer->match_index ? st->last_index - peer->match_index : 0, peer->lag_ms);
         if (peer->is_spare)
             hf_buf_printf(&info->text, ",spare=1");
+        if (peer->sqlite_version != 0)
+            hf_buf_printf(&info->text, ",sqlite_version=%s", hf_sqlite_version_format(peer->sqlite_version).text);
         if (*peer->zone)
             hf_buf_printf(&info->text, ",zone=%s", peer->zone);
         hf_buf_printf(&info->text, "\r\n");

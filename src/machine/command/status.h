@@ -22,6 +22,7 @@ struct hf_node_peer_status {
     uint64_t last_contact_ms; /* age; UINT64_MAX = never */
     const char *name;         /* the name for operators; by default the id in decimal */
     uint32_t level;           /* the feature level that it announced; 0 = unknown */
+    uint32_t sqlite_version;  /* likewise; 3040001 is 3.40.1 */
     bool is_spare;            /* a learner that may replace a dead voter */
     const char *zone;         /* "" = none, or unknown */
     uint64_t lag_ms;          /* on the leader: the age of the oldest entry that it has not acknowledged */
@@ -91,6 +92,7 @@ struct hf_node_status {
     const char *leader_zones;  /* the setting */
     const char *preference;    /* on the leader: why it is not in the first of those zones; or "" */
     uint32_t level, level_max; /* the cluster's feature level; the highest that this release supports */
+    uint32_t sqlite_version;
     uint32_t n_copies;
     const struct hf_node_copy_status *copies;
     uint64_t journal_bytes_max; /* size limit of the journal on disk */

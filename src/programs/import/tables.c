@@ -4,8 +4,11 @@
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
+#include "base/sqlite_version.h"
+#include "entry/entry.h"
 #include "inspect/sqlite_file.h"
 #include "sql/sql.h"
+#include "tool/info.h"
 #include "tool/sql_database.h"
 
 #include <errno.h>
@@ -67,8 +70,38 @@ static void print_reason(char *why)
     hf_tool_error("%s; nothing was imported", why);
 }
 
+/* Adds the voter, if the line of INFO describes one. */
+static void add_voter(struct hf_dialect_members *voters, const char *line)
+{
+    static const char field[] = ",sqlite_version=";
+    size_t len = strcspn(line, "\r\n");
+    const char *version = memmem(line, len, field, strlen(field));
+    uint64_t id = strncmp(line, "member", 6) == 0 ? strtoull(line + 6, NULL, 10) : 0;
+
+    if (id != 0 && memmem(line, len, ",role=voter,", 12) != NULL)
+        hf_dialect_add_member(voters, id, version != NULL ? hf_sqlite_version_parse(version + strlen(field)) : 0);
+}
+
+/* For a user who may not run INFO, the voters count as being like this program. Returns false if no node answers. */
+static bool read_voters(struct import *im, struct hf_dialect_members *voters)
+{
+    redisReply *info = import_call(im, WORDS(W("INFO")));
+    char text[16];
+
+    if (info != NULL && info->type == REDIS_REPLY_STRING) {
+        voters->lack_functions = hf_info_number(info, "feature_level") < HF_LEVEL_DIALECT;
+        hf_info_text(info, "sqlite_version", text, sizeof text);
+        if (hf_slice_is(hf_info_field(info, "member_role"), "voter"))
+            hf_dialect_add_member(voters, hf_info_number(info, "raft_node_id"), hf_sqlite_version_parse(text));
+        for (const char *end = strchr(info->str, '\n'); end != NULL; end = strchr(end + 1, '\n'))
+            add_voter(voters, end + 1);
+    }
+    freeReplyObject(info);
+    return info != NULL;
+}
+
 /* Leaves t->fd on the converted copy, which has no name afterwards. */
-static bool convert(struct transfer *t, const char *path, const char *tmp)
+static bool convert(struct transfer *t, const char *path, const char *tmp, const struct hf_dialect_members *voters)
 {
     const char *slash = strrchr(path, '/');
     char *copy =
@@ -86,7 +119,7 @@ static bool convert(struct transfer *t, const char *path, const char *tmp)
         return false;
     }
     hf_tool_progress_begin(&progress, "copying", 0, true, t->im->plan->is_quiet);
-    err = hf_sqlite_file_convert(path, copy, &(struct hf_sqlite_file_progress){show_conversion, &progress}, why,
+    err = hf_sqlite_file_convert(path, copy, &(struct hf_sqlite_file_progress){show_conversion, &progress}, voters, why,
                                  sizeof why);
     hf_tool_progress_end(&progress);
     hf_tool_remove_database(copy);
@@ -253,8 +286,12 @@ static int run(struct transfer *t)
 int import_sqlite_file(struct import *im, const char *path, const char *tmp)
 {
     struct transfer t = {.im = im};
-    int code = convert(&t, path, tmp) ? run(&t) : HF_TOOL_FAILED;
+    struct hf_dialect_members voters = {0};
+    int code;
 
+    if (!read_voters(im, &voters))
+        return im->exit;
+    code = convert(&t, path, tmp, &voters) ? run(&t) : HF_TOOL_FAILED;
     if (t.fd >= 0)
         close(t.fd);
     return code;

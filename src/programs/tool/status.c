@@ -40,7 +40,7 @@ struct node {
     char peer_address[280]; /* "" when unknown */
     char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
     char cluster_id[128], version[32], name[80], zone[80], member_role[16], problem[2400], warning[256];
-    char digest[40], last_summary[768], archive_error[768];
+    char sqlite_version[16], digest[40], last_summary[768], archive_error[768];
     struct fault fault, last_fault;
     uint64_t n_repairs;
     bool is_answering, is_duplicate;
@@ -286,6 +286,18 @@ static void read_reported_faults(struct survey *s, const redisReply *info)
     }
 }
 
+/* A member that is down or runs release 0.3.0 may have announced its version to another one. */
+static void read_reported_versions(struct survey *s, const redisReply *info)
+{
+    for (struct node *node = s->nodes; node < s->nodes + s->n; node++) {
+        char name[40];
+
+        snprintf(name, sizeof name, "member%" PRIu64, node->id);
+        if (!*node->sqlite_version)
+            part(hf_info_field(info, name), "sqlite_version", node->sqlite_version, sizeof node->sqlite_version);
+    }
+}
+
 /* Older releases do not compare their states. A difference is visible here if two nodes are at the same index. */
 static void compare_old_nodes(struct survey *s)
 {
@@ -308,6 +320,7 @@ static void read_info(struct node *node, const redisReply *info)
     hf_info_text(info, "raft_state", node->state, sizeof node->state);
     hf_info_text(info, "raft_cluster_id", node->cluster_id, sizeof node->cluster_id);
     hf_info_text(info, "holdfast_version", node->version, sizeof node->version);
+    hf_info_text(info, "sqlite_version", node->sqlite_version, sizeof node->sqlite_version);
     node->id = hf_info_number(info, "raft_node_id");
     node->term = hf_info_number(info, "raft_term");
     node->leader_id = hf_info_number(info, "raft_leader_id");
@@ -381,6 +394,7 @@ static void survey_nodes(struct hf_tool *tool, struct survey *s)
         if (infos[i]) {
             add_members(s, infos[i], false);
             read_reported_faults(s, infos[i]);
+            read_reported_versions(s, infos[i]);
             if (infos[i] != s->info)
                 freeReplyObject(infos[i]);
         }
@@ -585,8 +599,8 @@ static void print_table(const struct survey *s)
         width = n > width ? n : width;
         name_width = (int)strlen(node->name) > name_width ? (int)strlen(node->name) : name_width;
     }
-    printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s%s\n", "NODE", name_width, "NAME", width,
-           "ADDRESS", "ROLE", "TERM", "COMMIT", "APPLIED", "LAG", "CLIENTS", "MEMORY", "JOURNAL", "UP",
+    printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s  %7s%s\n", "NODE", name_width, "NAME", width,
+           "ADDRESS", "ROLE", "TERM", "COMMIT", "APPLIED", "LAG", "CLIENTS", "MEMORY", "JOURNAL", "UP", "SQLITE",
            has_zones ? "  ZONE" : "");
     for (uint32_t i = 0; i < s->n; i++) {
         if (s->nodes[i].is_duplicate)
@@ -594,6 +608,7 @@ static void print_table(const struct survey *s)
         n_nodes++;
         n_answering += s->nodes[i].is_answering;
         print_node(&s->nodes[i], name_width, width);
+        printf("  %7s", *s->nodes[i].sqlite_version ? s->nodes[i].sqlite_version : "-");
         if (has_zones)
             printf("  %s", *s->nodes[i].zone ? s->nodes[i].zone : "-");
         printf("\n");
@@ -685,6 +700,7 @@ static void print_json(const struct survey *s)
         hf_json_member(&out, "peer_address", node->peer_address, HF_JSON_TOOL);
         hf_json_member(&out, "name", node->name, HF_JSON_TOOL);
         hf_json_member(&out, "zone", node->zone, HF_JSON_TOOL);
+        hf_json_member(&out, "sqlite_version", node->sqlite_version, HF_JSON_TOOL);
         hf_buf_printf(&out, ",\"answers\":%s", node->is_answering ? "true" : "false");
         hf_json_member(&out, "role", node->state, HF_JSON_TOOL);
         if (node->is_answering) {

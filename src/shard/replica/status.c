@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "consensus/zones.h"
 #include "replica/internal.h"
+#include "tables/tables.h"
 
 #include <stdio.h>
 
@@ -53,7 +54,7 @@ static void fill_zones(const struct hf_consensus *c, struct status_block *b)
     b->status.preference = b->preference;
 }
 
-static void fill_members(struct status_block *b)
+static void fill_members(const struct hf_replica *node, struct status_block *b)
 {
     struct hf_node_status *s = &b->status;
 
@@ -82,6 +83,7 @@ static void fill_members(struct status_block *b)
                                          .role = m->role,
                                          .name = m->name,
                                          .level = m->level,
+                                         .sqlite_version = hf_tables_sqlite_version(node->tables, m->id),
                                          .is_spare = m->is_spare,
                                          .zone = m->zone,
                                          .lag_ms = m->lag_ms,
@@ -189,7 +191,8 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
     s->snapshot_index = b->consensus.snapshot_index;
     s->voters = b->consensus.voters;
     s->has_lease = b->consensus.has_lease;
-    fill_members(b);
+    s->sqlite_version = hf_tables_sqlite_version(node->tables, 0);
+    fill_members(node, b);
     s->journal_bytes = b->consensus.journal_bytes;
     s->journal_tail_bytes = b->consensus.journal_tail_bytes;
     s->disk_free_bytes = hf_space_free_bytes(node->space);

@@ -81,6 +81,13 @@ void hf_tables_on_message(struct hf_tables *t, uint64_t member, struct hf_slice 
         hf_versions_on_message(t->versions, member, payload);
 }
 
+uint32_t hf_tables_sqlite_version(const struct hf_tables *t, uint64_t member)
+{
+    if (member == 0)
+        return hf_dialect_version();
+    return t ? hf_versions_of(t->versions, member) : 0;
+}
+
 void hf_tables_stop(struct hf_tables *t)
 {
     if (!t)

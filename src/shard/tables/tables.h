@@ -46,6 +46,8 @@ void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limit
 void hf_tables_on_role(void *data, uint64_t led_term);
 void hf_tables_on_link_up(struct hf_tables *t, uint64_t member);
 void hf_tables_on_message(struct hf_tables *t, uint64_t member, struct hf_slice payload);
+/* The version of a member's SQLite, such as 3040001 for 3.40.1, or 0 if it is unknown. Member 0 is this node. */
+uint32_t hf_tables_sqlite_version(const struct hf_tables *t, uint64_t member);
 /* Interrupts all statements and joins the threads. Call it after hf_dispatcher_stop and before hf_state_close. */
 void hf_tables_stop(struct hf_tables *t);
 /* Call it after the state, the proposer and the dispatcher are closed. */

@@ -5,8 +5,10 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sqlite_version.h"
 #include "base/worker.h"
 #include "engine/schema.h"
+#include "entry/entry.h"
 #include "tables/tables.h"
 
 #include <inttypes.h>
@@ -18,6 +20,7 @@
 #define VERSION_WAIT_MS 2000u
 #define VERDICT_WAIT_MS 10000u
 #define TRANSFER_MS     3000u
+#define VOTERS_KEPT_MS  100u
 
 enum { QUESTION, ANSWER };
 
@@ -46,23 +49,13 @@ struct hf_versions {
     struct hf_consensus *consensus;
     struct hf_worker worker;
     struct member members[MEMBERS_MAX];
+    struct hf_dialect_members voters;
+    uint64_t voters_expire_ms;
     struct check check;
     struct parse parse;
     bool is_stopped, is_transferring;
     uint64_t transfer_failed_ms;
 };
-
-struct version_text {
-    char text[16];
-};
-
-static struct version_text format_version(uint32_t version)
-{
-    struct version_text out;
-
-    snprintf(out.text, sizeof out.text, "%u.%u.%u", version / 1000000, version / 1000 % 1000, version % 1000);
-    return out;
-}
 
 /* Returns the record of a member. A new one replaces a record of a node that has left. */
 static struct member *find(struct hf_versions *v, uint64_t id)
@@ -90,7 +83,7 @@ static void send_message(struct hf_versions *v, uint64_t member, uint8_t kind, u
     struct hf_buf message = {0};
 
     hf_buf_put_u8(&message, kind);
-    hf_buf_put_u32(&message, hf_schema_sqlite_version());
+    hf_buf_put_u32(&message, hf_dialect_version());
     hf_buf_put_u64(&message, id);
     hf_buf_put_slice(&message, body);
     hf_consensus_send_note(v->consensus, member, HF_MSG_SCHEMA, hf_buf_slice(&message));
@@ -142,7 +135,7 @@ static void on_verdict(struct check *c, const struct member *m, struct hf_slice 
         c->accepted_version = m->version;
     if (error.len != 0 && c->error.len == 0)
         hf_buf_printf(&c->error, "member %" PRIu64 " has SQLite %s, which cannot read the new schema: %.*s", m->id,
-                      format_version(m->version).text, (int)error.len, (const char *)error.ptr);
+                      hf_sqlite_version_format(m->version).text, (int)error.len, (const char *)error.ptr);
 }
 
 void hf_versions_on_message(struct hf_versions *v, uint64_t member, struct hf_slice payload)
@@ -159,12 +152,46 @@ void hf_versions_on_message(struct hf_versions *v, uint64_t member, struct hf_sl
     m = find(v, member);
     m->version = version;
     m->is_current = true;
+    v->voters_expire_ms = 0;
     if (kind == QUESTION && id == 0)
         send_message(v, member, ANSWER, 0, hf_slice(NULL, 0));
     else if (kind == QUESTION)
         start_parse(v, member, id, body);
     else if (kind == ANSWER && id != 0 && id == v->check.id)
         on_verdict(&v->check, m, body);
+}
+
+/* ---- the known versions -------------------------------------------------------------------------- */
+
+uint32_t hf_versions_of(const struct hf_versions *v, uint64_t member)
+{
+    for (const struct member *m = v->members; m < v->members + MEMBERS_MAX; m++)
+        if (m->id == member)
+            return m->version;
+    return 0;
+}
+
+struct hf_dialect_members hf_versions_of_voters(struct hf_versions *v, uint32_t level)
+{
+    uint64_t now_ms = v->env->boot_ms(v->env);
+
+    if (now_ms >= v->voters_expire_ms) {
+        struct hf_consensus_status status;
+
+        hf_consensus_status(v->consensus, &status);
+        v->voters = (struct hf_dialect_members){0};
+        v->voters_expire_ms = now_ms + VOTERS_KEPT_MS;
+        hf_dialect_add_member(&v->voters, status.node_id, hf_dialect_version());
+        for (const struct hf_consensus_member *s = status.members; s < status.members + status.n_members; s++) {
+            if (s->id == status.node_id || strcmp(s->role, "voter") != 0)
+                continue;
+            hf_dialect_add_member(&v->voters, s->id, hf_versions_of(v, s->id));
+            if (s->is_connected && !find(v, s->id)->is_current)
+                send_message(v, s->id, QUESTION, 0, hf_slice(NULL, 0));
+        }
+    }
+    v->voters.lack_functions = level < HF_LEVEL_DIALECT;
+    return v->voters;
 }
 
 /* ---- the leader's check -------------------------------------------------------------------------- */
@@ -180,7 +207,7 @@ struct oldest {
 
 static struct oldest find_oldest(struct hf_versions *v, const struct hf_consensus_status *status)
 {
-    struct oldest oldest = {.version = hf_schema_sqlite_version()};
+    struct oldest oldest = {.version = hf_dialect_version()};
 
     for (const struct hf_consensus_member *s = status->members; s < status->members + status->n_members; s++) {
         const struct member *m = find(v, s->id);
@@ -224,7 +251,7 @@ enum hf_schema_verdict hf_versions_check(struct hf_versions *v, uint64_t id, str
 
     if (c->id != id) {
         hf_buf_free(&c->error);
-        *c = (struct check){.id = id, .began_ms = now_ms, .accepted_version = hf_schema_sqlite_version()};
+        *c = (struct check){.id = id, .began_ms = now_ms, .accepted_version = hf_dialect_version()};
     }
     hf_consensus_status(v->consensus, &status);
     oldest = find_oldest(v, &status);
@@ -239,7 +266,7 @@ enum hf_schema_verdict hf_versions_check(struct hf_versions *v, uint64_t id, str
         hf_buf_printf(error,
                       "member %" PRIu64 " has the oldest SQLite, %s, and must check a new schema, but does not "
                       "respond; start it or remove it",
-                      oldest.member, format_version(oldest.version).text);
+                      oldest.member, hf_sqlite_version_format(oldest.version).text);
         return HF_SCHEMA_REFUSED;
     }
     if (c->asked_version != oldest.version || now_ms - c->asked_ms >= REPEAT_MS) {
@@ -262,7 +289,7 @@ static void on_transferred(void *data, int rc)
 
 bool hf_versions_hand_over(struct hf_versions *v)
 {
-    struct member newest = {.version = hf_schema_sqlite_version()};
+    struct member newest = {.version = hf_dialect_version()};
     struct hf_consensus_status status;
 
     if (v->is_transferring)
@@ -280,8 +307,8 @@ bool hf_versions_hand_over(struct hf_versions *v)
     if (newest.id == 0)
         return false;
     HF_LOG_WARN("sql", "the SQLite of this node cannot read the schema: transferring leadership",
-                "version=%s target=%" PRIu64 " target_version=%s", format_version(hf_schema_sqlite_version()).text,
-                newest.id, format_version(newest.version).text);
+                "version=%s target=%" PRIu64 " target_version=%s", hf_sqlite_version_format(hf_dialect_version()).text,
+                newest.id, hf_sqlite_version_format(newest.version).text);
     v->is_transferring = true;
     hf_consensus_transfer(v->consensus, newest.id, TRANSFER_MS, on_transferred, v);
     return true;

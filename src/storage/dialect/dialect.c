@@ -3,10 +3,7 @@
 
 #include "dialect/internal.h"
 
-/* The library's iif with three arguments does not evaluate the unused branch. A function for any number of arguments
- * would hide it, so each number is registered separately. */
-#define IIF_ARGUMENTS_MAX 21
-#define RESULT_SUBTYPE    0x001000000 /* SQLITE_RESULT_SUBTYPE, which releases before 3.45 ignore */
+#define RESULT_SUBTYPE 0x001000000 /* SQLITE_RESULT_SUBTYPE, which releases before 3.45 ignore */
 
 static void choose(sqlite3_context *context, int argc, sqlite3_value **argv)
 {

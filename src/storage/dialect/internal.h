@@ -22,6 +22,10 @@ static inline unsigned library_release(void)
     return release_of((uint32_t)sqlite3_libversion_number());
 }
 
+/* The library's iif with three arguments does not evaluate the unused branch. A function for any number of arguments
+ * would hide it, so each number up to this one is registered separately. */
+#define IIF_ARGUMENTS_MAX 21
+
 typedef void (*sql_function)(sqlite3_context *context, int argc, sqlite3_value **argv);
 
 /* ---- builtin.c --------------------------------------------------------------------------------------- */

@@ -3,7 +3,6 @@
 #include "inspect/sqlite_file.h"
 
 #include "base/mem.h"
-#include "dialect/dialect.h"
 #include "disk/file.h"
 
 #include <stdio.h>
@@ -41,7 +40,13 @@ static int report(void *data)
 
 static int fail(const struct conversion *c, int sqlite_rc, const char *doing)
 {
-    snprintf(c->r.why, c->r.why_size, "%s %s: %s", doing, c->r.path, sqlite3_errmsg(c->r.db));
+    struct hf_buf message = {0};
+
+    hf_buf_printf(&message, "%s", sqlite3_errmsg(c->r.db));
+    if ((sqlite_rc & 0xff) == SQLITE_ERROR || (sqlite_rc & 0xff) == SQLITE_CORRUPT)
+        hf_dialect_explain_schema(c->r.db, &message);
+    snprintf(c->r.why, c->r.why_size, "%s %s: %.*s", doing, c->r.path, (int)message.len, (const char *)message.data);
+    hf_buf_free(&message);
     if ((sqlite_rc & 0xff) == SQLITE_INTERRUPT)
         return HF_E_CANCELED;
     return (sqlite_rc & 0xff) == SQLITE_ERROR ? HF_E_INVALID : disk_translate(sqlite_rc);
@@ -93,17 +98,20 @@ static int check_modules(const struct conversion *c)
     int err = 0, rc = sqlite3_drop_modules(c->r.db, modules);
 
     if (rc == SQLITE_OK)
-        rc = sqlite3_prepare_v2(c->r.db, "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0", -1,
-                                &st, NULL);
+        rc = sqlite3_prepare_v2(c->r.db, "SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0",
+                                -1, &st, NULL);
     while (st && err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         char *sql = sqlite3_mprintf("SELECT 1 FROM \"%w\" LIMIT 0", sqlite3_column_text(st, 0));
 
         if (sql && sqlite3_exec(c->r.db, sql, NULL, NULL, NULL) != SQLITE_OK) {
-            char *reason = hf_asprintf("the cluster could not use the virtual table %s (%s); drop it first",
-                                       sqlite3_column_text(st, 0), sqlite3_errmsg(c->r.db));
+            struct hf_buf reason = {0};
 
-            err = refuse(c, reason);
-            hf_free(reason);
+            hf_buf_printf(&reason, "the cluster could not use the virtual table %s (%s)", sqlite3_column_text(st, 0),
+                          sqlite3_errmsg(c->r.db));
+            hf_dialect_explain(hf_slice(sqlite3_column_text(st, 1), (size_t)sqlite3_column_bytes(st, 1)), &reason);
+            hf_buf_printf(&reason, "; drop it first%c", 0);
+            err = refuse(c, (const char *)reason.data);
+            hf_buf_free(&reason);
         }
         sqlite3_free(sql);
     }
@@ -138,12 +146,27 @@ static int copy(struct conversion *c)
     return rc == SQLITE_OK ? 0 : fail(c, rc, "cannot make a temporary copy of");
 }
 
-int hf_sqlite_file_convert(const char *path, const char *to, const struct hf_sqlite_file_progress *progress, char *why,
-                           size_t why_size)
+static int check_members(const struct conversion *c, const struct hf_dialect_members *members)
+{
+    struct hf_buf reason = {0};
+    int err = 0;
+
+    if (!hf_dialect_check_schema(c->r.db, members, &reason)) {
+        hf_buf_put_u8(&reason, 0);
+        err = refuse(c, (const char *)reason.data);
+    }
+    hf_buf_free(&reason);
+    return err;
+}
+
+int hf_sqlite_file_convert(const char *path, const char *to, const struct hf_sqlite_file_progress *progress,
+                           const struct hf_dialect_members *members, char *why, size_t why_size)
 {
     struct conversion c = {.r = {path, NULL, false, why, why_size}, .progress = progress, .to = to};
     int err = open_file(&c, path);
 
+    if (err == 0)
+        err = check_members(&c, members);
     for (size_t i = 0; err == 0 && i < sizeof refusals / sizeof refusals[0]; i++)
         err = check(&c, refusals[i]);
     if (err == 0)
