@@ -203,6 +203,7 @@ void hf_write_job_run(struct hf_write_job *job)
                                       .is_disk_full = job->is_disk_full,
                                       .pages_max = job->room.pages_max,
                                       .may_vacuum = job->may_vacuum,
+                                      .voters = job->voters,
                                       .should_stop = should_stop,
                                       .command = hf_sql_put_command,
                                       .data = job};

@@ -70,6 +70,7 @@ struct hf_write_job {
     bool is_cautious;                   /* a conditional plan is a barrier */
     bool lists_statements;              /* otherwise a summary has only the first one */
     bool may_vacuum;                    /* hf_engine_caller.may_vacuum */
+    struct hf_dialect_members voters;   /* hf_engine_caller.voters */
     bool has_vacuum;                    /* a request is vacuuming, in this job or in the queue */
     struct hf_pages_snapshot *snapshot; /* NULL if n is 0 */
     uint64_t applied;                   /* the snapshot contains the engine's changes up to this number */

@@ -371,7 +371,7 @@ static int append_schema(struct hf_engine *e)
     int rc = e->db == NULL ? connection_enter(e) : SQLITE_OK;
 
     if (rc == SQLITE_OK)
-        rc = hf_schema_append(e->db, &e->taken_schemas);
+        rc = hf_schema_append(e->db, hf_buf_slice(&e->committed_summary.bytes), &e->taken_schemas);
     (void)heap_use(former);
     return rc;
 }

@@ -13,6 +13,7 @@
 #include "base/fs.h"
 #include "base/sql_limits.h"
 #include "base/sql_rights.h"
+#include "dialect/dialect.h"
 #include "pipeline/pipeline.h"
 #include "store/pages.h"
 
@@ -73,7 +74,8 @@ struct hf_engine_caller {
     struct hf_sql_limits limits;
     struct hf_sql_rights rights; /* zeroed: all */
     enum hf_engine_migration migration;
-    uint64_t wall_ms;     /* `now`; 0 asks the engine's clock */
+    struct hf_dialect_members voters; /* a statement fails if one of them could not write its table */
+    uint64_t wall_ms;                 /* `now`; 0 asks the engine's clock */
     bool is_nested;       /* part of MULTI or the like: BEGIN, COMMIT, ROLLBACK, SAVEPOINT and RELEASE fail */
     bool is_disk_full;    /* a transaction that makes the database larger fails with SQLITE_FULL */
     bool may_vacuum;      /* the cluster has HF_LEVEL_VACUUM */

@@ -3,6 +3,7 @@
 #include "engine/guard_internal.h"
 
 #include "base/buf.h"
+#include "dialect/dialect.h"
 #include "engine/preempt.h"
 
 enum { TRIM_LEFT = 1, TRIM_RIGHT = 2 };
@@ -153,7 +154,7 @@ int guard_add_functions(sqlite3 *db)
         {"rtrim", trim, 2, TRIM_RIGHT},
         {"trim", trim, 2, TRIM_LEFT | TRIM_RIGHT},
     };
-    int rc = SQLITE_OK;
+    int rc = hf_dialect_add(db, preempt_point);
 
     for (size_t i = 0; i < sizeof functions / sizeof functions[0] && rc == SQLITE_OK; i++)
         rc = sqlite3_create_function(db, functions[i].name, functions[i].argc,

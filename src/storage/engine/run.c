@@ -202,7 +202,8 @@ static int put_row(struct run *r, sqlite3_stmt *stmt)
 
 struct statement {
     const struct hf_step *step;
-    struct hf_slice sql; /* in a sequence: the rest of its text, followed by a zero byte */
+    struct hf_slice sql;  /* in a sequence: the rest of its text, followed by a zero byte */
+    struct hf_slice text; /* the same, before the statement was compiled */
     enum statement_kind kind;
     sqlite3_stmt *stmt;
     bool is_cached, has_started, removes;
@@ -315,6 +316,11 @@ static int execute(struct run *r, struct statement *s)
         r->code = HF_SQL_ARGS_INVALID;
     if (rc != SQLITE_OK)
         return rc;
+    if (writes && !hf_dialect_check_statement(s->stmt, s->text, &e->caller.voters, &r->message)) {
+        r->code = name_of(SQLITE_ERROR);
+        r->extended_code = SQLITE_ERROR;
+        return SQLITE_ERROR;
+    }
     if (writes && s->kind == STATEMENT_VACUUM)
         return ask_for_vacuum(r, s);
     e->vfs.may_add_data |= writes && !s->removes && !statement_controls_transaction(s->kind);
@@ -353,6 +359,7 @@ static void compile_and_execute(void *data)
     struct attempt *a = data;
     struct statement *s = a->s;
 
+    s->text = s->sql;
     a->rc = compile(a->r, s);
     if (a->rc == SQLITE_OK)
         a->rc = hf_guard_check(a->r->e->guard, s->stmt);
@@ -379,8 +386,11 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
     const char *message;
     int reported;
 
-    if (rc != SQLITE_OK)
+    if (rc != SQLITE_OK && r->code == NULL) {
         fail_as_sqlite(r, rc);
+        if ((r->extended_code & 0xff) == SQLITE_ERROR)
+            hf_dialect_explain(s->text, &r->message);
+    }
     if (s->is_cached) {
         sqlite3_reset(s->stmt);
         sqlite3_clear_bindings(s->stmt);

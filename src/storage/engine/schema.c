@@ -1,24 +1,56 @@
-/* schema.c: a schema is the rows of sqlite_master that have a text: type, name, table and text, each encoded by
+/* schema.c: a schema is some rows of sqlite_master: type, name, table and text, each encoded by
  * hf_buf_put_slice. A list encodes each schema in the same way. The test writes the rows into an empty database in
  * memory and lets SQLite load them, exactly as it would when opening the real one. */
 #include "engine/schema.h"
+
+#include "dialect/dialect.h"
+#include "pipeline/ddl.h"
+#include "pipeline/summary.h"
 
 #include <sqlite3.h>
 
 #define N_COLUMNS  4
 #define PAGE_BYTES 512
 
-uint32_t hf_schema_sqlite_version(void)
+static void add_name(sqlite3_str *query, struct hf_slice token)
 {
-    return (uint32_t)sqlite3_libversion_number();
+    struct hf_buf name = {0};
+
+    hf_ddl_unquote(token, &name);
+    hf_buf_put_u8(&name, 0);
+    sqlite3_str_appendf(query, ", %Q", (const char *)name.data);
+    hf_buf_free(&name);
 }
 
-int hf_schema_append(sqlite3 *db, struct hf_buf *schemas)
+static int select_objects(sqlite3 *db, struct hf_slice summary, sqlite3_stmt **stmt)
 {
-    static const char query[] = "SELECT type, name, tbl_name, sql FROM sqlite_master WHERE sql NOTNULL ORDER BY rowid";
+    sqlite3_str *query = sqlite3_str_new(db);
+    struct hf_reader items = hf_reader(hf_slice(NULL, 0));
+    struct hf_summary_item item;
+    struct hf_ddl ddl;
+    char *text;
+    int rc;
+
+    (void)hf_summary_open(summary, &items);
+    sqlite3_str_appendall(query, "WITH named AS (SELECT name, tbl_name FROM sqlite_master "
+                                 "WHERE name COLLATE NOCASE IN (NULL");
+    while (hf_summary_next(&items, &item))
+        if (hf_ddl_parse(item.text, &ddl) && strcmp(ddl.verb, "drop") != 0)
+            add_name(query, ddl.new_name.len != 0 ? ddl.new_name : ddl.name);
+    sqlite3_str_appendall(query, ")) SELECT type, name, tbl_name, sql FROM sqlite_master WHERE sql NOTNULL AND name "
+                                 "COLLATE NOCASE IN (SELECT name FROM named UNION SELECT tbl_name FROM named) "
+                                 "ORDER BY rowid");
+    text = sqlite3_str_finish(query);
+    rc = text != NULL ? sqlite3_prepare_v2(db, text, -1, stmt, NULL) : SQLITE_NOMEM;
+    sqlite3_free(text);
+    return rc;
+}
+
+int hf_schema_append(sqlite3 *db, struct hf_slice summary, struct hf_buf *schemas)
+{
     size_t start = schemas->len;
-    sqlite3_stmt *stmt;
-    int rc = sqlite3_prepare_v2(db, query, -1, &stmt, NULL);
+    sqlite3_stmt *stmt = NULL;
+    int rc = select_objects(db, summary, &stmt);
 
     hf_buf_put_u32(schemas, 0);
     while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
@@ -30,6 +62,8 @@ int hf_schema_append(sqlite3 *db, struct hf_buf *schemas)
     }
     sqlite3_finalize(stmt);
     hf_store_u32(schemas->data + start, (uint32_t)(schemas->len - start - 4));
+    if (schemas->len == start + 4)
+        schemas->len = start;
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
@@ -74,6 +108,8 @@ static bool loads(struct hf_slice schema, struct hf_buf *error)
     sqlite3 *db;
     int rc = sqlite3_open_v2(":memory:", &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
 
+    if (rc == SQLITE_OK)
+        rc = hf_dialect_add(db, NULL);
     if (rc == SQLITE_OK)
         rc = add_free_pages(db, schema);
     if (rc == SQLITE_OK)

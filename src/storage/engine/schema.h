@@ -7,10 +7,10 @@
 
 struct sqlite3;
 
-/* The version of the SQLite in use, such as 3040001 for 3.40.1. */
-uint32_t hf_schema_sqlite_version(void);
-/* Appends the connection's schema to a list of schemas. Returns an SQLite result code. */
-int hf_schema_append(struct sqlite3 *db, struct hf_buf *schemas);
+/* Appends to a list of schemas the objects that the statements of a summary (pipeline/summary.h) have created or
+ * altered, if any, with their tables. Other objects are omitted, so that they cannot block the change. Returns an
+ * SQLite result code. */
+int hf_schema_append(struct sqlite3 *db, struct hf_slice summary, struct hf_buf *schemas);
 /* Reports whether all schemas in such a list can be loaded. If not, appends SQLite's message to `error`. */
 bool hf_schema_is_readable(struct hf_slice schemas, struct hf_buf *error);
 

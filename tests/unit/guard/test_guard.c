@@ -4,6 +4,7 @@
 #include "engine/guard.h"
 #include "engine/schema.h"
 #include "pipeline/ddl.h"
+#include "pipeline/summary.h"
 
 #include <check.h>
 
@@ -456,6 +457,7 @@ END_TEST
 START_TEST(a_schema_is_readable_only_if_all_of_it_parses)
 {
     struct hf_buf schemas = {0}, error = {0};
+    struct hf_summary summary = {0};
     uint8_t *word;
 
     expect("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE, b UNIQUE, c AS (a + 1)) ", "");
@@ -465,8 +467,18 @@ START_TEST(a_schema_is_readable_only_if_all_of_it_parses)
     expect("CREATE VIRTUAL TABLE f USING fts5(a)", "");
     expect("CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT a FROM w ORDER BY a; END", "");
     expect("ANALYZE", "");
-    ck_assert_int_eq(hf_schema_append(db, &schemas), SQLITE_OK);
-    ck_assert_int_eq(hf_schema_append(db, &schemas), SQLITE_OK);
+    hf_summary_add(&summary, hf_slice_str("DROP TABLE t"));
+    ck_assert_int_eq(hf_schema_append(db, hf_buf_slice(&summary.bytes), &schemas), SQLITE_OK);
+    ck_assert_uint_eq(schemas.len, 0);
+    hf_summary_add(&summary, hf_slice_str("CREATE INDEX \"I\" ON t (a)"));
+    hf_summary_add(&summary, hf_slice_str("ALTER TABLE v RENAME TO w"));
+    hf_summary_add(&summary, hf_slice_str("CREATE VIRTUAL TABLE f USING fts5(a)"));
+    hf_summary_add(&summary, hf_slice_str("CREATE TRIGGER IF NOT EXISTS main.g"));
+    ck_assert_int_eq(hf_schema_append(db, hf_buf_slice(&summary.bytes), &schemas), SQLITE_OK);
+    ck_assert_int_eq(hf_schema_append(db, hf_buf_slice(&summary.bytes), &schemas), SQLITE_OK);
+    hf_summary_free(&summary);
+    ck_assert(memmem(schemas.data, schemas.len, "b > 0", 5) && memmem(schemas.data, schemas.len, "ROWID", 5));
+    ck_assert_ptr_null(memmem(schemas.data, schemas.len, "lower", 5));
     ck_assert_msg(hf_schema_is_readable(hf_buf_slice(&schemas), &error), "%.*s", (int)error.len, error.data);
     word = memmem(schemas.data + schemas.len / 2, schemas.len / 2, "ORDER", 5);
     word[0] = 'A';
