@@ -254,7 +254,7 @@ static int bind_names(sqlite3_stmt *stmt, struct hf_slice args, int n_positions,
     while (rc == SQLITE_OK && hf_sql_arg_next(&r, &name, &value))
         if (name.len > 0)
             rc = bind_name(stmt, name, &value, is_bound, error);
-    for (int i = n_positions; rc == SQLITE_OK && i < count; i++) {
+    for (int i = n_positions; rc == SQLITE_OK && i < count && !sqlite3_stmt_isexplain(stmt); i++) {
         if (!is_bound[i]) {
             const char *missing = sqlite3_bind_parameter_name(stmt, i + 1);
 
@@ -283,7 +283,8 @@ int statement_bind(sqlite3_stmt *stmt, struct hf_slice args, struct hf_buf *erro
     }
     if (rc != SQLITE_OK)
         return rc;
-    if (n_positions > count || (n_positions < count && !has_names)) {
+    /* EXPLAIN does not run its statement, so missing arguments can stay NULL. */
+    if (n_positions > count || (n_positions < count && !has_names && !sqlite3_stmt_isexplain(stmt))) {
         hf_buf_printf(error, "wrong number of arguments: expected %d, got %d", count, n_positions);
         return SQLITE_RANGE;
     }
