@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""@libsql/client, Drizzle, Kysely and Prisma, unmodified, on three nodes and through the death of the leader; and the
-commands of Prisma and Drizzle that push a schema.
+"""@libsql/client, Drizzle, Kysely and Prisma, unmodified, on three nodes and through the death of the leader; the
+commands of Prisma and Drizzle that push a schema; and libSQL's Rust core through each kind of failure.
 Needs node and (once) `npm ci --ignore-scripts` in the folder sql.
 Run: HOLDFASTD=build/holdfastd tests/clients/test_sql.py"""
+import contextlib
+import json
 import os
 import re
 import subprocess
@@ -11,7 +13,9 @@ import threading
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-from harness import CLEAN, Cluster, PATIENCE, run_tests  # noqa: E402
+from harness import CLEAN, Cluster, PATIENCE, run_tests, wait_for  # noqa: E402
+from hrana_wire import ENDLESS, Stream, refusal  # noqa: E402
+from relay import Relay  # noqa: E402
 
 FOLDER = os.path.join(HERE, "sql")
 # With these variables Prisma neither downloads an engine nor reports its use.
@@ -65,6 +69,146 @@ def test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it():
             node.call("SQL.EXEC", "DROP TABLE posts")
 
 
+class Native:
+    """A connection of libSQL's Rust core, for use in `with`. See native.js."""
+
+    def __init__(self, url):
+        self.program = subprocess.Popen(["node", "native.js", url], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        text=True, bufsize=1, cwd=FOLDER, env=CLEAN)
+        self.watchdog = threading.Timer(PATIENCE * 4, self.program.kill)
+        self.watchdog.start()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.watchdog.cancel()
+        with self.program:
+            self.program.kill()
+
+    def send(self, method, sql=""):
+        self.program.stdin.write(json.dumps([method, sql]) + "\n")
+
+    def receive(self):
+        """Returns the rows, or the text of the error."""
+        reply = json.loads(self.program.stdout.readline())
+        return reply["result"] if "result" in reply else reply["error"]
+
+    def call(self, method, sql=""):
+        self.send(method, sql)
+        return self.receive()
+
+    def begin(self, cursor_sql="INSERT INTO t VALUES ('lost') RETURNING x"):
+        """Opens a transaction that has written, and prepares the statement for a cursor."""
+        for request in (("exec", "BEGIN"), ("exec", "INSERT INTO t VALUES ('lost')"), ("prepare", cursor_sql)):
+            reply = self.call(*request)
+            assert reply == [], reply
+
+    def assert_fails(self, code):
+        for error in (self.call("all"), self.call("run")):
+            assert code in error and "status=" not in error, error
+
+    def assert_aborted_until_rollback(self):
+        self.assert_fails("TRANSACTION_ABORTED")
+        assert "until ROLLBACK" in self.call("exec", "INSERT INTO t VALUES ('lost')")  # this method drops the code
+        assert self.call("exec", "ROLLBACK") == []
+        assert self.call("exec", "BEGIN; INSERT INTO t VALUES ('kept'); COMMIT") == []
+        assert self.call("prepare", "SELECT DISTINCT x FROM t") == [] and self.call("all") == [["kept"]]
+
+
+class LossyRelay(Relay):
+    """Also keeps the client from reusing connections, which the test would close under its next request."""
+    loses_replies = False
+
+    def forward(self, conn, is_reply, data):
+        if is_reply and self.loses_replies:
+            return b""
+        return data.replace(b" 200 OK\r\n", b" 200 OK\r\nConnection: close\r\n")
+
+
+def test_the_rust_core_through_each_kind_of_failure():
+    def wait_for_writer():
+        wait_for("the statement to run", lambda: leader.counter("sql_write_queue") == 1)
+
+    def recover():
+        for member in c.nodes:
+            if not member.alive():
+                member.start()
+        c.settle(c.nodes)
+        if c.leader() is node:
+            node.call("HF.TRANSFER")
+            wait_for("another leader", lambda: c.leader() is not node)
+        node.wait_ready()
+        return c.leader()
+
+    endless = f"INSERT INTO t {ENDLESS} RETURNING x"
+    with contextlib.ExitStack() as stack:
+        c = stack.enter_context(Cluster(3, extra=["--no-leader-disconnect", "0"]).with_sql())
+        node = c.followers()[0]
+        node.call("CONFIG", "SET", "sql-idle-timeout", "60000")
+        node.call("SQL.EXEC", "CREATE TABLE t(x)")
+        relay = stack.enter_context(LossyRelay(node.sql_port))
+        db = stack.enter_context(Native(f"http://{relay.address}"))
+
+        # The node drops the session of a transaction in the same way after a long pause.
+        db.begin()
+        node.call("CLIENT", "KILL", "USER", "default")
+        db.assert_aborted_until_rollback()
+
+        db.begin()
+        node.kill()
+        node.extra += ["--no-leader-timeout", "1500"]
+        assert "Http(" in db.call("exec", "INSERT INTO t VALUES ('lost')")
+        leader = recover()
+        db.assert_aborted_until_rollback()
+
+        # A change of the leader between two statements.
+        db.begin()
+        leader.kill()
+        leader = recover()
+        db.assert_aborted_until_rollback()
+
+        # An unknown outcome: in a cursor, in a pipeline, and in a request without a stream.
+        db.begin(endless)
+        db.send("all")
+        wait_for_writer()
+        leader.kill()
+        assert 'code: "UNKNOWN"' in db.receive()
+        leader = recover()
+        db.assert_aborted_until_rollback()
+        db.begin()
+        db.send("exec", endless)
+        wait_for_writer()
+        node.call("CLIENT", "KILL", "USER", "default")
+        assert 'code: "UNKNOWN"' in db.receive()
+        db.assert_aborted_until_rollback()
+        s = Stream(node)
+        s.http.request("POST", "/v1/execute", json.dumps({"stmt": {"sql": endless}}))
+        wait_for_writer()
+        node.call("CLIENT", "KILL", "USER", "default")
+        assert refusal(s.body) == (500, "UNKNOWN")
+
+        # The response to a statement is lost.
+        db.begin()
+        relay.loses_replies = True
+        assert "Http(" in db.call("exec", "INSERT INTO t VALUES ('lost')")
+        relay.loses_replies = False
+        node.call("CONFIG", "SET", "sql-idle-timeout", "200")  # frees the writer
+        wait_for("the end of the transaction", lambda: leader.counter("sql_write_transactions") == 0)
+        node.call("CONFIG", "SET", "sql-idle-timeout", "60000")
+        db.assert_aborted_until_rollback()
+
+        db.begin()
+        for other in c.nodes:
+            if other is not node:
+                other.kill()
+        wait_for("the node to miss the leader", lambda: not node.is_ready())
+        db.assert_fails("NOLEADER")
+        assert Stream(node).fetch("/", {"statements": ["SELECT 1"]})[0] == 503
+        recover()
+        db.assert_aborted_until_rollback()
+
+
 def test_the_example_of_the_manual():
     with open(os.path.join(HERE, "..", "..", "docs", "use", "sql.md"), encoding="utf-8") as f:
         page = f.read()
@@ -81,4 +225,5 @@ def test_the_example_of_the_manual():
 
 if __name__ == "__main__":
     run_tests([test_the_stock_clients_through_a_killed_leader,
-               test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it, test_the_example_of_the_manual])
+               test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it,
+               test_the_rust_core_through_each_kind_of_failure, test_the_example_of_the_manual])

@@ -25,6 +25,14 @@ class Stream:
         self.headers = {"Authorization": f"Bearer {token}"} if token else {}
         self.prefix, self.baton, self.token = prefix, baton, None
 
+    def fetch(self, path, body=None):
+        """Returns the status and the body of any endpoint. With a body, the method is POST."""
+        self.http.request("GET" if body is None else "POST", self.prefix + path,
+                          None if body is None else json.dumps(body).encode(), self.headers)
+        response = self.http.getresponse()
+        data = response.read()
+        return response.status, json.loads(data) if response.getheader("Content-Type") == "application/json" else data
+
     def send(self, *requests):
         body = json.dumps({"baton": self.baton, "requests": requests})
         self.http.request("POST", self.prefix + "/v3/pipeline", body.encode(), self.headers)

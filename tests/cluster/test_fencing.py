@@ -149,7 +149,7 @@ def sql_streams(node):
     yield
     idle, busy = Stream(node, baton=idle.baton), Stream(node, baton=busy.baton)
     idle.sql("INSERT INTO t VALUES ('new')")
-    assert refusal(busy.sql, "COMMIT") == (400, "STREAM_EXPIRED")
+    assert refusal(busy.sql, "COMMIT") == (200, "TRANSACTION_ABORTED")
     assert idle.sql("SELECT n FROM t") == [["kept"], ["new"]]
 
 

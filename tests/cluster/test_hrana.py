@@ -5,6 +5,7 @@ import base64
 import http.client
 import json
 import math
+import re
 import socket
 
 import certificates
@@ -12,6 +13,8 @@ from harness import PATIENCE, Cluster, run_tests, wait_for
 from hrana_wire import CLOSE, ENDLESS, Stream, execute, refusal
 
 cluster = Cluster(3).with_sql()
+OTHER_REQUESTS = [("/", {"statements": ["SELECT 1", "SELECT 2"]}), ("/v1/execute", {"stmt": {"sql": "SELECT 1"}}),
+                  ("/v1/batch", {"batch": {"steps": [{"stmt": {"sql": "SELECT 1"}}]}}), ("/dump",)]
 
 
 def sessions(node):
@@ -36,6 +39,78 @@ def test_values_survive_the_round_trip():
         "cols": [{"name": "x", "decltype": "ANY"}, {"name": "y", "decltype": None}]}
     assert refusal(s.sql, "SELECT 1; SELECT 2") == (200, "SQL_MANY_STATEMENTS")
     assert refusal(s.sql, "SELECT ?") == (200, "ARGS_INVALID")
+
+
+def test_errors_have_an_extended_code_and_explain_needs_no_arguments():
+    s = Stream(cluster.followers()[0])
+    s.sql("CREATE TABLE strict(id INTEGER PRIMARY KEY, a INT UNIQUE NOT NULL CHECK (a < 9) REFERENCES strict) STRICT")
+    s.sql("INSERT INTO strict VALUES(1, 1)")
+    for row, kind in (("1, 2", "PRIMARYKEY"), ("2, 1", "UNIQUE"), ("2, NULL", "NOTNULL"), ("2, 9", "CHECK"),
+                      ("2, 5", "FOREIGNKEY"), ("2, 2.5", "DATATYPE")):
+        error = s.fetch("/v2/pipeline", {"requests": [execute(f"INSERT INTO strict VALUES({row})")]})[1]["results"][0]
+        message, name = error["error"]["message"], "SQLITE_CONSTRAINT_" + kind
+        assert error["error"] == {"message": message, "code": "SQLITE_CONSTRAINT", "extended_code": name,
+                                  "error": f"{name}: {message}"}
+    assert s.fetch("/nowhere")[1]["error"].startswith("NOT_FOUND: this port serves")
+    one = {"type": "integer", "value": "1"}
+    assert "SEARCH" in s.sql("EXPLAIN QUERY PLAN SELECT * FROM strict WHERE a = ?")[0][3]
+    assert s.sql("EXPLAIN DELETE FROM strict WHERE a IN (?, ?)", one)
+    assert s.fetch("/", {"statements": [{"q": "EXPLAIN SELECT :a, :b", "params": {"b": 1}}]})[1][0]["results"]
+    assert refusal(s.sql, "EXPLAIN SELECT ?", one, one) == (200, "ARGS_INVALID")
+    assert cluster.leader().call("SQL.QUERY", "EXPLAIN SELECT ?")[3]
+
+
+def test_version_1_of_the_protocol():
+    node = cluster.followers()[0]
+    s = Stream(node)
+
+    def run(sql, *args):
+        return s.fetch("/v1/execute", {"stmt": {"sql": sql, "args": args}})
+
+    assert s.fetch("/v1") == (200, {})
+    assert re.fullmatch(rb"holdfast [0-9.]+ \(.+\)\n", s.fetch("/version")[1])
+    assert run("CREATE TABLE v1(x UNIQUE)")[0] == 200
+    assert run("INSERT INTO v1 VALUES(?) RETURNING x", {"type": "real", "value": 0.5}) == (200, {"result": {
+        "cols": [{"name": "x", "decltype": None}], "rows": [[{"type": "float", "value": 0.5}]],
+        "affected_row_count": 1, "last_insert_rowid": "1"}})
+    refused = node.counter("hrana_refused_total")
+    status, error = run("INSERT INTO v1 VALUES(0.5)")
+    assert (status, error["extended_code"]) == (400, "SQLITE_CONSTRAINT_UNIQUE")
+    assert node.counter("hrana_refused_total") == refused + 1
+    assert len(run("SELECT hex(zeroblob(1000000))")[1]["result"]["rows"][0][0]["value"]) == 2000000
+    steps = [{"stmt": {"sql": sql}} for sql in ("BEGIN", "INSERT INTO v1 VALUES(2)", "wrong")]
+    result = s.fetch("/v1/batch", {"batch": {"steps": steps}})[1]["result"]
+    assert [r is None for r in result["step_results"]] == [e is not None for e in result["step_errors"]] == [0, 0, 1]
+    assert run("INSERT INTO v1 VALUES(3)")[1]["result"]["last_insert_rowid"] == "2"
+    assert s.fetch("/v1/batch", {"batch": {"steps": []}}) == (200, {"result": {"step_results": [], "step_errors": []}})
+    assert s.fetch("/v1/execute", {})[0] == 400 and s.fetch("/v1/execute")[0] == 405 and s.fetch("/")[0] == 404
+
+
+def test_statements_posted_to_the_root_are_one_transaction():
+    s = Stream(cluster.followers()[0])
+
+    def post(*statements):
+        status, answer = s.fetch("/", {"statements": statements})
+        if status != 200:
+            return status, answer["code"]
+        return [item and (item["code"] if "error" in item else item["results"]["rows"]) for item in answer]
+
+    values = [None, -2**63, 2.0, 0.1, 1e300, "a\0\"é", {"base64": "AP8"}]
+    rows, = post({"q": "SELECT ?, ?, ?, ?, ?, ?, ?", "params": values})
+    assert rows == [values] and [*map(type, rows[0])] == [*map(type, values)]
+    assert post({"q": "SELECT :a, @b", "params": {"a": True, "@b": False}}) == [[[1, 0]]] and post() == []
+    assert post("CREATE TABLE v0(id INTEGER PRIMARY KEY, up REFERENCES v0 DEFERRABLE INITIALLY DEFERRED)",
+                "INSERT INTO v0 VALUES(1, 1)") == [[], []]
+    assert s.fetch("/", {"statements": ["UPDATE v0 SET up = 1 RETURNING id, up"]})[1] == [{"results": {
+        "columns": ["id", "up"], "rows": [[1, 1]], "rows_read": 1, "rows_written": 1, "query_duration_ms": 0}}]
+    assert post("INSERT INTO v0 VALUES(2, 1)", "INSERT INTO v0 VALUES(1, 1)", "SELECT 1") == [
+        [], "SQLITE_CONSTRAINT", None]
+    assert post("INSERT INTO v0 VALUES(3, 1)", "INSERT INTO v0 VALUES(4, 99)") == (400, "SQLITE_CONSTRAINT")
+    assert post("BEGIN", "INSERT INTO v0 VALUES(5, 1)", "wrong", "COMMIT") == [[], [], "SQLITE_ERROR", None]
+    assert post("begin", "INSERT INTO v0 VALUES(6, 1)", "end;") == [[], [], []]
+    assert post("PRAGMA foreign_keys = OFF", "INSERT INTO v0 VALUES(7, 99)", "SELECT id FROM v0")[2] == [[1], [6], [7]]
+    for wrong in (["BEGIN", "DELETE FROM v0"], ["SAVEPOINT a"], [1], [{"q": "SELECT ?", "params": [[]]}]):
+        assert post(*wrong) == (400, "PROTOCOL_ERROR")
 
 
 def test_a_cursor_returns_lines():
@@ -69,7 +144,9 @@ def test_a_transaction_continues_only_with_its_latest_baton_on_its_node():
     s = Stream(node, baton=first)
     assert s.call({"type": "get_autocommit"})[0]["is_autocommit"] is False
     for wrong in (Stream(node, baton=first), Stream(other, baton=s.baton), Stream(node, "x", baton=s.baton)):
-        assert refusal(wrong.sql, "INSERT INTO t VALUES(2)") == (400, "STREAM_EXPIRED")
+        for _ in range(2):
+            assert refusal(wrong.sql, "INSERT INTO t VALUES(2)") == (200, "TRANSACTION_ABORTED")
+        assert wrong.sql("ROLLBACK") == [] and wrong.sql("SELECT * FROM t") == []
     assert Stream(node).sql("SELECT * FROM t") == []
     s.sql("COMMIT")
     s.call(execute("BEGIN"), execute("INSERT INTO t VALUES(3)"))
@@ -104,6 +181,7 @@ def test_read_levels_and_tokens():
             node.pause()
         for reader.prefix in ("/eventual", "/session"):
             assert reader.sql("SELECT count(*) FROM level") == [["10"]]
+            assert [reader.fetch(*request)[0] for request in OTHER_REQUESTS] == [200] * 4
     finally:
         for node in others:
             node.resume()
@@ -140,6 +218,9 @@ def test_browsers_need_their_own_site_and_a_password():
         s = Stream(node, token)
         s.headers["Origin"] = origin
         assert refusal(s.sql, "SELECT 1") == (403, "NOPERM")
+        for request in OTHER_REQUESTS:
+            s.http.close()
+            assert s.fetch(*request)[0] == 403
     s = Stream(node, "web:secret")
     s.headers["Origin"] = own
     assert s.sql("SELECT 1") == [["1"]]
@@ -165,6 +246,7 @@ def test_every_request_has_its_own_user():
     admin.call("EXISTS", "any")
     try:
         assert refusal(anonymous.sql, "SELECT 1") == (401, "NOAUTH")
+        assert [anonymous.fetch(*request)[0] for request in OTHER_REQUESTS] == [401] * 4
         assert refusal(anonymous.sql, "SELECT 1" + " " * 3000000) == (401, "NOAUTH")
         assert Stream(node, "open").sql("SELECT 1" + " " * 3000000) == [["1"]]
     finally:

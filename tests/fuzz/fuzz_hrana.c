@@ -74,9 +74,9 @@ static void echo(struct hf_pipeline pipeline, struct hf_buf *results)
     }
 }
 
-static void read_as_body(struct hf_slice body, bool is_cursor)
+static void read_as_body(struct hf_slice body, enum hf_hrana_form form)
 {
-    struct hf_hrana_exchange x = {.is_cursor = is_cursor};
+    struct hf_hrana_exchange x = {.form = form};
     struct hf_buf bytes = {0};
     struct hf_pipeline pipeline;
     struct hf_results results;
@@ -122,7 +122,7 @@ static void read_as_http(struct hf_slice input, bool is_tolerant)
         hf_http_unescape(&path, hf_buf_slice(&http.target));
         HF_ASSERT(path.len <= http.target.len);
         if (!is_tolerant)
-            read_as_body(hf_buf_slice(&http.body), false);
+            read_as_body(hf_buf_slice(&http.body), HF_HRANA_PIPELINE);
         hf_http_reset(&http);
     }
     HF_ASSERT(progress == HF_HTTP_MORE ? input.len == 0 : http.fault != NULL);
@@ -136,8 +136,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     read_as_http(input, false);
     read_as_http(input, true);
-    read_as_body(input, false);
-    read_as_body(input, true);
+    for (enum hf_hrana_form form = 0; form < HF_HRANA_FORMS; form++)
+        read_as_body(input, form);
     compare_with_jansson(input);
     return 0;
 }

@@ -6,7 +6,13 @@
 
 #define VERSION 1
 
-void hf_hrana_baton_put(struct hf_buf *out, const struct hf_hrana_baton *baton)
+/* The default database has an empty name here, so that its batons are also valid on nodes of release 0.3.0. */
+static uint32_t checksum_of(struct hf_slice bytes, struct hf_slice database)
+{
+    return hf_crc32c(database.len != 0 ? hf_crc32c(0, database.ptr, database.len) : 0, bytes.ptr, bytes.len);
+}
+
+void hf_hrana_baton_put(struct hf_buf *out, const struct hf_hrana_baton *baton, struct hf_slice database)
 {
     struct hf_buf bytes = {0};
 
@@ -17,17 +23,17 @@ void hf_hrana_baton_put(struct hf_buf *out, const struct hf_hrana_baton *baton)
     hf_buf_put_u64(&bytes, baton->ticket[1]);
     hf_buf_put_u64(&bytes, baton->token);
     hf_buf_put(&bytes, baton->texts.data, baton->texts.len);
-    hf_store_u32(bytes.data, hf_crc32c(0, bytes.data + 4, bytes.len - 4));
+    hf_store_u32(bytes.data, checksum_of(hf_slice(bytes.data + 4, bytes.len - 4), database));
     hf_base64_encode(out, hf_buf_slice(&bytes));
     hf_buf_free(&bytes);
 }
 
-static bool read_bytes(struct hf_hrana_baton *baton, struct hf_slice bytes)
+static bool read_bytes(struct hf_hrana_baton *baton, struct hf_slice bytes, struct hf_slice database)
 {
     struct hf_reader r = hf_reader(bytes);
     uint32_t checksum = hf_read_u32(&r);
 
-    if (r.failed || checksum != hf_crc32c(0, r.p, hf_reader_left(&r)) || hf_read_u8(&r) != VERSION)
+    if (r.failed || checksum != checksum_of(hf_slice(r.p, hf_reader_left(&r)), database) || hf_read_u8(&r) != VERSION)
         return false;
     baton->stream = hf_sql_stream_read(&r);
     baton->ticket[0] = hf_read_u64(&r);
@@ -42,10 +48,10 @@ static bool read_bytes(struct hf_hrana_baton *baton, struct hf_slice bytes)
     return !r.failed;
 }
 
-bool hf_hrana_baton_read(struct hf_hrana_baton *baton, struct hf_slice text)
+bool hf_hrana_baton_read(struct hf_hrana_baton *baton, struct hf_slice text, struct hf_slice database)
 {
     struct hf_buf bytes = {0};
-    bool is_valid = hf_base64_decode(&bytes, text) && read_bytes(baton, hf_buf_slice(&bytes));
+    bool is_valid = hf_base64_decode(&bytes, text) && read_bytes(baton, hf_buf_slice(&bytes), database);
 
     hf_buf_free(&bytes);
     return is_valid;

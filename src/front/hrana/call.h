@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "command/args.h"
+#include "hrana/dump.h"
 #include "hrana/exchange.h"
 #include "http/http.h"
 
@@ -30,7 +31,8 @@ struct hf_hrana_call {
     enum hf_read_level level;
     uint64_t bound_ms, token;
     struct hf_hrana_exchange exchange;
-    size_t expansion_bytes; /* by which its pipeline exceeds the body, because of `sql_id` */
+    struct hf_hrana_dump *dump; /* of GET /dump; otherwise NULL */
+    size_t expansion_bytes;     /* by which its pipeline exceeds the body, because of `sql_id` */
 
     /* the response */
     unsigned status;     /* 0 = it has no body yet */
@@ -38,6 +40,7 @@ struct hf_hrana_call {
     struct hf_buf out;   /* room for the head, and the body or a part of it */
     size_t written;      /* the offset of the next byte to send */
     bool has_head, is_last;
+    bool is_text; /* the body is not JSON */
     enum {
         HF_HRANA_PRINTED,   /* `out` ends with the end of the body */
         HF_HRANA_MEASURING, /* nothing can be sent yet */
@@ -53,7 +56,7 @@ static inline bool hf_hrana_call_is_large(const struct hf_hrana_call *call)
     return call->http.is_chunked || call->http.left > (64u << 10);
 }
 
-/* Examines a complete request: gives it a response, sets is_unparsed, or parses it. */
+/* Examines a complete request: gives it a response, sets is_unparsed or dump, or parses it. See route.c. */
 void hf_hrana_call_route(struct hf_hrana_call *call);
 /* Converts the body to call->exchange, or gives the request a response. */
 void hf_hrana_call_parse(struct hf_hrana_call *call);
@@ -66,6 +69,11 @@ struct hf_slice hf_hrana_call_results(const struct hf_hrana_call *call);
 /* Converts the reply of SQL.RUN to the response, a bounded amount at a time. Unless `printing` is then
  * HF_HRANA_PRINTED, call it again: at once while it is measuring, and otherwise when `out` has been sent. */
 void hf_hrana_call_print(struct hf_hrana_call *call);
+/* Advances the dump, and replaces `out` with the next part of the response, which may be empty. Takes the reply if the
+ * dump has waited for it. The response is complete when the dump has ended. */
+void hf_hrana_call_dump(struct hf_hrana_call *call);
+/* Makes the response a constant. */
+void hf_hrana_call_answer(struct hf_hrana_call *call, const char *body, bool is_text);
 /* Makes the response an error. */
 void hf_hrana_call_refuse(struct hf_hrana_call *call, unsigned status, struct hf_slice code, struct hf_slice message);
 /* Completes the response, if that has not been done, and returns its unsent part. */

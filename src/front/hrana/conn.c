@@ -44,6 +44,8 @@ void hf_hrana_conn_count_memory(struct hf_hrana_conn *c)
     const struct hf_hrana_call *call = c->call;
 
     c->call_bytes = call != NULL ? call->expansion_bytes + call->reply.len + call->out.len : 0;
+    if (call != NULL && call->dump != NULL)
+        c->call_bytes += hf_hrana_dump_bytes(call->dump);
     if (c->state == HF_HRANA_WAITING) /* the client sends without reading */
         c->call_bytes += call != NULL ? call->http.body.len : 0;
     hf_account_update(&c->account);
@@ -253,6 +255,8 @@ static void on_next_turn(struct hf_timer *timer)
 
     if (c->state == HF_HRANA_WRITING)
         write_part(c);
+    else if (c->state == HF_HRANA_DUMPING)
+        hf_hrana_download_continue(c);
 }
 
 static void on_drain(struct hf_stream *s)
@@ -263,6 +267,8 @@ static void on_drain(struct hf_stream *s)
         serve_if_flushed(c);
     else if (c->state == HF_HRANA_WRITING)
         write_part(c);
+    else if (c->state == HF_HRANA_DUMPING)
+        hf_hrana_download_continue(c);
     else if (c->state == HF_HRANA_FLUSHING)
         end_if_flushed(c);
 }

@@ -2,8 +2,9 @@
  * response (response.c). Thread-safe; no hidden state.
  *
  * A baton contains the whole state of a stream, stored SQL texts included, so any node accepts it and it does not
- * expire. That state grants nothing, so it has a checksum and no signature. The exception is an open transaction: it
- * belongs to a session on one node, and the baton has a random ticket for it that is valid once. */
+ * expire. That state grants nothing, so it has no signature, only a checksum that includes the name of the database.
+ * The exception is an open transaction: it belongs to a session on one node, and the baton has a random ticket for it
+ * that is valid once. */
 #ifndef HF_HRANA_EXCHANGE_H
 #define HF_HRANA_EXCHANGE_H
 
@@ -27,6 +28,16 @@ enum hf_hrana_kind {
 };
 extern const char *const hf_hrana_kinds[HF_HRANA_KINDS];
 
+/* The forms of a request and its response. The last three have no baton, so their stream ends with the request. */
+enum hf_hrana_form {
+    HF_HRANA_PIPELINE,   /* /v2/pipeline and /v3/pipeline */
+    HF_HRANA_CURSOR,     /* /v3/cursor */
+    HF_HRANA_V1_EXECUTE, /* /v1/execute */
+    HF_HRANA_V1_BATCH,   /* /v1/batch */
+    HF_HRANA_STATEMENTS, /* POST /. Each statement is an EXECUTE request; an implicit BEGIN or COMMIT is a SEQUENCE */
+    HF_HRANA_FORMS
+};
+
 struct hf_hrana_baton {
     struct hf_sql_stream stream;
     uint64_t ticket[2];  /* while a transaction is open */
@@ -38,9 +49,12 @@ struct hf_hrana_baton {
 /* Zero it before the first use. */
 struct hf_hrana_exchange {
     uint64_t expansion_bytes_max; /* set by the caller: by how much the pipeline may exceed the body; 0 = any */
-    bool is_cursor;               /* set by the caller: the request is for /v3/cursor */
+    enum hf_hrana_form form;      /* set by the caller */
+    struct hf_buf database;       /* set by the caller; empty = default */
     struct hf_hrana_baton baton;  /* of the request; the caller updates it for the response */
     bool is_closed;               /* the response has no baton */
+    bool ends_transaction;        /* the last statement is an unconditional COMMIT or ROLLBACK */
+    bool has_lost_transaction;    /* set by the caller: the node does not have the transaction of the baton */
     uint32_t step_count;
     struct hf_buf pipeline;
     struct hf_buf requests; /* u8 kind and u32 number of steps for each */
@@ -51,6 +65,11 @@ struct hf_hrana_exchange {
 static inline bool hf_hrana_is_open(const struct hf_sql_stream *stream)
 {
     return stream->transaction == HF_SQL_OPEN_WRITE || stream->transaction == HF_SQL_OPEN_READ;
+}
+
+static inline bool hf_hrana_is_stateless(const struct hf_hrana_exchange *x)
+{
+    return x->form >= HF_HRANA_V1_EXECUTE;
 }
 
 /* Returns false with x->code and x->fault. */
@@ -70,8 +89,7 @@ struct hf_hrana_place {
     uint32_t index;       /* of the next column or parameter */
     struct hf_slice text; /* the rest of a string, which precedes `next` */
     bool is_blob;
-    const char *after_text, *after_error;
-    hf_hrana_print_stage *stage_after_error;
+    const char *after_text;
 };
 
 /* Prints a response in parts, because its JSON can be many times as large as the results.
@@ -81,6 +99,7 @@ struct hf_hrana_place {
 struct hf_hrana_printer {
     uint64_t bytes_max; /* HF_HRANA_RESPONSE_BYTES_MAX; may be changed before the first part */
     uint64_t bytes;     /* of the parts of this pass */
+    unsigned status;    /* of HTTP; valid at the end of a pass */
     /* private */
     const struct hf_hrana_exchange *x;
     struct hf_results results;
@@ -103,12 +122,15 @@ void hf_hrana_printer_rewind(struct hf_hrana_printer *p);
 /* Accepts a zeroed printer, and leaves one. */
 void hf_hrana_printer_close(struct hf_hrana_printer *p);
 
-/* Appends {"message":...,"code":...}. */
-void hf_hrana_put_error(struct hf_buf *out, struct hf_slice code, struct hf_slice message);
+/* errors.c */
+/* Appends the JSON object of an error. `extended_code` is SQLite's, or 0. */
+void hf_hrana_put_error(struct hf_buf *out, struct hf_slice code, uint32_t extended_code, struct hf_slice message);
+/* The HTTP status of a response that consists of this error. */
+unsigned hf_hrana_status_of(struct hf_slice code);
 
 /* baton.c */
-void hf_hrana_baton_put(struct hf_buf *out, const struct hf_hrana_baton *baton);
-bool hf_hrana_baton_read(struct hf_hrana_baton *baton, struct hf_slice text);
+void hf_hrana_baton_put(struct hf_buf *out, const struct hf_hrana_baton *baton, struct hf_slice database);
+bool hf_hrana_baton_read(struct hf_hrana_baton *baton, struct hf_slice text, struct hf_slice database);
 /* Returns false if there is no such text. The result points into the baton. */
 bool hf_hrana_text_find(const struct hf_hrana_baton *baton, uint32_t id, struct hf_slice *sql);
 /* Returns false if a limit would be exceeded. */

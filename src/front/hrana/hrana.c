@@ -7,7 +7,8 @@
 
 #define FINAL_RESPONSE(status, code, message)                                                                          \
     "HTTP/1.1 " status "\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"                               \
-    "{\"message\":\"" message "\",\"code\":\"" code "\"}"
+    "{\"message\":\"" message "\",\"code\":\"" code "\",\"extended_code\":\"" code "\",\"error\":\"" code ": " message \
+    "\"}"
 
 static const char full[] = FINAL_RESPONSE("503 Service Unavailable", "OVERLOADED", "max number of clients reached");
 static const char plain[] = FINAL_RESPONSE("400 Bad Request", "PROTOCOL_ERROR", "this port requires TLS: use https://");

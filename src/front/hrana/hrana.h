@@ -1,11 +1,12 @@
-/* hrana.h: the front for libSQL clients: Hrana 2 and 3 over HTTP, in JSON.
+/* hrana.h: the front for libSQL clients: Hrana 1 to 3 over HTTP, in JSON.
  *
- *   GET  /v2, /v3, /health
- *   POST /v2/pipeline, /v3/pipeline, /v3/cursor
+ *   GET  /v1, /v2, /v3, /health, /version, /dump
+ *   POST /, /v1/execute, /v1/batch, /v2/pipeline, /v3/pipeline, /v3/cursor
  *
- * A read level may precede these paths: /session, /session/TOKEN, /bounded/MS or /eventual. Each request becomes one
- * SQL.RUN of a client inside the process (redis/session.h), so logins, permissions, limits and logs apply as on the
- * client port. Large bodies are converted on the thread hf-hrana. Loop thread only. */
+ * /db/NAME may precede these paths, and then a read level: /session, /session/TOKEN, /bounded/MS or /eventual. Each
+ * POST becomes one SQL.RUN of a client inside the process (redis/session.h), and a dump a series of them, so logins,
+ * permissions, limits and logs apply as on the client port. Large bodies are converted on the thread hf-hrana. Loop
+ * thread only. */
 #ifndef HF_HRANA_HRANA_H
 #define HF_HRANA_HRANA_H
 

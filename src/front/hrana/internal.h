@@ -3,6 +3,7 @@
  * hrana.c    the port and the life of the front
  * conn.c     connections: back-pressure, timeouts and background jobs
  * serve.c    the stages of a request: login, token, SQL.RUN
+ * download.c the stages of GET /dump
  * session.c  the clients inside the process that run the commands
  *
  * Each connection has a session. A session whose request leaves a transaction open is parked under a ticket, and the
@@ -59,6 +60,7 @@ struct hf_hrana_conn {
         HF_HRANA_WAITING, /* with a request, for the client to read the previous response */
         HF_HRANA_SERVING,
         HF_HRANA_WRITING,  /* a large response, in parts */
+        HF_HRANA_DUMPING,  /* waits for the client to read a part of a dump */
         HF_HRANA_FLUSHING, /* the last response */
         HF_HRANA_LINGERING,
         HF_HRANA_CLOSED
@@ -76,11 +78,12 @@ struct hf_hrana_conn {
     struct hf_hrana_call *call; /* NULL while the codec has it */
     bool is_complete, is_in_transaction;
     struct hf_buf identity;
+    uint64_t renewed_ms; /* of the transaction of a dump */
 
     /* its current command or job */
     hf_hrana_stage *then;
     struct hf_hrana_session *runner; /* of the command; NULL when it has its reply */
-    struct hf_slice words[3];
+    struct hf_slice words[4];
     uint32_t word_count;
     bool is_sent, has_job;
     enum hf_outcome outcome; /* of the command, with its reply */
@@ -113,6 +116,12 @@ void hf_hrana_conn_refuse(struct hf_hrana_conn *c, unsigned status, const char *
 /* Continues with a call that has arrived from the codec. */
 void hf_hrana_serve(struct hf_hrana_conn *c);
 
+/* download.c */
+/* Begins the response to GET /dump, after the login. */
+void hf_hrana_download_begin(struct hf_hrana_conn *c);
+/* In the state HF_HRANA_DUMPING: the client has read the output, or next_turn has expired. */
+void hf_hrana_download_continue(struct hf_hrana_conn *c);
+
 /* session.c */
 /* Increases when a user or a password changes. */
 uint64_t hf_hrana_users_era(const struct hf_hrana *h);
@@ -122,6 +131,10 @@ void hf_hrana_session_open(struct hf_hrana_conn *c, bool is_browser);
 void hf_hrana_session_close(struct hf_hrana_session *s);
 /* Runs c->words. `then` is called later, with a flat reply in c->call->reply, and c->outcome. */
 void hf_hrana_session_run(struct hf_hrana_session *s, uint32_t word_count, hf_hrana_stage *then);
+/* Likewise runs the pipeline of the call, in its database and at its read level. */
+void hf_hrana_session_run_sql(struct hf_hrana_session *s, hf_hrana_stage *then);
+/* Raises the tokens of the port and of the call to that of the session, which may be NULL. */
+void hf_hrana_session_note_token(struct hf_hrana_conn *c, const struct hf_hrana_session *s);
 void hf_hrana_session_park(struct hf_hrana_session *s, uint64_t ticket[2]);
 /* Sets c->taken, unless the ticket is unknown or was issued to another identity. */
 bool hf_hrana_session_take(struct hf_hrana_conn *c, const uint64_t ticket[2]);

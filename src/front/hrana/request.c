@@ -5,6 +5,7 @@
 #include "base/util.h"
 #include "hrana/scan.h"
 #include "http/http.h"
+#include "pipeline/ddl.h"
 
 #include <stdio.h>
 
@@ -35,6 +36,17 @@ static bool fail(struct parser *p, const char *fault)
 
 /* ---- statements -------------------------------------------------------------------------------------- */
 
+static bool read_blob(struct parser *p, struct hf_slice base64, struct hf_sql_value *value)
+{
+    struct hf_slice text;
+
+    p->blob.len = 0;
+    if (!hf_scan_string(base64, &p->text, &text) || !hf_base64_decode(&p->blob, text))
+        return fail(p, "a blob must have a valid `base64`");
+    *value = (struct hf_sql_value){.type = HF_SQL_BLOB, .bytes = hf_buf_slice(&p->blob)};
+    return true;
+}
+
 static bool read_value(struct parser *p, struct hf_slice json, struct hf_sql_value *value)
 {
     enum { TYPE, VALUE, BASE64 };
@@ -52,17 +64,12 @@ static bool read_value(struct parser *p, struct hf_slice json, struct hf_sql_val
         return hf_parse_int64(hf_scan_string(m[VALUE], &p->text, &text) ? text : m[VALUE], &value->integer) ||
                fail(p, "the value of an integer must be a 64-bit decimal number");
     }
-    if (hf_scan_is(m[TYPE], "float")) {
+    if (hf_scan_is(m[TYPE], "float") || hf_scan_is(m[TYPE], "real")) { /* the latter from django-libsql-backend */
         value->type = HF_SQL_FLOAT;
         return hf_scan_double(m[VALUE], &p->text, &value->real) || fail(p, "the value of a float must be a number");
     }
-    if (hf_scan_is(m[TYPE], "blob")) {
-        p->blob.len = 0;
-        if (!hf_scan_string(m[BASE64], &p->text, &text) || !hf_base64_decode(&p->blob, text))
-            return fail(p, "a blob must have a valid `base64`");
-        *value = (struct hf_sql_value){.type = HF_SQL_BLOB, .bytes = hf_buf_slice(&p->blob)};
-        return true;
-    }
+    if (hf_scan_is(m[TYPE], "blob"))
+        return read_blob(p, m[BASE64], value);
     return hf_scan_is(m[TYPE], "null") ||
            fail(p, "a value must be an object whose `type` is null, integer, float, text or blob");
 }
@@ -111,6 +118,19 @@ static bool read_sql(struct parser *p, struct hf_slice sql, struct hf_slice sql_
                                        fail_as(p, "SQL_NOT_FOUND", "no SQL text is stored under this `sql_id`"));
 }
 
+/* Reports whether the text is just COMMIT, END or ROLLBACK, without a savepoint. */
+static bool ends_transaction(struct hf_slice sql)
+{
+    struct hf_slice word = hf_ddl_token(&sql);
+
+    if (!hf_slice_is(word, "COMMIT") && !hf_slice_is(word, "END") && !hf_slice_is(word, "ROLLBACK"))
+        return false;
+    do
+        word = hf_ddl_token(&sql);
+    while (hf_slice_is(word, "TRANSACTION") || hf_slice_is(word, ";"));
+    return word.len == 0;
+}
+
 static bool add_step(struct parser *p, struct hf_step step)
 {
     struct hf_hrana_exchange *x = p->x;
@@ -124,6 +144,8 @@ static bool add_step(struct parser *p, struct hf_step step)
     if (x->expansion_bytes_max != 0 && x->pipeline.len + step.sql.len > p->body_bytes + x->expansion_bytes_max)
         return fail_as(p, "REQUEST_TOO_LARGE",
                        "the stored SQL texts that the request repeats exceed maxmemory-clients");
+    if (x->baton.stream.transaction != HF_SQL_AUTOCOMMIT && step.kind != HF_STEP_AUTOCOMMIT)
+        x->ends_transaction = step.kind != HF_STEP_DESCRIBE && step.condition.len == 0 && ends_transaction(step.sql);
     hf_step_put(&x->pipeline, &step);
     x->step_count++;
     p->condition.len = p->args.len = 0;
@@ -226,6 +248,12 @@ static void add_request(struct parser *p, enum hf_hrana_kind kind)
     p->first_step = p->x->step_count;
 }
 
+static void close_stream(struct hf_hrana_exchange *x)
+{
+    x->is_closed = true;
+    hf_pipeline_set_flags(x->pipeline.data, HF_PIPELINE_CLOSE);
+}
+
 static bool read_request(struct parser *p, struct hf_slice json, enum hf_hrana_kind *kind)
 {
     enum { TYPE, STMT, BATCH, SQL, SQL_ID };
@@ -256,8 +284,7 @@ static bool read_request(struct parser *p, struct hf_slice json, enum hf_hrana_k
         hf_hrana_text_delete(&p->x->baton, id);
         return true;
     case HF_HRANA_CLOSE:
-        p->x->is_closed = true;
-        hf_pipeline_set_flags(p->x->pipeline.data, HF_PIPELINE_CLOSE);
+        close_stream(p->x);
         return true;
     case HF_HRANA_KINDS:
         break;
@@ -285,12 +312,146 @@ static bool read_requests(struct parser *p, struct hf_slice json)
     return true;
 }
 
+/* ---- POST / ------------------------------------------------------------------------------------------ */
+
+static bool read_plain_value(struct parser *p, struct hf_slice json, struct hf_sql_value *value)
+{
+    static const char *const names[] = {"base64"};
+    struct hf_slice base64;
+
+    *value = (struct hf_sql_value){.type = HF_SQL_INTEGER, .integer = hf_slice_is(json, "true")};
+    if (hf_slice_is(json, "true") || hf_slice_is(json, "false") || hf_parse_int64(json, &value->integer))
+        return true;
+    if (hf_scan_members(json, names, &base64, 1))
+        return read_blob(p, base64, value);
+    if (hf_scan_double(json, &p->text, &value->real))
+        value->type = HF_SQL_FLOAT;
+    else if (hf_scan_string(json, &p->text, &value->bytes))
+        value->type = HF_SQL_TEXT;
+    else if (hf_slice_is(json, "null"))
+        value->type = HF_SQL_NULL;
+    else
+        return fail(p, "a parameter cannot be an array");
+    return true;
+}
+
+static bool read_params(struct parser *p, struct hf_slice json)
+{
+    struct hf_reader items;
+    struct hf_slice item, name = {0};
+    bool is_named = !hf_scan_array(json, &items);
+
+    if (is_named && !hf_scan_object(json, &items))
+        return fail(p, "`params` must be an array or an object");
+    while (hf_scan_next(&items, &item)) {
+        struct hf_sql_value value;
+
+        if (is_named && !(hf_scan_string(item, &p->name, &name) && name.len != 0 && hf_scan_next(&items, &item)))
+            return fail(p, "the name of a parameter is empty");
+        if (!read_plain_value(p, item, &value))
+            return false;
+        hf_sql_arg_put(&p->args, name, &value);
+    }
+    return true;
+}
+
+/* The text is valid until the next string is read. */
+static bool read_query(struct parser *p, struct hf_slice json, bool with_params, struct hf_slice *sql)
+{
+    enum { Q, PARAMS };
+    static const char *const names[] = {"q", "params"};
+    struct hf_slice m[COUNT(names)];
+
+    if (!hf_scan_members(json, names, m, COUNT(names)))
+        m[Q] = json;
+    if (with_params && !read_params(p, m[PARAMS]))
+        return false;
+    return hf_scan_string(m[Q], &p->text, sql) || fail(p, "a statement must be a string, or an object with `q`");
+}
+
+static bool is_foreign_keys_pragma(struct hf_slice sql)
+{
+    return hf_slice_is(hf_ddl_token(&sql), "PRAGMA") && hf_slice_is(hf_ddl_token(&sql), "foreign_keys");
+}
+
+/* Finds the statement before which an implicit transaction begins, or UINT32_MAX if none is needed. A request that only
+ * reads runs at one snapshot anyway, and PRAGMA foreign_keys would have no effect after BEGIN. */
+static bool plan_transaction(struct parser *p, struct hf_reader items, uint32_t *begin)
+{
+    bool writes = false, is_explicit = false, is_open = false;
+    uint32_t count = 0, pragmas = 0;
+
+    for (struct hf_slice item; hf_scan_next(&items, &item); count++) {
+        struct hf_slice sql, rest, word;
+        bool ends;
+
+        if (!read_query(p, item, false, &sql))
+            return false;
+        rest = sql;
+        word = hf_ddl_token(&rest);
+        ends = ends_transaction(sql);
+        if (pragmas == count && is_foreign_keys_pragma(sql))
+            pragmas++;
+        else if (!hf_slice_is(word, "SELECT") && !hf_slice_is(word, "VALUES") && !hf_slice_is(word, "EXPLAIN"))
+            writes = true;
+        is_explicit |= ends || hf_slice_is(word, "BEGIN");
+        is_open = !ends && (is_open || hf_slice_is(word, "BEGIN") || hf_slice_is(word, "SAVEPOINT"));
+    }
+    *begin = writes && !is_explicit && count - pragmas > 1 ? pragmas : UINT32_MAX;
+    return !is_open || *begin != UINT32_MAX ||
+           fail(p, "a transaction must end in the same request; /v2/pipeline supports interactive transactions");
+}
+
+/* The step runs only if the previous one has succeeded. */
+static bool chain_step(struct parser *p, struct hf_slice sql, enum hf_hrana_kind kind)
+{
+    if (p->x->step_count != 0)
+        hf_condition_put(&p->condition, HF_IF_OK, p->x->step_count - 1);
+    if (!add_step(p, (struct hf_step){.kind = HF_STEP_EXECUTE, .sql = sql}))
+        return false;
+    add_request(p, kind);
+    return true;
+}
+
+/* After an error, the end of the stream rolls the transaction back. */
+static bool read_queries(struct parser *p, struct hf_slice json)
+{
+    struct hf_reader items;
+    struct hf_slice item, sql;
+    uint32_t begin;
+
+    if (json.len == 0 || !hf_scan_array(json, &items))
+        return fail(p, "`statements` must be an array");
+    if (!plan_transaction(p, items, &begin))
+        return false;
+    while (hf_scan_next(&items, &item)) {
+        if (p->x->step_count == begin && !chain_step(p, hf_slice_str("BEGIN"), HF_HRANA_SEQUENCE))
+            return false;
+        if (!read_query(p, item, true, &sql) || !chain_step(p, sql, HF_HRANA_EXECUTE))
+            return false;
+    }
+    return begin == UINT32_MAX || chain_step(p, hf_slice_str("COMMIT"), HF_HRANA_SEQUENCE);
+}
+
+/* ---- the body ---------------------------------------------------------------------------------------- */
+
+static bool read_baton(struct parser *p, struct hf_slice json)
+{
+    struct hf_slice text;
+
+    if (json.len == 0 || (hf_scan_string(json, &p->text, &text) &&
+                          (text.len == 0 || hf_hrana_baton_read(&p->x->baton, text, hf_buf_slice(&p->x->database)))))
+        return true;
+    return fail_as(p, "BATON_INVALID", "the baton is not valid, or belongs to another database");
+}
+
 static bool read_body(struct parser *p, struct hf_slice body)
 {
-    enum { BATON, REQUESTS, BATCH };
-    static const char *const names[] = {"baton", "requests", "batch"};
-    struct hf_slice m[COUNT(names)], root, baton;
+    enum { BATON, CONTENT };
+    static const char *const contents[HF_HRANA_FORMS] = {"requests", "batch", "stmt", "batch", "statements"};
     struct hf_hrana_exchange *x = p->x;
+    const char *const names[] = {"baton", contents[x->form]};
+    struct hf_slice m[COUNT(names)], root;
     char fault[80];
     size_t offset;
 
@@ -300,15 +461,18 @@ static bool read_body(struct parser *p, struct hf_slice body)
     }
     if (!hf_scan_members(root, names, m, COUNT(names)))
         return fail(p, "the body must be a JSON object");
-    if (m[BATON].len != 0 &&
-        !(hf_scan_string(m[BATON], &p->text, &baton) && (baton.len == 0 || hf_hrana_baton_read(&x->baton, baton))))
-        return fail_as(p, "BATON_INVALID", "the baton is not valid");
-    hf_pipeline_begin(&x->pipeline, 0, &x->baton.stream);
-    if (!x->is_cursor)
-        return read_requests(p, m[REQUESTS]);
-    if (!read_batch(p, m[BATCH]))
+    if (!hf_hrana_is_stateless(x) && !read_baton(p, m[BATON]))
         return false;
-    add_request(p, HF_HRANA_BATCH);
+    hf_pipeline_begin(&x->pipeline, 0, &x->baton.stream);
+    if (hf_hrana_is_stateless(x))
+        close_stream(x);
+    if (x->form == HF_HRANA_PIPELINE)
+        return read_requests(p, m[CONTENT]);
+    if (x->form == HF_HRANA_STATEMENTS)
+        return read_queries(p, m[CONTENT]);
+    if (!(x->form == HF_HRANA_V1_EXECUTE ? read_statement : read_batch)(p, m[CONTENT]))
+        return false;
+    add_request(p, x->form == HF_HRANA_V1_EXECUTE ? HF_HRANA_EXECUTE : HF_HRANA_BATCH);
     return true;
 }
 
@@ -328,6 +492,7 @@ bool hf_hrana_read_request(struct hf_hrana_exchange *x, struct hf_slice body)
 void hf_hrana_exchange_reset(struct hf_hrana_exchange *x)
 {
     hf_buf_free(&x->baton.texts);
+    hf_buf_free(&x->database);
     hf_http_recycle(&x->pipeline);
     hf_http_recycle(&x->requests);
     *x = (struct hf_hrana_exchange){.pipeline = x->pipeline, .requests = x->requests};
@@ -336,6 +501,7 @@ void hf_hrana_exchange_reset(struct hf_hrana_exchange *x)
 void hf_hrana_exchange_free(struct hf_hrana_exchange *x)
 {
     hf_buf_free(&x->baton.texts);
+    hf_buf_free(&x->database);
     hf_buf_free(&x->pipeline);
     hf_buf_free(&x->requests);
 }

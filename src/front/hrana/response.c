@@ -8,12 +8,13 @@
 #include "hrana/scan.h"
 #include "http/http.h"
 
+#include <inttypes.h>
 #include <math.h>
 
 #define PIECE_BYTES (12u << 10) /* of a string; a multiple of 3, for base64 */
 #define ERROR_ENTRY "{\"type\":\"error\",\"error\":"
 
-static hf_hrana_print_stage print_request, print_batch_result, print_cursor_step, print_row, print_column;
+static hf_hrana_print_stage print_request, print_batch_result, print_cursor_step, print_query, print_row, print_column;
 
 static void put(struct hf_buf *out, const char *text)
 {
@@ -32,18 +33,9 @@ static const char *boolean(unsigned flag)
     return flag != 0 ? "true" : "false";
 }
 
-static void put_error_code(struct hf_buf *out, struct hf_slice code)
+static bool is_form(const struct hf_hrana_printer *p, enum hf_hrana_form form)
 {
-    put(out, ",\"code\":");
-    hf_json_string(out, code, HF_JSON_SERVER);
-    put(out, "}");
-}
-
-void hf_hrana_put_error(struct hf_buf *out, struct hf_slice code, struct hf_slice message)
-{
-    put(out, "{\"message\":");
-    hf_json_string(out, message, HF_JSON_SERVER);
-    put_error_code(out, code);
+    return p->x->form == form;
 }
 
 static uint64_t offset_of(const struct hf_hrana_printer *p)
@@ -110,20 +102,25 @@ static void begin_optional_name(struct hf_hrana_printer *p, struct hf_slice name
 
 /* ---- errors ------------------------------------------------------------------------------------------ */
 
-static void print_error_code(struct hf_hrana_printer *p)
+static void put_error(struct hf_hrana_printer *p, const char *after, hf_hrana_print_stage *then)
 {
-    put_error_code(p->out, p->at.result.code);
-    put(p->out, p->at.after_error);
-    p->at.next = p->at.stage_after_error;
+    /* The engine's message asserts a rollback, but this baton may have been used before. */
+    static const char lost[] = "this node does not have the transaction: it has expired, the node has restarted, or "
+                               "the baton was used before or belongs to another node or user; statements fail until "
+                               "ROLLBACK";
+    const struct hf_step_result *r = &p->at.result;
+    bool is_lost = p->x->has_lost_transaction && hf_slice_is(r->code, HF_SQL_TRANSACTION_ABORTED);
+
+    hf_hrana_put_error(p->out, r->code, r->extended_code, is_lost ? hf_slice_str(lost) : r->message);
+    put(p->out, after);
+    p->at.next = then;
 }
 
-static void begin_error(struct hf_hrana_printer *p, const char *after, hf_hrana_print_stage *then)
+/* The error is the whole response. */
+static void refuse(struct hf_hrana_printer *p)
 {
-    put(p->out, "{\"message\":");
-    begin_string(p, p->at.result.message, false, "");
-    p->at.after_error = after;
-    p->at.stage_after_error = then;
-    p->at.next = print_error_code;
+    p->status = hf_hrana_status_of(p->at.result.code);
+    put_error(p, "", NULL);
 }
 
 static void read_failure(struct hf_hrana_printer *p)
@@ -140,6 +137,7 @@ static void make_too_large(struct hf_step_result *r)
     bool is_readonly = r->flags & HF_RESULT_READONLY;
 
     r->status = HF_STEP_FAILED;
+    r->extended_code = 0;
     r->code = hf_slice_str(is_readonly ? HF_SQL_RESPONSE_TOO_LARGE : HF_SQL_UNKNOWN);
     r->message = hf_slice_str(is_readonly ? "the response would exceed 500 MiB of JSON"
                                           : "the statement was executed, but its rows would exceed 500 MiB of JSON");
@@ -176,6 +174,33 @@ static enum hf_step_status read_result(struct hf_hrana_printer *p)
     return at->result.status;
 }
 
+/* JSON has no infinity. SQLite's own JSON functions also write a number that overflows. */
+static void put_float(struct hf_buf *out, double number)
+{
+    if (isinf(number))
+        put(out, number < 0 ? "-9e999" : "9e999");
+    else
+        hf_buf_printf(out, "%.17g", number);
+}
+
+/* A value without its type, for POST /. */
+static void begin_plain_value(struct hf_hrana_printer *p, struct hf_sql_value value)
+{
+    if (value.type == HF_SQL_INTEGER) {
+        put_integer(p->out, value.integer);
+    } else if (value.type == HF_SQL_FLOAT && !isnan(value.real)) {
+        put_float(p->out, value.real);
+        put(p->out, fabs(value.real) < 1e17 && value.real == (double)(int64_t)value.real ? ".0" : "");
+    } else if (value.type == HF_SQL_TEXT) {
+        begin_string(p, value.bytes, false, "");
+    } else if (value.type == HF_SQL_BLOB) {
+        put(p->out, "{\"base64\":");
+        begin_string(p, value.bytes, true, "}");
+    } else {
+        put(p->out, "null");
+    }
+}
+
 static void begin_value(struct hf_hrana_printer *p, struct hf_sql_value value)
 {
     struct hf_buf *out = p->out;
@@ -187,11 +212,9 @@ static void begin_value(struct hf_hrana_printer *p, struct hf_sql_value value)
         put(out, "\"}");
         break;
     case HF_SQL_FLOAT:
-        /* JSON has no infinity. SQLite's own JSON functions also write a number that overflows. */
-        if (isinf(value.real))
-            hf_buf_printf(out, "{\"type\":\"float\",\"value\":%s9e999}", value.real < 0 ? "-" : "");
-        else
-            hf_buf_printf(out, "{\"type\":\"float\",\"value\":%.17g}", value.real);
+        put(out, "{\"type\":\"float\",\"value\":");
+        put_float(out, value.real);
+        put(out, "}");
         break;
     case HF_SQL_TEXT:
         put(out, "{\"type\":\"text\",\"value\":");
@@ -214,13 +237,18 @@ static void print_value(struct hf_hrana_printer *p)
     if (at->index != 0 && offset_of(p) > p->bytes_max) {
         retract_statement(p);
     } else if (at->index == at->result.column_count) {
-        put(p->out, p->x->is_cursor ? "]}\n" : "]");
+        put(p->out, is_form(p, HF_HRANA_CURSOR) ? "]}\n" : "]");
         at->next = print_row;
     } else {
         if (at->index++ != 0)
             hf_buf_put_u8(p->out, ',');
-        begin_value(p, hf_sql_value_read(&at->result.rows));
+        (is_form(p, HF_HRANA_STATEMENTS) ? begin_plain_value : begin_value)(p, hf_sql_value_read(&at->result.rows));
     }
+}
+
+static const char *end_of_request(const struct hf_hrana_printer *p)
+{
+    return is_form(p, HF_HRANA_PIPELINE) ? "}}" : "}";
 }
 
 static void put_changes(struct hf_buf *out, const struct hf_step_result *r)
@@ -239,7 +267,7 @@ static void put_changes(struct hf_buf *out, const struct hf_step_result *r)
 static void print_row(struct hf_hrana_printer *p)
 {
     struct hf_hrana_place *at = &p->at;
-    bool is_cursor = p->x->is_cursor, is_batch = at->kind == HF_HRANA_BATCH;
+    bool is_cursor = is_form(p, HF_HRANA_CURSOR), is_batch = at->kind == HF_HRANA_BATCH;
 
     if (at->row < at->result.row_count) {
         put(p->out, is_cursor ? "{\"type\":\"row\",\"row\":[" : at->row == 0 ? "[" : ",[");
@@ -248,9 +276,15 @@ static void print_row(struct hf_hrana_printer *p)
         at->next = print_value;
         return;
     }
+    if (is_form(p, HF_HRANA_STATEMENTS)) {
+        hf_buf_printf(p->out, "],\"rows_read\":%" PRIu64 ",\"rows_written\":%" PRId64 ",\"query_duration_ms\":0.0}}",
+                      at->result.row_count, at->result.changes);
+        at->next = print_query;
+        return;
+    }
     put(p->out, is_cursor ? "{\"type\":\"step_end\"," : "],");
     put_changes(p->out, &at->result);
-    put(p->out, is_cursor ? "\n" : is_batch ? "" : "}}");
+    put(p->out, is_cursor ? "\n" : is_batch ? "" : end_of_request(p));
     at->next = is_cursor ? print_cursor_step : is_batch ? print_batch_result : print_request;
 }
 
@@ -264,7 +298,11 @@ static void print_column(struct hf_hrana_printer *p)
 {
     struct hf_hrana_place *at = &p->at;
 
-    if (at->index < at->result.column_count) {
+    if (at->index < at->result.column_count && is_form(p, HF_HRANA_STATEMENTS)) {
+        put(p->out, at->index++ == 0 ? "" : ",");
+        begin_string(p, hf_read_slice(&at->result.columns), false, "");
+        (void)hf_read_slice(&at->result.columns);
+    } else if (at->index < at->result.column_count) {
         put(p->out, at->index++ == 0 ? "{\"name\":" : ",{\"name\":");
         begin_string(p, hf_read_slice(&at->result.columns), false, ",\"decltype\":");
         at->next = print_column_type;
@@ -273,7 +311,7 @@ static void print_column(struct hf_hrana_printer *p)
                       boolean(at->result.flags & HF_RESULT_EXPLAIN), boolean(at->result.flags & HF_RESULT_READONLY));
         at->next = print_request;
     } else {
-        put(p->out, p->x->is_cursor ? "]}\n" : "],\"rows\":[");
+        put(p->out, is_form(p, HF_HRANA_CURSOR) ? "]}\n" : "],\"rows\":[");
         at->row = 0;
         at->next = print_row;
     }
@@ -282,7 +320,7 @@ static void print_column(struct hf_hrana_printer *p)
 static void begin_columns(struct hf_hrana_printer *p, const char *before)
 {
     put(p->out, before);
-    put(p->out, "\"cols\":[");
+    put(p->out, is_form(p, HF_HRANA_STATEMENTS) ? "\"columns\":[" : "\"cols\":[");
     p->at.index = 0;
     p->at.next = print_column;
 }
@@ -306,13 +344,14 @@ static void print_batch_error(struct hf_hrana_printer *p)
     struct hf_hrana_place *at = &p->at;
 
     if (at->step == at->batch_end) {
-        put(p->out, "]}}}");
+        put(p->out, "]}");
+        put(p->out, end_of_request(p));
         at->next = print_request;
         return;
     }
     put(p->out, at->step == at->batch_first ? "" : ",");
     if (read_result(p) == HF_STEP_FAILED)
-        begin_error(p, "", print_batch_error);
+        put_error(p, "", print_batch_error);
     else
         put(p->out, "null");
 }
@@ -350,7 +389,7 @@ static void print_cursor_step(struct hf_hrana_printer *p)
         begin_columns(p, "");
     } else if (p->at.result.status == HF_STEP_FAILED) {
         hf_buf_printf(p->out, "{\"type\":\"step_error\",\"step\":%u,\"error\":", step);
-        begin_error(p, "}\n", print_cursor_step);
+        put_error(p, "}\n", print_cursor_step);
     }
 }
 
@@ -360,24 +399,29 @@ static void begin_response(struct hf_hrana_printer *p, uint32_t step_count)
 {
     struct hf_hrana_place *at = &p->at;
 
-    put(p->out, "{\"type\":\"ok\",\"response\":{\"type\":\"");
-    put(p->out, hf_hrana_kinds[at->kind]);
+    if (is_form(p, HF_HRANA_PIPELINE)) {
+        put(p->out, "{\"type\":\"ok\",\"response\":{\"type\":\"");
+        put(p->out, hf_hrana_kinds[at->kind]);
+        put(p->out, at->kind <= HF_HRANA_GET_AUTOCOMMIT && at->kind != HF_HRANA_SEQUENCE ? "\"," : "\"");
+    } else {
+        put(p->out, "{");
+    }
     if (at->kind == HF_HRANA_EXECUTE) {
-        begin_columns(p, "\",\"result\":{");
+        begin_columns(p, "\"result\":{");
     } else if (at->kind == HF_HRANA_BATCH) {
-        put(p->out, "\",\"result\":{\"step_results\":[");
+        put(p->out, "\"result\":{\"step_results\":[");
         at->batch_steps = at->steps;
         at->batch_first = at->step;
         at->batch_end = at->step + step_count;
         at->next = print_batch_result;
     } else if (at->kind == HF_HRANA_DESCRIBE) {
-        put(p->out, "\",\"result\":{\"params\":[");
+        put(p->out, "\"result\":{\"params\":[");
         at->index = 0;
         at->next = print_parameter;
     } else if (at->kind == HF_HRANA_GET_AUTOCOMMIT) {
-        hf_buf_printf(p->out, "\",\"is_autocommit\":%s}}", boolean(at->result.flags & HF_RESULT_AUTOCOMMIT));
+        hf_buf_printf(p->out, "\"is_autocommit\":%s}}", boolean(at->result.flags & HF_RESULT_AUTOCOMMIT));
     } else {
-        put(p->out, "\"}}");
+        put(p->out, "}}");
     }
 }
 
@@ -387,7 +431,7 @@ static void print_request(struct hf_hrana_printer *p)
     uint32_t step_count;
 
     if (hf_reader_left(&at->requests) == 0) {
-        put(p->out, "]}");
+        put(p->out, is_form(p, HF_HRANA_PIPELINE) ? "]}" : "");
         at->next = NULL;
         return;
     }
@@ -402,27 +446,81 @@ static void print_request(struct hf_hrana_printer *p)
         (void)read_result(p);
     if (at->result.status == HF_STEP_OK) {
         begin_response(p, step_count);
+    } else if (hf_hrana_is_stateless(p->x)) {
+        refuse(p);
     } else {
         put(p->out, ERROR_ENTRY);
-        begin_error(p, "}", print_request);
+        put_error(p, "}", print_request);
     }
+}
+
+/* An element of the response to POST /. A statement after a failed one is null. */
+static void print_query(struct hf_hrana_printer *p)
+{
+    struct hf_hrana_place *at = &p->at;
+
+    if (hf_reader_left(&at->requests) == 0) {
+        put(p->out, "]");
+        at->next = NULL;
+        return;
+    }
+    mark_statement(p);
+    at->kind = hf_read_u8(&at->requests);
+    (void)hf_read_u32(&at->requests);
+    (void)read_result(p);
+    if (at->kind != HF_HRANA_EXECUTE)
+        return;
+    put(p->out, offset_of(p) == 1 ? "" : ",");
+    if (at->result.status == HF_STEP_OK)
+        begin_columns(p, "{\"results\":{");
+    else if (at->result.status == HF_STEP_FAILED)
+        put_error(p, "", print_query);
+    else
+        put(p->out, "null");
+}
+
+/* An implicit BEGIN or COMMIT has no element, so its error becomes the response. */
+static void print_queries(struct hf_hrana_printer *p)
+{
+    struct hf_reader requests = p->at.requests, steps = p->at.steps;
+
+    if (p->failure.len != 0) {
+        read_failure(p);
+        refuse(p);
+        return;
+    }
+    while (hf_result_next(&steps, &p->at.result)) {
+        if (hf_read_u8(&requests) != HF_HRANA_EXECUTE && p->at.result.status == HF_STEP_FAILED) {
+            refuse(p);
+            return;
+        }
+        (void)hf_read_u32(&requests);
+    }
+    put(p->out, "[");
+    p->at.next = print_query;
 }
 
 static void print_head(struct hf_hrana_printer *p)
 {
     const struct hf_hrana_exchange *x = p->x;
+    bool is_cursor = is_form(p, HF_HRANA_CURSOR);
 
+    if (hf_hrana_is_stateless(x)) {
+        p->at.next = is_form(p, HF_HRANA_STATEMENTS) ? print_queries : print_request;
+        return;
+    }
     put(p->out, x->is_closed ? "{\"baton\":null" : "{\"baton\":\"");
     if (!x->is_closed) {
-        hf_hrana_baton_put(p->out, &x->baton);
+        hf_hrana_baton_put(p->out, &x->baton, hf_buf_slice(&x->database));
         put(p->out, "\"");
     }
-    put(p->out, x->is_cursor ? ",\"base_url\":null}\n" : ",\"base_url\":null,\"results\":[");
-    p->at.next = x->is_cursor ? print_cursor_step : print_request;
-    if (x->is_cursor && p->failure.len != 0) {
+    put(p->out, is_cursor ? ",\"base_url\":null}\n" : ",\"base_url\":null,\"results\":[");
+    p->at.next = is_cursor ? print_cursor_step : print_request;
+    if (is_cursor && p->failure.len != 0) {
         read_failure(p);
-        put(p->out, ERROR_ENTRY);
-        begin_error(p, "}\n", NULL);
+        /* libSQL's Rust core cannot parse an entry of the type `error`. Its cursors have one step. */
+        put(p->out, x->step_count == 1 ? "{\"type\":\"step_error\",\"step\":0,\"error\":" : ERROR_ENTRY);
+        put_error(p, "}\n", NULL);
     }
 }
 
@@ -447,6 +545,7 @@ bool hf_hrana_print(struct hf_hrana_printer *p, struct hf_buf *out, size_t bytes
 void hf_hrana_printer_rewind(struct hf_hrana_printer *p)
 {
     p->bytes = 0;
+    p->status = 200;
     p->at = (struct hf_hrana_place){
         .next = print_head, .requests = hf_reader(hf_buf_slice(&p->x->requests)), .steps = p->results.steps};
 }

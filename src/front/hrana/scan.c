@@ -181,6 +181,11 @@ bool hf_scan_array(struct hf_slice array, struct hf_reader *items)
     return enter(array, '[', items) || array.len == 0;
 }
 
+bool hf_scan_object(struct hf_slice object, struct hf_reader *items)
+{
+    return enter(object, '{', items) || object.len == 0;
+}
+
 bool hf_scan_is(struct hf_slice value, const char *word)
 {
     return value.len >= 2 && value.ptr[0] == '"' && value.ptr[1] == (uint8_t)word[0] &&

@@ -16,6 +16,8 @@ bool hf_scan_open(struct hf_slice text, struct hf_slice *value, size_t *offset);
 bool hf_scan_members(struct hf_slice object, const char *const *names, struct hf_slice *values, size_t n);
 /* Returns false if the value is not an array. A missing one has no items. */
 bool hf_scan_array(struct hf_slice array, struct hf_reader *items);
+/* Likewise for an object, whose items are its names and values, alternately. */
+bool hf_scan_object(struct hf_slice object, struct hf_reader *items);
 bool hf_scan_next(struct hf_reader *items, struct hf_slice *item);
 
 /* Each returns false if the value has another type. */

@@ -40,53 +40,59 @@ static void respond(struct hf_hrana_conn *c)
     /* The error of a whole pipeline is repeated for each request. */
     size_t errors = hf_hrana_call_error(c->call).len * x->requests.len / 5;
 
-    if (c->call->reply.len + errors + x->requests.len + x->baton.texts.len > HF_HRANA_SMALL_BYTES)
+    if (c->call->reply.len + errors + x->requests.len + x->baton.texts.len > HF_HRANA_SMALL_BYTES) {
         hf_hrana_conn_print(c);
-    else
-        hf_hrana_conn_respond(c);
+        return;
+    }
+    if (hf_hrana_is_stateless(x)) /* the status depends on the results, and the loop counts it */
+        hf_hrana_call_print(c->call);
+    hf_hrana_conn_respond(c);
 }
 
+static void abort_stream(struct hf_sql_stream *stream)
+{
+    stream->transaction = HF_SQL_ABORTED;
+    stream->node = stream->id = stream->turn = 0;
+}
+
+/* After a definite error the stream is as before. After UNKNOWN its transaction is given up. Some clients replace a
+ * closed stream without notice, so it is closed only if the client expects no open transaction. */
 static void on_results(struct hf_hrana_conn *c)
 {
-    struct hf_hrana_baton *baton = &c->call->exchange.baton;
+    struct hf_hrana_exchange *x = &c->call->exchange;
+    struct hf_sql_stream *stream = &x->baton.stream;
     struct hf_hrana_session *s = session_of(c);
-    struct hf_slice error = hf_hrana_call_error(c->call);
-    /* After a definite error the stream is as before. After UNKNOWN its state is not known, so it ends. */
-    bool is_known = error.len != 0 ? c->outcome != HF_OUTCOME_UNKNOWN
-                                   : hf_results_stream(hf_hrana_call_results(c->call), &baton->stream);
+    bool expects_transaction = stream->transaction != HF_SQL_AUTOCOMMIT && !x->ends_transaction;
+    bool is_known = hf_hrana_call_error(c->call).len != 0 ? c->outcome != HF_OUTCOME_UNKNOWN
+                                                          : hf_results_stream(hf_hrana_call_results(c->call), stream);
 
     if (c->outcome == HF_OUTCOME_NEEDS_LOGIN) {
         hf_hrana_session_close(c->taken);
         refuse_stranger(c);
         return;
     }
-    if (s != NULL && hf_net_session_token(s->net) > c->front->token)
-        c->front->token = hf_net_session_token(s->net);
-    baton->token = c->call->token = c->call->token > c->front->token ? c->call->token : c->front->token;
-    c->call->exchange.is_closed |= !is_known || (s == NULL && hf_hrana_is_open(&baton->stream));
-    if (is_known && !hf_hrana_is_open(&baton->stream))
+    hf_hrana_session_note_token(c, s);
+    x->baton.token = c->call->token;
+    x->is_closed |= !is_known && !expects_transaction;
+    if (is_known && !hf_hrana_is_open(stream)) {
         hf_hrana_session_release(c);
-    else if (c->call->exchange.is_closed)
+    } else if (is_known && !x->is_closed && s != NULL) {
+        hf_hrana_session_park(s, x->baton.ticket);
+    } else {
         hf_hrana_session_close(s);
-    else
-        hf_hrana_session_park(s, baton->ticket);
+        abort_stream(stream);
+    }
     respond(c);
 }
 
 static void run(struct hf_hrana_conn *c)
 {
-    struct hf_hrana_session *s = session_of(c);
-
-    if (s == NULL) {
+    if (session_of(c) == NULL)
         refuse_closed(c);
-        return;
-    }
-    hf_net_session_set_level(s->net, c->call->level, c->call->bound_ms);
-    /* All other writers would wait with a transaction that holds the writer. */
-    hf_net_session_set_urgent(s->net, c->call->exchange.baton.stream.transaction == HF_SQL_OPEN_WRITE);
-    c->words[0] = hf_slice_str("SQL.RUN");
-    c->words[1] = hf_buf_slice(&c->call->exchange.pipeline);
-    hf_hrana_session_run(s, 2, on_results);
+    else if (c->call->dump != NULL)
+        hf_hrana_download_begin(c);
+    else
+        hf_hrana_session_run_sql(session_of(c), on_results);
 }
 
 static void on_token(struct hf_hrana_conn *c)
@@ -102,7 +108,7 @@ static void await_token(struct hf_hrana_conn *c)
 {
     uint64_t token = c->call->token > c->front->token ? c->call->token : c->front->token;
 
-    if (c->call->exchange.step_count == 0) {
+    if (c->call->exchange.step_count == 0 && c->call->dump == NULL) {
         hf_buf_free(&c->call->reply);
         respond(c);
     } else if (c->call->level != HF_READ_SESSION || token <= hf_net_session_token(c->own->net)) {
@@ -231,22 +237,36 @@ static void find_identity(struct hf_hrana_conn *c)
 
 /* ---- the request ------------------------------------------------------------------------------------- */
 
-/* A stream whose transaction is not here must not continue without it. */
+/* The stream must not continue as if it had no transaction. An HTTP error would prevent that too, but libSQL's Rust
+ * core then keeps the baton, so that even its ROLLBACK would fail. */
+static void lose_transaction(struct hf_hrana_conn *c)
+{
+    struct hf_hrana_exchange *x = &c->call->exchange;
+    struct hf_buf head = {0};
+
+    c->is_in_transaction = false;
+    x->has_lost_transaction = true;
+    abort_stream(&x->baton.stream);
+    hf_pipeline_begin(&head, x->is_closed ? HF_PIPELINE_CLOSE : 0, &x->baton.stream);
+    memcpy(x->pipeline.data, head.data, head.len);
+    hf_buf_free(&head);
+}
+
 static void on_parsed(struct hf_hrana_conn *c)
 {
     const struct hf_hrana_baton *baton = &c->call->exchange.baton;
 
-    c->is_in_transaction = hf_hrana_is_open(&baton->stream);
-    if (c->call->status != 0)
+    if (c->call->status != 0) {
         hf_hrana_conn_respond(c);
-    else if (!c->is_in_transaction)
-        log_in(c);
-    else if (hf_hrana_session_take(c, baton->ticket))
+        return;
+    }
+    c->is_in_transaction = hf_hrana_is_open(&baton->stream);
+    if (c->is_in_transaction && !hf_hrana_session_take(c, baton->ticket))
+        lose_transaction(c);
+    if (c->is_in_transaction)
         run(c);
     else
-        hf_hrana_conn_refuse(c, 400, "STREAM_EXPIRED",
-                             "this node does not have the transaction of this baton, and the request was not executed: "
-                             "the baton has expired or was used before, or belongs to another node or user");
+        log_in(c);
 }
 
 /* Low disk space is ignored, because it affects all nodes together and clients must still read and delete. */

@@ -65,7 +65,7 @@ static void on_close(void *data)
     struct hf_reply error = {0};
 
     if (c != NULL && c->runner == s) {
-        bool may_have_run = c->is_sent && c->words[1].ptr == c->call->exchange.pipeline.data;
+        bool may_have_run = c->is_sent && c->words[c->word_count - 1].ptr == c->call->exchange.pipeline.data;
 
         hf_reply_error(&error, may_have_run
                                    ? "UNKNOWN outcome: the node closed the connection before the result arrived; the "
@@ -87,6 +87,32 @@ void hf_hrana_session_run(struct hf_hrana_session *s, uint32_t word_count, hf_hr
     c->then = then;
     c->is_sent = false;
     on_ready(s);
+}
+
+void hf_hrana_session_run_sql(struct hf_hrana_session *s, hf_hrana_stage *then)
+{
+    struct hf_hrana_conn *c = s->conn;
+    const struct hf_hrana_exchange *x = &c->call->exchange;
+    uint32_t n = 0;
+
+    hf_net_session_set_level(s->net, c->call->level, c->call->bound_ms);
+    /* All other writers would wait with a transaction that holds the writer. */
+    hf_net_session_set_urgent(s->net, x->baton.stream.transaction == HF_SQL_OPEN_WRITE);
+    c->words[n++] = hf_slice_str("SQL.RUN");
+    if (x->database.len != 0) {
+        c->words[n++] = hf_slice_str("DATABASE");
+        c->words[n++] = hf_buf_slice(&x->database);
+    }
+    c->words[n++] = hf_buf_slice(&x->pipeline);
+    hf_hrana_session_run(s, n, then);
+}
+
+void hf_hrana_session_note_token(struct hf_hrana_conn *c, const struct hf_hrana_session *s)
+{
+    if (s != NULL && hf_net_session_token(s->net) > c->front->token)
+        c->front->token = hf_net_session_token(s->net);
+    if (c->front->token > c->call->token)
+        c->call->token = c->front->token;
 }
 
 static const struct hf_net_session_events events = {.on_reply = on_reply, .on_ready = on_ready, .on_close = on_close};

@@ -130,8 +130,9 @@ bool sql_seems_to_read(const struct hf_args *args)
 
     if (hf_pipeline_parse(hf_sql_run_pipeline(args), &pipeline) != NULL)
         return true; /* any node can report that */
-    if (pipeline.stream.transaction == HF_SQL_OPEN_WRITE || pipeline.stream.transaction == HF_SQL_OPEN_READ)
-        return pipeline.stream.transaction == HF_SQL_OPEN_READ;
+    /* The statements of an aborted transaction fail, so they need not wait for the writer. */
+    if (pipeline.stream.transaction != HF_SQL_AUTOCOMMIT)
+        return pipeline.stream.transaction != HF_SQL_OPEN_WRITE;
     while (!(pipeline.flags & HF_PIPELINE_READ_ONLY) && hf_step_next(&pipeline.steps, &step)) {
         enum kind kind = has_statement(&step) ? kind_of(step.sql) : KIND_READ;
 

@@ -587,6 +587,8 @@ static void continue_transaction(struct reader *reader)
         work->timeout = find_timeout(reader->r, pipeline.stream.id);
         return;
     }
+    if (pipeline.count == 0 && (pipeline.flags & HF_PIPELINE_READ_ONLY)) /* a dump renews its transaction */
+        t->began_ms = now_ms(reader->r);
     t->is_running = true;
     reader->transaction = t;
     work->budget_ns = 0;

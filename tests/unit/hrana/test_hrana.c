@@ -172,14 +172,16 @@ START_TEST(a_baton_keeps_stored_texts_and_detects_damage)
         ck_assert(hf_hrana_text_store(&x.baton, id, hf_slice_str(id == 2 ? "two" : "")) == (id < HF_HRANA_TEXTS_MAX));
     hf_hrana_text_delete(&x.baton, 1);
     x.baton.stream.last_rowid = 7;
-    hf_hrana_baton_put(&text, &x.baton);
+    hf_hrana_baton_put(&text, &x.baton, hf_slice_str("a"));
     hf_hrana_exchange_reset(&x);
-    ck_assert(hf_hrana_baton_read(&x.baton, hf_buf_slice(&text)) && x.baton.stream.last_rowid == 7);
+    ck_assert(!hf_hrana_baton_read(&x.baton, hf_buf_slice(&text), hf_slice_str("")));
+    ck_assert(!hf_hrana_baton_read(&x.baton, hf_buf_slice(&text), hf_slice_str("A")));
+    ck_assert(hf_hrana_baton_read(&x.baton, hf_buf_slice(&text), hf_slice_str("a")) && x.baton.stream.last_rowid == 7);
     ck_assert(!hf_hrana_text_find(&x.baton, 1, &sql) && hf_hrana_text_find(&x.baton, 2, &sql));
     ck_assert(hf_slice_is(sql, "two"));
     hf_hrana_exchange_reset(&x);
     text.data[20] = text.data[20] == 'A' ? 'B' : 'A';
-    ck_assert(!hf_hrana_baton_read(&x.baton, hf_buf_slice(&text)));
+    ck_assert(!hf_hrana_baton_read(&x.baton, hf_buf_slice(&text), hf_slice_str("a")));
 }
 END_TEST
 
@@ -255,10 +257,14 @@ START_TEST(statements_beyond_the_limit_of_a_response_become_errors)
     add_result(null, 1, HF_RESULT_READONLY);
     ck_assert_str_eq(print_in_parts(1000),
                      "{'baton':null,'base_url':null,'results':[{'type':'error','error':{'message':'the response would "
-                     "exceed 500 MiB of JSON','code':'RESPONSE_TOO_LARGE'}},{'type':'ok','response':{'type':'batch',"
+                     "exceed 500 MiB of "
+                     "JSON','code':'RESPONSE_TOO_LARGE','extended_code':'RESPONSE_TOO_LARGE','error':'RESPONSE_TOO_"
+                     "LARGE: the response would exceed 500 MiB of JSON'}},{'type':'ok','response':{'type':'batch',"
                      "'result':{'step_results':[null,{'cols':[{'name':'c','decltype':null}],'rows':[[{'type':'null'}]],"
                      "'affected_row_count':0,'last_insert_rowid':null}],'step_errors':[{'message':'the statement was "
-                     "executed, but its rows would exceed 500 MiB of JSON','code':'UNKNOWN'},null]}}},"
+                     "executed, but its rows would exceed 500 MiB of "
+                     "JSON','code':'UNKNOWN','extended_code':'UNKNOWN','error':'UNKNOWN: the statement was executed, "
+                     "but its rows would exceed 500 MiB of JSON'},null]}}},"
                      "{'type':'ok','response':{'type':'close'}}]}");
 }
 END_TEST
