@@ -21,6 +21,7 @@ fuzz_targets = {
   'batch': {'deps': [batch_dep]},
   'btree': {'deps': [engine_dep]},
   'codec': {'deps': [consensus_dep, entry_dep, raft_dep]},
+  'column': {'deps': [engine_dep]},
   'command': {'deps': [entry_dep, resp_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],
     'sources': [fuzz_harness, files('../unit/command/fake_hold.c', '../unit/command/fake_pages.c', '../unit/command/fake_size.c', '../unit/command/fake_store.c', '../unit/command/fake_subscribers.c', '../../src/storage/store/users.c')]},
   'compare': {'deps': [integrity_dep, sim_world_dep]},

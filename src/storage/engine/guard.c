@@ -626,6 +626,17 @@ int hf_guard_check(struct hf_guard *g, sqlite3_stmt *stmt)
     return first_hidden(g) != NULL ? check_program(g, sqlite3_sql(stmt)) : SQLITE_OK;
 }
 
+int hf_guard_extend(struct hf_guard *g, sqlite3 *db)
+{
+    sqlite3_set_authorizer(db, authorize, g);
+    return confine(db);
+}
+
+void hf_guard_trust(struct hf_guard *g)
+{
+    g->rights = NULL;
+}
+
 unsigned hf_guard_seen(const struct hf_guard *g)
 {
     return g->seen;

@@ -35,6 +35,11 @@ void hf_guard_abandon(struct hf_guard *g);
 void hf_guard_begin(struct hf_guard *g, const struct hf_sql_rights *rights, const struct hf_sql_limits *limits);
 /* Call it before the first step, also of a cached statement. Returns SQLITE_OK if the statement may run. */
 int hf_guard_check(struct hf_guard *g, sqlite3_stmt *stmt);
+/* For a statement that the engine implements with others. Confines a further connection in the same way, which must be
+ * closed before the end of the statement. Returns SQLite's result code. */
+int hf_guard_extend(struct hf_guard *g, sqlite3 *db);
+/* Likewise. Until the end of the statement, only its memory is restricted. */
+void hf_guard_trust(struct hf_guard *g);
 /* Ends the statement, whose result is rc. If the guard caused the failure, returns the code to report and sets *message
  * to a text that is valid until the next statement. Otherwise returns rc and sets *message to NULL. */
 int hf_guard_end(struct hf_guard *g, int rc, const char **message);

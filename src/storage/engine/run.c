@@ -1,5 +1,6 @@
 /* run.c: runs the steps of a pipeline on an engine's connection, and writes their results. */
 #include "base/mem.h"
+#include "engine/alter.h"
 #include "engine/connection.h"
 #include "engine/guard.h"
 #include "engine/preempt.h"
@@ -210,23 +211,47 @@ struct statement {
     unsigned flags; /* of the result */
     uint64_t n_rows;
     int64_t changes;
+    bool alters_column;
+    struct alter alter;
 };
+
+static int fail_as_alter(struct run *r, const struct statement *s, int rc)
+{
+    return s->alter.message.len != 0 ? fail(r, rc, (const char *)s->alter.message.data) : rc;
+}
+
+static int compile_alter(struct run *r, struct statement *s)
+{
+    int rc = fail_as_alter(r, s, alter_compile(r->e, &s->alter, &s->stmt));
+
+    if (rc != SQLITE_OK)
+        return rc;
+    s->sql = s->alter.change.rest;
+    if (s->step->kind != HF_STEP_SEQUENCE && statement_kind(s->sql) != STATEMENT_NONE)
+        return refuse(r, HF_SQL_MANY_STATEMENTS, "the SQL text contains more than one statement");
+    return SQLITE_OK;
+}
 
 /* Compiles the first statement of s->sql, and advances s->sql past it. */
 static int compile(struct run *r, struct statement *s)
 {
     struct hf_engine *e = r->e;
     bool is_alone = s->step->kind != HF_STEP_SEQUENCE;
+    /* An outdated statement is compiled again only when it runs. */
+    bool uses_cache = is_alone && s->step->kind != HF_STEP_DESCRIBE;
     struct hf_slice whole = s->sql;
     const char *text = (const char *)whole.ptr, *tail;
     int rc;
 
-    s->stmt = is_alone ? statement_find(&e->cache, whole) : NULL;
+    s->stmt = uses_cache ? statement_find(&e->cache, whole) : NULL;
     s->is_cached = s->stmt != NULL;
     if (s->is_cached)
         return SQLITE_OK;
     if (whole.len > INT_MAX)
         return fail(r, SQLITE_TOOBIG, "statement too long");
+    s->alters_column = s->kind == STATEMENT_OTHER && column_parse_change(whole, &s->alter.change);
+    if (s->alters_column)
+        return compile_alter(r, s);
     /* Given a length, SQLite would copy the rest of a sequence for each of its statements. */
     rc = sqlite3_prepare_v3(e->db, text, is_alone ? (int)whole.len : -1, 0, &s->stmt, &tail);
     if (rc != SQLITE_OK)
@@ -236,7 +261,7 @@ static int compile(struct run *r, struct statement *s)
         return fail(r, SQLITE_ERROR, "the SQL text contains a zero byte");
     if (is_alone && statement_kind(s->sql) != STATEMENT_NONE)
         return refuse(r, HF_SQL_MANY_STATEMENTS, "the SQL text contains more than one statement");
-    s->is_cached = is_alone && statement_keep(&e->cache, whole, s->kind, s->stmt);
+    s->is_cached = uses_cache && statement_keep(&e->cache, whole, s->kind, s->stmt);
     return SQLITE_OK;
 }
 
@@ -325,8 +350,10 @@ static int execute(struct run *r, struct statement *s)
         return ask_for_vacuum(r, s);
     e->vfs.may_add_data |= writes && !s->removes && !statement_controls_transaction(s->kind);
     e->total_changes_before = sqlite3_total_changes64(e->db);
-    e->stmt = s->stmt;
     s->has_started = true;
+    if (s->alters_column)
+        return fail_as_alter(r, s, alter_run(e, &s->alter));
+    e->stmt = s->stmt;
     rc = step_to_end(r, s);
     e->stmt = NULL;
     if (writes && s->kind == STATEMENT_DATA)
@@ -431,6 +458,8 @@ static void run_guarded(struct run *r, struct statement *s)
         connection_abandon(e);
         fail_interrupted(r);
     }
+    if (s->alters_column)
+        alter_end(e, &s->alter);
     budget_end_statement(&e->budget, r->out->len - r->results_start);
 }
 

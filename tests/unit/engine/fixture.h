@@ -73,6 +73,7 @@ void render_value(struct hf_buf *out, const struct hf_sql_value *value);
 /* Opens the applied pages with plain SQLite, and checks their integrity. */
 sqlite3 *open_export(void);
 
+void add_alter_tests(Suite *suite);
 void add_budget_tests(Suite *suite);
 void add_command_tests(Suite *suite);
 void add_interrupt_tests(Suite *suite);

@@ -459,6 +459,7 @@ int main(void)
     tcase_add_test(c, an_interrupted_statement_has_not_happened);
     tcase_add_test(c, a_failed_read_of_the_source_is_reported);
     suite_add_tcase(suite, c);
+    add_alter_tests(suite);
     add_budget_tests(suite);
     add_command_tests(suite);
     add_interrupt_tests(suite);
