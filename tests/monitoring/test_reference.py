@@ -56,13 +56,15 @@ def use_every_feature(c):
     leader.call("HF.PRODUCE", "events", "VALUE", "v")
     leader.call("HF.GROUP", "COMMIT", "readers", "events", 0, 0)
     leader.call("SQL.EXEC", "CREATE TABLE t(a)")
+    leader.call("SQL.DATABASE", "CREATE", "acme")
     Kafka(leader.kafka_port).metadata("events")
     wait_for("a base", lambda: leader.info("archive")["archive_newest_index"] != "0")
     leader.call("SET", "k", "v")
     leader.call("HF.ARCHIVE", "SYNC")
     os.rename(f"{c.dir}/archive", f"{c.dir}/unmounted")
     leader.call("SET", "k", "w")
-    for series in "archive_log_objects_total ", "archive_errors_total{", "consumer_group_lag{", "space_table_bytes{":
+    for series in ("archive_log_objects_total ", "archive_errors_total{", "consumer_group_lag{", "space_table_bytes{",
+                   "space_sql_database_bytes{"):
         wait_for(series, lambda: any(f"\nholdfast_{series}" in node.http("/metrics")[1] for node in c.nodes))
 
 

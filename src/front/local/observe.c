@@ -114,8 +114,8 @@ const struct hf_command hf_commands_observe[] = {
         .read = read_space,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map of the bytes that keys, topics, tables and the journal use on this node, the "
-                           "largest topics and tables that the user may read (ten by default), and the reasons for "
-                           "which writes are refused.",
+                           "largest topics, tables and SQL databases that the user may read (ten by default), and the "
+                           "reasons for which writes are refused.",
                 .since = "0.4.0",
                 .complexity = "O(N) with N the number of topics and tables",
                 .args = "[count:integer]"},

@@ -293,7 +293,7 @@ const struct hf_setting hf_settings_table[] = {
     {"sql-temp-bytes", BYTES, AT(sql.temporary_bytes), "256gb", MB, 16384 * GB, CLUSTER, NULL, NULL, NULL,
      "maximum size of the temporary files of one SQL statement or transaction, for sorting and for new pages"},
     {"sql-max-bytes", BYTES, AT(sql_bytes_max), "0", 0, INT64_MAX, CLUSTER, NULL, NULL, NULL,
-     "maximum size of the SQL database, with all tables and indexes. 0 = no limit"},
+     "maximum total size of the SQL databases, with all tables and indexes. 0 = no limit"},
     {"sql-readers", NUMBER, AT(sql.readers), "8", 2, HF_SQL_READERS_MAX, LIVE, NULL, NULL, NULL,
      "maximum number of threads that run SQL queries on this node; they start when they are needed"},
     {"topic-auto-create", FLAG, AT(topic_auto_create), "yes", 0, 0, REPLICATED, NULL, NULL, "Topics",

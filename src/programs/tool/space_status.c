@@ -54,9 +54,10 @@ static void print_free(const redisReply *number, const char *text)
 void hf_space_print_summary(const redisReply *space)
 {
     const redisReply *refusals = space != NULL ? hf_tool_field(space, "refusals") : NULL;
+    uint64_t n_databases = refusals != NULL ? number_of(hf_tool_field(space, "sql-databases")) : 0;
 
     if (refusals == NULL || (hf_tool_count(refusals) == 0 && number_of(hf_tool_field(space, "topics")) == 0 &&
-                             number_of(hf_tool_field(space, "tables")) == 0))
+                             number_of(hf_tool_field(space, "tables")) == 0 && n_databases <= 1))
         return;
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         printf("%s%s ", i == 0 ? "space used: " : ", ", kinds[i]);
@@ -64,7 +65,10 @@ void hf_space_print_summary(const redisReply *space)
     }
     putchar('\n');
     print_largest("topics", hf_tool_field(space, "largest-topics"));
-    print_largest("tables", hf_tool_field(space, "largest-tables"));
+    print_largest(n_databases > 1 ? "tables in default" : "tables", hf_tool_field(space, "largest-tables"));
+    if (n_databases > 1)
+        printf("SQL databases: %" PRIu64 "\n", n_databases);
+    print_largest("SQL databases", hf_tool_field(space, "largest-sql-databases"));
     for (size_t i = 0; i < hf_tool_count(refusals); i++)
         printf("warning: %s\n", (const char *)hf_tool_bytes(hf_tool_at(refusals, i)).ptr);
     if (hf_tool_count(refusals) == 0)
@@ -103,6 +107,8 @@ void hf_space_print_json(struct hf_buf *out, const redisReply *space)
                   number_of(hf_tool_field(space, "free-in-database")));
     put_largest(out, "largest_topics", hf_tool_field(space, "largest-topics"));
     put_largest(out, "largest_tables", hf_tool_field(space, "largest-tables"));
+    hf_buf_printf(out, ",\"sql_databases\":%" PRIu64, number_of(hf_tool_field(space, "sql-databases")));
+    put_largest(out, "largest_sql_databases", hf_tool_field(space, "largest-sql-databases"));
     hf_buf_printf(out, ",\"refusals\":[");
     for (size_t i = 0; i < hf_tool_count(refusals); i++) {
         hf_buf_printf(out, "%s", i != 0 ? "," : "");

@@ -5,7 +5,7 @@
  *   report.c   HF.SPACE, the metrics, and the summary in errors
  *   topics.c   keeps the size of each topic
  *   tables.c   measures the tables periodically
- *   btree.c    estimates their sizes from SQLite's pages */
+ *   databases.c  likewise the named SQL databases */
 #ifndef HF_QUOTA_INTERNAL_H
 #define HF_QUOTA_INTERNAL_H
 
@@ -56,6 +56,37 @@ struct table_sizes {
     atomic_bool is_canceled;
 };
 
+#define DATABASES_KEPT ((size_t)1000) /* the most that HF.SPACE returns */
+
+struct sized_database {
+    uint64_t bytes, max_bytes;
+    char name[HF_PAGES_NAME_MAX + 1];
+};
+struct database_list {
+    struct sized_database *at; /* the largest first */
+    size_t n, cap;
+};
+struct database_lists {
+    struct database_list largest, full;
+};
+
+struct database_sizes {
+    struct database_lists known;
+    uint64_t version; /* of hf_pages_totals, when they were measured */
+    uint64_t due_ms, began_ms;
+    struct hf_job job;
+    /* These belong to the worker during a job. */
+    struct hf_pages *pages; /* NULL between jobs */
+    struct database_lists found;
+    int err;
+};
+
+/* A statement fails at the first page that it cannot get, so the last few pages may remain unused. */
+static inline bool quota_is_nearly_reached(uint64_t bytes, uint64_t limit)
+{
+    return limit != 0 && bytes >= limit - limit / 20;
+}
+
 /* Why something is refused. */
 enum reason { REASON_DISK, REASON_TOPICS_RESERVE, REASON_TABLES_RESERVE, REASON_TOPICS, REASON_TOPIC, REASON_TABLES };
 
@@ -69,6 +100,7 @@ struct hf_quota {
     uint64_t reviewed_ms;
     struct topic_sizes topics;
     struct table_sizes tables;
+    struct database_sizes databases;
     struct hf_command_hook hook;
     struct hf_sql_room sql_room;
     char usage[2][HF_SQL_ROOM_TEXT_BYTES / 2]; /* for errors: without names, and with them */
@@ -104,6 +136,11 @@ void topic_sizes_free(struct topic_sizes *sizes);
 
 /* tables.c: begins a measurement if one is due. */
 void table_sizes_refresh(struct hf_quota *q);
-uint64_t table_sizes_total(const struct hf_quota *q);
+/* Zeroed after hf_quota_stop. */
+struct hf_pages_totals table_sizes_totals(const struct hf_quota *q);
+
+/* databases.c */
+void database_sizes_refresh(struct hf_quota *q);
+void database_sizes_free(struct database_sizes *d);
 
 #endif

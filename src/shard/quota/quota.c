@@ -89,6 +89,7 @@ static void on_timer(struct hf_timer *timer)
 
     topic_sizes_refresh(q);
     table_sizes_refresh(q);
+    database_sizes_refresh(q);
     if (q->parts.env->boot_ms(q->parts.env) >= q->reviewed_ms + REVIEW_MS)
         quota_review(q);
     q->parts.env->timer_start(q->parts.env, timer, TICK_MS);
@@ -176,6 +177,7 @@ void hf_quota_close(struct hf_quota *q)
         return;
     topic_sizes_free(&q->topics);
     hf_btree_sizes_free(&q->tables.known);
+    database_sizes_free(&q->databases);
     hf_buf_free(&q->applied);
     hf_buf_free(&q->proposed);
     hf_plan_free(&q->plan);

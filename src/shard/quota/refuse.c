@@ -4,6 +4,7 @@
 #include "command/shortage.h"
 #include "quota/internal.h"
 #include "sql/ops.h"
+#include "sql/sql.h"
 #include "topic/ops.h"
 
 #include <inttypes.h>
@@ -166,13 +167,45 @@ static bool lacks_room_in_topics(struct check *c, const struct hf_command *row, 
     return fail(c, is_topic_full ? REASON_TOPIC : REASON_TOPICS);
 }
 
-/* SQL.IMPORT PAGES id first pages. The engine checks statements. */
-static bool lacks_room_in_tables(struct check *c, const struct hf_args *args)
+/* The loop cannot wait for the catalog. If it is not in memory, the next part of the import or copy is checked. */
+static struct hf_pages_snapshot *peek(const struct hf_quota *q, struct hf_slice name)
 {
-    uint64_t first, pages_max = c->q->sql_room.pages_max;
+    struct hf_pages_snapshot *snapshot;
 
-    return pages_max != 0 && hf_arg_id(args, 3, &first) && first + args->at[4].len / HF_PAGE_BYTES > pages_max + 1 &&
-           fail(c, c->q->disks.tables != 0 ? REASON_TABLES_RESERVE : REASON_TABLES);
+    return hf_pages_open(hf_state_pages(q->parts.state), name, false, &snapshot) == 0 ? snapshot : NULL;
+}
+
+/* SQL.IMPORT PAGES id first pages. The engine checks statements. */
+static uint64_t pages_after_import(const struct hf_quota *q, const struct hf_args *args)
+{
+    struct hf_pages_snapshot *replaced = peek(q, hf_sql_imported_database(args));
+    uint64_t first, n_others = replaced != NULL ? replaced->other_pages : 0;
+
+    hf_pages_release(replaced);
+    return hf_arg_id(args, 3, &first) ? n_others + first - 1 + args->at[4].len / HF_PAGE_BYTES : 0;
+}
+
+static uint64_t pages_after_copy(const struct hf_quota *q, struct hf_slice name)
+{
+    struct hf_pages_snapshot *source = peek(q, name);
+    struct hf_pages_totals totals = table_sizes_totals(q);
+    uint64_t n_pages = totals.default_pages + totals.named_pages + (source != NULL ? source->state.n_pages : 0);
+
+    hf_pages_release(source);
+    return n_pages;
+}
+
+static bool lacks_room_in_tables(struct check *c, const struct hf_command *row, const struct hf_args *args)
+{
+    struct hf_slice source = hf_sql_copied_database(row, args);
+    uint64_t pages_max = c->q->sql_room.pages_max;
+
+    if (c->q->disks.tables != 0)
+        return fail(c, REASON_TABLES_RESERVE);
+    if (pages_max == 0 || (row->op == HF_OP_SQL_CREATE && source.len == 0))
+        return false;
+    return (source.len != 0 ? pages_after_copy(c->q, source) : pages_after_import(c->q, args)) > pages_max &&
+           fail(c, REASON_TABLES);
 }
 
 static bool lacks_room(void *data, const struct hf_command *row, const struct hf_args *args)
@@ -192,8 +225,8 @@ static bool lacks_room(void *data, const struct hf_command *row, const struct hf
     }
     if (disks->low != 0)
         return fail(c, REASON_DISK);
-    if (row->op == HF_OP_SQL_IMPORT_PAGES)
-        return lacks_room_in_tables(c, args);
+    if (row->op == HF_OP_SQL_IMPORT_PAGES || row->op == HF_OP_SQL_CREATE)
+        return lacks_room_in_tables(c, row, args);
     return row->doc.group == HF_GROUP_TOPIC && lacks_room_in_topics(c, row, args);
 }
 

@@ -1,4 +1,4 @@
-/* tables.c: measures the tables at a snapshot, on a thread of its own, when their pages have changed. */
+/* tables.c: measures the tables of `default` at a snapshot, on a thread of its own, when their pages have changed. */
 #include "quota/internal.h"
 
 #define INTERVAL_MS     1000u
@@ -6,13 +6,9 @@
 #define TIME_SHARE      200u /* the interval is this multiple of the time that a measurement takes */
 #define SMALL_BYTES     (16u << 20)
 
-uint64_t table_sizes_total(const struct hf_quota *q)
+struct hf_pages_totals table_sizes_totals(const struct hf_quota *q)
 {
-    struct hf_pages_snapshot *snapshot = q->is_stopped ? NULL : hf_pages_snapshot(hf_state_pages(q->parts.state));
-    uint64_t bytes = snapshot != NULL ? (uint64_t)snapshot->state.n_pages * HF_PAGE_SIZE : 0;
-
-    hf_pages_release(snapshot);
-    return bytes;
+    return q->is_stopped ? (struct hf_pages_totals){0} : hf_pages_totals(hf_state_pages(q->parts.state));
 }
 
 static int read_page(void *data, uint32_t number, uint8_t *out)

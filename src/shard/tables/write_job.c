@@ -4,6 +4,11 @@
 #include "pipeline/summary.h"
 #include "tables/nested.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
+#define DELETION_PAGES 4096u /* besides twice MAXBYTES */
+
 static int read_page(void *data, uint32_t number, uint8_t *out)
 {
     struct hf_write_job *job = data;
@@ -196,12 +201,30 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
     plan_change(job);
 }
 
+/* Applies the database's own limit, and what the other databases leave of sql-max-bytes. Returns true if the own limit
+ * is the lower one. A deletion may exceed it only so far, because its triggers can insert any amount of data. */
+static bool limit_size(const struct hf_write_job *job, struct hf_engine_caller *caller)
+{
+    const struct hf_pages_snapshot *snapshot = job->snapshot;
+    uint64_t total = job->room.pages_max, own = snapshot->max_bytes / HF_PAGE_SIZE;
+
+    if (total != 0)
+        caller->pages_max = total > snapshot->other_pages ? (uint32_t)(total - snapshot->other_pages) : HF_SQL_NO_ROOM;
+    if (snapshot->max_bytes == 0 || own >= UINT32_MAX / 4)
+        return false;
+    caller->pages_cap = (uint32_t)(2 * own + DELETION_PAGES);
+    own = own != 0 ? own : HF_SQL_NO_ROOM;
+    if (job->is_disk_full || (total != 0 && caller->pages_max < own))
+        return false;
+    caller->pages_max = (uint32_t)own;
+    return true;
+}
+
 void hf_write_job_run(struct hf_write_job *job)
 {
     struct hf_engine_caller caller = {.limits = job->limits,
                                       .wall_ms = job->wall_ms,
                                       .is_disk_full = job->is_disk_full,
-                                      .pages_max = job->room.pages_max,
                                       .may_vacuum = job->may_vacuum,
                                       .voters = job->voters,
                                       .should_stop = should_stop,
@@ -210,6 +233,7 @@ void hf_write_job_run(struct hf_write_job *job)
     uint64_t held_bytes = 0, start_ns = job->env->boot_ns(job->env);
     struct hf_buf results = {0};
     bool goes_on = true;
+    char own_limit[160] = "";
 
     if (job->resets)
         hf_engine_reset(job->engine);
@@ -221,6 +245,11 @@ void hf_write_job_run(struct hf_write_job *job)
         hf_engine_use(job->engine,
                       &(struct hf_engine_source){read_page, job, job->snapshot->state, job->snapshot->epoch},
                       job->applied);
+    if (job->snapshot && limit_size(job, &caller))
+        snprintf(own_limit, sizeof own_limit,
+                 "the database cannot grow beyond its MAXBYTES (%" PRIu64 "): delete rows or drop a table, or have the "
+                 "limit raised",
+                 job->snapshot->max_bytes);
     for (uint32_t i = 0; i < job->n && goes_on && !atomic_load(&job->is_canceled); i++) {
         struct hf_write_request *request = job->running = job->requests[i];
         struct hf_write_result *result = &request->result;
@@ -229,7 +258,9 @@ void hf_write_job_run(struct hf_write_job *job)
         caller.rights = request->rights;
         caller.migration = request->migration;
         caller.timeout = request->timeout;
-        caller.no_space = job->room.pages_max != 0 ? job->room.text[request->may_see_all] : NULL;
+        caller.no_space = *own_limit                 ? own_limit
+                          : job->room.pages_max != 0 ? job->room.text[request->may_see_all]
+                                                     : NULL;
         if (request->is_vacuuming)
             run_vacuum_step(job);
         else if (request->is_nested)

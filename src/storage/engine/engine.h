@@ -80,7 +80,8 @@ struct hf_engine_caller {
     bool is_disk_full;    /* a transaction that makes the database larger fails with SQLITE_FULL */
     bool may_vacuum;      /* the cluster has HF_LEVEL_VACUUM */
     uint32_t pages_max;   /* likewise beyond this size, unless it only deletes or drops; 0 = no limit */
-    const char *no_space; /* the message for both; NULL = a general one */
+    uint32_t pages_cap;   /* likewise beyond this size, whatever it does; 0 = no limit */
+    const char *no_space; /* the message for these; NULL = a general one */
     const char *timeout;  /* the message if a time limit has ended the stream's transaction; otherwise NULL */
     /* On a reader, if not NULL: replaces the source when the transaction that the request continues has ended. */
     const struct hf_engine_source *after_transaction;

@@ -139,9 +139,9 @@ static int database_read(sqlite3_file *file, void *out, int amount, sqlite3_int6
 static bool may_have_page(const struct vfs *v, uint32_t number)
 {
     const struct hf_engine_caller *caller = v->caller;
+    uint32_t limit = v->may_add_data ? caller->pages_max : caller->pages_cap;
 
-    return !(caller->is_disk_full || (caller->pages_max != 0 && number > caller->pages_max && v->may_add_data)) ||
-           number <= overlay_size(v->overlay);
+    return (!caller->is_disk_full && (limit == 0 || number <= limit)) || number <= overlay_size(v->overlay);
 }
 
 static int database_write(sqlite3_file *file, const void *page, int amount, sqlite3_int64 offset)

@@ -264,7 +264,8 @@ struct hf_pages_totals hf_pages_totals(struct hf_pages *p)
 
     pthread_mutex_lock(&p->mutex);
     totals =
-        (struct hf_pages_totals){p->head.catalog.n_databases, p->head.catalog.database_pages, p->head.runs[RUN_FILE].n};
+        (struct hf_pages_totals){p->head.catalog.n_databases, p->head.catalog.database_pages, p->head.runs[RUN_FILE].n,
+                                 p->head.catalog.sum[0], PAGE_FILE_NAMED + p->head.catalog.n_files};
     pthread_mutex_unlock(&p->mutex);
     return totals;
 }
@@ -424,6 +425,8 @@ int hf_pages_read(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *
 struct lookup {
     struct snapshot *snap;
     bool may_wait;
+    bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info);
+    void *data;
 };
 
 static int read_catalog(struct catalog *c, uint32_t number, uint8_t *out)
@@ -431,6 +434,40 @@ static int read_catalog(struct catalog *c, uint32_t number, uint8_t *out)
     const struct lookup *lookup = c->data;
 
     return read_page(lookup->snap, number, lookup->may_wait, out);
+}
+
+/* Requires the mutex. */
+static int error_of(const struct snapshot *snap, const struct catalog *c)
+{
+    if (snap->err == 0 && c->is_malformed)
+        report_damage(snap->pages, "damaged: " CATALOG_MALFORMED);
+    return snap->err != 0 ? snap->err : c->err;
+}
+
+static bool visit_named(void *data, const struct page_database *db)
+{
+    const struct lookup *lookup = data;
+    struct hf_pages_info info = page_database_info(db);
+
+    return db->source.len != 0 || lookup->cb(lookup->data, page_name_slice(&db->name), &info);
+}
+
+int hf_pages_visit_named(struct hf_pages *p, struct hf_slice from,
+                         bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info), void *data)
+{
+    struct lookup lookup = {.may_wait = true, .cb = cb, .data = data};
+    struct catalog c = {.read = read_catalog, .data = &lookup};
+    int err;
+
+    lookup.snap = begin_snapshot(p, &c.head);
+    if (!lookup.snap)
+        return HF_E_CANCELED;
+    page_catalog_visit(&c, from, visit_named, &lookup);
+    pthread_mutex_lock(&p->mutex);
+    err = error_of(lookup.snap, &c);
+    pthread_mutex_unlock(&p->mutex);
+    hf_pages_release(&lookup.snap->shown);
+    return err;
 }
 
 static int open_named(struct hf_pages *p, struct hf_slice name, bool may_wait, struct hf_pages_snapshot **out)
@@ -445,9 +482,9 @@ static int open_named(struct hf_pages *p, struct hf_slice name, bool may_wait, s
     if (!snap)
         return HF_E_CANCELED;
     pthread_mutex_lock(&p->mutex);
-    err = snap->err != 0 ? snap->err : c.err != 0 ? c.err : is_found ? 0 : HF_E_NOENT;
-    if (err == HF_E_CORRUPT && c.is_malformed)
-        report_damage(p, "damaged: " CATALOG_MALFORMED);
+    err = error_of(snap, &c);
+    if (err == 0 && !is_found)
+        err = HF_E_NOENT;
     if (err == 0) {
         show(snap, db.file, &db.runs[RUN_FILE]);
         snap->shown.max_bytes = db.max_bytes;

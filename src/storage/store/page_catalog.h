@@ -46,6 +46,12 @@ static inline bool page_database_is_busy(const struct page_database *db)
 {
     return (db->runs[RUN_TAIL].id | db->runs[RUN_NEW_FILE].id) != 0;
 }
+static inline struct hf_pages_info page_database_info(const struct page_database *db)
+{
+    const struct page_run *run = &db->runs[RUN_FILE];
+
+    return (struct hf_pages_info){db->file, {run->n, {{run->sum[0], run->sum[1]}}}, db->max_bytes};
+}
 struct page_database page_database_default(const struct page_head *head);
 /* Makes RUN_NEW_FILE the database, and discards the other runs. */
 void page_database_switch(struct page_database *db);

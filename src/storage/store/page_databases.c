@@ -180,18 +180,16 @@ struct page_database pages_selected(const struct hf_store *s)
     return s->pages.selected.name.len != 0 ? s->pages.selected : page_database_default(&s->settings.page_head);
 }
 
-static struct hf_pages_info info_of(uint32_t file, const struct page_run *run, uint64_t max_bytes)
+static struct hf_pages_info info_of_default(const struct hf_store *s)
 {
-    return (struct hf_pages_info){file, {run->n, {{run->sum[0], run->sum[1]}}}, max_bytes};
+    const struct page_run *run = &s->settings.page_head.runs[RUN_FILE];
+
+    return (struct hf_pages_info){s->settings.page_head.file, {run->n, {{run->sum[0], run->sum[1]}}}, 0};
 }
 
 struct hf_pages_info hf_store_pages_selected(const struct hf_store *s)
 {
-    const struct page_database *db = &s->pages.selected;
-    const struct page_head *head = &s->settings.page_head;
-
-    return db->name.len != 0 ? info_of(db->file, &db->runs[RUN_FILE], db->max_bytes)
-                             : info_of(head->file, &head->runs[RUN_FILE], 0);
+    return s->pages.selected.name.len != 0 ? page_database_info(&s->pages.selected) : info_of_default(s);
 }
 
 void pages_update(struct hf_store *s, const struct page_database *db)
@@ -210,7 +208,7 @@ bool hf_store_pages_info(struct hf_store *s, struct hf_slice name, struct hf_pag
 
     if (!find(s, name, &db))
         return false;
-    *out = info_of(db.file, &db.runs[RUN_FILE], db.max_bytes);
+    *out = page_database_info(&db);
     return true;
 }
 
@@ -230,7 +228,7 @@ static void visit_initial(struct visit *v)
 
 static bool visit_named(void *data, const struct page_database *db)
 {
-    struct hf_pages_info info = info_of(db->file, &db->runs[RUN_FILE], db->max_bytes);
+    struct hf_pages_info info = page_database_info(db);
     struct visit *v = data;
 
     if (v->is_initial_due && hf_slice_cmp(page_name_slice(&db->name), hf_slice_str(HF_PAGES_DEFAULT)) > 0)
@@ -243,9 +241,7 @@ static bool visit_named(void *data, const struct page_database *db)
 void hf_store_pages_visit(struct hf_store *s, struct hf_slice from,
                           bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info), void *data)
 {
-    const struct page_head *head = &s->settings.page_head;
-    struct visit v = {cb, data, info_of(head->file, &head->runs[RUN_FILE], 0),
-                      hf_slice_cmp(from, hf_slice_str(HF_PAGES_DEFAULT)) <= 0, false};
+    struct visit v = {cb, data, info_of_default(s), hf_slice_cmp(from, hf_slice_str(HF_PAGES_DEFAULT)) <= 0, false};
     struct catalog c = open_catalog(s);
 
     page_catalog_visit(&c, from, visit_named, &v);

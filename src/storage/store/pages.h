@@ -198,9 +198,16 @@ void hf_pages_release(struct hf_pages_snapshot *snapshot);
 
 struct hf_pages_totals {
     uint64_t n_named, named_pages, default_pages;
+    uint64_t version;   /* changes with any named database; 0 if there never was one */
+    uint32_t next_file; /* all later files of named databases have this number or a higher one */
 };
 /* As of the last applied entry. */
 struct hf_pages_totals hf_pages_totals(struct hf_pages *p);
+/* Like hf_store_pages_visit, without `default`. It may wait for the disk, and has the errors of hf_pages_read. Until it
+ * returns, it keeps the replaced pages of all databases. */
+HF_MUST_CHECK int hf_pages_visit_named(struct hf_pages *p, struct hf_slice from,
+                                       bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info),
+                                       void *data);
 
 /* Copies HF_PAGE_BYTES of a page, or zeros if it is past the end. It may wait for the disk. Errors:
  *
