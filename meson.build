@@ -52,8 +52,8 @@ layers = {
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
     'archiver', 'evictor', 'quota', 'tables', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
-  'programs': ['config', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'topics', 'bench', 'dev', 'setup',
-               'docgen'],
+  'programs': ['config', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
+               'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
   'src/programs')

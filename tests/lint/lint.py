@@ -110,6 +110,7 @@ LAYERS = {
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "dialect entry pipeline sql store topic uv",
+        "database": "tool data import shell pipeline store",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",
@@ -164,8 +165,9 @@ PUBLIC = {
     "tool": "archive_status cli client info local options secure sql_database stop times tools",
     "follow": "apply compare cut source",
     "replay": "applier moment",
-    "shell": "print",
-    "data": "backup_file fence offline segments",
+    "shell": "print split",
+    "data": "backup_file fence offline segments state_file",
+    "import": "copy",
 }
 # Each library is known to these folders or layers only.
 LIBRARIES = {
@@ -179,7 +181,7 @@ LIBRARIES = {
     "sqlite3.h": "storage",
     "pcre2.h": "dialect",
     "xxhash.h": "archive storage snapshot types stream coord topic broker compactor quota redis kafka notify data "
-                "follow",
+                "follow database",
     "zstd.h": "archive batch data",
     "zlib.h": "batch import",
     "lz4frame.h": "batch",

@@ -238,7 +238,8 @@ static void put_losses(struct export_run *run)
 
     e->losses[HF_LOSS_LEASES].n = hf_store_lease_count(run->store);
     e->losses[HF_LOSS_SESSIONS].n = hf_store_session_count(run->store);
-    e->losses[HF_LOSS_TABLES].n = hf_store_pages_state(run->store).n_pages != 0;
+    e->losses[HF_LOSS_TABLES].n =
+        (hf_store_pages_state(run->store).n_pages != 0) + hf_pages_totals(hf_store_pages(run->store)).n_named;
     note_topics(run);
     hf_store_user_visit(run->store, note_user, e);
     hf_script_visit_loaded(run->store, note_script, e);

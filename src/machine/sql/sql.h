@@ -9,6 +9,7 @@
 extern const struct hf_command hf_commands_sql[];
 extern const struct hf_command hf_commands_sql_internal[];
 extern const struct hf_command hf_commands_sql_database[];
+extern const struct hf_command hf_commands_sql_export[];
 extern const struct hf_command hf_commands_sql_import[];
 #define HF_SQL_IMPORT_PAGES_MAX 256u /* in one command */
 

@@ -7,7 +7,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
-#include "tool/options.h"
+#include "tool/sql_database.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,30 +21,32 @@
 
 static void print_help(void)
 {
-    printf("usage: holdfast export [FILE|ARCHIVE] --rdb DUMP.rdb|- [--target RELEASE] [options]\n"
-           "       holdfast export [FILE|ARCHIVE] --out PLAIN.db [options]\n"
-           "       holdfast export [FILE|ARCHIVE] --sqlite TABLES.db [options]\n\n"
-           "Writes the keys or SQL tables of one consistent state to a file for other programs. The input is FILE, a\n"
-           "backup or the database (state-N.db) of a stopped node; a moment of ARCHIVE; or, without either, the\n"
-           "running cluster with every previously acknowledged write. The input is not modified.\n\n"
-           "      --rdb DUMP.rdb|-        write an RDB file with all databases and function libraries, which Redis\n"
-           "                              7.0 and later and Valkey load; - is standard output. Everything that the\n"
-           "                              file cannot represent, such as locks and topics, is reported\n"
-           "      --target RELEASE        the release that will load it, such as redis-8.6 or valkey-9.1. The\n"
-           "                              expiry of hash fields needs redis-7.4 or valkey-9, which do not load each\n"
-           "                              other's files\n"
-           "      --out PLAIN.db          write the keys as a SQLite database with indexes and the tables that\n"
-           "                              `holdfast sql --help` lists\n"
-           "      --sqlite TABLES.db      write the SQL tables as an ordinary SQLite database\n"
-           "      --force                 replace the output if it exists; it has the suffix .part until complete\n"
-           "      --node HOST:PORT        read this node of the cluster; default: a follower, or else the leader\n"
-           "      --stale                 do not require a leader; writes that the node has not received are missing\n"
-           "      --tmp DIR               directory for unpacking a backup (default: next to it), for the copy of a\n"
-           "                              cluster (default: next to the output), for replaying an archive (default:\n"
-           "                              $TMPDIR or /var/tmp), and for sorting\n"
-           "      --quiet                 do not show progress\n"
-           "%s\n",
-           hf_tool_options_help);
+    printf(
+        "usage: holdfast export [FILE|ARCHIVE] --rdb DUMP.rdb|- [--target RELEASE] [options]\n"
+        "       holdfast export [FILE|ARCHIVE] --out PLAIN.db [options]\n"
+        "       holdfast export [FILE|ARCHIVE] --sqlite TABLES.db [--sql-database NAME] [options]\n\n"
+        "Writes the keys or SQL tables of one consistent state to a file for other programs. The input is FILE, a\n"
+        "backup or the database (state-N.db) of a stopped node; a moment of ARCHIVE; or, without either, the\n"
+        "running cluster with every previously acknowledged write. The input is not modified.\n\n"
+        "      --rdb DUMP.rdb|-        write an RDB file with all databases and function libraries, which Redis\n"
+        "                              7.0 and later and Valkey load; - is standard output. Everything that the\n"
+        "                              file cannot represent, such as locks and topics, is reported\n"
+        "      --target RELEASE        the release that will load it, such as redis-8.6 or valkey-9.1. The\n"
+        "                              expiry of hash fields needs redis-7.4 or valkey-9, which do not load each\n"
+        "                              other's files\n"
+        "      --out PLAIN.db          write the keys as a SQLite database with indexes and the tables that\n"
+        "                              `holdfast sql --help` lists\n"
+        "      --sqlite TABLES.db      write the tables of one SQL database as an ordinary SQLite file\n"
+        "      --sql-database NAME     that database, instead of `default`. From the cluster, only its pages are read\n"
+        "      --force                 replace the output if it exists; it has the suffix .part until complete\n"
+        "      --node HOST:PORT        read this node of the cluster; default: a follower, or else the leader\n"
+        "      --stale                 do not require a leader; writes that the node has not received are missing\n"
+        "      --tmp DIR               directory for unpacking a backup (default: next to it), for the copy of a\n"
+        "                              cluster (default: next to the output), for replaying an archive (default:\n"
+        "                              $TMPDIR or /var/tmp), and for sorting\n"
+        "      --quiet                 do not show progress\n"
+        "%s\n",
+        hf_tool_options_help);
     hf_tool_print_archive_help();
     printf("Exit status: 0 success; 1 failure, and no file was created; 2 invalid usage; 3 no server reached.\n");
 }
@@ -109,7 +111,7 @@ static bool show_rows(void *data, enum hf_show_stage stage, uint64_t done, uint6
 struct plan {
     struct hf_state_input in;
     enum { FORMAT_KEY_TABLES, FORMAT_RDB, FORMAT_SQL_TABLES } format;
-    const char *out, *node;
+    const char *out, *node, *database;
     bool replace, is_stale;
     bool is_piped; /* to standard output */
     struct hf_export rdb;
@@ -135,22 +137,17 @@ static bool write_content(struct plan *plan, struct hf_show *show, const char *p
     if (plan->format == FORMAT_RDB)
         return export_write_rdb(&plan->rdb, show, fd, part, plan->in.from.is_quiet);
     if (plan->format == FORMAT_SQL_TABLES)
-        return export_write_sqlite(show, fd, part, plan->in.from.is_quiet);
+        return export_write_sqlite(show, plan->database, fd, part, plan->in.from.is_quiet);
     return write_tables(plan, show, part);
 }
 
 /* `part` stays only when it is complete: then just its name is wrong. */
-static bool write_file(struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *bytes)
+static bool finish_file(const struct plan *plan, const char *part, int fd, uint64_t *bytes)
 {
     struct stat st;
     char why[1024] = "";
     int rc;
 
-    hf_tool_catch_signals();
-    if (!write_content(plan, show, part, fd)) {
-        hf_tool_remove_database(part);
-        return false;
-    }
     if (fsync(fd) != 0 || fstat(fd, &st) != 0) {
         tell_errno("cannot sync", part);
         hf_tool_remove_database(part);
@@ -210,33 +207,62 @@ static int open_input(struct hf_tool *tool, struct plan *plan, struct hf_show **
                                 show);
 }
 
-static int run(struct hf_tool *tool, struct plan *plan)
+/* Writes the content from `show`, or from the cluster if that is NULL. Returns the exit code or EXPORT_NEEDS_COPY. */
+static int write_file(struct hf_tool *tool, struct plan *plan, struct hf_show *show, uint64_t *index, uint64_t *bytes)
+{
+    char *part = hf_asprintf("%s.part", plan->out);
+    int fd = open_part(part), code = HF_TOOL_FAILED;
+
+    if (fd >= 0) {
+        hf_tool_catch_signals();
+        if (!show)
+            code = export_fetch_sqlite(tool, fd, part, plan->in.from.is_quiet, index);
+        else if (write_content(plan, show, part, fd))
+            code = HF_TOOL_OK;
+        if (code != HF_TOOL_OK)
+            hf_tool_remove_database(part);
+        else if (!finish_file(plan, part, fd, bytes))
+            code = HF_TOOL_FAILED;
+        close(fd);
+    }
+    hf_free(part);
+    return code;
+}
+
+static int export_state(struct hf_tool *tool, struct plan *plan, uint64_t *index, uint64_t *bytes)
 {
     struct hf_show *show = NULL;
-    uint64_t index, bytes = 0;
-    bool is_done = false;
-    int code = may_write(plan) ? open_input(tool, plan, &show) : HF_TOOL_FAILED;
+    int code = open_input(tool, plan, &show);
 
     if (code != HF_TOOL_OK)
         return code;
-    index = hf_show_info(show)->meta.applied_index;
-    if (plan->is_piped) {
-        is_done = export_write_rdb(&plan->rdb, show, STDOUT_FILENO, "standard output", plan->in.from.is_quiet);
-        bytes = plan->rdb.bytes;
-    } else {
-        char *part = hf_asprintf("%s.part", plan->out);
-        int fd = open_part(part);
-
-        if (fd >= 0) {
-            is_done = write_file(plan, show, part, fd, &bytes);
-            close(fd);
-        }
-        hf_free(part);
-    }
+    *index = hf_show_info(show)->meta.applied_index;
+    if (!plan->is_piped)
+        code = write_file(tool, plan, show, index, bytes);
+    else if (export_write_rdb(&plan->rdb, show, STDOUT_FILENO, "standard output", plan->in.from.is_quiet))
+        *bytes = plan->rdb.bytes;
+    else
+        code = HF_TOOL_FAILED;
     hf_show_close(show);
-    if (is_done)
+    return code;
+}
+
+static int run(struct hf_tool *tool, struct plan *plan)
+{
+    uint64_t index = 0, bytes = 0;
+    int code = EXPORT_NEEDS_COPY;
+
+    if (!may_write(plan))
+        return HF_TOOL_FAILED;
+    if (plan->database && !plan->in.from.archive && !plan->node && !plan->is_stale) {
+        code = hf_tool_default_server(tool) ? write_file(tool, plan, NULL, &index, &bytes) : HF_TOOL_USAGE;
+        tool->is_asking_password = false;
+    }
+    if (code == EXPORT_NEEDS_COPY)
+        code = export_state(tool, plan, &index, &bytes);
+    if (code == HF_TOOL_OK)
         print_result(tool, plan, index, bytes);
-    return is_done ? HF_TOOL_OK : HF_TOOL_FAILED;
+    return code;
 }
 
 /* Returns what is wrong with the options, or NULL. */
@@ -247,6 +273,8 @@ static const char *complete_plan(struct plan *plan, const char *rdb, const char 
     if ((rdb != NULL) + (sqlite != NULL) + (plan->out != NULL) != 1)
         return "usage: holdfast export [FILE|ARCHIVE] --rdb DUMP.rdb|- or --out PLAIN.db or --sqlite TABLES.db (see "
                "--help)";
+    if (plan->database && !sqlite)
+        return "holdfast: --sql-database applies only to --sqlite";
     if (target && !rdb)
         return "holdfast: --target applies only to --rdb";
     if (target && !hf_export_parse_target(target, &plan->rdb.target))
@@ -275,6 +303,7 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
         {"--rdb", .needs = "a file, or - for standard output", .text = &rdb},
         {"--sqlite", .needs = "a file", .text = &sqlite},
         {"--target", .needs = "a release such as redis-8 or valkey-9", .text = &target},
+        HF_SQL_DATABASE_OPTION(tool),
         {"--node", .text = &plan.node},
         {"--stale", .flag = &plan.is_stale},
         HF_STATE_INPUT_OPTIONS(&plan.in),
@@ -285,6 +314,7 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
 
     if (!hf_options_parse(tool, options, argc, argv, print_help, &plan.in.from.archive, 1, &code))
         return code;
+    plan.database = tool->sql_database;
     problem = complete_plan(&plan, rdb, sqlite, target);
     if (problem) {
         fprintf(stderr, "%s\n", problem);

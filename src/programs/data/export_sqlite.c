@@ -2,13 +2,15 @@
 #include "data/export_sqlite.h"
 
 #include "store/pages.h"
-#include "tool/tools.h"
+#include "tool/sql_database.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
-#define WRITE_BYTES (1u << 20)
+#define WRITE_BYTES    (1u << 20)
+#define FETCH_ATTEMPTS 5
 
 static bool flush(struct hf_buf *pages, int fd, const char *name)
 {
@@ -25,6 +27,8 @@ static bool flush(struct hf_buf *pages, int fd, const char *name)
     return true;
 }
 
+/* ---- from a state ---------------------------------------------------------------------------------------- */
+
 static bool check(const struct hf_show *show, int err, bool has_right_sum)
 {
     char why[HF_WHY_BYTES];
@@ -40,9 +44,9 @@ static bool check(const struct hf_show *show, int err, bool has_right_sum)
     return false;
 }
 
-bool export_write_sqlite(struct hf_show *show, int fd, const char *name, bool is_quiet)
+static bool write_snapshot(struct hf_show *show, struct hf_pages_snapshot *snapshot, int fd, const char *name,
+                           bool is_quiet)
 {
-    struct hf_pages_snapshot *snapshot = hf_pages_snapshot(hf_store_pages(hf_show_store(show)));
     uint32_t n_pages = snapshot->state.n_pages;
     struct hf_tool_progress progress;
     struct hf_pages_sum sum = {0};
@@ -67,7 +71,125 @@ bool export_write_sqlite(struct hf_show *show, int fd, const char *name, bool is
     }
     hf_tool_progress_end(&progress);
     is_ok = is_ok && check(show, err, hf_pages_sum_eq(sum, snapshot->state.sum));
-    hf_pages_release(snapshot);
     hf_buf_free(&pages);
     return is_ok;
+}
+
+bool export_write_sqlite(struct hf_show *show, const char *database, int fd, const char *name, bool is_quiet)
+{
+    struct hf_pages *pages = hf_store_pages(hf_show_store(show));
+    uint64_t n_others = database ? 0 : hf_pages_totals(pages).n_named;
+    struct hf_pages_snapshot *snapshot = NULL;
+    int err = hf_pages_open(pages, W(database ? database : ""), true, &snapshot);
+    bool is_ok;
+
+    if (err == HF_E_NOENT)
+        return hf_tool_fail(false, "the input has no SQL database '%s'", database);
+    if (err != 0)
+        return check(show, err, true);
+    is_ok = write_snapshot(show, snapshot, fd, name, is_quiet);
+    hf_pages_release(snapshot);
+    if (is_ok && n_others != 0)
+        hf_tool_error("only the SQL database `default` was exported; --sql-database selects one of the %" PRIu64
+                      " others",
+                      n_others);
+    return is_ok;
+}
+
+/* ---- from the cluster ------------------------------------------------------------------------------------ */
+
+struct fetch {
+    struct hf_tool *tool;
+    int fd;
+    const char *name;
+    struct hf_tool_request request;
+    struct hf_tool_progress progress;
+    struct hf_buf pages;
+    /* Of the current attempt. */
+    uint64_t index;
+    struct hf_pages_state expected, received;
+    bool has_changed;
+};
+
+static int take_part(struct fetch *f, const redisReply *reply)
+{
+    struct hf_slice sum = hf_tool_bytes(hf_tool_at(reply, 2)), bytes = hf_tool_bytes(hf_tool_at(reply, 3));
+    struct hf_pages_state state = {.n_pages = (uint32_t)hf_tool_at(reply, 1)->integer};
+
+    if (sum.len != sizeof state.sum || bytes.len % HF_PAGE_BYTES != 0)
+        return hf_tool_fail(HF_TOOL_FAILED, "the reply of the cluster is malformed");
+    state.sum = (struct hf_pages_sum){{hf_load_u64(sum.ptr), hf_load_u64(sum.ptr + 8)}};
+    if (f->received.n_pages == 0) {
+        f->expected = state;
+        f->index = (uint64_t)hf_tool_at(reply, 0)->integer;
+    }
+    f->has_changed = state.n_pages != f->expected.n_pages || !hf_pages_sum_eq(state.sum, f->expected.sum);
+    if (f->has_changed)
+        return HF_TOOL_OK;
+    if (bytes.len == 0 && state.n_pages != 0)
+        return hf_tool_fail(HF_TOOL_FAILED, "the reply of the cluster is malformed");
+    for (size_t at = 0; at < bytes.len; at += HF_PAGE_BYTES) {
+        hf_pages_sum_change(&f->received.sum, ++f->received.n_pages, NULL, bytes.ptr + at);
+        hf_buf_put(&f->pages, bytes.ptr + at, HF_PAGE_BYTES);
+        hf_buf_put(&f->pages, (const uint8_t[HF_PAGE_RESERVE]){0}, HF_PAGE_RESERVE);
+    }
+    f->progress.total = (uint64_t)state.n_pages * HF_PAGE_SIZE;
+    hf_tool_progress_step(&f->progress, (uint64_t)f->received.n_pages * HF_PAGE_SIZE);
+    return flush(&f->pages, f->fd, f->name) ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+static int fetch_part(struct fetch *f)
+{
+    const redisReply *reply;
+
+    hf_tool_add(&f->request,
+                WORDS(W("SQL.EXPORT"), NUMBER(f->received.n_pages + 1), W("DATABASE"), W(f->tool->sql_database)));
+    if (hf_tool_send(f->tool, &f->request, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED || hf_tool_is_stopped())
+        return hf_tool_fail(HF_TOOL_FAILED, "%s", hf_tool_is_stopped() ? "stopped" : f->tool->client.why);
+    reply = f->request.replies[0];
+    if (!hf_tool_is_error(reply, NULL))
+        return take_part(f, reply);
+    if (hf_tool_is_error(reply, "ERR unknown command") || strstr(reply->str, "feature level"))
+        return EXPORT_NEEDS_COPY;
+    return hf_tool_fail(HF_TOOL_FAILED, "%s", reply->str);
+}
+
+static int fetch_once(struct fetch *f)
+{
+    char reason[128];
+    int code;
+
+    f->received = (struct hf_pages_state){0};
+    do
+        code = fetch_part(f);
+    while (code == HF_TOOL_OK && !f->has_changed && f->received.n_pages < f->expected.n_pages);
+    if (code == HF_TOOL_OK && f->has_changed)
+        code = EXPORT_NEEDS_COPY;
+    if (code == HF_TOOL_OK && !hf_pages_sum_eq(f->received.sum, f->expected.sum))
+        return hf_tool_fail(HF_TOOL_FAILED, "the export failed: the pages do not match their checksum");
+    if (code == EXPORT_NEEDS_COPY && (ftruncate(f->fd, 0) != 0 || lseek(f->fd, 0, SEEK_SET) != 0))
+        return hf_tool_fail(HF_TOOL_FAILED, "cannot truncate %s: %s", f->name,
+                            strerror_r(errno, reason, sizeof reason));
+    return code;
+}
+
+int export_fetch_sqlite(struct hf_tool *tool, int fd, const char *name, bool is_quiet, uint64_t *index)
+{
+    struct fetch f = {.tool = tool, .fd = fd, .name = name};
+    int code, n_attempts = 0;
+
+    if (!hf_tool_open(tool))
+        return HF_TOOL_NO_SERVER;
+    hf_tool_progress_begin(&f.progress, "exporting", 0, true, is_quiet);
+    do
+        code = fetch_once(&f);
+    while (code == EXPORT_NEEDS_COPY && f.has_changed && ++n_attempts < FETCH_ATTEMPTS);
+    hf_tool_progress_end(&f.progress);
+    if (code == EXPORT_NEEDS_COPY && f.has_changed && !is_quiet)
+        hf_tool_error("the database changes while it is read, so the whole state is copied first");
+    *index = f.index;
+    hf_tool_disconnect(tool);
+    hf_tool_request_free(&f.request);
+    hf_buf_free(&f.pages);
+    return code;
 }

@@ -1,10 +1,17 @@
-/* export_sqlite.h: writes the SQL tables of a state as an ordinary SQLite file. */
+/* export_sqlite.h: `holdfast export --sqlite`, which writes an SQL database as an ordinary SQLite file. The functions
+ * do not sync the file, and print their errors. `name` is for messages. */
 #ifndef HF_DATA_EXPORT_SQLITE_H
 #define HF_DATA_EXPORT_SQLITE_H
 
 #include "inspect/show.h"
+#include "tool/tools.h"
 
-/* `show` comes from hf_show_open_store, and `name` is that of the empty file fd. Prints an error on failure. */
-bool export_write_sqlite(struct hf_show *show, int fd, const char *name, bool is_quiet);
+/* `show` must have a store. Without a `database`, it writes `default` and reports that there are others. */
+bool export_write_sqlite(struct hf_show *show, const char *database, int fd, const char *name, bool is_quiet);
+
+#define EXPORT_NEEDS_COPY (-1)
+/* Reads tool->sql_database directly from the cluster, and sets *index. Returns the exit code, or EXPORT_NEEDS_COPY if
+ * the database changes too often or the server cannot send it. */
+int export_fetch_sqlite(struct hf_tool *tool, int fd, const char *name, bool is_quiet, uint64_t *index);
 
 #endif

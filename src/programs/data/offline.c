@@ -98,7 +98,7 @@ struct content {
 
 static uint64_t sql_bytes(const struct content *c)
 {
-    return (uint64_t)c->other.sql_pages * HF_PAGE_SIZE;
+    return c->other.sql_pages * HF_PAGE_SIZE;
 }
 
 static void print_content_json(const struct content *c, struct hf_buf *out)
@@ -114,6 +114,8 @@ static void print_content_json(const struct content *c, struct hf_buf *out)
     if (c->other.sql_pages != 0 || c->other.scripts != 0 || c->other.users != 0)
         hf_buf_printf(out, ",\"sql_bytes\":%" PRIu64 ",\"scripts\":%u,\"users\":%u", sql_bytes(c), c->other.scripts,
                       c->other.users);
+    if (c->other.named_databases != 0)
+        hf_buf_printf(out, ",\"named_sql_databases\":%" PRIu64, c->other.named_databases);
     hf_buf_put_u8(out, '}');
 }
 
@@ -241,6 +243,8 @@ static void print_content(const struct content *c, const struct hf_segments_summ
                c->unapplied_writes);
     if (c->other.sql_pages != 0)
         printf("  tables       %" PRIu64 " bytes\n", sql_bytes(c));
+    if (c->other.named_databases != 0)
+        printf("  databases    %" PRIu64 " named SQL databases\n", c->other.named_databases);
     if (c->other.scripts != 0)
         printf("  scripts      %u, including function libraries\n", c->other.scripts);
     if (c->other.users != 0)

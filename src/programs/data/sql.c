@@ -174,6 +174,7 @@ int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
     } else {
         p.mode = mode_of(tool->style, false);
         in.from.archive = words[0];
+        in.sql_database = tool->sql_database;
         code = query_file(&p, &in, words[1]);
     }
     hf_printer_free(&p);

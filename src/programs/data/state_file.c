@@ -44,10 +44,17 @@ static struct hf_show *open_database(const struct hf_state_input *in, const char
 {
     struct hf_show *show = NULL;
     char why[1024] = "";
+    int rc;
 
     if ((in->needs_store ? hf_show_open_store : hf_show_open)(path, HF_LEVEL_MAX, &show, why, sizeof why) != 0)
-        hf_tool_error("%s", why);
-    else if (in->needs_tables && hf_show_attach_tables(show, NULL, why, sizeof why) != 0)
+        return hf_tool_fail(NULL, "%s", why);
+    rc = in->needs_tables ? hf_show_attach_tables(show, in->sql_database, why, sizeof why) : 0;
+    if (rc != 0 && in->sql_database) {
+        hf_show_close(show);
+        return rc == HF_E_NOENT ? hf_tool_fail(NULL, "%s has no SQL database '%s'", in->from.archive, in->sql_database)
+                                : hf_tool_fail(NULL, "%s", why);
+    }
+    if (rc != 0)
         hf_tool_error("only the keys can be queried, because the SQL tables cannot be read: %s", why);
     return show;
 }

@@ -11,7 +11,8 @@ struct hf_state_input {
     struct hf_moment_options from;   /* from.archive is the operand, also if it is a file */
     struct hf_replay_options replay; /* replay.tmp is also used for a backup, and for SQLite's temporary files */
     bool needs_store;                /* open it with hf_show_open_store */
-    bool needs_tables;               /* attach the users' SQL database */
+    bool needs_tables;               /* attach an SQL database, */
+    const char *sql_database;        /* which must then be readable, or else `default` if possible */
 };
 
 /* clang-format off */

@@ -315,6 +315,8 @@ void import_print_omissions(const struct import *im, struct hf_store *store)
     put_count(&line, plan->topic_patterns.len != 0, count_listed(store, "HF.TOPIC"), "topics (--topic)");
     put_count(&line, plan->table_patterns.len != 0, hf_store_pages_state(store).n_pages,
               "pages of SQL tables (--table)");
+    put_count(&line, im->tool->sql_database != NULL, hf_pages_totals(hf_store_pages(store)).n_named,
+              "named SQL databases (--sql-database)");
     put_count(&line, false, hf_store_lease_count(store), "leases");
     put_count(&line, false, hf_store_session_count(store), "sessions");
     if (line.len != 0)

@@ -40,6 +40,10 @@ static void print_help(void)
         "      --table PATTERN         SQL tables that are absent, and the missing rows of those that exist. Later\n"
         "                              rows stay, and no trigger fires; may be repeated\n"
         "      --tables                the whole SQL database, like a SQLite file; not with other options above\n\n"
+        "      --sql-database NAME     import SQL into this database instead of `default`. From a backup or an "
+        "archive,\n"
+        "                              it takes the database of this name, as a whole unless --table is given, and\n"
+        "                              creates it again if it was dropped\n"
         "      --topic-prefix TEXT     put TEXT before the name of each imported topic\n"
         "      --table-prefix TEXT     import the rows of each table into a plain table with TEXT before its name\n"
         "      --group-topic PATTERN   limit --group to the offsets in these topics; may be repeated\n"
@@ -74,7 +78,7 @@ struct request {
     struct import_files files;
     enum source_kind kind;
     const char *existing;
-    bool keeps;
+    bool keeps, has_sql_database;
     uint64_t index; /* of the moment, or 0 */
 };
 
@@ -156,6 +160,11 @@ static const char *complete_request(struct request *r)
         return "--topic-prefix takes letters, digits, '.', '_' and '-'";
     p->has_keys = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX;
     p->has_tables = p->has_tables || r->kind == SOURCE_SQLITE;
+    if (r->has_sql_database && p->table_patterns.len == 0) {
+        if (r->kind == SOURCE_RDB && access(r->from.archive, R_OK) == 0)
+            return "--sql-database does not apply to a file of Redis";
+        p->has_tables = true;
+    }
     if ((error = check_tables_and_groups(r)) != NULL)
         return error;
     if (p->has_tables && r->kind == SOURCE_RDB)
@@ -213,6 +222,8 @@ static int load(struct import *im, const struct import_source *source)
     const struct import_plan *plan = im->plan;
     const uint64_t *counts = im->counts;
 
+    if (source->store && im->tool->sql_database && !import_find_database(im, source->store, &(struct hf_pages_info){0}))
+        return im->exit;
     if (source->store &&
         !(import_load_position(im, source->store) && (!plan->has_keys || compare_age(im, source->store))))
         return im->exit;
@@ -310,11 +321,34 @@ static int run_live(struct hf_tool *tool, struct request *r)
 
 static int run_stored(struct hf_tool *tool, struct request *r)
 {
-    const char *error = complete_request(r);
+    const char *error;
 
+    r->has_sql_database = tool->sql_database != NULL;
+    error = complete_request(r);
     if (error)
         hf_tool_error("%s\nusage: holdfast import SOURCE [options] (see --help)", error);
     return !error && hf_tool_default_server(tool) ? run(tool, r) : HF_TOOL_USAGE;
+}
+
+int hf_import_copy(struct hf_tool *tool, const struct hf_import_copy *copy)
+{
+    struct request r = {.plan = {.database = UINT64_MAX, .topic_prefix = "", .table_prefix = "", .copy = copy},
+                        .from = copy->from,
+                        .replay = copy->replay};
+    struct import im = {.tool = tool, .plan = &r.plan};
+    bool is_absent;
+
+    r.kind = r.from.archive && !hf_source_is_archive(r.from.archive) ? SOURCE_BACKUP : SOURCE_ARCHIVE;
+    r.plan.has_tables = true;
+    r.plan.is_quiet = r.replay.is_quiet = r.from.is_quiet;
+    if (r.kind == SOURCE_BACKUP && (hf_moment_is_given(&r.from) || r.from.history))
+        return hf_tool_fail(HF_TOOL_USAGE, "%s is not an archive, so no moment or history can be chosen in it",
+                            r.from.archive);
+    if (!hf_tool_open(tool))
+        return HF_TOOL_NO_SERVER;
+    is_absent = import_check_copy(&im);
+    hf_tool_request_free(&im.request);
+    return is_absent ? run(tool, &r) : im.exit;
 }
 
 int hf_tool_import(struct hf_tool *tool, int argc, char **argv)

@@ -7,6 +7,7 @@
 
 #include "base/fs.h"
 #include "follow/apply.h"
+#include "import/copy.h"
 #include "rdb/rdb.h"
 #include "store/pages.h"
 #include "store/store.h"
@@ -31,6 +32,7 @@ struct import_plan {
     const char *topic_prefix, *table_prefix;
     bool has_keys, has_functions, has_users, has_settings, has_tables;
     bool is_dry, is_quiet, restarts;
+    const struct hf_import_copy *copy; /* or NULL */
 };
 
 enum import_pass {
@@ -162,8 +164,6 @@ struct import_source {
 };
 
 /* These print an error and return false on failure; import_close is needed in either case. */
-struct hf_moment;
-struct hf_replay_options;
 bool import_open_backup(struct import_source *s, const char *path, const char *tmp, const struct import_plan *plan);
 bool import_open_moment(struct import_source *s, const struct hf_moment *moment,
                         const struct hf_replay_options *options);
@@ -192,6 +192,16 @@ void import_print_omissions(const struct import *im, struct hf_store *store);
 bool import_is_sqlite_file(const char *path);
 /* Both return the exit code. The temporary copy of a file is next to it, unless `tmp` names a directory. */
 int import_sqlite_file(struct import *im, const char *path, const char *tmp);
+int import_snapshot(struct import *im, struct hf_pages_snapshot *snapshot);
+
+/* ---- sql_target.c ---------------------------------------------------------------------------------------- */
+
+/* The name of the SQL database in a state. */
+const char *import_source_database(const struct import *im);
+bool import_find_database(struct import *im, struct hf_store *store, struct hf_pages_info *out);
+/* Fails if the database that plan->copy must create exists, so that no archive is replayed in vain. */
+bool import_check_copy(struct import *im);
+/* Returns the exit code. */
 int import_tables(struct import *im, struct hf_store *store);
 
 /* ---- resume.c -------------------------------------------------------------------------------------------- */

@@ -15,6 +15,7 @@ tool_files += files(
   'resume.c',
   'same_topic.c',
   'source.c',
+  'sql_target.c',
   'state.c',
   'stream.c',
   'table.c',

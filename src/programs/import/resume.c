@@ -22,6 +22,8 @@ static void choose_name(struct import *im, struct hf_store *store)
     hf_buf_put_slice(&all, hf_buf_slice(&p->table_patterns));
     hf_buf_put_slice(&all, hf_slice_str(p->table_prefix));
     hf_buf_put_slice(&all, hf_buf_slice(&p->group_patterns));
+    if (im->tool->sql_database)
+        hf_buf_put_slice(&all, W(im->tool->sql_database));
     hf_buf_put_slice(&all, hf_buf_slice(&p->group_topic_patterns));
     snprintf(im->marker, sizeof im->marker, IMPORT_OWN_PREFIX "at:%016" PRIx64, hf_rdb_crc64(0, all.data, all.len));
     hf_buf_free(&all);

@@ -375,7 +375,9 @@ bool import_single_tables(struct import *im, struct hf_store *store)
     im->tool->client.prepare = extend_timeout;
     im->tool->client.data = im->tool;
     extend_timeout(im->tool);
-    all.db = hf_pages_db_open(store, hf_slice_str(""));
+    all.db = hf_pages_db_open(store, W(import_source_database(im)));
+    if (!all.db)
+        return hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "cannot read the SQL database of the source");
     if (table_query(&all, SOURCE, query, NULL, &names))
         check_patterns(im, &names);
     for (uint32_t i = 0; i < names.n_rows && im->exit == HF_TOOL_OK; i++)

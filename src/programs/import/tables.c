@@ -27,6 +27,7 @@ struct transfer {
     struct hf_pages_state state; /* the sum is that of the pages read so far */
     uint64_t id;
     bool is_in_doubt;
+    bool is_empty; /* the only page is generated */
 };
 
 /* ---- a SQLite file ----------------------------------------------------------------------------------------- */
@@ -133,6 +134,19 @@ static bool convert(struct transfer *t, const char *path, const char *tmp, const
 
 /* ---- sending ----------------------------------------------------------------------------------------------- */
 
+/* The first page of a database without tables: https://sqlite.org/fileformat.html */
+static void make_empty_page(uint8_t *page)
+{
+    static const uint8_t format[] = {HF_PAGE_SIZE >> 8, 0, 1, 1, HF_PAGE_RESERVE, 64, 32, 32};
+    static const uint8_t schema[] = {13, 0, 0, 0, 0, HF_PAGE_BYTES >> 8, HF_PAGE_BYTES & 0xff};
+
+    memset(page, 0, HF_PAGE_BYTES);
+    memcpy(page, "SQLite format 3", 16);
+    memcpy(page + 16, format, sizeof format);
+    page[31] = 1; /* the number of pages */
+    memcpy(page + 100, schema, sizeof schema);
+}
+
 static bool read_pages(struct transfer *t, uint32_t first, uint32_t n, struct hf_buf *out)
 {
     out->len = 0;
@@ -140,7 +154,9 @@ static bool read_pages(struct transfer *t, uint32_t first, uint32_t n, struct hf
         uint8_t *page = hf_buf_reserve(out, HF_PAGE_BYTES);
         int err = t->snapshot ? hf_pages_read(t->snapshot, number, page) : 0;
 
-        if (!t->snapshot && pread(t->fd, page, HF_PAGE_BYTES, (off_t)(number - 1) * HF_PAGE_SIZE) != HF_PAGE_BYTES)
+        if (t->is_empty)
+            make_empty_page(page);
+        else if (!t->snapshot && pread(t->fd, page, HF_PAGE_BYTES, (off_t)(number - 1) * HF_PAGE_SIZE) != HF_PAGE_BYTES)
             err = HF_E_IO;
         if (err != 0) {
             hf_tool_error("cannot read page %" PRIu32 " of the source: %s", number, hf_strerror(err));
@@ -297,13 +313,13 @@ int import_sqlite_file(struct import *im, const char *path, const char *tmp)
     return code;
 }
 
-int import_tables(struct import *im, struct hf_store *store)
+/* A database that was never written has no pages. If it was selected by name, the import must still empty the one in
+ * the cluster. */
+int import_snapshot(struct import *im, struct hf_pages_snapshot *snapshot)
 {
-    struct transfer t = {.im = im, .snapshot = hf_pages_snapshot(hf_store_pages(store))};
-    int code;
+    struct transfer t = {.im = im, .snapshot = snapshot, .state.n_pages = snapshot->state.n_pages};
 
-    t.state.n_pages = t.snapshot->state.n_pages;
-    code = run(&t);
-    hf_pages_release(t.snapshot);
-    return code;
+    if (t.state.n_pages == 0 && im->tool->sql_database)
+        t = (struct transfer){.im = im, .is_empty = true, .state.n_pages = 1};
+    return run(&t);
 }

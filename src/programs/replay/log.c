@@ -37,6 +37,7 @@ static void print_help(void)
            "`holdfast restore` accept a position after --before. Passwords are never printed.\n\n"
            "      --key PATTERN           commands that name a matching key, and FLUSHALL, FLUSHDB and SWAPDB\n"
            "      --topic PATTERN         commands that name a matching topic\n"
+           "      --sql-database PATTERN  writes to a matching SQL database, including its creation and deletion\n"
            "      --command NAMES         commands with one of these names: del,unlink or \"acl setuser\" or \"z*\" or "
            "sql\n"
            "      --by PATTERN            commands that a matching user sent\n"
@@ -53,7 +54,7 @@ static void print_help(void)
            "      --json                  print one JSON object on each line; commands are complete\n"
            "  -q, --quiet                 print no notes and no progress on standard error\n"
            "%s\n"
-           "The first four options may be repeated. The exit status is 1 if a part of the history could not be read.\n"
+           "The first five options may be repeated. The exit status is 1 if a part of the history could not be read.\n"
            "The options of `holdfast --help` select the cluster; the --key of TLS must precede `log`.\n",
            HF_REPLAY_MEMORY_HELP, hf_source_options_help);
 }
@@ -77,10 +78,12 @@ static bool take_names(const struct hf_option *option, char *value)
 
         while (name.ptr[name.len - 1] == ' ')
             name.len--;
-        if (hf_slice_is(name, "sql")) /* an import changes tables too */
+        if (hf_slice_is(name, "sql")) { /* these change tables too */
             hf_buf_put_slice(option->data, hf_slice_str("sql.import"));
-        else if (hf_slice_is(name, "sql.exec") || hf_slice_is(name, "sql.run"))
+            hf_buf_put_slice(option->data, hf_slice_str("sql.database"));
+        } else if (hf_slice_is(name, "sql.exec") || hf_slice_is(name, "sql.run")) {
             name = hf_slice_str("sql");
+        }
         hf_buf_put_slice(option->data, hf_slice_is(name, "exec") ? hf_slice_str("multi") : name);
     }
     if (((struct hf_buf *)option->data)->len != n_before)
@@ -140,6 +143,8 @@ static bool read_bounds(struct log *log)
         problem = "--from is after --to";
     else if (log->shows_effects && (f->topics.len != 0 || f->shows_all))
         problem = "--effects prints only changes of keys, and cannot be combined with --topic or --all";
+    else if (log->shows_effects && f->sql_databases.len != 0)
+        problem = "--effects prints only changes of keys, and cannot be combined with --sql-database";
     else if ((log->replay.tmp || log->replay.memory_mb != 0) && !log->shows_effects)
         problem = "--tmp and --memory need --effects";
     if (problem)
@@ -404,6 +409,7 @@ int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
     const struct hf_option options[] = {
         {"--key", .needs = "a pattern", .take = take_pattern, .data = &f->keys},
         {"--topic", .needs = "a pattern", .take = take_pattern, .data = &f->topics},
+        {"--sql-database", .needs = "a pattern", .take = take_pattern, .data = &f->sql_databases},
         {"--command", .needs = "the name of a command", .take = take_names, .data = &f->commands},
         {"--by", .needs = "the name of a user", .take = take_pattern, .data = &f->users},
         {"--since", .needs = "a time", .text = &log.since},

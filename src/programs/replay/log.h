@@ -14,7 +14,7 @@ struct hf_replay_step;
 
 /* Each list has patterns as hf_buf_put_slice writes them. An empty list selects everything. */
 struct log_filter {
-    struct hf_buf keys, topics, commands, users;
+    struct hf_buf keys, topics, sql_databases, commands, users;
     uint64_t first_index, last_index;
     uint32_t first_command, last_command; /* in those two entries, from 1; 0 = all */
     int64_t since_ms, until_ms;

@@ -70,7 +70,9 @@ static bool is_selected_word(const struct log_filter *f, const struct hf_rendere
 
 static bool selects_keys(const struct log_filter *f, const struct hf_rendered *c)
 {
-    if (f->keys.len != 0 ? c->flags & HF_RENDER_ALL_KEYS : f->topics.len == 0)
+    if (f->keys.len != 0 ? c->flags & HF_RENDER_ALL_KEYS : f->topics.len == 0 && f->sql_databases.len == 0)
+        return true;
+    if (c->sql_database.len != 0 && matches_any(&f->sql_databases, c->sql_database, false))
         return true;
     for (uint32_t i = 0; i < c->words.n; i++)
         if (is_selected_word(f, c, i))
@@ -172,6 +174,10 @@ static void put_json(struct hf_buf *out, const struct hf_rendered *c)
     for (unsigned i = 0; i < c->n_via; i++)
         put_element(out, hf_buf_slice(&c->via[i]));
     hf_buf_put_u8(out, ']');
+    if (c->sql_database.len != 0) {
+        hf_buf_printf(out, ",\"sql_database\":");
+        hf_json_string(out, c->sql_database, HF_JSON_TOOL);
+    }
 }
 
 /* Nothing is known about an unreadable command, so it may concern any key. */
@@ -242,6 +248,7 @@ void log_printer_free(struct log_printer *p)
         hf_renderer_free(p->renderer);
     hf_buf_free(&p->filter.keys);
     hf_buf_free(&p->filter.topics);
+    hf_buf_free(&p->filter.sql_databases);
     hf_buf_free(&p->filter.commands);
     hf_buf_free(&p->filter.users);
     hf_buf_free(&p->line);

@@ -397,6 +397,7 @@ static void render_command(struct hf_renderer *r, uint16_t op, struct hf_slice p
 
     r->command.op = op;
     r->command.payload = payload;
+    r->command.sql_database = render_sql_database(r);
     r->in = hf_reader(payload);
     r->head = hf_reader_take(&r->in, row ? row->head : 0);
     if (row && !r->in.failed) {
@@ -411,6 +412,7 @@ static void render_command(struct hf_renderer *r, uint16_t op, struct hf_slice p
         emit_unreadable(r);
     r->command.database = database;
     r->command.n_via = n_via;
+    r->command.sql_database = hf_slice(NULL, 0);
 }
 
 void render_nested(struct hf_renderer *r)

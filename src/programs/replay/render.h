@@ -22,6 +22,7 @@ struct hf_rendered {
     struct hf_args words;
     const uint8_t *kinds; /* enum hf_render_kind, for each word */
     unsigned flags, database;
+    struct hf_slice sql_database; /* that it changes, which may be "default"; empty for other commands */
     uint16_t op;
     struct hf_slice payload;
     /* What contains it, from the outside in: "MULTI", "HF.TXN ELSE", "HF.FENCED lock 7", "Kafka". The text is quoted.

@@ -30,8 +30,9 @@ struct hf_renderer {
     struct hf_reader in;
     const uint8_t *head;
     struct hf_rendered command;
-    struct hf_buf text;    /* the words that are not in the payload */
-    struct hf_buf scratch; /* for a row's function */
+    struct hf_buf text;     /* the words that are not in the payload */
+    struct hf_buf scratch;  /* for a row's function */
+    struct hf_slice around; /* the SQL database of the transaction that is being rendered */
     /* private */
     struct hf_buf words[2], slices, kinds;
     bool is_deferring;
@@ -47,6 +48,8 @@ struct render_row {
     unsigned flags; /* enum hf_render_flags */
 };
 extern const struct render_row render_rows[HF_OP_LIMIT];
+/* The value of hf_rendered.sql_database for r->command. */
+struct hf_slice render_sql_database(const struct hf_renderer *r);
 
 void render_layout(struct hf_renderer *r, const char *layout);
 /* The word must stay valid until the command is emitted. */

@@ -656,6 +656,19 @@ static void reset_target(struct hf_renderer *r)
 
 /* ---- SQL ----------------------------------------------------------------------------------------- */
 
+struct hf_slice render_sql_database(const struct hf_renderer *r)
+{
+    uint16_t op = r->command.op;
+    struct hf_slice name;
+
+    if (op < HF_OP_SQL || op > HF_OP_SQL_IMPORT_FINISH)
+        return hf_slice(NULL, 0);
+    name = op == HF_OP_SQL_RESULTS || op == HF_OP_SQL_QUERY_RESULTS
+               ? r->around
+               : hf_sql_planned_database(op, r->command.payload).name;
+    return name.len != 0 ? name : hf_slice_str(HF_PAGES_DEFAULT);
+}
+
 /* Marks the keys and the topic, so that filters find them. */
 static void sql_command(struct hf_renderer *r)
 {
@@ -691,6 +704,10 @@ static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, ui
     struct hf_ddl ddl;
 
     literal(r, "SQL");
+    if (!hf_pages_is_default(r->command.sql_database)) {
+        literal(r, "DATABASE");
+        render_word(r, r->command.sql_database, HF_RENDER_PLAIN);
+    }
     if (item.text.len == 0 && item.count != 0) {
         hf_buf_printf(&r->text, "-- statements omitted: %" PRIu64, item.count);
         render_text(r, start, HF_RENDER_VALUE);
@@ -768,9 +785,11 @@ static void sql_around(struct hf_renderer *r)
     struct hf_reader ahead = r->in;
 
     r->in.failed = r->in.failed || r->depth != 1 || hf_read_u16(&ahead) == HF_OP_SQL_AROUND;
+    r->around = r->command.sql_database;
     r->depth--;
     render_nested(r);
     r->depth++;
+    r->around = hf_slice(NULL, 0);
     (void)hf_sql_read_database(&r->in);
 }
 

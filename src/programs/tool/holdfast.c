@@ -34,6 +34,7 @@ static const struct {
     {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, true},
     {"import", "load a running Redis, its files, a backup or an archive moment", hf_tool_import, false},
     {"sql", "start an SQL shell on the cluster, or query a backup, an archive or a stopped node", hf_tool_sql, false},
+    {"database", "list, create, copy, limit, drop or migrate SQL databases", hf_tool_database, false},
     {"export", "write the keys to an RDB file for Redis, or to a plain SQLite database", hf_tool_export, false},
     {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, false},
     {"recover", "make a stopped node serve again after the loss of a majority", hf_tool_recover, true},

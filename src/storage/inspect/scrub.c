@@ -329,7 +329,9 @@ static int read_content(const struct refusal *r, struct hf_store_content *out)
     struct settings settings = {0};
     int err = settings_load(r, &settings);
 
-    *out = (struct hf_store_content){.sql_pages = settings.page_head.runs[RUN_FILE].n,
+    *out = (struct hf_store_content){.sql_pages = settings.page_head.runs[RUN_FILE].n +
+                                                  settings.page_head.catalog.database_pages,
+                                     .named_databases = settings.page_head.catalog.n_databases,
                                      .scripts = settings.scripts.room.n,
                                      .users = settings.scripts.users_room.n};
     settings_free(&settings);

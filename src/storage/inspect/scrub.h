@@ -49,7 +49,8 @@ typedef bool hf_store_progress_cb(void *data, uint64_t done, uint64_t total);
 
 /* What users have stored besides keys and topics. */
 struct hf_store_content {
-    uint32_t sql_pages, scripts, users; /* the scripts include function libraries */
+    uint64_t sql_pages, named_databases; /* the pages are those of all SQL databases */
+    uint32_t scripts, users;             /* the scripts include function libraries */
 };
 /* Runs all three checks on the database of a stopped node, with its WAL if it has one. Nothing is written. *info must
  * be freed even after an error. */

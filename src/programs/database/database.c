@@ -1,0 +1,283 @@
+/* database.c: `holdfast database`, which lists, creates, copies, limits, drops and migrates SQL databases. */
+#include "database/migrate.h"
+
+#include "base/mem.h"
+#include "base/util.h"
+#include "data/state_file.h"
+#include "import/copy.h"
+#include "store/pages.h"
+#include "tool/sql_database.h"
+
+#include <inttypes.h>
+
+/* The wait for a copy without --timeout. */
+#define COPY_S 3600
+
+struct call {
+    struct hf_tool *tool;
+    const char **operands; /* the command first; ends with NULL */
+    const char *max_bytes;
+    struct hf_import_copy copy;
+    struct migrate_options migrate;
+    bool is_confirmed;
+};
+
+static void print_help(void)
+{
+    printf("usage: holdfast database [options] COMMAND\n\n"
+           "Manages the SQL databases of the cluster. PATTERN is a glob, such as 'shop-*'.\n\n"
+           "  list [PATTERN [FILE]]       list the databases with their sizes and limits in bytes\n"
+           "  create NAME [FILE]          create a database; takes --max-bytes and --from\n"
+           "  alter NAME                  change the limit of a database; takes --max-bytes\n"
+           "  drop NAME                   delete a database with all its tables\n"
+           "  migrate PATTERN PATH...     apply the migrations in these files and directories to each matching\n"
+           "                              database that lacks them\n\n"
+           "FILE is a backup or an archive. With --from, the new database is a copy of SOURCE as it is now, in FILE,\n"
+           "or at a moment of the cluster's archive.\n\n"
+           "Each migration is one transaction, which also records it in the database's table holdfast_migrations.\n"
+           "A failure is reported, and the other databases continue. The command can be run again at any time.\n\n"
+           "      --max-bytes SIZE        limit the size of the database, such as 100mb; 0 removes its own limit\n"
+           "      --from SOURCE           copy this database\n"
+           "      --tmp DIR               directory for unpacking a backup or replaying an archive\n"
+           "      --yes                   drop without asking\n"
+           "      --dry-run               list the migrations that each database lacks, and change nothing\n"
+           "      --record-only           record the migrations as applied, without running them\n"
+           "      --jobs N                migrate this many databases concurrently (%d)\n"
+           "      --quiet                 do not show progress\n"
+           "%s\n"
+           "Options for an archive:\n%s%s%s\n"
+           "Exit status: 0 success; 1 the command or a migration failed; 2 invalid usage; 3 no server reached; 4 the\n"
+           "command or a migration may have been executed.\n",
+           MIGRATE_JOBS_DEFAULT, hf_tool_options_help, hf_moment_options_help, hf_source_options_help,
+           HF_REPLAY_MEMORY_HELP);
+}
+
+static bool needs_stored_state(const struct call *c)
+{
+    const struct hf_moment_options *o = &c->copy.from;
+
+    return hf_moment_is_given(o) || o->history || o->key_file || o->endpoint || o->region || o->ca_file ||
+           c->copy.replay.tmp || c->copy.replay.memory_mb != 0;
+}
+
+/* ---- list ------------------------------------------------------------------------------------------------ */
+
+struct listing {
+    const char *pattern;
+    struct hf_buf rows; /* each as the name, the size and the limit */
+    size_t width;
+};
+
+static void add_row(void *data, const struct hf_tool_sql_database *database)
+{
+    struct listing *l = data;
+
+    hf_buf_put_slice(&l->rows, W(database->name));
+    hf_buf_put_u64(&l->rows, database->bytes);
+    hf_buf_put_u64(&l->rows, database->max_bytes);
+    if (strlen(database->name) > l->width)
+        l->width = strlen(database->name);
+}
+
+/* A name needs no escapes. */
+static void print_listing(const struct listing *l, bool is_json)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&l->rows));
+
+    if (is_json)
+        printf("[");
+    else
+        printf("%-*s  %12s  %12s\n", (int)l->width, "NAME", "BYTES", "MAX-BYTES");
+    while (hf_reader_left(&in) != 0) {
+        struct hf_slice name = hf_read_slice(&in);
+        uint64_t bytes = hf_read_u64(&in), max_bytes = hf_read_u64(&in);
+        struct hf_slice limit = max_bytes != 0 ? NUMBER(max_bytes) : W(is_json ? "null" : "-");
+
+        if (is_json)
+            printf("{\"name\":\"%.*s\",\"bytes\":%" PRIu64 ",\"max-bytes\":%.*s}%s", (int)name.len, name.ptr, bytes,
+                   (int)limit.len, limit.ptr, hf_reader_left(&in) != 0 ? "," : "");
+        else
+            printf("%-*.*s  %12" PRIu64 "  %12.*s\n", (int)l->width, (int)name.len, name.ptr, bytes, (int)limit.len,
+                   limit.ptr);
+    }
+    if (is_json)
+        printf("]\n");
+}
+
+static bool add_stored(void *data, struct hf_slice name, const struct hf_pages_info *info)
+{
+    const struct listing *l = data;
+    char text[HF_TOOL_SQL_DATABASE_SIZE];
+
+    snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
+    if (hf_pages_name_is_valid(name) && hf_glob_match(W(l->pattern), name, false))
+        add_row(data,
+                &(struct hf_tool_sql_database){text, (uint64_t)info->state.n_pages * HF_PAGE_SIZE, info->max_bytes});
+    return true;
+}
+
+static int list_stored(const struct call *c, struct listing *l)
+{
+    struct hf_state_input in = {.from = c->copy.from, .replay = c->copy.replay, .needs_store = true};
+    struct hf_show *show;
+    const char *why = "";
+    int code;
+
+    in.from.archive = c->operands[2];
+    in.from.is_quiet = c->migrate.is_quiet;
+    code = hf_tool_open_state(&in, &show);
+    if (code != HF_TOOL_OK)
+        return code;
+    hf_store_pages_visit(hf_show_store(show), W(""), add_stored, l);
+    if (hf_store_error(hf_show_store(show), &why) != 0)
+        code = hf_tool_fail(HF_TOOL_FAILED, "%s", why);
+    hf_show_close(show);
+    return code;
+}
+
+static int run_list(struct call *c)
+{
+    struct listing l = {.pattern = c->operands[1] ? c->operands[1] : "*", .width = strlen("NAME")};
+    int code;
+
+    if (!c->operands[2] && needs_stored_state(c))
+        return hf_tool_fail(HF_TOOL_USAGE, "these options need a backup or an archive after the pattern");
+    code = c->operands[2] ? list_stored(c, &l) : hf_tool_list_sql_databases(c->tool, l.pattern, add_row, &l);
+    if (code == HF_TOOL_OK)
+        print_listing(&l, c->tool->style == HF_TOOL_JSON);
+    else if (*c->tool->client.why)
+        hf_tool_error("%s", c->tool->client.why);
+    hf_buf_free(&l.rows);
+    return code;
+}
+
+/* ---- changes --------------------------------------------------------------------------------------------- */
+
+static int run_change(struct call *c)
+{
+    struct hf_slice words[7] = {W("SQL.DATABASE"), W(c->operands[0]), W(c->operands[1])};
+    struct hf_slice max_bytes = NUMBER(c->copy.max_bytes);
+    size_t n = 3;
+    int code;
+
+    if (c->copy.source) {
+        words[n++] = W("FROM");
+        words[n++] = W(c->copy.source);
+        hf_tool_allow_long_replies(c->tool, COPY_S);
+    }
+    if (c->max_bytes) {
+        words[n++] = W("MAXBYTES");
+        words[n++] = max_bytes;
+    }
+    code = hf_tool_change_sql_database(c->tool, words, n);
+    if (code == HF_TOOL_OK)
+        printf(c->tool->style == HF_TOOL_JSON ? "\"OK\"\n" : "OK\n");
+    return code;
+}
+
+static int run_create(struct call *c)
+{
+    bool is_stored = c->operands[2] || hf_moment_is_given(&c->copy.from);
+
+    if (is_stored && !c->copy.source)
+        return hf_tool_fail(HF_TOOL_USAGE, "--from must name the database to copy");
+    if (!is_stored && needs_stored_state(c))
+        return hf_tool_fail(HF_TOOL_USAGE, "these options need a backup, an archive or a moment");
+    if (!is_stored)
+        return run_change(c);
+    c->tool->sql_database = c->operands[1];
+    c->copy.from.archive = c->operands[2];
+    c->copy.from.is_quiet = c->migrate.is_quiet;
+    return hf_import_copy(c->tool, &c->copy);
+}
+
+static int run_drop(struct call *c)
+{
+    if (!c->is_confirmed &&
+        !hf_tool_confirm("All tables of the database will be deleted. Type its name:", c->operands[1]))
+        return HF_TOOL_USAGE;
+    return run_change(c);
+}
+
+static int run_migrate(struct call *c)
+{
+    if (c->migrate.jobs == 0)
+        c->migrate.jobs = MIGRATE_JOBS_DEFAULT;
+    return database_migrate(c->tool, &c->migrate, c->operands[1], c->operands + 2);
+}
+
+/* ---- the command line ------------------------------------------------------------------------------------ */
+
+enum { LIMIT = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16 }; /* groups of options */
+
+static const struct command {
+    const char *name, *usage;
+    int n_min, n_max; /* operands */
+    bool has_name;
+    unsigned allowed, required;
+    int (*run)(struct call *c);
+} commands[] = {
+    {"list", "[PATTERN [FILE|ARCHIVE]]", 0, 2, false, STATE, 0, run_list},
+    {"create", "NAME [--max-bytes SIZE] [--from SOURCE [FILE|ARCHIVE] [--at TIME | --index N | --before N]]", 1, 2,
+     true, LIMIT | COPY | STATE, 0, run_create},
+    {"alter", "NAME --max-bytes SIZE", 1, 1, true, LIMIT, LIMIT, run_change},
+    {"drop", "NAME [--yes]", 1, 1, true, CONFIRMATION, 0, run_drop},
+    {"migrate", "PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--jobs N]", 2, INT32_MAX, false, MIGRATION, 0,
+     run_migrate},
+};
+
+static int run(struct call *c)
+{
+    unsigned given = (c->max_bytes ? LIMIT : 0) | (c->copy.source ? COPY : 0) | (needs_stored_state(c) ? STATE : 0) |
+                     (c->is_confirmed ? CONFIRMATION : 0) |
+                     (c->migrate.is_dry || c->migrate.only_records || c->migrate.jobs != 0 ? MIGRATION : 0);
+    int n = 0;
+
+    while (c->operands[0] && c->operands[n + 1])
+        n++;
+    for (const struct command *k = commands; c->operands[0] && k < commands + sizeof commands / sizeof *k; k++) {
+        if (strcmp(c->operands[0], k->name) != 0)
+            continue;
+        if (n < k->n_min || n > k->n_max || (given & ~k->allowed) != 0 || (k->required & ~given) != 0) {
+            fprintf(stderr, "usage: holdfast database %s %s\n", k->name, k->usage);
+            return HF_TOOL_USAGE;
+        }
+        if ((k->has_name && !hf_tool_check_sql_database(c->operands[1])) || !hf_tool_default_server(c->tool))
+            return HF_TOOL_USAGE;
+        return k->run(c);
+    }
+    return hf_tool_fail(HF_TOOL_USAGE, "database takes list, create, alter, drop or migrate (try holdfast database "
+                                       "--help)");
+}
+
+static bool take_size(const struct hf_option *option, char *text)
+{
+    uint64_t *bytes = option->data;
+
+    return (hf_parse_bytes(text, bytes) && *bytes <= INT64_MAX) ||
+           hf_tool_fail(false, "%s must be a size such as 500000 or 100mb, not '%s'", option->name, text);
+}
+
+int hf_tool_database(struct hf_tool *tool, int argc, char **argv)
+{
+    struct call c = {.tool = tool, .operands = hf_calloc((size_t)argc + 3, sizeof *c.operands)};
+    const struct hf_option options[] = {
+        {"--max-bytes", .needs = "a size", .text = &c.max_bytes, .take = take_size, .data = &c.copy.max_bytes},
+        {"--from", .needs = "the name of a SQL database", .text = &c.copy.source, .take = hf_tool_take_sql_database},
+        {"--tmp", .text = &c.copy.replay.tmp},
+        {"--yes", .flag = &c.is_confirmed},
+        {"--dry-run", .flag = &c.migrate.is_dry},
+        {"--record-only", .flag = &c.migrate.only_records},
+        {"--jobs", .number = &c.migrate.jobs, .low = 1, .high = MIGRATE_JOBS_MAX},
+        {"--quiet", .flag = &c.migrate.is_quiet},
+        HF_MOMENT_OPTIONS(&c.copy.from),
+        HF_REPLAY_MEMORY_OPTION(&c.copy.replay),
+        {0},
+    };
+    int code = HF_TOOL_USAGE;
+
+    if (hf_options_parse(tool, options, argc, argv, print_help, c.operands, argc, &code))
+        code = run(&c);
+    hf_free(c.operands);
+    return code;
+}

@@ -1,0 +1,5 @@
+tool_files += files(
+  'database.c',
+  'migrate.c',
+  'migration.c',
+)

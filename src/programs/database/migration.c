@@ -1,0 +1,345 @@
+/* migration.c: see migration.h. */
+#include "database/migration.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "pipeline/ddl.h"
+#include "pipeline/pipeline.h"
+#include "shell/split.h"
+#include "tool/tools.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define FILE_BYTES_MAX (128u << 20)
+#define STATEMENTS_MAX (HF_PIPELINE_STEPS_MAX - 16)
+#define VIOLATIONS     "(SELECT count(*) FROM pragma_foreign_key_check)"
+
+/* ---- statements ------------------------------------------------------------------------------------------ */
+
+struct script {
+    struct hf_buf statements; /* each as its line in a u32 and a slice */
+    uint32_t n;
+    bool disables_foreign_keys;
+};
+
+static bool is_word(struct hf_slice token, const char *word)
+{
+    struct hf_buf plain = {0};
+    bool is_equal;
+
+    if (token.len == 0)
+        return false;
+    hf_ddl_unquote(token, &plain);
+    is_equal = hf_slice_is(hf_buf_slice(&plain), word);
+    hf_buf_free(&plain);
+    return is_equal;
+}
+
+/* Whether the statement sets PRAGMA foreign_keys; if so, *value is its argument. */
+static bool sets_foreign_keys(struct hf_slice sql, struct hf_slice *value)
+{
+    struct hf_slice name, next;
+
+    if (!hf_slice_is(hf_ddl_token(&sql), "pragma"))
+        return false;
+    name = hf_ddl_token(&sql);
+    next = hf_ddl_token(&sql);
+    if (hf_slice_is(next, ".")) {
+        name = hf_ddl_token(&sql);
+        next = hf_ddl_token(&sql);
+    }
+    *value = hf_ddl_token(&sql);
+    return is_word(name, "foreign_keys") && (hf_slice_is(next, "=") || hf_slice_is(next, "("));
+}
+
+/* The whole file becomes one transaction, in which BEGIN would fail and PRAGMA foreign_keys would have no effect.
+ * Returns NULL or an error. */
+static const char *take_statement(struct script *s, const struct hf_split *split, uint32_t line)
+{
+    struct hf_slice sql = hf_buf_slice(&split->sql), rest = sql, value;
+
+    while (sql.len > 0 && sql.ptr[sql.len - 1] <= ' ')
+        sql.len--;
+    if (split->kind == HF_STATEMENT_ROLLBACK)
+        return "a migration cannot contain ROLLBACK";
+    if (split->kind == HF_STATEMENT_COMMIT || hf_slice_is(hf_ddl_token(&rest), "begin"))
+        return NULL;
+    rest = sql;
+    if (hf_slice_is(hf_ddl_token(&rest), "vacuum"))
+        return "a migration is one transaction, so it cannot contain VACUUM; holdfast compact vacuums all databases";
+    if (sets_foreign_keys(sql, &value)) {
+        s->disables_foreign_keys |=
+            !(is_word(value, "on") || is_word(value, "1") || is_word(value, "yes") || is_word(value, "true"));
+        return NULL;
+    }
+    hf_buf_put_u32(&s->statements, line);
+    hf_buf_put_slice(&s->statements, sql);
+    return ++s->n > STATEMENTS_MAX ? "the migration has too many statements; split it" : NULL;
+}
+
+/* In the files of dbmate, goose and sql-migrate, the statements after this comment revert the migration. */
+static bool begins_reversal(const char *line)
+{
+    static const char *const markers[] = {"migrate:down", "+goose down", "+migrate down"};
+
+    if (strncmp(line, "--", 2) != 0)
+        return false;
+    line += 2 + strspn(line + 2, " \t");
+    for (size_t i = 0; i < sizeof markers / sizeof markers[0]; i++)
+        if (strncasecmp(line, markers[i], strlen(markers[i])) == 0)
+            return true;
+    return false;
+}
+
+static bool parse(struct script *s, const char *path, const char *text)
+{
+    struct hf_split split = {0};
+    const char *error = NULL;
+    uint32_t number = 0, first = 0;
+
+    while (*text && !error && (split.closing || !begins_reversal(text))) {
+        size_t n = strcspn(text, "\n");
+        struct hf_slice line = hf_slice(text, n + (text[n] == '\n'));
+
+        text += line.len;
+        number++;
+        while (line.len > 0 && !error) {
+            if (split.sql.len == 0)
+                first = number;
+            if (hf_split_next(&split, &line)) {
+                error = take_statement(s, &split, first);
+                hf_split_reset(&split);
+            }
+        }
+    }
+    if (!error && split.closing)
+        error = split.closing == '/' ? "a comment is not closed" : "a quote is not closed";
+    else if (!error && split.sql.len > 0)
+        error = take_statement(s, &split, first);
+    hf_buf_free(&split.sql);
+    return !error || hf_tool_fail(false, "%s, line %" PRIu32 ": %s", path, first, error);
+}
+
+static void compute_checksum(struct migration *m, const struct script *s)
+{
+    uint64_t sum = s->disables_foreign_keys;
+
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&s->statements)); hf_reader_left(&in) != 0;) {
+        struct hf_slice sql;
+
+        (void)hf_read_u32(&in);
+        sql = hf_read_slice(&in);
+        sum = XXH64(sql.ptr, sql.len, sum);
+    }
+    snprintf(m->checksum, sizeof m->checksum, "%016" PRIx64, sum);
+}
+
+/* ---- the pipeline ---------------------------------------------------------------------------------------- */
+
+/* The step runs only if the one before it has succeeded. Returns its number. */
+static uint32_t put_step(struct migration *m, uint32_t line, struct hf_slice sql, struct hf_slice args)
+{
+    uint32_t number = (uint32_t)(m->lines.len / 4);
+    struct hf_buf condition = {0};
+
+    if (number > 0)
+        hf_condition_put(&condition, HF_IF_OK, number - 1);
+    hf_step_put(&m->pipeline,
+                &(struct hf_step){.omits_rows = true, .condition = hf_buf_slice(&condition), .sql = sql, .args = args});
+    hf_buf_free(&condition);
+    hf_buf_put_u32(&m->lines, line);
+    return number;
+}
+
+/* The parameters of the statement are the first n_args of the name and the checksum. */
+static uint32_t put_own_step(struct migration *m, const char *sql, unsigned n_args)
+{
+    struct hf_buf args = {0};
+    uint32_t number;
+
+    for (unsigned i = 0; i < n_args; i++)
+        hf_sql_arg_put(
+            &args, hf_slice_str(""),
+            &(struct hf_sql_value){.type = HF_SQL_TEXT, .bytes = hf_slice_str(i == 0 ? m->name : m->checksum)});
+    number = put_step(m, 0, hf_slice_str(sql), hf_buf_slice(&args));
+    hf_buf_free(&args);
+    return number;
+}
+
+/* The record is inserted first, so that its primary key stops a second run. Without the enforcement of foreign keys,
+ * the migration must not add violations. Until it ends, applied_at holds their earlier number. */
+static void build_pipeline(struct migration *m, const struct script *s, bool only_records)
+{
+    bool checks = s->disables_foreign_keys && !only_records;
+
+    hf_pipeline_begin(&m->pipeline, HF_PIPELINE_CLOSE, &(struct hf_sql_stream){.foreign_keys_off = checks});
+    put_own_step(m, "BEGIN IMMEDIATE", 0);
+    put_own_step(m,
+                 "CREATE TABLE IF NOT EXISTS " MIGRATIONS_TABLE
+                 "(name TEXT PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL) WITHOUT ROWID",
+                 0);
+    m->record_step = put_own_step(m, "INSERT INTO " MIGRATIONS_TABLE " VALUES (?1, ?2, '')", 2);
+    if (checks)
+        put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = " VIOLATIONS " WHERE name = ?1", 1);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&s->statements)); !only_records && hf_reader_left(&in) != 0;) {
+        uint32_t line = hf_read_u32(&in);
+
+        put_step(m, line, hf_read_slice(&in), hf_slice(NULL, 0));
+    }
+    if (checks)
+        m->check_step = put_own_step(
+            m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE name = ?1 AND " VIOLATIONS " > applied_at + 0",
+            1);
+    put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = strftime('%Y-%m-%dT%H:%M:%fZ') WHERE name = ?1", 1);
+    put_own_step(m, "COMMIT", 0);
+}
+
+/* ---- files ----------------------------------------------------------------------------------------------- */
+
+/* The files of a migration that has a directory of its own. */
+static const char *const inner_names[] = {"migration.sql", "up.sql"};
+#define N_INNER_NAMES (sizeof inner_names / sizeof inner_names[0])
+
+static bool has_suffix(const char *name, const char *suffix)
+{
+    size_t n = strlen(name), k = strlen(suffix);
+
+    return n >= k && strcasecmp(name + n - k, suffix) == 0;
+}
+
+static const char *last_part(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash ? slash + 1 : path;
+}
+
+/* The name must not depend on the way in which the path is written. */
+static char *name_of(const char *path)
+{
+    const char *file = last_part(path);
+
+    for (size_t i = 0; i < N_INNER_NAMES; i++) {
+        char *parent = hf_asprintf("%.*s.", (int)(file - path), path), real[PATH_MAX];
+        bool is_inner = strcmp(file, inner_names[i]) == 0 && realpath(parent, real);
+
+        hf_free(parent);
+        if (is_inner)
+            return hf_strdup(last_part(real));
+    }
+    return hf_asprintf("%.*s", (int)(strlen(file) - (has_suffix(file, ".sql") ? 4 : 0)), file);
+}
+
+static bool check_name(const struct migrations *all, const char *path, const char *name)
+{
+    if (hf_utf8_valid_len(hf_slice_str(name)) != strlen(name))
+        return hf_tool_fail(false, "the name of %s is not valid UTF-8", path);
+    for (size_t i = 0; i < all->n; i++)
+        if (strcmp(all->at[i].name, name) == 0)
+            return hf_tool_fail(false, "two migrations are named %s; rename %s", name, path);
+    return true;
+}
+
+static bool add_file(struct migrations *all, const char *path)
+{
+    struct migration m = {.name = name_of(path)};
+    struct script script = {0};
+    struct hf_buf text = {0};
+    char why[256];
+    bool is_ok = (hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why) == 0 ||
+                  hf_tool_fail(false, "cannot read %s: %s", path, why)) &&
+                 check_name(all, path, m.name) && parse(&script, path, (const char *)text.data);
+
+    if (is_ok) {
+        compute_checksum(&m, &script);
+        build_pipeline(&m, &script, all->only_records);
+        all->at = hf_realloc(all->at, (all->n + 1) * sizeof *all->at);
+        all->at[all->n++] = m;
+    } else {
+        hf_free(m.name);
+    }
+    hf_buf_free(&script.statements);
+    hf_buf_free(&text);
+    return is_ok;
+}
+
+/* Returns the path of the directory's own migration file, or NULL. */
+static char *find_inner_file(const char *directory)
+{
+    for (size_t i = 0; i < N_INNER_NAMES; i++) {
+        char *path = hf_asprintf("%s/%s", directory, inner_names[i]);
+        struct stat st;
+
+        if (stat(path, &st) == 0)
+            return path;
+        hf_free(path);
+    }
+    return NULL;
+}
+
+static bool add_entry(struct migrations *all, const char *directory, const char *name)
+{
+    char *path = hf_asprintf("%s/%s", directory, name), *inner = find_inner_file(path);
+    bool is_ok = true;
+
+    if (inner)
+        is_ok = add_file(all, inner);
+    else if (has_suffix(name, ".sql") && !has_suffix(name, ".down.sql") && strcmp(name, "down.sql") != 0)
+        is_ok = add_file(all, path);
+    hf_free(inner);
+    hf_free(path);
+    return is_ok;
+}
+
+static bool add_directory(struct migrations *all, const char *path)
+{
+    struct dirent **entries;
+    size_t n_before = all->n;
+    char reason[128];
+    int n = scandir(path, &entries, NULL, versionsort);
+    bool is_ok = true;
+
+    if (n < 0)
+        return hf_tool_fail(false, "cannot read %s: %s", path, strerror_r(errno, reason, sizeof reason));
+    for (int i = 0; i < n; i++) {
+        if (is_ok && entries[i]->d_name[0] != '.')
+            is_ok = add_entry(all, path, entries[i]->d_name);
+        free(entries[i]);
+    }
+    free(entries);
+    if (is_ok && all->n == n_before)
+        return hf_tool_fail(false, "%s has no migrations: neither NAME.sql nor NAME/migration.sql", path);
+    return is_ok;
+}
+
+bool migrations_add(struct migrations *all, const char *path)
+{
+    struct stat st;
+
+    if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
+        return add_directory(all, path);
+    /* /dev/fd/63 would be the name of every migration that comes from a pipe. */
+    if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
+        return hf_tool_fail(false, "%s is not a regular file, whose name could identify the migration", path);
+    return add_file(all, path);
+}
+
+void migrations_free(struct migrations *all)
+{
+    for (size_t i = 0; i < all->n; i++) {
+        hf_free(all->at[i].name);
+        hf_buf_free(&all->at[i].pipeline);
+        hf_buf_free(&all->at[i].lines);
+    }
+    hf_free(all->at);
+}

@@ -1,0 +1,29 @@
+/* migration.h: reads migration files, and converts each to a pipeline that applies and records it atomically. */
+#ifndef HF_DATABASE_MIGRATION_H
+#define HF_DATABASE_MIGRATION_H
+
+#include "base/buf.h"
+
+#define MIGRATIONS_TABLE "holdfast_migrations"
+
+struct migration {
+    char *name;
+    char checksum[17];      /* of the statements, so line endings and the comments between statements do not count */
+    struct hf_buf pipeline; /* for SQL.RUN */
+    struct hf_buf lines;    /* for each step, the line of its statement as u32, or 0 */
+    uint32_t record_step;   /* violates a constraint if the database already has the migration */
+    uint32_t check_step;    /* violates one if the migration has broken foreign keys; 0 = there is no such step */
+};
+
+/* Zero it, and set only_records. */
+struct migrations {
+    bool only_records; /* the pipelines omit the statements of the files */
+    struct migration *at;
+    size_t n;
+};
+
+/* Appends a file, or the files of a directory. Prints an error and returns false on failure. */
+bool migrations_add(struct migrations *all, const char *path);
+void migrations_free(struct migrations *all);
+
+#endif

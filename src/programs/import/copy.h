@@ -1,0 +1,18 @@
+/* copy.h: creates a SQL database as a copy of one in a backup or at a moment of an archive. */
+#ifndef HF_IMPORT_COPY_H
+#define HF_IMPORT_COPY_H
+
+#include "replay/moment.h"
+#include "replay/replay.h"
+
+struct hf_import_copy {
+    const char *source;            /* the name of the database there */
+    struct hf_moment_options from; /* from.archive may also be a backup */
+    struct hf_replay_options replay;
+    uint64_t max_bytes; /* 0 = no limit */
+};
+
+/* Creates tool->sql_database, which must not exist. Returns the exit code. */
+int hf_import_copy(struct hf_tool *tool, const struct hf_import_copy *copy);
+
+#endif

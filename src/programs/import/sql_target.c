@@ -1,0 +1,96 @@
+/* sql_target.c: imports a whole SQL database from a state, and creates it in the cluster if it is absent there. See
+ * internal.h. */
+#include "import/internal.h"
+
+#include "tool/sql_database.h"
+
+#include <inttypes.h>
+
+const char *import_source_database(const struct import *im)
+{
+    const char *name = im->plan->copy ? im->plan->copy->source : im->tool->sql_database;
+
+    return name ? name : HF_PAGES_DEFAULT;
+}
+
+bool import_find_database(struct import *im, struct hf_store *store, struct hf_pages_info *out)
+{
+    const char *name = import_source_database(im);
+
+    return hf_store_pages_info(store, W(name), out) ||
+           hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "the source has no SQL database '%s'; nothing was imported",
+                             name);
+}
+
+/* Any other error is left to the commands of the import, which need other permissions. */
+static bool exists(struct import *im)
+{
+    redisReply *reply = import_call_sql(im, WORDS(W("SQL.QUERY"), W("SELECT 1")));
+    bool is_absent = hf_tool_is_error(reply, "NODATABASE");
+
+    freeReplyObject(reply);
+    return !is_absent;
+}
+
+bool import_check_copy(struct import *im)
+{
+    redisReply *reply = import_call(im, WORDS(W("SQL.DATABASE"), W("LIST"), W("MATCH"), W(im->tool->sql_database)));
+
+    if (hf_tool_count(hf_tool_at(reply, 1)) != 0)
+        hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "the SQL database '%s' exists", im->tool->sql_database);
+    freeReplyObject(reply);
+    return im->exit == HF_TOOL_OK;
+}
+
+static int change(struct import *im, const char *subcommand, uint64_t max_bytes)
+{
+    const struct hf_slice words[] = {W("SQL.DATABASE"), W(subcommand), W(im->tool->sql_database), W("MAXBYTES"),
+                                     NUMBER(max_bytes)};
+
+    return hf_tool_change_sql_database(im->tool, words, max_bytes != 0 ? 5 : 3);
+}
+
+/* The limit of the source may have been lowered below its size. It is therefore set after the import. */
+static int create_and_import(struct import *im, struct hf_pages_snapshot *snapshot)
+{
+    const struct hf_import_copy *copy = im->plan->copy;
+    uint64_t bytes = (uint64_t)snapshot->state.n_pages * HF_PAGE_SIZE;
+    uint64_t max_bytes = copy ? copy->max_bytes : snapshot->max_bytes;
+    int code;
+
+    if (copy && max_bytes != 0 && bytes > max_bytes)
+        return hf_tool_fail(HF_TOOL_FAILED, "the source has %" PRIu64 " bytes, which is more than --max-bytes", bytes);
+    code = change(im, "CREATE", bytes > max_bytes ? 0 : max_bytes);
+    if (code != HF_TOOL_OK)
+        return code;
+    code = import_snapshot(im, snapshot);
+    if (code == HF_TOOL_OK && max_bytes != 0 && bytes > max_bytes)
+        return change(im, "ALTER", max_bytes);
+    if (code != HF_TOOL_OK)
+        hf_tool_error("the database %s was created, and remains%s", im->tool->sql_database,
+                      copy ? "; drop it before you run the command again" : "");
+    return code;
+}
+
+int import_tables(struct import *im, struct hf_store *store)
+{
+    struct hf_pages *pages = hf_store_pages(store);
+    uint64_t n_others = im->tool->sql_database ? 0 : hf_pages_totals(pages).n_named;
+    struct hf_pages_snapshot *snapshot = NULL;
+    struct hf_pages_info info;
+    int code;
+
+    if (n_others != 0)
+        hf_tool_error("the source also has %" PRIu64 " named SQL databases (--sql-database)", n_others);
+    if (!import_find_database(im, store, &info))
+        return im->exit;
+    code = hf_pages_open(pages, W(import_source_database(im)), true, &snapshot);
+    if (code != 0)
+        return hf_tool_fail(HF_TOOL_FAILED, "cannot read the source: %s", hf_pages_strerror(code));
+    if (im->plan->is_dry || !hf_tool_is_named_database(im->tool->sql_database) || (!im->plan->copy && exists(im)))
+        code = im->exit == HF_TOOL_OK ? import_snapshot(im, snapshot) : im->exit;
+    else
+        code = create_and_import(im, snapshot);
+    hf_pages_release(snapshot);
+    return code;
+}
