@@ -66,6 +66,7 @@ void hf_tables_on_role(void *data, uint64_t led_term)
 {
     struct hf_tables *t = data;
 
+    hf_versions_exchange(t->versions);
     hf_sql_writers_on_role(t->writers, led_term);
 }
 

@@ -3,6 +3,7 @@
  * versions. Messages may be lost, so questions are repeated. */
 #include "tables/versions.h"
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/sqlite_version.h"
@@ -21,6 +22,10 @@
 #define VERDICT_WAIT_MS 10000u
 #define TRANSFER_MS     3000u
 #define VOTERS_KEPT_MS  100u
+/* A link can come up before its member accepts messages, so the exchange of versions is repeated for a minute. */
+#define EXCHANGE_FIRST_MS 20u
+#define EXCHANGE_MAX_MS   1000u
+#define EXCHANGES_MAX     64u
 
 enum { QUESTION, ANSWER };
 
@@ -51,6 +56,8 @@ struct hf_versions {
     struct member members[MEMBERS_MAX];
     struct hf_dialect_members voters;
     uint64_t voters_expire_ms;
+    struct hf_timer exchange;
+    unsigned n_exchanges;
     struct check check;
     struct parse parse;
     bool is_stopped, is_transferring;
@@ -121,12 +128,38 @@ static void start_parse(struct hf_versions *v, uint64_t member, uint64_t id, str
 
 /* ---- messages ------------------------------------------------------------------------------------ */
 
+static void exchange(struct hf_timer *timer)
+{
+    struct hf_versions *v = timer->data;
+    struct hf_consensus_status status;
+    bool is_complete;
+
+    hf_consensus_status(v->consensus, &status);
+    is_complete = status.n_members != 0;
+    for (const struct hf_consensus_member *s = status.members; s < status.members + status.n_members; s++) {
+        if (s->id == status.node_id || (s->level != 0 && s->level < HF_LEVEL_SQL) || find(v, s->id)->is_current)
+            continue;
+        is_complete = false;
+        send_message(v, s->id, QUESTION, 0, hf_slice(NULL, 0));
+    }
+    if (!is_complete && v->n_exchanges < EXCHANGES_MAX)
+        v->env->timer_start(v->env, timer, hf_backoff_ms(EXCHANGE_FIRST_MS, EXCHANGE_MAX_MS, v->n_exchanges++));
+}
+
+void hf_versions_exchange(struct hf_versions *v)
+{
+    v->n_exchanges = 0;
+    if (!v->is_stopped)
+        v->env->timer_start(v->env, &v->exchange, 0);
+}
+
 void hf_versions_on_link_up(struct hf_versions *v, uint64_t member)
 {
     if (v->is_stopped)
         return;
     find(v, member)->is_current = false;
     send_message(v, member, QUESTION, 0, hf_slice(NULL, 0));
+    hf_versions_exchange(v);
 }
 
 static void on_verdict(struct check *c, const struct member *m, struct hf_slice error)
@@ -186,8 +219,6 @@ struct hf_dialect_members hf_versions_of_voters(struct hf_versions *v, uint32_t 
             if (s->id == status.node_id || strcmp(s->role, "voter") != 0)
                 continue;
             hf_dialect_add_member(&v->voters, s->id, hf_versions_of(v, s->id));
-            if (s->is_connected && !find(v, s->id)->is_current)
-                send_message(v, s->id, QUESTION, 0, hf_slice(NULL, 0));
         }
     }
     v->voters.lack_functions = level < HF_LEVEL_DIALECT;
@@ -322,6 +353,7 @@ struct hf_versions *hf_versions_open(struct hf_env *env, struct hf_consensus *co
 
     v->env = env;
     v->consensus = consensus;
+    v->exchange = (struct hf_timer){.data = v, .cb = exchange};
     v->worker.name = "hf-schema";
     return v;
 }
@@ -329,6 +361,7 @@ struct hf_versions *hf_versions_open(struct hf_env *env, struct hf_consensus *co
 void hf_versions_stop(struct hf_versions *v)
 {
     v->is_stopped = true;
+    v->env->timer_stop(v->env, &v->exchange);
     hf_worker_close(&v->worker);
 }
 

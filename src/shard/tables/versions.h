@@ -14,6 +14,8 @@ struct hf_versions *hf_versions_open(struct hf_env *env, struct hf_consensus *co
 void hf_versions_stop(struct hf_versions *v);
 void hf_versions_close(struct hf_versions *v);
 
+/* Asks the members whose version is not known. */
+void hf_versions_exchange(struct hf_versions *v);
 /* The member may have restarted with another version. */
 void hf_versions_on_link_up(struct hf_versions *v, uint64_t member);
 void hf_versions_on_message(struct hf_versions *v, uint64_t member, struct hf_slice payload);
