@@ -26,6 +26,7 @@ fuzz_targets = {
     'sources': [fuzz_harness, files('../unit/command/fake_hold.c', '../unit/command/fake_pages.c', '../unit/command/fake_size.c', '../unit/command/fake_store.c', '../unit/command/fake_subscribers.c', '../../src/storage/store/users.c')]},
   'compare': {'deps': [integrity_dep, sim_world_dep]},
   'config': {'deps': [config_dep, datadir_dep, sim_world_dep]},
+  'dialect': {'deps': [dialect_dep]},
   'entry': {'deps': [entry_dep]},
   'frame': {'deps': [peer_dep]},
   'heal': {'deps': [integrity_dep, local_dep]},

@@ -1,0 +1,304 @@
+#!/usr/bin/env python3
+"""The functions that Holdfast adds to an older SQLite, the errors for other newer features, and schemas in a cluster
+whose members have different versions.
+
+NEWER_SQLITE is the path of a current libsqlite3.so.0, which is the reference. HOLDFAST_SEEDS multiplies the number of
+random expressions."""
+import calendar
+import ctypes
+import json
+import os
+import random
+from contextlib import closing
+
+from harness import HOLDFASTD, Cluster, ReplyError, Skip, at, run_tests, shared, tool, wait_for
+from releases import old_server
+from replies import error_of, pipeline, rows
+
+
+def newer_library():
+    if not os.environ.get("NEWER_SQLITE"):
+        raise Skip("NEWER_SQLITE is not set")
+    return os.environ["NEWER_SQLITE"]
+
+
+def newer_environment():
+    return {"LD_LIBRARY_PATH": os.path.dirname(newer_library())}
+
+
+class Reference:
+    """A connection of the newer library."""
+    ROW = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_int, ctypes.POINTER(ctypes.c_char_p),
+                           ctypes.c_void_p)
+
+    def __init__(self, path=":memory:"):
+        self.library, self.db = ctypes.CDLL(newer_library()), ctypes.c_void_p()
+        assert self.library.sqlite3_open(path.encode(), ctypes.byref(self.db)) == 0
+
+    def run(self, sql):
+        """Returns the first column of each row, or None after an error."""
+        values = []
+        on_row = self.ROW(lambda _data, _n, row, _names: values.append(row[0]) or 0)
+        return values if self.library.sqlite3_exec(self.db, sql.encode(), on_row, None, None) == 0 else None
+
+    def close(self):
+        self.library.sqlite3_close(self.db)
+
+
+def value(conn, expression, *args):
+    return rows(conn, "SELECT " + expression, *args)[0][0]
+
+
+def release(node):
+    return int(value(node, "sqlite_version()").split(b".")[1])
+
+
+def lead(c, node):
+    if c.leader() is not node:
+        c.leader().call("HF.TRANSFER", node.number)
+    wait_for("the new leader", lambda: c.leader() is node)
+
+
+# ---- results ---------------------------------------------------------------------------------------------------------
+
+def some_time(r):
+    year, month = r.choice([r.randint(1600, 9000), r.randint(1998, 2030)]), r.randint(1, 12)
+    last = calendar.monthrange(year, month)[1]
+    date = f"{year:04}-{month:02}-{r.choice([1, last, last - 1, r.randint(1, last)]):02}"
+    time = f"{r.choice([0, 12, 23, r.randint(0, 23)]):02}:{r.randint(0, 59):02}"
+    return r.choice([f"'{date}'", f"'{date} {time}'", f"'{date}T{time}:59.{r.randint(0, 999):03}Z'", f"'{time}:07.5'",
+                     f"'{date} {time}:01.001-07:30'", f"{r.randint(2400000, 2500000)}.25"] * 5 + ["NULL", "'never'"])
+
+
+def newer_modifier(r):
+    shift = f"{r.choice('+-')}{r.randint(0, 30):0{r.choice([4, 4, 5])}}-{r.randint(0, 12):02}-{r.randint(0, 31):02}"
+    return r.choice(["subsec", "SubSecond", "floor", "floor", "Ceiling", "end of day", "end of month", "END OF YEAR",
+                     f"weekday -{r.randint(0, 7)}", shift, shift + " 10:20", shift + " 23:59:58.765"] * 8 +
+                    ["end of week", "weekday -", "weekday -1.5", shift + " ", shift + "T10:20", shift + " 25:00"])
+
+
+def older_modifier(r):
+    unit = r.choice(["month", "months", "years", "days", "hours", "seconds"])
+    return r.choice([f"{r.randint(-30, 30):+} {unit}"] * 30 + [f"{r.randint(0, 9)}.5 {unit}", "start of month",
+                    "start of day", f"weekday {r.randint(0, 6)}", "-01:30"] * 3 + ["unixepoch", "auto", "soon"])
+
+
+def date_call(r):
+    modifiers = [newer_modifier(r)] + [r.choice([newer_modifier, older_modifier])(r) for _ in range(r.randint(0, 3))]
+    r.shuffle(modifiers)
+    start = r.choice([some_time(r)] * 8 + [f"{r.randint(0, 1 << 32)}.125, '{r.choice(['unixepoch', 'auto'])}'",
+                                           f"'2023-02-{r.randint(29, 31)}', '{r.choice(['floor', '+1 year'])}'"])
+    arguments = start + "".join(f", '{m}'" for m in modifiers) + ", '+0 days'"  # SQLite prints February 30 otherwise
+    text = " ".join(r.sample(["%" + c for c in "deFfGgHIjklMmpPRSsTUuVWwY%"] + ["T", "é"], 5))
+    return r.choice([f"{name}({arguments})" for name in ("date", "time", "datetime", "julianday", "unixepoch")] +
+                    [f"strftime('{text}', {arguments})", f"strftime('%G %V %U {text}', {some_time(r)})",
+                     f"timediff({some_time(r)}, {some_time(r)})"] * 2)
+
+
+def text_call(r):
+    def text(*parts):
+        return "'" + "".join(r.choice(parts) for _ in range(r.randint(0, 5))) + "'"
+
+    def anything():
+        return r.choice(["NULL", "0", "-17", "1.5", "x''", "x'c3a900ff'", "'1x'", "char(97, 0, 10)", "char(9, 92, 39)",
+                         text("a", "é", "''", "\\", "\n", "\x1f", "\x7f", " ")])
+
+    def several(least):
+        return ", ".join(anything() for _ in range(r.randint(least, 6)))
+
+    digits = text("0a", "Ff", "41", "7c", "9", " ", "-", "é", "g")
+    escapes = text("a", "é", "\\\\", "\\000a", "\\u00E9", "\\u20ac", "\\+01F600", "\\U0010ffff", "\\ud83d",
+                   "\\UFFFFFFFF", "\\u0000", r.choice(["b", "c", "\\", "\\u12", "\\n"]))
+    table = " UNION ALL ".join(f"SELECT {r.choice(['NULL', '7', repr('é')])} x" for _ in range(4))
+    return r.choice([f"concat({several(0)})", f"concat_ws({several(0)})", f"octet_length({anything()})",
+                     f"unhex({digits})", f"unhex({digits}, {r.choice([text(' ', '-', 'é', '9'), 'NULL'])})",
+                     f"unistr({escapes})", f"unistr_quote({anything()})", f"if({several(1)})", f"iif({several(1)})",
+                     f"json_array(if({anything()}, json('[1]')))", f"(SELECT string_agg(x, '+') FROM ({table}))",
+                     f"(SELECT group_concat(s) FROM (SELECT string_agg(x, '--') OVER (ROWS 1 PRECEDING) s "
+                     f"FROM ({table})))"])
+
+
+def test_functions_have_the_results_of_a_current_sqlite():
+    with closing(Reference()) as reference, shared(1) as c, closing(c.leader().conn()) as conn:
+        for seed in range(30 * int(os.environ.get("HOLDFAST_SEEDS", 1))):
+            r = random.Random(seed)
+            calls = [date_call(r) for _ in range(70)] + [text_call(r) for _ in range(30)]
+            queries = [f"SELECT typeof(v) || ' ' || iif(typeof(v) = 'real', printf('%d', round(v * 1000)), hex(v)) "
+                       f"FROM (SELECT {call} AS v)" for call in calls]
+            for call, query, reply in zip(calls, queries, pipeline(conn, *[("SQL.QUERY", q) for q in queries])):
+                result = None if isinstance(reply, ReplyError) else reply[3][0]
+                assert result == reference.run(query), (seed, call, reply, reference.run(query))
+
+
+def test_regexp_is_that_of_libsql_and_is_bounded():
+    with shared(1) as c:
+        node = c.leader()
+        for text, pattern, expected in [
+                ("abc", "^a.c$", 1), ("abc", "B", 0), ("ÄB", "(?i)^äb$", 1), ("é1", r"^\w\d$", 1),
+                ("abab", r"^(ab)\1$", 1), ("ab", "a(?!b)", 0), ("", "", 1), (b"\xff", ".", 0)]:
+            assert value(node, "? REGEXP ?", text, pattern) == expected, pattern
+        assert rows(node, "SELECT NULL REGEXP 'a', 12 REGEXP 2, 'a' NOT REGEXP 'b'") == [[0, 1, 1]]
+        assert rows(node, "SELECT 'b' REGEXP column1 FROM (VALUES ('a'), ('b'))") == [[0], [1]]
+        assert "missing closing parenthesis" in error_of(node, "SQL.QUERY", "SELECT 'a' REGEXP '('")
+        assert "is NULL" in error_of(node, "SQL.QUERY", "SELECT 'a' REGEXP NULL")
+        assert value(node, "printf('%.*c', 3000000, 'a') || 'xy' REGEXP '[xz]y$'") == 1
+        quadratic = "SELECT printf('%.*c', ?, 'a') REGEXP 'a*[bc]'"
+        assert "too complex" in error_of(node, "SQL.QUERY", quadratic, 100_000)
+        node.call("CONFIG", "SET", "sql-statement-timeout", 100)
+        assert "sql-statement-timeout" in error_of(node, "SQL.QUERY", quadratic, 50_000_000)
+        node.call("CONFIG", "SET", "sql-statement-timeout", 30000)
+
+
+# Uses the supplied functions in each part of a schema.
+SCHEMA = """
+CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT CHECK (name REGEXP '^[a-z]+$' AND octet_length(name) < 9),
+               at DEFAULT (CAST(unixepoch('subsecond') * 1000 AS INTEGER)) NOT NULL, day DEFAULT '2024-01-31',
+               label AS (concat(name, unistr('\\u0021'))) STORED, due AS (date(day, '+1 month', 'floor')));
+CREATE INDEX by_week ON t(strftime('%G-%V', day), concat_ws('-', name, id)) WHERE if(id > 0, 1);
+CREATE TABLE log(line);
+CREATE TRIGGER logs AFTER INSERT ON t BEGIN INSERT INTO log VALUES (timediff(new.due, new.day)); END;
+CREATE VIEW labels AS SELECT string_agg(label, ' ') AS text FROM t;
+"""
+
+
+def sql(node, text, *options):
+    code, out, err = tool("sql", *at(node), *options, text)
+    assert code == 0, err
+    return out
+
+
+def test_errors_name_the_required_version():
+    with shared(1) as c:
+        node = c.leader()
+        sql(node, "CREATE TABLE t(x, y DEFAULT (json_pretty('1'))); CREATE VIEW v AS SELECT jsonb_array(); "
+                  "CREATE VIRTUAL TABLE f USING fts5(x)")
+        for statement, required in [
+                ("SELECT JSONB('[1]')", 45), ("SELECT * FROM v", 45), ("INSERT INTO t(x) VALUES (1)", 46),
+                ("SELECT json_valid('1', 2)", 45), ("SELECT * FROM jsonb_each('[]')", 51), ("SELECT 1_000", 46),
+                ("SELECT group_concat(x, ',' ORDER BY x) FROM t", 44), ("ALTER TABLE t DROP CONSTRAINT c", 53),
+                ("CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; SELECT RAISE(ABORT, 'a' || old.x); END", 47),
+                ("CREATE VIRTUAL TABLE g USING fts5(x, content='', contentless_delete=1)", 43),
+                ("CREATE VIRTUAL TABLE h USING fts5(x, tokenize='trigram remove_diacritics 1')", 45),
+                ("INSERT INTO f(f, rank) VALUES ('secure-delete', 1)", 42), ("REINDEX EXPRESSIONS", 53)]:
+            if release(node) < required:
+                assert f"requires SQLite 3.{required} or later" in error_of(node, "SQL.EXEC", statement), statement
+        for statement in ("SELECT nothing_like_it(1)", "SELECT * FROM median", "SELECT jsonb(1) FROM",
+                          "SELECT (SELECT x FROM t ORDER BY x), sum(x) OVER (ORDER BY x), '1_0' FROM"):
+            assert "requires" not in error_of(node, "SQL.EXEC", statement), statement
+        sql(node, "DROP TABLE t; DROP VIEW v; DROP TABLE f")
+
+
+# ---- different versions ----------------------------------------------------------------------------------------------
+
+# Each requires a newer library than that of Debian 12 or 13.
+NEWER_SCHEMAS = [
+    ("CREATE TABLE a(x, y AS (jsonb(x)))", 45), ("CREATE TABLE a(x CHECK (json_valid(x, 6)))", 45),
+    ("CREATE TABLE a(x DEFAULT (\"Json_Pretty\" /* */ ('1')))", 46), ("CREATE INDEX a ON t(jsonb(name))", 45),
+    ("CREATE TABLE a(x CHECK (geopoly_area(x) > 0))", 54), ("CREATE VIEW a AS SELECT median(id) FROM t", 51),
+    ("CREATE TRIGGER a AFTER INSERT ON t BEGIN SELECT 1; SELECT * FROM jsonb_each('1'); END", 51),
+    ("CREATE VIRTUAL TABLE a USING fts5(x, content='', contentless_delete=1)", 43),
+    ("CREATE VIRTUAL TABLE a USING fts5(x, locale = 1)", 47),
+    ("CREATE VIRTUAL TABLE a USING fts5(x, tokenize = \"trigram remove_diacritics 1\")", 45),
+    ("ALTER TABLE log ADD COLUMN y AS (jsonb(line))", 45), ("INSERT INTO f(f, rank) VALUES ('secure-delete', 1)", 42)]
+FULL_TEXT = "CREATE VIRTUAL TABLE f USING fts5(x, tokenize='porter ascii', prefix=2);"
+
+
+def import_file(c, node, schema, env=None):
+    path = os.path.join(c.dir, "source.db")
+    with closing(Reference(path)) as source:
+        assert source.run(schema) is not None, schema
+    code, _, err = tool("import", path, "--existing", "replace", *at(node), env=env)
+    os.unlink(path)
+    return err if code != 0 else ""
+
+
+def versions_in_status(node):
+    lines = tool("status", *at(node))[1].split("\n\n")[0].split("\n")
+    versions = [member["sqlite_version"] for member in json.loads(tool("status", "--json", *at(node))[1])["nodes"]]
+    assert [line.split()[-1] for line in lines] == ["SQLITE"] + versions, lines
+    return versions
+
+
+def test_tables_stay_writable_under_the_oldest_voter():
+    c = Cluster(3)
+    old, new, other = c.nodes
+    new.env = other.env = newer_environment()
+    with c:
+        lead(c, new)
+        versions = [value(node, "sqlite_version()").decode() for node in c.nodes]
+        assert versions_in_status(new) == versions
+        refused = [(statement, required) for statement, required in NEWER_SCHEMAS if required > release(old)]
+        sql(new, SCHEMA + FULL_TEXT)
+        for statement, required in refused:
+            message = f"requires SQLite 3.{required} or later, and member 1 has {versions[0]}"
+            assert message in error_of(old, "SQL.EXEC", statement), statement
+        for statement, required in refused[-5:] + [("CREATE VIEW a AS SELECT RAISE(FAIL, 1 + 1)", 47)]:
+            schema = "CREATE TABLE t(id, name); CREATE TABLE log(line);" + FULL_TEXT + statement
+            error = import_file(c, other, schema, newer_environment())
+            assert f"requires SQLite 3.{required} or later" in error, (statement, error)
+        if release(old) < 42:
+            assert "3.42" in error_of(new, "SQL.EXEC", "INSERT INTO f(f, rank) VALUES (?, ?)", "secure-delete", 1)
+
+        # Names and texts that resemble newer features, and statements that do not store their expressions.
+        sql(new, "CREATE TABLE median(jsonb JSONB, locale CHAR(9) DEFAULT 'jsonb(1)', rank REFERENCES median(rank));"
+                 "CREATE UNIQUE INDEX m ON median(rank); CREATE TABLE copy AS SELECT jsonb('1') AS x;"
+                 "INSERT INTO median(locale) VALUES ('secure-delete'); UPDATE copy SET x = json_pretty(x);"
+                 "CREATE TRIGGER c AFTER DELETE ON copy BEGIN INSERT INTO median(rank) VALUES (1); END")
+        for node in new, old:
+            lead(c, node)
+            sql(node, "INSERT INTO t(name) VALUES ('ada'); INSERT INTO f VALUES ('text')")
+        for node in c.nodes:
+            assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
+        assert "member 1 has" in error_of(new, "SQL.EXEC", "CREATE TABLE a(x DEFAULT (jsonb_array_insert('[]')))")
+
+        # A member that is down keeps its version. For a leader that never learned it, it counts as the oldest.
+        lead(c, new)
+        old.kill()
+        assert versions_in_status(new) == versions
+        for node in new, other:
+            node.kill()
+            node.start()
+        assert "member 1 has not reported its version" in error_of(c.leader(), "SQL.EXEC", refused[0][0])
+
+        # What was created while all voters were current does not block other changes after one was downgraded.
+        old.start(env=newer_environment()).wait_ready()
+        lead(c, new)
+        wait_for("the version", lambda: "sqlite_version" in new.info("members")["member1"])
+        modern = "CREATE TABLE IF NOT EXISTS modern(x, y AS (json_array_insert(x, '$[0]', 1)))"
+        sql(new, modern + "; CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT RAISE(ABORT, 'row ' || old.id); END")
+        old.kill()
+        old.env = {}
+        old.start().wait_ready()
+        lead(c, new)
+        wait_for("the version", lambda: versions[0] in new.info("members")["member1"])
+        sql(new, modern + "; CREATE TABLE plain(x); ALTER TABLE modern ADD COLUMN z; DROP TRIGGER g")
+        assert "member 1 has" in error_of(new, "SQL.EXEC", modern.replace("modern", "second"))
+
+
+def test_release_0_3_0_lacks_the_supplied_functions():
+    c = Cluster(2, binary=old_server(5))
+    new, old = c.nodes
+    new.binary = HOLDFASTD
+    with c:
+        lead(c, new)
+        version = value(old, "sqlite_version()").decode()
+        assert versions_in_status(new) == [version, version]
+        assert value(new, "concat('a', 1)") == b"a1"
+        for column, native in [("CHECK (x REGEXP 'a')", 99), ("AS (date(y, 'end of day'))", 54), ("AS (iif(y, 1))", 48),
+                               ("DEFAULT (unixepoch('subsec'))", 42), ("AS (strftime('%V', y))", 46),
+                               ("AS (date(y, '+0001-02-03'))", 43), ("AS (concat(y))", 44)]:
+            if release(old) < native:
+                assert "needs feature level 6" in error_of(new, "SQL.EXEC", f"CREATE TABLE a(y, x {column})"), column
+        error = import_file(c, new, "CREATE TABLE a(x, y AS (unistr(x)))")
+        assert 'in the table "a", unistr() in a schema needs feature level 6' in error, error
+        sql(new, "CREATE TABLE b(regexp TEXT DEFAULT 'floor', at DEFAULT (strftime('%s%%e', 'now', '+1 day')), "
+                 "y AS (iif(regexp, 1, 2)))")
+        assert old.stop() == 0
+        old.binary = HOLDFASTD
+        old.start()
+        c.settle(c.nodes)
+        sql(old, SCHEMA)
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])
