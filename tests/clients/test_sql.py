@@ -209,6 +209,36 @@ def test_the_rust_core_through_each_kind_of_failure():
         db.assert_aborted_until_rollback()
 
 
+def test_drizzle_kit_changes_columns_with_alter_column():
+    folder = os.path.join(FOLDER, "push")
+    columns = "SELECT group_concat(type || \"notnull\" || ifnull(dflt_value, ''), ' ') FROM pragma_table_info('users')"
+    for commands in ["push"], ["generate", "migrate"]:
+        with Cluster(1).with_sql() as c:
+            node = c.node(1)
+            env = {**OFFLINE, "DATABASE_URL": f"http://127.0.0.1:{node.sql_port}",
+                   "OUT": os.path.relpath(os.path.join(c.dir, "migrations"), folder)}
+
+            def migrate(**variables):
+                for command in commands:
+                    done = subprocess.run(["node", "../node_modules/drizzle-kit/bin.cjs", command,
+                                           "--config=turso.config.js"], text=True, cwd=folder, env={**env, **variables},
+                                          stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE * 4,
+                                          check=False)
+                    assert done.returncode == 0, done
+                return [node.call("SQL.QUERY", query)[3] for query in (
+                    columns, "SELECT on_delete FROM pragma_foreign_key_list('posts')",
+                    "SELECT name, role, age FROM users JOIN posts ON author = users.id", "PRAGMA integrity_check")]
+
+            before = migrate()
+            node.call("SQL.EXEC", "INSERT INTO users VALUES (1, 'ada', NULL, 36)")
+            node.call("SQL.EXEC", "INSERT INTO posts VALUES (1, 1)")
+            found = migrate(CHANGED="1")
+            assert found == [[[b"INTEGER1 TEXT1'x' TEXT0'a;b' INTEGER0"]], [[b"CASCADE"]], [[b"ada", None, 36]],
+                             [[b"ok"]]], found
+            found = migrate()
+            assert found == [before[0], [], [[b"ada", None, b"36"]], [[b"ok"]]], found
+
+
 def test_the_example_of_the_manual():
     with open(os.path.join(HERE, "..", "..", "docs", "use", "sql.md"), encoding="utf-8") as f:
         page = f.read()
@@ -226,4 +256,5 @@ def test_the_example_of_the_manual():
 if __name__ == "__main__":
     run_tests([test_the_stock_clients_through_a_killed_leader,
                test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it,
+               test_drizzle_kit_changes_columns_with_alter_column,
                test_the_rust_core_through_each_kind_of_failure, test_the_example_of_the_manual])

@@ -403,6 +403,33 @@ START_TEST(test_sql_pages_of_a_dead_leader_never_become_visible)
 }
 END_TEST
 
+/* A part of the reused free pages is written, and the transaction is lost. */
+START_TEST(test_sql_free_pages_of_a_dead_leader_stay_free)
+{
+    struct node *l;
+    struct sim *s = sql_story(4216, &l);
+    struct story_answer a;
+    uint64_t n_ahead;
+
+    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('a', zeroblob(4500000))"), "OK");
+    ck_assert_str_eq(sql_ask(s, 0, "DELETE FROM t"), "OK");
+    n_ahead = counter(l, "sql_pages_ahead_total");
+    story_connect(s, 0, story_other(s, l, NULL));
+    sql_send(s, 0, "INSERT INTO t VALUES ('b', printf('%.4400000c', 'b'))", &a);
+    while (counter(l, "sql_pages_ahead_total") < n_ahead + 3 * UINT64_C(256))
+        ck_assert(story_step(s));
+    story_crash(s, l);
+    expect(s, &a, "UNKNOWN");
+    sql_send(s, 0, "INSERT INTO t VALUES ('c', printf('%.4400000c', 'c'))", &a);
+    expect(s, &a, "OK");
+    ck_assert_str_eq(sql_ask(s, 0, "SELECT length(v), length(ltrim(v, 'c')) FROM t"), "4400000 0");
+    ck_assert_str_eq(sql_ask(s, 0, "PRAGMA integrity_check"), "ok");
+    ck_assert_str_eq(sql_ask(s, 0, "SELECT page_count < 1200 FROM pragma_page_count"), "1");
+    sql_expect_keys(s, "c");
+    story_end(s);
+}
+END_TEST
+
 TCase *sql_cases(void)
 {
     TCase *tc = tcase_create("sql");
@@ -422,5 +449,6 @@ TCase *sql_cases(void)
     tcase_add_test(tc, test_sql_a_lost_transaction_refuses_statements_until_rollback);
     tcase_add_test(tc, test_sql_a_transaction_belongs_to_its_connection);
     tcase_add_test(tc, test_sql_pages_of_a_dead_leader_never_become_visible);
+    tcase_add_test(tc, test_sql_free_pages_of_a_dead_leader_stay_free);
     return tc;
 }
