@@ -1,7 +1,9 @@
-/* test_pages.c: the SQL pages against a model, snapshots, pages sent ahead, garbage, memory, damage and threads. */
+/* test_pages.c: the SQL pages against a model, snapshots, pages sent ahead, garbage, named databases, memory,
+ * damage and threads. */
 #include "fixture.h"
 
 #include "base/mem.h"
+#include "disk/rewrite_copy.h"
 #include "inspect/show.h"
 #include "sim/disk.h"
 #include "sim/vfs.h"
@@ -273,6 +275,223 @@ START_TEST(test_random_changes_match_the_model)
 }
 END_TEST
 
+/* ---- the model of several databases --------------------------------------------------------------- */
+
+#define TENANTS 5u
+
+static const char *const tenant_names[TENANTS] = {"Acme", "acme", "acme.2", HF_PAGES_DEFAULT, "zeta"};
+
+struct tenant {
+    bool exists;
+    struct world world;
+    uint64_t max_bytes, copy_id; /* copy_id: it is an incomplete copy */
+    unsigned source;
+    uint32_t n_copied;
+};
+struct tenants {
+    struct tenant at[TENANTS];
+};
+static unsigned n_long_copies;
+
+static struct hf_slice name_of(unsigned i)
+{
+    return hf_slice_str(tenant_names[i]);
+}
+
+static bool exists(const struct tenants *all, unsigned i)
+{
+    return all->at[i].exists || hf_pages_is_default(name_of(i));
+}
+
+static struct hf_pages_snapshot *open_named(struct hf_store *s, const char *name)
+{
+    struct hf_pages_snapshot *snapshot;
+
+    ck_assert_int_eq(hf_pages_open(hf_store_pages(s), hf_slice_str(name), true, &snapshot), 0);
+    return snapshot;
+}
+
+static void change_tenant(struct tenants *all, unsigned i, struct hf_store *s, struct hf_prng *p)
+{
+    struct world *w = &all->at[i].world;
+    uint32_t file;
+
+    ck_assert(hf_store_pages_select(s, name_of(i)) == exists(all, i));
+    if (!exists(all, i))
+        return;
+    file = hf_store_pages_selected(s).file;
+    if (hf_prng_below(p, 8) == 0) { /* undo restores the selected database */
+        struct world undone = *w;
+
+        hf_store_save(s);
+        run_command(&undone, s, p);
+        hf_store_undo(s);
+    }
+    run_command(w, s, p);
+    for (struct tenant *t = all->at; t < all->at + TENANTS; t++)
+        if (t->copy_id != 0 && t->source == i)
+            t->n_copied = file != hf_store_pages_selected(s).file ? 0
+                          : t->n_copied < w->file.n               ? t->n_copied
+                                                                  : w->file.n;
+    ck_assert(hf_store_pages_select(s, hf_slice_str("")));
+}
+
+static void copy_tenant(struct tenants *all, unsigned i, struct hf_store *s, struct hf_prng *p)
+{
+    struct tenant *t = &all->at[i];
+    struct hf_pages_copy step = {
+        .name = name_of(i), .n_pages = 2, .is_first = t->copy_id == 0 || hf_prng_below(p, 16) == 0};
+    unsigned source = step.is_first ? (unsigned)hf_prng_below(p, TENANTS) : t->source;
+    const struct file *from = &all->at[source].world.file;
+    int err;
+
+    step.source = name_of(source);
+    step.id = step.is_first ? hf_prng_next(p) | 1 : t->copy_id;
+    err = hf_store_pages_copy(s, &step);
+    if (exists(all, i) || !exists(all, source)) {
+        ck_assert_int_eq(err, exists(all, i) ? HF_E_EXISTS : HF_E_NOENT);
+        return;
+    }
+    *t = (struct tenant){.copy_id = step.id, .source = source, .n_copied = (step.is_first ? 0 : t->n_copied) + 2};
+    ck_assert_int_eq(err, t->n_copied < from->n ? HF_E_AGAIN : 0);
+    if (err == 0)
+        *t = (struct tenant){.exists = true, .world.file = *from};
+    n_long_copies += err == 0 && !step.is_first;
+}
+
+static void run_tenant_command(struct tenants *all, struct hf_store *s, struct hf_prng *p)
+{
+    unsigned i = (unsigned)hf_prng_below(p, TENANTS);
+    uint64_t what = hf_prng_below(p, 100);
+    struct tenant *t = &all->at[i];
+
+    if (what < 2) {
+        ck_assert_int_eq(hf_store_pages_create(s, name_of(i), what), exists(all, i) ? HF_E_EXISTS : 0);
+        if (!exists(all, i))
+            *t = (struct tenant){.exists = true, .max_bytes = what};
+    } else if (what < 6) {
+        ck_assert(hf_store_pages_drop(s, name_of(i)) == t->exists);
+        for (unsigned k = 0; k < TENANTS && t->exists; k++)
+            if (all->at[k].copy_id != 0 && all->at[k].source == i)
+                all->at[k] = (struct tenant){0};
+        if (t->exists)
+            *t = (struct tenant){0};
+    } else if (what < 8) {
+        ck_assert(hf_store_pages_set_limit(s, name_of(i), what) == t->exists);
+        t->max_bytes = t->exists ? what : 0;
+    } else if (what < 12 || (what < 60 && !exists(all, i))) {
+        copy_tenant(all, i, s, p);
+    } else {
+        change_tenant(all, i, s, p);
+    }
+}
+
+static void apply_to_tenants(void *world, struct hf_store *s, uint64_t seed)
+{
+    struct tenants *all = world;
+    struct hf_prng p;
+    unsigned view, i;
+
+    hf_prng_seed(&p, seed << 32 | hf_store_meta(s)->applied_index);
+    view = (unsigned)hf_prng_below(&p, 12);
+    begin(s, 1);
+    for (uint64_t n = hf_prng_below(&p, 12); n != 0; n--) {
+        struct tenants undone = *all;
+
+        if (hf_prng_below(&p, 8) == 0) {
+            hf_store_save(s);
+            for (unsigned k = 0; k < 3; k++)
+                run_tenant_command(&undone, s, &p);
+            hf_store_undo(s);
+        }
+        run_tenant_command(all, s, &p);
+    }
+    if (view < 3)
+        close_view(view);
+    end(s);
+    hf_store_rest(s);
+    i = (unsigned)hf_prng_below(&p, TENANTS);
+    if (view < 3 && exists(all, i)) {
+        views[view].snapshot = open_named(s, tenant_names[i]);
+        views[view].file = all->at[i].world.file;
+    }
+}
+
+static bool append_name(void *data, struct hf_slice name, const struct hf_pages_info *info)
+{
+    hf_buf_printf(data, "%.*s %u,", (int)name.len, (const char *)name.ptr, info->state.n_pages);
+    return true;
+}
+
+static void compare_tenants(const void *world, struct hf_store *s)
+{
+    const struct tenants *all = world;
+    struct hf_pages_totals totals = hf_pages_totals(hf_store_pages(s));
+    struct hf_buf expected = {0}, listed = {0};
+    uint64_t n = 0, n_pages = 0;
+
+    for (unsigned i = 0; i < TENANTS; i++) {
+        const struct file *f = &all->at[i].world.file;
+        struct hf_pages_snapshot *snapshot;
+
+        ck_assert_int_eq(hf_pages_open(hf_store_pages(s), name_of(i), true, &snapshot),
+                         exists(all, i) ? 0 : HF_E_NOENT);
+        if (!snapshot)
+            continue;
+        ck_assert(snapshot->state.n_pages == f->n && hf_pages_sum_eq(snapshot->state.sum, state_of(f).sum));
+        ck_assert_uint_eq(snapshot->max_bytes, all->at[i].max_bytes);
+        ck_assert_uint_eq(snapshot->other_pages, totals.default_pages + totals.named_pages - f->n);
+        for (uint32_t k = 0; k <= f->n; k++)
+            expect_page(snapshot, k + 1, k < f->n ? f->marks[k] : 0);
+        hf_pages_release(snapshot);
+        hf_buf_printf(&expected, "%s %u,", tenant_names[i], f->n);
+        n++;
+        n_pages += f->n;
+    }
+    ck_assert(totals.n_named + 1 == n && totals.default_pages + totals.named_pages == n_pages);
+    hf_store_pages_visit(s, hf_slice_str(""), append_name, &listed);
+    ck_assert(hf_slice_eq(hf_buf_slice(&listed), hf_buf_slice(&expected)));
+    hf_buf_free(&expected);
+    hf_buf_free(&listed);
+}
+
+static int64_t count_named_rows(struct hf_store *s)
+{
+    return query(s, "SELECT count(*) FROM pages WHERE id >> 32 > 0x10000000");
+}
+
+static bool count_rows(void *data, const struct page_database *db)
+{
+    for (unsigned i = 0; i < PAGE_RUNS; i++)
+        *(int64_t *)data += db->runs[i].n;
+    return true;
+}
+
+static int read_catalog(struct catalog *c, uint32_t number, uint8_t *out)
+{
+    return pages_get(c->data, page_id(PAGE_FILE_CATALOG, number), out) ? 0 : HF_E_IO;
+}
+
+START_TEST(test_random_changes_of_several_databases_match_the_model)
+{
+    struct history h = {
+        .world_bytes = sizeof(struct tenants), .entries = 300, .apply = apply_to_tenants, .compare = compare_tenants};
+    struct hf_store *s = run_history(&h, (uint64_t)_i);
+    struct catalog catalog = {.head = s->settings.page_head.catalog, .read = read_catalog, .data = s};
+    int64_t n_rows = 0;
+
+    for (unsigned i = 0; i < 3; i++)
+        close_view(i);
+    ck_assert_uint_gt(n_long_copies, 3);
+    page_catalog_visit(&catalog, hf_slice_str(""), count_rows, &n_rows);
+    free_all(s);
+    ck_assert_uint_eq(pages_held_bytes(&s->pages), 0);
+    ck_assert_int_eq(count_named_rows(s), n_rows);
+    hf_store_close(s);
+    verify_file(0);
+}
+END_TEST
+
 /* ---- changes -------------------------------------------------------------------------------------- */
 
 START_TEST(test_differences_have_only_the_changed_bytes)
@@ -525,6 +744,296 @@ START_TEST(test_a_closed_file_has_a_snapshot)
 }
 END_TEST
 
+/* ---- named databases ------------------------------------------------------------------------------ */
+
+/* One entry. Page i has the mark first_mark + i. */
+static void fill_named(struct hf_store *s, const char *name, uint32_t n, uint32_t first_mark)
+{
+    struct hf_pages_state state = {.n_pages = n};
+    uint64_t id = hf_store_meta(s)->applied_index + 1;
+
+    begin(s, 1);
+    if (!hf_store_pages_select(s, hf_slice_str(name))) {
+        ck_assert_int_eq(hf_store_pages_create(s, hf_slice_str(name), 0), 0);
+        ck_assert(hf_store_pages_select(s, hf_slice_str(name)));
+    }
+    for (uint32_t i = 1; i <= n; i++) {
+        hf_pages_sum_change(&state.sum, i, NULL, content(first_mark + i));
+        ck_assert(send_ahead(s, id, true, i, first_mark + i));
+    }
+    ck_assert(hf_store_pages_switch(s, id, state));
+    end(s);
+    hf_store_rest(s);
+}
+
+static void set_named_page(struct hf_store *s, const char *name, uint32_t number, uint32_t old_mark, uint32_t mark)
+{
+    ck_assert(hf_store_pages_select(s, hf_slice_str(name)));
+    set_page(s, number, old_mark, mark);
+}
+
+static void drop_named(struct hf_store *s, const char *name)
+{
+    begin(s, 1);
+    ck_assert(hf_store_pages_drop(s, hf_slice_str(name)));
+    end(s);
+    hf_store_rest(s);
+}
+
+#define MANY 1500u
+
+/* The names are long, so that the catalog has three levels. They sort like their numbers, and after `default`. */
+static struct hf_slice long_name(uint32_t i)
+{
+    static char name[HF_PAGES_NAME_MAX + 1];
+
+    snprintf(name, sizeof name, "t%05u%0*u", i, (int)(60 + i % 63), 0);
+    return hf_slice_str(name);
+}
+
+struct expected_names {
+    const bool *is_there;
+    uint32_t next;
+};
+
+static bool expect_name(void *data, struct hf_slice name, const struct hf_pages_info *info)
+{
+    struct expected_names *e = data;
+
+    while (e->next < MANY && !e->is_there[e->next])
+        e->next++;
+    ck_assert(hf_slice_eq(name, long_name(e->next)));
+    ck_assert_uint_eq(info->max_bytes, e->next++);
+    return true;
+}
+
+START_TEST(test_the_catalog_keeps_its_order_and_reuses_its_pages)
+{
+    struct hf_store *s = open_store();
+    bool is_there[MANY] = {0};
+    uint32_t n_pages = 0;
+    struct hf_prng p;
+
+    hf_prng_seed(&p, 1);
+    for (unsigned round = 0; round < 5; round++) { /* fill, thin out, fill, empty, fill */
+        struct expected_names e = {is_there, (uint32_t)hf_prng_below(&p, MANY / 2)};
+        char from[8];
+
+        begin(s, 1);
+        for (uint32_t k = 0; k < MANY; k++) {
+            uint32_t i = k * 617 % MANY;
+            bool is_wanted = round % 2 == 0 || (round == 1 && i % 200 < 100 && hf_prng_below(&p, 2) == 0);
+
+            if (is_wanted)
+                ck_assert_int_eq(hf_store_pages_create(s, long_name(i), i), is_there[i] ? HF_E_EXISTS : 0);
+            else
+                ck_assert(hf_store_pages_drop(s, long_name(i)) == is_there[i]);
+            is_there[i] = is_wanted;
+        }
+        end(s);
+        snprintf(from, sizeof from, "t%05u", e.next % MANY);
+        hf_store_pages_visit(s, hf_slice_str(from), expect_name, &e);
+        while (e.next < MANY)
+            ck_assert(!is_there[e.next++]);
+        n_pages = round == 2 ? s->settings.page_head.catalog.n_pages : n_pages;
+    }
+    ck_assert_uint_eq(s->settings.page_head.catalog.n_pages, n_pages);
+    ck_assert(hf_store_digest_is_right(s));
+    hf_store_close(s);
+}
+END_TEST
+
+START_TEST(test_the_catalog_is_read_on_demand)
+{
+    struct hf_store *s = open_store();
+    struct hf_pages_snapshot *snapshot;
+
+    begin(s, 1);
+    for (uint32_t i = 0; i < MANY; i++)
+        ck_assert_int_eq(hf_store_pages_create(s, long_name(i), i), 0);
+    end(s);
+    hf_store_close(s);
+    s = open_store();
+    begin(s, 1 + HF_PAGES_AHEAD_MS);
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    ck_assert_uint_eq(hf_store_pages(s)->n_allocated, 0);
+    ck_assert_int_eq(hf_pages_open(hf_store_pages(s), long_name(700), false, &snapshot), HF_E_AGAIN);
+    ck_assert_int_eq(hf_pages_open(hf_store_pages(s), long_name(700), true, &snapshot), 0);
+    hf_pages_release(snapshot);
+    ck_assert_int_eq(hf_pages_open(hf_store_pages(s), long_name(700), false, &snapshot), 0);
+    ck_assert_uint_eq(snapshot->max_bytes, 700);
+    hf_pages_release(snapshot);
+    ck_assert_uint_eq(hf_store_pages(s)->n_allocated, 3);
+    hf_store_close(s);
+}
+END_TEST
+
+START_TEST(test_the_number_of_databases_and_files_is_limited)
+{
+    struct hf_store *s = open_store();
+    struct page_head head = s->settings.page_head;
+
+    begin(s, 1);
+    head.catalog.n_databases = _i == 0 ? HF_PAGES_DATABASES_MAX - 1 : 0;
+    head.catalog.n_files = _i == 1 ? PAGE_FILES_MAX - 1 : 0;
+    pages_set_head(s, &head);
+    ck_assert_int_eq(hf_store_pages_create(s, hf_slice_str("a"), 0), 0);
+    ck_assert_int_eq(hf_store_pages_create(s, hf_slice_str("b"), 0), HF_E_LIMIT);
+    ck_assert(hf_store_pages_drop(s, hf_slice_str("a")));
+    ck_assert_int_eq(hf_store_pages_create(s, hf_slice_str("b"), 0), _i == 0 ? 0 : HF_E_LIMIT);
+    end(s);
+    hf_store_close(s);
+    verify_file(0);
+}
+END_TEST
+
+START_TEST(test_a_snapshot_keeps_only_the_pages_of_its_database)
+{
+    struct hf_store *s = open_with("a.db", 200 * PAGE_MEMORY);
+    struct hf_pages_snapshot *initial, *quiet, *busy;
+
+    fill_named(s, "quiet", 2, 0);
+    fill_named(s, "busy", 70, 0);
+    initial = snapshot_of(s);
+    quiet = open_named(s, "quiet");
+    set_named_page(s, "quiet", 1, 1, 9);
+    for (uint32_t i = 1; i <= 70; i++)
+        set_named_page(s, "busy", i, i, 1000 + i);
+    ck_assert_uint_eq(hf_store_pages(s)->n_kept, 1);
+    busy = open_named(s, "busy");
+    for (uint32_t i = 1; i <= 70; i++)
+        set_named_page(s, "busy", i, 1000 + i, i);
+    expect_error(busy, 1, HF_E_LIMIT);
+    expect_page(quiet, 1, 1);
+    ck_assert(initial->epoch != quiet->epoch && quiet->epoch != busy->epoch);
+    hf_pages_release(initial);
+    hf_pages_release(quiet);
+    hf_pages_release(busy);
+    hf_store_close(s);
+}
+END_TEST
+
+START_TEST(test_a_dropped_database_is_deleted_after_its_last_snapshot)
+{
+    struct hf_store *s = open_store();
+    struct hf_pages_snapshot *old, *other, *later;
+
+    fill_named(s, "a", 5, 0);
+    fill_named(s, "b", 2, 0);
+    hf_store_close(s);
+    s = open_store();
+    old = open_named(s, "a");
+    other = open_named(s, "b");
+    if (_i == 0)
+        drop_named(s, "a");
+    fill_named(s, "a", 1, 8);
+    free_all(s);
+    expect_page(old, 5, 5);
+    later = open_named(s, "a");
+    ck_assert(later->epoch != old->epoch && later->file > other->file);
+    hf_pages_release(later);
+    later = open_named(s, "b");
+    ck_assert_uint_eq(later->epoch, other->epoch);
+    ck_assert(!hf_store_has_garbage(s));
+    hf_pages_release(old);
+    ck_assert(hf_store_has_garbage(s));
+    free_all(s);
+    ck_assert_int_eq(count_named_rows(s), 3);
+    hf_pages_release(later);
+    hf_pages_release(other);
+    hf_store_close(s);
+}
+END_TEST
+
+START_TEST(test_garbage_is_left_out_of_a_compact_copy_and_deleted_after_a_start)
+{
+    struct hf_store *s = open_store();
+    struct hf_pages_snapshot *old;
+    struct refusal r;
+    char why[600] = "";
+
+    fill_named(s, "a", 5, 0);
+    fill_named(s, "b", 2, 0);
+    old = open_named(s, "a");
+    drop_named(s, "a");
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    r = (struct refusal){s->path, s->writer->c.db, true, why, sizeof why};
+    ck_assert_msg(rewrite_copy(&r, path_of("b.db"), NULL, false) == 0, "%s", why);
+    hf_store_abandon(s);
+    hf_pages_release(old);
+    s = open_with("b.db", 0);
+    ck_assert_int_eq(count_named_rows(s), 2);
+    ck_assert(hf_store_digest_is_right(s));
+    hf_store_close(s);
+    s = open_store();
+    ck_assert_int_gt(count_named_rows(s), 7);
+    free_all(s);
+    ck_assert_int_eq(count_named_rows(s), 2);
+    hf_store_close(s);
+}
+END_TEST
+
+START_TEST(test_each_database_has_its_own_series_and_abandoned_ones_expire)
+{
+    struct hf_pages_copy step = {hf_slice_str("copy"), hf_slice_str("a"), .id = 7, .is_first = true, .n_pages = 1};
+    struct hf_store *s = open_store();
+
+    fill_named(s, "a", 3, 0);
+    fill_named(s, "b", 3, 0);
+    for (int64_t i = 0; i < 2; i++) {
+        begin(s, 1 + i * 1000);
+        if (i == 0)
+            ck_assert_int_eq(hf_store_pages_copy(s, &step), HF_E_AGAIN);
+        ck_assert(hf_store_pages_select(s, hf_slice_str(i == 0 ? "a" : "b")));
+        ck_assert(send_ahead(s, 5, false, 4, 9) && send_ahead(s, 6, true, 1, 9));
+        end(s);
+    }
+    hf_store_close(s);
+    s = open_store();
+    for (int64_t i = 0; i < 3; i++) {
+        static const int64_t n_rows[] = {11, 8, 6};
+
+        begin(s, HF_PAGES_AHEAD_MS + i * 501);
+        end(s);
+        free_all(s);
+        ck_assert_int_eq(count_named_rows(s), n_rows[i]);
+    }
+    ck_assert_int_eq(s->settings.page_head.catalog.due_ms, 0);
+    step.is_first = false;
+    begin(s, 2 * HF_PAGES_AHEAD_MS);
+    ck_assert_int_eq(hf_store_pages_copy(s, &step), HF_E_CANCELED);
+    end(s);
+    ck_assert(hf_store_digest_is_right(s));
+    hf_store_close(s);
+}
+END_TEST
+
+START_TEST(test_verification_covers_named_databases)
+{
+    static const char *const damage[] = {
+        "UPDATE pages SET bytes = zeroblob(4000) WHERE id = (SELECT max(id) FROM pages)",
+        "DELETE FROM pages WHERE id = (SELECT max(id) FROM pages)",
+        "UPDATE pages SET bytes = zeroblob(4000) WHERE id = (0x10000000 << 32) + 1",
+        "DELETE FROM pages WHERE id = (0x10000000 << 32) + 1",
+        "DELETE FROM pages WHERE id = 0x10000000 << 32",
+        "CREATE TEMP TABLE old AS SELECT * FROM pages WHERE id >> 32 > 0x10000001 AND id & 7 = 2;"
+        "UPDATE pages SET bytes = (SELECT bytes FROM old WHERE old.id != pages.id) WHERE id IN (SELECT id FROM old)",
+    };
+    struct hf_store *s = open_store();
+    struct hf_store_info info;
+    char why[600];
+
+    fill_named(s, "a", 2, 0);
+    fill_named(s, "b", 2, 10);
+    hf_store_close(s);
+    verify_file(0);
+    run_sql(damage[_i]);
+    ck_assert_int_eq(hf_store_verify(path_of("a.db"), NULL, &info, NULL, NULL, why, sizeof why), HF_E_CORRUPT);
+    verify_file(HF_E_CORRUPT);
+}
+END_TEST
+
 /* ---- damage and memory ---------------------------------------------------------------------------- */
 
 START_TEST(test_verification_finds_a_wrong_or_missing_page)
@@ -621,6 +1130,7 @@ static uint32_t ring_mark(uint64_t index, uint32_t number)
 
 struct ring {
     struct hf_pages *pages;
+    const char *name;
     atomic_bool is_ending;
     atomic_uint n_read, n_wrong;
 };
@@ -631,8 +1141,10 @@ static void *read_ring(void *data)
     uint8_t page[HF_PAGE_BYTES];
 
     while (!ring->is_ending) {
-        struct hf_pages_snapshot *snapshot = hf_pages_snapshot(ring->pages);
+        struct hf_pages_snapshot *snapshot;
+        int opened = hf_pages_open(ring->pages, hf_slice_str(ring->name), true, &snapshot);
 
+        ring->n_wrong += opened != 0 && opened != HF_E_CANCELED && opened != HF_E_LIMIT;
         for (uint32_t i = 1; snapshot && i <= RING_PAGES; i++) {
             int err = hf_pages_read(snapshot, i, page);
 
@@ -647,14 +1159,15 @@ static void *read_ring(void *data)
 
 START_TEST(test_threads_read_while_pages_change_and_the_store_closes)
 {
-    struct hf_store *s = open_filled(RING_PAGES, 32 * PAGE_MEMORY);
-    struct ring ring = {.pages = hf_pages_ref(hf_store_pages(s))};
+    struct hf_store *s = open_filled(RING_PAGES - 1, 32 * PAGE_MEMORY);
+    struct ring ring = {.pages = hf_pages_ref(hf_store_pages(s)), .name = _i == 0 ? HF_PAGES_DEFAULT : "ring"};
     pthread_t threads[2];
 
+    fill_named(s, ring.name, RING_PAGES, 0);
     for (unsigned i = 0; i < 2; i++)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, read_ring, &ring), 0);
     for (uint32_t index = RING_PAGES + 1; index < 400 || ring.n_read + ring.n_wrong < 2000; index++) {
-        set_page(s, (index - 1) % RING_PAGES + 1, index - RING_PAGES, index);
+        set_named_page(s, ring.name, (index - 1) % RING_PAGES + 1, index - RING_PAGES, index);
         (void)step_writer(s, 64);
     }
     hf_store_close(s);
@@ -674,6 +1187,7 @@ Suite *suite_pages(void)
 
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_add_loop_test(seeded, test_random_changes_match_the_model, 0, 2);
+    tcase_add_loop_test(seeded, test_random_changes_of_several_databases_match_the_model, 0, 2);
     tcase_add_test(tc, test_differences_have_only_the_changed_bytes);
     tcase_add_loop_test(tc, test_a_change_of_other_pages_does_nothing_and_a_wrong_one_poisons, 0, 4);
     tcase_add_test(tc, test_a_series_must_be_consecutive_and_expires);
@@ -683,12 +1197,20 @@ Suite *suite_pages(void)
     tcase_add_test(tc, test_snapshots_end_when_a_copy_replaces_the_store);
     tcase_add_test(tc, test_a_rewrite_copies_changing_pages_and_keeps_snapshots);
     tcase_add_loop_test(tc, test_a_closed_file_has_a_snapshot, 0, 2);
+    tcase_add_test(tc, test_the_catalog_keeps_its_order_and_reuses_its_pages);
+    tcase_add_test(tc, test_the_catalog_is_read_on_demand);
+    tcase_add_loop_test(tc, test_the_number_of_databases_and_files_is_limited, 0, 2);
+    tcase_add_test(tc, test_a_snapshot_keeps_only_the_pages_of_its_database);
+    tcase_add_loop_test(tc, test_a_dropped_database_is_deleted_after_its_last_snapshot, 0, 2);
+    tcase_add_test(tc, test_garbage_is_left_out_of_a_compact_copy_and_deleted_after_a_start);
+    tcase_add_test(tc, test_each_database_has_its_own_series_and_abandoned_ones_expire);
+    tcase_add_loop_test(tc, test_verification_covers_named_databases, 0, 6);
     tcase_add_loop_test(tc, test_verification_finds_a_wrong_or_missing_page, 0, 4);
     tcase_add_test(tc, test_damage_that_a_reader_finds_poisons_the_store);
     tcase_add_loop_test(tc, test_rows_and_pages_share_the_memory, 0, 2);
     suite_add_tcase(suite, tc);
     tcase_add_checked_fixture(threads, make_dir, remove_dir);
-    tcase_add_test(threads, test_threads_read_while_pages_change_and_the_store_closes);
+    tcase_add_loop_test(threads, test_threads_read_while_pages_change_and_the_store_closes, 0, 2);
     suite_add_tcase(suite, threads);
     return suite;
 }
