@@ -8,8 +8,7 @@
 
 #include <stdio.h>
 
-#define NAME_BYTES_MAX 128
-#define ERR_PLACE      "ERR SQL can not be used here"
+#define ERR_PLACE "ERR SQL can not be used here"
 
 /* Only a statement inside another command is proposed in a form that derives from this plan. */
 static int plan_statement(struct hf_plan *plan, const struct hf_args *args)
@@ -51,9 +50,9 @@ static void read_nothing(struct hf_read_ctx *cx, const struct hf_args *args, str
 /* Any use of a named database needs read or write access to this key. The tables are checked by the engine. */
 static void visit_database(const struct hf_args *args, const struct hf_inside *inside)
 {
-    static _Thread_local char key[sizeof "{}:database" + NAME_BYTES_MAX]; /* a refusal borrows it */
+    static _Thread_local char key[sizeof "{}:database" + HF_PAGES_NAME_MAX]; /* a refusal borrows it */
     struct hf_slice name = hf_sql_database_name(args);
-    int len = name.len < NAME_BYTES_MAX ? (int)name.len : NAME_BYTES_MAX; /* no database has a longer one */
+    int len = name.len < HF_PAGES_NAME_MAX ? (int)name.len : (int)HF_PAGES_NAME_MAX; /* no database has a longer one */
 
     if (inside->on_key == NULL || hf_slice_eq(name, hf_slice_str(HF_SQL_DEFAULT_DATABASE)))
         return;

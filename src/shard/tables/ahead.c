@@ -24,7 +24,7 @@ static void read_reused(struct hf_job *job)
 {
     struct hf_sql_writer *s = job->data;
     struct hf_pages_sender *sender = &s->sender;
-    struct hf_sql_commit part = {0};
+    struct hf_sql_commit part = {.sender.database = sender->database};
 
     sender->error =
         hf_engine_read_reused(s->job.engine, sender->number, sender->n_read - sender->n, &sender->pages, &part.change);
@@ -41,7 +41,7 @@ static void read_new(struct hf_job *job)
     sender->error = hf_engine_read_ahead(s->job.engine, sender->number, sender->first, sender->n, &sender->pages);
     if (sender->error == 0)
         hf_sql_plan_ahead(
-            &sender->plan, NULL, sender->before,
+            &sender->plan, &sender->database, sender->before,
             &(struct hf_pages_ahead){.id = sender->id, .first = sender->first, .pages = hf_buf_slice(&sender->pages)});
 }
 
@@ -93,12 +93,11 @@ bool hf_ahead_send(struct hf_sql_writer *s, struct hf_write *w)
     sender->id = w->request.ahead_id;
     sender->first = is_reused ? 0 : result->first_ahead + sender->n_read - result->n_reused;
     sender->n = n_left < HF_ENGINE_AHEAD_PAGES ? n_left : HF_ENGINE_AHEAD_PAGES;
+    sender->database = w->request.sender.database;
     sender->before = result->before;
     sender->n_read += sender->n;
     sender->job = (struct hf_job){.data = s, .run = is_reused ? read_reused : read_new, .done = on_read};
-    s->is_busy = true;
-    s->pulse_ms = hf_sql_writer_now_ms(s);
-    s->all->parts.env->executor_submit(s->all->parts.env, s->thread, &sender->job);
+    hf_sql_writer_submit(s, &sender->job);
     return false;
 }
 

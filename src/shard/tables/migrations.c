@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/hidden.h"
-#include "sql/sql.h"
 
 #include <inttypes.h>
 
@@ -19,23 +18,19 @@ struct record {
     int64_t user, since_ms, is_in_force;
 };
 
-static bool is_default(struct hf_slice database)
-{
-    return hf_slice_eq(database, hf_slice_str(HF_SQL_DEFAULT_DATABASE));
-}
-
 static int64_t key_of(const struct hf_rights_user *user, struct hf_slice database)
 {
     struct hf_slice name = user != NULL ? hf_rights_name(user) : hf_slice_str("default");
     uint32_t key = hf_crc32c(0, name.ptr, name.len);
 
-    return is_default(database) ? key : hf_crc32c(hf_crc32c(key, "", 1), database.ptr, database.len);
+    return hf_pages_is_default(database) ? key : hf_crc32c(hf_crc32c(key, "", 1), database.ptr, database.len);
 }
 
 static bool may_migrate(const struct hf_rights_user *user, struct hf_slice database)
 {
-    char *prefix = is_default(database) ? hf_strdup("schema:")
-                                        : hf_asprintf("{%.*s}:schema:", (int)database.len, (const char *)database.ptr);
+    char *prefix = hf_pages_is_default(database)
+                       ? hf_strdup("schema:")
+                       : hf_asprintf("{%.*s}:schema:", (int)database.len, (const char *)database.ptr);
     bool may = hf_rights_may_write_some(user, hf_command_find(hf_slice_str("sql.exec")), prefix);
 
     hf_free(prefix);

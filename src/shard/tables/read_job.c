@@ -87,10 +87,6 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
     scratch->len = results->len = 0;
     if (!hf_sql_request(&q->req->args, scratch, &request, &q->reply))
         return HF_QUERY_DONE;
-    if (!hf_slice_eq(hf_sql_database_name(&q->req->args), hf_slice_str(HF_SQL_DEFAULT_DATABASE))) {
-        hf_reply_error(&q->reply, "NODATABASE no such SQL database");
-        return HF_QUERY_DONE;
-    }
     fault = hf_pipeline_parse(request, &pipeline);
     if (fault != NULL) {
         hf_reply_errorf(&q->reply, "ERR invalid SQL request: %s", fault);
@@ -122,7 +118,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
     return is_unreadable ? HF_QUERY_UNREADABLE : HF_QUERY_DONE;
 }
 
-void hf_read_job_run(struct hf_read_job *job)
+static void run_queries(struct hf_read_job *job)
 {
     struct hf_engine_source source = source_of(job, job->continued ? job->continued : job->snapshot);
     uint64_t now_ns = job->env->boot_ns(job->env), end_ns = now_ns + JOB_NS;
@@ -151,4 +147,37 @@ void hf_read_job_run(struct hf_read_job *job)
         hf_engine_shrink(job->engine);
     hf_buf_free(&scratch);
     hf_buf_free(&results);
+}
+
+/* The catalog may be on the disk, so the loop cannot do this. */
+static int open_database(struct hf_read_job *job)
+{
+    struct hf_pages_snapshot *snapshot = NULL;
+    int rc =
+        hf_pages_name_is_valid(job->database) ? hf_pages_open(job->pages, job->database, true, &snapshot) : HF_E_NOENT;
+
+    if (rc == HF_E_NOENT) /* for the index of the reply */
+        snapshot = hf_pages_snapshot(job->pages);
+    if (snapshot != NULL) {
+        hf_pages_release(job->snapshot);
+        job->snapshot = snapshot;
+    }
+    if (rc == 0 && job->continued != NULL && job->continued->file != job->snapshot->file)
+        job->continued = NULL; /* its database was dropped, so the engine reports the stream as aborted */
+    return note_error(job, rc);
+}
+
+void hf_read_job_run(struct hf_read_job *job)
+{
+    int rc = hf_slice_eq(job->database, hf_slice_str(HF_SQL_DEFAULT_DATABASE)) ? 0 : open_database(job);
+
+    if (rc == 0)
+        run_queries(job);
+    for (struct hf_query *q = job->queries; rc != 0 && q < job->queries + job->n; q++) {
+        if (rc == HF_E_NOENT)
+            hf_sql_reply_no_database(&q->reply, job->database);
+        else
+            hf_reply_errorf(&q->reply, "SQLITE_IOERR %s", hf_pages_strerror(rc));
+        q->end = rc == HF_E_NOENT ? HF_QUERY_DONE : HF_QUERY_UNREADABLE;
+    }
 }

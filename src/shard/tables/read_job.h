@@ -1,4 +1,5 @@
-/* read_job.h: the work that readers.c gives to a thread: queries that run on one engine at one snapshot. */
+/* read_job.h: the work that readers.c gives to a thread: queries that run on one engine at one snapshot of one
+ * database. */
 #ifndef HF_TABLES_READ_JOB_H
 #define HF_TABLES_READ_JOB_H
 
@@ -36,7 +37,9 @@ struct hf_read_job {
     uint32_t n;
     struct hf_env *env;
     struct hf_engine *engine;
-    struct hf_pages_snapshot *snapshot;
+    struct hf_pages *pages;
+    struct hf_slice database;           /* in the first query */
+    struct hf_pages_snapshot *snapshot; /* of `default`; the job replaces it with a later one of its database */
     struct hf_sql_limits limits;
     uint64_t wall_ms;
     uint64_t budget_ns; /* of one query; 0 = none */

@@ -11,8 +11,9 @@
  *   MEDIUM   alone, on a thread of low priority. It has a budget only on the last such thread that is free of LONG ones
  *   LONG     alone, on a thread of low priority, up to the statement timeout
  *
- * Engines are pooled and lent to jobs. BEGIN TRANSACTION READONLY keeps its job's engine and snapshot. Its later
- * requests cannot run twice, so they are MEDIUM without a budget. */
+ * A job uses one database. Engines are pooled and lent to jobs, preferably of the database that they had last, since an
+ * engine needs a new connection for another one. BEGIN TRANSACTION READONLY keeps its job's engine and snapshot. Its
+ * later requests cannot run twice, so they are MEDIUM without a budget. */
 #include "tables/readers.h"
 
 #include "base/mem.h"
@@ -28,9 +29,11 @@
 /* Of one SHORT job, and of one line in it. */
 #define JOB_QUERIES_MAX  128u
 #define LINE_QUERIES_MAX 64u
+/* The lines of other databases that it may pass over. */
+#define PASSED_LINES_MAX 32u
 /* Parsing a longer request can take longer than SHORT_NS, and cannot be stopped. */
 #define SHORT_REQUEST_BYTES_MAX (64u << 10)
-#define SPARE_ENGINES_MAX       32u
+#define SPARE_ENGINES_MAX       64u
 /* With more open transactions, their connections keep no caches between requests. */
 #define CACHING_TRANSACTIONS_MAX 4u
 #define EXPIRED_MAX              256u
@@ -52,10 +55,15 @@ struct queue {
     struct line *first, *last;
 };
 
+struct spare {
+    struct hf_engine *engine;
+    uint32_t database; /* key_of its name */
+};
+
 struct transaction {
     struct transaction *next;
     uint64_t id, turn, began_ms, used_ms;
-    struct hf_buf user;
+    struct hf_buf user, database;
     struct hf_engine *engine;
     struct hf_pages_snapshot *snapshot;
     bool is_running;
@@ -69,9 +77,10 @@ struct reader {
     struct transaction *transaction; /* that the job continues */
     struct hf_engine *surplus;       /* to be freed on the thread */
     enum query_tier tier;
+    uint32_t database; /* key_of its name */
     uint64_t started_ms;
     bool is_busy;
-    bool is_ahead; /* its snapshot was newer than the permissions that its queries got */
+    bool is_ahead; /* its snapshot may be newer than the permissions that its queries got */
     bool is_held;  /* its job is done, and waits for the state */
     struct hf_query queries[];
 };
@@ -84,7 +93,7 @@ struct hf_readers {
     struct queue queues[N_TIERS];
     struct reader *quick[HF_SQL_READERS_MAX], *slow[HF_SQL_READERS_MAX];
     uint32_t n_unbounded; /* jobs without a budget */
-    struct hf_engine **spare;
+    struct spare *spare;  /* the latest last */
     size_t n_spare, spare_cap;
     struct transaction *transactions;
     uint32_t n_transactions;
@@ -189,6 +198,11 @@ static bool trim(struct hf_readers *r, struct line *line)
     return false;
 }
 
+static struct hf_slice database_of(const struct hf_dispatch_req *req)
+{
+    return hf_sql_database_name(&req->args);
+}
+
 static bool is_short(const struct hf_dispatch_req *req)
 {
     struct hf_pipeline pipeline;
@@ -217,21 +231,37 @@ static uint64_t engine_monotonic_ms(void *data)
     return env->boot_ms(env);
 }
 
-static struct hf_engine *take_engine(struct hf_readers *r)
+static uint32_t key_of(struct hf_slice database)
 {
-    if (r->n_spare > 0)
-        return r->spare[--r->n_spare];
+    return hf_crc32c(0, database.ptr, database.len);
+}
+
+static struct hf_engine *take_spare(struct hf_readers *r, size_t i)
+{
+    struct hf_engine *engine = r->spare[i].engine;
+
+    memmove(r->spare + i, r->spare + i + 1, (--r->n_spare - i) * sizeof *r->spare);
+    return engine;
+}
+
+static struct hf_engine *take_engine(struct hf_readers *r, uint32_t database)
+{
+    for (size_t i = r->n_spare; i > 0; i--)
+        if (r->spare[i - 1].database == database)
+            return take_spare(r, i - 1);
+    if (r->n_spare >= SPARE_ENGINES_MAX)
+        return take_spare(r, 0);
     return hf_engine_new(&(struct hf_engine_config){
         .fs = r->env->fs, .temp_dir = r->config.temp_dir, .monotonic_ms = engine_monotonic_ms, .data = r->env});
 }
 
-static void put_back(struct hf_readers *r, struct hf_engine *engine)
+static void put_back(struct hf_readers *r, struct hf_engine *engine, uint32_t database)
 {
     if (r->n_spare == r->spare_cap) {
         r->spare_cap = 2 * r->spare_cap + 8;
-        r->spare = hf_realloc(r->spare, r->spare_cap * sizeof(struct hf_engine *));
+        r->spare = hf_realloc(r->spare, r->spare_cap * sizeof *r->spare);
     }
-    r->spare[r->n_spare++] = engine;
+    r->spare[r->n_spare++] = (struct spare){engine, database};
 }
 
 static struct hf_slice user_of(const struct hf_dispatch_req *req)
@@ -245,7 +275,8 @@ static struct transaction *find_transaction(const struct hf_readers *r, const st
 {
     for (struct transaction *t = r->transactions; t != NULL && stream->node == r->config.node_id; t = t->next) {
         if (t->id == stream->id && t->turn == stream->turn && !t->is_running &&
-            hf_slice_eq(hf_buf_slice(&t->user), user_of(req)))
+            hf_slice_eq(hf_buf_slice(&t->user), user_of(req)) &&
+            hf_slice_eq(hf_buf_slice(&t->database), database_of(req)))
             return t;
     }
     return NULL;
@@ -263,11 +294,12 @@ static const char *find_timeout(const struct hf_readers *r, uint64_t id)
 static void begin_transaction(struct hf_readers *r, struct reader *reader)
 {
     struct transaction *t = hf_calloc(1, sizeof *t);
-    struct hf_slice user = user_of(reader->work.opener->req);
+    struct hf_slice user = user_of(reader->work.opener->req), database = database_of(reader->work.opener->req);
 
     t->id = reader->work.id;
     t->engine = reader->work.engine;
     hf_buf_put(&t->user, user.ptr, user.len);
+    hf_buf_put(&t->database, database.ptr, database.len);
     t->next = r->transactions;
     r->transactions = reader->transaction = t;
     hf_gauge_set(r->transactions_gauge, ++r->n_transactions);
@@ -295,9 +327,10 @@ static void end_transaction(struct hf_readers *r, struct transaction *t)
         at = &(*at)->next;
     *at = t->next;
     hf_gauge_set(r->transactions_gauge, --r->n_transactions);
-    put_back(r, t->engine);
+    put_back(r, t->engine, key_of(hf_buf_slice(&t->database)));
     hf_pages_release(t->snapshot);
     hf_buf_free(&t->user);
+    hf_buf_free(&t->database);
     hf_free(t);
 }
 
@@ -356,7 +389,7 @@ static void wait_for_state(struct hf_readers *r)
 
 static bool have_rights_changed(const struct hf_query *q)
 {
-    struct hf_sql_rights rights = hf_rights_hold_sql(q->req->user, hf_sql_database_name(&q->req->args));
+    struct hf_sql_rights rights = hf_rights_hold_sql(q->req->user, database_of(q->req));
     bool have_changed = rights.id != q->rights.id;
 
     hf_rights_release_sql(&rights);
@@ -371,7 +404,7 @@ static bool changes_migration(const struct reader *reader, const struct hf_query
 
     return q->pragma != HF_ENGINE_NO_PRAGMA && q->pragma != HF_ENGINE_PRAGMA_USED && q != reader->work.opener &&
            reader->transaction == NULL &&
-           hf_migration_changes(config->state, q->req->user, hf_sql_database_name(&q->req->args), q->pragma,
+           hf_migration_changes(config->state, q->req->user, database_of(q->req), q->pragma,
                                 hf_propose_cluster_clock(config->proposer, &term));
 }
 
@@ -455,7 +488,7 @@ static void finish_job(struct reader *reader)
         q = finish_line(reader, q, &unserved);
     prepend(&r->queues[TIER_SHORT], &unserved);
     if (reader->transaction == NULL)
-        put_back(r, work->engine);
+        put_back(r, work->engine, reader->database);
     else if (work->opener == NULL)
         end_transaction(r, reader->transaction);
     else
@@ -523,11 +556,10 @@ static struct reader *find_idle(struct hf_readers *r, bool is_quick)
 
 static void add_query(struct reader *reader, struct line *line, struct hf_dispatch_req *req)
 {
-    reader->queries[reader->work.n++] =
-        (struct hf_query){.req = req,
-                          .owner = line,
-                          .is_canceled = &line->is_canceled,
-                          .rights = hf_rights_hold_sql(req->user, hf_sql_database_name(&req->args))};
+    reader->queries[reader->work.n++] = (struct hf_query){.req = req,
+                                                          .owner = line,
+                                                          .is_canceled = &line->is_canceled,
+                                                          .rights = hf_rights_hold_sql(req->user, database_of(req))};
 }
 
 /* Returns the next line whose first request may run at the snapshot. Those that must wait move to `early`. */
@@ -558,16 +590,26 @@ static void fill_job(struct reader *reader, struct queue *queue)
     struct hf_read_job *work = &reader->work;
     uint32_t n_max = reader->tier == TIER_SHORT ? JOB_QUERIES_MAX : 1;
     struct queue early = {0};
+    uint32_t n_passed = 0;
     struct line *line;
 
-    while (work->n < n_max && (line = next_line(reader->r, queue, work->snapshot, &early)) != NULL) {
+    while (work->n < n_max && n_passed < PASSED_LINES_MAX &&
+           (line = next_line(reader->r, queue, work->snapshot, &early)) != NULL) {
         uint32_t end = work->n + LINE_QUERIES_MAX < n_max ? work->n + LINE_QUERIES_MAX : n_max;
         struct hf_dispatch_req *req = line->first;
 
+        if (work->n == 0)
+            work->database = database_of(req);
+        if (!hf_slice_eq(database_of(req), work->database)) {
+            push(&early, line);
+            n_passed++;
+            continue;
+        }
         do {
             add_query(reader, line, req);
             req = req->next;
-        } while (req != NULL && work->n < end && req->needed_index <= work->snapshot->index && is_short(req));
+        } while (req != NULL && work->n < end && req->needed_index <= work->snapshot->index && is_short(req) &&
+                 hf_slice_eq(database_of(req), work->database));
     }
     prepend(queue, &early);
 }
@@ -619,6 +661,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
     work = &reader->work;
     *work = (struct hf_read_job){.queries = reader->queries,
                                  .env = r->env,
+                                 .pages = hf_state_pages(r->config.state),
                                  .snapshot = hf_pages_snapshot(hf_state_pages(r->config.state)),
                                  .limits = *r->config.limits,
                                  .wall_ms = cluster_wall_ms(r),
@@ -635,11 +678,13 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
     }
     if (tier != TIER_SHORT)
         continue_transaction(reader);
+    reader->database = key_of(work->database);
     if (work->engine == NULL)
-        work->engine = take_engine(r);
-    reader->surplus = r->n_spare > SPARE_ENGINES_MAX ? take_engine(r) : NULL;
+        work->engine = take_engine(r, reader->database);
+    reader->surplus = r->n_spare > SPARE_ENGINES_MAX ? take_spare(r, 0) : NULL;
     reader->is_busy = true;
-    reader->is_ahead = work->snapshot->index > hf_state_applied_index(r->config.state);
+    reader->is_ahead =
+        work->snapshot->index > hf_state_applied_index(r->config.state) || !hf_pages_is_default(work->database);
     reader->started_ms = now_ms(r);
     r->n_unbounded += work->budget_ns == 0;
     hf_gauge_add(r->long_gauge, tier != TIER_SHORT);
@@ -811,7 +856,7 @@ void hf_readers_stop(struct hf_readers *r)
     while (r->transactions != NULL)
         end_transaction(r, r->transactions);
     while (r->n_spare > 0)
-        hf_engine_free(take_engine(r));
+        hf_engine_free(take_spare(r, r->n_spare - 1));
 }
 
 void hf_readers_close(struct hf_readers *r)

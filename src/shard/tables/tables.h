@@ -3,6 +3,7 @@
  *
  *   writers.c     the leader's writers, one for each database in use, and their threads
  *   writer.c      the queue of writes to one database, and their way through the log
+ *   database.c    whether that database exists, and is still the same
  *   open.c        transactions that stay open between requests
  *   ahead.c       the new pages of large transactions
  *   write_job.c   the work of the threads hf-sql

@@ -183,6 +183,10 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
     if (result->stays_open && result->needs_vacuum)
         hf_reply_error(&result->reply, "SQLITE_ERROR the request was not executed: it contains VACUUM, so it must not "
                                        "leave a transaction open");
+    else if (result->stays_open && !job->may_stay_open)
+        hf_reply_error(&result->reply,
+                       "OVERLOADED the request was not executed and its transaction was rolled back: too many "
+                       "transactions are open in other SQL databases, or they use too much of sql-total-memory");
     else if (result->stays_open && (fault = hf_results_parse(hf_buf_slice(bytes), &results)) != NULL)
         hf_reply_errorf(&result->reply, "SQLITE_INTERNAL the request was not executed: %s", fault);
     if (result->reply.buf.len != 0) {
@@ -281,6 +285,9 @@ void hf_write_job_run(struct hf_write_job *job)
                   held_bytes < HF_WRITE_HELD_BYTES && hf_engine_overlay_bytes(job->engine) < HF_WRITE_HELD_BYTES;
         atomic_store_explicit(&job->n_finished, i + 1, memory_order_release);
     }
+    if (job->shrinks)
+        hf_engine_shrink(job->engine);
+    job->kept_bytes = hf_engine_kept_bytes(job->engine);
     job->overlay_bytes = job->n == 0 ? 0 : hf_engine_overlay_bytes(job->engine);
     hf_buf_free(&results);
 }

@@ -67,6 +67,8 @@ struct hf_write_job {
     bool resets;       /* first drop the overlay */
     bool is_disk_full; /* hf_engine_caller.is_disk_full */
     struct hf_sql_room room;
+    bool shrinks;                       /* finally free the caches */
+    bool may_stay_open;                 /* otherwise a request that leaves a transaction open is refused */
     bool is_cautious;                   /* a conditional plan is a barrier */
     bool lists_statements;              /* otherwise a summary has only the first one */
     bool may_vacuum;                    /* hf_engine_caller.may_vacuum */
@@ -83,6 +85,7 @@ struct hf_write_job {
     atomic_uint pulse;      /* advances while the thread makes progress */
     /* out */
     uint64_t overlay_bytes;
+    uint64_t kept_bytes; /* hf_engine_kept_bytes */
     /* private */
     struct hf_write_request *running;
 };

@@ -150,6 +150,11 @@ static void reject(struct hf_sql_writer *s, struct hf_write *w, enum hf_cause ca
     discard(s, w);
 }
 
+void hf_sql_writer_reject(struct hf_sql_writer *s, struct hf_write *w)
+{
+    reject(s, w, HF_CAUSE_NONE);
+}
+
 void hf_sql_writer_fail(struct hf_sql_writer *s, struct hf_write *w, int error)
 {
     hf_reply_errorf(&w->req->reply, "SQLITE_IOERR the request was not executed: %s", hf_pages_strerror(error));
@@ -203,6 +208,7 @@ static void rewind_writes(struct hf_sql_writer *s)
     }
     s->waiting = s->unproposed = first_write(s);
     hf_ahead_reset(s);
+    hf_database_forget(s);
     s->is_broken = s->has_barrier = false;
     s->needs_reset = true;
     s->needs_tidying = s->job.engine != NULL;
@@ -452,6 +458,13 @@ static void collect(struct hf_sql_writer *s, bool is_done)
     }
 }
 
+void hf_sql_writer_submit(struct hf_sql_writer *s, struct hf_job *job)
+{
+    s->is_busy = true;
+    s->pulse_ms = hf_sql_writer_now_ms(s);
+    s->all->parts.env->executor_submit(s->all->parts.env, s->thread, job);
+}
+
 static void run_job(struct hf_job *job)
 {
     hf_write_job_run(&((struct hf_sql_writer *)job->data)->job);
@@ -473,6 +486,8 @@ static void on_job_done(struct hf_job *job)
     }
     hf_pages_release(s->job.snapshot);
     s->job.snapshot = NULL;
+    s->all->kept_bytes += s->job.kept_bytes - s->kept_bytes;
+    s->kept_bytes = s->job.kept_bytes;
     s->is_busy = false;
     hf_sql_writer_return_thread(s);
     hf_sql_writer_wake(s);
@@ -485,21 +500,22 @@ static uint64_t monotonic_ms(void *data)
     return env->boot_ms(env);
 }
 
+static struct hf_engine *new_engine(const struct hf_sql_writers *all)
+{
+    struct hf_env *env = all->parts.env;
+
+    return hf_engine_new(&(struct hf_engine_config){
+        .is_writer = true, .fs = env->fs, .temp_dir = all->parts.temp_dir, .monotonic_ms = monotonic_ms, .data = env});
+}
+
 static bool prepare_thread(struct hf_sql_writer *s)
 {
-    struct hf_env *env = s->all->parts.env;
     int rc = hf_sql_writer_take_thread(s);
 
     if (rc != 0 && rc != HF_E_BUSY && s->waiting != NULL) {
         hf_reply_errorf(&s->waiting->req->reply, "ERR cannot start the thread for SQL: %s", hf_strerror(rc));
         reject(s, s->waiting, HF_CAUSE_NONE);
     }
-    if (rc == 0 && s->job.engine == NULL)
-        s->job.engine = hf_engine_new(&(struct hf_engine_config){.is_writer = true,
-                                                                 .fs = env->fs,
-                                                                 .temp_dir = s->all->parts.temp_dir,
-                                                                 .monotonic_ms = monotonic_ms,
-                                                                 .data = env});
     return rc == 0;
 }
 
@@ -579,14 +595,16 @@ static void start_job(struct hf_sql_writer *s)
 {
     struct hf_write_job *job = &s->job;
     bool runs = may_run(s);
-    uint64_t now_ms;
+    uint64_t now_ms, n_arrived = 0;
     int64_t offset_ms;
 
     if (!runs && (!s->needs_tidying || s->open.lane != NULL || first_write(s) != s->waiting))
         return;
     if (!prepare_thread(s))
         return;
-    job->snapshot = s->all->term != 0 ? hf_pages_snapshot(hf_state_pages(s->all->parts.state)) : NULL;
+    job->snapshot = s->all->term != 0 ? hf_database_open(s, &n_arrived) : NULL;
+    if (s->is_busy || s->is_broken)
+        return;
     if (job->snapshot && !fits(s, job->snapshot)) {
         hf_pages_release(job->snapshot);
         job->snapshot = NULL;
@@ -596,8 +614,11 @@ static void start_job(struct hf_sql_writer *s)
     if (job->snapshot == NULL && !s->needs_tidying)
         return;
     job->n = s->n_collected = 0;
-    while (runs && job->snapshot && s->waiting && may_join(job, s->waiting))
-        add_request(s, s->waiting);
+    while (runs && job->snapshot && s->waiting && s->waiting->number <= n_arrived && may_join(job, s->waiting))
+        if (hf_database_admit(s, s->waiting, job->snapshot))
+            add_request(s, s->waiting);
+    if (job->engine == NULL)
+        job->engine = new_engine(s->all);
     now_ms = hf_sql_writer_now_ms(s);
     (void)hf_state_wall_offset(s->all->parts.state, &offset_ms);
     job->wall_ms = (uint64_t)(hf_propose_clock_ms(s->all->parts.proposer) + offset_ms);
@@ -609,13 +630,14 @@ static void start_job(struct hf_sql_writer *s)
     job->may_vacuum = hf_state_level(s->all->parts.state) >= HF_LEVEL_VACUUM;
     job->voters = hf_versions_of_voters(s->all->versions, hf_state_level(s->all->parts.state));
     job->has_vacuum = s->n_vacuuming != 0;
+    job->shrinks = hf_sql_writer_must_shrink(s);
+    job->may_stay_open = hf_sql_writer_may_stay_open(s);
     job->applied = s->applied;
     atomic_store(&job->is_canceled, false);
     atomic_store(&job->n_finished, 0);
     s->needs_reset = s->needs_tidying = false;
-    s->is_busy = true;
-    s->running_since_ms = s->pulse_ms = now_ms;
-    s->all->parts.env->executor_submit(s->all->parts.env, s->thread, &s->thread_job);
+    s->running_since_ms = now_ms;
+    hf_sql_writer_submit(s, &s->thread_job);
 }
 
 /* ---- steps and time limits ---------------------------------------------------------------------------- */
@@ -627,7 +649,8 @@ static void poll_or_rest(struct hf_sql_writer *s)
     bool has_work = !hf_list_is_empty(&s->writes) || s->is_busy;
     uint64_t poll_ms = has_work && !lacks_thread ? POLL_MS : SLOW_POLL_MS;
 
-    if (!has_work && !lacks_thread && s->open.lane == NULL && !s->is_broken && !s->is_recording) {
+    if (!has_work && !lacks_thread && s->open.lane == NULL && !s->is_broken && !s->is_recording &&
+        !s->absence.is_ticking) {
         hf_sql_writer_rest(s);
     } else if (!hf_timer_is_active(&s->timer) || poll_ms < s->poll_ms) {
         s->poll_ms = poll_ms;
@@ -652,6 +675,7 @@ static void on_step(struct hf_task *task)
                         s->job.overlay_bytes >= HF_WRITE_HELD_BYTES / 8;
     if (!s->is_broken && !s->is_busy)
         start_job(s);
+    hf_database_forget(s);
     if (!s->is_busy)
         hf_sql_writer_return_thread(s);
     poll_or_rest(s);
@@ -706,6 +730,7 @@ static void on_timer(struct hf_timer *timer)
 
     if (s->is_busy)
         watch_thread(s, now_ms);
+    hf_database_watch(s, now_ms);
     hf_open_check_time(s, now_ms);
     expire_waiting(s, now_ms);
     on_step(&s->step_task);
@@ -741,6 +766,8 @@ void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, s
     w->writer = s;
     w->req = req;
     w->term = term;
+    w->number = ++s->n_arrived;
+    hf_database_on_arrival(s, w);
     w->queued_ms = hf_sql_writer_now_ms(s);
     w->request.command = req->command;
     w->request.is_nested = !(req->command->flags & HF_CMD_SQL);

@@ -28,6 +28,8 @@ struct hf_write {
     struct hf_dispatch_req *req; /* NULL: it has ended while the job has it */
     enum hf_write_stage stage;
     uint64_t term, queued_ms;
+    uint64_t number;             /* in the order of arrival */
+    uint32_t file_max;           /* a database with a newer file is not the one that it was sent to */
     uint64_t user_era;           /* hf_rights_user.changed when it ran */
     uint64_t held_bytes;         /* its part of the writer's */
     struct hf_sql_stream stream; /* of the request */
@@ -51,12 +53,29 @@ struct hf_pages_sender {
     struct hf_job job;
     struct hf_buf pages;
     uint64_t number, id;
+    struct hf_sql_database database;
     struct hf_pages_sum before;
     uint32_t first, n; /* the part that the job reads; `first` is 0 for reused pages */
     int error;
     struct hf_plan plan; /* a part that is not proposed yet, if it has a payload */
     uint32_t n_read;     /* pages */
     uint32_t n_proposed; /* parts whose fate is open */
+};
+
+/* A search of the catalog that has to read the disk. */
+struct hf_database_lookup {
+    struct hf_job job;
+    uint64_t n_arrived, applied; /* of the writer, when it began */
+    bool is_done;
+    int error;
+    struct hf_pages_snapshot *snapshot;
+};
+
+/* The confirmation that this node is still the leader, before it reports that a database does not exist. */
+struct hf_absence {
+    struct hf_propose_req tick;
+    bool is_ticking;
+    uint64_t n_arrived, n_confirmed; /* the writes that precede the tick; that precede an applied one */
 };
 
 /* What the writers share. */
@@ -83,6 +102,7 @@ struct hf_sql_writers {
     struct hf_propose_req tick;
 
     uint64_t queued_bytes, held_bytes; /* of all requests; of their results */
+    uint64_t kept_bytes;               /* of all writers */
     uint32_t n_open;                   /* transactions */
     const struct hf_write *checked;    /* versions.h checks one schema at a time */
     bool is_recording;                 /* each record of a pragma builds on the previous one */
@@ -110,10 +130,19 @@ struct hf_sql_writer {
     struct hf_timer timer;
     uint64_t poll_ms; /* of the active timer */
 
+    uint64_t kept_bytes; /* the pages that its engine had in memory after the last job */
+
+    /* The database */
+    struct hf_database_lookup lookup;
+    struct hf_absence absence;
+    bool is_absent;
+    uint64_t checked_ms;
+
     /* All writes, in the order of execution: proposed or missed, then ran, running and waiting. */
     struct hf_list writes;
     struct hf_write *unproposed, *waiting; /* the first that has not got further */
     uint32_t n_writes, n_proposed, n_vacuuming;
+    uint64_t n_arrived;
     uint64_t held_bytes; /* of their results */
 
     /* The overlay */
@@ -126,7 +155,7 @@ struct hf_sql_writer {
     bool has_barrier;   /* nothing runs until all proposed writes have ended */
     uint64_t cautious_until_ms;
 
-    bool is_busy; /* the thread has `job`, or that of the sender */
+    bool is_busy; /* the thread has `job`, or that of the sender or the lookup */
     struct hf_job thread_job;
     struct hf_write_job job;
     uint32_t n_collected;
@@ -161,6 +190,10 @@ void hf_sql_writer_return_thread(struct hf_sql_writer *s);
 /* The writer has nothing to do. It may be freed at once. */
 void hf_sql_writer_rest(struct hf_sql_writer *s);
 
+/* Reports whether the writer should free its caches after a job, and whether it may keep a transaction open. */
+bool hf_sql_writer_must_shrink(const struct hf_sql_writer *s);
+bool hf_sql_writer_may_stay_open(const struct hf_sql_writer *s);
+
 /* writer.c */
 void hf_sql_writer_init(struct hf_sql_writer *s);
 void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
@@ -171,13 +204,29 @@ void hf_sql_writer_stop(struct hf_sql_writer *s);
 void hf_sql_writer_wake(struct hf_sql_writer *s);
 /* The overlay has a change that did not happen. */
 void hf_sql_writer_break(struct hf_sql_writer *s);
-/* Ends a write that has run but is not proposed with an error of the pages or of a temporary file. */
+/* Gives a job to s->thread. Its callback must clear is_busy. */
+void hf_sql_writer_submit(struct hf_sql_writer *s, struct hf_job *job);
+/* Ends a write that has not run. Its reply is set. */
+void hf_sql_writer_reject(struct hf_sql_writer *s, struct hf_write *w);
+/* Ends a write that is not proposed with an error of the pages or of a temporary file. */
 void hf_sql_writer_fail(struct hf_sql_writer *s, struct hf_write *w, int error);
 
 static inline uint64_t hf_sql_writer_now_ms(const struct hf_sql_writer *s)
 {
     return s->all->parts.env->boot_ms(s->all->parts.env);
 }
+
+/* database.c */
+void hf_database_on_arrival(const struct hf_sql_writer *s, struct hf_write *w);
+/* Returns a snapshot at which the writes up to the number *n_arrived may run. Returns NULL if there is none now, and
+ * may then have used s->thread or ended writes. */
+struct hf_pages_snapshot *hf_database_open(struct hf_sql_writer *s, uint64_t *n_arrived);
+/* Releases the result of a lookup that is not used. */
+void hf_database_forget(struct hf_sql_writer *s);
+/* Binds a waiting write to the snapshot's database, or ends it and returns false. */
+bool hf_database_admit(struct hf_sql_writer *s, struct hf_write *w, const struct hf_pages_snapshot *snapshot);
+/* Ends the job or the open transaction if its database has been dropped. */
+void hf_database_watch(struct hf_sql_writer *s, uint64_t now_ms);
 
 /* open.c */
 /* Reports whether this new write is the next request of the open transaction, and so passes the queue. */

@@ -8,8 +8,11 @@
 #include "command/ops.h"
 #include "tables/writer.h"
 
+#define TRANSACTIONS_MAX 1024u
 #define IDLE_WRITERS_MAX 256u
-#define IDLE_WRITER_MS   60000u
+/* While the writers keep more pages than this, only the latest idle one remains. */
+#define IDLE_BYTES_MAX (UINT64_C(64) << 20)
+#define IDLE_WRITER_MS 60000u
 
 /* ---- threads ------------------------------------------------------------------------------------------ */
 
@@ -88,6 +91,36 @@ bool hf_sql_writers_settle(struct hf_sql_writers *all)
     return all->is_settled;
 }
 
+/* ---- memory ------------------------------------------------------------------------------------------- */
+
+/* Reports whether the pages that the other writers keep exceed this fraction of sql-total-memory. */
+static bool do_others_keep(const struct hf_sql_writer *s, uint64_t divisor)
+{
+    uint64_t total = s->all->limits->total_bytes;
+
+    return total != 0 && s->all->kept_bytes - s->kept_bytes > total / divisor;
+}
+
+bool hf_sql_writer_must_shrink(const struct hf_sql_writer *s)
+{
+    return do_others_keep(s, 8);
+}
+
+bool hf_sql_writer_may_stay_open(const struct hf_sql_writer *s)
+{
+    uint32_t n_others = s->all->n_open - (s->open.lane != NULL);
+
+    return n_others == 0 || ((s->open.lane != NULL || n_others < TRANSACTIONS_MAX) && !do_others_keep(s, 4));
+}
+
+static bool has_too_many_idle(const struct hf_sql_writers *all)
+{
+    uint64_t share = all->limits->total_bytes / 16;
+
+    return all->n_idle > IDLE_WRITERS_MAX ||
+           (all->n_idle > 1 && all->kept_bytes > (share != 0 && share < IDLE_BYTES_MAX ? share : IDLE_BYTES_MAX));
+}
+
 /* ---- the writers -------------------------------------------------------------------------------------- */
 
 static void free_engine(struct hf_job *job)
@@ -127,6 +160,8 @@ static void free_writer(struct hf_sql_writer *s)
     hf_table_remove(&all->by_name, &s->link);
     env->unpost(env, &s->step_task);
     env->timer_stop(env, &s->timer);
+    all->kept_bytes -= s->kept_bytes;
+    hf_database_forget(s);
     hf_ahead_reset(s);
     hf_free(s);
 }
@@ -142,7 +177,7 @@ static void trim_idle(struct hf_timer *timer)
     uint64_t now_ms = all->parts.env->boot_ms(all->parts.env);
 
     HF_LIST_EACH_SAFE (struct hf_sql_writer, s, &all->idle, in_all) {
-        if (all->n_idle <= IDLE_WRITERS_MAX && now_ms - s->idle_since_ms < IDLE_WRITER_MS)
+        if (!has_too_many_idle(all) && now_ms - s->idle_since_ms < IDLE_WRITER_MS)
             break;
         free_writer(s);
     }
@@ -154,7 +189,7 @@ void hf_sql_writer_rest(struct hf_sql_writer *s)
 {
     struct hf_sql_writers *all = s->all;
 
-    if (s->job.engine == NULL || all->term == 0) {
+    if (s->job.engine == NULL || s->is_absent || all->term == 0) {
         free_writer(s);
         return;
     }
@@ -198,8 +233,8 @@ void hf_sql_writers_write(struct hf_sql_writers *all, struct hf_dispatch_req *re
         hf_reply_errorf(&req->reply, "%sERR the request was not executed: a transaction can use only one SQL database",
                         req->command->op == HF_OP_EXEC ? "EXECABORT Transaction discarded because of: " : "");
         hf_dispatch_fail_sql(req, HF_CAUSE_NONE);
-    } else if (!hf_slice_eq(database, hf_slice_str(HF_SQL_DEFAULT_DATABASE))) {
-        hf_reply_error(&req->reply, "NODATABASE no such SQL database");
+    } else if (!hf_pages_name_is_valid(database)) {
+        hf_sql_reply_no_database(&req->reply, database);
         hf_dispatch_fail_sql(req, HF_CAUSE_NONE);
     } else {
         hf_sql_writer_write(writer_of(all, database), req, plan, term);
@@ -252,7 +287,7 @@ struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, 
         hf_stats_counter(stats, "sql_pages_ahead_total", NULL, "Pages of large SQL transactions that were sent ahead");
     all->queue_gauge = hf_stats_gauge(stats, "sql_write_queue", NULL, "Unanswered SQL writes on the leader");
     all->open_gauge =
-        hf_stats_gauge(stats, "sql_write_transactions", NULL, "1 while an open transaction holds the writer");
+        hf_stats_gauge(stats, "sql_write_transactions", NULL, "Open transactions that hold the writer of a database");
     all->run_us = hf_stats_histogram(stats, "sql_write_us", NULL, "Time for which one SQL request uses the writer");
     return all;
 }

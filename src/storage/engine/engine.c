@@ -466,6 +466,15 @@ bool hf_engine_has_conflict(const struct hf_engine *e)
     return e->has_conflict;
 }
 
+uint64_t hf_engine_kept_bytes(const struct hf_engine *e)
+{
+    int bytes = 0, highest;
+
+    if (e->db != NULL)
+        (void)sqlite3_db_status(e->db, SQLITE_DBSTATUS_CACHE_USED, &bytes, &highest, 0);
+    return hf_engine_overlay_bytes(e) + (uint64_t)bytes;
+}
+
 bool hf_engine_wants_vacuum(const struct hf_engine *e)
 {
     return e->wants_vacuum;

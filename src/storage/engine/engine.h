@@ -186,6 +186,8 @@ bool hf_engine_is_unreadable(const struct hf_engine *e);
 const char *hf_engine_storage_error(const struct hf_engine *e, bool *lacks_space);
 /* The memory of the overlay. */
 uint64_t hf_engine_overlay_bytes(const struct hf_engine *e);
+/* The same, together with SQLite's cache of pages. */
+uint64_t hf_engine_kept_bytes(const struct hf_engine *e);
 
 /* ---- VACUUM: only the writer ------------------------------------------------------------------------- */
 
