@@ -91,7 +91,7 @@ def test_dumps_of_valkey_and_pipes():
         for data in dump + end_mark, gzip.compress(dump[:20]) + gzip.compress(dump[20:]):
             assert run(node, "-", stdin=data).startswith("1 keys imported, 1 function libraries")
         assert "truncated" in run(node, "/dev/stdin", stdin=gzip.compress(dump)[:-3], code=1)
-        assert "zstd -dc" in run(node, "-", stdin=b"\x28\xb5\x2f\xfd", code=1)
+        assert "xz -dc" in run(node, "-", stdin=b"\xfd7zXZ\x00", code=1)
         for key in "ticket", "copy", "script":
             assert node.call("HPEXPIRETIME", key, "FIELDS", 2, "seat", "code") == [-1, LATER]
         for line in source.call("ACL", "LIST"):

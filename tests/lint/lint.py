@@ -109,7 +109,7 @@ LAYERS = {
                 "script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
-                  "dialect entry pipeline sql store topic uv",
+                  "dialect entry pipeline shell sql store topic uv",
         "database": "tool data import shell pipeline store",
         "topics": "tool batch",
         "bench": "tool batch",
@@ -135,7 +135,7 @@ PUBLIC = {
     "store": "hold items long pages pause redo rewrite sample settings size subscribers usage verify",
     "records": "owner remote",
     "engine": "btree schema",
-    "inspect": "blocks pages_db scrub sqlite_file show",
+    "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
     "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
                "pause redis resource rows shortage status subscription",
@@ -162,10 +162,10 @@ PUBLIC = {
     "http": "admin",
 
     "config": "keep lines",
-    "tool": "archive_status cli client info local options secure sql_database stop times tools",
+    "tool": "archive_status cli client info input local options secure sql_database stop times tools",
     "follow": "apply compare cut source",
     "replay": "applier moment",
-    "shell": "print split",
+    "shell": "csv_import load print session split",
     "data": "backup_file fence offline segments state_file",
     "import": "copy",
 }
@@ -182,8 +182,8 @@ LIBRARIES = {
     "pcre2.h": "dialect",
     "xxhash.h": "archive storage snapshot types stream coord topic broker compactor quota redis kafka notify data "
                 "follow database",
-    "zstd.h": "archive batch data",
-    "zlib.h": "batch import",
+    "zstd.h": "archive batch data tool",
+    "zlib.h": "batch tool",
     "lz4frame.h": "batch",
     "snappy-c.h": "batch",
     "jansson.h": "data topics ui trace object",

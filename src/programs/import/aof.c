@@ -55,7 +55,7 @@ static bool visit_commands(struct replay *r, command_cb cb)
         is_ok = !is_at_start || cb(r, &select, before + file->start);
         while (is_ok && aof_next(&in) == AOF_COMMAND) {
             is_ok = cb(r, &in.parser.args, before + in.at) && step(r, before + in.at);
-            import_release(in.bytes, in.at, &released);
+            hf_input_release(in.bytes, in.at, &released);
         }
         aof_close(&in);
     }
@@ -170,7 +170,7 @@ static bool load_base(struct replay *r)
         else
             is_ok = (import_fail(r->im, IMPORT_LIBRARIES, W("?"), "it cannot be read"), false);
         is_ok = is_ok && step(r, at);
-        import_release(bytes, at, &released);
+        hf_input_release(bytes, at, &released);
     }
     hf_rdb_file_close(&file);
     hf_buf_free(&room);

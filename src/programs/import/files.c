@@ -8,6 +8,7 @@
 #include <dirent.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define END_MARK_BYTES 40u /* of a diskless transfer; `redis-cli --rdb -` cannot remove it from its output */
@@ -26,24 +27,23 @@ static const char *file_name(const char *path)
 
 /* ---- one file -------------------------------------------------------------------------------------------- */
 
+/* The caller unmaps the bytes. A copy has no name, so there is nothing else to close. */
+static bool map_file(const struct import_files *f, const char *path, struct hf_slice *bytes)
+{
+    struct hf_input in = {.tmp = f->tmp};
+    bool is_ok = hf_input_open(&in, path);
+
+    *bytes = in.bytes;
+    return is_ok;
+}
+
 static bool refuse_format(const char *name, struct hf_slice bytes)
 {
-    static const struct {
-        const char *magic, *program;
-    } formats[] = {{"\x28\xb5\x2f\xfd", "zstd"}, {"\xfd\x37zXZ", "xz"}, {"BZh", "bzip2"}, {"\x04\x22\x4d\x18", "lz4"}};
-
-    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
-        if (begins_with(bytes, formats[i].magic))
-            return hf_tool_fail(false, "%s is compressed with %s; use `%s -dc FILE | holdfast import -`", name,
-                                formats[i].program, formats[i].program);
-    }
-    if (begins_with(bytes, "PK\x03\x04") || (bytes.len > 262 && memcmp(bytes.ptr + 257, "ustar", 5) == 0))
-        hf_tool_error("%s is a tar or zip file; extract it first", name);
-    else
-        hf_tool_error("%s is not an RDB file, an append-only file or a backup (a backup cannot be read from a pipe "
-                      "or a gzip file)",
-                      name);
-    return false;
+    return hf_input_check_format(name, bytes) &&
+           hf_tool_fail(false,
+                        "%s is not an RDB file, an append-only file, a backup or a SQLite file; --format csv, tsv or "
+                        "sql reads it as text",
+                        name);
 }
 
 static bool is_end_mark(const struct import_file *file)
@@ -80,7 +80,7 @@ static bool check_commands(struct import_files *f, struct import_file *file, con
         n_complete = r.is_in_transaction ? n_complete : f->n_commands;
         f->checksum = hf_rdb_crc64(f->checksum, file->bytes.ptr + summed, r.at - summed);
         summed = r.at;
-        import_release(file->bytes, r.at, &released);
+        hf_input_release(file->bytes, r.at, &released);
     }
     aof_close(&r);
     f->n_commands = n_complete;
@@ -129,7 +129,7 @@ static bool add_listed_file(struct import_files *f, const char *manifest, struct
     *dot = 0;
     if (has_compressed && access(path, F_OK) != 0)
         *dot = '.';
-    is_ok = import_map(path, f->tmp, &bytes) && add_file(f, path, bytes, is_last);
+    is_ok = map_file(f, path, &bytes) && add_file(f, path, bytes, is_last);
     hf_free(path);
     return is_ok;
 }
@@ -141,10 +141,10 @@ static bool open_manifest(struct import_files *f, const char *path)
     char why[256];
     bool is_ok;
 
-    if (!import_map(path, f->tmp, &bytes))
+    if (!map_file(f, path, &bytes))
         return false;
     is_ok = aof_read_manifest(bytes, &names, why, sizeof why);
-    import_unmap(bytes);
+    hf_input_unmap(bytes);
     if (!is_ok)
         hf_tool_error("%s is not a valid manifest: %s", path, why);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); is_ok && hf_reader_left(&in) != 0;) {
@@ -205,27 +205,34 @@ static bool check_completeness(const struct import_files *f, const char *path, c
                         name, lack);
 }
 
-bool import_open_files(struct import_files *f, const char *path)
+bool import_has_manifest(const char *path)
 {
-    bool is_stdin = strcmp(path, "-") == 0;
-    const char *name = is_stdin ? "the standard input" : path;
-    DIR *dir = is_stdin ? NULL : opendir(path);
+    struct stat st;
+
+    return is_manifest(file_name(path)) || (strcmp(path, "-") != 0 && stat(path, &st) == 0 && S_ISDIR(st.st_mode));
+}
+
+bool import_open_files(struct import_files *f, const char *path, struct hf_input *in)
+{
+    DIR *dir = in->name ? NULL : opendir(path);
     struct hf_slice bytes;
 
     if (dir)
         return open_directory(f, path, dir);
     if (is_manifest(file_name(path)))
         return open_manifest(f, path);
-    if (!import_map(path, f->tmp, &bytes))
+    if (!in->name && !hf_input_open(in, path))
         return false;
-    if (bytes.len == 0)
-        return hf_tool_fail(false, "%s is empty", name);
-    return add_file(f, name, bytes, true) && (f->is_single || check_completeness(f, path, name));
+    if (in->bytes.len == 0)
+        return hf_tool_fail(false, "%s is empty", in->name);
+    bytes = in->bytes;
+    in->bytes = hf_slice(NULL, 0);
+    return add_file(f, in->name, bytes, true) && (f->is_single || check_completeness(f, path, in->name));
 }
 
 void import_close_files(struct import_files *f)
 {
     for (size_t i = 0; i < f->n; i++)
-        import_unmap(f->at[i].bytes);
+        hf_input_unmap(f->at[i].bytes);
     hf_free(f->at);
 }

@@ -4,15 +4,7 @@
 #define HF_IMPORT_FILES_H
 
 #include "import/internal.h"
-
-/* ---- input.c --------------------------------------------------------------------------------------------- */
-
-/* Maps a file, which may be empty; "-" is the standard input. A pipe or a gzip file is first copied to a file without a
- * name in the directory `tmp`, which may be NULL. */
-bool import_map(const char *path, const char *tmp, struct hf_slice *bytes);
-void import_unmap(struct hf_slice bytes);
-/* Lets the pages of a mapped file before `at` leave memory. *released starts at 0; the bytes remain readable. */
-void import_release(struct hf_slice bytes, size_t at, size_t *released);
+#include "tool/input.h"
 
 /* ---- rdb.c ----------------------------------------------------------------------------------------------- */
 
@@ -38,8 +30,11 @@ struct import_files {
     const char *sweeper; /* a command among them that affects whole databases, or NULL */
 };
 
-/* Opens and validates all files. import_close_files is needed in either case. */
-bool import_open_files(struct import_files *f, const char *path);
+/* Whether the path names a directory or a manifest, and not a single file. */
+bool import_has_manifest(const char *path);
+/* Opens and validates all files. It takes over the bytes of a single file from `in`, which it opens unless the caller
+ * has. import_close_files is needed in either case. */
+bool import_open_files(struct import_files *f, const char *path, struct hf_input *in);
 void import_close_files(struct import_files *f);
 
 /* ---- aof.c ----------------------------------------------------------------------------------------------- */

@@ -1,11 +1,12 @@
-/* import.c: `holdfast import`, which loads a Redis dump, a SQLite file, a backup or a moment of an archive into a
- * running cluster. */
+/* import.c: `holdfast import`, which loads a Redis dump, a SQLite file, a SQL dump, a CSV file, a backup or a moment of
+ * an archive into a running cluster. */
 #include "import/internal.h"
 
 #include "base/util.h"
 #include "data/backup_file.h"
 #include "import/files.h"
 #include "import/live.h"
+#include "import/operand.h"
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
@@ -19,15 +20,17 @@ static void print_help(void)
 {
     printf(
         "usage: holdfast import dump.rdb | AOF | appendonlydir | - | BACKUP [options]\n"
-        "       holdfast import SQLITE.db [--existing replace] [options]\n"
+        "       holdfast import SQLITE.db | DUMP.sql [--existing replace | --add] [options]\n"
+        "       holdfast import FILE.csv | FILE.tsv [--table NAME] [options]\n"
         "       holdfast import [ARCHIVE] --at TIME | --index N | --before N[.K] [options]\n"
         "       holdfast import --check | --follow | --verify | --cut-over URL [options]\n\n"
         "Loads the files of Redis 2.8 to 8 or Valkey, a backup, or a moment of an archive into the running cluster.\n"
-        "The files may be compressed with gzip; - is the standard input. Append-only files are imported as a whole.\n"
-        "Without ARCHIVE, it uses the cluster's own. Nothing is written if the source is damaged. An import\n"
-        "continues after a failover; if it is interrupted, run it again.\n\n"
-        "A SQLite file becomes the cluster's SQL database, atomically. If the cluster has tables, this requires\n"
-        "--existing replace, which drops all of them.\n\n"
+        "The files may be compressed with gzip or zstd; - is the standard input. Append-only files are imported as\n"
+        "a whole. Without ARCHIVE, it uses the cluster's own. Nothing is written if the source is damaged. An\n"
+        "import continues after a failover; if it is interrupted, run it again.\n\n"
+        "A SQLite file or a SQL dump becomes the cluster's SQL database, atomically. If the cluster has tables,\n"
+        "this requires --existing replace, which drops all of them, or --add, which keeps them.\n\n");
+    printf(
         "Without an option of this group, it imports all keys, and the function libraries of a dump.rdb:\n"
         "      --keys                  all keys, with their expiry times\n"
         "      --match PATTERN         the keys that match this pattern; may be repeated\n"
@@ -44,6 +47,9 @@ static void print_help(void)
         "archive,\n"
         "                              it takes the database of this name, as a whole unless --table is given, and\n"
         "                              creates it again if it was dropped\n"
+        "      --add                   add the tables of a SQLite file or a dump, or those of --table, in one\n"
+        "                              transaction; fail if one of their names is in use\n"
+        "      --format FORMAT         csv, tsv or sql, if neither the name nor the content of the file shows it\n"
         "      --topic-prefix TEXT     put TEXT before the name of each imported topic\n"
         "      --table-prefix TEXT     import the rows of each table into a plain table with TEXT before its name\n"
         "      --group-topic PATTERN   limit --group to the offsets in these topics; may be repeated\n"
@@ -53,10 +59,14 @@ static void print_help(void)
         "      --dry-run               list what would change, and write nothing\n"
         "      --restart               start over instead of resuming an interrupted import\n"
         "      --tmp DIR               directory for the unpacked backup (default: next to it), the replay, or the\n"
-        "                              copy of a pipe, a gzip file or a SQLite file\n"
+        "                              copy of a pipe, a compressed file, a dump or a SQLite file\n"
         "      --single-file           import one file of an appendonlydir, although it lacks writes\n"
         "      --quiet                 do not show progress\n"
         "      --json                  print the result as JSON\n\n");
+    printf("A CSV file is loaded in one transaction into the table that --table or the name of the file specifies,\n"
+           "which is created if it does not exist. A row whose key exists is an error, unless --existing is keep or\n"
+           "replace. With --existing fail, the table must not exist.\n%s\n",
+           csv_import_options_help);
     import_live_print_help();
     printf("Options for an archive:\n%s%s%s\n"
            "Locks, leases with their keys, and sessions are never imported. Module values and arrays are skipped.\n"
@@ -68,14 +78,13 @@ static void print_help(void)
 
 /* ---- the command line ------------------------------------------------------------------------------------ */
 
-enum source_kind { SOURCE_RDB, SOURCE_SQLITE, SOURCE_BACKUP, SOURCE_ARCHIVE };
-
 struct request {
     struct import_plan plan;
     struct hf_moment_options from;
     struct hf_replay_options replay;
     struct import_live live;
     struct import_files files;
+    struct import_operand operand;
     enum source_kind kind;
     const char *existing;
     bool keeps, has_sql_database;
@@ -88,14 +97,9 @@ static bool take_pattern(const struct hf_option *option, char *value) // NOLINT(
     return true;
 }
 
-/* The reader of RDB files reports what is wrong with any other file. */
-static enum source_kind identify(const char *operand)
+static bool is_sql_file(const struct request *r)
 {
-    if (!operand || hf_source_is_archive(operand))
-        return SOURCE_ARCHIVE;
-    if (import_is_sqlite_file(operand))
-        return SOURCE_SQLITE;
-    return hf_backup_is_one(operand) ? SOURCE_BACKUP : SOURCE_RDB;
+    return r->kind == SOURCE_SQLITE || r->kind == SOURCE_DUMP || r->kind == SOURCE_CSV;
 }
 
 static const char *choose_policy(struct request *r)
@@ -123,8 +127,8 @@ static const char *check_tables_and_groups(const struct request *r)
 {
     const struct import_plan *p = &r->plan;
 
-    if (has_tables_or_groups(p) && r->kind == SOURCE_SQLITE)
-        return "--table and --group need a backup or an archive";
+    if (p->group_patterns.len != 0 && is_sql_file(r))
+        return "--group needs a backup or an archive";
     if (*p->table_prefix && p->table_patterns.len == 0)
         return "--table-prefix needs --table";
     if (p->group_topic_patterns.len != 0 && p->group_patterns.len == 0)
@@ -146,9 +150,10 @@ static const char *complete_request(struct request *r)
 
     if (!r->from.archive && !has_moment)
         return "specify a dump.rdb, a backup or an archive, or a moment with --at, --index or --before";
-    r->kind = identify(r->from.archive);
     if (r->kind != SOURCE_ARCHIVE && (has_moment || r->from.history))
         return "--at, --index, --before and --history need an archive, and the operand is not one";
+    if ((error = import_check_operand(&r->operand, r->kind, p, r->existing || r->keeps)) != NULL)
+        return error;
     if (r->kind == SOURCE_RDB && needs_state &&
         (access(r->from.archive, R_OK) == 0 || strcmp(r->from.archive, "-") == 0))
         return "--users, --settings, --topic, --group and --table need a backup or an archive";
@@ -159,17 +164,19 @@ static const char *complete_request(struct request *r)
     if (*p->topic_prefix && !hf_topic_name_is_valid(hf_slice_str(p->topic_prefix)))
         return "--topic-prefix takes letters, digits, '.', '_' and '-'";
     p->has_keys = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX;
-    p->has_tables = p->has_tables || r->kind == SOURCE_SQLITE;
+    p->has_tables = p->has_tables || (is_sql_file(r) && p->table_patterns.len == 0);
     if (r->has_sql_database && p->table_patterns.len == 0) {
-        if (r->kind == SOURCE_RDB && access(r->from.archive, R_OK) == 0)
+        if (r->kind == SOURCE_RDB && (r->operand.input.name || access(r->from.archive, R_OK) == 0))
             return "--sql-database does not apply to a file of Redis";
-        p->has_tables = true;
+        p->has_tables = r->kind != SOURCE_RDB || p->has_tables;
     }
     if ((error = check_tables_and_groups(r)) != NULL)
         return error;
     if (p->has_tables && r->kind == SOURCE_RDB)
         return "--tables needs a SQLite file, a backup or an archive";
-    if (p->has_tables && (p->has_keys || p->has_functions || needs_state))
+    if ((p->has_tables && (p->has_keys || p->has_functions || needs_state)) ||
+        (is_sql_file(r) &&
+         (p->has_keys || p->has_functions || p->has_users || p->has_settings || p->topic_patterns.len != 0)))
         return "SQL tables are imported as a whole and alone, without options that select keys or other objects";
     if (!p->has_keys && !p->has_functions && !needs_state && !p->has_tables) {
         p->has_keys = true;
@@ -199,6 +206,8 @@ static bool compare_age(struct import *im, struct hf_store *store)
 static bool run_pass(struct import *im, const struct import_source *source, enum import_pass pass)
 {
     im->pass = pass;
+    if (source->tables)
+        return import_merge_tables(im, source->tables);
     return source->store ? import_state(im, source) : import_rdb(im, source);
 }
 
@@ -256,11 +265,20 @@ static int open_moment(struct hf_tool *tool, struct request *r, struct import_so
     return code;
 }
 
+static bool open_database(struct request *r, struct import_source *source)
+{
+    if (!import_open_database(&r->operand, r->kind, r->plan.is_quiet))
+        return false;
+    if (r->operand.adds || !r->plan.has_tables)
+        source->tables = hf_pages_db_open_file(r->operand.database);
+    return true;
+}
+
 static int open_source(struct hf_tool *tool, struct request *r, struct import_source *source)
 {
     if (r->kind == SOURCE_RDB) {
         r->files.tmp = r->replay.tmp;
-        if (!import_open_files(&r->files, r->from.archive))
+        if (!import_open_files(&r->files, r->from.archive, &r->operand.input))
             return HF_TOOL_FAILED;
         source->rdb = r->files.rdb;
         return HF_TOOL_OK;
@@ -271,14 +289,30 @@ static int open_source(struct hf_tool *tool, struct request *r, struct import_so
     hf_tool_disconnect(tool);
     hf_commands_init();
     hf_tool_catch_signals();
-    if (r->kind == SOURCE_SQLITE)
-        return HF_TOOL_OK;
+    if (is_sql_file(r))
+        return r->kind == SOURCE_CSV || open_database(r, source) ? HF_TOOL_OK : HF_TOOL_FAILED;
     if (r->kind == SOURCE_ARCHIVE)
         return open_moment(tool, r, source);
     if (!hf_backup_use_key_file(r->from.key_file) ||
-        !import_open_backup(source, r->from.archive, r->replay.tmp, &r->plan))
+        !import_open_backup(source, r->operand.input.path ? r->operand.input.path : r->from.archive, r->replay.tmp,
+                            &r->plan))
         return HF_TOOL_FAILED;
     return HF_TOOL_OK;
+}
+
+static int transfer(struct import *im, struct request *r, const struct import_source *source)
+{
+    if (r->kind == SOURCE_CSV)
+        return import_csv(im, &r->operand, r->existing || r->keeps);
+    if (r->operand.adds)
+        return import_add_tables(im, source->tables);
+    if (!im->tool->link && !hf_tool_open(im->tool))
+        return HF_TOOL_NO_SERVER;
+    if (r->plan.has_tables && source->store)
+        return import_tables(im, source->store);
+    if (r->plan.has_tables)
+        return import_sqlite_file(im, r->operand.database, r->operand.input.name, r->replay.tmp);
+    return r->files.n_commands != 0 ? import_aof(im, &r->files, r->from.archive) : load(im, source);
 }
 
 static int run(struct hf_tool *tool, struct request *r)
@@ -288,13 +322,8 @@ static int run(struct hf_tool *tool, struct request *r)
     int code = open_source(tool, r, &source);
 
     hf_tool_catch_signals();
-    if (code == HF_TOOL_OK && !tool->link && !hf_tool_open(tool))
-        code = HF_TOOL_NO_SERVER;
-    if (code == HF_TOOL_OK && r->plan.has_tables)
-        code =
-            source.store ? import_tables(&im, source.store) : import_sqlite_file(&im, r->from.archive, r->replay.tmp);
-    else if (code == HF_TOOL_OK)
-        code = r->files.n_commands != 0 ? import_aof(&im, &r->files, r->from.archive) : load(&im, &source);
+    if (code == HF_TOOL_OK)
+        code = transfer(&im, r, &source);
     if (im.exit != HF_TOOL_OK && r->index != 0 && !r->from.index && !r->from.before)
         hf_tool_error("to resume at the same moment, select it with --index %" PRIu64, r->index);
     import_close(&source, im.exit != HF_TOOL_OK || code == HF_TOOL_NO_SERVER);
@@ -311,7 +340,8 @@ static int run_live(struct hf_tool *tool, struct request *r)
                             p->has_users || p->has_settings || p->has_tables || p->topic_patterns.len != 0 ||
                             *p->topic_prefix || r->existing || r->keeps || p->is_dry || hf_moment_is_given(&r->from) ||
                             r->from.history || r->from.key_file || r->files.is_single || has_tables_or_groups(p) ||
-                            *p->table_prefix || p->group_topic_patterns.len != 0 || tool->sql_database;
+                            *p->table_prefix || p->group_topic_patterns.len != 0 || tool->sql_database ||
+                            import_has_operand_options(&r->operand);
 
     r->live.follow.folder = r->replay.tmp;
     r->live.follow.restarts = p->restarts;
@@ -324,6 +354,9 @@ static int run_stored(struct hf_tool *tool, struct request *r)
     const char *error;
 
     r->has_sql_database = tool->sql_database != NULL;
+    r->operand.input.tmp = r->replay.tmp;
+    if (!import_identify(&r->operand, r->from.archive, &r->plan, &r->kind))
+        return HF_TOOL_FAILED;
     error = complete_request(r);
     if (error)
         hf_tool_error("%s\nusage: holdfast import SOURCE [options] (see --help)", error);
@@ -376,6 +409,9 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
         {"--single-file", .flag = &r.files.is_single},
         {"--tmp", .text = &r.replay.tmp},
         {"--quiet", .flag = &p->is_quiet},
+        {"--add", .flag = &r.operand.adds},
+        {"--format", .needs = "csv, tsv or sql", .text = &r.operand.format},
+        CSV_IMPORT_OPTIONS(&r.operand.csv),
         HF_SQL_DATABASE_OPTION(tool),
         HF_MOMENT_OPTIONS(&r.from),
         HF_REPLAY_MEMORY_OPTION(&r.replay),
@@ -386,6 +422,7 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
 
     if (hf_options_parse(tool, options, argc, argv, print_help, &r.from.archive, 1, &code))
         code = import_live_is_meant(&r.live, r.from.archive) ? run_live(tool, &r) : run_stored(tool, &r);
+    import_close_operand(&r.operand);
     hf_buf_free(&p->key_patterns);
     hf_buf_free(&p->topic_patterns);
     hf_buf_free(&p->table_patterns);

@@ -8,6 +8,7 @@
 #include "base/fs.h"
 #include "follow/apply.h"
 #include "import/copy.h"
+#include "inspect/pages_db.h"
 #include "rdb/rdb.h"
 #include "store/pages.h"
 #include "store/store.h"
@@ -150,9 +151,10 @@ enum hf_rdb_result import_put_stream(struct import *im, struct hf_slice name, co
 
 /* ---- source.c, rdb.c, state.c, catalog.c, topic.c, same_topic.c, offsets.c, table.c ---------------------- */
 
-/* An RDB file, or the state of a backup or of a moment. */
+/* An RDB file, a SQLite file, or the state of a backup or of a moment. */
 struct import_source {
-    struct hf_slice rdb; /* borrowed from import_files */
+    struct hf_slice rdb;        /* borrowed from import_files */
+    struct hf_pages_db *tables; /* of a SQLite file, unless it is imported as a whole */
     struct hf_store *store;
     struct hf_fs fs;
     const char *topics_dir;
@@ -176,6 +178,7 @@ bool import_state(struct import *im, const struct import_source *s);
 bool import_topics(struct import *im, const struct import_source *s);
 bool import_offsets(struct import *im, const struct import_source *s);
 bool import_single_tables(struct import *im, struct hf_store *store);
+bool import_merge_tables(struct import *im, struct hf_pages_db *db); /* the same for a file */
 bool import_catalog(struct import *im, struct hf_store *store);
 /* Whether the cluster's topic `to` is the source's topic `from` or has its records, as far as a sample shows. */
 bool import_is_same_topic(struct import *im, const struct import_source *s, struct hf_slice from, struct hf_slice to);
@@ -186,12 +189,17 @@ redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n
 /* Reports what the state has that is never imported, or was not requested. */
 void import_print_omissions(const struct import *im, struct hf_store *store);
 
+/* ---- table_add.c ----------------------------------------------------------------------------------------- */
+
+/* Returns the exit code. */
+int import_add_tables(struct import *im, struct hf_pages_db *db);
+
 /* ---- tables.c -------------------------------------------------------------------------------------------- */
 
 /* Whether this is a regular file that begins like a SQLite database. */
 bool import_is_sqlite_file(const char *path);
 /* Both return the exit code. The temporary copy of a file is next to it, unless `tmp` names a directory. */
-int import_sqlite_file(struct import *im, const char *path, const char *tmp);
+int import_sqlite_file(struct import *im, const char *path, const char *name, const char *tmp);
 int import_snapshot(struct import *im, struct hf_pages_snapshot *snapshot);
 
 /* ---- sql_target.c ---------------------------------------------------------------------------------------- */

@@ -28,7 +28,7 @@ bool import_check_rdb(const char *name, struct hf_slice bytes, size_t *len, uint
         found = hf_rdb_file_next(&f, &room, &record);
         *n_keys += found == HF_RDB_KEY;
         hf_rdb_file_sum_up(&f, bytes);
-        import_release(bytes, f.summed, &released);
+        hf_input_release(bytes, f.summed, &released);
     } while (found == HF_RDB_KEY || found == HF_RDB_FUNCTIONS);
     if (found == HF_RDB_NEWER && record.type == HF_RDB_VALKEY_SLOT_IMPORT)
         report_damage(name, "was saved while slots were being migrated to its server, and has a part of their keys",
@@ -75,7 +75,7 @@ bool import_rdb(struct import *im, const struct import_source *s)
                  import_matches(&plan->key_patterns, key.record.key))
             is_ok = import_key(im, &key) && (!hf_tool_is_stopped() || import_flush_keys(im));
         hf_tool_progress_step(&progress, (uint64_t)(file.in.p - s->rdb.ptr));
-        import_release(s->rdb, (size_t)(file.in.p - s->rdb.ptr), &released);
+        hf_input_release(s->rdb, (size_t)(file.in.p - s->rdb.ptr), &released);
     }
     is_ok = is_ok && import_flush_keys(im);
     if (is_ok)

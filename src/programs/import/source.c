@@ -102,6 +102,8 @@ bool import_open_moment(struct import_source *s, const struct hf_moment *moment,
 
 void import_close(struct import_source *s, bool will_resume)
 {
+    if (s->tables)
+        hf_pages_db_close(s->tables);
     if (s->store)
         hf_store_close(s->store);
     if (s->stats)

@@ -17,7 +17,7 @@ static bool matches(struct hf_slice pattern, const char *name)
            (pattern.len == strlen(name) && strncasecmp((const char *)pattern.ptr, name, pattern.len) == 0);
 }
 
-static bool is_selected(const struct import *im, const char *name)
+bool table_is_selected(const struct import *im, const char *name)
 {
     for (struct hf_reader in = hf_reader(hf_buf_slice(&im->plan->table_patterns)); hf_reader_left(&in) != 0;)
         if (matches(hf_read_slice(&in), name))
@@ -139,6 +139,11 @@ static bool plan_counter(struct table_import *t)
     return is_ok;
 }
 
+bool table_plan_new(struct table_import *t)
+{
+    return plan_creation(t) && plan_counter(t);
+}
+
 /* ---- one table ------------------------------------------------------------------------------------------- */
 
 /* A later migration may have dropped them on purpose. */
@@ -176,7 +181,7 @@ static bool prepare(struct table_import *t, bool is_first_attempt)
         return table_fail(t, "it has no rows of its own, so --table-prefix cannot copy it");
     if (t->is_new) {
         (void)import_decide(im, IMPORT_TABLES, hf_slice_str(t->to), false);
-        return plan_creation(t) && (!has_rows || table_check_columns(t)) && plan_counter(t);
+        return table_plan_new(t) && (!has_rows || table_check_columns(t));
     }
     if (has_rows != table_has_rows(&t->target))
         return table_fail(t, "the cluster has another kind of table or view with this name; --table-prefix old_ "
@@ -217,7 +222,7 @@ static void note_dependents(struct table_import *t)
     if (t->n_written == 0 || is_copy(t) || !table_query(t, SOURCE, children, t->from, &g))
         g.n_rows = 0;
     for (uint32_t i = 0; i < g.n_rows; i++)
-        if (!is_selected(t->im, grid_at(&g, i, 0)))
+        if (!table_is_selected(t->im, grid_at(&g, i, 0)))
             table_note(t, "%s refers to it with ON DELETE %s, and may need an import too%s", grid_at(&g, i, 0),
                        grid_at(&g, i, 1), *grid_at(&g, i, 1) == 'S' ? ", with --existing replace" : "");
     grid_free(&g);
@@ -254,6 +259,13 @@ static bool is_listed(const struct hf_buf *names, const char *name)
     return false;
 }
 
+void table_put_rebuild(struct hf_buf *out, const char *name)
+{
+    table_put_name(out, "INSERT INTO ", name);
+    table_put_name(out, "(", name);
+    hf_buf_printf(out, ") VALUES ('rebuild')");
+}
+
 /* Triggers maintain the index of an FTS5 table with external content, and a row that it lacks could not be deleted.
  * This does not depend on whether rows were written, because an interrupted import may have written them. */
 static void rebuild_indexes(struct table_import *t, const struct hf_buf *imported)
@@ -270,9 +282,7 @@ static void rebuild_indexes(struct table_import *t, const struct hf_buf *importe
         if (!table_content_option(grid_at(&tables, i, 1), &content) || content.len == 0 ||
             !(is_listed(imported, index.to) || is_listed(imported, table_text(&content))))
             continue;
-        table_put_name(&sql, "INSERT INTO ", index.to);
-        table_put_name(&sql, "(", index.to);
-        hf_buf_printf(&sql, ") VALUES ('rebuild')");
+        table_put_rebuild(&sql, index.to);
         if (!table_query(&index, CLUSTER, table_text(&sql), NULL, &none))
             table_note(&index, "its full-text index is outdated until this succeeds: %s", table_text(&sql));
         else if (!t->im->plan->is_quiet)
@@ -345,6 +355,26 @@ static void check_patterns(struct import *im, const struct grid *names)
     }
 }
 
+bool table_list(struct table_import *all, struct grid *names)
+{
+    static const char query[] = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type <> 'shadow'"
+                                " AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY type <> 'table', name";
+
+    if (!table_query(all, SOURCE, query, NULL, names))
+        return false;
+    check_patterns(all->im, names);
+    return true;
+}
+
+void table_end_import(struct table_import *t)
+{
+    table_free(&t->source);
+    table_free(&t->target);
+    table_free_statements(&t->sql);
+    hf_buf_free(&t->before);
+    hf_buf_free(&t->after);
+}
+
 /* Adds the name, with its zero byte, to `imported` if the table may have received rows. */
 static void take_table(struct import *im, struct hf_pages_db *db, const char *name, struct hf_buf *imported)
 {
@@ -354,39 +384,41 @@ static void take_table(struct import *im, struct hf_pages_db *db, const char *na
     if ((import_table(&t) || t.n_written != 0) && !is_copy(&t))
         hf_buf_put_slice(imported, hf_slice(to, strlen(to) + 1));
     note_dependents(&t);
-    table_free(&t.source);
-    table_free(&t.target);
-    table_free_statements(&t.sql);
-    hf_buf_free(&t.before);
-    hf_buf_free(&t.after);
+    table_end_import(&t);
     hf_free(to);
+}
+
+bool import_merge_tables(struct import *im, struct hf_pages_db *db)
+{
+    struct table_import all = {.im = im, .db = db, .to = "*"};
+    struct hf_buf imported = {0};
+    struct grid names = {0};
+
+    im->tool->client.prepare = extend_timeout;
+    im->tool->client.data = im->tool;
+    extend_timeout(im->tool);
+    (void)table_list(&all, &names);
+    for (uint32_t i = 0; i < names.n_rows && im->exit == HF_TOOL_OK; i++)
+        if (table_is_selected(im, grid_at(&names, i, 0)))
+            take_table(im, db, grid_at(&names, i, 0), &imported);
+    if (im->pass == IMPORT_WRITING && imported.len != 0)
+        finish(&all, &imported);
+    grid_free(&names);
+    hf_buf_free(&imported);
+    return im->exit == HF_TOOL_OK;
 }
 
 bool import_single_tables(struct import *im, struct hf_store *store)
 {
-    static const char query[] = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type <> 'shadow'"
-                                " AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY type <> 'table', name";
-    struct table_import all = {.im = im, .to = "*"};
-    struct hf_buf imported = {0};
-    struct grid names = {0};
+    struct hf_pages_db *db;
+    bool is_ok;
 
     if (im->plan->table_patterns.len == 0)
         return true;
-    im->tool->client.prepare = extend_timeout;
-    im->tool->client.data = im->tool;
-    extend_timeout(im->tool);
-    all.db = hf_pages_db_open(store, W(import_source_database(im)));
-    if (!all.db)
+    db = hf_pages_db_open(store, W(import_source_database(im)));
+    if (!db)
         return hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "cannot read the SQL database of the source");
-    if (table_query(&all, SOURCE, query, NULL, &names))
-        check_patterns(im, &names);
-    for (uint32_t i = 0; i < names.n_rows && im->exit == HF_TOOL_OK; i++)
-        if (is_selected(im, grid_at(&names, i, 0)))
-            take_table(im, all.db, grid_at(&names, i, 0), &imported);
-    if (im->pass == IMPORT_WRITING && imported.len != 0)
-        finish(&all, &imported);
-    hf_pages_db_close(all.db);
-    grid_free(&names);
-    hf_buf_free(&imported);
-    return im->exit == HF_TOOL_OK;
+    is_ok = import_merge_tables(im, db);
+    hf_pages_db_close(db);
+    return is_ok;
 }

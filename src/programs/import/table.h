@@ -1,6 +1,7 @@
 /* table.h: declarations shared by the files of `holdfast import --table`.
  *
  *   table.c          selects the tables, creates those that are absent, and checks the result
+ *   table_add.c      --add, which uses the descriptions and plans of the others, but one transaction
  *   table_schema.c   describes a table, and derives the statements for its rows
  *   table_rows.c     compares and writes the rows, in batches
  *   table_sql.c      runs SQL on the source and on the cluster
@@ -74,6 +75,17 @@ struct table_import {
     struct row_statements sql;
     uint64_t n_written, n_different, n_failed; /* rows */
 };
+
+/* ---- table.c --------------------------------------------------------------------------------------------- */
+
+/* Lists the tables and views of the source, and reports the patterns that match none. */
+bool table_list(struct table_import *all, struct grid *names);
+bool table_is_selected(const struct import *im, const char *name);
+/* Fills `before` and `after` with the statements that create a described table. */
+bool table_plan_new(struct table_import *t);
+/* Appends the statement that rebuilds an FTS5 table from its external content. */
+void table_put_rebuild(struct hf_buf *out, const char *name);
+void table_end_import(struct table_import *t);
 
 /* ---- table_sql.c ----------------------------------------------------------------------------------------- */
 

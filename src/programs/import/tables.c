@@ -102,7 +102,8 @@ static bool read_voters(struct import *im, struct hf_dialect_members *voters)
 }
 
 /* Leaves t->fd on the converted copy, which has no name afterwards. */
-static bool convert(struct transfer *t, const char *path, const char *tmp, const struct hf_dialect_members *voters)
+static bool convert(struct transfer *t, const char *path, const char *name, const char *tmp,
+                    const struct hf_dialect_members *voters)
 {
     const char *slash = strrchr(path, '/');
     char *copy =
@@ -120,8 +121,8 @@ static bool convert(struct transfer *t, const char *path, const char *tmp, const
         return false;
     }
     hf_tool_progress_begin(&progress, "copying", 0, true, t->im->plan->is_quiet);
-    err = hf_sqlite_file_convert(path, copy, &(struct hf_sqlite_file_progress){show_conversion, &progress}, voters, why,
-                                 sizeof why);
+    err = hf_sqlite_file_convert(path, name, copy, &(struct hf_sqlite_file_progress){show_conversion, &progress},
+                                 voters, why, sizeof why);
     hf_tool_progress_end(&progress);
     hf_tool_remove_database(copy);
     hf_free(copy);
@@ -186,14 +187,16 @@ static void add_command(const struct transfer *t, const char *subcommand, uint32
 static bool call(struct transfer *t, const char *subcommand, uint32_t number, struct hf_slice bytes)
 {
     const char *database = t->im->tool->sql_database;
+    const char *advice = t->snapshot ? "" : ", and --add keeps them";
     redisReply *reply;
 
     add_command(t, subcommand, number, bytes);
     reply = import_reply(t->im);
     if (hf_tool_is_error(reply, "EXISTS") && hf_tool_is_named_database(database))
-        hf_tool_error("the database %s already has tables; --existing replace replaces ALL of them", database);
+        hf_tool_error("the database %s already has tables; --existing replace replaces ALL of them%s", database,
+                      advice);
     else if (hf_tool_is_error(reply, "EXISTS"))
-        hf_tool_error("the cluster already has SQL tables; --existing replace replaces ALL of them");
+        hf_tool_error("the cluster already has SQL tables; --existing replace replaces ALL of them%s", advice);
     else if (hf_tool_is_error(reply, NULL))
         hf_tool_error("%s", reply->str);
     if (hf_tool_is_error(reply, NULL))
@@ -299,7 +302,7 @@ static int run(struct transfer *t)
     return im->exit == HF_TOOL_FAILED ? HF_TOOL_FAILED : HF_TOOL_OK;
 }
 
-int import_sqlite_file(struct import *im, const char *path, const char *tmp)
+int import_sqlite_file(struct import *im, const char *path, const char *name, const char *tmp)
 {
     struct transfer t = {.im = im};
     struct hf_dialect_members voters = {0};
@@ -307,7 +310,7 @@ int import_sqlite_file(struct import *im, const char *path, const char *tmp)
 
     if (!read_voters(im, &voters))
         return im->exit;
-    code = convert(&t, path, tmp, &voters) ? run(&t) : HF_TOOL_FAILED;
+    code = convert(&t, path, name, tmp, &voters) ? run(&t) : HF_TOOL_FAILED;
     if (t.fd >= 0)
         close(t.fd);
     return code;

@@ -2,7 +2,7 @@
  * abbreviated. See internal.h. */
 #include "shell/internal.h"
 
-#include "tool/cli.h"
+#include "shell/csv_import.h"
 
 #include <strings.h>
 
@@ -142,18 +142,33 @@ static bool set_mode(struct shell *sh, const char *word)
     static const struct {
         const char *name;
         enum hf_print_mode mode;
-    } modes[] = {{"table", HF_PRINT_TABLE}, {"list", HF_PRINT_LIST},    {"csv", HF_PRINT_CSV},
-                 {"json", HF_PRINT_JSON},   {"column", HF_PRINT_TABLE}, {"box", HF_PRINT_TABLE}};
+        char separator;
+    } modes[] = {{"tabs", HF_PRINT_LIST, '\t'}, {"table", HF_PRINT_TABLE, 0}, {"list", HF_PRINT_LIST, 0},
+                 {"csv", HF_PRINT_CSV, 0},      {"json", HF_PRINT_JSON, 0},   {"column", HF_PRINT_TABLE, 0},
+                 {"box", HF_PRINT_TABLE, 0}};
+    struct hf_printer *p = sh->printer;
 
     for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
-        if (word ? strcasecmp(word, modes[i].name) == 0 : modes[i].mode == sh->printer->mode) {
-            sh->printer->mode = modes[i].mode;
-            if (!word)
-                printf("current output mode: %s\n", modes[i].name);
+        if (word && strcasecmp(word, modes[i].name) == 0) {
+            p->mode = modes[i].mode;
+            p->separator = modes[i].separator;
+            return true;
+        }
+        if (!word && modes[i].mode == p->mode && (!modes[i].separator || modes[i].separator == p->separator)) {
+            printf("current output mode: %s\n", modes[i].name);
             return true;
         }
     }
     return false;
+}
+
+static bool set_separator(struct shell *sh, const char *word)
+{
+    uint8_t separator = word ? csv_parse_separator(word) : 0;
+
+    if (separator)
+        sh->printer->separator = (char)separator;
+    return separator != 0;
 }
 
 static bool read_file(struct shell *sh, const char *path)
@@ -173,15 +188,17 @@ static bool quit(struct shell *sh, const char *none)
 static bool help(struct shell *sh, const char *topic)
 {
     (void)sh;
-    (void)topic;
-    hf_shell_print_commands();
+    if (topic && strcasecmp(topic + (*topic == '.'), "import") == 0)
+        shell_print_import_help();
+    else
+        hf_shell_print_commands();
     return true;
 }
 
 static const struct command {
     const char *name, *argument;
-    const char *summary; /* NULL = an alias, which is not listed */
-    bool (*run)(struct shell *sh, const char *argument);
+    const char *summary;                                 /* NULL = an alias, which is not listed */
+    bool (*run)(struct shell *sh, const char *argument); /* NULL for .import, which has several */
 } commands[] = {
     {".tables", "[PATTERN]", "list the tables and views; PATTERN is as for LIKE", list_tables},
     {".schema", "[PATTERN]", "print the CREATE statements", list_schema},
@@ -189,10 +206,12 @@ static const struct command {
     {".indices", "[TABLE]", NULL, list_indexes},
     {".databases", "[GLOB]", "list the databases of the cluster", list_databases},
     {".use", "[NAME]", "switch to another database, or print the current one", use_database},
-    {".mode", "table|list|csv|json", "set the output format", set_mode},
+    {".mode", "table|list|tabs|csv|json", "set the output format", set_mode},
+    {".separator", "CHARACTER", "set the separator of list, csv and .import", set_separator},
     {".help", "", "list these commands", help},
     {".headers", "on|off", "print the column names in the formats list and csv", set_headers},
     {".read", "FILE", "run the statements in FILE", read_file},
+    {".import", "[OPTIONS] FILE TABLE", "load CSV or TSV into TABLE; .help import lists the options", NULL},
     {".bail", "on|off", "stop after a failed statement (on)", set_bail},
     {".timer", "on|off", "print the time of each statement", set_timer},
     {".changes", "on|off", "print the number of rows that each statement changed", set_changes},
@@ -205,7 +224,7 @@ void hf_shell_print_commands(void)
 {
     for (const struct command *c = commands; c < commands + N_COMMANDS; c++)
         if (c->summary)
-            printf("  %s %-*s%s\n", c->name, 27 - (int)strlen(c->name), c->argument, c->summary);
+            printf("  %s %-*s%s\n", c->name, 31 - (int)strlen(c->name), c->argument, c->summary);
 }
 
 static const struct command *find_command(const char *word)
@@ -216,12 +235,19 @@ static const struct command *find_command(const char *word)
     return NULL;
 }
 
+/* Whether the final semicolon is that of ".separator ;". */
+static bool is_separator_argument(struct hf_slice line)
+{
+    return line.len > 5 && line.ptr[line.len - 1] == ';' && line.ptr[line.len - 2] == ' ' &&
+           strncasecmp((const char *)line.ptr, ".se", 3) == 0 && memchr(line.ptr, ' ', line.len - 2) == NULL;
+}
+
 void shell_run_command(struct shell *sh, struct hf_slice line)
 {
     struct hf_cli_words w = {0};
     const struct command *c;
 
-    while (line.len > 1 && strchr("; \t\r\n", line.ptr[line.len - 1]))
+    while (line.len > 1 && strchr("; \t\r\n", line.ptr[line.len - 1]) && !is_separator_argument(line))
         line.len--;
     if (!hf_cli_words_split(&w, line))
         shell_fail(sh, HF_TOOL_FAILED, sh->input->line, "a quote is not closed, or is not followed by a space");
@@ -230,6 +256,8 @@ void shell_run_command(struct shell *sh, struct hf_slice line)
                    "%s is not supported: holdfast export and holdfast import copy SQLite files", w.at[0]);
     else if ((c = find_command(w.at[0])) == NULL)
         shell_fail(sh, HF_TOOL_FAILED, sh->input->line, "unknown command %s (try .help)", w.at[0]);
+    else if (!c->run)
+        shell_import(sh, &w);
     else if (w.n > 2 || !c->run(sh, w.n > 1 ? w.at[1] : NULL))
         shell_fail(sh, HF_TOOL_FAILED, sh->input->line, "usage: %s %s", c->name, c->argument);
     fflush(stdout);

@@ -2,6 +2,7 @@
  *
  *   shell.c     reads the input: a terminal, a file or an argument
  *   commands.c  the commands that begin with a dot
+ *   import.c    .import
  *   run.c       sends statements in batches, and reports their results */
 #ifndef HF_SHELL_INTERNAL_H
 #define HF_SHELL_INTERNAL_H
@@ -9,6 +10,7 @@
 #include "shell/session.h"
 #include "shell/shell.h"
 #include "shell/split.h"
+#include "tool/cli.h"
 
 #define SHELL_BATCH_MAX 4096u
 
@@ -28,6 +30,7 @@ struct shell_input {
     uint64_t first;      /* the line on which the current statement begins */
     uint64_t statements; /* so far; on a terminal, since the last prompt */
     unsigned depth;      /* of nested .read commands */
+    bool defers_keys;    /* it has set defer_foreign_keys outside a transaction, as an export of D1 does */
     struct hf_split split;
 };
 
@@ -52,5 +55,7 @@ void shell_flush(struct shell *sh);
 
 void shell_run_command(struct shell *sh, struct hf_slice line);
 void shell_read_file(struct shell *sh, const char *path);
+void shell_import(struct shell *sh, struct hf_cli_words *w);
+void shell_print_import_help(void);
 
 #endif

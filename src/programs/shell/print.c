@@ -107,7 +107,8 @@ static void put_csv(struct hf_printer *p, const struct hf_show_value *v)
     bool needs_quotes = text.len == 0 || is_guarded;
 
     for (size_t i = 0; i < text.len && !needs_quotes; i++)
-        needs_quotes = text.ptr[i] <= ' ' || text.ptr[i] >= 127 || strchr(p->is_raw ? "\"'," : "\"',;", text.ptr[i]);
+        needs_quotes = text.ptr[i] <= ' ' || text.ptr[i] >= 127 || text.ptr[i] == p->separator ||
+                       strchr(p->is_raw ? "\"'," : "\"',;", text.ptr[i]);
     if (!needs_quotes) {
         hf_buf_put(&p->out, text.ptr, text.len);
         return;
@@ -155,6 +156,13 @@ static void put_json(struct hf_buf *out, const struct hf_show_value *v)
         hf_json_bytes(out, v->text, HF_JSON_ALWAYS_HEX);
         break;
     }
+}
+
+static uint8_t separator_of(const struct hf_printer *p)
+{
+    if (p->separator && p->mode != HF_PRINT_JSON)
+        return (uint8_t)p->separator;
+    return p->mode == HF_PRINT_JSON || p->mode == HF_PRINT_CSV ? ',' : '|';
 }
 
 static void put_value(struct hf_printer *p, const struct hf_show_value *v)
@@ -309,7 +317,7 @@ static bool print_names(void *data, unsigned n, const char *const *names)
             add_cell(&p->cells, &name);
         } else if (p->has_header) {
             if (i != 0)
-                hf_buf_put_u8(&p->out, p->mode == HF_PRINT_CSV ? ',' : '|');
+                hf_buf_put_u8(&p->out, separator_of(p));
             put_value(p, &name);
         }
     }
@@ -339,7 +347,7 @@ static bool print_row(void *data, unsigned n, const struct hf_show_value *values
         hf_buf_printf(&p->out, p->rows == 0 ? "{" : ",\n{");
     for (unsigned i = 0; i < n; i++) {
         if (i != 0)
-            hf_buf_put_u8(&p->out, p->mode == HF_PRINT_JSON || p->mode == HF_PRINT_CSV ? ',' : '|');
+            hf_buf_put_u8(&p->out, separator_of(p));
         if (p->mode == HF_PRINT_JSON) {
             hf_buf_printf(&p->out, "%s:", name);
             name += strlen(name) + 1;

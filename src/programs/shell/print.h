@@ -15,6 +15,7 @@ enum hf_print_mode {
 /* Zero the private members. */
 struct hf_printer {
     enum hf_print_mode mode;
+    char separator; /* of a list or CSV; 0 = the default */
     bool has_header, is_terminal, is_raw;
     /* private */
     uint64_t rows; /* of this statement */

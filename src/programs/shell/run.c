@@ -123,6 +123,20 @@ static void report_failure(struct shell *sh, uint64_t line, struct hf_slice sql,
                (int)shown, sql.ptr, is_quoted && shown < sql.len ? "..." : "");
 }
 
+static bool contains(struct hf_slice text, const char *part)
+{
+    return text.len != 0 && memmem(text.ptr, text.len, part, strlen(part)) != NULL;
+}
+
+/* Some dumps write to the schema, or insert a row before the one to which it refers. */
+static void advise_on_dump(const struct shell *sh, const struct hf_step_result *r)
+{
+    if (contains(r->message, "PRAGMA writable_schema") ||
+        (sh->input->defers_keys &&
+         (contains(r->message, "no such table: main.") || contains(r->message, "FOREIGN KEY"))))
+        hf_tool_error("if this is a dump, load it with `holdfast import FILE.sql`; --add keeps the existing tables");
+}
+
 static void report_results(struct shell *sh, struct hf_results *results)
 {
     struct hf_reader steps = hf_reader(hf_buf_slice(&sh->batch.steps));
@@ -132,6 +146,7 @@ static void report_results(struct shell *sh, struct hf_results *results)
     for (uint32_t i = 0; !sh->is_quitting && hf_step_next(&steps, &step) && hf_result_next(&results->steps, &r); i++) {
         if (r.status == HF_STEP_FAILED) {
             report_failure(sh, sh->batch.lines[i], step.sql, &r);
+            advise_on_dump(sh, &r);
         } else if (r.status == HF_STEP_OK && r.column_count > 0 && !print_rows(sh->printer, &r)) {
             sh->is_stopping = sh->is_quitting = true;
             sh->code = sh->code > HF_TOOL_FAILED ? sh->code : HF_TOOL_FAILED;
@@ -221,6 +236,7 @@ void shell_add(struct shell *sh, struct hf_slice sql, struct hf_slice args, enum
     }
     hf_step_put(&b->steps, &(struct hf_step){.condition = hf_buf_slice(&condition), .sql = sql, .args = args});
     hf_buf_free(&condition);
+    sh->input->defers_keys |= kind == HF_STATEMENT_OTHER && !b->is_open && contains(sql, "defer_foreign_keys");
     b->lines[b->n++] = sh->input->first;
     b->may_write |= kind != HF_STATEMENT_READ;
     b->may_commit |= kind == HF_STATEMENT_COMMIT || kind == HF_STATEMENT_RELEASE ||

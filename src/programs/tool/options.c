@@ -15,7 +15,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define OPTIONS_MAX     64  /* of one subcommand, including the common ones */
+#define OPTIONS_MAX     96  /* of one subcommand, including the common ones */
 #define FIRST_LONG_CODE 256 /* getopt_long returns the letter of a short option */
 
 const char hf_tool_options_help[] =

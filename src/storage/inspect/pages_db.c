@@ -3,16 +3,33 @@
 
 #include "base/mem.h"
 #include "dialect/dialect.h"
+#include "disk/file.h"
 #include "inspect/pages_vfs.h"
 
 #include <stdio.h>
 
+#define BUSY_MS 10000
+
 struct hf_pages_db {
     struct pages_vfs vfs;
+    bool is_file; /* vfs is unused */
     sqlite3 *db;
     int status; /* of opening it */
     char why[1024];
 };
+
+static void connect_to(struct hf_pages_db *db, const char *uri, const char *first_sql)
+{
+    db->status = sqlite3_open_v2(uri, &db->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL);
+    if (db->status == SQLITE_OK)
+        db->status = hf_dialect_add(db->db, NULL);
+    if (db->status == SQLITE_OK)
+        db->status = sqlite3_db_config(db->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
+    if (db->status == SQLITE_OK)
+        db->status = sqlite3_busy_timeout(db->db, BUSY_MS);
+    if (db->status == SQLITE_OK)
+        db->status = sqlite3_exec(db->db, first_sql, NULL, NULL, NULL);
+}
 
 struct hf_pages_db *hf_pages_db_open(struct hf_store *store, struct hf_slice name)
 {
@@ -23,21 +40,28 @@ struct hf_pages_db *hf_pages_db_open(struct hf_store *store, struct hf_slice nam
         return NULL;
     db = hf_calloc(1, sizeof *db);
     pages_vfs_register(&db->vfs, snapshot);
-    db->status = sqlite3_open_v2(db->vfs.uri, &db->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL);
-    if (db->status == SQLITE_OK)
-        db->status = hf_dialect_add(db->db, NULL);
-    if (db->status == SQLITE_OK)
-        db->status = sqlite3_db_config(db->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
-    if (db->status == SQLITE_OK)
-        db->status = sqlite3_exec(db->db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
+    connect_to(db, db->vfs.uri, "PRAGMA temp_store = MEMORY");
+    return db;
+}
+
+struct hf_pages_db *hf_pages_db_open_file(const char *path)
+{
+    struct hf_pages_db *db = hf_calloc(1, sizeof *db);
+    char *uri = disk_make_uri(path, "mode=ro");
+
+    db->is_file = true;
+    connect_to(db, uri, "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1");
+    hf_free(uri);
     return db;
 }
 
 void hf_pages_db_close(struct hf_pages_db *db)
 {
     sqlite3_close(db->db);
-    pages_vfs_unregister(&db->vfs);
-    hf_pages_release(db->vfs.snapshot);
+    if (!db->is_file) {
+        pages_vfs_unregister(&db->vfs);
+        hf_pages_release(db->vfs.snapshot);
+    }
     hf_free(db);
 }
 
@@ -55,7 +79,8 @@ static bool read_value(sqlite3_stmt *stmt, int i, struct hf_sql_value *value)
         value->real = sqlite3_column_double(stmt, i);
     } else if (type != SQLITE_NULL) {
         value->type = type == SQLITE_TEXT ? HF_SQL_TEXT : HF_SQL_BLOB;
-        value->bytes.ptr = sqlite3_column_blob(stmt, i);
+        /* The texts of a file may be in UTF-16. */
+        value->bytes.ptr = type == SQLITE_TEXT ? sqlite3_column_text(stmt, i) : sqlite3_column_blob(stmt, i);
         if (value->bytes.ptr == NULL && sqlite3_errcode(sqlite3_db_handle(stmt)) == SQLITE_NOMEM)
             return false;
         value->bytes.len = (size_t)sqlite3_column_bytes(stmt, i);

@@ -1,5 +1,5 @@
-/* pages_db.h: queries on an SQL database of the users in a store that no node uses. Unlike an engine, it returns one
- * row at a time, so a table of any size can be read. One thread. */
+/* pages_db.h: queries on an SQL database of the users in a store that no node uses, or on a SQLite file. Unlike an
+ * engine, it returns one row at a time, so a table of any size can be read. One thread. */
 #ifndef HF_INSPECT_PAGES_DB_H
 #define HF_INSPECT_PAGES_DB_H
 
@@ -11,6 +11,8 @@ struct hf_pages_db;
 /* Returns NULL if the store has no database with this name, or cannot read its catalog. An empty name means `default`.
  * The first query reports other problems. */
 struct hf_pages_db *hf_pages_db_open(struct hf_store *store, struct hf_slice name);
+/* All queries see one state of the file. Never fails; the first query reports a problem. */
+struct hf_pages_db *hf_pages_db_open_file(const char *path);
 void hf_pages_db_close(struct hf_pages_db *db);
 
 /* Receives a row, which is borrowed for the call. It may run other queries. Returning false ends the query. */

@@ -15,7 +15,7 @@
 static const char *const refusals[] = {
     "SELECT 'it is the state database of a Holdfast node; import a backup with --tables, or use `holdfast export "
     "--sqlite`' FROM pragma_application_id WHERE application_id = 0x48467374",
-    "SELECT 'its text is in ' || encoding || ', and only UTF-8 is supported; load its .dump with `holdfast sql`' "
+    "SELECT 'its text is in ' || encoding || ', and only UTF-8 is supported; use --add, or import its .dump' "
     "FROM pragma_encoding WHERE encoding != 'UTF-8'",
     "SELECT 'it has a ' || type || ' named hf_commands, which would hide the built-in table; drop it first' "
     "FROM sqlite_schema WHERE name = 'hf_commands' COLLATE NOCASE AND type IN ('table', 'view')",
@@ -142,7 +142,7 @@ static int copy(struct conversion *c)
     sqlite3_free(sql);
     hf_free(uri);
     if (rc == SQLITE_OK && reserve > (int)HF_PAGE_RESERVE)
-        return refuse(c, "its pages have more than 96 reserved bytes; load its .dump with `holdfast sql`");
+        return refuse(c, "its pages have more than 96 reserved bytes; use --add, or import its .dump");
     return rc == SQLITE_OK ? 0 : fail(c, rc, "cannot make a temporary copy of");
 }
 
@@ -159,10 +159,11 @@ static int check_members(const struct conversion *c, const struct hf_dialect_mem
     return err;
 }
 
-int hf_sqlite_file_convert(const char *path, const char *to, const struct hf_sqlite_file_progress *progress,
-                           const struct hf_dialect_members *members, char *why, size_t why_size)
+int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
+                           const struct hf_sqlite_file_progress *progress, const struct hf_dialect_members *members,
+                           char *why, size_t why_size)
 {
-    struct conversion c = {.r = {path, NULL, false, why, why_size}, .progress = progress, .to = to};
+    struct conversion c = {.r = {name, NULL, false, why, why_size}, .progress = progress, .to = to};
     int err = open_file(&c, path);
 
     if (err == 0)

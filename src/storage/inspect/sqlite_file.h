@@ -11,8 +11,9 @@ struct hf_sqlite_file_progress {
     void *data;
 };
 /* Copies one consistent state of the database, which other programs may be using, to the empty file `to`, and runs
- * integrity_check on the copy. Returns HF_E_INVALID for a database that one of the members could not use. */
-HF_MUST_CHECK int hf_sqlite_file_convert(const char *path, const char *to,
+ * integrity_check on the copy. Returns HF_E_INVALID for a database that one of the members could not use.
+ * Messages call the database `name`. */
+HF_MUST_CHECK int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
                                          const struct hf_sqlite_file_progress *progress,
                                          const struct hf_dialect_members *members, char *why, size_t why_size);
 

@@ -1,0 +1,45 @@
+/* input.h: an input file in memory. A pipe or a compressed file is first copied to a temporary file. Functions that
+ * return false have printed the reason. */
+#ifndef HF_TOOL_INPUT_H
+#define HF_TOOL_INPUT_H
+
+#include "tool/tools.h"
+
+#define HF_INPUT_STDIN "the standard input" /* its name */
+
+/* Zero the other members before hf_input_open. */
+struct hf_input {
+    /* Set by the caller; each may be NULL. */
+    const char *tmp;                          /* the directory for temporary files */
+    bool (*needs_path)(const char *path);     /* receives the first part of a copy; true keeps its name */
+    const volatile sig_atomic_t *interrupted; /* ends a copy, as does hf_tool_is_stopped */
+    /* Set by hf_input_open. */
+    const char *name;      /* for messages */
+    const char *path;      /* of a regular file with the same bytes; NULL for a copy without a name */
+    struct hf_slice bytes; /* mapped; may be empty */
+    char *folder, *copy;   /* private; NULL unless a copy has a name */
+};
+
+/* Maps a file, and decompresses gzip and zstd. "-" is the standard input. hf_input_close is needed in either case. */
+bool hf_input_open(struct hf_input *in, const char *path);
+void hf_input_close(struct hf_input *in);
+void hf_input_unmap(struct hf_slice bytes);
+/* Lets the mapped pages before `at` leave memory. *released starts at 0; the bytes remain readable. */
+void hf_input_release(struct hf_slice bytes, size_t at, size_t *released);
+
+/* Fails for an archive, a workbook or another compression, and names the format. */
+bool hf_input_check_format(const char *name, struct hf_slice bytes);
+/* Replaces the bytes with their conversion from `encoding`, a name of iconv, to UTF-8. */
+bool hf_input_convert(struct hf_input *in, const char *encoding);
+/* The number of the line that contains a byte, from 1. */
+uint64_t hf_input_line_at(struct hf_slice bytes, size_t at);
+/* Creates a directory that only this user can access. The caller removes it and frees the path. NULL is for false. */
+char *hf_input_make_folder(const char *tmp);
+
+/* ---- encoding.c ------------------------------------------------------------------------------------------ */
+
+/* Converts a text from `encoding`. If that is NULL, it recognizes UTF-16 and UTF-32, and with `must_be_valid` also
+ * Windows-1252; other bytes that are not UTF-8 are then an error. A byte order mark remains. */
+bool hf_input_decode(struct hf_input *in, const char *encoding, bool must_be_valid);
+
+#endif
