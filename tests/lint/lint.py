@@ -132,7 +132,7 @@ PUBLIC = {
     "datadir": "configuration damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row tree_node vfs wal warm writer",
-    "store": "hold items long pages pause redo rewrite sample settings size subscribers usage verify",
+    "store": "hold items long page_set pages pause redo rewrite sample settings size subscribers usage verify",
     "records": "owner remote",
     "engine": "btree schema",
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",

@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/table.h"
-#include "engine/page_set.h"
+#include "store/page_set.h"
 
 #define LAYER_PAGES_MAX 1024u /* in memory, before the change is taken */
 #define UNTAKEN         UINT64_MAX

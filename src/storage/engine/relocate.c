@@ -2,7 +2,7 @@
  * and those leaves that were written. A page moves after its children, once their numbers are final. */
 #include "engine/relocate.h"
 
-#include "engine/page_set.h"
+#include "store/page_set.h"
 
 /* SQLite leaves the last six places of a trunk empty, because versions before 3.6.0 consider them corrupt. */
 #define TRUNK_LEAVES_USED (TRUNK_LEAVES_MAX - 6)

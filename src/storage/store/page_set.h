@@ -1,6 +1,6 @@
 /* page_set.h: a set of page numbers, with one bit for each. A zeroed hf_buf is an empty set. */
-#ifndef HF_ENGINE_PAGE_SET_H
-#define HF_ENGINE_PAGE_SET_H
+#ifndef HF_STORE_PAGE_SET_H
+#define HF_STORE_PAGE_SET_H
 
 #include "base/buf.h"
 
