@@ -264,10 +264,10 @@ static bool go_to_end(struct evaluation *e, const char *unit)
         return false;
     if (is(unit, "year"))
         c.month = floor_div(c.month, 12) * 12 + 11;
-    if (!is(unit, "day")) {
+    if (!is(unit, "day"))
         c.day = days_in(c.month);
+    if (is(unit, "month"))
         e->excess_days = 0;
-    }
     c.ms = DAY_MS - 1;
     return set_instant(e, instant_of(c));
 }
