@@ -27,6 +27,8 @@ fuzz_targets = {
   'compare': {'deps': [integrity_dep, sim_world_dep]},
   'config': {'deps': [config_dep, datadir_dep, sim_world_dep]},
   'dialect': {'deps': [dialect_dep]},
+  'csv': {'deps': [pipeline_dep], 'sources': files('../../src/programs/shell/csv.c', '../../src/programs/shell/csv_layout.c',
+    '../../src/programs/shell/csv_values.c')},
   'entry': {'deps': [entry_dep]},
   'frame': {'deps': [peer_dep]},
   'heal': {'deps': [integrity_dep, local_dep]},
