@@ -314,7 +314,9 @@ struct client_producer {
 };
 
 /* The state of a client's SQL stream, and what its open transaction has read. */
+#define SQL_DATABASES 4u
 struct client_sql {
+    const char *database; /* NULL = `default` */
     struct hf_sql_stream stream;
     unsigned from;
     bool has_read; /* the balances */
@@ -438,9 +440,11 @@ struct sim {
         struct sim_partition partitions[TOPIC_PARTITIONS];
     } topic;
     struct {
-        bool is_created;
+        struct {
+            bool exists, has_tables;
+            uint64_t n_done;
+        } databases[SQL_DATABASES];
         struct hf_buf fates; /* a byte for each transfer */
-        uint64_t n_done;
     } sql;
     struct {
         struct hf_sim_disk *disk; /* NULL = none */
@@ -664,8 +668,8 @@ void hf_sim_check_segments(struct sim *s, struct node *n);
 void hf_sim_check_topic(struct sim *s, struct node *n);
 void hf_sim_topic_free(struct sim *s);
 void hf_sim_work_sql(struct sim *s, struct client *c);
-/* Sends statements that are separated by '|' as one SQL.RUN. Each runs if the one before it has succeeded. A NULL
- * stream is a new one that ends with the request. */
+/* Sends statements that are separated by '|' as one SQL.RUN in c->sql.database. Each runs if the one before it has
+ * succeeded. A NULL stream is a new one that ends with the request. */
 struct request *hf_sim_send_sql(struct sim *s, struct client *c, const struct hf_sql_stream *stream, const char *text,
                                 enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done);
 /* Parses its reply. Returns false if that is an error. */

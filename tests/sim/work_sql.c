@@ -3,13 +3,18 @@
  *
  * Checked here, from the replies and without the model: every read finds the initial sum, and a linearizable one every
  * acknowledged transfer. In the end each node has each acknowledged transfer once, none that was reported as not
- * executed, and balances that agree with its journal. */
+ * executed, and balances that agree with its journal.
+ *
+ * This happens in several databases. The last one is dropped and created again, so it may lack any transfer. */
 #include "sim/sim.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #define ACCOUNTS 4u
+#define DROPPED  (SQL_DATABASES - 1)
+
+static const char *const databases[SQL_DATABASES] = {NULL, "one", "two", "dropped"};
 
 enum transfer_fate { TRANSFER_OPEN = 0, TRANSFER_DONE, TRANSFER_REFUSED };
 
@@ -17,7 +22,8 @@ struct request *hf_sim_send_sql(struct sim *s, struct client *c, const struct hf
                                 enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done)
 {
     struct hf_buf pipeline = {0}, condition = {0};
-    struct hf_slice words[2] = {hf_slice_str("SQL.RUN")};
+    struct hf_slice words[4] = {hf_slice_str("SQL.RUN"), hf_slice_str("DATABASE")};
+    uint32_t n = c->sql.database != NULL ? 4 : 2;
     struct request *r;
 
     hf_pipeline_begin(&pipeline, stream ? 0 : HF_PIPELINE_CLOSE, stream);
@@ -31,8 +37,10 @@ struct request *hf_sim_send_sql(struct sim *s, struct client *c, const struct hf
         hf_condition_put(&condition, HF_IF_OK, step);
         text += len + (text[len] != 0);
     }
-    words[1] = hf_buf_slice(&pipeline);
-    r = hf_sim_send_words(s, c, &(struct hf_args){words, 2}, level, bound_ms, done);
+    if (c->sql.database != NULL)
+        words[2] = hf_slice_str(c->sql.database);
+    words[n - 1] = hf_buf_slice(&pipeline);
+    r = hf_sim_send_words(s, c, &(struct hf_args){words, n}, level, bound_ms, done);
     hf_buf_free(&pipeline);
     hf_buf_free(&condition);
     return r;
@@ -50,6 +58,36 @@ static unsigned below(struct sim *s, unsigned n)
     return (unsigned)hf_prng_below(&s->prng, n);
 }
 
+static unsigned database_of(const struct request *r)
+{
+    unsigned i = SQL_DATABASES - 1;
+
+    while (i > 0 && (r->req.args.n != 4 || !hf_slice_is(r->words[2], databases[i])))
+        i--;
+    return i;
+}
+
+static bool is_error(const struct request *r, const char *code)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&r->req.reply.buf));
+    bool is = hf_read_u8(&in) == HF_REPLY_ERROR;
+    struct hf_slice text = hf_read_slice(&in);
+
+    return is && text.len >= strlen(code) && memcmp(text.ptr, code, strlen(code)) == 0;
+}
+
+/* Reports whether the request has no results. Only the database that is dropped may be missing. */
+static bool has_failed(struct sim *s, const struct request *r, enum answer answer)
+{
+    if (!is_error(r, "NODATABASE"))
+        return answer != ANSWER_GIVEN;
+    if (database_of(r) == DROPPED)
+        s->sql.databases[DROPPED].exists = s->sql.databases[DROPPED].has_tables = false;
+    else if (r->req.level == HF_READ_LINEARIZABLE && !hf_sim_is_by_suspect(s, r))
+        hf_sim_complain(s, "an SQL database is missing after its creation was acknowledged");
+    return true;
+}
+
 /* Returns true with the last step if all steps have succeeded. A failure needs an explanation. */
 static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice reply, struct hf_step_result *step)
 {
@@ -61,10 +99,13 @@ static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice repl
         return false;
     }
     while (hf_result_next(&results.steps, step)) {
-        bool is_early = r->req.level != HF_READ_LINEARIZABLE && hf_slice_is(step->code, "SQLITE_ERROR");
+        bool is_early = (r->req.level != HF_READ_LINEARIZABLE || database_of(r) == DROPPED) &&
+                        hf_slice_is(step->code, "SQLITE_ERROR");
 
         if (step->status == HF_STEP_OK)
             continue;
+        if (is_early && database_of(r) == DROPPED)
+            s->sql.databases[DROPPED].has_tables = false;
         if (!is_early && !may_be_damaged && !hf_slice_is(step->code, HF_SQL_TRANSACTION_ABORTED) &&
             !hf_slice_is(step->code, HF_SQL_TRANSACTION_TIMEOUT))
             hf_sim_complain(s, "an SQL statement has failed: %.*s", (int)step->message.len,
@@ -84,7 +125,27 @@ static void on_created(struct sim *s, struct request *r, enum answer answer, str
 {
     struct hf_step_result step;
 
-    s->sql.is_created |= answer == ANSWER_GIVEN && has_succeeded(s, r, reply, &step);
+    if (!has_failed(s, r, answer) && has_succeeded(s, r, reply, &step))
+        s->sql.databases[database_of(r)].has_tables = true;
+}
+
+static void on_database(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    if (answer == ANSWER_GIVEN && (hf_reply_first_tag(reply) != HF_REPLY_ERROR || is_error(r, "EXISTS")))
+        s->sql.databases[r->args[0]].exists = true;
+}
+
+static void on_ignored(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    (void)s, (void)r, (void)answer, (void)reply;
+}
+
+static void create(struct sim *s, struct client *c, unsigned database)
+{
+    struct hf_sim_text t = {0};
+
+    hf_sim_add(&t, "SQL.DATABASE CREATE %s", databases[database]);
+    hf_sim_send(s, c, t.s, HF_READ_LINEARIZABLE, 0, on_database)->args[0] = database;
 }
 
 /* ---- transfers ----------------------------------------------------------------------------------------- */
@@ -92,11 +153,11 @@ static void on_created(struct sim *s, struct request *r, enum answer answer, str
 static void on_transferred(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
     struct hf_step_result step;
-    bool is_done = answer == ANSWER_GIVEN && has_succeeded(s, r, reply, &step);
+    bool is_done = !has_failed(s, r, answer) && has_succeeded(s, r, reply, &step);
 
     if (answer != ANSWER_UNKNOWN)
         s->sql.fates.data[r->args[0]] = is_done ? TRANSFER_DONE : TRANSFER_REFUSED;
-    s->sql.n_done += is_done;
+    s->sql.databases[database_of(r)].n_done += is_done && database_of(r) != DROPPED;
 }
 
 /* Appends the journal's row and the COMMIT. Some rows need pages of their own. */
@@ -128,7 +189,7 @@ static void on_begun(struct sim *s, struct request *r, enum answer answer, struc
     /* The values of a suspect node are ignored, but its transaction must end: it holds the writer. */
     if (answer == ANSWER_UNKNOWN && hf_sim_sql_results(hf_buf_slice(&r->req.reply.buf), &results))
         sql->stream = results.stream;
-    if (answer != ANSWER_GIVEN || !has_succeeded(s, r, reply, &step))
+    if (has_failed(s, r, answer) || !has_succeeded(s, r, reply, &step))
         return;
     sql->has_read = true;
     sql->from = (unsigned)r->args[0];
@@ -146,11 +207,6 @@ static void begin(struct sim *s, struct client *c)
     hf_sim_send_sql(s, c, &(struct hf_sql_stream){0}, t.s, HF_READ_LINEARIZABLE, 0, on_begun)->args[0] = from;
 }
 
-static void on_rolled_back(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
-{
-    (void)s, (void)r, (void)answer, (void)reply;
-}
-
 /* The client may have connected to another node meanwhile. Writing what it has read loses any update in between. */
 static void finish(struct sim *s, struct client *c)
 {
@@ -158,9 +214,9 @@ static void finish(struct sim *s, struct client *c)
     unsigned amount = 1 + below(s, 9);
     struct hf_sim_text t = {0};
 
-    c->sql = (struct client_sql){0};
+    c->sql = (struct client_sql){.database = sql.database};
     if (!sql.has_read) {
-        hf_sim_send_sql(s, c, &sql.stream, "ROLLBACK", HF_READ_LINEARIZABLE, 0, on_rolled_back);
+        hf_sim_send_sql(s, c, &sql.stream, "ROLLBACK", HF_READ_LINEARIZABLE, 0, on_ignored);
         return;
     }
     hf_sim_add(&t, "UPDATE account SET balance = %" PRId64 " WHERE id = %u", sql.balances[0] - amount, sql.from);
@@ -175,7 +231,7 @@ static void on_summed(struct sim *s, struct request *r, enum answer answer, stru
 {
     struct hf_step_result step;
 
-    if (answer != ANSWER_GIVEN || !has_succeeded(s, r, reply, &step))
+    if (has_failed(s, r, answer) || !has_succeeded(s, r, reply, &step))
         return;
     if (read_integer(&step) != 0)
         hf_sim_complain(s, "the balances in the table do not have their initial sum");
@@ -183,13 +239,13 @@ static void on_summed(struct sim *s, struct request *r, enum answer answer, stru
         hf_sim_complain(s, "a linearizable query lacks acknowledged transfers");
 }
 
-static void sum(struct sim *s, struct client *c)
+static void sum(struct sim *s, struct client *c, unsigned database)
 {
     static const char query[] = "SELECT sum(balance), (SELECT count(*) FROM journal) FROM account";
     uint64_t bound_ms;
     enum hf_read_level level = hf_sim_choose_level(s, &bound_ms);
 
-    hf_sim_send_sql(s, c, NULL, query, level, bound_ms, on_summed)->args[0] = s->sql.n_done;
+    hf_sim_send_sql(s, c, NULL, query, level, bound_ms, on_summed)->args[0] = s->sql.databases[database].n_done;
 }
 
 void hf_sim_work_sql(struct sim *s, struct client *c)
@@ -197,19 +253,31 @@ void hf_sim_work_sql(struct sim *s, struct client *c)
     static const char schema[] = "BEGIN|CREATE TABLE IF NOT EXISTS account(id INTEGER PRIMARY KEY, balance)"
                                  "|CREATE TABLE IF NOT EXISTS journal(number, source, target, amount, filler)"
                                  "|INSERT OR IGNORE INTO account VALUES (0, 0), (1, 0), (2, 0), (3, 0)|COMMIT";
-    unsigned dice = below(s, 10);
+    unsigned dice = below(s, 20), database = below(s, SQL_DATABASES);
 
-    if (!s->sql.is_created) {
-        hf_sim_send_sql(s, c, NULL, schema, HF_READ_LINEARIZABLE, 0, on_created);
-    } else if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) {
+    if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) {
         finish(s, c);
-    } else if (dice < 4) {
-        for (unsigned n = 1 + below(s, 3); n > 0; n--)
+        return;
+    }
+    c->sql.database = databases[database];
+    if (database != 0 && !s->sql.databases[database].exists) {
+        create(s, c, database);
+    } else if (!s->sql.databases[database].has_tables) {
+        hf_sim_send_sql(s, c, NULL, schema, HF_READ_LINEARIZABLE, 0, on_created);
+    } else if (dice < 8) {
+        for (unsigned n = 1 + below(s, 3); n > 0; n--) {
             transfer(s, c);
-    } else if (dice < 6) {
+            if (below(s, 4) == 0 && s->sql.databases[0].has_tables)
+                c->sql.database = NULL;
+        }
+    } else if (dice < 12) {
         begin(s, c);
+    } else if (dice < 15 && database == DROPPED) {
+        hf_sim_send(s, c, "SQL.DATABASE DROP dropped", HF_READ_LINEARIZABLE, 0, on_ignored);
+        create(s, c, database);
+        hf_sim_send_sql(s, c, NULL, schema, HF_READ_LINEARIZABLE, 0, on_created);
     } else {
-        sum(s, c);
+        sum(s, c, database);
     }
 }
 
@@ -222,8 +290,9 @@ static void on_journal(struct sim *s, struct request *r, enum answer answer, str
     uint64_t n_done = 0;
     int64_t last = -1;
 
-    if (answer != ANSWER_GIVEN || !has_succeeded(s, r, reply, &step)) {
-        hf_sim_complain(s, "node %u does not answer a query of its own tables", node);
+    if (has_failed(s, r, answer) || !has_succeeded(s, r, reply, &step)) {
+        if (database_of(r) != DROPPED)
+            hf_sim_complain(s, "node %u does not answer a query of its own tables", node);
         return;
     }
     for (uint64_t i = 0; i < step.row_count; i++) {
@@ -238,7 +307,7 @@ static void on_journal(struct sim *s, struct request *r, enum answer answer, str
         n_done += s->sql.fates.data[number] == TRANSFER_DONE;
         last = number;
     }
-    if (n_done != s->sql.n_done)
+    if (n_done != s->sql.databases[database_of(r)].n_done && database_of(r) != DROPPED)
         hf_sim_complain(s, "node %u lacks acknowledged transfers", node);
 }
 
@@ -250,10 +319,14 @@ void hf_sim_check_sql(struct sim *s, struct node *n)
     struct client *c = &s->visitor;
 
     /* A node that the cluster has not admitted has no state. */
-    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_SQL || !s->sql.is_created || !hf_sim_connect(c, n))
+    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_SQL || !hf_sim_connect(c, n))
         return;
-    hf_sim_send_sql(s, c, NULL, query, HF_READ_EVENTUAL, 0, on_journal);
-    while (c->n_busy > 0 && hf_sim_world_step(s->world, hf_sim_now_ms(s) + 1000))
-        ;
+    for (unsigned i = 0; i < SQL_DATABASES; i++) {
+        c->sql.database = databases[i];
+        if (s->sql.databases[i].has_tables)
+            hf_sim_send_sql(s, c, NULL, query, HF_READ_EVENTUAL, 0, on_journal);
+        while (c->n_busy > 0 && hf_sim_world_step(s->world, hf_sim_now_ms(s) + 1000))
+            ;
+    }
     hf_sim_abandon(c);
 }
