@@ -95,6 +95,14 @@ def test_the_option_and_transactions_with_keys():
         checked_pipeline(conn, [write(name, "DROP TABLE parent") for name in ("b", "a")])
         assert [value(conn, name, "SELECT count(*) FROM child") for name in ("a", "b")] == [1, 0]
 
+        # A migration keeps its rows although the pragmas of other databases have displaced its own.
+        checked_pipeline(conn, [write("b", sql) for sql in (
+            "CREATE TABLE parent(id INTEGER PRIMARY KEY)", "INSERT INTO parent VALUES (1)",
+            "INSERT INTO child VALUES (1)", "PRAGMA foreign_keys = OFF", "CREATE TABLE copy(id INTEGER PRIMARY KEY)")])
+        create(node, [f"t{i}" for i in range(180)], "PRAGMA foreign_keys = OFF")
+        conn.call(*write("b", "DROP TABLE parent"))
+        assert value(conn, "b", "SELECT count(*) FROM child") == 1
+
 
 def test_permissions_and_logs_name_the_database():
     c = Cluster(1)

@@ -38,3 +38,31 @@ defect("sql-is-sent-again", "R136", "an SQL write whose leader has died is sent 
 defect("sql-keeps-its-rights", "R138", "an SQL write is proposed although its user was changed while it ran",
        (WRITER, "w->user_era != user_era(w))", "w->user_era != user_era(w) && !$sql-keeps-its-rights)"),
        case="schedules test_sql_a_revocation_and_a_pause_apply_to_a_running_write")
+
+IN_FLIGHT = "schedules test_sql_a_write_in_flight_does_not_reach_a_new_database_of_its_name"
+
+defect("sql-op-ignores-its-file", "R166", "a write in the log is applied to a new database of the same name",
+       ("src/machine/sql/apply.c", "hf_store_pages_selected(cx->store).file == database.file",
+        "($sql-op-ignores-its-file || hf_store_pages_selected(cx->store).file == database.file)"),
+       case=IN_FLIGHT)
+
+defect("sql-write-follows-the-name", "R166", "a queued write runs in a new database of the same name",
+       ("src/shard/tables/database.c", "    if (snapshot->file > w->file_max) {\n",
+        "    if (snapshot->file > w->file_max && !$sql-write-follows-the-name) {\n"),
+       case=IN_FLIGHT)
+
+defect("sql-snapshot-outlives-its-database", "R166",
+       "a read-only transaction continues after its database was dropped and created again",
+       ("src/shard/tables/read_job.c", "job->continued->file != job->snapshot->file",
+        "job->continued->file != job->snapshot->file && !$sql-snapshot-outlives-its-database"),
+       case="schedules test_sql_connections_and_transactions_end_with_their_database")
+
+defect("sql-absence-bypasses-log", "R125", "a deposed leader reports that a new database does not exist",
+       ("src/shard/tables/database.c", "s->waiting->number <= absence->n_confirmed",
+        "($sql-absence-bypasses-log || s->waiting->number <= absence->n_confirmed)"),
+       case="schedules test_sql_a_deposed_leader_does_not_report_a_missing_database")
+
+defect("sql-writers-overtake", "I7", "a write overtakes an earlier one of its connection to another database",
+       (START, "kind == KIND_SQL ? hf_dispatch_sql_writer(req)",
+        "kind == KIND_SQL && !$sql-writers-overtake ? hf_dispatch_sql_writer(req)"),
+       case="schedules test_sql_writes_of_a_connection_to_two_databases_keep_their_order")

@@ -78,6 +78,18 @@ static bool find_record(const struct hf_state *state, const struct hf_rights_use
     return false;
 }
 
+/* Reports whether a line that has not expired may have been displaced. */
+static bool is_full(const struct hf_state *state, int64_t now_ms)
+{
+    struct hf_slice all = records_of(state), text = all;
+    struct record r;
+
+    while (next_record(&text, now_ms, &r))
+        if (all.len - text.len + LINE_BYTES_MAX > HF_SETTING_VALUE_MAX)
+            return true;
+    return false;
+}
+
 enum hf_engine_migration hf_migration_of(const struct hf_state *state, const struct hf_rights_user *user,
                                          struct hf_slice database, int64_t now_ms)
 {
@@ -86,7 +98,7 @@ enum hf_engine_migration hf_migration_of(const struct hf_state *state, const str
     if (hf_state_level(state) < HF_LEVEL_PRAGMAS) /* no pragma is recorded */
         return HF_ENGINE_MAY_MIGRATE;
     if (!find_record(state, user, database, now_ms, &r))
-        return HF_ENGINE_NO_MIGRATION;
+        return is_full(state, now_ms) ? HF_ENGINE_MAY_MIGRATE : HF_ENGINE_NO_MIGRATION;
     return r.is_in_force ? HF_ENGINE_MIGRATES : HF_ENGINE_MAY_MIGRATE;
 }
 
