@@ -16,6 +16,7 @@ import sys
 import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import measure
 from measure import GET, SET, fill, load
@@ -210,13 +211,102 @@ def memory():
                verdict("grows by less than `state-memory`", peaks[1] - peaks[0] <= megabytes))
 
 
+def median_ms(conn, commands):
+    took = []
+    for words in commands:
+        began = time.monotonic()
+        conn.call(*words)
+        took.append(time.monotonic() - began)
+    return 1000 * statistics.median(took)
+
+
+def start_ms(c, node):
+    """The median time from the start of a follower until it answers a query."""
+    took = []
+    for _ in range(measure.OPTIONS.runs):
+        node.stop()
+        began = time.monotonic()
+        node.start().wait_listening()
+        node.call("SQL.QUERY", "DATABASE", "template", "SELECT * FROM notes")
+        took.append(time.monotonic() - began)
+        c.settle()
+    return 1000 * statistics.median(took)
+
+
+@row
+def databases():
+    """Many named databases with one table each: the times to create one and to start a node, and the memory."""
+    from replies import write_all
+    n, megabytes = measure.OPTIONS.databases, measure.OPTIONS.megabytes
+    names = [f"tenant-{i * 7919 % n}" for i in range(n)]
+    with cluster("--state-memory", f"{megabytes}mb") as (c, leader), contextlib.closing(leader.conn()) as conn:
+        follower = c.prevent_elections().followers()[0]
+        conn.call("SQL.DATABASE", "CREATE", "template")
+        conn.call("SQL.EXEC", "DATABASE", "template", "CREATE TABLE notes AS SELECT 'hello' AS text")
+        start_before, rss_before = start_ms(c, follower), leader.rss()
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda part: write_all(leader, (("SQL.DATABASE", "CREATE", name, "FROM", "template")
+                                                          for name in names[part::8])), range(8)))
+        write_all(leader, (("SQL.QUERY", "DATABASE", name, "SELECT * FROM notes") for name in names))
+        write_all(leader, (("SQL.EXEC", "DATABASE", name, "INSERT INTO notes VALUES ('x')") for name in names[::20]))
+        grown = leader.rss(is_peak=True) - rss_before >> 20
+        set_ms = median_ms(conn, (("SET", i, "v") for i in range(500)))
+        create_ms = median_ms(conn, (("SQL.DATABASE", "CREATE", f"{name}.new") for name in names[:500]))
+        start_after = start_ms(c, follower)
+    LIMITS.add(f"`SQL.DATABASE CREATE` beside {n:,} databases", f"{create_ms:.2f} ms; `SET` {set_ms:.2f} ms",
+               verdict("3 times", create_ms < 3 * set_ms))
+    LIMITS.add(f"Start of a node with {n:,} databases, until its first query",
+               f"{start_after:.0f} ms; with one, {start_before:.0f} ms",
+               verdict("100 ms more", start_after < start_before + 100))
+    LIMITS.add(f"Creating and reading {n:,} databases with a `state-memory` of {megabytes} MB",
+               f"the peak memory of the leader grows by {grown} MB",
+               verdict("`state-memory` plus 64 MB", grown <= megabytes + 64))
+
+
+@contextlib.contextmanager
+def copying(node, took_s):
+    def work():
+        while not is_over.is_set():
+            began = time.monotonic()
+            node.call("SQL.DATABASE", "CREATE", "copy", "FROM", "default")
+            took_s.append(time.monotonic() - began)
+            node.call("SQL.DATABASE", "DROP", "copy")
+    is_over = threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        worker = pool.submit(work)
+        try:
+            yield
+        finally:
+            is_over.set()
+        worker.result()
+
+
+@row
+def copies():
+    """The p99 of 5,000 GETs and SETs a second while a database of twice state-memory is copied and dropped."""
+    megabytes, took_s, seen = measure.OPTIONS.megabytes, [], ([], [])
+    with cluster("--state-memory", f"{megabytes}mb") as (c, leader):
+        add_rows(leader, "large", 2 * (megabytes << 20) // 1000, 900, step=4000)
+        load([leader.port], "-t", "get", requests=1)
+        for background, p99s in zip((contextlib.nullcontext(), copying(leader, took_s)), seen):
+            c.same_digest()
+            with background:
+                p99s += [load([leader.port], "--mix", "get,set", "--no-prepare", rate=5000)["p99_ms"]
+                         for _ in range(measure.OPTIONS.runs)]
+    usual, beside_copy = map(statistics.median, seen)
+    LIMITS.add(f"p99 of 5,000 key commands a second while a database of {2 * megabytes} MB is copied, which takes "
+               f"{statistics.median(took_s):.1f} s", f"{beside_copy:.1f} ms; alone {usual:.1f} ms",
+               verdict("100 ms", beside_copy < 100))
+
+
 def run(argv):
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("rows", nargs="*", metavar="ROW", help=", ".join(ROWS))
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--runs", type=int, default=3, help="turns of each load")
     p.add_argument("--seconds", type=float, default=2, help="of one turn")
-    p.add_argument("--megabytes", type=int, default=128, help="state-memory of the row memory")
+    p.add_argument("--megabytes", type=int, default=128, help="state-memory of the rows memory, databases and copies")
+    p.add_argument("--databases", type=int, default=100000, help="of the row databases")
     p.add_argument("--index-rows", type=int, default=1000000, help="of the table in the row beside")
     options = measure.OPTIONS = p.parse_args(argv)
     options.bench = os.path.join(options.build, "holdfast")

@@ -1,5 +1,6 @@
 /* copy.c: on the leader, proposes the steps of SQL.DATABASE CREATE ... FROM, one after the other. The command stays in
  * flight until the last one. If a step is refused, the command returns to its lane, and later begins a new copy. */
+#include "base/crashpoint.h"
 #include "dispatch/internal.h"
 #include "sql/sql.h"
 
@@ -20,6 +21,7 @@ void hf_dispatch_on_copy_step(struct hf_propose_req *op, enum hf_fate fate, stru
         hf_dispatch_end_write(req, fate, op->index);
         return;
     }
+    hf_crash_point("sql-copy-step");
     req->reply.buf.len = 0;
     abandons = hf_dispatch_check_space(req) == HF_SPACE_REFUSE;
     hf_sql_plan_copy(&plan, &req->args, id, abandons);
