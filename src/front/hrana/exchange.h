@@ -54,6 +54,7 @@ struct hf_hrana_exchange {
     struct hf_hrana_baton baton;  /* of the request; the caller updates it for the response */
     bool is_closed;               /* the response has no baton */
     bool ends_transaction;        /* the last statement is an unconditional COMMIT or ROLLBACK */
+    bool drops_transaction;       /* the client closes the stream unaware of its transaction; nothing may run */
     bool has_lost_transaction;    /* set by the caller: the node does not have the transaction of the baton */
     uint32_t step_count;
     struct hf_buf pipeline;

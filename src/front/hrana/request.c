@@ -19,7 +19,8 @@ struct parser {
     struct hf_buf name, text, blob; /* scratch */
     struct hf_buf condition, args;  /* of the next step */
     size_t body_bytes;
-    uint32_t first_step; /* of the current request */
+    uint32_t first_step;      /* of the current request */
+    bool may_end_transaction; /* that of the baton */
 };
 
 static bool fail_as(struct parser *p, const char *code, const char *fault)
@@ -131,6 +132,16 @@ static bool ends_transaction(struct hf_slice sql)
     return word.len == 0;
 }
 
+static void note_end(struct parser *p, const struct hf_step *step)
+{
+    struct hf_slice rest = step->sql, word = hf_ddl_token(&rest);
+    bool ends = step->kind != HF_STEP_DESCRIBE && ends_transaction(step->sql);
+
+    p->x->ends_transaction = ends && step->condition.len == 0;
+    p->may_end_transaction |=
+        ends || hf_slice_is(word, "COMMIT") || hf_slice_is(word, "END") || hf_slice_is(word, "RELEASE");
+}
+
 static bool add_step(struct parser *p, struct hf_step step)
 {
     struct hf_hrana_exchange *x = p->x;
@@ -145,7 +156,7 @@ static bool add_step(struct parser *p, struct hf_step step)
         return fail_as(p, "REQUEST_TOO_LARGE",
                        "the stored SQL texts that the request repeats exceed maxmemory-clients");
     if (x->baton.stream.transaction != HF_SQL_AUTOCOMMIT && step.kind != HF_STEP_AUTOCOMMIT)
-        x->ends_transaction = step.kind != HF_STEP_DESCRIBE && step.condition.len == 0 && ends_transaction(step.sql);
+        note_end(p, &step);
     hf_step_put(&x->pipeline, &step);
     x->step_count++;
     p->condition.len = p->args.len = 0;
@@ -292,6 +303,26 @@ static bool read_request(struct parser *p, struct hf_slice json, enum hf_hrana_k
     return fail(p, "the `type` of a request is missing or unknown");
 }
 
+/* libSQL's Rust core sends these three requests for a statement that was prepared outside a transaction, even if it
+ * runs inside one. After a success it would continue without the transaction, whereas after an error it keeps the
+ * stream. */
+static void check_for_dropped_transaction(const struct parser *p)
+{
+    static const uint8_t kinds[] = {HF_HRANA_BATCH, HF_HRANA_GET_AUTOCOMMIT, HF_HRANA_CLOSE};
+    struct hf_hrana_exchange *x = p->x;
+    struct hf_reader requests = hf_reader(hf_buf_slice(&x->requests));
+
+    if (x->baton.stream.transaction == HF_SQL_AUTOCOMMIT || p->may_end_transaction || x->step_count < 2)
+        return;
+    for (size_t i = 0; i < COUNT(kinds); i++) {
+        if (hf_read_u8(&requests) != kinds[i])
+            return;
+        (void)hf_read_u32(&requests);
+    }
+    x->drops_transaction = true;
+    x->is_closed = false;
+}
+
 static bool read_requests(struct parser *p, struct hf_slice json)
 {
     enum hf_hrana_kind kind;
@@ -309,6 +340,7 @@ static bool read_requests(struct parser *p, struct hf_slice json)
             return false;
         add_request(p, kind);
     }
+    check_for_dropped_transaction(p);
     return true;
 }
 

@@ -252,12 +252,33 @@ static void lose_transaction(struct hf_hrana_conn *c)
     hf_buf_free(&head);
 }
 
+static void refuse_dropped_transaction(struct hf_hrana_conn *c)
+{
+    struct hf_hrana_baton *baton = &c->call->exchange.baton;
+    struct hf_reply error = {0};
+
+    if (hf_hrana_is_open(&baton->stream) && hf_hrana_session_take(c, baton->ticket))
+        hf_hrana_session_close(c->taken);
+    abort_stream(&baton->stream);
+    hf_reply_error(
+        &error, HF_SQL_TRANSACTION_ABORTED
+        " the driver would close the stream in the middle of a "
+        "transaction, so the transaction was rolled back; send ROLLBACK, and prepare statements after BEGIN");
+    hf_buf_free(&c->call->reply);
+    c->call->reply = error.buf;
+    respond(c);
+}
+
 static void on_parsed(struct hf_hrana_conn *c)
 {
     const struct hf_hrana_baton *baton = &c->call->exchange.baton;
 
     if (c->call->status != 0) {
         hf_hrana_conn_respond(c);
+        return;
+    }
+    if (c->call->exchange.drops_transaction) {
+        refuse_dropped_transaction(c);
         return;
     }
     c->is_in_transaction = hf_hrana_is_open(&baton->stream);
