@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """@libsql/client, Drizzle, Kysely and Prisma, unmodified, on three nodes and through the death of the leader; the
-commands of Prisma and Drizzle that push a schema; and libSQL's Rust core through each kind of failure.
+commands of Prisma and Drizzle that push a schema; libSQL's Rust core through each kind of failure; and further drivers.
 Needs node and (once) `npm ci --ignore-scripts` in the folder sql.
 Run: HOLDFASTD=build/holdfastd tests/clients/test_sql.py"""
 import contextlib
@@ -150,6 +150,11 @@ def test_the_rust_core_through_each_kind_of_failure():
         relay = stack.enter_context(LossyRelay(node.sql_port))
         db = stack.enter_context(Native(f"http://{relay.address}"))
 
+        # The driver closes its stream after a statement that was prepared before BEGIN.
+        assert db.call("prepare", "INSERT INTO t VALUES ('lost')") == [] and db.call("exec", "BEGIN") == []
+        assert "prepare statements after BEGIN" in db.call("run")
+        db.assert_aborted_until_rollback()
+
         # The node drops the session of a transaction in the same way after a long pause.
         db.begin()
         node.call("CLIENT", "KILL", "USER", "default")
@@ -239,6 +244,21 @@ def test_drizzle_kit_changes_columns_with_alter_column():
             assert found == [before[0], [], [[b"ada", None, b"36"]], [[b"ok"]]], found
 
 
+def test_each_driver_reaches_a_named_database_with_a_password():
+    with Cluster(1).with_sql() as c:
+        node = c.node(1)
+        node.call("SQL.DATABASE", "CREATE", "acme")
+        node.call("ACL", "SETUSER", "acme", "on", ">secret", "~{acme}:*", "+@read", "+@write")
+        admin = node.conn()
+        admin.call("ACL", "SETUSER", "default", "resetpass", ">admin")
+        subprocess.run(["node", "tenant.js", f"http://127.0.0.1:{node.sql_port}/db/acme", "acme:secret"], cwd=FOLDER,
+                       env=CLEAN, check=True, timeout=PATIENCE * 4)
+        for table in ("client", "drizzle", "prisma", "native", "serverless", "knex", "typeorm"):
+            assert admin.call("SQL.QUERY", "DATABASE", "acme", f"SELECT n FROM {table}")[3] == [[1]], table
+        assert admin.call("SQL.QUERY", "DATABASE", "acme", "SELECT name FROM user")[3] == [[b"Ada"]]
+        assert admin.call("SQL.QUERY", "SELECT name FROM sqlite_schema")[3] == []
+
+
 def test_the_example_of_the_manual():
     with open(os.path.join(HERE, "..", "..", "docs", "use", "sql.md"), encoding="utf-8") as f:
         page = f.read()
@@ -257,4 +277,5 @@ if __name__ == "__main__":
     run_tests([test_the_stock_clients_through_a_killed_leader,
                test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it,
                test_drizzle_kit_changes_columns_with_alter_column,
-               test_the_rust_core_through_each_kind_of_failure, test_the_example_of_the_manual])
+               test_the_rust_core_through_each_kind_of_failure,
+               test_each_driver_reaches_a_named_database_with_a_password, test_the_example_of_the_manual])

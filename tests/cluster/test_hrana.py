@@ -191,6 +191,37 @@ def test_read_levels_and_tokens():
         assert refusal(reader.sql, "SELECT 1") == (404, "NOT_FOUND")
 
 
+def test_the_path_or_a_header_selects_a_database():
+    node = cluster.followers()[0]
+    for name in ("acme", "v2"):
+        node.call("SQL.DATABASE", "CREATE", name)
+        assert Stream(node).fetch(f"/db/{name}", {"statements": [f"CREATE TABLE whose AS SELECT '{name}'"]})[0] == 200
+    s = Stream(node, prefix="/db/acme/session")
+    assert s.sql("SELECT * FROM whose") == [["acme"]]
+    assert [s.fetch(*request)[0] for request in (*OTHER_REQUESTS, ("/version",), ("/v3",))] == [200] * 6
+    assert s.fetch("/dump")[1].count(b"INSERT INTO") == 1
+    s.call(execute("BEGIN"), execute("INSERT INTO whose VALUES('open')"))
+    for prefix in ("", "/db/default", "/db/v2", "/db/Acme"):
+        assert refusal(Stream(node, prefix=prefix, baton=s.baton).sql, "COMMIT") == (400, "BATON_INVALID")
+    s.prefix, s.headers["X-Namespace"] = "", "acme"
+    assert s.sql("COMMIT") == [] and s.sql("SELECT count(*) FROM whose") == [["2"]]
+    s.prefix = "/db/v2"
+    assert refusal(s.sql, "SELECT 1") == (400, "PROTOCOL_ERROR")
+
+    s = Stream(node)
+    assert refusal(s.sql, "SELECT * FROM whose") == (200, "SQLITE_ERROR")
+    s.prefix = "/db/default"
+    assert s.sql("SELECT 1") == [["1"]]
+    node.call("ACL", "SETUSER", "tenant", "on", ">secret", "~{acme}:*", "+@read", "+@write")
+    assert Stream(node, "tenant:secret", "/db/acme").fetch("/dump")[0] == 200
+    for token, prefix, code, status in ((None, "/db/none", "NODATABASE", 404), (None, "/db/a%20b", "NODATABASE", 404),
+                                        ("tenant:secret", "/db/v2", "NOPERM", 403)):
+        s = Stream(node, token, prefix)
+        assert refusal(s.sql, "SELECT 1") == (200, code)
+        assert [s.fetch(*request)[0] for request in OTHER_REQUESTS] == [status] * 4
+    assert refusal(Stream(node, prefix="/db").sql, "SELECT 1") == (404, "NOT_FOUND")
+
+
 def test_many_connections_and_pipelined_requests():
     node = cluster.leader()
     streams = [Stream(node) for _ in range(300)]

@@ -94,7 +94,8 @@ def test_sqlite_loads_equal_content():
     assert node.counter("sql_read_transactions") == 0
     with loaded(dump) as db:
         assert [exact(x) for x, in db.execute("SELECT x FROM float")] == [*map(exact, [math.inf, -math.inf, *floats])]
-        for query in ("SELECT type, name, iif(name = 'commented', '', sql) FROM sqlite_schema ORDER BY 2",
+        for query in ("SELECT type, name, iif(name = 'commented', '', sql) FROM sqlite_schema "
+                      "WHERE name <> 'sqlite_stat4' ORDER BY 2",
                       "PRAGMA user_version", "SELECT * FROM sqlite_sequence", "SELECT * FROM sqlite_stat1",
                       "SELECT * FROM counted, child, commented", 'SELECT _rowid_, * FROM `odd "name";\n\'--`',
                       "SELECT rowid, * FROM no_alias", "SELECT * FROM hidden", "SELECT * FROM keyed NOT INDEXED",

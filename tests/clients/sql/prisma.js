@@ -19,6 +19,8 @@ export async function features(url) {
   assert.ok(ada.created instanceof Date);
   assert.deepEqual(ada.posts.map((post) => post.data), [data, null]);
   await assert.rejects(db.$transaction([db.post.deleteMany(), db.author.create({ data: { name: 'Ada' } })]), /UNIQUE/i);
+  // The manual states this limit of @libsql/client, which does not pass the extended code on.
+  await assert.rejects(db.author.create({ data: { name: 'Ada' } }), (error) => error.code !== 'P2002');
   assert.equal(await db.post.count({ where: { author: { name: 'Ada' } } }), 2);
   await db.author.delete({ where: { id: ada.id } });
   assert.equal(await db.post.count(), 0);
