@@ -180,15 +180,15 @@ defect("let-through-behind-a-tick", "R4 I7", "reads behind one that waits for lo
        case="schedules test_r04_a_read_does_not_pass_one_that_waits_for_log_time")
 
 defect("answered-before-an-earlier-one", "I7", "a read is answered while an earlier one of its connection waits again",
-       (READ, "    return lane->waiting.first && lane->waiting.first->seq < req->seq;",
-        "    return !$answered-before-an-earlier-one && lane->waiting.first && "
-        "lane->waiting.first->seq < req->seq;"),
+       (READ, "           (lane->waiting.first && lane->waiting.first->seq < req->seq);",
+        "           (!$answered-before-an-earlier-one && lane->waiting.first && "
+        "lane->waiting.first->seq < req->seq);"),
        case="schedules test_i7_a_read_is_not_answered_before_one_that_begins_again")
 
 defect("answered-behind-a-refused-one", "R3 I7", "a read of another node's client is answered behind one that "
        "was refused",
-       (READ, "        return req->term <= lane->refused_term;",
-        "        return req->term <= lane->refused_term && !$answered-behind-a-refused-one;"),
+       (READ, "    return (lane->is_remote && req->term <= lane->refused_term) ||",
+        "    return (lane->is_remote && req->term <= lane->refused_term && !$answered-behind-a-refused-one) ||"),
        case="schedules test_r03_a_read_is_not_answered_behind_one_that_was_refused")
 
 defect("tick-does-not-hold-the-state", "R4 I7", "a read that the state still has does not wait for the tick of an "

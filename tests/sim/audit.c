@@ -120,6 +120,16 @@ static bool is_modeled(const struct sim *s, const struct request *r)
     return !s->has_no_model && r->req.command->doc.group != HF_GROUP_TOPIC && r->req.command->doc.group != HF_GROUP_SQL;
 }
 
+/* Its reply may reflect the snapshot of its transaction, however old that is. The workload checks it. */
+static bool continues_sql_transaction(const struct request *r)
+{
+    struct hf_pipeline pipeline;
+
+    return hf_slice_is(r->req.args.at[0], "SQL.RUN") &&
+           hf_pipeline_parse(r->req.args.at[r->req.args.n - 1], &pipeline) == NULL &&
+           (pipeline.stream.transaction == HF_SQL_OPEN_READ || pipeline.stream.transaction == HF_SQL_OPEN_WRITE);
+}
+
 static struct promise *promise_of(struct hf_audit *a, const uint64_t sum[2])
 {
     struct promise *p = a->promises[sum[0] % BUCKETS];
@@ -286,7 +296,7 @@ static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
         complain_of(s, r, "the log has no such answer that is not another client's; newest entry",
                     hf_model_index(s->model));
     }
-    if (r->req.index != 0 && r->req.index <= r->delivered)
+    if (r->req.index != 0 && r->req.index <= r->delivered && !continues_sql_transaction(r))
         complain_of(s, r, "not after what was committed when it was sent:", r->delivered);
     return true;
 }
@@ -309,7 +319,7 @@ static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
     hf_reply_free(&expected);
     if (index > hf_model_index(s->model))
         complain_of(s, r, "later than the newest entry", hf_model_index(s->model));
-    switch (r->req.level) {
+    switch (continues_sql_transaction(r) ? HF_READ_EVENTUAL : r->req.level) {
     case HF_READ_LINEARIZABLE:
         if (index < r->delivered)
             complain_of(s, r, "older than what was committed when it was sent:", r->delivered);

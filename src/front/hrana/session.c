@@ -7,7 +7,7 @@
 
 #include <openssl/crypto.h>
 
-/* A parked session outlasts sql-idle-timeout by this time, so that a late request gets TRANSACTION_TIMEOUT. */
+/* A parked session outlasts the longest pause by this time, so that a late request gets TRANSACTION_TIMEOUT. */
 #define PARKED_EXTRA_MS 30000u
 
 static void forget(struct hf_hrana_session *s)
@@ -168,7 +168,8 @@ void hf_hrana_session_park(struct hf_hrana_session *s, uint64_t ticket[2])
     for (unsigned i = 0; i < 2; i++)
         ticket[i] = s->ticket[i] = config->random();
     hf_table_add(&s->front->parked, &s->link, ticket[0]);
-    config->env->timer_start(config->env, &s->expiry, config->limits->idle_ms + PARKED_EXTRA_MS);
+    config->env->timer_start(config->env, &s->expiry,
+                             config->limits->idle_ms + config->limits->transaction_ms + PARKED_EXTRA_MS);
 }
 
 bool hf_hrana_session_has_identity(const struct hf_hrana_session *s, struct hf_slice identity)

@@ -123,7 +123,7 @@ static bool has_statement(const struct hf_step *step)
     return step->kind == HF_STEP_EXECUTE || step->kind == HF_STEP_SEQUENCE;
 }
 
-bool sql_seems_to_read(const struct hf_args *args)
+static bool seems_to_read(const struct hf_args *args, bool defers)
 {
     struct hf_pipeline pipeline;
     struct hf_step step;
@@ -136,10 +136,20 @@ bool sql_seems_to_read(const struct hf_args *args)
     while (!(pipeline.flags & HF_PIPELINE_READ_ONLY) && hf_step_next(&pipeline.steps, &step)) {
         enum kind kind = has_statement(&step) ? kind_of(step.sql) : KIND_READ;
 
-        if (kind == KIND_WRITE || kind == KIND_BEGIN)
+        if (kind == KIND_WRITE || (kind == KIND_BEGIN && !defers))
             return false;
     }
     return true;
+}
+
+bool sql_seems_to_read(const struct hf_args *args)
+{
+    return seems_to_read(args, false);
+}
+
+bool hf_sql_seems_to_defer(const struct hf_args *args)
+{
+    return seems_to_read(args, true);
 }
 
 struct hf_slice hf_sql_first_write(struct hf_slice bytes)

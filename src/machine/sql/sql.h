@@ -50,6 +50,8 @@ void hf_sql_reply(const struct hf_command *row, struct hf_slice results, uint64_
 /* The same for SQL.EXEC and SQL.QUERY, without a limit. */
 void hf_sql_reply_statement(struct hf_slice results, struct hf_reply *out);
 
+/* Like seems_to_read of SQL.RUN, where BEGIN does not count as a write. */
+bool hf_sql_seems_to_defer(const struct hf_args *args);
 /* Returns the first statement of a pipeline that seems to write, or an empty slice. */
 struct hf_slice hf_sql_first_write(struct hf_slice pipeline);
 

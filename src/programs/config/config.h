@@ -83,7 +83,7 @@ struct hf_config {
     uint64_t tier_grace_s;
     bool enable_debug_command;
     /* SQL */
-    char *sql_listen;
+    char *sql_listen, *sql_begin;
     bool sql_tls;
     struct hf_sql_limits sql;
     /* eviction: cluster-wide, and read from the state */

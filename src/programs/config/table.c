@@ -275,10 +275,14 @@ const struct hf_setting hf_settings_table[] = {
      "minutes without use after which that counter falls by one; 0 = never"},
     {"sql-statement-timeout", MILLIS, AT(sql.statement_ms), "30000", 1, 86400000, CLUSTER, NULL, NULL, "SQL",
      "how long an SQL statement may run before it is interrupted and rolled back. See docs/use/sql.md"},
+    {"sql-begin", CHOICE, AT(sql_begin), "immediate", 0, 0, CLUSTER, NULL, "immediate|deferred", NULL,
+     "whether a plain BEGIN takes the writer at once, or at its first write, which can then fail with SQLITE_BUSY. See "
+     "docs/use/sql-transactions.md"},
     {"sql-transaction-timeout", MILLIS, AT(sql.transaction_ms), "60000", 1, 86400000, CLUSTER, NULL, NULL, NULL,
      "how long an SQL transaction may stay open; one that writes is rolled back only if another write waits"},
     {"sql-idle-timeout", MILLIS, AT(sql.idle_ms), "5000", 1, 86400000, CLUSTER, NULL, NULL, NULL,
-     "how long an open SQL transaction may wait for its client's next request before it is rolled back"},
+     "how long an open SQL transaction may wait for its client's next request before it is rolled back; one that "
+     "has only read releases the writer instead"},
     {"sql-queue-timeout", MILLIS, AT(sql.queue_ms), "60000", 1, 86400000, CLUSTER, NULL, NULL, NULL,
      "how long an SQL request may wait for the writer or for a reader before it fails without having run"},
     {"sql-memory", BYTES, AT(sql.memory_bytes), "512mb", 8 * MB, 64 * GB, CLUSTER, NULL, NULL, NULL,

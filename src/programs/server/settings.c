@@ -167,6 +167,7 @@ void hf_server_apply_settings(struct hf_server *s)
     if (s->node) {
         struct hf_sql_limits sql = hf_memory_for_sql(s->config.sql, hf_memory_there());
 
+        sql.defers = strcmp(s->config.sql_begin, "deferred") == 0;
         sql.reply_bytes = hf_server_output_bytes_max(&s->config, HF_CLIENT_NORMAL);
         if (s->config.clients_bytes_max != 0 && clients_bytes_max(&s->config) < sql.reply_bytes)
             sql.reply_bytes = clients_bytes_max(&s->config);

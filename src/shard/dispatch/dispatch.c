@@ -149,14 +149,21 @@ void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error)
 void hf_dispatch_return(struct hf_dispatch_req *req)
 {
     struct hf_lane *lane = req->lane;
-    struct hf_dispatch_req **at = &lane->waiting.first;
 
-    if (lane->is_remote) {
-        if (req->term > lane->refused_term)
-            lane->refused_term = req->term;
-        hf_dispatch_finish(req, END_REFUSED);
+    if (!lane->is_remote) {
+        hf_dispatch_put_back(req);
         return;
     }
+    if (req->term > lane->refused_term)
+        lane->refused_term = req->term;
+    hf_dispatch_finish(req, END_REFUSED);
+}
+
+void hf_dispatch_put_back(struct hf_dispatch_req *req)
+{
+    struct hf_lane *lane = req->lane;
+    struct hf_dispatch_req **at = &lane->waiting.first;
+
     if (lane->is_closed) {
         hf_dispatch_finish(req, END_REJECTED);
         return;
@@ -224,6 +231,7 @@ static void hand_out(struct hf_dispatcher *d)
             hf_rights_release(req->user);
         req->user = NULL;
         hf_free(req->wrapped);
+        hf_dispatch_restore_pipeline(req);
         if (!lane->is_remote) {
             count_command(d, req);
             if (req->context.trace != 0)
@@ -524,6 +532,8 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
     req->outcome = HF_OUTCOME_REPLIED;
     req->cause = HF_CAUSE_NONE;
     req->wrapped = NULL;
+    req->resumed = NULL;
+    req->needs_writer = false;
     req->waiter = NULL;
     if (req->user)
         hf_rights_hold(req->user);

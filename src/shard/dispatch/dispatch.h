@@ -151,8 +151,9 @@ struct hf_dispatch_req {
     /* private */
     struct hf_dispatch_req *next;
     struct hf_lane *lane;
-    struct hf_waiter *waiter; /* of a blocking command */
-    struct hf_slice *wrapped; /* wrap.c */
+    struct hf_waiter *waiter;   /* of a blocking command */
+    struct hf_slice *wrapped;   /* wrap.c */
+    struct hf_resumed *resumed; /* sql.c */
     uint64_t started_ns, queued_ns, seq;
     uint64_t stage_ns; /* start of the current stage of its trace */
     int state;
@@ -160,6 +161,7 @@ struct hf_dispatch_req {
     int64_t clock_ms;
     uint32_t missing_level;          /* the feature level that it waits for; 0 = none */
     bool is_for_leader;              /* a read that this node could not answer in time */
+    bool needs_writer;               /* SQL that has already run as a READ */
     bool is_userless;                /* the user that another node named does not exist any more */
     const struct hf_command *writer; /* the original row of a WRITE that runs as a READ (seems_to_read), or NULL */
     uint64_t needed_index, deadline_ms;
@@ -205,6 +207,12 @@ struct hf_dispatch_sql {
     void (*write)(void *data, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
     /* A READ may run on this node's state. */
     void (*read)(void *data, struct hf_dispatch_req *req);
+    /* Reports whether a plain BEGIN is deferred now. */
+    bool (*defers)(void *data);
+    /* Reports whether the lane has a deferred transaction with this id on this node. */
+    bool (*has_deferred)(void *data, const struct hf_lane *lane, uint64_t id);
+    /* SQL.RUN goes to the leader instead of to `read`. A deferred transaction that it continues must go with it. */
+    void (*forward)(void *data, struct hf_dispatch_req *req);
     /* A lane that has run SQL on this node is closed. Its commands in flight must still be ended. */
     void (*leave)(void *data, const struct hf_lane *lane);
 };
@@ -233,8 +241,10 @@ enum hf_sql_read_end {
     HF_SQL_READ_UNWANTED,     /* hf_dispatch_wants_sql_read returned false */
 };
 void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end end);
+/* Before HF_SQL_READ_NEEDS_WRITER, or in `forward`: takes over the pipeline with which SQL.RUN starts again. */
+void hf_dispatch_replace_pipeline(struct hf_dispatch_req *req, struct hf_buf *pipeline);
 bool hf_dispatch_wants_sql_read(const struct hf_dispatch_req *req);
-/* Reports whether such a READ continues a read-only transaction, and then sets *pipeline. */
+/* Reports whether such a READ continues a read-only or deferred transaction, and then sets *pipeline. */
 struct hf_pipeline;
 bool hf_dispatch_continues_sql_read(const struct hf_dispatch_req *req, struct hf_pipeline *pipeline);
 

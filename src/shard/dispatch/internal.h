@@ -261,6 +261,8 @@ void hf_dispatch_ask_run(struct hf_dispatcher *d);
 void hf_dispatch_landed(struct hf_dispatch_req *req);
 /* The command was not executed: it returns to its place in the lane's queue, or is refused if its client is remote. */
 void hf_dispatch_return(struct hf_dispatch_req *req);
+/* The same, but it also stays on this node if its client is remote. */
+void hf_dispatch_put_back(struct hf_dispatch_req *req);
 /* The lane's next command may be able to start now. */
 void hf_dispatch_look_again(struct hf_lane *lane);
 /* Delivers the command in the next run. Its reply is set, except with END_REFUSED. */
@@ -299,6 +301,12 @@ uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req);
 void hf_dispatch_on_copy_step(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply);
 /* The feature level that a READ with HF_CMD_SQL needs. */
 uint32_t hf_dispatch_sql_level(const struct hf_dispatch_req *req);
+/* Reports whether a new SQL.RUN starts as a READ because its BEGIN is deferred. */
+bool hf_dispatch_defers_sql(const struct hf_dispatch_req *req);
+/* On the leader: turns SQL.RUN into a READ if its transaction has released the writer. */
+void hf_dispatch_follow_deferred(struct hf_dispatch_req *req);
+/* Undoes hf_dispatch_replace_pipeline, if it was called. */
+void hf_dispatch_restore_pipeline(struct hf_dispatch_req *req);
 /* The client of this lane has gone, so its statements may be interrupted, here or on the leader. */
 void hf_dispatch_leave_sql(struct hf_lane *lane);
 

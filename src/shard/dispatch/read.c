@@ -30,7 +30,8 @@
  * other commands may follow immediately.
  *
  * SQL queries start in the same ways, but go to shard/tables instead of the state thread. They are never in flight
- * together with other reads of their lane, which would see a different state.
+ * together with other reads of their lane, which would see a different state. The requests of a deferred transaction
+ * are such queries until one needs the writer.
  *
  * A linearizable read that finds a key due by the leader's clock but not by log time must wait for log time to advance
  * (R4). The leader proposes a tick for it; a follower waits for the tick that the leader proposes on its own. The read
@@ -197,9 +198,8 @@ static void on_tick(struct hf_propose_req *op, enum hf_fate fate, struct hf_slic
 /* An earlier command of its lane waits again, or has gone back to where it came from and runs at the next leader. */
 static bool is_overtaken(const struct hf_lane *lane, const struct hf_dispatch_req *req)
 {
-    if (lane->is_remote)
-        return req->term <= lane->refused_term;
-    return lane->waiting.first && lane->waiting.first->seq < req->seq;
+    return (lane->is_remote && req->term <= lane->refused_term) ||
+           (lane->waiting.first && lane->waiting.first->seq < req->seq);
 }
 
 static void await(struct hf_dispatcher *d, struct hf_dispatch_req *req, uint64_t index, uint64_t wait_ms);
@@ -317,17 +317,24 @@ void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end 
     }
     if (end == HF_SQL_READ_NEEDS_WRITER)
         hf_dispatch_write_after_all(req);
+    req->needs_writer = end == HF_SQL_READ_NEEDS_WRITER;
     req->is_for_leader |= end == HF_SQL_READ_UNREADABLE;
     req->index = 0;
     req->outcome = HF_OUTCOME_REPLIED;
     req->queued_ns = d->env->boot_ns(d->env); /* its run time was no wait for a leader */
-    give_back(req);
+    hf_reply_free(&req->reply);
+    hf_dispatch_landed(req);
+    /* The node of a remote client does not have the reads of a deferred transaction, so it cannot repeat the write. */
+    if (end == HF_SQL_READ_NEEDS_WRITER || (lane->waiting.first && lane->waiting.first->seq < req->seq))
+        hf_dispatch_put_back(req);
+    else
+        hf_dispatch_return(req);
 }
 
 bool hf_dispatch_continues_sql_read(const struct hf_dispatch_req *req, struct hf_pipeline *pipeline)
 {
     return req->writer != NULL && hf_pipeline_parse(hf_sql_run_pipeline(&req->args), pipeline) == NULL &&
-           pipeline->stream.transaction == HF_SQL_OPEN_READ;
+           (pipeline->stream.transaction == HF_SQL_OPEN_READ || pipeline->stream.transaction == HF_SQL_OPEN_WRITE);
 }
 
 /* A single statement of an open transaction reads only that transaction's snapshot, so it needs no gate. */
@@ -337,6 +344,7 @@ static bool has_snapshot(const struct hf_dispatch_req *req)
     struct hf_step step;
 
     return hf_dispatch_continues_sql_read(req, &pipeline) && pipeline.count <= 1 &&
+           !(pipeline.stream.turn & HF_SQL_TURN_UNREAD) &&
            (!hf_step_next(&pipeline.steps, &step) || step.kind != HF_STEP_SEQUENCE);
 }
 
@@ -352,7 +360,7 @@ uint64_t hf_lane_query_ms(const struct hf_lane *lane)
 
 void hf_dispatch_try_to_read(struct hf_dispatch_req *req)
 {
-    if (!req->command->seems_to_read || !req->command->seems_to_read(&req->args))
+    if (!req->command->seems_to_read || !(req->command->seems_to_read(&req->args) || hf_dispatch_defers_sql(req)))
         return;
     req->writer = req->command;
     req->command = hf_command_reader(req->writer);
@@ -605,6 +613,8 @@ static enum hf_wait start_linearizable(struct hf_dispatcher *d, struct hf_lane *
         return WAIT_LEADER;
     if (req->is_for_leader || d->is_bypassing || hf_state_level(d->state) < HF_LEVEL_READS ||
         (lane->n_in_flight > 0 && lane->kind == KIND_FORWARDED)) {
+        if (req->writer && is_sql(d, req))
+            d->sql.forward(d->sql.data, req);
         if (req->writer)
             hf_dispatch_write_after_all(req);
         return hf_dispatch_forward(d, lane, req, leader, term);

@@ -1,8 +1,10 @@
 /* sql.c: writes that contain SQL. They start like any write, but shard/tables runs their statements and proposes the
  * result. */
 #include "sql/sql.h"
+#include "base/mem.h"
 #include "command/nest.h"
 #include "dispatch/internal.h"
+#include "pipeline/pipeline.h"
 
 void hf_dispatcher_set_sql(struct hf_dispatcher *d, const struct hf_dispatch_sql *sql)
 {
@@ -75,6 +77,66 @@ void hf_dispatch_fail_sql(struct hf_dispatch_req *req, enum hf_cause cause)
     if (cause != HF_CAUSE_NONE)
         hf_dispatch_set_cause(req, cause);
     hf_dispatch_end_write(req, HF_FATE_APPLIED, 0);
+}
+
+/* ---- deferred transactions ---------------------------------------------------------------------------- */
+
+struct hf_resumed {
+    struct hf_args original;
+    struct hf_buf pipeline;
+    struct hf_slice words[];
+};
+
+static bool is_run_as_write(const struct hf_dispatch_req *req)
+{
+    return (req->command->flags & HF_CMD_SQL) && req->command->seems_to_read != NULL &&
+           req->lane->d->sql.defers != NULL;
+}
+
+bool hf_dispatch_defers_sql(const struct hf_dispatch_req *req)
+{
+    const struct hf_dispatch_sql *sql = &req->lane->d->sql;
+
+    return is_run_as_write(req) && sql->defers(sql->data) && hf_sql_seems_to_defer(&req->args);
+}
+
+void hf_dispatch_follow_deferred(struct hf_dispatch_req *req)
+{
+    const struct hf_dispatch_sql *sql = &req->lane->d->sql;
+    struct hf_sql_stream stream;
+    struct hf_reader in;
+
+    if (!is_run_as_write(req) || req->needs_writer)
+        return;
+    in = hf_reader(hf_sql_run_pipeline(&req->args));
+    (void)hf_read_u16(&in); /* its version and flags */
+    stream = hf_sql_stream_read(&in);
+    if (stream.transaction != HF_SQL_OPEN_WRITE || !sql->has_deferred(sql->data, req->lane, stream.id))
+        return;
+    req->writer = req->command;
+    req->command = hf_command_reader(req->writer);
+}
+
+void hf_dispatch_replace_pipeline(struct hf_dispatch_req *req, struct hf_buf *pipeline)
+{
+    struct hf_resumed *resumed = hf_calloc(1, sizeof *resumed + req->args.n * sizeof *resumed->words);
+
+    hf_dispatch_restore_pipeline(req);
+    resumed->original = req->args;
+    hf_buf_move(&resumed->pipeline, pipeline);
+    req->args.at = memcpy(resumed->words, req->args.at, req->args.n * sizeof *resumed->words);
+    req->args.at[req->args.n - 1] = hf_buf_slice(&resumed->pipeline);
+    req->resumed = resumed;
+}
+
+void hf_dispatch_restore_pipeline(struct hf_dispatch_req *req)
+{
+    if (req->resumed == NULL)
+        return;
+    req->args = req->resumed->original;
+    hf_buf_free(&req->resumed->pipeline);
+    hf_free(req->resumed);
+    req->resumed = NULL;
 }
 
 void hf_dispatch_leave_sql(struct hf_lane *lane)

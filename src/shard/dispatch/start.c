@@ -529,6 +529,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     }
     if (req->command->flags & HF_CMD_OPERATE)
         return start_operate(d, lane, req);
+    if (leads)
+        hf_dispatch_follow_deferred(req);
     if (req->command->flags & HF_CMD_READ) {
         if (req->command->flags & HF_CMD_SQL && hf_state_level(d->state) < hf_dispatch_sql_level(req)) {
             d->plan.level = hf_dispatch_sql_level(req);

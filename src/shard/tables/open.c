@@ -1,6 +1,9 @@
 /* open.c: a transaction that stays open between requests holds the writer of its database, but no thread. It belongs to
  * the lane that began it. Rolling it back only means forgetting it: the next job tidies the engine, which answers a
- * request for a transaction that it does not have with a definite error. */
+ * request for a transaction that it does not have with a definite error.
+ *
+ * One that has only read is not rolled back at a time limit, but moves to the readers. With sql-begin deferred it moves
+ * after each request, so it is here only if a request has run on the writer for another reason. */
 #include "base/log.h"
 #include "tables/writer.h"
 
@@ -10,6 +13,7 @@ static void set_open(struct hf_sql_writer *s, struct hf_open_transaction open)
 {
     s->all->n_open -= s->open.lane != NULL;
     s->all->n_open += open.lane != NULL;
+    hf_pages_release(s->open.snapshot);
     s->open = open;
     hf_gauge_set(s->all->open_gauge, s->all->n_open);
 }
@@ -23,6 +27,36 @@ void hf_open_end(struct hf_sql_writer *s)
     hf_sql_writer_wake(s);
 }
 
+/* All earlier writes are applied, so the current pages are those that it has read, unless they were replaced. It keeps
+ * the last snapshot, because the loop cannot take a new one after the catalog has left the memory. */
+static void renew_snapshot(struct hf_sql_writer *s)
+{
+    struct hf_pages_snapshot *snapshot = NULL;
+
+    if (hf_pages_open(hf_state_pages(s->all->parts.state), s->database, false, &snapshot) == 0 &&
+        snapshot->epoch == s->epoch && hf_pages_sum_eq(snapshot->state.sum, s->open.sum)) {
+        hf_pages_release(s->open.snapshot);
+        s->open.snapshot = hf_pages_snapshot_ref(snapshot);
+    }
+    hf_pages_release(snapshot);
+}
+
+static bool defer(struct hf_sql_writer *s)
+{
+    const struct hf_open_transaction *open = &s->open;
+
+    if (!open->is_deferrable || hf_state_level(s->all->parts.state) < HF_LEVEL_DEFERRED)
+        return false;
+    renew_snapshot(s);
+    if (open->snapshot == NULL ||
+        !hf_readers_adopt(s->all->readers, &(struct hf_deferral){open->lane, open->id, open->turn, s->database,
+                                                                 s->job.engine, open->snapshot}))
+        return false;
+    hf_counter_add(s->all->deferrals_total, 1);
+    hf_open_end(s);
+    return true;
+}
+
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
 {
     const struct hf_open_transaction *open = &s->open;
@@ -30,7 +64,8 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
     /* The limit protects other writers. Without them, a dump of any size can be loaded. */
     bool is_too_old = s->waiting != NULL && now_ms - open->began_ms >= s->all->limits->transaction_ms;
 
-    if (!open->is_idle || (!has_idled && !is_too_old))
+    if (!open->is_idle || ((has_idled || is_too_old || s->all->limits->defers) && defer(s)) ||
+        (!has_idled && !is_too_old))
         return;
     HF_LOG_WARN("sql", "an open transaction was rolled back", "limit=%s age_ms=%" PRIu64,
                 has_idled ? "sql-idle-timeout" : "sql-transaction-timeout", now_ms - open->began_ms);
@@ -58,7 +93,8 @@ bool hf_open_admit(struct hf_sql_writer *s, const struct hf_write *w)
 
     if (open->lane != w->req->lane || w->stream.transaction != HF_SQL_OPEN_WRITE || w->stream.id != open->id)
         return false;
-    hf_open_check_time(s, w->queued_ms);
+    if (!open->is_deferrable) /* otherwise it would move to the readers without this request */
+        hf_open_check_time(s, w->queued_ms);
     /* A client that has missed a reply does not know what it would commit. One whose permissions have changed must not
      * commit what it wrote before. */
     if (!open->is_idle || w->stream.turn != open->turn || (user ? user->changed : 0) != open->user_era) {
@@ -85,13 +121,20 @@ void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w)
                                                  .id = w->request.id,
                                                  .turn = w->request.turn,
                                                  .user_era = w->user_era,
-                                                 .began_ms = began_ms});
+                                                 .began_ms = began_ms,
+                                                 .sum = result->sum,
+                                                 .is_deferrable = result->is_deferrable});
 }
 
 void hf_open_on_answered(struct hf_sql_writer *s, const struct hf_write *w)
 {
+    hf_counter_add(s->all->conflicts_total, w->request.result.has_conflict);
     if (s->open.lane != NULL && s->open.id == w->request.id && s->open.turn == w->request.turn) {
         s->open.is_idle = true;
         s->open.idle_since_ms = hf_sql_writer_now_ms(s);
+        if (s->open.is_deferrable) {
+            renew_snapshot(s);
+            hf_open_check_time(s, s->open.idle_since_ms);
+        }
     }
 }

@@ -51,21 +51,37 @@ static bool should_stop(void *data)
 {
     struct hf_read_job *job = data;
 
-    if (job->continued != NULL && !hf_engine_in_transaction(job->engine))
-        job->has_left_continued = true;
+    if (job->continued != NULL && hf_engine_in_transaction(job->engine))
+        job->has_entered_continued = true;
+    else
+        job->has_left_continued |= job->has_entered_continued;
     return is_over_budget(job) || atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
 }
 
-static void name_transaction(const struct hf_read_job *job, struct hf_buf *bytes)
+/* The node of a client that has reached the leader as HF_SQL_OPEN_WRITE must continue to forward its requests. */
+static void name_transaction(struct hf_read_job *job, const struct hf_pipeline *pipeline, struct hf_buf *bytes)
 {
     struct hf_results results;
 
     if (hf_results_parse(hf_buf_slice(bytes), &results) != NULL)
         return;
+    if (hf_engine_deferral(job->engine) == HF_ENGINE_HAS_NOT_READ)
+        job->turn |= HF_SQL_TURN_UNREAD;
+    if (pipeline->stream.transaction == HF_SQL_OPEN_WRITE)
+        results.stream.transaction = HF_SQL_OPEN_WRITE;
     results.stream.node = job->node;
     results.stream.id = job->id;
     results.stream.turn = job->turn;
     hf_results_set_stream(bytes->data, &results.stream);
+}
+
+static void add_reads(const struct hf_read_job *job, const struct hf_pipeline *pipeline, struct hf_query *q)
+{
+    struct hf_buf reads = {0};
+
+    if (job->continued != NULL && hf_engine_save_reads(job->engine, job->continued->state.sum, &reads))
+        hf_pipeline_put_resumed(&q->resumed, pipeline, hf_buf_slice(&reads));
+    hf_buf_free(&reads);
 }
 
 static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, struct hf_buf *scratch,
@@ -92,6 +108,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
         hf_reply_errorf(&q->reply, "ERR invalid SQL request: %s", fault);
         return HF_QUERY_DONE;
     }
+    pipeline.reads = job->continued != NULL ? job->reads : hf_slice(NULL, 0);
     job->running = q;
     job->n_polls = 0;
     job->has_page_failed = false;
@@ -102,6 +119,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
         hf_engine_rollback(job->engine);
         return HF_QUERY_STOPPED;
     case HF_ENGINE_NEEDS_WRITER:
+        add_reads(job, &pipeline, q);
         return HF_QUERY_NEEDS_WRITER;
     case HF_ENGINE_UNREADABLE:
         hf_reply_error(&q->reply, "ERR the SQLite of this node cannot read the schema");
@@ -111,7 +129,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
     if (is_unreadable)
         hf_engine_rollback(job->engine);
     if (hf_engine_in_transaction(job->engine)) {
-        name_transaction(job, results);
+        name_transaction(job, &pipeline, results);
         job->opener = q;
     }
     hf_sql_reply(q->req->command, hf_buf_slice(results), job->limits.reply_bytes, &q->reply);
@@ -126,7 +144,7 @@ static void run_queries(struct hf_read_job *job)
     const void *skipped = NULL;
     size_t bytes = 0;
 
-    if (job->continued == NULL)
+    if (job->continued == NULL || job->reads.len != 0)
         hf_engine_rollback(job->engine); /* a transaction that has timed out */
     hf_engine_use(job->engine, &source, 0);
     for (uint32_t i = 0; i < job->n && now_ns < end_ns && bytes < JOB_BYTES && job->opener == NULL; i++) {
@@ -171,6 +189,10 @@ void hf_read_job_run(struct hf_read_job *job)
 {
     int rc = hf_slice_eq(job->database, hf_slice_str(HF_SQL_DEFAULT_DATABASE)) ? 0 : open_database(job);
 
+    if (job->continued != NULL && job->is_unread) {
+        job->continued = job->snapshot;
+        job->has_left_continued = true;
+    }
     if (rc == 0)
         run_queries(job);
     for (struct hf_query *q = job->queries; rc != 0 && q < job->queries + job->n; q++) {

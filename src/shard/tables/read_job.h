@@ -28,6 +28,7 @@ struct hf_query {
     /* out */
     enum hf_query_end end;
     struct hf_reply reply;
+    struct hf_buf resumed; /* with NEEDS_WRITER in a deferred transaction: the pipeline with its reads */
     enum hf_engine_pragma pragma;
     uint64_t duration_ns;
 };
@@ -47,16 +48,18 @@ struct hf_read_job {
     uint64_t node, id, turn;
     /* The snapshot of the transaction that is open in the engine and that the only query continues, or NULL. */
     struct hf_pages_snapshot *continued;
-    const char *timeout; /* as in hf_engine_caller, for the only query */
-    bool shrinks;        /* an engine whose transaction stays open frees its caches */
+    struct hf_slice reads; /* if not empty, the engine does not have that transaction, and opens it from these */
+    bool is_unread;        /* it then moves to `snapshot` */
+    const char *timeout;   /* as in hf_engine_caller, for the only query */
+    bool shrinks;          /* an engine whose transaction stays open frees its caches */
     /* out */
     const struct hf_query *opener; /* the query that has left a transaction open, or NULL */
-    bool has_left_continued;       /* statements have run after the end of that transaction */
+    bool has_left_continued;       /* statements have run at `snapshot` instead */
     bool has_found_damage;         /* in the state database */
     /* private */
     struct hf_query *running;
     uint64_t start_ns, n_polls;
-    bool has_page_failed;
+    bool has_page_failed, has_entered_continued;
 };
 
 /* On a reader's thread. After a query that is not DONE, the later ones of its owner are not run. Neither are those that

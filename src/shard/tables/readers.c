@@ -13,7 +13,10 @@
  *
  * A job uses one database. Engines are pooled and lent to jobs, preferably of the database that they had last, since an
  * engine needs a new connection for another one. BEGIN TRANSACTION READONLY keeps its job's engine and snapshot. Its
- * later requests cannot run twice, so they are MEDIUM without a budget. */
+ * later requests cannot run twice, so they are MEDIUM without a budget.
+ *
+ * A deferred transaction runs in the same way until a request needs the writer. It then ends here, and that request
+ * takes its reads to the leader. It has no idle limit, so it belongs to its lane and ends with it. */
 #include "tables/readers.h"
 
 #include "base/mem.h"
@@ -66,6 +69,10 @@ struct transaction {
     struct hf_buf user, database;
     struct hf_engine *engine;
     struct hf_pages_snapshot *snapshot;
+    const struct hf_lane *lane; /* of its last request */
+    struct hf_buf reads;        /* hf_read_job.reads of its next request */
+    bool is_deferred;
+    bool is_unread; /* its next request takes a new snapshot */
     bool is_running;
 };
 
@@ -275,7 +282,7 @@ static struct transaction *find_transaction(const struct hf_readers *r, const st
 {
     for (struct transaction *t = r->transactions; t != NULL && stream->node == r->config.node_id; t = t->next) {
         if (t->id == stream->id && t->turn == stream->turn && !t->is_running &&
-            hf_slice_eq(hf_buf_slice(&t->user), user_of(req)) &&
+            (t->is_deferred ? t->lane == req->lane : hf_slice_eq(hf_buf_slice(&t->user), user_of(req))) &&
             hf_slice_eq(hf_buf_slice(&t->database), database_of(req)))
             return t;
     }
@@ -291,19 +298,35 @@ static const char *find_timeout(const struct hf_readers *r, uint64_t id)
     return NULL;
 }
 
-static void begin_transaction(struct hf_readers *r, struct reader *reader)
+static struct transaction *add_transaction(struct hf_readers *r, uint64_t id, struct hf_slice database,
+                                           struct hf_engine *engine)
 {
     struct transaction *t = hf_calloc(1, sizeof *t);
-    struct hf_slice user = user_of(reader->work.opener->req), database = database_of(reader->work.opener->req);
 
-    t->id = reader->work.id;
-    t->engine = reader->work.engine;
-    hf_buf_put(&t->user, user.ptr, user.len);
+    t->id = id;
+    t->engine = engine;
     hf_buf_put(&t->database, database.ptr, database.len);
     t->next = r->transactions;
-    r->transactions = reader->transaction = t;
+    r->transactions = t;
     hf_gauge_set(r->transactions_gauge, ++r->n_transactions);
     keep_timer(r);
+    return t;
+}
+
+static void set_snapshot(struct hf_readers *r, struct transaction *t, struct hf_pages_snapshot *snapshot)
+{
+    hf_pages_release(t->snapshot);
+    t->snapshot = hf_pages_snapshot_ref(snapshot);
+    t->began_ms = now_ms(r);
+}
+
+static void note_deferral(struct transaction *t, const struct hf_engine *engine)
+{
+    t->is_deferred = hf_engine_deferral(engine) != HF_ENGINE_NOT_DEFERRABLE;
+    t->is_unread = hf_engine_deferral(engine) == HF_ENGINE_HAS_NOT_READ;
+    hf_buf_free(&t->reads);
+    if (t->is_unread || engine != t->engine)
+        (void)hf_engine_save_reads(engine, t->snapshot->state.sum, &t->reads);
 }
 
 /* After a job that has left the transaction open. */
@@ -312,11 +335,9 @@ static void keep_transaction(struct hf_readers *r, struct transaction *t, const 
     t->turn = work->turn;
     t->used_ms = now_ms(r);
     t->is_running = false;
-    if (work->continued != NULL && !work->has_left_continued)
-        return;
-    hf_pages_release(t->snapshot);
-    t->snapshot = hf_pages_snapshot_ref(work->snapshot);
-    t->began_ms = t->used_ms;
+    if (work->continued == NULL || work->has_left_continued)
+        set_snapshot(r, t, work->snapshot);
+    note_deferral(t, t->engine);
 }
 
 static void end_transaction(struct hf_readers *r, struct transaction *t)
@@ -331,6 +352,7 @@ static void end_transaction(struct hf_readers *r, struct transaction *t)
     hf_pages_release(t->snapshot);
     hf_buf_free(&t->user);
     hf_buf_free(&t->database);
+    hf_buf_free(&t->reads);
     hf_free(t);
 }
 
@@ -408,6 +430,27 @@ static bool changes_migration(const struct reader *reader, const struct hf_query
                                 hf_propose_cluster_clock(config->proposer, &term));
 }
 
+/* Returns false if it has ended the request instead, because this node has too many transactions. */
+static bool admit_opener(struct reader *reader, const struct hf_query *q)
+{
+    struct hf_readers *r = reader->r;
+    struct hf_slice user = user_of(q->req);
+
+    if (reader->transaction == NULL && r->n_transactions >= HF_READERS_TRANSACTIONS_MAX) {
+        if (hf_engine_deferral(reader->work.engine) != HF_ENGINE_NOT_DEFERRABLE)
+            end_first(r, q->owner, HF_SQL_READ_NEEDS_WRITER);
+        else
+            refuse_first(r, q->owner, "OVERLOADED too many read-only SQL transactions are open on this node");
+        return false;
+    }
+    if (reader->transaction == NULL)
+        reader->transaction = add_transaction(r, reader->work.id, database_of(q->req), reader->work.engine);
+    reader->transaction->lane = q->req->lane;
+    reader->transaction->user.len = 0;
+    hf_buf_put(&reader->transaction->user, user.ptr, user.len);
+    return true;
+}
+
 /* Ends the first request of the query's line. Returns false if that has to run again instead. */
 static bool deliver(struct reader *reader, struct hf_query *q)
 {
@@ -420,6 +463,8 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     if (reader->is_ahead && have_rights_changed(q))
         return false;
     if (q->end == HF_QUERY_NEEDS_WRITER || (q->req->writer != NULL && changes_migration(reader, q))) {
+        if (q->resumed.len != 0)
+            hf_dispatch_replace_pipeline(q->req, &q->resumed);
         end_first(r, line, HF_SQL_READ_NEEDS_WRITER);
         return true;
     }
@@ -427,13 +472,8 @@ static bool deliver(struct reader *reader, struct hf_query *q)
         refuse_first(r, line, "SQLITE_READONLY PRAGMA foreign_keys = OFF has no effect in SQL.QUERY; use SQL.EXEC");
         return true;
     }
-    if (q == reader->work.opener && reader->transaction == NULL) {
-        if (r->n_transactions >= HF_READERS_TRANSACTIONS_MAX) {
-            refuse_first(r, line, "OVERLOADED too many read-only SQL transactions are open on this node");
-            return true;
-        }
-        begin_transaction(r, reader);
-    }
+    if (q == reader->work.opener && !admit_opener(reader, q))
+        return true;
     hf_histogram_record(r->duration_us, q->duration_ns / 1000);
     q->req->reply = q->reply;
     q->req->index = reader->work.snapshot->index;
@@ -457,6 +497,7 @@ static struct hf_query *finish_line(struct reader *reader, struct hf_query *q, s
         is_in_order = is_in_order && deliver(reader, q);
         hf_rights_release_sql(&q->rights);
         hf_reply_free(&q->reply);
+        hf_buf_free(&q->resumed);
     }
     if (is_stopped && atomic_load(&line->is_canceled))
         hf_counter_add(r->canceled_total, 1);
@@ -474,6 +515,7 @@ static void finish_job(struct reader *reader)
     struct hf_read_job *work = &reader->work;
     struct hf_readers *r = reader->r;
     struct queue unserved = {0};
+    bool stays_open = work->opener != NULL && hf_dispatch_wants_sql_read(work->opener->req);
 
     /* A snapshot can be newer than what the state has reported, which includes changes of permissions. */
     reader->is_held =
@@ -489,7 +531,7 @@ static void finish_job(struct reader *reader)
     prepend(&r->queues[TIER_SHORT], &unserved);
     if (reader->transaction == NULL)
         put_back(r, work->engine, reader->database);
-    else if (work->opener == NULL)
+    else if (!stays_open)
         end_transaction(r, reader->transaction);
     else
         keep_transaction(r, reader->transaction, work);
@@ -637,7 +679,9 @@ static void continue_transaction(struct reader *reader)
     work->engine = t->engine;
     work->continued = t->snapshot;
     work->id = t->id;
-    work->turn = t->turn + 1;
+    work->reads = hf_buf_slice(&t->reads);
+    work->is_unread = t->is_unread;
+    work->turn = (t->turn & ~HF_SQL_TURN_UNREAD) + 1;
 }
 
 static uint64_t cluster_wall_ms(const struct hf_readers *r)
@@ -669,6 +713,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
                                  .shrinks = r->n_transactions >= CACHING_TRANSACTIONS_MAX,
                                  .node = r->config.node_id,
                                  .id = hf_prng_next(&r->prng) | 1};
+    work->limits.defers = hf_readers_defers(r);
     reader->tier = tier;
     reader->transaction = NULL;
     fill_job(reader, &r->queues[tier]);
@@ -746,7 +791,7 @@ static void expire_queue(struct hf_readers *r, enum query_tier tier)
 static void expire_transaction(struct hf_readers *r, struct transaction *t)
 {
     uint64_t now = now_ms(r);
-    bool has_idled = now - t->used_ms >= r->config.limits->idle_ms;
+    bool has_idled = !t->is_deferred && now - t->used_ms >= r->config.limits->idle_ms;
 
     if (t->is_running || (!has_idled && now - t->began_ms < r->config.limits->transaction_ms))
         return;
@@ -804,6 +849,57 @@ void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane)
 
     if (line != NULL)
         atomic_store(&line->is_canceled, true);
+    for (struct transaction *t = r->transactions, *next; t != NULL; t = next) {
+        next = t->next;
+        if (t->is_deferred && t->lane == lane && !t->is_running)
+            end_transaction(r, t);
+    }
+}
+
+void hf_readers_forward(struct hf_readers *r, struct hf_dispatch_req *req)
+{
+    struct hf_pipeline pipeline;
+    struct hf_buf resumed = {0};
+    struct transaction *t;
+
+    if (!hf_dispatch_continues_sql_read(req, &pipeline))
+        return;
+    t = find_transaction(r, req, &pipeline.stream);
+    if (t == NULL || !t->is_deferred)
+        return;
+    if (t->reads.len == 0)
+        (void)hf_engine_save_reads(t->engine, t->snapshot->state.sum, &t->reads);
+    hf_pipeline_put_resumed(&resumed, &pipeline, hf_buf_slice(&t->reads));
+    hf_dispatch_replace_pipeline(req, &resumed);
+    hf_buf_free(&resumed);
+    end_transaction(r, t);
+}
+
+bool hf_readers_defers(const struct hf_readers *r)
+{
+    return r->config.limits->defers && hf_state_level(r->config.state) >= HF_LEVEL_DEFERRED;
+}
+
+bool hf_readers_has_deferred(const struct hf_readers *r, const struct hf_lane *lane, uint64_t id)
+{
+    for (const struct transaction *t = r->transactions; t != NULL; t = t->next)
+        if (t->id == id && t->lane == lane)
+            return true;
+    return find_timeout(r, id) != NULL;
+}
+
+bool hf_readers_adopt(struct hf_readers *r, const struct hf_deferral *deferral)
+{
+    struct transaction *t;
+
+    if (r->is_stopped || r->n_transactions >= HF_READERS_TRANSACTIONS_MAX)
+        return false;
+    t = add_transaction(r, deferral->id, deferral->database, take_engine(r, key_of(deferral->database)));
+    t->turn = deferral->turn;
+    t->lane = deferral->lane;
+    set_snapshot(r, t, deferral->snapshot);
+    note_deferral(t, deferral->engine);
+    return true;
 }
 
 struct hf_readers *hf_readers_open(const struct hf_readers_config *config)
@@ -827,7 +923,8 @@ struct hf_readers *hf_readers_open(const struct hf_readers_config *config)
     r->queries_gauge = hf_stats_gauge(stats, "sql_reads_pending", NULL, "SQL reads that are running or waiting");
     r->long_gauge =
         hf_stats_gauge(stats, "sql_reads_long", NULL, "SQL reads that are running on threads of low priority");
-    r->transactions_gauge = hf_stats_gauge(stats, "sql_read_transactions", NULL, "Open read-only SQL transactions");
+    r->transactions_gauge =
+        hf_stats_gauge(stats, "sql_read_transactions", NULL, "Open read-only and deferred SQL transactions");
     return r;
 }
 

@@ -6,10 +6,12 @@
 #include "base/sql_limits.h"
 #include "dispatch/dispatch.h"
 
-/* Open read-only transactions on one node. Each has a connection. */
+/* Open read-only and deferred transactions on one node. Each has a connection. */
 #define HF_READERS_TRANSACTIONS_MAX 256u
 
 struct hf_readers;
+struct hf_engine;
+struct hf_pages_snapshot;
 
 /* The pointers are borrowed until hf_readers_close. */
 struct hf_readers_config {
@@ -29,6 +31,22 @@ struct hf_readers *hf_readers_open(const struct hf_readers_config *config);
 /* For hf_dispatch_sql.read and hf_dispatch_sql.leave. */
 void hf_readers_read(struct hf_readers *r, struct hf_dispatch_req *req);
 void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane);
+/* For the further functions of hf_dispatch_sql. hf_readers_has_deferred also reports one that has just expired. */
+void hf_readers_forward(struct hf_readers *r, struct hf_dispatch_req *req);
+bool hf_readers_defers(const struct hf_readers *r);
+bool hf_readers_has_deferred(const struct hf_readers *r, const struct hf_lane *lane, uint64_t id);
+
+/* An idle transaction of a writer. */
+struct hf_deferral {
+    const struct hf_lane *lane;
+    uint64_t id, turn;
+    struct hf_slice database;
+    const struct hf_engine *engine;     /* in which it is open and deferrable */
+    struct hf_pages_snapshot *snapshot; /* has the pages that it has read */
+};
+/* Continues the transaction at its snapshot. Returns false if this node has too many. */
+bool hf_readers_adopt(struct hf_readers *r, const struct hf_deferral *deferral);
+
 /* Interrupts the running queries, joins the threads and ends all requests. Call it after hf_dispatcher_stop and before
  * hf_state_close. */
 void hf_readers_stop(struct hf_readers *r);

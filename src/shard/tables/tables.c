@@ -30,6 +30,21 @@ static void on_leave(void *data, const struct hf_lane *lane)
     hf_readers_leave(t->readers, lane);
 }
 
+static bool defers(void *data)
+{
+    return hf_readers_defers(((struct hf_tables *)data)->readers);
+}
+
+static bool has_deferred(void *data, const struct hf_lane *lane, uint64_t id)
+{
+    return hf_readers_has_deferred(((struct hf_tables *)data)->readers, lane, id);
+}
+
+static void on_forward(void *data, struct hf_dispatch_req *req)
+{
+    hf_readers_forward(((struct hf_tables *)data)->readers, req);
+}
+
 void hf_tables_setup(void)
 {
     if (!hf_engine_enable_preemption())
@@ -43,7 +58,6 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
 
     t->limits = limits->statement_ms != 0 ? *limits : HF_SQL_LIMITS_DEFAULT;
     t->versions = hf_versions_open(parts->env, parts->consensus);
-    t->writers = hf_sql_writers_open(parts, &t->limits, t->versions);
     t->readers = hf_readers_open(&(struct hf_readers_config){.env = parts->env,
                                                              .state = parts->state,
                                                              .proposer = parts->proposer,
@@ -53,7 +67,9 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
                                                              .temp_dir = parts->temp_dir,
                                                              .node_id = parts->node_id,
                                                              .seed = ~parts->seed});
-    hf_dispatcher_set_sql(parts->dispatcher, &(struct hf_dispatch_sql){t, on_write, on_read, on_leave});
+    t->writers = hf_sql_writers_open(parts, &t->limits, t->versions, t->readers);
+    hf_dispatcher_set_sql(parts->dispatcher,
+                          &(struct hf_dispatch_sql){t, on_write, on_read, defers, has_deferred, on_forward, on_leave});
     return t;
 }
 

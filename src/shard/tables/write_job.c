@@ -178,6 +178,8 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
         return;
     }
     result->stays_open = hf_engine_in_transaction(job->engine);
+    result->is_deferrable = hf_engine_deferral(job->engine) != HF_ENGINE_NOT_DEFERRABLE;
+    result->has_conflict = hf_engine_has_conflict(job->engine);
     result->needs_vacuum = hf_engine_wants_vacuum(job->engine);
     result->has_other_statements = result->needs_vacuum && !is_one_statement(pipeline);
     if (result->stays_open && result->needs_vacuum)

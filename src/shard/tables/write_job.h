@@ -25,6 +25,8 @@ struct hf_write_result {
     bool is_barrier;       /* no later request may run until the plan is applied */
     bool grows;            /* it needs disk space */
     bool stays_open;       /* the engine has a transaction */
+    bool is_deferrable;    /* that transaction can move to the readers */
+    bool has_conflict;     /* hf_engine_has_conflict */
     uint64_t number;       /* of the engine's last change; 0 = it has made none */
     struct hf_pages_sum before, sum; /* of the engine's pages before and afterwards */
     uint32_t n_ahead;                /* the pages to send before the plan */

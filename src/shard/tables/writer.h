@@ -5,6 +5,7 @@
 #include "base/list.h"
 #include "base/table.h"
 #include "base/worker.h"
+#include "tables/readers.h"
 #include "tables/tables.h"
 #include "tables/versions.h"
 #include "tables/write_job.h"
@@ -45,7 +46,10 @@ struct hf_open_transaction {
     const struct hf_lane *lane; /* NULL: there is none */
     uint64_t id, turn, user_era;
     uint64_t began_ms, idle_since_ms;
-    bool is_idle; /* none of its requests is unanswered */
+    struct hf_pages_sum sum;            /* of the pages on which it runs */
+    struct hf_pages_snapshot *snapshot; /* of those, if it is idle and deferrable; may be NULL */
+    bool is_deferrable;                 /* it has only read, so it can release the writer */
+    bool is_idle;                       /* none of its requests is unanswered */
 };
 
 /* The pages of the first unproposed write that are being sent ahead. */
@@ -83,6 +87,7 @@ struct hf_sql_writers {
     struct hf_tables_parts parts;
     const struct hf_sql_limits *limits;
     struct hf_versions *versions;
+    struct hf_readers *readers;
     struct hf_prng prng;
     bool is_stopped;
     uint64_t term; /* that this node leads; 0 = none */
@@ -112,7 +117,7 @@ struct hf_sql_writers {
     } expired[HF_EXPIRED_MAX]; /* the last transactions that a time limit has ended */
     unsigned n_expired;
 
-    struct hf_counter *writes_total, *reruns_total, *timeouts_total, *ahead_total;
+    struct hf_counter *writes_total, *reruns_total, *timeouts_total, *ahead_total, *conflicts_total, *deferrals_total;
     struct hf_gauge *queue_gauge, *open_gauge;
     struct hf_histogram *run_us;
 };
@@ -173,7 +178,7 @@ struct hf_sql_writer {
 
 /* writers.c. The contracts are those of tables.h and of hf_dispatch_sql. */
 struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
-                                           struct hf_versions *versions);
+                                           struct hf_versions *versions, struct hf_readers *readers);
 void hf_sql_writers_write(struct hf_sql_writers *all, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
 void hf_sql_writers_leave(struct hf_sql_writers *all, const struct hf_lane *lane);
 void hf_sql_writers_on_role(struct hf_sql_writers *all, uint64_t led_term);

@@ -267,7 +267,7 @@ void hf_sql_writers_on_role(struct hf_sql_writers *all, uint64_t led_term)
 /* ---- life --------------------------------------------------------------------------------------------- */
 
 struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
-                                           struct hf_versions *versions)
+                                           struct hf_versions *versions, struct hf_readers *readers)
 {
     struct hf_sql_writers *all = hf_calloc(1, sizeof *all);
     struct hf_stats *stats = parts->stats;
@@ -275,6 +275,7 @@ struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, 
     all->parts = *parts;
     all->limits = limits;
     all->versions = versions;
+    all->readers = readers;
     hf_prng_seed(&all->prng, parts->seed);
     all->idle_timer = (struct hf_timer){.data = all, .cb = trim_idle};
     all->closer.name = "hf-sql-close";
@@ -283,6 +284,10 @@ struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, 
                                          "SQL writes that ran again because an earlier one was not applied");
     all->timeouts_total = hf_stats_counter(stats, "sql_transaction_timeouts_total", NULL,
                                            "Open SQL transactions that were rolled back at a time limit");
+    all->conflicts_total = hf_stats_counter(stats, "sql_conflicts_total", NULL,
+                                            "Deferred SQL transactions that failed because their reads had changed");
+    all->deferrals_total = hf_stats_counter(stats, "sql_deferrals_total", NULL,
+                                            "Open SQL transactions that had only read and released the writer");
     all->ahead_total =
         hf_stats_counter(stats, "sql_pages_ahead_total", NULL, "Pages of large SQL transactions that were sent ahead");
     all->queue_gauge = hf_stats_gauge(stats, "sql_write_queue", NULL, "Unanswered SQL writes on the leader");

@@ -693,6 +693,7 @@ static void resume(struct run *r, struct hf_slice reads)
     r->is_aborted = false;
     r->conflict = reads_resume(r->e, reads, repeat_step, r);
     r->is_aborted = r->is_conflict_new = r->conflict != NULL;
+    r->needs_writer = r->is_aborted && !r->e->config.is_writer; /* its source is outdated for further statements */
     r->flags = flags;
 }
 
