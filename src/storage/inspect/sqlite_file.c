@@ -5,10 +5,15 @@
 #include "base/mem.h"
 #include "disk/file.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define STEPS_A_REPORT 2000
+#define PAGES_A_REPORT 1000
 #define BUSY_MS        10000
 
 /* Each of these queries returns the reason for a refusal, or no row. */
@@ -58,9 +63,9 @@ static int refuse(const struct conversion *c, const char *reason)
     return HF_E_INVALID;
 }
 
-static int open_file(struct conversion *c, const char *path)
+static int open_file(struct conversion *c, const char *path, const char *mode)
 {
-    char *uri = disk_make_uri(path, "mode=ro");
+    char *uri = disk_make_uri(path, mode);
     int rc;
 
     sqlite3_close(c->r.db);
@@ -146,6 +151,70 @@ static int copy(struct conversion *c)
     return rc == SQLITE_OK ? 0 : fail(c, rc, "cannot make a temporary copy of");
 }
 
+/* SQLite omits the CHECK constraints of a read-only file, and older versions then copy such a table by INSERT. That
+ * fails for generated columns, and computes indexes without the date functions of dialect.h. */
+static bool needs_writable_source(const struct conversion *c)
+{
+    int64_t n = 0;
+
+    (void)disk_query_int(
+        c->r.db,
+        "SELECT count(*) FROM sqlite_schema t WHERE type = 'table' AND rootpage > 0 AND sql LIKE "
+        "'%check%' AND (EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name) WHERE hidden) OR EXISTS "
+        "(SELECT 1 FROM pragma_index_list(t.name) i, pragma_index_xinfo(i.name) WHERE partial OR cid = "
+        "-2))",
+        &n);
+    return n != 0;
+}
+
+static int duplicate(struct conversion *c, const char *path)
+{
+    char *uri = disk_make_uri(path, "mode=rw");
+    sqlite3_backup *backup = NULL;
+    sqlite3 *target;
+    int rc = sqlite3_open_v2(uri, &target, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, NULL);
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(target, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF", NULL, NULL, NULL);
+    if (rc == SQLITE_OK) /* all steps read the same state */
+        rc = sqlite3_exec(c->r.db, "BEGIN; SELECT count(*) FROM sqlite_schema", NULL, NULL, NULL);
+    if (rc == SQLITE_OK && (backup = sqlite3_backup_init(target, "main", c->r.db, "main")) == NULL)
+        rc = sqlite3_errcode(target);
+    while (rc == SQLITE_OK)
+        rc = report(c) ? SQLITE_INTERRUPT : sqlite3_backup_step(backup, PAGES_A_REPORT);
+    (void)sqlite3_backup_finish(backup);
+    sqlite3_close(target);
+    hf_free(uri);
+    if (rc == SQLITE_DONE)
+        return 0;
+    snprintf(c->r.why, c->r.why_size, "cannot make a temporary copy of %s: %s", c->r.path, sqlite3_errstr(rc));
+    return rc == SQLITE_INTERRUPT ? HF_E_CANCELED : disk_translate(rc);
+}
+
+static int copy_from_duplicate(struct conversion *c)
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    char *path = hf_asprintf("%s.XXXXXX", c->to);
+    int fd = mkostemp(path, O_CLOEXEC), err = fd >= 0 ? 0 : hf_err_from_errno(errno);
+
+    if (err != 0) {
+        snprintf(c->r.why, c->r.why_size, "cannot create %s: %s", path, hf_strerror(err));
+        hf_free(path);
+        return err;
+    }
+    close(fd);
+    err = duplicate(c, path);
+    if (err == 0)
+        err = open_file(c, path, "mode=rw");
+    if (err == 0)
+        err = copy(c);
+    sqlite3_close(c->r.db);
+    c->r.db = NULL;
+    (void)vfs->xDelete(vfs, path, 0);
+    hf_free(path);
+    return err;
+}
+
 static int check_members(const struct conversion *c, const struct hf_dialect_members *members)
 {
     struct hf_buf reason = {0};
@@ -164,7 +233,7 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
                            char *why, size_t why_size)
 {
     struct conversion c = {.r = {name, NULL, false, why, why_size}, .progress = progress, .to = to};
-    int err = open_file(&c, path);
+    int err = open_file(&c, path, "mode=ro");
 
     if (err == 0)
         err = check_members(&c, members);
@@ -173,10 +242,10 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
     if (err == 0)
         err = check_modules(&c);
     if (err == 0)
-        err = copy(&c);
+        err = needs_writable_source(&c) ? copy_from_duplicate(&c) : copy(&c);
     c.is_checking = true;
     if (err == 0)
-        err = open_file(&c, to);
+        err = open_file(&c, to, "mode=ro");
     if (err == 0)
         err = check(&c, "SELECT 'it is damaged: ' || integrity_check FROM pragma_integrity_check "
                         "WHERE integrity_check != 'ok'");
