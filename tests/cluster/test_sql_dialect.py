@@ -6,6 +6,7 @@ NEWER_SQLITE is the path of a current libsqlite3.so.0, which is the reference. H
 random expressions."""
 import calendar
 import ctypes
+import glob
 import json
 import os
 import random
@@ -169,6 +170,52 @@ def sql(node, text, *options):
     return out
 
 
+def test_functions_work_in_schemas_and_in_the_tool():
+    with Cluster(1) as c:
+        node = c.leader()
+        sql(node, SCHEMA + "INSERT INTO t(name) VALUES ('ada'), ('bob')")
+        assert "CHECK constraint failed" in error_of(node, "SQL.EXEC", "INSERT INTO t(name) VALUES ('Eve')")
+        query = "SELECT text, due, line, at > 1e12 FROM labels, t, log LIMIT 1"
+        expected = "ada! bob!|2024-02-29|+0000-00-29 00:00:00.000|1\n"
+        assert sql(node, query) == expected
+
+        # The current time is the same throughout a statement, and must not enter an index.
+        assert value(node, "datetime('subsec') = strftime('%F %R:%f')") == 1
+        assert value(node, "timediff('now', 'subsec')") == b"+0000-00-00 00:00:00.000"
+        insert = "INSERT INTO t(name, day) VALUES ('a', ?)"
+        for day in "now", "subsec":
+            assert "non-deterministic use" in error_of(node, "SQL.EXEC", insert, day)
+        node.call("SQL.EXEC", "CREATE TABLE past(day CHECK (date(day) > '2000'))")
+        assert "non-deterministic use" in error_of(node, "SQL.EXEC", "INSERT INTO past VALUES ('now')")
+        assert value(node, "iif(1, 2, json('{'))") == 2
+
+        exported, backup = os.path.join(c.dir, "app.db"), os.path.join(c.dir, "backup.zst")
+        for command in ["export", "--sqlite", exported], ["backup", "--out", backup], \
+                ["import", exported, "--existing", "replace"]:
+            code, _, err = tool(*command, *at(node))
+            assert code == 0, (command, err)
+        assert sql(node, query + "; PRAGMA integrity_check") == expected + "ok\n"
+        code, out, err = tool("sql", backup, "SELECT concat(text, '?') FROM labels")
+        assert code == 0 and "ada! bob!?" in out, err
+        node.call("SQL.EXEC", "DELETE FROM t WHERE name = 'bob'")
+        code, _, err = tool("import", backup, "--table", "t", *at(node))
+        assert code == 0 and sql(node, query) == expected, err
+
+        # Without the date functions, a copy of this index would have other entries.
+        weeks = ("PRAGMA journal_mode = WAL; CREATE TABLE w(day CHECK (day > 0));"
+                 "CREATE INDEX i ON w(date(day, 'end of month')); INSERT INTO w VALUES ('2024-02-01')")
+        assert import_file(c, node, weeks) == "" and sql(node, "PRAGMA integrity_check") == "ok\n"
+        assert not [name for name in os.listdir(c.dir) if name.startswith("source.db.import")]
+        if release(node) < 47:
+            for schema in "CREATE VIEW v AS SELECT RAISE(FAIL, -1)", "CREATE VIRTUAL TABLE f USING fts5(x, locale=1)":
+                assert "requires SQLite 3.47 or later" in import_file(c, node, schema), schema
+
+        node.call("SQL.DATABASE", "CREATE", "acme")
+        sql(node, SCHEMA + "ALTER TABLE log ALTER COLUMN line TO line CHECK (line REGEXP '^[+]');"
+                           "INSERT INTO t(name) VALUES ('ada'), ('bob')", "--sql-database", "acme")
+        assert sql(node, query, "--sql-database", "acme") == expected
+
+
 def test_errors_name_the_required_version():
     with shared(1) as c:
         node = c.leader()
@@ -206,11 +253,13 @@ FULL_TEXT = "CREATE VIRTUAL TABLE f USING fts5(x, tokenize='porter ascii', prefi
 
 
 def import_file(c, node, schema, env=None):
+    """Returns the error, if any."""
     path = os.path.join(c.dir, "source.db")
     with closing(Reference(path)) as source:
         assert source.run(schema) is not None, schema
     code, _, err = tool("import", path, "--existing", "replace", *at(node), env=env)
-    os.unlink(path)
+    for name in glob.glob(path + "-*") + [path]:
+        os.unlink(name)
     return err if code != 0 else ""
 
 
@@ -238,6 +287,16 @@ def test_tables_stay_writable_under_the_oldest_voter():
             schema = "CREATE TABLE t(id, name); CREATE TABLE log(line);" + FULL_TEXT + statement
             error = import_file(c, other, schema, newer_environment())
             assert f"requires SQLite 3.{required} or later" in error, (statement, error)
+        new.call("SQL.DATABASE", "CREATE", "acme")
+        assert "member 1 has" in error_of(old, "SQL.EXEC", "DATABASE", "acme", "CREATE TABLE a(x DEFAULT (median(1)))")
+        alter = "ALTER TABLE log ALTER COLUMN line TO line CHECK (geopoly_area(line))"
+        assert "member 1 has" in error_of(old, "SQL.EXEC", alter)
+        dump = os.path.join(c.dir, "dump.sql")
+        with open(dump, "w", encoding="ascii") as file:
+            file.write("CREATE TABLE a(x DEFAULT (jsonb_array_insert('[]')));\n")
+        for options in ["--existing", "replace"], ["--add"]:
+            code, _, err = tool("import", dump, *options, *at(new))
+            assert code == 1 and "member 1 has" in err, err
         if release(old) < 42:
             assert "3.42" in error_of(new, "SQL.EXEC", "INSERT INTO f(f, rank) VALUES (?, ?)", "secure-delete", 1)
 
