@@ -57,3 +57,68 @@ export async function the_sql_box_changes_nothing_unless_allowed() {
     await run(page, `SELECT * FROM "${MARKUP}"`, `no such table: ${MARKUP}`);
     assert.deepEqual(await cells(page), []);
 }
+
+async function choose(page, name) {
+    await page.getByLabel('Database', { exact: true }).fill(name);
+    await page.keyboard.press('Enter');
+}
+
+const suggestions = (page) => page.locator('#sql-databases option').evaluateAll((all) => all.map((o) => o.value));
+
+export async function the_sql_database_is_chosen_by_its_name() {
+    const shops = Array.from({ length: 60 }, (_, i) => `shop-${100 + i}`);
+
+    await cluster.run(
+        ...[...shops, 'zoo'].map((name) => ['SQL.DATABASE', 'CREATE', name]),
+        ['SQL.EXEC', 'DATABASE', 'zoo', "CREATE TABLE animals AS SELECT 'okapi' AS name"],
+    );
+    const page = await browser.open(url_of(2, 'sql'));
+    const selector = page.getByLabel('Database', { exact: true });
+
+    await selector.fill('sh');
+    await until('the first names are suggested', async () => `${await suggestions(page)}` === `${shops.slice(0, 50)}`);
+    await selector.fill('z');
+    await until('the last name is suggested', async () => `${await suggestions(page)}` === 'zoo');
+    await choose(page, 'zoo');
+    await page.getByRole('link', { name: 'animals' }).click();
+    await page.reload();
+    await page.getByRole('button', { name: 'Show rows' }).click();
+    await page.locator('#sql-outcome').getByText('1 row').waitFor();
+    assert.deepEqual(await cells(page), ['okapi']);
+    await page.getByLabel('Allow changes').check();
+    await run(page, "INSERT INTO animals VALUES ('tapir')", '1 row changed');
+
+    await choose(page, 'shop-100');
+    await page.getByText('There are no tables.').waitFor();
+    assert(!(await page.getByLabel('Allow changes').isChecked()));
+    await run(page, 'SELECT * FROM animals', 'no such table');
+    await choose(page, MARKUP);
+    await page.getByText('NODATABASE').waitFor();
+    await page.goBack();
+    await page.getByText('There are no tables.').waitFor();
+    assert.equal(await selector.inputValue(), 'shop-100');
+}
+
+export async function the_sql_database_of_a_tenant_needs_no_list() {
+    await cluster.run(
+        ...['own', 'other'].map((name) => ['SQL.DATABASE', 'CREATE', name]),
+        ...['own', 'other'].map((name) => ['SQL.EXEC', 'DATABASE', name, `CREATE TABLE of_${name} (n)`]),
+        ['ACL', 'SETUSER', 'tenant', 'reset', 'on', '>word', '~{own}:*', '+sql.query', '+sql.exec'],
+    );
+    const page = await browser.open(url_of(1, 'sql'));
+
+    await page.getByRole('button', { name: 'Log out' }).click();
+    await page.locator('#login').waitFor();
+    await page.fill('#login-user', 'tenant');
+    await page.fill('#login-password', 'word');
+    await page.keyboard.press('Enter');
+    await page.locator('#user').getByText('tenant').waitFor();
+    await choose(page, 'own');
+    await page.getByRole('link', { name: 'of_own' }).waitFor();
+    await page.getByLabel('Allow changes').check();
+    await run(page, 'INSERT INTO of_own VALUES (1)', '1 row changed');
+    await choose(page, 'other');
+    await page.getByText('You lack the permission').waitFor();
+    assert.equal(await page.getByRole('link', { name: /^of_/ }).count(), 0);
+    assert.deepEqual(await suggestions(page), []);
+}

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "redis/internal.h"
+#include "sql/sql.h"
 #include "tls/tls.h"
 
 #include <stdio.h>
@@ -171,6 +172,20 @@ uint64_t hf_net_session_token(const struct hf_net_session *s)
     return s->conn->lane != NULL ? hf_lane_token(s->conn->lane) : 0;
 }
 
+/* Whether the user may write some key of this kind in the SQL database of the command. */
+static bool may_write_in(const struct hf_rights_user *user, const struct hf_command *row, const struct hf_args *args,
+                         const char *kind)
+{
+    struct hf_slice name = hf_sql_database_name(args);
+    char prefix[sizeof "{}:schema:" + HF_PAGES_NAME_MAX];
+
+    if (hf_pages_is_default(name))
+        return hf_rights_may_write_some(user, row, kind);
+    snprintf(prefix, sizeof prefix, "{%.*s}:%s", (int)(name.len < HF_PAGES_NAME_MAX ? name.len : HF_PAGES_NAME_MAX),
+             (const char *)name.ptr, kind);
+    return hf_rights_may_write_some(user, row, prefix);
+}
+
 bool hf_net_session_may_try(const struct hf_net_session *s, const struct hf_args *args)
 {
     const struct hf_rights_user *user = s->conn->login.user;
@@ -180,7 +195,8 @@ bool hf_net_session_may_try(const struct hf_net_session *s, const struct hf_args
     if (row == NULL || user == NULL)
         return row != NULL;
     if (strcmp(row->name, "sql.exec") == 0)
-        return hf_rights_may_write_some(user, row, "table:") || hf_rights_may_write_some(user, row, "schema:");
+        return hf_rights_allow(user, row, args, NULL) &&
+               (may_write_in(user, row, args, "table:") || may_write_in(user, row, args, "schema:"));
     if (strcmp(row->name, "hf.topic|create") == 0)
         return hf_rights_may_write_some(user, row, "topic:");
     return hf_rights_allow(user, row, args, NULL);

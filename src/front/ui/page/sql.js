@@ -1,4 +1,5 @@
-/* SQL tables: a browser for the schema, and a box that runs one statement. The address selects the table. */
+/* SQL tables: a browser for the schema, and a box that runs one statement. The address selects the database and the
+ * table. */
 import { h, show, table } from './dom.js';
 import { put_text, take_text } from './link.js';
 import { refusals } from './refusal.js';
@@ -7,7 +8,9 @@ import { permitted, read, run } from './server.js';
 import { count, duration, escaped, plural, shown, size } from './text.js';
 
 const STORED = 'holdfast-sql';
+const DEFAULT = 'default';
 const NAMES_MAX = 500,
+    SUGGESTIONS_MAX = 50,
     ROWS_MAX = 500,
     CELLS_MAX = 20000;
 const NAMES = `SELECT name, type FROM sqlite_master
@@ -17,6 +20,7 @@ const DEFINITIONS = `SELECT sql FROM sqlite_master WHERE tbl_name = ? COLLATE NO
     ORDER BY type IN ('table', 'view') DESC, type, name`;
 
 let parts;
+let database = DEFAULT;
 let chosen = null;
 let names = null; /* the reply to NAMES */
 let is_running = false;
@@ -24,6 +28,71 @@ let is_running = false;
 const rows_of = (reply) => (error_of(reply) ? [] : (fields(reply).rows ?? []));
 const name_of = (name) => shown(name, { chars: 120, is_name: true });
 const is_chosen = (name) => JSON.stringify(name) === JSON.stringify(chosen);
+
+/* A cluster that is being upgraded does not accept the option yet. */
+const in_database = (name, command, ...words) => [command, ...(name === DEFAULT ? [] : ['DATABASE', name]), ...words];
+const query_of = (name) => new URLSearchParams(name === DEFAULT ? {} : { database: name });
+
+/* ---- the database ------------------------------------------------------------------------------------------------ */
+
+/* There can be too many databases for a list, and a user may lack the permission to list them. The name is therefore
+ * typed, and the first names that begin with it are suggested. */
+async function suggest() {
+    const typed = parts.database.value;
+    const pattern = `${typed.trim().replace(/[^\w.-]/g, '\\$&')}*`;
+    const list = ['SQL.DATABASE', 'LIST', 'MATCH', pattern, 'COUNT', SUGGESTIONS_MAX];
+
+    try {
+        const [reply] = (await permitted({ list: [list] })).has('list') ? await run([list]) : [];
+        const found = Array.isArray(reply) ? reply[1].map((each) => fields(each).name) : [];
+
+        if (typed === parts.database.value)
+            parts.suggestions.replaceChildren(...found.map((value) => h('option', { value })));
+    } catch (failure) {
+        if (!failure.why) throw failure;
+    }
+}
+
+/* Nothing of the former database stays, including the consent to change it. */
+function use(name) {
+    parts.database.value = name === DEFAULT ? '' : name;
+    if (name === database) return;
+    database = name;
+    chosen = names = null;
+    parts.may_write.checked = false;
+    show(parts.names);
+    show_outcome('', false);
+}
+
+function on_database(event) {
+    const name = parts.database.value.trim() || DEFAULT;
+
+    event.preventDefault();
+    if (name === database) return;
+    use(name);
+    location.hash = `#/sql?${query_of(name)}`;
+}
+
+function build_selector() {
+    parts.suggestions = h('datalist', { id: 'sql-databases' });
+    parts.database = h('input', {
+        id: 'sql-database',
+        list: 'sql-databases',
+        placeholder: DEFAULT,
+        autocapitalize: 'none',
+        autocomplete: 'off',
+        spellcheck: 'false',
+        onfocus: suggest,
+        oninput: suggest,
+        onchange: on_database,
+    });
+    return h(
+        'form',
+        { class: 'bar', onsubmit: on_database },
+        h('label', null, 'Database', parts.database),
+        parts.suggestions,
+    );
+}
 
 /* ---- the query box ----------------------------------------------------------------------------------------------- */
 
@@ -90,13 +159,14 @@ function show_reply(reply, may_write, took_ms) {
 async function run_statement() {
     const text = parts.input.value;
     const may_write = parts.may_write.checked;
+    const asked = database;
     const began = performance.now();
 
     if (is_running || !text.trim()) return;
     is_running = true;
     show_outcome('Running…', false);
     try {
-        const command = [may_write ? 'SQL.EXEC' : 'SQL.QUERY', text];
+        const command = in_database(asked, may_write ? 'SQL.EXEC' : 'SQL.QUERY', text);
         const [reply] = await run([command], { connection: 'sql', patience_ms: 0 });
 
         show_reply(reply, may_write, performance.now() - began);
@@ -111,6 +181,7 @@ async function run_statement() {
         );
     } finally {
         is_running = false;
+        if (asked !== database) parts.outcome.prepend('In the database ', name_of(asked), ': ');
     }
 }
 
@@ -180,7 +251,7 @@ function show_names() {
     const found = rows_of(names).filter(([name]) => escaped(text_in(name)).toLowerCase().includes(match));
 
     function item([name, type]) {
-        const to = new URLSearchParams();
+        const to = query_of(database);
 
         put_text(to, 'table', text_in(name));
         return h(
@@ -253,13 +324,20 @@ export const sql = {
             h(
                 'div',
                 { class: 'sql' },
-                h('div', null, h('div', { class: 'bar' }, h('label', null, 'Tables', parts.match)), parts.names),
+                h(
+                    'div',
+                    null,
+                    build_selector(),
+                    h('div', { class: 'bar' }, h('label', null, 'Tables', parts.match)),
+                    parts.names,
+                ),
                 h('div', null, build_form(), parts.outcome, parts.result, parts.table),
             ),
         );
     },
 
     open(query) {
+        use(query.get('database') || DEFAULT);
         chosen = take_text(query, 'table');
         show_names();
         show(parts.table);
@@ -267,10 +345,13 @@ export const sql = {
 
     async refresh() {
         const asked = chosen;
-        const about_table = asked === null ? [] : [COLUMNS, DEFINITIONS].map((text) => ['SQL.QUERY', text, asked]);
-        const [all, columns, definitions] = await read(0, [['SQL.QUERY', NAMES], ...about_table]);
-        const may = await permitted({ write: [['SQL.EXEC', '']] });
+        const name = database;
+        const query = (...words) => in_database(name, 'SQL.QUERY', ...words);
+        const about_table = asked === null ? [] : [COLUMNS, DEFINITIONS].map((text) => query(text, asked));
+        const [all, columns, definitions] = await read(0, [query(NAMES), ...about_table]);
+        const may = await permitted({ write: [in_database(name, 'SQL.EXEC', '')] });
 
+        if (name !== database) return;
         parts.may_write.parentElement.hidden = !may.has('write');
         parts.may_write.checked &&= may.has('write');
         names = all;
