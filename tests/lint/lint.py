@@ -91,7 +91,7 @@ LAYERS = {
         "local": "script coord dump group sql stream topic transaction types command store resp entry",
         "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
-        "redis": "acl audit client resp command local dispatch notify pipeline tls",
+        "redis": "acl audit client resp command local dispatch notify pipeline sql tls",
         "kafka": "acl audit batch broker client command coord dispatch group local topic transaction",
         "http": "audit command local tls uv",
         "ui": "client command http redis uv",
