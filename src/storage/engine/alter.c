@@ -132,14 +132,15 @@ static enum affinity affinity_of(const char *type, bool is_strict)
     return AFFINITY_NUMERIC;
 }
 
+/* With the prefix temp, no table of a user can hide a pragma function. */
 static void describe(struct job *j, sqlite3 *db, struct column *c)
 {
     static const char keys[] =
         "SELECT group_concat(part, ' ') FROM (SELECT 0, cid, quote(name) || pk || ',' || hidden AS part"
-        "  FROM pragma_table_xinfo(%Q)"
+        "  FROM temp.pragma_table_xinfo(%Q)"
         " UNION ALL SELECT l.name, i.seqno, quote(l.name) || l.origin || i.cid || ',' || i.\"desc\" || i.\"key\""
-        "  FROM pragma_index_list(%Q) l, pragma_index_xinfo(l.name) i WHERE l.origin <> 'c' ORDER BY 1, 2)";
-    static const char property[] = "SELECT %s FROM pragma_table_xinfo(%Q) WHERE name = %Q COLLATE NOCASE";
+        "  FROM temp.pragma_index_list(%Q) l, temp.pragma_index_xinfo(l.name) i WHERE l.origin <> 'c' ORDER BY 1, 2)";
+    static const char property[] = "SELECT %s FROM temp.pragma_table_xinfo(%Q) WHERE name = %Q COLLATE NOCASE";
     const char *type = NULL, *collation = NULL;
 
     c->keys = query(j, db, keys, j->table, j->table);
@@ -183,8 +184,8 @@ static void read_definitions(struct job *j)
         j->rc = hf_guard_extend(e->guard, trial);
     run(j, trial, "%s", j->a->create.data);
     hf_guard_trust(e->guard);
-    j->is_strict = run(j, trial, "SELECT 1 FROM pragma_table_list(%Q) WHERE strict", j->table);
-    j->is_without_rowid = run(j, trial, "SELECT 1 FROM pragma_table_list(%Q) WHERE wr", j->table);
+    j->is_strict = run(j, trial, "SELECT 1 FROM temp.pragma_table_list(%Q) WHERE strict", j->table);
+    j->is_without_rowid = run(j, trial, "SELECT 1 FROM temp.pragma_table_list(%Q) WHERE wr", j->table);
     describe(j, trial, &j->after);
     sqlite3_close(trial);
     describe(j, e->db, &j->before);
@@ -308,7 +309,7 @@ static void convert_rows(struct job *j)
 static void check_rows(struct job *j)
 {
     char *fault = query(j, j->e->db,
-                        "SELECT quick_check FROM pragma_quick_check(%Q) WHERE quick_check <> 'ok'"
+                        "SELECT quick_check FROM temp.pragma_quick_check(%Q) WHERE quick_check <> 'ok'"
                         " AND instr(lower(quick_check), lower(%Q))",
                         j->table, j->table);
 

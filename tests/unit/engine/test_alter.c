@@ -86,6 +86,7 @@ START_TEST(a_refused_change_has_no_effect)
 
     commit("CREATE TABLE t(id integer PRIMARY KEY, c text, u text UNIQUE, g AS (id))|CREATE TABLE log(v)|"
            "INSERT INTO t VALUES (1, NULL, 'a'), (2, '007', 'A')|CREATE VIEW v AS SELECT 1 AS c");
+    EXPECT(commit("CREATE VIRTUAL TABLE pragma_quick_check USING fts5(quick_check)"), "");
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct hf_pages_sum sum = fx.state.sum;
 
