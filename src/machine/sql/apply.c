@@ -35,7 +35,7 @@ static void put_change(struct hf_buf *out, const struct hf_pages_change *change)
 
 struct hf_pages_change hf_sql_read_change(struct hf_reader *in)
 {
-    struct hf_pages_change change;
+    struct hf_pages_change change = {0};
 
     change.before = read_sum(in);
     change.after.sum = read_sum(in);
@@ -237,6 +237,7 @@ static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     c.summary = hf_read_slice(in);
     c.sender = read_sender(in);
     c.change = hf_sql_read_change(in);
+    c.change.fills_free_pages = c.summary.len == 0;
     c.commands = hf_read_slice(in);
     c.sender.database = hf_sql_read_database(in);
     if (!hf_reader_done(in))

@@ -6,7 +6,7 @@
  *   sender     bytes user, u8 is above maxmemory
  *   database   nothing for `default`; otherwise bytes name, u32 file. It needs HF_LEVEL_DATABASES
  *   creation   bytes name, bytes source (may be empty), u64 limit
- *   summary    bytes: the statements, for `holdfast log` (pipeline/summary.h) */
+ *   summary    bytes: the statements, for `holdfast log` (pipeline/summary.h); empty if only free pages change */
 #ifndef HF_SQL_OPS_H
 #define HF_SQL_OPS_H
 

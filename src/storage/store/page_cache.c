@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "disk/writer.h"
+#include "store/page_set.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -121,9 +122,24 @@ static void keep_for(struct hf_pages *p, struct snapshot *newest, struct page *p
     page_discard(p, page);
 }
 
-void page_retire(struct hf_pages *p, struct page *page)
+/* Returns false if the version must be kept, because the file of a snapshot is not known yet. */
+static bool drop_version(struct hf_pages *p, const struct page *page)
 {
-    keep_for(p, HF_LIST_LAST(struct snapshot, &p->snapshots, in_snapshots), page);
+    HF_LIST_EACH (struct snapshot, snap, &p->snapshots, in_snapshots)
+        if (snap->shown.file == PAGE_FILE_CATALOG)
+            return false;
+    HF_LIST_EACH (struct snapshot, snap, &p->snapshots, in_snapshots)
+        if (snap->shown.index >= page->version && snap->shown.file == page->link.hash >> 32)
+            page_set_add(&snap->dropped, (uint32_t)page->link.hash);
+    return true;
+}
+
+void page_retire(struct hf_pages *p, struct page *page, bool was_free)
+{
+    if (was_free && p->n_kept * sizeof(struct page) >= p->memory_max / PAGES_KEPT_SHARE / 2 && drop_version(p, page))
+        page_discard(p, page);
+    else
+        keep_for(p, HF_LIST_LAST(struct snapshot, &p->snapshots, in_snapshots), page);
 }
 
 void pages_trim(struct hf_pages *p)
@@ -288,6 +304,7 @@ void hf_pages_release(struct hf_pages_snapshot *snapshot)
     if (snap->err == 0)
         end_snapshot(p, snap, HF_E_CANCELED);
     pthread_mutex_unlock(&p->mutex);
+    hf_buf_free(&snap->dropped);
     hf_free(snap);
     hf_pages_unref(p);
 }
@@ -349,7 +366,7 @@ static int read_memory(struct hf_pages *p, const struct snapshot *snap, uint64_t
     struct page *page = snap->err == 0 ? page_find(p, id, snap->shown.index) : NULL;
 
     if (!page)
-        return snap->err != 0 ? snap->err : HF_E_NOENT;
+        return snap->err != 0 ? snap->err : page_set_has(&snap->dropped, (uint32_t)id) ? HF_E_LIMIT : HF_E_NOENT;
     memcpy(out, page->bytes, PAGE_BYTES);
     if (page->status == PAGE_CLEAN && page->until == PAGE_CURRENT) {
         page_leave_clean(p, page);

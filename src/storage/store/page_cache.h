@@ -3,7 +3,8 @@
  *
  * The table has the current version of each changed, frozen or recently used page, and each replaced version that a
  * snapshot can see. A page that it lacks for some snapshot has therefore not changed since that snapshot, and the state
- * database has it. The mutex is never held while a file is read, and entries that change no page do not take it. */
+ * database has it, unless the snapshot lists it as dropped. The mutex is never held while a file is read, and entries
+ * that change no page do not take it. */
 #ifndef HF_STORE_PAGE_CACHE_H
 #define HF_STORE_PAGE_CACHE_H
 
@@ -27,6 +28,7 @@ struct snapshot {
     struct hf_pages *pages;
     struct hf_list_node in_snapshots;
     struct page_list kept; /* the replaced versions for which this is the newest snapshot that sees them */
+    struct hf_buf dropped; /* a page set: the versions that it sees were not kept */
     atomic_uint n_refs;
     bool is_outdated; /* its file, of a named database, may have left the state */
     int err;          /* not 0: it has left the list, and reading fails */
@@ -87,8 +89,9 @@ void page_enter_clean(struct hf_pages *p, struct page *page);
 void page_leave_clean(struct hf_pages *p, struct page *page);
 /* Discards a version that is in no list. A frozen one must be discarded again when it is settled. */
 void page_discard(struct hf_pages *p, struct page *page);
-/* Keeps a replaced version, which is in no list, if a snapshot sees it; otherwise discards it. */
-void page_retire(struct hf_pages *p, struct page *page);
+/* Keeps a replaced version, which is in no list, if a snapshot sees it; otherwise discards it. Versions
+ * of free pages may use only half of the memory for kept ones. */
+void page_retire(struct hf_pages *p, struct page *page, bool was_free);
 /* Marks the snapshots that read this file of a named database, which has left the state. */
 void pages_outdate(struct hf_pages *p, uint32_t file);
 /* Makes this head visible to new snapshots, and ends old ones if too many versions are kept. */

@@ -12,6 +12,7 @@ struct settings;
 /* A version that the current entry has created, and the one that it replaced in memory, or NULL. */
 struct page_step {
     struct page *made, *replaced;
+    bool was_free;
 };
 
 struct page_state {

@@ -141,7 +141,7 @@ static struct page *replace(struct hf_store *s, uint64_t id, struct page *old)
         t->steps = hf_realloc(t->steps, t->cap_steps * sizeof t->steps[0]);
     }
     made->step = t->n_steps;
-    t->steps[t->n_steps++] = (struct page_step){made, old};
+    t->steps[t->n_steps++] = (struct page_step){.made = made, .replaced = old};
     t->is_entry_changing = true;
     return made;
 }
@@ -279,7 +279,7 @@ void pages_end_entry(struct hf_store *s, uint64_t index)
     pthread_mutex_lock(&t->shared->mutex);
     for (uint32_t i = 0; i < t->n_steps; i++)
         if (t->steps[i].replaced)
-            page_retire(t->shared, t->steps[i].replaced);
+            page_retire(t->shared, t->steps[i].replaced, t->steps[i].was_free);
     for (uint32_t i = 0; i < t->n_notes; i++)
         if (t->notes[i].first == 0)
             pages_outdate(t->shared, t->notes[i].file);
@@ -335,7 +335,7 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
 {
     struct page_database db = pages_selected(s);
     struct page_run *file = &db.runs[RUN_FILE], *tail = &db.runs[RUN_TAIL];
-    uint32_t n_pages = change->after.n_pages, n_before = file->n, number;
+    uint32_t n_pages = change->after.n_pages, n_before = file->n, first_step = s->pages.n_steps, number;
     struct hf_reader in = hf_reader(change->diffs);
     struct hf_pages_sum sum = sum_of(file);
     struct hf_slice runs;
@@ -363,6 +363,8 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
         store_damaged(s, "the SQL pages do not have the sum that the log entry expects");
     if (s->err != 0)
         return false;
+    for (uint32_t i = first_step; change->fills_free_pages && i < s->pages.n_steps; i++)
+        s->pages.steps[i].was_free = true;
     if (n_pages == file->n && change->diffs.len == 0 && change->ahead_id == 0)
         return true;
     *tail = (struct page_run){0};

@@ -127,6 +127,9 @@ struct hf_pages_change {
     struct hf_pages_state after;
     uint64_t ahead_id;     /* the pages sent ahead with this id become part of the file first; 0 = none */
     struct hf_slice diffs; /* from hf_pages_diff, in any order. New pages that it omits are zeros */
+    /* It changes only free pages, which few snapshots read. If memory is short, their former versions are dropped
+     * instead of ending a snapshot. */
+    bool fills_free_pages;
 };
 /* Whether the change was built on the current pages, and its pages sent ahead are present. */
 bool hf_store_pages_match(const struct hf_store *s, const struct hf_pages_change *change);
@@ -212,7 +215,8 @@ HF_MUST_CHECK int hf_pages_visit_named(struct hf_pages *p, struct hf_slice from,
 /* Copies HF_PAGE_BYTES of a page, or zeros if it is past the end. It may wait for the disk. Errors:
  *
  *   HF_E_LIMIT     the snapshot is too old: replaced pages exceeded a quarter of the store's memory, and its database
- *                  had the largest part of them
+ *                  had the largest part of them.
+ *                  Also if only the version of this page was dropped; see fills_free_pages
  *   HF_E_CANCELED  the store was closed, or replaced by a copy
  *   HF_E_CORRUPT   the state database is damaged; the store fails at its next hf_store_rest (hf_state_check)
  *

@@ -62,9 +62,10 @@ static bool change_file(struct hf_store *s, const struct file *from, const struc
 }
 
 /* One entry. A page that did not exist has the old mark 0. */
-static void set_page(struct hf_store *s, uint32_t number, uint32_t old_mark, uint32_t mark)
+static void write_page(struct hf_store *s, uint32_t number, uint32_t old_mark, uint32_t mark, bool is_free)
 {
-    struct hf_pages_change change = {.before = hf_store_pages_state(s).sum, .after = hf_store_pages_state(s)};
+    struct hf_pages_change change = {
+        .before = hf_store_pages_state(s).sum, .after = hf_store_pages_state(s), .fills_free_pages = is_free};
     struct hf_buf diffs = {0};
 
     change.after.n_pages = number > change.after.n_pages ? number : change.after.n_pages;
@@ -75,6 +76,11 @@ static void set_page(struct hf_store *s, uint32_t number, uint32_t old_mark, uin
     end(s);
     hf_store_rest(s);
     hf_buf_free(&diffs);
+}
+
+static void set_page(struct hf_store *s, uint32_t number, uint32_t old_mark, uint32_t mark)
+{
+    write_page(s, number, old_mark, mark, false);
 }
 
 static bool send_ahead(struct hf_store *s, uint64_t id, bool is_new_file, uint32_t number, uint32_t mark)
@@ -616,6 +622,32 @@ START_TEST(test_a_forgotten_snapshot_ends_at_the_budget)
     ck_assert_uint_eq(pages_held_bytes(&s->pages), 26 * PAGE_MEMORY);
     hf_pages_release(recent);
     ck_assert_uint_eq(pages_held_bytes(&s->pages), 0);
+    hf_pages_release(old);
+    hf_store_close(s);
+}
+END_TEST
+
+START_TEST(test_free_pages_do_not_end_a_snapshot)
+{
+    struct hf_store *s = open_filled(100, 200 * PAGE_MEMORY);
+    struct hf_pages_snapshot *old = snapshot_of(s), *recent;
+
+    set_page(s, 99, 99, 199);
+    recent = snapshot_of(s);
+    for (uint32_t i = 2; i <= 99; i++)
+        write_page(s, i, i == 99 ? 199 : i, 1000 + i, true);
+    set_page(s, 1, 1, 1001);
+    for (int is_committed = 0; is_committed < 2; is_committed++) {
+        expect_page(old, 1, 1);
+        expect_page(old, 2, 2);
+        expect_error(old, 98, HF_E_LIMIT);
+        expect_page(old, 99, 99);
+        expect_page(old, 100, 100);
+        expect_error(recent, 99, HF_E_LIMIT);
+        ck_assert_int_eq(hf_store_commit(s), 0);
+    }
+    ck_assert_uint_eq(pages_held_bytes(&s->pages), 26 * PAGE_MEMORY);
+    hf_pages_release(recent);
     hf_pages_release(old);
     hf_store_close(s);
 }
@@ -1193,6 +1225,7 @@ Suite *suite_pages(void)
     tcase_add_test(tc, test_a_series_must_be_consecutive_and_expires);
     tcase_add_test(tc, test_a_page_that_is_replaced_between_a_miss_and_its_read_is_not_seen);
     tcase_add_test(tc, test_a_forgotten_snapshot_ends_at_the_budget);
+    tcase_add_test(tc, test_free_pages_do_not_end_a_snapshot);
     tcase_add_test(tc, test_the_old_file_is_deleted_after_its_last_snapshot);
     tcase_add_test(tc, test_snapshots_end_when_a_copy_replaces_the_store);
     tcase_add_test(tc, test_a_rewrite_copies_changing_pages_and_keeps_snapshots);
