@@ -67,7 +67,7 @@ static bool is_format(const struct import_operand *o, const char *format)
 static bool has_csv_options(const struct csv_options *o)
 {
     return o->separator || o->decimal || o->has_skip || o->has_header || o->lacks_header || o->lacks_quotes ||
-           o->is_text || o->fills;
+           o->is_text || o->fills || o->omits_unknown;
 }
 
 /* The content decides if it has a signature, and otherwise --format, then the name. */

@@ -53,9 +53,10 @@ struct csv_options {
     uint8_t likely_separator; /* decides between separators that fit equally well */
     uint64_t skip;            /* lines */
     bool has_skip, has_header, lacks_header, lacks_quotes;
-    bool is_text;      /* no field is converted to a number */
-    bool fills;        /* short rows are completed with empty fields */
-    bool assumes_data; /* for an existing table, a first row of other texts than its column names is data */
+    bool is_text;       /* no field is converted to a number */
+    bool fills;         /* short rows are completed with empty fields */
+    bool omits_unknown; /* columns that an existing table lacks */
+    bool assumes_data;  /* for an existing table, a first row of other texts than its column names is data */
 };
 
 /* A column of an existing table. */
@@ -79,7 +80,7 @@ struct csv_column {
     bool is_loaded;
     enum hf_sql_type type; /* a column of numbers in an existing table may also receive texts */
     /* private; arrays are indexed by the decimal mark: point, comma */
-    uint64_t n_values, n_numbers;
+    uint64_t n_values, n_numbers; /* the latter includes amounts with a unit */
     struct csv_example first, word, code, inexact;
     struct csv_example only[2];   /* a number only with this mark */
     struct csv_example either[2]; /* the mark is decimal or separates thousands */

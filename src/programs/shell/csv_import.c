@@ -19,6 +19,7 @@ const char csv_import_options_help[] =
     "      --decimal MARK          the decimal mark, '.' or ','; the other one separates thousands\n"
     "      --text                  do not convert numbers; the columns of a new table get the type TEXT\n"
     "      --fill                  complete short rows with empty fields\n"
+    "      --omit-unknown          omit the columns that an existing table lacks\n"
     "      --no-quotes             quotes are data, and do not enclose fields\n";
 
 struct job {

@@ -29,7 +29,8 @@ struct csv_import {
         {"--encoding", .text = &(c)->encoding},                                                                        \
         {"--skip", .number = &(c)->options.skip, .high = UINT32_MAX, .flag = &(c)->options.has_skip},                  \
         {"--header", .flag = &(c)->options.has_header}, {"--no-header", .flag = &(c)->options.lacks_header},           \
-        {"--no-quotes", .flag = &(c)->options.lacks_quotes}, {"--text", .flag = &(c)->options.is_text},                \
+        {"--no-quotes", .flag = &(c)->options.lacks_quotes}, {"--omit-unknown", .flag = &(c)->options.omits_unknown},  \
+        {"--text", .flag = &(c)->options.is_text},                                                                     \
     {                                                                                                                  \
         "--fill", .flag = &(c)->options.fills                                                                          \
     }

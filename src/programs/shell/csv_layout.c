@@ -71,25 +71,35 @@ static uint8_t take_separator_line(struct csv_file *f)
     return separator;
 }
 
-/* The largest number of sampled rows that a separator splits into equally many fields. */
+static uint32_t count_stored_columns(const struct csv_file *f)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < f->n_targets; i++)
+        n += !f->targets[i].is_generated;
+    return n;
+}
+
+/* Twice the largest number of sampled rows that a separator splits into equally many fields, plus one if the table has
+ * that many columns. */
 static uint32_t rate_separator(struct csv_file *f, uint8_t separator, uint64_t *line)
 {
     struct csv_reader *r = &f->reader;
-    uint32_t widths[SAMPLE_ROWS], n = 0, best = 0;
+    uint32_t widths[SAMPLE_ROWS], n = 0, best = 0, n_columns = count_stored_columns(f);
     size_t len = r->text.len;
     enum csv_found found;
 
     begin_rows(f, separator);
     r->text.len = len - r->at > SAMPLE_BYTES ? r->at + SAMPLE_BYTES : len;
     for (uint32_t i = 0; i < SAMPLE_ROWS && (found = csv_next(r)) != CSV_END; i++) {
-        uint32_t count = 0;
+        uint32_t count = r->n == n_columns;
 
         if (found == CSV_ERROR || r->n == 1)
             continue;
         *line = n == 0 ? r->line : *line;
         widths[n++] = r->n;
         for (uint32_t k = 0; k < n; k++)
-            count += widths[k] == r->n;
+            count += widths[k] == r->n ? 2 : 0;
         best = count > best ? count : best;
     }
     r->text.len = len;
@@ -327,11 +337,12 @@ static bool assign_by_name(struct csv_file *f, const struct row *header)
 {
     for (struct csv_column *c = f->columns; c < f->columns + f->width; c++) {
         c->target = find_target(f, hf_slice_str(c->name));
-        if (!c->target && c->is_named)
-            return csv_fail(f, header->line,
-                            "the table has no column \"%.100s\"; add or rename it, or fill the columns by position "
-                            "with --skip %" PRIu64 " or --no-header",
-                            c->name, header->last_line);
+        if (!c->target && c->is_named && !f->options.omits_unknown)
+            return csv_fail(
+                f, header->line,
+                "the table has no column \"%.100s\"; specify --omit-unknown, or fill the columns by position "
+                "with --skip %" PRIu64 " --no-header",
+                c->name, header->last_line);
     }
     return true;
 }

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #define NUMBER_BYTES_MAX 400u
+#define UNIT_BYTES_MAX   3u
 #define EXACT_MAX        (INT64_C(1) << DBL_MANT_DIG) /* of the integers in a double */
 
 enum { POINT, COMMA };
@@ -134,6 +135,25 @@ static bool fits_double(const struct number *n)
     return isfinite(value) && strcmp(digits, again) == 0;
 }
 
+/* Whether it is a number with a currency or a short unit, such as $12, 5% or 3 kg. */
+static bool is_amount(struct hf_slice text)
+{
+    static const char *const signs[] = {"$", "%", "\xe2\x82\xac", "\xc2\xa3", "\xc2\xa5"}; /* euro, pound, yen */
+    const uint8_t *space = memrchr(text.ptr, ' ', text.len);
+    struct hf_slice rest = text;
+    struct number n;
+
+    for (size_t i = 0; i < sizeof signs / sizeof signs[0] && rest.len == text.len; i++) {
+        size_t len = strlen(signs[i]);
+
+        if (!take(&rest, signs[i]) && rest.len >= len && memcmp(rest.ptr + rest.len - len, signs[i], len) == 0)
+            rest.len -= len;
+    }
+    if (rest.len == text.len && space && (size_t)(text.ptr + text.len - space) <= 1 + UNIT_BYTES_MAX)
+        rest.len = (size_t)(space - text.ptr);
+    return rest.len != text.len && (parse_number(csv_trim(rest), POINT, &n) || parse_number(csv_trim(rest), COMMA, &n));
+}
+
 /* ---- the first pass -------------------------------------------------------------------------------------- */
 
 static enum csv_found next_row(struct csv_file *f)
@@ -177,6 +197,7 @@ static void check_number(struct csv_column *c, struct csv_example value)
 
     if (!is_number[mark]) {
         remember(&c->word, value);
+        c->n_numbers += is_amount(value.text);
         return;
     }
     c->n_numbers++;
@@ -196,7 +217,8 @@ static void check_number(struct csv_column *c, struct csv_example value)
 
 static bool may_be_numeric(const struct csv_file *f, const struct csv_column *c)
 {
-    return !f->options.is_text && (!c->target || c->target->affinity != CSV_TEXT);
+    return !f->options.is_text &&
+           (c->target ? c->target->affinity != CSV_TEXT && !c->target->is_generated : !f->targets);
 }
 
 enum csv_found csv_check_row(struct csv_file *f)
@@ -286,7 +308,7 @@ static bool choose_mark(struct csv_file *f, struct csv_column *c)
 
 static bool choose_new_type(struct csv_file *f, struct csv_column *c)
 {
-    if (c->word.line != 0 && c->n_numbers > c->n_values / 2 && c->code.line == 0)
+    if (c->word.line != 0 && 2 * c->n_numbers >= c->n_values && c->code.line == 0)
         return keep_text(f, c, c->word, "is not a number");
     if (c->word.line != 0 || c->code.line != 0)
         return true;
@@ -319,10 +341,11 @@ bool csv_choose_types(struct csv_file *f)
     bool has_column = false;
 
     for (struct csv_column *c = f->columns; c < f->columns + f->width; c++) {
-        if (f->targets && !c->target && c->n_values != 0)
-            return csv_fail(f, c->first.line, "the header has no name for the value \"%.*s\" in column %u",
+        if (f->targets && !c->target && c->n_values != 0 && !f->options.omits_unknown)
+            return csv_fail(f, c->first.line,
+                            "the header has no name for the value \"%.*s\" in column %u; --omit-unknown omits it",
                             CSV_SHOW(c->first.text), (unsigned)(c - f->columns) + 1);
-        c->is_loaded = c->target ? !c->target->is_generated : c->is_named || c->n_values != 0;
+        c->is_loaded = c->target ? !c->target->is_generated : !f->targets && (c->is_named || c->n_values != 0);
         c->type = HF_SQL_TEXT;
         has_column |= c->is_loaded;
         if (c->is_loaded && may_be_numeric(f, c) && c->n_values != 0 &&

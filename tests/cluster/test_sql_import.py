@@ -1,0 +1,299 @@
+#!/usr/bin/env python3
+"""CSV files, SQL dumps and compressed files as sources of `holdfast import` and of the shell's .import.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_import.py [part of a test's name ...]"""
+import bz2
+import contextlib
+import gzip
+import json
+import lzma
+import os
+import signal
+import sqlite3
+import subprocess
+import sys
+import zipfile
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, at, need_crash_points, run_tests  # noqa: E402
+
+SCHEMA = """
+    CREATE TABLE "child rows"(id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES parent(id), note TEXT,
+                              twice AS (id * 2));
+    CREATE TABLE parent(id INTEGER PRIMARY KEY, name TEXT UNIQUE, size REAL);
+    CREATE TABLE pairs(a, b, PRIMARY KEY(b, a)) WITHOUT ROWID; CREATE TABLE plain(text);
+    INSERT INTO parent VALUES (1, 'a' || char(13, 10) || 'b\\n;', 9e999), (2, 'Inf', -9e999);
+    INSERT INTO "child rows"(id, parent, note) VALUES (1, 2, x'00ff'), (9, 1, NULL);
+    DELETE FROM "child rows" WHERE id = 9;
+    INSERT INTO pairs VALUES (1, 2.0); INSERT INTO plain(rowid, text) VALUES (1, 'outer words');
+    CREATE INDEX by_note ON "child rows"(note); CREATE VIEW names AS SELECT name FROM parent;
+    CREATE TRIGGER counted AFTER INSERT ON parent BEGIN INSERT INTO pairs VALUES (new.id, 'fired'); END;
+    CREATE VIRTUAL TABLE words USING fts5(text); INSERT INTO words(rowid, text) VALUES (7, 'hello world');
+    CREATE VIRTUAL TABLE external USING fts5(text, content = plain); INSERT INTO external(external) VALUES ('rebuild');
+    CREATE VIRTUAL TABLE boxes USING rtree(id, low, high, +label); INSERT INTO boxes VALUES (3, 1, 2, 'x');
+    ANALYZE;"""
+QUERIES = ['SELECT id, parent, hex(note), twice FROM "child rows"', "SELECT id, hex(name), size > 0 FROM parent",
+           "SELECT a, typeof(b) FROM pairs", "SELECT rowid, text FROM words('hello')", "SELECT count(*) FROM names",
+           "SELECT rowid FROM external('outer')", "SELECT id, label FROM boxes WHERE low < 1.5",
+           "SELECT name, seq FROM sqlite_sequence", "PRAGMA integrity_check",
+           "SELECT type, name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> 'mine' ORDER BY name"]
+D1 = """PRAGMA defer_foreign_keys=TRUE;
+CREATE TABLE account(u REFERENCES user(id));
+INSERT INTO "account" VALUES(1);
+CREATE TABLE user(id integer PRIMARY KEY);
+INSERT INTO "user" VALUES(1);
+"""
+
+
+class User:
+    """Runs the tool in a directory that holds its files, with a directory of its own for temporary ones."""
+
+    def __init__(self, c, *options):
+        self.node, self.options = c.nodes[0], options
+        self.dir, self.tmp = os.path.join(c.dir, "files"), os.path.join(c.dir, "tmp")
+        for folder in self.dir, self.tmp:
+            os.makedirs(folder, exist_ok=True)
+
+    def save(self, name, data):
+        with open(os.path.join(self.dir, name), "wb") as f:
+            f.write(data.encode() if isinstance(data, str) else data)
+        return name
+
+    def read(self, name):
+        with open(os.path.join(self.dir, name), "rb") as f:
+            return f.read()
+
+    def create(self, name, script):
+        with contextlib.closing(sqlite3.connect(os.path.join(self.dir, name))) as db:
+            db.executescript(script)
+            return [[list(row) for row in db.execute(query)] for query in QUERIES] if script.endswith(SCHEMA) else None
+
+    def start(self, command, *args, **env):
+        return subprocess.Popen([os.path.abspath(HOLDFAST), command, *at(self.node), *self.options, *args],
+                                cwd=self.dir, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                                env={**CLEAN, "TMPDIR": self.tmp, **env})
+
+    def finish(self, process, code=0, stdin=b""):
+        out, err = process.communicate(stdin.encode() if isinstance(stdin, str) else stdin, timeout=PATIENCE * 4)
+        assert process.returncode == code, (process.args, process.returncode, out, err)
+        assert not os.listdir(self.tmp)
+        return (out + err).decode()
+
+    def run(self, *args, code=0, stdin=b""):
+        return self.finish(self.start(*args), code, stdin)
+
+    def query(self, sql, command="SQL.QUERY"):
+        def decode(value):
+            return value.decode() if isinstance(value, bytes) else value
+        reply = self.node.call(command, *(("DATABASE", self.options[1]) if self.options else ()), sql)
+        return [[decode(value) for value in row] for row in reply[reply.index(b"rows") + 1]]
+
+    def execute(self, *statements):
+        for sql in statements:
+            self.query(sql, "SQL.EXEC")
+
+    def table(self, name="t"):
+        """The columns and the rows, as SQL."""
+        columns = self.query(f"SELECT name, type FROM pragma_table_info('{name}')")
+        values = " || ',' || ".join('quote("%s")' % column.replace('"', '""') for column, _ in columns)
+        return [",".join(" ".join(c) for c in columns)] + [r[0] for r in self.query(f"SELECT {values} FROM {name}")]
+
+    def load(self, data, *options):
+        self.execute("DROP TABLE IF EXISTS t")
+        self.output = self.run("import", self.save("t.csv", data), *options)
+        return self.table()
+
+    def refused(self, data, *options):
+        return self.run("import", self.save("t.csv", data), *options, code=1)
+
+
+def zstd(data):
+    return subprocess.run(["zstd", "-c"], input=data, capture_output=True, check=True).stdout
+
+
+def check_spreadsheets(u):
+    text = 'id,name,price\n1,"Zoë, ""Z""",1234.5\n2,€ 5\' 3",\n'
+    german = 'id;name;price\n1;"Zoë, ""Z""";1.234,5\n2;€ 5\' 3";\n'
+    expected = ["id INTEGER,name TEXT,price REAL", "1,'Zoë, \"Z\"',1234.5", "2,'€ 5'' 3\"',NULL"]
+    for data in (text, "\ufeff" + text.replace("\n", "\r\n"), text.replace("\n", "\r")[:-1], text.encode("utf-16"),
+                 ("\ufeff" + german.replace(";", "\t")).encode("utf-16-be"), german.encode("cp1252"),
+                 "sep=;\r\n" + german, text.replace("\n", ",,\n\n , ,\n") + "\x1a", "Report,,\n,,\n" + text,
+                 "Sales, 2024\n" + german, "From,Ada\nTo,Bob\n\n" + text, gzip.compress(text.encode())):
+        assert u.load(data) == expected, data
+    assert u.load('a,a,,A_2, b ,"x"");--"\n"1\r\n2",=1+1,x, y ,"",\n') == [
+        'a TEXT,a_2_2 TEXT,column3 TEXT,A_2 TEXT,b TEXT,x");-- TEXT', "'1\r\n2','=1+1','x',' y ','',NULL"]
+    texts = "01234,12345678901234567890,+4930123,1E5,100.200.100.200,0.1234567890123456789"
+    assert u.load(f"a,b,c,d,e,f,g,h\n{texts},-9223372036854775808,1e-05\n")[1] == ",".join(
+        f"'{value}'" for value in texts.split(",")) + ",-9223372036854775808,1.0e-05"
+    assert u.load("a\n1\n2\nn/a\n")[0] == "a TEXT" and 'line 4: "n/a"' in u.output
+    assert u.load("a\n$1\n2 kg\n")[0] == "a TEXT" and 'line 2: "$1"' in u.output
+
+
+def check_ambiguous_files(u):
+    for data, message, options, last_row in [
+            ("a;b,c\nx;y,z\n", "line 1: the separator may be", ["--separator", ";"], "'x','y,z'"),
+            ("a;b\nx;1\ny;1.234\n", "line 3: the '.' of \"1.234\"", ["--decimal", ","], "'y',1234"),
+            ('a,b\nx,"1,234"\n', "line 2: the ',' of", ["--text"], "'x','1,234'"),
+            ("1,x\n2,y\n", "line 1: the first row contains a number", ["--no-header"], "2,'y'"),
+            ("land,2024\nx,1\n", "line 1: the first row contains a number", ["--header"], "'x',1"),
+            ("name\nDoe,J\nRoe,M\n", "line 1: the table may begin here, or on line 2", ["--skip", "1"], "'Roe','M'"),
+            ('a,b\n"x\ny",1\nz\n', "line 4: the row has only 1 of the 2", ["--fill"], "'z',NULL"),
+            ('a\tb\nx\t1\n"y\t2\n', "line 3: a quote is not closed", ["--no-quotes"], "'\"y',2"),
+            ("a\nx\nпривет\n".encode("cp1251"), "line 3: the text is not UTF-8", ["--encoding", "cp1251"], "'привет'")]:
+        u.execute("DROP TABLE IF EXISTS t")
+        error = u.refused(data)
+        assert message in error and options[0] in error, error
+        assert u.query("SELECT name FROM sqlite_schema") == []
+        assert u.load(data, *options)[-1] == last_row, data
+    assert "line 3: the row has 3 fields" in u.refused("a\tb\n1\t2\n3\t4\t5\n", "--table", "other")
+    assert "line 2: the text is not valid UTF-16LE" in u.refused("a\n".encode("utf-16") + b"\x00\xd8")
+
+
+def check_existing_tables(u):
+    u.execute("DROP TABLE t", "CREATE TABLE t(id INTEGER PRIMARY KEY, zip TEXT NOT NULL, price REAL DEFAULT 9, "
+                              "boss INT REFERENCES t, twice AS (id * 2))")
+    u.run("import", u.save("t.csv", "Staff\n\nZIP;Boss;ID;twice\n007;2;1;0\n;;2;0\n"))
+    u.run("sql", f".import --csv -skip 1 {u.save('more.txt', 'w;x;y;z' + chr(10) + '3;1,5;1,5;')} t")
+    u.run("sql", stdin=f".separator ;\n.import {u.save('tie.txt', '4;a,b,c,d;;')} t\n")
+    before = u.table()
+    assert before[1:] == ["1,'007',9.0,2", "2,'',9.0,NULL", "3,'1,5',1.5,NULL", "4,'a,b,c,d',NULL,NULL"]
+    for data, message in [("id,zip\n5,a\n1,b\n", "t.csv, line 3: UNIQUE constraint failed"),
+                          ("id,zip,boss\n5,a,6\n", "FOREIGN KEY"), ("id,zip,tax\n5,a,1\n", 'no column "tax"'),
+                          ("id,zip,boss\n5,a,001\n", 'line 2: "001" in the column "boss" would lose digits'),
+                          ("a,b,c,d\n5,a,1,1\n", "--skip 1")]:
+        assert message in u.refused(data), data
+    assert "already exists" in u.refused("id,zip\n5,a\n", "--existing", "fail")
+    assert "1 rows would be imported" in u.run("import", "t.csv", "--dry-run")
+    assert u.table() == before
+    assert json.loads(u.run("import", u.save("t.csv", "id,zip\n1,new\n5,a\n"), "--existing", "keep", "--json")) == {
+        "table": "t", "created": False, "rows": 1, "kept": 1, "dry_run": False}
+    u.run("import", "-", "--table", "t", "--existing", "replace", "--omit-unknown", stdin="id,zip,tax\n1,new,0\n")
+    assert u.table()[1] == "1,'new',9.0,2"
+    script = (f".bail off\nBEGIN; DELETE FROM t;\n.import {u.save('good.csv', '8,a,,')} t\n"
+              f".import {u.save('bad.csv', '9,a,,' + chr(10) + '8,a,,')} t\nCOMMIT;\n")
+    assert "bad.csv, line 2: UNIQUE" in u.run("sql", stdin=script, code=1)
+    assert u.query("SELECT id FROM t") == [[8]]
+
+
+def test_csv_files():
+    with Cluster(1) as c:
+        check_spreadsheets(User(c))
+        check_ambiguous_files(User(c))
+        c.nodes[0].call("SQL.DATABASE", "CREATE", "acme")
+        u = User(c, "--sql-database", "acme")
+        u.load("a\nx\n")
+        check_existing_tables(u)
+
+
+def test_an_import_is_whole_after_a_failover_and_absent_after_an_interruption():
+    need_crash_points()
+
+    def pause(*args):
+        process = u.start(*args, HOLDFAST_PAUSE_AT="import-batch")
+        assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1]), process.communicate()
+        return process
+
+    def resume(process, *signals, code=0):
+        for number in *signals, signal.SIGCONT:
+            process.send_signal(number)
+        return u.finish(process, code)
+
+    with Cluster(3) as c:
+        u = User(c)
+        u.save("t.csv", "n\n" + "".join(f"{i}\n" for i in range(5000)))
+        u.save("d.sql", "CREATE TABLE d(n);" + "INSERT INTO d VALUES (1);" * 5000)
+        for args in ("import", "t.csv"), ("sql", ".import t.csv t"), ("import", "d.sql", "--add"):
+            assert "interrupted; nothing was imported" in resume(pause(*args), signal.SIGINT, code=1)
+            assert u.query("SELECT name FROM sqlite_schema") == []
+        u.execute("CREATE TABLE t(n INT CHECK (n <> 4999))")
+        assert "line 5001: CHECK" in u.run("import", "t.csv", code=1)
+        assert u.query("SELECT count(*) FROM t") == [[0]]
+        u.execute("DROP TABLE t")
+        u.node = c.followers()[0]
+        process = pause("import", "t.csv")
+        c.leader().kill()
+        assert "the import starts again" in resume(process)
+        assert u.query("SELECT count(*), count(DISTINCT n) FROM t") == [[5000, 5000]]
+
+
+def check_dumps(u, expected):
+    dump = subprocess.run(["sqlite3", "app.db", ".dump"], cwd=u.dir, capture_output=True, check=True).stdout
+    # What sqlite3 3.53 writes in addition.
+    newer = dump.replace(b"1e999", b"Inf").replace(b"'outer words'", b"unistr('outer\\u000awords')")
+    newer = b"/* WARNING */\n" + newer.replace(b"DELETE FROM sqlite_sequence;", b"""
+        INSERT INTO sqlite_stat4 VALUES('t','i','1','0','0',x'00');
+        CREATE TABLE IF NOT EXISTS sqlite_sequence(name,seq); DELETE FROM sqlite_sequence;""")
+    for args, stdin in (([u.save("app.sql", dump)], b""), (["-"], zstd(newer)),
+                        ([u.save("saved", dump.decode().replace("\n", "\r\n").encode("utf-16"))], b"")):
+        u.run("import", *args, "--existing", "replace", stdin=stdin)
+        assert [u.query(query) for query in QUERIES] == expected
+    assert "--add" in u.run("import", "app.sql", code=1)
+    assert "holdfast import" in u.run("sql", stdin="PRAGMA writable_schema=ON;", code=1)
+    assert "holdfast import" in u.run("sql", f".read {u.save('d1.sql', D1)}", code=1)
+    u.run("import", "d1.sql", "--existing", "replace")
+    files = sorted(os.listdir(u.dir))
+    for data, message in [(D1 + "\nINSERT INTO user\nVALUES(1);", "bad.sql, line 7: UNIQUE"),
+                          (dump[:dump.index(b"COMMIT")], "may be truncated"), ("-- nothing\n", "creates no table"),
+                          ("ATTACH 'app.db' AS a; CREATE TABLE t AS SELECT * FROM a.parent;", "line 1: a dump may not"),
+                          (D1 + "VACUUM INTO 'copy.db';", "line 6: a dump may not"),
+                          (D1 + ".output copy.txt\n", "line 6: a dump may not"),
+                          ("SELECT load_extension('./app.db');", "line 1: a dump may not"),
+                          ("SELECT writefile('copy.txt', 'x');", "no such function")]:
+        assert message in u.run("import", u.save("bad.sql", data), "--existing", "replace", code=1), data
+    assert sorted(os.listdir(u.dir)) == sorted(files + ["bad.sql"])
+    assert u.query("SELECT count(*) FROM account JOIN user ON u = id") == [[1]]
+
+
+def check_compressions(u, expected):
+    database = u.read("app.db")
+    for args, stdin in (([u.save("app.db.gz", gzip.compress(database))], b""), (["-"], database),
+                        ([u.save("app.db.zst", zstd(database[:99]) + zstd(database[99:]))], b"")):
+        u.execute("DROP TABLE IF EXISTS pairs")
+        u.run("import", *args, "--existing", "replace", stdin=stdin)
+        assert [u.query(query) for query in QUERIES] == expected
+    with zipfile.ZipFile(os.path.join(u.dir, "a.zip"), "w") as archive:
+        archive.writestr("a.csv", "a\n")
+    for name, data, message in [("a.zst", zstd(database)[:-5], "truncated"), ("a.xlsx", u.read("a.zip"), "as CSV"),
+                                ("a.csv.xz", lzma.compress(b"a\n"), "xz -dc"), ("a.sql", bz2.compress(b";"), "bzip2"),
+                                ("a.zip", u.read("a.zip"), "zip file"), ("a.txt", "a,b\n", "--format csv")]:
+        assert message in u.run("import", u.save(name, data), code=1), name
+    u.node.call("SET", "key", "value")
+    u.run("export", "--rdb", "dump.rdb")
+    u.run("backup", "--out", "backup.zst")
+    for stdin in zstd(u.read("dump.rdb")), gzip.compress(u.read("backup.zst")):
+        u.node.call("FLUSHALL")
+        assert "1 keys imported" in u.run("import", "-", stdin=stdin)
+
+
+def check_additions(c, expected):
+    for i, source in enumerate(["app.sql", "app.db.gz"]):
+        c.nodes[0].call("SQL.DATABASE", "CREATE", f"d{i}")
+        u = User(c, "--sql-database", f"d{i}")
+        u.execute("CREATE TABLE mine(a)", "INSERT INTO mine VALUES (1)", "CREATE INDEX By_Note ON mine(a)",
+                  "CREATE TABLE words_data(a)", "CREATE TRIGGER parent AFTER DELETE ON mine BEGIN SELECT 1; END")
+        error = u.run("import", source, "--add", code=1)
+        assert 'index "by_note"' in error and '"words_data"' in error and "2 names" in error, error
+        u.execute("DROP INDEX by_note", "DROP TABLE words_data", "DROP TRIGGER parent")
+        assert 'create table "boxes"' in u.run("import", source, "--add", "--dry-run")
+        assert u.query("SELECT name FROM sqlite_schema") == [["mine"]]
+        u.run("import", source, "--add")
+        assert [u.query(query) for query in QUERIES] == expected and u.query("SELECT a FROM mine") == [[1]]
+    u.create("late.db", "PRAGMA encoding = 'UTF-16'; CREATE TABLE a(x); INSERT INTO a(rowid, x) VALUES (5, 'é');"
+                        "CREATE TABLE z(x CHECK (x)); PRAGMA ignore_check_constraints = ON; INSERT INTO z VALUES (0)")
+    assert "z: CHECK" in u.run("import", "late.db", "--add", code=1)
+    u.run("import", "late.db", "--add", "--table", "a")
+    u.execute("UPDATE a SET rowid = 6")
+    assert "1 rows" in u.run("import", "late.db", "--table", "a")
+    assert u.query("SELECT rowid, x FROM a") == [[5, "é"], [6, "é"]]
+
+
+def test_dumps_compressed_files_and_added_tables():
+    with Cluster(1) as c:
+        u = User(c)
+        expected = u.create("app.db", SCHEMA)
+        check_dumps(u, expected)
+        check_compressions(u, expected)
+        check_additions(c, expected)
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])
