@@ -209,6 +209,11 @@ def test_functions_work_in_schemas_and_in_the_tool():
         if release(node) < 47:
             for schema in "CREATE VIEW v AS SELECT RAISE(FAIL, -1)", "CREATE VIRTUAL TABLE f USING fts5(x, locale=1)":
                 assert "requires SQLite 3.47 or later" in import_file(c, node, schema), schema
+            assert "requires SQLite 3.51" in tool("sql", backup, "SELECT median(id) FROM t")[2]
+            dump = os.path.join(c.dir, "dump.sql")
+            with open(dump, "w", encoding="ascii") as file:
+                file.write("CREATE VIRTUAL TABLE f USING fts5(x, locale=1);\n")
+            assert "requires SQLite 3.47" in tool("import", dump, "--existing", "replace", *at(node))[2]
 
         node.call("SQL.DATABASE", "CREATE", "acme")
         sql(node, SCHEMA + "ALTER TABLE log ALTER COLUMN line TO line CHECK (line REGEXP '^[+]');"

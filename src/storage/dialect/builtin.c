@@ -55,7 +55,7 @@ __attribute__((no_sanitize("address", "thread"))) static void consider(const str
         return;
     for (struct builtin *b = dialect_builtins; b < dialect_builtins + N_BUILTINS; b++)
         if (d->argc == b->argc && is_mapped(object, (uintptr_t)d->name, strlen(b->name) + 1, PF_R) &&
-            strncmp(d->name, b->name, strlen(b->name) + 1) == 0)
+            strcmp(d->name, b->name) == 0)
             *b = (struct builtin){b->name, b->argc, d->call, d->inverse, d->final, d->value};
 }
 

@@ -19,6 +19,7 @@ uint32_t hf_dialect_version(void);
 
 /* If SQLite's message for the first statement of `sql` is due to a newer feature, appends the required version. */
 void hf_dialect_explain(struct hf_slice sql, struct hf_buf *message);
+void hf_dialect_explain_text(const char *sql, char *message, size_t size);
 /* Likewise for a message about any object in the connection's schema. */
 void hf_dialect_explain_schema(struct sqlite3 *db, struct hf_buf *message);
 

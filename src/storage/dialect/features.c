@@ -538,6 +538,17 @@ void hf_dialect_explain(struct hf_slice sql, struct hf_buf *message)
                       s.feature_release, sqlite3_libversion());
 }
 
+void hf_dialect_explain_text(const char *sql, char *message, size_t size)
+{
+    struct hf_buf text = {0};
+
+    hf_buf_printf(&text, "%s", message);
+    hf_dialect_explain(hf_slice_str(sql), &text);
+    if (text.len != 0)
+        snprintf(message, size, "%.*s", (int)text.len, (const char *)text.data);
+    hf_buf_free(&text);
+}
+
 void hf_dialect_explain_schema(sqlite3 *db, struct hf_buf *message)
 {
     sqlite3_stmt *object = list_objects(db);

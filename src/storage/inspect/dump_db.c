@@ -107,6 +107,7 @@ static const char *execute(struct hf_dump_db *db, const char *sql)
     if (db->status == SQLITE_OK && sqlite3_exec(db->db, sql, NULL, NULL, NULL) == SQLITE_OK)
         return NULL;
     snprintf(db->why, sizeof db->why, "%s", db->refusal ? db->refusal : sqlite3_errmsg(db->db));
+    hf_dialect_explain_text(sql, db->why, sizeof db->why);
     return db->why;
 }
 

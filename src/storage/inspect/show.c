@@ -401,6 +401,7 @@ int hf_show_run(struct hf_show *s, const char *sql, const struct hf_show_rows *t
     int err = 0;
 
     while (err == 0 && *sql) {
+        const char *start = sql;
         sqlite3_stmt *st = NULL;
         int rc;
 
@@ -411,6 +412,7 @@ int hf_show_run(struct hf_show *s, const char *sql, const struct hf_show_rows *t
             err = HF_E_PERM;
         } else if (rc != SQLITE_OK) {
             err = show_fail(s, rc, why, why_size);
+            hf_dialect_explain_text(start, why, why_size);
         } else if (st) { /* NULL for white space or a comment */
             rc = give_rows(st, to);
             if (rc != SQLITE_DONE)
