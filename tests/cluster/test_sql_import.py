@@ -121,6 +121,7 @@ def check_spreadsheets(u):
         assert u.load(data) == expected, data
     assert u.load('a,a,,A_2, b ,"x"");--"\n"1\r\n2",=1+1,x, y ,"",\n') == [
         'a TEXT,a_2_2 TEXT,column3 TEXT,A_2 TEXT,b TEXT,x");-- TEXT', "'1\r\n2','=1+1','x',' y ','',NULL"]
+    assert u.load("a,b,\nx,y\nz,z,3\n")[1:] == ["'x','y',NULL", "'z','z',3"]
     texts = "01234,12345678901234567890,+4930123,1E5,100.200.100.200,0.1234567890123456789"
     assert u.load(f"a,b,c,d,e,f,g,h\n{texts},-9223372036854775808,1e-05\n")[1] == ",".join(
         f"'{value}'" for value in texts.split(",")) + ",-9223372036854775808,1.0e-05"

@@ -132,8 +132,7 @@ bool import_run_dump(struct hf_input *in, const char *encoding, const char *path
     is_ok = take_lines(&d, &progress);
     hf_tool_progress_end(&progress);
     if (is_ok && (orphan = hf_dump_db_find_orphan(d.db)) != NULL)
-        load_report("%s: rows of the table \"%s\" violate a foreign key; PRAGMA foreign_key_check lists them", in->name,
-                    orphan);
+        load_report("%s: rows of the table \"%s\" refer to rows that the dump lacks", in->name, orphan);
     hf_dump_db_close(d.db);
     hf_buf_free(&d.split.sql);
     return is_ok;

@@ -105,7 +105,8 @@ struct csv_file {
     uint64_t header_line; /* 0 = none */
     uint64_t data_line;
     size_t data_at;
-    bool is_spaced; /* a space follows each separator */
+    uint32_t n_required; /* fields; a row may lack the unnamed ones at its end */
+    bool is_spaced;      /* a space follows each separator */
     struct hf_buf room;
 };
 

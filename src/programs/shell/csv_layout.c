@@ -368,9 +368,11 @@ static bool define_columns(struct csv_file *f, const struct row *first, bool has
     csv_rewind(f);
     if (f->targets && !has_header) {
         assign_by_position(f);
+        f->n_required = f->width;
         return true;
     }
     f->width = r->n;
+    f->n_required = r->n_used;
     name_columns(f);
     return !f->targets || assign_by_name(f, first);
 }

@@ -161,22 +161,19 @@ static enum csv_found next_row(struct csv_file *f)
     const struct csv_reader *r = &f->reader;
     enum csv_found found = csv_next(&f->reader);
     const char *model = f->header_line ? "header" : f->targets ? "table" : "first row";
-    uint32_t needed = f->width;
 
     if (found == CSV_ERROR)
         csv_fail(f, r->line, "%s", r->error);
     if (found != CSV_ROW)
         return found;
-    while (needed > r->n && !f->columns[needed - 1].is_named && f->columns[needed - 1].n_values == 0)
-        needed--;
     if (r->n_used > f->width)
         csv_fail(f, r->line,
                  "the row has %u fields, but the %s has %u; quote the values that contain the separator, or specify "
                  "--separator, or --skip N for the lines of a title",
                  r->n_used, model, f->width);
-    else if (r->n < needed && !f->options.fills)
+    else if (r->n < f->n_required && !f->options.fills)
         csv_fail(f, r->line, "the row has only %u of the %u fields of the %s; --fill completes it with empty fields",
-                 r->n, needed, model);
+                 r->n, f->n_required, model);
     else
         return CSV_ROW;
     return CSV_ERROR;

@@ -282,7 +282,7 @@ static bool is_plain_file(int fd)
 
 bool hf_input_open(struct hf_input *in, const char *path)
 {
-    bool is_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0, is_ok;
+    bool is_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0, is_plain, is_ok;
     int fd = is_stdin ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
     struct copy *c;
 
@@ -290,10 +290,13 @@ bool hf_input_open(struct hf_input *in, const char *path)
     in->path = is_stdin ? NULL : path;
     if (fd < 0)
         return report("read", in->name, "");
+    is_plain = is_plain_file(fd);
     if (isatty(fd))
         is_ok = hf_tool_fail(false, "%s is a terminal; specify a file, or use a pipe", in->name);
-    else if (is_plain_file(fd) && !(is_stdin && in->needs_path && in->needs_path("/dev/stdin")))
+    else if (is_plain && !(in->needs_path && in->needs_path(is_stdin ? "/dev/stdin" : path)))
         is_ok = map(in, fd);
+    else if (is_plain && !is_stdin)
+        is_ok = true;
     else
         is_ok = (c = begin_copy(in, in->needs_path != NULL)) != NULL && end_copy(c, copy_from(c, fd));
     close(fd);

@@ -11,12 +11,12 @@
 struct hf_input {
     /* Set by the caller; each may be NULL. */
     const char *tmp;                          /* the directory for temporary files */
-    bool (*needs_path)(const char *path);     /* receives the first part of a copy; true keeps its name */
+    bool (*needs_path)(const char *path);     /* whether the caller opens a file that begins like this itself */
     const volatile sig_atomic_t *interrupted; /* ends a copy, as does hf_tool_is_stopped */
     /* Set by hf_input_open. */
     const char *name;      /* for messages */
     const char *path;      /* of a regular file with the same bytes; NULL for a copy without a name */
-    struct hf_slice bytes; /* mapped; may be empty */
+    struct hf_slice bytes; /* mapped, unless needs_path applies; may be empty */
     char *folder, *copy;   /* private; NULL unless a copy has a name */
 };
 
