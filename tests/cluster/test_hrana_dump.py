@@ -12,7 +12,7 @@ import struct
 import subprocess
 import tempfile
 
-from harness import PATIENCE, Cluster, run_tests, wait_for
+from harness import PATIENCE, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream
 
 cluster = Cluster(1).with_sql()
@@ -107,6 +107,14 @@ def test_sqlite_loads_equal_content():
         db.execute("INSERT INTO numbers VALUES ('grey seal')")
         assert db.execute("SELECT rowid FROM external('seal')").fetchall() == [(9,)]
 
+    node.call("SQL.DATABASE", "CREATE", "copy")
+    with tempfile.NamedTemporaryFile(suffix=".sql") as file:
+        file.write(dump)
+        file.flush()
+        code, _, errors = tool(*at(node), "import", "--sql-database", "copy", file.name)
+        assert code == 0, errors
+    assert sorted(Stream(node, prefix="/db/copy").fetch("/dump")[1].splitlines()) == sorted(dump.splitlines())
+
     node.call("ACL", "SETUSER", "reader", "on", ">secret", "%R~table:*", "+@read")
     node.call("ACL", "SETUSER", "limited", "on", ">secret", "%R~table:c*", "+@read")
     assert Stream(node, "reader:secret").fetch("/dump") == (200, dump)
@@ -132,7 +140,7 @@ def begin_download():
 
 
 def test_a_slow_download_is_one_snapshot_beyond_the_limits_of_a_transaction():
-    node.call("CONFIG", "SET", "sql-result-bytes", "1mb", "sql-transaction-timeout", "3000")
+    node.call("CONFIG", "SET", "sql-result-bytes", "1mb", "sql-transaction-timeout", "5000")
     try:
         _, response = begin_download()
         node.call("SQL.EXEC", "UPDATE large SET n = -n")

@@ -80,13 +80,13 @@ static bool is_printable(struct hf_slice text)
 
 void hf_literal_begin(struct hf_literal *literal, struct hf_buf *out, struct hf_sql_value value)
 {
-    char digits[21];
-
     *literal = (struct hf_literal){0};
     if (value.type == HF_SQL_NULL) {
         put(out, "NULL");
     } else if (value.type == HF_SQL_INTEGER) {
-        hf_buf_put(out, digits, hf_format_int64(digits, value.integer));
+        char *digits = (char *)hf_buf_reserve(out, 21);
+
+        out->len += hf_format_int64(digits, value.integer);
     } else if (value.type == HF_SQL_FLOAT) {
         put_float(out, value.real);
     } else if (value.type == HF_SQL_BLOB) {
