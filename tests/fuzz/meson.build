@@ -20,6 +20,7 @@ fuzz_targets = {
       '../../src/programs/tool/errors.c')},
   'batch': {'deps': [batch_dep]},
   'btree': {'deps': [engine_dep]},
+  'catalog': {'deps': [store_dep]},
   'codec': {'deps': [consensus_dep, entry_dep, raft_dep]},
   'column': {'deps': [engine_dep]},
   'command': {'deps': [entry_dep, resp_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],

@@ -104,7 +104,7 @@ static bool is_noted(const struct page_state *t, uint32_t file)
     return false;
 }
 
-/* A note also covers the pages of its own entry, so it is repeated if the file grows again in that entry. */
+/* A note also covers the pages of its own entry, so it is repeated if the file grows again in that entry (R167). */
 static void note_garbage(struct hf_store *s, const struct page_database *old, const struct page_database *db,
                          uint32_t file)
 {
@@ -321,6 +321,7 @@ static void copy_page(struct hf_store *s, uint32_t from_file, struct page_databa
         pages_put(s, page_id(copy->new_file, number), bytes, number > run->n, run->sum);
 }
 
+/* R168 */
 static void mirror(struct hf_store *s, const struct page_database *old, const void *data)
 {
     static const uint8_t zeros[PAGE_BYTES];
