@@ -623,6 +623,7 @@ void hf_dispatcher_stop(struct hf_dispatcher *d)
 {
     d->is_stopped = true;
     hf_dispatch_waits_stop(d);
+    hf_dispatch_resume_copies(d);
     d->wakes_awaiting = true;
     hf_dispatch_wake_awaiting(d);
 }

@@ -147,6 +147,8 @@ struct hf_dispatcher {
     struct hf_list lanes;
     struct lane_list ready, wait_leader, wait_link, wait_room, wait_rights, wait_memory, wait_appends, wait_size;
     struct req_list done;
+    struct req_list paused_copies; /* copy.c */
+    struct hf_timer copy_timer;
     struct req_list gate_reads; /* started in this run: they share the next gate */
     struct gate_batch *spare_gates;
     struct req_list index_reads; /* likewise for the next read index */
@@ -299,6 +301,8 @@ bool hf_dispatch_has_sql(const struct hf_dispatch_req *req);
 uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req);
 /* copy.c: the callback of the proposal of SQL.DATABASE CREATE ... FROM. */
 void hf_dispatch_on_copy_step(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply);
+/* Continues the paused copies, or ends them if the dispatcher is stopped. */
+void hf_dispatch_resume_copies(struct hf_dispatcher *d);
 /* The feature level that a READ with HF_CMD_SQL needs. */
 uint32_t hf_dispatch_sql_level(const struct hf_dispatch_req *req);
 /* Reports whether a new SQL.RUN starts as a READ because its BEGIN is deferred. */

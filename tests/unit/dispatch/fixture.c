@@ -17,6 +17,12 @@ uint64_t hf_state_applied_index(const struct hf_state *st)
     return st->applied_index;
 }
 
+uint32_t hf_state_pressure(const struct hf_state *st)
+{
+    (void)st;
+    return 0;
+}
+
 static const struct hf_resp_limits limits = {
     .bulk_bytes_max = 1 << 20, .query_bytes_max = 2 << 20, .args_max = 64, .inline_bytes_max = 1024};
 
