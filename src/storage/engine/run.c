@@ -215,14 +215,9 @@ struct statement {
     struct alter alter;
 };
 
-static int fail_as_alter(struct run *r, const struct statement *s, int rc)
-{
-    return s->alter.message.len != 0 ? fail(r, rc, (const char *)s->alter.message.data) : rc;
-}
-
 static int compile_alter(struct run *r, struct statement *s)
 {
-    int rc = fail_as_alter(r, s, alter_compile(r->e, &s->alter, &s->stmt));
+    int rc = alter_compile(r->e, &s->alter, &s->stmt);
 
     if (rc != SQLITE_OK)
         return rc;
@@ -352,7 +347,7 @@ static int execute(struct run *r, struct statement *s)
     e->total_changes_before = sqlite3_total_changes64(e->db);
     s->has_started = true;
     if (s->alters_column)
-        return fail_as_alter(r, s, alter_run(e, &s->alter));
+        return alter_run(e, &s->alter);
     e->stmt = s->stmt;
     rc = step_to_end(r, s);
     e->stmt = NULL;
@@ -414,7 +409,10 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
     int reported;
 
     if (rc != SQLITE_OK && r->code == NULL) {
-        fail_as_sqlite(r, rc);
+        if (s->alter.message.len != 0)
+            fail(r, rc, (const char *)s->alter.message.data);
+        else
+            fail_as_sqlite(r, rc);
         if ((r->extended_code & 0xff) == SQLITE_ERROR)
             hf_dialect_explain(s->text, &r->message);
     }

@@ -20,7 +20,9 @@ static void set_up(void)
 {
     fixture_set_up();
     commit("CREATE TABLE t(id INTEGER PRIMARY KEY, k, v)|CREATE INDEX by_k ON t(k)");
-    EXPECT(commit(NUMBERS(500) "INSERT INTO t SELECT i, hex(randomblob(200)), hex(randomblob(i * 5)) FROM n"), "(500)");
+    EXPECT(commit(NUMBERS(500) "INSERT INTO t SELECT i, printf('%d%.400c', i * 7919 % 1009, 'K'), "
+                               "printf('%d%.*c', i, i * 10, 'V') FROM n"),
+           "(500)");
     snprintf(content, sizeof content, "%s", query(CONTENT));
     fx.caller.limits.transaction_bytes = LIMIT_BYTES;
 }
@@ -85,7 +87,7 @@ START_TEST(changed_pages_need_room_for_a_copy)
 }
 END_TEST
 
-/* ---- a comparison with plain SQLite ------------------------------------------------------------------ */
+/* ---- random changes ---------------------------------------------------------------------------------- */
 
 static struct hf_prng prng;
 
@@ -185,6 +187,28 @@ START_TEST(large_writes_lost_changes_and_vacuum_keep_the_rows)
 }
 END_TEST
 
+/* An import can bring such pages. The statement itself reads none of those of `other`. */
+START_TEST(a_malformed_tree_or_free_list_is_survived)
+{
+    struct hf_buf sound = {0};
+    uint32_t first = fx.state.n_pages, n_failed = 0;
+
+    hf_prng_seed(&prng, (uint64_t)_i);
+    commit(
+        "CREATE TABLE other AS " NUMBERS(6) "SELECT zeroblob(3000) FROM n|CREATE TABLE gone AS SELECT zeroblob(9000)|"
+                                            "DROP TABLE gone");
+    hf_buf_put(&sound, fx.pages.data, fx.pages.len);
+    for (uint32_t number = first + 1; number <= fx.state.n_pages; number++) {
+        fx.pages.data[(size_t)(number - 1) * HF_PAGE_BYTES + (_i % 2 == 0 ? 8 : below(12))] = (uint8_t)(1 + below(255));
+        lose();
+        n_failed += strcmp(run("UPDATE t SET k = lower(k) WHERE id < 200"), "!SQLITE_CORRUPT") == 0;
+        memcpy(fx.pages.data, sound.data, sound.len);
+    }
+    ck_assert(_i % 2 != 0 || n_failed >= 2);
+    hf_buf_free(&sound);
+}
+END_TEST
+
 void add_large_tests(Suite *suite)
 {
     const char *text = getenv("HOLDFAST_SEEDS");
@@ -197,5 +221,6 @@ void add_large_tests(Suite *suite)
     tcase_add_loop_test(c, an_abandoned_copy_changes_only_free_pages, 0, 2);
     tcase_add_test(c, changed_pages_need_room_for_a_copy);
     tcase_add_loop_test(c, large_writes_lost_changes_and_vacuum_keep_the_rows, 0, seeds);
+    tcase_add_loop_test(c, a_malformed_tree_or_free_list_is_survived, 0, seeds);
     suite_add_tcase(suite, c);
 }
