@@ -4,6 +4,7 @@ commands of Prisma and Drizzle that push a schema; libSQL's Rust core through ea
 Needs node and (once) `npm ci --ignore-scripts` in the folder sql.
 Run: HOLDFASTD=build/holdfastd tests/clients/test_sql.py"""
 import contextlib
+import functools
 import json
 import os
 import re
@@ -16,6 +17,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 from harness import CLEAN, Cluster, PATIENCE, run_tests, wait_for  # noqa: E402
 from hrana_wire import ENDLESS, Stream, refusal  # noqa: E402
 from relay import Relay  # noqa: E402
+from releases import level  # noqa: E402
 
 FOLDER = os.path.join(HERE, "sql")
 # With these variables Prisma neither downloads an engine nor reports its use.
@@ -23,9 +25,14 @@ OFFLINE = {**CLEAN, "PRISMA_SCHEMA_ENGINE_BINARY": "/bin/false", "PRISMA_QUERY_E
            "CHECKPOINT_DISABLE": "1"}
 
 
-def test_the_stock_clients_through_a_killed_leader():
+@functools.cache
+def generate_prisma_client():
     subprocess.run(["node", "node_modules/prisma/build/index.js", "generate"], cwd=FOLDER, check=True,
                    stdout=subprocess.DEVNULL, env=OFFLINE)
+
+
+def test_the_stock_clients_through_a_killed_leader():
+    generate_prisma_client()
     with Cluster(3).with_sql() as c:
         with subprocess.Popen(["node", "main.js", *(str(n.sql_port) for n in c.nodes)], stdout=subprocess.PIPE,
                               text=True, cwd=FOLDER, env=CLEAN) as program:
@@ -44,6 +51,15 @@ def test_the_stock_clients_through_a_killed_leader():
         killed.start()
         c.settle()
         c.same_digest()
+
+
+def test_prisma_and_kysely_with_deferred_transactions():
+    generate_prisma_client()
+    with Cluster(2, ["--sql-begin", "deferred"]).with_sql() as c:
+        wait_for("the feature level", lambda: all(level(node) >= 6 for node in c.nodes))
+        subprocess.run(["node", "deferred.js", *(str(n.sql_port) for n in c.nodes)], cwd=FOLDER, env=CLEAN, check=True,
+                       timeout=PATIENCE * 4)
+        assert int(c.leader().info("sql")["sql_conflicts_total"]) >= 1
 
 
 def test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it():
@@ -274,7 +290,7 @@ def test_the_example_of_the_manual():
 
 
 if __name__ == "__main__":
-    run_tests([test_the_stock_clients_through_a_killed_leader,
+    run_tests([test_the_stock_clients_through_a_killed_leader, test_prisma_and_kysely_with_deferred_transactions,
                test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it,
                test_drizzle_kit_changes_columns_with_alter_column,
                test_the_rust_core_through_each_kind_of_failure,

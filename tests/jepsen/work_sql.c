@@ -288,6 +288,13 @@ static void change_schema(struct hj_client *c)
     (void)run(c, &t, 0, t.n, 0);
 }
 
+/* The setting also applies to the ledger. It fails while a member runs an earlier release. */
+static void change_mode(struct hj_client *c)
+{
+    if (c->cluster->o->cluster == NULL)
+        (void)hj_ask(c, "CONFIG SET sql-begin %s", hf_prng_below(&c->rng, 2) ? "deferred" : "immediate");
+}
+
 void hj_step_sql(struct hj_shared *s, struct hj_client *c)
 {
     uint32_t n = 1 + (uint32_t)hf_prng_below(&c->rng, STATEMENTS_MAX - 2);
@@ -295,6 +302,8 @@ void hj_step_sql(struct hj_shared *s, struct hj_client *c)
 
     if (hf_prng_below(&c->rng, 50) == 0)
         change_schema(c);
+    if (hf_prng_below(&c->rng, 100) == 0)
+        change_mode(c);
     for (uint32_t i = 0; i < n; i++) {
         m[i].is_append = hf_prng_below(&c->rng, 2);
         m[i].value = m[i].is_append ? hj_new_value(s) : 0;

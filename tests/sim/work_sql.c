@@ -5,14 +5,19 @@
  * acknowledged transfer. In the end each node has each acknowledged transfer once, none that was reported as not
  * executed, and balances that agree with its journal.
  *
+ * Open transactions hold the writer, release it after a short pause, or are deferred; the mode changes during a run.
+ *
  * This happens in several databases. The last one is dropped and created again, so it may lack any transfer. */
 #include "sim/sim.h"
+#include "tables/tables.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-#define ACCOUNTS 4u
-#define DROPPED  (SQL_DATABASES - 1)
+#define ACCOUNTS      4u
+#define MODE_MS       3000u
+#define BUSY_SNAPSHOT 517u /* SQLite's extended code */
+#define DROPPED       (SQL_DATABASES - 1)
 
 static const char *const databases[SQL_DATABASES] = {NULL, "one", "two", "dropped"};
 
@@ -104,6 +109,8 @@ static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice repl
 
         if (step->status == HF_STEP_OK)
             continue;
+        if (r->args[1] && (step->extended_code == BUSY_SNAPSHOT || hf_slice_is(step->code, "SQLITE_ABORT")))
+            return false;
         if (is_early && database_of(r) == DROPPED)
             s->sql.databases[DROPPED].has_tables = false;
         if (!is_early && !may_be_damaged && !hf_slice_is(step->code, HF_SQL_TRANSACTION_ABORTED) &&
@@ -164,9 +171,13 @@ static void on_transferred(struct sim *s, struct request *r, enum answer answer,
 static void commit(struct sim *s, struct client *c, const struct hf_sql_stream *stream, struct hf_sim_text *t,
                    unsigned from, unsigned amount)
 {
+    struct request *r;
+
     hf_sim_add(t, "|INSERT INTO journal VALUES (%zu, %u, %u, %u, zeroblob(%u))|COMMIT", s->sql.fates.len, from,
                (from + 1) % ACCOUNTS, amount, below(s, 16) == 0 ? 6000 : 10);
-    hf_sim_send_sql(s, c, stream, t->s, HF_READ_LINEARIZABLE, 0, on_transferred)->args[0] = s->sql.fates.len;
+    r = hf_sim_send_sql(s, c, stream, t->s, HF_READ_LINEARIZABLE, 0, on_transferred);
+    r->args[0] = s->sql.fates.len;
+    r->args[1] = stream != NULL; /* it may have a conflict, or its snapshot may expire */
     hf_buf_put_u8(&s->sql.fates, TRANSFER_OPEN);
 }
 
@@ -205,6 +216,38 @@ static void begin(struct sim *s, struct client *c)
     hf_sim_add(&t, "BEGIN|SELECT a.balance, b.balance FROM account a, account b WHERE a.id = %u AND b.id = %u", from,
                (from + 1) % ACCOUNTS);
     hf_sim_send_sql(s, c, &(struct hf_sql_stream){0}, t.s, HF_READ_LINEARIZABLE, 0, on_begun)->args[0] = from;
+}
+
+static void on_read_again(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    struct client_sql *sql = &r->client->sql;
+    struct hf_step_result step;
+
+    if (has_failed(s, r, answer) || !has_succeeded(s, r, reply, &step))
+        sql->has_read = false;
+    else if (read_integer(&step) != sql->balances[0] && sql->has_read && database_of(r) != DROPPED)
+        hf_sim_complain(s, "an SQL transaction has read two values of one row");
+}
+
+static void read_again(struct sim *s, struct client *c)
+{
+    struct hf_sim_text t = {0};
+
+    hf_sim_add(&t, "SELECT balance FROM account WHERE id = %u", c->sql.from);
+    /* It has a conflict if its node must forward it. */
+    hf_sim_send_sql(s, c, &c->sql.stream, t.s, HF_READ_LINEARIZABLE, 0, on_read_again)->args[1] = true;
+}
+
+static void set_mode(struct sim *s)
+{
+    uint64_t mode = (s->seed + hf_sim_now_ms(s) / MODE_MS) % 3;
+    struct hf_sql_limits limits = HF_SQL_LIMITS_DEFAULT;
+
+    limits.defers = mode == 1;
+    limits.idle_ms = mode == 2 ? 2 : limits.idle_ms;
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (hf_sim_is_up(&s->nodes[i]))
+            hf_tables_set_limits(hf_replica_tables(s->nodes[i].node), &limits);
 }
 
 /* The client may have connected to another node meanwhile. Writing what it has read loses any update in between. */
@@ -255,8 +298,12 @@ void hf_sim_work_sql(struct sim *s, struct client *c)
                                  "|INSERT OR IGNORE INTO account VALUES (0, 0), (1, 0), (2, 0), (3, 0)|COMMIT";
     unsigned dice = below(s, 20), database = below(s, SQL_DATABASES);
 
+    set_mode(s);
     if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) {
-        finish(s, c);
+        if (c->sql.has_read && dice < 8)
+            read_again(s, c);
+        else
+            finish(s, c);
         return;
     }
     c->sql.database = databases[database];

@@ -4,7 +4,7 @@ import { createClient } from '@libsql/client';
 import { PrismaLibSql } from '@prisma/adapter-libsql';
 import prisma from '@prisma/client';
 
-const connect = (url) => new prisma.PrismaClient({ adapter: new PrismaLibSql({ url }),
+export const connect = (url) => new prisma.PrismaClient({ adapter: new PrismaLibSql({ url }),
   transactionOptions: { maxWait: 60000, timeout: 60000 } });
 
 export async function features(url) {
