@@ -107,7 +107,7 @@ static void put_csv(struct hf_printer *p, const struct hf_show_value *v)
     bool needs_quotes = text.len == 0 || is_guarded;
 
     for (size_t i = 0; i < text.len && !needs_quotes; i++)
-        needs_quotes = text.ptr[i] <= ' ' || text.ptr[i] >= 127 || text.ptr[i] == p->separator ||
+        needs_quotes = text.ptr[i] <= ' ' || text.ptr[i] >= 127 || text.ptr[i] == (uint8_t)p->separator ||
                        strchr(p->is_raw ? "\"'," : "\"',;", text.ptr[i]);
     if (!needs_quotes) {
         hf_buf_put(&p->out, text.ptr, text.len);
