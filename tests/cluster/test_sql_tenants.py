@@ -158,6 +158,10 @@ def test_subcommands_select_a_database():
         check_compact(node)
         check_files(node, c.dir)
         check_export_during_writes(node, c.dir)
+        node.stop()
+        code, out, err = tool("inspect", "--dir", node.dir, "--json")
+        state = json.loads(out)["state"]
+        assert code == 0 and state["named_sql_databases"] == 1102 and state["sql_bytes"] > 5_000_000, (out, err)
 
 
 def position_of(node, database, text):

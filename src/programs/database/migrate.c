@@ -15,7 +15,7 @@
 /* The wait for a reply without --timeout. The server limits the time of each statement, but a migration has many. */
 #define REPLY_S 3600
 
-enum result { MIGRATED, CURRENT, DROPPED, FAILED, UNKNOWN, N_RESULTS };
+enum result { MIGRATED, CURRENT, DROPPED, STOPPED, FAILED, UNKNOWN, N_RESULTS };
 
 struct run {
     const struct migrate_options *options;
@@ -181,7 +181,7 @@ static void migrate_database(struct job *j)
         if (j->run->options->is_dry)
             j->result = MIGRATED;
         else
-            is_ok = hf_tool_is_stopped() ? fail(j, FAILED, "stopped before the next migration") : apply(j, i);
+            is_ok = hf_tool_is_stopped() ? fail(j, STOPPED, "") : apply(j, i);
     }
 }
 
@@ -254,6 +254,8 @@ static void report_pending(struct run *run, const struct job *j)
 
 static void report(struct run *run, const struct job *j)
 {
+    if (j->result == STOPPED)
+        return;
     if (j->result >= FAILED)
         report_failure(run, j);
     else if (j->result == MIGRATED && run->options->is_dry)
@@ -276,7 +278,7 @@ static void print_summary(struct run *run)
 
     if (run->is_json) {
         printf("{\"databases\":%" PRIu64 ",\"migrated\":%" PRIu64 ",\"up_to_date\":%" PRIu64 ",\"dropped\":%" PRIu64
-               ",\"failed\":%" PRIu64 ",\"unknown\":%" PRIu64 ",\"not_attempted\":%" PRIu64 ",\"dry_run\":%s,",
+               ",\"failed\":%" PRIu64 ",\"unknown\":%" PRIu64 ",\"remaining\":%" PRIu64 ",\"dry_run\":%s,",
                run->n_databases, n[MIGRATED], n[CURRENT], n[DROPPED], n[FAILED], n[UNKNOWN], n_left,
                o->is_dry ? "true" : "false");
         hf_buf_put_u8(&run->pending, 0);
@@ -293,7 +295,7 @@ static void print_summary(struct run *run)
     print_count(n[DROPPED], "dropped meanwhile");
     print_count(n[FAILED], "failed");
     print_count(n[UNKNOWN], "unknown");
-    print_count(n_left, "not attempted");
+    print_count(n_left, "remaining");
     printf("\n");
 }
 
