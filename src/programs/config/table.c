@@ -293,7 +293,7 @@ const struct hf_setting hf_settings_table[] = {
     {"sql-result-bytes", BYTES, AT(sql.result_bytes), "128mb", KB, 512 * MB, CLUSTER, NULL, NULL, NULL,
      "maximum size of the results of one SQL request"},
     {"sql-transaction-bytes", BYTES, AT(sql.transaction_bytes), "256mb", 64 * KB, 512 * MB, CLUSTER, NULL, NULL, NULL,
-     "maximum size of the changes of one SQL transaction to existing pages; new pages do not count"},
+     "maximum size of the changes of one SQL transaction that cannot be sent ahead in new or free pages"},
     {"sql-temp-bytes", BYTES, AT(sql.temporary_bytes), "256gb", MB, 16384 * GB, CLUSTER, NULL, NULL, NULL,
      "maximum size of the temporary files of one SQL statement or transaction, for sorting and for new pages"},
     {"sql-max-bytes", BYTES, AT(sql_bytes_max), "0", 0, INT64_MAX, CLUSTER, NULL, NULL, NULL,
