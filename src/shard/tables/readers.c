@@ -15,8 +15,9 @@
  * engine needs a new connection for another one. BEGIN TRANSACTION READONLY keeps its job's engine and snapshot. Its
  * later requests cannot run twice, so they are MEDIUM without a budget.
  *
- * A deferred transaction runs in the same way until a request needs the writer. It then ends here, and that request
- * takes its reads to the leader. It has no idle limit, so it belongs to its lane and ends with it. */
+ * A deferred transaction runs here until a request needs the writer, and that request takes its reads to the leader.
+ * The transaction can be opened again from these, so its requests may be stopped, and start as SHORT in jobs of their
+ * own. It has no idle limit, so it belongs to its lane and ends with it. */
 #include "tables/readers.h"
 
 #include "base/mem.h"
@@ -32,7 +33,7 @@
 /* Of one SHORT job, and of one line in it. */
 #define JOB_QUERIES_MAX  128u
 #define LINE_QUERIES_MAX 64u
-/* The lines of other databases that it may pass over. */
+/* The lines that it may pass over, because they need another database or a job of their own. */
 #define PASSED_LINES_MAX 32u
 /* Parsing a longer request can take longer than SHORT_NS, and cannot be stopped. */
 #define SHORT_REQUEST_BYTES_MAX (64u << 10)
@@ -210,14 +211,30 @@ static struct hf_slice database_of(const struct hf_dispatch_req *req)
     return hf_sql_database_name(&req->args);
 }
 
-static bool is_short(const struct hf_dispatch_req *req)
+static struct transaction *find_deferred(const struct hf_readers *r, const struct hf_dispatch_req *req,
+                                         struct hf_pipeline *pipeline);
+
+static bool is_small(const struct hf_dispatch_req *req)
 {
-    struct hf_pipeline pipeline;
     size_t bytes = 0;
 
     for (uint32_t i = 0; i < req->args.n; i++)
         bytes += req->args.at[i].len;
-    return bytes <= SHORT_REQUEST_BYTES_MAX && !hf_dispatch_continues_sql_read(req, &pipeline);
+    return bytes <= SHORT_REQUEST_BYTES_MAX;
+}
+
+static bool may_share_job(const struct hf_dispatch_req *req)
+{
+    struct hf_pipeline pipeline;
+
+    return is_small(req) && !hf_dispatch_continues_sql_read(req, &pipeline);
+}
+
+static bool is_short(const struct hf_readers *r, const struct hf_dispatch_req *req)
+{
+    struct hf_pipeline pipeline;
+
+    return may_share_job(req) || (is_small(req) && find_deferred(r, req, &pipeline) != NULL);
 }
 
 static void enqueue(struct hf_readers *r, struct line *line, enum query_tier tier)
@@ -225,7 +242,7 @@ static void enqueue(struct hf_readers *r, struct line *line, enum query_tier tie
     if (!trim(r, line))
         return;
     line->queued_ns = r->env->boot_ns(r->env);
-    push(&r->queues[tier == TIER_SHORT && !is_short(line->first) ? TIER_MEDIUM : tier], line);
+    push(&r->queues[tier == TIER_SHORT && !is_short(r, line->first) ? TIER_MEDIUM : tier], line);
     ask_start(r);
 }
 
@@ -289,6 +306,15 @@ static struct transaction *find_transaction(const struct hf_readers *r, const st
     return NULL;
 }
 
+static struct transaction *find_deferred(const struct hf_readers *r, const struct hf_dispatch_req *req,
+                                         struct hf_pipeline *pipeline)
+{
+    struct transaction *t =
+        hf_dispatch_continues_sql_read(req, pipeline) ? find_transaction(r, req, &pipeline->stream) : NULL;
+
+    return t != NULL && t->is_deferred ? t : NULL;
+}
+
 static const char *find_timeout(const struct hf_readers *r, uint64_t id)
 {
     for (uint32_t i = 0; i < EXPIRED_MAX; i++) {
@@ -329,12 +355,17 @@ static void note_deferral(struct transaction *t, const struct hf_engine *engine)
         (void)hf_engine_save_reads(engine, t->snapshot->state.sum, &t->reads);
 }
 
+/* Returns false if the engine no longer has them. */
+static bool save_reads(struct transaction *t)
+{
+    return t->reads.len != 0 || hf_engine_save_reads(t->engine, t->snapshot->state.sum, &t->reads);
+}
+
 /* After a job that has left the transaction open. */
 static void keep_transaction(struct hf_readers *r, struct transaction *t, const struct hf_read_job *work)
 {
     t->turn = work->turn;
     t->used_ms = now_ms(r);
-    t->is_running = false;
     if (work->continued == NULL || work->has_left_continued)
         set_snapshot(r, t, work->snapshot);
     note_deferral(t, t->engine);
@@ -516,6 +547,7 @@ static void finish_job(struct reader *reader)
     struct hf_readers *r = reader->r;
     struct queue unserved = {0};
     bool stays_open = work->opener != NULL && hf_dispatch_wants_sql_read(work->opener->req);
+    bool runs_again = work->queries[0].end == HF_QUERY_STOPPED && hf_dispatch_wants_sql_read(work->queries[0].req);
 
     /* A snapshot can be newer than what the state has reported, which includes changes of permissions. */
     reader->is_held =
@@ -526,15 +558,17 @@ static void finish_job(struct reader *reader)
     }
     if (work->has_found_damage && !r->is_stopped)
         hf_state_check(r->config.state);
+    if (reader->transaction != NULL)
+        reader->transaction->is_running = false;
     for (struct hf_query *q = reader->queries; q < reader->queries + work->n;)
         q = finish_line(reader, q, &unserved);
     prepend(&r->queues[TIER_SHORT], &unserved);
     if (reader->transaction == NULL)
         put_back(r, work->engine, reader->database);
-    else if (!stays_open)
-        end_transaction(r, reader->transaction);
-    else
+    else if (stays_open)
         keep_transaction(r, reader->transaction, work);
+    else if (!runs_again || !reader->transaction->is_deferred || !save_reads(reader->transaction))
+        end_transaction(r, reader->transaction);
     hf_pages_release(work->snapshot);
     r->n_unbounded -= work->budget_ns == 0;
     hf_gauge_add(r->long_gauge, -(reader->tier != TIER_SHORT));
@@ -639,18 +673,21 @@ static void fill_job(struct reader *reader, struct queue *queue)
            (line = next_line(reader->r, queue, work->snapshot, &early)) != NULL) {
         uint32_t end = work->n + LINE_QUERIES_MAX < n_max ? work->n + LINE_QUERIES_MAX : n_max;
         struct hf_dispatch_req *req = line->first;
+        bool is_alone = !may_share_job(req);
 
         if (work->n == 0)
             work->database = database_of(req);
-        if (!hf_slice_eq(database_of(req), work->database)) {
+        if (!hf_slice_eq(database_of(req), work->database) || (is_alone && work->n != 0)) {
             push(&early, line);
             n_passed++;
             continue;
         }
+        if (is_alone)
+            n_max = end = 1;
         do {
             add_query(reader, line, req);
             req = req->next;
-        } while (req != NULL && work->n < end && req->needed_index <= work->snapshot->index && is_short(req) &&
+        } while (req != NULL && work->n < end && req->needed_index <= work->snapshot->index && may_share_job(req) &&
                  hf_slice_eq(database_of(req), work->database));
     }
     prepend(queue, &early);
@@ -675,7 +712,8 @@ static void continue_transaction(struct reader *reader)
         t->began_ms = now_ms(reader->r);
     t->is_running = true;
     reader->transaction = t;
-    work->budget_ns = 0;
+    if (!t->is_deferred)
+        work->budget_ns = 0;
     work->engine = t->engine;
     work->continued = t->snapshot;
     work->id = t->id;
@@ -721,7 +759,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
         hf_pages_release(work->snapshot);
         return false;
     }
-    if (tier != TIER_SHORT)
+    if (work->n == 1)
         continue_transaction(reader);
     reader->database = key_of(work->database);
     if (work->engine == NULL)
@@ -860,15 +898,10 @@ void hf_readers_forward(struct hf_readers *r, struct hf_dispatch_req *req)
 {
     struct hf_pipeline pipeline;
     struct hf_buf resumed = {0};
-    struct transaction *t;
+    struct transaction *t = find_deferred(r, req, &pipeline);
 
-    if (!hf_dispatch_continues_sql_read(req, &pipeline))
+    if (t == NULL || !save_reads(t))
         return;
-    t = find_transaction(r, req, &pipeline.stream);
-    if (t == NULL || !t->is_deferred)
-        return;
-    if (t->reads.len == 0)
-        (void)hf_engine_save_reads(t->engine, t->snapshot->state.sum, &t->reads);
     hf_pipeline_put_resumed(&resumed, &pipeline, hf_buf_slice(&t->reads));
     hf_dispatch_replace_pipeline(req, &resumed);
     hf_buf_free(&resumed);

@@ -136,8 +136,8 @@ void hf_engine_shrink(struct hf_engine *e);
 enum hf_engine_deferral { HF_ENGINE_NOT_DEFERRABLE, HF_ENGINE_HAS_NOT_READ, HF_ENGINE_HAS_READ };
 /* Of the open transaction. */
 enum hf_engine_deferral hf_engine_deferral(const struct hf_engine *e);
-/* Appends the reads of the transaction that was open after the last run, or before it if that returned
- * HF_ENGINE_NEEDS_WRITER. `sum` is that of the pages that it has read. Returns false if it cannot move. */
+/* Appends the reads of the transaction that was open after the last run, or before it if a reader has not
+ * returned HF_ENGINE_DONE. `sum` is that of the pages that it has read. Returns false if it cannot move. */
 bool hf_engine_save_reads(const struct hf_engine *e, struct hf_pages_sum sum, struct hf_buf *out);
 /* Reports whether the last run has failed a transaction because of its reads. */
 bool hf_engine_has_conflict(const struct hf_engine *e);

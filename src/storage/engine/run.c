@@ -691,7 +691,8 @@ static void resume(struct run *r, struct hf_slice reads)
     r->is_aborted = false;
     r->conflict = reads_resume(r->e, reads, repeat_step, r);
     r->is_aborted = r->is_conflict_new = r->conflict != NULL;
-    r->needs_writer = r->is_aborted && !r->e->config.is_writer; /* its source is outdated for further statements */
+    /* A reader's source is outdated for statements after the transaction. */
+    r->needs_writer = r->is_aborted && !r->e->config.is_writer && r->e->interruption != INTERRUPTED_BY_CALLER;
     r->flags = flags;
 }
 
@@ -716,7 +717,7 @@ static enum hf_engine_status finish(struct run *r)
         e->stream.turn = HF_SQL_TURN_CONFLICT;
     else if (e->stream.turn == HF_SQL_TURN_CONFLICT)
         e->stream.turn = 0;
-    reads_end_run(&e->reads, r->needs_writer);
+    reads_end_run(&e->reads, r->needs_writer || (is_stopped && !e->config.is_writer));
     if (r->needs_writer) {
         hf_engine_rollback(e);
         r->out->len = r->results_start;
