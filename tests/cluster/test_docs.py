@@ -46,6 +46,11 @@ def test_examples_for_sql():
     check("use/sql-databases.md", before=up.replace("[5-9]", "[6-9]"), is_exact=True)
 
 
+def test_examples_for_databases_in_the_tool():
+    up = "deploy/cluster up; until holdfast status | grep 'feature level [6-9]'; do sleep 0.05; done"
+    check("operate/cli-databases.md", before=up, rewrite="--rewrite" in sys.argv)
+
+
 def test_examples_with_redis():
     if shutil.which("redis-server") is None:
         raise Skip("no redis-server here")
@@ -99,7 +104,7 @@ def unknown_names(text, commands):
             usage = help_of(HOLDFAST, "bench", "topic")
         if word and subcommand == "archive":
             usage += help_of(HOLDFAST, "archive", word[1]) or ""
-        if word and subcommand in ("archive", "backup", "dev", "group", "member", "topic"):
+        if word and subcommand in ("archive", "backup", "database", "dev", "group", "member", "topic"):
             # The help has each word at the start of a line, in a usage line, or after another one, as in "; resume N".
             if not re.search(rf"(?m)(^  |holdfast {subcommand} ){word[1]}(\s|$)|; +{word[1]} N\b", usage):
                 yield f"holdfast {subcommand} {word[1]}"
