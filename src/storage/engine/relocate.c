@@ -144,8 +144,8 @@ static uint32_t walk_overflow(struct walk *w, uint32_t first)
 static uint32_t walk_tree(struct walk *w, uint32_t number, unsigned depth)
 {
     uint8_t page[HF_PAGE_BYTES];
-    struct btree_page p;
-    struct btree_cell cell;
+    struct btree_page p = {0};
+    struct btree_cell cell = {0};
     bool has_changed = false;
 
     if (!expect(w, depth < BTREE_DEPTH_MAX) || (depth == w->leaf_depth && !overlay_is_written(w->o, number)) ||
@@ -170,8 +170,8 @@ static uint32_t walk_tree(struct walk *w, uint32_t number, unsigned depth)
 static void walk_schema(struct walk *w, uint32_t number, unsigned depth)
 {
     uint8_t page[HF_PAGE_BYTES];
-    struct btree_page p;
-    struct btree_cell cell;
+    struct btree_page p = {0};
+    struct btree_cell cell = {0};
 
     if (!expect(w, depth < BTREE_DEPTH_MAX) || !visit_page(w, number, page) || !expect(w, btree_open(&p, number, page)))
         return;
