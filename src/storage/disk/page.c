@@ -153,7 +153,7 @@ bool page_is_live(struct page_filter *f, sqlite3_stmt *row)
 
 static int compare_pages(const void *a, const void *b)
 {
-    uint64_t x = (*(struct page *const *)a)->link.hash, y = (*(struct page *const *)b)->link.hash;
+    uint64_t x = (*(struct page *const *)a)->id, y = (*(struct page *const *)b)->id;
 
     return x < y ? -1 : x > y;
 }
@@ -242,7 +242,7 @@ bool writer_put_pages(struct hf_writer *w, uint64_t n_max)
     for (uint64_t n = n_max / PAGE_ROWS + 1; n != 0 && g->n_written < g->n && w->c.err == 0; n--) {
         const struct page *p = g->at[g->n_written++];
 
-        sqlite3_bind_int64(st, 1, (int64_t)p->link.hash);
+        sqlite3_bind_int64(st, 1, (int64_t)p->id);
         sqlite3_bind_int64(st, 2, (int64_t)p->version);
         bind_slice(st, 3, hf_slice(p->bytes, sizeof p->bytes));
         connection_step(&w->c, STMT_PAGE_PUT);

@@ -22,8 +22,9 @@ enum page_status {
 
 /* One version of a page. Its id, version and bytes do not change after the entry that created it. */
 struct page {
-    struct hf_table_link link; /* the hash is the id */
+    struct hf_table_link link;
     struct hf_list_node in_list;
+    uint64_t id;
     uint64_t version; /* index of the entry that wrote it */
     uint64_t until;   /* index of the entry that replaced it, or PAGE_CURRENT */
     uint64_t term[2]; /* of the sum, if has_term; only for the state thread */

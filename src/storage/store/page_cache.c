@@ -41,9 +41,15 @@ void page_leave_clean(struct hf_pages *p, struct page *page)
 
 /* ---- versions ------------------------------------------------------------------------------------ */
 
+/* The low bits select the bucket, and all databases have the same low page numbers. No two ids have the same hash. */
+static uint64_t hash_of(uint64_t id)
+{
+    return id ^ (uint32_t)((id >> 32) * 0x9e3779b1u);
+}
+
 struct page *page_find(const struct hf_pages *p, uint64_t id, uint64_t index)
 {
-    struct page *page = hf_table_find(&p->table, id);
+    struct page *page = hf_table_find(&p->table, hash_of(id));
 
     while (page && (page->version > index || page->until <= index))
         page = hf_table_find_next(&page->link);
@@ -89,7 +95,8 @@ struct page *page_add(struct hf_pages *p, uint64_t id, uint64_t version, enum pa
     page->status = status;
     page->is_in_table = true;
     page->has_term = false;
-    hf_table_add(&p->table, &page->link, id);
+    page->id = id;
+    hf_table_add(&p->table, &page->link, hash_of(id));
     return page;
 }
 
@@ -114,7 +121,7 @@ void page_discard(struct hf_pages *p, struct page *page)
 static void keep_for(struct hf_pages *p, struct snapshot *newest, struct page *page)
 {
     for (; newest && newest->shown.index >= page->version; newest = HF_LIST_PREV(struct snapshot, newest, in_snapshots))
-        if (newest->shown.file == page->link.hash >> 32 || newest->shown.file == PAGE_FILE_CATALOG) {
+        if (newest->shown.file == page->id >> 32 || newest->shown.file == PAGE_FILE_CATALOG) {
             page_list_append(&newest->kept, page);
             p->n_kept++;
             return;
@@ -129,8 +136,8 @@ static bool drop_version(struct hf_pages *p, const struct page *page)
         if (snap->shown.file == PAGE_FILE_CATALOG)
             return false;
     HF_LIST_EACH (struct snapshot, snap, &p->snapshots, in_snapshots)
-        if (snap->shown.index >= page->version && snap->shown.file == page->link.hash >> 32)
-            page_set_add(&snap->dropped, (uint32_t)page->link.hash);
+        if (snap->shown.index >= page->version && snap->shown.file == page->id >> 32)
+            page_set_add(&snap->dropped, (uint32_t)page->id);
     return true;
 }
 

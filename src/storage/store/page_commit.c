@@ -213,7 +213,7 @@ void pages_put_redo(struct hf_store *s, struct hf_buf *out)
     while (t->unsaved.n != 0) {
         struct page *page = page_list_first(&t->unsaved);
 
-        hf_buf_put_u64(out, page->link.hash);
+        hf_buf_put_u64(out, page->id);
         hf_buf_put_u64(out, page->version);
         hf_buf_put(out, page->bytes, PAGE_BYTES);
         pthread_mutex_lock(&t->shared->mutex);

@@ -150,7 +150,7 @@ static void compute_term(struct page *page)
 {
     struct hf_pages_sum term = {0};
 
-    hf_pages_sum_change(&term, (uint32_t)page->link.hash, NULL, page->bytes);
+    hf_pages_sum_change(&term, (uint32_t)page->id, NULL, page->bytes);
     memcpy(page->term, term.half, sizeof page->term);
     page->has_term = true;
 }
