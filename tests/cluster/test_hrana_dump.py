@@ -125,6 +125,31 @@ def test_sqlite_loads_equal_content():
         assert raw.makefile("rb").read().partition(b"\r\n\r\n")[2] == dump
 
 
+def test_the_shell_runs_no_line_of_a_definition_as_a_command():
+    node.call("SQL.DATABASE", "CREATE", "lines")
+    s = Stream(node, prefix="/db/lines")
+    s.sql("CREATE TABLE go AS SELECT 3 AS print")
+    s.sql("CREATE VIEW v AS SELECT\n Go -- table\n.print\n/\r\n.5 FROM go")
+    with loaded(s.fetch("/dump")[1]) as db:
+        assert db.execute("SELECT * FROM v").fetchall() == [(6,)]
+
+
+def test_a_domain_name_needs_a_password():
+    """A web page that uses DNS rebinding sends no Origin with a GET."""
+    node.call("SQL.DATABASE", "CREATE", "web")
+    node.call("ACL", "SETUSER", "web", "on", ">secret", "~*", "+@read")
+    s = Stream(node, prefix="/db/web")
+    for host in ("10.0.0.1:10379", "[::1]:10379", "localhost", "holdfast:10379"):
+        s.headers["Host"] = host
+        assert s.fetch("/dump")[0] == 200, host
+    for token, is_allowed in ((None, False), ("default:any", False), ("web:secret", True)):
+        s = Stream(node, token, "/db/web")
+        s.headers["Host"] = "1.example.com:10379"
+        assert s.sql("SELECT 1") == [["1"]]
+        status = s.fetch("/dump")[0]
+        assert status in ((200,) if is_allowed else (401, 403)), (token, status)
+
+
 def begin_download():
     """Returns a response that the node cannot complete before it is read."""
     if not node.call("SQL.QUERY", "PRAGMA table_info(large)")[3]:

@@ -390,15 +390,34 @@ static void begin_table(struct dump *d, struct hf_slice name, const char *prelud
 
 /* ---- the schema -------------------------------------------------------------------------------------- */
 
-/* The stored text can end in a comment, which would hide the semicolon. */
+/* Removes the next token. Reports whether a line break precedes it. */
+static bool take_token(struct hf_slice *text, struct hf_slice *token)
+{
+    const uint8_t *start = text->ptr;
+
+    *token = hf_ddl_token(text);
+    return memchr(start, '\n', (size_t)(token->ptr - start)) != NULL;
+}
+
+/* The stored text can end in a comment, which would hide the semicolon. SQLite's shell ends a statement at a line that
+ * has only "go" or "/", and would run a following line that begins with a dot. An empty comment prevents that. */
 static void put_definition(struct hf_buf *out, struct hf_slice sql)
 {
-    struct hf_slice rest = sql;
-    size_t len = 0;
+    const uint8_t *copied = sql.ptr;
+    struct hf_slice token, next;
+    bool begins_line = take_token(&sql, &token);
 
-    while (hf_ddl_token(&rest).len != 0)
-        len = sql.len - rest.len;
-    hf_buf_put(out, sql.ptr, len);
+    while (token.len != 0) {
+        bool ends_line = take_token(&sql, &next);
+
+        hf_buf_put(out, copied, (size_t)(token.ptr - copied));
+        if (begins_line && ends_line && (hf_slice_is(token, "go") || hf_slice_is(token, "/")))
+            put(out, "/**/");
+        hf_buf_put(out, token.ptr, token.len);
+        copied = token.ptr + token.len;
+        token = next;
+        begins_line = ends_line;
+    }
     put(out, ";\n");
 }
 

@@ -125,6 +125,27 @@ static void await_token(struct hf_hrana_conn *c)
 
 /* ---- login ------------------------------------------------------------------------------------------- */
 
+/* Reports whether the header Host has a name with a dot, as opposed to an IP address or a local name. */
+static bool has_domain_name(const struct hf_hrana_conn *c)
+{
+    struct hf_slice rest = field(c, HF_HTTP_HOST), host = hf_http_cut(&rest, ':');
+    bool has_dot = false, is_numeric = true;
+
+    for (size_t i = 0; i < host.len; i++) {
+        has_dot |= host.ptr[i] == '.';
+        is_numeric &= host.ptr[i] == '.' || (host.ptr[i] >= '0' && host.ptr[i] <= '9');
+    }
+    return has_dot && !is_numeric;
+}
+
+/* A browser omits Origin from a GET for the page's own site, which DNS rebinding can point at this port. With TLS the
+ * browser would reject the certificate. */
+static bool may_be_browser(const struct hf_hrana_conn *c)
+{
+    return field(c, HF_HTTP_ORIGIN).len != 0 ||
+           (c->call->dump != NULL && !hf_tls_is_stream(c->stream) && has_domain_name(c));
+}
+
 static void after_login(struct hf_hrana_conn *c)
 {
     struct hf_hrana_session *s = c->own;
@@ -186,7 +207,7 @@ static void send_password(struct hf_hrana_conn *c)
  * connection. */
 static void log_in(struct hf_hrana_conn *c)
 {
-    bool has_password = field(c, HF_HTTP_AUTHORIZATION).len != 0, is_browser = field(c, HF_HTTP_ORIGIN).len != 0;
+    bool has_password = field(c, HF_HTTP_AUTHORIZATION).len != 0, is_browser = may_be_browser(c);
     const struct hf_hrana_session *s = c->own;
     bool is_same = s != NULL && hf_hrana_session_has_identity(s, hf_buf_slice(&c->identity));
     bool is_current = s != NULL && s->users_era == hf_hrana_users_era(c->front);
@@ -204,20 +225,25 @@ static void log_in(struct hf_hrana_conn *c)
         after_login(c);
 }
 
-/* A web page can make a browser send requests to any address, and by DNS rebinding also under its own name. Such a
- * request has an Origin, which must be the site that it is for, and needs a user with a password. */
+/* A web page can make a browser send requests to any address, and by DNS rebinding also under its own name. The
+ * Origin of such a request must be the site that it is for, and it needs a user with a password. */
 static bool check_origin(struct hf_hrana_conn *c)
 {
     struct hf_slice site = field(c, HF_HTTP_ORIGIN), host = field(c, HF_HTTP_HOST);
+    bool has_origin = site.len != 0;
 
-    if (site.len == 0)
+    if (!may_be_browser(c))
         return true;
     (void)hf_http_cut(&site, '/');
     (void)hf_http_cut(&site, '/');
-    if (site.len == 0 || !hf_slice_eq(site, host))
+    if (has_origin && (site.len == 0 || !hf_slice_eq(site, host)))
         hf_hrana_conn_refuse(c, 403, "NOPERM", "the request comes from another site (Origin and Host differ)");
     else if (field(c, HF_HTTP_AUTHORIZATION).len == 0)
-        hf_hrana_conn_refuse(c, 403, "NOPERM", "a request from a browser requires a user name and a password");
+        hf_hrana_conn_refuse(
+            c, 403, "NOPERM",
+            has_origin
+                ? "a request from a browser requires a user name and a password"
+                : "a dump requires a user with a password if the URL has a domain name; otherwise use an IP address");
     else
         return true;
     return false;
@@ -229,7 +255,7 @@ static void find_identity(struct hf_hrana_conn *c)
         hf_tls_is_stream(c->stream) ? hf_tls_stream_certificate(c->stream) : NULL;
 
     c->identity.len = 0;
-    hf_buf_put_u8(&c->identity, field(c, HF_HTTP_ORIGIN).len != 0);
+    hf_buf_put_u8(&c->identity, may_be_browser(c));
     hf_buf_put_slice(&c->identity, field(c, HF_HTTP_AUTHORIZATION));
     if (certificate != NULL)
         hf_buf_put_slice(&c->identity, certificate->common_name);
