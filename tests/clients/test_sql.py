@@ -8,6 +8,7 @@ import functools
 import json
 import os
 import re
+import select
 import subprocess
 import sys
 import threading
@@ -91,14 +92,11 @@ class Native:
     def __init__(self, url):
         self.program = subprocess.Popen(["node", "native.js", url], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         text=True, bufsize=1, cwd=FOLDER, env=CLEAN)
-        self.watchdog = threading.Timer(PATIENCE * 4, self.program.kill)
-        self.watchdog.start()
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        self.watchdog.cancel()
         with self.program:
             self.program.kill()
 
@@ -107,6 +105,7 @@ class Native:
 
     def receive(self):
         """Returns the rows, or the text of the error."""
+        assert select.select([self.program.stdout], [], [], PATIENCE * 2)[0], "the driver does not answer"
         reply = json.loads(self.program.stdout.readline())
         return reply["result"] if "result" in reply else reply["error"]
 
@@ -146,21 +145,28 @@ def test_the_rust_core_through_each_kind_of_failure():
     def wait_for_writer():
         wait_for("the statement to run", lambda: leader.counter("sql_write_queue") == 1)
 
+    def kill(*members):
+        """Allows elections again, which are otherwise prevented because they would end a transaction."""
+        node.call("CONFIG", "SET", "election-timeout", 600)
+        c.settle()
+        for member in members:
+            member.kill()
+
     def recover():
         for member in c.nodes:
             if not member.alive():
                 member.start()
-        c.settle(c.nodes)
+        c.settle()
+        c.prevent_elections()
         if c.leader() is node:
             node.call("HF.TRANSFER")
             wait_for("another leader", lambda: c.leader() is not node)
-        node.wait_ready()
-        return c.leader()
+        return c.settle()
 
     endless = f"INSERT INTO t {ENDLESS} RETURNING x"
     with contextlib.ExitStack() as stack:
         c = stack.enter_context(Cluster(3, extra=["--no-leader-disconnect", "0"]).with_sql())
-        node = c.followers()[0]
+        node = c.prevent_elections().followers()[0]
         node.call("CONFIG", "SET", "sql-idle-timeout", "60000")
         node.call("SQL.EXEC", "CREATE TABLE t(x)")
         relay = stack.enter_context(LossyRelay(node.sql_port))
@@ -185,7 +191,7 @@ def test_the_rust_core_through_each_kind_of_failure():
 
         # A change of the leader between two statements.
         db.begin()
-        leader.kill()
+        kill(leader)
         leader = recover()
         db.assert_aborted_until_rollback()
 
@@ -193,7 +199,7 @@ def test_the_rust_core_through_each_kind_of_failure():
         db.begin(endless)
         db.send("all")
         wait_for_writer()
-        leader.kill()
+        kill(leader)
         assert 'code: "UNKNOWN"' in db.receive()
         leader = recover()
         db.assert_aborted_until_rollback()
@@ -220,9 +226,7 @@ def test_the_rust_core_through_each_kind_of_failure():
         db.assert_aborted_until_rollback()
 
         db.begin()
-        for other in c.nodes:
-            if other is not node:
-                other.kill()
+        kill(*(other for other in c.nodes if other is not node))
         wait_for("the node to miss the leader", lambda: not node.is_ready())
         db.assert_fails("NOLEADER")
         assert Stream(node).fetch("/", {"statements": ["SELECT 1"]})[0] == 503
