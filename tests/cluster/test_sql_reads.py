@@ -109,6 +109,19 @@ def test_endless_queries_delay_no_other_and_end_with_their_client():
         assert node.stop() == 0
 
 
+def test_a_deferred_transaction_cannot_renew_itself_as_a_dump_does():
+    with Cluster(1, ["--sql-begin", "deferred", "--sql-transaction-timeout", "1000"]) as c:
+        conn = c.settle().conn()
+        stream, _ = run(conn, NEW_STREAM, "BEGIN", "SELECT count(*) FROM sqlite_schema")
+        assert stream[0] == OPEN_READ
+
+        def has_ended():
+            nonlocal stream
+            stream, _ = parse(conn.call("SQL.RUN", b"\1\2" + stream))
+            return stream[0] == ABORTED
+        wait_for("the time limit", has_ended)
+
+
 def test_a_read_only_transaction_keeps_its_snapshot():
     with Cluster(1) as c:
         node = c.leader()

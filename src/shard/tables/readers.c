@@ -708,7 +708,8 @@ static void continue_transaction(struct reader *reader)
         work->timeout = find_timeout(reader->r, pipeline.stream.id);
         return;
     }
-    if (pipeline.count == 0 && (pipeline.flags & HF_PIPELINE_READ_ONLY)) /* a dump renews its transaction */
+    /* A dump renews its transaction. */
+    if (pipeline.count == 0 && (pipeline.flags & HF_PIPELINE_READ_ONLY) && !t->is_deferred)
         t->began_ms = now_ms(reader->r);
     t->is_running = true;
     reader->transaction = t;
