@@ -230,6 +230,7 @@ def check_dumps(u, expected):
     assert "--add" in u.run("import", "app.sql", code=1)
     assert "holdfast import" in u.run("sql", stdin="PRAGMA writable_schema=ON;", code=1)
     assert "holdfast import" in u.run("sql", f".read {u.save('d1.sql', D1)}", code=1)
+    assert "line 6: the text is not UTF-8" in u.run("import", "-", "--dry-run", stdin=(D1 + "-- é").encode("cp1252"))
     u.run("import", "d1.sql", "--existing", "replace")
     files = sorted(os.listdir(u.dir))
     for data, message in [(D1 + "\nINSERT INTO user\nVALUES(1);", "bad.sql, line 7: UNIQUE"),

@@ -74,9 +74,14 @@ bool hf_input_decode(struct hf_input *in, const char *encoding, bool must_be_val
 
     if (encoding || (encoding = find_wide_encoding(in->bytes)) != NULL)
         return hf_input_convert(in, encoding);
-    if (!must_be_valid || (at = find_invalid_utf8(in->bytes)) == in->bytes.len)
+    if ((at = find_invalid_utf8(in->bytes)) == in->bytes.len)
         return true;
     line = hf_input_line_at(in->bytes, at);
+    if (!must_be_valid)
+        return hf_tool_fail(true,
+                            "%s, line %" PRIu64 ": the text is not UTF-8, and its bytes are stored unchanged; "
+                            "--encoding NAME converts it",
+                            in->name, line);
     if (!is_windows_1252(in->bytes))
         return hf_tool_fail(false,
                             "%s, line %" PRIu64 ": the text is not UTF-8, and does not appear to be Windows-1252; "

@@ -39,7 +39,8 @@ char *hf_input_make_folder(const char *tmp);
 /* ---- encoding.c ------------------------------------------------------------------------------------------ */
 
 /* Converts a text from `encoding`. If that is NULL, it recognizes UTF-16 and UTF-32, and with `must_be_valid` also
- * Windows-1252; other bytes that are not UTF-8 are then an error. A byte order mark remains. */
+ * Windows-1252; other bytes that are not UTF-8 are then an error, and otherwise cause a warning. A byte order
+ * mark remains. */
 bool hf_input_decode(struct hf_input *in, const char *encoding, bool must_be_valid);
 
 #endif
