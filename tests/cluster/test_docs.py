@@ -42,6 +42,7 @@ def test_examples_for_sql():
     check("use/sql.md", before=up, is_exact=True)
     check("use/sql-drivers.md", before=up, is_exact=True)
     check("use/sql-migrations.md", before=up, is_exact=True)
+    check("use/sql-transactions.md", before=up.replace("[5-9]", "[6-9]"), is_exact=True)
     check("use/sql-dialect.md", before=up.replace("[5-9]", "[6-9]"), is_exact=True)
     check("use/sql-databases.md", before=up.replace("[5-9]", "[6-9]"), is_exact=True)
 

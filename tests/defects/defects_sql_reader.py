@@ -18,3 +18,21 @@ defect("key-overtakes-query", "R2", "a read of a key runs before an earlier SQL 
        (READ, "lane->reads_sql != is_sql(d, req) && lane->kind != KIND_FORWARDED)",
         "lane->reads_sql != is_sql(d, req) && lane->kind != KIND_FORWARDED && !$key-overtakes-query)"),
        case="schedules test_a_read_of_a_key_does_not_overtake_a_query")
+
+defect("deferred-without-check", "R170", "a deferred transaction takes the writer without repeating its reads",
+       ("src/storage/engine/reads.c", "        if (entry.kind != ENTRY_CONTROL && is_unchanged)\n",
+        "        if (entry.kind != ENTRY_CONTROL && (is_unchanged || $deferred-without-check))\n"),
+       case="schedules test_deferred_changed_reads_are_a_conflict")
+
+defect("deferred-ignores-overlay", "R170", "a deferred transaction is compared only with the applied pages",
+       ("src/storage/engine/reads.c", "    state = survey(in);\n",
+        "    is_unchanged |= $deferred-ignores-overlay && hf_pages_sum_eq(sum, e->source.state.sum);\n"
+        "    state = survey(in);\n"),
+       case="schedules test_deferred_reads_are_compared_with_unapplied_writes")
+
+defect("query-overtakes-first-write", "R171", "a query is answered before the first write of a released transaction",
+       (READ, "    return !lane->d->is_stopped && !lane->d->is_bypassing && !lane->is_closed && "
+        "!is_overtaken(lane, req);",
+        "    return !lane->d->is_stopped && !lane->d->is_bypassing && !lane->is_closed &&\n"
+        "           (!is_overtaken(lane, req) || (lane->is_remote && $query-overtakes-first-write));"),
+       case="schedules test_deferred_the_first_write_keeps_its_place_in_the_connection")

@@ -194,8 +194,8 @@ static void read_terminal(struct shell *sh)
         take_line(sh, hf_buf_slice(&line));
         shell_flush(sh);
         if (sh->session.stream.transaction == HF_SQL_OPEN_WRITE && !has_warned) {
-            fprintf(stderr, "Other writers wait for this transaction. It is rolled back if it is idle for longer than "
-                            "sql-idle-timeout.\n");
+            fprintf(stderr, "Other writers wait for this transaction. Once it has written, it is rolled back if it is "
+                            "idle for longer than sql-idle-timeout.\n");
             has_warned = true;
         }
     }
