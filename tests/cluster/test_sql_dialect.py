@@ -275,12 +275,20 @@ def versions_in_status(node):
     return versions
 
 
+def lead_with_versions(c, node):
+    """Waits until the node leads and knows the version that each other member now has."""
+    lead(c, node)
+    for other in set(c.nodes) - {node}:
+        field = "sqlite_version=" + other.info("server").get("sqlite_version", "")
+        wait_for("the version", lambda: field in node.info("members")[f"member{other.number}"])
+
+
 def test_tables_stay_writable_under_the_oldest_voter():
     c = Cluster(3)
     old, new, other = c.nodes
     new.env = other.env = newer_environment()
     with c:
-        lead(c, new)
+        lead_with_versions(c, new)
         versions = [value(node, "sqlite_version()").decode() for node in c.nodes]
         assert versions_in_status(new) == versions
         refused = [(statement, required) for statement, required in NEWER_SCHEMAS if required > release(old)]
@@ -311,7 +319,7 @@ def test_tables_stay_writable_under_the_oldest_voter():
                  "INSERT INTO median(locale) VALUES ('secure-delete'); UPDATE copy SET x = json_pretty(x);"
                  "CREATE TRIGGER c AFTER DELETE ON copy BEGIN INSERT INTO median(rank) VALUES (1); END")
         for node in new, old:
-            lead(c, node)
+            lead_with_versions(c, node)
             sql(node, "INSERT INTO t(name) VALUES ('ada'); INSERT INTO f VALUES ('text')")
         for node in c.nodes:
             assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
@@ -328,15 +336,13 @@ def test_tables_stay_writable_under_the_oldest_voter():
 
         # What was created while all voters were current does not block other changes after one was downgraded.
         old.start(env=newer_environment()).wait_ready()
-        lead(c, new)
-        wait_for("the version", lambda: "sqlite_version" in new.info("members")["member1"])
+        lead_with_versions(c, new)
         modern = "CREATE TABLE IF NOT EXISTS modern(x, y AS (json_array_insert(x, '$[0]', 1)))"
         sql(new, modern + "; CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT RAISE(ABORT, 'row ' || old.id); END")
         old.kill()
         old.env = {}
         old.start().wait_ready()
-        lead(c, new)
-        wait_for("the version", lambda: versions[0] in new.info("members")["member1"])
+        lead_with_versions(c, new)
         sql(new, modern + "; CREATE TABLE plain(x); ALTER TABLE modern ADD COLUMN z; DROP TRIGGER g")
         assert "member 1 has" in error_of(new, "SQL.EXEC", modern.replace("modern", "second"))
 
@@ -346,7 +352,7 @@ def test_release_0_3_0_lacks_the_supplied_functions():
     new, old = c.nodes
     new.binary = HOLDFASTD
     with c:
-        lead(c, new)
+        lead_with_versions(c, new)
         version = value(old, "sqlite_version()").decode()
         assert versions_in_status(new) == [version, version]
         assert value(new, "concat('a', 1)") == b"a1"
