@@ -191,7 +191,7 @@ def test_read_levels_and_tokens():
         assert refusal(reader.sql, "SELECT 1") == (404, "NOT_FOUND")
 
 
-def test_the_path_or_a_header_selects_a_database():
+def test_only_the_path_selects_a_database():
     node = cluster.followers()[0]
     for name in ("acme", "v2"):
         node.call("SQL.DATABASE", "CREATE", name)
@@ -203,12 +203,10 @@ def test_the_path_or_a_header_selects_a_database():
     s.call(execute("BEGIN"), execute("INSERT INTO whose VALUES('open')"))
     for prefix in ("", "/db/default", "/db/v2", "/db/Acme"):
         assert refusal(Stream(node, prefix=prefix, baton=s.baton).sql, "COMMIT") == (400, "BATON_INVALID")
-    s.prefix, s.headers["X-Namespace"] = "", "acme"
     assert s.sql("COMMIT") == [] and s.sql("SELECT count(*) FROM whose") == [["2"]]
-    s.prefix = "/db/v2"
-    assert refusal(s.sql, "SELECT 1") == (400, "PROTOCOL_ERROR")
 
     s = Stream(node)
+    s.headers["X-Namespace"] = "acme"
     assert refusal(s.sql, "SELECT * FROM whose") == (200, "SQLITE_ERROR")
     s.prefix = "/db/default"
     assert s.sql("SELECT 1") == [["1"]]

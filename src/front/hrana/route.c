@@ -101,18 +101,6 @@ static const struct endpoint *find_endpoint(struct hf_hrana_call *call, struct h
     return take_level(call, path) && (e->length != 0 || call->http.method == HF_HTTP_POST) ? e : NULL;
 }
 
-/* Returns false if the path and the header field disagree. */
-static bool take_database(struct hf_hrana_call *call, struct hf_slice name)
-{
-    struct hf_slice field = hf_buf_slice(&call->http.fields[HF_HTTP_NAMESPACE]);
-
-    if (name.len == 0)
-        name = field;
-    if (!hf_slice_eq(name, hf_slice_str("default")))
-        hf_buf_put(&call->exchange.database, name.ptr, name.len);
-    return field.len == 0 || hf_slice_eq(name, field);
-}
-
 static bool allows_method(const struct endpoint *e, const struct hf_http_request *http)
 {
     if (e->kind == SQL)
@@ -135,6 +123,8 @@ void hf_hrana_call_route(struct hf_hrana_call *call)
     }
     call->exchange.form = e->form;
     call->is_health_check = e->kind == HEALTH;
+    if (!hf_slice_eq(database, hf_slice_str("default")))
+        hf_buf_put(&call->exchange.database, database.ptr, database.len);
     if (!allows_method(e, &call->http))
         refuse(call, 405, "PROTOCOL_ERROR", e->kind == SQL ? "use POST" : "use GET");
     else if (e->kind == PROBE || e->kind == HEALTH)
@@ -143,8 +133,6 @@ void hf_hrana_call_route(struct hf_hrana_call *call)
         hf_hrana_call_answer(call, "holdfast " HF_VERSION " (Hrana 3)\n", true);
     else if (token.len != 0 && !take_token(call, token))
         refuse(call, 400, "PROTOCOL_ERROR", "Holdfast-Token must be a non-negative integer");
-    else if (!take_database(call, database))
-        refuse(call, 400, "PROTOCOL_ERROR", "the path and X-Namespace name different databases");
     else if (e->kind == DUMP)
         call->dump = hf_hrana_dump_new();
     else if (call->http.body.len > HF_HRANA_SMALL_BYTES)

@@ -12,8 +12,7 @@ enum hf_http_field {
     HF_HTTP_AUTHORIZATION,
     HF_HTTP_HOST,
     HF_HTTP_ORIGIN,
-    HF_HTTP_TOKEN,     /* Holdfast-Token */
-    HF_HTTP_NAMESPACE, /* X-Namespace */
+    HF_HTTP_TOKEN, /* Holdfast-Token */
     /* These may always be repeated. */
     HF_HTTP_CONTENT_TYPE,
     HF_HTTP_IF_NONE_MATCH,
