@@ -186,12 +186,14 @@ static void begin_pass(struct job *j, const char *what)
     j->released = 0;
 }
 
-static void advance(struct job *j, size_t at)
+/* Returns true once for each REPORT_BYTES. */
+static bool advance(struct job *j, size_t at)
 {
     if (at < j->progress.done + REPORT_BYTES && at != j->in->bytes.len)
-        return;
+        return false;
     hf_tool_progress_step(&j->progress, at);
     hf_input_release(j->in->bytes, at, &j->released);
+    return true;
 }
 
 static bool report_fault(const struct job *j)
@@ -220,11 +222,12 @@ static bool check_file(struct job *j)
     if (found == CSV_ERROR)
         return report_fault(j);
     begin_pass(j, "checking");
-    while (!load_is_interrupted() && (found = csv_check_row(&j->file)) == CSV_ROW)
-        advance(j, j->file.reader.at);
+    while ((found = csv_check_row(&j->file)) == CSV_ROW)
+        if (advance(j, j->file.reader.at) && !hf_input_may_continue(j->in))
+            break;
     hf_tool_progress_end(&j->progress);
     if (found == CSV_ROW)
-        return hf_tool_fail(false, "interrupted; nothing was imported");
+        return false;
     if (found == CSV_END && !csv_choose_types(&j->file))
         found = CSV_ERROR;
     print_notes(j);
@@ -246,7 +249,7 @@ static bool add_rows(struct load *l, void *data)
     for (j->args.len = 0; is_ok && (found = csv_next_values(&j->file, &j->args)) == CSV_ROW; j->args.len = 0) {
         place.line = j->file.reader.line;
         is_ok = load_add(l, hf_buf_slice(&j->insert), hf_buf_slice(&j->args), place);
-        advance(j, j->file.reader.at);
+        (void)advance(j, j->file.reader.at);
     }
     hf_tool_progress_end(&j->progress);
     return is_ok && (found == CSV_END || report_fault(j));

@@ -8,7 +8,11 @@
 #include <inttypes.h>
 #include <strings.h>
 
+#define KEEP_ALIVE_MS 250u
+
 struct request {
+    struct session *session;
+    uint64_t active_ms; /* when it was last used */
     struct csv_import csv;
     const char *operands[2], *schema, *tmp;
     bool is_csv, is_verbose;
@@ -69,10 +73,27 @@ static bool parse(struct shell *sh, struct hf_cli_words *w, struct request *r)
     return !error;
 }
 
+/* An open transaction must not reach sql-idle-timeout while the file is read. The import reports any failure. */
+static bool keep_alive(void *data)
+{
+    struct request *r = data;
+    struct hf_results results;
+    struct hf_buf step = {0};
+    char why[256];
+
+    if (r->session->stream.transaction == HF_SQL_OPEN_WRITE && hf_tool_now_ms() - r->active_ms >= KEEP_ALIVE_MS) {
+        hf_step_put(&step, &(struct hf_step){.sql = W("SELECT 1")});
+        (void)session_run(r->session, hf_buf_slice(&step), true, &results, why, sizeof why);
+        hf_buf_free(&step);
+        r->active_ms = hf_tool_now_ms();
+    }
+    return !session_is_interrupted;
+}
+
 void shell_import(struct shell *sh, struct hf_cli_words *w)
 {
-    struct hf_input in = {.interrupted = &session_is_interrupted};
-    struct request r = {.csv.options.assumes_data = true};
+    struct request r = {.session = &sh->session, .active_ms = hf_tool_now_ms(), .csv.options.assumes_data = true};
+    struct hf_input in = {.poll = keep_alive, .data = &r};
     struct csv_options *o = &r.csv.options;
     struct sigaction before;
     int code;

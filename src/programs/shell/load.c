@@ -50,7 +50,7 @@ void load_put_name(struct hf_buf *out, const char *before, const char *name)
     hf_buf_put_u8(out, '"');
 }
 
-bool load_is_interrupted(void)
+static bool is_interrupted(void)
 {
     return session_is_interrupted || hf_tool_is_stopped();
 }
@@ -79,7 +79,7 @@ static bool flush(struct load *l)
     struct hf_results results;
     enum session_outcome outcome;
 
-    if (load_is_interrupted()) {
+    if (is_interrupted()) {
         snprintf(l->why, sizeof l->why, "interrupted");
         l->exit = HF_TOOL_FAILED;
         return false;
@@ -177,7 +177,7 @@ int load_run(struct session *s, load_fill_cb fill, void *data, uint64_t *changes
         code = l->exit != HF_TOOL_OK ? l->exit : HF_TOOL_FAILED;
         if (code == HF_TOOL_NO_ANSWER) {
             load_report("%s; the import may have completed; query the tables to find out", l->why);
-        } else if (l->is_lost && !l->is_nested && i < ATTEMPTS_MAX && !load_is_interrupted()) {
+        } else if (l->is_lost && !l->is_nested && i < ATTEMPTS_MAX && !is_interrupted()) {
             load_report("%s; the import starts again", l->why);
             code = HF_TOOL_OK;
         } else if (l->exit != HF_TOOL_OK) {

@@ -21,8 +21,6 @@ struct load_place {
 int load_run(struct session *s, load_fill_cb fill, void *data, uint64_t *changes);
 /* A statement with arguments is counted. */
 bool load_add(struct load *l, struct hf_slice sql, struct hf_slice args, struct load_place place);
-/* Whether a signal has asked the import to stop. */
-bool load_is_interrupted(void);
 
 /* Prints a message with its control characters escaped, because it may quote a file. */
 void load_report(const char *format, ...) __attribute__((format(printf, 1, 2)));

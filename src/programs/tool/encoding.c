@@ -22,15 +22,18 @@ static const char *find_wide_encoding(struct hf_slice text)
     return NULL;
 }
 
-static size_t find_invalid_utf8(struct hf_slice text)
+static bool find_invalid_utf8(const struct hf_input *in, size_t *at)
 {
-    size_t at = 0, released = 0;
+    struct hf_slice text = in->bytes;
+    size_t released = 0;
 
-    for (size_t n = 1; n != 0 && at < text.len; at += n) {
-        n = hf_utf8_valid_len(hf_slice(text.ptr + at, text.len - at < PART_BYTES ? text.len - at : PART_BYTES));
-        hf_input_release(text, at + n, &released);
+    for (size_t n = 1; n != 0 && *at < text.len; *at += n) {
+        if (!hf_input_may_continue(in))
+            return false;
+        n = hf_utf8_valid_len(hf_slice(text.ptr + *at, text.len - *at < PART_BYTES ? text.len - *at : PART_BYTES));
+        hf_input_release(text, *at + n, &released);
     }
-    return at;
+    return true;
 }
 
 static bool is_lower_case(struct hf_slice text, size_t at)
@@ -70,11 +73,13 @@ static bool is_windows_1252(struct hf_slice text)
 bool hf_input_decode(struct hf_input *in, const char *encoding, bool must_be_valid)
 {
     uint64_t line;
-    size_t at;
+    size_t at = 0;
 
     if (encoding || (encoding = find_wide_encoding(in->bytes)) != NULL)
         return hf_input_convert(in, encoding);
-    if ((at = find_invalid_utf8(in->bytes)) == in->bytes.len)
+    if (!find_invalid_utf8(in, &at))
+        return false;
+    if (at == in->bytes.len)
         return true;
     line = hf_input_line_at(in->bytes, at);
     if (!must_be_valid)

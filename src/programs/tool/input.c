@@ -118,9 +118,9 @@ static void remove_name(struct hf_input *in)
     in->path = in->folder = in->copy = NULL;
 }
 
-static bool may_continue(const struct hf_input *in)
+bool hf_input_may_continue(const struct hf_input *in)
 {
-    return !(hf_tool_is_stopped() || (in->interrupted && *in->interrupted)) ||
+    return (!hf_tool_is_stopped() && (!in->poll || in->poll(in->data))) ||
            hf_tool_fail(false, "interrupted; nothing was imported");
 }
 
@@ -159,7 +159,8 @@ static bool put(struct copy *c, const uint8_t *bytes, size_t n)
     if (fwrite(bytes, 1, n, c->out) != n)
         return report_temporary(c->in->tmp);
     c->n_written += n;
-    return may_continue(c->in) && (!c->in->copy || c->is_named || c->n_written < HEAD_BYTES || decide_on_name(c));
+    return hf_input_may_continue(c->in) &&
+           (!c->in->copy || c->is_named || c->n_written < HEAD_BYTES || decide_on_name(c));
 }
 
 static bool end_copy(struct copy *c, bool is_ok)
@@ -190,7 +191,7 @@ static bool read_piece(struct copy *c, int fd, size_t *n)
     for (*n = 0; *n < COPY_BYTES;) {
         ssize_t got = read(fd, c->source + *n, COPY_BYTES - *n);
 
-        if (!may_continue(c->in))
+        if (!hf_input_may_continue(c->in))
             return false;
         if (got < 0 && errno != EINTR)
             return report("read", c->in->name, "");

@@ -10,9 +10,10 @@
 /* Zero the other members before hf_input_open. */
 struct hf_input {
     /* Set by the caller; each may be NULL. */
-    const char *tmp;                          /* the directory for temporary files */
-    bool (*needs_path)(const char *path);     /* whether the caller opens a file that begins like this itself */
-    const volatile sig_atomic_t *interrupted; /* ends a copy, as does hf_tool_is_stopped */
+    const char *tmp;                      /* the directory for temporary files */
+    bool (*needs_path)(const char *path); /* whether the caller opens a file that begins like this itself */
+    bool (*poll)(void *data);             /* runs during long work; false ends it, as does hf_tool_is_stopped */
+    void *data;
     /* Set by hf_input_open. */
     const char *name;      /* for messages */
     const char *path;      /* of a regular file with the same bytes; NULL for a copy without a name */
@@ -27,6 +28,8 @@ void hf_input_unmap(struct hf_slice bytes);
 /* Lets the mapped pages before `at` leave memory. *released starts at 0; the bytes remain readable. */
 void hf_input_release(struct hf_slice bytes, size_t at, size_t *released);
 
+/* Calls `poll`, and fails if the work must end. */
+bool hf_input_may_continue(const struct hf_input *in);
 /* Fails for an archive, a workbook or another compression, and names the format. */
 bool hf_input_check_format(const char *name, struct hf_slice bytes);
 /* Replaces the bytes with their conversion from `encoding`, a name of iconv, to UTF-8. */
