@@ -66,3 +66,9 @@ defect("sql-writers-overtake", "I7", "a write overtakes an earlier one of its co
        (START, "kind == KIND_SQL ? hf_dispatch_sql_writer(req)",
         "kind == KIND_SQL && !$sql-writers-overtake ? hf_dispatch_sql_writer(req)"),
        case="schedules test_sql_writes_of_a_connection_to_two_databases_keep_their_order")
+
+defect("sql-reads-follow-the-name", "R166",
+       "a deferred transaction takes the writer of a new database of the same name",
+       (JOB, "pipeline.file != request->sender.database.file",
+        "pipeline.file != request->sender.database.file && !$sql-reads-follow-the-name"),
+       case="schedules test_sql_a_deferred_transaction_ends_with_its_database")

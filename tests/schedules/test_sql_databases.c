@@ -95,6 +95,31 @@ START_TEST(test_sql_connections_and_transactions_end_with_their_database)
 }
 END_TEST
 
+/* Its node has not applied the change, and its reads have the same results in the new database. */
+START_TEST(test_sql_a_deferred_transaction_ends_with_its_database)
+{
+    struct node *l;
+    struct sim *s = acme_story(5606, &l);
+    struct node *follower = story_other(s, l, NULL);
+    struct hf_sql_limits limits = HF_SQL_LIMITS_DEFAULT;
+
+    limits.defers = true;
+    hf_tables_set_limits(hf_replica_tables(follower->node), &limits);
+    story_connect(s, 0, follower);
+    expect_of(s, ADMIN, TABLE, "OK");
+    expect_of(s, 0, "BEGIN|SELECT count(*) FROM t", "0");
+    expect_of(s, 0, "INSERT INTO t VALUES ('old', 1)|COMMIT", "OK");
+    expect_of(s, 0, "BEGIN|SELECT count(*) FROM t WHERE k = 'late'", "0");
+    story_hang(s, follower, "hf-state", 1000);
+    recreate(s);
+    expect_of(s, ADMIN, TABLE, "OK");
+    expect_of(s, 0, "INSERT INTO t VALUES ('late', 1)", HF_SQL_TRANSACTION_ABORTED);
+    expect_of(s, 0, "ROLLBACK|INSERT INTO t VALUES ('new', 1)", "OK");
+    sql_expect_keys(s, "new");
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_sql_a_transaction_does_not_continue_in_another_database)
 {
     struct node *l;
@@ -160,6 +185,7 @@ TCase *sql_database_cases(void)
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_sql_a_write_in_flight_does_not_reach_a_new_database_of_its_name);
     tcase_add_test(tc, test_sql_connections_and_transactions_end_with_their_database);
+    tcase_add_test(tc, test_sql_a_deferred_transaction_ends_with_its_database);
     tcase_add_test(tc, test_sql_a_transaction_does_not_continue_in_another_database);
     tcase_add_test(tc, test_sql_a_deposed_leader_does_not_report_a_missing_database);
     tcase_add_test(tc, test_sql_writes_of_a_connection_to_two_databases_keep_their_order);

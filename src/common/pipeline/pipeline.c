@@ -1,6 +1,6 @@
 /* pipeline.c: see pipeline.h.
  *
- *   request   u8 version, u8 flags, stream, a slice if it has HF_PIPELINE_RESUMES, steps until the end
+ *   request   u8 version, u8 flags, stream, a slice and a u32 with HF_PIPELINE_RESUMES, steps until the end
  *   step      u8 kind, u8 omits_rows, and three slices: condition, text, arguments
  *   results   u8 version, stream, results until the end
  *   result    u8 status, and then nothing (skipped), code, u32 extended code and message (failed), or the fields below
@@ -176,10 +176,12 @@ void hf_pipeline_set_flags(uint8_t *pipeline, unsigned flags)
     pipeline[1] = (uint8_t)flags;
 }
 
-void hf_pipeline_put_resumed(struct hf_buf *out, const struct hf_pipeline *pipeline, struct hf_slice reads)
+void hf_pipeline_put_resumed(struct hf_buf *out, const struct hf_pipeline *pipeline, struct hf_slice reads,
+                             uint32_t file)
 {
     hf_pipeline_begin(out, pipeline->flags | HF_PIPELINE_RESUMES, &pipeline->stream);
     hf_buf_put_slice(out, reads);
+    hf_buf_put_u32(out, file);
     hf_buf_put(out, pipeline->steps.p, hf_reader_left(&pipeline->steps));
 }
 
@@ -229,6 +231,7 @@ const char *hf_pipeline_parse(struct hf_slice bytes, struct hf_pipeline *pipelin
     pipeline->flags = read_up_to(&r, HF_PIPELINE_CLOSE | HF_PIPELINE_READ_ONLY | HF_PIPELINE_RESUMES);
     pipeline->stream = hf_sql_stream_read(&r);
     pipeline->reads = pipeline->flags & HF_PIPELINE_RESUMES ? hf_read_slice(&r) : hf_slice(NULL, 0);
+    pipeline->file = pipeline->flags & HF_PIPELINE_RESUMES ? hf_read_u32(&r) : 0;
     pipeline->steps = r;
     for (pipeline->count = 0; hf_step_next(&r, &step); pipeline->count++) {
         const char *fault = hf_step_fault(&step, pipeline->count);

@@ -96,13 +96,14 @@ bool hf_condition_holds(struct hf_slice condition, const uint8_t *statuses, bool
 enum {
     HF_PIPELINE_CLOSE = 1,     /* the stream ends after the steps: an open transaction is rolled back */
     HF_PIPELINE_READ_ONLY = 2, /* a statement that would write fails with SQLITE_READONLY */
-    HF_PIPELINE_RESUMES = 4,   /* it has `reads`. Only nodes set this, from HF_LEVEL_DEFERRED on */
+    HF_PIPELINE_RESUMES = 4,   /* it has `reads` and `file`. Only nodes set this, from HF_LEVEL_DEFERRED on */
 };
 
 struct hf_pipeline {
     unsigned flags;
     struct hf_sql_stream stream;
     struct hf_slice reads; /* of a deferred transaction that continues on another engine; not validated */
+    uint32_t file;         /* of the database that it has read (store/pages.h) */
     uint32_t count;
     struct hf_reader steps; /* for hf_step_next; copy it to read the steps again */
 };
@@ -118,7 +119,8 @@ bool hf_step_next(struct hf_reader *steps, struct hf_step *step);
 /* Like hf_pipeline_parse, for one step that has this index. */
 HF_MUST_CHECK const char *hf_step_fault(const struct hf_step *step, uint32_t index);
 /* Appends a copy of a request, with these reads. */
-void hf_pipeline_put_resumed(struct hf_buf *out, const struct hf_pipeline *pipeline, struct hf_slice reads);
+void hf_pipeline_put_resumed(struct hf_buf *out, const struct hf_pipeline *pipeline, struct hf_slice reads,
+                             uint32_t file);
 
 /* ---- results ----------------------------------------------------------------------------------------- */
 

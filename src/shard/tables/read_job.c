@@ -80,7 +80,7 @@ static void add_reads(const struct hf_read_job *job, const struct hf_pipeline *p
     struct hf_buf reads = {0};
 
     if (job->continued != NULL && hf_engine_save_reads(job->engine, job->continued->state.sum, &reads))
-        hf_pipeline_put_resumed(&q->resumed, pipeline, hf_buf_slice(&reads));
+        hf_pipeline_put_resumed(&q->resumed, pipeline, hf_buf_slice(&reads), job->continued->file);
     hf_buf_free(&reads);
 }
 

@@ -903,7 +903,7 @@ void hf_readers_forward(struct hf_readers *r, struct hf_dispatch_req *req)
 
     if (t == NULL || !save_reads(t))
         return;
-    hf_pipeline_put_resumed(&resumed, &pipeline, hf_buf_slice(&t->reads));
+    hf_pipeline_put_resumed(&resumed, &pipeline, hf_buf_slice(&t->reads), t->snapshot->file);
     hf_dispatch_replace_pipeline(req, &resumed);
     hf_buf_free(&resumed);
     end_transaction(r, t);

@@ -170,6 +170,8 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
         result->is_refused = true;
         return;
     }
+    if (request->sender.database.name.len != 0 && pipeline.file != request->sender.database.file)
+        pipeline.reads.len = 0; /* a deferred transaction does not continue in a new database (R166) */
     bytes->len = 0;
     (void)hf_engine_run(job->engine, &pipeline, caller, bytes);
     if (!hf_sql_meets(request->demand, hf_buf_slice(bytes), &result->reply)) {
