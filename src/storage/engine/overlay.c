@@ -419,7 +419,7 @@ struct comparison {
     uint64_t limit; /* if not 0, the differences are only counted, until they exceed it */
     bool estimates; /* each page counts as entirely different */
     bool omits_reused;
-    uint64_t bytes;
+    uint64_t bytes, n_pages;
     struct hf_engine_change change;
 };
 
@@ -468,6 +468,7 @@ static int compare_page(struct overlay *o, struct comparison *c, const struct la
             hf_load_u32((is_new ? zeros : before) + SCHEMA_COOKIE_OFFSET) != hf_load_u32(after + SCHEMA_COOKIE_OFFSET);
     if (c->limit != 0) {
         c->bytes += c->diffs->len;
+        c->n_pages += c->diffs->len != 0;
         c->diffs->len = 0;
     }
     return 0;
@@ -533,7 +534,7 @@ static int find_free_leaves(struct overlay *o)
     return o->is_large ? 0 : err;
 }
 
-int overlay_measure(struct overlay *o, bool may_send_ahead, uint64_t goal, uint64_t limit, uint64_t *bytes)
+int overlay_measure(struct overlay *o, bool may_send_ahead, uint64_t goal, uint64_t limit, struct overlay_changes *out)
 {
     int err = may_send_ahead && !o->is_large ? find_free_leaves(o) : 0;
     struct comparison c = comparison_of(o, o->open, may_send_ahead);
@@ -550,7 +551,8 @@ int overlay_measure(struct overlay *o, bool may_send_ahead, uint64_t goal, uint6
         err = compare(o, &c);
     }
     hf_buf_free(&diff);
-    *bytes = o->open->measured = grows_too_much(&c) ? UINT64_MAX : c.bytes;
+    out->bytes = o->open->measured = grows_too_much(&c) ? UINT64_MAX : c.bytes;
+    out->n_pages = c.estimates ? c.bytes / HF_PAGE_SIZE : c.n_pages;
     o->open->unmeasured = 0;
     return err;
 }

@@ -67,10 +67,13 @@ HF_MUST_CHECK int overlay_list_free(struct overlay *o, struct hf_buf *trunks, st
 /* Call it before each commit. Returns true if the differences of the next change, with the current transaction,
  * certainly have at most `limit` bytes, and have grown little since overlay_measure. It reads no page. */
 bool overlay_is_small(struct overlay *o, uint64_t limit);
-/* Sets *bytes to the size of those differences. Up to `goal` it may be an overestimate, and above `limit` an
+struct overlay_changes {
+    uint64_t bytes, n_pages;
+};
+/* Returns the size of those differences. Up to `goal` bytes it may be an overestimate, and above `limit` an
  * underestimate. */
 HF_MUST_CHECK int overlay_measure(struct overlay *o, bool may_send_ahead, uint64_t goal, uint64_t limit,
-                                  uint64_t *bytes);
+                                  struct overlay_changes *out);
 /* Fills all of *change but its commands, and appends its differences to `diffs`, which must be empty. */
 HF_MUST_CHECK int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs,
                                struct hf_engine_change *change);

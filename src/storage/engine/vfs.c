@@ -9,8 +9,9 @@
 #define POLL_CALLS           32
 #define SPARE_BYTES_MAX      (256u << 10)
 #define UNIX_EPOCH_JULIAN_MS INT64_C(210866760000000)
-/* A commit with larger differences moves the pages of which REWRITTEN_BYTES differ, so that its entry is applied
- * quickly. */
+/* An entry is applied without a pause, and with all its pages in memory. A commit with larger differences therefore
+ * moves the pages of which REWRITTEN_BYTES differ. If it changes more pages than such differences could, it moves all.
+ */
 #define DIFFS_BYTES_GOAL (UINT64_C(32) << 20)
 #define REWRITTEN_BYTES  (HF_PAGE_BYTES / 4)
 
@@ -203,8 +204,8 @@ static int prepare_commit(struct vfs *v)
     const struct hf_engine_caller *caller = v->caller;
     struct relocation r = {v->overlay, v->vacuum, .pages_max = caller->pages_max != 0 ? caller->pages_max : UINT32_MAX};
     uint64_t limit = caller->limits.transaction_bytes, goal = limit < DIFFS_BYTES_GOAL ? limit : DIFFS_BYTES_GOAL;
-    uint64_t bytes;
-    bool may_move = !caller->is_nested;
+    struct overlay_changes changes;
+    bool may_move = !caller->is_nested, is_widespread;
     int err;
 
     v->is_committing = false;
@@ -212,16 +213,17 @@ static int prepare_commit(struct vfs *v)
         return SQLITE_OK;
     if (caller->is_disk_full)
         r.pages_max = 0;
-    err = overlay_measure(v->overlay, may_move, goal, limit, &bytes);
+    err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
+    is_widespread = changes.n_pages * REWRITTEN_BYTES > goal;
     /* Moving needs disk space, so a transaction that may be meant to release some does it only if it must. */
-    if (err == 0 && may_move && bytes > goal && v->may_add_data && r.pages_max >= overlay_size(v->overlay) &&
-        (err = move_pages(v, &r, REWRITTEN_BYTES)) == 0)
-        err = overlay_measure(v->overlay, may_move, goal, limit, &bytes);
-    if (err == 0 && may_move && bytes > limit && (err = move_pages(v, &r, 1)) == 0)
-        err = overlay_measure(v->overlay, may_move, goal, limit, &bytes);
+    if (err == 0 && may_move && (changes.bytes > goal || is_widespread) && v->may_add_data &&
+        r.pages_max >= overlay_size(v->overlay) && (err = move_pages(v, &r, is_widespread ? 1 : REWRITTEN_BYTES)) == 0)
+        err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
+    if (err == 0 && may_move && changes.bytes > limit && (err = move_pages(v, &r, 1)) == 0)
+        err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
     if (err != 0)
         return fail_with(v, SQLITE_IOERR_FSYNC, err);
-    if (bytes <= limit)
+    if (changes.bytes <= limit)
         return SQLITE_OK;
     return fail(v, SQLITE_FULL, SQLITE_TOOBIG,
                 r.lacks_room ? "the changes exceed sql-transaction-bytes, and the database has no room for a copy of "

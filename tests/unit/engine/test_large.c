@@ -87,6 +87,24 @@ START_TEST(changed_pages_need_room_for_a_copy)
 }
 END_TEST
 
+START_TEST(small_changes_of_many_pages_are_moved_unless_they_only_delete)
+{
+    const struct hf_engine_change *change;
+
+    EXPECT(commit("CREATE TABLE u AS " NUMBERS(400) "SELECT 2 AS a, zeroblob(1500) FROM n"), "");
+    EXPECT(run("UPDATE u SET a = 3"), "(400)");
+    change = propose();
+    ck_assert_uint_ge(change->n_ahead + change->n_reused, 200);
+    apply(1);
+    EXPECT(run("DELETE FROM u WHERE rowid % 2 = 0"), "(200)");
+    change = propose();
+    ck_assert_uint_eq(change->n_ahead + change->n_reused, 0);
+    apply(1);
+    EXPECT(query("SELECT sum(a) FROM u"), "600");
+    sqlite3_close(open_export());
+}
+END_TEST
+
 /* ---- random changes ---------------------------------------------------------------------------------- */
 
 static struct hf_prng prng;
@@ -220,6 +238,7 @@ void add_large_tests(Suite *suite)
     tcase_add_loop_test(c, a_table_can_be_copied_again_and_again, 0, 3);
     tcase_add_loop_test(c, an_abandoned_copy_changes_only_free_pages, 0, 2);
     tcase_add_test(c, changed_pages_need_room_for_a_copy);
+    tcase_add_test(c, small_changes_of_many_pages_are_moved_unless_they_only_delete);
     tcase_add_loop_test(c, large_writes_lost_changes_and_vacuum_keep_the_rows, 0, seeds);
     tcase_add_loop_test(c, a_malformed_tree_or_free_list_is_survived, 0, seeds);
     suite_add_tcase(suite, c);
