@@ -244,9 +244,9 @@ def databases():
         conn.call("SQL.DATABASE", "CREATE", "template")
         conn.call("SQL.EXEC", "DATABASE", "template", "CREATE TABLE notes AS SELECT 'hello' AS text")
         start_before, rss_before = start_ms(c, follower), leader.rss()
-        with ThreadPoolExecutor(8) as pool:
+        with ThreadPoolExecutor(128) as pool:
             list(pool.map(lambda part: write_all(leader, (("SQL.DATABASE", "CREATE", name, "FROM", "template")
-                                                          for name in names[part::8])), range(8)))
+                                                          for name in names[part::128])), range(128)))
         write_all(leader, (("SQL.QUERY", "DATABASE", name, "SELECT * FROM notes") for name in names))
         write_all(leader, (("SQL.EXEC", "DATABASE", name, "INSERT INTO notes VALUES ('x')") for name in names[::20]))
         grown = leader.rss(is_peak=True) - rss_before >> 20
