@@ -363,18 +363,19 @@ static void count(struct catalog_head *head, const struct page_database *db, uin
 
 void page_catalog_put(struct catalog *c, const struct page_database *old, const struct page_database *db)
 {
-    const struct page_name *name = db ? &db->name : &old->name;
+    const struct page_database *any = db ? db : old;
     bool was_busy = old && page_database_is_busy(old), is_busy = db && page_database_is_busy(db);
     uint8_t bytes[UINT8_MAX], key[1 + HF_PAGES_NAME_MAX] = {CATALOG_BUSY};
     struct hf_slice value = db ? encode(db, bytes) : hf_slice_str("");
 
-    put_entry(c, page_name_slice(name), db ? &value : NULL);
+    HF_ASSERT(any != NULL);
+    put_entry(c, page_name_slice(&any->name), db ? &value : NULL);
     count(&c->head, old, UINT64_MAX);
     count(&c->head, db, 1);
     if (was_busy == is_busy)
         return;
-    memcpy(key + 1, name->bytes, name->len);
+    memcpy(key + 1, any->name.bytes, any->name.len);
     if (is_busy)
         value = page_name_slice(&db->source);
-    put_entry(c, hf_slice(key, 1u + name->len), is_busy ? &value : NULL);
+    put_entry(c, hf_slice(key, 1u + any->name.len), is_busy ? &value : NULL);
 }

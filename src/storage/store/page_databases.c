@@ -143,7 +143,7 @@ static void save(struct hf_store *s, const struct page_database *old, const stru
     if (s->err != 0)
         return;
     HF_ASSERT(s->in_entry);
-    if (old)
+    if (old && old->source.len == 0) /* an incomplete copy has pages only in its new file */
         note_garbage(s, old, db, old->file);
     if (old && old->runs[RUN_NEW_FILE].id != 0)
         note_garbage(s, old, db, old->new_file);

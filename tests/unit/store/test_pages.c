@@ -819,7 +819,7 @@ static struct hf_slice long_name(uint32_t i)
 {
     static char name[HF_PAGES_NAME_MAX + 1];
 
-    snprintf(name, sizeof name, "t%05u%0*u", i, (int)(60 + i % 63), 0);
+    snprintf(name, sizeof name, "t%05u%0*u", i, (int)(60 + i % 63), 0u);
     return hf_slice_str(name);
 }
 
