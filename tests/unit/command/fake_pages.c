@@ -88,3 +88,35 @@ bool hf_store_page_get(struct hf_store *s, uint32_t number, uint8_t *out) // NOL
     (void)s, (void)number, (void)out;
     return false;
 }
+
+struct hf_pages *hf_store_pages(struct hf_store *s)
+{
+    (void)s;
+    return NULL;
+}
+
+int hf_pages_open(struct hf_pages *p, struct hf_slice name, bool may_wait, struct hf_pages_snapshot **out)
+{
+    static struct hf_pages_snapshot empty;
+
+    (void)p, (void)may_wait;
+    *out = hf_pages_is_default(name) ? &empty : NULL;
+    return *out != NULL ? 0 : HF_E_NOENT;
+}
+
+int hf_pages_read(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *out)
+{
+    (void)snapshot, (void)number;
+    memset(out, 0, HF_PAGE_BYTES);
+    return 0;
+}
+
+void hf_pages_release(struct hf_pages_snapshot *snapshot)
+{
+    (void)snapshot;
+}
+
+const char *hf_pages_strerror(int err)
+{
+    return hf_strerror(err);
+}
