@@ -202,6 +202,7 @@ END_TEST
 /* A client can send any list. Here a statement becomes a write, and then each byte is changed in turn. */
 START_TEST(a_damaged_list_changes_nothing)
 {
+    static const uint8_t deletion[] = {'D', 'E', 'L', 'E', 'T', 'E', ' ', ' '};
     struct hf_pages_sum sum = fx.state.sum;
     struct hf_buf reads = {0};
     uint8_t *text;
@@ -209,7 +210,7 @@ START_TEST(a_damaged_list_changes_nothing)
     begin("BEGIN|SELECT random()|SELECT 1 FROM t");
     ck_assert(hf_engine_save_reads(fx.reader, (struct hf_pages_sum){{1, 2}}, &reads));
     text = memmem(reads.data, reads.len, "SELECT 1 FROM t", 15);
-    memcpy(text, "DELETE   FROM t", 15);
+    memcpy(text, deletion, sizeof deletion);
     for (size_t i = 0; i < 3 * reads.len; i++) {
         uint8_t bits = i % 3 == 0 ? 1 : 0x80, *byte = &reads.data[i / 3];
 
