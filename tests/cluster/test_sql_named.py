@@ -29,8 +29,21 @@ def value(conn, database, statement):
     return conn.call(*query(database, statement))[3][0][0]
 
 
+def write_in_parallel(node, commands):
+    """One connection writes to one database at a time."""
+    conns = [node.conn() for _ in commands[:16]]
+    for i, words in enumerate(commands):
+        conns[i % len(conns)].send(*words)
+    for i in range(len(commands)):
+        reply = conns[i % len(conns)].read()
+        assert not isinstance(reply, ReplyError), reply
+    for conn in conns:
+        conn.close()
+
+
 def create(node, names, schema="CREATE TABLE t(n)"):
-    write_all(node, [("SQL.DATABASE", "CREATE", name) for name in names] + [write(name, schema) for name in names])
+    write_all(node, [("SQL.DATABASE", "CREATE", name) for name in names])
+    write_in_parallel(node, [write(name, schema) for name in names])
 
 
 def multi(conn, *commands):
@@ -225,7 +238,7 @@ def test_a_busy_database_does_not_delay_the_others():
         assert writer_threads() == THREADS_MAX
 
         # More databases than there are idle writers and pooled connections.
-        write_all(node, (write(name, "INSERT INTO t VALUES (?)", name) for name in names))
+        write_in_parallel(node, [write(name, "INSERT INTO t VALUES (?)", name) for name in names])
         replies = checked_pipeline(conn, [query(name, "SELECT max(n) FROM t") for name in names])
         assert [reply[3][0][0].decode() for reply in replies] == names
 
