@@ -50,7 +50,7 @@ defect("dropped-pages-are-zeroed", "R134", "DROP TABLE puts all pages of the tab
         "    e->has_schema = rc == SQLITE_OK;\n"),
        case="test_engine dropping_a_table_does_not_rewrite_it")
 
-defect("freed-pages-are-sent-ahead", "R169", "pages that the transaction itself has freed are written before its commit",
+defect("freed-pages-are-sent-ahead", "R169", "pages that the transaction has freed are written before its commit",
        ("src/storage/engine/overlay.c", "list_free(o, last_taken(o), &trunks,",
         "list_free(o, $freed-pages-are-sent-ahead ? top_of(o) : last_taken(o), &trunks,"),
        case="test_engine an_abandoned_copy_changes_only_free_pages")
