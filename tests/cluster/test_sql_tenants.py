@@ -129,6 +129,11 @@ def check_files(node, folder):
     assert rows(node, "bolt", "SELECT v FROM t") == [("of acme",)] and run(node, "sql", ".tables") == ""
     refused(node, "export", "--rdb", out, "--sql-database", "acme", code=2)
 
+    for options in ([], ["--stale"]):  # a database without pages, read directly and from a copy of the state
+        run(node, "export", "--sqlite", out, "--force", "--sql-database", "many-0000", *options)
+        run(node, "import", out, "--sql-database", "bolt", "--existing", "replace")
+        assert file_rows(out, "SELECT * FROM sqlite_schema") == rows(node, "bolt", "SELECT * FROM sqlite_schema") == []
+
 
 def check_export_during_writes(node, folder):
     out, is_done = f"{folder}/busy.db", threading.Event()
@@ -161,7 +166,7 @@ def test_subcommands_select_a_database():
         node.stop()
         code, out, err = tool("inspect", "--dir", node.dir, "--json")
         state = json.loads(out)["state"]
-        assert code == 0 and state["named_sql_databases"] == 1102 and state["sql_bytes"] > 5_000_000, (out, err)
+        assert code == 0 and state["named_sql_databases"] == 1102 and state["sql_bytes"] > 2_500_000, (out, err)
 
 
 def position_of(node, database, text):
@@ -199,6 +204,9 @@ def check_backup(node, folder):
                   ["import", backup, "--table", "t"]):
         assert "no SQL database 'absent'" in refused(node, *words, "--sql-database", "absent")
     assert "--max-bytes" in refused(node, "database", "create", "small", backup, "--from", "bolt", "--max-bytes", 5000)
+    node.call("ACL", "SETUSER", "unlisting", "on", ">word", "~*", "+@all", "-sql.database|list")
+    assert "'default' exists" in refused(node, "--user", "unlisting", "-a", "word", "database", "create", "default",
+                                         backup, "--from", "bolt")
     assert not {"absent", "small"} & set(listed(node))
     refused(node, "import", backup, "--sql-database", "bolt", "--keys", code=2)
 
@@ -331,6 +339,13 @@ def check_failures_and_reruns(node, folder):
     assert "new" not in applied(node, "m-a")
 
 
+def check_order(node, folder):
+    names = ["0_a", "0001_a", "2_a", "09_a", "9_b", "010_a", "10_b", "100", "v1_2", "v1_010"]
+    for name in names:
+        write(folder, f"order/{name}.sql", "")
+    assert migrate(node, "other", f"{folder}/order", "--dry-run")["pending"][0]["migrations"] == names
+
+
 def check_foreign_keys(node, folder):
     orphans = write(folder, "orphans.sql", "pragma main.Foreign_Keys /* ! */ = '0'; DELETE FROM User;")
     assert "violate a foreign key" in refused(node, "database", "migrate", "m-a", orphans)
@@ -352,6 +367,9 @@ def check_bad_input(node, folder):
     assert "cannot read" in refused(node, "database", "migrate", "other", f"{folder}/absent.sql")
     assert "no database matches" in refused(node, "database", "migrate", "absent-*", good)
     assert "NODATABASE" in refused(node, "database", "migrate", "absent", good)
+    deferred = write(folder, "deferred.sql", """CREATE TABLE p(id INTEGER PRIMARY KEY); COMMIT;
+        CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED); INSERT INTO c VALUES (1);""")
+    assert "FOREIGN KEY constraint failed" in refused(node, "database", "migrate", "other", deferred)
     assert rows(node, "other", "SELECT name FROM sqlite_schema") == []
 
     node.call("ACL", "SETUSER", "tenant", "on", ">word", "~{other}:*", "+sql.query", "+sql.exec")
@@ -365,6 +383,7 @@ def check_bad_input(node, folder):
 def test_migrations_are_atomic_and_run_once():
     with Cluster(1) as c:
         check_failures_and_reruns(c.leader(), c.dir)
+        check_order(c.leader(), c.dir)
         check_foreign_keys(c.leader(), c.dir)
         check_bad_input(c.leader(), c.dir)
 

@@ -1,6 +1,7 @@
 /* export_sqlite.c: see export_sqlite.h. The file consists of the stored pages, each followed by its reserved bytes. */
 #include "data/export_sqlite.h"
 
+#include "inspect/sqlite_file.h"
 #include "store/pages.h"
 #include "tool/sql_database.h"
 
@@ -25,6 +26,19 @@ static bool flush(struct hf_buf *pages, int fd, const char *name)
     }
     pages->len = 0;
     return true;
+}
+
+/* A database that was never written has no pages, and `holdfast import` does not accept a file of zero bytes. */
+static bool write_empty(int fd, const char *name)
+{
+    struct hf_buf page = {0};
+    bool is_ok;
+
+    hf_buf_put(&page, (const uint8_t[HF_PAGE_SIZE]){0}, HF_PAGE_SIZE);
+    hf_sqlite_file_empty_page(page.data);
+    is_ok = flush(&page, fd, name);
+    hf_buf_free(&page);
+    return is_ok;
 }
 
 /* ---- from a state ---------------------------------------------------------------------------------------- */
@@ -88,6 +102,8 @@ bool export_write_sqlite(struct hf_show *show, const char *database, int fd, con
     if (err != 0)
         return check(show, err, true);
     is_ok = write_snapshot(show, snapshot, fd, name, is_quiet);
+    if (is_ok && database && snapshot->state.n_pages == 0)
+        is_ok = write_empty(fd, name);
     hf_pages_release(snapshot);
     if (is_ok && n_others != 0)
         hf_tool_error("only the SQL database `default` was exported; --sql-database selects one of the %" PRIu64
@@ -185,6 +201,8 @@ int export_fetch_sqlite(struct hf_tool *tool, int fd, const char *name, bool is_
         code = fetch_once(&f);
     while (code == EXPORT_NEEDS_COPY && f.has_changed && ++n_attempts < FETCH_ATTEMPTS);
     hf_tool_progress_end(&f.progress);
+    if (code == HF_TOOL_OK && f.received.n_pages == 0 && !write_empty(fd, name))
+        code = HF_TOOL_FAILED;
     if (code == EXPORT_NEEDS_COPY && f.has_changed && !is_quiet)
         hf_tool_error("the database changes while it is read, so the whole state is copied first");
     *index = f.index;

@@ -22,6 +22,7 @@
 
 #define FILE_BYTES_MAX (128u << 20)
 #define STATEMENTS_MAX (HF_PIPELINE_STEPS_MAX - 16)
+#define DIGITS         "0123456789"
 #define VIOLATIONS     "(SELECT count(*) FROM pragma_foreign_key_check)"
 
 /* ---- statements ------------------------------------------------------------------------------------------ */
@@ -301,12 +302,35 @@ static bool add_entry(struct migrations *all, const char *directory, const char 
     return is_ok;
 }
 
+/* Compares numbers by value. versionsort reads leading zeros as a fraction, which puts 010 before 09. */
+static int compare_entries(const struct dirent **first, const struct dirent **second)
+{
+    const char *a = (*first)->d_name, *b = (*second)->d_name;
+    int order = 0;
+
+    while (order == 0 && (*a || *b)) {
+        size_t n = 1;
+
+        if (strspn(a, DIGITS) != 0 && strspn(b, DIGITS) != 0) {
+            a += strspn(a, "0");
+            b += strspn(b, "0");
+            n = strspn(a, DIGITS);
+            if (n != strspn(b, DIGITS))
+                return n < strspn(b, DIGITS) ? -1 : 1;
+        }
+        order = strncmp(a, b, n);
+        a += n;
+        b += n;
+    }
+    return order != 0 ? order : strcmp((*first)->d_name, (*second)->d_name);
+}
+
 static bool add_directory(struct migrations *all, const char *path)
 {
     struct dirent **entries;
     size_t n_before = all->n;
     char reason[128];
-    int n = scandir(path, &entries, NULL, versionsort);
+    int n = scandir(path, &entries, NULL, compare_entries);
     bool is_ok = true;
 
     if (n < 0)

@@ -32,11 +32,12 @@ static bool exists(struct import *im)
     return !is_absent;
 }
 
+/* The listing fails for a user who may not list. CREATE then fails instead, but it is not sent for `default`. */
 bool import_check_copy(struct import *im)
 {
     redisReply *reply = import_call(im, WORDS(W("SQL.DATABASE"), W("LIST"), W("MATCH"), W(im->tool->sql_database)));
 
-    if (hf_tool_count(hf_tool_at(reply, 1)) != 0)
+    if (hf_tool_count(hf_tool_at(reply, 1)) != 0 || !hf_tool_is_named_database(im->tool->sql_database))
         hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "the SQL database '%s' exists", im->tool->sql_database);
     freeReplyObject(reply);
     return im->exit == HF_TOOL_OK;

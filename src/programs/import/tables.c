@@ -135,19 +135,6 @@ static bool convert(struct transfer *t, const char *path, const char *name, cons
 
 /* ---- sending ----------------------------------------------------------------------------------------------- */
 
-/* The first page of a database without tables: https://sqlite.org/fileformat.html */
-static void make_empty_page(uint8_t *page)
-{
-    static const uint8_t format[] = {HF_PAGE_SIZE >> 8, 0, 1, 1, HF_PAGE_RESERVE, 64, 32, 32};
-    static const uint8_t schema[] = {13, 0, 0, 0, 0, HF_PAGE_BYTES >> 8, HF_PAGE_BYTES & 0xff};
-
-    memset(page, 0, HF_PAGE_BYTES);
-    memcpy(page, "SQLite format 3", 16);
-    memcpy(page + 16, format, sizeof format);
-    page[31] = 1; /* the number of pages */
-    memcpy(page + 100, schema, sizeof schema);
-}
-
 static bool read_pages(struct transfer *t, uint32_t first, uint32_t n, struct hf_buf *out)
 {
     out->len = 0;
@@ -156,7 +143,7 @@ static bool read_pages(struct transfer *t, uint32_t first, uint32_t n, struct hf
         int err = t->snapshot ? hf_pages_read(t->snapshot, number, page) : 0;
 
         if (t->is_empty)
-            make_empty_page(page);
+            hf_sqlite_file_empty_page(page);
         else if (!t->snapshot && pread(t->fd, page, HF_PAGE_BYTES, (off_t)(number - 1) * HF_PAGE_SIZE) != HF_PAGE_BYTES)
             err = HF_E_IO;
         if (err != 0) {

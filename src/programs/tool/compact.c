@@ -47,7 +47,8 @@ struct vacuum {
 /* A user or a cluster that cannot run VACUUM can still compact the members. */
 static void report(struct vacuum *v, const char *what, const char *error)
 {
-    bool is_refused = strstr(error, "NOPERM") || strstr(error, "SQLITE_AUTH") || strstr(error, "feature level");
+    bool is_refused = strstr(error, "NOPERM") || strstr(error, "SQLITE_AUTH") || strstr(error, "feature level") ||
+                      strstr(error, "VACUUM is not supported");
 
     hf_tool_error("%s%s, so deleted rows of SQL tables may remain: %s", is_refused ? "warning: " : "", what, error);
     v->is_skipped |= is_refused;

@@ -252,3 +252,16 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
     sqlite3_close(c.r.db);
     return err;
 }
+
+/* See https://sqlite.org/fileformat.html */
+void hf_sqlite_file_empty_page(uint8_t *page)
+{
+    static const uint8_t format[] = {HF_PAGE_SIZE >> 8, 0, 1, 1, HF_PAGE_RESERVE, 64, 32, 32};
+    static const uint8_t schema[] = {13, 0, 0, 0, 0, HF_PAGE_BYTES >> 8, HF_PAGE_BYTES & 0xff};
+
+    memset(page, 0, HF_PAGE_BYTES);
+    memcpy(page, "SQLite format 3", 16);
+    memcpy(page + 16, format, sizeof format);
+    page[31] = 1; /* the number of pages */
+    memcpy(page + 100, schema, sizeof schema);
+}

@@ -16,5 +16,7 @@ struct hf_sqlite_file_progress {
 HF_MUST_CHECK int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
                                          const struct hf_sqlite_file_progress *progress,
                                          const struct hf_dialect_members *members, char *why, size_t why_size);
+/* Writes HF_PAGE_BYTES: the only page of a database without tables. */
+void hf_sqlite_file_empty_page(uint8_t *page);
 
 #endif
