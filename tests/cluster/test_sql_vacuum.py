@@ -200,6 +200,7 @@ def test_vacuum_takes_turns_with_writes_and_survives_a_failover():
 def test_rows_that_the_last_release_deleted_are_erased_after_the_upgrade():
     with Cluster(2, OPTIONS, binary=old_server(5)) as c:
         kept = load(c.leader(), 600)
+        assert compact(c.leader())[0] == "skipped"
         for node in c.nodes:
             assert node.stop() == 0
             node.binary = HOLDFASTD
