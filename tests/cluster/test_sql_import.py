@@ -3,6 +3,7 @@
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_import.py [part of a test's name ...]"""
 import bz2
 import contextlib
+import fcntl
 import gzip
 import json
 import lzma
@@ -125,6 +126,7 @@ def check_spreadsheets(u):
     texts = "01234,12345678901234567890,+4930123,1E5,100.200.100.200,0.1234567890123456789"
     assert u.load(f"a,b,c,d,e,f,g,h\n{texts},-9223372036854775808,1e-05\n")[1] == ",".join(
         f"'{value}'" for value in texts.split(",")) + ",-9223372036854775808,1.0e-05"
+    assert u.load(gzip.compress(b"a\n") + gzip.compress(b"1\n") + b"2\n")[1:] == ["1"] and "are ignored" in u.output
     assert u.load("a\n1\n2\nn/a\n")[0] == "a TEXT" and 'line 4: "n/a"' in u.output
     assert u.load("a\n$1\n2 kg\n")[0] == "a TEXT" and 'line 2: "$1"' in u.output
 
@@ -137,6 +139,10 @@ def check_ambiguous_files(u):
             ("1,x\n2,y\n", "line 1: the first row contains a number", ["--no-header"], "2,'y'"),
             ("land,2024\nx,1\n", "line 1: the first row contains a number", ["--header"], "'x',1"),
             ("name\nDoe,J\nRoe,M\n", "line 1: the table may begin here, or on line 2", ["--skip", "1"], "'Roe','M'"),
+            ("a,b,\nx,y,\n,,\nv,w,note\nz,z,\n", "or on line 4", ["--skip", "0"], "'z','z',NULL"),
+            ("a,b,\n1,y,\n,,\n2,w,note\n3,z,more\n", "or on line 4", ["--skip", "0"], "3,'z','more'"),
+            ("a,,\nx,,\nu,v,w\n", "or on line 3", ["--skip", "0"], "'u','v','w'"),
+            ("a\ncafé\n".encode("mac_roman"), "line 2: the text is not", ["--encoding", "macintosh"], "'café'"),
             ('a,b\n"x\ny",1\nz\n', "line 4: the row has only 1 of the 2", ["--fill"], "'z',NULL"),
             ('a\tb\nx\t1\n"y\t2\n', "line 3: a quote is not closed", ["--no-quotes"], "'\"y',2"),
             ("a\nx\nпривет\n".encode("cp1251"), "line 3: the text is not UTF-8", ["--encoding", "cp1251"], "'привет'")]:
@@ -205,6 +211,10 @@ def test_an_import_is_whole_after_a_failover_and_absent_after_an_interruption():
         for args in ("import", "t.csv"), ("sql", ".import t.csv t"), ("import", "d.sql", "--add"):
             assert "interrupted; nothing was imported" in resume(pause(*args), signal.SIGINT, code=1)
             assert u.query("SELECT name FROM sqlite_schema") == []
+        process = u.start("import", "-")
+        process.stdin.write(b"x" * (fcntl.fcntl(process.stdin, fcntl.F_SETPIPE_SZ, 4096) + 1))
+        process.stdin.flush()  # more than the pipe holds, so the tool is reading
+        resume(process, signal.SIGTERM, code=-signal.SIGTERM)
         u.execute("CREATE TABLE t(n INT CHECK (n <> 4999))")
         assert "line 5001: CHECK" in u.run("import", "t.csv", code=1)
         assert u.query("SELECT count(*) FROM t") == [[0]]

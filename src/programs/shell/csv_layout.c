@@ -216,7 +216,7 @@ static enum verdict judge_title(const struct sample *s, uint32_t first, uint32_t
     if (!is_sparser || header->is_comment)
         return !is_sparser && header->follows_gap && has_contrast(s, i) && !has_numbers ? UNCLEAR : NO_TITLE;
     if (header->follows_gap && (is_narrower || is_plain))
-        return TITLE;
+        return is_plain || header->numbers == 0 ? TITLE : UNCLEAR;
     if (!is_plain)
         return has_contrast(s, i) ? UNCLEAR : NO_TITLE;
     /* The alternative is one column whose values contain the separator, or a header with empty names. */
@@ -224,6 +224,21 @@ static enum verdict judge_title(const struct sample *s, uint32_t first, uint32_t
         (header->numbers == 0 && header->n_filled > 2 && !header->is_spaced))
         return TITLE;
     return i == first + 1 || header->numbers == 0 ? UNCLEAR : NO_TITLE;
+}
+
+/* Whether at least half of the rows below `i` are wider than those from `first` to before `i`. Otherwise `i` may be a
+ * row of data with an additional value. */
+static bool stays_wider(const struct sample *s, uint32_t first, uint32_t i)
+{
+    uint32_t n = 0, n_used = 0, n_wider = 0;
+
+    for (const struct row *row = s->rows + first; row < s->rows + i; row++) {
+        n = !row->is_comment && row->n > n ? row->n : n;
+        n_used = !row->is_comment && row->n_used > n_used ? row->n_used : n_used;
+    }
+    for (uint32_t k = i + 1; k < s->n; k++)
+        n_wider += s->rows[k].n > n || s->rows[k].n_used > n_used;
+    return n == 0 || (n_wider != 0 && 2 * n_wider >= s->n - i - 1);
 }
 
 static bool refuse_title(struct csv_file *f, const struct row *first, const struct row *other)
@@ -241,6 +256,8 @@ static bool skip_title(struct csv_file *f, const struct sample *s, uint32_t *fir
     for (uint32_t i = 1; i < s->n && i <= TITLE_ROWS_MAX; i++) {
         enum verdict verdict = judge_title(s, *first, i);
 
+        if (verdict == TITLE && !stays_wider(s, *first, i))
+            verdict = UNCLEAR;
         if (verdict == TITLE)
             *first = i;
         unclear = verdict == TITLE ? 0 : verdict == UNCLEAR && unclear == 0 ? i : unclear;

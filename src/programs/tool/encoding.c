@@ -46,11 +46,14 @@ static bool is_lower_case(struct hf_slice text, size_t at)
 static bool is_western(struct hf_slice text, size_t at, size_t n_in_row)
 {
     static const char undefined[] = "\x81\x8d\x8f\x90\x9d";
+    static const char capitals[] = "\x8a\x8c\x8e\x9f"; /* common small letters in Mac OS Roman */
     static const char inside_words[] = "\x85\x92\x96\x97\x9a\x9c\x9e\xa0\xad\xb4\xb7";
     uint8_t c = text.ptr[at];
     uint32_t code;
 
     if (n_in_row > ACCENTS_MAX || strchr(undefined, c) || hf_utf8_decode(hf_slice(text.ptr + at, text.len - at), &code))
+        return false;
+    if (strchr(capitals, c) && at != 0 && is_lower_case(text, at - 1))
         return false;
     return c >= 0xc0 || strchr(inside_words, c) || at == 0 || !is_lower_case(text, at - 1) ||
            !is_lower_case(text, at + 1);

@@ -124,21 +124,25 @@ bool hf_input_may_continue(const struct hf_input *in)
            hf_tool_fail(false, "interrupted; nothing was imported");
 }
 
-static struct copy *begin_copy(struct hf_input *in, bool may_need_path)
+static struct copy *begin_copy(struct hf_input *in)
 {
     struct copy *c = hf_calloc(1, sizeof *c);
 
     c->in = in;
+    return c;
+}
+
+static bool create_file(struct copy *c, bool may_need_path)
+{
+    struct hf_input *in = c->in;
+
     in->folder = hf_input_make_folder(in->tmp);
     in->path = in->copy = in->folder ? hf_asprintf("%s/input", in->folder) : NULL;
     if (in->copy && (c->out = fopen(in->copy, "w+e")) == NULL)
         report_temporary(in->tmp);
     if (!may_need_path)
         remove_name(in);
-    if (c->out)
-        return c;
-    hf_free(c);
-    return NULL;
+    return c->out != NULL;
 }
 
 /* A file without a name disappears however the program ends. */
@@ -166,7 +170,8 @@ static bool put(struct copy *c, const uint8_t *bytes, size_t n)
 static bool end_copy(struct copy *c, bool is_ok)
 {
     is_ok = is_ok && decide_on_name(c) && map(c->in, fileno(c->out));
-    (void)fclose(c->out);
+    if (c->out)
+        (void)fclose(c->out);
     hf_free(c);
     return is_ok;
 }
@@ -207,7 +212,8 @@ static bool report_damage(const struct copy *c, const char *format, const char *
     return hf_tool_fail(false, "the %s data of %s is %s; nothing was imported", format, c->in->name, fault);
 }
 
-/* A file may have several members. As in gzip, other bytes after them are ignored. */
+/* A file may have several members. As in gzip, other bytes after them are ignored, with a warning
+ * unless they are padding. */
 static bool copy_gzip(struct copy *c, int fd, size_t n)
 {
     z_stream z = {.next_in = c->source, .avail_in = (uInt)n};
@@ -229,6 +235,8 @@ static bool copy_gzip(struct copy *c, int fd, size_t n)
         rc = inflate(&z, Z_NO_FLUSH);
         is_ok = put(c, c->plain, COPY_BYTES - z.avail_out);
     }
+    if (is_ok && rc == Z_STREAM_END && z.avail_in != 0 && *z.next_in != 0)
+        hf_tool_error("the bytes after the gzip data of %s are ignored", c->in->name);
     (void)inflateEnd(&z);
     return is_ok && (rc == Z_STREAM_END || report_damage(c, "gzip", rc == Z_BUF_ERROR ? "truncated" : "damaged"));
 }
@@ -257,10 +265,11 @@ static bool copy_zstd(struct copy *c, int fd, size_t n)
     return is_ok && (rc == 0 || report_damage(c, "zstd", "truncated"));
 }
 
+/* The file is created after the first read, so that a signal during the wait for a pipe leaves nothing behind. */
 static bool copy_from(struct copy *c, int fd)
 {
     size_t n;
-    bool is_ok = read_piece(c, fd, &n);
+    bool is_ok = read_piece(c, fd, &n) && create_file(c, c->in->needs_path != NULL);
 
     if (is_ok && is_gzip(hf_slice(c->source, n)))
         return copy_gzip(c, fd, n);
@@ -269,6 +278,13 @@ static bool copy_from(struct copy *c, int fd)
     while (is_ok && n != 0)
         is_ok = put(c, c->source, n) && read_piece(c, fd, &n);
     return is_ok;
+}
+
+static bool copy_input(struct hf_input *in, int fd)
+{
+    struct copy *c = begin_copy(in);
+
+    return end_copy(c, copy_from(c, fd));
 }
 
 static bool is_plain_file(int fd)
@@ -285,7 +301,6 @@ bool hf_input_open(struct hf_input *in, const char *path)
 {
     bool is_stdin = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0, is_plain, is_ok;
     int fd = is_stdin ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
-    struct copy *c;
 
     in->name = is_stdin ? HF_INPUT_STDIN : path;
     in->path = is_stdin ? NULL : path;
@@ -299,7 +314,7 @@ bool hf_input_open(struct hf_input *in, const char *path)
     else if (is_plain && !is_stdin)
         is_ok = true;
     else
-        is_ok = (c = begin_copy(in, in->needs_path != NULL)) != NULL && end_copy(c, copy_from(c, fd));
+        is_ok = copy_input(in, fd);
     close(fd);
     return is_ok;
 }
@@ -369,7 +384,8 @@ bool hf_input_convert(struct hf_input *in, const char *encoding)
     if ((intptr_t)converter == -1)
         return hf_tool_fail(false, "the encoding %s is unknown; `iconv --list` prints the names", encoding);
     remove_name(in);
-    is_ok = (c = begin_copy(in, false)) != NULL && end_copy(c, copy_converted(c, converter, &left));
+    c = begin_copy(in);
+    is_ok = end_copy(c, create_file(c, false) && copy_converted(c, converter, &left));
     iconv_close(converter);
     if (is_ok && left != 0)
         return hf_tool_fail(false,
