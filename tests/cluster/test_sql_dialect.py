@@ -152,6 +152,15 @@ def test_regexp_is_that_of_libsql_and_is_bounded():
         node.call("CONFIG", "SET", "sql-statement-timeout", 30000)
 
 
+def test_unhex_obeys_the_time_limit():
+    with shared(1) as c:
+        node = c.leader()
+        slow = "SELECT unhex(replace(hex(zeroblob(10000)), '0', ?), ?)"
+        node.call("CONFIG", "SET", "sql-statement-timeout", 300)
+        assert "sql-statement-timeout" in error_of(node, "SQL.QUERY", slow, "z" * 1000, "y" * 999 + "z")
+        node.call("CONFIG", "SET", "sql-statement-timeout", 30000)
+
+
 # Uses the supplied functions in each part of a schema.
 SCHEMA = """
 CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT CHECK (name REGEXP '^[a-z]+$' AND octet_length(name) < 9),
@@ -364,7 +373,8 @@ def test_release_0_3_0_lacks_the_supplied_functions():
         error = import_file(c, new, "CREATE TABLE a(x, y AS (unistr(x)))")
         assert 'in the table "a", unistr() in a schema needs feature level 6' in error, error
         sql(new, "CREATE TABLE b(regexp TEXT DEFAULT 'floor', at DEFAULT (strftime('%s%%e', 'now', '+1 day')), "
-                 "y AS (iif(regexp, 1, 2)))")
+                 "y AS (iif(regexp, 1, 2))); "
+                 "CREATE VIEW c AS SELECT DISTINCT regexp, CASE regexp WHEN 1 THEN regexp ELSE regexp END FROM b")
         assert old.stop() == 0
         old.binary = HOLDFASTD
         old.start()

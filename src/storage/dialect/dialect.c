@@ -35,7 +35,7 @@ static int add_conditionals(sqlite3 *db)
     return rc;
 }
 
-static int add_scalars(sqlite3 *db)
+static int add_scalars(sqlite3 *db, struct options *options)
 {
     static const struct {
         const char *name;
@@ -56,7 +56,7 @@ static int add_scalars(sqlite3 *db)
 
     for (size_t i = 0; i < COUNT(functions) && rc == SQLITE_OK; i++)
         if (library_release() < functions[i].release)
-            rc = sqlite3_create_function(db, functions[i].name, functions[i].argc, FUNCTION_FLAGS, NULL,
+            rc = sqlite3_create_function(db, functions[i].name, functions[i].argc, FUNCTION_FLAGS, options,
                                          functions[i].call, NULL, NULL);
     return rc;
 }
@@ -64,8 +64,14 @@ static int add_scalars(sqlite3 *db)
 int hf_dialect_add(sqlite3 *db, void (*poll)(void))
 {
     const struct builtin *join = &dialect_builtins[BUILTIN_GROUP_CONCAT];
-    int rc = dialect_add_regexp(db, poll);
+    struct options *options = sqlite3_malloc(sizeof *options);
+    int rc;
 
+    if (options == NULL)
+        return SQLITE_NOMEM;
+    options->poll = poll;
+    /* The options are shared by the functions, and freed with this one when the connection is closed. */
+    rc = sqlite3_create_function_v2(db, "regexp", 2, FUNCTION_FLAGS, options, dialect_regexp, NULL, NULL, sqlite3_free);
     if (rc != SQLITE_OK || library_release() >= RELEASE_DATES || !dialect_find_builtins())
         return rc;
     for (struct builtin *b = dialect_builtins; b <= &dialect_builtins[BUILTIN_STRFTIME] && rc == SQLITE_OK; b++)
@@ -74,6 +80,6 @@ int hf_dialect_add(sqlite3 *db, void (*poll)(void))
         rc = sqlite3_create_window_function(db, "string_agg", 2, SQLITE_UTF8 | SQLITE_INNOCUOUS, NULL, join->call,
                                             join->final, join->value, join->inverse, NULL);
     if (rc == SQLITE_OK)
-        rc = add_scalars(db);
+        rc = add_scalars(db, options);
     return rc == SQLITE_OK ? add_conditionals(db) : rc;
 }

@@ -285,10 +285,11 @@ static void see_syntax(struct scan *s, bool is_alter)
 
 static bool is_operator(const struct scan *s)
 {
-    return s->previous.len != 0 && (s->previous.len > 1 || strchr("(,.=<>|+-*/", s->previous.ptr[0]) == NULL) &&
+    return s->previous.len != 0 && strchr("(,.=!<>|+-*/%&~", s->previous.ptr[0]) == NULL &&
            !is_among(s->previous,
-                     " add and as by column constraint drop exists from index into join of on or references "
-                     "rename select set table to trigger update view when where ");
+                     " add and as between by case column constraint distinct drop else exists from having index "
+                     "into is join of on or references rename select set table then to trigger update view when "
+                     "where ");
 }
 
 /* Scans the first statement of the text. */

@@ -28,6 +28,11 @@ static inline unsigned library_release(void)
 
 typedef void (*sql_function)(sqlite3_context *context, int argc, sqlite3_value **argv);
 
+/* The user data of a function that can run for long. It calls `poll` regularly, unless that is NULL. */
+struct options {
+    void (*poll)(void);
+};
+
 /* ---- builtin.c --------------------------------------------------------------------------------------- */
 
 enum builtin_name {
@@ -83,6 +88,6 @@ unsigned dialect_format_release(const char *format);
 
 /* ---- regexp.c ---------------------------------------------------------------------------------------- */
 
-int dialect_add_regexp(sqlite3 *db, void (*poll)(void));
+void dialect_regexp(sqlite3_context *context, int argc, sqlite3_value **argv);
 
 #endif

@@ -15,10 +15,6 @@
 #define STEPS_BASE    UINT64_C(200000000)
 #define STEPS_A_BYTE  200u
 
-struct options {
-    void (*poll)(void);
-};
-
 struct pattern {
     pcre2_code *code;
     pcre2_match_data *match;
@@ -133,7 +129,7 @@ static void match(sqlite3_context *context, struct pattern *p, struct hf_slice t
         fail(context, "the regular expression is too complex for this text", rc);
 }
 
-static void regexp(sqlite3_context *context, int argc, sqlite3_value **argv)
+void dialect_regexp(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
     struct pattern *kept = sqlite3_get_auxdata(context, 0), *p = kept;
     struct hf_slice text, source;
@@ -153,14 +149,4 @@ static void regexp(sqlite3_context *context, int argc, sqlite3_value **argv)
     match(context, p, hf_slice_str((const char *)text.ptr));
     if (kept == NULL)
         sqlite3_set_auxdata(context, 0, p, free_pattern);
-}
-
-int dialect_add_regexp(sqlite3 *db, void (*poll)(void))
-{
-    struct options *options = sqlite3_malloc(sizeof *options);
-
-    if (options == NULL)
-        return SQLITE_NOMEM;
-    options->poll = poll;
-    return sqlite3_create_function_v2(db, "regexp", 2, FUNCTION_FLAGS, options, regexp, NULL, NULL, sqlite3_free);
 }

@@ -123,6 +123,7 @@ static bool contains(struct hf_slice set, const uint8_t *character, size_t len)
 
 void dialect_unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
+    const struct options *options = sqlite3_user_data(context);
     struct hf_slice text, ignored = {0};
     size_t len = 0, step;
     uint32_t value;
@@ -146,6 +147,8 @@ void dialect_unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
             out[len++] = (uint8_t)value;
             continue;
         }
+        if (options->poll != NULL)
+            options->poll();
         step = character_length(p);
         if (read_hex(p, 1, &value) || !contains(ignored, p, step)) {
             sqlite3_free(out);
