@@ -375,11 +375,16 @@ def test_release_0_3_0_lacks_the_supplied_functions():
         sql(new, "CREATE TABLE b(regexp TEXT DEFAULT 'floor', at DEFAULT (strftime('%s%%e', 'now', '+1 day')), "
                  "y AS (iif(regexp, 1, 2))); "
                  "CREATE VIEW c AS SELECT DISTINCT regexp, CASE regexp WHEN 1 THEN regexp ELSE regexp END FROM b")
+        lead(c, old)
+        sql(old, "CREATE TABLE d(x); CREATE INDEX e ON d(strftime('%F', x)); INSERT INTO d VALUES ('2026-01-01')")
         assert old.stop() == 0
         old.binary = HOLDFASTD
         old.start()
         c.settle(c.nodes)
         sql(old, SCHEMA)
+        if release(old) < 44:  # the index has NULL
+            assert error_of(new, "SQL.EXEC", "DELETE FROM d WHERE rowid = 1").endswith("run REINDEX")
+        sql(new, "REINDEX; DELETE FROM d WHERE rowid = 1")
 
 
 if __name__ == "__main__":

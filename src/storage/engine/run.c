@@ -415,6 +415,9 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
             fail_as_sqlite(r, rc);
         if ((r->extended_code & 0xff) == SQLITE_ERROR)
             hf_dialect_explain(s->text, &r->message);
+        else if (r->extended_code == SQLITE_CORRUPT_INDEX)
+            hf_buf_printf(&r->message, "; an index lacks a row, for example because a function that it calls has "
+                                       "another result since an upgrade: run REINDEX");
     }
     if (s->is_cached) {
         sqlite3_reset(s->stmt);
