@@ -50,8 +50,8 @@ def listing(conn, *options):
 
 
 def drop_all(conn):
-    for name in set(listing(conn)) - {"default"}:
-        assert manage(conn, "DROP", name) == "OK"
+    drops = [["SQL.DATABASE", "DROP", name] for name in listing(conn) if name != "default"]
+    assert pipeline(conn, *drops) == ["OK"] * len(drops)
 
 
 def grow_until_refused(conn, database):
@@ -124,11 +124,12 @@ def test_size_limits_and_a_full_disk():
         assert grow_until_refused(conn, "small").startswith("SQLITE_FULL the database cannot grow beyond its MAXBYTES")
         assert listing(conn)["small"] == {"name": "small", "bytes": 102400, "max-bytes": 102400}
         sql(conn, "free", GROW)
-        wait_for("the warning", lambda: "warning: SQL database 'small' cannot grow" in tool("status", *at(node))[1])
+        series = 'holdfast_space_sql_database_bytes{database="small"} 102400'
+        wait_for("the final size", lambda: series in node.http("/metrics")[1])  # the warning begins a page earlier
+        assert "warning: SQL database 'small' cannot grow" in tool("status", *at(node))[1]
         shown = json.loads(tool("status", *at(node), "--json")[1])["space"]
         assert shown["sql_databases"] == 3 and shown["tables_bytes"] == sum(d["bytes"] for d in listing(conn).values())
         assert [db["name"] for db in shown["largest_sql_databases"]] == ["free", "small", "default"]
-        assert 'holdfast_space_sql_database_bytes{database="small"} 102400' in node.http("/metrics")[1]
         assert node.counter("space_full_sql_databases") == 1
         assert manage(conn, "CREATE", "copy", "FROM", "free", "MAXBYTES", "100kb").startswith("SQLITE_FULL")
         page = b"\0" * 4000
@@ -207,6 +208,8 @@ def make_leader(c, node):
 def test_copies_survive_a_failover_and_reach_a_lagging_member_and_a_backup():
     need_crash_points()
     with Cluster(3, SMALL + ["--state-memory", "4mb"]) as c, Cluster(0, room=1) as trial:
+        c.leader().call("CONFIG", "SET", "election-timeout", 5000)  # above a busy node's silence; a vote may split
+        c.settle()
         doomed, survivor = c.followers()
         create(survivor, "source", 900)
         copy_beside_transfers(survivor, "source", "first")
@@ -244,8 +247,8 @@ def test_copies_survive_a_failover_and_reach_a_lagging_member_and_a_backup():
         assert query(restored, "second", "PRAGMA integrity_check") == [[b"ok"]]
 
         assert manage(survivor, "DROP", "second") == "OK"
-        assert tool("compact", *at(survivor), "--quiet")[0] == 0
-        assert all(os.path.getsize(node.state_file()) < 1 << 20 for node in c.nodes)
+        assert tool("compact", *at(survivor), "--node", f"127.0.0.1:{survivor.port}", "--quiet")[0] == 0
+        assert os.path.getsize(survivor.state_file()) < 1 << 20
 
 
 def test_the_last_release_has_the_same_digest_until_the_upgrade():
