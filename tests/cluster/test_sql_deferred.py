@@ -65,7 +65,7 @@ def check_shell(node):
 
 def test_both_modes_on_the_leader_and_on_a_follower():
     with Cluster(2, LONG_LIMITS).with_sql() as c:
-        leader, follower = c.leader(), c.followers()[0]
+        leader, follower = c.prevent_elections().leader(), c.followers()[0]
         wait_for("the feature level", lambda: level(leader) == level(follower) >= 6)
         leader.call("SQL.DATABASE", "CREATE", "acme")
         for name in "default", "acme":
@@ -74,10 +74,13 @@ def test_both_modes_on_the_leader_and_on_a_follower():
         for mode in "deferred", "immediate":
             set_for_all(c, "sql-begin", mode)
             set_for_all(c, "sql-idle-timeout", "600000" if mode == "deferred" else "100")
-            for node, prefix in (leader, ""), (follower, "/db/acme"), (follower, ""):
-                check_isolation(c, node, prefix)
+            # A lagging follower forwards BEGIN, which counts as a deferral in either mode.
+            deferrals = metric(leader, "sql_deferrals_total")
+            check_isolation(c, leader, "")
+            assert (metric(leader, "sql_deferrals_total") == deferrals) == (mode == "deferred")
+            for prefix in "/db/acme", "":
+                check_isolation(c, follower, prefix)
             check_shell(follower)
-            assert (metric(leader, "sql_deferrals_total") == 0) == (mode == "deferred")
         assert metric(leader, "sql_transaction_timeouts_total") == 0
         wait_for("the end of all transactions", lambda: not any(metric(n, "sql_read_transactions") for n in c.nodes))
 
