@@ -287,7 +287,8 @@ START_TEST(test_deferred_a_transaction_outlasts_the_leader)
 }
 END_TEST
 
-/* The first read, and a request with several statements, need the read gate. The follower forwards them. */
+/* The first read, and a statement that may follow the transaction's end, need the read gate. The follower forwards
+ * them. */
 START_TEST(test_deferred_a_transaction_leaves_a_lagging_follower)
 {
     struct node *l;
@@ -299,11 +300,29 @@ START_TEST(test_deferred_a_transaction_leaves_a_lagging_follower)
     story_hang(s, &s->nodes[s->clients[0].at], "hf-journal", 3000);
     ASK(1, "DELETE FROM t WHERE k = 'b'", "OK");
     ASK(0, "SELECT count(*) FROM t", "1");
-    ASK(2, "SELECT 1|SELECT v FROM t WHERE k = 'a'", "1");
+    ASK(2, "SAVEPOINT s|RELEASE s|SELECT v FROM t WHERE k = 'a'", "1");
     ck_assert_uint_eq(counter(l, "sql_deferrals_total"), 2);
     ASK(2, "INSERT INTO t VALUES ('c', 1)|COMMIT", "OK");
     ASK(0, "INSERT INTO t VALUES ('d', 1)|COMMIT", CONFLICT);
     sql_expect_keys(s, "a c");
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_deferred_reads_on_a_lagging_follower_have_no_conflict)
+{
+    struct node *l;
+    struct sim *s = deferred_story(5613, DEFERS | ON_FOLLOWER, &l);
+
+    story_connect(s, 2, &s->nodes[s->clients[0].at]);
+    ASK(0, "BEGIN|SELECT count(*) FROM t", "2");
+    ASK(2, "BEGIN|SELECT count(*) FROM t", "2");
+    story_hang(s, &s->nodes[s->clients[0].at], "hf-journal", 3000);
+    ASK(1, "DELETE FROM t WHERE k = 'b'", "OK");
+    ASK(0, "SELECT 1|SELECT count(*) FROM t", "2");
+    ASK(0, "SELECT 1|COMMIT", "OK");
+    ASK(2, "COMMIT|SELECT count(*) FROM t", "1");
+    ck_assert_uint_eq(counter(l, "sql_conflicts_total"), 0);
     story_end(s);
 }
 END_TEST
@@ -361,6 +380,7 @@ TCase *sql_deferred_cases(void)
     tcase_add_test(tc, test_deferred_beyond_the_limit_a_transaction_holds_the_writer);
     tcase_add_test(tc, test_deferred_a_transaction_outlasts_the_leader);
     tcase_add_test(tc, test_deferred_a_transaction_leaves_a_lagging_follower);
+    tcase_add_test(tc, test_deferred_reads_on_a_lagging_follower_have_no_conflict);
     tcase_add_test(tc, test_deferred_a_released_transaction_ends_with_the_leader);
     tcase_add_loop_test(tc, test_deferred_reads_are_repeated_with_the_current_permissions, DEFERS, ON_FOLLOWER + 1);
     return tc;

@@ -152,6 +152,24 @@ bool hf_sql_seems_to_defer(const struct hf_args *args)
     return seems_to_read(args, true);
 }
 
+bool hf_sql_may_leave_transaction(struct hf_slice bytes)
+{
+    struct hf_pipeline pipeline;
+    struct hf_step step;
+    bool may_have_ended = false;
+
+    if (hf_pipeline_parse(bytes, &pipeline) != NULL)
+        return true;
+    while (hf_step_next(&pipeline.steps, &step)) {
+        enum kind kind = has_statement(&step) ? kind_of(step.sql) : KIND_READ;
+
+        if (step.kind == HF_STEP_SEQUENCE || (may_have_ended && step.kind != HF_STEP_AUTOCOMMIT))
+            return true;
+        may_have_ended |= kind == KIND_END || kind == KIND_WRITE; /* the latter includes unrecognized text */
+    }
+    return false;
+}
+
 struct hf_slice hf_sql_first_write(struct hf_slice bytes)
 {
     struct hf_slice found = {0};

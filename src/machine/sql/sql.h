@@ -52,6 +52,8 @@ void hf_sql_reply_statement(struct hf_slice results, struct hf_reply *out);
 
 /* Like seems_to_read of SQL.RUN, where BEGIN does not count as a write. */
 bool hf_sql_seems_to_defer(const struct hf_args *args);
+/* Reports whether a statement of the pipeline may run after the end of the transaction that is open at its start. */
+bool hf_sql_may_leave_transaction(struct hf_slice pipeline);
 /* Returns the first statement of a pipeline that seems to write, or an empty slice. */
 struct hf_slice hf_sql_first_write(struct hf_slice pipeline);
 

@@ -337,15 +337,13 @@ bool hf_dispatch_continues_sql_read(const struct hf_dispatch_req *req, struct hf
            (pipeline->stream.transaction == HF_SQL_OPEN_READ || pipeline->stream.transaction == HF_SQL_OPEN_WRITE);
 }
 
-/* A single statement of an open transaction reads only that transaction's snapshot, so it needs no gate. */
+/* A request that stays within an open transaction reads only that transaction's snapshot, so it needs no gate. */
 static bool has_snapshot(const struct hf_dispatch_req *req)
 {
     struct hf_pipeline pipeline;
-    struct hf_step step;
 
-    return hf_dispatch_continues_sql_read(req, &pipeline) && pipeline.count <= 1 &&
-           !(pipeline.stream.turn & HF_SQL_TURN_UNREAD) &&
-           (!hf_step_next(&pipeline.steps, &step) || step.kind != HF_STEP_SEQUENCE);
+    return hf_dispatch_continues_sql_read(req, &pipeline) && !(pipeline.stream.turn & HF_SQL_TURN_UNREAD) &&
+           !hf_sql_may_leave_transaction(hf_sql_run_pipeline(&req->args));
 }
 
 uint64_t hf_lane_query_ms(const struct hf_lane *lane)
