@@ -305,14 +305,22 @@ static void convert_rows(struct job *j)
         run(j, db, "UPDATE OR ABORT main.\"%w\" SET \"%w\" = \"%w\"", j->table, c, c);
 }
 
-/* The pragma would take a name that is a number for a limit, and check all tables. */
+/* The pragma would take a name that is a number for a limit, and check all tables. Its function discards the message of
+ * an error in an expression. */
 static void check_rows(struct job *j)
 {
+    bool has_failed = j->rc != SQLITE_OK;
     char *fault = query(j, j->e->db,
                         "SELECT quick_check FROM temp.pragma_quick_check(%Q) WHERE quick_check <> 'ok'"
                         " AND instr(lower(quick_check), lower(%Q))",
                         j->table, j->table);
 
+    if (!has_failed && j->rc == SQLITE_ERROR) {
+        j->rc = SQLITE_OK;
+        refuse(j, SQLITE_ERROR,
+               "a CHECK constraint cannot be evaluated for an existing row, for example because of malformed JSON or "
+               "the current time");
+    }
     if (fault != NULL)
         refuse(j, SQLITE_CONSTRAINT, "existing rows violate the new definition: %.300s", fault);
     sqlite3_free(fault);

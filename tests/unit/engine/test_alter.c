@@ -69,6 +69,7 @@ START_TEST(a_refused_change_has_no_effect)
         {"c TO c COLLATE x", "ERROR", "no such collation"},
         {"c TO c CHECK (x(c))", "ERROR", "no such function"},
         {"c TO c CHECK (sqlite_log(1, c))", "AUTH", "not supported"},
+        {"c TO c CHECK (json(printf('{', id)))", "ERROR", "cannot be evaluated"},
         {"c TO c DEFAULT (?)", "ERROR", "not constant"},
         {"id TO id integer", "ERROR", "PRIMARY KEY cannot"},
         {"id TO id int PRIMARY KEY", "ERROR", "PRIMARY KEY or"},
