@@ -38,6 +38,15 @@ int temp_charge(struct temp_space *space, uint64_t bytes)
     return 0;
 }
 
+bool temp_has_room(const struct temp_space *space, uint64_t bytes, uint64_t other_bytes)
+{
+    uint64_t available;
+
+    return space->fs == NULL ||
+           (space->used + bytes <= space->limit && space->fs->free_bytes(space->fs, space->dir, &available) == 0 &&
+            available >= RESERVE_BYTES + bytes + other_bytes);
+}
+
 int temp_create(struct temp_space *space, struct hf_file **out)
 {
     struct hf_file *file;

@@ -15,6 +15,8 @@ struct temp_space {
 
 /* Accounts for more bytes on the disk. Returns HF_E_LIMIT or HF_E_NOSPC if they are not available. */
 HF_MUST_CHECK int temp_charge(struct temp_space *space, uint64_t bytes);
+/* Reports whether `bytes` more could be charged, and `other_bytes` written too, without using the reserve. */
+bool temp_has_room(const struct temp_space *space, uint64_t bytes, uint64_t other_bytes);
 /* Creates a file whose bytes the caller charges. */
 HF_MUST_CHECK int temp_create(struct temp_space *space, struct hf_file **out);
 /* Closes such a file, which may be NULL, and returns its charge. */

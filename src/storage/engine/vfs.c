@@ -198,6 +198,17 @@ static int move_pages(struct vfs *v, struct relocation *r, size_t bytes_min)
     return relocate(r, bytes_min);
 }
 
+/* Moving needs space for temporary files, the log and the store. A transaction that lacks it, or that may be meant to
+ * release some, moves pages only if it exceeds the limit. */
+static bool can_afford_move(const struct vfs *v, const struct relocation *r, struct overlay_changes changes)
+{
+    uint64_t bytes = (changes.n_pages + changes.n_pages / 8) * HF_PAGE_SIZE; /* parents may move too */
+
+    return v->may_add_data && r->pages_max >= overlay_size(v->overlay) &&
+           (changes.bytes > v->caller->limits.transaction_bytes ||
+            temp_has_room(v->overlay->space, bytes + v->overlay->pages * HF_PAGE_SIZE, 2 * bytes));
+}
+
 /* This is the last moment at which a commit can fail: all its pages are written. */
 static int prepare_commit(struct vfs *v)
 {
@@ -215,9 +226,8 @@ static int prepare_commit(struct vfs *v)
         r.pages_max = 0;
     err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
     is_widespread = changes.n_pages * REWRITTEN_BYTES > goal;
-    /* Moving needs disk space, so a transaction that may be meant to release some does it only if it must. */
-    if (err == 0 && may_move && (changes.bytes > goal || is_widespread) && v->may_add_data &&
-        r.pages_max >= overlay_size(v->overlay) && (err = move_pages(v, &r, is_widespread ? 1 : REWRITTEN_BYTES)) == 0)
+    if (err == 0 && may_move && (changes.bytes > goal || is_widespread) && can_afford_move(v, &r, changes) &&
+        (err = move_pages(v, &r, is_widespread ? 1 : REWRITTEN_BYTES)) == 0)
         err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
     if (err == 0 && may_move && changes.bytes > limit && (err = move_pages(v, &r, 1)) == 0)
         err = overlay_measure(v->overlay, may_move, goal, limit, &changes);

@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "base/util.h"
+#include "sim/disk.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -102,6 +103,24 @@ START_TEST(small_changes_of_many_pages_are_moved_unless_they_only_delete)
     apply(1);
     EXPECT(query("SELECT sum(a) FROM u"), "600");
     sqlite3_close(open_export());
+}
+END_TEST
+
+START_TEST(a_change_within_the_limit_needs_no_space_for_moving)
+{
+    const struct hf_engine_change *change;
+
+    fx.caller.limits.transaction_bytes = 1u << 20;
+    EXPECT(commit("CREATE TABLE u AS " NUMBERS(8000) "SELECT 2 AS a, zeroblob(1500) FROM n"), "");
+    if (_i == 0)
+        fx.caller.limits.temporary_bytes = 32u << 20; /* the journal and the changed pages need 28 MiB */
+    else
+        hf_sim_disk_limit(fx.disk, hf_sim_disk_used(fx.disk) + (400u << 20));
+    EXPECT(run("UPDATE u SET a = 3"), "(8000)");
+    change = propose();
+    ck_assert_uint_eq(change->n_ahead + change->n_reused, 0);
+    apply(1);
+    EXPECT(query("SELECT sum(a) FROM u"), "24000");
 }
 END_TEST
 
@@ -239,6 +258,7 @@ void add_large_tests(Suite *suite)
     tcase_add_loop_test(c, an_abandoned_copy_changes_only_free_pages, 0, 2);
     tcase_add_test(c, changed_pages_need_room_for_a_copy);
     tcase_add_test(c, small_changes_of_many_pages_are_moved_unless_they_only_delete);
+    tcase_add_loop_test(c, a_change_within_the_limit_needs_no_space_for_moving, 0, 2);
     tcase_add_loop_test(c, large_writes_lost_changes_and_vacuum_keep_the_rows, 0, seeds);
     tcase_add_loop_test(c, a_malformed_tree_or_free_list_is_survived, 0, seeds);
     suite_add_tcase(suite, c);
