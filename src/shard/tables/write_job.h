@@ -87,7 +87,7 @@ struct hf_write_job {
     atomic_uint pulse;      /* advances while the thread makes progress */
     /* out */
     uint64_t overlay_bytes;
-    uint64_t kept_bytes; /* hf_engine_kept_bytes */
+    uint64_t kept_bytes; /* hf_engine_trim */
     /* private */
     struct hf_write_request *running;
 };

@@ -135,7 +135,7 @@ struct hf_sql_writer {
     struct hf_timer timer;
     uint64_t poll_ms; /* of the active timer */
 
-    uint64_t kept_bytes; /* the pages that its engine had in memory after the last job */
+    uint64_t kept_bytes; /* the memory that its engine kept after the last job */
 
     /* The database */
     struct hf_database_lookup lookup;

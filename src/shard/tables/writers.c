@@ -10,7 +10,7 @@
 
 #define TRANSACTIONS_MAX 1024u
 #define IDLE_WRITERS_MAX 256u
-/* While the writers keep more pages than this, only the latest idle one remains. */
+/* While the writers keep more memory than this, only the latest idle one remains. */
 #define IDLE_BYTES_MAX (UINT64_C(64) << 20)
 #define IDLE_WRITER_MS 60000u
 
@@ -93,7 +93,7 @@ bool hf_sql_writers_settle(struct hf_sql_writers *all)
 
 /* ---- memory ------------------------------------------------------------------------------------------- */
 
-/* Reports whether the pages that the other writers keep exceed this fraction of sql-total-memory. */
+/* Reports whether the memory that the other writers keep exceeds this fraction of sql-total-memory. */
 static bool do_others_keep(const struct hf_sql_writer *s, uint64_t divisor)
 {
     uint64_t total = s->all->limits->total_bytes;

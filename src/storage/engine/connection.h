@@ -35,6 +35,7 @@ struct hf_engine {
     struct statement_cache cache;
     bool has_schema;
     uint32_t schema_cookie;
+    int schema_bytes; /* 0: not measured since the schema was loaded or changed */
     bool has_foreign_keys;
     bool is_read_transaction; /* the open transaction began with BEGIN TRANSACTION READONLY */
     bool has_run_pragma;      /* whose effect the next stream must not inherit */

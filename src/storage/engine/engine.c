@@ -193,6 +193,7 @@ static int load_schema(struct hf_engine *e)
         rc = sqlite3_exec(e->db, e->config.is_writer ? WRITER_SETTINGS : READER_SETTINGS, NULL, NULL, NULL);
     e->has_schema = rc == SQLITE_OK;
     e->schema_cookie = cookie;
+    e->schema_bytes = 0;
     return rc;
 }
 
@@ -395,8 +396,10 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
     hf_summary_clear(&e->taken_summary);
     hf_summary_move(&e->taken_summary, &e->committed_summary);
     out->summary = hf_buf_slice(&e->taken_summary.bytes);
-    if (out->changes_schema)
+    if (out->changes_schema) {
         e->last_schema_change = out->number;
+        e->schema_bytes = 0;
+    }
     return 0;
 }
 
@@ -466,13 +469,20 @@ bool hf_engine_has_conflict(const struct hf_engine *e)
     return e->has_conflict;
 }
 
-uint64_t hf_engine_kept_bytes(const struct hf_engine *e)
+uint64_t hf_engine_trim(struct hf_engine *e)
 {
-    int bytes = 0, highest;
+    uint64_t bytes;
+    int page_bytes = 0, highest;
 
-    if (e->db != NULL)
-        (void)sqlite3_db_status(e->db, SQLITE_DBSTATUS_CACHE_USED, &bytes, &highest, 0);
-    return hf_engine_overlay_bytes(e) + (uint64_t)bytes;
+    empty(&e->diffs);
+    empty(&e->taken_commands);
+    bytes = hf_engine_overlay_bytes(e) + e->diffs.cap + e->taken_commands.cap;
+    if (e->db == NULL)
+        return bytes;
+    if (e->schema_bytes == 0) /* this visits the whole schema */
+        (void)sqlite3_db_status(e->db, SQLITE_DBSTATUS_SCHEMA_USED, &e->schema_bytes, &highest, 0);
+    (void)sqlite3_db_status(e->db, SQLITE_DBSTATUS_CACHE_USED, &page_bytes, &highest, 0);
+    return bytes + (uint64_t)page_bytes + e->cache.bytes + (uint64_t)e->schema_bytes;
 }
 
 bool hf_engine_wants_vacuum(const struct hf_engine *e)

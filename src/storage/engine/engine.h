@@ -186,8 +186,9 @@ bool hf_engine_is_unreadable(const struct hf_engine *e);
 const char *hf_engine_storage_error(const struct hf_engine *e, bool *lacks_space);
 /* The memory of the overlay. */
 uint64_t hf_engine_overlay_bytes(const struct hf_engine *e);
-/* The same, together with SQLite's cache of pages. */
-uint64_t hf_engine_kept_bytes(const struct hf_engine *e);
+/* Frees the large buffers of the last change. Returns the memory that the engine keeps for later requests: the overlay,
+ * the remaining buffers, the cached pages and statements, and the schema. */
+uint64_t hf_engine_trim(struct hf_engine *e);
 
 /* ---- VACUUM: only the writer ------------------------------------------------------------------------- */
 
