@@ -187,6 +187,12 @@ struct hf_slice hf_sql_planned_diffs(uint16_t op, struct hf_slice payload)
     return hf_slice(NULL, 0);
 }
 
+struct hf_sql_database hf_sql_planned_database(uint16_t op, struct hf_slice payload)
+{
+    (void)op, (void)payload;
+    return (struct hf_sql_database){0};
+}
+
 void hf_planned_keys(uint16_t op, struct hf_slice payload,
                      void (*cb)(void *data, unsigned database, struct hf_slice key), void *data)
 {
