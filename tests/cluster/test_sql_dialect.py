@@ -33,17 +33,17 @@ class Reference:
                            ctypes.c_void_p)
 
     def __init__(self, path=":memory:"):
-        self.library, self.db = ctypes.CDLL(newer_library()), ctypes.c_void_p()
-        assert self.library.sqlite3_open(path.encode(), ctypes.byref(self.db)) == 0
+        self.sqlite, self.db = ctypes.CDLL(newer_library()), ctypes.c_void_p()
+        assert self.sqlite.sqlite3_open(path.encode(), ctypes.byref(self.db)) == 0
 
     def run(self, sql):
         """Returns the first column of each row, or None after an error."""
         values = []
         on_row = self.ROW(lambda _data, _n, row, _names: values.append(row[0]) or 0)
-        return values if self.library.sqlite3_exec(self.db, sql.encode(), on_row, None, None) == 0 else None
+        return values if self.sqlite.sqlite3_exec(self.db, sql.encode(), on_row, None, None) == 0 else None
 
     def close(self):
-        self.library.sqlite3_close(self.db)
+        self.sqlite.sqlite3_close(self.db)
 
 
 def value(conn, expression, *args):
