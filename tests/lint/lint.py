@@ -282,7 +282,8 @@ def new_files(root, folders, suffixes):
     if root != TOP:  # a tree of the self-test
         return found
     added = set()
-    for command in (["diff", "-M", "--name-only", "--diff-filter=A", EXEMPT_COMMIT], ["ls-files", "--others", *found]):
+    diff = ["diff", "-M", "-l0", "--name-only", "--diff-filter=A", EXEMPT_COMMIT]  # -l0: any number of renames
+    for command in (diff, ["ls-files", "--others", *found]):
         run = shutil.which("git") and subprocess.run(["git", *command], cwd=root, capture_output=True, text=True)
         if not run or run.returncode:
             raise Skip(f"needs a clone that has the commit {EXEMPT_COMMIT}")
