@@ -8,7 +8,9 @@
 
 struct hf_pages_totals table_sizes_totals(const struct hf_quota *q)
 {
-    return q->is_stopped ? (struct hf_pages_totals){0} : hf_pages_totals(hf_state_pages(q->parts.state));
+    if (q->is_stopped)
+        return (struct hf_pages_totals){0};
+    return hf_pages_totals(hf_state_pages(q->parts.state));
 }
 
 static int read_page(void *data, uint32_t number, uint8_t *out)
