@@ -171,7 +171,7 @@ class Crowd:
 
 def test_all_protocols_through_renewals_a_kill_and_a_shutdown():
     for node, port in tls_ports.items():
-        node.extra += certificates.settings(port) + ["--sql-idle-timeout", "500"]
+        node.extra += certificates.settings(port) + ["--sql-idle-timeout", "500", "--sql-transaction-timeout", "30000"]
     all_tls.extra += ["--kafka-tls", "yes", "--sql-tls", "yes"]
     with cluster as c:
         c.leader().call("SQL.EXEC", "CREATE TABLE t(n INTEGER PRIMARY KEY, filler)")

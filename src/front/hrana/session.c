@@ -7,7 +7,8 @@
 
 #include <openssl/crypto.h>
 
-/* A parked session outlasts the longest pause by this time, so that a late request gets TRANSACTION_TIMEOUT. */
+/* A parked session outlasts sql-idle-timeout by at least this time, so that a late request gets TRANSACTION_TIMEOUT. A
+ * transaction that is deferred at that limit can last for a further sql-transaction-timeout. */
 #define PARKED_EXTRA_MS 30000u
 
 static void forget(struct hf_hrana_session *s)
@@ -162,14 +163,15 @@ void hf_hrana_session_open(struct hf_hrana_conn *c, bool is_browser)
 void hf_hrana_session_park(struct hf_hrana_session *s, uint64_t ticket[2])
 {
     const struct hf_hrana_config *config = &s->front->config;
+    uint64_t extra_ms =
+        config->limits->transaction_ms > PARKED_EXTRA_MS ? config->limits->transaction_ms : PARKED_EXTRA_MS;
 
     *(s->conn->own == s ? &s->conn->own : &s->conn->taken) = NULL;
     s->conn = NULL;
     for (unsigned i = 0; i < 2; i++)
         ticket[i] = s->ticket[i] = config->random();
     hf_table_add(&s->front->parked, &s->link, ticket[0]);
-    config->env->timer_start(config->env, &s->expiry,
-                             config->limits->idle_ms + config->limits->transaction_ms + PARKED_EXTRA_MS);
+    config->env->timer_start(config->env, &s->expiry, config->limits->idle_ms + extra_ms);
 }
 
 bool hf_hrana_session_has_identity(const struct hf_hrana_session *s, struct hf_slice identity)
