@@ -308,4 +308,6 @@ def test_dumps_compressed_files_and_added_tables():
 
 
 if __name__ == "__main__":
+    # A background job inherits an ignored SIGINT, and the shell would then ignore it too.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])
