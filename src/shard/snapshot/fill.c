@@ -112,6 +112,23 @@ static void want(struct hf_fill *f, const struct hf_block *b)
     f->list.blocks[f->n_wanted++] = *b;
 }
 
+/* If the sync of an earlier process has failed, Linux has marked the pages as clean although the disk lacks them. Only
+ * a new write makes the next sync store them. */
+static bool write_again(const struct hf_fill *f, const struct hf_block *b, const struct hf_buf *bytes)
+{
+    struct hf_fs *fs = f->s->env->fs;
+    char *path = hf_segment_path(dir_of(f), b->segment);
+    struct hf_file *file;
+    int err = fs->open(fs, path, HF_FS_WRITE, &file);
+
+    hf_free(path);
+    if (err != 0)
+        return false;
+    err = fs->write(fs, file, b->position, bytes->data, bytes->len);
+    fs->close(fs, file);
+    return err == 0;
+}
+
 /* An earlier process may have written these blocks without syncing them or the names that lead to them. */
 static bool make_durable(const struct hf_fill *f, uint64_t segment)
 {
@@ -146,7 +163,7 @@ static void check_run(struct hf_job *job)
             break;
         bytes.len = 0;
         read[n] = *b;
-        is_good[n] = hf_block_load(fs, dir_of(f), b, &bytes) == 0;
+        is_good[n] = hf_block_load(fs, dir_of(f), b, &bytes) == 0 && (!f->is_for_copy || write_again(f, b, &bytes));
         has_good |= is_good[n++];
         read_bytes += b->length;
     }
