@@ -265,6 +265,15 @@ static struct hf_model_command *find_unclaimed(struct sim *s, const struct reque
     return c;
 }
 
+/* Reports whether the command's entry has an equal command. */
+static bool has_twin(struct sim *s, const struct hf_model_command *c)
+{
+    for (const struct hf_model_command *other = hf_model_commands(s->model, c->sum); other; other = other->next)
+        if (other != c && other->index == c->index && memcmp(other->sum, c->sum, sizeof c->sum) == 0)
+            return true;
+    return false;
+}
+
 /* The answer belongs to a command of the log that answered so, and no other answer belongs to that one. Who was told no
  * index (by a node that knows of no level yet) has any one of them, until another client proves to have that one.
  * False: the answer is wrong and excused. */
@@ -286,6 +295,8 @@ static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
     } else if (c) {
         c->is_claimed = true;
         c->is_loose = r->req.index == 0;
+        if (hf_sim_is_by_suspect(s, r) && has_twin(s, c)) /* a wrong answer can equal the right one of its twin */
+            return false;
     } else if (hf_sim_excuse(s, r)) {
         return false;
     } else {
