@@ -242,15 +242,20 @@ static int redis_set_repl(lua_State *L)
     return 0;
 }
 
+static bool is_of_level_6(const struct hf_command *row)
+{
+    return row && row->doc.since && strcmp(row->doc.since, "0.4.0") == 0;
+}
+
 /* Reports whether the nodes of level 5 do not know this command. */
 static bool is_after_level_5(const struct hf_args *words)
 {
     const struct hf_command *row = hf_command_find(words->at[0]);
 
     for (const struct hf_command *sub = row && words->n > 1 ? row->subcommands : NULL; sub && sub->name; sub++)
-        if (hf_slice_is(words->at[1], strchr(sub->name, '|') + 1))
-            row = sub;
-    return row && row->doc.since && strcmp(row->doc.since, "0.4.0") == 0;
+        if (is_of_level_6(sub) && hf_slice_is(words->at[1], strchr(sub->name, '|') + 1))
+            return true;
+    return is_of_level_6(row);
 }
 
 const struct hf_command *script_resolve(const struct hf_args *words, uint32_t level, struct hf_reply *problem)
