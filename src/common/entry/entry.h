@@ -106,6 +106,9 @@ enum hf_level {
     HF_LEVEL_DATABASES = 6,    /* named SQL databases */
     HF_LEVEL_DEFERRED = 6,     /* SQL transactions that take the writer at their first write */
     HF_LEVEL_DIALECT = 6,      /* every member supplies the SQL functions that its SQLite lacks */
+    HF_LEVEL_DEFAULTS = 6,     /* all of Kafka's topic settings; cluster settings for new topics and transactions */
+    HF_LEVEL_KAFKA_ADMIN = 6,  /* Kafka's calls that change offsets, credentials, permissions and quotas */
+    HF_LEVEL_ASSIGNORS = 6,    /* groups of the consumer protocol, whose partitions the cluster assigns */
     HF_LEVEL_MAX = 6           /* what this release supports */
 };
 

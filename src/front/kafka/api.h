@@ -79,7 +79,7 @@ struct hf_kafka_api {
 
 /* Returns NULL for an unknown key. */
 const struct hf_kafka_api *hf_kafka_api_find(int16_t key);
-#define HF_KAFKA_KEY_MAX 60
+#define HF_KAFKA_KEY_MAX 75
 
 /* ---- connections and calls ------------------------------------------------------------------------ */
 
