@@ -135,6 +135,20 @@ def test_repetitions_do_not_multiply_a_response():
         assert {error for _, error, _, _ in results} == {INVALID}
 
 
+def test_the_versions_of_older_sarama():
+    with Cluster(1).with_kafka() as c:
+        kafka = Kafka(c.node(1).kafka_port)
+        kafka.metadata("t", create=True)
+        for timestamp in 10, 20, 30:
+            kafka.produce("t", 0, batch([b"v"], timestamp=timestamp))
+        assert kafka.ask(OFFSET_COMMIT, 1, "g", -1, "", [("t", [(0, 2, 1234, "text")])]) == ([("t", [(0, 0)])],)
+        assert kafka.ask(OFFSET_FETCH, 1, "g", [("t", [0])]) == ([("t", [(0, 2, "text", 0)])],)
+        for time, most, error, offsets in ((-2, 1, 0, [0]), (-1, 5, 0, [3]), (15, 1, 0, [1]), (31, 1, 0, [3]),
+                                           (-1, 0, 0, []), (-3, 1, BAD_VERSION, [])):
+            assert kafka.ask(LIST_OFFSETS, 0, -1, [("t", [(0, time, most), (1, 15, 1)])]) == (
+                [("t", [(0, error, offsets), (1, NO_TOPIC, [])])],)
+
+
 def random_value(field, rng):
     if field[0] in "[{":
         element = random_values if field[0] == "[" else random_value

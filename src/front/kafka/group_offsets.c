@@ -9,6 +9,7 @@
 struct partition {
     int32_t index, leader_epoch;
     int64_t offset;
+    int64_t commit_time; /* ignored: offsets expire by log time */
     struct hf_slice metadata;
     int16_t error;
 };
@@ -63,6 +64,7 @@ static void set_results(struct hf_kafka_call *call, int16_t error,
 HF_KAFKA_SCHEMA(commit_partition_schema, struct partition, HF_KAFKA_FIELD(struct partition, index, HF_V_ALL),
                 HF_KAFKA_FIELD(struct partition, offset, HF_V_ALL),
                 HF_KAFKA_FIELD(struct partition, leader_epoch, HF_V_FROM(6), .preset = -1),
+                HF_KAFKA_FIELD(struct partition, commit_time, HF_V(1, 1)),
                 HF_KAFKA_FIELD(struct partition, metadata, HF_V_ALL, .nullable = HF_V_ALL));
 TOPIC_SCHEMA(commit_topic_schema, commit_partition_schema);
 
@@ -283,7 +285,7 @@ static void start_fetch(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_group_offset_apis[] = {
-    {"OffsetCommit", 8, 2, 8, 8, &commit_request_schema, &commit_response_schema, HF_KAFKA_REPEATABLE,
+    {"OffsetCommit", 8, 1, 8, 8, &commit_request_schema, &commit_response_schema, HF_KAFKA_REPEATABLE,
      HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_commit, fail_commit},
     {"OffsetFetch", 9, 1, 7, 6, &fetch_request_schema, &fetch_response_schema, 0, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP),
      start_fetch, fail_fetch},

@@ -1,15 +1,17 @@
 /* offsets.c: ListOffsets. */
 #include "kafka/results.h"
 #include "kafka/rights.h"
+#include "topic/topic.h"
 
 struct question {
-    int32_t partition, leader_epoch;
+    int32_t partition, leader_epoch, offsets_max;
     int64_t time;
 };
 HF_KAFKA_SCHEMA(question_schema, struct question,
                 HF_KAFKA_FIELD(struct question, partition, HF_V_ALL),
                 HF_KAFKA_FIELD(struct question, leader_epoch, HF_V_FROM(4)),
-                HF_KAFKA_FIELD(struct question, time, HF_V_ALL));
+                HF_KAFKA_FIELD(struct question, time, HF_V_ALL),
+                HF_KAFKA_FIELD(struct question, offsets_max, HF_V(0, 0)));
 
 struct topic {
     struct hf_slice name;
@@ -34,13 +36,16 @@ struct result {
     int16_t error;
     int64_t timestamp, offset;
     int32_t leader_epoch;
+    HF_KAFKA_ARRAY_OF(int64_t) offsets; /* Kafka lists the starts of segments here; we return at most `offset` */
     int64_t time;
+    int32_t offsets_max;
 };
 HF_KAFKA_SCHEMA(result_schema, struct result,
                 HF_KAFKA_FIELD(struct result, partition, HF_V_ALL),
                 HF_KAFKA_FIELD(struct result, error, HF_V_ALL),
-                HF_KAFKA_FIELD(struct result, timestamp, HF_V_ALL, .preset = -1),
-                HF_KAFKA_FIELD(struct result, offset, HF_V_ALL, .preset = -1),
+                HF_KAFKA_LIST(struct result, offsets, HF_V(0, 0)),
+                HF_KAFKA_FIELD(struct result, timestamp, HF_V_FROM(1), .preset = -1),
+                HF_KAFKA_FIELD(struct result, offset, HF_V_FROM(1), .preset = -1),
                 HF_KAFKA_FIELD(struct result, leader_epoch, HF_V_FROM(4), .preset = -1));
 
 struct topic_result {
@@ -76,7 +81,10 @@ static struct response *begin_response(struct hf_kafka_call *call)
         for (uint32_t k = 0; k < topic->questions.n; k++) {
             t->results.at[k].partition = topic->questions.at[k].partition;
             t->results.at[k].time = topic->questions.at[k].time;
-            if (hf_kafka_is_repeated(call, t->name, t->results.at[k].partition))
+            t->results.at[k].offsets_max = topic->questions.at[k].offsets_max;
+            if (call->version == 0 && t->results.at[k].time < HF_TIME_FIRST)
+                t->results.at[k].error = HF_KAFKA_UNSUPPORTED_VERSION;
+            else if (hf_kafka_is_repeated(call, t->name, t->results.at[k].partition))
                 t->results.at[k].error = HF_KAFKA_INVALID_REQUEST;
         }
     }
@@ -93,18 +101,44 @@ static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice mess
     }
 }
 
+/* Version 0 cannot report that no record is as late as the time, so it returns the end instead. */
+static bool needs_end(const struct hf_kafka_call *call, const struct result *r)
+{
+    return call->version == 0 && r->time >= 0;
+}
+
+static void read_result(struct hf_kafka_call *call, struct result *r)
+{
+    (void)hf_kafka_read_array(call);
+    r->error = (int16_t)hf_kafka_read_int(call);
+    r->offset = hf_kafka_read_int(call);
+    r->timestamp = hf_kafka_read_int(call);
+}
+
 static void finish(struct hf_kafka_call *call)
 {
     struct response *response = call->response;
 
     (void)hf_kafka_read_array(call);
     EACH_OPEN (response, t, r) {
-        (void)hf_kafka_read_array(call);
-        r->error = (int16_t)hf_kafka_read_int(call);
-        r->offset = hf_kafka_read_int(call);
-        r->timestamp = hf_kafka_read_int(call);
+        read_result(call, r);
+        if (needs_end(call, r)) {
+            struct result end;
+
+            read_result(call, &end);
+            r->offset = r->offset < 0 ? end.offset : r->offset;
+        }
+        r->offsets.at = &r->offset;
+        r->offsets.n = r->error == HF_KAFKA_NONE && r->offsets_max > 0;
     }
     hf_kafka_respond(call);
+}
+
+static void ask(struct hf_kafka_call *call, struct hf_slice topic, int32_t partition, int64_t time)
+{
+    hf_kafka_word(call, topic);
+    hf_kafka_word_int(call, partition);
+    hf_kafka_word_int(call, time);
 }
 
 static void submit(struct hf_kafka_call *call)
@@ -119,9 +153,9 @@ static void submit(struct hf_kafka_call *call)
     hf_kafka_word_str(call, "_offsets");
     hf_kafka_word_int(call, request->isolation != 0);
     EACH_OPEN (response, t, r) {
-        hf_kafka_word(call, t->name);
-        hf_kafka_word_int(call, r->partition);
-        hf_kafka_word_int(call, r->time);
+        ask(call, t->name, r->partition, r->time);
+        if (needs_end(call, r))
+            ask(call, t->name, r->partition, HF_TIME_END);
     }
     hf_kafka_submit_unchecked(call, finish);
 }
@@ -132,7 +166,7 @@ static void start(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_offsets_apis[] = {
-    {"ListOffsets", 2, 1, 7, 6, &request_schema, &response_schema, 0,
+    {"ListOffsets", 2, 0, 7, 6, &request_schema, &response_schema, 0,
      HF_KAFKA_ERRORS(NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, TOPIC), start, fail},
     {0},
 };
