@@ -1,4 +1,5 @@
 /* fetch.c: Fetch, without fetch sessions: every response has session id 0, so clients keep sending full requests. */
+#include "kafka/followers.h"
 #include "kafka/results.h"
 #include "kafka/rights.h"
 
@@ -215,16 +216,44 @@ static void submit(struct hf_kafka_call *call)
         hf_kafka_submit(call, finish);
 }
 
+/* Answers a full request without records and without a session. Returns false if it is to be served here after all. */
+static bool redirect(struct hf_kafka_call *call, int32_t route)
+{
+    const struct request *request = call->request;
+    struct response *response;
+    uint64_t positions = 0;
+
+    for (const struct topic *t = request->topics.at; t < request->topics.at + request->topics.n; t++)
+        for (const struct position *p = t->positions.at; p < t->positions.at + t->positions.n; p++)
+            positions += hf_kafka_position_hash(t->name, p->partition, p->offset);
+    if (positions == 0 || hf_kafka_take_route(call, route, positions) == HF_KAFKA_ROUTE_HERE)
+        return false;
+    response = begin_response(call);
+    EACH_OPEN (response, t, r) {
+        if (route == HF_KAFKA_ROUTE_LEADER)
+            r->error = HF_KAFKA_NOT_LEADER_OR_FOLLOWER;
+        else
+            r->preferred_replica = route;
+    }
+    hf_kafka_respond(call);
+    return true;
+}
+
 static void start(struct hf_kafka_call *call)
 {
     const struct request *request = call->request;
     struct response *response = call->response;
+    int32_t route = HF_KAFKA_ROUTE_HERE;
 
-    if (request->session_epoch > 0) { /* an incremental request */
+    if (call->version >= 11 && request->replica < 0)
+        route = hf_kafka_route(call, request->rack);
+    if (request->session_epoch > 0) { /* an incremental request; the client then sends a full one */
         response->error = HF_KAFKA_FETCH_SESSION_ID_NOT_FOUND;
         hf_kafka_respond(call);
         return;
     }
+    if (route != HF_KAFKA_ROUTE_HERE && redirect(call, route))
+        return;
     for (uint32_t i = 0; i < request->topics.n; i++) {
         if (!hf_kafka_seems_allowed(call, "_fetch", "topic:", request->topics.at[i].name, HF_ACCESS_READ)) {
             hf_kafka_refresh_rights(call, submit);

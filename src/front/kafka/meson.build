@@ -10,6 +10,7 @@ kafka_files = files(
   'decode.c',
   'encode.c',
   'fetch.c',
+  'followers.c',
   'front.c',
   'group_admin.c',
   'group_members.c',
