@@ -146,21 +146,26 @@ void hj_node_wrong_text(const struct hj_node *node, char *text, size_t size)
     snprintf(text, size, "wrong-on-%u-%u.", node->number, node->starts);
 }
 
-/* The shims lie below the sanitizers' own calls, which is what these would warn of. */
-static void set_environment(const struct hj_cluster *c, const struct hj_node *node)
+#define VARIABLES_MAX 12u /* that the harness sets for a node */
+
+/* Puts NAME=VALUE, which it takes over, in the place of an inherited variable or at the end. */
+static void set_variable(char **env, char *variable)
+{
+    size_t name_len = strcspn(variable, "=") + 1;
+
+    while (*env && strncmp(*env, variable, name_len) != 0)
+        env++;
+    hf_free(*env);
+    *env = variable;
+}
+
+/* The shims are loaded before the sanitizers' runtime, which would refuse that order. */
+static void add_shims(char **env, const struct hj_cluster *c, const struct hj_node *node)
 {
     const char *asan = getenv("ASAN_OPTIONS");
     bool has_clock = c->o->faults >> HJ_F_CLOCK & 1, has_disk = c->o->faults >> HJ_F_DISK & 1;
     char text[3 * PATH_MAX];
 
-    if (node->crash_at)
-        setenv("HOLDFAST_CRASH_AT", node->crash_at, 1);
-    else
-        unsetenv("HOLDFAST_CRASH_AT");
-    hj_node_wrong_text(node, text, sizeof text);
-    if (c->o->faults >> HJ_F_DAMAGE & 1)
-        setenv("HOLDFAST_WRONG_APPLY", text, 1);
-    setenv("HOLDFAST_PEER_SECRET", "known to the nodes of this run", 0); /* they are not on loopback alone */
     if (!has_clock && !has_disk)
         return;
     snprintf(text, sizeof text, "%s%s%s", has_clock ? c->o->shims : "", has_clock ? "/libholdfast_clock.so" : "",
@@ -168,15 +173,65 @@ static void set_environment(const struct hj_cluster *c, const struct hj_node *no
     if (has_disk)
         snprintf(text + strlen(text), sizeof text - strlen(text), "%s/libholdfast_disk.so:%s/libholdfast_undo.so",
                  c->o->shims, c->o->shims);
-    setenv("LD_PRELOAD", text, 1);
-    setenv("HOLDFAST_CLOCK_FILE", node->clock_file, 1);
-    setenv("HOLDFAST_UNDO_DIR", node->dir, 1);
-    snprintf(text, sizeof text, "%s.undo", node->dir);
-    setenv("HOLDFAST_UNDO_LOG", text, 1);
-    snprintf(text, sizeof text, "%s.rules", node->dir);
-    setenv("HF_SHIM_CONTROL", text, 1);
-    snprintf(text, sizeof text, "%s:verify_asan_link_order=0", asan ? asan : "");
-    setenv("ASAN_OPTIONS", text, 1);
+    set_variable(env, hf_asprintf("LD_PRELOAD=%s", text));
+    set_variable(env, hf_asprintf("HOLDFAST_CLOCK_FILE=%s", node->clock_file));
+    set_variable(env, hf_asprintf("HOLDFAST_UNDO_DIR=%s", node->dir));
+    set_variable(env, hf_asprintf("HOLDFAST_UNDO_LOG=%s.undo", node->dir));
+    set_variable(env, hf_asprintf("HF_SHIM_CONTROL=%s.rules", node->dir));
+    set_variable(env, hf_asprintf("ASAN_OPTIONS=%s:verify_asan_link_order=0", asan ? asan : ""));
+}
+
+/* The environment is complete before the fork. The child must not allocate: ASan does not release the locks of its
+ * allocator that the threads of the clients held at that moment, and the child would wait forever. */
+static char **make_environment(const struct hj_cluster *c, const struct hj_node *node)
+{
+    const char *io_threads = getenv("HF_TEST_IO_THREADS");
+    char text[64], **env;
+    size_t inherited = 0, n = 0;
+
+    while (environ[inherited])
+        inherited++;
+    env = hf_calloc(inherited + VARIABLES_MAX + 1, sizeof *env);
+    for (size_t i = 0; i < inherited; i++)
+        if (strncmp(environ[i], "HOLDFAST_CRASH_AT=", strlen("HOLDFAST_CRASH_AT=")) != 0)
+            env[n++] = hf_strdup(environ[i]);
+    if (node->crash_at)
+        set_variable(env, hf_asprintf("HOLDFAST_CRASH_AT=%s", node->crash_at));
+    hj_node_wrong_text(node, text, sizeof text);
+    if (c->o->faults >> HJ_F_DAMAGE & 1)
+        set_variable(env, hf_asprintf("HOLDFAST_WRONG_APPLY=%s", text));
+    if (!getenv("HOLDFAST_PEER_SECRET")) /* the nodes listen on more than loopback */
+        set_variable(env, hf_strdup("HOLDFAST_PEER_SECRET=known to the nodes of this run"));
+    if (io_threads && *io_threads)
+        set_variable(env, hf_asprintf("HOLDFAST_IO_THREADS=%s", io_threads));
+    add_shims(env, c, node);
+    return env;
+}
+
+/* Returns the id of the process, or 0. */
+static pid_t spawn_node(const struct hj_cluster *c, const struct hj_node *node, char *const *argv)
+{
+    char **env = make_environment(c, node), *failure = hf_asprintf("cannot run %s\n", argv[0]);
+    int log = open(node->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    pid_t pid = fork();
+
+    if (pid == 0) {
+        no_signals();
+        signal(SIGINT, SIG_IGN); /* from the terminal it is for the harness */
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        if (node->netns >= 0 && setns(node->netns, CLONE_NEWNET) != 0)
+            _exit(126);
+        dup2(log, 1);
+        dup2(log, 2);
+        execvpe(argv[0], argv, env);
+        _exit(write(2, failure, strlen(failure)) < 0 ? 126 : 127);
+    }
+    close(log);
+    for (size_t i = 0; env[i]; i++)
+        hf_free(env[i]);
+    hf_free(env);
+    hf_free(failure);
+    return pid > 0 ? pid : 0;
 }
 
 bool hj_has_short_journals(const struct hj_options *o)
@@ -188,12 +243,9 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
 {
     char listen[96], peer_listen[96], kafka_listen[96], id[16], *extra = NULL, *argv[64], join[512] = "";
     unsigned n = 0;
-    int log;
 
     if (c->mode == HJ_MODE_FOREIGN)
         return hook(c, "start", node->number, 0, false);
-    const char *io_threads = getenv("HF_TEST_IO_THREADS");
-
     if (node->pid)
         return true;
     snprintf(id, sizeof id, "%u", node->number);
@@ -245,31 +297,12 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
         add_words(argv, &n, 60, extra);
     }
     argv[n] = NULL;
-    log = open(node->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     node->starts++;
-    node->pid = fork();
-    if (node->pid == 0) {
-        no_signals();
-        signal(SIGINT, SIG_IGN); /* from the terminal it is for the harness */
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (node->netns >= 0 && setns(node->netns, CLONE_NEWNET) != 0)
-            _exit(126);
-        dup2(log, 1);
-        dup2(log, 2);
-        set_environment(c, node);
-        if (io_threads != NULL && *io_threads)
-            setenv("HOLDFAST_IO_THREADS", io_threads, 1);
-        execvp(argv[0], argv);
-        dprintf(2, "cannot run %s: %m\n", argv[0]);
-        _exit(127);
-    }
-    close(log);
+    node->pid = spawn_node(c, node, argv);
     node->is_hurt = false;
     node->is_armed = node->crash_at != NULL;
     node->crash_at = NULL;
     hf_free(extra);
-    if (node->pid < 0)
-        node->pid = 0;
     return node->pid != 0;
 }
 
@@ -362,21 +395,26 @@ void hj_cluster_links(struct hj_cluster *c)
 
 /* ---- watching ---- */
 
-/* Whether that is what it said before it ended. */
+static void read_end_of_log(const struct hj_node *node, char *end, size_t size)
+{
+    int fd = open(node->log, O_RDONLY | O_CLOEXEC);
+    ssize_t n = -1;
+
+    if (fd >= 0) {
+        if (lseek(fd, -(off_t)size + 1, SEEK_END) < 0)
+            lseek(fd, 0, SEEK_SET);
+        n = read(fd, end, size - 1);
+        close(fd);
+    }
+    end[n > 0 ? n : 0] = 0;
+}
+
 static bool was_removed(const struct hj_node *node)
 {
     char end[4096];
-    int fd = node->is_leaving ? open(node->log, O_RDONLY | O_CLOEXEC) : -1;
-    ssize_t n = -1;
 
-    if (fd < 0)
-        return false;
-    if (lseek(fd, -(off_t)sizeof end + 1, SEEK_END) < 0)
-        lseek(fd, 0, SEEK_SET);
-    n = read(fd, end, sizeof end - 1);
-    close(fd);
-    end[n > 0 ? n : 0] = 0;
-    return strstr(end, "removed from") != NULL;
+    read_end_of_log(node, end, sizeof end);
+    return node->is_leaving && strstr(end, "removed from") != NULL;
 }
 
 static void judge_end(struct hj_cluster *c, struct hj_node *node, int status)
@@ -509,6 +547,7 @@ void hj_cluster_judge(struct hj_cluster *c, double seconds)
 {
     char index[HJ_NODES_MAX][32], digest[HJ_NODES_MAX][80], why[256] = "";
     int64_t end = hj_now() + (int64_t)(seconds * 1e9);
+    const struct hj_node *silent = NULL;
     bool is_same = false;
 
     while (!is_same && hj_now() < end && !hj_interrupted) {
@@ -521,6 +560,7 @@ void hj_cluster_judge(struct hj_cluster *c, double seconds)
 
             is_complete = text && field(text, "raft_applied_index:", index[i], sizeof index[i]) &&
                           field(text, "raft_digest:", digest[i], sizeof digest[i]);
+            silent = is_complete ? NULL : &c->nodes[i];
             if (!is_complete)
                 snprintf(why, sizeof why, "node %u does not answer", c->nodes[i].number);
             hf_free(text);
@@ -542,6 +582,12 @@ void hj_cluster_judge(struct hj_cluster *c, double seconds)
     }
     if (!is_same && !hj_interrupted)
         hf_buf_printf(&c->troubles, "the nodes did not reach the same index: %s\n", why);
+    if (silent && !hj_interrupted && c->mode != HJ_MODE_FOREIGN) {
+        char last[1024];
+
+        read_end_of_log(silent, last, sizeof last);
+        hf_buf_printf(&c->troubles, "it was started %u times, and its log ends with:\n%s", silent->starts, last);
+    }
     for (unsigned i = 0; i < c->n && c->mode != HJ_MODE_FOREIGN; i++)
         read_log(c, &c->nodes[i]);
 }
