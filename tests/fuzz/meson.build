@@ -39,6 +39,7 @@ fuzz_targets = {
   'kafka': {'deps': [kafka_dep]},
   'peer': {'deps': [peer_dep, sim_world_dep]},
   'listing': {'deps': [object_dep]},
+  'pattern': {'deps': [group_dep]},
   'pipeline': {'deps': [pipeline_dep]},
   'proxy': {'deps': [proxy_dep, resp_dep, apply_dep, consensus_dep], 'inc': [propose_doubles_inc],
     'sources': propose_doubles},

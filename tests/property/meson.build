@@ -8,3 +8,5 @@ property_consensus = executable('property_consensus', files('consensus.c'), cons
   link_args: ['-Wl,--wrap=hf_link_send', '-Wl,--wrap=hf_link_free', '-Wl,--wrap=hf_log_write'],
   dependencies: [members_dep, raft_dep, base_dep, entry_dep, journal_dep, peer_dep, sim_world_dep])
 test('property_consensus', property_consensus, args: ['1', '200'], suite: 'property', timeout: 300)
+property_assignor = executable('property_assignor', files('assignor.c'), dependencies: [base_dep, group_dep])
+test('property_assignor', property_assignor, args: ['1', '1000'], suite: 'property', timeout: 300)

@@ -1,8 +1,11 @@
 group_files = files(
   'admin.c',
+  'assignor.c',
   'client.c',
   'membership.c',
   'offsets.c',
+  'pattern.c',
+  'pattern_parse.c',
   'rebalance.c',
   'rows.c',
   'state.c',

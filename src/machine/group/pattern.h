@@ -1,8 +1,8 @@
 /* pattern.h: subscriptions by pattern: regular expressions in RE2's syntax that must match a topic's whole name.
  *
- * The results are replicated, including which patterns are refused, so they must not change within a feature level. A
- * pattern is compiled into a deterministic automaton with a bounded amount of work, usually in microseconds. Matching
- * then takes one step for each character. */
+ * A pattern is compiled into a deterministic automaton with a bounded amount of work, usually in microseconds. Matching
+ * then takes one step for each character. Groups store their patterns, so a later release must accept all that this
+ * one does. */
 #ifndef HF_GROUP_PATTERN_H
 #define HF_GROUP_PATTERN_H
 
