@@ -92,7 +92,7 @@ LAYERS = {
         "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch notify pipeline sql tls",
-        "kafka": "acl audit batch broker client command coord dispatch group local topic transaction",
+        "kafka": "acl audit batch broker client command consensus coord dispatch group local topic transaction",
         "http": "audit command local tls uv",
         "ui": "client command http redis uv",
         "hrana": "acl client command http pipeline redis tls",

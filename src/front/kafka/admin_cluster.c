@@ -44,7 +44,7 @@ static void respond(struct hf_kafka_call *call)
     for (uint32_t i = 0; i < cluster->brokers.n; i++) {
         const struct hf_kafka_broker *b = &cluster->brokers.at[i];
 
-        response->brokers.at[i] = (struct broker){.id = b->id, .host = b->host, .port = b->port};
+        response->brokers.at[i] = (struct broker){.id = b->id, .host = b->host, .port = b->port, .rack = b->rack};
     }
     hf_kafka_respond(call);
 }

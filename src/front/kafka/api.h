@@ -188,6 +188,7 @@ struct hf_kafka_broker {
     int32_t id;
     struct hf_slice host;
     int32_t port;
+    struct hf_slice rack; /* its zone; a NULL pointer if it has none */
 };
 
 /* The members as the client of a call can reach them. */

@@ -460,6 +460,8 @@ static void count(struct hf_kafka_flight *f)
         stats->duration_us = hf_stats_histogram(session->stats, "kafka_request_duration_seconds", labels,
                                                 "Time from the start of a Kafka request to its response");
     }
+    if (f->call.api->key == HF_KAFKA_KEY_FETCH)
+        hf_kafka_followers_conclude(f);
     hf_counter_add(stats->failed, f->has_failed);
     hf_histogram_record(stats->duration_us, (session->env->boot_ns(session->env) - f->started_ns) / 1000);
 }

@@ -11,10 +11,13 @@
  * disappears from the list first, librdkafka waits for ever to send a transaction's offsets (librdkafka#5511). */
 #define LINGER_MS 10000u
 
-static void add_broker(struct hf_kafka_call *call, struct hf_kafka_cluster *cluster, uint64_t id, const char *address)
+static void add_broker(struct hf_kafka_call *call, struct hf_kafka_cluster *cluster, const struct hf_kafka_member *m,
+                       const char *address)
 {
-    cluster->brokers.at[cluster->brokers.n++] =
-        (struct hf_kafka_broker){(int32_t)id, hf_kafka_copy(call, hf_address_host(address)), hf_address_port(address)};
+    struct hf_slice rack = *m->zone ? hf_kafka_copy(call, hf_slice_str(m->zone)) : hf_slice(NULL, 0);
+
+    cluster->brokers.at[cluster->brokers.n++] = (struct hf_kafka_broker){
+        (int32_t)m->id, hf_kafka_copy(call, hf_address_host(address)), hf_address_port(address), rack};
 }
 
 static void find_brokers(struct hf_kafka_call *call, const struct hf_kafka_members *members,
@@ -22,9 +25,9 @@ static void find_brokers(struct hf_kafka_call *call, const struct hf_kafka_membe
 {
     for (const struct hf_kafka_member *m = members->at; m < members->at + members->n; m++) {
         if (*m->address && m->is_connected)
-            add_broker(call, cluster, m->id, m->address);
+            add_broker(call, cluster, m, m->address);
         else if (m->id == members->self) /* its only addresses are wildcards */
-            add_broker(call, cluster, m->id, call->session->client.laddr);
+            add_broker(call, cluster, m, call->session->client.laddr);
     }
 }
 
@@ -69,7 +72,7 @@ struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call)
     cluster->is_leading = cluster->leader == cluster->self;
     for (const struct hf_kafka_member *m = members.at; m < members.at + members.n; m++)
         if (*m->address && !m->is_connected && m->silence_ms < LINGER_MS)
-            add_broker(call, cluster, m->id, m->address);
+            add_broker(call, cluster, m, m->address);
     if (cluster->leader >= 0)
         add_replica(cluster, cluster->leader, true);
     for (const struct hf_kafka_member *m = members.at; m < members.at + members.n; m++)

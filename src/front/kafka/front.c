@@ -157,6 +157,7 @@ struct hf_kafka *hf_kafka_open(const struct hf_kafka_config *config, struct hf_c
     kafka->stale_requests = hf_stats_counter(st, "kafka_stale_requests_total", NULL,
                                              "Kafka requests refused because their client may have repeated them");
     kafka->connected = hf_stats_gauge(st, "kafka_connected_clients", NULL, "Open Kafka connections");
+    hf_kafka_followers_start(kafka);
     return kafka;
 }
 
@@ -184,6 +185,7 @@ static void on_stop_tick(struct hf_timer *timer)
 void hf_kafka_close(struct hf_kafka *kafka, void (*done)(void *data), void *data)
 {
     hf_clients_stop_accepting(kafka->common.clients);
+    hf_kafka_followers_stop(kafka);
     hf_scram_maker_close(kafka->scram_maker);
     kafka->done = done;
     kafka->done_data = data;

@@ -18,9 +18,32 @@
 #include "kafka/codec.h"
 #include "kafka/kafka.h"
 
+#define HF_KAFKA_KEY_FETCH        1
 #define HF_KAFKA_KEY_API_VERSIONS 18
 /* The requests of a connection that are decoded and not yet answered. */
 #define HF_KAFKA_FLIGHTS_MAX 256u
+
+#define HF_KAFKA_REDIRECTIONS_MAX 16u
+
+/* See followers.c. */
+struct hf_kafka_followers {
+    struct hf_timer check;
+    bool is_healthy;                       /* at the last check */
+    uint32_t n_failed_checks, n_forwarded; /* in a row */
+    uint64_t committed[2];                 /* the commit index at the last two checks, the older one first */
+    uint64_t first_forwarded_ms, behind_until_ms;
+    struct hf_counter *served, *forwarded, *redirected, *returned;
+};
+
+/* What followers.c knows of a connection. */
+struct hf_kafka_consumer {
+    uint64_t last_call; /* the number of the last fetch that could be served by another node */
+    uint64_t redirections[HF_KAFKA_REDIRECTIONS_MAX]; /* the positions of the fetches that were redirected */
+    uint32_t n_redirections, n_holds;
+    uint64_t held_until_ms, forget_at_ms;
+    bool is_for_learner; /* the last route */
+    bool avoids_learners;
+};
 
 struct hf_kafka {
     struct hf_kafka_config config;
@@ -33,6 +56,7 @@ struct hf_kafka {
     struct hf_list conns; /* newest first */
     uint32_t n_streams;   /* includes connections that are being closed */
     struct hf_timer tick;
+    struct hf_kafka_followers followers;
     uint64_t leaderless_since_ms; /* 0 = there was a leader at the last tick */
     uint64_t next_warning_ms;
     uint64_t noted_revision; /* the greatest of hf_kafka_note_revision */
@@ -58,6 +82,7 @@ struct hf_kafka_conn {
     struct hf_task task;
     enum hf_kafka_listener listener;
     struct hf_stale_client stale;
+    struct hf_kafka_consumer consumer;
     uint64_t seen_revision;
     struct hf_kafka_flight *first_waiting, *last_waiting, *first_call, *last_call;
     size_t waiting_bytes, call_bytes; /* of the requests that wait, and of those that have started */
@@ -161,6 +186,12 @@ void hf_kafka_call_release(struct hf_dispatch_req *req);
 bool hf_kafka_rates_admit(struct hf_kafka_conn *c);
 /* Counts the replies of an answered call, and sets the throttle time in its response. */
 void hf_kafka_rates_conclude(struct hf_kafka_flight *f, size_t reply_bytes);
+
+/* followers.c */
+void hf_kafka_followers_start(struct hf_kafka *kafka);
+void hf_kafka_followers_stop(struct hf_kafka *kafka);
+/* Counts an answered Fetch. */
+void hf_kafka_followers_conclude(struct hf_kafka_flight *flight);
 
 /* words.c */
 /* Sets a name that CLIENT LIST shows. Spaces and unprintable bytes are replaced. */

@@ -23,6 +23,7 @@ struct hf_kafka_members {
     struct hf_kafka_member {
         uint64_t id;
         char address[256]; /* host:port; "" = it has no such listener, or has not reported it yet */
+        char zone[HF_ZONE_BYTES];
         uint64_t silence_ms;
         bool is_voter, is_connected;
     } at[HF_KAFKA_MEMBERS_MAX];
@@ -32,6 +33,7 @@ struct hf_kafka_members {
 struct hf_kafka_config {
     uint64_t idle_timeout_ms;
     uint64_t no_leader_disconnect_ms; /* time without a leader until all connections are closed */
+    bool spreads_consumers;           /* consumers without a rack are directed to followers too */
     uint64_t seed;                    /* random, for hash tables */
     void (*members)(void *data, enum hf_kafka_listener listener, struct hf_kafka_members *out);
     void *data;

@@ -193,7 +193,7 @@ static void describe_cluster(struct hf_kafka_call *call)
     for (uint32_t i = 0; i < cluster->brokers.n; i++) {
         const struct hf_kafka_broker *b = &cluster->brokers.at[i];
 
-        response->brokers.at[i] = (struct broker){.id = b->id, .host = b->host, .port = b->port};
+        response->brokers.at[i] = (struct broker){.id = b->id, .host = b->host, .port = b->port, .rack = b->rack};
     }
     for (struct topic *t = response->topics.at; t < response->topics.at + response->topics.n; t++)
         for (model.index = 0; (uint32_t)model.index < t->partitions.n; model.index++)

@@ -78,6 +78,7 @@ struct hf_config {
     uint64_t topic_partitions, topic_block_bytes; /* cluster-wide; topics read them from the state */
     bool topic_auto_create;                       /* likewise */
     uint64_t topic_offsets_retention_ms;          /* likewise */
+    bool kafka_spreads_consumers;
     char *topics_dir, *tier_url;
     char *tier_endpoint, *tier_region, *tier_access_key, *tier_secret_key, *tier_credentials, *tier_ca_file;
     uint64_t tier_grace_s;

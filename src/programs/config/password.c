@@ -74,6 +74,8 @@ uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value,
             return HF_LEVEL_QUOTAS;
         if (name.len > 6 && hf_slice_is(hf_slice(name.ptr, 6), "topic-"))
             return HF_LEVEL_TOPICS;
+        if (hf_slice_is(name, "kafka-spread-consumers"))
+            return HF_LEVEL_DEFAULTS;
         if (hf_slice_is(name, "sql-begin"))
             return HF_LEVEL_DEFERRED;
         if (name.len > 4 && hf_slice_is(hf_slice(name.ptr, 4), "sql-"))

@@ -311,6 +311,8 @@ const struct hf_setting hf_settings_table[] = {
      "0 = no limit"},
     {"topic-total-max-bytes", BYTES, AT(topics_bytes_max), "0", 0, INT64_MAX, CLUSTER, NULL, NULL, NULL,
      "like topic-max-bytes, for all topics together"},
+    {"kafka-spread-consumers", FLAG, AT(kafka_spreads_consumers), "no", 0, 0, CLUSTER, NULL, NULL, NULL,
+     "whether Kafka consumers without client.rack are spread over the nodes; see docs/use/follower-fetching.md"},
     {"topics-dir", TEXT, AT(topics_dir), "", 0, 0, FIXED, NULL, NULL, NULL,
      "directory for this node's segment files, preferably on a disk of its own; empty = topics in dir. See "
      "docs/operate/topics.md"},

@@ -26,6 +26,7 @@ static void list_members(void *data, enum hf_kafka_listener listener, struct hf_
         to->is_voter = strcmp(from->role, "voter") == 0;
         to->is_connected = from->is_connected;
         to->silence_ms = from->silence_ms;
+        memcpy(to->zone, from->zone, sizeof to->zone);
         snprintf(to->address, sizeof to->address, "%s", hf_endpoints_find(&from->endpoints, protocol));
     }
 }

@@ -46,6 +46,7 @@ struct hf_placement {
     bool is_fit;              /* it is willing and able to lead */
     uint8_t n_heard;          /* the other voters that it hears */
     bool stays_learner;       /* as last reported: it does not ask for a vote */
+    bool offers_reads;        /* as last reported */
     uint64_t reported_ms;
     uint64_t fit_since_ms; /* on the leader; 0 = it is not fit */
     uint32_t n_transfers;  /* transfers to it for its zone since it last led for long */
@@ -65,6 +66,7 @@ struct hf_zones {
     uint64_t chosen_until_ms;           /* an operator has chosen this node as the leader */
     uint64_t declined_until_ms;         /* this node has given leadership away */
     uint32_t n_declines;
+    bool offers_reads; /* hf_consensus_offer_reads */
 };
 
 /* See lag.c. */

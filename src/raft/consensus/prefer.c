@@ -19,12 +19,15 @@
 #define CHOSEN_TEXT   "10 minutes"
 /* Writes wait while the target of a transfer catches up. */
 #define LAG_MAX_MS 500u
+/* For reads. The lag of a distant learner is at least its round trip. */
+#define READS_LAG_MAX_MS 1000u
 /* Reports are sent every HF_STATUS_INTERVAL_MS. */
 #define REPORT_VALID_MS (2u * HF_STATUS_INTERVAL_MS)
 
 #define FLAG_FIT     1u
 #define FLAG_CHOSEN  2u
 #define FLAG_LEARNER 4u
+#define FLAG_READS   8u
 
 /* The position of the member's zone in the list, or the length of the list. Lower is better. */
 static uint32_t rank_of(const struct hf_consensus *c, uint64_t id)
@@ -87,12 +90,12 @@ void hf_consensus_put_placement(const struct hf_consensus *c, uint64_t to, struc
     bool stays_learner = !c->identity.wants_vote && !is_voter(c, c->config.node_id);
     size_t len = strlen(c->config.zone);
 
-    if (len == 0 && !*c->zones.preferred && !stays_learner)
+    if (len == 0 && !*c->zones.preferred && !stays_learner && !c->zones.offers_reads)
         return;
     hf_buf_put_u8(out, (uint8_t)len);
     hf_buf_put(out, c->config.zone, len);
     hf_buf_put_u8(out, (uint8_t)((is_self_fit(c) ? FLAG_FIT : 0) | (is_chosen ? FLAG_CHOSEN : 0) |
-                                 (stays_learner ? FLAG_LEARNER : 0)));
+                                 (stays_learner ? FLAG_LEARNER : 0) | (c->zones.offers_reads ? FLAG_READS : 0)));
     hf_buf_put_u8(out, (uint8_t)count_heard_voters(c));
 }
 
@@ -106,11 +109,29 @@ void hf_consensus_read_placement(struct hf_consensus *c, struct hf_other *o, str
     p->n_heard = hf_read_u8(in);
     p->is_fit = !in->failed && (flags & FLAG_FIT);
     p->stays_learner = !in->failed && (flags & FLAG_LEARNER);
+    p->offers_reads = !in->failed && (flags & FLAG_READS);
     p->reported_ms = hf_consensus_now(c);
     if (!p->is_fit)
         p->fit_since_ms = 0;
     if (!in->failed && (flags & FLAG_CHOSEN))
         hf_consensus_keep_leadership(c);
+}
+
+void hf_consensus_offer_reads(struct hf_consensus *c, bool is_offered)
+{
+    if (c->zones.offers_reads == is_offered)
+        return;
+    c->zones.offers_reads = is_offered;
+    hf_consensus_send_status(c);
+}
+
+bool hf_consensus_serves_reads(struct hf_consensus *c, uint64_t id)
+{
+    const struct raft_server *s = hf_consensus_server(c, id);
+    const struct hf_other *o = hf_consensus_other(c, id);
+
+    return s && s->role != RAFT_SPARE && o && o->placement.offers_reads && is_heard(c, o) && !o->needs_copy &&
+           hf_consensus_lag_ms(c, id) <= READS_LAG_MAX_MS;
 }
 
 /* ---- other reasons for a transfer --------------------------------------------------------------------- */

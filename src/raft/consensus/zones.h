@@ -24,4 +24,9 @@ const char *hf_consensus_leader_zones(const struct hf_consensus *c);
 /* On the leader: writes why it is not in the first of those zones; "" if it is, or if none is set. */
 void hf_consensus_describe_preference(const struct hf_consensus *c, char *out, size_t size);
 
+/* Reports to the other members whether clients may be directed to this node for their reads. Initially they may not. */
+void hf_consensus_offer_reads(struct hf_consensus *c, bool is_offered);
+/* On the leader: whether another member has made that offer, is connected, and has an up-to-date log. */
+bool hf_consensus_serves_reads(struct hf_consensus *c, uint64_t id);
+
 #endif

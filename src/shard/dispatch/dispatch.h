@@ -160,7 +160,7 @@ struct hf_dispatch_req {
     int end;
     int64_t clock_ms;
     uint32_t missing_level;          /* the feature level that it waits for; 0 = none */
-    bool is_for_leader;              /* a read that this node could not answer in time */
+    bool is_for_leader;              /* a read that this node could not answer in time; cb may read this */
     bool needs_writer;               /* SQL that has already run as a READ */
     bool is_userless;                /* the user that another node named does not exist any more */
     const struct hf_command *writer; /* the original row of a WRITE that runs as a READ (seems_to_read), or NULL */
