@@ -180,6 +180,7 @@ TOPIC_READ(topic_read_fetch)
     size_t start = out->buf.len;
     struct topic t = {0};
     unsigned before;
+    bool is_short;
 
     if (!is_fetch(args)) {
         hf_reply_error(out, HF_ERR_SYNTAX);
@@ -203,7 +204,11 @@ TOPIC_READ(topic_read_fetch)
             fetch_partition(&f, &p, is_in_gap_before_open(cx->store, &p, offset) ? p.first_open : offset,
                             clamp(word_int(args, i + 3), HF_FETCH_BYTES_MAX), INT64_MAX);
     }
-    if (cx->may_wait && n != 0 && !f.is_ready && f.bytes + f.remote_bytes < word_int(args, 3)) {
+    is_short = n != 0 && !f.is_ready && f.bytes + f.remote_bytes < word_int(args, 3);
+    if (is_short && word_int(args, 2) == HF_FETCH_IF_READY) {
+        out->buf.len = start;
+        hf_reply_null(out);
+    } else if (is_short && cx->may_wait) {
         out->buf.len = start;
         hf_reply_push(out, n);
         for (uint32_t i = FETCH_WORDS; i < args->n; i += 4)

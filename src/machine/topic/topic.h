@@ -31,7 +31,8 @@
  *   _topic-settings topic*
  *       [[error, [[name, value, is-default, type, help]*]]*]               type: enum hf_setting_type
  *   _fetch is-committed wait-ms bytes-min bytes-max (topic partition offset bytes-max)*
- *       Waits until there are bytes-min bytes or an error; with wait-ms 0 it does not wait.
+ *       Waits until there are bytes-min bytes or an error; with wait-ms 0 it does not wait. With
+ *       HF_FETCH_IF_READY it returns null instead of waiting; releases before 0.4.0 treat that like 0.
  *   _offsets is-committed (topic partition time)*                          time: ms since 1970, or HF_TIME_*
  *       Both return an array with one value for each partition, which hf_fetched_read decodes.
  *
@@ -82,6 +83,8 @@ enum hf_setting_type {
 #define HF_TIME_END      (-1)
 #define HF_TIME_FIRST    (-2)
 #define HF_TIME_GREATEST (-3)
+
+#define HF_FETCH_IF_READY (-(1ll << 32)) /* as wait-ms; no Kafka request can contain it */
 
 /* ---- any thread ---------------------------------------------------------------------------------- */
 
