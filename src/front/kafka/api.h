@@ -175,6 +175,13 @@ void hf_kafka_admit(struct hf_kafka_call *call, const struct hf_command *command
                     hf_kafka_step *next);
 /* Runs `work` with hf_broker_work and then `next` on the loop. `work` may use the call, but not its session. */
 void hf_kafka_work(struct hf_kafka_call *call, hf_kafka_step *work, hf_kafka_step *next);
+/* Runs `next` after this time, or soon after hf_kafka_wake; after 0 ms, in this turn of the loop. Frees the replies of
+ * the call's commands and what it has allocated since hf_kafka_keep, so that it may wait any number of times. */
+void hf_kafka_wait(struct hf_kafka_call *call, uint64_t ms, hf_kafka_step *next);
+/* Not a step. A handler calls it once, before its first wait. */
+void hf_kafka_keep(struct hf_kafka_call *call);
+/* Not a step. Has no effect unless the call is in hf_kafka_wait. */
+void hf_kafka_wake(struct hf_kafka_call *call);
 /* Sends call->response after those of all earlier calls. */
 void hf_kafka_respond(struct hf_kafka_call *call);
 /* The same for a bare token. */

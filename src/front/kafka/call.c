@@ -397,6 +397,74 @@ void hf_kafka_work(struct hf_kafka_call *call, hf_kafka_step *work, hf_kafka_ste
     hf_broker_work(call->session->broker, &f->job);
 }
 
+/* ---- waiting -------------------------------------------------------------------------------------- */
+
+static void free_replies(struct hf_kafka_flight *f)
+{
+    for (; f->replies != NULL; f->replies = f->replies->next)
+        hf_reply_free(&f->replies->reply);
+}
+
+static void stop_waiting(struct hf_kafka_flight *f)
+{
+    struct hf_env *env = f->call.session->env;
+
+    env->timer_stop(env, &f->wait_timer);
+    env->unpost(env, &f->wait_task);
+    f->conn->kafka->n_waiting--;
+    f->state = HF_KAFKA_IN_STEP;
+}
+
+static void on_woken(struct hf_task *task)
+{
+    struct hf_kafka_flight *f = task->data;
+
+    stop_waiting(f);
+    f->next_step(&f->call);
+}
+
+static void on_wait_timer(struct hf_timer *timer)
+{
+    hf_kafka_wake(timer->data);
+}
+
+void hf_kafka_wake(struct hf_kafka_call *call)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+
+    if (f->state == HF_KAFKA_WAITING)
+        call->session->env->post(call->session->env, &f->wait_task);
+}
+
+void hf_kafka_keep(struct hf_kafka_call *call)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+
+    HF_ASSERT(f->kept_arena.bytes == 0);
+    f->kept_arena = call->arena;
+    call->arena = (struct hf_kafka_arena){0};
+}
+
+void hf_kafka_wait(struct hf_kafka_call *call, uint64_t ms, hf_kafka_step *next)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+
+    HF_ASSERT(f->kept_arena.bytes != 0 && call->req.args.n == 0 && f->named.n == 0);
+    free_replies(f);
+    hf_kafka_arena_free(&call->arena);
+    call->reply = (struct hf_reader){0};
+    f->news = NULL;
+    f->next_step = next;
+    f->wait_timer = (struct hf_timer){.data = call, .cb = on_wait_timer};
+    f->wait_task = (struct hf_task){.data = f, .cb = on_woken};
+    f->state = HF_KAFKA_WAITING;
+    f->conn->kafka->n_waiting++;
+    if (ms != 0)
+        call->session->env->timer_start(call->session->env, &f->wait_timer, ms);
+    else
+        hf_kafka_wake(call);
+}
+
 /* ---- life ----------------------------------------------------------------------------------------- */
 
 static void start_if_logged_in(struct hf_kafka_call *call)
@@ -474,22 +542,26 @@ void hf_kafka_call_conclude(struct hf_kafka_flight *f)
         count(f);
     for (const struct hf_kafka_kept *kept = f->replies; kept != NULL; kept = kept->next)
         reply_bytes += kept->reply.buf.len;
-    f->message.bytes = sizeof *f + f->size + f->call.arena.bytes + reply_bytes;
+    f->message.bytes = sizeof *f + f->size + f->call.arena.bytes + f->kept_arena.bytes + reply_bytes;
     if (hf_login_is_limited(&f->call.session->login))
         hf_kafka_rates_conclude(f, reply_bytes);
 }
 
 void hf_kafka_call_free(struct hf_kafka_flight *f)
 {
-    for (struct hf_kafka_kept *kept = f->replies; kept != NULL; kept = kept->next)
-        hf_reply_free(&kept->reply);
+    free_replies(f);
     hf_table_free(&f->named);
+    hf_kafka_arena_free(&f->kept_arena);
     hf_kafka_arena_free(&f->call.arena);
     hf_free(f);
 }
 
 void hf_kafka_call_abandon(struct hf_kafka_flight *f)
 {
+    if (f->state == HF_KAFKA_WAITING) {
+        stop_waiting(f);
+        f->state = HF_KAFKA_ANSWERED;
+    }
     f->conn = NULL;
     if (f->state == HF_KAFKA_SUBMITTED && f->call.on_abandon != NULL)
         f->call.on_abandon(&f->call);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "kafka/fetch_session.h"
 
 #include <inttypes.h>
 
@@ -30,13 +31,18 @@ void hf_kafka_conn_wake(struct hf_kafka_conn *c)
         c->session.env->post(c->session.env, &c->task);
 }
 
+bool hf_kafka_conn_is_blocked(const struct hf_kafka_conn *c)
+{
+    return hf_lane_is_blocked(c->lane) || (c->first_call != NULL && c->first_call->state == HF_KAFKA_WAITING);
+}
+
 size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c)
 {
     size_t bytes = c->waiting_bytes + c->call_bytes + hf_codec_buffered(c->stream);
 
     for (const struct hf_kafka_flight *f = c->first_call; f != NULL; f = f->next)
         if (f->state != HF_KAFKA_WORKING) /* the worker may be allocating */
-            bytes += f->call.arena.bytes;
+            bytes += f->call.arena.bytes + f->kept_arena.bytes;
     return bytes;
 }
 
@@ -226,7 +232,7 @@ static void attend(struct hf_task *task)
 /* on_end does not arrive while the queue of requests is full. */
 static bool is_abandoned(struct hf_kafka_conn *c, uint64_t quiet_ms)
 {
-    bool is_blocked = hf_lane_is_blocked(c->lane);
+    bool is_blocked = hf_kafka_conn_is_blocked(c);
 
     if (quiet_ms < (is_blocked && c->first_waiting == NULL ? ENDED_BLOCKED_MS : ENDED_MS))
         return false;
@@ -283,6 +289,7 @@ static void leave(struct hf_kafka_conn *c)
         next = f->next;
         hf_kafka_call_free(f);
     }
+    hf_fetch_sessions_leave(c);
     hf_login_leave(&c->session.login);
     hf_gauge_add(c->kafka->connected, -1);
     hf_list_remove(&c->kafka->conns, &c->in_conns);

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/metrics.h"
+#include "kafka/fetch_session.h"
 #include "kafka/scram_maker.h"
 
 #include <inttypes.h>
@@ -55,6 +56,7 @@ static void on_tick(struct hf_timer *timer)
     uint64_t now_ms = env->boot_ms(env);
 
     close_leaderless(kafka, now_ms);
+    hf_fetch_sessions_tick(kafka->fetch_sessions);
     HF_LIST_EACH_SAFE (struct hf_kafka_conn, c, &kafka->conns, in_conns)
         hf_kafka_conn_tick(c, now_ms);
     if (!hf_list_is_empty(&kafka->conns))
@@ -92,6 +94,11 @@ void hf_kafka_admit_clients(struct hf_kafka *kafka)
     }
 }
 
+uint32_t hf_kafka_blocked(const struct hf_kafka *kafka)
+{
+    return kafka->n_waiting;
+}
+
 void hf_kafka_visit_clients(struct hf_kafka *kafka, bool (*cb)(void *arg, struct hf_client *client), void *arg)
 {
     HF_LIST_EACH (struct hf_kafka_conn, c, &kafka->conns, in_conns) {
@@ -102,7 +109,7 @@ void hf_kafka_visit_clients(struct hf_kafka *kafka, bool (*cb)(void *arg, struct
         client->output_bytes = hf_stream_peek_queued(c->stream);
         client->input_total = hf_codec_received(c->stream);
         client->output_total = hf_codec_sent(c->stream);
-        client->is_blocked = hf_lane_is_blocked(c->lane);
+        client->is_blocked = hf_kafka_conn_is_blocked(c);
         wants_more = cb(arg, client);
         if (client->killed)
             hf_kafka_conn_wake(c);
@@ -120,6 +127,7 @@ static void on_last_task(struct hf_task *task)
     void *data = kafka->done_data;
 
     kafka->common.env->timer_stop(kafka->common.env, &kafka->tick);
+    hf_fetch_sessions_close(kafka->fetch_sessions);
     hf_free(kafka);
     done(data);
 }
@@ -148,6 +156,7 @@ struct hf_kafka *hf_kafka_open(const struct hf_kafka_config *config, struct hf_c
         (struct hf_kafka_session){.env = parts->env, .clients = clients, .node = node, .stats = st, .broker = broker};
     hf_stale_watch(broker);
     kafka->scram_maker = hf_scram_maker_open(&kafka->common);
+    kafka->fetch_sessions = hf_fetch_sessions_open(kafka);
     kafka->tick = (struct hf_timer){.data = kafka, .cb = on_tick};
     kafka->last_task = (struct hf_task){.data = kafka, .cb = on_last_task};
     kafka->input_bytes = hf_stats_counter(st, HF_METRIC_INPUT_BYTES, NULL, "Bytes received from clients");

@@ -49,6 +49,8 @@ struct hf_kafka {
     struct hf_kafka_config config;
     struct hf_kafka_session common; /* the members that all sessions share */
     struct hf_scram_maker *scram_maker;
+    struct hf_fetch_sessions *fetch_sessions;
+    uint32_t n_waiting; /* calls in hf_kafka_wait */
     struct hf_kafka_port {
         struct hf_kafka *kafka;
         enum hf_kafka_listener listener;
@@ -82,6 +84,7 @@ struct hf_kafka_conn {
     struct hf_task task;
     enum hf_kafka_listener listener;
     struct hf_stale_client stale;
+    struct hf_list fetch_sessions;
     struct hf_kafka_consumer consumer;
     uint64_t seen_revision;
     struct hf_kafka_flight *first_waiting, *last_waiting, *first_call, *last_call;
@@ -106,6 +109,7 @@ struct hf_kafka_flight {
         HF_KAFKA_ASKING,    /* the lane has the news query */
         HF_KAFKA_SUBMITTED, /* the lane has the command */
         HF_KAFKA_WORKING,
+        HF_KAFKA_WAITING,
         HF_KAFKA_ANSWERED,
     } state;
     struct hf_kafka_header header;
@@ -116,6 +120,9 @@ struct hf_kafka_flight {
     uint32_t words_cap, n_repeats;
     hf_kafka_step *next_step, *work, *admitted;
     struct hf_job job;
+    struct hf_timer wait_timer;
+    struct hf_task wait_task;
+    struct hf_kafka_arena kept_arena;   /* of hf_kafka_keep */
     const struct hf_command *candidate; /* of hf_kafka_admit */
     struct hf_args candidate_args;
     struct hf_kafka_news *news;
@@ -161,6 +168,8 @@ void hf_kafka_conn_wake(struct hf_kafka_conn *c);
 void hf_kafka_conn_tick(struct hf_kafka_conn *c, uint64_t now_ms);
 /* The tick of a connection that is to be closed, because the node is stopping or its writes are refused. */
 void hf_kafka_conn_wind_down(struct hf_kafka_conn *c);
+/* Reports whether its call waits for records or for a group. */
+bool hf_kafka_conn_is_blocked(const struct hf_kafka_conn *c);
 size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c);
 /* Counts and logs a violation of the protocol. The caller closes the connection. */
 void hf_kafka_conn_complain(struct hf_kafka_conn *c, const char *problem, int key, int version);

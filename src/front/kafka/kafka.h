@@ -34,6 +34,7 @@ struct hf_kafka_config {
     uint64_t idle_timeout_ms;
     uint64_t no_leader_disconnect_ms; /* time without a leader until all connections are closed */
     bool spreads_consumers;           /* consumers without a rack are directed to followers too */
+    uint64_t fetch_session_bytes_max; /* of all fetch sessions together */
     uint64_t seed;                    /* random, for hash tables */
     void (*members)(void *data, enum hf_kafka_listener listener, struct hf_kafka_members *out);
     void *data;
@@ -48,6 +49,8 @@ HF_MUST_CHECK int hf_kafka_listen(struct hf_kafka *kafka, enum hf_kafka_listener
 struct hf_kafka_config *hf_kafka_config_live(struct hf_kafka *kafka);
 /* Like hf_net_admit. */
 void hf_kafka_admit_clients(struct hf_kafka *kafka);
+/* Returns the number of clients that wait for records and are not included in hf_dispatcher_blocked. */
+uint32_t hf_kafka_blocked(const struct hf_kafka *kafka);
 /* Like hf_local_ops.clients. */
 void hf_kafka_visit_clients(struct hf_kafka *kafka, bool (*cb)(void *arg, struct hf_client *client), void *arg);
 /* Closes all ports and connections, after a short wait for the responses to appends that have started, and frees the

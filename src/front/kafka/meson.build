@@ -10,6 +10,7 @@ kafka_files = files(
   'decode.c',
   'encode.c',
   'fetch.c',
+  'fetch_session.c',
   'followers.c',
   'front.c',
   'group_admin.c',

@@ -55,6 +55,7 @@ struct hf_config {
     uint64_t io_threads;                                  /* HF_CONFIG_AUTO until the server has chosen a number */
     struct hf_output_limit output_limit[HF_CLIENT_KINDS]; /* parsed from output_limits */
     uint64_t watch_history_bytes;
+    uint64_t kafka_fetch_session_bytes;
     char *events; /* letters of notify-keyspace-events */
     /* TLS */
     char *tls_listen, *tls_cert_file, *tls_key_file, *tls_key_pass, *tls_client_cert_file, *tls_client_key_file,

@@ -146,6 +146,9 @@ const struct hf_setting hf_settings_table[] = {
     {"maxmemory-clients", BYTES, AT(clients_bytes_max), "1gb", 0, 1024 * GB, LIVE, "maxmemory-clients", NULL, NULL,
      "total memory for unread replies and stalled requests on all ports; above this limit, the client with the largest "
      "buffers is disconnected. Values below 128kb count as 128kb, and 0 = no limit"},
+    {"kafka-fetch-session-memory", BYTES, AT(kafka_fetch_session_bytes), "64mb", 0, 1024 * GB, LIVE, NULL, NULL, NULL,
+     "total memory for the fetch sessions of Kafka consumers, about 250 bytes for each partition of a consumer; "
+     "0 = no sessions"},
     {"notify-keyspace-events", EVENTS, AT(events), "", 0, 0, CLUSTER, "notify-keyspace-events", NULL, NULL,
      "keyspace events to publish, in Redis' notation: K or E for the channels, and g$lshzxtn or A for the events; "
      "empty = none"},

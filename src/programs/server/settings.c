@@ -48,6 +48,7 @@ static void set_net_limits(const struct hf_config *c, struct hf_net_config *net)
 static void set_kafka_limits(const struct hf_config *c, struct hf_kafka_config *kafka)
 {
     kafka->spreads_consumers = c->kafka_spreads_consumers;
+    kafka->fetch_session_bytes_max = c->kafka_fetch_session_bytes;
     kafka->idle_timeout_ms = c->timeout_s * 1000;
     kafka->no_leader_disconnect_ms = c->no_leader_disconnect_s * 1000;
 }

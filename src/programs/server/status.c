@@ -80,6 +80,7 @@ struct hf_node_status *hf_server_status(void *data)
     st->pid = (uint64_t)getpid();
     st->connected_clients = s->clients ? s->clients->n_connected : 0;
     st->blocked_clients = s->node ? hf_dispatcher_blocked(hf_replica_dispatcher(s->node)) : 0;
+    st->blocked_clients += s->kafka ? hf_kafka_blocked(s->kafka) : 0;
     st->maxclients = s->config.maxclients;
     list_threads(s, st);
     hf_memory_resident(&st->rss_bytes, &st->rss_peak_bytes);
