@@ -294,8 +294,15 @@ def test_a_session_agrees_with_full_fetches_on_every_node():
     c = Cluster(3).with_kafka()
     for node in c.nodes[1:]:
         node.extra += ["--read-wait", "0"]  # it forwards a read whenever it lags
+    for node in c.nodes:
+        node.extra += ["--zone", f"zone{node.number}"]
     with c:
         compare_at_random(c.prevent_elections(), 200)
+
+        s, rack = Session(c.leader(), from_start("wide", 1)), f"zone{c.followers()[0].number}"
+        s.fetch()
+        wait_for("a redirection", lambda: s.fetch(rack=rack) == {} and s.error == NOT_FOUND)
+        assert s.fetch(rack=rack)["wide", 0].end == -1 and s.id == 0
 
 
 def test_sessions_under_a_leader_of_the_previous_release():

@@ -209,6 +209,37 @@ def latency():
          f"median {got['p50_ms']:.1f} ms, p99 {got['p99_ms']:.1f} ms", "median 3 ms", got["p50_ms"] <= 3)
 
 
+def cost_of_a_record(c, n_partitions, is_full):
+    """The leader's microseconds and the bytes of the response, for one record and a consumer that waits for it."""
+    from fetch_sessions import Session, from_start
+    leader = c.leader()
+    session, n = Session(leader, from_start("wide", n_partitions), is_full=is_full), 0
+    with contextlib.closing(leader.conn()) as producer, contextlib.closing(session.kafka):
+        while session.poll():
+            pass
+        before, sent, began = cpu_us([leader.proc]), leader.counter("net_output_bytes_total"), time.monotonic()
+        while time.monotonic() < began + OPTIONS.seconds:
+            session.send(wait_ms=10000)
+            time.sleep(0.05 if is_full else 0.002)  # until the fetch waits
+            producer.call("HF.PRODUCE", "wide", "PARTITION", n % 10, "VALUE", "x" * 100)
+            assert len(session.consume(session.receive())) == 1
+            n += 1
+        return (cpu_us([leader.proc]) - before) / n, (leader.counter("net_output_bytes_total") - sent) / n
+
+
+@row
+def sessions():
+    """All consumers use one topic, because the leader's checks of retention also cost time for each partition."""
+    with cluster(is_warm=False) as c:
+        c.leader().call("HF.TOPIC", "CREATE", "wide", "PARTITIONS", 10000)
+        few, many, full = in_turns({way: lambda way=way: cost_of_a_record(c, *way)
+                                    for way in ((10, False), (10000, False), (10000, True))}).values()
+    form = "{:.0f} µs of the leader's processor time, {:.0f} bytes"
+    note("One record for a consumer of 10 partitions", form.format(*few))
+    note("The same with 10,000 partitions", form.format(*many), "within 1.5 times", many[0] < 1.5 * few[0])
+    note("The same without a fetch session", form.format(*full))
+
+
 @row
 def groups():
     with cluster() as c:
