@@ -44,7 +44,7 @@ check_dep = dependency('check', required: get_option('tests'))
 # Each layer is an include path, and each of its folders a static library. docs/ARCHITECTURE.md has the picture.
 layers = {
   'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'libcurl', 'trace', 'batch', 'object', 'cipher',
-    'archive', 'pipeline'],
+    'archive', 'pipeline', 'defaults'],
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
   'storage': ['disk', 'store', 'records', 'dialect', 'inspect', 'engine'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',

@@ -25,7 +25,7 @@ def check_creation(k):
     assert (error, message, partitions, replicas) == (0, None, 3, 3) and any(uuid)
     assert ("retention.ms", "86400000", False, 1, False) in settings
     assert create(k, new("orders"), new("a b"), new("none", 0), new("many", 10001), new("copies", replicas=0),
-                  new("placed", -1, -1, [(0, [1])]), new("odd", settings=[("retention.ms", "soon")]),
+                  new("placed", -1, -1, [(1, [1])]), new("odd", settings=[("retention.ms", "soon")]),
                   new("null", settings=[("retention.ms", None)]), new("twice"), new("plain", -1), new("twice")
                   ) == [36, 17, 37, 37, 38, 39, 40, 40, 42, 0, 42]
     assert create(k, new("trial"), new("orders"), only_validates=True) == [0, 36]
@@ -33,7 +33,7 @@ def check_creation(k):
     assert create(k) == []
     assert sorted(k.metadata()[2]) == ["orders", "plain"]
 
-    wanted = [("orders", 5, None), ("plain", 1, None), ("absent", 2, None), ("x", 2, [([1],)])]
+    wanted = [("orders", 5, None), ("plain", 1, None), ("absent", 2, None), ("x", 2, [([],)])]
     assert [t[1] for t in k.ask(GROW, 2, wanted, 1000, False)[1]] == [0, 37, 3, 39]
     assert k.ask(GROW, 0, [("orders", 9, None)], 1000, True)[1] == [("orders", 0, None)]
     assert len(k.metadata("orders")[2]["orders"][1]) == 5
@@ -45,7 +45,7 @@ def check_settings(k):
     assert alter(k, "orders", ("segment.ms", SET, "5000"), ("no.such", SET, "1")) == 40
     assert alter(k, "orders", ("segment.ms", SET, "5000"), only_validates=True) == 0
     assert alter(k, "orders", ("segment.ms", SET, None)) == alter(k, "orders", ("segment.ms", 9, "1")) == 42
-    assert alter(k, "1", ("num.partitions", SET, "2"), kind=BROKER) == 42
+    assert alter(k, "1", ("node.id", SET, "2"), kind=BROKER) == 40
     assert alter(k, "absent") == 3
     assert overrides(k, "orders") == {"cleanup.policy": "compact,delete"}
     assert k.ask(REPLACE, 0, [(TOPIC, "orders", [("segment.ms", "900000")])], False)[1] == [(0, None, TOPIC, "orders")]
@@ -56,7 +56,8 @@ def check_settings(k):
               (BROKER, "x", None)]
     found = k.ask(DESCRIBE, 4, wanted, True, True)[1]
     assert [r[0] for r in found] == [0, 3, 0, 42, 0, 42]
-    assert [s[:3] for s in found[0][4]] == [("auto.create.topics.enable", "true", True), ("num.partitions", "1", True)]
+    assert [s[:3] for s in found[0][4]] == [("auto.create.topics.enable", "true", False),
+                                            ("num.partitions", "1", False)]
     (*setting, text), = found[2][4]
     assert setting == ["segment.ms", "900000", False, 1, False, [("segment.ms", "900000", 1)], 5] and text
     assert k.ask(DESCRIBE, 0, [(TOPIC, "plain", ["segment.ms"])])[1][0][4][0][3] is True  # is the default

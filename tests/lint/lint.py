@@ -35,6 +35,7 @@ LAYERS = {
         "object": "libcurl",
         "cipher": "",
         "pipeline": "",
+        "defaults": "",
         "archive": "cipher entry object",
     },
     "raft": {
@@ -60,7 +61,7 @@ LAYERS = {
         "stream": "types command store",
         "dump": "stream types command rdb store",
         "coord": "acl types command store",
-        "topic": "acl batch types command records store entry",
+        "topic": "acl batch defaults types command records store entry",
         "group": "acl topic types command store entry",
         "transaction": "acl batch group topic command store entry",
         "script": "acl types command store resp rdb entry",
@@ -75,7 +76,7 @@ LAYERS = {
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline sql",
         "operate": "acl command apply consensus members propose dispatch snapshot records store resp entry integrity "
-                   "export inspect",
+                   "export inspect defaults",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
@@ -98,7 +99,7 @@ LAYERS = {
         "hrana": "acl client command http pipeline redis tls",
     },
     "programs": {
-        "config": "consensus datadir entry",
+        "config": "consensus datadir defaults entry",
         "server": "audit cipher client command config datadir hrana http kafka libcurl local notify object records "
                   "redis replica script store trace ui uv",
         "tool": "command config local resp tls uv",

@@ -1,10 +1,11 @@
 /* admin.c: runs an administrative request (admin.h). Targets that are invalid, repeated or not permitted get their
- * errors at once, and the others become one command. The request's timeout is not used: the command is complete on a
- * majority when it returns. */
+ * errors at once, and the others become one command for each type of resource. The request's timeout is not used: the
+ * command is complete on a majority when it returns. */
 #include "kafka/admin.h"
 
 #include "base/util.h"
 #include "kafka/rights.h"
+#include "topic/topic.h"
 
 #include <stdlib.h>
 
@@ -26,6 +27,11 @@ static struct admin_target *end_of(const struct hf_kafka_call *call)
 static const struct admin_target *wanted_for(const struct hf_kafka_call *call, const struct admin_target *result)
 {
     return ((struct admin_message *)call->request)->targets.at + (result - results_of(call));
+}
+
+static bool handles(const struct admin_plan *plan, const struct admin_target *target)
+{
+    return plan->resource == 0 || (int)plan->resource == target->resource;
 }
 
 /* ---- results -------------------------------------------------------------------------------------- */
@@ -59,17 +65,35 @@ void admin_read_error(struct hf_kafka_call *call, const struct admin_target *wan
     settle(result, error, hf_kafka_read_bytes(call));
 }
 
+static void read_value(struct hf_kafka_call *call, struct admin_setting *s)
+{
+    int64_t origin;
+
+    s->name = hf_kafka_read_bytes(call);
+    s->value = hf_kafka_read_bytes(call);
+    origin = hf_kafka_read_int(call);
+    s->is_default = origin == HF_ORIGIN_BUILT_IN;
+    s->source = (int8_t)(origin == HF_ORIGIN_TOPIC     ? ADMIN_SET_FOR_TOPIC
+                         : origin == HF_ORIGIN_CLUSTER ? ADMIN_SET_FOR_CLUSTER
+                         : origin == HF_ORIGIN_STARTUP ? ADMIN_SET_FOR_BROKER
+                                                       : ADMIN_DEFAULT);
+}
+
 void admin_read_settings(struct hf_kafka_call *call, struct admin_target *result)
 {
     HF_KAFKA_MAKE_LIST(call, result->settings, hf_kafka_read_array(call));
     for (struct admin_setting *s = result->settings.at; s < result->settings.at + result->settings.n; s++) {
-        (void)hf_kafka_read_array(call);
-        s->name = hf_kafka_read_bytes(call);
-        s->value = hf_kafka_read_bytes(call);
-        s->is_default = hf_kafka_read_int(call) != 0;
-        s->source = s->is_default ? ADMIN_DEFAULT : ADMIN_SET_FOR_TOPIC;
+        bool has_synonyms = hf_kafka_read_array(call) > 5;
+
+        read_value(call, s);
         s->type = (int8_t)hf_kafka_read_int(call);
         s->help = hf_kafka_read_bytes(call);
+        if (has_synonyms)
+            HF_KAFKA_MAKE_LIST(call, s->synonyms, hf_kafka_read_array(call));
+        for (uint32_t i = 0; i < s->synonyms.n; i++) {
+            (void)hf_kafka_read_array(call);
+            read_value(call, &s->synonyms.at[i]);
+        }
     }
 }
 
@@ -109,6 +133,8 @@ static const char *error_word(const struct admin_target *result)
     case HF_KAFKA_NONE:
         return NULL;
     case HF_KAFKA_TOPIC_AUTHORIZATION_FAILED:
+    case HF_KAFKA_GROUP_AUTHORIZATION_FAILED:
+    case HF_KAFKA_CLUSTER_AUTHORIZATION_FAILED:
         return "NOPERM";
     case HF_KAFKA_TOPIC_ALREADY_EXISTS:
         return "TOPICEXISTS";
@@ -121,24 +147,36 @@ static const char *error_word(const struct admin_target *result)
     }
 }
 
+/* The words of the public command, as far as the audit log shows them: the target, or the settings of CONFIG SET. */
+static struct hf_args audited_words(struct hf_kafka_call *call, const struct admin_target *wanted)
+{
+    uint32_t n = wanted->resource == ADMIN_BROKER ? 2 + 2 * wanted->settings.n : 3;
+    struct hf_slice *words = hf_kafka_alloc(call, n, sizeof *words);
+
+    for (uint32_t i = 2; i < n; i += 2)
+        words[i] = wanted->resource == ADMIN_BROKER ? wanted->settings.at[i / 2 - 1].name : wanted->name;
+    return (struct hf_args){words, n};
+}
+
 static void audit(struct hf_kafka_call *call)
 {
     const struct admin_plan *plan = call->data;
 
-    if (!hf_audit_wants(HF_AUDIT_TOPICS))
+    if (!hf_audit_wants(plan->resource == ADMIN_BROKER ? HF_AUDIT_SETTINGS : HF_AUDIT_TOPICS))
         return;
     for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
-        struct hf_slice words[] = {{0}, {0}, result->name};
         struct hf_reply reply = {0};
+        struct hf_args words;
 
-        if (!result->is_submitted)
+        if (!result->is_submitted || !handles(plan, result))
             continue;
+        words = audited_words(call, wanted_for(call, result));
         if (error_word(result) != NULL)
             hf_reply_error(&reply, error_word(result));
         else
             hf_reply_ok(&reply);
-        hf_login_audit(&call->session->login, hf_command_find_full(hf_slice_str(plan->permission)),
-                       &(struct hf_args){words, 3}, hf_buf_slice(&reply.buf), call->req.entry, call->req.term);
+        hf_login_audit(&call->session->login, hf_command_find_full(hf_slice_str(plan->permission)), &words,
+                       hf_buf_slice(&reply.buf), call->req.entry, call->req.term);
         hf_reply_free(&reply);
     }
 }
@@ -155,18 +193,36 @@ void admin_fail(struct hf_kafka_call *call, int16_t error, struct hf_slice messa
     audit(call);
 }
 
+static void submit(struct hf_kafka_call *call);
+
+static void next_plan(struct hf_kafka_call *call)
+{
+    struct admin_plan *plan = call->data;
+
+    if (plan->next != NULL) {
+        *plan = *plan->next;
+        submit(call);
+        return;
+    }
+    for (struct admin_target *result = results_of(call); result < end_of(call); result++)
+        if (result->is_open)
+            admin_refuse(result, HF_KAFKA_INVALID_REQUEST, "This type of resource has no settings.");
+    hf_kafka_respond(call);
+}
+
 static void finish(struct hf_kafka_call *call)
 {
     const struct admin_plan *plan = call->data;
 
     (void)hf_kafka_read_array(call);
     for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
-        if (result->is_open)
+        if (result->is_open && handles(plan, result)) {
             plan->read(call, wanted_for(call, result), result);
-        result->is_open = false;
+            result->is_open = false;
+        }
     }
     audit(call);
-    hf_kafka_respond(call);
+    next_plan(call);
 }
 
 static int compare_targets(const void *left, const void *right)
@@ -191,32 +247,48 @@ static void refuse_repeats(struct hf_kafka_call *call)
     }
 }
 
+static void check_rights(struct hf_kafka_call *call, const struct admin_plan *plan, struct admin_target *result)
+{
+    unsigned access = plan->only_reads ? HF_ACCESS_READ : HF_ACCESS_READ | HF_ACCESS_WRITE;
+
+    if (plan->resource != ADMIN_BROKER) {
+        if (!hf_kafka_may(call, plan->permission, "topic:", result->name, access))
+            admin_refuse(result, HF_KAFKA_TOPIC_AUTHORIZATION_FAILED, "The user has no permission for this topic.");
+    } else if (!hf_kafka_may_run(call, plan->permission)) {
+        admin_refuse(result, HF_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                     plan->only_reads ? "The user has no permission for CONFIG GET."
+                                      : "The user has no permission for CONFIG SET.");
+    }
+}
+
 static void submit(struct hf_kafka_call *call)
 {
     const struct admin_plan *plan = call->data;
     const struct admin_message *request = call->request;
-    unsigned access = plan->only_reads ? HF_ACCESS_READ : HF_ACCESS_READ | HF_ACCESS_WRITE;
     uint32_t n_open = 0;
 
-    hf_kafka_word_str(call, plan->command);
-    if (plan->can_validate)
-        hf_kafka_word_int(call, request->only_validates);
     for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
+        if (!handles(plan, result))
+            continue;
         if (result->is_open && plan->check != NULL)
             plan->check(call, wanted_for(call, result), result);
-        if (result->is_open && !hf_kafka_may(call, plan->permission, "topic:", result->name, access))
-            admin_refuse(result, HF_KAFKA_TOPIC_AUTHORIZATION_FAILED, "The user has no permission for this topic.");
+        if (result->is_open)
+            check_rights(call, plan, result);
         if (!result->is_open)
             continue;
+        if (n_open++ == 0) {
+            hf_kafka_word_str(call, plan->command);
+            if (plan->can_validate)
+                hf_kafka_word_int(call, request->only_validates);
+        }
         plan->put(call, wanted_for(call, result));
         result->is_submitted = !plan->only_reads && !request->only_validates;
-        n_open++;
     }
     call->on_abandon = audit;
     if (n_open != 0)
         hf_kafka_submit(call, finish);
     else
-        hf_kafka_respond(call);
+        next_plan(call);
 }
 
 void admin_start(struct hf_kafka_call *call, const struct admin_plan *plan)

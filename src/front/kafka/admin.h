@@ -9,7 +9,7 @@
 #define ADMIN_TARGETS_MAX 10000u
 
 enum admin_resource { ADMIN_TOPIC = 2, ADMIN_BROKER = 4 };
-enum admin_source { ADMIN_SET_FOR_TOPIC = 1, ADMIN_SET_FOR_BROKER = 4, ADMIN_DEFAULT = 5 };
+enum admin_source { ADMIN_SET_FOR_TOPIC = 1, ADMIN_SET_FOR_CLUSTER = 3, ADMIN_SET_FOR_BROKER = 4, ADMIN_DEFAULT = 5 };
 
 struct admin_setting {
     struct hf_slice name, value, help;
@@ -67,9 +67,13 @@ struct admin_plan {
     void (*put)(struct hf_kafka_call *call, const struct admin_target *wanted);
     /* Reads its part of the reply. */
     void (*read)(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result);
+    /* For an API with several types of resources: the one that this plan handles, and the plan for another. The plans
+     * run one after the other, and a target that has none is refused. */
+    enum admin_resource resource;
+    const struct admin_plan *next;
 };
 
-/* Ends a step, and eventually responds. */
+/* Ends a step, and eventually responds. Only the first plan is copied, and its allows_repeats is valid for all. */
 void admin_start(struct hf_kafka_call *call, const struct admin_plan *plan);
 /* The `fail` of all these APIs. */
 void admin_fail(struct hf_kafka_call *call, int16_t error, struct hf_slice message);
@@ -81,5 +85,12 @@ void admin_put_name(struct hf_kafka_call *call, const struct admin_target *wante
 void admin_read_error(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result);
 /* Reads a list of settings as in _topic-settings. */
 void admin_read_settings(struct hf_kafka_call *call, struct admin_target *result);
+
+/* admin_broker.c: the resource type BROKER of DescribeConfigs. */
+void admin_check_broker(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result);
+/* Adds the read-only settings to the result. */
+void admin_describe_broker(struct hf_kafka_call *call, struct admin_target *result);
+/* The same for a cluster that cannot list its settings, because its feature level is below HF_LEVEL_DEFAULTS. */
+void admin_describe_earlier_broker(struct hf_kafka_call *call, struct admin_target *result);
 
 #endif

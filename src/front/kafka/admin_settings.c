@@ -1,9 +1,7 @@
-/* admin_settings.c: DescribeConfigs, IncrementalAlterConfigs and AlterConfigs. Only the settings of topics can be
- * altered. A broker is described by the few settings that tools look for. */
+/* admin_settings.c: DescribeConfigs, IncrementalAlterConfigs and AlterConfigs. Each has a chain of plans, one
+ * for each type of resource. The settings of any broker are those of the cluster. */
 #include "kafka/admin.h"
 
-#include "base/util.h"
-#include "kafka/rights.h"
 #include "topic/topic.h"
 
 /* ---- DescribeConfigs ------------------------------------------------------------------------------ */
@@ -61,76 +59,14 @@ static void keep_wanted(struct hf_kafka_call *call, const struct admin_target *w
         n += is_wanted(wanted, s->name);
         if (!request->wants_help)
             s->help = hf_slice(NULL, 0);
-        s->synonyms.at = s;
-        s->synonyms.n = request->wants_synonyms;
+        if (s->synonyms.n == 0) {
+            s->synonyms.at = s;
+            s->synonyms.n = 1;
+        }
+        if (!request->wants_synonyms)
+            s->synonyms.n = 0;
     }
     result->settings.n = n;
-}
-
-struct lookup {
-    struct hf_kafka_call *call;
-    struct admin_setting *setting;
-};
-
-static void take_value(void *arg, const char *name, const char *value)
-{
-    const struct lookup *l = arg;
-
-    (void)name;
-    if (l->setting->type == HF_SETTING_BOOLEAN)
-        value = strcmp(value, "yes") == 0 ? "true" : "false";
-    l->setting->value = hf_kafka_copy(l->call, hf_slice_str(value));
-}
-
-static void describe_broker(struct hf_kafka_call *call, struct admin_target *result)
-{
-    const struct hf_local_ops *node = call->session->node;
-    const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
-    const struct {
-        const char *name;
-        enum hf_setting_type type;
-        const char *setting; /* Holdfast's, which has the value */
-        struct hf_slice value;
-    } rows[] = {
-        {"auto.create.topics.enable", HF_SETTING_BOOLEAN, HF_SETTING_TOPIC_AUTO_CREATE, {0}},
-        {"broker.id", HF_SETTING_INT, NULL, result->name},
-        {"default.replication.factor", HF_SETTING_INT, NULL, hf_kafka_printf(call, "%u", cluster->voters.n)},
-        {"delete.topic.enable", HF_SETTING_BOOLEAN, NULL, hf_slice_str("true")},
-        {"min.insync.replicas", HF_SETTING_INT, NULL, hf_kafka_printf(call, "%u", cluster->voters.n / 2 + 1)},
-        {"node.id", HF_SETTING_INT, NULL, result->name},
-        {"num.partitions", HF_SETTING_INT, HF_SETTING_TOPIC_PARTITIONS, {0}},
-    };
-
-    HF_KAFKA_MAKE_LIST(call, result->settings, sizeof rows / sizeof rows[0]);
-    for (uint32_t i = 0; i < result->settings.n; i++) {
-        result->settings.at[i] = (struct admin_setting){.name = hf_slice_str(rows[i].name),
-                                                        .value = rows[i].value,
-                                                        .source = ADMIN_SET_FOR_BROKER,
-                                                        .type = (int8_t)rows[i].type,
-                                                        .is_read_only = true};
-        if (rows[i].setting != NULL)
-            node->config_get(node->data, hf_slice_str(rows[i].setting), take_value,
-                             &(struct lookup){call, &result->settings.at[i]});
-    }
-}
-
-/* The broker without a name stands for the dynamic defaults of all brokers, of which there are none. */
-static void check_described(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result)
-{
-    int64_t id;
-
-    if (wanted->resource == ADMIN_TOPIC)
-        return;
-    result->is_open = false;
-    if (wanted->resource != ADMIN_BROKER)
-        admin_refuse(result, HF_KAFKA_INVALID_REQUEST, "Only topics and brokers have settings.");
-    else if (!hf_kafka_may_run(call, "config|get"))
-        admin_refuse(result, HF_KAFKA_CLUSTER_AUTHORIZATION_FAILED, "The user has no permission for CONFIG GET.");
-    else if (wanted->name.len != 0 && (!hf_parse_int64(wanted->name, &id) || id < 1 || id > INT32_MAX))
-        admin_refuse(result, HF_KAFKA_INVALID_REQUEST, "The name of a broker is its id.");
-    else if (wanted->name.len != 0)
-        describe_broker(call, result);
-    keep_wanted(call, wanted, result);
 }
 
 static void read_described(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result)
@@ -138,14 +74,47 @@ static void read_described(struct hf_kafka_call *call, const struct admin_target
     (void)hf_kafka_read_array(call);
     result->error = (int16_t)hf_kafka_read_int(call);
     admin_read_settings(call, result);
+    if (wanted->resource == ADMIN_BROKER)
+        admin_describe_broker(call, result);
     keep_wanted(call, wanted, result);
 }
 
+/* Brokers come last, because only they can be described if their command fails. */
+static const struct admin_plan describe_brokers = {
+    "_broker-settings",    "config|get",           .only_reads = true,      .check = admin_check_broker,
+    .put = admin_put_name, .read = read_described, .resource = ADMIN_BROKER};
+static const struct admin_plan describe_topics = {
+    "_topic-settings",     "hf.topic|describe",    .only_reads = true,      .allows_repeats = true,
+    .put = admin_put_name, .read = read_described, .resource = ADMIN_TOPIC, .next = &describe_brokers};
+
 static void start_describe(struct hf_kafka_call *call)
 {
-    admin_start(call,
-                &(struct admin_plan){"_topic-settings", "hf.topic|describe", .only_reads = true, .allows_repeats = true,
-                                     .check = check_described, .put = admin_put_name, .read = read_described});
+    admin_start(call, &describe_topics);
+}
+
+/* Whether the plan for brokers has failed because some member has an earlier release. */
+static bool lacks_broker_commands(const struct hf_kafka_call *call)
+{
+    const struct admin_plan *plan = call->data;
+
+    return plan != NULL && plan->resource == ADMIN_BROKER &&
+           (call->req.outcome == HF_OUTCOME_NEEDS_LEVEL || call->req.outcome == HF_OUTCOME_UNSUPPORTED);
+}
+
+static void fail_describe(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
+{
+    const struct admin_message *request = call->request, *response = call->response;
+
+    for (uint32_t i = 0; lacks_broker_commands(call) && i < response->targets.n; i++) {
+        struct admin_target *result = &response->targets.at[i];
+
+        if (result->is_open && result->resource == ADMIN_BROKER) {
+            admin_describe_earlier_broker(call, result);
+            keep_wanted(call, &request->targets.at[i], result);
+            result->is_open = false;
+        }
+    }
+    admin_fail(call, lacks_broker_commands(call) ? (int16_t)HF_KAFKA_INVALID_REQUEST : error, message);
 }
 
 /* ---- IncrementalAlterConfigs and AlterConfigs ----------------------------------------------------- */
@@ -191,9 +160,24 @@ static void check_changes(struct hf_kafka_call *call, const struct admin_target 
         else if (s->operation != HF_SETTING_DELETE && s->value.ptr == NULL)
             admin_refuse(result, HF_KAFKA_INVALID_REQUEST, "The value of a setting cannot be null.");
     }
-    if (wanted->resource != ADMIN_TOPIC)
-        admin_refuse(result, HF_KAFKA_INVALID_REQUEST,
-                     "Only the settings of topics can be altered here; use CONFIG SET for those of nodes.");
+}
+
+/* The value of an unknown setting may be a password, so it must not reach the log. */
+static void check_broker_changes(struct hf_kafka_call *call, const struct admin_target *wanted,
+                                 struct admin_target *result)
+{
+    admin_check_broker(call, wanted, result);
+    check_changes(call, wanted, result);
+    for (uint32_t i = 0; i < wanted->settings.n && result->is_open; i++) {
+        struct hf_slice name = wanted->settings.at[i].name;
+        int64_t unit;
+
+        if (wanted->settings.at[i].operation == HF_SETTING_DELETE || hf_default_find(name, &unit) != NULL)
+            continue;
+        admin_refuse(result, HF_KAFKA_INVALID_CONFIG, "");
+        result->message = hf_kafka_printf(call, "The broker setting '%.*s' is unknown or read-only.",
+                                          hf_topic_name_is_valid(name) ? (int)name.len : 0, (const char *)name.ptr);
+    }
 }
 
 static void put_change(struct hf_kafka_call *call, int8_t operation, struct hf_slice name, struct hf_slice value)
@@ -210,7 +194,7 @@ static void put_settings(struct hf_kafka_call *call, const struct admin_target *
     if (resets_all)
         put_change(call, HF_SETTING_DELETE, hf_slice_str("*"), hf_slice(NULL, 0));
     for (const struct admin_setting *s = wanted->settings.at; s < wanted->settings.at + wanted->settings.n; s++)
-        put_change(call, s->operation, s->name, s->value);
+        put_change(call, s->operation, s->name, s->operation != HF_SETTING_DELETE ? s->value : hf_slice(NULL, 0));
 }
 
 static void put_changes(struct hf_kafka_call *call, const struct admin_target *wanted)
@@ -218,30 +202,47 @@ static void put_changes(struct hf_kafka_call *call, const struct admin_target *w
     put_settings(call, wanted, false);
 }
 
+/* AlterConfigs resets the settings that it does not name. kafkajs and kafka-python have no other. A request for one
+ * broker must not reset those of the whole cluster. */
 static void put_replacement(struct hf_kafka_call *call, const struct admin_target *wanted)
 {
-    put_settings(call, wanted, true);
+    put_settings(call, wanted, wanted->resource != ADMIN_BROKER || wanted->name.len == 0);
 }
+
+#define ALTERS(resource_, check_, put_)                                                                                \
+    .can_validate = true, .check = (check_), .put = (put_), .read = admin_read_error, .resource = (resource_)
+
+static const struct admin_plan alter_brokers = {"_broker-alter", "config|set",
+                                                ALTERS(ADMIN_BROKER, check_broker_changes, put_changes)};
+static const struct admin_plan alter_topics = {"_topic-alter", "hf.topic|alter",
+                                               ALTERS(ADMIN_TOPIC, check_changes, put_changes), .next = &alter_brokers};
+static const struct admin_plan replace_brokers = {"_broker-alter", "config|set",
+                                                  ALTERS(ADMIN_BROKER, check_broker_changes, put_replacement)};
+static const struct admin_plan replace_topics = {
+    "_topic-alter", "hf.topic|alter", ALTERS(ADMIN_TOPIC, check_changes, put_replacement), .next = &replace_brokers};
 
 static void start_alter(struct hf_kafka_call *call)
 {
-    admin_start(call, &(struct admin_plan){"_topic-alter", "hf.topic|alter", .can_validate = true,
-                                           .check = check_changes, .put = put_changes, .read = admin_read_error});
+    admin_start(call, &alter_topics);
 }
 
-/* AlterConfigs restores the defaults of the settings that it does not name. kafkajs and kafka-python have no other. */
 static void start_replace(struct hf_kafka_call *call)
 {
-    admin_start(call, &(struct admin_plan){"_topic-alter", "hf.topic|alter", .can_validate = true,
-                                           .check = check_changes, .put = put_replacement, .read = admin_read_error});
+    admin_start(call, &replace_topics);
+}
+
+/* Clients would repeat the request after the usual error. */
+static void fail_alter(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
+{
+    admin_fail(call, lacks_broker_commands(call) ? (int16_t)HF_KAFKA_INVALID_REQUEST : error, message);
 }
 
 const struct hf_kafka_api hf_kafka_admin_settings_apis[] = {
     {"DescribeConfigs", 32, 0, 4, 4, &describe_request_schema, &describe_response_schema, HF_KAFKA_REPEATABLE,
-     HF_KAFKA_ERRORS_OF_ADMIN, start_describe, admin_fail},
+     HF_KAFKA_ERRORS_OF_ADMIN, start_describe, fail_describe},
     {"AlterConfigs", 33, 0, 2, 2, &replace_request_schema, &alter_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
-     start_replace, admin_fail},
+     start_replace, fail_alter},
     {"IncrementalAlterConfigs", 44, 0, 1, 1, &alter_request_schema, &alter_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
-     start_alter, admin_fail},
+     start_alter, fail_alter},
     {0},
 };

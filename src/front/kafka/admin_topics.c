@@ -1,16 +1,15 @@
 /* admin_topics.c: CreateTopics, CreatePartitions, DeleteTopics and DeleteRecords. Every voter stores every partition,
- * so any replication factor is accepted and the number of voters is reported, but replicas cannot be assigned. */
+ * so any replication factor and any brokers in an assignment are accepted, and the voters are reported. */
 #include "kafka/admin.h"
 
 #include "topic/topic.h"
 
-static void refuse_assignment(struct hf_kafka_call *call, const struct admin_target *wanted,
-                              struct admin_target *result)
+static void check_replicas(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result)
 {
     (void)call;
-    if (wanted->partitions.n != 0)
-        admin_refuse(result, HF_KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                     "Replicas cannot be assigned: every voter stores every partition.");
+    for (uint32_t i = 0; i < wanted->partitions.n; i++)
+        if (wanted->partitions.at[i].brokers.n == 0)
+            admin_refuse(result, HF_KAFKA_INVALID_REPLICA_ASSIGNMENT, "A partition must have at least one replica.");
 }
 
 /* ---- CreateTopics --------------------------------------------------------------------------------- */
@@ -51,6 +50,29 @@ HF_KAFKA_SCHEMA(create_response_schema, struct admin_message,
                 ADMIN_MESSAGE(throttle_ms, HF_V_FROM(2)),
                 HF_KAFKA_ARRAY(struct admin_message, targets, HF_V_ALL, created_schema));
 
+/* An assignment determines the number of partitions. */
+static void check_assignment(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result)
+{
+    uint32_t n = wanted->partitions.n;
+    bool *is_seen = hf_kafka_alloc(call, n, sizeof *is_seen);
+
+    if (wanted->n_partitions != -1 && wanted->n_partitions != (int64_t)n) {
+        admin_refuse(result, HF_KAFKA_INVALID_REQUEST, "With an assignment, the number of partitions must be -1.");
+        return;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        uint32_t index = (uint32_t)wanted->partitions.at[i].index;
+
+        if (index >= n || is_seen[index]) {
+            admin_refuse(result, HF_KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                         "An assignment must name each partition once, counting from 0.");
+            return;
+        }
+        is_seen[index] = true;
+    }
+    check_replicas(call, wanted, result);
+}
+
 static void check_new(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result)
 {
     for (uint32_t i = 0; i < wanted->settings.n; i++)
@@ -58,13 +80,14 @@ static void check_new(struct hf_kafka_call *call, const struct admin_target *wan
             admin_refuse(result, HF_KAFKA_INVALID_CONFIG, "The value of a setting cannot be null.");
     if (wanted->n_replicas == 0 || wanted->n_replicas < -1)
         admin_refuse(result, HF_KAFKA_INVALID_REPLICATION_FACTOR, "The replication factor must be positive or -1.");
-    refuse_assignment(call, wanted, result);
+    if (wanted->partitions.n != 0)
+        check_assignment(call, wanted, result);
 }
 
 static void put_new(struct hf_kafka_call *call, const struct admin_target *wanted)
 {
     hf_kafka_word(call, wanted->name);
-    hf_kafka_word_int(call, wanted->n_partitions);
+    hf_kafka_word_int(call, wanted->partitions.n != 0 ? (int64_t)wanted->partitions.n : wanted->n_partitions);
     hf_kafka_word_int(call, wanted->settings.n);
     for (uint32_t i = 0; i < wanted->settings.n; i++) {
         hf_kafka_word(call, wanted->settings.at[i].name);
@@ -124,7 +147,7 @@ static void put_growth(struct hf_kafka_call *call, const struct admin_target *wa
 static void start_grow(struct hf_kafka_call *call)
 {
     admin_start(call, &(struct admin_plan){"_topic-grow", "hf.topic|alter", .can_validate = true,
-                                           .check = refuse_assignment, .put = put_growth, .read = admin_read_error});
+                                           .check = check_replicas, .put = put_growth, .read = admin_read_error});
 }
 
 /* ---- DeleteTopics --------------------------------------------------------------------------------- */

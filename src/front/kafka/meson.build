@@ -1,5 +1,6 @@
 kafka_files = files(
   'admin.c',
+  'admin_broker.c',
   'admin_cluster.c',
   'admin_settings.c',
   'admin_topics.c',

@@ -251,6 +251,7 @@ static void on_found(struct hf_kafka_call *call)
     for (struct topic *t = response->topics.at; t < response->topics.at + response->topics.n; t++) {
         check_rights(call, t, by_id);
         t->is_pending = may_create && t->error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+                        !hf_topic_name_is_internal(t->name) &&
                         hf_kafka_may(call, "_topic-ensure", "topic:", t->name, HF_ACCESS_WRITE);
         if (t->is_pending)
             hf_kafka_word(call, t->name);

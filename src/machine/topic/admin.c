@@ -2,10 +2,12 @@
  * makes any. */
 #include "topic/handlers.h"
 
+#include "entry/entry.h"
+#include "topic/tier.h"
+
 /* These bound the time and the reply of one command. */
 #define TOPICS_A_COMMAND  10000u
 #define SETTINGS_A_CHANGE 1000u
-#include "topic/tier.h"
 
 /* ---- planning ------------------------------------------------------------------------------------ */
 
@@ -143,9 +145,9 @@ static bool prepare_new(struct hf_store *s, struct change *c)
                           HF_TOPICS_MAX);
     c->topic = (struct topic){.name_len = (uint8_t)c->name.len};
     memcpy(c->topic.name, c->name.ptr, c->name.len);
-    c->overrides.len = 0;
+    settings_inherit(s, &c->overrides);
     if (c->partitions == -1)
-        c->partitions = cluster_partitions(s);
+        c->partitions = hf_topic_cluster_number(s, HF_DEFAULT_PARTITIONS);
     return true;
 }
 
@@ -188,7 +190,7 @@ static bool check_settings(struct hf_store *s, struct change *c)
         if (++n > SETTINGS_A_CHANGE)
             return topic_fail(&c->problem, HF_KAFKA_INVALID_CONFIG, "a change can have at most %u settings",
                               SETTINGS_A_CHANGE);
-        if (!settings_change(&c->overrides, operation, name, hf_read_slice(&in), &c->problem))
+        if (!settings_change(s, &c->overrides, operation, name, hf_read_slice(&in), &c->problem))
             return false;
     }
     if (!settings_resolve(hf_buf_slice(&c->overrides), c->topic.settings, &c->problem))
@@ -235,7 +237,7 @@ static void change_one(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     hf_store_select(cx->store, before);
 }
 
-static void reply_created(const struct change *c, bool is_done, struct hf_reply *out)
+static void reply_created(struct hf_store *s, const struct change *c, bool is_done, struct hf_reply *out)
 {
     uint8_t uuid[HF_TOPIC_UUID_BYTES] = {0};
 
@@ -244,7 +246,7 @@ static void reply_created(const struct change *c, bool is_done, struct hf_reply 
     hf_reply_bulk(out, hf_slice(uuid, sizeof uuid));
     hf_reply_int(out, is_done ? c->partitions : -1);
     if (is_done)
-        settings_reply_list(hf_buf_slice(&c->overrides), out);
+        settings_reply_list(s, hf_buf_slice(&c->overrides), false, out);
     else
         hf_reply_array(out, 0);
 }
@@ -267,7 +269,7 @@ static void change_many(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         hf_reply_int(out, c.problem.error);
         hf_reply_bulk_str(out, c.problem.text);
         if (kind == CHANGE_CREATE)
-            reply_created(&c, is_done, out);
+            reply_created(cx->store, &c, is_done, out);
     }
     hf_reply_end(out, mark, n);
     hf_buf_free(&c.overrides);
@@ -299,24 +301,47 @@ TOPIC_APPLY(topic_apply_grow_many)
     change_many(cx, in, out, CHANGE_GROW);
 }
 
+TOPIC_APPLY(topic_apply_alter_broker)
+{
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    bool only_validates = hf_read_u8(in) != 0;
+    uint32_t n = 0;
+
+    for (; has_more(in); n++) {
+        struct change c = {0};
+
+        read_change(in, &c);
+        (void)cluster_alter(cx, c.settings, only_validates, &c.problem);
+        hf_reply_array(out, 2);
+        hf_reply_int(out, c.problem.error);
+        hf_reply_bulk_str(out, c.problem.text);
+    }
+    hf_reply_end(out, mark, n);
+}
+
 /* ---- creation by first use ----------------------------------------------------------------------- */
 
 bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
                   struct problem *problem)
 {
     struct change c;
+    bool is_done;
 
     if (topic_require(cx->store, name, out, problem))
         return true;
     if (!cluster_may_create(cx->store))
         return false;
+    if (hf_topic_name_is_internal(name) && hf_store_level(cx->store) >= HF_LEVEL_DEFAULTS)
+        return topic_fail(problem, HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                          "topic '%.*s' does not exist: Kafka's internal topics are not created by use", SHOWN(name));
     c = (struct change){.kind = CHANGE_CREATE, .only_validates = only_validates, .name = name, .partitions = -1};
-    if (!make_change(cx, &c)) {
+    is_done = make_change(cx, &c);
+    hf_buf_free(&c.overrides);
+    if (is_done)
+        *out = c.topic;
+    else
         *problem = c.problem;
-        return false;
-    }
-    *out = c.topic;
-    return true;
+    return is_done;
 }
 
 TOPIC_APPLY(topic_apply_ensure)

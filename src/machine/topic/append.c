@@ -19,22 +19,44 @@ struct appended {
     int64_t offset, time, first;
 };
 
+/* Apply does not read records, so the first timestamp of a batch stands for its least. -1 means that there is none. */
+static bool is_timely(const struct hf_apply_ctx *cx, const struct topic *t, const struct hf_batch *batch)
+{
+    int64_t before_ms = t->settings[TOPIC_BEFORE_MS], after_ms = t->settings[TOPIC_AFTER_MS], now_ms;
+
+    if (t->settings[TOPIC_HAS_APPEND_TIME] || (before_ms == INT64_MAX && after_ms == INT64_MAX))
+        return true;
+    now_ms = hf_expiry_to_wall(cx->store, cx->now_ms);
+    if (now_ms < 0)
+        now_ms = 0;
+    return (batch->base_timestamp == -1 || before_ms == INT64_MAX || batch->base_timestamp >= now_ms - before_ms) &&
+           (batch->max_timestamp <= now_ms || batch->max_timestamp - now_ms <= after_ms);
+}
+
+/* Checks a batch against the settings of its topic. */
+static enum hf_kafka_error check_batch(const struct hf_apply_ctx *cx, const struct topic *t,
+                                       const struct hf_batch *batch, bool is_keyed)
+{
+    if ((int64_t)batch->bytes.len > t->settings[TOPIC_BATCH_BYTES])
+        return HF_KAFKA_MESSAGE_TOO_LARGE;
+    if (!is_keyed && (t->settings[TOPIC_CLEANUP] & CLEANUP_COMPACT))
+        return HF_KAFKA_INVALID_RECORD;
+    return is_timely(cx, t, batch) ? HF_KAFKA_NONE : HF_KAFKA_INVALID_TIMESTAMP;
+}
+
 static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p,
                                   struct hf_slice bytes, bool is_keyed, struct appended *out)
 {
-    enum hf_kafka_error error = HF_KAFKA_NONE;
+    enum hf_kafka_error error;
     struct hf_batch batch;
     int64_t offset = -1, time = -1, end = p->end;
 
     if (!parse_batch(bytes, &batch))
         return HF_KAFKA_INVALID_RECORD;
-    if ((int64_t)bytes.len > t->settings[TOPIC_BATCH_BYTES])
-        error = HF_KAFKA_MESSAGE_TOO_LARGE;
-    else if (!is_keyed && (t->settings[TOPIC_CLEANUP] & CLEANUP_COMPACT))
-        error = HF_KAFKA_INVALID_RECORD;
-    else if (hf_shortage_stops_topic(hf_shortage_get(cx->store), topic_name(t)))
+    error = check_batch(cx, t, &batch, is_keyed);
+    if (error == HF_KAFKA_NONE && hf_shortage_stops_topic(hf_shortage_get(cx->store), topic_name(t)))
         error = HF_KAFKA_STORAGE_ERROR;
-    else if (batch.producer_id >= 0)
+    else if (error == HF_KAFKA_NONE && batch.producer_id >= 0)
         error = transaction_check(cx->store, p, &batch);
     p->end = fence_next_offset(cx->store, p); /* stored only with a new batch */
     /* A duplicate succeeds even if the settings have changed since it was stored. */
@@ -90,6 +112,8 @@ TOPIC_APPLY(topic_apply_append)
 }
 
 /* ---- HF.PRODUCE ---------------------------------------------------------------------------------- */
+
+#define NEEDS_KEY "a record of a compacted topic needs a KEY"
 
 struct produce {
     struct hf_slice topic, key, value;
@@ -204,17 +228,25 @@ static int64_t choose_partition(const struct hf_apply_ctx *cx, const struct topi
 }
 
 /* Creates an absent topic only if the append will succeed, because a command that fails must change nothing. */
-static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, size_t bytes, struct topic *t,
+static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, struct hf_slice bytes, struct topic *t,
                            struct partition *p, struct problem *problem)
 {
+    enum hf_kafka_error error = HF_KAFKA_INVALID_RECORD;
+    struct hf_batch batch;
     int64_t index;
 
     if (!topic_ensure(cx, r->topic, true, t, problem))
         return false;
-    if ((int64_t)bytes > t->settings[TOPIC_BATCH_BYTES])
+    if (parse_batch(bytes, &batch))
+        error = check_batch(cx, t, &batch, (r->flags & PRODUCE_HAS_KEY) != 0);
+    if (error == HF_KAFKA_MESSAGE_TOO_LARGE)
         return topic_fail(problem, HF_KAFKA_MESSAGE_TOO_LARGE,
-                          "the record needs %zu bytes, and the topic's max.message.bytes is %lld", bytes,
+                          "the record needs %zu bytes, and the topic's max.message.bytes is %lld", bytes.len,
                           (long long)t->settings[TOPIC_BATCH_BYTES]);
+    if (error == HF_KAFKA_INVALID_TIMESTAMP)
+        return topic_fail(problem, error, "the timestamp is outside the topic's message.timestamp.*.max.ms");
+    if (error != HF_KAFKA_NONE && t->id == 0)
+        return topic_fail(problem, error, NEEDS_KEY);
     index = choose_partition(cx, t, r);
     if (t->id == 0 && index < t->n_partitions && !topic_ensure(cx, r->topic, false, t, problem))
         return false;
@@ -231,10 +263,10 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
     if (hf_shortage_stops_topic(hf_shortage_get(cx->store), r->topic)) {
         hf_reply_error(out, "NOSPACE " HF_TOPIC_SHORTAGE);
         cx->is_refused = true;
-    } else if (!find_partition(cx, r, batch.len, &t, &p, &problem)) {
+    } else if (!find_partition(cx, r, batch, &t, &p, &problem)) {
         topic_reply_problem(out, &problem);
     } else if (append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, &result) != HF_KAFKA_NONE) {
-        hf_reply_error(out, "ERR a record of a compacted topic needs a KEY");
+        hf_reply_error(out, "ERR " NEEDS_KEY);
     } else {
         hf_reply_array(out, 2);
         hf_reply_int(out, p.index);

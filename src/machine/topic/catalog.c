@@ -1,9 +1,7 @@
-/* catalog.c: the rows of topics, by name and by id, and the cluster's settings for topics. */
+/* catalog.c: the rows of topics, by name and by id. */
 #include "topic/state.h"
 
 #include "command/feed.h"
-
-#include <stdio.h>
 
 #define CATALOG_KEY hf_slice_str("t!")
 #define IDS_KEY     hf_slice_str("t#")
@@ -84,7 +82,7 @@ bool topic_get(struct hf_store *s, struct hf_slice name, struct topic *out)
     out->revision = hf_read_u64(&in);
     out->n_partitions = hf_read_u32(&in);
     for (unsigned i = 0; i < TOPIC_SETTINGS; i++)
-        out->settings[i] = hf_payload_int64(&in);
+        out->settings[i] = hf_reader_left(&in) != 0 ? hf_payload_int64(&in) : INT64_MAX;
     out->name_len = (uint8_t)name.len;
     memcpy(out->name, key.bytes + 2, name.len);
     return true;
@@ -136,6 +134,8 @@ void topic_uuid(const struct topic *t, uint8_t out[HF_TOPIC_UUID_BYTES])
 
 void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides)
 {
+    bool limits_time = t->settings[TOPIC_BEFORE_MS] != INT64_MAX || t->settings[TOPIC_AFTER_MS] != INT64_MAX;
+    unsigned n_stored = limits_time ? TOPIC_SETTINGS : TOPIC_BEFORE_MS;
     struct hf_buf value = {0};
     struct name_key key;
 
@@ -152,7 +152,7 @@ void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrid
     hf_buf_put_u64(&value, t->salt);
     hf_buf_put_u64(&value, t->revision);
     hf_buf_put_u32(&value, t->n_partitions);
-    for (unsigned i = 0; i < TOPIC_SETTINGS; i++)
+    for (unsigned i = 0; i < n_stored; i++)
         hf_buf_put_u64(&value, (uint64_t)t->settings[i]);
     put_string(cx, name_key(&key, OVERRIDES, topic_name(t)), overrides);
     put_string(cx, name_key(&key, ROW, topic_name(t)), hf_buf_slice(&value));
@@ -178,39 +178,4 @@ bool hf_topic_find(struct hf_store *s, struct hf_slice name, struct hf_topic_inf
         return false;
     *out = (struct hf_topic_info){t.id, t.n_partitions};
     return true;
-}
-
-/* ---- the cluster's settings ---------------------------------------------------------------------- */
-
-static uint64_t cluster_number(struct hf_store *s, const char *name, uint64_t if_none, uint64_t max)
-{
-    struct hf_slice value;
-    char text[32];
-    uint64_t n;
-
-    if (!hf_store_setting_get(s, hf_slice_str(name), &value))
-        return if_none;
-    snprintf(text, sizeof text, "%.*s", (int)value.len, (const char *)value.ptr);
-    return hf_parse_bytes(text, &n) && n >= 1 && n <= max ? n : if_none;
-}
-
-int64_t topic_block_bytes(struct hf_store *s, const struct topic *t)
-{
-    int64_t bytes = (int64_t)cluster_number(s, "config." HF_SETTING_TOPIC_BLOCK_BYTES, HF_TOPIC_BLOCK_BYTES_DEFAULT,
-                                            HF_TOPIC_BLOCK_BYTES_MAX);
-
-    return bytes < t->settings[TOPIC_SEGMENT_BYTES] ? bytes : t->settings[TOPIC_SEGMENT_BYTES];
-}
-
-uint32_t cluster_partitions(struct hf_store *s)
-{
-    return (uint32_t)cluster_number(s, "config." HF_SETTING_TOPIC_PARTITIONS, 1, HF_TOPIC_PARTITIONS_MAX);
-}
-
-bool cluster_may_create(struct hf_store *s)
-{
-    struct hf_slice value;
-
-    return !hf_store_setting_get(s, hf_slice_str("config." HF_SETTING_TOPIC_AUTO_CREATE), &value) ||
-           hf_slice_is(value, "yes");
 }

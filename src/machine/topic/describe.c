@@ -126,7 +126,7 @@ TOPIC_READ(topic_read_settings)
         if (topic_require(cx->store, args->at[i], &t, &problem)) {
             topic_get_overrides(cx->store, &t, &overrides);
             hf_reply_int(out, HF_KAFKA_NONE);
-            settings_reply_list(hf_buf_slice(&overrides), out);
+            settings_reply_list(cx->store, hf_buf_slice(&overrides), true, out);
         } else {
             hf_reply_int(out, problem.error);
             hf_reply_array(out, 0);
@@ -164,8 +164,6 @@ static void describe(struct hf_store *s, const struct topic *t, struct hf_reply 
     struct hf_buf overrides = {0};
     struct partition p;
     int64_t bytes = 0;
-    uint32_t n = 0;
-    size_t mark;
 
     for (uint32_t i = 0; i < t->n_partitions && partition_get(s, t->id, i, &p); i++)
         bytes += p.bytes;
@@ -180,14 +178,9 @@ static void describe(struct hf_store *s, const struct topic *t, struct hf_reply 
     reply_field(out, "partitions", t->n_partitions);
     reply_field(out, "bytes", bytes);
     hf_reply_bulk_str(out, "settings");
-    settings_reply_map(hf_buf_slice(&overrides), out);
+    settings_reply_map(s, hf_buf_slice(&overrides), out);
     hf_reply_bulk_str(out, "overrides");
-    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    for (struct hf_reader in = hf_reader(hf_buf_slice(&overrides)); has_more(&in); n++) {
-        hf_reply_bulk(out, hf_read_slice(&in));
-        (void)hf_read_slice(&in);
-    }
-    hf_reply_end(out, mark, n);
+    settings_reply_given(hf_buf_slice(&overrides), out);
     hf_buf_free(&overrides);
 }
 

@@ -42,8 +42,12 @@ TOPIC_APPLY(topic_apply_ensure);
 TOPIC_APPLY(topic_apply_alter);
 TOPIC_APPLY(topic_apply_alter_many);
 TOPIC_APPLY(topic_apply_grow_many);
+TOPIC_APPLY(topic_apply_alter_broker);
 TOPIC_APPLY(topic_apply_delete);
 TOPIC_APPLY(topic_apply_delete_many);
+
+/* cluster.c */
+TOPIC_READ(topic_read_broker_settings);
 
 /* describe.c */
 TOPIC_READ(topic_read_metadata);

@@ -27,6 +27,7 @@ enum topic_op {
     OP_COMPACT_STEP,    /* i64 topic id, i64 its revision, i64 partition, i64 from, bytes old, bytes new */
     OP_COMPACT_END,     /* i64 each: topic id, partition, clean end, until, horizon; u8 has-tombstones */
     OP_RESTORE,         /* bytes topic, i64 partition, i64 offset, bytes batches */
+    OP_ALTER_BROKER,    /* as OP_ALTER_MANY, with a broker's id in place of the topic */
 };
 
 enum produce_flags {

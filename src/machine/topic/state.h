@@ -41,22 +41,35 @@ enum topic_setting {
     TOPIC_IS_TIERED,
     TOPIC_LOCAL_RETENTION_MS,    /* -2 = as TOPIC_RETENTION_MS */
     TOPIC_LOCAL_RETENTION_BYTES, /* -2 = as TOPIC_RETENTION_BYTES */
+    TOPIC_BEFORE_MS,             /* this one and the next are stored only if either is not INT64_MAX */
+    TOPIC_AFTER_MS,
     TOPIC_SETTINGS
 };
 enum topic_cleanup { CLEANUP_DELETE = 1 << 0, CLEANUP_COMPACT = 1 << 1 };
 #define RATIO_ONE 1000000
 
-/* `overrides` are the settings that were given for a topic, as (bytes name, bytes value)... in a fixed order. */
+/* `overrides` are the settings that were given for a topic and the cluster's defaults that it has inherited, as (bytes
+ * name, bytes value)... in a fixed order. */
 
+/* Replaces them by those of a new topic. */
+void settings_inherit(struct hf_store *s, struct hf_buf *overrides);
 /* Changes one setting. Returns false if the name or the value is invalid. */
-bool settings_change(struct hf_buf *overrides, enum hf_setting_operation operation, struct hf_slice name,
-                     struct hf_slice value, struct problem *problem);
+bool settings_change(struct hf_store *s, struct hf_buf *overrides, enum hf_setting_operation operation,
+                     struct hf_slice name, struct hf_slice value, struct problem *problem);
 /* Computes the values, including the defaults. Returns false if they contradict each other. */
 bool settings_resolve(struct hf_slice overrides, int64_t values[TOPIC_SETTINGS], struct problem *problem);
+/* Raises a retention that was not given to the cluster's current default. Do not store the result. */
+struct topic;
+void settings_extend_retention(struct hf_store *s, struct topic *t);
 /* Appends the list of _topic-settings. */
-void settings_reply_list(struct hf_slice overrides, struct hf_reply *out);
-/* Appends a map of the settings that have an effect or an override. */
-void settings_reply_map(struct hf_slice overrides, struct hf_reply *out);
+void settings_reply_list(struct hf_store *s, struct hf_slice overrides, bool has_synonyms, struct hf_reply *out);
+/* Appends a map of the main settings and of those that have an override. */
+void settings_reply_map(struct hf_store *s, struct hf_slice overrides, struct hf_reply *out);
+/* Appends the names of the settings that were given. */
+void settings_reply_given(struct hf_slice overrides, struct hf_reply *out);
+/* Convert between a valid cleanup.policy and enum topic_cleanup. */
+unsigned settings_policy_bits(struct hf_slice text);
+const char *settings_policy_text(unsigned bits);
 
 /* ---- catalog.c ----------------------------------------------------------------------------------- */
 
@@ -103,11 +116,18 @@ void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrid
 /* Removes a topic whose partitions are gone. */
 void topic_remove(struct hf_apply_ctx *cx, const struct topic *t);
 
+/* ---- cluster.c ----------------------------------------------------------------------------------- */
+
 /* The size at which a tail is sealed. */
 int64_t topic_block_bytes(struct hf_store *s, const struct topic *t);
-/* The replicated settings of the cluster. */
-uint32_t cluster_partitions(struct hf_store *s);
+enum hf_setting_origin cluster_get(struct hf_store *s, const struct hf_default *d, struct hf_default_text *out);
 bool cluster_may_create(struct hf_store *s);
+/* Makes all changes, which are (u8 hf_setting_operation, bytes name, bytes value)..., or none. */
+bool cluster_alter(struct hf_apply_ctx *cx, struct hf_slice changes, bool only_validates, struct problem *problem);
+/* Append one synonym of _topic-settings, and those of a cluster setting, whose number is returned. */
+void reply_synonym(struct hf_reply *out, const char *name, struct hf_slice value, enum hf_setting_origin origin);
+uint32_t cluster_reply_synonyms(struct hf_store *s, const struct hf_default *d, const struct hf_default_alias *alias,
+                                bool has_built_in, struct hf_reply *out);
 
 /* ---- admin.c ------------------------------------------------------------------------------------- */
 

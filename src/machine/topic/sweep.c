@@ -23,6 +23,7 @@ bool sweep_next(struct sweep *sweep, bool (*wants)(const struct topic *t), struc
             sweep->is_done = !topic_next(sweep->store, sweep->id, t);
             if (sweep->is_done)
                 break;
+            settings_extend_retention(sweep->store, t);
             sweep->index = t->id == sweep->id ? sweep->index : 0;
             sweep->id = t->id;
         }

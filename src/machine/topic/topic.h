@@ -20,6 +20,7 @@
  *       it only for topics for which _metadata has returned may-create.
  *   _topic-grow only-validate (topic partitions)*
  *   _topic-alter only-validate (topic n (operation name value){n})*        operation: enum hf_setting_operation
+ *   _broker-alter only-validate (broker n (operation name value){n})*      changes the cluster's settings
  *   _topic-delete topic*
  *       [[error, message]*]
  *   _topic-trim (topic partition offset)*                                  offset -1 = the end
@@ -29,7 +30,10 @@
  *       [may-create, [[error, topic, uuid, partitions]*]]
  *       ALL lists the topics by name. A uuid has HF_TOPIC_UUID_BYTES.
  *   _topic-settings topic*
- *       [[error, [[name, value, is-default, type, help]*]]*]               type: enum hf_setting_type
+ *   _broker-settings broker*                                               "" lists only those set at run time
+ *       [[error, [[name, value, origin, type, help, [[name, value, origin]*]]*]]*]
+ *       The enums are hf_setting_origin and hf_setting_type. The last list has Kafka's synonyms. It is absent below
+ *       HF_LEVEL_DEFAULTS, and from the reply of _topic-create.
  *   _fetch is-committed wait-ms bytes-min bytes-max (topic partition offset bytes-max)*
  *       Waits until there are bytes-min bytes or an error; with wait-ms 0 it does not wait. With
  *       HF_FETCH_IF_READY it returns null instead of waiting; releases before 0.4.0 treat that like 0.
@@ -45,6 +49,7 @@
 #define HF_TOPIC_TOPIC_H
 
 #include "command/command.h"
+#include "defaults/defaults.h"
 #include "records/records.h"
 #include "topic/errors.h"
 
@@ -63,12 +68,12 @@ extern const struct hf_command hf_topic_commands[], hf_topic_internal_commands[]
 #define HF_PRODUCERS_MAX         1000000u    /* a further one displaces the one that has been idle longest */
 #define HF_PRODUCER_IDLE_MS_MAX  (7ll * 24 * 3600000)
 
-/* Replicated settings, without the prefix "config.". */
+/* A replicated setting, without the prefix "config.". defaults/defaults.h has the others. */
 #define HF_SETTING_TOPIC_BLOCK_BYTES "topic-block-bytes"
-#define HF_SETTING_TOPIC_PARTITIONS  "topic-partitions"
-#define HF_SETTING_TOPIC_AUTO_CREATE "topic-auto-create"
 #define HF_TOPIC_BLOCK_BYTES_DEFAULT (256u << 10)
 #define HF_TOPIC_BLOCK_BYTES_MAX     (16u << 20)
+
+enum hf_setting_origin { HF_ORIGIN_TOPIC, HF_ORIGIN_BUILT_IN, HF_ORIGIN_CLUSTER, HF_ORIGIN_STARTUP };
 
 /* Kafka's numbers. */
 enum hf_setting_operation { HF_SETTING_SET = 0, HF_SETTING_DELETE, HF_SETTING_APPEND, HF_SETTING_SUBTRACT };
@@ -89,6 +94,8 @@ enum hf_setting_type {
 /* ---- any thread ---------------------------------------------------------------------------------- */
 
 bool hf_topic_name_is_valid(struct hf_slice name);
+/* Whether Kafka has an internal topic of this name. Tools that find one assume its contents. */
+bool hf_topic_name_is_internal(struct hf_slice name);
 
 /* For `visit` handlers: reports the key prefix + name, such as "topic:orders", with enum hf_access. The key stays valid
  * until this thread's next call. Returns false to end the visit. */
@@ -156,6 +163,9 @@ static inline unsigned hf_broker_enter(struct hf_store *s)
     hf_store_select(s, HF_DATABASE_BROKER);
     return before;
 }
+
+/* The value of a numeric cluster setting. */
+int64_t hf_topic_cluster_number(struct hf_store *s, enum hf_default_id id);
 
 /* A topic's id is never 0 and never used again. */
 struct hf_topic_info {

@@ -134,7 +134,7 @@ static int64_t trim(struct hf_apply_ctx *cx, struct hf_reader *in, struct proble
 
     if (!topic_require(cx->store, name, &t, problem) || !partition_require(cx->store, &t, index, &p, problem))
         return -1;
-    if (!(t.settings[TOPIC_CLEANUP] & CLEANUP_DELETE)) {
+    if (t.settings[TOPIC_CLEANUP] == CLEANUP_COMPACT) {
         topic_fail(problem, HF_KAFKA_POLICY_VIOLATION, "a topic can be trimmed only if its cleanup.policy has delete");
         return -1;
     }

@@ -17,6 +17,17 @@ bool hf_topic_name_is_valid(struct hf_slice name)
     return true;
 }
 
+bool hf_topic_name_is_internal(struct hf_slice name)
+{
+    static const char *const names[] = {"__consumer_offsets", "__transaction_state", "__cluster_metadata",
+                                        "__share_group_state"};
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (hf_slice_eq(name, hf_slice_str(names[i])))
+            return true;
+    return false;
+}
+
 /* A name that does not fit is reported as a prefix, which needs the right to all names that begin with it. */
 bool hf_broker_visit(const struct hf_inside *inside, const char *prefix, struct hf_slice name, unsigned access)
 {

@@ -111,7 +111,7 @@ static enum hf_kafka_error init(struct hf_apply_ctx *cx, struct hf_reader *in, s
 
     if (t->id.len == 0 || t->id.len > HF_TRANSACTIONAL_ID_BYTES_MAX || has_producer != (sender.epoch >= 0))
         return HF_KAFKA_INVALID_REQUEST;
-    if (timeout_ms <= 0 || timeout_ms > HF_TRANSACTION_TIMEOUT_MS_MAX)
+    if (timeout_ms <= 0 || timeout_ms > hf_topic_cluster_number(cx->store, HF_DEFAULT_TRANSACTION_TIMEOUT))
         return HF_KAFKA_INVALID_TRANSACTION_TIMEOUT;
     if (!is_new && has_producer && !is_same(sender, t->current))
         return is_same(sender, t->previous) ? HF_KAFKA_NONE : HF_KAFKA_PRODUCER_FENCED;

@@ -39,7 +39,6 @@
 #define HF_TRANSACTIONAL_IDS_MAX        100000u /* a further one displaces the one that has been idle longest */
 #define HF_TRANSACTIONAL_ID_BYTES_MAX   1024u
 #define HF_TRANSACTIONAL_ID_IDLE_MS_MAX (7ll * 24 * 3600000)
-#define HF_TRANSACTION_TIMEOUT_MS_MAX   3600000
 #define HF_TRANSACTION_PARTITIONS_MAX   100000u /* of one transaction */
 #define HF_TRANSACTION_GROUPS_MAX       1000u   /* likewise */
 

@@ -20,12 +20,13 @@
 
 /* By place in the tables; NULL = none. */
 struct hf_config_run {
-    char **origin;       /* where the value at the start came from */
-    char **kept;         /* set at run time for this node: in the file */
-    char **own;          /* of a setting that the cluster's replaced: what it was before */
-    char **unset;        /* the warning about a value that is ignored (hf_config_note_unset) */
-    char **inert;        /* values of Redis' parameters without effect */
-    bool *is_inert_kept; /* set at run time: in the file */
+    char **origin;              /* where the value at the start came from */
+    char **kept;                /* set at run time for this node: in the file */
+    char **own;                 /* of a setting that the cluster's replaced: what it was before */
+    char **unset;               /* the warning about a value that is ignored (hf_config_note_unset) */
+    char **inert;               /* values of Redis' parameters without effect */
+    bool *is_inert_kept;        /* set at run time: in the file */
+    int64_t units[HF_DEFAULTS]; /* of the values at the start; 0 = none */
 };
 
 /* The row that has the value: aliases stand behind it. */
@@ -91,6 +92,25 @@ void hf_config_note_origin(struct hf_config *c, const struct hf_setting *s, cons
 const char *hf_config_origin(const struct hf_config *c, const struct hf_setting *s)
 {
     return c->run->origin[place_of(s)];
+}
+
+bool hf_config_note_unit(struct hf_config *c, const struct hf_setting *s, int64_t unit)
+{
+    int64_t *given = &c->run->units[s->low];
+
+    if (*given != 0 && *given < unit)
+        return false;
+    *given = unit;
+    return true;
+}
+
+const char *hf_config_startup_value(const struct hf_config *c, const struct hf_default *d)
+{
+    size_t place = place_of(hf_setting_find(d->name, strlen(d->name)));
+
+    if (c->run->origin[place] == NULL)
+        return NULL;
+    return c->run->own[place] != NULL ? c->run->own[place] : c->topic_defaults[d - hf_defaults];
 }
 
 void hf_config_note_unset(struct hf_config *c, const struct hf_setting *s, const char *value, const char *source)
@@ -162,6 +182,25 @@ static void get_redis_form(const struct hf_setting *s, char *value, size_t cap)
     }
 }
 
+/* A pattern must have a dot to match these names, so that * does not list a value in three units. */
+static void get_kafka_names(const struct hf_config *c, struct hf_slice pattern,
+                            void (*cb)(void *arg, const char *name, const char *value), void *arg)
+{
+    if (pattern.len == 0 || memchr(pattern.ptr, '.', pattern.len) == NULL)
+        return;
+    for (unsigned i = 0; i < HF_DEFAULTS; i++) {
+        for (unsigned k = 0; k < HF_DEFAULT_ALIASES; k++) {
+            const struct hf_default_alias *alias = &hf_defaults[i].aliases[k];
+            struct hf_default_text value;
+
+            if (alias->name == NULL || !hf_glob_match(pattern, hf_slice_str(alias->name), true))
+                continue;
+            (void)hf_default_format(&hf_defaults[i], alias->unit, c->topic_defaults[i], &value);
+            cb(arg, alias->name, value.text);
+        }
+    }
+}
+
 void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
                    void (*cb)(void *arg, const char *name, const char *value), void *arg)
 {
@@ -186,6 +225,7 @@ void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
         }
     }
     get_address(c, pattern, cb, arg);
+    get_kafka_names(c, pattern, cb, arg);
     for (size_t i = 0; i < hf_n_redis_parameters; i++)
         if (hf_glob_match(pattern, hf_slice_str(hf_redis_parameters[i].name), true))
             cb(arg, hf_redis_parameters[i].name, c->run->inert[row_of(i)]);

@@ -28,7 +28,7 @@ static bool load_environment(struct hf_config *c, char *err, size_t err_size)
             continue;
         if (hf_setting_is_of_eviction(&hf_settings_table[i])) {
             hf_config_note_unset(c, &hf_settings_table[i], value, name);
-        } else if (!hf_setting_give(c, &hf_settings_table[i], value, name, why, sizeof why)) {
+        } else if (!hf_setting_give(c, &hf_settings_table[i], 1, value, name, why, sizeof why)) {
             snprintf(err, err_size, "environment variable %s: %s", name, why);
             return false;
         }
@@ -61,6 +61,7 @@ static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, con
     for (int i = 1; i < argc; i++) {
         const char *arg = argv[i], *equals = strchr(arg, '='), *value = NULL;
         size_t len = equals ? (size_t)(equals - arg) : strlen(arg);
+        int64_t unit;
 
         if (strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0) {
             *want = HF_CONFIG_HELP;
@@ -88,7 +89,7 @@ static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, con
         }
         bool is_file = len == 8 && strncmp(arg, "--config", 8) == 0;
 
-        if (strncmp(arg, "--", 2) != 0 || (!is_file && !hf_setting_find(arg + 2, len - 2))) {
+        if (strncmp(arg, "--", 2) != 0 || (!is_file && !hf_setting_find_any(arg + 2, len - 2, &unit))) {
             describe_unknown(arg, len, err, err_size);
             return false;
         }
@@ -245,11 +246,12 @@ int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_
         if (ok && path)
             ok = hf_config_load_file(out, path, err, err_size);
         for (size_t i = 0; i < n && ok; i++) {
-            const struct hf_setting *s = hf_setting_find(flags[i].name, flags[i].n);
+            int64_t unit;
+            const struct hf_setting *s = hf_setting_find_any(flags[i].name, flags[i].n, &unit);
             char why[256], flag[80];
 
             snprintf(flag, sizeof flag, "--%s", s->name);
-            ok = hf_setting_give(out, s, flags[i].value, flag, why, sizeof why);
+            ok = hf_setting_give(out, s, unit, flags[i].value, flag, why, sizeof why);
             if (!ok)
                 snprintf(err, err_size, "--%s", why);
         }

@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/sql_limits.h"
+#include "defaults/defaults.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -75,10 +76,9 @@ struct hf_config {
     /* state */
     uint64_t state_memory, commit_interval_ms, commit_bytes_max, cache_bytes, dirty_bytes, page_cache_bytes;
     uint64_t free_disk_min, keys_reserve_bytes, topic_bytes_max, topics_bytes_max, sql_bytes_max;
-    uint64_t script_steps, script_memory;         /* cluster-wide; scripts read them from the state */
-    uint64_t topic_partitions, topic_block_bytes; /* cluster-wide; topics read them from the state */
-    bool topic_auto_create;                       /* likewise */
-    uint64_t topic_offsets_retention_ms;          /* likewise */
+    uint64_t script_steps, script_memory; /* cluster-wide; scripts read them from the state */
+    uint64_t topic_block_bytes;           /* cluster-wide; topics read it from the state */
+    char *topic_defaults[HF_DEFAULTS];    /* likewise */
     bool kafka_spreads_consumers;
     char *topics_dir, *tier_url;
     char *tier_endpoint, *tier_region, *tier_access_key, *tier_secret_key, *tier_credentials, *tier_ca_file;
@@ -179,6 +179,8 @@ void hf_config_set_local(struct hf_config *c, const struct hf_slice *names, cons
  * with. */
 bool hf_config_set_cluster(struct hf_config *c, struct hf_slice name, struct hf_slice value, char *err,
                            size_t err_size);
+/* Returns the value of one of hf_defaults with which this node was started, or NULL if it was not given. */
+const char *hf_config_startup_value(const struct hf_config *c, const struct hf_default *d);
 /* The heartbeat interval to use. Cluster settings arrive one at a time, so heartbeat and election-timeout can be
  * inconsistent for a moment. */
 uint64_t hf_config_heartbeat_ms(const struct hf_config *c);

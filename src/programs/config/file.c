@@ -60,20 +60,24 @@ struct reading {
 bool hf_config_visit_value(const char *name, const char *value, hf_config_visit *visit, void *data, char *err,
                            size_t err_size)
 {
-    const struct hf_setting *s = hf_setting_find(name, strlen(name));
+    int64_t unit;
+    const struct hf_setting *s = hf_setting_find_any(name, strlen(name), &unit);
+    struct hf_default_text converted;
     struct hf_buf text = {0};
     uint64_t number;
 
     if (!s)
         snprintf(err, err_size, "unknown setting '%.60s'", name);
-    if (!s || !hf_setting_check(s, value, &number, err, err_size))
+    if (!s || !(s->type == TOPIC ? hf_setting_convert(s, unit, value, &converted, err, err_size)
+                                 : hf_setting_check(s, value, &number, err, err_size)))
         return false;
+    name = unit != 1 ? name : s->name; /* a line keeps its unit, which determines its precedence */
     hf_setting_quote(value, &text);
     hf_buf_put_u8(&text, 0);
     const char *quote = s->type == SECRET && *text.data != '"' ? "\"" : "";
-    char *line = hf_asprintf("%s %s%s%s", s->name, quote, (const char *)text.data, quote);
+    char *line = hf_asprintf("%s %s%s%s", name, quote, (const char *)text.data, quote);
 
-    visit(data, &(struct hf_config_line){.name = s->name,
+    visit(data, &(struct hf_config_line){.name = name,
                                          .value = value,
                                          .text = line,
                                          .is_listen = s->type == LISTEN,
@@ -142,8 +146,10 @@ static bool read_value(const struct hf_setting *s, const char *text, struct hf_b
     return false;
 }
 
-static bool load_value(struct reading *r, const struct hf_setting *s, const char *text, char *err, size_t err_size)
+static bool load_value(struct reading *r, const char *name, const char *text, char *err, size_t err_size)
 {
+    int64_t unit;
+    const struct hf_setting *s = hf_setting_find_any(name, strlen(name), &unit);
     struct hf_buf value = {0};
     bool ok = read_value(s, text, &value, err, err_size);
     char *earlier = r->is_redis_quoting ? NULL : earlier_value(s, text);
@@ -165,10 +171,10 @@ static bool load_value(struct reading *r, const struct hf_setting *s, const char
         ok = false;
     }
     if (ok && r->visit && s->scope != REPLICATED) {
-        ok = hf_config_visit_value(s->name, (const char *)value.data, r->visit, r->data, err, err_size);
+        ok = hf_config_visit_value(name, (const char *)value.data, r->visit, r->data, err, err_size);
     } else if (ok) {
         snprintf(origin, sizeof origin, "%s:%u", r->path, r->line);
-        ok = hf_setting_give(r->config, s, (const char *)value.data, origin, err, err_size);
+        ok = hf_setting_give(r->config, s, unit, (const char *)value.data, origin, err, err_size);
     }
     hf_free(earlier);
     hf_buf_free(&value);
@@ -219,9 +225,9 @@ static bool load_quoting(struct reading *r, const char *text, char *err, size_t 
 static bool load_line(struct reading *r, const char *line, char *err, size_t err_size)
 {
     struct hf_buf name = {0};
-    const struct hf_setting *s;
     struct hf_slice text = hf_slice_str(line);
     const char *rest, *word;
+    int64_t unit;
     size_t n;
     bool ok = false;
 
@@ -234,15 +240,16 @@ static bool load_line(struct reading *r, const char *line, char *err, size_t err
     hf_buf_put_u8(&name, 0);
     word = (const char *)name.data;
     rest = (const char *)text.ptr + strspn((const char *)text.ptr, BLANKS);
-    s = hf_setting_find(word, strlen(word));
-    n = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-");
-    if (s)
-        ok = load_value(r, s, rest, err, err_size);
+    n = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.");
+    if (!hf_default_find(hf_slice(word, n), &unit))
+        n = strcspn(word, ".") < n ? strcspn(word, ".") : n;
+    if (hf_setting_find_any(word, strlen(word), &unit))
+        ok = load_value(r, word, rest, err, err_size);
     else if (strcasecmp(word, "user") == 0)
         ok = load_user(r, hf_slice_str(rest), err, err_size);
     else if (strcasecmp(word, "quoting") == 0)
         ok = load_quoting(r, rest, err, err_size);
-    else if (word[n] && hf_setting_find(word, n)) /* what follows may be a password */
+    else if (word[n] && hf_setting_find_any(word, n, &unit)) /* what follows may be a password */
         snprintf(err, err_size, "%.*s must be followed by a space and its value, not by '=' or another separator",
                  (int)n, word);
     else if (word[n] & 0x80)

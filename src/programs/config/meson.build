@@ -11,6 +11,6 @@ config_files = files(
   'text.c',
   'value.c',
 )
-config_deps = [base_dep, dependency('libcrypto', version: '>=3.0')]
+config_deps = [base_dep, defaults_dep, dependency('libcrypto', version: '>=3.0')]
 config_lib = static_library('hf_config', config_files, include_directories: inc, dependencies: config_deps)
 config_dep = declare_dependency(link_with: config_lib, include_directories: inc, dependencies: config_deps)

@@ -72,6 +72,9 @@ uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value,
         if (hf_slice_is(name, "disk-reserve-for-keys") || hf_slice_is(name, "sql-max-bytes") ||
             hf_slice_is(name, "topic-max-bytes") || hf_slice_is(name, "topic-total-max-bytes"))
             return HF_LEVEL_QUOTAS;
+        for (unsigned i = HF_DEFAULT_TRANSACTION_TIMEOUT; i < HF_DEFAULTS; i++)
+            if (hf_slice_is(name, hf_defaults[i].name))
+                return HF_LEVEL_DEFAULTS;
         if (name.len > 6 && hf_slice_is(hf_slice(name.ptr, 6), "topic-"))
             return HF_LEVEL_TOPICS;
         if (hf_slice_is(name, "kafka-spread-consumers"))

@@ -10,6 +10,13 @@
 #define MB        (KB * 1024)
 #define GB        (MB * 1024)
 
+#define TOPIC_ROW(name, id, value, section, help)                                                                      \
+    {                                                                                                                  \
+        name, TOPIC, AT(topic_defaults[HF_DEFAULT_##id]), value, HF_DEFAULT_##id, 0, CLUSTER, NULL, NULL, section,     \
+            help                                                                                                       \
+    }
+#define NO_LIMIT "9223372036854775807"
+
 /* The tier and the archive have the same settings for S3. */
 /* clang-format off */
 #define STORE_ROWS(store)                                                                                              \
@@ -303,12 +310,38 @@ const struct hf_setting hf_settings_table[] = {
      "maximum total size of the SQL databases, with all tables and indexes. 0 = no limit"},
     {"sql-readers", NUMBER, AT(sql.readers), "8", 2, HF_SQL_READERS_MAX, LIVE, NULL, NULL, NULL,
      "maximum number of threads that run SQL queries on this node; they start when they are needed"},
-    {"topic-auto-create", FLAG, AT(topic_auto_create), "yes", 0, 0, REPLICATED, NULL, NULL, "Topics",
-     "whether a missing topic is created when a producer uses it"},
-    {"topic-partitions", NUMBER, AT(topic_partitions), "1", 1, 10000, REPLICATED, NULL, NULL, NULL,
-     "default number of partitions of a new topic"},
-    {"topic-offsets-retention", MILLIS, AT(topic_offsets_retention_ms), "604800000", 0, 3153600000000, REPLICATED, NULL,
-     NULL, NULL, "how long a consumer group without members keeps its offsets, checked hourly; 0 = forever"},
+    TOPIC_ROW("topic-auto-create", AUTO_CREATE, "yes", "Topics",
+              "whether a missing topic is created when a producer uses it"),
+    TOPIC_ROW("topic-partitions", PARTITIONS, "1", NULL, "default number of partitions of a new topic"),
+    TOPIC_ROW("topic-cleanup-policy", CLEANUP, "delete", NULL, "default cleanup.policy of a new topic"),
+    TOPIC_ROW("topic-retention-ms", RETENTION_MS, "604800000", NULL,
+              "default retention.ms of topics; -1 = no limit. Existing topics follow only an increase"),
+    TOPIC_ROW("topic-retention-bytes", RETENTION_BYTES, "-1", NULL,
+              "default retention.bytes of topics; -1 = no limit. Existing topics follow only an increase"),
+    TOPIC_ROW("topic-segment-ms", SEGMENT_MS, "604800000", NULL, "default segment.ms of a new topic"),
+    TOPIC_ROW("topic-segment-bytes", SEGMENT_BYTES, "134217728", NULL, "default segment.bytes of a new topic"),
+    TOPIC_ROW("topic-max-message-bytes", BATCH_BYTES, "1048588", NULL, "default max.message.bytes of a new topic"),
+    TOPIC_ROW("topic-message-timestamp-type", TIMESTAMP_TYPE, "CreateTime", NULL,
+              "default message.timestamp.type of a new topic"),
+    TOPIC_ROW("topic-message-timestamp-before-max-ms", TIMESTAMP_BEFORE, NO_LIMIT, NULL,
+              "default message.timestamp.before.max.ms of a new topic"),
+    TOPIC_ROW("topic-message-timestamp-after-max-ms", TIMESTAMP_AFTER, NO_LIMIT, NULL,
+              "default message.timestamp.after.max.ms of a new topic"),
+    TOPIC_ROW("topic-min-cleanable-dirty-ratio", DIRTY_RATIO, "0.5", NULL,
+              "default min.cleanable.dirty.ratio of a new topic"),
+    TOPIC_ROW("topic-min-compaction-lag-ms", COMPACTION_LAG_MIN, "0", NULL,
+              "default min.compaction.lag.ms of a new topic"),
+    TOPIC_ROW("topic-max-compaction-lag-ms", COMPACTION_LAG_MAX, NO_LIMIT, NULL,
+              "default max.compaction.lag.ms of a new topic"),
+    TOPIC_ROW("topic-delete-retention-ms", TOMBSTONE_MS, "86400000", NULL,
+              "default delete.retention.ms of a new topic"),
+    TOPIC_ROW("topic-local-retention-ms", LOCAL_RETENTION_MS, "-2", NULL, "default local.retention.ms of a new topic"),
+    TOPIC_ROW("topic-local-retention-bytes", LOCAL_RETENTION_BYTES, "-2", NULL,
+              "default local.retention.bytes of a new topic"),
+    TOPIC_ROW("topic-transaction-max-timeout-ms", TRANSACTION_TIMEOUT, "3600000", NULL,
+              "longest transaction.timeout.ms that a Kafka producer may request"),
+    TOPIC_ROW("topic-offsets-retention", OFFSETS_RETENTION, "604800000", NULL,
+              "milliseconds for which a consumer group without members keeps its offsets, checked hourly; 0 = forever"),
     {"topic-max-bytes", BYTES, AT(topic_bytes_max), "0", 0, INT64_MAX, CLUSTER, NULL, NULL, NULL,
      "size of a topic on each node at which appends to it are refused; records that are only in the tier do not count. "
      "0 = no limit"},

@@ -27,6 +27,7 @@
  *   MEMBERS  comma-separated id=host:port
  *   LIMITS   the syntax of client-output-buffer-limit
  *   EVENTS   the letters of notify-keyspace-events
+ *   TOPIC    the row of hf_defaults whose index is `low`
  *   THREADS  a number, or "auto" for HF_CONFIG_AUTO */
 enum hf_setting_type {
     TEXT,
@@ -38,6 +39,7 @@ enum hf_setting_type {
     MEMBERS,
     LIMITS,
     EVENTS,
+    TOPIC,
     CHOICE,
     NUMBER,
     THREADS,
@@ -116,12 +118,17 @@ static inline bool hf_setting_is_of_eviction(const struct hf_setting *s)
 
 /* Finds a setting by its name or its Redis name, ignoring case. Returns NULL if there is none. */
 const struct hf_setting *hf_setting_find(const char *name, size_t n);
+/* The same at startup, where Kafka's names are accepted too. *unit is that of the name (defaults.h), or else 1. */
+const struct hf_setting *hf_setting_find_any(const char *name, size_t n, int64_t *unit);
+/* Converts the value of a TOPIC setting from this unit. */
+bool hf_setting_convert(const struct hf_setting *s, int64_t unit, const char *value, struct hf_default_text *out,
+                        char *err, size_t err_size);
 /* Checks the syntax and the range. Sets *number for numeric settings. */
 bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *number, char *err, size_t err_size);
 bool hf_setting_assign(struct hf_config *c, const struct hf_setting *s, const char *value, char *err, size_t err_size);
 /* Assigns a value at startup and records its source. */
-bool hf_setting_give(struct hf_config *c, const struct hf_setting *s, const char *value, const char *origin, char *err,
-                     size_t err_size);
+bool hf_setting_give(struct hf_config *c, const struct hf_setting *s, int64_t unit, const char *value,
+                     const char *origin, char *err, size_t err_size);
 void hf_setting_print(const struct hf_config *c, const struct hf_setting *s, char *out, size_t cap);
 /* Frees the memory of the value. */
 void hf_setting_clear(struct hf_config *c, const struct hf_setting *s);
@@ -178,6 +185,8 @@ struct hf_config_run *hf_config_run_new(void);
 void hf_config_run_free(struct hf_config_run *run);
 /* Records the source of a value: "--maxclients", a file or a variable. */
 void hf_config_note_origin(struct hf_config *c, const struct hf_setting *s, const char *origin);
+/* Records the unit of a value. Returns false if one in a smaller unit was given, which has precedence as in Kafka. */
+bool hf_config_note_unit(struct hf_config *c, const struct hf_setting *s, int64_t unit);
 /* Records that a value of an eviction setting is ignored. `source` begins the warning. */
 void hf_config_note_unset(struct hf_config *c, const struct hf_setting *s, const char *value, const char *source);
 /* Returns NULL if the setting has its default. */

@@ -24,6 +24,11 @@ static const char *placeholder(const struct hf_setting *s)
         return "SIZE|LIMITS";
     case EVENTS:
         return "LETTERS";
+    case TOPIC:
+        return hf_defaults[s->low].type == HF_DEFAULT_FLAG     ? "yes|no"
+               : hf_defaults[s->low].type == HF_DEFAULT_BYTES  ? "SIZE"
+               : hf_defaults[s->low].type == HF_DEFAULT_CHOICE ? "NAME"
+                                                               : "N";
     case THREADS:
         return "N|auto";
     case NUMBER:
@@ -103,10 +108,15 @@ void hf_config_sample(struct hf_buf *out)
 static void put_range(const struct hf_setting *s, struct hf_buf *out)
 {
     char low[32], high[32];
+    const struct hf_default *d = s->type == TOPIC ? &hf_defaults[s->low] : NULL;
 
-    if (s->type == CHOICE) {
-        for (const char *at = s->choices; *at; at++)
+    if (s->type == CHOICE || (d && d->choices)) {
+        for (const char *at = d ? d->choices : s->choices; *at; at++)
             hf_buf_put(out, *at == '|' ? ", " : at, *at == '|' ? 2 : 1);
+    } else if (d && d->max == INT64_MAX) {
+        hf_buf_printf(out, "from %lld", (long long)d->min);
+    } else if (d && d->type != HF_DEFAULT_FLAG) {
+        hf_buf_printf(out, "%lld to %lld", (long long)d->min, (long long)d->max);
     } else if (!hf_setting_is_text(s) && s->type != FLAG) {
         hf_setting_format_limit(low, sizeof low, s->type, s->low);
         hf_setting_format_limit(high, sizeof high, s->type, s->high);

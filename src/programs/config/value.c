@@ -166,10 +166,22 @@ bool hf_config_is_public(struct hf_slice name)
     return s != NULL && s->type != SECRET;
 }
 
+bool hf_setting_convert(const struct hf_setting *s, int64_t unit, const char *value, struct hf_default_text *out,
+                        char *err, size_t err_size)
+{
+    char why[200];
+
+    if (hf_default_parse(&hf_defaults[s->low], unit, hf_slice_str(value), out, why, sizeof why))
+        return true;
+    snprintf(err, err_size, "%s %s", s->name, why);
+    return false;
+}
+
 bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *number, char *err, size_t err_size)
 {
     struct hf_output_limit kinds[HF_CLIENT_KINDS];
     char low[32], high[32], limits[HF_LIMITS_BYTES];
+    struct hf_default_text text;
     int64_t v;
 
     switch (s->type) {
@@ -191,6 +203,8 @@ bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *n
         return check_members(s, value, err, err_size);
     case LIMITS:
         return hf_limits_merge(s, NULL, value, kinds, limits, sizeof limits, err, err_size);
+    case TOPIC:
+        return hf_setting_convert(s, 1, value, &text, err, err_size);
     case EVENTS:
         if (hf_events_read(value, limits, sizeof limits))
             return true;
@@ -256,8 +270,11 @@ char *hf_setting_complete(const struct hf_config *c, const struct hf_setting *s,
 {
     struct hf_output_limit kinds[HF_CLIENT_KINDS];
     char limits[HF_LIMITS_BYTES];
+    struct hf_default_text text;
     uint64_t number;
 
+    if (s->type == TOPIC)
+        return hf_setting_convert(s, 1, value, &text, err, err_size) ? hf_strdup(text.text) : NULL;
     if (!hf_setting_check(s, value, &number, err, err_size))
         return NULL;
     if (s->type == EVENTS && hf_events_read(value, limits, sizeof limits))
@@ -293,9 +310,18 @@ bool hf_setting_assign(struct hf_config *c, const struct hf_setting *s, const ch
     return true;
 }
 
-bool hf_setting_give(struct hf_config *c, const struct hf_setting *s, const char *value, const char *origin, char *err,
-                     size_t err_size)
+bool hf_setting_give(struct hf_config *c, const struct hf_setting *s, int64_t unit, const char *value,
+                     const char *origin, char *err, size_t err_size)
 {
+    struct hf_default_text text;
+
+    if (s->type == TOPIC) {
+        if (!hf_setting_convert(s, unit, value, &text, err, err_size))
+            return false;
+        if (!hf_config_note_unit(c, s, unit))
+            return true;
+        value = text.text;
+    }
     if (s->scope == REPLICATED) {
         snprintf(err, err_size, "%s is a cluster setting: it can only be changed with CONFIG SET on a running cluster",
                  s->name);
@@ -353,6 +379,13 @@ const struct hf_setting *hf_setting_find(const char *name, size_t n)
             return s;
     }
     return NULL;
+}
+
+const struct hf_setting *hf_setting_find_any(const char *name, size_t n, int64_t *unit)
+{
+    const struct hf_default *d = hf_default_find(hf_slice(name, n), unit);
+
+    return d != NULL ? hf_setting_find(d->name, strlen(d->name)) : hf_setting_find(name, n);
 }
 
 void hf_setting_clear(struct hf_config *c, const struct hf_setting *s)

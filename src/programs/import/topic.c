@@ -265,6 +265,39 @@ static bool create_closed(struct copy *c)
     return succeeds(c, import_reply(c->im), "TOPICEXISTS");
 }
 
+/* The copy has inherited the cluster's defaults, which may differ from those of the source. */
+static bool align_settings(struct copy *c, bool is_open)
+{
+    redisReply *description = import_call(c->im, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->to));
+    const redisReply *settings = hf_tool_field(c->description, "settings");
+    struct hf_buf words = {0};
+    uint32_t n = 0;
+
+    if (!description || hf_tool_is_error(description, NULL))
+        return succeeds(c, description, NULL);
+    for (size_t i = 0; i + 1 < hf_tool_count(settings); i += 2) {
+        const char *name = settings->element[i]->str;
+        struct hf_slice value = hf_tool_bytes(settings->element[i + 1]);
+
+        if ((!is_open && strcmp(name, LIMIT_SETTING) == 0) ||
+            hf_slice_eq(value, hf_tool_bytes(setting_of(description, name))))
+            continue;
+        hf_tool_put_word(&words, W("SET"));
+        hf_tool_put_word(&words, W(name));
+        hf_tool_put_word(&words, value);
+        n++;
+    }
+    freeReplyObject(description);
+    if (n == 0)
+        return true;
+    import_put_command(c->im, 3 + 3 * n, "HF.TOPIC");
+    hf_tool_put_word(&c->im->request.bytes, W("ALTER"));
+    hf_tool_put_word(&c->im->request.bytes, c->to);
+    hf_buf_put(&c->im->request.bytes, words.data, words.len);
+    hf_buf_free(&words);
+    return succeeds(c, import_reply(c->im), NULL);
+}
+
 static void open_topic(struct copy *c)
 {
     struct hf_slice limit = hf_tool_bytes(setting_of(c->description, LIMIT_SETTING));
@@ -275,7 +308,8 @@ static void open_topic(struct copy *c)
         hf_tool_add(&c->im->request, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("SET"), W(LIMIT_SETTING), limit));
     else
         hf_tool_add(&c->im->request, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("RESET"), W(LIMIT_SETTING)));
-    (void)import_settle(c->im, IMPORT_TOPICS, c->to, import_reply(c->im));
+    if (import_settle(c->im, IMPORT_TOPICS, c->to, import_reply(c->im)))
+        (void)align_settings(c, true);
 }
 
 enum presence { ABSENT, CLOSED, OPEN, UNKNOWN };
@@ -367,7 +401,7 @@ static void copy_topic(struct copy *c, bool was_interrupted)
     hf_buf_printf(&to, "%s%.*s", plan->topic_prefix, (int)c->from.len, (const char *)c->from.ptr);
     c->to = hf_buf_slice(&to);
     c->description = description;
-    if (!hf_tool_is_error(description, NULL) && prepare_topic(c, was_interrupted)) {
+    if (!hf_tool_is_error(description, NULL) && prepare_topic(c, was_interrupted) && align_settings(c, false)) {
         bool is_copied;
 
         hf_tool_progress_begin(&c->progress, "importing records", hf_tool_uint(description, "bytes"), true,

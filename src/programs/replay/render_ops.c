@@ -523,16 +523,21 @@ static void produce(struct hf_renderer *r)
         render_layout(r, "HEADER bb");
 }
 
-static void topic_change(struct hf_renderer *r)
+static void setting_changes(struct hf_renderer *r)
 {
     static const char *const operations[] = {[HF_SETTING_SET] = "SET nb",
                                              [HF_SETTING_DELETE] = "RESET n _b",
                                              [HF_SETTING_APPEND] = "APPEND nb",
                                              [HF_SETTING_SUBTRACT] = "SUBTRACT nb"};
 
-    render_layout(r, "t PARTITIONS?i");
     for (uint32_t n = hf_read_u32(&r->in); has_next(r, &n);)
         render_layout(r, choose(r, operations, 4));
+}
+
+static void topic_change(struct hf_renderer *r)
+{
+    render_layout(r, "t PARTITIONS?i");
+    setting_changes(r);
 }
 
 static void trim_offset(struct hf_renderer *r)
@@ -565,6 +570,10 @@ static void kafka_topics(struct hf_renderer *r)
         } else if (op == OP_TRIM_MANY) {
             render_layout(r, "HF.TOPIC TRIM ti");
             trim_offset(r);
+        } else if (op == OP_ALTER_BROKER) {
+            render_layout(r, "CONFIG _bi");
+            setting_changes(r);
+            render_layout(r, "@0&VALIDATE-ONLY");
         } else {
             render_layout(r, op == OP_CREATE_MANY ? "HF.TOPIC CREATE" : "HF.TOPIC ALTER");
             topic_change(r);
@@ -1002,6 +1011,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [OP_COMPACT_STEP] = ROW("$ iiiibb", .flags = BOOKKEEPING),
     [OP_COMPACT_END] = ROW("$ iiiiic", .flags = BOOKKEEPING),
     [OP_RESTORE] = ROW("$ tii ?b"),
+    [OP_ALTER_BROKER] = ROW("%", 1, kafka_topics),
 
     [OP_TIER_ANNOUNCE] = ROW("$ +bc", .flags = BOOKKEEPING),
     [OP_TIER_NAME] = ROW("$ +in", .flags = BOOKKEEPING),

@@ -269,6 +269,11 @@ static uint32_t settings_replicated(void *data, struct hf_slice name, struct hf_
     return hf_config_replicated_value(name, value, out);
 }
 
+static const char *settings_startup_value(void *data, const struct hf_default *d)
+{
+    return hf_config_startup_value(&((struct hf_server *)data)->config, d);
+}
+
 static const char *settings_password(void *data)
 {
     return ((struct hf_server *)data)->config.requirepass;
@@ -288,7 +293,8 @@ void hf_server_open_settings(struct hf_server *s)
                                                .replicated = settings_replicated,
                                                .keep = settings_keep,
                                                .set = settings_set,
-                                               .password = settings_password};
+                                               .password = settings_password,
+                                               .startup_value = settings_startup_value};
     s->keeper = hf_keeper_open(s->env, &s->config, on_kept, s);
     hf_keeper_set_trial(s->keeper, &trial);
 }

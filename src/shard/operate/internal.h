@@ -16,6 +16,7 @@
 
 #include "base/saved.h"
 #include "command/operation.h"
+#include "defaults/defaults.h"
 #include "operate/operate.h"
 #include "operate/rdb_file.h"
 
@@ -86,10 +87,16 @@ struct hf_operator {
     struct hf_timer rescue_timer;
 
     bool leads, is_raising;
+    uint32_t raised_level; /* while is_raising */
     struct hf_timer level_timer;
     struct hf_propose_req raise;
     bool is_recording_zones;
     struct hf_propose_req zones_write;
+    struct {
+        struct hf_propose_req writes[HF_DEFAULTS];
+        uint32_t n_writing;
+        bool are_proposed; /* since this node became the leader */
+    } defaults;
     struct hf_plan plan;
 };
 
@@ -101,6 +108,13 @@ void hf_operation_fail(struct hf_operation *op, const char *text);
 typedef void hf_operate_cb(void *data, const struct hf_dispatch_req *req, struct hf_slice error);
 /* Submits a copy of a valid command to the operator's lane. cb is not called once the operator is closed. */
 void hf_operate_submit(struct hf_operator *o, const struct hf_slice *words, uint32_t n, hf_operate_cb *cb, void *data);
+
+/* defaults.c */
+void hf_operate_defaults_record(struct hf_operator *o); /* on the leader, periodically */
+/* Replaces a pair of CONFIG SET that is about one of hf_defaults by its stored name, and its value in *room. Returns
+ * false with a reason if the value is invalid. */
+bool hf_operate_defaults_translate(struct hf_slice *name, struct hf_slice *value, struct hf_default_text *room,
+                                   char *err, size_t err_size);
 
 /* backup.c */
 void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);

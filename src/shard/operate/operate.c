@@ -138,6 +138,7 @@ static void look_at_level(struct hf_operator *o)
     if (rc < 0) /* not the leader any more, or too much to do: the next look comes */
         return;
     o->is_raising = true;
+    o->raised_level = level;
     HF_LOG_INFO("operate", "every member supports a higher feature level: raising the cluster's level",
                 "from=%" PRIu32 " to=%" PRIu32, present, level);
 }
@@ -149,6 +150,7 @@ static void on_level_timer(struct hf_timer *timer)
     if (!o->leads)
         return;
     look_at_level(o);
+    hf_operate_defaults_record(o);
     hf_operate_password_look(o);
     hf_operate_zones_record(o);
     o->env->timer_start(o->env, timer, LEVEL_LOOK_MS);
@@ -162,6 +164,7 @@ void hf_operator_on_role(void *data, uint64_t led_term)
     if (leads == o->leads)
         return;
     o->leads = leads;
+    o->defaults.are_proposed = false;
     if (leads)
         o->env->timer_start(o->env, &o->level_timer, 0);
     else

@@ -20,6 +20,7 @@
 #include "propose/propose.h"
 #include "snapshot/snapshot.h"
 
+struct hf_default;
 struct hf_operator;
 
 /* Checks and applies settings. The server implements it. */
@@ -44,6 +45,8 @@ struct hf_settings_ops {
     bool (*set)(void *data, struct hf_slice name, struct hf_slice value, char *err, size_t err_size);
     /* This node's requirepass; "" = none. May be NULL. */
     const char *(*password)(void *data);
+    /* The value of a setting for topics with which this node was started, or NULL. May be NULL. */
+    const char *(*startup_value)(void *data, const struct hf_default *d);
 };
 
 struct hf_operator_config {

@@ -312,19 +312,29 @@ static void set_pairs(struct hf_operator *o, struct hf_operation *op, const stru
         on_probed(c, NULL);
 }
 
-void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const struct hf_slice *names,
-                                 const struct hf_slice *values, uint32_t n)
+void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const struct hf_slice *given_names,
+                                 const struct hf_slice *given_values, uint32_t n)
 {
     struct hf_operator *o = data;
+    struct hf_slice *names, *values;
+    struct hf_default_text *texts;
+    bool *is_cluster, is_valid = true;
     char err[512] = "";
-    bool *is_cluster;
 
     if (o->settings == NULL) {
         hf_operation_fail(op, ERR_NO_SETTING);
         return;
     }
     is_cluster = hf_calloc((size_t)n + 1, sizeof *is_cluster);
-    if (!o->settings->check(o->settings->data, names, values, n, is_cluster, err, sizeof err)) {
+    texts = hf_calloc((size_t)n + 1, sizeof *texts);
+    names = hf_calloc(2 * (size_t)n + 1, sizeof *names);
+    values = names + n;
+    for (uint32_t i = 0; i < n && is_valid; i++) {
+        names[i] = given_names[i];
+        values[i] = given_values[i];
+        is_valid = hf_operate_defaults_translate(&names[i], &values[i], &texts[i], err, sizeof err);
+    }
+    if (!is_valid || !o->settings->check(o->settings->data, names, values, n, is_cluster, err, sizeof err)) {
         hf_reply_errorf(&op->reply, "ERR %s", err);
         hf_operation_done(op);
     } else if (!may_write(o, names, values, is_cluster, n, &op->reply)) {
@@ -332,26 +342,18 @@ void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const stru
     } else {
         set_pairs(o, op, names, values, is_cluster, n);
     }
+    hf_free(names);
+    hf_free(texts);
     hf_free(is_cluster);
 }
 
 /* ---- applied --------------------------------------------------------------------------------------- */
 
-void hf_operator_on_setting(void *data, struct hf_slice name, struct hf_slice value)
+static void remember(struct hf_operator *o, struct hf_slice name, struct hf_slice value)
 {
-    struct hf_operator *o = data;
-    struct known_setting **at, *k;
-    char err[256] = "";
-    char *own;
+    char *own = copy_text(name);
+    struct known_setting **at = known_place(o, own), *k = *at;
 
-    hf_operate_password_on_setting(o, name, value);
-    hf_operate_zones_on_setting(o, name, value);
-    if (name.len <= PREFIX_BYTES || memcmp(name.ptr, HF_SETTING_CONFIG, PREFIX_BYTES) != 0)
-        return;
-    name = hf_slice(name.ptr + PREFIX_BYTES, name.len - PREFIX_BYTES);
-    own = copy_text(name);
-    at = known_place(o, own);
-    k = *at;
     if (value.len == 0) {
         if (k) {
             *at = k->next;
@@ -369,8 +371,46 @@ void hf_operator_on_setting(void *data, struct hf_slice name, struct hf_slice va
         k->name = own;
         k->value = copy_text(value);
     }
-    if (value.len != 0 && hf_slice_is(name, "archive")) /* further lines are the archiver's */
-        value.len = strcspn(k->value, "\n");
+}
+
+static bool cut_prefix(struct hf_slice *name, const char *prefix)
+{
+    size_t n = strlen(prefix);
+
+    if (name->len <= n || memcmp(name->ptr, prefix, n) != 0)
+        return false;
+    *name = hf_slice(name->ptr + n, name->len - n);
+    return true;
+}
+
+/* The value that was set at run time, or else the one with which a leader was started (defaults.c). */
+static struct hf_slice effective_value(struct hf_operator *o, struct hf_slice name)
+{
+    char text[sizeof HF_DEFAULT_STARTUP + HF_SETTING_NAME_MAX];
+    struct hf_slice value;
+
+    snprintf(text, sizeof text, HF_DEFAULT_STARTUP "%.*s", (int)name.len, (const char *)name.ptr);
+    value = hf_operate_known_value(o, text + strlen(HF_DEFAULT_STARTUP));
+    return value.len != 0 ? value : hf_operate_known_value(o, text);
+}
+
+void hf_operator_on_setting(void *data, struct hf_slice name, struct hf_slice value)
+{
+    struct hf_operator *o = data;
+    struct hf_slice stored = name;
+    char err[256] = "";
+
+    hf_operate_password_on_setting(o, name, value);
+    hf_operate_zones_on_setting(o, name, value);
+    if (cut_prefix(&name, HF_SETTING_CONFIG))
+        remember(o, name, value);
+    else if (cut_prefix(&name, HF_DEFAULT_STARTUP))
+        remember(o, stored, value);
+    else
+        return;
+    value = effective_value(o, name);
+    if (hf_slice_is(name, "archive")) /* further lines are the archiver's */
+        value.len = strcspn((const char *)value.ptr, "\n");
     if (o->settings && !hf_operate_is_overruled(o, name) &&
         !o->settings->set(o->settings->data, name, value, err, sizeof err))
         HF_LOG_WARN("operate", "a cluster setting is not understood by this release and is ignored",

@@ -193,6 +193,7 @@ static const char *const examples[][2] = {
     {"_topic-create 0 a 3 1 retention.ms 5 b -1 0",
      "[Kafka] HF.TOPIC CREATE a PARTITIONS 3 SET retention.ms 5; [Kafka] HF.TOPIC CREATE b"},
     {"_topic-grow 1 a 4", "![Kafka] HF.TOPIC ALTER a PARTITIONS 4 VALIDATE-ONLY"},
+    {"_broker-alter 0 1 2 0 log.retention.ms 5 1 x ''", "[Kafka] CONFIG SET log.retention.ms 5 RESET x"},
     {"_topic-alter 0 a 2 1 x '' 2 y z", "[Kafka] HF.TOPIC ALTER a RESET x APPEND y z"},
     {"_topic-delete a b", "[Kafka] HF.TOPIC DELETE a; [Kafka] HF.TOPIC DELETE b"},
     {"_topic-trim a 0 -1 a 1 5", "[Kafka] HF.TOPIC TRIM a 0 END; [Kafka] HF.TOPIC TRIM a 1 5"},

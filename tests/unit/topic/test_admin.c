@@ -1,6 +1,8 @@
 /* test_admin.c: creating, altering, describing and deleting topics. */
 #include "suites.h"
 
+#include <stdio.h>
+
 START_TEST(test_create_describe_and_delete)
 {
     expect("OK", "HF.TOPIC CREATE orders PARTITIONS 2 SET retention.ms 1000");
@@ -105,6 +107,117 @@ START_TEST(test_creation_by_first_use)
 }
 END_TEST
 
+static void raise_level(void)
+{
+    entry_begin();
+    hf_store_setting_put(fx.store, hf_slice_str("level"), hf_slice_str("6"));
+    entry_end();
+}
+
+START_TEST(test_further_settings_need_level_6)
+{
+    static const char *const further[] = {"compression.type lz4",
+                                          "compression.zstd.level -7",
+                                          "cleanup.policy ''",
+                                          "retention.bytes -2",
+                                          "leader.replication.throttled.replicas 0:1,1:2",
+                                          "message.timestamp.difference.max.ms 5",
+                                          "remote.log.copy.disable true",
+                                          "unclean.leader.election.enable true"};
+
+    expect("OK", "HF.TOPIC CREATE t");
+    for (size_t i = 0; i < sizeof further / sizeof further[0]; i++)
+        expect_part("ERR ", "HF.TOPIC ALTER t SET %s", further[i]);
+    expect("ERR invalid value 'lz4' for compression.type (allowed: producer). Batches keep the producer's compression.",
+           "HF.TOPIC ALTER t SET compression.type lz4");
+    expect("ERR unknown topic setting 'remote.copy.lag.ms'", "HF.TOPIC ALTER t RESET remote.copy.lag.ms");
+    expect("[0 0]", "HF.PRODUCE __consumer_offsets VALUE v");
+    raise_level();
+    for (size_t i = 0; i < sizeof further / sizeof further[0]; i++) {
+        expect("OK", "HF.TOPIC ALTER t SET %s", further[i]);
+        expect_part(further[i], "HF.TOPIC DESCRIBE t");
+    }
+    expect("OK", "HF.TOPIC ALTER t RESET * RESET nonsense SET retention.ms -1");
+    expect_part("overrides [retention.ms]]", "HF.TOPIC DESCRIBE t");
+    expect_part("ERR unknown topic setting", "HF.TOPIC ALTER t SET nonsense 1");
+    expect_part("ERR invalid value", "HF.TOPIC ALTER t SET compression.type brotli");
+    expect_part("needs a tier", "HF.TOPIC ALTER t SET remote.storage.enable true");
+    expect("OK", "HF.TOPIC ALTER t SET remote.storage.enable true SET remote.log.copy.disable true");
+    expect("[0 1]", "HF.PRODUCE __consumer_offsets VALUE v");
+    expect_part("NOTOPIC", "HF.PRODUCE __transaction_state VALUE v");
+    expect_part("[1 [[3 __cluster_metadata ", "_topic-ensure __cluster_metadata");
+    expect("[__consumer_offsets t]", "HF.TOPIC LIST");
+}
+END_TEST
+
+START_TEST(test_limits_of_timestamps)
+{
+    long long now = fx.now_ms;
+
+    raise_level();
+    expect("OK", "HF.TOPIC CREATE t SET message.timestamp.difference.max.ms 90000 "
+                 "SET message.timestamp.after.max.ms 10000");
+    expect("[0 0]", "HF.PRODUCE t TIMESTAMP %lld VALUE v", now - 80000);
+    expect("[0 1]", "HF.PRODUCE t TIMESTAMP %lld VALUE v", now + 10000);
+    expect_part("ERR the timestamp", "HF.PRODUCE t TIMESTAMP %lld VALUE v", now - 90001);
+    expect_part("ERR the timestamp", "HF.PRODUCE t TIMESTAMP %lld VALUE v", now + 20000);
+    expect("OK", "HF.TOPIC ALTER t SET message.timestamp.type LogAppendTime");
+    expect("[0 2]", "HF.PRODUCE t TIMESTAMP 1 VALUE v");
+    expect("OK", "HF.TOPIC ALTER t RESET *");
+    expect("[0 3]", "HF.PRODUCE t TIMESTAMP 1 VALUE v");
+}
+END_TEST
+
+START_TEST(test_a_topic_keeps_the_defaults_of_its_creation)
+{
+    raise_level();
+    expect("OK", "HF.TOPIC CREATE first");
+    expect("[[0 '']]", "_broker-alter 0 '' 3 0 log.retention.ms -1 0 log.retention.hours 1 0 message.max.bytes 100");
+    expect("OK", "HF.TOPIC CREATE second");
+    expect("OK", "HF.TOPIC CREATE own SET retention.ms 5");
+    expect_part("retention.ms -1 ", "HF.TOPIC DESCRIBE first");
+    expect_part("max.message.bytes 1048588 ", "HF.TOPIC DESCRIBE first");
+    expect_part("retention.ms 5 ", "HF.TOPIC DESCRIBE own");
+    expect_part("max.message.bytes is 100", "HF.PRODUCE second VALUE %0100d", 0);
+
+    expect("[[0 '']]", "_broker-alter 0 1 2 0 log.retention.minutes 1 2 log.cleanup.policy compact");
+    expect("OK", "HF.TOPIC ALTER second RESET * RESET retention.ms");
+    expect("OK", "HF.TOPIC ALTER own RESET retention.ms");
+    expect_part("retention.ms 604800000 ", "HF.TOPIC DESCRIBE first");
+    expect_part("retention.ms -1 ", "HF.TOPIC DESCRIBE second");
+    expect_part("cleanup.policy delete ", "HF.TOPIC DESCRIBE second");
+    expect_part("overrides []", "HF.TOPIC DESCRIBE second");
+    expect_part("retention.ms 60000 ", "HF.TOPIC DESCRIBE own");
+    expect_part("needs a KEY", "HF.PRODUCE third VALUE v");
+    expect("[first own second]", "HF.TOPIC LIST");
+
+    expect_part("[[40 ", "_broker-alter 0 1 2 0 num.partitions 2 0 log.retention.hours 9223372036854775807");
+    expect("[[0 '']]", "_broker-alter 1 1 1 0 num.partitions 2");
+    expect_part("[num.partitions 1 1 ", "_broker-settings 1");
+}
+END_TEST
+
+/* A topic stores the text of a default, so its own parser must accept all that the cluster's does. */
+START_TEST(test_the_defaults_fit_the_settings_of_topics)
+{
+    raise_level();
+    expect("OK", "HF.TOPIC CREATE t");
+    for (const struct hf_default *d = hf_defaults; d < hf_defaults + HF_DEFAULTS; d++) {
+        char part[100];
+
+        if (d->setting == NULL)
+            continue;
+        snprintf(part, sizeof part, "[%s %s 1 ", d->setting, d->value);
+        expect_part(part, "_topic-settings t");
+        if (d->choices == NULL) {
+            expect("OK", "HF.TOPIC ALTER t RESET * SET %s %lld", d->setting, (long long)d->min);
+            expect("OK", "HF.TOPIC ALTER t SET %s %lld", d->setting, (long long)d->max);
+        }
+        expect("OK", "HF.TOPIC ALTER t RESET *");
+    }
+}
+END_TEST
+
 static const char *name_by_uuid(const uint8_t *uuid)
 {
     struct hf_slice words[] = {hf_slice_str("_metadata"), hf_slice_str("UUIDS"), hf_slice(uuid, HF_TOPIC_UUID_BYTES)};
@@ -180,6 +293,10 @@ void add_admin_tests(TCase *tc)
     tcase_add_test(tc, test_an_invalid_setting_changes_nothing);
     tcase_add_test(tc, test_operations_on_settings);
     tcase_add_test(tc, test_creation_by_first_use);
+    tcase_add_test(tc, test_further_settings_need_level_6);
+    tcase_add_test(tc, test_limits_of_timestamps);
+    tcase_add_test(tc, test_a_topic_keeps_the_defaults_of_its_creation);
+    tcase_add_test(tc, test_the_defaults_fit_the_settings_of_topics);
     tcase_add_test(tc, test_a_topic_that_is_created_again_is_new);
     tcase_add_test(tc, test_the_size_of_a_change_is_limited);
     tcase_add_test(tc, test_malformed_words);

@@ -1,0 +1,70 @@
+/* defaults.c: the cluster's settings for topics (defaults/defaults.h). Apply reads them, so a value from a node's file
+ * or command line must pass through the log: each new leader records those that it was given. It removes none, or a
+ * failover to a node without them would shorten the retention. */
+#include "command/hidden.h"
+#include "operate/internal.h"
+
+#include <stdio.h>
+
+static void on_recorded(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)
+{
+    struct hf_operator *o = req->data;
+
+    (void)reply;
+    o->defaults.n_writing--;
+    if (fate != HF_FATE_APPLIED)
+        o->defaults.are_proposed = false;
+}
+
+static bool record(struct hf_operator *o, const struct hf_default *d, const char *value)
+{
+    struct hf_propose_req *req = &o->defaults.writes[d - hf_defaults];
+    char name[HF_SETTING_NAME_MAX + 1];
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), {0}, hf_slice_str(value)};
+
+    snprintf(name, sizeof name, HF_DEFAULT_STARTUP "%s", d->name);
+    words[1] = hf_slice_str(name);
+    *req = (struct hf_propose_req){.data = o, .cb = on_recorded};
+    return hf_command_plan(hf_command_internal(words[0]), &o->plan, &(struct hf_args){words, 3}) == 0 &&
+           hf_propose(o->proposer, req, &o->plan) == 0;
+}
+
+void hf_operate_defaults_record(struct hf_operator *o)
+{
+    /* The values directly follow the command that raises the level, so that no topic is created between them. */
+    uint32_t level = o->is_raising ? o->raised_level : hf_state_level(o->state);
+
+    if (o->settings == NULL || o->settings->startup_value == NULL || o->defaults.are_proposed ||
+        o->defaults.n_writing != 0 || level < HF_LEVEL_DEFAULTS)
+        return;
+    o->defaults.are_proposed = true;
+    for (const struct hf_default *d = hf_defaults; d < hf_defaults + HF_DEFAULTS; d++) {
+        const char *value = o->settings->startup_value(o->settings->data, d);
+
+        if (value == NULL)
+            continue;
+        if (record(o, d, value))
+            o->defaults.n_writing++;
+        else
+            o->defaults.are_proposed = false;
+    }
+}
+
+bool hf_operate_defaults_translate(struct hf_slice *name, struct hf_slice *value, struct hf_default_text *room,
+                                   char *err, size_t err_size)
+{
+    int64_t unit;
+    const struct hf_default *d = hf_default_find(*name, &unit);
+    char why[200];
+
+    if (d == NULL)
+        return true;
+    if (!hf_default_parse(d, unit, *value, room, why, sizeof why)) {
+        snprintf(err, err_size, "CONFIG SET failed (possibly related to argument '%.*s') - the value %s",
+                 (int)name->len, (const char *)name->ptr, why);
+        return false;
+    }
+    *name = hf_slice_str(d->name);
+    *value = hf_slice_str(room->text);
+    return true;
+}
