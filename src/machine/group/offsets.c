@@ -253,6 +253,8 @@ static enum hf_kafka_error check_sender(const struct group *g, const struct hf_g
     if (!g->exists)
         return HF_KAFKA_ILLEGAL_GENERATION;
     error = group_find_sender(g, s, &m);
+    if (error == HF_KAFKA_STALE_MEMBER_EPOCH && is_transactional)
+        return HF_KAFKA_ILLEGAL_GENERATION;
     if (error == HF_KAFKA_NONE && g->state == GROUP_COMPLETING && !is_transactional)
         return HF_KAFKA_REBALANCE_IN_PROGRESS;
     return error;
