@@ -10,11 +10,16 @@
     X(hf_kafka_group_admin_apis) \
     X(hf_kafka_group_member_apis) \
     X(hf_kafka_group_offset_apis) \
+    X(hf_kafka_log_dirs_apis) \
     X(hf_kafka_metadata_apis) \
+    X(hf_kafka_offset_delete_apis) \
     X(hf_kafka_offsets_apis) \
     X(hf_kafka_produce_apis) \
+    X(hf_kafka_producers_apis) \
+    X(hf_kafka_replicas_apis) \
     X(hf_kafka_sasl_apis) \
     X(hf_kafka_table_apis) \
+    X(hf_kafka_transaction_admin_apis) \
     X(hf_kafka_transaction_apis)
 /* clang-format on */
 

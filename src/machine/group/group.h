@@ -26,6 +26,8 @@
  *           -> [[error, state, type, protocol, [[member, instance, client, host, metadata, assignment]...]]...]
  *   READ  _group-list                                             -> [[group, state, type]...], sorted by name
  *   WRITE _group-delete group...                                  -> [error...]
+ *   WRITE _group-delete-offsets group (topic partition)...        -> [error, error...]
+ *         The error of the group is followed by one for each partition, if it is 0.
  *
  * For the leader:
  *

@@ -28,6 +28,8 @@ struct hf_group_sender group_sender_of_words(const struct hf_args *args);
 #define GROUP_SHAPE_TICK   "l(s)"
 #define GROUP_SHAPE_EXPEL  "si(sl)"
 
+#define GROUP_SHAPE_DELETE_OFFSETS "s(si)"
+
 /* ---- membership.c -------------------------------------------------------------------------------- */
 
 group_apply_fn group_apply_join, group_apply_sync, group_apply_leave;
@@ -48,6 +50,8 @@ struct group_commit {
 bool group_offset_get(const struct group *g, struct hf_slice topic, int64_t partition, struct group_commit *out);
 /* Creates the group if necessary. */
 enum hf_kafka_error group_offset_put(struct group *g, const struct hf_group_offset *offset);
+/* Deleting an offset that is not committed is no error. An offset that is pending in a transaction stays. */
+enum hf_kafka_error group_offset_delete(struct group *g, struct hf_slice topic, int64_t partition, bool is_subscribed);
 /* Includes those of deleted topics that have not been pruned yet. */
 uint64_t group_offsets_count(const struct group *g);
 /* Calls cb for the offsets of existing topics, by topic and partition, until it returns false. cb may call the store,
@@ -59,6 +63,10 @@ uint32_t group_offsets_prune(struct group *g, struct hf_slice topic);
 /* Returns the number of offsets after a committed one that are still in the partition. */
 int64_t group_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
 int64_t group_lag(const struct group *g);
+
+/* ---- offset_delete.c ----------------------------------------------------------------------------- */
+
+group_apply_fn group_apply_delete_offsets;
 
 /* ---- admin.c ------------------------------------------------------------------------------------- */
 

@@ -3,6 +3,7 @@ group_files = files(
   'assignor.c',
   'client.c',
   'membership.c',
+  'offset_delete.c',
   'offsets.c',
   'pattern.c',
   'pattern_parse.c',

@@ -112,6 +112,18 @@ bool group_offset_get(const struct group *g, struct hf_slice topic, int64_t part
     return out->topic_id == topic_id;
 }
 
+enum hf_kafka_error group_offset_delete(struct group *g, struct hf_slice topic, int64_t partition, bool is_subscribed)
+{
+    struct group_text key, name;
+
+    if (topic_id_of(g, topic, partition) == 0)
+        return HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (is_subscribed)
+        return HF_KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
+    hf_store_item_del(g->store, group_key(g, "co", &key), g->cx->revision, item_name(topic, (int32_t)partition, &name));
+    return HF_KAFKA_NONE;
+}
+
 /* ---- all offsets of a group ---------------------------------------------------------------------- */
 
 /* A sorted copy of the items of a key, each as its name and its value. */

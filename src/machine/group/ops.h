@@ -21,6 +21,7 @@ enum hf_group_op {
                             * bytes metadata */
     HF_OP_HF_GROUP_RESET,  /* bytes group, bytes topic, i64 partition (-1 = all), i64 hf_group_reset, i64 number */
     HF_OP_HF_GROUP_DELETE, /* bytes group, bytes topic ("" = the whole group) */
+    HF_OP_GROUP_DELETE_OFFSETS, /* bytes group, (bytes topic, i64 partition)* */
 };
 
 enum hf_group_reset {

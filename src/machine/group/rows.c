@@ -109,6 +109,7 @@ static int plan_words(struct hf_plan *plan, const struct hf_args *args)
         [HF_OP_GROUP_DELETE - HF_OP_FIRST_GROUP] = GROUP_SHAPE_DELETE,
         [HF_OP_GROUP_TICK - HF_OP_FIRST_GROUP] = GROUP_SHAPE_TICK,
         [HF_OP_GROUP_EXPEL - HF_OP_FIRST_GROUP] = GROUP_SHAPE_EXPEL,
+        [HF_OP_GROUP_DELETE_OFFSETS - HF_OP_FIRST_GROUP] = GROUP_SHAPE_DELETE_OFFSETS,
     };
 
     return encode(args, shapes[plan->op - HF_OP_FIRST_GROUP], &plan->payload) ? 0 : hf_plan_refuse(plan, HF_ERR_SYNTAX);
@@ -151,6 +152,12 @@ static void visit_commit(const struct hf_args *args, const struct hf_inside *ins
         (void)visit_names(args, inside, "topic:", 6, 5, HF_ACCESS_READ);
 }
 
+static void visit_delete_offsets(const struct hf_args *args, const struct hf_inside *inside)
+{
+    if (hf_broker_visit(inside, "group:", args->at[1], HF_ACCESS_WRITE))
+        (void)visit_names(args, inside, "topic:", 2, 2, HF_ACCESS_READ);
+}
+
 static void visit_offsets(const struct hf_args *args, const struct hf_inside *inside)
 {
     (void)hf_broker_visit(inside, "group:", args->at[1], ANY_ACCESS);
@@ -191,6 +198,17 @@ const struct hf_command hf_commands_group_internal[] = {
     {READS("_group-list", 1, group_read_list), .stands_for = "hf.group|list"},
     {WRITES("_group-delete", -1, HF_OP_GROUP_DELETE, plan_words, group_apply_delete), .visit = visit_delete,
      .stands_for = "hf.group|delete", .audit = {HF_AUDIT_TOPICS, 1, 0, 0, false}},
+    {.name = "_group-delete-offsets",
+     .arity = -2,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .level = HF_LEVEL_KAFKA_ADMIN,
+     .doc.group = HF_GROUP_TOPIC,
+     .op = HF_OP_GROUP_DELETE_OFFSETS,
+     .plan = plan_words,
+     .apply = group_apply_delete_offsets,
+     .visit = visit_delete_offsets,
+     .stands_for = "hf.group|delete",
+     .audit = {HF_AUDIT_TOPICS, 1, 1, 0, false}},
     {READS("_group-due", 3, group_read_due)},
     {WRITES("_group-tick", -2, HF_OP_GROUP_TICK, plan_words, group_apply_tick)},
     {READS("_group-lags", 2, group_read_lags)},

@@ -46,6 +46,17 @@ static void free_names(struct names *names)
     hf_free(names->at);
 }
 
+bool hf_topic_name_of(struct hf_store *s, uint64_t id, struct hf_buf *name)
+{
+    struct topic t;
+
+    if (!topic_get_by_id(s, id, &t))
+        return false;
+    name->len = 0;
+    hf_buf_put(name, t.name, t.name_len);
+    return true;
+}
+
 /* ---- for Kafka's clients ------------------------------------------------------------------------- */
 
 void topic_reply_metadata(struct hf_reply *out, enum hf_kafka_error error, struct hf_slice name, const struct topic *t)

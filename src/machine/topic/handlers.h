@@ -30,6 +30,29 @@ TOPIC_APPLY(topic_apply_produce);
 /* producer.c */
 TOPIC_APPLY(topic_apply_producer_init);
 TOPIC_APPLY(topic_apply_producer_expire);
+/* A producer's last batch in a partition. */
+struct producer_state {
+    int64_t producer;
+    int64_t used_ms; /* of the producer in any partition; 0 = it has been forgotten */
+    uint64_t topic;
+    uint32_t partition;
+    int32_t sequence; /* of the last record; -1 = unknown */
+    int16_t epoch;
+};
+uint64_t producer_count(struct hf_store *s);
+struct producer_state producer_state_in(struct hf_store *s, int64_t id, const struct topic *t, uint32_t partition);
+/* Appends a struct producer_state for each partition that the producer has written, also of deleted topics. */
+void producer_list_states(struct hf_store *s, int64_t id, struct hf_buf *to);
+
+/* transactional.c */
+/* Reports whether the producer's open transaction has records in the partition, and then sets its epoch. */
+bool transaction_is_open(struct hf_store *s, const struct partition *p, int64_t producer, int16_t *epoch);
+
+/* list_producers.c */
+TOPIC_READ(topic_read_producers);
+
+/* sizes.c */
+TOPIC_READ(topic_read_sizes);
 
 /* admin.c */
 TOPIC_PLAN(topic_plan_change);

@@ -8,6 +8,7 @@ topic_files = files(
   'fence.c',
   'fetch.c',
   'fetched.c',
+  'list_producers.c',
   'lost.c',
   'partition.c',
   'producer.c',

@@ -140,17 +140,19 @@ void hf_producer_fence(struct hf_apply_ctx *cx, int64_t producer, int16_t epoch)
 
 /* ---- sequences ----------------------------------------------------------------------------------- */
 
-static bool load_sequences(struct hf_store *s, const struct producer *p, struct hf_slice name, struct sequences *out)
+static struct hf_slice item_name(uint8_t bytes[4 + HF_TOPIC_NAME_MAX], const struct topic *t, uint32_t partition)
 {
-    struct hf_reader in;
-    struct hf_item item;
+    hf_store_u32(bytes, partition);
+    memcpy(bytes + 4, t->name, t->name_len);
+    return hf_slice(bytes, 4u + t->name_len);
+}
+
+static void decode_sequences(struct hf_slice value, struct sequences *out)
+{
+    struct hf_reader in = hf_reader(value);
     uint16_t epoch;
 
-    *out = (struct sequences){0};
-    if (!hf_store_item_get(s, key_of(p), name, &item))
-        return false;
-    in = hf_reader(item.value);
-    out->topic = hf_read_u64(&in);
+    *out = (struct sequences){.topic = hf_read_u64(&in)};
     epoch = hf_read_u16(&in);
     out->epoch = (int16_t)(epoch & ~MAY_SKIP);
     out->may_skip = (epoch & MAY_SKIP) != 0;
@@ -159,6 +161,16 @@ static bool load_sequences(struct hf_store *s, const struct producer *p, struct 
         out->at[out->n].last_delta = (int32_t)hf_read_u32(&in);
         out->at[out->n].offset = hf_payload_int64(&in);
     }
+}
+
+static bool load_sequences(struct hf_store *s, const struct producer *p, struct hf_slice name, struct sequences *out)
+{
+    struct hf_item item;
+
+    *out = (struct sequences){0};
+    if (!hf_store_item_get(s, key_of(p), name, &item))
+        return false;
+    decode_sequences(item.value, out);
     return true;
 }
 
@@ -253,7 +265,7 @@ enum hf_kafka_error producer_admit(struct hf_apply_ctx *cx, const struct topic *
                                    const struct hf_batch *batch, enum hf_kafka_error veto, int64_t *offset)
 {
     uint8_t bytes[4 + HF_TOPIC_NAME_MAX];
-    struct hf_slice name = hf_slice(bytes, 4u + t->name_len);
+    struct hf_slice name = item_name(bytes, t, p->index);
     enum hf_kafka_error error = HF_KAFKA_NONE;
     struct producer producer;
     struct sequences q;
@@ -264,8 +276,6 @@ enum hf_kafka_error producer_admit(struct hf_apply_ctx *cx, const struct topic *
         return HF_KAFKA_INVALID_PRODUCER_EPOCH;
     if (!is_new && producer.used_ms < catalog_get(cx->store).restored_ms)
         allow_skips(cx, &producer);
-    hf_store_u32(bytes, p->index);
-    memcpy(bytes + 4, t->name, t->name_len);
     has_state = load_sequences(cx->store, &producer, name, &q);
     if (q.topic == t->id && q.n != 0)
         error = check_sequence(&q, batch, offset);
@@ -288,6 +298,60 @@ enum hf_kafka_error producer_admit(struct hf_apply_ctx *cx, const struct topic *
     q.at[q.n++] = (struct recent){batch->base_sequence, batch->last_offset_delta, p->end};
     save_sequences(cx, &producer, name, &q);
     return HF_KAFKA_NONE;
+}
+
+/* ---- for _partition-producers -------------------------------------------------------------------- */
+
+uint64_t producer_count(struct hf_store *s)
+{
+    return hf_store_items(s, BY_USE_KEY);
+}
+
+static struct producer_state state_of(const struct producer *p, uint32_t partition, const struct sequences *q)
+{
+    struct producer_state state = {(int64_t)hf_load_u64(p->key + 1), p->used_ms, q->topic, partition, -1, q->epoch};
+
+    if (q->n != 0)
+        state.sequence = hf_batch_sequence_after(q->at[q->n - 1].sequence, q->at[q->n - 1].last_delta);
+    return state;
+}
+
+struct producer_state producer_state_in(struct hf_store *s, int64_t id, const struct topic *t, uint32_t partition)
+{
+    uint8_t name[4 + HF_TOPIC_NAME_MAX];
+    struct producer p;
+    struct sequences q;
+
+    (void)load(s, id, &p);
+    (void)load_sequences(s, &p, item_name(name, t, partition), &q);
+    return state_of(&p, partition, &q);
+}
+
+struct listing {
+    struct producer producer;
+    struct hf_buf *to;
+};
+
+static bool list_state(void *data, const struct hf_item *item)
+{
+    const struct listing *l = data;
+    struct producer_state state;
+    struct sequences q;
+
+    if (hf_slice_eq(item->name, SELF))
+        return true;
+    decode_sequences(item->value, &q);
+    state = state_of(&l->producer, hf_load_u32(item->name.ptr), &q);
+    hf_buf_put(l->to, &state, sizeof state);
+    return true;
+}
+
+void producer_list_states(struct hf_store *s, int64_t id, struct hf_buf *to)
+{
+    struct listing l = {.to = to};
+
+    if (load(s, id, &l.producer))
+        hf_store_items_visit(s, key_of(&l.producer), 0, UINT64_MAX, list_state, &l);
 }
 
 /* ---- commands ------------------------------------------------------------------------------------ */

@@ -188,6 +188,8 @@ const struct hf_command hf_topic_internal_commands[] = {
      .read = topic_read_broker_settings},
     {INTERNAL("_broker-alter", -2, "config|set"), .op = OP_ALTER_BROKER, .level = HF_LEVEL_DEFAULTS,
      .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI, .plan = topic_plan_alter_many, .apply = topic_apply_alter_broker},
+    {INTERNAL("_partition-sizes", -1, "hf.topic|describe"), READS(HF_CMD_NO_MULTI, topic_read_sizes)},
+    {INTERNAL("_partition-producers", -1, "hf.topic|describe"), READS(HF_CMD_NO_MULTI, topic_read_producers)},
     {INTERNAL("_metadata", -2, NULL), READS(0, topic_read_metadata)},
     {INTERNAL("_fetch", -5, "hf.fetch"), READS(HF_CMD_NO_MULTI, topic_read_fetch), .waits = topic_fetch_waits,
      .visit = visit_fetch},

@@ -1,7 +1,7 @@
 /* sizes.c: sums the partitions of topics, without the segments that are only in the tier. See sizes.h. */
 #include "topic/sizes.h"
 
-#include "topic/state.h"
+#include "topic/handlers.h"
 #include "topic/tier.h"
 
 #define ROWS_A_STEP 1024u /* a step ends with the topic that reaches this number */
@@ -49,4 +49,27 @@ uint64_t hf_topic_measure(struct hf_store *s, uint64_t from, struct hf_buf *out)
     }
     hf_store_select(s, before);
     return has_more ? from : 0;
+}
+
+TOPIC_READ(topic_read_sizes)
+{
+    uint64_t n_rows = 0;
+    unsigned before;
+
+    if (!words_match(args, 1, "bi")) {
+        hf_reply_error(out, HF_ERR_SYNTAX);
+        return;
+    }
+    before = hf_broker_enter(cx->store);
+    hf_reply_array(out, args->n / 2);
+    for (uint32_t i = 1; i < args->n; i += 2) {
+        struct problem problem;
+        struct partition p;
+        struct topic t;
+        bool exists = topic_get(cx->store, args->at[i], &t) &&
+                      partition_require(cx->store, &t, word_int(args, i + 1), &p, &problem);
+
+        hf_reply_int(out, exists ? local_bytes(cx->store, &p, &n_rows) : -1);
+    }
+    hf_store_select(cx->store, before);
 }

@@ -34,6 +34,11 @@
  *       [[error, [[name, value, origin, type, help, [[name, value, origin]*]]*]]*]
  *       The enums are hf_setting_origin and hf_setting_type. The last list has Kafka's synonyms. It is absent below
  *       HF_LEVEL_DEFAULTS, and from the reply of _topic-create.
+ *   _partition-sizes (topic partition)*
+ *       [bytes*]                                                           without the tier; -1 = no such partition
+ *   _partition-producers (topic partition)*
+ *       [[error, [[producer, epoch, last sequence, time of use, first offset of the open transaction or -1]*]]*]
+ *       Has all producers with an open transaction, and the others if they were used recently. No partition may repeat.
  *   _fetch is-committed wait-ms bytes-min bytes-max (topic partition offset bytes-max)*
  *       Waits until there are bytes-min bytes or an error; with wait-ms 0 it does not wait. With
  *       HF_FETCH_IF_READY it returns null instead of waiting; releases before 0.4.0 treat that like 0.
@@ -173,6 +178,8 @@ struct hf_topic_info {
     uint32_t n_partitions;
 };
 bool hf_topic_find(struct hf_store *s, struct hf_slice name, struct hf_topic_info *out);
+/* Replaces the contents of `name`. Returns false if the topic has been deleted. */
+bool hf_topic_name_of(struct hf_store *s, uint64_t id, struct hf_buf *name);
 
 struct hf_partition_offsets {
     int64_t first, stable, end;

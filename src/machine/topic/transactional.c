@@ -1,7 +1,7 @@
 /* transactional.c: what a partition knows of transactions: the open ones, which bound its stable offset, and the
  * aborted ones, which consumers skip. machine/transaction begins and ends them. */
 #include "topic/compact.h"
-#include "topic/state.h"
+#include "topic/handlers.h"
 
 struct enlisted {
     uint8_t producer[8];
@@ -62,6 +62,16 @@ enum hf_kafka_error transaction_check(struct hf_store *s, const struct partition
     if (!load(s, p, batch->producer_id, &e) || batch->producer_epoch > e.epoch)
         return HF_KAFKA_INVALID_TXN_STATE;
     return batch->producer_epoch < e.epoch ? HF_KAFKA_INVALID_PRODUCER_EPOCH : HF_KAFKA_NONE;
+}
+
+bool transaction_is_open(struct hf_store *s, const struct partition *p, int64_t producer, int16_t *epoch)
+{
+    struct enlisted e;
+
+    if (p->first_open < 0 || !load(s, p, producer, &e) || e.first < 0)
+        return false;
+    *epoch = (int16_t)e.epoch;
+    return true;
 }
 
 void transaction_note(struct hf_apply_ctx *cx, struct partition *p, const struct hf_batch *batch)

@@ -405,6 +405,11 @@ static void visit_offsets(const struct hf_args *args, const struct hf_inside *in
         .level = HF_LEVEL_TOPICS, .plan = plan_##handler, .apply = apply_##handler, .visit = (visit_),                 \
         .stands_for = (stands_for_), .doc.group = HF_GROUP_TOPIC                                                       \
     }
+#define READ_ROW(name_, arity_, handler)                                                                               \
+    {                                                                                                                  \
+        .name = (name_), .arity = (arity_), .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .level = HF_LEVEL_TOPICS,          \
+        .read = hf_transaction_read_##handler, .doc.group = HF_GROUP_TOPIC                                             \
+    }
 
 const struct hf_command hf_commands_transaction_internal[] = {
     WRITE_ROW("_txn-init", HF_OP_TRANSACTION_INIT, 5, init, visit_id, "hf.produce"),
@@ -421,11 +426,8 @@ const struct hf_command hf_commands_transaction_internal[] = {
      .plan = plan_restored,
      .apply = apply_restored,
      .doc.group = HF_GROUP_TOPIC},
-    {.name = "_txn-due",
-     .arity = 3,
-     .flags = HF_CMD_READ | HF_CMD_NO_MULTI,
-     .level = HF_LEVEL_TOPICS,
-     .read = hf_transaction_read_due,
-     .doc.group = HF_GROUP_TOPIC},
+    READ_ROW("_txn-describe", -1, describe),
+    READ_ROW("_txn-list", 3, list),
+    READ_ROW("_txn-due", 3, due),
     {0},
 };

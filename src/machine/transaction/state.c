@@ -180,6 +180,23 @@ uint64_t hf_transaction_partitions(struct hf_store *s, const struct hf_transacti
     return hf_store_items(s, key_of(&key, KEY_MEMBERS, t->id)) - t->n_groups;
 }
 
+static bool list_partition(void *data, const struct hf_item *item)
+{
+    if (item->name.ptr[0] == MEMBER_PARTITION) {
+        struct hf_transaction_partition p = {hf_load_u64(item->name.ptr + 1), hf_load_u32(item->name.ptr + 9)};
+
+        hf_buf_put(data, &p, sizeof p);
+    }
+    return true;
+}
+
+void hf_transaction_list_partitions(struct hf_store *s, const struct hf_transaction *t, struct hf_buf *to)
+{
+    struct name key;
+
+    hf_store_items_visit(s, key_of(&key, KEY_MEMBERS, t->id), 0, UINT64_MAX, list_partition, to);
+}
+
 /* ---- ending -------------------------------------------------------------------------------------- */
 
 static bool copy_member(void *data, const struct hf_item *item)

@@ -50,6 +50,12 @@ bool hf_transaction_has_partition(struct hf_store *s, const struct hf_transactio
                                   uint32_t partition);
 bool hf_transaction_has_group(struct hf_store *s, const struct hf_transaction *t, struct hf_slice group);
 uint64_t hf_transaction_partitions(struct hf_store *s, const struct hf_transaction *t);
+struct hf_transaction_partition {
+    uint64_t topic;
+    uint32_t index;
+};
+/* Appends one of these for each partition of the open transaction, in no particular order. */
+void hf_transaction_list_partitions(struct hf_store *s, const struct hf_transaction *t, struct hf_buf *to);
 
 /* Ends the open transaction. */
 void hf_transaction_end(struct hf_apply_ctx *cx, struct hf_transaction *t, bool is_commit);
@@ -61,7 +67,9 @@ bool hf_transaction_expire(struct hf_apply_ctx *cx, struct hf_slice id);
 /* Aborts all open transactions, and deletes all ids as if they had expired. */
 void hf_transaction_forget_all(struct hf_apply_ctx *cx);
 
-/* The handler of _txn-due. */
+/* The handlers of _txn-describe, _txn-list and _txn-due. */
+void hf_transaction_read_describe(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
+void hf_transaction_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_transaction_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 
 #endif

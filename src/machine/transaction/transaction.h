@@ -22,6 +22,11 @@
  *         The first command after a restore or a recovery (R110). Aborts the open transactions and deletes all ids,
  *         because a producer could otherwise commit a transaction of which a part is lost. Then it fences consumers
  *         and the other producers, with hf_group_expel_all and hf_topic_fence.
+ *   READ  _txn-describe id...
+ *           -> [[error, state, timeout-ms, start time or -1, producer, epoch, [[topic, [partition...]]...]]...]
+ *         An error is not followed by the other values. The states have Kafka's names.
+ *   READ  _txn-list only-open duration-ms                         -> [[id, producer, state]...]
+ *         Unless duration-ms is negative, only transactions that have been open for that long.
  *   READ  _txn-due now-ms cursor                                  the leader's duty (broker/broker.h)
  *
  * Delayed requests. The protocol does not say which transaction of an epoch a request belongs to. A request that waits
