@@ -9,10 +9,11 @@ import tiers
 from archives import Bucket, Directory, start_archive, take_base, wait_archived, with_each_store
 from harness import CLEAN, HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream
-from kafka_clients import COMMIT, HEARTBEAT, JOIN, SYNC, TRANSACTIONAL, Producer, ask
+from kafka_clients import (ALTER, BROKER, COMMIT, DESCRIBE, HEARTBEAT, JOIN, SYNC, TOPIC, TRANSACTIONAL, Producer, ask,
+                           create, new)
 from kafka_wire import API_VERSIONS, INIT_PRODUCER_ID, Kafka, batch
 from releases import NEW_LEVEL, level, old_server, old_tool
-from replies import as_map
+from replies import as_map, error_of
 from stores import BUCKET, KEY, SECRET
 
 OLD = 5
@@ -222,6 +223,36 @@ def test_a_backup_and_an_archive_of_the_old_release_are_restored():
             content.check_fenced(node)
 
 
+def test_the_settings_of_topics_wait_for_the_new_level():
+    with Cluster(2, binary=old_server(OLD)).with_kafka() as c:
+        new_node, old_node = c.nodes
+        lz4 = new("lz4", settings=[("compression.type", "lz4")])
+        old_node.call("HF.PRODUCE", "__consumer_offsets", "VALUE", "v")
+        new_node.extra += ["--log.retention.ms", "-1"]
+        restart_as(new_node, HOLDFASTD)
+        for leader in c.nodes:
+            lead(c, leader)
+            for node in c.nodes:
+                k = Kafka(node.kafka_port)
+                wanted = [(BROKER, "1", ["num.partitions"]), (TOPIC, "__consumer_offsets", ["retention.ms"])]
+                assert [r[4][0][1] for r in k.ask(DESCRIBE, 1, wanted, True)[1]] == ["1", "604800000"]
+                assert k.ask(ALTER, 1, [(BROKER, "", [("num.partitions", 0, "2")])], False)[1][0][0] == 42
+                assert create(k, lz4) == [40]
+                k.close()
+        assert "feature level" in error_of(new_node, "CONFIG", "SET", "log.retention.ms", "5")
+        c.same_digest()
+
+        restart_as(old_node, HOLDFASTD)
+        wait_new_level(c)
+        lead(c, new_node)
+        wait_for("the default", lambda: old_node.call("CONFIG", "GET", "log.retention.ms")[1] == b"-1")
+        k = Kafka(old_node.kafka_port)
+        assert create(k, lz4) == [0] and k.produce("__consumer_offsets", 0, batch([b"w"])) == (0, 1)
+        k.close()
+        c.same_digest()
+
+
 if __name__ == "__main__":
     run_tests([*with_each_store(rolling_upgrade), test_the_new_release_applies_the_journal_of_the_old_one,
-               test_a_backup_and_an_archive_of_the_old_release_are_restored])
+               test_a_backup_and_an_archive_of_the_old_release_are_restored,
+               test_the_settings_of_topics_wait_for_the_new_level])
