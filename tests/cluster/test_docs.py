@@ -35,6 +35,7 @@ def test_examples_for_topics():
         raise Skip("no kcat here")
     up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
     check("use/topics.md", before=up, is_exact=True)
+    check("use/topic-defaults.md", before=up, is_exact=True)
 
 
 def test_examples_for_sql():

@@ -140,6 +140,6 @@ static bool holds(const struct hf_kafka_call *call, const char *command)
 int32_t hf_kafka_cluster_operations(struct hf_kafka_call *call)
 {
     return DESCRIBE | (holds(call, "config|get") ? DESCRIBE_CONFIGS : 0) |
-           (holds(call, "hf.produce") ? IDEMPOTENT_WRITE : 0) |
+           (holds(call, "config|set") ? ALTER_CONFIGS : 0) | (holds(call, "hf.produce") ? IDEMPOTENT_WRITE : 0) |
            (hf_kafka_topic_operations(call, hf_slice_str("*")) & CREATE);
 }
