@@ -14,8 +14,8 @@
 #define CONNECTION_SESSIONS_MAX 8u
 /* A new session does not displace one that was used within this time, or consumers would evict each other in turns. */
 #define PROTECTED_MS 5000u
-/* For each partition: the headers of two allocations, and the buckets of two tables. */
-#define OVERHEAD_BYTES 64u
+/* For each partition: the headers of two allocations, and a bucket of the table of watches. */
+#define OVERHEAD_BYTES 48u
 
 /* One partition of a topic, and the sessions that contain it. */
 struct hf_fetch_watch {
@@ -60,6 +60,12 @@ static void account(struct hf_fetch_sessions *all, int64_t bytes)
 {
     all->bytes += (uint64_t)bytes;
     hf_gauge_set(all->bytes_gauge, (int64_t)all->bytes);
+}
+
+/* The buckets remain when partitions are forgotten. */
+static int64_t bucket_bytes(const struct hf_fetch_session *s)
+{
+    return (int64_t)(s->partitions.cap * sizeof(struct hf_table_link *));
 }
 
 /* Evicts sessions that have been unused for this long, until the rest fit. */
@@ -132,6 +138,7 @@ static struct hf_fetch_partition *add_partition(struct hf_fetch_session *s, stru
 {
     struct hf_fetch_watch *w = find_watch(s->all, topic, index, hash);
     struct hf_fetch_partition *p = hf_malloc(sizeof *p);
+    int64_t before = bucket_bytes(s);
 
     if (w == NULL) {
         w = hf_calloc(1, sizeof *w + topic.len);
@@ -149,7 +156,7 @@ static struct hf_fetch_partition *add_partition(struct hf_fetch_session *s, stru
     hf_list_append(&w->partitions, &p->in_watch);
     hf_table_add(&s->partitions, &p->link, hash);
     set_pending(p, true);
-    account(s->all, (int64_t)hf_fetch_partition_bytes(topic));
+    account(s->all, (int64_t)hf_fetch_partition_bytes(topic) + bucket_bytes(s) - before);
     return p;
 }
 
@@ -390,11 +397,11 @@ void hf_fetch_session_close(struct hf_fetch_session *s)
     struct hf_fetch_sessions *all = s->all;
 
     hf_fetch_session_forget_before(s, UINT64_MAX);
+    account(all, -(int64_t)sizeof *s - bucket_bytes(s));
     hf_table_free(&s->partitions);
     if (s->call == NULL)
         hf_list_remove(&all->unused, &s->in_unused);
     hf_list_remove(&s->conn->fetch_sessions, &s->in_conn);
-    account(all, -(int64_t)sizeof *s);
     hf_gauge_add(all->n_sessions, -1);
     hf_free(s);
 }
