@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 
 import tiers
+from clusters import ShimCluster
 from fetch_sessions import BAD_EPOCH, MIB, NOT_FOUND, Session, from_start, offsets_in
 from harness import HOLDFASTD, PATIENCE, Cluster, Skip, at, run_tests, tool, wait_for
 from kafka_clients import Login, Producer
@@ -290,23 +291,43 @@ def compare_at_random(c, n_steps):
         consumer.check(rng)
 
 
+def check_redirection(leader, follower):
+    s, rack = Session(leader, from_start("wide", 1)), f"zone{follower.number}"
+    s.fetch()
+    wait_for("a redirection", lambda: s.fetch(rack=rack) == {} and s.error == NOT_FOUND)
+    assert s.fetch(rack=rack)["wide", 0].end == -1 and s.id == 0
+
+
+def check_stalled_follower(leader, follower):
+    """It applies nothing, so its feed reports nothing, and it forwards its reads."""
+    s = Session(follower, create(leader, "stalled", 3))
+    assert s.poll() == {}
+    follower.rules("sync *.seg hang")
+    try:
+        produce(leader, "stalled", 1)
+        assert s.poll() == {("stalled", 1): [0]} and s.fetch(wait_ms=1) == {}
+        s.send(wait_ms=FOREVER_MS)
+        wait_blocked(follower)
+        produce(leader, "stalled", 2)
+        assert s.consume(s.receive()) == {("stalled", 2): [0]}
+    finally:
+        follower.rules()
+    produce(leader, "stalled", 0)
+    assert s.poll() == {("stalled", 0): [0]}
+
+
 def test_a_session_agrees_with_full_fetches_on_every_node():
-    c = Cluster(3).with_kafka()
-    for node in c.nodes[1:]:
-        node.extra += ["--read-wait", "0"]  # it forwards a read whenever it lags
+    c = ShimCluster(3).with_kafka()
     for node in c.nodes:
         node.extra += ["--zone", f"zone{node.number}"]
     with c:
         compare_at_random(c.prevent_elections(), 200)
-
-        s, rack = Session(c.leader(), from_start("wide", 1)), f"zone{c.followers()[0].number}"
-        s.fetch()
-        wait_for("a redirection", lambda: s.fetch(rack=rack) == {} and s.error == NOT_FOUND)
-        assert s.fetch(rack=rack)["wide", 0].end == -1 and s.id == 0
+        check_redirection(c.leader(), c.followers()[0])
+        check_stalled_follower(c.leader(), c.followers()[0])
 
 
 def test_sessions_under_a_leader_of_the_previous_release():
-    with Cluster(3, binary=old_server(5), extra=["--read-wait", "0"]).with_kafka() as c:
+    with Cluster(3, binary=old_server(5), extra=["--read-wait", "0"]).with_kafka() as c:  # forwards if it lags
         c.prevent_elections()
         node = c.followers()[0]
         assert node.stop() == 0
