@@ -345,6 +345,7 @@ def test_a_follower_that_was_cut_off():
         assert waiting.poll() == idle.poll() == refused.poll() == {}
         waiting.send(wait_ms=FOREVER_MS)
         wait_blocked(node)
+        node.call("GET", "k")  # the fetch has passed its gate too
         relays.broken = {way for other in c.nodes for way in ((other.number, node.number), (node.number, other.number))}
         produce(leader, "t", 7)
         refused.send()
