@@ -68,11 +68,13 @@ static bool check_health(struct hf_kafka *kafka)
     hf_consensus_status(parts->consensus, &st);
     f->committed[0] = f->committed[1];
     f->committed[1] = st.commit_index;
+    if (st.leader_id != 0)
+        f->last_leader = st.leader_id;
     return has_applied && hears_leader(&st) && now_ms(kafka) >= f->behind_until_ms && !clients->is_held &&
            clients->refusal == NULL && (hf_dispatcher_unready(parts->dispatcher) & ~(uint32_t)HF_UNREADY_DISK) == 0;
 }
 
-/* A command cannot be withdrawn from its lane, and clients also return to the leader when their connection ends. */
+/* A command cannot be withdrawn from its lane, so its client has to connect again, here or at the leader. */
 static void close_stuck(struct hf_kafka *kafka)
 {
     HF_LIST_EACH_SAFE (struct hf_kafka_conn, c, &kafka->conns, in_conns)
@@ -147,7 +149,7 @@ void hf_kafka_followers_stop(struct hf_kafka *kafka)
     hf_consensus_offer_reads(consensus_of(kafka), false);
 }
 
-/* ---- the leader's choice -------------------------------------------------------------------------- */
+/* ---- routes ---------------------------------------------------------------------------------------- */
 
 static bool is_near_voters(const struct hf_kafka_members *members, const struct hf_kafka_member *m)
 {
@@ -195,6 +197,21 @@ static int32_t choose(struct hf_kafka_call *call, struct hf_kafka_conn *c, struc
     return (int32_t)best->id;
 }
 
+/* The leader is named as the preferred replica if possible, even if this node has lost it. After an error,
+ * librdkafka 2.0 and kafkajs keep trying the same follower. */
+static int32_t way_back(const struct hf_kafka_conn *c)
+{
+    struct hf_kafka_members members = {0};
+    uint64_t leader;
+
+    c->kafka->config.members(c->kafka->config.data, c->listener, &members);
+    leader = members.leader != 0 ? members.leader : c->kafka->followers.last_leader;
+    for (const struct hf_kafka_member *m = members.at; m < members.at + members.n; m++)
+        if (m->id == leader && leader != members.self)
+            return *m->address ? (int32_t)leader : HF_KAFKA_ROUTE_HERE; /* another node represents it */
+    return HF_KAFKA_ROUTE_LEADER;
+}
+
 int32_t hf_kafka_route(struct hf_kafka_call *call, struct hf_slice rack)
 {
     struct hf_kafka_conn *c = hf_kafka_flight_of(call)->conn;
@@ -202,9 +219,8 @@ int32_t hf_kafka_route(struct hf_kafka_call *call, struct hf_slice rack)
 
     if (rack.len == 0 && !kafka->config.spreads_consumers)
         return HF_KAFKA_ROUTE_HERE;
-    /* If this node represents a leader that has no port, the consumer has nowhere to return to. */
     if (!leads(kafka) && !kafka->followers.is_healthy)
-        return hf_kafka_cluster(call)->is_leading ? HF_KAFKA_ROUTE_HERE : HF_KAFKA_ROUTE_LEADER;
+        return way_back(c);
     c->consumer.last_call = call->number;
     if (!leads(kafka) || now_ms(kafka) < c->consumer.held_until_ms)
         return HF_KAFKA_ROUTE_HERE;
@@ -226,7 +242,7 @@ int32_t hf_kafka_take_route(struct hf_kafka_call *call, int32_t route, uint64_t 
     struct hf_kafka_conn *c = hf_kafka_flight_of(call)->conn;
     struct hf_kafka_consumer *consumer = &c->consumer;
 
-    if (route == HF_KAFKA_ROUTE_LEADER) {
+    if (!leads(c->kafka)) {
         hf_counter_add(c->kafka->followers.returned, 1);
         return route;
     }

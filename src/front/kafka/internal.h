@@ -32,6 +32,7 @@ struct hf_kafka_followers {
     uint32_t n_failed_checks, n_forwarded; /* in a row */
     uint64_t committed[2];                 /* the commit index at the last two checks, the older one first */
     uint64_t first_forwarded_ms, behind_until_ms;
+    uint64_t last_leader; /* the last one that a check has found; 0 = none */
     struct hf_counter *served, *forwarded, *redirected, *returned;
 };
 
