@@ -1,7 +1,8 @@
 /* group_members.c: JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
 #include "kafka/api.h"
 
-#include "group/group.h"
+#include "group/beat.h"
+#include "kafka/group_consumers.h"
 
 static void begin_command(struct hf_kafka_call *call, const char *name, const struct hf_group_sender *sender)
 {
@@ -116,30 +117,21 @@ static void finish_join(struct hf_kafka_call *call)
     hf_kafka_respond(call);
 }
 
-/* In Kafka's form: a slash and the address, without the port. */
-static struct hf_slice client_host(struct hf_kafka_call *call)
-{
-    const char *address = call->session->client.addr, *port = strrchr(address, ':');
-    int len = (int)(port != NULL ? (size_t)(port - address) : strlen(address));
-
-    if (address[0] == '[' && len >= 2)
-        return hf_kafka_printf(call, "/%.*s", len - 2, address + 1);
-    return hf_kafka_printf(call, "/%.*s", len, address);
-}
-
 static void start_join(struct hf_kafka_call *call)
 {
     const struct join_request *request = call->request;
+    bool is_denied = request->protocols.n != 0 && !hf_kafka_may_subscribe(call, request->protocols.at[0].bytes);
 
     hf_kafka_word_str(call, "_group-join");
     hf_kafka_word(call, request->group);
     hf_kafka_word(call, request->member);
     hf_kafka_word(call, request->instance);
     hf_kafka_word(call, call->client_id);
-    hf_kafka_word(call, client_host(call));
+    hf_kafka_word(call, hf_kafka_client_host(call));
     hf_kafka_word(call, request->type);
     hf_kafka_word_int(call, (call->version >= 4 ? HF_GROUP_JOIN_NEEDS_ID : 0) |
-                                (call->version >= 9 ? HF_GROUP_JOIN_MAY_SKIP : 0));
+                                (call->version >= 9 ? HF_GROUP_JOIN_MAY_SKIP : 0) |
+                                (is_denied ? HF_GROUP_JOIN_IS_DENIED : 0));
     hf_kafka_word_int(call, request->session_ms);
     hf_kafka_word_int(call, request->rebalance_ms);
     add_pairs(call, request->protocols.at, request->protocols.n);

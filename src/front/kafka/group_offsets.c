@@ -1,6 +1,7 @@
 /* group_offsets.c: OffsetCommit and OffsetFetch. */
 #include "kafka/api.h"
 
+#include "command/status.h"
 #include "group/group.h"
 #include "kafka/rights.h"
 #include "topic/topic.h"
@@ -24,10 +25,14 @@ struct topic {
     HF_KAFKA_SCHEMA(name_, struct topic, HF_KAFKA_FIELD(struct topic, name, HF_V_ALL),                                 \
                     HF_KAFKA_ARRAY(struct topic, partitions, HF_V_ALL, partition_schema))
 
+struct topics {
+    struct topic *at;
+    uint32_t n;
+};
+
 struct response {
     int32_t throttle_ms;
-    HF_KAFKA_ARRAY_OF(struct topic) topics;
-    int16_t error;
+    struct topics topics;
 };
 
 /* A command repeats a topic's name for each partition, so a name that cannot exist is not passed on at full length. */
@@ -40,13 +45,11 @@ static void add_partition(struct hf_kafka_call *call, const struct topic *topic,
 
 /* Sets the error for the partitions of refused topics. With `error`, sets it for the others too; otherwise reads their
  * results. */
-static void set_results(struct hf_kafka_call *call, int16_t error,
+static void set_results(struct hf_kafka_call *call, const struct topics *topics, int16_t error,
                         void (*read)(struct hf_kafka_call *call, struct partition *partition))
 {
-    struct response *response = call->response;
-
-    for (uint32_t i = 0; i < response->topics.n; i++) {
-        const struct topic *topic = &response->topics.at[i];
+    for (uint32_t i = 0; i < topics->n; i++) {
+        const struct topic *topic = &topics->at[i];
 
         for (uint32_t j = 0; j < topic->partitions.n; j++) {
             if (topic->is_denied)
@@ -87,20 +90,20 @@ TOPIC_SCHEMA(committed_topic_schema, committed_partition_schema);
 HF_KAFKA_SCHEMA(commit_response_schema, struct response, HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(3)),
                 HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, committed_topic_schema));
 
-static void make_commit_response(struct hf_kafka_call *call)
+static const struct topics *make_commit_response(struct hf_kafka_call *call)
 {
     const struct commit_request *request = call->request;
     struct response *response = call->response;
 
     response->topics.at = request->topics.at;
     response->topics.n = request->topics.n;
+    return &response->topics;
 }
 
 static void fail_commit(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
 {
     (void)message;
-    make_commit_response(call);
-    set_results(call, error, NULL);
+    set_results(call, make_commit_response(call), error, NULL);
 }
 
 static void read_committed(struct hf_kafka_call *call, struct partition *partition)
@@ -110,9 +113,8 @@ static void read_committed(struct hf_kafka_call *call, struct partition *partiti
 
 static void finish_commit(struct hf_kafka_call *call)
 {
-    make_commit_response(call);
     hf_kafka_read_array(call);
-    set_results(call, HF_KAFKA_NONE, read_committed);
+    set_results(call, make_commit_response(call), HF_KAFKA_NONE, read_committed);
     hf_kafka_respond(call);
 }
 
@@ -153,17 +155,33 @@ static void start_commit(struct hf_kafka_call *call)
 
 /* ---- OffsetFetch ---------------------------------------------------------------------------------- */
 
+/* A group in the request, and then in the response. Before version 8, there is only one. */
+struct group {
+    struct hf_slice name, member;
+    int32_t epoch;
+    struct topics topics; /* in the request, null = all */
+    bool wants_all;
+    int16_t error;
+};
+
+struct fetch {
+    int32_t throttle_ms;
+    struct group only;
+    HF_KAFKA_ARRAY_OF(struct group) groups;
+    bool requires_stable;
+    uint32_t n_done;
+};
+
 HF_KAFKA_SCHEMA(fetch_topic_schema, struct topic, HF_KAFKA_FIELD(struct topic, name, HF_V_ALL),
                 HF_KAFKA_LIST(struct topic, indexes, HF_V_ALL));
-
-struct fetch_request {
-    struct hf_slice group;
-    HF_KAFKA_ARRAY_OF(struct topic) topics; /* null = all */
-    bool requires_stable;
-};
-HF_KAFKA_SCHEMA(fetch_request_schema, struct fetch_request, HF_KAFKA_FIELD(struct fetch_request, group, HF_V_ALL),
-                HF_KAFKA_ARRAY(struct fetch_request, topics, HF_V_ALL, fetch_topic_schema, .nullable = HF_V_FROM(2)),
-                HF_KAFKA_FIELD(struct fetch_request, requires_stable, HF_V_FROM(7)));
+HF_KAFKA_SCHEMA(fetch_group_schema, struct group, HF_KAFKA_FIELD(struct group, name, HF_V_ALL),
+                HF_KAFKA_FIELD(struct group, member, HF_V_FROM(9), .nullable = HF_V_ALL),
+                HF_KAFKA_FIELD(struct group, epoch, HF_V_FROM(9)),
+                HF_KAFKA_ARRAY(struct group, topics, HF_V_ALL, fetch_topic_schema, .nullable = HF_V_ALL));
+HF_KAFKA_SCHEMA(fetch_request_schema, struct fetch, HF_KAFKA_FIELD(struct fetch, only.name, HF_V(0, 7)),
+                HF_KAFKA_ARRAY(struct fetch, only.topics, HF_V(0, 7), fetch_topic_schema, .nullable = HF_V_FROM(2)),
+                HF_KAFKA_ARRAY(struct fetch, groups, HF_V_FROM(8), fetch_group_schema),
+                HF_KAFKA_FIELD(struct fetch, requires_stable, HF_V_FROM(7)));
 
 HF_KAFKA_SCHEMA(fetched_partition_schema, struct partition, HF_KAFKA_FIELD(struct partition, index, HF_V_ALL),
                 HF_KAFKA_FIELD(struct partition, offset, HF_V_ALL, .preset = -1),
@@ -171,41 +189,70 @@ HF_KAFKA_SCHEMA(fetched_partition_schema, struct partition, HF_KAFKA_FIELD(struc
                 HF_KAFKA_FIELD(struct partition, metadata, HF_V_ALL, .nullable = HF_V_ALL),
                 HF_KAFKA_FIELD(struct partition, error, HF_V_ALL));
 TOPIC_SCHEMA(fetched_topic_schema, fetched_partition_schema);
-HF_KAFKA_SCHEMA(fetch_response_schema, struct response, HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(3)),
-                HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, fetched_topic_schema),
-                HF_KAFKA_FIELD(struct response, error, HF_V_FROM(2)));
+HF_KAFKA_SCHEMA(fetched_group_schema, struct group, HF_KAFKA_FIELD(struct group, name, HF_V_ALL),
+                HF_KAFKA_ARRAY(struct group, topics, HF_V_ALL, fetched_topic_schema),
+                HF_KAFKA_FIELD(struct group, error, HF_V_ALL));
+HF_KAFKA_SCHEMA(fetch_response_schema, struct fetch, HF_KAFKA_FIELD(struct fetch, throttle_ms, HF_V_FROM(3)),
+                HF_KAFKA_ARRAY(struct fetch, only.topics, HF_V(0, 7), fetched_topic_schema),
+                HF_KAFKA_FIELD(struct fetch, only.error, HF_V(2, 7)),
+                HF_KAFKA_ARRAY(struct fetch, groups, HF_V_FROM(8), fetched_group_schema));
+
+static void make_partitions(struct hf_kafka_call *call, uint32_t group, struct topic *topic)
+{
+    int len = (int)(topic->name.len <= HF_TOPIC_NAME_MAX ? topic->name.len : HF_TOPIC_NAME_MAX + 1);
+    struct hf_slice key = hf_kafka_printf(call, "%u/%.*s", group, len, (const char *)topic->name.ptr);
+
+    HF_KAFKA_MAKE(call, topic->partitions, topic->indexes.n, fetched_partition_schema);
+    topic->partitions.n = 0;
+    for (uint32_t j = 0; j < topic->indexes.n; j++) {
+        struct partition *partition = &topic->partitions.at[topic->partitions.n];
+
+        partition->index = topic->indexes.at[j];
+        partition->metadata = hf_slice_str("");
+        topic->partitions.n += !hf_kafka_is_repeated(call, key, partition->index);
+    }
+}
 
 static void make_fetch_response(struct hf_kafka_call *call)
 {
-    const struct fetch_request *request = call->request;
-    struct response *response = call->response;
+    const struct fetch *request = call->request;
+    struct fetch *response = call->response;
+    uint32_t n = call->version < 8 ? 1 : request->groups.n;
 
-    if (response->topics.at != NULL)
+    if (response->groups.at != NULL)
         return;
-    response->topics.at = request->topics.at;
-    response->topics.n = request->topics.n;
-    for (uint32_t i = 0; i < response->topics.n; i++) {
-        struct topic *topic = &response->topics.at[i];
+    response->only = request->only;
+    response->groups.at = call->version < 8 ? &response->only : request->groups.at;
+    for (uint32_t i = 0; i < n; i++) {
+        struct group group = response->groups.at[i];
 
-        HF_KAFKA_MAKE(call, topic->partitions, topic->indexes.n, fetched_partition_schema);
-        topic->partitions.n = 0;
-        for (uint32_t j = 0; j < topic->indexes.n; j++) {
-            struct partition *partition = &topic->partitions.at[topic->partitions.n];
-
-            partition->index = topic->indexes.at[j];
-            partition->metadata = hf_slice_str("");
-            topic->partitions.n += !hf_kafka_is_repeated(call, topic->name, partition->index);
-        }
+        if (hf_kafka_is_repeated(call, group.name, INT32_MIN))
+            continue;
+        group.wants_all = group.topics.at == NULL;
+        for (uint32_t j = 0; j < group.topics.n; j++)
+            make_partitions(call, i, &group.topics.at[j]);
+        response->groups.at[response->groups.n++] = group;
     }
 }
 
 /* Some clients read only the errors of the partitions, and would take offset -1 to mean that nothing was committed. */
+static void fail_group(struct hf_kafka_call *call, int16_t error)
+{
+    struct fetch *response = call->response;
+    struct group *group = &response->groups.at[response->n_done++];
+
+    set_results(call, &group->topics, error, NULL);
+    group->error = error;
+}
+
 static void fail_fetch(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
 {
+    const struct fetch *response = call->response;
+
     (void)message;
     make_fetch_response(call);
-    set_results(call, error, NULL);
-    ((struct response *)call->response)->error = error;
+    while (response->n_done < response->groups.n)
+        fail_group(call, error);
 }
 
 static struct hf_slice read_offset(struct hf_kafka_call *call, struct partition *partition)
@@ -227,67 +274,117 @@ static void read_fetched(struct hf_kafka_call *call, struct partition *partition
     (void)read_offset(call, partition);
 }
 
-static void finish_fetch(struct hf_kafka_call *call)
+static void read_all(struct hf_kafka_call *call, uint32_t n, struct topics *topics)
 {
-    hf_kafka_read_array(call);
-    set_results(call, HF_KAFKA_NONE, read_fetched);
-    hf_kafka_respond(call);
-}
-
-static void finish_fetch_all(struct hf_kafka_call *call)
-{
-    struct response *response = call->response;
-    uint32_t n = hf_kafka_read_array(call);
     struct partition *partitions = hf_kafka_alloc(call, n, sizeof *partitions);
     struct topic *topic = NULL;
 
-    response->topics.at = hf_kafka_alloc(call, n, sizeof *response->topics.at);
+    topics->at = hf_kafka_alloc(call, n, sizeof *topics->at);
     for (uint32_t i = 0; i < n; i++) {
         struct hf_slice name = read_offset(call, &partitions[i]);
 
         if (topic == NULL || !hf_slice_eq(name, topic->name)) {
-            topic = &response->topics.at[response->topics.n];
+            topic = &topics->at[topics->n];
             *topic = (struct topic){.name = name, .partitions.at = &partitions[i]};
-            response->topics.n += hf_kafka_sees(call, "_group-offsets", "topic:", name);
+            topics->n += hf_kafka_sees(call, "_group-offsets", "topic:", name);
         }
         topic->partitions.n++;
     }
-    hf_kafka_respond(call);
+}
+
+static void fetch_next(struct hf_kafka_call *call);
+
+static void finish_fetch(struct hf_kafka_call *call)
+{
+    struct fetch *response = call->response;
+    struct group *group = &response->groups.at[response->n_done++];
+    uint32_t n = hf_kafka_read_array(call);
+
+    if (group->wants_all)
+        read_all(call, n, &group->topics);
+    else
+        set_results(call, &group->topics, HF_KAFKA_NONE, read_fetched);
+    if (call->reply.failed)
+        hf_kafka_respond(call);
+    else
+        fetch_next(call);
 }
 
 static void submit_fetch(struct hf_kafka_call *call)
 {
-    const struct fetch_request *request = call->request;
-    bool wants_all = request->topics.at == NULL;
+    const struct fetch *request = call->request, *response = call->response;
+    const struct group *group = &response->groups.at[response->n_done];
 
-    if (!hf_kafka_may(call, "_group-offsets", "group:", request->group, HF_KAFKA_DESCRIBE)) {
-        hf_kafka_fail(call, HF_KAFKA_GROUP_AUTHORIZATION_FAILED, "");
-        return;
-    }
-    make_fetch_response(call);
     hf_kafka_word_str(call, "_group-offsets");
-    hf_kafka_word(call, request->group);
+    hf_kafka_word(call, group->name);
     hf_kafka_word_int(call, request->requires_stable);
-    hf_kafka_word_int(call, wants_all);
-    for (uint32_t i = 0; !wants_all && i < request->topics.n; i++) {
-        struct topic *topic = &request->topics.at[i];
+    hf_kafka_word_int(call, group->wants_all);
+    for (uint32_t i = 0; i < group->topics.n; i++) {
+        struct topic *topic = &group->topics.at[i];
 
         topic->is_denied = !hf_kafka_may(call, "_group-offsets", "topic:", topic->name, HF_KAFKA_DESCRIBE);
         for (uint32_t j = 0; j < topic->partitions.n && !topic->is_denied; j++)
             add_partition(call, topic, &topic->partitions.at[j]);
     }
-    hf_kafka_submit(call, wants_all ? finish_fetch_all : finish_fetch);
+    hf_kafka_submit(call, finish_fetch);
+}
+
+static void on_member_checked(struct hf_kafka_call *call)
+{
+    int16_t error = (int16_t)hf_kafka_read_int(call);
+
+    if (error == HF_KAFKA_NONE) {
+        submit_fetch(call);
+        return;
+    }
+    fail_group(call, error);
+    fetch_next(call);
+}
+
+/* Below the command's level, no group has members with epochs. */
+static bool names_member(const struct hf_kafka_call *call, const struct group *group)
+{
+    const struct hf_local_ops *node = call->session->node;
+
+    return group->member.len != 0 && group->epoch >= 0 &&
+           node->status(node->data)->level >= hf_command_internal(hf_slice_str("_group-reader"))->level;
+}
+
+static void fetch_next(struct hf_kafka_call *call)
+{
+    const struct fetch *response = call->response;
+
+    while (response->n_done < response->groups.n) {
+        const struct group *group = &response->groups.at[response->n_done];
+
+        if (!hf_kafka_may(call, "_group-offsets", "group:", group->name, HF_KAFKA_DESCRIBE)) {
+            fail_group(call, HF_KAFKA_GROUP_AUTHORIZATION_FAILED);
+            continue;
+        }
+        if (names_member(call, group)) {
+            hf_kafka_word_str(call, "_group-reader");
+            hf_kafka_word(call, group->name);
+            hf_kafka_word(call, group->member);
+            hf_kafka_word_int(call, group->epoch);
+            hf_kafka_submit(call, on_member_checked);
+        } else {
+            submit_fetch(call);
+        }
+        return;
+    }
+    hf_kafka_respond(call);
 }
 
 static void start_fetch(struct hf_kafka_call *call)
 {
-    hf_kafka_refresh_rights(call, submit_fetch);
+    make_fetch_response(call);
+    hf_kafka_refresh_rights(call, fetch_next);
 }
 
 const struct hf_kafka_api hf_kafka_group_offset_apis[] = {
-    {"OffsetCommit", 8, 1, 8, 8, &commit_request_schema, &commit_response_schema, HF_KAFKA_REPEATABLE,
+    {"OffsetCommit", 8, 1, 9, 8, &commit_request_schema, &commit_response_schema, HF_KAFKA_REPEATABLE,
      HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_commit, fail_commit},
-    {"OffsetFetch", 9, 1, 7, 6, &fetch_request_schema, &fetch_response_schema, 0, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP),
+    {"OffsetFetch", 9, 1, 9, 6, &fetch_request_schema, &fetch_response_schema, 0, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP),
      start_fetch, fail_fetch},
     {0},
 };

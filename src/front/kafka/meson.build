@@ -15,6 +15,7 @@ kafka_files = files(
   'followers.c',
   'front.c',
   'group_admin.c',
+  'group_consumers.c',
   'group_members.c',
   'group_offsets.c',
   'log_dirs.c',

@@ -8,6 +8,7 @@
     X(hf_kafka_admin_topics_apis) \
     X(hf_kafka_fetch_apis) \
     X(hf_kafka_group_admin_apis) \
+    X(hf_kafka_group_consumer_apis) \
     X(hf_kafka_group_member_apis) \
     X(hf_kafka_group_offset_apis) \
     X(hf_kafka_log_dirs_apis) \

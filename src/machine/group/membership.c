@@ -1,10 +1,8 @@
 /* membership.c: the requests of members: JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
 #include "group/handlers.h"
 
-#include "base/utf8.h"
+#include "group/consumer.h"
 #include "group/rebalance.h"
-
-#define ID_PREFIX_BYTES_MAX 200u
 
 static void reply_wait(const struct group *g, struct hf_reply *out)
 {
@@ -57,39 +55,20 @@ static void reply_members(const struct group *g, struct hf_reply *out)
 static void reply_joined(const struct group *g, struct hf_slice member, struct hf_slice leader, bool skips,
                          struct hf_reply *out)
 {
+    struct group_text protocol = g->protocol;
+
     hf_reply_array(out, 8);
     hf_reply_int(out, HF_KAFKA_NONE);
     hf_reply_bulk(out, member);
-    hf_reply_int(out, g->generation);
+    hf_reply_int(out, g->is_consumer ? migrate_generation(g, member, &protocol) : g->generation);
     hf_reply_bulk(out, group_text(&g->type));
-    hf_reply_bulk(out, group_text(&g->protocol));
+    hf_reply_bulk(out, group_text(&protocol));
     hf_reply_bulk(out, leader);
     hf_reply_int(out, skips);
     if (hf_slice_eq(member, leader))
         reply_members(g, out);
     else
         hf_reply_array(out, 0);
-}
-
-/* Returns the longest prefix that is valid UTF-8 and has at most bytes_max. */
-static struct hf_slice valid_prefix(struct hf_slice text, size_t bytes_max)
-{
-    text.len = hf_utf8_valid_len(hf_slice(text.ptr, text.len < bytes_max ? text.len : bytes_max));
-    return text;
-}
-
-static void make_id(struct hf_apply_ctx *cx, struct hf_slice prefix, struct group_text *id)
-{
-    static const uint8_t digits[] = {8, 4, 4, 4, 12};
-
-    group_text_set(id, valid_prefix(prefix, ID_PREFIX_BYTES_MAX));
-    for (size_t i = 0; i < sizeof digits; i++) {
-        uint64_t bits = hf_prng_next(&cx->prng);
-
-        id->bytes[id->len++] = '-';
-        for (uint8_t k = 0; k < digits[i]; k++, bits >>= 4)
-            id->bytes[id->len++] = (uint8_t) "0123456789abcdef"[bits & 15];
-    }
 }
 
 static enum hf_kafka_error check_request(const struct group *g, const struct join *j)
@@ -150,6 +129,7 @@ static void admit(struct group *g, const struct join *j, struct group_member *m)
     if (j->instance.len != 0)
         group_extra_put(g, GROUP_HOLDER, j->instance, group_text(&m->id));
     if (is_first) {
+        g->is_consumer = false;
         group_text_set(&g->type, j->type);
         g->leader = m->id;
     }
@@ -166,7 +146,7 @@ static void replace_id(struct group *g, struct group_member *m)
     struct group_text old = m->id;
     struct hf_buf copy = {0};
 
-    make_id(g->cx, group_text(&m->instance), &m->id);
+    group_make_id(g->cx, group_text(&m->instance), &m->id);
     assignment = group_extra_get(g, GROUP_ASSIGNMENT, group_text(&old));
     hf_buf_put(&copy, assignment.ptr, assignment.len);
     group_extra_put(g, GROUP_ASSIGNMENT, group_text(&old), none);
@@ -232,6 +212,19 @@ static void join(struct group *g, const struct join *j, struct group_member *m, 
     }
 }
 
+static bool has_consumers(const struct group *g)
+{
+    return g->is_consumer && g->n_members != 0;
+}
+
+static void join_consumers(struct group *g, const struct join *j, struct group_member *m, struct hf_reply *out)
+{
+    if (m->is_invited)
+        group_text_set(&m->instance, j->instance);
+    migrate_join(g, m, !m->is_invited && j->member.len == 0, j->protocols);
+    reply_joined(g, group_text(&m->id), hf_slice(NULL, 0), false, out);
+}
+
 static void handle_join(struct group *g, const struct join *j, struct hf_reply *out)
 {
     enum hf_kafka_error error = check_request(g, j);
@@ -241,6 +234,10 @@ static void handle_join(struct group *g, const struct join *j, struct hf_reply *
         error = identify(g, j, &m);
     if (error == HF_KAFKA_NONE)
         error = check_protocols(g, j, &m);
+    if (error == HF_KAFKA_NONE && has_consumers(g))
+        error = migrate_check_join(g, &m, j->member.len == 0, j->protocols);
+    if (error == HF_KAFKA_NONE && has_consumers(g) && (j->flags & HF_GROUP_JOIN_IS_DENIED))
+        error = HF_KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (error == HF_KAFKA_NONE)
         error = group_create(g);
     if (error != HF_KAFKA_NONE) {
@@ -249,14 +246,16 @@ static void handle_join(struct group *g, const struct join *j, struct hf_reply *
     }
     m.session_ms = (int32_t)j->session_ms;
     m.rebalance_ms = (int32_t)(j->rebalance_ms < 0 ? j->session_ms : j->rebalance_ms);
-    group_text_set(&m.client, valid_prefix(j->client, HF_GROUP_NAME_MAX));
+    group_text_set(&m.client, group_text_prefix(j->client, HF_GROUP_NAME_MAX));
     group_text_set(&m.host, j->host);
     if (m.id.len == 0)
-        make_id(g->cx, j->instance.len != 0 ? j->instance : j->client, &m.id);
+        group_make_id(g->cx, j->instance.len != 0 ? j->instance : j->client, &m.id);
     if (j->member.len == 0 && j->instance.len == 0 && (j->flags & HF_GROUP_JOIN_NEEDS_ID)) {
         group_member_put(g, &m);
         g->has_news |= g->state == GROUP_EMPTY;
         reply_not_joined(out, HF_KAFKA_MEMBER_ID_REQUIRED, group_text(&m.id), -1);
+    } else if (has_consumers(g)) {
+        join_consumers(g, j, &m, out);
     } else {
         join(g, j, &m, out);
     }
@@ -298,7 +297,7 @@ void group_read_joined(struct hf_read_ctx *cx, const struct hf_args *args, struc
     error = group_find_member(&g, sender.member, sender.instance, &m);
     if (error != HF_KAFKA_NONE)
         reply_not_joined(out, error, sender.member, -1);
-    else if (sender.generation != group_next_generation(&g))
+    else if (g.is_consumer || sender.generation != group_next_generation(&g))
         reply_joined(&g, sender.member, group_text(&g.leader), false, out);
     else if (cx->may_wait)
         reply_wait(&g, out);
@@ -312,11 +311,14 @@ void group_read_joined(struct hf_read_ctx *cx, const struct hf_args *args, struc
 static void reply_synced(const struct group *g, int error, struct hf_slice member, struct hf_reply *out)
 {
     struct hf_slice none = hf_slice(NULL, 0);
+    struct group_text protocol = g->protocol;
 
+    if (g->is_consumer)
+        (void)migrate_generation(g, member, &protocol);
     hf_reply_array(out, 4);
     hf_reply_int(out, error);
     hf_reply_bulk(out, error != 0 ? none : group_text(&g->type));
-    hf_reply_bulk(out, error != 0 ? none : group_text(&g->protocol));
+    hf_reply_bulk(out, error != 0 ? none : group_text(&protocol));
     hf_reply_bulk(out, error != 0 ? none : group_extra_get(g, GROUP_ASSIGNMENT, member));
 }
 
@@ -347,6 +349,18 @@ static void assign(struct group *g, struct hf_slice assignments)
     group_stabilize(g);
 }
 
+/* The last classic member that syncs may change the group back to the classic protocol. */
+static void sync_consumer(struct group *g, const struct hf_group_sender *sender, struct hf_reply *out)
+{
+    struct group_member m;
+    enum hf_kafka_error error = group_find_member(g, sender->member, sender->instance, &m);
+
+    if (error == HF_KAFKA_NONE)
+        error = migrate_sync(g, &m, sender->generation);
+    reply_synced(g, error, sender->member, out);
+    group_try_complete(g);
+}
+
 void group_apply_sync(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_slice type, protocol, assignments;
@@ -362,6 +376,11 @@ void group_apply_sync(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     protocol = hf_read_slice(in);
     assignments = hf_read_bytes(in, hf_reader_left(in));
     group_open(&g, cx, sender.group);
+    if (g.is_consumer) {
+        sync_consumer(&g, &sender, out);
+        group_close(&g);
+        return;
+    }
     error = group_find_sender(&g, &sender, &m);
     if (error == HF_KAFKA_NONE && (differs(type, &g.type) || differs(protocol, &g.protocol)))
         error = HF_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
@@ -387,7 +406,7 @@ void group_read_synced(struct hf_read_ctx *cx, const struct hf_args *args, struc
     group_open_to_read(&g, cx->store, sender.group);
     error = group_find_member(&g, sender.member, sender.instance, &m);
     if (error == HF_KAFKA_NONE)
-        error = sender.generation == g.generation ? sync_result(&g) : HF_KAFKA_REBALANCE_IN_PROGRESS;
+        error = sender.generation == g.generation && !g.is_consumer ? sync_result(&g) : HF_KAFKA_REBALANCE_IN_PROGRESS;
     if (error == HF_GROUP_WAIT && cx->may_wait)
         reply_wait(&g, out);
     else
@@ -405,7 +424,10 @@ void group_read_heartbeat(struct hf_read_ctx *cx, const struct hf_args *args, st
     struct group g;
 
     group_open_to_read(&g, cx->store, sender.group);
-    error = group_find_sender(&g, &sender, &m);
+    error =
+        g.is_consumer ? group_find_member(&g, sender.member, sender.instance, &m) : group_find_sender(&g, &sender, &m);
+    if (error == HF_KAFKA_NONE && g.is_consumer)
+        error = migrate_heartbeat(&g, sender.member, sender.generation);
     hf_reply_int(out, error == HF_KAFKA_NONE && g.state == GROUP_PREPARING ? HF_KAFKA_REBALANCE_IN_PROGRESS : error);
     group_close(&g);
 }

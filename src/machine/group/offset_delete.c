@@ -2,6 +2,7 @@
 #include "group/handlers.h"
 
 #include "base/mem.h"
+#include "group/subscription.h"
 
 #include <stdlib.h>
 
@@ -58,6 +59,16 @@ static void mark_subscriptions(struct topics *t, struct hf_slice protocols)
     t->are_all_subscribed = t->are_all_subscribed || in.failed;
 }
 
+static void mark_member(struct topics *t, const struct group *g, struct hf_slice id)
+{
+    struct subscribed s;
+
+    if (!g->is_consumer)
+        mark_subscriptions(t, group_extra_get(g, GROUP_PROTOCOLS, id));
+    for (struct hf_reader in = hf_reader(group_extra_get(g, GROUP_SUBSCRIPTION, id)); subscription_next(&in, &s);)
+        *flag_of(t, s.topic) = true;
+}
+
 static enum hf_kafka_error check_group(const struct group *g)
 {
     if (!group_name_is_valid(g->name))
@@ -75,7 +86,7 @@ static void delete_offsets(struct group *g, struct hf_reader *in, struct hf_repl
     uint32_t n = hf_read_u32(in);
 
     for (struct group_members it = {0}; group_members_next(g, &it);)
-        mark_subscriptions(&t, group_extra_get(g, GROUP_PROTOCOLS, group_text(&it.m.id)));
+        mark_member(&t, g, group_text(&it.m.id));
     hf_reply_array(out, 1 + n);
     hf_reply_int(out, HF_KAFKA_NONE);
     for (; n > 0; n--) {

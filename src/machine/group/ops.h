@@ -22,6 +22,9 @@ enum hf_group_op {
     HF_OP_HF_GROUP_RESET,  /* bytes group, bytes topic, i64 partition (-1 = all), i64 hf_group_reset, i64 number */
     HF_OP_HF_GROUP_DELETE, /* bytes group, bytes topic ("" = the whole group) */
     HF_OP_GROUP_DELETE_OFFSETS, /* bytes group, (bytes topic, i64 partition)* */
+    /* sender, i64 flags and rebalance timeout, bytes client, host, rack, assignor, owned and pattern, i64 seen, (bytes
+     * topic, i64 kind)*; see beat.h */
+    HF_OP_GROUP_BEAT,
 };
 
 enum hf_group_reset {

@@ -2,6 +2,8 @@
  * joined, the generation rises and the group is COMPLETING, or EMPTY. The leader's assignment makes it STABLE. */
 #include "group/rebalance.h"
 
+#include "group/consumer.h"
+
 #define RECHECK_MS_MIN 1000 /* of a rebalance that no member has joined */
 
 /* ---- protocols ----------------------------------------------------------------------------------- */
@@ -48,7 +50,7 @@ static struct hf_buf copy_protocols(const struct group *g, struct hf_slice id)
 bool group_accepts(const struct group *g, struct hf_slice self, struct hf_slice protocols)
 {
     struct hf_buf own = copy_protocols(g, self);
-    uint32_t n_others = g->n_members - (own.len != 0);
+    uint32_t n_others = g->n_members - g->n_modern - (own.len != 0);
     struct hf_slice name, metadata;
     bool is_common = false;
 
@@ -190,7 +192,9 @@ static void complete(struct group *g)
 
 void group_try_complete(struct group *g)
 {
-    if (g->state == GROUP_PREPARING && g->n_joined == g->n_members && (g->gather_ms == 0 || g->n_members == 0))
+    if (g->is_consumer)
+        consumer_group_settle(g);
+    else if (g->state == GROUP_PREPARING && g->n_joined == g->n_members && (g->gather_ms == 0 || g->n_members == 0))
         complete(g);
 }
 
@@ -209,7 +213,12 @@ void group_remove(struct group *g, const struct group_member *m)
     g->n_joined -= has_joined(g, m);
     g->n_members--;
     g->is_changed = true;
-    group_prepare(g);
+    if (g->is_consumer) {
+        consumer_forget(g, id);
+        target_outdate(g);
+    } else {
+        group_prepare(g);
+    }
 }
 
 /* A static member that has not joined keeps its place until its session ends. */
@@ -235,6 +244,10 @@ static void end_syncing(struct group *g)
 
 void group_check_deadline(struct group *g)
 {
+    if (g->is_consumer) {
+        consumer_group_check_deadline(g);
+        return;
+    }
     if (g->state == GROUP_PREPARING && g->cx->now_ms >= g->deadline_ms) {
         end_joining(g);
     } else if (g->state == GROUP_COMPLETING && g->cx->now_ms >= g->deadline_ms) {
@@ -271,5 +284,7 @@ enum hf_kafka_error group_find_sender(const struct group *g, const struct hf_gro
 {
     enum hf_kafka_error error = group_find_member(g, sender->member, sender->instance, m);
 
+    if (error == HF_KAFKA_NONE && g->is_consumer)
+        return consumer_check_epoch(g, sender->member, sender->generation);
     return error == HF_KAFKA_NONE && sender->generation != g->generation ? HF_KAFKA_ILLEGAL_GENERATION : error;
 }

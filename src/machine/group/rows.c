@@ -2,6 +2,7 @@
  * shape describes both. */
 #include "group/handlers.h"
 
+#include "group/consumer.h"
 #include "group/ops.h"
 #include "topic/topic.h"
 
@@ -109,6 +110,7 @@ static int plan_words(struct hf_plan *plan, const struct hf_args *args)
         [HF_OP_GROUP_DELETE - HF_OP_FIRST_GROUP] = GROUP_SHAPE_DELETE,
         [HF_OP_GROUP_TICK - HF_OP_FIRST_GROUP] = GROUP_SHAPE_TICK,
         [HF_OP_GROUP_EXPEL - HF_OP_FIRST_GROUP] = GROUP_SHAPE_EXPEL,
+        [HF_OP_GROUP_BEAT - HF_OP_FIRST_GROUP] = GROUP_SHAPE_BEAT,
         [HF_OP_GROUP_DELETE_OFFSETS - HF_OP_FIRST_GROUP] = GROUP_SHAPE_DELETE_OFFSETS,
     };
 
@@ -184,6 +186,10 @@ static void visit_delete(const struct hf_args *args, const struct hf_inside *ins
 
 #define OF_MEMBER .visit = visit_member, .stands_for = "hf.group|commit"
 
+#define OF_CONSUMERS(name_, arity_, flags_)                                                                            \
+    .name = (name_), .arity = (arity_), .flags = (flags_) | HF_CMD_NO_MULTI, .level = HF_LEVEL_ASSIGNORS,              \
+    .doc.group = HF_GROUP_TOPIC
+
 const struct hf_command hf_commands_group_internal[] = {
     {WRITES("_group-join", -10, HF_OP_GROUP_JOIN, plan_join, group_apply_join), OF_MEMBER},
     {READS("_group-joined", 5, group_read_joined), OF_MEMBER, .waits = waits_for_phase},
@@ -209,6 +215,11 @@ const struct hf_command hf_commands_group_internal[] = {
      .visit = visit_delete_offsets,
      .stands_for = "hf.group|delete",
      .audit = {HF_AUDIT_TOPICS, 1, 1, 0, false}},
+    {OF_CONSUMERS("_group-examine", -14, HF_CMD_READ), .read = group_read_examine, OF_MEMBER},
+    {OF_CONSUMERS("_group-beat", -14, HF_CMD_WRITE), .op = HF_OP_GROUP_BEAT, .plan = plan_words,
+     .apply = group_apply_beat, OF_MEMBER},
+    {OF_CONSUMERS("_group-reader", 4, HF_CMD_READ), .read = group_read_reader, .visit = visit_offsets,
+     .stands_for = "hf.group|offsets"},
     {READS("_group-due", 3, group_read_due)},
     {WRITES("_group-tick", -2, HF_OP_GROUP_TICK, plan_words, group_apply_tick)},
     {READS("_group-lags", 2, group_read_lags)},

@@ -7,7 +7,8 @@
 
 #include <stdlib.h>
 
-#define KEY_MEMBER_COUNT hf_slice_str("mn")
+#define KEY_MEMBER_COUNT    hf_slice_str("mn")
+#define ID_PREFIX_BYTES_MAX 200u
 
 static void text_add(struct group_text *t, struct hf_slice s)
 {
@@ -40,10 +41,34 @@ bool group_name_is_valid(struct hf_slice name)
     return name.len != 0 && group_text_is_valid(name);
 }
 
+struct hf_slice group_text_prefix(struct hf_slice text, size_t bytes_max)
+{
+    text.len = hf_utf8_valid_len(hf_slice(text.ptr, text.len < bytes_max ? text.len : bytes_max));
+    return text;
+}
+
+void group_make_id(struct hf_apply_ctx *cx, struct hf_slice prefix, struct group_text *id)
+{
+    static const uint8_t digits[] = {8, 4, 4, 4, 12};
+
+    group_text_set(id, group_text_prefix(prefix, ID_PREFIX_BYTES_MAX));
+    for (size_t i = 0; i < sizeof digits; i++) {
+        uint64_t bits = hf_prng_next(&cx->prng);
+
+        id->bytes[id->len++] = '-';
+        for (uint8_t k = 0; k < digits[i]; k++, bits >>= 4)
+            id->bytes[id->len++] = (uint8_t) "0123456789abcdef"[bits & 15];
+    }
+}
+
 const char *group_state_name(const struct group *g)
 {
     static const char *const names[] = {"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"};
 
+    if (g->is_consumer && g->generation != g->assignment_epoch)
+        return "Assigning";
+    if (g->is_consumer && g->n_settled != g->n_members)
+        return "Reconciling";
     return g->exists ? names[g->state] : "Dead";
 }
 
@@ -76,6 +101,11 @@ void group_open_to_read(struct group *g, struct hf_store *store, struct hf_slice
     group_text_set(&g->type, hf_read_slice(&in));
     group_text_set(&g->protocol, hf_read_slice(&in));
     group_text_set(&g->leader, hf_read_slice(&in));
+    g->is_consumer = hf_reader_left(&in) != 0;
+    g->assignment_epoch = (int32_t)hf_read_u32(&in);
+    g->n_modern = hf_read_u32(&in);
+    g->n_settled = hf_read_u32(&in);
+    g->assign_ms = hf_payload_int64(&in);
 }
 
 void group_open(struct group *g, struct hf_apply_ctx *cx, struct hf_slice name)
@@ -91,6 +121,11 @@ static void put_string(const struct group *g, struct hf_slice key, struct hf_sli
 
 static int64_t next_tick_ms(const struct group *g)
 {
+    if (g->is_consumer) {
+        int64_t ms = g->deadline_ms != 0 && g->deadline_ms < g->sweep_ms ? g->deadline_ms : g->sweep_ms;
+
+        return g->generation != g->assignment_epoch && g->assign_ms < ms ? g->assign_ms : ms;
+    }
     if (g->state == GROUP_EMPTY || g->state == GROUP_STABLE)
         return g->sweep_ms;
     return g->gather_ms != 0 && g->gather_ms < g->deadline_ms ? g->gather_ms : g->deadline_ms;
@@ -116,6 +151,12 @@ static void save(const struct group *g)
     hf_buf_put_slice(&value, group_text(&g->type));
     hf_buf_put_slice(&value, group_text(&g->protocol));
     hf_buf_put_slice(&value, group_text(&g->leader));
+    if (g->is_consumer) {
+        hf_buf_put_u32(&value, (uint32_t)g->assignment_epoch);
+        hf_buf_put_u32(&value, g->n_modern);
+        hf_buf_put_u32(&value, g->n_settled);
+        hf_buf_put_u64(&value, (uint64_t)g->assign_ms);
+    }
     put_string(g, group_key(g, "gr", &key), hf_buf_slice(&value));
     hf_buf_free(&value);
     hf_store_score_put(g->store, GROUP_KEY_TICKS, g->cx->revision, g->name, (double)next_tick_ms(g));

@@ -45,7 +45,7 @@ struct group {
     int32_t generation;
     uint32_t n_members;   /* without those that are only invited */
     uint32_t n_joined;    /* PREPARING: members that wait for the next generation */
-    uint64_t bytes;       /* of the members' protocols */
+    uint64_t bytes;       /* of the members' protocols and subscriptions */
     uint64_t released;    /* the revision at which waiting members last received their responses */
     int64_t rebalance_ms; /* the longest rebalance timeout of a member */
     int64_t deadline_ms;  /* of PREPARING and COMPLETING */
@@ -54,6 +54,14 @@ struct group {
     int64_t retention_ms; /* the longest that a commit has requested */
     int64_t sweep_ms;     /* the next check of the offsets */
     struct group_text type, protocol, leader;
+
+    /* A group of the consumer protocol (consumer.h) is EMPTY or STABLE, and its protocol is the assignor. Its
+     * deadline_ms is 0, or not later than that of any member. */
+    bool is_consumer;
+    int32_t assignment_epoch; /* the generation for which the targets were computed */
+    uint32_t n_modern;        /* members that are not classic */
+    uint32_t n_settled;       /* members that have received their whole target */
+    int64_t assign_ms;        /* the targets are not computed again before this time */
 
     /* Not stored. */
     struct hf_store *store;
@@ -78,6 +86,10 @@ struct group_member {
 /* Kafka's clients decode names as UTF-8, and some fail on a whole response if one is invalid. */
 bool group_text_is_valid(struct hf_slice text);
 bool group_name_is_valid(struct hf_slice name);
+/* Returns the longest prefix that is valid UTF-8 and has at most bytes_max. */
+struct hf_slice group_text_prefix(struct hf_slice text, size_t bytes_max);
+/* Makes a random member id. */
+void group_make_id(struct hf_apply_ctx *cx, struct hf_slice prefix, struct group_text *id);
 /* Select the broker's database and load the group, if it exists. The name is borrowed until group_close. */
 void group_open(struct group *g, struct hf_apply_ctx *cx, struct hf_slice name);
 void group_open_to_read(struct group *g, struct hf_store *store, struct hf_slice name);
@@ -116,6 +128,13 @@ enum group_extra {
     GROUP_ASSIGNMENT = 'a', /* member id -> its assignment */
     GROUP_HOLDER = 'i',     /* instance id -> member id */
     GROUP_SUPPORT = 'p',    /* protocol -> u32: the number of members that have it */
+    /* Only in groups of the consumer protocol. */
+    GROUP_CONSUMER = 'c',     /* member id -> struct consumer */
+    GROUP_TARGET = 't',       /* member id -> a set of partitions (parts.h) */
+    GROUP_SUBSCRIPTION = 's', /* member id -> its topics (subscription.h) */
+    GROUP_PATTERN = 'r',      /* member id -> its pattern */
+    GROUP_HELD = 'h',         /* u64 topic id -> a bit for each partition that a member holds */
+    GROUP_TOPICS = 'T',       /* "" -> the topics from which the targets were computed */
 };
 /* The result is empty if it is absent, and borrowed until the next call on the store. */
 struct hf_slice group_extra_get(const struct group *g, enum group_extra kind, struct hf_slice name);

@@ -178,7 +178,7 @@ void group_apply_expel(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         return;
     group_open(&g, cx, hf_read_slice(in));
     before = g;
-    is_current = hf_payload_int64(in) == g.generation;
+    is_current = hf_payload_int64(in) == g.generation || g.is_consumer;
     for (uint32_t n = hf_read_u32(in); n > 0; n--) {
         struct hf_slice id = hf_read_slice(in);
         uint64_t stamp = hf_read_u64(in);

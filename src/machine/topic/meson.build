@@ -9,6 +9,7 @@ topic_files = files(
   'fetch.c',
   'fetched.c',
   'list_producers.c',
+  'lookup.c',
   'lost.c',
   'partition.c',
   'producer.c',

@@ -1027,6 +1027,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_GROUP_DELETE] = ROW("%", 0, kafka_groups),
     [HF_OP_GROUP_TICK] = ROW("$ i *b", .flags = BOOKKEEPING),
     [HF_OP_GROUP_EXPEL] = ROW("$ bi *bi", .flags = BOOKKEEPING),
+    [HF_OP_GROUP_BEAT] = ROW("$ bbbiiibbbbbbi *bi", .flags = INTERNAL),
     [HF_OP_HF_GROUP_COMMIT] = ROW("$ btii % METADATA?b", 0, expected_offset),
     [HF_OP_HF_GROUP_RESET] = ROW("$ bt PARTITION?i %", 0, reset_target),
     [HF_OP_HF_GROUP_DELETE] = ROW("$ b ?t"),

@@ -36,7 +36,7 @@ struct watched {
 
 struct hf_heartbeats {
     struct hf_duty duty;
-    struct hf_command_hook hook;
+    struct hf_command_hook hook, examine_hook;
     struct hf_env *env;
     struct hf_table groups, sessions;
     uint64_t seed; /* of both tables */
@@ -271,10 +271,13 @@ static bool on_heartbeat(struct hf_command_hook *hook, struct hf_dispatch_req *r
 {
     struct hf_heartbeats *h = hook->data;
     struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-    int64_t error = read_int(&in);
     struct watched *g = find_group(h, req->args.at[1]);
     struct session *s = g ? find_session(h, g, req->args.at[2]) : NULL;
+    int64_t error;
 
+    if (hook == &h->examine_hook)
+        (void)read_array(&in);
+    error = read_int(&in);
     if (s && !in.failed && (error == HF_KAFKA_NONE || error == HF_KAFKA_REBALANCE_IN_PROGRESS))
         s->heard_ms = now_ms(h);
     return false;
@@ -291,6 +294,10 @@ struct hf_heartbeats *hf_heartbeats_open(struct hf_broker *b)
                                        .command = hf_command_internal(hf_slice_str("_group-heartbeat")),
                                        .is_for_leader = true,
                                        .on_reply = on_heartbeat};
+    h->examine_hook = h->hook;
+    h->examine_hook.command = hf_command_internal(hf_slice_str("_group-examine"));
+    if (h->examine_hook.command)
+        hf_dispatcher_add_hook(hf_broker_parts(b)->dispatcher, &h->examine_hook);
     if (h->hook.command) {
         hf_broker_add_duty(b, &h->duty);
         hf_dispatcher_add_hook(hf_broker_parts(b)->dispatcher, &h->hook);

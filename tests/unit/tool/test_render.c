@@ -214,6 +214,7 @@ static const char *const examples[][2] = {
      "[Kafka] HF.GROUP COMMIT g a 0 5; [Kafka] HF.GROUP COMMIT g a 1 6 METADATA x"},
     {"_group-delete g h", "[Kafka] HF.GROUP DELETE g; [Kafka] HF.GROUP DELETE h"},
     {"_group-delete-offsets g a 1", "_GROUP-DELETE-OFFSETS g a 1"},
+    {"_group-beat g m i 1 5 -1 c h r range o p 7 a 1", "!_GROUP-BEAT g m i 1 5 -1 c h r range o p 7 a 1"},
     {"_group-tick 5 g", "!_GROUP-TICK 5 g"},
     {"_group-expel g 1 m 5", "!_GROUP-EXPEL g 1 m 5"},
     {"hf.group commit g a 0 5 ifeq -1 metadata x", "HF.GROUP COMMIT g a 0 5 IFEQ -1 METADATA x"},

@@ -1,0 +1,20 @@
+/* lookup.h: topics by their ids, which rise in the order of creation. HF_DATABASE_BROKER must be selected. */
+#ifndef HF_TOPIC_LOOKUP_H
+#define HF_TOPIC_LOOKUP_H
+
+#include "store/items.h"
+#include "topic/topic.h"
+
+struct hf_topic_names {
+    uint8_t uuid[HF_TOPIC_UUID_BYTES];
+    uint8_t name[HF_TOPIC_NAME_MAX];
+    size_t name_len;
+};
+/* Returns false if the topic has been deleted. */
+bool hf_topic_names_of(struct hf_store *s, uint64_t id, struct hf_topic_names *out);
+
+/* Calls cb, which must not call the store, with the name of each topic whose id is greater. Returns the last id that a
+ * topic has received. */
+uint64_t hf_topics_after(struct hf_store *s, uint64_t id, hf_store_item_cb cb, void *data);
+
+#endif

@@ -1,0 +1,244 @@
+#!/usr/bin/env python3
+"""Kafka's consumer group protocol: its requests, permissions, classic members, and librdkafka's consumers.
+Run: HOLDFASTD=build/holdfastd [KAFKA_PYTHON=...] tests/cluster/test_consumer_groups.py [part of a test's name ...]
+KAFKA_PYTHON is a Python that has confluent-kafka 2.12 or later."""
+import io
+import json
+import os
+import subprocess
+
+from harness import PATIENCE, Cluster, Skip, run_tests, wait_for
+from kafka_clients import COMMIT, HEARTBEAT, JOIN, OFFSET_FETCH, SYNC, TXN_OFFSET_COMMIT, Producer, errors_of
+from kafka_wire import METADATA, Kafka, decode, encode
+
+BEAT = 68
+
+
+def state_of(node, group):
+    found = dict(zip(*[iter(node.call("HF.GROUP", "DESCRIBE", group) or ())] * 2))
+    return found.get(b"state"), found.get(b"protocol"), found.get(b"generation")
+
+
+class Member:
+    """Sends its subscription when it joins, and then only what it owns."""
+
+    def __init__(self, node, group, name, topics=None, pattern=None, version=1):
+        self.kafka, self.group, self.id, self.version = Kafka(node.kafka_port), group, name, version
+        self.topics, self.pattern, self.epoch, self.owned = topics, pattern, 0, []
+
+    def beat(self):
+        """The error, or {topic: partitions}."""
+        first = (60000, self.topics, self.pattern) if self.epoch == 0 else (-1, None, None)
+        _, error, self.message, member, epoch, _, _, owned, _ = self.kafka.ask(
+            BEAT, self.version, self.group, self.id, self.epoch, None, None, *first[:2 + self.version], "range",
+            self.owned)
+        if error:
+            return error
+        self.id, self.epoch, self.owned = member, epoch, owned
+        names = {t[2]: t[1] for t in self.kafka.ask(METADATA, 12, None, False, False)[4]}
+        return {names[topic]: partitions for topic, partitions in owned}
+
+    def leave(self):
+        self.epoch = -1
+        assert self.beat() == {}
+
+
+class Classic:
+    """A cooperative member."""
+
+    def __init__(self, node, group, topics=("t",)):
+        self.kafka, self.group, self.topics = Kafka(node.kafka_port), group, topics
+        self.id, self.generation, self.owned = "", -1, []
+
+    def send_join(self):
+        metadata = encode("h{s}y[s{i}]", (1, self.topics, None, self.owned), False)
+        self.kafka.send(JOIN, 2, "siiss[sy]", (self.group, 30000, 60000, self.id, "consumer", [("sticky", metadata)]))
+
+    def receive_join(self):
+        _, error, self.generation, protocol, self.leader, self.id, _ = self.kafka.receive("ihisss[sy]")
+        assert error or protocol == "sticky"
+        return error
+
+    def join(self):
+        self.send_join()
+        return self.receive_join()
+
+    def sync(self, *partitions, data=None):
+        own = [(self.id, encode("h[s{i}]y", (0, [("t", partitions)], data), False))] if partitions else []
+        _, error, assignment = self.kafka.ask(SYNC, 2, self.group, self.generation, self.id, own)
+        if not error:
+            self.owned = decode("h[s{i}]y", io.BytesIO(assignment), False)[1]
+        return error or dict(self.owned)
+
+    def heartbeat(self):
+        return self.kafka.ask(HEARTBEAT, 2, self.group, self.generation, self.id)[1]
+
+
+def check_offsets(node):
+    x, y = Member(node, "g", "", ["t"], version=0), Member(node, "g", "y", ["t"])
+    assert x.beat() == {"t": [0, 1]} and x.id.startswith("test-")
+    producer = Producer(node, "txn")
+    assert producer.init() == 0 and producer.add_group() == 0
+
+    def commit(epoch):
+        plain = x.kafka.ask(COMMIT, 9, "g", epoch, x.id, None, [("t", [(0, 5, -1, "")])])
+        pending = producer.kafka.ask(TXN_OFFSET_COMMIT, 3, "txn", "g", producer.id, producer.epoch, epoch, x.id, None,
+                                     [("t", [(0, 5, -1, "")])])
+        return errors_of(plain) + errors_of(pending)
+
+    assert commit(1) == [0, 0]
+    assert [y.beat(), x.beat(), y.beat(), x.beat(), y.beat()] == [{}, {"t": [0]}, {}, {"t": [0]}, {"t": [1]}]
+    assert commit(1) == [113, 22] and commit(2) == [0, 0]
+    stored, asked = [("t", [(0, 5, -1, "", 0)])], [("t", [0])]
+    groups = [("g", x.id, 2, asked), ("none", None, -1, asked), ("g", None, -1, None)]
+    assert x.kafka.ask(OFFSET_FETCH, 9, groups, False)[1] == [
+        ("g", stored, 0), ("none", [("t", [(0, -1, -1, "", 0)])], 0)]
+    assert x.kafka.ask(OFFSET_FETCH, 8, [("g", None)], False)[1] == [("g", stored, 0)]
+    for member, epoch, error in (x.id, 1, 113), ("z", 2, 25):
+        assert x.kafka.ask(OFFSET_FETCH, 9, [("g", member, epoch, None)], False)[1] == [("g", [], error)]
+
+
+def check_classic_members(node):
+    old, new = Classic(node, "mixed"), Member(node, "mixed", "z", ["t"])
+    assert old.join() == 0 and old.sync(0, 1) == {"t": [0, 1]}
+    assert new.beat() == {} and old.heartbeat() == 27
+    assert old.join() == 0 and old.leader == "" and old.sync() == {"t": [0]}
+    assert new.beat() == {} and old.heartbeat() == 27
+    assert old.join() == 0 and old.sync() == {"t": [0]} and old.heartbeat() == 0
+    assert new.beat() == {"t": [1]} and state_of(node, "mixed")[:2] == (b"Stable", b"range")
+    new.leave()
+    assert old.heartbeat() == 27 and old.join() == 0 and old.leader == old.id
+
+    # The group has no assignment now, and a newcomer waits for its generation.
+    waiting, new = Classic(node, "mixed"), Member(node, "mixed", "a", ["t"])
+    waiting.send_join()
+    wait_for("the rebalance", lambda: state_of(node, "mixed")[0] == b"PreparingRebalance")
+    assert new.beat() == {} and waiting.receive_join() == 0 and waiting.sync() == 27
+    assert old.join() == 0 and old.sync() == {} and new.beat() == {}
+    assert old.join() == 0 and new.beat() == {"t": [0]}
+
+
+def check_permissions(node):
+    x = Member(node, "ours", "x", pattern="t|u")
+    node.call("ACL", "SETUSER", "default", "resetkeys", "~group:ours", "%R~topic:t", "%W~topic:u")
+    assert x.beat() == {"t": [0, 1]}
+    assert Member(node, "theirs", "y", ["t"]).beat() == 30
+    assert Member(node, "ours", "y", ["t", "u"]).beat() == 29
+    assert Classic(node, "ours", ["u"]).join() == 29
+    groups = x.kafka.ask(OFFSET_FETCH, 8, [("g", None), ("ours", None)], False)[1]
+    assert groups == [("g", [], 30), ("ours", [], 0)]
+    node.call("ACL", "SETUSER", "default", "resetkeys", "~group:ours", "%W~topic:t", "%R~topic:u")
+    assert [x.beat(), x.beat()] == [{}, {"u": [0]}]
+    invalid = Member(node, "ours", "y", pattern="(t")
+    assert invalid.beat() == 128 and invalid.message.startswith("The pattern is invalid: ")
+
+
+def test_requests_through_a_follower():
+    with Cluster(3).with_kafka() as cluster:
+        node = cluster.prevent_elections().followers()[0]
+        node.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", 2)
+        node.call("HF.TOPIC", "CREATE", "u")
+        check_offsets(node)
+        check_classic_members(node)
+        check_permissions(node)
+        cluster.same_digest()
+
+
+# Runs the consumers that the lines of its input start and stop. It answers each line with the partitions of each
+# consumer, the number of their callbacks, and the partitions that have had two owners or have been lost.
+CONSUMERS = """
+import json, sys, threading
+from confluent_kafka import Consumer
+lock, running, owned, faults, calls = threading.Lock(), {}, {}, [], [0]
+
+def consume(name, group, protocol, topic):
+    def change(how):
+        def call(_, partitions):
+            with lock:
+                given, calls[0] = {p.partition for p in partitions}, calls[0] + 1
+                others = set().union(*(parts for (g, n), parts in owned.items() if g == group and n != name))
+                if given and (how == "lost" or how == "assigned" and given & others):
+                    faults.append(f"{how}: {group} {name} {given}")
+                owned[group, name] = owned[group, name] | given if how == "assigned" else owned[group, name] - given
+        return call
+    settings = {"group.protocol": "consumer"} if protocol == "consumer" else {
+        "partition.assignment.strategy": protocol, "heartbeat.interval.ms": 200}
+    consumer = Consumer({"bootstrap.servers": sys.argv[1], "group.id": group, "log_level": 0, **settings,
+                         "auto.offset.reset": "earliest", "auto.commit.interval.ms": 200})
+    consumer.subscribe([topic], on_assign=change("assigned"), on_revoke=change("revoked"), on_lost=change("lost"))
+    while running[group, name]:
+        consumer.poll(0.1)
+    consumer.close()
+    with lock:
+        del owned[group, name]
+
+for line in sys.stdin:
+    verb, name, group, *rest = json.loads(line)
+    with lock:
+        if verb == "start":
+            running[group, name], owned[group, name] = True, set()
+            threading.Thread(target=consume, args=(name, group, *rest), daemon=True).start()
+        elif verb == "stop":
+            running[group, name] = False
+        sizes = {g: sorted(len(parts) for key, parts in owned.items() if key[0] == g) for g, _ in owned}
+        print(json.dumps([sizes, calls[0], faults]), flush=True)
+"""
+
+
+def test_librdkafka_changes_the_protocol_online_and_survives_the_leader():
+    """Each group is named after the assignor of its classic members: one is eager, the other cooperative."""
+    python, groups = os.environ.get("KAFKA_PYTHON"), ("range", "cooperative-sticky")
+    if not python:
+        raise Skip("KAFKA_PYTHON is not set")
+    with Cluster(3).with_kafka() as cluster:
+        node = cluster.followers()[0]
+        node.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", 6)
+        process = subprocess.Popen([python, "-c", CONSUMERS, cluster.bootstrap()], stdin=subprocess.PIPE,
+                                   stdout=subprocess.PIPE, text=True)
+
+        def ask(*words):
+            print(json.dumps(words or ["", "", ""]), file=process.stdin, flush=True)
+            sizes, n_calls, faults = json.loads(process.stdout.readline())
+            assert not faults, faults
+            return sizes, n_calls
+
+        def settle(sizes, is_classic):
+            def is_done(group):
+                return state_of(node, group)[:2] == (b"Stable", group.encode() if is_classic else b"uniform")
+            wait_for(f"{sizes} partitions", lambda: all(is_done(g) and ask()[0][g] == sizes for g in groups),
+                     PATIENCE * 2, 0.1)
+
+        def consume_all(end):
+            for partition in range(6):
+                node.call("HF.PRODUCE", "t", "PARTITION", partition, "VALUE", end)
+            wait_for("the commits", lambda: all(node.call("HF.GROUP", "OFFSET", g, "t", p) == end
+                                                for g in groups for p in range(6)), PATIENCE * 2, 0.1)
+
+        try:
+            for group in groups:
+                for name in "a", "b":
+                    ask("start", name, group, group, "t")
+            settle([3, 3], True)
+            for group, topic in zip(groups, ("t", "^t.*")):
+                ask("start", "new", group, "consumer", topic)
+            settle([2, 2, 2], False)
+            consume_all(1)
+            before = ask(), [state_of(node, g) for g in groups]
+            cluster.leader().kill()
+            cluster.leader()
+            consume_all(2)
+            assert (ask(), [state_of(node, g) for g in groups]) == before
+            for group in groups:
+                ask("stop", "b", group)
+            settle([3, 3], False)
+            for group in groups:
+                ask("stop", "new", group)
+            settle([6], True)
+            consume_all(3)
+        finally:
+            process.kill()
+            process.wait()
+
+
+if __name__ == "__main__":
+    run_tests([test_requests_through_a_follower, test_librdkafka_changes_the_protocol_online_and_survives_the_leader])
