@@ -467,29 +467,28 @@ bool settings_resolve(struct hf_slice overrides, int64_t values[TOPIC_SETTINGS],
 }
 
 /* Only the retention follows a later default, and only if that keeps more. */
-static bool is_extended(struct hf_store *store, const struct setting *s, int64_t have, int64_t *longer)
+static bool keeps_more(int64_t limit, int64_t than)
 {
-    if (s->index != TOPIC_RETENTION_MS && s->index != TOPIC_RETENTION_BYTES)
-        return false;
-    *longer = hf_topic_cluster_number(store, (enum hf_default_id)(default_of(s) - hf_defaults));
-    return have >= 0 && (*longer < 0 || *longer > have);
+    return than >= 0 && (limit < 0 || limit > than);
 }
 
-void settings_extend_retention(struct hf_store *store, struct topic *t)
+static void extend(struct hf_store *store, struct topic *t, const char *name, enum topic_setting index, int64_t limit)
 {
     struct hf_buf overrides = {0};
+    struct hf_slice text;
 
-    for (const struct setting *s = settings; s < settings + N_SETTINGS; s++) {
-        struct hf_slice text;
-        int64_t longer;
-
-        if (s->index == NO_EFFECT || !is_extended(store, s, t->settings[s->index], &longer))
-            continue;
-        topic_get_overrides(store, t, &overrides);
-        if (find_value(hf_buf_slice(&overrides), s, &text) != HF_ORIGIN_TOPIC)
-            t->settings[s->index] = longer;
-    }
+    if (!keeps_more(limit, t->settings[index]))
+        return;
+    topic_get_overrides(store, t, &overrides);
+    if (find_value(hf_buf_slice(&overrides), find_setting(hf_slice_str(name)), &text) != HF_ORIGIN_TOPIC)
+        t->settings[index] = limit;
     hf_buf_free(&overrides);
+}
+
+void settings_extend_retention(struct hf_store *store, struct topic *t, int64_t ms, int64_t bytes)
+{
+    extend(store, t, "retention.ms", TOPIC_RETENTION_MS, ms);
+    extend(store, t, "retention.bytes", TOPIC_RETENTION_BYTES, bytes);
 }
 
 /* Like find_value for the value in effect, which may be in *room. */
@@ -497,13 +496,16 @@ static enum hf_setting_origin find_effective(struct hf_store *store, struct hf_s
                                              struct hf_slice *value, struct hf_default_text *room)
 {
     enum hf_setting_origin origin = find_value(overrides, s, value);
-    int64_t have, longer;
+    enum hf_setting_origin current;
+    int64_t have, limit;
 
-    if (origin == HF_ORIGIN_TOPIC || !hf_parse_int64(*value, &have) || !is_extended(store, s, have, &longer))
+    if (origin == HF_ORIGIN_TOPIC || (s->index != TOPIC_RETENTION_MS && s->index != TOPIC_RETENTION_BYTES))
         return origin;
-    origin = cluster_get(store, default_of(s), room);
+    current = cluster_get(store, default_of(s), room);
+    if (!hf_parse_int64(*value, &have) || !hf_parse_int64(hf_slice_str(room->text), &limit) || !keeps_more(limit, have))
+        return origin;
     *value = hf_slice_str(room->text);
-    return origin == HF_ORIGIN_BUILT_IN ? origin : HF_ORIGIN_CLUSTER;
+    return current == HF_ORIGIN_BUILT_IN ? current : HF_ORIGIN_CLUSTER;
 }
 
 /* ---- replies ------------------------------------------------------------------------------------- */

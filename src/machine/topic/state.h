@@ -58,9 +58,9 @@ bool settings_change(struct hf_store *s, struct hf_buf *overrides, enum hf_setti
                      struct hf_slice name, struct hf_slice value, struct problem *problem);
 /* Computes the values, including the defaults. Returns false if they contradict each other. */
 bool settings_resolve(struct hf_slice overrides, int64_t values[TOPIC_SETTINGS], struct problem *problem);
-/* Raises a retention that was not given to the cluster's current default. Do not store the result. */
+/* Raises a retention that was not given to these defaults of the cluster. Do not store the result. */
 struct topic;
-void settings_extend_retention(struct hf_store *s, struct topic *t);
+void settings_extend_retention(struct hf_store *s, struct topic *t, int64_t ms, int64_t bytes);
 /* Appends the list of _topic-settings. */
 void settings_reply_list(struct hf_store *s, struct hf_slice overrides, bool has_synonyms, struct hf_reply *out);
 /* Appends a map of the main settings and of those that have an override. */
@@ -295,6 +295,7 @@ struct sweep {
     int64_t now_ms;
     int64_t due_ms;     /* the earliest future time that sweep_is_due has seen in this sweep; INT64_MAX = none */
     struct topic topic; /* of the last partition */
+    int64_t retention_ms, retention_bytes; /* the cluster's defaults */
     bool is_done;
     uint32_t n_left; /* in this read */
     uint64_t id;     /* with `index`, the next partition */

@@ -6,6 +6,8 @@ void sweep_begin(struct sweep *sweep, struct hf_store *s, int64_t now_ms, struct
     struct hf_reader in = hf_reader(cursor);
 
     *sweep = (struct sweep){.store = s, .now_ms = now_ms, .due_ms = INT64_MAX, .n_left = n_max};
+    sweep->retention_ms = hf_topic_cluster_number(s, HF_DEFAULT_RETENTION_MS);
+    sweep->retention_bytes = hf_topic_cluster_number(s, HF_DEFAULT_RETENTION_BYTES);
     if (cursor.len != 0) {
         sweep->id = hf_read_u64(&in);
         sweep->index = hf_read_u32(&in);
@@ -23,7 +25,7 @@ bool sweep_next(struct sweep *sweep, bool (*wants)(const struct topic *t), struc
             sweep->is_done = !topic_next(sweep->store, sweep->id, t);
             if (sweep->is_done)
                 break;
-            settings_extend_retention(sweep->store, t);
+            settings_extend_retention(sweep->store, t, sweep->retention_ms, sweep->retention_bytes);
             sweep->index = t->id == sweep->id ? sweep->index : 0;
             sweep->id = t->id;
         }
