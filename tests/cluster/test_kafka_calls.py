@@ -1,19 +1,19 @@
 #!/usr/bin/env python3
-"""The calls with which Kafka's tools inspect a cluster: sizes, producers, transactions and reassignments, and the
-deletion of offsets.
+"""The calls with which Kafka's tools inspect a cluster: sizes, producers, transactions and reassignments, the
+deletion of offsets, and Kafka's version.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_kafka_calls.py [part of a test's name ...]"""
 import tempfile
 import time
 
 from harness import HOLDFASTD, Cluster, run_tests
-from kafka_clients import COMMIT, JOIN, OFFSET_FETCH, SYNC, Producer
-from kafka_wire import INIT_PRODUCER_ID, METADATA, PRODUCE, Kafka, batch, encode
+from kafka_clients import BROKER, COMMIT, DELETE, DESCRIBE, JOIN, OFFSET_FETCH, SYNC, Producer
+from kafka_wire import API_VERSIONS, FIND_COORDINATOR, INIT_PRODUCER_ID, METADATA, PRODUCE, Kafka, batch, encode
 from releases import old_server
 from replies import as_map
 from tiers import QUICK, create_tiered, produce, wait_states
 
 MOVE, LOG_DIRS, ELECT, REASSIGN, REASSIGNMENTS, OFFSET_DELETE = 34, 35, 43, 45, 46, 47
-PRODUCERS, TRANSACTIONS, LIST_TRANSACTIONS = 61, 65, 66
+EPOCHS, TOKENS, PRODUCERS, TRANSACTIONS, LIST_TRANSACTIONS = 23, 41, 61, 65, 66
 NO_TOPIC, TOPIC_DENIED, GROUP_DENIED, UNSUPPORTED, BAD_REPLICAS, ID_DENIED, SUBSCRIBED = 3, 29, 30, 35, 39, 53, 86
 
 
@@ -125,6 +125,25 @@ def check_deletion_of_offsets(k):
     assert delete_offsets(k, "workers", ("u", 0)) == 68
 
 
+def check_version(c, k):
+    (error, _, _, _, settings), = k.ask(DESCRIBE, 1, [(BROKER, "1", ["inter.broker.protocol.version"])], False)[1]
+    assert (error, [s[1] for s in settings]) == (0, ["3.0-IV1"])
+    feature = encode("[shh]", ([("metadata.version", 1, 1)],), True)[:-1]
+    tags = [(0, feature), (1, bytes(8)), (2, feature)]
+    asker = Kafka(c.leader().kafka_port)
+    asker.send(API_VERSIONS, 3, "ss", ("test", "1"))
+    assert asker.read_frame().endswith(b"\3" + b"".join(bytes([tag, len(value)]) + value for tag, value in tags))
+
+    address = c.leader().number, "127.0.0.1", c.leader().kafka_port, 0, None
+    assert k.ask(FIND_COORDINATOR, 4, 0, ["a", "b"])[1] == [("a", *address), ("b", *address)]
+    assert [found[:5] for found in k.ask(FIND_COORDINATOR, 4, 9, ["a"])[1]] == [("a", -1, "", -1, 42)]
+    assert k.ask(EPOCHS, 4, -1, [("t", [(1, -1, 7), (2, -1, 7)])])[1] == [("t", [(0, 1, 7, 1), (NO_TOPIC, 2, -1, -1)])]
+    assert k.ask(TOKENS, 2, None) == (61, [], 0)
+    uuid = k.ask(METADATA, 12, [(bytes(16), "wide")], False, False)[4][0][2]
+    assert [t[:3] for t in k.ask(DELETE, 6, [(None, uuid)], 1000)[1]] == [(None, uuid, UNSUPPORTED)]
+    assert k.ask(DELETE, 6, [("wide", bytes(16))], 1000)[1] == [("wide", bytes(16), 0, None)]
+
+
 def check_permissions(leader, k):
     leader.call("ACL", "SETUSER", "default", "resetkeys", "%R~topic:u", "%W~txn:busy", "~group:empty")
     assert list(sizes(k)) == ["u"] and sizes(k, [("t", [0])]) == {}
@@ -132,6 +151,7 @@ def check_permissions(leader, k):
     assert [(t[0], t[7]) for t in k.ask(TRANSACTIONS, 0, ["done", "busy"])[1]] == [(ID_DENIED, []), (0, [("u", [0])])]
     assert list(listed(Kafka(leader.kafka_port))) == ["busy"]
     assert reassign(k, "u", (0, [1])) == reassign(k, "absent", (0, [1])) == [TOPIC_DENIED]
+    assert k.ask(EPOCHS, 0, [("t", [(0, 1)])]) == ([("t", [(TOPIC_DENIED, 0, -1)])],)
     assert delete_offsets(k, "active", ("u", 0)) == GROUP_DENIED
     assert delete_offsets(k, "empty", ("t", 0), ("u", 0)) == [TOPIC_DENIED, 0]
     leader.call("ACL", "SETUSER", "default", "allkeys", "-hf.group|delete")
@@ -148,6 +168,7 @@ def test_tools_ask_a_follower():
         check_reassignments(k)
         check_transactions(c, k)
         check_deletion_of_offsets(k)
+        check_version(c, k)
         check_permissions(c.leader(), k)
         c.same_digest()
 

@@ -110,8 +110,12 @@ static void list_results(struct hf_kafka_call *call)
     for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
         const struct admin_target *wanted = wanted_for(call, result);
 
-        *result = (struct admin_target){
-            .name = wanted->name, .resource = wanted->resource, .n_partitions = -1, .n_replicas = -1, .is_open = true};
+        *result = (struct admin_target){.name = wanted->name,
+                                        .id = wanted->id,
+                                        .resource = wanted->resource,
+                                        .n_partitions = -1,
+                                        .n_replicas = -1,
+                                        .is_open = true};
         HF_KAFKA_MAKE_LIST(call, result->partitions, wanted->partitions.n);
         for (uint32_t i = 0; i < wanted->partitions.n; i++)
             result->partitions.at[i] = (struct admin_partition){.index = wanted->partitions.at[i].index, .offset = -1};
@@ -162,7 +166,7 @@ static void audit(struct hf_kafka_call *call)
 {
     const struct admin_plan *plan = call->data;
 
-    if (!hf_audit_wants(plan->resource == ADMIN_BROKER ? HF_AUDIT_SETTINGS : HF_AUDIT_TOPICS))
+    if (plan == NULL || !hf_audit_wants(plan->resource == ADMIN_BROKER ? HF_AUDIT_SETTINGS : HF_AUDIT_TOPICS))
         return;
     for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
         struct hf_reply reply = {0};

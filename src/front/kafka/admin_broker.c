@@ -2,6 +2,7 @@
 #include "kafka/admin.h"
 
 #include "base/util.h"
+#include "kafka/version.h"
 #include "topic/topic.h"
 
 /* The broker without a name stands for the values that were set at run time for all brokers. */
@@ -31,6 +32,7 @@ void admin_describe_broker(struct hf_kafka_call *call, struct admin_target *resu
         fact("broker.id", HF_SETTING_INT, result->name),
         fact("default.replication.factor", HF_SETTING_INT, hf_kafka_printf(call, "%u", n_voters)),
         fact("delete.topic.enable", HF_SETTING_BOOLEAN, hf_slice_str("true")),
+        fact("inter.broker.protocol.version", HF_SETTING_STRING, hf_slice_str(HF_KAFKA_RELEASE)),
         fact("min.insync.replicas", HF_SETTING_INT, hf_kafka_printf(call, "%u", n_voters / 2 + 1)),
         fact("node.id", HF_SETTING_INT, result->name),
     };

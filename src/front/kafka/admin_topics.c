@@ -152,12 +152,17 @@ static void start_grow(struct hf_kafka_call *call)
 
 /* ---- DeleteTopics --------------------------------------------------------------------------------- */
 
+HF_KAFKA_SCHEMA(deletion_schema, struct admin_target,
+                ADMIN_TARGET(name, HF_V_ALL, .nullable = HF_V_ALL),
+                ADMIN_TARGET(id, HF_V_ALL));
 HF_KAFKA_SCHEMA(delete_request_schema, struct admin_message,
-                HF_KAFKA_LIST(struct admin_message, names, HF_V_ALL),
+                HF_KAFKA_ARRAY(struct admin_message, targets, HF_V_FROM(6), deletion_schema),
+                HF_KAFKA_LIST(struct admin_message, names, HF_V(0, 5)),
                 ADMIN_MESSAGE(timeout_ms, HF_V_ALL));
 
 HF_KAFKA_SCHEMA(deleted_schema, struct admin_target,
-                ADMIN_TARGET(name, HF_V_ALL),
+                ADMIN_TARGET(name, HF_V_ALL, .nullable = HF_V_FROM(6)),
+                ADMIN_TARGET(id, HF_V_FROM(6)),
                 ADMIN_TARGET(error, HF_V_ALL),
                 ADMIN_TARGET(message, HF_V_FROM(5), .nullable = HF_V_ALL));
 HF_KAFKA_SCHEMA(delete_response_schema, struct admin_message,
@@ -166,6 +171,14 @@ HF_KAFKA_SCHEMA(delete_response_schema, struct admin_message,
 
 static void start_delete(struct hf_kafka_call *call)
 {
+    const struct admin_message *request = call->request;
+
+    for (uint32_t i = 0; i < request->targets.n; i++) {
+        if (memcmp(&request->targets.at[i].id, &(struct hf_kafka_uuid){{0}}, sizeof(struct hf_kafka_uuid)) != 0) {
+            hf_kafka_fail(call, HF_KAFKA_UNSUPPORTED_VERSION, "Topics can be deleted only by their names.");
+            return;
+        }
+    }
     admin_start(call, &(struct admin_plan){"_topic-delete", "hf.topic|delete", .put = admin_put_name,
                                            .read = admin_read_error});
 }
@@ -228,7 +241,7 @@ static void start_trim(struct hf_kafka_call *call)
 const struct hf_kafka_api hf_kafka_admin_topics_apis[] = {
     {"CreateTopics", 19, 0, 7, 5, &create_request_schema, &create_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
      start_create, admin_fail},
-    {"DeleteTopics", 20, 0, 5, 4, &delete_request_schema, &delete_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
+    {"DeleteTopics", 20, 0, 6, 4, &delete_request_schema, &delete_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
      start_delete, admin_fail},
     {"DeleteRecords", 21, 0, 2, 2, &trim_request_schema, &trim_response_schema, 0, HF_KAFKA_ERRORS_OF_PARTITIONS,
      start_trim, admin_fail},

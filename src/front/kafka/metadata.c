@@ -317,29 +317,53 @@ enum key_type { KEY_GROUP, KEY_TRANSACTION };
 struct find_request {
     struct hf_slice key;
     int8_t key_type;
+    HF_KAFKA_ARRAY_OF(struct hf_slice) keys;
 };
 HF_KAFKA_SCHEMA(find_request_schema, struct find_request,
-                HF_KAFKA_FIELD(struct find_request, key, HF_V_ALL),
-                HF_KAFKA_FIELD(struct find_request, key_type, HF_V_FROM(1)));
+                HF_KAFKA_FIELD(struct find_request, key, HF_V(0, 3)),
+                HF_KAFKA_FIELD(struct find_request, key_type, HF_V_FROM(1)),
+                HF_KAFKA_LIST(struct find_request, keys, HF_V_FROM(4)));
 
+/* From version 4 on, the response has one of these for each key. */
 struct find_response {
     int32_t throttle_ms, id, port;
     int16_t error;
-    struct hf_slice message, host;
+    struct hf_slice key, message, host;
+    HF_KAFKA_ARRAY_OF(struct find_response) coordinators;
 };
+HF_KAFKA_SCHEMA(coordinator_schema, struct find_response,
+                HF_KAFKA_FIELD(struct find_response, key, HF_V_ALL),
+                HF_KAFKA_FIELD(struct find_response, id, HF_V_ALL),
+                HF_KAFKA_FIELD(struct find_response, host, HF_V_ALL),
+                HF_KAFKA_FIELD(struct find_response, port, HF_V_ALL),
+                HF_KAFKA_FIELD(struct find_response, error, HF_V_ALL),
+                HF_KAFKA_FIELD(struct find_response, message, HF_V_ALL, .nullable = HF_V_ALL));
 HF_KAFKA_SCHEMA(find_response_schema, struct find_response,
                 HF_KAFKA_FIELD(struct find_response, throttle_ms, HF_V_FROM(1)),
-                HF_KAFKA_FIELD(struct find_response, error, HF_V_ALL),
-                HF_KAFKA_FIELD(struct find_response, message, HF_V_FROM(1), .nullable = HF_V_ALL),
-                HF_KAFKA_FIELD(struct find_response, id, HF_V_ALL, .preset = -1),
-                HF_KAFKA_FIELD(struct find_response, host, HF_V_ALL),
-                HF_KAFKA_FIELD(struct find_response, port, HF_V_ALL, .preset = -1));
+                HF_KAFKA_FIELD(struct find_response, error, HF_V(0, 3)),
+                HF_KAFKA_FIELD(struct find_response, message, HF_V(1, 3), .nullable = HF_V_ALL),
+                HF_KAFKA_FIELD(struct find_response, id, HF_V(0, 3)),
+                HF_KAFKA_FIELD(struct find_response, host, HF_V(0, 3)),
+                HF_KAFKA_FIELD(struct find_response, port, HF_V(0, 3)),
+                HF_KAFKA_ARRAY(struct find_response, coordinators, HF_V_FROM(4), coordinator_schema));
+
+static void answer_keys(struct hf_kafka_call *call, struct find_response answer)
+{
+    const struct find_request *request = call->request;
+    struct find_response *response = call->response;
+
+    *response = answer;
+    HF_KAFKA_MAKE_LIST(call, response->coordinators, request->keys.n);
+    for (uint32_t i = 0; i < request->keys.n; i++) {
+        answer.key = request->keys.at[i];
+        response->coordinators.at[i] = answer;
+    }
+}
 
 static void start_find(struct hf_kafka_call *call)
 {
     const struct find_request *request = call->request;
     const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
-    struct find_response *response = call->response;
 
     if (request->key_type != KEY_GROUP && request->key_type != KEY_TRANSACTION) {
         hf_kafka_fail(call, HF_KAFKA_INVALID_REQUEST, "Only groups and transactions have a coordinator.");
@@ -347,7 +371,7 @@ static void start_find(struct hf_kafka_call *call)
     }
     for (const struct hf_kafka_broker *b = cluster->brokers.at; b < cluster->brokers.at + cluster->brokers.n; b++) {
         if (b->id == cluster->leader) {
-            *response = (struct find_response){.id = b->id, .host = b->host, .port = b->port};
+            answer_keys(call, (struct find_response){.id = b->id, .host = b->host, .port = b->port});
             hf_kafka_respond(call);
             return;
         }
@@ -357,16 +381,13 @@ static void start_find(struct hf_kafka_call *call)
 
 static void fail_find(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
 {
-    struct find_response *response = call->response;
-
-    response->error = error;
-    response->message = message;
+    answer_keys(call, (struct find_response){.id = -1, .port = -1, .error = error, .message = message});
 }
 
 const struct hf_kafka_api hf_kafka_metadata_apis[] = {
     {"Metadata", 3, 0, 12, 9, &request_schema, &response_schema, 0,
      HF_KAFKA_ERRORS(LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, STORAGE_ERROR, TOPIC), start_metadata, fail_metadata},
-    {"FindCoordinator", 10, 0, 3, 3, &find_request_schema, &find_response_schema, 0,
+    {"FindCoordinator", 10, 0, 4, 3, &find_request_schema, &find_response_schema, 0,
      HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_find, fail_find},
     {0},
 };

@@ -1,11 +1,13 @@
 /* table.c: the list of APIs, and ApiVersions, which reports it. */
 #include "kafka/internal.h"
+#include "kafka/version.h"
 
 /* clang-format off */
 #define SOURCES(X) \
     X(hf_kafka_admin_cluster_apis) \
     X(hf_kafka_admin_settings_apis) \
     X(hf_kafka_admin_topics_apis) \
+    X(hf_kafka_epochs_apis) \
     X(hf_kafka_fetch_apis) \
     X(hf_kafka_group_admin_apis) \
     X(hf_kafka_group_consumer_apis) \
@@ -20,6 +22,7 @@
     X(hf_kafka_replicas_apis) \
     X(hf_kafka_sasl_apis) \
     X(hf_kafka_table_apis) \
+    X(hf_kafka_tokens_apis) \
     X(hf_kafka_transaction_admin_apis) \
     X(hf_kafka_transaction_apis)
 /* clang-format on */
@@ -56,15 +59,33 @@ HF_KAFKA_SCHEMA(range_schema, struct range,
                 HF_KAFKA_FIELD(struct range, min, HF_V_ALL),
                 HF_KAFKA_FIELD(struct range, max, HF_V_ALL));
 
+struct feature {
+    struct hf_slice name;
+    int16_t min, max;
+};
+HF_KAFKA_SCHEMA(supported_schema, struct feature,
+                HF_KAFKA_FIELD(struct feature, name, HF_V_ALL),
+                HF_KAFKA_FIELD(struct feature, min, HF_V_ALL),
+                HF_KAFKA_FIELD(struct feature, max, HF_V_ALL));
+HF_KAFKA_SCHEMA(finalized_schema, struct feature,
+                HF_KAFKA_FIELD(struct feature, name, HF_V_ALL),
+                HF_KAFKA_FIELD(struct feature, max, HF_V_ALL),
+                HF_KAFKA_FIELD(struct feature, min, HF_V_ALL));
+
 struct response {
     int16_t error;
     HF_KAFKA_ARRAY_OF(struct range) apis;
     int32_t throttle_ms;
+    HF_KAFKA_ARRAY_OF(struct feature) supported, finalized;
+    int64_t features_epoch;
 };
 HF_KAFKA_SCHEMA(response_schema, struct response,
                 HF_KAFKA_FIELD(struct response, error, HF_V_ALL),
                 HF_KAFKA_ARRAY(struct response, apis, HF_V_ALL, range_schema),
-                HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(1)));
+                HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(1)),
+                HF_KAFKA_ARRAY(struct response, supported, HF_V_FROM(3), supported_schema, .tag = HF_KAFKA_TAG(0)),
+                HF_KAFKA_FIELD(struct response, features_epoch, HF_V_FROM(3), .tag = HF_KAFKA_TAG(1), .preset = -1),
+                HF_KAFKA_ARRAY(struct response, finalized, HF_V_FROM(3), finalized_schema, .tag = HF_KAFKA_TAG(2)));
 
 static void list_apis(struct hf_kafka_call *call, int16_t first_key, int16_t last_key)
 {
@@ -80,6 +101,17 @@ static void list_apis(struct hf_kafka_call *call, int16_t first_key, int16_t las
     }
 }
 
+static void list_features(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+
+    HF_KAFKA_MAKE_LIST(call, response->supported, 1);
+    *response->supported.at =
+        (struct feature){hf_slice_str("metadata.version"), HF_KAFKA_RELEASE_LEVEL, HF_KAFKA_RELEASE_LEVEL};
+    response->finalized = response->supported;
+    response->features_epoch = 0;
+}
+
 static void start(struct hf_kafka_call *call)
 {
     const struct request *request = call->request;
@@ -89,6 +121,7 @@ static void start(struct hf_kafka_call *call)
         hf_kafka_label(&call->session->client.lib_ver, request->software_version);
     }
     list_apis(call, 0, HF_KAFKA_KEY_MAX);
+    list_features(call);
     hf_kafka_respond(call);
 }
 
