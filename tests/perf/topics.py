@@ -295,6 +295,45 @@ def limited():
              "2 times" if byte_rate else "", p99_ms < 2 * alone)
 
 
+@row
+def moving():
+    """kcat and the import write the same records to one cluster. The source is one more node on the same machine."""
+    from harness import Cluster
+    n = OPTIONS.moved_records
+    with cluster() as c, Cluster(1).with_kafka() as source, tempfile.NamedTemporaryFile("w") as lines:
+        lines.writelines(f'{{"order": {i}, "state": "shipped", "token": "{os.urandom(24).hex()}"}}\n' for i in range(n))
+        lines.flush()
+
+        def timed(*command):
+            before, began = os.times(), time.monotonic()
+            subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+            return n / (time.monotonic() - began), (sum(os.times()[2:4]) - sum(before[2:4])) * 1e6 / n
+
+        def produce(to, topic, codec):
+            to.leader().call("HF.TOPIC", "DELETE", topic)
+            to.leader().call("HF.TOPIC", "CREATE", topic, "PARTITIONS", 8)
+            return timed("kcat", "-b", to.bootstrap(), "-P", "-t", topic, "-z", codec, "-X", "enable.idempotence=true",
+                         "-l", lines.name)
+
+        def copy():
+            c.leader().call("HF.TOPIC", "DELETE", "moved")
+            return timed(os.path.join(OPTIONS.build, "holdfast"), "import", f"kafka://{source.bootstrap()}", "--quiet",
+                         "--server", f"127.0.0.1:{c.leader().port}")
+
+        def bytes_of(node):
+            description = node.call("HF.TOPIC", "DESCRIBE", "moved")
+            return description[description.index(b"bytes") + 1]
+
+        for codec in ("none", "lz4"):
+            produce(source, "moved", codec)
+            got = in_turns({"import": copy, "kcat": lambda codec=codec: produce(c, "produced", codec)})
+            share = got["import"][0] / got["kcat"][0]
+            note(f"`holdfast import kafka://`, records of 100 B, compression {codec}",
+                 f"{describe(got['import'])}; {100 * share:.0f} % of kcat's {number(got['kcat'][0])}/s; "
+                 f"{100 * bytes_of(c.leader()) / bytes_of(source.leader()):.0f} % of the source's bytes", "80 %",
+                 share >= 0.8)
+
+
 def restart(c):
     """The median over the nodes of the seconds from a start to the first read, and of the memory in MB then."""
     from harness import wait_for
@@ -333,6 +372,7 @@ def run(argv):
     p.add_argument("--seconds", type=float, default=4, help="of a turn")
     p.add_argument("--long-seconds", type=float, default=60, help="of the row large")
     p.add_argument("--gigabytes", type=float, default=5, help="of the row size")
+    p.add_argument("--moved-records", type=int, default=3000000, help="of the row moving")
     p.add_argument("--warm-megabytes", type=float, default=300, help="written before a rate is measured")
     OPTIONS = p.parse_args(argv)
     if set(OPTIONS.rows) - set(ROWS):

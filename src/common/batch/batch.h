@@ -138,7 +138,7 @@ struct hf_batch_writer {
 
 /* Begins a batch with base offset 0 and without a producer. */
 void hf_batch_begin(struct hf_batch_writer *writer, struct hf_buf *out);
-/* The keys of headers must not be null. */
+/* The keys of headers must not be null. Raising header.last_offset_delta between two records leaves a gap. */
 void hf_batch_add(struct hf_batch_writer *writer, int64_t timestamp, struct hf_slice key, struct hf_slice value,
                   const struct hf_record_header *headers, size_t header_count);
 /* For compaction: begins a batch with the offsets, timestamps, producer and attributes of `original`, but no records.

@@ -65,7 +65,7 @@ void hf_batch_add(struct hf_batch_writer *writer, int64_t timestamp, struct hf_s
         batch->base_timestamp = timestamp;
     if (batch->count == 0 || timestamp > batch->max_timestamp)
         batch->max_timestamp = timestamp;
-    batch->last_offset_delta = batch->count++;
+    batch->last_offset_delta = batch->count++ == 0 ? 0 : batch->last_offset_delta + 1;
     time_delta = (int64_t)((uint64_t)timestamp - (uint64_t)batch->base_timestamp);
     len = 1 + varint_bytes(time_delta) + varint_bytes(batch->last_offset_delta) + nullable_bytes(key) +
           nullable_bytes(value) + varint_bytes((int64_t)header_count);

@@ -334,7 +334,7 @@ static bool end_following(struct cut *c)
 
 /* ---- the steps ------------------------------------------------------------------------------------------- */
 
-static void run_command(struct cut *c, const char *command)
+bool follow_run_command(const char *command)
 {
     char shell[] = "sh", option[] = "-c", *line = hf_strdup(command);
     int status = 0;
@@ -344,17 +344,16 @@ static void run_command(struct cut *c, const char *command)
         status = -1;
     while (status == 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
-    if (status != 0)
-        FAIL(c, "the command of --then has failed; the cut-over is complete, so switch the application yourself");
     hf_free(line);
+    return status == 0;
 }
 
 static void finish(struct cut *c, const char *command, uint64_t paused_ms)
 {
     printf("Switch the application to Holdfast now. The cluster has every write of the source.\n");
     fflush(stdout);
-    if (command)
-        run_command(c, command);
+    if (command && !follow_run_command(command))
+        FAIL(c, FOLLOW_THEN_FAILED);
     printf("Time without writes: %" PRIu64 " ms\n", hf_tool_now_ms() - paused_ms);
     for (struct primary *p = c->primaries; p < c->primaries + c->shards.n; p++) {
         char why[HF_WHY_BYTES];

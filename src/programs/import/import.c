@@ -23,7 +23,8 @@ static void print_help(void)
         "       holdfast import SQLITE.db | DUMP.sql [--existing replace | --add] [options]\n"
         "       holdfast import FILE.csv | FILE.tsv [--table NAME] [options]\n"
         "       holdfast import [ARCHIVE] --at TIME | --index N | --before N[.K] [options]\n"
-        "       holdfast import --check | --follow | --verify | --cut-over URL [options]\n\n"
+        "       holdfast import --check | --follow | --verify | --cut-over URL [options]\n"
+        "       holdfast import kafka://HOST [options]\n\n"
         "Loads the files of Redis 2.8 to 8 or Valkey, a backup, or a moment of an archive into the running cluster.\n"
         "The files may be compressed with gzip or zstd; - is the standard input. Append-only files are imported as\n"
         "a whole. Without ARCHIVE, it uses the cluster's own. Nothing is written if the source is damaged. An\n"
@@ -336,16 +337,16 @@ static int run_live(struct hf_tool *tool, struct request *r)
 {
     const struct import_plan *p = &r->plan;
     bool has_file_options = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX || p->has_functions ||
-                            p->has_users || p->has_settings || p->has_tables || p->topic_patterns.len != 0 ||
-                            *p->topic_prefix || r->existing || r->keeps || p->is_dry || hf_moment_is_given(&r->from) ||
-                            r->from.history || r->from.key_file || r->files.is_single || has_tables_or_groups(p) ||
-                            *p->table_prefix || p->group_topic_patterns.len != 0 || tool->sql_database ||
+                            p->has_users || p->has_settings || p->has_tables || *p->topic_prefix || r->existing ||
+                            r->keeps || p->is_dry || hf_moment_is_given(&r->from) || r->from.history ||
+                            r->from.key_file || r->files.is_single || p->table_patterns.len != 0 || *p->table_prefix ||
+                            p->group_topic_patterns.len != 0 || tool->sql_database ||
                             import_has_operand_options(&r->operand);
 
     r->live.follow.folder = r->replay.tmp;
     r->live.follow.restarts = p->restarts;
     r->live.follow.is_quiet = p->is_quiet;
-    return import_live_run(tool, &r->live, (char *)(uintptr_t)r->from.archive, has_file_options);
+    return import_live_run(tool, &r->live, p, (char *)(uintptr_t)r->from.archive, has_file_options);
 }
 
 static int run_stored(struct hf_tool *tool, struct request *r)
@@ -401,6 +402,8 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
         {"--table-prefix", .text = &p->table_prefix},
         {"--group", .needs = "a pattern", .take = take_pattern, .data = &p->group_patterns},
         {"--group-topic", .needs = "a pattern", .take = take_pattern, .data = &p->group_topic_patterns},
+        {"--exclude-topic", .needs = "a pattern", .take = take_pattern, .data = &r.live.excluded_topics},
+        {"--exclude-group", .needs = "a pattern", .take = take_pattern, .data = &r.live.excluded_groups},
         {"--existing", .needs = "keep, replace or fail", .text = &r.existing},
         {"--keep", .flag = &r.keeps},
         {"--dry-run", .flag = &p->is_dry},
@@ -427,5 +430,7 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
     hf_buf_free(&p->table_patterns);
     hf_buf_free(&p->group_patterns);
     hf_buf_free(&p->group_topic_patterns);
+    hf_buf_free(&r.live.excluded_topics);
+    hf_buf_free(&r.live.excluded_groups);
     return code;
 }

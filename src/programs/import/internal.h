@@ -22,6 +22,14 @@
 #define IMPORT_WHOLE_ITEMS_MAX 8192u
 #define IMPORT_WHOLE_BYTES_MAX (1u << 20)
 
+#define IMPORT_STOPPED "stopped; run the command again to continue"
+
+/* A topic is closed while it is imported: this value admits no batch, and is unlikely to be a user's choice. */
+#define IMPORT_LIMIT_SETTING "max.message.bytes"
+#define IMPORT_LIMIT_CLOSED  "7"
+
+enum import_presence { IMPORT_ABSENT, IMPORT_CLOSED, IMPORT_OPEN, IMPORT_UNKNOWN };
+
 enum import_existing { IMPORT_KEEP, IMPORT_REPLACE, IMPORT_FAIL };
 
 /* What the command line asks for. */
@@ -180,6 +188,8 @@ bool import_offsets(struct import *im, const struct import_source *s);
 bool import_single_tables(struct import *im, struct hf_store *store);
 bool import_merge_tables(struct import *im, struct hf_pages_db *db); /* the same for a file */
 bool import_catalog(struct import *im, struct hf_store *store);
+/* Interprets a reply of HF.TOPIC DESCRIBE, which may be NULL. */
+enum import_presence import_presence_of(const redisReply *description);
 /* Whether the cluster's topic `to` is the source's topic `from` or has its records, as far as a sample shows. */
 bool import_is_same_topic(struct import *im, const struct import_source *s, struct hf_slice from, struct hf_slice to);
 /* Imports the next function library of an RDB file or of FUNCTION DUMP. */

@@ -8,7 +8,6 @@
 #include <time.h>
 
 #define RESTART_MS 200 /* before the caller of import_try starts over */
-#define STOPPED    "stopped; run the command again to continue"
 
 int64_t import_now_ms(void)
 {
@@ -52,7 +51,7 @@ static bool send_pending(struct import *im, unsigned repeat, import_reply_cb cb,
     if (im->applier)
         return apply_pending(im);
     if (hf_tool_is_stopped())
-        hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, STOPPED);
+        hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, IMPORT_STOPPED);
     if (im->exit != HF_TOOL_OK) {
         hf_tool_discard(r);
         return false;
@@ -69,7 +68,7 @@ static bool send_pending(struct import *im, unsigned repeat, import_reply_cb cb,
     if (outcome == HF_TOOL_ANSWERED)
         return im->exit == HF_TOOL_OK;
     if (hf_tool_is_stopped())
-        return hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, STOPPED);
+        return hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, IMPORT_STOPPED);
     if (repeat != HF_TOOL_NEVER)
         return hf_tool_fail_once(&im->exit, HF_TOOL_NO_ANSWER,
                                  "the cluster is unavailable (%s); run the command again to continue",

@@ -5,6 +5,8 @@
 #include "follow/cut.h"
 #include "import/internal.h"
 
+#include <strings.h>
+
 void import_live_print_help(void)
 {
     printf(
@@ -21,6 +23,27 @@ void import_live_print_help(void)
         "      --abandon               end the move without a cut-over, and keep the keys; takes no URL\n"
         "%s\n",
         hf_upstream_options_help);
+    printf("A move from Kafka keeps all offsets. Its URL is kafka://[USER@]HOST[:PORT][,HOST...], or kafkas://... for\n"
+           "TLS. Without a step, it copies the topics, their settings and the offsets of groups once. The steps and\n"
+           "the options for the source are as above, but --cut-over waits until you have stopped the applications,\n"
+           "and --abandon takes the URL. --topic and --group select what is copied; the default is everything.\n"
+           "      --exclude-topic PATTERN, --exclude-group PATTERN\n"
+           "                              omit these; may be repeated\n"
+           "      --replace               delete topics that the cluster has, or that the source has created again\n"
+           "      --compression CODEC     none, gzip, snappy, lz4 or zstd; the default is the source's codec\n"
+           "      --source-mechanism NAME for SASL: plain (default), scram-sha-256 or scram-sha-512\n"
+           "      --source-config FILE    further properties of librdkafka, as lines of NAME=VALUE\n\n");
+}
+
+static bool is_kafka(const char *operand)
+{
+    return operand && (strncasecmp(operand, "kafka://", 8) == 0 || strncasecmp(operand, "kafkas://", 9) == 0);
+}
+
+static bool has_kafka_options(const struct import_live *l)
+{
+    return l->mechanism || l->config_file || l->compression || l->excluded_topics.len != 0 ||
+           l->excluded_groups.len != 0;
 }
 
 static int count_steps(const struct import_live *l)
@@ -33,11 +56,30 @@ bool import_live_is_meant(const struct import_live *l, const char *operand)
     const struct hf_upstream_options *s = &l->source;
 
     return count_steps(l) != 0 || l->then || l->follow.replaces || (operand && hf_upstream_is_url(operand)) ||
-           s->user || s->password_file || s->ca_file || s->cert_file || s->key_file || s->sni || s->is_insecure;
+           s->user || s->password_file || s->ca_file || s->cert_file || s->key_file || s->sni || s->is_insecure ||
+           is_kafka(operand) || has_kafka_options(l);
+}
+
+static const char *find_kafka_error(const struct import_live *l, bool has_file_options)
+{
+    bool copies = !l->checks && !l->verifies && !l->abandons;
+
+    if (count_steps(l) > 1)
+        return "specify only one of --check, --follow, --verify, --cut-over and --abandon";
+    if (l->then && !l->cuts_over)
+        return "--then needs --cut-over";
+    if (has_file_options || l->follow.restarts || l->follow.folder)
+        return "of the options for files and archives, only --topic and --group apply to Kafka";
+    if (l->follow.replaces && (!copies || l->cuts_over))
+        return "--replace applies only to a single copy and to --follow";
+    return l->compression && !copies ? "--compression applies only to steps that copy records" : NULL;
 }
 
 static const char *find_error(const struct import_live *l, const char *operand, bool has_file_options)
 {
+    if (has_kafka_options(l))
+        return "--exclude-topic, --exclude-group, --compression, --source-mechanism and --source-config need a source "
+               "such as kafka://HOST:9092";
     if (l->follow.replaces && !l->follows)
         return "--replace needs --follow; for a file, use --existing replace";
     if (l->then && !l->cuts_over)
@@ -69,14 +111,19 @@ static int run_step(struct hf_tool *tool, struct import_live *l, const struct hf
     return follow_run(tool, source, &l->follow);
 }
 
-int import_live_run(struct hf_tool *tool, struct import_live *live, char *operand, bool has_file_options)
+int import_live_run(struct hf_tool *tool, struct import_live *live, const struct import_plan *plan, char *operand,
+                    bool has_file_options)
 {
-    const char *error = find_error(live, operand, has_file_options);
+    bool has_patterns = plan->topic_patterns.len != 0 || plan->group_patterns.len != 0;
+    const char *error = is_kafka(operand) ? find_kafka_error(live, has_file_options)
+                                          : find_error(live, operand, has_file_options || has_patterns);
     struct hf_upstream source = {0};
     int code = HF_TOOL_USAGE;
 
     if (error)
         hf_tool_error("%s\nusage: holdfast import SOURCE [options] (see --help)", error);
+    else if (is_kafka(operand))
+        code = import_kafka_run(tool, live, plan, operand);
     else if (!operand || hf_upstream_open(&source, tool, operand, &live->source))
         code = run_step(tool, live, &source);
     hf_upstream_close(&source);

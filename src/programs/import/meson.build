@@ -27,3 +27,22 @@ tool_files += files(
   'tables.c',
   'topic.c',
 )
+# librdkafka is not linked: only its header is needed.
+if cc.has_header_symbol('librdkafka/rdkafka.h', 'rd_kafka_ListConsumerGroups')
+  tool_files += files(
+    'kafka_catalog.c',
+    'kafka_check.c',
+    'kafka_groups.c',
+    'kafka_move.c',
+    'kafka_read.c',
+    'kafka_records.c',
+    'kafka_report.c',
+    'kafka_source.c',
+    'kafka_topics.c',
+    'kafka_verify.c',
+    'librdkafka.c',
+  )
+else
+  warning('the header of librdkafka 2.0 or later was not found, so holdfast cannot import from Kafka')
+  tool_files += files('kafka_absent.c')
+endif

@@ -93,3 +93,13 @@ bool import_is_same_topic(struct import *im, const struct import_source *s, stru
     freeReplyObject(now);
     return is_same;
 }
+
+enum import_presence import_presence_of(const redisReply *description)
+{
+    const redisReply *settings = description ? hf_tool_field(description, "settings") : NULL;
+    const redisReply *limit = settings ? hf_tool_field(settings, IMPORT_LIMIT_SETTING) : NULL;
+
+    if (!limit)
+        return hf_tool_is_error(description, "NOTOPIC") ? IMPORT_ABSENT : IMPORT_UNKNOWN;
+    return hf_slice_is(hf_tool_bytes(limit), IMPORT_LIMIT_CLOSED) ? IMPORT_CLOSED : IMPORT_OPEN;
+}

@@ -10,9 +10,6 @@
 
 #include <inttypes.h>
 
-#define LIMIT_SETTING "max.message.bytes"
-#define LIMIT_CLOSED  "7" /* below the size of a header, and unlikely to be a user's choice */
-
 #define AT_ATTRIBUTES_LOW 22u /* in a batch */
 #define AT_PRODUCER       43u /* id, epoch and sequence */
 #define PRODUCER_BYTES    14u
@@ -226,8 +223,8 @@ static const redisReply *setting_of(const redisReply *description, const char *n
     return settings ? hf_tool_field(settings, name) : NULL;
 }
 
-/* Returns the number of the given settings, and sets *has_limit if LIMIT_SETTING is one of them. With `out`, it also
- * appends the words for the others. */
+/* Returns the number of the given settings, and sets *has_limit if IMPORT_LIMIT_SETTING is one of them. With `out`, it
+ * also appends the words for the others. */
 static uint32_t put_settings(const struct copy *c, struct hf_buf *out, bool *has_limit)
 {
     const redisReply *given = hf_tool_field(c->description, "overrides");
@@ -236,7 +233,7 @@ static uint32_t put_settings(const struct copy *c, struct hf_buf *out, bool *has
     for (size_t i = 0; i < given->elements; i++) {
         const char *name = given->element[i]->str;
 
-        if (strcmp(name, LIMIT_SETTING) == 0) {
+        if (strcmp(name, IMPORT_LIMIT_SETTING) == 0) {
             *has_limit = true;
         } else if (out) {
             hf_tool_put_word(out, W("SET"));
@@ -260,8 +257,8 @@ static bool create_closed(struct copy *c)
     hf_tool_put_word(out, NUMBER(hf_tool_uint(c->description, "partitions")));
     (void)put_settings(c, out, &has_limit);
     hf_tool_put_word(out, W("SET"));
-    hf_tool_put_word(out, W(LIMIT_SETTING));
-    hf_tool_put_word(out, W(LIMIT_CLOSED));
+    hf_tool_put_word(out, W(IMPORT_LIMIT_SETTING));
+    hf_tool_put_word(out, W(IMPORT_LIMIT_CLOSED));
     return succeeds(c, import_reply(c->im), "TOPICEXISTS");
 }
 
@@ -279,7 +276,7 @@ static bool align_settings(struct copy *c, bool is_open)
         const char *name = settings->element[i]->str;
         struct hf_slice value = hf_tool_bytes(settings->element[i + 1]);
 
-        if ((!is_open && strcmp(name, LIMIT_SETTING) == 0) ||
+        if ((!is_open && strcmp(name, IMPORT_LIMIT_SETTING) == 0) ||
             hf_slice_eq(value, hf_tool_bytes(setting_of(description, name))))
             continue;
         hf_tool_put_word(&words, W("SET"));
@@ -300,31 +297,25 @@ static bool align_settings(struct copy *c, bool is_open)
 
 static void open_topic(struct copy *c)
 {
-    struct hf_slice limit = hf_tool_bytes(setting_of(c->description, LIMIT_SETTING));
+    struct hf_slice limit = hf_tool_bytes(setting_of(c->description, IMPORT_LIMIT_SETTING));
     bool has_limit;
 
     (void)put_settings(c, NULL, &has_limit);
     if (has_limit)
-        hf_tool_add(&c->im->request, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("SET"), W(LIMIT_SETTING), limit));
+        hf_tool_add(&c->im->request, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("SET"), W(IMPORT_LIMIT_SETTING), limit));
     else
-        hf_tool_add(&c->im->request, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("RESET"), W(LIMIT_SETTING)));
+        hf_tool_add(&c->im->request, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("RESET"), W(IMPORT_LIMIT_SETTING)));
     if (import_settle(c->im, IMPORT_TOPICS, c->to, import_reply(c->im)))
         (void)align_settings(c, true);
 }
 
-enum presence { ABSENT, CLOSED, OPEN, UNKNOWN };
-
-static enum presence look_up(struct copy *c)
+static enum import_presence look_up(struct copy *c)
 {
     redisReply *reply = import_call(c->im, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->to));
-    enum presence presence = UNKNOWN;
+    enum import_presence presence = import_presence_of(reply);
 
-    if (hf_tool_is_error(reply, "NOTOPIC"))
-        presence = ABSENT;
-    else if (hf_tool_is_error(reply, NULL))
+    if (presence == IMPORT_UNKNOWN && hf_tool_is_error(reply, NULL))
         import_fail(c->im, IMPORT_TOPICS, c->to, reply->str);
-    else if (reply)
-        presence = hf_slice_is(hf_tool_bytes(setting_of(reply, LIMIT_SETTING)), LIMIT_CLOSED) ? CLOSED : OPEN;
     freeReplyObject(reply);
     return presence;
 }
@@ -362,34 +353,35 @@ static void offer_other_name(struct copy *c)
 static bool prepare_topic(struct copy *c, bool was_interrupted)
 {
     struct import *im = c->im;
-    enum presence presence = look_up(c);
+    enum import_presence presence = look_up(c);
 
-    if (presence == UNKNOWN || (presence == CLOSED && was_interrupted))
-        return presence == CLOSED;
-    if (presence == CLOSED && im->plan->existing == IMPORT_KEEP) {
+    if (presence == IMPORT_UNKNOWN || (presence == IMPORT_CLOSED && was_interrupted))
+        return presence == IMPORT_CLOSED;
+    if (presence == IMPORT_CLOSED && im->plan->existing == IMPORT_KEEP) {
         import_fail(im, IMPORT_TOPICS, c->to, "another import has left it incomplete; use --existing replace");
         return false;
     }
-    if (presence == OPEN && im->plan->existing == IMPORT_KEEP && !import_is_same_topic(im, c->source, c->from, c->to)) {
+    if (presence == IMPORT_OPEN && im->plan->existing == IMPORT_KEEP &&
+        !import_is_same_topic(im, c->source, c->from, c->to)) {
         offer_other_name(c);
         return false;
     }
-    if (!import_decide(im, IMPORT_TOPICS, c->to, presence != ABSENT)) {
-        if (presence != ABSENT && im->plan->existing == IMPORT_KEEP)
+    if (!import_decide(im, IMPORT_TOPICS, c->to, presence != IMPORT_ABSENT)) {
+        if (presence != IMPORT_ABSENT && im->plan->existing == IMPORT_KEEP)
             hf_tool_error("topic %.*s exists and is kept; see --topic-prefix and --existing replace", (int)c->to.len,
                           (const char *)c->to.ptr);
-        else if (im->pass == IMPORT_LISTING && (presence == ABSENT || im->plan->existing == IMPORT_REPLACE))
+        else if (im->pass == IMPORT_LISTING && (presence == IMPORT_ABSENT || im->plan->existing == IMPORT_REPLACE))
             (void)copy_offsets(c);
         return false;
     }
-    if ((presence != ABSENT && !succeeds(c, import_call(im, WORDS(W("HF.TOPIC"), W("DELETE"), c->to)), NULL)) ||
+    if ((presence != IMPORT_ABSENT && !succeeds(c, import_call(im, WORDS(W("HF.TOPIC"), W("DELETE"), c->to)), NULL)) ||
         !create_closed(c))
         return false;
     /* After a repetition, a producer may have created it. */
-    presence = im->is_repeated ? look_up(c) : CLOSED;
-    if (presence == ABSENT || presence == OPEN)
+    presence = im->is_repeated ? look_up(c) : IMPORT_CLOSED;
+    if (presence == IMPORT_ABSENT || presence == IMPORT_OPEN)
         import_fail(im, IMPORT_TOPICS, c->to, "another client has changed it");
-    return presence == CLOSED;
+    return presence == IMPORT_CLOSED;
 }
 
 static void copy_topic(struct copy *c, bool was_interrupted)

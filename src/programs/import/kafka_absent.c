@@ -1,0 +1,12 @@
+/* kafka_absent.c: replaces the other files for kafka:// in a build without the header of librdkafka. */
+#include "import/internal.h"
+#include "import/live.h"
+
+int import_kafka_run(struct hf_tool *tool, const struct import_live *live, const struct import_plan *plan, char *url)
+{
+    (void)tool;
+    (void)live;
+    (void)plan;
+    hf_options_hide_credentials(url);
+    return hf_tool_fail(HF_TOOL_FAILED, "an import from Kafka needs librdkafka, which this program was built without");
+}

@@ -1,0 +1,407 @@
+/* kafka_topics.c: creates the copies of the source's topics, keeps their partitions and settings current, and opens
+ * them. A copy is closed, as in topic.c, until the end of the move. See kafka.h. */
+#include "import/kafka.h"
+
+#include "base/mem.h"
+
+#include <inttypes.h>
+
+#define TOPICS_A_REQUEST 64u
+
+/* ---- the state of the cluster ---------------------------------------------------------------------------- */
+
+struct look {
+    struct kafka_move *m;
+    struct kafka_topic *topics;
+};
+
+static void take_ranges(struct kafka_topic *t, const redisReply *rows)
+{
+    t->n_copy_partitions = (uint32_t)hf_tool_count(rows);
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        const redisReply *row = hf_tool_at(rows, i);
+
+        t->partitions[i].copy.first = (int64_t)hf_tool_uint(row, "first");
+        t->partitions[i].copy.end = (int64_t)hf_tool_uint(row, "end");
+    }
+}
+
+static bool on_look(void *data, size_t i, redisReply *reply)
+{
+    struct look *l = data;
+    struct kafka_topic *t = &l->topics[i / 2];
+
+    if (hf_tool_is_error(reply, NULL) && !hf_tool_is_error(reply, "NOTOPIC")) {
+        t->presence = IMPORT_UNKNOWN;
+        (void)kafka_fail(l->m, t, "%s", reply->str);
+    } else if (i % 2 == 0) {
+        take_ranges(t, reply);
+    } else {
+        t->presence = import_presence_of(reply);
+    }
+    return false;
+}
+
+bool kafka_look_up(struct kafka_move *m)
+{
+    for (size_t first = 0; first < m->n_topics; first += TOPICS_A_REQUEST) {
+        struct look look = {m, m->topics + first};
+
+        for (size_t i = first; i < m->n_topics && i < first + TOPICS_A_REQUEST; i++) {
+            hf_tool_add(&m->im.request, WORDS(W("HF.TOPIC"), W("OFFSETS"), W(m->topics[i].name)));
+            hf_tool_add(&m->im.request, WORDS(W("HF.TOPIC"), W("DESCRIBE"), W(m->topics[i].name)));
+        }
+        if (!import_run(&m->im, on_look, &look))
+            return false;
+    }
+    return true;
+}
+
+/* Frees the reply. */
+static bool succeeds(struct kafka_move *m, struct kafka_topic *t, redisReply *reply)
+{
+    bool is_ok = reply && (!hf_tool_is_error(reply, NULL) || kafka_fail(m, t, "%s", reply->str));
+
+    freeReplyObject(reply);
+    return is_ok;
+}
+
+static bool delete_copy(struct kafka_move *m, struct kafka_topic *t)
+{
+    if (!succeeds(m, t, import_call(&m->im, WORDS(W("HF.TOPIC"), W("DELETE"), W(t->name)))))
+        return false;
+    t->presence = IMPORT_ABSENT;
+    take_ranges(t, NULL);
+    return true;
+}
+
+/* An open topic may be in use. Only the first round deletes one, because a later round cannot know whether a cut-over
+ * has opened it. */
+bool kafka_claim_topics(struct kafka_move *m)
+{
+    size_t n_closed = 0, n_opened = 0, n_conflicts = 0;
+
+    for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++) {
+        if (t->presence == IMPORT_CLOSED) {
+            (void)kafka_note(m, "closed %s", t->name);
+            n_closed++;
+        } else if (t->presence == IMPORT_OPEN && kafka_is_noted(m, "closed %s", t->name)) {
+            t->is_skipped = true;
+            n_opened++;
+        }
+    }
+    m->has_ended = n_opened != 0 && n_closed == 0;
+    for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics && !m->has_ended; t++)
+        if (t->presence == IMPORT_OPEN && !t->is_skipped && !(m->is_first && m->options->follow.replaces))
+            n_conflicts += !kafka_fail(m, t, "the cluster already has a topic of this name, which accepts records");
+    if (m->is_first && n_conflicts != 0)
+        return hf_tool_fail_once(&m->im.exit, HF_TOOL_FAILED,
+                                 "nothing was imported; --exclude-topic omits such topics, and --replace deletes them");
+    return !m->has_ended;
+}
+
+bool kafka_is_still_closed(struct kafka_move *m, const struct kafka_topic *t)
+{
+    redisReply *reply = import_call(&m->im, WORDS(W("HF.TOPIC"), W("DESCRIBE"), W(t->name)));
+    bool is_closed = import_presence_of(reply) == IMPORT_CLOSED;
+
+    freeReplyObject(reply);
+    m->is_incomplete |= !is_closed;
+    return is_closed;
+}
+
+void kafka_settle_differences(struct kafka_move *m)
+{
+    for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++) {
+        if (!t->is_different || !kafka_is_still_closed(m, t))
+            continue;
+        if (!m->options->follow.replaces) {
+            (void)kafka_fail(m, t,
+                             "the source lacks records that were copied, probably because the topic was created "
+                             "again; --replace deletes the copy and starts it over");
+        } else if (delete_copy(m, t)) {
+            hf_tool_error("topic %s: the source lacks records that were copied, so the copy starts over", t->name);
+            m->is_incomplete = true;
+        }
+    }
+}
+
+/* ---- settings -------------------------------------------------------------------------------------------- */
+
+static bool find_setting(const struct kafka_topic *t, struct hf_slice name, struct kafka_setting *out)
+{
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&t->settings)); kafka_next_setting(&in, out);)
+        if (hf_slice_eq(out->name, name))
+            return true;
+    return false;
+}
+
+static bool is_override(const redisReply *description, struct hf_slice name)
+{
+    const redisReply *names = hf_tool_field(description, "overrides");
+
+    for (size_t i = 0; i < hf_tool_count(names); i++)
+        if (hf_slice_eq(hf_tool_bytes(names->element[i]), name))
+            return true;
+    return false;
+}
+
+bool kafka_has_setting(const redisReply *description, const struct kafka_setting *s)
+{
+    const redisReply *settings = hf_tool_field(description, "settings");
+    char *name = hf_asprintf("%.*s", KAFKA_TEXT(s->name));
+    const redisReply *value = settings ? hf_tool_field(settings, name) : NULL;
+
+    hf_free(name);
+    return value && hf_slice_eq(hf_tool_bytes(value), s->value);
+}
+
+static bool must_set(struct kafka_move *m, const struct kafka_topic *t, const redisReply *description,
+                     const struct kafka_setting *s)
+{
+    return !hf_slice_eq(s->name, W(IMPORT_LIMIT_SETTING)) &&
+           !(kafka_has_setting(description, s) && (!s->is_given || is_override(description, s->name))) &&
+           !kafka_is_noted(m, "refused %s %.*s=%.*s", t->name, KAFKA_TEXT(s->name), KAFKA_TEXT(s->value));
+}
+
+/* Sends one change with the settings to set, either the essential ones or all, and those to reset. Returns the error,
+ * or NULL. */
+static redisReply *alter(struct kafka_move *m, const struct kafka_topic *t, const redisReply *description,
+                         bool only_essential)
+{
+    const redisReply *overrides = hf_tool_field(description, "overrides");
+    struct hf_buf words = {0};
+    struct kafka_setting s;
+    redisReply *reply;
+    uint32_t n = 0;
+
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&t->settings)); kafka_next_setting(&in, &s);) {
+        if (must_set(m, t, description, &s) && (!only_essential || kafka_is_essential(s.name))) {
+            hf_tool_put_word(&words, W("SET"));
+            hf_tool_put_word(&words, s.name);
+            hf_tool_put_word(&words, s.value);
+            n += 3;
+        }
+    }
+    for (size_t i = 0; i < hf_tool_count(overrides); i++) {
+        struct hf_slice name = hf_tool_bytes(overrides->element[i]);
+
+        if (!kafka_is_essential(name) && !find_setting(t, name, &s)) {
+            hf_tool_put_word(&words, W("RESET"));
+            hf_tool_put_word(&words, name);
+            n += 2;
+        }
+    }
+    if (n == 0)
+        return NULL;
+    import_put_command(&m->im, 3 + n, "HF.TOPIC");
+    hf_tool_put_word(&m->im.request.bytes, W("ALTER"));
+    hf_tool_put_word(&m->im.request.bytes, W(t->name));
+    hf_buf_move(&m->im.request.bytes, &words);
+    hf_buf_free(&words);
+    reply = import_reply(&m->im);
+    if (hf_tool_is_error(reply, NULL))
+        return reply;
+    freeReplyObject(reply);
+    return NULL;
+}
+
+static void copy_settings(struct kafka_move *m, struct kafka_topic *t, const redisReply *description)
+{
+    redisReply *error = alter(m, t, description, false);
+    struct kafka_setting s;
+
+    if (!error)
+        return;
+    freeReplyObject(error);
+    if ((error = alter(m, t, description, true)) != NULL) {
+        (void)succeeds(m, t, error);
+        return;
+    }
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&t->settings)); kafka_next_setting(&in, &s);) {
+        if (kafka_is_essential(s.name) || !must_set(m, t, description, &s))
+            continue;
+        error = import_call(&m->im, WORDS(W("HF.TOPIC"), W("ALTER"), W(t->name), W("SET"), s.name, s.value));
+        if (hf_tool_is_error(error, NULL)) {
+            (void)kafka_note(m, "refused %s %.*s=%.*s", t->name, KAFKA_TEXT(s.name), KAFKA_TEXT(s.value));
+            kafka_warn(m, "topic %s: the setting %.*s is not copied: %s", t->name, KAFKA_TEXT(s.name), error->str);
+        }
+        freeReplyObject(error);
+    }
+}
+
+/* ---- definitions ----------------------------------------------------------------------------------------- */
+
+static bool create_or_grow(struct kafka_move *m, struct kafka_topic *t)
+{
+    redisReply *reply;
+
+    if (t->presence == IMPORT_OPEN && !delete_copy(m, t))
+        return false;
+    if (t->presence == IMPORT_ABSENT) {
+        reply =
+            import_call(&m->im, WORDS(W("HF.TOPIC"), W("CREATE"), W(t->name), W("PARTITIONS"), NUMBER(t->n_partitions),
+                                      W("SET"), W(IMPORT_LIMIT_SETTING), W(IMPORT_LIMIT_CLOSED)));
+        if (!hf_tool_is_error(reply, NULL))
+            (void)kafka_note(m, "closed %s", t->name);
+        if (!hf_tool_is_error(reply, "TOPICEXISTS"))
+            return succeeds(m, t, reply);
+        freeReplyObject(reply);
+        m->is_incomplete = true;
+        return false;
+    }
+    t->is_different = t->n_copy_partitions > t->n_partitions;
+    if (t->n_copy_partitions >= t->n_partitions)
+        return !t->is_different;
+    return succeeds(
+        m, t,
+        import_call(&m->im, WORDS(W("HF.TOPIC"), W("ALTER"), W(t->name), W("PARTITIONS"), NUMBER(t->n_partitions))));
+}
+
+static bool keep_description(void *data, size_t i, redisReply *reply)
+{
+    ((redisReply **)data)[i] = reply;
+    return true;
+}
+
+bool kafka_define_topics(struct kafka_move *m)
+{
+    for (size_t next = 0; next < m->n_topics && kafka_continues(m);) {
+        redisReply *descriptions[TOPICS_A_REQUEST] = {0};
+        struct kafka_topic *topics[TOPICS_A_REQUEST];
+        size_t n = 0;
+
+        for (; next < m->n_topics && n < TOPICS_A_REQUEST; next++) {
+            struct kafka_topic *t = &m->topics[next];
+
+            t->is_skipped = t->is_skipped || !create_or_grow(m, t);
+            if (!t->is_skipped)
+                topics[n++] = t;
+        }
+        for (size_t i = 0; i < n; i++)
+            hf_tool_add(&m->im.request, WORDS(W("HF.TOPIC"), W("DESCRIBE"), W(topics[i]->name)));
+        if (n != 0)
+            (void)import_run(&m->im, keep_description, descriptions);
+        for (size_t i = 0; i < n; i++) {
+            topics[i]->presence = import_presence_of(descriptions[i]);
+            if (topics[i]->presence == IMPORT_CLOSED)
+                copy_settings(m, topics[i], descriptions[i]);
+            else
+                topics[i]->is_skipped = m->is_incomplete = true;
+            freeReplyObject(descriptions[i]);
+        }
+    }
+    return kafka_continues(m);
+}
+
+/* ---- the end of a move ----------------------------------------------------------------------------------- */
+
+/* Appends a command for HF.TXN, and returns the number of words. */
+static uint32_t put_opening(struct hf_buf *words, struct hf_slice topic, const struct kafka_setting *limit)
+{
+    hf_tool_put_word(words, NUMBER(limit ? 6 : 5));
+    hf_tool_put_word(words, W("HF.TOPIC"));
+    hf_tool_put_word(words, W("ALTER"));
+    hf_tool_put_word(words, topic);
+    hf_tool_put_word(words, W(limit ? "SET" : "RESET"));
+    hf_tool_put_word(words, W(IMPORT_LIMIT_SETTING));
+    if (limit)
+        hf_tool_put_word(words, limit->value);
+    return limit ? 7 : 6;
+}
+
+static bool send_openings(struct kafka_move *m, struct hf_buf *words, uint32_t n_words, uint32_t n_topics)
+{
+    const redisReply *error;
+    redisReply *reply;
+
+    if (n_topics == 0)
+        return kafka_continues(m);
+    import_put_command(&m->im, 3 + n_words, "HF.TXN");
+    hf_tool_put_word(&m->im.request.bytes, W("THEN"));
+    hf_tool_put_word(&m->im.request.bytes, NUMBER(n_topics));
+    hf_buf_move(&m->im.request.bytes, words);
+    hf_buf_free(words);
+    error = reply = import_reply(&m->im);
+    for (size_t i = 0; !hf_tool_is_error(error, NULL) && i < hf_tool_count(hf_tool_at(reply, 1)); i++)
+        error = hf_tool_at(hf_tool_at(reply, 1), i);
+    if (hf_tool_is_error(error, NULL))
+        hf_tool_fail_once(&m->im.exit, HF_TOOL_FAILED, "cannot open the topics: %s", error->str);
+    freeReplyObject(reply);
+    m->im.counts[IMPORT_TOPICS] = n_topics;
+    return m->im.exit == HF_TOOL_OK;
+}
+
+/* Calls `visit` for the selected topics of the cluster that are closed and not in m->topics. */
+static void visit_other_copies(struct kafka_move *m, void (*visit)(struct kafka_move *m, const char *name, void *data),
+                               void *data)
+{
+    redisReply *names = import_call(&m->im, WORDS(W("HF.TOPIC"), W("LIST")));
+
+    if (hf_tool_is_error(names, NULL))
+        hf_tool_fail_once(&m->im.exit, HF_TOOL_FAILED, "%s", names->str);
+    for (size_t i = 0; i < hf_tool_count(names) && kafka_continues(m); i++) {
+        const char *name = names->element[i]->str;
+        redisReply *reply;
+
+        if (!kafka_is_selected(m, W(name)) || kafka_find_topic(m, name))
+            continue;
+        reply = import_call(&m->im, WORDS(W("HF.TOPIC"), W("DESCRIBE"), W(name)));
+        if (import_presence_of(reply) == IMPORT_CLOSED)
+            visit(m, name, data);
+        freeReplyObject(reply);
+    }
+    freeReplyObject(names);
+}
+
+static void warn_of_copy(struct kafka_move *m, const char *name, void *data)
+{
+    (void)data;
+    kafka_warn(m, "topic %s: the source does not have it, so it stays closed; delete it, or open it with --abandon",
+               name);
+}
+
+bool kafka_open_topics(struct kafka_move *m)
+{
+    struct hf_buf words = {0};
+    uint32_t n_words = 0, n = 0;
+
+    visit_other_copies(m, warn_of_copy, NULL);
+    for (const struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++) {
+        struct kafka_setting limit;
+
+        if (t->is_skipped)
+            continue;
+        n_words += put_opening(&words, W(t->name), find_setting(t, W(IMPORT_LIMIT_SETTING), &limit) ? &limit : NULL);
+        n++;
+    }
+    return send_openings(m, &words, n_words, n);
+}
+
+struct openings {
+    struct hf_buf words;
+    uint32_t n_words, n;
+};
+
+static void add_opening(struct kafka_move *m, const char *name, void *data)
+{
+    struct openings *o = data;
+
+    (void)m;
+    o->n_words += put_opening(&o->words, W(name), NULL);
+    o->n++;
+}
+
+int kafka_abandon(struct kafka_move *m)
+{
+    struct openings o = {0};
+
+    visit_other_copies(m, add_opening, &o);
+    if (!send_openings(m, &o.words, o.n_words, o.n))
+        return m->im.exit != HF_TOOL_OK ? m->im.exit : HF_TOOL_FAILED;
+    if (m->im.tool->style == HF_TOOL_JSON)
+        printf("{\"topics\":%" PRIu32 "}\n", o.n);
+    else
+        printf("%" PRIu32 " topic%s opened, with the default of " IMPORT_LIMIT_SETTING "\n", o.n, kafka_plural(o.n));
+    return HF_TOOL_OK;
+}

@@ -1,0 +1,428 @@
+#!/usr/bin/env python3
+"""`holdfast import kafka://`, from a second Holdfast and from librdkafka's mock cluster. kcat reads both sides.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_kafka_import.py [part of a test's name ...]"""
+import contextlib
+import functools
+import json
+import os
+import shutil
+import signal
+import struct
+import subprocess
+import tempfile
+
+import certificates
+from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, Skip, at, free_ports, need_crash_points, run_tests,
+                     tool, wait_for)
+from kafka_mock import MockCluster
+from kafka_wire import Kafka, batch
+from manual import check
+
+FETCH, OFFSET_COMMIT, JOIN_GROUP, LEAVE_GROUP, INIT_PRODUCER_ID, ADD_PARTITIONS, END_TXN = 1, 8, 11, 13, 22, 24, 26
+TOO_LARGE = 10
+CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+servers = contextlib.ExitStack()
+
+
+@functools.cache
+def pair():
+    """The source and the target that most tests share. Each test has its own prefix for topics."""
+    return [servers.enter_context(Cluster(1).with_kafka()).node(1) for _ in range(2)]
+
+
+def address(node):
+    return f"127.0.0.1:{node.kafka_port}"
+
+
+def kcat(brokers, *args, text=""):
+    if shutil.which("kcat") is None:
+        raise Skip("no kcat here")
+    options = [] if text else ["-X", "fetch.wait.max.ms=10"]
+    return subprocess.run(["kcat", "-b", brokers, *options, *map(str, args)], input=text, text=True,
+                          stdout=subprocess.PIPE, check=True, timeout=PATIENCE).stdout
+
+
+def records(brokers, topic):
+    """Everything that a consumer with read_committed sees."""
+    found = [json.loads(line) for line in kcat(brokers, "-C", "-t", topic, "-e", "-q", "-J").splitlines()]
+    return sorted(({**r, "broker": None} for r in found), key=lambda r: (r["partition"], r["offset"]))
+
+
+def as_map(reply):
+    return {name.decode(): value for name, value in zip(reply[::2], reply[1::2])}
+
+
+def ranges(node, topic):
+    return [(p["first"], p["stable"]) for p in map(as_map, node.call("HF.TOPIC", "OFFSETS", topic))]
+
+
+def describe(node, topic):
+    return as_map(node.call("HF.TOPIC", "DESCRIBE", topic))
+
+
+def settings(node, topic):
+    return as_map(describe(node, topic)["settings"])
+
+
+def offsets(node, group):
+    return [(o["topic"], o["partition"], o["offset"], o["metadata"])
+            for o in map(as_map, node.call("HF.GROUP", "OFFSETS", group))]
+
+
+def create(node, topic, partitions=1, **values):
+    words = [word for name, value in values.items() for word in ("SET", name.replace("_", "."), value)]
+    node.call("HF.TOPIC", "CREATE", topic, "PARTITIONS", partitions, *words)
+
+
+def append(node, topic, *values, partition=0):
+    for value in values:
+        node.call("HF.PRODUCE", topic, "PARTITION", partition, "VALUE", value)
+
+
+def produce(node, topic, data):
+    with contextlib.closing(Kafka(node.kafka_port)) as kafka:
+        return kafka.produce(topic, 0, data)
+
+
+class Transaction:
+    def __init__(self, node, name, topic, *values):
+        self.kafka, self.name = Kafka(node.kafka_port), name
+        _, _, self.producer, self.epoch = self.kafka.ask(INIT_PRODUCER_ID, 0, name, 600000)
+        self.kafka.ask(ADD_PARTITIONS, 0, name, self.producer, self.epoch, [(topic, [0])])
+        assert self.kafka.produce(topic, 0, batch(values, self.producer, self.epoch, 0, 0x10), name)[0] == 0
+
+    def end(self, commits):
+        assert self.kafka.ask(END_TXN, 0, self.name, self.producer, self.epoch, commits)[1] == 0
+        self.kafka.close()
+
+
+def move(brokers, target, *args, code=0, env=None, scheme="kafka"):
+    """Returns the output and the errors."""
+    result = tool(*at(target), "import", f"{scheme}://{brokers}", "--quiet", *args, env=env)
+    assert result[0] == code, result
+    return result[1] + result[2]
+
+
+@contextlib.contextmanager
+def running(brokers, target, *args):
+    with tempfile.TemporaryFile() as log:
+        process = subprocess.Popen([HOLDFAST, *at(target), "import", f"kafka://{brokers}", *args], env=CLEAN,
+                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        process.text = lambda: os.pread(log.fileno(), 1 << 20, 0).decode()
+        process.expect = lambda text: wait_for(text, lambda: text in process.text())
+        try:
+            yield process
+        except BaseException:
+            print(process.text())
+            raise
+        finally:
+            process.kill()
+            process.wait()
+
+
+@contextlib.contextmanager
+def following(brokers, target, *args):
+    with running(brokers, target, "--follow", *args) as process:
+        process.expect("caught up")
+        yield process
+        process.terminate()
+        assert process.wait(PATIENCE) == 0
+
+
+def await_ranges(source, target, topic):
+    def is_equal():
+        with contextlib.suppress(ReplyError):
+            return ranges(source, topic) == ranges(target, topic)
+    wait_for(f"the copy of {topic}", is_equal)
+
+
+def test_records_keep_their_offsets_and_contents():
+    source, target = pair()
+    create(source, "a.plain", 3)
+    kcat(address(source), "-P", "-t", "a.plain", "-p", 1, "-K:", "-Z", "-H", "h=1", "-H", "h=", "-H", "null",
+         text="k:v\n:no key\nno value:\n")
+    assert produce(source, "a.plain", batch([(b"", b""), (None, None)], timestamp=-1))[0] == 0
+    append(source, "a.plain", "x" * 900000, "y" * 900000, "z")
+    append(source, "a.plain", 0, 1, 2, partition=2)
+    source.call("HF.TOPIC", "TRIM", "a.plain", 0, 1)
+    source.call("HF.TOPIC", "TRIM", "a.plain", 2, "END")
+
+    create(source, "a.times")
+    for kind in ("CreateTime", "LogAppendTime", "LogAppendTime", "CreateTime"):
+        source.call("HF.TOPIC", "ALTER", "a.times", "SET", "message.timestamp.type", kind)
+        kcat(address(source), "-P", "-t", "a.times", text="1\n2\n")
+
+    create(source, "a.gaps", cleanup_policy="compact")
+    end = 0
+    for offset in (5, 7, 1 << 33):
+        data = struct.pack(">q", offset) + batch([(b"%d" % offset, b"v")])[8:]
+        end = source.call("HF.TOPIC", "RESTORE", "a.gaps", 0, end, data)
+
+    create(source, "a.txn")
+    Transaction(source, "a1", "a.txn", b"aborted").end(False)
+    Transaction(source, "a2", "a.txn", b"committed").end(True)
+    Transaction(source, "a3", "a.txn", b"aborted", b"too").end(False)
+    unfinished = Transaction(source, "a4", "a.txn", b"open")
+    append(source, "a.txn", "after the open one")
+
+    create(source, "a.omitted")
+    source.call("HF.GROUP", "COMMIT", "a-group", "a.plain", 1, 2, "METADATA", "note")
+    source.call("HF.GROUP", "COMMIT", "a-group", "a.txn", 0, 4)
+    source.call("HF.GROUP", "COMMIT", "a-omitted", "a.txn", 0, 1)
+    selection = ("--topic", "a.*", "--exclude-topic", "*omitted", "--exclude-group", "*omitted")
+    assert move(address(source), target, "--check", *selection).endswith("1 group\n0 errors, 0 warnings\n")
+    assert move(address(source), target, *selection) == "4 topics, 19 records and 2 group offsets imported\n"
+    for topic in ("a.plain", "a.times", "a.gaps", "a.txn"):
+        assert ranges(target, topic) == ranges(source, topic)
+        assert records(address(target), topic) == records(address(source), topic) != []
+    assert [r[3] for r in target.call("HF.FETCH", "a.txn", 0, 0, "UNCOMMITTED")[0][2]] == [b"committed"]
+    assert offsets(target, "a-group") == offsets(source, "a-group") and offsets(target, "a-omitted") == []
+    assert b"a.omitted" not in target.call("HF.TOPIC", "LIST")
+    assert produce(target, "a.plain", batch([b"new"])) == (0, 5)
+    assert move(address(source), target, "--verify", *selection).endswith("in the source, 0 differences\n")
+
+    assert "nothing was imported" in move(address(source), target, *selection, code=1)
+    assert ranges(target, "a.plain")[0] == (1, 6)
+    unfinished.end(True)
+    move(address(source), target, *selection, "--replace")
+    assert ranges(target, "a.plain")[0] == (1, 5)
+    assert records(address(target), "a.txn") == records(address(source), "a.txn")
+
+
+def test_records_keep_their_codec():
+    source, target = pair()
+    text = "".join(f'{{"order": {i}, "state": "shipped", "customer": "c{i % 97}"}}\n' for i in range(5000))
+    for codec in CODECS:
+        kcat(address(source), "-P", "-t", f"b.{codec}", "-z", codec, text=text)
+
+    def codec_of(node, topic):
+        with contextlib.closing(Kafka(node.kafka_port)) as kafka:
+            data = kafka.ask(FETCH, 10, -1, 0, 1, 1 << 20, 0, 0, -1, [(topic, [(0, -1, 2500, -1, 1 << 20)])], [])
+            return CODECS[data[3][0][1][0][-1][22] & 7]
+    move(address(source), target, "--topic", "b.*")
+    for codec in CODECS:
+        assert codec_of(target, f"b.{codec}") == codec_of(source, f"b.{codec}")
+        assert describe(target, f"b.{codec}")["bytes"] < 1.1 * describe(source, f"b.{codec}")["bytes"]
+    assert "25000 records and 0 group offsets in the source, 0 differences" in move(address(source), target, "--verify",
+                                                                                    "--topic", "b.*")
+    move(address(source), target, "--topic", "b.none", "--replace", "--compression", "zstd")
+    assert codec_of(target, "b.none") == "zstd"
+
+
+def test_settings_and_internal_topics():
+    source_defaults = ["--topic-retention-ms", "-1", "--topic-max-message-bytes", "5000000"]
+    target_defaults = ["--topic-retention-ms", "60000", "--topic-cleanup-policy", "compact"]
+    with Cluster(1, extra=source_defaults).with_kafka() as s, Cluster(1, extra=target_defaults).with_kafka() as t:
+        source, target = s.node(1), t.node(1)
+        create(source, "inherits")
+        create(source, "own", retention_ms=12345678, compression_type="lz4", segment_bytes=1 << 20)
+        for name in ("__consumer_offsets", "__transaction_state", "_schemas", "__debezium-heartbeat.db"):
+            create(source, name)
+        move(address(source), target)
+        assert target.call("HF.TOPIC", "LIST") == [b"__debezium-heartbeat.db", b"_schemas", b"inherits", b"own"]
+        for topic in ("inherits", "own"):
+            assert settings(target, topic) == settings(source, topic)
+        assert settings(target, "inherits")["retention.ms"] == b"-1"
+
+
+def test_verify_reports_differences():
+    source, target = pair()
+    for node, value, headers, retention in ((source, "same", (), -1), (target, "other", ("HEADER", "h", 1), 1 << 40)):
+        create(node, "c.t", retention_ms=retention)
+        node.call("HF.PRODUCE", "c.t", "TIMESTAMP", 1, "VALUE", value)
+        node.call("HF.PRODUCE", "c.t", "TIMESTAMP", 1, *headers, "VALUE", "v")
+        node.call("HF.PRODUCE", "c.t", "TIMESTAMP", len(value), "VALUE", "v")
+        node.call("HF.PRODUCE", "c.t", "TIMESTAMP", 1, *(("VALUE", "") if headers else ("TOMBSTONE",)))
+        node.call("HF.TOPIC", "RESTORE", "c.t", 0, 4, struct.pack(">q", len(value)) + batch([b"v"])[8:])
+    append(source, "c.t", 5, 6)
+    source.call("HF.GROUP", "COMMIT", "c-group", "c.t", 0, 2)
+    create(source, "c.missing")
+    lines = move(address(source), target, "--verify", "--topic", "c.*", code=1).splitlines()
+    assert lines == ["topic c.missing: the cluster does not have it",
+                     "topic c.t: retention.ms is -1 only in the source",
+                     "topic c.t, partition 0: it ends at 7 in the source, at 6 in the cluster",
+                     "topic c.t, partition 0, offset 0: the records differ in the value",
+                     "topic c.t, partition 0, offset 1: the records differ in the headers",
+                     "topic c.t, partition 0, offset 2: the records differ in the timestamp",
+                     "topic c.t, partition 0, offset 3: the records differ in the value",
+                     "topic c.t, partition 0, offset 4: the record is only in the source",
+                     "topic c.t, partition 0, offset 5: the records differ in the value",
+                     "group c-group, topic c.t, partition 0: offset 2 in the source, none in the cluster",
+                     "2 topics, 6 records and 1 group offset in the source, 10 differences"], lines
+
+
+def test_follow_and_cut_over():
+    source, target = pair()
+    brokers, selection = address(source), ("--topic", "d.*")
+    create(source, "d.t", max_message_bytes=2000000)
+    append(source, "d.t", *range(5))
+    with following(brokers, target, *selection) as follower:
+        assert produce(target, "d.t", batch([b"too early"]))[0] == TOO_LARGE
+        source.call("HF.TOPIC", "ALTER", "d.t", "PARTITIONS", 2, "SET", "retention.ms", -1)
+        append(source, "d.t", "new partition", partition=1)
+        source.call("HF.TOPIC", "TRIM", "d.t", 0, 2)
+        append(source, "d.new", "new topic")
+        await_ranges(source, target, "d.t")
+        await_ranges(source, target, "d.new")
+        assert settings(target, "d.t")["retention.ms"] == b"-1"
+
+        source.call("HF.GROUP", "COMMIT", "d-group", "d.t", 0, 3)
+        assert json.loads(move(brokers, target, "--verify", "--json", *selection))["differences"] == 0
+        kafka = Kafka(source.kafka_port)
+        member = kafka.ask(JOIN_GROUP, 0, "d-group", 600000, "", "consumer", [("range", b"")])[4]
+        unfinished = Transaction(source, "d1", "d.t", b"last")
+        with running(brokers, target, "--cut-over", "--then", "echo switched", *selection) as cut:
+            cut.expect("waiting, because group d-group has members")
+            kafka.ask(LEAVE_GROUP, 0, "d-group", member)
+            source.call("HF.GROUP", "COMMIT", "d-group", "d.t", 0, 4)
+            cut.expect("waiting, because topic d.t has an open transaction at offset 5 of partition 0")
+            assert produce(target, "d.t", batch([b"too early"]))[0] == TOO_LARGE
+            unfinished.end(True)
+            assert cut.wait(PATIENCE) == 0 and cut.text().endswith("switched\n")
+        assert follower.wait(PATIENCE) == 0
+    assert settings(target, "d.t") == settings(source, "d.t")
+    assert produce(target, "d.t", batch([b"after"])) == (0, 7)
+    read = kcat(address(target), "-G", "d-group", "-X", "auto.offset.reset=earliest", "-e", "-q", "d.t")
+    assert sorted(read.splitlines()) == ["4", "after", "last", "new partition"]
+    for step in ("--follow", "--cut-over"):
+        assert "nothing was imported" in move(brokers, target, step, *selection, code=1)
+    assert offsets(target, "d-group")[0][2] == 8
+
+
+def test_a_cut_over_is_refused_while_the_source_is_in_use():
+    source, target = pair()
+    create(source, "h.t")
+    unfinished = Transaction(source, "h1", "h.t", b"open")
+    assert "no cut-over" in move(address(source), target, "--cut-over", "--topic", "h.t", "--timeout", 4000, code=1)
+    unfinished.end(False)
+    assert produce(target, "h.t", batch([b"too early"]))[0] == TOO_LARGE
+
+
+def test_a_source_that_changes_during_an_interruption():
+    source, target = pair()
+    brokers, selection = address(source), ("--topic", "e.*")
+    for topic in ("e.deleted", "e.longer", "e.shorter", "e.equal", "e.trimmed"):
+        append(source, topic, "old", "old")
+    with following(brokers, target, *selection) as follower:
+        source.call("HF.TOPIC", "DELETE", "e.deleted")
+        follower.expect("topic e.deleted: the source no longer has it")
+    for topic, n in (("e.longer", 3), ("e.shorter", 1), ("e.equal", 2)):
+        source.call("HF.TOPIC", "DELETE", topic)
+        append(source, topic, *["new"] * n)
+    append(source, "e.trimmed", "missed", "kept")
+    source.call("HF.TOPIC", "TRIM", "e.trimmed", 0, 3)
+    text = move(brokers, target, "--cut-over", *selection, code=1)
+    for topic in ("e.longer", "e.shorter", "e.equal"):
+        assert f"topic {topic}: the source lacks records that were copied" in text
+        assert [r[3] for r in target.call("HF.FETCH", topic, 0, 0)[0][2]] == [b"old", b"old"]
+    assert ranges(target, "e.trimmed") == [(3, 4)]
+    with following(brokers, target, *selection, "--replace"):
+        source.call("HF.TOPIC", "DELETE", "e.longer")
+        append(source, "e.longer", *["newest"] * 5)
+        await_ranges(source, target, "e.longer")
+    assert "0 differences" in move(brokers, target, "--verify", *selection)
+    assert move("127.0.0.1:1", target, "--abandon", *selection).startswith("5 topics opened")
+    assert produce(target, "e.deleted", batch([b"new"])) == (0, 2)
+
+
+def test_the_mock_cluster_changes_leaders_and_deletes_records():
+    with MockCluster(3) as mock, Cluster(3).with_kafka() as c:
+        def fill(n, size):
+            kcat(mock.bootstrap, "-P", "-t", "t", "-K:", text="".join(f"{i}:{'v' * size}\n" for i in range(n)))
+        mock.do("topic_create", "t", 3, 3)
+        mock.do("coordinator_set", "group", "g", 3)
+        fill(300, 10)
+        with contextlib.closing(Kafka(mock.port(3))) as kafka:
+            assert kafka.ask(OFFSET_COMMIT, 2, "g", -1, "", -1, [("t", [(1, 17, "")])]) == ([("t", [(1, 0)])],)
+        with following(mock.bootstrap, c.leader(), "--group", "g") as follower:
+            assert "so the copies keep their records forever" in follower.text()
+            for partition in range(3):
+                mock.do("partition_set_leader", "t", partition, 2 + partition % 2)
+            fill(300, 10)
+            c.leader().kill()
+            for partition in range(3):
+                mock.do("partition_set_leader", "t", partition, 3 - partition % 2)
+            fill(200, 100000)
+            target = c.leader()
+            move(mock.bootstrap, target, "--cut-over", "--group", "g")
+            assert follower.wait(PATIENCE) == 0
+        assert all(first > 0 for first, _ in ranges(target, "t"))
+        assert records(address(target), "t") == records(mock.bootstrap, "t")
+        assert offsets(target, "g") == [(b"t", 1, 17, b"")]
+        assert settings(target, "t")["retention.ms"] == b"-1"
+
+
+def test_an_import_of_many_partitions_resumes():
+    need_crash_points()
+    source, target = pair()
+    create(source, "f.t", 300)
+    with contextlib.closing(source.conn()) as conn:
+        for i in range(900):
+            conn.send("HF.PRODUCE", "f.t", "PARTITION", i % 300, "VALUE", os.urandom(8000))
+        for _ in range(900):
+            conn.read()
+    move(address(source), target, "--topic", "f.t", env={"HOLDFAST_CRASH_AT": "import-records"}, code=-signal.SIGKILL)
+    copied = sum(end for _, end in ranges(target, "f.t"))
+    assert 0 < copied < 900 and produce(target, "f.t", batch([b"too early"]))[0] == TOO_LARGE
+    assert json.loads(move(address(source), target, "--topic", "f.t", "--json"))["records"] == 900 - copied
+    assert "900 records and 0 group offsets in the source, 0 differences" in move(address(source), target, "--verify",
+                                                                                  "--topic", "f.t")
+
+
+def test_tls_and_sasl():
+    target, secret = pair()[1], "s3cret/word"
+    with Cluster(1, extra=[*certificates.settings(0), "--kafka-tls", "yes"]).with_kafka() as c:
+        source = c.node(1)
+        append(source, "g.t", "v")
+        source.call("ACL", "SETUSER", "mover", "on", f">{secret}", "%R~*", "+@all")
+        source.call("ACL", "SETUSER", "default", "resetpass", ">other")
+        tls = ("--source-cacert", certificates.path("ca.pem"), "--source-cert", certificates.path("alice.pem"),
+               "--source-key", certificates.path("alice.key"))
+        path = os.path.join(c.dir, "file")
+
+        def run(*args, credentials="", content="", **options):
+            with open(path, "w", encoding="utf-8", newline="") as f:
+                f.write(content)
+            text = move(credentials + address(source), target, *args, scheme="kafkas", **options)
+            assert "s3cret" not in text, text
+            return text
+        run(*tls, credentials="mover@", env={"HOLDFAST_SOURCE_PASSWORD": secret})
+        assert ranges(target, "g.t") == [(0, 1)]
+        run("--check", *tls, "--source-user", "mover", "--source-password-file", path, "--source-mechanism",
+            "scram-sha-512", content=secret + "\r\n")
+        run("--check", *tls[2:], "--source-insecure", credentials="mover:s3cret%2Fword@")
+        run("--check", *tls, "--source-config", path, content="\ufeff# login\r\nsecurity.protocol = SASL_SSL\r\n\r\n"
+            f"sasl.mechanism=SCRAM-SHA-256\r\nsasl.username=mover\r\nsasl.password={secret}\r\n")
+        assert f"{path}:1: expected NAME=VALUE" in run("--source-config", path, content=f"jaas={secret}", code=2)
+        assert "SASL authentication error" in run(*tls, credentials="mover:s3cret@", code=3)
+        assert "certificate verify failed" in run("--source-cacert", certificates.path("foreign.pem"), *tls[2:], code=3)
+
+
+def test_invalid_command_lines():
+    source, target = pair()
+    for brokers, args, code, text in (
+            ("", (), 2, "the source must be kafka://"),
+            ("mover:s3cret", (), 2, "the source must be kafka://"),
+            ("mover:s3/cret@127.0.0.1:1", (), 2, "the source must be kafka://"),
+            ("s3cret@127.0.0.1:1", (), 2, "SASL needs a user and a password"),
+            ("127.0.0.1:1", ("--source-insecure",), 2, "begins with kafkas://"),
+            ("127.0.0.1:1", ("--follow", "--verify"), 2, "only one of"),
+            ("127.0.0.1:1", ("--dry-run",), 2, "only --topic and --group"),
+            ("127.0.0.1:1", ("--compression", "xz"), 2, "--compression takes"),
+            (f"127.0.0.1:{free_ports(1)}", (), 3, "Connection refused"),
+            (address(source), ("--topic", "mistyped"), 1, "no topic to import that matches 'mistyped'"),
+            (address(target), ("--replace",), 2, "belongs to the cluster into which it would be imported")):
+        output = move(brokers, target, *args, code=code)
+        assert text in output and "s3" not in output, output
+
+
+def test_the_page_of_the_manual():
+    if shutil.which("kcat") is None:
+        raise Skip("no kcat here")
+    check("use/moving-from-kafka.md", is_exact=True,
+          before="deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done")
+
+
+if __name__ == "__main__":
+    with contextlib.closing(servers):
+        run_tests([f for name, f in list(globals().items()) if name.startswith("test_")])
