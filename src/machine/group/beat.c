@@ -336,13 +336,15 @@ static bool match_topic(void *data, const struct hf_item *item)
 /* Adds the stored topics that the request leaves in effect. */
 static void keep_topics(struct beat *b, struct hf_slice stored, bool keeps_pattern)
 {
+    bool do_all_exist = target_has_current_topics(&b->g);
     struct hf_topic_info info;
     struct subscribed s;
 
     for (struct hf_reader in = hf_reader(stored); subscription_next(&in, &s);) {
         if (b->flags & HF_BEAT_HAS_TOPICS)
             s.kind &= ~(unsigned)HF_BEAT_NAMED;
-        if ((s.kind & HF_BEAT_MATCHED) && !(keeps_pattern && hf_topic_find(b->g.store, s.topic, &info)))
+        if ((s.kind & HF_BEAT_MATCHED) &&
+            !(keeps_pattern && (do_all_exist || hf_topic_find(b->g.store, s.topic, &info))))
             s.kind &= ~(unsigned)HF_BEAT_MATCHED;
         subscription_add(&b->subscription, s.topic, s.kind);
     }
@@ -366,7 +368,8 @@ static bool resolve(struct beat *b, struct hf_buf *pattern)
     if (b->pattern.len != 0 && (keeps_pattern || compile(&matching)))
         b->seen = hf_topics_after(b->g.store, keeps_pattern ? b->c.seen : 0, match_topic, &matching);
     group_pattern_free(matching.pattern);
-    subscription_sort(&b->subscription);
+    if (!hf_slice_eq(hf_buf_slice(&b->subscription), hf_buf_slice(&stored)))
+        subscription_sort(&b->subscription);
     is_new = b->epoch == HF_BEAT_JOIN || !keeps_pattern || b->seen >= b->c.seen + UNSEEN_TOPICS_MAX ||
              !hf_slice_eq(hf_buf_slice(&b->subscription), hf_buf_slice(&stored));
     hf_buf_free(&stored);

@@ -354,7 +354,7 @@ void consumer_group_settle(struct group *g)
     if (g->state == GROUP_EMPTY)
         return;
     if (g->n_members == 0) {
-        group_extra_put(g, GROUP_TOPICS, NONE, NONE);
+        target_forget_topics(g);
         g->state = GROUP_EMPTY;
         g->assignment_epoch = g->generation;
         g->assign_ms = g->deadline_ms = 0;

@@ -75,6 +75,11 @@ enum hf_kafka_error consumer_check_epoch(const struct group *g, struct hf_slice 
 /* ---- target.c ------------------------------------------------------------------------------------ */
 
 void target_outdate(struct group *g);
+/* Reports whether no topic of the cluster has changed since the targets were computed, so that a heartbeat need not
+ * look up each topic of its member. */
+bool target_has_current_topics(const struct group *g);
+/* Deletes the topics from which the targets were computed. */
+void target_forget_topics(struct group *g);
 /* Reports whether a topic of this member has been created, has grown or has been deleted since the targets were
  * computed, and the group's epoch does not reflect that yet. */
 bool target_misses_topics(const struct group *g, struct hf_slice id, const struct consumer *c);

@@ -188,7 +188,7 @@ bool migrate_down(struct group *g)
         if (g->rebalance_ms < it.m.rebalance_ms)
             g->rebalance_ms = it.m.rebalance_ms;
     }
-    group_extra_put(g, GROUP_TOPICS, hf_slice(NULL, 0), hf_slice(NULL, 0));
+    target_forget_topics(g);
     g->is_consumer = false;
     g->generation = g->assignment_epoch;
     group_choose_protocol(g, &g->protocol);

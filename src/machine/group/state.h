@@ -135,6 +135,7 @@ enum group_extra {
     GROUP_PATTERN = 'r',      /* member id -> its pattern */
     GROUP_HELD = 'h',         /* u64 topic id -> a bit for each partition that a member holds */
     GROUP_TOPICS = 'T',       /* "" -> the topics from which the targets were computed */
+    GROUP_VERSION = 'V',      /* "" -> struct hf_topics_version at that time */
 };
 /* The result is empty if it is absent, and borrowed until the next call on the store. */
 struct hf_slice group_extra_get(const struct group *g, enum group_extra kind, struct hf_slice name);

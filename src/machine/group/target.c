@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "group/assignor.h"
 #include "group/subscription.h"
-#include "topic/topic.h"
+#include "topic/lookup.h"
 
 #include <stdlib.h>
 
@@ -29,6 +29,19 @@ static uint64_t topic_entry(const struct hf_topic_info *topic)
     return topic->id << 16 | topic->n_partitions;
 }
 
+bool target_has_current_topics(const struct group *g)
+{
+    struct hf_topics_version now = hf_topics_version(g->store);
+
+    return hf_slice_eq(group_extra_get(g, GROUP_VERSION, hf_slice(NULL, 0)), hf_slice(now.bytes, sizeof now.bytes));
+}
+
+void target_forget_topics(struct group *g)
+{
+    group_extra_put(g, GROUP_TOPICS, hf_slice(NULL, 0), hf_slice(NULL, 0));
+    group_extra_put(g, GROUP_VERSION, hf_slice(NULL, 0), hf_slice(NULL, 0));
+}
+
 bool target_misses_topics(const struct group *g, struct hf_slice id, const struct consumer *c)
 {
     struct hf_buf known = {0}, subscription = {0}, target = {0};
@@ -36,7 +49,7 @@ bool target_misses_topics(const struct group *g, struct hf_slice id, const struc
     struct hf_slice name;
     bool misses;
 
-    if (g->generation != g->assignment_epoch)
+    if (g->generation != g->assignment_epoch || target_has_current_topics(g))
         return false;
     parts_copy(&target, hf_buf_slice(&c->target));
     parts_drop_deleted(&target, g->store);
@@ -182,6 +195,7 @@ static void describe_member(struct job *j, uint32_t i)
 static void store_targets(struct job *j)
 {
     struct hf_buf *targets = hf_calloc(j->n_members, sizeof *targets);
+    struct hf_topics_version version = hf_topics_version(j->g->store);
 
     for (size_t t = 0; t < parts_count(&j->entries); t++)
         for (uint32_t p = 0; p < j->topics[t].n_partitions; p++)
@@ -194,6 +208,7 @@ static void store_targets(struct job *j)
     }
     hf_free(targets);
     group_extra_put(j->g, GROUP_TOPICS, hf_slice(NULL, 0), hf_buf_slice(&j->entries));
+    group_extra_put(j->g, GROUP_VERSION, hf_slice(NULL, 0), hf_slice(version.bytes, sizeof version.bytes));
 }
 
 /* A member that is away has no partitions to revoke. A classic member must join again, and learns that from its next

@@ -17,4 +17,10 @@ bool hf_topic_names_of(struct hf_store *s, uint64_t id, struct hf_topic_names *o
  * topic has received. */
 uint64_t hf_topics_after(struct hf_store *s, uint64_t id, hf_store_item_cb cb, void *data);
 
+/* Changes when a topic is created, grows or is deleted. */
+struct hf_topics_version {
+    uint8_t bytes[16];
+};
+struct hf_topics_version hf_topics_version(struct hf_store *s);
+
 #endif
