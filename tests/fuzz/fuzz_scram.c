@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (hf_scram_read_first(first, &user)) {
         HF_ASSERT(user.len != 0 && user.len < first.len);
-        hf_scram_challenge(first, "server", stored, &challenge);
+        hf_scram_challenge(first, "server", hf_slice(stored, HF_VERIFIER_SALT_BYTES), HF_SCRAM_ITERATIONS, &challenge);
         for (enum hf_scram_hash hash = HF_SCRAM_SHA_256; end != NULL && hash <= HF_SCRAM_SHA_512; hash++) {
             struct hf_scram_exchange e = {hash, first, hf_buf_slice(&challenge), hf_slice(stored, sizeof stored)};
 

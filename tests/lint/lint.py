@@ -104,7 +104,7 @@ LAYERS = {
                   "redis replica script store trace ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
-                  "pipeline script sql store topic transaction types uv",
+                  "acl coord pipeline script sql store topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
                 "script store topic transaction shell uv",
@@ -141,7 +141,8 @@ PUBLIC = {
     "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
                "pause redis resource rows shortage status subscription",
     "rdb": "file_write",
-    "acl": "passwords rights",
+    "acl": "kafka passwords rights",
+    "coord": "edit",
     "types": "collection geohash trig",
     "stream": "rows",
     "topic": "compact errors fence lookup lost ops sizes tier tier_ops",

@@ -256,7 +256,7 @@ static void check_rights(struct hf_kafka_call *call, const struct admin_plan *pl
     unsigned access = plan->only_reads ? HF_ACCESS_READ : HF_ACCESS_READ | HF_ACCESS_WRITE;
 
     if (plan->resource != ADMIN_BROKER) {
-        if (!hf_kafka_may(call, plan->permission, "topic:", result->name, access))
+        if (!hf_kafka_may(call, plan->command, "topic:", result->name, access))
             admin_refuse(result, HF_KAFKA_TOPIC_AUTHORIZATION_FAILED, "The user has no permission for this topic.");
     } else if (!hf_kafka_may_run(call, plan->permission)) {
         admin_refuse(result, HF_KAFKA_CLUSTER_AUTHORIZATION_FAILED,

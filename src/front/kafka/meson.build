@@ -35,6 +35,10 @@ kafka_files = files(
   'tokens.c',
   'transaction.c',
   'transaction_admin.c',
+  'user_acls.c',
+  'user_credentials.c',
+  'user_quotas.c',
+  'users.c',
   'wire.c',
   'words.c',
 )

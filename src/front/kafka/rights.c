@@ -1,6 +1,7 @@
 /* rights.c: see rights.h. */
 #include "kafka/rights.h"
 
+#include "acl/kafka.h"
 #include "base/assert.h"
 
 #define RECORDED_MAX 100u /* refusals of one request; recording all could stall the loop for seconds */
@@ -56,6 +57,8 @@ bool hf_kafka_may_run(struct hf_kafka_call *call, const char *command)
     struct hf_slice name = hf_slice_str(command);
     struct hf_reply ignored = {.discard = true};
 
+    if (!may_all(&call->session->login) && hf_acl_allows_call(call->session->login.user->acl, call->api->name))
+        return true;
     return hf_login_may_run(&call->session->login, hf_command_find_full(name), &(struct hf_args){&name, 1}, &ignored);
 }
 
@@ -107,7 +110,8 @@ int32_t hf_kafka_topic_operations(struct hf_kafka_call *call, struct hf_slice na
         {WRITE, HF_ACCESS_WRITE, "hf.produce"},
         {CREATE, HF_ACCESS_READ | HF_ACCESS_WRITE, "hf.topic|create"},
         {DELETE, HF_ACCESS_READ | HF_ACCESS_WRITE, "hf.topic|delete"},
-        {ALTER | ALTER_CONFIGS, HF_ACCESS_READ | HF_ACCESS_WRITE, "hf.topic|alter"},
+        {ALTER, HF_ACCESS_READ | HF_ACCESS_WRITE, "_topic-grow"},
+        {ALTER_CONFIGS, HF_ACCESS_READ | HF_ACCESS_WRITE, "_topic-alter"},
         {DESCRIBE, HF_KAFKA_DESCRIBE, "_metadata"},
         {DESCRIBE_CONFIGS, HF_ACCESS_READ, "hf.topic|describe"},
         {0},
@@ -133,13 +137,12 @@ static bool holds(const struct hf_kafka_call *call, const char *command)
     const struct hf_login *login = &call->session->login;
     struct hf_slice name = hf_slice_str(command);
 
-    return may_all(login) ||
-           hf_rights_allow(login->user, hf_command_find_full(name), &(struct hf_args){&name, 1}, NULL);
+    return may_all(login) || hf_rights_allow(login->user, hf_command_internal(name), &(struct hf_args){&name, 1}, NULL);
 }
 
 int32_t hf_kafka_cluster_operations(struct hf_kafka_call *call)
 {
-    return DESCRIBE | (holds(call, "config|get") ? DESCRIBE_CONFIGS : 0) |
-           (holds(call, "config|set") ? ALTER_CONFIGS : 0) | (holds(call, "hf.produce") ? IDEMPOTENT_WRITE : 0) |
+    return DESCRIBE | (holds(call, "_broker-settings") ? DESCRIBE_CONFIGS : 0) |
+           (holds(call, "_broker-alter") ? ALTER_CONFIGS : 0) | (holds(call, "_producer-init") ? IDEMPOTENT_WRITE : 0) |
            (hf_kafka_topic_operations(call, hf_slice_str("*")) & CREATE);
 }

@@ -151,51 +151,78 @@ static void remember(struct hf_kafka_session *session, struct hf_slice user, str
     sasl->exchange = e;
 }
 
+/* Returns false if the user has no credential for the mechanism, and so logs in with the verifiers of its passwords. */
+static bool find_credential(const struct hf_kafka_session *session, struct hf_slice name, enum hf_scram_hash hash,
+                            struct hf_credential *out)
+{
+    struct hf_rights *rights = session->clients->config.rights;
+    const struct hf_rights_user *user = rights != NULL ? hf_rights_find(rights, name) : NULL;
+
+    return user != NULL && hf_acl_user_credential(user->acl, hash, out);
+}
+
 static void challenge(struct hf_kafka_call *call)
 {
     struct hf_kafka_session *session = call->session;
-    struct hf_slice user = *(const struct hf_slice *)call->data;
+    struct hf_slice user = ((const struct hf_slice *)call->data)[1];
     struct hf_scram_exchange e = {session->sasl->mechanism == SCRAM_SHA_256 ? HF_SCRAM_SHA_256 : HF_SCRAM_SHA_512,
                                   .client_first = token_of(call), .stored = hf_kafka_read_bytes(call)};
-    uint8_t salt[HF_VERIFIER_SALT_BYTES], random[NONCE_BYTES];
+    struct hf_credential c = {.iterations = HF_SCRAM_ITERATIONS, .salt_len = HF_VERIFIER_SALT_BYTES};
+    uint8_t random[NONCE_BYTES];
     char nonce[2 * NONCE_BYTES + 1];
     struct hf_buf out = {0};
 
     if (RAND_bytes(random, sizeof random) != 1)
         hf_fatal("libcrypto cannot generate random bytes");
     hf_format_hex(nonce, random, sizeof random);
-    hf_scram_salt(e.stored, session->node->status(session->node->data)->cluster_id, user, salt);
-    hf_scram_challenge(e.client_first, nonce, salt, &out);
+    if (!find_credential(session, user, e.hash, &c))
+        hf_scram_salt(e.stored, session->node->status(session->node->data)->cluster_id, user, c.salt);
+    hf_scram_challenge(e.client_first, nonce, hf_slice(c.salt, c.salt_len), c.iterations, &out);
     e.server_first = keep(call, &out);
     remember(session, user, e);
     send_token(call, e.server_first);
 }
 
+static void read_verifiers(struct hf_kafka_call *call)
+{
+    hf_kafka_word_str(call, HF_COMMAND_VERIFIERS);
+    hf_kafka_word(call, ((const struct hf_slice *)call->data)[1]);
+    hf_kafka_submit_unchecked(call, challenge);
+}
+
 static void start_scram(struct hf_kafka_call *call)
 {
-    struct hf_slice *user = call->data = hf_kafka_alloc(call, 1, sizeof *user);
     struct hf_buf name = {0};
     bool is_valid = hf_scram_read_first(token_of(call), &name);
+    struct hf_slice user = keep(call, &name);
 
-    *user = keep(call, &name);
     if (!is_valid) {
         refuse(call, "Authentication failed: the SCRAM message is malformed, or asks for channel binding, a delegation "
                      "token or another authorization id.");
         return;
     }
-    hf_kafka_word_str(call, HF_COMMAND_VERIFIERS);
-    hf_kafka_word(call, *user);
-    hf_kafka_submit_unchecked(call, challenge);
+    admit(call, user, hf_slice_str(""), read_verifiers);
 }
 
 /* The password may have been revoked since the challenge; hf_login_with_proof looks at the user as it is now. */
 static void check_proof(struct hf_kafka_call *call)
 {
     const struct hf_kafka_sasl *sasl = call->session->sasl;
+    struct hf_scram_exchange e = sasl->exchange;
+    struct hf_credential c;
+    bool has_credential = find_credential(call->session, sasl->user, e.hash, &c);
+    struct hf_slice hash = hf_slice_str(""), token;
+    const struct hf_verifier *v;
     struct hf_buf out = {0};
-    const struct hf_verifier *v = hf_scram_verify(&sasl->exchange, token_of(call), &out);
-    struct hf_slice hash = v != NULL ? hf_slice(v->hash, sizeof v->hash) : hf_slice_str(""), token = keep(call, &out);
 
+    if (has_credential) {
+        hf_scram_put_credential(e.hash, &c, &out);
+        e.stored = keep(call, &out);
+    }
+    v = hf_scram_verify(&e, token_of(call), &out);
+    token = keep(call, &out);
+    if (v != NULL)
+        hash = has_credential ? c.id : hf_slice(v->hash, sizeof v->hash);
     conclude(call, hf_login_with_proof(&call->session->login, sasl->user, hash), token);
 }
 

@@ -1,15 +1,12 @@
 /* scram.c: see scram.h. */
 #include "kafka/scram.h"
 
-#include "acl/acl.h"
 #include "base/assert.h"
 #include "base/util.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-
-#define ROUNDS 4096 /* Kafka's default. Stored verifiers depend on it */
 
 /* ---- keys ----------------------------------------------------------------------------------------- */
 
@@ -35,18 +32,35 @@ static void sign(enum hf_scram_hash hash, const uint8_t *key, struct hf_slice te
         hf_fatal("libcrypto cannot compute an HMAC");
 }
 
+void hf_scram_derive_keys(enum hf_scram_hash hash, const uint8_t *salted_password, uint8_t *out)
+{
+    uint8_t client_key[EVP_MAX_MD_SIZE];
+
+    sign(hash, salted_password, hf_slice_str("Client Key"), client_key);
+    digest(hash, hf_slice(client_key, size_of(hash)), out);
+    sign(hash, salted_password, hf_slice_str("Server Key"), out + size_of(hash));
+    OPENSSL_cleanse(client_key, sizeof client_key);
+}
+
+void hf_scram_put_credential(enum hf_scram_hash hash, const struct hf_credential *credential, struct hf_buf *out)
+{
+    static const uint8_t salt[HF_VERIFIER_SALT_BYTES];
+    struct hf_verifier v = {0};
+
+    memcpy(hash == HF_SCRAM_SHA_256 ? v.sha_256 : v.sha_512, credential->keys, 2 * hf_scram_key_bytes(hash));
+    hf_buf_put(out, salt, sizeof salt);
+    hf_buf_put(out, &v, sizeof v);
+}
+
 static void make_keys(enum hf_scram_hash hash, struct hf_slice password, const uint8_t *salt, uint8_t *out)
 {
-    uint8_t salted[EVP_MAX_MD_SIZE], client_key[EVP_MAX_MD_SIZE];
+    uint8_t salted[EVP_MAX_MD_SIZE];
 
-    if (PKCS5_PBKDF2_HMAC((const char *)password.ptr, (int)password.len, salt, HF_VERIFIER_SALT_BYTES, ROUNDS,
-                          md_of(hash), (int)size_of(hash), salted) != 1)
+    if (PKCS5_PBKDF2_HMAC((const char *)password.ptr, (int)password.len, salt, HF_VERIFIER_SALT_BYTES,
+                          HF_SCRAM_ITERATIONS, md_of(hash), (int)size_of(hash), salted) != 1)
         hf_fatal("libcrypto cannot compute PBKDF2");
-    sign(hash, salted, hf_slice_str("Client Key"), client_key);
-    digest(hash, hf_slice(client_key, size_of(hash)), out);
-    sign(hash, salted, hf_slice_str("Server Key"), out + size_of(hash));
+    hf_scram_derive_keys(hash, salted, out);
     OPENSSL_cleanse(salted, sizeof salted);
-    OPENSSL_cleanse(client_key, sizeof client_key);
 }
 
 void hf_scram_make_verifier(struct hf_slice password, const uint8_t salt[HF_VERIFIER_SALT_BYTES],
@@ -157,8 +171,8 @@ bool hf_scram_read_first(struct hf_slice client_first, struct hf_buf *user)
     return true;
 }
 
-void hf_scram_challenge(struct hf_slice client_first, const char *server_nonce,
-                        const uint8_t salt[HF_VERIFIER_SALT_BYTES], struct hf_buf *out)
+void hf_scram_challenge(struct hf_slice client_first, const char *server_nonce, struct hf_slice salt,
+                        uint32_t iterations, struct hf_buf *out)
 {
     struct first first;
 
@@ -166,8 +180,8 @@ void hf_scram_challenge(struct hf_slice client_first, const char *server_nonce,
     hf_buf_put(out, "r=", 2);
     hf_buf_put(out, first.nonce.ptr, first.nonce.len);
     hf_buf_printf(out, "%s,s=", server_nonce);
-    put_base64(out, hf_slice(salt, HF_VERIFIER_SALT_BYTES));
-    hf_buf_printf(out, ",i=%d", ROUNDS);
+    put_base64(out, salt);
+    hf_buf_printf(out, ",i=%u", iterations);
 }
 
 /* Appends the text that both sides sign, and decodes the proof. librdkafka before 2.6.1 repeats its own nonce in front

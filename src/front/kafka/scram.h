@@ -3,9 +3,15 @@
 #ifndef HF_KAFKA_SCRAM_H
 #define HF_KAFKA_SCRAM_H
 
+#include "acl/kafka.h"
 #include "coord/coord.h"
 
-enum hf_scram_hash { HF_SCRAM_SHA_256, HF_SCRAM_SHA_512 };
+#define HF_SCRAM_ITERATIONS 4096 /* Kafka's default. Stored verifiers depend on it */
+
+/* Writes the stored key and the server key, each of hf_scram_key_bytes like the salted password. */
+void hf_scram_derive_keys(enum hf_scram_hash hash, const uint8_t *salted_password, uint8_t *out);
+/* Appends a credential in the form of a reply of _verifiers, for hf_scram_verify. */
+void hf_scram_put_credential(enum hf_scram_hash hash, const struct hf_credential *credential, struct hf_buf *out);
 
 /* Takes several milliseconds. */
 void hf_scram_make_verifier(struct hf_slice password, const uint8_t salt[HF_VERIFIER_SALT_BYTES],
@@ -19,8 +25,8 @@ void hf_scram_salt(struct hf_slice stored, const char *cluster_id, struct hf_sli
  * channel binding, a delegation token or the identity of another user. */
 bool hf_scram_read_first(struct hf_slice client_first, struct hf_buf *user);
 /* Appends the server's first message, for a client_first that hf_scram_read_first has accepted. */
-void hf_scram_challenge(struct hf_slice client_first, const char *server_nonce,
-                        const uint8_t salt[HF_VERIFIER_SALT_BYTES], struct hf_buf *out);
+void hf_scram_challenge(struct hf_slice client_first, const char *server_nonce, struct hf_slice salt,
+                        uint32_t iterations, struct hf_buf *out);
 
 struct hf_scram_exchange {
     enum hf_scram_hash hash;

@@ -24,6 +24,9 @@
     X(hf_kafka_table_apis) \
     X(hf_kafka_tokens_apis) \
     X(hf_kafka_transaction_admin_apis) \
+    X(hf_kafka_user_acl_apis) \
+    X(hf_kafka_user_credential_apis) \
+    X(hf_kafka_user_quota_apis) \
     X(hf_kafka_transaction_apis)
 /* clang-format on */
 

@@ -18,8 +18,8 @@ static bool matches(const struct acl_text *pattern, struct hf_slice text)
     return hf_glob_match(acl_slice(pattern), text, false);
 }
 
-/* Whether a pattern matches everything that begins like this: its last '*' takes what follows. */
-static bool covers(const struct acl_text *pattern, struct hf_slice prefix)
+/* The pattern's last '*' takes what follows the prefix. */
+bool acl_covers(const struct acl_text *pattern, struct hf_slice prefix)
 {
     size_t i = 0;
     bool ends_in_star = false, is_in_class = false;
@@ -44,7 +44,8 @@ static bool equals(const struct acl_text *pattern, struct hf_slice text)
     return hf_slice_eq(acl_slice(pattern), text);
 }
 
-/* test: matches, covers or equals. access: enum hf_access; 0 for kinds that do not distinguish reads from writes. */
+/* test: matches, acl_covers or equals. access: enum hf_access; 0 for kinds that do not distinguish reads from writes.
+ */
 static bool may_use(const struct acl_selector *s, struct hf_resource resource, unsigned access,
                     bool (*test)(const struct acl_text *pattern, struct hf_slice name))
 {
@@ -60,7 +61,7 @@ static bool may_use(const struct acl_selector *s, struct hf_resource resource, u
 
 static bool may_use_key(const struct acl_selector *s, struct hf_slice key, bool is_prefix, unsigned access)
 {
-    return may_use(s, (struct hf_resource){HF_RESOURCE_KEY, key}, access, is_prefix ? covers : matches);
+    return may_use(s, (struct hf_resource){HF_RESOURCE_KEY, key}, access, is_prefix ? acl_covers : matches);
 }
 
 static bool may_use_channel(const struct acl_selector *s, struct hf_slice channel, bool is_pattern)
@@ -193,6 +194,10 @@ static enum hf_acl_verdict check_stand_in(const struct hf_acl_user *u, const str
             return refusal->what = HF_ACL_ALLOWED;
         *refusal = (struct hf_acl_refusal){HF_ACL_KEY, row, *key};
     }
+    if (!is_prefix && acl_kafka_allows(u, command, key, access))
+        refusal->what = HF_ACL_ALLOWED;
+    else if (key != NULL && acl_kafka_allows(u, command, NULL, 0))
+        *refusal = (struct hf_acl_refusal){HF_ACL_KEY, row, *key};
     return refusal->what;
 }
 
@@ -331,10 +336,10 @@ static bool matches_in_database(const struct acl_text *pattern, struct hf_slice 
     return false;
 }
 
-static bool may_run_named(const struct acl_selector *s, const char *name)
+bool acl_may_run_named(const struct acl_selector *s, const char *name)
 {
     static const struct hf_args no_args;
-    const struct hf_command *row = hf_command_find(hf_slice_str(name));
+    const struct hf_command *row = hf_command_find_full(hf_slice_str(name));
 
     return row != NULL && may_run(s, row, &no_args);
 }
@@ -352,7 +357,7 @@ bool hf_acl_may_use_table(const struct hf_acl_user *u, struct hf_slice database,
     for (uint32_t i = 0; u != NULL && i < u->n && !may; i++) {
         const struct acl_selector *s = &u->selectors[i];
 
-        may = (may_run_named(s, "sql.exec") || (is_read && may_run_named(s, "sql.query"))) &&
+        may = (acl_may_run_named(s, "sql.exec") || (is_read && acl_may_run_named(s, "sql.query"))) &&
               may_use(s, (struct hf_resource){HF_RESOURCE_KEY, hf_buf_slice(&key)},
                       is_read ? HF_ACCESS_READ : HF_ACCESS_WRITE, is_named ? matches_in_database : matches_any_case);
     }
@@ -385,6 +390,13 @@ static bool matches_some(const struct acl_text *pattern, const struct kind *kind
             hf_glob_match(hf_slice(pattern->ptr, n), hf_slice_str(kind->prefix), kind->ignores_case))
             return (pattern->access & kind->access) == kind->access;
     return false;
+}
+
+bool acl_matches_some(const struct acl_text *pattern, const char *prefix)
+{
+    const struct kind kind = {prefix, false, 0, {NULL}};
+
+    return matches_some(pattern, &kind);
 }
 
 static bool may_run_some(const struct acl_selector *s, const struct kind *kind)

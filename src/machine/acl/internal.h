@@ -9,19 +9,21 @@
  *   file.c      ACL files
  *   passwords.c the passwords of `default` that come from settings
  *   revoke.c    their revocation in the state
- *   list.c      lists of strings */
+ *   list.c      lists of strings
+ *   kafka_*.c   the rules of kafka.h, what their ACLs allow, and all permissions as ACLs */
 #ifndef HF_ACL_INTERNAL_H
 #define HF_ACL_INTERNAL_H
 
-#include "acl/acl.h"
+#include "acl/kafka.h"
 #include "command/resource.h"
 
 /* A key or channel pattern, a rule such as "+get", or a password's hash. */
 struct acl_text {
     uint8_t *ptr; /* owned */
     uint32_t len;
-    uint8_t access; /* of a key pattern: enum hf_access */
-    bool is_prefix; /* literal bytes followed by a single '*' */
+    uint8_t access;      /* of a key pattern: enum hf_access */
+    bool is_prefix;      /* literal bytes followed by a single '*' */
+    uint16_t operations; /* of a Kafka ACL: ACL_BIT */
 };
 struct acl_list {
     struct acl_text *at;
@@ -71,7 +73,10 @@ struct hf_acl_user {
     bool is_on, is_without_password, skips_sanitizing;
     struct hf_acl_rates rates;
     struct acl_list passwords;
-    struct acl_selector *selectors; /* the root selector, then those written in parentheses */
+    struct hf_buf credentials[HF_SCRAM_HASHES]; /* their rules; empty = none */
+    struct acl_list kafka_acls;                 /* see acl_entry_of */
+    const char *quota_name;                     /* of kafka-quota, one of hf_acl_quota_names; or NULL */
+    struct acl_selector *selectors;             /* the root selector, then those written in parentheses */
     uint32_t n;
     uint32_t n_borrowers; /* holders of hf_rights_hold_sql; each frees the user once more */
 };
@@ -89,6 +94,8 @@ enum acl_problem {
     ACL_DATABASES,
     ACL_BAD_RATE,
     ACL_RATE_IN_SELECTOR,
+    ACL_BAD_KAFKA_ACL,
+    ACL_BAD_CREDENTIAL,
 };
 const char *acl_problem_text(enum acl_problem problem);
 
@@ -119,6 +126,40 @@ bool acl_may_write_some(const struct hf_acl_user *u, const struct hf_command *co
 /* Returns a key pattern, such as "t*", that grants access to some tables, topics or groups although it does not begin
  * with their prefix, and sets *prefix. Returns NULL if there is none. */
 const struct acl_text *acl_find_broad_pattern(const struct hf_acl_user *u, const char **prefix);
+
+/* Reports whether a pattern matches all texts that begin with the prefix; some of them. */
+bool acl_covers(const struct acl_text *pattern, struct hf_slice prefix);
+bool acl_matches_some(const struct acl_text *pattern, const char *prefix);
+bool acl_may_run_named(const struct acl_selector *s, const char *name);
+
+/* kafka_rules.c. The second and third take only words for which the first is true. */
+bool acl_is_kafka_rule(struct hf_slice word);
+enum acl_problem acl_kafka_plain(struct hf_slice word, struct hf_buf *out);
+enum acl_problem acl_kafka_apply(struct hf_acl_user *u, struct hf_slice word);
+/* Appends these rules of a user, each followed by a space. */
+void acl_put_kafka_rules(const struct hf_acl_user *u, struct hf_buf *out);
+
+#define ACL_BIT(operation) (1u << HF_ACL_##operation)
+#define ACL_CLUSTER_NAME   "kafka-cluster"
+struct acl_resource {
+    const char *prefix;
+    unsigned operations; /* that an ACL can allow */
+};
+extern const struct acl_resource acl_resources[HF_ACL_TRANSACTION + 1];
+/* Returns the resource of an element of kafka_acls, whose text is the type, the pattern type and the name. */
+struct hf_acl_entry acl_entry_of(const struct acl_text *t);
+static inline bool acl_is_wildcard(const struct hf_acl_entry *e)
+{
+    return e->pattern == HF_ACL_LITERAL && e->name.len == 1 && e->name.ptr[0] == '*';
+}
+static inline bool acl_begins_with(struct hf_slice text, struct hf_slice prefix)
+{
+    return text.len >= prefix.len && hf_slice_eq(hf_slice(text.ptr, prefix.len), prefix);
+}
+
+/* kafka_check.c. As hf_acl_check_key, by the user's Kafka ACLs. key NULL: for some key. */
+bool acl_kafka_allows(const struct hf_acl_user *u, const struct hf_command *command, const struct hf_slice *key,
+                      unsigned access);
 
 /* rules.c */
 void acl_selector_compile(struct acl_selector *s);

@@ -94,8 +94,10 @@ static struct removal find_removal(struct hf_slice plain)
     struct removal r = {0};
 
     while (hf_reader_left(&in) != 0 && !in.failed) {
-        struct hf_slice word = hf_read_slice(&in);
+        struct hf_slice word = hf_read_slice(&in), value;
+        enum hf_scram_hash hash;
 
+        r.is_any = r.is_any || hf_acl_is_credential_rule(word, &hash, &value); /* it replaces the previous one */
         r.is_nopass = r.is_nopass || hf_slice_is(word, "nopass");
         r.is_reset = r.is_reset || acl_is_password_reset(word);
         r.is_any = r.is_any || r.is_reset || (word.len != 0 && word.ptr[0] == '!');

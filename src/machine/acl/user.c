@@ -34,9 +34,17 @@ struct hf_acl_user *hf_acl_user_default(void)
     return hf_acl_user_parse(hf_slice_str("on nopass ~* &* +@all"));
 }
 
-static void clear(struct hf_acl_user *u)
+static void clear_passwords(struct hf_acl_user *u)
 {
     acl_list_clear(&u->passwords);
+    for (unsigned i = 0; i < HF_SCRAM_HASHES; i++)
+        hf_buf_free(&u->credentials[i]);
+}
+
+static void clear(struct hf_acl_user *u)
+{
+    clear_passwords(u);
+    acl_list_clear(&u->kafka_acls);
     while (u->n != 0)
         free_selector(&u->selectors[--u->n]);
     hf_free(u->selectors);
@@ -152,7 +160,7 @@ static bool change_flags(struct hf_acl_user *u, struct hf_slice plain)
         return true;
     }
     if (hf_slice_eq(plain, hf_slice_str("nopass")) || hf_slice_eq(plain, hf_slice_str("resetpass"))) {
-        acl_list_clear(&u->passwords);
+        clear_passwords(u);
         u->is_without_password = plain.ptr[0] == 'n';
         return true;
     }
@@ -183,8 +191,13 @@ enum acl_problem acl_user_apply(struct hf_acl_user *u, struct hf_slice plain)
         return ACL_FINE;
     if (plain.ptr[0] == '#' || plain.ptr[0] == '!')
         return change_password(u, plain);
-    if (acl_is_rate(plain))
+    if (acl_is_rate(plain)) {
+        if ((plain.ptr[0] | 0x20) == 'b') /* byte-rate has both of Kafka's names */
+            u->quota_name = NULL;
         return acl_rate_apply(&u->rates, plain);
+    }
+    if (acl_is_kafka_rule(plain))
+        return acl_kafka_apply(u, plain);
     if (plain.ptr[0] != '(')
         return change_selector(&u->selectors[0], plain);
     if (u->n == ACL_SELECTORS_MAX)
@@ -295,6 +308,9 @@ bool hf_acl_user_needs_password(const struct hf_acl_user *u)
 
 bool hf_acl_user_has_hash(const struct hf_acl_user *u, struct hf_slice hash)
 {
+    for (unsigned i = 0; i < HF_SCRAM_HASHES; i++)
+        if (hash.len != 0 && hf_slice_eq(hf_buf_slice(&u->credentials[i]), hash))
+            return true;
     return acl_list_find(&u->passwords, hash) != NULL;
 }
 

@@ -1,4 +1,5 @@
 coord_files = files(
+  'edit.c',
   'follow.c',
   'lease.c',
   'lifetime.c',

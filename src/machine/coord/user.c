@@ -55,6 +55,8 @@ static int plan_setuser(struct hf_plan *plan, const struct hf_args *args)
         hf_plan_put_bytes(plan, hf_buf_slice(&plain));
         if (hf_acl_plain_has_rates(hf_buf_slice(&plain)))
             hf_plan_needs(plan, HF_LEVEL_RATES);
+        if (hf_acl_plain_has_kafka(hf_buf_slice(&plain)))
+            hf_plan_needs(plan, HF_LEVEL_KAFKA_ADMIN);
     } else {
         hf_reply_errorf(&plan->refusal, "ERR %.*s", (int)error.len, (const char *)error.data);
         rc = -1;
@@ -156,9 +158,14 @@ static int plan_users(struct hf_plan *plan, const struct hf_args *args)
         return -1;
     }
     for (struct hf_reader in = hf_reader(args->at[2]); hf_reader_left(&in) != 0;) {
+        struct hf_slice text;
+
         (void)hf_read_slice(&in);
-        if (hf_acl_text_has_rates(hf_read_slice(&in)))
+        text = hf_read_slice(&in);
+        if (hf_acl_text_has_rates(text))
             hf_plan_needs(plan, HF_LEVEL_RATES);
+        if (hf_acl_text_has_kafka(text))
+            hf_plan_needs(plan, HF_LEVEL_KAFKA_ADMIN);
     }
     hf_buf_put_u8(&plan->payload, hf_arg_is(args, 1, "first"));
     hf_buf_put(&plan->payload, args->at[2].ptr, args->at[2].len);
@@ -693,5 +700,13 @@ const struct hf_command hf_commands_internal_user[] = {
      .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
      .plan = hf_verifiers_plan,
      .apply = hf_verifiers_apply},
+    {.name = HF_COMMAND_USERS_EDIT,
+     .op = HF_OP_USERS_EDIT,
+     .level = HF_LEVEL_KAFKA_ADMIN,
+     .arity = -2,
+     .flags = WRITES,
+     .stands_for = "acl|setuser",
+     .plan = hf_edit_plan,
+     .apply = hf_edit_apply},
     {.name = NULL},
 };

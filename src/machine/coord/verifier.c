@@ -87,6 +87,58 @@ void hf_verifiers_prune(struct hf_apply_ctx *cx, struct hf_slice name)
         update(cx, name, hf_slice(NULL, 0));
 }
 
+static size_t keys_at(enum hf_scram_hash hash)
+{
+    return HF_VERIFIER_SALT_BYTES +
+           (hash == HF_SCRAM_SHA_256 ? offsetof(struct hf_verifier, sha_256) : offsetof(struct hf_verifier, sha_512));
+}
+
+/* The keys of a disabled mechanism are zero, for which no proof is valid. */
+bool hf_verifiers_serve(struct hf_slice stored, enum hf_scram_hash hash)
+{
+    static const uint8_t zeros[32];
+
+    for (size_t at = keys_at(hash); at + sizeof zeros <= stored.len; at += sizeof(struct hf_verifier))
+        if (memcmp(stored.ptr + at, zeros, sizeof zeros) != 0)
+            return true;
+    return false;
+}
+
+static void copy_stored(struct hf_store *s, struct hf_slice name, struct hf_buf *out)
+{
+    unsigned before = hf_store_selected(s);
+    uint8_t key[1 + HF_ACL_NAME_MAX];
+    struct hf_row row;
+
+    hf_store_select(s, HF_DATABASE_BROKER);
+    if (hf_store_get(s, key_of(name, key), &row))
+        hf_buf_put(out, row.value.ptr, row.value.len);
+    hf_store_select(s, before);
+}
+
+bool hf_verifiers_exist(struct hf_apply_ctx *cx, struct hf_slice name, enum hf_scram_hash hash)
+{
+    struct hf_buf stored = {0};
+    bool exist;
+
+    copy_stored(cx->store, name, &stored);
+    exist = hf_verifiers_serve(hf_buf_slice(&stored), hash);
+    hf_buf_free(&stored);
+    return exist;
+}
+
+void hf_verifiers_disable(struct hf_apply_ctx *cx, struct hf_slice name, enum hf_scram_hash hash)
+{
+    struct hf_buf stored = {0};
+
+    copy_stored(cx->store, name, &stored);
+    for (size_t at = keys_at(hash); at < stored.len; at += sizeof(struct hf_verifier))
+        memset(stored.data + at, 0, 2 * hf_scram_key_bytes(hash));
+    if (stored.len != 0)
+        update(cx, name, hf_buf_slice(&stored));
+    hf_buf_free(&stored);
+}
+
 int hf_verifiers_plan(struct hf_plan *plan, const struct hf_args *args)
 {
     if (!is_well_formed(args->at[1], args->at[2]))

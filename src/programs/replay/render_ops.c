@@ -9,6 +9,7 @@
 #include "command/follow.h"
 #include "command/pause.h"
 #include "config/config.h"
+#include "coord/edit.h"
 #include "group/ops.h"
 #include "pipeline/ddl.h"
 #include "pipeline/summary.h"
@@ -463,9 +464,13 @@ static void rules(struct hf_renderer *r)
     struct hf_reader in = hf_reader(hf_read_slice(&r->in));
 
     while (hf_reader_left(&in) != 0 && !in.failed) {
-        struct hf_slice rule = hf_read_slice(&in);
+        struct hf_slice rule = hf_read_slice(&in), value;
+        enum hf_scram_hash hash;
 
-        if (rule.len != 0 && (rule.ptr[0] == '#' || rule.ptr[0] == '!'))
+        if (hf_acl_is_credential_rule(rule, &hash, &value) && value.len != 0)
+            literal(r, hash == HF_SCRAM_SHA_256 ? "scram-sha-256=" HF_RENDER_REDACTED
+                                                : "scram-sha-512=" HF_RENDER_REDACTED);
+        else if (rule.len != 0 && (rule.ptr[0] == '#' || rule.ptr[0] == '!'))
             literal(r, rule.ptr[0] == '#' ? ">" HF_RENDER_REDACTED : "<" HF_RENDER_REDACTED);
         else
             render_word(r, rule, HF_RENDER_PLAIN);
@@ -991,6 +996,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_CLIENT_UNPAUSE] = ROW("$"),
     [HF_OP_NODE_PASSWORD] = ROW("$ usu", .flags = BOOKKEEPING),
     [HF_OP_VERIFIERS_ADD] = ROW("$ ns", .flags = BOOKKEEPING),
+    [HF_OP_USERS_EDIT] = ROW("$ n +ns"),
     [HF_OP_EVICT] = ROW("%", 9, victims, HF_RENDER_BY_NODE),
 
     [OP_APPEND] = ROW("%", 0, kafka_records),

@@ -49,7 +49,8 @@ static const struct hf_verifier *verify(const char *client_first, const char *se
 START_TEST(the_example_of_the_standard_is_reproduced)
 {
     ck_assert(hf_scram_read_first(hf_slice_str(CLIENT_FIRST), &out) && output_is("user"));
-    hf_scram_challenge(hf_slice_str(CLIENT_FIRST), SERVER_NONCE, stored.salt, &out);
+    hf_scram_challenge(hf_slice_str(CLIENT_FIRST), SERVER_NONCE, hf_slice(stored.salt, sizeof stored.salt),
+                       HF_SCRAM_ITERATIONS, &out);
     ck_assert(output_is(SERVER_FIRST));
     ck_assert_ptr_eq(verify(CLIENT_FIRST, SERVER_FIRST, hf_slice_str(CLIENT_FINAL)), &stored.right);
     ck_assert(output_is("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="));

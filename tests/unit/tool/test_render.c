@@ -5,6 +5,7 @@
 #include "base/words.h"
 #include "batch/batch.h"
 #include "command/ops.h"
+#include "coord/edit.h"
 #include "local/local.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
@@ -264,6 +265,12 @@ static void render_binary_payloads(void)
     hf_buf_put_slice(&payload, hf_slice_str("on #" HASH));
     expect(HF_OP_USERS, hf_buf_slice(&payload), "ACL LOAD ann");
     expect(HF_OP_VERIFIERS_ADD, hf_slice(payload.data + 1, payload.len - 1), "!_VERIFIERS-ADD ann (redacted)");
+
+    payload.len = 0;
+    hf_buf_put_slice(&payload, hf_slice_str("rules"));
+    hf_buf_put_slice(&payload, hf_slice_str("ann"));
+    hf_buf_put_slice(&payload, hf_slice_str(HASH));
+    expect(HF_OP_USERS_EDIT, hf_buf_slice(&payload), "_USERS-EDIT rules ann (redacted)");
 
     payload.len = 0;
     hf_buf_put_u64(&payload, 1000);
