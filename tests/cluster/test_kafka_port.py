@@ -348,8 +348,11 @@ def test_topics_begin_when_the_last_node_is_upgraded():
                 with ThreadPoolExecutor() as pool:  # each request waits for the level until no-leader-timeout
                     listed = pool.submit(metadata, c.node(1))
                     created = pool.submit(metadata, c.node(2), "t", create=True)
+                    joined = pool.submit(Kafka(c.node(2).kafka_port).ask, 68, 1, "g", "m", 0, None, None, 1000, ["t"],
+                                         None, None, [])
                     assert Kafka(c.node(1).kafka_port).produce("t", 0, batch([b"early"])) == (NOT_LEADER, -1)
                     assert listed.result()[2] == {} and created.result()[2] == {"t": (NO_LEADER, [])}
+                    assert joined.result()[1] == 15  # COORDINATOR_NOT_AVAILABLE
             c.same_digest()
             assert node.stop() == 0
             node.binary = HOLDFASTD
