@@ -62,8 +62,7 @@
 #define HF_GROUP_SESSION_MS_MIN      1000
 #define HF_GROUP_SESSION_MS_MAX      1800000
 
-/* A replicated setting: how long the offsets of a group without members are kept. */
-#define HF_SETTING_GROUP_RETENTION    "topic-offsets-retention"
+/* How long the offsets of a group without members are kept, unless topic-offsets-retention is set. */
 #define HF_GROUP_RETENTION_MS_DEFAULT (7ll * 24 * 3600000)
 
 /* In place of an error: the result is not known yet. */

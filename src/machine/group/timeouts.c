@@ -12,13 +12,7 @@
 
 static int64_t retention_ms(struct hf_store *s)
 {
-    struct hf_slice text;
-    int64_t ms;
-
-    if (hf_store_setting_get(s, hf_slice_str("config." HF_SETTING_GROUP_RETENTION), &text) &&
-        hf_parse_int64(text, &ms) && ms >= 0)
-        return ms;
-    return HF_GROUP_RETENTION_MS_DEFAULT;
+    return hf_topic_cluster_number(s, HF_DEFAULT_OFFSETS_RETENTION);
 }
 
 static bool reply_name(void *data, const struct hf_item *item)

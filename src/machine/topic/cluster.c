@@ -21,7 +21,7 @@ static bool get_from(struct hf_store *s, const struct hf_default *d, enum hf_set
                      struct hf_default_text *out)
 {
     struct hf_slice value = hf_slice_str(d->value);
-    struct stored_name name;
+    struct stored_name name = {""};
 
     if (origin != HF_ORIGIN_BUILT_IN && !hf_store_setting_get(s, stored_name(&name, origin, d), &value))
         return false;
@@ -29,16 +29,14 @@ static bool get_from(struct hf_store *s, const struct hf_default *d, enum hf_set
     return true;
 }
 
-/* In the order of their precedence. */
-static const enum hf_setting_origin origins[] = {HF_ORIGIN_CLUSTER, HF_ORIGIN_STARTUP, HF_ORIGIN_BUILT_IN};
-
 enum hf_setting_origin cluster_get(struct hf_store *s, const struct hf_default *d, struct hf_default_text *out)
 {
-    const enum hf_setting_origin *origin = origins;
-
-    while (!get_from(s, d, *origin, out))
-        origin++;
-    return *origin;
+    if (get_from(s, d, HF_ORIGIN_CLUSTER, out))
+        return HF_ORIGIN_CLUSTER;
+    if (get_from(s, d, HF_ORIGIN_STARTUP, out))
+        return HF_ORIGIN_STARTUP;
+    (void)get_from(s, d, HF_ORIGIN_BUILT_IN, out);
+    return HF_ORIGIN_BUILT_IN;
 }
 
 int64_t hf_topic_cluster_number(struct hf_store *s, enum hf_default_id id)
@@ -88,6 +86,7 @@ void reply_synonym(struct hf_reply *out, const char *name, struct hf_slice value
 uint32_t cluster_reply_synonyms(struct hf_store *s, const struct hf_default *d, const struct hf_default_alias *alias,
                                 bool has_built_in, struct hf_reply *out)
 {
+    static const enum hf_setting_origin origins[] = {HF_ORIGIN_CLUSTER, HF_ORIGIN_STARTUP, HF_ORIGIN_BUILT_IN};
     uint32_t n = 0;
 
     for (size_t i = 0; i < sizeof origins / sizeof origins[0]; i++) {
@@ -219,7 +218,7 @@ static void count_setting(void *data, struct hf_slice name, struct hf_slice valu
 bool cluster_alter(struct hf_apply_ctx *cx, struct hf_slice changes, bool only_validates, struct problem *problem)
 {
     struct update updates[HF_DEFAULTS] = {0};
-    struct stored_name name;
+    struct stored_name name = {""};
     uint32_t n = 0;
 
     for (struct hf_reader in = hf_reader(changes); has_more(&in);) {
