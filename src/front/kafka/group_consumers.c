@@ -225,7 +225,7 @@ static void examine(struct hf_kafka_call *call)
                   (request->topics.at != NULL ? HF_BEAT_HAS_TOPICS : 0u) |
                       (request->pattern.ptr != NULL ? HF_BEAT_HAS_PATTERN : 0u),
                   request->pattern, 0);
-    for (uint32_t i = 0; i < request->topics.n; i++) {
+    for (uint32_t i = 0; request->topics.at != NULL && i < request->topics.n; i++) {
         hf_kafka_word(call, request->topics.at[i]);
         hf_kafka_word_int(call, HF_BEAT_NAMED);
     }

@@ -27,7 +27,7 @@ uint64_t hf_topics_after(struct hf_store *s, uint64_t id, hf_store_item_cb cb, v
 struct hf_topics_version hf_topics_version(struct hf_store *s)
 {
     struct catalog c = catalog_get(s);
-    struct hf_topics_version version;
+    struct hf_topics_version version = {0};
 
     hf_store_u64(version.bytes, c.last_id);
     hf_store_u32(version.bytes + 8, c.n_partitions);
