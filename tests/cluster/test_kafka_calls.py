@@ -15,6 +15,11 @@ from tiers import QUICK, create_tiered, produce, wait_states
 MOVE, LOG_DIRS, ELECT, REASSIGN, REASSIGNMENTS, OFFSET_DELETE = 34, 35, 43, 45, 46, 47
 EPOCHS, TOKENS, PRODUCERS, TRANSACTIONS, LIST_TRANSACTIONS = 23, 41, 61, 65, 66
 NO_TOPIC, TOPIC_DENIED, GROUP_DENIED, UNSUPPORTED, BAD_REPLICAS, ID_DENIED, SUBSCRIBED = 3, 29, 30, 35, 39, 53, 86
+# The newest version of each API of Kafka 3.0, without those for brokers and for changing features.
+KAFKA_3_0 = {0: 9, 1: 12, 2: 7, 3: 11, 8: 8, 9: 8, 10: 4, 11: 7, 12: 4, 13: 4, 14: 5, 15: 5, 16: 4, 17: 1, 18: 3, 19: 7,
+             20: 6, 21: 2, 22: 4, 23: 4, 24: 3, 25: 3, 26: 3, 28: 3, 29: 2, 30: 2, 31: 2, 32: 4, 33: 2, 34: 2, 35: 2,
+             36: 2, 37: 3, 38: 2, 39: 2, 40: 2, 41: 2, 42: 2, 43: 2, 44: 1, 45: 0, 46: 0, 47: 0, 48: 1, 49: 1, 50: 0,
+             51: 0, 60: 0, 61: 0, 65: 0, 66: 0}
 
 
 def sizes(k, topics=None):
@@ -126,6 +131,8 @@ def check_deletion_of_offsets(k):
 
 
 def check_version(c, k):
+    offered = {key: range(first, last + 1) for key, first, last in k.ask(API_VERSIONS, 0)[1]}
+    assert [key for key, version in KAFKA_3_0.items() if version not in offered.get(key, ())] == []
     (error, _, _, _, settings), = k.ask(DESCRIBE, 1, [(BROKER, "1", ["inter.broker.protocol.version"])], False)[1]
     assert (error, [s[1] for s in settings]) == (0, ["3.0-IV1"])
     feature = encode("[shh]", ([("metadata.version", 1, 1)],), True)[:-1]
