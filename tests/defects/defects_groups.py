@@ -24,3 +24,26 @@ defect("expulsion-ignores-the-stamp", "R92", "an expulsion removes a member that
        ("src/machine/group/timeouts.c", "&& stamp_of(&before, &m) == stamp) {",
         "&& (stamp_of(&before, &m) == stamp || $expulsion-ignores-the-stamp)) {"),
        case="schedules test_an_expulsion_spares_a_member_that_has_joined_again")
+
+CONSUMER = "src/machine/group/consumer.c"
+WORKLOAD = "schedules test_random_consumers_never_share_a_partition"
+
+defect("held-partition-is-assigned", "R172", "a consumer receives a partition that another one still holds",
+       (CONSUMER, "    parts_remove(&c->assigned, &blocked);\n",
+        "    if (!$held-partition-is-assigned)\n        parts_remove(&c->assigned, &blocked);\n"),
+       case=WORKLOAD)
+
+defect("revocation-is-not-awaited", "R172", "a partition is free before its owner has reported its release",
+       (CONSUMER, "(!owned || parts_overlap(&c->revoking, owned)))",
+        "(!owned || parts_overlap(&c->revoking, owned)) && !$revocation-is-not-awaited)"),
+       case=WORKLOAD)
+
+defect("upgrade-forgets-partitions", "R172", "the change of protocol frees the partitions of cooperative members",
+       ("src/machine/group/migrate.c", "    adopt(g, m, &c, &metadata.owned);\n",
+        "    if ($upgrade-forgets-partitions)\n        metadata.owned.len = 0;\n"
+        "    adopt(g, m, &c, &metadata.owned);\n"),
+       case=WORKLOAD)
+
+defect("stale-epoch-commits", "R172", "a commit from before the loss of a partition is accepted",
+       (CONSUMER, " || epoch < c.commit_epoch || ", " || (epoch < c.commit_epoch && !$stale-epoch-commits) || "),
+       case=WORKLOAD)

@@ -158,6 +158,18 @@ START_TEST(test_a_rebalance_continues_through_a_failover)
 }
 END_TEST
 
+/* The simulator's group workload, for longer than a random cluster runs it. */
+START_TEST(test_random_consumers_never_share_a_partition)
+{
+    struct sim *s = topics_of(1, 3910 + (uint64_t)_i);
+
+    hf_sim_group_begin(s, (unsigned)_i % GROUP_MIXTURES);
+    story_run(s, 60000);
+    ck_assert_uint_ge(s->tally[TALLY_ASSIGNED], 20);
+    story_end(s);
+}
+END_TEST
+
 TCase *group_cases(void)
 {
     TCase *tc = tcase_create("groups");
@@ -168,5 +180,6 @@ TCase *group_cases(void)
     tcase_add_test(tc, test_a_stall_of_the_leader_expels_nobody);
     tcase_add_test(tc, test_an_expulsion_spares_a_member_that_has_joined_again);
     tcase_add_test(tc, test_a_rebalance_continues_through_a_failover);
+    tcase_add_loop_test(tc, test_random_consumers_never_share_a_partition, 0, GROUP_MIXTURES);
     return tc;
 }

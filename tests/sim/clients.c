@@ -431,15 +431,16 @@ static void work_register(struct sim *s, struct client *c)
 
 const char *hf_sim_work_name(enum work w)
 {
-    static const char *const names[WORKS] = {"register", "reads", "once", "bank", "list",   "lock",   "hash",  "string",
-                                             "queue",    "set",   "zset", "wait", "stream", "script", "topic", "sql"};
+    static const char *const names[WORKS] = {"register", "reads",  "once",  "bank", "list", "lock",
+                                             "hash",     "string", "queue", "set",  "zset", "wait",
+                                             "stream",   "script", "topic", "sql",  "group"};
 
     return names[w];
 }
 
 static void work(struct sim *s, struct client *c)
 {
-    static void (*const turns[WORKS])(struct sim *, struct client *) = {
+    static void (*const turns[WORK_GROUP])(struct sim *, struct client *) = {
         [WORK_REGISTER] = work_register,    [WORK_READS] = hf_sim_work_reads,   [WORK_ONCE] = hf_sim_work_once,
         [WORK_BANK] = hf_sim_work_bank,     [WORK_LIST] = hf_sim_work_list,     [WORK_LOCK] = hf_sim_work_lock,
         [WORK_HASH] = hf_sim_work_hash,     [WORK_STRING] = hf_sim_work_string, [WORK_QUEUE] = hf_sim_work_queue,
@@ -450,7 +451,7 @@ static void work(struct sim *s, struct client *c)
     unsigned which;
 
     do {
-        which = (unsigned)hf_prng_below(&s->prng, WORKS);
+        which = (unsigned)hf_prng_below(&s->prng, WORK_GROUP);
     } while (!(s->works >> which & 1));
     if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) /* other clients wait for it */
         which = WORK_SQL;
@@ -470,6 +471,8 @@ bool hf_sim_connect(struct client *c, struct node *n)
 
 void hf_sim_client_turn(struct sim *s, struct client *c)
 {
+    bool is_consumer = c->number > CLIENTS;
+
     if (c->n_busy > 0) {
         if (hf_sim_now_ms(s) - c->busy[0]->started_ms > CLIENT_PATIENCE_MS) {
             if (s->heal_ms != 0 && c->busy[0]->started_ms > s->heal_ms + 2000)
@@ -479,12 +482,12 @@ void hf_sim_client_turn(struct sim *s, struct client *c)
         }
         return;
     }
-    if (hf_sim_now_ms(s) < c->next_ms || s->works == 0)
+    if (hf_sim_now_ms(s) < c->next_ms || (!is_consumer && (s->works & ~(1u << WORK_GROUP)) == 0))
         return;
     /* Each transaction that stayed open would hold the writer for sql-idle-timeout, while other clients wait. */
-    if (s->is_ending && c->sql.stream.transaction == HF_SQL_AUTOCOMMIT)
+    if (s->is_ending && !is_consumer && c->sql.stream.transaction == HF_SQL_AUTOCOMMIT)
         return;
-    hf_sim_draw_as(s, DRAW_CLIENT + c->number);
+    hf_sim_draw_as(s, is_consumer ? DRAW_CONSUMER + (unsigned)(c - s->consumers) : DRAW_CLIENT + c->number);
     if (!c->lane || hf_prng_below(&s->prng, c->is_disappointed ? 2 : 50) == 0) {
         c->is_disappointed = false;
         if (!hf_sim_connect(c, &s->nodes[hf_prng_below(&s->prng, s->n_all)])) {
@@ -492,5 +495,8 @@ void hf_sim_client_turn(struct sim *s, struct client *c)
             return;
         }
     }
-    work(s, c);
+    if (is_consumer)
+        hf_sim_work_group(s, c);
+    else
+        work(s, c);
 }

@@ -11,6 +11,7 @@ hf_sim_deps = [replica_dep, apply_dep, store_dep, local_dep, dispatch_dep, batch
 hf_sim_lib = static_library('hf_sim', files('run.c', 'jobs.c', 'minimise.c', 'bench.c', 'nodes.c', 'clients.c', 'work_reads.c',
   'work_once.c', 'work_txn.c', 'work_lock.c', 'work_hash.c', 'work_string.c',
   'work_items.c', 'work_wait.c', 'work_stream.c', 'work_script.c', 'work_topic.c',
+  'work_group.c', 'work_group_classic.c', 'work_group_modern.c',
   'work_sql.c', 'audit.c', 'clock.c', 'logs.c', 'model.c', 'model_ops.c', 'model_key.c', 'model_hash.c',
   'model_items.c', 'model_stream.c', 'model_group.c', 'model_wait.c', 'model_script.c', 'faults.c', 'faults_disk.c',
   'faults_damage.c', 'integrity.c', 'upkeep.c', 'archive.c', 'faults_net.c', 'members.c', 'history.c', 'feed.c', 'vfs.c'),
@@ -20,7 +21,7 @@ hf_sim_dep = declare_dependency(link_with: hf_sim_lib, include_directories: [inc
   link_args: ['-Wl,--wrap=hf_state_apply', '-Wl,--wrap=hf_log_write', '-Wl,--wrap=hf_link_send',
     '-Wl,--wrap=hf_link_free', '-Wl,--wrap=hf_journal_append', '-Wl,--wrap=hf_store_open',
     '-Wl,--wrap=hf_consensus_tell_clock', '-Wl,--wrap=hf_state_read', '-Wl,--wrap=hf_store_put',
-    '-Wl,--wrap=hf_snapshots_send'], dependencies: hf_sim_deps)
+    '-Wl,--wrap=hf_snapshots_send', '-Wl,--wrap=group_timing'], dependencies: hf_sim_deps)
 # Sanitizers have a heap of their own.
 sim_heap = get_option('b_sanitize') == 'none' ? files('heap.c') : []
 # A quarter of the work is SQLite's. Linked statically it takes less: no table stands between its own functions.

@@ -254,6 +254,9 @@ static void take_down(struct sim *s, struct node *n, enum way way)
     for (unsigned i = 0; i < CLIENTS; i++)
         if (s->clients[i].lane && s->clients[i].at == n->number)
             hf_sim_abandon(&s->clients[i]);
+    for (unsigned i = 0; i < GROUP_CLIENTS; i++)
+        if (s->consumers[i].lane && s->consumers[i].at == n->number)
+            hf_sim_abandon(&s->consumers[i]);
     if (s->visitor.lane && s->visitor.at == n->number)
         hf_sim_abandon(&s->visitor);
     if (n->node) {

@@ -116,6 +116,8 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
         }
         for (unsigned i = 0; i < CLIENTS; i++)
             hf_sim_client_turn(s, &s->clients[i]);
+        for (unsigned i = 0; i < GROUP_CLIENTS && s->group; i++)
+            hf_sim_client_turn(s, &s->consumers[i]);
         hf_sim_draw_as(s, DRAW_PROBE);
         if (hf_prng_below(&s->prng, 10) == 0)
             hf_sim_probe(s, &s->nodes[hf_prng_below(&s->prng, s->n_all)]);
@@ -127,12 +129,14 @@ static void choose_works(struct sim *s)
 {
     if (hf_prng_below(&s->prng, 5) != 0)
         s->works |= 1u << WORK_REGISTER;
-    for (unsigned w = WORK_READS; w < WORKS; w++)
+    for (unsigned w = WORK_READS; w < WORK_GROUP; w++)
         if (hf_prng_below(&s->prng, 3) == 0)
             s->works |= 1u << w;
     /* Sessions and locks alone read nothing to speak of. */
     if (!(s->works & ~(1u << WORK_ONCE | 1u << WORK_LOCK)))
         s->works |= 1u << WORK_READS;
+    if (hf_prng_below(&s->prng, 5) == 0)
+        s->works |= 1u << WORK_GROUP;
 }
 
 static struct sim *new_for(const struct hf_sim_spec *spec)
@@ -154,6 +158,10 @@ static struct sim *new_for(const struct hf_sim_spec *spec)
     for (unsigned i = 0; i < CLIENTS; i++) {
         s->clients[i].sim = s;
         s->clients[i].number = i;
+    }
+    for (unsigned i = 0; i < GROUP_CLIENTS; i++) {
+        s->consumers[i].sim = s;
+        s->consumers[i].number = CLIENTS + 1 + i;
     }
     s->visitor.sim = s;
     s->visitor.number = CLIENTS;
@@ -201,11 +209,18 @@ static void begin_random(struct sim *s)
     choose_works(s);
     if (s->spec.works != 0)
         s->works = s->spec.works;
+    if (s->works >> WORK_GROUP & 1)
+        hf_sim_group_begin(s, (unsigned)hf_prng_below(&s->prng, GROUP_MIXTURES));
 }
 
 void hf_sim_run_for(struct sim *s, uint64_t ms)
 {
     run_turns(s, hf_sim_now_ms(s) + ms, false);
+}
+
+void hf_sim_run_with_faults(struct sim *s, uint64_t ms)
+{
+    run_turns(s, hf_sim_now_ms(s) + ms, true);
 }
 
 void hf_sim_heal(struct sim *s)
@@ -233,8 +248,10 @@ void hf_sim_settle(struct sim *s)
 
     if (!s->is_healing)
         hf_sim_heal(s);
-    deadline = hf_sim_now_ms(s) + CONVERGE_MS;
     s->is_ending = true;
+    if (s->group)
+        hf_sim_group_settle(s);
+    deadline = hf_sim_now_ms(s) + CONVERGE_MS;
     while (!hf_sim_is_over(s) && hf_sim_now_ms(s) < deadline && !is_settled) {
         bool is_idle = true;
 
@@ -312,6 +329,8 @@ static void stop_all(struct sim *s)
         }
     for (unsigned i = 0; i < CLIENTS; i++)
         hf_sim_abandon(&s->clients[i]);
+    for (unsigned i = 0; i < GROUP_CLIENTS; i++)
+        hf_sim_abandon(&s->consumers[i]);
     hf_sim_abandon(&s->visitor);
     for (unsigned i = 0; i < s->n_all; i++)
         if (s->nodes[i].fake)
@@ -348,6 +367,7 @@ void hf_sim_free(struct sim *s)
     hf_buf_free(&s->waits.elements);
     hf_buf_free(&s->streams.entries);
     hf_sim_topic_free(s);
+    hf_sim_group_free(s);
     hf_buf_free(&s->sql.fates);
     hf_buf_free(&s->feed_sums);
     hf_sim_logs_free(s);
@@ -425,7 +445,9 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "scrubs",
                                         "compactions",
                                         "voters replaced by spares",
-                                        "fast elections"};
+                                        "fast elections",
+                                        "assignments to consumers",
+                                        "former owners fenced"};
 
     _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
     for (unsigned i = 0; i < TALLIES; i++)

@@ -18,6 +18,7 @@
 
 #define NODES_MAX          7
 #define CLIENTS            5
+#define GROUP_CLIENTS      4
 #define KEYS               1000
 #define FAULT_MS           16000u
 #define HEAL_MS            6000u  /* time of service after all faults have ended */
@@ -98,6 +99,8 @@ enum hf_sim_tally {
     TALLY_COMPACTION,
     TALLY_REPLACEMENT, /* of a voter by a spare */
     TALLY_FAST_ELECTION,
+    TALLY_ASSIGNED, /* a consumer received further partitions */
+    TALLY_FENCED,   /* a consumer that had lost a partition to another was refused */
     TALLIES
 };
 
@@ -118,6 +121,8 @@ enum hf_sim_drawer {
     DRAW_END, /* failed nodes, plus the node's number */
     DRAW_ARCHIVE = DRAW_END + NODES_MAX,
     DRAW_FAILOVER,
+    DRAW_CONSUMER, /* plus the consumer's number */
+    DRAW_CONSUMER_REPLY = DRAW_CONSUMER + GROUP_CLIENTS,
 };
 
 struct sim;
@@ -256,6 +261,7 @@ enum work {
     WORK_SCRIPT,
     WORK_TOPIC,
     WORK_SQL,
+    WORK_GROUP, /* the consumers run this one, and the clients those before it */
     WORKS
 };
 
@@ -411,6 +417,8 @@ struct sim {
     struct node nodes[NODES_MAX];
     struct client clients[CLIENTS];
     struct client visitor; /* reads from a node that was just resumed, before it catches up */
+    struct client consumers[GROUP_CLIENTS];
+    struct hf_sim_group *group; /* NULL unless the consumers are working */
     struct hf_model *model;
     struct hf_audit *audit;
     struct hf_sim_logs *logs;
@@ -521,6 +529,8 @@ struct sim *hf_sim_new(uint64_t seed);
 void hf_sim_begin(struct sim *s, unsigned n, unsigned n_all);
 /* Runs for `ms`, or until a check fails. Clients work if `works` is not 0. Stopped and paused nodes stay so. */
 void hf_sim_run_for(struct sim *s, uint64_t ms);
+/* The same with random faults, or after hf_sim_heal with the operators' repairs. */
+void hf_sim_run_with_faults(struct sim *s, uint64_t ms);
 /* Ends all faults: links work and nodes run. With FAULT_MEMBERS, nodes that lost their disk rejoin. */
 void hf_sim_heal(struct sim *s);
 /* Heals if necessary, stops the clients, runs until all members have the same state, and checks for leftover files. */
@@ -667,6 +677,13 @@ void hf_sim_check_segments(struct sim *s, struct node *n);
 /* After settling: checks the segments, and fetches all records from the node. */
 void hf_sim_check_topic(struct sim *s, struct node *n);
 void hf_sim_topic_free(struct sim *s);
+/* Starts the consumers. The higher the mixture, the more of them use the classic protocol; with 0, none does. */
+#define GROUP_MIXTURES 4u
+void hf_sim_group_begin(struct sim *s, unsigned mixture);
+void hf_sim_work_group(struct sim *s, struct client *c);
+/* After healing: runs until the group has converged, and then stops the consumers. */
+void hf_sim_group_settle(struct sim *s);
+void hf_sim_group_free(struct sim *s);
 void hf_sim_work_sql(struct sim *s, struct client *c);
 /* Sends statements that are separated by '|' as one SQL.RUN in c->sql.database. Each runs if the one before it has
  * succeeded. A NULL stream is a new one that ends with the request. */
