@@ -301,6 +301,13 @@ def test_kafkajs_commits_after_a_reconnect_or_a_transfer():
         assert [int(record[3]) for record in first.call("HF.FETCH", "t", 0, 0)[0][2]] == list(range(len(events) + 1))
 
 
+def test_a_user_is_managed_with_admin_clients():
+    python = recent_python()
+    with Cluster(1).with_kafka() as c:
+        c.leader().call("HF.TOPIC", "CREATE", "t")
+        run([python, "kafka_users.py", c.bootstrap()])
+
+
 def test_tour_of_java():
     program = java()
     with Cluster(3).with_kafka() as c:

@@ -72,6 +72,7 @@ def test_examples_for_operators():
     check("operate/zones.md")
     check("operate/security.md", before=up, is_exact=True)
     check("operate/rates.md", before=up, is_exact=True)
+    check("operate/kafka-security.md", before=up, is_exact=True)
     check("internals/store.md", before=f"{up}; holdfast cli SET user:1 ada", rewrite="--rewrite" in sys.argv)
 
 

@@ -287,9 +287,10 @@ def test_below_level_6_users_are_described_but_not_changed():
             assert listed(k, acls_of("ann")) == [acl("ann", TOPIC, "t", SEE)] and quotas(k) == {}
             assert credentials(k) == {"ann": [(1, 4096), (2, 4096)]} and accepted(node, "ann", "pw") == MECHANISMS
             assert grant(k, acl("ann", TOPIC, "t", READ)) == [UNSUPPORTED]
-            assert k.ask(DELETE_ACLS, 3, [acls_of("ann")])[1][0][0] == UNSUPPORTED
-            assert alter_scram(k, credential("ann", 1, "x")) == {"ann": UNSUPPORTED}
-            assert alter_quotas(k, "ann", request_rate=1) == UNSUPPORTED
+            if leader is node:  # with the older one, each change first waits for a leader that knows it
+                assert k.ask(DELETE_ACLS, 3, [acls_of("ann")])[1][0][0] == UNSUPPORTED
+                assert alter_scram(k, credential("ann", 1, "x")) == {"ann": UNSUPPORTED}
+                assert alter_quotas(k, "ann", request_rate=1) == UNSUPPORTED
             k.close()
         try:
             node.call("ACL", "SETUSER", "ann", "kafka:topic:t=read")
