@@ -145,7 +145,7 @@ def test_requests_through_a_follower():
 
 
 # Runs the consumers that the lines of its input start and stop. It answers each line with the partitions of each
-# consumer, the number of their callbacks, and the partitions that have had two owners or have been lost.
+# consumer, the number of partitions that have moved, and those that have had two owners or have been lost.
 CONSUMERS = """
 import json, sys, threading
 from confluent_kafka import Consumer
@@ -155,7 +155,7 @@ def consume(name, group, protocol, topic):
     def change(how):
         def call(_, partitions):
             with lock:
-                given, calls[0] = {p.partition for p in partitions}, calls[0] + 1
+                given, calls[0] = {p.partition for p in partitions}, calls[0] + len(partitions)
                 others = set().union(*(parts for (g, n), parts in owned.items() if g == group and n != name))
                 if given and (how == "lost" or how == "assigned" and given & others):
                     faults.append(f"{how}: {group} {name} {given}")
