@@ -60,8 +60,9 @@ static void assign(struct world *w, enum group_assignor assignor)
         if (w->is_present[m]) {
             uint32_t other = below(n + 1);
 
-            slot_at[n++] = slot_at[other];
+            slot_at[n] = slot_at[other];
             slot_at[other] = m;
+            n++;
         }
     }
     for (uint32_t i = 0; i < n; i++) {
@@ -199,7 +200,9 @@ static void change(struct world *w, bool are_equal)
     uint32_t kind = below(4), m = below(MEMBERS_MAX), t = below(TOPICS_MAX);
 
     if (kind == 0) {
-        w->n_partitions[t] += below(PARTITIONS_MAX - w->n_partitions[t] + 1) >> below(4);
+        uint32_t n = below(PARTITIONS_MAX - w->n_partitions[t] + 1);
+
+        w->n_partitions[t] += n >> below(4);
     } else if (kind == 1) {
         for (uint32_t i = 0; i < MEMBERS_MAX; i++)
             w->subscribes[i][t] ^= are_equal || i == m;

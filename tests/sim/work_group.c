@@ -321,7 +321,7 @@ static void start(struct sim *s, struct sim_consumer *k, bool is_classic)
 static void on_left(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
     work_receive(s, r, answer, reply);
-    r->client->next_ms += work_below(s, 2) * work_below(s, WORK_SESSION_MS);
+    r->client->next_ms += (work_below(s, 2) ? work_below(s, WORK_SESSION_MS) : 0);
 }
 
 static void stop(struct sim *s, struct sim_consumer *k, bool is_crash)

@@ -225,7 +225,7 @@ static void on_joined(struct sim *s, struct request *r, enum answer answer, stru
             work_read_bulk(&in);
         work_read_int(&in);
         k->id.epoch = generation;
-        k->client->next_ms = hf_sim_now_ms(s) + work_below(s, 2) * work_below(s, 500);
+        k->client->next_ms = hf_sim_now_ms(s) + (work_below(s, 2) ? work_below(s, 500) : 0);
         work_begin(k, "_group-sync", &k->id, on_synced);
         work_add(k, "%" PRId64 " consumer p", generation);
         add_assignments(s, k, &in);
