@@ -198,6 +198,10 @@ def test_defaults_from_the_file_never_shorten_a_retention():
             node.start()
             c.settle()
             assert node.call("CONFIG", "GET", "log.retention.hours")[1] == b"-1"
+            assert node.stop() == 0
+            node.start("--log.retention.hours", "1")
+            node.wait_log("name=topic-retention-ms from=-1 to=3600000")
+            c.settle()
 
             node.call("CONFIG", "SET", "log.retention.ms", "1")
             node.call("HF.TOPIC", "CREATE", "raised")

@@ -105,14 +105,21 @@ def test_a_backup_reads_remote_segments_that_are_deleted_meanwhile():
         assert all(value(offset) in blocks for offset in range(24))
 
 
-def test_a_tier_must_be_configured():
-    with Cluster(1) as c:
+def test_records_stay_local_until_a_tier_is_configured():
+    with tempfile.TemporaryDirectory() as tier, Cluster(1, extra=QUICK) as c:
         node = c.nodes[0]
-        assert "tier-url" in error_of(node, "HF.TOPIC", "CREATE", "t", "SET", "remote.storage.enable", "true")
+        create(c, "remote.storage.enable", "true", "local.retention.bytes", 0)
+        node.wait_log("the cluster has no tier")
+        produce(node, 0, 16)
+        wait_states(node, "local", "local")
         assert "tier-url" in error_of(node, "HF.TIER", "ADOPT")
         node.stop()
         code, said = node.run("--tier-url", "bucket/prefix")
         assert code != 0 and "https://HOST/BUCKET" in said, said
+        node.start("--tier-url", tier).wait_ready()
+        c.settle()
+        wait_states(node, "remote", "remote")
+        check(node, 0, 16)
 
 
 def test_topics_dir_belongs_to_one_node():

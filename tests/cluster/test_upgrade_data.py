@@ -240,6 +240,8 @@ def test_the_settings_of_topics_wait_for_the_new_level():
                 assert create(k, lz4) == [40]
                 k.close()
         assert "feature level" in error_of(new_node, "CONFIG", "SET", "log.retention.ms", "5")
+        for name in "log.retention.ms", "topic-retention-ms":
+            assert new_node.call("CONFIG", "GET", name)[1] == b"604800000"
         c.same_digest()
 
         restart_as(old_node, HOLDFASTD)

@@ -2,6 +2,7 @@
  * makes any. */
 #include "topic/handlers.h"
 
+#include "base/log.h"
 #include "entry/entry.h"
 #include "topic/tier.h"
 
@@ -180,7 +181,6 @@ static bool check_partitions(struct hf_store *s, struct change *c)
 static bool check_settings(struct hf_store *s, struct change *c)
 {
     bool was_tiered = c->kind != CHANGE_CREATE && c->topic.settings[TOPIC_IS_TIERED];
-
     uint32_t n = 0;
 
     for (struct hf_reader in = hf_reader(c->settings); has_more(&in);) {
@@ -195,9 +195,17 @@ static bool check_settings(struct hf_store *s, struct change *c)
     }
     if (!settings_resolve(hf_buf_slice(&c->overrides), c->topic.settings, &c->problem))
         return false;
-    if (c->topic.settings[TOPIC_IS_TIERED] && !was_tiered && !hf_tier_state(s).has_tier)
+    if (!c->topic.settings[TOPIC_IS_TIERED] || was_tiered || hf_tier_state(s).has_tier)
+        return true;
+    if (hf_store_level(s) < HF_LEVEL_DEFAULTS)
         return topic_fail(&c->problem, HF_KAFKA_INVALID_CONFIG,
                           "remote.storage.enable needs a tier: set tier-url on all nodes");
+    /* After a refusal, MirrorMaker 2 would create the topic by use, with the default retention. */
+    if (!c->only_validates)
+        HF_LOG_WARN("tier",
+                    "a topic has remote.storage.enable, but the cluster has no tier: all of its records stay on the "
+                    "local disks until tier-url is set",
+                    "topic=%.*s", (int)c->name.len, (const char *)c->name.ptr);
     return true;
 }
 

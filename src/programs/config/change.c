@@ -182,6 +182,14 @@ static void get_redis_form(const struct hf_setting *s, char *value, size_t cap)
     }
 }
 
+/* A value that was given at startup has no effect until a leader has recorded it for the cluster. */
+static const char *default_in_effect(const struct hf_config *c, const struct hf_default *d)
+{
+    size_t place = place_of(hf_setting_find(d->name, strlen(d->name)));
+
+    return c->run->own[place] != NULL ? c->topic_defaults[d - hf_defaults] : d->value;
+}
+
 /* A pattern must have a dot to match these names, so that * does not list a value in three units. */
 static void get_kafka_names(const struct hf_config *c, struct hf_slice pattern,
                             void (*cb)(void *arg, const char *name, const char *value), void *arg)
@@ -195,7 +203,7 @@ static void get_kafka_names(const struct hf_config *c, struct hf_slice pattern,
 
             if (alias->name == NULL || !hf_glob_match(pattern, hf_slice_str(alias->name), true))
                 continue;
-            (void)hf_default_format(&hf_defaults[i], alias->unit, c->topic_defaults[i], &value);
+            (void)hf_default_format(&hf_defaults[i], alias->unit, default_in_effect(c, &hf_defaults[i]), &value);
             cb(arg, alias->name, value.text);
         }
     }
@@ -214,7 +222,10 @@ void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
             continue;
         if (s->type == SECRET && s->scope == FIXED) /* between nodes: no client needs it */
             continue;
-        hf_setting_print(c, s, value, sizeof value);
+        if (s->type == TOPIC)
+            snprintf(value, sizeof value, "%s", default_in_effect(c, &hf_defaults[s->low]));
+        else
+            hf_setting_print(c, s, value, sizeof value);
         if (s->redis == NULL || strcmp(s->redis, s->name) == 0)
             get_redis_form(s, value, sizeof value);
         if (hf_glob_match(pattern, hf_slice_str(s->name), true))

@@ -1,6 +1,7 @@
 /* defaults.c: the cluster's settings for topics (defaults/defaults.h). Apply reads them, so a value from a node's file
  * or command line must pass through the log: each new leader records those that it was given. It removes none, or a
  * failover to a node without them would shorten the retention. */
+#include "base/log.h"
 #include "command/hidden.h"
 #include "operate/internal.h"
 
@@ -21,8 +22,13 @@ static bool record(struct hf_operator *o, const struct hf_default *d, const char
     struct hf_propose_req *req = &o->defaults.writes[d - hf_defaults];
     char name[HF_SETTING_NAME_MAX + 1];
     struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), {0}, hf_slice_str(value)};
+    struct hf_slice earlier;
 
     snprintf(name, sizeof name, HF_DEFAULT_STARTUP "%s", d->name);
+    earlier = hf_operate_known_value(o, name);
+    if (earlier.len != 0 && !hf_slice_eq(earlier, words[2]))
+        HF_LOG_WARN("operate", "this leader replaces a default for topics with which an earlier leader was started",
+                    "name=%s from=%.*s to=%s", d->name, (int)earlier.len, (const char *)earlier.ptr, value);
     words[1] = hf_slice_str(name);
     *req = (struct hf_propose_req){.data = o, .cb = on_recorded};
     return hf_command_plan(hf_command_internal(words[0]), &o->plan, &(struct hf_args){words, 3}) == 0 &&

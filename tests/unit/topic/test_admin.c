@@ -131,6 +131,7 @@ START_TEST(test_further_settings_need_level_6)
     expect("ERR invalid value 'lz4' for compression.type (allowed: producer). Batches keep the producer's compression.",
            "HF.TOPIC ALTER t SET compression.type lz4");
     expect("ERR unknown topic setting 'remote.copy.lag.ms'", "HF.TOPIC ALTER t RESET remote.copy.lag.ms");
+    expect_part("needs a tier", "HF.TOPIC ALTER t SET remote.storage.enable true");
     expect("[0 0]", "HF.PRODUCE __consumer_offsets VALUE v");
     raise_level();
     for (size_t i = 0; i < sizeof further / sizeof further[0]; i++) {
@@ -141,8 +142,7 @@ START_TEST(test_further_settings_need_level_6)
     expect_part("overrides [retention.ms]]", "HF.TOPIC DESCRIBE t");
     expect_part("ERR unknown topic setting", "HF.TOPIC ALTER t SET nonsense 1");
     expect_part("ERR invalid value", "HF.TOPIC ALTER t SET compression.type brotli");
-    expect_part("needs a tier", "HF.TOPIC ALTER t SET remote.storage.enable true");
-    expect("OK", "HF.TOPIC ALTER t SET remote.storage.enable true SET remote.log.copy.disable true");
+    expect("OK", "HF.TOPIC ALTER t SET remote.storage.enable true");
     expect("[0 1]", "HF.PRODUCE __consumer_offsets VALUE v");
     expect_part("NOTOPIC", "HF.PRODUCE __transaction_state VALUE v");
     expect_part("[1 [[3 __cluster_metadata ", "_topic-ensure __cluster_metadata");
