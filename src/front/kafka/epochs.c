@@ -1,6 +1,6 @@
 /* epochs.c: OffsetForLeaderEpoch, with which a consumer checks that a new leader has not truncated the log. Records
  * that a client has seen are never truncated, so every epoch lasts to the end of the partition. Holdfast reports no
- * epochs, but a consumer may have one from a batch or an offset that was copied from Kafka. */
+ * epochs, but an offset may have been committed with one, for example by a tool that copied it from Kafka. */
 #include "kafka/results.h"
 #include "kafka/rights.h"
 #include "topic/topic.h"
