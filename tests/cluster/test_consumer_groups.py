@@ -11,7 +11,9 @@ from harness import PATIENCE, Cluster, Skip, run_tests, wait_for
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, OFFSET_FETCH, SYNC, TXN_OFFSET_COMMIT, Producer, errors_of
 from kafka_wire import METADATA, Kafka, decode, encode
 
-BEAT = 68
+BEAT, DESCRIBE, DESCRIBE_CLASSIC, LIST, DELETE = 68, 69, 15, 16, 42
+DESCRIBE_CONFIGS, REPLACE_CONFIGS, ALTER_CONFIGS, GROUP = 32, 33, 44, 32
+SESSION, INTERVAL = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
 
 
 def state_of(node, group):
@@ -29,7 +31,7 @@ class Member:
     def beat(self):
         """The error, or {topic: partitions}."""
         first = (60000, self.topics, self.pattern) if self.epoch == 0 else (-1, None, None)
-        _, error, self.message, member, epoch, _, _, owned, _ = self.kafka.ask(
+        _, error, self.message, member, epoch, self.interval, _, owned, _ = self.kafka.ask(
             BEAT, self.version, self.group, self.id, self.epoch, None, None, *first[:2 + self.version], "range",
             self.owned)
         if error:
@@ -118,6 +120,68 @@ def check_classic_members(node):
     assert old.join() == 0 and new.beat() == {"t": [0]}
 
 
+def check_admin_calls(node, leader):
+    k, x, y = Kafka(node.kafka_port), Member(node, "seen", "x", ["t"]), Member(node, "seen", "y", [], "t.*")
+    assert x.beat() == {"t": [0, 1]} and y.beat() == {}
+    node.call("HF.GROUP", "COMMIT", "seen-plain", "t", 0, 0)
+    uuid = x.owned[0][0]
+    seen, *others = k.ask(DESCRIBE, 1, ["seen", "seen-plain", "none", ""], True)[1]
+    assert seen[:7] == (0, None, "seen", "Reconciling", 2, 2, "range") and seen[8] == 328
+    assert sorted(seen[7]) == [
+        ("x", None, None, 1, "test", "/127.0.0.1", ["t"], None, [(uuid, "t", [0, 1])], 0, [(uuid, "t", [0])], 0, 1),
+        ("y", None, None, 2, "test", "/127.0.0.1", [], "t.*", [], 0, [(uuid, "t", [1])], 0, 1)]
+    assert [group[0] for group in others] == [69, 69, 24]
+    assert k.ask(DESCRIBE_CLASSIC, 5, ["seen"], False)[1][0][:6] == (0, "seen", "Dead", "", "", [])
+
+    def listed(states, types):
+        return [g for g in Kafka(leader.kafka_port).ask(LIST, 5, states, types)[2] if g[0].startswith("seen")]
+
+    both = [("seen", "consumer", "Reconciling", "consumer"), ("seen-plain", "", "Empty", "classic")]
+    assert listed([], []) == both and listed([], ["Classic"]) == both[1:]
+    assert listed(["reconciling"], ["share", "CONSUMER"]) == both[:1] and listed(["Empty"], ["consumer"]) == []
+    for rules, error in (("~group:seen",), 29), (("~topic:t",), 30), (("allkeys",), 0):
+        node.call("ACL", "SETUSER", "default", "resetkeys", *rules)
+        (group,) = k.ask(DESCRIBE, 0, ["seen"], False)[1]
+        assert group[0] == error and len(group[7]) == (0 if error else 2)
+    assert k.ask(DELETE, 2, ["seen"])[1] == [("seen", 68)]
+    x.leave()
+    y.leave()
+    assert listed([], ["consumer"]) == [("seen", "consumer", "Empty", "consumer")]
+    assert k.ask(DELETE, 2, ["seen"])[1] == [("seen", 0)] and listed([], []) == both[1:]
+
+
+def check_settings(node):
+    k, x = Kafka(node.kafka_port), Member(node, "timed", "x", ["t"])
+
+    def alter(*changes, only_validates=False):
+        changes = [(name, int(value is None), value) for name, value in changes]
+        return k.ask(ALTER_CONFIGS, 1, [(GROUP, "timed", changes)], only_validates)[1][0][0]
+
+    def settings():
+        error, _, _, _, found = k.ask(DESCRIBE_CONFIGS, 4, [(GROUP, "timed", None)], True, True)[1][0]
+        return error or [(s[1], s[3]) for s in sorted(found)]
+
+    assert settings() == [("5000", 5), ("45000", 5)]
+    node.call("CONFIG", "SET", "group.consumer.heartbeat.interval.ms", 4000)
+    assert alter((SESSION, "60000")) == 0 and settings() == [("4000", 3), ("60000", 8)]
+    assert x.beat() and x.interval == 4000
+    for change in (SESSION, "4000"), (SESSION, "0"), (INTERVAL, "-1"), (INTERVAL, "1s"), ("other", "1"):
+        assert alter((INTERVAL, None), change) == 40
+    assert alter((INTERVAL, "100"), only_validates=True) == 0 and x.beat() and x.interval == 4000
+    assert alter((INTERVAL, "50000"), ("other", None)) == 0 and x.beat() and x.interval == 30000
+    assert k.ask(REPLACE_CONFIGS, 2, [(GROUP, "timed", [(INTERVAL, "200")])], False)[1][0][0] == 0
+    assert settings() == [("200", 8), ("45000", 5)]
+    for rule, readable, error in (("%R~group:timed", True, 30), ("kafka:group:timed=read", False, 30),
+                                  ("kafka:group:timed=alter-configs", True, 0)):
+        node.call("ACL", "SETUSER", "default", "resetkeys", rule)
+        assert (settings() != 30, alter((INTERVAL, "200"))) == (readable, error)
+    node.call("ACL", "SETUSER", "default", "reset", "on", "nopass", "allkeys", "allchannels", "allcommands")
+    assert alter((SESSION, "1000")) == 0 and x.beat()
+    wait_for("the end of the session", lambda: state_of(node, "timed")[0] == b"Empty")
+    node.call("CONFIG", "SET", "topic-group-heartbeat-interval-ms", 5000)
+    assert alter((SESSION, None), (INTERVAL, None)) == 0 and settings() == [("5000", 3), ("45000", 5)]
+
+
 def check_permissions(node):
     x = Member(node, "ours", "x", pattern="t|u")
     node.call("ACL", "SETUSER", "default", "resetkeys", "~group:ours", "%R~topic:t", "%W~topic:u")
@@ -140,6 +204,8 @@ def test_requests_through_a_follower():
         node.call("HF.TOPIC", "CREATE", "u")
         check_offsets(node)
         check_classic_members(node)
+        check_admin_calls(node, cluster.leader())
+        check_settings(node)
         check_permissions(node)
         cluster.same_digest()
 
@@ -185,6 +251,22 @@ for line in sys.stdin:
 """
 
 
+ADMIN = """
+import sys
+from confluent_kafka import ConsumerGroupType
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
+admin, name = AdminClient({"bootstrap.servers": sys.argv[1]}), "consumer.session.timeout.ms"
+for group in admin.describe_consumer_groups(["range", "plain"]).values():
+    g = group.result()
+    print(g.group_id, g.type.name, g.state.name, [len(m.assignment.topic_partitions) for m in g.members])
+print(sorted(g.group_id for g in admin.list_consumer_groups(types={ConsumerGroupType.CONSUMER}).result().valid))
+change = ConfigEntry(name, "50000", incremental_operation=AlterConfigOpType.SET)
+resource = ConfigResource("group", "range", incremental_configs=[change])
+admin.incremental_alter_configs([resource])[resource].result()
+print(admin.describe_configs([resource])[resource].result()[name].value)
+"""
+
+
 def test_librdkafka_changes_the_protocol_online_and_survives_the_leader():
     """Each group is named after the assignor of its classic members: one is eager, the other cooperative."""
     python, groups = os.environ.get("KAFKA_PYTHON"), ("range", "cooperative-sticky")
@@ -223,6 +305,10 @@ def test_librdkafka_changes_the_protocol_online_and_survives_the_leader():
                 ask("start", "new", group, "consumer", topic)
             settle([2, 2, 2], False)
             consume_all(1)
+            node.call("HF.GROUP", "COMMIT", "plain", "t", 0, 0)
+            shown = subprocess.check_output([python, "-c", ADMIN, cluster.bootstrap()], text=True, timeout=PATIENCE * 2)
+            assert shown.splitlines() == ["range CONSUMER STABLE [2, 2, 2]", "plain CLASSIC EMPTY []",
+                                          str(sorted(groups)), "50000"], shown
             before = ask(), [state_of(node, g) for g in groups]
             cluster.leader().kill()
             cluster.leader()

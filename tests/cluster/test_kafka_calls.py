@@ -212,6 +212,8 @@ def test_only_the_deletion_of_offsets_waits_for_the_upgrade():
         commit(k, "g", ("t", 0))
         assert sizes(k) == {"t": stored(c.leader(), "t")} and producers(k, "t", 0) == {producer.id: (0, 0, 0)}
         assert k.ask(TRANSACTIONS, 0, ["x"])[1][0][2] == "Ongoing" and reassign(k, "t", (0, [1])) == [0]
+        assert k.ask(69, 1, ["g"], False)[1][0][0] == 69  # ConsumerGroupDescribe: GROUP_ID_NOT_FOUND
+        assert k.ask(44, 1, [(32, "g", [])], False)[1][0][0] == 42  # a group's settings: INVALID_REQUEST
         assert delete_offsets(k, "g", ("t", 0)) == UNSUPPORTED and committed(k, "g") == {("t", 0)}
 
 

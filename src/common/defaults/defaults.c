@@ -53,6 +53,10 @@ const struct hf_default hf_defaults[HF_DEFAULTS] = {
         HF_DEFAULT_NUMBER, "-2", -2, ANY, NULL, {{"log.local.retention.ms", 1}}},
     [HF_DEFAULT_LOCAL_RETENTION_BYTES] = {"topic-local-retention-bytes", "local.retention.bytes",
         HF_DEFAULT_BYTES, "-2", -2, ANY, NULL, {{"log.local.retention.bytes", 1}}},
+    [HF_DEFAULT_GROUP_SESSION_MS] = {"topic-group-session-timeout-ms", NULL,
+        HF_DEFAULT_NUMBER, "45000", 1000, 1800000, NULL, {{"group.consumer.session.timeout.ms", 1}}},
+    [HF_DEFAULT_GROUP_INTERVAL_MS] = {"topic-group-heartbeat-interval-ms", NULL,
+        HF_DEFAULT_NUMBER, "5000", 50, 900000, NULL, {{"group.consumer.heartbeat.interval.ms", 1}}},
 };
 /* clang-format on */
 

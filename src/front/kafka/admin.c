@@ -65,15 +65,16 @@ void admin_read_error(struct hf_kafka_call *call, const struct admin_target *wan
     settle(result, error, hf_kafka_read_bytes(call));
 }
 
-static void read_value(struct hf_kafka_call *call, struct admin_setting *s)
+static void read_value(struct hf_kafka_call *call, const struct admin_target *result, struct admin_setting *s)
 {
+    enum admin_source own = result->resource == ADMIN_GROUP ? ADMIN_SET_FOR_GROUP : ADMIN_SET_FOR_TOPIC;
     int64_t origin;
 
     s->name = hf_kafka_read_bytes(call);
     s->value = hf_kafka_read_bytes(call);
     origin = hf_kafka_read_int(call);
     s->is_default = origin == HF_ORIGIN_BUILT_IN;
-    s->source = (int8_t)(origin == HF_ORIGIN_TOPIC     ? ADMIN_SET_FOR_TOPIC
+    s->source = (int8_t)(origin == HF_ORIGIN_TOPIC     ? own
                          : origin == HF_ORIGIN_CLUSTER ? ADMIN_SET_FOR_CLUSTER
                          : origin == HF_ORIGIN_STARTUP ? ADMIN_SET_FOR_BROKER
                                                        : ADMIN_DEFAULT);
@@ -85,14 +86,14 @@ void admin_read_settings(struct hf_kafka_call *call, struct admin_target *result
     for (struct admin_setting *s = result->settings.at; s < result->settings.at + result->settings.n; s++) {
         bool has_synonyms = hf_kafka_read_array(call) > 5;
 
-        read_value(call, s);
+        read_value(call, result, s);
         s->type = (int8_t)hf_kafka_read_int(call);
         s->help = hf_kafka_read_bytes(call);
         if (has_synonyms)
             HF_KAFKA_MAKE_LIST(call, s->synonyms, hf_kafka_read_array(call));
         for (uint32_t i = 0; i < s->synonyms.n; i++) {
             (void)hf_kafka_read_array(call);
-            read_value(call, &s->synonyms.at[i]);
+            read_value(call, result, &s->synonyms.at[i]);
         }
     }
 }
@@ -151,14 +152,19 @@ static const char *error_word(const struct admin_target *result)
     }
 }
 
-/* The words of the public command, as far as the audit log shows them: the target, or the settings of CONFIG SET. */
+/* The words of the public command, as far as the audit log shows them: the target, or the settings of CONFIG SET.
+ * The settings of a group appear as the one setting group:NAME. */
 static struct hf_args audited_words(struct hf_kafka_call *call, const struct admin_target *wanted)
 {
-    uint32_t n = wanted->resource == ADMIN_BROKER ? 2 + 2 * wanted->settings.n : 3;
+    uint32_t n = wanted->resource == ADMIN_BROKER  ? 2 + 2 * wanted->settings.n
+                 : wanted->resource == ADMIN_GROUP ? 4
+                                                   : 3;
     struct hf_slice *words = hf_kafka_alloc(call, n, sizeof *words);
 
     for (uint32_t i = 2; i < n; i += 2)
         words[i] = wanted->resource == ADMIN_BROKER ? wanted->settings.at[i / 2 - 1].name : wanted->name;
+    if (wanted->resource == ADMIN_GROUP)
+        words[2] = hf_kafka_printf(call, "group:%.*s", (int)wanted->name.len, (const char *)wanted->name.ptr);
     return (struct hf_args){words, n};
 }
 
@@ -166,7 +172,9 @@ static void audit(struct hf_kafka_call *call)
 {
     const struct admin_plan *plan = call->data;
 
-    if (plan == NULL || !hf_audit_wants(plan->resource == ADMIN_BROKER ? HF_AUDIT_SETTINGS : HF_AUDIT_TOPICS))
+    if (plan == NULL ||
+        !hf_audit_wants(plan->resource == ADMIN_BROKER || plan->resource == ADMIN_GROUP ? HF_AUDIT_SETTINGS
+                                                                                        : HF_AUDIT_TOPICS))
         return;
     for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
         struct hf_reply reply = {0};
@@ -255,7 +263,10 @@ static void check_rights(struct hf_kafka_call *call, const struct admin_plan *pl
 {
     unsigned access = plan->only_reads ? HF_ACCESS_READ : HF_ACCESS_READ | HF_ACCESS_WRITE;
 
-    if (plan->resource != ADMIN_BROKER) {
+    if (plan->resource == ADMIN_GROUP) {
+        if (!hf_kafka_may(call, plan->command, "group:", result->name, access))
+            admin_refuse(result, HF_KAFKA_GROUP_AUTHORIZATION_FAILED, "The user has no permission for this group.");
+    } else if (plan->resource != ADMIN_BROKER) {
         if (!hf_kafka_may(call, plan->command, "topic:", result->name, access))
             admin_refuse(result, HF_KAFKA_TOPIC_AUTHORIZATION_FAILED, "The user has no permission for this topic.");
     } else if (!hf_kafka_may_run(call, plan->permission)) {

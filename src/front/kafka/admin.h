@@ -8,8 +8,14 @@
 /* Of one request. Kafka's controller has the same limit on the changes of one request. */
 #define ADMIN_TARGETS_MAX 10000u
 
-enum admin_resource { ADMIN_TOPIC = 2, ADMIN_BROKER = 4 };
-enum admin_source { ADMIN_SET_FOR_TOPIC = 1, ADMIN_SET_FOR_CLUSTER = 3, ADMIN_SET_FOR_BROKER = 4, ADMIN_DEFAULT = 5 };
+enum admin_resource { ADMIN_TOPIC = 2, ADMIN_BROKER = 4, ADMIN_GROUP = 32 };
+enum admin_source {
+    ADMIN_SET_FOR_TOPIC = 1,
+    ADMIN_SET_FOR_CLUSTER = 3,
+    ADMIN_SET_FOR_BROKER = 4,
+    ADMIN_DEFAULT = 5,
+    ADMIN_SET_FOR_GROUP = 8
+};
 
 struct admin_setting {
     struct hf_slice name, value, help;
@@ -92,5 +98,10 @@ void admin_check_broker(struct hf_kafka_call *call, const struct admin_target *w
 void admin_describe_broker(struct hf_kafka_call *call, struct admin_target *result);
 /* The same for a cluster that cannot list its settings, because its feature level is below HF_LEVEL_DEFAULTS. */
 void admin_describe_earlier_broker(struct hf_kafka_call *call, struct admin_target *result);
+
+/* admin_group.c: the `check` and the `put` of IncrementalAlterConfigs and AlterConfigs for the resource type GROUP. */
+void admin_check_group(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result);
+void admin_put_group_changes(struct hf_kafka_call *call, const struct admin_target *wanted);
+void admin_put_group_replacement(struct hf_kafka_call *call, const struct admin_target *wanted);
 
 #endif

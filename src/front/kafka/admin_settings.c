@@ -79,10 +79,13 @@ static void read_described(struct hf_kafka_call *call, const struct admin_target
     keep_wanted(call, wanted, result);
 }
 
-/* Brokers come last, because only they can be described if their command fails. */
+/* The plans that need a higher feature level come last. Brokers can be described even if their command fails. */
+static const struct admin_plan describe_groups = {"_group-settings",      "hf.group|describe",
+                                                  .only_reads = true,     .put = admin_put_name,
+                                                  .read = read_described, .resource = ADMIN_GROUP};
 static const struct admin_plan describe_brokers = {
-    "_broker-settings",    "config|get",           .only_reads = true,      .check = admin_check_broker,
-    .put = admin_put_name, .read = read_described, .resource = ADMIN_BROKER};
+    "_broker-settings",    "config|get",           .only_reads = true,       .check = admin_check_broker,
+    .put = admin_put_name, .read = read_described, .resource = ADMIN_BROKER, .next = &describe_groups};
 static const struct admin_plan describe_topics = {
     "_topic-settings",     "hf.topic|describe",    .only_reads = true,      .allows_repeats = true,
     .put = admin_put_name, .read = read_described, .resource = ADMIN_TOPIC, .next = &describe_brokers};
@@ -92,12 +95,12 @@ static void start_describe(struct hf_kafka_call *call)
     admin_start(call, &describe_topics);
 }
 
-/* Whether the plan for brokers has failed because some member has an earlier release. */
-static bool lacks_broker_commands(const struct hf_kafka_call *call)
+/* Whether the plan for brokers or groups has failed because some member has an earlier release. */
+static bool lacks_command(const struct hf_kafka_call *call)
 {
     const struct admin_plan *plan = call->data;
 
-    return plan != NULL && plan->resource == ADMIN_BROKER &&
+    return plan != NULL && plan->resource != ADMIN_TOPIC &&
            (call->req.outcome == HF_OUTCOME_NEEDS_LEVEL || call->req.outcome == HF_OUTCOME_UNSUPPORTED);
 }
 
@@ -105,7 +108,7 @@ static void fail_describe(struct hf_kafka_call *call, int16_t error, struct hf_s
 {
     const struct admin_message *request = call->request, *response = call->response;
 
-    for (uint32_t i = 0; lacks_broker_commands(call) && i < response->targets.n; i++) {
+    for (uint32_t i = 0; lacks_command(call) && i < response->targets.n; i++) {
         struct admin_target *result = &response->targets.at[i];
 
         if (result->is_open && result->resource == ADMIN_BROKER) {
@@ -114,7 +117,7 @@ static void fail_describe(struct hf_kafka_call *call, int16_t error, struct hf_s
             result->is_open = false;
         }
     }
-    admin_fail(call, lacks_broker_commands(call) ? (int16_t)HF_KAFKA_INVALID_REQUEST : error, message);
+    admin_fail(call, lacks_command(call) ? (int16_t)HF_KAFKA_INVALID_REQUEST : error, message);
 }
 
 /* ---- IncrementalAlterConfigs and AlterConfigs ----------------------------------------------------- */
@@ -212,12 +215,17 @@ static void put_replacement(struct hf_kafka_call *call, const struct admin_targe
 #define ALTERS(resource_, check_, put_)                                                                                \
     .can_validate = true, .check = (check_), .put = (put_), .read = admin_read_error, .resource = (resource_)
 
-static const struct admin_plan alter_brokers = {"_broker-alter", "config|set",
-                                                ALTERS(ADMIN_BROKER, check_broker_changes, put_changes)};
+static const struct admin_plan alter_groups = {"_group-alter", "config|set",
+                                               ALTERS(ADMIN_GROUP, admin_check_group, admin_put_group_changes)};
+static const struct admin_plan alter_brokers = {
+    "_broker-alter", "config|set", ALTERS(ADMIN_BROKER, check_broker_changes, put_changes), .next = &alter_groups};
 static const struct admin_plan alter_topics = {"_topic-alter", "hf.topic|alter",
                                                ALTERS(ADMIN_TOPIC, check_changes, put_changes), .next = &alter_brokers};
+static const struct admin_plan replace_groups = {"_group-alter", "config|set",
+                                                 ALTERS(ADMIN_GROUP, admin_check_group, admin_put_group_replacement)};
 static const struct admin_plan replace_brokers = {"_broker-alter", "config|set",
-                                                  ALTERS(ADMIN_BROKER, check_broker_changes, put_replacement)};
+                                                  ALTERS(ADMIN_BROKER, check_broker_changes, put_replacement),
+                                                  .next = &replace_groups};
 static const struct admin_plan replace_topics = {
     "_topic-alter", "hf.topic|alter", ALTERS(ADMIN_TOPIC, check_changes, put_replacement), .next = &replace_brokers};
 
@@ -234,7 +242,7 @@ static void start_replace(struct hf_kafka_call *call)
 /* Clients would repeat the request after the usual error. */
 static void fail_alter(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
 {
-    admin_fail(call, lacks_broker_commands(call) ? (int16_t)HF_KAFKA_INVALID_REQUEST : error, message);
+    admin_fail(call, lacks_command(call) ? (int16_t)HF_KAFKA_INVALID_REQUEST : error, message);
 }
 
 const struct hf_kafka_api hf_kafka_admin_settings_apis[] = {

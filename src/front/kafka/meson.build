@@ -2,6 +2,7 @@ kafka_files = files(
   'admin.c',
   'admin_broker.c',
   'admin_cluster.c',
+  'admin_group.c',
   'admin_settings.c',
   'admin_topics.c',
   'arena.c',

@@ -30,6 +30,8 @@ static const struct need {
     {"hf.group|commit", HF_ACL_TRANSACTION, HF_ACL_WRITE},
     {"hf.group|offsets", HF_ACL_GROUP, HF_ACL_DESCRIBE},
     {"hf.group|describe", HF_ACL_GROUP, HF_ACL_DESCRIBE},
+    {"_group-settings", HF_ACL_GROUP, HF_ACL_DESCRIBE_CONFIGS},
+    {"_group-alter", HF_ACL_GROUP, HF_ACL_ALTER_CONFIGS},
     {"hf.group|list", HF_ACL_GROUP, HF_ACL_DESCRIBE},
     {"hf.group|list", HF_ACL_CLUSTER, HF_ACL_DESCRIBE},
     {"hf.group|delete", HF_ACL_GROUP, HF_ACL_DELETE},

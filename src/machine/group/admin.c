@@ -1,8 +1,10 @@
-/* admin.c: DescribeGroups, ListGroups and DeleteGroups, and the work on all groups for metrics and restores. */
+/* admin.c: the calls that describe, list and delete groups, and the work on all groups for metrics and restores. */
 #include "group/handlers.h"
 
 #include "base/mem.h"
+#include "group/consumer.h"
 #include "group/rebalance.h"
+#include "group/subscription.h"
 #include "topic/topic.h"
 
 #define LAGS_WORK_SOFT 500u /* groups and offsets in one reply */
@@ -42,7 +44,64 @@ void group_read_describe(struct hf_read_ctx *cx, const struct hf_args *args, str
     hf_reply_array(out, args->n - 1);
     for (uint32_t i = 1; i < args->n && !hf_read_is_too_long(cx, out, start); i++) {
         group_open_to_read(&g, cx->store, args->at[i]);
-        describe(&g, out);
+        describe(g.is_consumer ? &(struct group){.name = g.name, .store = g.store} : &g, out);
+        group_close(&g);
+    }
+}
+
+static void describe_consumer(const struct group *g, const struct group_member *m, struct hf_reply *out)
+{
+    struct hf_slice id = group_text(&m->id);
+    struct subscribed subscribed;
+    struct consumer c;
+    uint32_t n = 0;
+    size_t mark;
+
+    consumer_load(g, id, &c);
+    hf_reply_array(out, 11);
+    hf_reply_bulk(out, id);
+    hf_reply_bulk(out, group_text(&m->instance));
+    hf_reply_bulk(out, group_text(&c.rack));
+    hf_reply_int(out, c.is_away ? HF_BEAT_PAUSE : c.epoch);
+    hf_reply_int(out, c.is_classic);
+    hf_reply_bulk(out, group_text(&m->client));
+    hf_reply_bulk(out, group_text(&m->host));
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (struct hf_reader in = hf_reader(group_extra_get(g, GROUP_SUBSCRIPTION, id));
+         subscription_next(&in, &subscribed);) {
+        if (subscribed.kind & HF_BEAT_NAMED) {
+            hf_reply_bulk(out, subscribed.topic);
+            n++;
+        }
+    }
+    hf_reply_end(out, mark, n);
+    hf_reply_bulk(out, group_extra_get(g, GROUP_PATTERN, id));
+    parts_reply(&c.assigned, g->store, out);
+    parts_reply(&c.target, g->store, out);
+    consumer_free(&c);
+}
+
+void group_read_consumers(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    size_t start = out->buf.len;
+    struct group g;
+
+    hf_reply_array(out, args->n - 1);
+    for (uint32_t i = 1; i < args->n && !hf_read_is_too_long(cx, out, start); i++) {
+        group_open_to_read(&g, cx->store, args->at[i]);
+        hf_reply_array(out, g.is_consumer ? 6 : 1);
+        if (g.is_consumer) {
+            hf_reply_int(out, HF_KAFKA_NONE);
+            hf_reply_bulk_str(out, group_state_name(&g));
+            hf_reply_int(out, g.generation);
+            hf_reply_int(out, g.assignment_epoch);
+            hf_reply_bulk(out, group_text(&g.protocol));
+            hf_reply_array(out, g.n_members);
+            for (struct group_members it = {0}; group_members_next(&g, &it);)
+                describe_consumer(&g, &it.m, out);
+        } else {
+            hf_reply_int(out, group_name_is_valid(g.name) ? HF_KAFKA_GROUP_ID_NOT_FOUND : HF_KAFKA_INVALID_GROUP_ID);
+        }
         group_close(&g);
     }
 }
@@ -58,10 +117,12 @@ void group_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct 
     hf_reply_array(out, (uint32_t)n);
     for (size_t i = 0; i < n && !hf_read_is_too_long(cx, out, start); i++) {
         group_open_to_read(&g, cx->store, names[i]);
-        hf_reply_array(out, 3);
+        hf_reply_array(out, g.is_consumer ? 4 : 3);
         hf_reply_bulk(out, g.name);
         hf_reply_bulk_str(out, group_state_name(&g));
         hf_reply_bulk(out, group_text(&g.type));
+        if (g.is_consumer)
+            hf_reply_bulk(out, GROUP_TYPE_CONSUMER);
         group_close(&g);
     }
     hf_free(names);

@@ -14,6 +14,13 @@
  *         and `seen`. It matches nothing.
  *   READ  _group-reader group member epoch                        -> error
  *         Checks the member that asks for offsets.
+ *   READ  _group-consumers group...
+ *           -> [[error, state, epoch, assignment epoch, assignor, [[member, instance, rack, epoch, is classic, client,
+ *                host, [topic...], pattern, assignment, target]...]]...]
+ *         An error is the only element. The assignment and the target have the same form as in a heartbeat's reply.
+ *   READ  _group-settings group...                                -> as _topic-settings (topic/topic.h)
+ *   WRITE _group-alter only-validate (group session-ms interval-ms)...    -> [[error, message]...]
+ *         As in Kafka, the settings of a name do not depend on whether the group exists.
  *
  * An empty instance, rack or assignor and a rebalance timeout of -1 mean "unchanged". `owned` is one word with a u64 of
  * hf_group_partition for each partition that the member has. */
@@ -22,8 +29,11 @@
 
 #include "group/group.h"
 
-#define HF_GROUP_CONSUMER_SESSION_MS_DEFAULT  45000
-#define HF_GROUP_CONSUMER_INTERVAL_MS_DEFAULT 5000
+#define HF_GROUP_SETTING_SESSION  "consumer.session.timeout.ms"
+#define HF_GROUP_SETTING_INTERVAL "consumer.heartbeat.interval.ms"
+/* In place of a value in _group-alter. */
+#define HF_GROUP_SETTING_KEEP  (-1)
+#define HF_GROUP_SETTING_RESET 0
 
 enum hf_beat_epoch {
     HF_BEAT_JOIN = 0,

@@ -7,12 +7,6 @@
 
 #define NONE hf_slice(NULL, 0)
 
-struct group_timing group_timing(const struct group *g)
-{
-    (void)g;
-    return (struct group_timing){HF_GROUP_CONSUMER_SESSION_MS_DEFAULT, HF_GROUP_CONSUMER_INTERVAL_MS_DEFAULT};
-}
-
 /* ---- the partitions that members hold ------------------------------------------------------------ */
 
 /* The value of GROUP_HELD: a bit for each partition of a topic, without zero bytes at the end. */

@@ -25,6 +25,7 @@
  *   READ  _group-describe group...
  *           -> [[error, state, type, protocol, [[member, instance, client, host, metadata, assignment]...]]...]
  *   READ  _group-list                                             -> [[group, state, type]...], sorted by name
+ *         A group of the consumer protocol has a fourth element, "consumer", and _group-describe reports it as Dead.
  *   WRITE _group-delete group...                                  -> [error...]
  *   WRITE _group-delete-offsets group (topic partition)...        -> [error, error...]
  *         The error of the group is followed by one for each partition, if it is 0.

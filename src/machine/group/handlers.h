@@ -29,6 +29,7 @@ struct hf_group_sender group_sender_of_words(const struct hf_args *args);
 #define GROUP_SHAPE_EXPEL  "si(sl)"
 
 #define GROUP_SHAPE_DELETE_OFFSETS "s(si)"
+#define GROUP_SHAPE_ALTER          "i(sii)"
 
 /* ---- membership.c -------------------------------------------------------------------------------- */
 
@@ -71,7 +72,12 @@ group_apply_fn group_apply_delete_offsets;
 /* ---- admin.c ------------------------------------------------------------------------------------- */
 
 group_apply_fn group_apply_delete;
-group_read_fn group_read_describe, group_read_list, group_read_lags;
+group_read_fn group_read_describe, group_read_consumers, group_read_list, group_read_lags;
+
+/* ---- settings.c ---------------------------------------------------------------------------------- */
+
+group_apply_fn group_apply_alter;
+group_read_fn group_read_settings;
 
 /* ---- timeouts.c ---------------------------------------------------------------------------------- */
 

@@ -13,6 +13,7 @@ group_files = files(
   'pattern_parse.c',
   'rebalance.c',
   'rows.c',
+  'settings.c',
   'state.c',
   'subscription.c',
   'target.c',

@@ -25,6 +25,7 @@ enum hf_group_op {
     /* sender, i64 flags and rebalance timeout, bytes client, host, rack, assignor, owned and pattern, i64 seen, (bytes
      * topic, i64 kind)*; see beat.h */
     HF_OP_GROUP_BEAT,
+    HF_OP_GROUP_ALTER, /* i64 only validate, (bytes group, i64 session timeout, i64 heartbeat interval)* */
 };
 
 enum hf_group_reset {

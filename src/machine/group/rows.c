@@ -112,6 +112,7 @@ static int plan_words(struct hf_plan *plan, const struct hf_args *args)
         [HF_OP_GROUP_EXPEL - HF_OP_FIRST_GROUP] = GROUP_SHAPE_EXPEL,
         [HF_OP_GROUP_BEAT - HF_OP_FIRST_GROUP] = GROUP_SHAPE_BEAT,
         [HF_OP_GROUP_DELETE_OFFSETS - HF_OP_FIRST_GROUP] = GROUP_SHAPE_DELETE_OFFSETS,
+        [HF_OP_GROUP_ALTER - HF_OP_FIRST_GROUP] = GROUP_SHAPE_ALTER,
     };
 
     return encode(args, shapes[plan->op - HF_OP_FIRST_GROUP], &plan->payload) ? 0 : hf_plan_refuse(plan, HF_ERR_SYNTAX);
@@ -175,6 +176,16 @@ static void visit_delete(const struct hf_args *args, const struct hf_inside *ins
     (void)visit_names(args, inside, "group:", 1, 1, HF_ACCESS_WRITE);
 }
 
+static void visit_settings(const struct hf_args *args, const struct hf_inside *inside)
+{
+    (void)visit_names(args, inside, "group:", 1, 1, HF_ACCESS_READ);
+}
+
+static void visit_alter(const struct hf_args *args, const struct hf_inside *inside)
+{
+    (void)visit_names(args, inside, "group:", 2, 3, HF_ACCESS_READ | HF_ACCESS_WRITE);
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define ROW(name_, arity_, flags_)                                                                                     \
@@ -220,6 +231,12 @@ const struct hf_command hf_commands_group_internal[] = {
      .apply = group_apply_beat, OF_MEMBER},
     {OF_CONSUMERS("_group-reader", 4, HF_CMD_READ), .read = group_read_reader, .visit = visit_offsets,
      .stands_for = "hf.group|offsets"},
+    {OF_CONSUMERS("_group-consumers", -1, HF_CMD_READ), .read = group_read_consumers, .visit = visit_describe,
+     .stands_for = "hf.group|describe"},
+    {OF_CONSUMERS("_group-settings", -1, HF_CMD_READ), .read = group_read_settings, .visit = visit_settings,
+     .stands_for = "hf.group|describe"},
+    {OF_CONSUMERS("_group-alter", -2, HF_CMD_WRITE), .op = HF_OP_GROUP_ALTER, .plan = plan_words,
+     .apply = group_apply_alter, .visit = visit_alter, .stands_for = "config|set"},
     {READS("_group-due", 3, group_read_due)},
     {WRITES("_group-tick", -2, HF_OP_GROUP_TICK, plan_words, group_apply_tick)},
     {READS("_group-lags", 2, group_read_lags)},

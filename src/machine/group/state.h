@@ -3,6 +3,7 @@
  *   gr NAME      string       struct group
  *   gt           sorted set   all groups, by the log time of their next _group-tick
  *   gc           sorted set   the groups that have had members, by the log index of their last change
+ *   gs           hash         group name -> its own settings (settings.c)
  *   mm NAME      hash         member id -> struct group_member
  *   mx NAME      hash         enum group_extra and a name -> its value
  *   mn           string       u32: the members of all groups

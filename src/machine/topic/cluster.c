@@ -136,6 +136,30 @@ static bool reply_setting(struct hf_store *s, const struct hf_default *d, const 
     return true;
 }
 
+void hf_topic_reply_override(struct hf_store *s, enum hf_default_id id, const char *name, int64_t own,
+                             struct hf_reply *out)
+{
+    const struct hf_default *d = &hf_defaults[id];
+    struct hf_default_text value;
+    enum hf_setting_origin origin = cluster_get(s, d, &value);
+    char help[100];
+    size_t mark;
+
+    if (own != 0)
+        snprintf(value.text, sizeof value.text, "%lld", (long long)own);
+    snprintf(help, sizeof help, "Overrides the cluster setting %s.", d->name);
+    hf_reply_array(out, 6);
+    hf_reply_bulk_str(out, name);
+    hf_reply_bulk_str(out, value.text);
+    hf_reply_int(out, own != 0 ? HF_ORIGIN_TOPIC : origin);
+    hf_reply_int(out, type_of(d, d->aliases));
+    hf_reply_bulk_str(out, help);
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    if (own != 0)
+        reply_synonym(out, name, hf_slice_str(value.text), HF_ORIGIN_TOPIC);
+    hf_reply_end(out, mark, (own != 0) + cluster_reply_synonyms(s, d, d->aliases, true, out));
+}
+
 TOPIC_READ(topic_read_broker_settings)
 {
     size_t start = out->buf.len;

@@ -171,6 +171,9 @@ static inline unsigned hf_broker_enter(struct hf_store *s)
 
 /* The value of a numeric cluster setting. */
 int64_t hf_topic_cluster_number(struct hf_store *s, enum hf_default_id id);
+/* Replies with one setting as in _topic-settings: one of this name that overrides the cluster's unless `own` is 0. */
+void hf_topic_reply_override(struct hf_store *s, enum hf_default_id id, const char *name, int64_t own,
+                             struct hf_reply *out);
 
 /* A topic's id is never 0 and never used again. */
 struct hf_topic_info {

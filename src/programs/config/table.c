@@ -342,6 +342,10 @@ const struct hf_setting hf_settings_table[] = {
               "longest transaction.timeout.ms that a Kafka producer may request"),
     TOPIC_ROW("topic-offsets-retention", OFFSETS_RETENTION, "604800000", NULL,
               "milliseconds for which a consumer group without members keeps its offsets, checked hourly; 0 = forever"),
+    TOPIC_ROW("topic-group-session-timeout-ms", GROUP_SESSION_MS, "45000", NULL,
+              "default session timeout of a group with group.protocol=consumer"),
+    TOPIC_ROW("topic-group-heartbeat-interval-ms", GROUP_INTERVAL_MS, "5000", NULL,
+              "default heartbeat interval of such a group; at most half of its session timeout is used"),
     {"topic-max-bytes", BYTES, AT(topic_bytes_max), "0", 0, INT64_MAX, CLUSTER, NULL, NULL, NULL,
      "size of a topic on each node at which appends to it are refused; records that are only in the tier do not count. "
      "0 = no limit"},

@@ -1038,6 +1038,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_HF_GROUP_RESET] = ROW("$ bt PARTITION?i %", 0, reset_target),
     [HF_OP_HF_GROUP_DELETE] = ROW("$ b ?t"),
     [HF_OP_GROUP_DELETE_OFFSETS] = ROW("$ b *ti"),
+    [HF_OP_GROUP_ALTER] = ROW("$ i *bii"),
 
     [HF_OP_TRANSACTION_INIT] = ROW("$ biii", .flags = INTERNAL),
     [HF_OP_TRANSACTION_ADD] = ROW("$ bii +ti", .flags = INTERNAL),

@@ -380,7 +380,7 @@ START_TEST(test_an_empty_group_expires_and_leaves_no_rows)
         IS("-1:", BEAT("y", .epoch = -1));
     }
     IS("error 25", BEAT("x", .epoch = 1));
-    IS("[[g Empty consumer]]", ask("_group-list"));
+    IS("[[g Empty consumer consumer]]", ask("_group-list"));
     ck_assert_uint_eq(count_rows("mxg") + count_rows("mmg") + count_rows("mn"), 0);
     pass(HF_GROUP_RETENTION_MS_DEFAULT - 3600000);
     IS("5", ask("HF.GROUP OFFSET g a 1"));

@@ -214,6 +214,7 @@ static const char *const examples[][2] = {
     {"_group-commit g m i 1 -1 a 0 5 -1 '' a 1 6 -1 x",
      "[Kafka] HF.GROUP COMMIT g a 0 5; [Kafka] HF.GROUP COMMIT g a 1 6 METADATA x"},
     {"_group-delete g h", "[Kafka] HF.GROUP DELETE g; [Kafka] HF.GROUP DELETE h"},
+    {"_group-alter 0 g 6000 -1", "_GROUP-ALTER 0 g 6000 -1"},
     {"_group-delete-offsets g a 1", "_GROUP-DELETE-OFFSETS g a 1"},
     {"_group-beat g m i 1 5 -1 c h r range o p 7 a 1", "!_GROUP-BEAT g m i 1 5 -1 c h r range o p 7 a 1"},
     {"_group-tick 5 g", "!_GROUP-TICK 5 g"},
