@@ -8,10 +8,20 @@
 #define RETRY_MS     500u
 #define NUMBER_BYTES 21u
 
-static const struct {
+static const struct row {
     const char *name, *kinds;
     uint64_t settle_ms;
-} rows[HF_DUES] = {{"_topic-due", "tp", 1000}, {"_group-due", "g", 20}, {"_txn-due", "x", 250}};
+    /* After a sweep of several rounds. _topic-due repeats such a sweep at this interval in any case, so appends cause
+     * no further visits of all partitions. */
+    uint64_t long_settle_ms;
+} rows[HF_DUES] = {{"_topic-due", "tp", 1000, 5000}, {"_group-due", "g", 20, 20}, {"_txn-due", "x", 250, 250}};
+
+static void choose_settle_time(struct hf_due *due, bool has_several_rounds)
+{
+    for (const struct row *row = rows; row < rows + HF_DUES; row++)
+        if (row->name == due->name)
+            due->duty.settle_ms = has_several_rounds ? row->long_settle_ms : row->settle_ms;
+}
 
 static void on_command(void *data, enum hf_outcome outcome, struct hf_slice reply)
 {
@@ -63,6 +73,7 @@ static void on_list(void *data, enum hf_outcome outcome, struct hf_slice reply)
     again_ms = (int64_t)hf_read_u64(&in);
     in.failed |= hf_read_u8(&in) != HF_REPLY_BULK;
     cursor = hf_read_slice(&in);
+    choose_settle_time(due, due->cursor.len != 0 || cursor.len != 0);
     due->cursor.len = 0;
     hf_buf_put(&due->cursor, cursor.ptr, cursor.len);
     due->again_ms = again_ms < 0 ? HF_DUTY_IDLE : (uint64_t)again_ms;
