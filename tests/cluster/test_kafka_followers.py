@@ -136,6 +136,7 @@ def check_sessions(leader, rack, follower):
         return k, fetch(k, rack, 4, session=(0, 0))
 
     assert follower.stop() == 0
+    wait_for("the end of the direction", lambda: route(leader, rack) == HERE)
     k, fetched = open_session(leader)
     assert fetched.preferred == HERE and fetched.session != 0
     epochs = itertools.count(1)

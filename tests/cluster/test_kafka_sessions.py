@@ -292,10 +292,13 @@ def compare_at_random(c, n_steps):
 
 
 def check_redirection(leader, follower):
-    s, rack = Session(leader, from_start("wide", 1)), f"zone{follower.number}"
-    s.fetch()
-    wait_for("a redirection", lambda: s.fetch(rack=rack) == {} and s.error == NOT_FOUND)
-    assert s.fetch(rack=rack)["wide", 0].end == -1 and s.id == 0
+    def is_redirected():  # a busy follower can become unusable between two fetches
+        s, rack = Session(leader, from_start("wide", 1)), f"zone{follower.number}"
+        with contextlib.closing(s.kafka):
+            s.fetch()
+            return (s.fetch(rack=rack) == {} and s.error == NOT_FOUND and
+                    s.fetch(rack=rack)["wide", 0].end == -1 and s.id == 0)
+    wait_for("a redirection", is_redirected)
 
 
 def check_stalled_follower(leader, follower):
