@@ -12,15 +12,19 @@ import subprocess
 import tempfile
 
 import certificates
+import shells
 from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, Skip, at, free_ports, need_crash_points, run_tests,
                      tool, wait_for)
 from kafka_mock import MockCluster
 from kafka_wire import Kafka, batch
 from manual import check
+from relay import Relay
 
 FETCH, OFFSET_COMMIT, JOIN_GROUP, LEAVE_GROUP, INIT_PRODUCER_ID, ADD_PARTITIONS, END_TXN = 1, 8, 11, 13, 22, 24, 26
 TOO_LARGE = 10
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+SUPPRESSIONS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "librdkafka.supp")
+CLEAN["LSAN_OPTIONS"] = shells.CLEAN["LSAN_OPTIONS"] = f"suppressions={SUPPRESSIONS}:print_suppressions=0"
 servers = contextlib.ExitStack()
 
 
@@ -193,7 +197,8 @@ def test_records_keep_their_codec():
     source, target = pair()
     text = "".join(f'{{"order": {i}, "state": "shipped", "customer": "c{i % 97}"}}\n' for i in range(5000))
     for codec in CODECS:
-        kcat(address(source), "-P", "-t", f"b.{codec}", "-z", codec, text=text)
+        kcat(address(source), "-P", "-t", f"b.{codec}", "-z", codec, "-X", "batch.num.messages=5000", "-X",
+             "linger.ms=10000", text=text)
 
     def codec_of(node, topic):
         with contextlib.closing(Kafka(node.kafka_port)) as kafka:
@@ -327,8 +332,9 @@ def test_a_source_that_changes_during_an_interruption():
 
 def test_the_mock_cluster_changes_leaders_and_deletes_records():
     with MockCluster(3) as mock, Cluster(3).with_kafka() as c:
-        def fill(n, size):
-            kcat(mock.bootstrap, "-P", "-t", "t", "-K:", text="".join(f"{i}:{'v' * size}\n" for i in range(n)))
+        def fill(n, size, *options):
+            text = "".join(f"{i}:{'v' * size}\n" for i in range(n))
+            kcat(mock.bootstrap, "-P", "-t", "t", "-K:", *options, text=text)
         mock.do("topic_create", "t", 3, 3)
         mock.do("coordinator_set", "group", "g", 3)
         fill(300, 10)
@@ -342,11 +348,11 @@ def test_the_mock_cluster_changes_leaders_and_deletes_records():
             c.leader().kill()
             for partition in range(3):
                 mock.do("partition_set_leader", "t", partition, 3 - partition % 2)
-            fill(200, 100000)
+            fill(60, 100000, "-p", 0)
             target = c.leader()
             move(mock.bootstrap, target, "--cut-over", "--group", "g")
             assert follower.wait(PATIENCE) == 0
-        assert all(first > 0 for first, _ in ranges(target, "t"))
+        assert ranges(target, "t")[0][0] > 0
         assert records(address(target), "t") == records(mock.bootstrap, "t")
         assert offsets(target, "g") == [(b"t", 1, 17, b"")]
         assert settings(target, "t")["retention.ms"] == b"-1"
@@ -355,18 +361,53 @@ def test_the_mock_cluster_changes_leaders_and_deletes_records():
 def test_an_import_of_many_partitions_resumes():
     need_crash_points()
     source, target = pair()
-    create(source, "f.t", 300)
+    create(source, "f.t", 150)
     with contextlib.closing(source.conn()) as conn:
-        for i in range(900):
-            conn.send("HF.PRODUCE", "f.t", "PARTITION", i % 300, "VALUE", os.urandom(8000))
-        for _ in range(900):
+        for i in range(450):
+            conn.send("HF.PRODUCE", "f.t", "PARTITION", i % 150, "VALUE", os.urandom(13000))
+        for _ in range(450):
             conn.read()
     move(address(source), target, "--topic", "f.t", env={"HOLDFAST_CRASH_AT": "import-records"}, code=-signal.SIGKILL)
     copied = sum(end for _, end in ranges(target, "f.t"))
-    assert 0 < copied < 900 and produce(target, "f.t", batch([b"too early"]))[0] == TOO_LARGE
-    assert json.loads(move(address(source), target, "--topic", "f.t", "--json"))["records"] == 900 - copied
-    assert "900 records and 0 group offsets in the source, 0 differences" in move(address(source), target, "--verify",
+    assert 0 < copied < 450 and produce(target, "f.t", batch([b"too early"]))[0] == TOO_LARGE
+    assert json.loads(move(address(source), target, "--topic", "f.t", "--json"))["records"] == 450 - copied
+    assert "450 records and 0 group offsets in the source, 0 differences" in move(address(source), target, "--verify",
                                                                                   "--topic", "f.t")
+
+
+def test_a_source_that_deletes_records_in_every_round():
+    source, target = pair()
+    append(source, "i.t", *range(100))
+
+    class Trimming(Relay):
+        """The tool describes the copy between reading the source's first offset and fetching from it."""
+
+        def forward(self, conn, is_reply, data):
+            if b"DESCRIBE" in data:
+                source.call("HF.TOPIC", "TRIM", "i.t", 0, ranges(source, "i.t")[0][0] + 1)
+            if b"HF.FETCH" in data:
+                target.call("HF.TOPIC", "TRIM", "i.t", 0, 50)
+            return data
+    with Trimming(target.port) as relay:
+        move(address(source), relay, "--topic", "i.t")
+        assert ranges(target, "i.t") == ranges(source, "i.t") != [(0, 100)]
+        result = json.loads(move(address(source), relay, "--verify", "--json", "--topic", "i.t"))
+        assert result["differences"] == 0 and result["records"] - result["expired"] == 50, result
+
+
+def test_permissions():
+    source, target = pair()
+    append(source, "j.t", "v")
+    source.call("HF.GROUP", "COMMIT", "j-group", "j.t", 0, 1)
+    source.call("ACL", "SETUSER", "writer", "on", ">w", "%W~*", "+@all")
+    target.call("ACL", "SETUSER", "mover", "on", ">m", "~topic:j.*", "~group:j-*",
+                *"+hf.topic +hf.group +hf.fetch +hf.txn +info".split())
+    for step in (("--check",), ()):
+        assert "topic j.t: the source's user may not" in move(f"writer:w@{address(source)}", target, *step,
+                                                              "--topic", "j.t", code=1)
+    for step in ((), ("--verify",)):
+        move(address(source), target, *step, "--topic", "j.t", "--user", "mover", "--password", "m")
+    assert offsets(target, "j-group") == offsets(source, "j-group")
 
 
 def test_tls_and_sasl():

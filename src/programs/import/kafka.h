@@ -192,7 +192,8 @@ struct kafka_record {
 
 /* The callbacks get the index of a slot. */
 struct kafka_reader {
-    /* Returns the offset from which to read the partition up to its source.end, or -1 to omit it. */
+    /* Returns the offset from which to read the partition up to its source.end, or -1 to omit it. If the source
+     * deletes records that are not read yet, the partition ends and begins again with a later source.first. */
     int64_t (*begin)(void *data, size_t slot);
     /* The committed records, in order. Returns false to end the partition. */
     bool (*record)(void *data, size_t slot, const struct kafka_record *record);

@@ -82,6 +82,14 @@ static void take_topic(struct kafka_move *m, struct kafka_topic *t, const struct
     }
 }
 
+/* The groups of such a partition would be missing from the list without an error. */
+static void require_coordinators(struct kafka_move *m, const struct rd_kafka_metadata_topic *topic)
+{
+    for (int i = 0; i < topic->partition_cnt; i++)
+        if (topic->partitions[i].leader < 0)
+            (void)kafka_postpone(m, "a partition of %s has no leader", topic->topic);
+}
+
 /* A pattern without a match is probably mistyped. */
 static bool has_matches(struct kafka_move *m)
 {
@@ -113,6 +121,8 @@ bool kafka_list_topics(struct kafka_move *m)
     for (int i = 0; i < metadata->topic_cnt; i++)
         if (kafka_is_selected(m, W(metadata->topics[i].topic)))
             take_topic(m, &topics[n++], &metadata->topics[i]);
+        else if (strcmp(metadata->topics[i].topic, "__consumer_offsets") == 0)
+            require_coordinators(m, &metadata->topics[i]);
     /* The controller may be unknown. Without the id of the broker that has answered, each is tried in turn. */
     m->broker = metadata->orig_broker_id >= 0 || metadata->broker_cnt <= 0
                     ? metadata->orig_broker_id

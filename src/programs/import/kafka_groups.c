@@ -45,6 +45,19 @@ static void take_names_of_options(struct visit *v)
         add_group(v, hf_read_slice(&in), RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY);
 }
 
+static void warn_of_unused_patterns(struct visit *v)
+{
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&v->m->im.plan->group_patterns)); hf_reader_left(&in) != 0;) {
+        struct hf_slice pattern = hf_read_slice(&in);
+        size_t i = 0;
+
+        while (i < v->n && !hf_glob_match(pattern, W(v->groups[i].name), false))
+            i++;
+        if (i == v->n)
+            kafka_warn(v->m, "the source has no group to import that matches '%.*s'", KAFKA_TEXT(pattern));
+    }
+}
+
 static int compare_groups(const void *a, const void *b)
 {
     return strcmp(((const struct listing *)a)->name, ((const struct listing *)b)->name);
@@ -74,6 +87,8 @@ static void list_groups(struct visit *v)
         take_names_of_options(v);
     else if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
         (void)kafka_source_error(v->m, NULL, "list the groups", error);
+    else
+        warn_of_unused_patterns(v);
     if (v->n != 0)
         qsort(v->groups, v->n, sizeof *v->groups, compare_groups);
 }
@@ -83,7 +98,7 @@ static bool has_members(struct kafka_move *m, const struct listing *group)
 {
     const struct rd_kafka_group_list *list;
     rd_kafka_resp_err_t error;
-    bool is_found = false;
+    bool is_found;
 
     if (group->state != RD_KAFKA_CONSUMER_GROUP_STATE_UNKNOWN)
         return group->state != RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY &&
@@ -181,7 +196,7 @@ static void visit_group(struct visit *v, const struct listing *listing)
 
         (void)kafka_source_error(m, NULL, what, error);
         hf_free(what);
-    } else if (g.n != 0 && hf_tool_is_error(rows, NULL)) {
+    } else if (g.n != 0 && rows && hf_tool_is_error(rows, NULL)) {
         (void)kafka_fail(m, NULL, "group %s: %s", g.name, rows->str);
     } else if (g.n != 0 && kafka_continues(m)) {
         take_copies(m, rows, &g);

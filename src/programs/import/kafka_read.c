@@ -148,6 +148,22 @@ static void take_record(struct reading *r, size_t i, const rd_kafka_message_t *m
         end_slot(r, i, true);
 }
 
+/* A round can take so long that the source deletes records before they are read. */
+static bool has_later_first(struct kafka_move *m, const struct kafka_slot *s)
+{
+    struct kafka_range *range = &s->topic->partitions[s->partition].source;
+    rd_kafka_topic_partition_list_t *list = rdk.topic_partition_list_new(1);
+    bool is_later;
+
+    rdk.topic_partition_list_add(list, s->topic->name, (int32_t)s->partition)->offset = RD_KAFKA_OFFSET_BEGINNING;
+    is_later = rdk.offsets_for_times(m->client, list, kafka_timeout_ms(m)) == RD_KAFKA_RESP_ERR_NO_ERROR &&
+               list->elems[0].err == RD_KAFKA_RESP_ERR_NO_ERROR && list->elems[0].offset > range->first;
+    if (is_later)
+        range->first = list->elems[0].offset;
+    rdk.topic_partition_list_destroy(list);
+    return is_later;
+}
+
 /* librdkafka skips a batch that it cannot read, so every error ends the partition. */
 static void take_error(struct reading *r, size_t i, const rd_kafka_message_t *message)
 {
@@ -156,6 +172,11 @@ static void take_error(struct reading *r, size_t i, const rd_kafka_message_t *me
     bool is_whole =
         message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF && message->offset >= t->partitions[s->partition].source.end;
 
+    if (message->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET && has_later_first(r->m, s)) {
+        end_slot(r, i, false);
+        begin_slot(r, i, t, s->partition);
+        return;
+    }
     if (message->err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
         (void)kafka_source_error(r->m, t, "read its records", message->err);
     else if (!is_whole)

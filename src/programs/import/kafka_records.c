@@ -204,6 +204,8 @@ static int64_t on_begin(void *data, size_t i)
     const struct kafka_partition *p = partition_of(c, i);
     struct lane *l = &c->lanes[i];
 
+    if (!p->is_known || t->is_skipped)
+        return -1;
     follow_first(c, i);
     if (t->is_skipped || (p->copy.end == p->source.end && !c->m->compares_all))
         return -1;
@@ -280,7 +282,7 @@ static void on_end(void *data, size_t i, bool is_whole)
     if (c->open == i)
         finish_batch(c);
     add_command(c, i);
-    if (c->n_bytes >= SEND_BYTES || c->n_sent >= SEND_PARTITIONS)
+    if (!is_whole || c->n_bytes >= SEND_BYTES || c->n_sent >= SEND_PARTITIONS)
         send_all(c);
 }
 

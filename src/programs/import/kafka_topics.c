@@ -6,7 +6,8 @@
 
 #include <inttypes.h>
 
-#define TOPICS_A_REQUEST 64u
+#define TOPICS_A_REQUEST     64u
+#define TOPICS_A_TRANSACTION 65535u /* the limit of HF.TXN */
 
 /* ---- the state of the cluster ---------------------------------------------------------------------------- */
 
@@ -296,40 +297,49 @@ bool kafka_define_topics(struct kafka_move *m)
 
 /* ---- the end of a move ----------------------------------------------------------------------------------- */
 
-/* Appends a command for HF.TXN, and returns the number of words. */
-static uint32_t put_opening(struct hf_buf *words, struct hf_slice topic, const struct kafka_setting *limit)
-{
-    hf_tool_put_word(words, NUMBER(limit ? 6 : 5));
-    hf_tool_put_word(words, W("HF.TOPIC"));
-    hf_tool_put_word(words, W("ALTER"));
-    hf_tool_put_word(words, topic);
-    hf_tool_put_word(words, W(limit ? "SET" : "RESET"));
-    hf_tool_put_word(words, W(IMPORT_LIMIT_SETTING));
-    if (limit)
-        hf_tool_put_word(words, limit->value);
-    return limit ? 7 : 6;
-}
+/* The commands of the HF.TXN that opens topics. */
+struct openings {
+    struct hf_buf words;
+    uint32_t n_words, n;
+};
 
-static bool send_openings(struct kafka_move *m, struct hf_buf *words, uint32_t n_words, uint32_t n_topics)
+static bool send_openings(struct kafka_move *m, struct openings *o)
 {
     const redisReply *error;
     redisReply *reply;
 
-    if (n_topics == 0)
-        return kafka_continues(m);
-    import_put_command(&m->im, 3 + n_words, "HF.TXN");
+    if (o->n == 0)
+        return m->im.exit == HF_TOOL_OK;
+    import_put_command(&m->im, 3 + o->n_words, "HF.TXN");
     hf_tool_put_word(&m->im.request.bytes, W("THEN"));
-    hf_tool_put_word(&m->im.request.bytes, NUMBER(n_topics));
-    hf_buf_move(&m->im.request.bytes, words);
-    hf_buf_free(words);
+    hf_tool_put_word(&m->im.request.bytes, NUMBER(o->n));
+    hf_buf_move(&m->im.request.bytes, &o->words);
+    hf_buf_free(&o->words);
     error = reply = import_reply(&m->im);
     for (size_t i = 0; !hf_tool_is_error(error, NULL) && i < hf_tool_count(hf_tool_at(reply, 1)); i++)
         error = hf_tool_at(hf_tool_at(reply, 1), i);
     if (hf_tool_is_error(error, NULL))
         hf_tool_fail_once(&m->im.exit, HF_TOOL_FAILED, "cannot open the topics: %s", error->str);
     freeReplyObject(reply);
-    m->im.counts[IMPORT_TOPICS] = n_topics;
+    m->im.counts[IMPORT_TOPICS] += o->n;
+    o->n = o->n_words = 0;
     return m->im.exit == HF_TOOL_OK;
+}
+
+/* Without `limit`, the topic gets the default. */
+static void add_opening(struct kafka_move *m, struct openings *o, const char *topic, const struct kafka_setting *limit)
+{
+    hf_tool_put_word(&o->words, NUMBER(limit ? 6 : 5));
+    hf_tool_put_word(&o->words, W("HF.TOPIC"));
+    hf_tool_put_word(&o->words, W("ALTER"));
+    hf_tool_put_word(&o->words, W(topic));
+    hf_tool_put_word(&o->words, W(limit ? "SET" : "RESET"));
+    hf_tool_put_word(&o->words, W(IMPORT_LIMIT_SETTING));
+    if (limit)
+        hf_tool_put_word(&o->words, limit->value);
+    o->n_words += limit ? 7 : 6;
+    if (++o->n == TOPICS_A_TRANSACTION)
+        (void)send_openings(m, o);
 }
 
 /* Calls `visit` for the selected topics of the cluster that are closed and not in m->topics. */
@@ -340,7 +350,7 @@ static void visit_other_copies(struct kafka_move *m, void (*visit)(struct kafka_
 
     if (hf_tool_is_error(names, NULL))
         hf_tool_fail_once(&m->im.exit, HF_TOOL_FAILED, "%s", names->str);
-    for (size_t i = 0; i < hf_tool_count(names) && kafka_continues(m); i++) {
+    for (size_t i = 0; i < hf_tool_count(names) && m->im.exit == HF_TOOL_OK; i++) {
         const char *name = names->element[i]->str;
         redisReply *reply;
 
@@ -363,45 +373,34 @@ static void warn_of_copy(struct kafka_move *m, const char *name, void *data)
 
 bool kafka_open_topics(struct kafka_move *m)
 {
-    struct hf_buf words = {0};
-    uint32_t n_words = 0, n = 0;
+    struct openings o = {0};
 
     visit_other_copies(m, warn_of_copy, NULL);
     for (const struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++) {
         struct kafka_setting limit;
 
-        if (t->is_skipped)
-            continue;
-        n_words += put_opening(&words, W(t->name), find_setting(t, W(IMPORT_LIMIT_SETTING), &limit) ? &limit : NULL);
-        n++;
+        if (!t->is_skipped)
+            add_opening(m, &o, t->name, find_setting(t, W(IMPORT_LIMIT_SETTING), &limit) ? &limit : NULL);
     }
-    return send_openings(m, &words, n_words, n);
+    return send_openings(m, &o);
 }
 
-struct openings {
-    struct hf_buf words;
-    uint32_t n_words, n;
-};
-
-static void add_opening(struct kafka_move *m, const char *name, void *data)
+static void abandon_copy(struct kafka_move *m, const char *name, void *data)
 {
-    struct openings *o = data;
-
-    (void)m;
-    o->n_words += put_opening(&o->words, W(name), NULL);
-    o->n++;
+    add_opening(m, data, name, NULL);
 }
 
 int kafka_abandon(struct kafka_move *m)
 {
+    const uint64_t *n = &m->im.counts[IMPORT_TOPICS];
     struct openings o = {0};
 
-    visit_other_copies(m, add_opening, &o);
-    if (!send_openings(m, &o.words, o.n_words, o.n))
-        return m->im.exit != HF_TOOL_OK ? m->im.exit : HF_TOOL_FAILED;
+    visit_other_copies(m, abandon_copy, &o);
+    if (!send_openings(m, &o))
+        return m->im.exit;
     if (m->im.tool->style == HF_TOOL_JSON)
-        printf("{\"topics\":%" PRIu32 "}\n", o.n);
+        printf("{\"topics\":%" PRIu64 "}\n", *n);
     else
-        printf("%" PRIu32 " topic%s opened, with the default of " IMPORT_LIMIT_SETTING "\n", o.n, kafka_plural(o.n));
+        printf("%" PRIu64 " topic%s opened, with the default of " IMPORT_LIMIT_SETTING "\n", KAFKA_COUNT(*n));
     return HF_TOOL_OK;
 }

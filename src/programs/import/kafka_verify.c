@@ -48,19 +48,22 @@ static void differ(struct verify *v, const char *format, ...)
 
 /* ---- definitions ----------------------------------------------------------------------------------------- */
 
-/* The offsets that closed copies lack, where a missing topic or partition counts as one. */
+/* The offsets that closed copies lack, where a missing topic or partition counts as one. Without a closed copy,
+ * no move is in progress. */
 static uint64_t lag_of(const struct kafka_move *m)
 {
     uint64_t lag = 0;
+    bool is_moving = false;
 
     for (const struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++) {
         if (t->is_skipped || t->presence == IMPORT_OPEN)
             continue;
+        is_moving |= t->presence == IMPORT_CLOSED;
         lag += t->n_copy_partitions < t->n_partitions;
         for (const struct kafka_partition *p = t->partitions; p < t->partitions + t->n_partitions; p++)
             lag += p->source.end > p->copy.end ? (uint64_t)(p->source.end - p->copy.end) : 0;
     }
-    return lag;
+    return is_moving ? lag : 0;
 }
 
 static uint64_t patience_ms(const struct kafka_move *m)
@@ -142,6 +145,20 @@ static void drop_page(struct verify *v)
     v->page = NULL;
 }
 
+/* --follow or the retention may have trimmed the copy since the comparison began. */
+static bool skip_trimmed(struct verify *v, size_t i)
+{
+    const struct kafka_slot *s = &v->m->slots[i];
+    redisReply *rows = import_call(&v->m->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), W(s->topic->name)));
+    int64_t first = (int64_t)hf_tool_uint(hf_tool_at(rows, s->partition), "first");
+
+    freeReplyObject(rows);
+    if (first <= v->next[i])
+        return false;
+    s->topic->partitions[s->partition].copy.first = v->next[i] = first;
+    return true;
+}
+
 /* Returns the next record of the copy if it is before `until`, or else NULL. */
 static const redisReply *peek(struct verify *v, size_t i, int64_t until)
 {
@@ -154,7 +171,7 @@ static const redisReply *peek(struct verify *v, size_t i, int64_t until)
         if (hf_tool_count(record) != 0)
             return record->element[0]->integer < until ? record : NULL;
         if (hf_tool_at(result, 1)->integer > v->next[i])
-            v->next[i] = result->element[1]->integer;
+            v->next[i] = hf_tool_at(result, 1)->integer;
         drop_page(v);
         if (v->next[i] >= until)
             break;
@@ -162,7 +179,7 @@ static const redisReply *peek(struct verify *v, size_t i, int64_t until)
                                                NUMBER(v->next[i]), W("COUNT"), W(PAGE_RECORDS)));
         v->page_slot = i;
         v->page_at = 0;
-        if (v->page && hf_tool_at(hf_tool_at(v->page, 0), 1)->integer <= v->next[i])
+        if (v->page && hf_tool_at(hf_tool_at(v->page, 0), 1)->integer <= v->next[i] && !skip_trimmed(v, i))
             (void)kafka_postpone(v->m, "topic %s: cannot read partition %" PRIu32 " in the cluster: %s", s->topic->name,
                                  s->partition, v->page->str ? v->page->str : "it returns no records");
     }
@@ -183,10 +200,14 @@ static void differ_at(struct verify *v, size_t i, int64_t offset, const char *te
            part);
 }
 
-/* Each side compacts by itself. */
+/* Each side deletes and compacts by itself. */
 static void note_single(struct verify *v, size_t i, int64_t offset, const char *side)
 {
-    if (v->m->slots[i].topic->is_compacted)
+    const struct kafka_slot *s = &v->m->slots[i];
+
+    if (offset < s->topic->partitions[s->partition].copy.first)
+        v->n_expired++;
+    else if (s->topic->is_compacted)
         v->n_compacted++;
     else
         differ_at(v, i, offset, "the record is only in the ", side);
