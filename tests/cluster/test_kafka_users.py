@@ -18,6 +18,7 @@ ANY, TOPIC, GROUP, CLUSTER, TXN, TOKEN = range(1, 7)
 MATCH, LITERAL, PREFIXED = 2, 3, 4
 ALL, READ, WRITE, CREATE, REMOVE, CHANGE, SEE, _, SEE_CONFIGS, CHANGE_CONFIGS, IDEMPOTENT = range(2, 13)
 DENY, ALLOW = 2, 3
+GROUP_SETTINGS = 32
 DENIED, UNSUPPORTED, INVALID, NOT_FOUND, DUPLICATE, UNACCEPTABLE = 31, 35, 42, 91, 92, 93
 PLAIN, SHA_256, SHA_512 = MECHANISMS
 
@@ -183,6 +184,22 @@ def test_acls_report_other_rules_and_refuse_what_cannot_be_expressed():
         assert set(revoke(k, acls_of("old")).values()) == {0}
         assert node.call("ACL", "LIST")[2].endswith(b"sanitize-payload ~keys:* resetchannels -@all +hf.fetch "
                                                     b"+hf.produce")
+
+        node.call("ACL", "SETUSER", "ops", "on", ">pw", "~group:g", "+hf.group")
+        ops, settings = Login(node, PLAIN).enter("ops", "pw"), acl("ops", GROUP, "g", CHANGE_CONFIGS)
+
+        def may_alter():
+            return [ops.ask(ALTER, 0, [(GROUP_SETTINGS, name, [])], True)[1][0][0] for name in "gh"]
+
+        assert listed(k, acls_of("ops")) == [acl("ops", GROUP, "g", o) for o in (READ, REMOVE, SEE, SEE_CONFIGS)]
+        assert may_alter() == [30, 30]
+        assert grant(k, settings) == [0] and may_alter() == [0, 30]
+        assert ops.ask(ALTER, 0, [(BROKER, "", [])], True)[1][0][0] == DENIED
+        assert revoke(k, settings) == {settings: 0} and may_alter() == [30, 30]
+        node.call("ACL", "SETUSER", "ops", "+config|set")
+        assert listed(k, acls_of("ops")) == [acl("ops", GROUP, "g", ALL)] and may_alter() == [0, 30]
+        assert grant(k, settings) == [0] and revoke(k, settings) == {settings: INVALID}
+        ops.close()
         k.close()
 
 

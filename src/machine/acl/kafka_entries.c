@@ -65,6 +65,8 @@ static const struct source {
     {HF_ACL_GROUP, ACL_BIT(READ), HF_ACCESS_WRITE, "hf.group|commit"},
     {HF_ACL_GROUP, ACL_BIT(DELETE), HF_ACCESS_WRITE, "hf.group|delete"},
     {HF_ACL_GROUP, ACL_BIT(DESCRIBE), 0, "hf.group|describe"},
+    {HF_ACL_GROUP, ACL_BIT(DESCRIBE_CONFIGS), HF_ACCESS_READ, "hf.group|describe"},
+    {HF_ACL_GROUP, ACL_BIT(ALTER_CONFIGS), RW, "config|set"},
     {HF_ACL_TRANSACTION, ACL_BIT(WRITE), HF_ACCESS_WRITE, "hf.produce"},
     {HF_ACL_TRANSACTION, ACL_BIT(DESCRIBE), 0, "hf.produce"},
     {HF_ACL_CLUSTER, ACL_BIT(DESCRIBE), 0, "acl|list"},
