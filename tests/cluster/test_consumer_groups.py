@@ -7,7 +7,7 @@ import json
 import os
 import subprocess
 
-from harness import PATIENCE, Cluster, Skip, run_tests, wait_for
+from harness import PATIENCE, Cluster, Skip, at, run_tests, tool, wait_for
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, OFFSET_FETCH, SYNC, TXN_OFFSET_COMMIT, Producer, errors_of
 from kafka_wire import METADATA, Kafka, decode, encode
 
@@ -143,6 +143,13 @@ def check_admin_calls(node, leader):
         node.call("ACL", "SETUSER", "default", "resetkeys", *rules)
         (group,) = k.ask(DESCRIBE, 0, ["seen"], False)[1]
         assert group[0] == error and len(group[7]) == (0 if error else 2)
+    node.call("HF.PRODUCE", "t", "PARTITION", 1, "VALUE", "v")
+    assert errors_of(k.ask(COMMIT, 9, "seen", x.epoch, "x", None, [("t", [(1, 0, -1, "")])])) == [0]
+    assert node.call("HF.GROUP", "LIST", "seen")[0][1::2] == [b"seen", b"Reconciling", 2, 1]
+    code, shown, _ = tool("group", "describe", "seen", *at(node))
+    assert code == 0 and "Reconciling" in shown and "t:0,1" in shown, shown
+    series = 'holdfast_consumer_group_lag{group="seen"} 1\n', 'holdfast_consumer_group_members{group="seen"} 2\n'
+    wait_for("the metrics", lambda: all(line in leader.http("/metrics")[1] for line in series), every=0.2)
     assert k.ask(DELETE, 2, ["seen"])[1] == [("seen", 68)]
     x.leave()
     y.leave()
