@@ -18,7 +18,7 @@ from relay import Relays
 from releases import old_server
 
 LIST_OFFSETS, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, DESCRIBE_GROUPS = 2, 8, 9, 11, 15
-DELETE_TOPICS, DELETE_RECORDS = 20, 21
+DELETE_TOPICS, DELETE_RECORDS, GROUP_HEARTBEAT = 20, 21, 68
 NO_TOPIC, NO_LEADER, NOT_LEADER, BAD_NAME, DENIED, BAD_VERSION, INVALID, STORAGE_ERROR = 3, 5, 6, 17, 29, 35, 42, 56
 MIB = 1 << 20
 LONG = "x" * 5000
@@ -333,6 +333,8 @@ def test_a_full_disk_refuses_appends_and_lets_the_rest_pass():
         assert kafka.metadata("t", "new", create=True)[2] == {"t": (0, [1]), "new": (STORAGE_ERROR, [])}
         assert kafka.fetch("t", 0, 0) == (0, 2, [(0, None, b"a"), (1, None, b"b")])
         assert kafka.ask(JOIN_GROUP, 0, "readers", 10000, "", "consumer", [("range", b"")])[0] == 0
+        for epoch in 0, 1, -1:
+            assert kafka.ask(GROUP_HEARTBEAT, 0, "new", "x", epoch, None, None, 60000, ["t"], None, [])[1] == 0
         assert kafka.ask(OFFSET_COMMIT, 2, "g", -1, "", -1, [("t", [(0, 1, "")])]) == ([("t", [(0, 0)])],)
         assert kafka.ask(DELETE_RECORDS, 0, [("t", [(0, 1)])], 1000)[1] == [("t", [(0, 1, 0)])]
         assert kafka.ask(DELETE_TOPICS, 0, ["u"], 1000) == ([("u", 0)],)
