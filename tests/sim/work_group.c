@@ -12,23 +12,12 @@
 #include "sim/work_group.h"
 
 #include "base/mem.h"
-#include "group/consumer.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 #define HEARTBEAT_MS 250u /* on average */
-
-/* The default session is longer than the faults last. */
-static bool has_short_sessions;
-
-__typeof__(group_timing) __real_group_timing, __wrap_group_timing;
-
-struct group_timing __wrap_group_timing(const struct group *g)
-{
-    return has_short_sessions ? (struct group_timing){WORK_SESSION_MS, HEARTBEAT_MS} : __real_group_timing(g);
-}
 
 unsigned work_below(struct sim *s, unsigned n)
 {
@@ -247,7 +236,31 @@ static void commit_any(struct sim *s, struct sim_consumer *k)
     commit(k, &k->id, bit, on_committed);
 }
 
-/* ---- topics -------------------------------------------------------------------------------------------- */
+/* ---- settings and topics ------------------------------------------------------------------------------- */
+
+static void on_altered(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    struct hf_reader in = hf_reader(reply);
+    int64_t error;
+
+    if (answer != ANSWER_GIVEN || hf_reply_first_tag(reply) == HF_REPLY_ERROR)
+        return;
+    work_read_array(&in);
+    work_read_array(&in);
+    error = work_read_int(&in);
+    if (in.failed || error != HF_KAFKA_NONE)
+        work_complain(s, r, error);
+    s->group->has_short_sessions = true;
+}
+
+/* The default session is longer than the faults last. */
+static void shorten_sessions(struct sim *s, struct client *c)
+{
+    struct hf_sim_text t = {0};
+
+    hf_sim_add(&t, "_group-alter 0 g %d %u", WORK_SESSION_MS, HEARTBEAT_MS);
+    hf_sim_send(s, c, t.s, HF_READ_LINEARIZABLE, 0, on_altered);
+}
 
 static void on_grown(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
@@ -384,8 +397,12 @@ void hf_sim_work_group(struct sim *s, struct client *c)
     if (k->next.len == 0) {
         if (k == g->consumers && change_topics(s, c))
             return;
-        if (g->partitions != 0 && hf_state_level(hf_replica_state(s->nodes[c->at].node)) >= HF_LEVEL_ASSIGNORS)
+        if (g->partitions == 0 || hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_ASSIGNORS)
+            return;
+        if (g->has_short_sessions)
             choose_next(s, k);
+        else if (k == g->consumers)
+            shorten_sessions(s, c);
     }
     if (k->next.len != 0)
         send_next(s, k);
@@ -397,7 +414,6 @@ void hf_sim_group_begin(struct sim *s, unsigned mixture)
 {
     static const unsigned percents[GROUP_MIXTURES] = {0, 30, 70, 100};
 
-    has_short_sessions = true;
     s->group = hf_calloc(1, sizeof *s->group);
     s->group->classic_percent = percents[mixture];
     for (unsigned i = 0; i < GROUP_CLIENTS; i++)
@@ -450,5 +466,4 @@ void hf_sim_group_free(struct sim *s)
         hf_buf_free(&s->group->consumers[i].next);
     hf_free(s->group);
     s->group = NULL;
-    has_short_sessions = false;
 }

@@ -62,6 +62,7 @@ struct hf_sim_group {
     struct sim_consumer consumers[GROUP_CLIENTS];
     unsigned n_ids;
     unsigned classic_percent;
+    bool has_short_sessions;
     uint32_t partitions; /* those that are known to exist */
     unsigned growing;    /* 1 + the last bit of a topic that is being created or enlarged, or 0 */
     uint64_t topic_ids[WORK_TOPICS];
