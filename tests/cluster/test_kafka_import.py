@@ -10,6 +10,7 @@ import signal
 import struct
 import subprocess
 import tempfile
+from ctypes import c_size_t
 
 import certificates
 import shells
@@ -21,7 +22,8 @@ from manual import check
 from relay import Relay
 
 FETCH, OFFSET_COMMIT, JOIN_GROUP, LEAVE_GROUP, INIT_PRODUCER_ID, ADD_PARTITIONS, END_TXN = 1, 8, 11, 13, 22, 24, 26
-TOO_LARGE = 10
+OFFSET_FETCH = 9
+TOO_LARGE, NOT_COORDINATOR = 10, 16
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 SUPPRESSIONS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "librdkafka.supp")
 CLEAN["LSAN_OPTIONS"] = shells.CLEAN["LSAN_OPTIONS"] = f"suppressions={SUPPRESSIONS}:print_suppressions=0"
@@ -303,6 +305,38 @@ def test_a_cut_over_is_refused_while_the_source_is_in_use():
     assert produce(target, "h.t", batch([b"too early"]))[0] == TOO_LARGE
 
 
+def test_groups_outside_of_the_copy():
+    source, target = pair()
+    brokers, selection = address(source), ("--topic", "l.t")
+    create(source, "l.t", retention_bytes=1 << 30)
+    append(source, "l.t", *range(5))
+    source.call("HF.GROUP", "COMMIT", "l-behind", "l.t", 0, 1)
+    with contextlib.closing(Kafka(source.kafka_port)) as kafka:
+        assert kafka.ask(OFFSET_COMMIT, 2, "l-ahead", -1, "", -1, [("l.t", [(0, 9, "")])]) == ([("l.t", [(0, 0)])],)
+    with following(brokers, target, *selection) as follower:
+        assert "topics with retention.bytes can lack the oldest records" in follower.text()
+    target.call("HF.TOPIC", "TRIM", "l.t", 0, 2)
+    assert "group l-behind: the cluster has deleted records" in move(brokers, target, "--cut-over", *selection, code=1)
+    assert produce(target, "l.t", batch([b"too early"]))[0] == TOO_LARGE
+    source.call("HF.GROUP", "COMMIT", "l-behind", "l.t", 0, 2)
+    assert "group l-ahead: its offset in topic l.t, partition 0 is after the end" in move(brokers, target, *selection)
+    assert offsets(target, "l-ahead") == [(b"l.t", 0, 5, b"")]
+
+
+def test_progress_on_a_terminal():
+    source, target = pair()
+    append(source, "m.t", *range(5))
+    source.call("HF.TOPIC", "TRIM", "m.t", 0, 2)
+    terminal, other = os.openpty()
+    with open(terminal, "rb", buffering=0) as screen:
+        with open(other, "wb") as stderr:
+            subprocess.run([HOLDFAST, *at(target), "import", f"kafka://{address(source)}", "--topic", "m.t"], env=CLEAN,
+                           stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=stderr, check=True,
+                           timeout=PATIENCE * 4)
+        text = screen.readline()
+    assert b"importing records [" in text and b"100%  3 of 3 offsets" in text, text
+
+
 def test_a_source_that_changes_during_an_interruption():
     source, target = pair()
     brokers, selection = address(source), ("--topic", "e.*")
@@ -356,6 +390,25 @@ def test_the_mock_cluster_changes_leaders_and_deletes_records():
         assert records(address(target), "t") == records(mock.bootstrap, "t")
         assert offsets(target, "g") == [(b"t", 1, 17, b"")]
         assert settings(target, "t")["retention.ms"] == b"-1"
+
+
+def test_the_coordinator_of_a_group_moves():
+    target = pair()[1]
+    with MockCluster(3) as mock:
+        def commit(broker, offset):
+            mock.do("coordinator_set", "group", "k-group", broker)
+            with contextlib.closing(Kafka(mock.port(broker))) as kafka:
+                reply = kafka.ask(OFFSET_COMMIT, 2, "k-group", -1, "", -1, [("k.t", [(0, offset, "")])])
+                assert reply == ([("k.t", [(0, 0)])],)
+        mock.do("topic_create", "k.t", 1, 3)
+        kcat(mock.bootstrap, "-P", "-t", "k.t", text="1\n2\n3\n")
+        commit(3, 1)
+        with following(mock.bootstrap, target, "--group", "k-group"):
+            # The mock's brokers return the offsets of every group unless they have errors to return.
+            for _ in range(1000):
+                mock.do("broker_push_request_error_rtts", 3, OFFSET_FETCH, c_size_t(1), NOT_COORDINATOR, 0)
+            commit(1, 2)
+            wait_for("the new offset", lambda: offsets(target, "k-group") == [(b"k.t", 0, 2, b"")])
 
 
 def test_an_import_of_many_partitions_resumes():

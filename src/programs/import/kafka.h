@@ -54,7 +54,7 @@ struct kafka_move {
     /* kafka_source.c */
     char *servers; /* as in the URL, without credentials */
     struct hf_upstream login;
-    rd_kafka_t *client, *uncommitted_client;
+    rd_kafka_t *client, *uncommitted_client, *group_client;
     rd_kafka_resp_err_t link_error; /* the most significant error of a connection, */
     char link_text[512];            /* and its description */
     bool is_down, must_wake;
@@ -128,6 +128,10 @@ bool kafka_connect(struct kafka_move *m);
 void kafka_close(struct kafka_move *m);
 /* The client that sees the records of open transactions. May be NULL after an error. */
 rd_kafka_t *kafka_uncommitted_client(struct kafka_move *m);
+/* The client that reads the offsets of groups. May be NULL after an error. librdkafka never replaces a coordinator that
+ * it has cached, so close the client after a request has failed. */
+rd_kafka_t *kafka_group_client(struct kafka_move *m);
+void kafka_close_group_client(struct kafka_move *m);
 int kafka_timeout_ms(const struct kafka_move *m); /* of a request */
 /* Returns -1 for an unknown name. */
 int kafka_codec_of(struct hf_slice name);
@@ -138,7 +142,7 @@ struct kafka_admin {
     rd_kafka_queue_t *queue;
     rd_kafka_event_t *result;
 };
-void kafka_admin_begin(struct kafka_move *m, struct kafka_admin *a, rd_kafka_admin_op_t operation);
+void kafka_admin_begin(struct kafka_move *m, rd_kafka_t *client, struct kafka_admin *a, rd_kafka_admin_op_t operation);
 rd_kafka_resp_err_t kafka_admin_wait(struct kafka_move *m, struct kafka_admin *a);
 void kafka_admin_free(struct kafka_admin *a);
 

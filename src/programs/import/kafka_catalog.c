@@ -188,6 +188,16 @@ static void assume_settings(struct kafka_move *m, struct kafka_topic *t)
     add_setting(t, "retention.ms", "-1", false);
 }
 
+static void warn_of_size_limit(struct kafka_move *m, const struct kafka_topic *t)
+{
+    struct kafka_setting s;
+
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&t->settings)); kafka_next_setting(&in, &s);)
+        if (hf_slice_is(s.name, "retention.bytes") && !hf_slice_is(s.value, "-1"))
+            kafka_warn(m, "the copies of topics with retention.bytes can lack the oldest records, because Kafka keeps "
+                          "up to a segment more than that limit, and Holdfast does not");
+}
+
 static void take_settings(struct kafka_move *m, const rd_kafka_ConfigResource_t *resource)
 {
     struct kafka_topic *t = kafka_find_topic(m, rdk.ConfigResource_name(resource));
@@ -202,6 +212,7 @@ static void take_settings(struct kafka_move *m, const rd_kafka_ConfigResource_t 
                         rdk.ConfigEntry_source(entries[i]) == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG);
         if (t->settings.len == 0)
             assume_settings(m, t);
+        warn_of_size_limit(m, t);
     }
 }
 
@@ -216,7 +227,7 @@ static bool read_some_settings(struct kafka_move *m, struct kafka_topic **topics
 
     for (size_t i = 0; i < n; i++)
         resources[i] = rdk.ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topics[i]->name);
-    kafka_admin_begin(m, &admin, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
+    kafka_admin_begin(m, m->client, &admin, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
     if (m->broker >= 0)
         (void)rdk.AdminOptions_set_broker(admin.options, m->broker, why, sizeof why);
     rdk.DescribeConfigs(m->client, resources, n, admin.options, admin.queue);

@@ -70,7 +70,7 @@ static void list_groups(struct visit *v)
     struct kafka_admin admin;
     size_t n = 0, n_errors = 0;
 
-    kafka_admin_begin(v->m, &admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPS);
+    kafka_admin_begin(v->m, v->m->client, &admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPS);
     rdk.ListConsumerGroups(v->m->client, admin.options, admin.queue);
     if ((error = kafka_admin_wait(v->m, &admin)) == RD_KAFKA_RESP_ERR_NO_ERROR) {
         const rd_kafka_ListConsumerGroups_result_t *result = rdk.event_ListConsumerGroups_result(admin.result);
@@ -180,10 +180,10 @@ static void visit_group(struct visit *v, const struct listing *listing)
     struct kafka_admin admin;
     size_t n = 0;
 
-    kafka_admin_begin(m, &admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS);
+    kafka_admin_begin(m, m->group_client, &admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS);
     if (m->options->cuts_over)
         (void)rdk.AdminOptions_set_require_stable_offsets(admin.options, 1);
-    rdk.ListConsumerGroupOffsets(m->client, &request, 1, admin.options, admin.queue);
+    rdk.ListConsumerGroupOffsets(m->group_client, &request, 1, admin.options, admin.queue);
     if ((error = kafka_admin_wait(m, &admin)) == RD_KAFKA_RESP_ERR_NO_ERROR) {
         const rd_kafka_group_result_t **results =
             rdk.ListConsumerGroupOffsets_result_groups(rdk.event_ListConsumerGroupOffsets_result(admin.result), &n);
@@ -207,6 +207,8 @@ static void visit_group(struct visit *v, const struct listing *listing)
     }
     hf_free(g.offsets);
     kafka_admin_free(&admin);
+    if (error != RD_KAFKA_RESP_ERR_NO_ERROR && error != RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
+        kafka_close_group_client(m);
     rdk.ListConsumerGroupOffsets_destroy(request);
     if (partitions)
         rdk.topic_partition_list_destroy(partitions);
@@ -219,7 +221,7 @@ void kafka_visit_groups(struct kafka_move *m, bool compares, void (*visit)(void 
     struct visit v = {.m = m, .compares = compares, .visit = visit, .data = data};
 
     list_groups(&v);
-    for (size_t i = 0; i < v.n && kafka_continues(m); i++)
+    for (size_t i = 0; i < v.n && kafka_continues(m) && kafka_group_client(m); i++)
         if (i == 0 || compare_groups(&v.groups[i - 1], &v.groups[i]) != 0)
             visit_group(&v, &v.groups[i]);
     for (size_t i = 0; i < v.n; i++)
@@ -275,6 +277,25 @@ static void commit_topic(struct commits *c, const struct kafka_offset *first, co
     (void)import_run(&c->m->im, on_committed, c);
 }
 
+/* Reports an offset from which the group would not read the same records as at the source. */
+static void check_position(struct kafka_move *m, const struct kafka_group *g, const struct kafka_offset *o)
+{
+    const struct kafka_partition *p = &o->topic->partitions[o->partition];
+
+    if (!p->is_known)
+        return;
+    if (wanted_offset(o) < p->copy.first && o->offset >= p->source.first)
+        (void)kafka_fail(m, NULL,
+                         "group %s: the cluster has deleted records of topic %s, partition %" PRIu32
+                         " that the group has not read; let it read them at the source, or use --exclude-group",
+                         g->name, o->topic->name, o->partition);
+    else if (o->offset > p->source.end && !m->options->follows && *m->busy == 0)
+        kafka_warn(m,
+                   "group %s: its offset in topic %s, partition %" PRIu32 " is after the end of the copy, so it is set "
+                   "to that end",
+                   g->name, o->topic->name, o->partition);
+}
+
 static void copy_group(void *data, const struct kafka_group *g)
 {
     const struct kafka_offset *first = g->offsets, *end = g->offsets + g->n;
@@ -285,14 +306,8 @@ static void copy_group(void *data, const struct kafka_group *g)
     if (g->has_members)
         snprintf(m->busy, sizeof m->busy, "group %s has members", g->name);
     for (const struct kafka_offset *o = first; o < end; o++) {
-        const struct kafka_partition *p = &o->topic->partitions[o->partition];
-
         c->sum = hf_crc32c(c->sum, &o->offset, sizeof o->offset);
-        if (p->is_known && wanted_offset(o) < p->copy.first && o->offset >= p->source.first)
-            kafka_warn(m,
-                       "group %s: the retention of topic %s has deleted records of partition %" PRIu32
-                       " that the group has not read",
-                       g->name, o->topic->name, o->partition);
+        check_position(m, g, o);
         if (o + 1 == end || o[1].topic != o->topic) {
             commit_topic(c, first, o + 1);
             first = o + 1;

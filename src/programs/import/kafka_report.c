@@ -131,6 +131,8 @@ void kafka_run_round(struct kafka_move *m, void (*round)(struct kafka_move *m))
     (void)rdk.poll(m->client, 0);
     if (m->uncommitted_client)
         (void)rdk.poll(m->uncommitted_client, 0);
+    if (m->group_client)
+        (void)rdk.poll(m->group_client, 0);
     round(m);
 }
 

@@ -249,13 +249,13 @@ static bool configure(struct kafka_move *m, rd_kafka_conf_t *conf, const char *i
     return m->im.exit == HF_TOOL_OK;
 }
 
-static rd_kafka_t *new_client(struct kafka_move *m, const char *isolation)
+static rd_kafka_t *new_client(struct kafka_move *m, const char *isolation, const char *group)
 {
     rd_kafka_conf_t *conf = rdk.conf_new();
     rd_kafka_t *client = NULL;
     char why[512] = "";
 
-    if (configure(m, conf, isolation))
+    if (configure(m, conf, isolation) && set(m, conf, "group.id", group))
         client = rdk.new(RD_KAFKA_CONSUMER, conf, why, sizeof why);
     if (!client) {
         FAIL(m, HF_TOOL_USAGE, "cannot create a client for the source: %s", why);
@@ -267,8 +267,23 @@ static rd_kafka_t *new_client(struct kafka_move *m, const char *isolation)
 rd_kafka_t *kafka_uncommitted_client(struct kafka_move *m)
 {
     if (!m->uncommitted_client)
-        m->uncommitted_client = new_client(m, "read_uncommitted");
+        m->uncommitted_client = new_client(m, "read_uncommitted", NULL);
     return m->uncommitted_client;
+}
+
+/* Without a group id, librdkafka crashes when OffsetFetch returns NOT_COORDINATOR. The client never joins the group. */
+rd_kafka_t *kafka_group_client(struct kafka_move *m)
+{
+    if (!m->group_client)
+        m->group_client = new_client(m, "read_committed", "holdfast-import");
+    return m->group_client;
+}
+
+void kafka_close_group_client(struct kafka_move *m)
+{
+    if (m->group_client)
+        rdk.destroy(m->group_client);
+    m->group_client = NULL;
 }
 
 /* With --replace, a move from the cluster to itself would delete its topics. */
@@ -290,7 +305,7 @@ bool kafka_connect(struct kafka_move *m)
 
     if (!librdkafka_load())
         m->im.exit = HF_TOOL_FAILED;
-    if (m->im.exit != HF_TOOL_OK || (m->client = new_client(m, "read_committed")) == NULL)
+    if (m->im.exit != HF_TOOL_OK || (m->client = new_client(m, "read_committed", NULL)) == NULL)
         return false;
     while (!is_refusal(m->link_error) && waited_ms < (m->is_down ? DOWN_PATIENCE_MS : m->im.tool->timeout_ms) &&
            !hf_tool_is_stopped()) {
@@ -314,17 +329,18 @@ void kafka_close(struct kafka_move *m)
         rdk.destroy(m->client);
     if (m->uncommitted_client)
         rdk.destroy(m->uncommitted_client);
+    kafka_close_group_client(m);
     hf_upstream_close(&m->login);
     hf_free(m->servers);
 }
 
 /* ---- the admin API --------------------------------------------------------------------------------------- */
 
-void kafka_admin_begin(struct kafka_move *m, struct kafka_admin *a, rd_kafka_admin_op_t operation)
+void kafka_admin_begin(struct kafka_move *m, rd_kafka_t *client, struct kafka_admin *a, rd_kafka_admin_op_t operation)
 {
     char why[128];
 
-    *a = (struct kafka_admin){rdk.AdminOptions_new(m->client, operation), rdk.queue_new(m->client), NULL};
+    *a = (struct kafka_admin){rdk.AdminOptions_new(client, operation), rdk.queue_new(client), NULL};
     (void)rdk.AdminOptions_set_request_timeout(a->options, kafka_timeout_ms(m), why, sizeof why);
 }
 
