@@ -9,7 +9,7 @@ from harness import Skip
 class MockCluster:
     def __init__(self, n_brokers):
         try:
-            self.library = ctypes.CDLL("librdkafka.so.1")
+            self.dll = ctypes.CDLL("librdkafka.so.1")
         except OSError:
             raise Skip("no librdkafka here") from None
         conf = c_void_p(self.call("conf_new", result=c_void_p))
@@ -19,7 +19,7 @@ class MockCluster:
         self.bootstrap = self.call("mock_cluster_bootstraps", self.cluster, result=c_char_p).decode()
 
     def call(self, name, *args, result=c_int):
-        function = getattr(self.library, "rd_kafka_" + name)
+        function = getattr(self.dll, "rd_kafka_" + name)
         function.restype = result
         return function(*args)
 
