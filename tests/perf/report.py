@@ -55,7 +55,8 @@ SECTIONS = {
     # These two come last, because the disk is slow while it discards their files.
     "sizes": Section("keys", "sizes --build {build}", "--seconds 0.05 --sizes 1000,3000"),
     "topics": Section("topics", "--build {build}",
-                      "--runs 1 --seconds 2 --long-seconds 2 --gigabytes 0.05 --warm-megabytes 0", "nats-server")}
+                      "--runs 1 --seconds 2 --long-seconds 2 --gigabytes 0.05 --warm-megabytes 0 "
+                      "--moved-records 20000", "nats-server kcat")}
 
 
 def measure(section, options, folder):
