@@ -44,13 +44,13 @@ check_dep = dependency('check', required: get_option('tests'))
 # Each layer is an include path, and each of its folders a static library. docs/ARCHITECTURE.md has the picture.
 layers = {
   'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'libcurl', 'trace', 'batch', 'object', 'cipher',
-    'archive', 'pipeline', 'defaults'],
+    'archive', 'pipeline', 'defaults', 'map'],
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
   'storage': ['disk', 'store', 'records', 'dialect', 'inspect', 'engine'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',
-    'sql', 'export', 'apply'],
-  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
-    'archiver', 'evictor', 'quota', 'tables', 'replica'],
+    'sql', 'common', 'placement', 'export', 'apply'],
+  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'operate', 'broker', 'compactor',
+    'tier', 'archiver', 'evictor', 'quota', 'tables', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'programs': ['config', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
                'dev', 'setup', 'docgen'],

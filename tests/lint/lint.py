@@ -18,14 +18,15 @@ from pathlib import Path
 
 from analysis import analyze
 
-# The layers of src and their folders, lowest first. A folder may include itself, base, value, and the folders in its
-# row, which must be listed before it. In the other direction there are only callbacks.
+# The layers of src and their folders, lowest first. A folder may include itself, base, value, map, and the folders in
+# its row, which must be listed before it. In the other direction there are only callbacks.
 LAYERS = {
     "common": {
         "base": "",
         "audit": "",
         "entry": "",
         "value": "",
+        "map": "",
         "resp": "",
         "uv": "",
         "tls": "",
@@ -66,8 +67,10 @@ LAYERS = {
         "transaction": "acl batch group topic command store entry",
         "script": "acl types command store resp rdb entry",
         "sql": "acl types command pipeline store",
+        "common": "acl command store entry",
+        "placement": "acl command common coord sql store topic entry",
         "export": "command dump rdb script store stream",
-        "apply": "command records sql store topic entry trace",
+        "apply": "command common placement records sql store topic entry trace",
     },
     "shard": {
         "snapshot": "peer inspect records store",
@@ -75,7 +78,8 @@ LAYERS = {
         "propose": "consensus command entry apply resp trace",
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline sql",
-        "operate": "acl command apply consensus members propose dispatch snapshot records store resp entry integrity "
+        "mesh": "acl apply command consensus dispatch entry peer proxy resp",
+        "operate": "mesh acl command apply consensus members propose dispatch snapshot records store resp entry integrity "
                    "export inspect defaults",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",
@@ -86,10 +90,10 @@ LAYERS = {
         "quota": "acl apply command dispatch engine entry propose sql store topic",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
-                   "store broker compactor records tier archiver evictor quota tables",
+                   "store broker compactor records tier archiver evictor quota tables mesh",
     },
     "front": {
-        "local": "script coord dump group sql stream topic transaction types command store resp entry",
+        "local": "common placement script coord dump group sql stream topic transaction types command store resp entry",
         "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch notify pipeline sql tls",
@@ -125,6 +129,7 @@ INDEPENDENT = [{"raft", "storage"}]
 PUBLIC = {
     "value": "reply",
     "entry": "senders",
+    "map": "slots",
     "uv": "io uv_env",
     "tls": "pem",
     "batch": "portable",
@@ -139,7 +144,7 @@ PUBLIC = {
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
     "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
-               "pause redis resource rows shortage status subscription",
+               "pause redis resource rows shortage slot status stored_map subscription",
     "rdb": "file_write",
     "acl": "kafka passwords rights",
     "coord": "edit",
@@ -368,7 +373,7 @@ def check_includes(root):
         if len(path.parts) != 4 or layer_of.get(folder) != layer:
             yield f"{path}:1: the folder {path.parent} has no row in the table of layers"
             continue
-        allowed = {folder, "base", "value", *LAYERS[layer][folder].split()}
+        allowed = {folder, "base", "value", "map", *LAYERS[layer][folder].split()}
         for m in re.finditer(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', text, flags=re.M):
             place, name = f"{path}:{line_at(text, m.start())}", m.group(2)
             target, _, header = name.removesuffix(".h").partition("/")

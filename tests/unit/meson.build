@@ -2,6 +2,7 @@
 subdir('base')
 subdir('audit')
 subdir('entry')
+subdir('map')
 subdir('resp')
 subdir('rdb')
 subdir('uv')

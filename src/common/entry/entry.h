@@ -109,6 +109,7 @@ enum hf_level {
     HF_LEVEL_DEFAULTS = 6,     /* all of Kafka's topic settings; cluster settings for new topics and transactions */
     HF_LEVEL_KAFKA_ADMIN = 6,  /* Kafka's calls that change offsets, credentials, permissions and quotas */
     HF_LEVEL_ASSIGNORS = 6,    /* groups of the consumer protocol, whose partitions the cluster assigns */
+    HF_LEVEL_SHARDS = 6,       /* the map, the common log, idle nodes and links between shards */
     HF_LEVEL_MAX = 6           /* what this release supports */
 };
 

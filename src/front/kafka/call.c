@@ -104,6 +104,7 @@ static int16_t error_for(const struct hf_kafka_api *api, enum hf_outcome outcome
         return api->errors.denied;
     case HF_OUTCOME_TOO_LARGE:
         return HF_KAFKA_MESSAGE_TOO_LARGE;
+    case HF_OUTCOME_MISROUTED:
     case HF_OUTCOME_NO_LEADER:
     case HF_OUTCOME_OVERLOADED:
     case HF_OUTCOME_NEEDS_LEVEL:

@@ -29,36 +29,6 @@ void hf_run_id(uint64_t node_id, char out[HF_RUN_ID_BYTES])
     snprintf(out, HF_RUN_ID_BYTES, "%040" PRIx64, node_id);
 }
 
-/* ---- slots --------------------------------------------------------------------------------------- */
-
-/* CRC-16 with the polynomial 0x1021, from 0, highest bit first, half a byte at a time. */
-static uint16_t crc16(struct hf_slice s)
-{
-    static const uint16_t table[16] = {0x0000, 0x1021, 0x2042, 0x3063, 0x4084, 0x50a5, 0x60c6, 0x70e7,
-                                       0x8108, 0x9129, 0xa14a, 0xb16b, 0xc18c, 0xd1ad, 0xe1ce, 0xf1ef};
-    uint16_t crc = 0;
-
-    for (size_t i = 0; i < s.len; i++) {
-        crc = (uint16_t)(crc << 4) ^ table[(crc >> 12) ^ (s.ptr[i] >> 4)];
-        crc = (uint16_t)(crc << 4) ^ table[(crc >> 12) ^ (s.ptr[i] & 15)];
-    }
-    return crc;
-}
-
-uint32_t hf_key_slot(struct hf_slice key)
-{
-    const uint8_t *open = key.len != 0 ? memchr(key.ptr, '{', key.len) : NULL;
-
-    if (open != NULL) {
-        size_t left = key.len - (size_t)(open + 1 - key.ptr);
-        const uint8_t *close = left != 0 ? memchr(open + 1, '}', left) : NULL;
-
-        if (close != NULL && close != open + 1)
-            key = hf_slice(open + 1, (size_t)(close - open - 1));
-    }
-    return crc16(key) % HF_KEY_SLOTS;
-}
-
 /* ---- members ------------------------------------------------------------------------------------- */
 
 bool hf_member_answers(const struct hf_node_peer_status *member)

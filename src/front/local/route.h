@@ -7,11 +7,7 @@
 #include "command/command.h"
 #include "command/local_ops.h"
 #include "command/status.h"
-
-#define HF_KEY_SLOTS 16384u
-
-/* The hash slot of a key: the CRC-16 of the text inside the first {} if that is not empty, else of the whole key. */
-uint32_t hf_key_slot(struct hf_slice key);
+#include "map/slots.h"
 
 /* A member that has been silent this long is not offered to clients, even if its connection is open. A healthy
  * member sends a message once a second. */

@@ -12,6 +12,7 @@
 #include "command/command.h"
 #include "command/status.h"
 #include "entry/entry.h"
+#include "map/map.h"
 #include "records/records.h"
 #include "store/store.h"
 
@@ -158,6 +159,10 @@ void hf_state_suspend(struct hf_state *st);
 bool hf_state_is_suspended(const struct hf_state *st);
 /* Returns the name and value of each reported setting, encoded by hf_buf_put_slice. Valid until the next event. */
 struct hf_slice hf_state_settings(const struct hf_state *st);
+/* Return the map in the reported settings, or NULL, and the shard that has this state. on_setting reports
+ * HF_SETTING_MAP after each change, which invalidates the previous map. */
+const struct hf_map *hf_state_map(const struct hf_state *st);
+uint32_t hf_state_shard(const struct hf_state *st);
 /* Reports another member's settings and level at this index. From then on, the settings and users of the local database
  * are not reported, because they may be older. */
 void hf_state_borrow(struct hf_state *st, uint64_t index, uint32_t level, struct hf_slice settings);

@@ -134,6 +134,8 @@ struct hf_state {
     uint64_t database; /* counts requested swaps */
     uint32_t level, level_before;
     struct hf_buf settings; /* as reported, in the format of hf_settings_list */
+    struct hf_map *map;     /* in `settings`; NULL = none */
+    uint32_t shard;         /* likewise */
     bool are_settings_told; /* false until the initial settings are reported */
     struct hf_buf users;    /* the initial users until they are reported, as in hf_feed */
 

@@ -369,6 +369,19 @@ static void report_due(struct hf_state *st, int64_t due_ms)
         st->events.on_next_due(st->events.data, due_ms);
 }
 
+static void decode_map(struct hf_state *st)
+{
+    struct hf_map *map = hf_map_decode(hf_buf_slice(&st->settings));
+
+    st->shard = hf_map_decode_own_shard(hf_buf_slice(&st->settings));
+    if (map && st->map && map->version == st->map->version) {
+        hf_free(map);
+        return;
+    }
+    hf_free(st->map);
+    st->map = map;
+}
+
 /* is_all: also those that stay as they are. */
 static void tell_settings(struct hf_state *st, const struct hf_buf *now, uint32_t level, bool is_all)
 {
@@ -377,6 +390,7 @@ static void tell_settings(struct hf_state *st, const struct hf_buf *now, uint32_
     st->settings = (struct hf_buf){0};
     hf_buf_put(&st->settings, now->data, now->len);
     st->level = level;
+    decode_map(st);
     if (st->events.on_setting)
         hf_settings_compare(&before, now, is_all, st->events.on_setting, st->events.data);
     hf_buf_free(&before);
@@ -757,6 +771,16 @@ struct hf_slice hf_state_settings(const struct hf_state *st)
     return hf_buf_slice(&st->settings);
 }
 
+const struct hf_map *hf_state_map(const struct hf_state *st)
+{
+    return st->map;
+}
+
+uint32_t hf_state_shard(const struct hf_state *st)
+{
+    return st->shard;
+}
+
 void hf_state_borrow(struct hf_state *st, uint64_t index, uint32_t level, struct hf_slice settings)
 {
     struct hf_buf now = {0};
@@ -985,6 +1009,7 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->time_ms = hf_store_log_time_ms(st->store);
     st->first_due_ms = st->is_blank ? 0 : hf_store_next_due_ms(st->store);
     hf_settings_list(st->store, &st->settings, &st->level);
+    decode_map(st);
     limit = hf_limit_of(st->store);
     report_size(st, hf_store_size(st->store), &limit);
     hf_store_user_visit(st->store, put_user, &st->users);
@@ -1051,6 +1076,7 @@ void hf_state_close(struct hf_state *st)
     }
     hf_buf_free(&st->configuration);
     hf_buf_free(&st->settings);
+    hf_free(st->map);
     hf_buf_free(&st->users);
     hf_free(st->path);
     hf_free(st->vfs);

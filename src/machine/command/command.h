@@ -60,6 +60,7 @@ struct hf_apply_ctx {
     struct hf_feed *feed;      /* receives the changes (feed.h); NULL = no listener */
     struct hf_slice user;      /* the user that scripts run as; "" = `default` */
     struct hf_reads *reads;    /* collects the keys that scripts read; NULL = not needed */
+    bool is_common_changed;    /* out: the common log has grown, or this shard has applied more of it */
 
     struct hf_records_changes *records; /* receives the blocks of topics (records/records.h); NULL = discarded */
 };
@@ -141,12 +142,16 @@ enum hf_command_flags {
     HF_CMD_CLUSTER = 1 << 15,   /* only for clients of the cluster port */
     HF_CMD_SUBSCRIBED = 1 << 14,     /* allowed for a subscribed RESP2 client */
     HF_CMD_WRAPS = 1 << 13,          /* WRITE: contains other commands, which determine DENYOOM (hf_command_may_grow) */
-    HF_CMD_RIGHTS = 1 << 16,         /* WRITE: changes users' rights; never nested */
+    HF_CMD_RIGHTS = 1 << 16,         /* WRITE: changes users' rights or the map; never nested */
     HF_CMD_OWN_CONNECTION = 1 << 17, /* changes the protocol, user or message stream of the connection; not allowed if
                                       * browser requests share it */
     HF_CMD_OF_NODE = 1 << 18,        /* LOCAL: only inspects the node, so HF.NODE may run it anywhere */
     HF_CMD_ANY_USER = 1 << 19,       /* LOCAL: allowed for any authenticated user, regardless of categories */
     HF_CMD_SQL = 1 << 20,            /* WRITE or READ: its statements run on an SQL thread (shard/tables) */
+    /* The following matter only with several shards. */
+    HF_CMD_COMMON = 1 << 21,      /* uses the common state, so it has slot 0; a WRITE waits until the shards have it */
+    HF_CMD_EVERY_SHARD = 1 << 22, /* concerns all slots, so an ordinary port runs it in every shard */
+    HF_CMD_ONE_SHARD = 1 << 23,   /* is refused */
 };
 
 /* Commands that concern the connection rather than the state. The Redis front end (dispatch for WAIT) handles them. */
@@ -312,6 +317,8 @@ struct hf_command {
     /* For rows with nested commands or irregular key positions: visits them, up to the first argument that plan or read
      * would reject. */
     void (*visit)(const struct hf_args *args, const struct hf_inside *inside);
+    /* For rows whose slot is not that of their keys: returns it, as hf_command_slot does. */
+    int32_t (*slot)(const struct hf_args *args);
     /* What the audit log records after the command has run: the kind (0 = nothing), and names. The names are n
      * arguments (0 = all) starting at `first` (0 = none), `step` apart (0 = 1), or else the reply. Values and anything
      * else that may be secret are never recorded. */

@@ -28,6 +28,8 @@ struct hf_refused {
     int64_t created_ms, updated_ms; /* wall clock */
 };
 
+struct hf_cluster_view;
+
 /* The services that the node and the front provide to LOCAL commands and INFO. `data` is passed to each function.
  * Loop thread only. */
 struct hf_local_ops {
@@ -61,6 +63,9 @@ struct hf_local_ops {
                              void *arg);
     /* Returns the current status (command/status.h), valid until the next call. */
     const struct hf_node_status *(*status)(void *data);
+    /* Returns what this node knows of all shards, valid until the next loop turn; NULL unless the cluster is sharded.
+     */
+    const struct hf_cluster_view *(*cluster)(void *data);
     /* Visits the settings whose names match a glob pattern. */
     void (*config_get)(void *data, struct hf_slice pattern, void (*cb)(void *arg, const char *name, const char *value),
                        void *arg);

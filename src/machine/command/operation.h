@@ -4,6 +4,7 @@
 
 #include "entry/entry.h"
 #include "value/reply.h"
+#include "value/value.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -74,6 +75,9 @@ struct hf_operator_ops {
     void (*archive_status)(void *archiver, struct hf_operation *op);
     void (*archive_base)(void *archiver, struct hf_operation *op);
     void (*archive_sync)(void *archiver, struct hf_operation *op);
+    /* HF.SHARD, likewise. It receives the whole command. */
+    void *shards;
+    void (*shard)(void *shards, struct hf_operation *op, const struct hf_args *args);
 };
 
 #endif

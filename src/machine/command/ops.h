@@ -187,7 +187,10 @@ enum hf_op {
     HF_OP_FIRST_GROUP = 195,
     HF_OP_FIRST_TRANSACTION = 215,
     HF_OP_FIRST_SQL = 230,
-    HF_OP_LIMIT = 245,
+    /* Level 6, likewise. */
+    HF_OP_FIRST_COMMON = 245,
+    HF_OP_FIRST_PLACEMENT = 255,
+    HF_OP_LIMIT = 275,
 };
 
 /* Flags and enums in the payloads above. */

@@ -91,6 +91,8 @@ struct hf_node_status {
     const char *critical_zone; /* a zone whose loss would cost the majority; "" = none */
     const char *leader_zones;  /* the setting */
     const char *preference;    /* on the leader: why it is not in the first of those zones; or "" */
+    const char *machine;       /* of this node */
+    uint32_t shard, n_shards;  /* of this node; of the cluster, 1 if it has no map */
     uint32_t level, level_max; /* the cluster's feature level; the highest that this release supports */
     uint32_t sqlite_version;
     uint32_t n_copies;

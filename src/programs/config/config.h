@@ -31,7 +31,7 @@ struct hf_config {
     /* identity and addresses */
     uint64_t id;      /* 0 = assigned by the cluster (with --join) or read from the data directory */
     bool is_id_given; /* the id is not the default */
-    char *name, *join, *replaces, *peer_advertise, *zone, *leader_zones;
+    char *name, *join, *replaces, *peer_advertise, *zone, *leader_zones, *machine;
     bool join_as_learner;
     char *cluster_listen, *cluster_advertise, *sentinel_listen, *sentinel_advertise, *sentinel_name;
     char *kafka_listen, *kafka_advertise, *kafka_second_listen, *kafka_second_advertise;

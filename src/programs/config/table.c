@@ -43,6 +43,8 @@ const struct hf_setting hf_settings_table[] = {
      "label of this node for operators, tied to its data directory: letters, digits, '.', '_', '-'; empty = its id"},
     {"zone", WORD, AT(zone), "", 0, HF_ZONE_BYTES - 1, FIXED, NULL, NULL, NULL,
      "failure domain of this node, such as an availability zone or a rack; empty = none. See docs/operate/zones.md"},
+    {"machine", WORD, AT(machine), "", 0, 64, FIXED, NULL, NULL, NULL,
+     "the machine that this node shares with others; a new node with this setting is idle until a shard needs it"},
     {"listen", LISTEN, AT(listen), "127.0.0.1:7379", 1, 0, FIXED, NULL, NULL, NULL,
      "host:port for clients; * means all addresses, 0.0.0.0 all IPv4 addresses, and a name all of its addresses"},
     {"advertise", ADDRESS, AT(advertise), "", 0, 1, FIXED, NULL, NULL, NULL,

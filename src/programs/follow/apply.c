@@ -11,7 +11,7 @@
 #include "command/follow.h"
 #include "follow/apply_link.h"
 #include "follow/apply_rewrite.h"
-#include "local/route.h"
+#include "map/slots.h"
 
 #include <inttypes.h>
 #include <poll.h>

@@ -3,7 +3,7 @@
 #ifndef HF_FOLLOW_SOURCE_H
 #define HF_FOLLOW_SOURCE_H
 
-#include "local/route.h"
+#include "map/slots.h"
 #include "tool/options.h"
 
 #define HF_UPSTREAM_NAME_SIZE 64

@@ -220,6 +220,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
     };
 
     snprintf(nc.consensus.zone, sizeof nc.consensus.zone, "%s", c->zone);
+    snprintf(nc.consensus.machine, sizeof nc.consensus.machine, "%s", c->machine);
     nc.operate.dir = c->dir;
     nc.operate.aclfile = c->aclfile;
     nc.operate.users_source = *c->aclfile ? c->aclfile : c->config_file;

@@ -10,6 +10,7 @@
 #include "datadir/repairs.h"
 #include "entry/entry.h"
 #include "journal/journal.h"
+#include "map/map.h"
 #include "peer/peer.h"
 
 #include <stdbool.h>
@@ -29,13 +30,14 @@ enum hf_role { HF_ROLE_UNAVAILABLE = 0, HF_ROLE_FOLLOWER, HF_ROLE_CANDIDATE, HF_
 struct hf_consensus_config {
     const char *dir; /* data directory, created if missing */
     uint64_t node_id;
-    const char *listen_address;     /* for peers */
-    struct hf_endpoints endpoints;  /* where this node serves clients; announced to the other members */
-    const char *members;            /* "1=host:port,..."; "" = this node alone, at listen_address */
-    const char *cluster_id;         /* a word, or "" */
-    const char *name;               /* of this node; "" = the id in digits */
-    char zone[HF_ZONE_BYTES];       /* of this node; "" = none */
-    const char *join;               /* "host:port,...": peer addresses of members to join through; "" = do not join */
+    const char *listen_address;       /* for peers */
+    struct hf_endpoints endpoints;    /* where this node serves clients; announced to the other members */
+    const char *members;              /* "1=host:port,..."; "" = this node alone, at listen_address */
+    const char *cluster_id;           /* a word, or "" */
+    const char *name;                 /* of this node; "" = the id in digits */
+    char zone[HF_ZONE_BYTES];         /* of this node; "" = none */
+    char machine[HF_NODE_NAME_BYTES]; /* of this node; "" = not set, so a new node joins a single shard at once */
+    const char *join;                 /* "host:port,...": peer addresses of members to join through; "" = do not join */
     const char *peer_address;       /* how other nodes reach this one; "" = as in the member list, or listen_address */
     bool join_as_learner;           /* remain a learner after joining */
     const char *replaces;           /* name or id of the member that this node replaces when it joins; "" = none */
@@ -100,6 +102,8 @@ struct hf_consensus_events {
     bool (*is_applying)(void *data);
     /* Returns the last index that the state has applied. May be NULL. */
     uint64_t (*applied_index)(void *data);
+    /* Returns the newest map that this node knows, or NULL. May be NULL. */
+    const struct hf_map *(*map)(void *data);
     /* The journal is damaged; `action` describes what this node is doing about it. Repeated. May be NULL. */
     void (*on_damage)(void *data, const char *why, const char *action);
     /* The owner must close this node and reopen it. With has_failed the node can no longer reply, so a clean stop is
@@ -287,6 +291,8 @@ struct hf_consensus_status {
 };
 void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_status *out);
 enum hf_role hf_consensus_role(const struct hf_consensus *c);
+/* The shard of this node. Its state may name an ancestor of that shard until it has caught up. */
+uint32_t hf_consensus_shard(const struct hf_consensus *c);
 uint64_t hf_consensus_term(const struct hf_consensus *c);
 uint64_t hf_consensus_leader(const struct hf_consensus *c); /* 0 = none known in the current term */
 /* Whether this node leads, or has recently heard from its leader. A learner never forgets a leader that is gone. */

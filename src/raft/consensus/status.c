@@ -212,3 +212,8 @@ struct hf_hello hf_consensus_hello(const struct hf_consensus *c)
         hf_address_join(h.address, sizeof h.address, "0.0.0.0", (unsigned)hf_address_port(h.address));
     return h;
 }
+
+uint32_t hf_consensus_shard(const struct hf_consensus *c)
+{
+    return c->identity.shard;
+}

@@ -55,6 +55,7 @@ struct hf_identity {
     bool is_removed; /* no longer a member; must not start again */
     char replaces[HF_MEMBER_NAME_BYTES + 1]; /* name or id of the member to replace; "" = none */
     enum hf_unfinished unfinished;
+    uint32_t shard;
 };
 
 /* Reads DIR/identity. HF_E_NOENT: the directory is new. HF_E_CORRUPT and HF_E_VERSION set `why`. HF_E_AGAIN: the

@@ -19,6 +19,7 @@ enum hf_outcome {
     HF_OUTCOME_NEEDS_LEVEL, /* the cluster's feature level is too low */
     HF_OUTCOME_UNSUPPORTED, /* the other node runs a release that lacks the command */
     HF_OUTCOME_NEEDS_LOGIN, /* the client has not logged in, or its login has failed; set only by a front */
+    HF_OUTCOME_MISROUTED,   /* the shard does not serve the slot; a router resends the command */
 };
 
 /* The event that led to an outcome. It only selects the error message. */

@@ -13,7 +13,7 @@
 #include "replica/replica.h"
 #include "replica/space.h"
 
-#define HF_REPLICA_LISTENERS_MAX 8u
+#define HF_REPLICA_LISTENERS_MAX 12u
 
 /* The events that a part receives. Each function may be NULL. */
 struct hf_replica_listener {
@@ -36,6 +36,7 @@ struct hf_replica {
     struct hf_proposer *proposer;
     struct hf_proxy *proxy;
     struct hf_dispatcher *dispatcher;
+    struct hf_mesh *mesh;
     struct hf_broker *broker;
     struct hf_compactor *compactor;
     struct hf_evictor *evictor;

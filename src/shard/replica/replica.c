@@ -214,6 +214,13 @@ static uint32_t state_pressure(void *data)
     return node->state ? hf_state_pressure(node->state) : 0;
 }
 
+static const struct hf_map *newest_map(void *data)
+{
+    const struct hf_replica *node = data;
+
+    return node->mesh ? hf_mesh_map(node->mesh) : NULL;
+}
+
 static void on_removed(void *data, const char *why)
 {
     struct hf_replica *node = data;
@@ -581,6 +588,7 @@ static int open_consensus(struct hf_replica *node, char *why, size_t why_size)
                                          .has_next_entry = has_next_entry,
                                          .is_applying = is_applying,
                                          .applied_index = applied_index,
+                                         .map = newest_map,
                                          .on_damage = on_damage,
                                          .on_restart = on_restart,
                                          .on_removed = on_removed,
@@ -716,6 +724,7 @@ static int open_commands(struct hf_replica *node, char *why, size_t why_size)
 
 static void open_services(struct hf_replica *node)
 {
+    node->mesh = hf_mesh_open(&(struct hf_mesh_parts){node->env, node->consensus, node->state, node->dispatcher});
     node->broker = hf_broker_open(&(struct hf_broker_parts){node->env, node->consensus, node->state, node->proposer,
                                                             node->dispatcher, node->stats});
     node->compactor = hf_compactor_open(node->broker);
@@ -734,6 +743,7 @@ static void open_services(struct hf_replica *node)
 static void add_listeners(struct hf_replica *node)
 {
     const struct hf_replica_listener listeners[] = {
+        {node->mesh, NULL, hf_mesh_on_setting, NULL},
         {node->healer, NULL, NULL, hf_healer_on_durable},
         {node->operator, hf_operator_on_role, hf_operator_on_setting, hf_operator_on_durable},
         {node->broker, hf_broker_on_role, NULL, NULL},
@@ -888,6 +898,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_proxy_close(node->proxy);
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
+    hf_mesh_close(node->mesh);
     hf_tables_close(node->tables);
     hf_evictor_close(node->evictor);
     hf_quota_close(node->quota);
@@ -921,6 +932,11 @@ void hf_replica_set_spare_after(struct hf_replica *node, uint64_t after_ms)
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node)
 {
     return node->dispatcher;
+}
+
+struct hf_mesh *hf_replica_mesh(struct hf_replica *node)
+{
+    return node->mesh;
 }
 
 struct hf_broker *hf_replica_broker(struct hf_replica *node)

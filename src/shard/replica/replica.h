@@ -17,6 +17,7 @@
 #include "integrity/integrity.h"
 #include "integrity/scrub.h"
 #include "members/members.h"
+#include "mesh/mesh.h"
 #include "operate/operate.h"
 #include "propose/propose.h"
 #include "proxy/proxy.h"
@@ -73,6 +74,7 @@ void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_poli
 void hf_replica_set_spare_after(struct hf_replica *node, uint64_t after_ms);
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
+struct hf_mesh *hf_replica_mesh(struct hf_replica *node);
 struct hf_broker *hf_replica_broker(struct hf_replica *node);
 struct hf_tables *hf_replica_tables(struct hf_replica *node);
 struct hf_tier *hf_replica_tier(struct hf_replica *node);

@@ -176,6 +176,9 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
     s->client_address = s->cluster_address = "";
     s->self_role = s->peer_address = "";
     s->name = b->consensus.name;
+    s->machine = *node->config.consensus.machine ? node->config.consensus.machine : s->name;
+    s->shard = hf_consensus_shard(node->consensus);
+    s->n_shards = hf_mesh_map(node->mesh) ? hf_mesh_map(node->mesh)->n_shards : 1;
     s->level = hf_state_level(node->state);
     s->level_max = HF_LEVEL_MAX;
     s->journal_bytes_max = b->consensus.journal_bytes_max;

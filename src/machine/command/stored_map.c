@@ -1,0 +1,88 @@
+/* stored_map.c: see stored_map.h. */
+#include "command/stored_map.h"
+
+#include "base/util.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+_Static_assert(HF_MAP_TEXT_BYTES_MAX <= HF_SETTING_VALUE_MAX, "a part of the map is a setting");
+
+bool hf_stored_is_sharded(struct hf_store *s)
+{
+    struct hf_slice value;
+
+    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_OWN_SHARD), &value);
+}
+
+uint32_t hf_stored_shard(struct hf_store *s)
+{
+    struct hf_slice value;
+    int64_t id;
+
+    if (!hf_store_setting_get(s, hf_slice_str(HF_SETTING_OWN_SHARD), &value) || !hf_parse_int64(value, &id))
+        return 0;
+    return id >= 0 && id < HF_SHARDS_MAX ? (uint32_t)id : 0;
+}
+
+bool hf_stored_slots(struct hf_store *s, struct hf_slots *out)
+{
+    uint32_t shard = hf_stored_shard(s);
+    struct hf_slice value;
+
+    if (!hf_stored_is_sharded(s) || !hf_store_setting_get(s, hf_slice_str(HF_SETTING_MAP), &value))
+        return false;
+    if (!hf_map_decode_slots(value, shard, out)) /* a child owns nothing until its split has finished */
+        *out = (struct hf_slots){0};
+    return true;
+}
+
+static void put_setting(void *data, struct hf_slice name, struct hf_slice value)
+{
+    hf_buf_put_slice(data, name);
+    hf_buf_put_slice(data, value);
+}
+
+struct hf_map *hf_stored_map(struct hf_store *s)
+{
+    struct hf_buf settings = {0};
+    struct hf_map *m;
+
+    hf_store_setting_visit(s, put_setting, &settings);
+    m = hf_map_decode(hf_buf_slice(&settings));
+    hf_buf_free(&settings);
+    return m;
+}
+
+static void put_if_changed(struct hf_store *s, struct hf_slice name, struct hf_slice value)
+{
+    struct hf_slice old;
+
+    if (hf_store_setting_get(s, name, &old) ? !hf_slice_eq(old, value) : value.len != 0)
+        hf_store_setting_put(s, name, value);
+}
+
+bool hf_stored_map_put(struct hf_apply_ctx *cx, struct hf_map *m)
+{
+    struct hf_buf settings = {0};
+    struct hf_reader in;
+    char child[24];
+
+    m->version++;
+    if (!hf_map_encode(m, &settings)) {
+        m->version--;
+        hf_buf_free(&settings);
+        return false;
+    }
+    for (in = hf_reader(hf_buf_slice(&settings)); hf_reader_left(&in) != 0;) {
+        struct hf_slice name = hf_read_slice(&in);
+
+        put_if_changed(cx->store, name, hf_read_slice(&in));
+    }
+    hf_buf_free(&settings);
+    snprintf(child, sizeof child, HF_SETTING_SHARD_PREFIX "%" PRIu32, hf_map_n_listed(m));
+    put_if_changed(cx->store, hf_slice_str(child), hf_slice_str("")); /* of a canceled split */
+    put_if_changed(cx->store, hf_slice_str(HF_SETTING_OWN_SHARD), hf_slice_str(hf_map_is_sharded(m) ? "0" : ""));
+    cx->are_settings_changed = true;
+    return true;
+}

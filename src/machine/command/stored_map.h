@@ -1,0 +1,19 @@
+/* stored_map.h: the map (map/map.h) in the replicated state. For the thread that has the store. */
+#ifndef HF_COMMAND_STORED_MAP_H
+#define HF_COMMAND_STORED_MAP_H
+
+#include "command/command.h"
+#include "map/map.h"
+
+/* hf_map_is_sharded, at the cost of looking up one setting. */
+bool hf_stored_is_sharded(struct hf_store *s);
+/* The shard that has this state. */
+uint32_t hf_stored_shard(struct hf_store *s);
+/* Gets the slots of that shard, including those that wait for a split. Returns false if it is not sharded. */
+bool hf_stored_slots(struct hf_store *s, struct hf_slots *out);
+/* Returns NULL if there is no map. The caller frees it. */
+struct hf_map *hf_stored_map(struct hf_store *s);
+/* In shard 0: raises the version and stores the map. Returns false and changes nothing if hf_map_encode fails. */
+bool hf_stored_map_put(struct hf_apply_ctx *cx, struct hf_map *m);
+
+#endif

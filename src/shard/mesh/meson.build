@@ -1,0 +1,6 @@
+mesh_files = files(
+  'mesh.c',
+)
+mesh_deps = [dispatch_dep, proxy_dep]
+mesh_lib = static_library('hf_mesh', mesh_files, include_directories: inc, dependencies: mesh_deps)
+mesh_dep = declare_dependency(link_with: mesh_lib, include_directories: inc, dependencies: mesh_deps)

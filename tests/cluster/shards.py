@@ -1,0 +1,152 @@
+"""Clusters of several shards, whose nodes are started separately and split with HF.SHARD."""
+import binascii
+import itertools
+import sys
+
+from harness import PATIENCE, Cluster, ReplyError, agreed_leader, same_digest, wait_for
+
+SLOTS = 16384
+MACHINES = "abcdefghijklmnop"
+
+
+def slot_of(key):
+    key = key if isinstance(key, bytes) else key.encode()
+    tag, closed, _ = key.partition(b"{")[2].partition(b"}")
+    return binascii.crc_hqx(tag if closed and tag else key, 0) % SLOTS
+
+
+def parse_slots(text):
+    ranges = [[int(n) for n in part.split("-")] for part in text.split(",") if part]
+    return [slot for r in ranges for slot in range(r[0], r[-1] + 1)]
+
+
+def format_slots(slots):
+    runs = [[slot for _, slot in run] for _, run in itertools.groupby(enumerate(slots), lambda p: p[1] - p[0])]
+    return ",".join(f"{run[0]}-{run[-1]}" for run in runs)
+
+
+def decoded(value):
+    if isinstance(value, dict):
+        return {decoded(k): decoded(v) for k, v in value.items()}
+    if isinstance(value, list):
+        return [decoded(v) for v in value]
+    return value.decode() if isinstance(value, bytes) else value
+
+
+def shard_list(server, password=None):
+    """HF.SHARD LIST as nested dictionaries."""
+    conn = server.conn()
+    try:
+        conn.call("HELLO", 3, *(("AUTH", "default", password) if password else ()))
+        return decoded(conn.call("HF.SHARD", "LIST"))
+    finally:
+        conn.close()
+
+
+class Sharded(Cluster):
+    """`with` starts `voters` founders on the machines a, b, c, and halves the largest shard until there are `shards`.
+    Every node has a cluster port. `room` is the number of nodes that a test may add."""
+
+    def __init__(self, shards=2, voters=3, extra=(), room=0):
+        super().__init__(voters, extra, room=(shards - 1) * voters + room)
+        self.first_shards, self.voters = shards, voters
+        for node, machine in zip(self.nodes, MACHINES):
+            node.name = node.machine = machine
+            node.extra += ["--name", machine, "--machine", machine]
+        self.with_cluster_ports()
+
+    def __enter__(self):
+        super().__enter__()
+        try:
+            idle = [[self.add_idle(m) for m in MACHINES[:self.voters]] for _ in range(1, self.first_shards)]
+            for nodes in idle:
+                self.split(nodes=nodes)
+        except BaseException:
+            self.__exit__(*sys.exc_info())
+            raise
+        return self
+
+    def add_idle(self, machine, extra=()):
+        """Starts a node on this machine. It is named as by --processes."""
+        n = sum(node.machine == machine for node in self.nodes + self.former)
+        node = self.add(f"{machine}-{n}" if n else machine, ["--machine", machine, *extra], self.nodes[:self.n], False)
+        node.machine = machine
+        node.extra += ["--cluster-listen", f"127.0.0.1:{node.cluster_port}"]
+        return node.start()
+
+    def named(self, name):
+        return next(node for node in self.nodes if node.name == name)
+
+    def call(self, *args):
+        """Sends a command to the first running node that is ready."""
+        node = wait_for("a ready node", lambda: next((n for n in self.up() if not n.is_paused() and n.is_ready()), None))
+        return node.call(*args, password=self.password)
+
+    def listing(self):
+        def ask():
+            for node in self.up():
+                if not node.is_paused() and node.is_ready():
+                    return shard_list(node, self.password)
+            return None
+        return wait_for("the list of shards", ask)
+
+    def members_of(self, shard):
+        """The running nodes of a shard."""
+        nodes = [self.named(row["name"]) for row in self.listing()["shards"][shard]["nodes"]]
+        return [node for node in nodes if node.alive()]
+
+    def leader_of(self, shard):
+        return agreed_leader(self.members_of(shard))
+
+    def key_in(self, shard, prefix="key"):
+        """A name whose slot the shard owns. In braces it is a hash tag for that slot."""
+        slots = set(parse_slots(self.listing()["shards"][shard]["slots"]))
+        return next(key for key in (f"{prefix}{i}" for i in itertools.count()) if slot_of(key) in slots)
+
+    def assign(self, nodes, shard):
+        """Makes idle nodes learners of a shard, and waits until they can fork or vote."""
+        names = {node.name for node in nodes}
+        wait_for("the nodes to be idle", lambda: names <= {row["name"] for row in self.listing()["idle"]})
+        for node in nodes:
+            self.retry("HF.SHARD", "ASSIGN", node.name, shard)
+        wait_for("the learners to catch up", lambda: names <= {
+            row["name"] for row in self.listing()["shards"][shard]["nodes"] if row["ready"]}, 2 * PATIENCE, 0.1)
+
+    def retry(self, *args):
+        """Repeats a step of HF.SHARD while the cluster reports that it is too early."""
+        def attempt():
+            try:
+                return [self.call(*args)]
+            except ReplyError as e:
+                if not str(e).startswith("TRYAGAIN"):
+                    raise AssertionError(f"{args}: {e}") from e
+                raise
+        return wait_for(f"{args[:2]} to be accepted", attempt, every=0.1)[0]
+
+    def begin_split(self, parent=None, slots=None, nodes=None):
+        """Returns the child's id. By default the upper half of the largest shard goes to new nodes."""
+        owned = [parse_slots(shard["slots"]) for shard in self.listing()["shards"]]
+        parent = max(range(len(owned)), key=lambda i: len(owned[i])) if parent is None else parent
+        nodes = nodes or [self.add_idle(m) for m in MACHINES[:self.voters]]
+        self.assign(nodes, parent)
+        slots = slots or format_slots(owned[parent][len(owned[parent]) // 2:])
+        return self.retry("HF.SHARD", "SPLIT", parent, slots, *(node.name for node in nodes))
+
+    def split(self, parent=None, slots=None, nodes=None):
+        """The same, but it also waits for the end of the cleanup."""
+        child = self.begin_split(parent, slots, nodes)
+        self.settle_shards(child + 1)
+        return child
+
+    def settle_shards(self, n=None):
+        """Waits until no split or cleanup is in progress, and every shard has settled."""
+        def is_quiet():
+            now = self.listing()
+            return now["split"] is None and n in (None, len(now["shards"])) and now if all(
+                shard["state"] == "serving" for shard in now["shards"]) else None
+        for shard in wait_for("all shards to serve", is_quiet, 2 * PATIENCE, 0.1)["shards"]:
+            self.settle(self.members_of(shard["id"]), self.password)
+
+    def same_digests(self):
+        for shard in self.listing()["shards"]:
+            same_digest(self.members_of(shard["id"]))
