@@ -49,7 +49,7 @@ layers = {
   'storage': ['disk', 'store', 'records', 'dialect', 'inspect', 'engine'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',
     'sql', 'common', 'placement', 'export', 'apply'],
-  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'operate', 'broker', 'compactor',
+  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'route', 'operate', 'broker', 'compactor',
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'programs': ['config', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',

@@ -79,6 +79,7 @@ LAYERS = {
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline sql",
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
+        "route": "acl command dispatch mesh",
         "operate": "mesh acl command apply consensus members propose dispatch snapshot records store resp entry integrity "
                    "export inspect defaults",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
@@ -90,13 +91,13 @@ LAYERS = {
         "quota": "acl apply command dispatch engine entry propose sql store topic",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
-                   "store broker compactor records tier archiver evictor quota tables mesh",
+                   "store broker compactor records tier archiver evictor quota tables mesh route",
     },
     "front": {
         "local": "common placement script coord dump group sql stream topic transaction types command store resp entry",
         "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
-        "redis": "acl audit client resp command local dispatch notify pipeline sql tls",
+        "redis": "acl audit client resp command local dispatch mesh notify pipeline route sql tls",
         "kafka": "acl audit batch broker client command consensus coord dispatch group local topic transaction",
         "http": "audit command local tls uv",
         "ui": "client command http redis uv",

@@ -37,6 +37,7 @@ struct hf_replica {
     struct hf_proxy *proxy;
     struct hf_dispatcher *dispatcher;
     struct hf_mesh *mesh;
+    struct hf_router *router;
     struct hf_broker *broker;
     struct hf_compactor *compactor;
     struct hf_evictor *evictor;

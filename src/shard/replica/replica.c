@@ -725,6 +725,8 @@ static int open_commands(struct hf_replica *node, char *why, size_t why_size)
 static void open_services(struct hf_replica *node)
 {
     node->mesh = hf_mesh_open(&(struct hf_mesh_parts){node->env, node->consensus, node->state, node->dispatcher});
+    node->router = hf_router_open(
+        &(struct hf_router_parts){node->env, node->mesh, node->dispatcher, node->stats, &node->config.dispatch});
     node->broker = hf_broker_open(&(struct hf_broker_parts){node->env, node->consensus, node->state, node->proposer,
                                                             node->dispatcher, node->stats});
     node->compactor = hf_compactor_open(node->broker);
@@ -899,6 +901,7 @@ void hf_replica_close(struct hf_replica *node)
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
     hf_mesh_close(node->mesh);
+    hf_router_close(node->router);
     hf_tables_close(node->tables);
     hf_evictor_close(node->evictor);
     hf_quota_close(node->quota);
@@ -937,6 +940,11 @@ struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node)
 struct hf_mesh *hf_replica_mesh(struct hf_replica *node)
 {
     return node->mesh;
+}
+
+struct hf_router *hf_replica_router(struct hf_replica *node)
+{
+    return node->router;
 }
 
 struct hf_broker *hf_replica_broker(struct hf_replica *node)

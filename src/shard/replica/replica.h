@@ -22,6 +22,7 @@
 #include "propose/propose.h"
 #include "proxy/proxy.h"
 #include "resp/resp.h"
+#include "route/route.h"
 #include "tables/tables.h"
 #include "tier/tier.h"
 
@@ -75,6 +76,7 @@ void hf_replica_set_spare_after(struct hf_replica *node, uint64_t after_ms);
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
 struct hf_mesh *hf_replica_mesh(struct hf_replica *node);
+struct hf_router *hf_replica_router(struct hf_replica *node);
 struct hf_broker *hf_replica_broker(struct hf_replica *node);
 struct hf_tables *hf_replica_tables(struct hf_replica *node);
 struct hf_tier *hf_replica_tier(struct hf_replica *node);

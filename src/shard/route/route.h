@@ -1,0 +1,45 @@
+/* route.h: runs each client's commands in the shards that own their slots. Loop thread only.
+ *
+ * A route is to a cluster what a lane (dispatch/dispatch.h) is to one shard, and its functions have the contracts of
+ * their namesakes there. Without a sharded map it is one lane. Otherwise it has a lane for each shard that it uses.
+ * Commands keep their order within a slot, and a command without a slot waits for all earlier ones. The callbacks of
+ * different shards are called in any order.
+ *
+ * A command ends with HF_OUTCOME_MISROUTED only if it has is_for_cluster and another shard owns its slot, which is then
+ * in `detail`. */
+#ifndef HF_ROUTE_ROUTE_H
+#define HF_ROUTE_ROUTE_H
+
+#include "dispatch/dispatch.h"
+#include "mesh/mesh.h"
+
+struct hf_router; /* one per node; created by replica/replica.c */
+struct hf_route;
+
+struct hf_router_parts {
+    struct hf_env *env;
+    struct hf_mesh *mesh;
+    struct hf_dispatcher *dispatcher; /* of this node's own shard */
+    struct hf_stats *stats;
+    const struct hf_dispatch_config *config; /* copied */
+};
+
+struct hf_router *hf_router_open(const struct hf_router_parts *parts);
+/* All routes must be closed, and the dispatchers too, which return what the routes have in flight. Accepts NULL. */
+void hf_router_close(struct hf_router *r);
+
+struct hf_route *hf_route_open(struct hf_router *r);
+void hf_route_close(struct hf_route *route, void (*release)(struct hf_dispatch_req *req));
+void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req);
+bool hf_route_unblock(struct hf_route *route, enum hf_unblock how);
+bool hf_route_is_blocked(const struct hf_route *route);
+uint64_t hf_route_query_ms(const struct hf_route *route);
+bool hf_route_is_full(const struct hf_route *route);
+void hf_route_set_ready_cb(struct hf_route *route, void (*on_ready)(void *data), void *data);
+/* The token is an index in the log of this node's shard. */
+uint64_t hf_route_token(const struct hf_route *route);
+bool hf_route_is_token_known(const struct hf_route *route);
+/* Returns the lane of this node's shard, for what the functions above do not offer. */
+struct hf_lane *hf_route_own_lane(const struct hf_route *route);
+
+#endif
