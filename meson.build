@@ -52,7 +52,7 @@ layers = {
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'route', 'operate', 'broker', 'compactor',
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
-  'programs': ['config', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
+  'programs': ['config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
                'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
@@ -63,7 +63,7 @@ foreach layer, folders : layers
   endforeach
 endforeach
 # The programs are built at the top of the build folder.
-holdfastd_exe = executable('holdfastd', server_files, include_directories: inc, install: true,
+holdfastd_exe = executable('holdfastd', server_files, supervisor_files, include_directories: inc, install: true,
   dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, kafka_dep, admin_dep, ui_dep, tls_dep, uv_dep,
     hrana_dep, local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tool_files, include_directories: inc, install: true,

@@ -1,9 +1,13 @@
-"""Clusters of several shards, whose nodes are started separately and split with HF.SHARD."""
+"""Clusters of several shards, split with HF.SHARD. Their nodes are started separately (Sharded), or by
+`holdfastd --processes` (Machines)."""
 import binascii
+import contextlib
 import itertools
+import os
+import signal
 import sys
 
-from harness import PATIENCE, Cluster, ReplyError, agreed_leader, same_digest, wait_for
+from harness import LEAVES_GENTLY, PATIENCE, Cluster, Node, ReplyError, agreed_leader, same_digest, wait_for
 
 SLOTS = 16384
 MACHINES = "abcdefghijklmnop"
@@ -150,3 +154,159 @@ class Sharded(Cluster):
     def same_digests(self):
         for shard in self.listing()["shards"]:
             same_digest(self.members_of(shard["id"]))
+
+
+class Process:
+    """A child of a supervisor, with the methods of Popen that a Node uses."""
+
+    def __init__(self, pid):
+        self.pid = pid
+
+    def poll(self):
+        try:
+            with open(f"/proc/{self.pid}/stat", encoding="ascii", errors="replace") as f:
+                is_zombie = f.read().rsplit(")", 1)[1].split()[0] == "Z"
+            return 0 if is_zombie and len(os.listdir(f"/proc/{self.pid}/task")) == 1 else None
+        except OSError:
+            return 0
+
+    def send_signal(self, signum):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(self.pid, signum)
+
+    def kill(self):
+        self.send_signal(signal.SIGKILL)
+
+    def terminate(self):
+        self.send_signal(signal.SIGTERM)
+
+    def wait(self, patience=PATIENCE):
+        wait_for(f"process {self.pid} to end", lambda: self.poll() is not None, patience)
+
+
+class Supervised(Node):
+    """One node of a Machine. The supervisor starts it again after kill() or stop(), which returns no exit code."""
+
+    def __init__(self, host, index):
+        self.supervisor, self.index, self.machine, self.last = host, index, host.name, None
+        super().__init__(host.cluster, host.number + index, f"{host.name}-{index}" if index else host.name)
+        below = [f"node-{index}"] if index else []
+        self.dir, self.log = os.path.join(host.dir, *below), os.path.join(host.cluster.dir, *below, f"{host.name}.log")
+
+    @property
+    def proc(self):
+        """The current process, or the last one that was seen."""
+        if self.last is None or self.last.poll() is not None:
+            self.last = self.supervisor.children().get(self.index, self.last)
+        return self.last
+
+    @proc.setter
+    def proc(self, value):
+        self.last = value
+
+    def kill(self):
+        process = self.proc
+        process.kill()
+        process.wait()
+
+    def stop(self):
+        process = self.proc
+        process.terminate()
+        process.wait()
+
+    def start(self, *extra, env=None):
+        assert not extra and not env, "the supervisor starts this node"
+        wait_for(f"the supervisor to start {self.name}", self.alive)
+        self.is_starting = True
+        return self
+
+
+class Machine(Node):
+    """`holdfastd --processes`. It has the ports and the directory of its first node, and `nodes` lists all of them.
+    kill() is a crash of the whole machine. `log` has the standard error of all its processes."""
+
+    def __init__(self, cluster, position, join=None):
+        super().__init__(cluster, position * cluster.processes + 1, MACHINES[position], join)
+        self.nodes = [Supervised(self, i) for i in range(cluster.processes)]
+        self.extra += ["--name", self.name, "--processes", str(cluster.processes), "--log-file", self.nodes[0].log,
+                       "--cluster-listen", f"127.0.0.1:{self.cluster_port}"]
+
+    def children(self):
+        """{index: Process} of the nodes that run."""
+        found = {}
+        for pid in filter(str.isdigit, os.listdir("/proc")) if self.alive() else ():
+            with contextlib.suppress(OSError):
+                with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as f:
+                    if int(f.read().rsplit(")", 1)[1].split()[1]) != self.proc.pid:
+                        continue
+                with open(f"/proc/{pid}/cmdline", "rb") as f:
+                    words = f.read().split(b"\0")[:-1]
+                if words[-2:-1] == [b"--process"]:
+                    found[int(words[-1])] = Process(int(pid))
+        return found
+
+    def start(self, *extra, env=None, wait=True):
+        """wait: until every node has a process."""
+        super().start(*extra, env=env)
+        for node in self.nodes if wait else ():
+            node.start()
+        return self
+
+    def kill(self):
+        children = self.children()
+        super().kill()
+        for child in children.values():
+            child.wait()
+
+
+class Machines(Sharded):
+    """`with` starts the machines a, b, c with `processes` nodes each, of which the first is a founder and the others
+    are idle. It then splits until there are `shards`. `room` is the number of machines that a test may add."""
+
+    def __init__(self, n=3, processes=2, shards=1, extra=(), room=0):
+        Cluster.__init__(self, 0, extra, room=(n + room) * processes)
+        self.first_shards, self.voters, self.processes = shards, n, processes
+        self.machines = [Machine(self, i) for i in range(n)]
+        self.nodes = [node for machine in self.machines for node in machine.nodes]
+        self.peers = ",".join(f"{m.number}=127.0.0.1:{m.peer_port}" for m in self.machines)
+
+    def __enter__(self):
+        try:
+            for machine in self.machines:
+                machine.start()
+            self.settle([machine.nodes[0] for machine in self.machines], self.password)
+            for i in range(1, self.first_shards):
+                self.split(nodes=[machine.nodes[i] for machine in self.machines])
+        except BaseException:
+            self.__exit__(*sys.exc_info())
+            raise
+        return self
+
+    def __exit__(self, kind, value, trace):
+        for machine in self.machines:
+            if machine.alive():
+                machine.resume()
+                machine.stop() if LEAVES_GENTLY else machine.kill()
+        self.former += self.machines  # for their logs
+        super().__exit__(kind, value, trace)
+
+    def machine(self, name):
+        return next(machine for machine in self.machines if machine.name == name)
+
+    def add_machine(self, extra=(), start=True):
+        """The next machine, whose nodes are all idle; not waited for."""
+        assert (len(self.machines) + 1) * self.processes <= self.room, "make more room"
+        machine = Machine(self, len(self.machines), ",".join(f"127.0.0.1:{m.peer_port}" for m in self.machines))
+        machine.extra += extra
+        self.machines.append(machine)
+        self.nodes += machine.nodes
+        return machine.start() if start else machine
+
+    def add_idle(self, machine, extra=()):
+        """Waits for an idle node of this machine, so that split() works without `nodes`."""
+        assert not extra, "the supervisor starts the nodes"
+        return self.named(wait_for(f"an idle node on {machine}", lambda: min(
+            (row["name"] for row in self.listing()["idle"] if row["machine"] == machine), default=None)))
+
+    def wait_idle(self, n):
+        wait_for(f"{n} idle nodes", lambda: len(self.listing()["idle"]) == n, every=0.1)

@@ -105,8 +105,9 @@ LAYERS = {
     },
     "programs": {
         "config": "consensus datadir defaults entry",
+        "supervisor": "config datadir uv",
         "server": "audit cipher client command config datadir hrana http kafka libcurl local notify object records "
-                  "redis replica script store trace ui uv",
+                  "redis replica script store supervisor trace ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
                   "acl coord pipeline script sql store topic transaction types uv",
@@ -169,7 +170,7 @@ PUBLIC = {
     "redis": "net session",
     "http": "admin",
 
-    "config": "keep lines",
+    "config": "keep lines processes",
     "tool": "archive_status cli client info input local options secure sql_database stop times tools",
     "follow": "apply compare cut source",
     "replay": "applier moment",
@@ -214,7 +215,7 @@ BANNED = {
 CONFINED = {
     "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": "base uv programs",
     "sleep usleep nanosleep exec": "server",
-    "fork": "server dev",  # the relay of holdfast dev add --delay
+    "fork": "server dev supervisor",  # the relay of holdfast dev add --delay
     "posix_spawn execlp": "programs",  # holdfast dev starts the nodes of a cluster on one machine
     "printf puts putchar": "programs",
     "open write pwrite fsync fdatasync rename unlink ftruncate connect accept": "base uv programs",

@@ -2,6 +2,7 @@
 #include "base/address.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "config/processes.h"
 #include "config/table.h"
 
 #include <ctype.h>
@@ -54,8 +55,20 @@ struct flag {
     size_t n;
 };
 
-/* Take argv apart: settings into flags, the rest into want and path. */
-static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, const char **path,
+static bool read_process(const char *value, int *process, char *err, size_t err_size)
+{
+    int64_t index;
+
+    if (!hf_parse_int64(hf_slice_str(value), &index) || index < 0 || index >= HF_PROCESSES_MAX) {
+        snprintf(err, err_size, "--process must be from 0 to %d, not '%.60s'", HF_PROCESSES_MAX - 1, value);
+        return false;
+    }
+    *process = (int)index;
+    return true;
+}
+
+/* Take argv apart: settings into flags, the rest into want, path and process. */
+static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, const char **path, int *process,
                        enum hf_config_want *want, char *err, size_t err_size)
 {
     for (int i = 1; i < argc; i++) {
@@ -88,8 +101,9 @@ static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, con
             continue;
         }
         bool is_file = len == 8 && strncmp(arg, "--config", 8) == 0;
+        bool is_process = len == 9 && strncmp(arg, "--process", 9) == 0;
 
-        if (strncmp(arg, "--", 2) != 0 || (!is_file && !hf_setting_find_any(arg + 2, len - 2, &unit))) {
+        if (strncmp(arg, "--", 2) != 0 || (!is_file && !is_process && !hf_setting_find_any(arg + 2, len - 2, &unit))) {
             describe_unknown(arg, len, err, err_size);
             return false;
         }
@@ -100,6 +114,11 @@ static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, con
         }
         if (is_file) {
             *path = value;
+            continue;
+        }
+        if (is_process) {
+            if (!read_process(value, process, err, err_size))
+                return false;
             continue;
         }
         flags[*n].name = arg + 2;
@@ -234,11 +253,12 @@ int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_
 
     memset(out, 0, sizeof *out);
     *want = HF_CONFIG_RUN;
+    out->process = -1;
     out->config_file = hf_strdup("");
     out->run = hf_config_run_new();
     for (size_t i = 0; i < hf_n_settings && ok; i++)
         ok = hf_setting_assign(out, &hf_settings_table[i], hf_settings_table[i].value, err, err_size);
-    ok = ok && read_flags(argc, argv, flags, &n, &path, want, err, err_size);
+    ok = ok && read_flags(argc, argv, flags, &n, &path, &out->process, want, err, err_size);
     if (ok && (*want == HF_CONFIG_RUN || *want == HF_CONFIG_CHECK)) {
         ok = load_environment(out, err, err_size);
         if (!path)
@@ -258,6 +278,7 @@ int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_
         take_aws_variables(out, "tier", out->tier_access_key);
         take_aws_variables(out, "archive", out->archive_access_key);
         out->is_id_given = hf_config_origin(out, &hf_settings_table[0]) != NULL;
+        out->is_processes_given = !hf_config_is_default(out, "processes");
         if (!out->is_id_given && *out->join)
             out->id = 0;
         ok = ok && hf_config_check_together(out, err, err_size) && hf_config_read_secrets(out, err, err_size);

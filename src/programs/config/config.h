@@ -33,6 +33,9 @@ struct hf_config {
     bool is_id_given; /* the id is not the default */
     char *name, *join, *replaces, *peer_advertise, *zone, *leader_zones, *machine;
     bool join_as_learner;
+    uint64_t processes;
+    bool is_processes_given; /* the nodes run under a supervisor */
+    int process;             /* --process: which of these nodes this is; -1 = not given */
     char *cluster_listen, *cluster_advertise, *sentinel_listen, *sentinel_advertise, *sentinel_name;
     char *kafka_listen, *kafka_advertise, *kafka_second_listen, *kafka_second_advertise;
     char *unixsocket, *unixsocketperm;

@@ -5,6 +5,7 @@ config_files = files(
   'foreign.c',
   'keep.c',
   'password.c',
+  'processes.c',
   'redis.c',
   'secret.c',
   'table.c',

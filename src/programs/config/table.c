@@ -1,5 +1,6 @@
 /* table.c: the table of all settings, and the Redis parameters that are accepted without effect. See config.h. */
 #include "config/table.h"
+#include "config/processes.h"
 #include "consensus/consensus.h"
 #include "datadir/repairs.h"
 
@@ -45,6 +46,9 @@ const struct hf_setting hf_settings_table[] = {
      "failure domain of this node, such as an availability zone or a rack; empty = none. See docs/operate/zones.md"},
     {"machine", WORD, AT(machine), "", 0, 64, FIXED, NULL, NULL, NULL,
      "the machine that this node shares with others; a new node with this setting is idle until a shard needs it"},
+    {"processes", NUMBER, AT(processes), "1", 1, HF_PROCESSES_MAX, FIXED, NULL, NULL, NULL,
+     "number of nodes on this machine, for shards; if it is set, a supervisor runs them, and node i adds i to every "
+     "port. See docs/operate/processes.md"},
     {"listen", LISTEN, AT(listen), "127.0.0.1:7379", 1, 0, FIXED, NULL, NULL, NULL,
      "host:port for clients; * means all addresses, 0.0.0.0 all IPv4 addresses, and a name all of its addresses"},
     {"advertise", ADDRESS, AT(advertise), "", 0, 1, FIXED, NULL, NULL, NULL,

@@ -5,6 +5,7 @@
  *   redis.c     Redis' value formats, and its parameters without effect
  *   foreign.c   alternatives to directives of redis.conf
  *   config.c    the sources at startup: environment, file, command line
+ *   processes.c the settings of each node of a machine
  *   file.c      the syntax of the configuration file
  *   password.c  client passwords
  *   secret.c    the secret between nodes

@@ -59,6 +59,7 @@ void hf_config_help(struct hf_buf *out)
              "node or the whole cluster. Such a change is saved and takes precedence at the next start.\n\n"
              "      --config FILE           read settings from FILE\n"
              "      --check [FILE]          validate FILE and all other sources, print the settings and exit\n"
+             "      --process I             with processes: run or check only node I, without a supervisor\n"
              "      --print-config          print a configuration file with every setting\n"
              "      --version               print the version\n"
              "  -h, --help                  print this help\n");

@@ -1,5 +1,5 @@
-/* main.c: the entry point of holdfastd. Reads the settings, opens the log, and runs the server or prints what an option
- * such as --help or --check asks for. */
+/* main.c: the entry point of holdfastd. Reads the settings, opens the log, and runs the server or the supervisor, or
+ * prints what an option such as --help or --check asks for. */
 #include "server/server.h"
 
 #include "base/diskwait.h"
@@ -8,6 +8,7 @@
 #include "cipher/cipher.h"
 #include "libcurl/libcurl.h"
 #include "server/memory.h"
+#include "supervisor/supervisor.h"
 #include "uv/uv_env.h"
 
 #include <inttypes.h>
@@ -108,8 +109,15 @@ static int print_only(enum hf_config_want want)
 
 static int run(struct hf_server *s)
 {
-    int code = hf_server_prepare(s);
+    char why[1024];
+    int code;
 
+    if (!hf_log_start())
+        HF_LOG_WARN("main", "cannot start the log thread: a slow disk or log reader will block this node", "%s", "");
+    if (!s->config.is_processes_given && hf_supervisor_find_left_out(&s->config, why, sizeof why))
+        HF_LOG_WARN("main", "processes is not set, so only this node runs", "problem=\"%s\"", why);
+    hf_fs_guard_set_timeout(HF_FS_GUARD_TIMEOUT_MS);
+    code = hf_server_prepare(s);
     if (code != 0)
         return code;
     code = hf_server_start(s);
@@ -137,6 +145,12 @@ int main(int argc, char **argv)
         fprintf(stderr, "holdfastd: %s\n", err);
         return HF_EXIT_CONFIG;
     }
+    if (((want == HF_CONFIG_RUN || want == HF_CONFIG_CHECK) && !hf_supervisor_configure(&s.config, err, sizeof err)) ||
+        (want == HF_CONFIG_RUN && !hf_supervisor_make_directories(&s.config, err, sizeof err))) {
+        fprintf(stderr, "holdfastd: %s\n", err);
+        hf_config_free(&s.config);
+        return HF_EXIT_CONFIG;
+    }
     if (want != HF_CONFIG_RUN) {
         code = want == HF_CONFIG_CHECK ? check_only(&s) : print_only(want);
         hf_config_free(&s.config);
@@ -155,10 +169,7 @@ int main(int argc, char **argv)
         hf_config_free(&s.config);
         return HF_EXIT_CONFIG;
     }
-    if (!hf_log_start())
-        HF_LOG_WARN("main", "cannot start the log thread: a slow disk or log reader will block this node", "%s", "");
-    hf_fs_guard_set_timeout(HF_FS_GUARD_TIMEOUT_MS);
-    code = run(&s);
+    code = s.config.is_processes_given && s.config.process < 0 ? hf_supervisor_run(&s.config, argv) : run(&s);
     if (s.is_restarting)
         hf_server_restart(&s);
     hf_config_free(&s.config);

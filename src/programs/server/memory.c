@@ -12,6 +12,7 @@
  * three times on its way, and its chunks do not fit into the gaps of small rows. Evicting those gives no pages back. */
 #define WITHOUT_RESERVE_BYTES (1024 * MIB)
 #define RESERVE_BYTES         (256 * MIB)
+#define DIVIDED_BYTES_MIN     (16 * MIB) /* of the default state-memory of one of several processes */
 #define MAPPED_BYTES_MIN      (4 << 20)  /* above the usual entries, messages and pieces of redo files */
 #define UNTRIMMED_BYTES_MAX   (32 << 20) /* free at the end of a heap */
 
@@ -47,7 +48,8 @@ struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t t
     return settings;
 }
 
-uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there)
+uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there,
+                             uint64_t processes)
 {
     uint64_t share = there / 8, most = WITHOUT_RESERVE_BYTES + RESERVE_BYTES;
 
@@ -55,7 +57,8 @@ uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64
         return state_memory < MIB ? MIB : state_memory;
     if (cache_bytes != 0 || dirty_bytes != 0)
         return (cache_bytes ? cache_bytes : 32 * MIB) + (dirty_bytes ? dirty_bytes : 16 * MIB);
-    return share < 64 * MIB ? 64 * MIB : share > most ? most : share;
+    share = (share < 64 * MIB ? 64 * MIB : share > most ? most : share) / processes;
+    return share < DIVIDED_BYTES_MIN ? DIVIDED_BYTES_MIN : share;
 }
 
 uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes)

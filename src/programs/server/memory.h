@@ -15,8 +15,9 @@ uint64_t hf_memory_there(void);
 /* The limits of SQL, with a share of the available memory if sql-total-memory is not set. */
 struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t there);
 /* The budget of the state: the setting state-memory, else the sum of the two settings that it replaced, else a share of
- * the available memory. 0 means that a setting is not set. */
-uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there);
+ * the available memory, which is divided among the machine's `processes`. 0 means that a setting is not set. */
+uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there,
+                             uint64_t processes);
 
 /* The part of that budget that is left for rows, after the allocator's overhead, SQLite's two page caches and, in a
  * large budget, a reserve for one large value in transit. */

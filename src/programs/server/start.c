@@ -176,9 +176,10 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                       .lease_ms = (uint32_t)c->lease_ms},
         .state = {.ends_with_process = true,
                   .records_dir = *c->topics_dir ? c->topics_dir : NULL,
-                  .store = {.memory_max = hf_memory_for_rows(
-                                hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes, hf_memory_there()),
-                                c->page_cache_bytes),
+                  .store = {.memory_max =
+                                hf_memory_for_rows(hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes,
+                                                                       hf_memory_there(), c->processes),
+                                                   c->page_cache_bytes),
                             .page_cache_bytes = c->page_cache_bytes},
                   .commit_interval_ms = c->commit_interval_ms,
                   .commit_bytes_max = c->commit_bytes_max,
@@ -203,7 +204,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
         .repair = hf_server_repair_policy(c),
         .rewrite = {.is_automatic = c->auto_compact},
         .scrub = hf_server_scrub_policy(c),
-        .sql = hf_memory_for_sql(c->sql, hf_memory_there()),
+        .sql = hf_memory_for_sql(c->sql, hf_memory_there() / c->processes),
         .tier = {.objects = s->tier, .grace_ms = c->tier_grace_s * 1000},
         .archive = {.objects = archive_objects(c), .keys = s->archive_keys},
         .settings = &s->settings_ops,
@@ -474,13 +475,13 @@ int hf_server_start(struct hf_server *s)
     char why[1024];
     int rc;
 
-    s->config.io_threads = hf_cores_for_io(s->config.io_threads, hf_cores_usable());
+    s->config.io_threads = hf_cores_for_io(s->config.io_threads, hf_cores_usable() / s->config.processes);
     hf_server_fit_clients(&s->config);
     hf_server_apply_settings(s);
     hf_commands_init();
     hf_store_setup();
     hf_tables_setup();
-    hf_store_set_warm_bytes(hf_memory_there() / 4); /* the database and its log: half */
+    hf_store_set_warm_bytes(hf_memory_there() / s->config.processes / 4); /* the database and its log: half */
     rc = open_parts(s, why, sizeof why);
     if (rc < 0) {
         hf_log_tell("holdfastd: %s", why);

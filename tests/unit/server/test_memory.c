@@ -9,25 +9,29 @@
 
 START_TEST(test_state_memory_is_set)
 {
-    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 0, 0, 64 * GIB), 200 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 5 * MIB, 7 * MIB, 64 * GIB), 200 * MIB); /* wins over the older */
-    ck_assert_uint_eq(hf_memory_for_state(1, 0, 0, 64 * GIB), MIB);
+    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 0, 0, 64 * GIB, 1), 200 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 5 * MIB, 7 * MIB, 64 * GIB, 1),
+                      200 * MIB); /* wins over the older */
+    ck_assert_uint_eq(hf_memory_for_state(1, 0, 0, 64 * GIB, 1), MIB);
 }
 END_TEST
 
 START_TEST(test_settings_of_version_0_1)
 {
-    ck_assert_uint_eq(hf_memory_for_state(0, 100 * MIB, 50 * MIB, 64 * GIB), 150 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 100 * MIB, 0, 64 * GIB), 116 * MIB); /* with the default of the other */
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 50 * MIB, 64 * GIB), 82 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 100 * MIB, 50 * MIB, 64 * GIB, 1), 150 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 100 * MIB, 0, 64 * GIB, 1), 116 * MIB); /* with the default of the other */
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 50 * MIB, 64 * GIB, 1), 82 * MIB);
 }
 END_TEST
 
 START_TEST(test_share_of_the_machine)
 {
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 4 * GIB), 512 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 256 * MIB), 64 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB), 1280 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 4 * GIB, 1), 512 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 256 * MIB, 1), 64 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB, 1), 1280 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB, 5), 256 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 256 * MIB, 16), 16 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 0, 0, 64 * GIB, 5), 200 * MIB);
     ck_assert_uint_gt(hf_memory_there(), 0);
     ck_assert_uint_eq(hf_memory_for_sql(HF_SQL_LIMITS_DEFAULT, 4 * GIB).total_bytes, 2 * GIB);
     ck_assert_uint_eq(hf_memory_for_sql((struct hf_sql_limits){.total_bytes = 3 * GIB}, 4 * GIB).total_bytes, 3 * GIB);

@@ -1,0 +1,4 @@
+supervisor_files = files(
+  'directories.c',
+  'supervisor.c',
+)
