@@ -5,8 +5,9 @@
  *
  *   shard.map   the version; a line with the slots of each shard (hf_slots_format); during a split, a last line with
  *               "split", the parent and the slots of the child
- *   shard.N     incarnation, generation, level, 1 if it is cleaning or 0, preferred leader, machines; and a line for
- *               each node with name, id, store id, 1 if it votes or 0, machine, zone, address
+ *   shard.N     incarnation, generation, level, 1 if it is cleaning or 0, preferred leader, machines, staged voters,
+ *               staged nodes; and a line for each node with name, id, store id, 1 if it votes or 0, machine, zone,
+ *               address
  *   shard.self  the id of the shard that has this state. It exists only while hf_map_is_sharded, and is not copied */
 #ifndef HF_MAP_MAP_H
 #define HF_MAP_MAP_H
@@ -40,6 +41,9 @@ struct hf_map_shard {
     bool is_cleaning;                                      /* it may still store data of the other side of a split */
     char preferred[HF_MAP_NAME_BYTES];                     /* the node that should lead; "" = any */
     char machines[HF_SHARD_NODES_MAX * HF_MAP_NAME_BYTES]; /* "e,f,g": its replicas stay there; "" = anywhere */
+    /* HF.SHARD STAGE. Only rebalance interprets these, to recognize what an interrupted run has left. */
+    uint32_t staged_voters;                              /* the intended number of voters; 0 = nothing is staged */
+    char staged[HF_SHARD_NODES_MAX * HF_MAP_NAME_BYTES]; /* "d-1,e-1": the nodes that it adds */
     uint32_t n_nodes;
     struct hf_map_node nodes[HF_SHARD_NODES_MAX];
 };

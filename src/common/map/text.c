@@ -38,6 +38,8 @@ static bool encode_shard(const struct hf_map_shard *s, struct hf_buf *out)
     hf_format_hex(incarnation, s->incarnation, sizeof s->incarnation);
     hf_buf_printf(out, "%s %" PRIu32 " %" PRIu32 " %d", incarnation, s->generation, s->level, s->is_cleaning);
     ok = put_field(out, s->preferred) && put_field(out, s->machines);
+    hf_buf_printf(out, " %" PRIu32, s->staged_voters);
+    ok = ok && put_field(out, s->staged);
     for (const struct hf_map_node *n = s->nodes; ok && n < s->nodes + s->n_nodes; n++) {
         hf_buf_printf(out, "\n%s %" PRIu64 " %016" PRIx64 " %d", n->name, n->id, n->store_id, n->is_voter);
         ok = is_field(hf_slice_str(n->name)) && n->id <= INT64_MAX && put_field(out, n->machine) &&
@@ -172,6 +174,8 @@ static bool decode_shard(struct hf_slice value, struct hf_map_shard *s)
     s->is_cleaning = read_number(&line, 1, &ok) != 0;
     read_text(&line, s->preferred, sizeof s->preferred, &ok);
     read_text(&line, s->machines, sizeof s->machines, &ok);
+    s->staged_voters = (uint32_t)read_number(&line, HF_SHARD_NODES_MAX, &ok);
+    read_text(&line, s->staged, sizeof s->staged, &ok);
     ok = ok && line.len == 0;
     while (ok && value.len != 0)
         ok = s->n_nodes < HF_SHARD_NODES_MAX && decode_node(map_next_field(&value, '\n'), &s->nodes[s->n_nodes++]);

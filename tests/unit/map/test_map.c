@@ -14,6 +14,8 @@ static void fill_shard(struct hf_prng *p, struct hf_map_shard *s, uint32_t id)
     s->level = 6;
     s->is_cleaning = hf_prng_below(p, 2) != 0;
     snprintf(s->machines, sizeof s->machines, "%s", hf_prng_below(p, 2) ? "e,f,g" : "");
+    s->staged_voters = (uint32_t)hf_prng_below(p, 2) * 3;
+    snprintf(s->staged, sizeof s->staged, "%s", s->staged_voters != 0 ? "d-1,e-1" : "");
     s->n_nodes = 1 + (uint32_t)hf_prng_below(p, HF_SHARD_NODES_MAX);
     for (uint32_t i = 0; i < s->n_nodes; i++) {
         struct hf_map_node *n = &s->nodes[i];
