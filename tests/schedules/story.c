@@ -353,8 +353,8 @@ const char *story_compare_digests(struct sim *s)
             hf_sim_probe(s, &s->nodes[i]); /* which complains when they differ */
         story_wait(s, are_level, NULL, ASK_MS, "digests");
     } while (story_member(story_leader_now(s))->commit_index != index);
-    ck_assert_uint_eq(s->digests[index % DIGESTS_MAX].index, index);
-    return s->digests[index % DIGESTS_MAX].digest;
+    ck_assert_uint_eq(s->shards[0]->digests[index % DIGESTS_MAX].index, index);
+    return s->shards[0]->digests[index % DIGESTS_MAX].digest;
 }
 
 static bool has_no_probe(struct sim *s, void *data)

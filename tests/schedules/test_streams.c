@@ -72,7 +72,7 @@ START_TEST(test_i2_every_node_tells_of_a_message)
 
     story_connect(s, 0, story_leader_now(s));
     ck_assert_str_eq(story_ask(s, 0, "PUBLISH channel text"), "0");
-    index = hf_model_index(s->model);
+    index = hf_model_index(s->shards[0]->model);
     story_run(s, 500);
     for (unsigned i = 0; i < 3; i++)
         ck_assert_uint_eq(s->nodes[i].fed_index, index);

@@ -89,14 +89,15 @@ void hf_sim_archive_turn(struct sim *s)
 
 static void check_entry(struct sim *s, const struct hf_archive_entry *e)
 {
+    const struct shard *sh = s->shards[0];
     uint64_t index = e->entry->index;
     char digest[33];
 
     hf_format_hex(digest, e->digest, sizeof e->digest);
-    if (index > hf_model_index(s->model) || !hf_model_is_same(s->model, e->entry))
+    if (index > hf_model_index(sh->model) || !hf_model_is_same(sh->model, e->entry))
         hf_sim_complain(s, "entry %" PRIu64 " of the archive was not committed", index);
-    else if (e->has_digest && !(s->faults & FAULT_APPLY) && s->digests[index % DIGESTS_MAX].index == index &&
-             strcmp(s->digests[index % DIGESTS_MAX].digest, digest) != 0)
+    else if (e->has_digest && !(s->faults & FAULT_APPLY) && sh->digests[index % DIGESTS_MAX].index == index &&
+             strcmp(sh->digests[index % DIGESTS_MAX].digest, digest) != 0)
         hf_sim_complain(s, "the archive has another digest than the nodes at index %" PRIu64, index);
 }
 

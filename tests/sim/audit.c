@@ -14,6 +14,7 @@
  *
  * The model has no topics and no tables. For their commands only the indexes are checked here, and work_topic.c and
  * work_sql.c check the rest. */
+#include "apply/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"
@@ -42,10 +43,6 @@ struct promise {
 
 struct hf_audit {
     struct promise *promises[BUCKETS];
-    struct {
-        uint64_t ms, index;
-    } * delivered; /* when which entry was the newest that any node had */
-    size_t n_delivered, cap;
     struct hf_plan plan;
 };
 
@@ -54,15 +51,14 @@ static struct sim *listening;
 
 /* ---- entries ------------------------------------------------------------------------------------------ */
 
-static void hear(struct sim *s, const struct hf_log_entry *e)
+static void hear(struct sim *s, struct shard *sh, struct hf_log_entry *e)
 {
-    struct hf_audit *a = s->audit;
-    uint64_t newest = hf_model_index(s->model), now = hf_sim_now_ms(s);
+    uint64_t newest = hf_model_index(sh->model), now = hf_sim_now_ms(s);
     const char *why = "";
 
-    hf_sim_logs_committed(s, e);
+    hf_sim_logs_committed(sh, e);
     if (newest != 0 && e->index <= newest) {
-        if (!hf_model_is_same(s->model, e))
+        if (!hf_model_is_same(sh->model, e))
             hf_sim_complain(s, "two nodes have different entries at index %" PRIu64, e->index);
         return;
     }
@@ -70,17 +66,19 @@ static void hear(struct sim *s, const struct hf_log_entry *e)
         hf_sim_complain(s, "entry %" PRIu64 " is given to a state, and no node had %" PRIu64, e->index, newest + 1);
         return;
     }
-    if (!hf_model_apply(s->model, e, &why) && !s->has_no_model)
+    if (s->may_split)
+        hf_sim_keep_entry(sh, e);
+    if (!hf_model_apply(sh->model, e, &why) && !s->has_no_model)
         hf_sim_complain(s, "entry %" PRIu64 " holds %s", e->index, why);
-    if (a->n_delivered == 0 || a->delivered[a->n_delivered - 1].ms != now) {
-        if (a->n_delivered == a->cap) {
-            a->cap = a->cap ? 2 * a->cap : 1024;
-            a->delivered = hf_realloc(a->delivered, a->cap * sizeof a->delivered[0]);
+    if (sh->n_delivered == 0 || sh->delivered[sh->n_delivered - 1].ms != now) {
+        if (sh->n_delivered == sh->delivered_cap) {
+            sh->delivered_cap = sh->delivered_cap ? 2 * sh->delivered_cap : 1024;
+            sh->delivered = hf_realloc(sh->delivered, sh->delivered_cap * sizeof sh->delivered[0]);
         }
-        a->n_delivered++;
+        sh->n_delivered++;
     }
-    a->delivered[a->n_delivered - 1].ms = now;
-    a->delivered[a->n_delivered - 1].index = e->index;
+    sh->delivered[sh->n_delivered - 1].ms = now;
+    sh->delivered[sh->n_delivered - 1].index = e->index;
 }
 
 void __real_hf_state_apply(struct hf_state *st, struct hf_state_entry *req);
@@ -91,26 +89,37 @@ void __wrap_hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
     if (listening)
         hf_sim_note(req->entry->index, req->entry->data, req->entry->len);
     if (listening && !listening->is_broken)
-        hear(listening, req->entry);
+        hear(listening, hf_sim_node_of(listening, st->env)->shard, req->entry);
     if (listening && req->wants_replies)
         hf_sim_note_writes(listening, st);
     __real_hf_state_apply(st, req);
 }
 
 /* The newest entry that any node had before this millisecond. */
-static uint64_t delivered_before(const struct hf_audit *a, uint64_t ms)
+static uint64_t delivered_before(const struct shard *sh, uint64_t ms)
 {
-    size_t low = 0, high = a->n_delivered;
+    size_t low = 0, high = sh->n_delivered;
 
     while (low < high) {
         size_t mid = (low + high) / 2;
 
-        if (a->delivered[mid].ms < ms)
+        if (sh->delivered[mid].ms < ms)
             low = mid + 1;
         else
             high = mid;
     }
-    return low > 0 ? a->delivered[low - 1].index : 0;
+    return low > 0 ? sh->delivered[low - 1].index : 0;
+}
+
+/* The newest entry that any node of the shard had when the request was sent. */
+static uint64_t delivered_at_start(const struct request *r, const struct shard *sh)
+{
+    uint64_t index = r->delivered[sh->number];
+
+    if (index != 0 || !sh->parent)
+        return index;
+    index = delivered_at_start(r, sh->parent);
+    return index < sh->fork_index ? index : sh->fork_index;
 }
 
 /* ---- what was sent ------------------------------------------------------------------------------------ */
@@ -171,7 +180,9 @@ void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
 {
     bool is_write = (r->req.command->flags & HF_CMD_WRITE) != 0;
 
-    r->delivered = hf_model_index(s->model);
+    for (unsigned i = 0; i < s->n_shards; i++)
+        r->delivered[i] = hf_model_index(s->shards[i]->model);
+    r->shard = s->nodes[c->at].shard;
     r->floor = c->floor;
     r->has_level = hf_state_level(hf_replica_state(s->nodes[c->at].node)) >= 3;
     r->place = c->n_batch++;
@@ -253,10 +264,10 @@ static void trace_reply(const struct sim *s, const char *label, struct hf_slice 
     hf_sim_trace(s, "%s: %s", label, text);
 }
 
-static struct hf_model_command *find_unclaimed(struct sim *s, const struct request *r, uint64_t index,
-                                               struct hf_slice flat, bool is_loose)
+static struct hf_model_command *find_unclaimed(const struct request *r, uint64_t index, struct hf_slice flat,
+                                               bool is_loose)
 {
-    struct hf_model_command *c = hf_model_commands(s->model, r->sum);
+    struct hf_model_command *c = hf_model_commands(r->shard->model, r->sum);
 
     for (; c; c = c->next)
         if (c->sum[0] == r->sum[0] && c->sum[1] == r->sum[1] && (index == 0 || c->index == index) &&
@@ -266,9 +277,9 @@ static struct hf_model_command *find_unclaimed(struct sim *s, const struct reque
 }
 
 /* Reports whether the command's entry has an equal command. */
-static bool has_twin(struct sim *s, const struct hf_model_command *c)
+static bool has_twin(struct hf_model *model, const struct hf_model_command *c)
 {
-    for (const struct hf_model_command *other = hf_model_commands(s->model, c->sum); other; other = other->next)
+    for (const struct hf_model_command *other = hf_model_commands(model, c->sum); other; other = other->next)
         if (other != c && other->index == c->index && memcmp(other->sum, c->sum, sizeof c->sum) == 0)
             return true;
     return false;
@@ -279,11 +290,11 @@ static bool has_twin(struct sim *s, const struct hf_model_command *c)
  * False: the answer is wrong and excused. */
 static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
 {
-    struct hf_model_command *c = find_unclaimed(s, r, r->req.index, flat, false);
+    struct hf_model_command *c = find_unclaimed(r, r->req.index, flat, false);
     struct hf_model_command *other;
 
-    if (!c && r->req.index != 0 && (c = find_unclaimed(s, r, r->req.index, flat, true)) != NULL) {
-        other = find_unclaimed(s, r, 0, flat, false);
+    if (!c && r->req.index != 0 && (c = find_unclaimed(r, r->req.index, flat, true)) != NULL) {
+        other = find_unclaimed(r, 0, flat, false);
         if (other)
             other->is_claimed = other->is_loose = true;
         else
@@ -295,20 +306,21 @@ static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
     } else if (c) {
         c->is_claimed = true;
         c->is_loose = r->req.index == 0;
-        if (hf_sim_is_by_suspect(s, r) && has_twin(s, c)) /* a wrong answer can equal the right one of its twin */
+        if (hf_sim_is_by_suspect(s, r) &&
+            has_twin(r->shard->model, c)) /* a wrong answer can equal the right one of its twin */
             return false;
     } else if (hf_sim_excuse(s, r)) {
         return false;
     } else {
         trace_reply(s, "answered", flat);
-        for (c = hf_model_commands(s->model, r->sum); c; c = c->next)
+        for (c = hf_model_commands(r->shard->model, r->sum); c; c = c->next)
             if (c->index == r->req.index && memcmp(c->sum, r->sum, sizeof c->sum) == 0)
                 trace_reply(s, "expected", hf_buf_slice(&c->reply.buf));
         complain_of(s, r, "the log has no such answer that is not another client's; newest entry",
-                    hf_model_index(s->model));
+                    hf_model_index(r->shard->model));
     }
-    if (r->req.index != 0 && r->req.index <= r->delivered && !continues_sql_transaction(r))
-        complain_of(s, r, "not after what was committed when it was sent:", r->delivered);
+    if (r->req.index != 0 && r->req.index <= delivered_at_start(r, r->shard) && !continues_sql_transaction(r))
+        complain_of(s, r, "not after what was committed when it was sent:", delivered_at_start(r, r->shard));
     return true;
 }
 
@@ -319,21 +331,21 @@ static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
     uint64_t index = r->req.index, limit, age_ms;
     bool is_right;
 
-    if (is_modeled(s, r) && !hf_model_read(s->model, index, &r->req.args, &expected))
+    if (is_modeled(s, r) && !hf_model_read(r->shard->model, index, &r->req.args, &expected))
         complain_of(s, r, "the model does not know it", 0);
     is_right = is_modeled(s, r) ? hf_model_equal(flat, hf_buf_slice(&expected.buf)) : !hf_sim_is_by_suspect(s, r);
     if (!is_right && is_modeled(s, r) && !hf_sim_excuse(s, r)) {
         trace_reply(s, "answered", flat);
         trace_reply(s, "expected", hf_buf_slice(&expected.buf));
-        complain_of(s, r, "something else stood there; newest entry", hf_model_index(s->model));
+        complain_of(s, r, "something else stood there; newest entry", hf_model_index(r->shard->model));
     }
     hf_reply_free(&expected);
-    if (index > hf_model_index(s->model))
-        complain_of(s, r, "later than the newest entry", hf_model_index(s->model));
+    if (index > hf_model_index(r->shard->model))
+        complain_of(s, r, "later than the newest entry", hf_model_index(r->shard->model));
     switch (continues_sql_transaction(r) ? HF_READ_EVENTUAL : r->req.level) {
     case HF_READ_LINEARIZABLE:
-        if (index < r->delivered)
-            complain_of(s, r, "older than what was committed when it was sent:", r->delivered);
+        if (index < delivered_at_start(r, r->shard))
+            complain_of(s, r, "older than what was committed when it was sent:", delivered_at_start(r, r->shard));
         if (index < r->floor)
             complain_of(s, r, "older than what its connection saw:", r->floor);
         break;
@@ -344,7 +356,7 @@ static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
     case HF_READ_BOUNDED:
         /* A node measures by its own clock, which may run a little slower than the world's. */
         age_ms = r->req.bound_ms + r->req.bound_ms / DRIFT + 1;
-        limit = r->started_ms > age_ms ? delivered_before(s->audit, r->started_ms - age_ms) : 0;
+        limit = r->started_ms > age_ms ? delivered_before(r->shard, r->started_ms - age_ms) : 0;
         if (index < limit)
             complain_of(s, r, "older than its bound allows:", limit);
         break;
@@ -403,7 +415,7 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
 
     /* A request within an open SQL transaction has no index. */
     if (index == 0 && r->has_level && r->req.command->doc.group != HF_GROUP_SQL)
-        complain_of(s, r, "without an index; newest entry", hf_model_index(s->model));
+        complain_of(s, r, "without an index; newest entry", hf_model_index(r->shard->model));
     /* The workloads learn nothing from an answer that is wrong and excused. */
     if (is_write && !check_write(s, r, flat))
         return ANSWER_UNKNOWN;
@@ -434,6 +446,7 @@ static void on_read_all(struct sim *s, struct request *r, enum answer answer, st
 struct walk {
     struct sim *s;
     struct client *c;
+    struct hf_model *model;
     char text[TEXT_MAX];
     size_t used;
     unsigned n, n_reads, n_skipped, n_hashes, n_others;
@@ -484,7 +497,7 @@ static bool read_key(void *data, struct hf_slice key)
 {
     struct walk *w = data;
 
-    switch (hf_model_type(w->s->model, key)) {
+    switch (hf_model_type(w->model, key)) {
     case HF_TYPE_HASH:
         read_hash(w, key);
         break;
@@ -517,7 +530,7 @@ static bool read_key(void *data, struct hf_slice key)
 
 void hf_sim_audit_read_all(struct sim *s, struct node *n)
 {
-    struct walk w = {.s = s, .c = &s->visitor};
+    struct walk w = {.s = s, .c = &s->visitor, .model = n->shard->model};
 
     /* It may be one that the cluster does not let in: it has no state. */
     if (hf_state_level(hf_replica_state(n->node)) < 3 || s->has_no_model)
@@ -531,7 +544,7 @@ void hf_sim_audit_read_all(struct sim *s, struct node *n)
     while (w.c->n_busy > 0 && hf_sim_world_step(s->world, hf_sim_now_ms(s) + 1000))
         ;
     flush(&w);
-    hf_model_keys(s->model, read_key, &w);
+    hf_model_keys(w.model, read_key, &w);
     flush(&w);
     if (w.c->n_busy > 0)
         hf_sim_complain(s, "node %u does not answer a read of its own state", n->number + 1);
@@ -565,7 +578,8 @@ static void check_promise(struct sim *s, struct promise *p)
 
 void hf_sim_audit_log(struct sim *s)
 {
-    hf_model_visit(s->model, count_logged, s);
+    for (unsigned i = 0; i < s->n_shards; i++)
+        hf_model_visit(s->shards[i]->model, s->shards[i]->fork_index, count_logged, s);
     for (unsigned i = 0; i < BUCKETS; i++)
         for (struct promise *p = s->audit->promises[i]; p; p = p->next)
             check_promise(s, p);
@@ -586,7 +600,6 @@ void __wrap_hf_consensus_tell_clock(struct hf_consensus *c)
 
 void hf_sim_audit_begin(struct sim *s)
 {
-    s->model = hf_model_new();
     s->audit = hf_calloc(1, sizeof *s->audit);
     listening = s;
 }
@@ -605,7 +618,5 @@ void hf_sim_audit_free(struct sim *s)
         }
     listening = NULL;
     hf_plan_free(&s->audit->plan);
-    hf_free(s->audit->delivered);
     hf_free(s->audit);
-    hf_model_free(s->model);
 }

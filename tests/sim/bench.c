@@ -104,7 +104,7 @@ bool hf_sim_bench(const struct hf_sim_bench *what)
     b.s = hf_sim_new(1);
     b.s->sizes = set_sizes;
     hf_sim_audit_deafen();
-    hf_sim_logs_deafen();
+    hf_sim_logs_watch(NULL);
     hf_sim_begin(b.s, what->nodes, what->nodes);
     hf_sim_run_for(b.s, 4000);
     for (unsigned i = 0; i < LANES; i++)

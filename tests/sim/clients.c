@@ -395,7 +395,8 @@ void hf_sim_visit(struct sim *s, struct node *n)
 {
     struct client *c = &s->visitor;
 
-    hf_sim_connect(c, n);
+    if (!hf_sim_connect(c, n))
+        return;
     c->pipelined_op = 0;
     for (uint32_t key = s->key_base; key < s->key_base + PIPELINE_MAX && key < KEYS; key++) {
         char text[32];

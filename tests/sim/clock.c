@@ -13,7 +13,7 @@
  * still (faults.c has pauses of up to eight seconds). */
 #define BEHIND_MS 9000
 
-void hf_sim_check_clock(struct sim *s)
+static void check_shard(struct sim *s, struct shard *sh)
 {
     uint64_t now = hf_sim_now_ms(s), term = 0, from;
     int64_t passed, counted;
@@ -22,10 +22,10 @@ void hf_sim_check_clock(struct sim *s)
 
     for (unsigned i = 0; i < s->n_all; i++) {
         struct node *n = &s->nodes[i];
-        const struct hf_consensus *c = n->node ? hf_replica_consensus(n->node) : NULL;
+        const struct hf_consensus *c = n->node && n->shard == sh ? hf_replica_consensus(n->node) : NULL;
         bool has_counted = n->counts_since == n->starts;
 
-        is_known |= c && has_counted && n->clock_from >= s->clock_from;
+        is_known |= c && has_counted && n->clock_from >= sh->clock_from;
         if (!c || !hf_sim_is_up(n) || hf_propose_cluster_clock(hf_replica_proposer(n->node), &from) == 0)
             continue;
         n->counts_since = n->starts;
@@ -37,23 +37,29 @@ void hf_sim_check_clock(struct sim *s)
         leader = n;
         is_new = !has_counted;
     }
-    if (!leader || term < s->clock_term)
+    if (!leader || term < sh->clock_term)
         return;
-    is_new |= term > s->clock_term && !is_known;
-    s->clock_term = term;
+    is_new |= term > sh->clock_term && !is_known;
+    sh->clock_term = term;
     counted = hf_propose_cluster_clock(hf_replica_proposer(leader->node), &from);
-    s->clock_from = from;
-    if (is_new || s->clock_began_ms == 0) {
-        s->clock_began_ms = now;
-        s->clock_began_at = counted;
+    sh->clock_from = from;
+    if (is_new || sh->clock_began_ms == 0) {
+        sh->clock_began_ms = now;
+        sh->clock_began_at = counted;
         return;
     }
-    counted -= s->clock_began_at;
-    passed = (int64_t)(now - s->clock_began_ms);
+    counted -= sh->clock_began_at;
+    passed = (int64_t)(now - sh->clock_began_ms);
     if (counted > passed + passed * DRIFT_PER_MILLE / 1000 + AHEAD_MS)
         hf_sim_complain(s, "the cluster's clock is ahead: it counted %" PRId64 " ms in %" PRId64 " at node %u", counted,
                         passed, leader->number + 1);
     if (counted < passed - passed * DRIFT_PER_MILLE / 1000 - BEHIND_MS)
         hf_sim_complain(s, "the cluster's clock is behind: it counted %" PRId64 " ms in %" PRId64 " at node %u",
                         counted, passed, leader->number + 1);
+}
+
+void hf_sim_check_clock(struct sim *s)
+{
+    for (unsigned i = 0; i < s->n_shards; i++)
+        check_shard(s, s->shards[i]);
 }

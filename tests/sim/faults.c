@@ -224,8 +224,11 @@ static void hang(struct sim *s, struct node *n)
 
 struct node *hf_sim_leader_or(struct sim *s, struct node *n)
 {
+    const struct shard *sh = n ? n->shard : s->shards[0];
+
     for (unsigned i = 0; i < s->n_all; i++)
-        if (s->nodes[i].node && hf_consensus_role(hf_replica_consensus(s->nodes[i].node)) == HF_ROLE_LEADER)
+        if (s->nodes[i].node && s->nodes[i].shard == sh &&
+            hf_consensus_role(hf_replica_consensus(s->nodes[i].node)) == HF_ROLE_LEADER)
             n = &s->nodes[i];
     return n;
 }
@@ -307,7 +310,7 @@ static void bring_back(struct sim *s)
             x->resume_at_ms = 0;
             hf_sim_visit(s, x);
         }
-        if (!x->node && x->standing == STANDING_MEMBER && !s->is_broken &&
+        if (!x->fake && x->standing == STANDING_MEMBER && !s->is_broken &&
             (hf_sim_now_ms(s) >= x->restart_at_ms || s->is_healing)) {
             hf_sim_trace(s, "start node %u", i + 1);
             hf_sim_start(s, x);
@@ -347,11 +350,11 @@ static void random_fault(struct sim *s)
     is_both = hf_prng_below(&s->prng, 2) == 0;
     switch (hf_prng_below(&s->prng, 60 * s->rarity[0] * (s->faults & FAULT_FAILOVER ? FAILOVER_RARITY : 1))) {
     case 0:
-        if (hf_sim_is_up(n) && s->faults & FAULT_CRASH)
+        if (hf_sim_is_running(n) && s->faults & FAULT_CRASH)
             crash(s, n);
         break;
     case 1:
-        if (hf_sim_is_up(n) && s->faults & FAULT_PAUSE)
+        if (hf_sim_is_running(n) && s->faults & FAULT_PAUSE)
             pause_node(s, n, pause_ms(s));
         break;
     case 2:
@@ -369,11 +372,11 @@ static void random_fault(struct sim *s)
             hf_sim_world_heal(s->world);
         break;
     case 7:
-        if (n->node && s->faults & FAULT_CLOCK)
+        if (n->fake && s->faults & FAULT_CLOCK)
             jump(s, n);
         break;
     case 8:
-        if (hf_sim_is_up(n) && s->faults & FAULT_STOP && hf_prng_below(&s->prng, 3) == 0)
+        if (hf_sim_is_running(n) && s->faults & FAULT_STOP && hf_prng_below(&s->prng, 3) == 0)
             stop(s, n);
         break;
     case 9: /* leadership by order */

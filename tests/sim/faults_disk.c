@@ -184,7 +184,7 @@ static void kill_process(struct sim *s, struct node *n)
 {
     uint64_t ms = 30 + hf_prng_below(&s->prng, 2000);
 
-    if (!hf_sim_is_up(n) ||
+    if (!hf_sim_is_running(n) ||
         !hf_sim_fault(s, FAULT_KILL, "the process of node %u ends, for %" PRIu64 " ms", n->number + 1, ms))
         return;
     s->tally[TALLY_KILL]++;

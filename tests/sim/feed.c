@@ -23,16 +23,17 @@ static uint32_t sum_of(uint32_t sum, const struct hf_feed_record *r)
 static void compare(struct node *n, uint64_t index, uint32_t sum)
 {
     struct sim *s = n->sim;
+    struct hf_buf *sums = &hf_sim_shard_at(n->shard, index)->feed_sums;
     uint32_t known;
 
     if (index == 0 || hf_sim_is_suspect(n))
         return;
-    while (s->feed_sums.len <= index * sizeof sum)
-        hf_buf_put_u32(&s->feed_sums, 0);
-    known = hf_load_u32(s->feed_sums.data + index * sizeof sum);
+    while (sums->len <= index * sizeof sum)
+        hf_buf_put_u32(sums, 0);
+    known = hf_load_u32(sums->data + index * sizeof sum);
     if (known != 0 && known != sum && !s->is_broken)
         hf_sim_complain(s, "node %u tells of entry %" PRIu64 " what another one did not", n->number + 1, index);
-    hf_store_u32(s->feed_sums.data + index * sizeof sum, sum);
+    hf_store_u32(sums->data + index * sizeof sum, sum);
     if (index <= n->fed_index && !s->is_broken)
         hf_sim_complain(s, "node %u tells of entry %" PRIu64 " behind %" PRIu64, n->number + 1, index, n->fed_index);
     n->fed_index = index;

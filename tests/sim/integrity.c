@@ -31,8 +31,7 @@ static void mark(struct sim *s, struct node *n, enum harm harm)
     n->integrity.is_harmed_again = true;
     n->integrity.is_replaced = false;
     s->wiped_ms = hf_sim_now_ms(s);
-    if (n->id < IDS_MAX)
-        s->ids[n->id].is_lost = true;
+    hf_sim_set_lost(s, n, true);
 }
 
 bool hf_sim_is_suspect(const struct node *n)
@@ -49,7 +48,7 @@ static void note_copy(struct sim *s, const struct node *from, uint64_t member)
 
         if (n->node)
             hf_consensus_status(hf_replica_consensus(n->node), &st);
-        if (st.node_id != member)
+        if (st.node_id != member || n->shard != from->shard)
             continue;
         mark(s, n, HARM_APPLY);
         n->integrity.is_wrong |= from->integrity.is_wrong;
@@ -230,8 +229,7 @@ static void forget_harm(struct sim *s, struct node *n)
     hf_sim_trace(s, "node %u is whole again", n->number + 1);
     n->integrity.harm = HARM_NONE;
     n->integrity.is_replaced = n->integrity.is_wrong = false;
-    if (n->id < IDS_MAX)
-        s->ids[n->id].is_lost = false;
+    hf_sim_set_lost(s, n, false);
 }
 
 void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
@@ -293,9 +291,9 @@ static bool is_scrubbed(struct node *n)
     return false;
 }
 
-bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
+static bool is_whole(struct sim *s, const struct shard *sh, char *why, size_t why_size)
 {
-    const struct node *leader = hf_sim_leader_or(s, NULL);
+    const struct node *leader = hf_sim_leader_of(s, sh);
     char fault[HF_FAULT_SUMMARY_BYTES];
 
     if (s->heals && (!leader || (!(s->faults & FAULT_MEMBERS) && hf_sim_has_dead_member(s, leader)))) {
@@ -305,7 +303,7 @@ bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
     for (unsigned i = 0; i < s->n_all && s->heals; i++) {
         struct node *n = &s->nodes[i];
 
-        if (!n->node || n->id == 0)
+        if (!n->node || n->id == 0 || n->shard != sh)
             continue;
         if (hf_integrity_describe(hf_replica_integrity(n->node), fault))
             snprintf(why, why_size, "node %u is not repaired: %.700s", i + 1, fault);
@@ -318,6 +316,14 @@ bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
             continue;
         return false;
     }
+    return true;
+}
+
+bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
+{
+    for (unsigned i = 0; i < s->n_shards; i++)
+        if (hf_sim_has_nodes(s, s->shards[i]) && !is_whole(s, s->shards[i], why, why_size))
+            return false;
     return true;
 }
 

@@ -9,7 +9,7 @@
  * - Election safety: a term has one leader, which leads without interruption. This is sampled every few ms; a node that
  *   led for less time has written an entry of its own, which log matching covers. */
 #include "base/mem.h"
-#include "journal/journal.h"
+#include "journal/internal.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>
@@ -57,9 +57,8 @@ static uint64_t sum_of(const struct hf_log_entry *e)
 }
 
 /* The newest entry that was committed in a term before this one. */
-static void check_completeness(struct sim *s, const struct written *first)
+static void check_completeness(struct sim *s, const struct hf_sim_logs *l, const struct written *first)
 {
-    const struct hf_sim_logs *l = s->logs;
     uint64_t index = 0, term = 0, at, before = first->before;
 
     for (unsigned i = 0; i < TERMS_MAX; i++)
@@ -79,9 +78,8 @@ static void check_completeness(struct sim *s, const struct written *first)
                         first->term, first->index, index, term);
 }
 
-static void check_entry(struct sim *s, const struct hf_log_entry *e, uint64_t before)
+static void check_entry(struct sim *s, struct hf_sim_logs *l, const struct hf_log_entry *e, uint64_t before)
 {
-    struct hf_sim_logs *l = s->logs;
     struct written *w = find(l, e->index, e->term);
     uint64_t sum = sum_of(e);
 
@@ -104,7 +102,7 @@ static void check_entry(struct sim *s, const struct hf_log_entry *e, uint64_t be
     if (e->term <= l->term)
         return;
     l->term = e->term;
-    check_completeness(s, w);
+    check_completeness(s, l, w);
 }
 
 void __real_hf_journal_append(struct hf_journal *j, struct hf_log_entry *const *entries, size_t n);
@@ -112,25 +110,29 @@ void __wrap_hf_journal_append(struct hf_journal *j, struct hf_log_entry *const *
 
 void __wrap_hf_journal_append(struct hf_journal *j, struct hf_log_entry *const *entries, size_t n)
 {
+    struct node *node = watched && !watched->is_broken && n > 0 ? hf_sim_node_of(watched, j->env) : NULL;
     struct hf_log_entry *last = NULL;
     uint64_t before = 0;
 
-    if (watched && !watched->is_broken && n > 0) {
+    if (node && !node->consensus && entries[0]->index > 1) { /* only a fork writes before the node has started */
+        if (node->fork_index == 0)
+            node->fork_index = entries[0]->index - 1;
+    } else if (node) {
         if (hf_journal_get(j, entries[0]->index - 1, &last) == 0) {
             before = last->term;
             hf_log_entry_unref(last);
         }
         for (size_t i = 0; i < n; i++) {
-            check_entry(watched, entries[i], before);
+            check_entry(watched, hf_sim_shard_at(node->shard, entries[i]->index)->logs, entries[i], before);
             before = entries[i]->term;
         }
     }
     __real_hf_journal_append(j, entries, n);
 }
 
-void hf_sim_logs_committed(struct sim *s, const struct hf_log_entry *e)
+void hf_sim_logs_committed(struct shard *sh, const struct hf_log_entry *e)
 {
-    struct hf_sim_logs *l = s->logs;
+    struct hf_sim_logs *l = sh->logs;
     unsigned at = e->term % TERMS_MAX;
 
     if (l->committed[at].term == e->term && l->committed[at].index >= e->index)
@@ -145,39 +147,38 @@ void hf_sim_check_leaders(struct sim *s)
         const struct node *n = &s->nodes[i];
         const struct hf_consensus *c = n->node ? hf_replica_consensus(n->node) : NULL;
         uint64_t term = c && hf_consensus_role(c) == HF_ROLE_LEADER ? hf_consensus_term(c) : 0;
+        struct hf_sim_logs *l = n->shard->logs;
         unsigned at = term % TERMS_MAX;
 
         if (term == 0)
             continue;
-        if (s->logs->leaders[at].term != term) {
-            s->logs->leaders[at].term = term;
-            s->logs->leaders[at].number = i;
-            s->logs->leaders[at].start = n->starts;
-        } else if (s->logs->leaders[at].number != i || s->logs->leaders[at].start != n->starts) {
+        if (l->leaders[at].term != term) {
+            l->leaders[at].term = term;
+            l->leaders[at].number = i;
+            l->leaders[at].start = n->starts;
+        } else if (l->leaders[at].number != i || l->leaders[at].start != n->starts) {
             hf_sim_complain(s, "node %u leads in term %" PRIu64 ", which node %u led", i + 1, term,
-                            s->logs->leaders[at].number + 1);
+                            l->leaders[at].number + 1);
         }
     }
 }
 
-void hf_sim_logs_begin(struct sim *s)
+void hf_sim_logs_watch(struct sim *s)
 {
-    s->logs = hf_calloc(1, sizeof *s->logs);
     watched = s;
 }
 
-void hf_sim_logs_deafen(void)
+struct hf_sim_logs *hf_sim_logs_new(void)
 {
-    watched = NULL;
+    return hf_calloc(1, sizeof(struct hf_sim_logs));
 }
 
-void hf_sim_logs_free(struct sim *s)
+void hf_sim_logs_free(struct hf_sim_logs *l)
 {
-    watched = NULL;
     for (unsigned i = 0; i < BUCKETS; i++)
-        for (struct written *w = s->logs->buckets[i], *next; w; w = next) {
+        for (struct written *w = l->buckets[i], *next; w; w = next) {
             next = w->next;
             hf_free(w);
         }
-    hf_free(s->logs);
+    hf_free(l);
 }

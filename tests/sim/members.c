@@ -29,9 +29,11 @@ bool hf_sim_may_wipe(struct sim *s, const struct node *victim)
         const struct node *x = &s->nodes[i];
         unsigned voters = 0, live = 0;
 
+        if (x->shard != victim->shard)
+            continue;
         for (unsigned k = 0; k < x->view.n; k++) {
             uint64_t id = x->view.members[k].id;
-            bool is_lost = id == victim->id || (id < IDS_MAX && s->ids[id].is_lost);
+            bool is_lost = id == victim->id || (id < IDS_MAX && x->shard->ids[id].is_lost);
 
             /* A learner that is lost may become a voter by a request of its own that is still on its way. */
             voters += x->view.members[k].is_voter || is_lost;
@@ -182,7 +184,7 @@ static void on_answer(struct hf_member_request *req, int rc, const char *text)
         s->changes++;
     /* It may have been a voter for a moment only. */
     for (unsigned i = 0; i < s->n_all && req->op == HF_MEMBER_DEMOTE && rc != HF_E_INVALID; i++)
-        s->nodes[i].was_voter |= s->nodes[i].id == strtoull(req->node, NULL, 10);
+        s->nodes[i].was_voter |= s->nodes[i].shard == s->asked && s->nodes[i].id == strtoull(req->node, NULL, 10);
     if (strncmp(text, rc == 0 ? "OK" : rc == HF_E_TIMEOUT ? "UNKNOWN" : text[0] == 'N' ? "NOLEADER" : "ERR", 2) != 0)
         hf_sim_complain(s, "an answer about members that says nothing: %d %s", rc, text);
 }
@@ -236,12 +238,13 @@ static bool has_hidden_harm(const struct sim *s)
 static void submit(struct sim *s, struct node *by, const struct hf_member_request *req)
 {
     for (unsigned i = 0; i < s->n_all && req->op == HF_MEMBER_DEMOTE; i++)
-        s->nodes[i].was_demoted |= s->nodes[i].id == strtoull(req->node, NULL, 10);
+        s->nodes[i].was_demoted |= s->nodes[i].shard == by->shard && s->nodes[i].id == strtoull(req->node, NULL, 10);
     s->ask = *req;
     s->ask.data = s;
     s->ask.cb = on_answer;
     s->ask.timeout_ms = 5000;
     s->is_asking = true;
+    s->asked = by->shard;
     s->asked_ms = hf_sim_now_ms(s);
     hf_members_operate(hf_replica_consensus(by->node), &s->ask);
 }
@@ -336,23 +339,8 @@ bool hf_sim_has_dead_member(const struct sim *s, const struct node *by)
 
     for (unsigned k = 0; k < by->view.n; k++)
         for (unsigned i = 0; i < s->n_all; i++)
-            n_running += s->nodes[i].node && s->nodes[i].id == by->view.members[k].id;
+            n_running += s->nodes[i].node && s->nodes[i].shard == by->shard && s->nodes[i].id == by->view.members[k].id;
     return n_running < by->view.n;
-}
-
-static const struct node *leader(struct sim *s)
-{
-    const struct node *best = NULL;
-
-    for (unsigned i = 0; i < s->n_all; i++) {
-        const struct node *n = &s->nodes[i];
-
-        if (n->node && hf_consensus_role(hf_replica_consensus(n->node)) == HF_ROLE_LEADER &&
-            (!best ||
-             hf_consensus_term(hf_replica_consensus(n->node)) > hf_consensus_term(hf_replica_consensus(best->node))))
-            best = n;
-    }
-    return best;
 }
 
 static bool is_ready(const struct node *n, unsigned number, char *why, size_t why_size)
@@ -366,13 +354,13 @@ static bool is_ready(const struct node *n, unsigned number, char *why, size_t wh
     return is;
 }
 
-bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size)
+static bool is_settled(struct sim *s, const struct shard *sh, char *why, size_t why_size)
 {
-    const struct node *l = leader(s);
+    const struct node *l = hf_sim_leader_of(s, sh);
     uint64_t applied = l ? hf_state_applied_index(hf_replica_state(l->node)) : 0;
 
     if (!l) {
-        snprintf(why, why_size, "nobody leads");
+        snprintf(why, why_size, "nobody leads shard %u", sh->id);
         return false;
     }
     if (s->is_asking) {
@@ -384,6 +372,8 @@ bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size)
         struct hf_consensus_status st = {0};
         bool is_member = false, is_voter = false;
 
+        if (n->shard != sh || n->idle)
+            continue;
         for (unsigned k = 0; k < l->view.n && n->id != 0; k++)
             if (l->view.members[k].id == n->id) {
                 is_member = true;
@@ -423,4 +413,12 @@ bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size)
         }
     }
     return applied > 0;
+}
+
+bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size)
+{
+    for (unsigned i = 0; i < s->n_shards; i++)
+        if (hf_sim_has_nodes(s, s->shards[i]) && !is_settled(s, s->shards[i], why, why_size))
+            return false;
+    return true;
 }

@@ -341,9 +341,10 @@ struct hf_model_command *hf_model_commands(struct hf_model *m, const uint64_t su
     return c;
 }
 
-void hf_model_visit(struct hf_model *m, void (*cb)(void *data, const struct hf_model_command *c), void *data)
+void hf_model_visit(struct hf_model *m, uint64_t after, void (*cb)(void *data, const struct hf_model_command *c),
+                    void *data)
 {
-    for (uint64_t i = m->first; m->index > 0 && i <= m->index; i++)
+    for (uint64_t i = after < m->first ? m->first : after + 1; m->index > 0 && i <= m->index; i++)
         for (uint32_t c = 0; c < m->entries[i - m->first].n; c++)
             cb(data, &m->entries[i - m->first].commands[c]);
 }

@@ -39,8 +39,9 @@ bool hf_model_is_same(const struct hf_model *m, const struct hf_log_entry *e);
 void hf_model_sum(uint16_t op, struct hf_slice payload, uint64_t sum[2]);
 /* Returns the commands with this checksum, newest first. */
 struct hf_model_command *hf_model_commands(struct hf_model *m, const uint64_t sum[2]);
-/* Visits all commands. */
-void hf_model_visit(struct hf_model *m, void (*cb)(void *data, const struct hf_model_command *c), void *data);
+/* Visits the commands of the entries after this index. */
+void hf_model_visit(struct hf_model *m, uint64_t after, void (*cb)(void *data, const struct hf_model_command *c),
+                    void *data);
 
 /* Computes the reply of a READ command on the state at `index`. Returns false if the model does not implement it. */
 bool hf_model_read(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out);

@@ -12,9 +12,14 @@
 
 #define JOURNAL_SLACK (64u << 10)
 
+bool hf_sim_is_running(const struct node *n)
+{
+    return (n->node || n->idle) && n->resume_at_ms == 0 && !n->has_failed;
+}
+
 bool hf_sim_is_up(const struct node *n)
 {
-    return n->node && n->resume_at_ms == 0 && !n->has_failed;
+    return n->node && hf_sim_is_running(n);
 }
 
 /* ---- start and end ------------------------------------------------------------------------------------ */
@@ -291,9 +296,9 @@ void hf_sim_reap(struct sim *s)
     for (unsigned i = 0; i < s->n_all; i++) {
         struct node *n = &s->nodes[i];
 
-        if (!n->node || !(n->has_failed || n->wants_restart))
+        if (!n->fake || !(n->has_failed || n->wants_restart))
             continue;
-        hf_sim_draw_as(s, DRAW_END + i);
+        hf_sim_draw_as(s, DRAW_END + i % ENDS);
         if (n->wants_restart) {
             hf_sim_trace(s, "node %u restarts itself", i + 1);
             take_down(s, n, n->has_failed ? WAY_EXIT : WAY_CLEAN);
@@ -308,13 +313,13 @@ void hf_sim_reap(struct sim *s)
 /* The directory is another node's from now on. */
 static void begin_life(struct sim *s, struct node *n)
 {
-    if (n->id != 0 && n->id < IDS_MAX)
-        s->ids[n->id].is_lost = true;
+    hf_sim_set_lost(s, n, true);
     if (n->id != 0)
         n->old_id = n->id;
     n->id = 0;
     n->view.n = 0;
     n->life++;
+    n->fork_index = 0;
     n->generation = n->n_installs = 0;
     n->was_voter = false;
     n->disk_trouble.damaged[0] = 0;
@@ -342,7 +347,7 @@ static void note_rejoin(struct sim *s, struct node *n)
 
 void hf_sim_wipe(struct sim *s, struct node *n)
 {
-    if (n->node)
+    if (n->fake)
         hf_sim_stop(s, n, true);
     hf_sim_disk_free(n->disk);
     n->disk = NULL;
@@ -427,11 +432,11 @@ static void check_id(struct sim *s, struct node *n, uint64_t id)
 {
     if (id == 0 || id >= IDS_MAX)
         return;
-    if (s->ids[id].life == 0) {
-        s->ids[id].number = n->number;
-        s->ids[id].life = n->life + 1;
-    } else if (s->ids[id].number != n->number || s->ids[id].life != n->life + 1) {
-        hf_sim_complain(s, "the id %" PRIu64 " belongs to node %u and to node %u", id, s->ids[id].number + 1,
+    if (n->shard->ids[id].life == 0) {
+        n->shard->ids[id].number = n->number;
+        n->shard->ids[id].life = n->life + 1;
+    } else if (n->shard->ids[id].number != n->number || n->shard->ids[id].life != n->life + 1) {
+        hf_sim_complain(s, "the id %" PRIu64 " belongs to node %u and to node %u", id, n->shard->ids[id].number + 1,
                         n->number + 1);
     }
     n->id = id;
@@ -442,6 +447,7 @@ static void look_at(struct sim *s, struct node *n)
     struct hf_consensus_status st;
 
     hf_consensus_status(hf_replica_consensus(n->node), &st);
+    hf_sim_place(n);
     note_rejoin(s, n);
     if (n->is_ghost) {
         if (st.is_formed || st.role != HF_ROLE_UNAVAILABLE)
@@ -470,7 +476,7 @@ static void look_at(struct sim *s, struct node *n)
         n->view.members[n->view.n++].is_voter = is_voter;
         n->view.n_spares += st.members[i].is_spare;
         for (unsigned k = 0; k < s->n_all; k++) {
-            if (s->nodes[k].id != st.members[i].id)
+            if (s->nodes[k].id != st.members[i].id || s->nodes[k].shard != n->shard)
                 continue;
             s->nodes[k].was_voter |= is_voter || st.members[i].is_spare;
             s->nodes[k].was_demoted |= st.members[i].is_spare;
@@ -493,13 +499,13 @@ void hf_sim_watch(struct sim *s)
     }
 }
 
-void hf_sim_check_leases(struct sim *s)
+static void check_leases(struct sim *s, const struct shard *sh)
 {
     uint64_t leading = 0; /* the latest term of a leader */
     unsigned at = 0;
 
-    for (unsigned i = 0; i < s->n_all && s->has_leases; i++) {
-        const struct hf_consensus *c = s->nodes[i].node ? hf_replica_consensus(s->nodes[i].node) : NULL;
+    for (unsigned i = 0; i < s->n_all; i++) {
+        const struct hf_consensus *c = s->nodes[i].shard == sh ? s->nodes[i].consensus : NULL;
 
         if (c && hf_consensus_role(c) == HF_ROLE_LEADER && hf_consensus_term(c) > leading) {
             leading = hf_consensus_term(c);
@@ -507,12 +513,18 @@ void hf_sim_check_leases(struct sim *s)
         }
     }
     for (unsigned i = 0; i < s->n_all && leading != 0; i++) {
-        const struct hf_consensus *c = s->nodes[i].node ? hf_replica_consensus(s->nodes[i].node) : NULL;
+        const struct hf_consensus *c = s->nodes[i].shard == sh ? s->nodes[i].consensus : NULL;
 
         if (c && hf_consensus_term(c) < leading && hf_consensus_has_lease(c))
             hf_sim_complain(s, "node %u leads in term %" PRIu64 " although node %u has a lease", at + 1, leading,
                             i + 1);
     }
+}
+
+void hf_sim_check_leases(struct sim *s)
+{
+    for (unsigned i = 0; i < s->n_shards && s->has_leases; i++)
+        check_leases(s, s->shards[i]);
 }
 
 uint64_t hf_sim_gates_by_lease(const struct sim *s)
@@ -583,7 +595,6 @@ static void on_probe(struct hf_dispatch_req *req)
     struct hf_slice flat = hf_buf_slice(&req->reply.buf);
     struct hf_reader in = hf_reader(hf_slice(flat.ptr + 1, flat.len - 1));
     char index_text[32], digest[40];
-    uint64_t index;
 
     r->probe->is_probing = false;
     struct hf_slice text = hf_read_slice(&in);
@@ -591,15 +602,17 @@ static void on_probe(struct hf_dispatch_req *req)
         !info_field(text, "raft_digest:", digest, sizeof digest)) {
         hf_sim_complain(s, "INFO raft has no applied index or digest");
     } else if (!hf_sim_is_suspect(r->probe)) {
-        index = strtoull(index_text, NULL, 10);
+        uint64_t index = strtoull(index_text, NULL, 10);
+        struct shard *sh = hf_sim_shard_at(r->probe->shard, index);
+
         hf_sim_note(index, digest, strlen(digest));
-        if (s->digests[index % DIGESTS_MAX].index == index && index > 0) {
-            if (strcmp(s->digests[index % DIGESTS_MAX].digest, digest) != 0)
+        if (sh->digests[index % DIGESTS_MAX].index == index && index > 0) {
+            if (strcmp(sh->digests[index % DIGESTS_MAX].digest, digest) != 0)
                 hf_sim_complain(s, "node %u has digest %s at index %" PRIu64 ", another had %s", r->probe->number + 1,
-                                digest, index, s->digests[index % DIGESTS_MAX].digest);
+                                digest, index, sh->digests[index % DIGESTS_MAX].digest);
         } else {
-            s->digests[index % DIGESTS_MAX].index = index;
-            snprintf(s->digests[index % DIGESTS_MAX].digest, 40, "%s", digest);
+            sh->digests[index % DIGESTS_MAX].index = index;
+            snprintf(sh->digests[index % DIGESTS_MAX].digest, 40, "%s", digest);
         }
     }
     hf_sim_release_request(req);

@@ -166,8 +166,9 @@ static struct sim *new_for(const struct hf_sim_spec *spec)
     s->visitor.sim = s;
     s->visitor.number = CLIENTS;
     hf_sim_choose_calm(s);
+    hf_sim_shards_begin(s);
     hf_sim_audit_begin(s);
-    hf_sim_logs_begin(s);
+    hf_sim_logs_watch(s);
     hf_sim_integrity_begin(s);
     running = s;
     return s;
@@ -266,7 +267,7 @@ void hf_sim_settle(struct sim *s)
     if (hf_sim_is_over(s))
         return;
     hf_sim_trust_all(s);
-    settled_index = hf_model_index(s->model);
+    settled_index = hf_model_index(s->shards[0]->model);
     hf_sim_world_run_until(s->world, hf_sim_now_ms(s) + QUIET_MS);
     hf_sim_check_archive(s, settled_index);
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
@@ -369,8 +370,8 @@ void hf_sim_free(struct sim *s)
     hf_sim_topic_free(s);
     hf_sim_group_free(s);
     hf_buf_free(&s->sql.fates);
-    hf_buf_free(&s->feed_sums);
-    hf_sim_logs_free(s);
+    hf_sim_logs_watch(NULL);
+    hf_sim_shards_free(s);
     hf_sim_integrity_free(s);
     hf_free(s);
 }
@@ -385,7 +386,7 @@ static void trace_nodes(struct sim *s)
         size_t used = 0;
 
         if (!n->node) {
-            hf_sim_trace(s, "node %u is down, standing %d", i + 1, (int)n->standing);
+            hf_sim_trace(s, "node %u is %s, standing %d", i + 1, n->idle ? "idle" : "down", (int)n->standing);
             continue;
         }
         hf_consensus_status(hf_replica_consensus(n->node), &st);
@@ -393,10 +394,10 @@ static void trace_nodes(struct sim *s)
             used += (size_t)snprintf(members + used, sizeof members - used, " %" PRIu64 ":%s", st.members[m].id,
                                      st.members[m].role);
         hf_sim_trace(s,
-                     "node %u: id %" PRIu64 " role %d term %" PRIu64 " log %" PRIu64 "-%" PRIu64 " commit %" PRIu64
-                     " members%s %s",
-                     i + 1, st.node_id, (int)st.role, st.term, st.first_index, st.last_index, st.commit_index, members,
-                     st.problem);
+                     "node %u: shard %u id %" PRIu64 " role %d term %" PRIu64 " log %" PRIu64 "-%" PRIu64
+                     " commit %" PRIu64 " members%s %s",
+                     i + 1, n->shard->id, st.node_id, (int)st.role, st.term, st.first_index, st.last_index,
+                     st.commit_index, members, st.problem);
     }
 }
 

@@ -1,6 +1,6 @@
 /* sim.h: the state of a simulator run, shared by sim.c (options), run.c (the phases of one seed), nodes.c (nodes and
  * their disks), clients.c (clients and the register workload), work_*.c (other workloads), audit.c (checks of replies),
- * logs.c (checks of logs), faults.c, and members.c (operators and joining nodes). */
+ * logs.c (checks of logs), shards.c (Raft groups), faults.c, and members.c (operators and joining nodes). */
 #ifndef HF_SIM_SIM_H
 #define HF_SIM_SIM_H
 
@@ -16,7 +16,8 @@
 #include "sim/vfs.h"
 #include "sim/world.h"
 
-#define NODES_MAX          7
+#define NODES_MAX          14
+#define SHARDS_MAX         16 /* including those whose split was canceled */
 #define CLIENTS            5
 #define GROUP_CLIENTS      4
 #define KEYS               1000
@@ -105,6 +106,7 @@ enum hf_sim_tally {
 };
 
 /* The consumers of random numbers; each has its own sequence. */
+#define ENDS 7
 enum hf_sim_drawer {
     DRAW_NODES, /* restarting nodes */
     DRAW_FAULTS,
@@ -118,8 +120,8 @@ enum hf_sim_drawer {
     DRAW_NET,  /* network faults other than blocked links */
     DRAW_DAMAGE,
     DRAW_UPKEEP,
-    DRAW_END, /* failed nodes, plus the node's number */
-    DRAW_ARCHIVE = DRAW_END + NODES_MAX,
+    DRAW_END, /* failed nodes, plus the node's number modulo ENDS */
+    DRAW_ARCHIVE = DRAW_END + ENDS,
     DRAW_FAILOVER,
     DRAW_CONSUMER, /* plus the consumer's number */
     DRAW_CONSUMER_REPLY = DRAW_CONSUMER + GROUP_CLIENTS,
@@ -185,11 +187,49 @@ enum harm {
     HARM_APPLY,  /* an incorrect apply, or a copy from such a node; replies may be wrong until it is outvoted */
 };
 
+/* The node that has a Raft id. */
+struct holder {
+    unsigned number, life; /* life: 1 + that of the node; 0 = the id is unused */
+    bool is_lost;          /* its disk */
+};
+
+/* One Raft group: shard 0, or an incarnation of another shard. */
+struct shard {
+    unsigned number; /* in sim.shards */
+    uint32_t id;
+    uint8_t incarnation[16];
+    struct shard *parent; /* NULL for shard 0 */
+    uint64_t fork_index;  /* the last entry that it shares with its parent */
+    struct hf_model *model;
+    struct hf_sim_logs *logs;
+    struct hf_log_entry **entries; /* the committed log, if the cluster may split */
+    size_t n_entries, entries_cap;
+    struct {
+        uint64_t ms, index;
+    } * delivered; /* when which entry was the newest that any node had */
+    size_t n_delivered, delivered_cap;
+    struct hf_buf feed_sums; /* u32 per index: checksum of the entry's feed; 0 = none yet */
+    struct {
+        uint64_t index;
+        char digest[40];
+    } digests[DIGESTS_MAX];
+    struct holder ids[IDS_MAX];
+    struct node *trusted; /* the operator's choice when replicas differ and no majority agrees */
+    /* the shard's clock: one reading, the time of that reading, and the latest term in which it was read */
+    int64_t clock_began_at;
+    uint64_t clock_began_ms, clock_term;
+    uint64_t clock_from; /* the term of the leader whose clock was read */
+};
+
 struct node {
     struct sim *sim;
     unsigned number;
-    struct hf_sim_node *fake;
-    struct hf_replica *node;
+    struct hf_sim_node *fake;       /* NULL while down */
+    struct hf_replica *node;        /* NULL while down or idle */
+    struct hf_replica *idle;        /* while it runs and belongs to no shard */
+    struct hf_consensus *consensus; /* also while the replica opens */
+    struct shard *shard;            /* the last one that it was in; initially shard 0 */
+    uint64_t fork_index;            /* the last entry that it keeps in a fork that it has begun; 0 = none */
     struct hf_stats *stats;
     struct hf_sim_vfs *vfs;
     struct hf_sim_disk *disk;      /* while down */
@@ -378,13 +418,14 @@ struct request {
     unsigned n_touched;
     bool wants_version;
     /* used by audit.c */
-    unsigned place;     /* in the client's batch */
-    uint64_t delivered; /* the newest entry that any node had when it was sent */
-    uint64_t floor;     /* the client's floor at that time */
-    bool has_level;     /* the node's feature level gives replies an index */
-    unsigned served_by; /* bit i: the state of node i may have computed the reply */
-    uint64_t sum[2];    /* of a write */
-    uint64_t args[3];   /* for the sender's use */
+    struct shard *shard;            /* whose log the reply reflects */
+    unsigned place;                 /* in the client's batch */
+    uint64_t delivered[SHARDS_MAX]; /* the newest entry that any node of each shard had when it was sent */
+    uint64_t floor;                 /* the client's floor at that time */
+    bool has_level;                 /* the node's feature level gives replies an index */
+    unsigned served_by;             /* bit i: the state of node i may have computed the reply */
+    uint64_t sum[2];                /* of a write */
+    uint64_t args[3];               /* for the sender's use */
     struct hf_slice words[WORDS_MAX];
     char bytes[];
 };
@@ -418,10 +459,11 @@ struct sim {
     struct client clients[CLIENTS];
     struct client visitor; /* reads from a node that was just resumed, before it catches up */
     struct client consumers[GROUP_CLIENTS];
-    struct hf_sim_group *group; /* NULL unless the consumers are working */
-    struct hf_model *model;
+    struct hf_sim_group *group;       /* NULL unless the consumers are working */
+    struct shard *shards[SHARDS_MAX]; /* in the order of their forks */
+    unsigned n_shards;
+    bool may_split; /* the nodes have names and machines, and clients use routes */
     struct hf_audit *audit;
-    struct hf_sim_logs *logs;
     unsigned works;            /* bits of enum work */
     uint64_t token;            /* a client's token, for other clients to wait for */
     bool is_bank_open;         /* the accounts have been created */
@@ -432,7 +474,6 @@ struct sim {
         bool is_in_hash;
     } counters[COUNTERS_MAX];
     unsigned n_counters;
-    struct hf_buf feed_sums; /* u32 per index: checksum of the entry's feed; 0 = none yet */
     struct {
         struct hf_buf elements; /* bits of enum element, by value */
         uint64_t n_unsure;      /* elements that may have reached no client */
@@ -467,10 +508,6 @@ struct sim {
         uint64_t version, value;
     } versions[VERSIONS_MAX]; /* observed versions and their values */
     uint64_t heal_ms;
-    struct {
-        uint64_t index;
-        char digest[40];
-    } digests[DIGESTS_MAX];
     bool is_healing, is_ending, is_broken, trace, is_telling; /* is_ending: clients send no more commands */
     char complaint[1024];
     const char *complaint_format;
@@ -484,9 +521,8 @@ struct sim {
         char path[64];
         struct hf_buf bytes;
     } earlier;
-    struct node *trusted; /* the operator's choice when replicas differ and no majority agrees */
-    bool has_leases;      /* read leases; each node has its own lease length and clock drift */
-    uint64_t by_lease;    /* read gates that passed by lease, on nodes that have stopped */
+    bool has_leases;   /* read leases; each node has its own lease length and clock drift */
+    uint64_t by_lease; /* read gates that passed by lease, on nodes that have stopped */
     /* Lets a scripted case change a node's configuration before it starts. May be NULL. */
     void (*tune)(struct sim *s, struct node *n, struct hf_consensus_config *c);
     void (*sizes)(const struct sim *s, struct hf_replica_config *c); /* overrides the seed's sizes; may be NULL */
@@ -496,18 +532,10 @@ struct sim {
     /* operators: one request at a time */
     struct hf_member_request ask;
     bool is_asking;
+    struct shard *asked;
     uint64_t asked_ms, answered_ms, wiped_ms;
-    /* assigned Raft ids: the holder (number and life), and whether its disk is lost */
-    struct {
-        unsigned number, life;
-        bool is_lost;
-    } ids[IDS_MAX];
     unsigned crashes, pauses, partitions, hangs, wipes, installs, joins, changes, removals, refusals;
     uint64_t tally[TALLIES];
-    /* the cluster clock: one reading, the time of that reading, and the latest term in which it was read */
-    int64_t clock_began_at;
-    uint64_t clock_began_ms, clock_term;
-    uint64_t clock_from; /* the term of the leader whose clock was read */
     struct hf_sim_shape shape;
     struct hf_sim_bad_messages *messages;
 };
@@ -594,7 +622,8 @@ void hf_sim_reap(struct sim *s);
 void hf_sim_wipe(struct sim *s, struct node *n);
 /* Prepares the directory for a new node that replaces the old one (holdfast repair). Returns false if it cannot. */
 bool hf_sim_rejoin(struct sim *s, struct node *n);
-bool hf_sim_is_up(const struct node *n); /* running and not paused */
+bool hf_sim_is_running(const struct node *n); /* and not paused */
+bool hf_sim_is_up(const struct node *n);      /* running in a shard */
 void hf_sim_probe(struct sim *s, struct node *n);
 /* Checks the ids, members and journal of every node, and stops nodes that were removed or gave up. */
 void hf_sim_watch(struct sim *s);
@@ -603,6 +632,26 @@ void hf_sim_check_leases(struct sim *s);
 uint64_t hf_sim_gates_by_lease(const struct sim *s);
 /* After settling: checks for leftover files. */
 void hf_sim_check_files(struct sim *s, struct node *n);
+
+/* ---- shards.c */
+void hf_sim_shards_begin(struct sim *s);
+void hf_sim_shards_free(struct sim *s);
+/* Returns the newest incarnation of this shard, or NULL. */
+struct shard *hf_sim_shard(const struct sim *s, uint32_t id);
+/* Returns the shard or the ancestor whose log was the first to have this index. */
+struct shard *hf_sim_shard_at(struct shard *sh, uint64_t index);
+/* Takes a reference to the shard's next committed entry. */
+void hf_sim_keep_entry(struct shard *sh, struct hf_log_entry *e);
+/* Sets n->shard from the node's identity. */
+void hf_sim_place(struct node *n);
+/* Returns the node with this environment after placing it, or NULL if an offline command has the environment. */
+struct node *hf_sim_node_of(struct sim *s, const struct hf_env *env);
+/* Returns the running leader with the highest term, or NULL. */
+struct node *hf_sim_leader_of(struct sim *s, const struct shard *sh);
+/* Returns false for a child whose nodes have all become idle. */
+bool hf_sim_has_nodes(const struct sim *s, const struct shard *sh);
+/* Records whether the data of the node's member is lost. */
+void hf_sim_set_lost(struct sim *s, const struct node *n, bool is_lost);
 
 /* ---- clients.c */
 /* Connects the client to the node and abandons its previous connection. Returns false if the node is down or paused. */
@@ -635,12 +684,13 @@ const char *hf_sim_work_name(enum work w);
 void hf_sim_visit(struct sim *s, struct node *n);
 
 /* ---- logs.c: checks of logs and leaders */
-void hf_sim_logs_begin(struct sim *s);
-void hf_sim_logs_free(struct sim *s);
+struct hf_sim_logs *hf_sim_logs_new(void);
+void hf_sim_logs_free(struct hf_sim_logs *l);
+/* Checks the journals of this run; NULL ends that. */
+void hf_sim_logs_watch(struct sim *s);
 /* Records that a node received this entry as committed. */
-void hf_sim_logs_committed(struct sim *s, const struct hf_log_entry *e);
+void hf_sim_logs_committed(struct shard *sh, const struct hf_log_entry *e);
 void hf_sim_check_leaders(struct sim *s);
-void hf_sim_logs_deafen(void);
 
 /* ---- clock.c */
 void hf_sim_check_clock(struct sim *s);
@@ -716,7 +766,7 @@ void hf_sim_fault_turn(struct sim *s);
  * and records it for reports. */
 bool hf_sim_fault(struct sim *s, unsigned kind, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
-/* Returns the leader, or n if there is none. */
+/* Returns a leader of the shard of n, or n if there is none. With NULL, the shard is 0. */
 struct node *hf_sim_leader_or(struct sim *s, struct node *n);
 
 /* ---- faults_damage.c */

@@ -28,10 +28,10 @@ static void request(struct sim *s)
 
 /* ---- no majority -------------------------------------------------------------------------------------- */
 
-static bool is_undecided(const struct sim *s)
+static bool is_undecided(const struct sim *s, const struct shard *sh)
 {
     for (unsigned i = 0; i < s->n_all; i++)
-        if (s->nodes[i].node && s->nodes[i].integrity.fault.kind == HF_FAULT_UNDECIDED)
+        if (s->nodes[i].node && s->nodes[i].shard == sh && s->nodes[i].integrity.fault.kind == HF_FAULT_UNDECIDED)
             return true;
     return false;
 }
@@ -51,7 +51,7 @@ static void find_unconfirmed(void *data, const char *path, uint64_t size)
 }
 
 /* A copy that arrived after a node went wrong has no vote (R69). Otherwise the majority is there and has to decide. */
-static void choose_trusted(struct sim *s, const struct view *view)
+static void choose_trusted(struct sim *s, struct shard *sh, const struct view *view)
 {
     unsigned voters = 0, witnesses = 0;
 
@@ -61,39 +61,39 @@ static void choose_trusted(struct sim *s, const struct view *view)
         struct node *n = &s->nodes[i];
         bool is_copy = false;
 
-        if (!n->node || !is_voter(view, n->id) || n->integrity.is_wrong)
+        if (!n->node || n->shard != sh || !is_voter(view, n->id) || n->integrity.is_wrong)
             continue;
         hf_sim_disk_each(hf_sim_disk_of(n), find_unconfirmed, &is_copy);
         witnesses += !is_copy;
-        s->trusted = n;
+        sh->trusted = n;
     }
     s->tally[TALLY_UNDECIDED]++;
     if (witnesses > voters / 2)
         hf_sim_complain(s, "%u of %u voters computed the right state, and the others are not outvoted", witnesses,
                         voters);
-    else if (!s->trusted)
+    else if (!sh->trusted)
         hf_sim_complain(s, "no voter is known to have the right state");
 }
 
 /* As the alarm says: demote every voter but one that is right. */
-static void decide(struct sim *s)
+static void decide(struct sim *s, struct shard *sh)
 {
-    struct node *leader = hf_sim_leader_or(s, NULL);
+    struct node *leader = hf_sim_leader_of(s, sh);
 
-    if (!leader || s->is_asking || hf_sim_now_ms(s) < s->heal_ms + UNDECIDED_MS || !is_undecided(s))
+    if (!leader || s->is_asking || hf_sim_now_ms(s) < s->heal_ms + UNDECIDED_MS || !is_undecided(s, sh))
         return;
-    if (!s->trusted)
-        choose_trusted(s, &leader->view);
-    for (unsigned i = 0; i < leader->view.n && s->trusted && !s->is_asking; i++)
-        if (leader->view.members[i].is_voter && leader->view.members[i].id != s->trusted->id)
+    if (!sh->trusted)
+        choose_trusted(s, sh, &leader->view);
+    for (unsigned i = 0; i < leader->view.n && sh->trusted && !s->is_asking; i++)
+        if (leader->view.members[i].is_voter && leader->view.members[i].id != sh->trusted->id)
             hf_sim_demote(s, leader, leader->view.members[i].id);
 }
 
 void hf_sim_upkeep_turn(struct sim *s)
 {
     hf_sim_draw_as(s, DRAW_UPKEEP);
-    if (s->is_ending && s->knows_harm && s->heals)
-        decide(s);
-    else if (!s->is_healing && s->faults & FAULT_UPKEEP && hf_prng_below(&s->prng, TURNS_PER_REQUEST) == 0)
+    for (unsigned i = 0; i < s->n_shards && s->is_ending && s->knows_harm && s->heals; i++)
+        decide(s, s->shards[i]);
+    if (!s->is_healing && s->faults & FAULT_UPKEEP && hf_prng_below(&s->prng, TURNS_PER_REQUEST) == 0)
         request(s);
 }

@@ -234,7 +234,7 @@ static int64_t count_at_end(struct sim *s, uint64_t session, bool is_in_hash)
 
     snprintf(name, sizeof name, "c%" PRIu64, session);
     words[1] = hf_slice_str(name);
-    if (hf_model_read(s->model, hf_model_index(s->model), &args, &reply) &&
+    if (hf_model_read(s->shards[0]->model, hf_model_index(s->shards[0]->model), &args, &reply) &&
         hf_reply_first_tag(hf_buf_slice(&reply.buf)) == HF_REPLY_BULK) {
         in = hf_reader(hf_buf_slice(&reply.buf));
         hf_read_u8(&in);

@@ -262,7 +262,7 @@ static void ask(struct sim *s, struct hf_reply *out, const char *text)
 {
     struct request *r = hf_sim_new_request(text);
 
-    (void)hf_model_read(s->model, hf_model_index(s->model), &r->req.args, out);
+    (void)hf_model_read(s->shards[0]->model, hf_model_index(s->shards[0]->model), &r->req.args, out);
     hf_sim_release_request(&r->req);
 }
 
@@ -283,7 +283,7 @@ void hf_sim_check_streams(struct sim *s)
     uint64_t n_pending = 0;
     char text[32];
 
-    if (hf_model_index(s->model) == 0)
+    if (hf_model_index(s->shards[0]->model) == 0)
         return;
     snprintf(text, sizeof text, "XRANGE X%u - +", LOG);
     ask(s, &all, text);

@@ -128,7 +128,7 @@ static void find_elements(struct sim *s, unsigned queue)
 
     hf_sim_add(&t, "LRANGE W%u 0 -1", queue);
     r = hf_sim_new_request(t.s);
-    (void)hf_model_read(s->model, hf_model_index(s->model), &r->req.args, &all);
+    (void)hf_model_read(s->shards[0]->model, hf_model_index(s->shards[0]->model), &r->req.args, &all);
     in = hf_reader(hf_buf_slice(&all.buf));
     if (hf_read_u8(&in) == HF_REPLY_ARRAY)
         for (uint32_t n = hf_read_u32(&in); n > 0; n--) {
@@ -149,7 +149,7 @@ void hf_sim_check_waits(struct sim *s)
     /* As long as no node ended, also for good, all that somebody may have got comes back. */
     for (unsigned i = 0; i < s->n_all; i++)
         n_unsure += s->nodes[i].starts > (s->nodes[i].node ? 1u : 0u) ? s->waits.n_unsure : 0;
-    for (unsigned i = 0; i < QUEUES && hf_model_index(s->model) != 0; i++)
+    for (unsigned i = 0; i < QUEUES && hf_model_index(s->shards[0]->model) != 0; i++)
         find_elements(s, i);
     for (uint64_t value = 0; value < all->len; value++) {
         if ((all->data[value] & (ELEMENT_TAKEN | ELEMENT_LEFT)) == (ELEMENT_TAKEN | ELEMENT_LEFT))
