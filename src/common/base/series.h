@@ -15,6 +15,10 @@ struct hf_sample {
 void hf_stats_set_series(struct hf_stats *st, const char *name, const char *label_name, const char *help,
                          const struct hf_sample *samples, size_t n);
 
+/* Calls cb for each counter of this name, with its labels and its value since the mark. Otherwise like the next. */
+void hf_stats_counters(struct hf_stats *st, const char *name, void (*cb)(void *arg, const char *labels, uint64_t value),
+                       void *arg);
+
 /* Calls cb for each counter and gauge without labels whose name has this prefix. The value of a counter is that since
  * the mark. cb must not register a metric. Thread-safe. */
 void hf_stats_values(struct hf_stats *st, const char *prefix, void (*cb)(void *arg, const char *name, int64_t value),

@@ -386,6 +386,16 @@ void hf_stats_prometheus_of(struct hf_stats *st, const char *prefix, struct hf_b
     pthread_mutex_unlock(&st->lock);
 }
 
+void hf_stats_counters(struct hf_stats *st, const char *name, void (*cb)(void *arg, const char *labels, uint64_t value),
+                       void *arg)
+{
+    pthread_mutex_lock(&st->lock);
+    for (const struct metric *m = st->first; m != NULL; m = m->next)
+        if (m->kind == METRIC_COUNTER && strcmp(m->name, name) == 0)
+            cb(arg, m->labels, hf_counter_since_mark(&m->counter));
+    pthread_mutex_unlock(&st->lock);
+}
+
 void hf_stats_values(struct hf_stats *st, const char *prefix, void (*cb)(void *arg, const char *name, int64_t value),
                      void *arg)
 {

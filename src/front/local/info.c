@@ -1,6 +1,7 @@
 /* info.c: INFO. The field names are those that existing tools parse; the additional sections (store, raft) follow
  * the format of Redis. INFO runs on the state thread of the client's node, so the store and raft sections describe
  * the same moment. */
+#include "base/mem.h"
 #include "base/series.h"
 #include "base/sqlite_version.h"
 #include "base/util.h"
@@ -8,7 +9,9 @@
 #include "command/limit.h"
 #include "command/metrics.h"
 #include "command/monitor.h"
+#include "command/slot.h"
 #include "command/status.h"
+#include "command/stored_map.h"
 #include "coord/coord.h"
 #include "local/client.h"
 #include "local/route.h"
@@ -517,6 +520,28 @@ static void put_sql(struct info *info)
     hf_stats_values(info->st->stats, "sql_", put_metric, info);
 }
 
+/* The only label is the command. */
+static void put_crossing(void *data, const char *labels, uint64_t n)
+{
+    struct info *info = data;
+    const char *name = strchr(labels, '"') + 1;
+
+    if (n != 0)
+        hf_buf_printf(&info->text, "cross_slot_%.*s:%" PRIu64 "\r\n", (int)strcspn(name, "\""), name, n);
+}
+
+static void put_shards(struct info *info)
+{
+    struct hf_map *map = hf_stored_map(info->cx->store);
+
+    put(info, "shard", info->st->shard);
+    put(info, "shards", info->st->n_shards);
+    hf_buf_printf(&info->text, "machine:%s\r\n", info->st->machine ? info->st->machine : "");
+    put(info, "map_version", map ? map->version : 0);
+    hf_stats_counters(info->st->stats, HF_METRIC_CROSS_SLOT, put_crossing, info);
+    hf_free(map);
+}
+
 static void put_errorstats(struct info *info)
 {
     struct hf_error_stats errors = hf_error_stats(info->st->stats);
@@ -558,7 +583,16 @@ static const struct info_section {
     {"copies", "Copies", true, put_copies},
     {"integrity", "Integrity", true, put_integrity},
     {"archive", "Archive", true, put_archive},
+    {"shards", "Shards", false, put_shards},
 };
+
+static bool is_default(struct hf_read_ctx *cx, const struct info_section *section)
+{
+    struct hf_slice map;
+
+    return section->is_default ||
+           (section->put == put_shards && hf_store_setting_get(cx->store, hf_slice_str(HF_SETTING_MAP), &map));
+}
 
 static bool is_all(struct hf_slice word)
 {
@@ -574,11 +608,12 @@ void hf_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_
         return;
     }
     for (size_t s = 0; s < sizeof(sections) / sizeof(sections[0]); s++) {
-        bool is_named = false, is_wanted = args->n == 1 && sections[s].is_default;
+        bool is_named = false, is_wanted = args->n == 1 && is_default(cx, &sections[s]);
 
         for (uint32_t i = 1; i < args->n; i++) {
             is_named = is_named || hf_slice_is(args->at[i], sections[s].name);
-            is_wanted = is_wanted || is_all(args->at[i]) || (hf_arg_is(args, i, "default") && sections[s].is_default);
+            is_wanted =
+                is_wanted || is_all(args->at[i]) || (hf_arg_is(args, i, "default") && is_default(cx, &sections[s]));
         }
         if (!is_named && !is_wanted)
             continue;

@@ -2,6 +2,7 @@
 #include "command/monitor.h"
 
 #include "base/log.h"
+#include "command/slot.h"
 
 #include <inttypes.h>
 
@@ -17,6 +18,8 @@ void hf_monitor_init(struct hf_monitor *m, struct hf_env *env, struct hf_stats *
     m->slow = hf_stats_counter(stats, HF_METRIC_SLOW_SCRIPTS, NULL, HF_METRIC_SLOW_SCRIPTS_HELP);
     m->ended = hf_stats_counter(stats, HF_METRIC_ENDED_SCRIPTS, NULL, HF_METRIC_ENDED_SCRIPTS_HELP);
     m->busy = hf_stats_gauge(stats, HF_METRIC_BUSY_SCRIPTS, NULL, HF_METRIC_BUSY_SCRIPTS_HELP);
+    m->crossings[HF_CROSSING_SCRIPT] = hf_cross_slot_counter(stats, "script");
+    m->crossings[HF_CROSSING_TRIGGER] = hf_cross_slot_counter(stats, "trigger");
     atomic_init(&m->interrupt_ns, UINT64_MAX);
     atomic_init(&m->has_interrupted, false);
 }
@@ -29,6 +32,12 @@ void hf_monitor_attach(struct hf_monitor *m)
 void hf_monitor_interrupt(struct hf_monitor *m, uint64_t delay_ms)
 {
     atomic_store(&m->interrupt_ns, m->env->boot_ns(m->env) + delay_ms * NS_PER_MS);
+}
+
+void hf_monitor_count_crossing(enum hf_crossing what)
+{
+    if (attached)
+        hf_counter_add(attached->crossings[what], 1);
 }
 
 void hf_monitored_begin(struct hf_monitored *run, const char *name)

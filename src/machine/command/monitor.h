@@ -16,9 +16,11 @@
 #define HF_METRIC_BUSY_SCRIPTS       "scripts_busy"
 #define HF_METRIC_BUSY_SCRIPTS_HELP  "Scripts and functions that have been running for 100 ms or longer on this node"
 
+enum hf_crossing { HF_CROSSING_SCRIPT, HF_CROSSING_TRIGGER, HF_CROSSINGS };
+
 struct hf_monitor {
     struct hf_env *env;
-    struct hf_counter *slow, *ended;
+    struct hf_counter *slow, *ended, *crossings[HF_CROSSINGS];
     struct hf_gauge *busy;
     _Atomic uint64_t interrupt_ns; /* boot clock */
     atomic_bool has_interrupted;
@@ -29,6 +31,9 @@ void hf_monitor_init(struct hf_monitor *m, struct hf_env *env, struct hf_stats *
 void hf_monitor_attach(struct hf_monitor *m);
 /* Interrupts all scripts that are running after this delay or start later. Any thread. */
 void hf_monitor_interrupt(struct hf_monitor *m, uint64_t delay_ms);
+
+/* Counts a script, or a transaction with rows of hf_commands, that has used another slot than its own (slot.h). */
+void hf_monitor_count_crossing(enum hf_crossing what);
 
 /* One run of a script. The fields are private. */
 struct hf_monitored {

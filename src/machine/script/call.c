@@ -5,6 +5,8 @@
  * are the same on every node: the arguments, the database and the cluster's feature level. */
 #include "script/call.h"
 #include "command/shortage.h"
+#include "command/slot.h"
+#include "command/stored_map.h"
 
 #include "base/assert.h"
 #include "base/log.h"
@@ -25,6 +27,7 @@
 #include <stdio.h>
 
 #define ERR_READ_ONLY "ERR Write commands are not allowed from read-only scripts."
+#define ERR_SLOT      "CROSSSLOT Script attempted to access keys that do not hash to the slot of its declared keys"
 /* Memory that a write occupies beyond its arguments, for each step that the store counts: rows, and their copies for
  * the undo log. */
 #define WRITTEN_BYTES_A_STEP 2u
@@ -46,6 +49,8 @@ struct world {
     struct hf_monitored monitored;
     struct hf_slice user_name;
     struct script_user *user; /* whose rights it has; NULL: all */
+    int32_t slot;             /* of its declared keys */
+    bool has_left_slot;
 };
 
 /* ---- commands -------------------------------------------------------------------------------------- */
@@ -188,6 +193,18 @@ static bool lacks_space(const struct script_call *call, const struct hf_command 
     return w->added_bytes > SHORTAGE_BYTES_MAX || (need == HF_NEED_DATA && !call->has_written);
 }
 
+/* With several shards, the first command for another slot fails, as do all later ones and the script (R234). */
+static bool has_failed_for_slot(const struct world *w)
+{
+    return w->has_left_slot && hf_stored_is_sharded(w->store);
+}
+
+static bool may_use_slot(struct world *w, const struct hf_command *row, const struct hf_args *words)
+{
+    w->has_left_slot = w->has_left_slot || hf_command_leaves_slot(row, words, w->slot);
+    return !has_failed_for_slot(w);
+}
+
 static void run_any(struct script_call *call, const struct hf_args *words, struct hf_reply *out)
 {
     struct world *w = call->data;
@@ -202,6 +219,8 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
     } else if (row->level > w->level) {
         hf_reply_errorf(out, "ERR '%s' needs feature level %u, and this cluster has %u", row->name, row->level,
                         w->level);
+    } else if (!may_use_slot(w, row, words)) {
+        hf_reply_error(out, ERR_SLOT);
     } else if (row->flags & HF_CMD_READ) {
         run_read(w, row, words, out);
     } else if (w->is_read_only || !w->apply) {
@@ -322,8 +341,12 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
                                .may_run = may_run,
                                .may_go_on = may_go_on,
                                .log = is_heard ? log_text : NULL};
+    size_t start = out->buf.len;
     bool is_answered;
 
+    w->slot = HF_SLOT_NONE;
+    for (uint32_t i = 0; i < r->n_keys && w->slot != HF_SLOT_SEVERAL; i++)
+        w->slot = hf_slot_join(w->slot, (int32_t)hf_key_slot(r->keys[i]));
     code.is_legacy = script_is_legacy(w->store);
     set_limits(w, &call);
     hf_prng_seed(&w->prng, seed);
@@ -335,6 +358,13 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     hf_monitored_begin(&w->monitored, r->name);
     is_answered = script_run(&call, w->is_in_entry, out);
     hf_monitored_end(&w->monitored, call.steps, call.exceeded);
+    if (w->has_left_slot && w->slot != HF_SLOT_SEVERAL && is_heard) /* otherwise its command was counted */
+        hf_monitor_count_crossing(HF_CROSSING_SCRIPT);
+    if (has_failed_for_slot(w)) { /* also if the script has caught the error */
+        out->buf.len = start;
+        hf_reply_error(out, ERR_SLOT);
+        is_answered = false;
+    }
     script_drop_user(w->user);
     hf_store_select(w->store, database);
     hf_plan_free(&w->plan);

@@ -7,8 +7,11 @@
 #include "command/args.h"
 #include "command/feed.h"
 #include "command/limit.h"
+#include "command/monitor.h"
 #include "command/nest.h"
 #include "command/ops.h"
+#include "command/slot.h"
+#include "command/stored_map.h"
 #include "store/settings.h"
 #include "store/size.h"
 
@@ -105,6 +108,7 @@ struct batch {
     struct hf_acl_user *user; /* NULL: everything is allowed */
     struct hf_plan plan;
     struct hf_reply reply; /* of the last command */
+    bool has_left_slot;    /* of its database */
 };
 
 static void find_user(struct batch *b)
@@ -116,6 +120,17 @@ static void find_user(struct batch *b)
         b->user = hf_acl_user_parse(text);
     else if (!hf_slice_eq(b->user_name, initial))
         b->user = hf_acl_user_new(); /* it was deleted in the meantime */
+}
+
+/* With several shards, the rows may use only the slot of their database (R234). */
+static bool may_use_slot(struct batch *b, const struct hf_command *row, const struct hf_args *words)
+{
+    struct hf_store *store = b->cx->store;
+
+    if (!b->has_left_slot)
+        b->has_left_slot =
+            hf_command_leaves_slot(row, words, hf_sql_database_slot(hf_store_pages_selected_name(store)));
+    return !b->has_left_slot || !hf_stored_is_sharded(store);
 }
 
 static void apply_command(struct batch *b, const struct hf_args *words)
@@ -134,6 +149,8 @@ static void apply_command(struct batch *b, const struct hf_args *words)
                         b->plan.level_max);
     } else if (b->user != NULL && hf_acl_check(b->user, row, words, &refusal) != HF_ACL_ALLOWED) {
         hf_acl_refuse(b->user_name, &refusal, &b->reply);
+    } else if (!may_use_slot(b, row, words)) {
+        hf_reply_error(&b->reply, "CROSSSLOT the command does not use the slot of the SQL database");
     } else if (hf_store_is_full(store) && hf_row_growth(row) != HF_GROWTH_NONE) {
         hf_reply_error(&b->reply, HF_ERR_OOM);
         b->cx->is_refused = true;
@@ -172,6 +189,8 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     } else {
         hf_apply_keep(cx);
     }
+    if (b.has_left_slot && !out->discard)
+        hf_monitor_count_crossing(HF_CROSSING_TRIGGER);
     hf_store_select(cx->store, database);
     in->failed = in->failed || rows.failed;
     hf_free(words.at);

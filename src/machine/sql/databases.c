@@ -4,6 +4,8 @@
 #include "base/util.h"
 #include "command/args.h"
 #include "command/rows.h"
+#include "command/slot.h"
+#include "command/stored_map.h"
 #include "sql/ops.h"
 
 #include <stdio.h>
@@ -249,6 +251,25 @@ static void apply_alter(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         reply_change(hf_store_pages_set_limit(cx->store, name, max_bytes), name, out);
 }
 
+/* ---- slots --------------------------------------------------------------------------------------- */
+
+int32_t hf_sql_database_slot(struct hf_slice name)
+{
+    return (int32_t)hf_key_slot(name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE));
+}
+
+static int32_t slot_of_name(const struct hf_args *args)
+{
+    return hf_sql_database_slot(args->at[2]);
+}
+
+static int32_t slot_of_create(const struct hf_args *args)
+{
+    uint32_t from = find_option(args, 3, "FROM");
+
+    return hf_slot_join(slot_of_name(args), from != 0 ? hf_sql_database_slot(args->at[from]) : HF_SLOT_NONE);
+}
+
 /* ---- LIST ---------------------------------------------------------------------------------------- */
 
 static struct hf_slice pattern_of(const struct hf_args *args)
@@ -282,6 +303,8 @@ struct listing {
     struct hf_reply items;
     struct hf_buf last; /* the last name that was examined */
     bool has_more;
+    bool is_sharded; /* after a split, the store has databases of other slots for a while */
+    struct hf_slots slots;
 };
 
 static bool list_one(void *data, struct hf_slice name, const struct hf_pages_info *info)
@@ -299,7 +322,7 @@ static bool list_one(void *data, struct hf_slice name, const struct hf_pages_inf
     l->n_examined++;
     l->last.len = 0;
     hf_buf_put(&l->last, name.ptr, name.len);
-    if (!hf_glob_match(l->pattern, name, false))
+    if (!hf_glob_match(l->pattern, name, false) || (l->is_sharded && !hf_slots_have(&l->slots, hf_key_slot(name))))
         return true;
     l->n++;
     hf_reply_map(&l->items, 3);
@@ -310,6 +333,14 @@ static bool list_one(void *data, struct hf_slice name, const struct hf_pages_inf
     hf_reply_bulk_str(&l->items, "max-bytes");
     hf_reply_int(&l->items, (int64_t)info->max_bytes);
     return true;
+}
+
+uint64_t hf_sql_list_count(const struct hf_args *args)
+{
+    uint32_t at = find_option(args, 2, "COUNT");
+    uint64_t count;
+
+    return at != 0 && hf_arg_id(args, at, &count) ? count : COUNT_DEFAULT;
 }
 
 static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -325,6 +356,7 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
     } else if (l.pattern.len > PATTERN_MAX) {
         hf_reply_errorf(out, "ERR a pattern has at most %u bytes", PATTERN_MAX);
     } else {
+        l.is_sharded = hf_stored_slots(cx->store, &l.slots);
         l.prefix = prefix_of(l.pattern);
         l.after = after != 0 ? args->at[after] : hf_slice_str("");
         hf_store_pages_visit(cx->store, hf_slice_cmp(l.after, l.prefix) > 0 ? l.after : l.prefix, list_one, &l);
@@ -351,18 +383,19 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
 
 static const struct hf_command subcommands[] = {
     {WRITE("create", HF_OP_SQL_CREATE, -3, HF_CMD_DENYOOM, plan_create, apply_create), .visit = visit_create,
+     .slot = slot_of_create,
      DOC("O(log N) with N the number of databases, plus the size of the source",
          "name:string [FROM source:string] [MAXBYTES bytes:string]",
          "Creates an empty SQL database, or a consistent copy of another one. MAXBYTES limits its size.")},
-    {WRITE("alter", HF_OP_SQL_ALTER, 5, 0, plan_alter, apply_alter), .visit = visit_name,
+    {WRITE("alter", HF_OP_SQL_ALTER, 5, 0, plan_alter, apply_alter), .visit = visit_name, .slot = slot_of_name,
      DOC("O(log N) with N the number of databases", "name:string MAXBYTES bytes:string",
          "Changes the size limit of an SQL database. 0 removes the limit.")},
-    {WRITE("drop", HF_OP_SQL_DROP, 3, 0, plan_drop, apply_drop), .visit = visit_name,
+    {WRITE("drop", HF_OP_SQL_DROP, 3, 0, plan_drop, apply_drop), .visit = visit_name, .slot = slot_of_name,
      DOC("O(log N) with N the number of databases", "name:string", "Deletes an SQL database with all its tables.")},
     {.name = "sql.database|list",
      .level = HF_LEVEL_DATABASES,
      .arity = -2,
-     .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
+     .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_EVERY_SHARD,
      .read = read_list,
      .visit = visit_list,
      DOC("O(N) with N the number of names examined, at most 10,000",

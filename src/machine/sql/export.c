@@ -65,6 +65,11 @@ static void visit_tables(const struct hf_args *args, const struct hf_inside *ins
     sql_visit_all_tables(inside, database_of(args), HF_ACCESS_READ);
 }
 
+static int32_t slot_of_database(const struct hf_args *args)
+{
+    return hf_sql_database_slot(database_of(args));
+}
+
 const struct hf_command hf_commands_sql_export[] = {
     {.name = "sql.export",
      .level = HF_LEVEL_DATABASES,
@@ -72,6 +77,7 @@ const struct hf_command hf_commands_sql_export[] = {
      .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
      .read = read_export,
      .visit = visit_tables,
+     .slot = slot_of_database,
      HF_DOC(HF_GROUP_SQL, "0.4.0", "O(1)", "first:integer [DATABASE name:string]",
             "Returns the log index, the number of pages of an SQL database, their checksum, and up to 256 pages from "
             "the given one on. `holdfast export` uses it.")},

@@ -177,10 +177,15 @@ static void visit_tables(const struct hf_args *args, const struct hf_inside *ins
     sql_visit_all_tables(inside, hf_sql_imported_database(args), HF_ACCESS_READ | HF_ACCESS_WRITE);
 }
 
+static int32_t slot_of_database(const struct hf_args *args)
+{
+    return hf_sql_database_slot(hf_sql_imported_database(args));
+}
+
 #define WRITE(name_, op_, flags_, plan_, apply_)                                                                       \
     .name = "sql.import|" name_, .op = (op_), .level = HF_LEVEL_SQL, .arity = -5,                                      \
     .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | (flags_), .plan = (plan_), .apply = (apply_),             \
-    .visit = visit_tables
+    .visit = visit_tables, .slot = slot_of_database
 #define DOC(...) HF_DOC(HF_GROUP_SQL, "0.3.0", __VA_ARGS__)
 
 static const struct hf_command subcommands[] = {

@@ -60,6 +60,11 @@ static void visit_database(const struct hf_args *args, const struct hf_inside *i
     (void)inside->on_key(inside->data, hf_slice_str(key), false, 0);
 }
 
+static int32_t slot_of_database(const struct hf_args *args)
+{
+    return hf_sql_database_slot(hf_sql_database_name(args));
+}
+
 #define DATABASE "[DATABASE name:string] "
 #define ARGS     "[TYPES letters:string] statement:string [argument:string...]"
 
@@ -73,6 +78,7 @@ const struct hf_command hf_commands_sql[] = {
         .audit = {.kind = HF_AUDIT_SCHEMA},
         .plan = plan_statement,
         .visit = visit_database,
+        .slot = slot_of_database,
         .apply = apply_nothing,
         HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement",
                DATABASE "[CHANGES rows:integer | MINCHANGES rows:integer] " ARGS,
@@ -88,6 +94,7 @@ const struct hf_command hf_commands_sql[] = {
         .audit = {.kind = HF_AUDIT_SCHEMA},
         .plan = plan_statement,
         .visit = visit_database,
+        .slot = slot_of_database,
         .read = read_nothing,
         HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement", DATABASE ARGS,
                "Like SQL.EXEC, for a statement that only reads. It runs on the client's node, at the read level of the "
@@ -102,6 +109,7 @@ const struct hf_command hf_commands_sql[] = {
         .audit = {.kind = HF_AUDIT_SCHEMA},
         .plan = plan_statement,
         .visit = visit_database,
+        .slot = slot_of_database,
         .read = read_nothing,
         .seems_to_read = sql_seems_to_read,
         HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statements", DATABASE "pipeline:string",

@@ -73,6 +73,11 @@ void hf_sql_reply_no_database(struct hf_reply *out, struct hf_slice name);
 /* Returns the name in SQL.IMPORT; it is empty without the option DATABASE. */
 struct hf_slice hf_sql_imported_database(const struct hf_args *args);
 
+/* Returns the slot of the database with this name, which may be empty for `default`. */
+int32_t hf_sql_database_slot(struct hf_slice name);
+/* Returns the COUNT of SQL.DATABASE LIST, or its default. */
+uint64_t hf_sql_list_count(const struct hf_args *args);
+
 /* Returns the source of SQL.DATABASE CREATE ... FROM, and an empty slice for all other commands. */
 struct hf_slice hf_sql_copied_database(const struct hf_command *row, const struct hf_args *args);
 /* For the reply of that command or of a later step: returns the id of the copy if it needs another step, or else 0. */

@@ -245,7 +245,7 @@ const struct hf_command hf_commands_database[] = {
         .op = HF_OP_SWAPDB,
         .level = HF_LEVEL_COLLECTIONS,
         .arity = 3,
-        .flags = HF_CMD_WRITE | HF_CMD_FAST,
+        .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_ONE_SHARD,
         .plan = plan_swapdb,
         .apply = apply_swapdb,
         .doc = {.group = HF_GROUP_SERVER,

@@ -3,6 +3,7 @@
 #include "command/limit.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/stored_map.h"
 #include "store/items.h"
 #include "store/long.h"
 #include "store/usage.h"
@@ -233,7 +234,14 @@ struct walk {
     struct hf_reply *out;
     size_t start; /* of the reply in out */
     uint32_t n;
+    bool is_sharded; /* after a split, the store has keys of other slots for a while */
+    struct hf_slots slots;
 };
+
+static bool is_foreign(const struct walk *w, struct hf_slice key)
+{
+    return w->is_sharded && !hf_slots_have(&w->slots, hf_key_slot(key));
+}
 
 static bool visit_key(void *data, struct hf_slice key, const struct hf_row *row)
 {
@@ -244,6 +252,8 @@ static bool visit_key(void *data, struct hf_slice key, const struct hf_row *row)
     if (w->type != NULL && !hf_slice_is(*w->type, hf_type_name(row->type)))
         return true;
     if (w->has_pattern && !hf_glob_match(w->pattern, key, false))
+        return true;
+    if (is_foreign(w, key))
         return true;
     hf_reply_bulk(w->out, key);
     w->n++;
@@ -256,6 +266,7 @@ static void read_keys(struct hf_read_ctx *cx, const struct hf_args *args, struct
     struct walk w = {.cx = cx, .pattern = args->at[1], .has_pattern = !is_all, .out = out, .start = out->buf.len};
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
 
+    w.is_sharded = hf_stored_slots(cx->store, &w.slots);
     hf_store_scan(cx->store, 0, UINT64_MAX, visit_key, &w);
     hf_reply_end(out, mark, w.n);
 }
@@ -296,6 +307,7 @@ static void read_scan(struct hf_read_ctx *cx, const struct hf_args *args, struct
         }
     }
 
+    w.is_sharded = hf_stored_slots(cx->store, &w.slots);
     mark = hf_reply_begin(&found, HF_REPLY_ARRAY);
     cursor = hf_store_scan(cx->store, cursor, (uint64_t)count, visit_key, &w);
     hf_reply_end(&found, mark, w.n);
@@ -307,17 +319,37 @@ static void read_scan(struct hf_read_ctx *cx, const struct hf_args *args, struct
     hf_reply_free(&found);
 }
 
+#define RANDOM_DRAWS_MAX 100u
+
+static bool visit_first_key(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    struct walk *w = data;
+
+    return w->n == 0 && visit_key(w, key, row) && w->n == 0;
+}
+
 static void read_randomkey(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    struct walk w = {.cx = cx, .out = out, .start = out->buf.len};
+    struct hf_prng prng;
+    uint32_t n_draws = 0;
     struct hf_slice key;
     struct hf_buf copy = {0};
     struct hf_row row;
 
     (void)args;
-    if (!hf_store_random(cx->store, cx->seed, &key)) {
-        hf_reply_null(out);
-        return;
-    }
+    w.is_sharded = hf_stored_slots(cx->store, &w.slots);
+    hf_prng_seed(&prng, cx->seed);
+    do {
+        if (n_draws == RANDOM_DRAWS_MAX)
+            hf_store_scan(cx->store, 0, UINT64_MAX, visit_first_key, &w);
+        if (n_draws == RANDOM_DRAWS_MAX ||
+            !hf_store_random(cx->store, n_draws++ == 0 ? cx->seed : hf_prng_next(&prng), &key)) {
+            if (w.n == 0)
+                hf_reply_null(out);
+            return;
+        }
+    } while (is_foreign(&w, key));
     /* The key is lent until the next call, and that is the look at its expiry. */
     hf_buf_put(&copy, key.ptr, key.len);
     if (hf_store_peek(cx->store, hf_buf_slice(&copy), &row))
@@ -873,7 +905,7 @@ const struct hf_command hf_commands_key[] = {
     {
         .name = "keys",
         .arity = 2,
-        .flags = HF_CMD_READ | HF_CMD_SLOW_READ,
+        .flags = HF_CMD_READ | HF_CMD_SLOW_READ | HF_CMD_EVERY_SHARD,
         .read = read_keys,
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Returns all keys that match a glob pattern.",
@@ -884,7 +916,7 @@ const struct hf_command hf_commands_key[] = {
     {
         .name = "scan",
         .arity = -2,
-        .flags = HF_CMD_READ | HF_CMD_SLOW_READ,
+        .flags = HF_CMD_READ | HF_CMD_SLOW_READ | HF_CMD_EVERY_SHARD,
         .read = read_scan,
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Iterates over the keys. A key that exists throughout is returned at least once, even if "
@@ -896,7 +928,7 @@ const struct hf_command hf_commands_key[] = {
     {
         .name = "randomkey",
         .arity = 1,
-        .flags = HF_CMD_READ,
+        .flags = HF_CMD_READ | HF_CMD_EVERY_SHARD,
         .read = read_randomkey,
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Returns a random key.",
@@ -907,7 +939,7 @@ const struct hf_command hf_commands_key[] = {
     {
         .name = "dbsize",
         .arity = 1,
-        .flags = HF_CMD_READ | HF_CMD_FAST,
+        .flags = HF_CMD_READ | HF_CMD_FAST | HF_CMD_EVERY_SHARD,
         .read = read_dbsize,
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Returns the number of keys.",
@@ -966,7 +998,7 @@ const struct hf_command hf_commands_key[] = {
         .name = "flushdb",
         .op = HF_OP_FLUSHDB,
         .arity = -1,
-        .flags = HF_CMD_WRITE,
+        .flags = HF_CMD_WRITE | HF_CMD_EVERY_SHARD,
         .plan = plan_flush,
         .apply = apply_flushdb,
         .audit = {.kind = HF_AUDIT_FLUSH},
@@ -980,7 +1012,7 @@ const struct hf_command hf_commands_key[] = {
         .name = "flushall",
         .op = HF_OP_FLUSHALL,
         .arity = -1,
-        .flags = HF_CMD_WRITE,
+        .flags = HF_CMD_WRITE | HF_CMD_EVERY_SHARD,
         .plan = plan_flush,
         .apply = apply_flushall,
         .audit = {.kind = HF_AUDIT_FLUSH},

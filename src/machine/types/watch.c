@@ -2,6 +2,8 @@
  * keys that exist at that index. The client's node does the rest, using its backlog of changes (notify/watch.c). */
 #include "command/args.h"
 #include "command/rows.h"
+#include "command/slot.h"
+#include "command/stored_map.h"
 #include "types/types.h"
 
 #include <string.h>
@@ -12,6 +14,8 @@ struct listing {
     struct hf_reply *out;
     size_t start; /* of the reply in out */
     uint32_t n;
+    bool is_sharded;
+    struct hf_slots slots;
 };
 
 static void put_key(struct listing *l, struct hf_slice key, const struct hf_row *row)
@@ -28,7 +32,8 @@ static bool visit_key(void *data, struct hf_slice key, const struct hf_row *row)
 
     if (hf_read_is_due(l->cx, row->expires_at_ms) || hf_read_is_too_long(l->cx, l->out, l->start))
         return false;
-    if (key.len >= l->prefix.len && memcmp(key.ptr, l->prefix.ptr, l->prefix.len) == 0)
+    if (key.len >= l->prefix.len && memcmp(key.ptr, l->prefix.ptr, l->prefix.len) == 0 &&
+        (!l->is_sharded || hf_slots_have(&l->slots, hf_key_slot(key))))
         put_key(l, key, row);
     return true;
 }
@@ -39,6 +44,7 @@ static void list(struct hf_read_ctx *cx, struct hf_slice name, bool is_prefix, s
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     struct hf_row row;
 
+    l.is_sharded = hf_stored_slots(cx->store, &l.slots);
     if (is_prefix)
         hf_store_scan(cx->store, 0, UINT64_MAX, visit_key, &l);
     else if (hf_read_peek(cx, name, &row))
@@ -78,6 +84,14 @@ static void visit_watch(const struct hf_args *args, const struct hf_inside *insi
         (void)inside->on_key(inside->data, args->at[1], true, HF_ACCESS_READ);
 }
 
+/* A prefix without a hash tag covers the node's shard. */
+static int32_t slot_of_watch(const struct hf_args *args)
+{
+    int32_t slot = hf_arg_is(args, 2, "PREFIX") ? hf_prefix_slot(args->at[1]) : (int32_t)hf_key_slot(args->at[1]);
+
+    return slot == HF_SLOT_SEVERAL ? HF_SLOT_NONE : slot;
+}
+
 const struct hf_command hf_commands_watch[] = {
     {
         .name = "hf.watch",
@@ -87,6 +101,7 @@ const struct hf_command hf_commands_watch[] = {
         .special = HF_SPECIAL_LISTEN,
         .read = read_watch,
         .visit = visit_watch,
+        .slot = slot_of_watch,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Sends a message for each change of a key, or of all keys with a prefix. Returns the log "
                            "index after which every change is reported. With LIST, also returns the keys that exist at "

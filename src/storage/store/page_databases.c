@@ -192,6 +192,11 @@ struct hf_pages_info hf_store_pages_selected(const struct hf_store *s)
     return s->pages.selected.name.len != 0 ? page_database_info(&s->pages.selected) : info_of_default(s);
 }
 
+struct hf_slice hf_store_pages_selected_name(const struct hf_store *s)
+{
+    return page_name_slice(&s->pages.selected.name);
+}
+
 void pages_update(struct hf_store *s, const struct page_database *db)
 {
     struct page_database old = pages_selected(s);

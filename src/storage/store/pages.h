@@ -111,6 +111,8 @@ HF_MUST_CHECK int hf_store_pages_copy(struct hf_store *s, const struct hf_pages_
  * and selects `default` if there is no such database. The functions above must not change the selected one. */
 bool hf_store_pages_select(struct hf_store *s, struct hf_slice name);
 struct hf_pages_info hf_store_pages_selected(const struct hf_store *s);
+/* Empty for `default`. */
+struct hf_slice hf_store_pages_selected_name(const struct hf_store *s);
 
 /* ---- applying (state thread, between hf_store_begin and hf_store_end) ---------------------------- */
 
