@@ -61,13 +61,13 @@ LAYERS = {
         "types": "acl command store entry rdb",
         "stream": "types command store",
         "dump": "stream types command rdb store",
-        "coord": "acl types command store",
+        "common": "acl command store entry",
+        "coord": "common acl types command store",
         "topic": "acl batch defaults types command records store entry",
         "group": "acl topic types command store entry",
         "transaction": "acl batch group topic command store entry",
-        "script": "acl types command store resp rdb entry",
+        "script": "acl common types command store resp rdb entry",
         "sql": "acl types command pipeline store",
-        "common": "acl command store entry",
         "placement": "acl command common coord sql store topic entry",
         "export": "command dump rdb script store stream",
         "apply": "command common placement records sql store topic entry trace",
@@ -80,6 +80,7 @@ LAYERS = {
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline sql",
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
         "route": "acl command dispatch mesh",
+        "distributor": "apply command common dispatch mesh",
         "operate": "mesh acl command apply consensus members propose dispatch snapshot records store resp entry integrity "
                    "export inspect defaults",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
@@ -91,7 +92,7 @@ LAYERS = {
         "quota": "acl apply command dispatch engine entry propose sql store topic",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
-                   "store broker compactor records tier archiver evictor quota tables mesh route",
+                   "store broker compactor records tier archiver evictor quota tables distributor mesh route",
     },
     "front": {
         "local": "common placement script coord dump group sql stream topic transaction types command store resp entry",
@@ -109,7 +110,7 @@ LAYERS = {
         "server": "audit cipher client command config datadir hrana http kafka libcurl local notify object records "
                   "redis replica script store supervisor trace ui uv",
         "tool": "command config local resp tls uv",
-        "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
+        "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb records "
                   "acl coord pipeline script sql store topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "

@@ -9,6 +9,7 @@
 #include "apply/wrong.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "common/common.h"
 #include "topic/topic.h"
 
 #include <inttypes.h>
@@ -95,7 +96,8 @@ static void note_position(struct hf_apply_notes *notes, uint32_t position)
 }
 
 static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, const struct hf_log_entry *e,
-                          uint32_t n_commands, struct hf_apply_notes *notes, char *why, size_t why_size)
+                          uint32_t n_commands, bool is_sharded, struct hf_apply_notes *notes, char *why,
+                          size_t why_size)
 {
     struct hf_apply_result *result = notes->result;
     struct hf_feed *feed = notes->feed;
@@ -114,7 +116,10 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
         note_position(notes, position);
         cx.revision = e->index << 16 | position;
         hf_prng_seed(&cx.prng, reader->header.seed + position * UINT64_C(0x9e3779b97f4a7c15));
-        command->apply(&cx, &in, out);
+        if (is_sharded && hf_common_refuses_command(&cx, command, payload, out))
+            (void)hf_read_bytes(&in, hf_reader_left(&in));
+        else
+            command->apply(&cx, &in, out);
         hf_feed_changes(feed, s, op, payload);
         if (!hf_reader_done(&in)) {
             snprintf(why, why_size, "entry %" PRIu64 ": command %u (%s) has a malformed payload", e->index, position,
@@ -193,7 +198,9 @@ int hf_apply_commands(struct hf_store *s, const struct hf_log_entry *e, uint32_t
     }
     if (err == 0) {
         bool is_paced = hf_store_level(s) >= HF_LEVEL_EXPIRY_PACE;
+        struct hf_common_capture common;
 
+        hf_common_begin_entry(&common, s);
         hf_store_begin(s, e->index, e->term, reader.header.stamp_ms);
         if (reader.header.has_offset) {
             hf_store_set_wall_offset(s, reader.header.offset_ms);
@@ -203,9 +210,10 @@ int hf_apply_commands(struct hf_store *s, const struct hf_log_entry *e, uint32_t
             feed->index = e->index;
         expire_first(s, is_paced, feed);
         if (e->type == HF_ENTRY_COMMAND)
-            err = apply_commands(s, &reader, e, n_commands, notes, why, why_size);
+            err = apply_commands(s, &reader, e, n_commands, common.is_sharded, notes, why, why_size);
         else if (e->type == HF_ENTRY_CONFIGURATION)
             hf_store_set_configuration(s, e->index, bytes);
+        hf_common_end_entry(&common, s, notes->are_settings_changed, feed);
         if (err != 0) {
             hf_store_fail(s, err, why);
             return err;

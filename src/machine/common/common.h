@@ -1,12 +1,85 @@
-/* common.h: the common log, by which the other shards copy the common state of shard 0. */
+/* common.h: the common log, by which the other shards copy the common state of shard 0: the map, cluster settings,
+ * users, functions, loaded scripts, leases and sessions. For the thread that has the store.
+ *
+ * While the cluster is sharded, shard 0 appends a change for each entry that has altered the common state. Changes are
+ * numbered from 1, and a shard's position is the number of the last one that it has. */
 #ifndef HF_COMMON_COMMON_H
 #define HF_COMMON_COMMON_H
 
 #include "command/command.h"
+#include "command/ops.h"
+#include "store/watch.h"
 
+#define HF_COMMON_KEPT_BYTES    (UINT64_C(64) << 20)  /* every shard keeps at least this much of the log */
+#define HF_COMMON_BACKLOG_BYTES (UINT64_C(256) << 20) /* of unconfirmed changes, above which the log is full */
+#define HF_COMMON_BATCH_BYTES   (1u << 20)            /* a longer change is sent alone */
+/* With several shards, clients have this many sessions at most. The remainder is for the nodes of each shard. */
+#define HF_COMMON_SESSIONS_MAX (HF_SESSIONS_MAX - 4096u)
+
+/* ---- commands of nodes --------------------------------------------------------------------------- */
+
+enum {
+    /* A batch: u32 shard, u64 position before it, u64 running hash at that position, (bytes change)... */
+    HF_OP_COMMON = HF_OP_FIRST_COMMON,
+    HF_OP_COMMON_RIGHTS,  /* the same, if a change concerns the map, users or CLIENT PAUSE (R47) */
+    HF_OP_COMMON_CONFIRM, /* u64 position that every shard has */
+};
+/* Both take a batch. They apply the changes that the shard lacks, or none after a gap, and return its position. */
+#define HF_COMMAND_COMMON         "_common"
+#define HF_COMMAND_COMMON_RIGHTS  "_common-rights"
+#define HF_COMMAND_COMMON_CONFIRM "_common-confirm" /* position */
+/* READ, in any shard: `_common-read shard position` returns an array with the command and the batch that continue the
+ * log of that shard after this position, and the position at the end of the batch. */
+#define HF_COMMAND_COMMON_READ "_common-read"
+#define HF_COMMAND_COMMON_HEAD "_common-head" /* READ: returns a string for hf_common_head_decode */
 extern const struct hf_command hf_commands_common_internal[];
 
-/* Converts the state of a parent into that of its child with this id. */
+/* ---- the position -------------------------------------------------------------------------------- */
+
+/* All zero if the cluster is not sharded. */
+struct hf_common_head {
+    uint64_t position, hash;
+    uint64_t index;                      /* of the entry of shard 0 that made the last change */
+    uint64_t bytes;                      /* of all changes up to the position */
+    uint64_t trimmed, trimmed_hash;      /* the last change that is not kept */
+    uint64_t trimmed_bytes;              /* `bytes` at that position */
+    uint64_t confirmed, confirmed_bytes; /* in shard 0: a position that every shard has, and `bytes` there */
+};
+struct hf_common_head hf_common_head(struct hf_store *s);
+/* Also decodes the name of an HF_FEED_BROKER record, which reports each new head. Returns false for other bytes. */
+bool hf_common_head_decode(struct hf_slice bytes, struct hf_common_head *out);
+
+/* Returns a hash of the common state and the position, and sets *position. Between entries, it is equal in all shards
+ * that have the same position. It visits the whole common state. */
+uint64_t hf_common_digest(struct hf_store *s, uint64_t *position);
+
+bool hf_common_is_setting(struct hf_slice name);
+
+/* ---- applying an entry --------------------------------------------------------------------------- */
+
+/* Collects the names of what an entry changes. All fields but is_sharded are private. */
+struct hf_common_capture {
+    bool is_sharded; /* at the beginning of the entry */
+    struct hf_store_watch watch;
+    struct hf_buf notes, renewals;
+};
+/* Call before hf_store_begin, which may end leases and sessions. */
+void hf_common_begin_entry(struct hf_common_capture *c, struct hf_store *s);
+/* Call before hf_store_end, also if the entry has failed. In shard 0, it appends the entry's change. */
+void hf_common_end_entry(struct hf_common_capture *c, struct hf_store *s, bool are_settings_changed,
+                         struct hf_feed *feed);
+
+/* Converts the state of a parent into that of its child with this id. The entry must not advance log time. */
 void hf_common_become_child(struct hf_apply_ctx *cx, uint32_t shard);
+
+/* The functions below return true after writing an error and setting cx->is_refused. */
+
+/* For a command that changes the common state: refuses it outside shard 0, and while the log is full if it `adds`. */
+bool hf_common_refuses(struct hf_apply_ctx *cx, bool adds, struct hf_reply *out);
+/* The same for any outermost command. Those that can be nested must call hf_common_refuses. */
+bool hf_common_refuses_command(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_slice payload,
+                               struct hf_reply *out);
+/* For a lease or session that is absent: refuses the command if this shard may not have received it yet. */
+bool hf_common_awaits(struct hf_apply_ctx *cx, uint64_t id, struct hf_reply *out);
 
 #endif

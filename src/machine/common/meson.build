@@ -1,5 +1,8 @@
 common_files = files(
-  'child.c',
+  'capture.c',
+  'commands.c',
+  'effects.c',
+  'queue.c',
 )
 common_deps = [acl_dep, command_dep]
 common_lib = static_library('hf_common', common_files, include_directories: inc, dependencies: common_deps)

@@ -6,6 +6,7 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "common/common.h"
 #include "coord/coord.h"
 #include "coord/lifetime.h"
 
@@ -28,7 +29,7 @@ static void apply_grant(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
 
     if (lease.ttl_ms < HF_LEASE_TTL_MS_MIN || lease.ttl_ms > HF_LEASE_TTL_MS_MAX)
         in->failed = true;
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, true, out))
         return;
     if (!hf_apply_give_revision(cx)) {
         hf_reply_error(out, HF_ERR_REVISION_GIVEN);
@@ -124,7 +125,8 @@ static void apply_attach(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     if (!hf_reader_done(in))
         return;
     if (!hf_store_lease_get(cx->store, id, &lease)) {
-        hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
+        if (!hf_common_awaits(cx, id, out))
+            hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
         return;
     }
     if (is_any_lock) {
@@ -195,7 +197,7 @@ static const struct hf_command lease_subcommands[] = {
         .op = HF_OP_LEASE_GRANT,
         .level = HF_LEVEL_LOCKS,
         .arity = 3,
-        .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_FAST,
+        .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_FAST | HF_CMD_COMMON,
         .plan = plan_grant,
         .apply = apply_grant,
         .doc = {.group = HF_GROUP_HOLDFAST,
@@ -211,7 +213,7 @@ static const struct hf_command lease_subcommands[] = {
         .op = HF_OP_LEASE_KEEPALIVE,
         .level = HF_LEVEL_LOCKS,
         .arity = 3,
-        .flags = HF_CMD_WRITE | HF_CMD_FAST,
+        .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_COMMON,
         .plan = coord_plan_id,
         .apply = apply_keepalive,
         .doc = {.group = HF_GROUP_HOLDFAST,
@@ -226,7 +228,7 @@ static const struct hf_command lease_subcommands[] = {
         .op = HF_OP_LEASE_REVOKE,
         .level = HF_LEVEL_LOCKS,
         .arity = 3,
-        .flags = HF_CMD_WRITE | HF_CMD_FAST,
+        .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_COMMON,
         .plan = coord_plan_id,
         .apply = apply_revoke,
         .doc =
@@ -256,7 +258,7 @@ static const struct hf_command lease_subcommands[] = {
     {
         .name = "hf.lease|info",
         .arity = -3,
-        .flags = HF_CMD_READ,
+        .flags = HF_CMD_READ | HF_CMD_COMMON,
         .read = read_info,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map that describes a lease (id, ttl-ms, remaining-ms, and up to count keys, "
@@ -268,7 +270,7 @@ static const struct hf_command lease_subcommands[] = {
     {
         .name = "hf.lease|list",
         .arity = -2,
-        .flags = HF_CMD_READ,
+        .flags = HF_CMD_READ | HF_CMD_COMMON,
         .read = read_list,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns up to count ids of leases (default 1000) in ascending order, starting from an id.",

@@ -2,6 +2,7 @@
 #include "coord/lifetime.h"
 
 #include "command/args.h"
+#include "common/common.h"
 
 int coord_plan_id(struct hf_plan *plan, const struct hf_args *args)
 {
@@ -19,7 +20,7 @@ void coord_apply_keepalive(const struct coord_kind *kind, struct hf_apply_ctx *c
     uint64_t id = hf_read_u64(in);
     int64_t ttl_ms;
 
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, false, out))
         return;
     ttl_ms = kind->restart(cx->store, id, cx->now_ms);
     if (ttl_ms != 0)
@@ -32,7 +33,7 @@ void coord_apply_end(const struct coord_kind *kind, struct hf_apply_ctx *cx, str
 {
     uint64_t id = hf_read_u64(in);
 
-    if (hf_reader_done(in))
+    if (hf_reader_done(in) && !hf_common_refuses(cx, false, out))
         hf_reply_int(out, kind->end(cx->store, id));
 }
 

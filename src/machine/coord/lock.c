@@ -13,6 +13,7 @@
 #include "command/ops.h"
 #include "command/rows.h"
 #include "command/shortage.h"
+#include "common/common.h"
 #include "coord/coord.h"
 
 #include <inttypes.h>
@@ -70,7 +71,8 @@ static void apply_lock(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     if (!hf_reader_done(in))
         return;
     if (lease_id != 0 && !hf_store_lease_get(cx->store, lease_id, &lease)) {
-        hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
+        if (!hf_common_awaits(cx, lease_id, out))
+            hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
         return;
     }
     if (hf_store_get(cx->store, key, &old)) {

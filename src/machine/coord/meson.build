@@ -9,6 +9,6 @@ coord_files = files(
   'user.c',
   'verifier.c',
 )
-coord_deps = [types_dep, acl_dep]
+coord_deps = [types_dep, acl_dep, common_dep]
 coord_lib = static_library('hf_coord', coord_files, include_directories: inc, dependencies: coord_deps)
 coord_dep = declare_dependency(link_with: coord_lib, include_directories: inc, dependencies: coord_deps)

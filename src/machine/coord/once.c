@@ -8,12 +8,14 @@
  * consume its number, nor does one that is refused during apply (maxmemory in a script or a trigger).
  *
  * A write renews its session, but only if less than 7/8 of the time to live remains, which saves most writes that
- * work. */
+ * work. With several shards it does not, because only shard 0 could. */
 #include "command/args.h"
 #include "command/carrier.h"
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/stored_map.h"
+#include "common/common.h"
 #include "coord/coord.h"
 #include "coord/lifetime.h"
 
@@ -111,7 +113,8 @@ static void renew(struct hf_apply_ctx *cx, struct hf_session *session, uint64_t 
         session->lowest_seq = lowest;
         is_changed = true;
     }
-    if (session->expires_at_ms - cx->now_ms < session->ttl_ms - session->ttl_ms / 8) {
+    if (session->expires_at_ms - cx->now_ms < session->ttl_ms - session->ttl_ms / 8 &&
+        !hf_stored_is_sharded(cx->store)) {
         session->expires_at_ms = hf_expiry_from_now(cx->now_ms, session->ttl_ms);
         is_changed = true;
     }
@@ -176,7 +179,9 @@ static void apply_once(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         return;
 
     if (!hf_store_session_get(cx->store, once.session, &session)) {
-        hf_reply_error(out, ERR_NO_SESSION ": nothing was executed now; the outcome of earlier attempts is unknown");
+        if (!hf_common_awaits(cx, once.session, out))
+            hf_reply_error(out,
+                           ERR_NO_SESSION ": nothing was executed now; the outcome of earlier attempts is unknown");
         return;
     }
     renew(cx, &session, once.lowest);
@@ -218,6 +223,7 @@ static int plan_open(struct hf_plan *plan, const struct hf_args *args)
 static void apply_open(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_session session = {.id = cx->revision, .ttl_ms = hf_payload_int64(in)};
+    uint32_t n_max = hf_stored_is_sharded(cx->store) ? HF_COMMON_SESSIONS_MAX : HF_SESSIONS_MAX;
 
     if (session.ttl_ms < HF_SESSION_TTL_MS_MIN || session.ttl_ms > HF_SESSION_TTL_MS_MAX)
         in->failed = true;
@@ -225,10 +231,10 @@ static void apply_open(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         return;
     session.expires_at_ms = hf_expiry_from_now(cx->now_ms, session.ttl_ms);
     session.lowest_seq = 1;
-    if (hf_store_session_put(cx->store, &session))
+    if (hf_store_session_count(cx->store) < n_max && hf_store_session_put(cx->store, &session))
         hf_reply_int(out, (int64_t)session.id);
     else
-        hf_reply_errorf(out, "ERR there are %u sessions: close some, or wait until some expire", HF_SESSIONS_MAX);
+        hf_reply_errorf(out, "ERR there are %u sessions: close some, or wait until some expire", n_max);
 }
 
 static int64_t restart(struct hf_store *s, uint64_t id, int64_t now_ms)
@@ -301,7 +307,7 @@ static const struct hf_command session_subcommands[] = {
         .op = HF_OP_SESSION_OPEN,
         .level = HF_LEVEL_SESSIONS,
         .arity = -2,
-        .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_FAST | HF_CMD_NO_MULTI,
+        .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_FAST | HF_CMD_NO_MULTI | HF_CMD_COMMON,
         .plan = plan_open,
         .apply = apply_open,
         .doc = {.group = HF_GROUP_HOLDFAST,
@@ -317,7 +323,7 @@ static const struct hf_command session_subcommands[] = {
         .op = HF_OP_SESSION_KEEPALIVE,
         .level = HF_LEVEL_SESSIONS,
         .arity = 3,
-        .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_NO_MULTI,
+        .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_NO_MULTI | HF_CMD_COMMON,
         .plan = coord_plan_id,
         .apply = apply_keepalive,
         .doc = {.group = HF_GROUP_HOLDFAST,
@@ -333,7 +339,7 @@ static const struct hf_command session_subcommands[] = {
         .op = HF_OP_SESSION_CLOSE,
         .level = HF_LEVEL_SESSIONS,
         .arity = 3,
-        .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_NO_MULTI,
+        .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_NO_MULTI | HF_CMD_COMMON,
         .plan = coord_plan_id,
         .apply = apply_close,
         .doc = {.group = HF_GROUP_HOLDFAST,
@@ -346,7 +352,7 @@ static const struct hf_command session_subcommands[] = {
         .name = "hf.session|info",
         .categories = HF_CATEGORY_CONNECTION,
         .arity = 3,
-        .flags = HF_CMD_READ | HF_CMD_FAST,
+        .flags = HF_CMD_READ | HF_CMD_FAST | HF_CMD_COMMON,
         .read = read_info,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map that describes a session (id, ttl-ms, remaining-ms, lowest-seq, results), or "
@@ -359,7 +365,7 @@ static const struct hf_command session_subcommands[] = {
         .name = "hf.session|list",
         .categories = HF_CATEGORY_CONNECTION,
         .arity = -2,
-        .flags = HF_CMD_READ,
+        .flags = HF_CMD_READ | HF_CMD_COMMON,
         .read = read_list,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary =

@@ -26,6 +26,7 @@
 #include "command/ops.h"
 #include "command/rows.h"
 #include "command/shortage.h"
+#include "command/stored_map.h"
 #include "coord/coord.h"
 #include "store/long.h"
 #include "store/size.h"
@@ -221,7 +222,8 @@ static int plan_next(struct hf_plan *plan, struct list *list, const struct hf_ar
  * other lists have one only if they are atomic. */
 static bool may_be_refused(const struct hf_apply_ctx *cx)
 {
-    return (hf_store_is_full(cx->store) || cx->copied_bytes != 0 || hf_shortage_get(cx->store).flags != 0) &&
+    return (hf_store_is_full(cx->store) || cx->copied_bytes != 0 || hf_shortage_get(cx->store).flags != 0 ||
+            hf_stored_is_sharded(cx->store)) &&
            hf_store_level(cx->store) >= HF_LEVEL_ATOMIC;
 }
 

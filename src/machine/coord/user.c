@@ -583,7 +583,7 @@ static void operate_save(struct hf_operation *op, const struct hf_operator_ops *
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define DOC(...) HF_DOC(HF_GROUP_SERVER, __VA_ARGS__)
-#define WRITES   (HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_RIGHTS)
+#define WRITES   (HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_RIGHTS | HF_CMD_COMMON)
 /* DRYRUN answers by the command table, which is another one in each release. */
 #define READS  (HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI)
 #define ANSWER (HF_CMD_LOCAL | HF_CMD_LOADING)
@@ -689,7 +689,7 @@ const struct hf_command hf_commands_internal_user[] = {
      .op = HF_OP_NODE_PASSWORD,
      .level = HF_LEVEL_REVOCATION,
      .arity = 4,
-     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_COMMON,
      .plan = plan_node_password,
      .apply = apply_node_password},
     {.name = HF_COMMAND_VERIFIERS, .arity = 2, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = hf_verifiers_read},
@@ -697,7 +697,7 @@ const struct hf_command hf_commands_internal_user[] = {
      .op = HF_OP_VERIFIERS_ADD,
      .level = HF_LEVEL_TOPICS,
      .arity = 3,
-     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_COMMON,
      .plan = hf_verifiers_plan,
      .apply = hf_verifiers_apply},
     {.name = HF_COMMAND_USERS_EDIT,

@@ -5,6 +5,7 @@
 
 #include "acl/acl.h"
 #include "command/args.h"
+#include "store/watch.h"
 
 _Static_assert(sizeof((struct hf_verifier *)0)->hash == HF_ACL_HASH_CHARS, "a verifier names its password by hash");
 
@@ -68,6 +69,7 @@ static void update(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slic
     struct hf_buf value = {0};
     struct hf_row old;
 
+    hf_store_report_user(s, name);
     hf_store_select(s, HF_DATABASE_BROKER);
     add_valid(&value, added, user);
     if (hf_store_get(s, key, &old))

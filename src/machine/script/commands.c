@@ -12,6 +12,8 @@
 #include "command/monitor.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/stored_map.h"
+#include "common/common.h"
 #include "script/call.h"
 #include "script/script.h"
 
@@ -411,7 +413,7 @@ static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     struct hf_reply problem = {0};
     unsigned flags;
 
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, true, out))
         return;
     script_hash(script, id);
     if (!read_flags(script, &flags, &code.text, &problem) || !script_compile(&code, &problem)) {
@@ -429,6 +431,7 @@ static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     hf_reply_free(&problem);
 }
 
+/* With several shards, a script that only ran is not known everywhere, so a client must still load it. */
 static void read_exists(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     uint8_t id[SCRIPT_ID_BYTES];
@@ -437,7 +440,8 @@ static void read_exists(struct hf_read_ctx *cx, const struct hf_args *args, stru
 
     hf_reply_array(out, args->n - 2);
     for (uint32_t i = 2; i < args->n; i++)
-        hf_reply_int(out, read_id(args->at[i], id) && find_script(cx->store, id, &script, &is_loaded));
+        hf_reply_int(out, read_id(args->at[i], id) && find_script(cx->store, id, &script, &is_loaded) &&
+                              (is_loaded || !hf_stored_is_sharded(cx->store)));
 }
 
 static int plan_flush(struct hf_plan *plan, const struct hf_args *args)
@@ -458,7 +462,7 @@ static void apply_flush(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
 {
     struct hf_buf names = {0};
 
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, false, out))
         return;
     hf_store_script_visit(cx->store, hf_slice("s", 1), take_name, &names);
     for (size_t at = 0; at < names.len; at += NAME_BYTES)
@@ -500,7 +504,7 @@ static const struct hf_command script_subcommands[] = {
      .op = HF_OP_SCRIPT_LOAD,
      .level = HF_LEVEL_SCRIPTS,
      .arity = 3,
-     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_COMMON,
      .plan = plan_load,
      .apply = apply_load,
      .audit = {.kind = HF_AUDIT_SCRIPTS, .is_named_by_answer = true},
@@ -523,7 +527,7 @@ static const struct hf_command script_subcommands[] = {
      .op = HF_OP_SCRIPT_FLUSH,
      .level = HF_LEVEL_SCRIPTS,
      .arity = -2,
-     .flags = HF_CMD_WRITE,
+     .flags = HF_CMD_WRITE | HF_CMD_COMMON,
      .plan = plan_flush,
      .apply = apply_flush,
      .audit = {.kind = HF_AUDIT_SCRIPTS},

@@ -9,6 +9,8 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/stored_map.h"
+#include "common/common.h"
 #include "rdb/rdb.h"
 #include "script/call.h"
 #include "script/script.h"
@@ -306,6 +308,8 @@ static bool load(struct hf_store *store, struct hf_slice code, bool may_replace,
     if (!read_first_line(code, parsed.is_legacy, name, &parsed.text, err))
         return false;
     is_there = find_library(store, *name, &library);
+    if (is_there && hf_stored_is_sharded(store) && hf_slice_eq(library.code, code))
+        return true; /* cluster clients send a library to every shard */
     if (is_there && !may_replace) {
         hf_reply_errorf(err, "ERR Library '%.*s' already exists", (int)name->len, (const char *)name->ptr);
         return false;
@@ -381,7 +385,7 @@ static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     struct hf_slice code = hf_read_slice(in), name;
     struct hf_reply problem = {0};
 
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, true, out))
         return;
     if (load(cx->store, code, may_replace, &name, &problem))
         hf_reply_bulk(out, name);
@@ -403,7 +407,7 @@ static void apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     struct hf_slice name = hf_read_slice(in);
     struct library library;
 
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, false, out))
         return;
     if (!find_library(cx->store, name, &library)) {
         hf_reply_error(out, ERR_NO_LIBRARY);
@@ -442,7 +446,7 @@ static void delete_all(struct hf_store *store)
 
 static void apply_flush(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, false, out))
         return;
     delete_all(cx->store);
     hf_reply_ok(out);
@@ -775,7 +779,7 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     struct hf_buf before = {0};
     bool is_loaded = true;
 
-    if (hf_reader_done(in)) {
+    if (hf_reader_done(in) && !hf_common_refuses(cx, true, out)) {
         hf_store_script_visit(cx->store, hf_slice("f", 1), save_row, &before);
         hf_store_script_visit(cx->store, hf_slice("l", 1), save_row, &before);
         if (policy == RESTORE_FLUSH)
@@ -803,7 +807,7 @@ static const struct hf_command function_subcommands[] = {
     {.name = "function|load",
      WRITES(HF_OP_FUNCTION_LOAD),
      .arity = -3,
-     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_COMMON,
      .plan = plan_load,
      .apply = apply_load,
      .audit = {.kind = HF_AUDIT_SCRIPTS, .is_named_by_answer = true},
@@ -812,7 +816,7 @@ static const struct hf_command function_subcommands[] = {
     {.name = "function|delete",
      WRITES(HF_OP_FUNCTION_DELETE),
      .arity = 3,
-     .flags = HF_CMD_WRITE,
+     .flags = HF_CMD_WRITE | HF_CMD_COMMON,
      .plan = plan_delete,
      .apply = apply_delete,
      .audit = {.kind = HF_AUDIT_SCRIPTS, .first = 2},
@@ -821,7 +825,7 @@ static const struct hf_command function_subcommands[] = {
     {.name = "function|flush",
      WRITES(HF_OP_FUNCTION_FLUSH),
      .arity = -2,
-     .flags = HF_CMD_WRITE,
+     .flags = HF_CMD_WRITE | HF_CMD_COMMON,
      .plan = plan_flush,
      .apply = apply_flush,
      .audit = {.kind = HF_AUDIT_SCRIPTS},
@@ -829,7 +833,7 @@ static const struct hf_command function_subcommands[] = {
     {.name = "function|restore",
      WRITES(HF_OP_FUNCTION_RESTORE),
      .arity = -3,
-     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_COMMON,
      .plan = plan_restore,
      .apply = apply_restore,
      .audit = {.kind = HF_AUDIT_SCRIPTS},

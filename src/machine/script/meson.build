@@ -20,6 +20,6 @@ script_lib = static_library('hf_script', files('api.c', 'call.c', 'commands.c', 
     'json.c', 'libc.c', 'machine.c', 'memory.c', 'msgpack.c', 'numbers.c', 'pack.c', 'pattern.c', 'probe.c', 'readers.c', 'rights.c',
     'sandbox.c', 'search.c', 'value.c'),
   objects: interpreter_lib.extract_all_objects(recursive: false), c_args: '-ffp-contract=off', include_directories: inc,
-  dependencies: [types_dep, acl_dep, rdb_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])
+  dependencies: [common_dep, types_dep, acl_dep, rdb_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])
 script_dep = declare_dependency(link_with: script_lib, link_args: lua_wraps, include_directories: inc,
-  dependencies: [types_dep, lua_json_dep, lua_bit_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])
+  dependencies: [common_dep, types_dep, lua_json_dep, lua_bit_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])

@@ -8,6 +8,7 @@
 #include "command/carrier.h"
 #include "command/follow.h"
 #include "command/pause.h"
+#include "common/common.h"
 #include "config/config.h"
 #include "coord/edit.h"
 #include "group/ops.h"
@@ -1047,6 +1048,10 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TRANSACTION_END] = ROW("$ biiii", .flags = INTERNAL),
     [HF_OP_TRANSACTION_EXPIRE] = ROW("$ b", .flags = BOOKKEEPING),
     [HF_OP_RESTORED] = ROW("$ i", .flags = BOOKKEEPING),
+
+    [HF_OP_COMMON] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
+    [HF_OP_COMMON_RIGHTS] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
+    [HF_OP_COMMON_CONFIRM] = ROW("$ u", .flags = INTERNAL),
 
     [HF_OP_SQL] = ROW("%", 0, sql_commit),
     [HF_OP_SQL_AROUND] = ROW("_bcuuuu %", 0, sql_around),

@@ -127,8 +127,8 @@ int sessions_load(const struct refusal *r, struct sessions *out, uint64_t sum[2]
 void leases_free(struct leases *t);
 void sessions_free(struct sessions *t);
 /* Call when log time has advanced. */
-void leases_advance(struct leases *t, int64_t now_ms);
-void sessions_advance(struct sessions *t, int64_t now_ms);
+void leases_advance(struct hf_store *s, int64_t now_ms);
+void sessions_advance(struct hf_store *s, int64_t now_ms);
 /* Convert the changes since the last freeze to steps for the writer. */
 void leases_freeze(struct hf_store *s);
 void sessions_freeze(struct hf_store *s);

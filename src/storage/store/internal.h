@@ -14,7 +14,7 @@
  *   databases.c    the places of the numbered databases
  *   size.c         the size of keys and values
  *   grants.c       the common part of leases.c and sessions.c
- *   changes.c      the record of changed keys
+ *   changes.c      the record of changed keys; watch.c reports changes of the small tables
  *   visit.c        scans, random keys, the full digest
  *   sample.c       candidates for eviction; usage.c records the use of keys
  *   pause.c        long reads that pause for other work
@@ -54,6 +54,7 @@
 #include "store/store.h"
 #include "store/subscribers.h"
 #include "store/tree.h"
+#include "store/watch.h"
 
 #include <sqlite3.h>
 #include <stdbool.h>
@@ -198,10 +199,11 @@ struct hf_store {
     struct ahead ahead;
     struct filter filter;
     struct changes changes;
-    struct hf_usage *usage;   /* borrowed; may be NULL */
-    struct hf_pauses *pauses; /* of the running read; NULL = none */
-    struct scan *scan;        /* a paused scan, which is notified of changed keys */
-    struct row *loaded;       /* a clean row too large to cache; valid until the next read or hf_store_rest */
+    const struct hf_store_watch *watch; /* borrowed; may be NULL */
+    struct hf_usage *usage;             /* borrowed; may be NULL */
+    struct hf_pauses *pauses;           /* of the running read; NULL = none */
+    struct scan *scan;                  /* a paused scan, which is notified of changed keys */
+    struct row *loaded;                 /* a clean row too large to cache; valid until the next read or hf_store_rest */
     struct hf_buf scratch;
     unsigned group_bits; /* STORE_GROUP_BITS; tests use fewer to provoke collisions */
 
@@ -499,6 +501,11 @@ static inline bool store_judge(const struct hf_store *s, int64_t expires_at_ms, 
     row->lease = (uint64_t)-expires_at_ms;
     lease = grants_find(&s->leases.t, row->lease);
     row->expires_at_ms = lease ? lease->expires_at_ms : 0;
+    if (row->expires_at_ms >= HF_HELD_MS) {
+        row->expires_at_ms -= HF_HELD_MS;
+        if (row->expires_at_ms <= s->meta.log_time_ms)
+            row->expires_at_ms = s->meta.log_time_ms + 1;
+    }
     return lease && !lease->is_ended;
 }
 /* One half of meta.digest. */

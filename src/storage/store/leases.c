@@ -122,10 +122,18 @@ void leases_forget_keys(struct leases *t)
     }
 }
 
-void leases_advance(struct leases *t, int64_t now_ms)
+static void report(const struct hf_store *s, uint64_t id, bool is_renewal)
 {
-    while (grants_end_due(&t->t, now_ms))
-        ;
+    if (s->watch)
+        s->watch->on_lease(s->watch->data, id, is_renewal);
+}
+
+void leases_advance(struct hf_store *s, int64_t now_ms)
+{
+    const struct grant *g;
+
+    while ((g = grants_end_due(&s->leases.t, now_ms)))
+        report(s, g->id, false);
 }
 
 /* ---- the database -------------------------------------------------------------------------------- */
@@ -243,6 +251,7 @@ bool hf_store_lease_put(struct hf_store *s, const struct hf_lease *lease)
     if (!l && s->leases.t.n >= HF_LEASES_MAX)
         return false;
     undo_save_lease(s, lease->id);
+    report(s, lease->id, l != NULL);
     s->expiries_set++;
     if (l) {
         grants_renew(&s->leases.t, &l->g, lease->ttl_ms, lease->expires_at_ms);
@@ -250,7 +259,7 @@ bool hf_store_lease_put(struct hf_store *s, const struct hf_lease *lease)
     } else {
         insert(&s->leases, lease->id, lease->ttl_ms, lease->expires_at_ms, 0);
     }
-    leases_advance(&s->leases, s->meta.log_time_ms);
+    leases_advance(s, s->meta.log_time_ms);
     return true;
 }
 
@@ -262,6 +271,7 @@ bool hf_store_lease_end(struct hf_store *s, uint64_t id)
         return false;
     HF_ASSERT(s->in_entry);
     undo_save_lease(s, id);
+    report(s, id, false);
     if (l->n_keys == 0) {
         lease_remove(s, l);
         return true;

@@ -46,8 +46,8 @@ static int read_state(const struct refusal *r, struct hf_store *s)
         s->selected = s->places.of[0];
         for (unsigned i = 0; i < 2; i++)
             s->digest[i] = hf_load_u64(s->meta.digest + i * 8) - leases[i] - sessions[i];
-        leases_advance(&s->leases, s->meta.log_time_ms);
-        sessions_advance(&s->sessions, s->meta.log_time_ms);
+        leases_advance(s, s->meta.log_time_ms);
+        sessions_advance(s, s->meta.log_time_ms);
     }
     disk_free_facts(&facts);
     return err;

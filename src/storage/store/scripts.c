@@ -209,6 +209,15 @@ static void end_change(struct hf_store *s)
     s->digest[1] += s->settings.digest[1];
 }
 
+/* `old` is the script that has this name, or NULL. */
+static void report(struct hf_store *s, struct hf_slice name, const struct script *old, struct hf_slice text)
+{
+    if (is_user(name))
+        hf_store_report_user(s, hf_slice(name.ptr + 1, name.len - 1));
+    else if (s->watch)
+        s->watch->on_script(s->watch->data, name, old ? text_of(old) : hf_slice("", 0), text);
+}
+
 bool hf_store_script_put(struct hf_store *s, struct hf_slice name, struct hf_slice text)
 {
     struct scripts *t = &s->settings.scripts;
@@ -221,6 +230,7 @@ bool hf_store_script_put(struct hf_store *s, struct hf_slice name, struct hf_sli
     i = find(t, name, &is_there);
     if (!has_room(t, is_there ? t->at[i] : NULL, name, text))
         return false;
+    report(s, name, is_there ? t->at[i] : NULL, text);
     begin_change(s);
     e = make(name, text);
     e->is_changed = true;
@@ -241,6 +251,7 @@ bool hf_store_script_delete(struct hf_store *s, struct hf_slice name)
     bool is_there;
     uint32_t i = find(&s->settings.scripts, name, &is_there);
 
+    report(s, name, is_there ? s->settings.scripts.at[i] : NULL, hf_slice("", 0));
     if (!is_there || s->err != 0)
         return false;
     begin_change(s);

@@ -249,12 +249,20 @@ void sessions_free(struct sessions *t)
     memset(t, 0, sizeof *t);
 }
 
-void sessions_advance(struct sessions *t, int64_t now_ms)
+static void report(const struct hf_store *s, uint64_t id)
+{
+    if (s->watch)
+        s->watch->on_session(s->watch->data, id);
+}
+
+void sessions_advance(struct hf_store *s, int64_t now_ms)
 {
     struct grant *g;
 
-    while ((g = grants_end_due(&t->t, now_ms)))
-        t->live_bytes -= ((struct session *)g)->bytes;
+    while ((g = grants_end_due(&s->sessions.t, now_ms))) {
+        s->sessions.live_bytes -= ((struct session *)g)->bytes;
+        report(s, g->id);
+    }
 }
 
 /* ---- the database -------------------------------------------------------------------------------- */
@@ -497,9 +505,10 @@ bool hf_store_session_put(struct hf_store *s, const struct hf_session *session)
         if (t->t.n >= HF_SESSIONS_MAX)
             return false;
         insert(t, session);
+        report(s, session->id);
     }
     if (session->expires_at_ms <= s->meta.log_time_ms)
-        sessions_advance(t, s->meta.log_time_ms);
+        sessions_advance(s, s->meta.log_time_ms);
     return true;
 }
 
@@ -512,6 +521,7 @@ bool hf_store_session_close(struct hf_store *s, uint64_t id)
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
     session_remove(&s->sessions, session);
+    report(s, id);
     return true;
 }
 

@@ -176,6 +176,8 @@ void settings_put(struct hf_store *s, struct hf_slice name, struct hf_slice valu
 
     if (is_there ? hf_slice_eq(t->at[i].value, value) : value.len == 0)
         return;
+    if (s->watch)
+        s->watch->on_setting(s->watch->data, name);
     t->is_changed = true;
     s->digest[0] -= t->digest[0];
     s->digest[1] -= t->digest[1];

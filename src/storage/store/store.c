@@ -161,8 +161,8 @@ void hf_store_begin(struct hf_store *s, uint64_t index, uint64_t term, int64_t s
     s->meta.applied_term = term;
     if (stamp_ms > s->meta.log_time_ms) {
         s->meta.log_time_ms = stamp_ms;
-        leases_advance(&s->leases, stamp_ms);
-        sessions_advance(&s->sessions, stamp_ms);
+        leases_advance(s, stamp_ms);
+        sessions_advance(s, stamp_ms);
     }
 }
 

@@ -1,0 +1,58 @@
+/* internal.h: declarations private to this folder.
+ *
+ *   capture.c   shard 0: turns what an entry has changed into a change
+ *   effects.c   reads and writes each kind of the common state
+ *   queue.c     the stored changes, and the head
+ *   commands.c  reading, applying and confirming batches; refusals
+ *
+ * A change is: u64 index of shard 0's entry, u8 1 if it needs the barrier, (u8 kind, bytes name, bytes value)... Each
+ * such effect states what one object now is. An empty value means that it does not exist. */
+#ifndef HF_COMMON_INTERNAL_H
+#define HF_COMMON_INTERNAL_H
+
+#include "common/common.h"
+
+/* Effects are in the order of their kinds. The numbers are stored; new ones are appended. */
+enum common_kind {
+    COMMON_SETTING = 1,
+    COMMON_SCRIPT_CACHE, /* SCRIPT FLUSH has emptied the cache that EVAL fills. No name and no value */
+    COMMON_SCRIPT,       /* a loaded script, a library or a function, with its stored name and text */
+    COMMON_USER,         /* bytes text, SCRAM verifiers */
+    COMMON_LEASE,        /* named by its id, big-endian. i64 ttl, i64 remaining time */
+    COMMON_SESSION,      /* likewise. i64 ttl */
+    COMMON_KINDS
+};
+#define COMMON_CHANGE_HEAD_BYTES 9u
+#define COMMON_ID_BYTES          8u
+
+/* effects.c */
+struct hf_slice common_id_name(uint64_t id, uint8_t name[COMMON_ID_BYTES]);
+/* Returns COMMON_SCRIPT or COMMON_SCRIPT_CACHE for a change of a stored script, or 0 if only this shard has it. */
+enum common_kind common_kind_of_script(struct hf_slice name, struct hf_slice before, struct hf_slice after);
+/* Appends the effect with the current value to a change. */
+void common_put_effect(struct hf_store *s, enum common_kind kind, struct hf_slice name, struct hf_buf *change);
+bool common_is_valid(struct hf_slice change);
+/* Applies a valid change that follows the one made at `index`. Returns false if there is no room for a lease or a
+ * session yet; the change must then be applied again. */
+bool common_apply(struct hf_apply_ctx *cx, struct hf_slice change, uint64_t index);
+
+/* queue.c. The caller stores the head that these functions change. */
+uint64_t common_next_hash(uint64_t hash, struct hf_slice change);
+void common_append(struct hf_store *s, struct hf_common_head *head, struct hf_slice change);
+/* Removes old changes up to this position at most, and stores and reports the head. */
+void common_finish(struct hf_store *s, struct hf_common_head *head, uint64_t trim_max, struct hf_feed *feed);
+void common_head_encode(const struct hf_common_head *head, struct hf_buf *out);
+void common_drop(struct hf_store *s, struct hf_feed *feed);
+struct common_stored {
+    uint64_t hash, bytes;   /* as in the head at its position */
+    struct hf_slice change; /* borrowed until the next call on the store; empty at head->trimmed */
+};
+/* Returns false unless the position is between head->trimmed and head->position. */
+bool common_find(struct hf_store *s, const struct hf_common_head *head, uint64_t position, struct common_stored *out);
+
+static inline bool common_is_full(const struct hf_common_head *head)
+{
+    return head->bytes - head->confirmed_bytes > HF_COMMON_BACKLOG_BYTES;
+}
+
+#endif

@@ -1,0 +1,13 @@
+/* watch.c: see watch.h. */
+#include "store/internal.h"
+
+void hf_store_set_watch(struct hf_store *s, const struct hf_store_watch *watch)
+{
+    s->watch = watch;
+}
+
+void hf_store_report_user(struct hf_store *s, struct hf_slice name)
+{
+    if (s->watch)
+        s->watch->on_user(s->watch->data, name);
+}
