@@ -310,6 +310,8 @@ uint32_t hf_consensus_entry_pause_us(const struct hf_consensus *c);
 void hf_consensus_send_note(struct hf_consensus *c, uint64_t member, uint8_t type, struct hf_slice payload);
 /* The dialed PROXY link to a member; NULL if it is not connected. */
 struct hf_link *hf_consensus_proxy_link(struct hf_consensus *c, uint64_t node_id);
+/* For the links to other shards (peer/shards.h). NULL before the start. */
+struct hf_peers *hf_consensus_peers(struct hf_consensus *c);
 /* The shortages of a member's disk (R15). Releases before HF_LEVEL_QUOTAS send and read only the first. */
 enum hf_disk_flags {
     HF_DISK_LOW = 1 << 0,

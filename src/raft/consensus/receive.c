@@ -434,3 +434,8 @@ struct hf_link *hf_consensus_proxy_link(struct hf_consensus *c, uint64_t node_id
 {
     return c->peers ? hf_peers_link(c->peers, node_id, HF_CHANNEL_PROXY) : NULL;
 }
+
+struct hf_peers *hf_consensus_peers(struct hf_consensus *c)
+{
+    return c->peers;
+}

@@ -10,7 +10,10 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <strings.h>
+
+#define PROCESSES_MAX 16
 
 /* Whether the certificate has the DNS name NODE.domain as an alternative name. A NULL `node` matches any node. */
 static bool is_named(const struct hf_tls_certificate *c, const char *node, const char *domain)
@@ -34,6 +37,21 @@ static bool is_named(const struct hf_tls_certificate *c, const char *node, const
     return false;
 }
 
+/* The further processes of a machine are named NAME-1 to NAME-15, and share the certificate of NAME. */
+static bool covers(const struct hf_tls_certificate *c, const char *node, const char *domain)
+{
+    const char *dash = strrchr(node, '-');
+    char first[HF_HELLO_STRINGS_BYTES + 1];
+    int64_t i;
+
+    if (*node == '\0' || is_named(c, node, domain))
+        return *node != '\0';
+    if (dash == NULL || dash == node || !hf_parse_int64(hf_slice_str(dash + 1), &i) || i < 1 || i >= PROCESSES_MAX)
+        return false;
+    snprintf(first, sizeof(first), "%.*s", (int)(dash - node), node);
+    return is_named(c, first, domain);
+}
+
 bool hf_link_is_encrypted(const struct hf_link *link)
 {
     return link->stream != NULL && hf_tls_is_stream(link->stream);
@@ -42,26 +60,28 @@ bool hf_link_is_encrypted(const struct hf_link *link)
 bool hf_link_certifies(const struct hf_link *link, const char *name)
 {
     return !hf_link_is_encrypted(link) ||
-           (*name != '\0' && is_named(hf_tls_stream_certificate(link->stream), name, link->p->encryption.domain));
+           covers(hf_tls_stream_certificate(link->stream), name, link->p->encryption.domain);
 }
 
 bool hf_link_is_certified(const struct hf_link *link, uint64_t node_id, char *why, size_t why_size)
 {
     const struct hf_peers *p = link->p;
     const struct hf_tls_certificate *c = hf_tls_stream_certificate(link->stream);
-    const char *domain = p->encryption.domain, *name = NULL;
+    const char *domain = p->encryption.domain, *name = NULL, *machine = "";
     char digits[24];
 
-    if (node_id != 0 && link->channel != HF_CHANNEL_JOIN && p->encryption.name_of != NULL)
+    if (node_id != 0 && hf_link_is_of_member(link) && p->encryption.name_of != NULL)
         name = p->encryption.name_of(p->encryption.data, node_id);
-    if (name == NULL) { /* its name is unknown, so any node of this cluster is accepted */
+    if (name != NULL && p->encryption.machine_of != NULL)
+        machine = p->encryption.machine_of(p->encryption.data, name);
+    if (name == NULL || machine == NULL) { /* its name is unknown, so any node of this cluster is accepted */
         snprintf(why, why_size, HF_NOT_CERTIFIED "for no node of this cluster: it has no name NODE.%.100s", domain);
         return is_named(c, NULL, domain);
     }
     snprintf(digits, sizeof(digits), "%" PRIu64, node_id);
     snprintf(why, why_size, HF_NOT_CERTIFIED "not for node %" PRIu64 " of this cluster, %.64s.%.100s", node_id,
              *name != '\0' ? name : digits, domain);
-    return is_named(c, digits, domain) || (*name != '\0' && is_named(c, name, domain));
+    return is_named(c, digits, domain) || covers(c, name, domain) || covers(c, machine, domain);
 }
 
 /* ---- streams --------------------------------------------------------------------------------------- */

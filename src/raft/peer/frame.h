@@ -46,6 +46,8 @@
  *   4  u8 count (at most 32), and a u32 hash for each probe
  *   5  u8 count, and for each endpoint of another client protocol: u8 protocol (above 3), string address
  *
+ * On the SHARD channel, u32 shard and u32 generation follow, and the target id is 0.
+ *
  * A reader skips what a sender with a newer version appends; otherwise nothing may follow. On the JOIN channel, the
  * dialer's target id is 0, its node id may be 0 (not a member yet), and its cluster id may be all zero (unknown). On
  * the other channels both ids are those of members.

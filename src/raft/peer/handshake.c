@@ -52,6 +52,8 @@ void hf_link_send_hello(struct hf_link *link)
 
     self.channel = link->channel;
     self.target_id = link->is_dialed ? link->node_id : 0;
+    if (link->channel == HF_CHANNEL_SHARD)
+        self.endpoints.n = 0;
     self.has_tls = p->encryption.tls != NULL && (link->dial == NULL || !link->dial->is_unfit);
     self.has_secret = knows_secret(link);
     if (self.has_secret)
@@ -120,7 +122,7 @@ void hf_link_was_refused(struct hf_link *link, struct hf_slice text)
                       strncmp(why, NO_TLS, strlen(NO_TLS)) == 0;
     snprintf(line, sizeof(line), "it refused us: %s", why);
     hf_peers_end_link(link, false, line);
-    if (is_heard && !is_about_proof(why))
+    if (is_heard && !is_about_proof(why) && link->channel != HF_CHANNEL_SHARD)
         p->events.on_refused(p->events.data, node_id, why);
 }
 
@@ -147,13 +149,17 @@ static void go_up(struct hf_link *link)
     hf_gauge_set(p->plain_links, hf_gauge_get(p->plain_links) + link->was_plain);
     if (link->is_dialed)
         link->dial->n_told = 0;
-    HF_LOG_INFO(HF_PEER_LOG_MODULE, "link up", "node=%" PRIu64 " channel=%d dialed=%d encrypted=%d", link->node_id,
-                (int)link->channel, link->is_dialed, !link->was_plain);
+    HF_LOG_AT(link->channel == HF_CHANNEL_SHARD ? HF_LOG_DEBUG_LEVEL : HF_LOG_INFO_LEVEL, HF_PEER_LOG_MODULE, "link up",
+              "node=%" PRIu64 " channel=%d dialed=%d encrypted=%d", link->node_id, (int)link->channel, link->is_dialed,
+              !link->was_plain);
     if (link->is_dialed)
         hf_link_send_own(link, HF_FRAME_KEEPALIVE, hf_slice(NULL, 0));
-    else if (link->channel != HF_CHANNEL_JOIN)
+    else if (hf_link_is_of_member(link))
         hf_peers_redial_soon(link);
-    p->events.on_link_up(p->events.data, link);
+    if (link->channel == HF_CHANNEL_SHARD)
+        p->shard_events.on_link_up(p->shard_events.data, link);
+    else
+        p->events.on_link_up(p->events.data, link);
 }
 
 /* Validates a JOIN hello. Any member answers any other node. */
@@ -185,6 +191,20 @@ static bool is_join_for_us(const struct hf_link *link, const struct hf_hello *h,
     return true;
 }
 
+static bool is_shard_for_us(const struct hf_peers *p, const struct hf_hello *h, char *why, size_t why_size)
+{
+    if (p->config.self.node_id == 0 || p->shard_events.on_hello == NULL) {
+        snprintf(why, why_size, "this node is no member yet");
+        return false;
+    }
+    if (memcmp(h->cluster_id, p->config.self.cluster_id, sizeof(h->cluster_id)) != 0) {
+        snprintf(why, why_size, "node %" PRIu64 " of shard %" PRIu32 " belongs to another cluster", h->node_id,
+                 h->shard);
+        return false;
+    }
+    return true;
+}
+
 /* Whether the hello's channel and node id fit this link. If not, sets `why`. */
 static bool is_meant_for_us(const struct hf_link *link, const struct hf_hello *h, char *why, size_t why_size)
 {
@@ -196,6 +216,8 @@ static bool is_meant_for_us(const struct hf_link *link, const struct hf_hello *h
     }
     if (h->channel == HF_CHANNEL_JOIN)
         return is_join_for_us(link, h, why, why_size);
+    if (h->channel == HF_CHANNEL_SHARD)
+        return is_shard_for_us(link->p, h, why, why_size);
     if (link->is_dialed && h->node_id != link->node_id) {
         snprintf(why, why_size, "expected node %" PRIu64 ", but this is node %" PRIu64, link->node_id, h->node_id);
         return false;
@@ -245,7 +267,8 @@ static void judge(struct hf_link *link, const struct hf_hello *h)
         refuse(link, why);
         return;
     }
-    if (!p->events.on_hello(p->events.data, h, link->is_dialed, why, sizeof(why))) {
+    if (h->channel == HF_CHANNEL_SHARD ? !p->shard_events.on_hello(p->shard_events.data, link, why, sizeof(why))
+                                       : !p->events.on_hello(p->events.data, h, link->is_dialed, why, sizeof(why))) {
         if (link->state != LINK_DEAD)
             refuse(link, why);
         return;
@@ -254,13 +277,13 @@ static void judge(struct hf_link *link, const struct hf_hello *h)
         return;
     /* Checked last: a node that was removed long ago dials addresses that other members now have, and must learn of its
      * removal from them. */
-    if (!link->is_dialed && h->channel != HF_CHANNEL_JOIN && h->target_id != p->config.self.node_id) {
+    if (!link->is_dialed && hf_link_is_of_member(link) && h->target_id != p->config.self.node_id) {
         snprintf(why, sizeof why, "you expected node %" PRIu64 ", but this is node %" PRIu64, h->target_id,
                  p->config.self.node_id);
         refuse(link, why);
         return;
     }
-    link->node_id = h->node_id;
+    link->node_id = h->channel == HF_CHANNEL_SHARD ? 0 : h->node_id;
     link->reader.message_bytes_max = hf_link_message_bytes_max(link);
     link->reader.frame_bytes_max = HF_PEER_FRAME_BYTES;
     if (link->is_dialed) {
@@ -309,7 +332,8 @@ static void take_hello(struct hf_link *link, struct hf_slice payload)
         hf_buf_free(&proofs);
     } else {
         link->channel = link->theirs.channel;
-        link->node_id = link->theirs.node_id; /* claimed, but not proved yet */
+        if (link->channel != HF_CHANNEL_SHARD)
+            link->node_id = link->theirs.node_id; /* claimed, but not proved yet */
         hf_link_send_hello(link);
     }
     link->state = LINK_PROVING;

@@ -88,6 +88,10 @@ void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
         hf_buf_put_u32(out, h->probes.hashes[i]);
     if (h->protocol_max >= PROTOCOL_ENDPOINTS)
         put_list(out, &h->endpoints, start + HF_HELLO_BYTES_MAX);
+    if (h->channel == HF_CHANNEL_SHARD) {
+        hf_buf_put_u32(out, h->shard);
+        hf_buf_put_u32(out, h->generation);
+    }
 }
 
 /* Addresses appear in logs and in replies to clients, so they must be printable. */
@@ -189,6 +193,11 @@ int hf_hello_decode(struct hf_slice bytes, const struct hf_hello *ours, struct h
               (h.protocol_max < PROTOCOL_SENTINEL_ADDRESS || read_endpoint(&in, HF_PROTOCOL_SENTINEL, &h.endpoints)) &&
               (h.protocol_max < PROTOCOL_PROBES || read_probes(&in, &h.probes)) &&
               (h.protocol_max < PROTOCOL_ENDPOINTS || read_list(&in, &h.endpoints)) && !in.failed;
+    if (channel == HF_CHANNEL_SHARD) {
+        h.shard = hf_read_u32(&in);
+        h.generation = hf_read_u32(&in);
+        is_good = is_good && !in.failed && h.protocol_max >= PROTOCOL_ENDPOINTS;
+    }
     if (h.protocol_max <= ours->protocol_max)
         is_good = is_good && hf_reader_done(&in) && (flags & ~FLAG_FORMED) == 0;
     /* A node without an id may only ask to join; the other channels are between members. */

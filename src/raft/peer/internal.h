@@ -18,6 +18,7 @@
 #include "peer/frame.h"
 #include "peer/peer.h"
 #include "peer/proof.h"
+#include "peer/shards.h"
 
 /* Ordinary messages wait in the link's own queue while the stream has this much, because bytes in the stream can no
  * longer be overtaken. */
@@ -88,9 +89,9 @@ struct hf_link {
     size_t queue_bytes; /* unsent bytes of all queued messages */
 };
 
-struct dial { /* one per member and channel, and one for JOIN */
+struct dial { /* one per member and channel, one for JOIN, and one in each hf_shard_dial */
     struct hf_peers *p;
-    struct member *member; /* NULL: JOIN */
+    struct member *member; /* NULL: JOIN or SHARD */
     enum hf_channel channel;
     struct hf_link *link; /* NULL while waiting to redial */
     struct hf_timer timer;
@@ -104,6 +105,12 @@ struct dial { /* one per member and channel, and one for JOIN */
     uint64_t probe_until_ms, hurried_ms; /* see hf_peers_probe; when n_hurried was last reset */
     uint32_t n_hurried;
     char why[160]; /* why the last attempt failed, or its link ended */
+};
+
+struct hf_shard_dial {
+    struct dial dial;
+    char *address;
+    void *data;
 };
 
 struct member {
@@ -134,6 +141,7 @@ struct hf_peers {
     struct hf_env *env;
     struct hf_peers_config config; /* listen_address is NULL, since only open needs it */
     struct hf_peers_events events;
+    struct hf_shard_events shard_events; /* zero = such links are refused */
     struct hf_secrets secrets;
     struct hf_peers_encryption encryption; /* tls NULL = none; we own domain and a reference to the context */
     struct hf_tls_door door;
@@ -153,6 +161,18 @@ struct hf_peers {
     struct hf_gauge *plain_links;
     bool is_warned; /* about this node's own address */
 };
+
+/* Whether the id in the link's hello is that of a member of this node's shard. */
+static inline bool hf_link_is_of_member(const struct hf_link *link)
+{
+    return link->channel != HF_CHANNEL_JOIN && link->channel != HF_CHANNEL_SHARD;
+}
+
+/* The factor for keepalive_ms and silence_max_ms. */
+static inline uint64_t hf_link_patience(const struct hf_link *link)
+{
+    return link->channel == HF_CHANNEL_SHARD ? HF_PEER_SHARD_PATIENCE : 1;
+}
 
 /* ---- link.c -------------------------------------------------------------------------------------- */
 

@@ -176,6 +176,7 @@ uint64_t hf_link_message_bytes_max(const struct hf_link *link)
         return smaller(max, HF_PEER_JOIN_MESSAGE_BYTES_MAX);
     case HF_CHANNEL_RAFT:
     case HF_CHANNEL_PROXY:
+    case HF_CHANNEL_SHARD:
     case HF_CHANNELS:
         break;
     }
@@ -193,6 +194,7 @@ static uint64_t queue_bytes_max(const struct hf_link *link)
         return smaller(max, HF_PEER_JOIN_QUEUE_BYTES_MAX);
     case HF_CHANNEL_RAFT:
     case HF_CHANNEL_PROXY:
+    case HF_CHANNEL_SHARD:
     case HF_CHANNELS:
         break;
     }
@@ -285,7 +287,10 @@ static void take_message(struct hf_link *link, const struct hf_frame_message *m)
     if (link->state != LINK_UP || m->type == HF_FRAME_KEEPALIVE)
         return;
     hf_counter_add(p->stats[link->channel].messages_received, 1);
-    p->events.on_message(p->events.data, link, m->type, m->payload);
+    if (link->channel == HF_CHANNEL_SHARD)
+        p->shard_events.on_message(p->shard_events.data, link, m->type, m->payload);
+    else
+        p->events.on_message(p->events.data, link, m->type, m->payload);
 }
 
 struct hf_buf *hf_link_message_block(struct hf_link *link)
@@ -323,7 +328,8 @@ static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
         hf_peers_end_link(link, true, link->reader.error);
     } else if (rc != 0) {
         hf_peers_end_link(link, false, link->reader.error);
-    } else if (link->state == LINK_UP && !has_message && hf_frame_reader_midway(&link->reader) >= LARGE_BYTES) {
+    } else if (link->state == LINK_UP && !has_message && link->channel != HF_CHANNEL_SHARD &&
+               hf_frame_reader_midway(&link->reader) >= LARGE_BYTES) {
         p->events.on_progress(p->events.data, link);
     }
 }
@@ -375,12 +381,12 @@ void hf_link_accepted(struct hf_link *link, struct hf_stream *s)
 static void tick(struct hf_link *link)
 {
     struct hf_peers *p = link->p;
-    uint64_t now = p->env->boot_ms(p->env);
+    uint64_t now = p->env->boot_ms(p->env), keepalive_ms = hf_link_patience(link) * p->config.keepalive_ms;
     /* If this process was stalled, input from that time is still unread, so check for silence at the next tick. */
-    bool is_late = now - link->ticked_ms > 2 * p->config.keepalive_ms;
+    bool is_late = now - link->ticked_ms > 2 * keepalive_ms;
 
     link->ticked_ms = now;
-    if (!is_late && now - link->heard_ms >= p->config.silence_max_ms) {
+    if (!is_late && now - link->heard_ms >= hf_link_patience(link) * p->config.silence_max_ms) {
         hf_peers_end_link(link, false, "silent");
         return;
     }
@@ -388,7 +394,7 @@ static void tick(struct hf_link *link)
     if (!link->has_sent && hf_stream_queued(link->stream) == 0)
         hf_link_send_own(link, HF_FRAME_KEEPALIVE, hf_slice(NULL, 0));
     link->has_sent = false;
-    p->env->timer_start(p->env, &link->timer, p->config.keepalive_ms);
+    p->env->timer_start(p->env, &link->timer, keepalive_ms);
 }
 
 static void timer_cb(struct hf_timer *timer)
@@ -422,6 +428,11 @@ bool hf_link_is_dialed(const struct hf_link *link)
 const struct hf_hello *hf_link_hello(const struct hf_link *link)
 {
     return &link->theirs;
+}
+
+uint64_t hf_link_silence_ms(const struct hf_link *link)
+{
+    return link->p->env->boot_ms(link->p->env) - link->heard_ms;
 }
 
 void hf_link_set_data(struct hf_link *link, void *data)

@@ -14,7 +14,8 @@
 static const char *const channel_labels[HF_CHANNELS] = {[HF_CHANNEL_RAFT] = "channel=\"raft\"",
                                                         [HF_CHANNEL_PROXY] = "channel=\"proxy\"",
                                                         [HF_CHANNEL_STATE] = "channel=\"state\"",
-                                                        [HF_CHANNEL_JOIN] = "channel=\"join\""};
+                                                        [HF_CHANNEL_JOIN] = "channel=\"join\"",
+                                                        [HF_CHANNEL_SHARD] = "channel=\"shard\""};
 
 /* ---- lists --------------------------------------------------------------------------------------- */
 
@@ -52,9 +53,8 @@ struct hf_link *hf_peers_older_link(const struct hf_link *link)
     for (struct hf_link *l = link->p->links; l != NULL; l = l->next) {
         if (l == link || l->state != LINK_UP || l->is_dialed || l->channel != link->channel)
             continue;
-        /* Joining nodes have no id yet, so they are identified by their store id. */
-        if (link->channel == HF_CHANNEL_JOIN ? l->theirs.store_id == link->theirs.store_id
-                                             : l->node_id == link->node_id)
+        /* Nodes that are not members are identified by their store id. */
+        if (hf_link_is_of_member(link) ? l->node_id == link->node_id : l->theirs.store_id == link->theirs.store_id)
             return l;
     }
     return NULL;
@@ -99,6 +99,8 @@ static const char *address_of(const struct dial *dial)
 {
     const struct member *m = dial->member;
 
+    if (dial->channel == HF_CHANNEL_SHARD)
+        return ((const struct hf_shard_dial *)dial)->address;
     if (m == NULL)
         return dial->p->join_address;
     return dial->goes_to_origin && m->origin[0] != '\0' ? m->origin : m->address;
@@ -125,6 +127,8 @@ static void dial_now(struct dial *dial)
     link = hf_link_new(p, true);
     link->node_id = dial->member != NULL ? dial->member->id : 0;
     link->channel = dial->channel;
+    if (dial->channel == HF_CHANNEL_SHARD)
+        link->data = ((struct hf_shard_dial *)dial)->data;
     rc =
         hf_link_connect(link, address, p->encryption.tls != NULL && (!p->encryption.is_optional || dial->is_encrypted));
     if (rc != 0) {
@@ -270,7 +274,7 @@ static void log_end(struct hf_link *link, const char *why)
         hf_stream_name(link->stream, true, name, sizeof(name));
     else if (link->dial != NULL)
         snprintf(name, sizeof(name), "%s", address_of(link->dial));
-    if (link->is_moving) {
+    if (link->is_moving || (link->channel == HF_CHANNEL_SHARD && (link->was_up || (link->is_dialed && !link->dial)))) {
         level = HF_LOG_DEBUG_LEVEL;
     } else if (link->was_up) {
         level = HF_LOG_INFO_LEVEL;
@@ -345,7 +349,10 @@ static void tell_down(struct hf_link *link)
     if (!link->was_up)
         return;
     link->was_up = false;
-    p->events.on_link_down(p->events.data, link);
+    if (link->channel == HF_CHANNEL_SHARD)
+        p->shard_events.on_link_down(p->shard_events.data, link);
+    else
+        p->events.on_link_down(p->events.data, link);
 }
 
 void hf_peers_retire_link(struct hf_link *link, const char *why)
@@ -443,8 +450,11 @@ static void warn_of_loopback(struct hf_peers *p)
 
 static void set_self(struct hf_peers *p, const struct hf_hello *self)
 {
+    uint32_t shard = p->config.self.shard, generation = p->config.self.generation;
+
     HF_ASSERT(self->node_id != 0 || p->members == NULL); /* only a member dials other members */
     p->config.self = *self;
+    hf_peers_set_shard(p, shard, generation);
     if (p->config.self.protocol_max == 0) {
         p->config.self.protocol_min = HF_PEER_PROTOCOL_MIN;
         p->config.self.protocol_max = HF_PEER_PROTOCOL_MAX;
@@ -721,4 +731,54 @@ uint64_t hf_peers_silence_ms(const struct hf_peers *p, uint64_t node_id)
             heard_ms = link->heard_ms;
     }
     return heard_ms == 0 ? UINT64_MAX : p->env->boot_ms(p->env) - heard_ms;
+}
+
+/* ---- other shards -------------------------------------------------------------------------------- */
+
+void hf_peers_serve_shards(struct hf_peers *p, const struct hf_shard_events *events)
+{
+    p->shard_events = *events;
+}
+
+void hf_peers_set_shard(struct hf_peers *p, uint32_t shard, uint32_t generation)
+{
+    p->config.self.shard = shard;
+    p->config.self.generation = generation;
+}
+
+const struct hf_hello *hf_peers_self(const struct hf_peers *p)
+{
+    return &p->config.self;
+}
+
+struct hf_shard_dial *hf_shard_dial_open(struct hf_peers *p, const char *address, void *data)
+{
+    struct hf_shard_dial *d = hf_calloc(1, sizeof(*d));
+
+    d->address = hf_strdup(address);
+    d->data = data;
+    init_dial(&d->dial, p, NULL, HF_CHANNEL_SHARD);
+    dial_now(&d->dial);
+    return d;
+}
+
+void hf_shard_dial_close(struct hf_shard_dial *d)
+{
+    /* A link that has ended may still wait for its on_link_down. */
+    for (struct hf_link *link = d->dial.p->dead; link != NULL; link = link->next)
+        if (link->channel == HF_CHANNEL_SHARD && link->data == d->data)
+            link->data = NULL;
+    if (d->dial.link != NULL)
+        d->dial.link->data = NULL;
+    dial_stop(&d->dial, "it is no longer needed");
+    hf_free(d->address);
+    hf_free(d);
+}
+
+void hf_shard_dial_hurry(struct hf_shard_dial *d)
+{
+    struct hf_env *env = d->dial.p->env;
+
+    if (d->dial.link == NULL)
+        env->timer_start(env, &d->dial.timer, 0);
 }

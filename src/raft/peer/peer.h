@@ -19,14 +19,16 @@ struct hf_peers;
 struct hf_link;
 
 /* RAFT carries consensus messages and pings, PROXY client commands and their replies, STATE copies of the state (dialed
- * on demand: hf_peers_want_state), and JOIN the requests of nodes that are not members yet (hf_peers_dial_join). The
- * numbers are on the wire. Release 0.1.0 rejects STATE and JOIN as malformed. */
+ * on demand: hf_peers_want_state), JOIN the requests of nodes that are not members yet (hf_peers_dial_join), and SHARD
+ * everything between shards (shards.h). The numbers are on the wire. Release 0.1.0 rejects STATE and JOIN as malformed,
+ * and releases before 0.4.0 reject SHARD. */
 enum hf_channel {
     HF_CHANNEL_RAFT = 0,
     HF_CHANNEL_PROXY = 1,
     HF_CHANNEL_STATE = 2,
     HF_CHANNEL_JOIN = 3,
-    HF_CHANNELS = 4
+    HF_CHANNEL_SHARD = 4,
+    HF_CHANNELS = 5
 };
 
 #define HF_PEER_PROTOCOL_MIN 1
@@ -90,6 +92,7 @@ struct hf_hello {
     char address[256];       /* the sender's peer address, as in the cluster's configuration */
     struct hf_endpoints endpoints;
     struct hf_peer_probes probes;
+    uint32_t shard, generation; /* only on SHARD, where target_id is 0 and there are no endpoints */
     /* Set by peer itself: whether the sender supports TLS, and whether it knows the cluster's secret and will prove
      * that for this nonce. */
     bool has_tls, has_secret;
@@ -106,6 +109,9 @@ struct hf_peers_encryption {
     /* Returns a member's name: "" if it has only its id, NULL if the member is unknown. If the function is NULL, all
      * members are unknown. */
     const char *(*name_of)(void *data, uint64_t node_id);
+    /* Returns the machine of a known member, whose certificate it may use: "" if it has none, NULL if it may have any.
+     * If the function is NULL, no member has one. */
+    const char *(*machine_of)(void *data, const char *name);
     void *data;
 };
 
@@ -210,13 +216,14 @@ HF_MUST_CHECK int hf_link_send_loan(struct hf_link *link, uint8_t type, struct h
 /* Inside on_message: returns the buffer that contains exactly the payload, or NULL if there is none. The caller may
  * take its memory and leave it empty. */
 struct hf_buf *hf_link_message_block(struct hf_link *link);
-uint64_t hf_link_node_id(const struct hf_link *link); /* may be 0 on an accepted JOIN link */
+uint64_t hf_link_node_id(const struct hf_link *link); /* may be 0 on an accepted JOIN link; 0 on SHARD */
 enum hf_channel hf_link_channel(const struct hf_link *link);
 bool hf_link_is_dialed(const struct hf_link *link);
 const struct hf_hello *hf_link_hello(const struct hf_link *link); /* theirs */
 size_t hf_link_queued(const struct hf_link *link);
 bool hf_link_is_encrypted(const struct hf_link *link);
-/* Whether the other side may use this name: its certificate has it, or the link has no certificate. */
+/* Whether the other side may use this name: its certificate has it, or the link has no certificate. The certificate of
+ * NAME also covers NAME-1 to NAME-15, the further processes of its machine. */
 bool hf_link_certifies(const struct hf_link *link, const char *name);
 /* A pointer for the channel's owner. */
 void hf_link_set_data(struct hf_link *link, void *data);

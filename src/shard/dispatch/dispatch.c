@@ -258,7 +258,7 @@ static void free_lane(struct hf_lane *lane)
     struct hf_dispatcher *d = lane->d;
 
     if (lane->forwarded_to && !d->is_closed) {
-        struct hf_link *link = hf_consensus_proxy_link(d->consensus, lane->forwarded_to);
+        struct hf_link *link = hf_dispatch_link(d, lane->forwarded_to);
 
         if (link)
             hf_proxy_end(d->proxy, link, lane->id);
@@ -266,8 +266,7 @@ static void free_lane(struct hf_lane *lane)
     remove_lane(lane);
     hf_dispatch_drop_memory(d, lane);
     hf_list_remove(&d->lanes, &lane->in_lanes);
-    d->n_lanes--;
-    hf_gauge_set(d->lanes_gauge, d->n_lanes);
+    hf_gauge_set(d->lanes_gauge, --d->home->n_lanes);
     hf_free(lane);
 }
 
@@ -452,7 +451,7 @@ static void on_memory(struct hf_timer *timer)
 static void on_poll(struct hf_timer *timer)
 {
     struct hf_dispatcher *d = timer->data;
-    bool has_leader = hf_consensus_leader(d->consensus) != 0;
+    bool has_leader = hf_dispatch_leader(d) != 0;
 
     d->wakes_link = d->wakes_room = d->wakes_rights = true;
     if ((d->wait_leader.n != 0 && has_leader) || d->env->boot_ns(d->env) >= d->deadline_ns)
@@ -474,8 +473,7 @@ struct hf_lane *hf_lane_open(struct hf_dispatcher *d)
     lane->d = d;
     lane->id = ++d->next_lane_id;
     hf_list_prepend(&d->lanes, &lane->in_lanes);
-    d->n_lanes++;
-    hf_gauge_set(d->lanes_gauge, d->n_lanes);
+    hf_gauge_set(d->lanes_gauge, ++d->home->n_lanes);
     return lane;
 }
 
@@ -539,7 +537,7 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
         hf_rights_hold(req->user);
     hf_dispatch_note_wait(req);
     req->writer = NULL;
-    if (!lane->is_remote)
+    if (lane->is_remote ? lane->is_from_other_shard : !d->foreign)
         hf_dispatch_try_to_read(req);
     req->state = REQ_WAITING;
     hf_dispatch_push(&lane->waiting, req);
@@ -573,24 +571,17 @@ bool hf_lane_is_token_known(const struct hf_lane *lane)
 
 /* ---- life --------------------------------------------------------------------------------------------- */
 
-int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *config, struct hf_consensus *consensus,
-                       struct hf_proposer *proposer, struct hf_state *state, struct hf_proxy *proxy,
-                       struct hf_node_status *(*status)(void *data), void *status_data, struct hf_stats *stats,
-                       struct hf_dispatcher **out)
+static struct hf_dispatcher *new_dispatcher(struct hf_env *env, const struct hf_dispatch_config *config,
+                                            struct hf_proposer *proposer, struct hf_proxy *proxy,
+                                            struct hf_stats *stats)
 {
-    struct hf_dispatcher *d;
+    struct hf_dispatcher *d = hf_calloc(1, sizeof *d);
 
-    if (config->lane_queue_max == 0 || config->no_leader_timeout_ms == 0)
-        return HF_E_INVALID;
-    d = hf_calloc(1, sizeof *d);
+    d->home = d;
     d->env = env;
     d->config = *config;
-    d->consensus = consensus;
     d->proposer = proposer;
-    d->state = state;
     d->proxy = proxy;
-    d->status = status;
-    d->status_data = status_data;
     d->stats = stats;
     d->deadline_ns = UINT64_MAX;
     hf_prng_seed(&d->prng, env->boot_ns(env));
@@ -599,8 +590,6 @@ int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *conf
     hf_dispatch_reads_init(d);
     hf_dispatch_wrap_init(d);
     hf_dispatch_waits_init(d, config->seed);
-    hf_dispatch_rights_init(d);
-    hf_dispatch_pause_init(d);
     d->run_task.data = d->poll_timer.data = d->former_timer.data = d->memory.timer.data = d;
     d->run_task.cb = on_run;
     d->poll_timer.cb = on_poll;
@@ -614,9 +603,40 @@ int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *conf
         stats, "dispatch_waiting", NULL,
         "Commands that are blocked on a key on this node; on the leader, including the blocking writes of all nodes");
     d->lanes_gauge = hf_stats_gauge(stats, "dispatch_lanes", NULL, "Local and forwarded clients that this node serves");
+    return d;
+}
+
+int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *config, struct hf_consensus *consensus,
+                       struct hf_proposer *proposer, struct hf_state *state, struct hf_proxy *proxy,
+                       struct hf_node_status *(*status)(void *data), void *status_data, struct hf_stats *stats,
+                       struct hf_dispatcher **out)
+{
+    struct hf_dispatcher *d;
+
+    if (config->lane_queue_max == 0 || config->no_leader_timeout_ms == 0)
+        return HF_E_INVALID;
+    d = new_dispatcher(env, config, proposer, proxy, stats);
+    d->consensus = consensus;
+    d->state = state;
+    d->status = status;
+    d->status_data = status_data;
+    hf_dispatch_rights_init(d);
+    hf_dispatch_pause_init(d);
     hf_dispatch_serve_remotes(d);
     *out = d;
     return 0;
+}
+
+struct hf_dispatcher *hf_dispatcher_open_foreign(struct hf_dispatcher *home, struct hf_foreign_shard *shard)
+{
+    /* The proposer is only its clock. */
+    struct hf_dispatcher *d = new_dispatcher(home->env, &home->config, home->proposer, home->proxy, home->stats);
+
+    d->home = home;
+    d->foreign = shard;
+    d->is_bypassing = true;
+    d->is_stopped = home->is_stopped;
+    return d;
 }
 
 void hf_dispatcher_stop(struct hf_dispatcher *d)

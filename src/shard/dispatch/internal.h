@@ -6,6 +6,7 @@
  *   wrap.c       the request as a command of the state machine
  *   memory.c     preparing the memory for the copy of a large command
  *   remote.c     lanes of other nodes' clients
+ *   foreign.c    starting a command for another shard
  *   node.c       HF.NODE
  *   rights.c     permission checks where a command takes effect
  *   pause.c      CLIENT PAUSE
@@ -27,6 +28,7 @@
 #include "command/pause.h"
 #include "command/status.h"
 #include "dispatch/dispatch.h"
+#include "dispatch/foreign.h"
 #include "dispatch/space.h"
 #include "trace/trace.h"
 
@@ -96,6 +98,7 @@ struct hf_lane {
     /* remote clients */
     struct hf_proxy_remote *remote;
     bool is_remote;
+    bool is_from_other_shard; /* its node has no replica, so reads are recognized here and wait here */
     /* reads */
     uint64_t late_turn;              /* the await_turn in which one of its reads timed out */
     uint32_t n_awaiting;             /* its reads in the dispatcher's `awaiting` */
@@ -135,6 +138,8 @@ struct destination {
 struct hf_dispatcher {
     struct hf_env *env;
     struct hf_dispatch_config config;
+    struct hf_foreign_shard *foreign; /* unless NULL, consensus and state are NULL, and is_bypassing is set */
+    struct hf_dispatcher *home;       /* that of this node's shard, which counts the clients of all */
     struct hf_consensus *consensus;
     struct hf_proposer *proposer;
     struct hf_state *state;
@@ -244,6 +249,27 @@ static inline bool hf_dispatch_leads(const struct hf_dispatcher *d)
     return !d->is_bypassing && hf_consensus_role(d->consensus) == HF_ROLE_LEADER;
 }
 
+static inline uint64_t hf_dispatch_leader(const struct hf_dispatcher *d)
+{
+    return d->foreign ? d->foreign->leader : hf_consensus_leader(d->consensus);
+}
+
+static inline uint64_t hf_dispatch_term(const struct hf_dispatcher *d)
+{
+    return d->foreign ? d->foreign->term : hf_consensus_term(d->consensus);
+}
+
+static inline uint32_t hf_dispatch_level(const struct hf_dispatcher *d)
+{
+    return d->foreign ? d->foreign->level : hf_state_level(d->state);
+}
+
+/* The link on which commands go to a member; NULL if it is not connected. */
+static inline struct hf_link *hf_dispatch_link(struct hf_dispatcher *d, uint64_t member)
+{
+    return d->foreign ? d->foreign->link(d->foreign, member) : hf_consensus_proxy_link(d->consensus, member);
+}
+
 /* Copies the bytes to *at, advances it, and returns the copy. */
 static inline struct hf_slice hf_dispatch_copy(uint8_t **at, struct hf_slice bytes)
 {
@@ -294,6 +320,9 @@ bool hf_dispatch_is_refusing(const struct hf_dispatcher *d, uint64_t term);
 
 /* A write that was proposed, or passed to hf_dispatch_sql.write, has ended. */
 void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index);
+
+/* foreign.c */
+enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req);
 
 /* sql.c */
 bool hf_dispatch_has_sql(const struct hf_dispatch_req *req);
@@ -377,7 +406,10 @@ const struct hf_wait_header *hf_dispatch_forward_wait(struct hf_dispatch_req *re
 void hf_dispatch_lose_wait(struct hf_dispatch_req *req);
 /* XREAD has a reply. Returns true if it has found nothing and waits. */
 bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req);
-/* The same for a read of HF_GROUP_TOPIC that has run on this node. Also returns true if a hook keeps it. */
+/* Reports whether XREAD for another shard has found nothing, and is sent again to wait on the leader. */
+bool hf_dispatch_waits_elsewhere(const struct hf_dispatch_req *req);
+/* The same as hf_dispatch_wait_to_read for a read of HF_GROUP_TOPIC that has run on this node. Also returns true if a
+ * hook keeps it. */
 bool hf_dispatch_wait_for_topic(struct hf_dispatch_req *req);
 /* XREAD is about to be forwarded. */
 void hf_dispatch_leave_lines(struct hf_dispatch_req *req);

@@ -66,7 +66,7 @@ static bool is_affected(const struct hf_dispatch_req *req, bool is_all)
 
 bool hf_dispatch_is_paused(struct hf_dispatch_req *req)
 {
-    struct hf_dispatcher *d = req->lane->d;
+    struct hf_dispatcher *d = req->lane->d->home;
 
     return hf_dispatcher_is_paused(d) && is_affected(req, d->pause.is_all);
 }

@@ -195,11 +195,15 @@ static void on_tick(struct hf_propose_req *op, enum hf_fate fate, struct hf_slic
     end_ticking(req, fate != HF_FATE_REFUSED);
 }
 
+static bool is_after_waiting(const struct hf_lane *lane, const struct hf_dispatch_req *req)
+{
+    return lane->waiting.first && lane->waiting.first->seq < req->seq;
+}
+
 /* An earlier command of its lane waits again, or has gone back to where it came from and runs at the next leader. */
 static bool is_overtaken(const struct hf_lane *lane, const struct hf_dispatch_req *req)
 {
-    return (lane->is_remote && req->term <= lane->refused_term) ||
-           (lane->waiting.first && lane->waiting.first->seq < req->seq);
+    return (lane->is_remote && req->term <= lane->refused_term) || is_after_waiting(lane, req);
 }
 
 static void await(struct hf_dispatcher *d, struct hf_dispatch_req *req, uint64_t index, uint64_t wait_ms);
@@ -265,7 +269,13 @@ static void on_read(struct hf_state_read *read)
     req->reply = read->reply;
     if (read->needs_write)
         hf_dispatch_write_after_all(req);
-    if (read->needs_write || is_overtaken(lane, req)) {
+    if (read->needs_write || (lane->is_from_other_shard && is_after_waiting(lane, req))) {
+        hf_reply_free(&req->reply);
+        hf_dispatch_landed(req);
+        hf_dispatch_put_back(req); /* a node of another shard would send it back unchanged */
+        return;
+    }
+    if (is_overtaken(lane, req)) {
         give_back(req);
         return;
     }
@@ -325,7 +335,7 @@ void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end 
     hf_reply_free(&req->reply);
     hf_dispatch_landed(req);
     /* The node of a remote client does not have the reads of a deferred transaction, so it cannot repeat the write. */
-    if (end == HF_SQL_READ_NEEDS_WRITER || (lane->waiting.first && lane->waiting.first->seq < req->seq))
+    if (end == HF_SQL_READ_NEEDS_WRITER || is_after_waiting(lane, req))
         hf_dispatch_put_back(req);
     else
         hf_dispatch_return(req);

@@ -45,6 +45,7 @@ static void *open_remote(void *data, struct hf_proxy_remote *remote)
     struct hf_lane *lane = hf_lane_open(data);
 
     lane->is_remote = true;
+    lane->is_from_other_shard = hf_proxy_is_from_other_shard(remote);
     lane->remote = remote;
     return lane;
 }
@@ -164,7 +165,7 @@ static void take_tell(void *state, uint64_t node, struct hf_slice bytes)
     const struct hf_lane *lane = state;
 
     for (const struct hf_feed_listener *l = lane->d->listeners; l; l = l->next)
-        if (l->on_told)
+        if (l->on_told && !lane->is_from_other_shard)
             l->on_told(l->data, node, bytes);
 }
 

@@ -161,5 +161,5 @@ void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request 
     if (req->user == NULL || !hf_rights_has_users(d->config.rights))
         return;
     out->user = hf_rights_name(req->user);
-    out->user_index = hf_state_applied_index(d->state);
+    out->user_index = d->foreign ? 0 : hf_state_applied_index(d->state);
 }

@@ -149,7 +149,7 @@ void hf_dispatch_leave_sql(struct hf_lane *lane)
     if (!lane->has_sent_sql || lane->kind != KIND_FORWARDED)
         return;
     /* If the message is lost, the statement runs to its end. */
-    link = hf_consensus_proxy_link(d->consensus, lane->node_id);
+    link = hf_dispatch_link(d, lane->node_id);
     if (link)
         (void)hf_proxy_leave(d->proxy, link, lane->id, lane->term);
 }

@@ -327,7 +327,7 @@ bool hf_dispatch_is_refusing(const struct hf_dispatcher *d, uint64_t term)
 
 void hf_dispatch_watch_former(struct hf_dispatcher *d)
 {
-    uint64_t leader = hf_consensus_leader(d->consensus), term = hf_consensus_term(d->consensus);
+    uint64_t leader = hf_dispatch_leader(d), term = hf_dispatch_term(d);
     uint64_t now_ms = d->env->boot_ms(d->env), next_ms = UINT64_MAX;
     struct hf_link *silent = NULL;
 
@@ -342,7 +342,7 @@ void hf_dispatch_watch_former(struct hf_dispatcher *d)
             to->former_since_ms = now_ms;
         due_ms = to->former_since_ms + FORMER_LEADER_MS;
         if (now_ms >= due_ms && silent == NULL) {
-            silent = hf_consensus_proxy_link(d->consensus, to->node_id); /* none: its end was told, or is about to be */
+            silent = hf_dispatch_link(d, to->node_id); /* none: its end was told, or is about to be */
             HF_LOG_WARN("dispatch", "a former leader does not respond: closing its stream",
                         "node=%" PRIu64 " term=%" PRIu64 " commands=%" PRIu32, to->node_id, to->term, to->n);
             to->former_since_ms = now_ms;
@@ -372,9 +372,9 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
         if (hf_reply_is_valid(reply)) {
             hf_buf_put(&req->reply.buf, reply.ptr, reply.len);
             req->outcome = call->outcome;
-            req->index = call->index;
+            req->index = d->foreign ? 0 : call->index;
             if (req->command->flags & HF_CMD_WRITE)
-                req->entry = call->index;
+                req->entry = req->index;
             if (hf_dispatch_wait_to_read(req))
                 break;
             if (hf_dispatch_is_open(req)) {
@@ -432,11 +432,11 @@ static struct hf_request request_for_leader(struct hf_dispatch_req *req)
     struct hf_request request = req->context;
 
     hf_dispatch_name_user(req, &request);
-    if (hf_state_level(req->lane->d->state) < HF_LEVEL_TRACES)
+    if (hf_dispatch_level(req->lane->d) < HF_LEVEL_TRACES)
         request.trace = 0;
-    if (hf_state_level(req->lane->d->state) < HF_LEVEL_EVICTION)
+    if (hf_dispatch_level(req->lane->d) < HF_LEVEL_EVICTION)
         request.carrier.is_passive = false;
-    if (req->waiter && req->command->flags & HF_CMD_WRITE)
+    if (req->waiter && (req->command->flags & HF_CMD_WRITE || hf_dispatch_waits_elsewhere(req)))
         request.wait = hf_dispatch_forward_wait(req);
     return request;
 }
@@ -454,7 +454,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
         return WAIT_LANE;
     if (hf_dispatch_is_refusing(d, term))
         return WAIT_LEADER;
-    link = hf_consensus_proxy_link(d->consensus, leader);
+    link = hf_dispatch_link(d, leader);
     if (link == NULL)
         return WAIT_LINK;
     if (bytes > HF_BUF_LARGE_BYTES && !hf_proxy_has_room(d->proxy, link, bytes))
@@ -465,7 +465,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
      * have come back, none can overtake another any more, and they get a new one. */
     if (lane->forwarded_to &&
         (lane->forwarded_to != leader || (lane->refused_term == term && lane->n_in_flight == 0))) {
-        struct hf_link *old = hf_consensus_proxy_link(d->consensus, lane->forwarded_to);
+        struct hf_link *old = hf_dispatch_link(d, lane->forwarded_to);
 
         if (old)
             hf_proxy_end(d->proxy, old, lane->id);
@@ -476,7 +476,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     memset(&req->op.call, 0, sizeof req->op.call);
     req->op.call.data = req;
     req->op.call.cb = on_forwarded;
-    req->op.call.wants_index = hf_state_level(d->state) >= HF_LEVEL_READS;
+    req->op.call.wants_index = hf_dispatch_level(d) >= HF_LEVEL_READS;
     req->op.call.request = &request;
     req->op.call.is_write = (req->command->flags & HF_CMD_WRITE) != 0;
     req->op.call.memory = memory;
@@ -503,8 +503,10 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
 enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
 {
     bool leads = hf_dispatch_leads(d);
-    uint64_t term = hf_consensus_term(d->consensus), leader;
+    uint64_t term = hf_dispatch_term(d), leader;
 
+    if (d->foreign)
+        return hf_dispatch_start_foreign(d, lane, req);
     if (lane->is_remote && !(req->command->flags & HF_CMD_NOGATE) &&
         (!leads || term != req->term || req->term <= lane->refused_term)) {
         /* Meant for the leader of a term, which this node is not, or not any more. Once one command of a term is

@@ -109,7 +109,7 @@ void hf_dispatch_end_wait(struct hf_dispatch_req *req, enum end end)
             req->reply.buf.len = 0;
             hf_reply_error(&req->reply, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
         }
-        d->n_blocked--;
+        d->home->n_blocked--;
     }
     hf_buf_free(&w->known);
     hf_buf_free(&w->encoded);
@@ -333,7 +333,8 @@ static void update_header(struct hf_waiter *w)
     struct hf_dispatcher *d = w->d;
     uint64_t now = now_ms(d);
 
-    if (w->header.session == d->session && w->known.len == 0 && d->known.len != 0) {
+    if (w->header.session == d->session && w->known.len == 0 && d->known.len != 0 &&
+        w->req->command->flags & HF_CMD_WRITE) {
         size_t n = d->known.len < KNOWN_MAX * 8 ? d->known.len : KNOWN_MAX * 8;
 
         hf_buf_put(&w->known, d->known.data, n);
@@ -488,16 +489,17 @@ void hf_dispatch_note_wait(struct hf_dispatch_req *req)
         w->header.seq = sent->seq;
         w->is_uncertain = sent->is_uncertain;
         w->has_stood = sent->has_stood;
+        w->is_sent_to_wait = true;
         hf_buf_put(&w->known, sent->known.ptr, sent->known.len);
     } else {
         w->ticket = (uint64_t)hf_propose_cluster_clock(d->proposer, &term);
         w->header.session = d->session;
-        w->header.seq = ++d->last_seq;
+        w->header.seq = ++d->home->last_seq;
     }
     timeout_ms = sent ? sent->timeout_ms : (uint64_t)waits.timeout_ms;
     w->deadline_ms = timeout_ms != 0 ? now_ms(d) + timeout_ms : 0;
     if (!req->lane->is_remote)
-        d->n_blocked++;
+        d->home->n_blocked++;
 }
 
 void hf_dispatch_start_wait(struct hf_dispatch_req *req)
@@ -542,7 +544,7 @@ void hf_dispatch_leave(struct hf_lane *lane)
         return;
     }
     /* Without a link the call is lost, and the leader closes its lane. */
-    link = hf_consensus_proxy_link(lane->d->consensus, lane->node_id);
+    link = hf_dispatch_link(lane->d, lane->node_id);
     if (link)
         (void)hf_proxy_leave(lane->d->proxy, link, lane->id, lane->term);
 }
@@ -590,7 +592,7 @@ void hf_dispatch_look_at_waiters(struct hf_dispatcher *d)
 void hf_dispatch_waits_on_role(struct hf_dispatcher *d)
 {
     bool leads = hf_dispatch_leads(d);
-    uint64_t term = hf_consensus_term(d->consensus);
+    uint64_t term = hf_dispatch_term(d);
 
     if (leads && d->lines.term != term)
         d->lines.opens_ms = now_ms(d) + LINE_OPENS_MS;

@@ -46,7 +46,8 @@ struct hf_waiter {
     bool is_alone;     /* ... and no other leader has reported the result */
     bool has_waited;   /* it has found nothing before, on this leader */
     bool has_looked_twice;
-    bool has_stood; /* it has been in line on some leader; from then on its ticket decides */
+    bool is_sent_to_wait; /* by another node, with a header */
+    bool has_stood;       /* it has been in line on some leader; from then on its ticket decides */
     enum hf_unblock unblocked;
     uint64_t ticket, deadline_ms; /* the latter is 0 without a timeout */
     struct hf_wait_header header; /* session and seq are fixed; the rest is updated before each use */

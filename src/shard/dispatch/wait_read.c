@@ -1,6 +1,9 @@
 /* wait_read.c: XREAD with BLOCK. It takes nothing, so it waits on its client's node and reads again when a stream
  * grows. It reads twice before it waits, because entries may have arrived before it joined the line. While the node's
- * state is bypassed there is no feed, and it polls the leader. */
+ * state is bypassed there is no feed, and it polls the leader.
+ *
+ * A node has no feed of another shard. The first reply fixes the ids, and the command is then sent again to wait on the
+ * leader. If that leader is lost, the next one continues from the same ids. */
 #include "dispatch/wait.h"
 
 #include <string.h>
@@ -43,7 +46,9 @@ bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
     struct hf_waiter *w = req->waiter;
     struct hf_slice flat = hf_buf_slice(&req->reply.buf);
 
-    if (w == NULL || !(w->req->command->flags & HF_CMD_READ) || req->lane->is_remote) /* that node does the waiting */
+    if (w == NULL || !(w->req->command->flags & HF_CMD_READ))
+        return false;
+    if (req->lane->is_remote && !w->is_sent_to_wait) /* that node does the waiting */
         return false;
     if (hf_dispatch_is_of_topics(req))
         return false;
@@ -55,6 +60,11 @@ bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
     if (req->lane->is_closed || w->is_over || w->d->is_stopped) {
         hf_reply_null_array(&req->reply);
         return false;
+    }
+    if (w->d->foreign) {
+        hf_dispatch_landed(req);
+        hf_dispatch_put_back(req);
+        return true;
     }
     if (!w->is_in_line) {
         /* From here on it is this node's own. */
@@ -73,6 +83,11 @@ bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
         w->state = WAITING;
     }
     return true;
+}
+
+bool hf_dispatch_waits_elsewhere(const struct hf_dispatch_req *req)
+{
+    return req->lane->d->foreign && req->waiter->has_waited;
 }
 
 void hf_dispatch_leave_lines(struct hf_dispatch_req *req)

@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "dispatch/dispatch.h"
 #include "map/map.h"
+#include "mesh/view.h"
 
 struct hf_mesh;
 
@@ -15,12 +16,20 @@ struct hf_mesh_parts {
     struct hf_consensus *consensus;
     struct hf_state *state;
     struct hf_dispatcher *dispatcher; /* of this node's own shard */
+    struct hf_proxy *proxy;
 };
 
 struct hf_mesh *hf_mesh_open(const struct hf_mesh_parts *parts);
-/* All lanes of its dispatchers must be closed. Accepts NULL. */
+/* Call it after consensus has started. */
+void hf_mesh_start(struct hf_mesh *m);
+/* Call it before consensus is closed. Accepts NULL. */
+void hf_mesh_stop(struct hf_mesh *m);
+/* Call it after closing the proxy, and before closing this node's dispatcher. All lanes of its dispatchers must be
+ * closed. Accepts NULL. */
 void hf_mesh_close(struct hf_mesh *m);
 void hf_mesh_on_setting(void *data, struct hf_slice name, struct hf_slice value);
+/* The leader of this node's shard may have changed, or a link to a member. Accepts NULL. */
+void hf_mesh_on_change(struct hf_mesh *m);
 
 /* Returns the newest map of this node's state or of a linked node, or NULL. It is for routing only, because a shard
  * owns what its own state says (hf_state_map). Valid until the listeners are called. */
@@ -32,6 +41,9 @@ uint32_t hf_mesh_shard(const struct hf_mesh *m);
 struct hf_dispatcher *hf_mesh_dispatcher(struct hf_mesh *m, uint32_t shard);
 /* Reports whether this node is the leader of the shard, or has a link to it. */
 bool hf_mesh_reaches_leader(const struct hf_mesh *m, uint32_t shard);
+/* Returns what this node knows of another shard; it has no members until one has reported. The call also makes the
+ * mesh verify that the leader responds. Valid until the next event. */
+const struct hf_view *hf_mesh_view(struct hf_mesh *m, uint32_t shard);
 
 /* Called when the map has changed, or the leader of another shard or its reachability. */
 struct hf_mesh_listener {

@@ -1,5 +1,9 @@
 mesh_files = files(
+  'admit.c',
   'mesh.c',
+  'reach.c',
+  'serve.c',
+  'view.c',
 )
 mesh_deps = [dispatch_dep, proxy_dep]
 mesh_lib = static_library('hf_mesh', mesh_files, include_directories: inc, dependencies: mesh_deps)

@@ -581,6 +581,11 @@ void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t
     answer(remote, sequence, HF_PROXY_ANSWERED, index, reply);
 }
 
+bool hf_proxy_is_from_other_shard(const struct hf_proxy_remote *remote)
+{
+    return hf_link_node_id(remote->stream->link) == 0;
+}
+
 bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out)
 {
     struct hf_buf *block = remote->stream->p->are_words_alone ? hf_link_message_block(remote->stream->link) : NULL;

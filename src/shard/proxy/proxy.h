@@ -87,6 +87,7 @@ struct hf_proxy_handler {
     /* The client or its stream is gone, and no more replies may be given. remote is freed afterwards. */
     void (*close)(void *state);
 };
+bool hf_proxy_is_from_other_shard(const struct hf_proxy_remote *remote);
 /* Inside `command` or `ask`: if the arguments are large and alone in their buffer, moves that buffer to *out and
  * returns true. They then remain valid until the caller frees it, which must happen after the callback. */
 bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out);

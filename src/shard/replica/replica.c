@@ -45,6 +45,7 @@ static bool on_commit(void *data, struct hf_log_entry *e)
 
 static void report_leader(struct hf_replica *node)
 {
+    hf_mesh_on_change(node->mesh);
     if (node->progress && !node->is_closing)
         hf_progress_on_leader(node->progress);
     if (node->config.on_leader && !node->is_closing)
@@ -724,7 +725,8 @@ static int open_commands(struct hf_replica *node, char *why, size_t why_size)
 
 static void open_services(struct hf_replica *node)
 {
-    node->mesh = hf_mesh_open(&(struct hf_mesh_parts){node->env, node->consensus, node->state, node->dispatcher});
+    node->mesh =
+        hf_mesh_open(&(struct hf_mesh_parts){node->env, node->consensus, node->state, node->dispatcher, node->proxy});
     node->router = hf_router_open(
         &(struct hf_router_parts){node->env, node->mesh, node->dispatcher, node->stats, &node->config.dispatch});
     node->broker = hf_broker_open(&(struct hf_broker_parts){node->env, node->consensus, node->state, node->proposer,
@@ -768,6 +770,8 @@ static int start(struct hf_replica *node, const struct hf_store_meta *meta, char
     add_listeners(node);
     set_durable(node, meta->applied_index);
     rc = hf_members_start(node->consensus, meta->applied_index, applied, why, why_size);
+    if (rc == 0)
+        hf_mesh_start(node->mesh);
     if (rc == 0)
         rc = hf_healer_start(node->healer, why, why_size);
     if (rc == 0 && meta->applied_index > 0 && meta->configuration.len > 0)
@@ -877,6 +881,7 @@ void hf_replica_close(struct hf_replica *node)
     hf_healer_close(node->healer);
     if (node->dispatcher)
         hf_dispatcher_stop(node->dispatcher);
+    hf_mesh_stop(node->mesh);
     hf_broker_stop(node->broker);
     hf_evictor_stop(node->evictor);
     hf_quota_stop(node->quota);
@@ -898,9 +903,10 @@ void hf_replica_close(struct hf_replica *node)
         hf_operator_close(node->operator); /* the parts above have completed its requests */
     if (node->proxy)
         hf_proxy_close(node->proxy);
+    hf_mesh_close(node->mesh);
+    node->mesh = NULL;
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
-    hf_mesh_close(node->mesh);
     hf_router_close(node->router);
     hf_tables_close(node->tables);
     hf_evictor_close(node->evictor);

@@ -1,0 +1,44 @@
+/* foreign.c: starts the commands of a dispatcher without a replica (foreign.h). It acts as a follower whose state is
+ * bypassed, so start.c forwards them and handles the results. */
+#include "dispatch/internal.h"
+
+bool hf_dispatcher_awaits(const struct hf_dispatcher *d, uint64_t member)
+{
+    for (const struct destination *to = d->destinations; to; to = to->next)
+        if (to->node_id == member)
+            return true;
+    return false;
+}
+
+/* The client's node holds a paused command, as pause.c describes. The lane is polled like one without a link. */
+static bool is_paused(const struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
+{
+    if (lane->is_paused)
+        hf_dispatch_resume_lane(lane);
+    lane->is_paused = d->home->pause.until_ms != 0 && !d->is_stopped && hf_dispatch_is_paused(req);
+    if (lane->is_paused)
+        req->queued_ns = d->env->boot_ns(d->env);
+    return lane->is_paused;
+}
+
+enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
+{
+    struct hf_foreign_shard *shard = d->foreign;
+
+    if (req->command->flags & (HF_CMD_OPERATE | HF_CMD_NOGATE)) {
+        hf_dispatch_reject(req, "ERR the command can run only on the node that its client is connected to");
+        return WAIT_NOTHING;
+    }
+    if (is_paused(d, lane, req))
+        return WAIT_LEADER;
+    shard->on_use(shard);
+    if (shard->leader == 0)
+        return WAIT_LEADER;
+    req->missing_level = 0;
+    if (shard->level < HF_LEVEL_MAX && req->command->flags & HF_CMD_WRITE && hf_dispatch_plan(req) == 0 &&
+        d->plan.level > shard->level) {
+        req->missing_level = d->plan.level;
+        return WAIT_LEADER;
+    }
+    return hf_dispatch_forward(d, lane, req, shard->leader, shard->term);
+}

@@ -1,0 +1,89 @@
+/* admit.c: decides which nodes of other shards may have a link (R220).
+ *
+ * Commands go only to the incarnation of a shard that the map names, or to one with a higher generation, which a
+ * recovery has made. A node that dials is refused if its generation is lower. With the same generation and another
+ * incarnation it is the child of a canceled split, or this node's map is old. It is then admitted to exchange maps. */
+#include "mesh/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+static bool is_listed(const struct hf_map *map, uint32_t shard, const uint8_t incarnation[16])
+{
+    return map != NULL && shard < hf_map_n_listed(map) && memcmp(map->shards[shard].incarnation, incarnation, 16) == 0;
+}
+
+void hf_mesh_introduce(struct hf_mesh *m)
+{
+    /* The state of a recovered shard has its generation before the other shards' maps do. */
+    const struct hf_map *maps[] = {m->map, hf_state_map(m->parts.state)};
+    uint32_t shard = hf_mesh_shard(m);
+    const struct hf_hello *self = hf_peers_self(m->peers);
+    uint32_t generation = self->generation;
+
+    for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
+        if (is_listed(maps[i], shard, self->incarnation) && maps[i]->shards[shard].generation > generation)
+            generation = maps[i]->shards[shard].generation;
+    hf_peers_set_shard(m->peers, shard, generation);
+}
+
+bool hf_mesh_is_current(const struct hf_mesh *m, const struct hf_hello *hello)
+{
+    const struct other *o = m->others[hello->shard];
+
+    /* A child must be able to report to shard 0, and to learn of its cancellation. */
+    if (m->map == NULL || hello->shard >= m->map->n_shards)
+        return true;
+    return o != NULL && memcmp(o->incarnation, hello->incarnation, sizeof o->incarnation) == 0;
+}
+
+/* A node that the map does not list may be newer than the map. As among members, any node's certificate will do. */
+static bool is_certified(const struct hf_mesh *m, const struct hf_link *link, char *why, size_t why_size)
+{
+    const struct hf_hello *theirs = hf_link_hello(link);
+    const struct hf_map_shard *s;
+
+    if (m->map == NULL || theirs->shard >= hf_map_n_listed(m->map))
+        return true;
+    s = &m->map->shards[theirs->shard];
+    for (const struct hf_map_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
+        if (n->id != theirs->node_id || hf_link_certifies(link, n->name) || hf_link_certifies(link, n->machine))
+            continue;
+        snprintf(why, why_size, "the certificate is not for node %s of shard %" PRIu32, n->name, theirs->shard);
+        return false;
+    }
+    return true;
+}
+
+bool hf_mesh_on_hello(void *data, struct hf_link *link, char *why, size_t why_size)
+{
+    struct hf_mesh *m = data;
+    const struct hf_hello *theirs = hf_link_hello(link);
+    const struct contact *dialed = hf_link_data(link);
+    struct other *o;
+
+    if (dialed != NULL && (theirs->shard != dialed->other->id || theirs->node_id != dialed->id)) {
+        snprintf(why, why_size,
+                 "expected node %" PRIu64 " of shard %" PRIu32 ", but this is node %" PRIu64 " of shard %" PRIu32,
+                 dialed->id, dialed->other->id, theirs->node_id, theirs->shard);
+        return false;
+    }
+    if (theirs->shard >= HF_SHARDS_MAX || theirs->shard == hf_mesh_shard(m)) {
+        snprintf(why, why_size, "shard %" PRIu32 " is not another shard", theirs->shard);
+        return false;
+    }
+    if (!is_certified(m, link, why, why_size))
+        return false;
+    o = hf_mesh_other(m, theirs->shard);
+    if (memcmp(o->incarnation, theirs->incarnation, sizeof o->incarnation) == 0)
+        return true;
+    if (theirs->generation > o->generation) {
+        hf_other_set_incarnation(o, theirs->incarnation, theirs->generation);
+        hf_guests_check(m);
+        return true;
+    }
+    snprintf(why, why_size, "node %" PRIu64 " belongs to another incarnation of shard %" PRIu32, theirs->node_id,
+             theirs->shard);
+    return dialed == NULL && theirs->generation == o->generation;
+}

@@ -1,0 +1,117 @@
+/* internal.h: the state of the mesh, private to this folder.
+ *
+ *   mesh.c    the newest map, the listeners, and the events of links
+ *   admit.c   which nodes may have a link (R220)
+ *   reach.c   the links that this node dials, and the choice of each shard's leader (R221)
+ *   serve.c   the links that it accepts, and the view of its own shard
+ *
+ * A link carries the proxy's messages (type 1), with commands from the dialer only, and these:
+ *
+ *   VIEW    from the listener, at first and after each change (view.h)
+ *   PING    from the dialer; empty. The listener sends a pending VIEW, and then PONG
+ *   STAMP   from both sides, at first and after each change: u32 generation of shard 0, u64 version of their map
+ *   WANT    empty; the reply is MAP, in the format of hf_map_encode
+ *
+ * Unknown types are ignored, so a later release can add optional ones. */
+#ifndef HF_MESH_INTERNAL_H
+#define HF_MESH_INTERNAL_H
+
+#include "dispatch/foreign.h"
+#include "mesh/mesh.h"
+#include "peer/shards.h"
+
+enum message { MESSAGE_PROXY = 1, MESSAGE_VIEW, MESSAGE_PING, MESSAGE_PONG, MESSAGE_STAMP, MESSAGE_WANT, MESSAGE_MAP };
+
+/* Orders maps. A recovery of shard 0 may lower the version. */
+struct stamp {
+    uint32_t generation;
+    uint64_t version;
+};
+
+/* A node of another shard: one that this node dials, or one whose link it has accepted. It is the data of the link. */
+struct contact {
+    struct hf_list_node in_owner; /* other->contacts, or the mesh's `guests` */
+    struct hf_link *link;         /* NULL unless it is up */
+    struct stamp stamp;           /* of its map */
+    bool is_outdated;             /* accepted: its incarnation is not that of its shard, so it receives only the map */
+    /* dialed */
+    struct other *other;
+    struct hf_shard_dial *dial;
+    uint64_t id;
+    char address[256];
+    struct hf_view *view;           /* the last that it sent on this link, or NULL */
+    uint64_t pinged_ms, latency_ms; /* of the unanswered PING (0 = none); how long the last one took */
+    bool is_silent;                 /* that PING is overdue */
+};
+
+/* Another shard. */
+struct other {
+    struct hf_foreign_shard foreign;
+    struct hf_mesh *m;
+    uint32_t id;
+    struct hf_dispatcher *dispatcher; /* NULL until it is requested */
+    uint8_t incarnation[16];          /* from the map, or from a node with a higher generation */
+    uint32_t generation;
+    struct hf_list contacts;
+    struct hf_view view; /* from the best contact; it remains when there is none */
+    bool is_reached;     /* the leader has a link, claims to lead, and is not silent */
+    bool is_used;        /* since the last tick */
+    bool is_wanted;      /* it has been used since the map changed, so it is dialed even as a pending child */
+    struct hf_timer timer;
+};
+
+struct hf_mesh {
+    struct hf_mesh_parts parts;
+    struct hf_peers *peers; /* NULL before the start and after the stop */
+    struct hf_list listeners;
+    struct hf_task news_task; /* calls them */
+    struct hf_map *map;
+    struct stamp asked; /* of the map that was requested within ASK_MS */
+    struct hf_timer ask_timer;
+    struct other *others[HF_SHARDS_MAX]; /* NULL until it is needed */
+    struct hf_list guests;
+    struct hf_buf view; /* as last sent */
+    uint64_t viewed_ms;
+    struct hf_timer view_timer;
+    struct hf_task view_task;
+};
+
+static inline uint64_t hf_mesh_now(const struct hf_mesh *m)
+{
+    return m->parts.env->boot_ms(m->parts.env);
+}
+
+/* mesh.c */
+/* A link that cannot take the message is closed, so that the other side misses nothing unnoticed. */
+void hf_mesh_send(struct hf_link *link, enum message type, struct hf_slice payload);
+/* Calls the listeners later in this turn of the loop. */
+void hf_mesh_announce(struct hf_mesh *m);
+
+/* admit.c */
+bool hf_mesh_on_hello(void *data, struct hf_link *link, char *why, size_t why_size);
+/* Reports whether a node with this hello belongs to the current incarnation of its shard, as far as that is known. */
+bool hf_mesh_is_current(const struct hf_mesh *m, const struct hf_hello *hello);
+/* Updates this node's hello after the map has changed. */
+void hf_mesh_introduce(struct hf_mesh *m);
+
+/* reach.c */
+struct other *hf_mesh_other(struct hf_mesh *m, uint32_t shard);
+void hf_other_set_incarnation(struct other *o, const uint8_t incarnation[16], uint32_t generation);
+/* Chooses the leader, and opens or closes contacts accordingly. */
+void hf_other_update(struct other *o);
+/* A node of the shard has connected to this one, so it is worth dialing now. */
+void hf_other_hurry(struct other *o, uint64_t member);
+void hf_other_stop(struct other *o);
+void hf_contact_on_down(struct contact *c);
+void hf_contact_on_message(struct contact *c, uint8_t type, struct hf_slice payload);
+
+/* serve.c */
+void hf_guests_init(struct hf_mesh *m);
+struct contact *hf_guest_open(struct hf_mesh *m, struct hf_link *link);
+void hf_guest_close(struct hf_mesh *m, struct contact *guest);
+void hf_guest_on_ping(struct hf_mesh *m, const struct contact *guest);
+/* Closes the links of the guests that have become outdated, or current. */
+void hf_guests_check(struct hf_mesh *m);
+void hf_guests_stop(struct hf_mesh *m);
+
+#endif

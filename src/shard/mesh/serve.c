@@ -1,0 +1,123 @@
+/* serve.c: the nodes of other shards that have dialed this one. They receive the view of its shard whenever that
+ * changes, and the proxy runs their commands. */
+#include "base/mem.h"
+#include "mesh/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Changes of the leader and of links are events. Other changes are found at this interval while there are guests. */
+#define VIEW_MS 1000u
+/* A PING finds them too, unless the view is younger than this. */
+#define VIEW_FRESH_MS 50u
+
+static void make_view(const struct hf_mesh *m, struct hf_view *view)
+{
+    struct hf_consensus_status status;
+
+    hf_consensus_status(m->parts.consensus, &status);
+    view->leader = hf_consensus_hears_leader(m->parts.consensus) ? status.leader_id : 0;
+    view->term = status.term;
+    view->level = hf_state_level(m->parts.state);
+    view->n_members = status.n_members;
+    for (uint32_t i = 0; i < status.n_members; i++) {
+        const struct hf_consensus_member *from = &status.members[i];
+        struct hf_view_member *to = &view->members[i];
+
+        to->id = from->id;
+        to->is_voter = strcmp(from->role, "voter") == 0;
+        to->is_connected = from->is_connected;
+        memcpy(to->name, from->name, sizeof to->name);
+        memcpy(to->address, from->address, sizeof to->address);
+        snprintf(to->client_address, sizeof to->client_address, "%s",
+                 hf_endpoints_find(&from->endpoints, HF_PROTOCOL_REDIS));
+        snprintf(to->cluster_address, sizeof to->cluster_address, "%s",
+                 hf_endpoints_find(&from->endpoints, HF_PROTOCOL_REDIS_CLUSTER));
+    }
+}
+
+static void refresh_view(struct hf_mesh *m)
+{
+    struct hf_buf bytes = {0};
+    struct hf_view view;
+
+    make_view(m, &view);
+    hf_view_encode(&view, &bytes);
+    m->viewed_ms = hf_mesh_now(m);
+    if (!hf_slice_eq(hf_buf_slice(&bytes), hf_buf_slice(&m->view)))
+        HF_LIST_EACH (struct contact, guest, &m->guests, in_owner)
+            hf_mesh_send(guest->link, MESSAGE_VIEW, hf_buf_slice(&bytes));
+    hf_buf_free(&m->view);
+    m->view = bytes;
+    if (!hf_list_is_empty(&m->guests))
+        m->parts.env->timer_start(m->parts.env, &m->view_timer, VIEW_MS);
+}
+
+static void on_view_timer(struct hf_timer *timer)
+{
+    refresh_view(timer->data);
+}
+
+static void on_view_task(struct hf_task *task)
+{
+    refresh_view(task->data);
+}
+
+void hf_mesh_on_change(struct hf_mesh *m)
+{
+    if (m != NULL && !hf_list_is_empty(&m->guests))
+        m->parts.env->post(m->parts.env, &m->view_task);
+}
+
+void hf_guest_on_ping(struct hf_mesh *m, const struct contact *guest)
+{
+    if (hf_mesh_now(m) - m->viewed_ms >= VIEW_FRESH_MS)
+        refresh_view(m);
+    hf_mesh_send(guest->link, MESSAGE_PONG, hf_slice(NULL, 0));
+}
+
+struct contact *hf_guest_open(struct hf_mesh *m, struct hf_link *link)
+{
+    const struct hf_hello *theirs = hf_link_hello(link);
+    struct contact *guest = hf_calloc(1, sizeof *guest);
+
+    guest->is_outdated = !hf_mesh_is_current(m, theirs);
+    hf_link_set_data(link, guest);
+    if (hf_list_is_empty(&m->guests))
+        refresh_view(m);
+    hf_list_append(&m->guests, &guest->in_owner);
+    if (!hf_timer_is_active(&m->view_timer))
+        m->parts.env->timer_start(m->parts.env, &m->view_timer, VIEW_MS);
+    hf_mesh_send(link, MESSAGE_VIEW, hf_buf_slice(&m->view));
+    hf_other_hurry(hf_mesh_other(m, theirs->shard), theirs->node_id);
+    return guest;
+}
+
+void hf_guest_close(struct hf_mesh *m, struct contact *guest)
+{
+    hf_link_set_data(guest->link, NULL);
+    hf_list_remove(&m->guests, &guest->in_owner);
+    hf_free(guest);
+}
+
+void hf_guests_check(struct hf_mesh *m)
+{
+    HF_LIST_EACH (struct contact, guest, &m->guests, in_owner)
+        if (guest->is_outdated == hf_mesh_is_current(m, hf_link_hello(guest->link)))
+            hf_link_close(guest->link);
+}
+
+void hf_guests_init(struct hf_mesh *m)
+{
+    m->view_timer = (struct hf_timer){.data = m, .cb = on_view_timer};
+    m->view_task = (struct hf_task){.data = m, .cb = on_view_task};
+}
+
+void hf_guests_stop(struct hf_mesh *m)
+{
+    HF_LIST_EACH_SAFE (struct contact, guest, &m->guests, in_owner)
+        hf_guest_close(m, guest);
+    m->parts.env->timer_stop(m->parts.env, &m->view_timer);
+    m->parts.env->unpost(m->parts.env, &m->view_task);
+    hf_buf_free(&m->view);
+}
