@@ -39,7 +39,7 @@ static bool is_about_rights(struct hf_slice name)
 bool hf_common_is_setting(struct hf_slice name)
 {
     return (is_about_rights(name) || has_prefix(name, "config.") || has_prefix(name, "startup.")) &&
-           !hf_slice_is(name, HF_SETTING_OWN_SHARD);
+           !hf_slice_is(name, HF_SETTING_OWN_SHARD) && !hf_slice_is(name, "shard.split");
 }
 
 static bool is_log_index(struct hf_slice name)

@@ -27,6 +27,7 @@
 #include "command/metrics.h"
 #include "command/pause.h"
 #include "command/status.h"
+#include "dispatch/delay.h"
 #include "dispatch/dispatch.h"
 #include "dispatch/foreign.h"
 #include "dispatch/space.h"
@@ -223,6 +224,7 @@ struct hf_dispatcher {
     const struct hf_command *in, *in_read; /* wrap.c */
     struct hf_feed_listener *listeners;
     struct hf_dispatch_sql sql;
+    const struct hf_delay *delay; /* NULL = none */
     hf_local_handler *local_handler;
     void *local_data;
     uint64_t full_node_id; /* see hf_dispatcher_set_full_node */

@@ -121,12 +121,32 @@ static enum hf_wait start_operate(struct hf_dispatcher *d, struct hf_lane *lane,
 
 /* ---- writes ------------------------------------------------------------------------------------------- */
 
+void hf_dispatcher_set_delay(struct hf_dispatcher *d, const struct hf_delay *delay)
+{
+    d->delay = delay;
+}
+
+static bool is_delayed(const struct hf_dispatch_req *req)
+{
+    const struct hf_delay *delay = req->lane->d->delay;
+
+    return delay != NULL && delay->concerns(req);
+}
+
+void hf_delay_end(struct hf_dispatch_req *req)
+{
+    hf_dispatch_landed(req);
+    hf_dispatch_finish(req, END_RAN);
+}
+
 void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index)
 {
     struct hf_dispatcher *d = req->lane->d;
     uint64_t term = req->lane->term;
+    bool must_wait = fate == HF_FATE_APPLIED && req->outcome == HF_OUTCOME_REPLIED && is_delayed(req);
 
-    hf_dispatch_landed(req);
+    if (!must_wait)
+        hf_dispatch_landed(req);
     d->growing.in_flight -= req->growing_bytes;
     d->growing.ended += req->growing_bytes;
     hf_dispatcher_wake_growing(d);
@@ -137,7 +157,10 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
         req->index = req->entry = index;
         req->term = term;
         hf_dispatch_call_hook(req);
-        hf_dispatch_finish(req, req->outcome == HF_OUTCOME_REPLIED ? END_RAN : END_REJECTED);
+        if (must_wait)
+            d->delay->begin(d->delay->data, req);
+        else
+            hf_dispatch_finish(req, req->outcome == HF_OUTCOME_REPLIED ? END_RAN : END_REJECTED);
         break;
     case HF_FATE_REFUSED:
         hf_dispatch_return(req);
@@ -211,8 +234,11 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
 {
     enum lane_kind kind = d->sql.write && hf_dispatch_has_sql(req) ? KIND_SQL : KIND_WRITE;
     bool is_copy = hf_sql_copied_database(req->command, &req->args).len != 0;
-    /* No other write of the lane is in flight with a copy, which has many entries. */
-    uint64_t writer = kind == KIND_SQL ? hf_dispatch_sql_writer(req) : is_copy ? req->seq + 1 : 0;
+    /* No other write of the lane is in flight with a copy, which has many entries, or with a delayed reply. */
+    uint64_t writer = is_delayed(req)    ? req->seq + 1
+                      : kind == KIND_SQL ? hf_dispatch_sql_writer(req)
+                      : is_copy          ? req->seq + 1
+                                         : 0;
     enum hf_space_verdict space;
     enum hf_admission admission;
     int rc;

@@ -1,0 +1,3 @@
+# unit tests of src/machine/common
+test('common', executable('test_common', files('test_common.c'), dependencies: [local_dep, apply_dep, check_dep]),
+  suite: 'unit', env: ['CK_FORK=no'], timeout: 300)

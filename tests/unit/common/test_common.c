@@ -1,0 +1,698 @@
+/* test_common.c: the common log between the stores of three shards. A store that has not forked yet applies the entries
+ * of its parent. */
+#include "acl/acl.h"
+#include "apply/replay.h"
+#include "base/mem.h"
+#include "command/pause.h"
+#include "command/stored_map.h"
+#include "common/common.h"
+#include "coord/coord.h"
+#include "local/local.h"
+
+#include <check.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define N_STORES  3u
+#define WORDS_MAX 24u
+#define LIBRARY   "#!lua\tname=lib%u\nredis.register_function('f%u',function()\treturn\t%u\tend)"
+
+static struct shard {
+    struct hf_store *store;
+    char path[64];
+    uint32_t log; /* whose entries it applies */
+    int64_t now_ms;
+} shards[N_STORES];
+static char dir[32];
+static struct hf_map *map;
+static struct hf_apply_result result;
+
+static void open_store(struct shard *s)
+{
+    char why[256];
+
+    ck_assert_msg(hf_store_open(&(struct hf_store_config){.path = s->path, .memory_max = 64 << 20}, NULL, &s->store,
+                                why, sizeof why) == 0,
+                  "%s", why);
+}
+
+static void reopen(uint32_t k)
+{
+    hf_store_close(shards[k].store);
+    open_store(&shards[k]);
+}
+
+/* ---- running commands ---------------------------------------------------------------------------- */
+
+static const struct hf_command *resolve(const struct hf_args *args)
+{
+    struct hf_reply none = {.discard = true};
+    const struct hf_command *row = hf_command_resolve_internal(args);
+
+    row = row ? row : hf_command_resolve(args, &none);
+    ck_assert_msg(row != NULL, "%.*s", (int)args->at[0].len, (const char *)args->at[0].ptr);
+    return row;
+}
+
+static void apply(uint32_t k, uint16_t op, struct hf_slice payload)
+{
+    struct hf_entry_writer w = {0};
+    struct hf_log_entry *e;
+    char why[256];
+
+    hf_entry_begin(&w);
+    ck_assert(hf_entry_add(&w, op, payload));
+    e = hf_entry_finish(&w, 1, shards[k].now_ms, 1);
+    e->index = hf_store_meta(shards[k].store)->applied_index + 1;
+    e->term = 1;
+    for (uint32_t i = 0; i < N_STORES; i++)
+        if (shards[i].log == k)
+            ck_assert_msg(hf_apply_entry(shards[i].store, e, i == k ? &result : NULL, why, sizeof why) == 0, "%s", why);
+    hf_log_entry_unref(e);
+    hf_entry_writer_free(&w);
+}
+
+/* Returns the flat reply, which is valid until the next command. */
+static struct hf_slice run_args(uint32_t k, const struct hf_args *args)
+{
+    const struct hf_command *row = resolve(args);
+    struct hf_plan plan = {0};
+
+    result.replies.buf.len = 0;
+    if (row->flags & HF_CMD_READ)
+        row->read(&(struct hf_read_ctx){.store = shards[k].store}, args, &result.replies);
+    else if (hf_command_plan(row, &plan, args) == 0)
+        apply(k, plan.op, hf_buf_slice(&plan.payload));
+    else
+        hf_buf_put(&result.replies.buf, plan.refusal.buf.data, plan.refusal.buf.len);
+    hf_plan_free(&plan);
+    return hf_buf_slice(&result.replies.buf);
+}
+
+/* Shows the scalars of a reply, separated by spaces. */
+static const char *text_of(struct hf_slice flat)
+{
+    static char text[1024];
+    size_t n = 0;
+
+    text[0] = 0;
+    for (struct hf_reader in = hf_reader(flat); hf_reader_left(&in) != 0 && n < sizeof text - 300;) {
+        uint8_t tag = hf_read_u8(&in);
+
+        if (tag == HF_REPLY_INT) {
+            n += (size_t)sprintf(text + n, "%s%" PRId64, n ? " " : "", (int64_t)hf_read_u64(&in));
+        } else if (tag == HF_REPLY_NULL) {
+            n += (size_t)sprintf(text + n, "%snil", n ? " " : "");
+        } else if (tag <= HF_REPLY_BULK) {
+            struct hf_slice s = hf_read_slice(&in);
+
+            n += (size_t)sprintf(text + n, "%s%.*s", n ? " " : "", s.len < 250 ? (int)s.len : 250, (const char *)s.ptr);
+        } else {
+            (void)hf_read_u32(&in);
+        }
+    }
+    return text;
+}
+
+/* Words are separated by spaces. A tab is a space within a word. */
+__attribute__((format(printf, 2, 3))) static const char *run(uint32_t k, const char *format, ...)
+{
+    struct hf_slice words[WORDS_MAX];
+    char line[512], *rest = NULL;
+    uint32_t n = 0;
+    va_list ap;
+
+    va_start(ap, format);
+    vsnprintf(line, sizeof line, format, ap);
+    va_end(ap);
+    for (char *word = strtok_r(line, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
+        for (char *tab = word; (tab = strchr(tab, '\t')) != NULL;)
+            *tab = ' ';
+        words[n++] = hf_slice_str(word);
+    }
+    return text_of(run_args(k, &(struct hf_args){words, n}));
+}
+
+static int64_t number(const char *text)
+{
+    int64_t n;
+
+    ck_assert_msg(hf_parse_int64(hf_slice_str(text), &n), "%s", text);
+    return n;
+}
+
+#define assert_reply(reply, start) ck_assert_msg(strstr(reply, start) == text_seen(), "%s", text_seen())
+
+static const char *text_seen(void)
+{
+    return text_of(hf_buf_slice(&result.replies.buf));
+}
+
+static void pass_time(uint32_t k, int64_t ms)
+{
+    shards[k].now_ms += ms;
+    (void)run(k, "DEL nothing");
+}
+
+/* ---- the map, and sending ------------------------------------------------------------------------ */
+
+static void change_state(uint32_t k, uint32_t child)
+{
+    struct hf_store *s = shards[k].store;
+    struct hf_apply_ctx cx = {.store = s};
+    struct hf_common_capture capture;
+    struct hf_map *copy = hf_map_copy(map);
+
+    hf_common_begin_entry(&capture, s);
+    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, 1, 0);
+    if (child != 0)
+        hf_common_become_child(&cx, child);
+    else
+        ck_assert(hf_stored_map_put(&cx, copy));
+    hf_common_end_entry(&capture, s, cx.are_settings_changed, NULL);
+    hf_store_end(s, hf_slice_str("entry"));
+    hf_free(copy);
+}
+
+static void put_map(void)
+{
+    for (uint32_t i = 0; i < N_STORES; i++)
+        if (shards[i].log == 0)
+            change_state(i, 0);
+    map->version++;
+}
+
+static uint64_t position_of(uint32_t k)
+{
+    return hf_common_head(shards[k].store).position;
+}
+
+/* Gets the batch after this position, and returns the name of its command, or NULL. */
+static const char *take_batch(uint32_t k, uint64_t position, struct hf_buf *batch)
+{
+    struct hf_reader in;
+    bool has_rights;
+
+    (void)run(0, HF_COMMAND_COMMON_READ " %u %" PRIu64, k, position);
+    in = hf_reader(hf_buf_slice(&result.replies.buf));
+    if (hf_read_u8(&in) != HF_REPLY_ARRAY)
+        return NULL;
+    (void)hf_read_bytes(&in, 5);
+    has_rights = hf_slice_is(hf_read_slice(&in), HF_COMMAND_COMMON_RIGHTS);
+    (void)hf_read_u8(&in);
+    batch->len = 0;
+    hf_buf_put(batch, in.p + 4, hf_load_u32(in.p));
+    return has_rights ? HF_COMMAND_COMMON_RIGHTS : HF_COMMAND_COMMON;
+}
+
+static const char *give_batch(uint32_t k, const struct hf_buf *batch)
+{
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_COMMON), hf_buf_slice(batch)};
+
+    return text_of(run_args(k, &(struct hf_args){words, 2}));
+}
+
+/* Returns the name of the command of the last batch. */
+static const char *catch_up(uint32_t k)
+{
+    struct hf_buf batch = {0};
+    const char *name = "";
+
+    while (position_of(k) < position_of(0)) {
+        uint64_t before = position_of(k);
+
+        name = take_batch(k, before, &batch);
+        ck_assert_ptr_nonnull(name);
+        ck_assert_int_gt(number(give_batch(k, &batch)), before);
+    }
+    hf_buf_free(&batch);
+    return name;
+}
+
+static uint64_t digest_of(uint32_t k)
+{
+    uint64_t position;
+
+    return hf_common_digest(shards[k].store, &position);
+}
+
+static void begin_split(uint32_t parent)
+{
+    uint32_t child = map->n_shards;
+
+    map->split.is_pending = true;
+    map->split.parent = parent;
+    ck_assert(hf_slots_parse(hf_slice_str(child == 1 ? "8192-16383" : "12288-16383"), &map->split.slots));
+    put_map();
+    if (parent != 0)
+        (void)catch_up(parent);
+    for (uint32_t i = child; i < N_STORES; i++)
+        shards[i].log = child;
+    for (uint32_t i = child; i < N_STORES; i++)
+        change_state(i, child);
+    shards[child].now_ms = shards[parent].now_ms;
+}
+
+static void split(uint32_t parent)
+{
+    begin_split(parent);
+    map = hf_map_finish_split(map);
+    put_map();
+    (void)catch_up(map->n_shards - 1);
+}
+
+static void setup(void)
+{
+    hf_commands_init();
+    strcpy(dir, "/tmp/hf-common-XXXXXX");
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    for (uint32_t i = 0; i < N_STORES; i++) {
+        shards[i] = (struct shard){.now_ms = 1000000};
+        snprintf(shards[i].path, sizeof shards[i].path, "%s/%u.db", dir, i);
+        open_store(&shards[i]);
+    }
+    map = hf_map_new();
+    (void)run(0, "_level %u", HF_LEVEL_SHARDS);
+}
+
+static void teardown(void)
+{
+    for (uint32_t i = 0; i < N_STORES; i++) {
+        hf_store_abandon(shards[i].store);
+        for (const char *const *suffix = (const char *const[]){"", "-wal", "-shm", NULL}; *suffix; suffix++) {
+            char path[300];
+
+            snprintf(path, sizeof path, "%s/%u.db%s", dir, i, *suffix);
+            (void)unlink(path);
+        }
+    }
+    (void)rmdir(dir);
+    hf_free(map);
+    hf_apply_result_free(&result);
+}
+
+/* ---- tests --------------------------------------------------------------------------------------- */
+
+static void add_verifier(uint32_t user)
+{
+    uint8_t value[HF_VERIFIER_SALT_BYTES + sizeof(struct hf_verifier)] = {1};
+    char name[16], hash[HF_ACL_HASH_CHARS + 1];
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_VERIFIERS_ADD), {0}, hf_slice(value, sizeof value)};
+
+    snprintf(name, sizeof name, "u%u", user);
+    words[1] = hf_slice_str(name);
+    hf_acl_hash(hf_slice_str("p0"), hash);
+    memcpy(value + HF_VERIFIER_SALT_BYTES, hash, HF_ACL_HASH_CHARS);
+    (void)run_args(0, &(struct hf_args){words, 3});
+}
+
+/* `ids` has some recent leases and sessions. */
+static void change_at_random(struct hf_prng *p, int64_t ids[4])
+{
+    uint32_t a = (uint32_t)hf_prng_below(p, 4), b = (uint32_t)hf_prng_below(p, 3);
+
+    switch (hf_prng_below(p, 19)) {
+    case 0:
+        (void)run(0, "ACL SETUSER u%u on >p%u ~k%u", a, b, b);
+        break;
+    case 1:
+        (void)run(0, "ACL DELUSER u%u", a);
+        break;
+    case 2:
+        (void)run(0, "ACL SETUSER %s resetpass >p%u", a ? "u1" : "default", b);
+        break;
+    case 3:
+        add_verifier(a);
+        break;
+    case 4:
+        (void)run(0, "_setting config.s%u %u", a, b);
+        break;
+    case 5:
+        (void)run(0, "SCRIPT LOAD return\t%u", a);
+        break;
+    case 6:
+        (void)run(0, "EVAL return\t%u 0", a + b);
+        break;
+    case 7:
+        (void)run(0, a ? "FUNCTION DELETE lib1" : b ? "SCRIPT FLUSH" : "FUNCTION FLUSH");
+        break;
+    case 8:
+        (void)run(0, "FUNCTION LOAD REPLACE " LIBRARY, a, b, b);
+        break;
+    case 9:
+        ids[a] = number(run(0, "HF.LEASE GRANT %u", 500 + 2000 * b));
+        break;
+    case 10:
+        (void)run(0, "HF.LEASE %s %" PRId64, b ? "KEEPALIVE" : "REVOKE", ids[a]);
+        break;
+    case 11:
+        ids[a] = number(run(0, "HF.SESSION OPEN %u", 1000 + 2000 * b));
+        break;
+    case 12:
+        (void)run(0, "HF.SESSION %s %" PRId64, b ? "KEEPALIVE" : "CLOSE", ids[a]);
+        break;
+    case 13: /* undone */
+        (void)run(0, "_exec 0 1 HF.ATOMIC 3 HF.LEASE REVOKE %" PRId64 " 3 HF.LEASE GRANT 900 3 LSET none 0 x", ids[a]);
+        assert_reply(text_seen(), "EXECABORT");
+        break;
+    case 14:
+        (void)run(0, "HF.ONCE %" PRId64 " %u HF.LEASE GRANT 700", ids[a], b + 1);
+        break;
+    case 15:
+        (void)run(0, "CLIENT PAUSE %u", b * 100);
+        break;
+    case 16:
+        (void)run(shards[b].log, "HF.LOCK k%u LEASE %" PRId64, a, ids[a]);
+        break;
+    case 17:
+        (void)run(shards[b].log, "EVAL return\t%u 0", a);
+        break;
+    default:
+        pass_time(shards[b].log, 1 + (int64_t)hf_prng_below(p, b ? 5000 : 1500));
+        break;
+    }
+}
+
+/* Batches are delayed, repeated and reordered, and the clocks differ. */
+START_TEST(equal_positions_have_equal_common_states)
+{
+    enum { N_STEPS = 900, N_DELAYED = 4 };
+    static uint64_t digests[N_STEPS + 10];
+    struct hf_buf delayed[N_STORES][N_DELAYED] = {0};
+    int64_t ids[4] = {1, 1, 1, 1};
+    uint32_t n_compared = 0;
+    struct hf_prng p;
+
+    hf_prng_seed(&p, (uint64_t)_i);
+    memset(digests, 0, sizeof digests);
+    for (uint32_t step = 0; step < N_STEPS; step++) {
+        uint32_t k = 1 + (uint32_t)hf_prng_below(&p, 2);
+        struct hf_buf *batch = &delayed[k][hf_prng_below(&p, N_DELAYED)];
+
+        if (step == 100 || step == 400)
+            begin_split(step == 400);
+        else if (step == 140 || step == 440)
+            map = hf_map_finish_split(map), put_map();
+        else
+            change_at_random(&p, ids);
+        if (position_of(0) != 0 && digests[position_of(0)] == 0)
+            digests[position_of(0)] = digest_of(0);
+        if (shards[k].log == k && hf_prng_below(&p, 2) == 0)
+            (void)take_batch(k, position_of(k) + hf_prng_below(&p, 4) - (position_of(k) > 2 ? 2 : 0), batch);
+        else if (shards[k].log == k && batch->len != 0)
+            (void)number(give_batch(k, batch));
+        if (hf_prng_below(&p, 150) == 0)
+            reopen((uint32_t)hf_prng_below(&p, N_STORES));
+        for (uint32_t i = 0; i < N_STORES && position_of(i) != 0; i++, n_compared++)
+            ck_assert_msg(digest_of(i) == digests[position_of(i)], "step %u, store %u", step, i);
+    }
+    ck_assert_uint_gt(n_compared, 2000);
+    for (uint32_t k = 1; k < N_STORES; k++) {
+        ck_assert_uint_gt(position_of(k), 200);
+        (void)catch_up(k);
+        ck_assert_uint_eq(digest_of(k), digest_of(0));
+        ck_assert(hf_store_digest_is_right(shards[k].store));
+        for (uint32_t i = 0; i < N_DELAYED; i++)
+            hf_buf_free(&delayed[k][i]);
+    }
+}
+END_TEST
+
+START_TEST(one_shard_stores_nothing_even_after_a_canceled_split)
+{
+    int64_t lease = number(run(0, "HF.LEASE GRANT 1000"));
+
+    put_map();
+    ck_assert_uint_eq(hf_store_count_in(shards[0].store, HF_DATABASE_BROKER, NULL), 0);
+    begin_split(0);
+    ck_assert_uint_eq(position_of(1), 1);
+    map->split.is_pending = false;
+    put_map();
+    (void)run(0, "ACL SETUSER u");
+    ck_assert_uint_eq(hf_store_count_in(shards[0].store, HF_DATABASE_BROKER, NULL), 0);
+    pass_time(0, 1000);
+    assert_reply(run(0, "HF.LEASE KEEPALIVE %" PRId64, lease), "LEASEEXPIRED");
+}
+END_TEST
+
+START_TEST(a_canceled_child_does_not_follow_its_successor)
+{
+    struct hf_buf batch = {0};
+    uint64_t canceled;
+
+    split(0);
+    begin_split(1);
+    map->split.is_pending = false;
+    put_map();
+    canceled = position_of(0);
+    map->split.is_pending = true;
+    put_map();
+    map = hf_map_finish_split(map);
+    put_map();
+    (void)take_batch(2, position_of(2), &batch);
+    ck_assert_int_eq(number(give_batch(2, &batch)), canceled);
+    assert_reply(give_batch(1, &batch), "ERR these changes of the common log are for shard 2");
+    hf_buf_free(&batch);
+}
+END_TEST
+
+START_TEST(only_the_common_log_ends_leases_and_sessions)
+{
+    int64_t leases[2], sessions[2];
+
+    for (int i = 0; i < 2; i++) { /* inherited, and received */
+        leases[i] = number(run(0, "HF.LEASE GRANT 5000"));
+        sessions[i] = number(run(0, "HF.SESSION OPEN 5000"));
+        if (i == 0)
+            split(0);
+    }
+    (void)catch_up(1);
+    for (int i = 0; i < 2; i++)
+        (void)number(run(1, "HF.LOCK k%d LEASE %" PRId64, i, leases[i]));
+    pass_time(1, 1000);
+    ck_assert_str_eq(run(1, "PTTL k0"), "4000");
+    ck_assert_str_eq(run(1, "PTTL k1"), "4000");
+    pass_time(1, 60000);
+    reopen(1);
+    ck_assert_str_eq(run(1, "PTTL k1"), "1");
+    pass_time(0, 4000);
+    for (int i = 0; i < 2; i++) {
+        ck_assert_str_eq(run(1, "HF.LOCK k%d 100", i), "nil");
+        ck_assert_str_eq(run(1, "HF.ONCE %" PRId64 " 1 INCR n%d", sessions[i], i), "1");
+        ck_assert_str_eq(run(0, "HF.ONCE %" PRId64 " 1 INCR n%d", sessions[i], i), "1");
+        assert_reply(run(1, "HF.LEASE KEEPALIVE %" PRId64, leases[i]), "ERR nothing was executed: only shard 0");
+    }
+    (void)run(0, "HF.LEASE KEEPALIVE %" PRId64, leases[1]);
+    pass_time(0, 1000);
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON);
+    ck_assert_str_eq(run(1, "PTTL k0"), "-2");
+    ck_assert_str_eq(run(1, "PTTL k1"), "5000");
+    assert_reply(run(1, "HF.LOCK k0 LEASE %" PRId64, leases[0]), "LEASEEXPIRED");
+    assert_reply(run(1, "HF.ONCE %" PRId64 " 1 INCR n1", sessions[1]), "SESSIONEXPIRED");
+}
+END_TEST
+
+START_TEST(a_lease_or_session_on_its_way_is_retryable)
+{
+    int64_t session, lease;
+
+    split(0);
+    session = number(run(0, "HF.SESSION OPEN"));
+    assert_reply(run(1, "HF.ONCE %" PRId64 " 1 INCR n", session), "TRYAGAIN");
+    (void)catch_up(1);
+    lease = number(run(0, "HF.LEASE GRANT 5000"));
+    for (int i = 0; i < 2; i++) {
+        assert_reply(
+            run(1, "HF.ONCE %" PRId64 " 1 HF.TXN THEN 2 INCR {a}n 4 HF.LEASE ATTACH %" PRId64 " {a}n", session, lease),
+            i == 0 ? "TRYAGAIN" : "1");
+        assert_reply(
+            run(1, "HF.ONCE %" PRId64 " 2 EVAL return\tredis.call('HF.LEASE','ATTACH',%s,KEYS[1]) 1 {a}n %" PRId64,
+                session, "ARGV[1]", lease),
+            i == 0 ? "TRYAGAIN" : "1");
+        ck_assert_str_eq(run(1, "GET {a}n"), i == 0 ? "nil" : "1");
+        (void)catch_up(1);
+    }
+}
+END_TEST
+
+START_TEST(the_barrier_is_for_the_map_users_and_pauses)
+{
+    struct hf_slice value;
+
+    split(0);
+    put_map();
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON_RIGHTS);
+    (void)run(0, "ACL SETUSER u1 >p0");
+    add_verifier(1);
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON_RIGHTS);
+    ck_assert_uint_gt(strlen(run(1, HF_COMMAND_VERIFIERS " u1")), 0);
+    pass_time(1, 70000);
+    (void)run(0, "CLIENT PAUSE 300 WRITE");
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON_RIGHTS);
+    ck_assert(hf_store_setting_get(shards[1].store, hf_slice_str(HF_SETTING_PAUSE), &value));
+    ck_assert_int_eq(hf_pause_parse(value).until_ms, shards[1].now_ms + 300);
+    (void)run(0, "_setting config.a 1");
+    (void)run(0, "HF.SESSION OPEN");
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON);
+    assert_reply(run(1, "_setting config.a 2"), "ERR nothing was executed: only shard 0");
+    assert_reply(run(1, "ACL DELUSER u1"), "ERR nothing was executed: only shard 0");
+    ck_assert_str_eq(run(1, "_setting zones z"), "OK");
+}
+END_TEST
+
+START_TEST(scripts_that_only_ran_stay_in_their_shard)
+{
+    static const char sha[] = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"; /* return 1 */
+    uint64_t before;
+
+    split(0);
+    before = position_of(0);
+    for (uint32_t k = 0; k < 2; k++) {
+        assert_reply(run(k, "EVALSHA %s 0", sha), "NOSCRIPT");
+        (void)run(k, "EVAL return\t1 0");
+        ck_assert_str_eq(run(k, "EVALSHA %s 0", sha), "1");
+        ck_assert_str_eq(run(k, "SCRIPT EXISTS %s", sha), "0");
+    }
+    ck_assert_uint_eq(position_of(0), before);
+    (void)run(0, "SCRIPT FLUSH");
+    (void)catch_up(1);
+    assert_reply(run(1, "EVALSHA %s 0", sha), "NOSCRIPT");
+    (void)run(0, "SCRIPT LOAD return\t1");
+    for (int i = 0; i < 2; i++)
+        ck_assert_str_eq(run(0, "FUNCTION LOAD " LIBRARY, 1u, 1u, 7u), "lib1");
+    assert_reply(run(0, "FUNCTION LOAD " LIBRARY, 1u, 1u, 8u), "ERR Library 'lib1' already exists");
+    (void)catch_up(1);
+    ck_assert_str_eq(run(1, "SCRIPT EXISTS %s", sha), "1");
+    ck_assert_str_eq(run(1, "FCALL f1 0"), "7");
+}
+END_TEST
+
+/* Adds a change of 4 MiB, unless the log is full. */
+static bool grow_log(void)
+{
+    static uint8_t users[4 << 20];
+    struct hf_slice words[] = {hf_slice_str("_users"), hf_slice_str("all"), hf_slice(users, sizeof users)};
+
+    hf_store_u32(users, 1);
+    users[4] = 'u';
+    hf_store_u32(users + 5, sizeof users - 9);
+    memset(users + 9, users[9] == 'a' ? 'b' : 'a', sizeof users - 9);
+    return strcmp(text_of(run_args(0, &(struct hf_args){words, 3})), "1") == 0;
+}
+
+START_TEST(the_log_is_bounded)
+{
+    struct hf_common_head head;
+    struct hf_buf batch = {0};
+    int64_t lease;
+    uint32_t n = 0;
+
+    split(0);
+    split(1);
+    lease = number(run(0, "HF.LEASE GRANT 5000"));
+    while (grow_log())
+        ck_assert_uint_le(++n, HF_COMMON_BACKLOG_BYTES >> 22);
+    ck_assert_uint_eq(n, HF_COMMON_BACKLOG_BYTES >> 22);
+    assert_reply(run(0, "HF.LEASE GRANT 5000"), "TRYAGAIN");
+    assert_reply(run(0, "_exec 0 2 INCR {b}n 3 HF.LEASE GRANT 5000"), "TRYAGAIN");
+    assert_reply(run(0, "SCRIPT LOAD return"), "TRYAGAIN");
+    assert_reply(run(0, "_setting config.a 1"), "TRYAGAIN");
+    head = hf_common_head(shards[0].store);
+    ck_assert_uint_eq(head.trimmed, 0);
+    ck_assert_str_eq(run(0, "HF.LEASE KEEPALIVE %" PRId64, lease), "5000");
+    ck_assert_uint_eq(position_of(0), head.position);
+    ck_assert_str_eq(run(0, "HF.LEASE REVOKE %" PRId64, lease), "1");
+    ck_assert_str_eq(run(0, "ACL DELUSER u"), "1");
+    (void)catch_up(1);
+    ck_assert_uint_eq(digest_of(1), digest_of(0));
+    ck_assert_str_eq(run(0, HF_COMMAND_COMMON_CONFIRM " %" PRIu64, position_of(0)), "OK");
+    for (uint32_t k = 0; k < 2; k++) {
+        head = hf_common_head(shards[k].store);
+        ck_assert_uint_ge(head.bytes - head.trimmed_bytes, HF_COMMON_KEPT_BYTES);
+        ck_assert_uint_lt(head.bytes - head.trimmed_bytes, HF_COMMON_KEPT_BYTES + (5 << 20));
+    }
+    (void)number(run(0, "HF.LEASE GRANT 5000"));
+    ck_assert_ptr_null(take_batch(2, position_of(2), &batch)); /* as after its recovery from an old state */
+    assert_reply(text_seen(), "ERR shard 2 has the common log up to change");
+}
+END_TEST
+
+START_TEST(another_history_is_refused)
+{
+    struct hf_buf batch = {0};
+    uint64_t before, digest;
+
+    split(0);
+    before = position_of(1);
+    (void)run(0, "_setting config.a 1");
+    (void)take_batch(1, before, &batch);
+    batch.data[batch.len - 1] = '2'; /* from a shard 0 that has lost this change since */
+    ck_assert_int_eq(number(give_batch(1, &batch)), before + 1);
+    digest = digest_of(1);
+    (void)run(0, "_setting config.b 1");
+    for (uint64_t from = before; from < before + 2; from++) {
+        (void)take_batch(1, from, &batch);
+        assert_reply(give_batch(1, &batch), "ERR shard 1 and shard 0 have different histories");
+    }
+    ck_assert_uint_eq(digest_of(1), digest);
+    hf_buf_free(&batch);
+}
+END_TEST
+
+START_TEST(damaged_batches_are_refused_or_harmless)
+{
+    struct hf_buf batch = {0};
+    int64_t ids[4] = {1, 1, 1, 1};
+    uint32_t n_refused = 0;
+    struct hf_prng p;
+
+    hf_prng_seed(&p, 7);
+    split(0);
+    for (uint32_t i = 0; i < 3000; i++) {
+        uint64_t before = position_of(0);
+
+        while (position_of(0) == before)
+            change_at_random(&p, ids);
+        (void)take_batch(1, before, &batch);
+        hf_store_u64(batch.data + 4, position_of(1));
+        hf_store_u64(batch.data + 12, hf_common_head(shards[1].store).hash);
+        /* Except in the index, which would make all later changes too old. */
+        batch.data[32 + hf_prng_below(&p, batch.len - 32)] ^= (uint8_t)(1u << hf_prng_below(&p, 8));
+        batch.len -= hf_prng_below(&p, 10) == 0;
+        n_refused += strstr(give_batch(1, &batch), "malformed") != NULL;
+    }
+    ck_assert_uint_gt(n_refused, 500);
+    ck_assert_uint_gt(position_of(1), 500);
+    ck_assert(hf_store_digest_is_right(shards[1].store));
+    hf_buf_free(&batch);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("common");
+    TCase *t = tcase_create("common");
+    SRunner *r;
+    int failed;
+
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_add_loop_test(t, equal_positions_have_equal_common_states, 0, 6);
+    tcase_add_test(t, one_shard_stores_nothing_even_after_a_canceled_split);
+    tcase_add_test(t, a_canceled_child_does_not_follow_its_successor);
+    tcase_add_test(t, only_the_common_log_ends_leases_and_sessions);
+    tcase_add_test(t, a_lease_or_session_on_its_way_is_retryable);
+    tcase_add_test(t, the_barrier_is_for_the_map_users_and_pauses);
+    tcase_add_test(t, scripts_that_only_ran_stay_in_their_shard);
+    tcase_add_test(t, the_log_is_bounded);
+    tcase_add_test(t, another_history_is_refused);
+    tcase_add_test(t, damaged_batches_are_refused_or_harmless);
+    suite_add_tcase(s, t);
+    r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
