@@ -50,7 +50,7 @@ layers = {
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'common', 'coord', 'topic', 'group', 'transaction', 'script',
     'sql', 'placement', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
-    'tier', 'archiver', 'evictor', 'quota', 'tables', 'replica'],
+    'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'programs': ['config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
                'dev', 'setup', 'docgen'],

@@ -91,7 +91,8 @@ LAYERS = {
         "evictor": "apply command dispatch store",
         "quota": "acl apply command dispatch engine entry propose sql store topic",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
-        "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
+        "split": "apply command consensus datadir dispatch integrity members mesh placement propose",
+        "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
                    "store broker compactor records tier archiver evictor quota tables distributor mesh route",
     },
     "front": {
@@ -111,7 +112,7 @@ LAYERS = {
                   "redis replica script store supervisor trace ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb records "
-                  "acl coord pipeline script sql store topic transaction types uv",
+                  "acl coord pipeline placement script sql store topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
                 "script store topic transaction shell uv",
@@ -131,6 +132,7 @@ INDEPENDENT = [{"raft", "storage"}]
 # Other folders may include <folder>/<folder>.h, and these headers:
 PUBLIC = {
     "value": "reply",
+    "placement": "step",
     "entry": "senders",
     "map": "slots",
     "uv": "io uv_env",

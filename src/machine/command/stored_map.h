@@ -5,6 +5,10 @@
 #include "command/command.h"
 #include "map/map.h"
 
+/* It is copied with the map, and exists from the end of a split to the end of its cleanup. It has numbers, separated by
+ * spaces: that of the slots of both sides, or 0 after `cancel`; the parent; and the store ids of the child's nodes. */
+#define HF_SETTING_CLEANUP "shard.cleanup"
+
 /* hf_map_is_sharded, at the cost of looking up one setting. */
 bool hf_stored_is_sharded(struct hf_store *s);
 /* The shard that has this state. */

@@ -1,6 +1,9 @@
 placement_files = files(
+  'change.c',
+  'drop.c',
   'fork.c',
   'rows.c',
+  'step.c',
 )
 placement_deps = [common_dep, coord_dep, sql_dep, topic_dep]
 placement_lib = static_library('hf_placement', placement_files, include_directories: inc, dependencies: placement_deps)

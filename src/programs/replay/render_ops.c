@@ -14,6 +14,7 @@
 #include "group/ops.h"
 #include "pipeline/ddl.h"
 #include "pipeline/summary.h"
+#include "placement/step.h"
 #include "rdb/rdb.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
@@ -490,6 +491,17 @@ static void victims(struct hf_renderer *r)
     while (has_more(r)) {
         r->command.database = hf_read_u8(&r->in);
         render_layout(r, "$ _u k");
+        render_emit(r);
+    }
+}
+
+static void foreign_data(struct hf_renderer *r)
+{
+    while (has_more(r)) {
+        unsigned kind = hf_read_u8(&r->in);
+
+        r->command.database = kind < HF_DATABASES_MAX ? kind : 0;
+        render_layout(r, kind < HF_DATABASES_MAX ? "$ k" : "$ n");
         render_emit(r);
     }
 }
@@ -1065,4 +1077,17 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SQL_ALTER] = ROW("$ n MAXBYTES u"),
     [HF_OP_SQL_IMPORT_PAGES] = ROW("$ uw _b %", 1, sql_imported, INTERNAL),
     [HF_OP_SQL_IMPORT_FINISH] = ROW("$ uwb @0&REPLACE %", 1, sql_imported),
+
+    [HF_OP_SHARD_ASSIGN] = ROW("$ w _ubb", .flags = INTERNAL),
+    [HF_OP_SHARD_UNASSIGN] = ROW("$ _wu n _b", .flags = INTERNAL),
+    [HF_OP_SHARD_SPLIT] = ROW("$ w _u n _b", .flags = INTERNAL),
+    [HF_OP_SHARD_FINISH] = ROW("$ _wubb", .flags = INTERNAL),
+    [HF_OP_SHARD_CANCEL] = ROW("$ _wubb", .flags = INTERNAL),
+    [HF_OP_SHARD_REPORT] = ROW("$ w _ubb", .flags = INTERNAL),
+    [HF_OP_SHARD_PREFER] = ROW("$ w _u n _b", .flags = INTERNAL),
+    [HF_OP_SHARD_PIN] = ROW("$ w _u n _b", .flags = INTERNAL),
+    [HF_OP_SHARD_STAGE] = ROW("$ wun _b", .flags = INTERNAL),
+    [HF_OP_SHARD_LOCK] = ROW("$ _w un _b", .flags = INTERNAL),
+    [HF_OP_SHARD_UNLOCK] = ROW("$ _wu n _b", .flags = INTERNAL),
+    [HF_OP_SHARD_DROP] = ROW("%", 0, foreign_data, HF_RENDER_BY_NODE | INTERNAL),
 };

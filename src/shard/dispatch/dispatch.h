@@ -97,7 +97,7 @@ void hf_dispatcher_remove_listener(struct hf_dispatcher *d, struct hf_feed_liste
 /* Sets the listener's hf_feed_wants, initially none. Returns the log index after which the feed includes them. */
 uint64_t hf_dispatcher_set_wants(struct hf_dispatcher *d, struct hf_feed_listener *listener, unsigned wants);
 /* The first byte of a message for hf_dispatcher_tell. */
-enum hf_told { HF_TOLD_CHANGED_COUNTS = 0, HF_TOLD_ALL_COUNTS = 1, HF_TOLD_USAGE = 2 };
+enum hf_told { HF_TOLD_CHANGED_COUNTS = 0, HF_TOLD_ALL_COUNTS = 1, HF_TOLD_USAGE = 2, HF_TOLD_SURVEY = 3 };
 /* Sends bytes to the listeners of another node. Returns false if that is not possible now. The message is lost if the
  * connection breaks. */
 bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice bytes);

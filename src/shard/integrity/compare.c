@@ -520,6 +520,11 @@ void hf_compare_close(struct hf_compare *c)
     hf_free(c);
 }
 
+bool hf_compare_is_confirmed(const struct hf_compare *c)
+{
+    return c->confirmed_index != 0 && !c->unconfirmed.value;
+}
+
 bool hf_compare_is_deciding(const struct hf_compare *c)
 {
     return c->dispute.range.to != 0 && c->tick - c->dispute.begun_tick < DISPUTE_TICKS;

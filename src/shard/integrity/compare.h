@@ -37,6 +37,8 @@ void hf_compare_on_message(struct hf_compare *c, uint64_t member, uint8_t type, 
 
 /* Whether this node differs from a member, and a verdict may still come within seconds. */
 bool hf_compare_is_deciding(const struct hf_compare *c);
+/* Whether the voters have confirmed the state since it was opened or installed (R69). */
+bool hf_compare_is_confirmed(const struct hf_compare *c);
 /* The fault that another member reported last; HF_FAULT_NONE also if it has reported nothing. */
 enum hf_fault_kind hf_compare_fault_of(const struct hf_compare *c, uint64_t member);
 /* Appends its lines of INFO. */

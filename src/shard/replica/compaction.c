@@ -332,6 +332,11 @@ uint64_t hf_compaction_start(struct hf_compaction *c)
     return c->requested;
 }
 
+bool hf_compaction_is_running(const struct hf_compaction *c)
+{
+    return c->step != IDLE;
+}
+
 /* ---- HF.COMPACT ------------------------------------------------------------------------------------ */
 
 static void operate_start(void *data, struct hf_operation *op)

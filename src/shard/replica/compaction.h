@@ -38,5 +38,6 @@ void hf_compaction_close(struct hf_compaction *c);
 /* Requests a compaction and returns its number, counted from 1. Once it has succeeded, no file in the data directory
  * contains data that was deleted or had expired before this call (R63). A running compaction starts over. */
 uint64_t hf_compaction_start(struct hf_compaction *c);
+bool hf_compaction_is_running(const struct hf_compaction *c);
 
 #endif

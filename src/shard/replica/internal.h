@@ -12,6 +12,7 @@
 #include "replica/progress.h"
 #include "replica/replica.h"
 #include "replica/space.h"
+#include "split/split.h"
 
 #define HF_REPLICA_LISTENERS_MAX 12u
 
@@ -38,6 +39,7 @@ struct hf_replica {
     struct hf_dispatcher *dispatcher;
     struct hf_mesh *mesh;
     struct hf_router *router;
+    struct hf_splitter *splitter;
     struct hf_broker *broker;
     struct hf_compactor *compactor;
     struct hf_evictor *evictor;

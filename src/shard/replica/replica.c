@@ -40,6 +40,8 @@ static bool on_commit(void *data, struct hf_log_entry *e)
 
     hf_dispatcher_on_delivered(node->dispatcher, e->index);
     hf_archiver_on_commit(node->archiver, e);
+    if (e->type == HF_ENTRY_CONFIGURATION)
+        hf_splitter_on_members(node->splitter);
     return goes_on;
 }
 
@@ -78,6 +80,7 @@ static void on_link_up(void *data, struct hf_link *link)
     }
     hf_proxy_on_link_up(node->proxy, link);
     hf_tables_on_link_up(node->tables, hf_link_node_id(link));
+    hf_splitter_on_members(node->splitter);
     hf_dispatcher_on_role(node->dispatcher); /* the leader may have become reachable */
     report_leader(node);
 }
@@ -723,6 +726,46 @@ static int open_commands(struct hf_replica *node, char *why, size_t why_size)
     return rc;
 }
 
+static struct hf_node_status *own_status(void *data)
+{
+    return hf_replica_status_new(data);
+}
+
+static uint64_t free_bytes_min(void *data)
+{
+    return hf_space_min(((struct hf_replica *)data)->space);
+}
+
+static void start_compaction(void *data)
+{
+    (void)hf_compaction_start(((struct hf_replica *)data)->compaction);
+}
+
+static bool is_compacting(void *data)
+{
+    return hf_compaction_is_running(((struct hf_replica *)data)->compaction);
+}
+
+static void open_splitter(struct hf_replica *node)
+{
+    struct hf_splitter_parts parts = {.env = node->env,
+                                      .consensus = node->consensus,
+                                      .state = node->state,
+                                      .proposer = node->proposer,
+                                      .dispatcher = node->dispatcher,
+                                      .mesh = node->mesh,
+                                      .compare = node->compare,
+                                      .stats = node->stats,
+                                      .seed = node->config.dispatch.seed,
+                                      .data = node,
+                                      .status = own_status,
+                                      .free_bytes_min = free_bytes_min,
+                                      .compact = start_compaction,
+                                      .is_compacting = is_compacting};
+
+    node->splitter = hf_splitter_open(&parts, &node->operator_ops);
+}
+
 static void open_services(struct hf_replica *node)
 {
     node->mesh =
@@ -739,6 +782,7 @@ static void open_services(struct hf_replica *node)
     node->tier = hf_tier_open(node->broker, &node->config.tier);
     open_tables(node);
     open_archiver(node);
+    open_splitter(node);
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
 }
 
@@ -755,6 +799,7 @@ static void add_listeners(struct hf_replica *node)
         {node->evictor, hf_evictor_on_role, hf_evictor_on_setting, NULL},
         {node->tables, hf_tables_on_role, NULL, NULL},
         {node->quota, hf_quota_on_role, hf_quota_on_setting, NULL},
+        {node->splitter, hf_splitter_on_role, hf_splitter_on_setting, hf_splitter_on_durable},
     };
 
     _Static_assert(sizeof listeners <= sizeof node->listeners, "raise HF_REPLICA_LISTENERS_MAX");
@@ -877,6 +922,7 @@ void hf_replica_close(struct hf_replica *node)
         return;
     node->is_closing = true;
     node->env->timer_stop(node->env, &node->retire_timer);
+    hf_splitter_stop(node->splitter);
     hf_compaction_stop(node->compaction);
     hf_healer_close(node->healer);
     if (node->dispatcher)
@@ -908,6 +954,7 @@ void hf_replica_close(struct hf_replica *node)
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
     hf_router_close(node->router);
+    hf_splitter_close(node->splitter);
     hf_tables_close(node->tables);
     hf_evictor_close(node->evictor);
     hf_quota_close(node->quota);

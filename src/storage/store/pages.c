@@ -422,6 +422,23 @@ bool hf_store_pages_switch(struct hf_store *s, uint64_t id, struct hf_pages_stat
     return true;
 }
 
+bool hf_store_pages_clear_default(struct hf_store *s)
+{
+    struct page_database db = pages_selected(s);
+
+    HF_ASSERT(db.name.len == 0);
+    if (s->err != 0 || db.runs[RUN_FILE].n == 0)
+        return false;
+    if (db.runs[RUN_NEW_FILE].id != 0) { /* an incomplete import */
+        db.runs[RUN_NEW_FILE] = (struct page_run){0};
+        pages_update(s, &db);
+    }
+    page_database_switch(&db);
+    pages_update(s, &db);
+    pages_mirror(s, NULL);
+    return true;
+}
+
 uint32_t hf_store_pages_received(const struct hf_store *s, uint64_t id)
 {
     const struct page_run *run = &selected_runs(s)[RUN_NEW_FILE];

@@ -93,6 +93,9 @@ HF_MUST_CHECK int hf_store_pages_create(struct hf_store *s, struct hf_slice name
 bool hf_store_pages_drop(struct hf_store *s, struct hf_slice name);
 bool hf_store_pages_set_limit(struct hf_store *s, struct hf_slice name, uint64_t max_bytes);
 
+/* Deletes the pages of `default`. Returns false if it has none. */
+bool hf_store_pages_clear_default(struct hf_store *s);
+
 /* A step of a copy. The copy follows the changes of its source, and becomes visible when it equals it. It is abandoned
  * HF_PAGES_AHEAD_MS after its last step. */
 struct hf_pages_copy {

@@ -1,0 +1,203 @@
+/* internal.h: the splitter's state, private to this folder.
+ *
+ *   split.c    opening, closing and events; commands for any shard
+ *   survey.c   on a leader: describes its shard, and asks the members for that
+ *   member.c   on every member: replies to those questions
+ *   request.c  HF.SHARD: collects surveys, checks a step, and submits it
+ *   list.c     the reply of HF.SHARD LIST
+ *   duty.c     on a leader: reports, `finish`, `cancel`, and the removal of former learners
+ *   cleanup.c  on a leader: deletes the data of other shards */
+#ifndef HF_SPLIT_INTERNAL_H
+#define HF_SPLIT_INTERNAL_H
+
+#include "base/backoff.h"
+#include "base/util.h"
+#include "members/idle.h"
+#include "members/members.h"
+#include "placement/step.h"
+#include "split/split.h"
+
+/* ---- commands (split.c) -------------------------------------------------------------------------- */
+
+/* A command in a lane of its own. */
+struct call;
+/* The reply is borrowed. If the outcome is not REPLIED, it is an error with a message. */
+typedef void call_cb(void *data, const struct hf_dispatch_req *req);
+/* Takes the argument. *slot is the call until it has ended or is canceled, and then NULL. */
+void split_call(struct hf_lane *lane, const struct hf_command *row, struct hf_buf *argument, struct call **slot,
+                call_cb *cb, void *data);
+void split_call_step(struct hf_splitter *s, enum hf_placement_op op, const struct hf_map_step *step, struct call **slot,
+                     call_cb *cb, void *data);
+/* cb is not called any more, but a write may still be executed. *slot may be NULL. */
+void split_cancel(struct call **slot);
+/* Returns the reply if it is an integer, and otherwise -1. */
+int64_t split_reply_number(const struct hf_dispatch_req *req);
+/* Returns the message if the reply is an error, and otherwise an empty slice. */
+struct hf_slice split_reply_error(const struct hf_dispatch_req *req);
+
+/* ---- surveys (survey.c) -------------------------------------------------------------------------- */
+
+/* What a survey asks for in addition. */
+enum survey_flags {
+    SURVEY_MAP = 1 << 0,     /* the settings of the map, the lock, and the idle nodes */
+    SURVEY_COMMIT = 1 << 1,  /* the learners commit their stores before they reply */
+    SURVEY_COMPACT = 1 << 2, /* the members compact, once for each cleanup */
+};
+
+enum member_flags {
+    MEMBER_SPARE = 1 << 0,
+    MEMBER_CONNECTED = 1 << 1,
+    MEMBER_REPLIED = 1 << 2, /* otherwise its machine and the following flags are unknown */
+    MEMBER_CAUGHT_UP = 1 << 3,
+    MEMBER_CONFIRMED = 1 << 4,
+    MEMBER_DISK_LOW = 1 << 5,
+    MEMBER_COMPACTED = 1 << 6,
+    MEMBER_READY = MEMBER_CONNECTED | MEMBER_REPLIED | MEMBER_CAUGHT_UP | MEMBER_CONFIRMED,
+};
+
+struct survey_member {
+    struct hf_map_node node;
+    char client_address[256];
+    unsigned flags;
+    uint32_t level;     /* of its release; 0 = unknown */
+    int64_t free_bytes; /* -1 = unknown */
+    uint64_t copy_done, copy_bytes;
+};
+
+/* A shard as its leader sees it. The members are those of the applied configuration. */
+struct survey {
+    uint8_t incarnation[16];
+    uint64_t leader, id_max;
+    uint32_t level;
+    uint64_t keys, databases, bytes, writes, reads, common_position, free_bytes_min;
+    int64_t time_ms; /* log time */
+    uint32_t n_members;
+    struct survey_member members[HF_SHARD_NODES_MAX];
+    /* with SURVEY_MAP; borrowed from the reply */
+    struct hf_slice settings;
+    bool knows_all_idle;
+    struct hf_slice idle; /* see survey_next_idle */
+};
+
+void survey_open(struct hf_splitter *s);
+void survey_stop(struct hf_splitter *s);
+/* `learners` are the ids of the members that SURVEY_COMMIT concerns. */
+void survey_call(struct hf_lane *lane, unsigned flags, const struct hf_map_shard *learners, struct call **slot,
+                 call_cb *cb, void *data);
+/* Returns false if the flat reply is not a survey. */
+bool survey_decode(struct hf_slice reply, struct survey *out);
+bool survey_next_idle(struct hf_reader *in, struct hf_idle_node *out);
+/* Describes the members as far as this node knows them, for a shard whose leader does not reply. */
+void survey_guess(struct hf_splitter *s, struct survey *out);
+const struct survey_member *survey_find(const struct survey *v, struct hf_slice name);
+/* The entry that the map should have for this shard, given the one that it has, which may be NULL. */
+void survey_to_entry(const struct survey *v, const struct hf_map_shard *old, const struct hf_cleanup *cleanup,
+                     uint32_t shard, struct hf_map_shard *out);
+void survey_on_reply(struct hf_splitter *s, uint64_t member, struct hf_reader *in);
+
+/* ---- questions to members (member.c) ------------------------------------------------------------- */
+
+/* Messages of hf_dispatcher_tell. After HF_TOLD_SURVEY they have one of these bytes, and:
+ *
+ *   QUESTION  u64 number, u64 index to commit or 0, u64 cleanup to compact for or 0
+ *   REPLY     u64 number, u8 member_flags, i64 free bytes, u64 u64 copy, bytes machine, bytes zone */
+enum { TOLD_QUESTION, TOLD_REPLY };
+
+struct question {
+    uint64_t from, number, commit_index, cleanup;
+};
+/* Asks a member, which may be this node. Returns false if it has no link. */
+bool member_ask(struct hf_splitter *s, uint64_t member, const struct question *q);
+void member_on_told(void *data, uint64_t node, struct hf_slice bytes);
+void member_on_durable(struct hf_splitter *s, uint64_t index);
+
+/* ---- HF.SHARD (request.c, list.c) ---------------------------------------------------------------- */
+
+void request_start(void *data, struct hf_operation *op, const struct hf_args *args);
+void request_stop_all(struct hf_splitter *s);
+
+/* What a request knows about the cluster. */
+struct view {
+    struct hf_map *map; /* NULL = none */
+    struct hf_cleanup cleanup;
+    struct survey *surveys[HF_SHARDS_MAX]; /* NULL = no reply */
+};
+void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply *out);
+
+/* ---- the leader's duties (duty.c, cleanup.c) ----------------------------------------------------- */
+
+struct duty {
+    struct hf_timer timer;
+    struct hf_backoff backoff;
+    struct hf_propose_req tick;
+    bool is_ticking;
+    struct call *call; /* a survey, a report or `finish` */
+    bool is_outdated;  /* an event has arrived since that began */
+
+    uint64_t map_version; /* when the survey began */
+    bool compacts;        /* only the compactions of the cleanup remain */
+    bool has_asked;       /* the survey has SURVEY_COMPACT */
+    bool is_decided;      /* shard 0 has replied to `finish` */
+
+    struct hf_member_request removal;
+    bool is_removing;
+
+    struct hf_timer cancel_timer, lock_timer;
+    uint8_t pending[16]; /* the incarnation for which cancel_timer runs */
+    struct call *cancel, *unlock;
+};
+void duty_open(struct hf_splitter *s);
+/* Something has changed that may require a step. */
+void duty_wake(struct hf_splitter *s);
+/* Forgets everything of the current term. */
+void duty_reset(struct hf_splitter *s);
+
+struct cleanup {
+    uint64_t id; /* of the cleanup that has begun; 0 = none */
+    bool is_deleted;
+    struct hf_timer timer;
+    struct call *call;
+    uint64_t started_ms, n_deleted;
+    struct hf_buf payload; /* belongs to the state thread while is_reading, like `search` */
+    struct hf_drop_search search;
+    struct hf_state_read read;
+    bool is_reading, must_restart;
+};
+void cleanup_open(struct hf_splitter *s);
+/* Identifies the cleanup in this node's state; 0 = there is none. */
+uint64_t cleanup_id(const struct hf_splitter *s);
+/* Begins the deletions unless they have begun, and returns whether they have ended. Their end calls duty_wake. */
+bool cleanup_delete(struct hf_splitter *s);
+void cleanup_reset(struct hf_splitter *s);
+
+/* ---- the splitter -------------------------------------------------------------------------------- */
+
+struct hf_splitter {
+    struct hf_splitter_parts parts;
+    struct hf_env *env;
+    struct hf_prng prng;
+    uint64_t term; /* that this node leads; 0 = none */
+    bool is_stopped;
+
+    struct hf_list requests;
+    uint32_t n_requests;
+
+    struct hf_command_hook hook;
+    struct hf_feed_listener listener;
+    struct hf_list polls;
+    uint64_t last_question;
+    const struct hf_counter *writes, *reads;
+
+    struct question waiting; /* for a commit; its `from` is 0 if there is none */
+    uint64_t durable_index, compacted_for;
+
+    struct duty duty;
+    struct cleanup cleanup;
+};
+
+static inline struct hf_slice split_setting(const struct hf_splitter *s, const char *name)
+{
+    return hf_settings_find(hf_state_settings(s->parts.state), name);
+}
+
+#endif

@@ -1,0 +1,161 @@
+/* split.c: opening, closing and events, and the commands that the other files submit. */
+#include "base/mem.h"
+#include "consensus/zones.h"
+#include "split/internal.h"
+
+/* ---- commands ------------------------------------------------------------------------------------ */
+
+struct call {
+    struct hf_dispatch_req req;
+    struct hf_lane *lane;
+    struct hf_slice words[2];
+    struct hf_buf argument;
+    struct call **slot;
+    call_cb *cb;
+};
+
+static void free_call(struct hf_dispatch_req *req)
+{
+    struct call *c = HF_CONTAINER_OF(req, struct call, req);
+
+    hf_reply_free(&req->reply);
+    hf_buf_free(&c->argument);
+    hf_free(c);
+}
+
+static void on_reply(struct hf_dispatch_req *req)
+{
+    struct call *c = HF_CONTAINER_OF(req, struct call, req);
+
+    hf_dispatch_format_error(req);
+    split_cancel(c->slot);
+    c->cb(req->data, req);
+    free_call(req);
+}
+
+void split_call(struct hf_lane *lane, const struct hf_command *row, struct hf_buf *argument, struct call **slot,
+                call_cb *cb, void *data)
+{
+    struct call *c = hf_calloc(1, sizeof *c);
+
+    c->lane = lane;
+    c->argument = *argument;
+    *argument = (struct hf_buf){0};
+    c->words[0] = hf_slice_str(row->name);
+    c->words[1] = hf_buf_slice(&c->argument);
+    c->slot = slot;
+    c->cb = cb;
+    c->req = (struct hf_dispatch_req){.data = data, .cb = on_reply, .command = row, .args = {c->words, 2}};
+    *slot = c;
+    hf_lane_submit(lane, &c->req);
+}
+
+void split_call_step(struct hf_splitter *s, enum hf_placement_op op, const struct hf_map_step *step, struct call **slot,
+                     call_cb *cb, void *data)
+{
+    struct hf_buf payload = {0};
+
+    hf_map_step_put(&payload, step);
+    split_call(hf_lane_open(hf_mesh_dispatcher(s->parts.mesh, 0)), hf_command_by_op((uint16_t)op), &payload, slot, cb,
+               data);
+}
+
+void split_cancel(struct call **slot)
+{
+    if (*slot)
+        hf_lane_close((*slot)->lane, free_call);
+    *slot = NULL;
+}
+
+int64_t split_reply_number(const struct hf_dispatch_req *req)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+
+    return hf_read_u8(&in) == HF_REPLY_INT ? (int64_t)hf_read_u64(&in) : -1;
+}
+
+struct hf_slice split_reply_error(const struct hf_dispatch_req *req)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+
+    return hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice("", 0);
+}
+
+/* ---- events -------------------------------------------------------------------------------------- */
+
+void hf_splitter_on_role(void *data, uint64_t led_term)
+{
+    struct hf_splitter *s = data;
+
+    if (s->is_stopped || s->term == led_term)
+        return;
+    s->term = led_term;
+    duty_reset(s);
+    duty_wake(s);
+}
+
+void hf_splitter_on_setting(void *data, struct hf_slice name, struct hf_slice value)
+{
+    struct hf_splitter *s = data;
+
+    (void)value;
+    if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_OWN_SHARD) ||
+        hf_slice_is(name, HF_SETTING_SHARD_LOCK) || hf_slice_is(name, "level"))
+        duty_wake(s);
+}
+
+void hf_splitter_on_durable(void *data, uint64_t index)
+{
+    member_on_durable(data, index);
+}
+
+void hf_splitter_on_members(struct hf_splitter *s)
+{
+    duty_wake(s);
+}
+
+/* ---- opening and closing ------------------------------------------------------------------------- */
+
+static void ignore_feed(void *data, struct hf_slice records)
+{
+    (void)data;
+    (void)records;
+}
+
+struct hf_splitter *hf_splitter_open(const struct hf_splitter_parts *parts, struct hf_operator_ops *ops)
+{
+    struct hf_splitter *s = hf_calloc(1, sizeof *s);
+
+    s->parts = *parts;
+    s->env = parts->env;
+    hf_prng_seed(&s->prng, parts->seed ^ UINT64_C(0x73706c6974746572));
+    s->listener = (struct hf_feed_listener){.data = s, .on_feed = ignore_feed, .on_told = member_on_told};
+    hf_dispatcher_add_listener(parts->dispatcher, &s->listener);
+    survey_open(s);
+    duty_open(s);
+    cleanup_open(s);
+    ops->shards = s;
+    ops->shard = request_start;
+    return s;
+}
+
+void hf_splitter_stop(struct hf_splitter *s)
+{
+    if (s == NULL)
+        return;
+    s->is_stopped = true;
+    s->term = 0;
+    request_stop_all(s);
+    duty_reset(s);
+    survey_stop(s);
+    hf_dispatcher_remove_listener(s->parts.dispatcher, &s->listener);
+}
+
+void hf_splitter_close(struct hf_splitter *s)
+{
+    if (s == NULL)
+        return;
+    hf_buf_free(&s->cleanup.payload);
+    hf_buf_free(&s->cleanup.search.name);
+    hf_free(s);
+}
