@@ -6,12 +6,14 @@
  *   long_read.c long-running reads, on a separate thread
  *   ahead.c     reads ahead the rows that commands will need
  *   redo.c      redo files, which let a restart skip most entries
+ *   halt.c      stops the state of a learner that is to fork
  *   rewrite.c   schedules the rewrite of the database
  *   commit.c    schedules writes to the database; the writer thread */
 #ifndef HF_APPLY_INTERNAL_H
 #define HF_APPLY_INTERNAL_H
 
 #include "apply/apply.h"
+#include "apply/halt.h"
 #include "apply/limit.h"
 #include "apply/long_read.h"
 #include "apply/redo.h"
@@ -74,6 +76,7 @@ struct state_job {
     struct hf_store_meta meta; /* SETTLE: what is durable; SWAP: of the new database. Its configuration points into the
                                 * next field */
     struct hf_buf configuration;
+    struct hf_halt *halt;   /* ITEMS, SWAP: the state has halted in this job */
     struct state_job *next; /* in the pool */
 };
 
@@ -106,6 +109,16 @@ struct commits {
     bool has_changes, has_old;
 };
 
+/* See halt.c. The first two fields are constant; the others belong to the loop thread. */
+struct halting {
+    uint64_t store_id; /* 0 = the state never halts */
+    uint32_t shard;
+    void (*on_halt)(void *data);
+    void *data;
+    struct hf_halt *halt;
+    uint64_t database; /* that has halted */
+};
+
 struct hf_state {
     struct hf_env *env;
     struct hf_state_events events;
@@ -118,12 +131,14 @@ struct hf_state {
 
     struct hf_monitor monitor;
     struct hf_pages *pages;
+    struct halting halting;
 
     /* Owned by the thread that has the turn (long_read.h). */
     struct hf_store_config store_config; /* except for the path */
     struct hf_stats *registry;
     struct hf_store *store; /* NULL after a failed swap */
     bool is_blank;          /* the store is a placeholder during a suspension; its error is ignored */
+    bool is_halted;         /* no entry or read runs */
     bool is_noting;         /* the store records changes */
     bool is_stopped;        /* after a failure or a hurried close, nothing more runs */
     int64_t log_time_ms;    /* as last seen */
@@ -186,6 +201,12 @@ void state_give_room(struct hf_state *st);
 /* On the state thread, for a job with many entries: reads ahead the rows for the items starting at `from`, as far as
  * memory allows. Returns the item at which to call it again. */
 uint32_t state_read_ahead(struct state_job *j, uint32_t from);
+
+/* On the thread that has the store: sets is_halted, and returns a description if it is true. */
+struct hf_halt *halt_check(struct hf_state *st);
+/* Takes j->halt. */
+void halt_report(struct state_job *j);
+void halt_free(struct hf_halt *halt);
 
 void commit_start(struct hf_state *st, const struct hf_state_config *config);
 /* Stops starting new work. */

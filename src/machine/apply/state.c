@@ -71,6 +71,8 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
 void state_job_recycle(struct state_job *j)
 {
     hf_records_changes_free(&j->records);
+    halt_free(j->halt);
+    j->halt = NULL;
     j->next = j->st->pool;
     j->st->pool = j;
 }
@@ -98,6 +100,8 @@ static int run_entry(struct state_job *j, struct hf_state_entry *req)
         err = HF_E_CANCELED;
         hf_store_fail(j->st->store, err, "a script was interrupted");
     }
+    if (err == 0 && notes.are_settings_changed)
+        j->halt = halt_check(j->st);
     memcpy(req->digest, hf_store_meta(j->st->store)->digest, sizeof req->digest);
     hf_counter_add(j->st->stats.entries, 1);
     if (result)
@@ -146,7 +150,7 @@ static void run_items(struct state_job *j)
     hf_histogram_record(j->st->stats.wait_us, (started - j->submitted_ns) / 1000);
     j->feed.wants = atomic_load(&j->st->feed_wants);
     note_changes(j->st, (j->feed.wants & (HF_FEED_READY | HF_FEED_KEYS)) != 0);
-    for (; j->n_done < j->n; j->n_done++) {
+    for (; j->n_done < j->n && !j->st->is_halted; j->n_done++) {
         uintptr_t item = j->items[j->n_done];
 
         if (j->n_done == looked_up && reads_ahead)
@@ -250,6 +254,7 @@ static void run_swap(struct state_job *j)
     hf_records_find_files(st->env->fs, hf_records_dir(st->records), &j->records);
     hf_records_judge(st->store, &j->records);
     j->is_swapped = j->has_settings = true;
+    j->halt = halt_check(st);
     st->is_noting = false;
     j->feed.index = j->meta.applied_index;
     hf_feed_gap(&j->feed);
@@ -269,7 +274,7 @@ static void run_suspend(struct state_job *j)
     config.is_blank = st->is_blank = true;
     j->err = hf_store_open(&config, st->registry, &st->store, j->why, sizeof j->why);
     HF_ASSERT(j->err == 0);
-    st->is_stopped = st->is_noting = false;
+    st->is_stopped = st->is_noting = st->is_halted = false;
 }
 
 static void run_in_turn(struct state_job *j)
@@ -625,6 +630,8 @@ static void finish_job(struct hf_job *job)
         report_size(st, j->size, j->has_settings ? &j->limit : NULL);
     if (j->kind == JOB_REPORT)
         st->borrowed_index = 0;
+    if (j->halt && j->err == 0)
+        halt_report(j);
     if (j->err == 0 && st->borrowed_index == 0)
         tell_settings_and_users(j);
     if (j->err == 0 && j->log_time_ms > st->time_ms)
@@ -1078,6 +1085,7 @@ void hf_state_close(struct hf_state *st)
     hf_buf_free(&st->settings);
     hf_free(st->map);
     hf_buf_free(&st->users);
+    halt_free(st->halting.halt);
     hf_free(st->path);
     hf_free(st->vfs);
     hf_free(st);

@@ -8,7 +8,8 @@
  *   u16  flags: bit 0 = formed; version 2 adds: bit 1 = joining, bit 2 = wants a vote, bit 3 = removed,
  *                             bits 4 and 5 = an unfinished offline command (enum hf_unfinished),
  *                             bit 6 = the cluster's feature level is 2 or above (up to version 3);
- *                             version 3 only: bit 7 = the level is 3; other bits are 0
+ *                             version 3 only: bit 7 = the level is 3;
+ *                             version 6 adds: bit 8 = the fields for shards follow; other bits are 0
  *   u64  node id                not 0, except while joining
  *   u64  store id               not 0; random, generated once for this directory (R19)
  *   16   cluster id             all zero = not known yet (joining)
@@ -17,7 +18,10 @@
  *   then each member, with strictly increasing ids (while joining, members with id 0 may come first):
  *     u64 id, u64 store id (0 = not known yet), u16 length, address bytes; from version 2 on: u8 length, name bytes
  *   from version 2 on: u8 length, name of this node; u8 length, name or id of the member that it replaces
- *   from version 4 on: u32 the cluster's feature level, 4 or above
+ *   from version 4 on: u32 the cluster's feature level, 4 or above (any with bit 8)
+ *   with bit 8: u32 shard; u8 flags: bit 0 = idle, bit 1 = assigned, bit 2 = an unfinished fork; u64 former store id;
+ *     u64 split version; u8 length, former address; with an unfinished fork: u32 parent, u64 index, u64 term,
+ *     u64 file number, u64 highest id
  *
  * The lowest version that can represent the content is written, so that an older release can still open the directory.
  * A name has up to 64 letters, digits, '.', '_' and '-'; an empty one means none.
@@ -40,6 +44,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "entry/entry.h"
+#include "map/map.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -56,10 +61,15 @@
 #define FLAG_UNFINISHED    0x30u
 #define FLAG_LEVEL_2       0x40u
 #define FLAG_LEVEL_3       0x80u
+#define FLAG_SHARDS        0x100u
+#define SHARDS_IDLE        1u
+#define SHARDS_ASSIGNED    2u
+#define SHARDS_FORK        4u
+#define SHARDS_BYTES_MAX   320u
 #define UNFINISHED_SHIFT   4
 #define FLAG_PENDING       1u
 #define NAME_BYTES         (1 + HF_MEMBER_NAME_BYTES)
-#define IDENTITY_BYTES_MAX (64u + HF_MEMBERS_MAX * (8 + 8 + 2 + 256 + NAME_BYTES) + 2 * NAME_BYTES)
+#define IDENTITY_BYTES_MAX (64u + HF_MEMBERS_MAX * (8 + 8 + 2 + 256 + NAME_BYTES) + 2 * NAME_BYTES + SHARDS_BYTES_MAX)
 #define MARKER_BYTES_MAX   (1u << 20)
 
 #define STORE_ID_DIGITS 16
@@ -424,6 +434,59 @@ static bool read_member(struct hf_reader *in, uint16_t version, struct hf_member
     return version == 1 || read_name(in, out->name);
 }
 
+static bool read_shards(struct hf_reader *in, struct hf_identity *id)
+{
+    struct hf_slice address;
+    uint8_t flags;
+
+    id->shard = hf_read_u32(in);
+    flags = hf_read_u8(in);
+    id->is_idle = (flags & SHARDS_IDLE) != 0;
+    id->is_assigned = (flags & SHARDS_ASSIGNED) != 0;
+    id->former_store_id = hf_read_u64(in);
+    id->split_version = hf_read_u64(in);
+    address = hf_read_bytes(in, hf_read_u8(in));
+    if (in->failed || flags > (SHARDS_IDLE | SHARDS_ASSIGNED | SHARDS_FORK) || id->shard >= HF_SHARDS_MAX ||
+        (address.len != 0 && !is_address_text(address)) || (id->is_idle && id->node_id != 0))
+        return false;
+    if (address.len != 0)
+        memcpy(id->address, address.ptr, address.len);
+    if ((flags & SHARDS_FORK) == 0)
+        return true;
+    id->unfinished = HF_UNFINISHED_FORK;
+    id->fork.parent = hf_read_u32(in);
+    id->fork.index = hf_read_u64(in);
+    id->fork.term = hf_read_u64(in);
+    id->fork.file_number = hf_read_u64(in);
+    id->fork.id_max = hf_read_u64(in);
+    return id->fork.parent < id->shard && id->fork.index != 0 && id->n_members != 0 && !id->is_joining;
+}
+
+static bool has_shards(const struct hf_identity *id)
+{
+    return id->shard != 0 || id->is_idle || id->is_assigned || id->address[0] != '\0';
+}
+
+static void put_shards(struct hf_buf *b, const struct hf_identity *id)
+{
+    bool is_forking = id->unfinished == HF_UNFINISHED_FORK;
+
+    hf_buf_put_u32(b, id->shard);
+    hf_buf_put_u8(b, (uint8_t)((id->is_idle ? SHARDS_IDLE : 0) | (id->is_assigned ? SHARDS_ASSIGNED : 0) |
+                               (is_forking ? SHARDS_FORK : 0)));
+    hf_buf_put_u64(b, id->former_store_id);
+    hf_buf_put_u64(b, id->split_version);
+    hf_buf_put_u8(b, (uint8_t)strlen(id->address));
+    hf_buf_put(b, id->address, strlen(id->address));
+    if (!is_forking)
+        return;
+    hf_buf_put_u32(b, id->fork.parent);
+    hf_buf_put_u64(b, id->fork.index);
+    hf_buf_put_u64(b, id->fork.term);
+    hf_buf_put_u64(b, id->fork.file_number);
+    hf_buf_put_u64(b, id->fork.id_max);
+}
+
 static bool read_identity(struct hf_reader *in, uint16_t version, uint16_t flags, struct hf_identity *id)
 {
     uint16_t known = FLAG_FORMED;
@@ -434,6 +497,8 @@ static bool read_identity(struct hf_reader *in, uint16_t version, uint16_t flags
         known |= FLAG_LEVEL_2;
     if (version == 3)
         known |= FLAG_LEVEL_3;
+    if (version >= HF_LEVEL_SHARDS)
+        known |= FLAG_SHARDS;
     memset(id, 0, sizeof(*id));
     id->is_formed = (flags & FLAG_FORMED) != 0;
     id->is_joining = (flags & FLAG_JOINING) != 0;
@@ -458,10 +523,10 @@ static bool read_identity(struct hf_reader *in, uint16_t version, uint16_t flags
         return false;
     if (version >= 4) {
         id->level = hf_read_u32(in);
-        if (id->level < 4)
+        if (id->level < 4 && (flags & FLAG_SHARDS) == 0)
             return false;
     }
-    return hf_reader_done(in);
+    return ((flags & FLAG_SHARDS) == 0 || read_shards(in, id)) && hf_reader_done(in);
 }
 
 int hf_identity_load_unfinished(struct hf_fs *fs, const char *dir, struct hf_identity *out, char *why, size_t why_size)
@@ -510,6 +575,9 @@ int hf_identity_load(struct hf_fs *fs, const char *dir, struct hf_identity *out,
                  "%s: a restore into this directory did not finish; to repeat it, run: holdfast restore FILE --dir %s",
                  dir, dir);
         break;
+    case HF_UNFINISHED_FORK:
+        snprintf(why, why_size, "%s: the node is becoming a member of a new shard; to finish that, start it", dir);
+        break;
     }
     return HF_E_AGAIN;
 }
@@ -518,6 +586,8 @@ _Static_assert(HF_IDENTITY_VERSION == HF_LEVEL_MAX, "each feature level has its 
 
 static uint16_t version_for(const struct hf_identity *id)
 {
+    if (has_shards(id) && id->level < HF_LEVEL_SHARDS)
+        return HF_LEVEL_SHARDS;
     if (id->level >= 3)
         return (uint16_t)id->level;
     if (id->is_joining || id->wants_vote || id->is_removed || id->name[0] != '\0' || id->replaces[0] != '\0' ||
@@ -542,9 +612,10 @@ int hf_identity_save(struct hf_fs *fs, const char *dir, const struct hf_identity
     flags |= id->is_joining ? FLAG_JOINING : 0;
     flags |= id->wants_vote ? FLAG_WANTS_VOTE : 0;
     flags |= id->is_removed ? FLAG_REMOVED : 0;
-    flags |= id->level == 2 || id->level == 3 ? FLAG_LEVEL_2 : 0;
-    flags |= id->level == 3 ? FLAG_LEVEL_3 : 0;
-    flags |= (uint16_t)((unsigned)id->unfinished << UNFINISHED_SHIFT);
+    flags |= version <= 3 && id->level >= 2 ? FLAG_LEVEL_2 : 0;
+    flags |= version == 3 ? FLAG_LEVEL_3 : 0;
+    flags |= id->unfinished != HF_UNFINISHED_FORK ? (uint16_t)((unsigned)id->unfinished << UNFINISHED_SHIFT) : 0;
+    flags |= has_shards(id) ? FLAG_SHARDS : 0;
     hf_buf_put_u32(&b, IDENTITY_MAGIC);
     hf_buf_put_u16(&b, version);
     hf_buf_put_u16(&b, flags);
@@ -571,6 +642,8 @@ int hf_identity_save(struct hf_fs *fs, const char *dir, const struct hf_identity
     }
     if (version >= 4)
         hf_buf_put_u32(&b, id->level);
+    if (has_shards(id))
+        put_shards(&b, id);
     return write_file(fs, dir, "identity", &b);
 }
 

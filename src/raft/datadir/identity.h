@@ -34,9 +34,22 @@ struct hf_member {
     enum hf_member_mark mark;            /* not stored in the identity */
 };
 
-/* The offline command (offline.h) that is changing this directory. It is recorded before the first change and cleared
- * after the last. A node does not start while it is set. */
-enum hf_unfinished { HF_UNFINISHED_NONE = 0, HF_UNFINISHED_RECOVER, HF_UNFINISHED_REJOIN, HF_UNFINISHED_CREATE };
+/* The offline command (offline.h) or the fork (convert.h) that is changing this directory. It is recorded before the
+ * first change and cleared after the last. A node does not start while it is set. */
+enum hf_unfinished {
+    HF_UNFINISHED_NONE = 0,
+    HF_UNFINISHED_RECOVER,
+    HF_UNFINISHED_REJOIN,
+    HF_UNFINISHED_CREATE,
+    HF_UNFINISHED_FORK
+};
+
+struct hf_fork {
+    uint32_t parent;
+    uint64_t index, term; /* of the last entry of the parent that the child has */
+    uint64_t file_number; /* of the database that has reached this entry */
+    uint64_t id_max;      /* the highest id in the parent's configuration */
+};
 
 struct hf_identity {
     uint64_t node_id;
@@ -55,7 +68,14 @@ struct hf_identity {
     bool is_removed; /* no longer a member; must not start again */
     char replaces[HF_MEMBER_NAME_BYTES + 1]; /* name or id of the member to replace; "" = none */
     enum hf_unfinished unfinished;
-    uint32_t shard;
+    /* with shards; all are zero in a cluster without a map, except on an idle node */
+    uint32_t shard;           /* of an idle node: the one that it has left */
+    bool is_idle;             /* implies is_joining, and all members are only addresses */
+    bool is_assigned;         /* a learner that joined by the map, and has not voted yet */
+    uint64_t former_store_id; /* of an idle node that has left a shard; otherwise 0 */
+    uint64_t split_version;   /* of the map at the fork, until the split is known to have finished; otherwise 0 */
+    char address[256];        /* the peer address that the node had before it became idle; "" = none */
+    struct hf_fork fork;      /* with HF_UNFINISHED_FORK */
 };
 
 /* Reads DIR/identity. HF_E_NOENT: the directory is new. HF_E_CORRUPT and HF_E_VERSION set `why`. HF_E_AGAIN: the

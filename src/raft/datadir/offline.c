@@ -328,7 +328,7 @@ static bool is_void_after_recovery(const char *name)
     return (strncmp(name, "state-", 6) == 0 && strstr(name, ".db-redo-") != NULL) || strcmp(name, "damaged") == 0;
 }
 
-static int wipe(struct hf_fs *fs, const char *dir, const char *keep, char *why, size_t why_size)
+int hf_offline_wipe(struct hf_fs *fs, const char *dir, const char *keep, char *why, size_t why_size)
 {
     char *journal = hf_asprintf("%s/journal", dir);
     int rc = delete_files(fs, journal, is_any, NULL);
@@ -386,7 +386,7 @@ static int may_recover(const struct hf_offline_found *f, char *why, size_t why_s
 {
     const struct hf_identity *id = &f->identity;
 
-    if (id->unfinished == HF_UNFINISHED_REJOIN || id->unfinished == HF_UNFINISHED_CREATE)
+    if (id->unfinished != HF_UNFINISHED_NONE && id->unfinished != HF_UNFINISHED_RECOVER)
         snprintf(why, why_size,
                  "%s has an incomplete state, because another command did not finish: nothing can be recovered from it",
                  f->dir);
@@ -523,7 +523,8 @@ static int recover(struct hf_env *env, const struct hf_offline_loop *loop, struc
     memset(id.members, 0, sizeof(id.members));
     id.members[0] = *self;
     id.n_members = 1;
-    id.wants_vote = false;
+    id.wants_vote = id.is_assigned = false;
+    id.split_version = 0; /* a map with the old incarnation must not be taken for a canceled split */
     id.replaces[0] = '\0';
     rc = save_identity(env->fs, f->dir, &id, HF_UNFINISHED_RECOVER, why, why_size);
     hf_crash_point("offline-recover-begun");
@@ -748,7 +749,7 @@ static int may_rejoin(struct hf_fs *fs, const struct hf_offline_found *f, const 
 
 int hf_offline_finish_rejoin(struct hf_fs *fs, const char *dir, struct hf_identity *id, char *why, size_t why_size)
 {
-    int rc = wipe(fs, dir, NULL, why, why_size);
+    int rc = hf_offline_wipe(fs, dir, NULL, why, why_size);
 
     hf_crash_point("offline-rejoin-wiped");
     return rc == 0 ? save_identity(fs, dir, id, HF_UNFINISHED_NONE, why, why_size) : rc;
@@ -954,7 +955,7 @@ static int create(struct hf_env *env, const struct hf_offline_loop *loop, const 
 
     hf_crash_point("offline-create-begun");
     if (rc == 0)
-        rc = wipe(fs, dir, name_within(state, dir), why, why_size);
+        rc = hf_offline_wipe(fs, dir, name_within(state, dir), why, why_size);
     if (rc == 0)
         rc = write_journal(env, loop, dir, start, why, why_size);
     hf_crash_point("offline-create-journal");

@@ -39,6 +39,8 @@ HF_MUST_CHECK int hf_offline_lock(struct hf_fs *fs, const char *dir, bool may_cr
                                   size_t why_size);
 void hf_offline_unlock(struct hf_fs *fs, struct hf_file *lock);
 
+/* Durably deletes journal, CURRENT, databases and copies, except the file `keep`, which may be NULL. */
+HF_MUST_CHECK int hf_offline_wipe(struct hf_fs *fs, const char *dir, const char *keep, char *why, size_t why_size);
 /* Steps 2 and 3 of a rejoin (offline.c). */
 HF_MUST_CHECK int hf_offline_finish_rejoin(struct hf_fs *fs, const char *dir, struct hf_identity *id, char *why,
                                            size_t why_size);

@@ -11,6 +11,8 @@
 
 /* The prefix of the refusal of a former member: "removed INDEX: ...", with the index of a configuration without it. */
 #define REFUSAL_REMOVED "removed "
+/* Its suffix in a cluster with a map, which that member may not have received. */
+#define REFUSAL_IDLE ", and becomes idle"
 
 /* Decides on a hello on the JOIN channel, where the dialer is not a member yet. */
 static bool judge_join(struct hf_consensus *c, const struct hf_hello *theirs, bool is_dialed, char *why,
@@ -97,6 +99,15 @@ static struct hf_other *meet_newer(struct hf_consensus *c, const struct hf_hello
     return o;
 }
 
+/* A reserved id may already be in use without our knowledge. */
+bool hf_members_has_removed(const struct hf_consensus *c, uint64_t id)
+{
+    const struct raft_server *s = hf_consensus_server(c, id);
+
+    return c->is_raft_open && c->raft.configuration_uncommitted_index == 0 && id <= hf_consensus_id_max(c) &&
+           (!s || hf_consensus_is_tombstone(s));
+}
+
 static bool judge_hello(void *data, const struct hf_hello *theirs, bool is_dialed, char *why, size_t why_size)
 {
     struct hf_consensus *c = data;
@@ -111,22 +122,23 @@ static bool judge_hello(void *data, const struct hf_hello *theirs, bool is_diale
     }
     if (hf_consensus_was_member(c) && theirs->is_formed &&
         memcmp(theirs->incarnation, c->identity.incarnation, sizeof theirs->incarnation) != 0) {
-        snprintf(why, why_size,
-                 "node %" PRIu64 " belongs to another incarnation of this cluster: wipe the one that was not "
-                 "recovered: holdfast repair --dir ITS-DIR --from-peers --join HOST:PORT",
-                 theirs->node_id);
+        if (hf_members_has_map(c))
+            snprintf(why, why_size, "node %" PRIu64 " belongs to another shard, or another incarnation of this one",
+                     theirs->node_id);
+        else
+            snprintf(why, why_size,
+                     "node %" PRIu64 " belongs to another incarnation of this cluster: wipe the one that was not "
+                     "recovered: holdfast repair --dir ITS-DIR --from-peers --join HOST:PORT",
+                     theirs->node_id);
         return false;
     }
     if (!o)
         o = meet_newer(c, theirs);
     if (!o) {
-        const struct raft_server *s = hf_consensus_server(c, theirs->node_id);
-
-        /* A reserved id may already be in use without our knowledge. */
-        if (c->is_raft_open && c->raft.configuration_uncommitted_index == 0 &&
-            theirs->node_id <= hf_consensus_id_max(c) && (!s || hf_consensus_is_tombstone(s)))
-            snprintf(why, why_size, REFUSAL_REMOVED "%" PRIu64 ": node %" PRIu64 " is not a member of this cluster",
-                     (uint64_t)c->raft.configuration_committed_index, theirs->node_id);
+        if (hf_members_has_removed(c, theirs->node_id))
+            snprintf(why, why_size, REFUSAL_REMOVED "%" PRIu64 ": node %" PRIu64 " is not a member of this cluster%s",
+                     (uint64_t)c->raft.configuration_committed_index, theirs->node_id,
+                     hf_members_has_map(c) ? REFUSAL_IDLE : "");
         else
             snprintf(why, why_size, "node %" PRIu64 " is not a member of this cluster", theirs->node_id);
         return false;
@@ -184,10 +196,12 @@ static void on_refused(void *data, uint64_t node_id, const char *why)
     if (hf_consensus_was_member(c) && strncmp(why, REFUSAL_REMOVED, sizeof REFUSAL_REMOVED - 1) == 0) {
         uint64_t index = strtoull(why + sizeof REFUSAL_REMOVED - 1, &end, 10);
 
+        c->membership->leaving.is_told_of_map = strstr(why, REFUSAL_IDLE) != NULL;
         if (*end == ':')
             hf_members_on_removed(c, index, why);
         return;
     }
+    c->membership->leaving.was_refused = true;
     if (node_id == 0) /* a join request, which join.c reports */
         hf_members_claim_refused(c, why);
     else if (!hf_consensus_was_member(c))

@@ -18,9 +18,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* The leader reports a name as taken if it has heard from that member within HF_STATUS_INTERVAL_MS. If it still does so
- * this long after the first time, the member is not this node's predecessor. */
-#define ALIVE_MS (UINT64_C(2) * HF_STATUS_INTERVAL_MS)
 /* A node that finds no log on any member waits this long before it stops, so that the others can find the same. */
 #define HOPELESS_MS 10000u
 
@@ -94,6 +91,7 @@ int hf_members_lose(struct hf_consensus *c, char *why, size_t why_size)
     }
     id.node_id = c->config.node_id = 0;
     id.is_formed = false;
+    id.split_version = 0;
     id.is_joining = true;
     id.level = 0; /* so that no read is answered from the scratch state */
     do
@@ -251,7 +249,7 @@ void hf_members_claim_denied(struct hf_consensus *c, const char *text)
     char line[256];
 
     if (is_alive && c->membership->claim.alive_ms == 0)
-        c->membership->claim.alive_ms = now + ALIVE_MS;
+        c->membership->claim.alive_ms = now + HF_CLAIM_ALIVE_MS;
     if (starts_with(text, "NOLEADER") || starts_with(text, "UNKNOWN") || starts_with(text, "ERR no quorum")) {
         show_waiting(c);
         return;

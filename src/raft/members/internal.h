@@ -4,6 +4,7 @@
 #define HF_MEMBERS_INTERNAL_H
 
 #include "consensus/core.h"
+#include "members/locate.h"
 #include "members/members.h"
 
 /* A learner may be promoted when it lacks at most this much of the log. */
@@ -62,6 +63,30 @@ struct hf_spares {
     struct hf_counter *promotions;
 };
 
+/* See roster.c. The arrays are allocated for the first idle node. */
+struct hf_roster {
+    struct hf_asker **all, **listed; /* the latter by name */
+    uint32_t n, n_listed;
+    uint64_t term, leader, since_ms; /* as last seen, and since when */
+};
+
+/* See leave.c. */
+struct hf_leaving {
+    bool is_active; /* `identity` is being written, or the node is restarting */
+    struct hf_identity identity;
+    struct hf_job job;
+    int rc;
+    bool is_told_of_map; /* with its removal */
+    bool was_refused;    /* by a member, which may be idle or in another shard now */
+    uint64_t doubts_since_ms, asked_ms;
+    uint32_t at; /* the index of the next address to ask */
+    bool has_answer, are_directions_mapped;
+    struct hf_addresses directions;
+};
+
+/* The codes of JOINED (join.c). The last two are followed by addresses, and older releases take them for refusals. */
+enum hf_joined_code { HF_JOINED_YES = 0, HF_JOINED_REFUSED, HF_JOINED_AGAIN, HF_JOINED_ELSEWHERE, HF_JOINED_IDLE };
+
 /* Operations that the leader starts itself. */
 #define HF_MEMBER_MOVE   100 /* a member has announced a new address */
 #define HF_MEMBER_VACATE 101 /* the first step of a replacement by a spare: the dead voter is demoted */
@@ -96,6 +121,8 @@ struct hf_membership {
     struct hf_claim claim;
     struct hf_damage damage;
     struct hf_spares spares;
+    struct hf_roster roster;
+    struct hf_leaving leaving;
 
     /* changes */
     struct hf_operation_state operation;
@@ -109,6 +136,8 @@ struct hf_membership {
     struct hf_timer join_timer;
     uint32_t join_at; /* the index of the address being tried */
     uint64_t join_since_ms;
+    struct hf_addresses directions;        /* to this node's shard; they are tried first */
+    bool is_redirected;                    /* and has not dialed since */
     struct hf_join *joins;                 /* nodes that ask to join through this one */
     struct hf_member_request self_request; /* this node's request for promotion */
     struct hf_timer vote_timer;            /* repeats that request */
@@ -126,6 +155,29 @@ void hf_members_level_saved(struct hf_consensus *c);
 
 /* admit.c */
 HF_MUST_CHECK int hf_members_listen(struct hf_consensus *c, char *why, size_t why_size);
+
+/* Whether the committed configuration shows that this id is that of a former member. */
+bool hf_members_has_removed(const struct hf_consensus *c, uint64_t id);
+
+/* roster.c */
+void hf_members_on_locate(struct hf_consensus *c, struct hf_link *link, struct hf_slice payload);
+/* Sends the idle nodes on whose place has changed. */
+void hf_members_roster_review(struct hf_consensus *c);
+void hf_members_roster_on_step(struct hf_consensus *c);
+void hf_members_roster_link_down(struct hf_consensus *c, struct hf_link *link);
+void hf_members_roster_free(struct hf_roster *r);
+/* HF_JOINED_YES: this shard handles the request to join. Otherwise sets the text and the addresses of the reply. */
+enum hf_joined_code hf_members_place_join(const struct hf_consensus *c, const char *name, const char *other,
+                                          uint64_t store_id, struct hf_located *a);
+
+/* leave.c */
+bool hf_members_has_map(const struct hf_consensus *c);
+/* `known` has addresses of the cluster, and may be NULL. */
+void hf_members_become_idle(struct hf_consensus *c, const struct hf_addresses *known, const char *why);
+/* Runs every second. */
+void hf_members_watch(struct hf_consensus *c);
+void hf_members_ask_place(struct hf_consensus *c, struct hf_link *link);
+void hf_members_on_located(struct hf_consensus *c, struct hf_link *link, struct hf_slice payload);
 
 /* form.c */
 void hf_members_try_form(struct hf_consensus *c);
@@ -164,6 +216,9 @@ enum hf_member_mark hf_members_mark(const struct raft_server *s);
 
 /* claim.c */
 #define HF_CLAIM_MARK '=' /* not valid in a name, so leaders of older releases refuse a claim */
+/* The leader reports a name as taken if it has heard from that member within HF_STATUS_INTERVAL_MS. If it still does so
+ * this long after the first time, the member is not this node's predecessor. */
+#define HF_CLAIM_ALIVE_MS (UINT64_C(2) * HF_STATUS_INTERVAL_MS)
 /* Prefixes of the leader's replies. */
 #define HF_CLAIM_GRANTED "OK replaces " /* followed by "voter" or "learner", and the id */
 #define HF_CLAIM_UNKNOWN "ERR this node is not a former member"
@@ -197,6 +252,8 @@ void hf_members_on_unreadable(struct hf_consensus *c, uint64_t index, int err, c
 /* join.c */
 void hf_members_join_begin(struct hf_consensus *c);
 void hf_members_join_close(struct hf_consensus *c);
+/* Reads the rest of a JOINED that admits a node: its id, cluster, incarnation, members and shard. */
+HF_MUST_CHECK bool hf_members_read_admission(struct hf_reader *r, struct hf_identity *id);
 /* A learner asks to be promoted. The second form retries quickly for a while, for one that may have just caught up. */
 void hf_members_ask_for_vote(struct hf_consensus *c);
 void hf_members_ask_for_vote_soon(struct hf_consensus *c);

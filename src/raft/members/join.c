@@ -6,12 +6,13 @@
  * the state like any other member. Repeating the request is harmless, because the leader knows the store id.
  *
  *   JOIN    u64 store id, then name, member to replace and peer address (each u32 length + bytes)
- *   JOINED  u8 code (0 admitted, 1 refused, 2 try again), u32 length + text; if admitted: u64 node id, 16 bytes
- *           cluster id, 16 bytes incarnation, u16 count, and for each member u64 id, u32 length + configuration text
+ *   JOINED  u8 code (enum hf_joined_code), u32 length + text; if admitted: u64 node id, 16 bytes cluster id, 16 bytes
+ *           incarnation, u16 count, for each member u64 id, u32 length + configuration text, and u32 shard unless it is
+ * 0
  *
  * A node learns of its removal from the leader (HF_MSG_REMOVED), from a member that refuses its hello, or from a
  * committed configuration in its own log. It records the removal in its identity, so that it never starts as that
- * member again, and stops. */
+ * member again, and stops. In a cluster with a map it becomes idle instead (leave.c). */
 #include "audit/audit.h"
 #include "base/backoff.h"
 #include "base/crashpoint.h"
@@ -24,8 +25,6 @@
 #define JOIN_PATIENCE_MS  10000u /* after this time without a reply, the next address is tried */
 #define JOIN_REQUESTS_MAX 16u    /* concurrent join requests through this node */
 
-enum { JOINED_YES = 0, JOINED_REFUSED = 1, JOINED_AGAIN = 2 };
-
 struct hf_join { /* a node that joins through this one */
     struct hf_join *next;
     struct hf_consensus *c;
@@ -35,19 +34,21 @@ struct hf_join { /* a node that joins through this one */
 
 /* ---- the joining node --------------------------------------------------------------------------------- */
 
-/* The k-th address to try: those of `holdfast repair --join`, then those of the setting, then the members that the
- * directory remembers. The setting alone may name machines that are long gone, or this node itself. */
+/* The k-th address to try: those of a redirection, of `holdfast repair --join` and of the setting, then the members
+ * that the directory remembers. The setting alone may name machines that are long gone, or this node itself. */
 static bool address_at(const struct hf_consensus *c, uint32_t k, char out[256])
 {
-    struct hf_slice all[2 * HF_MEMBERS_MAX], self;
+    struct hf_slice all[3 * HF_MEMBERS_MAX], self;
     struct hf_hello hello = hf_consensus_hello(c);
     const struct hf_identity *id = &c->identity;
     uint32_t n = 0, i = 0;
     const char *p = c->join;
 
+    for (; n < c->membership->directions.n; n++)
+        all[n] = hf_slice_str(c->membership->directions.items[n]);
     for (; i < id->n_members && id->members[i].id == 0; i++)
         all[n++] = hf_slice_str(id->members[i].address);
-    for (size_t len; *p && n - i < HF_MEMBERS_MAX; p += len + (p[len] == ',')) {
+    for (size_t len; *p && n - i - c->membership->directions.n < HF_MEMBERS_MAX; p += len + (p[len] == ',')) {
         len = strcspn(p, ",");
         if (len > 0 && len < 256)
             all[n++] = hf_slice(p, len);
@@ -130,7 +131,7 @@ static void ask(struct hf_consensus *c, struct hf_link *link)
 static bool is_asking(const struct hf_consensus *c)
 {
     return ((c->identity.is_joining && c->membership->identity_next.node_id == 0) || hf_members_is_claiming(c)) &&
-           !c->is_closing && !c->has_failed;
+           !c->is_closing && !c->has_failed && !c->membership->leaving.is_active;
 }
 
 /* Reports that the address does not answer. The port may be wrong, which only the operator can know. */
@@ -152,6 +153,10 @@ static void on_join_timer(struct hf_timer *timer)
 
     if (!is_asking(c))
         return;
+    if (c->membership->is_redirected) {
+        c->membership->is_redirected = false;
+        dial_next(c);
+    }
     is_unreached = !hf_peers_join_link(c->peers) && *hf_peers_join_why(c->peers);
     if (hf_members_is_claiming(c))
         hf_members_claim_tick(c, count_addresses(c));
@@ -159,7 +164,7 @@ static void on_join_timer(struct hf_timer *timer)
         tell_unreached(c);
     /* The addresses of a claim were valid before, so a failure means that the member is down. */
     if (hf_consensus_now(c) - c->membership->join_since_ms > JOIN_PATIENCE_MS ||
-        (is_unreached && hf_members_is_claiming(c))) {
+        (is_unreached && (hf_members_is_claiming(c) || c->membership->join_at < c->membership->directions.n))) {
         c->membership->join_at++;
         dial_next(c);
     }
@@ -176,41 +181,46 @@ void hf_members_join_begin(struct hf_consensus *c)
     c->env->timer_start(c->env, &c->membership->join_timer, JOIN_INTERVAL_MS);
 }
 
-/* Handles the reply that admits this node. */
-static void become_member(struct hf_consensus *c, struct hf_reader *r, const char *answer)
+bool hf_members_read_admission(struct hf_reader *r, struct hf_identity *id)
 {
-    struct hf_identity id = c->membership->identity_next;
     const uint8_t *cluster_id, *incarnation;
     uint64_t previous = 0;
     char text[HF_MEMBER_TEXT_BYTES];
     uint16_t n;
 
-    id.node_id = hf_read_u64(r);
+    id->node_id = hf_read_u64(r);
     cluster_id = hf_reader_take(r, 16);
     incarnation = hf_reader_take(r, 16);
     n = hf_read_u16(r);
-    if (r->failed || id.node_id == 0 || n > HF_MEMBERS_MAX)
-        return;
-    if (!is_at_home(c, cluster_id))
-        id.replaces[0] = 0;
-    memcpy(id.cluster_id, cluster_id, 16);
-    memcpy(id.incarnation, incarnation, 16);
-    id.n_members = 0;
-    for (uint16_t i = 0; i < n; i++) {
+    if (r->failed || id->node_id == 0 || n == 0 || n > HF_MEMBERS_MAX)
+        return false;
+    memcpy(id->cluster_id, cluster_id, 16);
+    memcpy(id->incarnation, incarnation, 16);
+    for (id->n_members = 0; id->n_members < n; id->n_members++) {
         uint64_t member = hf_read_u64(r);
         struct hf_slice s = hf_read_slice(r);
 
         if (r->failed || s.len >= sizeof text || member <= previous)
-            return;
+            return false;
         memcpy(text, s.ptr, s.len);
         text[s.len] = 0;
-        if (hf_member_parse(member, text, &id.members[id.n_members]) < 0)
-            return;
+        if (hf_member_parse(member, text, &id->members[id->n_members]) < 0)
+            return false;
         previous = member;
-        id.n_members++;
     }
-    if (!hf_reader_done(r) || id.n_members == 0)
+    id->shard = hf_reader_left(r) != 0 ? hf_read_u32(r) : 0;
+    return hf_reader_done(r) && id->shard < HF_SHARDS_MAX;
+}
+
+/* Handles the reply that admits this node. */
+static void become_member(struct hf_consensus *c, struct hf_reader *r, const char *answer)
+{
+    struct hf_identity id = c->membership->identity_next;
+
+    if (!hf_members_read_admission(r, &id))
         return;
+    if (!is_at_home(c, id.cluster_id))
+        id.replaces[0] = 0;
     if (hf_members_is_claiming(c) &&
         (c->membership->claim.is_lost || !id.is_joining || strstr(answer, HF_CLAIM_GRANTED))) {
         hf_members_claim_granted(c, &id, answer);
@@ -245,8 +255,25 @@ void hf_members_joined(struct hf_consensus *c)
         hf_members_ask_for_vote_soon(c);
 }
 
+/* New directions are followed at the next tick. The same ones again mean that their nodes cannot help. */
+static void follow(struct hf_consensus *c, const struct hf_addresses *addresses)
+{
+    struct hf_membership *m = c->membership;
+    bool is_same = addresses->n == m->directions.n;
+
+    for (uint32_t i = 0; i < addresses->n && is_same; i++)
+        is_same = strcmp(addresses->items[i], m->directions.items[i]) == 0;
+    m->join_at = is_same ? m->join_at + 1 : 0;
+    m->directions = *addresses;
+    m->claim.without_log = 0;
+    m->is_redirected = true;
+    hf_peers_dial_join(c->peers, NULL);
+    c->env->timer_start(c->env, &m->join_timer, JOIN_INTERVAL_MS / 5);
+}
+
 static void on_joined(struct hf_consensus *c, struct hf_slice payload)
 {
+    struct hf_addresses addresses;
     struct hf_reader r = hf_reader(payload);
     uint8_t code = hf_read_u8(&r);
     char text[512];
@@ -256,8 +283,16 @@ static void on_joined(struct hf_consensus *c, struct hf_slice payload)
     /* A member without a leader may be partitioned, or removed without knowing it, so its reply does not count. */
     if (strstr(text, "NOLEADER") != text)
         c->membership->join_since_ms = hf_consensus_now(c);
-    if (code == JOINED_YES) {
+    if (code == HF_JOINED_YES) {
         become_member(c, &r, text);
+        return;
+    }
+    if (code == HF_JOINED_ELSEWHERE && hf_addresses_read(&r, &addresses)) {
+        follow(c, &addresses);
+        return;
+    }
+    if (code == HF_JOINED_IDLE && !c->membership->claim.is_lost && hf_addresses_read(&r, &addresses)) {
+        hf_members_become_idle(c, &addresses, "the cluster has several shards");
         return;
     }
     HF_LOG_WARN("consensus", "not admitted yet", "reason=\"%.200s\"", text);
@@ -280,7 +315,7 @@ static void answer(struct hf_consensus *c, struct hf_join *j, uint8_t code, cons
 
     hf_buf_put_u8(&buf, code);
     hf_buf_put_slice(&buf, hf_slice_str(text));
-    if (code == JOINED_YES) {
+    if (code == HF_JOINED_YES) {
         hf_buf_put_u64(&buf, node_id);
         hf_buf_put(&buf, c->identity.cluster_id, 16);
         hf_buf_put(&buf, c->identity.incarnation, 16);
@@ -296,6 +331,8 @@ static void answer(struct hf_consensus *c, struct hf_join *j, uint8_t code, cons
             hf_buf_put_u64(&buf, s->id);
             hf_buf_put_slice(&buf, hf_slice_str(s->address));
         }
+        if (c->identity.shard != 0)
+            hf_buf_put_u32(&buf, c->identity.shard);
     }
     bytes = hf_buf_slice(&buf);
     if (j->link && hf_link_send(j->link, HF_MSG_JOINED, true, &bytes, 1) < 0)
@@ -309,13 +346,36 @@ static void on_request_done(struct hf_member_request *req, int rc, const char *t
     struct hf_consensus *c = j->c;
 
     if (!c->is_closing)
-        answer(c, j, rc == 0 ? JOINED_YES : rc == HF_E_TIMEOUT ? JOINED_AGAIN : JOINED_REFUSED, text, req->result_id);
+        answer(c, j,
+               rc == 0              ? HF_JOINED_YES
+               : rc == HF_E_TIMEOUT ? HF_JOINED_AGAIN
+                                    : HF_JOINED_REFUSED,
+               text, req->result_id);
     for (struct hf_join **at = &c->membership->joins; *at; at = &(*at)->next)
         if (*at == j) {
             *at = j->next;
             break;
         }
     hf_free(j);
+}
+
+/* Returns false if the request does not concern this shard. It has been answered then. */
+static bool is_for_this_shard(const struct hf_consensus *c, struct hf_join *j)
+{
+    struct hf_member_request *req = &j->request;
+    struct hf_located place = {0};
+    enum hf_joined_code code = hf_members_place_join(c, req->node, req->other, req->store_id, &place);
+    struct hf_buf buf = {0};
+
+    if (strcmp(req->other, HF_ASSIGNED_MARK) == 0)
+        req->other[0] = 0;
+    if (code == HF_JOINED_YES)
+        return true;
+    hf_buf_put_u8(&buf, (uint8_t)code);
+    hf_buf_put_slice(&buf, hf_slice_str(place.text));
+    hf_addresses_put(&buf, &place.addresses);
+    hf_locate_send_buf(j->link, HF_MSG_JOINED, &buf);
+    return false;
 }
 
 static void on_join(struct hf_consensus *c, struct hf_link *link, struct hf_slice payload)
@@ -351,7 +411,11 @@ static void on_join(struct hf_consensus *c, struct hf_link *link, struct hf_slic
         snprintf(text, sizeof text,
                  "ERR the certificate of this node is not for %s: start it with the --name that its certificate has",
                  j->request.node[0] ? j->request.node : "a node without a name");
-        answer(c, j, JOINED_REFUSED, text, 0);
+        answer(c, j, HF_JOINED_REFUSED, text, 0);
+        hf_free(j);
+        return;
+    }
+    if (!is_for_this_shard(c, j)) {
         hf_free(j);
         return;
     }
@@ -365,9 +429,12 @@ void hf_members_on_join_link(struct hf_consensus *c, struct hf_link *link, bool 
     if (is_up && hf_link_is_dialed(link) && is_asking(c)) {
         hf_members_claim_heard(c, true);
         ask(c, link);
+    } else if (is_up && hf_link_is_dialed(link) && c->is_raft_open) {
+        hf_members_ask_place(c, link);
     }
     if (is_up)
         return;
+    hf_members_roster_link_down(c, link);
     for (struct hf_join *j = c->membership->joins; j; j = j->next)
         if (j->link == link)
             j->link = NULL;
@@ -379,6 +446,10 @@ void hf_members_on_join_message(struct hf_consensus *c, struct hf_link *link, ui
         on_join(c, link, payload);
     else if (type == HF_MSG_JOINED && hf_link_is_dialed(link))
         on_joined(c, payload);
+    else if (type == HF_MSG_LOCATE && !hf_link_is_dialed(link))
+        hf_members_on_locate(c, link, payload);
+    else if (type == HF_MSG_LOCATED && hf_link_is_dialed(link))
+        hf_members_on_located(c, link, payload);
 }
 
 void hf_members_join_close(struct hf_consensus *c)
@@ -486,8 +557,12 @@ void hf_members_on_removed(struct hf_consensus *c, uint64_t index, const char *b
         return;
     c->membership->is_removed_told = true;
     c->membership->removed_index = index;
-    c->membership->identity_next.is_removed = true;
     HF_LOG_WARN("consensus", "removed", "index=%" PRIu64 " by=\"%s\"", index, by);
+    if (hf_members_has_map(c) || c->membership->leaving.is_told_of_map) {
+        hf_members_become_idle(c, NULL, "it was removed from its shard");
+        return;
+    }
+    c->membership->identity_next.is_removed = true;
     hf_members_save_identity(c);
 }
 
@@ -557,6 +632,10 @@ void hf_members_check_self(struct hf_consensus *c)
     if (next->wants_vote && hf_members_mark(self) != HF_MARK_NONE) { /* the leader decides when a spare votes */
         next->wants_vote = false;
         next->replaces[0] = 0;
+        is_changed = true;
+    }
+    if (next->is_assigned && self->role == RAFT_VOTER) {
+        next->is_assigned = false;
         is_changed = true;
     }
     if (note_members(c, next) || is_changed)

@@ -25,6 +25,7 @@ static void on_message(struct hf_consensus *c, uint64_t from, uint8_t type, stru
 
 static void on_step(struct hf_consensus *c)
 {
+    hf_members_roster_on_step(c);
     if (c->membership->operation.is_active || c->membership->requests)
         c->env->post(c->env, &c->membership->request_task);
 }
@@ -34,6 +35,7 @@ static void on_tick(struct hf_consensus *c)
     hf_members_look_for_members(c);
     hf_members_operate_progress(c);
     hf_members_check_spares(c);
+    hf_members_watch(c);
 }
 
 static const struct hf_membership_hooks hooks = {
@@ -72,6 +74,10 @@ static int open_files(struct hf_consensus *c, char *why, size_t why_size)
     if (rc < 0)
         return rc;
     c->config.node_id = c->identity.node_id;
+    if (!*c->peer_address && c->identity.is_joining && !hf_address_is_dialable(c->listen_address)) {
+        hf_free(c->peer_address); /* a former founder had its address only in the list of members */
+        c->config.peer_address = c->peer_address = hf_strdup(c->identity.address);
+    }
     rc = hf_consensus_open_log(c, why, why_size);
     if (rc < 0 || c->identity.is_formed || c->identity.is_joining || c->recovered.next_index <= 1)
         return rc;
@@ -166,5 +172,6 @@ void hf_members_close(struct hf_consensus *c)
     c->env->timer_stop(c->env, &c->membership->damage.timer);
     c->env->timer_stop(c->env, &c->membership->spares.timer);
     hf_consensus_free(c); /* waits for the jobs that use `membership` */
+    hf_members_roster_free(&membership->roster);
     hf_free(membership);
 }

@@ -234,7 +234,7 @@ static void on_written(struct hf_job *job)
         return;
     }
     c->identity = c->membership->saving.identity;
-    if (c->membership->saving.is_stale)
+    if (c->membership->saving.is_stale && !c->membership->leaving.is_active)
         begin_saving(c);
     follow_up(c, &was);
 }
@@ -242,6 +242,8 @@ static void on_written(struct hf_job *job)
 void hf_members_save_identity(struct hf_consensus *c)
 {
     if (c->membership->claim.is_lost || c->membership->claim.is_granted) /* R74: claim.c writes the next one */
+        return;
+    if (c->membership->leaving.is_active)
         return;
     if (c->membership->saving.is_running)
         c->membership->saving.is_stale = true;
