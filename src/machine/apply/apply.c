@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "common/common.h"
+#include "placement/fork.h"
 #include "topic/topic.h"
 
 #include <inttypes.h>
@@ -134,8 +135,10 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
     }
     note_position(notes, position);
     hf_topic_end_entry(&cx);
-    if (cx.are_settings_changed)
+    if (cx.are_settings_changed) {
+        hf_fork_end_entry(s, e->index);
         notes->are_settings_changed = true;
+    }
     return 0;
 }
 

@@ -162,21 +162,22 @@ static void go_up(struct hf_link *link)
         p->events.on_link_up(p->events.data, link);
 }
 
-/* Validates a JOIN hello. Any member answers any other node. */
+/* Validates a JOIN hello. Any member answers any other node, and so does an idle node: it is formed, but has no id. */
 static bool is_join_for_us(const struct hf_link *link, const struct hf_hello *h, char *why, size_t why_size)
 {
     const struct hf_hello *self = &link->p->config.self;
+    bool is_of_other_shard = h->is_formed && self->is_formed && memcmp(h->incarnation, self->incarnation, 16) != 0;
 
-    if ((h->node_id != 0 && h->node_id == self->node_id) || h->store_id == self->store_id) {
+    if ((h->node_id != 0 && h->node_id == self->node_id && !is_of_other_shard) || h->store_id == self->store_id) {
         snprintf(why, why_size, "node %" PRIu64 " is this node itself%s", h->node_id,
                  h->store_id == self->store_id ? "" : ": two nodes use the same id");
         return false;
     }
-    if (link->is_dialed && h->node_id == 0) {
+    if (link->is_dialed && h->node_id == 0 && !h->is_formed) {
         snprintf(why, why_size, "the node that was asked is no member itself");
         return false;
     }
-    if (!link->is_dialed && self->node_id == 0) {
+    if (!link->is_dialed && self->node_id == 0 && !self->is_formed) {
         snprintf(why, why_size, "this node is no member itself");
         return false;
     }

@@ -229,7 +229,7 @@ void hf_peers_retire_link(struct hf_link *link, const char *why);
 void hf_peers_redial_soon(const struct hf_link *link);
 /* Returns another accepted link that is up for the same node and channel. */
 struct hf_link *hf_peers_older_link(const struct hf_link *link);
-/* Counts the accepted JOIN links whose hello was approved. */
+/* Counts the accepted JOIN links whose hello was approved. The owner limits those that have data itself. */
 uint32_t hf_peers_count_joining(const struct hf_peers *p);
 /* A stranger has completed its handshake or disconnected. */
 void hf_peers_stranger_done(struct hf_peers *p);
