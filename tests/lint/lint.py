@@ -81,7 +81,7 @@ LAYERS = {
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
         "route": "acl command dispatch mesh",
         "distributor": "apply command common dispatch mesh",
-        "operate": "mesh acl command apply consensus members propose dispatch snapshot records store resp entry integrity "
+        "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry integrity "
                    "export inspect defaults",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",

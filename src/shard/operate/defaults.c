@@ -41,7 +41,7 @@ void hf_operate_defaults_record(struct hf_operator *o)
     uint32_t level = o->is_raising ? o->raised_level : hf_state_level(o->state);
 
     if (o->settings == NULL || o->settings->startup_value == NULL || o->defaults.are_proposed ||
-        o->defaults.n_writing != 0 || level < HF_LEVEL_DEFAULTS)
+        o->defaults.n_writing != 0 || level < HF_LEVEL_DEFAULTS || hf_consensus_shard(o->consensus) != 0)
         return;
     o->defaults.are_proposed = true;
     for (const struct hf_default *d = hf_defaults; d < hf_defaults + HF_DEFAULTS; d++) {

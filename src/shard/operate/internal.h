@@ -58,6 +58,8 @@ struct hf_operator {
 
     struct hf_dispatcher *dispatcher;
     struct hf_lane *lane; /* for the operator's own commands; NULL = not open yet */
+    struct hf_mesh *mesh;
+    struct hf_lane *common_lane; /* to shard 0 from another shard; NULL = not needed yet */
     struct change *changes;
     struct known_setting *known;
     struct hf_timer change_timer;
@@ -106,7 +108,8 @@ void hf_operation_fail(struct hf_operation *op, const char *text);
 /* submit.c */
 /* error is the message if the reply is an error, and empty otherwise. Both are borrowed. */
 typedef void hf_operate_cb(void *data, const struct hf_dispatch_req *req, struct hf_slice error);
-/* Submits a copy of a valid command to the operator's lane. cb is not called once the operator is closed. */
+/* Submits a copy of a valid command to the operator's lane. cb is not called once the operator is closed. A change of
+ * the common state runs in shard 0; req->entry is then an index of this node's shard that includes it. */
 void hf_operate_submit(struct hf_operator *o, const struct hf_slice *words, uint32_t n, hf_operate_cb *cb, void *data);
 
 /* defaults.c */

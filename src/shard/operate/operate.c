@@ -115,6 +115,18 @@ static void on_raised(struct hf_propose_req *req, enum hf_fate fate, struct hf_s
         HF_LOG_INFO("operate", "the cluster's feature level was raised", "level=%" PRIu32, hf_state_level(o->state));
 }
 
+/* Shard 0 stays at the lowest level of the others, so that they can apply all that it makes (R207). */
+static uint32_t highest_level(const struct hf_operator *o)
+{
+    const struct hf_map *map = hf_state_map(o->state);
+    uint32_t level = HF_LEVEL_MAX;
+
+    for (uint32_t i = 1; map != NULL && hf_consensus_shard(o->consensus) == 0 && i < hf_map_n_listed(map); i++)
+        if (map->shards[i].level < level)
+            level = map->shards[i].level;
+    return level;
+}
+
 static void look_at_level(struct hf_operator *o)
 {
     uint32_t level = hf_consensus_members_level(o->consensus), present = hf_state_level(o->state);
@@ -124,8 +136,8 @@ static void look_at_level(struct hf_operator *o)
     struct hf_args args = {words, 2};
     int rc;
 
-    if (level > HF_LEVEL_MAX)
-        level = HF_LEVEL_MAX;
+    if (level > highest_level(o))
+        level = highest_level(o);
     if (o->is_raising || level <= present)
         return;
     words[1].len = (size_t)snprintf(text, sizeof text, "%" PRIu32, level);
@@ -243,10 +255,11 @@ const struct hf_operator_ops *hf_operator_ops(struct hf_operator *o)
     return &o->ops;
 }
 
-void hf_operator_set_dispatcher(struct hf_operator *o, struct hf_dispatcher *d)
+void hf_operator_set_dispatcher(struct hf_operator *o, struct hf_dispatcher *d, struct hf_mesh *mesh)
 {
     HF_ASSERT(o->lane == NULL);
     o->dispatcher = d;
+    o->mesh = mesh;
     o->lane = hf_lane_open(d);
     hf_operate_awaited_ask(o);
 }

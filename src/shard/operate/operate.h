@@ -17,6 +17,7 @@
 #include "consensus/consensus.h"
 #include "dispatch/dispatch.h"
 #include "integrity/scrub.h"
+#include "mesh/mesh.h"
 #include "propose/propose.h"
 #include "snapshot/snapshot.h"
 
@@ -80,9 +81,9 @@ HF_MUST_CHECK int hf_operator_open(struct hf_env *env, const struct hf_operator_
 void hf_operator_close(struct hf_operator *o);
 const struct hf_operator_ops *hf_operator_ops(struct hf_operator *o);
 
-/* Opens the lane for the operator's own commands. The dispatcher is opened and closed after the operator. Until this
- * call, cluster settings are refused. */
-void hf_operator_set_dispatcher(struct hf_operator *o, struct hf_dispatcher *d);
+/* Opens the lanes for the operator's own commands. The dispatcher and the mesh are opened and closed after the
+ * operator. Until this call, cluster settings are refused. */
+void hf_operator_set_dispatcher(struct hf_operator *o, struct hf_dispatcher *d, struct hf_mesh *mesh);
 
 /* The state is durable up to this index. Called at open and for state.on_durable, also after a swap. */
 void hf_operator_on_durable(void *data, uint64_t index);

@@ -1,6 +1,6 @@
 /* password.c: this node's requirepass in the replicated state (acl/passwords.h). The node registers its hash, so that
  * ACL commands on any node can list and revoke it, and checks whether it has been revoked. The leader deletes the
- * registrations of former members. */
+ * registrations of its shard's former members. */
 #include "operate/internal.h"
 
 #include "base/log.h"
@@ -27,7 +27,7 @@ static uint64_t own_id(const struct hf_operator *o)
     struct hf_consensus_status status;
 
     hf_consensus_status(o->consensus, &status);
-    return status.node_id;
+    return hf_node_number(hf_consensus_shard(o->consensus), status.node_id);
 }
 
 /* CONFIG SET has given the password, and this node's state does not reflect that yet. */
@@ -62,8 +62,13 @@ static void judge(struct hf_operator *o)
 static bool is_registered(const struct hf_operator *o)
 {
     const struct hf_rights_passwords *p = passwords_of(o);
+    const char *registered = hf_passwords_of_node(&p->state, own_id(o));
 
-    return !is_newly_set(o) && strcmp(hf_passwords_of_node(&p->state, own_id(o)), p->own) == 0;
+    /* Several shards can have more nodes than there are registrations. Those of other nodes then serve. */
+    for (uint32_t i = 0; p->state.n_nodes == HF_PASSWORDS_NODES_MAX && !*registered && i < p->state.n_nodes; i++)
+        if (strcmp(p->state.nodes[i].hash, p->own) == 0)
+            registered = p->own;
+    return !is_newly_set(o) && strcmp(registered, p->own) == 0;
 }
 
 static void on_registered(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
@@ -101,6 +106,28 @@ static void submit(struct hf_operator *o, uint64_t id, const char *hash, uint64_
     hf_operate_submit(o, words, 4, since_index == HF_PASSWORDS_SET_NOW ? on_set : on_registered, o);
 }
 
+/* Shard 0 compares this with an index of its own log, so another shard makes that comparison itself. */
+static uint64_t since_for_registration(const struct hf_operator *o)
+{
+    if (hf_consensus_shard(o->consensus) == 0)
+        return since(o);
+    return since(o) < passwords_of(o)->state.reset_index ? 0 : HF_PASSWORDS_SET_NOW - 1;
+}
+
+/* Shard 0 also deletes those of the child of a canceled split. */
+static bool is_former(const struct hf_operator *o, const struct hf_consensus_status *status, uint64_t number)
+{
+    const struct hf_map *map = hf_state_map(o->state);
+    uint32_t shard = hf_consensus_shard(o->consensus);
+
+    for (uint32_t i = 0; i < status->n_members; i++)
+        if (hf_node_number(shard, status->members[i].id) == number)
+            return false;
+    if (map == NULL || number / HF_SHARD_IDS == shard)
+        return number != own_id(o);
+    return shard == 0 && number / HF_SHARD_IDS >= hf_map_n_listed(map);
+}
+
 static void delete_former_member(struct hf_operator *o)
 {
     const struct hf_passwords *state = &passwords_of(o)->state;
@@ -108,11 +135,7 @@ static void delete_former_member(struct hf_operator *o)
 
     hf_consensus_status(o->consensus, &status);
     for (uint32_t i = 0; i < state->n_nodes; i++) {
-        uint32_t k = 0;
-
-        while (k < status.n_members && status.members[k].id != state->nodes[i].id)
-            k++;
-        if (k == status.n_members && state->nodes[i].id != status.node_id) {
+        if (is_former(o, &status, state->nodes[i].id)) {
             submit(o, state->nodes[i].id, "", 0);
             return;
         }
@@ -148,7 +171,7 @@ static void on_timer(struct hf_timer *timer)
     }
     warn_if_revoked(o);
     if (!is_registered(o))
-        submit(o, own_id(o), p->own, since(o));
+        submit(o, own_id(o), p->own, since_for_registration(o));
     else if (o->leads)
         delete_former_member(o);
 }
@@ -195,7 +218,7 @@ bool hf_operate_password_is_pending(const struct hf_operator *o)
     for (uint32_t i = 0; i < status.n_members && hf_state_level(o->state) < HF_LEVEL_REVOCATION; i++)
         if (status.members[i].id != status.node_id && status.members[i].level < HF_LEVEL_REVOCATION)
             return false;
-    return status.leader_id != 0;
+    return status.leader_id != 0 && (hf_consensus_shard(o->consensus) == 0 || hf_mesh_reaches_leader(o->mesh, 0));
 }
 
 void hf_operate_password_open(struct hf_operator *o)

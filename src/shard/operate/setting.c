@@ -433,6 +433,8 @@ void hf_operate_settings_close(struct hf_operator *o)
     o->env->timer_stop(o->env, &o->change_timer);
     if (o->lane)
         hf_lane_close(o->lane, NULL);
+    if (o->common_lane)
+        hf_lane_close(o->common_lane, NULL);
     while ((c = o->changes) != NULL) {
         hf_reply_error(&c->op->reply, ERR_CLOSING);
         finish_change(c);

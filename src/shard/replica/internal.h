@@ -5,6 +5,7 @@
 #include "archiver/metrics.h"
 #include "command/operation.h"
 #include "compactor/compactor.h"
+#include "distributor/distributor.h"
 #include "evictor/evictor.h"
 #include "integrity/compare.h"
 #include "integrity/heal.h"
@@ -38,6 +39,7 @@ struct hf_replica {
     struct hf_proxy *proxy;
     struct hf_dispatcher *dispatcher;
     struct hf_mesh *mesh;
+    struct hf_distributor *distributor;
     struct hf_router *router;
     struct hf_splitter *splitter;
     struct hf_broker *broker;

@@ -772,6 +772,7 @@ static void open_services(struct hf_replica *node)
         hf_mesh_open(&(struct hf_mesh_parts){node->env, node->consensus, node->state, node->dispatcher, node->proxy});
     node->router = hf_router_open(
         &(struct hf_router_parts){node->env, node->mesh, node->dispatcher, node->stats, &node->config.dispatch});
+    node->distributor = hf_distributor_open(node->env, node->state, node->mesh, node->dispatcher, node->stats);
     node->broker = hf_broker_open(&(struct hf_broker_parts){node->env, node->consensus, node->state, node->proposer,
                                                             node->dispatcher, node->stats});
     node->compactor = hf_compactor_open(node->broker);
@@ -783,7 +784,7 @@ static void open_services(struct hf_replica *node)
     open_tables(node);
     open_archiver(node);
     open_splitter(node);
-    hf_operator_set_dispatcher(node->operator, node->dispatcher);
+    hf_operator_set_dispatcher(node->operator, node->dispatcher, node->mesh);
 }
 
 /* An event reaches the proposer and the dispatcher first, so that listeners can submit commands, and then the listeners
@@ -792,6 +793,7 @@ static void add_listeners(struct hf_replica *node)
 {
     const struct hf_replica_listener listeners[] = {
         {node->mesh, NULL, hf_mesh_on_setting, NULL},
+        {node->distributor, hf_distributor_on_role, hf_distributor_on_setting, NULL},
         {node->healer, NULL, NULL, hf_healer_on_durable},
         {node->operator, hf_operator_on_role, hf_operator_on_setting, hf_operator_on_durable},
         {node->broker, hf_broker_on_role, NULL, NULL},
@@ -928,6 +930,7 @@ void hf_replica_close(struct hf_replica *node)
     if (node->dispatcher)
         hf_dispatcher_stop(node->dispatcher);
     hf_mesh_stop(node->mesh);
+    hf_distributor_stop(node->distributor);
     hf_broker_stop(node->broker);
     hf_evictor_stop(node->evictor);
     hf_quota_stop(node->quota);
@@ -945,6 +948,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_state_close(node->state);
     if (node->proposer)
         hf_proposer_close(node->proposer);
+    hf_distributor_close(node->distributor);
     if (node->operator)
         hf_operator_close(node->operator); /* the parts above have completed its requests */
     if (node->proxy)
@@ -998,6 +1002,11 @@ struct hf_mesh *hf_replica_mesh(struct hf_replica *node)
 struct hf_router *hf_replica_router(struct hf_replica *node)
 {
     return node->router;
+}
+
+struct hf_distributor *hf_replica_distributor(struct hf_replica *node)
+{
+    return node->distributor;
 }
 
 struct hf_broker *hf_replica_broker(struct hf_replica *node)

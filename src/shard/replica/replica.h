@@ -76,6 +76,7 @@ void hf_replica_set_spare_after(struct hf_replica *node, uint64_t after_ms);
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
 struct hf_mesh *hf_replica_mesh(struct hf_replica *node);
+struct hf_distributor *hf_replica_distributor(struct hf_replica *node);
 struct hf_router *hf_replica_router(struct hf_replica *node);
 struct hf_broker *hf_replica_broker(struct hf_replica *node);
 struct hf_tables *hf_replica_tables(struct hf_replica *node);

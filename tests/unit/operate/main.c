@@ -113,6 +113,19 @@ struct hf_lane *hf_lane_open(struct hf_dispatcher *d)
     return &the_lane;
 }
 
+struct hf_dispatcher *hf_mesh_dispatcher(struct hf_mesh *m, uint32_t shard)
+{
+    (void)m;
+    ck_abort_msg("a single shard needs no dispatcher for shard %u", shard);
+    return NULL;
+}
+
+bool hf_mesh_reaches_leader(const struct hf_mesh *m, uint32_t shard)
+{
+    (void)m;
+    return shard == 0;
+}
+
 uint32_t hf_dispatcher_unready(const struct hf_dispatcher *d)
 {
     (void)d;
@@ -438,7 +451,7 @@ static void begin_with(const struct hf_settings_ops *s)
 static void begin(void)
 {
     begin_with(&settings);
-    hf_operator_set_dispatcher(o, NULL);
+    hf_operator_set_dispatcher(o, NULL, NULL);
 }
 
 static void end(void)
@@ -958,7 +971,7 @@ START_TEST(test_awaited_setting_is_asked_of_the_leader)
 {
     begin_with(&awaiting);
     n_ready = 0;
-    hf_operator_set_dispatcher(o, NULL);
+    hf_operator_set_dispatcher(o, NULL, NULL);
     told("config.cluster-p", "old");
     answer_question(0, NULL, "NOLEADER no leader");
     ck_assert_uint_eq(n_ready, 0);
@@ -986,7 +999,7 @@ START_TEST(test_leader_of_an_older_release_has_no_awaited_setting)
 {
     begin_with(&awaiting);
     n_ready = 0;
-    hf_operator_set_dispatcher(o, NULL);
+    hf_operator_set_dispatcher(o, NULL, NULL);
     answer_question(0, NULL, "ERR unknown command '_read-setting'");
     ck_assert_uint_eq(n_ready, 1);
     test_env_pass(&te, 1000);
