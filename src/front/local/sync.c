@@ -52,7 +52,7 @@ const struct hf_command hf_commands_sync[] = {
     {
         .name = "sync",
         .arity = 1,
-        .flags = HF_CMD_OPERATE | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OWN_CONNECTION,
+        .flags = HF_CMD_OPERATE | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OWN_CONNECTION | HF_CMD_ONE_SHARD,
         .operate = operate_sync,
         .audit = {.kind = HF_AUDIT_BACKUP},
         .doc = {.group = HF_GROUP_SERVER,

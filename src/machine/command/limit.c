@@ -2,6 +2,7 @@
 #include "command/limit.h"
 
 #include "base/util.h"
+#include "command/stored_map.h"
 
 #include <stdio.h>
 
@@ -29,9 +30,17 @@ static uint64_t number_of(struct hf_store *s, const char *setting, uint64_t if_n
     return hf_parse_bytes(text, &n) ? n : if_none;
 }
 
+/* Rounds up, because 0 would mean no limit. */
+static uint64_t own_share(struct hf_store *s, uint64_t bytes)
+{
+    uint64_t n_slots = bytes != 0 ? hf_stored_share(s) : 0;
+
+    return bytes / HF_KEY_SLOTS * n_slots + (bytes % HF_KEY_SLOTS * n_slots + HF_KEY_SLOTS - 1) / HF_KEY_SLOTS;
+}
+
 struct hf_limit hf_limit_of(struct hf_store *s)
 {
-    struct hf_limit limit = {.bytes = number_of(s, "config.maxmemory", 0),
+    struct hf_limit limit = {.bytes = own_share(s, number_of(s, "config.maxmemory", 0)),
                              .samples = (uint32_t)number_of(s, "config.maxmemory-samples", 5),
                              .lfu_log_factor = (uint32_t)number_of(s, "config.lfu-log-factor", 10),
                              .lfu_decay_min = (uint32_t)number_of(s, "config.lfu-decay-time", 1)};

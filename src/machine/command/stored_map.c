@@ -1,6 +1,7 @@
 /* stored_map.c: see stored_map.h. */
 #include "command/stored_map.h"
 
+#include "base/mem.h"
 #include "base/util.h"
 
 #include <inttypes.h>
@@ -35,6 +36,49 @@ bool hf_stored_slots(struct hf_store *s, struct hf_slots *out)
     if (!hf_map_decode_slots(value, shard, out)) /* a child owns nothing until its split has finished */
         *out = (struct hf_slots){0};
     return true;
+}
+
+bool hf_stored_served_slots(struct hf_store *s, struct hf_slots *out)
+{
+    struct hf_map *m = hf_stored_is_sharded(s) ? hf_stored_map(s) : NULL;
+
+    if (m == NULL)
+        return false;
+    hf_map_slots_of(m, hf_stored_shard(s), out);
+    for (size_t i = 0; m->split.is_pending && i < sizeof out->bits; i++)
+        out->bits[i] &= (uint8_t)~m->split.slots.bits[i];
+    hf_free(m);
+    return true;
+}
+
+/* Returns 0 unless the shard is deleting the data of another. */
+static uint32_t slots_before_split(struct hf_store *s)
+{
+    uint32_t shard = hf_stored_shard(s), n = 0;
+    struct hf_slice value;
+    struct hf_map *m;
+
+    if (!hf_store_setting_get(s, hf_slice_str(HF_SETTING_CLEANUP), &value))
+        return 0;
+    for (size_t i = 0; i < value.len && value.ptr[i] != ' '; i++)
+        n = 10 * n + (uint32_t)(value.ptr[i] - '0');
+    m = hf_stored_map(s);
+    if (m == NULL || shard >= m->n_shards || !m->shards[shard].is_cleaning)
+        n = 0;
+    hf_free(m);
+    return n;
+}
+
+uint32_t hf_stored_share(struct hf_store *s)
+{
+    struct hf_slots slots;
+    uint32_t n;
+
+    if (!hf_stored_slots(s, &slots))
+        return HF_KEY_SLOTS;
+    n = slots_before_split(s);
+    n = n != 0 ? n : hf_slots_count(&slots);
+    return n != 0 ? n : HF_KEY_SLOTS; /* a pending child */
 }
 
 static void put_setting(void *data, struct hf_slice name, struct hf_slice value)

@@ -9,12 +9,18 @@
  * spaces: that of the slots of both sides, or 0 after `cancel`; the parent; and the store ids of the child's nodes. */
 #define HF_SETTING_CLEANUP "shard.cleanup"
 
+#define HF_ERR_ARCHIVE_SHARDS "the archive requires a single shard, and this cluster has several or is being split"
+
 /* hf_map_is_sharded, at the cost of looking up one setting. */
 bool hf_stored_is_sharded(struct hf_store *s);
 /* The shard that has this state. */
 uint32_t hf_stored_shard(struct hf_store *s);
 /* Gets the slots of that shard, including those that wait for a split. Returns false if it is not sharded. */
 bool hf_stored_slots(struct hf_store *s, struct hf_slots *out);
+/* The same without the slots that wait, for duties that must leave those alone. */
+bool hf_stored_served_slots(struct hf_store *s, struct hf_slots *out);
+/* The number of slots that determines the shard's share of a limit. It falls only when a cleanup has ended (R214). */
+uint32_t hf_stored_share(struct hf_store *s);
 /* Returns NULL if there is no map. The caller frees it. */
 struct hf_map *hf_stored_map(struct hf_store *s);
 /* In shard 0: raises the version and stores the map. Returns false and changes nothing if hf_map_encode fails. */

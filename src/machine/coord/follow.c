@@ -12,6 +12,8 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/slot.h"
+#include "command/stored_map.h"
 #include "coord/coord.h"
 #include "store/hold.h"
 
@@ -181,7 +183,9 @@ static void apply_claim(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     if (!hf_reader_done(in))
         return;
     is_new = !load(cx->store, name, &p);
-    if (p.run == run) {
+    if (hf_stored_is_sharded(cx->store)) { /* R217 */
+        hf_reply_error(out, HF_ERR_ONE_SHARD);
+    } else if (p.run == run) {
         hf_reply_ok(out);
     } else if (p.run != previous) {
         hf_reply_error(out, is_new ? ERR_ENDED : ERR_TAKEN);
@@ -538,7 +542,8 @@ void hf_follow_print_info(const struct hf_read_ctx *cx, struct hf_buf *text)
 
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
     .name = "hf.follow|" name_, .op = (op_), .level = HF_LEVEL_MOVING, .arity = (arity_),                              \
-    .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | (flags_), .plan = (plan_), .apply = (apply_)
+    .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_ONE_SHARD | (flags_), .plan = (plan_),             \
+    .apply = (apply_)
 #define DOC(...) HF_DOC(HF_GROUP_HOLDFAST, "0.3.0", __VA_ARGS__)
 
 static const struct hf_command subcommands[] = {

@@ -1,5 +1,6 @@
 /* admin.c: the commands that create, alter and delete topics. Each validates all of its change to a topic before it
  * makes any. */
+#include "command/stored_map.h"
 #include "topic/handlers.h"
 
 #include "base/log.h"
@@ -141,6 +142,9 @@ static bool prepare_new(struct hf_store *s, struct change *c)
                           (const char *)c->name.ptr);
     if (c->problem.error != HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
         return false;
+    if (hf_stored_is_sharded(s)) /* R217 */
+        return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION,
+                          "topics require a single shard, and this cluster has several or is being split");
     if (catalog_count(s) >= HF_TOPICS_MAX)
         return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION, "a cluster can have at most %u topics",
                           HF_TOPICS_MAX);

@@ -9,6 +9,8 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/slot.h"
+#include "command/stored_map.h"
 #include "store/items.h"
 #include "store/size.h"
 #include "types/types.h"
@@ -216,6 +218,10 @@ static void apply_swapdb(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     in->failed = in->failed || a >= HF_DATABASES_MAX || b >= HF_DATABASES_MAX;
     if (!hf_reader_done(in))
         return;
+    if (hf_stored_is_sharded(cx->store)) {
+        hf_reply_error(out, HF_ERR_ONE_SHARD);
+        return;
+    }
     hf_store_swap_databases(cx->store, a, b);
     hf_reply_ok(out);
 }

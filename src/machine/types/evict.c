@@ -5,6 +5,7 @@
 #include "command/limit.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/stored_map.h"
 #include "store/hold.h"
 #include "store/sample.h"
 #include "types/types.h"
@@ -21,6 +22,8 @@ static void apply_evict(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     uint64_t bytes = hf_read_u64(in);
     unsigned policy = hf_read_u8(in), selected = hf_store_selected(cx->store);
     bool is_wanted = bytes == limit.bytes && policy == limit.policy && !hf_store_is_expiry_held(cx->store);
+    struct hf_slots slots;
+    bool is_sharded = hf_stored_served_slots(cx->store, &slots);
     int64_t n = 0;
 
     while (hf_reader_left(in) != 0 && !in->failed) {
@@ -30,7 +33,7 @@ static void apply_evict(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         struct hf_row row;
 
         in->failed = in->failed || database >= HF_DATABASES_MAX;
-        if (in->failed || !is_wanted)
+        if (in->failed || !is_wanted || (is_sharded && !hf_slots_have(&slots, hf_key_slot(key))))
             continue;
         hf_store_select(cx->store, database);
         if (hf_store_peek(cx->store, key, &row) && row.version == version && hf_row_is_evictable(&row)) {

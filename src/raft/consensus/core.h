@@ -60,6 +60,7 @@ struct hf_zones {
     } recorded[HF_MEMBERS_MAX];
     uint32_t n_recorded;
     char preferred[HF_LEADER_ZONES_MAX * HF_ZONE_BYTES]; /* leader-zones */
+    char preferred_node[HF_NODE_NAME_BYTES];             /* of the map */
     uint64_t term, term_since_ms;
     uint64_t checked_index, checked_ms; /* the commit index at the last check of the state */
     bool has_applied;                   /* the result of that check */

@@ -1,5 +1,6 @@
-/* prefer.c: the setting leader-zones. The leader transfers leadership to a voter in a more preferred zone once that
- * voter has been fit for some time without interruption. Elections are not affected (R141).
+/* prefer.c: the setting leader-zones, and the preferred leader of a shard, which decides among voters whose zones rank
+ * equally. The leader transfers leadership to a more preferred voter once that voter has been fit for some time without
+ * interruption. Elections are not affected (R141).
  *
  * Each such transfer doubles the time that its target must be fit before the next one, until the target has led for
  * SETTLED_MS. A node that gives leadership away for any other reason reports itself as unfit for a while, so that the
@@ -30,7 +31,7 @@
 #define FLAG_READS   8u
 
 /* The position of the member's zone in the list, or the length of the list. Lower is better. */
-static uint32_t rank_of(const struct hf_consensus *c, uint64_t id)
+static uint32_t zone_rank_of(const struct hf_consensus *c, uint64_t id)
 {
     struct hf_slice list = hf_slice_str(c->zones.preferred), zone = hf_slice_str(hf_consensus_zone(c, id));
     uint32_t rank = 0;
@@ -38,6 +39,19 @@ static uint32_t rank_of(const struct hf_consensus *c, uint64_t id)
     while (list.len != 0 && !hf_slice_eq(hf_zone_take_item(&list, ','), zone))
         rank++;
     return rank;
+}
+
+static uint32_t rank_of(const struct hf_consensus *c, uint64_t id)
+{
+    const struct raft_server *s = *c->zones.preferred_node ? hf_consensus_server(c, id) : NULL;
+    char name[HF_MEMBER_NAME_BYTES + 1];
+
+    return 2 * zone_rank_of(c, id) + (s && strcmp(hf_consensus_member_name(s, name), c->zones.preferred_node) != 0);
+}
+
+static bool has_preference(const struct hf_consensus *c)
+{
+    return *c->zones.preferred || *c->zones.preferred_node;
 }
 
 static bool is_voter(const struct hf_consensus *c, uint64_t id)
@@ -90,7 +104,7 @@ void hf_consensus_put_placement(const struct hf_consensus *c, uint64_t to, struc
     bool stays_learner = !c->identity.wants_vote && !is_voter(c, c->config.node_id);
     size_t len = strlen(c->config.zone);
 
-    if (len == 0 && !*c->zones.preferred && !stays_learner && !c->zones.offers_reads)
+    if (len == 0 && !has_preference(c) && !stays_learner && !c->zones.offers_reads)
         return;
     hf_buf_put_u8(out, (uint8_t)len);
     hf_buf_put(out, c->config.zone, len);
@@ -144,14 +158,17 @@ void hf_consensus_keep_leadership(struct hf_consensus *c)
 
 const char *hf_consensus_choice_note(const struct hf_consensus *c, uint64_t leader)
 {
-    return has_better_voter(c, leader) ? "; leader-zones prefers another voter, and applies again in " CHOSEN_TEXT : "";
+    if (!has_better_voter(c, leader))
+        return "";
+    return *c->zones.preferred_node ? "; the shard prefers another voter, and returns to it in " CHOSEN_TEXT
+                                    : "; leader-zones prefers another voter, and applies again in " CHOSEN_TEXT;
 }
 
 void hf_consensus_note_transfer(struct hf_consensus *c)
 {
     struct hf_zones *z = &c->zones;
 
-    if (!*z->preferred || c->transfer_cause == HF_TRANSFER_PREFERENCE)
+    if (!has_preference(c) || c->transfer_cause == HF_TRANSFER_PREFERENCE)
         return;
     z->chosen_until_ms = 0;
     if (c->transfer_cause == HF_TRANSFER_OPERATOR) {
@@ -181,7 +198,7 @@ static const char *why_unfit(const struct hf_consensus *c, const struct hf_other
 
 uint32_t hf_consensus_successor_rank(const struct hf_consensus *c, const struct hf_other *o)
 {
-    return *c->zones.preferred && !why_unfit(c, o) ? rank_of(c, o->id) : UINT32_MAX;
+    return has_preference(c) && !why_unfit(c, o) ? rank_of(c, o->id) : UINT32_MAX;
 }
 
 static uint64_t due_ms(const struct hf_other *o)
@@ -189,7 +206,7 @@ static uint64_t due_ms(const struct hf_other *o)
     return o->placement.fit_since_ms + hf_backoff_ms(FIT_MS, FIT_MS << DOUBLINGS_MAX, o->placement.n_transfers);
 }
 
-/* The voter to wait for, among those in a better zone than ours: a fit one, in the best zone, that is due first. */
+/* The voter to wait for, among those with a better rank than ours: a fit one, with the best rank, that is due first. */
 static const struct hf_other *find_candidate(const struct hf_consensus *c)
 {
     uint32_t own_rank = rank_of(c, c->config.node_id), best_rank = 0;
@@ -249,7 +266,7 @@ void hf_consensus_prefer(struct hf_consensus *c)
     const struct hf_other *candidate;
     struct hf_placement *p;
 
-    if (!*c->zones.preferred || !c->is_raft_open)
+    if (!has_preference(c) || !c->is_raft_open)
         return;
     watch_tenure(c, now_ms);
     watch_state(c, now_ms);
@@ -269,8 +286,11 @@ void hf_consensus_prefer(struct hf_consensus *c)
     p = &hf_consensus_other(c, candidate->id)->placement;
     p->fit_since_ms = 0;
     p->n_transfers++;
-    HF_LOG_INFO("consensus", "transferring leadership to a preferred zone", "to=%" PRIu64 " zone=%s", candidate->id,
-                p->zone);
+    HF_LOG_INFO("consensus",
+                zone_rank_of(c, candidate->id) < zone_rank_of(c, c->config.node_id)
+                    ? "transferring leadership to a preferred zone"
+                    : "transferring leadership to the preferred node",
+                "to=%" PRIu64 " zone=%s", candidate->id, p->zone);
     hf_consensus_transfer_for(c, HF_TRANSFER_PREFERENCE, candidate->id, 2ull * c->config.election_timeout_ms, NULL,
                               NULL);
 }
@@ -282,7 +302,7 @@ void hf_consensus_describe_preference(const struct hf_consensus *c, char *out, s
     const char *why;
 
     *out = 0;
-    if (!c->is_raft_open || !hf_consensus_is_leader(c) || rank_of(c, c->config.node_id) == 0)
+    if (!c->is_raft_open || !hf_consensus_is_leader(c) || zone_rank_of(c, c->config.node_id) == 0)
         return;
     o = find_candidate(c);
     why = o ? why_unfit(c, o) : NULL;
@@ -309,7 +329,17 @@ const char *hf_consensus_leader_zones(const struct hf_consensus *c)
     return c->zones.preferred;
 }
 
-/* A new list is an operator's latest decision, so it ends every delay. */
+/* A new preference is an operator's latest decision, so it ends every delay. */
+static void end_delays(struct hf_consensus *c)
+{
+    c->zones.chosen_until_ms = c->zones.declined_until_ms = 0;
+    c->zones.n_declines = 0;
+    for (struct hf_other *o = c->others; o < c->others + c->n_others; o++) {
+        o->placement.fit_since_ms = 0;
+        o->placement.n_transfers = 0;
+    }
+}
+
 void hf_consensus_set_leader_zones(struct hf_consensus *c, struct hf_slice list)
 {
     struct hf_zones *z = &c->zones;
@@ -317,10 +347,13 @@ void hf_consensus_set_leader_zones(struct hf_consensus *c, struct hf_slice list)
     if (hf_slice_eq(list, hf_slice_str(z->preferred)))
         return;
     snprintf(z->preferred, sizeof z->preferred, "%.*s", (int)list.len, list.len != 0 ? (const char *)list.ptr : "");
-    z->chosen_until_ms = z->declined_until_ms = 0;
-    z->n_declines = 0;
-    for (struct hf_other *o = c->others; o < c->others + c->n_others; o++) {
-        o->placement.fit_since_ms = 0;
-        o->placement.n_transfers = 0;
-    }
+    end_delays(c);
+}
+
+void hf_consensus_set_preferred_node(struct hf_consensus *c, const char *name)
+{
+    if (strcmp(name, c->zones.preferred_node) == 0)
+        return;
+    snprintf(c->zones.preferred_node, sizeof c->zones.preferred_node, "%s", name);
+    end_delays(c);
 }

@@ -21,6 +21,8 @@ void hf_consensus_set_recorded_zones(struct hf_consensus *c, struct hf_slice tex
 /* Sets the zones that should have the leader: names in order of preference, separated by commas. */
 void hf_consensus_set_leader_zones(struct hf_consensus *c, struct hf_slice list);
 const char *hf_consensus_leader_zones(const struct hf_consensus *c);
+/* Sets the name of the voter that should lead unless leader-zones prefers another; "" = none. */
+void hf_consensus_set_preferred_node(struct hf_consensus *c, const char *name);
 /* On the leader: writes why it is not in the first of those zones; "" if it is, or if none is set. */
 void hf_consensus_describe_preference(const struct hf_consensus *c, char *out, size_t size);
 

@@ -3,6 +3,7 @@
 #include "evictor/victims.h"
 
 #include "base/mem.h"
+#include "command/stored_map.h"
 #include "store/hold.h"
 #include "store/size.h"
 #include "store/usage.h"
@@ -30,6 +31,8 @@ struct pool {
     struct victims *v;
     struct hf_store *s;
     struct hf_buf candidates, keys;
+    bool is_sharded;
+    struct hf_slots slots; /* whose keys may be evicted then */
 };
 
 static enum hf_sample_kind kind_of(enum hf_policy policy)
@@ -58,7 +61,7 @@ static void add_candidate(void *data, struct hf_slice key, const struct hf_row *
     struct pool *p = data;
     struct candidate c = {coldness_of(p, key, row), row->version, p->keys.len, key.len, hf_store_selected(p->s)};
 
-    if (p->keys.len > SAMPLE_BYTES_MAX)
+    if (p->keys.len > SAMPLE_BYTES_MAX || (p->is_sharded && !hf_slots_have(&p->slots, hf_key_slot(key))))
         return;
     hf_buf_put(&p->candidates, &c, sizeof c);
     hf_buf_put(&p->keys, key.ptr, key.len);
@@ -114,6 +117,7 @@ void victims_choose(struct victims *v, struct hf_store *s)
     if (v->policy != limit.policy)
         hf_sampler_free(&v->sampler);
     v->policy = limit.policy;
+    p.is_sharded = hf_stored_served_slots(s, &p.slots);
     excess = size - limit.bytes + (slack < SLACK_BYTES_MAX ? slack : SLACK_BYTES_MAX);
     n = (excess / (size / (hf_store_meta(s)->keys + 1) + 1) + 1) * samples;
     /* After an empty sample, the search for the rare evictable keys should not take many steps. */

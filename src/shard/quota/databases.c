@@ -51,6 +51,8 @@ static bool on_database(void *data, struct hf_slice name, const struct hf_pages_
     memcpy(scan->last, db.name, sizeof db.name);
     if (--scan->n_left == 0) /* the next part begins with it */
         return false;
+    if (!hf_slots_have(&scan->sizes->slots, hf_key_slot(name)))
+        return true;
     add(&scan->sizes->found.largest, &db);
     if (quota_is_nearly_reached(db.bytes, db.max_bytes))
         add(&scan->sizes->found.full, &db);
@@ -147,6 +149,9 @@ void database_sizes_refresh(struct hf_quota *q)
         return;
     d->version = version;
     d->pages = hf_pages_ref(hf_state_pages(q->parts.state));
+    memset(&d->slots, 0xff, sizeof d->slots);
+    if (hf_state_map(q->parts.state))
+        hf_map_slots_of(hf_state_map(q->parts.state), hf_state_shard(q->parts.state), &d->slots);
     d->began_ms = now_ms;
     d->job = (struct hf_job){.data = q, .run = measure, .done = on_measured};
     hf_worker_submit(q->parts.env, &q->tables.worker, &d->job);

@@ -77,6 +77,7 @@ struct database_sizes {
     struct hf_job job;
     /* These belong to the worker during a job. */
     struct hf_pages *pages; /* NULL between jobs */
+    struct hf_slots slots;  /* of this shard; other databases are about to be deleted */
     struct database_lists found;
     int err;
 };

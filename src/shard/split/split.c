@@ -99,6 +99,13 @@ void hf_splitter_on_setting(void *data, struct hf_slice name, struct hf_slice va
     struct hf_splitter *s = data;
 
     (void)value;
+    if (hf_slice_is(name, HF_SETTING_MAP) && !s->is_stopped) {
+        const struct hf_map *map = hf_state_map(s->parts.state);
+        uint32_t shard = hf_consensus_shard(s->parts.consensus);
+
+        hf_consensus_set_preferred_node(s->parts.consensus,
+                                        map && shard < map->n_shards ? map->shards[shard].preferred : "");
+    }
     if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_OWN_SHARD) ||
         hf_slice_is(name, HF_SETTING_SHARD_LOCK) || hf_slice_is(name, "level"))
         duty_wake(s);
