@@ -362,14 +362,30 @@ static bool is_possible(const struct hf_consensus *c, const struct edit *edit, c
     return is;
 }
 
+void hf_members_set_guard(struct hf_consensus *c, enum hf_members_verdict (*guard)(void *data), void *data)
+{
+    c->membership->guard = guard;
+    c->membership->guard_data = data;
+}
+
+static enum hf_members_verdict ask_guard(const struct hf_consensus *c)
+{
+    return c->membership->guard ? c->membership->guard(c->membership->guard_data) : HF_MEMBERS_FREE;
+}
+
 /* Submits the edited configuration; the operation then waits for its commit. On a refusal, returns false and `why`. */
 static bool submit_edit(struct hf_consensus *c, const struct edit *edit, char *why, size_t why_size)
 {
     struct raft_configuration next;
     struct raft_buffer buf;
     struct hf_log_entry *e;
-    int rv = compose(c, edit, &next), rc;
+    int rv, rc;
 
+    if (ask_guard(c) != HF_MEMBERS_FREE) {
+        snprintf(why, why_size, "TRYAGAIN the members of a shard cannot change while it is being split");
+        return false;
+    }
+    rv = compose(c, edit, &next);
     if (rv != 0) {
         snprintf(why, why_size, "ERR the change is not possible: %s", raft_strerror(rv));
         raft_configuration_close(&next);
@@ -503,6 +519,8 @@ static void advance(struct hf_consensus *c)
     default:
         HF_UNREACHABLE();
     }
+    if (vote == VOTE_NOW && ask_guard(c) == HF_MEMBERS_UNDECIDED)
+        vote = VOTE_SOON;
     op->awaits_member = vote == VOTE_SOON;
     if (vote != VOTE_NOW) {
         if (vote == VOTE_NOT)
@@ -571,7 +589,7 @@ static enum readiness is_ready(const struct hf_consensus *c)
         return WAIT;
     if (c->membership->operation.is_active || c->is_transferring || c->raft.configuration_uncommitted_index != 0)
         return BUSY;
-    return READY;
+    return ask_guard(c) == HF_MEMBERS_UNDECIDED ? WAIT : READY;
 }
 
 bool hf_members_may_change(const struct hf_consensus *c)

@@ -131,6 +131,8 @@ struct hf_membership {
     uint64_t next_request;
     struct hf_task request_task;
     bool is_name_conflict_logged;
+    enum hf_members_verdict (*guard)(void *data);
+    void *guard_data;
 
     /* joining and leaving */
     struct hf_timer join_timer;

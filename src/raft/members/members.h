@@ -40,6 +40,14 @@ struct hf_member_request {
 };
 void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req);
 
+/* The leader asks the guard before each change of the configuration, including its own (R213). It may be NULL. */
+enum hf_members_verdict {
+    HF_MEMBERS_FREE,
+    HF_MEMBERS_UNDECIDED, /* the log may have a split that is not applied yet */
+    HF_MEMBERS_SPLITTING,
+};
+void hf_members_set_guard(struct hf_consensus *c, enum hf_members_verdict (*guard)(void *data), void *data);
+
 /* Sets the cluster's feature level, as read from the state. It determines what this node may send. */
 void hf_members_set_level(struct hf_consensus *c, uint32_t level);
 

@@ -73,6 +73,8 @@ void hf_dispatcher_on_gap(struct hf_dispatcher *d);
 void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, struct hf_slice value);
 /* Reports whether CLIENT PAUSE is in effect, as far as this node knows. */
 bool hf_dispatcher_is_paused(struct hf_dispatcher *d);
+/* On the leader: reports whether the log may contain a change of the map or of users that is not applied yet. */
+bool hf_dispatcher_has_unapplied_change(struct hf_dispatcher *d);
 /* For state.on_feed. */
 void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records);
 /* Runs a LOCAL command that HF.NODE has requested. The user's permissions have been checked. */

@@ -107,6 +107,11 @@ bool hf_dispatch_is_barred(struct hf_dispatcher *d)
     return true;
 }
 
+bool hf_dispatcher_has_unapplied_change(struct hf_dispatcher *d)
+{
+    return hf_dispatch_is_barred(d);
+}
+
 void hf_dispatch_begin_change(struct hf_dispatcher *d)
 {
     d->rights.n_changes++;

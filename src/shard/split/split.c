@@ -121,6 +121,22 @@ void hf_splitter_on_members(struct hf_splitter *s)
     duty_wake(s);
 }
 
+/* R213 */
+static enum hf_members_verdict guard_members(void *data)
+{
+    const struct hf_splitter *s = data;
+    const struct hf_map *map = hf_state_map(s->parts.state);
+    uint32_t shard = hf_consensus_shard(s->parts.consensus);
+
+    if (s->is_stopped || hf_mesh_map(s->parts.mesh) == NULL)
+        return HF_MEMBERS_FREE;
+    if (s->term != 0 && hf_dispatcher_has_unapplied_change(s->parts.dispatcher))
+        return HF_MEMBERS_UNDECIDED;
+    if (map && map->split.is_pending && (shard == map->split.parent || shard == map->n_shards))
+        return HF_MEMBERS_SPLITTING;
+    return HF_MEMBERS_FREE;
+}
+
 /* ---- opening and closing ------------------------------------------------------------------------- */
 
 static void ignore_feed(void *data, struct hf_slice records)
@@ -138,6 +154,7 @@ struct hf_splitter *hf_splitter_open(const struct hf_splitter_parts *parts, stru
     hf_prng_seed(&s->prng, parts->seed ^ UINT64_C(0x73706c6974746572));
     s->listener = (struct hf_feed_listener){.data = s, .on_feed = ignore_feed, .on_told = member_on_told};
     hf_dispatcher_add_listener(parts->dispatcher, &s->listener);
+    hf_members_set_guard(parts->consensus, guard_members, s);
     survey_open(s);
     duty_open(s);
     cleanup_open(s);
