@@ -53,7 +53,7 @@ layers = {
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'programs': ['config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
-               'dev', 'setup', 'docgen'],
+               'rebalance', 'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
   'src/programs')

@@ -120,6 +120,7 @@ LAYERS = {
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "dialect entry pipeline shell sql store topic uv",
         "database": "tool data import shell pipeline store",
+        "rebalance": "tool entry",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",
@@ -174,7 +175,7 @@ PUBLIC = {
     "http": "admin",
 
     "config": "keep lines processes",
-    "tool": "archive_status cli client info input local options secure sql_database stop times tools",
+    "tool": "archive_status cli client info input local options secure shards sql_database stop times tools",
     "follow": "apply compare cut source",
     "replay": "applier moment",
     "shell": "csv_import load print session split",

@@ -10,3 +10,5 @@ property_consensus = executable('property_consensus', files('consensus.c'), cons
 test('property_consensus', property_consensus, args: ['1', '200'], suite: 'property', timeout: 300)
 property_assignor = executable('property_assignor', files('assignor.c'), dependencies: [base_dep, group_dep])
 test('property_assignor', property_assignor, args: ['1', '1000'], suite: 'property', timeout: 300)
+property_rebalance = executable('property_rebalance', files('rebalance.c'), rebalance_plan_files, dependencies: [map_dep])
+test('property_rebalance', property_rebalance, args: ['1', '200'], suite: 'property', timeout: 300)

@@ -26,6 +26,8 @@ static const struct {
     {"bench", "measure throughput and latency", hf_tool_bench, false},
     {"member", "list, add, remove, promote, demote or replace members, or mark spares", hf_tool_member, false},
     {"transfer", "transfer leadership", hf_tool_transfer, false},
+    {"rebalance", "split shards, move replicas and spread leaders over the machines", hf_tool_rebalance, false},
+    {"shard", "list the shards, find that of a key, or give a tenant its own", hf_tool_shard, false},
     {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, false},
     {"archive", "list, verify or monitor the continuous backup", hf_tool_archive, false},
     {"log", "print the writes in the archive as commands: holdfast log --key PATTERN", hf_tool_log, false},

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "tool/info.h"
 #include "tool/options.h"
+#include "tool/shards.h"
 #include "tool/tools.h"
 
 #include <inttypes.h>
@@ -29,6 +30,8 @@ static void print_help(void)
            "rejects an unsafe one with a reason. Exit status: 0 success; 1 rejected (nothing changed, unless the\n"
            "error begins with UNKNOWN); 2 invalid usage; 3 no server reached; 4 no reply (the change may have been\n"
            "made: check the list).\n\n"
+           "With several shards, a name refers to a node of any shard. The list and ids refer to the shard of the\n"
+           "connected node.\n\n"
            "%s",
            hf_tool_options_help);
 }
@@ -182,6 +185,7 @@ static int run_list(struct hf_tool *tool)
     list = hf_tool_list_members(tool, &code);
     if (!list)
         return code;
+    hf_tool_note_shard(tool);
     leaders = list_of_leader(tool, list);
     if (tool->style == HF_TOOL_JSON)
         print_list_json(leaders ? leaders : list);
@@ -210,6 +214,14 @@ static int take_words(struct hf_tool *tool, int argc, char **argv, void (*help)(
     return n;
 }
 
+/* `node` is NULL if the command names no member. */
+static int run_change(struct hf_tool *tool, const char *node, int n, const char **command)
+{
+    if (!hf_tool_connect_any(tool))
+        return HF_TOOL_NO_SERVER;
+    return !node || hf_tool_move_to_shard_of(tool, node) ? hf_tool_run(tool, n, command) : HF_TOOL_FAILED;
+}
+
 int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
 {
     static const struct {
@@ -234,7 +246,7 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
             return HF_TOOL_USAGE;
         }
         memcpy(&command[1], words, (size_t)n * sizeof words[0]);
-        return hf_tool_run(tool, n + 1, command);
+        return run_change(tool, strcmp(words[0], "add") != 0 ? words[1] : NULL, n + 1, command);
     }
     return hf_tool_fail(HF_TOOL_USAGE, "member requires list, add, remove, promote, demote, spare or replace%s%s%s",
                         n > 0 ? ", not '" : "", n > 0 ? words[0] : "", n > 0 ? "'" : "");
@@ -252,5 +264,5 @@ int hf_tool_transfer(struct hf_tool *tool, int argc, char **argv)
         return HF_TOOL_USAGE;
     }
     command[1] = words[0];
-    return hf_tool_run(tool, n + 1, command);
+    return run_change(tool, words[0], n + 1, command);
 }

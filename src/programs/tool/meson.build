@@ -21,6 +21,7 @@ tool_files = files(
   'progress.c',
   'reply.c',
   'secure.c',
+  'shards.c',
   'shell.c',
   'space_status.c',
   'sql_database.c',

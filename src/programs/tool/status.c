@@ -1,11 +1,14 @@
 /* status.c: `holdfast status`, which queries every known node with INFO and prints a table. It asks the given servers
- * first, and then the members that they report, whether or not there is a leader. */
+ * first, and then the members that they report, whether or not there is a leader. With several shards, it does that for
+ * each shard, and adds a table of the shards. */
 #include "base/json.h"
+#include "base/mem.h"
 #include "base/util.h"
 #include "tool/archive_status.h"
 #include "tool/follow_status.h"
 #include "tool/info.h"
 #include "tool/options.h"
+#include "tool/shards.h"
 #include "tool/space_status.h"
 #include "tool/tools.h"
 
@@ -44,7 +47,7 @@ struct node {
     struct fault fault, last_fault;
     uint64_t n_repairs;
     bool is_answering, is_duplicate;
-    uint64_t id, term, leader_id, commit_index, applied_index, clients, rss_bytes, uptime_s;
+    uint64_t shard, id, term, leader_id, commit_index, applied_index, clients, rss_bytes, uptime_s;
     uint64_t journal_bytes, journal_bytes_max, level, level_max;
     uint32_t n_copies;
     struct copy copies[COPIES_MAX];
@@ -58,6 +61,11 @@ struct survey {
     uint32_t n;
     const struct node *leader; /* of the highest term, or NULL */
     redisReply *info;          /* of the leader, or else of the first node that has answered; or NULL */
+    /* Only the first survey, which begins with the given servers, asks for the shards. */
+    bool is_first, has_asked_for_shards;
+    uint64_t n_shards;          /* as reported by INFO; 0 without a map */
+    struct hf_listing *listing; /* or NULL */
+    char lister[280];           /* the address of the node that returned it */
 };
 
 /* ---- INFO --------------------------------------------------------------------------------------------- */
@@ -186,7 +194,32 @@ static void add_members(struct survey *s, const redisReply *info, bool has_addre
     }
 }
 
-static redisReply *ask(const struct hf_tool *tool, struct node *node)
+/* Without a map, the listing matters only for the idle nodes, which the leader knows. */
+static void ask_for_shards(struct survey *s, const struct node *node, redisContext *link, const redisReply *info)
+{
+    if (hf_info_number(info, "shards") > s->n_shards)
+        s->n_shards = hf_info_number(info, "shards");
+    if (!s->is_first || s->listing ||
+        (s->n_shards <= 1 && (s->has_asked_for_shards || hf_info_number(info, "raft_leader_id") == 0)))
+        return;
+    s->has_asked_for_shards = true;
+    s->listing = hf_listing_ask(link);
+    memcpy(s->lister, node->address, sizeof s->lister);
+}
+
+/* With several shards, the first survey only finds the nodes with which the others begin. The listing has no addresses
+ * for a shard without a leader, but one of the remaining given servers may belong to it. */
+static bool is_complete(const struct hf_tool *tool, const struct survey *s, uint32_t n_asked)
+{
+    if (!s->listing || s->listing->n_shards == 1)
+        return false;
+    for (uint32_t k = 0; k < s->listing->n_shards && n_asked < tool->n_servers; k++)
+        if (s->listing->shards[k].state == HF_LISTED_UNREACHABLE)
+            return false;
+    return true;
+}
+
+static redisReply *ask(const struct hf_tool *tool, struct survey *s, struct node *node)
 {
     char why[512];
     redisContext *link = hf_tool_connect(tool, node->address, ANSWER_TIMEOUT_MS, why, sizeof why);
@@ -213,6 +246,7 @@ static redisReply *ask(const struct hf_tool *tool, struct node *node)
         info = NULL;
     } else {
         node->space = redisCommand(link, "HF.SPACE 5");
+        ask_for_shards(s, node, link, info);
     }
     redisFree(link);
     return info;
@@ -321,6 +355,7 @@ static void read_info(struct node *node, const redisReply *info)
     hf_info_text(info, "raft_cluster_id", node->cluster_id, sizeof node->cluster_id);
     hf_info_text(info, "holdfast_version", node->version, sizeof node->version);
     hf_info_text(info, "sqlite_version", node->sqlite_version, sizeof node->sqlite_version);
+    node->shard = hf_info_number(info, "shard");
     node->id = hf_info_number(info, "raft_node_id");
     node->term = hf_info_number(info, "raft_term");
     node->leader_id = hf_info_number(info, "raft_leader_id");
@@ -367,13 +402,11 @@ static void survey_nodes(struct hf_tool *tool, struct survey *s)
 {
     redisReply *infos[NODES_MAX] = {0};
 
-    for (uint32_t i = 0; i < tool->n_servers; i++)
-        add_address(s, tool->servers[i]);
-    for (uint32_t i = 0; i < s->n; i++) {
+    for (uint32_t i = 0; i < s->n && !is_complete(tool, s, i); i++) {
         struct node *node = &s->nodes[i];
 
-        infos[i] = ask(tool, node);
-        if (i == 0 && !infos[i] && tool->is_default)
+        infos[i] = ask(tool, s, node);
+        if (i == 0 && !infos[i] && s->is_first && tool->is_default)
             add_neighbour(tool, s);
         if (!infos[i])
             continue;
@@ -678,110 +711,211 @@ static void print_json_fault(struct hf_buf *out, const char *name, const struct 
                   f->from_index, f->to_index, f->detected_time, f->resolved_time);
 }
 
-static void print_json(const struct survey *s)
+/* Appends the members of an object, without its braces. */
+static void put_json(struct hf_buf *out, const struct survey *s)
 {
-    struct hf_buf out = {0};
     struct zones zones = read_zones(s);
     bool is_first = true;
 
-    hf_buf_printf(&out, "{\"leader_id\":%" PRIu64, s->leader ? s->leader->id : 0);
-    hf_json_member(&out, "critical_zone", zones.critical, HF_JSON_TOOL);
-    hf_json_member(&out, "leader_zones", zones.preferred, HF_JSON_TOOL);
-    hf_json_member(&out, "leader_zones_note", zones.note, HF_JSON_TOOL);
-    hf_buf_printf(&out, ",\"nodes\":[");
+    hf_buf_printf(out, "\"leader_id\":%" PRIu64, s->leader ? s->leader->id : 0);
+    hf_json_member(out, "critical_zone", zones.critical, HF_JSON_TOOL);
+    hf_json_member(out, "leader_zones", zones.preferred, HF_JSON_TOOL);
+    hf_json_member(out, "leader_zones_note", zones.note, HF_JSON_TOOL);
+    hf_buf_printf(out, ",\"nodes\":[");
     for (uint32_t i = 0; i < s->n; i++) {
         const struct node *node = &s->nodes[i];
 
         if (node->is_duplicate)
             continue;
-        hf_buf_printf(&out, "%s{\"id\":%" PRIu64, is_first ? "" : ",", node->id);
+        hf_buf_printf(out, "%s{\"id\":%" PRIu64, is_first ? "" : ",", node->id);
         is_first = false;
-        hf_json_member(&out, "address", node->address, HF_JSON_TOOL);
-        hf_json_member(&out, "peer_address", node->peer_address, HF_JSON_TOOL);
-        hf_json_member(&out, "name", node->name, HF_JSON_TOOL);
-        hf_json_member(&out, "zone", node->zone, HF_JSON_TOOL);
-        hf_json_member(&out, "sqlite_version", node->sqlite_version, HF_JSON_TOOL);
-        hf_buf_printf(&out, ",\"answers\":%s", node->is_answering ? "true" : "false");
-        hf_json_member(&out, "role", node->state, HF_JSON_TOOL);
+        hf_json_member(out, "address", node->address, HF_JSON_TOOL);
+        hf_json_member(out, "peer_address", node->peer_address, HF_JSON_TOOL);
+        hf_json_member(out, "name", node->name, HF_JSON_TOOL);
+        hf_json_member(out, "zone", node->zone, HF_JSON_TOOL);
+        hf_json_member(out, "sqlite_version", node->sqlite_version, HF_JSON_TOOL);
+        hf_buf_printf(out, ",\"answers\":%s", node->is_answering ? "true" : "false");
+        hf_json_member(out, "role", node->state, HF_JSON_TOOL);
         if (node->is_answering) {
-            hf_json_member(&out, "version", node->version, HF_JSON_TOOL);
-            hf_json_member(&out, "cluster_id", node->cluster_id, HF_JSON_TOOL);
-            hf_buf_printf(&out,
+            hf_json_member(out, "version", node->version, HF_JSON_TOOL);
+            hf_json_member(out, "cluster_id", node->cluster_id, HF_JSON_TOOL);
+            hf_buf_printf(out,
                           ",\"term\":%" PRIu64 ",\"leader_id\":%" PRIu64 ",\"commit_index\":%" PRIu64
                           ",\"applied_index\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"clients\":%" PRIu64
                           ",\"rss_bytes\":%" PRIu64 ",\"uptime_s\":%" PRIu64,
                           node->term, node->leader_id, node->commit_index, node->applied_index, node->lag,
                           node->clients, node->rss_bytes, node->uptime_s);
-            hf_json_member(&out, "member_role", node->member_role, HF_JSON_TOOL);
-            hf_buf_printf(&out,
+            hf_json_member(out, "member_role", node->member_role, HF_JSON_TOOL);
+            hf_buf_printf(out,
                           ",\"journal_bytes\":%" PRIu64 ",\"journal_bytes_max\":%" PRIu64 ",\"level\":%" PRIu64
                           ",\"level_max\":%" PRIu64 ",\"clock_ahead_ms\":%" PRId64,
                           node->journal_bytes, node->journal_bytes_max, node->level, node->level_max,
                           node->clock_ahead_ms);
-            hf_json_member(&out, "problem", node->problem, HF_JSON_TOOL);
-            hf_json_member(&out, "warning", node->warning, HF_JSON_TOOL);
-            hf_json_member(&out, "archive_error", node->archive_error, HF_JSON_TOOL);
-            print_json_copies(&out, node);
-            hf_buf_printf(&out, ",\"repairs\":%" PRIu64, node->n_repairs);
-            print_json_fault(&out, "last_fault", &node->last_fault);
+            hf_json_member(out, "problem", node->problem, HF_JSON_TOOL);
+            hf_json_member(out, "warning", node->warning, HF_JSON_TOOL);
+            hf_json_member(out, "archive_error", node->archive_error, HF_JSON_TOOL);
+            print_json_copies(out, node);
+            hf_buf_printf(out, ",\"repairs\":%" PRIu64, node->n_repairs);
+            print_json_fault(out, "last_fault", &node->last_fault);
         }
-        print_json_fault(&out, "fault", &node->fault);
-        hf_buf_put_u8(&out, '}');
+        print_json_fault(out, "fault", &node->fault);
+        hf_buf_put_u8(out, '}');
     }
-    hf_buf_printf(&out,
+    hf_buf_printf(out,
                   "],\"sql\":{\"database_bytes\":%" PRIu64 ",\"write_queue\":%" PRIu64
                   ",\"write_transactions\":%" PRIu64 "},\"following\":",
                   sql_number(s, "sql_database_bytes"), sql_number(s, "sql_write_queue"),
                   sql_number(s, "sql_write_transactions"));
-    hf_follow_print_json(&out, s->info);
-    hf_buf_printf(&out, ",\"space\":");
-    hf_space_print_json(&out, space_of(s));
-    hf_buf_printf(&out, ",\"archive\":%s", s->info ? "" : "null");
+    hf_follow_print_json(out, s->info);
+    hf_buf_printf(out, ",\"space\":");
+    hf_space_print_json(out, space_of(s));
+    hf_buf_printf(out, ",\"archive\":%s", s->info ? "" : "null");
     if (s->info)
-        hf_archive_print_json(&out, s->info);
-    hf_buf_printf(&out, "}\n");
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
+        hf_archive_print_json(out, s->info);
+}
+
+/* ---- the result --------------------------------------------------------------------------------------- */
+
+static int exit_code_of(const struct survey *s)
+{
+    uint32_t n_answering = 0, n_nodes = 0;
+    bool has_problem = false;
+
+    for (uint32_t i = 0; i < s->n; i++) {
+        n_nodes += !s->nodes[i].is_duplicate;
+        n_answering += !s->nodes[i].is_duplicate && s->nodes[i].is_answering;
+        has_problem = has_problem || (!s->nodes[i].is_duplicate && *s->nodes[i].problem);
+    }
+    if (n_answering == 0)
+        return HF_TOOL_NO_SERVER;
+    return s->leader && n_answering == n_nodes && !has_problem ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+static void free_survey(struct survey *s)
+{
+    freeReplyObject(s->info);
+    for (uint32_t i = 0; i < s->n; i++)
+        freeReplyObject(s->nodes[i].space);
+    hf_free(s->listing);
+    hf_free(s);
+}
+
+static struct survey *survey_shard(struct hf_tool *tool, const struct survey *first, const struct hf_listing *l,
+                                   uint32_t k)
+{
+    struct survey *s = hf_calloc(1, sizeof *s);
+
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
+        if (n->shard == k && n->is_connected && *n->address)
+            add_address(s, n->address);
+    for (uint32_t i = 0; s->n == 0 && i < first->n; i++)
+        if (first->nodes[i].is_answering && first->nodes[i].shard == k)
+            add_address(s, first->nodes[i].address);
+    survey_nodes(tool, s);
+    return s;
+}
+
+/* In JSON, the top level describes shard 0, as it does without shards. */
+static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_buf *json)
+{
+    struct hf_shard_view view;
+    bool is_healthy = true;
+
+    hf_shard_view_sample(&view, tool, first->lister, first->listing);
+    first->listing = NULL;
+    for (uint32_t k = 0; k < view.now->n_shards; k++) {
+        struct survey *s = view.now->n_shards > 1 ? survey_shard(tool, first, view.now, k) : first;
+        int code = exit_code_of(s);
+
+        is_healthy &= code == HF_TOOL_OK;
+        if (json) {
+            if (k == 0)
+                put_json(json, s);
+            hf_buf_printf(json, "%s{", k == 0 ? ",\"shards\":[" : ",");
+            hf_shard_view_put_shard(&view, k, json);
+            hf_buf_printf(json, ",\"healthy\":%s,\"status\":{", code == HF_TOOL_OK ? "true" : "false");
+            put_json(json, s);
+            hf_buf_printf(json, "}}");
+        } else {
+            if (s != first)
+                printf("shard %" PRIu32 "%s\n", k, code == HF_TOOL_NO_SERVER ? ": no node answers" : "");
+            if (code != HF_TOOL_NO_SERVER)
+                print_table(s);
+            printf("\n");
+        }
+        if (s != first)
+            free_survey(s);
+    }
+    if (json) {
+        hf_buf_printf(json, "],");
+        hf_shard_view_put_cluster(&view, json);
+    } else {
+        hf_shard_view_print(&view);
+    }
+    hf_shard_view_free(&view);
+    return is_healthy ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+static bool uses_shards(const struct hf_listing *l)
+{
+    for (uint32_t i = 0; l && i < l->n_nodes; i++)
+        if (l->nodes[i].role == HF_LISTED_IDLE || l->nodes[i].role == HF_LISTED_ASSIGNED)
+            return true;
+    return l && (l->n_shards > 1 || l->is_splitting || hf_listing_has_staged(l));
+}
+
+static int report(struct hf_tool *tool, struct survey *s, struct hf_buf *json)
+{
+    int code = exit_code_of(s);
+
+    if (uses_shards(s->listing))
+        return report_shards(tool, s, json);
+    if (json)
+        put_json(json, s);
+    else if (code != HF_TOOL_NO_SERVER)
+        print_table(s);
+    if (s->n_shards > 1)
+        return hf_tool_fail(HF_TOOL_FAILED,
+                            "no node has answered HF.SHARD LIST, so this does not cover all %" PRIu64 " shards",
+                            s->n_shards);
+    return code;
 }
 
 static void print_help(void)
 {
-    printf("usage: holdfast status [options]\n\n"
-           "Queries the given nodes and all members that they know. LAG is the number of committed log entries\n"
-           "that a node has not applied yet. JOURNAL is the size of the journal and its limit. The lines below the\n"
-           "table report state transfers to lagging members, problems that keep a node from serving, what the archive\n"
-           "can restore, and damage or divergence, with the log indexes at which the node may have returned wrong\n"
-           "results. The exit status is 0 if there is a leader and every member answers without a problem, 3 if no\n"
-           "node answers, and 1 otherwise. Warnings and resolved faults do not affect it.\n\n"
-           "%s",
-           hf_tool_options_help);
+    printf(
+        "usage: holdfast status [options]\n\n"
+        "Queries the given nodes and all members that they know. LAG is the number of committed log entries\n"
+        "that a node has not applied yet. JOURNAL is the size of the journal and its limit. The lines below the\n"
+        "table report state transfers to lagging members, problems that keep a node from serving, what the archive\n"
+        "can restore, and damage or divergence, with the log indexes at which the node may have returned wrong\n"
+        "results. The exit status is 0 if there is a leader and every member answers without a problem, 3 if no\n"
+        "node answers, and 1 otherwise. Warnings and resolved faults do not affect it.\n\n"
+        "With several shards, there is such a table for each, and the exit status covers all of them. A last table\n"
+        "has the slots, size, rates and nodes of each shard, and is followed by the idle nodes and current moves.\n\n"
+        "%s",
+        hf_tool_options_help);
 }
 
 int hf_tool_status(struct hf_tool *tool, int argc, char **argv)
 {
-    struct survey s = {0};
-    uint32_t n_answering = 0, n_nodes = 0;
-    bool has_problem = false;
+    struct hf_buf json = {0};
+    struct survey *s;
     int code;
 
     if (!hf_options_parse(tool, NULL, argc, argv, print_help, NULL, 0, &code))
         return code;
     if (!hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
-    survey_nodes(tool, &s);
-    for (uint32_t i = 0; i < s.n; i++) {
-        n_nodes += !s.nodes[i].is_duplicate;
-        n_answering += !s.nodes[i].is_duplicate && s.nodes[i].is_answering;
-        has_problem = has_problem || (!s.nodes[i].is_duplicate && *s.nodes[i].problem);
-    }
-    if (tool->style == HF_TOOL_JSON)
-        print_json(&s);
-    else if (n_answering > 0)
-        print_table(&s);
-    freeReplyObject(s.info);
-    for (uint32_t i = 0; i < s.n; i++)
-        freeReplyObject(s.nodes[i].space);
-    if (n_answering == 0)
-        return HF_TOOL_NO_SERVER;
-    return s.leader && n_answering == n_nodes && !has_problem ? HF_TOOL_OK : HF_TOOL_FAILED;
+    s = hf_calloc(1, sizeof *s);
+    s->is_first = true;
+    for (uint32_t i = 0; i < tool->n_servers; i++)
+        add_address(s, tool->servers[i]);
+    survey_nodes(tool, s);
+    code = report(tool, s, tool->style == HF_TOOL_JSON ? &json : NULL);
+    if (json.len != 0)
+        printf("{%.*s}\n", (int)json.len, (const char *)json.data);
+    hf_buf_free(&json);
+    free_survey(s);
+    return code;
 }

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "tool/shards.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -26,6 +27,8 @@ static int list_members(struct hf_tool *tool, bool is_self_only, struct hf_targe
 
     if (!list)
         return code == HF_TOOL_NO_SERVER ? code : HF_TOOL_FAILED;
+    if (!is_self_only)
+        hf_tool_note_shard(tool);
     all->at = hf_calloc(list->elements + 1, sizeof *all->at);
     for (size_t i = 0; i < list->elements; i++) {
         const redisReply *m = list->element[i];

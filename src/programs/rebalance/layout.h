@@ -1,0 +1,83 @@
+/* layout.h: the planner's model of the cluster. plan.c fills it, place.c chooses the machines and leaders of the
+ * shards, and order.c finds the steps that lead there. */
+#ifndef HF_REBALANCE_LAYOUT_H
+#define HF_REBALANCE_LAYOUT_H
+
+#include "rebalance/plan.h"
+
+#define NONE UINT32_MAX
+
+struct machine {
+    const char *name;
+    uint32_t zone;                 /* equal numbers are equal zones; a machine without one is a zone of its own */
+    uint32_t leader_rank;          /* the position of its zone in leader-zones */
+    uint32_t capacity;             /* its nodes that can be voters; 0 if it is being emptied */
+    bool is_excluded, is_reserved; /* by --without; for a pinned shard */
+    int64_t free_bytes;            /* above min-free-disk, or INT64_MAX if that is unknown */
+};
+
+/* The best node that a shard already has on a machine. */
+enum hold {
+    HOLD_NONE,
+    HOLD_LEFTOVER, /* a learner for a split that is no longer planned */
+    HOLD_STAGED_FOR_MOVE,
+    HOLD_STAGED_FOR_SPLIT,
+    HOLD_VOTER,
+    HOLD_FIRST_VOTER, /* node 0 */
+};
+
+struct shard {
+    struct hf_slots slots;
+    uint32_t n_slots;
+    uint32_t parent;                               /* NONE unless the plan creates it */
+    struct hf_slots gift;                          /* its slots at that time */
+    uint64_t bytes;                                /* after all splits */
+    uint64_t copy_bytes;                           /* what a new replica must copy */
+    uint64_t gift_bytes;                           /* its size at its creation */
+    const char *pinned;                            /* machines, or "" */
+    uint8_t *holds;                                /* an enum hold for each machine */
+    uint32_t target[HF_SHARD_NODES_MAX], n_target; /* machines */
+    uint32_t leader;                               /* one of these */
+};
+
+struct layout {
+    const struct hf_listing *listing;
+    const struct rebalance_goal *goal;
+    struct rebalance_plan *plan;
+    uint32_t n_voters, n_machines, n_shards;
+    uint32_t tenant; /* the shard of goal->tenant_slot, or NONE */
+    struct machine *machines;
+    uint32_t *machine_of; /* for each node of the listing */
+    struct shard shards[HF_SHARDS_MAX];
+};
+
+static inline bool shard_is_on(const struct shard *s, uint32_t machine)
+{
+    for (uint32_t i = 0; i < s->n_target; i++)
+        if (s->target[i] == machine)
+            return true;
+    return false;
+}
+
+/* The disk space that a new replica needs for a copy of this size. */
+static inline int64_t space_for(uint64_t bytes)
+{
+    return (int64_t)(bytes + bytes / 16 + REBALANCE_REPLICA_BYTES);
+}
+
+/* Sets plan->why and returns false. */
+bool layout_fail(struct layout *y, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Whether rebalance has added this node to its shard, and has not finished with it. */
+bool layout_is_staged(const struct hf_listing *l, const struct hf_listed_node *node);
+/* The order in which the nodes of a machine are filled: i for NAME-i, and otherwise 0. */
+uint32_t layout_node_index(const struct hf_listed_node *node);
+
+/* Sets the target of each shard. Fails if that needs more nodes than a machine has. */
+bool layout_place(struct layout *y);
+/* `leader` is the machine to keep if the balance permits, or NONE. */
+void layout_choose_leaders(struct layout *y);
+/* Appends the steps to the plan. */
+bool layout_order(struct layout *y);
+struct rebalance_step *layout_add_step(struct layout *y, enum rebalance_kind kind, uint32_t shard);
+
+#endif

@@ -1,0 +1,26 @@
+/* run.h: plans against a running cluster, and carries the plan out. */
+#ifndef HF_REBALANCE_RUN_H
+#define HF_REBALANCE_RUN_H
+
+#include "rebalance/plan.h"
+#include "tool/options.h"
+
+#define REBALANCE_PATIENCE_S 60
+
+struct rebalance_options {
+    struct rebalance_goal goal; /* the cluster's settings are filled in by rebalance_run */
+    bool is_dry_run, is_forced, is_quiet;
+    uint64_t patience_s; /* how long a step may be blocked */
+};
+
+/* Returns the exit code. */
+int rebalance_run(struct hf_tool *tool, const struct rebalance_options *options);
+
+/* Returns the listing, or prints an error, sets *code and returns NULL. It connects if necessary, and waits for a
+ * failover. The nodes of all shards become servers of the tool. */
+struct hf_listing *rebalance_list(struct hf_tool *tool, int *code);
+
+/* Whether a cluster with one shard may be split. If not, it prints the reasons. See first.c. */
+bool rebalance_may_split(struct hf_tool *tool, const struct hf_listing *l, bool is_forced);
+
+#endif

@@ -1,0 +1,466 @@
+/* shards.c: reads the reply of HF.SHARD LIST, and prints it. See shards.h. */
+#include "tool/shards.h"
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "tool/info.h"
+#include "tool/tools.h"
+
+#include <inttypes.h>
+#include <poll.h>
+
+#define SAMPLE_MS         500
+#define SAMPLE_TIMEOUT_MS 5000u
+#define COLUMNS           10
+#define SLOTS_WIDTH       24 /* more ranges are shown as a number of slots */
+
+static const char *const roles[] = {"idle", "assigned", "learner", "spare", "voter"};
+static const char *const states[] = {"serving", "splitting", "cleaning", "unreachable"};
+
+/* ---- the reply ----------------------------------------------------------------------------------------- */
+
+static uint32_t index_of(const char *const *words, uint32_t n, const char *word, uint32_t otherwise)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (strcmp(words[i], word) == 0)
+            return i;
+    return otherwise;
+}
+
+/* Appends to a C string. The result is safe on a terminal, and as a word of a command. */
+static void append_word(char *out, size_t size, struct hf_slice word)
+{
+    size_t len = strlen(out);
+
+    for (size_t i = 0; i < word.len && len + 1 < size; i++)
+        out[len++] = (char)(word.ptr[i] > ' ' && word.ptr[i] <= '~' ? word.ptr[i] : '?');
+    out[len] = 0;
+}
+
+#define READ_WORD(out, map, name) append_word(out, sizeof(out), hf_tool_bytes(hf_tool_field(map, name)))
+
+static void read_names(char out[HF_LISTED_NAMES_BYTES], const redisReply *array)
+{
+    for (size_t i = 0; i < hf_tool_count(array); i++) {
+        append_word(out, HF_LISTED_NAMES_BYTES, hf_slice_str(i != 0 ? "," : ""));
+        append_word(out, HF_LISTED_NAMES_BYTES, hf_tool_bytes(hf_tool_at(array, i)));
+    }
+}
+
+/* A node can be listed twice for a moment: in a parent and its child, or as assigned and, after a restart, as idle. */
+static void read_node(struct hf_listing *l, const redisReply *row, uint32_t shard)
+{
+    const redisReply *free_bytes = hf_tool_field(row, "free-bytes");
+    struct hf_listed_node n = {
+        .shard = shard,
+        .id = hf_tool_uint(row, "number") - (shard != HF_SHARD_NONE ? hf_node_number(shard, 0) : 0),
+        .is_connected = shard == HF_SHARD_NONE || hf_tool_uint(row, "connected") != 0,
+        .is_ready = hf_tool_uint(row, "ready") != 0,
+        .level = (uint32_t)hf_tool_uint(row, "level"),
+        .free_bytes = free_bytes && free_bytes->type == REDIS_REPLY_INTEGER ? free_bytes->integer : -1,
+        .copy_done = hf_tool_uint(row, "copy-done"),
+        .copy_bytes = hf_tool_uint(row, "copy-bytes")};
+    const struct hf_listed_node *known;
+
+    if (shard != HF_SHARD_NONE)
+        n.role = 1 + index_of(roles + 1, HF_LISTED_VOTER, hf_tool_text(row, "role"), HF_LISTED_SPARE - 1);
+    READ_WORD(n.name, row, "name");
+    READ_WORD(n.machine, row, "machine");
+    READ_WORD(n.zone, row, "zone");
+    READ_WORD(n.address, row, "address");
+    if (!*n.machine)
+        memcpy(n.machine, n.name, sizeof n.machine);
+    known = hf_listing_find(l, n.name);
+    if (!known)
+        l->nodes[l->n_nodes++] = n;
+    else if (n.role > known->role || known->role == HF_LISTED_ASSIGNED)
+        l->nodes[known - l->nodes] = n;
+}
+
+static bool read_shard(struct hf_listing *l, const redisReply *row)
+{
+    const redisReply *nodes = hf_tool_field(row, "nodes");
+    uint32_t id = l->n_shards++;
+    struct hf_listed_shard *s = &l->shards[id];
+
+    s->state = index_of(states, HF_LISTED_UNREACHABLE, hf_tool_text(row, "state"), HF_LISTED_UNREACHABLE);
+    READ_WORD(s->leader, row, "leader");
+    READ_WORD(s->preferred, row, "preferred");
+    read_names(s->machines, hf_tool_field(row, "machines"));
+    read_names(s->staged, hf_tool_field(row, "staged"));
+    s->staged_voters = (uint32_t)hf_tool_uint(row, "staged-voters");
+    s->level = (uint32_t)hf_tool_uint(row, "level");
+    s->keys = hf_tool_uint(row, "keys");
+    s->databases = hf_tool_uint(row, "databases");
+    s->bytes = hf_tool_uint(row, "bytes");
+    s->writes = hf_tool_uint(row, "writes");
+    s->reads = hf_tool_uint(row, "reads");
+    s->common_lag = hf_tool_uint(row, "common-lag");
+    for (size_t i = 0; i < hf_tool_count(nodes); i++)
+        read_node(l, hf_tool_at(nodes, i), id);
+    return hf_slots_parse(hf_slice_str(hf_tool_text(row, "slots")), &s->slots);
+}
+
+struct hf_listing *hf_listing_parse(const redisReply *reply)
+{
+    const redisReply *shards = reply ? hf_tool_field(reply, "shards") : NULL, *idle, *split;
+    size_t n_nodes;
+    struct hf_listing *l;
+    bool ok = true;
+
+    if (hf_tool_count(shards) == 0 || hf_tool_count(shards) > HF_SHARDS_MAX)
+        return NULL;
+    idle = hf_tool_field(reply, "idle");
+    split = hf_tool_field(reply, "split");
+    n_nodes = hf_tool_count(idle);
+    for (size_t i = 0; i < hf_tool_count(shards); i++)
+        n_nodes += hf_tool_count(hf_tool_field(hf_tool_at(shards, i), "nodes"));
+    l = hf_calloc(1, sizeof *l + n_nodes * sizeof l->nodes[0]);
+    l->version = hf_tool_uint(reply, "version");
+    READ_WORD(l->operator_name, reply, "operator");
+    for (size_t i = 0; ok && i < hf_tool_count(shards); i++)
+        ok = read_shard(l, hf_tool_at(shards, i));
+    for (size_t i = 0; i < hf_tool_count(idle); i++)
+        read_node(l, hf_tool_at(idle, i), HF_SHARD_NONE);
+    l->is_splitting = hf_tool_count(split) != 0;
+    if (ok && l->is_splitting) {
+        l->parent = (uint32_t)hf_tool_uint(split, "parent");
+        ok = l->parent < l->n_shards && hf_slots_parse(hf_slice_str(hf_tool_text(split, "slots")), &l->gift);
+    }
+    for (uint32_t slot = 0; ok && slot < HF_KEY_SLOTS; slot++)
+        ok = hf_listing_owner(l, slot) != HF_SHARD_NONE;
+    if (ok)
+        return l;
+    hf_free(l);
+    return NULL;
+}
+
+struct hf_listing *hf_listing_ask(redisContext *link)
+{
+    redisReply *reply = redisCommand(link, "HF.SHARD LIST");
+    struct hf_listing *l = hf_listing_parse(reply);
+
+    freeReplyObject(reply);
+    return l;
+}
+
+/* ---- rates --------------------------------------------------------------------------------------------- */
+
+void hf_shard_view_sample(struct hf_shard_view *v, const struct hf_tool *tool, const char *server,
+                          struct hf_listing *first)
+{
+    uint64_t began_ms = hf_tool_now_ms();
+    struct hf_listing *second;
+    redisContext *link;
+    char why[512];
+
+    *v = (struct hf_shard_view){.now = first};
+    (void)poll(NULL, 0, SAMPLE_MS);
+    link = hf_tool_connect(tool, server, SAMPLE_TIMEOUT_MS, why, sizeof why);
+    second = link ? hf_listing_ask(link) : NULL;
+    redisFree(link);
+    if (second)
+        *v = (struct hf_shard_view){.now = second, .before = first, .interval_ms = hf_tool_now_ms() - began_ms + 1};
+}
+
+void hf_shard_view_free(struct hf_shard_view *v)
+{
+    hf_free(v->now);
+    hf_free(v->before);
+    *v = (struct hf_shard_view){0};
+}
+
+/* The counters are those of the leader, so they are comparable only while it stays the same. */
+static void put_rate(const struct hf_shard_view *v, uint32_t k, bool of_writes, const char *unknown, struct hf_buf *out)
+{
+    const struct hf_listed_shard *now = &v->now->shards[k], *before = v->before ? &v->before->shards[k] : NULL;
+
+    if (!before || !*now->leader || strcmp(before->leader, now->leader) != 0 || now->writes < before->writes ||
+        now->reads < before->reads)
+        hf_buf_printf(out, "%s", unknown);
+    else
+        hf_buf_printf(out, "%" PRIu64,
+                      (of_writes ? now->writes - before->writes : now->reads - before->reads) * 1000 / v->interval_ms);
+}
+
+/* ---- text ---------------------------------------------------------------------------------------------- */
+
+static void put_nodes(const struct hf_listing *l, uint32_t k, struct hf_buf *out)
+{
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++) {
+        bool is_down = !n->is_connected && n->role != HF_LISTED_ASSIGNED && *l->shards[k].leader;
+        size_t len = strlen(n->machine);
+
+        if (n->shard != k)
+            continue;
+        hf_buf_printf(out, "%s%s", out->len != 0 ? ", " : "", n->name);
+        if (strncmp(n->name, n->machine, len) != 0 || (n->name[len] != 0 && n->name[len] != '-'))
+            hf_buf_printf(out, " on %s", n->machine);
+        if (n->role != HF_LISTED_VOTER)
+            hf_buf_printf(out, " (%s%s)", roles[n->role], is_down ? ", down" : "");
+        else if (is_down)
+            hf_buf_printf(out, " (down)");
+    }
+}
+
+static void put_row(const struct hf_shard_view *v, uint32_t k, struct hf_buf cells[COLUMNS])
+{
+    const struct hf_listed_shard *s = &v->now->shards[k];
+    char size[32];
+
+    hf_buf_printf(&cells[0], "%" PRIu32, k);
+    hf_slots_format(&s->slots, &cells[1]);
+    if (cells[1].len > SLOTS_WIDTH) {
+        cells[1].len = 0;
+        hf_buf_printf(&cells[1], "%" PRIu32 " slots", hf_slots_count(&s->slots));
+    }
+    hf_buf_printf(&cells[2], "%s", states[s->state]);
+    if (s->state != HF_LISTED_UNREACHABLE) {
+        hf_tool_format_bytes(size, sizeof size, s->bytes);
+        hf_buf_printf(&cells[3], "%" PRIu64, s->keys);
+        hf_buf_printf(&cells[4], "%" PRIu64, s->databases);
+        hf_buf_printf(&cells[5], "%s", size);
+    }
+    put_rate(v, k, true, "", &cells[6]);
+    put_rate(v, k, false, "", &cells[7]);
+    hf_buf_printf(&cells[8], "%s", s->leader);
+    put_nodes(v->now, k, &cells[9]);
+}
+
+static void print_table(const struct hf_shard_view *v)
+{
+    static const char *const titles[COLUMNS] = {"SHARD", "SLOTS",    "STATE",   "KEYS",   "DATABASES",
+                                                "SIZE",  "WRITES/S", "READS/S", "LEADER", "NODES"};
+    static const char alignments[] = "rllrrrrrll";
+    size_t n_cells = ((size_t)v->now->n_shards + 1) * COLUMNS;
+    struct hf_buf *cells = hf_calloc(n_cells, sizeof *cells);
+    int widths[COLUMNS] = {0};
+
+    for (uint32_t k = 0; k < v->now->n_shards; k++)
+        put_row(v, k, &cells[((size_t)k + 1) * COLUMNS]);
+    for (size_t i = 0; i < n_cells; i++) {
+        if (cells[i].len == 0)
+            hf_buf_printf(&cells[i], "%s", i < COLUMNS ? titles[i] : "-");
+        if ((int)cells[i].len > widths[i % COLUMNS] && i % COLUMNS != COLUMNS - 1)
+            widths[i % COLUMNS] = (int)cells[i].len;
+    }
+    for (size_t i = 0; i < n_cells; i++) {
+        size_t column = i % COLUMNS;
+
+        printf("%*.*s%s", alignments[column] == 'r' ? widths[column] : -widths[column], (int)cells[i].len,
+               (const char *)cells[i].data, column == COLUMNS - 1 ? "\n" : "  ");
+        hf_buf_free(&cells[i]);
+    }
+    hf_free(cells);
+}
+
+static void print_notes(const struct hf_listing *l, uint32_t k)
+{
+    const struct hf_listed_shard *s = &l->shards[k];
+
+    if (*s->machines)
+        printf("shard %" PRIu32 " is pinned to %s\n", k, s->machines);
+    if (s->state == HF_LISTED_UNREACHABLE)
+        printf("warning: shard %" PRIu32 " has no leader that can be reached, so its slots are unavailable\n", k);
+    if (*s->leader && *s->preferred && strcmp(s->leader, s->preferred) != 0)
+        printf("note: the preferred leader of shard %" PRIu32 " is %s\n", k, s->preferred);
+    if (s->common_lag != 0)
+        printf("note: shard %" PRIu32 " has not yet applied %" PRIu64 " changes of the common state\n", k,
+               s->common_lag);
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++) {
+        if (n->shard != k)
+            continue;
+        if (n->copy_bytes != 0)
+            printf("%s is copying shard %" PRIu32 ": %.0f %%\n", n->name, k,
+                   100.0 * (double)n->copy_done / (double)n->copy_bytes);
+        else if (n->role != HF_LISTED_VOTER && hf_names_have(s->staged, n->name))
+            printf("%s is being added to shard %" PRIu32 "\n", n->name, k);
+        for (const struct hf_listed_node *o = l->nodes; n->role == HF_LISTED_VOTER && o < n; o++)
+            if (o->shard == k && o->role == HF_LISTED_VOTER && strcmp(o->machine, n->machine) == 0)
+                printf("warning: the voters %s and %s of shard %" PRIu32 " are on the same machine\n", o->name, n->name,
+                       k);
+    }
+}
+
+void hf_shard_view_print(const struct hf_shard_view *v)
+{
+    const struct hf_listing *l = v->now;
+    struct hf_buf text = {0};
+
+    print_table(v);
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
+        if (n->role == HF_LISTED_IDLE)
+            hf_buf_printf(&text, "%s%s", text.len != 0 ? ", " : "", n->name);
+    hf_buf_printf(&text, "%s", text.len != 0 ? "" : *l->shards[0].leader ? "none" : "unknown");
+    printf("\nidle nodes: %.*s\n", (int)text.len, (const char *)text.data);
+    for (uint32_t k = 0; k < l->n_shards; k++)
+        print_notes(l, k);
+    if (l->is_splitting) {
+        text.len = 0;
+        hf_slots_format(&l->gift, &text);
+        printf("shard %" PRIu32 " is being split: slots %.*s wait for shard %" PRIu32 "\n", l->parent, (int)text.len,
+               (const char *)text.data, l->n_shards);
+    }
+    if (*l->operator_name)
+        printf("a rebalance is running (%s)\n", l->operator_name);
+    else if (hf_listing_has_staged(l))
+        printf("warning: a rebalance was interrupted; run it again\n");
+    hf_buf_free(&text);
+}
+
+/* ---- JSON ---------------------------------------------------------------------------------------------- */
+
+void hf_names_put_json(const char *list, struct hf_buf *out)
+{
+    char name[HF_MAP_NAME_BYTES];
+
+    hf_buf_put_u8(out, '[');
+    while (hf_names_next(&list, name)) {
+        hf_json_string(out, hf_slice_str(name), HF_JSON_TOOL);
+        hf_buf_printf(out, "%s", *list ? "," : "");
+    }
+    hf_buf_put_u8(out, ']');
+}
+
+static void put_optional(struct hf_buf *out, const char *name, const char *text)
+{
+    if (*text)
+        hf_json_member(out, name, text, HF_JSON_TOOL);
+    else
+        hf_buf_printf(out, ",\"%s\":null", name);
+}
+
+static void put_json_nodes(const struct hf_listing *l, uint32_t k, struct hf_buf *out)
+{
+    const char *comma = "";
+
+    hf_buf_put_u8(out, '[');
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++) {
+        if (n->shard != k)
+            continue;
+        hf_buf_printf(out, "%s{", comma);
+        comma = ",";
+        hf_json_member(out, "name", n->name, HF_JSON_TOOL);
+        hf_json_member(out, "machine", n->machine, HF_JSON_TOOL);
+        hf_json_member(out, "zone", n->zone, HF_JSON_TOOL);
+        if (k != HF_SHARD_NONE) {
+            hf_json_member(out, "address", n->address, HF_JSON_TOOL);
+            hf_json_member(out, "role", roles[n->role], HF_JSON_TOOL);
+            hf_buf_printf(out, ",\"connected\":%s,\"ready\":%s,\"copy_done_bytes\":%" PRIu64 ",\"copy_bytes\":%" PRIu64,
+                          n->is_connected ? "true" : "false", n->is_ready ? "true" : "false", n->copy_done,
+                          n->copy_bytes);
+        }
+        if (n->free_bytes >= 0)
+            hf_buf_printf(out, ",\"free_bytes\":%" PRId64 "}", n->free_bytes);
+        else
+            hf_buf_printf(out, ",\"free_bytes\":null}");
+    }
+    hf_buf_put_u8(out, ']');
+}
+
+void hf_shard_view_put_shard(const struct hf_shard_view *v, uint32_t shard, struct hf_buf *out)
+{
+    const struct hf_listed_shard *s = &v->now->shards[shard];
+
+    hf_buf_printf(out, "\"id\":%" PRIu32 ",\"slots\":\"", shard);
+    hf_slots_format(&s->slots, out);
+    hf_buf_printf(out, "\",\"state\":\"%s\"", states[s->state]);
+    put_optional(out, "leader", s->leader);
+    put_optional(out, "preferred", s->preferred);
+    hf_buf_printf(out, ",\"pinned\":");
+    hf_names_put_json(s->machines, out);
+    hf_buf_printf(out,
+                  ",\"keys\":%" PRIu64 ",\"databases\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"common_lag\":%" PRIu64
+                  ",\"writes_per_second\":",
+                  s->keys, s->databases, s->bytes, s->common_lag);
+    put_rate(v, shard, true, "null", out);
+    hf_buf_printf(out, ",\"reads_per_second\":");
+    put_rate(v, shard, false, "null", out);
+    hf_buf_printf(out, ",\"nodes\":");
+    put_json_nodes(v->now, shard, out);
+}
+
+void hf_shard_view_put_cluster(const struct hf_shard_view *v, struct hf_buf *out)
+{
+    const struct hf_listing *l = v->now;
+
+    hf_buf_printf(out, "\"map_version\":%" PRIu64, l->version);
+    put_optional(out, "operator", l->operator_name);
+    hf_buf_printf(out, ",\"split\":%s", l->is_splitting ? "" : "null");
+    if (l->is_splitting) {
+        hf_buf_printf(out, "{\"parent\":%" PRIu32 ",\"child\":%" PRIu32 ",\"slots\":\"", l->parent, l->n_shards);
+        hf_slots_format(&l->gift, out);
+        hf_buf_printf(out, "\"}");
+    }
+    hf_buf_printf(out, ",\"idle\":");
+    put_json_nodes(l, HF_SHARD_NONE, out);
+}
+
+/* ---- subcommands for one shard ------------------------------------------------------------------------- */
+
+/* Returns the number of shards, or 0 if it is unknown, and sets the shard of the connected node. */
+static uint64_t ask_for_shard(const struct hf_tool *tool, uint64_t *shard)
+{
+    redisReply *info = redisCommand(tool->link, "INFO shards");
+    bool is_text = info && info->type == REDIS_REPLY_STRING;
+    uint64_t n_shards = is_text ? hf_info_number(info, "shards") : 0;
+
+    *shard = is_text ? hf_info_number(info, "shard") : 0;
+    freeReplyObject(info);
+    return n_shards;
+}
+
+void hf_tool_note_shard(const struct hf_tool *tool)
+{
+    uint64_t shard, n_shards = ask_for_shard(tool, &shard);
+
+    if (n_shards > 1)
+        hf_tool_error("this concerns only shard %" PRIu64 " of %" PRIu64
+                      " shards; for another, specify one of its nodes with --server (see holdfast status)",
+                      shard, n_shards);
+}
+
+bool hf_tool_move_to_shard_of(struct hf_tool *tool, const char *name)
+{
+    uint64_t shard;
+    bool is_id = name[strspn(name, "0123456789")] == 0, ok = true;
+    struct hf_listing *l = !is_id && ask_for_shard(tool, &shard) > 1 ? hf_listing_ask(tool->link) : NULL;
+    const struct hf_listed_node *node = l ? hf_listing_find(l, name) : NULL, *contact;
+
+    if (node && node->role == HF_LISTED_IDLE) {
+        ok = hf_tool_fail(false, "%s is idle, and not a member of any shard", name);
+    } else if (node && node->shard != shard) {
+        contact = hf_listing_contact(l, node->shard, NULL);
+        ok = contact || hf_tool_fail(false, "%s belongs to shard %" PRIu32 ", which has no leader", name, node->shard);
+        if (contact) {
+            hf_tool_error("%s belongs to shard %" PRIu32 "; asking %s", name, node->shard, contact->address);
+            hf_tool_disconnect(tool);
+            tool->link = hf_tool_connect_member(tool, contact->address, tool->client.why, sizeof tool->client.why);
+            snprintf(tool->neighbour, sizeof tool->neighbour, "%s", contact->address);
+            tool->link_server = tool->neighbour;
+            ok = tool->link || hf_tool_fail(false, "%s", tool->client.why);
+        }
+    }
+    hf_free(l);
+    return ok;
+}
+
+redisContext *hf_tool_connect_member(const struct hf_tool *tool, const char *address, char *why, size_t why_size)
+{
+    redisContext *link = hf_tool_connect(tool, address, hf_tool_probe_ms(tool), why, why_size);
+    redisReply *info = NULL;
+    bool ok = link && hf_tool_is_alive(tool, link) && (info = redisCommand(link, "INFO raft")) != NULL;
+
+    if (link && !ok) {
+        snprintf(why, why_size, "no answer from %s: %s", address, hf_tool_trouble(link));
+    } else if (ok && *tool->client.cluster &&
+               !hf_slice_eq(hf_info_field(info, "raft_cluster_id"), hf_slice_str(tool->client.cluster))) {
+        snprintf(why, why_size, "%s is not a node of the same cluster", address);
+        ok = false;
+    }
+    freeReplyObject(info);
+    if (ok)
+        return link;
+    redisFree(link);
+    return NULL;
+}
