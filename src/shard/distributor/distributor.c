@@ -290,6 +290,7 @@ static void read_batch(struct target *g)
 static void serve(struct hf_distributor *t, const struct hf_map *map, uint32_t shard)
 {
     struct target *g = t->targets[shard];
+    bool is_pending = shard == map->n_shards;
 
     if (g == NULL) {
         g = t->targets[shard] = hf_calloc(1, sizeof *g);
@@ -301,9 +302,11 @@ static void serve(struct hf_distributor *t, const struct hf_map *map, uint32_t s
     }
     if (g->confirmed >= t->head.position)
         return;
-    if (g->owes_ms == 0 || shard == map->n_shards) /* no reply waits for a pending child */
+    /* No reply waits for a pending child, and the mesh dials it only when there is a command for it. */
+    if (g->owes_ms == 0 && !is_pending)
         g->owes_ms = now_ms(t);
-    if (!g->is_reading && !g->is_sending && hf_mesh_reaches_leader(t->mesh, shard) && is_due(t, g->retry_ms))
+    if (!g->is_reading && !g->is_sending && (is_pending || hf_mesh_reaches_leader(t->mesh, shard)) &&
+        is_due(t, g->retry_ms))
         read_batch(g);
 }
 

@@ -505,9 +505,9 @@ START_TEST(a_lease_or_session_on_its_way_is_retryable)
     (void)catch_up(1);
     lease = number(run(0, "HF.LEASE GRANT 5000"));
     for (int i = 0; i < 2; i++) {
-        assert_reply(
-            run(1, "HF.ONCE %" PRId64 " 1 HF.TXN THEN 2 INCR {a}n 4 HF.LEASE ATTACH %" PRId64 " {a}n", session, lease),
-            i == 0 ? "TRYAGAIN" : "1");
+        assert_reply(run(1, "HF.ONCE %" PRId64 " 1 HF.TXN THEN 2 2 INCR {a}n 4 HF.LEASE ATTACH %" PRId64 " {a}n",
+                         session, lease),
+                     i == 0 ? "TRYAGAIN" : "1");
         assert_reply(
             run(1, "HF.ONCE %" PRId64 " 2 EVAL return\tredis.call('HF.LEASE','ATTACH',%s,KEYS[1]) 1 {a}n %" PRId64,
                 session, "ARGV[1]", lease),
@@ -597,7 +597,8 @@ START_TEST(the_log_is_bounded)
         ck_assert_uint_le(++n, HF_COMMON_BACKLOG_BYTES >> 22);
     ck_assert_uint_eq(n, HF_COMMON_BACKLOG_BYTES >> 22);
     assert_reply(run(0, "HF.LEASE GRANT 5000"), "TRYAGAIN");
-    assert_reply(run(0, "_exec 0 2 INCR {b}n 3 HF.LEASE GRANT 5000"), "TRYAGAIN");
+    assert_reply(run(0, "_exec 0 2 INCR {b}n 3 HF.LEASE GRANT 5000"),
+                 "EXECABORT Transaction discarded because of: TRYAGAIN");
     assert_reply(run(0, "SCRIPT LOAD return"), "TRYAGAIN");
     assert_reply(run(0, "_setting config.a 1"), "TRYAGAIN");
     head = hf_common_head(shards[0].store);
