@@ -4,6 +4,7 @@ server_files = files(
   'cores.c',
   'descriptors.c',
   'history.c',
+  'idle.c',
   'main.c',
   'memory.c',
   'peer_port.c',

@@ -3,7 +3,8 @@
  * main.c       the command line and the log
  * start.c      opens the replica
  * ports.c      opens the client ports and the HTTP port
- * stop.c       signals, the orderly stop, and the restart after a repair
+ * idle.c       the HTTP port of an idle node
+ * stop.c       signals, the orderly stop, and the restart
  * settings.c   applies settings that can change at run time
  * admission.c  holds clients back until the node knows whether they need a password
  * status.c     the node's status, and the other information that LOCAL commands need
@@ -66,6 +67,9 @@ uint64_t hf_server_random(void);
 
 /* ports.c. Errors come with `why`. */
 HF_MUST_CHECK int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size);
+
+/* idle.c. Replaces hf_server_open_ports on an idle node. */
+HF_MUST_CHECK int hf_server_open_idle(struct hf_server *s, char *why, size_t why_size);
 
 /* stop.c */
 HF_MUST_CHECK int hf_server_watch_signals(struct hf_server *s);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "config/keep.h"
+#include "members/idle.h"
 #include "notify/notify.h"
 #include "replica/space.h"
 #include "server/descriptors.h"
@@ -76,7 +77,9 @@ static void on_certificates(void *data)
 
     if (s->admin)
         hf_admin_use(s->admin, hf_certificates_context(s->certificates, HF_CERTIFICATES_HTTP));
-    if (s->node && nodes)
+    if (s->node && nodes && hf_replica_is_idle(s->node))
+        hf_idle_set_certificate(hf_replica_idle(s->node), nodes);
+    else if (s->node && nodes)
         hf_consensus_set_certificate(hf_replica_consensus(s->node), nodes);
 }
 
@@ -166,7 +169,7 @@ void hf_server_apply_settings(struct hf_server *s)
 
         hf_ui_set_rules(s->ui, &rules);
     }
-    if (s->node) {
+    if (s->node && !hf_replica_is_idle(s->node)) {
         struct hf_sql_limits sql = hf_memory_for_sql(s->config.sql, hf_memory_there() / s->config.processes);
 
         sql.defers = strcmp(s->config.sql_begin, "deferred") == 0;

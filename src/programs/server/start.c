@@ -236,7 +236,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
     hf_server_open_settings(s);
     int rc = hf_replica_open(s->env, &nc, s->stats, &s->node, why, why_size);
 
-    if (rc != 0)
+    if (rc != 0 || hf_replica_is_idle(s->node))
         return rc;
     hf_server_apply_space_settings(s);
     rc = *c->topics_dir ? hf_records_note_dir(s->env->fs, c->dir, c->topics_dir) : 0;
@@ -422,7 +422,9 @@ static int open_parts(struct hf_server *s, char *why, size_t why_size)
         rc = open_node(s, hf_buf_slice(&first_users), why, why_size);
     s->begins_with_users = first_users.len != 0;
     hf_buf_free(&first_users);
-    return rc == 0 ? hf_server_open_ports(s, why, why_size) : rc;
+    if (rc != 0)
+        return rc;
+    return hf_replica_is_idle(s->node) ? hf_server_open_idle(s, why, why_size) : hf_server_open_ports(s, why, why_size);
 }
 
 static void begin_serving(struct hf_server *s)
@@ -487,6 +489,9 @@ int hf_server_start(struct hf_server *s)
         hf_log_tell("holdfastd: %s", why);
         return rc == HF_E_INVALID || rc == HF_E_FOREIGN ? HF_EXIT_CONFIG : HF_EXIT_FAILED;
     }
-    begin_serving(s);
+    if (hf_replica_is_idle(s->node))
+        report_peer_port(s);
+    else
+        begin_serving(s);
     return 0;
 }

@@ -22,6 +22,8 @@
 #define REMOVED_STOP_MS 100u
 /* An orderly stop waits at most this long for clients and other nodes. */
 #define STOP_MS 10000u
+/* The same for a node that leaves its shard. The clients of a split wait for it, and its own may wait for the split. */
+#define LEAVE_MS 500u
 /* Of that time, at most this much is spent on the archive. */
 #define DRAIN_MS 3000u
 
@@ -69,11 +71,16 @@ static void close_fronts(void *data)
         on_kafka_closed(s);
 }
 
+static unsigned stop_ms(const struct hf_server *s)
+{
+    return hf_replica_is_leaving(s->node) ? LEAVE_MS : STOP_MS;
+}
+
 static void on_stop_timeout(struct hf_timer *timer)
 {
     struct hf_server *s = timer->data;
 
-    HF_LOG_WARN("main", "shutdown took too long; exiting immediately", "limit_ms=%u", STOP_MS);
+    HF_LOG_WARN("main", "shutdown took too long; exiting immediately", "limit_ms=%u", stop_ms(s));
     hf_uv_env_stop(s->env);
 }
 
@@ -85,7 +92,11 @@ void hf_server_stop(struct hf_server *s, const char *why)
     s->is_stopping = true;
     HF_LOG_INFO("main", "stopping", "reason=%s", why);
     s->stop_timer = (struct hf_timer){.data = s, .cb = on_stop_timeout};
-    s->env->timer_start(s->env, &s->stop_timer, STOP_MS);
+    if (hf_replica_is_idle(s->node)) {
+        hf_uv_env_stop(s->env);
+        return;
+    }
+    s->env->timer_start(s->env, &s->stop_timer, stop_ms(s));
     hf_clients_stop_accepting(s->clients);
     hf_replica_retire(s->node, s->config.election_timeout_ms * 2 + 500, close_fronts, s);
 }
@@ -149,8 +160,7 @@ _Noreturn void hf_server_restart(const struct hf_server *s)
 
     hf_log_flush();
     execv(program, s->argv);
-    hf_log_tell("holdfastd: cannot restart %s: %s; start it again to finish the repair", program,
-                hf_strerror(hf_err_from_errno(errno)));
+    hf_log_tell("holdfastd: cannot restart %s: %s; start it again", program, hf_strerror(hf_err_from_errno(errno)));
     hf_log_flush();
     _exit(HF_EXIT_FAILED);
 }
@@ -165,7 +175,7 @@ void hf_server_on_restart(void *data, bool has_failed)
         hf_audit_close();
         hf_server_restart(s);
     }
-    hf_server_stop(s, "repair");
+    hf_server_stop(s, hf_replica_is_idle(s->node) || hf_replica_is_leaving(s->node) ? "restart" : "repair");
     s->is_restarting = true;
 }
 

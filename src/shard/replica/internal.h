@@ -12,6 +12,7 @@
 #include "replica/compaction.h"
 #include "replica/progress.h"
 #include "replica/replica.h"
+#include "replica/role.h"
 #include "replica/space.h"
 #include "split/split.h"
 
@@ -30,6 +31,7 @@ struct hf_replica {
     struct hf_replica_config config;
     struct hf_stats *stats;
     char *dir;
+    struct hf_shard_role role;
     struct hf_integrity *integrity;
     struct hf_compare *compare;
     struct hf_healer *healer;

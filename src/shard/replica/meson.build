@@ -2,6 +2,7 @@ replica_files = files(
   'compaction.c',
   'progress.c',
   'replica.c',
+  'role.c',
   'space.c',
   'status.c',
 )

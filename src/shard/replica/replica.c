@@ -1,6 +1,7 @@
 /* replica.c: wires the parts of one node together. Commands go down through dispatch, propose and consensus. Committed
  * entries come up through propose to the state, which returns replies and durable indexes. This file determines only
  * the order of opening, notifying and closing. */
+#include "apply/halt.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "records/owner.h"
@@ -38,6 +39,8 @@ static bool on_commit(void *data, struct hf_log_entry *e)
     struct hf_replica *node = data;
     bool goes_on = hf_state_feed(node->state, e, hf_propose_claim(node->proposer, e));
 
+    if (node->role.is_foreign && hf_state_halt(node->state))
+        return false;
     hf_dispatcher_on_delivered(node->dispatcher, e->index);
     hf_archiver_on_commit(node->archiver, e);
     if (e->type == HF_ENTRY_CONFIGURATION)
@@ -54,14 +57,19 @@ static void report_leader(struct hf_replica *node)
         node->config.on_leader(node->config.leader_data);
 }
 
+static bool is_serving(const struct hf_replica *node)
+{
+    return hf_healer_is_serving(node->healer) && !node->role.is_foreign;
+}
+
 static void on_role(void *data, enum hf_role role, uint64_t term, uint64_t leader_id)
 {
     struct hf_replica *node = data;
 
     if (leader_id != 0)
         node->last_leader_id = leader_id;
-    if (role == HF_ROLE_LEADER && !hf_healer_is_serving(node->healer))
-        role = HF_ROLE_FOLLOWER; /* a node under repair must not propose */
+    if (role == HF_ROLE_LEADER && !is_serving(node))
+        role = HF_ROLE_FOLLOWER; /* a node under repair, or with the state of its parent, must not propose */
     hf_propose_on_role(node->proposer, role, term);
     hf_dispatcher_on_role(node->dispatcher);
     for (uint32_t i = 0; i < node->n_listeners; i++)
@@ -140,7 +148,7 @@ static bool take_copy(void *data, uint64_t index, uint64_t term, const char **pa
     struct hf_replica *node = data;
     struct hf_snapshot_info info;
 
-    if (!hf_snapshots_received(node->snapshots, index, term, &info))
+    if (hf_replica_is_leaving(node) || !hf_snapshots_received(node->snapshots, index, term, &info))
         return false;
     *path = hf_snapshots_take(node->snapshots);
     return true;
@@ -314,6 +322,7 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
     for (uint32_t i = 0; i < node->n_listeners; i++)
         if (node->listeners[i].on_setting)
             node->listeners[i].on_setting(node->listeners[i].part, name, value);
+    hf_role_on_setting(node, name);
     report_leader(node); /* what may be sent to the leader depends on the feature level */
 }
 
@@ -459,7 +468,7 @@ static void on_serving(void *data)
     struct hf_replica *node = data;
     struct hf_consensus *c = node->consensus;
 
-    hf_dispatcher_bypass_state(node->dispatcher, !hf_healer_is_serving(node->healer));
+    hf_dispatcher_bypass_state(node->dispatcher, !is_serving(node));
     on_role(node, hf_consensus_role(c), hf_consensus_term(c), hf_consensus_leader(c));
 }
 
@@ -815,6 +824,7 @@ static int start(struct hf_replica *node, const struct hf_store_meta *meta, char
     int rc;
 
     add_listeners(node);
+    hf_role_start(node, on_serving);
     set_durable(node, meta->applied_index);
     rc = hf_members_start(node->consensus, meta->applied_index, applied, why, why_size);
     if (rc == 0)
@@ -839,10 +849,16 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     node->config = *config;
     node->stats = stats;
     node->dir = hf_strdup(config->consensus.dir);
-    node->rights = hf_rights_open();
     register_stats(node);
     hf_space_make_room(env, &space);
-    rc = open_consensus(node, why, why_size);
+    rc = hf_role_open(node, why, why_size);
+    if (rc == 0 && hf_replica_is_idle(node)) {
+        *out = node;
+        return 0;
+    }
+    node->rights = hf_rights_open();
+    if (rc == 0)
+        rc = open_consensus(node, why, why_size);
     if (rc == 0)
         rc = open_state(node, &meta, why, why_size);
     if (rc == 0)
@@ -913,7 +929,10 @@ void hf_replica_retire(struct hf_replica *node, uint64_t timeout_ms, void (*done
 {
     node->retired = done;
     node->retired_data = data;
-    hf_consensus_transfer(node->consensus, 0, timeout_ms, on_transferred, node);
+    if (hf_replica_is_idle(node))
+        end_retirement(node);
+    else
+        hf_consensus_transfer(node->consensus, 0, timeout_ms, on_transferred, node);
 }
 
 /* Consensus is closed first, so that nothing more is committed here. The state then completes its queue while the
@@ -925,6 +944,7 @@ void hf_replica_close(struct hf_replica *node)
     node->is_closing = true;
     node->env->timer_stop(node->env, &node->retire_timer);
     hf_splitter_stop(node->splitter);
+    hf_role_close(node);
     hf_compaction_stop(node->compaction);
     hf_healer_close(node->healer);
     if (node->dispatcher)
@@ -986,7 +1006,8 @@ void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_poli
 
 void hf_replica_set_spare_after(struct hf_replica *node, uint64_t after_ms)
 {
-    hf_members_set_spare_after(node->consensus, after_ms);
+    if (node->consensus)
+        hf_members_set_spare_after(node->consensus, after_ms);
 }
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node)

@@ -54,8 +54,8 @@ struct hf_replica_config {
     /* The node cannot continue, and `why` describes the remedy. Called once; the owner must exit. */
     void (*on_failed)(void *data, int err, const char *why);
     void *failed_data;
-    /* The node needs to be closed and reopened for a repair, with the same configuration and new seeds, and not from
-     * inside this call. With has_failed it can no longer retire or reply. Required if repair is enabled. */
+    /* The node needs to be closed and reopened, with the same configuration and new seeds, and not from inside this
+     * call. With has_failed it can no longer retire or reply. Required if repair is enabled, and with shards. */
     void (*on_restart)(void *data, bool has_failed);
     void *restart_data;
     /* This node was removed from the cluster; the owner must stop it cleanly. */
@@ -73,6 +73,12 @@ void hf_replica_retire(struct hf_replica *node, uint64_t timeout_ms, void (*done
 void hf_replica_close(struct hf_replica *node);
 void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_policy policy);
 void hf_replica_set_spare_after(struct hf_replica *node, uint64_t after_ms);
+
+/* An idle node (members/idle.h) has none of the parts below, and no status. */
+bool hf_replica_is_idle(const struct hf_replica *node);
+struct hf_idle *hf_replica_idle(struct hf_replica *node); /* NULL unless it is idle */
+/* Whether the node restarts in order to fork or to become idle. */
+bool hf_replica_is_leaving(const struct hf_replica *node);
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
 struct hf_mesh *hf_replica_mesh(struct hf_replica *node);
