@@ -44,7 +44,7 @@ LAYERS = {
         "peer": "tls",
         "datadir": "journal entry",
         "consensus": "datadir journal peer entry trace",
-        "members": "audit consensus",
+        "members": "audit consensus datadir",
     },
     "storage": {
         "disk": "",
@@ -93,7 +93,7 @@ LAYERS = {
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command consensus datadir dispatch integrity members mesh placement propose",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
-                   "store broker compactor records tier archiver evictor quota tables distributor mesh route",
+                   "store broker compactor records tier archiver evictor quota tables distributor mesh placement route",
     },
     "front": {
         "local": "common placement script coord dump group sql stream topic transaction types command store resp entry",
@@ -108,8 +108,8 @@ LAYERS = {
     "programs": {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
-        "server": "audit cipher client command config datadir hrana http kafka libcurl local notify object records "
-                  "redis replica script store supervisor trace ui uv",
+        "server": "audit cipher client command config datadir hrana http kafka libcurl local members notify object "
+                  "records redis replica script store supervisor trace ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb records "
                   "acl coord pipeline placement script sql store topic transaction types uv",
@@ -133,7 +133,7 @@ INDEPENDENT = [{"raft", "storage"}]
 # Other folders may include <folder>/<folder>.h, and these headers:
 PUBLIC = {
     "value": "reply",
-    "placement": "step",
+    "placement": "fork step",
     "entry": "senders",
     "map": "slots",
     "uv": "io uv_env",
@@ -141,7 +141,8 @@ PUBLIC = {
     "batch": "portable",
 
     "consensus": "core zones",
-    "datadir": "configuration damaged identity offline repairs",
+    "members": "idle",
+    "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row tree_node vfs wal warm writer",
     "store": "hold items long page_set pages pause redo rewrite sample settings size subscribers usage verify",
@@ -160,7 +161,7 @@ PUBLIC = {
     "group": "beat ops",
     "transaction": "ops",
     "sql": "ops",
-    "apply": "limit replay rewrite",
+    "apply": "halt limit replay rewrite",
 
     "archiver": "metrics",
     "broker": "stale",

@@ -14,6 +14,7 @@
 #include "group/ops.h"
 #include "pipeline/ddl.h"
 #include "pipeline/summary.h"
+#include "placement/fork.h"
 #include "placement/step.h"
 #include "rdb/rdb.h"
 #include "sql/ops.h"
@@ -1060,6 +1061,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TRANSACTION_END] = ROW("$ biiii", .flags = INTERNAL),
     [HF_OP_TRANSACTION_EXPIRE] = ROW("$ b", .flags = BOOKKEEPING),
     [HF_OP_RESTORED] = ROW("$ i", .flags = BOOKKEEPING),
+    [HF_OP_FORK] = ROW("$ w", .flags = BOOKKEEPING),
 
     [HF_OP_COMMON] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_RIGHTS] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
