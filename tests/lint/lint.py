@@ -79,7 +79,7 @@ LAYERS = {
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline sql",
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
-        "route": "acl command dispatch mesh",
+        "route": "acl command dispatch mesh sql",
         "distributor": "apply command common dispatch mesh",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry integrity "
                    "export inspect defaults",
@@ -100,7 +100,7 @@ LAYERS = {
         "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch mesh notify pipeline route sql tls",
-        "kafka": "acl audit batch broker client command consensus coord dispatch group local topic transaction",
+        "kafka": "acl audit batch broker client command consensus coord dispatch group local route topic transaction",
         "http": "audit command local tls uv",
         "ui": "client command http redis uv",
         "hrana": "acl client command http pipeline redis tls",

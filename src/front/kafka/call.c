@@ -199,7 +199,7 @@ static void ask_leader(struct hf_kafka_flight *f)
                                             .command = hf_command_internal(f->news->words[0]),
                                             .args = {f->news->words, HF_LOGIN_NEWS_WORDS}};
     f->state = HF_KAFKA_ASKING;
-    hf_lane_submit(f->conn->lane, &f->news->req);
+    hf_route_submit(f->conn->route, &f->news->req);
 }
 
 static void try_admission(struct hf_kafka_flight *f)
@@ -315,7 +315,7 @@ static void submit_admitted(struct hf_kafka_call *call)
     if (req->user != NULL)
         req->rights_era = hf_rights_era(session->clients->config.rights);
     f->state = HF_KAFKA_SUBMITTED;
-    hf_lane_submit(f->conn->lane, req);
+    hf_route_submit(f->conn->route, req);
     if (f->conn->first_waiting != NULL)
         hf_kafka_conn_wake(f->conn);
 }

@@ -33,7 +33,7 @@ void hf_kafka_conn_wake(struct hf_kafka_conn *c)
 
 bool hf_kafka_conn_is_blocked(const struct hf_kafka_conn *c)
 {
-    return hf_lane_is_blocked(c->lane) || (c->first_call != NULL && c->first_call->state == HF_KAFKA_WAITING);
+    return hf_route_is_blocked(c->route) || (c->first_call != NULL && c->first_call->state == HF_KAFKA_WAITING);
 }
 
 size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c)
@@ -275,7 +275,7 @@ void hf_kafka_conn_wind_down(struct hf_kafka_conn *c)
 
 /* ---- life ----------------------------------------------------------------------------------------- */
 
-/* Frees all but the stream. Calls that the lane or the worker has are freed when they return. */
+/* Frees all but the stream. Calls that the route or the worker has are freed when they return. */
 static void leave(struct hf_kafka_conn *c)
 {
     c->is_closing = true;
@@ -284,7 +284,7 @@ static void leave(struct hf_kafka_conn *c)
         next = f->next;
         hf_kafka_call_abandon(f);
     }
-    hf_lane_close(c->lane, hf_kafka_call_release);
+    hf_route_close(c->route, hf_kafka_call_release);
     for (struct hf_kafka_flight *f = c->first_waiting, *next; f != NULL; f = next) {
         next = f->next;
         hf_kafka_call_free(f);
@@ -351,12 +351,12 @@ void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listene
 
     *c = (struct hf_kafka_conn){.session = kafka->common,
                                 .kafka = kafka,
-                                .lane = hf_lane_open(parts->dispatcher),
+                                .route = hf_route_open(kafka->router),
                                 .task = {.data = c, .cb = attend},
                                 .listener = listener,
                                 .stale = hf_stale_new_client(kafka->common.broker)};
     c->seen_revision = committed > kafka->noted_revision ? committed : kafka->noted_revision;
-    hf_lane_set_guard(c->lane, hf_kafka_call_guard);
+    hf_lane_set_guard(hf_route_own_lane(c->route), hf_kafka_call_guard);
     c->stream = hf_kafka_wire_attach(c, s, &events);
     c->session.login.on_admitted = on_admitted;
     hf_login_open(&c->session.login, c->session.clients, &c->session.client, c->stream);

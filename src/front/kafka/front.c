@@ -145,7 +145,7 @@ void hf_kafka_stream_gone(struct hf_kafka *kafka)
 }
 
 struct hf_kafka *hf_kafka_open(const struct hf_kafka_config *config, struct hf_clients *clients,
-                               struct hf_broker *broker, const struct hf_local_ops *node)
+                               struct hf_broker *broker, struct hf_router *router, const struct hf_local_ops *node)
 {
     const struct hf_broker_parts *parts = hf_broker_parts(broker);
     struct hf_kafka *kafka = hf_calloc(1, sizeof *kafka);
@@ -155,7 +155,8 @@ struct hf_kafka *hf_kafka_open(const struct hf_kafka_config *config, struct hf_c
     kafka->common =
         (struct hf_kafka_session){.env = parts->env, .clients = clients, .node = node, .stats = st, .broker = broker};
     hf_stale_watch(broker);
-    kafka->scram_maker = hf_scram_maker_open(&kafka->common);
+    kafka->router = router;
+    kafka->scram_maker = hf_scram_maker_open(&kafka->common, router);
     kafka->fetch_sessions = hf_fetch_sessions_open(kafka);
     kafka->tick = (struct hf_timer){.data = kafka, .cb = on_tick};
     kafka->last_task = (struct hf_task){.data = kafka, .cb = on_last_task};

@@ -49,6 +49,7 @@ struct hf_kafka_consumer {
 struct hf_kafka {
     struct hf_kafka_config config;
     struct hf_kafka_session common; /* the members that all sessions share */
+    struct hf_router *router;
     struct hf_scram_maker *scram_maker;
     struct hf_fetch_sessions *fetch_sessions;
     uint32_t n_waiting; /* calls in hf_kafka_wait */
@@ -80,7 +81,7 @@ struct hf_kafka_conn {
     struct hf_kafka *kafka;
     struct hf_list_node in_conns;
     struct hf_stream *stream;
-    struct hf_lane *lane;
+    struct hf_route *route;
     struct hf_account account;
     struct hf_task task;
     enum hf_kafka_listener listener;
@@ -107,8 +108,8 @@ struct hf_kafka_flight {
     struct hf_kafka_conn *conn; /* NULL after it has closed */
     enum hf_kafka_flight_state {
         HF_KAFKA_IN_STEP,
-        HF_KAFKA_ASKING,    /* the lane has the news query */
-        HF_KAFKA_SUBMITTED, /* the lane has the command */
+        HF_KAFKA_ASKING,    /* the route has the news query */
+        HF_KAFKA_SUBMITTED, /* the route has the command */
         HF_KAFKA_WORKING,
         HF_KAFKA_WAITING,
         HF_KAFKA_ANSWERED,
@@ -184,11 +185,11 @@ void hf_kafka_call_start(struct hf_kafka_flight *f);
 void hf_kafka_call_conclude(struct hf_kafka_flight *f);
 /* Any thread. */
 void hf_kafka_call_free(struct hf_kafka_flight *f);
-/* The connection is closing. Frees the call, unless the lane or the worker has it. */
+/* The connection is closing. Frees the call, unless the route or the worker has it. */
 void hf_kafka_call_abandon(struct hf_kafka_flight *f);
 /* For hf_lane_set_guard. */
 enum hf_clearance hf_kafka_call_guard(struct hf_dispatch_req *req);
-/* For hf_lane_close. */
+/* For hf_route_close. */
 void hf_kafka_call_release(struct hf_dispatch_req *req);
 
 /* rates.c, for connections for which hf_login_is_limited is true */

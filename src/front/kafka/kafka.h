@@ -5,6 +5,7 @@
 
 #include "broker/broker.h"
 #include "client/client.h"
+#include "route/route.h"
 
 /* A larger request closes its connection. The first limit is Kafka's default of socket.request.max.bytes. */
 #define HF_KAFKA_REQUEST_BYTES_MAX          (100u << 20)
@@ -42,7 +43,7 @@ struct hf_kafka_config {
 
 /* All pointers except `config` are borrowed. */
 struct hf_kafka *hf_kafka_open(const struct hf_kafka_config *config, struct hf_clients *clients,
-                               struct hf_broker *broker, const struct hf_local_ops *node);
+                               struct hf_broker *broker, struct hf_router *router, const struct hf_local_ops *node);
 /* Opens a port, as hf_clients_listen does. */
 HF_MUST_CHECK int hf_kafka_listen(struct hf_kafka *kafka, enum hf_kafka_listener listener, const char *address,
                                   bool is_tls);

@@ -26,7 +26,7 @@ struct order {
 
 struct hf_scram_maker {
     const struct hf_kafka_session *common;
-    struct hf_lane *lane;
+    struct hf_route *route;
     struct order *first, *last;
 };
 
@@ -67,7 +67,7 @@ static void submit(struct order *o, const char *command, uint32_t n_words, void 
     hf_reply_free(&o->req.reply);
     o->req = (struct hf_dispatch_req){
         .data = o, .cb = cb, .command = hf_command_internal(o->words[0]), .args = {o->words, n_words}};
-    hf_lane_submit(o->maker->lane, &o->req);
+    hf_route_submit(o->maker->route, &o->req);
 }
 
 /* Returns false after it has repeated the command, which is idempotent, or ended the order. Below the feature level of
@@ -161,12 +161,12 @@ static struct hf_verifiers_wait *make_verifiers(void *data, const struct hf_args
 
 /* ---- life ----------------------------------------------------------------------------------------- */
 
-struct hf_scram_maker *hf_scram_maker_open(const struct hf_kafka_session *common)
+struct hf_scram_maker *hf_scram_maker_open(const struct hf_kafka_session *common, struct hf_router *router)
 {
     struct hf_scram_maker *maker = hf_calloc(1, sizeof *maker);
 
     maker->common = common;
-    maker->lane = hf_lane_open(hf_broker_parts(common->broker)->dispatcher);
+    maker->route = hf_route_open(router);
     common->clients->config.make_verifiers = make_verifiers;
     common->clients->config.verifiers_data = maker;
     return maker;
@@ -184,9 +184,9 @@ void hf_scram_maker_close(struct hf_scram_maker *maker)
         next = o->next;
         o->maker = NULL;
         report(o, false);
-        if (o != maker->first) /* the lane or the worker has the first */
+        if (o != maker->first) /* the route or the worker has the first */
             free_order(o);
     }
-    hf_lane_close(maker->lane, release);
+    hf_route_close(maker->route, release);
     hf_free(maker);
 }

@@ -33,7 +33,7 @@ static bool is_streaming(const struct hf_net_conn *c)
 /* Reports whether a command such as BLPOP is blocked. */
 static bool is_waiting_for_data(const struct hf_net_conn *c)
 {
-    return c->lane != NULL && hf_lane_is_blocked(c->lane) && !hf_dispatcher_is_paused(c->net->dispatcher);
+    return c->route != NULL && hf_route_is_blocked(c->route) && !hf_dispatcher_is_paused(c->net->dispatcher);
 }
 
 uint64_t hf_net_conn_output_max(const struct hf_net_conn *c)
@@ -178,7 +178,7 @@ static bool can_take(const struct hf_net_conn *c)
     if (c->in_flight > 0 && c->in_flight * c->answer_bytes > config->output_soft_bytes)
         return false;
     return !c->waits_for_empty && !c->waits_for_exec && c->in_flight < config->pipeline_max &&
-           c->in_flight_bytes < HF_NET_IN_FLIGHT_BYTES && (c->lane == NULL || !hf_lane_is_full(c->lane)) &&
+           c->in_flight_bytes < HF_NET_IN_FLIGHT_BYTES && (c->route == NULL || !hf_route_is_full(c->route)) &&
            hf_net_conn_unread(c) <= config->output_soft_bytes;
 }
 
@@ -212,7 +212,7 @@ static enum hf_outcome check_login(struct hf_net_conn *c, struct hf_reply *reply
     return HF_OUTCOME_DENIED;
 }
 
-static void on_lane_ready(void *data)
+static void on_route_ready(void *data)
 {
     hf_net_conn_mark(data);
 }
@@ -227,8 +227,8 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
     enum hf_outcome outcome = HF_OUTCOME_REPLIED;
 
     if (command->flags & HF_CMD_FRAMING) {
-        c->client.token = c->lane != NULL ? hf_lane_token(c->lane) : 0;
-        c->client.is_token_unknown = c->lane != NULL && !hf_lane_is_token_known(c->lane);
+        c->client.token = c->route != NULL ? hf_route_token(c->route) : 0;
+        c->client.is_token_unknown = c->route != NULL && !hf_route_is_token_known(c->route);
     }
     hf_net_conn_update_totals(c);
     command->local(&cx, args, reply);
@@ -275,13 +275,13 @@ static void run_local(struct hf_net_conn *c, const struct hf_command *command, c
     hf_reply_free(&reply);
 }
 
-struct hf_lane *hf_net_conn_lane(struct hf_net_conn *c)
+struct hf_route *hf_net_conn_route(struct hf_net_conn *c)
 {
-    if (c->lane == NULL) {
-        c->lane = hf_lane_open(c->net->dispatcher);
-        hf_lane_set_ready_cb(c->lane, on_lane_ready, c);
+    if (c->route == NULL) {
+        c->route = hf_route_open(c->net->router);
+        hf_route_set_ready_cb(c->route, on_route_ready, c);
     }
-    return c->lane;
+    return c->route;
 }
 
 static void submit(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
@@ -811,7 +811,8 @@ void hf_net_conn_attend(struct hf_net_conn *c)
     }
     unmark(c);
     /* One that sends nothing more may still read, but has most likely gone: what it waits for is not to be lost. */
-    if (c->client.killed || c->account.is_evicted || (c->has_ended && c->lane != NULL && hf_lane_is_blocked(c->lane))) {
+    if (c->client.killed || c->account.is_evicted ||
+        (c->has_ended && c->route != NULL && hf_route_is_blocked(c->route))) {
         hf_net_conn_close(c, false);
         return;
     }
@@ -923,7 +924,7 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
         hf_net_conn_close(c, true);
     } else if (has_hung_up && is_waiting_for_data(c)) {
         hf_net_conn_close(c, false);
-    } else if (c->has_ended && c->lane != NULL && hf_lane_query_ms(c->lane) >= HF_NET_LAST_QUERY_MS) {
+    } else if (c->has_ended && c->route != NULL && hf_route_query_ms(c->route) >= HF_NET_LAST_QUERY_MS) {
         hf_net_conn_close(c, true);
     } else if (now_ms - c->progress_ms >= HF_NET_LAST_ANSWERS_MS) {
         HF_LOG_DEBUG("net", "client closed: it does not read its final replies", "client=%" PRIu64 " addr=%s",

@@ -16,7 +16,7 @@
  * hot.c         the keys that clients use most
  * oversize.c    logs commands refused for their size
  *
- * In each loop turn, on_message submits commands, and replies from the lanes are moved to the output block of their
+ * In each loop turn, on_message submits commands, and replies from the routes are moved to the output block of their
  * connection as far as their order allows. One task then visits the marked connections to write, resume
  * reading or close. Connections are closed only by that task, by the stream itself and by hf_net_close; a command can
  * cause the latter, which sets is_closing. A connection is freed only in its stream's on_close, so no other code has to
@@ -86,7 +86,7 @@ struct hf_net_txn;
 /* A command whose reply has not been written yet. The same block continues with the words of the command and, unless
  * they are stored elsewhere, their bytes. */
 struct hf_net_request {
-    struct hf_dispatch_req req; /* must be first: the lane frees the block if the client disconnects */
+    struct hf_dispatch_req req; /* must be first: the route frees the block if the client disconnects */
     struct hf_net_conn *conn;
     struct hf_net_request *next;
     struct hf_net_txn *txn;              /* EXEC: owns the bytes of the words; otherwise NULL */
@@ -113,12 +113,12 @@ struct hf_net_conn {
     struct hf_net *net;
     struct hf_stream *stream;
     struct hf_net_session *session;     /* NULL: the client speaks RESP */
-    struct hf_lane *lane;               /* NULL until the first command that needs it */
+    struct hf_route *route;             /* NULL until the first command that needs it */
     struct hf_net_block *in;            /* commands that have not run yet; usually NULL */
     struct hf_net_block *out;           /* to be sent to the codec in this turn; may be NULL or empty */
     struct hf_resp_limits codec_limits; /* as last sent to the codec */
     struct hf_net_request *head, *tail;
-    uint32_t in_flight;         /* requests submitted to the lane and not yet answered */
+    uint32_t in_flight;         /* requests submitted to the route and not yet answered */
     size_t in_flight_bytes;     /* their blocks */
     uint64_t answer_bytes;      /* expected size of a reply, based on recent ones */
     size_t held_bytes;          /* replies that are not yet encoded, and their blocks */
@@ -164,6 +164,7 @@ struct hf_net {
     struct hf_env *env;
     struct hf_net_config config;
     struct hf_dispatcher *dispatcher;
+    struct hf_router *router;
     struct hf_local_ops ops; /* the node's functions, plus those about connections */
     struct hf_net_local_data ops_data;
     struct hf_resp_limits lowered_limits;
@@ -251,8 +252,8 @@ static inline size_t hf_net_conn_unsent(const struct hf_net_conn *c)
 /* Runs a LOCAL command immediately; `reply` may remain empty. */
 enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *command,
                                       const struct hf_args *args, struct hf_reply *reply);
-/* Returns the connection's lane, which is opened on first use. */
-struct hf_lane *hf_net_conn_lane(struct hf_net_conn *c);
+/* Returns the connection's route, which is opened on first use. */
+struct hf_route *hf_net_conn_route(struct hf_net_conn *c);
 
 /* hot.c */
 void hf_net_hot_open(struct hf_net *net, uint64_t seed);
@@ -348,7 +349,7 @@ struct hf_slice hf_net_database_word(unsigned database);
 /* The user name that the log must record for this command; empty if there is none. Only scripts and commands that
  * may contain scripts need it. */
 struct hf_slice hf_net_carried_user(const struct hf_net_conn *c, const struct hf_command *command);
-/* Submits the request to the lane. Its reply is sent in request order. */
+/* Submits the request to the route. Its reply is sent in request order. */
 void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request, bool is_muted);
 /* Queues a reply that is already complete, after those of all earlier requests. Takes the memory of `reply`. */
 void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, enum hf_outcome outcome, bool is_muted);
@@ -362,7 +363,7 @@ static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 }
 /* Moves the replies that can be sent to c->out, up to the limit of one part; with is_all, without that limit. */
 void hf_net_requests_encode(struct hf_net_conn *c, bool is_all);
-/* Discards all requests and closes the lane, which frees those in flight. */
+/* Discards all requests and closes the route, which frees those in flight. */
 void hf_net_requests_drop(struct hf_net_conn *c);
 void hf_net_requests_free_spare(struct hf_net *net);
 
@@ -383,13 +384,13 @@ void hf_net_multi_refused(struct hf_net_conn *c, const struct hf_command *row, s
  * contains QUEUED or an error. */
 bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                         struct hf_reply *reply);
-/* Executes MULTI, EXEC, DISCARD, WATCH or UNWATCH. Returns true if the reply will come from the lane, or false if it
+/* Executes MULTI, EXEC, DISCARD, WATCH or UNWATCH. Returns true if the reply will come from the route, or false if it
  * is in `reply`. */
 bool hf_net_multi_run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                       bool is_muted, struct hf_reply *reply);
 /* Raises a read level as far as necessary: a read after WATCH must be no older than the watched versions. */
 enum hf_read_level hf_net_multi_level(const struct hf_net_conn *c, enum hf_read_level level);
-/* Converts the lane's reply to WATCH or EXEC into the client's reply. For EXEC this runs the LOCAL commands of the
+/* Converts the route's reply to WATCH or EXEC into the client's reply. For EXEC this runs the LOCAL commands of the
  * transaction. Returns false if one of them has closed the connection and thereby freed the request. */
 bool hf_net_multi_answered(struct hf_net_conn *c, struct hf_net_request *request);
 /* Writes the commands of an EXEC request to the audit log, each with its part of the reply. */

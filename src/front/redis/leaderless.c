@@ -66,9 +66,9 @@ static void look_at(struct hf_net_conn *c, uint64_t now_ms)
     if (c->in_flight == 0) {
         if (c->needs_leader || misses_messages(c))
             dismiss(c);
-    } else if (c->needs_leader && hf_lane_is_blocked(c->lane)) {
+    } else if (c->needs_leader && hf_route_is_blocked(c->route)) {
         dismiss(c);
-        (void)hf_lane_unblock(c->lane, HF_UNBLOCK_TIMEOUT);
+        (void)hf_route_unblock(c->route, HF_UNBLOCK_TIMEOUT);
     }
 }
 

@@ -24,6 +24,7 @@
 #include "command/metrics.h"
 #include "command/nest.h"
 #include "command/ops.h"
+#include "command/slot.h"
 #include "resp/resp.h"
 
 #define NUMBER_BYTES 21 /* decimal text of 64 bits */
@@ -272,6 +273,10 @@ bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command,
         bytes += 4 + args->at[i].len;
     if (!may_queue(txn, command, args, reply)) {
         hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
+        abort_open(c);
+    } else if (hf_router_refuses(c->net->router, command, args)) {
+        hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
+        hf_reply_error(reply, HF_ERR_CROSSSLOT);
         abort_open(c);
     } else if (txn->is_aborted) {
         txn->n_queued++;

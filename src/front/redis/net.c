@@ -33,7 +33,7 @@ static void local_clients(void *data, bool (*cb)(void *arg, struct hf_client *cl
         hf_net_conn_update_totals(c);
         c->client.query_bytes = hf_net_conn_input_bytes(c);
         c->client.output_bytes = hf_net_conn_unread(c);
-        c->client.is_blocked = c->lane != NULL && hf_lane_is_blocked(c->lane);
+        c->client.is_blocked = c->route != NULL && hf_route_is_blocked(c->route);
         more = cb(arg, &c->client);
         if (c->client.killed || c->client.close_after_reply)
             hf_net_conn_mark(c);
@@ -183,7 +183,7 @@ static bool local_unblock(void *data, uint64_t client_id, bool is_error)
 {
     HF_LIST_EACH (struct hf_net_conn, c, &net_of(data)->conns, in_conns)
         if (c->client.id == client_id)
-            return c->lane != NULL && hf_lane_unblock(c->lane, is_error ? HF_UNBLOCK_ERROR : HF_UNBLOCK_TIMEOUT);
+            return c->route != NULL && hf_route_unblock(c->route, is_error ? HF_UNBLOCK_ERROR : HF_UNBLOCK_TIMEOUT);
     return false;
 }
 
@@ -403,7 +403,8 @@ static void register_metrics(struct hf_net *net)
 }
 
 struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct hf_clients *clients,
-                           struct hf_dispatcher *dispatcher, struct hf_local_ops *ops, struct hf_stats *stats)
+                           struct hf_dispatcher *dispatcher, struct hf_router *router, struct hf_local_ops *ops,
+                           struct hf_stats *stats)
 {
     struct hf_net *net = hf_calloc(1, sizeof *net);
 
@@ -412,6 +413,7 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
     net->config = *config;
     net->clients = clients;
     net->dispatcher = dispatcher;
+    net->router = router;
     net->ops = forwarding_ops;
     net->ops_data.node = ops;
     net->ops_data.net = net;

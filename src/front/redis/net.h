@@ -1,6 +1,6 @@
 /* net.h: the Redis front: client connections, pipelining, limits and back-pressure. It owns the clients' streams,
  * parses RESP and resolves commands in the table. It runs LOCAL commands itself and submits the others to the
- * connection's lane. Replies are written in request order, each in the protocol version that was in effect when its
+ * connection's route. Replies are written in request order, each in the protocol version that was in effect when its
  * command was read. Loop thread only. */
 #ifndef HF_REDIS_NET_H
 #define HF_REDIS_NET_H
@@ -12,6 +12,7 @@
 #include "command/local_ops.h"
 #include "dispatch/dispatch.h"
 #include "resp/resp.h"
+#include "route/route.h"
 
 struct hf_net;
 
@@ -35,7 +36,8 @@ enum hf_net_port { HF_NET_PORT_ORDINARY, HF_NET_PORT_CLUSTER, HF_NET_PORT_SENTIN
 /* `ops` supplies the node's part of what LOCAL commands need; net adds the part about connections. All pointers except
  * `config` are borrowed. */
 struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct hf_clients *clients,
-                           struct hf_dispatcher *dispatcher, struct hf_local_ops *ops, struct hf_stats *stats);
+                           struct hf_dispatcher *dispatcher, struct hf_router *router, struct hf_local_ops *ops,
+                           struct hf_stats *stats);
 /* Opens a port, as hf_clients_listen does. */
 HF_MUST_CHECK int hf_net_listen(struct hf_net *net, enum hf_net_port port, const char *address, bool is_tls);
 struct hf_net_config *hf_net_config_live(struct hf_net *net);

@@ -1,5 +1,5 @@
 /* request.c: commands in flight, and the order of their replies. Each request is one block that contains the request
- * for dispatch, the words, and a copy of their bytes, because the lane needs them longer than the input buffer
+ * for dispatch, the words, and a copy of their bytes, because the route needs them longer than the input buffer
  * exists. A large command takes over that buffer instead.
  *
  * The requests of a connection form a list in the order of arrival. A reply passes to the codec after all earlier
@@ -52,7 +52,7 @@ static void free_request(struct hf_net *net, struct hf_net_request *request)
     }
 }
 
-/* The lane's way to end a request whose client is gone; net itself may be gone too. */
+/* The route's way to end a request whose client is gone; net itself may be gone too. */
 static void release_orphan(struct hf_dispatch_req *req)
 {
     struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
@@ -360,7 +360,7 @@ void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request
     if (!request->is_own)
         hf_net_leaderless_note(c, &request->req);
     hf_notify_reports_flush(c->net->notify);
-    hf_lane_submit(hf_net_conn_lane(c), &request->req);
+    hf_route_submit(hf_net_conn_route(c), &request->req);
 }
 
 void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, enum hf_outcome outcome, bool is_muted)
@@ -420,9 +420,9 @@ void hf_net_requests_drop(struct hf_net_conn *c)
     c->in_flight = 0;
     c->in_flight_bytes = 0;
     c->held_bytes = 0;
-    if (c->lane != NULL)
-        hf_lane_close(c->lane, release_orphan);
-    c->lane = NULL;
+    if (c->route != NULL)
+        hf_route_close(c->route, release_orphan);
+    c->route = NULL;
 }
 
 void hf_net_requests_free_spare(struct hf_net *net)

@@ -169,7 +169,7 @@ void hf_net_session_set_level(struct hf_net_session *s, enum hf_read_level level
 
 uint64_t hf_net_session_token(const struct hf_net_session *s)
 {
-    return s->conn->lane != NULL ? hf_lane_token(s->conn->lane) : 0;
+    return s->conn->route != NULL ? hf_route_token(s->conn->route) : 0;
 }
 
 /* Whether the user may write some key of this kind in the SQL database of the command. */

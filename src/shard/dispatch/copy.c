@@ -10,6 +10,8 @@
 #define PRESSURE_MAX                                                                                                   \
     400u /* of hf_state_pressure, which throttles from 600 on. A pause has 1 ms for each unit above it */
 
+#define MAP_PAUSE_MS 10u /* while the map may change */
+
 static void on_abandoned(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
 {
     (void)reply;
@@ -39,6 +41,14 @@ static void propose_step(struct hf_dispatch_req *req, uint64_t id)
 
     if (d->is_stopped || hf_consensus_term(d->consensus) != req->lane->term) {
         hf_dispatch_end_write(req, HF_FATE_REFUSED, 0);
+        return;
+    }
+    if (hf_dispatch_may_map_change(d)) {
+        pause_copy(d, req, id, MAP_PAUSE_MS);
+        return;
+    }
+    if (hf_dispatch_is_foreign(req)) {
+        hf_dispatch_fail_sql(req, HF_CAUSE_NONE);
         return;
     }
     abandons = hf_dispatch_check_space(req) == HF_SPACE_REFUSE;

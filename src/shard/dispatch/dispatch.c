@@ -115,7 +115,9 @@ void hf_dispatch_finish(struct hf_dispatch_req *req, enum end end)
         end = END_REJECTED;
     if (req->index > req->lane->token)
         req->lane->token = req->index;
-    if (req->waiter)
+    if (req->waiter && end == END_MISROUTED && !req->lane->is_remote)
+        hf_dispatch_leave_lines(req); /* it may continue in another lane */
+    else if (req->waiter)
         hf_dispatch_end_wait(req, end);
     req->state = REQ_DONE;
     req->end = end;
@@ -227,11 +229,16 @@ static void hand_out(struct hf_dispatcher *d)
         if (lane->is_full || lane->is_closed)
             make_ready(lane);
         req->duration_us = (now_ns - req->started_ns) / 1000;
+        if (lane->n == 0 && lane->owner && lane->owner->wants_empty)
+            lane->owner->on_empty(lane->owner);
+        hf_free(req->wrapped);
+        req->wrapped = NULL;
+        hf_dispatch_restore_pipeline(req);
+        if (req->end == END_MISROUTED && hf_dispatch_pass_to_owner(req))
+            continue;
         if (req->user)
             hf_rights_release(req->user);
         req->user = NULL;
-        hf_free(req->wrapped);
-        hf_dispatch_restore_pipeline(req);
         if (!lane->is_remote) {
             count_command(d, req);
             if (req->context.trace != 0)
@@ -497,6 +504,7 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     HF_ASSERT(!lane->is_closed);
     lane->is_closed = true;
     lane->release = release;
+    lane->owner = NULL;
     lane->returned = NULL;
     while ((req = hf_dispatch_pop(&lane->waiting)) != NULL)
         hf_dispatch_finish(req, END_REJECTED);
@@ -508,7 +516,7 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     make_ready(lane);
 }
 
-void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
+static void enter_lane(struct hf_lane *lane, struct hf_dispatch_req *req)
 {
     struct hf_dispatcher *d = lane->d;
     const struct hf_command_hook *hook;
@@ -532,16 +540,44 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
     req->wrapped = NULL;
     req->resumed = NULL;
     req->needs_writer = false;
-    req->waiter = NULL;
     if (req->user)
         hf_rights_hold(req->user);
-    hf_dispatch_note_wait(req);
+    if (req->is_moving && req->waiter) {
+        hf_dispatch_move_wait(req);
+    } else {
+        req->waiter = NULL;
+        hf_dispatch_note_wait(req);
+    }
+    req->is_moving = false;
     req->writer = NULL;
+    lane->n++;
+}
+
+void hf_lane_deliver(struct hf_lane *lane, struct hf_dispatch_req *req, struct hf_lane_result *result)
+{
+    bool has_run =
+        result->started_ns != 0 && (result->outcome == HF_OUTCOME_REPLIED || result->outcome == HF_OUTCOME_UNKNOWN);
+
+    enter_lane(lane, req);
+    if (result->started_ns != 0)
+        req->started_ns = result->started_ns;
+    req->reply = result->reply;
+    req->outcome = result->outcome;
+    req->detail = result->detail;
+    if (result->cause != HF_CAUSE_NONE)
+        hf_dispatch_set_cause(req, result->cause);
+    hf_dispatch_finish(req, has_run ? END_RAN : END_REJECTED);
+}
+
+void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
+{
+    struct hf_dispatcher *d = lane->d;
+
+    enter_lane(lane, req);
     if (lane->is_remote ? lane->is_from_other_shard : !d->foreign)
         hf_dispatch_try_to_read(req);
     req->state = REQ_WAITING;
     hf_dispatch_push(&lane->waiting, req);
-    lane->n++;
     if (lane->n >= d->config.lane_queue_max)
         lane->is_full = true;
     /* In a list of those that wait it stays there: the commands before this one decide. */
@@ -622,6 +658,7 @@ int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *conf
     d->status_data = status_data;
     hf_dispatch_rights_init(d);
     hf_dispatch_pause_init(d);
+    hf_dispatch_on_map(d);
     hf_dispatch_serve_remotes(d);
     *out = d;
     return 0;

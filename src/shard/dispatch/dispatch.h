@@ -150,6 +150,10 @@ struct hf_dispatch_req {
     uint64_t entry, term;    /* the log entry that a WRITE or OPERATE has made; 0 = none known */
     struct hf_taken *taken;  /* unless NULL, the caller must call hf_taken_arrived or hf_taken_return once */
     uint64_t duration_us;    /* since hf_lane_submit */
+    struct {
+        struct hf_dispatch_req *next;
+        uint64_t seq, deadline_ms;
+    } routed; /* for shard/route */
     /* private */
     struct hf_dispatch_req *next;
     struct hf_lane *lane;
@@ -165,6 +169,7 @@ struct hf_dispatch_req {
     bool is_for_leader;              /* a read that this node could not answer in time; cb may read this */
     bool needs_writer;               /* SQL that has already run as a READ */
     bool is_userless;                /* the user that another node named does not exist any more */
+    bool is_moving;                  /* between hf_lane_owner.on_misrouted and its next lane */
     const struct hf_command *writer; /* the original row of a WRITE that runs as a READ (seems_to_read), or NULL */
     uint64_t needed_index, deadline_ms;
     uint64_t growing_bytes; /* limit.c */
@@ -281,5 +286,31 @@ uint64_t hf_lane_token(const struct hf_lane *lane);
 /* Returns false if the token lacks a reply from a leader below feature level 3, which reports no indexes. The next
  * linearizable read at a higher level corrects the token. */
 bool hf_lane_is_token_known(const struct hf_lane *lane);
+
+/* With several shards, a command whose slot this shard does not serve ends with HF_OUTCOME_MISROUTED, as do the later
+ * ones that its lane has by then. A lane with an owner passes them to that instead of calling cb. The owner must pass
+ * each to hf_lane_submit or hf_lane_deliver again, and then release its user. */
+struct hf_lane_owner {
+    void (*on_misrouted)(struct hf_lane_owner *owner, struct hf_dispatch_req *req);
+    void (*on_empty)(struct hf_lane_owner *owner); /* with wants_empty; before the last cb */
+    bool wants_empty;
+};
+void hf_lane_set_owner(struct hf_lane *lane, struct hf_lane_owner *owner);
+bool hf_lane_is_empty(const struct hf_lane *lane);
+/* Like hf_lane_submit for a command that does not run in this lane. It is counted, and ends with this result, whose
+ * reply the lane takes over. The other commands of the lane do not delay it. */
+struct hf_lane_result {
+    struct hf_reply reply;
+    enum hf_outcome outcome;
+    enum hf_cause cause;
+    uint64_t detail;
+    uint64_t started_ns; /* 0 = it has not run */
+};
+void hf_lane_deliver(struct hf_lane *lane, struct hf_dispatch_req *req, struct hf_lane_result *result);
+/* Reports whether an earlier attempt of a misrouted blocking command may have taken something. */
+bool hf_dispatch_may_have_taken(const struct hf_dispatch_req *req);
+/* `reroute` takes over the misrouted commands of hf_taken_return. Each is an hf_malloc block. */
+void hf_dispatcher_set_reroute(struct hf_dispatcher *d, void (*reroute)(void *data, struct hf_dispatch_req *req),
+                               void *data);
 
 #endif

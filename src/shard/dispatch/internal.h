@@ -9,6 +9,7 @@
  *   foreign.c    starting a command for another shard
  *   node.c       HF.NODE
  *   rights.c     permission checks where a command takes effect
+ *   owner.c      checks that this shard owns the slot of a command
  *   pause.c      CLIENT PAUSE
  *   feed.c       the listeners of the feed
  *   wait*.c      blocking commands (wait.h)
@@ -37,7 +38,7 @@
 enum { REQ_WAITING = 1, REQ_STARTED, REQ_DONE };
 
 /* How a finished command is counted. REFUSED is for remote clients only: the command returns to its node. */
-enum end { END_RAN = 1, END_REJECTED, END_REFUSED };
+enum end { END_RAN = 1, END_REJECTED, END_REFUSED, END_MISROUTED };
 
 enum lane_kind {
     KIND_NONE = 0,
@@ -96,6 +97,12 @@ struct hf_lane {
     void *ready_data;
     void (*release)(struct hf_dispatch_req *req);
     enum hf_clearance (*guard)(struct hf_dispatch_req *req);
+    /* owner.c */
+    struct hf_lane_owner *owner;
+    struct {
+        uint64_t after, until; /* the commands with seq above `after` and up to `until` are refused */
+        bool is_remote;        /* its lane on forwarded_to refuses all further commands */
+    } misrouted;
     /* remote clients */
     struct hf_proxy_remote *remote;
     bool is_remote;
@@ -205,6 +212,11 @@ struct hf_dispatcher {
         bool has_archive; /* as of settings_index */
         uint64_t settings_index;
     } rights;
+
+    /* owner.c */
+    bool is_sharded; /* false without a replica */
+    void (*reroute)(void *data, struct hf_dispatch_req *req);
+    void *reroute_data;
 
     /* wait*.c */
     struct hf_list waiters; /* all that are in line here, the latest ticket first */
@@ -421,7 +433,7 @@ void hf_dispatch_leave(struct hf_lane *lane);
 bool hf_dispatch_is_open(const struct hf_dispatch_req *req);
 /* For hf_dispatch_finish, with the reply set. Frees the waiter. */
 void hf_dispatch_end_wait(struct hf_dispatch_req *req, enum end end);
-/* Permissions have changed: refuses the waiters that have lost theirs. */
+/* Permissions or the map have changed: refuses the waiters that have lost their permission or their slot. */
 void hf_dispatch_look_at_waiters(struct hf_dispatcher *d);
 
 /* topic.c */
@@ -460,6 +472,31 @@ void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate);
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req);
 /* Sets the user of a request for another node. */
 void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request *out);
+
+/* owner.c */
+void hf_dispatch_on_map(struct hf_dispatcher *d);
+/* Returns false if no command of the lane can be misrouted here. */
+static inline bool hf_dispatch_checks_slots(const struct hf_lane *lane)
+{
+    return lane->d->is_sharded || lane->misrouted.until != 0;
+}
+/* Reports whether this node must not run the command, or return its reply. */
+bool hf_dispatch_is_foreign(const struct hf_dispatch_req *req);
+/* Reports whether a write without a user must wait for hf_dispatch_is_barred too. */
+bool hf_dispatch_depends_on_map(const struct hf_dispatch_req *req);
+/* On the leader, after the command has started: reports whether the log may contain an unapplied split. */
+bool hf_dispatch_may_map_change(struct hf_dispatcher *d);
+/* Sets the outcome. hf_dispatch_misroute also finishes the command. */
+void hf_dispatch_set_misrouted(struct hf_dispatch_req *req);
+void hf_dispatch_misroute(struct hf_dispatch_req *req);
+/* Returns true if it has finished the first waiting command of the lane. */
+bool hf_dispatch_refuse_first(struct hf_dispatch_req *req, bool leads);
+/* For a foreign read in flight: discards its reply, and misroutes or forwards it. */
+void hf_dispatch_refuse_read(struct hf_dispatch_req *req);
+/* Delivers a command with END_MISROUTED to the owner of its lane. Returns false if it must be delivered as usual. */
+bool hf_dispatch_pass_to_owner(struct hf_dispatch_req *req);
+/* The waiter of a misrouted command continues in req->lane. */
+void hf_dispatch_move_wait(struct hf_dispatch_req *req);
 
 /* pause.c */
 void hf_dispatch_pause_init(struct hf_dispatcher *d);

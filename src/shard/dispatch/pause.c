@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "command/ops.h"
 #include "dispatch/internal.h"
+#include "map/map.h"
 
 #include <inttypes.h>
 
@@ -116,6 +117,8 @@ void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, str
 {
     bool was_paused;
 
+    if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_OWN_SHARD))
+        hf_dispatch_on_map(d);
     if (!hf_slice_is(name, HF_SETTING_PAUSE))
         return;
     was_paused = hf_dispatcher_is_paused(d);

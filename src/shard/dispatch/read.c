@@ -279,6 +279,10 @@ static void on_read(struct hf_state_read *read)
         give_back(req);
         return;
     }
+    if (hf_dispatch_checks_slots(lane) && hf_dispatch_is_foreign(req)) {
+        hf_dispatch_refuse_read(req);
+        return;
+    }
     /* What tells about this node says nothing about the state. */
     req->index = lane->kind == KIND_LOCAL && lane->node_id == LOCAL_NOGATE ? 0 : index;
     if (hf_dispatch_wait_to_read(req))
@@ -319,6 +323,10 @@ void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end 
     if (end == HF_SQL_READ_UNREADABLE && (lane->is_remote || hf_dispatch_leads(d)))
         end = HF_SQL_READ_DONE;
     if (end == HF_SQL_READ_DONE && hf_dispatch_wants_sql_read(req)) {
+        if (hf_dispatch_is_foreign(req)) {
+            hf_dispatch_refuse_read(req);
+            return;
+        }
         if (lane->kind == KIND_READ || lane->kind == KIND_INDEXED)
             lane->is_token_behind = false;
         hf_dispatch_landed(req);
@@ -637,6 +645,12 @@ static enum hf_wait start_linearizable(struct hf_dispatcher *d, struct hf_lane *
     return WAIT_NOTHING;
 }
 
+/* A token is an index in one log. Only a client of the cluster port knows which. */
+static bool has_no_tokens(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
+{
+    return d->is_sharded && !req->is_for_cluster;
+}
+
 static enum hf_wait start_wait(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
 {
     int64_t token = -1, ms = WAIT_DEFAULT_MS;
@@ -654,6 +668,8 @@ static enum hf_wait start_wait(struct hf_dispatcher *d, struct hf_lane *lane, st
         hf_dispatch_reject(req, refusal);
         return WAIT_NOTHING;
     }
+    if (has_no_tokens(d, req))
+        token = 0;
     hf_dispatch_take_off(lane, req, KIND_LOCAL, LOCAL_WAIT, 0);
     run_when_reached(d, req, (uint64_t)token, (uint64_t)ms);
     return WAIT_NOTHING;
@@ -735,7 +751,8 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
     if (req->command->flags & HF_CMD_NOGATE)
         return start_here(d, lane, req, LOCAL_NOGATE, 0);
     if (req->is_for_leader || d->is_bypassing || hf_state_level(d->state) < HF_LEVEL_READS ||
-        (level == HF_READ_SESSION && lane->is_token_behind) || may_users_be_old(d, req, leads))
+        (level == HF_READ_SESSION && (lane->is_token_behind || has_no_tokens(d, req))) ||
+        may_users_be_old(d, req, leads))
         level = HF_READ_LINEARIZABLE;
     if (level != HF_READ_LINEARIZABLE && depends_on_users(d, req, leads))
         renew_ahead(d, d->config.users_age_ms);

@@ -46,8 +46,12 @@ enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows)
 {
     struct hf_dispatcher *d = req->lane->d;
 
-    if ((req->user && hf_dispatch_is_barred(d)) || hf_dispatch_is_paused(req))
+    if ((req->user ? hf_dispatch_is_barred(d) : hf_dispatch_may_map_change(d)) || hf_dispatch_is_paused(req))
         return HF_CLEARANCE_LATER;
+    if (hf_dispatch_is_foreign(req)) {
+        hf_dispatch_set_misrouted(req);
+        return HF_CLEARANCE_NEVER;
+    }
     if (hf_dispatch_is_refused(req))
         return HF_CLEARANCE_NEVER;
     if (!grows || d->full_node_id == 0)
@@ -76,6 +80,8 @@ void hf_dispatch_fail_sql(struct hf_dispatch_req *req, enum hf_cause cause)
 {
     if (cause != HF_CAUSE_NONE)
         hf_dispatch_set_cause(req, cause);
+    else if (req->outcome != HF_OUTCOME_UNKNOWN && hf_dispatch_is_foreign(req)) /* the cleanup may have caused it */
+        hf_dispatch_set_misrouted(req);
     hf_dispatch_end_write(req, HF_FATE_APPLIED, 0);
 }
 

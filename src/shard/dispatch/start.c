@@ -154,6 +154,10 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
         hf_dispatch_end_change(d, fate);
     switch (fate) {
     case HF_FATE_APPLIED:
+        if (req->outcome == HF_OUTCOME_MISROUTED) { /* by hf_dispatch_fail_sql */
+            hf_dispatch_finish(req, END_MISROUTED);
+            break;
+        }
         req->index = req->entry = index;
         req->term = term;
         hf_dispatch_call_hook(req);
@@ -245,7 +249,8 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
 
     if (!hf_dispatch_may_start(lane, kind, writer, term))
         return WAIT_LANE;
-    if ((req->user || req->command->flags & HF_CMD_RIGHTS) && hf_dispatch_is_barred(d))
+    if ((req->user || req->command->flags & HF_CMD_RIGHTS || hf_dispatch_depends_on_map(req)) &&
+        hf_dispatch_is_barred(d))
         return WAIT_RIGHTS;
     space = hf_dispatch_check_space(req);
     admission = space == HF_SPACE_ADMIT  ? hf_dispatch_admit(d, req)
@@ -395,7 +400,13 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
         hf_dispatch_trace_stage(req, HF_TRACE_FORWARD);
     switch (fate) {
     case HF_PROXY_ANSWERED:
-        if (hf_reply_is_valid(reply)) {
+        if (call->outcome == HF_OUTCOME_MISROUTED && call->index != 0) /* a script has returned that text */
+            call->outcome = HF_OUTCOME_REPLIED;
+        if (call->outcome == HF_OUTCOME_MISROUTED) {
+            lane->misrouted.is_remote = true;
+            hf_dispatch_landed(req);
+            hf_dispatch_misroute(req);
+        } else if (hf_reply_is_valid(reply)) {
             hf_buf_put(&req->reply.buf, reply.ptr, reply.len);
             req->outcome = call->outcome;
             req->index = d->foreign ? 0 : call->index;
@@ -476,7 +487,8 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     struct hf_link *link;
     int rc;
 
-    if (!hf_dispatch_may_start(lane, KIND_FORWARDED, leader, term))
+    if (!hf_dispatch_may_start(lane, KIND_FORWARDED, leader, term) ||
+        (lane->misrouted.is_remote && lane->n_in_flight != 0))
         return WAIT_LANE;
     if (hf_dispatch_is_refusing(d, term))
         return WAIT_LEADER;
@@ -489,14 +501,15 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
         return WAIT_MEMORY;
     /* A lane there that has refused a command refuses all later ones of that term, also if its node leads on. When all
      * have come back, none can overtake another any more, and they get a new one. */
-    if (lane->forwarded_to &&
-        (lane->forwarded_to != leader || (lane->refused_term == term && lane->n_in_flight == 0))) {
+    if (lane->forwarded_to && (lane->forwarded_to != leader || lane->misrouted.is_remote ||
+                               (lane->refused_term == term && lane->n_in_flight == 0))) {
         struct hf_link *old = hf_dispatch_link(d, lane->forwarded_to);
 
         if (old)
             hf_proxy_end(d->proxy, old, lane->id);
         lane->forwarded_to = 0;
         lane->refused_term = 0;
+        lane->misrouted.is_remote = false;
     }
     request = request_for_leader(req);
     memset(&req->op.call, 0, sizeof req->op.call);
@@ -532,7 +545,7 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     uint64_t term = hf_dispatch_term(d), leader;
 
     if (d->foreign)
-        return hf_dispatch_start_foreign(d, lane, req);
+        return hf_dispatch_refuse_first(req, false) ? WAIT_NOTHING : hf_dispatch_start_foreign(d, lane, req);
     if (lane->is_remote && !(req->command->flags & HF_CMD_NOGATE) &&
         (!leads || term != req->term || req->term <= lane->refused_term)) {
         /* Meant for the leader of a term, which this node is not, or not any more. Once one command of a term is
@@ -545,6 +558,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         return fail_first(req, HF_CAUSE_LEADER_TIMEOUT, 0);
     if (lane->is_paused)
         hf_dispatch_resume_lane(lane);
+    if (hf_dispatch_checks_slots(lane) && hf_dispatch_refuse_first(req, leads))
+        return WAIT_NOTHING;
     if (d->pause.until_ms != 0 && hf_dispatch_is_paused(req))
         return hf_dispatch_hold(lane, req);
     if (!hf_dispatch_find_user(req))

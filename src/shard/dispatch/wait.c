@@ -42,7 +42,7 @@ static void retry_soon(struct hf_dispatcher *d)
         d->env->timer_start(d->env, &d->lines.timer, d->lines.opens_ms > now ? d->lines.opens_ms - now : RETRY_MS);
 }
 
-static void call_later(struct hf_waiter *w)
+void hf_waiter_call_later(struct hf_waiter *w)
 {
     w->is_called = true;
     retry_soon(w->d);
@@ -64,7 +64,7 @@ void hf_waiter_call(struct hf_waiter *w)
     } else if (is_line_open(w->d)) {
         take(w);
     } else {
-        call_later(w);
+        hf_waiter_call_later(w);
     }
 }
 
@@ -139,7 +139,7 @@ static void finish(struct hf_waiter *w)
 /* The caller may be in a loop over waiters, so no other one may end now. */
 static void refuse(struct hf_waiter *w)
 {
-    finish_and(w, call_later);
+    finish_and(w, hf_waiter_call_later);
 }
 
 /* This node does not lead any more: the next leader is asked. To refuse a command of another node's client says that
@@ -192,6 +192,8 @@ static void wait_on(struct hf_waiter *w)
     w->has_waited = true;
     for (uint32_t i = 0; i < w->n_spots && !w->is_called; i++)
         w->spots[i].is_called = false;
+    if (!w->d->is_stopped && hf_waiter_leave_if_foreign(w))
+        return;
     if (w->d->is_stopped) {
         turn_away(w);
     } else if (!(w->req->command->flags & HF_CMD_READ) && !is_leading(w)) {
@@ -317,7 +319,7 @@ static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
         }
         if (is_leading(w)) { /* it takes long: asking again finds what becomes of it */
             w->state = WAITING;
-            call_later(w);
+            hf_waiter_call_later(w);
             return;
         }
         break;
@@ -361,10 +363,13 @@ static void take(struct hf_waiter *w)
     struct hf_args words;
     int rc;
 
-    /* What may have been taken for it already is its own. */
-    if (!w->is_uncertain && ((w->req->user && hf_dispatch_is_barred(d)) || hf_dispatcher_is_paused(d))) {
+    if (hf_waiter_leave_if_foreign(w))
+        return;
+    /* What may have been taken for it already is its own, but only in the shard that owns the key. */
+    if (hf_dispatch_may_map_change(d) ||
+        (!w->is_uncertain && ((w->req->user && hf_dispatch_is_barred(d)) || hf_dispatcher_is_paused(d)))) {
         w->state = WAITING;
-        call_later(w);
+        hf_waiter_call_later(w);
         return;
     }
     if (!w->is_uncertain && hf_dispatch_is_refused(w->req)) {
@@ -392,7 +397,7 @@ static void take(struct hf_waiter *w)
         hf_waiter_go_back(w);
     } else if (rc == HF_E_BUSY || rc == HF_E_NOT_LEADER) { /* the latter: a handover failed just now */
         w->state = WAITING;
-        call_later(w);
+        hf_waiter_call_later(w);
     } else {
         hf_dispatch_set_cause(w->req, HF_CAUSE_TOO_LARGE_FOR_LOG);
         refuse(w);
@@ -584,7 +589,7 @@ uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d)
 void hf_dispatch_look_at_waiters(struct hf_dispatcher *d)
 {
     HF_LIST_EACH_SAFE (struct hf_waiter, w, &d->waiters, in_waiters) {
-        if (w->state == WAITING && !w->is_uncertain && hf_dispatch_is_refused(w->req))
+        if (w->state == WAITING && !hf_waiter_leave_if_foreign(w) && !w->is_uncertain && hf_dispatch_is_refused(w->req))
             refuse(w);
     }
 }

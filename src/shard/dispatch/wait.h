@@ -67,6 +67,7 @@ struct hf_waiter {
 /* wait.c */
 /* There may be data for this waiter. */
 void hf_waiter_call(struct hf_waiter *w);
+void hf_waiter_call_later(struct hf_waiter *w);
 void hf_waiter_read_again(struct hf_waiter *w);
 void hf_waiter_start_timer(struct hf_waiter *w);
 /* Returns the command to its lane, to be started again. */
@@ -75,6 +76,10 @@ void hf_waiter_go_back(struct hf_waiter *w);
 bool hf_waiter_look_at_wrong_type(struct hf_waiter *w);
 /* The arguments of _wait or _give-back for this waiter. */
 struct hf_args hf_waiter_wrap(struct hf_waiter *w, const struct hf_command *wrapper);
+
+/* owner.c */
+/* Returns true if this shard does not serve the slot any more. The waiter has then left. */
+bool hf_waiter_leave_if_foreign(struct hf_waiter *w);
 
 /* wait_lines.c */
 void hf_waiter_join_lines(struct hf_waiter *w);

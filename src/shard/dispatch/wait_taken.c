@@ -23,6 +23,8 @@ static void on_returned(struct hf_dispatch_req *req)
     hf_reply_free(&req->reply);
     if (is_done || d->is_stopped || d->is_closed)
         hf_free(t);
+    else if (req->outcome == HF_OUTCOME_MISROUTED && d->reroute)
+        d->reroute(d->reroute_data, req);
     else
         hf_lane_submit(d->gifts, req); /* no leader, or nobody knows: twice does no harm */
 }

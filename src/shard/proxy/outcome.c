@@ -1,6 +1,7 @@
 /* outcome.c: the outcome and the Redis error message of each cause. Clients and other nodes match these messages. */
 #include "proxy/outcome.h"
 
+#include "command/slot.h"
 #include "command/status.h"
 
 #include <inttypes.h>
@@ -53,6 +54,13 @@ static const struct {
     [HF_CAUSE_LEVEL] =
         {HF_OUTCOME_NEEDS_LEVEL, "ERR the command was not executed: it needs feature level ",
          ", and not all members of the cluster have reported a release that supports it; upgrade and start them first"},
+    [HF_CAUSE_MISROUTED] = {HF_OUTCOME_MISROUTED,
+                            "MISROUTED This shard does not serve the slot; the command was not executed", NULL},
+    [HF_CAUSE_CROSS_SLOT] = {HF_OUTCOME_REPLIED, HF_ERR_CROSSSLOT, NULL},
+    [HF_CAUSE_SOME_SHARDS] = {HF_OUTCOME_UNKNOWN,
+                              "UNKNOWN outcome: not every shard has confirmed the command; it may have been executed "
+                              "in some of them; check before retrying",
+                              NULL},
 };
 
 enum hf_outcome hf_outcome_of(enum hf_cause cause)

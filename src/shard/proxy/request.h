@@ -8,6 +8,7 @@
 /* A zeroed request is that of the user `default` in database 0. All pointers are borrowed. */
 struct hf_request {
     struct hf_carrier carrier; /* database, origin, and what else the state machine must know */
+    uint32_t n_shards;         /* with HF_SLOT_ALL: the number of shards that the sender knows; otherwise 0 */
     /* The dispatcher sets the remaining fields. */
     struct hf_slice user;              /* between nodes: the name of the user; empty = `default` */
     uint64_t user_index;               /* a node that has applied this index knows the user's permissions */

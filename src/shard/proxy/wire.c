@@ -3,14 +3,16 @@
 
 #include "base/util.h"
 #include "command/status.h"
+#include "map/map.h"
 
 #include <string.h>
 
-#define WORD_TRACE "_trace"
-#define WORD_AS    "_as"
-#define WORD_ASK   "_node"
-#define WORD_LEAVE "_leave"
-#define WORD_TELL  "_tell"
+#define WORD_TRACE  "_trace"
+#define WORD_AS     "_as"
+#define WORD_SHARDS "_shards"
+#define WORD_ASK    "_node"
+#define WORD_LEAVE  "_leave"
+#define WORD_TELL   "_tell"
 
 #define TRACE_BITS 56u
 
@@ -49,6 +51,11 @@ static uint32_t put_request(struct hf_buf *out, const struct hf_request *r, bool
         hf_buf_put_slice(out, r->user);
         put_number(out, r->user_index);
         n += 3;
+    }
+    if (r->n_shards != 0) {
+        hf_buf_put_slice(out, hf_slice_str(WORD_SHARDS));
+        put_number(out, r->n_shards);
+        n += 2;
     }
     if (r->wait) {
         start = begin_pair(out, HF_COMMAND_WAIT);
@@ -118,6 +125,10 @@ enum hf_wire_kind hf_wire_take_prefix(struct hf_args *args, struct hf_request *r
         skip(args, 1);
         return HF_WIRE_ASK;
     }
+    if (begins(args, WORD_SHARDS, 2) && hf_parse_int64(args->at[1], &n) && n > 0 && n <= HF_SHARDS_MAX) {
+        request->n_shards = (uint32_t)n;
+        skip(args, 2);
+    }
     if (begins(args, HF_COMMAND_WAIT, 2)) { /* with a malformed header the command does not block */
         request->wait = hf_wait_header_read(args->at[1], wait) ? wait : NULL;
         skip(args, 2);
@@ -137,6 +148,7 @@ enum hf_outcome hf_wire_outcome(struct hf_slice reply)
         {"UNKNOWN ", HF_OUTCOME_UNKNOWN},
         {"NOLEADER ", HF_OUTCOME_NO_LEADER},
         {HF_ERR_LOADING, HF_OUTCOME_NO_LEADER},
+        {"MISROUTED ", HF_OUTCOME_MISROUTED},
         {"NOSPACE ", HF_OUTCOME_NO_SPACE},
         {"OVERLOADED ", HF_OUTCOME_OVERLOADED},
         {"NOPERM ", HF_OUTCOME_DENIED},

@@ -1,4 +1,6 @@
 route_files = files(
+  'every.c',
+  'merge.c',
   'route.c',
 )
 route_deps = [dispatch_dep, mesh_dep]

@@ -1,71 +1,434 @@
-/* route.c: see route.h. */
-#include "route/route.h"
-
+/* route.c: passes each command to the lane of its shard. internal.h lists the other files.
+ *
+ * Commands leave the route in order, and normally at once. One that cannot leave delays the later ones:
+ *
+ *   - Its slot waits for a split.
+ *   - It is a fence, and other lanes have commands; or it follows a fence in another lane. Fences are the commands that
+ *     block, those without a slot, and those of slot 0, which has the common state.
+ *   - The owners of slots have changed, or a lane has returned a command as misrouted. All lanes must be empty then,
+ *     because they may return more, and no command may overtake an earlier one of its slot (R231). */
 #include "base/mem.h"
+#include "command/carrier.h"
+#include "command/ops.h"
+#include "command/slot.h"
+#include "route/internal.h"
 
-struct hf_router {
-    struct hf_router_parts parts;
-};
+#define RETRY_MS 20u
+/* A blocking command that has been in its lane this long was served there, so its time limit starts again. */
+#define SERVED_MS 1000u
+/* hf_route.layout after a misrouted command. */
+#define LAYOUT_UNKNOWN UINT32_MAX
 
-struct hf_route {
-    struct hf_lane *own;
-};
-
-struct hf_router *hf_router_open(const struct hf_router_parts *parts)
+/* Shards never merge, so their number determines the owners of all slots. */
+static uint32_t layout_of(const struct hf_map *map)
 {
-    struct hf_router *r = hf_calloc(1, sizeof *r);
-
-    r->parts = *parts;
-    return r;
+    return hf_map_is_sharded(map) ? map->n_shards : 0;
 }
 
-void hf_router_close(struct hf_router *r)
+static uint64_t version_of(const struct hf_map *map)
 {
-    hf_free(r);
+    return map ? map->version : 0;
 }
+
+static uint64_t now_ms(const struct hf_route *route)
+{
+    struct hf_env *env = route->router->parts.env;
+
+    return env->boot_ms(env);
+}
+
+/* ---- lanes -------------------------------------------------------------------------------------------- */
+
+static void on_lane_ready(void *data)
+{
+    struct hf_route *route = data;
+
+    if (route->on_ready)
+        route->on_ready(route->ready_data);
+}
+
+static void reroute(void *data, struct hf_dispatch_req *req)
+{
+    struct hf_router *r = data;
+
+    if (r->is_stopped) {
+        hf_free(req);
+        return;
+    }
+    if (r->returns == NULL)
+        r->returns = hf_route_open(r);
+    hf_route_submit(r->returns, req);
+}
+
+static struct hf_lane *open_lane(struct hf_route *route, struct hf_dispatcher *d)
+{
+    struct hf_lane *lane = hf_lane_open(d);
+
+    hf_dispatcher_set_reroute(d, reroute, route->router);
+    hf_lane_set_owner(lane, &route->owner);
+    hf_lane_set_ready_cb(lane, on_lane_ready, route);
+    return lane;
+}
+
+struct hf_lane *route_lane(struct hf_route *route, uint32_t shard)
+{
+    struct hf_mesh *mesh = route->router->parts.mesh;
+
+    if (shard == hf_mesh_shard(mesh))
+        return route->own;
+    if (route->lanes == NULL)
+        route->lanes = hf_calloc(HF_SHARDS_MAX, sizeof *route->lanes);
+    if (route->lanes[shard] == NULL)
+        route->lanes[shard] = open_lane(route, hf_mesh_dispatcher(mesh, shard));
+    if (shard >= route->n_lanes)
+        route->n_lanes = shard + 1;
+    return route->lanes[shard];
+}
+
+/* Returns a lane other than `except` for which the test has this result, or NULL. */
+static struct hf_lane *find_lane(const struct hf_route *route, bool (*test)(const struct hf_lane *lane), bool result,
+                                 const struct hf_lane *except)
+{
+    if (route->own != except && test(route->own) == result)
+        return route->own;
+    for (uint32_t i = 0; i < route->n_lanes; i++)
+        if (route->lanes[i] != NULL && route->lanes[i] != except && test(route->lanes[i]) == result)
+            return route->lanes[i];
+    return NULL;
+}
+
+static bool are_lanes_empty(const struct hf_route *route, const struct hf_lane *except)
+{
+    return find_lane(route, hf_lane_is_empty, false, except) == NULL;
+}
+
+/* ---- the queue ---------------------------------------------------------------------------------------- */
+
+/* The commands of one lane return in order, so the search begins at the last one that has returned. */
+static void enqueue(struct hf_route *route, struct hf_dispatch_req *req)
+{
+    struct hf_dispatch_req **at = &route->first;
+
+    if (route->last && route->last->routed.seq < req->routed.seq)
+        at = &route->last->routed.next;
+    else if (route->returned && route->returned->routed.seq < req->routed.seq)
+        at = &route->returned->routed.next;
+    while (*at && (*at)->routed.seq < req->routed.seq)
+        at = &(*at)->routed.next;
+    req->routed.next = *at;
+    *at = req;
+    if (req->routed.next == NULL)
+        route->last = req;
+    else
+        route->returned = req;
+    route->owner.wants_empty = true;
+    route->was_full |= ++route->n >= route->router->queue_max;
+}
+
+/* Passes the first command to a lane: to run, or with a result only to be delivered. */
+static void dequeue(struct hf_route *route, struct hf_lane *lane, struct hf_lane_result *result)
+{
+    struct hf_dispatch_req *req = route->first;
+
+    route->first = req->routed.next;
+    if (route->first == NULL)
+        route->last = NULL;
+    if (route->returned == req)
+        route->returned = NULL;
+    route->owner.wants_empty = --route->n != 0;
+    if (result)
+        hf_lane_deliver(lane, req, result);
+    else
+        hf_lane_submit(lane, req);
+    if (req->user)
+        hf_rights_release(req->user);
+}
+
+static void end_first(struct hf_route *route, enum hf_cause cause, uint64_t detail)
+{
+    struct hf_lane_result result = {.outcome = hf_outcome_of(cause), .cause = cause, .detail = detail};
+
+    if (route->every)
+        every_finish(route, &result);
+    dequeue(route, route->own, &result);
+}
+
+/* ---- starting ----------------------------------------------------------------------------------------- */
+
+/* The first command waits as for a leader. Returns true if it has failed instead. */
+static bool stall(struct hf_route *route)
+{
+    struct hf_env *env = route->router->parts.env;
+    uint64_t now = now_ms(route);
+
+    if (route->first->routed.deadline_ms == 0)
+        for (struct hf_dispatch_req *req = route->first; req; req = req->routed.next)
+            if (req->routed.deadline_ms == 0)
+                req->routed.deadline_ms = now + route->router->timeout_ms;
+    if (now >= route->first->routed.deadline_ms) {
+        end_first(route, HF_CAUSE_LEADER_TIMEOUT, 0);
+        return true;
+    }
+    if (!hf_timer_is_active(&route->timer))
+        env->timer_start(env, &route->timer, RETRY_MS);
+    return false;
+}
+
+static bool blocks(const struct hf_dispatch_req *req)
+{
+    struct hf_waits waits;
+
+    return req->command->waits != NULL && req->command->waits(&req->args, &waits);
+}
+
+static bool send_to(struct hf_route *route, uint32_t shard, bool is_fence)
+{
+    struct hf_lane *lane = route_lane(route, shard);
+
+    if (route->fence && hf_lane_is_empty(route->fence))
+        route->fence = NULL;
+    if ((route->fence && route->fence != lane) || (is_fence && !are_lanes_empty(route, lane)))
+        return false;
+    if (is_fence)
+        route->fence = lane;
+    dequeue(route, lane, NULL);
+    return true;
+}
+
+static bool start_everywhere(struct hf_route *route, const struct hf_map *map)
+{
+    if (!are_lanes_empty(route, NULL))
+        return false;
+    if (every_has_ended(route)) {
+        end_first(route, HF_CAUSE_NONE, 0);
+        return true;
+    }
+    if (map->split.is_pending)
+        return stall(route);
+    every_submit(route, map);
+    return false;
+}
+
+/* A client of the cluster port follows a redirection, unless it would lose what the command may have taken. It sends
+ * commands about the common state to any node. */
+static bool is_redirected(const struct hf_dispatch_req *req, int32_t slot)
+{
+    return req->is_for_cluster && (slot != 0 || hf_command_has_keys(req->command)) && !hf_dispatch_may_have_taken(req);
+}
+
+/* Returns false if the first command has to wait. */
+static bool start_sharded(struct hf_route *route, const struct hf_map *map)
+{
+    struct hf_dispatch_req *req = route->first;
+    uint32_t own = hf_mesh_shard(route->router->parts.mesh);
+    int32_t slot = hf_command_slot(req->command, &req->args);
+
+    if (slot == HF_SLOT_SEVERAL) {
+        end_first(route, HF_CAUSE_CROSS_SLOT, 0);
+        return true;
+    }
+    if (slot == HF_SLOT_ALL && !req->is_for_cluster)
+        return start_everywhere(route, map);
+    if (slot == HF_SLOT_ALL)
+        req->context.n_shards = map->n_shards;
+    if (slot < 0)
+        return send_to(route, own, true);
+    if (hf_map_is_waiting(map, (uint32_t)slot))
+        return stall(route);
+    if (map->owners[slot] != own && is_redirected(req, slot)) {
+        end_first(route, HF_CAUSE_MISROUTED, (uint64_t)slot);
+        return true;
+    }
+    return send_to(route, map->owners[slot], slot == 0 || blocks(req));
+}
+
+static bool start_first(struct hf_route *route)
+{
+    const struct hf_map *map = hf_mesh_map(route->router->parts.mesh);
+
+    if (route->layout != layout_of(map)) {
+        if (!are_lanes_empty(route, NULL))
+            return false;
+        if (now_ms(route) < route->retry_ms && version_of(map) == route->retry_version)
+            return stall(route);
+        route->layout = layout_of(map);
+    }
+    route->retry_version = version_of(map);
+    if (route->layout != 0)
+        return start_sharded(route, map);
+    dequeue(route, route->own, NULL);
+    return true;
+}
+
+static void advance(struct hf_route *route)
+{
+    while (route->first && start_first(route))
+        ;
+}
+
+static void resume(struct hf_route *route)
+{
+    advance(route);
+    if (route->was_full && route->n <= route->router->queue_max / 2) {
+        route->was_full = false;
+        on_lane_ready(route); /* last, because it may close the route */
+    }
+}
+
+static void on_task(struct hf_task *task)
+{
+    resume(task->data);
+}
+
+static void on_timer(struct hf_timer *timer)
+{
+    resume(timer->data);
+}
+
+static void on_empty(struct hf_lane_owner *owner)
+{
+    struct hf_route *route = HF_CONTAINER_OF(owner, struct hf_route, owner);
+    struct hf_env *env = route->router->parts.env;
+
+    env->post(env, &route->task);
+}
+
+static void on_misrouted(struct hf_lane_owner *owner, struct hf_dispatch_req *req)
+{
+    struct hf_route *route = HF_CONTAINER_OF(owner, struct hf_route, owner);
+
+    route->layout = LAYOUT_UNKNOWN;
+    route->retry_ms = now_ms(route) + RETRY_MS;
+    on_empty(owner);
+    if (every_is_part(req)) {
+        if (req->user)
+            hf_rights_release(req->user);
+        hf_free(req);
+        return;
+    }
+    if (req->duration_us / 1000 >= SERVED_MS && blocks(req))
+        req->routed.deadline_ms = 0;
+    enqueue(route, req);
+}
+
+/* ---- commands on several slots ------------------------------------------------------------------------ */
+
+static void count_crossing(struct hf_router *r, const struct hf_command *command)
+{
+    if (command->id >= hf_command_count())
+        return;
+    if (r->crossings == NULL)
+        r->crossings = hf_calloc(hf_command_count(), sizeof *r->crossings);
+    if (r->crossings[command->id] == NULL)
+        r->crossings[command->id] = hf_cross_slot_counter(r->parts.stats, command->name);
+    hf_counter_add(r->crossings[command->id], 1);
+}
+
+bool hf_router_refuses(struct hf_router *r, const struct hf_command *command, const struct hf_args *args)
+{
+    if (r->layout == 0 || hf_slot_join(hf_command_slot(command, args), HF_SLOT_NONE) != HF_SLOT_SEVERAL)
+        return false;
+    count_crossing(r, command);
+    return true;
+}
+
+/* ---- routes ------------------------------------------------------------------------------------------- */
 
 struct hf_route *hf_route_open(struct hf_router *r)
 {
     struct hf_route *route = hf_calloc(1, sizeof *route);
 
-    route->own = hf_lane_open(r->parts.dispatcher);
+    route->router = r;
+    route->owner = (struct hf_lane_owner){.on_misrouted = on_misrouted, .on_empty = on_empty};
+    route->task = (struct hf_task){.data = route, .cb = on_task};
+    route->timer = (struct hf_timer){.data = route, .cb = on_timer};
+    route->own = open_lane(route, r->parts.dispatcher);
     return route;
 }
 
 void hf_route_close(struct hf_route *route, void (*release)(struct hf_dispatch_req *req))
 {
-    hf_lane_close(route->own, release);
+    struct hf_env *env = route->router->parts.env;
+    /* While a command runs in every shard, the lanes have only its parts. */
+    void (*release_in_lanes)(struct hf_dispatch_req * req) = route->every ? NULL : release;
+
+    env->unpost(env, &route->task);
+    env->timer_stop(env, &route->timer);
+    hf_lane_close(route->own, release_in_lanes);
+    for (uint32_t i = 0; i < route->n_lanes; i++)
+        if (route->lanes[i])
+            hf_lane_close(route->lanes[i], release_in_lanes);
+    if (route->first) { /* a closed lane gives back what a blocking command may have taken */
+        struct hf_lane *lane = hf_lane_open(route->router->parts.dispatcher);
+
+        while (route->first)
+            dequeue(route, lane, NULL);
+        hf_lane_close(lane, release);
+    }
+    every_free(route);
+    hf_free(route->lanes);
     hf_free(route);
 }
 
 void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
 {
-    hf_lane_submit(route->own, req);
+    req->routed.seq = ++route->seq;
+    req->routed.deadline_ms = 0;
+    if (hf_command_may_cross_slots(req->command) && hf_command_slot(req->command, &req->args) == HF_SLOT_SEVERAL)
+        count_crossing(route->router, req->counts_as ? req->counts_as : req->command);
+    if ((route->layout | route->router->layout) == 0) {
+        hf_lane_submit(route->own, req);
+        return;
+    }
+    if (req->user)
+        hf_rights_hold(req->user);
+    enqueue(route, req);
+    if (route->first == req)
+        advance(route);
+}
+
+static bool holds_blocked(const struct hf_route *route)
+{
+    return route->first && blocks(route->first) && are_lanes_empty(route, NULL);
 }
 
 bool hf_route_unblock(struct hf_route *route, enum hf_unblock how)
 {
-    return hf_lane_unblock(route->own, how);
+    struct hf_lane *lane;
+
+    if (holds_blocked(route)) { /* the lane ends it before it can start */
+        route->layout = LAYOUT_UNKNOWN;
+        dequeue(route, route->own, NULL);
+    }
+    lane = find_lane(route, hf_lane_is_blocked, true, NULL);
+    return lane != NULL && hf_lane_unblock(lane, how);
 }
 
 bool hf_route_is_blocked(const struct hf_route *route)
 {
-    return hf_lane_is_blocked(route->own);
+    return find_lane(route, hf_lane_is_blocked, true, NULL) != NULL || holds_blocked(route);
 }
 
 uint64_t hf_route_query_ms(const struct hf_route *route)
 {
-    return hf_lane_query_ms(route->own);
+    uint64_t ms = hf_lane_query_ms(route->own);
+
+    for (uint32_t i = 0; i < route->n_lanes; i++)
+        if (route->lanes[i] && hf_lane_query_ms(route->lanes[i]) > ms)
+            ms = hf_lane_query_ms(route->lanes[i]);
+    return ms;
 }
 
 bool hf_route_is_full(const struct hf_route *route)
 {
-    return hf_lane_is_full(route->own);
+    return route->was_full || hf_lane_is_full(route->own) ||
+           (route->n_lanes != 0 && find_lane(route, hf_lane_is_full, true, route->own) != NULL);
 }
 
 void hf_route_set_ready_cb(struct hf_route *route, void (*on_ready)(void *data), void *data)
 {
-    hf_lane_set_ready_cb(route->own, on_ready, data);
+    route->on_ready = on_ready;
+    route->ready_data = data;
 }
 
 uint64_t hf_route_token(const struct hf_route *route)
@@ -81,4 +444,50 @@ bool hf_route_is_token_known(const struct hf_route *route)
 struct hf_lane *hf_route_own_lane(const struct hf_route *route)
 {
     return route->own;
+}
+
+/* ---- the router --------------------------------------------------------------------------------------- */
+
+static void on_mesh(void *data)
+{
+    struct hf_router *r = data;
+
+    r->layout = layout_of(hf_mesh_map(r->parts.mesh));
+}
+
+struct hf_router *hf_router_open(const struct hf_router_parts *parts)
+{
+    struct hf_router *r = hf_calloc(1, sizeof *r);
+
+    r->parts = *parts;
+    r->parts.config = NULL;
+    r->timeout_ms = parts->config->no_leader_timeout_ms;
+    r->queue_max = parts->config->lane_queue_max;
+    hf_prng_seed(&r->prng, parts->config->seed);
+    r->scan = hf_command_find(hf_slice_str("scan"));
+    r->list = hf_command_find_full(hf_slice_str("sql.database|list"));
+    r->uncounted = hf_command_internal(hf_slice_str(HF_COMMAND_IN));
+    r->listener = (struct hf_mesh_listener){.data = r, .cb = on_mesh};
+    hf_mesh_add_listener(parts->mesh, &r->listener);
+    on_mesh(r);
+    return r;
+}
+
+void hf_router_stop(struct hf_router *r)
+{
+    if (r == NULL)
+        return;
+    r->is_stopped = true;
+    hf_mesh_remove_listener(r->parts.mesh, &r->listener);
+    if (r->returns)
+        hf_route_close(r->returns, NULL);
+    r->returns = NULL;
+}
+
+void hf_router_close(struct hf_router *r)
+{
+    if (r == NULL)
+        return;
+    hf_free(r->crossings);
+    hf_free(r);
 }

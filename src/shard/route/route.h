@@ -2,8 +2,8 @@
  *
  * A route is to a cluster what a lane (dispatch/dispatch.h) is to one shard, and its functions have the contracts of
  * their namesakes there. Without a sharded map it is one lane. Otherwise it has a lane for each shard that it uses.
- * Commands keep their order within a slot, and a command without a slot waits for all earlier ones. The callbacks of
- * different shards are called in any order.
+ * Commands keep their order within a slot. One that has no slot, blocks or uses the common state also keeps its order
+ * with all others. Otherwise the callbacks are called in any order.
  *
  * A command ends with HF_OUTCOME_MISROUTED only if it has is_for_cluster and another shard owns its slot, which is then
  * in `detail`. */
@@ -25,8 +25,12 @@ struct hf_router_parts {
 };
 
 struct hf_router *hf_router_open(const struct hf_router_parts *parts);
-/* All routes must be closed, and the dispatchers too, which return what the routes have in flight. Accepts NULL. */
+/* Begins the shutdown, when all routes are closed and the dispatchers are not. Accepts NULL. */
+void hf_router_stop(struct hf_router *r);
+/* Call it after the dispatchers are closed. Accepts NULL. */
 void hf_router_close(struct hf_router *r);
+/* For a command that a transaction queues: reports whether it fails with HF_ERR_CROSSSLOT, and then counts it. */
+bool hf_router_refuses(struct hf_router *r, const struct hf_command *command, const struct hf_args *args);
 
 struct hf_route *hf_route_open(struct hf_router *r);
 void hf_route_close(struct hf_route *route, void (*release)(struct hf_dispatch_req *req));

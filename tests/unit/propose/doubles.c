@@ -379,6 +379,21 @@ struct hf_slice hf_state_settings(const struct hf_state *st)
     return hf_slice(NULL, 0);
 }
 
+const struct hf_map *hf_state_map(const struct hf_state *st)
+{
+    return st->map;
+}
+
+uint32_t hf_state_shard(const struct hf_state *st)
+{
+    return st->shard;
+}
+
+uint32_t hf_consensus_shard(const struct hf_consensus *c)
+{
+    return c->shard;
+}
+
 bool hf_state_wall_offset(const struct hf_state *st, int64_t *offset_ms)
 {
     *offset_ms = st->wall_offset_ms;

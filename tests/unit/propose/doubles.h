@@ -32,6 +32,7 @@ void test_env_pass(struct test_env *te, uint64_t ms);
 #define TEST_NODES_MAX 8
 
 struct hf_consensus {
+    uint32_t shard;
     struct test_env *te;
     enum hf_role role;
     uint64_t term, leader;
@@ -66,6 +67,8 @@ void test_consensus_answer_index(struct hf_consensus *c, int rc, uint64_t index,
 
 /* Applying gives "index.position" as each command's reply. */
 struct hf_state {
+    const struct hf_map *map;
+    uint32_t shard;
     struct hf_state_entry *entries, **entries_tail;
     struct hf_state_read *reads, **reads_tail;
     uint64_t queued_bytes, applied_index, queued_index;

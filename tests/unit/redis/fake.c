@@ -558,7 +558,8 @@ struct fake *fake_new(void)
 
 void fake_open(struct fake *f)
 {
-    f->net = hf_net_open(&f->env, &f->config, f->all, (struct hf_dispatcher *)(void *)f, &f->ops, f->stats);
+    f->net = hf_net_open(&f->env, &f->config, f->all, (struct hf_dispatcher *)(void *)f, (struct hf_router *)(void *)f,
+                         &f->ops, f->stats);
     ck_assert_int_eq(hf_net_listen(f->net, HF_NET_PORT_ORDINARY, "127.0.0.1:7379", false), 0);
 }
 

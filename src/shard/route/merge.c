@@ -1,0 +1,208 @@
+/* merge.c: makes one reply of those of several shards. They are well-formed values, but come from other nodes, so
+ * nothing here relies on their shape. */
+#include "base/mem.h"
+#include "base/util.h"
+#include "command/args.h"
+#include "route/internal.h"
+#include "sql/sql.h"
+
+#include <stdlib.h>
+
+#define ERR_SHAPE "ERR the reply of a shard could not be read"
+
+static struct hf_slice take_value(struct hf_reader *in)
+{
+    const uint8_t *start = in->p;
+
+    hf_reply_skip(in, 1);
+    return hf_slice(start, (size_t)(in->p - start));
+}
+
+static void expect(struct hf_reader *in, enum hf_reply_tag tag)
+{
+    if (hf_read_u8(in) != tag)
+        in->failed = true;
+}
+
+static struct hf_slice take_bulk(struct hf_reader *in)
+{
+    expect(in, HF_REPLY_BULK);
+    return hf_read_slice(in);
+}
+
+static uint32_t take_container(struct hf_reader *in, enum hf_reply_tag tag)
+{
+    uint32_t n;
+
+    expect(in, tag);
+    n = hf_read_u32(in);
+    return in->failed ? 0 : n;
+}
+
+static void take_pair(struct hf_reader *in)
+{
+    if (take_container(in, HF_REPLY_ARRAY) != 2)
+        in->failed = true;
+}
+
+static void check(const struct hf_reader *in, struct hf_reply *out)
+{
+    if (!in->failed)
+        return;
+    out->buf.len = 0;
+    hf_reply_error(out, ERR_SHAPE);
+}
+
+static void add_numbers(struct hf_reader *in, uint32_t n, struct hf_reply *out)
+{
+    uint64_t sum = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        expect(in, HF_REPLY_INT);
+        sum += hf_read_u64(in);
+    }
+    hf_reply_int(out, (int64_t)sum);
+}
+
+static void join_arrays(struct hf_reader *in, uint32_t n, struct hf_reply *out)
+{
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    uint32_t total = 0;
+
+    for (uint32_t i = 0; i < n && !in->failed; i++) {
+        uint32_t own = take_container(in, HF_REPLY_ARRAY);
+        const uint8_t *start = in->p;
+
+        hf_reply_skip(in, own);
+        hf_buf_put(&out->buf, start, (size_t)(in->p - start));
+        total += own;
+    }
+    hf_reply_end(out, mark, total);
+}
+
+/* Returns one of the values that are not null, each with the same probability. */
+static void pick_one(struct hf_prng *prng, struct hf_reader *in, uint32_t n, struct hf_reply *out)
+{
+    struct hf_slice picked = {0};
+    uint64_t n_seen = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        struct hf_slice value = take_value(in);
+
+        if (hf_reply_first_tag(value) != HF_REPLY_NULL && hf_prng_next(prng) % ++n_seen == 0)
+            picked = value;
+    }
+    if (n_seen == 0)
+        hf_reply_null(out);
+    else
+        hf_buf_put(&out->buf, picked.ptr, picked.len);
+}
+
+/* ---- SQL.DATABASE LIST -------------------------------------------------------------------------------- */
+
+struct listed {
+    struct hf_slice name, value;
+};
+
+static int compare_listed(const void *a, const void *b)
+{
+    return hf_slice_cmp(((const struct listed *)a)->name, ((const struct listed *)b)->name);
+}
+
+/* Appends the databases of one reply to `all`, and lowers *after to the name at which that shard has stopped. */
+static void take_list(struct hf_reader *in, struct hf_buf *all, struct hf_slice *after)
+{
+    struct hf_reader own;
+
+    take_pair(in);
+    if (in->failed)
+        return;
+    own = hf_reader(take_value(in));
+    if (hf_read_u8(&own) == HF_REPLY_BULK) {
+        struct hf_slice name = hf_read_slice(&own);
+
+        if (after->len == 0 || hf_slice_cmp(name, *after) < 0)
+            *after = name;
+    }
+    for (uint32_t n = take_container(in, HF_REPLY_ARRAY); n != 0 && !in->failed; n--) {
+        struct listed item = {.value = take_value(in)};
+
+        own = hf_reader(item.value);
+        (void)take_container(&own, HF_REPLY_MAP);
+        (void)take_bulk(&own);
+        item.name = take_bulk(&own);
+        in->failed |= own.failed;
+        hf_buf_put(all, &item, sizeof item);
+    }
+}
+
+/* The names are complete only up to the first at which a shard has stopped. */
+static void merge_lists(struct hf_reader *in, uint32_t n_replies, uint64_t count, struct hf_reply *out)
+{
+    struct hf_slice after = {0};
+    struct hf_buf all = {0};
+    struct listed *items;
+    size_t n;
+
+    for (uint32_t i = 0; i < n_replies; i++)
+        take_list(in, &all, &after);
+    items = (struct listed *)(void *)all.data;
+    n = in->failed ? 0 : all.len / sizeof *items;
+    if (n != 0)
+        qsort(items, n, sizeof *items, compare_listed);
+    while (n != 0 && after.len != 0 && hf_slice_cmp(items[n - 1].name, after) > 0)
+        n--;
+    if (n > count) {
+        n = count;
+        after = items[n - 1].name;
+    }
+    hf_reply_array(out, 2);
+    if (after.len != 0)
+        hf_reply_bulk(out, after);
+    else
+        hf_reply_null(out);
+    hf_reply_array(out, (uint32_t)n);
+    for (size_t i = 0; i < n; i++)
+        hf_buf_put(&out->buf, items[i].value.ptr, items[i].value.len);
+    hf_buf_free(&all);
+}
+
+/* ---- all commands ------------------------------------------------------------------------------------- */
+
+void merge_replies(struct hf_router *r, const struct hf_dispatch_req *req, struct hf_slice replies, uint32_t n,
+                   struct hf_reply *out)
+{
+    struct hf_reader in = hf_reader(replies);
+
+    if (req->command == r->list)
+        merge_lists(&in, n, hf_sql_list_count(&req->args), out);
+    else if (hf_reply_first_tag(replies) == HF_REPLY_INT)
+        add_numbers(&in, n, out);
+    else if (hf_reply_first_tag(replies) == HF_REPLY_ARRAY)
+        join_arrays(&in, n, out);
+    else
+        pick_one(&r->prng, &in, n, out);
+    check(&in, out);
+}
+
+/* A child has a higher id than all other shards, so a scan finds the keys that have moved to it meanwhile. */
+void merge_scan(struct hf_slice reply, uint64_t shard, uint32_t n_shards, struct hf_reply *out)
+{
+    struct hf_reader in = hf_reader(reply);
+    int64_t cursor = 0;
+    char text[24];
+
+    if (shard >= n_shards) {
+        hf_reply_error(out, HF_ERR_CURSOR);
+        return;
+    }
+    take_pair(&in);
+    if (!hf_parse_int64(take_bulk(&in), &cursor) || (uint64_t)cursor >> ROUTE_CURSOR_BITS != 0)
+        in.failed = true;
+    if (cursor == 0)
+        shard = (shard + 1) % n_shards;
+    hf_reply_array(out, 2);
+    hf_reply_bulk(out, hf_slice(text, hf_format_int64(text, (int64_t)(shard << ROUTE_CURSOR_BITS | (uint64_t)cursor))));
+    hf_buf_put(&out->buf, in.p, hf_reader_left(&in));
+    check(&in, out);
+}

@@ -1,0 +1,60 @@
+/* fake_route.c: a route is a lane of the fake dispatcher, which is also the router. */
+#include "route/route.h"
+
+#define LANE(route) ((struct hf_lane *)(uintptr_t)(route))
+
+bool hf_router_refuses(struct hf_router *r, const struct hf_command *command, const struct hf_args *args)
+{
+    (void)r, (void)command, (void)args;
+    return false;
+}
+
+struct hf_route *hf_route_open(struct hf_router *r)
+{
+    return (void *)hf_lane_open((void *)r);
+}
+
+void hf_route_close(struct hf_route *route, void (*release)(struct hf_dispatch_req *req))
+{
+    hf_lane_close(LANE(route), release);
+}
+
+void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
+{
+    hf_lane_submit(LANE(route), req);
+}
+
+bool hf_route_unblock(struct hf_route *route, enum hf_unblock how)
+{
+    return hf_lane_unblock(LANE(route), how);
+}
+
+void hf_route_set_ready_cb(struct hf_route *route, void (*on_ready)(void *data), void *data)
+{
+    hf_lane_set_ready_cb(LANE(route), on_ready, data);
+}
+
+bool hf_route_is_blocked(const struct hf_route *route)
+{
+    return hf_lane_is_blocked(LANE(route));
+}
+
+uint64_t hf_route_query_ms(const struct hf_route *route)
+{
+    return hf_lane_query_ms(LANE(route));
+}
+
+bool hf_route_is_full(const struct hf_route *route)
+{
+    return hf_lane_is_full(LANE(route));
+}
+
+uint64_t hf_route_token(const struct hf_route *route)
+{
+    return hf_lane_token(LANE(route));
+}
+
+bool hf_route_is_token_known(const struct hf_route *route)
+{
+    return hf_lane_is_token_known(LANE(route));
+}
