@@ -10,6 +10,7 @@ get_debian_packages() {
     local need="$BUILD_PACKAGES $QUICK_PACKAGES"
     # shellcheck disable=SC2086 # a list of names
     wants $REST packages coverage && need="$need $REST_PACKAGES"
+    wants cluster && need="$need libmicrohttpd-dev" # for the earlier releases
     wants ui && need="$need chromium fonts-dejavu-core"
     if wants cluster clients recipes ui lint; then
         command -v node >/dev/null || need="$need nodejs"
