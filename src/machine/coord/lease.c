@@ -6,6 +6,7 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/slot.h"
 #include "common/common.h"
 #include "coord/coord.h"
 #include "coord/lifetime.h"
@@ -189,6 +190,12 @@ static void read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct
     hf_reply_end(out, mark, w.n);
 }
 
+/* The keys are in all shards. */
+static int32_t slot_of_info(const struct hf_args *args)
+{
+    return hf_arg_is(args, 4, "0") ? 0 : HF_SLOT_ALL;
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 static const struct hf_command lease_subcommands[] = {
@@ -260,6 +267,7 @@ static const struct hf_command lease_subcommands[] = {
         .arity = -3,
         .flags = HF_CMD_READ | HF_CMD_COMMON,
         .read = read_info,
+        .slot = slot_of_info,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map that describes a lease (id, ttl-ms, remaining-ms, and up to count keys, "
                            "default 1000), or nil if it has ended.",

@@ -352,7 +352,7 @@ static const struct hf_command session_subcommands[] = {
         .name = "hf.session|info",
         .categories = HF_CATEGORY_CONNECTION,
         .arity = 3,
-        .flags = HF_CMD_READ | HF_CMD_FAST | HF_CMD_COMMON,
+        .flags = HF_CMD_READ | HF_CMD_FAST | HF_CMD_COMMON | HF_CMD_EVERY_SHARD,
         .read = read_info,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map that describes a session (id, ttl-ms, remaining-ms, lowest-seq, results), or "

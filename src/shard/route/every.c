@@ -36,6 +36,8 @@ static void on_part(struct hf_dispatch_req *req)
 
     e->may_have_written |= (req->command->flags & HF_CMD_WRITE) && (!is_error || req->outcome == HF_OUTCOME_UNKNOWN);
     if (!is_error) {
+        if (part->shard == 0)
+            hf_buf_move(&req->reply.buf, &e->replies);
         hf_buf_move(&e->replies, &req->reply.buf);
         e->replied |= UINT64_C(1) << part->shard;
         e->n_replies++;

@@ -2,7 +2,7 @@
  *
  *   route.c   which command goes to which lane, and when
  *   every.c   commands that run in every shard
- *   merge.c   their replies */
+ *   merge.c   their replies; lifetime.c has those about leases and sessions */
 #ifndef HF_ROUTE_INTERNAL_H
 #define HF_ROUTE_INTERNAL_H
 
@@ -58,10 +58,14 @@ bool every_is_part(const struct hf_dispatch_req *req);
 
 /* merge.c */
 #define ROUTE_CURSOR_BITS 44u /* of a shard's own cursor. Its id is above them */
-/* Appends the reply of a command from the n replies of the shards, none of which is an error. */
+/* Appends the reply of a command from the n replies of the shards, none of which is an error. That of shard 0 is
+ * the first. */
 void merge_replies(struct hf_router *r, const struct hf_dispatch_req *req, struct hf_slice replies, uint32_t n,
                    struct hf_reply *out);
 /* The same for SCAN, from the reply of one shard. */
 void merge_scan(struct hf_slice reply, uint64_t shard, uint32_t n_shards, struct hf_reply *out);
+
+/* lifetime.c: the same for the commands with HF_CMD_COMMON. */
+void merge_lifetimes(struct hf_reader *in, uint32_t n, const struct hf_args *args, struct hf_reply *out);
 
 #endif

@@ -176,6 +176,8 @@ void merge_replies(struct hf_router *r, const struct hf_dispatch_req *req, struc
 
     if (req->command == r->list)
         merge_lists(&in, n, hf_sql_list_count(&req->args), out);
+    else if (req->command->flags & HF_CMD_COMMON)
+        merge_lifetimes(&in, n, &req->args, out);
     else if (hf_reply_first_tag(replies) == HF_REPLY_INT)
         add_numbers(&in, n, out);
     else if (hf_reply_first_tag(replies) == HF_REPLY_ARRAY)

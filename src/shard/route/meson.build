@@ -1,5 +1,6 @@
 route_files = files(
   'every.c',
+  'lifetime.c',
   'merge.c',
   'route.c',
 )

@@ -227,7 +227,7 @@ static bool start_sharded(struct hf_route *route, const struct hf_map *map)
         end_first(route, HF_CAUSE_CROSS_SLOT, 0);
         return true;
     }
-    if (slot == HF_SLOT_ALL && !req->is_for_cluster)
+    if (slot == HF_SLOT_ALL && (!req->is_for_cluster || (req->command->flags & HF_CMD_COMMON)))
         return start_everywhere(route, map);
     if (slot == HF_SLOT_ALL)
         req->context.n_shards = map->n_shards;
