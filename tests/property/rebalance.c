@@ -476,7 +476,11 @@ static void set_goal(uint32_t n_shards, const char *without)
 {
     const char *zones = goal.leader_zones;
 
-    goal = (struct rebalance_goal){n_shards, without, "", 0, zones, MIN_FREE};
+    goal = (struct rebalance_goal){.n_shards = n_shards,
+                                   .without = without,
+                                   .tenant_machines = "",
+                                   .leader_zones = zones,
+                                   .min_free_bytes = MIN_FREE};
 }
 
 /* One shard on node 0 of the first machines. */
@@ -522,6 +526,8 @@ static void refuse(const char *cause)
 /* Each replica that is copied stays, with or without interruptions. */
 static void grow_and_shrink(uint32_t interrupt_every)
 {
+    uint32_t n_lost;
+
     found(3, 0, 4, 5, 100 * GB);
     succeed(0);
     CHECK(w.n_commands == 0);
@@ -541,12 +547,13 @@ static void grow_and_shrink(uint32_t interrupt_every)
     succeed(interrupt_every);
     CHECK(w.n_copies == 3 && l->n_shards == 8);
     lose(1);
+    n_lost = count_replicas("m2");
     lose(2);
     set_goal(0, "");
     refuse("--without m2");
     set_goal(0, "m2");
     succeed(interrupt_every);
-    CHECK(w.n_copies <= 4);
+    CHECK(w.n_copies <= n_lost + 1);
     refuse("no node on a machine called m2");
 }
 
@@ -610,7 +617,8 @@ static void add_users_node(void)
 
     for (uint32_t i = 0; i < l->n_nodes; i++)
         n_users += w.is_users[i];
-    if (n->role != HF_LISTED_IDLE || n_users >= 3 || n->free_bytes < 11 * GB)
+    if (n->role != HF_LISTED_IDLE || n_users >= 3 || n->free_bytes < 11 * GB ||
+        hf_names_have(l->shards[k].staged, n->name))
         return;
     enter(n, k, below(2) ? HF_LISTED_LEARNER : HF_LISTED_SPARE);
     w.is_users[n - l->nodes] = true;

@@ -130,9 +130,10 @@ static void read_machines(struct layout *y)
 /* A lost machine is unknown once its last node has been removed, which an interrupted run may have done. */
 static bool check_names(struct layout *y)
 {
+    bool may_be_gone = y->goal->is_continued || hf_listing_has_staged(y->listing);
     char name[HF_MAP_NAME_BYTES];
 
-    for (const char *list = y->goal->without; !hf_listing_has_staged(y->listing) && hf_names_next(&list, name);)
+    for (const char *list = y->goal->without; !may_be_gone && hf_names_next(&list, name);)
         if (find_machine(y, name) == NONE)
             return layout_fail(y, "the cluster has no node on a machine called %s; holdfast shard list shows them",
                                name);

@@ -102,6 +102,8 @@ static bool look(struct run *r)
 {
     hf_free(r->listing);
     r->listing = rebalance_list(r->tool, &r->code);
+    if (!r->listing && r->has_sent)
+        r->code = HF_TOOL_FAILED; /* the other codes claim that nothing has happened, or just one command */
     return r->listing != NULL;
 }
 
@@ -369,15 +371,15 @@ static bool carry_out(struct run *r, const struct rebalance_step *step)
 
 /* ---- plans --------------------------------------------------------------------------------------------- */
 
-static bool has_absent_learner(const struct hf_listing *l)
+/* Nodes restart when they join or leave a shard. */
+static bool is_settled(const struct hf_listing *l)
 {
     for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
         if (!n->is_connected && n->role != HF_LISTED_VOTER && hf_names_have(l->shards[n->shard].staged, n->name))
-            return true;
-    return false;
+            return false;
+    return !l->may_lack_idle;
 }
 
-/* Nodes restart when they join or leave a shard, and a new leader of shard 0 does not know the idle ones yet. */
 static bool make_plan(struct run *r)
 {
     uint64_t began_ms = hf_tool_now_ms();
@@ -387,9 +389,10 @@ static bool make_plan(struct run *r)
 
         rebalance_plan_free(&r->plan);
         ok = rebalance_plan(r->listing, &r->goal, &r->plan);
-        if (ok && (is_late || !has_absent_learner(r->listing)))
+        if (ok && (is_late || is_settled(r->listing)))
             return true;
-        if (!ok && (is_late || !(r->plan.may_be_transient || hf_listing_has_staged(r->listing))))
+        if (!ok &&
+            (is_late || !(r->plan.may_be_transient || r->listing->may_lack_idle || hf_listing_has_staged(r->listing))))
             return FAIL(r, "%s", r->plan.why);
         if (!rest(r) || !renew(r) || !look(r))
             return false;
@@ -446,6 +449,7 @@ static void run_plans(struct run *r)
             put_json(&r->json, &r->plan.steps[i]);
             r->n_done++;
         }
+        r->goal.is_continued = true;
         if (r->code != HF_TOOL_OK || !make_plan(r))
             return;
     }

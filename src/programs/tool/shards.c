@@ -122,6 +122,7 @@ struct hf_listing *hf_listing_parse(const redisReply *reply)
         ok = read_shard(l, hf_tool_at(shards, i));
     for (size_t i = 0; i < hf_tool_count(idle); i++)
         read_node(l, hf_tool_at(idle, i), HF_SHARD_NONE);
+    l->may_lack_idle = hf_tool_uint(reply, "idle-complete") == 0;
     l->is_splitting = hf_tool_count(split) != 0;
     if (ok && l->is_splitting) {
         l->parent = (uint32_t)hf_tool_uint(split, "parent");
@@ -291,7 +292,7 @@ void hf_shard_view_print(const struct hf_shard_view *v)
     for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
         if (n->role == HF_LISTED_IDLE)
             hf_buf_printf(&text, "%s%s", text.len != 0 ? ", " : "", n->name);
-    hf_buf_printf(&text, "%s", text.len != 0 ? "" : *l->shards[0].leader ? "none" : "unknown");
+    hf_buf_printf(&text, "%s", text.len != 0 ? "" : l->may_lack_idle ? "not known yet" : "none");
     printf("\nidle nodes: %.*s\n", (int)text.len, (const char *)text.data);
     for (uint32_t k = 0; k < l->n_shards; k++)
         print_notes(l, k);
@@ -398,19 +399,22 @@ void hf_shard_view_put_cluster(const struct hf_shard_view *v, struct hf_buf *out
 
 /* ---- subcommands for one shard ------------------------------------------------------------------------- */
 
-/* Returns the number of shards, or 0 if it is unknown, and sets the shard of the connected node. */
-static uint64_t ask_for_shard(const struct hf_tool *tool, uint64_t *shard)
+/* Returns the number of shards, or 0 if it is unknown, and sets the shard of the connected node. With several, the tool
+ * learns the ID of the cluster. */
+static uint64_t ask_for_shard(struct hf_tool *tool, uint64_t *shard)
 {
-    redisReply *info = redisCommand(tool->link, "INFO shards");
+    redisReply *info = redisCommand(tool->link, "INFO raft shards");
     bool is_text = info && info->type == REDIS_REPLY_STRING;
     uint64_t n_shards = is_text ? hf_info_number(info, "shards") : 0;
 
+    if (n_shards > 1)
+        hf_info_text(info, "raft_cluster_id", tool->client.cluster, sizeof tool->client.cluster);
     *shard = is_text ? hf_info_number(info, "shard") : 0;
     freeReplyObject(info);
     return n_shards;
 }
 
-void hf_tool_note_shard(const struct hf_tool *tool)
+void hf_tool_note_shard(struct hf_tool *tool)
 {
     uint64_t shard, n_shards = ask_for_shard(tool, &shard);
 

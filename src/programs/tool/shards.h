@@ -39,6 +39,7 @@ struct hf_listed_shard {
 struct hf_listing {
     uint64_t version;
     char operator_name[128]; /* the owner of the lock; "" = none */
+    bool may_lack_idle;      /* the leader of shard 0 is new, and has not heard from all idle nodes yet */
     bool is_splitting;
     uint32_t parent;      /* of that split, whose child is n_shards */
     struct hf_slots gift; /* the slots of the child */
@@ -136,7 +137,7 @@ void hf_names_put_json(const char *list, struct hf_buf *out);
 /* For subcommands that concern one shard. Both need a connection, and do nothing in a cluster with one shard.
  * The first reports on stderr which shard that is. The second connects to the shard of the node with this name; it
  * prints an error and returns false if it cannot. */
-void hf_tool_note_shard(const struct hf_tool *tool);
+void hf_tool_note_shard(struct hf_tool *tool);
 bool hf_tool_move_to_shard_of(struct hf_tool *tool, const char *name);
 /* Connects to an address that the cluster has reported. If the tool knows its cluster's ID, the server must have the
  * same. On failure, returns NULL and fills `why`. */

@@ -190,7 +190,7 @@ void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply 
     if (first &&
         hf_shard_lock_parse(hf_settings_find(first->settings, HF_SETTING_SHARD_LOCK), &owner) <= first->time_ms)
         owner.len = 0;
-    hf_reply_map(out, 5);
+    hf_reply_map(out, 6);
     put_number(out, "version", map->version);
     put_optional(out, "operator", owner);
     put_split(map, out);
@@ -199,5 +199,6 @@ void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply 
     for (uint32_t id = 0; id < map->n_shards; id++)
         put_shard(s, view, map, id, out);
     put_idle_nodes(map, first ? first->idle : hf_slice(NULL, 0), out);
+    put_number(out, "idle-complete", first && first->knows_all_idle);
     hf_free(single);
 }
