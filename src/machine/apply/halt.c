@@ -23,7 +23,8 @@ struct hf_halt *halt_check(struct hf_state *st)
     const struct hf_store_meta *meta = hf_store_meta(st->store);
     struct hf_halt *halt;
 
-    st->is_halted = is_in_child(map, st->halting.shard, st->halting.store_id);
+    st->is_halted =
+        is_in_child(map, st->halting.shard, st->halting.store_id) && st->halting.can_fork(map, meta->configuration);
     if (!st->is_halted) {
         hf_free(map);
         return NULL;
@@ -56,9 +57,12 @@ void halt_report(struct state_job *j)
         h->on_halt(h->data);
 }
 
-void hf_state_halt_for(struct hf_state *st, uint64_t store_id, uint32_t shard, void (*on_halt)(void *data), void *data)
+void hf_state_halt_for(struct hf_state *st, uint64_t store_id, uint32_t shard,
+                       bool (*can_fork)(const struct hf_map *map, struct hf_slice configuration),
+                       void (*on_halt)(void *data), void *data)
 {
-    st->halting = (struct halting){.store_id = store_id, .shard = shard, .on_halt = on_halt, .data = data};
+    st->halting =
+        (struct halting){.store_id = store_id, .shard = shard, .can_fork = can_fork, .on_halt = on_halt, .data = data};
     if (!st->is_blank)
         st->halting.halt = halt_check(st);
 }

@@ -12,10 +12,12 @@ struct hf_halt {
     struct hf_map *map;
 };
 
-/* Call before the first entry. The state halts while its map has a pending split of `shard` whose child has this store
- * id. Entries and reads then complete with is_failed. on_halt is called before those do, and not if the state is
- * already halted. */
-void hf_state_halt_for(struct hf_state *st, uint64_t store_id, uint32_t shard, void (*on_halt)(void *data), void *data);
+/* Call before the first entry. The state halts when its map has a pending split of `shard` whose child has this store
+ * id, and can_fork, which runs on the state thread, agrees. Entries and reads then complete with is_failed. on_halt is
+ * called before those do, but not for a state that has already halted at this call. */
+void hf_state_halt_for(struct hf_state *st, uint64_t store_id, uint32_t shard,
+                       bool (*can_fork)(const struct hf_map *map, struct hf_slice configuration),
+                       void (*on_halt)(void *data), void *data);
 /* Returns NULL unless the current database has halted. Valid until the next event. */
 const struct hf_halt *hf_state_halt(const struct hf_state *st);
 

@@ -109,10 +109,11 @@ struct commits {
     bool has_changes, has_old;
 };
 
-/* See halt.c. The first two fields are constant; the others belong to the loop thread. */
+/* See halt.c. The last two fields belong to the loop thread, and the others are constant. */
 struct halting {
     uint64_t store_id; /* 0 = the state never halts */
     uint32_t shard;
+    bool (*can_fork)(const struct hf_map *map, struct hf_slice configuration);
     void (*on_halt)(void *data);
     void *data;
     struct hf_halt *halt;

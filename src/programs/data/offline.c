@@ -59,6 +59,8 @@ static const char *kind_of(const struct hf_offline_summary *s)
 {
     if (s->is_removed)
         return "was removed from its cluster";
+    if (s->is_idle)
+        return "is idle";
     if (s->is_joining)
         return "is joining a cluster";
     return s->is_formed ? "member of a cluster" : "is waiting for its cluster to form";
@@ -74,6 +76,10 @@ void hf_tool_print_summary(const struct hf_offline_summary *s, FILE *to)
     fprintf(to, "  node         %s (id %" PRIu64 "), %s\n", *s->name ? s->name : "without a name", s->node_id,
             kind_of(s));
     fprintf(to, "  cluster      %s, incarnation %s\n", s->cluster_id, s->incarnation);
+    if (s->is_idle)
+        return;
+    if (s->shard != 0)
+        fprintf(to, "  shard        %" PRIu32 "\n", s->shard);
     if (s->last_index >= s->first_index && s->last_index > 0)
         fprintf(to, "  journal      entries %" PRIu64 " to %" PRIu64 ", last term %" PRIu64 "; term %" PRIu64 "%s\n",
                 s->first_index, s->last_index, s->last_term, s->term,
@@ -136,6 +142,7 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
                   s->is_formed ? "true" : "false", s->is_joining ? "true" : "false", s->is_removed ? "true" : "false",
                   s->term, s->vote, s->first_index, s->last_index, s->last_term, s->torn_tail ? "true" : "false",
                   s->generation, s->marker_index, s->configuration_index);
+    hf_buf_printf(&out, ",\"idle\":%s,\"shard\":%" PRIu32, s->is_idle ? "true" : "false", s->shard);
     hf_json_member(&out, "state_path", s->state_path, HF_JSON_TOOL);
     if (content)
         print_content_json(content, &out);

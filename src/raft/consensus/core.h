@@ -200,6 +200,12 @@ struct hf_failover {
     struct hf_counter *elections;
 };
 
+/* See first.c. */
+struct hf_first_election {
+    struct hf_timer timer;
+    uint64_t term, due_ms, until_ms;
+};
+
 /* Calls from consensus to members. None is NULL. */
 struct hf_membership_hooks {
     /* HF_MSG_OPERATE, HF_MSG_OPERATED or HF_MSG_REMOVED arrived. */
@@ -244,6 +250,7 @@ struct hf_consensus {
     struct hf_timer timer;
     struct hf_pace pace;
     struct hf_failover failover;
+    struct hf_first_election first_election;
     bool has_skipped_turn; /* a late timer was postponed once, so that waiting messages are read first */
     uint64_t stepped_ms;   /* the time of the core's last event */
     uint64_t excused_ms;   /* on the leader: the end of the last stall that restarted its timer */
@@ -311,7 +318,8 @@ struct hf_consensus {
     uint64_t state_durable_index;
 
     struct hf_install install;
-    struct { /* see hf_consensus_switch_begin; uses the job, the paths and the marker of `install` */
+    bool is_state_final; /* the node is about to fork from this database, so no other may replace it */
+    struct {             /* see hf_consensus_switch_begin; uses the job, the paths and the marker of `install` */
         bool is_active;
         uint64_t index;
         void (*on_placed)(void *data, const char *path);
@@ -402,8 +410,10 @@ bool hf_consensus_may_be_newer(const struct hf_consensus *c, uint64_t id);
 bool hf_consensus_is_tombstone(const struct raft_server *s);
 const char *hf_consensus_member_name(const struct raft_server *s, char buf[HF_MEMBER_NAME_BYTES + 1]);
 
-/* ---- handover.c, prefer.c ---- */
+/* ---- first.c, handover.c, prefer.c ---- */
 
+/* Call after hf_consensus_run, and only in the process that has completed the fork (R10). */
+void hf_consensus_hurry_first_election(struct hf_consensus *c);
 /* hf_consensus_transfer is the same with HF_TRANSFER_NEED. */
 void hf_consensus_transfer_for(struct hf_consensus *c, enum hf_transfer_cause cause, uint64_t target,
                                uint64_t timeout_ms, void (*cb)(void *data, int rc), void *data);

@@ -137,7 +137,7 @@ bool hf_consensus_admit_install(struct hf_consensus *c, const struct raft_instal
 {
     const char *path = NULL;
 
-    if (c->install.is_active || c->switching.is_active)
+    if (c->install.is_active || c->switching.is_active || c->is_state_final)
         return false;
     if (m->term < raft_current_term(&c->raft) || c->raft.trail.snapshot.index >= m->last_index)
         return true; /* the core only replies to it */
@@ -435,7 +435,8 @@ int hf_consensus_may_switch(const struct hf_consensus *c, uint64_t index)
     if (index < c->marker.index)
         return HF_E_INVALID;
     if (!c->is_raft_open || c->is_closing || c->has_failed || c->switching.is_active || c->is_marker_running ||
-        c->install.is_active || c->install.from || c->install.is_cleaning || index > c->delivered_index)
+        c->install.is_active || c->install.from || c->install.is_cleaning || index > c->delivered_index ||
+        c->is_state_final)
         return HF_E_AGAIN;
     return 0;
 }

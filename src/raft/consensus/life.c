@@ -392,6 +392,7 @@ void hf_consensus_free(struct hf_consensus *c)
     hf_consensus_reads_close(c);
     c->env->timer_stop(c->env, &c->timer);
     c->env->timer_stop(c->env, &c->failover.timer);
+    c->env->timer_stop(c->env, &c->first_election.timer);
     c->env->timer_stop(c->env, &c->status_timer);
     c->env->timer_stop(c->env, &c->clock_timer);
     c->env->timer_stop(c->env, &c->gate_timer);

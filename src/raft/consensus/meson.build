@@ -1,4 +1,4 @@
-consensus_files = files('clock.c', 'codec.c', 'compact.c', 'driver.c', 'elect.c', 'failover.c', 'gate.c', 'handover.c',
+consensus_files = files('clock.c', 'codec.c', 'compact.c', 'driver.c', 'elect.c', 'failover.c', 'first.c', 'gate.c', 'handover.c',
   'install.c', 'invariants.c', 'lag.c', 'lease.c', 'life.c', 'others.c', 'prefer.c', 'pressure.c', 'readindex.c',
   'receive.c', 'report.c', 'send.c', 'status.c', 'suspend.c', 'trace.c', 'zones.c')
 consensus_deps = [trace_dep, base_dep, entry_dep, journal_dep, datadir_dep, peer_dep, raft_dep]

@@ -23,7 +23,8 @@ struct hf_offline_summary {
     uint64_t node_id, store_id;
     char name[65];
     char cluster_id[33], incarnation[33]; /* hex */
-    bool is_formed, is_joining, is_removed;
+    bool is_formed, is_joining, is_removed, is_idle;
+    uint32_t shard;
     uint64_t term, vote;                         /* of the journal */
     uint64_t first_index, last_index, last_term; /* of the journal; last_index < first_index: empty */
     bool torn_tail;

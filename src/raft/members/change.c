@@ -41,6 +41,12 @@ enum { CODE_DONE = 0, CODE_REFUSED = 1, CODE_NOT_LEADER = 2, CODE_UNKNOWN = 3 };
 
 /* ---- names -------------------------------------------------------------------------------------------- */
 
+/* A member may also be given by its number in the cluster. */
+static uint64_t own_id(const struct hf_consensus *c, int64_t number)
+{
+    return (uint64_t)number / HF_SHARD_IDS == c->identity.shard ? (uint64_t)number % HF_SHARD_IDS : (uint64_t)number;
+}
+
 /* Finds a member by id, or else by name. The id comes first because a repaired node has its former id as its name. */
 static const struct raft_server *find(const struct hf_consensus *c, const char *text)
 {
@@ -49,7 +55,7 @@ static const struct raft_server *find(const struct hf_consensus *c, const char *
     int64_t id;
 
     if (hf_parse_int64(hf_slice_str(text), &id) && id > 0) {
-        found = hf_consensus_server(c, (uint64_t)id);
+        found = hf_consensus_server(c, own_id(c, id));
         if (found && !hf_consensus_is_tombstone(found))
             return found;
     }
@@ -68,7 +74,7 @@ static bool was_member(const struct hf_consensus *c, const char *text)
 {
     int64_t id;
 
-    return hf_parse_int64(hf_slice_str(text), &id) && id > 0 && (uint64_t)id <= hf_consensus_id_max(c);
+    return hf_parse_int64(hf_slice_str(text), &id) && id > 0 && own_id(c, id) <= hf_consensus_id_max(c);
 }
 
 /* Finds the member that a node called `name` replaces. An id changes when its node is repaired or replaced, so a former
@@ -540,6 +546,11 @@ static void advance(struct hf_consensus *c)
         finish(c, CODE_REFUSED, text, 0);
 }
 
+static const char *fate(const struct hf_consensus *c)
+{
+    return hf_members_has_map(c) ? "becomes idle" : "stops";
+}
+
 /* Replies to a member that requested its own removal or replacement, before its links are closed. */
 void hf_members_operate_leaving(struct hf_consensus *c, uint64_t id)
 {
@@ -552,8 +563,8 @@ void hf_members_operate_leaving(struct hf_consensus *c, uint64_t id)
     snprintf(text, sizeof text, "%s", op->text);
     s = op->op == HF_MEMBER_REPLACE ? hf_consensus_server(c, op->other) : NULL;
     if (s && s->role != RAFT_VOTER)
-        snprintf(text, sizeof text, "OK member %" PRIu64 " was removed, and stops; %s becomes a voter in its place", id,
-                 hf_consensus_member_name(s, other));
+        snprintf(text, sizeof text, "OK member %" PRIu64 " was removed, and %s; %s becomes a voter in its place", id,
+                 fate(c), hf_consensus_member_name(s, other));
     answer_forwarded(c, op->from, op->request, CODE_DONE, text, 0, (struct place){op->index, op->term});
     op->is_forwarded = false;
 }
@@ -883,10 +894,18 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
         return;
     }
     if (ask->op == HF_MEMBER_JOIN) {
-        if (*ask->other == HF_CLAIM_MARK)
+        struct hf_located place = {0};
+        struct ask join = *ask;
+
+        if (strcmp(ask->other, HF_ASSIGNED_MARK) == 0)
+            join.other = "";
+        /* The member that has forwarded the request may have an older map. */
+        if (hf_members_place_join(c, ask->node, ask->other, ask->store_id, &place) != HF_JOINED_YES)
+            finish(c, CODE_REFUSED, "TRYAGAIN the map of the leader does not place this node in its shard", 0);
+        else if (*ask->other == HF_CLAIM_MARK)
             begin_claim(c, ask);
         else
-            begin_join(c, ask);
+            begin_join(c, &join);
         return;
     }
     if (ask->op == HF_MEMBER_ADD) {
@@ -1289,10 +1308,10 @@ void hf_members_operate_removed(struct hf_consensus *c)
             (strcmp(req->node, id) != 0 && strcmp(req->node, c->identity.name) != 0))
             continue;
         if (req->op == HF_MEMBER_REMOVE)
-            snprintf(text, sizeof text, "OK %s was removed, and stops", req->node);
+            snprintf(text, sizeof text, "OK %s was removed, and %s", req->node, fate(c));
         else
-            snprintf(text, sizeof text, "OK %s was removed, and stops; %s becomes a voter in its place", req->node,
-                     req->other);
+            snprintf(text, sizeof text, "OK %s was removed, and %s; %s becomes a voter in its place", req->node,
+                     fate(c), req->other);
         answer_own(c, req, CODE_DONE, text, 0, nowhere);
     }
 }

@@ -13,14 +13,15 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define ASK_MS        1000u /* the interval of questions on a link */
-#define DIAL_POLL_MS  50u   /* that of checks whether an attempt to connect has failed */
-#define RETRY_MS      200u  /* after a refused request to join, which may have met another change */
-#define SILENCE_MS    2500u /* the next address is tried after this time without a link or a reply */
-#define WAIT_MS       6000u /* or with only HF_LOCATED_WAIT, because that member may be partitioned */
-#define ROUND_MAX_MS  1000u /* the longest pause after all addresses have failed */
-#define HOPS_MAX      4u    /* redirections without a pause; two nodes may briefly have different maps */
-#define FREE_BYTES_MS 5000u /* the interval of samples of the disk */
+#define ASK_MS        1000u  /* the interval of questions on a link */
+#define DIAL_POLL_MS  50u    /* that of checks whether an attempt to connect has failed */
+#define RETRY_MS      200u   /* after a refused request to join, which may have met another change */
+#define SILENCE_MS    2500u  /* the next address is tried after this time without a link or a reply */
+#define WAIT_MS       6000u  /* or with only HF_LOCATED_WAIT, because that member may be partitioned */
+#define ROUND_MAX_MS  1000u  /* the longest pause after all addresses have failed */
+#define HOPS_MAX      4u     /* redirections without a pause; two nodes may briefly have different maps */
+#define LOG_MS        10000u /* the shortest interval of log lines while the cluster is not found */
+#define FREE_BYTES_MS 5000u  /* the interval of samples of the disk */
 
 struct hf_idle {
     struct hf_env *env;
@@ -57,7 +58,8 @@ struct hf_idle {
     uint64_t sampled_ms;
     bool is_dirty, is_claimed, is_closing;
     bool is_listed;
-    char problem[256];
+    char problem[256], logged[256];
+    uint64_t log_after_ms;
 };
 
 static uint64_t now_ms(const struct hf_idle *idle)
@@ -74,8 +76,11 @@ static void show(struct hf_idle *idle, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    if (strcmp(text, idle->problem) != 0)
+    if (strcmp(text, idle->logged) != 0 && (idle->is_listed || now_ms(idle) >= idle->log_after_ms)) {
         HF_LOG_INFO("idle", "waiting", "reason=\"%s\"", text);
+        memcpy(idle->logged, text, sizeof text);
+        idle->log_after_ms = idle->is_listed ? 0 : now_ms(idle) + LOG_MS;
+    }
     memcpy(idle->problem, text, sizeof text);
 }
 

@@ -65,8 +65,13 @@ struct hf_fork_point {
     struct hf_slice configuration;
     const struct hf_map *map;
 };
+/* Whether all nodes of the pending child are learners in this configuration. Otherwise none forks, and the split is
+ * canceled: a voter must keep its log (R245). Any thread. */
+bool hf_members_can_fork(const struct hf_map *map, struct hf_slice configuration);
 /* Forks, or becomes idle if that is impossible; on_restart follows. Returns false while the state is being replaced. */
 bool hf_members_fork(struct hf_consensus *c, const struct hf_fork_point *at);
+/* Call after hf_members_start if hf_idle_open has completed a fork. */
+void hf_members_hurry_election(struct hf_consensus *c);
 /* Whether this node is about to restart for a fork, or as an idle node. */
 bool hf_members_is_leaving(const struct hf_consensus *c);
 

@@ -3,6 +3,7 @@
 #ifndef HF_MEMBERS_INTERNAL_H
 #define HF_MEMBERS_INTERNAL_H
 
+#include "base/backoff.h"
 #include "consensus/core.h"
 #include "members/locate.h"
 #include "members/members.h"
@@ -78,9 +79,10 @@ struct hf_leaving {
     int rc;
     bool is_told_of_map; /* with its removal */
     bool was_refused;    /* by a member, which may be idle or in another shard now */
-    uint64_t doubts_since_ms, asked_ms;
-    uint32_t at; /* the index of the next address to ask */
-    bool has_answer, are_directions_mapped;
+    uint64_t doubts_since_ms, next_ms;
+    struct hf_backoff round;
+    uint32_t at;                /* the index of the next address to ask */
+    bool are_directions_mapped; /* they come from a member, not from an idle node */
     struct hf_addresses directions;
 };
 

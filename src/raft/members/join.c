@@ -360,15 +360,13 @@ static void on_request_done(struct hf_member_request *req, int rc, const char *t
 }
 
 /* Returns false if the request does not concern this shard. It has been answered then. */
-static bool is_for_this_shard(const struct hf_consensus *c, struct hf_join *j)
+static bool is_for_this_shard(const struct hf_consensus *c, const struct hf_join *j)
 {
-    struct hf_member_request *req = &j->request;
+    const struct hf_member_request *req = &j->request;
     struct hf_located place = {0};
     enum hf_joined_code code = hf_members_place_join(c, req->node, req->other, req->store_id, &place);
     struct hf_buf buf = {0};
 
-    if (strcmp(req->other, HF_ASSIGNED_MARK) == 0)
-        req->other[0] = 0;
     if (code == HF_JOINED_YES)
         return true;
     hf_buf_put_u8(&buf, (uint8_t)code);

@@ -15,6 +15,8 @@
 
 /* Elections and splits normally end within this time, without any question. */
 #define PATIENCE_MS 2000u
+/* The longest pause after all nodes have been asked. */
+#define ROUND_MAX_MS 8000u
 
 bool hf_members_has_map(const struct hf_consensus *c)
 {
@@ -114,15 +116,13 @@ static int compare_ids(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* Takes the child's members from the parent's configuration. Returns false unless this node is one of them, and all
- * are learners. The result is the same on each. */
-static bool find_members(const struct hf_fork_point *at, struct hf_identity *next)
+/* Takes the child's members from the parent's configuration. Returns false unless all are learners there. */
+static bool find_members(const struct hf_map *map, struct hf_slice configuration, struct hf_identity *next)
 {
-    const struct hf_map_shard *child = &at->map->shards[at->map->n_shards];
+    const struct hf_map_shard *child = &map->shards[map->n_shards];
     struct hf_configuration conf;
-    bool has_self = false;
 
-    if (hf_configuration_decode(at->configuration, &conf) != 0)
+    if (hf_configuration_decode(configuration, &conf) != 0)
         return false;
     next->n_members = 0;
     for (const struct hf_configuration_server *s = conf.servers; s < conf.servers + conf.n; s++) {
@@ -135,20 +135,31 @@ static bool find_members(const struct hf_fork_point *at, struct hf_identity *nex
         for (uint32_t i = 0; i < child->n_nodes && next->n_members < HF_MEMBERS_MAX; i++) {
             if (child->nodes[i].store_id == m.store_id) {
                 next->members[next->n_members++] = m;
-                has_self = has_self || (m.store_id == next->store_id && m.id == next->node_id);
                 break;
             }
         }
     }
     qsort(next->members, next->n_members, sizeof next->members[0], compare_ids);
-    return has_self && next->n_members == child->n_nodes;
+    return next->n_members == child->n_nodes;
+}
+
+bool hf_members_can_fork(const struct hf_map *map, struct hf_slice configuration)
+{
+    struct hf_identity scratch = {0};
+
+    return find_members(map, configuration, &scratch);
+}
+
+void hf_members_hurry_election(struct hf_consensus *c)
+{
+    hf_consensus_hurry_first_election(c);
 }
 
 bool hf_members_fork(struct hf_consensus *c, const struct hf_fork_point *at)
 {
     struct hf_identity next = c->membership->identity_next;
 
-    if (c->install.is_active || c->switching.is_active)
+    if (c->install.is_active || c->install.from || c->switching.is_active)
         return false;
     if (!may_leave(c))
         return true;
@@ -158,10 +169,9 @@ bool hf_members_fork(struct hf_consensus *c, const struct hf_fork_point *at)
     }
     next.fork = (struct hf_fork){
         .parent = next.shard, .index = at->index, .term = at->term, .file_number = c->marker.file_number};
-    if (!find_members(at, &next)) {
-        hf_members_become_idle(c, NULL, "a node of the split in which it was to fork is not a learner");
-        return true;
-    }
+    if (!find_members(at->map, at->configuration, &next))
+        HF_UNREACHABLE(); /* the state would not have halted */
+    c->is_state_final = true;
     next.unfinished = HF_UNFINISHED_FORK;
     next.shard = at->map->n_shards;
     next.split_version = at->map->version;
@@ -231,21 +241,22 @@ void hf_members_watch(struct hf_consensus *c)
         hf_members_on_map(c);
     if (c->membership->identity_next.split_version == 0 && hf_consensus_hears_leader(c)) {
         l->doubts_since_ms = l->at = l->directions.n = 0;
+        hf_backoff_reset(&l->round);
         hf_peers_dial_join(c->peers, NULL);
         return;
     }
     if (l->doubts_since_ms == 0)
         l->doubts_since_ms = hf_consensus_now(c);
-    if (hf_consensus_now(c) - l->doubts_since_ms < PATIENCE_MS ||
-        hf_consensus_now(c) - l->asked_ms < (*hf_peers_join_why(c->peers) || l->has_answer ? 500 : PATIENCE_MS))
+    if (*hf_peers_join_why(c->peers)) /* the attempt has failed */
+        l->next_ms = 0;
+    if (hf_consensus_now(c) - l->doubts_since_ms < PATIENCE_MS || hf_consensus_now(c) < l->next_ms)
         return;
     do {
         address = address_at(c, l->at++, &scratch);
     } while (address && strcmp(address, hf_consensus_hello(c).address) == 0);
     if (!address)
         l->at = l->directions.n = 0;
-    l->asked_ms = hf_consensus_now(c);
-    l->has_answer = !address;
+    l->next_ms = hf_consensus_now(c) + (address ? PATIENCE_MS : hf_backoff_next(&l->round, 500, ROUND_MAX_MS));
     hf_peers_dial_join(c->peers, NULL);
     hf_peers_dial_join(c->peers, address);
 }
@@ -265,7 +276,7 @@ void hf_members_on_located(struct hf_consensus *c, struct hf_link *link, struct 
 
     if (!hf_located_decode(payload, &a) || !c->is_raft_open)
         return;
-    l->has_answer = true;
+    l->next_ms = 0;
     hf_peers_dial_join(c->peers, NULL);
     if (a.code == HF_LOCATED_CANCELED && is_ours && c->membership->identity_next.split_version != 0) {
         hf_members_become_idle(c, NULL, CANCELED);

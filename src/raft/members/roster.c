@@ -363,6 +363,7 @@ void hf_members_on_locate(struct hf_consensus *c, struct hf_link *link, struct h
 
 /* ---- requests to join --------------------------------------------------------------------------------- */
 
+/* Finds a member or a reservation by its name, or by its store id if `name` is NULL. */
 static bool is_in_configuration(const struct hf_consensus *c, const char *name, uint64_t store_id)
 {
     char buf[HF_MEMBER_NAME_BYTES + 1];
@@ -372,7 +373,7 @@ static bool is_in_configuration(const struct hf_consensus *c, const char *name, 
         const struct raft_server *s = &c->raft.configuration.servers[i];
 
         if (!hf_consensus_is_tombstone(s) && hf_member_parse(s->id, s->address, &m) == 0 &&
-            (m.store_id == store_id || strcmp(hf_member_name(&m, buf), name) == 0))
+            (name ? strcmp(hf_member_name(&m, buf), name) == 0 : m.store_id == store_id))
             return true;
     }
     return false;
@@ -388,7 +389,7 @@ static uint32_t shard_of_join(const struct hf_consensus *c, const struct hf_map 
 
     if ((row = hf_map_find_node(map, hf_slice_str(name), &shard)) != NULL && row->id != 0)
         return shard;
-    if (is_in_configuration(c, name, 0) && *name)
+    if (is_in_configuration(c, name, 0))
         return c->identity.shard;
     if (!*other || *other == HF_CLAIM_MARK)
         return HF_SHARD_NONE;
@@ -403,7 +404,7 @@ enum hf_joined_code hf_members_place_join(const struct hf_consensus *c, const ch
     const struct hf_map *map = map_of(c);
     uint32_t shard = HF_SHARD_NONE;
 
-    if (is_in_configuration(c, " ", store_id) && store_id != 0)
+    if (store_id != 0 && is_in_configuration(c, NULL, store_id))
         return HF_JOINED_YES;
     if (strcmp(other, HF_ASSIGNED_MARK) == 0) {
         const struct hf_map_node *row = map ? hf_map_find_node(map, hf_slice_str(name), &shard) : NULL;

@@ -630,6 +630,8 @@ void hf_peers_want_state(struct hf_peers *p, uint64_t node_id, bool is_wanted)
 
 void hf_peers_dial_join(struct hf_peers *p, const char *address)
 {
+    uint32_t n_told = p->join.n_told;
+
     if (address != NULL && p->join_address != NULL && strcmp(address, p->join_address) == 0)
         return;
     dial_stop(&p->join, address != NULL ? "joining through another node" : "the attempt to join has ended");
@@ -637,6 +639,7 @@ void hf_peers_dial_join(struct hf_peers *p, const char *address)
     p->join_address = address != NULL ? hf_strdup(address) : NULL;
     p->join.why[0] = '\0';
     init_dial(&p->join, p, NULL, HF_CHANNEL_JOIN);
+    p->join.n_told = n_told; /* a node may try many addresses in one outage */
     if (address != NULL)
         dial_now(&p->join);
 }

@@ -148,7 +148,7 @@ static bool take_copy(void *data, uint64_t index, uint64_t term, const char **pa
     struct hf_replica *node = data;
     struct hf_snapshot_info info;
 
-    if (hf_replica_is_leaving(node) || !hf_snapshots_received(node->snapshots, index, term, &info))
+    if (!hf_snapshots_received(node->snapshots, index, term, &info))
         return false;
     *path = hf_snapshots_take(node->snapshots);
     return true;
@@ -829,6 +829,8 @@ static int start(struct hf_replica *node, const struct hf_store_meta *meta, char
     rc = hf_members_start(node->consensus, meta->applied_index, applied, why, why_size);
     if (rc == 0)
         hf_mesh_start(node->mesh);
+    if (rc == 0 && node->role.has_forked)
+        hf_members_hurry_election(node->consensus);
     if (rc == 0)
         rc = hf_healer_start(node->healer, why, why_size);
     if (rc == 0 && meta->applied_index > 0 && meta->configuration.len > 0)

@@ -110,7 +110,7 @@ void hf_role_start(struct hf_replica *node, void (*on_change)(void *node))
 
     node->role.on_change = on_change;
     node->role.timer = (struct hf_timer){.data = node, .cb = on_timer};
-    hf_state_halt_for(node->state, hf_members_store_id(c), hf_consensus_shard(c), on_halt, node);
+    hf_state_halt_for(node->state, hf_members_store_id(c), hf_consensus_shard(c), hf_members_can_fork, on_halt, node);
     check_state(node);
     if (hf_state_halt(node->state) || hf_members_is_assigned(c))
         node->env->timer_start(node->env, &node->role.timer, 0);
