@@ -949,6 +949,7 @@ void hf_replica_close(struct hf_replica *node)
     hf_role_close(node);
     hf_compaction_stop(node->compaction);
     hf_healer_close(node->healer);
+    hf_router_stop(node->router);
     if (node->dispatcher)
         hf_dispatcher_stop(node->dispatcher);
     hf_mesh_stop(node->mesh);
