@@ -161,7 +161,7 @@ static bool stall(struct hf_route *route)
     struct hf_env *env = route->router->parts.env;
     uint64_t now = now_ms(route);
 
-    if (route->first->routed.deadline_ms == 0)
+    if (route->first->routed.deadline_ms == 0 || route->last->routed.deadline_ms == 0)
         for (struct hf_dispatch_req *req = route->first; req; req = req->routed.next)
             if (req->routed.deadline_ms == 0)
                 req->routed.deadline_ms = now + route->router->timeout_ms;

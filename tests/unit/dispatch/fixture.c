@@ -64,7 +64,7 @@ struct request *submit(struct hf_lane *lane, const char *line)
     return submit_at(lane, HF_READ_LINEARIZABLE, 0, line);
 }
 
-struct request *submit_at(struct hf_lane *lane, enum hf_read_level level, uint64_t bound_ms, const char *line)
+struct request *new_request(const char *line)
 {
     struct request *r = hf_calloc(1, sizeof *r);
     struct hf_reply error = {0};
@@ -81,6 +81,13 @@ struct request *submit_at(struct hf_lane *lane, enum hf_read_level level, uint64
     r->req.command = hf_command_resolve(&r->req.args, &error);
     ck_assert_msg(r->req.command != NULL, "%s", line);
     r->req.cb = on_done;
+    return r;
+}
+
+struct request *submit_at(struct hf_lane *lane, enum hf_read_level level, uint64_t bound_ms, const char *line)
+{
+    struct request *r = new_request(line);
+
     r->req.level = level;
     r->req.bound_ms = bound_ms;
     hf_lane_submit(lane, &r->req);
@@ -116,8 +123,10 @@ static void on_remote_command(void *remote, uint64_t sequence, uint64_t term, co
     struct arrived *a = &arrived[n_arrived++];
     size_t at = 0;
 
-    (void)request;
     memset(a, 0, sizeof *a);
+    a->n_shards = request->n_shards;
+    if (request->wait)
+        a->wait = *request->wait;
     a->remote = remote;
     a->sequence = sequence;
     a->term = term;
@@ -207,6 +216,7 @@ void role(enum hf_role r, uint64_t term, uint64_t leader)
 }
 
 const struct hf_operator_ops *begin_ops;
+struct hf_rights *begin_rights;
 
 void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max)
 {
@@ -220,6 +230,7 @@ void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max)
                                     .lane_queue_max = lane_queue_max,
                                     .overload_bytes = queue_bytes_max,
                                     .append_bytes = 200,
+                                    .rights = begin_rights,
                                     .operator_ops = begin_ops};
 
     test_env_init(&te);

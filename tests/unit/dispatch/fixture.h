@@ -27,6 +27,8 @@ struct arrived {
     struct hf_proxy_remote *remote;
     uint64_t sequence, term, index;
     char text[60];
+    uint32_t n_shards;
+    struct hf_wait_header wait; /* `known` is not valid */
     bool is_answered;
 };
 
@@ -40,6 +42,7 @@ extern struct hf_dispatcher *d;
 extern struct hf_link to2, at2, from2, by2;
 extern uint64_t next_order;
 extern uint32_t n_released, n_ready;
+struct request *new_request(const char *line);
 struct request *submit(struct hf_lane *lane, const char *line);
 struct request *submit_at(struct hf_lane *lane, enum hf_read_level level, uint64_t bound_ms, const char *line);
 void release(struct hf_dispatch_req *req);
@@ -52,6 +55,7 @@ void carry(void);
 extern struct hf_node_status *last_status;
 void role(enum hf_role r, uint64_t term, uint64_t leader);
 extern const struct hf_operator_ops *begin_ops;
+extern struct hf_rights *begin_rights;
 void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max);
 void begin(void);
 void finish(void);
@@ -64,6 +68,8 @@ TCase *large_case(void);
 TCase *load_case(void);
 TCase *operate_case(void);
 TCase *read_case(void);
+TCase *route_case(void);
+TCase *slot_case(void);
 TCase *topic_case(void);
 TCase *wait_case(void);
 /* is_rewriting: regenerate the scripts' expected output, in the test runner's own process (CK_FORK=no). */

@@ -22,6 +22,8 @@ int main(int argc, char **argv)
     suite_add_tcase(s, load_case());
     suite_add_tcase(s, operate_case());
     suite_add_tcase(s, read_case());
+    suite_add_tcase(s, route_case());
+    suite_add_tcase(s, slot_case());
     suite_add_tcase(s, topic_case());
     suite_add_tcase(s, wait_case());
     runner = srunner_create(s);
