@@ -284,10 +284,13 @@ class Node(Remote):
         return self
 
     def wait_listening(self):
-        """Once after each start, unless the process ends or is paused."""
+        """Once after each start, unless the process ends, is paused or is idle."""
         def is_settled():
             if self.alive() and not self.is_paused():
-                self.conn().close()
+                try:
+                    self.conn().close()
+                except ConnectionRefusedError:
+                    return self.status()["role"] == "idle"
             return True
         if self.is_starting:
             wait_for(f"node {self.number} to listen", is_settled)

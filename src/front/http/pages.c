@@ -86,6 +86,8 @@ static void put_metrics(struct hf_stats *stats, const struct hf_node_status *st,
     hf_gauge_set(hf_stats_gauge(stats, "resident_memory_bytes", NULL, "Resident memory of the process"),
                  (int64_t)st->rss_bytes);
     hf_gauge_set(hf_stats_gauge(stats, "ready", NULL, "1 if /readyz returns 200, else 0"), st->unready == 0);
+    hf_gauge_set(hf_stats_gauge(stats, "idle", NULL, "1 if this node belongs to no shard and has no data, else 0"),
+                 strcmp(st->role, "idle") == 0);
     count_members(stats, st);
     set_zone_gauges(stats, st);
     count_threads(stats, st);

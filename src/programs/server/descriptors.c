@@ -1,7 +1,20 @@
 /* descriptors.c: see descriptors.h. */
 #include "server/descriptors.h"
 
+#include "members/idle.h"
+
 #include <sys/resource.h>
+
+/* The links of idle nodes are not reserved, because most clusters have none. They get what the hard limit allows. */
+static void make_room_for_idle_nodes(rlim_t want)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= want)
+        return;
+    limit.rlim_cur = want < limit.rlim_max ? want : limit.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &limit);
+}
 
 uint64_t hf_descriptors_make_room(uint64_t clients, uint64_t io_threads)
 {
@@ -9,6 +22,7 @@ uint64_t hf_descriptors_make_room(uint64_t clients, uint64_t io_threads)
     rlim_t want = clients + reserved;
     struct rlimit limit, higher;
 
+    make_room_for_idle_nodes(want + HF_IDLE_NODES_MAX);
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= want)
         return clients;
     /* Above the hard limit only with privileges. */

@@ -20,6 +20,7 @@ int main(void)
     srunner_add_suite(runner, operate_suite());
     srunner_add_suite(runner, review_suite());
     srunner_add_suite(runner, pressure_suite());
+    srunner_add_suite(runner, idle_suite());
     srunner_add_suite(runner, invariants_suite());
     srunner_run_all(runner, CK_ENV);
     failed = srunner_ntests_failed(runner);

@@ -7,6 +7,7 @@
 Suite *codec_suite(void);
 Suite *commit_suite(void);
 Suite *configuration_suite(void);
+Suite *idle_suite(void);
 Suite *invariants_suite(void);
 Suite *lag_suite(void);
 Suite *lease_suite(void);

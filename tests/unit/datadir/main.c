@@ -9,6 +9,7 @@ int main(void)
     int failed;
 
     srunner_add_suite(runner, offline_suite());
+    srunner_add_suite(runner, convert_suite());
     srunner_add_suite(runner, repairs_suite());
     srunner_run_all(runner, CK_ENV);
     failed = srunner_ntests_failed(runner);

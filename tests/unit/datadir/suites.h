@@ -4,6 +4,7 @@
 
 #include <check.h>
 
+Suite *convert_suite(void);
 Suite *identity_suite(void);
 Suite *offline_suite(void);
 Suite *repairs_suite(void);
