@@ -142,7 +142,7 @@ def test_clients_live_through_the_first_split():
     parent, child = world.nodes[0], world.learner("b", 0)
     moving, tenant, stream = name_in(1, "list"), name_in(1, "open"), name_in(1, "stream")
     keys = {b"k%d" % i for i in range(600)}
-    popper, wide, reader, once = (node.conn() for node in (child, parent, parent, parent))
+    popper, wide, reader, once = (parent.conn() for _ in range(4))
     pipeline(once, *(("SET", key, 1) for key in keys))
     seen, cursor = scan(parent, calls=3)
     session = once.call("HF.SESSION", "OPEN")
@@ -154,7 +154,7 @@ def test_clients_live_through_the_first_split():
     wide.send("BLPOP", "q1", "q2", 0)
     reader.send("XREAD", "BLOCK", 0, "STREAMS", stream, "$")
     wait_for("the clients to block", lambda: parent.counter("dispatch_waiting") == 3)
-    loads = [Counters(parent, "p"), Counters(child, "c")]
+    loads = [Counters(parent, prefix) for prefix in "pq"]
     world.split(child)
     for load in loads:
         load.finish()
@@ -207,10 +207,12 @@ def test_several_slots_fail_without_effect():
                     ("SQL.DATABASE", "CREATE", "copy", "FROM", "default")):
         assert error_of(node.call, *command).startswith("CROSSSLOT"), command
     with contextlib.closing(node.conn()) as conn:
-        replies = pipeline(conn, ("MULTI",), ("INCR", a), ("MGET", a, b), ("EXEC",))
-        assert replies[2].startswith("CROSSSLOT") and replies[3].startswith("EXECABORT")
-        for other in (("INCR", b), ("FLUSHALL",), ("SCRIPT", "LOAD", "return 1")):
-            assert pipeline(conn, ("MULTI",), ("INCR", a), other, ("EXEC",))[3].startswith("CROSSSLOT")
+        for other in (("MGET", a, b), ("FLUSHALL",)):
+            replies = pipeline(conn, ("MULTI",), ("INCR", a), other, ("EXEC",))
+            assert replies[2].startswith("CROSSSLOT") and replies[3].startswith("EXECABORT"), (other, replies)
+        for other in (("INCR", b), ("SCRIPT", "LOAD", "return 1")):
+            replies = pipeline(conn, ("MULTI",), ("INCR", a), other, ("EXEC",))
+            assert replies[3].startswith("CROSSSLOT"), (other, replies)
         assert pipeline(conn, ("WATCH", b), ("MULTI",), ("INCR", a), ("EXEC",))[3].startswith("CROSSSLOT")
         assert "several shards" in error_of(conn.call, "SWAPDB", 0, 1)
     assert (node.call("GET", a), node.call("GET", b)) == (b"1", None)
@@ -256,7 +258,7 @@ def test_a_tag_places_keys_and_a_database_together():
         for other in nodes:
             later = Stream(other, prefix=f"/db/{tenant}/session")
             assert later.sql("SELECT count(*) FROM t") == [[str(n)]]
-        assert b"INSERT INTO t" in stream.fetch("/dump")[1]
+        assert stream.fetch("/dump")[1].count(b'INSERT INTO "t"') == n
     assert nodes[0].call("GET", orders) == b"9"
 
 
@@ -274,13 +276,14 @@ def test_the_tool_and_kafka_work_through_any_node():
     names = [name_in(shard, "tool") for shard in range(3)]
     for name in names:
         assert tool(*at(nodes[1]), "database", "create", name)[0] == 0
-        assert tool(*at(nodes[1]), "--sql-database", name, "sql", "CREATE TABLE t(x); INSERT INTO t VALUES (7)")[0] == 0
-        done = subprocess.run([HOLDFAST, *at(nodes[2]), "--sql-database", name, "sql"], text=True, timeout=PATIENCE,
+        done = tool(*at(nodes[1]), "sql", "--sql-database", name, "CREATE TABLE t(x); INSERT INTO t VALUES (7)")
+        assert done[0] == 0, done
+        done = subprocess.run([HOLDFAST, *at(nodes[2]), "sql", "--sql-database", name], text=True, timeout=PATIENCE,
                               input="BEGIN;\nUPDATE t SET x = 41 + 1;\nCOMMIT;\nSELECT x FROM t;\n", check=True,
                               capture_output=True)
         assert "42" in done.stdout, done
     assert set(names) <= {each["name"] for each in json.loads(tool(*at(nodes[2]), "database", "list", "--json")[1])}
-    code, out, err = tool(*at(nodes[1]), "bench", "--requests", "200", "--clients", "2")
+    code, out, err = tool(*at(nodes[1]), "bench", "-n", "200", "-c", "2", "-P", "8", "-r", "100")
     assert code == 0, (out, err)
     nodes[2].call("ACL", "SETUSER", "reader", "on", ">secret")
     with contextlib.closing(Kafka(nodes[2].kafka_port)) as kafka:
