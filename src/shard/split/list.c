@@ -49,7 +49,17 @@ static void put_names(struct hf_reply *out, const char *name, const char *list)
     hf_reply_end(out, mark, n);
 }
 
-static void put_node(struct hf_reply *out, uint32_t shard, const struct hf_map_node *node, const struct survey *v)
+/* SPLIT accepts a learner only after its leader has reported it. */
+static bool is_reported(const struct hf_map *map, uint32_t shard, const struct hf_map_node *node)
+{
+    for (uint32_t i = 0; i < map->shards[shard].n_nodes; i++)
+        if (map->shards[shard].nodes[i].id == node->id)
+            return true;
+    return map->version == 0;
+}
+
+static void put_node(struct hf_reply *out, const struct hf_map *map, uint32_t shard, const struct hf_map_node *node,
+                     const struct survey *v)
 {
     static const struct survey_member unknown = {.free_bytes = -1};
     const struct survey_member *m = &unknown;
@@ -70,7 +80,8 @@ static void put_node(struct hf_reply *out, uint32_t shard, const struct hf_map_n
              : m->flags & MEMBER_SPARE ? "spare"
                                        : "learner");
     put_number(out, "connected", (m->flags & MEMBER_CONNECTED) != 0);
-    put_number(out, "ready", (m->flags & MEMBER_READY) == MEMBER_READY);
+    put_number(out, "ready",
+               (m->flags & MEMBER_READY) == MEMBER_READY && (node->is_voter || is_reported(map, shard, node)));
     put_number(out, "level", m->level);
     put_number(out, "free-bytes", (uint64_t)m->free_bytes);
     put_number(out, "copy-done", m->copy_done);
@@ -125,7 +136,7 @@ static void put_shard(struct hf_splitter *s, const struct view *view, const stru
     hf_reply_bulk_str(out, "nodes");
     hf_reply_array(out, entry.n_nodes);
     for (uint32_t i = 0; i < entry.n_nodes; i++)
-        put_node(out, id, &entry.nodes[i], v);
+        put_node(out, map, id, &entry.nodes[i], v);
 }
 
 static void put_split(const struct hf_map *map, struct hf_reply *out)

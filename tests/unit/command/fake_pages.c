@@ -120,3 +120,15 @@ const char *hf_pages_strerror(int err)
 {
     return hf_strerror(err);
 }
+
+bool hf_store_pages_clear_default(struct hf_store *s)
+{
+    (void)s;
+    return false;
+}
+
+struct hf_pages_totals hf_pages_totals(struct hf_pages *p)
+{
+    (void)p;
+    return (struct hf_pages_totals){0};
+}
