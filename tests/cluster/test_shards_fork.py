@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """The life of a node among shards: it is idle, joins by the map, forks, and is removed.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_shards_fork.py [part of a test's name]..."""
+import concurrent.futures
+import contextlib
 import glob
 import json
 import os
 import shutil
 import signal
+import threading
 
-from harness import PATIENCE, Cluster, need_crash_points, run_tests, same_digest, tool, wait_for
+from harness import HOLDFASTD, PATIENCE, Cluster, need_crash_points, run_tests, same_digest, tool, wait_for
 from operations import LONG
 from releases import old_server
 from shards import Sharded
@@ -27,6 +30,11 @@ def inspect(node):
     code, out, err = tool("inspect", "--dir", node.dir, "--json")
     assert code == 0, err
     return json.loads(out)
+
+
+def store_id(node):
+    with open(f"{node.dir}/identity", "rb") as f:
+        return f.read()[16:24]
 
 
 def wait_idle(c, *nodes):
@@ -49,6 +57,23 @@ def disk_bytes(node):
 
 def change(node, *args):
     wait_for(f"{args} to succeed", lambda: node.call("HF.MEMBER", *args), every=0.1)
+
+
+@contextlib.contextmanager
+def writing(node, key):
+    stop, conn = threading.Event(), node.conn()
+
+    def write():
+        while not stop.is_set():
+            conn.call("INCR", key)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            stop.set()
+        writer.result()
+    conn.close()
 
 
 def test_an_idle_node_serves_only_its_status():
@@ -116,15 +141,11 @@ def test_a_node_survives_a_kill_at_each_step():
         assert roles(c, 0) == [("a", "voter"), ("b", "learner")]
         c.retry("HF.SHARD", "SPLIT", 0, "8192-16383", "b")
         crashes(node, "fork-halted")
-
-        # The learner stores entries after the split, while it is stopped just before its fork.
-        a.call("SET", "{b}after", 1)  # slot 3300
         for point in ("before-mark", "marked", "truncated", "appended", "finished"):
             crashes(node.start(env=crash_at(f"fork-{point}")), point)
             assert ("new shard" in tool("inspect", "--dir", node.dir)[2]) == (point in ("marked", "truncated", "appended"))
         found = inspect(node)
         assert found["shard"] == 1 and found["last_index"] == found["configuration_index"] + 1, found
-        assert found["state"]["keys"] <= len(keys), found
         node.start()
         c.settle_shards(2)
         assert [a.call("GET", key) for key in keys] == [key.encode() for key in keys]
@@ -138,7 +159,7 @@ def test_a_node_survives_a_kill_at_each_step():
 
 def test_a_removed_node_is_idle_and_can_join_again():
     need_crash_points()
-    with Sharded(2, voters=1, extra=SMALL, room=1) as c:
+    with Sharded(2, voters=1, extra=SMALL, room=2) as c:
         founder, child = c.nodes
         key = c.key_in(0)
         founder.call("SET", key, "kept")
@@ -149,7 +170,7 @@ def test_a_removed_node_is_idle_and_can_join_again():
         c.assign([plain], 0)
         change(founder, "PROMOTE", "plain")
         assert founder.stop() == 0
-        old = inspect(founder)["store_id"]
+        old = store_id(founder)
         founder.start(env=crash_at("idle-before-mark"))
         wait_voters(c, 0, [founder, plain])
         change(plain, "REMOVE", "a")
@@ -157,15 +178,18 @@ def test_a_removed_node_is_idle_and_can_join_again():
         for point in ("idle-marked", "offline-journal-wiped"):
             crashes(founder.start(env=crash_at(point)), point)
         wait_idle(c, founder.start())
-        assert disk_bytes(founder) < 4096 and founder.stop() == 0
-        assert inspect(founder)["store_id"] != old
+        assert disk_bytes(founder) < 4096 and store_id(founder) != old and founder.stop() == 0
 
         # It is down while its shard moves, so that no address that it knows is a member of that shard.
         founder.start()
         c.assign([founder], 1)
         founder.kill()
         change(child, "REMOVE", "a")
-        other = c.nodes[-1]
+        other = c.add("other", ["--machine", "o"], through=[plain])
+        c.assign([other], 1)
+        change(child, "PROMOTE", "other")
+        change(other, "REMOVE", child.name)
+        wait_idle(c, child)
         wait_idle(c, founder.start())
         assert other.call("GET", key) == b"kept"
 
@@ -174,12 +198,12 @@ def test_a_node_that_cannot_fork_joins_the_child_later():
     need_crash_points()
     with Sharded(1, voters=1, extra=SMALL, room=4) as c:
         a = c.node(1)
-        nodes = [c.add("b", ["--machine", "b"], through=[a], start=False).start(env=crash_at("fork-halted"))]
-        nodes += [c.add(m, ["--machine", m], through=[a], start=False).start(env=crash_at("fork-halted")) for m in "cd"]
+        nodes = [c.add(m, ["--machine", m], through=[a], start=False).start(env=crash_at("fork-halted")) for m in "bcd"]
         a.call("SET", "a", "in the child")
-        c.begin_split(nodes=nodes)
-        for node in nodes:
-            crashes(node, "fork-halted")
+        with writing(a, "{b}counter"):  # the learners receive entries after the split
+            c.begin_split(nodes=nodes)
+            for node in nodes:
+                crashes(node, "fork-halted")
         a.call("SET", "b", "after the split")
 
         # It repairs its state with a copy from after the split.
@@ -230,7 +254,7 @@ def test_the_nodes_of_a_canceled_split_become_idle():
 def test_an_idle_node_does_not_join_an_older_release():
     with Cluster(1, room=1, binary=old_server(5)) as c:
         node = c.add("b", ["--machine", "b"], start=False)
-        node.binary = os.environ["HOLDFASTD"]
+        node.binary = HOLDFASTD
         node.start()
         wait_for("the reason", lambda: "upgrade its release" in node.status()["problem"])
         assert len(c.node(1).members()) == 1
