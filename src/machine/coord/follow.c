@@ -183,7 +183,7 @@ static void apply_claim(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     if (!hf_reader_done(in))
         return;
     is_new = !load(cx->store, name, &p);
-    if (hf_stored_is_sharded(cx->store)) { /* R217 */
+    if (hf_stored_is_sharded(cx->store)) { /* R215 */
         hf_reply_error(out, HF_ERR_ONE_SHARD);
     } else if (p.run == run) {
         hf_reply_ok(out);

@@ -246,7 +246,7 @@ static bool note_topic(void *data, const struct hf_item *item)
     return false;
 }
 
-/* R217 */
+/* R215 */
 static bool check_features(struct hf_store *s, struct hf_reply *err)
 {
     unsigned selected = hf_store_selected(s);

@@ -142,7 +142,7 @@ static bool prepare_new(struct hf_store *s, struct change *c)
                           (const char *)c->name.ptr);
     if (c->problem.error != HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
         return false;
-    if (hf_stored_is_sharded(s)) /* R217 */
+    if (hf_stored_is_sharded(s)) /* R215 */
         return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION,
                           "topics require a single shard, and this cluster has several or is being split");
     if (catalog_count(s) >= HF_TOPICS_MAX)

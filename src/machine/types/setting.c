@@ -71,7 +71,7 @@ static void apply_setting(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     if (!is_setting_name(name) || value.len > HF_SETTING_VALUE_MAX)
         in->failed = true;
     hf_apply_payload_end(in, HF_COMMAND_SETTING);
-    if (value.len > 0 && hf_slice_is(name, "config.archive") && hf_stored_is_sharded(cx->store)) { /* R217 */
+    if (value.len > 0 && hf_slice_is(name, "config.archive") && hf_stored_is_sharded(cx->store)) { /* R215 */
         hf_reply_error(out, "ERR " HF_ERR_ARCHIVE_SHARDS);
         return;
     }
