@@ -96,7 +96,7 @@ LAYERS = {
                    "store broker compactor records tier archiver evictor quota tables distributor mesh placement route",
     },
     "front": {
-        "local": "common placement script coord dump group sql stream topic transaction types command store resp entry",
+        "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp entry",
         "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch mesh notify pipeline route sql tls",
@@ -108,7 +108,7 @@ LAYERS = {
     "programs": {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
-        "server": "audit cipher client command config datadir hrana http kafka libcurl local members notify object "
+        "server": "apply mesh audit cipher client command config datadir hrana http kafka libcurl local members notify object "
                   "records redis replica script store supervisor trace ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb records "
@@ -140,6 +140,7 @@ PUBLIC = {
     "tls": "pem",
     "batch": "portable",
 
+    "peer": "shards",
     "consensus": "core zones",
     "members": "idle",
     "datadir": "configuration convert damaged identity offline repairs",
@@ -165,7 +166,8 @@ PUBLIC = {
 
     "archiver": "metrics",
     "broker": "stale",
-    "dispatch": "space",
+    "dispatch": "foreign space",
+    "mesh": "view",
     "integrity": "compare heal scrub",
     "replica": "space",
 

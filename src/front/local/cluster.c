@@ -1,9 +1,10 @@
 /* cluster.c: the Redis Cluster commands CLUSTER and ASKING, available only on the cluster port (cluster-listen).
- * They present the nodes as one shard that owns all slots, with the leader as its master and the other nodes as
- * replicas. */
+ * They present the leader of each shard as a master, and its other nodes as replicas. With several shards, learners are
+ * left out, because they may be about to leave. */
 #include "command/args.h"
 #include "command/local_ops.h"
 #include "command/status.h"
+#include "command/stored_map.h"
 #include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"
@@ -11,7 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define NODES_MAX 32u /* more than a cluster has */
+#define NODES_MAX 32u /* more than a shard has */
 
 /* One member as clients of the cluster port see it. */
 struct node {
@@ -22,42 +23,104 @@ struct node {
     bool answers, is_self;
 };
 
-static bool stands_before(const struct node *a, const struct node *b, uint64_t master)
+struct shard {
+    uint32_t id;
+    uint64_t master; /* 0 = none */
+    uint64_t term;
+    bool is_up;
+    struct hf_slots slots;
+    uint32_t n_nodes;
+    struct node nodes[NODES_MAX]; /* those with a cluster port: the master, and then the others by their ids */
+};
+
+struct cluster {
+    const struct hf_local_ctx *cx;
+    const struct hf_node_status *status;
+    const struct hf_cluster_view *view; /* NULL = one shard */
+    uint32_t n_shards;
+};
+
+static bool precedes(const struct node *a, const struct node *b, uint64_t master)
 {
     return b->id != master && (a->id == master || a->id < b->id);
 }
 
-/* The members with a cluster port by their ids, but the master first. Returns how many. A node that does not know under
- * which address others reach it is where the client has reached it. */
-static uint32_t list_nodes(const struct hf_local_ctx *cx, const struct hf_node_status *status, uint64_t master,
-                           struct node out[NODES_MAX])
+static void add_node(struct shard *s, const struct node *node)
 {
-    const char *own = status->cluster_address[0] != '\0' ? status->cluster_address : cx->client->laddr;
-    uint32_t n = 0, at;
+    uint32_t at;
 
-    for (uint32_t i = 0; i <= status->n_peers && n < NODES_MAX; i++) {
-        const struct hf_node_peer_status *peer = i < status->n_peers ? &status->peers[i] : NULL;
-        struct node node = {.id = status->node_id,
-                            .address = own,
-                            .peer_address = status->peer_address,
-                            .offset = status->applied_index,
-                            .answers = true,
-                            .is_self = true};
+    if (node->address[0] == '\0' || s->n_nodes == NODES_MAX)
+        return;
+    for (at = s->n_nodes++; at > 0 && precedes(node, &s->nodes[at - 1], s->master); at--)
+        s->nodes[at] = s->nodes[at - 1];
+    s->nodes[at] = *node;
+}
 
-        if (peer != NULL)
-            node = (struct node){.id = peer->id,
-                                 .address = peer->cluster_address,
-                                 .peer_address = peer->address,
-                                 .offset = peer->match_index,
-                                 .silence_ms = peer->last_contact_ms,
-                                 .answers = hf_member_answers(peer)};
-        if (node.address[0] == '\0')
-            continue;
-        for (at = n++; at > 0 && stands_before(&node, &out[at - 1], master); at--)
-            out[at] = out[at - 1];
-        out[at] = node;
-    }
-    return n;
+/* A node that does not know under which address others reach it is where the client has reached it. */
+static void describe_own(const struct cluster *c, struct shard *s)
+{
+    const struct hf_node_status *status = c->status;
+    struct node self = {.id = status->node_id,
+                        .address = status->cluster_address[0] != '\0' ? status->cluster_address : c->cx->client->laddr,
+                        .peer_address = status->peer_address,
+                        .offset = status->applied_index,
+                        .answers = true,
+                        .is_self = true};
+
+    s->master = hf_cluster_master(status);
+    s->term = status->term;
+    s->is_up = s->master != 0;
+    add_node(s, &self);
+    for (const struct hf_node_peer_status *peer = status->peers; peer < status->peers + status->n_peers; peer++)
+        if (c->view == NULL || peer->id == s->master || strcmp(peer->role, "voter") == 0)
+            add_node(s, &(struct node){.id = peer->id,
+                                       .address = peer->cluster_address,
+                                       .peer_address = peer->address,
+                                       .offset = peer->match_index,
+                                       .silence_ms = peer->last_contact_ms,
+                                       .answers = hf_member_answers(peer)});
+}
+
+static void describe_other(const struct cluster *c, struct shard *s)
+{
+    const struct hf_view *view = c->view->view_of(c->view->data, s->id);
+    const struct hf_view_member *master = hf_view_master(view);
+
+    s->master = master != NULL ? master->id : 0;
+    s->term = view->term;
+    s->is_up = master != NULL && view->leader != 0;
+    for (const struct hf_view_member *m = view->members; m < view->members + view->n_members; m++)
+        if (m->is_voter || m == master)
+            add_node(s, &(struct node){.id = m->id,
+                                       .address = m->cluster_address,
+                                       .peer_address = m->address,
+                                       .silence_ms = m->is_connected ? 0 : UINT64_MAX,
+                                       .answers = m->is_connected});
+}
+
+/* The child of a pending split lists itself, without slots. */
+static struct cluster open_cluster(const struct hf_local_ctx *cx)
+{
+    struct cluster c = {.cx = cx, .status = cx->ops->status(cx->ops->data), .n_shards = 1};
+
+    c.view = cx->ops->cluster != NULL ? cx->ops->cluster(cx->ops->data) : NULL;
+    if (c.view != NULL)
+        c.n_shards = c.view->shard < c.view->map->n_shards ? c.view->map->n_shards : c.view->shard + 1;
+    return c;
+}
+
+static void describe(const struct cluster *c, uint32_t index, struct shard *s)
+{
+    s->id = c->view != NULL ? index : c->status->shard;
+    s->n_nodes = 0;
+    if (c->view != NULL)
+        hf_map_slots_of(c->view->map, index, &s->slots);
+    else
+        memset(&s->slots, 0xff, sizeof s->slots);
+    if (s->id == c->status->shard)
+        describe_own(c, s);
+    else
+        describe_other(c, s);
 }
 
 static void put_word(struct hf_reply *out, const char *name, const char *word)
@@ -66,140 +129,220 @@ static void put_word(struct hf_reply *out, const char *name, const char *word)
     hf_reply_bulk_str(out, word);
 }
 
-static void put_id(struct hf_reply *out, uint64_t id)
+static void put_id(struct hf_reply *out, uint32_t shard, uint64_t id)
 {
     char text[HF_RUN_ID_BYTES];
 
-    hf_run_id(id, text);
+    hf_run_id(shard, id, text);
     hf_reply_bulk_str(out, text);
 }
 
-static void local_slots(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+static void put_range(const struct shard *s, uint32_t first, uint32_t last, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
-    uint64_t master = hf_cluster_master(status);
-    struct node nodes[NODES_MAX];
-    uint32_t n = list_nodes(cx, status, master, nodes), n_shown = 0;
-    size_t mark;
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    uint32_t n_shown = 0;
 
-    (void)args;
-    if (master == 0) {
-        hf_reply_error(out, HF_ERR_CLUSTER_DOWN);
-        return;
-    }
-    hf_reply_array(out, 1);
-    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    hf_reply_int(out, 0);
-    hf_reply_int(out, HF_KEY_SLOTS - 1);
-    for (uint32_t i = 0; i < n; i++) {
+    hf_reply_int(out, first);
+    hf_reply_int(out, last);
+    for (const struct node *node = s->nodes; node < s->nodes + s->n_nodes; node++) {
         struct hf_host_port at;
 
-        /* Clients connect to all that they are told, and some wait for each of them. */
-        if (!nodes[i].answers || !hf_host_port_split(nodes[i].address, &at))
+        /* Clients connect to all nodes in the reply, and some wait for each of them. */
+        if ((!node->answers && node->id != s->master) || !hf_host_port_split(node->address, &at))
             continue;
         hf_reply_array(out, 4);
         hf_reply_bulk(out, at.host);
         hf_reply_int(out, at.port);
-        put_id(out, nodes[i].id);
+        put_id(out, s->id, node->id);
         hf_reply_array(out, 0);
         n_shown++;
     }
     hf_reply_end(out, mark, 2 + n_shown);
 }
 
-static void local_shards(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+static void local_slots(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
-    uint64_t master = hf_cluster_master(status);
-    struct node nodes[NODES_MAX];
-    uint32_t n = list_nodes(cx, status, master, nodes);
+    struct cluster c = open_cluster(cx);
+    uint32_t n = 0, first, last;
+    struct shard s;
+    size_t mark;
 
     (void)args;
-    hf_reply_array(out, 1);
+    if (hf_cluster_master(c.status) == 0) {
+        hf_reply_error(out, HF_ERR_CLUSTER_DOWN);
+        return;
+    }
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (uint32_t i = 0; i < c.n_shards; i++) {
+        describe(&c, i, &s);
+        for (uint32_t from = 0; s.master != 0 && hf_slots_next_range(&s.slots, from, &first, &last); from = last + 1) {
+            put_range(&s, first, last, out);
+            n++;
+        }
+    }
+    hf_reply_end(out, mark, n);
+}
+
+static void put_shard(const struct shard *s, struct hf_reply *out)
+{
+    uint32_t n = 0, first, last;
+    size_t mark;
+
     hf_reply_map(out, 2);
     hf_reply_bulk_str(out, "slots");
-    hf_reply_array(out, master != 0 ? 2 : 0);
-    if (master != 0) {
-        hf_reply_int(out, 0);
-        hf_reply_int(out, HF_KEY_SLOTS - 1);
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (uint32_t from = 0; s->master != 0 && hf_slots_next_range(&s->slots, from, &first, &last); from = last + 1) {
+        hf_reply_int(out, first);
+        hf_reply_int(out, last);
+        n += 2;
     }
+    hf_reply_end(out, mark, n);
     hf_reply_bulk_str(out, "nodes");
-    hf_reply_array(out, n);
-    for (uint32_t i = 0; i < n; i++) {
+    hf_reply_array(out, s->n_nodes);
+    for (const struct node *node = s->nodes; node < s->nodes + s->n_nodes; node++) {
         struct hf_host_port at;
 
-        (void)hf_host_port_split(nodes[i].address, &at);
+        (void)hf_host_port_split(node->address, &at);
         hf_reply_map(out, 7);
         hf_reply_bulk_str(out, "id");
-        put_id(out, nodes[i].id);
+        put_id(out, s->id, node->id);
         hf_reply_bulk_str(out, "port");
         hf_reply_int(out, at.port);
         hf_reply_bulk_str(out, "ip");
         hf_reply_bulk(out, at.host);
         hf_reply_bulk_str(out, "endpoint");
         hf_reply_bulk(out, at.host);
-        put_word(out, "role", nodes[i].id == master ? "master" : "replica");
+        put_word(out, "role", node->id == s->master ? "master" : "replica");
         hf_reply_bulk_str(out, "replication-offset");
-        hf_reply_int(out, (int64_t)nodes[i].offset);
-        put_word(out, "health", nodes[i].answers ? "online" : "fail");
+        hf_reply_int(out, (int64_t)node->offset);
+        put_word(out, "health", node->answers ? "online" : "fail");
+    }
+}
+
+static void local_shards(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct cluster c = open_cluster(cx);
+    struct shard s;
+
+    (void)args;
+    hf_reply_array(out, c.n_shards);
+    for (uint32_t i = 0; i < c.n_shards; i++) {
+        describe(&c, i, &s);
+        put_shard(&s, out);
+    }
+}
+
+/* Appends a line of CLUSTER NODES, without its end. */
+static void put_line(const struct shard *s, const struct node *node, int64_t now_ms, struct hf_buf *text)
+{
+    bool is_master = node->id == s->master, is_heard = !node->is_self && node->silence_ms != UINT64_MAX;
+    char id[HF_RUN_ID_BYTES], master_id[HF_RUN_ID_BYTES] = "-";
+    struct hf_host_port at, peer;
+    uint32_t first, last;
+
+    (void)hf_host_port_split(node->address, &at);
+    (void)hf_host_port_split(node->peer_address, &peer);
+    hf_run_id(s->id, node->id, id);
+    if (s->master != 0 && !is_master)
+        hf_run_id(s->id, s->master, master_id);
+    hf_buf_printf(text, "%s %.*s:%d@%d %s%s%s %s 0 %" PRId64 " %" PRIu64 " %s", id, (int)at.host.len,
+                  (const char *)at.host.ptr, at.port, peer.port, node->is_self ? "myself," : "",
+                  is_master ? "master" : "slave", node->answers ? "" : ",fail", master_id,
+                  is_heard ? now_ms - (int64_t)node->silence_ms : 0, s->term,
+                  node->answers ? "connected" : "disconnected");
+    for (uint32_t from = 0; is_master && hf_slots_next_range(&s->slots, from, &first, &last); from = last + 1) {
+        hf_buf_printf(text, " %" PRIu32, first);
+        if (last != first)
+            hf_buf_printf(text, "-%" PRIu32, last);
     }
 }
 
 static void local_nodes(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
+    struct cluster c = open_cluster(cx);
     int64_t now_ms = cx->ops->wall_ms(cx->ops->data);
-    uint64_t master = hf_cluster_master(status);
-    struct node nodes[NODES_MAX];
-    uint32_t n = list_nodes(cx, status, master, nodes);
-    char id[HF_RUN_ID_BYTES], master_id[HF_RUN_ID_BYTES] = "-";
     struct hf_buf text = {0};
+    struct shard s;
 
     (void)args;
-    if (master != 0)
-        hf_run_id(master, master_id);
-    for (uint32_t i = 0; i < n; i++) {
-        const struct node *node = &nodes[i];
-        bool is_master = node->id == master, is_heard = !node->is_self && node->silence_ms != UINT64_MAX;
-        struct hf_host_port at, peer;
-
-        (void)hf_host_port_split(node->address, &at);
-        (void)hf_host_port_split(node->peer_address, &peer);
-        hf_run_id(node->id, id);
-        hf_buf_printf(&text, "%s %.*s:%d@%d %s%s%s %s 0 %" PRId64 " %" PRIu64 " %s%s\n", id, (int)at.host.len,
-                      (const char *)at.host.ptr, at.port, peer.port, node->is_self ? "myself," : "",
-                      is_master ? "master" : "slave", node->answers ? "" : ",fail", is_master ? "-" : master_id,
-                      is_heard ? now_ms - (int64_t)node->silence_ms : 0, status->term,
-                      node->answers ? "connected" : "disconnected", is_master ? " 0-16383" : "");
+    for (uint32_t i = 0; i < c.n_shards; i++) {
+        describe(&c, i, &s);
+        for (const struct node *node = s.nodes; node < s.nodes + s.n_nodes; node++) {
+            put_line(&s, node, now_ms, &text);
+            hf_buf_put_u8(&text, '\n');
+        }
     }
     hf_reply_verbatim(out, hf_buf_slice(&text));
     hf_buf_free(&text);
 }
-_Static_assert(HF_KEY_SLOTS == 16384, "the text above names the last one");
 
-static void local_info(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+static const struct node *find_node(const struct cluster *c, struct hf_slice id, struct shard *s)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
-    struct node nodes[NODES_MAX];
-    bool is_up = hf_cluster_master(status) != 0;
-    unsigned n_served = is_up ? HF_KEY_SLOTS : 0;
+    char text[HF_RUN_ID_BYTES];
+
+    for (uint32_t i = 0; i < c->n_shards; i++) {
+        describe(c, i, s);
+        for (const struct node *node = s->nodes; node < s->nodes + s->n_nodes; node++) {
+            hf_run_id(s->id, node->id, text);
+            if (hf_slice_is(id, text))
+                return node;
+        }
+    }
+    return NULL;
+}
+
+static void local_replicas(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct cluster c = open_cluster(cx);
+    struct shard s;
+    const struct node *master = find_node(&c, args->at[2], &s);
     struct hf_buf text = {0};
 
+    if (master == NULL || master->id != s.master) {
+        hf_reply_error(out, master == NULL ? "ERR Unknown node" : "ERR The specified node is not a master");
+        return;
+    }
+    hf_reply_array(out, s.n_nodes - 1);
+    for (uint32_t i = 1; i < s.n_nodes; i++) {
+        text.len = 0;
+        put_line(&s, &s.nodes[i], cx->ops->wall_ms(cx->ops->data), &text);
+        hf_reply_bulk(out, hf_buf_slice(&text));
+    }
+    hf_buf_free(&text);
+}
+
+/* The state is that of this node's shard, as in Redis without cluster-require-full-coverage. */
+static void local_info(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct cluster c = open_cluster(cx);
+    unsigned n_served = 0, n_nodes = 0;
+    struct hf_buf text = {0};
+    uint64_t epoch = 0;
+    struct shard s;
+
     (void)args;
+    for (uint32_t i = 0; i < c.n_shards; i++) {
+        describe(&c, i, &s);
+        n_served += s.is_up ? hf_slots_count(&s.slots) : 0;
+        n_nodes += s.n_nodes;
+        epoch = s.term > epoch ? s.term : epoch;
+    }
     hf_buf_printf(&text,
                   "cluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\ncluster_slots_pfail:0\r\n"
-                  "cluster_slots_fail:%u\r\ncluster_known_nodes:%u\r\ncluster_size:1\r\n"
+                  "cluster_slots_fail:%u\r\ncluster_known_nodes:%u\r\ncluster_size:%u\r\n"
                   "cluster_current_epoch:%" PRIu64 "\r\ncluster_my_epoch:%" PRIu64 "\r\n",
-                  is_up ? "ok" : "fail", HF_KEY_SLOTS, n_served, HF_KEY_SLOTS - n_served,
-                  list_nodes(cx, status, 0, nodes), status->term, status->term);
+                  hf_cluster_master(c.status) != 0 ? "ok" : "fail", HF_KEY_SLOTS, n_served, HF_KEY_SLOTS - n_served,
+                  n_nodes, c.view != NULL ? c.view->map->n_shards : 1, epoch, c.status->term);
     hf_reply_verbatim(out, hf_buf_slice(&text));
     hf_buf_free(&text);
 }
 
 static void local_myid(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
+
     (void)args;
-    put_id(out, cx->ops->status(cx->ops->data)->node_id);
+    put_id(out, status->shard, status->node_id);
 }
 
 static void local_keyslot(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -230,12 +373,15 @@ static bool count_key(void *data, struct hf_slice key, const struct hf_row *row)
 static void read_countkeysinslot(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct count count = {.cx = cx};
+    struct hf_slots own;
     int64_t slot;
 
     if (!hf_arg_int64(args, 2, &slot)) {
         hf_reply_error(out, HF_ERR_NOT_INTEGER);
     } else if (slot < 0 || slot >= HF_KEY_SLOTS) {
         hf_reply_error(out, "ERR Invalid slot");
+    } else if (hf_stored_slots(cx->store, &own) && !hf_slots_have(&own, (uint32_t)slot)) {
+        hf_reply_int(out, 0);
     } else {
         count.slot = (uint32_t)slot;
         hf_store_scan(cx->store, 0, UINT64_MAX, count_key, &count);
@@ -265,12 +411,15 @@ static void local_asking(struct hf_local_ctx *cx, const struct hf_args *args, st
 static const struct hf_command cluster_subcommands[] = {
     {ROW("cluster|slots", 2, local_slots),
      DOC("3.0.0", "O(N) with N the number of nodes", "",
-         "Returns the only slot range, 0 to 16383, with the addresses of the leader and then of the other nodes.")},
+         "Returns each slot range with the addresses of its leader and then of the other nodes of its shard.")},
     {ROW("cluster|shards", 2, local_shards),
      DOC("7.0.0", "O(N) with N the number of nodes", "",
-         "Returns the only shard, with the address, role and health of each node.")},
+         "Returns each shard with its slots, and the address, role and health of its nodes.")},
     {ROW("cluster|nodes", 2, local_nodes), DOC("3.0.0", "O(N) with N the number of nodes", "",
                                                "Returns the cluster configuration as text, one line per node.")},
+    {ROW("cluster|replicas", 3, local_replicas),
+     DOC("5.0.0", "O(N) with N the number of nodes", "node-id:string",
+         "Returns the lines of CLUSTER NODES for the replicas of a master.")},
     {ROW("cluster|info", 2, local_info),
      DOC("3.0.0", "O(1)", "", "Reports whether this node can find a leader (cluster_state), and cluster statistics.")},
     {ROW("cluster|myid", 2, local_myid), DOC("3.0.0", "O(1)", "", "Returns the id of this node.")},
@@ -281,7 +430,7 @@ static const struct hf_command cluster_subcommands[] = {
      .flags = HF_CMD_READ | HF_CMD_SLOW_READ | HF_CMD_NO_MULTI | HF_CMD_CLUSTER,
      .read = read_countkeysinslot,
      DOC("3.0.0", "O(N) with N the number of keys in the database", "slot:integer",
-         "Returns the number of keys in a slot.")},
+         "Returns the number of keys in a slot, or 0 if another shard owns it.")},
     HF_ROW_HELP("cluster", HF_GROUP_CLUSTER),
     {.name = NULL},
 };
@@ -291,7 +440,7 @@ const struct hf_command hf_commands_cluster[] = {
      .arity = -2,
      .subcommands = cluster_subcommands,
      DOC("3.0.0", "Depends on the subcommand", "",
-         "Reports the leader to Redis Cluster clients. Available on the port of `cluster-listen`.")},
+         "Reports the shards and their leaders to Redis Cluster clients. Available on the port of `cluster-listen`.")},
     {ROW("asking", 1, local_asking),
      DOC("3.0.0", "O(1)", "", "Has no effect. Accepted on the port of `cluster-listen`.")},
     {.name = NULL},

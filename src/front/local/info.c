@@ -100,7 +100,7 @@ static void put_server(struct info *info)
     put_text(info, "atomicvar_api", "c11-builtin");
     put_text(info, "gcc_version", __VERSION__);
     put(info, "process_id", st->pid);
-    hf_run_id(st->node_id, run_id);
+    hf_run_id(st->shard, st->node_id, run_id);
     put_text(info, "run_id", run_id);
     put(info, "tcp_port", (uint64_t)st->client_port);
     put(info, "peer_port", (uint64_t)st->peer_port);

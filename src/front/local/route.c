@@ -24,9 +24,9 @@ const char *hf_peer_address(const struct hf_node_peer_status *peer)
     return peer->client_address[0] != '\0' ? peer->client_address : peer->address;
 }
 
-void hf_run_id(uint64_t node_id, char out[HF_RUN_ID_BYTES])
+void hf_run_id(uint32_t shard, uint64_t node_id, char out[HF_RUN_ID_BYTES])
 {
-    snprintf(out, HF_RUN_ID_BYTES, "%040" PRIx64, node_id);
+    snprintf(out, HF_RUN_ID_BYTES, "%040" PRIx64, hf_node_number(shard, node_id));
 }
 
 /* ---- members ------------------------------------------------------------------------------------- */
@@ -74,6 +74,32 @@ uint64_t hf_cluster_master(const struct hf_node_status *status)
     if (leader != 0)
         return hf_member_address(status, leader, true)[0] != '\0' ? leader : status->node_id;
     return has_majority(status) ? status->node_id : 0;
+}
+
+/* Without a leader, the reporter is the one node that is known to respond. */
+static int rank_as_master(const struct hf_view *view, const struct hf_view_member *m)
+{
+    if (m->cluster_address[0] == '\0')
+        return 0;
+    if (!m->is_connected)
+        return 1 + m->is_voter;
+    return m->id == view->leader ? 6 : !m->is_voter ? 3 : m->id == view->reporter ? 5 : 4;
+}
+
+const struct hf_view_member *hf_view_master(const struct hf_view *view)
+{
+    const struct hf_view_member *best = NULL;
+    int best_rank = 0;
+
+    for (const struct hf_view_member *m = view->members; m < view->members + view->n_members; m++) {
+        int rank = rank_as_master(view, m);
+
+        if (rank > best_rank) {
+            best = m;
+            best_rank = rank;
+        }
+    }
+    return best;
 }
 
 uint64_t hf_sentinel_master(const struct hf_node_status *status)

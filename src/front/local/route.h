@@ -1,5 +1,5 @@
-/* route.h: selects the node to which clients are directed. Every node has every key; this header maps that onto
- * Redis Cluster (cluster.c, and MOVED in redis/leader.c) and Sentinel (sentinel.c, and its events in
+/* route.h: selects the node to which clients are directed. Every node of a shard has all its keys; this header
+ * maps that onto Redis Cluster (cluster.c, and MOVED in redis/leader.c) and Sentinel (sentinel.c, and its events in
  * redis/leader.c). */
 #ifndef HF_LOCAL_ROUTE_H
 #define HF_LOCAL_ROUTE_H
@@ -8,6 +8,7 @@
 #include "command/local_ops.h"
 #include "command/status.h"
 #include "map/slots.h"
+#include "mesh/view.h"
 
 /* A member that has been silent this long is not offered to clients, even if its connection is open. A healthy
  * member sends a message once a second. */
@@ -27,6 +28,18 @@ uint64_t hf_cluster_master(const struct hf_node_status *status);
 #define HF_ERR_CLUSTER_DOWN                                                                                            \
     "CLUSTERDOWN This node reaches too few others to find a leader; the command was not executed; ask another node"
 
+/* What this node knows of a cluster with several shards (hf_local_ops.cluster). */
+struct hf_cluster_view {
+    const struct hf_map *map;
+    uint32_t shard; /* of this node; it may be the child of a pending split */
+    /* Returns the view of another shard. */
+    const struct hf_view *(*view_of)(void *data, uint32_t shard);
+    void *data;
+};
+/* The counterpart of hf_cluster_master for another shard. If no node of it responds, the result is one that is not
+ * connected, because some clients refuse to use any shard unless every slot has a master. NULL = none is known. */
+const struct hf_view_member *hf_view_master(const struct hf_view *view);
+
 /* The id of the master to report to Sentinel clients; 0 = none. Like a Sentinel, a node keeps reporting the previous
  * leader as long as it can expect a new one, because some clients give up when no master is reported. */
 uint64_t hf_sentinel_master(const struct hf_node_status *status);
@@ -42,6 +55,6 @@ bool hf_sentinel_port_answers(const struct hf_local_ops *ops, const struct hf_co
 
 /* The name of a node in Redis Cluster and Sentinel replies, and run_id in INFO: 40 hex digits. */
 #define HF_RUN_ID_BYTES 41
-void hf_run_id(uint64_t node_id, char out[HF_RUN_ID_BYTES]);
+void hf_run_id(uint32_t shard, uint64_t node_id, char out[HF_RUN_ID_BYTES]);
 
 #endif

@@ -1,5 +1,5 @@
-/* sentinel.c: the SENTINEL command. Every node acts as a Sentinel that monitors one master: the leader, under the
- * name in sentinel-name. redis/leader.c publishes the events about a new leader.
+/* sentinel.c: the SENTINEL command. Every node acts as a Sentinel that monitors one master: the leader of its
+ * shard, under the name in sentinel-name. redis/leader.c publishes the events about a new leader.
  *
  * The ordinary port accepts SENTINEL in addition to all other commands. The port of sentinel-listen acts only as a
  * Sentinel, and returns the Sentinel ports of the other nodes. */
@@ -63,14 +63,14 @@ static void put_silence(struct fields *f, const char *name, uint64_t ms)
 }
 
 /* What all instances have. `name` NULL: its address. */
-static void put_instance(struct fields *f, const char *name, const char *address, uint64_t id, const char *flags,
-                         uint64_t silence_ms)
+static void put_instance(struct fields *f, const struct hf_node_status *status, const char *name, const char *address,
+                         uint64_t id, const char *flags, uint64_t silence_ms)
 {
     char run_id[HF_RUN_ID_BYTES];
     struct hf_host_port at;
 
     (void)hf_host_port_split(address, &at);
-    hf_run_id(id, run_id);
+    hf_run_id(status->shard, id, run_id);
     put_text(f, "name", name != NULL ? name : address);
     put(f, "ip", at.host);
     put_number(f, "port", (uint64_t)at.port);
@@ -125,7 +125,7 @@ static void put_master(struct hf_local_ctx *cx, const struct hf_node_status *sta
         if (status->peers[i].id == id)
             silence_ms = status->peers[i].last_contact_ms;
     }
-    put_instance(&f, status->sentinel_name, address_of(cx, status, id), id,
+    put_instance(&f, status, status->sentinel_name, address_of(cx, status, id), id,
                  hf_near_leader(status) != 0 ? "master" : "master,s_down,o_down", silence_ms);
     put_silence(&f, "info-refresh", silence_ms);
     put_text(&f, "role-reported", "master");
@@ -186,7 +186,7 @@ static void put_replica(const struct hf_node_status *status, const char *master,
     struct hf_host_port at;
 
     (void)hf_host_port_split(master, &at);
-    put_instance(&f, NULL, address, id, answers ? "slave" : "s_down,slave,disconnected", silence_ms);
+    put_instance(&f, status, NULL, address, id, answers ? "slave" : "s_down,slave,disconnected", silence_ms);
     put_silence(&f, "info-refresh", silence_ms);
     put_text(&f, "role-reported", "slave");
     put_silence(&f, "role-reported-time", silence_ms);
@@ -244,7 +244,7 @@ static void local_sentinels(struct hf_local_ctx *cx, const struct hf_args *args,
         if (sentinel_address(cx, peer)[0] == '\0')
             continue;
         f = begin(out);
-        put_instance(&f, NULL, sentinel_address(cx, peer), peer->id,
+        put_instance(&f, status, NULL, sentinel_address(cx, peer), peer->id,
                      hf_member_answers(peer) ? "sentinel" : "s_down,sentinel,disconnected", peer->last_contact_ms);
         put_silence(&f, "last-hello-message", peer->last_contact_ms);
         put_text(&f, "voted-leader", "?");
@@ -277,10 +277,11 @@ static void local_ckquorum(struct hf_local_ctx *cx, const struct hf_args *args, 
 
 static void local_myid(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
     char text[HF_RUN_ID_BYTES];
 
     (void)args;
-    hf_run_id(cx->ops->status(cx->ops->data)->node_id, text);
+    hf_run_id(status->shard, status->node_id, text);
     hf_reply_bulk_str(out, text);
 }
 

@@ -25,7 +25,7 @@ static void reply_info(const struct hf_node_status *status, const struct hf_args
     struct hf_host_port at;
     uint32_t n_sentinels = 1;
 
-    hf_run_id(status->node_id, run_id);
+    hf_run_id(status->shard, status->node_id, run_id);
     (void)hf_host_port_split(hf_member_address(status, master != 0 ? master : status->node_id, false), &at);
     for (uint32_t i = 0; i < status->n_peers; i++)
         n_sentinels += status->peers[i].sentinel_address[0] != '\0';

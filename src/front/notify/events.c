@@ -54,12 +54,12 @@ static void publish(void *data, enum hf_event_class class, const char *event)
     if (wanted & CLASS_KEYSPACE) {
         hf_buf_printf(&channel, "__keyspace@%u__:", p->change->database);
         hf_buf_put(&channel, p->change->key.ptr, p->change->key.len);
-        hf_notify_deliver(p->nt, hf_buf_slice(&channel), hf_slice_str(event), false);
+        hf_notify_deliver_event(p->nt, hf_buf_slice(&channel), hf_slice_str(event));
         channel.len = 0;
     }
     if (wanted & CLASS_KEYEVENT) {
         hf_buf_printf(&channel, "__keyevent@%u__:%s", p->change->database, event);
-        hf_notify_deliver(p->nt, hf_buf_slice(&channel), p->change->key, false);
+        hf_notify_deliver_event(p->nt, hf_buf_slice(&channel), p->change->key);
     }
     hf_buf_free(&channel);
 }

@@ -7,6 +7,7 @@
  * events.c     keyspace events
  * watch.c      HF.WATCH
  * backlog.c    recent key changes, from which a watch can resume
+ * shards.c     the effects of several shards, and of a split
  * tracking.h   CLIENT TRACKING and its files */
 #ifndef HF_NOTIFY_INTERNAL_H
 #define HF_NOTIFY_INTERNAL_H
@@ -101,6 +102,11 @@ struct hf_notify_reports {
     bool are_reporters_known;
 };
 
+struct hf_notify_shards {
+    bool is_sharded, is_splitting;
+    struct hf_slots owned, served; /* by this node's shard: with and without the slots that wait for a split */
+};
+
 struct hf_notify {
     struct hf_notify_config config;
     struct hf_feed_listener listener;
@@ -130,6 +136,7 @@ struct hf_notify {
     struct hf_notify_reports reports;
     struct hf_notify_node nodes[HF_NOTIFY_NODES_MAX];
     struct hf_timer census_timer;
+    struct hf_notify_shards shards;
 };
 
 static inline void hf_notify_push(struct hf_notify_conn *c, struct hf_slice flat)
@@ -141,6 +148,15 @@ static inline const struct hf_node_status *hf_notify_status(const struct hf_noti
 {
     return nt->config.ops->status(nt->config.ops->data);
 }
+
+/* After a split, a shard still deletes and expires the keys of the other side. That is no change for clients. */
+static inline bool hf_notify_covers(const struct hf_notify *nt, struct hf_slice key)
+{
+    return !nt->shards.is_sharded || hf_slots_have(&nt->shards.owned, hf_key_slot(key));
+}
+
+/* shards.c: returns the error for an HF.WATCH that has its reply but must not begin, or NULL. */
+const char *hf_notify_watch_refusal(const struct hf_notify_conn *c, const struct hf_args *words);
 
 /* notify.c */
 /* Requests the feed records that the current subscriptions, trackers and settings need. Returns the log index after
@@ -163,6 +179,8 @@ void hf_notify_topics_visit(struct hf_notify *nt, void (*cb)(void *data, struct 
 struct hf_notify_subscription *hf_notify_subscription_open(struct hf_notify_conn *c, enum hf_subscription kind,
                                                            struct hf_slice name);
 void hf_notify_unsubscribe_all(struct hf_notify_conn *c);
+/* hf_notify_deliver for a keyspace event. */
+void hf_notify_deliver_event(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message);
 
 /* report.c */
 void hf_notify_reports_open(struct hf_notify *nt);

@@ -39,6 +39,8 @@ static void on_feed(void *data, struct hf_slice records)
     uint64_t index = 0;
 
     while (!nt->is_closing && hf_feed_next(&in, &index, &r)) {
+        if (r.kind == HF_FEED_KEY && !r.change.is_all && !hf_notify_covers(nt, r.change.key))
+            continue;
         if (nt->tracking.n_clients != 0 && (r.kind == HF_FEED_KEY || r.kind == HF_FEED_GAP))
             hf_notify_tracking_change(nt, &r);
         switch (r.kind) {
@@ -95,6 +97,7 @@ struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
     hf_notify_reports_open(nt);
     hf_notify_topics_open(nt);
     hf_notify_tracking_open(nt);
+    hf_notify_set_shards(nt, false, NULL, 0);
     nt->listener = (struct hf_feed_listener){.data = nt, .on_feed = on_feed, .on_told = hf_notify_census_receive};
     hf_dispatcher_add_listener(config->dispatcher, &nt->listener);
     nt->backlog.bytes_max = config->backlog_bytes;

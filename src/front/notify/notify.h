@@ -11,6 +11,7 @@
 #include "base/stats.h"
 #include "command/local_ops.h"
 #include "dispatch/dispatch.h"
+#include "map/map.h"
 
 struct hf_notify;
 struct hf_notify_reading;
@@ -68,6 +69,14 @@ void hf_notify_attach(struct hf_notify *nt, struct hf_notify_conn *c, struct hf_
 /* Ends all subscriptions and turns tracking off, as RESET does. */
 void hf_notify_reset(struct hf_notify_conn *c);
 void hf_notify_detach(struct hf_notify_conn *c);
+
+/* ---- several shards ------------------------------------------------------------------------------ */
+
+/* Sets the map and the shard of this node's state; map may be NULL. is_sharded is by the newest map that is known. */
+void hf_notify_set_shards(struct hf_notify *nt, bool is_sharded, const struct hf_map *map, uint32_t shard);
+/* Returns the error for a command whose notifications this connection cannot have, or NULL. */
+const char *hf_notify_refusal(const struct hf_notify_conn *c, const struct hf_command *command,
+                              const struct hf_args *args);
 
 /* ---- Pub/Sub and keyspace events ----------------------------------------------------------------- */
 

@@ -256,19 +256,22 @@ void hf_notify_channels_visit(struct hf_notify *nt, bool is_own, enum hf_subscri
 
 /* ---- messages ------------------------------------------------------------------------------------ */
 
-static void push_to_all(const struct hf_notify_topic *t, struct hf_reply *message, bool is_for_sentinels)
+enum audience { FOR_ALL, FOR_ALL_BUT_SENTINELS, FOR_CLUSTER_PORT };
+
+static void push_to_all(const struct hf_notify_topic *t, struct hf_reply *message, enum audience audience)
 {
     HF_LIST_EACH (const struct hf_notify_subscription, s, &t->subscriptions, in_topic)
-        if (is_for_sentinels || !s->conn->client->is_sentinel)
+        if (audience == FOR_CLUSTER_PORT ? s->conn->client->is_cluster
+                                         : audience == FOR_ALL || !s->conn->client->is_sentinel)
             hf_notify_push(s->conn, hf_buf_slice(&message->buf));
     hf_reply_free(message);
 }
 
-void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard)
+static void deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard,
+                    enum audience audience)
 {
     const struct hf_notify_topic *t =
         hf_notify_topic_find(nt, is_shard ? HF_SUBSCRIPTION_SHARD : HF_SUBSCRIPTION_CHANNEL, channel);
-    bool is_for_sentinels = !is_shard && hf_is_sentinel_channel(channel);
     struct hf_reply push = {0};
 
     if (t && t->n != 0) {
@@ -276,7 +279,7 @@ void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_
         hf_reply_bulk_str(&push, is_shard ? "smessage" : "message");
         hf_reply_bulk(&push, channel);
         hf_reply_bulk(&push, message);
-        push_to_all(t, &push, is_for_sentinels);
+        push_to_all(t, &push, audience);
     }
     if (is_shard)
         return;
@@ -288,8 +291,19 @@ void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_
         hf_reply_bulk(&push, hf_notify_topic_name(pattern));
         hf_reply_bulk(&push, channel);
         hf_reply_bulk(&push, message);
-        push_to_all(pattern, &push, is_for_sentinels);
+        push_to_all(pattern, &push, audience);
     }
+}
+
+void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard)
+{
+    deliver(nt, channel, message, is_shard,
+            !is_shard && hf_is_sentinel_channel(channel) ? FOR_ALL : FOR_ALL_BUT_SENTINELS);
+}
+
+void hf_notify_deliver_event(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message)
+{
+    deliver(nt, channel, message, false, nt->shards.is_sharded ? FOR_CLUSTER_PORT : FOR_ALL_BUT_SENTINELS);
 }
 
 void hf_notify_topics_open(struct hf_notify *nt)

@@ -323,19 +323,22 @@ struct hf_notify_subscription *hf_notify_watch_open(struct hf_notify_conn *c, co
                                                     struct hf_reply *reply)
 {
     struct hf_notify *nt = c->nt;
+    const char *refusal = hf_notify_watch_refusal(c, words);
     struct hf_notify_subscription *s = NULL;
     uint64_t from;
 
     if (!read_index(hf_buf_slice(&reply->buf), &from))
         return NULL;
-    if (nt->backlog.bytes_max != 0 && from >= nt->backlog.after)
+    if (refusal == NULL && nt->backlog.bytes_max != 0 && from >= nt->backlog.after)
         s = open_watch(c, words);
     if (s != NULL) {
         s->after = from;
         return s;
     }
     reply->buf.len = 0;
-    if (nt->backlog.bytes_max == 0)
+    if (refusal != NULL)
+        hf_reply_error(reply, refusal);
+    else if (nt->backlog.bytes_max == 0)
         hf_reply_error(reply, "ERR this node does not watch keys: its setting watch-history is 0");
     else if (from < nt->backlog.after)
         hf_reply_errorf(reply,

@@ -225,13 +225,18 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
     struct hf_command_stats *stats = hf_net_command_stats(net, command);
     uint64_t started_ns = net->env->boot_ns(net->env), duration_us;
     enum hf_outcome outcome = HF_OUTCOME_REPLIED;
+    const char *refusal;
 
     if (command->flags & HF_CMD_FRAMING) {
         c->client.token = c->route != NULL ? hf_route_token(c->route) : 0;
         c->client.is_token_unknown = c->route != NULL && !hf_route_is_token_known(c->route);
     }
     hf_net_conn_update_totals(c);
-    command->local(&cx, args, reply);
+    refusal = hf_notify_refusal(&c->notify, command, args); /* it may have been queued before the first split */
+    if (refusal != NULL)
+        hf_reply_error(reply, refusal);
+    else
+        command->local(&cx, args, reply);
     if (command->flags & HF_CMD_NO_AUTH)
         outcome = check_login(c, reply);
     duration_us = (net->env->boot_ns(net->env) - started_ns) / 1000;
@@ -525,6 +530,12 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
     } else if (is_sent_away) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_net_send_away(c, command, args, &reply);
+        hf_net_multi_refused(c, command, &reply);
+        answer(c, &reply);
+    } else if (net->cluster != NULL && (refusal = hf_notify_refusal(&c->notify, command, args)) != NULL) {
+        hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
+        hf_reply_error(&reply, refusal);
+        hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
     } else if (command->op == HF_OP_PUBLISH && hf_is_sentinel_channel(args->at[1])) {
         /* Here too, because apply cannot refuse it below HF_LEVEL_SUBSCRIBERS. */

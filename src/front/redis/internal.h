@@ -200,6 +200,7 @@ struct hf_net {
     struct hf_net_hot *hot;
     uint32_t hot_skip; /* commands until the next sample of hot.c */
     struct hf_notify *notify;
+    const struct hf_cluster_view *cluster; /* NULL unless there are several shards */
     struct {
         bool is_stale;     /* the next two members must be recomputed */
         bool is_here;      /* this node serves the clients of the cluster port */
@@ -272,6 +273,8 @@ static inline void hf_net_hot_note(struct hf_net *net, unsigned database, const 
 
 /* leader.c */
 void hf_net_leader_open(struct hf_net *net);
+/* Replaces the reply with the redirection to the shard that owns the slot. */
+void hf_net_send_to_owner(struct hf_net *net, uint32_t slot, struct hf_reply *out);
 /* Notifies Sentinel clients if the leader has changed. */
 void hf_net_leader_look(struct hf_net *net);
 /* Reports whether this command on the cluster port must currently be redirected to another node. */

@@ -1,11 +1,13 @@
 /* leader.c: directs clients to the leader. On the cluster port, a command with a key is redirected there with MOVED,
  * as in Redis Cluster. Subscribers of the Sentinel channels are notified of a new leader.
  *
+ * A command for a slot of another shard is always redirected, whatever its read level. Within a shard,
  * MOVED is only an optimization, since a command that is not redirected is forwarded. The cached leader is therefore
  * refreshed only after an event and once a second, and more often while commands are being redirected, in case that
  * leader has failed. */
 #include "redis/internal.h"
 
+#include "command/slot.h"
 #include "command/status.h"
 #include "local/client.h"
 #include "local/route.h"
@@ -42,11 +44,60 @@ static bool may_go(const struct hf_net_conn *c, const struct hf_command *command
     return (command->flags & HF_CMD_WRITE) != 0;
 }
 
+/* Returns the slot of a command with keys if another shard owns it, or else a negative number. The child of a pending
+ * split keeps its commands, because their clients come from nodes that know of its end. */
+static int32_t foreign_slot(const struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+{
+    const struct hf_cluster_view *cluster = c->net->cluster;
+    uint32_t at = 0;
+    int32_t slot;
+
+    if (cluster == NULL || !c->client.is_cluster || command->channels == HF_CHANNELS_LEFT ||
+        !hf_command_next_key(command, args, &at))
+        return HF_SLOT_NONE;
+    slot = hf_command_slot(command, args);
+    if (slot < 0)
+        return slot;
+    if (cluster->shard >= cluster->map->n_shards && hf_map_is_waiting(cluster->map, (uint32_t)slot))
+        return HF_SLOT_NONE;
+    return cluster->map->owners[slot] != cluster->shard ? slot : HF_SLOT_NONE;
+}
+
+/* IPv6 has no brackets, because clients split at the last colon. */
+static void put_moved(uint32_t slot, const struct hf_host_port *to, struct hf_reply *out)
+{
+    hf_reply_errorf(out, "MOVED %u %.*s:%d", slot, (int)to->host.len, (const char *)to->host.ptr, to->port);
+}
+
+void hf_net_send_to_owner(struct hf_net *net, uint32_t slot, struct hf_reply *out)
+{
+    const struct hf_cluster_view *cluster = net->cluster;
+    const struct hf_view_member *master;
+    struct hf_host_port at;
+
+    out->buf.len = 0;
+    if (cluster == NULL || cluster->map->owners[slot] == cluster->shard) {
+        hf_reply_error(out, "TRYAGAIN The slot has moved; the command was not executed");
+        return;
+    }
+    master = hf_view_master(cluster->view_of(cluster->data, cluster->map->owners[slot]));
+    if (master != NULL && master->is_connected && hf_host_port_split(master->cluster_address, &at))
+        put_moved(slot, &at, out);
+    else
+        hf_reply_errorf(
+            out,
+            "CLUSTERDOWN This node reaches no node of shard %u that has a cluster port; the command was not executed",
+            cluster->map->owners[slot]);
+}
+
 bool hf_net_is_sent_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     struct hf_net *net = c->net;
+    int32_t slot = foreign_slot(c, command, args);
     uint32_t at = 0;
 
+    if (slot != HF_SLOT_NONE) /* several slots are an error on any node */
+        return slot >= 0;
     if (!may_go(c, command))
         return false;
     if (net->leader.is_stale ||
@@ -58,14 +109,16 @@ bool hf_net_is_sent_away(struct hf_net_conn *c, const struct hf_command *command
 void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                       struct hf_reply *out)
 {
+    int32_t slot = foreign_slot(c, command, args);
     struct hf_host_port leader;
     uint32_t at = 0;
 
-    if (!hf_host_port_split(c->net->leader.address, &leader))
+    if (slot >= 0)
+        hf_net_send_to_owner(c->net, (uint32_t)slot, out);
+    else if (!hf_host_port_split(c->net->leader.address, &leader))
         hf_reply_error(out, HF_ERR_CLUSTER_DOWN);
-    else if (hf_command_next_key(command, args, &at)) /* IPv6 without brackets: clients split at the last colon */
-        hf_reply_errorf(out, "MOVED %u %.*s:%d", hf_key_slot(args->at[at]), (int)leader.host.len,
-                        (const char *)leader.host.ptr, leader.port);
+    else if (hf_command_next_key(command, args, &at))
+        put_moved(hf_key_slot(args->at[at]), &leader, out);
 }
 
 /* ---- Sentinel ------------------------------------------------------------------------------------ */

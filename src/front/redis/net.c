@@ -144,6 +144,11 @@ static void local_forget_refused(void *data)
     hf_clients_refused_clear(net_of(data)->clients);
 }
 
+static const struct hf_cluster_view *op_cluster(void *data)
+{
+    return net_of(data)->cluster;
+}
+
 static struct hf_notify_conn *notify_of(struct hf_client *client)
 {
     return &HF_CONTAINER_OF(client, struct hf_net_conn, client)->notify;
@@ -418,6 +423,7 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
     net->ops_data.node = ops;
     net->ops_data.net = net;
     net->ops.data = &net->ops_data;
+    net->ops.cluster = op_cluster;
     hf_net_slowlog_look(net);
     hf_net_hot_open(net, config->seed);
     net->stats = stats;
@@ -451,11 +457,24 @@ struct hf_net_config *hf_net_config_live(struct hf_net *net)
     return &net->config;
 }
 
+void hf_net_set_shards(struct hf_net *net, const struct hf_cluster_view *cluster, const struct hf_map *map,
+                       uint32_t shard)
+{
+    net->cluster = cluster;
+    hf_notify_set_shards(net->notify, cluster != NULL, map, shard);
+}
+
+void hf_net_deliver(struct hf_net *net, struct hf_slice channel, struct hf_slice message)
+{
+    hf_notify_deliver(net->notify, channel, message, false);
+}
+
 void hf_net_close(struct hf_net *net, void (*done)(void *data), void *data)
 {
     HF_ASSERT(!net->is_closing);
     hf_clients_stop_accepting(net->clients);
     net->is_closing = true;
+    net->cluster = NULL;
     hf_notify_stop(net->notify);
     net->done = done;
     net->done_data = data;

@@ -11,6 +11,7 @@
 #include "command/command.h"
 #include "command/local_ops.h"
 #include "dispatch/dispatch.h"
+#include "map/map.h"
 #include "resp/resp.h"
 #include "route/route.h"
 
@@ -48,6 +49,12 @@ void hf_net_want_events(struct hf_net *net, uint32_t classes);
 void hf_net_admit(struct hf_net *net);
 /* The leader or its reachability may have changed. May be called from any callback on the loop. */
 void hf_net_leader_changed(struct hf_net *net);
+/* Sets what is known of the shards: `cluster` is borrowed until the next call, and is NULL unless there are several.
+ * The map, which may be NULL, and the shard are those of this node's state. */
+void hf_net_set_shards(struct hf_net *net, const struct hf_cluster_view *cluster, const struct hf_map *map,
+                       uint32_t shard);
+/* Passes a message that was published in another shard to the subscribers. */
+void hf_net_deliver(struct hf_net *net, struct hf_slice channel, struct hf_slice message);
 /* Closes all ports and connections, flushing queued output, and frees net. Calls done after the last connection has
  * closed. */
 void hf_net_close(struct hf_net *net, void (*done)(void *data), void *data);

@@ -220,6 +220,8 @@ static void on_answer(struct hf_dispatch_req *req)
     HF_ASSERT(!request->is_done);
     HF_ASSERT(req->reply.buf.len != 0);
     hf_dispatch_format_error(req);
+    if (req->outcome == HF_OUTCOME_MISROUTED)
+        hf_net_send_to_owner(c->net, (uint32_t)req->detail, &req->reply);
     request->is_done = true;
     if (c->notify.tracker != NULL)
         hf_notify_tracking_answered(&c->notify, &request->reading, req->context.carrier.wants_reads, req);

@@ -10,6 +10,7 @@ server_files = files(
   'peer_port.c',
   'ports.c',
   'settings.c',
+  'shards.c',
   'start.c',
   'status.c',
   'stop.c',

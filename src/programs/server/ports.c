@@ -50,6 +50,7 @@ static void open_fronts(struct hf_server *s)
     s->clients = hf_clients_open(s->env, &clients, &s->ops, s->stats);
     s->net = hf_net_open(s->env, &net, s->clients, hf_replica_dispatcher(s->node), hf_replica_router(s->node), &s->ops,
                          s->stats);
+    hf_server_open_shards(s);
     if (*c->kafka_listen || *c->kafka_second_listen)
         s->kafka =
             hf_kafka_open(&(struct hf_kafka_config){.seed = hf_server_random(), .members = list_members, .data = s},

@@ -33,7 +33,8 @@ struct hf_server {
     struct hf_replica *node;
     struct hf_io *io; /* NULL without I/O threads */
     struct hf_clients *clients;
-    struct hf_net *net;     /* NULL before it is opened and after it is closed */
+    struct hf_net *net; /* NULL before it is opened and after it is closed */
+    struct hf_server_shards *shards;
     struct hf_kafka *kafka; /* likewise, and without a port for Kafka; it is closed before `net` */
     struct hf_hrana *hrana; /* likewise, and without sql-listen; it is closed after `net` */
     struct hf_admin *admin;
@@ -116,5 +117,9 @@ void hf_server_confirm_passwords(void *data);
 /* Returns one allocated block, which the caller frees. `data` is the server. */
 struct hf_node_status *hf_server_status(void *data);
 struct hf_local_ops hf_server_local_ops(struct hf_server *s);
+
+/* shards.c: after opening `net`, and before closing it. */
+void hf_server_open_shards(struct hf_server *s);
+void hf_server_close_shards(struct hf_server *s);
 
 #endif

@@ -56,6 +56,7 @@ static void on_kafka_closed(void *data)
 {
     struct hf_server *s = data;
 
+    hf_server_close_shards(s);
     hf_net_close(s->net, on_net_closed, s);
 }
 

@@ -226,6 +226,24 @@ static const char *name_of(void *data, uint64_t node_id)
     return o ? o->member.name : NULL;
 }
 
+/* A member that the map does not list may be on any machine, if machines are in use. */
+static const char *machine_of(void *data, const char *name)
+{
+    const struct hf_consensus *c = data;
+    const char *machine = hf_members_machine_of(c, name);
+
+    return *machine || !*c->config.machine ? machine : NULL;
+}
+
+const char *hf_members_machine_of(const struct hf_consensus *c, const char *name)
+{
+    const struct hf_map *map = c->events.map ? c->events.map(c->events.data) : NULL;
+    uint32_t shard;
+    const struct hf_map_node *node = map ? hf_map_find_node(map, hf_slice_str(name), &shard) : NULL;
+
+    return node ? node->machine : "";
+}
+
 static void on_link_up(void *data, struct hf_link *link)
 {
     struct hf_consensus *c = data;
@@ -276,6 +294,7 @@ int hf_members_listen(struct hf_consensus *c, char *why, size_t why_size)
     int rc;
 
     config.encryption.name_of = name_of;
+    config.encryption.machine_of = machine_of;
     config.encryption.data = c;
     config.self = hf_consensus_hello(c);
     c->membership->peers_events.data = c;

@@ -159,6 +159,8 @@ void hf_members_level_saved(struct hf_consensus *c);
 
 /* admit.c */
 HF_MUST_CHECK int hf_members_listen(struct hf_consensus *c, char *why, size_t why_size);
+/* Returns the machine that the map has for a node, whose certificate that node may use, or "". */
+const char *hf_members_machine_of(const struct hf_consensus *c, const char *name);
 
 /* Whether the committed configuration shows that this id is that of a former member. */
 bool hf_members_has_removed(const struct hf_consensus *c, uint64_t id);

@@ -4,6 +4,7 @@
  *   admit.c   which nodes may have a link (R220)
  *   reach.c   the links that this node dials, and the choice of each shard's leader (R221)
  *   serve.c   the links that it accepts, and the view of its own shard
+ *   relay.c   the messages of PUBLISH (R222)
  *
  * A link carries the proxy's messages (type 1), with commands from the dialer only, and these:
  *
@@ -11,6 +12,7 @@
  *   PING    from the dialer; empty. The listener sends a pending VIEW, and then PONG
  *   STAMP   from both sides, at first and after each change: u32 generation of shard 0, u64 version of their map
  *   WANT    empty; the reply is MAP, in the format of hf_map_encode
+ *   PUBLISHED  from the listener (relay.c)
  *
  * Unknown types are ignored, so a later release can add optional ones. */
 #ifndef HF_MESH_INTERNAL_H
@@ -20,12 +22,37 @@
 #include "mesh/mesh.h"
 #include "peer/shards.h"
 
-enum message { MESSAGE_PROXY = 1, MESSAGE_VIEW, MESSAGE_PING, MESSAGE_PONG, MESSAGE_STAMP, MESSAGE_WANT, MESSAGE_MAP };
+enum message {
+    MESSAGE_PROXY = 1,
+    MESSAGE_VIEW,
+    MESSAGE_PING,
+    MESSAGE_PONG,
+    MESSAGE_STAMP,
+    MESSAGE_WANT,
+    MESSAGE_MAP,
+    MESSAGE_PUBLISHED
+};
 
 /* Orders maps. A recovery of shard 0 may lower the version. */
 struct stamp {
     uint32_t generation;
     uint64_t version;
+};
+
+/* Orders the published messages of a shard. */
+struct position {
+    uint64_t term, number;
+};
+
+struct relay {
+    bool is_on;
+    struct hf_feed_listener listener;
+    struct position last; /* that this node has sent */
+    struct hf_buf early;  /* the first messages of its term, each as a slice, until the timer expires */
+    struct hf_timer early_timer;
+    struct hf_counter *dropped;
+    hf_mesh_subscriber *deliver;
+    void *deliver_data;
 };
 
 /* A node of another shard: one that this node dials, or one whose link it has accepted. It is the data of the link. */
@@ -53,10 +80,11 @@ struct other {
     uint8_t incarnation[16];          /* from the map, or from a node with a higher generation */
     uint32_t generation;
     struct hf_list contacts;
-    struct hf_view view; /* from the best contact; it remains when there is none */
-    bool is_reached;     /* the leader has a link, claims to lead, and is not silent */
-    bool is_used;        /* since the last tick */
-    bool is_wanted;      /* it has been used since the map changed, so it is dialed even as a pending child */
+    struct hf_view view;   /* from the best contact; it remains when there is none */
+    bool is_reached;       /* the leader has a link, claims to lead, and is not silent */
+    bool is_used;          /* since the last tick */
+    bool is_wanted;        /* it is in use or has dialed this node, so it is dialed even as a pending child */
+    struct position heard; /* the last published message */
     struct hf_timer timer;
 };
 
@@ -74,6 +102,7 @@ struct hf_mesh {
     uint64_t viewed_ms;
     struct hf_timer view_timer;
     struct hf_task view_task;
+    struct relay relay;
 };
 
 static inline uint64_t hf_mesh_now(const struct hf_mesh *m)
@@ -104,6 +133,12 @@ void hf_other_hurry(struct other *o, uint64_t member);
 void hf_other_stop(struct other *o);
 void hf_contact_on_down(struct contact *c);
 void hf_contact_on_message(struct contact *c, uint8_t type, struct hf_slice payload);
+
+/* relay.c */
+/* Starts or stops relaying, according to the map and to `peers`. */
+void hf_relay_update(struct hf_mesh *m);
+void hf_relay_greet(const struct hf_mesh *m, const struct contact *guest);
+void hf_relay_receive(struct other *from, struct hf_slice payload);
 
 /* serve.c */
 void hf_guests_init(struct hf_mesh *m);

@@ -101,6 +101,7 @@ static void follow_map(struct hf_mesh *m)
         hf_other_update(o);
     }
     hf_guests_check(m);
+    hf_relay_update(m);
     each_link(m, send_stamp);
 }
 
@@ -122,6 +123,8 @@ void hf_mesh_on_setting(void *data, struct hf_slice name, struct hf_slice value)
     const struct hf_map *own = hf_state_map(m->parts.state);
 
     (void)value;
+    if (hf_slice_is(name, HF_SETTING_OWN_SHARD))
+        hf_mesh_announce(m);
     if (!hf_slice_is(name, HF_SETTING_MAP))
         return;
     if (own != NULL && !is_newer(stamp_of(m->map), stamp_of(own))) {
@@ -204,6 +207,8 @@ static void on_link_up(void *data, struct hf_link *link)
     c->stamp = (struct stamp){0};
     hf_proxy_on_link_up(m->parts.proxy, link);
     send_stamp(m, c);
+    if (c->other == NULL)
+        hf_relay_greet(m, c);
 }
 
 static void on_link_down(void *data, struct hf_link *link)
@@ -237,6 +242,8 @@ static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf
         send_map(m, c);
     else if (type == MESSAGE_MAP)
         take_map(m, c, payload);
+    else if (type == MESSAGE_PUBLISHED && c->other != NULL && c->view != NULL)
+        hf_relay_receive(c->other, payload);
     else if (c->other != NULL)
         hf_contact_on_message(c, type, payload);
     else if (type == MESSAGE_PING)
@@ -278,6 +285,7 @@ void hf_mesh_stop(struct hf_mesh *m)
         if (m->others[id] != NULL)
             hf_other_stop(m->others[id]);
     hf_guests_stop(m);
+    hf_relay_update(m);
     m->parts.env->timer_stop(m->parts.env, &m->ask_timer);
     m->parts.env->unpost(m->parts.env, &m->news_task);
 }

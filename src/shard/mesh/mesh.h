@@ -17,6 +17,7 @@ struct hf_mesh_parts {
     struct hf_state *state;
     struct hf_dispatcher *dispatcher; /* of this node's own shard */
     struct hf_proxy *proxy;
+    struct hf_stats *stats;
 };
 
 struct hf_mesh *hf_mesh_open(const struct hf_mesh_parts *parts);
@@ -45,7 +46,11 @@ bool hf_mesh_reaches_leader(const struct hf_mesh *m, uint32_t shard);
  * mesh verify that the leader responds. Valid until the next event. */
 const struct hf_view *hf_mesh_view(struct hf_mesh *m, uint32_t shard);
 
-/* Called when the map has changed, or the leader of another shard or its reachability. */
+/* Receives the messages that are published in other shards, each at most once. NULL ends that. */
+typedef void hf_mesh_subscriber(void *data, struct hf_slice channel, struct hf_slice message);
+void hf_mesh_set_subscriber(struct hf_mesh *m, hf_mesh_subscriber *deliver, void *data);
+
+/* Called when the map or the state's shard has changed, or the leader of another shard or its reachability. */
 struct hf_mesh_listener {
     void *data;
     void (*cb)(void *data);

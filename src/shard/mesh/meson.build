@@ -2,6 +2,7 @@ mesh_files = files(
   'admit.c',
   'mesh.c',
   'reach.c',
+  'relay.c',
   'serve.c',
   'view.c',
 )

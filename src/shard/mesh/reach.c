@@ -187,10 +187,14 @@ void hf_other_update(struct other *o)
 
     if (o->m->peers == NULL)
         return;
-    if (best != NULL)
+    if (best != NULL) {
         o->view = *best->view;
-    else
+    } else {
         o->view.leader = 0;
+        for (uint32_t i = 0; i < o->view.n_members; i++)
+            o->view.members[i].is_connected = false;
+    }
+    o->view.reporter = best != NULL ? best->id : 0;
     if (is_reached && (f->leader != o->view.leader || f->term != o->view.term || !o->is_reached))
         HF_LOG_INFO("mesh", "linked to the leader of another shard",
                     "shard=%" PRIu32 " leader=%" PRIu64 " term=%" PRIu64, o->id, o->view.leader, o->view.term);
@@ -276,6 +280,10 @@ void hf_other_hurry(struct other *o, uint64_t member)
 
     if (c != NULL)
         hf_shard_dial_hurry(c->dial);
+    if (!o->is_wanted) {
+        o->is_wanted = true;
+        hf_other_update(o);
+    }
 }
 
 void hf_other_set_incarnation(struct other *o, const uint8_t incarnation[16], uint32_t generation)
@@ -285,6 +293,7 @@ void hf_other_set_incarnation(struct other *o, const uint8_t incarnation[16], ui
         return;
     memcpy(o->incarnation, incarnation, sizeof o->incarnation);
     o->view.n_members = 0;
+    o->heard = (struct position){0};
     HF_LIST_EACH (struct contact, c, &o->contacts, in_owner) {
         hf_free(c->view);
         c->view = NULL;

@@ -10,6 +10,8 @@
 #define VIEW_MS 1000u
 /* A PING finds them too, unless the view is younger than this. */
 #define VIEW_FRESH_MS 50u
+/* A healthy member sends a message once a second. */
+#define MEMBER_SILENT_MS 3000u
 
 static void make_view(const struct hf_mesh *m, struct hf_view *view)
 {
@@ -26,7 +28,7 @@ static void make_view(const struct hf_mesh *m, struct hf_view *view)
 
         to->id = from->id;
         to->is_voter = strcmp(from->role, "voter") == 0;
-        to->is_connected = from->is_connected;
+        to->is_connected = from->is_connected && from->silence_ms < MEMBER_SILENT_MS;
         memcpy(to->name, from->name, sizeof to->name);
         memcpy(to->address, from->address, sizeof to->address);
         snprintf(to->client_address, sizeof to->client_address, "%s",

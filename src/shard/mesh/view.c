@@ -73,11 +73,3 @@ bool hf_view_decode(struct hf_slice bytes, struct hf_view *out)
             return false;
     return true;
 }
-
-const struct hf_view_member *hf_view_find(const struct hf_view *view, uint64_t id)
-{
-    for (const struct hf_view_member *m = view->members; m < view->members + view->n_members; m++)
-        if (m->id == id)
-            return m;
-    return NULL;
-}

@@ -59,7 +59,8 @@ enum record_kind {
 
 /* One link and what goes over it, in both directions. */
 struct hf_proxy_stream {
-    struct hf_list_node in_proxy;
+    struct hf_table_link by_link; /* a leader may have a stream from every node of every shard */
+    struct hf_list_node in_proxy, in_unflushed;
     struct hf_proxy *p;
     struct hf_link *link;
     bool is_doomed; /* closed by us; its end is still to be told */
@@ -94,7 +95,8 @@ struct hf_proxy {
     struct hf_resp_limits limits;
     struct hf_proxy_handler handler;
     bool has_handler;
-    struct hf_list streams;
+    struct hf_list streams, unflushed;
+    struct hf_table streams_by_link;
     struct cell *cells;
     uint32_t n_cells, first_free; /* UINT32_MAX = none free */
     uint64_t calls;
@@ -110,12 +112,24 @@ struct hf_proxy {
 
 /* ---- streams ------------------------------------------------------------------------------------------ */
 
+/* Reversible, so that equal hashes mean the same link. */
+static uint64_t hash_of(const struct hf_link *link)
+{
+    uint64_t n = (uint64_t)(uintptr_t)link * UINT64_C(0x9e3779b97f4a7c15);
+
+    return n ^ n >> 32;
+}
+
 static struct hf_proxy_stream *find_stream(struct hf_proxy *p, const struct hf_link *link)
 {
-    HF_LIST_EACH (struct hf_proxy_stream, s, &p->streams, in_proxy)
-        if (s->link == link)
-            return s;
-    return NULL;
+    return hf_table_find(&p->streams_by_link, hash_of(link));
+}
+
+static void flush_later(struct hf_proxy_stream *s)
+{
+    if (!hf_list_holds(&s->p->unflushed, &s->in_unflushed))
+        hf_list_append(&s->p->unflushed, &s->in_unflushed);
+    s->p->env->post(s->p->env, &s->p->flush_task);
 }
 
 /* After this the stream may be gone. */
@@ -274,6 +288,8 @@ static void flush_stream(struct hf_proxy_stream *s)
         rc = send_records(s, &s->calls);
     if (s->replies.len > 0)
         rc2 = send_records(s, &s->replies);
+    if (s->calls.len == 0 && s->replies.len == 0)
+        hf_list_remove(&p->unflushed, &s->in_unflushed);
     if (are_replies_stalled(s, s->replies.len < replies_len)) {
         doom(s, "the other side does not read its replies");
         return;
@@ -287,7 +303,7 @@ static void flush_stream(struct hf_proxy_stream *s)
 
 static void flush_all(struct hf_proxy *p)
 {
-    HF_LIST_EACH_SAFE (struct hf_proxy_stream, s, &p->streams, in_proxy)
+    HF_LIST_EACH_SAFE (struct hf_proxy_stream, s, &p->unflushed, in_unflushed)
         flush_stream(s);
 }
 
@@ -383,7 +399,7 @@ static int queue_call(struct hf_proxy *p, struct hf_link *link, enum hf_wire_kin
     call->is_sent = false;
     if (bytes <= MESSAGE_BYTES) {
         put_call(&s->calls, term, call, args);
-        p->env->post(p->env, &p->flush_task);
+        flush_later(s);
     } else {
         int rc = send_alone(s, term, call, args);
 
@@ -391,7 +407,7 @@ static int queue_call(struct hf_proxy *p, struct hf_link *link, enum hf_wire_kin
             p->cells[cell].next_free = p->first_free;
             p->first_free = cell;
             if (s->calls.len > 0)
-                p->env->post(p->env, &p->flush_task);
+                flush_later(s);
             return rc;
         }
         call->is_sent = true;
@@ -472,7 +488,7 @@ void hf_proxy_end(struct hf_proxy *p, struct hf_link *link, uint64_t connection)
         return;
     put_record(&s->calls, RECORD_END, 8);
     hf_buf_put_u64(&s->calls, connection);
-    p->env->post(p->env, &p->flush_task);
+    flush_later(s);
 }
 
 /* Take a call out of everything and tell its owner. */
@@ -573,7 +589,7 @@ static void answer(struct hf_proxy_remote *r, uint64_t sequence, enum hf_proxy_f
         reply->len = 0; /* not a valid value, so the other side makes it UNKNOWN */
     put_reply_head(&s->replies, r->link.hash, sequence, fate, r->wants_index ? &index : NULL, reply->len);
     hf_buf_move(&s->replies, reply);
-    s->p->env->post(s->p->env, &s->p->flush_task);
+    flush_later(s);
 }
 
 void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_buf *reply)
@@ -737,12 +753,16 @@ void hf_proxy_on_link_up(struct hf_proxy *p, struct hf_link *link)
     s->p = p;
     s->link = link;
     hf_list_prepend(&p->streams, &s->in_proxy);
+    hf_table_add(&p->streams_by_link, &s->by_link, hash_of(link));
 }
 
 static void end_stream(struct hf_proxy *p, struct hf_proxy_stream *s)
 {
     s->is_doomed = true;
     hf_list_remove(&p->streams, &s->in_proxy);
+    hf_table_remove(&p->streams_by_link, &s->by_link);
+    if (hf_list_holds(&p->unflushed, &s->in_unflushed))
+        hf_list_remove(&p->unflushed, &s->in_unflushed);
     lose_calls(p, s);
     close_remotes(s);
     hf_buf_free(&s->calls);
@@ -799,6 +819,7 @@ void hf_proxy_close(struct hf_proxy *p)
     while (!hf_list_is_empty(&p->streams))
         end_stream(p, HF_LIST_FIRST(struct hf_proxy_stream, &p->streams, in_proxy));
     p->env->unpost(p->env, &p->flush_task);
+    hf_table_free(&p->streams_by_link);
     hf_free(p->cells);
     hf_buf_free(&p->prefix);
     hf_free(p->words);

@@ -777,8 +777,8 @@ static void open_splitter(struct hf_replica *node)
 
 static void open_services(struct hf_replica *node)
 {
-    node->mesh =
-        hf_mesh_open(&(struct hf_mesh_parts){node->env, node->consensus, node->state, node->dispatcher, node->proxy});
+    node->mesh = hf_mesh_open(
+        &(struct hf_mesh_parts){node->env, node->consensus, node->state, node->dispatcher, node->proxy, node->stats});
     node->router = hf_router_open(
         &(struct hf_router_parts){node->env, node->mesh, node->dispatcher, node->stats, &node->config.dispatch});
     node->distributor = hf_distributor_open(node->env, node->state, node->mesh, node->dispatcher, node->stats);

@@ -1,4 +1,5 @@
 /* fake_route.c: a route is a lane of the fake dispatcher, which is also the router. */
+#include "command/slot.h"
 #include "route/route.h"
 
 #define LANE(route) ((struct hf_lane *)(uintptr_t)(route))
@@ -57,4 +58,17 @@ uint64_t hf_route_token(const struct hf_route *route)
 bool hf_route_is_token_known(const struct hf_route *route)
 {
     return hf_lane_is_token_known(LANE(route));
+}
+
+/* These tests have one shard, where no slot is computed. */
+int32_t hf_command_slot(const struct hf_command *cmd, const struct hf_args *args)
+{
+    (void)cmd, (void)args;
+    return HF_SLOT_NONE;
+}
+
+int32_t hf_prefix_slot(struct hf_slice prefix)
+{
+    (void)prefix;
+    return HF_SLOT_NONE;
 }

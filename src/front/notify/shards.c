@@ -1,0 +1,167 @@
+/* shards.c: notifications in a cluster with several shards (R223). The feed covers only this node's shard, so those
+ * that derive from keys are available only on the cluster port, whose clients know the shards.
+ *
+ * A split is a gap in the feed. It takes effect when this node's state has it, so it is ordered with the changes. */
+#include "notify/internal.h"
+
+#include "base/log.h"
+#include "command/args.h"
+#include "command/slot.h"
+
+#include <inttypes.h>
+
+#define ERR_CLUSTER_PORT(what)                                                                                         \
+    "ERR in a cluster with several shards, " what " is available only on the port of cluster-listen"
+
+static bool begins_with(struct hf_slice name, const char *start)
+{
+    return name.len >= strlen(start) && memcmp(name.ptr, start, strlen(start)) == 0;
+}
+
+/* A pattern counts if it is evidently meant for such channels, like "__key*__:*". */
+static bool is_for_keyspace(struct hf_slice name, bool is_pattern)
+{
+    return begins_with(name, "__keyspace@") || begins_with(name, "__keyevent@") ||
+           (is_pattern && (begins_with(name, "__keyspace") || begins_with(name, "__keyevent") ||
+                           begins_with(name, "__key*") || begins_with(name, "__key?")));
+}
+
+const char *hf_notify_refusal(const struct hf_notify_conn *c, const struct hf_command *command,
+                              const struct hf_args *args)
+{
+    bool subscribes = command->channels == HF_CHANNELS_ALL || command->channels == HF_CHANNELS_PATTERNS;
+
+    if (!c->nt->shards.is_sharded)
+        return NULL;
+    if (subscribes && hf_command_has_keys(command)) {
+        if (!c->client->is_cluster)
+            return ERR_CLUSTER_PORT("SSUBSCRIBE");
+        return hf_command_slot(command, args) == HF_SLOT_SEVERAL ? HF_ERR_CROSSSLOT : NULL;
+    }
+    if (c->client->is_cluster)
+        return NULL;
+    if (command->special == HF_SPECIAL_LISTEN)
+        return ERR_CLUSTER_PORT("HF.WATCH");
+    if (strcmp(command->name, "client|tracking") == 0 && hf_arg_is(args, 2, "ON"))
+        return ERR_CLUSTER_PORT("CLIENT TRACKING");
+    for (uint32_t i = 1; subscribes && i < args->n; i++)
+        if (is_for_keyspace(args->at[i], command->channels == HF_CHANNELS_PATTERNS))
+            return ERR_CLUSTER_PORT("a subscription to keyspace events");
+    return NULL;
+}
+
+const char *hf_notify_watch_refusal(const struct hf_notify_conn *c, const struct hf_args *words)
+{
+    const struct hf_notify_shards *s = &c->nt->shards;
+
+    if (!s->is_sharded)
+        return NULL;
+    if (!c->client->is_cluster)
+        return ERR_CLUSTER_PORT("HF.WATCH");
+    /* Its indexes would exist in the logs of both sides, with different meanings. */
+    if (s->is_splitting && hf_arg_is(words, 2, "PREFIX") && hf_prefix_slot(words->at[1]) == HF_SLOT_SEVERAL)
+        return "TRYAGAIN this shard is being split; the watch has not begun";
+    return NULL;
+}
+
+static bool needs_whole_feed(const struct hf_notify_conn *c)
+{
+    HF_LIST_EACH (const struct hf_notify_subscription, s, &c->subscriptions, in_conn) {
+        enum hf_subscription kind = s->topic->kind;
+
+        if (kind != HF_SUBSCRIPTION_CHANNEL && kind != HF_SUBSCRIPTION_PATTERN)
+            return true;
+        if (is_for_keyspace(hf_notify_topic_name(s->topic), kind == HF_SUBSCRIPTION_PATTERN))
+            return true;
+    }
+    return (c->client->tracking.flags & HF_TRACKING_ON) != 0;
+}
+
+static bool has_watches(const struct hf_notify_conn *c)
+{
+    return c->client->n_subscriptions[HF_SUBSCRIPTION_KEY] + c->client->n_subscriptions[HF_SUBSCRIPTION_PREFIX] != 0;
+}
+
+/* Closing the connection is the only notice that all clients understand. Its subscriptions end first, so that it
+ * receives no index from after the split. */
+static void close_affected(struct hf_notify *nt, bool is_gap)
+{
+    uint64_t n = 0;
+
+    HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns) {
+        if (c->client->is_sentinel || !(c->client->is_cluster ? is_gap && has_watches(c) : needs_whole_feed(c)))
+            continue;
+        hf_notify_unsubscribe_all(c);
+        c->client->killed = true;
+        nt->config.front->wake(c);
+        n++;
+    }
+    if (n != 0)
+        HF_LOG_WARN("net", "clients closed that would miss changes of keys: a shard is being split", "clients=%" PRIu64,
+                    n);
+}
+
+/* As in Redis Cluster, the client receives the reply to a SUNSUBSCRIBE that it has not sent. */
+static void end_shard_subscriptions(struct hf_notify_conn *c)
+{
+    HF_LIST_EACH_SAFE (struct hf_notify_subscription, s, &c->subscriptions, in_conn) {
+        struct hf_slice name = hf_notify_topic_name(s->topic);
+        struct hf_reply push = {0};
+
+        if (s->topic->kind != HF_SUBSCRIPTION_SHARD || hf_notify_covers(c->nt, name))
+            continue;
+        hf_reply_push(&push, 3);
+        hf_reply_bulk_str(&push, "sunsubscribe");
+        hf_reply_bulk(&push, name);
+        hf_reply_int(&push, (int64_t)c->client->n_subscriptions[HF_SUBSCRIPTION_SHARD] - 1);
+        hf_notify_unsubscribe(c, HF_SUBSCRIPTION_SHARD, name);
+        hf_notify_push(c, hf_buf_slice(&push.buf));
+        hf_reply_free(&push);
+    }
+}
+
+/* The owned slots include those that wait, on both sides of a split. */
+static void find_slots(const struct hf_map *map, uint32_t shard, struct hf_slots *owned, struct hf_slots *served)
+{
+    memset(owned, 0xff, sizeof *owned);
+    if (hf_map_is_sharded(map) && shard < map->n_shards)
+        hf_map_slots_of(map, shard, owned);
+    else if (hf_map_is_sharded(map))
+        *owned = map->split.slots;
+    *served = *owned;
+    for (size_t i = 0; map != NULL && map->split.is_pending && i < sizeof served->bits; i++)
+        served->bits[i] &= (uint8_t)~map->split.slots.bits[i];
+}
+
+static bool has_lost(const struct hf_slots *before, const struct hf_slots *now)
+{
+    for (size_t i = 0; i < sizeof now->bits; i++)
+        if (before->bits[i] & ~now->bits[i])
+            return true;
+    return false;
+}
+
+void hf_notify_set_shards(struct hf_notify *nt, bool is_sharded, const struct hf_map *map, uint32_t shard)
+{
+    struct hf_notify_shards *s = &nt->shards, before = *s;
+    bool is_gap;
+
+    s->is_sharded = is_sharded || hf_map_is_sharded(map);
+    find_slots(map, shard, &s->owned, &s->served);
+    s->is_splitting = has_lost(&s->owned, &s->served);
+    is_gap = has_lost(&before.served, &s->served);
+    if (nt->is_closing)
+        return;
+    if (is_gap) {
+        struct hf_feed_record gap = {.kind = HF_FEED_GAP, .index = hf_notify_want_feed(nt)};
+
+        if (nt->tracking.n_clients != 0)
+            hf_notify_tracking_change(nt, &gap);
+        hf_notify_backlog_restart(&nt->backlog, gap.index);
+    }
+    if (is_gap || (s->is_sharded && !before.is_sharded))
+        close_affected(nt, is_gap);
+    if (has_lost(&before.owned, &s->owned))
+        HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
+            end_shard_subscriptions(c);
+}
