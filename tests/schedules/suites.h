@@ -34,6 +34,7 @@ TCase *sql_version_cases(void);
 TCase *wait_cases(void);
 TCase *rights_cases(void);
 TCase *sql_nested_cases(void);
+TCase *shard_cases(void);
 TCase *stale_cases(void);
 TCase *stream_cases(void);
 TCase *zone_cases(void);

@@ -12,12 +12,17 @@
  *   connection.
  * - Tokens: a lane's token is the highest index of its replies.
  *
+ * - Shards: a reply is checked in the shard that served its slot at its index, and there must be one. No log contains a
+ *   command for a slot that its shard did not serve then. A connection keeps its order within a slot, and session reads
+ *   are linearizable.
+ *
  * The model has no topics and no tables. For their commands only the indexes are checked here, and work_topic.c and
  * work_sql.c check the rest. */
 #include "apply/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"
+#include "command/slot.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>
@@ -37,6 +42,7 @@ struct promise {
     struct promise *next;
     uint64_t sum[2];
     uint64_t sent, refused, logged;
+    int32_t slot;
     uint16_t len;
     char text[]; /* words, each ended by NUL */
 };
@@ -66,9 +72,7 @@ static void hear(struct sim *s, struct shard *sh, struct hf_log_entry *e)
         hf_sim_complain(s, "entry %" PRIu64 " is given to a state, and no node had %" PRIu64, e->index, newest + 1);
         return;
     }
-    if (s->may_split)
-        hf_sim_keep_entry(sh, e);
-    if (!hf_model_apply(sh->model, e, &why) && !s->has_no_model)
+    if (!hf_sim_apply(s, sh, e, &why) && !s->has_no_model)
         hf_sim_complain(s, "entry %" PRIu64 " holds %s", e->index, why);
     if (sh->n_delivered == 0 || sh->delivered[sh->n_delivered - 1].ms != now) {
         if (sh->n_delivered == sh->delivered_cap) {
@@ -126,7 +130,8 @@ static uint64_t delivered_at_start(const struct request *r, const struct shard *
 
 static bool is_modeled(const struct sim *s, const struct request *r)
 {
-    return !s->has_no_model && r->req.command->doc.group != HF_GROUP_TOPIC && r->req.command->doc.group != HF_GROUP_SQL;
+    return !s->has_no_model && r->req.command->doc.group != HF_GROUP_TOPIC &&
+           r->req.command->doc.group != HF_GROUP_SQL && !(s->may_split && r->slot == HF_SLOT_ALL);
 }
 
 /* Its reply may reflect the snapshot of its transaction, however old that is. The workload checks it. */
@@ -170,6 +175,7 @@ static void promise(struct sim *s, struct request *r)
         memcpy(p->sum, r->sum, sizeof p->sum);
         memcpy(p->text, r->bytes, len);
         p->len = (uint16_t)len;
+        p->slot = r->slot;
         p->next = a->promises[r->sum[0] % BUCKETS];
         a->promises[r->sum[0] % BUCKETS] = p;
     }
@@ -178,8 +184,11 @@ static void promise(struct sim *s, struct request *r)
 
 void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
 {
+    const struct hf_map *map = hf_state_map(hf_replica_state(s->nodes[c->at].node));
     bool is_write = (r->req.command->flags & HF_CMD_WRITE) != 0;
 
+    r->slot = s->may_split ? hf_command_slot(r->req.command, &r->req.args) : HF_SLOT_NONE;
+    r->is_sharded = map && map->n_shards > 1;
     for (unsigned i = 0; i < s->n_shards; i++)
         r->delivered[i] = hf_model_index(s->shards[i]->model);
     r->shard = s->nodes[c->at].shard;
@@ -188,6 +197,7 @@ void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
     r->place = c->n_batch++;
     HF_ASSERT(r->place < PIPELINE_MAX);
     c->batch[r->place].index = 0;
+    c->batch[r->place].slot = r->slot;
     c->batch[r->place].is_write = is_write;
     /* HF.WAIT promises its token and no more. */
     c->batch[r->place].is_promising =
@@ -236,6 +246,10 @@ static enum answer judge_error(struct sim *s, struct request *r, struct hf_slice
         return ANSWER_UNKNOWN;
     if (begins(text, "ERR") && !s->has_no_model && memmem(text.ptr, text.len, "feature level", 13) == NULL)
         hf_sim_complain(s, "an error that nobody asked for: %.*s", (int)text.len, (const char *)text.ptr);
+    if (begins(text, "CROSSSLOT") && !s->has_no_model && (r->slot != HF_SLOT_SEVERAL || !s->was_sharded))
+        hf_sim_complain(s, "%s uses one slot, or there is one shard, and it fails with CROSSSLOT", r->bytes);
+    if (begins(text, "MOVED") && !r->req.is_for_cluster)
+        hf_sim_complain(s, "%s is not routed: %.*s", r->bytes, (int)text.len, (const char *)text.ptr);
     if (begins(text, "TIMEOUT") && r->req.command->special != HF_SPECIAL_WAIT)
         hf_sim_complain(s, "a command that waits for nothing: %.*s", (int)text.len, (const char *)text.ptr);
     return ANSWER_NONE; /* every other error says that it did not happen */
@@ -324,6 +338,14 @@ static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
     return true;
 }
 
+static enum hf_read_level level_of(const struct request *r)
+{
+    if (continues_sql_transaction(r))
+        return HF_READ_EVENTUAL;
+    return r->req.level == HF_READ_SESSION && r->is_sharded && !r->req.is_for_cluster ? HF_READ_LINEARIZABLE
+                                                                                      : r->req.level;
+}
+
 /* False: the answer is wrong and excused. */
 static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
 {
@@ -342,7 +364,7 @@ static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
     hf_reply_free(&expected);
     if (index > hf_model_index(r->shard->model))
         complain_of(s, r, "later than the newest entry", hf_model_index(r->shard->model));
-    switch (continues_sql_transaction(r) ? HF_READ_EVENTUAL : r->req.level) {
+    switch (level_of(r)) {
     case HF_READ_LINEARIZABLE:
         if (index < delivered_at_start(r, r->shard))
             complain_of(s, r, "older than what was committed when it was sent:", delivered_at_start(r, r->shard));
@@ -384,7 +406,7 @@ static void check_order(struct sim *s, struct client *c, struct request *r)
         unsigned first = i < r->place ? i : r->place, second = i < r->place ? r->place : i;
         uint64_t before = c->batch[first].index, after = c->batch[second].index;
 
-        if (i == r->place || c->batch[i].index == 0)
+        if (i == r->place || c->batch[i].index == 0 || (s->was_sharded && c->batch[i].slot != r->slot))
             continue;
         if (c->batch[second].is_write && !c->batch[first].is_write && before >= after)
             complain_of(s, r, "a read shows a later write of its connection, which is at",
@@ -394,6 +416,34 @@ static void check_order(struct sim *s, struct client *c, struct request *r)
     }
 }
 
+/* A command without a slot may run in any shard. One with several ran before the first split. */
+static bool may_run(const struct shard *sh, int32_t slot, uint64_t index)
+{
+    const struct shard_map *m = hf_sim_map_at(sh, index);
+
+    if (slot == HF_SLOT_SEVERAL)
+        return !m || !hf_map_is_sharded(m->map);
+    return slot < 0 || hf_sim_serves(sh, (uint32_t)slot, index);
+}
+
+/* Sets r->shard. A slot's indexes rise from a parent to its child, so only one shard has served it at an index. */
+static bool find_shard(struct sim *s, struct request *r, bool is_write)
+{
+    uint64_t index = r->req.index;
+
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        struct shard *sh = s->shards[i];
+
+        if (index > sh->fork_index && index <= hf_model_index(sh->model) &&
+            (r->slot == HF_SLOT_NONE ? hf_model_commands(sh->model, r->sum) != NULL
+                                     : may_run(sh, r->slot, index - is_write))) {
+            r->shard = sh;
+            return true;
+        }
+    }
+    return false;
+}
+
 enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request *r)
 {
     struct hf_slice flat = hf_buf_slice(&r->req.reply.buf);
@@ -401,6 +451,8 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
     bool is_write = (r->req.command->flags & HF_CMD_WRITE) != 0;
 
     c->batch[r->place].is_write = is_write; /* FCALL may have been a read */
+    if (s->may_split && r->req.command->flags & HF_CMD_OPERATE)
+        return ANSWER_GIVEN;
     if (hf_reply_first_tag(flat) == HF_REPLY_ERROR) {
         enum answer answer = judge_error(s, r, flat);
 
@@ -413,6 +465,13 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         (hf_reply_first_tag(flat) == HF_REPLY_NULL || hf_reply_first_tag(flat) == HF_REPLY_NULL_ARRAY))
         return ANSWER_GIVEN; /* its time was up */
 
+    /* Its index is not that of one log. */
+    if (s->was_sharded && (r->slot == HF_SLOT_ALL || (r->slot == HF_SLOT_NONE && !(is_write && is_modeled(s, r)))))
+        return ANSWER_GIVEN;
+    if (s->was_sharded && index != 0 && !find_shard(s, r, is_write))
+        complain_of(s, r, "where no shard served it; slot", (uint64_t)r->slot);
+    if (r->shard->parent)
+        r->floor = 0;
     /* A request within an open SQL transaction has no index. */
     if (index == 0 && r->has_level && r->req.command->doc.group != HF_GROUP_SQL)
         complain_of(s, r, "without an index; newest entry", hf_model_index(r->shard->model));
@@ -427,9 +486,9 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         check_wait(s, r, flat);
     else if (!is_write && !check_read(s, r, flat))
         return ANSWER_UNKNOWN;
-    if (index > c->floor)
+    if (index > c->floor && !r->shard->parent)
         c->floor = index;
-    if (hf_lane_token(c->lane) < c->floor)
+    if (!s->was_sharded && hf_lane_token(c->lane) < c->floor)
         complain_of(s, r, "the token of its connection is", hf_lane_token(c->lane));
     return ANSWER_GIVEN;
 }
@@ -446,7 +505,7 @@ static void on_read_all(struct sim *s, struct request *r, enum answer answer, st
 struct walk {
     struct sim *s;
     struct client *c;
-    struct hf_model *model;
+    struct shard *shard;
     char text[TEXT_MAX];
     size_t used;
     unsigned n, n_reads, n_skipped, n_hashes, n_others;
@@ -497,7 +556,9 @@ static bool read_key(void *data, struct hf_slice key)
 {
     struct walk *w = data;
 
-    switch (hf_model_type(w->model, key)) {
+    if (!hf_sim_serves(w->shard, hf_key_slot(key), UINT64_MAX))
+        return true;
+    switch (hf_model_type(w->shard->model, key)) {
     case HF_TYPE_HASH:
         read_hash(w, key);
         break;
@@ -523,39 +584,67 @@ static bool read_key(void *data, struct hf_slice key)
         return true;
     w->used +=
         (size_t)snprintf(w->text + w->used, sizeof w->text - w->used, " %.*s", (int)key.len, (const char *)key.ptr);
-    if (++w->n == READ_KEYS_MAX)
+    if (++w->n == READ_KEYS_MAX || w->s->was_sharded)
         flush(w);
     return w->n_reads < READ_ALL_MAX;
 }
 
 void hf_sim_audit_read_all(struct sim *s, struct node *n)
 {
-    struct walk w = {.s = s, .c = &s->visitor, .model = n->shard->model};
+    struct walk w = {.s = s, .c = &s->visitor, .shard = n->shard};
 
     /* It may be one that the cluster does not let in: it has no state. */
     if (hf_state_level(hf_replica_state(n->node)) < 3 || s->has_no_model)
         return;
-    if (w.c->lane)
-        hf_sim_abandon(w.c);
-    w.c->at = n->number;
-    w.c->lane = hf_lane_open(hf_replica_dispatcher(n->node));
+    if (!hf_sim_connect(w.c, n))
+        return;
     hf_sim_send(s, w.c, "HF.SESSION LIST", HF_READ_EVENTUAL, 0, on_read_all);
     hf_sim_send(s, w.c, "HF.LEASE LIST", HF_READ_EVENTUAL, 0, on_read_all);
     while (w.c->n_busy > 0 && hf_sim_world_step(s->world, hf_sim_now_ms(s) + 1000))
         ;
     flush(&w);
-    hf_model_keys(w.model, read_key, &w);
+    hf_model_keys(n->shard->model, read_key, &w);
     flush(&w);
     if (w.c->n_busy > 0)
         hf_sim_complain(s, "node %u does not answer a read of its own state", n->number + 1);
     hf_sim_abandon(w.c);
 }
 
+static void put_spaces(struct promise *p)
+{
+    for (unsigned i = 0; i < p->len; i++)
+        if (p->text[i] == 0)
+            p->text[i] = ' ';
+}
+
+struct log_walk {
+    struct sim *s;
+    const struct shard *shard;
+    uint64_t changed; /* the last entry so far with a command that may change the map */
+};
+
+static bool is_refused(const struct hf_model_command *c)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&c->reply.buf));
+
+    return hf_read_u8(&in) == HF_REPLY_ERROR && begins(hf_read_slice(&in), "TRYAGAIN");
+}
+
 static void count_logged(void *data, const struct hf_model_command *c)
 {
-    struct sim *s = data;
+    struct log_walk *w = data;
+    struct sim *s = w->s;
     struct promise *p = promise_of(s->audit, c->sum);
 
+    if (c->op >= HF_OP_FIRST_COMMON)
+        w->changed = c->index;
+    if (p && !may_run(w->shard, p->slot, c->index - (w->changed != c->index))) {
+        put_spaces(p);
+        hf_sim_complain(s, "entry %" PRIu64 " of shard %u has a command that it must not run: %.*s", c->index,
+                        w->shard->id, (int)p->len, p->text);
+    }
+    if (is_refused(c))
+        return;
     if (c->op == HF_OP_TAKE || c->op == HF_OP_GIVE_BACK) /* as often as it takes: work_wait.c looks at the outcome */
         return;
     if (p)
@@ -568,9 +657,7 @@ static void check_promise(struct sim *s, struct promise *p)
 {
     if (p->logged <= p->sent - p->refused)
         return;
-    for (unsigned i = 0; i < p->len; i++)
-        if (p->text[i] == 0)
-            p->text[i] = ' ';
+    put_spaces(p);
     hf_sim_complain(
         s, "%.*s: sent %" PRIu64 " times, %" PRIu64 " of them called not done, and it is in the log %" PRIu64 " times",
         (int)p->len, p->text, p->sent, p->refused, p->logged);
@@ -579,7 +666,8 @@ static void check_promise(struct sim *s, struct promise *p)
 void hf_sim_audit_log(struct sim *s)
 {
     for (unsigned i = 0; i < s->n_shards; i++)
-        hf_model_visit(s->shards[i]->model, s->shards[i]->fork_index, count_logged, s);
+        hf_model_visit(s->shards[i]->model, s->shards[i]->fork_index, count_logged,
+                       &(struct log_walk){s, s->shards[i], 0});
     for (unsigned i = 0; i < BUCKETS; i++)
         for (struct promise *p = s->audit->promises[i]; p; p = p->next)
             check_promise(s, p);

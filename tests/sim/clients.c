@@ -2,6 +2,7 @@
  * counters, versioned values and expiring values. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "dispatch/internal.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>
@@ -30,8 +31,11 @@ void hf_sim_abandon(struct client *c)
     }
     c->n_busy = 0;
     c->floor = 0;
-    if (c->lane)
+    if (c->route)
+        hf_route_close(c->route, hf_sim_release_request);
+    else if (c->lane)
         hf_lane_close(c->lane, hf_sim_release_request);
+    c->route = NULL;
     c->lane = NULL;
     c->next_ms = hf_sim_now_ms(s) + 50;
 }
@@ -144,6 +148,8 @@ static void on_reply(struct hf_dispatch_req *req)
     struct client *c = r->client;
 
     hf_dispatch_format_error(req);
+    if (req->index == 0)
+        req->index = r->foreign_index;
     if (c) {
         struct sim *s = c->sim;
         struct hf_slice flat = hf_buf_slice(&req->reply.buf);
@@ -161,7 +167,7 @@ static void on_reply(struct hf_dispatch_req *req)
         c->next_ms = hf_sim_now_ms(s) + hf_prng_below(&s->prng, 30);
         switch (answer) {
         case ANSWER_GIVEN:
-            *(req->command->flags & HF_CMD_WRITE ? &s->acked : &s->reads) += 1;
+            *(req->command->flags & HF_CMD_WRITE ? &s->acked : &s->reads) += c != &s->operator;
             break;
         case ANSWER_NONE:
             s->failed++;
@@ -178,9 +184,29 @@ static void on_reply(struct hf_dispatch_req *req)
     hf_sim_release_request(req);
 }
 
+/* A route does not report the index of a reply from another shard, which the audit needs. */
+void __real_hf_dispatch_finish(struct hf_dispatch_req *req, enum end end);
+void __wrap_hf_dispatch_finish(struct hf_dispatch_req *req, enum end end);
+
+void __wrap_hf_dispatch_finish(struct hf_dispatch_req *req, enum end end)
+{
+    if (req->cb == on_reply && req->lane->d->foreign && end == END_RAN && req->outcome == HF_OUTCOME_REPLIED)
+        ((struct request *)(void *)req)->foreign_index = req->op.call.index;
+    __real_hf_dispatch_finish(req, end);
+}
+
+const struct hf_command *hf_sim_resolve(const struct hf_args *words)
+{
+    struct hf_reply err = {.discard = true};
+    const struct hf_command *row =
+        words->at[0].ptr[0] == '_' ? hf_command_internal(words->at[0]) : hf_command_resolve(words, &err);
+
+    HF_ASSERT(row != NULL);
+    return row;
+}
+
 static struct request *new_request(const struct hf_args *words)
 {
-    struct hf_reply err = {0};
     struct request *r;
     size_t len = 0;
 
@@ -196,10 +222,8 @@ static struct request *new_request(const struct hf_args *words)
         len += words->at[i].len + 1;
     }
     r->req.args = (struct hf_args){r->words, words->n};
-    r->req.command = r->bytes[0] == '_' ? hf_command_internal(r->words[0]) : hf_command_resolve(&r->req.args, &err);
-    HF_ASSERT(r->req.command != NULL);
+    r->req.command = hf_sim_resolve(&r->req.args);
     r->req.cb = on_reply;
-    hf_reply_free(&err);
     return r;
 }
 
@@ -220,6 +244,29 @@ struct request *hf_sim_new_request(const char *text)
     struct hf_slice words[WORDS_MAX];
 
     return new_request(&(struct hf_args){words, hf_sim_split(text, words)});
+}
+
+static struct request *new_tagged_request(const struct sim *s, const char *text)
+{
+    struct hf_slice words[WORDS_MAX], tagged[WORDS_MAX];
+    struct hf_args args = {words, hf_sim_split(text, words)};
+    struct hf_buf bytes = {0};
+    struct request *r;
+
+    if (s->faults & FAULT_SHARDS)
+        hf_sim_tag_keys(&args, tagged, &bytes);
+    r = new_request(&args);
+    hf_buf_free(&bytes);
+    return r;
+}
+
+void hf_sim_read_model(struct sim *s, const char *text, struct hf_reply *out)
+{
+    struct request *r = new_tagged_request(s, text);
+    struct hf_model *model = hf_sim_owner(s, hf_key_slot(r->words[1]))->model;
+
+    (void)hf_model_read(model, hf_model_index(model), &r->req.args, out);
+    hf_sim_release_request(&r->req);
 }
 
 /* NULL: the node has not heard of it yet; then it does not decide. */
@@ -248,14 +295,17 @@ static struct request *submit(struct sim *s, struct client *c, struct request *r
     hf_sim_trace(s, "client %u at %u: %s%s", c->number, c->at + 1, text,
                  r->req.command->flags & HF_CMD_READ ? names[level] : "");
     hf_sim_audit_sent(s, c, r);
-    hf_lane_submit(c->lane, &r->req);
+    if (c->route)
+        hf_route_submit(c->route, &r->req);
+    else
+        hf_lane_submit(c->lane, &r->req);
     return r;
 }
 
 struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, enum hf_read_level level,
                             uint64_t bound_ms, hf_sim_done_cb *done)
 {
-    return submit(s, c, hf_sim_new_request(text), text, level, bound_ms, done);
+    return submit(s, c, new_tagged_request(s, text), text, level, bound_ms, done);
 }
 
 struct request *hf_sim_send_words(struct sim *s, struct client *c, const struct hf_args *words,
@@ -432,28 +482,28 @@ static void work_register(struct sim *s, struct client *c)
 
 const char *hf_sim_work_name(enum work w)
 {
-    static const char *const names[WORKS] = {"register", "reads",  "once",  "bank", "list", "lock",
-                                             "hash",     "string", "queue", "set",  "zset", "wait",
-                                             "stream",   "script", "topic", "sql",  "group"};
+    static const char *const names[WORKS] = {"register", "reads", "once",  "bank",   "list", "lock",   "hash",
+                                             "string",   "queue", "set",   "zset",   "wait", "stream", "script",
+                                             "topic",    "sql",   "group", "rights", "scan"};
 
     return names[w];
 }
 
 static void work(struct sim *s, struct client *c)
 {
-    static void (*const turns[WORK_GROUP])(struct sim *, struct client *) = {
+    static void (*const turns[WORKS])(struct sim *, struct client *) = {
         [WORK_REGISTER] = work_register,    [WORK_READS] = hf_sim_work_reads,   [WORK_ONCE] = hf_sim_work_once,
         [WORK_BANK] = hf_sim_work_bank,     [WORK_LIST] = hf_sim_work_list,     [WORK_LOCK] = hf_sim_work_lock,
         [WORK_HASH] = hf_sim_work_hash,     [WORK_STRING] = hf_sim_work_string, [WORK_QUEUE] = hf_sim_work_queue,
         [WORK_SET] = hf_sim_work_set,       [WORK_ZSET] = hf_sim_work_zset,     [WORK_WAIT] = hf_sim_work_wait,
         [WORK_STREAM] = hf_sim_work_stream, [WORK_SCRIPT] = hf_sim_work_script, [WORK_TOPIC] = hf_sim_work_topic,
-        [WORK_SQL] = hf_sim_work_sql,
+        [WORK_SQL] = hf_sim_work_sql,       [WORK_RIGHTS] = hf_sim_work_rights, [WORK_SCAN] = hf_sim_work_scan,
     };
     unsigned which;
 
     do {
-        which = (unsigned)hf_prng_below(&s->prng, WORK_GROUP);
-    } while (!(s->works >> which & 1));
+        which = (unsigned)hf_prng_below(&s->prng, s->works >> (WORK_GROUP + 1) ? WORKS : WORK_GROUP);
+    } while (!(s->works >> which & 1) || which == WORK_GROUP);
     if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) /* other clients wait for it */
         which = WORK_SQL;
     turns[which](s, c);
@@ -466,7 +516,8 @@ bool hf_sim_connect(struct client *c, struct node *n)
     c->at = n->number;
     if (!hf_sim_is_up(n))
         return false;
-    c->lane = hf_lane_open(hf_replica_dispatcher(n->node));
+    c->route = c->sim->may_split ? hf_route_open(hf_replica_router(n->node)) : NULL;
+    c->lane = c->route ? hf_route_own_lane(c->route) : hf_lane_open(hf_replica_dispatcher(n->node));
     return true;
 }
 

@@ -13,12 +13,15 @@
  * since a fast election needs a leader and a connected majority. */
 #define FAILOVER_TURNS  150u
 #define FAILOVER_RARITY 8u
+/* One of so many seeds has shards. It is a prime, so that these seeds vary in the choices that other remainders make.
+ */
+#define SEEDS_PER_SPLIT 1000003u
 
 /* In the order of their bits. */
 static const char *const kind_names[] = {"crash", "pause", "cut",     "stop",    "clock",    "handover", "hang",
                                          "aim",   "long",  "members", "wipe",    "short",    "kill",     "eio",
                                          "full",  "rot",   "damage",  "shapes",  "messages", "corrupt",  "slow",
-                                         "lost",  "apply", "upkeep",  "archive", "spares",   "failover"};
+                                         "lost",  "apply", "upkeep",  "archive", "spares",   "failover", "shards"};
 
 const char *hf_sim_fault_name(unsigned bit)
 {
@@ -72,6 +75,8 @@ void hf_sim_choose_faults(struct sim *s)
         s->faults |= FAULT_SPARES;
     if (s->seed % 8 >= 6)
         s->faults |= FAULT_FAILOVER;
+    if (s->seed % SEEDS_PER_SPLIT == 0)
+        s->faults |= FAULT_SHARDS;
 }
 
 void hf_sim_choose_calm(struct sim *s)

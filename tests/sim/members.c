@@ -21,6 +21,30 @@ uint64_t hf_sim_spare_after_ms(const struct sim *s)
     return s->faults & FAULT_SPARES && !s->heals ? 100 + s->seed * 37 % 900 : s->spare_after_ms;
 }
 
+static bool is_voter(const struct node *n)
+{
+    for (unsigned i = 0; i < n->view.n; i++)
+        if (n->view.members[i].id == n->id)
+            return n->view.members[i].is_voter;
+    return false;
+}
+
+bool hf_sim_may_fork(const struct sim *s, const struct node *n)
+{
+    return n->integrity.harm == HARM_NONE || (s->plan.n_nodes >= 3 && s->plan.victim == n);
+}
+
+/* The operator's learners are about to be the voters of a child, of which only a minority may be lost. */
+static bool spares_child(struct sim *s, const struct node *victim)
+{
+    if (!(s->plan.nodes >> victim->number & 1) || (victim->shard == s->plan.parent && is_voter(victim)))
+        return true;
+    if (s->plan.n_nodes < 3 || (s->plan.victim && s->plan.victim != victim))
+        return false;
+    s->plan.victim = victim;
+    return true;
+}
+
 bool hf_sim_may_wipe(struct sim *s, const struct node *victim)
 {
     if (s->is_asking || hf_sim_now_ms(s) < s->answered_ms + ASK_APART_MS)
@@ -46,7 +70,7 @@ bool hf_sim_may_wipe(struct sim *s, const struct node *victim)
         if (x->view.n > 0 && live <= voters / 2)
             return false;
     }
-    return true;
+    return spares_child(s, victim);
 }
 
 static bool has_member(struct sim *s)
@@ -104,9 +128,9 @@ static bool may_haunt(struct sim *s, const struct node *n)
 static bool is_stranded(const struct sim *s, const struct node *n)
 {
     for (unsigned i = 0; i < s->n_all; i++)
-        if (n->may_ask & 1u << i && s->nodes[i].standing == STANDING_MEMBER)
+        if (n->may_ask & 1u << i && s->nodes[i].standing == STANDING_MEMBER && !s->nodes[i].idle)
             return false;
-    return n->node && n->is_joiner && n->id == 0;
+    return n->fake && n->is_joiner && n->id == 0;
 }
 
 static bool is_ghost_over(const struct sim *s, const struct node *n)
@@ -185,6 +209,8 @@ static void on_answer(struct hf_member_request *req, int rc, const char *text)
     /* It may have been a voter for a moment only. */
     for (unsigned i = 0; i < s->n_all && req->op == HF_MEMBER_DEMOTE && rc != HF_E_INVALID; i++)
         s->nodes[i].was_voter |= s->nodes[i].shard == s->asked && s->nodes[i].id == strtoull(req->node, NULL, 10);
+    if (s->was_sharded && rc != 0 && strncmp(text, "TRYAGAIN", 8) == 0) /* during a split */
+        return;
     if (strncmp(text, rc == 0 ? "OK" : rc == HF_E_TIMEOUT ? "UNKNOWN" : text[0] == 'N' ? "NOLEADER" : "ERR", 2) != 0)
         hf_sim_complain(s, "an answer about members that says nothing: %d %s", rc, text);
 }

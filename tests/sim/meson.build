@@ -14,14 +14,16 @@ hf_sim_lib = static_library('hf_sim', files('run.c', 'jobs.c', 'minimise.c', 'be
   'work_group.c', 'work_group_classic.c', 'work_group_modern.c',
   'work_sql.c', 'audit.c', 'clock.c', 'logs.c', 'model.c', 'model_ops.c', 'model_key.c', 'model_hash.c',
   'model_items.c', 'model_stream.c', 'model_group.c', 'model_wait.c', 'model_script.c', 'faults.c', 'faults_disk.c',
-  'faults_damage.c', 'integrity.c', 'upkeep.c', 'archive.c', 'faults_net.c', 'members.c', 'shards.c', 'history.c', 'feed.c', 'vfs.c'),
+  'faults_damage.c', 'integrity.c', 'upkeep.c', 'archive.c', 'faults_net.c', 'members.c', 'shards.c', 'history.c',
+  'ownership.c', 'operator.c', 'tags.c', 'work_shards.c', 'model_common.c', 'feed.c', 'vfs.c'),
   include_directories: [inc, sim_inc], dependencies: hf_sim_deps)
 # --wrap: the audit hears what is given to a state; the trace holds what nodes log.
 hf_sim_dep = declare_dependency(link_with: hf_sim_lib, include_directories: [inc, sim_inc],
   link_args: ['-Wl,--wrap=hf_state_apply', '-Wl,--wrap=hf_log_write', '-Wl,--wrap=hf_link_send',
     '-Wl,--wrap=hf_link_free', '-Wl,--wrap=hf_journal_append', '-Wl,--wrap=hf_store_open',
     '-Wl,--wrap=hf_consensus_tell_clock', '-Wl,--wrap=hf_state_read', '-Wl,--wrap=hf_store_put',
-    '-Wl,--wrap=hf_snapshots_send', '-Wl,--wrap=hf_members_open', '-Wl,--wrap=hf_members_close'], dependencies: hf_sim_deps)
+    '-Wl,--wrap=hf_snapshots_send', '-Wl,--wrap=hf_members_open', '-Wl,--wrap=hf_members_close',
+    '-Wl,--wrap=hf_common_end_entry', '-Wl,--wrap=hf_dispatch_finish'], dependencies: hf_sim_deps)
 # Sanitizers have a heap of their own.
 sim_heap = get_option('b_sanitize') == 'none' ? files('heap.c') : []
 # A quarter of the work is SQLite's. Linked statically it takes less: no table stands between its own functions.

@@ -103,7 +103,8 @@ const struct model_span *hf_model_span_at(struct hf_model *m, const struct model
     for (uint32_t i = t->n; i > 0 && !best; i--)
         if (t->spans[i - 1].index <= index)
             best = &t->spans[i - 1];
-    return best && !best->is_ended && hf_model_log_time_at(m, index) < best->expires_at_ms ? best : NULL;
+    return best && !best->is_ended && (best->is_held || hf_model_log_time_at(m, index) < best->expires_at_ms) ? best
+                                                                                                              : NULL;
 }
 
 static struct model_key *find_key(struct hf_model *m, struct hf_slice name, bool is_added)

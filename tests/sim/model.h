@@ -33,6 +33,10 @@ uint64_t hf_model_index(const struct hf_model *m);
 /* Applies an entry, which must follow the newest one; the first may have any index. Returns false and sets *why if the
  * entry contains something that the model does not implement. */
 bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char **why);
+/* Makes it the model of a shard other than 0, which follows the common log of `origin` from this position. */
+void hf_model_become_child(struct hf_model *m, struct hf_model *origin, uint64_t position);
+/* The model does not implement the map, so it is given this for the next entry. */
+void hf_model_set_sharded(struct hf_model *m, bool is_sharded);
 /* Returns true if e equals the model's entry at e->index. */
 bool hf_model_is_same(const struct hf_model *m, const struct hf_log_entry *e);
 /* Computes the checksum of a planned command. */

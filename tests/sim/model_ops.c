@@ -318,7 +318,7 @@ static void renew_session(struct hf_model *m, struct model_thing *t, uint64_t lo
 {
     struct model_span *span = hf_model_change(m, t);
 
-    if (span->expires_at_ms - m->now_ms < span->ttl_ms - span->ttl_ms / 8)
+    if (!m->is_sharded && span->expires_at_ms - m->now_ms < span->ttl_ms - span->ttl_ms / 8)
         span->expires_at_ms = m->now_ms + span->ttl_ms;
     if (lowest <= span->lowest_seq)
         return;
@@ -330,7 +330,8 @@ static void renew_session(struct hf_model *m, struct model_thing *t, uint64_t lo
 
 static void run_once(struct hf_model *m, struct hf_reader *in, struct hf_reply *out)
 {
-    struct model_thing *t = live(m, m->sessions, hf_read_u64(in));
+    uint64_t id = hf_read_u64(in);
+    struct model_thing *t = live(m, m->sessions, id);
     uint64_t seq = hf_read_u64(in), lowest = hf_read_u64(in), hash[2];
     struct model_result *r;
     size_t start = out->buf.len;
@@ -338,7 +339,7 @@ static void run_once(struct hf_model *m, struct hf_reader *in, struct hf_reply *
     hash[0] = hf_read_u64(in);
     hash[1] = hf_read_u64(in);
     if (!t) {
-        hf_reply_error(out, "SESSIONEXPIRED");
+        hf_reply_error(out, hf_model_awaits(m, id) ? "TRYAGAIN" : "SESSIONEXPIRED");
         return;
     }
     renew_session(m, t, lowest);
@@ -406,7 +407,7 @@ static void run_lease_attach(struct hf_model *m, struct hf_reader *in, struct hf
         is_lock |= r && r->type == HF_TYPE_LOCK;
     }
     if (!live(m, m->leases, id)) {
-        hf_reply_error(out, "LEASEEXPIRED");
+        hf_reply_error(out, hf_model_awaits(m, id) ? "TRYAGAIN" : "LEASEEXPIRED");
         return;
     }
     if (is_lock) {
@@ -437,7 +438,7 @@ static void run_lock(struct hf_model *m, struct hf_reader *in, struct hf_reply *
         .type = HF_TYPE_LOCK, .version = m->revision, .lease = lease, .expires_at_ms = lease ? 0 : m->now_ms + ttl_ms};
 
     if (lease != 0 && !live(m, m->leases, lease)) {
-        hf_reply_error(out, "LEASEEXPIRED");
+        hf_reply_error(out, hf_model_awaits(m, lease) ? "TRYAGAIN" : "LEASEEXPIRED");
         return;
     }
     if (hf_model_is_other_type(old, HF_TYPE_LOCK, out))
@@ -551,7 +552,7 @@ void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, stru
     case HF_OP_FENCED:
         run_fenced(m, &in, out);
         break;
-    case HF_OP_ACL_SETUSER: /* scripted cases only, which look for themselves */
+    case HF_OP_ACL_SETUSER: /* whoever sends it checks the effect */
     case HF_OP_SETTING:     /* the cluster's own; not shown to clients */
         hf_reply_ok(out);
         break;
@@ -563,9 +564,10 @@ void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, stru
         break;
     }
     default:
-        if (op < HF_OP_FIRST_TOPIC && !hf_model_run_key(m, op, &in, out) && !hf_model_run_hash(m, op, &in, out) &&
-            !hf_model_run_items(m, op, &in, out) && !hf_model_run_stream(m, op, &in, out) &&
-            !hf_model_run_wait(m, op, &in, out) && !hf_model_run_script(m, op, &in, out))
+        if (!hf_model_run_common(m, op, &in) && op < HF_OP_FIRST_TOPIC && !hf_model_run_key(m, op, &in, out) &&
+            !hf_model_run_hash(m, op, &in, out) && !hf_model_run_items(m, op, &in, out) &&
+            !hf_model_run_stream(m, op, &in, out) && !hf_model_run_wait(m, op, &in, out) &&
+            !hf_model_run_script(m, op, &in, out))
             m->problem = "a command that no client sends";
         break;
     }

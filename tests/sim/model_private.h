@@ -59,6 +59,7 @@ struct model_span {
     uint64_t index;
     int64_t ttl_ms, expires_at_ms;
     bool is_ended;
+    bool is_held;        /* only the common log ends it */
     uint64_t lowest_seq; /* sessions only, like the next field */
     uint32_t n_results;
 };
@@ -109,6 +110,9 @@ struct hf_model {
     uint32_t level;
     uint64_t key_seed; /* determines the iteration order of hash fields */
     struct hf_model_command *by_sum[MODEL_BUCKETS];
+    bool is_sharded;
+    struct hf_model *origin;     /* that of shard 0, or NULL in that shard */
+    uint64_t position, followed; /* in the common log, and the index of shard 0 that made its last change */
     /* the running command */
     int64_t now_ms, offset_ms;
     struct hf_prng prng; /* yields the same numbers as on every node */
@@ -177,6 +181,14 @@ bool hf_model_read_stream(struct hf_model *m, uint64_t index, const struct hf_ar
 /* model_script.c: returns false for other commands. */
 bool hf_model_run_script(struct hf_model *m, uint16_t op, struct hf_reader *in, struct hf_reply *out);
 bool hf_model_read_function(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out);
+
+/* Copies the function that shard 0 had at this index. */
+void hf_model_follow_function(struct hf_model *m, uint64_t index);
+
+/* model_common.c: returns false for other commands. */
+bool hf_model_run_common(struct hf_model *m, uint16_t op, struct hf_reader *in);
+/* Reports whether this shard may not have received the lease or session yet. */
+bool hf_model_awaits(const struct hf_model *m, uint64_t id);
 
 /* Placeholder for a remaining time to live in a reply. */
 #define MODEL_SOME_TIME INT64_MIN

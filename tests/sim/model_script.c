@@ -211,6 +211,16 @@ static void load_function(struct hf_model *m, struct hf_reader *in, struct hf_re
     hf_reply_bulk_str(out, "lib");
 }
 
+void hf_model_follow_function(struct hf_model *m, uint64_t index)
+{
+    enum function function = function_at(m->origin, index);
+
+    if (function == function_at(m, m->index))
+        return;
+    hf_buf_put_u64(&m->functions, m->index);
+    hf_buf_put_u8(&m->functions, function == FUNCTION_READS);
+}
+
 static void call_function(struct hf_model *m, struct hf_reader *in, struct hf_reply *out)
 {
     struct run r = {.m = m};

@@ -75,6 +75,10 @@ static void list_members(struct sim *s, struct node *joiner, char *out, size_t s
             joiner->may_ask |= 1u << n->number;
         }
     }
+    if (used == 0 && s->may_split) { /* the cluster has not formed yet */
+        snprintf(out, size, "n1:1");
+        joiner->may_ask = 1;
+    }
 }
 
 static void set_sizes(const struct sim *s, struct hf_replica_config *c)
@@ -140,6 +144,7 @@ int __wrap_hf_store_open(const struct hf_store_config *config, struct hf_stats *
 
 static bool repair(struct sim *s, struct node *n);
 static void note_rejoin(struct sim *s, struct node *n);
+static void note_idle(struct sim *s, struct node *n);
 
 static void free_outside(struct node *n)
 {
@@ -192,6 +197,7 @@ void hf_sim_start(struct sim *s, struct node *n)
     c.consensus.members = n->is_joiner ? "" : members;
     c.consensus.cluster_id = "";
     c.consensus.name = n->name;
+    snprintf(c.consensus.machine, sizeof c.consensus.machine, "%s", s->may_split ? n->name : "");
     c.consensus.join = n->is_joiner ? join : "";
     c.consensus.replaces = n->replaces;
     c.consensus.seed = s->seed * 1000 + n->number * 100 + ++n->starts;
@@ -229,11 +235,22 @@ void hf_sim_start(struct sim *s, struct node *n)
         return;
     }
     n->restart_at_ms = 0;
+    if (hf_replica_is_idle(n->node)) {
+        note_idle(s, n);
+        return;
+    }
     note_rejoin(s, n);
     hf_replica_set_spare_after(n->node, hf_sim_spare_after_ms(s));
     hf_sim_listen(n);
     n->probe_lane = hf_lane_open(hf_replica_dispatcher(n->node));
     n->is_probing = n->is_transferring = false;
+}
+
+void hf_sim_start_idle(struct sim *s, struct node *n)
+{
+    n->is_joiner = true;
+    n->standing = STANDING_MEMBER;
+    hf_sim_start(s, n);
 }
 
 static uint64_t gates_by_lease(const struct node *n)
@@ -264,11 +281,15 @@ static void take_down(struct sim *s, struct node *n, enum way way)
             hf_sim_abandon(&s->consumers[i]);
     if (s->visitor.lane && s->visitor.at == n->number)
         hf_sim_abandon(&s->visitor);
+    if (s->operator.lane && s->operator.at == n->number)
+        hf_sim_abandon(&s->operator);
+    if (n->idle)
+        hf_replica_close(n->idle);
     if (n->node) {
         hf_lane_close(n->probe_lane, hf_sim_release_request);
         hf_replica_close(n->node);
     }
-    n->node = NULL;
+    n->node = n->idle = NULL;
     if (way == WAY_CLEAN) {
         /* The disk is what its owner left. */
         disk = hf_sim_node_take_fs(n->fake);
@@ -325,6 +346,19 @@ static void begin_life(struct sim *s, struct node *n)
     n->disk_trouble.damaged[0] = 0;
     n->disk_trouble.needs_repair = n->disk_trouble.has_failed = false;
     memset(&n->integrity, 0, sizeof n->integrity);
+}
+
+/* It joins as a learner that does not ask for a vote. */
+static void note_idle(struct sim *s, struct node *n)
+{
+    hf_sim_trace(s, "node %u is idle", n->number + 1);
+    s->tally[TALLY_IDLE] += n->id != 0;
+    n->idle = n->node;
+    n->node = NULL;
+    begin_life(s, n);
+    n->shard = s->shards[0];
+    n->is_ghost = false;
+    n->was_voter = n->was_demoted = true;
 }
 
 /* A node that the cluster has admitted again starts with a new id. */

@@ -13,7 +13,6 @@
 #include <string.h>
 
 #define FORM_MS  4000u
-#define TURN_MS  5u
 #define WATCH_MS 50u
 #define QUIET_MS 36000u /* a copy that was received and is not asked for any more is kept for half a minute */
 
@@ -111,6 +110,7 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
         if (with_faults && !s->is_broken) {
             hf_sim_fault_turn(s);
             hf_sim_member_turn(s);
+            hf_sim_operator_turn(s);
             hf_sim_upkeep_turn(s);
             hf_sim_archive_turn(s);
         }
@@ -137,6 +137,9 @@ static void choose_works(struct sim *s)
         s->works |= 1u << WORK_READS;
     if (hf_prng_below(&s->prng, 5) == 0)
         s->works |= 1u << WORK_GROUP;
+    for (unsigned w = WORK_GROUP + 1; w < WORKS && s->may_split; w++)
+        if (hf_prng_below(&s->prng, 3) == 0)
+            s->works |= 1u << w;
 }
 
 static struct sim *new_for(const struct hf_sim_spec *spec)
@@ -163,6 +166,8 @@ static struct sim *new_for(const struct hf_sim_spec *spec)
         s->consumers[i].sim = s;
         s->consumers[i].number = CLIENTS + 1 + i;
     }
+    s->operator.sim = s;
+    s->operator.number = CLIENTS + 1 + GROUP_CLIENTS;
     s->visitor.sim = s;
     s->visitor.number = CLIENTS;
     hf_sim_choose_calm(s);
@@ -186,11 +191,22 @@ void hf_sim_begin(struct sim *s, unsigned n, unsigned n_all)
     HF_ASSERT(n >= 1 && n <= n_all && n_all <= NODES_MAX);
     s->n = n;
     s->n_all = n_all;
+    for (unsigned i = 0; i < n_all && s->may_split; i++)
+        snprintf(s->nodes[i].name, sizeof s->nodes[i].name, "m%u", i + 1);
+    hf_sim_ownership_watch(s->may_split ? s : NULL);
     for (unsigned i = 0; i < n; i++) {
         s->nodes[i].standing = STANDING_MEMBER;
         s->nodes[i].was_voter = true;
         hf_sim_start(s, &s->nodes[i]);
     }
+}
+
+/* Returns the number of idle nodes. Topics and the archive exclude several shards. */
+static unsigned choose_shards(struct sim *s, unsigned n)
+{
+    s->may_split = true;
+    s->faults &= ~(unsigned)FAULT_ARCHIVE;
+    return (n == 1 ? 2 : 3) + (unsigned)hf_prng_below(&s->prng, 4);
 }
 
 static void begin_random(struct sim *s)
@@ -202,14 +218,20 @@ static void begin_random(struct sim *s)
     if (s->faults & FAULT_MEMBERS)
         n_all += n == 1 ? 2 : 1 + (unsigned)hf_prng_below(&s->prng, 2);
     s->faults = (s->faults | s->spec.with) & ~s->spec.without;
+    if (s->faults & FAULT_SHARDS)
+        n_all = n + choose_shards(s, n);
     s->heals = (s->faults & FAULTS_HEALED) != 0;
     s->knows_harm = true;
     if (s->faults & FAULT_ARCHIVE)
         hf_sim_archive_begin(s);
     hf_sim_begin(s, n, n_all);
+    for (unsigned i = n; i < n_all && s->may_split; i++)
+        hf_sim_start_idle(s, &s->nodes[i]);
     choose_works(s);
     if (s->spec.works != 0)
         s->works = s->spec.works;
+    if (s->may_split && s->works & (1u << WORK_TOPIC | 1u << WORK_GROUP))
+        s->works = (s->works & ~(1u << WORK_TOPIC | 1u << WORK_GROUP)) | 1u << WORK_REGISTER;
     if (s->works >> WORK_GROUP & 1)
         hf_sim_group_begin(s, (unsigned)hf_prng_below(&s->prng, GROUP_MIXTURES));
 }
@@ -260,7 +282,8 @@ void hf_sim_settle(struct sim *s)
         hf_sim_watch(s);
         for (unsigned i = 0; i < CLIENTS; i++)
             is_idle &= s->clients[i].n_busy == 0;
-        is_settled = is_idle && hf_sim_members_settled(s, why, sizeof why) && hf_sim_is_whole(s, why, sizeof why);
+        is_settled = is_idle && hf_sim_shards_settled(s, why, sizeof why) &&
+                     hf_sim_members_settled(s, why, sizeof why) && hf_sim_is_whole(s, why, sizeof why);
     }
     if (!hf_sim_is_over(s) && !is_settled)
         hf_sim_complain(s, "not settled within %u ms after everything healed: %s", CONVERGE_MS, why);
@@ -269,6 +292,8 @@ void hf_sim_settle(struct sim *s)
     hf_sim_trust_all(s);
     settled_index = hf_model_index(s->shards[0]->model);
     hf_sim_world_run_until(s->world, hf_sim_now_ms(s) + QUIET_MS);
+    if (s->may_split)
+        hf_sim_check_ownership(s);
     hf_sim_check_archive(s, settled_index);
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node) {
@@ -333,6 +358,7 @@ static void stop_all(struct sim *s)
     for (unsigned i = 0; i < GROUP_CLIENTS; i++)
         hf_sim_abandon(&s->consumers[i]);
     hf_sim_abandon(&s->visitor);
+    hf_sim_abandon(&s->operator);
     for (unsigned i = 0; i < s->n_all; i++)
         if (s->nodes[i].fake)
             hf_sim_stop(s, &s->nodes[i], false);
@@ -448,7 +474,10 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "voters replaced by spares",
                                         "fast elections",
                                         "assignments to consumers",
-                                        "former owners fenced"};
+                                        "former owners fenced",
+                                        "splits",
+                                        "canceled",
+                                        "members made idle"};
 
     _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
     for (unsigned i = 0; i < TALLIES; i++)
@@ -476,6 +505,7 @@ bool hf_sim_run_seed(const struct hf_sim_spec *spec, struct hf_sim_outcome *out)
     begin_random(s);
     run_turns(s, FORM_MS, false);
     run_turns(s, FORM_MS + (spec->faults_ms ? spec->faults_ms : FAULT_MS), true);
+    run_turns(s, s->cut.until_ms, true); /* a split is canceled only after half a minute */
     if (!hf_sim_is_over(s))
         serve_again(s);
     if (!hf_sim_is_over(s))

@@ -37,6 +37,11 @@ void hf_sim_shards_free(struct sim *s)
 
         for (size_t k = 0; k < sh->n_entries; k++)
             hf_log_entry_unref(sh->entries[k]);
+        for (struct shard_map *m = sh->maps, *older; m; m = older) {
+            older = m->older;
+            hf_free(m->map);
+            hf_free(m);
+        }
         hf_free(sh->entries);
         hf_free(sh->delivered);
         hf_buf_free(&sh->feed_sums);
@@ -44,18 +49,33 @@ void hf_sim_shards_free(struct sim *s)
         hf_model_free(sh->model);
         hf_free(sh);
     }
+    hf_buf_free(&s->common_digests);
+    hf_sim_ownership_watch(NULL);
     watched = NULL;
 }
 
 /* ---- forks -------------------------------------------------------------------------------------------- */
 
-void hf_sim_keep_entry(struct shard *sh, struct hf_log_entry *e)
+static void keep_entry(struct shard *sh, struct hf_log_entry *e)
 {
     if (sh->n_entries == sh->entries_cap) {
         sh->entries_cap = sh->entries_cap ? 2 * sh->entries_cap : 1024;
         sh->entries = hf_realloc(sh->entries, sh->entries_cap * sizeof(struct hf_log_entry *));
     }
     sh->entries[sh->n_entries++] = hf_log_entry_ref(e);
+}
+
+bool hf_sim_apply(struct sim *s, struct shard *sh, struct hf_log_entry *e, const char **why)
+{
+    const struct shard *first = hf_sim_shard_at(sh, e->index);
+    const struct shard_map *m = hf_sim_map_at(sh, e->index - 1);
+
+    if (s->may_split)
+        keep_entry(sh, e);
+    if (m && first->parent && e->index == first->fork_index + 1)
+        hf_model_become_child(sh->model, s->shards[0]->model, m->position);
+    hf_model_set_sharded(sh->model, m && hf_map_is_sharded(m->map));
+    return hf_model_apply(sh->model, e, why);
 }
 
 static struct shard *fork_shard(struct sim *s, const struct node *n, const struct hf_identity *identity)
@@ -74,13 +94,10 @@ static struct shard *fork_shard(struct sim *s, const struct node *n, const struc
     while (child->n_delivered > 1 && child->delivered[child->n_delivered - 1].index > child->fork_index)
         child->n_delivered--;
     for (size_t i = 0; i < parent->n_entries && parent->entries[i]->index <= child->fork_index; i++) {
-        hf_sim_keep_entry(child, parent->entries[i]);
         hf_sim_logs_committed(child, parent->entries[i]);
-        (void)hf_model_apply(child->model, parent->entries[i], &why);
+        (void)hf_sim_apply(s, child, parent->entries[i], &why);
     }
-    if (hf_model_index(child->model) != child->fork_index)
-        hf_sim_complain(s, "node %u forks after entry %" PRIu64 ", which is not committed", n->number + 1,
-                        child->fork_index);
+    hf_sim_check_fork(s, child);
     return child;
 }
 
@@ -135,7 +152,7 @@ struct node *hf_sim_node_of(struct sim *s, const struct hf_env *env)
     for (unsigned i = 0; i < s->n_all; i++) {
         struct node *n = &s->nodes[i];
 
-        if (n->fake && hf_sim_node_env(n->fake) == env) {
+        if (n->fake && hf_sim_node_env(n->fake)->fs == env->fs) {
             hf_sim_place(n);
             return n;
         }

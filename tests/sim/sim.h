@@ -10,6 +10,7 @@
 #include "local/local.h"
 #include "pipeline/pipeline.h"
 #include "replica/replica.h"
+#include "route/route.h"
 #include "sim/hash.h"
 #include "sim/history.h"
 #include "sim/model.h"
@@ -21,6 +22,7 @@
 #define CLIENTS            5
 #define GROUP_CLIENTS      4
 #define KEYS               1000
+#define TURN_MS            5u
 #define FAULT_MS           16000u
 #define HEAL_MS            6000u  /* time of service after all faults have ended */
 #define SERVE_MS           20000u /* a command must have succeeded by then */
@@ -64,6 +66,7 @@ enum {
     FAULT_ARCHIVE = 1 << 24,  /* the cluster has an archive, whose store fails */
     FAULT_SPARES = 1 << 25,   /* with MEMBERS: operators name spares, which replace silent voters */
     FAULT_FAILOVER = 1 << 26, /* the leader's port refuses connections, whether its process has ended or not */
+    FAULT_SHARDS = 1 << 27,   /* there are idle nodes, with which an operator splits shards */
 };
 #define FAULTS_HEALED (FAULT_DAMAGE | FAULT_LOST | FAULT_APPLY) /* nodes repair themselves in these seeds only */
 #define FAULTS_DISK   (FAULT_KILL | FAULT_EIO | FAULT_FULL | FAULT_SLOW)
@@ -102,6 +105,9 @@ enum hf_sim_tally {
     TALLY_FAST_ELECTION,
     TALLY_ASSIGNED, /* a consumer received further partitions */
     TALLY_FENCED,   /* a consumer that had lost a partition to another was refused */
+    TALLY_SPLIT,
+    TALLY_CANCEL,
+    TALLY_IDLE, /* a member became idle */
     TALLIES
 };
 
@@ -125,6 +131,7 @@ enum hf_sim_drawer {
     DRAW_FAILOVER,
     DRAW_CONSUMER, /* plus the consumer's number */
     DRAW_CONSUMER_REPLY = DRAW_CONSUMER + GROUP_CLIENTS,
+    DRAW_OPERATOR = DRAW_CONSUMER_REPLY + GROUP_CLIENTS,
 };
 
 struct sim;
@@ -193,6 +200,13 @@ struct holder {
     bool is_lost;          /* its disk */
 };
 
+/* The map of a shard from an entry on. */
+struct shard_map {
+    struct shard_map *older;
+    uint64_t index, position; /* position: in the common log */
+    struct hf_map *map;
+};
+
 /* One Raft group: shard 0, or an incarnation of another shard. */
 struct shard {
     unsigned number; /* in sim.shards */
@@ -202,6 +216,8 @@ struct shard {
     uint64_t fork_index;  /* the last entry that it shares with its parent */
     struct hf_model *model;
     struct hf_sim_logs *logs;
+    struct shard_map *maps;        /* since its fork, newest first */
+    uint64_t applied, position;    /* the newest entry that any node has applied, and its position in the common log */
     struct hf_log_entry **entries; /* the committed log, if the cluster may split */
     size_t n_entries, entries_cap;
     struct {
@@ -230,6 +246,7 @@ struct node {
     struct hf_consensus *consensus; /* also while the replica opens */
     struct shard *shard;            /* the last one that it was in; initially shard 0 */
     uint64_t fork_index;            /* the last entry that it keeps in a fork that it has begun; 0 = none */
+    uint64_t position;              /* in the common log, at the last check */
     struct hf_stats *stats;
     struct hf_sim_vfs *vfs;
     struct hf_sim_disk *disk;      /* while down */
@@ -301,7 +318,9 @@ enum work {
     WORK_SCRIPT,
     WORK_TOPIC,
     WORK_SQL,
-    WORK_GROUP, /* the consumers run this one, and the clients those before it */
+    WORK_GROUP,  /* the consumers run this one, and the clients the others */
+    WORK_RIGHTS, /* from here on, only in seeds with shards */
+    WORK_SCAN,
     WORKS
 };
 
@@ -369,6 +388,11 @@ struct client_sql {
     int64_t balances[2];
 };
 
+struct client_scan {
+    int64_t cursor;
+    uint64_t missing; /* bits of the keys that it must still return */
+};
+
 #define TOPIC_PARTITIONS 2u
 struct sim_partition {
     struct hf_buf values; /* u64 by offset; 0 = not known */
@@ -377,18 +401,20 @@ struct sim_partition {
 
 struct client {
     struct sim *sim;
-    unsigned number, at; /* at: the node that it is connected to */
-    const char *user;    /* the ACL user; NULL = `default` */
-    struct hf_lane *lane;
+    unsigned number, at;    /* at: the node that it is connected to */
+    const char *user;       /* the ACL user; NULL = `default` */
+    struct hf_route *route; /* if the cluster may split */
+    struct hf_lane *lane;   /* to the node's own shard; NULL = not connected */
     struct request *busy[PIPELINE_MAX];
     unsigned n_busy;
     /* The pipelined commands, in order. */
     struct {
         uint64_t index; /* of the reply; 0 = none */
+        int32_t slot;
         bool is_write, is_promising;
     } batch[PIPELINE_MAX];
     unsigned n_batch;
-    uint64_t floor; /* the index that session reads on this lane must reflect */
+    uint64_t floor; /* the index of shard 0 that session reads on this lane must reflect */
     uint64_t next_ms;
     bool is_disappointed;                 /* received an error, so it may try another node */
     uint32_t pipelined_key, pipelined_op; /* 1 + the last operation of the pipeline on that key, 0 = none */
@@ -401,6 +427,7 @@ struct client {
     struct client_lock lock;
     struct client_producer producer;
     struct client_sql sql;
+    struct client_scan scan;
 };
 
 typedef void hf_sim_done_cb(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply);
@@ -422,9 +449,12 @@ struct request {
     unsigned place;                 /* in the client's batch */
     uint64_t delivered[SHARDS_MAX]; /* the newest entry that any node of each shard had when it was sent */
     uint64_t floor;                 /* the client's floor at that time */
+    int32_t slot;                   /* hf_command_slot */
+    bool is_sharded;                /* the node had several shards when it was sent */
     bool has_level;                 /* the node's feature level gives replies an index */
     unsigned served_by;             /* bit i: the state of node i may have computed the reply */
     uint64_t sum[2];                /* of a write */
+    uint64_t foreign_index;         /* of a reply from another shard */
     uint64_t args[3];               /* for the sender's use */
     struct hf_slice words[WORDS_MAX];
     char bytes[];
@@ -442,6 +472,16 @@ struct hf_sim_shape {
     bool is_restoring;
 };
 struct hf_sim_bad_messages;
+
+/* A split that the operator works towards. */
+struct split_plan {
+    uint64_t until_ms; /* it is abandoned then */
+    struct shard *parent;
+    unsigned nodes, n_nodes;   /* nodes: bits */
+    const struct node *victim; /* the one of them whose data may be lost */
+    uint32_t from;             /* the first slot to move */
+    uint64_t cut_ms;           /* for which the child will be cut off; 0 = it will not */
+};
 
 enum key_kind { KEY_PLAIN, KEY_COUNTER, KEY_VERSIONED, KEY_EXPIRING, KEY_KINDS };
 
@@ -462,7 +502,19 @@ struct sim {
     struct hf_sim_group *group;       /* NULL unless the consumers are working */
     struct shard *shards[SHARDS_MAX]; /* in the order of their forks */
     unsigned n_shards;
-    bool may_split; /* the nodes have names and machines, and clients use routes */
+    bool may_split;               /* the nodes have names and machines, and clients use routes */
+    bool was_sharded;             /* at any time */
+    struct hf_buf common_digests; /* u64 for each index of shard 0 that made a change; 0 = none yet */
+    struct client operator;
+    struct split_plan plan;
+    struct {
+        unsigned nodes; /* bits */
+        uint64_t until_ms;
+    } cut;
+    struct {
+        uint64_t granted, revoked; /* the last two generations that were acknowledged */
+    } rights;
+    uint64_t scanned_keys; /* bits of those that were acknowledged */
     struct hf_audit *audit;
     unsigned works;            /* bits of enum work */
     uint64_t token;            /* a client's token, for other clients to wait for */
@@ -613,6 +665,8 @@ bool hf_sim_minimise(const struct hf_sim_spec *spec, unsigned processes, unsigne
 
 /* ---- nodes.c */
 void hf_sim_start(struct sim *s, struct node *n);
+/* Starts a node that has not run yet as an idle one. */
+void hf_sim_start_idle(struct sim *s, struct node *n);
 void hf_sim_stop(struct sim *s, struct node *n, bool is_crash);
 /* Ends the process without a power loss. */
 void hf_sim_exit(struct sim *s, struct node *n);
@@ -640,11 +694,11 @@ void hf_sim_shards_free(struct sim *s);
 struct shard *hf_sim_shard(const struct sim *s, uint32_t id);
 /* Returns the shard or the ancestor whose log was the first to have this index. */
 struct shard *hf_sim_shard_at(struct shard *sh, uint64_t index);
-/* Takes a reference to the shard's next committed entry. */
-void hf_sim_keep_entry(struct shard *sh, struct hf_log_entry *e);
+/* Applies the shard's next committed entry to its model, like hf_model_apply. */
+bool hf_sim_apply(struct sim *s, struct shard *sh, struct hf_log_entry *e, const char **why);
 /* Sets n->shard from the node's identity. */
 void hf_sim_place(struct node *n);
-/* Returns the node with this environment after placing it, or NULL if an offline command has the environment. */
+/* Returns the running node with the disk of this environment after placing it, or NULL. */
 struct node *hf_sim_node_of(struct sim *s, const struct hf_env *env);
 /* Returns the running leader with the highest term, or NULL. */
 struct node *hf_sim_leader_of(struct sim *s, const struct shard *sh);
@@ -653,12 +707,38 @@ bool hf_sim_has_nodes(const struct sim *s, const struct shard *sh);
 /* Records whether the data of the node's member is lost. */
 void hf_sim_set_lost(struct sim *s, const struct node *n, bool is_lost);
 
+/* ---- ownership.c */
+/* Checks what the nodes of this run apply; NULL ends that. */
+void hf_sim_ownership_watch(struct sim *s);
+/* Return the shard's map after this entry, and its newest map; NULL if it has none. */
+const struct shard_map *hf_sim_map_at(const struct shard *sh, uint64_t index);
+const struct hf_map *hf_sim_map(const struct shard *sh);
+/* Reports whether the shard serves the slot after this entry. */
+bool hf_sim_serves(const struct shard *sh, uint32_t slot, uint64_t index);
+/* Returns the shard that serves the slot now, or NULL. */
+struct shard *hf_sim_owner(const struct sim *s, uint32_t slot);
+void hf_sim_check_fork(struct sim *s, const struct shard *child);
+/* Returns true if no split or cleanup is in progress, and all shards have the whole common log. */
+bool hf_sim_shards_settled(struct sim *s, char *why, size_t why_size);
+/* After settling: checks that each slot has an owner, and that no node has data of other shards. */
+void hf_sim_check_ownership(struct sim *s);
+
+/* ---- operator.c */
+void hf_sim_operator_turn(struct sim *s);
+
+/* ---- tags.c */
+/* Makes `words` refer to `at` and `bytes`, which receive the same command with tagged keys. */
+void hf_sim_tag_keys(struct hf_args *words, struct hf_slice at[WORDS_MAX], struct hf_buf *bytes);
+
 /* ---- clients.c */
 /* Connects the client to the node and abandons its previous connection. Returns false if the node is down or paused. */
 bool hf_sim_connect(struct client *c, struct node *n);
 /* Splits a text at spaces and returns the number of words, which point into it. */
 uint32_t hf_sim_split(const char *text, struct hf_slice words[WORDS_MAX]);
+const struct hf_command *hf_sim_resolve(const struct hf_args *words);
 struct request *hf_sim_new_request(const char *text);
+/* Appends the reply to a read of a workload's key in the newest model of its shard. */
+void hf_sim_read_model(struct sim *s, const char *text, struct hf_reply *out);
 void hf_sim_release_request(struct hf_dispatch_req *req);
 /* Sends a command of space-separated words. level and bound_ms (for BOUNDED) apply to reads. */
 struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, enum hf_read_level level,
@@ -721,6 +801,8 @@ void hf_sim_work_zset(struct sim *s, struct client *c);
 void hf_sim_work_wait(struct sim *s, struct client *c);
 void hf_sim_work_stream(struct sim *s, struct client *c);
 void hf_sim_work_script(struct sim *s, struct client *c);
+void hf_sim_work_rights(struct sim *s, struct client *c);
+void hf_sim_work_scan(struct sim *s, struct client *c);
 void hf_sim_work_topic(struct sim *s, struct client *c);
 /* Complains unless the node has every block of its state on disk, and no file of another segment. */
 void hf_sim_check_segments(struct sim *s, struct node *n);
@@ -832,6 +914,8 @@ uint64_t hf_sim_spare_after_ms(const struct sim *s);
 void hf_sim_demote(struct sim *s, struct node *by, uint64_t id);
 /* Returns true if the other nodes can form a quorum without this node's disk, in every possible configuration. */
 bool hf_sim_may_wipe(struct sim *s, const struct node *victim);
+/* Returns true if a child would have a majority of intact nodes with this learner. */
+bool hf_sim_may_fork(const struct sim *s, const struct node *n);
 /* Returns true if this node knows of a member that is not running. */
 bool hf_sim_has_dead_member(const struct sim *s, const struct node *by);
 /* Returns true if every node has its expected role; otherwise `why` names one that does not. */

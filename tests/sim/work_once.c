@@ -225,17 +225,14 @@ void hf_sim_work_once(struct sim *s, struct client *c)
 
 static int64_t count_at_end(struct sim *s, uint64_t session, bool is_in_hash)
 {
-    struct hf_slice words[3] = {hf_slice_str(is_in_hash ? "HGET" : "GET"), hf_slice(NULL, 0), hf_slice_str("n")};
-    struct hf_args args = {.at = words, .n = is_in_hash ? 3 : 2};
     struct hf_reply reply = {0};
     struct hf_reader in;
-    char name[32];
+    char text[48];
     int64_t v = 0;
 
-    snprintf(name, sizeof name, "c%" PRIu64, session);
-    words[1] = hf_slice_str(name);
-    if (hf_model_read(s->shards[0]->model, hf_model_index(s->shards[0]->model), &args, &reply) &&
-        hf_reply_first_tag(hf_buf_slice(&reply.buf)) == HF_REPLY_BULK) {
+    snprintf(text, sizeof text, is_in_hash ? "HGET c%" PRIu64 " n" : "GET c%" PRIu64, session);
+    hf_sim_read_model(s, text, &reply);
+    if (hf_reply_first_tag(hf_buf_slice(&reply.buf)) == HF_REPLY_BULK) {
         in = hf_reader(hf_buf_slice(&reply.buf));
         hf_read_u8(&in);
         (void)hf_parse_int64(hf_read_slice(&in), &v);

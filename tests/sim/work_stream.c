@@ -257,15 +257,6 @@ static void find_entry(struct sim *s, struct hf_slice id, uint64_t value)
     *state_of(s, value) |= ENTRY_THERE;
 }
 
-/* What a command that reads answers in the end. */
-static void ask(struct sim *s, struct hf_reply *out, const char *text)
-{
-    struct request *r = hf_sim_new_request(text);
-
-    (void)hf_model_read(s->shards[0]->model, hf_model_index(s->shards[0]->model), &r->req.args, out);
-    hf_sim_release_request(&r->req);
-}
-
 /* Entries that the group has given to a client, and nobody has acknowledged. */
 static uint64_t count_given(struct sim *s)
 {
@@ -286,14 +277,14 @@ void hf_sim_check_streams(struct sim *s)
     if (hf_model_index(s->shards[0]->model) == 0)
         return;
     snprintf(text, sizeof text, "XRANGE X%u - +", LOG);
-    ask(s, &all, text);
+    hf_sim_read_model(s, text, &all);
     in = hf_reader(hf_buf_slice(&all.buf));
     visit_entries(s, &in, find_entry);
     for (uint64_t value = 0; value < s->streams.entries.len; value++)
         if ((s->streams.entries.data[value] & (ENTRY_ADDED | ENTRY_THERE)) == ENTRY_ADDED)
             hf_sim_complain(s, "entry %" PRIu64 " was added to a stream, and is lost", value);
     snprintf(text, sizeof text, "XPENDING X%u g", LOG);
-    ask(s, &pending, text);
+    hf_sim_read_model(s, text, &pending);
     in = hf_reader(hf_buf_slice(&pending.buf));
     if (hf_read_u8(&in) == HF_REPLY_ARRAY) {
         (void)hf_read_bytes(&in, 5); /* four; the tag of the number */

@@ -121,14 +121,12 @@ void hf_sim_work_wait(struct sim *s, struct client *c)
 static void find_elements(struct sim *s, unsigned queue)
 {
     struct hf_sim_text t = {.len = 0};
-    struct request *r;
     struct hf_reply all = {0};
     struct hf_reader in;
     int64_t value;
 
     hf_sim_add(&t, "LRANGE W%u 0 -1", queue);
-    r = hf_sim_new_request(t.s);
-    (void)hf_model_read(s->shards[0]->model, hf_model_index(s->shards[0]->model), &r->req.args, &all);
+    hf_sim_read_model(s, t.s, &all);
     in = hf_reader(hf_buf_slice(&all.buf));
     if (hf_read_u8(&in) == HF_REPLY_ARRAY)
         for (uint32_t n = hf_read_u32(&in); n > 0; n--) {
@@ -137,7 +135,6 @@ static void find_elements(struct sim *s, unsigned queue)
                 *state_of(s, (uint64_t)value) |= ELEMENT_LEFT;
         }
     hf_reply_free(&all);
-    hf_sim_release_request(&r->req);
 }
 
 void hf_sim_check_waits(struct sim *s)

@@ -1,0 +1,83 @@
+/* test_shards.c: splits of a cluster, with and without a decision in the child's favor. */
+#include "shards.h"
+#include "suites.h"
+
+#include <stdlib.h>
+
+START_TEST(test_a_write_that_waits_for_a_split_runs_once_in_the_child)
+{
+    struct sim *s = story_new(1);
+    struct story_answer waiting;
+
+    story_begin_idle(s, 3, 6);
+    story_connect(s, 0, story_other(s, story_leader_of(s, 0), NULL));
+    story_connect(s, 1, story_leader_of(s, 0));
+    ck_assert_str_eq(story_ask(s, 0, "INCR {a}n"), "1");
+    story_assign(s, 0, 3, 3);
+    story_split(s, 0, STORY_UPPER, 3, 3, STORY_FORKED);
+    story_cut_shards(s, 0, 1);
+    story_send(s, 0, "INCR {a}n", &waiting);
+    ck_assert_str_eq(story_ask(s, 1, "INCR {b}n"), "1");
+    story_run(s, 500);
+    ck_assert(!waiting.is_done);
+    story_heal_links(s);
+    story_await(s, &waiting, 5000);
+    ck_assert_str_eq(waiting.text, "2");
+    story_continue(s, STORY_COMPLETE);
+    for (unsigned i = 0; i < 6; i++) {
+        ck_assert_str_eq(story_ask_at(s, &s->nodes[i], "GET {a}n"), "2");
+        ck_assert_str_eq(story_ask_at(s, &s->nodes[i], "GET {b}n"), "1");
+    }
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_again)
+{
+    struct sim *s = story_new(2);
+
+    story_begin_idle(s, 1, 2);
+    story_assign(s, 0, 1, 1);
+    story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
+    story_cut_shards(s, 0, 1);
+    story_continue(s, STORY_RESUMED);
+    ck_assert_uint_eq(story_map(s, 0)->n_shards, 1);
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[0], "INCR {a}n"), "1");
+    story_heal_links(s);
+    story_continue(s, STORY_COMPLETE);
+    ck_assert_ptr_nonnull(s->nodes[1].idle);
+    story_assign(s, 0, 1, 1);
+    story_split(s, 0, STORY_UPPER, 1, 1, STORY_COMPLETE);
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[1], "INCR {a}n"), "2");
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_the_child_of_a_child_has_the_leases_and_sessions_of_shard_0)
+{
+    struct sim *s = story_of_two(1, 1, 3);
+    unsigned long long lease, session;
+
+    story_connect(s, 0, &s->nodes[1]);
+    lease = strtoull(story_ask(s, 0, "HF.LEASE GRANT 60000"), NULL, 10);
+    session = strtoull(story_ask(s, 0, "HF.SESSION OPEN 60000"), NULL, 10);
+    ck_assert_str_eq(story_askf(s, 0, "HF.ONCE %llu 1 INCR {a}n", session), "1");
+    ck_assert_str_eq(story_askf(s, 0, "HF.LEASE ATTACH %llu {a}n", lease), "1");
+    story_assign(s, 1, 2, 1);
+    story_split(s, 1, "12288-16383", 2, 1, STORY_COMPLETE);
+    ck_assert_str_eq(story_askf(s, 0, "HF.ONCE %llu 1 INCR {a}n", session), "1");
+    ck_assert_str_eq(story_askf(s, 0, "HF.LEASE REVOKE %llu", lease), "1");
+    ck_assert_str_eq(story_ask(s, 0, "GET {a}n"), "(nil)");
+    story_end(s);
+}
+END_TEST
+
+TCase *shard_cases(void)
+{
+    TCase *tc = tcase_create("shards");
+
+    tcase_add_test(tc, test_a_write_that_waits_for_a_split_runs_once_in_the_child);
+    tcase_add_test(tc, test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_again);
+    tcase_add_test(tc, test_the_child_of_a_child_has_the_leases_and_sessions_of_shard_0);
+    return tc;
+}

@@ -1,0 +1,88 @@
+/* model_common.c: the model of a shard that follows the common log. It does not decode the effects of a change. It
+ * copies the leases, the sessions and the function that the model of shard 0 had after the entry that made the change.
+ */
+#include "common/common.h"
+#include "sim/model_private.h"
+
+static void hold(struct hf_model *m, struct model_thing *first)
+{
+    for (struct model_thing *t = first; t; t = t->next)
+        if (hf_model_span_at(m, t, m->index))
+            hf_model_change(m, t)->is_held = true;
+}
+
+void hf_model_become_child(struct hf_model *m, struct hf_model *origin, uint64_t position)
+{
+    if (m->origin)
+        return;
+    m->origin = origin;
+    m->position = position;
+    m->followed = m->index;
+    hold(m, m->leases);
+    hold(m, m->sessions);
+}
+
+void hf_model_set_sharded(struct hf_model *m, bool is_sharded)
+{
+    m->is_sharded = is_sharded;
+}
+
+bool hf_model_awaits(const struct hf_model *m, uint64_t id)
+{
+    return m->origin && id >> 16 > m->followed;
+}
+
+static void follow_things(struct hf_model *m, const struct model_thing *theirs, struct model_thing **first,
+                          struct model_thing **last, uint64_t index)
+{
+    struct model_thing *own = *first;
+
+    for (const struct model_thing *t = theirs; t && t->id >> 16 <= index; t = t->next) {
+        const struct model_span *span = hf_model_span_at(m->origin, t, index);
+        struct model_thing *copy = hf_model_thing(own, t->id);
+        struct model_span *changed;
+
+        own = copy ? copy : own;
+        if (!span && copy && hf_model_span_at(m, copy, m->index))
+            hf_model_change(m, copy)->is_ended = true;
+        if (!span || (copy && span->index != index))
+            continue;
+        if (!copy) {
+            copy = hf_model_add(m, first, last);
+            copy->id = t->id;
+            hf_model_change(m, copy)->lowest_seq = 1;
+        }
+        changed = hf_model_change(m, copy);
+        changed->is_held = true;
+        changed->ttl_ms = span->ttl_ms;
+        changed->expires_at_ms = m->now_ms + span->expires_at_ms - hf_model_log_time_at(m->origin, index);
+    }
+}
+
+static void run_batch(struct hf_model *m, struct hf_reader *in)
+{
+    uint64_t position;
+
+    (void)hf_read_u32(in);
+    position = hf_read_u64(in);
+    (void)hf_read_u64(in);
+    for (; m->origin && hf_reader_left(in) != 0; position++) {
+        uint64_t index = hf_load_u64(hf_read_slice(in).ptr);
+
+        if (position != m->position)
+            continue;
+        follow_things(m, m->origin->leases, &m->leases, &m->last_lease, index);
+        follow_things(m, m->origin->sessions, &m->sessions, &m->last_session, index);
+        hf_model_follow_function(m, index);
+        m->followed = index;
+        m->position++;
+    }
+}
+
+bool hf_model_run_common(struct hf_model *m, uint16_t op, struct hf_reader *in)
+{
+    if (op != HF_OP_COMMON && op != HF_OP_COMMON_RIGHTS)
+        return false;
+    run_batch(m, in);
+    return true;
+}
