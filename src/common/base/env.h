@@ -23,11 +23,17 @@ struct hf_env;
 struct hf_timer {
     void *data;
     void (*cb)(struct hf_timer *timer);
+    /* For periodic checks: an idle loop does not wake for this timer, unless it is HF_TIMER_SLACK_MS late. Has no
+     * effect on delays below HF_TIMER_LAX_MS_MIN. */
+    bool is_lax;
     /* private to the env */
+    bool is_in_lax_heap;
+    uint32_t heap_pos; /* 1-based; 0 = not started */
     uint64_t due_ms;
     uint64_t seq;
-    uint32_t heap_pos; /* 1-based; 0 = not started */
 };
+#define HF_TIMER_SLACK_MS   150u
+#define HF_TIMER_LAX_MS_MIN 100u
 
 static inline bool hf_timer_is_active(const struct hf_timer *t)
 {

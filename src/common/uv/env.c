@@ -5,7 +5,7 @@
  *
  *     timers -> pending -> idle -> prepare -> poll (blocks) -> check -> closing
  *       |                            |                          |
- *       due timers of the heap       deferred work,             events of other envs, deferred work
+ *       due timers of the heap       deferred work,             events of other envs, lax timers, deferred work
  *                                    arm the timer, go to sleep
  *
  * Deferred work consists of the `done` callbacks of executors, calls from other threads, and tasks. It is repeated
@@ -75,55 +75,73 @@ static int64_t env_wall_ms(struct hf_env *env)
 
 /* ---- timers -------------------------------------------------------------------------------------- */
 
+static struct hf_timer_heap *heap_of(struct uv_env *e, const struct hf_timer *timer)
+{
+    return timer->is_in_lax_heap ? &e->lax_timers : &e->timers;
+}
+
 static void env_timer_start(struct hf_env *env, struct hf_timer *timer, uint64_t delay_ms)
 {
     struct uv_env *e = hf_uv_env_of(env);
     uint64_t ns = env_boot_ns(env);
     /* Rounded up: a timer never fires before its full delay is over. */
     uint64_t now_ms = delay_ms ? (ns + 999999) / 1000000 : ns / 1000000;
+    bool is_lax = timer->is_lax && delay_ms >= HF_TIMER_LAX_MS_MIN;
 
-    hf_timer_heap_insert(&e->timers, timer, delay_ms > UINT64_MAX / 2 ? UINT64_MAX / 2 : now_ms + delay_ms);
+    if (is_lax != timer->is_in_lax_heap)
+        hf_timer_heap_remove(heap_of(e, timer), timer);
+    timer->is_in_lax_heap = is_lax;
+    hf_timer_heap_insert(heap_of(e, timer), timer, delay_ms > UINT64_MAX / 2 ? UINT64_MAX / 2 : now_ms + delay_ms);
 }
 
 static void env_timer_stop(struct hf_env *env, struct hf_timer *timer)
 {
-    hf_timer_heap_remove(&hf_uv_env_of(env)->timers, timer);
+    hf_timer_heap_remove(heap_of(hf_uv_env_of(env), timer), timer);
+}
+
+static void run_timers(struct uv_env *e, struct hf_timer_heap *heap)
+{
+    uint64_t now = env_boot_ms(&e->env);
+    uint64_t end_seq = heap->next_seq;
+    struct hf_timer *t;
+
+    /* Timers that the callbacks start with no delay wait for the next turn. They are due not before `now` and
+     * sort behind all older ones, so the first of them ends the walk. */
+    while ((t = hf_timer_heap_first(heap)) != NULL && t->due_ms <= now && t->seq < end_seq) {
+        hf_timer_heap_remove(heap, t);
+        t->cb(t);
+    }
 }
 
 static void on_timer(uv_timer_t *handle)
 {
     struct uv_env *e = handle->data;
-    uint64_t now = env_boot_ms(&e->env);
-    uint64_t end_seq = e->timers.next_seq;
-    struct hf_timer *t;
 
     e->armed_due_ms = 0;
-    /* Timers that the callbacks start with no delay wait for the next turn. They are due not before `now` and
-     * sort behind all older ones, so the first of them ends the walk. */
-    while ((t = hf_timer_heap_first(&e->timers)) != NULL && t->due_ms <= now && t->seq < end_seq) {
-        hf_timer_heap_remove(&e->timers, t);
-        t->cb(t);
-    }
+    run_timers(e, &e->timers);
+    run_timers(e, &e->lax_timers);
 }
 
 static void arm_timer(struct uv_env *e)
 {
-    const struct hf_timer *t = hf_timer_heap_first(&e->timers);
-    uint64_t now, delay;
+    const struct hf_timer *t = hf_timer_heap_first(&e->timers), *lax = hf_timer_heap_first(&e->lax_timers);
+    uint64_t due_ms = t != NULL ? t->due_ms : UINT64_MAX, now, delay;
 
-    if (t == NULL) {
+    if (t == NULL && lax == NULL) {
         if (e->armed_due_ms != 0)
             uv_timer_stop(&e->timer);
         e->armed_due_ms = 0;
         return;
     }
-    if (t->due_ms == e->armed_due_ms)
+    if (lax != NULL && lax->due_ms + HF_TIMER_SLACK_MS < due_ms)
+        due_ms = lax->due_ms + HF_TIMER_SLACK_MS;
+    if (due_ms == e->armed_due_ms)
         return;
     now = env_boot_ms(&e->env);
-    delay = t->due_ms > now ? t->due_ms - now : 0;
+    delay = due_ms > now ? due_ms - now : 0;
     uv_update_time(&e->loop); /* uv_timer_start counts from the cached time */
     uv_timer_start(&e->timer, on_timer, delay < ARM_MS_MAX ? delay : ARM_MS_MAX, 0);
-    e->armed_due_ms = t->due_ms;
+    e->armed_due_ms = due_ms;
 }
 
 /* ---- tasks --------------------------------------------------------------------------------------- */
@@ -295,8 +313,13 @@ static void on_prepare(uv_prepare_t *handle)
 
 static void on_check(uv_check_t *handle)
 {
-    hf_uv_run_events(handle->data);
-    run_deferred(handle->data, false);
+    struct uv_env *e = handle->data;
+
+    hf_uv_run_events(e);
+    /* If the poll has timed out, on_timer follows, and what all timers send is then written together. */
+    if (hf_timer_heap_first(&e->lax_timers) != NULL && env_boot_ms(&e->env) < e->armed_due_ms)
+        run_timers(e, &e->lax_timers);
+    run_deferred(e, false);
 }
 
 /* ---- signals ------------------------------------------------------------------------------------- */
@@ -417,6 +440,7 @@ static void drop_deferred(struct uv_env *e)
     while (e->task_first != NULL)
         env_unpost(&e->env, e->task_first);
     hf_timer_heap_free(&e->timers);
+    hf_timer_heap_free(&e->lax_timers);
     hf_buf_free(&e->inbox);
     hf_buf_free(&e->events);
 }

@@ -31,7 +31,7 @@ struct uv_env {
     uv_idle_t idle; /* active while tasks wait: an active idle handle keeps the loop from blocking */
     uv_poll_t wake; /* of wake_fd, an eventfd */
     int wake_fd;
-    struct hf_timer_heap timers;
+    struct hf_timer_heap timers, lax_timers;
     uint64_t armed_due_ms; /* 0 = not armed */
     struct hf_task *task_first, **task_last;
     size_t n_tasks;

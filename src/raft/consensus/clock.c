@@ -82,7 +82,7 @@ static void look_at_clock(struct hf_timer *timer)
 
 void hf_consensus_start_clock(struct hf_consensus *c)
 {
-    c->clock_timer = (struct hf_timer){.data = c, .cb = look_at_clock};
+    c->clock_timer = (struct hf_timer){.data = c, .cb = look_at_clock, .is_lax = true};
     c->wall_steps = (uint32_t)c->env->boot_ns(c->env); /* differs from the count of the previous process */
     look_at_clock(&c->clock_timer);
 }

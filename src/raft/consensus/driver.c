@@ -743,6 +743,7 @@ void hf_consensus_init_callbacks(struct hf_consensus *c)
     c->timer.cb = on_timer;
     c->status_timer.data = c;
     c->status_timer.cb = on_status_timer;
+    c->status_timer.is_lax = true;
     c->delivery_task.data = c;
     c->delivery_task.cb = on_delivery_task;
     c->tell_task = (struct hf_task){.data = c, .cb = on_tell_task};

@@ -29,6 +29,7 @@ struct hf_link *hf_link_new(struct hf_peers *p, bool is_dialed)
     link->state = is_dialed ? LINK_CONNECTING : LINK_HELLO;
     link->timer.data = link;
     link->timer.cb = timer_cb;
+    link->timer.is_lax = link->p->config.keepalive_ms > 2 * HF_TIMER_SLACK_MS; /* see is_late in tick() */
     link->flush.data = link;
     link->flush.cb = flush_cb;
     hf_frame_reader_init(&link->reader, HF_HELLO_BYTES_MAX, p->config.message_bytes_max);

@@ -504,7 +504,7 @@ struct hf_compare *hf_compare_open(struct hf_env *env, const char *dir, struct h
     c->confirmed_gauge = hf_stats_gauge(stats, "integrity_confirmed_index", NULL,
                                         "Highest index at which a majority of the voters has this node's digest");
     open_unconfirmed(c, dir);
-    c->timer = (struct hf_timer){.data = c, .cb = on_tick};
+    c->timer = (struct hf_timer){.data = c, .cb = on_tick, .is_lax = true};
     env->timer_start(env, &c->timer, TICK_MS);
     return c;
 }

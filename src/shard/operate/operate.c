@@ -208,7 +208,7 @@ int hf_operator_open(struct hf_env *env, const struct hf_operator_config *config
     o->state = state;
     o->snapshots = snapshots;
     o->settings = settings;
-    o->level_timer = (struct hf_timer){.data = o, .cb = on_level_timer};
+    o->level_timer = (struct hf_timer){.data = o, .cb = on_level_timer, .is_lax = true};
     o->ops = (struct hf_operator_ops){.data = o,
                                       .member = operate_member,
                                       .backup_start = hf_operate_backup_start,

@@ -223,7 +223,7 @@ bool hf_operate_password_is_pending(const struct hf_operator *o)
 
 void hf_operate_password_open(struct hf_operator *o)
 {
-    o->password.timer = (struct hf_timer){.data = o, .cb = on_timer};
+    o->password.timer = (struct hf_timer){.data = o, .cb = on_timer, .is_lax = true};
     if (is_in_use(o))
         o->password.start_index = hf_consensus_last_index(o->consensus);
     hf_operate_password_look(o);

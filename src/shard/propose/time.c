@@ -221,5 +221,5 @@ void hf_propose_time_init(struct hf_proposer *p, int64_t log_time_ms)
     p->log_term = hf_consensus_term(p->consensus);
     p->has_wall_offset = hf_state_wall_offset(p->state, &p->wall_offset_ms);
     p->wall_tick = (struct hf_propose_req){.data = p, .cb = on_wall_tick};
-    p->wall_timer = (struct hf_timer){.data = p, .cb = on_wall_timer};
+    p->wall_timer = (struct hf_timer){.data = p, .cb = on_wall_timer, .is_lax = true};
 }

@@ -152,7 +152,7 @@ struct hf_quota *hf_quota_open(const struct hf_quota_parts *parts)
     struct hf_quota *q = hf_calloc(1, sizeof *q);
 
     q->parts = *parts;
-    q->timer = (struct hf_timer){.data = q, .cb = on_timer};
+    q->timer = (struct hf_timer){.data = q, .cb = on_timer, .is_lax = true};
     q->topics.seed = parts->seed;
     q->tables.worker.name = "hf-sizes";
     return q;

@@ -70,7 +70,7 @@ struct hf_progress *hf_progress_open(struct hf_env *env, struct hf_consensus *co
     p->env = env;
     p->consensus = consensus;
     p->state = state;
-    p->timer = (struct hf_timer){.data = p, .cb = on_timer};
+    p->timer = (struct hf_timer){.data = p, .cb = on_timer, .is_lax = true};
     p->request = (struct hf_read_index){.data = p, .cb = on_index};
     env->timer_start(env, &p->timer, WATCH_MS);
     return p;

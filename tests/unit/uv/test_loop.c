@@ -101,6 +101,23 @@ START_TEST(test_timers_in_order_and_not_early)
 }
 END_TEST
 
+START_TEST(test_lax_timers_fire_with_others_or_after_their_slack)
+{
+    struct item a = {.timer.is_lax = true}, b = {0}, c = {.timer.is_lax = true}, never = {.timer.is_lax = true};
+    struct item end = {.timer.is_lax = true};
+
+    start_item(&a, 'a', HF_TIMER_LAX_MS_MIN);
+    start_item(&b, 'b', HF_TIMER_LAX_MS_MIN + 20);
+    start_item(&c, 'c', 60000);
+    start_item(&c, 'c', 1); /* too short to be lax */
+    start_item(&never, 'x', HF_TIMER_LAX_MS_MIN);
+    env->timer_stop(env, &never.timer);
+    start_item(&end, '.', HF_TIMER_LAX_MS_MIN + 50);
+    hf_uv_env_run(env);
+    expect_trace("cba.");
+}
+END_TEST
+
 static void restart_at_once(struct hf_timer *t)
 {
     struct item *it = t->data;
@@ -507,6 +524,7 @@ TCase *loop_case(void)
     tcase_add_checked_fixture(tc, set_up, tear_down);
     tcase_add_test(tc, test_clocks);
     tcase_add_test(tc, test_timers_in_order_and_not_early);
+    tcase_add_test(tc, test_lax_timers_fire_with_others_or_after_their_slack);
     tcase_add_test(tc, test_timer_restarts_itself_and_stops_others);
     tcase_add_test(tc, test_tasks_in_rounds);
     tcase_add_test(tc, test_task_posted_by_timer_runs_without_another_event);
