@@ -248,6 +248,27 @@ def test_small_files_that_hang_cost_no_leadership():
         assert leader.info()["raft_term"] == term, "the leader changed"
 
 
+def test_an_empty_replica_is_small_and_its_reserves_grow():
+    def size(node, *path):
+        return os.path.getsize(os.path.join(node.dir, *path))
+
+    c = ShimCluster(2)
+    for node in c.nodes:
+        node.rules(f"free * {10000 * MIB}")
+    with c:
+        for node in c.nodes:
+            wait_for("the reserve", lambda node=node: node.counter("disk_reserve_bytes") == 16 * MIB)
+            assert sum(size(node, folder, name) for folder, _, names in os.walk(node.dir) for name in names) < 30e6
+        tight, roomy = c.nodes
+        tight.rules(f"free * {1000 * MIB}")
+        wait_for("the whole reserve on a small disk", lambda: size(tight, "ballast") == 64 * MIB)
+        assert size(roomy, "ballast") == 16 * MIB
+        for i in range(30):
+            roomy.call("SET", f"k{i}", "v" * 100000)
+        wait_for("the whole reserves", lambda: size(roomy, "ballast") == 64 * MIB and
+                 size(roomy, "journal", "ballast") == 16 * MIB)
+
+
 def test_space_runs_out_and_comes_back():
     """Warning, low, critical and back, with the numbers made up: the levels and what each allows."""
     with ShimCluster(extra=["--min-free-disk", "64mb"]) as c:

@@ -250,7 +250,6 @@ uint64_t hf_jfiles_fill_ballast(struct hf_fs *fs, const char *dir, uint64_t byte
     }
     if ((rc == HF_OK && size >= bytes) || bytes == 0)
         goto out;
-    size = 0;
     rc = fs->free_bytes(fs, dir, &free_bytes);
     if (rc != HF_OK || free_bytes < bytes + spare_bytes)
         goto out;
@@ -259,8 +258,7 @@ uint64_t hf_jfiles_fill_ballast(struct hf_fs *fs, const char *dir, uint64_t byte
         rc = fs->allocate(fs, f, bytes);
     if (rc == HF_OK)
         rc = fs->sync(fs, f);
-    if (rc == HF_OK)
-        size = bytes;
+    size = rc == HF_OK ? bytes : 0;
     if (f != NULL)
         fs->close(fs, f);
     if (rc != HF_OK && fs->unlink(fs, path) != HF_OK)

@@ -299,6 +299,10 @@ void hf_journal_fail(struct hf_journal *j, int rc, const char *doing, const char
 
 /* segments.c */
 void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes);
+/* The size of the next segment, unless a batch needs more. */
+uint64_t hf_jspare_bytes(const struct hf_journal *j);
+/* Sets the sizes of the segment and the ballast in j->prepare. */
+void hf_jspare_choose_sizes(struct hf_journal *j, uint64_t min_bytes);
 /* Call when the log has moved on to this segment because the previous one was full. */
 void hf_jstock_renew(struct hf_journal *j, const struct hf_jsegment *s);
 /* The size of the doomed segments that are kept for reuse. */

@@ -715,7 +715,7 @@ static int prepare_now(struct hf_journal *j, uint64_t id)
     p->in_place = false;
     p->id = id;
     p->salt = hf_prng_next(&j->prng);
-    p->bytes = j->segment_bytes;
+    hf_jspare_choose_sizes(j, 0);
     hf_jfiles_prepare(p);
     j->ballast_bytes = p->ballast_bytes;
     if (p->recycled_used)
@@ -824,7 +824,7 @@ static int resume(struct hf_journal *j, struct hf_jrecovery *r)
         if (rc == HF_E_NOENT)
             rc = HF_OK;
     }
-    if (rc == HF_OK && j->spare != NULL && (r->spare_is_bad || j->spare->capacity < j->segment_bytes)) {
+    if (rc == HF_OK && j->spare != NULL && (r->spare_is_bad || j->spare->capacity < hf_jspare_bytes(j))) {
         hf_jsegment_free(j->spare);
         j->spare = NULL;
         rc = hf_jfiles_delete(j->fs, j->dir, spare_id, 0, UINT64_MAX, NULL);
@@ -975,7 +975,6 @@ static struct hf_journal *new_journal(struct hf_env *env, const struct hf_journa
     j->prepare.fs = j->fs;
     j->prepare.dir = j->dir;
     j->prepare.stop = &j->stopping;
-    j->prepare.reserve_bytes = j->reserve_bytes;
     atomic_init(&j->stopping, false);
     hf_prng_seed(&j->prng, env->boot_ns(env) ^ ((uint64_t)env->wall_ms(env) << 24));
     register_stats(j, stats);

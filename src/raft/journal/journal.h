@@ -17,6 +17,7 @@ struct hf_journal;
 
 #define HF_JOURNAL_NO_RESERVE UINT64_MAX
 
+/* While the log is nearly empty, its segments and its ballast are smaller than these sizes. */
 struct hf_journal_config {
     const char *dir;         /* used by the journal alone; created if missing. Copied */
     uint64_t segment_bytes;  /* size of a preallocated segment (default 16 MiB); a larger batch gets a larger segment */

@@ -18,6 +18,8 @@
 #define STOCK_MS    1500
 #define STOCK_MAX   24u
 #define BLOCK_BYTES 4096u
+/* Until the log has reached half of this size, its segments and its ballast are no larger. */
+#define SMALL_BYTES (UINT64_C(2) << 20)
 
 /* A file system allocates whole blocks, so sizes are rounded up to match the space that is used. */
 static uint64_t in_whole_blocks(uint64_t bytes)
@@ -69,6 +71,27 @@ uint64_t hf_jstock_bytes(const struct hf_journal *j)
 }
 
 /* ---- the spare ----------------------------------------------------------------------------------- */
+
+static bool is_nearly_empty(const struct hf_journal *j)
+{
+    return j->segment_bytes > SMALL_BYTES && j->cum < SMALL_BYTES / 2;
+}
+
+/* The ballast grows before the segments do, so that its release always makes room for the next one. */
+uint64_t hf_jspare_bytes(const struct hf_journal *j)
+{
+    bool has_small_ballast = j->ballast_bytes == SMALL_BYTES && j->reserve_bytes > SMALL_BYTES;
+
+    if (j->segment_bytes <= SMALL_BYTES || j->recycle_bytes != 0)
+        return j->segment_bytes;
+    return is_nearly_empty(j) || has_small_ballast ? SMALL_BYTES : j->segment_bytes;
+}
+
+void hf_jspare_choose_sizes(struct hf_journal *j, uint64_t min_bytes)
+{
+    j->prepare.bytes = min_bytes > hf_jspare_bytes(j) ? in_whole_blocks(min_bytes) : hf_jspare_bytes(j);
+    j->prepare.reserve_bytes = is_nearly_empty(j) && j->reserve_bytes > SMALL_BYTES ? SMALL_BYTES : j->reserve_bytes;
+}
 
 static void run_prepare(struct hf_job *job)
 {
@@ -143,7 +166,7 @@ void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes)
         p->salt = hf_prng_next(&j->prng);
     }
     p->is_clean = p->id == j->clean_id;
-    p->bytes = bytes > j->segment_bytes ? in_whole_blocks(bytes) : j->segment_bytes;
+    hf_jspare_choose_sizes(j, bytes);
     p->expects_recycled = j->recycle_bytes == p->bytes;
     p->rc = HF_OK;
     p->job.data = p;

@@ -27,6 +27,12 @@
 #define MIB               (UINT64_C(1) << 20)
 /* Of the margin above the reserve for keys at which topics and tables resume. */
 #define RESUME_BYTES_MAX (16 * MIB)
+/* A disk is roomy if this much is free above all thresholds. It is sampled only every QUIET_CHECK_MS while the log does
+ * not grow. */
+#define ROOMY_BYTES    (1024 * MIB)
+#define QUIET_CHECK_MS 1000u
+/* On a roomy disk, a node whose database and journal together are smaller than this has a reserve of only this size. */
+#define SMALL_BYTES (16 * MIB)
 
 /* The last sample of one directory's disk; owned by the executor's thread while it runs. */
 struct sample {
@@ -50,8 +56,10 @@ struct hf_space {
     struct hf_timer timer;
     struct hf_executor *executor;
     struct hf_job job;
-    uint64_t job_bytes_min;
-    struct sample samples[2]; /* the data directory, and topics-dir if it is separate */
+    uint64_t job_bytes_min, job_roomy_bytes;
+    bool is_job_small;                  /* the node is smaller than SMALL_BYTES */
+    uint64_t sampled_ms, sampled_index; /* time and end of the log at the last sample; sampled_ms 0 = sample again */
+    struct sample samples[2];           /* the data directory, and topics-dir if it is separate */
     uint32_t n_samples;
     bool is_sampling, is_closing;
     enum hf_space_level level;
@@ -59,7 +67,7 @@ struct hf_space {
     uint64_t low_on; /* the member whose low disk causes writes to be refused; 0 = none */
     char problem[HF_SPACE_PROBLEM_BYTES];
     struct hf_gauge *free_gauge, *level_gauge, *reserve_gauge, *reusable_gauge;
-    struct hf_gauge *unwritten_gauge, *topics_free_gauge;
+    struct hf_gauge *unwritten_gauge, *topics_free_gauge, *database_gauge, *journal_gauge;
 };
 
 static uint64_t ballast_size(uint64_t free_bytes_min)
@@ -109,9 +117,10 @@ static int make_ballast(struct hf_fs *fs, const char *dir, const char *path, uin
     return rc;
 }
 
-static void take_sample(struct hf_fs *fs, struct sample *l, uint64_t free_bytes_min)
+static void take_sample(const struct hf_space *space, struct sample *l)
 {
-    uint64_t wanted = ballast_size(free_bytes_min);
+    struct hf_fs *fs = space->env->fs;
+    uint64_t free_bytes_min = space->job_bytes_min, full = ballast_size(free_bytes_min), wanted = full;
 
     l->is_released = l->is_made = false;
     l->ballast_rc = 0;
@@ -119,8 +128,10 @@ static void take_sample(struct hf_fs *fs, struct sample *l, uint64_t free_bytes_
     l->rc = fs->free_bytes(fs, l->dir, &l->free_bytes);
     if (l->rc != 0)
         return;
+    if (space->is_job_small && l->free_bytes >= space->job_roomy_bytes && full > SMALL_BYTES)
+        wanted = SMALL_BYTES;
     /* The reserve is too large if min-free-disk was lowered, possibly in order to free this space. */
-    if (l->ballast_bytes > wanted || (l->ballast_bytes > 0 && l->free_bytes < wanted)) {
+    if (l->ballast_bytes > full || (l->ballast_bytes > 0 && l->free_bytes < full)) {
         l->ballast_rc = release_ballast(fs, l->dir, l->ballast_path);
         l->is_released = l->ballast_rc == 0;
     } else if (l->ballast_bytes < wanted && l->free_bytes >= free_bytes_min + free_bytes_min / 10 + wanted) {
@@ -138,7 +149,7 @@ static void run_sample(struct hf_job *job)
     struct hf_space *space = job->data;
 
     for (uint32_t i = 0; i < space->n_samples; i++)
-        take_sample(space->env->fs, &space->samples[i], space->job_bytes_min);
+        take_sample(space, &space->samples[i]);
 }
 
 void hf_space_make_room(struct hf_env *env, const struct hf_space_config *config)
@@ -362,13 +373,33 @@ static void on_sampled(struct hf_job *job)
     update_cluster(space);
 }
 
+static uint64_t roomy_bytes(const struct hf_space *space)
+{
+    return 2 * space->free_bytes_min + space->keys_bytes + ROOMY_BYTES;
+}
+
+static bool is_quiet(const struct hf_space *space, uint64_t now_ms)
+{
+    return space->sampled_ms != 0 && now_ms - space->sampled_ms < QUIET_CHECK_MS &&
+           space->sampled_index == hf_consensus_last_index(space->consensus) &&
+           space->free_bytes >= roomy_bytes(space) && space->topics_free_bytes >= roomy_bytes(space);
+}
+
 static void on_timer(struct hf_timer *timer)
 {
     struct hf_space *space = timer->data;
+    uint64_t now_ms = space->env->boot_ms(space->env);
 
-    if (!space->is_sampling) {
+    if (is_quiet(space, now_ms)) {
+        update_cluster(space);
+    } else if (!space->is_sampling) {
         space->is_sampling = true;
+        space->sampled_ms = now_ms;
+        space->sampled_index = hf_consensus_last_index(space->consensus);
         space->job_bytes_min = space->free_bytes_min;
+        space->job_roomy_bytes = roomy_bytes(space);
+        space->is_job_small =
+            (uint64_t)(hf_gauge_get(space->database_gauge) + hf_gauge_get(space->journal_gauge)) < SMALL_BYTES;
         space->env->executor_submit(space->env, space->executor, &space->job);
     }
     space->env->timer_start(space->env, timer, HF_SPACE_CHECK_MS);
@@ -408,14 +439,15 @@ int hf_space_open(struct hf_env *env, const struct hf_space_config *config, stru
     space->unwritten_gauge = hf_stats_gauge(stats, "segment_unwritten_bytes", NULL, HF_RECORDS_UNWRITTEN_HELP);
     space->topics_free_gauge =
         hf_stats_gauge(stats, "segment_disk_free_bytes", NULL, "Free bytes on the disk of the segment files");
+    space->database_gauge = hf_stats_gauge(stats, "store_database_bytes", NULL, "Size of the state database");
+    space->journal_gauge = hf_stats_gauge(stats, "journal_disk_bytes", NULL, "Bytes of the log's files");
     rc = env->executor_open(env, "hf-space", &space->executor);
     if (rc < 0) {
         hf_space_close(space);
         return rc;
     }
     space->job = (struct hf_job){.data = space, .run = run_sample, .done = on_sampled};
-    space->timer.data = space;
-    space->timer.cb = on_timer;
+    space->timer = (struct hf_timer){.data = space, .cb = on_timer, .is_lax = true};
     if (config->free_bytes_min > 0)
         env->timer_start(env, &space->timer, 0);
     *out = space;
@@ -442,6 +474,7 @@ void hf_space_set_limits(struct hf_space *space, uint64_t free_bytes_min, uint64
 {
     space->free_bytes_min = free_bytes_min;
     space->keys_bytes = keys_bytes;
+    space->sampled_ms = 0;
     hf_quota_set_limits(space->quota, sizes);
     if (!hf_timer_is_active(&space->timer))
         space->env->timer_start(space->env, &space->timer, 0);

@@ -6,7 +6,8 @@
  *   2  low: less than min-free-disk is free. Every member refuses commands that may grow the state (NOSPACE). Reads,
  *      deletes and changes to the cluster continue
  *   3  critical: even a small commit of the database may not fit. The reserve, DIR/ballast, is deleted. It was filled
- *      while there was space, with a quarter of min-free-disk and at most 64 MiB
+ *      while there was space, with a quarter of min-free-disk and at most 64 MiB. A nearly empty node on a
+ *      disk with much free space has a smaller one
  *
  * A level is left only at a tenth above its threshold, so that it does not flap. The reserve is recreated as soon as it
  * fits above the threshold of level 2. No restart is needed, and the file may be deleted by hand at any time.

@@ -366,7 +366,10 @@ START_TEST(large_entry_is_synced_in_steps)
 
         fixture_init(&f, 13, 16u << 20);
         fixture_must_open(&f);
-        fixture_append(&f, 1, 2, 10);
+        fixture_append(&f, 1, 2, 600000); /* so that the next start prepares segments of the full size */
+        fixture_wait_durable(&f, 2);
+        fixture_crash(&f, LOSS_ALL);
+        fixture_must_open(&f);
         fixture_run_ms(&f, 5000);
         syncs = hf_sim_disk_syncs(f.disk);
         if (crash_at != 0)
@@ -577,6 +580,34 @@ START_TEST(full_disk_uses_the_reserve_then_fails)
 }
 END_TEST
 
+START_TEST(nearly_empty_log_has_small_files_and_the_ballast_grows_first)
+{
+    const uint64_t small = 2u << 20, full = 4u << 20;
+    struct fixture f;
+
+    fixture_init(&f, 18, full);
+    f.config.reserve_bytes = 0;
+    for (int start = 0; start < 2; start++) {
+        if (start != 0)
+            fixture_crash(&f, LOSS_ALL);
+        fixture_must_open(&f);
+        fixture_run_ms(&f, 3000);
+        ck_assert_uint_eq(fixture_file_size(&f, "/j/ballast"), small);
+        ck_assert_uint_lt(hf_journal_disk_bytes(f.journal), 3 * small + 65536);
+    }
+    for (uint64_t n = 10; n <= 50; n += 10) {
+        fixture_append(&f, 1, 10, 100000);
+        fixture_wait_durable(&f, n);
+        fixture_run_ms(&f, 3000);
+    }
+    ck_assert_uint_eq(fixture_file_size(&f, "/j/ballast"), full);
+    ck_assert_uint_eq(fixture_file_size(&f, "/j/0000000000000004.seg"), small);
+    ck_assert_uint_eq(fixture_file_size(&f, "/j/0000000000000005.seg"), full);
+    fixture_check_scan(&f, 1, 51);
+    fixture_free(&f);
+}
+END_TEST
+
 START_TEST(full_disk_that_is_freed_in_time_is_survived)
 {
     struct fixture f;
@@ -742,6 +773,7 @@ Suite *journal_suite(void)
     tcase_add_test(t, read_meets_a_truncation_on_its_way);
     tcase_add_test(t, prefix_truncation_waits_for_running_reads);
     tcase_add_test(t, full_disk_uses_the_reserve_then_fails);
+    tcase_add_test(t, nearly_empty_log_has_small_files_and_the_ballast_grows_first);
     tcase_add_test(t, full_disk_that_is_freed_in_time_is_survived);
     tcase_add_test(t, every_failing_operation_is_reported_and_loses_nothing);
     tcase_add_test(t, scan_stops_when_told);
