@@ -33,10 +33,11 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: holdfast
-spec:
+spec: # one budget for the pods of shards.yaml too, because any two pods may belong to the same shard
   maxUnavailable: 1
   selector:
-    matchLabels: {app.kubernetes.io/name: holdfast}
+    matchExpressions:
+      - {key: app.kubernetes.io/name, operator: In, values: [holdfast, holdfast-shards]}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -87,6 +88,7 @@ spec:
               for i in 0 1 2; do set -- "$@" "holdfast-$i.$domain:17379"; done
               if [ $number -le 3 ]; then
                 who="--id $number --peers 1=$1,2=$2,3=$3"
+                export HOLDFAST_MACHINE="$(printf %.64s "$NODE_NAME")" # a pod that joins would be idle with it
               else
                 who="--name $HOSTNAME --join $1,$2,$3"
               fi
@@ -97,6 +99,8 @@ spec:
           env: # any setting can be added here
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: HOLDFAST_PEER_SECRET
               valueFrom: {secretKeyRef: {name: holdfast, key: peer-secret}}
             - name: HOLDFAST_REQUIREPASS

@@ -3,6 +3,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - holdfast.yaml
+  # - shards.yaml
 # Where you have pushed the image to.
 images:
   - name: holdfast

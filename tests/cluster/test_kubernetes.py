@@ -26,9 +26,9 @@ TOKEN = "of-this-test"
 DOMAIN = "holdfast-nodes.shop.svc"
 
 
-def manifest(commit=None):
+def manifest(commit=None, name="holdfast.yaml"):
     if commit is None:
-        with open(os.path.join(FOLDER, "holdfast.yaml"), encoding="utf-8") as f:
+        with open(os.path.join(FOLDER, name), encoding="utf-8") as f:
             return f.read()
     p = subprocess.run(["git", "show", f"{commit}:deploy/kubernetes/holdfast.yaml"], cwd=TOP, capture_output=True,
                        text=True, check=False)
@@ -37,8 +37,8 @@ def manifest(commit=None):
     return p.stdout
 
 
-def probe():
-    return re.search(r'readinessProbe:.*\n.*path: "(.*)"', manifest())[1]
+def probe(name="holdfast.yaml"):
+    return re.search(r'readinessProbe:.*\n.*path: "(.*)"', manifest(name=name))[1]
 
 
 class Pods:
@@ -49,6 +49,8 @@ class Pods:
     def __init__(self, shell):
         self.shell = shell
         for i, address in enumerate(self.ADDRESSES):
+            for file in "names", "inside":
+                shell.run(f"echo {address} holdfast-shards-{i}.holdfast-shards.shop.svc >>{file}")
             shell.run(f"echo {address} holdfast-{i}.{DOMAIN} >>names")  # as in another namespace
             shell.run(f"echo {address} holdfast-{i}.{DOMAIN} holdfast-{i}.holdfast-nodes >>inside")
         shell.run("cat /etc/hosts >>names; mount --bind names /etc/hosts")
@@ -57,19 +59,19 @@ class Pods:
     def stop(self, i):
         self.shell.run(f"ssh {self.ADDRESSES[i]} systemctl stop holdfast")
 
-    def start(self, i, text=None, server="holdfastd"):
+    def start(self, i, text=None, server="holdfastd", name="holdfast"):
         script = textwrap.dedent(re.search(r"\n( +)args:\n +- \|\n(.*?)\n\1env:", text or manifest(), re.S)[2])
         script = "echo $$ >/var/lib/pid\n" + script.replace("/data", "data").replace("holdfastd", server)
-        env = f"HOSTNAME=holdfast-{i} POD_NAMESPACE=shop HOLDFAST_PEER_SECRET=of-all-nodes-and-nobody-else " \
-            "HOLDFAST_REQUIREPASS=secret"
+        env = f"HOSTNAME={name}-{i} POD_NAMESPACE=shop HOLDFAST_PEER_SECRET=of-all-nodes-and-nobody-else " \
+            f"HOLDFAST_REQUIREPASS=secret NODE_NAME=host{i % 3}.{'x' * 70}"
         home = f"machines/{self.ADDRESSES[i]}"
         self.stop(i)
         self.shell.run(f"cp inside {home}/etc/hosts; printf %s {shlex.quote(script)} >{home}/home/pod")
         self.shell.run(f"ssh {self.ADDRESSES[i]} '{env} setsid sh -e pod >>/var/lib/log 2>&1 </dev/null &'")
 
-    def wait_ready(self, *numbers):
+    def wait_ready(self, *numbers, name="holdfast.yaml"):
         for i in numbers:
-            ask = f"curl -s --noproxy '*' -o page -w %{{http_code}} 'http://{self.ADDRESSES[i]}:8379{probe()}'"
+            ask = f"curl -s --noproxy '*' -o page -w %{{http_code}} 'http://{self.ADDRESSES[i]}:8379{probe(name)}'"
             wait_for(f"pod {i}", lambda: self.shell.run(ask) == "200")
 
 
@@ -94,6 +96,28 @@ def test_pods_form_a_cluster_and_more_join_it():
             pods.start(i)
         pods.wait_ready(1, 2, 3)
         assert shell.run("holdfast cli --raw GET greeting") == "hello"
+
+
+class SixPods(Pods):
+    ADDRESSES = [f"10.0.0.{i}" for i in range(1, 7)]
+
+
+def test_idle_pods_are_ready_and_become_a_shard():
+    with machines(*SixPods.ADDRESSES) as shell:
+        pods = SixPods(shell)
+        for i in range(3):
+            pods.start(i)
+            pods.start(i + 3, manifest(name="shards.yaml"), name="holdfast-shards")
+        pods.wait_ready(0, 1, 2)
+        pods.wait_ready(3, 4, 5, name="shards.yaml")
+        assert shell.run(f"curl -s --noproxy '*' -o page -w %{{http_code}} 'http://10.0.0.4:8379{probe()}'") == "503"
+        said = shell.run("holdfast rebalance --shards 2 && echo done")
+        assert said.endswith("done"), said
+        pods.wait_ready(*range(6))
+        for key in "ab":
+            assert shell.run(f"REDISCLI_AUTH=secret redis-cli -c -h 10.0.0.1 -p 7879 SET {key} 1").endswith("OK")
+        for address in "10.0.0.1", "10.0.0.4":
+            assert f"machine:host0.{'x' * 58}" in shell.run(f"holdfast cli --server {address}:7379 INFO shards").split()
 
 
 def test_pods_with_new_volumes_join_again():
@@ -225,8 +249,10 @@ class Namespace:
         return self.server.kubectl("-n", self.name, *words, text=text)
 
     def uids(self):
+        """By the name without "holdfast-": 0, or "shards-0"."""
         pods = self.server.request(f"/api/v1/namespaces/{self.name}/pods")["items"]
-        return {int(pod["metadata"]["name"].split("-")[1]): pod["metadata"]["uid"] for pod in pods}
+        names = {pod["metadata"]["name"].split("-", 1)[1]: pod["metadata"]["uid"] for pod in pods}
+        return {int(name) if name.isdigit() else name: uid for name, uid in names.items()}
 
     def report(self, i, is_ready):
         """A ready pod has been so for longer than minReadySeconds."""
@@ -302,6 +328,30 @@ def check_rollout_without_a_majority(ns):
         ns.start(0, 1, 2)
 
 
+def check_rollout_with_shards(ns):
+    """One budget covers both sets, and the service selects no pod that may be idle."""
+    further = [f"shards-{i}" for i in range(3)]
+    ns.kubectl("apply", "-k", FOLDER)
+    ns.start(0, 1, 2)
+    ns.kubectl("apply", "--validate=strict", "-f", os.path.join(FOLDER, "shards.yaml"))
+    wait_for("six pods", lambda: len(ns.uids()) == 6, every=0.2)
+    for name in further:
+        ns.report(name, name != "shards-0")
+    selector = json.loads(ns.kubectl("get", "service", "holdfast", "-o", "json"))["spec"]["selector"]
+    assert "shards" not in ns.kubectl("get", "pods", "-l", ",".join(map("=".join, selector.items())))
+    wait_for("the budget to count six pods", lambda: [
+        ns.server.request(f"/apis/policy/v1/namespaces/{ns.name}/poddisruptionbudgets/holdfast")["status"][field]
+        for field in ("expectedPods", "currentHealthy", "disruptionsAllowed")] == [6, 5, 0], every=0.2)
+    pods = ns.uids()
+    ns.kubectl("rollout", "restart", "statefulset/holdfast-shards")
+    with ns.rollout():
+        for name in "shards-0", "shards-2", "shards-1":
+            assert ns.wait_replaced(pods) == {name}
+            pods = ns.uids()
+            ns.wait_said("waiting until all 6 pods are available")
+            ns.report(name, True)
+
+
 def check_upgrade_of_the_manifest(ns, *how):
     ns.kubectl("apply", *how, "-f", "-", text=manifest("6cce441"))
     pods = ns.start(1, 2)
@@ -317,6 +367,7 @@ def test_rollouts_keep_the_majority():
     with ApiServer() as server:
         check_rollout_with_a_pod_down(Namespace(server, "one-down"))
         check_rollout_without_a_majority(Namespace(server, "two-down"))
+        check_rollout_with_shards(Namespace(server, "shards"))
         check_upgrade_of_the_manifest(Namespace(server, "client-side"))
         check_upgrade_of_the_manifest(Namespace(server, "server-side"), "--server-side")
 

@@ -162,7 +162,10 @@ void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const str
         is_ok = put_readiness(st, 0, leads ? NULL : "ready, but not the leader", &out->body);
         break;
     case HF_HTTP_PAGE_READY_VOTER: /* an orchestrator stops the next node then, and a learner cannot replace a voter */
+    case HF_HTTP_PAGE_READY_VOTER_OR_IDLE:
         is_ok = put_readiness(st, shared, is_voter(st->self_role) ? NULL : "the node is not a voter", &out->body);
+        /* Unless the cluster lists it, an idle node may be a voter that has lost its data. */
+        is_ok = is_ok || (page == HF_HTTP_PAGE_READY_VOTER_OR_IDLE && strcmp(st->role, "idle") == 0 && st->is_serving);
         break;
     case HF_HTTP_PAGE_READY:
     case HF_HTTP_PAGE_READY_ANY_DISK:
@@ -206,7 +209,7 @@ static enum hf_http_page readiness_page(struct hf_slice query)
     if (has_argument(query, "leader"))
         return ignores_disk ? HF_HTTP_PAGE_LEADER : HF_HTTP_PAGE_READY_LEADER;
     if (has_argument(query, "voter"))
-        return HF_HTTP_PAGE_READY_VOTER;
+        return has_argument(query, "idle") ? HF_HTTP_PAGE_READY_VOTER_OR_IDLE : HF_HTTP_PAGE_READY_VOTER;
     return ignores_disk ? HF_HTTP_PAGE_READY_ANY_DISK : HF_HTTP_PAGE_READY;
 }
 
