@@ -65,9 +65,9 @@ class Deploy:
 
 
 class deployed:
-    def __init__(self, **options):
+    def __init__(self, nodes=5, **options):
         self.dir = tempfile.mkdtemp(prefix="holdfast test ")
-        self.deploy = Deploy(free_ports(5), os.path.join(self.dir, "c"), **options)
+        self.deploy = Deploy(free_ports(nodes), os.path.join(self.dir, "c"), **options)
 
     def __enter__(self):
         return self.deploy
@@ -359,6 +359,30 @@ def test_it_leaves_processes_of_others_alone():
         finally:
             stranger.send_signal(signal.SIGKILL)
             stranger.wait()
+
+
+def test_shards():
+    def table():
+        """(role, shard, machine) of each node."""
+        return [(row[5], *row[9:]) for row in map(str.split, d.ok("status").splitlines()[1:])]
+
+    with deployed(8) as d:
+        d.refused("from 1 to 16", "up", "--shards", "17")
+        d.refused("only to up", "add", "--shards", "2")
+        assert "ready: holdfast status" in d.ok("up", "--shards", "2")
+        assert [row[1:] for row in table()] == [(shard, machine) for shard in "01" for machine in "123"]
+        for key in "ab":  # in different halves of the slots
+            assert d.call(1, "SET", key, key) == "OK"
+        d.refused("cannot be merged", "up", "--shards", "1")
+        d.refused("one shard", "add", "--learner")
+        assert "machine node7 has 2 idle nodes" in d.ok("add")
+        assert table()[6:] == [("idle", "-", "node7")] * 2
+        d.ok("kill", "4")
+        d.ok("start", "4")
+        d.ok("down")
+        d.ok("up")
+        assert d.ok("rolling-restart").count("restarted") == 9
+        assert [d.call(5, "GET", key) for key in "ab"] == [b"a", b"b"]
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #define ANSWER_MS           3000
 #define LOOK_MS             10 /* between two looks */
@@ -57,6 +58,38 @@ static void take_field(const char *info, const char *name, char *out, size_t siz
     }
 }
 
+/* An idle node has no port for clients. It is ready when the cluster lists it. */
+static bool ask_idle(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out)
+{
+    static const char request[] = "GET /readyz?voter&idle HTTP/1.0\r\n\r\n", mark[] = "\r\n\r\nidle: ";
+    struct timeval patience = {.tv_sec = ANSWER_MS / 1000, .tv_usec = 0};
+    redisContext *link = redisConnectWithTimeout("127.0.0.1", (int)hf_dev_port(d, n, HF_DEV_HTTP), patience);
+    char page[2048] = "";
+    const char *problem;
+
+    if (link && !link->err && redisSetTimeout(link, patience) == REDIS_OK &&
+        send(link->fd, request, sizeof request - 1, MSG_NOSIGNAL) > 0)
+        (void)!recv(link->fd, page, sizeof page - 1, MSG_WAITALL);
+    if (link)
+        redisFree(link);
+    problem = strstr(page, mark);
+    if (!problem)
+        return false;
+    problem += sizeof mark - 1;
+    *out = (struct hf_dev_info){.role = "idle", .is_idle = true, .is_ready = strncmp(page + 8, " 200", 4) == 0};
+    snprintf(out->problem, sizeof out->problem, "%.*s", (int)strcspn(problem, "\n"), problem);
+    return true;
+}
+
+static void ask_shard(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out)
+{
+    redisReply *reply = ask(d, n, "INFO shards");
+
+    if (reply && reply->type == REDIS_REPLY_STRING)
+        take_field(reply->str, "shard", out->shard, sizeof out->shard);
+    freeReplyObject(reply);
+}
+
 bool hf_dev_ask(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out)
 {
     static bool is_said;
@@ -73,6 +106,10 @@ bool hf_dev_ask(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out)
         take_field(reply->str, "raft_problem", out->problem, sizeof out->problem);
         take_field(reply->str, "raft_ready", ready, sizeof ready);
         out->is_ready = strcmp(ready, "1") == 0;
+        if (d->shards != 0)
+            ask_shard(d, n, out);
+    } else if (!reply && d->shards != 0) {
+        ok = ask_idle(d, n, out);
     } else if (reply && reply->type == REDIS_REPLY_ERROR && !is_said) {
         is_said = true;
         hf_dev_fail(d, "node %u returned %s%s", n, reply->str,
@@ -88,9 +125,10 @@ bool hf_dev_wait_for_node(const struct hf_dev *d, uint32_t n)
 
     for (;;) {
         redisReply *reply = ask(d, n, "PING");
+        struct hf_dev_info info;
         pid_t pid;
 
-        if (reply) { /* an error is a sign of life as well */
+        if (reply || (d->shards != 0 && ask_idle(d, n, &info))) { /* an error is a sign of life as well */
             freeReplyObject(reply);
             return true;
         }
@@ -145,15 +183,15 @@ static uint64_t restart_patience_ms(void)
     return (uint64_t)seconds * 1000;
 }
 
-/* What the leader has committed; -1 = nobody says. */
-static int64_t find_goal(const struct hf_dev *d)
+/* What the leader of this shard has committed; -1 = unknown. */
+static int64_t find_goal(const struct hf_dev *d, const char *shard)
 {
     for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
         struct hf_dev_info info;
         int64_t index;
 
         if (hf_dev_pid(d, n) != 0 && hf_dev_ask(d, n, &info) && strcmp(info.role, "leader") == 0 &&
-            hf_parse_int64(hf_slice_str(info.commit), &index))
+            strcmp(info.shard, shard) == 0 && hf_parse_int64(hf_slice_str(info.commit), &index))
             return index;
     }
     return -1;
@@ -174,10 +212,10 @@ bool hf_dev_wait_until_caught_up(const struct hf_dev *d, uint32_t n, char *why, 
             snprintf(why, why_size, "it has exited");
             return false;
         }
-        if (goal < 0)
-            goal = find_goal(d);
-        if (hf_dev_ask(d, n, &info) && goal >= 0 && info.is_ready &&
-            hf_parse_int64(hf_slice_str(info.applied), &applied) && applied >= goal)
+        if (hf_dev_ask(d, n, &info) && !info.is_idle && goal < 0)
+            goal = find_goal(d, info.shard);
+        if (info.is_ready &&
+            (info.is_idle || (goal >= 0 && hf_parse_int64(hf_slice_str(info.applied), &applied) && applied >= goal)))
             return true;
         hf_dev_wait_a_moment();
     } while (hf_tool_now_ms() < end);

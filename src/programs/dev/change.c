@@ -19,10 +19,16 @@ int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms)
         hf_dev_fail(d, "a cluster has at most %u nodes, including removed ones", HF_DEV_NODES_MAX);
         return HF_TOOL_FAILED;
     }
+    if (is_learner && d->shards != 0) {
+        hf_dev_fail(d, "--learner needs a cluster with one shard");
+        return HF_TOOL_FAILED;
+    }
     if (hf_dev_wait_for_leader(d) == 0) {
         hf_dev_fail(d, "the cluster has no leader, so no node can join it");
         return HF_TOOL_FAILED;
     }
+    if (d->shards != 0)
+        return hf_dev_add_machine(d);
     d->added++;
     d->is_learner[n] = is_learner;
     d->delays_ms[n] = delay_ms;
@@ -139,6 +145,29 @@ static bool restart_one(const struct hf_dev *d, uint32_t n, const bool *left)
                        n, why, rest, d->dir, n);
 }
 
+static bool leads(const struct hf_dev *d, uint32_t n)
+{
+    struct hf_dev_info info;
+
+    return hf_dev_ask(d, n, &info) && strcmp(info.role, "leader") == 0;
+}
+
+/* The first node that is left and leads no shard, or else the first that is left. */
+static uint32_t choose_next(const struct hf_dev *d, const bool *left, bool *is_leader)
+{
+    uint32_t first = 0;
+
+    *is_leader = false;
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        if (left[n] && !leads(d, n))
+            return n;
+        if (left[n] && first == 0)
+            first = n;
+    }
+    *is_leader = true;
+    return first;
+}
+
 int hf_dev_rolling_restart(const struct hf_dev *d)
 {
     bool left[HF_DEV_NODES_MAX + 1] = {false};
@@ -148,21 +177,18 @@ int hf_dev_rolling_restart(const struct hf_dev *d)
     if (!need_all_ready(d, left))
         return HF_TOOL_FAILED;
     while (*list_left(d, left, rest, sizeof rest)) {
-        uint32_t next = 1;
+        uint32_t next;
+        bool is_leader;
 
-        leader = hf_dev_wait_for_leader(d);
-        if (leader == 0) {
+        if (hf_dev_wait_for_leader(d) == 0) {
             hf_dev_fail(d, "the cluster has no leader; the nodes %s were not restarted", rest);
             return HF_TOOL_FAILED;
         }
-        while (next <= hf_dev_nodes(d) && (!left[next] || next == leader))
-            next++;
-        if (next > hf_dev_nodes(d))
-            next = leader;
+        next = choose_next(d, left, &is_leader);
         left[next] = false;
         if (!restart_one(d, next, left))
             return HF_TOOL_FAILED;
-        printf("node %u restarted%s\n", next, next == leader ? ", previously the leader" : "");
+        printf("node %u restarted%s\n", next, is_leader ? ", previously the leader" : "");
         fflush(stdout);
     }
     leader = hf_dev_wait_for_leader(d);
@@ -170,6 +196,6 @@ int hf_dev_rolling_restart(const struct hf_dev *d)
         hf_dev_fail(d, "no node became leader; see the logs in %s/node*/log", d->dir);
         return HF_TOOL_FAILED;
     }
-    printf("all nodes restarted; node %u leads\n", leader);
+    printf("all nodes restarted; node %u leads%s\n", leader, d->shards != 0 ? " a shard" : "");
     return HF_TOOL_OK;
 }

@@ -21,12 +21,14 @@ static void print_help(FILE *to, const char *called)
         to,
         "usage: %s [--base-port P] [--dir DIR] COMMAND\n\n"
         "  up [3|5]     start all nodes (default 3) and wait for a leader; --tls creates certificates for a new\n"
-        "               cluster in DIR/tls\n"
+        "               cluster in DIR/tls. --shards N (at most 16) gives each of these nodes N-1 further ones on its\n"
+        "               machine, and splits the cluster, which may exist already, into N shards\n"
         "  down         stop all nodes cleanly\n"
         "  status       list the nodes (outdated: the server was rebuilt after the node started; removed: the\n"
         "               node is no longer a member)\n"
         "  add          start another node, which joins the cluster and becomes a voter; with --learner, it is a\n"
-        "               read replica without a vote, and --delay MS makes writes reach it that much later\n"
+        "               read replica without a vote, and --delay MS makes writes reach it that much later. With\n"
+        "               several shards, it starts a machine with idle nodes for holdfast rebalance\n"
         "  restore FILE start a new three-node cluster from a backup or an archive; --key-file, --history, --at,\n"
         "               --index and --before are passed to holdfast restore\n"
         "  rolling-restart\n"
@@ -104,11 +106,11 @@ static const struct {
 
 /* What the user wrote. */
 struct call {
-    const char *dir, *delay, *words[3]; /* the command first */
+    const char *dir, *delay, *shards_text, *words[3]; /* the command first */
     size_t n_words;
     enum command command;
     struct hf_dev_source source;
-    uint32_t delay_ms;
+    uint32_t delay_ms, shards; /* 0 = not given */
     bool wants_learner;
     bool wants_tls, wants_help, is_following; /* -f */
     uint32_t number;                          /* that of a node, or how many; 0 = not given */
@@ -155,6 +157,7 @@ static bool read_words(struct hf_dev *d, struct call *c, int argc, char **argv)
         {"--at", .text = &c->source.at},
         {"--index", .text = &c->source.index},
         {"--before", .text = &c->source.before},
+        {"--shards", .text = &c->shards_text},
         {"--tls", .flag = &c->wants_tls},
         {"--learner", .flag = &c->wants_learner},
         {"--delay", .text = &c->delay},
@@ -201,6 +204,10 @@ static bool check_words(const struct hf_dev *d, struct call *c)
         return hf_dev_fail(d, "unknown command '%s'", c->words[0]);
     if (c->wants_tls && c->command != UP)
         return hf_dev_fail(d, "--tls applies only to up");
+    if (c->shards_text && c->command != UP)
+        return hf_dev_fail(d, "--shards applies only to up");
+    if (c->shards_text && (!take_number(c->shards_text, &c->shards) || c->shards > HF_DEV_SHARDS_MAX))
+        return hf_dev_fail(d, "--shards must be a number from 1 to %u, not '%s'", HF_DEV_SHARDS_MAX, c->shards_text);
     if (c->wants_learner && c->command != ADD)
         return hf_dev_fail(d, "--learner applies only to add");
     if (c->delay && !c->wants_learner)
@@ -264,9 +271,11 @@ static int up(struct hf_dev *d, const struct call *c)
         return HF_TOOL_FAILED;
     }
     d->formed = n;
+    if (c->shards != 0 && !hf_dev_plan_shards(d, c->shards))
+        return HF_TOOL_FAILED;
     if (!hf_dev_check_ports(d))
         return misuse(d);
-    return !c->wants_tls || hf_dev_make_dir(d, tls) ? hf_dev_up(d, is_new) : HF_TOOL_FAILED;
+    return !c->wants_tls || hf_dev_make_dir(d, tls) ? hf_dev_up(d, is_new, c->shards > 1) : HF_TOOL_FAILED;
 }
 
 static int run(struct hf_dev *d, const struct call *c)
@@ -296,7 +305,7 @@ static int run(struct hf_dev *d, const struct call *c)
     }
     /* Scripts that know this program by another name also know the ports. */
     if (d->base_port < 0 && strcmp(d->called, NAME) == 0)
-        hf_dev_choose_base_port(d, c->number ? c->number : NODES_DEFAULT);
+        hf_dev_choose_base_port(d, (c->number ? c->number : NODES_DEFAULT) * (c->shards ? c->shards : 1));
     else if (d->base_port < 0)
         d->base_port = HF_DEV_PORT_DEFAULT;
     switch (c->command) {

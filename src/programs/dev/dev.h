@@ -13,6 +13,7 @@
 #define HF_DEV_PORT_DEFAULT 7379u
 #define HF_DEV_PATH_BYTES   4096
 #define HF_DEV_DELAY_MS_MAX 1000u
+#define HF_DEV_SHARDS_MAX   16u
 
 struct hf_dev {
     const char *called;                       /* the name of this program in messages */
@@ -23,11 +24,25 @@ struct hf_dev {
     uint32_t formed, added;                   /* the numbers of initial and of added nodes; 0 = no cluster */
     bool is_learner[HF_DEV_NODES_MAX + 1];    /* by node: it was added with --learner */
     uint32_t delays_ms[HF_DEV_NODES_MAX + 1]; /* by node: its --delay; 0 = none */
+    uint32_t shards;                          /* of --shards; 0 = one, and no node has a machine */
+    uint32_t machines[HF_DEV_NODES_MAX + 1];  /* by node: the first node of its machine; 0 = it has no such setting */
 };
 
 static inline uint32_t hf_dev_nodes(const struct hf_dev *d)
 {
     return d->formed + d->added;
+}
+
+/* The first node of the machine of node n. */
+static inline uint32_t hf_dev_machine(const struct hf_dev *d, uint32_t n)
+{
+    return d->machines[n] != 0 ? d->machines[n] : n;
+}
+
+/* A founder is known by its number, and any other node as "node" and its number. */
+static inline const char *hf_dev_name_prefix(const struct hf_dev *d, uint32_t n)
+{
+    return n <= d->formed ? "" : "node";
 }
 
 /* Prints the message on stderr after the name of the program, and returns false. */
@@ -112,8 +127,8 @@ int hf_dev_start_relay(const struct hf_dev *d, uint32_t n);
 /* ---- ask.c: the status of the nodes ------------------------------------------------------------------ */
 
 struct hf_dev_info {
-    char role[32], term[24], commit[24], applied[24], problem[256];
-    bool is_ready;
+    char role[32], term[24], commit[24], applied[24], shard[8], problem[256];
+    bool is_ready, is_idle;
 };
 /* Returns false if node n does not report its status. A wrong password is reported on stderr once. */
 bool hf_dev_ask(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out);
@@ -121,7 +136,8 @@ bool hf_dev_ask(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out);
 bool hf_dev_wait_for_node(const struct hf_dev *d, uint32_t n);
 /* Returns the number of the leader once it answers a read. Returns 0 after a minute, without printing an error. */
 uint32_t hf_dev_wait_for_leader(const struct hf_dev *d);
-/* Waits until node n is ready and has applied everything that the leader had committed when the node returned. */
+/* Waits until node n is ready and has applied everything that the leader had committed when the node returned, or
+ * until the cluster lists it as idle. */
 bool hf_dev_wait_until_caught_up(const struct hf_dev *d, uint32_t n, char *why, size_t why_size);
 /* Waits until node n is a member with this role: "voter" or "learner". */
 bool hf_dev_wait_for_role(const struct hf_dev *d, uint32_t n, const char *role);
@@ -133,7 +149,9 @@ void hf_dev_wait_a_moment(void);
 /* ---- the commands, which return exit codes --------------------------------------------------------------- */
 
 /* run.c */
-int hf_dev_up(struct hf_dev *d, bool is_new);
+/* Saves the cluster, and starts those of its nodes from `first` on that are not running. */
+bool hf_dev_start_missing(const struct hf_dev *d, uint32_t first);
+int hf_dev_up(struct hf_dev *d, bool is_new, bool splits);
 int hf_dev_down(const struct hf_dev *d);
 int hf_dev_wipe(const struct hf_dev *d);
 int hf_dev_status(const struct hf_dev *d);
@@ -151,5 +169,13 @@ struct hf_dev_source {
 };
 int hf_dev_restore(struct hf_dev *d, const char *file, const struct hf_dev_source *source);
 int hf_dev_rolling_restart(const struct hf_dev *d);
+/* shards.c */
+/* Adds the nodes for this number of shards to *d, without starting them. */
+bool hf_dev_plan_shards(struct hf_dev *d, uint32_t shards);
+/* Waits until every running node has caught up or is idle. Prints an error on failure. */
+bool hf_dev_wait_for_all(const struct hf_dev *d);
+/* Runs holdfast rebalance for d->shards. */
+bool hf_dev_split(const struct hf_dev *d, uint32_t leader);
+int hf_dev_add_machine(struct hf_dev *d);
 
 #endif

@@ -7,4 +7,5 @@ tool_files += files(
   'process.c',
   'run.c',
   'saved.c',
+  'shards.c',
 )

@@ -236,7 +236,7 @@ static bool certify(const struct hf_dev *d, const char *home, const char *word)
 
 static bool add_tls(const struct hf_dev *d, uint32_t n, struct words *w)
 {
-    const char *kind = n <= d->formed ? "" : "node";
+    const char *kind = hf_dev_name_prefix(d, n);
     char tls[HF_DEV_PATH_BYTES], home[32], word[64];
 
     snprintf(tls, sizeof tls, "%.4000s/tls", d->dir);
@@ -267,7 +267,7 @@ static bool add_words(const struct hf_dev *d, uint32_t n, struct words *w)
     }
     hf_buf_put_u8(&peers, 0);
     add_word(w, hf_strdup(d->server));
-    add_option(w, n <= d->formed ? "--id" : "--name", hf_asprintf("%s%u", n <= d->formed ? "" : "node", n));
+    add_option(w, n <= d->formed ? "--id" : "--name", hf_asprintf("%s%u", hf_dev_name_prefix(d, n), n));
     add_option(w, n <= d->formed ? "--peers" : "--join", hf_strdup((const char *)peers.data));
     hf_buf_free(&peers);
     add_address(w, "--listen", hf_dev_port(d, n, HF_DEV_CLIENT));
@@ -275,6 +275,8 @@ static bool add_words(const struct hf_dev *d, uint32_t n, struct words *w)
     add_address(w, "--peer-listen", hf_dev_port(d, n, HF_DEV_PEER));
     add_address(w, "--http-listen", hf_dev_port(d, n, HF_DEV_HTTP));
     add_option(w, "--dir", hf_asprintf("%s/node%u", d->dir, n));
+    if (d->machines[n] != 0)
+        add_option(w, "--machine", hf_asprintf("%s%u", hf_dev_name_prefix(d, d->machines[n]), d->machines[n]));
     if (d->is_learner[n])
         add_option(w, "--join-as-learner", hf_strdup("yes"));
     if (d->delays_ms[n] > 0)

@@ -36,12 +36,12 @@ static void list_outdated(const struct hf_dev *d, char *out, size_t size)
     }
 }
 
-static bool start_missing(const struct hf_dev *d)
+bool hf_dev_start_missing(const struct hf_dev *d, uint32_t first)
 {
     bool is_wanted[HF_DEV_NODES_MAX + 1] = {false};
 
     /* All ports before the first start: a cluster that cannot be whole is not started. */
-    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+    for (uint32_t n = first; n <= hf_dev_nodes(d); n++) {
         if (hf_dev_pid(d, n) != 0)
             printf("node %u is already running\n", n);
         else if (hf_dev_is_removed(d, n))
@@ -53,14 +53,14 @@ static bool start_missing(const struct hf_dev *d)
     }
     if (!hf_dev_save(d))
         return false;
-    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+    for (uint32_t n = first; n <= hf_dev_nodes(d); n++) {
         if (!is_wanted[n])
             continue;
         if (!hf_dev_launch(d, n))
             return false;
         print_started(d, n);
     }
-    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+    for (uint32_t n = first; n <= hf_dev_nodes(d); n++) {
         pid_t pid = hf_dev_pid(d, n);
 
         if ((is_wanted[n] || pid != 0) && !(pid != 0 && hf_dev_is_paused(pid)) && !hf_dev_wait_for_node(d, n))
@@ -83,25 +83,32 @@ static void print_addresses(const struct hf_dev *d, enum hf_dev_port kind, const
         printf("\n");
 }
 
-int hf_dev_up(struct hf_dev *d, bool is_new)
+int hf_dev_up(struct hf_dev *d, bool is_new, bool splits)
 {
     char outdated[HF_DEV_NODES_MAX * 4 + 1];
     uint32_t leader;
 
-    if (!start_missing(d))
+    if (!hf_dev_start_missing(d, 1))
         return HF_TOOL_FAILED;
     leader = hf_dev_wait_for_leader(d);
     if (leader == 0) {
         hf_dev_fail(d, "no node became leader within a minute; see the logs in %s/node*/log", d->dir);
         return HF_TOOL_FAILED;
     }
-    for (uint32_t n = 1; is_new && n <= hf_dev_nodes(d); n++) {
+    for (uint32_t n = 1; is_new && n <= d->formed; n++) {
         if (!hf_dev_wait_for_level(d, n)) {
             hf_dev_fail(d, "node %u did not reach the newest feature level; see %s/node%u/log", n, d->dir, n);
             return HF_TOOL_FAILED;
         }
     }
-    printf("ready: node %u leads\n", leader);
+    if (splits && !hf_dev_split(d, leader))
+        return HF_TOOL_FAILED;
+    if (d->shards == 0)
+        printf("ready: node %u leads\n", leader);
+    else if (hf_dev_wait_for_all(d))
+        printf("ready: holdfast status lists the shards\n");
+    else
+        return HF_TOOL_FAILED;
     print_addresses(d, HF_DEV_KAFKA, "for Kafka clients: ", ",");
     print_addresses(d, HF_DEV_SQL, "for libSQL clients: http://", " http://");
     if (d->base_port != HF_DEV_PORT_DEFAULT) { /* where holdfast looks by itself */
@@ -205,8 +212,8 @@ static const char *or_dash(const char *text)
 
 int hf_dev_status(const struct hf_dev *d)
 {
-    printf("%-5s %-8s %-8s %-16s %-16s %-12s %6s %10s %10s\n", "NODE", "PID", "PROCESS", "CLIENTS", "HTTP", "ROLE",
-           "TERM", "COMMIT", "APPLIED");
+    printf("%-5s %-8s %-8s %-16s %-16s %-12s %6s %10s %10s%s\n", "NODE", "PID", "PROCESS", "CLIENTS", "HTTP", "ROLE",
+           "TERM", "COMMIT", "APPLIED", d->shards != 0 ? " SHARD MACHINE" : "");
     for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
         struct hf_dev_info info = {0};
         pid_t pid = hf_dev_pid(d, n);
@@ -223,8 +230,11 @@ int hf_dev_status(const struct hf_dev *d)
         }
         snprintf(client, sizeof client, "127.0.0.1:%u", hf_dev_port(d, n, HF_DEV_CLIENT));
         snprintf(http, sizeof http, "127.0.0.1:%u", hf_dev_port(d, n, HF_DEV_HTTP));
-        printf("%-5u %-8s %-8s %-16s %-16s %-12s %6s %10s %10s\n", n, number, process, client, http, or_dash(info.role),
+        printf("%-5u %-8s %-8s %-16s %-16s %-12s %6s %10s %10s", n, number, process, client, http, or_dash(info.role),
                or_dash(info.term), or_dash(info.commit), or_dash(info.applied));
+        if (d->shards != 0)
+            printf(" %5s %s%u", or_dash(info.shard), hf_dev_name_prefix(d, hf_dev_machine(d, n)), hf_dev_machine(d, n));
+        printf("\n");
     }
     return HF_TOOL_OK;
 }

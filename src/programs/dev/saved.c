@@ -165,11 +165,11 @@ static bool take_number(const char *line, const char *name, int64_t *out)
     return hf_parse_int64(hf_slice_str(line + n + 1), out) && *out >= 0 && *out <= UINT16_MAX;
 }
 
-/* The line `learnerN=MS` marks node N as a learner with this delay. */
-static bool take_learner(struct hf_dev *d, const char *line)
+/* The line `learnerN=MS` marks node N as a learner with this delay, and `machineN=FIRST` gives it a machine. */
+static bool take_node(struct hf_dev *d, const char *line)
 {
     for (uint32_t n = 1; n <= HF_DEV_NODES_MAX; n++) {
-        int64_t delay = -1;
+        int64_t delay = -1, machine = 0;
         char name[32];
 
         snprintf(name, sizeof name, "learner%u", n);
@@ -179,6 +179,11 @@ static bool take_learner(struct hf_dev *d, const char *line)
             d->is_learner[n] = true;
             d->delays_ms[n] = (uint32_t)delay;
         }
+        snprintf(name, sizeof name, "machine%u", n);
+        if (!take_number(line, name, &machine) || machine > n)
+            return false;
+        if (machine > 0)
+            d->machines[n] = (uint32_t)machine;
     }
     return true;
 }
@@ -186,7 +191,7 @@ static bool take_learner(struct hf_dev *d, const char *line)
 /* Clusters of the first release have no peer_port: theirs is 10000 above the one of clients. */
 bool hf_dev_load(struct hf_dev *d)
 {
-    int64_t base = -1, peer = -1, formed = -1, added = 0;
+    int64_t base = -1, peer = -1, formed = -1, added = 0, shards = 0;
     char path[HF_DEV_PATH_BYTES], why[256], *line;
     struct hf_text_cursor lines = {0};
     struct hf_buf text = {0};
@@ -198,11 +203,12 @@ bool hf_dev_load(struct hf_dev *d)
     lines.rest = (char *)text.data;
     while (rc == 0 && ok && (line = hf_text_next_line(&lines)) != NULL)
         ok = take_number(line, "base_port", &base) && take_number(line, "peer_port", &peer) &&
-             take_number(line, "nodes", &formed) && take_number(line, "added", &added) && take_learner(d, line);
+             take_number(line, "nodes", &formed) && take_number(line, "added", &added) &&
+             take_number(line, "shards", &shards) && take_node(d, line);
     hf_buf_free(&text);
     if (rc != 0)
         return rc == HF_E_NOENT || hf_dev_fail(d, "cannot read %s: %s", path, why);
-    if (!ok || base < 1 || formed < 1 || formed + added > HF_DEV_NODES_MAX)
+    if (!ok || base < 1 || formed < 1 || formed + added > HF_DEV_NODES_MAX || shards > HF_DEV_SHARDS_MAX)
         return hf_dev_fail(d, "%s is damaged; remove it", path);
     if (d->base_port >= 0 && d->base_port != base)
         return hf_dev_fail(d, "the cluster in %s has base port %" PRId64 ", not %" PRId64, d->dir, base, d->base_port);
@@ -210,6 +216,7 @@ bool hf_dev_load(struct hf_dev *d)
     d->peer_port = peer > 0 ? peer : base + 10000;
     d->formed = (uint32_t)formed;
     d->added = (uint32_t)added;
+    d->shards = (uint32_t)shards;
     return true;
 }
 
@@ -225,8 +232,10 @@ bool hf_dev_save(const struct hf_dev *d)
     if (f) {
         ok = fprintf(f, "base_port=%" PRId64 "\npeer_port=%" PRId64 "\nnodes=%u\nadded=%u\n", d->base_port,
                      d->peer_port, d->formed, d->added) > 0;
+        ok = ok && (d->shards == 0 || fprintf(f, "shards=%u\n", d->shards) > 0);
         for (uint32_t n = 1; ok && n <= hf_dev_nodes(d); n++)
-            ok = !d->is_learner[n] || fprintf(f, "learner%u=%u\n", n, d->delays_ms[n]) > 0;
+            ok = (!d->is_learner[n] || fprintf(f, "learner%u=%u\n", n, d->delays_ms[n]) > 0) &&
+                 (d->machines[n] == 0 || fprintf(f, "machine%u=%u\n", n, d->machines[n]) > 0);
         ok = fclose(f) == 0 && ok && rename(part, path) == 0;
     }
     return ok || hf_dev_fail(d, "cannot write %s: %s", path, hf_strerror(hf_err_from_errno(errno)));
