@@ -175,6 +175,59 @@ def test_what_is_written():
         assert not os.path.exists(f.at("open", "password"))
 
 
+def test_processes_in_the_folders():
+    def targets():
+        return re.findall(r'- "(.*)"', f.text("s", "prometheus.yml"))
+
+    with folder() as f:
+        for words, text in ((["--processes", "17"], "from 1 to 16"), (["--processes", "3", "--port", "8377"], "overlap"),
+                            (["--processes", "3", "--port", "65534"], "exceed"),
+                            (["--processes", "2", f"a={NOBODY[8]}", f"a-1={NOBODY[9]}"], "also of a node")):
+            code, out, err = f.setup(*THREE, *words)
+            assert code == 2 and text in err and os.listdir(f.path) == [], (words, code, out, err)
+        assert f.setup(*THREE, "--cluster-port", "7879")[0] == 0
+        f.append("node2", "# by hand\nmaxclients 7\n")
+        before = f.lines("node2")
+        assert "nothing else" in f.setup("--processes", "2", "--set", "zone=a")[2]
+        code, out, err = f.setup("--processes", "2")
+        assert (code, err, out.count("/install")) == (0, "", 3) and "7379-7380, 7879-7880, 8379-8380, and 17379" in out
+        assert f.lines("node2") == before | {"processes 2"} and f"cluster-listen {THREE[1]}:7879" in before
+        assert stat.S_IMODE(os.stat(f.at("s", "node2", "holdfast.conf")).st_mode) == 0o600
+        assert targets() == [f"{host}:{port}" for host in THREE for port in (8379, 8380)]
+
+        assert "  holdfast rebalance\n" in f.setup("--add", *NOBODY[4:])[1]
+        assert f.setup("--add", NOBODY[0], "--processes", "3")[0] == 0
+        assert "processes 2" in f.lines("node17") and "processes 3" in f.lines("node18") and len(targets()) == 37
+        assert next(line for line in f.lines("node18") if line.startswith("join")).count(",") == 15
+        assert "  holdfast rebalance --without 1\n" in f.setup("--replace", "node1")[1]
+        assert "  holdfast rebalance\n" in f.setup("--replace", "node4")[1]
+        assert "replaces 1" in f.lines("node1") and "replaces node4" not in f.lines("node4")
+        assert "  holdfast rebalance --without 3\n" in f.setup("--remove", "node3")[1]
+        assert "  holdfast rebalance --without node5\n" in f.setup("--remove", "node5")[1]
+
+
+def test_machines_get_processes_and_shards():
+    with machines(*(f"10.0.0.{i}" for i in range(1, 5))) as shell:
+        def wait_status(text):
+            wait_for(text, lambda: text in shell.run("holdfast status"), every=0.2)
+
+        assert shell.run(pasted(shell.run("holdfast setup 10.0.0.1 10.0.0.2 rome=10.0.0.3"))).endswith("\nOK")
+        shell.run("ssh 10.0.0.2 'echo maxclients 700 >>/etc/holdfast.conf'")
+        answer = shell.run(pasted(shell.run("holdfast setup --processes 2")))
+        assert answer.count("the node has started") == 3 and "maxclients is kept" in answer, answer
+        for name in "1-1", "2-1", "rome-1":
+            wait_status(name)
+        answer = shell.run("holdfast rebalance --shards 2 && echo done")
+        assert answer.endswith("done"), answer
+        answer = shell.run(pasted(shell.run("holdfast setup --processes 1")).splitlines()[2])
+        assert "node-1 contains a member" in answer and "nothing was changed" in answer, answer
+        shell.run("holdfast setup --processes 2")
+        answer = shell.run(pasted(shell.run("holdfast setup --add 10.0.0.4")) + "\necho $?")
+        assert "the node has started" in answer and answer.endswith("\n0"), answer
+        wait_status("node4-1")
+        assert shell.run("holdfast cli --server 10.0.0.4:7379 GET greeting") == "hello"
+
+
 def test_nonsense_writes_nothing():
     with folder() as f:
         for words, text in (

@@ -7,8 +7,8 @@ import socket
 import subprocess
 import tempfile
 
-from harness import CLEAN, HOLDFASTD, PATIENCE, run_tests, wait_for
-from shards import Machines
+from harness import CLEAN, HOLDFASTD, PATIENCE, Cluster, Remote, run_tests, wait_for
+from shards import Machines, shard_list
 
 
 def check(*args, env=None):
@@ -134,6 +134,46 @@ def test_failing_nodes_do_not_stop_the_others():
         assert a.stop() == 0
         code, output = a.run("--aclfile", os.path.join(c.dir, "missing"))
         assert code == 78 and output.count("cannot read the ACL file") == 3, output
+
+
+def test_a_node_becomes_the_first_of_several():
+    """It has only an id. Its second node then takes a shard, so that processes cannot be lowered any more."""
+    with Cluster(1, room=1) as c:
+        node = c.node(1)
+        node.call("SET", "a", "kept")
+        assert node.stop() == 0
+        topics, path = os.path.join(c.dir, "topics"), os.path.join(c.dir, "socket")
+        node.extra += ["--topics-dir", topics, "--unixsocket", path, "--audit-log", os.path.join(c.dir, "audit")]
+        node.start(env={"HOLDFAST_PROCESSES": "2"}).wait_ready()
+        idle = wait_for("an idle node", lambda: shard_list(node)["idle"])
+        assert [(row["name"], row["machine"]) for row in idle] == [("1-1", "1")]
+        assert node.run("--processes", "1", "--check")[0] == 0
+        for command in ("ASSIGN", "1-1", 0), ("SPLIT", 0, "8192-16383", "1-1"):
+            wait_for(command[0], lambda command=command: node.call("HF.SHARD", *command), every=0.1)
+        second = Remote(node.port + 1)
+        wait_for("the second shard", lambda: second.info("shards")["shard"] == "1" and second.is_ready())
+        assert second.call("GET", "a") == b"kept"
+        assert sorted(os.listdir(os.path.join(c.dir, "node-1"))) == ["audit", "socket"]
+        assert os.path.exists(os.path.join(topics, "node-1", "owner"))
+        assert node.stop() == 0
+
+        for extra in (), ("--check",):
+            code, output = node.run("--processes", "1", *extra)
+            assert code == 78 and "node-1 contains a member" in output, output
+        node.start().wait_log("processes is not set")
+
+
+def test_machines_split_and_survive_a_crash():
+    with Machines(3, processes=2, shards=2) as c:
+        keys = [c.key_in(shard) for shard in range(2)]
+        for key in keys:
+            c.call("SET", key, key)
+        c.machine("a").kill()
+        for key in keys:
+            assert wait_for("a read", lambda key=key: c.named("b-1").call("GET", key)) == key.encode()
+        c.machine("a").start()
+        c.settle_shards(2)
+        c.same_digests()
 
 
 if __name__ == "__main__":

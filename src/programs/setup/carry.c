@@ -67,7 +67,7 @@ static void put_peers(const struct hf_setup *s, const struct hf_setup_machine *m
     char address[HF_SETUP_ADDRESS_BYTES];
     struct hf_buf list = {0};
 
-    for (uint32_t i = 0; i < s->n; i++) {
+    for (uint32_t i = 0, n = 0; i < s->n && n < HF_MEMBERS_MAX; i++) {
         const struct hf_setup_machine *other = &s->machines[i];
 
         /* After a restore, any other machine could still be a member of the former cluster. The restored node names
@@ -75,7 +75,7 @@ static void put_peers(const struct hf_setup *s, const struct hf_setup_machine *m
         if (m->is_joining && !other->is_written && !hf_setup_restores_on(s, other))
             continue;
         hf_address_join(address, sizeof address, other->host, (unsigned)s->peer_port);
-        if (list.len > 0)
+        if (n++ > 0)
             hf_buf_put_u8(&list, ',');
         if (!m->is_joining)
             hf_buf_printf(&list, "%u=", other->id);
@@ -99,7 +99,7 @@ static void put_identity(const struct hf_setup *s, const struct hf_setup_machine
     /* If that id is gone, the leader replaces the member that has this node's name. */
     if (s->task == HF_SETUP_REPLACE && m->id != 0)
         put_number(out, "replaces", m->id);
-    else if (s->task == HF_SETUP_REPLACE)
+    else if (s->task == HF_SETUP_REPLACE && s->processes == 0) /* otherwise the former node may have been idle */
         put(out, "replaces", m->name);
 }
 
@@ -116,6 +116,10 @@ static void put_ports(const struct hf_setup *s, const struct hf_setup_machine *m
         put_listen(out, "listen", "advertise", m->host, s->port);
     }
     put_listen(out, "http-listen", NULL, m->host, s->http_port);
+    if (s->cluster_port != 0)
+        put_listen(out, "cluster-listen", NULL, m->host, s->cluster_port);
+    if (s->cluster_port != 0 && s->has_tls)
+        put(out, "cluster-tls", "yes");
     if (s->kafka_port != 0)
         put_listen(out, "kafka-listen", NULL, m->host, s->kafka_port);
     if (s->kafka_port != 0 && s->has_tls)

@@ -111,6 +111,9 @@ static const char prepare_settings[] =
     "done\n"
     "holdfastd --check \"$next\" --tls-ca-cert-file ca.crt --tls-cert-file node.crt --tls-key-file node.key \\\n"
     "    >/dev/null || fail \"the server rejects the new settings: see above\"\n"
+    "if [ $task = again ] && [ -n \"$(setting processes)\" ]; then # no member may be left without a process\n"
+    "    holdfastd --check \"$next\" --dir \"$data\" >/dev/null || fail \"nothing was changed\"\n"
+    "fi\n"
     "\n";
 
 static const char examine_data[] =
@@ -159,7 +162,8 @@ static const char replace_data[] =
     "was_active=no\n"
     "if [ -n \"$unused\" ]; then\n"
     "    if [ -d \"$topics\" ]; then # it may contain other files, or be in the data directory\n"
-    "        move_aside \"$topics\" \"$unused\" '(' -name '*.seg' -o -name owner -o -name lock ')'\n"
+    "        move_aside \"$topics\" \"$unused\" '(' -name '*.seg' -o -name owner -o -name lock -o -name 'node-[0-9]*' "
+    "')'\n"
     "        move_aside \"$data\" \"$unused\" ! -samefile \"$topics\"\n"
     "    else\n"
     "        move_aside \"$data\" \"$unused\"\n"
@@ -208,6 +212,11 @@ static const char start_node[] =
     "while [ $code = 3 ]; do\n"
     "    code=0\n"
     "    HOLDFAST_TLS=$tls holdfast cli --insecure --timeout 300 --server \"$node\" PING >/dev/null 2>&1 || code=$?\n"
+    "    if [ $code = 3 ] && [ -n \"$(setting processes)\" ]; then # an idle node has only its HTTP port\n"
+    "        code=0 http=$(setting http-listen | sed 's/^[*]*:/127.0.0.1:/')\n"
+    "        HOLDFAST_TLS=$tls holdfast cli --insecure --timeout 300 --server \"$http\" PING >/dev/null 2>&1 || "
+    "code=$?\n"
+    "    fi\n"
     "    systemctl is-active --quiet holdfast || fail \"the node has exited; journalctl -u holdfast shows the "
     "reason\"\n"
     "    tries=$((tries + 1))\n"

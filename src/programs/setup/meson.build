@@ -6,6 +6,7 @@ tool_files += files(
   'install.c',
   'issuer.c',
   'next.c',
+  'processes.c',
   'prometheus.c',
   'saved.c',
   'settings.c',

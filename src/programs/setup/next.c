@@ -91,9 +91,12 @@ static void put_variables(struct hf_buf *out, const struct hf_setup *s)
 
 static void put_removal(struct hf_buf *out, const struct hf_setup *s, const struct hf_setup_machine *m)
 {
-    hf_buf_printf(out, "Remove the node from the cluster:\n");
+    hf_buf_printf(out, s->processes != 0 ? "Move its shards to the other machines:\n"
+                                         : "Remove the node from the cluster:\n");
     put_variables(out, s);
-    if (m->is_joining)
+    if (s->processes != 0)
+        hf_buf_printf(out, "  holdfast rebalance --without %s\n", s->former_machine);
+    else if (m->is_joining)
         hf_buf_printf(out, "  holdfast member remove %s\n", m->name);
     else
         hf_buf_printf(out, "  holdfast member remove %u\n", m->id);
@@ -117,8 +120,23 @@ static void put_cluster_settings(struct hf_buf *out, const struct hf_setup *s)
     hf_buf_put_u8(out, '\n');
 }
 
+/* With the setting processes, nodes that join are idle. */
+static void put_rebalance(struct hf_buf *out, const struct hf_setup *s)
+{
+    if (s->task == HF_SETUP_FORM || s->task == HF_SETUP_PROCESSES)
+        hf_buf_printf(out, "\nThe further nodes are idle until `holdfast rebalance --shards N` splits the cluster.\n");
+    else if (s->task == HF_SETUP_REPLACE && *s->former_machine)
+        hf_buf_printf(
+            out, "\nIf that lists nodes of the former machine, move their shards:\n  holdfast rebalance --without %s\n",
+            s->former_machine);
+    else
+        hf_buf_printf(out, "\nThen move replicas to the new nodes:\n  holdfast rebalance\n");
+}
+
 static void put_installation(struct hf_buf *out, const struct hf_setup *s)
 {
+    if (s->processes > 1)
+        hf_setup_print_ports(s, out);
     if (s->task == HF_SETUP_RESTORE && s->n_former > 0) {
         hf_buf_printf(out, "Stop the former nodes, on the machines that still exist:\n");
         for (uint32_t i = 0; i < s->n_former; i++)
@@ -129,14 +147,18 @@ static void put_installation(struct hf_buf *out, const struct hf_setup *s)
                   s->moment.archive             ? "Restore the archive on the first machine, and start the nodes"
                   : s->task == HF_SETUP_RESTORE ? "Restore the backup on the first machine, and start the nodes"
                   : s->task == HF_SETUP_REPLACE ? "Install and start the new node"
-                  : s->task == HF_SETUP_ADD     ? "Install and start the new nodes"
-                                                : "Install and start the nodes");
+                  : s->task == HF_SETUP_PROCESSES
+                      ? "Restart one machine at a time, while holdfast status reports no problem"
+                  : s->task == HF_SETUP_ADD ? "Install and start the new nodes"
+                                            : "Install and start the nodes");
     for (uint32_t i = 0; i < s->n; i++)
-        if (!s->machines[i].is_written)
+        if (!s->machines[i].is_written || s->task == HF_SETUP_PROCESSES)
             put_install(out, s, &s->machines[i]);
     hf_buf_printf(out, s->task == HF_SETUP_FORM ? "\nThen write:\n" : "\nThen check the cluster:\n");
     put_variables(out, s);
     hf_buf_printf(out, s->task == HF_SETUP_FORM ? "  holdfast cli SET greeting hello\n" : "  holdfast status\n");
+    if (s->processes != 0)
+        put_rebalance(out, s);
     put_cluster_settings(out, s);
 }
 

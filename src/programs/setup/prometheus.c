@@ -12,6 +12,7 @@ static bool put_target(const struct hf_setup *s, const struct hf_setup_machine *
     char path[HF_SETUP_PATH_BYTES], address[HF_SETUP_ADDRESS_BYTES], why[256];
     struct hf_setup_settings settings = {0};
     int port = (int)s->http_port;
+    uint32_t processes = s->processes;
     bool has_tls = s->has_tls;
 
     snprintf(path, sizeof path, "%s/%s/holdfast.conf", s->dir, m->name);
@@ -20,12 +21,14 @@ static bool put_target(const struct hf_setup *s, const struct hf_setup_machine *
         const struct hf_setup_setting *tls = hf_setup_find(&settings, "http-tls");
 
         port = listen ? hf_address_port(listen->value) : port;
+        processes = hf_setup_processes(&settings);
         has_tls = tls && strchr("yt1", *tls->value); /* yes, true or 1 */
     }
     hf_setup_free_settings(&settings);
-    hf_address_join(address, sizeof address, m->host, (unsigned)port);
-    if (port > 0)
+    for (uint32_t i = 0; port > 0 && (i == 0 || i < processes); i++) {
+        hf_address_join(address, sizeof address, m->host, (unsigned)port + i);
         hf_buf_printf(out, "          - \"%s\" # %s\n", address, m->name);
+    }
     return has_tls;
 }
 
@@ -49,7 +52,7 @@ void hf_setup_write_prometheus(struct hf_setup *s)
         hf_buf_printf(&text, "    scheme: https\n"
                              "    tls_config:\n"
                              "      ca_file: ca.crt # in the directory of the file that contains this job\n");
-    if (!hf_setup_replace_file(s, HF_SETUP_PROMETHEUS, &text, why, sizeof why))
+    if (!hf_setup_replace_file(s, HF_SETUP_PROMETHEUS, 0644, &text, why, sizeof why))
         hf_buf_printf(&s->warnings, "holdfast: warning: %s\n", why);
     hf_buf_free(&text);
 }

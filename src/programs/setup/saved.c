@@ -23,15 +23,15 @@ bool hf_setup_is_there(const struct hf_setup *s)
     return hf_file_exists(path);
 }
 
-bool hf_setup_replace_file(const struct hf_setup *s, const char *name, const struct hf_buf *text, char *why,
-                           size_t why_size)
+bool hf_setup_replace_file(const struct hf_setup *s, const char *name, mode_t mode, const struct hf_buf *text,
+                           char *why, size_t why_size)
 {
     char path[HF_SETUP_PATH_BYTES], part[HF_SETUP_PATH_BYTES];
 
     snprintf(path, sizeof path, "%s/%s", s->dir, name);
     snprintf(part, sizeof part, "%s/%s.new", s->dir, name);
     (void)unlink(part);
-    if (!hf_write_new_file(part, 0644, text, why, why_size))
+    if (!hf_write_new_file(part, mode, text, why, why_size))
         return false;
     if (rename(part, path) == 0)
         return true;
@@ -51,6 +51,8 @@ bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size)
         hf_buf_printf(&text, "kafka-port %" PRIu64 "\n", s->kafka_port);
     if (s->sql_port != 0)
         hf_buf_printf(&text, "sql-port %" PRIu64 "\n", s->sql_port);
+    if (s->cluster_port != 0)
+        hf_buf_printf(&text, "cluster-port %" PRIu64 "\n", s->cluster_port);
     if (*s->archive)
         hf_buf_printf(&text, "archive %s\n", s->archive);
     for (uint32_t i = 0; i < s->n; i++) {
@@ -61,7 +63,7 @@ bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size)
             hf_buf_printf(&text, " %u", m->id);
         hf_buf_put_u8(&text, '\n');
     }
-    ok = hf_setup_replace_file(s, HF_SETUP_SAVED, &text, why, why_size);
+    ok = hf_setup_replace_file(s, HF_SETUP_SAVED, 0644, &text, why, why_size);
     hf_buf_free(&text);
     return ok;
 }
@@ -113,6 +115,8 @@ static bool take_line(struct hf_setup *s, char *line)
         return take_number(value, UINT16_MAX, &s->kafka_port);
     if (strcmp(word, "sql-port") == 0)
         return take_number(value, UINT16_MAX, &s->sql_port);
+    if (strcmp(word, "cluster-port") == 0)
+        return take_number(value, UINT16_MAX, &s->cluster_port);
     if (strcmp(word, "tls") == 0) {
         s->has_tls = strcmp(value, "yes") == 0;
         return s->has_tls || strcmp(value, "no") == 0;

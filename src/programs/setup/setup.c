@@ -33,6 +33,7 @@ static void print_help(void)
 {
     printf("usage: holdfast setup [NAME=]ADDRESS ... [--out DIR]\n"
            "       holdfast setup --add [NAME=]ADDRESS ... | --replace MACHINE [ADDRESS] | --remove MACHINE\n"
+           "       holdfast setup --processes N\n"
            "       holdfast setup --restore BACKUP|ARCHIVE [[NAME=]ADDRESS ...]\n\n"
            "Writes settings, certificates and install scripts for a new cluster on these machines, usually three\n"
            "or five, and prints the commands to run next. ADDRESS is the IPv4 address, IPv6 address or host name\n"
@@ -61,8 +62,11 @@ static void print_help(void)
            "      --port N                client port (%d)\n"
            "      --peer-port N           port for the other nodes (%d)\n"
            "      --http-port N           port for the web page, metrics and health checks (%d)\n"
+           "      --cluster-port N        port for Redis Cluster clients, usually 7879 (none)\n"
            "      --kafka-port N          port for Kafka clients, usually 9092 (none)\n"
            "      --sql-port N            port for libSQL clients, usually 8080 (none)\n"
+           "      --processes N           run N nodes on each machine, for shards; node i adds i to every port.\n"
+           "                              Without machines, it changes the folders of the cluster in DIR\n"
            "      --archive URL           continuous backup to s3://BUCKET/PREFIX, or to the absolute path of a\n"
            "                              directory that the machines share\n"
            "      --archive-key-file FILE encrypt the archive with this key, which is copied to every machine\n"
@@ -79,7 +83,7 @@ struct call {
     const char *machine; /* of --replace and --remove */
     char **words;        /* the arguments that are no options */
     int n_words;
-    const char *archive, *archive_key_file, *tier;
+    const char *archive, *archive_key_file, *tier, *processes;
     char at[HF_TIME_SIZE], path[PATH_MAX]; /* struct hf_setup points to them */
     bool is_open, is_merge;
     bool is_new; /* DIR has no cluster yet */
@@ -151,8 +155,11 @@ static bool add_machine(struct hf_setup *s, const char *word, size_t n)
     const char *equals = memchr(word, '=', n), *host = equals ? equals + 1 : word;
     uint32_t number = s->n + 1;
 
+    if (s->n >= HF_MEMBERS_MAX && (s->processes == 0 || s->task == HF_SETUP_FORM))
+        return refuse(word, n,
+                      "a cluster begins with at most 16 machines, and more can be added only with --processes");
     if (s->n == HF_SETUP_MACHINES_MAX)
-        return refuse(word, n, "a cluster has at most 16 machines");
+        return refuse(word, n, "holdfast setup handles at most 128 machines");
     *m = (struct hf_setup_machine){.is_joining = s->task != HF_SETUP_FORM, .id = s->task == HF_SETUP_FORM ? number : 0};
     if (equals && !hf_member_name_is_good(hf_slice(word, (size_t)(equals - word))))
         return refuse(word, n, "the name of a node must consist of letters, digits, '.', '_' and '-'");
@@ -274,6 +281,8 @@ static bool restore_machines(struct hf_setup *s, const struct call *c)
 
 static bool change_machines(struct hf_setup *s, const struct call *c)
 {
+    if (s->task == HF_SETUP_PROCESSES)
+        return true;
     if (s->task == HF_SETUP_REPLACE)
         return replace_machine(s, c);
     if (s->task == HF_SETUP_REMOVE)
@@ -366,6 +375,7 @@ static bool check_settings(struct hf_setup *s, const struct call *c)
     bool is_whole = s->task == HF_SETUP_FORM || s->task == HF_SETUP_RESTORE;
 
     if ((c->archive && !give(s, "--archive", "archive", c->archive)) ||
+        (c->processes && !give(s, "--processes", "processes", c->processes)) ||
         (c->tier && !give(s, "--tier", "tier-url", c->tier)) ||
         (c->archive_key_file && !give_key(s, c->archive_key_file)))
         return false;
@@ -382,6 +392,8 @@ static bool check_settings(struct hf_setup *s, const struct call *c)
             return hf_tool_fail(false, "%s is a setting of the running cluster: use holdfast cli CONFIG SET", x->name);
     if (s->task == HF_SETUP_REMOVE && s->given.first)
         return hf_tool_fail(false, "--remove writes no settings");
+    if (s->task == HF_SETUP_PROCESSES && (s->given.first->next || s->package))
+        return hf_tool_fail(false, "--processes without machines changes nothing else: edit the folders instead");
     return true;
 }
 
@@ -481,9 +493,11 @@ static int check(struct hf_setup *s, struct call *c)
     if (n == 0 || n > HF_SETUP_DIR_BYTES)
         return hf_tool_fail(HF_TOOL_USAGE, "--out needs a directory");
     snprintf(s->dir, sizeof s->dir, "%.*s", (int)n, c->dir);
+    if (s->task == HF_SETUP_FORM && c->processes && c->n_words == 0 && hf_setup_is_there(s))
+        s->task = HF_SETUP_PROCESSES;
     c->is_new = s->task == HF_SETUP_FORM || (s->task == HF_SETUP_RESTORE && !hf_setup_is_there(s));
     if (!c->is_new && (c->is_open || c->password || s->has_tls || s->port || s->peer_port || s->http_port ||
-                       s->kafka_port || s->sql_port))
+                       s->kafka_port || s->sql_port || s->cluster_port))
         return hf_tool_fail(HF_TOOL_USAGE, "the ports, password and TLS of the cluster in %s cannot be changed",
                             s->dir);
     if (c->is_open && c->password)
@@ -498,17 +512,6 @@ static int check(struct hf_setup *s, struct call *c)
                             "directory",
                             s->dir);
     return HF_TOOL_OK;
-}
-
-static bool has_distinct_ports(const struct hf_setup *s)
-{
-    const uint64_t ports[] = {s->port, s->peer_port, s->http_port, s->kafka_port, s->sql_port};
-
-    for (size_t i = 0; i < sizeof ports / sizeof ports[0]; i++)
-        for (size_t k = 0; k < i; k++)
-            if (ports[i] != 0 && ports[i] == ports[k])
-                return false;
-    return true;
 }
 
 static int run(struct hf_setup *s, struct call *c)
@@ -527,17 +530,18 @@ static int run(struct hf_setup *s, struct call *c)
     s->port = s->port ? s->port : PORT;
     s->peer_port = s->peer_port ? s->peer_port : PEER_PORT;
     s->http_port = s->http_port ? s->http_port : HTTP_PORT;
-    if (!has_distinct_ports(s))
-        return hf_tool_fail(HF_TOOL_USAGE, "clients, nodes and HTTP need different ports");
-    if (!change_machines(s, c))
+    hf_setup_find_processes(s);
+    if (!change_machines(s, c) || !hf_setup_check_processes(s))
         return HF_TOOL_USAGE;
-    if ((c->is_new && !choose_password(s, c)) || !hf_setup_write(s))
+    hf_setup_find_former_machine(s);
+    if ((c->is_new && !choose_password(s, c)) ||
+        !(s->task == HF_SETUP_PROCESSES ? hf_setup_write_processes(s) : hf_setup_write(s)))
         return HF_TOOL_FAILED;
     hf_setup_write_prometheus(s);
     hf_setup_print_next(s, c->is_new);
     if (s->warnings.len > 0)
         fprintf(stderr, "\n%.*s", (int)s->warnings.len, (const char *)s->warnings.data);
-    if (s->n % 2 == 0)
+    if (s->n % 2 == 0 && (s->processes == 0 || s->task == HF_SETUP_FORM))
         fprintf(stderr, "\nholdfast: %u machines tolerate no more failures than %u: an odd number is better\n", s->n,
                 s->n - 1);
     return HF_TOOL_OK;
@@ -563,6 +567,8 @@ int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
         {"--http-port", .number = &setup.http_port, .low = 1, .high = UINT16_MAX},
         {"--kafka-port", .number = &setup.kafka_port, .low = 1, .high = UINT16_MAX},
         {"--sql-port", .number = &setup.sql_port, .low = 1, .high = UINT16_MAX},
+        {"--cluster-port", .number = &setup.cluster_port, .low = 1, .high = UINT16_MAX},
+        {"--processes", .needs = "a number", .text = &call.processes},
         {"--archive", .text = &call.archive},
         {"--archive-key-file", .text = &call.archive_key_file},
         {"--tier", .text = &call.tier},

@@ -8,6 +8,7 @@
  *   carry.c       the settings of a machine: those that are generated, and those that it takes over
  *   files.c       the folders of the machines
  *   install.c     the script in each folder
+ *   processes.c   machines that run several nodes
  *   prometheus.c  the scrape job
  *   next.c        the commands that the user runs next */
 #ifndef HF_SETUP_SETUP_H
@@ -22,20 +23,28 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #define HF_SETUP_SAVED          "setup.conf"
 #define HF_SETUP_BACKUP         "backup.zst"  /* in the folder of the machine that restores it */
 #define HF_SETUP_BACKUP_KEY     "backup.key"  /* next to it, if it is encrypted */
 #define HF_SETUP_FORMER         "former.conf" /* what was generated for the node that a machine had before */
 #define HF_SETUP_PROMETHEUS     "prometheus.yml"
-#define HF_SETUP_MACHINES_MAX   16u /* members of a cluster */
+#define HF_SETUP_MACHINES_MAX   128u /* with the setting processes; otherwise HF_MEMBERS_MAX */
 #define HF_SETUP_HOST_BYTES     253
 #define HF_SETUP_ADDRESS_BYTES  (HF_SETUP_HOST_BYTES + 16)
 #define HF_SETUP_PASSWORD_BYTES 128
 #define HF_SETUP_DIR_BYTES      900
 #define HF_SETUP_PATH_BYTES     (HF_SETUP_DIR_BYTES + HF_MEMBER_NAME_BYTES + 64)
 
-enum hf_setup_task { HF_SETUP_FORM, HF_SETUP_ADD, HF_SETUP_REPLACE, HF_SETUP_REMOVE, HF_SETUP_RESTORE };
+enum hf_setup_task {
+    HF_SETUP_FORM,
+    HF_SETUP_ADD,
+    HF_SETUP_REPLACE,
+    HF_SETUP_REMOVE,
+    HF_SETUP_RESTORE,
+    HF_SETUP_PROCESSES
+};
 
 struct hf_setup_machine {
     char name[HF_MEMBER_NAME_BYTES + 1], host[HF_SETUP_HOST_BYTES + 1]; /* the host without brackets */
@@ -60,12 +69,15 @@ struct hf_setup {
     uint32_t n_former;
     struct hf_setup_known known[HF_SETUP_MACHINES_MAX];
     uint32_t n_known;
-    struct hf_setup_settings given;             /* by options, for the folders that this call writes */
-    struct hf_setup_settings cluster;           /* likewise, but only CONFIG SET can change them */
-    char archive[HF_SETUP_DIR_BYTES + 1];       /* of --archive, in this or an earlier call; "" = none */
-    struct hf_buf warnings;                     /* printed last */
-    uint64_t port, peer_port, http_port;        /* the same on all machines; 0 = not given */
-    uint64_t kafka_port, sql_port;              /* 0 = none */
+    struct hf_setup_settings given;              /* by options, for the folders that this call writes */
+    struct hf_setup_settings cluster;            /* likewise, but only CONFIG SET can change them */
+    char archive[HF_SETUP_DIR_BYTES + 1];        /* of --archive, in this or an earlier call; "" = none */
+    struct hf_buf warnings;                      /* printed last */
+    uint64_t port, peer_port, http_port;         /* the same on all machines; 0 = not given */
+    uint64_t kafka_port, sql_port, cluster_port; /* 0 = none */
+    uint32_t processes; /* that setting, as given or else the highest in a folder; 0 = it is not set */
+    char former_machine[HF_MEMBER_NAME_BYTES +
+                        1];                     /* the setting machine of former[0]; "" = its successor has the same */
     bool has_tls;                               /* clients connect with TLS */
     char password[HF_SETUP_PASSWORD_BYTES + 1]; /* of clients; "" = none */
     const char *package;                        /* a .deb for every machine; NULL = none */
@@ -81,9 +93,9 @@ bool hf_setup_is_there(const struct hf_setup *s);
 bool hf_setup_load(struct hf_setup *s);
 /* Records the cluster for the next call. */
 bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size);
-/* Atomically writes a file in DIR that has no secrets. */
-bool hf_setup_replace_file(const struct hf_setup *s, const char *name, const struct hf_buf *text, char *why,
-                           size_t why_size);
+/* Atomically writes a file below DIR. */
+bool hf_setup_replace_file(const struct hf_setup *s, const char *name, mode_t mode, const struct hf_buf *text,
+                           char *why, size_t why_size);
 /* Renames the folders of former machines and writes the missing ones, or changes nothing. Prints an error and returns
  * false on failure. */
 bool hf_setup_write(struct hf_setup *s);
@@ -97,6 +109,19 @@ void hf_setup_settings_of(struct hf_setup *s, const struct hf_setup_machine *m, 
 int hf_setup_merge(const char *base, const char *present, const char *next);
 /* Whether setup alone decides this setting, because it identifies a node or its cluster. */
 bool hf_setup_is_identity(const char *name);
+/* The setting processes in this list, or 0. */
+uint32_t hf_setup_processes(const struct hf_setup_settings *settings);
+/* Sets s->processes. Call it before the list of machines is changed. */
+void hf_setup_find_processes(struct hf_setup *s);
+/* Sets s->former_machine. Call it before the folder of that machine is renamed. */
+void hf_setup_find_former_machine(struct hf_setup *s);
+/* Checks that the nodes of all machines have distinct ports and names. Prints an error and returns false if not. */
+bool hf_setup_check_processes(const struct hf_setup *s);
+/* HF_SETUP_PROCESSES: changes that setting in the folders of all machines. Prints an error and returns false on
+ * failure. */
+bool hf_setup_write_processes(struct hf_setup *s);
+/* Appends a sentence with the ports that a firewall must admit. */
+void hf_setup_print_ports(const struct hf_setup *s, struct hf_buf *out);
 /* Replaces DIR/prometheus.yml, or adds a warning. */
 void hf_setup_write_prometheus(struct hf_setup *s);
 /* Appends the script that installs a node on this machine. */
