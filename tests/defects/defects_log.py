@@ -226,11 +226,10 @@ defect("commands-behind-a-refused-one-run", "R3", "commands run though an earlie
        case="schedules test_r03_a_tick_that_comes_late_turns_nobody_away")
 
 defect("two-leaders-at-once", "R3", "a connection's commands go to a new leader before the old one has answered",
-       (RUN, "    if (!hf_dispatch_may_start(lane, KIND_FORWARDED, leader, term))\n        return WAIT_LANE;",
-        "    if (!hf_dispatch_may_start(lane, KIND_FORWARDED, leader, term) &&\n"
+       (RUN, "    if (!hf_dispatch_may_start(lane, KIND_FORWARDED, leader, term) ||\n",
+        "    if ((!hf_dispatch_may_start(lane, KIND_FORWARDED, leader, term) &&\n"
         "        !($two-leaders-at-once && lane->kind == KIND_FORWARDED && lane->ticking == NULL &&\n"
-        "          lane->term != term))\n"
-        "        return WAIT_LANE;"),
+        "          lane->term != term)) ||\n"),
        (RUN, "    count_answered(d, lane->node_id, lane->term);\n",
         "    if (!$two-leaders-at-once)\n        count_answered(d, lane->node_id, lane->term);\n"),
        (RUN, "        count_forwarded(d, leader, term);\n",

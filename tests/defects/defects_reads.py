@@ -101,10 +101,10 @@ defect("follower-does-not-wait-for-the-index", "R5 I5", "a linearizable read of 
 
 defect("follower-asks-nobody", "R5 I5", "a linearizable read of a follower asks nobody",
        (READ, "    hf_dispatch_push(&d->index_reads, req);\n    return WAIT_NOTHING;\n}\n\n"
-        "static enum hf_wait start_wait",
+        "/* A token is",
         "    if ($follower-asks-nobody)\n        give_to_state(d, req);\n    else\n"
         "        hf_dispatch_push(&d->index_reads, req);\n    return WAIT_NOTHING;\n}\n\n"
-        "static enum hf_wait start_wait"),
+        "/* A token is"),
        case="schedules test_r05_a_former_leader_tells_no_read_index",
        jepsen="--workload register --faults pause,partition")
 
@@ -130,9 +130,9 @@ defect("read-does-not-raise-the-token", "I5", "a read does not raise the token",
        jepsen="--workload session --faults pause,partition")
 
 defect("forwarded-answer-has-no-token", "I5", "an answer that was forwarded does not raise the token",
-       ("src/shard/dispatch/start.c", "            req->index = call->index;\n",
-        "            req->index = $forwarded-answer-has-no-token && req->level == HF_READ_LINEARIZABLE ? 0 "
-        ": call->index;\n"),
+       ("src/shard/dispatch/start.c", "            req->index = d->foreign ? 0 : call->index;\n",
+        "            req->index = d->foreign || ($forwarded-answer-has-no-token && "
+        "req->level == HF_READ_LINEARIZABLE) ? 0 : call->index;\n"),
        case="schedules test_r05_a_read_waits_until_the_state_is_new_enough",
        jepsen="--workload session --faults pause,partition")
 
@@ -180,9 +180,8 @@ defect("let-through-behind-a-tick", "R4 I7", "reads behind one that waits for lo
        case="schedules test_r04_a_read_does_not_pass_one_that_waits_for_log_time")
 
 defect("answered-before-an-earlier-one", "I7", "a read is answered while an earlier one of its connection waits again",
-       (READ, "           (lane->waiting.first && lane->waiting.first->seq < req->seq);",
-        "           (!$answered-before-an-earlier-one && lane->waiting.first && "
-        "lane->waiting.first->seq < req->seq);"),
+       (READ, " is_after_waiting(lane, req);\n}",
+        " (is_after_waiting(lane, req) && !$answered-before-an-earlier-one);\n}"),
        case="schedules test_i7_a_read_is_not_answered_before_one_that_begins_again")
 
 defect("answered-behind-a-refused-one", "R3 I7", "a read of another node's client is answered behind one that "
