@@ -81,8 +81,8 @@ LAYERS = {
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
         "route": "acl command dispatch mesh sql",
         "distributor": "apply command common dispatch mesh",
-        "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry integrity "
-                   "export inspect defaults",
+        "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
+                   "integrity export inspect defaults",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
@@ -92,11 +92,12 @@ LAYERS = {
         "quota": "acl apply command dispatch engine entry propose sql store topic",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command consensus datadir dispatch integrity members mesh placement propose",
-        "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
-                   "store broker compactor records tier archiver evictor quota tables distributor mesh placement route",
+        "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp "
+                   "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh placement route",
     },
     "front": {
-        "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp entry",
+        "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
+                 "entry",
         "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch mesh notify pipeline route sql tls",
@@ -108,11 +109,11 @@ LAYERS = {
     "programs": {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
-        "server": "apply mesh audit cipher client command config datadir hrana http kafka libcurl local members notify object "
-                  "records redis replica script store supervisor trace ui uv",
+        "server": "apply mesh audit cipher client command config datadir hrana http kafka libcurl local members notify "
+                  "object records redis replica script store supervisor trace ui uv",
         "tool": "command config local resp tls uv",
-        "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb records "
-                  "acl coord pipeline placement script sql store topic transaction types uv",
+        "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
+                  "records acl coord pipeline placement script sql store topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
                 "script store topic transaction shell uv",
@@ -146,7 +147,7 @@ PUBLIC = {
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row tree_node vfs wal warm writer",
-    "store": "hold items long page_set pages pause redo rewrite sample settings size subscribers usage verify",
+    "store": "hold items long page_set pages pause redo rewrite sample settings size subscribers usage verify watch",
     "records": "owner remote",
     "engine": "btree schema",
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
@@ -166,7 +167,7 @@ PUBLIC = {
 
     "archiver": "metrics",
     "broker": "stale",
-    "dispatch": "foreign space",
+    "dispatch": "delay foreign space",
     "mesh": "view",
     "integrity": "compare heal scrub",
     "replica": "space",
@@ -196,8 +197,8 @@ LIBRARIES = {
     "lua-bitop.h": "script",
     "sqlite3.h": "storage",
     "pcre2.h": "dialect",
-    "xxhash.h": "archive storage snapshot types stream coord topic broker compactor quota redis kafka notify data "
-                "follow database",
+    "xxhash.h": "archive storage snapshot types stream common coord topic broker compactor quota redis kafka notify "
+                "data follow database",
     "zstd.h": "archive batch data tool",
     "zlib.h": "batch tool",
     "lz4frame.h": "batch",
