@@ -135,6 +135,7 @@ void hf_contact_on_down(struct contact *c);
 void hf_contact_on_message(struct contact *c, uint8_t type, struct hf_slice payload);
 
 /* relay.c */
+void hf_relay_init(struct hf_mesh *m);
 /* Starts or stops relaying, according to the map and to `peers`. */
 void hf_relay_update(struct hf_mesh *m);
 void hf_relay_greet(const struct hf_mesh *m, const struct contact *guest);

@@ -262,6 +262,7 @@ struct hf_mesh *hf_mesh_open(const struct hf_mesh_parts *parts)
     m->news_task = (struct hf_task){.data = m, .cb = on_news};
     m->ask_timer = (struct hf_timer){.data = m, .cb = on_ask_timer};
     hf_guests_init(m);
+    hf_relay_init(m);
     return m;
 }
 

@@ -126,6 +126,16 @@ void hf_mesh_set_subscriber(struct hf_mesh *m, hf_mesh_subscriber *deliver, void
     m->relay.deliver_data = data;
 }
 
+void hf_relay_init(struct hf_mesh *m)
+{
+    struct relay *own = &m->relay;
+
+    own->dropped = hf_stats_counter(m->parts.stats, "shard_messages_dropped_total", NULL,
+                                    "Published messages not sent to a node of another shard because its link was full");
+    own->early_timer = (struct hf_timer){.data = &own->early, .cb = on_early_timer};
+    own->listener = (struct hf_feed_listener){.data = m, .on_feed = on_feed};
+}
+
 void hf_relay_update(struct hf_mesh *m)
 {
     struct relay *own = &m->relay;
@@ -140,10 +150,6 @@ void hf_relay_update(struct hf_mesh *m)
         hf_buf_free(&own->early);
         return;
     }
-    own->dropped = hf_stats_counter(m->parts.stats, "shard_messages_dropped_total", NULL,
-                                    "Published messages not sent to a node of another shard because its link was full");
-    own->early_timer = (struct hf_timer){.data = &own->early, .cb = on_early_timer};
-    own->listener = (struct hf_feed_listener){.data = m, .on_feed = on_feed};
     hf_dispatcher_add_listener(m->parts.dispatcher, &own->listener);
     (void)hf_dispatcher_set_wants(m->parts.dispatcher, &own->listener, HF_FEED_MESSAGES);
 }
