@@ -81,6 +81,17 @@ static bool has_view(const struct other *o)
     return false;
 }
 
+/* During a split, the child's nodes are still listed in the parent. */
+static bool is_of_own_shard(const struct hf_mesh *m, const struct hf_map_node *node)
+{
+    uint32_t own = hf_mesh_shard(m);
+
+    for (uint32_t i = 0; own == m->map->n_shards && i < m->map->shards[own].n_nodes; i++)
+        if (m->map->shards[own].nodes[i].store_id == node->store_id)
+            return true;
+    return node->store_id == hf_peers_self(m->peers)->store_id;
+}
+
 static void add_members(const struct other *o, struct candidates *list)
 {
     for (const struct hf_view_member *m = o->view.members; m < o->view.members + o->view.n_members; m++)
@@ -104,8 +115,7 @@ static void list_candidates(const struct other *o, struct candidates *list)
     if (is_view_fresh)
         add_members(o, list);
     for (const struct hf_map_node *n = s->nodes; n < s->nodes + s->n_nodes; n++)
-        if ((n->is_voter || o->view.leader == 0 || !is_view_fresh) &&
-            n->store_id != hf_peers_self(o->m->peers)->store_id)
+        if ((n->is_voter || o->view.leader == 0 || !is_view_fresh) && !is_of_own_shard(o->m, n))
             add_candidate(list, n->id, n->address);
     if (!is_view_fresh)
         add_members(o, list);

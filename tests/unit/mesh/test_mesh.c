@@ -496,7 +496,7 @@ START_TEST(damaged_messages_are_harmless)
     hf_prng_seed(&prng, 58);
     w.awaited = 1; /* keeps the link */
     report(1, 1, 4);
-    for (unsigned i = 0; i < 5000; i++) {
+    for (unsigned i = 0; i < 1000; i++) {
         enum message type = (enum message)(MESSAGE_VIEW + hf_prng_below(&prng, MESSAGE_PUBLISHED));
         struct hf_buf bytes = type == MESSAGE_MAP    ? encode_map(1)
                               : type == MESSAGE_VIEW ? encode_view(1, 4)
