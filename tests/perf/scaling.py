@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""Measure clusters of several shards. It needs root, because each simulated machine is a cgroup with a processor quota.
+
+  HOLDFASTD=build/holdfastd tests/perf/scaling.py [rates] [space] [split] [idle]
+
+rates  SET on 3, 4 and 8 machines, beside separate clusters whose replicas and leaders are on the same machines
+space  the state that each of 8 machines stores after `holdfast rebalance`
+split  the longest wait of clients while a shard is split under load
+idle   the disk of an empty replica, and the processor time of nodes without load"""
+import argparse
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from page import Table, number, show, verdict
+from quota import Machines, busy_s
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+
+from harness import HOLDFAST, Cluster, Node, at, tool, wait_for  # noqa: E402
+from shards import MACHINES, Sharded, parse_slots, slot_of  # noqa: E402
+
+MACHINES_MAX = 8
+CORES = (os.cpu_count() or 1) / 2 / MACHINES_MAX  # of each machine; the other half of the host runs the clients
+CLIENTS = 64  # for each shard
+# A throttled process must not be mistaken for a failed one.
+PATIENT = ["--election-timeout", "5000", "--io-threads", "0"]
+Leaders = list[tuple[Node, str]]  # each with a prefix for the keys of its shard
+
+
+def start_load(node: Node, key: str, *options: object) -> subprocess.Popen[str]:
+    command = [HOLDFAST, "bench", "--json", *at(node), *map(str, options), "SET", key, "__data__"]
+    return subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+
+
+def result(load: subprocess.Popen[str]) -> dict[str, Any]:
+    figures: dict[str, Any] = json.loads(load.communicate()[0].splitlines()[-1])
+    assert not figures["errors"], figures
+    return figures
+
+
+def fill(node: Node, keys: int) -> None:
+    result(start_load(node, "key:{scattered}", "-P", 16, "-r", keys, "-n", keys))
+
+
+def rebalance(c: Sharded, n: int) -> None:
+    """Grows the cluster to n shards on n machines."""
+    for machine in MACHINES[:n]:
+        while sum(node.machine == machine for node in c.nodes) < 5:
+            c.add_idle(machine)
+    wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == len(c.nodes) - 3)
+    code, out, err = tool("rebalance", "--shards", str(n), *at(c.node(1)), patience=1200)
+    assert code == 0, out + err
+
+
+@contextlib.contextmanager
+def separate_clusters(shards: list[dict[str, Any]]) -> Iterator[tuple[dict[Node, str], Leaders]]:
+    """Clusters in the layout of these shards: the machine of each node, and the leaders."""
+    with contextlib.ExitStack() as stack:
+        places, leaders = {}, []
+        for shard in shards:
+            c = stack.enter_context(Cluster(3, PATIENT))
+            rows = sorted(shard["nodes"], key=lambda row: row["name"] != shard["leader"])
+            places.update(zip([c.leader(), *c.followers()], (row["machine"] for row in rows)))
+            leaders.append((c.leader(), "{tag0}"))
+        yield places, leaders
+
+
+def turn(places: dict[Node, str], leaders: Leaders, seconds: float) -> tuple[float, float]:
+    """The rate of all shards together, and the share of its quota that the busiest machine has used."""
+    with Machines(CORES) as machines:
+        for node, machine in places.items():
+            machines.add(machine, node.proc.pid)
+        before = machines.used()
+        loads = [start_load(node, prefix + "{key}", "-c", CLIENTS, "--time", seconds) for node, prefix in leaders]
+        return sum(result(load)["per_s"] for load in loads), machines.busiest_since(before)
+
+
+def layout(c: Sharded) -> tuple[dict[Node, str], Leaders]:
+    shards = c.listing()["shards"]
+    return ({c.named(row["name"]): row["machine"] for shard in shards for row in shard["nodes"]},
+            [(c.named(shard["leader"]), "{%s}" % c.key_in(shard["id"], "tag")) for shard in shards])
+
+
+def rates(options: argparse.Namespace) -> Table:
+    rows = Table("Machines", "Shards", "`SET`/s", "Against one shard", "Against separate clusters",
+                 "Quota used by the busiest machine", "Target")
+    with Sharded(1, extra=PATIENT) as single:
+        for n in 4, 8:
+            with Sharded(1, extra=PATIENT, room=5 * n) as c:
+                rebalance(c, n)
+                with separate_clusters(c.listing()["shards"]) as separate:
+                    ways = layout(single), layout(c), separate
+                    turns = [[turn(*way, options.seconds) for way in ways] for _ in range(options.turns)]
+
+            def median(way: int, figure: int = 0) -> float:
+                return statistics.median(t[way][figure] for t in turns)
+
+            gain, share = (statistics.median(t[1][0] / t[other][0] for t in turns) for other in (0, 2))
+            if n == 4:
+                rows.add("3", "1", number(median(0)), "", "", f"{100 * median(0, 1):.0f} %")
+            rows.add(str(n), str(n), number(median(1)), f"{gain:.1f} times", f"{100 * share:.0f} %",
+                     f"{100 * median(1, 1):.0f} %", verdict("80 %", share >= 0.8))
+    return rows
+
+
+def disk_mb(node: Node, pattern: str) -> float:
+    return sum(path.stat().st_blocks for path in pathlib.Path(node.dir).glob(pattern)) * 512 / 1e6
+
+
+def space(options: argparse.Namespace, rows: Table) -> None:
+    with Sharded(1, room=5 * MACHINES_MAX) as c:
+        fill(c.leader(), options.keys)
+        assert tool("compact", *at(c.leader()))[0] == 0
+        share = disk_mb(c.leader(), "state-*.db") * 3 / MACHINES_MAX
+        began = time.monotonic()
+        rebalance(c, MACHINES_MAX)
+        rows.add(f"Rebalancing {options.keys:,} keys from 3 to 8 machines", f"{time.monotonic() - began:.0f} s")
+        stored = [sum(disk_mb(node, "state-*.db") for node in c.nodes if node.machine == machine) / share
+                  for machine in MACHINES[:MACHINES_MAX]]
+    rows.add("State on each machine afterwards, against 3/8 of the former state",
+             f"{100 * min(stored):.0f} to {100 * max(stored):.0f} %",
+             verdict("80 to 120 %", 0.8 <= min(stored) and max(stored) <= 1.2))
+
+
+def split(options: argparse.Namespace, rows: Table) -> None:
+    """Shard 1 is split while all keys are written at a fixed rate. Three further clients each write one slot."""
+    with Sharded(2, room=3) as c:
+        fill(c.node(1), 2 * options.keys)
+        slots = parse_slots(c.listing()["shards"][1]["slots"])
+        halves = set(slots[len(slots) // 2:]), set(slots[:len(slots) // 2])
+        keys = [next(f"probe{i}" for i in range(1000) if slot_of(f"probe{i}") in half) for half in halves]
+        clients = {"a slot that moves": (c.leader_of(1)[0], keys[0]), "a slot that stays": (c.leader_of(1)[0], keys[1]),
+                   "another shard": (c.leader_of(0)[0], c.key_in(0))}
+        loads = [start_load(*client, "-c", 1, "--rate", 200, "--time", 1200) for client in clients.values()]
+        loads.append(start_load(c.node(1), "key:{key}", "-r", 2 * options.keys, "--rate", options.rate, "--time", 1200))
+        try:
+            c.split(1)
+        finally:
+            for load in loads:
+                load.send_signal(signal.SIGINT)
+        waits = [result(load)["max_ms"] / 1000 for load in loads]
+    for name, wait in zip(clients, waits):
+        rows.add(f"Longest write during a split of {options.keys:,} keys under {options.rate:,} writes/s: {name}",
+                 f"{wait:.2f} s", verdict("3 s", wait <= 3) if name.endswith("moves") else "")
+
+
+def idle(options: argparse.Namespace, rows: Table) -> None:
+    with Sharded(2, room=1) as c:
+        members, spare = list(c.nodes), c.add_idle("a")
+        wait_for("the idle node", lambda: c.listing()["idle"])
+        size = max(disk_mb(node, "**/*") for node in members)
+        before = {node: busy_s(node.proc.pid) for node in c.nodes}
+        time.sleep(2 * options.seconds)
+        share = {node: 100 * (busy_s(node.proc.pid) - then) / (2 * options.seconds) for node, then in before.items()}
+    mean = statistics.mean(share[node] for node in members)
+    rows.add("Disk of an empty replica", f"{size:.0f} MB", verdict("30 MB", size <= 30))
+    rows.add("Processor time of a member without load", f"{mean:.2f} % of a core", verdict("0.2 %", mean <= 0.2))
+    rows.add("Processor time of an idle node", f"{share[spare]:.2f} % of a core", verdict("0.2 %", share[spare] <= 0.2))
+
+
+def run(argv: list[str]) -> dict[str, Table]:
+    costs = {"space": space, "split": split, "idle": idle}
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("what", nargs="*", default=["rates", *costs])
+    p.add_argument("--turns", type=int, default=3)
+    p.add_argument("--seconds", type=float, default=5, help="of each turn")
+    p.add_argument("--keys", type=int, default=1000000, help="of the shard that is split")
+    p.add_argument("--rate", type=int, default=5000, help="writes a second during the split")
+    options = p.parse_args(argv)
+    blocks = {"scaling": rates(options)} if "rates" in options.what else {}
+    for name, measure in costs.items():
+        if name in options.what:
+            measure(options, blocks.setdefault("shards", Table()))
+    return blocks
+
+
+if __name__ == "__main__":
+    sys.exit(show(run(sys.argv[1:])))
