@@ -8,7 +8,7 @@ from releases import TOP
 from shells import Shell
 
 # These only look: they are asked again until they show what the page shows.
-LOOKS = re.compile(r"holdfast (status|member list|inspect)|tail |HF\.READ ")
+LOOKS = re.compile(r"holdfast (status|member list|shard list|inspect)|tail |HF\.READ ")
 POSITION = re.compile(r"\d+\.\d+ ")  # at the start of a line of holdfast log
 MEASURE = re.compile(r"(?<=without writes: )\d+|(?<=the state at index )\d+, [\d.]+ k?B")
 
@@ -16,6 +16,9 @@ MEASURE = re.compile(r"(?<=without writes: )\d+|(?<=the state at index )\d+, [\d
 def shape(text):
     """A text without what differs from run to run."""
     text = re.sub(r"^warning: node \d+: votes take \d+ ms to store\n", "", text, flags=re.M)  # a busy disk
+    if re.search(r"(?m)^(SHARD  |Done: \d+ shards)", text):  # the placement depends on the first leader
+        text = re.sub(r"(?m)^(  (shard|node) |\d+/\d+  make ).*\n", "", text)
+        text = re.sub(r"\b[a-d](-\d)?\b", "NODE", text)
     for pattern, sign in ((r"\b[0-9a-f]{16,}\b", "ID"), (r"(voter|learner) +(yes|no)", r"\1 ?"),
                           (r"leader|follower", "ROLE"), (r"from 127\.0\.0\.1:\d+", "from NODE"),
                           (r"127\.0\.0\.1:(\d+)", r"port-\1"),
