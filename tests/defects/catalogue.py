@@ -33,6 +33,7 @@ import defects_segments  # noqa: F401
 import defects_transactions  # noqa: F401
 import defects_archive  # noqa: F401
 import defects_zones  # noqa: F401
+import defects_common  # noqa: F401
 import defects_route  # noqa: F401
 
 for path in sorted(pathlib.Path(__file__).parent.glob("defects_sql_*.py")):

@@ -5,7 +5,8 @@ schedules = executable('schedules', files('main.c', 'story.c', 'test_topics.c', 
   'test_distance.c', 'test_reads.c', 'test_sql_reads.c', 'test_rejoin.c', 'test_rights.c', 'test_stale.c', 'test_streams.c', 'test_time.c', 'test_topic_files.c', 'test_trees.c',
   'test_transactions.c', 'test_waits.c', 'test_zones.c', 'test_archive.c', 'test_eviction.c', 'sql.c', 'test_sql.c',
   'test_sql_databases.c', 'test_sql_deferred.c', 'test_sql_versions.c',
-  'shards.c', 'test_shards.c'),
+  'shards.c', 'test_shards.c',
+  'test_shards_common.c'),
   link_args: ['-Wl,--wrap=hf_link_send'],
   dependencies: [hf_sim_dep, consensus_dep, raft_dep, peer_dep, journal_dep, entry_dep, batch_dep, base_dep, check_dep])
 test('schedules', schedules, suite: 'slow', env: ['CK_FORK=no'], timeout: 600, priority: 1)
