@@ -93,7 +93,8 @@ LAYERS = {
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command consensus datadir dispatch integrity members mesh placement propose",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp "
-                   "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh placement route",
+                   "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh "
+                   "placement route",
     },
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "

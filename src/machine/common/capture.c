@@ -51,8 +51,9 @@ static void on_session(void *data, uint64_t id)
 {
     uint8_t name[COMMON_ID_BYTES];
 
-    if (id < HF_SESSION_OF_NODES)
-        note(&((struct hf_common_capture *)data)->notes, COMMON_SESSION, common_id_name(id, name));
+    if (id >= HF_SESSION_OF_NODES)
+        return;
+    note(&((struct hf_common_capture *)data)->notes, COMMON_SESSION, common_id_name(id, name));
 }
 
 void hf_common_begin_entry(struct hf_common_capture *c, struct hf_store *s)
