@@ -180,7 +180,8 @@ def test_processes_in_the_folders():
         return re.findall(r'- "(.*)"', f.text("s", "prometheus.yml"))
 
     with folder() as f:
-        for words, text in ((["--processes", "17"], "from 1 to 16"), (["--processes", "3", "--port", "8377"], "overlap"),
+        for words, text in ((["--processes", "17"], "from 1 to 16"),
+                            (["--processes", "3", "--port", "8377"], "overlap"),
                             (["--processes", "3", "--port", "65534"], "exceed"),
                             (["--processes", "2", f"a={NOBODY[8]}", f"a-1={NOBODY[9]}"], "also of a node")):
             code, out, err = f.setup(*THREE, *words)
