@@ -431,6 +431,7 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
     net->task.cb = on_task;
     net->tick.data = net;
     net->tick.cb = on_tick;
+    net->tick.is_lax = true;
     net->next_turn.data = net;
     net->next_turn.cb = on_next_turn;
     net->command_stats = hf_calloc((size_t)hf_command_count() + 1, sizeof *net->command_stats);
