@@ -98,11 +98,14 @@ def test_cluster_port_redirects():
 def test_forwarded_commands():
     _, first, second = small()
     conn, key, large = first.conn(), f"{{{HIGH}}}f", os.urandom(3 << 20)
-    calls = [int(node.info("commandstats").get("cmdstat_incr", "calls=0").split(",")[0][6:]) for node in (first, second)]
+
+    def count_calls():
+        return [int(n.info("commandstats").get("cmdstat_incr", "calls=0").split(",")[0][6:]) for n in (first, second)]
+
+    before = count_calls()
     conn.raw((Conn.encode("INCR", key) + Conn.encode("GET", key)) * 500)
     assert [conn.read() for _ in range(1000)] == [v for i in range(1, 501) for v in (i, b"%d" % i)]
-    assert [int(node.info("commandstats").get("cmdstat_incr", "calls=0").split(",")[0][6:])
-            for node in (first, second)] == [calls[0] + 500, calls[1]]
+    assert count_calls() == [before[0] + 500, before[1]]
     assert conn.call("SET", key, large) == "OK" and conn.call("GET", key) == large
 
     sha = conn.call("SCRIPT", "LOAD", "#!lua flags=no-writes\nreturn redis.call('STRLEN', KEYS[1])")
@@ -228,10 +231,10 @@ def test_split_is_a_gap():
         assert read_to_end(watcher) == []
         assert channels.read() == [b"sunsubscribe", HIGH.encode(), 1]
         assert str(popper.read()) == moved(HIGH, second)
-        for node in (first, second):
+        for node, key in ((first, LOW), (second, HIGH)):
             conn = cluster_conn(node)
             assert error_of(conn, "HF.WATCH", "", "PREFIX", "FROM", token).startswith("NOHISTORY")
-            assert conn.call("HF.WATCH", "", "PREFIX", "LIST")[1] == [[(LOW if node is first else HIGH).encode(), b"string"]]
+            assert conn.call("HF.WATCH", "", "PREFIX", "LIST")[1] == [[key.encode(), b"string"]]
         first.call("DEL", LOW)
         assert events.read()[2] == LOW.encode(), "the cleanup is no deletion for clients"
         second.call("PUBLISH", "news", "from the child")
