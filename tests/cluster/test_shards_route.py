@@ -245,7 +245,8 @@ def test_a_tag_places_keys_and_a_database_together():
     for n, node in enumerate(nodes, 1):
         with contextlib.closing(node.conn()) as conn:
             replies = pipeline(conn, ("AUTH", tenant, "secret"), ("WATCH", orders), ("MULTI",),
-                               ("SQL.EXEC", "DATABASE", tenant, "INSERT INTO t VALUES (1)"), ("INCR", orders), ("EXEC",))
+                               ("SQL.EXEC", "DATABASE", tenant, "INSERT INTO t VALUES (1)"), ("INCR", orders),
+                               ("EXEC",))
             assert replies[-1][1] == 2 * n, replies
     assert error_of(sql, nodes[0], tenant, "INSERT INTO u VALUES (1)").startswith("CROSSSLOT")
     assert sql(nodes[0], tenant, "SELECT count(*) FROM u") == [[0]]

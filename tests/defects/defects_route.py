@@ -29,7 +29,8 @@ defect("new-map-at-once", "R231", "a route uses a new map while its lanes have c
        case="unit_dispatch test_r231_a_newer_map_waits_for_the_commands_in_flight")
 
 defect("moved-pop-starts-anew", "R232", "a blocked pop gets another sequence number in the child",
-       (OWNER, "    w->d = req->lane->d;\n", "    w->d = req->lane->d;\n    w->header.seq += $moved-pop-starts-anew;\n"),
+       (OWNER, "    w->d = req->lane->d;\n",
+        "    w->d = req->lane->d;\n    w->header.seq += $moved-pop-starts-anew;\n"),
        case="unit_dispatch test_r232_the_retry_of_a_pop_goes_to_the_child")
 
 defect("flush-by-any-map", "R233", "a shard runs FLUSHALL for a node that does not know its child",
