@@ -101,7 +101,8 @@ OWN_EDITS = [
     ("src/common/base/meson.build", "'crc32c.c', ", "'crc32c.c', 'defect.c', "),
     ("src/programs/server/main.c", "    code = hf_server_prepare(s);\n",
      '    HF_LOG_WARN("main", "this program holds seeded defects: it is for tests alone", "on=%s",\n'
-     '                getenv("HOLDFAST_DEFECT") ? getenv("HOLDFAST_DEFECT") : "none");\n    code = hf_server_prepare(s);\n'),
+     '                getenv("HOLDFAST_DEFECT") ? getenv("HOLDFAST_DEFECT") : "none");\n'
+     '    code = hf_server_prepare(s);\n'),
 ]
 
 
