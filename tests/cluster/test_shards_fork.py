@@ -143,7 +143,8 @@ def test_a_node_survives_a_kill_at_each_step():
         crashes(node, "fork-halted")
         for point in ("before-mark", "marked", "truncated", "appended", "finished"):
             crashes(node.start(env=crash_at(f"fork-{point}")), point)
-            assert ("new shard" in tool("inspect", "--dir", node.dir)[2]) == (point in ("marked", "truncated", "appended"))
+            is_unfinished = "new shard" in tool("inspect", "--dir", node.dir)[2]
+            assert is_unfinished == (point in ("marked", "truncated", "appended")), point
         found = inspect(node)
         assert found["shard"] == 1 and found["last_index"] == found["configuration_index"] + 1, found
         node.start()
@@ -266,4 +267,5 @@ if __name__ == "__main__":
                test_a_node_survives_a_kill_at_each_step,
                test_a_removed_node_is_idle_and_can_join_again,
                test_a_node_that_cannot_fork_joins_the_child_later,
-               *[test_the_nodes_of_a_canceled_split_become_idle, test_an_idle_node_does_not_join_an_older_release] * LONG])
+               *[test_the_nodes_of_a_canceled_split_become_idle,
+                 test_an_idle_node_does_not_join_an_older_release] * LONG])
