@@ -35,6 +35,7 @@ TCase *wait_cases(void);
 TCase *rights_cases(void);
 TCase *sql_nested_cases(void);
 TCase *shard_cases(void);
+TCase *fork_cases(void);
 TCase *common_log_cases(void);
 TCase *stale_cases(void);
 TCase *stream_cases(void);
