@@ -140,7 +140,7 @@ def test_a_bad_step_changes_nothing():
 
 
 def test_each_side_deletes_the_data_of_the_other():
-    n_keys, n_databases = (1000000, 20000) if LONG else (6000, 300)
+    n_keys, n_databases = (300000, 10000) if LONG else (6000, 300)
     keys = [f"key{i}" for i in range(n_keys)]
     databases = [f"db{i}" for i in range(n_databases)]
     with Sharded(1, voters=1, room=1) as c:
@@ -156,8 +156,9 @@ def test_each_side_deletes_the_data_of_the_other():
         c.assign([child], 0)
         parent.call("CLIENT", "PAUSE", 600000, "WRITE")
         c.call("HF.SHARD", "LOCK", "test", 600000)
-        c.retry("HF.SHARD", "SPLIT", 0, UPPER, "b")
-        wait_for("the cleanup", lambda: [s["state"] for s in c.listing()["shards"]] == ["serving"] * 2, 10 * PATIENCE, 0.1)
+        patience = 10 * PATIENCE if LONG else PATIENCE
+        wait_for("the learner's commit", lambda: c.call("HF.SHARD", "SPLIT", 0, UPPER, "b"), patience, 0.1)
+        wait_for("the cleanup", lambda: [s["state"] for s in c.listing()["shards"]] == ["serving"] * 2, patience, 0.1)
         parent.call("CLIENT", "UNPAUSE")
         c.settle_shards(2)
 

@@ -310,6 +310,8 @@ static bool check_learner(struct request *r, const struct survey_member *m, cons
                                          : ", but a spare");
     if (!(m->flags & MEMBER_CONNECTED))
         return REFUSE(r, "TRYAGAIN the learner %s is not connected", name);
+    if (!(m->flags & MEMBER_REPLIED))
+        return REFUSE(r, "TRYAGAIN the learner %s has not replied, or is still committing its store", name);
     if (!(m->flags & MEMBER_CAUGHT_UP))
         return REFUSE(r, "TRYAGAIN the learner %s has not caught up", name);
     if (!(m->flags & MEMBER_CONFIRMED)) /* R69: the child's nodes can confirm only each other */
