@@ -117,7 +117,8 @@ def check_view(c):
     for shard, listed in zip(status["shards"], now["shards"]):
         assert shard["healthy"] and shard["keys"] > 0 and shard["writes_per_second"] is not None, shard
         assert {node["name"] for node in shard["status"]["nodes"]} == {node["name"] for node in listed["nodes"]}, shard
-    assert all(text in succeed("status", *s) for text in ("shard 1\n", "8192-16383")), status
+    text = succeed("status", *s)
+    assert "shard 1\n" in text and "8192-16383" in text, text
     found = json.loads(succeed("shard", "find", c.key_in(1), "--json", *s))
     assert (found["shard"], found["slot"]) == (1, slot_of(c.key_in(1))), found
     other = next(node["name"] for node in now["shards"][0]["nodes"] if node["name"] != now["shards"][0]["leader"])
@@ -128,6 +129,7 @@ def check_view(c):
 
 
 def test_a_cluster_grows_and_shrinks_under_load():
+    n_shards = 3 if os.environ.get("HOLDFAST_LONG") else 2
     with Machines(3, processes=3, room=1) as c:
         s = at(c.named("a"))
         c.wait_idle(6)
@@ -140,20 +142,21 @@ def test_a_cluster_grows_and_shrinks_under_load():
 
             c.add_machine()
             c.wait_idle(6)
-            succeed("rebalance", "--shards", 3, *s)
-            check_balanced(c, 3, "abcd")
+            succeed("rebalance", "--shards", n_shards, *s)
+            check_balanced(c, n_shards, "abcd")
             # The tool loses the node to which it is connected.
             out = succeed("rebalance", "--without", "a", *s)
             assert " from a to " in [line for line in out.splitlines() if " move " in line][-1], out
-            check_balanced(c, 3, "bcd")
+            check_balanced(c, n_shards, "bcd")
 
             s = at(c.named("c"))
-            c.wait_idle(3)
+            c.wait_idle(12 - 3 * n_shards)
             c.machine("b").kill()
             wait_for("status to fail", lambda: tool("status", *s)[0] == 1)
             succeed("rebalance", "--without", "b", *s)
-            version = check_balanced(c, 3, "acd")["version"]
-            assert "Nothing to do" in succeed("rebalance", *s) and c.listing()["version"] == version
+            version = check_balanced(c, n_shards, "acd")["version"]
+            assert "Nothing to do" in succeed("rebalance", "--shards", n_shards, *s)
+            assert c.listing()["version"] == version
             load.wait_acks(20)
         finally:
             load.stop()
@@ -176,12 +179,12 @@ def test_a_tenant_gets_its_own_machines():
         refuse("no node on a machine called g", "shard", "split", "--tag", "acme", "--to", "d,e,g", *s)
 
         # While a new node hangs, the first run keeps the lock, and fails with the cause in the end.
-        with running(*command, "--patience", 10) as first:
+        with running(*command, "--patience", 9) as first:
             wait_for("the first step", lambda: c.listing()["operator"])
             c.named("f").pause()
             refuse(f":{first.pid}:", "rebalance", *s)
             err = first.communicate(timeout=4 * PATIENCE)[1]
-            assert first.returncode == 1 and "no progress for 10 s" in err and " f " in err, err
+            assert first.returncode == 1 and "no progress for 9 s" in err and " f " in err, err
         assert "a rebalance was interrupted" in succeed("shard", "list", *s)
         with running(*command) as second:
             c.named("f").resume()

@@ -298,7 +298,7 @@ static void execute_on_map(const char *verb, char **words, uint32_t n)
 
 static void execute(struct rebalance_action *a)
 {
-    char *words[32], *rest;
+    char *words[32] = {0}, *rest;
     uint32_t n = 0, k = a->verb == REBALANCE_SEND_TO_SHARD ? a->contact->shard : 0;
 
     hf_buf_put_u8(&a->text, 0);

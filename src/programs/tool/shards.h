@@ -110,8 +110,8 @@ static inline const struct hf_listed_node *hf_listing_contact(const struct hf_li
     const struct hf_listed_node *found = NULL;
 
     for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
-        if (n->shard == shard && n->role == HF_LISTED_VOTER && n->is_connected && *n->address && n != except &&
-            (!found || strcmp(n->name, l->shards[shard].leader) == 0))
+        if (n->shard == shard && n->role == HF_LISTED_VOTER && n->is_connected && *n->address &&
+            (!except || n->id != except->id) && (!found || strcmp(n->name, l->shards[shard].leader) == 0))
             found = n;
     return found;
 }
