@@ -83,8 +83,8 @@ class Sharded(Cluster):
 
     def call(self, *args):
         """Sends a command to the first running node that is ready."""
-        node = wait_for("a ready node", lambda: next((n for n in self.up() if not n.is_paused() and n.is_ready()), None))
-        return node.call(*args, password=self.password)
+        nodes = wait_for("a ready node", lambda: [n for n in self.up() if not n.is_paused() and n.is_ready()])
+        return nodes[0].call(*args, password=self.password)
 
     def listing(self):
         def ask():

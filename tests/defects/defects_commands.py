@@ -33,16 +33,14 @@ defect("once-answers-another-command", "R24", "HF.ONCE answers another command w
        case="schedules test_r24_a_numbered_write_has_one_answer")
 
 defect("session-not-renewed", "R24", "a session is not renewed by its writes",
-       (ONCE, "    if (session->expires_at_ms - cx->now_ms < session->ttl_ms - session->ttl_ms / 8) {",
-        "    if (session->expires_at_ms - cx->now_ms < session->ttl_ms - session->ttl_ms / 8 && "
-        "!$session-not-renewed) {"),
+       (ONCE, "< session->ttl_ms - session->ttl_ms / 8 &&",
+        "< session->ttl_ms - session->ttl_ms / 8 && !$session-not-renewed &&"),
        case="schedules test_r24_a_session_lives_as_long_as_it_is_used")
 
 defect("session-outlives-its-end", "R24", "a session outlives its end",
-       (ONCE, "    if (!hf_store_session_get(cx->store, once.session, &session)) {\n        hf_reply_error(out, ",
+       (ONCE, "    if (!hf_store_session_get(cx->store, once.session, &session)) {\n",
         "    session = (struct hf_session){.id = once.session, .ttl_ms = 1000, .lowest_seq = 1};\n"
-        "    if (!hf_store_session_get(cx->store, once.session, &session) && !$session-outlives-its-end) {\n"
-        "        hf_reply_error(out, "),
+        "    if (!hf_store_session_get(cx->store, once.session, &session) && !$session-outlives-its-end) {\n"),
        case="schedules test_r24_a_session_lives_as_long_as_it_is_used")
 
 # ---- transactions --------------------------------------------------------------------------------------------
