@@ -117,7 +117,7 @@ LAYERS = {
                   "records acl coord pipeline placement script sql store topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
-                "script store topic transaction shell uv",
+                "placement script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "dialect entry pipeline shell sql store topic uv",

@@ -12,6 +12,7 @@ tool_files += files(
   'recover.c',
   'restore.c',
   'segments.c',
+  'sharded.c',
   'sql.c',
   'state_file.c',
 )

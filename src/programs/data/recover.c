@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/fence.h"
+#include "data/sharded.h"
 #include "local/local.h"
 #include "records/owner.h"
 #include "replay/applier.h"
@@ -144,6 +145,13 @@ static int recover(struct recovery *r, const char *topics_dir)
         return HF_TOOL_FAILED;
     r->fs = world.env->fs;
     rc = hf_offline_recover(world.env, &world.loop, dir, r->address, world.seed, true, NULL, &s, why, sizeof why);
+    if (rc == 0 && hf_sharded_is_directory(r->fs, dir, &s)) {
+        snprintf(why, sizeof why,
+                 "%s belongs to shard %" PRIu32 " of a cluster that has several shards or is being split. One shard "
+                 "cannot be recovered: bring back a majority of its voters. Nothing was changed",
+                 dir, s.shard);
+        rc = HF_E_INVALID;
+    }
     if (rc == 0)
         rc = find_topics_dir(r, topics_dir, why, sizeof why);
     if (rc == 0) {

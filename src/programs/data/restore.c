@@ -11,6 +11,7 @@
 #include "data/fence.h"
 #include "data/offline.h"
 #include "data/segments.h"
+#include "data/sharded.h"
 #include "data/state_file.h"
 
 #include "base/crashpoint.h"
@@ -192,6 +193,21 @@ static bool clear_topics_dir(struct hf_tool_world *world, const struct plan *pla
                         plan->topics_dir);
 }
 
+static int check_whole(const struct plan *plan, const char *state, char *why, size_t why_size)
+{
+    struct hf_map *map;
+    uint32_t shard;
+    int rc = hf_sharded_read_map(state, &map, &shard, why, why_size);
+
+    if (hf_map_is_sharded(map)) {
+        snprintf(why, why_size, "%s has only shard %" PRIu32 " of a cluster with several shards", plan->in.from.archive,
+                 shard);
+        rc = HF_E_INVALID;
+    }
+    hf_free(map);
+    return rc;
+}
+
 static int unpack(struct hf_fs *fs, const struct plan *plan, const char *state, struct restored *out, char *why,
                   size_t why_size)
 {
@@ -204,6 +220,8 @@ static int unpack(struct hf_fs *fs, const struct plan *plan, const char *state, 
     hf_crash_point("restore-unpacked");
     if (rc == 0)
         rc = hf_backup_check(plan->in.from.archive, state, info, plan->in.from.is_quiet, why, why_size);
+    if (rc == 0 && info->level >= HF_LEVEL_SHARDS && info->level <= HF_LEVEL_MAX)
+        rc = check_whole(plan, state, why, why_size);
     out->index = info->index;
     if (rc == 0)
         rc = hf_segments_fit_state(state, info->records, &out->index, why, why_size);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "command/command.h"
+#include "command/stored_map.h"
 #include "data/backup_fetch.h"
 
 #include <errno.h>
@@ -48,6 +49,9 @@ static struct hf_show *open_database(const struct hf_state_input *in, const char
 
     if ((in->needs_store ? hf_show_open_store : hf_show_open)(path, HF_LEVEL_MAX, &show, why, sizeof why) != 0)
         return hf_tool_fail(NULL, "%s", why);
+    if (in->needs_store && hf_stored_is_sharded(hf_show_store(show)))
+        hf_tool_error("this is the state of shard %" PRIu32 " only; its cluster has several shards",
+                      hf_stored_shard(hf_show_store(show)));
     rc = in->needs_tables ? hf_show_attach_tables(show, in->sql_database, why, sizeof why) : 0;
     if (rc != 0 && in->sql_database) {
         hf_show_close(show);

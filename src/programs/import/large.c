@@ -5,6 +5,7 @@
 
 #include "base/util.h"
 #include "dump/dump.h"
+#include "map/slots.h"
 
 #include <inttypes.h>
 #include <sys/random.h>
@@ -151,16 +152,21 @@ static bool ask_word_max(struct import *im)
     return true;
 }
 
-static void choose_name(struct large *l)
+/* With several shards, RENAME requires both names to have the same slot. */
+static void choose_name(struct large *l, struct hf_slice key)
 {
+    uint32_t slot = hf_key_slot(key);
     uint8_t id[8];
     char hex[2 * sizeof id + 1];
 
     if (getrandom(id, sizeof id, 0) != (ssize_t)sizeof id)
         hf_store_u64(id, hf_tool_now_ms());
-    hf_format_hex(hex, id, sizeof id);
-    snprintf(l->temporary, sizeof l->temporary, IMPORT_OWN_PREFIX "%s", hex);
-    l->name = W(l->temporary);
+    do {
+        hf_store_u64(id, hf_load_u64(id) + 1);
+        hf_format_hex(hex, id, sizeof id);
+        snprintf(l->temporary, sizeof l->temporary, IMPORT_OWN_PREFIX "%s", hex);
+        l->name = W(l->temporary);
+    } while (hf_key_slot(l->name) != slot);
 }
 
 static bool build(struct large *l, const struct import_key *key)
@@ -234,7 +240,7 @@ bool import_large(struct import *im, const struct import_key *key)
         return false;
     for (unsigned i = 0; i < ATTEMPTS_MAX && l.is_interrupted && im->exit == HF_TOOL_OK; i++) {
         l = (struct large){.im = im, .kind = record->kind, .is_taken = is_taken(im, record->key)};
-        choose_name(&l);
+        choose_name(&l, record->key);
         if (l.is_taken) {
             l.is_taken = !may_have_named; /* otherwise the previous attempt has most likely succeeded */
             break;

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/operation.h"
+#include "map/map.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>
@@ -36,6 +37,8 @@ static const char old_leader_text[] = "ERR the leader runs an older release, whi
 static const char old_client_text[] =
     "ERR the records of topics are not part of the database: use the holdfast program "
     "of this release, or HF.BACKUP START RECORDS NONE|LOCAL|ALL";
+static const char sharded_text[] = "ERR this cluster has several shards or is being split, so a copy of one node "
+                                   "would lack the data of the others";
 static const char closing_text[] = "NOLEADER This node is shutting down; start the backup again at another node";
 
 /* Of one READ. A client that makes its connection again may ask before the node knows that the old one is gone. */
@@ -224,6 +227,12 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     struct hf_snapshot_blocks blocks;
     char digest[2 * sizeof info->digest + 1];
 
+    if (rc == 0 && hf_map_is_sharded(hf_state_map(o->state))) { /* a split has begun since START */
+        b->reader = reader;
+        free_backup(b);
+        hf_operation_fail(op, sharded_text);
+        return;
+    }
     if (rc == 0 && b->is_rdb) {
         b->reader = reader;
         convert(b);
@@ -369,6 +378,10 @@ static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op,
 {
     struct backup *b;
 
+    if (hf_map_is_sharded(hf_state_map(o->state))) {
+        hf_operation_fail(op, sharded_text);
+        return NULL;
+    }
     if (o->n_backups >= o->config.backups_max) {
         hf_reply_errorf(&op->reply,
                         "ERR %" PRIu32
