@@ -18,7 +18,7 @@
 #include <stdio.h>
 
 /* The node uses its own size for later segments. */
-#define SEGMENT_BYTES (256u * 1024u)
+#define SEGMENT_BYTES (8u * 1024u) /* holds two entries; a larger one could exceed the limit of the node's journal */
 
 bool hf_convert_is_new(struct hf_fs *fs, const char *dir)
 {
