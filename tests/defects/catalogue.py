@@ -36,6 +36,7 @@ import defects_zones  # noqa: F401
 import defects_common  # noqa: F401
 import defects_route  # noqa: F401
 import defects_fork  # noqa: F401
+import defects_shards  # noqa: F401
 
 for path in sorted(pathlib.Path(__file__).parent.glob("defects_sql_*.py")):
     importlib.import_module(path.stem)

@@ -53,7 +53,7 @@ START_TEST(test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_agai
 }
 END_TEST
 
-START_TEST(test_the_child_of_a_child_has_the_leases_and_sessions_of_shard_0)
+START_TEST(test_the_child_of_a_child_has_the_common_state_of_shard_0)
 {
     struct sim *s = story_of_two(1, 1, 3);
     unsigned long long lease, session;
@@ -63,6 +63,7 @@ START_TEST(test_the_child_of_a_child_has_the_leases_and_sessions_of_shard_0)
     session = strtoull(story_ask(s, 0, "HF.SESSION OPEN 60000"), NULL, 10);
     ck_assert_str_eq(story_askf(s, 0, "HF.ONCE %llu 1 INCR {a}n", session), "1");
     ck_assert_str_eq(story_askf(s, 0, "HF.LEASE ATTACH %llu {a}n", lease), "1");
+    ck_assert_str_eq(story_ask(s, 0, "ACL SETUSER alice on nopass"), "OK");
     story_assign(s, 1, 2, 1);
     story_split(s, 1, "12288-16383", 2, 1, STORY_COMPLETE);
     ck_assert_str_eq(story_askf(s, 0, "HF.ONCE %llu 1 INCR {a}n", session), "1");
@@ -78,6 +79,6 @@ TCase *shard_cases(void)
 
     tcase_add_test(tc, test_a_write_that_waits_for_a_split_runs_once_in_the_child);
     tcase_add_test(tc, test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_again);
-    tcase_add_test(tc, test_the_child_of_a_child_has_the_leases_and_sessions_of_shard_0);
+    tcase_add_test(tc, test_the_child_of_a_child_has_the_common_state_of_shard_0);
     return tc;
 }

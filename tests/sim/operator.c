@@ -8,8 +8,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define TURNS_PER_ACTION 100u /* on average, of 5 ms */
-#define CANCEL_MS 30000u /* as in src/shard/split/duty.c */
+#define TURNS_PER_ACTION 60u    /* on average, of 5 ms */
+#define CANCEL_MS        30000u /* as in src/shard/split/duty.c */
 #define STEP_MS          100u
 #define PLAN_MS          8000u /* after which a plan is abandoned */
 
@@ -165,7 +165,7 @@ static void act(struct sim *s)
     struct hf_sim_text t = {0};
 
     if (what < 4) {
-        if (!map || !map->split.is_pending)
+        if ((!map || !map->split.is_pending) && hf_sim_now_ms(s) >= s->plan.until_ms)
             plan_split(s, sh);
         return;
     }
@@ -196,6 +196,6 @@ void hf_sim_operator_turn(struct sim *s)
         return;
     if (now < s->plan.until_ms && s->turn % (STEP_MS / TURN_MS) == 0)
         follow_plan(s);
-    else if (now >= s->plan.until_ms && below(s, TURNS_PER_ACTION) == 0)
+    else if (below(s, now < s->plan.until_ms ? 4 * TURNS_PER_ACTION : TURNS_PER_ACTION) == 0)
         act(s);
 }

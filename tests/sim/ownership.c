@@ -5,6 +5,7 @@
  * - The nodes of a child fork at the entry that made the split pending in its parent.
  * - The common state is equal at equal positions of the common log, and in the end all shards have the same position.
  * - After the cleanup, a node has only the keys and SQL databases of its shard's slots.
+ * - After random faults, every node can write to every shard.
  *
  * audit.c checks each reply and each logged command against the maps that are recorded here. */
 #include "apply/internal.h"
@@ -12,6 +13,7 @@
 #include "command/stored_map.h"
 #include "common/common.h"
 #include "sim/sim.h"
+#include "store/pages.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -213,6 +215,17 @@ static bool check_key(void *data, struct hf_slice key, const struct hf_row *row)
     return true;
 }
 
+static bool check_database(void *data, struct hf_slice name, const struct hf_pages_info *info)
+{
+    struct node *n = data;
+
+    if (!hf_sim_serves(n->shard, hf_key_slot(name), UINT64_MAX) &&
+        (!hf_pages_is_default(name) || info->state.n_pages != 0))
+        hf_sim_complain(n->sim, "node %u of shard %u still has the SQL database %.*s", n->number + 1, n->shard->id,
+                        (int)name.len, (const char *)name.ptr);
+    return true;
+}
+
 static void check_data(struct node *n)
 {
     struct hf_store *store = hf_replica_state(n->node)->store;
@@ -224,6 +237,37 @@ static void check_data(struct node *n)
         cursor = hf_store_scan(store, cursor, KEYS, check_key, n);
     } while (cursor != 0);
     hf_store_select(store, selected);
+    hf_store_pages_visit(store, hf_slice_str(""), check_database, n);
+}
+
+static void on_written(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    (void)reply;
+    if (answer != ANSWER_GIVEN)
+        hf_sim_complain(s, "a write to shard %u fails at node %u of a quiet cluster", (unsigned)r->args[0],
+                        r->client->at + 1);
+}
+
+static void write_to(struct sim *s, struct client *c, const struct shard *sh)
+{
+    for (unsigned tag = 0; tag < HF_KEY_SLOTS; tag++) {
+        char text[32];
+        int len = snprintf(text, sizeof text, "INCR {%u}w", tag);
+
+        if (!hf_sim_serves(sh, hf_key_slot(hf_slice(text, (size_t)len)), UINT64_MAX))
+            continue;
+        hf_sim_send(s, c, text, HF_READ_LINEARIZABLE, 0, on_written)->args[0] = sh->id;
+        for (uint64_t end = hf_sim_now_ms(s) + CLIENT_PATIENCE_MS; c->n_busy > 0 && hf_sim_world_step(s->world, end);)
+            ;
+        return;
+    }
+}
+
+static void check_service(struct sim *s, struct node *n)
+{
+    for (unsigned i = 0; i < s->n_shards && n->id != 0 && hf_sim_connect(&s->visitor, n); i++)
+        write_to(s, &s->visitor, s->shards[i]);
+    hf_sim_abandon(&s->visitor);
 }
 
 void hf_sim_check_ownership(struct sim *s)
@@ -234,4 +278,6 @@ void hf_sim_check_ownership(struct sim *s)
     for (unsigned i = 0; i < s->n_all; i++)
         if (s->nodes[i].node)
             check_data(&s->nodes[i]);
+    for (unsigned i = 0; i < s->n_all && s->faults & FAULT_SHARDS && !s->is_broken; i++)
+        check_service(s, &s->nodes[i]);
 }

@@ -110,10 +110,10 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
         if (with_faults && !s->is_broken) {
             hf_sim_fault_turn(s);
             hf_sim_member_turn(s);
-            hf_sim_operator_turn(s);
             hf_sim_upkeep_turn(s);
             hf_sim_archive_turn(s);
         }
+        hf_sim_operator_turn(s); /* also before the faults, under which few splits can begin */
         for (unsigned i = 0; i < CLIENTS; i++)
             hf_sim_client_turn(s, &s->clients[i]);
         for (unsigned i = 0; i < GROUP_CLIENTS && s->group; i++)

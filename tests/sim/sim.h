@@ -720,7 +720,7 @@ struct shard *hf_sim_owner(const struct sim *s, uint32_t slot);
 void hf_sim_check_fork(struct sim *s, const struct shard *child);
 /* Returns true if no split or cleanup is in progress, and all shards have the whole common log. */
 bool hf_sim_shards_settled(struct sim *s, char *why, size_t why_size);
-/* After settling: checks that each slot has an owner, and that no node has data of other shards. */
+/* After settling: checks that each slot has an owner, that no node has data of other shards, and that all serve. */
 void hf_sim_check_ownership(struct sim *s);
 
 /* ---- operator.c */

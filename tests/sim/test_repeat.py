@@ -51,6 +51,9 @@ def main():
     before = trace[:trace.index(f" fault @{turns[-1]} ")].rsplit("\n", 1)[0]
     check("the last fault left out: the same before it", fewer.startswith(before))
     check("and another run after it", fewer != trace)
+
+    shards = ("--seeds", "1..3", "--with", "shards", "--hash")
+    check("with shards", sim(*shards, "--jobs", "0") == sim(*shards, "--jobs", "2", **other))
     print(f"{len(PASSED)} passed, {len(FAILED)} failed")
     return 1 if FAILED else 0
 

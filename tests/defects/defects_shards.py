@@ -1,0 +1,28 @@
+"""Defects that the simulator's checks across shards detect, in scripted cases and with `sim --with shards`."""
+from defects import defect
+
+WAITS = "schedules test_a_write_that_waits_for_a_split_runs_once_in_the_child"
+INHERITS = "schedules test_the_child_of_a_child_has_the_common_state_of_shard_0"
+
+defect("parent-serves-a-waiting-slot", "R230", "the parent serves the slots of a pending split",
+       ("src/shard/dispatch/owner.c", "== own && !hf_map_is_waiting(map, (uint32_t)slot);",
+        "== own && (!hf_map_is_waiting(map, (uint32_t)slot) || $parent-serves-a-waiting-slot);"),
+       ("src/shard/route/route.c", "    if (hf_map_is_waiting(map, (uint32_t)slot))\n",
+        "    if (hf_map_is_waiting(map, (uint32_t)slot) && !$parent-serves-a-waiting-slot)\n"),
+       case=WAITS)
+
+defect("child-decides-its-split", "R210", "a child takes its slots although shard 0 may still cancel",
+       ("src/machine/common/effects.c", "        hold_leases_and_sessions(cx->store);\n",
+        "        hold_leases_and_sessions(cx->store);\n    if ($child-decides-its-split)\n"
+        "        (void)hf_stored_map_put(cx, hf_map_finish_split(hf_stored_map(cx->store)));\n"),
+       case="schedules test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_again")
+
+defect("cleanup-keeps-keys", "R210", "the cleanup ends although keys of other shards remain",
+       ("src/machine/placement/drop.c", "    (void)row;\n    note(v, key);\n",
+        "    (void)row;\n    if (!$cleanup-keeps-keys)\n        note(v, key);\n"),
+       case=WAITS)
+
+defect("user-is-not-copied", "R201", "the common log omits changes of users",
+       ("src/machine/common/capture.c", "    note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n",
+        "    if (!$user-is-not-copied)\n        note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n"),
+       case=INHERITS)
