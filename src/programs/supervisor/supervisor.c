@@ -40,8 +40,8 @@ struct supervisor {
     const struct hf_config *config;
     struct child children[HF_PROCESSES_MAX];
     unsigned n;
-    char **argv;   /* of a node; the array is owned */
-    char index[8]; /* the last of these arguments */
+    char **argv;    /* of a node; the array is owned */
+    char index[12]; /* the last of these arguments */
     sigset_t signals;
     bool is_stopping, has_stop_failed;
     uint64_t kill_ms;
