@@ -444,11 +444,25 @@ static bool find_shard(struct sim *s, struct request *r, bool is_write)
     return false;
 }
 
+/* Another shard may run FCALL or SQL as a read, and the client's node does not learn of that. */
+static bool was_read_elsewhere(struct sim *s, struct request *r, struct hf_slice flat)
+{
+    struct hf_reply expected = {0};
+    bool is_read;
+
+    if (r->foreign_index == 0 || !r->req.command->seems_to_read || !find_shard(s, r, false))
+        return false;
+    is_read = !is_modeled(s, r) || (hf_model_read(r->shard->model, r->req.index, &r->req.args, &expected) &&
+                                    (hf_model_equal(flat, hf_buf_slice(&expected.buf)) || hf_sim_is_by_suspect(s, r)));
+    hf_reply_free(&expected);
+    return is_read;
+}
+
 enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request *r)
 {
     struct hf_slice flat = hf_buf_slice(&r->req.reply.buf);
     uint64_t index = r->req.index;
-    bool is_write = (r->req.command->flags & HF_CMD_WRITE) != 0;
+    bool is_write = r->req.command->flags & HF_CMD_WRITE && !was_read_elsewhere(s, r, flat);
 
     c->batch[r->place].is_write = is_write; /* FCALL may have been a read */
     if (s->may_split && r->req.command->flags & HF_CMD_OPERATE)

@@ -56,7 +56,7 @@ void hf_sim_work_rights(struct sim *s, struct client *c)
 
     if (c->number != 0 || below(s, 2) == 0) {
         write_as_user(s, c);
-    } else if (below(s, 4) == 0) {
+    } else if (below(s, 4) == 0 && s->nodes[c->at].shard->id == 0) { /* the internal command is not routed */
         hf_sim_add(&t, HF_COMMAND_SETTING " config.slowlog-max-len %" PRIu64, ++s->next_value);
         hf_sim_send_text(s, c, &t);
     } else {
