@@ -40,21 +40,22 @@ void hf_sim_abandon(struct client *c)
     c->next_ms = hf_sim_now_ms(s) + 50;
 }
 
-/* A version names one write, and so one value (R1). */
-static void check_version(struct sim *s, uint64_t version, uint64_t value)
+/* A version names one write of its shard, and so one value (R1). */
+static void check_version(struct sim *s, const struct shard *sh, uint64_t version, uint64_t value)
 {
     uint64_t at = (version * UINT64_C(0x9E3779B97F4A7C15)) >> 51;
 
-    if (s->versions[at].version == version && s->versions[at].value != value)
+    if (s->versions[at].shard == sh && s->versions[at].version == version && s->versions[at].value != value)
         hf_sim_complain(s, "version %" PRIu64 " belongs to v%" PRIu64 " and to v%" PRIu64, version,
                         s->versions[at].value, value);
+    s->versions[at].shard = sh;
     s->versions[at].version = version;
     s->versions[at].value = value;
 }
 
 static void note_version(struct sim *s, struct request *r, uint64_t version, uint64_t value)
 {
-    check_version(s, version, value);
+    check_version(s, hf_sim_shard_at(r->shard, version >> 16), version, value);
     r->client->seen.key = r->touched[0].key;
     r->client->seen.version = version;
     r->client->seen.value = value;

@@ -15,7 +15,7 @@
 #define FAILOVER_RARITY 8u
 /* One of so many seeds has shards. It is a prime, so that these seeds vary in the choices that other remainders make.
  */
-#define SEEDS_PER_SPLIT 1000003u
+#define SEEDS_PER_SPLIT 11u
 
 /* In the order of their bits. */
 static const char *const kind_names[] = {"crash", "pause", "cut",     "stop",    "clock",    "handover", "hang",

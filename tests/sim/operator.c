@@ -59,7 +59,7 @@ static void plan_split(struct sim *s, struct shard *parent)
     struct split_plan plan = {.parent = parent, .until_ms = hf_sim_now_ms(s) + PLAN_MS};
 
     plan.from = below(s, HF_KEY_SLOTS);
-    plan.cut_ms = below(s, 6) == 0 ? CANCEL_MS - 2000 + below(s, 6000) : 0;
+    plan.cut_ms = below(s, 4) == 0 ? CANCEL_MS - 1000 + below(s, 8000) : 0;
     for (unsigned i = 0; i < s->n_all && plan.n_nodes < wanted; i++) {
         const struct node *x = &s->nodes[(first + i) % s->n_all];
 

@@ -557,6 +557,7 @@ struct sim {
     uint64_t clock; /* incremented at every invocation and completion */
     uint64_t acked, unknown, failed, reads;
     struct {
+        const struct shard *shard;
         uint64_t version, value;
     } versions[VERSIONS_MAX]; /* observed versions and their values */
     uint64_t heal_ms;
