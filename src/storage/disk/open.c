@@ -114,7 +114,8 @@ static int set_wal(sqlite3 *db, bool *is_wal)
         if (rc == SQLITE_ROW) {
             const char *mode = (const char *)sqlite3_column_text(st, 0);
             *is_wal = mode && strcmp(mode, "wal") == 0;
-            rc = SQLITE_OK;
+            rc = sqlite3_step(st); /* commits the change, which may still fail */
+            rc = rc == SQLITE_DONE ? SQLITE_OK : rc;
         }
     }
     sqlite3_finalize(st);
