@@ -1,13 +1,20 @@
 #!/usr/bin/env python3
 """Backups, exports, imports, recovery and repair in clusters that have a map."""
+import concurrent.futures
 import contextlib
 import functools
+import json
 import os
+import pathlib
+import select
+import shutil
 import sqlite3
+import threading
+import time
 
-from harness import Cluster, at, run_tests, tool, wait_for
+from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from replies import error_of, pipeline
-from shards import Sharded
+from shards import Machines, Sharded
 
 STACK = contextlib.ExitStack()
 
@@ -38,7 +45,7 @@ def test_a_copy_of_one_shard_is_refused():
     out = os.path.join(c.dir, "refused")
     for node in c.up():
         assert "several shards" in error_of(node.conn(), "HF.BACKUP", "START", "STALE")
-        for words in ("backup", "--out"), ("export", "--rdb"), ("export", "--out"):
+        for words in ("backup", "--stale", "--out"), ("export", "--rdb"), ("export", "--out"):
             fails("several shards", *words, out, *at(node))
     assert not [name for name in os.listdir(c.dir) if name.startswith("refused")]
 
@@ -95,6 +102,125 @@ def test_a_repaired_node_rejoins_its_shard():
     succeeds("repair", "--dir", learner.dir, "--from-peers", "--yes")
     learner.start().wait_ready()
     assert learner.info("shards")["shard"] == "1" and learner.call("GET", key) == b"1"
+
+
+def count_in_turn(node, keys, stop):
+    """At any instant, the first counter equals the second or exceeds it by one."""
+    conn = node.conn()
+    while not stop.is_set():
+        for key in keys:
+            conn.call("INCR", key)
+
+
+def saved_number(path, key):
+    return int(succeeds("sql", path, "--raw", f"SELECT value FROM strings WHERE key = '{key}'").split()[-1])
+
+
+@functools.cache
+def backups():
+    """Three backups that were made during writes, with the counters before each."""
+    c, stop, made = two_shards(), threading.Event(), []
+    c.counters = [c.key_in(shard, "counter") for shard in (0, 1)]
+    c.lease, c.leased = c.call("HF.LEASE", "GRANT", 600000), c.key_in(1, "leased")
+    c.call("SET", c.leased, 1)
+    c.call("HF.LEASE", "ATTACH", c.lease, c.leased)
+    c.call("ACL", "SETUSER", "saved", "on", ">p", "~*", "+@all")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(count_in_turn, c.nodes[0], c.counters, stop)
+        try:
+            for i in range(3):
+                before = int(wait_for("a write", lambda: c.call("GET", c.counters[1])))
+                path = os.path.join(c.dir, f"backup{i}")
+                assert len(json.loads(succeeds("backup", "--out", path, "--json", *at(c.nodes[i % 2])))["shards"]) == 2
+                made.append((path, before))
+        finally:
+            stop.set()
+        writer.result()
+    return made
+
+
+def test_a_backup_is_one_instant():
+    c = two_shards()
+    for path, before in backups():
+        assert sorted(os.listdir(path)) == ["manifest", "shard-0.zst", "shard-1.zst"]
+        assert "is sound" in succeeds("backup", "verify", path)
+        first, second = (saved_number(f"{path}/shard-{shard}.zst", key) for shard, key in enumerate(c.counters))
+        assert before <= second <= first <= second + 1, (before, first, second)
+    fails("backup0", "backup", "--out", backups()[0][0], "--force", *at(c.nodes[0]))
+
+
+def test_a_backup_is_restored_on_one_machine():
+    old, (path, _) = two_shards(), backups()[-1]
+    c = Machines(1, processes=3)
+    machine = c.machines[0]
+    succeeds("restore", path, "--dir", machine.dir, "--name", "a", "--peer-address", f"127.0.0.1:{machine.peer_port}")
+    with c:
+        c.settle_shards(2)
+        assert [[row["name"] for row in shard["nodes"]] for shard in c.listing()["shards"]] == [["a"], ["a-1"]]
+        for shard, key in enumerate(old.counters):
+            assert c.nodes[1 - shard].call("INCR", key) == saved_number(f"{path}/shard-{shard}.zst", key) + 1
+        assert c.nodes[1].call("AUTH", "saved", "p") == "OK" and c.call("GET", old.leased) == b"1"
+        c.call("HF.LEASE", "REVOKE", old.lease)
+        wait_for("the leased key to be deleted", lambda: c.call("GET", old.leased) is None)
+        c.split(parent=1)
+        succeeds("backup", "--out", os.path.join(c.dir, "again"), *at(c.nodes[2]))
+        succeeds("backup", "verify", os.path.join(c.dir, "again"))
+
+
+def test_files_that_do_not_belong_together_are_refused():
+    c, ((first, _), (second, _), _) = two_shards(), backups()
+    mixed, target = os.path.join(c.dir, "mixed"), os.path.join(c.dir, "target")
+    with open(f"{first}/manifest", "rb") as f:
+        manifest = f.read()
+    for name, source, text in [("shard-1.zst", f"{second}/shard-1.zst", "not at the restore point"),
+                               ("shard-1.zst", f"{first}/shard-0.zst", "another shard"),
+                               ("shard-1.zst", None, "shard-1.zst"), ("manifest", None, "incomplete"),
+                               ("manifest", manifest[:-1], "damaged"), ("manifest", b"\xff" * 500, "damaged"),
+                               ("manifest", manifest.replace(b"shards 2", b"shards 3"), "number of shards")]:
+        shutil.copytree(first, mixed, dirs_exist_ok=True)
+        os.remove(f"{mixed}/{name}")
+        if isinstance(source, bytes):
+            pathlib.Path(mixed, name).write_bytes(source)
+        elif source:
+            shutil.copy(source, f"{mixed}/{name}")
+        fails(text, "backup", "verify", mixed)
+        fails(text, "restore", mixed, "--dir", target)
+        assert not os.path.exists(target)
+    fails("only shard 1", "restore", f"{first}/shard-1.zst", "--dir", target)
+    fails("not empty", "restore", first, "--dir", mixed)
+
+
+def test_a_point_is_void_after_its_pause_has_expired():
+    c = two_shards()
+    first, second, key = c.nodes[0], c.nodes[1], c.key_in(0)
+    assert "not kept" in error_of(first.conn(), "HF.BACKUP", "POINT", "START", 16)
+    assert first.call("HF.BACKUP", "POINT", "PREPARE", 17) == "OK"
+    assert "another backup" in error_of(first.conn(), "HF.BACKUP", "POINT", "PREPARE", 18)
+    maker, waited = first.conn(), 0
+    second.pause()
+    try:
+        maker.send("HF.BACKUP", "POINT", "MAKE", 17)
+        while waited < 0.5 and not select.select([maker.sock], [], [], 0.01)[0]:
+            start = time.monotonic()
+            first.call("SET", key, 1)
+            waited = time.monotonic() - start
+    finally:
+        second.resume()
+    reply = maker.read()
+    assert waited >= 0.5 or "is unreachable" in str(reply), "no write waited for the end of the pause"
+    if isinstance(reply, ReplyError):
+        first.call("HF.BACKUP", "POINT", "CANCEL", 17)
+    assert "not kept" in error_of(first.conn(), "HF.BACKUP", "POINT", "START", 17)
+
+
+def test_a_backup_needs_all_shards():
+    c = two_shards()
+    path = os.path.join(c.dir, "partial")
+    c.nodes[1].kill()
+    fails("shard 1 is unreachable", "backup", "--out", path, *at(c.nodes[0]))
+    assert not os.path.exists(path)
+    assert "shard 1 is unreachable" in error_of(c.nodes[0].conn(), "HF.BACKUP", "POINT", "MAKE", 19)
+    c.nodes[1].start().wait_ready()
 
 
 def test_one_shard_with_a_map_is_restored_and_recovered():

@@ -93,13 +93,13 @@ defect("unknown-level-is-applied", "R26", "an entry of a higher feature level is
 # ---- the database --------------------------------------------------------------------------------------------
 
 defect("durable-before-commit", "R14 I4", "the state claims to be durable before its commit",
-       (STATE, "        j->is_frozen = hf_store_freeze(st->store);\n",
-        "        j->is_frozen = hf_store_freeze(st->store);\n"
+       (STATE, "        j->is_frozen = state_freeze(j);\n",
+        "        j->is_frozen = state_freeze(j);\n"
         "        if ($durable-before-commit)\n            keep_meta(j, hf_store_meta(st->store));\n"),
-       (COMMIT, "    if (j->kind == JOB_FREEZE && j->is_frozen) {\n",
+       (COMMIT, "    if ((j->kind == JOB_FREEZE && j->is_frozen) ||",
         "    if ($durable-before-commit && j->kind == JOB_FREEZE && j->is_frozen && st->events.on_durable)\n"
         "        st->events.on_durable(st->events.data, &j->meta);\n"
-        "    if (j->kind == JOB_FREEZE && j->is_frozen) {\n"),
+        "    if ((j->kind == JOB_FREEZE && j->is_frozen) ||"),
        case="schedules test_r15_a_commit_waits_for_room_on_the_disk")
 
 defect("commit-error-ignored", "R15 R14", "a commit that failed counts as durable",

@@ -117,7 +117,7 @@ LAYERS = {
                   "records acl coord pipeline placement script sql store topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
-                "placement script store topic transaction shell uv",
+                "common placement script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "dialect entry pipeline shell sql store topic uv",
@@ -154,7 +154,7 @@ PUBLIC = {
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
     "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
-               "pause redis resource rows shortage slot status stored_map subscription",
+               "pause point redis resource rows shortage slot status stored_map subscription",
     "rdb": "file_write",
     "acl": "kafka passwords rights",
     "coord": "edit",
@@ -164,7 +164,7 @@ PUBLIC = {
     "group": "beat ops",
     "transaction": "ops",
     "sql": "ops",
-    "apply": "halt limit replay rewrite",
+    "apply": "halt limit point replay rewrite",
 
     "archiver": "metrics",
     "broker": "stale",

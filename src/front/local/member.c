@@ -260,6 +260,22 @@ static void operate_backup_end(struct hf_operation *op, const struct hf_operator
         ops->backup_end(ops->data, op, id);
 }
 
+static void operate_backup_point(struct hf_operation *op, const struct hf_operator_ops *ops, const struct hf_args *args)
+{
+    static const char *const steps[] = {"prepare", "make", "start", "cancel"};
+    enum hf_backup_point_op what = HF_BACKUP_POINT_PREPARE;
+    uint64_t id;
+
+    while (what != HF_BACKUP_POINT_CANCEL && !hf_arg_is(args, 2, steps[what]))
+        what++;
+    if (!hf_arg_is(args, 2, steps[what]))
+        refuse(op, "ERR syntax error: HF.BACKUP POINT PREPARE|MAKE|START|CANCEL id");
+    else if (!take_number(args, 3, &id) || id == 0)
+        refuse(op, "ERR the id of a restore point must be an integer greater than 0");
+    else
+        ops->backup_point(ops->data, op, what, id);
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define OPERATE (HF_CMD_OPERATE | HF_CMD_LOADING | HF_CMD_ADMIN)
@@ -401,6 +417,21 @@ static const struct hf_command backup_subcommands[] = {
                 .since = "0.1.0",
                 .complexity = "O(1)",
                 .args = "id:integer"},
+    },
+    {
+        .name = "hf.backup|point",
+        .arity = 4,
+        .flags = OPERATE,
+        .operate = operate_backup_point,
+        .audit = {.kind = HF_AUDIT_BACKUP, .first = 2},
+        .doc = {.group = HF_GROUP_HOLDFAST,
+                .summary = "Copies several shards at one instant, the restore point. Choose a random id, and send "
+                           "PREPARE to one member of each shard. Then send MAKE to any node, which briefly pauses all "
+                           "writes, and START to those members. START replies like HF.BACKUP START. After TRYAGAIN, "
+                           "send them CANCEL, and begin again with another id.",
+                .since = "0.4.0",
+                .complexity = "START is O(N) with N the size of the state",
+                .args = "(PREPARE | MAKE | START | CANCEL) id:integer"},
     },
     HF_ROW_HELP("hf.backup", HF_GROUP_HOLDFAST),
     {.name = NULL},

@@ -237,11 +237,13 @@ static void go_on(struct hf_state *st)
         return;
     if (c->is_writing)
         hf_writer_hurry(c->writer, c->is_asked || is_pressed(st));
+    if (st->point.step != HF_POINT_NONE)
+        point_go_on(st);
     if (c->is_maintaining)
         return;
     if (c->is_unsettled)
         submit_maintenance(st, JOB_SETTLE);
-    else if (!c->is_writing && wants_freeze(st) && !rewriter_holds_writer(st))
+    else if (!c->is_writing && wants_freeze(st) && !rewriter_holds_writer(st) && st->point.step != HF_POINT_KEPT)
         submit_maintenance(st, JOB_FREEZE);
     else if (c->has_old)
         submit_maintenance(st, JOB_FREE);
@@ -321,6 +323,8 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
 
     if (j->kind == JOB_FREEZE || j->kind == JOB_SETTLE || j->kind == JOB_FREE)
         c->is_maintaining = false;
+    if (j->is_at_point)
+        point_on_job(j);
     if (j->is_swapped) {
         on_swap(st);
         rewriter_on_swap(st, j->database);
@@ -333,7 +337,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
     c->held_bytes = j->held_bytes;
     c->has_changes = j->has_changes;
     c->has_old = j->has_old;
-    if (j->kind == JOB_FREEZE && j->is_frozen) {
+    if ((j->kind == JOB_FREEZE && j->is_frozen) || (j->is_at_point && j->point_index != 0)) {
         c->is_writing = true;
         c->is_committed = false;
         c->generation_bytes = j->frozen_bytes;
@@ -387,6 +391,7 @@ void commit_stop(struct hf_state *st)
     if (st->commits.writer)
         hf_writer_end_soon(st->commits.writer);
     rewriter_stop(st);
+    point_end(st);
 }
 
 static void complete_redo_file(struct hf_state *st)

@@ -7,6 +7,7 @@
  *   ahead.c     reads ahead the rows that commands will need
  *   redo.c      redo files, which let a restart skip most entries
  *   halt.c      stops the state of a learner that is to fork
+ *   point.c     commits the state of a restore point
  *   rewrite.c   schedules the rewrite of the database
  *   commit.c    schedules writes to the database; the writer thread */
 #ifndef HF_APPLY_INTERNAL_H
@@ -16,6 +17,7 @@
 #include "apply/halt.h"
 #include "apply/limit.h"
 #include "apply/long_read.h"
+#include "apply/point.h"
 #include "apply/redo.h"
 #include "apply/replay.h"
 #include "apply/room.h"
@@ -77,6 +79,8 @@ struct state_job {
                                 * next field */
     struct hf_buf configuration;
     struct hf_halt *halt;   /* ITEMS, SWAP: the state has halted in this job */
+    bool is_at_point;       /* ITEMS: it has applied the `resume` that was awaited */
+    uint64_t point_index;   /* with is_at_point: of the generation that it has frozen; 0 = none */
     struct state_job *next; /* in the pool */
 };
 
@@ -120,6 +124,13 @@ struct halting {
     uint64_t database; /* that has halted */
 };
 
+/* See point.c. Only `armed` is shared with the state thread. */
+struct point {
+    _Atomic uint64_t armed; /* the id, until the state thread has reached the point */
+    uint64_t id, index;
+    enum hf_point_step step;
+};
+
 struct hf_state {
     struct hf_env *env;
     struct hf_state_events events;
@@ -133,6 +144,7 @@ struct hf_state {
     struct hf_monitor monitor;
     struct hf_pages *pages;
     struct halting halting;
+    struct point point;
 
     /* Owned by the thread that has the turn (long_read.h). */
     struct hf_store_config store_config; /* except for the path */
@@ -208,6 +220,14 @@ struct hf_halt *halt_check(struct hf_state *st);
 /* Takes j->halt. */
 void halt_report(struct state_job *j);
 void halt_free(struct hf_halt *halt);
+
+/* On the state thread: freezes a generation, and returns whether there were changes. */
+bool state_freeze(struct state_job *j);
+/* On the state thread, after an entry that has changed settings. */
+void point_check(struct state_job *j);
+void point_on_job(struct state_job *j); /* with is_at_point */
+void point_go_on(struct hf_state *st);
+void point_end(struct hf_state *st);
 
 void commit_start(struct hf_state *st, const struct hf_state_config *config);
 /* Stops starting new work. */

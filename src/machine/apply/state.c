@@ -54,7 +54,7 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
     j->n = j->n_done = 0;
     j->entry_bytes = j->grown_bytes = 0;
     j->err = 0;
-    j->is_damaged = j->has_all_users = j->is_unfinished = j->is_swapped = j->has_settings = false;
+    j->is_damaged = j->has_all_users = j->is_unfinished = j->is_swapped = j->has_settings = j->is_at_point = false;
     j->swap = NULL;
     j->writer = j->old_writer = NULL;
     j->settings.len = 0;
@@ -100,8 +100,10 @@ static int run_entry(struct state_job *j, struct hf_state_entry *req)
         err = HF_E_CANCELED;
         hf_store_fail(j->st->store, err, "a script was interrupted");
     }
-    if (err == 0 && notes.are_settings_changed)
+    if (err == 0 && notes.are_settings_changed) {
         j->halt = halt_check(j->st);
+        point_check(j);
+    }
     memcpy(req->digest, hf_store_meta(j->st->store)->digest, sizeof req->digest);
     hf_counter_add(j->st->stats.entries, 1);
     if (result)
@@ -277,6 +279,13 @@ static void run_suspend(struct state_job *j)
     st->is_stopped = st->is_noting = st->is_halted = false;
 }
 
+bool state_freeze(struct state_job *j)
+{
+    if (hf_store_redo_is_behind(j->st->store))
+        hf_store_redo_piece(j->st->store, true, &j->piece);
+    return hf_store_freeze(j->st->store);
+}
+
 static void run_in_turn(struct state_job *j)
 {
     struct hf_state *st = j->st;
@@ -289,9 +298,7 @@ static void run_in_turn(struct state_job *j)
         run_items(j);
         break;
     case JOB_FREEZE:
-        if (hf_store_redo_is_behind(st->store))
-            hf_store_redo_piece(st->store, true, &j->piece);
-        j->is_frozen = hf_store_freeze(st->store);
+        j->is_frozen = state_freeze(j);
         break;
     case JOB_SETTLE:
         run_settle(j);
@@ -327,7 +334,8 @@ static void run_in_turn(struct state_job *j)
     if (st->store == NULL)
         return;
     j->is_damaged = j->err != 0 && hf_store_error(st->store, NULL) == HF_E_CORRUPT;
-    if (j->kind != JOB_FREEZE && !st->is_stopped && !redo_files_are_busy(st->redo) && hf_store_redo_is_due(st->store))
+    if (j->kind != JOB_FREEZE && !j->is_at_point && !st->is_stopped && !redo_files_are_busy(st->redo) &&
+        hf_store_redo_is_due(st->store))
         hf_store_redo_piece(st->store, false, &j->piece);
     if (j->has_settings)
         j->limit = hf_limit_of(st->store);

@@ -44,6 +44,13 @@ static inline enum hf_backup_records hf_backup_records_parse(struct hf_slice wor
     return records;
 }
 
+enum hf_backup_point_op {
+    HF_BACKUP_POINT_PREPARE,
+    HF_BACKUP_POINT_MAKE,
+    HF_BACKUP_POINT_START,
+    HF_BACKUP_POINT_CANCEL
+};
+
 /* The services for OPERATE commands. Arguments are borrowed for the duration of the call. */
 struct hf_operator_ops {
     void *data;
@@ -57,6 +64,8 @@ struct hf_operator_ops {
     void (*backup_start_rdb)(void *data, struct hf_operation *op, bool only_functions);
     void (*backup_read)(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
     void (*backup_end)(void *data, struct hf_operation *op, uint64_t id);
+    /* HF.BACKUP POINT. Its START returns the same map, and the others OK. */
+    void (*backup_point)(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id);
     /* HF.CHECK START returns the number of the check. STATUS returns a map. */
     void (*check_start)(void *data, struct hf_operation *op);
     void (*check_status)(void *data, struct hf_operation *op);

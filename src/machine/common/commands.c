@@ -88,6 +88,8 @@ static void apply_batch(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
          b.position++) {
         struct hf_slice change = hf_read_slice(&b.changes);
 
+        if (hf_common_point(cx->store).index == cx->revision >> 16) /* R251 */
+            break;
         if (hf_load_u64(change.ptr) <= head.index || !common_apply(cx, change, head.index))
             break;
         common_append(cx->store, &head, change);
@@ -186,6 +188,9 @@ static void apply_confirm(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 
 #define WRITES(op_) .op = (op_), .level = HF_LEVEL_SHARDS, .arity = 2
 #define FLAGS       (HF_CMD_WRITE | HF_CMD_NO_MULTI)
+#define POINT(op_)                                                                                                     \
+    .op = (op_), .level = HF_LEVEL_SHARDS, .arity = 3, .flags = FLAGS | HF_CMD_COMMON | HF_CMD_RIGHTS,                 \
+    .plan = common_plan_point
 
 const struct hf_command hf_commands_common_internal[] = {
     {.name = HF_COMMAND_COMMON, WRITES(HF_OP_COMMON), .flags = FLAGS, .plan = plan_batch, .apply = apply_batch},
@@ -199,6 +204,8 @@ const struct hf_command hf_commands_common_internal[] = {
      .flags = FLAGS,
      .plan = plan_confirm,
      .apply = apply_confirm},
+    {.name = HF_COMMAND_POINT_PAUSE, POINT(HF_OP_POINT_PAUSE), .apply = common_apply_pause},
+    {.name = HF_COMMAND_POINT_RESUME, POINT(HF_OP_POINT_RESUME), .apply = common_apply_resume},
     {.name = HF_COMMAND_COMMON_READ, .arity = 3, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_changes},
     {.name = HF_COMMAND_COMMON_HEAD, .arity = 1, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_head},
     {.name = NULL},
@@ -238,6 +245,7 @@ static bool op_adds(uint16_t op)
     case HF_OP_FUNCTION_FLUSH:
     case HF_OP_LEASE_KEEPALIVE:
     case HF_OP_LEASE_REVOKE:
+    case HF_OP_POINT_RESUME:
     case HF_OP_SCRIPT_FLUSH:
     case HF_OP_SESSION_CLOSE:
     case HF_OP_SESSION_KEEPALIVE:

@@ -8,6 +8,7 @@
 
 #include "command/command.h"
 #include "command/ops.h"
+#include "command/point.h"
 #include "store/watch.h"
 
 #define HF_COMMON_KEPT_BYTES    (UINT64_C(64) << 20)  /* every shard keeps at least this much of the log */
@@ -23,6 +24,8 @@ enum {
     HF_OP_COMMON = HF_OP_FIRST_COMMON,
     HF_OP_COMMON_RIGHTS,  /* the same, if a change concerns the map, users or CLIENT PAUSE (R47) */
     HF_OP_COMMON_CONFIRM, /* u64 position that every shard has */
+    HF_OP_POINT_PAUSE,    /* u64 id, u64 number of shards */
+    HF_OP_POINT_RESUME,   /* likewise */
 };
 /* Both take a batch. They apply the changes that the shard lacks, or none after a gap, and return its position. */
 #define HF_COMMAND_COMMON         "_common"
@@ -54,6 +57,10 @@ bool hf_common_head_decode(struct hf_slice bytes, struct hf_common_head *out);
 uint64_t hf_common_digest(struct hf_store *s, uint64_t *position);
 
 bool hf_common_is_setting(struct hf_slice name);
+
+struct hf_point hf_common_point(struct hf_store *s);
+/* Returns the number of shards, or 0 without a map and during a split or its cleanup. */
+uint32_t hf_common_settled_shards(struct hf_store *s);
 
 /* ---- applying an entry --------------------------------------------------------------------------- */
 

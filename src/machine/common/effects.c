@@ -107,6 +107,8 @@ static bool write_setting(struct hf_apply_ctx *cx, struct hf_slice name, struct 
         put_text(&own, value);
     hf_store_setting_put(cx->store, name, hf_buf_slice(&own));
     cx->are_settings_changed = true;
+    if (hf_slice_is(name, HF_SETTING_POINT))
+        common_follow_point(cx, value);
     hf_buf_free(&own);
     return true;
 }

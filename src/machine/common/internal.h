@@ -4,6 +4,7 @@
  *   effects.c   reads and writes each kind of the common state
  *   queue.c     the stored changes, and the head
  *   commands.c  reading, applying and confirming batches; refusals
+ *   point.c     `pause` and `resume` of a restore point
  *
  * A change is: u64 index of shard 0's entry, u8 1 if it needs the barrier, (u8 kind, bytes name, bytes value)... Each
  * such effect states what one object now is. An empty value means that it does not exist. */
@@ -35,6 +36,13 @@ bool common_is_valid(struct hf_slice change);
 /* Applies a valid change that follows the one made at `index`. Returns false if there is no room for a lease or a
  * session yet; the change must then be applied again. */
 bool common_apply(struct hf_apply_ctx *cx, struct hf_slice change, uint64_t index);
+
+/* point.c */
+int common_plan_point(struct hf_plan *plan, const struct hf_args *args);
+void common_apply_pause(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+void common_apply_resume(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+/* Call it with each new value of HF_SETTING_POINT. */
+void common_follow_point(struct hf_apply_ctx *cx, struct hf_slice value);
 
 /* queue.c. The caller stores the head that these functions change. */
 uint64_t common_next_hash(uint64_t hash, struct hf_slice change);

@@ -2,6 +2,7 @@ common_files = files(
   'capture.c',
   'commands.c',
   'effects.c',
+  'point.c',
   'queue.c',
 )
 common_deps = [acl_dep, command_dep]

@@ -1,6 +1,7 @@
 /* backup.c: `holdfast backup`, which chooses a node and writes a copy of its state (backup_fetch.h) to a file
  * (backup_file.h), and `holdfast backup verify`. */
 #include "data/backup_save.h"
+#include "data/backup_set.h"
 #include "data/segments.h"
 
 #include "base/json.h"
@@ -26,6 +27,8 @@ static void print_help(void)
            "contains every previously acknowledged write and no deleted data. The data is verified first; if a\n"
            "member's is damaged, the next member is used. FILE is a zstd-compressed SQLite database:\n"
            "zstd -dc FILE > state.db; sqlite3 state.db\n\n"
+           "With several shards, FILE is a new directory with such a file for each shard, all of the same instant,\n"
+           "and a manifest. Writes pause briefly, and --force, --node and --stale are not available.\n\n"
            "      --out FILE              the output file; it is named FILE.part until it is complete\n"
            "      --force                 replace FILE if it exists\n"
            "      --key-file FILE         encrypt the backup with the first key in this file, or decrypt it for\n"
@@ -95,7 +98,6 @@ static uint32_t find_candidates(struct hf_tool *tool, struct candidate *list, in
     freeReplyObject(members);
     add_candidate(list, &n, tool->link_server,
                   false); /* not a member yet, or none any more: it has a state all the same */
-    hf_tool_disconnect(tool);
     return n;
 }
 
@@ -218,6 +220,9 @@ static int run_backup(struct hf_tool *tool, const struct plan *plan)
         n = find_candidates(tool, list, &code);
         if (n == 0)
             return code;
+        if (!plan->save.is_database && !plan->is_stale && hf_backup_is_sharded(tool))
+            return hf_backup_shards(tool, &plan->save);
+        hf_tool_disconnect(tool);
         if (plan->is_stale)
             put_furthest_first(tool, list, n);
     }
@@ -304,6 +309,8 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
     size_t n;
     int rc;
 
+    if (hf_backup_set_is_one(path))
+        return hf_backup_set_verify(tool, path, tmp, is_quiet);
     if (tmp)
         snprintf(database, sizeof database, "%s/%s.%ld.verify", tmp, slash ? slash + 1 : path, (long)getpid());
     else

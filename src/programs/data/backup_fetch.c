@@ -124,6 +124,14 @@ static redisReply *ask_for_copy(struct hf_backup_source *b, char *why, size_t wh
     return bring_up_to_date(b, why, why_size) ? ask(b, REDIS_REPLY_ARRAY, why, why_size, "HF.BACKUP START") : NULL;
 }
 
+static redisReply *ask_for_point(struct hf_backup_source *b, char *why, size_t why_size)
+{
+    char command[64];
+
+    snprintf(command, sizeof command, "HF.BACKUP POINT START %" PRIu64, b->point);
+    return ask(b, REDIS_REPLY_ARRAY, why, why_size, command);
+}
+
 bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, char *why, size_t why_size)
 {
     uint64_t timeout_ms = b->tool->is_timeout_given ? b->tool->timeout_ms : START_MS;
@@ -150,7 +158,7 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
         info->node_id = read_number(reply, "raft_node_id");
     }
     freeReplyObject(reply);
-    reply = ask_for_copy(b, why, why_size);
+    reply = b->point != 0 ? ask_for_point(b, why, why_size) : ask_for_copy(b, why, why_size);
     if (!reply) {
         hf_tool_disconnect(&b->node_tool);
         return false;

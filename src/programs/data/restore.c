@@ -8,6 +8,7 @@
  * Segment files are durable in their final place before the identity.
  *
  * An archive is first replayed in the folder DIR/restore.db.work, from which an interrupted restore resumes. */
+#include "data/backup_set.h"
 #include "data/fence.h"
 #include "data/offline.h"
 #include "data/segments.h"
@@ -44,6 +45,8 @@ static void print_help(void)
            "digest. The new cluster has a new id, so nodes of the old and the new cluster reject each other.\n"
            "Restore on one machine only: the node does not start with --peers that lists other nodes before they\n"
            "have joined.\n\n"
+           "If FILE is the directory of a backup of several shards, it creates a node for each: DIR, DIR/node-1 and\n"
+           "so on, with consecutive ports, as holdfastd --processes runs them.\n\n"
            "      --dir DIR               the new data directory\n"
            "      --topics-dir DIR        directory for the records of topics, if the node has that setting; it\n"
            "                              must be missing or empty\n"
@@ -200,8 +203,8 @@ static int check_whole(const struct plan *plan, const char *state, char *why, si
     int rc = hf_sharded_read_map(state, &map, &shard, why, why_size);
 
     if (hf_map_is_sharded(map)) {
-        snprintf(why, why_size, "%s has only shard %" PRIu32 " of a cluster with several shards", plan->in.from.archive,
-                 shard);
+        snprintf(why, why_size, "%s has only shard %" PRIu32 " of a cluster with several shards: restore its directory",
+                 plan->in.from.archive, shard);
         rc = HF_E_INVALID;
     }
     hf_free(map);
@@ -462,6 +465,19 @@ static int restore_archive(struct plan plan)
     return code;
 }
 
+static int restore_shards(const struct plan *plan)
+{
+    const struct hf_moment_options *from = &plan->in.from;
+
+    if (hf_moment_is_given(from) || from->history || from->tier_url || plan->has_topics_dir ||
+        plan->skips_damaged_records)
+        return hf_tool_fail(HF_TOOL_USAGE, "the options for archives and topics do not apply to several shards");
+    if (!hf_backup_use_key_file(from->key_file))
+        return HF_TOOL_FAILED;
+    return hf_restore_shards(&(struct hf_restore_shards){from->archive, plan->dir, plan->name, plan->address,
+                                                         plan->cluster_word, plan->id, plan->fence, from->is_quiet});
+}
+
 int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
@@ -512,6 +528,8 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
         plan.topics_dir = topics_dir;
     if (hf_source_is_archive(plan.in.from.archive))
         return restore_archive(plan);
+    if (hf_backup_set_is_one(plan.in.from.archive))
+        return restore_shards(&plan);
     code = hf_tool_use_file(&plan.in.from);
     if (code == HF_TOOL_OK && (plan.skips_damaged_records || plan.in.from.tier_url || plan.in.from.tier_endpoint ||
                                plan.in.from.tier_region || plan.in.from.tier_ca_file))

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "command/command.h"
 #include "command/stored_map.h"
-#include "data/backup_fetch.h"
+#include "data/backup_set.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -158,6 +158,9 @@ int hf_tool_use_file(const struct hf_moment_options *from)
     struct stat st;
     bool exists = stat(from->archive, &st) == 0;
 
+    if (hf_backup_set_is_one(from->archive))
+        return hf_tool_fail(HF_TOOL_FAILED, "%s is a backup of several shards: specify the file of one shard",
+                            from->archive);
     if (exists && S_ISDIR(st.st_mode))
         return hf_tool_fail(HF_TOOL_FAILED, "%s is a directory, but contains no archive: specify an archive or a file",
                             from->archive);

@@ -1066,6 +1066,8 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_COMMON] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_RIGHTS] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_CONFIRM] = ROW("$ u", .flags = INTERNAL),
+    [HF_OP_POINT_PAUSE] = ROW("$ u u", .flags = INTERNAL),
+    [HF_OP_POINT_RESUME] = ROW("$ u u", .flags = INTERNAL),
 
     [HF_OP_SQL] = ROW("%", 0, sql_commit),
     [HF_OP_SQL_AROUND] = ROW("_bcuuuu %", 0, sql_around),

@@ -815,6 +815,15 @@ void hf_offline_configuration(uint64_t node_id, const char *name, const char *ad
     encode_configuration(&only, 0, out);
 }
 
+void hf_offline_derive_ids(uint64_t seed, uint64_t *store_id, uint8_t incarnation[16])
+{
+    struct hf_prng prng;
+
+    hf_prng_seed(&prng, seed);
+    *store_id = draw_nonzero(&prng);
+    draw_id(&prng, incarnation);
+}
+
 /* Returns the parent directory, which the caller frees. *last receives the last component of the path. */
 static char *parent_of(const char *path, const char **last)
 {
@@ -968,7 +977,7 @@ static int create(struct hf_env *env, const struct hf_offline_loop *loop, const 
             snprintf(why, why_size, "cannot write %s/CURRENT: %s", dir, hf_strerror(rc));
     }
     hf_crash_point("offline-create-current");
-    if (rc == 0)
+    if (rc == 0 && id->shard == 0) /* the other nodes of its machine have `join` */
         rc = mark_restored(fs, dir, why, why_size);
     if (rc == 0)
         rc = hf_offline_put_note(fs, dir, "restore", start->old_index, marker->term, why, why_size);
@@ -984,7 +993,7 @@ int hf_offline_create(struct hf_env *env, const struct hf_offline_loop *loop, co
 {
     uint64_t index = start->index, term = start->term;
     struct hf_marker marker = {.file_number = 1, .index = index, .term = term, .configuration_index = index};
-    struct hf_identity id = {.node_id = node_id, .is_formed = true, .n_members = 1};
+    struct hf_identity id = {.node_id = node_id, .is_formed = true, .n_members = 1, .shard = start->shard};
     struct hf_fs *fs = env->fs;
     struct hf_file *lock;
     struct hf_prng prng;

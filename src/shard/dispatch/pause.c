@@ -1,4 +1,5 @@
-/* pause.c: holds the commands of clients during CLIENT PAUSE (command/pause.h).
+/* pause.c: holds the commands of clients during CLIENT PAUSE (command/pause.h), and their writes before a restore
+ * point (command/point.h).
  *
  * A paused command stays first in its lane on the node of its client. If a node forwards one before it has applied the
  * pause, the leader refuses it, so paused commands never fill the link that CLIENT UNPAUSE needs.
@@ -7,6 +8,7 @@
  * an election before it has applied the earlier entries (rights.c). No write can therefore follow it in the log. */
 #include "base/log.h"
 #include "command/ops.h"
+#include "command/point.h"
 #include "dispatch/internal.h"
 #include "map/map.h"
 
@@ -113,16 +115,40 @@ static void on_timer(struct hf_timer *timer)
     hf_dispatch_recheck_paused(timer->data);
 }
 
+/* The later end counts. */
+static struct hf_pause both_pauses(const struct hf_dispatcher *d)
+{
+    struct hf_reader in = hf_reader(hf_state_settings(d->state));
+    struct hf_pause pause = {0};
+    int64_t point_ms = 0;
+
+    while (!in.failed && hf_reader_left(&in) != 0) {
+        struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
+
+        if (hf_slice_is(name, HF_SETTING_PAUSE))
+            pause = hf_pause_parse(value);
+        else if (hf_slice_is(name, HF_SETTING_OWN_POINT))
+            point_ms = (int64_t)hf_point_parse(value).until_ms;
+    }
+    if (pause.until_ms >= point_ms)
+        return pause;
+    return (struct hf_pause){point_ms, pause.is_all && pause.until_ms > point_ms - HF_POINT_PAUSE_MS};
+}
+
 void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, struct hf_slice value)
 {
     bool was_paused;
 
     if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_OWN_SHARD))
         hf_dispatch_on_map(d);
+    if (hf_slice_is(name, HF_SETTING_OWN_POINT)) {
+        d->pause = both_pauses(d);
+        hf_dispatch_recheck_paused(d);
+    }
     if (!hf_slice_is(name, HF_SETTING_PAUSE))
         return;
     was_paused = hf_dispatcher_is_paused(d);
-    d->pause = hf_pause_parse(value);
+    d->pause = hf_map_is_sharded(hf_state_map(d->state)) ? both_pauses(d) : hf_pause_parse(value);
     if (hf_dispatcher_is_paused(d))
         HF_LOG_INFO("dispatch", "clients are paused by CLIENT PAUSE", "mode=%s remaining_ms=%" PRId64,
                     d->pause.is_all ? "all" : "write", remaining_ms(d));

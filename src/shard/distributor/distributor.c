@@ -359,6 +359,7 @@ static enum demand demand_of_row(const struct hf_command *row, const struct hf_a
     case HF_OP_SESSION_KEEPALIVE:
         return DEMAND_BRIEF;
     case HF_OP_NODE_PASSWORD:
+    case HF_OP_POINT_PAUSE:
     case HF_OP_VERIFIERS_ADD:
         return DEMAND_STRICT;
     default:

@@ -38,7 +38,9 @@ static const char old_client_text[] =
     "ERR the records of topics are not part of the database: use the holdfast program "
     "of this release, or HF.BACKUP START RECORDS NONE|LOCAL|ALL";
 static const char sharded_text[] = "ERR this cluster has several shards or is being split, so a copy of one node "
-                                   "would lack the data of the others";
+                                   "would lack the data of the others; use holdfast backup --out DIR of this release";
+static const char void_text[] = "TRYAGAIN this node has not kept the restore point: it was not prepared, the pause has "
+                                "expired, a leader has changed, or the database was compacted";
 static const char closing_text[] = "NOLEADER This node is shutting down; start the backup again at another node";
 
 /* Of one READ. A client that makes its connection again may ask before the node knows that the old one is gone. */
@@ -54,6 +56,7 @@ enum backup_step {
     ASKING_AGAIN, /* soon: there was no answer */
     CATCHING_UP,  /* until the state here is at the read index */
     PURGING,      /* until expired and flushed keys are deleted */
+    AT_POINT,     /* instead of those: until the restore point is applied */
     COMMITTING,   /* until that is in the database's file */
     COPYING,
     CONVERTING,
@@ -72,6 +75,7 @@ struct backup {
     bool has_old_leader;
     enum hf_backup_records records;
     uint64_t read_index; /* what was committed when START came is at or before it; 0 = STALE */
+    uint64_t point;      /* the id of a restore point, or 0 */
     struct hf_snapshot_request request;
     struct hf_snapshot_reader *reader; /* from CONVERTING on */
     struct rdb_file *rdb;              /* likewise, with is_rdb */
@@ -218,6 +222,14 @@ static void convert(struct backup *b)
     }
 }
 
+/* A split may have begun since START. */
+static const char *refusal_of(const struct backup *b, const struct hf_snapshot_reader *reader)
+{
+    if (b->point != 0)
+        return hf_snapshot_reader_info(reader)->index == b->request.at_least ? NULL : void_text;
+    return hf_map_is_sharded(hf_state_map(b->o->state)) ? sharded_text : NULL;
+}
+
 static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_snapshot_reader *reader, const char *why)
 {
     struct backup *b = request->data;
@@ -227,10 +239,11 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     struct hf_snapshot_blocks blocks;
     char digest[2 * sizeof info->digest + 1];
 
-    if (rc == 0 && hf_map_is_sharded(hf_state_map(o->state))) { /* a split has begun since START */
+    if (rc == 0 && refusal_of(b, reader) != NULL) {
+        hf_reply_error(&op->reply, refusal_of(b, reader));
         b->reader = reader;
         free_backup(b);
-        hf_operation_fail(op, sharded_text);
+        hf_operation_done(op);
         return;
     }
     if (rc == 0 && b->is_rdb) {
@@ -320,6 +333,17 @@ static void ask_leader(struct backup *b)
                             spent_ms < o->config.backup_wait_ms ? o->config.backup_wait_ms - spent_ms : 1);
 }
 
+static void await_point(struct backup *b)
+{
+    int rc = hf_operate_point_index(b->o, b->point, &b->request.at_least);
+
+    b->read_index = b->request.at_least;
+    if (rc == 0)
+        go_on(b->o, b);
+    else if (rc != HF_E_AGAIN)
+        give_up(b, void_text);
+}
+
 /* What waits for a leader or for entries of the log is looked at again and again: both may come at any time. */
 static void on_wait_timer(struct hf_timer *timer)
 {
@@ -336,8 +360,10 @@ static void on_wait_timer(struct hf_timer *timer)
             b->step = PURGING;
             b->purge_ms = hf_state_time_ms(o->state);
         }
-        if (b->step == PURGING &&
-            (!hf_state_has_dead_rows(o->state, b->purge_ms) || now_ms - b->started_ms >= DEAD_ROWS_WAIT_MS)) {
+        if (b->step == AT_POINT) {
+            await_point(b);
+        } else if (b->step == PURGING &&
+                   (!hf_state_has_dead_rows(o->state, b->purge_ms) || now_ms - b->started_ms >= DEAD_ROWS_WAIT_MS)) {
             b->request.at_least = hf_state_applied_index(o->state);
             go_on(o, b);
         } else if (b->step == CATCHING_UP && is_late) {
@@ -355,7 +381,7 @@ static void on_wait_timer(struct hf_timer *timer)
         }
     }
     for (struct backup *b = o->backups; b; b = b->next)
-        is_waiting |= b->step == ASKING_AGAIN || b->step == CATCHING_UP || b->step == PURGING;
+        is_waiting |= b->step == ASKING_AGAIN || b->step == CATCHING_UP || b->step == PURGING || b->step == AT_POINT;
     if (is_waiting)
         o->env->timer_start(o->env, timer, WAIT_LOOK_MS);
 }
@@ -374,11 +400,12 @@ static void on_read_index(struct hf_read_index *question, int rc)
 }
 
 /* Returns NULL if the operation has failed. */
-static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op, enum hf_backup_records records)
+static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op, enum hf_backup_records records,
+                                 uint64_t point)
 {
     struct backup *b;
 
-    if (hf_map_is_sharded(hf_state_map(o->state))) {
+    if (point == 0 && hf_map_is_sharded(hf_state_map(o->state))) {
         hf_operation_fail(op, sharded_text);
         return NULL;
     }
@@ -402,6 +429,7 @@ static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op,
     b->request.data = b;
     b->request.cb = on_copied;
     b->records = records;
+    b->point = point;
     b->request.blocks = records == HF_BACKUP_ALL_RECORDS     ? HF_BLOCKS_ALL
                         : records == HF_BACKUP_LOCAL_RECORDS ? HF_BLOCKS_LOCAL
                                                              : HF_BLOCKS_NONE;
@@ -418,7 +446,7 @@ static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op,
 void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records)
 {
     struct hf_operator *o = data;
-    struct backup *b = new_backup(o, op, records);
+    struct backup *b = new_backup(o, op, records, 0);
 
     if (b && is_stale) {
         b->request.at_least = hf_state_applied_index(o->state);
@@ -428,9 +456,19 @@ void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale,
     }
 }
 
+void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, uint64_t point)
+{
+    struct backup *b = new_backup(o, op, HF_BACKUP_NO_RECORDS, point);
+
+    if (!b)
+        return;
+    b->step = AT_POINT;
+    o->env->timer_start(o->env, &o->backup_wait_timer, 0);
+}
+
 void hf_operate_backup_start_rdb(void *data, struct hf_operation *op, bool only_functions)
 {
-    struct backup *b = new_backup(data, op, HF_BACKUP_NO_RECORDS);
+    struct backup *b = new_backup(data, op, HF_BACKUP_NO_RECORDS, 0);
 
     if (!b)
         return;
@@ -617,6 +655,7 @@ void hf_operate_backups_close(struct hf_operator *o)
         if (op)
             hf_operation_fail(op, closing_text);
     }
+    hf_operate_point_close(o);
     rdb_workers_close(&o->rdb_workers);
     hf_saved_close(&o->backup_record);
 }

@@ -3,6 +3,7 @@
  *   operate.c    opening and closing; membership and leadership; the feature level
  *   submit.c     the operator's own commands
  *   backup.c     backups: local copies that a client reads in chunks
+ *   point.c      the restore point of a backup of several shards
  *   rdb_file.c   the RDB file of a backup for SYNC
  *   check.c      HF.CHECK
  *   setting.c    CONFIG SET, and the effect of applied settings
@@ -14,6 +15,7 @@
 #ifndef HF_OPERATE_INTERNAL_H
 #define HF_OPERATE_INTERNAL_H
 
+#include "apply/point.h"
 #include "base/saved.h"
 #include "command/operation.h"
 #include "defaults/defaults.h"
@@ -55,6 +57,21 @@ struct hf_operator {
     struct hf_gauge *backups_gauge, *backup_last;
     struct hf_counter *backup_bytes, *backups_total;
     struct hf_saved backup_record; /* of backup_last; zeroed without a directory */
+
+    struct {
+        uint64_t id;             /* for which this node is prepared; 0 = none */
+        struct hf_operation *op; /* PREPARE, until its reply */
+        enum hf_point_step step; /* as last seen; HF_POINT_NONE while dead rows are deleted */
+        uint64_t since_ms;
+        int64_t purge_ms;
+        struct hf_timer timer;
+        uint64_t held_id, held_index; /* the last point that a copy has held */
+    } point;
+    struct {
+        struct hf_operation *op; /* NULL = this node makes no point */
+        uint64_t id;
+        uint32_t n_shards;
+    } making;
 
     struct hf_dispatcher *dispatcher;
     struct hf_lane *lane; /* for the operator's own commands; NULL = not open yet */
@@ -121,6 +138,7 @@ bool hf_operate_defaults_translate(struct hf_slice *name, struct hf_slice *value
 
 /* backup.c */
 void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);
+void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, uint64_t point);
 void hf_operate_backup_start_rdb(void *data, struct hf_operation *op, bool only_functions);
 void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
 void hf_operate_backup_end(void *data, struct hf_operation *op, uint64_t id);
@@ -146,6 +164,12 @@ void hf_operate_users_save(void *data, struct hf_operation *op);
 void hf_operate_users_ready(struct hf_operator *o);
 void hf_operate_users_open(struct hf_operator *o);
 void hf_operate_users_close(struct hf_operator *o); /* after the lane */
+
+/* point.c */
+void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id);
+/* Gets the index of a point in this shard. HF_E_AGAIN: it is not applied yet. HF_E_NOENT: it is void or unknown. */
+int hf_operate_point_index(const struct hf_operator *o, uint64_t id, uint64_t *index);
+void hf_operate_point_close(struct hf_operator *o);
 
 /* password.c */
 void hf_operate_password_open(struct hf_operator *o);

@@ -698,6 +698,15 @@ void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req)
     hf_snapshots_poke(s);
 }
 
+bool hf_snapshots_has_held(const struct hf_snapshots *s, uint64_t index)
+{
+    for (const struct copy *c = s->copies; c != NULL; c = c->next) {
+        if (c->is_prepared && !c->is_removed && c->wants.is_clean && c->held.info.index == index)
+            return true;
+    }
+    return false;
+}
+
 const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_reader *r)
 {
     return &r->held.info;

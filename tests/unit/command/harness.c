@@ -101,6 +101,13 @@ static void answer_read(void *data, struct hf_operation *op, uint64_t id, uint64
     hf_operation_done(op);
 }
 
+static void answer_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id)
+{
+    (void)data;
+    hf_reply_errorf(&op->reply, "ERR POINT %d %" PRIu64, (int)what, id);
+    hf_operation_done(op);
+}
+
 static void answer_end(void *data, struct hf_operation *op, uint64_t id)
 {
     (void)data;
@@ -254,6 +261,7 @@ void harness_open(struct harness *h)
         .backup_start = answer_start,
         .backup_read = answer_read,
         .backup_end = answer_end,
+        .backup_point = answer_point,
         .config_set = set_config,
         .check_start = answer_ok,
         .check_status = answer_ok,

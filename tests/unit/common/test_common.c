@@ -25,6 +25,7 @@ static struct shard {
     char path[64];
     uint32_t log; /* whose entries it applies */
     int64_t now_ms;
+    uint64_t n_elections;
 } shards[N_STORES];
 static char dir[32];
 static struct hf_map *map;
@@ -67,7 +68,7 @@ static void apply(uint32_t k, uint16_t op, struct hf_slice payload)
     ck_assert(hf_entry_add(&w, op, payload));
     e = hf_entry_finish(&w, 1, shards[k].now_ms, 1);
     e->index = hf_store_meta(shards[k].store)->applied_index + 1;
-    e->term = 1;
+    e->term = 1 + shards[k].n_elections;
     for (uint32_t i = 0; i < N_STORES; i++)
         if (shards[i].log == k)
             ck_assert_msg(hf_apply_entry(shards[i].store, e, i == k ? &result : NULL, why, sizeof why) == 0, "%s", why);
@@ -543,6 +544,63 @@ START_TEST(the_barrier_is_for_the_map_users_and_pauses)
 }
 END_TEST
 
+/* Case 0 is valid. In case 1 the pause of shard 1 expires, and in case 2 its leader changes. */
+START_TEST(a_restore_point_needs_an_unbroken_pause)
+{
+    uint64_t position;
+
+    split(0);
+    ck_assert_str_eq(run(0, HF_COMMAND_POINT_PAUSE " 17 2"), "OK");
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON_RIGHTS);
+    ck_assert_uint_eq(hf_common_point(shards[1].store).until_ms, shards[1].now_ms + HF_POINT_PAUSE_MS);
+    pass_time(1, _i == 1 ? HF_POINT_PAUSE_MS : HF_POINT_PAUSE_MS - 1);
+    shards[1].n_elections += _i == 2;
+    ck_assert_str_eq(run(0, HF_COMMAND_POINT_RESUME " 17 2"), "OK");
+    ck_assert_uint_eq(hf_common_point(shards[0].store).index, hf_store_meta(shards[0].store)->applied_index);
+    position = hf_store_meta(shards[1].store)->applied_index + 1;
+    (void)catch_up(1);
+    ck_assert_uint_eq(hf_common_point(shards[1].store).index, _i == 0 ? position : 0);
+    ck_assert_uint_eq(hf_common_point(shards[1].store).until_ms, 0);
+    ck_assert_uint_eq(digest_of(1), digest_of(0));
+}
+END_TEST
+
+START_TEST(no_change_shares_the_entry_of_a_restore_point)
+{
+    struct hf_buf batch = {0};
+    uint64_t position;
+
+    split(0);
+    (void)run(0, HF_COMMAND_POINT_PAUSE " 17 2");
+    (void)catch_up(1);
+    (void)run(0, HF_COMMAND_POINT_RESUME " 17 2");
+    position = position_of(0);
+    (void)run(0, "ACL SETUSER later");
+    ck_assert_ptr_nonnull(take_batch(1, position_of(1), &batch));
+    ck_assert_uint_eq(number(give_batch(1, &batch)), position);
+    ck_assert_uint_eq(number(give_batch(1, &batch)), position + 1);
+    hf_buf_free(&batch);
+}
+END_TEST
+
+START_TEST(a_restore_point_excludes_splits_and_other_points)
+{
+    split(0);
+    assert_reply(run(0, HF_COMMAND_POINT_PAUSE " 17 3"), "TRYAGAIN");
+    assert_reply(run(0, HF_COMMAND_POINT_RESUME " 17 2"), "TRYAGAIN");
+    assert_reply(run(1, HF_COMMAND_POINT_PAUSE " 17 2"), "ERR");
+    map->shards[1].is_cleaning = true;
+    put_map();
+    assert_reply(run(0, HF_COMMAND_POINT_PAUSE " 17 2"), "TRYAGAIN");
+    map->shards[1].is_cleaning = false;
+    put_map();
+    assert_reply(run(0, HF_COMMAND_POINT_PAUSE " 17 2"), "OK");
+    assert_reply(run(0, HF_COMMAND_POINT_PAUSE " 18 2"), "TRYAGAIN");
+    begin_split(1);
+    assert_reply(run(0, HF_COMMAND_POINT_RESUME " 17 2"), "TRYAGAIN");
+}
+END_TEST
+
 START_TEST(scripts_that_only_ran_stay_in_their_shard)
 {
     static const char sha[] = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"; /* return 1 */
@@ -686,6 +744,9 @@ int main(void)
     tcase_add_test(t, only_the_common_log_ends_leases_and_sessions);
     tcase_add_test(t, a_lease_or_session_on_its_way_is_retryable);
     tcase_add_test(t, the_barrier_is_for_the_map_users_and_pauses);
+    tcase_add_loop_test(t, a_restore_point_needs_an_unbroken_pause, 0, 3);
+    tcase_add_test(t, no_change_shares_the_entry_of_a_restore_point);
+    tcase_add_test(t, a_restore_point_excludes_splits_and_other_points);
     tcase_add_test(t, scripts_that_only_ran_stay_in_their_shard);
     tcase_add_test(t, the_log_is_bounded);
     tcase_add_test(t, another_history_is_refused);

@@ -3,6 +3,7 @@
 #include "doubles.h"
 #include "local/local.h"
 
+#include "apply/point.h"
 #include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -253,6 +254,33 @@ static void give_bytes(struct hf_snapshot_reader *r, int rc, const char *bytes)
 
     r->read = NULL;
     read->cb(read, rc, hf_slice_str(bytes));
+}
+
+/* ---- restore points, which a cluster with one shard never has ---------------------------------------- */
+
+void hf_state_await_point(struct hf_state *st, uint64_t id)
+{
+    (void)st;
+    (void)id;
+}
+
+void hf_state_release_point(struct hf_state *st)
+{
+    (void)st;
+}
+
+enum hf_point_step hf_state_point(const struct hf_state *st, uint64_t *index)
+{
+    (void)st;
+    *index = 0;
+    return HF_POINT_NONE;
+}
+
+bool hf_snapshots_has_held(const struct hf_snapshots *s, uint64_t index)
+{
+    (void)s;
+    (void)index;
+    return false;
 }
 
 /* ---- integrity ----------------------------------------------------------------------------------------- */

@@ -1,0 +1,39 @@
+/* point.h: a restore point is one instant of all shards. Shard 0 logs `pause`, and `resume` when every shard has
+ * applied that. No client writes in between, so the states after `resume` are consistent with each other.
+ * common/point.c writes the settings, dispatch/pause.c holds the writes, and apply/point.c keeps such a state. */
+#ifndef HF_COMMAND_POINT_H
+#define HF_COMMAND_POINT_H
+
+#include "base/util.h"
+
+#define HF_POINT_PAUSE_MS 1000
+
+/* Both take the point's id, which is positive, and the number of shards. They return OK, or TRYAGAIN. */
+#define HF_COMMAND_POINT_PAUSE  "_point-pause"
+#define HF_COMMAND_POINT_RESUME "_point-resume"
+
+#define HF_SETTING_POINT     "shard.point" /* common: 'p' or 'r', and the id */
+#define HF_SETTING_OWN_POINT "point.self"  /* the fields of hf_point in decimal, each followed by a space */
+
+/* The last restore point, as one shard has applied it. */
+struct hf_point {
+    uint64_t id;
+    uint64_t term;     /* of `pause` */
+    uint64_t until_ms; /* log time; 0 = `resume` was applied */
+    uint64_t index;    /* of `resume`; 0 = none yet, or the point is void */
+};
+
+static inline struct hf_point hf_point_parse(struct hf_slice value)
+{
+    uint64_t fields[4] = {0};
+
+    for (size_t i = 0, n = 0; i < value.len && n < 4; i++) {
+        if (value.ptr[i] == ' ')
+            n++;
+        else
+            fields[n] = 10 * fields[n] + (uint64_t)(value.ptr[i] - '0');
+    }
+    return (struct hf_point){fields[0], fields[1], fields[2], fields[3]};
+}
+
+#endif

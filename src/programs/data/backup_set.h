@@ -1,0 +1,59 @@
+/* backup_set.h: the backup of a cluster with several shards. It is a directory with the backup file `shard-K.zst` of
+ * each shard at one restore point (command/point.h), and the file `manifest`, which is written last:
+ *
+ *   holdfast backup of shards, format 1
+ *   point ID
+ *   shards N
+ *
+ * The files must have this point in their states, so the manifest needs no checksum. */
+#ifndef HF_DATA_BACKUP_SET_H
+#define HF_DATA_BACKUP_SET_H
+
+#include "data/backup_save.h"
+#include "data/fence.h"
+#include "map/map.h"
+
+#define HF_SET_MANIFEST "%s/manifest"
+#define HF_SET_FILE     "%s/shard-%u.zst"
+
+struct hf_backup_set {
+    const char *dir;
+    uint64_t point;
+    uint32_t n_shards;
+    /* Of the files that were unpacked so far. */
+    struct hf_map *map; /* of shard 0; the caller frees it */
+    uint64_t common_position, common_hash;
+    struct hf_slots slots;
+};
+
+/* Whether the path is a directory with such a backup, complete or not. */
+bool hf_backup_set_is_one(const char *dir);
+
+/* These functions return false after printing an error. */
+
+/* Makes the files' names durable, and then writes the manifest. */
+bool hf_backup_set_write_manifest(const struct hf_backup_set *set);
+bool hf_backup_set_open(const char *dir, struct hf_backup_set *out);
+/* Unpacks a shard to the new file `database`, and verifies it by itself and against the others. Call it for all shards
+ * in order. The caller deletes the file, also after an error. */
+bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char *database, struct hf_backup_info *info,
+                          bool is_quiet);
+
+/* The subcommands return the exit code. */
+
+int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const char *tmp, bool is_quiet);
+
+/* backup_shards.c. Both need a connection. */
+bool hf_backup_is_sharded(struct hf_tool *tool);
+int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target);
+
+/* restore_shards.c. The fields are the options of `holdfast restore`. */
+struct hf_restore_shards {
+    const char *from, *dir, *name, *address, *cluster_word;
+    uint64_t id;
+    struct hf_fence_options fence;
+    bool is_quiet;
+};
+int hf_restore_shards(const struct hf_restore_shards *plan);
+
+#endif
