@@ -24,5 +24,6 @@ defect("cleanup-keeps-keys", "R210", "the cleanup ends although keys of other sh
 
 defect("user-is-not-copied", "R201", "the common log omits changes of users",
        ("src/machine/common/capture.c", "    note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n",
-        "    if (!$user-is-not-copied)\n        note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n"),
+        "    if (!$user-is-not-copied)\n"
+        "        note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n"),
        case=INHERITS)

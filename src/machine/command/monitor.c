@@ -5,12 +5,22 @@
 #include "command/slot.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #define NS_PER_MS   1000000u
 #define SLOW_MS     100u
 #define ANNOUNCE_MS 1000u /* the log names a script that is still running after this time */
 
 static _Thread_local struct hf_monitor *attached;
+
+struct hf_counter *hf_cross_slot_counter(struct hf_stats *st, const char *name)
+{
+    char labels[96];
+
+    snprintf(labels, sizeof labels, "command=\"%s\"", name);
+    return hf_stats_counter(st, HF_METRIC_CROSS_SLOT, labels,
+                            "Commands that use several hash slots, which a cluster with several shards refuses");
+}
 
 void hf_monitor_init(struct hf_monitor *m, struct hf_env *env, struct hf_stats *stats)
 {

@@ -4,7 +4,6 @@
 #include "command/nest.h"
 #include "command/ops.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* Planning refuses deeper commands. The wrappers of a whole request do not count towards its limit. */
@@ -100,13 +99,4 @@ bool hf_command_leaves_slot(const struct hf_command *cmd, const struct hf_args *
     int32_t used = hf_command_slot(cmd, args);
 
     return used != HF_SLOT_NONE && (used < 0 || used != slot);
-}
-
-struct hf_counter *hf_cross_slot_counter(struct hf_stats *st, const char *name)
-{
-    char labels[96];
-
-    snprintf(labels, sizeof labels, "command=\"%s\"", name);
-    return hf_stats_counter(st, HF_METRIC_CROSS_SLOT, labels,
-                            "Commands that use several hash slots, which a cluster with several shards refuses");
 }

@@ -108,6 +108,13 @@ static void answer_point(void *data, struct hf_operation *op, enum hf_backup_poi
     hf_operation_done(op);
 }
 
+static void answer_shard(void *data, struct hf_operation *op, const struct hf_args *args)
+{
+    (void)data;
+    hf_reply_int(&op->reply, args->n);
+    hf_operation_done(op);
+}
+
 static void answer_end(void *data, struct hf_operation *op, uint64_t id)
 {
     (void)data;
@@ -262,6 +269,7 @@ void harness_open(struct harness *h)
         .backup_read = answer_read,
         .backup_end = answer_end,
         .backup_point = answer_point,
+        .shard = answer_shard,
         .config_set = set_config,
         .check_start = answer_ok,
         .check_status = answer_ok,
