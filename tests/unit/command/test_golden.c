@@ -25,11 +25,12 @@ static const char *const scripts[] = {
 #ifndef HF_ON_MODEL
     "follow",
 #endif
-    "bitmap",      "client", "cluster", "sentinel", "command",   "conditional", "connection", "consistency", "database",
-    "dump",        "expire", "geo",     "getset",   "hash",      "holdfast",    "hyperlog",   "key",         "lcs",
-    "blocking",    "pubsub", "stream",  "lease",    "list",      "lock",        "long",       "member",      "number",
-    "once",        "range",  "scan",    "server",   "set",       "sets",        "acl",        "setting",     "sort",
-    "transaction", "zset",   "script",  "function", "passwords", "topic",       "sql",
+    "bitmap",      "client",    "cluster",  "sentinel", "command", "conditional", "connection", "consistency",
+    "database",    "dump",      "expire",   "geo",      "getset",  "hash",        "holdfast",   "hyperlog",
+    "key",         "lcs",       "blocking", "pubsub",   "stream",  "lease",       "list",       "lock",
+    "long",        "member",    "shard",    "number",   "once",    "range",       "scan",       "server",
+    "set",         "sets",      "acl",      "setting",  "sort",    "transaction", "zset",       "script",
+    "function",    "passwords", "topic",    "sql",
 #ifndef HF_ON_MODEL
     "bitmap_long",
 #endif
