@@ -132,3 +132,9 @@ struct hf_pages_totals hf_pages_totals(struct hf_pages *p)
     (void)p;
     return (struct hf_pages_totals){0};
 }
+
+struct hf_slice hf_store_pages_selected_name(const struct hf_store *s)
+{
+    (void)s;
+    return hf_slice_str("");
+}
