@@ -3,6 +3,7 @@
  * An idle node is sent on until it reaches the leader of shard 0, or a member of the shard that it is to join. It keeps
  * that link and repeats its question every second, so the roster is the set of those links. */
 #include "members/internal.h"
+#include "peer/shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -61,7 +62,7 @@ static void set_listed(struct hf_roster *r, struct hf_asker *asker, bool is_list
     r->listed[at] = asker;
 }
 
-/* Returns NULL if the roster is full. A link with data does not count towards HF_PEER_JOIN_LINKS_MAX. */
+/* Returns NULL if the roster is full. */
 static struct hf_asker *enter(struct hf_roster *r, struct hf_link *link, const struct hf_locate *q)
 {
     struct hf_asker *asker = hf_link_data(link);
@@ -76,6 +77,7 @@ static struct hf_asker *enter(struct hf_roster *r, struct hf_link *link, const s
         asker = r->all[r->n++] = hf_calloc(1, sizeof *asker);
         asker->link = link;
         hf_link_set_data(link, asker);
+        hf_link_exempt(link);
     }
     if (strcmp(asker->question.node.name, q->node.name) != 0)
         set_listed(r, asker, false);

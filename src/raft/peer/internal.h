@@ -87,6 +87,7 @@ struct hf_link {
     struct hf_buf out; /* whole frames, written at the end of the turn */
     struct hf_queued *queue_head, *queue_tail;
     size_t queue_bytes; /* unsent bytes of all queued messages */
+    bool is_exempt;     /* see hf_link_exempt */
 };
 
 struct dial { /* one per member and channel, one for JOIN, and one in each hf_shard_dial */

@@ -436,6 +436,11 @@ uint64_t hf_link_silence_ms(const struct hf_link *link)
     return link->p->env->boot_ms(link->p->env) - link->heard_ms;
 }
 
+void hf_link_exempt(struct hf_link *link)
+{
+    link->is_exempt = true;
+}
+
 void hf_link_set_data(struct hf_link *link, void *data)
 {
     link->data = data;

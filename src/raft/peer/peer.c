@@ -65,7 +65,7 @@ uint32_t hf_peers_count_joining(const struct hf_peers *p)
     uint32_t n = 0;
 
     for (struct hf_link *l = p->links; l != NULL; l = l->next)
-        n += l->channel == HF_CHANNEL_JOIN && !l->is_dialed && l->data == NULL &&
+        n += l->channel == HF_CHANNEL_JOIN && !l->is_dialed && !l->is_exempt &&
              (l->state == LINK_UP || l->state == LINK_ANSWERED);
     return n;
 }

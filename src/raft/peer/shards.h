@@ -35,4 +35,7 @@ void hf_shard_dial_hurry(struct hf_shard_dial *dial);
 /* The time since the last byte arrived. */
 uint64_t hf_link_silence_ms(const struct hf_link *link);
 
+/* An accepted JOIN link, which its owner keeps for an idle node, no longer counts towards HF_PEER_JOIN_LINKS_MAX. */
+void hf_link_exempt(struct hf_link *link);
+
 #endif
