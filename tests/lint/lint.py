@@ -44,7 +44,7 @@ LAYERS = {
         "peer": "tls",
         "datadir": "journal entry",
         "consensus": "datadir journal peer entry trace",
-        "members": "audit consensus datadir",
+        "members": "audit consensus datadir peer",
     },
     "storage": {
         "disk": "",
