@@ -27,11 +27,15 @@ static bool follows_misrouted(const struct hf_dispatch_req *req)
 
 static bool serves(const struct hf_dispatcher *d, const struct hf_dispatch_req *req, int32_t slot)
 {
-    const struct hf_map *map = hf_state_map(d->state);
-    uint32_t own = hf_consensus_shard(d->consensus);
+    const struct hf_map *map;
+    uint32_t own;
 
     if (slot == HF_SLOT_NONE && req->command->id == UINT16_MAX && !(req->command->flags & HF_CMD_WRAPS))
-        return true; /* such as the common log, which ends the split of a child */
+        return true;   /* such as the common log, which ends the split of a child */
+    if (d->is_stopped) /* consensus and the state may be closed */
+        return false;
+    map = hf_state_map(d->state);
+    own = hf_consensus_shard(d->consensus);
     if (!hf_map_is_sharded(map) || hf_state_shard(d->state) != own || own >= map->n_shards)
         return false;
     if (slot == HF_SLOT_ALL)
@@ -99,7 +103,8 @@ bool hf_dispatch_refuse_first(struct hf_dispatch_req *req, bool leads)
 void hf_dispatch_refuse_read(struct hf_dispatch_req *req)
 {
     struct hf_lane *lane = req->lane;
-    bool may_lag = lane->kind == KIND_LOCAL && !hf_dispatch_leads(lane->d) && req->waiter == NULL;
+    bool may_lag =
+        lane->kind == KIND_LOCAL && !lane->d->is_stopped && !hf_dispatch_leads(lane->d) && req->waiter == NULL;
 
     hf_reply_free(&req->reply);
     hf_dispatch_landed(req);
