@@ -110,8 +110,8 @@ LAYERS = {
     "programs": {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
-        "server": "apply mesh audit cipher client command config datadir hrana http kafka libcurl local members notify "
-                  "object records redis replica script store supervisor trace ui uv",
+        "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
+                  "members notify object records redis replica script store supervisor trace ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
                   "records acl coord pipeline placement script sql store topic transaction types uv",

@@ -29,9 +29,10 @@ static void count_members(struct hf_stats *stats, const struct hf_node_status *s
     hf_gauge_set(hf_stats_gauge(stats, "raft_is_voter", NULL, "1 if this node is a voter, else 0"), voters);
     for (uint32_t i = 0; i < st->n_peers; i++)
         voters += is_voter(st->peers[i].role);
-    hf_gauge_set(hf_stats_gauge(stats, "raft_voters", NULL, "Voters of the cluster, as this node knows it"), voters);
+    hf_gauge_set(hf_stats_gauge(stats, "raft_voters", NULL, "Voters of this node's shard, as this node knows it"),
+                 voters);
     hf_gauge_set(
-        hf_stats_gauge(stats, "raft_members", NULL, "Voters and learners of the cluster, as this node knows it"),
+        hf_stats_gauge(stats, "raft_members", NULL, "Voters and learners of this node's shard, as this node knows it"),
         (int64_t)st->n_peers + (*st->self_role != 0));
 }
 
@@ -51,6 +52,17 @@ static void put_lags(const struct hf_node_status *st, struct hf_buf *out)
     for (m = st->peers; m < end; m++)
         if (strcmp(m->role, "spare") != 0)
             hf_buf_printf(out, "holdfast_member_lag_seconds{member=\"%s\"} %.3f\n", m->name, (double)m->lag_ms / 1000);
+}
+
+/* The labels are not constant: a node learns its name when it joins. */
+static void put_placement(const struct hf_node_status *st, struct hf_buf *out)
+{
+    hf_buf_printf(out,
+                  "# HELP holdfast_shard_info Always 1; the labels contain the shard, name and machine of a member\n"
+                  "# TYPE holdfast_shard_info gauge\n");
+    if (st->n_shards != 0)
+        hf_buf_printf(out, "holdfast_shard_info{shard=\"%" PRIu32 "\",name=\"%s\",machine=\"%s\"} 1\n", st->shard,
+                      st->name, st->machine);
 }
 
 static void set_zone_gauges(struct hf_stats *stats, const struct hf_node_status *st)
@@ -88,11 +100,14 @@ static void put_metrics(struct hf_stats *stats, const struct hf_node_status *st,
     hf_gauge_set(hf_stats_gauge(stats, "ready", NULL, "1 if /readyz returns 200, else 0"), st->unready == 0);
     hf_gauge_set(hf_stats_gauge(stats, "idle", NULL, "1 if this node belongs to no shard and has no data, else 0"),
                  strcmp(st->role, "idle") == 0);
+    hf_gauge_set(hf_stats_gauge(stats, "shard", NULL, "The shard of this node; -1 if it is idle"),
+                 st->n_shards != 0 ? (int64_t)st->shard : -1);
     count_members(stats, st);
     set_zone_gauges(stats, st);
     count_threads(stats, st);
     hf_stats_prometheus(stats, out);
     put_lags(st, out);
+    put_placement(st, out);
 }
 
 static void put_status(const struct hf_node_status *st, struct hf_buf *out)
@@ -108,6 +123,8 @@ static void put_status(const struct hf_node_status *st, struct hf_buf *out)
                   st->applied_index, st->durable_index, st->snapshot_index, st->connected_clients, st->rss_bytes,
                   st->uptime_ms, st->unready == 0 ? "true" : "false");
     hf_json_member(out, "problem", st->problem, HF_JSON_SERVER);
+    if (st->n_shards > 1)
+        hf_buf_printf(out, ",\"shard\":%" PRIu32 ",\"shards\":%" PRIu32, st->shard, st->n_shards);
     hf_buf_printf(out, ",\"peers\":[");
     for (uint32_t i = 0; i < st->n_peers; i++) {
         const struct hf_node_peer_status *peer = &st->peers[i];

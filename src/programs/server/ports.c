@@ -136,6 +136,12 @@ static int open_hrana(struct hf_server *s, char *why, size_t why_size)
     return rc;
 }
 
+static struct hf_node_status *status_for_http(void *data)
+{
+    hf_server_measure_shards(data);
+    return hf_server_status(data);
+}
+
 static int open_http(struct hf_server *s, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
@@ -144,7 +150,7 @@ static int open_http(struct hf_server *s, char *why, size_t why_size)
                                                        : NULL,
                                     .loop = s->env,
                                     .stats = s->stats,
-                                    .status = hf_server_status,
+                                    .status = status_for_http,
                                     .data = s};
     struct hf_ui_config ui = {.env = s->env,
                               .net = s->net,

@@ -4,6 +4,7 @@
  * start.c      opens the replica
  * ports.c      opens the client ports and the HTTP port
  * idle.c       the HTTP port of an idle node
+ * shards.c     the other shards, for the Redis front and the metrics
  * stop.c       signals, the orderly stop, and the restart
  * settings.c   applies settings that can change at run time
  * admission.c  holds clients back until the node knows whether they need a password
@@ -121,5 +122,7 @@ struct hf_local_ops hf_server_local_ops(struct hf_server *s);
 /* shards.c: after opening `net`, and before closing it. */
 void hf_server_open_shards(struct hf_server *s);
 void hf_server_close_shards(struct hf_server *s);
+/* Updates the gauges that describe the shards. */
+void hf_server_measure_shards(struct hf_server *s);
 
 #endif

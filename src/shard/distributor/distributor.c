@@ -546,6 +546,13 @@ uint64_t hf_distributor_lag(const struct hf_distributor *t, uint32_t shard)
     return has < t->head.position ? t->head.position - has : 0;
 }
 
+uint64_t hf_distributor_stalled_ms(const struct hf_distributor *t, uint32_t shard)
+{
+    const struct target *g = shard < HF_SHARDS_MAX ? t->targets[shard] : NULL;
+
+    return g != NULL && is_active(t) && g->owes_ms != 0 ? now_ms(t) - g->owes_ms : 0;
+}
+
 /* ---- life ---------------------------------------------------------------------------------------- */
 
 struct hf_distributor *hf_distributor_open(struct hf_env *env, struct hf_state *state, struct hf_mesh *mesh,

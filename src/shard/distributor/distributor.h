@@ -20,5 +20,7 @@ void hf_distributor_on_setting(void *data, struct hf_slice name, struct hf_slice
 /* On the leader of shard 0: the number of changes that this shard has not confirmed. Elsewhere 0; any node can compare
  * the positions that HF_COMMAND_COMMON_HEAD returns. */
 uint64_t hf_distributor_lag(const struct hf_distributor *t, uint32_t shard);
+/* Likewise, the time for which it has lacked changes without confirming any. */
+uint64_t hf_distributor_stalled_ms(const struct hf_distributor *t, uint32_t shard);
 
 #endif
