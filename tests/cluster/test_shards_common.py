@@ -5,7 +5,7 @@ import functools
 import os
 import time
 
-from harness import ReplyError, run_tests, wait_for
+from harness import Conn, ReplyError, run_tests, wait_for
 from kafka_clients import Login
 from replies import error_of, pipeline
 from shards import Sharded, decoded
@@ -140,6 +140,17 @@ def test_scripts_and_functions_run_in_every_shard(c):
     for key in c.keys:
         assert error_of(c, "EVALSHA", sha, 1, key).startswith("NOSCRIPT")
         assert error_of(c, "FCALL", "get", 1, key) == "ERR Function not found"
+
+
+@shared
+def test_a_cluster_client_deletes_a_library_on_every_master(c):
+    c.call("FUNCTION", "LOAD", LIBRARY)
+    for node in reversed(c.of):
+        with contextlib.closing(Conn(node.cluster_port)) as conn:
+            assert conn.call("FUNCTION", "DELETE", "lib") == "OK"
+            assert conn.call("FUNCTION", "LIST") == []
+            assert fails(conn.call, "FUNCTION", "DELETE").startswith("ERR wrong number")
+        assert error_of(node, "FUNCTION", "DELETE", "lib") == "ERR Library not found"
 
 
 @shared

@@ -12,6 +12,7 @@
 #include "command/carrier.h"
 #include "command/metrics.h"
 #include "command/ops.h"
+#include "command/slot.h"
 
 static struct hf_net_request *new_request(struct hf_net *net, size_t extra)
 {
@@ -210,6 +211,18 @@ static void await_verifiers(struct hf_net_request *request, const struct hf_clie
         *request->verifiers = (struct hf_verifiers_wait){on_verifiers, request};
 }
 
+/* Cluster clients send FUNCTION DELETE to every shard, and fail unless all succeed. The first one has deleted the
+ * library for the others. */
+static void accept_absent_library(struct hf_reply *reply)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&reply->buf));
+
+    if (hf_read_u8(&in) != HF_REPLY_ERROR || !hf_slice_is(hf_read_slice(&in), HF_ERR_NO_LIBRARY))
+        return;
+    reply->buf.len = 0;
+    hf_reply_ok(reply);
+}
+
 static void on_answer(struct hf_dispatch_req *req)
 {
     struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
@@ -230,6 +243,8 @@ static void on_answer(struct hf_dispatch_req *req)
         hf_login_on_news(&c->login, hf_buf_slice(&req->reply.buf));
     if (hf_audit_wanted != 0)
         audit_request(request, hf_buf_slice(&req->reply.buf));
+    if (req->command->op == HF_OP_FUNCTION_DELETE && c->client.is_cluster && c->net->cluster != NULL)
+        accept_absent_library(&req->reply);
     if (req->command->op == HF_OP_ACL_SETUSER)
         await_verifiers(request, &c->net->clients->config);
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)

@@ -14,6 +14,8 @@ enum {
 };
 #define HF_ERR_CROSSSLOT "CROSSSLOT Keys in request don't hash to the same slot"
 #define HF_ERR_ONE_SHARD "ERR this command is not available in a cluster with several shards"
+/* FUNCTION DELETE. The cluster port does not report it if there are several shards. */
+#define HF_ERR_NO_LIBRARY "ERR Library not found"
 
 /* Returns the slot of a command whose arity was checked, including its nested commands, or one of the values above. */
 int32_t hf_command_slot(const struct hf_command *cmd, const struct hf_args *args);

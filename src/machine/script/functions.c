@@ -9,6 +9,7 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/slot.h"
 #include "command/stored_map.h"
 #include "common/common.h"
 #include "rdb/rdb.h"
@@ -22,7 +23,6 @@
 #define ERR_LIBRARY_NAME                                                                                               \
     "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 #define ERR_NO_FUNCTION "ERR Function not found"
-#define ERR_NO_LIBRARY  "ERR Library not found"
 #define ERR_NO_ROOM     "ERR there is no room: scripts and functions can have 67108864 bytes together"
 _Static_assert(HF_SCRIPTS_BYTES_MAX == 67108864, "the text above names the limit");
 
@@ -410,7 +410,7 @@ static void apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     if (!hf_reader_done(in) || hf_common_refuses(cx, false, out))
         return;
     if (!find_library(cx->store, name, &library)) {
-        hf_reply_error(out, ERR_NO_LIBRARY);
+        hf_reply_error(out, HF_ERR_NO_LIBRARY);
         return;
     }
     delete_library(cx->store, &library);
