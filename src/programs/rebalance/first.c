@@ -48,9 +48,9 @@ static bool count_on(const struct hf_tool *tool, const struct hf_listed_node *no
         add_counts(c, info->str);
     else
         hf_tool_error("cannot ask %s whether it has received commands on several slots: %s", node->name,
-                      !link                          ? why
-                      : hf_tool_is_error(info, NULL) ? info->str
-                                                     : hf_tool_trouble(link));
+                      !link                                     ? why
+                      : info && info->type == REDIS_REPLY_ERROR ? info->str
+                                                                : hf_tool_trouble(link));
     freeReplyObject(info);
     redisFree(link);
     return ok;

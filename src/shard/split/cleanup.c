@@ -1,6 +1,7 @@
 /* cleanup.c: deletes the data that a split has left in this shard. The leader alternates between a part of the search
  * on the state thread and the command that deletes what it has found. After each pair it pauses for as long as that
  * took, so the cleanup slows down when the shard is busy. A new leader searches from the start. */
+#include "base/crashpoint.h"
 #include "base/log.h"
 #include "command/stored_map.h"
 #include "split/internal.h"
@@ -64,6 +65,7 @@ static void on_searched(struct hf_state_read *read)
     hf_reply_free(&read->reply);
     if (c->id == 0)
         return;
+    hf_crash_point("cleanup-searched");
     if (c->must_restart)
         s->env->timer_start(s->env, &c->timer, PAUSE_MAX_MS);
     else if (c->payload.len != 0)
@@ -93,6 +95,7 @@ static void on_timer(struct hf_timer *timer)
         c->read = (struct hf_state_read){.data = s, .cb = on_searched, .command = &row, .is_bounded = true};
         hf_state_read(s->parts.state, &c->read);
     } else {
+        hf_crash_point("cleanup-deleted");
         c->is_deleted = true;
         hf_buf_free(&c->payload);
         HF_LOG_INFO("shards", "the data of the other shard is deleted", "objects=%" PRIu64, c->n_deleted);

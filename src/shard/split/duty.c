@@ -6,6 +6,7 @@
  *   any other shard   surveys itself, removes the learners of a split that has ended, cleans up, and reports to shard 0
  *                     if the map differs
  *   shard 0           also logs `cancel`, and deletes an expired lock */
+#include "base/crashpoint.h"
 #include "base/log.h"
 #include "command/stored_map.h"
 #include "split/internal.h"
@@ -138,8 +139,10 @@ static void finish(struct hf_splitter *s, const struct hf_map_shard *child)
     struct hf_map_step step = {0};
 
     memcpy(step.entry.incarnation, child->incarnation, sizeof child->incarnation);
-    if (!s->duty.is_decided)
-        split_call_step(s, HF_OP_SHARD_FINISH, &step, &s->duty.call, on_decided, s);
+    if (s->duty.is_decided)
+        return;
+    hf_crash_point("split-before-finish");
+    split_call_step(s, HF_OP_SHARD_FINISH, &step, &s->duty.call, on_decided, s);
 }
 
 /* ---- reports ------------------------------------------------------------------------------------- */
