@@ -12,8 +12,8 @@ defect("parent-serves-a-waiting-slot", "R230", "the parent serves the slots of a
        case=WAITS)
 
 defect("child-decides-its-split", "R210", "a child takes its slots although shard 0 may still cancel",
-       ("src/machine/common/effects.c", "        hold_leases_and_sessions(cx->store);\n",
-        "        hold_leases_and_sessions(cx->store);\n    if ($child-decides-its-split)\n"
+       ("src/machine/common/effects.c", "        common_hold_grants(cx->store, true);\n",
+        "        common_hold_grants(cx->store, true);\n    if ($child-decides-its-split)\n"
         "        (void)hf_stored_map_put(cx, hf_map_finish_split(hf_stored_map(cx->store)));\n"),
        case="schedules test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_again")
 
@@ -23,7 +23,7 @@ defect("cleanup-keeps-keys", "R210", "the cleanup ends although keys of other sh
        case=WAITS)
 
 defect("user-is-not-copied", "R201", "the common log omits changes of users",
-       ("src/machine/common/capture.c", "    note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n",
+       ("src/machine/common/capture.c", "    common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n",
         "    if (!$user-is-not-copied)\n"
-        "        note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n"),
+        "        common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n"),
        case=INHERITS)

@@ -3,6 +3,7 @@
 #include "base/util.h"
 #include "map/fields.h"
 #include "map/map.h"
+#include "map/recovery.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -270,4 +271,32 @@ uint32_t hf_map_decode_own_shard(struct hf_slice settings)
     bool ok = true;
 
     return (uint32_t)read_number(&value, HF_SHARDS_MAX - 1, &ok);
+}
+
+/* ---- the mark of a recovery ---------------------------------------------------------------------- */
+
+void hf_recovery_format(const struct hf_recovery *r, struct hf_buf *out)
+{
+    char incarnation[2 * sizeof r->incarnation + 1];
+
+    hf_format_hex(incarnation, r->incarnation, sizeof r->incarnation);
+    hf_buf_printf(out, "%s %" PRIu32 " %" PRIu32, incarnation, r->generation, r->n_shards);
+}
+
+struct hf_recovery hf_recovery_parse(struct hf_slice value)
+{
+    struct hf_recovery r = {0};
+    bool ok = true;
+
+    if (value.len == 0)
+        return r;
+    read_hex(&value, r.incarnation, sizeof r.incarnation, &ok);
+    r.generation = (uint32_t)read_number(&value, UINT32_MAX, &ok);
+    r.n_shards = (uint32_t)read_number(&value, HF_SHARDS_MAX, &ok);
+    return ok ? r : (struct hf_recovery){0};
+}
+
+struct hf_recovery hf_recovery_find(struct hf_slice settings)
+{
+    return hf_recovery_parse(find_setting(settings, hf_slice_str(HF_SETTING_RECOVERY)));
 }

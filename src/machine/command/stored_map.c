@@ -77,7 +77,8 @@ uint32_t hf_stored_share(struct hf_store *s)
     if (!hf_stored_slots(s, &slots))
         return HF_KEY_SLOTS;
     n = slots_before_split(s);
-    n = n != 0 ? n : hf_slots_count(&slots);
+    if (n < hf_slots_count(&slots)) /* a recovered shard may have joined the cleanup of other shards */
+        n = hf_slots_count(&slots);
     return n != 0 ? n : HF_KEY_SLOTS; /* a pending child */
 }
 

@@ -9,8 +9,7 @@
 
 #include <stdlib.h>
 
-/* A note is one slice: the kind, and the name. */
-static void note(struct hf_buf *notes, enum common_kind kind, struct hf_slice name)
+void common_note(struct hf_buf *notes, enum common_kind kind, struct hf_slice name)
 {
     hf_buf_put_u32(notes, (uint32_t)name.len + 1);
     hf_buf_put_u8(notes, (uint8_t)kind);
@@ -22,7 +21,7 @@ static void on_setting(void *data, struct hf_slice name)
     struct hf_common_capture *c = data;
 
     if (hf_common_is_setting(name))
-        note(&c->notes, COMMON_SETTING, name);
+        common_note(&c->notes, COMMON_SETTING, name);
 }
 
 static void on_script(void *data, struct hf_slice name, struct hf_slice before, struct hf_slice after)
@@ -31,12 +30,12 @@ static void on_script(void *data, struct hf_slice name, struct hf_slice before, 
     enum common_kind kind = common_kind_of_script(name, before, after);
 
     if (kind != 0)
-        note(&c->notes, kind, kind == COMMON_SCRIPT ? name : hf_slice_str(""));
+        common_note(&c->notes, kind, kind == COMMON_SCRIPT ? name : hf_slice_str(""));
 }
 
 static void on_user(void *data, struct hf_slice name)
 {
-    note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);
+    common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);
 }
 
 static void on_lease(void *data, uint64_t id, bool is_renewal)
@@ -44,7 +43,7 @@ static void on_lease(void *data, uint64_t id, bool is_renewal)
     struct hf_common_capture *c = data;
     uint8_t name[COMMON_ID_BYTES];
 
-    note(is_renewal ? &c->renewals : &c->notes, COMMON_LEASE, common_id_name(id, name));
+    common_note(is_renewal ? &c->renewals : &c->notes, COMMON_LEASE, common_id_name(id, name));
 }
 
 static void on_session(void *data, uint64_t id)
@@ -53,13 +52,13 @@ static void on_session(void *data, uint64_t id)
 
     if (id >= HF_SESSION_OF_NODES)
         return;
-    note(&((struct hf_common_capture *)data)->notes, COMMON_SESSION, common_id_name(id, name));
+    common_note(&((struct hf_common_capture *)data)->notes, COMMON_SESSION, common_id_name(id, name));
 }
 
 void hf_common_begin_entry(struct hf_common_capture *c, struct hf_store *s)
 {
     *c = (struct hf_common_capture){.is_sharded = hf_stored_is_sharded(s)};
-    if (!c->is_sharded || hf_stored_shard(s) != 0)
+    if (!c->is_sharded || hf_stored_shard(s) != 0 || hf_common_recovery(s).generation != 0) /* R262 */
         return;
     c->watch = (struct hf_store_watch){c, on_setting, on_script, on_user, on_lease, on_session};
     hf_store_set_watch(s, &c->watch);
@@ -70,11 +69,13 @@ static int compare_notes(const void *a, const void *b)
     return hf_slice_cmp(*(const struct hf_slice *)a, *(const struct hf_slice *)b);
 }
 
-static void put_effects(struct hf_store *s, struct hf_slice notes, struct hf_buf *change)
+void common_put_change(struct hf_store *s, uint64_t index, struct hf_slice notes, struct hf_buf *change)
 {
     struct hf_slice *at;
     size_t n = 0;
 
+    hf_buf_put_u64(change, index);
+    hf_buf_put_u8(change, 0);
     for (struct hf_reader in = hf_reader(notes); hf_reader_left(&in) != 0; n++)
         (void)hf_read_slice(&in);
     at = hf_calloc(n, sizeof *at);
@@ -98,9 +99,7 @@ static void append_change(struct hf_common_capture *c, struct hf_store *s, struc
         hf_buf_put(&c->notes, c->renewals.data, c->renewals.len);
     if (c->notes.len == 0)
         return;
-    hf_buf_put_u64(&change, hf_store_meta(s)->applied_index + 1);
-    hf_buf_put_u8(&change, 0);
-    put_effects(s, hf_buf_slice(&c->notes), &change);
+    common_put_change(s, hf_store_meta(s)->applied_index + 1, hf_buf_slice(&c->notes), &change);
     common_append(s, &head, hf_buf_slice(&change));
     common_finish(s, &head, head.confirmed, feed);
     hf_buf_free(&change);

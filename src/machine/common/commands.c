@@ -94,8 +94,10 @@ static void apply_batch(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
             break;
         common_append(cx->store, &head, change);
     }
-    if (head.position != before)
+    if (head.position != before) {
         common_finish(cx->store, &head, head.position, cx->feed);
+        common_check_recovery(cx);
+    }
     hf_reply_int(out, (int64_t)head.position);
 }
 
@@ -145,6 +147,16 @@ static void read_changes(struct hf_read_ctx *cx, const struct hf_args *args, str
     hf_reply_bulk(out, hf_buf_slice(&batch));
     hf_reply_int(out, (int64_t)position);
     hf_buf_free(&batch);
+}
+
+static void read_image(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    uint64_t shard;
+
+    if (read_number(args, 1, &shard) && shard < HF_SHARDS_MAX)
+        common_reply_image(cx->store, (uint32_t)shard, out);
+    else
+        hf_reply_error(out, HF_ERR_NOT_INTEGER);
 }
 
 static void read_head(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -204,10 +216,20 @@ const struct hf_command hf_commands_common_internal[] = {
      .flags = FLAGS,
      .plan = plan_confirm,
      .apply = apply_confirm},
+    {.name = HF_COMMAND_COMMON_REPLACE,
+     WRITES(HF_OP_COMMON_REPLACE),
+     .flags = FLAGS | HF_CMD_RIGHTS,
+     .plan = common_plan_replace,
+     .apply = common_apply_replace},
     {.name = HF_COMMAND_POINT_PAUSE, POINT(HF_OP_POINT_PAUSE), .apply = common_apply_pause},
     {.name = HF_COMMAND_POINT_RESUME, POINT(HF_OP_POINT_RESUME), .apply = common_apply_resume},
     {.name = HF_COMMAND_COMMON_READ, .arity = 3, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_changes},
     {.name = HF_COMMAND_COMMON_HEAD, .arity = 1, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_head},
+    {.name = HF_COMMAND_COMMON_IMAGE, .arity = 2, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_image},
+    {.name = HF_COMMAND_COMMON_PROGRESS,
+     .arity = 2,
+     .flags = HF_CMD_READ | HF_CMD_NO_MULTI,
+     .read = common_read_progress},
     {.name = NULL},
 };
 
@@ -228,6 +250,8 @@ bool hf_common_refuses(struct hf_apply_ctx *cx, bool adds, struct hf_reply *out)
         return false;
     if (hf_stored_shard(cx->store) != 0)
         return refuse(cx, "ERR nothing was executed: only shard 0 can run this command", out);
+    if (hf_common_recovery(cx->store).generation != 0) /* R261 */
+        return refuse(cx, HF_ERR_RECOVERING, out);
     head = hf_common_head(cx->store);
     return adds && common_is_full(&head) &&
            refuse(

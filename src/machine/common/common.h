@@ -9,6 +9,7 @@
 #include "command/command.h"
 #include "command/ops.h"
 #include "command/point.h"
+#include "map/recovery.h"
 #include "store/watch.h"
 
 #define HF_COMMON_KEPT_BYTES    (UINT64_C(64) << 20)  /* every shard keeps at least this much of the log */
@@ -26,6 +27,8 @@ enum {
     HF_OP_COMMON_CONFIRM, /* u64 position that every shard has */
     HF_OP_POINT_PAUSE,    /* u64 id, u64 number of shards */
     HF_OP_POINT_RESUME,   /* likewise */
+    /* An image: u32 shard, u64 position, u64 running hash, u32 generation of shard 0, bytes change with all objects */
+    HF_OP_COMMON_REPLACE,
 };
 /* Both take a batch. They apply the changes that the shard lacks, or none after a gap, and return its position. */
 #define HF_COMMAND_COMMON         "_common"
@@ -35,6 +38,10 @@ enum {
  * log of that shard after this position, and the position at the end of the batch. */
 #define HF_COMMAND_COMMON_READ "_common-read"
 #define HF_COMMAND_COMMON_HEAD "_common-head" /* READ: returns a string for hf_common_head_decode */
+/* READ, in any shard: `_common-image shard` returns such an array with an image, for HF_COMMAND_COMMON_REPLACE. */
+#define HF_COMMAND_COMMON_IMAGE    "_common-image"
+#define HF_COMMAND_COMMON_REPLACE  "_common-replace"  /* image. Returns the shard's position */
+#define HF_COMMAND_COMMON_PROGRESS "_common-progress" /* READ, with any argument: for hf_common_progress_decode */
 extern const struct hf_command hf_commands_common_internal[];
 
 /* ---- the position -------------------------------------------------------------------------------- */
@@ -61,6 +68,30 @@ bool hf_common_is_setting(struct hf_slice name);
 struct hf_point hf_common_point(struct hf_store *s);
 /* Returns the number of shards, or 0 without a map and during a split or its cleanup. */
 uint32_t hf_common_settled_shards(struct hf_store *s);
+
+/* ---- recoveries (map/recovery.h) ----------------------------------------------------------------- */
+
+/* How far a shard has followed shard 0. */
+struct hf_common_progress {
+    uint32_t generation; /* of shard 0 in its map */
+    uint64_t position;
+    uint32_t n_shards, n_listed;
+};
+bool hf_common_progress_decode(struct hf_slice bytes, struct hf_common_progress *out);
+static inline bool hf_common_is_ahead(const struct hf_common_progress *a, const struct hf_common_progress *b)
+{
+    return a->generation != b->generation ? a->generation > b->generation : a->position > b->position;
+}
+
+#define HF_ERR_RECOVERING "TRYAGAIN nothing was executed: shard 0 was recovered, and waits for the other shards"
+struct hf_recovery hf_common_recovery(struct hf_store *s);
+/* Within an entry: stores the mark, with the next generation. Returns false if the state has too many settings. */
+bool hf_common_begin_recovery(struct hf_store *s, const uint8_t incarnation[16], uint32_t n_shards);
+/* In a recovered shard 0: takes what it lacks from the image of the most advanced shard, which is empty if there is no
+ * other shard. Returns false after writing an error. It may be repeated. */
+bool hf_common_adopt(struct hf_apply_ctx *cx, struct hf_slice bytes, struct hf_reply *out);
+/* After that: deletes the mark, and gives all leases and sessions their whole time to live. */
+void hf_common_end_recovery(struct hf_apply_ctx *cx);
 
 /* ---- applying an entry --------------------------------------------------------------------------- */
 

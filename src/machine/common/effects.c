@@ -87,17 +87,23 @@ static void count_setting(void *data, struct hf_slice name, struct hf_slice valu
     ++*(uint32_t *)data;
 }
 
-static bool write_setting(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slice value)
+bool common_has_room_for(struct hf_store *s, struct hf_slice setting)
 {
-    struct hf_buf own = {0};
     struct hf_slice old;
     uint32_t n = 0;
 
+    if (!hf_store_setting_get(s, setting, &old))
+        hf_store_setting_visit(s, count_setting, &n);
+    return n < HF_SETTINGS_MAX;
+}
+
+static bool write_setting(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slice value)
+{
+    struct hf_buf own = {0};
+
     if (value.len == 0)
         return true;
-    if (!hf_store_setting_get(cx->store, name, &old))
-        hf_store_setting_visit(cx->store, count_setting, &n);
-    if (n >= HF_SETTINGS_MAX)
+    if (!common_has_room_for(cx->store, name))
         return false;
     if (hf_slice_is(name, HF_SETTING_PAUSE))
         put_pause(value, cx->now_ms, &own);
@@ -271,11 +277,13 @@ static bool has_times(struct hf_slice name, struct hf_slice value, size_t n)
 static void read_lease(struct hf_store *s, struct hf_slice name, struct hf_buf *out)
 {
     struct hf_lease lease;
+    int64_t left_ms;
 
     if (!hf_store_lease_get(s, id_of(name), &lease))
         return;
+    left_ms = lease.expires_at_ms % HF_HELD_MS - hf_store_log_time_ms(s);
     hf_buf_put_u64(out, (uint64_t)lease.ttl_ms);
-    hf_buf_put_u64(out, (uint64_t)(lease.expires_at_ms - hf_store_log_time_ms(s)));
+    hf_buf_put_u64(out, (uint64_t)(left_ms > 0 ? left_ms : 1));
 }
 
 static bool is_lease(struct hf_slice name, struct hf_slice value)
@@ -449,17 +457,17 @@ static bool list_session(void *data, const struct hf_session *session)
     return true;
 }
 
-/* From now on, only the common log ends them (R202). */
-static void hold_leases_and_sessions(struct hf_store *s)
+void common_hold_grants(struct hf_store *s, bool holds)
 {
+    int64_t now_ms = hf_store_log_time_ms(s);
     struct hf_buf ids = {0};
     struct hf_session session;
     struct hf_lease lease;
 
     hf_store_lease_visit(s, 0, list_lease, &ids);
     for (size_t at = 0; at < ids.len; at += 8) {
-        if (hf_store_lease_get(s, hf_load_u64(ids.data + at), &lease) && lease.expires_at_ms < HF_HELD_MS) {
-            lease.expires_at_ms += HF_HELD_MS;
+        if (hf_store_lease_get(s, hf_load_u64(ids.data + at), &lease)) {
+            lease.expires_at_ms = holds ? lease.expires_at_ms % HF_HELD_MS + HF_HELD_MS : now_ms + lease.ttl_ms;
             (void)hf_store_lease_put(s, &lease); /* replacing cannot fail */
         }
     }
@@ -467,7 +475,7 @@ static void hold_leases_and_sessions(struct hf_store *s)
     hf_store_session_visit(s, 0, list_session, &ids);
     for (size_t at = 0; at < ids.len; at += 8) {
         if (hf_store_session_get(s, hf_load_u64(ids.data + at), &session)) {
-            session.expires_at_ms = HF_HELD_MS;
+            session.expires_at_ms = holds ? HF_HELD_MS : now_ms + session.ttl_ms;
             (void)hf_store_session_put(s, &session);
         }
     }
@@ -478,11 +486,93 @@ void hf_common_become_child(struct hf_apply_ctx *cx, uint32_t shard)
 {
     char digits[24];
 
-    if (hf_stored_shard(cx->store) == 0)
-        hold_leases_and_sessions(cx->store);
+    if (hf_stored_shard(cx->store) == 0) /* R202 */
+        common_hold_grants(cx->store, true);
     hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_OWN_SHARD),
                          hf_slice(digits, hf_format_int64(digits, shard)));
     cx->are_settings_changed = true;
+}
+
+static void note_setting(void *data, struct hf_slice name, struct hf_slice value)
+{
+    (void)value;
+    if (hf_common_is_setting(name))
+        common_note(data, COMMON_SETTING, name);
+}
+
+static bool note_script(void *data, struct hf_slice name, struct hf_slice text)
+{
+    if (is_common_script(name, text))
+        common_note(data, COMMON_SCRIPT, name);
+    return true;
+}
+
+static void note_user(void *data, struct hf_slice name, struct hf_slice text)
+{
+    (void)text;
+    common_note(data, COMMON_USER, name);
+}
+
+void common_put_state(struct hf_store *s, uint64_t index, struct hf_buf *change)
+{
+    struct hf_buf notes = {0}, ids = {0};
+    uint8_t name[COMMON_ID_BYTES];
+    size_t leases_end;
+
+    hf_store_setting_visit(s, note_setting, &notes);
+    hf_store_script_visit(s, NONE, note_script, &notes);
+    hf_store_user_visit(s, note_user, &notes);
+    hf_store_lease_visit(s, 0, list_lease, &ids);
+    leases_end = ids.len;
+    hf_store_session_visit(s, 0, list_session, &ids);
+    for (size_t at = 0; at < ids.len; at += 8)
+        common_note(&notes, at < leases_end ? COMMON_LEASE : COMMON_SESSION,
+                    common_id_name(hf_load_u64(ids.data + at), name));
+    common_put_change(s, index, hf_buf_slice(&notes), change);
+    hf_buf_free(&notes);
+    hf_buf_free(&ids);
+}
+
+static void put_effect(struct hf_buf *change, const struct effect *e, struct hf_slice value)
+{
+    hf_buf_put_u8(change, e->kind);
+    hf_buf_put_slice(change, e->name);
+    hf_buf_put_slice(change, value);
+}
+
+static int compare_objects(const struct effect *a, const struct effect *b)
+{
+    return a->kind != b->kind ? a->kind - b->kind : hf_slice_cmp(a->name, b->name);
+}
+
+/* Only the differences are applied, so an unchanged user keeps its connections. */
+bool common_replace_state(struct hf_apply_ctx *cx, struct hf_slice change)
+{
+    struct hf_buf own = {0}, difference = {0};
+    struct hf_reader olds, news = effects_of(change);
+    struct effect old = {0}, new = {0};
+    bool has_old, has_new = next_effect(&news, &new), has_room;
+
+    common_put_state(cx->store, 0, &own);
+    olds = effects_of(hf_buf_slice(&own));
+    hf_buf_put(&difference, change.ptr, COMMON_CHANGE_HEAD_BYTES);
+    for (has_old = next_effect(&olds, &old); has_old || has_new;) {
+        int order = has_old && has_new ? compare_objects(&old, &new) : has_new - has_old;
+
+        if (order < 0)
+            put_effect(&difference, &old, NONE);
+        else if (order > 0 || !hf_slice_eq(old.value, new.value) ||
+                 (new.kind == COMMON_SETTING &&is_log_index(new.name)))
+            put_effect(&difference, &new, new.value);
+        if (order <= 0)
+            has_old = next_effect(&olds, &old);
+        if (order >= 0)
+            has_new = next_effect(&news, &new);
+    }
+    has_room = common_apply(cx, hf_buf_slice(&difference), hf_common_head(cx->store).index);
+    hf_buf_free(&own);
+    hf_buf_free(&difference);
+    return has_room;
 }
 
 static void mix(void *data, struct hf_slice name, struct hf_slice value)

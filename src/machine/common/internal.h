@@ -4,6 +4,7 @@
  *   effects.c   reads and writes each kind of the common state
  *   queue.c     the stored changes, and the head
  *   commands.c  reading, applying and confirming batches; refusals
+ *   image.c     the whole common state in place of the log, after a recovery
  *   point.c     `pause` and `resume` of a restore point
  *
  * A change is: u64 index of shard 0's entry, u8 1 if it needs the barrier, (u8 kind, bytes name, bytes value)... Each
@@ -26,6 +27,12 @@ enum common_kind {
 #define COMMON_CHANGE_HEAD_BYTES 9u
 #define COMMON_ID_BYTES          8u
 
+/* capture.c */
+/* A note is one slice: the kind, and the name. */
+void common_note(struct hf_buf *notes, enum common_kind kind, struct hf_slice name);
+/* Appends a change with the current values of the noted objects. */
+void common_put_change(struct hf_store *s, uint64_t index, struct hf_slice notes, struct hf_buf *change);
+
 /* effects.c */
 struct hf_slice common_id_name(uint64_t id, uint8_t name[COMMON_ID_BYTES]);
 /* Returns COMMON_SCRIPT or COMMON_SCRIPT_CACHE for a change of a stored script, or 0 if only this shard has it. */
@@ -36,6 +43,21 @@ bool common_is_valid(struct hf_slice change);
 /* Applies a valid change that follows the one made at `index`. Returns false if there is no room for a lease or a
  * session yet; the change must then be applied again. */
 bool common_apply(struct hf_apply_ctx *cx, struct hf_slice change, uint64_t index);
+/* Appends a change that has all objects. */
+void common_put_state(struct hf_store *s, uint64_t index, struct hf_buf *change);
+/* Applies such a change like common_apply, and removes the objects that it lacks. */
+bool common_replace_state(struct hf_apply_ctx *cx, struct hf_slice change);
+bool common_has_room_for(struct hf_store *s, struct hf_slice setting);
+/* Holds all leases and sessions of clients (HF_HELD_MS), or releases and renews them. */
+void common_hold_grants(struct hf_store *s, bool holds);
+
+/* image.c */
+void common_read_progress(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
+void common_reply_image(struct hf_store *s, uint32_t shard, struct hf_reply *out);
+int common_plan_replace(struct hf_plan *plan, const struct hf_args *args);
+void common_apply_replace(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+/* Outside shard 0: deletes the mark of a recovery if the map has its incarnation. */
+void common_check_recovery(struct hf_apply_ctx *cx);
 
 /* point.c */
 int common_plan_point(struct hf_plan *plan, const struct hf_args *args);

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/stored_map.h"
+#include "common/common.h"
 #include "placement/internal.h"
 #include "store/hold.h"
 #include "topic/lookup.h"
@@ -129,6 +130,20 @@ static bool unassign(struct change *c)
     return save(c);
 }
 
+static void take_members(struct hf_map_shard *shard, const struct hf_map_shard *now)
+{
+    memcpy(shard->incarnation, now->incarnation, sizeof now->incarnation);
+    shard->level = now->level;
+    shard->n_nodes = now->n_nodes;
+    memcpy(shard->nodes, now->nodes, sizeof now->nodes);
+    drop_lost_preference(shard);
+}
+
+static bool is_same_incarnation(const struct hf_map_shard *a, const struct hf_map_shard *b)
+{
+    return memcmp(a->incarnation, b->incarnation, sizeof a->incarnation) == 0;
+}
+
 static bool report(struct change *c)
 {
     const struct hf_map_shard *now = &c->step->entry;
@@ -136,18 +151,15 @@ static bool report(struct change *c)
     bool is_cleaning = false;
 
     shard = c->map && c->step->shard < c->map->n_shards ? &c->map->shards[c->step->shard] : NULL;
-    if (!shard || hf_report_base(shard, setting_of(c->cx->store, HF_SETTING_CLEANUP)) != c->step->number) {
+    if (!shard || hf_report_base(shard, setting_of(c->cx->store, HF_SETTING_CLEANUP)) != c->step->number ||
+        (c->step->shard != 0 && !is_same_incarnation(shard, now))) { /* R265 */
         hf_reply_int(c->out, 0);
         return false;
     }
-    if (memcmp(shard->incarnation, now->incarnation, sizeof now->incarnation) != 0) /* it was recovered or restored */
+    if (!is_same_incarnation(shard, now)) /* a cluster with one shard was recovered or restored */
         shard->generation++;
-    memcpy(shard->incarnation, now->incarnation, sizeof now->incarnation);
-    shard->level = now->level;
     shard->is_cleaning = shard->is_cleaning && now->is_cleaning;
-    shard->n_nodes = now->n_nodes;
-    memcpy(shard->nodes, now->nodes, sizeof now->nodes);
-    drop_lost_preference(shard);
+    take_members(shard, now);
     if (!save(c))
         return false;
     for (uint32_t id = 0; id < c->map->n_shards; id++)
@@ -384,6 +396,69 @@ static bool decide(struct change *c, bool finishes)
     return false;
 }
 
+/* ---- recoveries ---------------------------------------------------------------------------------- */
+
+/* The survivor may have missed a split, and still have the data of the child. */
+static bool save_recovered(struct change *c)
+{
+    struct hf_map_shard *shard = &c->map->shards[c->step->shard];
+    struct hf_cleanup cleanup = {.n_slots = HF_KEY_SLOTS, .parent = c->step->shard};
+    struct hf_buf text = {0};
+
+    shard->generation = (uint32_t)c->step->number;
+    shard->is_cleaning = shard->is_cleaning || c->map->n_shards > 1;
+    take_members(shard, &c->step->entry);
+    if (!save(c))
+        return false;
+    placement_put_cleanup(&text, &cleanup);
+    if (shard->is_cleaning && setting_of(c->cx->store, HF_SETTING_CLEANUP).len == 0)
+        put_setting(c->cx, HF_SETTING_CLEANUP, hf_buf_slice(&text));
+    hf_buf_free(&text);
+    return true;
+}
+
+static bool recover_shard_0(struct change *c)
+{
+    uint64_t version = c->map ? c->map->version : 0;
+
+    if (hf_common_recovery(c->cx->store).generation == 0)
+        return true;
+    if (!hf_common_adopt(c->cx, c->step->text, c->out))
+        return false;
+    hf_free(c->map);
+    c->map = hf_stored_map(c->cx->store);
+    if (c->map && c->map->version < version) /* the survivor's map was never committed */
+        c->map->version = version;
+    if (c->map && !save_recovered(c))
+        return false;
+    hf_common_end_recovery(c->cx);
+    return true;
+}
+
+static bool recover_other(struct change *c)
+{
+    const struct hf_map_step *step = c->step;
+
+    if (hf_common_recovery(c->cx->store).generation != 0)
+        return REFUSE(c->out, HF_ERR_RECOVERING);
+    if (!hf_map_step_check_shard(c->map, step->shard, c->out))
+        return false;
+    if (is_same_incarnation(&c->map->shards[step->shard], &step->entry))
+        return true;
+    if (step->number <= c->map->shards[step->shard].generation) /* R265 */
+        return REFUSE(c->out, "ERR shard %" PRIu32 " was already recovered from another node", step->shard);
+    return save_recovered(c);
+}
+
+static bool recover(struct change *c)
+{
+    if (c->step->number - 1 >= UINT32_MAX)
+        return REFUSE(c->out, "ERR the generation is out of range");
+    if (c->step->shard == 0 ? recover_shard_0(c) : recover_other(c))
+        hf_reply_int(c->out, 1);
+    return false;
+}
+
 /* ---- the lock ------------------------------------------------------------------------------------ */
 
 static void change_lock(struct hf_apply_ctx *cx, bool takes, const struct hf_map_step *step, struct hf_reply *out)
@@ -433,6 +508,8 @@ static bool change_map(struct change *c, enum hf_placement_op op)
     case HF_OP_SHARD_UNLOCK:
         change_lock(c->cx, op == HF_OP_SHARD_LOCK, c->step, c->out);
         return false;
+    case HF_OP_SHARD_RECOVER:
+        return recover(c);
     case HF_OP_SHARD_DROP:
         break;
     }

@@ -98,6 +98,7 @@ DEFINE_APPLY(pin, HF_OP_SHARD_PIN)
 DEFINE_APPLY(stage, HF_OP_SHARD_STAGE)
 DEFINE_APPLY(lock, HF_OP_SHARD_LOCK)
 DEFINE_APPLY(unlock, HF_OP_SHARD_UNLOCK)
+DEFINE_APPLY(recover, HF_OP_SHARD_RECOVER)
 
 static void read_survey(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
@@ -137,6 +138,7 @@ const struct hf_command hf_commands_placement_internal[] = {
     STEP(stage, HF_OP_SHARD_STAGE, CHANGES_MAP),
     STEP(lock, HF_OP_SHARD_LOCK, 0),
     STEP(unlock, HF_OP_SHARD_UNLOCK, 0),
+    STEP(recover, HF_OP_SHARD_RECOVER, HF_CMD_RIGHTS), /* a recovered shard 0 refuses HF_CMD_COMMON */
     {WRITE(drop, HF_OP_SHARD_DROP, 0), .plan = placement_plan_drop, .apply = placement_apply_drop},
     /* A hook of the dispatcher can delay the reply only of a command of this group. */
     {.name = HF_COMMAND_SURVEY, .arity = 2, .flags = HF_CMD_READ, .read = read_survey, .doc.group = HF_GROUP_TOPIC},

@@ -12,7 +12,7 @@
 #include "command/ops.h"
 #include "map/map.h"
 
-/* All but the last have a step as their payload. The comments name the fields that they use. */
+/* All but DROP have a step as their payload. The comments name the fields that they use. */
 enum hf_placement_op {
     /* shard; the last node of the entry is the new one. Without a map, the rest of the entry becomes shard 0 */
     HF_OP_SHARD_ASSIGN = HF_OP_FIRST_PLACEMENT,
@@ -27,6 +27,8 @@ enum hf_placement_op {
     HF_OP_SHARD_LOCK,   /* text: the owner; number: the time to live in milliseconds */
     HF_OP_SHARD_UNLOCK, /* text: the owner. An expired lock is deleted for any text */
     HF_OP_SHARD_DROP,   /* (u8 database or enum hf_drop_kind, bytes name)... */
+    /* shard; number: its generation; entry; text: for shard 0, the argument of hf_common_adopt. Returns 1 */
+    HF_OP_SHARD_RECOVER,
 };
 
 struct hf_map_step {

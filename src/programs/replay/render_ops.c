@@ -1066,6 +1066,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_COMMON] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_RIGHTS] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_CONFIRM] = ROW("$ u", .flags = INTERNAL),
+    [HF_OP_COMMON_REPLACE] = ROW("$ SHARD w AT u _uwb", .flags = INTERNAL),
     [HF_OP_POINT_PAUSE] = ROW("$ u u", .flags = INTERNAL),
     [HF_OP_POINT_RESUME] = ROW("$ u u", .flags = INTERNAL),
 
@@ -1088,6 +1089,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SHARD_FINISH] = ROW("$ _wubb", .flags = INTERNAL),
     [HF_OP_SHARD_CANCEL] = ROW("$ _wubb", .flags = INTERNAL),
     [HF_OP_SHARD_REPORT] = ROW("$ w _ubb", .flags = INTERNAL),
+    [HF_OP_SHARD_RECOVER] = ROW("$ w u _bb", .flags = INTERNAL),
     [HF_OP_SHARD_PREFER] = ROW("$ w _u n _b", .flags = INTERNAL),
     [HF_OP_SHARD_PIN] = ROW("$ w _u n _b", .flags = INTERNAL),
     [HF_OP_SHARD_STAGE] = ROW("$ wun _b", .flags = INTERNAL),

@@ -49,6 +49,7 @@ struct target {
     uint64_t owes_ms;   /* since then it has lacked changes without progress; 0 = it lacks none */
     uint64_t retry_ms;
     bool is_reading, is_sending, has_fault;
+    bool needs_image;  /* the log cannot be continued from its position */
     bool is_read_void; /* the shard was replaced during the read */
     struct hf_state_read read;
     struct hf_slice words[3];
@@ -187,19 +188,22 @@ static void forget(struct target *g)
     g->lane = NULL;
     g->position = UNKNOWN_END;
     g->confirmed = g->owes_ms = g->retry_ms = 0;
-    g->is_sending = g->has_fault = false;
+    g->is_sending = g->has_fault = g->needs_image = false;
     g->is_read_void = g->is_reading;
 }
 
-/* The shard stays where it is, as if it were unreachable. */
+/* An image is tried next. If that fails too, the shard stays where it is, as if it were unreachable. */
 static void note_fault(struct target *g, struct hf_slice why)
 {
+    g->position = UNKNOWN_END;
+    g->confirmed = 0;
+    g->needs_image = !g->needs_image;
+    if (g->needs_image)
+        return;
     if (!g->has_fault)
         HF_LOG_ERROR("distributor", "a shard cannot follow the common log: its users, settings and leases are outdated",
                      "shard=%" PRIu32 " reason=\"%.*s\"", g->shard, (int)why.len, (const char *)why.ptr);
     g->has_fault = true;
-    g->position = UNKNOWN_END;
-    g->confirmed = 0;
     g->retry_ms = now_ms(g->t) + FAULT_RETRY_MS;
 }
 
@@ -214,6 +218,7 @@ static void take_position(struct target *g, const struct call *call, uint64_t po
     } else if (position == g->position) { /* it has no room yet */
         g->retry_ms = now_ms(g->t) + RETRY_MS;
     }
+    g->needs_image = false;
     g->position = position;
     g->confirmed = confirmed;
 }
@@ -274,13 +279,13 @@ static void read_batch(struct target *g)
 {
     uint64_t from = g->position < g->t->head.position ? g->position : g->t->head.position;
 
-    g->words[0] = hf_slice_str(HF_COMMAND_COMMON_READ);
+    g->words[0] = hf_slice_str(g->needs_image ? HF_COMMAND_COMMON_IMAGE : HF_COMMAND_COMMON_READ);
     g->words[1] = hf_slice(g->shard_text, hf_format_int64(g->shard_text, g->shard));
     g->words[2] = hf_slice(g->position_text, hf_format_int64(g->position_text, (int64_t)from));
     g->read = (struct hf_state_read){.data = g,
                                      .cb = on_read,
                                      .command = hf_command_internal(g->words[0]),
-                                     .args = {g->words, 3},
+                                     .args = {g->words, g->needs_image ? 2 : 3},
                                      .is_bounded = true};
     g->is_reading = true;
     g->is_read_void = false;
@@ -509,7 +514,8 @@ static void update_source(struct hf_distributor *t)
 
     if (t->is_stopped)
         return;
-    t->is_source = hf_map_is_sharded(hf_state_map(t->state)) && hf_mesh_shard(t->mesh) == 0;
+    t->is_source = hf_map_is_sharded(hf_state_map(t->state)) && hf_mesh_shard(t->mesh) == 0 &&
+                   hf_recovery_find(hf_state_settings(t->state)).generation == 0;
     t->n_shards = t->is_source ? hf_state_map(t->state)->n_shards : 1;
     t->is_head_known = t->is_head_known && t->is_source;
     hf_dispatcher_set_delay(t->dispatcher, t->is_source ? &t->delay : NULL);
@@ -520,7 +526,7 @@ static void update_source(struct hf_distributor *t)
 void hf_distributor_on_setting(void *data, struct hf_slice name, struct hf_slice value)
 {
     (void)value;
-    if (hf_slice_is(name, HF_SETTING_MAP))
+    if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_RECOVERY))
         update_source(data);
 }
 

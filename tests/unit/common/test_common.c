@@ -8,6 +8,7 @@
 #include "common/common.h"
 #include "coord/coord.h"
 #include "local/local.h"
+#include "placement/step.h"
 
 #include <check.h>
 #include <inttypes.h>
@@ -209,11 +210,16 @@ static const char *take_batch(uint32_t k, uint64_t position, struct hf_buf *batc
     return has_rights ? HF_COMMAND_COMMON_RIGHTS : HF_COMMAND_COMMON;
 }
 
-static const char *give_batch(uint32_t k, const struct hf_buf *batch)
+static const char *run_with(uint32_t k, const char *command, const struct hf_buf *argument)
 {
-    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_COMMON), hf_buf_slice(batch)};
+    struct hf_slice words[] = {hf_slice_str(command), hf_buf_slice(argument)};
 
     return text_of(run_args(k, &(struct hf_args){words, 2}));
+}
+
+static const char *give_batch(uint32_t k, const struct hf_buf *batch)
+{
+    return run_with(k, HF_COMMAND_COMMON, batch);
 }
 
 /* Returns the name of the command of the last batch. */
@@ -730,6 +736,223 @@ START_TEST(damaged_batches_are_refused_or_harmless)
 }
 END_TEST
 
+/* ---- recoveries ---------------------------------------------------------------------------------- */
+
+#define SURVIVOR 2u
+
+/* Splits shard 0, of which the last store remains a member. */
+static void split_with_survivor(void)
+{
+    map->split.is_pending = true;
+    ck_assert(hf_slots_parse(hf_slice_str("8192-16383"), &map->split.slots));
+    put_map();
+    shards[1].log = 1;
+    change_state(1, 1);
+    map = hf_map_finish_split(map);
+    put_map();
+    (void)catch_up(1);
+}
+
+/* As `holdfast recover` does. The incarnation begins with this byte. */
+static void mark(uint32_t k, uint8_t incarnation)
+{
+    struct hf_store *s = shards[k].store;
+    const uint8_t bytes[16] = {incarnation};
+
+    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, 1, 0);
+    ck_assert(hf_common_begin_recovery(s, bytes, 0));
+    hf_store_end(s, hf_slice_str("mark"));
+}
+
+/* The survivor takes the place of store k. */
+static void swap_survivor(uint32_t k)
+{
+    struct shard lost = shards[k];
+
+    shards[k] = shards[SURVIVOR];
+    shards[SURVIVOR] = lost;
+    shards[k].log = k;
+    shards[SURVIVOR].log = SURVIVOR;
+}
+
+static void take_image(uint32_t from, uint32_t to, struct hf_buf *image)
+{
+    struct hf_reader in;
+
+    (void)run(from, HF_COMMAND_COMMON_IMAGE " %u", to);
+    in = hf_reader(hf_buf_slice(&result.replies.buf));
+    (void)hf_read_bytes(&in, 6);
+    ck_assert(hf_slice_is(hf_read_slice(&in), HF_COMMAND_COMMON_REPLACE));
+    (void)hf_read_u8(&in);
+    image->len = 0;
+    hf_buf_put(image, in.p + 4, hf_load_u32(in.p));
+}
+
+static const char *send_image(uint32_t from, uint32_t to)
+{
+    struct hf_buf image = {0};
+    const char *reply;
+
+    take_image(from, to, &image);
+    reply = run_with(to, HF_COMMAND_COMMON_REPLACE, &image);
+    hf_buf_free(&image);
+    return reply;
+}
+
+/* Submits the step of a recovered shard. That of shard 0 has the image of shard 1. */
+static const char *register_shard(uint32_t k, uint8_t incarnation, uint32_t generation)
+{
+    struct hf_map_step step = {.shard = k, .number = generation, .entry.incarnation = {incarnation}};
+    struct hf_buf image = {0}, payload = {0};
+    const char *reply;
+
+    if (k == 0)
+        take_image(1, 0, &image);
+    step.text = hf_buf_slice(&image);
+    hf_map_step_put(&payload, &step);
+    reply = run_with(0, "_shard-recover", &payload);
+    hf_buf_free(&image);
+    hf_buf_free(&payload);
+    return reply;
+}
+
+static void skip_indexes(uint64_t beyond)
+{
+    while (hf_store_meta(shards[0].store)->applied_index <= beyond)
+        pass_time(0, 0);
+}
+
+/* _i selects whether the survivor is behind shard 1, ahead of it, or has changes that were never committed. */
+START_TEST(a_recovered_shard_0_continues_the_most_advanced_history)
+{
+    int64_t ids[4] = {0}, lease, late;
+    struct hf_prng p;
+
+    hf_prng_seed(&p, (uint64_t)_i);
+    split_with_survivor();
+    lease = number(run(0, "HF.LEASE GRANT 5000000"));
+    ck_assert_str_eq(run(0, "ACL SETUSER gone on"), "OK");
+    for (unsigned i = 0; i < 100; i++)
+        change_at_random(&p, ids);
+    (void)catch_up(1);
+    if (_i % 3 != 1)
+        shards[SURVIVOR].log = SURVIVOR;
+    for (unsigned i = 0; i < 100; i++)
+        change_at_random(&p, ids);
+    ck_assert_str_eq(run(0, "ACL DELUSER gone"), "1");
+    late = number(run(0, "HF.LEASE GRANT 7000"));
+    if (_i % 3 != 1)
+        (void)catch_up(1);
+    for (unsigned i = 0; _i % 3 == 2 && i < 300; i++)
+        (void)run(SURVIVOR, "_setting config.uncommitted %u", i);
+
+    swap_survivor(0);
+    mark(0, 1);
+    shards[0].now_ms = shards[SURVIVOR].now_ms + 10000000;
+    assert_reply(run(0, "HF.LEASE GRANT 5000"), "TRYAGAIN");
+    assert_reply(register_shard(1, 2, 1), "TRYAGAIN");
+    if (_i % 3 == 0)
+        assert_reply(register_shard(0, 1, 1), "ERR the lost members of shard 0 have issued higher ids");
+    skip_indexes(hf_store_meta(shards[SURVIVOR].store)->applied_index);
+    ck_assert_str_eq(register_shard(0, 1, 1), "1");
+    ck_assert_str_eq(register_shard(0, 1, 1), "1");
+    ck_assert_str_eq(run(0, "ACL DELUSER gone"), "0");
+    ck_assert(!hf_store_setting_get(shards[0].store, hf_slice_str("config.uncommitted"), &(struct hf_slice){0}));
+    ck_assert_str_eq(run(0, "HF.LEASE KEEPALIVE %" PRId64, lease), "5000000");
+    ck_assert_uint_gt(position_of(0), position_of(1));
+    ck_assert_int_eq(number(send_image(0, 1)), position_of(0));
+    ck_assert_uint_eq(digest_of(1), digest_of(0));
+
+    /* The former shard 0 returns, and gets further than the recovered one. */
+    while (position_of(SURVIVOR) <= position_of(0))
+        (void)run(SURVIVOR, "HF.LEASE GRANT 5000");
+    assert_reply(send_image(SURVIVOR, 1), "ERR shard 1 has a common state that is at least as new");
+
+    /* A survivor that has used the index of this lease cannot distinguish it from one that has ended. */
+    assert_reply(run(1, "HF.LEASE ATTACH %" PRId64 " nothing", late), _i % 3 == 2 ? "LEASEEXPIRED" : "0");
+    pass_time(0, 7001);
+    (void)catch_up(1);
+    assert_reply(run(1, "HF.LEASE ATTACH %" PRId64 " nothing", late), "LEASEEXPIRED");
+    for (unsigned i = 0; i < 100; i++)
+        change_at_random(&p, ids);
+    (void)catch_up(1);
+    ck_assert_uint_eq(digest_of(1), digest_of(0));
+    ck_assert(hf_store_digest_is_right(shards[0].store) && hf_store_digest_is_right(shards[1].store));
+}
+END_TEST
+
+/* With _i, shard 0 has trimmed the changes that the survivor lacks. */
+START_TEST(a_recovered_shard_waits_for_a_map_with_its_incarnation)
+{
+    struct hf_map_step zombie = {.shard = 1};
+    struct hf_buf bytes = {0};
+    struct hf_map *now;
+    int64_t lease;
+
+    split(0);
+    lease = number(run(0, "HF.LEASE GRANT 5000"));
+    (void)catch_up(1);
+    ck_assert_str_eq(run(1, "SET a 1"), "OK");
+    ck_assert_str_eq(run(1, "HF.LEASE ATTACH %" PRId64 " a", lease), "1");
+    ck_assert_str_eq(run(0, "HF.LEASE REVOKE %" PRId64, lease), "1");
+    while (_i && hf_common_head(shards[0].store).trimmed <= position_of(1)) {
+        ck_assert(grow_log());
+        (void)run(0, HF_COMMAND_COMMON_CONFIRM " %" PRIu64, position_of(0));
+    }
+    shards[SURVIVOR].log = SURVIVOR;
+    mark(1, 7);
+    if (_i) {
+        ck_assert_ptr_null(take_batch(1, position_of(1), &bytes));
+        ck_assert_int_eq(number(send_image(0, 1)), position_of(0));
+    }
+    (void)catch_up(1);
+    ck_assert_str_eq(run(1, "GET a"), "nil");
+    ck_assert_uint_eq(hf_common_recovery(shards[1].store).generation, 1);
+    ck_assert_str_eq(register_shard(1, 7, 1), "1");
+    ck_assert_str_eq(register_shard(1, 7, 1), "1");
+    assert_reply(register_shard(1, 8, 1), "ERR shard 1 was already recovered");
+    if (_i)
+        (void)send_image(0, 1);
+    (void)catch_up(1);
+    ck_assert_uint_eq(hf_common_recovery(shards[1].store).generation, 0);
+    ck_assert_uint_eq(digest_of(1), digest_of(0));
+
+    now = hf_stored_map(shards[0].store);
+    ck_assert(now->shards[1].is_cleaning);
+    zombie.number = hf_report_base(&now->shards[1], hf_slice_str("16384 1"));
+    for (uint8_t incarnation = 0; incarnation <= 7; incarnation += 7) {
+        zombie.entry.incarnation[0] = incarnation;
+        bytes.len = 0;
+        hf_map_step_put(&bytes, &zombie);
+        ck_assert_int_eq(number(run_with(0, "_shard-report", &bytes)), incarnation == 7);
+    }
+    hf_free(now);
+    hf_buf_free(&bytes);
+}
+END_TEST
+
+START_TEST(damaged_images_are_refused_or_harmless)
+{
+    struct hf_buf image = {0};
+    int64_t ids[4] = {0};
+    unsigned n_refused = 0;
+    struct hf_prng p;
+
+    hf_prng_seed(&p, 1);
+    split(0);
+    for (unsigned i = 0; i < 500; i++) {
+        change_at_random(&p, ids);
+        take_image(0, 1, &image);
+        hf_store_u32(image.data + 20, i + 1000);
+        image.data[36 + hf_prng_below(&p, image.len - 36)] ^= (uint8_t)(1u << hf_prng_below(&p, 8));
+        n_refused += strstr(run_with(1, HF_COMMAND_COMMON_REPLACE, &image), "malformed") != NULL;
+    }
+    ck_assert_uint_gt(n_refused, 50);
+    ck_assert(hf_store_digest_is_right(shards[1].store));
+    hf_buf_free(&image);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("common");
@@ -751,6 +974,9 @@ int main(void)
     tcase_add_test(t, the_log_is_bounded);
     tcase_add_test(t, another_history_is_refused);
     tcase_add_test(t, damaged_batches_are_refused_or_harmless);
+    tcase_add_loop_test(t, a_recovered_shard_0_continues_the_most_advanced_history, 0, 6);
+    tcase_add_loop_test(t, a_recovered_shard_waits_for_a_map_with_its_incarnation, 0, 2);
+    tcase_add_test(t, damaged_images_are_refused_or_harmless);
     suite_add_tcase(s, t);
     r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
