@@ -1,10 +1,11 @@
-/* test_rejoin.c: nodes that lose their log and join again without an operator (R74 to R76). */
+/* test_rejoin.c: nodes that lose their log and join again without an operator (R74 to R76, R280). */
 #include "story.h"
 #include "suites.h"
 
 #include "integrity/integrity.h"
 #include "journal/format.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -280,6 +281,55 @@ START_TEST(test_r76_nobody_leaves_if_all_are_damaged)
 }
 END_TEST
 
+/* ---- R280 ----------------------------------------------------------------------------------------------- */
+
+static enum story_fate withhold_demotion(void *data, const struct story_message *m)
+{
+    const struct node *leader = data;
+
+    return m->type == HF_MSG_APPEND_ENTRIES && !has_vote(leader, m->to) ? STORY_DROP : STORY_PASS;
+}
+
+static bool has_all_voters(struct sim *s, void *data)
+{
+    return hf_consensus_voters(story_member(data)) == s->n;
+}
+
+/* B crashes before it receives its demotion. The damage is not found again, and B hears the leader before its log has
+ * caught up. In the second round B crashes before it has asked. Neither time does it undo an operator's later demotion.
+ */
+START_TEST(test_r280_a_node_that_missed_its_demotion_gets_its_vote_back)
+{
+    struct sim *s = story_that_repairs(3, 28001);
+    struct node *a = story_leader(s, NULL, 1000), *b = story_other(s, a, NULL);
+    struct raft_message heartbeat = {.type = RAFT_APPEND_ENTRIES};
+    const char *text;
+    char id[24];
+
+    snprintf(id, sizeof id, "%" PRIu64, b->id);
+    heartbeat.append_entries.term = hf_consensus_term(story_member(a));
+    story_judge(withhold_demotion, a);
+    hf_integrity_report(hf_replica_integrity(b->node), HF_FAULT_JOURNAL, 0, "a segment fails its checksum");
+    while (_i == 0 ? has_vote(a, b->id) : !story_member(b)->identity.wants_vote)
+        ck_assert(story_step(s));
+    story_crash(s, b);
+    story_start(s, b);
+    for (unsigned ms = 0; ms < 3 * HF_STATUS_INTERVAL_MS; ms += 100) {
+        story_run(s, 100);
+        story_hand_in(b, a->id, &heartbeat);
+    }
+    ck_assert(has_vote(b, b->id) && has_vote(a, b->id) == (_i == 1));
+    story_judge(NULL, NULL);
+    story_wait(s, has_all_voters, a, 5000, "promotion");
+    story_run(s, 2ull * HF_STATUS_INTERVAL_MS);
+    b->was_demoted = true;
+    ck_assert_int_eq(story_operate(s, a, HF_MEMBER_DEMOTE, id, "", &text), 0);
+    story_run(s, 3ull * HF_STATUS_INTERVAL_MS);
+    ck_assert(!has_vote(a, b->id));
+    story_end(s);
+}
+END_TEST
+
 TCase *rejoin_cases(void)
 {
     TCase *tc = tcase_create("rejoin");
@@ -292,5 +342,6 @@ TCase *rejoin_cases(void)
     tcase_add_test(tc, test_r75_the_leader_finds_entries_that_a_member_has_lost);
     tcase_add_test(tc, test_r76_damaged_voters_leave_one_at_a_time);
     tcase_add_test(tc, test_r76_nobody_leaves_if_all_are_damaged);
+    tcase_add_loop_test(tc, test_r280_a_node_that_missed_its_demotion_gets_its_vote_back, 0, 2);
     return tc;
 }

@@ -930,6 +930,10 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
             finish(c, CODE_DONE, why, 0);
             return;
         }
+        if (*ask->other == HF_CLAIM_MARK) { /* R280: it asks only whether it is a voter */
+            finish(c, CODE_REFUSED, "ERR this member has been demoted", 0);
+            return;
+        }
         snprintf(op->text, sizeof op->text, "OK %s (id %" PRIu64 ") is a voter now", name, op->target);
         break;
     case HF_MEMBER_DEMOTE:

@@ -147,6 +147,7 @@ struct hf_membership {
     struct hf_timer vote_timer;            /* repeats that request */
     uint32_t vote_wait_ms;
     bool is_self_asking, is_removed_told;
+    bool may_be_demoted;    /* by a request of the previous process (R280) */
     uint64_t removed_index; /* of the configuration without this node */
 };
 

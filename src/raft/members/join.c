@@ -467,6 +467,7 @@ static void on_self_answer(struct hf_member_request *req, int rc, const char *te
     if (rc == 0) {
         struct hf_slice objects[] = {hf_slice_str(req->node), hf_slice_str(req->other)};
 
+        c->membership->may_be_demoted = false;
         if (req->index != 0)
             hf_audit_write(&(struct hf_audit_event){.kind = HF_AUDIT_MEMBERS,
                                                     .command = req->op == HF_MEMBER_REMOVE ? "remove"
@@ -510,6 +511,13 @@ static bool is_replaced_alive(const struct hf_consensus *c)
            hf_peers_link(c->peers, (uint64_t)id, HF_CHANNEL_RAFT) != NULL;
 }
 
+/* R280: the node's log shows it as a voter, but may end before its demotion. */
+static bool needs_confirmation(const struct hf_consensus *c, const struct raft_server *self)
+{
+    return c->membership->may_be_demoted && self->role == RAFT_VOTER &&
+           (!hf_consensus_is_leader(c) || hf_members_may_change(c));
+}
+
 /* A node that joined as a future voter requests promotion until it is one. */
 void hf_members_ask_for_vote(struct hf_consensus *c)
 {
@@ -517,14 +525,18 @@ void hf_members_ask_for_vote(struct hf_consensus *c)
     const struct raft_server *self = hf_consensus_server(c, c->config.node_id);
 
     if (!c->identity.wants_vote || c->identity.is_joining || c->membership->is_self_asking ||
-        c->membership->is_removed_told || !self || self->role != RAFT_STANDBY || hf_consensus_leader(c) == 0 ||
-        c->membership->damage.is_found || hf_members_mark(self) != HF_MARK_NONE)
+        c->membership->is_removed_told || !self || (self->role != RAFT_STANDBY && !needs_confirmation(c, self)) ||
+        hf_consensus_leader(c) == 0 || c->membership->damage.is_found || hf_members_mark(self) != HF_MARK_NONE)
         return;
     memset(req, 0, sizeof *req);
     req->data = c;
     req->cb = on_self_answer;
     req->timeout_ms = 10000;
-    if (is_replaced_alive(c)) {
+    if (self->role == RAFT_VOTER) {
+        req->op = HF_MEMBER_PROMOTE;
+        snprintf(req->node, sizeof req->node, "%" PRIu64, c->config.node_id);
+        req->other[0] = HF_CLAIM_MARK;
+    } else if (is_replaced_alive(c)) {
         HF_LOG_WARN("consensus", "the member that this node was to replace is running, so this node leaves",
                     "member=%s", c->identity.replaces);
         req->op = HF_MEMBER_REMOVE;
@@ -621,9 +633,8 @@ void hf_members_check_self(struct hf_consensus *c)
         next->is_formed = true;
         is_changed = true;
     }
-    /* Without a leader the role may be outdated: a demotion that the node asked for may have succeeded (damage.c). */
     if (next->wants_vote && self->role == RAFT_VOTER && !c->membership->damage.is_found &&
-        hf_consensus_leader(c) != 0) {
+        !c->membership->may_be_demoted) {
         next->wants_vote = false;
         next->replaces[0] = 0;
         is_changed = true;

@@ -127,6 +127,7 @@ int hf_members_open(struct hf_env *env, const struct hf_consensus_config *config
         return rc;
     }
     c->membership->identity_next = c->identity;
+    c->membership->may_be_demoted = c->identity.wants_vote && !c->identity.is_joining;
     *out = c;
     return 0;
 }
