@@ -74,8 +74,6 @@ def test_cluster_port_lists_all_shards():
         assert [shard[1] for shard in conn.call("CLUSTER", "SHARDS")] == [[0, 8191], [8192, 16383]]
         assert {b"cluster_size:2", b"cluster_known_nodes:2", b"cluster_slots_ok:16384"} <= set(
             conn.call("CLUSTER", "INFO").split())
-        assert conn.call("CLUSTER", "REPLICAS", ids[1]) == []
-        assert error_of(conn, "CLUSTER", "REPLICAS", "0" * 40) == "ERR Unknown node"
 
 
 def test_cluster_port_redirects():

@@ -21,7 +21,7 @@ CLIENTS = os.path.join(TOP, "tests/cluster/week_clients.py")
 SQL_CLIENT = os.path.join(TOP, "tests/clients/sql/remote.js")
 MB = 1 << 20
 # The sizes are scaled down, so that a few MB fill the disk.
-RESERVE, MIN_FREE_DISK, ROOM = 128 * MB, 256 * MB, 24 * MB
+RESERVE, MIN_FREE_DISK, BALLAST, ROOM = 128 * MB, 256 * MB, 64 * MB, 24 * MB
 SMALL_JOURNAL = " --set journal-segment-bytes=1mb --set journal-retain-bytes=1mb --set snapshot-journal-bytes=1mb"
 
 
@@ -133,6 +133,7 @@ def a_table_fills_the_disk(shop):
     token = shop.redis("call", "HF.LOCK", "packing", 3600000)
     shop.sql("CREATE TABLE debug_log (text BLOB)")
     used = int(you.on(C, "df -B1 --output=used /var/lib/holdfast").split()[-1])
+    used += BALLAST - int(you.on(C, "stat -c %s /var/lib/holdfast/ballast").split()[-1])  # it grows on a small disk
     you.on(C, f"mount -o remount,size={used + MIN_FREE_DISK + RESERVE + ROOM} /var/lib/holdfast")
 
     def is_full():

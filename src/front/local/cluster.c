@@ -276,41 +276,6 @@ static void local_nodes(struct hf_local_ctx *cx, const struct hf_args *args, str
     hf_buf_free(&text);
 }
 
-static const struct node *find_node(const struct cluster *c, struct hf_slice id, struct shard *s)
-{
-    char text[HF_RUN_ID_BYTES];
-
-    for (uint32_t i = 0; i < c->n_shards; i++) {
-        describe(c, i, s);
-        for (const struct node *node = s->nodes; node < s->nodes + s->n_nodes; node++) {
-            hf_run_id(s->id, node->id, text);
-            if (hf_slice_is(id, text))
-                return node;
-        }
-    }
-    return NULL;
-}
-
-static void local_replicas(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
-{
-    struct cluster c = open_cluster(cx);
-    struct shard s;
-    const struct node *master = find_node(&c, args->at[2], &s);
-    struct hf_buf text = {0};
-
-    if (master == NULL || master->id != s.master) {
-        hf_reply_error(out, master == NULL ? "ERR Unknown node" : "ERR The specified node is not a master");
-        return;
-    }
-    hf_reply_array(out, s.n_nodes - 1);
-    for (uint32_t i = 1; i < s.n_nodes; i++) {
-        text.len = 0;
-        put_line(&s, &s.nodes[i], cx->ops->wall_ms(cx->ops->data), &text);
-        hf_reply_bulk(out, hf_buf_slice(&text));
-    }
-    hf_buf_free(&text);
-}
-
 /* The state is that of this node's shard, as in Redis without cluster-require-full-coverage. */
 static void local_info(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
@@ -417,9 +382,6 @@ static const struct hf_command cluster_subcommands[] = {
          "Returns each shard with its slots, and the address, role and health of its nodes.")},
     {ROW("cluster|nodes", 2, local_nodes), DOC("3.0.0", "O(N) with N the number of nodes", "",
                                                "Returns the cluster configuration as text, one line per node.")},
-    {ROW("cluster|replicas", 3, local_replicas),
-     DOC("5.0.0", "O(N) with N the number of nodes", "node-id:string",
-         "Returns the lines of CLUSTER NODES for the replicas of a master.")},
     {ROW("cluster|info", 2, local_info),
      DOC("3.0.0", "O(1)", "", "Reports whether this node can find a leader (cluster_state), and cluster statistics.")},
     {ROW("cluster|myid", 2, local_myid), DOC("3.0.0", "O(1)", "", "Returns the id of this node.")},

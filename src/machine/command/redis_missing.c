@@ -24,7 +24,7 @@ static const struct {
     {"restore-asking", "use `RESTORE`"},
     {"cluster|meet cluster|forget cluster|replicate cluster|reset sentinel|monitor sentinel|remove",
      "use `holdfast member` to add and remove nodes"},
-    {"cluster|links cluster|myshardid cluster|slaves", "use `CLUSTER SHARDS` or `holdfast status`"},
+    {"cluster|links cluster|myshardid cluster|replicas cluster|slaves", "use `CLUSTER SHARDS` or `holdfast status`"},
     {"cluster|getkeysinslot clusterscan", "use `SCAN`, which returns all keys on any node"},
     {"cluster|flushslot sflush", "use `FLUSHALL`, or `SCAN` and `DEL`"},
     {"cluster|slot-stats hotkeys hotkeys|*", "use `HF.HOTKEYS`"},

@@ -40,7 +40,7 @@ static const struct {
      "on every node, across any failure: see [caches in clients](../use/messages.md#caches-in-clients)"},
     {"asking", "accepted, without effect, on the port of [`cluster-listen`](../use/clients.md)"},
     {"cluster cluster|*",
-     "on the port of [`cluster-listen`](../use/clients.md): one range of slots, owned by the leader"},
+     "on the port of [`cluster-listen`](../use/clients.md): the slots of each shard, owned by its leader"},
 };
 
 static bool is_named(const char *names, const char *name)

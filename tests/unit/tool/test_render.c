@@ -5,8 +5,10 @@
 #include "base/words.h"
 #include "batch/batch.h"
 #include "command/ops.h"
+#include "common/common.h"
 #include "coord/edit.h"
 #include "local/local.h"
+#include "placement/step.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
 #include "topic/ops.h"
@@ -229,6 +231,12 @@ static const char *const examples[][2] = {
     {"_txn-end t 1 2 3 1", "!_TXN-END t 1 2 3 1"},
     {"_txn-expire t", "!_TXN-EXPIRE t"},
     {"_restored 1", "!_RESTORED 1"},
+
+    /* Shards. */
+    {"_fork 3", "!_FORK 3"},
+    {"_common-confirm 9", "!_COMMON-CONFIRM 9"},
+    {"_point-pause 7 2", "!_POINT-PAUSE 7 2"},
+    {"_point-resume 7 2", "!_POINT-RESUME 7 2"},
 };
 
 static void render_examples(void)
@@ -342,12 +350,50 @@ static void render_sql(void)
     hf_buf_free(&command);
 }
 
+static void render_shards(void)
+{
+    static const struct {
+        uint16_t op;
+        const char *text;
+    } steps[] = {
+        {HF_OP_SHARD_ASSIGN, "!_SHARD-ASSIGN 2"},   {HF_OP_SHARD_UNASSIGN, "!_SHARD-UNASSIGN a"},
+        {HF_OP_SHARD_SPLIT, "!_SHARD-SPLIT 2 a"},   {HF_OP_SHARD_FINISH, "!_SHARD-FINISH"},
+        {HF_OP_SHARD_CANCEL, "!_SHARD-CANCEL"},     {HF_OP_SHARD_REPORT, "!_SHARD-REPORT 2"},
+        {HF_OP_SHARD_PREFER, "!_SHARD-PREFER 2 a"}, {HF_OP_SHARD_PIN, "!_SHARD-PIN 2 a"},
+        {HF_OP_SHARD_STAGE, "!_SHARD-STAGE 2 3 a"}, {HF_OP_SHARD_LOCK, "!_SHARD-LOCK 3 a"},
+        {HF_OP_SHARD_UNLOCK, "!_SHARD-UNLOCK a"},
+    };
+    struct hf_buf payload = {0};
+
+    hf_map_step_put(&payload, &(struct hf_map_step){.shard = 2, .number = 3, .text = hf_slice_str("a")});
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
+        expect(steps[i].op, hf_buf_slice(&payload), steps[i].text);
+
+    payload.len = 0;
+    hf_buf_put_u8(&payload, 3);
+    hf_buf_put_slice(&payload, hf_slice_str("a"));
+    hf_buf_put_u8(&payload, HF_DROP_SQL);
+    hf_buf_put_slice(&payload, hf_slice_str("acme"));
+    expect(HF_OP_SHARD_DROP, hf_buf_slice(&payload), "!db3 _SHARD-DROP a; !_SHARD-DROP acme");
+
+    /* A change may contain the hash of a password. */
+    payload.len = 0;
+    hf_buf_put_u32(&payload, 2);
+    hf_buf_put_u64(&payload, 40);
+    hf_buf_put_u64(&payload, 12345);
+    hf_buf_put_slice(&payload, hf_slice_str(HASH));
+    expect(HF_OP_COMMON, hf_buf_slice(&payload), "!_COMMON SHARD 2 AFTER 40 (redacted)");
+    expect(HF_OP_COMMON_RIGHTS, hf_buf_slice(&payload), "!_COMMON-RIGHTS SHARD 2 AFTER 40 (redacted)");
+    hf_buf_free(&payload);
+}
+
 START_TEST(every_op_is_rendered)
 {
     round_trip_golden();
     render_examples();
     render_binary_payloads();
     render_sql();
+    render_shards();
     for (unsigned i = 1; i < HF_OP_LIMIT; i++) {
         uint16_t op = (uint16_t)i;
         const struct hf_command *row = hf_command_by_op(op);
