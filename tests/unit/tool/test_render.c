@@ -8,6 +8,7 @@
 #include "common/common.h"
 #include "coord/edit.h"
 #include "local/local.h"
+#include "placement/fork.h"
 #include "placement/step.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
@@ -233,7 +234,6 @@ static const char *const examples[][2] = {
     {"_restored 1", "!_RESTORED 1"},
 
     /* Shards. */
-    {"_fork 3", "!_FORK 3"},
     {"_common-confirm 9", "!_COMMON-CONFIRM 9"},
     {"_point-pause 7 2", "!_POINT-PAUSE 7 2"},
     {"_point-resume 7 2", "!_POINT-RESUME 7 2"},
@@ -376,12 +376,12 @@ static void render_shards(void)
     hf_buf_put_slice(&payload, hf_slice_str("acme"));
     expect(HF_OP_SHARD_DROP, hf_buf_slice(&payload), "!db3 _SHARD-DROP a; !_SHARD-DROP acme");
 
-    /* A change may contain the hash of a password. */
     payload.len = 0;
     hf_buf_put_u32(&payload, 2);
+    expect(HF_OP_FORK, hf_buf_slice(&payload), "!_FORK 2");
     hf_buf_put_u64(&payload, 40);
     hf_buf_put_u64(&payload, 12345);
-    hf_buf_put_slice(&payload, hf_slice_str(HASH));
+    hf_buf_put_slice(&payload, hf_slice_str(HASH)); /* a change may contain a user */
     expect(HF_OP_COMMON, hf_buf_slice(&payload), "!_COMMON SHARD 2 AFTER 40 (redacted)");
     expect(HF_OP_COMMON_RIGHTS, hf_buf_slice(&payload), "!_COMMON-RIGHTS SHARD 2 AFTER 40 (redacted)");
     hf_buf_free(&payload);
