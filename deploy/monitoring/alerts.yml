@@ -3,13 +3,23 @@
 groups:
   - name: holdfast-service
     rules:
+      - record: holdfast:node
+        # 1 for each node. If its cluster has several shards, a member has the label `shard`, also for an hour after
+        # it went down. Multiplying a metric by this adds that label.
+        expr: |
+          count_values by (cluster, instance) ("shard",
+            max by (cluster, instance) (last_over_time(holdfast_shard[1h])) >= 0 and on (cluster) holdfast_shards > 1)
+          or on (cluster, instance)
+            group by (cluster, instance) (up{job="holdfast"} or last_over_time(holdfast_raft_role[1h]))
       - alert: HoldfastDown
-        expr: max by (cluster) (up{job="holdfast"}) == 0
+        expr: |
+          max by (cluster) ((up{job="holdfast"} unless on (cluster, instance) holdfast_idle == 1) or 0 * up{job="holdfast"})
+            == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: No node of the cluster answers
-          description: Prometheus reaches none of the HTTP ports. Start the nodes, or check the network.
+          description: Prometheus reaches no HTTP port, or only those of idle nodes. Start the nodes, or check the network.
       - alert: HoldfastTargetsGone
         # With service discovery, a node that is gone has no series `up` at all. One cluster of several is remembered
         # for a day.
@@ -23,30 +33,39 @@ groups:
           description: The nodes are gone, or service discovery fails. No other alert can fire for this cluster.
       - alert: HoldfastTargetMissing
         expr: |
-          max by (cluster) (holdfast_raft_members and holdfast_raft_role == 3)
-            - count by (cluster) (up{job="holdfast"}) > 0
+          sum by (cluster) (max by (cluster, shard) (
+            (holdfast_raft_members and holdfast_raft_role == 3) * on (cluster, instance) group_left (shard) holdfast:node))
+            - count by (cluster) (up{job="holdfast"} unless on (cluster, instance) last_over_time(holdfast_idle[1h]) == 1)
+            > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: Prometheus does not discover {{ $value }} of the cluster's members
           description: Start the missing nodes, add them to the job, or remove them from the cluster.
       - alert: HoldfastNoLeader
-        expr: max by (cluster) (holdfast_raft_role) < 3
+        expr: max by (cluster, shard) (holdfast_raft_role * on (cluster, instance) group_left (shard) holdfast:node) < 3
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The cluster has no leader
-          description: Nothing can be written. A majority of the voters must be running and able to reach each other.
+          summary: '{{ with $labels.shard }}Shard {{ . }}{{ else }}The cluster{{ end }} has no leader'
+          description: >-
+            Nothing can be written{{ if $labels.shard }} to its slots{{ end }}. A majority of the voters must be running
+            and able to reach each other.
       - alert: HoldfastNoSpareNode
         # Some voters are missing, and the others are a bare majority. The leader knows how many there should be.
         expr: |
-          sum by (cluster) (up{job="holdfast"} unless on (cluster, instance) holdfast_raft_is_voter == 0)
-            < max by (cluster) (holdfast_raft_voters and holdfast_raft_role == 3)
-            <= floor(max by (cluster) (holdfast_raft_voters and holdfast_raft_role == 3) / 2) + 1
+          sum by (cluster, shard) ((up{job="holdfast"} unless on (cluster, instance) holdfast_raft_is_voter == 0)
+              * on (cluster, instance) group_left (shard) holdfast:node)
+            < max by (cluster, shard) ((holdfast_raft_voters and holdfast_raft_role == 3)
+              * on (cluster, instance) group_left (shard) holdfast:node)
+            <= floor(max by (cluster, shard) ((holdfast_raft_voters and holdfast_raft_role == 3)
+              * on (cluster, instance) group_left (shard) holdfast:node) / 2) + 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Only {{ $value }} voters are up, and one more failure stops the cluster
+          summary: >-
+            Only {{ $value }} voters are up, and one more failure stops
+            {{ with $labels.shard }}shard {{ . }}{{ else }}the cluster{{ end }}
           description: Start or replace the missing nodes now.
       - alert: HoldfastVoterNotReplaced
         expr: holdfast_raft_replacement_blocked == 1
@@ -72,23 +91,31 @@ groups:
       - alert: HoldfastNodeBehind
         # What was committed two minutes ago is not applied yet.
         expr: |
-          holdfast_applied_index
-            < on (cluster) group_left max by (cluster) (holdfast_raft_commit_index offset 2m)
+          holdfast_applied_index * on (cluster, instance) group_left (shard) holdfast:node
+            < on (cluster, shard) group_left max by (cluster, shard) (
+              holdfast_raft_commit_index offset 2m * on (cluster, instance) group_left (shard) holdfast:node)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} is minutes behind the others
           description: Its disk or processor may be too slow, or it is receiving a copy of the state.
       - alert: HoldfastLeaderChanges
-        expr: sum by (cluster) (increase(holdfast_raft_leader_terms_total[15m])) > 3
+        expr: |
+          sum by (cluster, shard) (
+            increase(holdfast_raft_leader_terms_total[15m]) * on (cluster, instance) group_left (shard) holdfast:node) > 3
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The leader changed {{ printf "%.0f" $value }} times within 15 minutes
+          summary: >-
+            The leader{{ with $labels.shard }} of shard {{ . }}{{ end }} changed {{ printf "%.0f" $value }} times within
+            15 minutes
           description: Look for slow disks, lost packets or busy processors. Each change stops writes for a moment.
 
       - alert: HoldfastRestarts
-        expr: changes(holdfast_start_time_seconds[1h]) > 2
+        # A node restarts by itself whenever it enters or leaves a shard.
+        expr: |
+          (changes(holdfast_start_time_seconds[1h]) - changes(holdfast_shard[1h])
+            or changes(holdfast_start_time_seconds[1h])) > 2
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} started {{ $value }} times within an hour
@@ -100,6 +127,61 @@ groups:
         annotations:
           summary: The nodes have been running different releases for hours
           description: Finish the upgrade. New features wait for the last node.
+
+  - name: holdfast-shards
+    rules:
+      - alert: HoldfastShardUnreachable
+        # HoldfastNoLeader needs a running node of that shard.
+        expr: |
+          max by (cluster, shard) (holdfast_shard_reachable) == 0 and on (cluster) holdfast_shards > 1
+          unless max by (cluster, shard) (
+            holdfast_raft_role * on (cluster, instance) group_left (shard) holdfast_shard_info) < 3
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node reaches shard {{ $labels.shard }}
+          description: Its slots are unavailable. Start its nodes, which `holdfast shard list` names.
+      - alert: HoldfastShardLinkDown
+        expr: |
+          holdfast_shard_reachable == 0 and on (cluster, shard) holdfast_shard_reachable == 1
+          unless on (cluster, instance, shard) holdfast_shard_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} does not reach the leader of shard {{ $labels.shard }}
+          description: Its clients cannot use the slots of that shard. Check its connections to the other peer ports.
+      - alert: HoldfastCommonLogStalled
+        expr: max by (cluster, shard) (holdfast_shard_common_stalled_seconds) > 300
+        labels: {severity: warning}
+        annotations:
+          summary: Shard {{ $labels.shard }} has applied no change of the common log for {{ $value | humanizeDuration }}
+          description: Its users, settings and leases are outdated. If it is reachable, read the log of shard 0's leader.
+      - alert: HoldfastCommonLogFull
+        expr: max by (cluster) (holdfast_common_backlog_bytes) > 128 * 1024 * 1024
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A shard lacks {{ $value | humanize1024 }}B of the common log
+          description: At 256 MiB, no lease, session or user can be created. `holdfast shard list` shows which shard lags.
+      - alert: HoldfastSplitStalled
+        # The minimum ignores members that lag.
+        expr: |
+          min by (cluster, shard) (
+            holdfast_shard_activity{kind="split"} * on (cluster, instance) group_left (shard) holdfast_shard_info) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The split of shard {{ $labels.shard }} has neither finished nor been canceled
+          description: The slots that move are unavailable. Shard 0 must have a leader, and reach this shard.
+      - alert: HoldfastRebalanceUnfinished
+        expr: |
+          min by (cluster, shard, kind) (
+            holdfast_shard_activity{kind!="split"} * on (cluster, instance) group_left (shard) holdfast_shard_info) == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.kind }} of shard {{ $labels.shard }} has lasted for hours
+          description: "`holdfast shard list` shows its progress. Run an interrupted `holdfast rebalance` again."
 
   - name: holdfast-data
     rules:

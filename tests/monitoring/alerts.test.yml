@@ -88,7 +88,7 @@ tests:
           - exp_labels: {severity: critical, cluster: main}
             exp_annotations:
               summary: No node of the cluster answers
-              description: Prometheus reaches none of the HTTP ports. Start the nodes, or check the network.
+              description: Prometheus reaches no HTTP port, or only those of idle nodes. Start the nodes, or check the network.
 
   - name: learners do not count as voters
     interval: 1m

@@ -102,3 +102,20 @@ tests:
             exp_annotations:
               summary: The last base backup of the archive is 3d 0h 0m 0s old
               description: Restores take longer, and old objects are not deleted. See `holdfast archive status`.
+
+  - name: a cleanup that ends after three hours, and a rebalance that nobody repeats
+    interval: 1h
+    input_series:
+      - {series: 'holdfast_shard_info{cluster="main", instance="a", shard="1"}', values: 1x10}
+      - {series: 'holdfast_shard_activity{cluster="main", instance="a", kind="cleanup"}', values: 1x3 0x6}
+      - {series: 'holdfast_shard_activity{cluster="main", instance="a", kind="rebalance"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: HoldfastRebalanceUnfinished, eval_time: 5h, exp_alerts: []}
+      - alertname: HoldfastRebalanceUnfinished
+        eval_time: 7h
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, shard: "1", kind: rebalance}
+            exp_annotations:
+              summary: The rebalance of shard 1 has lasted for hours
+              description: >-
+                `holdfast shard list` shows its progress. Run an interrupted `holdfast rebalance` again.

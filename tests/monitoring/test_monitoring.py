@@ -2,6 +2,7 @@
 """The dashboard and the alert rules in deploy/monitoring fit what nodes export, and Prometheus understands them.
 Run: HOLDFASTD=build/holdfastd tests/monitoring/test_monitoring.py [part of a test's name ...]
 Needs the programs prometheus and promtool; what needs them is skipped without."""
+import contextlib
 import json
 import os
 import re
@@ -16,6 +17,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import certificates  # noqa: E402
 from harness import Cluster, ReplyError, Skip, at, free_ports, run_tests, tool, wait_for  # noqa: E402
+from shards import Sharded  # noqa: E402
 
 FILES = os.path.join(HERE, "..", "..", "deploy", "monitoring")
 
@@ -89,7 +91,7 @@ def test_the_dashboard_can_be_imported():
 
 
 def test_alerts_come_when_they_should():
-    cases = [os.path.join(HERE, name) for name in ("alerts.test.yml", "days.test.yml")]
+    cases = [os.path.join(HERE, name) for name in ("alerts.test.yml", "days.test.yml", "shards.test.yml")]
     for command in (["check", "config", os.path.join(FILES, "prometheus.yml")], ["test", "rules", *cases]):
         p = subprocess.run([program("promtool"), *command], capture_output=True, text=True)
         assert p.returncode == 0, p.stdout + p.stderr
@@ -98,10 +100,10 @@ def test_alerts_come_when_they_should():
     assert alerts == tested, alerts ^ tested
 
 
-def test_every_panel_shows_something():
-    """Prometheus itself watches a cluster that works, with the files as they are but for ports and times."""
-    program("prometheus")
-    with Cluster(3) as c, tempfile.TemporaryDirectory(prefix="holdfast-prometheus-") as where:
+@contextlib.contextmanager
+def watching(c):
+    """Runs Prometheus with the files as they are but for ports and times. Yields a function that calls its API."""
+    with tempfile.TemporaryDirectory(prefix="holdfast-prometheus-") as where:
         port = free_ports(1)
         config = re.sub(r"targets: .*", f"targets: {[f'127.0.0.1:{n.http_port}' for n in c.nodes]}",
                         text_of("prometheus.yml")).replace("15s", "1s")
@@ -116,6 +118,24 @@ def test_every_panel_shows_something():
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/{path}?{urllib.parse.urlencode(fields)}") as f:
                 return json.load(f)["data"]
 
+        def is_ready():
+            try:
+                return len(ask("query", query="up == 1")["result"]) == len(c.nodes)
+            except OSError:
+                return False
+
+        try:
+            wait_for("Prometheus to see all nodes", is_ready)
+            yield ask
+        finally:
+            server.kill()
+            server.wait()
+
+
+def test_every_panel_shows_something():
+    """Prometheus itself watches a cluster that works."""
+    program("prometheus")
+    with Cluster(3) as c, watching(c) as ask:
         def work():
             for node in c.nodes:
                 node.call("SET", "k", "v")
@@ -125,33 +145,50 @@ def test_every_panel_shows_something():
                 except ReplyError:
                     pass
 
-        def is_ready():
-            try:
-                return len(ask("query", query="up == 1")["result"]) == 3
-            except OSError:
-                return False
+        code, _, err = tool("backup", *at(c.node(2)), "--out", os.path.join(c.dir, "backup"))
+        assert code == 0, err
+        os.mkdir(f"{c.dir}/archive")
+        c.leader().call("CONFIG", "SET", "archive", f"{c.dir}/archive")
+        c.leader().call("HF.PRODUCE", "events", "VALUE", "v")
+        c.leader().call("HF.GROUP", "COMMIT", "readers", "events", 0, 0)
+        c.leader().call("SQL.EXEC", "CREATE TABLE t (a)")
+        for title, query in queries():
+            def has_values():
+                work()
+                values = [float(r["value"][1]) for r in ask("query", query=query)["result"]]
+                return values and all(v == v for v in values)  # NaN is not equal to itself
+            wait_for(f"something in {title}: {query}", has_values)
+        rules = [rule for group in ask("rules")["groups"] for rule in group["rules"]]
+        assert len(rules) > 10 and {r["health"] for r in rules} == {"ok"}, rules
+        assert not [r["name"] for r in rules if r.get("state") == "firing"], "nothing is wrong with this cluster"
 
-        try:
-            wait_for("Prometheus to see all nodes", is_ready)
-            code, _, err = tool("backup", *at(c.node(2)), "--out", os.path.join(where, "backup"))
-            assert code == 0, err
-            os.mkdir(f"{c.dir}/archive")
-            c.leader().call("CONFIG", "SET", "archive", f"{c.dir}/archive")
-            c.leader().call("HF.PRODUCE", "events", "VALUE", "v")
-            c.leader().call("HF.GROUP", "COMMIT", "readers", "events", 0, 0)
-            c.leader().call("SQL.EXEC", "CREATE TABLE t (a)")
-            for title, query in queries():
-                def has_values():
-                    work()
-                    values = [float(r["value"][1]) for r in ask("query", query=query)["result"]]
-                    return values and all(v == v for v in values)  # NaN is not equal to itself
-                wait_for(f"something in {title}: {query}", has_values)
-            rules = [rule for group in ask("rules")["groups"] for rule in group["rules"]]
-            assert len(rules) > 10 and {r["health"] for r in rules} == {"ok"}, rules
-            assert not [r["name"] for r in rules if r["state"] == "firing"], "nothing is wrong with this cluster"
-        finally:
-            server.kill()
-            server.wait()
+
+def test_shards_are_shown_separately_and_added_up():
+    program("prometheus")
+    with Sharded(2, voters=1, room=1) as c:
+        c.add_idle("d")
+        for shard, prefix in (0, "a"), (1, "b"), (1, "c"):
+            c.call("SET", c.key_in(shard, prefix), "v")
+        with watching(c) as ask:
+            def expect(query, label, wanted):
+                query = next((q for title, q in queries() if title == query), query)
+                wait_for(f"{wanted} from {query}", lambda: wanted == {
+                    r["metric"].get(label): float(r["value"][1]) for r in ask("query", query=query)["result"]})
+
+            expect("Keys", None, {None: 3})
+            expect("Keys by shard", "shard", {"0": 1, "1": 2})
+            expect("Slots by shard", "shard", {"0": 8192, "1": 8192})
+            expect("Entries behind", "shard", {None: 0, "1": 0})
+            expect("Placement", "name", {"a": 3, "a-1": 3})
+            expect("holdfast:node", "shard", {"0": 1, "1": 1, None: 1})
+            expect("count(ALERTS) or vector(0)", None, {None: 0})
+            c.call("HF.SHARD", "STAGE", 1, 1, "d")
+            expect("holdfast_shard_activity == 1", "kind", {"rebalance": 1})
+            c.named("a-1").kill()
+            c.call("SCRIPT", "LOAD", "return 1")
+            expect('ALERTS{alertname="HoldfastShardUnreachable"}', "shard", {"1": 1})
+            expect("sgn(holdfast_shard_common_lag_changes * holdfast_shard_common_stalled_seconds)", "shard",
+                   {"0": 0, "1": 1})
 
 
 if __name__ == "__main__":
