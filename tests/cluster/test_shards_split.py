@@ -132,7 +132,8 @@ def test_a_bad_step_changes_nothing():
                 assert "shard" in error_of(node, *words), words
             conn = node.conn()
             conn.call("REPLCONF", "rdb-only", 1)
-            assert "several shards" in error_of(conn, "SYNC")
+            conn.send("SYNC")
+            assert b"several shards" in next(line for line in conn.file if line != b"\n")  # those are keepalives
 
         b.pause()
         assert [s["state"] for s in c.listing()["shards"]] == ["serving", "unreachable"]
