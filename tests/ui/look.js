@@ -5,6 +5,7 @@ import { browser, cluster, until, url_of } from './browser.js';
 const WIDE = 'w'.repeat(240);
 const VIEWS = [
     'overview',
+    'shards',
     'activity',
     'members',
     'keys?db=5',

@@ -9,6 +9,7 @@ import * as faults from './faults.js';
 import * as keys from './keys.js';
 import * as look from './look.js';
 import * as rights from './rights.js';
+import * as shards from './shards.js';
 import * as space from './space.js';
 import * as sql from './sql.js';
 import * as summary from './summary.js';
@@ -17,7 +18,7 @@ import * as topics from './topics.js';
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [summary, look, keys, edit, topics, sql, space, archive, rights, failover, faults, copies];
+    : [summary, look, keys, edit, topics, sql, space, archive, rights, failover, faults, copies, shards];
 const tests = suites.flatMap((suite) => Object.entries(suite));
 let passed = 0,
     failed = 0;

@@ -6,6 +6,7 @@ Run: HOLDFASTD=build/holdfastd tests/ui/test_ui.py [part of a test's name ...]
 
 The tests are in JavaScript (run.js). What they need of the cluster they ask for here, in lines that begin with `> `."""
 import base64
+import contextlib
 import json
 import os
 import shutil
@@ -16,6 +17,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 from harness import CLEAN, Cluster, ReplyError, Skip, at, need_crash_points, tool, wait_for  # noqa: E402
 from operations import SMALL, cut_journals, fill  # noqa: E402
+from shards import Sharded  # noqa: E402
 
 
 def from_text(arg):
@@ -35,6 +37,7 @@ class Hands:
 
     def __init__(self, cluster):
         self.cluster = cluster
+        self.stack, self.sharded = contextlib.ExitStack(), None
 
     def nodes(self):
         return [{"number": n.number, "url": f"http://127.0.0.1:{n.http_port}/ui"} for n in self.cluster.nodes]
@@ -108,6 +111,33 @@ class Hands:
         os.rename(f"{self.cluster.dir}/archive", f"{self.cluster.dir}/unmounted")
         self.cluster.leader().call("HF.ARCHIVE", "BASE")
 
+    def begin_shards(self):
+        """Starts a second cluster, with one member and two idle nodes. Returns the address of its page."""
+        c = self.sharded = self.stack.enter_context(Sharded(1, voters=1, room=2))
+        c.add_idle("a")
+        c.add_idle("d")
+        wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 2)
+        return f"http://127.0.0.1:{c.nodes[0].http_port}/ui"
+
+    def split(self):
+        """Returns the page of shard 1, and a key of each shard."""
+        c = self.sharded
+        c.split(nodes=[c.named("a-1")])
+        keys = [c.key_in(shard) for shard in range(2)]
+        for key in keys:
+            c.call("SET", key, "v")
+        c.call("SQL.EXEC", "CREATE TABLE of_shard_0(a)")
+        return {"url": f"http://127.0.0.1:{c.named('a-1').http_port}/ui", "keys": keys}
+
+    def lock_shards(self, owner):
+        self.sharded.call("HF.SHARD", "LOCK", owner, 600000)
+
+    def kill_first_shard(self):
+        self.sharded.named("a").kill()
+
+    def end_shards(self):
+        self.stack.close()
+
     def processor_ms(self, number):
         """Of a node, since it was started."""
         with open(f"/proc/{self.cluster.node(number).proc.pid}/stat", encoding="ascii") as f:
@@ -136,6 +166,7 @@ def main():
             status = tests.wait()
         finally:
             tests.terminate()
+            hands.end_shards()
     sys.exit(status)
 
 

@@ -5,14 +5,18 @@ import { cluster, look, members, name_of, reachable } from './cluster.js';
 import { console_view } from './console.js';
 import { h, show } from './dom.js';
 import { keys } from './keys.js';
+import { is_sharded, probe_shards } from './listing.js';
 import { members_view } from './members.js';
 import { overview } from './overview.js';
 import { is_new, log_in, log_out, who } from './server.js';
+import { shards_view } from './shards.js';
 import { sql } from './sql.js';
 import { clock, duration } from './text.js';
 import { topics } from './topics.js';
 
-const VIEWS = [overview, activity, members_view, keys, topics, sql, console_view];
+const VIEWS = [overview, shards_view, activity, members_view, keys, topics, sql, console_view];
+/* These describe the nodes of one shard. */
+const VIEWS_OF_SHARD = [overview, activity, members_view];
 /* How soon to look again while something is wrong. */
 const SOON_MS = 1000;
 
@@ -41,9 +45,10 @@ function state_of_cluster() {
     if (!here) return ['', 'Connecting…'];
     const [there, all] = [reachable().length, members().length];
     const responding = all === 1 ? 'It is the only node.' : `${there} of ${all} nodes respond.`;
+    const shard = is_sharded() ? `Shard ${here.shard} (of ${here.shards}): ` : '';
 
-    if (!here.leader_id) return ['bad', `No leader: writes wait until one is elected. ${responding}`];
-    return [there < all ? 'warn' : 'good', `Node ${name_of(here.leader_id)} is the leader. ${responding}`];
+    if (!here.leader_id) return ['bad', `${shard}No leader: writes wait until one is elected. ${responding}`];
+    return [there < all ? 'warn' : 'good', `${shard}Node ${name_of(here.leader_id)} is the leader. ${responding}`];
 }
 
 function show_state() {
@@ -68,6 +73,23 @@ function show_state() {
             ],
     );
     document.body.classList.toggle('stale', cluster.is_away);
+    show_choice();
+}
+
+/* The links to the views, and the part of the cluster that the open one covers. */
+function show_choice() {
+    show(
+        by_id('nav'),
+        VIEWS.filter((v) => v === view || (v.is_offered?.() ?? true)).map((v) =>
+            h('a', { href: `#/${v.name}`, 'data-key': v.name, 'aria-current': v === view ? 'page' : null }, v.title),
+        ),
+    );
+    show(
+        by_id('scope'),
+        is_sharded() &&
+            VIEWS_OF_SHARD.includes(view) &&
+            `This view covers the nodes of shard ${cluster.here.shard}. For another shard, open the page of one of its nodes.`,
+    );
 }
 
 /* ---- who is logged in -------------------------------------------------------------------------------------------- */
@@ -126,6 +148,7 @@ async function ask() {
     if (who() === null || cluster.is_away) return;
     try {
         await view.refresh();
+        await probe_shards();
     } catch (failure) {
         if (!failure.why) throw failure;
         if (failure.why === 'login') login_error = failure.message;
@@ -171,16 +194,13 @@ function open_view() {
         next.build(section);
     }
     for (const [each, section] of sections) section.hidden = each !== next;
-    show(
-        by_id('nav'),
-        VIEWS.map((v) => h('a', { href: `#/${v.name}`, 'aria-current': v === next ? 'page' : null }, v.title)),
-    );
     document.title = `${next.title} – Holdfast`;
     if (has_changed && view !== null && who() !== null) {
         scrollTo(0, 0);
         sections.get(next).querySelector('h1').focus({ preventScroll: true });
     }
     view = next;
+    show_choice();
     next.open?.(new URLSearchParams(query));
     ask_now();
 }

@@ -3,6 +3,7 @@ import { chart, index_at, range_of } from './chart.js';
 import { at, cluster, learn, members, name_of, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
 import { History } from './history.js';
+import { is_sharded, list_shards, listing, shard_problems } from './listing.js';
 import { error_of, parts as parts_of } from './reply.js';
 import { run } from './server.js';
 import { space_refusals, space_table } from './space.js';
@@ -87,6 +88,7 @@ function problems() {
     }
     const leading = leading_info();
 
+    if (is_sharded()) found.push(...shard_problems(cluster.here.shard));
     found.push(...space_refusals(space).map((text) => ['bad', text]));
     if (leading?.critical_zone)
         found.push(['warn', `The loss of zone ${leading.critical_zone} would leave the voters without a majority.`]);
@@ -246,8 +248,9 @@ function show_all() {
         refusals(errors),
     );
     const archive = archive_info();
+    const shards = is_sharded() ? listing.now?.shards : null;
 
-    show(parts.summary, summary({ infos, ids: members(), leading: leading_info(), archive }));
+    show(parts.summary, summary({ infos, ids: members(), leading: leading_info(), archive, shards }));
     show(parts.space, space_table(space));
     parts.archive.hidden = !archive;
     show(parts.archive, archive && table('Archive', ARCHIVE_COLUMNS, [archive], () => 'archive', ''));
@@ -333,6 +336,7 @@ export const overview = {
     },
 
     async refresh() {
+        if (is_sharded()) await list_shards();
         const asked = reachable();
         const replies = await run([
             ...asked.flatMap((id) => [at(id, 'INFO'), at(id, 'HF.HISTORY', history.missing(id))]),

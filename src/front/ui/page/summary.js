@@ -40,6 +40,16 @@ function database_size(info) {
     return bytes ? [size(bytes), 'without topic records'] : UNKNOWN;
 }
 
+function total(shards, field, format) {
+    const missing = shards.filter((shard) => !shard.is_reached).map((shard) => shard.id);
+
+    return [
+        format(shards.reduce((sum, shard) => sum + shard[field], 0)),
+        `in ${plural(shards.length - missing.length, 'shard')}`,
+        missing.length > 0 && `no data from ${missing.length === 1 ? 'shard' : 'shards'} ${missing.join(', ')}`,
+    ];
+}
+
 function release(infos, silent) {
     const versions = [...new Set([...infos.values()].map((info) => info.holdfast_version))];
 
@@ -84,12 +94,12 @@ function last_check(infos, silent) {
 }
 
 /* infos: node id → INFO; ids: of all members; leading: the INFO that stands for the cluster's data; archive: the INFO
- * that describes the archive. The last two may be absent. */
-export function summary({ infos, ids, leading, archive }) {
+ * that describes the archive; shards: those of the listing, if there are several. The last three may be absent. */
+export function summary({ infos, ids, leading, archive, shards }) {
     const silent = ids.filter((id) => !infos.has(id));
     const figures = {
-        Keys: keys(leading),
-        'Database size': database_size(leading),
+        Keys: shards ? total(shards, 'keys', count) : keys(leading),
+        'Database size': shards ? total(shards, 'bytes', size) : database_size(leading),
         Release: release(infos, silent),
         'Last backup': last_backup(infos, silent, archive),
         'Last check': last_check(infos, silent),

@@ -1,0 +1,51 @@
+/* The view of the shards, and the other views in a cluster with several shards. */
+import assert from 'node:assert/strict';
+import { browser, cluster, state, until, url_of } from './browser.js';
+
+const row = (page, table, key) => page.getByRole('table', { name: table }).locator(`tr[data-key="${key}"]`);
+const cell = (page, table, key, title) => row(page, table, key).locator(`[data-title="${title}"]`).innerText();
+const link = (page, name) => page.locator('#nav').getByRole('link', { name });
+
+export async function a_cluster_without_shards_does_not_offer_them() {
+    const page = await browser.open(url_of(await cluster.leader(), 'shards'));
+
+    await row(page, 'Shards', 0).waitFor();
+    await link(page, 'Members').click();
+    await link(page, 'Shards').waitFor({ state: 'detached' });
+    assert.equal(await page.locator('#scope').innerText(), '');
+}
+
+export async function shards_are_shown_from_the_first_idle_node_to_a_failure() {
+    const first = await cluster.begin_shards();
+    let page = await browser.open(first);
+
+    await link(page, 'Shards').click();
+    assert.equal(await cell(page, 'Machines', 'd', 'Idle nodes'), 'd');
+    const { url, keys } = await cluster.split();
+
+    page = await browser.open(url);
+    assert.match(await state(page), /^Shard 1 \(of 2\): Node \S+ is the leader\./);
+    assert.match(await page.locator('.summary [data-key=Keys]').innerText(), /2\s+in 2 shards/);
+    assert.match(await page.locator('#scope').innerText(), /shard 1/);
+
+    await link(page, 'Keys').click();
+    for (const key of keys) await page.locator('.keys.tree').getByText(key).waitFor();
+    await link(page, 'SQL').click();
+    await page.getByText('of_shard_0').first().waitFor();
+    await link(page, 'Topics').click();
+    await page.getByText('A cluster with several shards has no topics.').waitFor();
+
+    await cluster.lock_shards('<b>operator');
+    await link(page, 'Shards').click();
+    await page.getByText('A rebalance is running: <b>operator').waitFor();
+    assert.equal(await cell(page, 'Shards', 1, 'Slots'), '8192-16383');
+    assert.equal(await cell(page, 'Shards', 1, 'Keys'), '1');
+    assert.equal(await cell(page, 'Machines', 'a', 'Members'), 'a (shard 0), a-1 (shard 1)');
+
+    await cluster.kill_first_shard();
+    await link(page, 'Overview').click();
+    await page.locator('#view-overview').getByText('Shard 0 is unreachable').waitFor();
+    await link(page, 'Shards').click();
+    await until('shard 0 is unreachable', async () => (await cell(page, 'Shards', 0, 'State')) === 'unreachable');
+    await cluster.end_shards();
+}
