@@ -27,3 +27,8 @@ defect("user-is-not-copied", "R201", "the common log omits changes of users",
         "    if (!$user-is-not-copied)\n"
         "        common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n"),
        case=INHERITS)
+
+defect("view-lowers-the-level", "R221", "a node takes another shard's feature level from a member without a state",
+       ("src/shard/mesh/reach.c", "o->view.level > HF_LEVEL_SHARDS ?",
+        "o->view.level > HF_LEVEL_SHARDS || $view-lowers-the-level ?"),
+       case="schedules test_a_view_of_a_member_without_a_state_does_not_lower_the_level")

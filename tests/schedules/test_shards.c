@@ -2,6 +2,9 @@
 #include "shards.h"
 #include "suites.h"
 
+#include "mesh/internal.h"
+#include "replica/internal.h"
+
 #include <stdlib.h>
 
 START_TEST(test_a_write_that_waits_for_a_split_runs_once_in_the_child)
@@ -73,6 +76,22 @@ START_TEST(test_the_child_of_a_child_has_the_common_state_of_shard_0)
 }
 END_TEST
 
+/* Such a view is the best one while the link to the leader is up, but the leader's own view has not arrived. */
+START_TEST(test_a_view_of_a_member_without_a_state_does_not_lower_the_level)
+{
+    struct sim *s = story_of_two(1, 0, 4);
+    struct other *child = s->nodes[0].node->mesh->others[1];
+
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[0], "SET {a}n 1"), "OK");
+    HF_LIST_EACH (struct contact, c, &child->contacts, in_owner)
+        c->view->level = 0;
+    hf_other_update(child);
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[0], "GET {a}n"), "1");
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[0], "HSET {a}h f 1"), "1");
+    story_end(s);
+}
+END_TEST
+
 TCase *shard_cases(void)
 {
     TCase *tc = tcase_create("shards");
@@ -80,5 +99,6 @@ TCase *shard_cases(void)
     tcase_add_test(tc, test_a_write_that_waits_for_a_split_runs_once_in_the_child);
     tcase_add_test(tc, test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_again);
     tcase_add_test(tc, test_the_child_of_a_child_has_the_common_state_of_shard_0);
+    tcase_add_test(tc, test_a_view_of_a_member_without_a_state_does_not_lower_the_level);
     return tc;
 }

@@ -215,7 +215,8 @@ void hf_other_update(struct other *o)
     }
     f->leader = o->view.leader;
     f->term = o->view.term;
-    f->level = o->view.level;
+    /* The view may be that of a member without a state yet. */
+    f->level = o->view.level > HF_LEVEL_SHARDS ? o->view.level : HF_LEVEL_SHARDS;
     o->is_reached = is_reached;
     adjust_contacts(o);
 }
