@@ -14,8 +14,7 @@ from shards import Sharded  # noqa: E402
 
 
 def test_split_and_moves():
-    slow = ["--no-leader-timeout", "20000"]  # the child's nodes restart, which takes long on a busy machine
-    with Sharded(1, extra=slow, room=4) as c, contextlib.ExitStack() as stack:
+    with Sharded(1, room=4) as c, contextlib.ExitStack() as stack:
         ports = [str(node.cluster_port) for node in c.nodes]
 
         def start(*command):

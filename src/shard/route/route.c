@@ -14,6 +14,9 @@
 #include "route/internal.h"
 
 #define RETRY_MS 20u
+/* Clients of the cluster port do not retry NOLEADER, so they wait longer by the time after which a split is canceled.
+ * TRYAGAIN would not do: some do not retry that either, and a retry changes the order of a pipeline. */
+#define SPLIT_MS 30000u
 /* A blocking command that has been in its lane this long was served there, so its time limit starts again. */
 #define SERVED_MS 1000u
 /* hf_route.layout after a misrouted command. */
@@ -164,7 +167,7 @@ static bool stall(struct hf_route *route)
     if (route->first->routed.deadline_ms == 0 || route->last->routed.deadline_ms == 0)
         for (struct hf_dispatch_req *req = route->first; req; req = req->routed.next)
             if (req->routed.deadline_ms == 0)
-                req->routed.deadline_ms = now + route->router->timeout_ms;
+                req->routed.deadline_ms = now + route->router->timeout_ms + (req->is_for_cluster ? SPLIT_MS : 0);
     if (now >= route->first->routed.deadline_ms) {
         end_first(route, HF_CAUSE_LEADER_TIMEOUT, 0);
         return true;

@@ -395,13 +395,26 @@ START_TEST(test_a_client_of_the_cluster_port_is_redirected_after_the_split)
     open_shards(PENDING);
     r->req.is_for_cluster = true;
     hf_route_submit(route, &r->req);
-    pass(500);
+    pass(30500);
     ck_assert_int_eq(r->calls, 0);
     change(SPLIT);
     pass(20);
     ck_assert_uint_eq(r->req.detail, hf_key_slot(hf_slice_str("a")));
     check_prefix(r, "MISROUTED");
     ck_assert_uint_eq(n_arrived, 0);
+    close_shards();
+}
+END_TEST
+
+START_TEST(test_a_client_of_the_cluster_port_does_not_wait_forever)
+{
+    struct request *r = new_request("set a 1");
+
+    open_shards(PENDING);
+    r->req.is_for_cluster = true;
+    hf_route_submit(route, &r->req);
+    pass(31100);
+    check_prefix(r, "NOLEADER");
     close_shards();
 }
 END_TEST
@@ -629,6 +642,7 @@ TCase *route_case(void)
     tcase_add_test(tc, test_the_error_of_a_script_is_no_refusal);
     tcase_add_test(tc, test_a_slot_of_a_split_waits_as_for_a_leader);
     tcase_add_test(tc, test_a_client_of_the_cluster_port_is_redirected_after_the_split);
+    tcase_add_test(tc, test_a_client_of_the_cluster_port_does_not_wait_forever);
     tcase_add_test(tc, test_several_slots_are_refused_also_in_flight);
     tcase_add_test(tc, test_r230_a_waiter_moves_with_its_slot);
     tcase_add_test(tc, test_r232_the_retry_of_a_pop_goes_to_the_child);
