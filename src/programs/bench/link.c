@@ -2,6 +2,7 @@
 #include "bench/link.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 
 #define RETRY_NS   50000000u /* until a broken connection is made anew */
 #define SESSION_MS "60000"   /* a session without use ends by itself */
+#define RENEW_NS   UINT64_C(15000000000)
 #define WIRE_BYTES 16384u
 
 static void watch(struct hf_bench_run *run, struct hf_bench_link *c, int how)
@@ -51,7 +53,20 @@ static void greet(struct hf_bench_run *run, struct hf_bench_link *c)
     if (run->has_session) {
         put_words(&c->out, 3, (const char *const[]){"HF.SESSION", "OPEN", SESSION_MS});
         c->greetings_left++;
+        c->renewed_ns = run->now;
     }
+}
+
+bool hf_bench_link_renew(const struct hf_bench_run *run, struct hf_bench_link *c)
+{
+    char id[24];
+
+    if (!run->has_session || run->now < c->renewed_ns + RENEW_NS)
+        return false;
+    snprintf(id, sizeof id, "%" PRId64, c->session.id);
+    put_words(&c->out, 3, (const char *const[]){"HF.SESSION", "KEEPALIVE", id});
+    c->renewed_ns = run->now;
+    return true;
 }
 
 void hf_bench_link_end_request(struct hf_bench_run *run, struct hf_bench_link *c, const char *error)

@@ -7,7 +7,8 @@
 
 struct hf_bench_sent {
     uint64_t due;
-    uint32_t kind; /* of the load */
+    uint32_t kind;      /* of the load */
+    uint32_t n_replies; /* including that of a renewal before it */
 };
 
 struct hf_bench_link {
@@ -19,6 +20,7 @@ struct hf_bench_link {
     uint32_t server;
     uint32_t greetings_left; /* replies to await before sending requests */
     struct hf_bench_session session;
+    uint64_t renewed_ns;        /* of the session */
     struct hf_bench_sent *sent; /* requests in flight, in a ring of size plan->pipeline */
     uint32_t first, n;
     uint32_t replies; /* received so far for the oldest request */
@@ -65,6 +67,9 @@ void hf_bench_link_open(struct hf_bench_run *run, struct hf_bench_link *c);
  * attempt uses another server. */
 void hf_bench_link_drop(struct hf_bench_run *run, struct hf_bench_link *c, const char *why);
 void hf_bench_link_drop_by_errno(struct hf_bench_run *run, struct hf_bench_link *c);
+/* Queues a renewal of the session if one is due, and returns whether it did. With several shards, HF.ONCE renews none.
+ */
+bool hf_bench_link_renew(const struct hf_bench_run *run, struct hf_bench_link *c);
 /* Completes the oldest request; `error` is NULL on success. */
 void hf_bench_link_end_request(struct hf_bench_run *run, struct hf_bench_link *c, const char *error);
 /* Sends as much of c->out as the kernel accepts. With TLS, hf_bench_links_write does that for all connections. May drop

@@ -75,13 +75,14 @@ static uint64_t due_of(const struct hf_bench_run *run, uint64_t k)
 static void add_request(struct hf_bench_run *run, struct hf_bench_link *c, uint64_t due)
 {
     uint32_t kind = hf_bench_load_choose(run->load);
+    uint32_t n_replies = run->load->requests[kind].n_replies + (hf_bench_link_renew(run, c) ? 1 : 0);
 
     if (c->n == 0)
         c->heard_ns = run->now;
     c->session.seq++;
     c->session.lowest = c->session.seq - c->n;
     hf_bench_load_put(run->load, kind, &c->session, &c->out);
-    c->sent[(c->first + c->n++) % run->plan->pipeline] = (struct hf_bench_sent){due, kind};
+    c->sent[(c->first + c->n++) % run->plan->pipeline] = (struct hf_bench_sent){due, kind, n_replies};
     run->sent++;
     run->n_counted += due >= run->counted_from;
     run->under_way++;
@@ -184,7 +185,7 @@ static bool take_greeting(struct hf_bench_run *run, struct hf_bench_link *c)
 static void take_reply(struct hf_bench_run *run, struct hf_bench_link *c)
 {
     if (c->n > 0) { /* else more than was asked for: a last word before the connection is closed */
-        if (++c->replies < run->load->requests[c->sent[c->first].kind].n_replies)
+        if (++c->replies < c->sent[c->first].n_replies)
             return;
         hf_bench_link_end_request(run, c, c->answer.has_error ? c->answer.error : NULL);
     }
