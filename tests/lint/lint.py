@@ -148,7 +148,8 @@ PUBLIC = {
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row tree_node vfs wal warm writer",
-    "store": "hold items long page_set pages pause redo rewrite sample settings size subscribers usage verify watch",
+    "store": "hold items long page_set pages pause redo rewrite sample scatter settings size subscribers usage verify "
+             "watch",
     "records": "owner remote",
     "engine": "btree schema",
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",

@@ -4,6 +4,7 @@
 #include "command/stored_map.h"
 #include "placement/internal.h"
 #include "store/pages.h"
+#include "store/scatter.h"
 
 /* Of one part of the search. Each takes a few milliseconds. */
 #define KEYS_MAX          1024u
@@ -80,7 +81,7 @@ static bool search_keys(struct visit *v, struct hf_store *s)
     unsigned selected = hf_store_selected(s);
 
     hf_store_select(s, v->search->kind);
-    v->search->cursor = hf_store_scan(s, v->search->cursor, KEYS_MAX, visit_key, v);
+    v->search->cursor = hf_store_scan_scattered(s, v->search->cursor, KEYS_MAX, visit_key, v);
     hf_store_select(s, selected);
     return v->search->cursor != 0;
 }

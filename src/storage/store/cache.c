@@ -140,6 +140,18 @@ static void table_resize(struct row_cache *c, struct table *t, unsigned bits)
     c->hand.at = 0;
 }
 
+/* Keeps scans of all cells fast. Frozen rows are settled in the order of their hashes, so those that remain may be too
+ * dense for a smaller table. */
+static void table_shrink(struct row_cache *c, struct table *t)
+{
+    unsigned bits = t->bits;
+
+    while (c->frozen_bytes == 0 && bits > TABLE_BITS_MIN && t->n * 16 < (1ull << bits) - 1)
+        bits -= 2;
+    if (bits != t->bits)
+        table_resize(c, t, bits);
+}
+
 /* Backward-shift deletion: no tombstones in the table, so lookups stay short however long the node runs. */
 static void table_remove(struct row_cache *c, struct table *t, struct cell *cell)
 {
@@ -153,8 +165,7 @@ static void table_remove(struct row_cache *c, struct table *t, struct cell *cell
         }
     t->cells[hole].row = NULL;
     t->n--;
-    if (t->bits > TABLE_BITS_MIN && t->n * 16 < mask) /* shrink, so that scans of all cells stay fast */
-        table_resize(c, t, t->bits - 2);
+    table_shrink(c, t);
 }
 
 static struct cell *find(const struct table *t, uint64_t hash, struct hf_slice key, bool is_node)
@@ -392,14 +403,18 @@ void cache_settle(struct row_cache *c, struct row *r)
     if (!cell) { /* the row has changed again, or the cache was cleared */
         c->bytes -= r->size;
         row_free(r);
-        return;
+    } else {
+        r->generation = 0;
+        r->is_indexed = row_expires(r) != 0;
+        r->due_at = row_due(r);
+        heaps_remove(c, r);
+        if (!r->present || r->size > STORE_CLEAN_ROW_MAX || row_is_patch(r))
+            cache_remove(c, cell);
     }
-    r->generation = 0;
-    r->is_indexed = row_expires(r) != 0;
-    r->due_at = row_due(r);
-    heaps_remove(c, r);
-    if (!r->present || r->size > STORE_CLEAN_ROW_MAX || row_is_patch(r))
-        cache_remove(c, cell);
+    if (c->frozen_bytes == 0) {
+        table_shrink(c, &c->keys);
+        table_shrink(c, &c->nodes);
+    }
 }
 
 /* ---- changes ------------------------------------------------------------------------------------- */

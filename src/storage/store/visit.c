@@ -3,6 +3,7 @@
  * The scan order is (position, key), where the position is the upper 43 bits of the key's hash. It depends only on the
  * key, so a cursor, which is the next position to visit, stays valid indefinitely and on every node. */
 #include "store/internal.h"
+#include "store/scatter.h"
 #include "store/tree_check.h"
 
 #include "base/mem.h"
@@ -195,6 +196,28 @@ uint64_t hf_store_scan(struct hf_store *s, uint64_t cursor, uint64_t count, hf_s
     scan_end(s, g.scan);
     range_free(&g);
     return next;
+}
+
+/* The order has 2^bits parts, and a cursor has `bits` above its position. The parts follow each other in the order of
+ * their numbers with the bits reversed. */
+uint64_t hf_store_scan_scattered(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data)
+{
+    uint64_t positions = 1ull << store_group_bits(s, s->selected), at = cursor & (positions - 1);
+    uint64_t bits = cursor >> STORE_GROUP_BITS, width, first;
+    struct range g = {.has_pauses = true};
+
+    while (cursor == 0 && positions >> bits > 1 && hf_store_count(s) >> bits > count)
+        bits++;
+    width = positions >> bits;
+    first = at & ~(width - 1);
+    at = scan_until(s, &g, at, first + width, count, cb, data);
+    range_free(&g);
+    for (uint64_t bit = positions / 2; at == 0 && bit >= width; bit /= 2) {
+        first ^= bit;
+        if (first & bit)
+            at = first;
+    }
+    return at != 0 ? bits << STORE_GROUP_BITS | at : 0;
 }
 
 void store_scan_between(struct hf_store *s, uint64_t from, uint64_t to, hf_store_visit_cb cb, void *data)

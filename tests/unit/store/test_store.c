@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/open.h"
 #include "store/internal.h"
+#include "store/scatter.h"
 
 #include <check.h>
 #include <pthread.h>
@@ -478,6 +479,52 @@ START_TEST(test_scan_that_is_stopped_goes_on_without_a_gap)
     ck_assert_uint_eq(all.n, 40);
     hf_buf_free(&all.keys);
     hf_buf_free(&parts.keys);
+    hf_store_close(s);
+}
+END_TEST
+
+static bool note_some(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    struct scanned *sc = data;
+
+    (void)row;
+    hf_buf_put_slice(&sc->keys, key);
+    return ++sc->n % sc->stop_after != 0;
+}
+
+/* The cache is empty at first, as after a fork. Long runs in its table would make each step slow. */
+START_TEST(test_deleting_what_a_scattered_scan_finds_leaves_no_long_runs)
+{
+    enum { KEYS = 30000, COUNT = 64, MEMORY = 64 << 20 };
+    struct hf_store *s = open_with("a.db", MEMORY);
+    struct scanned sc = {.stop_after = 101};
+    uint64_t cursor = 0;
+    char key[16];
+
+    begin(s, 1);
+    for (unsigned i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        put(s, key, "v", 0);
+    }
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    hf_store_close(s);
+    s = open_with("a.db", MEMORY);
+    do {
+        sc.keys.len = 0;
+        cursor = hf_store_scan_scattered(s, cursor, COUNT, note_some, &sc);
+        begin(s, 1);
+        for (struct hf_reader in = hf_reader(hf_buf_slice(&sc.keys)); hf_reader_left(&in) != 0;)
+            hf_store_del(s, hf_read_slice(&in));
+        end(s);
+        ck_assert_uint_lt(longest_run(&s->cache.keys), 1000);
+    } while (cursor != 0);
+    ck_assert_uint_eq(sc.n, KEYS);
+    ck_assert_uint_eq(hf_store_count(s), 0);
+    while (step_writer(s, 500) != WROTE_NOTHING)
+        ck_assert_uint_lt(longest_run(&s->cache.keys), 1000);
+    ck_assert_uint_le(s->cache.keys.bits, TABLE_BITS_MIN);
+    hf_buf_free(&sc.keys);
     hf_store_close(s);
 }
 END_TEST
@@ -1175,6 +1222,7 @@ Suite *suite_store(void)
     tcase_add_test(tc, test_persisted_key_outlives_its_old_expiry);
     tcase_add_test(seeded, test_scan_sees_every_key_that_stays_through_changes_and_failover);
     tcase_add_test(tc, test_scan_that_is_stopped_goes_on_without_a_gap);
+    tcase_add_test(tc, test_deleting_what_a_scattered_scan_finds_leaves_no_long_runs);
     tcase_add_test(seeded, test_random_key_is_live_and_reaches_every_key);
     tcase_add_test(tc, test_digest_depends_on_every_part_of_a_row_and_not_on_the_way_there);
     tcase_add_test(tc, test_history_depends_on_the_bytes_and_order_of_entries);
