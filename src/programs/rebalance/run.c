@@ -311,6 +311,10 @@ static bool attempt(struct run *r, struct watch *w, struct rebalance_action *a)
     reply = send_command(r, w, a);
     w->sent_ms = hf_tool_now_ms();
     w->n_splits += is_split && reply && reply->type == REDIS_REPLY_INTEGER;
+    /* The learners of a large shard may need minutes to commit their stores, so this has the limit of a copy. */
+    if (is_split && hf_tool_is_error(reply, "TRYAGAIN") &&
+        w->sent_ms - w->changed_ms < (STALL_TIMES - 1) * r->options->patience_s * 1000)
+        w->blocked_ms = w->sent_ms;
     if (hf_tool_is_error(reply, "NOPERM") || hf_tool_is_error(reply, "NOAUTH") ||
         (a->verb == REBALANCE_SEND && hf_tool_is_error(reply, "ERR") && w->sent_ms - w->blocked_ms > 4 * REPEAT_MS))
         ok = FAIL(r, "%s", w->cause);

@@ -4,6 +4,8 @@
 
 /* A member with more than this waiting to be applied has not caught up. */
 #define BACKLOG_BYTES_MAX (16u << 20)
+/* Requests to commit that follow each other within this time are attempts of one split. */
+#define ATTEMPT_MS 60000u
 
 static bool is_self(const struct hf_splitter *s, uint64_t member)
 {
@@ -92,6 +94,20 @@ void member_on_durable(struct hf_splitter *s, uint64_t index)
     reply(s, &q);
 }
 
+/* Under constant writes, each commit may take longer than the leader waits. Later attempts therefore need only the
+ * index of the first one. */
+static uint64_t index_to_commit(struct hf_splitter *s, uint64_t asked_index)
+{
+    uint64_t now_ms = s->env->boot_ms(s->env);
+
+    if (asked_index == 0)
+        return 0;
+    if (s->attempt_index == 0 || now_ms - s->attempt_ms > ATTEMPT_MS)
+        s->attempt_index = asked_index;
+    s->attempt_ms = now_ms;
+    return s->attempt_index;
+}
+
 static void on_question(struct hf_splitter *s, const struct question *q)
 {
     if (q->cleanup != 0 && q->cleanup != s->compacted_for) {
@@ -124,7 +140,7 @@ void member_on_told(void *data, uint64_t node, struct hf_slice bytes)
         return;
     }
     q.number = hf_read_u64(&in);
-    q.commit_index = hf_read_u64(&in);
+    q.commit_index = index_to_commit(s, hf_read_u64(&in));
     q.cleanup = hf_read_u64(&in);
     if (!in.failed)
         on_question(s, &q);
