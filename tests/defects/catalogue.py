@@ -34,9 +34,13 @@ import defects_transactions  # noqa: F401
 import defects_archive  # noqa: F401
 import defects_zones  # noqa: F401
 import defects_common  # noqa: F401
+import defects_mesh  # noqa: F401
 import defects_route  # noqa: F401
 import defects_fork  # noqa: F401
 import defects_shards  # noqa: F401
+import defects_slots  # noqa: F401
+import defects_splits  # noqa: F401
+import defects_points  # noqa: F401
 
 for path in sorted(pathlib.Path(__file__).parent.glob("defects_sql_*.py")):
     importlib.import_module(path.stem)

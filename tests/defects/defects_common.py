@@ -19,3 +19,42 @@ defect("users-skip-a-shard", "R201", "a change of users is acknowledged although
        (DISTRIBUTOR, "    if (lacking != 0 && w->demand == DEMAND_STRICT",
         "    if (!$users-skip-a-shard && lacking != 0 && w->demand == DEMAND_STRICT"),
        case="schedules test_r201_a_change_of_users_is_not_acknowledged_without_every_shard")
+
+CHILD_OF_0 = "schedules test_r204_a_child_of_shard_0_neither_ends_leases_nor_logs_changes"
+
+defect("inherited-lease-expires", "R202 R204", "a child of shard 0 ends the leases that it has inherited",
+       (EFFECTS, "lease.expires_at_ms % HF_HELD_MS + HF_HELD_MS :",
+        "lease.expires_at_ms % HF_HELD_MS + ($inherited-lease-expires ? 0 : HF_HELD_MS) :"),
+       case=CHILD_OF_0)
+
+defect("child-logs-changes", "R204", "a child of shard 0 appends to its copy of the common log",
+       ("src/machine/common/capture.c", "c->renewals.len != 0 && hf_stored_shard(s) == 0)",
+        "c->renewals.len != 0 && (hf_stored_shard(s) == 0 || $child-logs-changes))"),
+       case=CHILD_OF_0)
+
+defect("canceled-child-follows-on", "R205", "the child of a canceled split applies the changes for its successor",
+       (COMMANDS, "    return hf_store_setting_get(s, hf_slice_str(name), &value);",
+        "    return hf_store_setting_get(s, hf_slice_str(name), &value) || $canceled-child-follows-on;"),
+       case="test_common a_canceled_child_does_not_follow_its_successor")
+
+defect("common-log-is-unbounded", "R206", "the common log grows while a shard confirms nothing",
+       (COMMANDS, "    return adds && common_is_full(&head) &&",
+        "    return adds && !$common-log-is-unbounded && common_is_full(&head) &&"),
+       case="test_common the_log_is_bounded")
+
+defect("full-log-refuses-deletions", "R206", "a user cannot be deleted while the common log is full",
+       (COMMANDS, "    case HF_OP_ACL_DELUSER:\n",
+        "    case HF_OP_ACL_DELUSER:\n        return $full-log-refuses-deletions;\n"),
+       case="test_common the_log_is_bounded")
+
+defect("level-ignores-other-shards", "R207", "shard 0 raises its feature level above that of another shard",
+       ("src/shard/operate/operate.c", "        if (map->shards[i].level < level)",
+        "        if (map->shards[i].level < level && !$level-ignores-other-shards)"),
+       case="schedules test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded")
+
+defect("pause-keeps-foreign-time", "R209", "a shard compares the end of a pause in shard 0's log time with its own",
+       (EFFECTS, "put_pause(value, -hf_store_log_time_ms(s), out);",
+        "put_pause(value, $pause-keeps-foreign-time ? 0 : -hf_store_log_time_ms(s), out);"),
+       (EFFECTS, "put_pause(value, cx->now_ms, &own);",
+        "put_pause(value, $pause-keeps-foreign-time ? 0 : cx->now_ms, &own);"),
+       case="test_common the_barrier_is_for_the_map_users_and_pauses")

@@ -20,7 +20,8 @@ defect("sql-rollback-goes-unnoticed", "R128",
        "after the server's rollback, the rest of a transaction commits piecemeal",
        ("src/storage/engine/run.c", "    r.is_aborted = transaction != HF_SQL_AUTOCOMMIT &&",
         "    r.is_aborted = !$sql-rollback-goes-unnoticed && transaction != HF_SQL_AUTOCOMMIT &&"),
-       case="schedules test_sql_a_lost_transaction_refuses_statements_until_rollback")
+       case="schedules test_sql_a_lost_transaction_refuses_statements_until_rollback, "
+            "schedules test_r128_the_rest_of_a_transaction_does_not_run_in_the_child")
 
 defect("sql-series-share-an-id", "R133",
        "a leader cannot distinguish its pages from those that a former one sent ahead",

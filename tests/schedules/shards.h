@@ -13,6 +13,12 @@
  *   {b} 3300   {c} 7365   {d} 11298   {a} 15495 */
 #define STORY_UPPER "8192-16383"
 
+#define story_assert_begins(text, start)                                                                               \
+    do {                                                                                                               \
+        const char *whole_ = (text);                                                                                   \
+        ck_assert_msg(strncmp(whole_, start, strlen(start)) == 0, "%s", whole_);                                       \
+    } while (0)
+
 /* Like story_begin, but the nodes from n to n_all - 1 start as idle. */
 void story_begin_idle(struct sim *s, unsigned n, unsigned n_all);
 /* Returns a cluster of two shards with `voters` nodes each, in which shard 1 has STORY_UPPER, and n_idle idle nodes.

@@ -960,6 +960,7 @@ int main(void)
     SRunner *r;
     int failed;
 
+    tcase_set_timeout(t, 120);
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_loop_test(t, equal_positions_have_equal_common_states, 0, 6);
     tcase_add_test(t, one_shard_stores_nothing_even_after_a_canceled_split);

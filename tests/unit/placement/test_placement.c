@@ -265,6 +265,19 @@ START_TEST(a_bad_split_changes_nothing)
 }
 END_TEST
 
+/* The learner has lost its disk since the split was planned, and has joined again under its name. */
+START_TEST(a_split_names_the_stores_of_its_learners)
+{
+    struct hf_map_step step = {.text = hf_slice_str(UPPER), .entry.incarnation = {3}};
+
+    join(3, 3);
+    add_node(&step.entry, 3, 3, false);
+    step.entry.nodes[0].store_id++;
+    assert_has(run_step(HF_OP_SHARD_SPLIT, &step), "TRYAGAIN the map does not list n3");
+    ck_assert(!hf_map_is_sharded(load_map()));
+}
+END_TEST
+
 START_TEST(the_map_has_limits)
 {
     struct hf_buf scattered = {0};
@@ -434,6 +447,7 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_test(t, the_first_decision_is_final);
     tcase_add_test(t, a_bad_split_changes_nothing);
+    tcase_add_test(t, a_split_names_the_stores_of_its_learners);
     tcase_add_test(t, the_map_has_limits);
     tcase_add_test(t, an_outdated_report_is_ignored);
     tcase_add_test(t, only_the_data_of_a_finished_split_is_deleted);

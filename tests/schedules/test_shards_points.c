@@ -1,0 +1,143 @@
+/* test_shards_points.c: restore points whose `pause` or `resume` reaches a shard late. A client writes a cause and then
+ * its effect in another shard. A point that is valid in both must not have the effect alone.
+ *
+ * Node i is shard i. Shard 1 has {d}, and shard 2 has {a}. */
+#include "shards.h"
+#include "suites.h"
+
+#include "apply/internal.h"
+#include "common/common.h"
+
+#define MAKE    "HF.BACKUP POINT MAKE 17"
+#define WAIT_MS 10000u
+#define MAKER   1 /* a client */
+
+static struct hf_point point_of(const struct node *n)
+{
+    return hf_common_point(hf_replica_state(n->node)->store);
+}
+
+static bool has_paused(struct sim *s, void *data)
+{
+    (void)s;
+    return point_of(data).id != 0;
+}
+
+static bool has_resumed(struct sim *s, void *data)
+{
+    return has_paused(s, data) && point_of(data).until_ms == 0;
+}
+
+/* Returns when shard 2 has the point, and shard 1 has only its `pause`. Client 0 is connected to shard 2, and has
+ * written the cause there. */
+static struct sim *with_late_resume(struct story_answer *made)
+{
+    struct sim *s = story_of_two(1, 1, 1);
+
+    s->has_no_model = true;
+    story_assign(s, 1, 2, 1);
+    story_split(s, 1, "12288-16383", 2, 1, STORY_COMPLETE);
+    story_connect(s, 0, &s->nodes[2]);
+    ck_assert_str_eq(story_ask(s, 0, "RPUSH {d}list x"), "1");
+    ck_assert_str_eq(story_ask(s, 0, "SQL.DATABASE CREATE d"), "OK");
+    story_connect(s, MAKER, &s->nodes[0]);
+    story_send(s, MAKER, MAKE, made);
+    while (!has_resumed(s, &s->nodes[0]))
+        ck_assert(story_step(s) && !made->is_done);
+    story_cut_shards(s, 0, 1);
+    story_wait(s, has_resumed, &s->nodes[2], WAIT_MS, "resume");
+    ck_assert_uint_ne(point_of(&s->nodes[2]).index, 0);
+    ck_assert_uint_ne(point_of(&s->nodes[1]).until_ms, 0);
+    ck_assert_str_eq(story_ask(s, 0, "INCR {a}cause"), "1");
+    return s;
+}
+
+static const char *const effects[] = {"INCR {d}effect", "BLPOP {d}list 0",
+                                      "EVAL return(redis.call('DEL',KEYS[1])) 1 {d}list",
+                                      "SQL.EXEC DATABASE d CREATE\tTABLE\tt(k)"};
+
+START_TEST(test_r250_a_write_waits_for_the_resume_of_its_shard)
+{
+    struct story_answer made, effect;
+    struct sim *s = with_late_resume(&made);
+
+    story_send(s, 0, effects[_i], &effect);
+    story_run(s, 100);
+    ck_assert_msg(!effect.is_done, "%s", effect.text);
+    story_heal_links(s);
+    story_await(s, &effect, WAIT_MS);
+    ck_assert_int_eq(effect.answer, ANSWER_GIVEN);
+    ck_assert_uint_ne(point_of(&s->nodes[1]).index, 0);
+    story_await(s, &made, WAIT_MS);
+    ck_assert_str_eq(made.text, "OK");
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_r250_a_point_is_void_in_a_shard_whose_pause_has_expired)
+{
+    struct story_answer made;
+    struct sim *s = with_late_resume(&made);
+
+    ck_assert_str_eq(story_ask(s, 0, "INCR {d}effect"), "1");
+    story_heal_links(s);
+    story_wait(s, has_resumed, &s->nodes[1], WAIT_MS, "resume");
+    ck_assert_uint_eq(point_of(&s->nodes[1]).index, 0);
+    story_end(s);
+}
+END_TEST
+
+/* Shard 1 would apply `pause` and `resume` together, after the effect. */
+START_TEST(test_r250_resume_waits_for_the_pause_of_every_shard)
+{
+    struct sim *s = story_of_two(1, 0, 2);
+    struct story_answer made;
+
+    s->has_no_model = true;
+    story_connect(s, MAKER, &s->nodes[0]);
+    story_send(s, MAKER, MAKE, &made);
+    while (!has_paused(s, &s->nodes[0]))
+        ck_assert(story_step(s) && !made.is_done);
+    story_cut_shards(s, 0, 1);
+    story_run(s, 50);
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[0], "INCR {b}cause"), "1");
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[1], "INCR {d}effect"), "1");
+    ck_assert(!has_paused(s, &s->nodes[1]));
+    story_heal_links(s);
+    story_await(s, &made, WAIT_MS);
+    ck_assert_uint_eq(point_of(&s->nodes[0]).index, 0);
+    story_end(s);
+}
+END_TEST
+
+/* Its shard 1 would be a parent after its split, and the child would be missing. */
+START_TEST(test_r250_no_point_is_made_during_a_split)
+{
+    struct sim *s = story_of_two(1, 1, 3);
+
+    s->has_no_model = true;
+    story_assign(s, 1, 2, 1);
+    story_split(s, 1, "12288-16383", 2, 1, STORY_FORKED);
+    story_cut_shards(s, 0, 2);
+    story_assert_begins(story_ask_at(s, &s->nodes[0], MAKE), "TRYAGAIN there is no restore point");
+    ck_assert(!has_paused(s, &s->nodes[0]));
+    story_heal_links(s);
+    story_continue(s, STORY_COMPLETE);
+    ck_assert_str_eq(story_insist(s, MAKE), "OK");
+    for (unsigned i = 0; i < 3; i++)
+        ck_assert_uint_ne(point_of(&s->nodes[i]).index, 0);
+    story_end(s);
+}
+END_TEST
+
+TCase *point_cases(void)
+{
+    TCase *tc = tcase_create("points");
+
+    tcase_set_timeout(tc, 60);
+    tcase_add_loop_test(tc, test_r250_a_write_waits_for_the_resume_of_its_shard, 0, sizeof effects / sizeof effects[0]);
+    tcase_add_test(tc, test_r250_a_point_is_void_in_a_shard_whose_pause_has_expired);
+    tcase_add_test(tc, test_r250_resume_waits_for_the_pause_of_every_shard);
+    tcase_add_test(tc, test_r250_no_point_is_made_during_a_split);
+    return tc;
+}

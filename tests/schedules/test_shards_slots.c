@@ -1,0 +1,163 @@
+/* test_shards_slots.c: scripts, triggers, SQL transactions and retries whose slots leave in a split. Shard 0 is node 0,
+ * and node 1 becomes the child. The SQL databases `a` and `b` have the slots of these tags. */
+#include "shards.h"
+#include "sql.h"
+#include "suites.h"
+
+#include <stdlib.h>
+
+#define TABLE   "CREATE TABLE t(k PRIMARY KEY, v)"
+#define WAIT_MS 5000u
+
+/* All clients are connected to node 0, and use the table t of this database. */
+static struct sim *before_split(const char *database, uint64_t seed)
+{
+    struct sim *s = story_new(seed);
+
+    s->has_no_model = true;
+    story_begin_idle(s, 1, 2);
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        story_connect(s, i, &s->nodes[0]);
+        s->clients[i].sql.database = database;
+    }
+    ck_assert_str_eq(story_askf(s, 0, "SQL.DATABASE CREATE %s", database), "OK");
+    ck_assert_str_eq(sql_ask(s, 0, TABLE), "OK");
+    story_assign(s, 0, 1, 1);
+    story_run(s, 2000); /* the learner becomes ready, so that the split begins at once */
+    return s;
+}
+
+/* The commands below arrive while the slot waits, before the cleanup, and after it. */
+static const enum story_step steps[] = {STORY_APPLIED, STORY_DECIDED, STORY_COMPLETE};
+
+START_TEST(test_r234_a_script_cannot_use_an_undeclared_key_that_has_left)
+{
+    static const char *const writes = "EVAL redis.call('INCR',KEYS[1]);redis.pcall('INCR','{a}n');return(1) 1 {b}n";
+    static const char *const reads = "EVAL_RO return(redis.call('GET','{a}n')) 1 {b}n";
+    struct sim *s = before_split("b", 1);
+
+    ck_assert_str_eq(story_ask(s, 0, writes), "1");
+    ck_assert_str_eq(story_ask(s, 0, reads), "1");
+    story_split(s, 0, STORY_UPPER, 1, 1, steps[_i]);
+    story_assert_begins(story_ask(s, 0, writes), "CROSSSLOT");
+    story_assert_begins(story_ask(s, 0, reads), "CROSSSLOT");
+    story_continue(s, STORY_COMPLETE);
+    ck_assert_str_eq(story_ask(s, 0, "GET {a}n"), "1");
+    ck_assert_str_eq(story_ask(s, 0, "GET {b}n"), "1");
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_r234_a_trigger_cannot_use_a_key_that_has_left)
+{
+    struct sim *s = before_split("b", 2);
+
+    ck_assert_str_eq(sql_ask(s, 0,
+                             "CREATE TRIGGER tally AFTER INSERT ON t BEGIN INSERT INTO hf_commands VALUES "
+                             "(json_array('INCR', '{b}n')), (json_array('INCR', '{a}n')); END"),
+                     "OK");
+    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('before', 1)"), "OK");
+    story_split(s, 0, STORY_UPPER, 1, 1, steps[_i]);
+    ck_assert_str_ne(sql_ask(s, 0, "INSERT INTO t VALUES ('after', 1)"), "OK");
+    story_continue(s, STORY_COMPLETE);
+    sql_expect_keys(s, "before");
+    ck_assert_str_eq(story_ask(s, 0, "GET {a}n"), "1");
+    ck_assert_str_eq(story_ask(s, 0, "GET {b}n"), "1");
+    story_end(s);
+}
+END_TEST
+
+/* The statement passes the leader's first check before the split. It has its pages while the slot waits, or after the
+ * cleanup has dropped its database. */
+static void split_during(struct sim *s, const char *statement, bool is_after_cleanup, struct story_answer *a)
+{
+    story_hang(s, &s->nodes[0], "hf-sql", is_after_cleanup ? 2000 : 100);
+    sql_send(s, 0, statement, a);
+    story_run(s, 5);
+    story_split(s, 0, STORY_UPPER, 1, 1, is_after_cleanup ? STORY_COMPLETE : STORY_FORKED);
+    if (!is_after_cleanup) {
+        story_cut_shards(s, 0, 1);
+        story_run(s, 200);
+        story_heal_links(s);
+    }
+    ck_assert_msg(!a->is_done, "%s", a->text);
+    story_await(s, a, WAIT_MS);
+    story_continue(s, STORY_COMPLETE);
+}
+
+START_TEST(test_r230_a_transaction_does_not_commit_in_the_parent)
+{
+    struct sim *s = before_split("a", 3);
+    struct story_answer commit;
+
+    ck_assert_str_eq(sql_ask(s, 0, "BEGIN|INSERT INTO t VALUES ('open', 1)"), "OK");
+    split_during(s, "COMMIT", _i, &commit);
+    ck_assert_str_eq(commit.text, HF_SQL_TRANSACTION_ABORTED);
+    sql_expect_keys(s, "");
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_r230_a_running_statement_is_repeated_in_the_child)
+{
+    struct sim *s = before_split("a", 4);
+    struct story_answer insert;
+
+    split_during(s, "INSERT INTO t VALUES ('once', 1)", _i, &insert);
+    ck_assert_str_eq(insert.text, "OK");
+    sql_expect_keys(s, "once");
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_r128_the_rest_of_a_transaction_does_not_run_in_the_child)
+{
+    struct sim *s = before_split("a", 5);
+
+    ck_assert_str_eq(sql_ask(s, 0, "BEGIN|INSERT INTO t VALUES ('first', 1)"), "OK");
+    story_split(s, 0, STORY_UPPER, 1, 1, steps[_i]);
+    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('last', 1)"), HF_SQL_TRANSACTION_ABORTED);
+    ck_assert_str_eq(sql_ask(s, 0, "ROLLBACK|INSERT INTO t VALUES ('next', 1)"), "OK");
+    story_continue(s, STORY_COMPLETE);
+    sql_expect_keys(s, "next");
+    story_end(s);
+}
+END_TEST
+
+/* The client disconnects before the reply to its first attempt, which the parent applies. */
+START_TEST(test_r24_the_child_has_the_reply_for_a_retry)
+{
+    struct sim *s = before_split("a", 6);
+    unsigned long long session = strtoull(story_ask(s, 0, "HF.SESSION OPEN 60000"), NULL, 10);
+    struct hf_sim_text once = {0};
+    struct story_answer lost;
+
+    hf_sim_add(&once, "HF.ONCE %llu 1 INCR {a}n", session);
+    story_hang(s, &s->nodes[0], "hf-journal", 20);
+    story_send(s, 0, once.s, &lost);
+    story_run(s, 10);
+    story_connect(s, 0, &s->nodes[0]);
+    ck_assert_int_eq(lost.answer, ANSWER_UNKNOWN);
+    story_run(s, 50);
+    ck_assert_str_eq(story_ask(s, 1, "GET {a}n"), "1");
+    story_split(s, 0, STORY_UPPER, 1, 1, steps[_i]);
+    ck_assert_str_eq(story_ask(s, 0, once.s), "1");
+    ck_assert_str_eq(story_askf(s, 0, "HF.ONCE %llu 2 INCR {a}n", session), "2");
+    story_end(s);
+}
+END_TEST
+
+TCase *slot_cases(void)
+{
+    TCase *tc = tcase_create("slots");
+    int n_steps = sizeof steps / sizeof steps[0];
+
+    tcase_set_timeout(tc, 60);
+    tcase_add_loop_test(tc, test_r234_a_script_cannot_use_an_undeclared_key_that_has_left, 0, n_steps);
+    tcase_add_loop_test(tc, test_r234_a_trigger_cannot_use_a_key_that_has_left, 0, n_steps);
+    tcase_add_loop_test(tc, test_r230_a_transaction_does_not_commit_in_the_parent, 0, 2);
+    tcase_add_loop_test(tc, test_r230_a_running_statement_is_repeated_in_the_child, 0, 2);
+    tcase_add_loop_test(tc, test_r128_the_rest_of_a_transaction_does_not_run_in_the_child, 0, n_steps);
+    tcase_add_loop_test(tc, test_r24_the_child_has_the_reply_for_a_retry, 0, n_steps);
+    return tc;
+}
