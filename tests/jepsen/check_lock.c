@@ -268,6 +268,8 @@ static void check_lease_op(const struct hj_history *h, const struct lease *lease
         hj_report(v, "lease came back", late, 3, "lease %" PRId64 " was kept alive after its end", lease->id);
     if (op->fn == HJ_KEEP && op->out[0] == 0 && lives)
         hj_report(v, "lease ended early", early, 3, "lease %" PRId64 " expired early", lease->id);
+    if (hj_param_of(h, "lease-copies", 0)) /* the copy in another shard ends later */
+        return;
     if (op->fn == HJ_LACQUIRE && op->out[0] != HJ_NIL && is_gone)
         hj_report(v, "lock by a lease that is gone", late, 3, "%s, lease %" PRId64, hj_key_text(h, op->key), lease->id);
     if ((op->fn == HJ_ATTACH || op->fn == HJ_PRESENT) && op->out[0] == 1 && is_gone)

@@ -19,10 +19,9 @@ static struct timeval time_of(unsigned ms)
     return (struct timeval){ms / 1000, (ms % 1000) * 1000};
 }
 
-static redisContext *connect_to(const struct hj_node *node, const char *password, unsigned timeout_ms)
+static redisContext *connect_to(const struct hj_node *node, int port, const char *password, unsigned timeout_ms)
 {
-    redisContext *conn =
-        redisConnectWithTimeout(node->host, node->port, time_of(timeout_ms < 1000 ? timeout_ms : 1000));
+    redisContext *conn = redisConnectWithTimeout(node->host, port, time_of(timeout_ms < 1000 ? timeout_ms : 1000));
     redisReply *reply;
 
     if (conn && !conn->err && redisSetTimeout(conn, time_of(timeout_ms)) == REDIS_OK) {
@@ -59,7 +58,10 @@ bool hj_connect(struct hj_client *c)
     unsigned timeout = hj_choose_timeout(c);
 
     if (!c->conn) {
-        c->conn = connect_to(&c->cluster->nodes[c->node], c->cluster->o->password, timeout);
+        const struct hj_node *node = &c->cluster->nodes[c->node];
+
+        c->conn =
+            connect_to(node, c->uses_cluster_port ? node->cluster_port : node->port, c->cluster->o->password, timeout);
         c->connections += c->conn != NULL;
     }
     return c->conn != NULL;
@@ -79,6 +81,7 @@ void hj_disconnect(struct hj_client *c)
 void hj_move(struct hj_client *c)
 {
     hj_disconnect(c);
+    c->is_misplaced = false;
     c->node = (c->node + 1 + (unsigned)hf_prng_below(&c->rng, c->cluster->n)) % c->cluster->n;
 }
 
@@ -136,6 +139,7 @@ static enum hj_fate next_reply(struct hj_client *c)
     if (c->reply->type != REDIS_REPLY_ERROR)
         return HJ_FATE_REPLY;
     snprintf(c->why, sizeof c->why, "%.100s", c->reply->str);
+    c->is_misplaced |= strncmp(c->reply->str, "MOVED ", 6) == 0;
     return strncmp(c->reply->str, "UNKNOWN", 7) == 0 ? HJ_FATE_UNKNOWN : HJ_FATE_FAILED;
 }
 
@@ -219,15 +223,23 @@ static char *numbers_of(const redisReply *map)
     return text;
 }
 
-char *hj_ask_node(const struct hj_node *node, const char *password, int timeout_ms, const char *command)
+redisReply *hj_node_reply(const struct hj_node *node, const char *password, int timeout_ms, const char *command)
 {
-    redisContext *conn = connect_to(node, password, (unsigned)timeout_ms);
+    redisContext *conn = connect_to(node, node->port, password, (unsigned)timeout_ms);
     redisReply *reply;
-    char *text = NULL;
 
     if (!conn)
         return NULL;
     reply = redisCommand(conn, command);
+    redisFree(conn);
+    return reply;
+}
+
+char *hj_ask_node(const struct hj_node *node, const char *password, int timeout_ms, const char *command)
+{
+    redisReply *reply = hj_node_reply(node, password, timeout_ms, command);
+    char *text = NULL;
+
     if (reply && (reply->type == REDIS_REPLY_STRING || reply->type == REDIS_REPLY_STATUS))
         text = hf_strdup(reply->str);
     else if (reply && reply->type == REDIS_REPLY_INTEGER)
@@ -236,20 +248,15 @@ char *hj_ask_node(const struct hj_node *node, const char *password, int timeout_
         text = numbers_of(reply);
     if (reply)
         freeReplyObject(reply);
-    redisFree(conn);
     return text;
 }
 
 char *hj_member_roles(const struct hj_node *node, const char *password)
 {
-    redisContext *conn = connect_to(node, password, 1000);
-    redisReply *reply;
+    redisReply *reply = hj_node_reply(node, password, 1000, "HF.MEMBER LIST");
     struct hf_buf out = {0};
     char *text = NULL;
 
-    if (!conn)
-        return NULL;
-    reply = redisCommand(conn, "HF.MEMBER LIST");
     if (reply && reply->type == REDIS_REPLY_ARRAY) {
         for (size_t i = 0; i < reply->elements; i++) {
             const redisReply *row = reply->element[i];
@@ -272,6 +279,5 @@ char *hj_member_roles(const struct hj_node *node, const char *password)
     }
     if (reply)
         freeReplyObject(reply);
-    redisFree(conn);
     return text;
 }

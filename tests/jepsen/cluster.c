@@ -202,6 +202,8 @@ static char **make_environment(const struct hj_cluster *c, const struct hj_node 
         set_variable(env, hf_asprintf("HOLDFAST_WRONG_APPLY=%s", text));
     if (!getenv("HOLDFAST_PEER_SECRET")) /* the nodes listen on more than loopback */
         set_variable(env, hf_strdup("HOLDFAST_PEER_SECRET=known to the nodes of this run"));
+    if (c->o->shards)
+        set_variable(env, hf_asprintf("HOLDFAST_HOLD_DIR=%s", c->dir));
     if (io_threads && *io_threads)
         set_variable(env, hf_asprintf("HOLDFAST_IO_THREADS=%s", io_threads));
     add_shims(env, c, node);
@@ -239,9 +241,27 @@ bool hj_has_short_journals(const struct hj_options *o)
     return o->faults && o->seed % 3 != 0;
 }
 
+/* With a machine, a node that joins is idle. */
+static void add_shard_options(const struct hj_node *node, char addresses[2][96], char **argv, unsigned *n)
+{
+    snprintf(addresses[0], sizeof addresses[0], "%s:%d", node->host, node->cluster_port);
+    argv[(*n)++] = "--cluster-listen";
+    argv[(*n)++] = addresses[0];
+    if (!node->is_joined)
+        return;
+    argv[(*n)++] = "--machine";
+    argv[(*n)++] = node->name;
+    if (!node->relay_port)
+        return;
+    snprintf(addresses[1], sizeof addresses[1], "%s:%d", node->host, node->relay_port);
+    argv[(*n)++] = "--peer-advertise";
+    argv[(*n)++] = addresses[1];
+}
+
 bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
 {
     char listen[96], peer_listen[96], kafka_listen[96], id[16], *extra = NULL, *argv[64], join[512] = "";
+    char addresses[2][96];
     unsigned n = 0;
 
     if (c->mode == HJ_MODE_FOREIGN)
@@ -256,7 +276,7 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
         for (unsigned i = 0; i < c->n; i++)
             if (&c->nodes[i] != node)
                 snprintf(join + strlen(join), sizeof join - strlen(join), "%s%s:%d", *join ? "," : "", c->nodes[i].host,
-                         c->nodes[i].peer_port);
+                         c->nodes[i].relay_port ? c->nodes[i].relay_port : c->nodes[i].peer_port);
         argv[n++] = "--name";
         argv[n++] = node->name;
         argv[n++] = "--join";
@@ -276,6 +296,8 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
         argv[n++] = "--kafka-listen";
         argv[n++] = kafka_listen;
     }
+    if (c->o->shards)
+        add_shard_options(node, addresses, argv, &n);
     argv[n++] = "--http-listen";
     argv[n++] = "";
     argv[n++] = "--dir";
@@ -395,9 +417,9 @@ void hj_cluster_links(struct hj_cluster *c)
 
 /* ---- watching ---- */
 
-static void read_end_of_log(const struct hj_node *node, char *end, size_t size)
+void hj_read_end(const char *path, char *end, size_t size)
 {
-    int fd = open(node->log, O_RDONLY | O_CLOEXEC);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t n = -1;
 
     if (fd >= 0) {
@@ -413,7 +435,7 @@ static bool was_removed(const struct hj_node *node)
 {
     char end[4096];
 
-    read_end_of_log(node, end, sizeof end);
+    hj_read_end(node->log, end, sizeof end);
     return node->is_leaving && strstr(end, "removed from") != NULL;
 }
 
@@ -476,13 +498,31 @@ int64_t hj_node_applied(const struct hj_cluster *c, const struct hj_node *node)
     return hj_node_number(c, node, "INFO raft", "raft_applied_index:");
 }
 
+/* Returns the node's INFO if it is a replica of this shard, or NULL. */
+static char *info_in_shard(const struct hj_cluster *c, unsigned i, unsigned shard)
+{
+    const char *command = c->o->shards ? "INFO raft shards" : "INFO raft";
+    char *text = c->held >> i & 1 ? NULL : hj_ask_node(&c->nodes[i], c->o->password, 300, command), own[32];
+
+    if (text && field(text, "\nshard:", own, sizeof own) && strtoul(own, NULL, 10) != shard) {
+        hf_free(text);
+        return NULL;
+    }
+    return text;
+}
+
 struct hj_node *hj_cluster_leader(struct hj_cluster *c)
+{
+    return hj_shard_leader(c, c->shard);
+}
+
+struct hj_node *hj_shard_leader(struct hj_cluster *c, unsigned shard)
 {
     struct hj_node *best = NULL;
     int64_t best_term = -1;
 
     for (unsigned i = 0; i < c->n; i++) {
-        char *text = hj_ask_node(&c->nodes[i], c->o->password, 300, "INFO raft"), state[32], term[32];
+        char *text = info_in_shard(c, i, shard), state[32], term[32];
 
         if (text && field(text, "raft_state:", state, sizeof state) && strcmp(state, "leader") == 0 &&
             field(text, "raft_term:", term, sizeof term) && strtoll(term, NULL, 10) > best_term) {
@@ -543,9 +583,18 @@ static void read_log(struct hj_cluster *c, const struct hj_node *node)
         fclose(f);
 }
 
+static unsigned first_of_shard(const struct hj_cluster *c, unsigned i)
+{
+    unsigned first = 0;
+
+    while (c->nodes[first].shard != c->nodes[i].shard)
+        first++;
+    return first;
+}
+
 void hj_cluster_judge(struct hj_cluster *c, double seconds)
 {
-    char index[HJ_NODES_MAX][32], digest[HJ_NODES_MAX][80], why[256] = "";
+    char index[HJ_NODES_MAX][32] = {""}, digest[HJ_NODES_MAX][80] = {""}, why[256] = "";
     int64_t end = hj_now() + (int64_t)(seconds * 1e9);
     const struct hj_node *silent = NULL;
     bool is_same = false;
@@ -556,8 +605,11 @@ void hj_cluster_judge(struct hj_cluster *c, double seconds)
 
         hj_cluster_watch(c);
         for (unsigned i = 0; i < c->n && is_complete; i++) {
-            char *text = hj_ask_node(&c->nodes[i], c->o->password, 2000, "INFO raft");
+            char *text;
 
+            if (c->nodes[i].shard == HJ_NO_SHARD)
+                continue;
+            text = hj_ask_node(&c->nodes[i], c->o->password, 2000, "INFO raft");
             is_complete = text && field(text, "raft_applied_index:", index[i], sizeof index[i]) &&
                           field(text, "raft_digest:", digest[i], sizeof digest[i]);
             silent = is_complete ? NULL : &c->nodes[i];
@@ -567,15 +619,17 @@ void hj_cluster_judge(struct hj_cluster *c, double seconds)
         }
         is_same = is_complete;
         for (unsigned i = 1; i < c->n && is_same; i++) {
-            is_same = strcmp(index[i], index[0]) == 0;
+            unsigned first = first_of_shard(c, i);
+
+            is_same = strcmp(index[i], index[first]) == 0;
             if (!is_same)
                 snprintf(why, sizeof why, "node %u is at index %s, node %u at %s", c->nodes[i].number, index[i],
-                         c->nodes[0].number, index[0]);
+                         c->nodes[first].number, index[first]);
         }
         for (unsigned i = 1; i < c->n && is_same; i++)
-            if (strcmp(digest[i], digest[0]) != 0) {
-                hf_buf_printf(&c->troubles, "at index %s the digests of nodes %u and %u differ\n", index[0],
-                              c->nodes[0].number, c->nodes[i].number);
+            if (strcmp(digest[i], digest[first_of_shard(c, i)]) != 0) {
+                hf_buf_printf(&c->troubles, "at index %s the digests of nodes %u and %u differ\n", index[i],
+                              c->nodes[first_of_shard(c, i)].number, c->nodes[i].number);
                 end = 0;
             }
         nanosleep(&wait, NULL);
@@ -585,7 +639,7 @@ void hj_cluster_judge(struct hj_cluster *c, double seconds)
     if (silent && !hj_interrupted && c->mode != HJ_MODE_FOREIGN) {
         char last[1024];
 
-        read_end_of_log(silent, last, sizeof last);
+        hj_read_end(silent->log, last, sizeof last);
         hf_buf_printf(&c->troubles, "it was started %u times, and its log ends with:\n%s", silent->starts, last);
     }
     for (unsigned i = 0; i < c->n && c->mode != HJ_MODE_FOREIGN; i++)
@@ -626,7 +680,7 @@ static bool make_files(struct hj_cluster *c, struct hj_node *node)
     node->dir = hf_asprintf("%s/node%u", c->dir, node->number);
     node->log = hf_asprintf("%s/node%u.log", c->dir, node->number);
     node->clock_file = hf_asprintf("%s/node%u.clock", c->dir, node->number);
-    node->name = hf_asprintf("%u", node->number);
+    node->name = hf_asprintf("%s%u", node->is_joined ? "n" : "", node->number);
     hj_remove_tree(node->dir);
     unlink(node->log);
     fd = open(node->clock_file, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
@@ -651,10 +705,11 @@ bool hj_cluster_open(struct hj_cluster *c, const struct hj_options *o)
         return parse_addresses(c);
     }
     c->dir = hf_strdup(o->dir);
-    c->n = o->nodes;
+    c->n = o->shards ? o->shards * o->nodes + 1 : o->nodes; /* a move needs one more */
     for (unsigned i = 0; i < c->n; i++) {
         c->nodes[i].number = i + 1;
         c->nodes[i].netns = -1;
+        c->nodes[i].is_joined = i >= o->nodes;
         if (!make_files(c, &c->nodes[i])) {
             fprintf(stderr, "holdfast-jepsen: cannot write to %s\n", c->dir);
             return false;
@@ -669,7 +724,7 @@ bool hj_cluster_open(struct hj_cluster *c, const struct hj_options *o)
         if (!hj_relays_open(c))
             return false;
     } else {
-        for (unsigned i = 0; i < c->n; i++)
+        for (unsigned i = 0; i < o->nodes; i++)
             hf_buf_printf(&peers, "%s%u=%s:%d", i ? "," : "", i + 1, c->nodes[i].host, c->nodes[i].peer_port);
         hf_buf_put_u8(&peers, 0);
         c->peers = hf_strdup((char *)peers.data);

@@ -135,7 +135,11 @@ static bool course(const struct hj_options *o, struct hj_cluster *c, struct hj_l
     clock_gettime(CLOCK_MONOTONIC, &started);
     if (!hj_load_start(l))
         return false;
+    if (o->shards)
+        f->shards = hj_shards_open(f, (int64_t)(o->seconds * 1e9));
     hj_faults_run(f, (int64_t)(o->seconds * 1e9));
+    if (o->shards)
+        hj_shards_finish(f->shards);
     hj_load_note(l, HJ_NOTE_POINT, "heal", "no more faults");
     before = l->answered;
     end = hj_now() + (int64_t)(o->recover_s * 1e9);
@@ -147,6 +151,8 @@ static bool course(const struct hj_options *o, struct hj_cluster *c, struct hj_l
     if (hj_interrupted)
         return false;
     hj_load_finish(l);
+    if (o->shards)
+        hj_shards_judge(f->shards);
     hj_cluster_judge(c, o->recover_s);
     return true;
 }
@@ -174,6 +180,8 @@ static void describe(const struct hj_options *o, const struct hj_cluster *c, con
         hf_buf_printf(out, " none");
     if (hj_has_short_journals(o) && c->mode != HJ_MODE_FOREIGN)
         hf_buf_printf(out, "; short journals");
+    if (f->shards)
+        hj_shards_describe(f->shards, out);
     hf_buf_put_u8(out, 0);
 }
 
@@ -210,6 +218,8 @@ int hj_run_course(const struct hj_options *o)
             describe(o, &cluster, &faults, &setting);
             r.setting = (const char *)setting.data;
             doubt_faults(&cluster, &r, doubt, sizeof doubt);
+            if (faults.shards)
+                r.doubt = hj_shards_doubt(faults.shards);
             hj_judge(&r, o->recover_s);
             write_all(o, &r);
             code = hj_tell(&r);
@@ -224,6 +234,7 @@ int hj_run_course(const struct hj_options *o)
         }
         hj_load_free(&load);
     }
+    hj_shards_close(faults.shards);
     hj_cluster_close(&cluster);
     hj_outcome_free(&r);
     hf_buf_free(&setting);

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define ADVANCE_MS 20
+
 const char *const hj_fault_names[HJ_F_COUNT] = {"kill",   "pause", "partition", "clock",
                                                 "member", "disk",  "net",       "damage"};
 
@@ -21,7 +23,15 @@ uint64_t hj_dice(struct hj_faults *f, uint64_t n)
 
 void hj_wait_ms(struct hj_faults *f, int64_t ms)
 {
-    hj_sleep_until(hj_now() + ms * HJ_MS);
+    int64_t until = hj_now() + ms * HJ_MS;
+
+    while (f->shards && !hj_interrupted) {
+        hj_shards_advance(f->shards);
+        if (hj_now() + ADVANCE_MS * HJ_MS >= until)
+            break;
+        hj_sleep_until(hj_now() + ADVANCE_MS * HJ_MS);
+    }
+    hj_sleep_until(until);
     hj_cluster_watch(f->cluster);
 }
 
@@ -332,6 +342,8 @@ static void do_fault(struct hj_faults *f, enum hj_fault kind, unsigned depth)
     unsigned nodes;
 
     f->fired[kind]++;
+    if (f->shards)
+        c->shard = (unsigned)hj_dice(f, f->o->shards);
     switch (kind) {
     case HJ_F_MEMBER:
         hj_member_fault(f, depth);
@@ -399,7 +411,7 @@ unsigned hj_elections(const struct hj_faults *f, const char *fault)
     for (unsigned i = 0; i < HJ_F_COUNT; i++)
         if (strcmp(hj_fault_names[i], fault) == 0)
             return f->elections[i];
-    return 0;
+    return f->shards ? hj_shards_elections(f->shards, fault) : 0;
 }
 
 /* Whether a new term began while it lasted. */

@@ -7,6 +7,16 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Tracking and shard channels need the cluster port. Where all keys have one slot, half of the clients use it. */
+static bool uses_cluster_port(const struct hj_worker *worker)
+{
+    enum hj_workload w = worker->workload;
+
+    if (!worker->load->o->shards)
+        return false;
+    return w == HJ_W_CACHE || w == HJ_W_NEWS || ((w == HJ_W_APPEND || w == HJ_W_BANK) && worker->rank % 2 == 1);
+}
+
 void hj_load_init(struct hj_load *l, const struct hj_options *o, struct hj_cluster *cluster)
 {
     unsigned n = 0, at = 0;
@@ -38,6 +48,7 @@ void hj_load_init(struct hj_load *l, const struct hj_options *o, struct hj_clust
                                             .number = at,
                                             .step = l->n_threads,
                                             .process = at,
+                                            .uses_cluster_port = uses_cluster_port(worker),
                                             .node = at / n % cluster->n};
         hf_prng_seed(&worker->client.rng, o->seed * 1000003 + at);
         at++;
@@ -61,7 +72,7 @@ static void *run_worker(void *arg)
             hj_workload_step(worker->workload, l->shared[worker->workload], &worker->client, worker);
             l->answered++;
         }
-        if (worker->client.conn == NULL)
+        if (worker->client.conn == NULL || worker->client.is_misplaced)
             hj_move(&worker->client);
         due += period;
         if (due < hj_now() - period)
@@ -109,6 +120,7 @@ void hj_load_finish(struct hj_load *l)
             continue;
         c.recorder = &l->recorders[w];
         c.process = 1000000;
+        c.uses_cluster_port = false;
         hj_workload_finish((enum hj_workload)w, l->shared[w], &c, hj_now() + (int64_t)(l->o->recover_s * 1e9));
         hj_disconnect(&c);
     }

@@ -57,9 +57,12 @@ static const char help[] =
     "      disk          power is lost, calls fail or hang, disks are full\n"
     "      damage        a file is damaged, a disk is lost or an entry is misapplied; the node must repair itself\n"
     "      net           networks are slow, delay packets or lose them\n"
+    "  --shards N        split the cluster into N shards and move replicas with holdfast rebalance; kill the tool\n"
+    "                    and the leader of shard 0 in each step. It needs a server that was built with\n"
+    "                    crash_points, and excludes broker, ledger, member and damage\n"
     "  --time S          duration of the load (60); extended until every fault has occurred\n"
     "  --rate N          operations per second of all clients together (1000)\n"
-    "  --nodes N         1 to 9 nodes (3)\n"
+    "  --nodes N         1 to 9 nodes (3); with --shards, the voters of each shard\n"
     "  --clients N       clients, each with one operation in flight (24)\n"
     "  --seed N          seed of the random choices (1)\n"
     "  --level LEVEL     read level in place of the workload's own: linearizable, session, eventual or\n"
@@ -74,6 +77,7 @@ static const char help[] =
     "  --json            print the verdict as JSON\n"
     "  --verbose         print each fault as it happens\n"
     "  --server PATH     holdfastd (default: next to this program, else from $PATH)\n"
+    "  --tool PATH       holdfast, for --shards (default: found in the same way)\n"
     "  --server-args TEXT  additional arguments for the server\n"
     "  --shims DIR       the libraries that inject clock and disk faults (default: next to this program, else\n"
     "                    their installed location)\n"
@@ -159,6 +163,8 @@ static const struct option long_options[] = {
     {"time", required_argument, NULL, 't'},
     {"rate", required_argument, NULL, 'r'},
     {"nodes", required_argument, NULL, 'n'},
+    {"shards", required_argument, NULL, 'D'},
+    {"tool", required_argument, NULL, 'O'},
     {"clients", required_argument, NULL, 'c'},
     {"seed", required_argument, NULL, 's'},
     {"level", required_argument, NULL, 'l'},
@@ -194,6 +200,28 @@ static bool take_level(struct hj_options *o, char *text)
            (strcmp(text, "bounded") == 0 && o->level_ms);
 }
 
+/* Removes what `all` cannot include. Returns -1, or the exit code. */
+static int check_shards(struct hj_options *o)
+{
+    const unsigned with_topics = 1u << HJ_W_BROKER | 1u << HJ_W_LEDGER;
+    const unsigned of_one_shard = 1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE;
+
+    if (o->workloads == (1u << HJ_W_COUNT) - 1)
+        o->workloads &= ~with_topics;
+    if (o->faults == (1u << HJ_F_COUNT) - 1)
+        o->faults &= ~of_one_shard;
+    if (o->cluster)
+        return usage("--shards cannot be used with --cluster", "");
+    if (o->workloads & with_topics)
+        return usage("the workloads broker and ledger need topics, and cannot be used with --shards", "");
+    if (o->faults & of_one_shard)
+        return usage("the faults member and damage cannot be used with --shards", "");
+    if (o->nodes < 3 || o->shards * o->nodes >= HJ_NODES_MAX)
+        return usage("--shards requires at least 3 voters in each shard, and at most 15 in all", "");
+    snprintf(o->tag, sizeof o->tag, "{a}"); /* its slot moves in the first and the third split */
+    return -1;
+}
+
 /* -1: go on; else the exit code. */
 static int parse_options(int argc, char **argv, struct hj_options *o)
 {
@@ -217,8 +245,15 @@ static int parse_options(int argc, char **argv, struct hj_options *o)
             ok = parse_number(optarg, 1, 1e6, &o->rate);
             break;
         case 'n':
-            ok = parse_number(optarg, 1, HJ_NODES_MAX, &number);
+            ok = parse_number(optarg, 1, HJ_VOTERS_MAX, &number);
             o->nodes = (unsigned)number;
+            break;
+        case 'D':
+            ok = parse_number(optarg, 2, HJ_NODES_MAX, &number);
+            o->shards = (unsigned)number;
+            break;
+        case 'O':
+            o->tool = optarg;
             break;
         case 'c':
             ok = parse_number(optarg, 1, 2000, &number);
@@ -288,6 +323,8 @@ static int parse_options(int argc, char **argv, struct hj_options *o)
     }
     if (optind < argc)
         return usage("invalid argument: ", argv[optind]);
+    if (o->shards)
+        return check_shards(o);
     if (o->cluster && o->faults && !o->hook)
         return usage("faults in an existing cluster require --hook", "");
     if (o->cluster && o->faults >> HJ_F_MEMBER)
@@ -326,6 +363,7 @@ static bool has_shims(const struct hj_options *o)
 int main(int argc, char **argv)
 {
     static const char *const servers[] = {"holdfastd", "../../holdfastd"};
+    static const char *const tools[] = {"holdfast", "../../holdfast"};
     static const char *const shims[] = {"libholdfast_clock.so", HJ_SHIMS_FROM_BIN "/libholdfast_clock.so"};
     struct hj_options o = {.workloads = 1u << HJ_W_REGISTER,
                            .seconds = 60,
@@ -337,7 +375,7 @@ int main(int argc, char **argv)
                            .seed = 1,
                            .recover_s = HJ_RECOVER_S};
     struct sigaction action = {.sa_handler = on_signal};
-    char *server = NULL, *shim = NULL, *dir = NULL, absolute[PATH_MAX];
+    char *server = NULL, *tool = NULL, *shim = NULL, *dir = NULL, absolute[PATH_MAX];
     int code;
 
     if (argc == 2 && is_command(argv[1]))
@@ -357,6 +395,10 @@ int main(int argc, char **argv)
         o.server = server = beside(servers, 2);
     if (!o.server)
         o.server = "holdfastd";
+    if (!o.tool)
+        o.tool = tool = beside(tools, 2);
+    if (!o.tool)
+        o.tool = "holdfast";
     if (!o.shims && !o.cluster && (shim = beside(shims, 2)) != NULL)
         o.shims = dirname(shim);
     if (!o.shims && access(HJ_SHIMS_INSTALLED, R_OK) == 0)
@@ -381,6 +423,7 @@ int main(int argc, char **argv)
     code = hj_run_course(&o);
 free_paths:
     hf_free(server);
+    hf_free(tool);
     hf_free(shim);
     hf_free(dir);
     return code;

@@ -30,6 +30,9 @@ TURNS = 4
 WORKLOADS = ("register", "append", "bank", "session", "bounded", "once", "lock", "stream", "queue", "set", "counter",
              "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker", "sql", "ledger")
 FAULTS = ("kill", "pause", "partition", "clock", "member", "disk", "net", "damage")
+# Shards, the voters of each, and the other faults.
+SHARDED = ((5, 3, "none"), (2, 5, "all"), (4, 3, "all"),
+           *((3, 3, fault) for fault in FAULTS if fault not in ("member", "damage")))
 
 # Name, expected verdict, what it must say, arguments. Every workload and every fault is in one of them.
 SHORT = [
@@ -56,6 +59,9 @@ SHORT = [
     ("wrong apply", VALID, "1 of 1 wrong applies",
      "--workload register,append --faults damage --time 1 --seed 2"),
     ("relays", VALID, "", "--workload all --faults partition,kill,net --relay --time 10 --seed 5"),
+    # One split and one move. The verdict is undecided unless each step has had its kills.
+    ("shards", VALID, "1 splits, 1 moves.* cleanup 1, move 1",
+     "--workload all --shards 2 --rate 300 --quiet 0 --time 0.1 --seed 1"),
     # All that was asked for happens, also in a short time.
     ("turns", VALID, "faults: kill [1-9][0-9]* pause [1-9][0-9]* partition [1-9][0-9]* clock [1-9]",
      "--workload register --faults kill,pause,partition,clock --time 1 --seed 1"),
@@ -71,6 +77,10 @@ SHORT = [
 
 def long_matrix(seconds, seeds):
     for seed in range(1, seeds + 1):
+        for shards, nodes, fault in SHARDED:
+            yield (f"shards-{shards}x{nodes}-{fault}-{seed}", VALID, "",
+                   f"--workload all --shards {shards} --faults {fault} --time {2 * seconds} --nodes {nodes} "
+                   f"--seed {seed}")
         for nodes in (3, 5):
             for fault in FAULTS:
                 yield (f"all-{fault}-{nodes}-{seed}", VALID, "",
@@ -142,6 +152,8 @@ def one_run(expected, says, arguments, out):
     a loss of power took) is a matter of chance, though a likely one: when a slow machine let nothing happen, other
     seeds have a turn."""
     server = ["--server", os.environ["HOLDFASTD"]] if "HOLDFASTD" in os.environ else []
+    if server and "--shards" in arguments:
+        server += ["--tool", os.path.join(os.path.dirname(server[1]), "holdfast")]
     for turn in range(TURNS):
         code, text = jepsen([*shlex.split(reseeded(arguments, 100 * turn)), *server], out)
         if code not in (VALID, expected):
@@ -183,6 +195,8 @@ def misuse(out):
     """What cannot be done is refused, before anything is started."""
     for arguments, says in ((["--faults", "disk", "--shims", out], "the shims were not found"),
                             (["--faults", "kil"], "invalid argument: kil"),
+                            (["--shards", "2", "--workload", "ledger"], "need topics"),
+                            (["--shards", "6"], "at most 15 in all"),
                             (["check"], "a history file is required")):
         done = subprocess.run([JEPSEN, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=60)

@@ -159,6 +159,7 @@ bool hj_network_open(struct hj_cluster *c)
         node->port = 7379;
         node->peer_port = 17379;
         node->kafka_port = 9379;
+        node->cluster_port = 6379;
     }
     return true;
 }

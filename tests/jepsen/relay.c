@@ -19,7 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define STREAMS_MAX 256u
+#define STREAMS_MAX 512u
 #define CHUNK       65536u
 
 struct way {
@@ -261,19 +261,23 @@ bool hj_relays_open(struct hj_cluster *c)
         r->streams[i].fd[0] = r->streams[i].fd[1] = -1;
     for (unsigned i = 0; i < c->n; i++) {
         struct hj_node *node = &c->nodes[i];
-        int a, b, k;
+        int a, b, k, m;
 
         snprintf(node->host, sizeof node->host, "127.0.0.1");
         a = listen_somewhere(&node->port, &next);
         b = listen_somewhere(&node->peer_port, &next);
         k = listen_somewhere(&node->kafka_port, &next);
+        m = listen_somewhere(&node->cluster_port, &next);
         r->listeners[i] = listen_somewhere(&r->ports[i], &next);
-        if (a < 0 || b < 0 || k < 0 || r->listeners[i] < 0)
+        if (a < 0 || b < 0 || k < 0 || m < 0 || r->listeners[i] < 0)
             return false;
         close(a);
         close(b);
         close(k);
-        hf_buf_printf(&peers, "%s%u=127.0.0.1:%d", i ? "," : "", i + 1, r->ports[i]);
+        close(m);
+        node->relay_port = r->ports[i];
+        if (!node->is_joined)
+            hf_buf_printf(&peers, "%s%u=127.0.0.1:%d", i ? "," : "", i + 1, r->ports[i]);
     }
     hf_buf_put_u8(&peers, 0);
     c->peers = hf_strdup((char *)peers.data);

@@ -11,6 +11,7 @@
  *     disk.c      disks that fail, fill up and lose unsynced data
  *     damage.c    damage to one place in a file
  *     faults.c    the fault schedule; with fault_disk.c, fault_damage.c, fault_net.c, fault_member.c
+ *     fault_shard.c  splits and moves, and the kills during them; with shard_tools.c
  *     client.c    connections, and the classification of replies
  *     kafka.c     connections that use Kafka's protocol
  *     load.c      client threads and their rate
@@ -29,7 +30,9 @@
 #include <stdio.h>
 #include <sys/types.h>
 
-#define HJ_NODES_MAX 9u
+#define HJ_VOTERS_MAX 9u
+#define HJ_NODES_MAX  16u
+#define HJ_NO_SHARD   UINT32_MAX
 
 enum hj_workload {
     HJ_W_REGISTER = 0,
@@ -79,14 +82,15 @@ extern const char *const hj_fault_names[HJ_F_COUNT];
 struct hj_options {
     unsigned workloads, faults; /* bit sets */
     double seconds, rate, quiet_s /* longest time between faults */;
-    unsigned nodes, clients, timeout_ms;
+    unsigned nodes /* the voters of each shard */, clients, timeout_ms;
+    unsigned shards; /* to create; 0 = the cluster keeps its one shard */
     uint64_t seed;
     const char *level, *level_ms; /* read level of the register and session workloads */
-    const char *server, *server_args, *shims /* directory */, *dir, *cluster, *hook, *password;
+    const char *server, *server_args, *tool, *shims /* directory */, *dir, *cluster, *hook, *password;
     double recover_s;
     bool json, keep, use_relay, is_verbose;
     bool omits_atomic; /* the ledger workload sends its atomic transactions as plain ones */
-    char tag[24];      /* key suffix, for a cluster that may contain keys of an earlier run */
+    char tag[24];      /* key suffix, for a cluster that may contain keys of an earlier run; or a hash tag */
 };
 
 /* The time in nanoseconds since the run began, and a sleep until such a time, which returns false if interrupted. */
@@ -106,7 +110,9 @@ enum hj_mode {
 struct hj_node {
     unsigned number;
     char host[64];
-    int port, peer_port, kafka_port;
+    int port, peer_port, kafka_port, cluster_port;
+    int relay_port; /* at which the other nodes reach it; 0 = none */
+    unsigned shard; /* after the last change; HJ_NO_SHARD if it is idle */
     char *dir, *log, *name, *clock_file;
     int64_t *clock_ns; /* memory-mapped offset of the node's wall clock */
     _Atomic pid_t pid; /* 0: not running; also read by the relays */
@@ -128,6 +134,8 @@ struct hj_cluster {
     char *peers, *dir;
     bool cut[HJ_NODES_MAX][HJ_NODES_MAX]; /* from, to */
     struct hj_relays *relays;
+    unsigned shard;                 /* whose leader the faults prefer */
+    unsigned held;                  /* bit set of the nodes that wait at a crash point, and may not reply */
     unsigned crashes;               /* at crash points */
     unsigned hook_did, hook_failed; /* bit sets of hook commands; see hj_hook_cannot */
     struct hf_buf troubles;         /* one per line: dead nodes, errors in logs, differing digests */
@@ -150,9 +158,11 @@ bool hj_node_rejoin(struct hj_cluster *c, struct hj_node *node);
 void hj_cluster_links(struct hj_cluster *c);
 /* Records a trouble for each node that exited unexpectedly, and restarts it. Removed nodes rejoin. */
 void hj_cluster_watch(struct hj_cluster *c);
-/* Records a trouble unless all nodes reach the same index and digest within the time limit. Then scans their logs. */
+/* Records a trouble unless the nodes of each shard reach the same index and digest within the time limit. Then scans
+ * the logs. */
 void hj_cluster_judge(struct hj_cluster *c, double seconds);
-/* Returns the leader that the nodes report, or NULL. */
+/* Return the leader that the nodes report, or NULL: of this shard, and of c->shard. */
+struct hj_node *hj_shard_leader(struct hj_cluster *c, unsigned shard);
 struct hj_node *hj_cluster_leader(struct hj_cluster *c);
 /* Returns true if the node is running, and detects an exit. Always false for an external cluster. */
 bool hj_node_runs(struct hj_cluster *c, const struct hj_node *node);
@@ -165,6 +175,8 @@ unsigned hj_node_alarms(const struct hj_node *node);
 /* Returns the node's applied index, or -1 if it reports none. */
 int64_t hj_node_applied(const struct hj_cluster *c, const struct hj_node *node);
 void hj_remove_tree(const char *path);
+/* Reads the end of a text file. */
+void hj_read_end(const char *path, char *end, size_t size);
 /* Returns the highest term that any node reports, or 0. */
 int64_t hj_cluster_term(struct hj_cluster *c);
 /* Runs a program with `input` on stdin and waits for it. Uses the network namespace netns if that is >= 0. */
@@ -230,7 +242,8 @@ struct hj_client {
     uint32_t process;
     unsigned node;        /* index of the node that it uses */
     unsigned connections; /* number of connections made so far */
-    bool is_impatient;    /* it always uses a short timeout */
+    bool uses_cluster_port, is_misplaced /* it has received MOVED, and must try another node */;
+    bool is_impatient; /* it always uses a short timeout */
     struct redisContext *conn;
     struct hj_kafka *kafka;   /* a second connection to the same node, or NULL; see kafka.h */
     struct redisReply *reply; /* the last reply, valid until the next request */
@@ -265,7 +278,9 @@ void hj_disconnect(struct hj_client *c);
 void hj_kafka_close(struct hj_client *c);
 /* Switches to another node for the next request. */
 void hj_move(struct hj_client *c);
-/* Sends a command without a client. Returns the reply as text (a bulk string, status or number; for a map, its numbers
+/* Sends a command without a client. Returns the reply, or NULL. */
+struct redisReply *hj_node_reply(const struct hj_node *node, const char *password, int timeout_ms, const char *command);
+/* The same, but it returns the reply as text (a bulk string, status or number; for a map, its numbers
  * as lines NAME:NUMBER), or NULL. The caller frees it. */
 char *hj_ask_node(const struct hj_node *node, const char *password, int timeout_ms, const char *command);
 
@@ -367,6 +382,7 @@ struct hj_faults {
     unsigned fired[HJ_F_COUNT];
     unsigned lost_writes, stopped /* by a failing disk */;
     unsigned damaged[HJ_DAMAGES], repaired[HJ_DAMAGES];
+    struct hj_shards *shards; /* NULL without --shards */
     int64_t term;
     unsigned elections[HJ_F_COUNT]; /* faults during which a new term began */
 };
@@ -375,6 +391,23 @@ struct hj_faults {
 unsigned hj_elections(const struct hj_faults *f, const char *fault);
 /* Injects faults until `until` has passed and each kind has occurred, or until interrupted. Ends all faults. */
 void hj_faults_run(struct hj_faults *f, int64_t until);
+
+/* ---- fault_shard.c ---- */
+
+/* Changes begin until that time has passed, all shards exist, and a replica has moved. */
+struct hj_shards *hj_shards_open(struct hj_faults *f, int64_t until);
+void hj_shards_close(struct hj_shards *s);
+/* Does whatever is due. It must be called often, by the main thread. */
+void hj_shards_advance(struct hj_shards *s);
+/* After the other faults: completes the changes, checks their result, and sets the shard of each node. */
+void hj_shards_finish(struct hj_shards *s);
+/* After the load: records a trouble if a shard still stores keys of another. */
+void hj_shards_judge(struct hj_shards *s);
+/* See hj_elections. */
+unsigned hj_shards_elections(const struct hj_shards *s, const char *fault);
+void hj_shards_describe(const struct hj_shards *s, struct hf_buf *out);
+/* Returns a text that names a step of a split in which nothing was killed, or NULL. */
+const char *hj_shards_doubt(struct hj_shards *s);
 
 /* ---- report.c ---- */
 

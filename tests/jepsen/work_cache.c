@@ -32,6 +32,7 @@ static bool prepare(struct hj_client *c, struct hj_cache *cache)
     hj_disconnect(told);
     told->cluster = c->cluster;
     told->node = c->node;
+    told->uses_cluster_port = c->uses_cluster_port;
     told->rng = c->rng;
     if (hj_ask(told, "CLIENT ID") != HJ_FATE_REPLY || told->reply->type != REDIS_REPLY_INTEGER)
         return false;
@@ -79,10 +80,12 @@ static bool listen(struct hj_cache *cache)
 }
 
 /* The client's node has applied, and told, everything that was acknowledged before this. */
-static bool catch_up(struct hj_client *c, const char *key)
+static bool catch_up(struct hj_client *c)
 {
     int64_t value, version;
+    char key[HJ_KEY_BYTES];
 
+    snprintf(key, sizeof key, "k%s", c->cluster->o->tag);
     return hj_get_version(c, "", key, &value, &version) == HJ_FATE_REPLY && hj_ask(c, "HF.TOKEN") == HJ_FATE_REPLY &&
            c->reply->type == REDIS_REPLY_INTEGER && hj_ask(c, "HF.WAIT %lld 1000", c->reply->integer) == HJ_FATE_REPLY;
 }
@@ -91,19 +94,17 @@ static void use_kept(struct hj_client *c, struct hj_cache *cache, unsigned slot)
 {
     bool is_exact = hf_prng_below(&c->rng, 3) == 0;
     uint32_t op = hj_begin(c, is_exact ? HJ_READ : HJ_BREAD, cache->keys[slot], is_exact ? 0 : BOUND_MS, 0, 0);
-    bool is_there = (!is_exact || catch_up(c, "k")) && listen(cache) && cache->kept[slot];
+    bool is_there = (!is_exact || catch_up(c)) && listen(cache) && cache->kept[slot];
 
     if (!is_there)
         snprintf(c->why, sizeof c->why, "it is no longer cached");
     hj_end(c, op, is_there ? HJ_FATE_REPLY : HJ_FATE_FAILED, cache->values[slot], cache->versions[slot]);
 }
 
-/* Behind a write the leader answers the read, and the client's own node may have told of a change before. */
-static const char *const ways[] = {"", "SET k 1\n"};
-
 static void read_key(struct hj_client *c, struct hj_cache *cache, unsigned slot)
 {
     const char *key = cache->keys[slot];
+    char before[HJ_KEY_BYTES] = "";
     int64_t value, version;
     enum hj_fate fate;
     uint32_t op;
@@ -114,7 +115,10 @@ static void read_key(struct hj_client *c, struct hj_cache *cache, unsigned slot)
     }
     cache->is_asked[slot] = true;
     op = hj_begin(c, HJ_READ, key, 0, 0, 0);
-    fate = hj_get_version(c, ways[hf_prng_below(&c->rng, 2)], key, &value, &version);
+    /* After a write, the leader answers the read, and the client's own node may report a change before the reply. */
+    if (hf_prng_below(&c->rng, 2))
+        snprintf(before, sizeof before, "SET k%s 1\n", c->cluster->o->tag);
+    fate = hj_get_version(c, before, key, &value, &version);
     hj_end(c, op, fate, value, version);
     /* A message about the key may have overtaken the answer. */
     if (fate != HJ_FATE_REPLY || !listen(cache) || !cache->is_asked[slot])

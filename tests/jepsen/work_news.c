@@ -1,5 +1,7 @@
 /* work_news.c: the pub/sub workload: PUBLISH, also in transactions, and clients that listen with SUBSCRIBE or
- * PSUBSCRIBE. A connection either publishes or listens; messages are read as they arrive. */
+ * PSUBSCRIBE. A connection either publishes or listens; messages are read as they arrive.
+ *
+ * With shards it uses SPUBLISH and SSUBSCRIBE, because PUBLISH may lose messages between shards. */
 #include "jepsen/workload.h"
 
 #include <inttypes.h>
@@ -30,7 +32,7 @@ static bool next_message(struct hj_client *c, int wait_ms, redisReply **out)
     }
 }
 
-/* "message" channel text, or "pmessage" pattern channel text. HJ_NIL: it is neither. */
+/* "message" or "smessage" channel text, or "pmessage" pattern channel text. HJ_NIL: it is neither. */
 static int64_t value_of(const redisReply *r, const char *channel)
 {
     size_t n = r->type == REDIS_REPLY_ARRAY ? r->elements : 0;
@@ -38,10 +40,17 @@ static int64_t value_of(const redisReply *r, const char *channel)
     for (size_t i = 0; i < n; i++)
         if (r->element[i]->type != REDIS_REPLY_STRING)
             return HJ_NIL;
-    if ((n != 3 || strcmp(r->element[0]->str, "message") != 0) &&
+    if ((n != 3 || (strcmp(r->element[0]->str, "message") != 0 && strcmp(r->element[0]->str, "smessage") != 0)) &&
         (n != 4 || strcmp(r->element[0]->str, "pmessage") != 0))
         return HJ_NIL;
     return strcmp(r->element[n - 2]->str, channel) == 0 ? strtoll(r->element[n - 1]->str, NULL, 10) : HJ_NIL;
+}
+
+/* The server ends a subscription when its slot has moved to another shard. */
+static bool is_end(const redisReply *r)
+{
+    return r->type == REDIS_REPLY_ARRAY && r->elements == 3 && r->element[0]->type == REDIS_REPLY_STRING &&
+           strcmp(r->element[0]->str, "sunsubscribe") == 0;
 }
 
 /* All that is there, or the first that comes. */
@@ -64,6 +73,11 @@ static void hear(struct hj_client *c, const struct hj_worker *worker)
         is_open = next_message(c, n ? 0 : PATIENCE, &reply);
         if (!reply)
             break;
+        if (c->cluster->o->shards && is_end(reply)) {
+            c->is_misplaced = true;
+            freeReplyObject(reply);
+            break;
+        }
         values[n++] = value_of(reply, worker->name);
         if (values[n - 1] == HJ_NIL)
             fate = hj_wrong_kind(c);
@@ -92,7 +106,10 @@ static void subscribe(struct hj_shared *s, struct hj_client *c, struct hj_worker
     (void)hj_choose_key(s, c, "p", CHANNELS, 0, worker->name, sizeof worker->name);
     worker->subscription = hj_new_value(s);
     op = hj_begin(c, HJ_SUBSCRIBE, worker->name, worker->subscription, 0, 0);
-    fate = has_pattern ? hj_ask(c, "PSUBSCRIBE [p]%s", worker->name + 1) : hj_ask(c, "SUBSCRIBE %s", worker->name);
+    if (s->o->shards)
+        fate = hj_ask(c, "SSUBSCRIBE %s", worker->name);
+    else
+        fate = has_pattern ? hj_ask(c, "PSUBSCRIBE [p]%s", worker->name + 1) : hj_ask(c, "SUBSCRIBE %s", worker->name);
     if (fate == HJ_FATE_REPLY && c->reply->type != REDIS_REPLY_ARRAY)
         fate = hj_wrong_kind(c);
     hj_end(c, op, fate, HJ_NIL, HJ_NIL);
@@ -102,6 +119,7 @@ static void subscribe(struct hj_shared *s, struct hj_client *c, struct hj_worker
 
 static void publish(struct hj_shared *s, struct hj_client *c)
 {
+    const char *command = s->o->shards ? "SPUBLISH" : "PUBLISH";
     char channel[HJ_KEY_BYTES];
     int64_t value = hj_new_value(s), n = HJ_NIL;
     enum hj_fate fate;
@@ -110,11 +128,11 @@ static void publish(struct hj_shared *s, struct hj_client *c)
     (void)hj_choose_key(s, c, "p", CHANNELS, 0, channel, sizeof channel);
     op = hj_begin(c, HJ_PUBLISH, channel, value, 0, 0);
     if (hf_prng_below(&c->rng, 4)) {
-        fate = hj_ask(c, "PUBLISH %s %" PRId64, channel, value);
+        fate = hj_ask(c, "%s %s %" PRId64, command, channel, value);
         if (fate == HJ_FATE_REPLY)
             n = hj_number_of(c->reply);
     } else {
-        fate = hj_ask(c, "MULTI\nPUBLISH %s %" PRId64 "\nEXEC", channel, value);
+        fate = hj_ask(c, "MULTI\n%s %s %" PRId64 "\nEXEC", command, channel, value);
         if (fate == HJ_FATE_REPLY && c->reply->type == REDIS_REPLY_ARRAY && c->reply->elements == 1)
             n = hj_number_of(c->reply->element[0]);
     }

@@ -28,6 +28,8 @@ struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options
      * when all nodes are down do wall clocks say how long that was, and they may be wrong. */
     if (w == HJ_W_LOCK || w == HJ_W_TTL)
         hj_param(&recorder->h, "ttl-percent", o->faults >> HJ_F_CLOCK & 1 && o->faults & all_down ? 0 : 98);
+    if (w == HJ_W_LOCK && o->shards)
+        hj_param(&recorder->h, "lease-copies", 1);
     if (w == HJ_W_REGISTER)
         hj_param(&recorder->h, "first-pipelined", HJ_FIRST_PIPELINED);
     if (w == HJ_W_LEDGER) /* keys have no constraints */
@@ -47,6 +49,21 @@ void hj_workload_free(struct hj_shared *s)
 
 /* ---- keys, values, recording ---- */
 
+/* With shards, keys that are used together need a hash tag. The others spread over all slots. */
+static void append_tag(const struct hj_options *o, char *key, size_t size)
+{
+    size_t len = strlen(key);
+    char name[HJ_KEY_BYTES];
+
+    snprintf(name, sizeof name, "%s", key);
+    if (!o->shards || strchr("akp", *name)) /* append, cache, news */
+        snprintf(key + len, size - len, "%s", o->tag);
+    else if (*name == 'h') /* sql */
+        snprintf(key + len, size - len, "{default}");
+    else if (strchr("lqt", *name)) /* lock, queue, stream: the prefix of several keys */
+        snprintf(key + len, size - len, "{%s}", name);
+}
+
 unsigned hj_choose_key(struct hj_shared *s, struct hj_client *c, const char *prefix, unsigned n, unsigned ops,
                        char *out, size_t size)
 {
@@ -60,8 +77,9 @@ unsigned hj_choose_key(struct hj_shared *s, struct hj_client *c, const char *pre
         s->generation[slot]++;
         s->recent[slot] = HJ_NIL;
     }
-    snprintf(out, size, "%s%u.%u%s", prefix, slot, s->generation[slot], s->o->tag);
+    snprintf(out, size, "%s%u.%u", prefix, slot, s->generation[slot]);
     pthread_mutex_unlock(&s->lock);
+    append_tag(s->o, out, size);
     return slot;
 }
 

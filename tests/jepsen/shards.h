@@ -1,0 +1,39 @@
+/* shards.h: declarations private to the files of --shards. */
+#ifndef HF_JEPSEN_SHARDS_H
+#define HF_JEPSEN_SHARDS_H
+
+#include "jepsen/faults.h"
+
+/* What the harness uses of HF.SHARD LIST. Sets of nodes have a bit for each index. */
+struct hj_listing {
+    unsigned n_shards;
+    bool is_splitting;
+    bool is_settled; /* all shards serve, have the common state, and have only connected voters */
+    unsigned voters[HJ_NODES_MAX], others, idle;
+    char owner[128]; /* of the lock of rebalance, or "" */
+};
+
+/* Asks the leader of shard 0. Returns false if there is none, or if it does not reply. */
+bool hj_list_shards(struct hj_cluster *c, struct hj_listing *out);
+
+/* Makes every node wait when it reaches the crash point, until hj_release. See base/crashpoint.h. */
+void hj_hold(const struct hj_cluster *c, const char *point);
+void hj_release(const struct hj_cluster *c, const char *point);
+/* Returns the running nodes that wait at the point. */
+unsigned hj_held(const struct hj_cluster *c, const char *point);
+
+/* One process of `holdfast rebalance` at a time. Its output goes to rebalance.log. */
+struct hj_tool {
+    pid_t pid; /* 0: not running */
+    unsigned runs, failures;
+};
+/* The tool tries the nodes of the set `first` before the others. */
+void hj_tool_start(struct hj_cluster *c, struct hj_tool *t, unsigned first, const char *option, const char *value);
+/* Detects its exit, and returns true once if that was successful. A crash is recorded as a trouble. */
+bool hj_tool_has_succeeded(struct hj_cluster *c, struct hj_tool *t);
+bool hj_tool_has_lock(const struct hj_tool *t, const struct hj_listing *l);
+void hj_tool_kill(struct hj_tool *t);
+/* Appends the end of its output to the troubles. */
+void hj_tool_quote(struct hj_cluster *c);
+
+#endif
