@@ -132,13 +132,15 @@ void member_on_told(void *data, uint64_t node, struct hf_slice bytes)
     struct hf_splitter *s = data;
     struct hf_reader in = hf_reader(bytes);
     struct question q = {.from = node};
+    uint8_t kind;
 
     if (hf_read_u8(&in) != HF_TOLD_SURVEY)
         return;
-    if (hf_read_u8(&in) == TOLD_REPLY) {
+    kind = hf_read_u8(&in);
+    if (kind == TOLD_REPLY)
         survey_on_reply(s, node, &in);
+    if (kind != TOLD_QUESTION) /* a later release may add kinds */
         return;
-    }
     q.number = hf_read_u64(&in);
     q.commit_index = index_to_commit(s, hf_read_u64(&in));
     q.cleanup = hf_read_u64(&in);
