@@ -405,8 +405,7 @@ static void on_join(struct hf_consensus *c, struct hf_link *link, struct hf_slic
         return;
     }
     /* A node that could join under another name could later impersonate that node. */
-    if (!hf_link_certifies(link, j->request.node) &&
-        !hf_link_certifies(link, hf_members_machine_of(c, j->request.node))) {
+    if (!hf_link_certifies(link, j->request.node, hf_members_machine_of(c, j->request.node))) {
         snprintf(text, sizeof text,
                  "ERR the certificate of this node is not for %s: start it with the --name that its certificate has",
                  j->request.node[0] ? j->request.node : "a node without a name");

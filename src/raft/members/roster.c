@@ -264,7 +264,7 @@ static void judge_idle(const struct hf_consensus *c, const struct hf_link *link,
     } else if (own.n == 0) {
         snprintf(a->text, sizeof a->text, "other nodes cannot connect to %.100s: start this node with --peer-advertise",
                  q->node.address);
-    } else if (!hf_link_certifies(link, q->node.name) && !hf_link_certifies(link, q->node.machine)) {
+    } else if (!hf_link_certifies(link, q->node.name, q->node.machine)) {
         snprintf(a->text, sizeof a->text,
                  "the certificate of this node is not for %s: start it with the --name that its certificate has",
                  q->node.name);

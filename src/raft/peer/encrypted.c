@@ -37,19 +37,26 @@ static bool is_named(const struct hf_tls_certificate *c, const char *node, const
     return false;
 }
 
-/* The further processes of a machine are named NAME-1 to NAME-15, and share the certificate of NAME. */
-static bool covers(const struct hf_tls_certificate *c, const char *node, const char *domain)
+/* Whether the node is called NAME-1 to NAME-15, as the further processes of a machine are, and NAME is certified. */
+static bool is_process_of(const struct hf_tls_certificate *c, const char *node, const char *domain)
 {
     const char *dash = strrchr(node, '-');
     char first[HF_HELLO_STRINGS_BYTES + 1];
     int64_t i;
 
-    if (*node == '\0' || is_named(c, node, domain))
-        return *node != '\0';
     if (dash == NULL || dash == node || !hf_parse_int64(hf_slice_str(dash + 1), &i) || i < 1 || i >= PROCESSES_MAX)
         return false;
     snprintf(first, sizeof(first), "%.*s", (int)(dash - node), node);
     return is_named(c, first, domain);
+}
+
+static bool covers(const struct hf_tls_certificate *c, const char *node, const char *machine, const char *domain)
+{
+    if (*node != '\0' && is_named(c, node, domain))
+        return true;
+    if (*machine == '\0' || strcmp(machine, node) == 0) /* the node shares no machine */
+        return false;
+    return is_named(c, machine, domain) || is_process_of(c, node, domain);
 }
 
 bool hf_link_is_encrypted(const struct hf_link *link)
@@ -57,10 +64,10 @@ bool hf_link_is_encrypted(const struct hf_link *link)
     return link->stream != NULL && hf_tls_is_stream(link->stream);
 }
 
-bool hf_link_certifies(const struct hf_link *link, const char *name)
+bool hf_link_certifies(const struct hf_link *link, const char *name, const char *machine)
 {
     return !hf_link_is_encrypted(link) ||
-           covers(hf_tls_stream_certificate(link->stream), name, link->p->encryption.domain);
+           covers(hf_tls_stream_certificate(link->stream), name, machine, link->p->encryption.domain);
 }
 
 bool hf_link_is_certified(const struct hf_link *link, uint64_t node_id, char *why, size_t why_size)
@@ -81,7 +88,7 @@ bool hf_link_is_certified(const struct hf_link *link, uint64_t node_id, char *wh
     snprintf(digits, sizeof(digits), "%" PRIu64, node_id);
     snprintf(why, why_size, HF_NOT_CERTIFIED "not for node %" PRIu64 " of this cluster, %.64s.%.100s", node_id,
              *name != '\0' ? name : digits, domain);
-    return is_named(c, digits, domain) || covers(c, name, domain) || covers(c, machine, domain);
+    return is_named(c, digits, domain) || covers(c, name, machine, domain);
 }
 
 /* ---- streams --------------------------------------------------------------------------------------- */

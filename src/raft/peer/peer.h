@@ -222,9 +222,10 @@ bool hf_link_is_dialed(const struct hf_link *link);
 const struct hf_hello *hf_link_hello(const struct hf_link *link); /* theirs */
 size_t hf_link_queued(const struct hf_link *link);
 bool hf_link_is_encrypted(const struct hf_link *link);
-/* Whether the other side may use this name: its certificate has it, or the link has no certificate. The certificate of
- * NAME also covers NAME-1 to NAME-15, the further processes of its machine. */
-bool hf_link_certifies(const struct hf_link *link, const char *name);
+/* Whether the other side may use this name: its certificate has it, or the link has no certificate. A node on a machine
+ * with another name ("" = none) may also have the certificate of that machine or, if it is called NAME-1 to NAME-15,
+ * that of NAME. */
+bool hf_link_certifies(const struct hf_link *link, const char *name, const char *machine);
 /* A pointer for the channel's owner. */
 void hf_link_set_data(struct hf_link *link, void *data);
 void *hf_link_data(const struct hf_link *link);

@@ -48,7 +48,7 @@ static bool is_certified(const struct hf_mesh *m, const struct hf_link *link, ch
         return true;
     s = &m->map->shards[theirs->shard];
     for (const struct hf_map_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
-        if (n->id != theirs->node_id || hf_link_certifies(link, n->name) || hf_link_certifies(link, n->machine))
+        if (n->id != theirs->node_id || hf_link_certifies(link, n->name, n->machine))
             continue;
         snprintf(why, why_size, "the certificate is not for node %s of shard %" PRIu32, n->name, theirs->shard);
         return false;

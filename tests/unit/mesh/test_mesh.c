@@ -201,7 +201,7 @@ bool hf_link_is_dialed(const struct hf_link *link)
 {
     return link->is_dialed;
 }
-bool hf_link_certifies(const struct hf_link *link UNUSED, const char *name UNUSED)
+bool hf_link_certifies(const struct hf_link *link UNUSED, const char *name UNUSED, const char *machine UNUSED)
 {
     return true;
 }

@@ -159,9 +159,12 @@ START_TEST(test_certificate_takes_the_place_of_the_secret)
     b = start_with(1, "two", REQUIRED);
     meet(a, b, 300);
     ck_assert_int_eq(a->ups, 4);
-    ck_assert(hf_link_certifies(link_to(a, 1), "2"));
-    ck_assert(!hf_link_certifies(link_to(a, 1), "3"));
-    ck_assert(!hf_link_certifies(link_to(a, 1), ""));
+    ck_assert(hf_link_certifies(link_to(a, 1), "2", ""));
+    ck_assert(!hf_link_certifies(link_to(a, 1), "3", ""));
+    ck_assert(!hf_link_certifies(link_to(a, 1), "2-1", "") && !hf_link_certifies(link_to(a, 1), "2-1", "2-1"));
+    ck_assert(hf_link_certifies(link_to(a, 1), "2-1", "rack") && !hf_link_certifies(link_to(a, 1), "2-16", "rack"));
+    ck_assert(hf_link_certifies(link_to(a, 1), "pod", "2") && !hf_link_certifies(link_to(a, 1), "pod", "2-1"));
+    ck_assert(!hf_link_certifies(link_to(a, 1), "", ""));
     add(c, 0); /* has neither */
     add(c, 1);
     run(300);
