@@ -30,6 +30,17 @@ bool hf_backup_set_is_one(const char *dir)
     return is_one;
 }
 
+void hf_backup_set_delete(const char *dir)
+{
+    for (uint32_t i = 0; i <= HF_SHARDS_MAX; i++) {
+        char *path = i == 0 ? hf_asprintf(HF_SET_MANIFEST, dir) : hf_asprintf(HF_SET_FILE, dir, i - 1);
+
+        (void)unlink(path);
+        hf_free(path);
+    }
+    (void)rmdir(dir);
+}
+
 static size_t format_manifest(const struct hf_backup_set *set, char out[MANIFEST_BYTES_MAX])
 {
     return (size_t)snprintf(out, MANIFEST_BYTES_MAX, MANIFEST_HEAD "%" PRIu64 MANIFEST_SHARDS "%" PRIu32 "\n",
@@ -92,20 +103,13 @@ bool hf_backup_set_open(const char *dir, struct hf_backup_set *out)
 
 /* ---- the files ------------------------------------------------------------------------------------------- */
 
-/* Adds the slots that the shard serves by its own map. */
-static bool add_slots(struct hf_backup_set *set, uint32_t shard, struct hf_store *s)
+/* Whether the shard's own map gives it the same slots as the map of the set. */
+static bool has_its_slots(const struct hf_backup_set *set, uint32_t shard, struct hf_store *s)
 {
-    struct hf_slots own;
+    struct hf_slots own, expected;
 
-    if (!hf_stored_slots(s, &own))
-        return false;
-    for (uint32_t slot = 0; slot < HF_KEY_SLOTS; slot++) {
-        if (hf_slots_have(&own, slot) != (set->map->owners[slot] == shard))
-            return false;
-        if (hf_slots_have(&own, slot))
-            hf_slots_add(&set->slots, slot);
-    }
-    return shard + 1 < set->n_shards || hf_slots_count(&set->slots) == HF_KEY_SLOTS;
+    hf_map_slots_of(set->map, shard, &expected);
+    return hf_stored_slots(s, &own) && memcmp(&own, &expected, sizeof own) == 0;
 }
 
 /* Returns NULL if the state belongs to the set. */
@@ -120,14 +124,14 @@ static const char *find_mismatch(struct hf_backup_set *set, uint32_t shard, stru
         return "has the state of another shard";
     if (hf_common_settled_shards(s) != set->n_shards)
         return "has another number of shards than the manifest";
-    if (shard == 0) {
+    if (set->map == NULL) {
         set->map = hf_stored_map(s);
         set->common_position = head.position;
         set->common_hash = head.hash;
     }
     if (head.position != set->common_position || head.hash != set->common_hash)
-        return "has other users, settings or leases than shard 0";
-    return add_slots(set, shard, s) ? NULL : "leaves a slot without exactly one owner";
+        return "has other users, settings or leases than the other shards";
+    return has_its_slots(set, shard, s) ? NULL : "leaves a slot without exactly one owner";
 }
 
 bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char *database, struct hf_backup_info *info,

@@ -20,22 +20,23 @@ struct hf_backup_set {
     const char *dir;
     uint64_t point;
     uint32_t n_shards;
-    /* Of the files that were unpacked so far. */
-    struct hf_map *map; /* of shard 0; the caller frees it */
+    /* Of the first file that was unpacked. */
+    struct hf_map *map; /* the caller frees it */
     uint64_t common_position, common_hash;
-    struct hf_slots slots;
 };
 
 /* Whether the path is a directory with such a backup, complete or not. */
 bool hf_backup_set_is_one(const char *dir);
+/* Deletes its files and the directory. */
+void hf_backup_set_delete(const char *dir);
 
 /* These functions return false after printing an error. */
 
 /* Makes the files' names durable, and then writes the manifest. */
 bool hf_backup_set_write_manifest(const struct hf_backup_set *set);
 bool hf_backup_set_open(const char *dir, struct hf_backup_set *out);
-/* Unpacks a shard to the new file `database`, and verifies it by itself and against the others. Call it for all shards
- * in order. The caller deletes the file, also after an error. */
+/* Unpacks a shard to the new file `database`, and verifies it by itself and against the first one. The caller
+ * deletes the file, also after an error. */
 bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char *database, struct hf_backup_info *info,
                           bool is_quiet);
 
@@ -45,15 +46,20 @@ int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const char
 
 /* backup_shards.c. Both need a connection. */
 bool hf_backup_is_sharded(struct hf_tool *tool);
-int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target);
+int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target, bool prints_result);
 
-/* restore_shards.c. The fields are the options of `holdfast restore`. */
+/* restore_shards.c. The fields are the options of `holdfast restore`; the last three may be NULL. */
 struct hf_restore_shards {
     const char *from, *dir, *name, *address, *cluster_word;
     uint64_t id;
     struct hf_fence_options fence;
     bool is_quiet;
+    const char *only, *join, *restore_id;
 };
 int hf_restore_shards(const struct hf_restore_shards *plan);
+
+#define HF_RESTORE_ID_DIGITS 16
+/* Makes a value for --restore-id. Prints an error and returns false on failure. */
+bool hf_restore_make_id(char out[HF_RESTORE_ID_DIGITS + 1]);
 
 #endif

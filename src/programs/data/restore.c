@@ -45,8 +45,6 @@ static void print_help(void)
            "digest. The new cluster has a new id, so nodes of the old and the new cluster reject each other.\n"
            "Restore on one machine only: the node does not start with --peers that lists other nodes before they\n"
            "have joined.\n\n"
-           "If FILE is the directory of a backup of several shards, it creates a node for each: DIR, DIR/node-1 and\n"
-           "so on, with consecutive ports, as holdfastd --processes runs them.\n\n"
            "      --dir DIR               the new data directory\n"
            "      --topics-dir DIR        directory for the records of topics, if the node has that setting; it\n"
            "                              must be missing or empty\n"
@@ -55,6 +53,13 @@ static void print_help(void)
            "      --peer-address H:P      address at which its peers will reach it (127.0.0.1:17379)\n"
            "      --cluster-id WORD       derive the cluster's id from this word (default: random)\n" HF_FENCE_HELP
            "      --quiet                 do not show progress\n\n");
+    printf("If FILE is the directory of a backup of several shards, it creates a node for each: DIR, DIR/node-1 and\n"
+           "so on, with consecutive ports, as holdfastd --processes runs them. To divide them among machines:\n"
+           "      --only SHARDS           restore only these shards, such as 0,2-3. Only their files and the\n"
+           "                              manifest are read\n"
+           "      --join H:P              on the machines without shard 0: the --peer-address of that shard\n"
+           "      --restore-id ID         the same on all machines, and new for each restore. The restore of\n"
+           "                              shard 0 prints it (default: 16 random hexadecimal digits)\n\n");
     printf(
         "For the records of topics in an ARCHIVE:\n%s"
         "      --skip-damaged-records  omit segments of which the archive has no intact copy, instead of failing\n\n",
@@ -138,6 +143,7 @@ struct plan {
     struct hf_object_store *tier; /* or NULL */
     uint64_t id;
     struct hf_fence_options fence;
+    const char *only, *join, *restore_id;
 };
 
 struct restored {
@@ -469,13 +475,13 @@ static int restore_shards(const struct plan *plan)
 {
     const struct hf_moment_options *from = &plan->in.from;
 
-    if (hf_moment_is_given(from) || from->history || from->tier_url || plan->has_topics_dir ||
-        plan->skips_damaged_records)
-        return hf_tool_fail(HF_TOOL_USAGE, "the options for archives and topics do not apply to several shards");
+    if (hf_moment_is_given(from) || from->history || from->tier_url || plan->skips_damaged_records)
+        return hf_tool_fail(HF_TOOL_USAGE, "the options for archives do not apply to a backup of several shards");
     if (!hf_backup_use_key_file(from->key_file))
         return HF_TOOL_FAILED;
     return hf_restore_shards(&(struct hf_restore_shards){from->archive, plan->dir, plan->name, plan->address,
-                                                         plan->cluster_word, plan->id, plan->fence, from->is_quiet});
+                                                         plan->cluster_word, plan->id, plan->fence, from->is_quiet,
+                                                         plan->only, plan->join, plan->restore_id});
 }
 
 int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
@@ -490,6 +496,9 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
         {"--name", .text = &plan.name},
         {"--peer-address", .text = &plan.address},
         {"--cluster-id", .text = &plan.cluster_word},
+        {"--only", .needs = "a list of shards", .text = &plan.only},
+        {"--join", .text = &plan.join},
+        {"--restore-id", .text = &plan.restore_id},
         {"--id", .number = &plan.id, .low = 1, .high = ID_MAX},
         {"--quiet", .flag = &plan.in.from.is_quiet},
         HF_FENCE_OPTIONS(&plan.fence),
@@ -526,10 +535,13 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
     plan.has_topics_dir = plan.topics_dir != NULL;
     if (!plan.has_topics_dir)
         plan.topics_dir = topics_dir;
-    if (hf_source_is_archive(plan.in.from.archive))
-        return restore_archive(plan);
     if (hf_backup_set_is_one(plan.in.from.archive))
         return restore_shards(&plan);
+    if (plan.only || plan.join || plan.restore_id)
+        return hf_tool_fail(HF_TOOL_USAGE, "--only, --join and --restore-id need the directory of a backup of several "
+                                           "shards, with its manifest");
+    if (hf_source_is_archive(plan.in.from.archive))
+        return restore_archive(plan);
     code = hf_tool_use_file(&plan.in.from);
     if (code == HF_TOOL_OK && (plan.skips_damaged_records || plan.in.from.tier_url || plan.in.from.tier_endpoint ||
                                plan.in.from.tier_region || plan.in.from.tier_ca_file))

@@ -1,6 +1,9 @@
-/* restore_shards.c: `holdfast restore` of a backup of several shards (backup_set.h). Shard K becomes node K of one
- * machine, as `processes` numbers them. All nodes are built in the folder DIR/restore.shards, and then moved into
- * place, the identity of node 0 last. */
+/* restore_shards.c: `holdfast restore` of a backup of several shards (backup_set.h). The chosen shards become the nodes
+ * of one machine, as `processes` numbers them. All nodes are built in a work folder, and then moved into place, the
+ * identity of node 0 last.
+ *
+ * The machines of one restore share only its id and the address of shard 0. From these, each writes the same map, which
+ * has no nodes in the other shards. Each shard then reports its node, and serves once the map lists it (R270). */
 #include "data/backup_set.h"
 #include "data/offline.h"
 
@@ -14,21 +17,25 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define WORK_NAME      "restore.shards"
-#define OPEN_FILES_MAX 16 /* while a folder is deleted */
+#define WORK_NAME      "restore.db" /* no new node starts in a directory with this entry */
+#define OPEN_FILES_MAX 16           /* while a folder is deleted */
 
 struct restoring {
     const struct hf_restore_shards *plan;
     struct hf_backup_set set;
     struct hf_tool_world world;
     char *work;
-    char machine[HF_MAP_NAME_BYTES], cluster_word[24];
+    uint32_t shards[HF_SHARDS_MAX], n_nodes; /* node i has shards[i] */
+    char machine[HF_MAP_NAME_BYTES], id[HF_RESTORE_ID_DIGITS + 1];
     char why[HF_WHY_BYTES];
 };
 
@@ -39,25 +46,73 @@ static bool fail_errno(const char *what, const char *path)
     return hf_tool_fail(false, "cannot %s %s: %s", what, path, strerror_r(errno, reason, sizeof reason));
 }
 
-/* ---- the new map ----------------------------------------------------------------------------------------- */
+/* ---- the options ----------------------------------------------------------------------------------------- */
+
+bool hf_restore_make_id(char out[HF_RESTORE_ID_DIGITS + 1])
+{
+    uint64_t bits;
+
+    if (getrandom(&bits, sizeof bits, 0) != (ssize_t)sizeof bits)
+        return hf_tool_fail(false, "cannot get random bytes from the kernel");
+    snprintf(out, HF_RESTORE_ID_DIGITS + 1, "%016" PRIx64, bits);
+    return true;
+}
+
+/* A list of shards has the syntax of a list of slots. */
+static bool choose_shards(struct restoring *r)
+{
+    const struct hf_restore_shards *plan = r->plan;
+    struct hf_slots chosen = {0};
+    bool is_valid = !plan->only || hf_slots_parse(hf_slice_str(plan->only), &chosen);
+
+    for (uint32_t k = 0; k < r->set.n_shards; k++)
+        if (!plan->only || hf_slots_have(&chosen, k))
+            r->shards[r->n_nodes++] = k;
+    if (!is_valid || (plan->only && hf_slots_count(&chosen) != r->n_nodes))
+        return hf_tool_fail(false, "--only takes a list such as 0,2-3, and this backup has the shards 0 to %" PRIu32,
+                            r->set.n_shards - 1);
+    if (r->n_nodes > HF_PROCESSES_MAX)
+        return hf_tool_fail(false, "a machine runs at most %d nodes: divide the %" PRIu32 " shards with --only",
+                            HF_PROCESSES_MAX, r->set.n_shards);
+    if (plan->join && r->shards[0] == 0)
+        return hf_tool_fail(false, "--join needs --only without shard 0, which is restored on the first machine");
+    if (r->shards[0] != 0 && !(plan->join && plan->restore_id && *plan->name))
+        return hf_tool_fail(false, "a machine without shard 0 needs --name, and the --join and --restore-id that the "
+                                   "restore of shard 0 prints");
+    return true;
+}
+
+/* Whether other nodes can connect to this address and to its next ports. */
+static bool is_reachable(const char *address, uint32_t n_ports)
+{
+    char host[HF_TOOL_SERVER_SIZE];
+    int port;
+
+    return hf_tool_split_server(address, host, sizeof host, &port) && hf_address_is_dialable(address) &&
+           !strpbrk(address, ", ") && (uint32_t)port + n_ports - 1 <= UINT16_MAX;
+}
 
 static bool check_options(struct restoring *r)
 {
     const struct hf_restore_shards *plan = r->plan;
-    uint32_t last = r->set.n_shards - 1;
-    char host[HF_TOOL_SERVER_SIZE];
-    int port;
+    const char *id = plan->restore_id;
+    uint32_t last = r->n_nodes - 1;
 
     if (*plan->name)
         snprintf(r->machine, sizeof r->machine, "%s", plan->name);
     else
         snprintf(r->machine, sizeof r->machine, "%" PRIu64, plan->id);
-    if ((size_t)snprintf(NULL, 0, "%s-%" PRIu32, r->machine, last) > HF_MEMBER_NAME_BYTES)
+    if (last != 0 && (size_t)snprintf(NULL, 0, "%s-%" PRIu32, r->machine, last) > HF_MEMBER_NAME_BYTES)
         return hf_tool_fail(false, "the name %s-%" PRIu32 " is too long", r->machine, last);
     if (plan->id >= HF_SHARD_IDS)
         return hf_tool_fail(false, "with several shards, --id must be below %u", HF_SHARD_IDS);
-    if (!hf_tool_split_server(plan->address, host, sizeof host, &port) || !hf_address_is_dialable(plan->address) ||
-        (uint32_t)port + last > UINT16_MAX)
+    if (plan->only && plan->id != 1)
+        return hf_tool_fail(false, "with --only, every node has the id 1: use --name instead of --id");
+    if (id && (strlen(id) != HF_RESTORE_ID_DIGITS || strspn(id, "0123456789abcdef") != HF_RESTORE_ID_DIGITS))
+        return hf_tool_fail(false, "--restore-id takes %d hexadecimal digits", HF_RESTORE_ID_DIGITS);
+    if (plan->join && (!is_reachable(plan->join, 1) || strcmp(plan->join, plan->address) == 0))
+        return hf_tool_fail(false, "--join takes the --peer-address of shard 0, and this machine needs another one");
+    if (!is_reachable(plan->address, r->n_nodes))
         return hf_tool_fail(false,
                             "--peer-address must be a HOST:PORT that other nodes can connect to, and the next %" PRIu32
                             " ports must exist",
@@ -65,27 +120,33 @@ static bool check_options(struct restoring *r)
     return true;
 }
 
+/* ---- the new map ----------------------------------------------------------------------------------------- */
+
+static const char *first_address(const struct restoring *r)
+{
+    return r->plan->join ? r->plan->join : r->plan->address;
+}
+
 /* Pins, preferred leaders and staged nodes name the former machines, and are dropped. */
 static void renew_map(const struct restoring *r, struct hf_map *map)
 {
+    struct hf_map_node *first = map->shards[0].nodes;
+    char word[64];
+
     for (uint32_t k = 0; k < map->n_shards; k++) {
         struct hf_map_shard *shard = &map->shards[k];
-        struct hf_map_node *node = shard->nodes;
         uint32_t level = shard->level;
 
         memset(shard, 0, sizeof *shard);
         shard->level = level;
-        shard->n_nodes = 1;
-        node->id = k == 0 ? r->plan->id : 1;
-        node->is_voter = true;
-        hf_offline_derive_ids(r->world.seed + k, &node->store_id, shard->incarnation);
-        memcpy(node->machine, r->machine, sizeof node->machine);
-        memcpy(node->name, r->machine, sizeof node->name);
-        if (k != 0)
-            snprintf(node->name + strlen(r->machine), sizeof node->name - strlen(r->machine), "-%" PRIu32, k);
-        hf_address_with_port(node->address, sizeof node->address, r->plan->address,
-                             (unsigned)hf_address_port(r->plan->address) + k);
+        snprintf(word, sizeof word, "%s %" PRIu64 " %" PRIu32, r->id, r->set.point, k);
+        hf_cluster_id(word, NULL, 0, shard->incarnation);
     }
+    map->shards[0].n_nodes = 1;
+    first->id = r->plan->id;
+    first->is_voter = true;
+    snprintf(first->address, sizeof first->address, "%s", first_address(r));
+    map->version++;
 }
 
 /* Every shard gets the same settings outside the common log, so their positions remain equal. */
@@ -112,45 +173,48 @@ static int store_map(struct restoring *r, const char *database, struct hf_slice 
 
 /* ---- the nodes ------------------------------------------------------------------------------------------- */
 
-static bool create_node(struct restoring *r, uint32_t k, const char *dir, const char *database, uint64_t index)
+static bool create_node(struct restoring *r, uint32_t i, const char *dir, const char *database, uint64_t index)
 {
-    const struct hf_map_node *node = r->set.map->shards[k].nodes;
-    const char *name = k == 0 ? r->plan->name : node->name;
+    const struct hf_restore_shards *plan = r->plan;
+    char *name = i == 0 ? hf_strdup(plan->name) : hf_asprintf("%s-%" PRIu32, r->machine, i);
+    char address[HF_TOOL_SERVER_SIZE], cluster_word[64];
+    uint64_t id = i == 0 ? plan->id : 1, seed = r->world.seed + i;
     struct hf_buf settings = {0}, configuration = {0};
     struct hf_fence fence = {0};
     int rc = HF_E_INVALID;
 
-    snprintf(r->why, sizeof r->why, "--peer-address has a character that the map cannot store");
+    hf_address_with_port(address, sizeof address, plan->address, (unsigned)hf_address_port(plan->address) + i);
+    snprintf(cluster_word, sizeof cluster_word, "%s %" PRIu64, r->id, r->set.point);
+    snprintf(r->why, sizeof r->why, "the address of shard 0 has a character that the map cannot store");
     if (hf_map_encode(r->set.map, &settings))
         rc = store_map(r, database, hf_buf_slice(&settings));
-    hf_offline_configuration(node->id, name, node->address, r->world.seed + k, &configuration);
+    hf_offline_configuration(id, name, address, seed, &configuration);
     if (rc == 0)
-        rc = hf_fence_state(database, &r->plan->fence, index, hf_buf_slice(&configuration), &fence, r->why,
-                            sizeof r->why);
+        rc = hf_fence_state(database, &plan->fence, index, hf_buf_slice(&configuration), &fence, r->why, sizeof r->why);
     fence.start.old_index = index;
-    fence.start.shard = k;
+    fence.start.shard = r->shards[i];
+    fence.start.incarnation = r->set.map->shards[r->shards[i]].incarnation;
     if (rc == 0)
-        rc = hf_offline_create(r->world.env, &r->world.loop, dir, node->id, name, node->address,
-                               *r->plan->cluster_word ? r->plan->cluster_word : r->cluster_word, &fence.start, database,
-                               r->world.seed + k, r->why, sizeof r->why);
+        rc = hf_offline_create(r->world.env, &r->world.loop, dir, id, name, address,
+                               *plan->cluster_word ? plan->cluster_word : cluster_word, &fence.start, database, seed,
+                               r->why, sizeof r->why);
     hf_log_entry_unref(fence.start.entry);
     hf_buf_free(&settings);
     hf_buf_free(&configuration);
+    hf_free(name);
     return rc == 0 || hf_tool_fail(false, "%s", r->why);
 }
 
-static bool build_node(struct restoring *r, uint32_t k)
+static bool build_node(struct restoring *r, uint32_t i)
 {
-    char *dir = hf_asprintf("%s/" HF_PROCESS_DIR, r->work, k), *database = hf_asprintf("%s/restore.db", dir);
+    char *dir = hf_asprintf("%s/" HF_PROCESS_DIR, r->work, i), *database = hf_asprintf("%s/restore.db", dir);
     struct hf_backup_info info;
     bool is_ok = (mkdir(dir, 0750) == 0 || fail_errno("create", dir)) &&
-                 hf_backup_set_unpack(&r->set, k, database, &info, r->plan->is_quiet);
+                 hf_backup_set_unpack(&r->set, r->shards[i], database, &info, r->plan->is_quiet);
 
-    if (is_ok && k == 0) {
+    if (is_ok && i == 0)
         renew_map(r, r->set.map);
-        r->set.map->version++;
-    }
-    is_ok = is_ok && create_node(r, k, dir, database, info.index);
+    is_ok = is_ok && create_node(r, i, dir, database, info.index);
     hf_free(database);
     hf_free(dir);
     return is_ok;
@@ -197,8 +261,8 @@ static bool move_into_place(const struct restoring *r)
 
     while (is_ok && find_entry(first, "identity", name))
         is_ok = move_entry(r, first, name);
-    for (uint32_t k = 1; is_ok && k < r->set.n_shards; k++) {
-        snprintf(name, sizeof name, HF_PROCESS_DIR, k);
+    for (uint32_t i = 1; is_ok && i < r->n_nodes; i++) {
+        snprintf(name, sizeof name, HF_PROCESS_DIR, i);
         is_ok = move_entry(r, r->work, name);
     }
     is_ok = is_ok && move_entry(r, first, "identity");
@@ -214,13 +278,19 @@ static int delete_one(const char *path, const struct stat *st, int kind, struct 
     return remove(path);
 }
 
+static bool delete_work(const struct restoring *r)
+{
+    return nftw(r->work, delete_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT ||
+           fail_errno("delete", r->work);
+}
+
 static void keep_owner(const struct restoring *r)
 {
     struct stat owner;
 
     hf_tool_keep_owner(r->plan->dir);
-    for (uint32_t k = 1; geteuid() == 0 && k < r->set.n_shards && stat(r->plan->dir, &owner) == 0; k++) {
-        char *dir = hf_asprintf("%s/" HF_PROCESS_DIR, r->plan->dir, k);
+    for (uint32_t i = 1; geteuid() == 0 && i < r->n_nodes && stat(r->plan->dir, &owner) == 0; i++) {
+        char *dir = hf_asprintf("%s/" HF_PROCESS_DIR, r->plan->dir, i);
 
         if (lchown(dir, owner.st_uid, owner.st_gid) != 0)
             (void)fail_errno("change the owner of", dir);
@@ -229,52 +299,79 @@ static void keep_owner(const struct restoring *r)
     }
 }
 
-/* Creating the work folder also excludes a second restore. */
 static bool fill_directory(struct restoring *r)
 {
     char name[NAME_MAX + 1];
     bool is_ok = true;
 
-    if (find_entry(r->plan->dir, "", name))
+    if (find_entry(r->plan->dir, WORK_NAME, name))
         return hf_tool_fail(false, "%s is not empty (it contains %s): a new cluster needs a new directory",
                             r->plan->dir, name);
+    if (!delete_work(r)) /* of a restore that was killed */
+        return false;
     if (mkdir(r->work, 0750) != 0)
         return fail_errno("create", r->work);
     hf_tool_catch_signals();
-    for (uint32_t k = 0; is_ok && k < r->set.n_shards; k++)
-        is_ok = build_node(r, k);
+    for (uint32_t i = 0; is_ok && i < r->n_nodes; i++)
+        is_ok = build_node(r, i);
     is_ok = is_ok && move_into_place(r);
-    if (nftw(r->work, delete_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) != 0)
-        (void)fail_errno("delete", r->work);
+    (void)delete_work(r);
     if (is_ok)
         keep_owner(r);
     return is_ok;
 }
 
+/* The lock excludes a second restore and a supervisor. */
+static bool lock_and_fill(struct restoring *r)
+{
+    int fd = open(r->plan->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_ok = false;
+
+    if (fd < 0)
+        return fail_errno("open", r->plan->dir);
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        hf_tool_error("another holdfast restore, or holdfastd, is using %s", r->plan->dir);
+    else
+        is_ok = fill_directory(r);
+    close(fd);
+    return is_ok;
+}
+
+static void put_cluster_word(const struct restoring *r, struct hf_buf *out)
+{
+    if (*r->plan->cluster_word) {
+        hf_buf_printf(out, " --cluster-id ");
+        hf_tool_print_word(out, r->plan->cluster_word);
+    }
+    hf_buf_put_u8(out, '\n');
+}
+
 static void print_next(const struct restoring *r)
 {
     const struct hf_restore_shards *plan = r->plan;
-    uint32_t n = r->set.n_shards;
     struct hf_buf out = {0};
 
-    hf_buf_printf(&out, "restored %" PRIu32 " shards into ", n);
+    hf_buf_printf(&out, "restored %" PRIu32 " of %" PRIu32 " shards into ", r->n_nodes, r->set.n_shards);
     hf_tool_print_word(&out, plan->dir);
-    hf_buf_printf(&out,
-                  "\n\nStart the nodes, without --peers, with --listen and their other settings:\n"
-                  "  holdfastd --id %" PRIu64 " --dir ",
-                  plan->id);
+    hf_buf_printf(&out, "\n\nStart the nodes, without --peers, with --listen and their other settings:\n  holdfastd ");
+    if (plan->join)
+        hf_buf_printf(&out, "--name %s --join %s --dir ", plan->name, plan->join);
+    else
+        hf_buf_printf(&out, "--id %" PRIu64 " --dir ", plan->id);
     hf_tool_print_word(&out, plan->dir);
-    hf_buf_printf(&out, " --peer-listen %s --processes %" PRIu32 "\n", plan->address,
-                  n < HF_PROCESSES_MAX ? n : HF_PROCESSES_MAX);
-    for (uint32_t k = HF_PROCESSES_MAX; k < n; k++) {
-        hf_buf_printf(&out, "  holdfastd --id 1 --machine %s --dir ", r->machine);
-        hf_tool_print_word(&out, plan->dir);
-        hf_buf_printf(&out, "/" HF_PROCESS_DIR " --peer-listen %s\n", k, r->set.map->shards[k].nodes->address);
+    hf_buf_printf(&out, " --peer-listen %s --processes %" PRIu32, plan->address, r->n_nodes);
+    put_cluster_word(r, &out);
+    if (!plan->join && r->n_nodes < r->set.n_shards) {
+        hf_buf_printf(&out, "Restore each other shard on one other machine:\n  holdfast restore ");
+        hf_tool_print_word(&out, plan->from);
+        hf_buf_printf(&out, " --only SHARDS --dir DIR --name NAME --peer-address HOST:PORT --join %s --restore-id %s",
+                      plan->address, r->id);
+        put_cluster_word(r, &out);
     }
     hf_buf_printf(&out,
-                  "Each shard has one voter. Add machines with --join %s and --processes, and run\n"
-                  "  holdfast rebalance\n",
-                  plan->address);
+                  "Each shard has one voter. For three, provide idle nodes with a higher --processes, or on further\n"
+                  "machines with --join %s, and run\n  holdfast rebalance --shards %" PRIu32 "\n",
+                  first_address(r), r->set.n_shards);
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
 }
@@ -288,19 +385,20 @@ int hf_restore_shards(const struct hf_restore_shards *plan)
 
     if (!hf_backup_set_open(plan->from, &r.set))
         return HF_TOOL_FAILED;
-    if (!check_options(&r))
+    if (!choose_shards(&r) || !check_options(&r))
         return HF_TOOL_USAGE;
-    if (!hf_tool_world_open(&r.world))
+    if (plan->restore_id)
+        memcpy(r.id, plan->restore_id, sizeof r.id);
+    if ((!plan->restore_id && !hf_restore_make_id(r.id)) || !hf_tool_world_open(&r.world))
         return HF_TOOL_FAILED;
     fs = r.world.env->fs;
-    snprintf(r.cluster_word, sizeof r.cluster_word, "%016" PRIx64, r.world.seed);
     r.work = hf_asprintf("%s/" WORK_NAME, plan->dir);
     parent = hf_asprintf("%s/..", plan->dir);
     is_made = mkdir(plan->dir, 0750) == 0;
     if (is_made ? fs->sync_dir(fs, parent) != 0 : errno != EEXIST)
         is_ok = fail_errno("create", plan->dir);
     else
-        is_ok = fill_directory(&r);
+        is_ok = lock_and_fill(&r);
     if (is_ok)
         print_next(&r);
     else if (is_made)

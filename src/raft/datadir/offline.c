@@ -815,15 +815,6 @@ void hf_offline_configuration(uint64_t node_id, const char *name, const char *ad
     encode_configuration(&only, 0, out);
 }
 
-void hf_offline_derive_ids(uint64_t seed, uint64_t *store_id, uint8_t incarnation[16])
-{
-    struct hf_prng prng;
-
-    hf_prng_seed(&prng, seed);
-    *store_id = draw_nonzero(&prng);
-    draw_id(&prng, incarnation);
-}
-
 /* Returns the parent directory, which the caller frees. *last receives the last component of the path. */
 static char *parent_of(const char *path, const char **last)
 {
@@ -1023,6 +1014,8 @@ int hf_offline_create(struct hf_env *env, const struct hf_offline_loop *loop, co
     memcpy(id.name, id.members[0].name, sizeof(id.name));
     draw_id(&prng, id.incarnation);
     draw_id(&prng, id.cluster_id);
+    if (start->incarnation != NULL)
+        memcpy(id.incarnation, start->incarnation, sizeof(id.incarnation));
     if (cluster_word != NULL && cluster_word[0] != '\0')
         hf_cluster_id(cluster_word, NULL, 0, id.cluster_id);
     encode_configuration(&id.members[0], 0, &marker.configuration);

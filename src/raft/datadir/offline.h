@@ -78,7 +78,9 @@ struct hf_offline_start {
     uint64_t index, term;       /* of the state */
     uint64_t old_index;         /* of the state before it skipped ahead */
     struct hf_log_entry *entry; /* the first command entry, which gets its index and term here; borrowed, or NULL */
-    uint32_t shard;             /* that has the state; only for hf_offline_create */
+    /* only for hf_offline_create */
+    uint32_t shard;             /* that has the state */
+    const uint8_t *incarnation; /* 16 bytes; NULL = random */
 };
 
 /* The part of a recovery that concerns the state. `run` applies the journal up to last_index to the database, and then
@@ -118,7 +120,5 @@ HF_MUST_CHECK int hf_offline_create(struct hf_env *env, const struct hf_offline_
  * the state first. Both functions derive the same store id from `seed`. */
 void hf_offline_configuration(uint64_t node_id, const char *name, const char *address, uint64_t seed,
                               struct hf_buf *out);
-/* Returns the store id and the incarnation that hf_offline_create derives from `seed`. */
-void hf_offline_derive_ids(uint64_t seed, uint64_t *store_id, uint8_t incarnation[16]);
 
 #endif

@@ -38,6 +38,8 @@ static bool serves(const struct hf_dispatcher *d, const struct hf_dispatch_req *
     own = hf_consensus_shard(d->consensus);
     if (!hf_map_is_sharded(map) || hf_state_shard(d->state) != own || own >= map->n_shards)
         return false;
+    if (map->shards[own].n_nodes == 0) /* R270: shard 0 has not accepted this restored copy */
+        return false;
     if (slot == HF_SLOT_ALL)
         return req->context.n_shards == map->n_shards && !(map->split.is_pending && map->split.parent == own);
     if (slot < 0) /* the router refuses several slots, because it knows what an earlier attempt may have done */

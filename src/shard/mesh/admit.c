@@ -48,12 +48,26 @@ static bool is_certified(const struct hf_mesh *m, const struct hf_link *link, ch
         return true;
     s = &m->map->shards[theirs->shard];
     for (const struct hf_map_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
-        if (n->id != theirs->node_id || hf_link_certifies(link, n->name, n->machine))
+        if (n->id != theirs->node_id || !*n->name || hf_link_certifies(link, n->name, n->machine))
             continue;
         snprintf(why, why_size, "the certificate is not for node %s of shard %" PRIu32, n->name, theirs->shard);
         return false;
     }
     return true;
+}
+
+/* R271: a shard that was restored twice has one incarnation and one member id, but two store ids. */
+static bool is_second_copy(const struct hf_map *map, const struct hf_hello *theirs)
+{
+    const struct hf_map_shard *s;
+
+    if (!is_listed(map, theirs->shard, theirs->incarnation))
+        return false;
+    s = &map->shards[theirs->shard];
+    for (const struct hf_map_node *n = s->nodes; n < s->nodes + s->n_nodes; n++)
+        if (n->id == theirs->node_id && n->store_id != 0 && n->store_id != theirs->store_id)
+            return true;
+    return false;
 }
 
 bool hf_mesh_on_hello(void *data, struct hf_link *link, char *why, size_t why_size)
@@ -75,6 +89,10 @@ bool hf_mesh_on_hello(void *data, struct hf_link *link, char *why, size_t why_si
     }
     if (!is_certified(m, link, why, why_size))
         return false;
+    if (is_second_copy(m->map, theirs)) {
+        snprintf(why, why_size, "shard %" PRIu32 " has already been restored on another node", theirs->shard);
+        return false;
+    }
     o = hf_mesh_other(m, theirs->shard);
     if (memcmp(o->incarnation, theirs->incarnation, sizeof o->incarnation) == 0)
         return true;

@@ -168,7 +168,8 @@ const struct hf_hello *hf_peers_self(const struct hf_peers *p UNUSED)
 
 static struct hf_hello hello_of(uint32_t shard, uint64_t id, uint8_t incarnation, uint32_t generation)
 {
-    return (struct hf_hello){.shard = shard, .node_id = id, .incarnation = {incarnation}, .generation = generation};
+    return (struct hf_hello){
+        .shard = shard, .node_id = id, .store_id = id, .incarnation = {incarnation}, .generation = generation};
 }
 
 /* The port is the member's id. */
@@ -395,6 +396,9 @@ START_TEST(only_the_current_incarnation_gets_commands)
     ck_assert(!connects(&w.dials[3].link));
     w.dials[3].link.hello = hello_of(2, 3, 1, 1);
     ck_assert_msg(!connects(&w.dials[3].link), "ids repeat between shards");
+    w.dials[3].link.hello = hello_of(1, 3, 1, 1);
+    w.dials[3].link.hello.store_id++;
+    ck_assert_msg(!connects(&w.dials[3].link), "a second copy of a restored shard");
     ck_assert(connects(&canceled) && canceled.n_sent[MESSAGE_STAMP] == 1);
     receive(&canceled, MESSAGE_PROXY, &(struct hf_buf){0});
     ck_assert(canceled.is_closed && w.n_commands == 0);
