@@ -6,6 +6,7 @@ import functools
 import json
 import os
 import pathlib
+import re
 import select
 import shutil
 import sqlite3
@@ -45,7 +46,7 @@ def test_a_copy_of_one_shard_is_refused():
     out = os.path.join(c.dir, "refused")
     for node in c.up():
         assert "several shards" in error_of(node.conn(), "HF.BACKUP", "START", "STALE")
-        for words in ("backup", "--stale", "--out"), ("export", "--rdb"), ("export", "--out"):
+        for words in ("backup", "--stale", "--out"), ("export", "--stale", "--rdb"), ("export", "--out"):
             fails("several shards", *words, out, *at(node))
     assert not [name for name in os.listdir(c.dir) if name.startswith("refused")]
 
@@ -149,6 +150,22 @@ def test_a_backup_is_one_instant():
     fails("backup0", "backup", "--out", backups()[0][0], "--force", *at(c.nodes[0]))
 
 
+def test_all_shards_are_exported():
+    c, (path, _) = two_shards(), backups()[-1]
+    folder = os.path.join(c.dir, "exports")
+    os.mkdir(folder)
+    with Cluster(1) as single:
+        for name, words in ("saved", [path]), ("running", at(c.nodes[1])):
+            result = json.loads(succeeds("export", *words, "--rdb", f"{folder}/{name}", "--json"))
+            assert (result["keys"], result["losses"]["leases"]) == (c.call("DBSIZE"), 1), result
+            single.leader().call("FLUSHALL")
+            succeeds("import", f"{folder}/{name}", *at(single.leader()))
+            assert [int(single.leader().call("GET", key)) for key in c.counters] == [
+                saved_number(f"{path}/shard-{shard}.zst", key) if name == "saved" else int(c.call("GET", key))
+                for shard, key in enumerate(c.counters)]
+    assert sorted(os.listdir(folder)) == ["running", "saved"] and len(os.listdir(path)) == 3
+
+
 def test_a_backup_is_restored_on_one_machine():
     old, (path, _) = two_shards(), backups()[-1]
     c = Machines(1, processes=3)
@@ -165,6 +182,41 @@ def test_a_backup_is_restored_on_one_machine():
         c.split(parent=1)
         succeeds("backup", "--out", os.path.join(c.dir, "again"), *at(c.nodes[2]))
         succeeds("backup", "verify", os.path.join(c.dir, "again"))
+
+
+def test_a_backup_is_divided_among_machines():
+    old, (path, _) = two_shards(), backups()[-1]
+    c = Machines(1, processes=1, room=2, extra=["--no-leader-timeout", "300"])
+
+    def restore(machine, shards, *words):
+        return succeeds("restore", path, "--only", shards, "--dir", machine.dir, "--name", machine.name,
+                        "--peer-address", f"127.0.0.1:{machine.peer_port}", *words)
+
+    first, key = c.machines[0], old.counters[1]
+    os.makedirs(os.path.join(first.dir, "restore.db", "node-0"))  # as after a kill
+    join = re.search(r"--join \S+ --restore-id \S+", restore(first, 0))[0].split()
+    with c:
+        assert [shard["state"] for shard in c.listing()["shards"]] == ["serving", "unreachable"]
+        fails("shard 1 has no leader", "rebalance", "--dry-run", *at(first))
+        second, again = c.add_machine(start=False), c.add_machine(start=False)
+        for machine in second, again:
+            restore(machine, 1, *join)
+        second.start()
+        wait_for("the second shard", lambda: c.listing()["shards"][1]["leader"] == "b")
+        value = wait_for("its slots", lambda: int(second.call("GET", key)))
+        assert first.call("INCR", key) == value + 1 == saved_number(f"{path}/shard-1.zst", key) + 1
+        assert second.call("GET", old.counters[0]) and first.call("ACL", "SETUSER", "later") == "OK"
+        again.start().nodes[0].wait_log("shard 1 has already been restored")
+        assert error_of(again.conn(), "INCR", key).startswith("NOLEADER")
+        assert [row["name"] for row in c.listing()["shards"][1]["nodes"]] == ["b"]
+    target = os.path.join(old.dir, "target")
+    for text, words in [("shards 0 to 1", ["--only", "0-2"]), ("shards 0 to 1", ["--only", "x"]),
+                        ("without shard 0, which", join), ("needs --name", ["--only", "1", *join]),
+                        ("needs --name", ["--only", "1", "--name", "b", *join[:2]]),
+                        ("hexadecimal", ["--restore-id", "monday"]), ("id 1", ["--only", "0", "--id", "2"]),
+                        ("another one", ["--only", "1", "--name", "b", "--peer-address", join[1], *join])]:
+        code, _, errors = tool("restore", path, "--dir", target, *words)
+        assert code == 2 and text in errors and not os.path.exists(target), (words, code, errors)
 
 
 def test_files_that_do_not_belong_together_are_refused():

@@ -20,7 +20,7 @@ static void flush(struct export_run *run)
     if (run->rc == 0)
         run->rc = hf_store_error(run->store, NULL);
     if (run->rc == 0) {
-        run->crc = hf_rdb_crc64(run->crc, run->out.data, run->out.len);
+        run->e->crc = hf_rdb_crc64(run->e->crc, run->out.data, run->out.len);
         run->e->bytes += run->out.len;
         run->rc = run->e->write(run->e->data, hf_buf_slice(&run->out));
     }
@@ -230,19 +230,27 @@ static bool note_script(void *data, struct hf_slice sha, struct hf_slice source)
     return true;
 }
 
-/* The loading server logs these lines, which are all that a user of redis-cli --rdb sees of the losses. */
-static void put_losses(struct export_run *run)
+static void note_losses(struct export_run *run)
 {
     struct hf_export *e = run->e;
-    struct hf_buf line = {0};
 
+    e->losses[HF_LOSS_TABLES].n +=
+        (hf_store_pages_state(run->store).n_pages != 0) + hf_pages_totals(hf_store_pages(run->store)).n_named;
+    if (e->follows_shard) /* the others are common to all shards */
+        return;
     e->losses[HF_LOSS_LEASES].n = hf_store_lease_count(run->store);
     e->losses[HF_LOSS_SESSIONS].n = hf_store_session_count(run->store);
-    e->losses[HF_LOSS_TABLES].n =
-        (hf_store_pages_state(run->store).n_pages != 0) + hf_pages_totals(hf_store_pages(run->store)).n_named;
     note_topics(run);
     hf_store_user_visit(run->store, note_user, e);
     hf_script_visit_loaded(run->store, note_script, e);
+}
+
+/* The loading server logs these lines, which are all that a user of redis-cli --rdb sees of the losses. */
+static void put_losses(struct export_run *run)
+{
+    const struct hf_export *e = run->e;
+    struct hf_buf line = {0};
+
     for (enum hf_export_loss loss = 0; loss < HF_LOSSES; loss++) {
         if (e->losses[loss].n == 0)
             continue;
@@ -257,14 +265,19 @@ int hf_export_rdb(struct hf_export *e, struct hf_store *store)
 {
     struct export_run run = {.e = e, .store = store};
 
-    hf_rdb_put_file_head(&run.out, e->target.format);
-    put_libraries(&run);
+    if (!e->follows_shard) {
+        hf_rdb_put_file_head(&run.out, e->target.format);
+        put_libraries(&run);
+    }
     if (!e->only_functions) {
         for (unsigned database = 0; database < HF_DATABASES_MAX && run.rc == 0; database++)
             put_database(&run, database);
-        put_losses(&run);
+        note_losses(&run);
     }
-    hf_rdb_put_file_end(&run.out, run.crc);
+    if (!e->precedes_shard) {
+        put_losses(&run);
+        hf_rdb_put_file_end(&run.out, e->crc);
+    }
     flush(&run);
     hf_buf_free(&run.out);
     return run.rc;

@@ -33,15 +33,18 @@ enum hf_export_loss {
 };
 #define HF_EXPORT_EXAMPLES_SIZE 320
 
-/* The caller sets the first four members and zeroes the others. */
+/* The caller sets the members up to `write` and zeroes the others. */
 struct hf_export {
     struct hf_export_target target;
     bool only_functions;
+    /* The shards of a cluster are written to one file by consecutive calls. */
+    bool follows_shard, precedes_shard;
     void *data;
     /* Receives the file in order. It is also called regularly with no bytes. An hf_err ends the export. */
     int (*write)(void *data, struct hf_slice bytes);
     /* Results, which `write` may read as progress. */
     uint64_t keys, libraries, bytes;
+    uint64_t crc; /* of these bytes */
     struct {
         uint64_t n;
         char examples[HF_EXPORT_EXAMPLES_SIZE]; /* the first names, quoted and printable */

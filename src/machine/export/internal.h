@@ -13,7 +13,6 @@ struct export_run {
     struct hf_export *e;
     struct hf_store *store;
     struct hf_buf out; /* not passed to e->write yet */
-    uint64_t crc;      /* of what was */
     uint32_t n_steps;  /* since the last call of e->write */
     int rc;
 };

@@ -1,6 +1,7 @@
 /* export.c: `holdfast export`, which writes the keys of the cluster, a backup, a database file or a moment of an
  * archive to an RDB file or to an ordinary SQLite database, or writes their SQL tables. Like a backup, the output is
  * named FILE.part until it is complete. */
+#include "data/backup_set.h"
 #include "data/export_rdb.h"
 #include "data/export_sqlite.h"
 #include "data/state_file.h"
@@ -27,7 +28,8 @@ static void print_help(void)
         "       holdfast export [FILE|ARCHIVE] --sqlite TABLES.db [--sql-database NAME] [options]\n\n"
         "Writes the keys or SQL tables of one consistent state to a file for other programs. The input is FILE, a\n"
         "backup or the database (state-N.db) of a stopped node; a moment of ARCHIVE; or, without either, the\n"
-        "running cluster with every previously acknowledged write. The input is not modified.\n\n"
+        "running cluster with every previously acknowledged write. The input is not modified. With several\n"
+        "shards, --rdb takes the cluster or the directory of its backup; --out takes the file of one shard.\n\n"
         "      --rdb DUMP.rdb|-        write an RDB file with all databases and function libraries, which Redis\n"
         "                              7.0 and later and Valkey load; - is standard output. Everything that the\n"
         "                              file cannot represent, such as locks and topics, is reported\n"
@@ -115,6 +117,7 @@ struct plan {
     bool replace, is_stale;
     bool is_piped; /* to standard output */
     struct hf_export rdb;
+    const char *shards; /* the input, if that is a backup of several shards */
 };
 
 static bool write_tables(const struct plan *plan, struct hf_show *show, const char *part)
@@ -134,6 +137,9 @@ static bool write_tables(const struct plan *plan, struct hf_show *show, const ch
 
 static bool write_content(struct plan *plan, struct hf_show *show, const char *part, int fd)
 {
+    if (plan->shards)
+        return export_write_rdb_of_shards(&plan->rdb, plan->shards, hf_backup_tmp(plan->in.replay.tmp), fd, part,
+                                          plan->in.from.is_quiet);
     if (plan->format == FORMAT_RDB)
         return export_write_rdb(&plan->rdb, show, fd, part, plan->in.from.is_quiet);
     if (plan->format == FORMAT_SQL_TABLES)
@@ -169,11 +175,16 @@ static void print_result(const struct hf_tool *tool, const struct plan *plan, ui
     if (is_json) {
         hf_buf_printf(&out, "{");
         hf_json_member(&out, "file", plan->out, HF_JSON_TOOL);
-        hf_buf_printf(&out, ",\"index\":%" PRIu64 ",\"bytes\":%" PRIu64, index, bytes);
+        if (!plan->rdb.follows_shard)
+            hf_buf_printf(&out, ",\"index\":%" PRIu64, index);
+        hf_buf_printf(&out, ",\"bytes\":%" PRIu64, bytes);
     } else {
         hf_tool_format_bytes(size, sizeof size, bytes);
-        hf_buf_printf(&out, "%s: the state at index %" PRIu64 ", %s", plan->is_piped ? "standard output" : plan->out,
-                      index, size);
+        hf_buf_printf(&out, "%s: ", plan->is_piped ? "standard output" : plan->out);
+        if (!plan->rdb.follows_shard)
+            hf_buf_printf(&out, "the state at index %" PRIu64 ", %s", index, size);
+        else
+            hf_buf_printf(&out, "all shards, %s", size);
     }
     if (plan->format == FORMAT_RDB)
         export_put_rdb_counts(&plan->rdb, is_json, &out);
@@ -207,7 +218,8 @@ static int open_input(struct hf_tool *tool, struct plan *plan, struct hf_show **
                                 show);
 }
 
-/* Writes the content from `show`, or from the cluster if that is NULL. Returns the exit code or EXPORT_NEEDS_COPY. */
+/* Writes the content from `show` or plan->shards, or else from the cluster. Returns the exit code or
+ * EXPORT_NEEDS_COPY. */
 static int write_file(struct hf_tool *tool, struct plan *plan, struct hf_show *show, uint64_t *index, uint64_t *bytes)
 {
     char *part = hf_asprintf("%s.part", plan->out);
@@ -215,7 +227,7 @@ static int write_file(struct hf_tool *tool, struct plan *plan, struct hf_show *s
 
     if (fd >= 0) {
         hf_tool_catch_signals();
-        if (!show)
+        if (!show && !plan->shards)
             code = export_fetch_sqlite(tool, fd, part, plan->in.from.is_quiet, index);
         else if (write_content(plan, show, part, fd))
             code = HF_TOOL_OK;
@@ -229,20 +241,59 @@ static int write_file(struct hf_tool *tool, struct plan *plan, struct hf_show *s
     return code;
 }
 
+static int write_output(struct hf_tool *tool, struct plan *plan, struct hf_show *show, uint64_t *index, uint64_t *bytes)
+{
+    if (!plan->is_piped)
+        return write_file(tool, plan, show, index, bytes);
+    if (!write_content(plan, show, "standard output", STDOUT_FILENO))
+        return HF_TOOL_FAILED;
+    *bytes = plan->rdb.bytes;
+    return HF_TOOL_OK;
+}
+
+/* A temporary backup provides one instant of all shards. */
+static int export_shards(struct hf_tool *tool, struct plan *plan, uint64_t *index, uint64_t *bytes)
+{
+    const char *tmp = plan->is_piped ? hf_tool_tmp_dir(plan->in.replay.tmp) : plan->in.replay.tmp;
+    char *dir = tmp ? hf_asprintf("%s/export.%ld.shards", tmp, (long)getpid())
+                    : hf_asprintf("%s.%ld.shards", plan->out, (long)getpid());
+    int code = hf_backup_shards(tool, &(struct hf_backup_target){.path = dir, .level = 1}, false);
+
+    if (code == HF_TOOL_OK) {
+        plan->shards = dir;
+        code = write_output(tool, plan, NULL, index, bytes);
+        plan->shards = NULL;
+        hf_backup_set_delete(dir);
+    }
+    hf_free(dir);
+    return code;
+}
+
 static int export_state(struct hf_tool *tool, struct plan *plan, uint64_t *index, uint64_t *bytes)
 {
     struct hf_show *show = NULL;
-    int code = open_input(tool, plan, &show);
+    int code;
 
+    if (plan->format == FORMAT_RDB && plan->in.from.archive && hf_backup_set_is_one(plan->in.from.archive)) {
+        plan->shards = plan->in.from.archive;
+        return hf_backup_use_key_file(plan->in.from.key_file) ? write_output(tool, plan, NULL, index, bytes)
+                                                              : HF_TOOL_FAILED;
+    }
+    if (plan->format == FORMAT_RDB && !plan->in.from.archive && !plan->node && !plan->is_stale) {
+        if (!hf_tool_default_server(tool))
+            return HF_TOOL_USAGE;
+        tool->is_asking_password = false;
+        if (!hf_tool_connect_any(tool))
+            return HF_TOOL_NO_SERVER;
+        if (hf_backup_is_sharded(tool))
+            return export_shards(tool, plan, index, bytes);
+        hf_tool_disconnect(tool);
+    }
+    code = open_input(tool, plan, &show);
     if (code != HF_TOOL_OK)
         return code;
     *index = hf_show_info(show)->meta.applied_index;
-    if (!plan->is_piped)
-        code = write_file(tool, plan, show, index, bytes);
-    else if (export_write_rdb(&plan->rdb, show, STDOUT_FILENO, "standard output", plan->in.from.is_quiet))
-        *bytes = plan->rdb.bytes;
-    else
-        code = HF_TOOL_FAILED;
+    code = write_output(tool, plan, show, index, bytes);
     hf_show_close(show);
     return code;
 }
@@ -283,6 +334,8 @@ static const char *complete_plan(struct plan *plan, const char *rdb, const char 
         return "holdfast: --node and --stale apply only to the export of a running cluster";
     if (!from->archive && (hf_moment_is_given(from) || from->history || from->key_file))
         return "holdfast: a moment, --history and --key-file need an archive or a backup as the input";
+    if (from->archive && hf_backup_set_is_one(from->archive) && (hf_moment_is_given(from) || from->history))
+        return "holdfast: a moment and --history need an archive as the input";
     if (sqlite && strcmp(sqlite, "-") == 0)
         return "holdfast: --sqlite needs the name of a file";
     if (rdb || sqlite) {

@@ -2,6 +2,8 @@
 #include "data/export_rdb.h"
 
 #include "base/log.h"
+#include "base/mem.h"
+#include "data/backup_set.h"
 #include "local/local.h"
 #include "tool/tools.h"
 
@@ -63,7 +65,7 @@ bool export_write_rdb(struct hf_export *e, struct hf_show *show, int fd, const c
     hf_log_silence(true); /* the store would log the error that is printed below */
     e->data = &o;
     e->write = write_bytes;
-    hf_tool_progress_begin(&o.progress, "exporting", hf_show_info(show)->meta.keys, false, is_quiet);
+    hf_tool_progress_begin(&o.progress, "exporting", e->keys + hf_show_info(show)->meta.keys, false, is_quiet);
     o.progress.unit = "keys";
     rc = hf_export_rdb(e, hf_show_store(show));
     hf_tool_progress_end(&o.progress);
@@ -76,10 +78,37 @@ bool export_write_rdb(struct hf_export *e, struct hf_show *show, int fd, const c
                hf_store_error(hf_show_store(show), &reason) != 0) {
         hf_tool_error("the export failed: %s", reason);
     } else {
-        print_losses(e);
+        if (!e->precedes_shard)
+            print_losses(e);
         return true;
     }
     return false;
+}
+
+bool export_write_rdb_of_shards(struct hf_export *e, const char *dir, const char *tmp, int fd, const char *name,
+                                bool is_quiet)
+{
+    char *database = hf_asprintf("%s/shard.%ld.state", tmp ? tmp : dir, (long)getpid()), why[HF_WHY_BYTES];
+    struct hf_backup_set set;
+    bool ok = hf_backup_set_open(dir, &set);
+
+    hf_tool_catch_signals();
+    for (uint32_t shard = 0; ok && shard < set.n_shards; shard++) {
+        struct hf_backup_info info;
+        struct hf_show *show = NULL;
+
+        ok =
+            hf_backup_set_unpack(&set, shard, database, &info, is_quiet) &&
+            (hf_show_open_store(database, HF_LEVEL_MAX, &show, why, sizeof why) == 0 || hf_tool_fail(false, "%s", why));
+        hf_tool_remove_database(database); /* SQLite has it open */
+        e->follows_shard = shard > 0;
+        e->precedes_shard = shard + 1 < set.n_shards;
+        ok = ok && export_write_rdb(e, show, fd, name, is_quiet);
+        hf_show_close(show);
+    }
+    hf_free(set.map);
+    hf_free(database);
+    return ok;
 }
 
 void export_put_rdb_counts(const struct hf_export *e, bool is_json, struct hf_buf *out)
