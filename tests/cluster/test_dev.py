@@ -384,6 +384,18 @@ def test_shards():
         assert d.ok("rolling-restart").count("restarted") == 9
         assert [d.call(5, "GET", key) for key in "ab"] == [b"a", b"b"]
 
+        saved = os.path.join(os.path.dirname(d.dir), "saved")
+        code, out, err = tool("backup", "--server", f"127.0.0.1:{d.base}", "--out", saved)
+        assert code == 0, (out, err)
+        d.ok("wipe")
+        os.rename(f"{saved}/shard-1.zst", f"{saved}/away")
+        d.refused("was not restored", "restore", saved)
+        assert not os.path.exists(d.dir)
+        os.rename(f"{saved}/away", f"{saved}/shard-1.zst")
+        d.ok("restore", saved)
+        assert sorted(row[1:] for row in table()) == [(shard, m) for shard in "01" for m in ("1", "node3", "node5")]
+        assert [d.call(6, "GET", key) for key in "ab"] == [b"a", b"b"]
+
 
 if __name__ == "__main__":
     run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])

@@ -212,7 +212,8 @@ def test_machines_get_processes_and_shards():
         def wait_status(text):
             wait_for(text, lambda: text in shell.run("holdfast status"), every=0.2)
 
-        assert shell.run(pasted(shell.run("holdfast setup 10.0.0.1 10.0.0.2 rome=10.0.0.3"))).endswith("\nOK")
+        assert shell.run(pasted(shell.run("holdfast setup 10.0.0.1 10.0.0.2 rome=10.0.0.3 --tls "
+                                          f"--set peer-secret={'5e' * 32}"))).endswith("\nOK")
         shell.run("ssh 10.0.0.2 'echo maxclients 700 >>/etc/holdfast.conf'")
         answer = shell.run(pasted(shell.run("holdfast setup --processes 2")))
         assert answer.count("the node has started") == 3 and "maxclients is kept" in answer, answer
@@ -227,6 +228,19 @@ def test_machines_get_processes_and_shards():
         assert "the node has started" in answer and answer.endswith("\n0"), answer
         wait_status("node4-1")
         assert shell.run("holdfast cli --server 10.0.0.4:7379 GET greeting") == "hello"
+
+        assert shell.run("holdfast cli SET a 1 && holdfast cli SET b 2") == "OK\nOK"  # in different shards
+        answer = shell.run("holdfast backup --out saved && echo done")
+        assert answer.endswith("done"), answer
+        printed = shell.run("holdfast setup --restore saved 10.0.0.4 10.0.0.2 10.0.0.3")
+        assert shell.run("echo holdfast-setup/node?/*.zst") == " ".join(
+            f"holdfast-setup/node{k + 1}/shard-{k}.zst" for k in range(2))
+        *commands, last = pasted(printed).splitlines()
+        answer = "".join(shell.run(command) for command in commands)
+        assert answer.count("the backup is restored") == 2 and last == "  holdfast rebalance --shards 2", answer
+        wait_for("both shards", lambda: shell.run("holdfast cli GET a && holdfast cli GET b") == "1\n2")
+        wait_for("room for their voters", lambda: "add node3" in shell.run(f"{last} --dry-run"), every=0.2)
+        assert shell.run("ssh 10.0.0.2 ls") == ""
 
 
 def test_nonsense_writes_nothing():

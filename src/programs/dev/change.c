@@ -1,11 +1,13 @@
 /* change.c: the commands of `holdfast dev` that change the whole cluster: add, restore and rolling-restart. */
+#include "data/backup_set.h"
 #include "dev/dev.h"
 #include "tool/tools.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define STOP_PATIENCE_S 60
+#define STOP_PATIENCE_S   60
+#define RESTORED_MACHINES 3u
 
 /* ---- add, restore ------------------------------------------------------------------------------------------ */
 
@@ -49,33 +51,83 @@ int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms)
     return HF_TOOL_OK;
 }
 
-/* The state is restored once, as a cluster of one node, which the others join. */
-int hf_dev_restore(struct hf_dev *d, const char *file, const struct hf_dev_source *source)
+uint32_t hf_dev_count_shards(const struct hf_dev *d, const char *file)
 {
-    char home[HF_DEV_PATH_BYTES], address[32];
-    const char *words[17] = {"restore", file, "--dir", home, "--peer-address", address};
-    const char *const options[][2] = {{"--key-file", source->key_file},
+    struct hf_backup_set set = {.n_shards = 1};
+
+    if (hf_backup_set_is_one(file) && !hf_backup_set_open(file, &set))
+        return 0;
+    if (set.n_shards <= HF_DEV_SHARDS_MAX)
+        return set.n_shards;
+    hf_dev_fail(d, "%s has %u shards, and a local cluster has at most %u", file, set.n_shards, HF_DEV_SHARDS_MAX);
+    return 0;
+}
+
+/* Node n gets shard n - 1. restore_id is NULL for a single shard. */
+static bool restore_node(const struct hf_dev *d, uint32_t n, const char *file, const struct hf_dev_source *source,
+                         const char *restore_id)
+{
+    char home[HF_DEV_PATH_BYTES], address[32], first[32], name[16], shard[16];
+    const char *const options[][2] = {{"--dir", home},
+                                      {"--peer-address", address},
+                                      {"--key-file", source->key_file},
                                       {"--history", source->history},
                                       {"--at", source->at},
                                       {"--index", source->index},
-                                      {"--before", source->before}};
-    int code;
+                                      {"--before", source->before},
+                                      {"--restore-id", restore_id},
+                                      {"--only", restore_id ? shard : NULL},
+                                      {"--name", n > 1 ? name : NULL},
+                                      {"--join", n > 1 ? first : NULL}};
+    const char *words[2 * (sizeof options / sizeof options[0]) + 3] = {"restore", file};
 
-    for (size_t i = 0, n = 6; i < sizeof options / sizeof options[0]; i++) {
+    for (size_t i = 0, n_words = 2; i < sizeof options / sizeof options[0]; i++) {
         if (options[i][1]) {
-            words[n++] = options[i][0];
-            words[n++] = options[i][1];
+            words[n_words++] = options[i][0];
+            words[n_words++] = options[i][1];
         }
     }
-    d->formed = 1;
-    if (!hf_dev_check_ports(d) || !hf_dev_check_free(d, 1))
-        return HF_TOOL_FAILED;
-    snprintf(home, sizeof home, "%.4000s/node1", d->dir);
-    snprintf(address, sizeof address, "127.0.0.1:%u", hf_dev_port(d, 1, HF_DEV_PEER));
-    if (!hf_dev_run_tool(d, words)) {
-        hf_dev_fail(d, "%s was not restored", file);
-        return HF_TOOL_FAILED;
+    snprintf(home, sizeof home, "%.4000s/node%u", d->dir, n);
+    snprintf(address, sizeof address, "127.0.0.1:%u", hf_dev_port(d, n, HF_DEV_PEER));
+    snprintf(first, sizeof first, "127.0.0.1:%u", hf_dev_port(d, 1, HF_DEV_PEER));
+    snprintf(name, sizeof name, "node%u", n);
+    snprintf(shard, sizeof shard, "%u", n - 1);
+    return hf_dev_run_tool(d, words) || hf_dev_fail(d, "%s was not restored", file);
+}
+
+/* The first machine gets all shards, and a rebalance copies them to the others. */
+static int restore_shards(struct hf_dev *d, const char *file, uint32_t shards, const struct hf_dev_source *source)
+{
+    char restore_id[HF_RESTORE_ID_DIGITS + 1], home[HF_DEV_PATH_BYTES];
+    bool ok = hf_restore_make_id(restore_id) && hf_dev_plan_shards(d, shards);
+    uint32_t n_restored = 0;
+
+    for (uint32_t machine = 1; ok && machine < RESTORED_MACHINES; machine++)
+        ok = hf_dev_plan_machine(d);
+    ok = ok && hf_dev_check_ports(d);
+    for (uint32_t n = 1; ok && n <= hf_dev_nodes(d); n++)
+        ok = hf_dev_check_free(d, n);
+    while (ok && n_restored < shards && restore_node(d, n_restored + 1, file, source, restore_id))
+        n_restored++;
+    if (n_restored == shards)
+        return hf_dev_up(d, false, true);
+    for (; n_restored > 0; n_restored--) {
+        snprintf(home, sizeof home, "%.4000s/node%u", d->dir, n_restored);
+        (void)hf_dev_delete_dir(d, home);
     }
+    return HF_TOOL_FAILED;
+}
+
+/* A single shard is restored once, as a cluster of one node, which the others join. */
+int hf_dev_restore(struct hf_dev *d, const char *file, uint32_t shards, const struct hf_dev_source *source)
+{
+    int code;
+
+    d->formed = 1;
+    if (shards > 1)
+        return restore_shards(d, file, shards, source);
+    if (!hf_dev_check_ports(d) || !hf_dev_check_free(d, 1) || !restore_node(d, 1, file, source, NULL))
+        return HF_TOOL_FAILED;
     if (!hf_dev_save(d) || !hf_dev_launch(d, 1) || !hf_dev_wait_for_node(d, 1))
         return HF_TOOL_FAILED;
     printf("node 1 started: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", hf_dev_port(d, 1, HF_DEV_CLIENT),

@@ -29,8 +29,8 @@ static void print_help(FILE *to, const char *called)
         "  add          start another node, which joins the cluster and becomes a voter; with --learner, it is a\n"
         "               read replica without a vote, and --delay MS makes writes reach it that much later. With\n"
         "               several shards, it starts a machine with idle nodes for holdfast rebalance\n"
-        "  restore FILE start a new three-node cluster from a backup or an archive; --key-file, --history, --at,\n"
-        "               --index and --before are passed to holdfast restore\n"
+        "  restore FILE start a new cluster from a backup or an archive, with three nodes for each shard; --key-file,\n"
+        "               --history, --at, --index and --before are passed to holdfast restore\n"
         "  rolling-restart\n"
         "               restart the nodes one at a time, the leader last, while the cluster serves (for example after\n"
         "               an upgrade); stops at the first node that does not come back\n"
@@ -222,7 +222,7 @@ static bool check_words(const struct hf_dev *d, struct call *c)
         return c->n_words == 1 || (c->n_words == 2 && take_number(c->words[1], &c->number)) ||
                hf_dev_fail(d, "up takes 3 or 5, not '%s'", c->words[1]);
     if (c->command == RESTORE)
-        return c->n_words == 2 || hf_dev_fail(d, "restore takes a backup file or an archive");
+        return c->n_words == 2 || hf_dev_fail(d, "restore takes a backup or an archive");
     if (commands[c->command].takes_node)
         return c->n_words <= 2 || hf_dev_fail(d, "%s takes one node", c->words[0]);
     return c->n_words == 1 || hf_dev_fail(d, "%s takes no arguments", c->words[0]);
@@ -312,7 +312,7 @@ static int run(struct hf_dev *d, const struct call *c)
     case UP:
         return up(d, c);
     case RESTORE:
-        return hf_dev_restore(d, c->words[1], &c->source);
+        return hf_dev_restore(d, c->words[1], c->shards, &c->source);
     case DOWN:
         return hf_dev_down(d);
     case WIPE:
@@ -359,6 +359,8 @@ int hf_tool_dev(struct hf_tool *tool, int argc, char **argv)
         return misuse(&dev);
     if (commands[call.command].takes_node)
         (void)take_number(call.words[1], &call.number); /* what is wrong with it is said when the nodes are known */
+    if (call.command == RESTORE && (call.shards = hf_dev_count_shards(&dev, call.words[1])) == 0)
+        return HF_TOOL_FAILED;
     hf_dev_find_server(&dev);
     if ((commands[call.command].needs_server && !hf_dev_need_server(&dev)) || !hf_dev_find_dir(&dev, call.dir) ||
         !open_cluster(&dev, &call))

@@ -167,7 +167,9 @@ int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms);
 struct hf_dev_source {
     const char *key_file, *history, *at, *index, *before;
 };
-int hf_dev_restore(struct hf_dev *d, const char *file, const struct hf_dev_source *source);
+/* Returns the number of shards in a backup or an archive, or 0 after printing an error. */
+uint32_t hf_dev_count_shards(const struct hf_dev *d, const char *file);
+int hf_dev_restore(struct hf_dev *d, const char *file, uint32_t shards, const struct hf_dev_source *source);
 int hf_dev_rolling_restart(const struct hf_dev *d);
 /* shards.c */
 /* Adds the nodes for this number of shards to *d, without starting them. */
@@ -176,6 +178,8 @@ bool hf_dev_plan_shards(struct hf_dev *d, uint32_t shards);
 bool hf_dev_wait_for_all(const struct hf_dev *d);
 /* Runs holdfast rebalance for d->shards. */
 bool hf_dev_split(const struct hf_dev *d, uint32_t leader);
+/* Records the nodes of another machine in *d, without starting them. */
+bool hf_dev_plan_machine(struct hf_dev *d);
 int hf_dev_add_machine(struct hf_dev *d);
 
 #endif

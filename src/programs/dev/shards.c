@@ -65,17 +65,22 @@ bool hf_dev_split(const struct hf_dev *d, uint32_t leader)
     unsetenv("HOLDFAST_TLS"); /* it may be meant for another cluster */
     snprintf(server, sizeof server, "127.0.0.1:%u", hf_dev_port(d, leader, HF_DEV_CLIENT));
     snprintf(shards, sizeof shards, "%u", d->shards);
-    printf("splitting into %u shards\n", d->shards);
+    printf("rebalancing for %u shards\n", d->shards);
     fflush(stdout);
     return (hf_dev_wait_for_all(d) && hf_dev_run_tool(d, words)) ||
-           hf_dev_fail(d, "the cluster is running, but does not have %u shards yet; see holdfast status", d->shards);
+           hf_dev_fail(d, "the cluster is running, but its %u shards are not complete; see holdfast status", d->shards);
+}
+
+bool hf_dev_plan_machine(struct hf_dev *d)
+{
+    return fill_machine(d, hf_dev_nodes(d) + 1);
 }
 
 int hf_dev_add_machine(struct hf_dev *d)
 {
     uint32_t first = hf_dev_nodes(d) + 1;
 
-    if (!fill_machine(d, first) || !hf_dev_check_ports(d) || !hf_dev_start_missing(d, first) || !hf_dev_wait_for_all(d))
+    if (!hf_dev_plan_machine(d) || !hf_dev_check_ports(d) || !hf_dev_start_missing(d, first) || !hf_dev_wait_for_all(d))
         return HF_TOOL_FAILED;
     printf("machine node%u has %u idle nodes; holdfast rebalance moves shards to it\n", first, d->shards);
     return HF_TOOL_OK;

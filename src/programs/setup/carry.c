@@ -72,7 +72,7 @@ static void put_peers(const struct hf_setup *s, const struct hf_setup_machine *m
 
         /* After a restore, any other machine could still be a member of the former cluster. The restored node names
          * itself, so that it does not start an empty cluster after the loss of its disk. */
-        if (m->is_joining && !other->is_written && !hf_setup_restores_on(s, other))
+        if (m->is_joining && !other->is_written && !(i == 0 && hf_setup_restores_on(s, other)))
             continue;
         hf_address_join(address, sizeof address, other->host, (unsigned)s->peer_port);
         if (n++ > 0)

@@ -75,6 +75,29 @@ static bool copy_file(const char *from, const char *to, mode_t mode, char *why, 
     return ok;
 }
 
+static bool link_or_copy(const char *from, const char *to, char *why, size_t why_size)
+{
+    return linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0 || copy_file(from, to, 0600, why, why_size);
+}
+
+/* The folder becomes a backup of several shards that has only those of its machine. */
+static bool copy_shards(const struct hf_setup *s, uint32_t machine, const char *folder, char *why, size_t why_size)
+{
+    char *from = hf_asprintf(HF_SET_MANIFEST, s->backup), *to = hf_asprintf(HF_SET_MANIFEST, folder);
+    bool ok = link_or_copy(from, to, why, why_size);
+
+    for (uint32_t k = machine; ok && k < s->n_shards; k += s->n) {
+        hf_free(from);
+        hf_free(to);
+        from = hf_asprintf(HF_SET_FILE, s->backup, k);
+        to = hf_asprintf(HF_SET_FILE, folder, k);
+        ok = link_or_copy(from, to, why, why_size);
+    }
+    hf_free(from);
+    hf_free(to);
+    return ok;
+}
+
 /* Writes the file `name`, and the files that the settings include. */
 static bool write_settings(const char *folder, const char *name, const struct hf_setup_settings *settings, char *why,
                            size_t why_size)
@@ -122,8 +145,9 @@ static bool write_folder(struct hf_setup *s, const struct hf_setup_machine *m, c
     snprintf(path, sizeof path, "%s/holdfast.deb", folder);
     ok = ok && (!s->package || copy_file(s->package, path, 0644, why, why_size));
     snprintf(path, sizeof path, "%s/" HF_SETUP_BACKUP, folder);
-    if (ok && has_file && linkat(AT_FDCWD, s->backup, AT_FDCWD, path, AT_SYMLINK_FOLLOW) != 0)
-        ok = copy_file(s->backup, path, 0600, why, why_size);
+    if (ok && has_file)
+        ok = s->n_shards != 0 ? copy_shards(s, (uint32_t)(m - s->machines), folder, why, why_size)
+                              : link_or_copy(s->backup, path, why, why_size);
     snprintf(path, sizeof path, "%s/" HF_SETUP_BACKUP_KEY, folder);
     if (ok && hf_setup_restores_on(s, m) && s->key_file)
         ok = copy_file(s->key_file, path, 0600, why, why_size);

@@ -242,7 +242,8 @@ static const char finish[] =
     "# Delete this copy of the keys.\n"
     "if [ ! -e ../" HF_SETUP_SAVED " ]; then\n"
     "    rm -f -- \"$@\" ca.crt node.crt node.key holdfast.conf install " HF_SETUP_FORMER " " HF_SETUP_BACKUP
-    " " HF_SETUP_BACKUP_KEY " ./*.deb\n"
+    " " HF_SETUP_BACKUP_KEY " \\\n"
+    "        manifest shard-*.zst ./*.deb\n"
     "    rmdir \"$(pwd)\" 2>/dev/null || true\n"
     "fi\n";
 
@@ -263,12 +264,25 @@ static void put_option(struct hf_buf *out, const char *option, const char *value
     hf_tool_print_word(out, value);
 }
 
-static void put_restore(const struct hf_setup *s, struct hf_buf *out)
+static void put_shards(const struct hf_setup *s, uint32_t machine, struct hf_buf *out)
+{
+    char first[HF_SETUP_ADDRESS_BYTES];
+
+    hf_buf_printf(out, " --restore-id %s --only %u", s->restore_id, machine);
+    for (uint32_t k = machine + s->n; k < s->n_shards; k += s->n)
+        hf_buf_printf(out, ",%u", k);
+    hf_address_join(first, sizeof first, s->machines[0].host, (unsigned)s->peer_port);
+    put_option(out, "--join", machine != 0 ? first : NULL);
+}
+
+static void put_restore(const struct hf_setup *s, const struct hf_setup_machine *m, struct hf_buf *out)
 {
     const struct hf_moment_options *o = &s->moment;
 
     hf_buf_printf(out, "restore() {\n    holdfast restore ");
-    hf_tool_print_word(out, o->archive ? o->archive : HF_SETUP_BACKUP);
+    hf_tool_print_word(out, o->archive ? o->archive : s->n_shards != 0 ? "." : HF_SETUP_BACKUP);
+    if (s->n_shards != 0)
+        put_shards(s, (uint32_t)(m - s->machines), out);
     put_option(out, "--history", o->history);
     put_option(out, "--at", o->at);
     put_option(out, "--index", o->index);
@@ -309,6 +323,6 @@ void hf_setup_print_install(const struct hf_setup *s, const struct hf_setup_mach
     hf_tool_print_word(out, s->archive);
     hf_buf_printf(out, "\n%s", functions);
     if (hf_setup_restores_on(s, m))
-        put_restore(s, out);
+        put_restore(s, m, out);
     hf_buf_printf(out, "%s%s%s%s%s", prepare_settings, examine_data, replace_data, start_node, finish);
 }

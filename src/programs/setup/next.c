@@ -125,6 +125,8 @@ static void put_rebalance(struct hf_buf *out, const struct hf_setup *s)
 {
     if (s->task == HF_SETUP_FORM || s->task == HF_SETUP_PROCESSES)
         hf_buf_printf(out, "\nThe further nodes are idle until `holdfast rebalance --shards N` splits the cluster.\n");
+    else if (s->n_shards != 0) /* without the option, it might split shards */
+        hf_buf_printf(out, "\nThen give each shard three voters:\n  holdfast rebalance --shards %u\n", s->n_shards);
     else if (s->task == HF_SETUP_REPLACE && *s->former_machine)
         hf_buf_printf(
             out, "\nIf that lists nodes of the former machine, move their shards:\n  holdfast rebalance --without %s\n",
@@ -145,6 +147,7 @@ static void put_installation(struct hf_buf *out, const struct hf_setup *s)
     }
     hf_buf_printf(out, "%s:\n",
                   s->moment.archive             ? "Restore the archive on the first machine, and start the nodes"
+                  : s->n_shards != 0            ? "Restore the shards, and start the nodes"
                   : s->task == HF_SETUP_RESTORE ? "Restore the backup on the first machine, and start the nodes"
                   : s->task == HF_SETUP_REPLACE ? "Install and start the new node"
                   : s->task == HF_SETUP_PROCESSES

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "cipher/cipher.h"
+#include "config/processes.h"
 #include "data/backup_file.h"
 #include "tool/options.h"
 #include "tool/times.h"
@@ -27,6 +28,7 @@
 #define PASSWORD_BYTES 16    /* random ones, of a password that is made here */
 #define RESERVE        "1gb" /* disk-reserve-for-keys of a new cluster */
 #define ARCHIVE_KEY    HF_SERVICE_CERTIFICATES "/archive.key"
+#define VOTERS         3u /* that holdfast rebalance gives a restored shard */
 #define SEPARATORS     ", \t\r\n"
 
 static void print_help(void)
@@ -46,14 +48,15 @@ static void print_help(void)
            "      --replace MACHINE       replace this machine (its name or address in DIR) with a new node of the\n"
            "                              same name, at ADDRESS or at the same address\n"
            "      --remove MACHINE        remove this machine from the cluster\n"
-           "      --restore BACKUP        create a new cluster from a backup file or an archive, on the given\n"
+           "      --restore BACKUP        create a new cluster from a backup or an archive, on the given\n"
            "                              machines or those in DIR. It keeps the certificate authority, password\n"
            "                              and settings of DIR, if there are any. The first machine reads an\n"
-           "                              archive: give a URL, or file:///PATH for a directory that is not here\n"
+           "                              archive: give a URL, or file:///PATH for a directory that is not here.\n"
+           "                              The shards of a backup are divided among the machines\n"
            "      --at TIME, --index N[.K], --before N[.K], --history NAME, --base N, --min-token N,\n"
            "      --keep-offsets          as for `holdfast restore`\n"
-           "      --key-file FILE         the key of an encrypted BACKUP. It is copied to the folder of the first\n"
-           "                              machine, whose install script deletes it there\n"
+           "      --key-file FILE         the key of an encrypted BACKUP. It is copied to the folder of each machine\n"
+           "                              that restores data, whose install script deletes it there\n"
            "      --package FILE          a .deb package that the commands also install\n"
            "      --password TEXT         client password; by default one is generated and stored in DIR/password\n"
            "      --no-password           require no password: anyone who can reach the machines can access the\n"
@@ -155,7 +158,7 @@ static bool add_machine(struct hf_setup *s, const char *word, size_t n)
     const char *equals = memchr(word, '=', n), *host = equals ? equals + 1 : word;
     uint32_t number = s->n + 1;
 
-    if (s->n >= HF_MEMBERS_MAX && (s->processes == 0 || s->task == HF_SETUP_FORM))
+    if (s->n >= HF_MEMBERS_MAX && ((s->processes == 0 && s->n_shards == 0) || s->task == HF_SETUP_FORM))
         return refuse(word, n,
                       "a cluster begins with at most 16 machines, and more can be added only with --processes");
     if (s->n == HF_SETUP_MACHINES_MAX)
@@ -392,7 +395,7 @@ static bool check_settings(struct hf_setup *s, const struct call *c)
             return hf_tool_fail(false, "%s is a setting of the running cluster: use holdfast cli CONFIG SET", x->name);
     if (s->task == HF_SETUP_REMOVE && s->given.first)
         return hf_tool_fail(false, "--remove writes no settings");
-    if (s->task == HF_SETUP_PROCESSES && (s->given.first->next || s->package))
+    if (s->task == HF_SETUP_PROCESSES && ((s->given.first && s->given.first->next) || s->package))
         return hf_tool_fail(false, "--processes without machines changes nothing else: edit the folders instead");
     return true;
 }
@@ -436,6 +439,40 @@ static int check_archive(struct hf_setup *s, struct call *c)
     return HF_TOOL_OK;
 }
 
+static int check_backup_set(struct hf_setup *s)
+{
+    struct hf_backup_info info;
+    struct hf_backup_set set;
+    char why[HF_WHY_BYTES];
+    bool ok = hf_backup_set_open(s->backup, &set);
+
+    for (s->n_shards = 0; ok && s->n_shards < set.n_shards; s->n_shards++) {
+        char *path = hf_asprintf(HF_SET_FILE, s->backup, s->n_shards);
+
+        ok = hf_backup_look(path, &info, why, sizeof why) == 0 || hf_tool_fail(false, "%s", why);
+        hf_free(path);
+    }
+    return ok && hf_restore_make_id(s->restore_id) ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+/* Unless it is set, `processes` provides a node for each voter, and one more on each machine for moves. */
+static bool make_room_for_shards(struct hf_setup *s)
+{
+    uint32_t restored = (s->n_shards + s->n - 1) / s->n;
+    uint32_t wanted = ((s->n < VOTERS ? s->n : VOTERS) * s->n_shards + s->n - 1) / s->n + 1;
+    char digits[16];
+
+    if (restored > HF_PROCESSES_MAX)
+        return hf_tool_fail(false, "a machine runs at most %d nodes, so the %u shards need more machines",
+                            HF_PROCESSES_MAX, s->n_shards);
+    if (s->processes != 0)
+        return s->processes >= restored ||
+               hf_tool_fail(false, "the %u shards need --processes %u or more", s->n_shards, restored);
+    s->processes = wanted < HF_PROCESSES_MAX ? wanted : HF_PROCESSES_MAX;
+    snprintf(digits, sizeof digits, "%u", s->processes);
+    return give(s, "setup", "processes", digits);
+}
+
 static int check_backup(struct hf_setup *s, struct call *c)
 {
     struct hf_backup_info backup = {0};
@@ -451,7 +488,8 @@ static int check_backup(struct hf_setup *s, struct call *c)
         return HF_TOOL_OK;
     if (!hf_backup_use_key_file(s->key_file))
         return HF_TOOL_FAILED;
-    bool is_here = stat(s->backup, &st) == 0, is_directory = is_here && S_ISDIR(st.st_mode);
+    bool is_here = stat(s->backup, &st) == 0, is_set = hf_backup_set_is_one(s->backup);
+    bool is_directory = is_here && !is_set && S_ISDIR(st.st_mode);
 
     if (hf_source_is_archive(s->backup) || (*s->archive && strcmp(s->backup, s->archive) == 0) ||
         (is_directory && access(s->backup, R_OK) != 0))
@@ -461,6 +499,8 @@ static int check_backup(struct hf_setup *s, struct call *c)
                             s->backup, is_here ? "contains no archive" : "does not exist");
     if (has_moment)
         return hf_tool_fail(HF_TOOL_USAGE, "--at, --index, --before, --base and --history need an archive");
+    if (is_set)
+        return check_backup_set(s);
     if (hf_backup_look(s->backup, &backup, why, sizeof why) != 0)
         return hf_tool_fail(HF_TOOL_FAILED, "%s", why);
     return HF_TOOL_OK;
@@ -531,7 +571,7 @@ static int run(struct hf_setup *s, struct call *c)
     s->peer_port = s->peer_port ? s->peer_port : PEER_PORT;
     s->http_port = s->http_port ? s->http_port : HTTP_PORT;
     hf_setup_find_processes(s);
-    if (!change_machines(s, c) || !hf_setup_check_processes(s))
+    if (!change_machines(s, c) || (s->n_shards != 0 && !make_room_for_shards(s)) || !hf_setup_check_processes(s))
         return HF_TOOL_USAGE;
     hf_setup_find_former_machine(s);
     if ((c->is_new && !choose_password(s, c)) ||

@@ -15,7 +15,7 @@
 #define HF_SETUP_SETUP_H
 
 #include "base/buf.h"
-#include "data/fence.h"
+#include "data/backup_set.h"
 #include "datadir/identity.h"
 #include "replay/moment.h"
 #include "setup/settings.h"
@@ -76,15 +76,17 @@ struct hf_setup {
     uint64_t port, peer_port, http_port;         /* the same on all machines; 0 = not given */
     uint64_t kafka_port, sql_port, cluster_port; /* 0 = none */
     uint32_t processes; /* that setting, as given or else the highest in a folder; 0 = it is not set */
-    char former_machine[HF_MEMBER_NAME_BYTES +
-                        1];                     /* the setting machine of former[0]; "" = its successor has the same */
+    /* The setting machine of former[0]; "" = its successor has the same. */
+    char former_machine[HF_MEMBER_NAME_BYTES + 1];
     bool has_tls;                               /* clients connect with TLS */
     char password[HF_SETUP_PASSWORD_BYTES + 1]; /* of clients; "" = none */
     const char *package;                        /* a .deb for every machine; NULL = none */
-    const char *backup;                         /* HF_SETUP_RESTORE: restored on the first machine */
+    const char *backup;                         /* HF_SETUP_RESTORE */
     const char *key_file;                       /* of the backup, or NULL */
     struct hf_moment_options moment;            /* `archive` is set if the backup is one; `at` is an absolute time */
     struct hf_fence_options fence;
+    uint32_t n_shards; /* of a backup of several, or 0. Shard k is restored on machine k % n */
+    char restore_id[HF_RESTORE_ID_DIGITS + 1];
 };
 
 /* Whether DIR has a cluster already. */
@@ -129,10 +131,10 @@ void hf_setup_print_install(const struct hf_setup *s, const struct hf_setup_mach
 /* Prints the commands that carry out the task. */
 void hf_setup_print_next(const struct hf_setup *s, bool is_authority_new);
 
-/* Whether the backup is restored on this machine. */
+/* Whether the backup, or some of its shards, is restored on this machine. */
 static inline bool hf_setup_restores_on(const struct hf_setup *s, const struct hf_setup_machine *m)
 {
-    return s->task == HF_SETUP_RESTORE && m == s->machines;
+    return s->task == HF_SETUP_RESTORE && (m == s->machines || m - s->machines < s->n_shards);
 }
 /* Whether this is an IP address or a host name, in which no character is special to a shell. */
 bool hf_setup_is_host(const char *host);
