@@ -7,10 +7,11 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import HOLDFASTD, Cluster, ReplyError, run_tests, wait_for
+from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
 from load import INCR, SET, Load
 from releases import NEW_LEVEL, for_each_release, level, old_server
 from replies import error_of
+from shards import Machines
 
 
 def is_new(node):
@@ -332,6 +333,40 @@ def requests_cross_releases(old):
         c.same_digest()
 
 
+def shards_need_every_member_upgraded(old):
+    def upgrade(machine):
+        assert machine.stop() == 0
+        machine.binary, machine.extra = HOLDFASTD, with_processes[machine]
+        machine.start().wait_ready()
+
+    def rebalance(machine):
+        return tool("rebalance", "--shards", "2", *at(machine))
+
+    with contextlib.ExitStack() as stack:
+        c = stack.push(Machines(3, processes=2))
+        with_processes = {machine: machine.extra for machine in c.machines}
+        for machine in c.machines:
+            machine.binary, machine.extra = old_server(old), ["--name", machine.name]
+            machine.start(wait=False)
+        a, b, last = c.machines
+        c.settle(c.machines).call("MSET", "a", 1, "b", 2)
+        upgrade(a)
+        upgrade(b)
+        for leader in last, a:
+            if c.settle(c.machines) is not leader:
+                a.call("HF.TRANSFER", leader.number)
+            before = c.settle(c.machines).info()["raft_commit_index"]
+            for machine in a, last:
+                code, out, errors = rebalance(machine)
+                assert (code, out) == (1, "") and "upgrade" in errors, (leader.name, machine.name, code, out, errors)
+            assert c.settle(c.machines).info()["raft_commit_index"] == before and level(a) == old
+        upgrade(last)
+        c.wait_idle(3)
+        code, out, errors = rebalance(a)
+        assert code == 0 and "Done: 2 shards" in out, (code, out, errors)
+        assert [last.nodes[1].call("GET", key) for key in "ab"] == [b"1", b"2"]
+
+
 if __name__ == "__main__":
     run_tests([t for k, v in sorted(globals().items()) if k.startswith("test_") for t in for_each_release(v)] +
-              for_each_release(requests_cross_releases, [4, 5]))
+              for_each_release(requests_cross_releases, [4, 5]) + for_each_release(shards_need_every_member_upgraded, [5]))
