@@ -65,6 +65,7 @@ static struct hf_map *new_map(enum layout layout)
     struct hf_map *m = hf_map_new();
 
     m->version = ++version;
+    m->shards[0].n_nodes = m->shards[1].n_nodes = 1;
     m->split.is_pending = layout != WHOLE;
     for (uint32_t slot = HF_KEY_SLOTS / 2; slot < HF_KEY_SLOTS && layout != WHOLE; slot++)
         hf_slots_add(&m->split.slots, slot);
