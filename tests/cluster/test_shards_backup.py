@@ -31,11 +31,6 @@ def fails(text, *args):
     assert code == 1 and text in errors, (args, code, out, errors)
 
 
-def files_of(directory):
-    paths = [os.path.join(folder, name) for folder, _, names in os.walk(directory) for name in names]
-    return {path: (os.path.getsize(path), os.stat(path).st_mtime_ns) for path in paths}
-
-
 @functools.cache
 def two_shards():
     return STACK.enter_context(Sharded(2, voters=1, room=1))
@@ -82,16 +77,6 @@ def test_an_sql_database_is_imported_and_exported():
     succeeds("export", "--sqlite", copy, "--sql-database", name, *at(c.nodes[0]))
     with contextlib.closing(sqlite3.connect(copy)) as db:
         assert db.execute("SELECT n FROM t").fetchall() == [(17,)]
-
-
-def test_a_shard_is_not_recovered():
-    c = two_shards()
-    for node, end in (c.nodes[0], "kill"), (c.nodes[1], "kill"), (c.nodes[0], "stop"):
-        getattr(node, end)()
-        before = files_of(node.dir)
-        fails("several shards", "recover", "--dir", node.dir, "--yes")
-        assert files_of(node.dir) == before
-        node.start().wait_ready()
 
 
 def test_a_repaired_node_rejoins_its_shard():

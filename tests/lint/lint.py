@@ -91,7 +91,7 @@ LAYERS = {
         "evictor": "apply command dispatch store",
         "quota": "acl apply command dispatch engine entry propose sql store topic",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
-        "split": "apply command consensus datadir dispatch integrity members mesh placement propose",
+        "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp "
                    "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh "
                    "placement route",

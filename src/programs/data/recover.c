@@ -3,8 +3,10 @@
 #include "data/offline.h"
 
 #include "base/mem.h"
+#include "command/stored_map.h"
+#include "common/common.h"
 #include "data/fence.h"
-#include "data/sharded.h"
+#include "datadir/identity.h"
 #include "local/local.h"
 #include "records/owner.h"
 #include "replay/applier.h"
@@ -24,6 +26,9 @@ struct recovery {
     struct applier applier;
     uint64_t last_index;
     struct hf_fence fence;
+    uint32_t shard;
+    uint64_t stated_shards; /* --shards; 0 = not given */
+    uint32_t known_shards;  /* after the recovery; 0 = the cluster has one shard */
     char why[HF_WHY_BYTES]; /* of the applier */
 };
 
@@ -55,6 +60,37 @@ static int apply_entry(void *data, struct hf_log_entry *e)
     return applier_apply(&r->applier, e, HF_ENTRY_COMMANDS_MAX, &(struct hf_apply_notes){0});
 }
 
+/* Marks the state of one shard among several (map/recovery.h). */
+static int mark_shard(struct recovery *r)
+{
+    struct hf_store *s = r->applier.store;
+    const struct hf_store_meta *meta = hf_store_meta(s);
+    struct hf_map *map = hf_stored_map(s);
+    uint32_t n_shards = map ? map->n_shards : 1;
+    struct hf_identity id;
+    bool has_room;
+    int rc;
+
+    hf_free(map);
+    if (hf_stored_shard(s) != r->shard || r->shard >= n_shards) {
+        snprintf(r->why, sizeof r->why,
+                 "this node had not received the state of shard %" PRIu32 " yet: use another one", r->shard);
+        return HF_E_INVALID;
+    }
+    if (!hf_stored_is_sharded(s) && r->stated_shards <= 1 && hf_common_recovery(s).generation == 0)
+        return 0;
+    rc = hf_identity_load_unfinished(r->fs, r->dir, &id, r->why, sizeof r->why); /* it has the new incarnation */
+    if (rc != 0)
+        return rc;
+    r->known_shards = n_shards > r->stated_shards ? n_shards : (uint32_t)r->stated_shards;
+    hf_store_begin(s, meta->applied_index + 1, meta->applied_term, meta->log_time_ms);
+    has_room = hf_common_begin_recovery(s, id.incarnation, (uint32_t)r->stated_shards);
+    hf_store_end(s, hf_slice(id.incarnation, sizeof id.incarnation));
+    if (!has_room)
+        snprintf(r->why, sizeof r->why, "the state has too many settings");
+    return has_room ? 0 : HF_E_INVALID;
+}
+
 static int apply_journal(struct recovery *r, const char *database, uint64_t *index)
 {
     int rc = applier_open(&r->applier, database, r->fs, r->topics_dir, (uint64_t)HF_REPLAY_MEMORY_MB << 20, r->why);
@@ -72,6 +108,10 @@ static int apply_journal(struct recovery *r, const char *database, uint64_t *ind
                  database, *index, r->last_index);
         rc = HF_E_CORRUPT;
     }
+    if (rc == 0)
+        rc = mark_shard(r);
+    if (rc == 0 && r->known_shards != 0)
+        rc = applier_commit(&r->applier);
     applier_close(&r->applier);
     return rc;
 }
@@ -104,9 +144,12 @@ static void print_recover_help(void)
            "they are repaired (holdfast repair). If the other members can be brought back, do that instead.\n\n"
            "Run it on the survivor with the most recent journal: compare the last term, and then the last entry,\n"
            "with holdfast inspect. The node must be stopped.\n\n"
+           "With several shards, it recovers the shard of this node. Run it for each shard that has lost its\n"
+           "majority, start the nodes, and run holdfast rebalance.\n\n"
            "      --dir DIR               its data directory; make a copy first\n"
            "      --topics-dir DIR        the node's setting topics-dir (default: as at its last start)\n"
            "      --peer-address H:P      the new peer address of the node\n" HF_FENCE_HELP
+           "      --shards N              for shard 0: the number of shards, if the node may have missed a split\n"
            "      --dry-run               only report what would be done and lost\n"
            "      --yes                   do not ask for confirmation\n\n"
            "When run as root, it assigns the files to the owner of DIR.\n\n"
@@ -125,10 +168,42 @@ static void print_result(const struct recovery *r, uint64_t node_id)
                   "recovered: node %" PRIu64 " is the only voter now. Start it as before; wipe the others with\n"
                   "holdfast repair before they join it.\n\n",
                   node_id);
+    if (r->shard != 0)
+        hf_buf_printf(&out, "Shard %" PRIu32 " serves when it has reached shard 0.", r->shard);
+    else if (r->known_shards != 0)
+        hf_buf_printf(&out,
+                      "Shard 0 serves when it has reached all shards. It knows %" PRIu32 " of them. If the cluster has "
+                      "more,\nrepeat this command with --shards N before you start the node.",
+                      r->known_shards);
+    if (r->known_shards != 0)
+        hf_buf_printf(&out, "\nholdfast rebalance then restores its voters.\n\n");
     hf_fence_describe(&r->fence, &out);
     hf_buf_put_u8(&out, '\n');
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
+}
+
+static int check_shard(struct recovery *r, const struct hf_offline_summary *s, char *why, size_t why_size)
+{
+    struct hf_identity id;
+    char reason[HF_WHY_BYTES];
+    int rc = hf_identity_load_unfinished(r->fs, r->dir, &id, reason, sizeof reason);
+
+    r->shard = s->shard;
+    if (rc != 0)
+        snprintf(why, why_size, "%s", reason);
+    else if (id.split_version != 0) /* R266 */
+        snprintf(
+            why, why_size,
+            "%s belongs to the new shard %" PRIu32 " of a split, and does not know whether that has finished. If it "
+            "was canceled, the parent has the data: start the node, and it becomes idle. Otherwise recover another "
+            "node of the shard, or restore a backup. Nothing was changed",
+            r->dir, s->shard);
+    else if (s->shard != 0 && r->stated_shards != 0)
+        snprintf(why, why_size, "--shards is only for shard 0, and %s belongs to shard %" PRIu32, r->dir, s->shard);
+    else
+        return 0;
+    return HF_E_INVALID;
 }
 
 static int recover(struct recovery *r, const char *topics_dir)
@@ -145,13 +220,8 @@ static int recover(struct recovery *r, const char *topics_dir)
         return HF_TOOL_FAILED;
     r->fs = world.env->fs;
     rc = hf_offline_recover(world.env, &world.loop, dir, r->address, world.seed, true, NULL, &s, why, sizeof why);
-    if (rc == 0 && hf_sharded_is_directory(r->fs, dir, &s)) {
-        snprintf(why, sizeof why,
-                 "%s belongs to shard %" PRIu32 " of a cluster that has several shards or is being split. One shard "
-                 "cannot be recovered: bring back a majority of its voters. Nothing was changed",
-                 dir, s.shard);
-        rc = HF_E_INVALID;
-    }
+    if (rc == 0)
+        rc = check_shard(r, &s, why, sizeof why);
     if (rc == 0)
         rc = find_topics_dir(r, topics_dir, why, sizeof why);
     if (rc == 0) {
@@ -195,6 +265,7 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
         {"--dir", .text = &r.dir},
         {"--topics-dir", .text = &topics_dir},
         {"--peer-address", .text = &r.address},
+        {"--shards", .number = &r.stated_shards, .low = 1, .high = HF_SHARDS_MAX},
         {"--dry-run", .flag = &r.dry_run},
         {"--yes", .flag = &r.is_sure},
         HF_FENCE_OPTIONS(&r.options),

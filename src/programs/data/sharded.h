@@ -9,7 +9,5 @@
  * it. Returns 0, or an hf_err with a reason in `why`. */
 HF_MUST_CHECK int hf_sharded_read_map(const char *database, struct hf_map **map, uint32_t *shard, char *why,
                                       size_t why_size);
-/* Whether the cluster of a stopped node has several shards or a pending split, by its state and its journal. */
-bool hf_sharded_is_directory(struct hf_fs *fs, const char *dir, const struct hf_offline_summary *s);
 
 #endif

@@ -414,6 +414,13 @@ static uint64_t ask_for_shard(struct hf_tool *tool, uint64_t *shard)
     return n_shards;
 }
 
+bool hf_tool_has_shards(struct hf_tool *tool)
+{
+    uint64_t shard;
+
+    return ask_for_shard(tool, &shard) > 1;
+}
+
 void hf_tool_note_shard(struct hf_tool *tool)
 {
     uint64_t shard, n_shards = ask_for_shard(tool, &shard);

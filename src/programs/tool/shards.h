@@ -134,6 +134,8 @@ void hf_shard_view_put_cluster(const struct hf_shard_view *v, struct hf_buf *out
 /* Appends a list such as "e,f,g" as a JSON array. */
 void hf_names_put_json(const char *list, struct hf_buf *out);
 
+/* Whether the connected node belongs to a cluster with several shards. */
+bool hf_tool_has_shards(struct hf_tool *tool);
 /* For subcommands that concern one shard. Both need a connection, and do nothing in a cluster with one shard.
  * The first reports on stderr which shard that is. The second connects to the shard of the node with this name; it
  * prints an error and returns false if it cannot. */

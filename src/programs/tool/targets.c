@@ -19,6 +19,21 @@ static void add(struct hf_targets *all, const char *name, const char *address)
     snprintf(t->address, sizeof t->address, "%s", address);
 }
 
+/* An unreachable shard is listed with the nodes that the map names, so they are reported too. */
+static int list_all_shards(struct hf_tool *tool, struct hf_targets *all)
+{
+    struct hf_listing *l = hf_listing_ask(tool->link);
+
+    if (!l)
+        return hf_tool_fail(HF_TOOL_FAILED, "cannot list the shards; check that the user has +hf.shard|list");
+    all->at = hf_calloc(l->n_nodes + 1, sizeof *all->at);
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
+        if (n->role == HF_LISTED_VOTER || n->role == HF_LISTED_LEARNER)
+            add(all, n->name, n->address);
+    hf_free(l);
+    return HF_TOOL_OK;
+}
+
 /* Returns the exit code. */
 static int list_members(struct hf_tool *tool, bool is_self_only, struct hf_targets *all)
 {
@@ -27,8 +42,10 @@ static int list_members(struct hf_tool *tool, bool is_self_only, struct hf_targe
 
     if (!list)
         return code == HF_TOOL_NO_SERVER ? code : HF_TOOL_FAILED;
-    if (!is_self_only)
-        hf_tool_note_shard(tool);
+    if (!is_self_only && hf_tool_has_shards(tool)) {
+        freeReplyObject(list);
+        return list_all_shards(tool, all);
+    }
     all->at = hf_calloc(list->elements + 1, sizeof *all->at);
     for (size_t i = 0; i < list->elements; i++) {
         const redisReply *m = list->element[i];

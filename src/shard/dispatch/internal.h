@@ -215,6 +215,7 @@ struct hf_dispatcher {
 
     /* owner.c */
     bool is_sharded; /* false without a replica */
+    bool is_recovering;
     void (*reroute)(void *data, struct hf_dispatch_req *req);
     void *reroute_data;
 

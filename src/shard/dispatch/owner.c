@@ -5,10 +5,13 @@
  * other commands of its node. Its lane then refuses the later commands too, so that none overtakes it (R231). */
 #include "command/slot.h"
 #include "dispatch/wait.h"
+#include "map/recovery.h"
 
 void hf_dispatch_on_map(struct hf_dispatcher *d)
 {
-    d->is_sharded = hf_map_is_sharded(hf_state_map(d->state)) || hf_consensus_shard(d->consensus) != 0;
+    d->is_recovering = hf_recovery_find(hf_state_settings(d->state)).generation != 0;
+    d->is_sharded =
+        hf_map_is_sharded(hf_state_map(d->state)) || hf_consensus_shard(d->consensus) != 0 || d->is_recovering;
     if (!d->is_sharded || hf_list_is_empty(&d->waiters))
         return;
     d->rights.have_changed = true;
@@ -33,6 +36,8 @@ static bool serves(const struct hf_dispatcher *d, const struct hf_dispatch_req *
     if (slot == HF_SLOT_NONE && req->command->id == UINT16_MAX && !(req->command->flags & HF_CMD_WRAPS))
         return true;   /* such as the common log, which ends the split of a child */
     if (d->is_stopped) /* consensus and the state may be closed */
+        return false;
+    if (d->is_recovering) /* R260 */
         return false;
     map = hf_state_map(d->state);
     own = hf_consensus_shard(d->consensus);

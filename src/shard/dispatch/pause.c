@@ -10,7 +10,7 @@
 #include "command/ops.h"
 #include "command/point.h"
 #include "dispatch/internal.h"
-#include "map/map.h"
+#include "map/recovery.h"
 
 #include <inttypes.h>
 
@@ -139,7 +139,8 @@ void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, str
 {
     bool was_paused;
 
-    if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_OWN_SHARD))
+    if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_OWN_SHARD) ||
+        hf_slice_is(name, HF_SETTING_RECOVERY))
         hf_dispatch_on_map(d);
     if (hf_slice_is(name, HF_SETTING_OWN_POINT)) {
         d->pause = both_pauses(d);

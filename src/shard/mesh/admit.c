@@ -3,6 +3,7 @@
  * Commands go only to the incarnation of a shard that the map names, or to one with a higher generation, which a
  * recovery has made. A node that dials is refused if its generation is lower. With the same generation and another
  * incarnation it is the child of a canceled split, or this node's map is old. It is then admitted to exchange maps. */
+#include "map/recovery.h"
 #include "mesh/internal.h"
 
 #include <inttypes.h>
@@ -16,12 +17,14 @@ static bool is_listed(const struct hf_map *map, uint32_t shard, const uint8_t in
 
 void hf_mesh_introduce(struct hf_mesh *m)
 {
-    /* The state of a recovered shard has its generation before the other shards' maps do. */
     const struct hf_map *maps[] = {m->map, hf_state_map(m->parts.state)};
     uint32_t shard = hf_mesh_shard(m);
     const struct hf_hello *self = hf_peers_self(m->peers);
+    struct hf_recovery recovery = hf_recovery_find(hf_state_settings(m->parts.state));
     uint32_t generation = self->generation;
 
+    if (recovery.generation > generation && memcmp(recovery.incarnation, self->incarnation, 16) == 0)
+        generation = recovery.generation; /* no map has it yet */
     for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
         if (is_listed(maps[i], shard, self->incarnation) && maps[i]->shards[shard].generation > generation)
             generation = maps[i]->shards[shard].generation;

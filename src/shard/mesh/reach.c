@@ -56,7 +56,7 @@ struct candidate {
 
 struct candidates {
     uint32_t n;
-    struct candidate items[2 * HF_SHARD_NODES_MAX];
+    struct candidate items[3 * HF_SHARD_NODES_MAX];
 };
 
 static const struct candidate *find_candidate(const struct candidates *list, uint64_t id)
@@ -99,6 +99,18 @@ static void add_members(const struct other *o, struct candidates *list)
             add_candidate(list, m->id, m->address);
 }
 
+/* A recovered node may have a new address, which the map gets only through shard 0. */
+static void add_recovered(const struct other *o, struct candidates *list)
+{
+    HF_LIST_EACH (struct contact, guest, &o->m->guests, in_owner) {
+        const struct hf_hello *h = hf_link_hello(guest->link);
+
+        if (h->shard == o->id && h->generation > o->m->map->shards[o->id].generation && !guest->is_outdated &&
+            list->n < HF_SHARD_NODES_MAX)
+            add_candidate(list, h->node_id, h->address);
+    }
+}
+
 /* The map and the view can each be out of date, so the voters of both are dialed. Where their addresses differ, a view
  * counts only while its sender is connected. Learners are dialed while no voter responds: they may have been promoted.
  */
@@ -112,6 +124,7 @@ static void list_candidates(const struct other *o, struct candidates *list)
     if (o->is_reached || !hf_map_is_sharded(map) || o->id >= (o->is_wanted ? hf_map_n_listed(map) : map->n_shards))
         return;
     s = &map->shards[o->id];
+    add_recovered(o, list);
     if (is_view_fresh)
         add_members(o, list);
     for (const struct hf_map_node *n = s->nodes; n < s->nodes + s->n_nodes; n++)
@@ -291,7 +304,7 @@ void hf_other_hurry(struct other *o, uint64_t member)
 
     if (c != NULL)
         hf_shard_dial_hurry(c->dial);
-    if (!o->is_wanted) {
+    if (!o->is_wanted || !o->is_reached) {
         o->is_wanted = true;
         hf_other_update(o);
     }

@@ -83,6 +83,7 @@ struct contact *hf_guest_open(struct hf_mesh *m, struct hf_link *link)
     const struct hf_hello *theirs = hf_link_hello(link);
     struct contact *guest = hf_calloc(1, sizeof *guest);
 
+    guest->link = link;
     guest->is_outdated = !hf_mesh_is_current(m, theirs);
     hf_link_set_data(link, guest);
     if (hf_list_is_empty(&m->guests))

@@ -27,7 +27,8 @@ static uint32_t own_shard(const struct hf_splitter *s)
 
 void duty_wake(struct hf_splitter *s)
 {
-    if (s->term == 0 || (hf_state_map(s->parts.state) == NULL && split_setting(s, HF_SETTING_SHARD_LOCK).len == 0))
+    if (s->term == 0 || (hf_state_map(s->parts.state) == NULL && split_setting(s, HF_SETTING_SHARD_LOCK).len == 0 &&
+                         !recovery_is_active(s)))
         return;
     s->duty.is_outdated = true;
     s->env->timer_start(s->env, &s->duty.timer, 0);
@@ -288,6 +289,15 @@ static void on_timer(struct hf_timer *timer)
 
     if (!is_established(s))
         return;
+    if (recovery_is_active(s)) {
+        recovery_continue(s);
+        return;
+    }
+    if (s->recovery.generation != 0) { /* it has ended, perhaps before the reply */
+        split_cancel(&s->duty.call);
+        recovery_reset(s);
+        HF_LOG_INFO("shards", "the recovered shard serves again", "shard=%" PRIu32, own_shard(s));
+    }
     if (own_shard(s) == 0) {
         watch_split(s, map);
         watch_lock(s);
@@ -315,6 +325,7 @@ void duty_reset(struct hf_splitter *s)
     memset(d->pending, 0, sizeof d->pending);
     d->compacts = d->is_decided = false;
     cleanup_reset(s);
+    recovery_reset(s);
 }
 
 void duty_open(struct hf_splitter *s)

@@ -6,12 +6,14 @@
  *   request.c  HF.SHARD: collects surveys, checks a step, and submits it
  *   list.c     the reply of HF.SHARD LIST
  *   duty.c     on a leader: reports, `finish`, `cancel`, and the removal of former learners
- *   cleanup.c  on a leader: deletes the data of other shards */
+ *   cleanup.c  on a leader: deletes the data of other shards
+ *   recovery.c on the leader of a recovered shard: puts it into the map */
 #ifndef HF_SPLIT_INTERNAL_H
 #define HF_SPLIT_INTERNAL_H
 
 #include "base/backoff.h"
 #include "base/util.h"
+#include "common/common.h"
 #include "members/idle.h"
 #include "members/members.h"
 #include "placement/step.h"
@@ -170,6 +172,23 @@ uint64_t cleanup_id(const struct hf_splitter *s);
 bool cleanup_delete(struct hf_splitter *s);
 void cleanup_reset(struct hf_splitter *s);
 
+/* ---- after a recovery (recovery.c) --------------------------------------------------------------- */
+
+struct recovery {
+    uint32_t generation;
+    const char *logged; /* the last obstacle */
+    uint32_t logged_shard;
+    /* in shard 0 */
+    uint32_t n_asked, n_shards; /* the shards that have replied; those that are known to exist */
+    uint32_t donor;             /* the most advanced other shard; 0 = none */
+    struct hf_common_progress own, best;
+    struct hf_buf image; /* of the donor */
+};
+bool recovery_is_active(const struct hf_splitter *s);
+/* Takes the next step, with the call and the timer of the duties. */
+void recovery_continue(struct hf_splitter *s);
+void recovery_reset(struct hf_splitter *s);
+
 /* ---- the splitter -------------------------------------------------------------------------------- */
 
 struct hf_splitter {
@@ -194,6 +213,7 @@ struct hf_splitter {
 
     struct duty duty;
     struct cleanup cleanup;
+    struct recovery recovery;
 };
 
 static inline struct hf_slice split_setting(const struct hf_splitter *s, const char *name)

@@ -3,6 +3,7 @@ split_files = files(
   'duty.c',
   'list.c',
   'member.c',
+  'recovery.c',
   'request.c',
   'split.c',
   'survey.c',

@@ -107,7 +107,8 @@ void hf_splitter_on_setting(void *data, struct hf_slice name, struct hf_slice va
                                         map && shard < map->n_shards ? map->shards[shard].preferred : "");
     }
     if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_OWN_SHARD) ||
-        hf_slice_is(name, HF_SETTING_SHARD_LOCK) || hf_slice_is(name, "level"))
+        hf_slice_is(name, HF_SETTING_SHARD_LOCK) || hf_slice_is(name, HF_SETTING_RECOVERY) ||
+        hf_slice_is(name, "level"))
         duty_wake(s);
 }
 

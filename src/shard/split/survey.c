@@ -177,7 +177,7 @@ void survey_to_entry(const struct survey *v, const struct hf_map_shard *old, con
     out->level = v->level;
     out->is_cleaning = old && old->is_cleaning;
     for (const struct survey_member *m = v->members; m < v->members + v->n_members; m++) {
-        if (hf_cleanup_removes(cleanup, shard, m->node.store_id))
+        if (!m->node.is_voter && hf_cleanup_removes(cleanup, shard, m->node.store_id))
             continue;
         out->nodes[out->n_nodes] = m->node;
         complete_node(&out->nodes[out->n_nodes++], old);

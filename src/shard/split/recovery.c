@@ -1,0 +1,170 @@
+/* recovery.c: what the leader of a recovered shard does in place of its other duties (map/recovery.h). It asks shard 0
+ * to put the new incarnation into the map. Shard 0 itself first asks every shard how far it has followed the common
+ * log, and reads the image of the most advanced one (R261). */
+#include "base/log.h"
+#include "split/internal.h"
+
+#include <inttypes.h>
+
+#define RETRY_MS     50u
+#define RETRY_MAX_MS 1000u
+
+static struct hf_recovery mark_of(const struct hf_splitter *s)
+{
+    return hf_recovery_find(hf_state_settings(s->parts.state));
+}
+
+static uint32_t larger(uint32_t a, uint32_t b)
+{
+    return a > b ? a : b;
+}
+
+/* Each obstacle is logged once. */
+static void retry(struct hf_splitter *s, uint32_t shard, const char *what, struct hf_slice reason)
+{
+    struct recovery *r = &s->recovery;
+
+    if (what != r->logged || shard != r->logged_shard)
+        HF_LOG_WARN("shards", what, "shard=%" PRIu32 " reason=\"%.*s\"", shard, (int)reason.len,
+                    (const char *)reason.ptr);
+    r->logged = what;
+    r->logged_shard = shard;
+    s->env->timer_start(s->env, &s->duty.timer, hf_backoff_next(&s->duty.backoff, RETRY_MS, RETRY_MAX_MS));
+}
+
+static void wait_for(struct hf_splitter *s, uint32_t shard, const struct hf_dispatch_req *req)
+{
+    const struct recovery *r = &s->recovery;
+
+    if (shard < larger(r->n_shards, 1))
+        retry(s, shard, "this recovered shard serves nothing until another shard responds: start or recover that one",
+              split_reply_error(req));
+    else
+        retry(s, shard,
+              "this recovered shard waits for the child of a split. If no node belongs to that shard, repeat holdfast "
+              "recover with the shard's id as --shards",
+              split_reply_error(req));
+}
+
+/* ---- the new incarnation ------------------------------------------------------------------------- */
+
+/* After a success, the change of the map deletes the mark. */
+static void on_registered(void *data, const struct hf_dispatch_req *req)
+{
+    struct hf_splitter *s = data;
+
+    if (split_reply_number(req) > 0)
+        return;
+    if (req->outcome == HF_OUTCOME_REPLIED)
+        retry(s, 0, "shard 0 has not accepted the recovery of this shard", split_reply_error(req));
+    else
+        wait_for(s, 0, req);
+}
+
+static void on_surveyed(void *data, const struct hf_dispatch_req *req)
+{
+    struct hf_splitter *s = data;
+    struct recovery *r = &s->recovery;
+    struct hf_map_step step = {
+        .shard = hf_consensus_shard(s->parts.consensus), .number = r->generation, .text = hf_buf_slice(&r->image)};
+    struct survey v;
+
+    if (!survey_decode(hf_buf_slice(&req->reply.buf), &v)) {
+        retry(s, step.shard, "cannot survey the recovered shard", split_reply_error(req));
+        return;
+    }
+    survey_to_entry(&v, NULL, &(struct hf_cleanup){0}, step.shard, &step.entry);
+    split_call_step(s, HF_OP_SHARD_RECOVER, &step, &s->duty.call, on_registered, s);
+}
+
+/* ---- shard 0 ------------------------------------------------------------------------------------- */
+
+static void ask(struct hf_splitter *s, uint32_t shard, const char *command, call_cb *cb)
+{
+    struct hf_buf argument = {0};
+
+    hf_buf_put_u8(&argument, '0');
+    split_call(hf_lane_open(hf_mesh_dispatcher(s->parts.mesh, shard)), hf_command_internal(hf_slice_str(command)),
+               &argument, &s->duty.call, cb, s);
+}
+
+static void on_progress(void *data, const struct hf_dispatch_req *req)
+{
+    struct hf_splitter *s = data;
+    struct recovery *r = &s->recovery;
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct hf_common_progress p;
+
+    if (hf_read_u8(&in) != HF_REPLY_BULK || !hf_common_progress_decode(hf_read_slice(&in), &p)) {
+        wait_for(s, r->n_asked, req);
+        return;
+    }
+    if (r->n_asked == 0) {
+        r->own = p;
+    } else if (r->donor == 0 || hf_common_is_ahead(&p, &r->best)) {
+        r->donor = r->n_asked;
+        r->best = p;
+    }
+    r->n_shards = larger(r->n_shards, p.n_shards);
+    r->n_asked++;
+    recovery_continue(s);
+}
+
+static void on_image(void *data, const struct hf_dispatch_req *req)
+{
+    struct hf_splitter *s = data;
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    bool is_array = hf_read_u8(&in) == HF_REPLY_ARRAY;
+    struct hf_slice image;
+
+    (void)hf_read_u32(&in);
+    (void)hf_read_u8(&in);
+    (void)hf_read_slice(&in);
+    (void)hf_read_u8(&in);
+    image = hf_read_slice(&in);
+    if (!is_array || image.len == 0) {
+        wait_for(s, s->recovery.donor, req);
+        return;
+    }
+    hf_buf_put(&s->recovery.image, image.ptr, image.len);
+    recovery_continue(s);
+}
+
+/* A pending child may be the only shard that has received `finish`. It may also never have formed, which only the
+ * operator can know. */
+static uint32_t n_to_ask(const struct recovery *r, bool is_stated)
+{
+    uint32_t n_listed = hf_common_is_ahead(&r->own, &r->best) ? r->own.n_listed : 0;
+
+    return larger(r->n_shards, is_stated ? 0 : larger(n_listed, r->best.n_listed));
+}
+
+/* ---- rounds -------------------------------------------------------------------------------------- */
+
+bool recovery_is_active(const struct hf_splitter *s)
+{
+    return mark_of(s).generation != 0;
+}
+
+void recovery_continue(struct hf_splitter *s)
+{
+    struct recovery *r = &s->recovery;
+    struct hf_recovery mark = mark_of(s);
+
+    if (s->duty.call != NULL || mark.generation == 0)
+        return;
+    r->generation = mark.generation;
+    r->n_shards = larger(r->n_shards, larger(mark.n_shards, 1));
+    if (hf_consensus_shard(s->parts.consensus) == 0 && r->n_asked < n_to_ask(r, mark.n_shards != 0))
+        ask(s, r->n_asked, HF_COMMAND_COMMON_PROGRESS, on_progress);
+    else if (r->donor != 0 && r->image.len == 0)
+        ask(s, r->donor, HF_COMMAND_COMMON_IMAGE, on_image);
+    else
+        survey_call(hf_lane_open_as_leader(s->parts.dispatcher, s->term), 0, NULL, &s->duty.call, on_surveyed, s);
+}
+
+void recovery_reset(struct hf_splitter *s)
+{
+    hf_buf_free(&s->recovery.image);
+    s->recovery = (struct recovery){0};
+}

@@ -1,0 +1,147 @@
+#!/usr/bin/env python3
+"""Disasters with several shards: holdfast recover, holdfast check, and the repair of a damaged node."""
+import shutil
+
+from harness import at, run_tests, tool, wait_for
+from node_files import flip
+from replies import error_of, pipeline
+from shards import Sharded
+
+QUICK = ["--no-leader-timeout", "1000"]
+N_KEYS = 60
+
+
+def succeeds(*args):
+    code, out, errors = tool(*args)
+    assert code == 0, (args, code, out, errors)
+    return out
+
+
+def served(node, *words):
+    """The reply, as soon as the shard of the command serves."""
+    return wait_for(f"a reply to {words}", lambda: [node.call(*words)])[0]
+
+
+def is_refused(node, *words):
+    node.wait_listening()
+    return error_of(node.conn(), *words).startswith("NOLEADER")
+
+
+def save(node):
+    """Keeps the state of a member that falls behind now."""
+    node.stop()
+    shutil.copytree(node.dir, node.dir + "-saved")
+    node.start().wait_ready()
+
+
+def recover_saved(node, *options):
+    node.kill()
+    node.dir += "-saved"
+    node.is_alone = True
+    return succeeds("recover", "--dir", node.dir, "--yes", *options)
+
+
+def test_survivors_that_have_missed_splits_take_no_slot_back():
+    with Sharded(1, voters=1, extra=QUICK, room=2) as c:
+        first = c.nodes[0]
+        pipeline(first.conn(), *(("SET", f"key{i}", "old") for i in range(N_KEYS)))
+        c.call("ACL", "SETUSER", "revoked", "on", "nopass")
+        save(first)
+        second = c.members_of(c.split())[0]
+        save(second)
+        third = c.members_of(c.split(parent=1))[0]
+        keys = [c.key_in(shard) for shard in range(3)]
+        c.call("SET", keys[2], "new")
+        c.call("ACL", "DELUSER", "revoked")
+        c.call("ACL", "SETUSER", "late")
+        lease, session = c.call("HF.LEASE", "GRANT", 600000), c.call("HF.SESSION", "OPEN", 600000)
+        assert c.call("HF.LEASE", "ATTACH", lease, keys[2]) == 1
+
+        def check_all():
+            c.settle_shards(3)
+            for node in c.nodes:
+                assert [served(node, "GET", key) for key in keys] == [b"old", b"old", b"new"]
+                assert sorted(node.call("ACL", "USERS")) == [b"default", b"late"]
+                assert node.call("DBSIZE") == N_KEYS
+
+        first.kill()
+        third.kill()
+        assert "Shard 1 serves when" in recover_saved(second)
+        assert is_refused(second.start(), "GET", keys[2])
+        first.start()
+        third.start()
+        assert served(second, "GET", keys[1]) == b"old"
+        check_all()
+
+        third.kill()
+        assert "It knows 3 of them" in recover_saved(first, "--shards", 3)
+        first.start().wait_log("serves nothing until another shard responds")
+        assert is_refused(first, "SET", keys[2], "lost") and is_refused(first, "ACL", "SETUSER", "early")
+        third.start()
+        assert served(first, "HF.LEASE", "KEEPALIVE", lease) == 600000
+        check_all()
+        assert c.call("HF.ONCE", session, 1, "APPEND", keys[1], "er") == 5
+        assert c.call("HF.LEASE", "GRANT", 1000) > session
+        assert c.call("HF.LEASE", "REVOKE", lease) == 1
+        wait_for("the key of the lease to be deleted", lambda: c.call("GET", keys[2]) is None)
+
+
+def check_and_repair(c):
+    """Damages a follower of shard 1."""
+    leader = c.leader_of(1)[0]
+    victim = next(node for node in c.members_of(1) if node is not leader)
+    key = c.key_in(1)
+    pipeline(leader.conn(), *(("SET", f"{{{key}}}{i}", "x" * 2000) for i in range(500)))
+    succeeds("compact", "--quiet", "--node", f"127.0.0.1:{victim.port}")
+    flip(victim.state_file(), 0.5, 20000)
+    code, out, errors = tool("check", "--quiet", *at(c.nodes[0]))
+    results = {line.split()[1]: line.split(": ")[1] for line in out.splitlines()}
+    assert code == 1 and results.pop(victim.name) != "ok", (out, errors)
+    assert results == {node.name: "ok" for node in c.nodes if node is not victim}, out
+    wait_for("the repair", lambda: tool("check", "--quiet", *at(victim))[0] == 0, every=0.5)
+    assert victim.info("shards")["shard"] == "1"
+    c.same_digests()
+
+
+def test_two_of_three_machines_are_lost():
+    with Sharded(2, extra=QUICK, room=4) as c:
+        check_and_repair(c)
+        keys = [c.key_in(shard, "lock") for shard in range(2)]
+        for key in keys:
+            c.call("SET", key, "kept")
+        c.settle_shards()
+        survivors, lost = [[node for node in c.nodes if (node.machine == "a") == is_a] for is_a in (True, False)]
+        for node in c.up():
+            node.kill()
+        for node in lost:
+            c.forget(node)
+        survivors[1].peer_port = survivors[1].port + 11500
+        for node in survivors:
+            succeeds("recover", "--dir", node.dir, "--yes", "--peer-address", f"127.0.0.1:{node.peer_port}")
+            node.is_alone = True
+            node.start()
+        for node in survivors:
+            assert [served(node, "GET", key) for key in keys] == [b"kept"] * 2
+
+        # The lost members of shard 1 are a majority of their incarnation.
+        returned = [node.start() for node in lost if node.name.endswith("-1")]
+        wait_for("the former members to elect a leader", lambda: returned[0].call("SET", keys[1], "former"))
+        assert is_refused(returned[0], "ACL", "SETUSER", "former")
+        assert survivors[0].call("GET", keys[1]) == b"kept"
+        for node in returned:
+            node.kill()
+
+        c.settle_shards(2)
+        for machine in "ddee":
+            c.add_idle(machine)
+        wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 4)
+        succeeds("rebalance", *at(survivors[0]))
+        for shard in c.listing()["shards"]:
+            assert sorted((row["machine"], row["role"]) for row in shard["nodes"]) == [(m, "voter") for m in "ade"]
+        for node in survivors:
+            node.kill()
+        assert [served(c.named("e"), "GET", key) for key in keys] == [b"kept"] * 2
+
+
+if __name__ == "__main__":
+    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
