@@ -184,8 +184,12 @@ def test_a_backup_is_divided_among_machines():
         assert [shard["state"] for shard in c.listing()["shards"]] == ["serving", "unreachable"]
         fails("shard 1 has no leader", "rebalance", "--dry-run", *at(first))
         second, again = c.add_machine(start=False), c.add_machine(start=False)
+        again.name = "a"
+        again.extra += ["--name", "a"]
         for machine in second, again:
             restore(machine, 1, *join)
+        again.start().nodes[0].wait_log("already has a node called a")
+        again.kill()
         second.start()
         wait_for("the second shard", lambda: c.listing()["shards"][1]["leader"] == "b")
         value = wait_for("its slots", lambda: int(second.call("GET", key)))

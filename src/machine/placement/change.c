@@ -149,6 +149,7 @@ static bool report(struct change *c)
     const struct hf_map_shard *now = &c->step->entry;
     struct hf_map_shard *shard;
     bool is_cleaning = false;
+    uint32_t other;
 
     shard = c->map && c->step->shard < c->map->n_shards ? &c->map->shards[c->step->shard] : NULL;
     if (!shard || hf_report_base(shard, setting_of(c->cx->store, HF_SETTING_CLEANUP)) != c->step->number ||
@@ -156,6 +157,9 @@ static bool report(struct change *c)
         hf_reply_int(c->out, 0);
         return false;
     }
+    if (shard->n_nodes == 0 && hf_map_find_node(c->map, hf_slice_str(now->nodes[0].name), &other))
+        return REFUSE(c->out, "ERR shard %" PRIu32 " already has a node called %s: restore with another --name", other,
+                      now->nodes[0].name);
     if (!is_same_incarnation(shard, now)) /* a cluster with one shard was recovered or restored */
         shard->generation++;
     shard->is_cleaning = shard->is_cleaning && now->is_cleaning;
