@@ -232,6 +232,9 @@ def test_machines_get_processes_and_shards():
         assert shell.run("holdfast cli SET a 1 && holdfast cli SET b 2") == "OK\nOK"  # in different shards
         answer = shell.run("holdfast backup --out saved && echo done")
         assert answer.endswith("done"), answer
+        assert "need --processes 2" in shell.run("holdfast setup --restore saved 10.0.0.4 --processes 1")
+        shell.run("holdfast setup --restore saved 10.0.0.1 10.0.0.2 10.0.0.3 --out new")
+        assert shell.run("grep processes new/node3/holdfast.conf") == "processes 3"
         printed = shell.run("holdfast setup --restore saved 10.0.0.4 10.0.0.2 10.0.0.3")
         assert shell.run("echo holdfast-setup/node?/*.zst") == " ".join(
             f"holdfast-setup/node{k + 1}/shard-{k}.zst" for k in range(2))

@@ -369,4 +369,5 @@ def shards_need_every_member_upgraded(old):
 
 if __name__ == "__main__":
     run_tests([t for k, v in sorted(globals().items()) if k.startswith("test_") for t in for_each_release(v)] +
-              for_each_release(requests_cross_releases, [4, 5]) + for_each_release(shards_need_every_member_upgraded, [5]))
+              for_each_release(requests_cross_releases, [4, 5]) +
+              for_each_release(shards_need_every_member_upgraded, [5]))

@@ -185,7 +185,7 @@ PUBLIC = {
     "follow": "apply compare cut source",
     "replay": "applier moment",
     "shell": "csv_import load print session split",
-    "data": "backup_file fence offline segments state_file",
+    "data": "backup_file backup_set fence offline segments state_file",
     "import": "copy",
 }
 # Each library is known to these folders or layers only.
