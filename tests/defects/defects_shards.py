@@ -32,3 +32,21 @@ defect("view-lowers-the-level", "R221", "a node takes another shard's feature le
        ("src/shard/mesh/reach.c", "o->view.level > HF_LEVEL_SHARDS ?",
         "o->view.level > HF_LEVEL_SHARDS || $view-lowers-the-level ?"),
        case="schedules test_a_view_of_a_member_without_a_state_does_not_lower_the_level")
+
+RECOVERED_0 = "test_common a_recovered_shard_0_continues_the_most_advanced_history"
+
+defect("recovered-shard-0-keeps-its-past", "R261", "a recovered shard 0 ignores a shard that is ahead of it",
+       ("src/machine/common/image.c", "    return image->generation <= progress_of(s).generation &&\n",
+        "    if ($recovered-shard-0-keeps-its-past)\n        return true;\n"
+        "    return image->generation <= progress_of(s).generation &&\n"),
+       case=RECOVERED_0)
+
+defect("recovered-shard-0-reuses-numbers", "R262", "a recovered shard 0 continues the common log at its own position",
+       ("src/machine/common/image.c", "(position > image.position ? position",
+        "(position > image.position || $recovered-shard-0-reuses-numbers ? position"),
+       case=RECOVERED_0)
+
+defect("former-member-reports", "R265", "a former member of a recovered shard changes its incarnation in the map",
+       ("src/machine/placement/change.c", "(c->step->shard != 0 && !is_same_incarnation(shard, now))",
+        "(c->step->shard != 0 && !is_same_incarnation(shard, now) && !$former-member-reports)"),
+       case="test_common a_recovered_shard_waits_for_a_map_with_its_incarnation")

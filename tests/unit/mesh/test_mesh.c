@@ -102,6 +102,12 @@ const char *hf_endpoints_find(const struct hf_endpoints *list UNUSED, uint8_t pr
 {
     return "";
 }
+struct hf_slice hf_state_settings(const struct hf_state *st)
+{
+    (void)st;
+    return hf_slice_str("");
+}
+
 const struct hf_map *hf_state_map(const struct hf_state *st UNUSED)
 {
     return w.map;
