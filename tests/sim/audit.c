@@ -14,7 +14,7 @@
  *
  * - Shards: a reply is checked in the shard that served its slot at its index, and there must be one. No log contains a
  *   command for a slot that its shard did not serve then. A connection keeps its order within a slot, and session reads
- *   are linearizable.
+ *   are linearizable except on the cluster port.
  *
  * The model has no topics and no tables. For their commands only the indexes are checked here, and work_topic.c and
  * work_sql.c check the rest. */
@@ -484,7 +484,7 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         return ANSWER_GIVEN;
     if (s->was_sharded && index != 0 && !find_shard(s, r, is_write))
         complain_of(s, r, "where no shard served it; slot", (uint64_t)r->slot);
-    if (r->shard->parent)
+    if (r->shard != s->nodes[c->at].shard)
         r->floor = 0;
     /* A request within an open SQL transaction has no index. */
     if (index == 0 && r->has_level && r->req.command->doc.group != HF_GROUP_SQL)
@@ -500,7 +500,7 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         check_wait(s, r, flat);
     else if (!is_write && !check_read(s, r, flat))
         return ANSWER_UNKNOWN;
-    if (index > c->floor && !r->shard->parent)
+    if (index > c->floor && r->shard == s->nodes[c->at].shard)
         c->floor = index;
     if (!s->was_sharded && hf_lane_token(c->lane) < c->floor)
         complain_of(s, r, "the token of its connection is", hf_lane_token(c->lane));

@@ -2,6 +2,7 @@
  * counters, versioned values and expiring values. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/slot.h"
 #include "dispatch/internal.h"
 #include "sim/sim.h"
 
@@ -243,8 +244,9 @@ uint32_t hf_sim_split(const char *text, struct hf_slice words[WORDS_MAX])
 struct request *hf_sim_new_request(const char *text)
 {
     struct hf_slice words[WORDS_MAX];
+    uint32_t n = hf_sim_split(text, words);
 
-    return new_request(&(struct hf_args){words, hf_sim_split(text, words)});
+    return new_request(&(struct hf_args){words, n});
 }
 
 static struct request *new_tagged_request(const struct sim *s, const char *text)
@@ -296,6 +298,8 @@ static struct request *submit(struct sim *s, struct client *c, struct request *r
     hf_sim_trace(s, "client %u at %u: %s%s", c->number, c->at + 1, text,
                  r->req.command->flags & HF_CMD_READ ? names[level] : "");
     hf_sim_audit_sent(s, c, r);
+    /* One client uses the cluster port, except for scans, which would cover only one shard there. */
+    r->req.is_for_cluster = s->faults & FAULT_SHARDS && c->number == CLIENTS - 1 && r->slot != HF_SLOT_ALL;
     if (c->route)
         hf_route_submit(c->route, &r->req);
     else

@@ -206,6 +206,7 @@ static void on_answer(struct hf_member_request *req, int rc, const char *text)
             s->answered_ms = s->nodes[i].resume_at_ms;
     if (rc == 0)
         s->changes++;
+    s->tally[TALLY_MOVE] += rc == 0 && req->op == HF_MEMBER_REPLACE && s->was_sharded;
     /* It may have been a voter for a moment only. */
     for (unsigned i = 0; i < s->n_all && req->op == HF_MEMBER_DEMOTE && rc != HF_E_INVALID; i++)
         s->nodes[i].was_voter |= s->nodes[i].shard == s->asked && s->nodes[i].id == strtoull(req->node, NULL, 10);
@@ -275,13 +276,18 @@ static void submit(struct sim *s, struct node *by, const struct hf_member_reques
     hf_members_operate(hf_replica_consensus(by->node), &s->ask);
 }
 
+static bool may_ask(const struct sim *s, const struct node *by)
+{
+    return !s->is_asking && hf_sim_is_up(by) && by->view.n != 0 && !by->is_ghost &&
+           hf_sim_now_ms(s) >= s->wiped_ms + ASK_APART_MS;
+}
+
 static void ask(struct sim *s, struct node *by)
 {
     static const char *const names[] = {"", "join", "add", "remove", "promote", "demote", "replace", "transfer"};
     struct hf_member_request req;
 
-    if (s->is_asking || !hf_sim_is_up(by) || by->view.n == 0 || by->is_ghost ||
-        hf_sim_now_ms(s) < s->wiped_ms + ASK_APART_MS)
+    if (!may_ask(s, by))
         return;
     memset(&req, 0, sizeof req);
     choose_request(s, by, &req);
@@ -303,6 +309,22 @@ void hf_sim_demote(struct sim *s, struct node *by, uint64_t id)
     snprintf(req.node, sizeof req.node, "%" PRIu64, id);
     hf_sim_trace(s, "an operator asks node %u: demote %s", by->number + 1, req.node);
     submit(s, by, &req);
+}
+
+void hf_sim_move_to(struct sim *s, struct node *learner)
+{
+    struct hf_member_request req = {.op = HF_MEMBER_REPLACE};
+    unsigned at;
+
+    if (!may_ask(s, learner) || has_hidden_harm(s))
+        return;
+    at = (unsigned)hf_prng_below(&s->prng, learner->view.n);
+    if (!learner->view.members[at].is_voter)
+        return;
+    snprintf(req.node, sizeof req.node, "%" PRIu64, learner->view.members[at].id);
+    snprintf(req.other, sizeof req.other, "%" PRIu64, learner->id);
+    hf_sim_trace(s, "an operator asks node %u: replace %s %s", learner->number + 1, req.node, req.other);
+    submit(s, learner, &req);
 }
 
 /* ---- turns -------------------------------------------------------------------------------------------- */

@@ -1,17 +1,23 @@
-/* operator.c: the operator of a cluster with shards, who assigns idle nodes, splits shards and names preferred leaders.
- * The requests of members.c then promote and remove members, which moves replicas.
+/* operator.c: the operator of a cluster with shards, who assigns idle nodes, splits shards, moves replicas and names
+ * preferred leaders.
  *
- * A split is a plan that the operator follows until shard 0 has logged it or refuses it. In some splits the child is
- * cut off until about the time at which shard 0 cancels. */
+ * A split or a move is a plan that the operator follows until the cluster has accepted or refused it. In some splits
+ * the child is cut off for a while, in some a node crashes, and in some the time limit of shard 0 ends early, so that
+ * `cancel` races with the forks and with `finish`. */
+#include "replica/internal.h"
 #include "sim/sim.h"
+#include "split/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define TURNS_PER_ACTION 60u    /* on average, of 5 ms */
-#define CANCEL_MS        30000u /* as in src/shard/split/duty.c */
-#define STEP_MS          100u
+#define TURNS_PER_ACTION 40u /* on average, of 5 ms */
+#define STEP_MS          50u
 #define PLAN_MS          8000u /* after which a plan is abandoned */
+#define CUT_MAX_MS       3000u
+#define DOWN_MAX_MS      1000u
+#define SPLIT_MIN_MS     32u   /* about the time that the fastest split takes */
+#define LATE_MS          5000u /* after the faults, for a cluster in which they have prevented every split */
 
 static unsigned below(struct sim *s, unsigned n)
 {
@@ -51,15 +57,34 @@ static bool is_learner(const struct node *n, const struct shard *sh)
     return false;
 }
 
-/* ---- splits ------------------------------------------------------------------------------------------- */
+/* ---- plans -------------------------------------------------------------------------------------------- */
 
-static void plan_split(struct sim *s, struct shard *parent)
+/* A delay at which any step of a split may be in progress, on a fast or a slow network. */
+static uint64_t choose_delay(struct sim *s)
 {
-    unsigned first = below(s, s->n_all), wanted = below(s, 4) == 0 ? 1 : s->n < 3 ? s->n : 3;
+    return 1 + below(s, SPLIT_MIN_MS << below(s, 5));
+}
+
+static unsigned count_voters(const struct sim *s, const struct shard *sh)
+{
+    const struct hf_map *map = hf_sim_map(s->shards[0]);
+    unsigned n = map ? 0 : s->n;
+
+    for (uint32_t i = 0; map && i < map->shards[sh->id].n_nodes; i++)
+        n += map->shards[sh->id].nodes[i].is_voter;
+    return n;
+}
+
+/* Returns false if there are too few nodes: the child needs as many as its parent has voters. */
+static bool plan_split(struct sim *s, struct shard *parent)
+{
+    unsigned first = below(s, s->n_all), wanted = count_voters(s, parent);
     struct split_plan plan = {.parent = parent, .until_ms = hf_sim_now_ms(s) + PLAN_MS};
 
     plan.from = below(s, HF_KEY_SLOTS);
-    plan.cut_ms = below(s, 4) == 0 ? CANCEL_MS - 1000 + below(s, 8000) : 0;
+    plan.cut_ms = below(s, 4) == 0 ? 1 + below(s, CUT_MAX_MS) : 0;
+    plan.cancel_ms = below(s, 3) == 0 ? choose_delay(s) : 0;
+    plan.crash_ms = s->faults & FAULT_CRASH && below(s, 2) == 0 ? choose_delay(s) : 0;
     for (unsigned i = 0; i < s->n_all && plan.n_nodes < wanted; i++) {
         const struct node *x = &s->nodes[(first + i) % s->n_all];
 
@@ -68,10 +93,31 @@ static void plan_split(struct sim *s, struct shard *parent)
             plan.n_nodes++;
         }
     }
-    if (plan.n_nodes != 0 && s->n_shards < SHARDS_MAX - 2 &&
-        hf_sim_fault(s, FAULT_SHARDS, "split shard %u, nodes %x, cut off for %" PRIu64 " ms", parent->id, plan.nodes,
-                     plan.cut_ms))
+    if (plan.n_nodes < wanted || s->n_shards >= SHARDS_MAX - 2)
+        return false;
+    if (hf_sim_fault(s, FAULT_SHARDS, "split shard %u, nodes %x; cut %" PRIu64 ", cancel %" PRIu64 ", crash %" PRIu64,
+                     parent->id, plan.nodes, plan.cut_ms, plan.cancel_ms, plan.crash_ms))
         s->plan = plan;
+    return true;
+}
+
+static void plan_move(struct sim *s, struct shard *sh)
+{
+    unsigned first = below(s, s->n_all);
+
+    for (unsigned i = 0; i < s->n_all; i++) {
+        const struct node *x = &s->nodes[(first + i) % s->n_all];
+
+        if (!x->idle && !is_learner(x, sh))
+            continue;
+        if (hf_sim_fault(s, FAULT_SHARDS, "move a replica of shard %u to node %u", sh->id, x->number + 1))
+            s->plan = (struct split_plan){.parent = sh,
+                                          .until_ms = hf_sim_now_ms(s) + PLAN_MS,
+                                          .is_move = true,
+                                          .nodes = 1u << x->number,
+                                          .n_nodes = 1};
+        return;
+    }
 }
 
 /* Half of the parent's slots, from a random one on. */
@@ -114,6 +160,15 @@ static void follow_plan(struct sim *s)
     }
     if (!map)
         return;
+    if (plan->is_move) {
+        struct node *n = &s->nodes[__builtin_ctz(plan->nodes)];
+
+        if (is_learner(n, plan->parent))
+            hf_sim_move_to(s, n);
+        else if (n->shard == plan->parent && n->view.n != 0)
+            s->plan.until_ms = 0;
+        return;
+    }
     hf_sim_add(&t, "HF.SHARD SPLIT %u", plan->parent->id);
     add_slots(&t, plan, map);
     for (unsigned i = 0; i < s->n_all; i++) {
@@ -135,13 +190,12 @@ static void set_cut(struct sim *s, unsigned nodes, bool is_blocked)
 }
 
 /* Other faults unblock links, so this blocks them in every turn. */
-static void cut_child(struct sim *s)
+static void cut_child(struct sim *s, bool is_pending)
 {
-    const struct hf_map *map = hf_sim_map(s->shards[0]);
     struct split_plan *plan = &s->plan;
     uint64_t now = hf_sim_now_ms(s);
 
-    if (plan->cut_ms != 0 && map && map->split.is_pending && s->cut.nodes == 0 && below(s, 8) == 0) {
+    if (plan->cut_ms != 0 && is_pending && s->cut.nodes == 0 && below(s, 8) == 0) {
         hf_sim_trace(s, "the nodes %x are cut off", plan->nodes);
         s->cut.nodes = plan->nodes;
         s->cut.until_ms = now + plan->cut_ms;
@@ -152,6 +206,43 @@ static void cut_child(struct sim *s)
     set_cut(s, s->cut.nodes, now < s->cut.until_ms && !s->is_healing);
     if (now >= s->cut.until_ms || s->is_healing)
         s->cut.nodes = 0;
+}
+
+/* The victim is a leader or a node of the child. */
+static void crash_during_split(struct sim *s, bool is_pending)
+{
+    struct split_plan *plan = &s->plan;
+    struct node *n;
+
+    if (plan->crash_ms == 0 || !is_pending || s->is_healing)
+        return;
+    if (plan->crash_ms > TURN_MS) {
+        plan->crash_ms -= TURN_MS;
+        return;
+    }
+    plan->crash_ms = 0;
+    n = &s->nodes[below(s, s->n_all)];
+    if (!(plan->nodes >> n->number & 1))
+        n = hf_sim_leader_of(s, below(s, 2) ? plan->parent : s->shards[0]);
+    if (!n || !hf_sim_is_running(n))
+        return;
+    hf_sim_trace(s, "crash node %u during the split", n->number + 1);
+    s->crashes++;
+    hf_sim_stop(s, n, true);
+    n->restart_at_ms = hf_sim_now_ms(s) + below(s, DOWN_MAX_MS);
+}
+
+/* The real limit is longer than the faults of a seed last, and begins again with each leader. */
+static void shorten_limit(struct sim *s)
+{
+    const struct node *leader = s->plan.cancel_ms != 0 ? hf_sim_leader_of(s, s->shards[0]) : NULL;
+    struct hf_splitter *splitter = leader && hf_sim_is_up(leader) ? leader->node->splitter : NULL;
+
+    if (!splitter || !hf_timer_is_active(&splitter->duty.cancel_timer))
+        return;
+    hf_sim_trace(s, "node %u cancels the split in %" PRIu64 " ms", leader->number + 1, s->plan.cancel_ms);
+    splitter->env->timer_start(splitter->env, &splitter->duty.cancel_timer, s->plan.cancel_ms);
+    s->plan.cancel_ms = 0;
 }
 
 /* ---- turns -------------------------------------------------------------------------------------------- */
@@ -165,8 +256,10 @@ static void act(struct sim *s)
     struct hf_sim_text t = {0};
 
     if (what < 4) {
-        if ((!map || !map->split.is_pending) && hf_sim_now_ms(s) >= s->plan.until_ms)
-            plan_split(s, sh);
+        if ((map && map->split.is_pending) || hf_sim_now_ms(s) < s->plan.until_ms)
+            return;
+        if ((map && map->n_shards > 1 && what < 2) || !plan_split(s, sh))
+            plan_move(s, sh);
         return;
     }
     if (what < 6 && n->idle)
@@ -183,19 +276,22 @@ static void act(struct sim *s)
 
 void hf_sim_operator_turn(struct sim *s)
 {
+    const struct hf_map *map = hf_sim_map(s->shards[0]);
     struct client *c = &s->operator;
     uint64_t now = hf_sim_now_ms(s);
 
     if (!(s->faults & FAULT_SHARDS) || s->is_broken)
         return;
     hf_sim_draw_as(s, DRAW_OPERATOR);
-    cut_child(s);
+    cut_child(s, map && map->split.is_pending);
+    crash_during_split(s, map && map->split.is_pending);
+    shorten_limit(s);
     if (c->n_busy > 0 && now - c->busy[0]->started_ms > CLIENT_PATIENCE_MS)
         hf_sim_abandon(c);
-    if (c->n_busy > 0 || s->is_healing)
+    if (c->n_busy > 0 || (s->is_healing && (s->tally[TALLY_SPLIT] != 0 || now >= s->heal_ms + LATE_MS)))
         return;
     if (now < s->plan.until_ms && s->turn % (STEP_MS / TURN_MS) == 0)
         follow_plan(s);
-    else if (below(s, now < s->plan.until_ms ? 4 * TURNS_PER_ACTION : TURNS_PER_ACTION) == 0)
+    else if (below(s, now < s->plan.until_ms ? 6 * TURNS_PER_ACTION : TURNS_PER_ACTION) == 0)
         act(s);
 }

@@ -12,9 +12,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FORM_MS  4000u
-#define WATCH_MS 50u
-#define QUIET_MS 36000u /* a copy that was received and is not asked for any more is kept for half a minute */
+#define FORM_MS        4000u
+#define FIRST_SPLIT_MS 6000u /* until then, the faults wait for a split to begin */
+#define WATCH_MS       50u
+#define QUIET_MS       36000u /* a copy that was received and is not asked for any more is kept for half a minute */
 
 /* A process has one at a time. */
 static struct sim *running;
@@ -206,7 +207,7 @@ static unsigned choose_shards(struct sim *s, unsigned n)
 {
     s->may_split = true;
     s->faults &= ~(unsigned)FAULT_ARCHIVE;
-    return (n == 1 ? 2 : 3) + (unsigned)hf_prng_below(&s->prng, 4);
+    return (n == 1 ? 2 : n) + (unsigned)hf_prng_below(&s->prng, n > 3 ? 2 : 4);
 }
 
 static void begin_random(struct sim *s)
@@ -276,10 +277,11 @@ void hf_sim_settle(struct sim *s)
         hf_sim_group_settle(s);
     deadline = hf_sim_now_ms(s) + CONVERGE_MS;
     while (!hf_sim_is_over(s) && hf_sim_now_ms(s) < deadline && !is_settled) {
-        bool is_idle = true;
+        bool is_idle;
 
         run_turns(s, hf_sim_now_ms(s) + 100, true);
         hf_sim_watch(s);
+        is_idle = s->operator.n_busy == 0;
         for (unsigned i = 0; i < CLIENTS; i++)
             is_idle &= s->clients[i].n_busy == 0;
         is_settled = is_idle && hf_sim_shards_settled(s, why, sizeof why) &&
@@ -363,6 +365,7 @@ static void stop_all(struct sim *s)
         if (s->nodes[i].fake)
             hf_sim_stop(s, &s->nodes[i], false);
 }
+
 bool hf_sim_verdict(struct sim *s)
 {
     if (!s->is_broken)
@@ -477,6 +480,7 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "former owners fenced",
                                         "splits",
                                         "canceled",
+                                        "replicas moved",
                                         "members made idle"};
 
     _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
@@ -504,8 +508,9 @@ bool hf_sim_run_seed(const struct hf_sim_spec *spec, struct hf_sim_outcome *out)
     memset(out, 0, sizeof *out);
     begin_random(s);
     run_turns(s, FORM_MS, false);
+    while (s->may_split && !s->was_sharded && hf_sim_now_ms(s) < FIRST_SPLIT_MS && !hf_sim_is_over(s))
+        hf_sim_run_for(s, TURN_MS);
     run_turns(s, FORM_MS + (spec->faults_ms ? spec->faults_ms : FAULT_MS), true);
-    run_turns(s, s->cut.until_ms, true); /* a split is canceled only after half a minute */
     if (!hf_sim_is_over(s))
         serve_again(s);
     if (!hf_sim_is_over(s))

@@ -107,6 +107,7 @@ enum hf_sim_tally {
     TALLY_FENCED,   /* a consumer that had lost a partition to another was refused */
     TALLY_SPLIT,
     TALLY_CANCEL,
+    TALLY_MOVE, /* of a replica of a shard */
     TALLY_IDLE, /* a member became idle */
     TALLIES
 };
@@ -171,7 +172,7 @@ struct hf_sim_outcome {
 };
 
 /* The membership as last known to a node. */
-struct view {
+struct member_view {
     unsigned n, n_spares;
     struct {
         uint64_t id;
@@ -276,7 +277,7 @@ struct node {
     char name[24];           /* --name */
     char replaces[24];       /* --replaces */
     uint64_t ghost_until_ms, generation, n_installs;
-    struct view view; /* at the last check */
+    struct member_view view; /* at the last check */
     /* used by faults_disk.c */
     struct {
         uint64_t full_until_ms, seen; /* 0 = not full; seen: number of failed operations */
@@ -414,7 +415,7 @@ struct client {
         bool is_write, is_promising;
     } batch[PIPELINE_MAX];
     unsigned n_batch;
-    uint64_t floor; /* the index of shard 0 that session reads on this lane must reflect */
+    uint64_t floor; /* the index of the node's shard that session reads on this lane must reflect */
     uint64_t next_ms;
     bool is_disappointed;                 /* received an error, so it may try another node */
     uint32_t pipelined_key, pipelined_op; /* 1 + the last operation of the pipeline on that key, 0 = none */
@@ -473,14 +474,17 @@ struct hf_sim_shape {
 };
 struct hf_sim_bad_messages;
 
-/* A split that the operator works towards. */
+/* A split or a move that the operator works towards. */
 struct split_plan {
     uint64_t until_ms; /* it is abandoned then */
     struct shard *parent;
+    bool is_move;              /* its one node replaces a voter of the parent */
     unsigned nodes, n_nodes;   /* nodes: bits */
     const struct node *victim; /* the one of them whose data may be lost */
     uint32_t from;             /* the first slot to move */
     uint64_t cut_ms;           /* for which the child will be cut off; 0 = it will not */
+    uint64_t cancel_ms;        /* after which shard 0 will cancel; 0 = its own limit */
+    uint64_t crash_ms;         /* after which a node will crash, counted while the split is pending; 0 = none will */
 };
 
 enum key_kind { KEY_PLAIN, KEY_COUNTER, KEY_VERSIONED, KEY_EXPIRING, KEY_KINDS };
@@ -913,6 +917,8 @@ void hf_sim_member_turn(struct sim *s);
 uint64_t hf_sim_spare_after_ms(const struct sim *s);
 /* An operator asks this node to demote a member. */
 void hf_sim_demote(struct sim *s, struct node *by, uint64_t id);
+/* An operator asks this learner to replace a random voter, if a request is safe now. */
+void hf_sim_move_to(struct sim *s, struct node *learner);
 /* Returns true if the other nodes can form a quorum without this node's disk, in every possible configuration. */
 bool hf_sim_may_wipe(struct sim *s, const struct node *victim);
 /* Returns true if a child would have a majority of intact nodes with this learner. */

@@ -53,7 +53,9 @@ def main():
     check("and another run after it", fewer != trace)
 
     shards = ("--seeds", "1..3", "--with", "shards", "--hash")
-    check("with shards", sim(*shards, "--jobs", "0") == sim(*shards, "--jobs", "2", **other))
+    sharded = sim(*shards, "--jobs", "0")
+    check("with shards", sharded == sim(*shards, "--jobs", "2", **other))
+    check("they split", re.search(r" [1-9]\d* splits", sharded))
     print(f"{len(PASSED)} passed, {len(FAILED)} failed")
     return 1 if FAILED else 0
 

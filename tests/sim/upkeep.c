@@ -36,7 +36,7 @@ static bool is_undecided(const struct sim *s, const struct shard *sh)
     return false;
 }
 
-static bool is_voter(const struct view *view, uint64_t id)
+static bool is_voter(const struct member_view *view, uint64_t id)
 {
     for (unsigned i = 0; i < view->n; i++)
         if (view->members[i].id == id)
@@ -51,7 +51,7 @@ static void find_unconfirmed(void *data, const char *path, uint64_t size)
 }
 
 /* A copy that arrived after a node went wrong has no vote (R69). Otherwise the majority is there and has to decide. */
-static void choose_trusted(struct sim *s, struct shard *sh, const struct view *view)
+static void choose_trusted(struct sim *s, struct shard *sh, const struct member_view *view)
 {
     unsigned voters = 0, witnesses = 0;
 
