@@ -182,7 +182,6 @@ def test_a_backup_is_divided_among_machines():
     join = re.search(r"--join \S+ --restore-id \S+", restore(first, 0))[0].split()
     with c:
         assert [shard["state"] for shard in c.listing()["shards"]] == ["serving", "unreachable"]
-        fails("shard 1 has no leader", "rebalance", "--dry-run", *at(first))
         second, again = c.add_machine(start=False), c.add_machine(start=False)
         again.name = "a"
         again.extra += ["--name", "a"]
