@@ -46,6 +46,8 @@ SECTIONS = {
     "distance": Section("distance", "--build {build}", "--runs 1 --seconds 0.3", "cc"),
     "zones": Section("zones", "--build {build}", "--seconds 0.6", "cc"),
     "failover": Section("failover", "", "--kills 1"),
+    "scaling": Section("scaling", "rates", "--turns 1 --seconds 1"),
+    "shards": Section("scaling", "space split idle", "--seconds 1 --keys 2000 --stored-keys 2000 --rate 200"),
     "sql": Section("sql", "--build {build}", "--runs 1 --seconds 0.3 --megabytes 8 --index-rows 20000",
                    "dqlite-benchmark"),
     "archive": Section("archive", "--turns 6", "--turns 2 --seconds 0.2 --requests 10000"),

@@ -26,10 +26,11 @@ from quota import Machines, busy_s
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 
 from harness import HOLDFAST, Cluster, Node, at, tool, wait_for  # noqa: E402
-from shards import MACHINES, Sharded, parse_slots, slot_of  # noqa: E402
+from shards import MACHINES, SLOTS, Sharded, parse_slots, slot_of  # noqa: E402
 
 MACHINES_MAX = 8
 CORES = (os.cpu_count() or 1) / 2 / MACHINES_MAX  # of each machine; the other half of the host runs the clients
+LONGEST_S = 1200  # of a rebalance
 CLIENTS = 64  # for each shard
 # A throttled process must not be mistaken for a failed one.
 PATIENT = ["--election-timeout", "5000", "--io-threads", "0"]
@@ -48,17 +49,21 @@ def result(load: subprocess.Popen[str]) -> dict[str, Any]:
 
 
 def fill(node: Node, keys: int) -> None:
-    result(start_load(node, "key:{scattered}", "-P", 16, "-r", keys, "-n", keys))
+    result(start_load(node, "key:{scattered}", "-P", 16, "-r", keys, "-n", keys, "--time", LONGEST_S))
 
 
 def rebalance(c: Sharded, n: int) -> None:
+    code, out, err = tool("rebalance", "--shards", n, *at(c.node(1)), patience=LONGEST_S)
+    assert code == 0, out + err
+
+
+def grow(c: Sharded, n: int) -> None:
     """Grows the cluster to n shards on n machines."""
     for machine in MACHINES[:n]:
         while sum(node.machine == machine for node in c.nodes) < 5:
             c.add_idle(machine)
     wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == len(c.nodes) - 3)
-    code, out, err = tool("rebalance", "--shards", str(n), *at(c.node(1)), patience=1200)
-    assert code == 0, out + err
+    rebalance(c, n)
 
 
 @contextlib.contextmanager
@@ -96,7 +101,7 @@ def rates(options: argparse.Namespace) -> Table:
     with Sharded(1, extra=PATIENT) as single:
         for n in 4, 8:
             with Sharded(1, extra=PATIENT, room=5 * n) as c:
-                rebalance(c, n)
+                grow(c, n)
                 with separate_clusters(c.listing()["shards"]) as separate:
                     ways = layout(single), layout(c), separate
                     turns = [[turn(*way, options.seconds) for way in ways] for _ in range(options.turns)]
@@ -118,39 +123,49 @@ def disk_mb(node: Node, pattern: str) -> float:
 
 def space(options: argparse.Namespace, rows: Table) -> None:
     with Sharded(1, room=5 * MACHINES_MAX) as c:
-        fill(c.leader(), options.keys)
-        assert tool("compact", *at(c.leader()))[0] == 0
+        fill(c.leader(), options.stored_keys)
+        assert tool("compact", *at(c.leader()), patience=LONGEST_S)[0] == 0
         share = disk_mb(c.leader(), "state-*.db") * 3 / MACHINES_MAX
         began = time.monotonic()
-        rebalance(c, MACHINES_MAX)
-        rows.add(f"Rebalancing {options.keys:,} keys from 3 to 8 machines", f"{time.monotonic() - began:.0f} s")
-        stored = [sum(disk_mb(node, "state-*.db") for node in c.nodes if node.machine == machine) / share
-                  for machine in MACHINES[:MACHINES_MAX]]
-    rows.add("State on each machine afterwards, against 3/8 of the former state",
-             f"{100 * min(stored):.0f} to {100 * max(stored):.0f} %",
-             verdict("80 to 120 %", 0.8 <= min(stored) and max(stored) <= 1.2))
+        grow(c, MACHINES_MAX)
+        rows.add(f"Rebalancing {options.stored_keys:,} keys from 3 to 8 machines", f"{time.monotonic() - began:.0f} s")
+        states, files = ([sum(disk_mb(node, pattern) for node in c.nodes if node.machine == machine)
+                          for machine in MACHINES[:MACHINES_MAX]] for pattern in ("state-*.db", "**/*"))
+    least, most = min(states) / share, max(states) / share
+    rows.add(f"State on each machine afterwards, against the calculated {share:.0f} MB",
+             f"{100 * least:.0f} to {100 * most:.0f} %", verdict("80 to 120 %", 0.8 <= least and most <= 1.2))
+    rows.add("All files on each machine, with journals and reserved space", f"{min(files):.0f} to {max(files):.0f} MB")
 
 
 def split(options: argparse.Namespace, rows: Table) -> None:
-    """Shard 1 is split while all keys are written at a fixed rate. Three further clients each write one slot."""
-    with Sharded(2, room=3) as c:
-        fill(c.node(1), 2 * options.keys)
-        slots = parse_slots(c.listing()["shards"][1]["slots"])
-        halves = set(slots[len(slots) // 2:]), set(slots[:len(slots) // 2])
-        keys = [next(f"probe{i}" for i in range(1000) if slot_of(f"probe{i}") in half) for half in halves]
-        clients = {"a slot that moves": (c.leader_of(1)[0], keys[0]), "a slot that stays": (c.leader_of(1)[0], keys[1]),
-                   "another shard": (c.leader_of(0)[0], c.key_in(0))}
-        loads = [start_load(*client, "-c", 1, "--rate", 200, "--time", 1200) for client in clients.values()]
-        loads.append(start_load(c.node(1), "key:{key}", "-r", 2 * options.keys, "--rate", options.rate, "--time", 1200))
+    """Shard 1 has nearly all slots, and is split while its keys are written at a fixed rate. Three further clients each
+    write one key. Their pipelines are deep enough that a request is always sent when it is due."""
+    with Sharded(1, room=6) as c:
+        c.split(0, f"16-{SLOTS - 1}")
+        for machine in MACHINES[:3]:
+            c.add_idle(machine)
+        first, parent = c.leader_of(0)[0], c.leader_of(1)[0]
+        fill(parent, options.keys)
+        probes = {"a slot that moves": (parent, "a", 2), "a slot that stays": (parent, "b", 1),
+                  "another shard": (first, c.key_in(0), 0)}
+        endless = "-P", 1000, "--time", LONGEST_S, "--timeout", 1000 * LONGEST_S
+        loads = [start_load(node, key, "-c", 1, "--rate", 100, *endless) for node, key, _ in probes.values()]
+        loads.append(start_load(parent, "key:{key}", "-r", options.keys, "--rate", options.rate, *endless))
+        began = time.monotonic()
         try:
-            c.split(1)
+            rebalance(c, 3)
         finally:
             for load in loads:
                 load.send_signal(signal.SIGINT)
-        waits = [result(load)["max_ms"] / 1000 for load in loads]
-    for name, wait in zip(clients, waits):
-        rows.add(f"Longest write during a split of {options.keys:,} keys under {options.rate:,} writes/s: {name}",
-                 f"{wait:.2f} s", verdict("3 s", wait <= 3) if name.endswith("moves") else "")
+        rows.add(f"Splitting {options.keys:,} keys under {options.rate:,} writes/s, with the cleanup",
+                 f"{time.monotonic() - began:.0f} s")
+        figures = [result(load) for load in loads]
+        shards = c.listing()["shards"]
+    for (name, (_, key, shard)), probe in zip(probes.items(), figures):
+        assert slot_of(key) in parse_slots(shards[shard]["slots"]), shards
+        wait = probe["max_ms"] / 1000
+        rows.add(f"Longest write meanwhile: {name}", f"{wait:.2f} s, p99 {probe['p99_ms']:.0f} ms",
+                 verdict("3 s", wait <= 3) if shard == 2 else "")
 
 
 def idle(options: argparse.Namespace, rows: Table) -> None:
@@ -174,6 +189,7 @@ def run(argv: list[str]) -> dict[str, Table]:
     p.add_argument("--turns", type=int, default=3)
     p.add_argument("--seconds", type=float, default=5, help="of each turn")
     p.add_argument("--keys", type=int, default=1000000, help="of the shard that is split")
+    p.add_argument("--stored-keys", type=int, default=400000, help="of the cluster that grows to 8 machines")
     p.add_argument("--rate", type=int, default=5000, help="writes a second during the split")
     options = p.parse_args(argv)
     blocks = {"scaling": rates(options)} if "rates" in options.what else {}
