@@ -58,7 +58,7 @@ START_TEST(test_r234_a_trigger_cannot_use_a_key_that_has_left)
                      "OK");
     ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('before', 1)"), "OK");
     story_split(s, 0, STORY_UPPER, 1, 1, steps[_i]);
-    ck_assert_str_ne(sql_ask(s, 0, "INSERT INTO t VALUES ('after', 1)"), "OK");
+    ck_assert_ptr_nonnull(strstr(sql_ask(s, 0, "INSERT INTO t VALUES ('after', 1)"), "CROSSSLOT"));
     story_continue(s, STORY_COMPLETE);
     sql_expect_keys(s, "before");
     ck_assert_str_eq(story_ask(s, 0, "GET {a}n"), "1");
@@ -124,6 +124,26 @@ START_TEST(test_r128_the_rest_of_a_transaction_does_not_run_in_the_child)
 }
 END_TEST
 
+/* Both transactions have read a snapshot in the parent, and the child then changes the row. */
+START_TEST(test_r128_a_snapshot_of_the_parent_does_not_continue_in_the_child)
+{
+    struct sim *s = before_split("a", 7);
+    struct hf_sql_limits limits = HF_SQL_LIMITS_DEFAULT;
+
+    limits.defers = true;
+    hf_tables_set_limits(hf_replica_tables(s->nodes[0].node), &limits);
+    ck_assert_str_eq(sql_ask(s, 2, "INSERT INTO t VALUES ('k', 1)"), "OK");
+    ck_assert_str_eq(sql_ask(s, 0, "BEGIN|SELECT v FROM t"), "1");
+    ck_assert_str_eq(sql_ask(s, 1, "BEGIN TRANSACTION READONLY|SELECT v FROM t"), "1");
+    story_split(s, 0, STORY_UPPER, 1, 1, steps[_i]);
+    ck_assert_str_eq(sql_ask(s, 2, "UPDATE t SET v = 10"), "OK");
+    ck_assert_str_eq(sql_ask(s, 0, "UPDATE t SET v = 2|COMMIT"), HF_SQL_TRANSACTION_ABORTED);
+    ck_assert_str_eq(sql_ask(s, 1, "SELECT v FROM t"), HF_SQL_TRANSACTION_ABORTED);
+    ck_assert_str_eq(sql_ask(s, 1, "ROLLBACK|SELECT v FROM t"), "10");
+    story_end(s);
+}
+END_TEST
+
 /* The client disconnects before the reply to its first attempt, which the parent applies. */
 START_TEST(test_r24_the_child_has_the_reply_for_a_retry)
 {
@@ -158,6 +178,7 @@ TCase *slot_cases(void)
     tcase_add_loop_test(tc, test_r230_a_transaction_does_not_commit_in_the_parent, 0, 2);
     tcase_add_loop_test(tc, test_r230_a_running_statement_is_repeated_in_the_child, 0, 2);
     tcase_add_loop_test(tc, test_r128_the_rest_of_a_transaction_does_not_run_in_the_child, 0, n_steps);
+    tcase_add_loop_test(tc, test_r128_a_snapshot_of_the_parent_does_not_continue_in_the_child, 0, n_steps);
     tcase_add_loop_test(tc, test_r24_the_child_has_the_reply_for_a_retry, 0, n_steps);
     return tc;
 }
