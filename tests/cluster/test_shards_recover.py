@@ -2,7 +2,7 @@
 """Disasters with several shards: holdfast recover, holdfast check, and the repair of a damaged node."""
 import shutil
 
-from harness import at, run_tests, tool, wait_for
+from harness import at, need_crash_points, run_tests, tool, wait_for
 from node_files import flip
 from replies import error_of, pipeline
 from shards import Sharded
@@ -86,6 +86,24 @@ def test_survivors_that_have_missed_splits_take_no_slot_back():
         wait_for("the key of the lease to be deleted", lambda: c.call("GET", keys[2]) is None)
 
 
+def test_a_recovered_shard_0_waits_for_a_pending_child():
+    need_crash_points()
+    with Sharded(1, voters=1, extra=QUICK, room=1) as c:
+        first, child = c.nodes[0], c.add("a-1", ["--machine", "a"], start=False)
+        first.call("SET", "a", "kept")
+        c.begin_split(nodes=[child.start(env={"HOLDFAST_CRASH_AT": "split-before-finish"})])
+        child.wait_end()
+        first.kill()
+        code, _, errors = tool("recover", "--dir", child.dir, "--yes")
+        assert code == 1 and "does not know whether that has finished" in errors, errors
+        succeeds("recover", "--dir", first.dir, "--yes")
+        first.is_alone = True
+        first.start().wait_log("waits for the child of a split")
+        child.start()
+        assert served(first, "GET", "a") == b"kept"
+        c.settle_shards(2)
+
+
 def check_and_repair(c):
     """Damages a follower of shard 1."""
     leader = c.leader_of(1)[0]
@@ -104,9 +122,9 @@ def check_and_repair(c):
 
 
 def test_two_of_three_machines_are_lost():
-    with Sharded(2, extra=QUICK, room=4) as c:
+    with Sharded(2, extra=QUICK, room=2) as c:
         check_and_repair(c)
-        keys = [c.key_in(shard, "lock") for shard in range(2)]
+        keys = [c.key_in(shard) for shard in range(2)]
         for key in keys:
             c.call("SET", key, "kept")
         c.settle_shards()
@@ -132,15 +150,22 @@ def test_two_of_three_machines_are_lost():
             node.kill()
 
         c.settle_shards(2)
-        for machine in "ddee":
-            c.add_idle(machine)
-        wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 4)
+        for node, survivor in zip([node for node in lost if node.machine == "b"], survivors):
+            node.join = f"127.0.0.1:{survivor.peer_port}"
+            succeeds("repair", "--dir", node.dir, "--from-peers", "--yes", "--join", node.join)
+            c.former.remove(node)
+            c.nodes.append(node.start())
+        for _ in range(2):
+            c.add_idle("d")
+        wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 2)
+        wait_for("the repaired nodes to vote", lambda: all(
+            [row["role"] for row in shard["nodes"]] == ["voter"] * 2 for shard in c.listing()["shards"]), every=0.1)
         succeeds("rebalance", *at(survivors[0]))
         for shard in c.listing()["shards"]:
-            assert sorted((row["machine"], row["role"]) for row in shard["nodes"]) == [(m, "voter") for m in "ade"]
+            assert sorted((row["machine"], row["role"]) for row in shard["nodes"]) == [(m, "voter") for m in "abd"]
         for node in survivors:
             node.kill()
-        assert [served(c.named("e"), "GET", key) for key in keys] == [b"kept"] * 2
+        assert [served(c.named("b"), "GET", key) for key in keys] == [b"kept"] * 2
 
 
 if __name__ == "__main__":

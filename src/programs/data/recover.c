@@ -129,6 +129,7 @@ static int advance(void *data, const char *database, uint64_t last_index, struct
         rc = hf_fence_state(database, &r->options, index, configuration, &r->fence, r->why, sizeof r->why);
     if (rc != 0)
         snprintf(why, why_size, "%s; remove the cause and run the same command again", r->why);
+    r->fence.has_gap = r->fence.has_gap && r->known_shards == 0; /* there are no topics to report */
     *out = r->fence.start;
     return rc;
 }

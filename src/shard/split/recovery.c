@@ -48,14 +48,14 @@ static void wait_for(struct hf_splitter *s, uint32_t shard, const struct hf_disp
 
 /* ---- the new incarnation ------------------------------------------------------------------------- */
 
-/* After a success, the change of the map deletes the mark. */
+/* After a success, the change of the map deletes the mark, unless a recovery of shard 0 loses that change. */
 static void on_registered(void *data, const struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
 
     if (split_reply_number(req) > 0)
-        return;
-    if (req->outcome == HF_OUTCOME_REPLIED)
+        s->env->timer_start(s->env, &s->duty.timer, recovery_is_active(s) ? RETRY_MAX_MS : 0);
+    else if (req->outcome == HF_OUTCOME_REPLIED)
         retry(s, 0, "shard 0 has not accepted the recovery of this shard", split_reply_error(req));
     else
         wait_for(s, 0, req);

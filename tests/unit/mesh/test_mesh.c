@@ -102,12 +102,10 @@ const char *hf_endpoints_find(const struct hf_endpoints *list UNUSED, uint8_t pr
 {
     return "";
 }
-struct hf_slice hf_state_settings(const struct hf_state *st)
+struct hf_slice hf_state_settings(const struct hf_state *st UNUSED)
 {
-    (void)st;
     return hf_slice_str("");
 }
-
 const struct hf_map *hf_state_map(const struct hf_state *st UNUSED)
 {
     return w.map;
