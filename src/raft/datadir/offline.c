@@ -32,6 +32,7 @@
 #include "base/crashpoint.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "map/map.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -609,8 +610,8 @@ static void copy_replaces(const struct hf_offline_found *f, const char *name, st
         next->replaces[0] = '\0';
     else if (old->replaces[0] != '\0') /* that replacement has not happened yet */
         memcpy(next->replaces, old->replaces, sizeof(next->replaces));
-    else if (old->node_id != 0)
-        snprintf(next->replaces, sizeof(next->replaces), "%" PRIu64, old->node_id);
+    else if (old->node_id != 0) /* the number leads to its shard even if the map no longer has its name */
+        snprintf(next->replaces, sizeof(next->replaces), "%" PRIu64, hf_node_number(old->shard, old->node_id));
     else
         snprintf(next->replaces, sizeof(next->replaces), "%s", name);
 }

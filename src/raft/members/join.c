@@ -506,8 +506,11 @@ static bool is_replaced_alive(const struct hf_consensus *c)
 {
     int64_t id;
 
-    return !*c->replaces && hf_parse_int64(hf_slice_str(c->identity.replaces), &id) && id > 0 &&
-           hf_peers_link(c->peers, (uint64_t)id, HF_CHANNEL_RAFT) != NULL;
+    if (*c->replaces || !hf_parse_int64(hf_slice_str(c->identity.replaces), &id) || id <= 0)
+        return false;
+    if (c->identity.shard != 0) /* it may be the member's number in the cluster */
+        id %= HF_SHARD_IDS;
+    return hf_peers_link(c->peers, (uint64_t)id, HF_CHANNEL_RAFT) != NULL;
 }
 
 /* R280: the node's log shows it as a voter, but may end before its demotion. */
