@@ -8,6 +8,7 @@ space  the state that each of 8 machines stores after `holdfast rebalance`
 split  the longest wait of clients while a shard is split under load
 idle   the disk of an empty replica, and the processor time of nodes without load"""
 import argparse
+import collections
 import contextlib
 import json
 import os
@@ -42,9 +43,9 @@ def start_load(node: Node, key: str, *options: object) -> subprocess.Popen[str]:
     return subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
 
 
-def result(load: subprocess.Popen[str]) -> dict[str, Any]:
+def result(load: subprocess.Popen[str], may_fail: bool = False) -> dict[str, Any]:
     figures: dict[str, Any] = json.loads(load.communicate()[0].splitlines()[-1])
-    assert not figures["errors"], figures
+    assert may_fail or not figures["errors"], figures
     return figures
 
 
@@ -159,13 +160,16 @@ def split(options: argparse.Namespace, rows: Table) -> None:
                 load.send_signal(signal.SIGINT)
         rows.add(f"Splitting {options.keys:,} keys under {options.rate:,} writes/s, with the cleanup",
                  f"{time.monotonic() - began:.0f} s")
-        figures = [result(load) for load in loads]
+        figures = [result(load, may_fail=True) for load in loads]
         shards = c.listing()["shards"]
     for (name, (_, key, shard)), probe in zip(probes.items(), figures):
         assert slot_of(key) in parse_slots(shards[shard]["slots"]), shards
         wait = probe["max_ms"] / 1000
         rows.add(f"Longest write meanwhile: {name}", f"{wait:.2f} s, p99 {probe['p99_ms']:.0f} ms",
                  verdict("3 s", wait <= 3) if shard == 2 else "")
+    errors = sum((collections.Counter(load["errors"]) for load in figures), collections.Counter[str]())
+    rows.add("Failed writes meanwhile", ", ".join(f"{n:,} `{code}`" for code, n in errors.items()) or "none",
+             verdict("none", not errors))
 
 
 def idle(options: argparse.Namespace, rows: Table) -> None:
