@@ -209,7 +209,9 @@ struct hf_splitter {
 
     struct question waiting; /* for a commit; its `from` is 0 if there is none */
     uint64_t durable_index, compacted_for;
-    uint64_t attempt_index, attempt_ms; /* of the first request to commit for a split, and the time of the last */
+    uint64_t attempt_ms; /* of the last request to commit */
+    uint64_t goal_index;
+    uint32_t n_goals;
 
     struct duty duty;
     struct cleanup cleanup;

@@ -6,6 +6,7 @@
 #define BACKLOG_BYTES_MAX (16u << 20)
 /* Requests to commit that follow each other within this time are attempts of one split. */
 #define ATTEMPT_MS 60000u
+#define GOALS_MAX  3u /* indexes that a learner must commit for one split */
 
 static bool is_self(const struct hf_splitter *s, uint64_t member)
 {
@@ -94,18 +95,22 @@ void member_on_durable(struct hf_splitter *s, uint64_t index)
     reply(s, &q);
 }
 
-/* Under constant writes, each commit may take longer than the leader waits. Later attempts therefore need only the
- * index of the first one. */
+/* Under constant writes, each commit may take longer than the leader waits. The goal therefore rises only when it is
+ * reached, and only a few times. Each of those commits leaves less for the next, and for the restart. */
 static uint64_t index_to_commit(struct hf_splitter *s, uint64_t asked_index)
 {
     uint64_t now_ms = s->env->boot_ms(s->env);
 
     if (asked_index == 0)
         return 0;
-    if (s->attempt_index == 0 || now_ms - s->attempt_ms > ATTEMPT_MS)
-        s->attempt_index = asked_index;
+    if (now_ms - s->attempt_ms > ATTEMPT_MS)
+        s->n_goals = 0;
     s->attempt_ms = now_ms;
-    return s->attempt_index;
+    if (s->n_goals == 0 || (s->n_goals < GOALS_MAX && s->goal_index <= s->durable_index)) {
+        s->goal_index = asked_index;
+        s->n_goals++;
+    }
+    return s->goal_index;
 }
 
 static void on_question(struct hf_splitter *s, const struct question *q)
