@@ -23,7 +23,8 @@ defect("cleanup-keeps-keys", "R210", "the cleanup ends although keys of other sh
        case=WAITS)
 
 defect("user-is-not-copied", "R201", "the common log omits changes of users",
-       ("src/machine/common/capture.c", "    common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n",
+       ("src/machine/common/capture.c",
+        "    common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n",
         "    if (!$user-is-not-copied)\n"
         "        common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n"),
        case=INHERITS)

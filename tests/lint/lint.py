@@ -137,7 +137,7 @@ PUBLIC = {
     "value": "reply",
     "placement": "fork step",
     "entry": "senders",
-    "map": "slots",
+    "map": "recovery slots",
     "uv": "io uv_env",
     "tls": "pem",
     "batch": "portable",
