@@ -361,7 +361,7 @@ static void render_shards(void)
         {HF_OP_SHARD_CANCEL, "!_SHARD-CANCEL"},     {HF_OP_SHARD_REPORT, "!_SHARD-REPORT 2"},
         {HF_OP_SHARD_PREFER, "!_SHARD-PREFER 2 a"}, {HF_OP_SHARD_PIN, "!_SHARD-PIN 2 a"},
         {HF_OP_SHARD_STAGE, "!_SHARD-STAGE 2 3 a"}, {HF_OP_SHARD_LOCK, "!_SHARD-LOCK 3 a"},
-        {HF_OP_SHARD_UNLOCK, "!_SHARD-UNLOCK a"},
+        {HF_OP_SHARD_UNLOCK, "!_SHARD-UNLOCK a"},   {HF_OP_SHARD_RECOVER, "!_SHARD-RECOVER 2 3"},
     };
     struct hf_buf payload = {0};
 
@@ -384,6 +384,10 @@ static void render_shards(void)
     hf_buf_put_slice(&payload, hf_slice_str(HASH)); /* a change may contain a user */
     expect(HF_OP_COMMON, hf_buf_slice(&payload), "!_COMMON SHARD 2 AFTER 40 (redacted)");
     expect(HF_OP_COMMON_RIGHTS, hf_buf_slice(&payload), "!_COMMON-RIGHTS SHARD 2 AFTER 40 (redacted)");
+    payload.len = sizeof(uint32_t) + 2 * sizeof(uint64_t);
+    hf_buf_put_u32(&payload, 1);
+    hf_buf_put_slice(&payload, hf_slice_str(HASH));
+    expect(HF_OP_COMMON_REPLACE, hf_buf_slice(&payload), "!_COMMON-REPLACE SHARD 2 AT 40");
     hf_buf_free(&payload);
 }
 
