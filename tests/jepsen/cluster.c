@@ -241,27 +241,21 @@ bool hj_has_short_journals(const struct hj_options *o)
     return o->faults && o->seed % 3 != 0;
 }
 
-/* With a machine, a node that joins is idle. */
-static void add_shard_options(const struct hj_node *node, char addresses[2][96], char **argv, unsigned *n)
+static void add_shard_options(const struct hj_node *node, char address[96], char **argv, unsigned *n)
 {
-    snprintf(addresses[0], sizeof addresses[0], "%s:%d", node->host, node->cluster_port);
+    snprintf(address, 96, "%s:%d", node->host, node->cluster_port);
     argv[(*n)++] = "--cluster-listen";
-    argv[(*n)++] = addresses[0];
-    if (!node->is_joined)
-        return;
-    argv[(*n)++] = "--machine";
-    argv[(*n)++] = node->name;
-    if (!node->relay_port)
-        return;
-    snprintf(addresses[1], sizeof addresses[1], "%s:%d", node->host, node->relay_port);
-    argv[(*n)++] = "--peer-advertise";
-    argv[(*n)++] = addresses[1];
+    argv[(*n)++] = address;
+    if (node->is_joined) { /* with this option, it is idle */
+        argv[(*n)++] = "--machine";
+        argv[(*n)++] = node->name;
+    }
 }
 
 bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
 {
     char listen[96], peer_listen[96], kafka_listen[96], id[16], *extra = NULL, *argv[64], join[512] = "";
-    char addresses[2][96];
+    char cluster_listen[96];
     unsigned n = 0;
 
     if (c->mode == HJ_MODE_FOREIGN)
@@ -276,7 +270,7 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
         for (unsigned i = 0; i < c->n; i++)
             if (&c->nodes[i] != node)
                 snprintf(join + strlen(join), sizeof join - strlen(join), "%s%s:%d", *join ? "," : "", c->nodes[i].host,
-                         c->nodes[i].relay_port ? c->nodes[i].relay_port : c->nodes[i].peer_port);
+                         c->nodes[i].peer_port);
         argv[n++] = "--name";
         argv[n++] = node->name;
         argv[n++] = "--join";
@@ -297,7 +291,7 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
         argv[n++] = kafka_listen;
     }
     if (c->o->shards)
-        add_shard_options(node, addresses, argv, &n);
+        add_shard_options(node, cluster_listen, argv, &n);
     argv[n++] = "--http-listen";
     argv[n++] = "";
     argv[n++] = "--dir";
@@ -716,7 +710,10 @@ bool hj_cluster_open(struct hj_cluster *c, const struct hj_options *o)
         }
     }
     if (o->use_relay || !hj_network_open(c)) {
-        if (!o->use_relay)
+        if (!o->use_relay && o->shards)
+            fprintf(stderr, "holdfast-jepsen: network namespaces are not available; using loopback instead, without "
+                            "the faults partition and net\n");
+        else if (!o->use_relay)
             fprintf(
                 stderr, "holdfast-jepsen: network namespaces are not available; using relays on loopback instead%s\n",
                 o->faults & (1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE) ? ", without the faults member and damage" : "");

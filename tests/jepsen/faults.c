@@ -284,6 +284,8 @@ static void do_fault(struct hj_faults *f, enum hj_fault kind, unsigned depth);
 /* Relays know the first members only, and a repair needs a majority without the damaged node. */
 unsigned hj_possible(const struct hj_faults *f)
 {
+    if (f->cluster->mode == HJ_MODE_RELAY && f->o->shards)
+        return f->o->faults & ~(1u << HJ_F_PARTITION | 1u << HJ_F_NET);
     if (f->cluster->mode == HJ_MODE_RELAY)
         return f->o->faults & ~(1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE);
     return f->cluster->n < 3 ? f->o->faults & ~(1u << HJ_F_DAMAGE) : f->o->faults;

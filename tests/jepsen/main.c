@@ -216,6 +216,8 @@ static int check_shards(struct hj_options *o)
         return usage("the workloads broker and ledger need topics, and cannot be used with --shards", "");
     if (o->faults & of_one_shard)
         return usage("the faults member and damage cannot be used with --shards", "");
+    if (o->use_relay && o->faults & (1u << HJ_F_PARTITION | 1u << HJ_F_NET))
+        return usage("with --shards, the faults partition and net cannot be used with --relay", "");
     if (o->nodes < 3 || o->shards * o->nodes >= HJ_NODES_MAX)
         return usage("--shards requires at least 3 voters in each shard, and at most 15 in all", "");
     snprintf(o->tag, sizeof o->tag, "{a}"); /* its slot moves in the first and the third split */

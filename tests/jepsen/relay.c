@@ -1,7 +1,7 @@
 /* relay.c: the fallback network where namespaces are not permitted. All nodes are on loopback, and each node's
  * advertised peer address is a relay in the harness. A relay identifies the connecting node (the socket's owner, in
  * /proc), so each direction of a stream can be stalled, delayed or throttled separately. All relays run in one
- * thread. */
+ * thread. That is too slow for the connections of several shards, so with --shards the nodes bypass the relays. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"
@@ -19,7 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define STREAMS_MAX 512u
+#define STREAMS_MAX 256u
 #define CHUNK       65536u
 
 struct way {
@@ -275,9 +275,9 @@ bool hj_relays_open(struct hj_cluster *c)
         close(b);
         close(k);
         close(m);
-        node->relay_port = r->ports[i];
         if (!node->is_joined)
-            hf_buf_printf(&peers, "%s%u=127.0.0.1:%d", i ? "," : "", i + 1, r->ports[i]);
+            hf_buf_printf(&peers, "%s%u=127.0.0.1:%d", i ? "," : "", i + 1,
+                          c->o->shards ? node->peer_port : r->ports[i]);
     }
     hf_buf_put_u8(&peers, 0);
     c->peers = hf_strdup((char *)peers.data);

@@ -111,7 +111,6 @@ struct hj_node {
     unsigned number;
     char host[64];
     int port, peer_port, kafka_port, cluster_port;
-    int relay_port; /* at which the other nodes reach it; 0 = none */
     unsigned shard; /* after the last change; HJ_NO_SHARD if it is idle */
     char *dir, *log, *name, *clock_file;
     int64_t *clock_ns; /* memory-mapped offset of the node's wall clock */

@@ -136,10 +136,10 @@ void hj_tool_start(struct hj_cluster *c, struct hj_tool *t, unsigned first, cons
     const char *argv[] = {c->o->tool, "rebalance", option, value, "--server", servers, NULL};
     int log;
 
-    for (unsigned i = 0; i < 2 * c->n; i++) {
-        unsigned at = (i + t->runs) % c->n;
+    for (unsigned i = 0; i < 2 * HJ_NODES_MAX; i++) {
+        unsigned at = (i + t->runs) % HJ_NODES_MAX; /* so that the runs begin with different nodes */
 
-        if ((first >> at & 1) == (i < c->n))
+        if (at < c->n && (first >> at & 1) == (i < HJ_NODES_MAX))
             snprintf(servers + strlen(servers), sizeof servers - strlen(servers), "%s%s:%d", *servers ? "," : "",
                      c->nodes[at].host, c->nodes[at].port);
     }
