@@ -331,7 +331,7 @@ static bool observe(struct run *r, struct watch *w, const struct rebalance_actio
     if (a->verb == REBALANCE_BLOCKED)
         snprintf(w->cause, sizeof w->cause, "%.*s", (int)text.len, (const char *)text.ptr);
     if (a->verb != REBALANCE_WAIT) {
-        if (now_ms - w->blocked_ms >= LINE_MS / 5)
+        if (*w->cause && now_ms - w->blocked_ms >= LINE_MS / 5)
             show_progress(r, w, W(w->cause));
         return now_ms - w->blocked_ms <= patience_ms ||
                FAIL(r, "no progress for %" PRIu64 " s: %s", r->options->patience_s, w->cause);
@@ -375,9 +375,11 @@ static bool carry_out(struct run *r, const struct rebalance_step *step)
 
 /* ---- plans --------------------------------------------------------------------------------------------- */
 
-/* Nodes restart when they join or leave a shard. */
+/* Nodes restart when they join or leave a shard. During a split, the plan is to wait for its end in any case. */
 static bool is_settled(const struct hf_listing *l)
 {
+    if (l->is_splitting)
+        return true;
     for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
         if (!n->is_connected && n->role != HF_LISTED_VOTER && hf_names_have(l->shards[n->shard].staged, n->name))
             return false;
