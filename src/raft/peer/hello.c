@@ -200,9 +200,13 @@ int hf_hello_decode(struct hf_slice bytes, const struct hf_hello *ours, struct h
     }
     if (h.protocol_max <= ours->protocol_max)
         is_good = is_good && hf_reader_done(&in) && (flags & ~FLAG_FORMED) == 0;
-    /* A node without an id may only ask to join; the other channels are between members. */
-    if (!is_good || channel >= HF_CHANNELS || (h.node_id == 0 && channel != HF_CHANNEL_JOIN)) {
+    if (!is_good || channel >= HF_CHANNELS) {
         snprintf(why, why_size, "malformed hello");
+        return HF_E_INVALID;
+    }
+    /* This is normal between the admission of a node and its restart. */
+    if (h.node_id == 0 && channel != HF_CHANNEL_JOIN) {
+        snprintf(why, why_size, "a node that is not a member yet can only ask to join");
         return HF_E_INVALID;
     }
     h.channel = (enum hf_channel)channel;
