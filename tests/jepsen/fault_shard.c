@@ -16,7 +16,7 @@
 #define RERUN_MS        300    /* after a run of the tool that has failed */
 #define LOOK_MS         100    /* between two listings */
 #define SHORT_LOCK_MS   700    /* the remaining time of a killed tool's lock */
-#define LOCK_WAIT_MS    15000  /* for the next run to take the lock */
+#define LOCK_WAIT_MS    4000   /* for the next run to take the lock, which it defers while a learner is absent */
 #define STALL_MS        180000 /* of one step, without other faults; for hangs, not for slow machines */
 #define COUNT_MS        10000
 #define POINTS_PER_STEP 4u
@@ -48,7 +48,7 @@ struct hj_shards {
     enum step step, end;
     int64_t restarted; /* when the tool was killed in this step; 0 = not yet */
 
-    unsigned splits, moves, losses, kills[STEPS], move_kills;
+    unsigned splits, cancellations, moves, losses, kills[STEPS], move_kills;
     char doubt[160];
 };
 
@@ -201,6 +201,8 @@ static void kill_leader(struct hj_shards *s, struct hj_node *leader)
     hj_load_note(s->f->load, HJ_NOTE_BEGIN, "rebalance", text);
     hj_node_kill(c, leader, SIGKILL);
     *(s->change == SPLIT ? &s->kills[s->step] : &s->move_kills) += 1;
+    for (unsigned i = s->step + 1; i < s->end; i++) /* see begin_again */
+        hj_hold(c, s->points[i]);
     hj_release(c, s->points[s->step++]);
     hj_sleep_until(hj_now() + dice(s, 600) * HJ_MS);
     hj_node_start(c, leader);
@@ -225,6 +227,16 @@ static void strike_cleanup(struct hj_shards *s, unsigned held)
     kill_leader(s, leader);
 }
 
+/* The split was canceled. Its nodes must pass the later points before they can become learners again. */
+static void begin_again(struct hj_shards *s)
+{
+    release_all(s);
+    s->step = LEARNERS;
+    s->restarted = 0;
+    s->cancellations++;
+    hj_hold(s->f->cluster, s->points[LEARNERS]);
+}
+
 static void strike(struct hj_shards *s)
 {
     struct hj_cluster *c = s->f->cluster;
@@ -243,9 +255,8 @@ static void strike(struct hj_shards *s)
         strike_cleanup(s, held);
     if (!held || s->step >= CLEANUP || !hj_list_shards(c, &l))
         return;
-    if (l.is_splitting != (s->step != LEARNERS)) { /* it was canceled, and the tool needs these nodes again */
-        hj_release(c, s->points[s->step++]);
-        s->restarted = 0;
+    if (!l.is_splitting && s->step != LEARNERS) {
+        begin_again(s);
     } else if (!s->restarted) {
         if (s->tool.pid)
             restart_tool(s, hj_tool_has_lock(&s->tool, &l) ? l.owner : NULL);
@@ -359,6 +370,8 @@ void hj_shards_describe(const struct hj_shards *s, struct hf_buf *out)
 {
     hf_buf_printf(out, "; %u splits, %u moves (%u from a node that was down), %u runs of the tool (%u failed)",
                   s->splits, s->moves, s->losses, s->tool.runs, s->tool.failures);
+    if (s->cancellations)
+        hf_buf_printf(out, ", %u splits canceled", s->cancellations);
     hf_buf_printf(out, "; the tool and the leader of shard 0 were killed in:");
     for (unsigned i = 0; i < STEPS; i++)
         hf_buf_printf(out, " %s %u,", steps[i].name, s->kills[i]);

@@ -97,7 +97,7 @@ void hj_hold(const struct hj_cluster *c, const char *point)
     int fd;
 
     path_of(c, point, path);
-    fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     if (fd >= 0)
         close(fd);
 }
