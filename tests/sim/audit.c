@@ -426,6 +426,16 @@ static bool may_run(const struct shard *sh, int32_t slot, uint64_t index)
     return slot < 0 || hf_sim_serves(sh, (uint32_t)slot, index);
 }
 
+/* A child checks ownership when it replies, so a read may have run just before `finish`. Until then the slot has not
+ * changed since the fork. */
+static bool was_awaited(const struct shard *sh, int32_t slot, uint64_t index)
+{
+    const struct shard_map *m = hf_sim_map_at(sh, index);
+
+    return slot >= 0 && m && m->map->n_shards == sh->id && hf_map_is_waiting(m->map, (uint32_t)slot) &&
+           hf_sim_serves(sh, (uint32_t)slot, UINT64_MAX);
+}
+
 /* Sets r->shard. A slot's indexes rise from a parent to its child, so only one shard has served it at an index. */
 static bool find_shard(struct sim *s, struct request *r, bool is_write)
 {
@@ -435,8 +445,9 @@ static bool find_shard(struct sim *s, struct request *r, bool is_write)
         struct shard *sh = s->shards[i];
 
         if (index > sh->fork_index && index <= hf_model_index(sh->model) &&
-            (r->slot == HF_SLOT_NONE ? hf_model_commands(sh->model, r->sum) != NULL
-                                     : may_run(sh, r->slot, index - is_write))) {
+            (r->slot == HF_SLOT_NONE
+                 ? hf_model_commands(sh->model, r->sum) != NULL
+                 : may_run(sh, r->slot, index - is_write) || (!is_write && was_awaited(sh, r->slot, index)))) {
             r->shard = sh;
             return true;
         }
