@@ -52,5 +52,6 @@ defect("damaged-voters-leave-together", "R76", "the leader demotes a damaged vot
 
 defect("demoted-node-trusts-its-log", "R280", "a restarted node stops asking for its vote as soon as it knows a leader",
        ("src/raft/members/join.c", "        !c->membership->may_be_demoted) {\n",
-        "        (!c->membership->may_be_demoted || ($demoted-node-trusts-its-log && hf_consensus_leader(c) != 0))) {\n"),
+        "        (!c->membership->may_be_demoted ||\n"
+        "         ($demoted-node-trusts-its-log && hf_consensus_leader(c) != 0))) {\n"),
        case="schedules test_r280_a_node_that_missed_its_demotion_gets_its_vote_back")
