@@ -23,10 +23,11 @@ static void close_listeners(struct hf_notify *nt)
                     "clients=%" PRIu64, n);
 }
 
-/* The messages of entries that a node replays after a start have been delivered before. */
+/* The messages of entries that a node replays after a start have been delivered before. Once it knows a leader, no
+ * other problem may suppress a message, because its subscribers would not learn of the gap. */
 static bool is_ready(struct hf_notify *nt)
 {
-    nt->is_ready = nt->is_ready || hf_notify_status(nt)->is_serving;
+    nt->is_ready = nt->is_ready || hf_notify_status(nt)->leader_id != 0;
     return nt->is_ready;
 }
 

@@ -544,6 +544,7 @@ struct fake *fake_new(void)
         f->peers[i] = (struct hf_node_peer_status){
             .id = 2 + i, .address = "", .client_address = "", .cluster_address = "", .role = "voter", .name = ""};
     f->status = (struct hf_node_status){.is_serving = true,
+                                        .leader_id = 2,
                                         .role = "follower",
                                         .self_role = "voter",
                                         .client_address = "",

@@ -109,6 +109,29 @@ START_TEST(test_messages_go_to_all_who_listen_in_their_order)
 }
 END_TEST
 
+/* A stalled disk is such a problem. */
+START_TEST(test_only_replayed_messages_are_dropped_on_a_node_with_a_problem)
+{
+    struct fake *f = fake_new();
+    struct fake_client *c;
+
+    fake_open(f);
+    c = fake_connect(f);
+    f->status.is_serving = false;
+    f->status.leader_id = 0;
+    fake_send(c, "SUBSCRIBE a\r\n");
+    fake_turn(f);
+    c->received.len = 0;
+    fake_publish(f, 3, "a", "1");
+    fake_turn(f);
+    f->status.leader_id = 2;
+    fake_publish(f, 4, "a", "2");
+    fake_turn(f);
+    fake_expect(c, MESSAGE("2"));
+    fake_free(f);
+}
+END_TEST
+
 /* This node has taken over a copy of the state: it does not know what was said meanwhile. */
 START_TEST(test_who_may_have_missed_a_message_is_closed)
 {
@@ -212,6 +235,7 @@ void test_listen_add(TCase *t)
 {
     tcase_add_test(t, test_what_did_not_arrive_goes_back);
     tcase_add_test(t, test_messages_go_to_all_who_listen_in_their_order);
+    tcase_add_test(t, test_only_replayed_messages_are_dropped_on_a_node_with_a_problem);
     tcase_add_test(t, test_who_may_have_missed_a_message_is_closed);
     tcase_add_test(t, test_an_entry_is_one_message_for_each_watch);
     tcase_add_test(t, test_a_watch_goes_on_behind_an_index);
