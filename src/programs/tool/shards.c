@@ -19,6 +19,16 @@ static const char *const states[] = {"serving", "splitting", "cleaning", "unreac
 
 /* ---- the reply ----------------------------------------------------------------------------------------- */
 
+/* Larger sizes count as this, so that the sums of a plan cannot overflow. */
+#define BYTES_MAX (UINT64_C(1) << 50)
+
+static uint64_t bytes_of(const redisReply *row, const char *name)
+{
+    uint64_t bytes = hf_tool_uint(row, name);
+
+    return bytes < BYTES_MAX ? bytes : BYTES_MAX;
+}
+
 static uint32_t index_of(const char *const *words, uint32_t n, const char *word, uint32_t otherwise)
 {
     for (uint32_t i = 0; i < n; i++)
@@ -51,15 +61,16 @@ static void read_names(char out[HF_LISTED_NAMES_BYTES], const redisReply *array)
 static void read_node(struct hf_listing *l, const redisReply *row, uint32_t shard)
 {
     const redisReply *free_bytes = hf_tool_field(row, "free-bytes");
-    struct hf_listed_node n = {
-        .shard = shard,
-        .id = hf_tool_uint(row, "number") - (shard != HF_SHARD_NONE ? hf_node_number(shard, 0) : 0),
-        .is_connected = shard == HF_SHARD_NONE || hf_tool_uint(row, "connected") != 0,
-        .is_ready = hf_tool_uint(row, "ready") != 0,
-        .level = (uint32_t)hf_tool_uint(row, "level"),
-        .free_bytes = free_bytes && free_bytes->type == REDIS_REPLY_INTEGER ? free_bytes->integer : -1,
-        .copy_done = hf_tool_uint(row, "copy-done"),
-        .copy_bytes = hf_tool_uint(row, "copy-bytes")};
+    bool has_free_bytes = free_bytes && free_bytes->type == REDIS_REPLY_INTEGER && free_bytes->integer >= 0;
+    struct hf_listed_node n = {.shard = shard,
+                               .id = hf_tool_uint(row, "number") -
+                                     (shard != HF_SHARD_NONE ? hf_node_number(shard, 0) : 0),
+                               .is_connected = shard == HF_SHARD_NONE || hf_tool_uint(row, "connected") != 0,
+                               .is_ready = hf_tool_uint(row, "ready") != 0,
+                               .level = (uint32_t)hf_tool_uint(row, "level"),
+                               .free_bytes = has_free_bytes ? (int64_t)bytes_of(row, "free-bytes") : -1,
+                               .copy_done = bytes_of(row, "copy-done"),
+                               .copy_bytes = bytes_of(row, "copy-bytes")};
     const struct hf_listed_node *known;
 
     if (shard != HF_SHARD_NONE)
@@ -92,7 +103,7 @@ static bool read_shard(struct hf_listing *l, const redisReply *row)
     s->level = (uint32_t)hf_tool_uint(row, "level");
     s->keys = hf_tool_uint(row, "keys");
     s->databases = hf_tool_uint(row, "databases");
-    s->bytes = hf_tool_uint(row, "bytes");
+    s->bytes = bytes_of(row, "bytes");
     s->writes = hf_tool_uint(row, "writes");
     s->reads = hf_tool_uint(row, "reads");
     s->common_lag = hf_tool_uint(row, "common-lag");
