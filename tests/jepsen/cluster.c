@@ -617,7 +617,7 @@ void hj_cluster_judge(struct hj_cluster *c, double seconds)
 
             is_same = strcmp(index[i], index[first]) == 0;
             if (!is_same)
-                snprintf(why, sizeof why, "node %u is at index %s, node %u at %s", c->nodes[i].number, index[i],
+                snprintf(why, sizeof why, "node %u is at index %.31s, node %u at %.31s", c->nodes[i].number, index[i],
                          c->nodes[first].number, index[first]);
         }
         for (unsigned i = 1; i < c->n && is_same; i++)
