@@ -3,6 +3,7 @@
 
     tests/runner/meson_suite.py BUILD NAME [OPTION ...]     the log is BUILD/meson-logs/NAME.txt"""
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +11,9 @@ from pathlib import Path
 build, name, *options = sys.argv[1:]
 log = Path(build, "meson-logs", f"{name}.json")
 log.unlink(missing_ok=True)
+# Each test gets a session of its own, and Linux with autogroups applies niceness only within a session.
+if niceness := os.nice(0):
+    options += ["--wrapper", f"""sh -c '{{ echo {niceness} >/proc/self/autogroup; }} 2>/dev/null; exec "$@"' sh"""]
 status = subprocess.run(["meson", "test", "-C", build, "--no-rebuild", "--print-errorlogs", "--num-processes", "2",
                          "--logbase", name, *options], check=False).returncode
 passed = failed = skipped = 0

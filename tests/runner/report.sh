@@ -65,7 +65,7 @@ beside() {
         set +m
         trap - EXIT INT TERM
         renice -n "$2" -p $BASHPID >/dev/null
-        [ "$2" = 0 ] || patience=5
+        [ "$2" = 0 ] || patience=10
         where=" ($1)" lap='' lap_used=0 lane_began=$SECONDS
         "$3"
         step ""

@@ -1,7 +1,8 @@
-/* fake_size.c: store/size.h for the model in fake_store.c, and what commands use of sample.h and usage.h. Unlike the
- * real store, it counts the gaps of long strings. */
+/* fake_size.c: store/size.h for the model in fake_store.c, and what commands use of sample.h, scatter.h and usage.h.
+ * Unlike the real store, it counts the gaps of long strings. */
 #include "store/items.h"
 #include "store/sample.h"
+#include "store/scatter.h"
 #include "store/size.h"
 #include "store/usage.h"
 
@@ -72,4 +73,9 @@ struct hf_use hf_store_use_of(const struct hf_store *s, struct hf_slice key)
     (void)s;
     (void)key;
     return (struct hf_use){0};
+}
+
+uint64_t hf_store_scan_scattered(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data)
+{
+    return hf_store_scan(s, cursor, count, cb, data);
 }

@@ -4,7 +4,6 @@
 #include "store/items.h"
 #include "store/long.h"
 #include "store/pause.h"
-#include "store/scatter.h"
 #include "store/store.h"
 
 #include "base/assert.h"
@@ -732,11 +731,6 @@ uint64_t hf_store_scan(struct hf_store *s, uint64_t cursor, uint64_t count, hf_s
             return cursor + 1;
     }
     return cursor < s->n ? cursor : 0;
-}
-
-uint64_t hf_store_scan_scattered(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data)
-{
-    return hf_store_scan(s, cursor, count, cb, data);
 }
 
 bool hf_store_random(struct hf_store *s, uint64_t rnd, struct hf_slice *key)
