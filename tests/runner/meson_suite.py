@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs `meson test`, and reports its results in the form of the other suites.
 
-    tests/runner/meson_suite.py BUILD NAME [OPTION ...]     the log is BUILD/meson-logs/NAME.txt"""
+    tests/runner/meson_suite.py BUILD NAME [OPTION ...]     the log is BUILD/meson-logs/NAME*.txt"""
 import json
 import os
 import subprocess
@@ -9,11 +9,11 @@ import sys
 from pathlib import Path
 
 build, name, *options = sys.argv[1:]
-log = Path(build, "meson-logs", f"{name}.json")
-log.unlink(missing_ok=True)
 # Each test gets a session of its own, and Linux with autogroups applies niceness only within a session.
 if niceness := os.nice(0):
     options += ["--wrapper", f"""sh -c '{{ echo {niceness} >/proc/self/autogroup; }} 2>/dev/null; exec "$@"' sh"""]
+log = Path(build, "meson-logs", f"{name}-sh.json" if niceness else f"{name}.json")
+log.unlink(missing_ok=True)
 status = subprocess.run(["meson", "test", "-C", build, "--no-rebuild", "--print-errorlogs", "--num-processes", "2",
                          "--logbase", name, *options], check=False).returncode
 passed = failed = skipped = 0
