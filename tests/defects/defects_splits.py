@@ -36,6 +36,10 @@ defect("promotion-during-split", "R213", "the members of a parent change while i
         "    if (!$promotion-during-split && map && map->split.is_pending && (shard =="),
        case="schedules test_r213_a_learner_is_not_promoted_after_its_split")
 
+defect("promotion-after-split", "R213", "a learner that has not forked yet is promoted after the decision",
+       ("src/shard/split/split.c", "    if (store_id != 0) {", "    if (!$promotion-after-split && store_id != 0) {"),
+       case="schedules test_r213_a_slow_learner_is_not_promoted_after_the_decision")
+
 defect("share-falls-at-once", "R214", "a shard's share of maxmemory falls before its cleanup",
        ("src/machine/command/stored_map.c", "    n = slots_before_split(s);",
         "    n = $share-falls-at-once ? 0 : slots_before_split(s);"),

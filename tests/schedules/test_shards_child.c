@@ -156,6 +156,22 @@ START_TEST(test_r213_a_learner_is_not_promoted_after_its_split)
 }
 END_TEST
 
+/* The other two nodes of the child finish the split. */
+START_TEST(test_r213_a_slow_learner_is_not_promoted_after_the_decision)
+{
+    struct sim *s = before_split(story_new(7), 3);
+    const char *text;
+
+    story_split(s, 0, STORY_UPPER, 1, 3, STORY_LOGGED);
+    story_hang(s, &s->nodes[3], "hf-state", 2000);
+    story_continue(s, STORY_DECIDED);
+    ck_assert_int_ne(story_operate(s, &s->nodes[0], HF_MEMBER_PROMOTE, "m4", "", &text), 0);
+    ck_assert_msg(strstr(text, "is leaving this shard") != NULL, "%s", text);
+    story_continue(s, STORY_COMPLETE);
+    story_end(s);
+}
+END_TEST
+
 /* The child has a lease from shard 0, and runs without contact for longer than the lease lasts. */
 START_TEST(test_r204_a_child_of_shard_0_neither_ends_leases_nor_logs_changes)
 {
@@ -225,6 +241,7 @@ TCase *child_cases(void)
     tcase_add_test(tc, test_r19_a_learner_that_has_lost_its_disk_joins_the_child_as_a_new_member);
     tcase_add_test(tc, test_r245_a_learner_that_was_promoted_does_not_fork);
     tcase_add_test(tc, test_r213_a_learner_is_not_promoted_after_its_split);
+    tcase_add_test(tc, test_r213_a_slow_learner_is_not_promoted_after_the_decision);
     tcase_add_test(tc, test_r204_a_child_of_shard_0_neither_ends_leases_nor_logs_changes);
     tcase_add_test(tc, test_r214_no_key_is_evicted_for_the_data_of_the_other_side);
     return tc;

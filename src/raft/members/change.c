@@ -368,15 +368,15 @@ static bool is_possible(const struct hf_consensus *c, const struct edit *edit, c
     return is;
 }
 
-void hf_members_set_guard(struct hf_consensus *c, enum hf_members_verdict (*guard)(void *data), void *data)
+void hf_members_set_guard(struct hf_consensus *c, hf_members_guard *guard, void *data)
 {
     c->membership->guard = guard;
     c->membership->guard_data = data;
 }
 
-static enum hf_members_verdict ask_guard(const struct hf_consensus *c)
+static enum hf_members_verdict ask_guard(const struct hf_consensus *c, uint64_t store_id)
 {
-    return c->membership->guard ? c->membership->guard(c->membership->guard_data) : HF_MEMBERS_FREE;
+    return c->membership->guard ? c->membership->guard(c->membership->guard_data, store_id) : HF_MEMBERS_FREE;
 }
 
 /* Submits the edited configuration; the operation then waits for its commit. On a refusal, returns false and `why`. */
@@ -387,7 +387,7 @@ static bool submit_edit(struct hf_consensus *c, const struct edit *edit, char *w
     struct hf_log_entry *e;
     int rv, rc;
 
-    if (ask_guard(c) != HF_MEMBERS_FREE) {
+    if (ask_guard(c, 0) != HF_MEMBERS_FREE) {
         snprintf(why, why_size, "TRYAGAIN the members of a shard cannot change while it is being split");
         return false;
     }
@@ -433,10 +433,16 @@ static enum vote may_vote(struct hf_consensus *c, const struct raft_server *s, c
 {
     char name[HF_MEMBER_NAME_BYTES + 1];
     raft_index match = 0;
+    struct hf_member m;
 
     hf_consensus_member_name(s, name);
     if (s->role == RAFT_SPARE) {
         snprintf(why, why_size, "ERR %s has not joined yet: start a node with --join and --name %s", name, name);
+        return VOTE_NOT;
+    }
+    if (s->role == RAFT_STANDBY && hf_member_parse(s->id, s->address, &m) == 0 &&
+        ask_guard(c, m.store_id) == HF_MEMBERS_LEAVING) {
+        snprintf(why, why_size, "ERR %s is leaving this shard after a split", name);
         return VOTE_NOT;
     }
     if (!is_reachable(c, s->id)) {
@@ -525,7 +531,7 @@ static void advance(struct hf_consensus *c)
     default:
         HF_UNREACHABLE();
     }
-    if (vote == VOTE_NOW && ask_guard(c) == HF_MEMBERS_UNDECIDED)
+    if (vote == VOTE_NOW && ask_guard(c, 0) == HF_MEMBERS_UNDECIDED)
         vote = VOTE_SOON;
     op->awaits_member = vote == VOTE_SOON;
     if (vote != VOTE_NOW) {
@@ -600,7 +606,7 @@ static enum readiness is_ready(const struct hf_consensus *c)
         return WAIT;
     if (c->membership->operation.is_active || c->is_transferring || c->raft.configuration_uncommitted_index != 0)
         return BUSY;
-    return ask_guard(c) == HF_MEMBERS_UNDECIDED ? WAIT : READY;
+    return ask_guard(c, 0) == HF_MEMBERS_UNDECIDED ? WAIT : READY;
 }
 
 bool hf_members_may_change(const struct hf_consensus *c)

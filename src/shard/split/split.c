@@ -1,5 +1,6 @@
 /* split.c: opening, closing and events, and the commands that the other files submit. */
 #include "base/mem.h"
+#include "command/stored_map.h"
 #include "consensus/zones.h"
 #include "split/internal.h"
 
@@ -123,7 +124,7 @@ void hf_splitter_on_members(struct hf_splitter *s)
 }
 
 /* R213 */
-static enum hf_members_verdict guard_members(void *data)
+static enum hf_members_verdict guard_members(void *data, uint64_t store_id)
 {
     const struct hf_splitter *s = data;
     const struct hf_map *map = hf_state_map(s->parts.state);
@@ -135,6 +136,12 @@ static enum hf_members_verdict guard_members(void *data)
         return HF_MEMBERS_UNDECIDED;
     if (map && map->split.is_pending && (shard == map->split.parent || shard == map->n_shards))
         return HF_MEMBERS_SPLITTING;
+    if (store_id != 0) { /* a slow learner may fork after the decision */
+        struct hf_cleanup cleanup = hf_cleanup_parse(split_setting(s, HF_SETTING_CLEANUP));
+
+        if (hf_cleanup_removes(&cleanup, shard, store_id))
+            return HF_MEMBERS_LEAVING;
+    }
     return HF_MEMBERS_FREE;
 }
 
