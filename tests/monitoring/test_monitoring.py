@@ -178,6 +178,7 @@ def test_shards_are_shown_separately_and_added_up():
             expect("Keys", None, {None: 3})
             expect("Keys by shard", "shard", {"0": 1, "1": 2})
             expect("Slots by shard", "shard", {"0": 8192, "1": 8192})
+            expect("count(holdfast_applied_index)", None, {None: 2})  # the idle node would appear to lag
             expect("Entries behind", "shard", {None: 0, "1": 0})
             expect("Placement", "name", {"a": 3, "a-1": 3})
             expect("holdfast:node", "shard", {"0": 1, "1": 1, None: 1})

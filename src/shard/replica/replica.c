@@ -507,8 +507,6 @@ static void register_stats(struct hf_replica *node)
 {
     struct hf_stats *stats = node->stats;
 
-    node->applied_gauge = hf_stats_gauge(stats, "applied_index", NULL, "Highest index applied to the state");
-    node->durable_gauge = hf_stats_gauge(stats, "state_durable_index", NULL, "Highest index durable in SQLite");
     hf_gauge_set(
         hf_stats_gauge(stats, "build_info", "version=\"" HF_VERSION "\"", "Always 1; the label contains the release"),
         1);
@@ -858,6 +856,8 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
         *out = node;
         return 0;
     }
+    node->applied_gauge = hf_stats_gauge(stats, "applied_index", NULL, "Highest index applied to the state");
+    node->durable_gauge = hf_stats_gauge(stats, "state_durable_index", NULL, "Highest index durable in SQLite");
     node->rights = hf_rights_open();
     if (rc == 0)
         rc = open_consensus(node, why, why_size);
