@@ -368,7 +368,8 @@ static bool is_possible(const struct hf_consensus *c, const struct edit *edit, c
     return is;
 }
 
-void hf_members_set_guard(struct hf_consensus *c, hf_members_guard *guard, void *data)
+void hf_members_set_guard(struct hf_consensus *c, enum hf_members_verdict (*guard)(void *data, uint64_t store_id),
+                          void *data)
 {
     c->membership->guard = guard;
     c->membership->guard_data = data;

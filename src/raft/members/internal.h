@@ -133,7 +133,7 @@ struct hf_membership {
     uint64_t next_request;
     struct hf_task request_task;
     bool is_name_conflict_logged;
-    hf_members_guard *guard;
+    enum hf_members_verdict (*guard)(void *data, uint64_t store_id);
     void *guard_data;
 
     /* joining and leaving */

@@ -48,8 +48,8 @@ enum hf_members_verdict {
     HF_MEMBERS_LEAVING, /* the learner was named in a split that has ended */
 };
 /* `store_id` is that of a learner that is to become a voter, or 0. */
-typedef enum hf_members_verdict hf_members_guard(void *data, uint64_t store_id);
-void hf_members_set_guard(struct hf_consensus *c, hf_members_guard *guard, void *data);
+void hf_members_set_guard(struct hf_consensus *c, enum hf_members_verdict (*guard)(void *data, uint64_t store_id),
+                          void *data);
 
 /* Sets the cluster's feature level, as read from the state. It determines what this node may send. */
 void hf_members_set_level(struct hf_consensus *c, uint32_t level);
