@@ -119,7 +119,7 @@ static void on_raised(struct hf_propose_req *req, enum hf_fate fate, struct hf_s
 static uint32_t highest_level(const struct hf_operator *o)
 {
     const struct hf_map *map = hf_state_map(o->state);
-    uint32_t level = UINT32_MAX;
+    uint32_t level = HF_LEVEL_MAX;
 
     for (uint32_t i = 1; map != NULL && hf_consensus_shard(o->consensus) == 0 && i < hf_map_n_listed(map); i++)
         if (map->shards[i].level < level)
