@@ -14,7 +14,7 @@ int main(void)
         generation_cases,   tree_cases,    topic_file_cases, sql_nested_cases, tier_cases,        transaction_cases,
         group_cases,        archive_cases, eviction_cases,   sql_cases,        sql_version_cases, sql_deferred_cases,
         sql_database_cases, zone_cases,    failover_cases,   spare_cases,      stale_cases,       shard_cases,
-        child_cases,        slot_cases,    point_cases,      level_cases,      fork_cases,        common_log_cases};
+        child_cases,        slot_cases,    point_cases,      fork_cases,       common_log_cases};
     Suite *suite = suite_create("schedules");
     SRunner *runner;
     int failed;

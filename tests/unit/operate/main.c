@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "command/operation.h"
 #include "consensus/zones.h"
+#include "map/map.h"
 #include "members/members.h"
 #include "operate/operate.h"
 #include "proxy/wire.h"
@@ -1096,6 +1097,27 @@ START_TEST(test_level_is_raised_by_the_leader)
 }
 END_TEST
 
+START_TEST(test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded)
+{
+    struct hf_map *map = hf_calloc(1, sizeof *map + 3 * sizeof map->shards[0]);
+
+    begin();
+    map->n_shards = 2;
+    map->shards[1].level = state.level = 1;
+    state.map = map;
+    consensus.members_level = HF_LEVEL_MAX;
+    hf_operator_on_role(o, 1);
+    test_env_pass(&te, 3000);
+    ck_assert_uint_eq(n_proposed, 0);
+    map->shards[1].level = 2;
+    test_env_pass(&te, 3000);
+    ck_assert_uint_eq(proposed_level, 2);
+    end_proposal(HF_FATE_UNKNOWN);
+    end();
+    hf_free(map);
+}
+END_TEST
+
 START_TEST(test_level_waits_for_all_members_and_never_passes_ours)
 {
     begin();
@@ -1152,6 +1174,7 @@ int main(void)
     tcase_add_test(t, test_no_settings);
     tcase_add_test(t, test_told_settings);
     tcase_add_test(t, test_level_is_raised_by_the_leader);
+    tcase_add_test(t, test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded);
     tcase_add_test(t, test_level_waits_for_all_members_and_never_passes_ours);
     suite_add_tcase(s, t);
     runner = srunner_create(s);
