@@ -76,6 +76,10 @@ enum hf_group_join_flags {
 
 extern const struct hf_command hf_commands_group[], hf_commands_group_internal[];
 
+/* Returns the slot of the name's hash tag, or 0 if it has none. The commands for a group have this slot, so those for
+ * several groups need one slot in a sharded cluster. Any thread. */
+uint32_t hf_group_slot(struct hf_slice name);
+
 /* After a restore: removes all members, so that they join again and resume at the committed offsets. */
 void hf_group_expel_all(struct hf_apply_ctx *cx);
 

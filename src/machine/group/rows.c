@@ -2,6 +2,7 @@
  * shape describes both. */
 #include "group/handlers.h"
 
+#include "command/slot.h"
 #include "group/consumer.h"
 #include "group/ops.h"
 #include "topic/topic.h"
@@ -186,6 +187,39 @@ static void visit_alter(const struct hf_args *args, const struct hf_inside *insi
     (void)visit_names(args, inside, "group:", 2, 3, HF_ACCESS_READ | HF_ACCESS_WRITE);
 }
 
+/* ---- slots --------------------------------------------------------------------------------------- */
+
+uint32_t hf_group_slot(struct hf_slice name)
+{
+    int32_t slot = hf_prefix_slot(name);
+
+    return slot < 0 ? 0 : (uint32_t)slot;
+}
+
+static int32_t slot_of_names(const struct hf_args *args, uint32_t first, uint32_t step)
+{
+    int32_t slot = HF_SLOT_NONE;
+
+    for (uint32_t i = first; i < args->n; i += step)
+        slot = hf_slot_join(slot, (int32_t)hf_group_slot(args->at[i]));
+    return slot;
+}
+
+static int32_t slot_of_first(const struct hf_args *args)
+{
+    return (int32_t)hf_group_slot(args->at[1]);
+}
+
+static int32_t slot_of_all(const struct hf_args *args)
+{
+    return slot_of_names(args, 1, 1);
+}
+
+static int32_t slot_of_alter(const struct hf_args *args)
+{
+    return slot_of_names(args, 2, 3);
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define ROW(name_, arity_, flags_)                                                                                     \
@@ -195,7 +229,7 @@ static void visit_alter(const struct hf_args *args, const struct hf_inside *insi
     ROW(name_, arity_, HF_CMD_WRITE), .op = (op_), .plan = (plan_), .apply = (apply_)
 #define READS(name_, arity_, read_) ROW(name_, arity_, HF_CMD_READ), .read = (read_)
 
-#define OF_MEMBER .visit = visit_member, .stands_for = "hf.group|commit"
+#define OF_MEMBER .visit = visit_member, .slot = slot_of_first, .stands_for = "hf.group|commit"
 
 #define OF_CONSUMERS(name_, arity_, flags_)                                                                            \
     .name = (name_), .arity = (arity_), .flags = (flags_) | HF_CMD_NO_MULTI, .level = HF_LEVEL_ASSIGNORS,              \
@@ -209,12 +243,14 @@ const struct hf_command hf_commands_group_internal[] = {
     {READS("_group-heartbeat", 5, group_read_heartbeat), OF_MEMBER},
     {WRITES("_group-leave", -2, HF_OP_GROUP_LEAVE, plan_words, group_apply_leave), OF_MEMBER},
     {WRITES("_group-commit", -6, HF_OP_GROUP_COMMIT, plan_words, group_apply_commit), .visit = visit_commit,
-     .stands_for = "hf.group|commit"},
-    {READS("_group-offsets", -4, group_read_offsets), .visit = visit_offsets, .stands_for = "hf.group|offsets"},
-    {READS("_group-describe", -1, group_read_describe), .visit = visit_describe, .stands_for = "hf.group|describe"},
+     .slot = slot_of_first, .stands_for = "hf.group|commit"},
+    {READS("_group-offsets", -4, group_read_offsets), .visit = visit_offsets, .slot = slot_of_first,
+     .stands_for = "hf.group|offsets"},
+    {READS("_group-describe", -1, group_read_describe), .visit = visit_describe, .slot = slot_of_all,
+     .stands_for = "hf.group|describe"},
     {READS("_group-list", 1, group_read_list), .stands_for = "hf.group|list"},
     {WRITES("_group-delete", -1, HF_OP_GROUP_DELETE, plan_words, group_apply_delete), .visit = visit_delete,
-     .stands_for = "hf.group|delete", .audit = {HF_AUDIT_TOPICS, 1, 0, 0, false}},
+     .slot = slot_of_all, .stands_for = "hf.group|delete", .audit = {HF_AUDIT_TOPICS, 1, 0, 0, false}},
     {.name = "_group-delete-offsets",
      .arity = -2,
      .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
@@ -224,19 +260,20 @@ const struct hf_command hf_commands_group_internal[] = {
      .plan = plan_words,
      .apply = group_apply_delete_offsets,
      .visit = visit_delete_offsets,
+     .slot = slot_of_first,
      .stands_for = "hf.group|delete",
      .audit = {HF_AUDIT_TOPICS, 1, 1, 0, false}},
     {OF_CONSUMERS("_group-examine", -14, HF_CMD_READ), .read = group_read_examine, OF_MEMBER},
     {OF_CONSUMERS("_group-beat", -14, HF_CMD_WRITE), .op = HF_OP_GROUP_BEAT, .plan = plan_words,
      .apply = group_apply_beat, OF_MEMBER},
     {OF_CONSUMERS("_group-reader", 4, HF_CMD_READ), .read = group_read_reader, .visit = visit_offsets,
-     .stands_for = "hf.group|offsets"},
+     .slot = slot_of_first, .stands_for = "hf.group|offsets"},
     {OF_CONSUMERS("_group-consumers", -1, HF_CMD_READ), .read = group_read_consumers, .visit = visit_describe,
-     .stands_for = "hf.group|describe"},
+     .slot = slot_of_all, .stands_for = "hf.group|describe"},
     {OF_CONSUMERS("_group-settings", -1, HF_CMD_READ), .read = group_read_settings, .visit = visit_settings,
-     .stands_for = "hf.group|describe"},
+     .slot = slot_of_all, .stands_for = "hf.group|describe"},
     {OF_CONSUMERS("_group-alter", -2, HF_CMD_WRITE), .op = HF_OP_GROUP_ALTER, .plan = plan_words,
-     .apply = group_apply_alter, .visit = visit_alter, .stands_for = "config|set"},
+     .apply = group_apply_alter, .visit = visit_alter, .slot = slot_of_alter, .stands_for = "config|set"},
     {READS("_group-due", 3, group_read_due)},
     {WRITES("_group-tick", -2, HF_OP_GROUP_TICK, plan_words, group_apply_tick)},
     {READS("_group-lags", 2, group_read_lags)},

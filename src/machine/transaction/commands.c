@@ -399,35 +399,35 @@ static void visit_offsets(const struct hf_args *args, const struct hf_inside *in
         visit_id(args, inside);
 }
 
-#define WRITE_ROW(name_, op_, arity_, handler, visit_, stands_for_)                                                    \
-    {                                                                                                                  \
-        .name = (name_), .op = (op_), .arity = (arity_), .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,                      \
-        .level = HF_LEVEL_TOPICS, .plan = plan_##handler, .apply = apply_##handler, .visit = (visit_),                 \
-        .stands_for = (stands_for_), .doc.group = HF_GROUP_TOPIC                                                       \
-    }
-#define READ_ROW(name_, arity_, handler)                                                                               \
-    {                                                                                                                  \
-        .name = (name_), .arity = (arity_), .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .level = HF_LEVEL_TOPICS,          \
-        .read = hf_transaction_read_##handler, .doc.group = HF_GROUP_TOPIC                                             \
-    }
+/* ---- rows ---------------------------------------------------------------------------------------- */
 
+static int32_t slot_zero(const struct hf_args *args)
+{
+    (void)args;
+    return 0;
+}
+
+#define ROW(name_, arity_, flags_)                                                                                     \
+    .name = (name_), .arity = (arity_), .flags = (flags_) | HF_CMD_NO_MULTI, .doc.group = HF_GROUP_TOPIC
+#define WRITES(name_, op_, arity_, flags_, handler)                                                                    \
+    ROW(name_, arity_, HF_CMD_WRITE | (flags_)), .op = (op_), .plan = plan_##handler, .apply = apply_##handler
+#define OF_CLIENT(visit_, stands_for_)                                                                                 \
+    .level = HF_LEVEL_TOPICS, .slot = slot_zero, .visit = (visit_), .stands_for = (stands_for_)
+#define READS(name_, arity_, handler)                                                                                  \
+    ROW(name_, arity_, HF_CMD_READ), .level = HF_LEVEL_TOPICS, .read = hf_transaction_read_##handler
+
+/* Groups and their pending offsets are in shard 0, so the commands that add them wait for no other shard. */
 const struct hf_command hf_commands_transaction_internal[] = {
-    WRITE_ROW("_txn-init", HF_OP_TRANSACTION_INIT, 5, init, visit_id, "hf.produce"),
-    WRITE_ROW("_txn-add", HF_OP_TRANSACTION_ADD, -4, add, visit_add, "hf.produce"),
-    WRITE_ROW("_txn-add-group", HF_OP_TRANSACTION_ADD_GROUP, 5, add_group, visit_add_group, "hf.group|commit"),
-    WRITE_ROW("_txn-offsets", HF_OP_TRANSACTION_OFFSETS, -9, offsets, visit_offsets, "hf.group|commit"),
-    WRITE_ROW("_txn-end", HF_OP_TRANSACTION_END, 6, end, visit_id, "hf.produce"),
-    WRITE_ROW("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, expire, visit_id, NULL),
-    {.name = "_restored",
-     .op = HF_OP_RESTORED,
-     .arity = 2,
-     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
-     .level = HF_LEVEL_RESTORES,
-     .plan = plan_restored,
-     .apply = apply_restored,
-     .doc.group = HF_GROUP_TOPIC},
-    READ_ROW("_txn-describe", -1, describe),
-    READ_ROW("_txn-list", 3, list),
-    READ_ROW("_txn-due", 3, due),
+    {WRITES("_txn-init", HF_OP_TRANSACTION_INIT, 5, HF_CMD_COMMON, init), OF_CLIENT(visit_id, "hf.produce")},
+    {WRITES("_txn-add", HF_OP_TRANSACTION_ADD, -4, HF_CMD_COMMON, add), OF_CLIENT(visit_add, "hf.produce")},
+    {WRITES("_txn-add-group", HF_OP_TRANSACTION_ADD_GROUP, 5, 0, add_group),
+     OF_CLIENT(visit_add_group, "hf.group|commit")},
+    {WRITES("_txn-offsets", HF_OP_TRANSACTION_OFFSETS, -9, 0, offsets), OF_CLIENT(visit_offsets, "hf.group|commit")},
+    {WRITES("_txn-end", HF_OP_TRANSACTION_END, 6, HF_CMD_COMMON, end), OF_CLIENT(visit_id, "hf.produce")},
+    {WRITES("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, 0, expire), OF_CLIENT(visit_id, NULL)},
+    {WRITES("_restored", HF_OP_RESTORED, 2, 0, restored), .level = HF_LEVEL_RESTORES},
+    {READS("_txn-describe", -1, describe), .slot = slot_zero},
+    {READS("_txn-list", 3, list), .slot = slot_zero},
+    {READS("_txn-due", 3, due)},
     {0},
 };
