@@ -58,6 +58,13 @@ struct node *story_leader_of(struct sim *s, uint32_t shard)
     return hf_sim_leader_of(s, hf_sim_shard(s, shard));
 }
 
+struct node *story_leader_of_slot(struct sim *s, uint32_t slot)
+{
+    const struct hf_map *map = story_map(s, 0);
+
+    return story_leader_of(s, map ? map->owners[slot] : 0);
+}
+
 void story_cut_shards(struct sim *s, uint32_t a, uint32_t b)
 {
     for (const struct node *x = s->nodes; x < s->nodes + s->n_all; x++)

@@ -46,6 +46,8 @@ void story_continue(struct sim *s, enum story_step step);
 
 /* Waits for a leader of this shard that has committed an entry. */
 struct node *story_leader_of(struct sim *s, uint32_t shard);
+/* The same for the shard that owns this slot in the newest map of shard 0. */
+struct node *story_leader_of_slot(struct sim *s, uint32_t slot);
 /* Cuts every link between the nodes that are in these shards now. After STORY_FORKED, cutting the child from shard 0
  * holds back its report. story_heal_links ends it. */
 void story_cut_shards(struct sim *s, uint32_t a, uint32_t b);

@@ -273,16 +273,7 @@ bool story_step(struct sim *s)
 
 struct node *story_leader_now(struct sim *s)
 {
-    struct node *best = NULL;
-
-    for (unsigned i = 0; i < s->n_all; i++) {
-        struct node *n = &s->nodes[i];
-
-        if (n->node && hf_consensus_role(story_member(n)) == HF_ROLE_LEADER &&
-            (!best || hf_consensus_term(story_member(n)) > hf_consensus_term(story_member(best))))
-            best = n;
-    }
-    return best;
+    return hf_sim_leader_of(s, s->shards[0]);
 }
 
 static bool has_leader(struct sim *s, void *data)

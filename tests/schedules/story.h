@@ -25,6 +25,12 @@ void story_end(struct sim *s);
 /* Frees the story without the final checks, for cases in which a node stops permanently. */
 void story_drop(struct sim *s);
 
+#define STORY_UNTIL_MS 120000u
+/* Runs in steps of step_ms until the condition holds, which may send commands. */
+#define story_until(s, step_ms, condition)                                                                             \
+    for (uint64_t until_ms_ = hf_sim_now_ms(s) + STORY_UNTIL_MS; !(condition); story_run(s, step_ms))                  \
+    ck_assert_msg(hf_sim_now_ms(s) < until_ms_, "never happened: %s", #condition)
+
 /* Runs for ms and asserts that no check has failed. */
 void story_run(struct sim *s, uint64_t ms);
 /* Runs until is_so returns true; fails the case on timeout. */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "batch/batch.h"
 #include "command/hidden.h"
+#include "sim/kafka.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -34,16 +35,44 @@ void topics_set(struct sim *s, const char *name, const char *value)
     ck_assert_str_eq(topics_ask(s, 0, HF_COMMAND_SETTING " config.%s %s", name, value), "OK");
 }
 
-void topics_begin(struct sim *s, unsigned n, unsigned n_all)
+static void prepare(struct sim *s)
 {
     char bytes[16];
 
-    s->has_no_model = true;
-    story_begin(s, n, n_all);
     story_wait(s, has_level, NULL, ASK_MS, "feature level of topics");
     story_connect(s, 0, story_leader(s, NULL, ASK_MS));
     snprintf(bytes, sizeof bytes, "%u", TOPICS_BLOCK_BYTES);
     topics_set(s, "topic-block-bytes", bytes);
+}
+
+void topics_begin(struct sim *s, unsigned n, unsigned n_all)
+{
+    s->has_no_model = true;
+    story_begin(s, n, n_all);
+    prepare(s);
+}
+
+void topics_begin_idle(struct sim *s, unsigned n, unsigned n_all)
+{
+    s->has_no_model = true;
+    story_begin_idle(s, n, n_all);
+    prepare(s);
+}
+
+struct sim *topics_of_two(unsigned voters, unsigned n_idle, uint64_t seed)
+{
+    struct sim *s = story_new(seed);
+
+    topics_begin_idle(s, voters, 2 * voters + n_idle);
+    story_assign(s, 0, voters, voters);
+    story_split(s, 0, STORY_UPPER, voters, voters, STORY_COMPLETE);
+    ck_assert_uint_eq(story_map(s, 0)->n_shards, 2);
+    return s;
+}
+
+struct node *topics_leader(struct sim *s, const char *topic, uint32_t partition)
+{
+    return story_leader_of_slot(s, hf_sim_partition_slot(topic, partition));
 }
 
 struct sim *topics_of(unsigned n, uint64_t seed)
@@ -173,6 +202,17 @@ const char *topics_ask(struct sim *s, unsigned client, const char *format, ...)
     return topics_await(s, &last, ASK_MS);
 }
 
+const char *topics_ask_at(struct sim *s, struct node *n, const char *format, ...)
+{
+    va_list args;
+
+    story_connect(s, READER, n);
+    va_start(args, format);
+    send_text(s, READER, &last, format, args);
+    va_end(args);
+    return topics_await(s, &last, ASK_MS);
+}
+
 const struct topics_answer *topics_last(void)
 {
     return &last;
@@ -219,18 +259,19 @@ static void make_value(char out[VALUE_BYTES + 1], unsigned offset)
     out[VALUE_BYTES] = 0;
 }
 
-void topics_fill(struct sim *s, const char *topic, unsigned first, unsigned n)
+void topics_fill_partition(struct sim *s, const char *topic, uint32_t partition, unsigned first, unsigned n)
 {
     char value[VALUE_BYTES + 1], expected[32];
 
     for (unsigned offset = first; offset < first + n; offset++) {
         make_value(value, offset);
-        snprintf(expected, sizeof expected, "[0 %u]", offset);
-        ck_assert_str_eq(topics_ask(s, 0, "HF.PRODUCE %s PARTITION 0 VALUE %s", topic, value), expected);
+        snprintf(expected, sizeof expected, "[%u %u]", partition, offset);
+        ck_assert_str_eq(topics_ask(s, 0, "HF.PRODUCE %s PARTITION %u VALUE %s", topic, partition, value), expected);
     }
 }
 
-void topics_check(struct sim *s, struct node *n, const char *topic, unsigned first, unsigned count)
+void topics_check_partition(struct sim *s, struct node *n, const char *topic, uint32_t partition, unsigned first,
+                            unsigned count)
 {
     char value[VALUE_BYTES + 1], text[TEXT_MAX];
     struct hf_slice words[WORDS_MAX] = {{0}};
@@ -238,9 +279,49 @@ void topics_check(struct sim *s, struct node *n, const char *topic, unsigned fir
     story_connect(s, READER, n);
     for (unsigned offset = first; offset < first + count; offset++) {
         make_value(value, offset);
-        snprintf(text, sizeof text, "HF.FETCH %s 0 %u COUNT 1", topic, offset);
+        snprintf(text, sizeof text, "HF.FETCH %s %u %u COUNT 1", topic, partition, offset);
         send_at(s, READER, &last, &(struct hf_args){words, hf_sim_split(text, words)}, HF_READ_EVENTUAL);
         ck_assert_msg(strstr(topics_await(s, &last, ASK_MS), value), "offset %u on node %u: %.200s", offset,
                       n->number + 1, last.text);
     }
+}
+
+void topics_fill(struct sim *s, const char *topic, unsigned first, unsigned n)
+{
+    topics_fill_partition(s, topic, 0, first, n);
+}
+
+void topics_check(struct sim *s, struct node *n, const char *topic, unsigned first, unsigned count)
+{
+    topics_check_partition(s, n, topic, 0, first, count);
+}
+
+static void add_value(void *data, const struct hf_record *record)
+{
+    struct hf_buf *values = data;
+
+    if (values->len != 0)
+        hf_buf_put_u8(values, ' ');
+    put_bytes(values, record->value);
+}
+
+const char *topics_values(struct sim *s, struct node *n, const char *topic, uint32_t partition, bool is_committed)
+{
+    static char text[sizeof last.text];
+    struct hf_sim_fetched f = {0};
+    struct hf_buf values = {0};
+
+    for (int64_t from = 0, before = -1; from != before;) {
+        before = from;
+        topics_ask_at(s, n, "_fetch %d 0 0 %u %s %u %" PRId64 " %u", is_committed, BATCH_BYTES, topic, partition, from,
+                      BATCH_BYTES);
+        ck_assert_msg(hf_sim_parse_fetched(hf_slice(last.flat, last.flat_len), &f), "%.200s", last.text);
+        from = from < f.first ? f.first : hf_sim_visit_fetched(&f, from, add_value, &values);
+    }
+    if (f.error != 0)
+        snprintf(text, sizeof text, "error %" PRId64, f.error);
+    else
+        snprintf(text, sizeof text, "%.*s", (int)values.len, values.len != 0 ? (const char *)values.data : "");
+    hf_buf_free(&values);
+    return text;
 }

@@ -3,7 +3,7 @@
 #ifndef HF_SCHEDULES_TOPICS_H
 #define HF_SCHEDULES_TOPICS_H
 
-#include "story.h"
+#include "shards.h"
 
 #define TOPICS_BLOCK_BYTES 1024u
 
@@ -11,7 +11,12 @@
 void topics_begin(struct sim *s, unsigned n, unsigned n_all);
 /* Calls story_new and topics_begin for n nodes. */
 struct sim *topics_of(unsigned n, uint64_t seed);
-/* Changes a replicated setting, such as "topic-partitions", through client 0. */
+/* Like topics_begin, but the nodes from n to n_all - 1 start as idle, for the helpers of shards.h. For a tier or an
+ * archive, call hf_sim_tier_begin or hf_sim_archive_begin first. */
+void topics_begin_idle(struct sim *s, unsigned n, unsigned n_all);
+/* Like story_of_two, with the settings of topics_begin. */
+struct sim *topics_of_two(unsigned voters, unsigned n_idle, uint64_t seed);
+/* Changes a replicated setting, such as "topic-partitions", through client 0, which must be connected to shard 0. */
 void topics_set(struct sim *s, const char *name, const char *value);
 
 /* A reply as text. An aggregate is "[a b c]", an empty string "''" and a null "(nil)". Bytes other than printable ASCII
@@ -34,6 +39,12 @@ const char *topics_await(struct sim *s, struct topics_answer *a, uint64_t within
 /* Sends a command like topics_send and waits. The text and topics_last are valid until the next call. */
 __attribute__((format(printf, 3, 4))) const char *topics_ask(struct sim *s, unsigned client, const char *format, ...);
 const struct topics_answer *topics_last(void);
+/* Like topics_ask, on a new connection of the last client to this node. */
+__attribute__((format(printf, 3, 4))) const char *topics_ask_at(struct sim *s, struct node *n, const char *format, ...);
+
+/* Waits for a leader of the shard that owns a partition in the newest map of shard 0. `topic` is its name, or its tag
+ * in braces. Internal commands for partitions, such as _produce, are not routed, and succeed only in that shard. */
+struct node *topics_leader(struct sim *s, const char *topic, uint32_t partition);
 
 /* The header of a batch. A producer id of 0 means none. */
 struct topics_producer {
@@ -51,5 +62,13 @@ struct hf_slice topics_batch(const struct topics_producer *by, const char *recor
 void topics_fill(struct sim *s, const char *topic, unsigned first, unsigned n);
 /* Asserts that this node returns the records of topics_fill with these offsets, from its own state and files. */
 void topics_check(struct sim *s, struct node *n, const char *topic, unsigned first, unsigned count);
+/* The same for any partition. */
+void topics_fill_partition(struct sim *s, const char *topic, uint32_t partition, unsigned first, unsigned n);
+void topics_check_partition(struct sim *s, struct node *n, const char *topic, uint32_t partition, unsigned first,
+                            unsigned count);
+/* Reads a partition from its first offset with _fetch at this node, like a Kafka consumer. Returns the values with
+ * spaces between them, or "error N". With is_committed, it omits aborted and open transactions. The text is valid until
+ * the next call. */
+const char *topics_values(struct sim *s, struct node *n, const char *topic, uint32_t partition, bool is_committed);
 
 #endif

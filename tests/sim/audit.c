@@ -493,6 +493,9 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
     /* Its index is not that of one log. */
     if (s->was_sharded && (r->slot == HF_SLOT_ALL || (r->slot == HF_SLOT_NONE && !(is_write && is_modeled(s, r)))))
         return ANSWER_GIVEN;
+    /* Its shard may depend on the definition of its topic. */
+    if (s->was_sharded && r->req.command->doc.group == HF_GROUP_TOPIC)
+        return hf_sim_is_by_suspect(s, r) ? ANSWER_UNKNOWN : ANSWER_GIVEN;
     if (s->was_sharded && index != 0 && !find_shard(s, r, is_write))
         complain_of(s, r, "where no shard served it; slot", (uint64_t)r->slot);
     if (r->shard != s->nodes[c->at].shard)

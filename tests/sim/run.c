@@ -390,6 +390,7 @@ void hf_sim_free(struct sim *s)
     for (unsigned i = 0; i < s->n_all; i++)
         hf_sim_disk_free(s->nodes[i].disk);
     hf_sim_disk_free(s->archive.disk);
+    hf_sim_tier_free(s);
     running = NULL;
     hf_sim_net_free(s);
     hf_sim_world_free(s->world);

@@ -555,6 +555,11 @@ struct sim {
         struct hf_sim_disk *disk; /* NULL = none */
         uint64_t down_until_ms;
     } archive;
+    struct {
+        struct hf_sim_disk *disk; /* NULL = none */
+        struct hf_object_store *objects;
+        uint64_t grace_ms, down_until_ms;
+    } tier;
     struct hf_history keys[KEYS];
     uint32_t key_base; /* clients use a sliding window of keys, so that histories stay short */
     uint64_t next_value;
@@ -894,6 +899,14 @@ void hf_sim_archive_set_down(struct sim *s, bool is_down);
 struct hf_archive hf_sim_archive_open(struct sim *s, const struct node *n);
 /* After settling: checks the archive, if the cluster has one, against the log. */
 void hf_sim_check_archive(struct sim *s, uint64_t last_index);
+
+/* ---- tier.c */
+/* Gives the nodes a tier. Call it before they start. */
+void hf_sim_tier_begin(struct sim *s, uint64_t grace_ms);
+void hf_sim_tier_free(struct sim *s);
+void hf_sim_tier_set_down(struct sim *s, bool is_down);
+/* Returns the number of objects. */
+unsigned hf_sim_tier_count(const struct sim *s);
 
 /* ---- faults_disk.c */
 /* Returns NULL if the node has no disk. */
