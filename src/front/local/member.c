@@ -264,16 +264,19 @@ static void operate_backup_point(struct hf_operation *op, const struct hf_operat
 {
     static const char *const steps[] = {"prepare", "make", "start", "cancel"};
     enum hf_backup_point_op what = HF_BACKUP_POINT_PREPARE;
+    enum hf_backup_records records = args->n == 6 && hf_arg_is(args, 2, "start") && hf_arg_is(args, 4, "records")
+                                         ? hf_backup_records_parse(args->at[5])
+                                         : HF_BACKUP_UNSPECIFIED;
     uint64_t id;
 
     while (what != HF_BACKUP_POINT_CANCEL && !hf_arg_is(args, 2, steps[what]))
         what++;
-    if (!hf_arg_is(args, 2, steps[what]))
-        refuse(op, "ERR syntax error: HF.BACKUP POINT PREPARE|MAKE|START|CANCEL id");
+    if (!hf_arg_is(args, 2, steps[what]) || (args->n != 4 && records == HF_BACKUP_UNSPECIFIED))
+        refuse(op, "ERR syntax error: HF.BACKUP POINT PREPARE|MAKE|CANCEL id, or START id [RECORDS NONE|LOCAL|ALL]");
     else if (!take_number(args, 3, &id) || id == 0)
         refuse(op, "ERR the id of a restore point must be an integer greater than 0");
     else
-        ops->backup_point(ops->data, op, what, id);
+        ops->backup_point(ops->data, op, what, id, records);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
@@ -420,7 +423,7 @@ static const struct hf_command backup_subcommands[] = {
     },
     {
         .name = "hf.backup|point",
-        .arity = 4,
+        .arity = -4,
         .flags = OPERATE,
         .operate = operate_backup_point,
         .audit = {.kind = HF_AUDIT_BACKUP, .first = 2},
@@ -431,7 +434,7 @@ static const struct hf_command backup_subcommands[] = {
                            "send them CANCEL, and begin again with another id.",
                 .since = "0.4.0",
                 .complexity = "START is O(N) with N the size of the state",
-                .args = "(PREPARE | MAKE | START | CANCEL) id:integer"},
+                .args = "(PREPARE | MAKE | START | CANCEL) id:integer [RECORDS (NONE | LOCAL | ALL)]"},
     },
     HF_ROW_HELP("hf.backup", HF_GROUP_HOLDFAST),
     {.name = NULL},

@@ -221,7 +221,7 @@ static int run_backup(struct hf_tool *tool, const struct plan *plan)
         if (n == 0)
             return code;
         if (!plan->save.is_database && !plan->is_stale && hf_backup_is_sharded(tool))
-            return hf_backup_shards(tool, &plan->save, true);
+            return hf_backup_shards(tool, &plan->save, plan->records, true);
         hf_tool_disconnect(tool);
         if (plan->is_stale)
             put_furthest_first(tool, list, n);

@@ -126,9 +126,10 @@ static redisReply *ask_for_copy(struct hf_backup_source *b, char *why, size_t wh
 
 static redisReply *ask_for_point(struct hf_backup_source *b, char *why, size_t why_size)
 {
-    char command[64];
+    char command[80];
 
-    snprintf(command, sizeof command, "HF.BACKUP POINT START %" PRIu64, b->point);
+    snprintf(command, sizeof command, "HF.BACKUP POINT START %" PRIu64 " RECORDS %s", b->point,
+             hf_backup_records_name(b->records));
     return ask(b, REDIS_REPLY_ARRAY, why, why_size, command);
 }
 

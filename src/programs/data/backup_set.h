@@ -46,7 +46,8 @@ int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const char
 
 /* backup_shards.c. Both need a connection. */
 bool hf_backup_is_sharded(struct hf_tool *tool);
-int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target, bool prints_result);
+int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target, enum hf_backup_records records,
+                     bool prints_result);
 
 /* restore_shards.c. The fields are the options of `holdfast restore`; the last three may be NULL. */
 struct hf_restore_shards {

@@ -39,6 +39,7 @@ struct attempt {
     struct hf_tool *tool;
     const struct hf_backup_target *target;
     struct hf_backup_set set;
+    enum hf_backup_records records;
     bool prints_result;
     atomic_bool has_failed;
     struct part parts[HF_SHARDS_MAX];
@@ -141,7 +142,7 @@ static void *fetch_part(void *data)
 {
     struct part *p = data;
     struct attempt *a = p->attempt;
-    struct hf_backup_source source = {.tool = a->tool, .node = p->node, .point = a->set.point};
+    struct hf_backup_source source = {.tool = a->tool, .node = p->node, .point = a->set.point, .records = a->records};
     struct hf_backup_target target = *a->target;
 
     target.path = p->path;
@@ -237,8 +238,8 @@ static enum hf_backup_outcome take(struct attempt *a)
     return outcome;
 }
 
-static enum hf_backup_outcome try_once(struct hf_tool *tool, const struct hf_backup_target *target, bool prints_result,
-                                       unsigned turn)
+static enum hf_backup_outcome try_once(struct hf_tool *tool, const struct hf_backup_target *target,
+                                       enum hf_backup_records records, bool prints_result, unsigned turn)
 {
     struct hf_listing *l = hf_tool_connect_any(tool) ? hf_listing_ask(tool->link) : NULL;
     struct attempt *a = hf_calloc(1, sizeof *a);
@@ -247,6 +248,7 @@ static enum hf_backup_outcome try_once(struct hf_tool *tool, const struct hf_bac
     hf_tool_disconnect(tool);
     a->tool = tool;
     a->target = target;
+    a->records = records;
     a->prints_result = prints_result;
     if (!l) {
         hf_tool_error("cannot list the shards; a backup needs the permission for HF.SHARD LIST");
@@ -261,7 +263,8 @@ static enum hf_backup_outcome try_once(struct hf_tool *tool, const struct hf_bac
     return outcome;
 }
 
-int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target, bool prints_result)
+int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target, enum hf_backup_records records,
+                     bool prints_result)
 {
     enum hf_backup_outcome outcome;
     char reason[128];
@@ -272,12 +275,12 @@ int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target
                             target->path, strerror_r(errno, reason, sizeof reason));
     (void)umask(077); /* hf_backup_save sets this temporarily, which would be a race between the threads */
     hf_tool_catch_signals();
-    outcome = try_once(tool, target, prints_result, 0);
+    outcome = try_once(tool, target, records, prints_result, 0);
     for (unsigned turn = 1; turn < ATTEMPTS_MAX && outcome == HF_BACKUP_SOURCE_FAILED && !hf_tool_is_stopped();
          turn++) {
         hf_tool_error("trying again with a new restore point");
         (void)poll(NULL, 0, RETRY_MS);
-        outcome = try_once(tool, target, prints_result, turn);
+        outcome = try_once(tool, target, records, prints_result, turn);
     }
     if (outcome == HF_BACKUP_SAVED)
         return HF_TOOL_OK;

@@ -257,7 +257,7 @@ static int export_shards(struct hf_tool *tool, struct plan *plan, uint64_t *inde
     const char *tmp = plan->is_piped ? hf_tool_tmp_dir(plan->in.replay.tmp) : plan->in.replay.tmp;
     char *dir = tmp ? hf_asprintf("%s/export.%ld.shards", tmp, (long)getpid())
                     : hf_asprintf("%s.%ld.shards", plan->out, (long)getpid());
-    int code = hf_backup_shards(tool, &(struct hf_backup_target){.path = dir, .level = 1}, false);
+    int code = hf_backup_shards(tool, &(struct hf_backup_target){.path = dir, .level = 1}, HF_BACKUP_NO_RECORDS, false);
 
     if (code == HF_TOOL_OK) {
         plan->shards = dir;

@@ -456,9 +456,10 @@ void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale,
     }
 }
 
-void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, uint64_t point)
+void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, uint64_t point,
+                                enum hf_backup_records records)
 {
-    struct backup *b = new_backup(o, op, HF_BACKUP_NO_RECORDS, point);
+    struct backup *b = new_backup(o, op, records, point);
 
     if (!b)
         return;

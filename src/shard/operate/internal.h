@@ -138,7 +138,8 @@ bool hf_operate_defaults_translate(struct hf_slice *name, struct hf_slice *value
 
 /* backup.c */
 void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);
-void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, uint64_t point);
+void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, uint64_t point,
+                                enum hf_backup_records records);
 void hf_operate_backup_start_rdb(void *data, struct hf_operation *op, bool only_functions);
 void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
 void hf_operate_backup_end(void *data, struct hf_operation *op, uint64_t id);
@@ -166,7 +167,8 @@ void hf_operate_users_open(struct hf_operator *o);
 void hf_operate_users_close(struct hf_operator *o); /* after the lane */
 
 /* point.c */
-void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id);
+void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id,
+                             enum hf_backup_records records);
 /* Gets the index of a point in this shard. HF_E_AGAIN: it is not applied yet. HF_E_NOENT: it is void or unknown. */
 int hf_operate_point_index(const struct hf_operator *o, uint64_t id, uint64_t *index);
 void hf_operate_point_close(struct hf_operator *o);

@@ -154,7 +154,8 @@ static void make(struct hf_operator *o, struct hf_operation *op, uint64_t id, ui
     submit(o, HF_COMMAND_POINT_PAUSE, on_paused);
 }
 
-void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id)
+void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id,
+                             enum hf_backup_records records)
 {
     struct hf_operator *o = data;
     const struct hf_map *map = hf_state_map(o->state);
@@ -166,7 +167,7 @@ void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup
     } else if (what == HF_BACKUP_POINT_MAKE) {
         make(o, op, id, map->n_shards);
     } else if (what == HF_BACKUP_POINT_START) {
-        hf_operate_backup_start_at(o, op, id);
+        hf_operate_backup_start_at(o, op, id, records);
     } else {
         if (o->point.id == id)
             release(o);
