@@ -13,6 +13,9 @@
 #define WANTS_READS 0x20u /* also added to the number in the word */
 #define IS_FULL     0x10u /* likewise */
 #define IS_PASSIVE  0x40u /* only in the word */
+/* The word has the claim above these flags. In the log, an origin of 0 precedes the claim, its topics and the origin.
+ */
+#define CLAIM_SHIFT 7u
 
 /* The part up to the next slash, which leaves `rest`; false: there is none. */
 static bool take_part(struct hf_slice *rest, struct hf_slice *part)
@@ -33,8 +36,7 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     int64_t database, origin = 0;
     bool has_origin = take_part(&word, &part), has_user = false;
 
-    if (!hf_parse_int64(part, &database) || database < 0 ||
-        ((uint64_t)database & ~(uint64_t)(WANTS_READS | IS_FULL | IS_PASSIVE)) >= HF_DATABASES_MAX)
+    if (!hf_parse_int64(part, &database) || database < 0)
         return false;
     if (has_origin) {
         has_user = take_part(&word, &part);
@@ -43,9 +45,13 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     }
     if (has_user && word.len == 0)
         return false;
-    *out = (struct hf_carrier){
-        (uint8_t)(database % HF_DATABASES_MAX), (uint64_t)origin,          word,
-        (database & WANTS_READS) != 0,          (database & IS_FULL) != 0, (database & IS_PASSIVE) != 0};
+    *out = (struct hf_carrier){.database = (uint8_t)(database % HF_DATABASES_MAX),
+                               .origin = (uint64_t)origin,
+                               .user = word,
+                               .wants_reads = (database & WANTS_READS) != 0,
+                               .is_full = (database & IS_FULL) != 0,
+                               .is_passive = (database & IS_PASSIVE) != 0,
+                               .claim = (uint64_t)database >> CLAIM_SHIFT};
     return true;
 }
 
@@ -56,7 +62,8 @@ static unsigned number_of(const struct hf_carrier *carrier)
 
 size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out)
 {
-    size_t n = hf_format_int64((char *)out, number_of(carrier) | (carrier->is_passive ? IS_PASSIVE : 0));
+    uint64_t number = number_of(carrier) | (carrier->is_passive ? IS_PASSIVE : 0) | carrier->claim << CLAIM_SHIFT;
+    size_t n = hf_format_int64((char *)out, (int64_t)number);
 
     if (carrier->origin != 0 || carrier->user.len != 0) {
         out[n++] = '/';
@@ -71,9 +78,16 @@ size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out)
 
 void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier)
 {
-    hf_buf_put_u8(to, (uint8_t)(number_of(carrier) | (carrier->origin != 0 ? HAS_ORIGIN : 0) |
-                                (carrier->user.len != 0 ? HAS_USER : 0)));
-    if (carrier->origin != 0)
+    bool has_origin = carrier->origin != 0 || carrier->claim != 0;
+
+    hf_buf_put_u8(
+        to, (uint8_t)(number_of(carrier) | (has_origin ? HAS_ORIGIN : 0) | (carrier->user.len != 0 ? HAS_USER : 0)));
+    if (carrier->claim != 0) {
+        hf_buf_put_u64(to, 0);
+        hf_buf_put_u64(to, carrier->claim);
+        hf_buf_put_slice(to, carrier->topics);
+    }
+    if (has_origin)
         hf_buf_put_u64(to, carrier->origin);
     if (carrier->user.len != 0)
         hf_buf_put_slice(to, carrier->user);
@@ -88,6 +102,11 @@ struct hf_carrier hf_carrier_read(struct hf_reader *in)
 
     if (first & HAS_ORIGIN)
         carrier.origin = hf_read_u64(in);
+    if ((first & HAS_ORIGIN) && carrier.origin == 0) {
+        carrier.claim = hf_read_u64(in);
+        carrier.topics = hf_read_slice(in);
+        carrier.origin = hf_read_u64(in);
+    }
     if (first & HAS_USER)
         carrier.user = hf_read_slice(in);
     return carrier;

@@ -61,6 +61,7 @@ struct hf_apply_ctx {
     struct hf_slice user;      /* the user that scripts run as; "" = `default` */
     struct hf_reads *reads;    /* collects the keys that scripts read; NULL = not needed */
     bool is_common_changed;    /* out: the common log has grown, or this shard has applied more of it */
+    uint32_t topic_slot;       /* with several shards: 1 + the slot whose partitions it may use (placed.h); 0 = none */
 
     struct hf_records_changes *records; /* receives the blocks of topics (records/records.h); NULL = discarded */
 };
@@ -268,6 +269,7 @@ struct hf_inside {
 struct hf_local_ctx;
 struct hf_operation;
 struct hf_operator_ops;
+struct hf_placing;
 
 struct hf_command {
     const char *name; /* lower case; "client|id" style for subcommands */
@@ -319,6 +321,8 @@ struct hf_command {
     void (*visit)(const struct hf_args *args, const struct hf_inside *inside);
     /* For rows whose slot is not that of their keys: returns it, as hf_command_slot does. */
     int32_t (*slot)(const struct hf_args *args);
+    /* For rows whose slot also depends on the definition of a topic (placed.h). */
+    const struct hf_placing *placing;
     /* What the audit log records after the command has run: the kind (0 = nothing), and names. The names are n
      * arguments (0 = all) starting at `first` (0 = none), `step` apart (0 = 1), or else the reply. Values and anything
      * else that may be secret are never recorded. */

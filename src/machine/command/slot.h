@@ -11,6 +11,7 @@ enum {
     HF_SLOT_SEVERAL = -2,   /* with several shards, it fails with HF_ERR_CROSSSLOT */
     HF_SLOT_ALL = -3,       /* HF_CMD_EVERY_SHARD */
     HF_SLOT_ONE_SHARD = -4, /* it has or contains HF_CMD_ONE_SHARD, and fails with HF_ERR_ONE_SHARD */
+    HF_SLOT_TOPICS = -5,    /* it depends on the definitions of topics (placed.h) */
 };
 #define HF_ERR_CROSSSLOT "CROSSSLOT Keys in request don't hash to the same slot"
 #define HF_ERR_ONE_SHARD "ERR this command is not available in a cluster with several shards"
