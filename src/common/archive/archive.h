@@ -49,19 +49,27 @@ HF_MUST_CHECK int hf_archive_probe(const struct hf_archive *a, struct hf_object_
 /* ---- names --------------------------------------------------------------------------------------------- */
 
 /* These numbers are stored. */
-enum hf_archive_kind { HF_ARCHIVE_LOG = 1, HF_ARCHIVE_HEAD, HF_ARCHIVE_BASE, HF_ARCHIVE_PART, HF_ARCHIVE_SEGMENT };
+enum hf_archive_kind {
+    HF_ARCHIVE_LOG = 1,
+    HF_ARCHIVE_HEAD,
+    HF_ARCHIVE_BASE,
+    HF_ARCHIVE_PART,
+    HF_ARCHIVE_SEGMENT,
+    HF_ARCHIVE_POINT, /* these two: see point.h */
+    HF_ARCHIVE_SHARD,
+};
 
 struct hf_archive_name {
     enum hf_archive_kind kind;
-    uint64_t number; /* LOG: the sequence. BASE and PART: the index. SEGMENT: the segment */
-    uint64_t id;     /* BASE, PART and SEGMENT */
+    uint64_t number; /* LOG: the sequence. BASE, PART and POINT: the index. SEGMENT: the segment */
+    uint64_t id;     /* BASE, PART and SEGMENT. POINT: the time */
     uint64_t part;   /* PART and SEGMENT */
     uint64_t bytes;  /* in a listing: the size of the object */
 };
 
 bool hf_archive_is_history(struct hf_slice name);
 void hf_archive_format_name(const char *history, const struct hf_archive_name *name, char out[HF_ARCHIVE_NAME_SIZE]);
-/* Calls `visit` for each object of a kind other than HEAD whose number is at least `from`, in ascending order, until it
+/* Calls `visit` for each object of a numbered kind whose number is at least `from`, in ascending order, until it
  * returns false. Names that do not belong in an archive are skipped. `visit` may use the store. */
 HF_MUST_CHECK int hf_archive_list(const struct hf_archive *a, enum hf_archive_kind kind, uint64_t from,
                                   bool (*visit)(void *data, const struct hf_archive_name *name), void *data,

@@ -155,7 +155,7 @@ static int check_name(const struct hf_archive *a, const struct archive_object *o
     char history[HF_ARCHIVE_HISTORY_SIZE] = "", path[HF_ARCHIVE_NAME_SIZE];
 
     memcpy(history, h + AT_HISTORY, sizeof history - 1);
-    if (own.kind < HF_ARCHIVE_LOG || own.kind > HF_ARCHIVE_SEGMENT || !hf_archive_is_history(hf_slice_str(history)))
+    if (own.kind < HF_ARCHIVE_LOG || own.kind > HF_ARCHIVE_SHARD || !hf_archive_is_history(hf_slice_str(history)))
         return archive_fail(a, &o->name, call, HF_E_CORRUPT, "has an invalid header");
     hf_archive_format_name(history, &own, path);
     if (strcmp(history, a->history) != 0)

@@ -8,13 +8,12 @@
 #define NUMBER_DIGITS 20
 #define PROBE_TEXT    "Holdfast uses this object to test the store.\n"
 
-static const char *const folders[] = {[HF_ARCHIVE_LOG] = "log",
-                                      [HF_ARCHIVE_HEAD] = "head",
-                                      [HF_ARCHIVE_BASE] = "base",
-                                      [HF_ARCHIVE_PART] = "parts",
-                                      [HF_ARCHIVE_SEGMENT] = "segments"};
-static const size_t n_numbers[] = {
-    [HF_ARCHIVE_LOG] = 1, [HF_ARCHIVE_BASE] = 2, [HF_ARCHIVE_PART] = 3, [HF_ARCHIVE_SEGMENT] = 3};
+static const char *const folders[] = {
+    [HF_ARCHIVE_LOG] = "log",    [HF_ARCHIVE_HEAD] = "head",        [HF_ARCHIVE_BASE] = "base",
+    [HF_ARCHIVE_PART] = "parts", [HF_ARCHIVE_SEGMENT] = "segments", [HF_ARCHIVE_POINT] = "points",
+    [HF_ARCHIVE_SHARD] = "shard"};
+static const size_t n_numbers[] = {[HF_ARCHIVE_LOG] = 1,     [HF_ARCHIVE_BASE] = 2,  [HF_ARCHIVE_PART] = 3,
+                                   [HF_ARCHIVE_SEGMENT] = 3, [HF_ARCHIVE_POINT] = 2, [HF_ARCHIVE_SHARD] = 0};
 
 bool hf_archive_is_history(struct hf_slice name)
 {
@@ -141,7 +140,8 @@ static bool remove_listed(void *data, const struct hf_archive_name *name)
 
 int hf_archive_remove_history(const struct hf_archive *a, uint64_t *n_deleted, struct hf_object_call *call)
 {
-    static const enum hf_archive_kind kinds[] = {HF_ARCHIVE_BASE, HF_ARCHIVE_PART, HF_ARCHIVE_SEGMENT, HF_ARCHIVE_LOG};
+    static const enum hf_archive_kind kinds[] = {HF_ARCHIVE_POINT, HF_ARCHIVE_BASE, HF_ARCHIVE_PART, HF_ARCHIVE_SEGMENT,
+                                                 HF_ARCHIVE_LOG};
     struct removal r = {.archive = a, .call.is_canceled = call->is_canceled, .n_deleted = n_deleted};
     char probe[HF_ARCHIVE_NAME_SIZE];
     int rc = 0;
@@ -155,6 +155,8 @@ int hf_archive_remove_history(const struct hf_archive *a, uint64_t *n_deleted, s
     snprintf(probe, sizeof probe, "%s/probe", a->history);
     if (rc == 0)
         rc = a->store->remove(a->store, probe, call);
+    if (rc == 0)
+        rc = hf_archive_remove(a, &(struct hf_archive_name){.kind = HF_ARCHIVE_SHARD}, call);
     if (rc == 0)
         rc = hf_archive_remove(a, &(struct hf_archive_name){.kind = HF_ARCHIVE_HEAD}, call);
     if (rc == 0 && a->store->remove_folder)
