@@ -47,7 +47,7 @@ layers = {
     'archive', 'pipeline', 'defaults', 'map'],
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
   'storage': ['disk', 'store', 'records', 'dialect', 'inspect', 'engine'],
-  'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'common', 'coord', 'topic', 'group', 'transaction', 'script',
+  'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'topic', 'common', 'coord', 'group', 'transaction', 'script',
     'sql', 'placement', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'replica'],

@@ -3,6 +3,7 @@
 #include "base/util.h"
 #include "map/fields.h"
 #include "map/map.h"
+#include "map/ownership.h"
 #include "map/recovery.h"
 
 #include <inttypes.h>
@@ -263,6 +264,38 @@ bool hf_map_decode_slots(struct hf_slice value, uint32_t shard, struct hf_slots 
     for (uint32_t line = 0; line <= shard && value.len != 0; line++)
         map_next_field(&value, '\n');
     return hf_slots_parse(map_next_field(&value, '\n'), out);
+}
+
+static bool ranges_have(struct hf_slice text, uint32_t slot)
+{
+    while (text.len != 0) {
+        struct hf_slice end = map_next_field(&text, ','), start = map_next_field(&end, '-');
+        int64_t first, last;
+
+        if (hf_parse_int64(end.len != 0 ? end : start, &last) && slot <= last) /* the ranges ascend */
+            return hf_parse_int64(start, &first) && first <= slot;
+    }
+    return false;
+}
+
+enum hf_ownership hf_map_decode_ownership(struct hf_slice value, uint32_t shard, uint32_t slot)
+{
+    bool is_listed = false;
+
+    map_next_field(&value, '\n');
+    for (uint32_t id = 0; value.len != 0; id++) {
+        struct hf_slice line = map_next_field(&value, '\n');
+
+        if (line.len != 0 && line.ptr[0] == SPLIT_WORD[0]) {
+            map_next_field(&line, ' ');
+            map_next_field(&line, ' ');
+            if ((is_listed || id == shard) && ranges_have(line, slot))
+                return HF_WAITING;
+        } else if (id == shard) {
+            is_listed = ranges_have(line, slot);
+        }
+    }
+    return is_listed ? HF_OWNED : HF_FOREIGN;
 }
 
 uint32_t hf_map_decode_own_shard(struct hf_slice settings)

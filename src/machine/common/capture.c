@@ -55,12 +55,19 @@ static void on_session(void *data, uint64_t id)
     common_note(&((struct hf_common_capture *)data)->notes, COMMON_SESSION, common_id_name(id, name));
 }
 
+static void on_topic(void *data, uint64_t id)
+{
+    uint8_t name[COMMON_ID_BYTES];
+
+    common_note(&((struct hf_common_capture *)data)->notes, COMMON_TOPIC, common_id_name(id, name));
+}
+
 void hf_common_begin_entry(struct hf_common_capture *c, struct hf_store *s)
 {
     *c = (struct hf_common_capture){.is_sharded = hf_stored_is_sharded(s)};
     if (!c->is_sharded || hf_stored_shard(s) != 0 || hf_common_recovery(s).generation != 0) /* R262 */
         return;
-    c->watch = (struct hf_store_watch){c, on_setting, on_script, on_user, on_lease, on_session};
+    c->watch = (struct hf_store_watch){c, on_setting, on_script, on_user, on_lease, on_session, on_topic};
     hf_store_set_watch(s, &c->watch);
 }
 
@@ -95,7 +102,7 @@ static void append_change(struct hf_common_capture *c, struct hf_store *s, struc
     struct hf_buf change = {0};
 
     /* A renewal changes only the time that keys report, so leases survive a full log. */
-    if (!common_is_full(&head))
+    if (!hf_common_is_full(&head))
         hf_buf_put(&c->notes, c->renewals.data, c->renewals.len);
     if (c->notes.len == 0)
         return;

@@ -6,6 +6,7 @@
 #include "command/carrier.h"
 #include "command/pause.h"
 #include "command/stored_map.h"
+#include "topic/ops.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -165,7 +166,7 @@ static void read_head(struct hf_read_ctx *cx, const struct hf_args *args, struct
     struct hf_buf bytes = {0};
 
     (void)args;
-    common_head_encode(&head, &bytes);
+    hf_common_head_encode(&head, &bytes);
     hf_reply_bulk(out, hf_buf_slice(&bytes));
     hf_buf_free(&bytes);
 }
@@ -235,31 +236,6 @@ const struct hf_command hf_commands_common_internal[] = {
 
 /* ---- refusals ------------------------------------------------------------------------------------ */
 
-static bool refuse(struct hf_apply_ctx *cx, const char *error, struct hf_reply *out)
-{
-    hf_reply_error(out, error);
-    cx->is_refused = true;
-    return true;
-}
-
-bool hf_common_refuses(struct hf_apply_ctx *cx, bool adds, struct hf_reply *out)
-{
-    struct hf_common_head head;
-
-    if (!hf_stored_is_sharded(cx->store))
-        return false;
-    if (hf_stored_shard(cx->store) != 0)
-        return refuse(cx, "ERR nothing was executed: only shard 0 can run this command", out);
-    if (hf_common_recovery(cx->store).generation != 0) /* R261 */
-        return refuse(cx, HF_ERR_RECOVERING, out);
-    head = hf_common_head(cx->store);
-    return adds && common_is_full(&head) &&
-           refuse(
-               cx,
-               "TRYAGAIN nothing was executed: a shard lacks too many changes of the common state; see HF.SHARD LIST",
-               out);
-}
-
 static bool op_adds(uint16_t op)
 {
     switch (op) {
@@ -273,6 +249,8 @@ static bool op_adds(uint16_t op)
     case HF_OP_SCRIPT_FLUSH:
     case HF_OP_SESSION_CLOSE:
     case HF_OP_SESSION_KEEPALIVE:
+    case OP_DELETE:
+    case OP_DELETE_MANY:
         return false;
     default:
         return op < HF_OP_FIRST_PLACEMENT; /* the map may always change */
@@ -292,6 +270,9 @@ bool hf_common_refuses_command(struct hf_apply_ctx *cx, const struct hf_command 
 /* An id is the revision of the entry of shard 0 that created it. */
 bool hf_common_awaits(struct hf_apply_ctx *cx, uint64_t id, struct hf_reply *out)
 {
-    return hf_stored_shard(cx->store) != 0 && id < HF_SESSION_OF_NODES && id >> 16 > hf_common_head(cx->store).index &&
-           refuse(cx, "TRYAGAIN nothing was executed: this shard has not received the lease or session yet", out);
+    if (hf_stored_shard(cx->store) == 0 || id >= HF_SESSION_OF_NODES || id >> 16 <= hf_common_head(cx->store).index)
+        return false;
+    hf_reply_error(out, "TRYAGAIN nothing was executed: this shard has not received the lease or session yet");
+    cx->is_refused = true;
+    return true;
 }

@@ -1,5 +1,5 @@
 /* common.h: the common log, by which the other shards copy the common state of shard 0: the map, cluster settings,
- * users, functions, loaded scripts, leases and sessions. For the thread that has the store.
+ * users, functions, loaded scripts, leases, sessions and the definitions of topics. For the thread that has the store.
  *
  * While the cluster is sharded, shard 0 appends a change for each entry that has altered the common state. Changes are
  * numbered from 1, and a shard's position is the number of the last one that it has. */
@@ -7,14 +7,14 @@
 #define HF_COMMON_COMMON_H
 
 #include "command/command.h"
+#include "command/common_head.h"
 #include "command/ops.h"
 #include "command/point.h"
 #include "map/recovery.h"
 #include "store/watch.h"
 
-#define HF_COMMON_KEPT_BYTES    (UINT64_C(64) << 20)  /* every shard keeps at least this much of the log */
-#define HF_COMMON_BACKLOG_BYTES (UINT64_C(256) << 20) /* of unconfirmed changes, above which the log is full */
-#define HF_COMMON_BATCH_BYTES   (1u << 20)            /* a longer change is sent alone */
+#define HF_COMMON_KEPT_BYTES  (UINT64_C(64) << 20) /* every shard keeps at least this much of the log */
+#define HF_COMMON_BATCH_BYTES (1u << 20)           /* a longer change is sent alone */
 /* With several shards, clients have this many sessions at most. The remainder is for the nodes of each shard. */
 #define HF_COMMON_SESSIONS_MAX (HF_SESSIONS_MAX - 4096u)
 
@@ -46,19 +46,6 @@ extern const struct hf_command hf_commands_common_internal[];
 
 /* ---- the position -------------------------------------------------------------------------------- */
 
-/* All zero if the cluster is not sharded. */
-struct hf_common_head {
-    uint64_t position, hash;
-    uint64_t index;                      /* of the entry of shard 0 that made the last change */
-    uint64_t bytes;                      /* of all changes up to the position */
-    uint64_t trimmed, trimmed_hash;      /* the last change that is not kept */
-    uint64_t trimmed_bytes;              /* `bytes` at that position */
-    uint64_t confirmed, confirmed_bytes; /* in shard 0: a position that every shard has, and `bytes` there */
-};
-struct hf_common_head hf_common_head(struct hf_store *s);
-/* Also decodes the name of an HF_FEED_BROKER record, which reports each new head. Returns false for other bytes. */
-bool hf_common_head_decode(struct hf_slice bytes, struct hf_common_head *out);
-
 /* Returns a hash of the common state and the position, and sets *position. Between entries, it is equal in all shards
  * that have the same position. It visits the whole common state. */
 uint64_t hf_common_digest(struct hf_store *s, uint64_t *position);
@@ -83,8 +70,6 @@ static inline bool hf_common_is_ahead(const struct hf_common_progress *a, const 
     return a->generation != b->generation ? a->generation > b->generation : a->position > b->position;
 }
 
-#define HF_ERR_RECOVERING "TRYAGAIN nothing was executed: shard 0 was recovered, and waits for the other shards"
-struct hf_recovery hf_common_recovery(struct hf_store *s);
 /* Within an entry: stores the mark, with the next generation. Returns false if the state has too many settings. */
 bool hf_common_begin_recovery(struct hf_store *s, const uint8_t incarnation[16], uint32_t n_shards);
 /* In a recovered shard 0: takes what it lacks from the image of the most advanced shard, which is empty if there is no
@@ -112,9 +97,7 @@ void hf_common_become_child(struct hf_apply_ctx *cx, uint32_t shard);
 
 /* The functions below return true after writing an error and setting cx->is_refused. */
 
-/* For a command that changes the common state: refuses it outside shard 0, and while the log is full if it `adds`. */
-bool hf_common_refuses(struct hf_apply_ctx *cx, bool adds, struct hf_reply *out);
-/* The same for any outermost command. Those that can be nested must call hf_common_refuses. */
+/* hf_common_refuses for any outermost command. Those that can be nested must call that function. */
 bool hf_common_refuses_command(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_slice payload,
                                struct hf_reply *out);
 /* For a lease or session that is absent: refuses the command if this shard may not have received it yet. */

@@ -8,6 +8,7 @@
 #include "command/feed.h"
 #include "command/pause.h"
 #include "command/stored_map.h"
+#include "topic/definition.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -336,6 +337,30 @@ static bool write_session(struct hf_apply_ctx *cx, struct hf_slice name, struct 
     return hf_store_session_put(cx->store, &session);
 }
 
+/* ---- topics -------------------------------------------------------------------------------------- */
+
+static void read_topic(struct hf_store *s, struct hf_slice name, struct hf_buf *out)
+{
+    hf_definition_read(s, id_of(name), out);
+}
+
+static bool is_topic(struct hf_slice name, struct hf_slice value)
+{
+    return name.len == COMMON_ID_BYTES && (value.len == 0 || hf_definition_is_valid(id_of(name), value));
+}
+
+static void remove_topic(struct hf_apply_ctx *cx, struct hf_slice name)
+{
+    hf_definition_remove(cx, id_of(name));
+}
+
+static bool write_topic(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slice value)
+{
+    if (value.len != 0)
+        hf_definition_write(cx, id_of(name), value);
+    return true;
+}
+
 /* ---- changes ------------------------------------------------------------------------------------- */
 
 /* All removals of a change precede its writes, so that what fits in shard 0 also fits here. */
@@ -352,6 +377,7 @@ static const struct {
     [COMMON_USER] = {read_user, is_user, remove_user, write_user, true},
     [COMMON_LEASE] = {read_lease, is_lease, end_lease, write_lease, false},
     [COMMON_SESSION] = {read_session, is_session, end_session, write_session, false},
+    [COMMON_TOPIC] = {read_topic, is_topic, remove_topic, write_topic, false},
 };
 
 struct effect {
@@ -517,7 +543,7 @@ void common_put_state(struct hf_store *s, uint64_t index, struct hf_buf *change)
 {
     struct hf_buf notes = {0}, ids = {0};
     uint8_t name[COMMON_ID_BYTES];
-    size_t leases_end;
+    size_t leases_end, sessions_end;
 
     hf_store_setting_visit(s, note_setting, &notes);
     hf_store_script_visit(s, NONE, note_script, &notes);
@@ -525,8 +551,13 @@ void common_put_state(struct hf_store *s, uint64_t index, struct hf_buf *change)
     hf_store_lease_visit(s, 0, list_lease, &ids);
     leases_end = ids.len;
     hf_store_session_visit(s, 0, list_session, &ids);
+    sessions_end = ids.len;
+    hf_definition_list(s, &ids);
     for (size_t at = 0; at < ids.len; at += 8)
-        common_note(&notes, at < leases_end ? COMMON_LEASE : COMMON_SESSION,
+        common_note(&notes,
+                    at < leases_end     ? COMMON_LEASE
+                    : at < sessions_end ? COMMON_SESSION
+                                        : COMMON_TOPIC,
                     common_id_name(hf_load_u64(ids.data + at), name));
     common_put_change(s, index, hf_buf_slice(&notes), change);
     hf_buf_free(&notes);
@@ -621,6 +652,13 @@ uint64_t hf_common_digest(struct hf_store *s, uint64_t *position)
     hf_store_lease_visit(s, 0, list_lease, &names);
     hf_store_session_visit(s, 0, list_session, &value);
     mix(&hash, hf_buf_slice(&names), hf_buf_slice(&value));
+    names.len = 0;
+    hf_definition_list(s, &names);
+    for (size_t at = 0; at < names.len; at += 8) {
+        value.len = 0;
+        hf_definition_read(s, hf_load_u64(names.data + at), &value);
+        mix(&hash, hf_slice(names.data + at, 8), hf_buf_slice(&value));
+    }
     hf_buf_free(&names);
     hf_buf_free(&value);
     return hash;

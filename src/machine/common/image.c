@@ -133,15 +133,6 @@ void common_apply_replace(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 
 /* ---- the mark of a recovery ---------------------------------------------------------------------- */
 
-struct hf_recovery hf_common_recovery(struct hf_store *s)
-{
-    struct hf_slice value;
-
-    if (!hf_store_setting_get(s, hf_slice_str(HF_SETTING_RECOVERY), &value))
-        return (struct hf_recovery){0};
-    return hf_recovery_parse(value);
-}
-
 bool hf_common_begin_recovery(struct hf_store *s, const uint8_t incarnation[16], uint32_t n_shards)
 {
     struct hf_recovery r = {.generation = hf_common_recovery(s).generation, .n_shards = n_shards};

@@ -22,6 +22,7 @@ enum common_kind {
     COMMON_USER,         /* bytes text, SCRAM verifiers */
     COMMON_LEASE,        /* named by its id, big-endian. i64 ttl, i64 remaining time */
     COMMON_SESSION,      /* likewise. i64 ttl */
+    COMMON_TOPIC,        /* likewise. topic/definition.h */
     COMMON_KINDS
 };
 #define COMMON_CHANGE_HEAD_BYTES 9u
@@ -71,7 +72,6 @@ uint64_t common_next_hash(uint64_t hash, struct hf_slice change);
 void common_append(struct hf_store *s, struct hf_common_head *head, struct hf_slice change);
 /* Removes old changes up to this position at most, and stores and reports the head. */
 void common_finish(struct hf_store *s, struct hf_common_head *head, uint64_t trim_max, struct hf_feed *feed);
-void common_head_encode(const struct hf_common_head *head, struct hf_buf *out);
 void common_drop(struct hf_store *s, struct hf_feed *feed);
 struct common_stored {
     uint64_t hash, bytes;   /* as in the head at its position */
@@ -79,10 +79,5 @@ struct common_stored {
 };
 /* Returns false unless the position is between head->trimmed and head->position. */
 bool common_find(struct hf_store *s, const struct hf_common_head *head, uint64_t position, struct common_stored *out);
-
-static inline bool common_is_full(const struct hf_common_head *head)
-{
-    return head->bytes - head->confirmed_bytes > HF_COMMON_BACKLOG_BYTES;
-}
 
 #endif

@@ -10,7 +10,6 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define HEAD  hf_slice("L!", 2)
 #define QUEUE hf_slice("L", 1)
 /* Limits the work of one command after a long backlog. Later commands continue. */
 #define TRIM_CHANGES_MAX 4096u
@@ -21,46 +20,6 @@ static unsigned select_broker(struct hf_store *s)
 
     hf_store_select(s, HF_DATABASE_BROKER);
     return before;
-}
-
-void common_head_encode(const struct hf_common_head *head, struct hf_buf *out)
-{
-    const uint64_t fields[] = {head->position,      head->hash,      head->index,
-                               head->bytes,         head->trimmed,   head->trimmed_hash,
-                               head->trimmed_bytes, head->confirmed, head->confirmed_bytes};
-
-    hf_buf_put(out, HEAD.ptr, HEAD.len);
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
-        hf_buf_put_u64(out, fields[i]);
-}
-
-bool hf_common_head_decode(struct hf_slice bytes, struct hf_common_head *out)
-{
-    struct hf_common_head head = {0};
-    uint64_t *const fields[] = {&head.position,      &head.hash,      &head.index,
-                                &head.bytes,         &head.trimmed,   &head.trimmed_hash,
-                                &head.trimmed_bytes, &head.confirmed, &head.confirmed_bytes};
-    struct hf_reader in = hf_reader(bytes);
-
-    if (!hf_slice_eq(hf_read_bytes(&in, HEAD.len), HEAD))
-        return false;
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
-        *fields[i] = hf_read_u64(&in);
-    if (hf_reader_done(&in))
-        *out = head;
-    return hf_reader_done(&in);
-}
-
-struct hf_common_head hf_common_head(struct hf_store *s)
-{
-    unsigned before = select_broker(s);
-    struct hf_common_head head = {0};
-    struct hf_row row;
-
-    if (hf_store_get(s, HEAD, &row))
-        (void)hf_common_head_decode(row.value, &head);
-    hf_store_select(s, before);
-    return head;
 }
 
 uint64_t common_next_hash(uint64_t hash, struct hf_slice change)
@@ -130,8 +89,9 @@ void common_finish(struct hf_store *s, struct hf_common_head *head, uint64_t tri
     struct hf_buf value = {0};
 
     trim(s, head, trim_max);
-    common_head_encode(head, &value);
-    hf_store_put(s, HEAD, &(struct hf_row){.type = HF_TYPE_STRING, .version = 1, .value = hf_buf_slice(&value)});
+    hf_common_head_encode(head, &value);
+    hf_store_put(s, HF_COMMON_HEAD_KEY,
+                 &(struct hf_row){.type = HF_TYPE_STRING, .version = 1, .value = hf_buf_slice(&value)});
     hf_feed_broker(feed, hf_buf_slice(&value));
     hf_buf_free(&value);
     hf_store_select(s, before);
@@ -142,9 +102,9 @@ void common_drop(struct hf_store *s, struct hf_feed *feed)
     unsigned before = select_broker(s);
     struct hf_buf value = {0};
 
-    (void)hf_store_del(s, HEAD);
+    (void)hf_store_del(s, HF_COMMON_HEAD_KEY);
     (void)hf_store_del(s, QUEUE);
-    common_head_encode(&(struct hf_common_head){0}, &value);
+    hf_common_head_encode(&(struct hf_common_head){0}, &value);
     hf_feed_broker(feed, hf_buf_slice(&value));
     hf_buf_free(&value);
     hf_store_select(s, before);

@@ -6,7 +6,6 @@
 #include "common/common.h"
 #include "placement/internal.h"
 #include "store/hold.h"
-#include "topic/lookup.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -255,24 +254,9 @@ bool hf_map_step_check_split(const struct hf_map *m, uint32_t parent, struct hf_
     return true;
 }
 
-static bool note_topic(void *data, const struct hf_item *item)
-{
-    (void)item;
-    *(bool *)data = true;
-    return false;
-}
-
 /* R215 */
 static bool check_features(struct hf_store *s, struct hf_reply *err)
 {
-    unsigned selected = hf_store_selected(s);
-    bool has_topic = false;
-
-    hf_store_select(s, HF_DATABASE_BROKER);
-    hf_topics_after(s, 0, note_topic, &has_topic);
-    hf_store_select(s, selected);
-    if (has_topic)
-        return REFUSE(err, "ERR a cluster with topics cannot be split, because topics require a single shard");
     if (setting_of(s, "config.archive").len != 0)
         return REFUSE(err,
                       "ERR a cluster with an archive cannot be split, because the archive requires a single shard");

@@ -1,9 +1,10 @@
 /* admin.c: the commands that create, alter and delete topics. Each validates all of its change to a topic before it
  * makes any. */
-#include "command/stored_map.h"
 #include "topic/handlers.h"
 
 #include "base/log.h"
+#include "command/common_head.h"
+#include "command/stored_map.h"
 #include "entry/entry.h"
 #include "topic/tier.h"
 
@@ -142,9 +143,6 @@ static bool prepare_new(struct hf_store *s, struct change *c)
                           (const char *)c->name.ptr);
     if (c->problem.error != HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
         return false;
-    if (hf_stored_is_sharded(s)) /* R215 */
-        return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION,
-                          "topics require a single shard, and this cluster has several or is being split");
     if (catalog_count(s) >= HF_TOPICS_MAX)
         return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION, "a cluster can have at most %u topics",
                           HF_TOPICS_MAX);
@@ -185,6 +183,7 @@ static bool check_partitions(struct hf_store *s, struct change *c)
 static bool check_settings(struct hf_store *s, struct change *c)
 {
     bool was_tiered = c->kind != CHANGE_CREATE && c->topic.settings[TOPIC_IS_TIERED];
+    int64_t tag_slot = c->topic.settings[TOPIC_TAG_SLOT];
     uint32_t n = 0;
 
     for (struct hf_reader in = hf_reader(c->settings); has_more(&in);) {
@@ -199,6 +198,11 @@ static bool check_settings(struct hf_store *s, struct change *c)
     }
     if (!settings_resolve(hf_buf_slice(&c->overrides), c->topic.settings, &c->problem))
         return false;
+    if (c->kind != CHANGE_CREATE && c->topic.settings[TOPIC_TAG_SLOT] != tag_slot && hf_stored_is_sharded(s)) /* R302 */
+        return topic_fail(&c->problem, HF_KAFKA_INVALID_CONFIG,
+                          "%s cannot be changed or reset, because the cluster has several shards or is being split: "
+                          "create a new topic with the tag",
+                          HF_TOPIC_TAG_SETTING);
     if (!c->topic.settings[TOPIC_IS_TIERED] || was_tiered || hf_tier_state(s).has_tier)
         return true;
     if (hf_store_level(s) < HF_LEVEL_DEFAULTS)
@@ -215,7 +219,6 @@ static bool check_settings(struct hf_store *s, struct change *c)
 
 static bool make_change(struct hf_apply_ctx *cx, struct change *c)
 {
-    struct catalog catalog;
     uint32_t had;
 
     if (!(c->kind == CHANGE_CREATE ? prepare_new : prepare_old)(cx->store, c) || !check_partitions(cx->store, c) ||
@@ -226,21 +229,20 @@ static bool make_change(struct hf_apply_ctx *cx, struct change *c)
     c->topic.n_partitions = (uint32_t)c->partitions;
     if (c->only_validates)
         return true;
-    topic_put(cx, &c->topic, hf_buf_slice(&c->overrides));
-    for (uint32_t i = had; i < c->topic.n_partitions; i++)
-        partition_put(cx, &(struct partition){.topic = c->topic.id, .index = i, .first_open = -1});
-    catalog = catalog_get(cx->store);
-    catalog.n_partitions += c->topic.n_partitions - had;
-    catalog_put(cx, &catalog);
+    c->topic.revision++;
+    topic_define(cx, &c->topic, hf_buf_slice(&c->overrides), had);
     return true;
 }
 
 static void change_one(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, enum change_kind kind)
 {
-    unsigned before = hf_broker_enter(cx->store);
     struct change c = {.kind = kind};
+    unsigned before;
 
     read_change(in, &c);
+    if (hf_common_refuses(cx, true, out))
+        return;
+    before = hf_broker_enter(cx->store);
     if (make_change(cx, &c))
         hf_reply_ok(out);
     else
@@ -333,8 +335,8 @@ TOPIC_APPLY(topic_apply_alter_broker)
 
 /* ---- creation by first use ----------------------------------------------------------------------- */
 
-bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
-                  struct problem *problem)
+static bool ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
+                   struct problem *problem)
 {
     struct change c;
     bool is_done;
@@ -356,6 +358,14 @@ bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_valid
     return is_done;
 }
 
+bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
+                  struct problem *problem)
+{
+    if (hf_stored_is_sharded(cx->store)) /* R300 */
+        return topic_require(cx->store, name, out, problem);
+    return ensure(cx, name, only_validates, out, problem);
+}
+
 TOPIC_APPLY(topic_apply_ensure)
 {
     unsigned before = hf_broker_enter(cx->store);
@@ -370,10 +380,10 @@ TOPIC_APPLY(topic_apply_ensure)
         struct problem problem;
         struct topic t;
 
-        if (topic_ensure(cx, name, false, &t, &problem))
-            topic_reply_metadata(out, HF_KAFKA_NONE, name, &t);
+        if (ensure(cx, name, false, &t, &problem))
+            topic_reply_metadata(cx->store, out, HF_KAFKA_NONE, name, &t);
         else
-            topic_reply_metadata(out, problem.error, name, NULL);
+            topic_reply_metadata(cx->store, out, problem.error, name, NULL);
     }
     hf_reply_end(out, mark, n);
     hf_store_select(cx->store, before);
@@ -383,29 +393,24 @@ TOPIC_APPLY(topic_apply_ensure)
 
 static bool delete_topic(struct hf_apply_ctx *cx, struct hf_slice name, struct problem *problem)
 {
-    struct catalog catalog;
-    struct partition p;
     struct topic t;
 
     if (!topic_require(cx->store, name, &t, problem))
         return false;
-    for (uint32_t i = 0; i < t.n_partitions && partition_get(cx->store, t.id, i, &p); i++) {
-        partition_remove(cx, &p);
-        partition_report(cx, &t, i);
-    }
-    topic_remove(cx, &t);
-    catalog = catalog_get(cx->store);
-    catalog.n_partitions -= t.n_partitions;
-    catalog_put(cx, &catalog);
+    topic_delete(cx, &t);
     return true;
 }
 
 TOPIC_APPLY(topic_apply_delete)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    struct hf_slice name = hf_read_slice(in);
     struct problem problem;
+    unsigned before;
 
-    hf_reply_int(out, delete_topic(cx, hf_read_slice(in), &problem));
+    if (hf_common_refuses(cx, false, out))
+        return;
+    before = hf_broker_enter(cx->store);
+    hf_reply_int(out, delete_topic(cx, name, &problem));
     hf_store_select(cx->store, before);
 }
 

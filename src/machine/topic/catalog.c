@@ -132,10 +132,17 @@ void topic_uuid(const struct topic *t, uint8_t out[HF_TOPIC_UUID_BYTES])
     hf_store_u64(out + 8, t->id);
 }
 
+void catalog_list(struct hf_apply_ctx *cx, const struct topic *t)
+{
+    hf_store_stream_add(cx->store, IDS_KEY, cx->revision, t->id, topic_name(t));
+}
+
 void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides)
 {
     bool limits_time = t->settings[TOPIC_BEFORE_MS] != INT64_MAX || t->settings[TOPIC_AFTER_MS] != INT64_MAX;
-    unsigned n_stored = limits_time ? TOPIC_SETTINGS : TOPIC_BEFORE_MS;
+    unsigned n_stored = t->settings[TOPIC_TAG_SLOT] != TOPIC_NO_TAG ? TOPIC_SETTINGS
+                        : limits_time                               ? TOPIC_TAG_SLOT
+                                                                    : TOPIC_BEFORE_MS;
     struct hf_buf value = {0};
     struct name_key key;
 
@@ -145,9 +152,8 @@ void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrid
         t->id = ++c.last_id;
         t->salt = hf_prng_next(&cx->prng);
         catalog_put(cx, &c);
-        hf_store_stream_add(cx->store, IDS_KEY, cx->revision, t->id, topic_name(t));
+        catalog_list(cx, t);
     }
-    t->revision++;
     hf_buf_put_u64(&value, t->id);
     hf_buf_put_u64(&value, t->salt);
     hf_buf_put_u64(&value, t->revision);

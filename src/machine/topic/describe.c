@@ -2,6 +2,7 @@
 #include "topic/handlers.h"
 
 #include "base/mem.h"
+#include "command/stored_map.h"
 
 #include <stdlib.h>
 
@@ -59,17 +60,33 @@ bool hf_topic_name_of(struct hf_store *s, uint64_t id, struct hf_buf *name)
 
 /* ---- for Kafka's clients ------------------------------------------------------------------------- */
 
-void topic_reply_metadata(struct hf_reply *out, enum hf_kafka_error error, struct hf_slice name, const struct topic *t)
+static void reply_topic(struct hf_store *s, struct hf_reply *out, enum hf_kafka_error error, struct hf_slice name,
+                        struct hf_slice uuid, const struct topic *t)
+{
+    struct hf_placement placement = {0};
+    bool is_sharded = hf_stored_is_sharded(s);
+
+    if (t != NULL)
+        placement = topic_placement(t);
+    hf_reply_array(out, is_sharded ? 6 : 4);
+    hf_reply_int(out, error);
+    hf_reply_bulk(out, name);
+    hf_reply_bulk(out, uuid);
+    hf_reply_int(out, placement.n_partitions);
+    if (is_sharded) {
+        hf_reply_int(out, placement.slot);
+        hf_reply_int(out, placement.is_tagged);
+    }
+}
+
+void topic_reply_metadata(struct hf_store *s, struct hf_reply *out, enum hf_kafka_error error, struct hf_slice name,
+                          const struct topic *t)
 {
     uint8_t uuid[HF_TOPIC_UUID_BYTES] = {0};
 
     if (t != NULL)
         topic_uuid(t, uuid);
-    hf_reply_array(out, 4);
-    hf_reply_int(out, error);
-    hf_reply_bulk(out, name);
-    hf_reply_bulk(out, hf_slice(uuid, sizeof uuid));
-    hf_reply_int(out, t != NULL ? t->n_partitions : 0);
+    reply_topic(s, out, error, name, hf_slice(uuid, sizeof uuid), t);
 }
 
 static void reply_by_name(struct hf_store *s, struct hf_slice name, struct hf_reply *out)
@@ -78,9 +95,9 @@ static void reply_by_name(struct hf_store *s, struct hf_slice name, struct hf_re
     struct topic t;
 
     if (topic_require(s, name, &t, &problem))
-        topic_reply_metadata(out, HF_KAFKA_NONE, name, &t);
+        topic_reply_metadata(s, out, HF_KAFKA_NONE, name, &t);
     else
-        topic_reply_metadata(out, problem.error, name, NULL);
+        topic_reply_metadata(s, out, problem.error, name, NULL);
 }
 
 static void reply_by_uuid(struct hf_store *s, struct hf_slice uuid, struct hf_reply *out)
@@ -89,14 +106,10 @@ static void reply_by_uuid(struct hf_store *s, struct hf_slice uuid, struct hf_re
 
     if (uuid.len == HF_TOPIC_UUID_BYTES && topic_get_by_id(s, hf_load_u64(uuid.ptr + 8), &t) &&
         t.salt == hf_load_u64(uuid.ptr)) {
-        topic_reply_metadata(out, HF_KAFKA_NONE, topic_name(&t), &t);
+        topic_reply_metadata(s, out, HF_KAFKA_NONE, topic_name(&t), &t);
         return;
     }
-    hf_reply_array(out, 4);
-    hf_reply_int(out, HF_KAFKA_UNKNOWN_TOPIC_ID);
-    hf_reply_bulk_str(out, "");
-    hf_reply_bulk(out, uuid);
-    hf_reply_int(out, 0);
+    reply_topic(s, out, HF_KAFKA_UNKNOWN_TOPIC_ID, hf_slice_str(""), uuid, NULL);
 }
 
 TOPIC_READ(topic_read_metadata)

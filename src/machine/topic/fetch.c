@@ -195,9 +195,10 @@ TOPIC_READ(topic_read_fetch)
         struct problem problem;
         struct partition p;
 
+        problem.error = HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         if (((t.id == 0 || !hf_slice_eq(args->at[i], topic_name(&t))) && !topic_get(cx->store, args->at[i], &t)) ||
             !partition_require(cx->store, &t, index, &p, &problem))
-            fail_partition(&f, HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION, index, NULL);
+            fail_partition(&f, problem.error, index, NULL);
         else if (!is_in_range(cx->store, &p, offset))
             fail_partition(&f, HF_KAFKA_OFFSET_OUT_OF_RANGE, index, &p);
         else

@@ -79,7 +79,8 @@ TOPIC_READ(topic_read_list);
 TOPIC_READ(topic_read_describe);
 TOPIC_READ(topic_read_partitions);
 /* Appends one topic of _metadata; t is NULL with an error. */
-void topic_reply_metadata(struct hf_reply *out, enum hf_kafka_error error, struct hf_slice name, const struct topic *t);
+void topic_reply_metadata(struct hf_store *s, struct hf_reply *out, enum hf_kafka_error error, struct hf_slice name,
+                          const struct topic *t);
 
 /* trim.c */
 TOPIC_PLAN(topic_plan_trim);

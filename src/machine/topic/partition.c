@@ -57,10 +57,23 @@ bool partition_get(struct hf_store *s, uint64_t topic, uint32_t index, struct pa
     return true;
 }
 
+bool partition_get_owned(struct hf_store *s, const struct topic *t, uint32_t index, struct partition *out)
+{
+    return partition_ownership(s, t, index) == HF_OWNED && partition_get(s, t->id, index, out);
+}
+
 bool partition_require(struct hf_store *s, const struct topic *t, int64_t index, struct partition *out,
                        struct problem *problem)
 {
-    if (index >= 0 && index < t->n_partitions && partition_get(s, t->id, (uint32_t)index, out))
+    bool is_defined = index >= 0 && index < t->n_partitions;
+
+    if (is_defined && partition_ownership(s, t, (uint32_t)index) != HF_OWNED) { /* R303 */
+        topic_fail(problem, HF_KAFKA_NOT_LEADER_OR_FOLLOWER,
+                   "nothing was executed: this shard does not serve partition %lld of topic '%.*s'", (long long)index,
+                   t->name_len, (const char *)t->name);
+        return false;
+    }
+    if (is_defined && partition_get(s, t->id, (uint32_t)index, out))
         return true;
     topic_fail(problem, HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "topic '%.*s' has the partitions 0 to %u, not %lld",
                t->name_len, (const char *)t->name, t->n_partitions - 1, (long long)index);

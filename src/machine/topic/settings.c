@@ -3,6 +3,7 @@
 #include "topic/handlers.h"
 
 #include "entry/entry.h"
+#include "map/slots.h"
 
 #define NO_EFFECT TOPIC_SETTINGS
 #define ANY       INT64_MAX
@@ -76,6 +77,9 @@ static const struct setting settings[] = {
      "Minimum time for which a record is not compacted."},
     {"min.insync.replicas", NO_EFFECT, HF_SETTING_INT, "1", 1, INT32_MAX, NULL,
      "No effect: a majority of the voters stores every record."},
+    {HF_TOPIC_TAG_SETTING, TOPIC_TAG_SLOT, HF_SETTING_STRING, "", 0, 0, NULL,
+     "A hash tag without its braces. All partitions have its slot, like the keys and the SQL database with that tag. "
+     "It can be changed only while the cluster has one shard."},
     {"preallocate", NO_EFFECT, HF_SETTING_BOOLEAN, "false", 0, 0, "false,true", "No effect."},
     {"remote.copy.lag.bytes", NO_EFFECT, HF_SETTING_LONG, "-1", -1, ANY, NULL,
      "No effect: a segment is copied when it is closed."},
@@ -137,18 +141,22 @@ static const struct setting earlier_settings[] = {
     {.name = "remote.log.delete.on.disable"},
 };
 
-/* Returns the row that is valid in this state, or NULL. */
-static const struct setting *at_level(bool is_old, const struct setting *s)
+static bool is_earlier(struct hf_store *store)
 {
+    return hf_store_level(store) < HF_LEVEL_DEFAULTS;
+}
+
+/* Returns the row that is valid in this state, or NULL. */
+static const struct setting *at_level(struct hf_store *store, const struct setting *s)
+{
+    bool is_old = is_earlier(store);
+
+    if (s->index == TOPIC_TAG_SLOT && hf_store_level(store) < HF_LEVEL_SHARDS)
+        return NULL;
     for (size_t i = 0; is_old && i < sizeof earlier_settings / sizeof earlier_settings[0]; i++)
         if (strcmp(earlier_settings[i].name, s->name) == 0)
             return earlier_settings[i].fallback != NULL ? &earlier_settings[i] : NULL;
     return s;
-}
-
-static bool is_earlier(struct hf_store *store)
-{
-    return hf_store_level(store) < HF_LEVEL_DEFAULTS;
 }
 
 static const struct setting *find_setting(struct hf_slice name)
@@ -265,11 +273,20 @@ static bool is_printable(struct hf_slice text)
     return true;
 }
 
+static bool parse_tag(struct hf_slice text, int64_t *out)
+{
+    *out = text.len != 0 ? (int64_t)hf_key_slot(text) : TOPIC_NO_TAG;
+    return text.len == 0 ||
+           (is_printable(text) && memchr(text.ptr, '{', text.len) == NULL && memchr(text.ptr, '}', text.len) == NULL);
+}
+
 static bool parse(const struct setting *s, struct hf_slice text, int64_t *out)
 {
     *out = 0;
     if (text.len > TEXT_MAX && (s->type != HF_SETTING_STRING || text.len > (uint64_t)s->max))
         return false;
+    if (s->index == TOPIC_TAG_SLOT)
+        return parse_tag(text, out);
     switch (s->type) {
     case HF_SETTING_BOOLEAN:
     case HF_SETTING_STRING:
@@ -401,7 +418,7 @@ bool settings_change(struct hf_store *store, struct hf_buf *overrides, enum hf_s
         return true;
     }
     if (changed != NULL)
-        rules = at_level(is_earlier(store), changed);
+        rules = at_level(store, changed);
     if (rules == NULL && (operation != HF_SETTING_DELETE || is_earlier(store)))
         return topic_fail(problem, HF_KAFKA_INVALID_CONFIG, "unknown topic setting '%.*s'", SHOWN(name));
     if (rules == NULL)
@@ -530,12 +547,11 @@ static void reply_synonyms(struct hf_store *store, const struct setting *s, stru
 void settings_reply_list(struct hf_store *store, struct hf_slice overrides, bool has_synonyms, struct hf_reply *out)
 {
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    bool is_old = is_earlier(store);
     uint32_t n = 0;
 
-    has_synonyms = has_synonyms && !is_old;
+    has_synonyms = has_synonyms && !is_earlier(store);
     for (size_t i = 0; i < N_SETTINGS; i++) {
-        const struct setting *s = at_level(is_old, &settings[i]);
+        const struct setting *s = at_level(store, &settings[i]);
         enum hf_setting_origin origin;
         struct hf_default_text room;
         struct hf_slice value;

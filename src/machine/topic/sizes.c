@@ -40,8 +40,9 @@ uint64_t hf_topic_measure(struct hf_store *s, uint64_t from, struct hf_buf *out)
         struct partition p;
         int64_t bytes = 0;
 
-        for (uint32_t i = 0; i < t.n_partitions && partition_get(s, t.id, i, &p); i++)
-            bytes += has_had_tier ? local_bytes(s, &p, &n_rows) : p.bytes;
+        for (uint32_t i = 0; i < t.n_partitions; i++)
+            if (partition_ownership(s, &t, i) != HF_FOREIGN && partition_get(s, t.id, i, &p))
+                bytes += has_had_tier ? local_bytes(s, &p, &n_rows) : p.bytes;
         n_rows += 1 + t.n_partitions;
         hf_buf_put_slice(out, topic_name(&t));
         hf_buf_put_u64(out, (uint64_t)bytes);

@@ -8,6 +8,7 @@
 #include "batch/batch.h"
 #include "command/args.h"
 #include "store/items.h"
+#include "topic/place.h"
 #include "topic/topic.h"
 
 /* Why a command has failed for one topic or partition. */
@@ -43,8 +44,10 @@ enum topic_setting {
     TOPIC_LOCAL_RETENTION_BYTES, /* -2 = as TOPIC_RETENTION_BYTES */
     TOPIC_BEFORE_MS,             /* this one and the next are stored only if either is not INT64_MAX */
     TOPIC_AFTER_MS,
+    TOPIC_TAG_SLOT, /* of placement.tag; stored, with the two before it, only if there is one */
     TOPIC_SETTINGS
 };
+#define TOPIC_NO_TAG INT64_MAX
 enum topic_cleanup { CLEANUP_DELETE = 1 << 0, CLEANUP_COMPACT = 1 << 1 };
 #define RATIO_ONE 1000000
 
@@ -113,8 +116,21 @@ void topic_get_overrides(struct hf_store *s, const struct topic *t, struct hf_bu
 void topic_uuid(const struct topic *t, uint8_t out[HF_TOPIC_UUID_BYTES]);
 /* Stores a topic. One with id 0 is new, and gets its id here. */
 void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides);
+/* Adds the id of a topic that shard 0 has created. topic_put must follow. */
+void catalog_list(struct hf_apply_ctx *cx, const struct topic *t);
 /* Removes a topic whose partitions are gone. */
 void topic_remove(struct hf_apply_ctx *cx, const struct topic *t);
+
+/* ---- definition.c -------------------------------------------------------------------------------- */
+
+/* Like topic_put, and creates the partitions from `had` on that this shard keeps. */
+void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had);
+void topic_delete(struct hf_apply_ctx *cx, const struct topic *t);
+
+/* ---- place.c ------------------------------------------------------------------------------------- */
+
+struct hf_placement topic_placement(const struct topic *t);
+enum hf_ownership partition_ownership(struct hf_store *s, const struct topic *t, uint32_t index);
 
 /* ---- cluster.c ----------------------------------------------------------------------------------- */
 
@@ -131,8 +147,8 @@ uint32_t cluster_reply_synonyms(struct hf_store *s, const struct hf_default *d, 
 
 /* ---- admin.c ------------------------------------------------------------------------------------- */
 
-/* Like topic_require, but creates an absent topic if the cluster allows it. With only_validates, the result for an
- * absent topic has id 0. */
+/* Like topic_require, but creates an absent topic if the cluster allows it and is not sharded. With only_validates, the
+ * result for an absent topic has id 0. */
 bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
                   struct problem *problem);
 
@@ -183,7 +199,9 @@ uint64_t part_rank(struct hf_store *s, struct hf_slice key, int64_t offset);
 void part_cut(struct hf_apply_ctx *cx, struct hf_slice key, int64_t from, int64_t until);
 
 bool partition_get(struct hf_store *s, uint64_t topic, uint32_t index, struct partition *out);
-/* Like partition_get for a client's number, and reports one that the topic does not have. */
+/* Like partition_get, but returns false unless the partition is HF_OWNED. */
+bool partition_get_owned(struct hf_store *s, const struct topic *t, uint32_t index, struct partition *out);
+/* Like partition_get for a client's number, and reports one that the topic does not have, or that is not HF_OWNED. */
 bool partition_require(struct hf_store *s, const struct topic *t, int64_t index, struct partition *out,
                        struct problem *problem);
 void partition_put(struct hf_apply_ctx *cx, const struct partition *p);

@@ -32,7 +32,7 @@ bool sweep_next(struct sweep *sweep, bool (*wants)(const struct topic *t), struc
         if (sweep->index >= t->n_partitions || (wants != NULL && !wants(t))) {
             sweep->id++;
             sweep->index = 0;
-        } else if (partition_get(sweep->store, t->id, sweep->index++, out)) {
+        } else if (partition_get_owned(sweep->store, t, sweep->index++, out)) { /* R304 */
             return true;
         }
     }

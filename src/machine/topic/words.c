@@ -120,6 +120,7 @@ void topic_reply_problem(struct hf_reply *out, const struct problem *p)
     const char *prefix = p->error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? "NOTOPIC"
                          : p->error == HF_KAFKA_TOPIC_ALREADY_EXISTS     ? "TOPICEXISTS"
                          : p->error == HF_KAFKA_OFFSET_OUT_OF_RANGE      ? "OUTOFRANGE"
+                         : p->error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER   ? "TRYAGAIN"
                                                                          : "ERR";
 
     hf_reply_errorf(out, "%s %s", prefix, p->text);

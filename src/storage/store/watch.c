@@ -11,3 +11,9 @@ void hf_store_report_user(struct hf_store *s, struct hf_slice name)
     if (s->watch)
         s->watch->on_user(s->watch->data, name);
 }
+
+void hf_store_report_topic(struct hf_store *s, uint64_t id)
+{
+    if (s->watch)
+        s->watch->on_topic(s->watch->data, id);
+}

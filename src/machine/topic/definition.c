@@ -1,0 +1,178 @@
+/* definition.c: stores and deletes a topic together with its partitions, for the commands of shard 0 and for the common
+ * log. See definition.h. */
+#include "topic/definition.h"
+
+#include "store/watch.h"
+#include "topic/handlers.h"
+
+static void count_partitions(struct hf_apply_ctx *cx, uint32_t had, uint32_t has)
+{
+    struct catalog c = catalog_get(cx->store);
+
+    c.n_partitions += has - had;
+    catalog_put(cx, &c);
+}
+
+/* Foreign partitions that the cleanup has not reached are removed too. */
+static void remove_partitions(struct hf_apply_ctx *cx, const struct topic *t, uint32_t from)
+{
+    struct partition p;
+
+    for (uint32_t i = from; i < t->n_partitions; i++) {
+        if (partition_get(cx->store, t->id, i, &p)) {
+            partition_remove(cx, &p);
+            partition_report(cx, t, i);
+        }
+    }
+}
+
+void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had)
+{
+    if (t->id == 0)
+        hf_store_report_topic(cx->store, 0);
+    topic_put(cx, t, overrides);
+    for (uint32_t i = had; i < t->n_partitions; i++)
+        if (partition_ownership(cx->store, t, i) != HF_FOREIGN) /* R301 */
+            partition_put(cx, &(struct partition){.topic = t->id, .index = i, .first_open = -1});
+    count_partitions(cx, had, t->n_partitions);
+    hf_store_report_topic(cx->store, t->id);
+}
+
+void topic_delete(struct hf_apply_ctx *cx, const struct topic *t)
+{
+    remove_partitions(cx, t, 0);
+    topic_remove(cx, t);
+    count_partitions(cx, t->n_partitions, 0);
+    hf_store_report_topic(cx->store, t->id);
+}
+
+/* ---- values -------------------------------------------------------------------------------------- */
+
+void hf_definition_read(struct hf_store *s, uint64_t id, struct hf_buf *out)
+{
+    unsigned before = hf_broker_enter(s);
+    struct hf_buf overrides = {0};
+    struct topic t;
+
+    if (id == 0 && catalog_get(s).last_id != 0) {
+        hf_buf_put_u64(out, catalog_get(s).last_id);
+    } else if (id != 0 && topic_get_by_id(s, id, &t)) {
+        topic_get_overrides(s, &t, &overrides);
+        hf_buf_put_slice(out, topic_name(&t));
+        hf_buf_put_u64(out, t.salt);
+        hf_buf_put_u64(out, t.revision);
+        hf_buf_put_u32(out, t.n_partitions);
+        hf_buf_put_slice(out, hf_buf_slice(&overrides));
+    }
+    hf_buf_free(&overrides);
+    hf_store_select(s, before);
+}
+
+static bool decode(uint64_t id, struct hf_slice value, struct topic *t, struct hf_slice *overrides)
+{
+    struct hf_reader in = hf_reader(value);
+    struct hf_slice name = hf_read_slice(&in);
+    struct problem problem;
+
+    *t = (struct topic){.id = id};
+    t->salt = hf_read_u64(&in);
+    t->revision = hf_read_u64(&in);
+    t->n_partitions = hf_read_u32(&in);
+    *overrides = hf_read_slice(&in);
+    if (!hf_reader_done(&in) || !hf_topic_name_is_valid(name) || t->revision == 0 ||
+        t->n_partitions - 1 >= HF_TOPIC_PARTITIONS_MAX)
+        return false;
+    t->name_len = (uint8_t)name.len;
+    memcpy(t->name, name.ptr, name.len);
+    for (in = hf_reader(*overrides); has_more(&in);) {
+        (void)hf_read_slice(&in);
+        (void)hf_read_slice(&in);
+    }
+    return !in.failed && settings_resolve(*overrides, t->settings, &problem);
+}
+
+bool hf_definition_is_valid(uint64_t id, struct hf_slice value)
+{
+    struct hf_slice overrides;
+    struct topic t;
+
+    if (id == 0)
+        return value.len == sizeof id && hf_load_u64(value.ptr) - 1 < INT64_MAX;
+    return id < INT64_MAX && decode(id, value, &t, &overrides);
+}
+
+static bool is_same_topic(const struct topic *a, const struct topic *b)
+{
+    return a->id == b->id && a->salt == b->salt && hf_slice_eq(topic_name(a), topic_name(b));
+}
+
+/* An image may contradict the state: a recovered shard can have changes that were never committed, or lack a change of
+ * a tag. Returns the number of partitions that remain. */
+static uint32_t make_room(struct hf_apply_ctx *cx, const struct topic *t)
+{
+    struct partition p;
+    struct topic old;
+
+    if (topic_get(cx->store, topic_name(t), &old) && !is_same_topic(&old, t))
+        topic_delete(cx, &old);
+    if (!topic_get_by_id(cx->store, t->id, &old))
+        return 0;
+    if (!is_same_topic(&old, t)) {
+        topic_delete(cx, &old);
+        return 0;
+    }
+    remove_partitions(cx, &old, t->n_partitions);
+    for (uint32_t i = 0; old.settings[TOPIC_TAG_SLOT] != t->settings[TOPIC_TAG_SLOT] && i < t->n_partitions; i++) {
+        if (partition_ownership(cx->store, t, i) != HF_FOREIGN && !partition_get(cx->store, t->id, i, &p)) {
+            p.first_open = -1;
+            partition_put(cx, &p);
+        }
+    }
+    return old.n_partitions;
+}
+
+void hf_definition_write(struct hf_apply_ctx *cx, uint64_t id, struct hf_slice value)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct catalog c = catalog_get(cx->store);
+    struct hf_slice overrides;
+    struct topic t;
+
+    if (id == 0 && c.last_id < hf_load_u64(value.ptr)) { /* R300 */
+        c.last_id = hf_load_u64(value.ptr);
+        catalog_put(cx, &c);
+    } else if (id != 0 && decode(id, value, &t, &overrides)) {
+        uint32_t had = make_room(cx, &t);
+
+        if (had == 0)
+            catalog_list(cx, &t);
+        topic_define(cx, &t, overrides, had);
+    }
+    hf_store_select(cx->store, before);
+}
+
+void hf_definition_remove(struct hf_apply_ctx *cx, uint64_t id)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct topic t;
+
+    if (id != 0 && topic_get_by_id(cx->store, id, &t))
+        topic_delete(cx, &t);
+    hf_store_select(cx->store, before);
+}
+
+static bool list_id(void *data, const struct hf_item *item)
+{
+    hf_buf_put_u64(data, item_place(item));
+    return true;
+}
+
+void hf_definition_list(struct hf_store *s, struct hf_buf *ids)
+{
+    unsigned before = hf_broker_enter(s);
+
+    if (catalog_get(s).last_id != 0)
+        hf_buf_put_u64(ids, 0);
+    catalog_walk(s, list_id, ids);
+    hf_store_select(s, before);
+}
