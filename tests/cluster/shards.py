@@ -7,7 +7,7 @@ import os
 import signal
 import sys
 
-from harness import LEAVES_GENTLY, PATIENCE, Cluster, Node, ReplyError, agreed_leader, same_digest, wait_for
+from harness import LEAVES_GENTLY, PATIENCE, Cluster, Node, ReplyError, agreed_leader, free_ports, same_digest, wait_for
 
 SLOTS = 16384
 MACHINES = "abcdefghijklmnop"
@@ -17,6 +17,11 @@ def slot_of(key):
     key = key if isinstance(key, bytes) else key.encode()
     tag, closed, _ = key.partition(b"{")[2].partition(b"}")
     return binascii.crc_hqx(tag if closed and tag else key, 0) % SLOTS
+
+
+def partition_slot(topic, partition):
+    """For a topic without placement.tag."""
+    return (slot_of(topic) + int(f"{partition:014b}"[::-1], 2)) % SLOTS
 
 
 def parse_slots(text):
@@ -106,6 +111,16 @@ class Sharded(Cluster):
         """A name whose slot the shard owns. In braces it is a hash tag for that slot."""
         slots = set(parse_slots(self.listing()["shards"][shard]["slots"]))
         return next(key for key in (f"{prefix}{i}" for i in itertools.count()) if slot_of(key) in slots)
+
+    def brokers(self):
+        """{Kafka's broker id: node} for the members of all shards."""
+        return {row["number"]: self.named(row["name"])
+                for shard in self.listing()["shards"] for row in shard["nodes"]}
+
+    def shards_of(self, topic, n_partitions):
+        """The shard of each partition of a topic without placement.tag."""
+        owners = {slot: shard["id"] for shard in self.listing()["shards"] for slot in parse_slots(shard["slots"])}
+        return [owners[partition_slot(topic, p)] for p in range(n_partitions)]
 
     def assign(self, nodes, shard):
         """Makes idle nodes learners of a shard, and waits until they can fork or vote."""
@@ -231,6 +246,13 @@ class Machine(Node):
         self.extra += ["--name", self.name, "--processes", str(cluster.processes), "--log-file", self.nodes[0].log,
                        "--cluster-listen", f"127.0.0.1:{self.cluster_port}"]
 
+    def add_kafka(self):
+        self.kafka_port = free_ports(len(self.nodes))
+        self.extra += ["--kafka-listen", f"127.0.0.1:{self.kafka_port}"]
+        for i, node in enumerate(self.nodes):
+            node.kafka_port = self.kafka_port + i
+        return self
+
     def children(self):
         """{index: Process} of the nodes that run."""
         found = {}
@@ -290,6 +312,14 @@ class Machines(Sharded):
         self.former += self.machines  # for their logs
         super().__exit__(kind, value, trace)
 
+    def with_kafka(self, without=()):
+        """Before the start. `without` has the names of machines."""
+        self.has_kafka = True
+        for machine in self.machines:
+            if machine.name not in without:
+                machine.add_kafka()
+        return self
+
     def machine(self, name):
         return next(machine for machine in self.machines if machine.name == name)
 
@@ -298,6 +328,8 @@ class Machines(Sharded):
         assert (len(self.machines) + 1) * self.processes <= self.room, "make more room"
         machine = Machine(self, len(self.machines), ",".join(f"127.0.0.1:{m.peer_port}" for m in self.machines))
         machine.extra += extra
+        if self.has_kafka:
+            machine.add_kafka()
         self.machines.append(machine)
         self.nodes += machine.nodes
         return machine.start() if start else machine

@@ -102,7 +102,8 @@ LAYERS = {
         "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch mesh notify pipeline route sql tls",
-        "kafka": "acl audit batch broker client command consensus coord dispatch group local route topic transaction",
+        "kafka": "acl audit batch broker client command consensus coord dispatch group local mesh route topic "
+                 "transaction",
         "http": "audit command local tls uv",
         "ui": "client command http redis uv",
         "hrana": "acl client command http pipeline redis tls",

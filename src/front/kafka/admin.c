@@ -1,9 +1,10 @@
 /* admin.c: runs an administrative request (admin.h). Targets that are invalid, repeated or not permitted get their
- * errors at once, and the others become one command for each type of resource. The request's timeout is not used: the
- * command is complete on a majority when it returns. */
+ * errors at once, and the others become one command for each type of resource. With several shards, groups need one
+ * for each slot. The request's timeout is not used: the command is complete on a majority when it returns. */
 #include "kafka/admin.h"
 
 #include "base/util.h"
+#include "group/group.h"
 #include "kafka/rights.h"
 #include "topic/topic.h"
 
@@ -170,13 +171,15 @@ static struct hf_args audited_words(struct hf_kafka_call *call, const struct adm
 
 static void audit(struct hf_kafka_call *call)
 {
+    const struct admin_message *response = call->response;
     const struct admin_plan *plan = call->data;
 
     if (plan == NULL ||
         !hf_audit_wants(plan->resource == ADMIN_BROKER || plan->resource == ADMIN_GROUP ? HF_AUDIT_SETTINGS
                                                                                         : HF_AUDIT_TOPICS))
         return;
-    for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
+    for (uint32_t i = response->from; i < response->until; i++) {
+        const struct admin_target *result = results_of(call) + i;
         struct hf_reply reply = {0};
         struct hf_args words;
 
@@ -209,10 +212,12 @@ static void submit(struct hf_kafka_call *call);
 
 static void next_plan(struct hf_kafka_call *call)
 {
+    struct admin_message *response = call->response;
     struct admin_plan *plan = call->data;
 
     if (plan->next != NULL) {
         *plan = *plan->next;
+        response->until = 0;
         submit(call);
         return;
     }
@@ -224,17 +229,20 @@ static void next_plan(struct hf_kafka_call *call)
 
 static void finish(struct hf_kafka_call *call)
 {
+    const struct admin_message *response = call->response;
     const struct admin_plan *plan = call->data;
 
     (void)hf_kafka_read_array(call);
-    for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
+    for (uint32_t i = response->from; i < response->until; i++) {
+        struct admin_target *result = results_of(call) + i;
+
         if (result->is_open && handles(plan, result)) {
             plan->read(call, wanted_for(call, result), result);
             result->is_open = false;
         }
     }
     audit(call);
-    next_plan(call);
+    submit(call);
 }
 
 static int compare_targets(const void *left, const void *right)
@@ -280,18 +288,25 @@ static void submit(struct hf_kafka_call *call)
 {
     const struct admin_plan *plan = call->data;
     const struct admin_message *request = call->request;
-    uint32_t n_open = 0;
+    struct admin_message *response = call->response;
+    bool needs_one_slot = plan->resource == ADMIN_GROUP && hf_kafka_map(call) != NULL;
+    const struct admin_target *first = NULL;
 
-    for (struct admin_target *result = results_of(call); result < end_of(call); result++) {
+    for (response->from = response->until; response->until < count_of(call); response->until++) {
+        struct admin_target *result = results_of(call) + response->until;
+
         if (!handles(plan, result))
             continue;
+        if (needs_one_slot && first != NULL && hf_group_slot(result->name) != hf_group_slot(first->name))
+            break;
         if (result->is_open && plan->check != NULL)
             plan->check(call, wanted_for(call, result), result);
         if (result->is_open)
             check_rights(call, plan, result);
         if (!result->is_open)
             continue;
-        if (n_open++ == 0) {
+        if (first == NULL) {
+            first = result;
             hf_kafka_word_str(call, plan->command);
             if (plan->can_validate)
                 hf_kafka_word_int(call, request->only_validates);
@@ -300,7 +315,7 @@ static void submit(struct hf_kafka_call *call)
         result->is_submitted = !plan->only_reads && !request->only_validates;
     }
     call->on_abandon = audit;
-    if (n_open != 0)
+    if (first != NULL)
         hf_kafka_submit(call, finish);
     else
         next_plan(call);

@@ -52,7 +52,8 @@ struct admin_message {
     HF_KAFKA_ARRAY_OF(struct hf_slice) names; /* in place of `targets` */
     int32_t timeout_ms, throttle_ms;
     bool only_validates, wants_synonyms, wants_help;
-    int16_t n_voters; /* not on the wire; 0 = not looked up yet */
+    int16_t n_voters;     /* not on the wire; 0 = not looked up yet */
+    uint32_t from, until; /* not on the wire; the targets that the current command has considered */
 };
 
 #define ADMIN_SETTING(...)   HF_KAFKA_FIELD(struct admin_setting, __VA_ARGS__)

@@ -26,7 +26,7 @@ static struct admin_setting fact(const char *name, enum hf_setting_type type, st
 
 void admin_describe_broker(struct hf_kafka_call *call, struct admin_target *result)
 {
-    uint32_t n_voters = hf_kafka_cluster(call)->voters.n, n = result->settings.n;
+    uint32_t n_voters = hf_kafka_cluster(call)->own->voters.n, n = result->settings.n;
     const struct admin_setting *listed = result->settings.at;
     const struct admin_setting facts[] = {
         fact("broker.id", HF_SETTING_INT, result->name),

@@ -1,4 +1,4 @@
-/* admin_cluster.c: DescribeCluster. Like Metadata, it first makes sure that this node still has its leader. */
+/* admin_cluster.c: DescribeCluster. Like Metadata, it first makes sure that this node still has a leader. */
 #include "kafka/rights.h"
 
 struct request {
@@ -39,7 +39,7 @@ static void respond(struct hf_kafka_call *call)
     if (((const struct request *)call->request)->wants_operations)
         response->operations = hf_kafka_cluster_operations(call);
     response->id = cluster->id;
-    response->controller = cluster->leader;
+    response->controller = cluster->controller;
     HF_KAFKA_MAKE(call, response->brokers, cluster->brokers.n, broker_schema);
     for (uint32_t i = 0; i < cluster->brokers.n; i++) {
         const struct hf_kafka_broker *b = &cluster->brokers.at[i];
@@ -53,6 +53,7 @@ static void start(struct hf_kafka_call *call)
 {
     hf_kafka_word_str(call, "_metadata");
     hf_kafka_word_str(call, "NAMES");
+    hf_kafka_choose_shard(call, hf_kafka_shard_with_leader(call));
     hf_kafka_submit_unchecked(call, respond);
 }
 

@@ -107,7 +107,7 @@ static void read_new(struct hf_kafka_call *call, const struct admin_target *want
     result->n_partitions = (int32_t)hf_kafka_read_int(call);
     admin_read_settings(call, result);
     if (response->n_voters == 0)
-        response->n_voters = (int16_t)hf_kafka_cluster(call)->voters.n;
+        response->n_voters = (int16_t)hf_kafka_cluster(call)->own->voters.n;
     if (result->error == HF_KAFKA_NONE)
         result->n_replicas = response->n_voters;
 }

@@ -30,7 +30,9 @@
 #include "broker/broker.h"
 #include "client/client.h"
 #include "kafka/message.h"
+#include "map/map.h"
 #include "topic/errors.h"
+#include "topic/place.h"
 
 struct hf_kafka_call;
 typedef void hf_kafka_step(struct hf_kafka_call *call);
@@ -99,6 +101,7 @@ struct hf_kafka_session {
     /* Owned by produce.c, initially 0. */
     int16_t produce_error;
     uint64_t produce_error_until;
+    uint32_t n_moving; /* calls that follow their partitions to other shards. No call starts meanwhile */
 };
 
 struct hf_kafka_call {
@@ -143,6 +146,12 @@ bool hf_kafka_is_repeated(struct hf_kafka_call *call, struct hf_slice name, int3
  * outcome, a refusal says nothing about the earlier attempt, so it becomes the API's error for an unknown outcome. */
 int16_t hf_kafka_read_error(struct hf_kafka_call *call);
 
+/* Reports whether the responses to all earlier calls of the connection have been sent. A pipelined call is woken
+ * (hf_kafka_wake) when that becomes true. */
+bool hf_kafka_is_first(struct hf_kafka_call *call);
+/* All later writes of the connection fail as stale requests do, and it is closed after their responses. */
+void hf_kafka_refuse_later_writes(struct hf_kafka_call *call);
+
 /* Returns a revision that the log had before the client sent this request: `seen` in transaction/transaction.h. */
 uint64_t hf_kafka_seen_revision(struct hf_kafka_call *call);
 /* The response reflects this revision, and the client waits for it before it sends another request of its kind. */
@@ -169,6 +178,9 @@ uint32_t hf_kafka_read_array(struct hf_kafka_call *call);        /* elements, or
 void hf_kafka_submit(struct hf_kafka_call *call, hf_kafka_step *next);
 /* The same without a check of permissions, for a handler that has checked them or will filter the reply. */
 void hf_kafka_submit_unchecked(struct hf_kafka_call *call, hf_kafka_step *next);
+/* Not a step. The next command, which must have no slot, runs in this shard instead of the node's own. It does not wait
+ * for the commands of other calls. */
+void hf_kafka_choose_shard(struct hf_kafka_call *call, uint32_t shard);
 /* Runs `next` when this node knows the users well enough to allow or refuse this command (hf_login_must_wait), which
  * may be before this function returns. Fails the call if it cannot. hf_kafka_submit includes this. */
 void hf_kafka_admit(struct hf_kafka_call *call, const struct hf_command *command, struct hf_args args,
@@ -196,20 +208,46 @@ struct hf_kafka_broker {
     struct hf_slice host;
     int32_t port;
     struct hf_slice rack; /* its zone; a NULL pointer if it has none */
+    bool is_serving;      /* it is a connected voter, or is named as a leader */
+};
+
+struct hf_kafka_shard {
+    int32_t leader;                    /* the broker to name as leader and coordinator; -1 = none */
+    HF_KAFKA_ARRAY_OF(int32_t) voters; /* the replicas of its partitions, the leader first */
+    HF_KAFKA_ARRAY_OF(int32_t) in_sync;
 };
 
 /* The members as the client of a call can reach them. */
 struct hf_kafka_cluster {
     struct hf_slice id;
     int32_t self;
-    int32_t leader; /* the broker to name as leader, controller and coordinator; -1 = none */
+    int32_t controller; /* the leader of shard 0 */
     HF_KAFKA_ARRAY_OF(struct hf_kafka_broker) brokers;
-    HF_KAFKA_ARRAY_OF(int32_t) voters; /* the replicas of every partition, the leader first */
-    HF_KAFKA_ARRAY_OF(int32_t) in_sync;
-    bool is_leading; /* this node is that broker */
+    const struct hf_kafka_shard *own; /* has no leader and no voters in the child of a pending split */
+    struct hf_kafka_shard *shards;
+    uint32_t n_shards;
+    const struct hf_map *map; /* for hf_kafka_shard_of */
 };
 
 /* The result belongs to the call. */
 struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call);
+/* Only in the step that has called hf_kafka_cluster. The parent of a pending split still has the child's slots. */
+const struct hf_kafka_shard *hf_kafka_shard_of(const struct hf_kafka_cluster *cluster, uint32_t slot);
+
+/* A topic in the reply of _metadata. With an error, it has no partitions. */
+struct hf_kafka_topic {
+    int16_t error;
+    struct hf_slice name, id;
+    struct hf_placement placement;
+};
+void hf_kafka_read_topic(struct hf_kafka_call *call, struct hf_kafka_topic *out);
+
+uint32_t hf_kafka_own_shard(struct hf_kafka_call *call);
+/* Returns the newest map that this node knows, or NULL unless it is sharded. It is valid during this step. */
+const struct hf_map *hf_kafka_map(struct hf_kafka_call *call);
+/* Returns a shard that can read the common state now, preferably the node's own. */
+uint32_t hf_kafka_shard_with_leader(struct hf_kafka_call *call);
+/* Reports whether a split has been pending since the connection was opened. */
+bool hf_kafka_has_seen_split(struct hf_kafka_call *call);
 
 #endif

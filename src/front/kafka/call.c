@@ -114,13 +114,34 @@ static int16_t error_for(const struct hf_kafka_api *api, enum hf_outcome outcome
     return api->errors.not_done;
 }
 
+static bool starts_with(struct hf_slice text, const char *prefix)
+{
+    return text.len >= strlen(prefix) && memcmp(text.ptr, prefix, strlen(prefix)) == 0;
+}
+
+/* With several shards, a command can fail for the moment without any effect: after a recovery, while the common log is
+ * full, or because the first split has begun since the call chose its groups. */
+static bool is_transient(struct hf_slice message)
+{
+    return starts_with(message, "TRYAGAIN ") || starts_with(message, "CROSSSLOT ");
+}
+
+/* Another shard's lack of a leader is no reason to leave this node. */
+static bool lacks_leader(struct hf_kafka_call *call)
+{
+    return hf_kafka_map(call) == NULL ||
+           !hf_mesh_reaches_leader(hf_kafka_flight_of(call)->conn->kafka->config.mesh, hf_kafka_own_shard(call));
+}
+
 /* Without a leader the connection is closed too, because Java's client would otherwise keep asking this node. */
 static void fail_for(struct hf_kafka_flight *f, enum hf_outcome outcome, struct hf_slice message)
 {
     struct hf_kafka_call *call = &f->call;
 
     call->req.outcome = outcome;
-    call->closes = call->closes || outcome == HF_OUTCOME_NO_LEADER;
+    call->closes = call->closes || (outcome == HF_OUTCOME_NO_LEADER && lacks_leader(call));
+    if (outcome == HF_OUTCOME_REPLIED && is_transient(message))
+        outcome = f->n_repeats != 0 ? HF_OUTCOME_UNKNOWN : HF_OUTCOME_OVERLOADED;
     if (outcome == HF_OUTCOME_NEEDS_LEVEL && hf_kafka_may_warn(f->conn->kafka))
         HF_LOG_WARN("kafka", "request refused: topics need a higher feature level", "client=%" PRIu64 " addr=%s",
                     call->session->client.id, call->session->client.addr);
@@ -154,9 +175,22 @@ enum hf_clearance hf_kafka_call_guard(struct hf_dispatch_req *req)
 
     f->stale.is_guarded = (f->call.api->flags & HF_KAFKA_GUARDED) != 0;
     f->stale.is_unanswered = f->call.is_silent;
+    hf_kafka_shards_describe(f, req, &f->stale);
     clearance = hf_stale_judge(f->call.session->broker, &f->conn->stale, &f->stale);
     f->is_stale = clearance == HF_CLEARANCE_NEVER;
     return clearance;
+}
+
+bool hf_kafka_is_first(struct hf_kafka_call *call)
+{
+    const struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+
+    return f->conn->first_call == f;
+}
+
+void hf_kafka_refuse_later_writes(struct hf_kafka_call *call)
+{
+    hf_kafka_flight_of(call)->conn->stale.is_refused = true;
 }
 
 uint64_t hf_kafka_seen_revision(struct hf_kafka_call *call)
@@ -241,6 +275,7 @@ static struct hf_slice keep_reply(struct hf_kafka_flight *f)
     f->call.req.reply = (struct hf_reply){0};
     f->call.req.args = (struct hf_args){0};
     f->words_cap = 0;
+    f->has_shard = false;
     return hf_buf_slice(&kept->reply.buf);
 }
 
@@ -315,7 +350,10 @@ static void submit_admitted(struct hf_kafka_call *call)
     if (req->user != NULL)
         req->rights_era = hf_rights_era(session->clients->config.rights);
     f->state = HF_KAFKA_SUBMITTED;
-    hf_route_submit(f->conn->route, req);
+    if (f->has_shard)
+        hf_route_submit_to(f->conn->route, f->shard, req);
+    else
+        hf_route_submit(f->conn->route, req);
     if (f->conn->first_waiting != NULL)
         hf_kafka_conn_wake(f->conn);
 }
@@ -365,6 +403,12 @@ void hf_kafka_submit(struct hf_kafka_call *call, hf_kafka_step *next)
 void hf_kafka_submit_unchecked(struct hf_kafka_call *call, hf_kafka_step *next)
 {
     submit(hf_kafka_flight_of(call), true, next);
+}
+
+void hf_kafka_choose_shard(struct hf_kafka_call *call, uint32_t shard)
+{
+    hf_kafka_flight_of(call)->shard = shard;
+    hf_kafka_flight_of(call)->has_shard = true;
 }
 
 /* ---- the worker ----------------------------------------------------------------------------------- */

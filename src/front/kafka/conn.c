@@ -153,6 +153,8 @@ static bool may_start(const struct hf_kafka_conn *c)
         return false;
     if (c->first_call == NULL)
         return true;
+    if (c->session.n_moving != 0 || c->kafka->shards.is_parent) /* R328 */
+        return false;
     if (!is_pipelined(last->call.api) || last->call.closes ||
         (last->state != HF_KAFKA_SUBMITTED && last->state != HF_KAFKA_ANSWERED))
         return false;
@@ -198,6 +200,8 @@ static bool send_responses(struct hf_kafka_conn *c)
         hf_codec_send(c->stream, first);
         hf_account_update(&c->account);
         note_activity(c);
+        if (c->first_call != NULL)
+            hf_kafka_wake(&c->first_call->call);
     }
     return !closes;
 }
@@ -234,6 +238,8 @@ static bool is_abandoned(struct hf_kafka_conn *c, uint64_t quiet_ms)
 {
     bool is_blocked = hf_kafka_conn_is_blocked(c);
 
+    if (c->session.n_moving != 0) /* such a call has a deadline, and its records may need no response */
+        return false;
     if (quiet_ms < (is_blocked && c->first_waiting == NULL ? ENDED_BLOCKED_MS : ENDED_MS))
         return false;
     return c->stale.has_closed || ((is_blocked || hf_login_is_throttled(&c->session.login)) &&
@@ -356,7 +362,7 @@ void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listene
                                 .listener = listener,
                                 .stale = hf_stale_new_client(kafka->common.broker)};
     c->seen_revision = committed > kafka->noted_revision ? committed : kafka->noted_revision;
-    hf_lane_set_guard(hf_route_own_lane(c->route), hf_kafka_call_guard);
+    hf_route_set_guard(c->route, hf_kafka_call_guard);
     c->stream = hf_kafka_wire_attach(c, s, &events);
     c->session.login.on_admitted = on_admitted;
     hf_login_open(&c->session.login, c->session.clients, &c->session.client, c->stream);

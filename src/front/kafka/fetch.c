@@ -204,6 +204,66 @@ static void add_to_command(struct hf_kafka_call *call, struct hf_slice topic, in
     hf_kafka_word_int(call, bytes_max);
 }
 
+/* ---- partitions of other shards ------------------------------------------------------------------- */
+
+static bool has_foreign(const struct topic_result *t)
+{
+    for (uint32_t i = 0; i < t->results.n; i++)
+        if (t->results.at[i].error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER)
+            return true;
+    return false;
+}
+
+static void on_located(struct hf_kafka_call *call)
+{
+    const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
+    struct response *response = call->response;
+
+    (void)hf_kafka_read_array(call);
+    (void)hf_kafka_read_int(call);
+    (void)hf_kafka_read_array(call);
+    for (struct topic_result *t = response->topics.at; t < response->topics.at + response->topics.n; t++) {
+        struct hf_kafka_topic found;
+
+        if (!has_foreign(t))
+            continue;
+        hf_kafka_read_topic(call, &found);
+        for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++) {
+            const struct hf_kafka_shard *shard;
+
+            if (r->error != HF_KAFKA_NOT_LEADER_OR_FOLLOWER || (uint32_t)r->partition >= found.placement.n_partitions)
+                continue;
+            shard = hf_kafka_shard_of(cluster, hf_placement_slot(&found.placement, (uint32_t)r->partition));
+            if (shard != cluster->own && shard->leader >= 0) {
+                r->error = HF_KAFKA_NONE;
+                r->preferred_replica = shard->leader;
+            }
+        }
+    }
+    hf_kafka_respond(call);
+}
+
+/* kafkajs keeps its preferred replica after NOT_LEADER_OR_FOLLOWER, so a consumer that may have one receives the leader
+ * of the partition's shard as the next. */
+static void respond(struct hf_kafka_call *call)
+{
+    const struct response *response = call->response;
+
+    for (uint32_t i = 0; hf_kafka_follows_routes(call) && i < response->topics.n; i++) {
+        if (!has_foreign(&response->topics.at[i]))
+            continue;
+        if (call->req.args.n == 0) {
+            hf_kafka_word_str(call, "_metadata");
+            hf_kafka_word_str(call, "NAMES");
+        }
+        hf_kafka_word(call, response->topics.at[i].name);
+    }
+    if (call->req.args.n != 0)
+        hf_kafka_submit_unchecked(call, on_located);
+    else
+        hf_kafka_respond(call);
+}
+
 /* ---- without a session ---------------------------------------------------------------------------- */
 
 static void finish(struct hf_kafka_call *call)
@@ -214,7 +274,7 @@ static void finish(struct hf_kafka_call *call)
     EACH_OPEN (response, t, r) {
         read_result(call, r);
     }
-    hf_kafka_respond(call);
+    respond(call);
 }
 
 /* Returns false if a topic was refused. */
@@ -395,7 +455,7 @@ static void on_read(struct hf_kafka_call *call)
         if (f->results.at[i].error == HF_KAFKA_NONE)
             read_result(call, &f->results.at[i]);
     make_response(call);
-    hf_kafka_respond(call);
+    respond(call);
 }
 
 static void read_pending(struct hf_kafka_call *call, int64_t wait_ms)

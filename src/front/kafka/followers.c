@@ -175,10 +175,10 @@ static int32_t choose(struct hf_kafka_call *call, struct hf_kafka_conn *c, struc
     struct hf_slice host = hf_address_host(call->session->client.addr);
     uint64_t key = XXH3_64bits_withSeed(call->client_id.ptr, call->client_id.len, XXH3_64bits(host.ptr, host.len));
     const struct hf_kafka_member *best = NULL;
-    struct hf_kafka_members members = {0};
+    struct hf_kafka_members members;
     uint64_t best_score = 0;
 
-    c->kafka->config.members(c->kafka->config.data, c->listener, &members);
+    hf_kafka_members(c, hf_kafka_own_shard(call), &members);
     for (const struct hf_kafka_member *m = members.at; m < members.at + members.n; m++) {
         uint64_t score = XXH3_64bits_withSeed(&m->id, sizeof m->id, key);
 
@@ -194,21 +194,21 @@ static int32_t choose(struct hf_kafka_call *call, struct hf_kafka_conn *c, struc
         return HF_KAFKA_ROUTE_HERE;
     }
     c->consumer.is_for_learner = !best->is_voter;
-    return (int32_t)best->id;
+    return hf_kafka_broker_id(&members, best->id);
 }
 
 /* The leader is named as the preferred replica if possible, even if this node has lost it. After an error,
  * librdkafka 2.0 and kafkajs keep trying the same follower. */
 static int32_t way_back(const struct hf_kafka_conn *c)
 {
-    struct hf_kafka_members members = {0};
+    struct hf_kafka_members members;
     uint64_t leader;
 
-    c->kafka->config.members(c->kafka->config.data, c->listener, &members);
+    hf_kafka_members(c, hf_mesh_shard(c->kafka->config.mesh), &members);
     leader = members.leader != 0 ? members.leader : c->kafka->followers.last_leader;
     for (const struct hf_kafka_member *m = members.at; m < members.at + members.n; m++)
-        if (m->id == leader && leader != members.self)
-            return *m->address ? (int32_t)leader : HF_KAFKA_ROUTE_HERE; /* another node represents it */
+        if (m->id == leader && leader != members.self) /* without an address, another node represents it */
+            return *m->address ? hf_kafka_broker_id(&members, leader) : HF_KAFKA_ROUTE_HERE;
     return HF_KAFKA_ROUTE_LEADER;
 }
 
@@ -227,6 +227,11 @@ int32_t hf_kafka_route(struct hf_kafka_call *call, struct hf_slice rack)
     if (now_ms(kafka) >= c->consumer.forget_at_ms)
         c->consumer = (struct hf_kafka_consumer){.last_call = call->number};
     return choose(call, c, rack);
+}
+
+bool hf_kafka_follows_routes(struct hf_kafka_call *call)
+{
+    return hf_kafka_flight_of(call)->conn->consumer.last_call == call->number;
 }
 
 static bool has_not_followed(const struct hf_kafka_consumer *consumer, uint64_t positions)

@@ -13,6 +13,8 @@ int32_t hf_kafka_route(struct hf_kafka_call *call, struct hf_slice rack);
 /* Records that a full request receives this route, which is not HERE. `positions` is the sum of hf_kafka_position_hash
  * over its partitions. Returns the route to use instead, which is HERE if the consumer cannot follow it. */
 int32_t hf_kafka_take_route(struct hf_kafka_call *call, int32_t route, uint64_t positions);
+/* Reports whether the consumer of this fetch may have been given a preferred replica. */
+bool hf_kafka_follows_routes(struct hf_kafka_call *call);
 uint64_t hf_kafka_position_hash(struct hf_slice topic, int32_t partition, int64_t offset);
 
 #endif

@@ -168,6 +168,7 @@ struct hf_kafka *hf_kafka_open(const struct hf_kafka_config *config, struct hf_c
                                              "Kafka requests refused because their client may have repeated them");
     kafka->connected = hf_stats_gauge(st, "kafka_connected_clients", NULL, "Open Kafka connections");
     hf_kafka_followers_start(kafka);
+    hf_kafka_shards_start(kafka);
     return kafka;
 }
 
@@ -196,6 +197,7 @@ void hf_kafka_close(struct hf_kafka *kafka, void (*done)(void *data), void *data
 {
     hf_clients_stop_accepting(kafka->common.clients);
     hf_kafka_followers_stop(kafka);
+    hf_kafka_shards_stop(kafka);
     hf_scram_maker_close(kafka->scram_maker);
     kafka->done = done;
     kafka->done_data = data;

@@ -1,6 +1,7 @@
 /* group_admin.c: DescribeGroups, ConsumerGroupDescribe, ListGroups and DeleteGroups. */
 #include "kafka/api.h"
 
+#include "group/group.h"
 #include "kafka/rights.h"
 
 #include <strings.h>
@@ -46,6 +47,7 @@ struct response {
     int32_t throttle_ms;
     int16_t error;
     HF_KAFKA_ARRAY_OF(struct group) groups;
+    uint32_t from, until; /* not on the wire; the groups of the current command */
 };
 
 HF_KAFKA_SCHEMA(describe_request_schema, struct request, HF_KAFKA_LIST(struct request, names, HF_V_ALL),
@@ -137,21 +139,25 @@ static void fail_groups(struct hf_kafka_call *call, int16_t error, struct hf_sli
 
     (void)message;
     make_response(call);
-    for (uint32_t i = 0; i < response->groups.n; i++)
+    for (uint32_t i = response->from; i < response->groups.n; i++)
         if (response->groups.at[i].error == HF_KAFKA_NONE)
             response->groups.at[i].error = error;
 }
 
-/* Submits the command for the groups that the user may access. The others get their error. */
+/* Submits the command for the next groups that the user may access, or responds at the end. The others get their
+ * error. With several shards, the groups of one command have one slot. */
 static void submit_groups(struct hf_kafka_call *call, const char *command, unsigned access, hf_kafka_step *next)
 {
     struct response *response = call->response;
+    bool is_sharded = hf_kafka_map(call) != NULL;
 
     make_response(call);
     hf_kafka_word_str(call, command);
-    for (uint32_t i = 0; i < response->groups.n; i++) {
-        struct group *group = &response->groups.at[i];
+    for (response->from = response->until; response->until < response->groups.n; response->until++) {
+        struct group *group = &response->groups.at[response->until];
 
+        if (is_sharded && call->req.args.n > 1 && hf_group_slot(group->name) != hf_group_slot(call->req.args.at[1]))
+            break;
         if (hf_kafka_may(call, command, "group:", group->name, access))
             hf_kafka_word(call, group->name);
         else
@@ -181,13 +187,15 @@ static void read_member(struct hf_kafka_call *call, struct member *member)
     member->assignment = hf_kafka_read_bytes(call);
 }
 
+static void submit_describe(struct hf_kafka_call *call);
+
 static void finish_describe(struct hf_kafka_call *call)
 {
     const struct request *request = call->request;
     struct response *response = call->response;
 
     hf_kafka_read_array(call);
-    for (uint32_t i = 0; i < response->groups.n; i++) {
+    for (uint32_t i = response->from; i < response->until; i++) {
         struct group *group = &response->groups.at[i];
 
         if (request->wants_operations)
@@ -203,7 +211,7 @@ static void finish_describe(struct hf_kafka_call *call)
         for (uint32_t j = 0; j < group->members.n; j++)
             read_member(call, &group->members.at[j]);
     }
-    hf_kafka_respond(call);
+    submit_describe(call);
 }
 
 static void submit_describe(struct hf_kafka_call *call)
@@ -216,15 +224,17 @@ static void start_describe(struct hf_kafka_call *call)
     hf_kafka_refresh_rights(call, submit_describe);
 }
 
+static void submit_delete(struct hf_kafka_call *call);
+
 static void finish_delete(struct hf_kafka_call *call)
 {
     struct response *response = call->response;
 
     hf_kafka_read_array(call);
-    for (uint32_t i = 0; i < response->groups.n; i++)
+    for (uint32_t i = response->from; i < response->until; i++)
         if (response->groups.at[i].error == HF_KAFKA_NONE)
             response->groups.at[i].error = (int16_t)hf_kafka_read_int(call);
-    hf_kafka_respond(call);
+    submit_delete(call);
 }
 
 static void submit_delete(struct hf_kafka_call *call)
@@ -304,12 +314,16 @@ static void read_consumer_group(struct hf_kafka_call *call, struct group *group)
     }
 }
 
+static void submit_consumers(struct hf_kafka_call *call);
+
 static void finish_consumers(struct hf_kafka_call *call)
 {
     struct response *response = call->response;
 
     hf_kafka_read_array(call);
-    for (struct group *group = response->groups.at; group < response->groups.at + response->groups.n; group++) {
+    for (uint32_t i = response->from; i < response->until; i++) {
+        struct group *group = &response->groups.at[i];
+
         if (group->error != HF_KAFKA_NONE)
             continue;
         hf_kafka_read_array(call);
@@ -319,7 +333,7 @@ static void finish_consumers(struct hf_kafka_call *call)
         else if (group->error == HF_KAFKA_GROUP_ID_NOT_FOUND)
             group->message = hf_slice_str("The group does not exist, or does not use the consumer protocol.");
     }
-    hf_kafka_respond(call);
+    submit_consumers(call);
 }
 
 static void submit_consumers(struct hf_kafka_call *call)
@@ -333,7 +347,7 @@ static void start_consumers(struct hf_kafka_call *call)
 {
     const struct hf_local_ops *node = call->session->node;
 
-    if (hf_kafka_cluster(call)->leader < 0)
+    if (hf_kafka_cluster(call)->own->leader < 0)
         hf_kafka_fail(call, HF_KAFKA_COORDINATOR_NOT_AVAILABLE, "");
     else if (node->status(node->data)->level < hf_command_internal(hf_slice_str("_group-consumers"))->level)
         hf_kafka_fail(call, HF_KAFKA_GROUP_ID_NOT_FOUND, "");
@@ -382,7 +396,7 @@ static void finish_list(struct hf_kafka_call *call)
     hf_kafka_respond(call);
 }
 
-/* Clients add up the lists of all brokers, so only the coordinator has any groups. */
+/* Clients add up the lists of all brokers, so only the coordinator of each shard has any groups. */
 static void start_list(struct hf_kafka_call *call)
 {
     const struct request *request = call->request;
@@ -390,9 +404,9 @@ static void start_list(struct hf_kafka_call *call)
 
     if (request->states.n > LIST_FILTERS_MAX || request->kinds.n > LIST_FILTERS_MAX) {
         hf_kafka_fail(call, HF_KAFKA_INVALID_REQUEST, "");
-    } else if (cluster->leader < 0) {
+    } else if (cluster->own->leader < 0) {
         hf_kafka_fail(call, HF_KAFKA_COORDINATOR_NOT_AVAILABLE, "");
-    } else if (!cluster->is_leading) {
+    } else if (cluster->own->leader != cluster->self) {
         hf_kafka_respond(call);
     } else {
         hf_kafka_word_str(call, "_group-list");

@@ -4,6 +4,7 @@
  * wire.c    the codec of a connection: frames, decoding and encoding. Only this file runs on I/O threads
  * conn.c    one connection: the order of calls, back-pressure, timeouts
  * call.c    one call: the ends of its steps
+ * shards.c  the members and the changes of other shards
  * rates.c   the rate limits of users, and throttle_time_ms
  * words.c   the words of a command and the values of its reply
  * table.c   the list of APIs, and ApiVersions */
@@ -46,6 +47,17 @@ struct hf_kafka_consumer {
     bool avoids_learners;
 };
 
+/* See shards.c. Times are 0 until the first change. */
+struct hf_kafka_shards {
+    struct hf_mesh_listener listener;
+    uint32_t n_shards;
+    bool is_splitting, is_parent; /* any shard has a pending split; this one has */
+    uint64_t moved_ms;            /* when a split last began or ended */
+    struct {
+        uint64_t term, elected_ms; /* the first leader of a shard does not count as elected */
+    } leaders[HF_SHARDS_MAX];
+};
+
 struct hf_kafka {
     struct hf_kafka_config config;
     struct hf_kafka_session common; /* the members that all sessions share */
@@ -61,6 +73,7 @@ struct hf_kafka {
     uint32_t n_streams;   /* includes connections that are being closed */
     struct hf_timer tick;
     struct hf_kafka_followers followers;
+    struct hf_kafka_shards shards;
     uint64_t leaderless_since_ms; /* 0 = there was a leader at the last tick */
     uint64_t next_warning_ms;
     uint64_t noted_revision; /* the greatest of hf_kafka_note_revision */
@@ -120,6 +133,7 @@ struct hf_kafka_flight {
     struct hf_stale_request stale;
     uint64_t throttle_ms; /* when it was admitted */
     uint32_t words_cap, n_repeats;
+    uint32_t shard; /* of hf_kafka_choose_shard, if has_shard is set */
     hf_kafka_step *next_step, *work, *admitted;
     struct hf_job job;
     struct hf_timer wait_timer;
@@ -131,7 +145,7 @@ struct hf_kafka_flight {
     struct hf_kafka_kept *replies;
     struct hf_table named; /* for hf_kafka_is_repeated */
     struct hf_slice token;
-    bool has_token, has_failed, is_of_node, is_stale;
+    bool has_token, has_failed, is_of_node, is_stale, has_shard;
     /* Not a call: a large frame of this size has begun. The connection returns the notice to allow such frames. */
     bool is_notice;
     uint32_t size;
@@ -151,6 +165,11 @@ static inline struct hf_kafka_flight *hf_kafka_flight_of(struct hf_kafka_call *c
 static inline struct hf_kafka_format hf_kafka_format_of(const struct hf_kafka_api *api, int16_t version)
 {
     return (struct hf_kafka_format){version, version >= api->first_flexible};
+}
+
+static inline int32_t hf_kafka_broker_id(const struct hf_kafka_members *members, uint64_t member)
+{
+    return (int32_t)hf_node_number(members->shard, member);
 }
 
 /* front.c */
@@ -187,7 +206,7 @@ void hf_kafka_call_conclude(struct hf_kafka_flight *f);
 void hf_kafka_call_free(struct hf_kafka_flight *f);
 /* The connection is closing. Frees the call, unless the route or the worker has it. */
 void hf_kafka_call_abandon(struct hf_kafka_flight *f);
-/* For hf_lane_set_guard. */
+/* For hf_route_set_guard. */
 enum hf_clearance hf_kafka_call_guard(struct hf_dispatch_req *req);
 /* For hf_route_close. */
 void hf_kafka_call_release(struct hf_dispatch_req *req);
@@ -203,6 +222,15 @@ void hf_kafka_followers_start(struct hf_kafka *kafka);
 void hf_kafka_followers_stop(struct hf_kafka *kafka);
 /* Counts an answered Fetch. */
 void hf_kafka_followers_conclude(struct hf_kafka_flight *flight);
+
+/* shards.c */
+void hf_kafka_shards_start(struct hf_kafka *kafka);
+void hf_kafka_shards_stop(struct hf_kafka *kafka);
+/* Lists the members of any shard, with their addresses for the listener of this connection. */
+void hf_kafka_members(const struct hf_kafka_conn *c, uint32_t shard, struct hf_kafka_members *out);
+/* Sets the fields that depend on the shard to which the command is about to be sent. */
+void hf_kafka_shards_describe(const struct hf_kafka_flight *f, const struct hf_dispatch_req *req,
+                              struct hf_stale_request *out);
 
 /* words.c */
 /* Sets a name that CLIENT LIST shows. Spaces and unprintable bytes are replaced. */

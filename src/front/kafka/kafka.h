@@ -16,17 +16,21 @@ struct hf_kafka;
 /* A client receives the addresses that the members have for the listener by which it came. */
 enum hf_kafka_listener { HF_KAFKA_LISTENER_MAIN, HF_KAFKA_LISTENER_SECOND, HF_KAFKA_LISTENERS };
 
-#define HF_KAFKA_MEMBERS_MAX 16u
+#define HF_KAFKA_MEMBERS_MAX HF_SHARD_NODES_MAX
 struct hf_kafka_members {
     char cluster_id[33];
+    uint32_t shard;
     uint64_t self, leader; /* 0 = none */
     uint32_t n;
     struct hf_kafka_member {
         uint64_t id;
         char address[256]; /* host:port; "" = it has no such listener, or has not reported it yet */
         char zone[HF_ZONE_BYTES];
-        uint64_t silence_ms;
         bool is_voter, is_connected;
+        /* It was heard within HF_VIEW_RECENT_MS, and is still listed, as in Kafka until its session expires. If a
+         * group's coordinator disappears first, librdkafka waits for ever to send a transaction's offsets
+         * (librdkafka#5511). */
+        bool is_recent;
     } at[HF_KAFKA_MEMBERS_MAX];
 };
 
@@ -37,6 +41,8 @@ struct hf_kafka_config {
     bool spreads_consumers;           /* consumers without a rack are directed to followers too */
     uint64_t fetch_session_bytes_max; /* of all fetch sessions together */
     uint64_t seed;                    /* random, for hash tables */
+    struct hf_mesh *mesh;             /* borrowed */
+    /* Lists the members of this node's shard. */
     void (*members)(void *data, enum hf_kafka_listener listener, struct hf_kafka_members *out);
     void *data;
 };

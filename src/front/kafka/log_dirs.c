@@ -1,5 +1,5 @@
 /* log_dirs.c: DescribeLogDirs and AlterReplicaLogDirs. Each broker reports one directory, in which a voter has all
- * partitions. */
+ * partitions of its shard. */
 #include "kafka/rights.h"
 #include "topic/topic.h"
 
@@ -141,8 +141,8 @@ static void on_sizes(struct hf_kafka_call *call)
 
 static bool is_voter(const struct hf_kafka_cluster *cluster)
 {
-    for (uint32_t i = 0; i < cluster->voters.n; i++)
-        if (cluster->voters.at[i] == cluster->self)
+    for (uint32_t i = 0; i < cluster->own->voters.n; i++)
+        if (cluster->own->voters.at[i] == cluster->self)
             return true;
     return false;
 }
@@ -174,12 +174,11 @@ static void on_topics(struct hf_kafka_call *call)
     HF_KAFKA_MAKE_LIST(call, request->topics, hf_kafka_read_array(call));
     for (uint32_t i = 0; i < request->topics.n; i++) {
         struct topic *topic = &request->topics.at[i];
+        struct hf_kafka_topic found;
 
-        (void)hf_kafka_read_array(call);
-        (void)hf_kafka_read_int(call);
-        topic->name = hf_kafka_read_bytes(call);
-        (void)hf_kafka_read_bytes(call);
-        HF_KAFKA_MAKE_LIST(call, topic->indexes, hf_kafka_read_int(call));
+        hf_kafka_read_topic(call, &found);
+        topic->name = found.name;
+        HF_KAFKA_MAKE_LIST(call, topic->indexes, found.placement.n_partitions);
         for (uint32_t k = 0; k < topic->indexes.n; k++)
             topic->indexes.at[k] = (int32_t)k;
     }

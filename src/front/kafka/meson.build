@@ -32,6 +32,7 @@ kafka_files = files(
   'sasl.c',
   'scram.c',
   'scram_maker.c',
+  'shards.c',
   'table.c',
   'tokens.c',
   'transaction.c',

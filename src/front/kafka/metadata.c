@@ -1,9 +1,11 @@
 /* metadata.c: Metadata and FindCoordinator, which direct clients to a broker (cluster.c).
  *
  * Metadata always runs a linearizable read, even for no topics, so that a node that is cut off does not go on naming a
- * former leader. Leader epochs are -1, which turns off the clients' checks for truncation: no offset is ever reused. */
+ * former leader. Every shard has all topics, so any that has a leader can run it. Leader epochs are -1, which turns off
+ * the clients' checks for truncation: no offset is ever reused. */
 #include "kafka/api.h"
 
+#include "group/group.h"
 #include "kafka/rights.h"
 #include "topic/topic.h"
 
@@ -60,6 +62,7 @@ struct topic {
     bool is_internal;
     HF_KAFKA_ARRAY_OF(struct partition) partitions;
     int32_t operations;
+    struct hf_placement placement;
     bool is_pending; /* the current command names it */
 };
 HF_KAFKA_SCHEMA(topic_schema, struct topic,
@@ -146,23 +149,20 @@ static void list_wanted(struct hf_kafka_call *call)
 /* Sets all but the leaders and replicas, which `describe_cluster` adds last. */
 static void read_topic(struct hf_kafka_call *call, struct topic *t)
 {
-    struct hf_slice name, id;
-    int64_t n_partitions;
+    struct hf_kafka_topic found;
 
-    (void)hf_kafka_read_array(call);
-    t->error = (int16_t)hf_kafka_read_int(call);
-    name = hf_kafka_read_bytes(call);
-    id = hf_kafka_read_bytes(call);
-    n_partitions = hf_kafka_read_int(call);
+    hf_kafka_read_topic(call, &found);
+    t->error = found.error;
     if (t->error != HF_KAFKA_NONE)
         return;
-    if (id.len != sizeof t->id || n_partitions < 0 || n_partitions > HF_TOPIC_PARTITIONS_MAX) {
+    if (found.id.len != sizeof t->id) {
         call->reply.failed = true;
         return;
     }
-    t->name = name;
-    memcpy(&t->id, id.ptr, id.len);
-    HF_KAFKA_MAKE(call, t->partitions, n_partitions, partition_schema);
+    t->name = found.name;
+    t->placement = found.placement;
+    memcpy(&t->id, found.id.ptr, found.id.len);
+    HF_KAFKA_MAKE(call, t->partitions, found.placement.n_partitions, partition_schema);
 }
 
 /* kafka-python asks for these, and cannot read the value that stands for "omitted". */
@@ -177,18 +177,26 @@ static void describe_operations(struct hf_kafka_call *call)
         response->topics.at[i].operations = hf_kafka_topic_operations(call, response->topics.at[i].name);
 }
 
+static struct partition describe_partition(const struct hf_kafka_cluster *cluster, const struct topic *t,
+                                           uint32_t index)
+{
+    const struct hf_kafka_shard *shard = hf_kafka_shard_of(cluster, hf_placement_slot(&t->placement, index));
+
+    return (struct partition){.error = shard->leader < 0 ? HF_KAFKA_LEADER_NOT_AVAILABLE : HF_KAFKA_NONE,
+                              .index = (int32_t)index,
+                              .leader = shard->leader,
+                              .leader_epoch = -1,
+                              .replicas = {shard->voters.at, shard->voters.n},
+                              .in_sync = {shard->in_sync.at, shard->in_sync.n}};
+}
+
 static void describe_cluster(struct hf_kafka_call *call)
 {
     const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
     struct response *response = call->response;
-    struct partition model = {.error = cluster->leader < 0 ? HF_KAFKA_LEADER_NOT_AVAILABLE : HF_KAFKA_NONE,
-                              .leader = cluster->leader,
-                              .leader_epoch = -1,
-                              .replicas = {cluster->voters.at, cluster->voters.n},
-                              .in_sync = {cluster->in_sync.at, cluster->in_sync.n}};
 
     response->cluster_id = cluster->id;
-    response->controller = cluster->leader;
+    response->controller = cluster->controller;
     HF_KAFKA_MAKE(call, response->brokers, cluster->brokers.n, broker_schema);
     for (uint32_t i = 0; i < cluster->brokers.n; i++) {
         const struct hf_kafka_broker *b = &cluster->brokers.at[i];
@@ -196,8 +204,8 @@ static void describe_cluster(struct hf_kafka_call *call)
         response->brokers.at[i] = (struct broker){.id = b->id, .host = b->host, .port = b->port, .rack = b->rack};
     }
     for (struct topic *t = response->topics.at; t < response->topics.at + response->topics.n; t++)
-        for (model.index = 0; (uint32_t)model.index < t->partitions.n; model.index++)
-            t->partitions.at[model.index] = model;
+        for (uint32_t i = 0; i < t->partitions.n; i++)
+            t->partitions.at[i] = describe_partition(cluster, t, i);
     describe_operations(call);
 }
 
@@ -256,10 +264,12 @@ static void on_found(struct hf_kafka_call *call)
         if (t->is_pending)
             hf_kafka_word(call, t->name);
     }
-    if (call->req.args.n > 1)
-        hf_kafka_submit(call, on_created);
-    else
+    if (call->req.args.n == 1)
         respond(call);
+    else if (hf_kafka_map(call) != NULL && hf_kafka_cluster(call)->controller < 0) /* the other topics must not wait */
+        hf_kafka_fail(call, HF_KAFKA_LEADER_NOT_AVAILABLE, "");
+    else
+        hf_kafka_submit(call, on_created);
 }
 
 static void on_listed(struct hf_kafka_call *call)
@@ -290,6 +300,7 @@ static void start_metadata(struct hf_kafka_call *call)
     hf_kafka_word_str(call, wants_all(call) ? "ALL" : by_id ? "UUIDS" : "NAMES");
     for (const struct topic *t = response->topics.at; t < response->topics.at + response->topics.n; t++)
         hf_kafka_word(call, by_id ? hf_slice(&t->id, sizeof t->id) : t->name);
+    hf_kafka_choose_shard(call, hf_kafka_shard_with_leader(call));
     hf_kafka_submit(call, wants_all(call) ? on_listed : on_found);
 }
 
@@ -347,16 +358,31 @@ HF_KAFKA_SCHEMA(find_response_schema, struct find_response,
                 HF_KAFKA_FIELD(struct find_response, port, HF_V(0, 3)),
                 HF_KAFKA_ARRAY(struct find_response, coordinators, HF_V_FROM(4), coordinator_schema));
 
-static void answer_keys(struct hf_kafka_call *call, struct find_response answer)
+static struct find_response refusal(int16_t error, struct hf_slice message)
+{
+    return (struct find_response){.id = -1, .port = -1, .error = error, .message = message};
+}
+
+static struct find_response find(const struct hf_kafka_cluster *cluster, int8_t key_type, struct hf_slice key)
+{
+    int32_t leader = hf_kafka_shard_of(cluster, key_type == KEY_GROUP ? hf_group_slot(key) : 0)->leader;
+
+    for (const struct hf_kafka_broker *b = cluster->brokers.at; b < cluster->brokers.at + cluster->brokers.n; b++)
+        if (b->id == leader)
+            return (struct find_response){.id = b->id, .host = b->host, .port = b->port};
+    return refusal(HF_KAFKA_COORDINATOR_NOT_AVAILABLE, hf_slice_str("No leader is known to this node."));
+}
+
+static void fail_find(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
 {
     const struct find_request *request = call->request;
     struct find_response *response = call->response;
 
-    *response = answer;
+    *response = refusal(error, message);
     HF_KAFKA_MAKE_LIST(call, response->coordinators, request->keys.n);
     for (uint32_t i = 0; i < request->keys.n; i++) {
-        answer.key = request->keys.at[i];
-        response->coordinators.at[i] = answer;
+        response->coordinators.at[i] = refusal(error, message);
+        response->coordinators.at[i].key = request->keys.at[i];
     }
 }
 
@@ -364,24 +390,19 @@ static void start_find(struct hf_kafka_call *call)
 {
     const struct find_request *request = call->request;
     const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
+    struct find_response *response = call->response;
 
     if (request->key_type != KEY_GROUP && request->key_type != KEY_TRANSACTION) {
         hf_kafka_fail(call, HF_KAFKA_INVALID_REQUEST, "Only groups and transactions have a coordinator.");
         return;
     }
-    for (const struct hf_kafka_broker *b = cluster->brokers.at; b < cluster->brokers.at + cluster->brokers.n; b++) {
-        if (b->id == cluster->leader) {
-            answer_keys(call, (struct find_response){.id = b->id, .host = b->host, .port = b->port});
-            hf_kafka_respond(call);
-            return;
-        }
+    *response = find(cluster, request->key_type, request->key);
+    HF_KAFKA_MAKE_LIST(call, response->coordinators, request->keys.n);
+    for (uint32_t i = 0; i < request->keys.n; i++) {
+        response->coordinators.at[i] = find(cluster, request->key_type, request->keys.at[i]);
+        response->coordinators.at[i].key = request->keys.at[i];
     }
-    hf_kafka_fail(call, HF_KAFKA_COORDINATOR_NOT_AVAILABLE, "No leader is known to this node.");
-}
-
-static void fail_find(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
-{
-    answer_keys(call, (struct find_response){.id = -1, .port = -1, .error = error, .message = message});
+    hf_kafka_respond(call);
 }
 
 const struct hf_kafka_api hf_kafka_metadata_apis[] = {

@@ -1,5 +1,9 @@
 /* produce.c: Produce. The client's node checks every batch before the log, because one malformed batch would stop all
- * consumers of its partition. */
+ * consumers of its partition.
+ *
+ * A batch without a producer id cannot be repeated safely, so a split does not refuse it on a connection that was open
+ * at the time (R328). It waits for the end of the split, and is then sent to the shard that owns its partition. */
+#include "base/backoff.h"
 #include "batch/batch.h"
 #include "command/shortage.h"
 #include "kafka/results.h"
@@ -10,11 +14,16 @@
 #define RECORD_ERRORS_MAX       20000u       /* in a response */
 /* More requests than an idempotent producer sends before it reads a response. */
 #define IN_FLIGHT_MAX 32u
+/* A request follows its partitions for half of its timeout, so that the client still waits for the response. */
+#define MOVING_MS_MIN 1000u
+#define MOVING_MS_MAX 30000u
+#define PAUSE_MS_MIN  20u
+#define PAUSE_MS_MAX  500u
 
 struct batch {
     int32_t partition;
     struct hf_slice bytes;
-    bool has_keyless;
+    bool has_keyless, has_producer;
 };
 HF_KAFKA_SCHEMA(batch_schema, struct batch,
                 HF_KAFKA_FIELD(struct batch, partition, HF_V_ALL),
@@ -56,6 +65,9 @@ struct result {
     HF_KAFKA_ARRAY_OF(struct record_error) record_errors;
     struct hf_slice message;
     struct batch *batch;
+    /* While a batch is moving, its error is NOT_LEADER_OR_FOLLOWER. */
+    bool is_moving, is_sent; /* the latter: it is in the current command */
+    uint32_t slot;
 };
 HF_KAFKA_SCHEMA(result_schema, struct result,
                 HF_KAFKA_FIELD(struct result, partition, HF_V_ALL),
@@ -81,6 +93,19 @@ struct response {
 HF_KAFKA_SCHEMA(response_schema, struct response,
                 HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, topic_result_schema),
                 HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(1)));
+
+/* call->data, while batches are moving. */
+struct move {
+    uint64_t deadline_ms;
+    uint32_t n_refusals;
+};
+
+/* NOLINTBEGIN(bugprone-macro-parentheses) */
+#define EACH_MOVING(response, t, r)                                                                                    \
+    for (struct topic_result *t = (response)->topics.at; t < (response)->topics.at + (response)->topics.n; t++)        \
+        for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++)                                  \
+            if (r->is_moving)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 static struct response *begin_response(struct hf_kafka_call *call)
 {
@@ -145,13 +170,33 @@ static void refuse(struct result *r, int error, const char *message)
     r->message = message != NULL ? hf_slice_str(message) : hf_slice(NULL, 0);
 }
 
+static void set_failure(struct result *r, int16_t error, struct hf_slice message)
+{
+    r->error = error;
+    r->message = message.len != 0 ? message : hf_slice(NULL, 0);
+}
+
+static void end_move(struct hf_kafka_call *call)
+{
+    call->session->n_moving--;
+    call->data = NULL;
+}
+
 static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
 {
     struct response *response = begin_response(call);
 
-    EACH_OPEN (response, t, r) {
-        r->error = error;
-        r->message = message.len != 0 ? message : hf_slice(NULL, 0);
+    if (call->data != NULL) { /* the other batches have their results */
+        EACH_MOVING (response, t, r) {
+            if (r->is_sent)
+                set_failure(r, error, message);
+        }
+        hf_kafka_refuse_later_writes(call);
+        end_move(call);
+    } else {
+        EACH_OPEN (response, t, r) {
+            set_failure(r, error, message);
+        }
     }
     adjust_errors(call);
 }
@@ -194,29 +239,191 @@ static void list_keyless(struct hf_kafka_call *call)
     hf_buf_free(&scratch);
 }
 
-static void finish(struct hf_kafka_call *call)
+static void respond(struct hf_kafka_call *call)
 {
-    struct response *response = call->response;
+    const struct response *response = call->response;
     bool has_keyless = false;
 
-    (void)hf_kafka_read_array(call);
-    EACH_OPEN (response, t, r) {
-        (void)hf_kafka_read_array(call);
-        r->error = (int16_t)hf_kafka_read_int(call);
-        r->offset = hf_kafka_read_int(call);
-        r->append_time = hf_kafka_read_int(call);
-        r->first = hf_kafka_read_int(call);
-        has_keyless |= lacks_keys(r);
-        if (lacks_keys(r))
-            r->message = hf_slice_str("Every record of a compacted topic needs a key.");
-        else if (r->error == HF_KAFKA_STORAGE_ERROR)
-            r->message = hf_slice_str("NOSPACE " HF_TOPIC_SHORTAGE);
-    }
+    for (uint32_t i = 0; i < response->topics.n; i++)
+        for (uint32_t k = 0; k < response->topics.at[i].results.n; k++)
+            has_keyless |= lacks_keys(&response->topics.at[i].results.at[k]);
+    if (call->data != NULL)
+        end_move(call);
     adjust_errors(call);
     if (has_keyless && call->version >= 8 && !call->is_silent)
         hf_kafka_work(call, list_keyless, hf_kafka_respond);
     else
         hf_kafka_respond(call);
+}
+
+static void add_to_command(struct hf_kafka_call *call, const struct topic_result *t, const struct result *r)
+{
+    hf_kafka_word(call, t->name);
+    hf_kafka_word_int(call, r->partition);
+    hf_kafka_word_str(call, r->batch->has_keyless ? "0" : "1");
+    hf_kafka_word(call, r->batch->bytes);
+}
+
+/* Returns r->is_moving. */
+static bool read_result(struct hf_kafka_call *call, struct result *r)
+{
+    (void)hf_kafka_read_array(call);
+    r->error = (int16_t)hf_kafka_read_int(call);
+    r->offset = hf_kafka_read_int(call);
+    r->append_time = hf_kafka_read_int(call);
+    r->first = hf_kafka_read_int(call);
+    if (lacks_keys(r))
+        r->message = hf_slice_str("Every record of a compacted topic needs a key.");
+    else if (r->error == HF_KAFKA_STORAGE_ERROR)
+        r->message = hf_slice_str("NOSPACE " HF_TOPIC_SHORTAGE);
+    r->is_sent = false;
+    r->is_moving = r->error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER && !r->batch->has_producer;
+    return r->is_moving;
+}
+
+/* ---- following a partition to another shard ------------------------------------------------------- */
+
+static void send_moving(struct hf_kafka_call *call);
+
+static void try_later(struct hf_kafka_call *call, uint64_t ms)
+{
+    const struct move *move = call->data;
+
+    if (call->session->env->boot_ms(call->session->env) < move->deadline_ms)
+        hf_kafka_wait(call, ms, send_moving);
+    else
+        hf_kafka_fail(call, HF_KAFKA_NOT_LEADER_OR_FOLLOWER, "");
+}
+
+static void on_moved(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+    struct move *move = call->data;
+    bool is_refused = false;
+
+    (void)hf_kafka_read_array(call);
+    EACH_MOVING (response, t, r) {
+        if (r->is_sent)
+            is_refused |= read_result(call, r);
+    }
+    if (call->reply.failed)
+        respond(call);
+    else if (is_refused) /* that shard has another map than this node */
+        try_later(call, hf_backoff_ms(PAUSE_MS_MIN, PAUSE_MS_MAX, move->n_refusals++));
+    else
+        send_moving(call);
+}
+
+/* Sends the batches of one shard. */
+static void send_moving(struct hf_kafka_call *call)
+{
+    const struct hf_map *map = hf_kafka_map(call);
+    struct response *response = call->response;
+    uint32_t shard = HF_SHARD_NONE;
+    bool is_waiting = false;
+
+    EACH_MOVING (response, t, r) {
+        uint32_t owner = map != NULL ? map->owners[r->slot] : 0;
+
+        if (map != NULL && hf_map_is_waiting(map, r->slot)) {
+            is_waiting = true;
+        } else if (shard == HF_SHARD_NONE || shard == owner) {
+            if (shard == HF_SHARD_NONE)
+                hf_kafka_word_str(call, "_produce");
+            shard = owner;
+            r->is_sent = true;
+            add_to_command(call, t, r);
+        }
+    }
+    if (shard != HF_SHARD_NONE) {
+        hf_kafka_choose_shard(call, shard);
+        hf_kafka_submit(call, on_moved);
+    } else if (is_waiting) {
+        try_later(call, PAUSE_MS_MIN);
+    } else {
+        respond(call);
+    }
+}
+
+static bool has_moving(const struct topic_result *t)
+{
+    for (uint32_t i = 0; i < t->results.n; i++)
+        if (t->results.at[i].is_moving)
+            return true;
+    return false;
+}
+
+/* After the read, this node knows any split that has refused the batches. */
+static void on_located(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+
+    (void)hf_kafka_read_array(call);
+    (void)hf_kafka_read_int(call);
+    (void)hf_kafka_read_array(call);
+    for (struct topic_result *t = response->topics.at; t < response->topics.at + response->topics.n; t++) {
+        struct hf_kafka_topic found;
+
+        if (!has_moving(t))
+            continue;
+        hf_kafka_read_topic(call, &found);
+        for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++) {
+            r->is_moving = r->is_moving && (uint32_t)r->partition < found.placement.n_partitions;
+            r->slot = r->is_moving ? hf_placement_slot(&found.placement, (uint32_t)r->partition) : 0;
+        }
+    }
+    if (call->reply.failed || !hf_kafka_has_seen_split(call))
+        respond(call);
+    else
+        send_moving(call);
+}
+
+/* The calls of a connection move one after the other, which keeps the order of each partition. */
+static void locate(struct hf_kafka_call *call)
+{
+    const struct response *response = call->response;
+
+    if (!hf_kafka_is_first(call)) {
+        hf_kafka_wait(call, MOVING_MS_MAX, locate);
+        return;
+    }
+    hf_kafka_word_str(call, "_metadata");
+    hf_kafka_word_str(call, "NAMES");
+    for (const struct topic_result *t = response->topics.at; t < response->topics.at + response->topics.n; t++)
+        if (has_moving(t))
+            hf_kafka_word(call, t->name);
+    hf_kafka_submit_unchecked(call, on_located);
+}
+
+static void begin_move(struct hf_kafka_call *call)
+{
+    const struct request *request = call->request;
+    struct move *move = hf_kafka_alloc(call, 1, sizeof *move);
+    uint32_t ms = request->timeout_ms > 0 ? (uint32_t)request->timeout_ms / 2 : 0;
+
+    ms = ms < MOVING_MS_MIN ? MOVING_MS_MIN : ms > MOVING_MS_MAX ? MOVING_MS_MAX : ms;
+    move->deadline_ms = call->session->env->boot_ms(call->session->env) + ms;
+    call->data = move;
+    call->session->n_moving++;
+    hf_kafka_keep(call);
+    locate(call);
+}
+
+/* ---- the first attempt ---------------------------------------------------------------------------- */
+
+static void finish(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+    bool is_moving = false;
+
+    (void)hf_kafka_read_array(call);
+    EACH_OPEN (response, t, r) {
+        is_moving |= read_result(call, r);
+    }
+    if (is_moving && !call->reply.failed)
+        begin_move(call);
+    else
+        respond(call);
 }
 
 static void submit(struct hf_kafka_call *call)
@@ -225,10 +432,7 @@ static void submit(struct hf_kafka_call *call)
 
     hf_kafka_word_str(call, "_produce");
     EACH_OPEN (response, t, r) {
-        hf_kafka_word(call, t->name);
-        hf_kafka_word_int(call, r->partition);
-        hf_kafka_word_str(call, r->batch->has_keyless ? "0" : "1");
-        hf_kafka_word(call, r->batch->bytes);
+        add_to_command(call, t, r);
     }
     if (call->req.args.n > 1) {
         hf_kafka_submit(call, finish);
@@ -254,6 +458,7 @@ static size_t check_batch(const struct request *request, struct result *r, struc
     else if (check.batch.max_timestamp != check.max_timestamp)
         hf_batch_set_max_timestamp((uint8_t *)r->batch->bytes.ptr, check.max_timestamp);
     r->batch->has_keyless = check.has_keyless;
+    r->batch->has_producer = check.batch.producer_id >= 0;
     return check.plain_bytes;
 }
 

@@ -1,6 +1,6 @@
-/* replicas.c: AlterPartitionReassignments, ListPartitionReassignments and ElectLeaders. Every voter has all partitions
- * and one node leads them, so a valid request succeeds at once and changes nothing. Without the first two, Terraform's
- * provider deletes and recreates a topic whose replication factor differs from its configuration. */
+/* replicas.c: AlterPartitionReassignments, ListPartitionReassignments and ElectLeaders. A partition's slot determines
+ * its replicas and its leader, so a valid request succeeds at once and changes nothing. Without the first two,
+ * Terraform's provider deletes and recreates a topic whose replication factor differs from its configuration. */
 #include "kafka/rights.h"
 
 #define ELECTION_NOT_NEEDED 84
@@ -119,9 +119,10 @@ static void fail_partitions(struct hf_kafka_call *call, int16_t error, struct hf
 
 static bool is_member(const struct hf_kafka_cluster *cluster, int32_t id)
 {
-    for (uint32_t i = 0; i < cluster->voters.n; i++)
-        if (cluster->voters.at[i] == id)
-            return true;
+    for (const struct hf_kafka_shard *s = cluster->shards; s < cluster->shards + cluster->n_shards; s++)
+        for (uint32_t i = 0; i < s->voters.n; i++)
+            if (s->voters.at[i] == id)
+                return true;
     for (uint32_t i = 0; i < cluster->brokers.n; i++)
         if (cluster->brokers.at[i].id == id)
             return true;
@@ -167,19 +168,15 @@ static void finish(struct hf_kafka_call *call, void (*judge)(const struct hf_kaf
     for (uint32_t i = 0; i < response->topics.n; i++) {
         const struct topic *topic = &response->topics.at[i];
         bool is_allowed = hf_kafka_may(call, "hf.topic|alter", "topic:", topic->name, HF_ACCESS_READ | HF_ACCESS_WRITE);
-        int64_t n_partitions;
+        struct hf_kafka_topic found;
 
-        (void)hf_kafka_read_array(call);
-        (void)hf_kafka_read_int(call);
-        (void)hf_kafka_read_bytes(call);
-        (void)hf_kafka_read_bytes(call);
-        n_partitions = hf_kafka_read_int(call);
+        hf_kafka_read_topic(call, &found);
         for (uint32_t k = 0; k < topic->partitions.n; k++) {
             struct partition *p = &topic->partitions.at[k];
 
             if (!is_allowed)
                 set_error(p, HF_KAFKA_TOPIC_AUTHORIZATION_FAILED, NULL);
-            else if (p->index < 0 || p->index >= n_partitions)
+            else if (p->index < 0 || (uint32_t)p->index >= found.placement.n_partitions)
                 set_error(p, HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION, NULL);
             else
                 judge(cluster, p);

@@ -1,4 +1,5 @@
 /* transaction.c: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit and EndTxn. */
+#include "group/group.h"
 #include "kafka/api.h"
 #include "kafka/rights.h"
 #include "topic/topic.h"
@@ -122,7 +123,16 @@ static bool check_topics(struct hf_kafka_call *call, const char *command, unsign
     return may_all;
 }
 
-/* These end the step if they return true. */
+/* These three end the step if they return true. The requests are not forwarded to shard 0, because they need revisions
+ * of its log (R326). */
+static bool refuses_elsewhere(struct hf_kafka_call *call)
+{
+    if (hf_kafka_own_shard(call) == 0)
+        return false;
+    hf_kafka_fail(call, HF_KAFKA_NOT_COORDINATOR, "");
+    return true;
+}
+
 static bool refuses_id(struct hf_kafka_call *call, const char *command, struct hf_slice id)
 {
     if (hf_kafka_may(call, command, "txn:", id, HF_ACCESS_WRITE))
@@ -204,6 +214,8 @@ static void start_init(struct hf_kafka_call *call)
         hf_kafka_submit(call, finish_init_idempotent);
         return;
     }
+    if (refuses_elsewhere(call))
+        return;
     begin_command(call, "_txn-init", request->id, request->producer, request->epoch);
     hf_kafka_word_int(call, request->timeout_ms);
     hf_kafka_submit(call, finish_init);
@@ -289,7 +301,8 @@ static void submit_add(struct hf_kafka_call *call)
 
 static void start_add(struct hf_kafka_call *call)
 {
-    hf_kafka_refresh_rights(call, submit_add);
+    if (!refuses_elsewhere(call))
+        hf_kafka_refresh_rights(call, submit_add);
 }
 
 /* ---- AddOffsetsToTxn ------------------------------------------------------------------------------ */
@@ -314,7 +327,8 @@ static void submit_add_group(struct hf_kafka_call *call)
 
 static void start_add_group(struct hf_kafka_call *call)
 {
-    hf_kafka_refresh_rights(call, submit_add_group);
+    if (!refuses_elsewhere(call))
+        hf_kafka_refresh_rights(call, submit_add_group);
 }
 
 /* ---- TxnOffsetCommit ------------------------------------------------------------------------------ */
@@ -420,9 +434,15 @@ static void submit_offsets(struct hf_kafka_call *call)
     hf_kafka_submit(call, finish_offsets);
 }
 
+/* The request goes to the group's coordinator, so a group of another shard must not get NOT_COORDINATOR. */
 static void start_offsets(struct hf_kafka_call *call)
 {
-    hf_kafka_refresh_rights(call, submit_offsets);
+    const struct offsets_request *request = call->request;
+
+    if (hf_kafka_own_shard(call) != 0 && hf_group_slot(request->group) != 0)
+        hf_kafka_fail(call, HF_KAFKA_INVALID_GROUP_ID, "");
+    else if (!refuses_elsewhere(call))
+        hf_kafka_refresh_rights(call, submit_offsets);
 }
 
 /* ---- EndTxn --------------------------------------------------------------------------------------- */
@@ -438,6 +458,8 @@ static void start_end(struct hf_kafka_call *call)
 {
     const struct end_request *request = call->request;
 
+    if (refuses_elsewhere(call))
+        return;
     begin_command(call, "_txn-end", request->id, request->producer, request->epoch);
     hf_kafka_word_int(call, (int64_t)hf_kafka_seen_revision(call));
     hf_kafka_word_int(call, request->is_commit);

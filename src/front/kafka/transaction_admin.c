@@ -212,6 +212,7 @@ static void fail_list(struct hf_kafka_call *call, int16_t error, struct hf_slice
 static void start_list(struct hf_kafka_call *call)
 {
     const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
+    bool is_coordinator_shard = hf_kafka_own_shard(call) == 0;
     struct list_request *request = call->request;
     struct response *response = call->response;
 
@@ -223,9 +224,9 @@ static void start_list(struct hf_kafka_call *call)
         if (bit == 0)
             response->unknown_states.at[response->unknown_states.n++] = request->states.at[i];
     }
-    if (cluster->leader < 0) {
+    if (is_coordinator_shard && cluster->controller < 0) {
         hf_kafka_fail(call, call->api->errors.not_done, "");
-    } else if (!cluster->is_leading) {
+    } else if (cluster->controller != cluster->self) {
         hf_kafka_respond(call);
     } else {
         hf_kafka_word_str(call, "_txn-list");

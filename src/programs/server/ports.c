@@ -25,7 +25,7 @@ static void list_members(void *data, enum hf_kafka_listener listener, struct hf_
         to->id = from->id;
         to->is_voter = strcmp(from->role, "voter") == 0;
         to->is_connected = from->is_connected;
-        to->silence_ms = from->silence_ms;
+        to->is_recent = from->silence_ms < HF_VIEW_RECENT_MS;
         memcpy(to->zone, from->zone, sizeof to->zone);
         snprintf(to->address, sizeof to->address, "%s", hf_endpoints_find(&from->endpoints, protocol));
     }
@@ -52,9 +52,10 @@ static void open_fronts(struct hf_server *s)
                          s->stats);
     hf_server_open_shards(s);
     if (*c->kafka_listen || *c->kafka_second_listen)
-        s->kafka =
-            hf_kafka_open(&(struct hf_kafka_config){.seed = hf_server_random(), .members = list_members, .data = s},
-                          s->clients, hf_replica_broker(s->node), hf_replica_router(s->node), &s->ops);
+        s->kafka = hf_kafka_open(
+            &(struct hf_kafka_config){
+                .seed = hf_server_random(), .mesh = hf_replica_mesh(s->node), .members = list_members, .data = s},
+            s->clients, hf_replica_broker(s->node), hf_replica_router(s->node), &s->ops);
     hf_server_apply_client_settings(s);
 }
 

@@ -188,14 +188,17 @@ enum hf_clearance hf_stale_judge(struct hf_broker *b, struct hf_stale_client *cl
     struct hf_stale *s = b->stale;
     bool has_waited = observe(s) - request->received_ms > HF_STALE_MS;
     bool is_suspect = is_among(s->absence.suspects, client, request);
+    bool is_forwarded = !leads(s) || request->is_foreign || request->moved_ms >= request->received_ms;
 
-    if (has_waited && request->received_ms <= s->changed_ms && !request->is_guarded)
+    if (has_waited && request->received_ms <= max_of(s->changed_ms, request->elected_ms) && !request->is_guarded)
         client->is_refused = true;
     if (is_among(s->refused, client, request))
         client->is_refused = true;
-    if ((has_waited || is_suspect) && client->has_closed && !request->is_unanswered && !leads(s))
+    if (is_suspect && request->elected_ms > s->absence.began_ms)
         client->is_refused = true;
-    if (is_suspect && s->absence.length_ms >= HF_STALE_LONG_MS && !leads(s))
+    if ((has_waited || is_suspect) && client->has_closed && !request->is_unanswered && is_forwarded)
+        client->is_refused = true;
+    if (is_suspect && s->absence.length_ms >= HF_STALE_LONG_MS && is_forwarded)
         client->is_refused = true;
     if (client->is_refused)
         return HF_CLEARANCE_NEVER;

@@ -14,6 +14,9 @@
  * 3. The leader is the same, but this node would forward the request, which has waited as in 1 or 2. It is refused if
  *    the client has closed the connection, or if the absence has lasted for HF_STALE_LONG_MS.
  *
+ * A request for another shard is always forwarded, and the leaders of that shard count as well (R327). Case 3 also
+ * applies on the leader if the request has waited for a split.
+ *
  * Only the boot clock is used. */
 #ifndef HF_BROKER_STALE_H
 #define HF_BROKER_STALE_H
@@ -38,6 +41,10 @@ struct hf_stale_request {
     uint64_t revision;
     bool is_guarded;    /* apply detects a delayed attempt, so waiting in this node is harmless */
     bool is_unanswered; /* the client expects no response, so a closed connection means nothing */
+    /* With several shards. The times are 0 if there was no such event. */
+    bool is_foreign;     /* it goes to another shard */
+    uint64_t elected_ms; /* when this node last found a new leader of that shard */
+    uint64_t moved_ms;   /* when it last saw the beginning or the end of a split that can concern the request */
 };
 
 /* Begins to watch this node for absences. The functions below may be called from then until hf_broker_stop. */

@@ -21,6 +21,13 @@ static bool is_paused(const struct hf_dispatcher *d, struct hf_lane *lane, struc
     return lane->is_paused;
 }
 
+static enum hf_wait refuse(struct hf_lane *lane, struct hf_dispatch_req *req)
+{
+    hf_dispatch_leave_queue(lane, req);
+    hf_dispatch_fail(req, HF_CAUSE_LEADER_TIMEOUT);
+    return WAIT_NOTHING;
+}
+
 enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
 {
     struct hf_foreign_shard *shard = d->foreign;
@@ -34,6 +41,12 @@ enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *
     shard->on_use(shard);
     if (shard->leader == 0)
         return WAIT_LEADER;
+    if (lane->guard && !(req->command->flags & HF_CMD_READ)) {
+        enum hf_clearance clearance = lane->guard(req);
+
+        if (clearance != HF_CLEARANCE_NOW)
+            return clearance == HF_CLEARANCE_LATER ? WAIT_LEADER : refuse(lane, req);
+    }
     req->missing_level = 0;
     if (shard->level < HF_LEVEL_MAX && req->command->flags & HF_CMD_WRITE && hf_dispatch_plan(req) == 0 &&
         d->plan.level > shard->level) {

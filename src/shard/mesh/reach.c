@@ -213,6 +213,8 @@ void hf_other_update(struct other *o)
     if (best != NULL) {
         o->view = *best->view;
     } else {
+        if (o->view.reporter != 0)
+            o->view.lost_ms = hf_mesh_now(o->m);
         o->view.leader = 0;
         for (uint32_t i = 0; i < o->view.n_members; i++)
             o->view.members[i].is_connected = false;

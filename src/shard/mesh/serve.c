@@ -12,6 +12,8 @@
 #define VIEW_FRESH_MS 50u
 /* A healthy member sends a message once a second. */
 #define MEMBER_SILENT_MS 3000u
+/* Views keep their order only as urgent messages, which have this limit. */
+#define VIEW_BYTES_MAX (16u << 10)
 
 static void make_view(const struct hf_mesh *m, struct hf_view *view)
 {
@@ -29,13 +31,32 @@ static void make_view(const struct hf_mesh *m, struct hf_view *view)
         to->id = from->id;
         to->is_voter = strcmp(from->role, "voter") == 0;
         to->is_connected = from->is_connected && from->silence_ms < MEMBER_SILENT_MS;
+        to->is_recent = from->silence_ms < HF_VIEW_RECENT_MS;
+        snprintf(to->zone, sizeof to->zone, "%s", from->zone);
         memcpy(to->name, from->name, sizeof to->name);
         memcpy(to->address, from->address, sizeof to->address);
         snprintf(to->client_address, sizeof to->client_address, "%s",
                  hf_endpoints_find(&from->endpoints, HF_PROTOCOL_REDIS));
         snprintf(to->cluster_address, sizeof to->cluster_address, "%s",
                  hf_endpoints_find(&from->endpoints, HF_PROTOCOL_REDIS_CLUSTER));
+        snprintf(to->kafka_addresses[0], sizeof to->kafka_addresses[0], "%s",
+                 hf_endpoints_find(&from->endpoints, HF_PROTOCOL_KAFKA));
+        snprintf(to->kafka_addresses[1], sizeof to->kafka_addresses[1], "%s",
+                 hf_endpoints_find(&from->endpoints, HF_PROTOCOL_KAFKA_SECOND));
     }
+}
+
+/* Only host names of about 200 bytes make a view too large. The leader keeps its addresses for Kafka even then. */
+static void encode_view(struct hf_view *view, struct hf_buf *out)
+{
+    hf_view_encode(view, out);
+    if (out->len <= VIEW_BYTES_MAX)
+        return;
+    for (struct hf_view_member *m = view->members; m < view->members + view->n_members; m++)
+        if (m->id != view->leader)
+            memset(m->kafka_addresses, 0, sizeof m->kafka_addresses);
+    out->len = 0;
+    hf_view_encode(view, out);
 }
 
 static void refresh_view(struct hf_mesh *m)
@@ -44,7 +65,7 @@ static void refresh_view(struct hf_mesh *m)
     struct hf_view view;
 
     make_view(m, &view);
-    hf_view_encode(&view, &bytes);
+    encode_view(&view, &bytes);
     m->viewed_ms = hf_mesh_now(m);
     if (!hf_slice_eq(hf_buf_slice(&bytes), hf_buf_slice(&m->view)))
         HF_LIST_EACH (struct contact, guest, &m->guests, in_owner)

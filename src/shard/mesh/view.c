@@ -1,11 +1,12 @@
 /* view.c: a view is u64 leader, u64 term, u32 level, u8 count, and a slice for each member. That slice has u64 id,
- * u8 flags, and slices with the name and the three addresses. */
+ * u8 flags, and slices with the name, the three addresses, the zone and the two addresses for Kafka. */
 #include "mesh/view.h"
 
 #include <string.h>
 
 #define FLAG_VOTER     1u
 #define FLAG_CONNECTED 2u
+#define FLAG_RECENT    4u
 
 void hf_view_encode(const struct hf_view *view, struct hf_buf *out)
 {
@@ -18,11 +19,15 @@ void hf_view_encode(const struct hf_view *view, struct hf_buf *out)
     for (const struct hf_view_member *m = view->members; m < view->members + view->n_members; m++) {
         member.len = 0;
         hf_buf_put_u64(&member, m->id);
-        hf_buf_put_u8(&member, (uint8_t)((m->is_voter ? FLAG_VOTER : 0) | (m->is_connected ? FLAG_CONNECTED : 0)));
+        hf_buf_put_u8(&member, (uint8_t)((m->is_voter ? FLAG_VOTER : 0) | (m->is_connected ? FLAG_CONNECTED : 0) |
+                                         (m->is_recent ? FLAG_RECENT : 0)));
         hf_buf_put_slice(&member, hf_slice_str(m->name));
         hf_buf_put_slice(&member, hf_slice_str(m->address));
         hf_buf_put_slice(&member, hf_slice_str(m->client_address));
         hf_buf_put_slice(&member, hf_slice_str(m->cluster_address));
+        hf_buf_put_slice(&member, hf_slice_str(m->zone));
+        hf_buf_put_slice(&member, hf_slice_str(m->kafka_addresses[0]));
+        hf_buf_put_slice(&member, hf_slice_str(m->kafka_addresses[1]));
         hf_buf_put_slice(out, hf_buf_slice(&member));
     }
     hf_buf_free(&member);
@@ -53,9 +58,12 @@ static bool decode_member(struct hf_slice bytes, struct hf_view_member *m)
     flags = hf_read_u8(&in);
     m->is_voter = (flags & FLAG_VOTER) != 0;
     m->is_connected = (flags & FLAG_CONNECTED) != 0;
+    m->is_recent = (flags & FLAG_RECENT) != 0;
     return m->id != 0 && read_text(&in, m->name, sizeof m->name) && read_text(&in, m->address, sizeof m->address) &&
            read_text(&in, m->client_address, sizeof m->client_address) &&
-           read_text(&in, m->cluster_address, sizeof m->cluster_address);
+           read_text(&in, m->cluster_address, sizeof m->cluster_address) && read_text(&in, m->zone, sizeof m->zone) &&
+           read_text(&in, m->kafka_addresses[0], sizeof m->kafka_addresses[0]) &&
+           read_text(&in, m->kafka_addresses[1], sizeof m->kafka_addresses[1]);
 }
 
 bool hf_view_decode(struct hf_slice bytes, struct hf_view *out)

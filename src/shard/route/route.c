@@ -69,6 +69,7 @@ static struct hf_lane *open_lane(struct hf_route *route, struct hf_dispatcher *d
 
     hf_dispatcher_set_reroute(d, reroute, route->router);
     hf_lane_set_owner(lane, &route->owner);
+    hf_lane_set_guard(lane, route->guard);
     hf_lane_set_ready_cb(lane, on_lane_ready, route);
     return lane;
 }
@@ -388,6 +389,27 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
     enqueue(route, req);
     if (route->first == req)
         advance(route);
+}
+
+void hf_route_submit_to(struct hf_route *route, uint32_t shard, struct hf_dispatch_req *req)
+{
+    req->routed.seq = ++route->seq;
+    req->routed.deadline_ms = 0;
+    hf_lane_submit(route_lane(route, shard), req);
+}
+
+void hf_route_set_guard(struct hf_route *route, enum hf_clearance (*guard)(struct hf_dispatch_req *req))
+{
+    route->guard = guard;
+    hf_lane_set_guard(route->own, guard);
+}
+
+uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatch_req *req)
+{
+    for (uint32_t shard = 0; shard < route->n_lanes; shard++)
+        if (route->lanes[shard] == req->lane)
+            return shard;
+    return hf_mesh_shard(route->router->parts.mesh);
 }
 
 static bool holds_blocked(const struct hf_route *route)

@@ -35,6 +35,12 @@ bool hf_router_refuses(struct hf_router *r, const struct hf_command *command, co
 struct hf_route *hf_route_open(struct hf_router *r);
 void hf_route_close(struct hf_route *route, void (*release)(struct hf_dispatch_req *req));
 void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req);
+/* Runs a command without a slot in this shard. It keeps its order only with the commands that are in that lane. */
+void hf_route_submit_to(struct hf_route *route, uint32_t shard, struct hf_dispatch_req *req);
+/* Sets the guard of all lanes. Call it before the first command. */
+void hf_route_set_guard(struct hf_route *route, enum hf_clearance (*guard)(struct hf_dispatch_req *req));
+/* For the guard: returns the shard whose lane has the command. */
+uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatch_req *req);
 bool hf_route_unblock(struct hf_route *route, enum hf_unblock how);
 bool hf_route_is_blocked(const struct hf_route *route);
 uint64_t hf_route_query_ms(const struct hf_route *route);
