@@ -142,6 +142,8 @@ bool hj_check(const struct hj_history *h, struct hj_verdict *v)
         hj_check_news(h, v);
     else if (strcmp(w, "broker") == 0)
         hj_check_broker(h, v);
+    else if (strcmp(w, "copy") == 0)
+        hj_check_copy(h, v);
     else
         return false;
     if (v->result == HJ_UNDECIDED)

@@ -138,6 +138,13 @@ void hj_check_news(const struct hj_history *h, struct hj_verdict *v);
  * taken its id ("zombie commit"). Other anomalies: "keys and records differ", "unexpected response". */
 void hj_check_broker(const struct hj_history *h, struct hj_verdict *v);
 
+/* Exactly-once copying. At each audit, the output equals the input up to the committed offset ("copied twice", "not
+ * copied", "copy without offset", "copy without original"). The input has every acknowledged record once, and the
+ * offset includes every acknowledged commit ("lost write", "duplicate", "garbage read", "lost commit"). A final audit
+ * finds all of the input copied, and consumers reach the end of both ("stuck"). After a restore, a record or an offset
+ * implies all that were acknowledged before it was sent, in any partition ("not one instant"). */
+void hj_check_copy(const struct hj_history *h, struct hj_verdict *v);
+
 /* Availability, over any workload. */
 struct hj_availability {
     uint64_t ok, fail, info;

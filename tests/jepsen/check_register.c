@@ -70,6 +70,7 @@ static bool normalise(const struct hj_history *h, uint32_t i, int64_t first_pipe
     case HJ_END:
     case HJ_FETCH:
     case HJ_EMIT:
+    case HJ_AUDIT:
     case HJ_FN_COUNT:
         break;
     }

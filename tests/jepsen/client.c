@@ -169,11 +169,14 @@ enum hj_fate hj_ask_all(struct hj_client *c, const char *commands)
 
 enum hj_fate hj_ask_bytes(struct hj_client *c, const char *command, struct hf_slice argument)
 {
+    char format[128];
+
     if (!hj_connect(c)) {
         snprintf(c->why, sizeof c->why, "cannot connect");
         return HJ_FATE_FAILED;
     }
-    if (redisAppendCommand(c->conn, "%s %b", command, argument.ptr, argument.len) != REDIS_OK)
+    snprintf(format, sizeof format, "%s %%b", command);
+    if (redisAppendCommand(c->conn, format, argument.ptr, argument.len) != REDIS_OK)
         return broken(c);
     return next_reply(c);
 }

@@ -278,6 +278,8 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
     } else {
         argv[n++] = "--id";
         argv[n++] = id;
+    }
+    if (!node->is_joined && c->peers) {
         argv[n++] = "--peers";
         argv[n++] = c->peers;
     }
@@ -285,7 +287,7 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
     argv[n++] = listen;
     argv[n++] = "--peer-listen";
     argv[n++] = peer_listen;
-    if (c->o->workloads >> HJ_W_BROKER & 1) {
+    if (c->o->workloads & HJ_WITH_KAFKA) {
         snprintf(kafka_listen, sizeof kafka_listen, "%s:%d", node->host, node->kafka_port);
         argv[n++] = "--kafka-listen";
         argv[n++] = kafka_listen;
@@ -732,6 +734,31 @@ bool hj_cluster_open(struct hj_cluster *c, const struct hj_options *o)
     for (unsigned i = 0; i < c->n; i++)
         if (!hj_node_start(c, &c->nodes[i]))
             return false;
+    return true;
+}
+
+bool hj_cluster_replace(struct hj_cluster *c, struct hj_cluster *to, const struct hj_options *o, unsigned n)
+{
+    for (unsigned i = 0; i < c->n; i++)
+        hj_node_kill(c, &c->nodes[i], SIGKILL);
+    *to = (struct hj_cluster){.o = o, .mode = c->mode, .dir = hf_strdup(o->dir)};
+    mkdir(to->dir, 0755);
+    while (to->n < n) {
+        const struct hj_node *old = &c->nodes[to->n];
+        struct hj_node *node = &to->nodes[to->n];
+
+        node->shard = to->n++;
+        node->number = old->number;
+        node->is_joined = node->shard != 0;
+        node->netns = old->netns >= 0 ? fcntl(old->netns, F_DUPFD_CLOEXEC, 0) : -1;
+        memcpy(node->host, old->host, sizeof node->host);
+        node->port = old->port;
+        node->peer_port = old->peer_port;
+        node->kafka_port = old->kafka_port;
+        node->cluster_port = old->cluster_port;
+        if (!make_files(to, node))
+            return false;
+    }
     return true;
 }
 

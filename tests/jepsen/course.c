@@ -1,4 +1,5 @@
-/* course.c: the phases of a run: cluster start, load with faults, recovery, final reads, verdict and output files. */
+/* course.c: the phases of a run: cluster start, load with faults, recovery, final reads, a restore, verdict and output
+ * files. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"
@@ -9,6 +10,7 @@
 
 #define PATIENCE                                                                                                       \
     INT64_C(120000000000) /* with a cluster that does not begin to work: for hangs, not for slow machines */
+#define RESTORED_S 2u     /* of load on a restored cluster */
 
 atomic_bool hj_interrupted;
 static struct timespec started;
@@ -121,19 +123,41 @@ static void wait_for_features(struct hj_cluster *c)
     hf_free(answer);
 }
 
-/* Load and faults; then peace, the last reads, and a look at the nodes. */
-static bool course(const struct hj_options *o, struct hj_cluster *c, struct hj_load *l, struct hj_faults *f)
+/* Waits until the clients have performed the steps of so many seconds. */
+static void let_clients_work(struct hj_load *l, unsigned seconds)
 {
-    unsigned long before;
-    int64_t end;
+    unsigned long wanted = l->answered + (unsigned long)l->o->rate * seconds;
+    int64_t end = hj_now() + (int64_t)(l->o->recover_s * 1e9);
 
+    while (!hj_interrupted && hj_now() < end && l->answered < wanted) {
+        hj_sleep_until(hj_now() + 20000000);
+        hj_cluster_watch(l->cluster);
+    }
+}
+
+/* Performs the final reads, and examines the nodes. */
+static bool finish(struct hj_load *l)
+{
+    hj_load_stop(l);
+    if (hj_interrupted)
+        return false;
+    hj_load_finish(l);
+    if (l->o->shards)
+        hj_shards_judge(l->cluster);
+    hj_cluster_judge(l->cluster, l->o->recover_s);
+    return true;
+}
+
+static bool course(const struct hj_options *o, struct hj_cluster *c, struct hj_load *l, struct hj_faults *f,
+                   struct hj_points **points)
+{
     if (!wait_for_leader(c)) {
         fprintf(stderr, "holdfast-jepsen: no leader within %d s\n", (int)(PATIENCE / 1000000000));
         return false;
     }
     wait_for_features(c);
     clock_gettime(CLOCK_MONOTONIC, &started);
-    if (!hj_load_start(l))
+    if (!hj_load_prepare(l) || (o->restore && (*points = hj_points_open(c)) == NULL) || !hj_load_start(l))
         return false;
     if (o->shards)
         f->shards = hj_shards_open(f, (int64_t)(o->seconds * 1e9));
@@ -141,20 +165,10 @@ static bool course(const struct hj_options *o, struct hj_cluster *c, struct hj_l
     if (o->shards)
         hj_shards_finish(f->shards);
     hj_load_note(l, HJ_NOTE_POINT, "heal", "no more faults");
-    before = l->answered;
-    end = hj_now() + (int64_t)(o->recover_s * 1e9);
-    while (!hj_interrupted && hj_now() < end && l->answered < before + (unsigned long)o->rate) {
-        hj_sleep_until(hj_now() + 20000000);
-        hj_cluster_watch(c);
-    }
-    hj_load_stop(l);
-    if (hj_interrupted)
-        return false;
-    hj_load_finish(l);
-    if (o->shards)
-        hj_shards_judge(f->shards);
-    hj_cluster_judge(c, o->recover_s);
-    return true;
+    let_clients_work(l, 1);
+    if (*points)
+        hj_points_finish(*points);
+    return finish(l);
 }
 
 static void describe(const struct hj_options *o, const struct hj_cluster *c, const struct hj_faults *f,
@@ -196,12 +210,86 @@ static void doubt_faults(const struct hj_cluster *c, struct hj_outcome_of_run *r
     r->doubt = text;
 }
 
+static void list_histories(struct hj_load *l, struct hj_outcome_of_run *r)
+{
+    for (unsigned w = 0; w < HJ_W_COUNT; w++)
+        if (l->o->workloads >> w & 1)
+            r->histories[r->n++] = &l->recorders[w].h;
+}
+
+/* ---- the restored cluster ---- */
+
+/* It has a run of its own, without faults, in the directory `restored`. */
+struct sequel {
+    struct hj_options o;
+    struct hj_cluster cluster;
+    struct hj_load load;
+    struct hj_faults faults;
+    struct hj_outcome_of_run r;
+    char *dir, setting[256];
+};
+
+static void judge_sequel(struct sequel *s, const struct hj_restored *point, bool is_archive)
+{
+    snprintf(s->setting, sizeof s->setting, "restored from %s: %u shard%s, between %.3f and %.3f s; one of %u points",
+             is_archive ? "the archive" : "a backup", s->cluster.n, s->cluster.n == 1 ? "" : "s",
+             (double)point->from / 1e9, (double)point->until / 1e9, point->n_points);
+    hf_buf_put_u8(&s->cluster.troubles, 0);
+    s->r = (struct hj_outcome_of_run){
+        .o = &s->o, .faults = &s->faults, .troubles = (const char *)s->cluster.troubles.data, .setting = s->setting};
+    list_histories(&s->load, &s->r);
+    hj_judge(&s->r, s->o.recover_s);
+    write_all(&s->o, &s->r);
+}
+
+/* Adds the result to the outcome and the troubles of the first run. Returns false if it was interrupted. */
+static bool run_sequel(struct sequel *s, struct hj_points *points, struct hj_load *first, struct hj_outcome_of_run *r)
+{
+    struct hj_restored point;
+
+    s->o = *first->o;
+    s->o.dir = s->dir = hf_asprintf("%s/restored", first->o->dir);
+    s->o.workloads &= HJ_RESTORABLE;
+    s->o.faults = 0;
+    s->o.json = false;
+    hj_remove_tree(s->dir);
+    if (!hj_points_restore(points, &s->o, &s->cluster, &point))
+        return !hj_interrupted;
+    hj_load_init(&s->load, &s->o, &s->cluster);
+    if (!wait_for_leader(&s->cluster))
+        hf_buf_printf(&s->cluster.troubles, "the restored cluster accepts no write\n");
+    hj_load_resume(&s->load, first, point.from, point.until);
+    if (!hj_load_start(&s->load))
+        hf_buf_printf(&s->cluster.troubles, "the clients cannot be started\n");
+    let_clients_work(&s->load, RESTORED_S);
+    if (!finish(&s->load))
+        return false;
+    judge_sequel(s, &point, s->o.restore == HJ_RESTORE_ARCHIVE);
+    r->restored = &s->r;
+    if (s->r.is_undecided)
+        r->doubt = "the restored cluster is undecided";
+    else if (!s->r.is_valid)
+        hf_buf_printf(&first->cluster->troubles, "the restored cluster is invalid: see restored/report.html\n");
+    return true;
+}
+
+static void close_sequel(struct sequel *s)
+{
+    if (s->load.o)
+        hj_load_free(&s->load);
+    hj_cluster_close(&s->cluster);
+    hj_outcome_free(&s->r);
+    hf_free(s->dir);
+}
+
 int hj_run_course(const struct hj_options *o)
 {
     struct hj_cluster cluster;
     struct hj_load load;
     struct hj_faults faults = {.cluster = &cluster, .load = &load, .o = o};
     struct hj_outcome_of_run r = {.o = o, .faults = &faults};
+    struct hj_points *points = NULL;
+    struct sequel sequel = {0};
     struct hf_buf setting = {0};
     char doubt[64];
     int code = HJ_EXIT_BROKEN;
@@ -209,16 +297,14 @@ int hj_run_course(const struct hj_options *o)
     clock_gettime(CLOCK_MONOTONIC, &started);
     if (hj_cluster_open(&cluster, o)) {
         hj_load_init(&load, o, &cluster);
-        for (unsigned w = 0; w < HJ_W_COUNT; w++)
-            if (o->workloads >> w & 1)
-                r.histories[r.n++] = &load.recorders[w].h;
-        if (course(o, &cluster, &load, &faults)) {
+        list_histories(&load, &r);
+        if (course(o, &cluster, &load, &faults, &points) && (!points || run_sequel(&sequel, points, &load, &r))) {
             hf_buf_put_u8(&cluster.troubles, 0);
             r.troubles = (const char *)cluster.troubles.data;
             describe(o, &cluster, &faults, &setting);
             r.setting = (const char *)setting.data;
             doubt_faults(&cluster, &r, doubt, sizeof doubt);
-            if (faults.shards)
+            if (faults.shards && !r.doubt)
                 r.doubt = hj_shards_doubt(faults.shards);
             hj_judge(&r, o->recover_s);
             write_all(o, &r);
@@ -234,6 +320,8 @@ int hj_run_course(const struct hj_options *o)
         }
         hj_load_free(&load);
     }
+    close_sequel(&sequel);
+    hj_points_close(points);
     hj_shards_close(faults.shards);
     hj_cluster_close(&cluster);
     hj_outcome_free(&r);

@@ -312,7 +312,7 @@ void hj_shards_finish(struct hj_shards *s)
         if (hj_now() > s->progress + STALL_MS * HJ_MS) {
             hf_buf_printf(&c->troubles, "no progress for %d s %s: %s\n", STALL_MS / 1000,
                           s->change == NONE ? "in settling the shards after this change" : "in this change", s->text);
-            hj_tool_quote(c);
+            hj_tool_quote(c, HJ_REBALANCE_LOG);
             hj_tool_kill(&s->tool);
             release_all(s);
             break;
@@ -328,9 +328,8 @@ void hj_shards_finish(struct hj_shards *s)
 }
 
 /* DBSIZE also counts the keys that a cleanup has missed, and KEYS does not. Keys may expire between the two. */
-void hj_shards_judge(struct hj_shards *s)
+void hj_shards_judge(struct hj_cluster *c)
 {
-    struct hj_cluster *c = s->f->cluster;
     int64_t until = hj_now() + (int64_t)(c->o->recover_s * 1e9);
     long long stored = -1, owned = -1;
 

@@ -51,6 +51,7 @@ const struct hj_function hj_functions[HJ_FN_COUNT] = {
     [HJ_END] = {"end", 3, 0, false, false},
     [HJ_FETCH] = {"fetch", 2, 1, true, true},
     [HJ_EMIT] = {"emit", 1, 2, false, false},
+    [HJ_AUDIT] = {"audit", 1, 2, true, true},
 };
 
 #define GROW(array, n, cap)                                                                                            \
@@ -247,4 +248,35 @@ int64_t hj_param_of(const struct hj_history *h, const char *name, int64_t otherw
         left = hf_slice(at + n + 1, left.len - n - 1);
     }
     return otherwise;
+}
+
+static void rewind_op(struct hj_history *to, const struct hj_history *h, const struct hj_op *op, bool is_near)
+{
+    uint32_t copy = hj_invoke(to, op->begin, op->process, op->node, (enum hj_fn)op->fn, op->key, op->in);
+
+    for (uint32_t i = 0; i < op->n_mops; i++) {
+        const struct hj_mop *m = &h->mops[op->first_mop + i];
+
+        hj_invoke_mop(to, copy, m->is_append, m->key, m->value);
+        if (!m->is_append && m->is_known && !is_near)
+            hj_answer_mop(to, copy, i, m->n != 0 ? h->vals + m->first : NULL, m->n);
+    }
+    if (is_near)
+        hj_complete(to, copy, op->end, HJ_INFO, op->out, HJ_NEAR_POINT);
+    else if (op->outcome != HJ_OPEN)
+        hj_complete(to, copy, op->end, (enum hj_outcome)op->outcome, op->out, op->why ? h->reasons.at[op->why] : NULL);
+}
+
+void hj_history_rewind(struct hj_history *to, const struct hj_history *h, int64_t from, int64_t until)
+{
+    HF_ASSERT(to->keys.n == 1);
+    for (uint32_t key = 1; key < h->keys.n; key++)
+        hj_key(to, hj_key_text(h, key));
+    for (uint32_t i = 0; i < h->n && h->ops[i].begin <= until; i++) {
+        const struct hj_op *op = &h->ops[i];
+        bool is_near = op->outcome == HJ_OK && op->end >= from;
+
+        if (!is_near || !hj_functions[op->fn].is_read)
+            rewind_op(to, h, op, is_near);
+    }
 }

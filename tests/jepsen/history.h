@@ -23,6 +23,8 @@
 #define HJ_NOKEY 0u /* key number of functions without a key; written as - */
 /* Begins the reason for a response that a correct broker never sends to this client. */
 #define HJ_UNEXPECTED "UNEXPECTED"
+/* The reason of an operation whose outcome is unknown only after hj_history_rewind. */
+#define HJ_NEAR_POINT "acknowledged near the restore point"
 
 /* hj_functions defines IN and OUT. Some functions (txn, balances, log) have micro-operations instead. */
 enum hj_fn {
@@ -69,6 +71,7 @@ enum hj_fn {
     HJ_END,       /* txn instance is-commit; the key is the transactional id */
     HJ_FETCH,     /* offset is-final, r:TOPIC:VALUES => end; nil for a marker or an aborted record */
     HJ_EMIT,      /* value                    => offset count: appends a record and increments a key, atomically */
+    HJ_AUDIT,     /* is-final, r:INPUT:VALUES r:OUTPUT:VALUES => committed offset, number of records before it */
     HJ_FN_COUNT
 };
 
@@ -169,6 +172,10 @@ void hj_answer_mop(struct hj_history *h, uint32_t op, uint32_t i, const int64_t 
 void hj_note(struct hj_history *h, int64_t time, enum hj_note_kind kind, const char *fault, const char *text);
 void hj_param(struct hj_history *h, const char *name, int64_t value);
 int64_t hj_param_of(const struct hj_history *h, const char *name, int64_t otherwise);
+/* Fills `to`, which has no keys yet, with the past of a cluster that was restored to an instant between the times
+ * `from` and `until`. It omits the notes, the operations that began later, and the reads that ended after `from`. A
+ * write that was acknowledged after `from` gets an unknown outcome, but keeps its end. */
+void hj_history_rewind(struct hj_history *to, const struct hj_history *h, int64_t from, int64_t until);
 
 /* Operations grouped by key, in history order: those of key k are ops[first[k]] up to ops[first[k + 1]]. */
 struct hj_index {

@@ -1,11 +1,13 @@
 /* load.c: the client threads, one per client, each with one operation in flight. Operations are due at fixed times, at
  * a common rate; a client that is late skips those it missed. */
-#include "jepsen/run.h"
+#include "jepsen/workload.h"
 
 #include "base/mem.h"
 
 #include <stdio.h>
 #include <string.h>
+
+#define FIRST_RESTORED 500000u /* the process of the first client of a restored cluster */
 
 /* Tracking and shard channels need the cluster port. Where all keys have one slot, half of the clients use it. */
 static bool uses_cluster_port(const struct hj_worker *worker)
@@ -81,7 +83,7 @@ static void *run_worker(void *arg)
     return NULL;
 }
 
-bool hj_load_start(struct hj_load *l)
+bool hj_load_prepare(struct hj_load *l)
 {
     for (unsigned w = 0; w < HJ_W_COUNT; w++)
         if ((l->o->workloads >> w & 1) &&
@@ -89,6 +91,32 @@ bool hj_load_start(struct hj_load *l)
             return false;
     hj_disconnect(&l->workers[0].client);
     l->workers[0].client.process = 0;
+    return true;
+}
+
+void hj_load_resume(struct hj_load *l, const struct hj_load *earlier, int64_t from, int64_t until)
+{
+    for (unsigned w = 0; w < HJ_W_COUNT; w++) {
+        struct hj_shared *s = l->shared[w];
+
+        if (!(l->o->workloads >> w & 1))
+            continue;
+        hj_history_rewind(&l->recorders[w].h, &earlier->recorders[w].h, from, until);
+        s->next_value = earlier->shared[w]->next_value;
+        memcpy(s->used, earlier->shared[w]->used, sizeof s->used);
+        memcpy(s->generation, earlier->shared[w]->generation, sizeof s->generation);
+        s->is_first_read = true;
+    }
+    for (unsigned i = 0; i < l->n_threads; i++)
+        l->workers[i].client.process += FIRST_RESTORED;
+    hj_load_note(l, HJ_NOTE_POINT, "restore", "the restored cluster has started");
+    hj_load_finish(l);
+    for (unsigned w = 0; w < HJ_W_COUNT; w++)
+        l->shared[w]->is_first_read = false;
+}
+
+bool hj_load_start(struct hj_load *l)
+{
     for (unsigned i = 0; i < l->n_threads; i++)
         if (pthread_create(&l->threads[i], NULL, run_worker, &l->workers[i]) != 0) {
             l->n_threads = i;

@@ -46,6 +46,8 @@ static const char help[] =
     "      wait          blocking pops: no element is lost or returned twice\n"
     "      group, topic  Redis streams, read by a consumer group or with XREAD\n"
     "      broker        Kafka's producers, transactions and consumers; records together with keys\n"
+    "      copy          Kafka's transactions copy one topic to another; each record must be copied once\n"
+    "      sql, ledger   transactions on rows, and transfers between rows, keys and records\n"
     "      news          messages and key changes arrive in order\n"
     "      set, counter, unique, ttl\n"
     "                    a growing set; a sum; unique numbers; values that expire\n"
@@ -59,7 +61,9 @@ static const char help[] =
     "      net           networks are slow, delay packets or lose them\n"
     "  --shards N        split the cluster into N shards and move replicas with holdfast rebalance; kill the tool\n"
     "                    and the leader of shard 0 in each step. It needs a server that was built with\n"
-    "                    crash_points, and excludes broker, ledger, member and damage\n"
+    "                    crash_points, and excludes member and damage\n"
+    "  --restore KIND    archive or backup: make restore points during the run, restore one of them afterwards,\n"
+    "                    and continue append, bank, set, counter, sql, ledger and copy on the restored cluster\n"
     "  --time S          duration of the load (60); extended until every fault has occurred\n"
     "  --rate N          operations per second of all clients together (1000)\n"
     "  --nodes N         1 to 9 nodes (3); with --shards, the voters of each shard\n"
@@ -77,7 +81,7 @@ static const char help[] =
     "  --json            print the verdict as JSON\n"
     "  --verbose         print each fault as it happens\n"
     "  --server PATH     holdfastd (default: next to this program, else from $PATH)\n"
-    "  --tool PATH       holdfast, for --shards (default: found in the same way)\n"
+    "  --tool PATH       holdfast, for --shards and --restore (default: found in the same way)\n"
     "  --server-args TEXT  additional arguments for the server\n"
     "  --shims DIR       the libraries that inject clock and disk faults (default: next to this program, else\n"
     "                    their installed location)\n"
@@ -164,6 +168,7 @@ static const struct option long_options[] = {
     {"rate", required_argument, NULL, 'r'},
     {"nodes", required_argument, NULL, 'n'},
     {"shards", required_argument, NULL, 'D'},
+    {"restore", required_argument, NULL, 'B'},
     {"tool", required_argument, NULL, 'O'},
     {"clients", required_argument, NULL, 'c'},
     {"seed", required_argument, NULL, 's'},
@@ -201,26 +206,60 @@ static bool take_level(struct hj_options *o, char *text)
 }
 
 /* Removes what `all` cannot include. Returns -1, or the exit code. */
-static int check_shards(struct hj_options *o)
+static int check_shards(struct hj_options *o, bool has_all_faults)
 {
-    const unsigned with_topics = 1u << HJ_W_BROKER | 1u << HJ_W_LEDGER;
     const unsigned of_one_shard = 1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE;
 
-    if (o->workloads == (1u << HJ_W_COUNT) - 1)
-        o->workloads &= ~with_topics;
-    if (o->faults == (1u << HJ_F_COUNT) - 1)
+    if (has_all_faults)
         o->faults &= ~of_one_shard;
     if (o->cluster)
         return usage("--shards cannot be used with --cluster", "");
-    if (o->workloads & with_topics)
-        return usage("the workloads broker and ledger need topics, and cannot be used with --shards", "");
     if (o->faults & of_one_shard)
         return usage("the faults member and damage cannot be used with --shards", "");
     if (o->use_relay && o->faults & (1u << HJ_F_PARTITION | 1u << HJ_F_NET))
         return usage("with --shards, the faults partition and net cannot be used with --relay", "");
     if (o->nodes < 3 || o->shards * o->nodes >= HJ_NODES_MAX)
         return usage("--shards requires at least 3 voters in each shard, and at most 15 in all", "");
-    snprintf(o->tag, sizeof o->tag, "{a}"); /* its slot moves in the first and the third split */
+    snprintf(o->tag, sizeof o->tag, "{" HJ_SHARD_TAG "}");
+    return -1;
+}
+
+/* Likewise. */
+static int check_restore(struct hj_options *o, bool has_all_faults)
+{
+    if (o->cluster)
+        return usage("--restore cannot be used with --cluster", "");
+    if (!(o->workloads & HJ_RESTORABLE))
+        return usage("--restore requires append, bank, set, counter, sql, ledger or copy", "");
+    if (o->restore == HJ_RESTORE_ARCHIVE && has_all_faults)
+        o->faults &= ~(1u << HJ_F_CLOCK);
+    if (o->restore == HJ_RESTORE_ARCHIVE && o->faults >> HJ_F_CLOCK & 1)
+        return usage("--restore archive chooses a point by its time, and cannot be used with the fault clock", "");
+    return -1;
+}
+
+/* Likewise. */
+static int check_options(struct hj_options *o)
+{
+    bool has_all_faults = o->faults == (1u << HJ_F_COUNT) - 1;
+    int code = o->restore ? check_restore(o, has_all_faults) : -1;
+
+    if (code >= 0)
+        return code;
+    if (o->shards)
+        return check_shards(o, has_all_faults);
+    if (o->cluster && o->faults && !o->hook)
+        return usage("faults in an existing cluster require --hook", "");
+    if (o->cluster && o->faults >> HJ_F_MEMBER)
+        return usage("faults of members, disks and network quality cannot be used with --cluster", "");
+    if (o->cluster && o->workloads == (1u << HJ_W_COUNT) - 1)
+        o->workloads &= ~HJ_WITH_KAFKA;
+    if (o->cluster && o->workloads & HJ_WITH_KAFKA)
+        return usage("the workloads broker and copy change settings, and cannot be used with --cluster", "");
+    if (o->use_relay && (o->faults >> HJ_F_MEMBER & 1))
+        return usage("--faults member cannot be used with --relay, which supports only the initial members", "");
+    if (o->faults >> HJ_F_DAMAGE & 1 && !has_all_faults && (o->use_relay || o->nodes < 3))
+        return usage("--faults damage requires at least three nodes, and cannot be used with --relay", "");
     return -1;
 }
 
@@ -253,6 +292,10 @@ static int parse_options(int argc, char **argv, struct hj_options *o)
         case 'D':
             ok = parse_number(optarg, 2, HJ_NODES_MAX, &number);
             o->shards = (unsigned)number;
+            break;
+        case 'B':
+            o->restore = strcmp(optarg, "archive") == 0 ? HJ_RESTORE_ARCHIVE : HJ_RESTORE_BACKUP;
+            ok = o->restore == HJ_RESTORE_ARCHIVE || strcmp(optarg, "backup") == 0;
             break;
         case 'O':
             o->tool = optarg;
@@ -325,21 +368,7 @@ static int parse_options(int argc, char **argv, struct hj_options *o)
     }
     if (optind < argc)
         return usage("invalid argument: ", argv[optind]);
-    if (o->shards)
-        return check_shards(o);
-    if (o->cluster && o->faults && !o->hook)
-        return usage("faults in an existing cluster require --hook", "");
-    if (o->cluster && o->faults >> HJ_F_MEMBER)
-        return usage("faults of members, disks and network quality cannot be used with --cluster", "");
-    if (o->cluster && o->workloads == (1u << HJ_W_COUNT) - 1)
-        o->workloads &= ~(1u << HJ_W_BROKER);
-    if (o->cluster && o->workloads >> HJ_W_BROKER & 1)
-        return usage("the workload broker changes settings, and cannot be used with --cluster", "");
-    if (o->use_relay && (o->faults >> HJ_F_MEMBER & 1))
-        return usage("--faults member cannot be used with --relay, which supports only the initial members", "");
-    if (o->faults >> HJ_F_DAMAGE & 1 && o->faults != (1u << HJ_F_COUNT) - 1 && (o->use_relay || o->nodes < 3))
-        return usage("--faults damage requires at least three nodes, and cannot be used with --relay", "");
-    return -1;
+    return check_options(o);
 }
 
 static bool is_command(const char *word)

@@ -12,11 +12,12 @@
  *     damage.c    damage to one place in a file
  *     faults.c    the fault schedule; with fault_disk.c, fault_damage.c, fault_net.c, fault_member.c
  *     fault_shard.c  splits and moves, and the kills during them; with shard_tools.c
+ *     restore.c   restore points, and the restore of one of them
  *     client.c    connections, and the classification of replies
- *     kafka.c     connections that use Kafka's protocol
+ *     kafka.c     connections that use Kafka's protocol; with kafka_ops.c
  *     load.c      client threads and their rate
  *     workload.c  the clients' requests; with work_read.c, work_txn.c, work_lock.c, work_log.c,
- *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c, work_broker.c
+ *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c, work_broker.c, work_copy.c
  *     report.c    the HTML page and the JSON; see report.h */
 #ifndef HF_JEPSEN_RUN_H
 #define HF_JEPSEN_RUN_H
@@ -33,6 +34,7 @@
 #define HJ_VOTERS_MAX 9u
 #define HJ_NODES_MAX  16u
 #define HJ_NO_SHARD   UINT32_MAX
+#define HJ_SHARD_TAG  "a" /* its slot moves in the first and the third split */
 
 enum hj_workload {
     HJ_W_REGISTER = 0,
@@ -58,8 +60,14 @@ enum hj_workload {
     HJ_W_BROKER,
     HJ_W_SQL,
     HJ_W_LEDGER,
+    HJ_W_COPY,
     HJ_W_COUNT,
 };
+#define HJ_WITH_KAFKA (1u << HJ_W_BROKER | 1u << HJ_W_COPY)
+/* The workloads that continue on a restored cluster. */
+#define HJ_RESTORABLE                                                                                                  \
+    (1u << HJ_W_APPEND | 1u << HJ_W_BANK | 1u << HJ_W_SET | 1u << HJ_W_COUNTER | 1u << HJ_W_SQL | 1u << HJ_W_LEDGER |  \
+     1u << HJ_W_COPY)
 extern const char *const hj_workload_names[HJ_W_COUNT];
 
 enum hj_fault {
@@ -79,11 +87,18 @@ extern const char *const hj_fault_names[HJ_F_COUNT];
 #define HJ_TOTAL     1200
 #define HJ_RECOVER_S 20 /* default */
 
+enum hj_restore {
+    HJ_RESTORE_NONE = 0,
+    HJ_RESTORE_ARCHIVE,
+    HJ_RESTORE_BACKUP,
+};
+
 struct hj_options {
     unsigned workloads, faults; /* bit sets */
     double seconds, rate, quiet_s /* longest time between faults */;
     unsigned nodes /* the voters of each shard */, clients, timeout_ms;
     unsigned shards; /* to create; 0 = the cluster keeps its one shard */
+    enum hj_restore restore;
     uint64_t seed;
     const char *level, *level_ms; /* read level of the register and session workloads */
     const char *server, *server_args, *tool, *shims /* directory */, *dir, *cluster, *hook, *password;
@@ -144,6 +159,9 @@ struct hj_cluster {
 const char *hj_hook_cannot(const struct hj_cluster *c);
 /* Must be called before any thread is started. On failure, prints a message to stderr and returns false. */
 bool hj_cluster_open(struct hj_cluster *c, const struct hj_options *o);
+/* Kills the nodes of c, and describes in `to` one node for each of n shards at their addresses, without starting them.
+ * `to` must be closed even if this fails. */
+bool hj_cluster_replace(struct hj_cluster *c, struct hj_cluster *to, const struct hj_options *o, unsigned n);
 void hj_cluster_close(struct hj_cluster *c);
 bool hj_node_start(struct hj_cluster *c, struct hj_node *node);
 /* True for two of three seeds, if faults are enabled. */
@@ -244,11 +262,17 @@ struct hj_client {
     bool uses_cluster_port, is_misplaced /* it has received MOVED, and must try another node */;
     bool is_impatient; /* it always uses a short timeout */
     struct redisContext *conn;
-    struct hj_kafka *kafka;   /* a second connection to the same node, or NULL; see kafka.h */
+    struct hj_kafka *kafka;   /* its connections with Kafka's protocol, or NULL; see kafka.h */
+    unsigned broker;          /* 1 + the node that receives its next Kafka request; 0 = `node` */
     struct redisReply *reply; /* the last reply, valid until the next request */
     char why[128];            /* the reason for FAILED and UNKNOWN */
 };
 
+/* Returns the number of the node that receives the next request. */
+static inline unsigned hj_target_of(const struct hj_client *c)
+{
+    return c->broker ? c->broker : c->node + 1;
+}
 /* Sends one command and waits for its reply. Connects if necessary. */
 enum hj_fate hj_ask(struct hj_client *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Pipelines newline-separated commands of space-separated words. Returns the fate of the last one; FAILED if it and an
@@ -257,7 +281,7 @@ enum hj_fate hj_ask_all(struct hj_client *c, const char *commands);
 /* Pipelines the same, and returns the fate of the first command. hj_next reads the other replies. Once the client has
  * no connection, the remaining commands have the fate that was returned last. */
 enum hj_fate hj_ask_first(struct hj_client *c, const char *commands);
-/* Sends a command with one binary argument. */
+/* Sends a command, whose words contain no percent sign, with one more binary argument. */
 enum hj_fate hj_ask_bytes(struct hj_client *c, const char *command, struct hf_slice argument);
 /* The result of one command of hj_ask_many, which pipelines n commands, one per line: its fate, its numeric reply
  * (HJ_NIL: none) and the reason for a failure. */
@@ -301,7 +325,11 @@ struct hj_load {
 };
 
 void hj_load_init(struct hj_load *l, const struct hj_options *o, struct hj_cluster *cluster);
-/* Prepares the data (bank) and starts the clients. Returns false if the preparation failed. */
+/* Creates the data that the workloads need. Returns false if that has failed. */
+bool hj_load_prepare(struct hj_load *l);
+/* In place of that, on a restored cluster: continues the histories of `earlier` (see hj_history_rewind), and reads all
+ * their keys. */
+void hj_load_resume(struct hj_load *l, const struct hj_load *earlier, int64_t from, int64_t until);
 bool hj_load_start(struct hj_load *l);
 void hj_load_stop(struct hj_load *l);
 /* Performs the final reads with one client, after the others have stopped. */
@@ -329,7 +357,7 @@ struct hj_cache {
     int64_t values[HJ_CACHED], versions[HJ_CACHED];
 };
 
-/* Workload broker: one instance of a producer. */
+/* Workloads broker and copy: one instance of a producer. */
 #define HJ_PRODUCER_TOPICS 4u
 struct hj_producer {
     int64_t instance; /* 0 = it must be initialized */
@@ -359,6 +387,11 @@ struct hj_worker {
         unsigned leader;   /* 1 + the node that has last named itself as the leader; 0 = none */
         unsigned given_up; /* 1 + the node at which the outcome of the last commit is unknown; 0 = none */
     } committer;
+    struct hj_copier {
+        struct hj_producer producer;
+        unsigned partition;
+        int64_t next; /* the offset that the group has committed */
+    } copier;
     char name[64];
     int64_t subscription; /* news: 0 = it publishes */
     unsigned slot, connections /* stream, news: the client's count when its process or subscription began */;
@@ -401,12 +434,28 @@ void hj_shards_advance(struct hj_shards *s);
 /* After the other faults: completes the changes, checks their result, and sets the shard of each node. */
 void hj_shards_finish(struct hj_shards *s);
 /* After the load: records a trouble if a shard still stores keys of another. */
-void hj_shards_judge(struct hj_shards *s);
+void hj_shards_judge(struct hj_cluster *c);
 /* See hj_elections. */
 unsigned hj_shards_elections(const struct hj_shards *s, const char *fault);
 void hj_shards_describe(const struct hj_shards *s, struct hf_buf *out);
 /* Returns a text that names a step of a split in which nothing was killed, or NULL. */
 const char *hj_shards_doubt(struct hj_shards *s);
+
+/* ---- restore.c ---- */
+
+struct hj_restored {
+    int64_t from, until; /* the instant of the restored point is between these */
+    unsigned n_points;   /* that were made */
+};
+
+/* Begins to make restore points. On failure, prints a message and returns NULL. */
+struct hj_points *hj_points_open(struct hj_cluster *c);
+/* After the faults: waits until a point can be restored, and makes no more. */
+void hj_points_finish(struct hj_points *p);
+/* Replaces the cluster with `to`, which is restored from a random point and started with these options. Records a
+ * trouble if that fails. */
+bool hj_points_restore(struct hj_points *p, const struct hj_options *o, struct hj_cluster *to, struct hj_restored *out);
+void hj_points_close(struct hj_points *p);
 
 /* ---- report.c ---- */
 
@@ -418,9 +467,10 @@ struct hj_outcome_of_run {
     uint32_t n;
     struct hj_availability availability;
     struct hj_verdict available;
-    const char *troubles; /* "" when none */
-    const char *setting;  /* a one-line description of the run */
-    const char *doubt;    /* why the run proves less than was requested, or NULL */
+    const char *troubles;                     /* "" when none */
+    const char *setting;                      /* a one-line description of the run */
+    const char *doubt;                        /* why the run proves less than was requested, or NULL */
+    const struct hj_outcome_of_run *restored; /* of the restored cluster, or NULL */
     bool is_valid, is_undecided;
 };
 void hj_report_html(const struct hj_outcome_of_run *r, struct hf_buf *out);

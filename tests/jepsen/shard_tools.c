@@ -84,6 +84,15 @@ bool hj_list_shards(struct hj_cluster *c, struct hj_listing *out)
     return ok;
 }
 
+unsigned hj_count_shards(const struct hj_cluster *c, const struct hj_node *node)
+{
+    redisReply *reply = c->o->shards ? hj_node_reply(node, c->o->password, LIST_MS, "HF.SHARD LIST") : NULL;
+    size_t n = reply && field_of(reply, "split")->elements == 0 ? field_of(reply, "shards")->elements : 0;
+
+    freeReplyObject(reply);
+    return c->o->shards ? (unsigned)n : 1;
+}
+
 /* ---- crash points ---- */
 
 static void path_of(const struct hj_cluster *c, const char *name, char path[PATH_MAX])
@@ -130,11 +139,36 @@ unsigned hj_held(const struct hj_cluster *c, const char *point)
 
 /* ---- the tool ---- */
 
+pid_t hj_tool_spawn(const struct hj_cluster *c, const char *log, const char *const *argv)
+{
+    char path[PATH_MAX];
+    pid_t pid;
+    int fd;
+
+    path_of(c, log, path);
+    fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    if (fd < 0)
+        return 0;
+    dprintf(fd, "%.3f s: holdfast", (double)hj_now() / 1e9);
+    for (unsigned i = 1; argv[i]; i++)
+        dprintf(fd, " %s", argv[i]);
+    dprintf(fd, "\n");
+    pid = fork();
+    if (pid == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        dup2(fd, 1);
+        dup2(fd, 2);
+        execvp(argv[0], (char *const *)argv);
+        _exit(127);
+    }
+    close(fd);
+    return pid > 0 ? pid : 0;
+}
+
 void hj_tool_start(struct hj_cluster *c, struct hj_tool *t, unsigned first, const char *option, const char *value)
 {
     char servers[HJ_NODES_MAX * 80] = "", path[PATH_MAX];
     const char *argv[] = {c->o->tool, "rebalance", option, value, "--server", servers, NULL};
-    int log;
 
     for (unsigned i = 0; i < 2 * HJ_NODES_MAX; i++) {
         unsigned at = (i + t->runs) % HJ_NODES_MAX; /* so that the runs begin with different nodes */
@@ -143,31 +177,19 @@ void hj_tool_start(struct hj_cluster *c, struct hj_tool *t, unsigned first, cons
             snprintf(servers + strlen(servers), sizeof servers - strlen(servers), "%s%s:%d", *servers ? "," : "",
                      c->nodes[at].host, c->nodes[at].port);
     }
-    path_of(c, "rebalance.log", path);
-    log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | (t->runs++ ? 0 : O_TRUNC), 0644);
-    if (log < 0)
-        return;
-    dprintf(log, "%.3f s: holdfast rebalance %s %s\n", (double)hj_now() / 1e9, option, value);
-    t->pid = fork();
-    if (t->pid == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        dup2(log, 1);
-        dup2(log, 2);
-        execvp(argv[0], (char *const *)argv);
-        _exit(127);
-    }
-    if (t->pid < 0)
-        t->pid = 0;
-    close(log);
+    path_of(c, HJ_REBALANCE_LOG, path);
+    if (t->runs++ == 0)
+        unlink(path);
+    t->pid = hj_tool_spawn(c, HJ_REBALANCE_LOG, argv);
 }
 
-void hj_tool_quote(struct hj_cluster *c)
+void hj_tool_quote(struct hj_cluster *c, const char *log)
 {
     char path[PATH_MAX], end[1024];
 
-    path_of(c, "rebalance.log", path);
+    path_of(c, log, path);
     hj_read_end(path, end, sizeof end);
-    hf_buf_printf(&c->troubles, "rebalance.log ends with:\n%s", end);
+    hf_buf_printf(&c->troubles, "%s ends with:\n%s", log, end);
 }
 
 bool hj_tool_has_succeeded(struct hj_cluster *c, struct hj_tool *t)
@@ -183,7 +205,7 @@ bool hj_tool_has_succeeded(struct hj_cluster *c, struct hj_tool *t)
     if ((code < 0 || code == 2 || code > 4) && !hj_interrupted) {
         hf_buf_printf(&c->troubles, "holdfast rebalance exited unexpectedly (%s %d)\n", code < 0 ? "signal" : "status",
                       code < 0 ? WTERMSIG(status) : code);
-        hj_tool_quote(c);
+        hj_tool_quote(c, HJ_REBALANCE_LOG);
     }
     return code == 0;
 }

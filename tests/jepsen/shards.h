@@ -1,4 +1,4 @@
-/* shards.h: declarations private to the files of --shards. */
+/* shards.h: declarations private to the files of --shards and --restore. */
 #ifndef HF_JEPSEN_SHARDS_H
 #define HF_JEPSEN_SHARDS_H
 
@@ -15,6 +15,8 @@ struct hj_listing {
 
 /* Asks the leader of shard 0. Returns false if there is none, or if it does not reply. */
 bool hj_list_shards(struct hj_cluster *c, struct hj_listing *out);
+/* Asks this node, on any thread. Returns 0 if it does not reply, or during a split. */
+unsigned hj_count_shards(const struct hj_cluster *c, const struct hj_node *node);
 
 /* Makes every node wait when it reaches the crash point, until hj_release. See base/crashpoint.h. */
 void hj_hold(const struct hj_cluster *c, const char *point);
@@ -22,7 +24,9 @@ void hj_release(const struct hj_cluster *c, const char *point);
 /* Returns the running nodes that wait at the point. */
 unsigned hj_held(const struct hj_cluster *c, const char *point);
 
-/* One process of `holdfast rebalance` at a time. Its output goes to rebalance.log. */
+#define HJ_REBALANCE_LOG "rebalance.log"
+
+/* One process of `holdfast rebalance` at a time. */
 struct hj_tool {
     pid_t pid; /* 0: not running */
     unsigned runs, failures;
@@ -33,7 +37,9 @@ void hj_tool_start(struct hj_cluster *c, struct hj_tool *t, unsigned first, cons
 bool hj_tool_has_succeeded(struct hj_cluster *c, struct hj_tool *t);
 bool hj_tool_has_lock(const struct hj_tool *t, const struct hj_listing *l);
 void hj_tool_kill(struct hj_tool *t);
-/* Appends the end of its output to the troubles. */
-void hj_tool_quote(struct hj_cluster *c);
+/* Starts a program, and appends its arguments and its output to this log of the run. Returns its id, or 0. */
+pid_t hj_tool_spawn(const struct hj_cluster *c, const char *log, const char *const *argv);
+/* Appends the end of that log to the troubles. */
+void hj_tool_quote(struct hj_cluster *c, const char *log);
 
 #endif

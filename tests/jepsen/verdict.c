@@ -73,10 +73,9 @@ static void print_faults(FILE *to, const struct hj_outcome_of_run *r)
     }
 }
 
-int hj_tell(const struct hj_outcome_of_run *r)
+/* Returns the reason for a verdict other than valid, or NULL. */
+static const char *print_outcome(FILE *to, const struct hj_outcome_of_run *r)
 {
-    const struct hj_options *o = r->o;
-    FILE *to = o->json ? stderr : stdout;
     const char *bad = r->is_undecided ? r->doubt : NULL;
 
     fprintf(to, "%s\n", r->setting);
@@ -92,6 +91,17 @@ int hj_tell(const struct hj_outcome_of_run *r)
     fputs(r->troubles, to);
     if (!bad && r->available.n_anomalies)
         bad = r->available.anomalies[0].name;
+    return bad;
+}
+
+int hj_tell(const struct hj_outcome_of_run *r)
+{
+    const struct hj_options *o = r->o;
+    FILE *to = o->json ? stderr : stdout;
+    const char *bad = print_outcome(to, r), *bad_restored = r->restored ? print_outcome(to, r->restored) : NULL;
+
+    if (!bad)
+        bad = bad_restored;
     if (!bad && *r->troubles)
         bad = "problem with a node";
     fprintf(to, "report: %s/report.html\n", o->dir);

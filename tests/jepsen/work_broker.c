@@ -1,42 +1,20 @@
 /* work_broker.c: the workload of topics. Each client has an idempotent and a transactional producer, and reads with
- * read_committed, all through Kafka's protocol. It repeats a request on other nodes as real clients do. Sometimes it
- * takes over its neighbour's transactional id. One more topic is written through the Redis protocol, together with a
- * key. Every topic has one partition. Some clients only commit offsets without a transaction. */
-#include "jepsen/kafka.h"
-#include "jepsen/workload.h"
-
-#include "base/mem.h"
-#include "batch/batch.h"
+ * read_committed, all through Kafka's protocol. Sometimes it takes over its neighbour's transactional id. One more
+ * topic is written through the Redis protocol, together with a key. Every topic has one partition; the first split
+ * moves two of them. Some clients only commit offsets without a transaction. */
+#include "jepsen/kafka_ops.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
-#define TOPICS                 3u /* and one more for `emit`, which has this number */
-#define TRIES                  8u /* of one request, before its producer is abandoned */
-#define TRANSACTION_TIMEOUT_MS 3000
-#define ABORTED_MAX            4096u /* in one response */
+#define TOPICS        3u /* and one more for `emit`, which has this number */
+#define OFFSET_COMMIT 8
 _Static_assert(TOPICS <= HJ_PRODUCER_TOPICS && TOPICS < HJ_SLOTS, "each topic has a sequence and a slot");
-
-enum key {
-    PRODUCE = 0,
-    FETCH = 1,
-    METADATA = 3,
-    OFFSET_COMMIT = 8,
-    OFFSET_FETCH = 9,
-    INIT_PRODUCER_ID = 22,
-    ADD_PARTITIONS = 24,
-    ADD_OFFSETS = 25,
-    END_TXN = 26,
-    TXN_OFFSET_COMMIT = 28,
-};
-
-#define FENCED "the producer is fenced"
 
 struct name {
     char text[HJ_KEY_BYTES];
 };
 
-/* kind: t for a topic, x for a transactional id, g for its group, c for another group */
+/* kind: t for a topic, x for a transactional id, g for its group */
 static struct name name_of(char kind, unsigned number)
 {
     struct name name;
@@ -45,294 +23,88 @@ static struct name name_of(char kind, unsigned number)
     return name;
 }
 
-/* ---- errors and retries ---- */
-
-/* Converts the error code of a response to a fate. */
-static enum hj_fate judge(struct hj_client *c, enum hj_fate fate, const struct hf_reader *in, int64_t error)
+static struct hj_partition partition_of(unsigned topic)
 {
-    if (fate != HJ_FATE_REPLY || (error == 0 && !in->failed))
-        return fate;
-    snprintf(c->why, sizeof c->why, "error %d", (int)error);
-    switch (in->failed ? 0 : error) {
-    case 7:  /* REQUEST_TIMED_OUT */
-    case 15: /* COORDINATOR_NOT_AVAILABLE */
-        return HJ_FATE_UNKNOWN;
-    case 5:  /* LEADER_NOT_AVAILABLE */
-    case 6:  /* NOT_LEADER_OR_FOLLOWER */
-    case 14: /* COORDINATOR_LOAD_IN_PROGRESS */
-    case 16: /* NOT_COORDINATOR */
-    case 56: /* KAFKA_STORAGE_ERROR */
-        return HJ_FATE_FAILED;
-    case 47: /* INVALID_PRODUCER_EPOCH */
-    case 90: /* PRODUCER_FENCED */
-        snprintf(c->why, sizeof c->why, FENCED);
-        return HJ_FATE_FAILED;
-    case 0:
-        snprintf(c->why, sizeof c->why, HJ_UNEXPECTED " layout of the response");
-        return HJ_FATE_UNKNOWN;
-    default:
-        snprintf(c->why, sizeof c->why, HJ_UNEXPECTED " error %d", (int)error);
-        return HJ_FATE_UNKNOWN;
-    }
-}
+    struct hj_partition p = {.sequence = topic};
 
-/* Reads the error that follows these fields. */
-static enum hj_fate judge_after(struct hj_client *c, enum hj_fate fate, struct hf_reader *in, const char *layout)
-{
-    hj_kafka_skip(in, layout);
-    return judge(c, fate, in, hj_kafka_number(in, 2));
-}
-
-/* Returns true if the request should be repeated. Otherwise the producer is abandoned, unless it has succeeded. */
-static bool repeats(struct hj_client *c, struct hj_producer *p, enum hj_fate fate, unsigned *tries)
-{
-    if (fate == HJ_FATE_REPLY)
-        return false;
-    if (++*tries == TRIES || strcmp(c->why, FENCED) == 0 || hj_interrupted) {
-        *p = (struct hj_producer){0};
-        return false;
-    }
-    /* This error asks for a repetition on the same connection. */
-    if (strcmp(c->why, "error 14") != 0)
-        hj_move(c);
-    hj_sleep_until(hj_now() + *tries * INT64_C(20000000));
-    return true;
+    snprintf(p.topic, sizeof p.topic, "mt%u", topic);
+    snprintf(p.key, sizeof p.key, "%s", p.topic);
+    return p;
 }
 
 /* ---- producers ---- */
 
-/* id is NULL for an idempotent producer. */
-static void init_producer(struct hj_shared *s, struct hj_client *c, struct hj_producer *p, const char *id)
-{
-    int64_t instance = hj_new_value(s);
-    uint32_t op = hj_begin(c, HJ_INIT, id ? id : "-", instance, 0, 0);
-    struct hf_reader in;
-    enum hj_fate fate = hj_kafka_ask(c, &in, INIT_PRODUCER_ID, 1, "si", id, TRANSACTION_TIMEOUT_MS);
-
-    fate = judge_after(c, fate, &in, "i");
-    *p = (struct hj_producer){.instance = fate == HJ_FATE_REPLY ? instance : 0};
-    p->id = hj_kafka_number(&in, 8);
-    p->epoch = (int16_t)hj_kafka_number(&in, 2);
-    hj_end(c, op, fate, HJ_NIL, HJ_NIL);
-}
-
-/* Records are padded, so that partitions fill blocks. */
-static struct hf_slice build_batch(struct hj_client *c, const struct hj_producer *p, unsigned topic, int64_t value,
-                                   struct hf_buf *out)
-{
-    struct hf_batch_writer w;
-    char text[256];
-
-    snprintf(text, sizeof text, "%-*" PRId64, (int)hf_prng_below(&c->rng, sizeof text), value);
-    hf_batch_begin(&w, out);
-    w.header.producer_id = p->id;
-    w.header.producer_epoch = p->epoch;
-    w.header.base_sequence = p->sequences[topic];
-    w.header.attributes = (uint16_t)(hf_prng_below(&c->rng, HF_CODEC_ZSTD) | (p->txn ? HF_BATCH_TRANSACTIONAL : 0));
-    hf_batch_add(&w, 1, hf_slice(NULL, 0), hf_slice_str(text), NULL, 0);
-    return hf_batch_finish(&w);
-}
-
 /* id is NULL outside transactions. */
 static void send_record(struct hj_shared *s, struct hj_client *c, struct hj_producer *p, const char *id, unsigned topic)
 {
-    struct name name = name_of('t', topic);
+    struct hj_partition to = partition_of(topic);
     int64_t value = hj_new_value(s);
-    struct hf_buf bytes = {0};
-    struct hf_slice batch = build_batch(c, p, topic, value, &bytes);
-    enum hj_fate fate;
-    unsigned tries = 0;
 
-    p->sequences[topic]++;
-    do {
-        uint32_t op = hj_begin(c, HJ_SEND, name.text, value, p->txn, 0);
-        struct hf_reader in;
-
-        fate = hj_kafka_ask(c, &in, PRODUCE, 3, "shi1s1iy", id, -1, 30000, name.text, 0, batch);
-        fate = judge_after(c, fate, &in, "1s1i");
-        hj_end(c, op, fate, hj_kafka_number(&in, 8), HJ_NIL);
-    } while (repeats(c, p, fate, &tries));
-    hf_buf_free(&bytes);
+    hj_send_records(c, p, id, &to, &value, 1);
 }
 
-/* ---- transactions ---- */
-
-/* Adds a topic, or else the group, to the transaction. Returns false if the producer was abandoned. */
-static bool join(struct hj_client *c, struct hj_producer *p, const char *id, const char *name, bool is_topic)
-{
-    enum hj_fate fate;
-    unsigned tries = 0;
-
-    do {
-        uint32_t op = hj_begin(c, HJ_JOIN, name, p->txn, 0, 0);
-        struct hf_reader in;
-
-        fate = is_topic ? hj_kafka_ask(c, &in, ADD_PARTITIONS, 2, "sqh1s1i", id, p->id, p->epoch, name, 0)
-                        : hj_kafka_ask(c, &in, ADD_OFFSETS, 2, "sqhs", id, p->id, p->epoch, name);
-        fate = judge_after(c, fate, &in, is_topic ? "i1s1i" : "i");
-        hj_end(c, op, fate, HJ_NIL, HJ_NIL);
-    } while (repeats(c, p, fate, &tries));
-    return fate == HJ_FATE_REPLY;
-}
-
-/* The offset is the transaction's number, so it identifies the transaction, and increases. */
-static void send_offset(struct hj_client *c, struct hj_producer *p, const char *id, const char *group)
-{
-    enum hj_fate fate;
-    unsigned tries = 0;
-
-    do {
-        uint32_t op = hj_begin(c, HJ_PEND, group, p->txn, 0, 0);
-        struct hf_reader in;
-
-        fate = hj_kafka_ask(c, &in, TXN_OFFSET_COMMIT, 1, "ssqh1s1iqs", id, group, p->id, p->epoch,
-                            name_of('t', 0).text, 0, p->txn, "");
-        fate = judge_after(c, fate, &in, "i1s1i");
-        hj_end(c, op, fate, HJ_NIL, HJ_NIL);
-    } while (repeats(c, p, fate, &tries));
-}
-
-static void end_transaction(struct hj_client *c, struct hj_producer *p, const char *id, bool is_commit)
-{
-    enum hj_fate fate;
-    unsigned tries = 0;
-
-    do {
-        uint32_t op = hj_begin(c, HJ_END, id, p->txn, p->instance, is_commit);
-        struct hf_reader in;
-
-        fate = hj_kafka_ask(c, &in, END_TXN, 2, "sqhb", id, p->id, p->epoch, is_commit);
-        fate = judge_after(c, fate, &in, "i");
-        hj_end(c, op, fate, HJ_NIL, HJ_NIL);
-    } while (repeats(c, p, fate, &tries));
-    p->txn = 0;
-    p->joined = 0;
-}
-
+/* The group's offset is the transaction's number, so it identifies the transaction, and increases. */
 static void step_transaction(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker)
 {
     struct name id = name_of('x', worker->rank), group = name_of('g', worker->rank);
     struct hj_producer *p = &worker->transactional;
     unsigned target = (unsigned)hf_prng_below(&c->rng, TOPICS + 1); /* a topic, or the group */
     bool is_topic = target < TOPICS;
+    struct hj_partition to = partition_of(is_topic ? target : 0);
 
     if (p->instance == 0) {
-        init_producer(s, c, p, id.text);
+        hj_init_producer(s, c, p, id.text);
         return;
     }
     if (p->txn != 0 && hf_prng_below(&c->rng, 3) == 0) {
-        end_transaction(c, p, id.text, hf_prng_below(&c->rng, 4) != 0);
+        hj_end_transaction(c, p, id.text, hf_prng_below(&c->rng, 4) != 0);
         return;
     }
     if (p->txn == 0)
         p->txn = hj_new_value(s);
-    if (!(p->joined >> target & 1) && !join(c, p, id.text, is_topic ? name_of('t', target).text : group.text, is_topic))
+    if (!(p->joined >> target & 1) &&
+        !(is_topic ? hj_join_partition(c, p, id.text, &to) : hj_join_group(c, p, id.text, group.text)))
         return;
     p->joined |= 1u << target;
     if (is_topic)
         send_record(s, c, p, id.text, target);
     else
-        send_offset(c, p, id.text, group.text);
+        hj_send_offset(c, p, id.text, group.text, &to);
 }
 
 /* ---- consumers ---- */
 
-struct fetched {
-    int64_t from, end;
-    struct hf_buf values; /* an int64_t for each offset */
-    struct aborted {
-        int64_t producer, first;
-    } aborted[ABORTED_MAX];
-    uint32_t n_aborted;
-};
-
-/* As Kafka's clients decide it: an aborted transaction lasts from its first offset to its producer's abort marker. */
-static bool is_hidden(struct fetched *f, const struct hf_batch *batch)
-{
-    bool is_marker = hf_batch_marker(batch) == HF_MARKER_ABORT, is_aborted = false;
-
-    for (uint32_t i = 0; i < f->n_aborted; i++) {
-        if (f->aborted[i].producer != batch->producer_id || f->aborted[i].first > hf_batch_last_offset(batch))
-            continue;
-        is_aborted = (batch->attributes & HF_BATCH_TRANSACTIONAL) != 0;
-        if (is_marker)
-            f->aborted[i].first = INT64_MAX;
-    }
-    return is_aborted || (batch->attributes & HF_BATCH_CONTROL);
-}
-
-static int64_t value_of(const struct hf_batch *batch, struct hf_buf *scratch)
-{
-    struct hf_batch_reader reader;
-    struct hf_record record;
-    char digits[24];
-
-    if (hf_batch_open(&reader, batch, scratch) != HF_BATCH_OK || !hf_batch_read(&reader, &record) || !record.value.ptr)
-        return -1;
-    snprintf(digits, sizeof digits, "%.*s", (int)record.value.len, (const char *)record.value.ptr);
-    return strtoll(digits, NULL, 10);
-}
-
-/* Every batch has one offset, and nothing is ever removed, so the batches must be consecutive. */
-static void read_partition(struct hf_reader *in, struct fetched *f)
-{
-    struct hf_buf scratch = {0};
-    struct hf_batch batch;
-    struct hf_slice rest;
-    int64_t n, offset = f->from;
-
-    f->end = hj_kafka_number(in, 8);
-    hj_kafka_skip(in, "q");
-    for (n = hj_kafka_number(in, 4); n > 0 && f->n_aborted < ABORTED_MAX; n--) {
-        f->aborted[f->n_aborted].producer = hj_kafka_number(in, 8);
-        f->aborted[f->n_aborted++].first = hj_kafka_number(in, 8);
-    }
-    n = hj_kafka_number(in, 4);
-    rest = hf_read_bytes(in, n > 0 ? (size_t)n : 0);
-    while (hf_batch_next(&rest, &batch)) {
-        int64_t value = is_hidden(f, &batch) ? HJ_NIL : value_of(&batch, &scratch);
-
-        in->failed |= batch.base_offset != offset++ || batch.count != 1;
-        hf_buf_put(&f->values, &value, sizeof value);
-    }
-    hf_buf_free(&scratch);
-}
-
 /* Advances *offset past what was read. Returns the partition's end, or HJ_NIL if the request has failed. */
-static int64_t fetch(struct hj_shared *s, struct hj_client *c, const char *topic, int64_t *offset, bool is_final)
+static int64_t fetch(struct hj_client *c, unsigned topic, int64_t *offset, bool is_final)
 {
     struct hj_history *h = &c->recorder->h;
-    struct fetched *f = hf_calloc(1, sizeof *f);
-    bool is_committed = s->o->level == NULL || strcmp(s->o->level, "eventual") != 0;
-    int bytes = is_final ? 64 << 10 : 1 + (int)hf_prng_below(&c->rng, 4096);
-    int64_t in[3] = {*offset, is_final}, error, end;
-    struct hf_reader response;
+    struct hj_partition from = partition_of(topic);
+    struct hj_records r = {.next = *offset};
+    int64_t in[3] = {*offset, is_final};
     enum hj_fate fate;
     uint32_t op, n;
 
+    hj_kafka_route(c, from.topic, from.index);
     pthread_mutex_lock(&c->recorder->lock);
-    op = hj_invoke(h, hj_now(), c->process, c->node + 1, HJ_FETCH, hj_key(h, topic), in);
-    hj_invoke_mop(h, op, false, hj_key(h, topic), 0);
+    op = hj_invoke(h, hj_now(), c->process, hj_target_of(c), HJ_FETCH, hj_key(h, from.key), in);
+    hj_invoke_mop(h, op, false, hj_key(h, from.key), 0);
     pthread_mutex_unlock(&c->recorder->lock);
-    fate =
-        hj_kafka_ask(c, &response, FETCH, 4, "iiiib1s1iqi", -1, 20, 1, bytes, is_committed, topic, 0, *offset, bytes);
-    hj_kafka_skip(&response, "i1s1i");
-    error = hj_kafka_number(&response, 2);
-    f->from = *offset;
-    read_partition(&response, f);
-    fate = judge(c, fate, &response, error);
-    n = (uint32_t)(f->values.len / sizeof(int64_t));
-    end = fate == HJ_FATE_REPLY ? f->end : HJ_NIL;
+    fate = hj_fetch_records(c, &from, is_final ? 64 << 10 : 1 + (int)hf_prng_below(&c->rng, 4096), &r);
+    n = (uint32_t)(r.values.len / sizeof(int64_t));
+    /* Every batch has one record, and nothing is ever removed. */
+    if (fate == HJ_FATE_REPLY && r.next != *offset + n) {
+        snprintf(c->why, sizeof c->why, HJ_UNEXPECTED " gap between the offsets of the response");
+        fate = HJ_FATE_UNKNOWN;
+    }
     if (fate == HJ_FATE_REPLY) {
         pthread_mutex_lock(&c->recorder->lock);
-        hj_answer_mop(h, op, 0, (const int64_t *)(void *)f->values.data, n);
+        hj_answer_mop(h, op, 0, (const int64_t *)(void *)r.values.data, n);
         pthread_mutex_unlock(&c->recorder->lock);
         *offset += n;
     }
-    hj_end(c, op, fate, end, HJ_NIL);
-    hf_buf_free(&f->values);
-    hf_free(f);
-    return end;
+    hj_end(c, op, fate, r.end, HJ_NIL);
+    hj_records_free(&r);
+    return fate == HJ_FATE_REPLY ? r.end : HJ_NIL;
 }
 
 /* Reads from the last end that any client has seen, which a node that lags lacks; or near it; or anywhere before. */
@@ -345,43 +117,34 @@ static void step_fetch(struct hj_shared *s, struct hj_client *c)
     if (offset == HJ_NIL)
         offset = 0;
     offset -= (int64_t)hf_prng_below(&c->rng, (uint64_t)(distance < offset ? distance : offset) + 1);
-    end = fetch(s, c, name_of('t', topic).text, &offset, false);
+    end = fetch(c, topic, &offset, false);
     if (end >= 0)
         hj_set_recent(s, topic, end);
 }
 
 static bool read_offset(struct hj_client *c, const char *group)
 {
-    uint32_t op = hj_begin(c, HJ_OFFSET, group, 0, 0, 0);
-    struct hf_reader in;
-    enum hj_fate fate = hj_kafka_ask(c, &in, OFFSET_FETCH, 1, "s1s1i", group, name_of('t', 0).text, 0);
+    struct hj_partition of = partition_of(0);
+    enum hj_fate fate;
     int64_t offset;
+    uint32_t op;
 
-    hj_kafka_skip(&in, "1s1i");
-    offset = hj_kafka_number(&in, 8);
-    fate = judge_after(c, fate, &in, "s");
-    hj_end(c, op, fate, offset < 0 ? HJ_NIL : offset, HJ_NIL);
+    hj_kafka_route_coordinator(c, group, false);
+    op = hj_begin(c, HJ_OFFSET, group, 0, 0, 0);
+    fate = hj_fetch_offset(c, group, &of, &offset);
+    hj_end(c, op, fate, offset, HJ_NIL);
     return fate == HJ_FATE_REPLY;
 }
 
 /* ---- commits without a transaction ---- */
 
-static bool is_at_leader(struct hj_client *c)
+/* With shards, these groups have the hash tag, so that they move in a split. */
+static struct name group_of(const struct hj_client *c, int64_t number)
 {
-    const struct hj_node *node = &c->cluster->nodes[c->node];
-    struct hf_reader in;
-    int64_t self = -2;
+    struct name name;
 
-    (void)hj_kafka_ask(c, &in, METADATA, 1, "1s", name_of('t', 0).text);
-    for (int64_t n = hj_kafka_number(&in, 4); n > 0 && !in.failed; n--) {
-        int64_t id = hj_kafka_number(&in, 4);
-        struct hf_slice host = hf_read_bytes(&in, (size_t)hj_kafka_number(&in, 2));
-
-        if (hj_kafka_number(&in, 4) == node->kafka_port && hf_slice_eq(host, hf_slice_str(node->host)))
-            self = id;
-        hj_kafka_skip(&in, "s");
-    }
-    return hj_kafka_number(&in, 4) == self && !in.failed;
+    snprintf(name.text, sizeof name.text, "mc%" PRId64 "%s", number, c->cluster->o->tag);
+    return name;
 }
 
 /* After a commit without a response, the client commits a higher offset at the next leader and then leaves the group,
@@ -397,11 +160,11 @@ static void commit_offset(struct hj_shared *s, struct hj_client *c, struct hj_co
 
     if (k->group == 0 || k->given_up == k->leader)
         *k = (struct hj_committer){.group = offset, .leader = k->leader};
-    group = name_of('c', (unsigned)k->group);
+    group = group_of(c, k->group);
     op = hj_begin(c, HJ_WRITE, group.text, offset, 0, 0);
     fate = hj_kafka_ask(c, &in, OFFSET_COMMIT, 2, "sisq1s1iqs", group.text, -1, "", INT64_C(-1), name_of('t', 0).text,
                         0, offset, "");
-    fate = judge_after(c, fate, &in, "1s1i");
+    fate = hj_judge_after(c, fate, &in, "1s1i");
     hj_end(c, op, fate, HJ_NIL, HJ_NIL);
     if (k->given_up != 0 && fate != HJ_FATE_FAILED)
         k->group = 0;
@@ -412,15 +175,18 @@ static void commit_offset(struct hj_shared *s, struct hj_client *c, struct hj_co
 /* The commit comes first, so that it is the request that meets a fault which began between two steps. */
 static void step_committer(struct hj_shared *s, struct hj_client *c, struct hj_committer *k)
 {
+    unsigned leader = 0;
+
     c->is_impatient = true;
     if (k->leader == c->node + 1 && c->kafka != NULL)
         commit_offset(s, c, k);
-    if (k->leader != 0 && c->kafka == NULL)
-        k->leader = 0;
-    else
-        k->leader = is_at_leader(c) ? c->node + 1 : 0;
+    if (k->leader == 0 || c->kafka != NULL)
+        leader = hj_kafka_coordinator(c, group_of(c, 0).text);
+    k->leader = leader == c->node + 1 ? leader : 0;
     if (k->leader == 0)
         hj_move(c);
+    if (k->leader == 0 && leader != 0 && c->cluster->o->shards)
+        c->node = leader - 1;
 }
 
 /* ---- keys and records ---- */
@@ -444,28 +210,11 @@ static void emit(struct hj_shared *s, struct hj_client *c)
 
 /* ---- the workload ---- */
 
-static bool prepare_once(struct hj_client *c)
-{
-    if (hj_ask(c, "CONFIG SET topic-block-bytes 4kb") != HJ_FATE_REPLY)
-        return false;
-    for (unsigned i = 0; i <= TOPICS; i++)
-        if (hj_ask(c, "HF.TOPIC CREATE %s PARTITIONS 1", name_of('t', i).text) != HJ_FATE_REPLY &&
-            strncmp(c->why, "TOPICEXISTS", 11) != 0)
-            return false;
-    return true;
-}
-
 bool hj_prepare_broker(struct hj_client *c)
 {
-    int64_t until = hj_now() + (int64_t)(c->cluster->o->recover_s * 1e9);
-
-    while (!prepare_once(c)) {
-        if (hj_now() > until || !hj_sleep_until(hj_now() + 50000000)) {
-            fprintf(stderr, "holdfast-jepsen: cannot create the topics: %s\n", c->why);
+    for (unsigned i = 0; i <= TOPICS; i++)
+        if (!hj_create_topic(c, name_of('t', i).text, 1))
             return false;
-        }
-        hj_move(c);
-    }
     return true;
 }
 
@@ -479,7 +228,7 @@ void hj_step_broker(struct hj_shared *s, struct hj_client *c, struct hj_worker *
     else if (choice < 45)
         step_transaction(s, c, worker);
     else if (choice < 60 && worker->idempotent.instance == 0)
-        init_producer(s, c, &worker->idempotent, NULL);
+        hj_init_producer(s, c, &worker->idempotent, NULL);
     else if (choice < 60)
         send_record(s, c, &worker->idempotent, NULL, (unsigned)hf_prng_below(&c->rng, TOPICS));
     else if (choice < 68)
@@ -489,7 +238,7 @@ void hj_step_broker(struct hj_shared *s, struct hj_client *c, struct hj_worker *
     else if (choice < 98)
         read_offset(c, name_of('g', worker->rank).text);
     else
-        init_producer(s, c, &usurper, name_of('x', worker->rank ^ 1).text);
+        hj_init_producer(s, c, &usurper, name_of('x', worker->rank ^ 1).text);
 }
 
 /* Reads a topic to its end, which needs the timeout of the transactions that were left open. */
@@ -501,7 +250,7 @@ bool hj_last_broker(struct hj_shared *s, struct hj_client *c, const char *key)
         return (key[1] != 'g' && key[1] != 'c') || read_offset(c, key);
     do {
         before = s->final_offset;
-        end = fetch(s, c, key, &s->final_offset, true);
+        end = fetch(c, (unsigned)(key[2] - '0'), &s->final_offset, true);
     } while (s->final_offset > before && s->final_offset < end);
     if (end == HJ_NIL || s->final_offset < end)
         return false;

@@ -15,13 +15,15 @@
 #define STATEMENTS_MAX 6u
 #define ROW_ACCOUNTS   8u /* the others are keys, except for the last */
 /* Its balance is the number of records in the topic plus a row, which counts what was withdrawn. */
-#define TOPIC_ACCOUNT (HJ_ACCOUNTS - 1)
+#define TOPIC_ACCOUNT   (HJ_ACCOUNTS - 1)
+#define RESTORED_OFFSET INT64_C(1000000000000) /* of the first record after a restore */
 
 /* ---- requests ---- */
 
 struct transaction {
     char statements[STATEMENTS_MAX][256];
     uint32_t n;
+    bool is_of_ledger;
     struct hf_sql_stream stream;
     char *values[STATEMENTS_MAX]; /* the first value of each statement's result as text, or NULL */
 };
@@ -33,6 +35,17 @@ __attribute__((format(printf, 2, 3))) static void add(struct transaction *t, con
     va_start(args, format);
     vsnprintf(t->statements[t->n++], sizeof t->statements[0], format, args);
     va_end(args);
+}
+
+/* With shards, the hash tag of the ledger's keys is the name of its database and the placement.tag of its topic. */
+static const char *ledger_database(const struct hj_client *c)
+{
+    return c->cluster->o->shards ? " DATABASE " HJ_SHARD_TAG : "";
+}
+
+static const char *topic_suffix(const struct hj_client *c)
+{
+    return c->cluster->o->shards ? "" : c->cluster->o->tag;
 }
 
 static void free_values(struct transaction *t)
@@ -90,6 +103,7 @@ static enum hj_fate read_results(struct hj_client *c, struct transaction *t, uin
 static enum hj_fate run(struct hj_client *c, struct transaction *t, uint32_t first, uint32_t n, unsigned flags)
 {
     struct hf_buf request = {0}, condition = {0};
+    char command[64];
     enum hj_fate fate;
 
     hf_pipeline_begin(&request, flags, &t->stream);
@@ -100,7 +114,8 @@ static enum hj_fate run(struct hj_client *c, struct transaction *t, uint32_t fir
         condition.len = 0;
         hf_condition_put(&condition, HF_IF_OK, i);
     }
-    fate = hj_ask_bytes(c, "SQL.RUN", hf_buf_slice(&request));
+    snprintf(command, sizeof command, "SQL.RUN%s", t->is_of_ledger ? ledger_database(c) : "");
+    fate = hj_ask_bytes(c, command, hf_buf_slice(&request));
     hf_buf_free(&request);
     hf_buf_free(&condition);
     return fate == HJ_FATE_REPLY ? read_results(c, t, first, n) : fate;
@@ -317,9 +332,14 @@ void hj_step_sql(struct hj_shared *s, struct hj_client *c)
 static bool create_ledger(struct hj_client *c)
 {
     const char *tag = c->cluster->o->tag;
-    struct transaction t = {0};
+    const char *placement = c->cluster->o->shards ? " SET placement.tag " HJ_SHARD_TAG : "";
+    struct transaction t = {.is_of_ledger = true};
 
-    if (hj_ask(c, "HF.TOPIC CREATE ledger%s PARTITIONS 1", tag) != HJ_FATE_REPLY && !strstr(c->why, "TOPICEXISTS"))
+    if (hj_ask(c, "HF.TOPIC CREATE ledger%s PARTITIONS 1%s", topic_suffix(c), placement) != HJ_FATE_REPLY &&
+        !strstr(c->why, "TOPICEXISTS"))
+        return false;
+    if (c->cluster->o->shards && hj_ask(c, "SQL.DATABASE CREATE " HJ_SHARD_TAG) != HJ_FATE_REPLY &&
+        !strstr(c->why, "exists"))
         return false;
     add(&t, "CREATE TABLE IF NOT EXISTS \"ledger%s\" (id INTEGER PRIMARY KEY, balance CHECK (balance >= 0 OR id = %u))",
         tag, TOPIC_ACCOUNT);
@@ -340,7 +360,15 @@ static bool is_key_account(unsigned account)
     return account >= ROW_ACCOUNTS && account != TOPIC_ACCOUNT;
 }
 
-static enum hj_fate answer_balances(struct hj_client *c, uint32_t op)
+/* The first read of a restored cluster precedes all its records, and so finds the end before the gap. */
+static int64_t count_records(struct hj_shared *s, int64_t end)
+{
+    if (s->is_first_read)
+        hj_set_recent(s, 0, end);
+    return end >= RESTORED_OFFSET && hj_recent(s, 0) != HJ_NIL ? end - RESTORED_OFFSET + hj_recent(s, 0) : end;
+}
+
+static enum hj_fate answer_balances(struct hj_shared *s, struct hj_client *c, uint32_t op)
 {
     const redisReply *rows = rows_of(c->reply->element[0]), *keys = c->reply->element[1];
     const redisReply *partitions = c->reply->element[2];
@@ -357,14 +385,14 @@ static enum hj_fate answer_balances(struct hj_client *c, uint32_t op)
         if (is_key_account(i) && balance == HJ_NIL)
             balance = 0;
         if (i == TOPIC_ACCOUNT)
-            balance += hj_number_of(partitions->element[0]->element[7]); /* its end */
+            balance += count_records(s, hj_number_of(partitions->element[0]->element[7]));
         hj_answer_mop(&c->recorder->h, op, i, &balance, 1);
     }
     pthread_mutex_unlock(&c->recorder->lock);
     return HJ_FATE_REPLY;
 }
 
-void hj_read_ledger(struct hj_client *c)
+void hj_read_ledger(struct hj_shared *s, struct hj_client *c)
 {
     const char *tag = c->cluster->o->tag;
     struct hj_micro m[HJ_ACCOUNTS] = {0};
@@ -374,21 +402,24 @@ void hj_read_ledger(struct hj_client *c)
     uint32_t op;
 
     add(&t, "SELECT balance FROM \"ledger%s\" ORDER BY id", tag);
-    put_statement(&text, "MULTI\nSQL.QUERY", t.statements[0]);
+    hf_buf_printf(&text, "MULTI\nSQL.QUERY");
+    put_statement(&text, ledger_database(c), t.statements[0]);
     hf_buf_printf(&text, "MGET");
     for (unsigned i = 0; i < HJ_ACCOUNTS; i++) {
         snprintf(m[i].key, sizeof m[i].key, "ledger:%u%s", i, tag);
         if (is_key_account(i))
             hf_buf_printf(&text, " %s", m[i].key);
     }
-    hf_buf_printf(&text, "\nHF.TOPIC OFFSETS ledger%s\nEXEC", tag);
+    hf_buf_printf(&text, "\nHF.TOPIC OFFSETS ledger%s\nEXEC", topic_suffix(c));
     op = hj_begin_txn(c, HJ_BALANCES, NULL, m, HJ_ACCOUNTS);
     fate = check_exec(c, ask_text(c, &text), 3);
-    hj_end(c, op, fate == HJ_FATE_REPLY ? answer_balances(c, op) : fate, HJ_NIL, HJ_NIL);
+    hj_end(c, op, fate == HJ_FATE_REPLY ? answer_balances(s, c, op) : fate, HJ_NIL, HJ_NIL);
 }
 
-static void add_posting(struct transaction *t, const char *tag, unsigned account, int64_t amount)
+static void add_posting(struct transaction *t, const struct hj_client *c, unsigned account, int64_t amount)
 {
+    const char *tag = c->cluster->o->tag;
+
     if (is_key_account(account))
         add(t, "INSERT INTO hf_commands(words) VALUES (json_array('INCRBY', 'ledger:%u%s', %" PRId64 "))", account, tag,
             amount);
@@ -396,7 +427,7 @@ static void add_posting(struct transaction *t, const char *tag, unsigned account
         add(t,
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n LIMIT %" PRId64 ") "
             "INSERT INTO hf_commands(words) SELECT json_array('HF.PRODUCE', 'ledger%s', 'VALUE', i) FROM n",
-            amount, tag);
+            amount, topic_suffix(c));
     else
         add(t, "UPDATE \"ledger%s\" SET balance = balance + %" PRId64 " WHERE id = %u", tag, amount, account);
 }
@@ -408,12 +439,12 @@ static enum hj_fate transfer_by_pipelines(struct hj_client *c, unsigned from, un
 {
     const char *tag = c->cluster->o->tag;
     bool is_interactive = hf_prng_below(&c->rng, 2);
-    struct transaction t = {0};
+    struct transaction t = {.is_of_ledger = true};
     enum hj_fate fate = HJ_FATE_FAILED;
     uint32_t n_done = 0;
 
     add(&t, "BEGIN");
-    add_posting(&t, tag, to, amount);
+    add_posting(&t, c, to, amount);
     if (is_interactive && from < ROW_ACCOUNTS) {
         add(&t, "SELECT balance FROM \"ledger%s\" WHERE id = %u", tag, from);
         n_done = t.n;
@@ -422,7 +453,7 @@ static enum hj_fate transfer_by_pipelines(struct hj_client *c, unsigned from, un
         if (n_done != 0)
             add(&t, "UPDATE \"ledger%s\" SET balance = %s - %" PRId64 " WHERE id = %u", tag, t.values[2], amount, from);
         else
-            add_posting(&t, tag, from, -amount);
+            add_posting(&t, c, from, -amount);
         if (hf_prng_below(&c->rng, 16) == 0)
             add(&t, "INSERT INTO hf_commands(words) VALUES (json_array('LSET', 'ledger:none%s', 0, 0))", tag);
         add(&t, "COMMIT");
@@ -446,8 +477,9 @@ static enum hj_fate transfer_by_commands(struct hj_client *c, unsigned from, uns
         return HJ_FATE_FAILED;
     }
     balance = c->reply->type == REDIS_REPLY_NIL ? 0 : hj_number_of(c->reply);
-    add_posting(&t, tag, to, amount);
-    put_statement(&text, "MULTI\nSQL.EXEC", t.statements[0]);
+    add_posting(&t, c, to, amount);
+    hf_buf_printf(&text, "MULTI\nSQL.EXEC");
+    put_statement(&text, ledger_database(c), t.statements[0]);
     hf_buf_printf(&text, "SET ledger:%u%s %" PRId64 "\nEXEC", from, tag, balance - amount);
     return check_exec(c, ask_text(c, &text), 2);
 }
@@ -480,6 +512,14 @@ static void put_command(struct atomic *a, const char *words, const char *stateme
     a->n++;
 }
 
+static void put_sql(const struct hj_client *c, struct atomic *a, const char *options, const char *statement)
+{
+    char words[64];
+
+    snprintf(words, sizeof words, "SQL.EXEC%s%s", ledger_database(c), options);
+    put_command(a, words, statement);
+}
+
 /* The debit of a row fails if its balance is too low: by the constraint, or by the demand for a changed row. */
 static void put_posting(struct hj_client *c, struct atomic *a, unsigned account, int64_t amount)
 {
@@ -490,16 +530,16 @@ static void put_posting(struct hj_client *c, struct atomic *a, unsigned account,
         add(&t, "INCRBY ledger:%u%s %" PRId64, account, tag, amount);
         put_command(a, t.statements[0], NULL);
     } else if (account == TOPIC_ACCOUNT && amount > 0) {
-        add(&t, "HF.PRODUCE ledger%s VALUE 0", tag);
+        add(&t, "HF.PRODUCE ledger%s VALUE 0", topic_suffix(c));
         for (int64_t i = 0; i < amount; i++)
             put_command(a, t.statements[0], NULL);
     } else if (account < ROW_ACCOUNTS && amount < 0 && hf_prng_below(&c->rng, 2)) {
         add(&t, "UPDATE \"ledger%s\" SET balance = balance - %" PRId64 " WHERE id = %u AND balance >= %" PRId64, tag,
             -amount, account, -amount);
-        put_command(a, "SQL.EXEC CHANGES 1", t.statements[0]);
+        put_sql(c, a, " CHANGES 1", t.statements[0]);
     } else {
-        add_posting(&t, tag, account, amount);
-        put_command(a, "SQL.EXEC", t.statements[0]);
+        add_posting(&t, c, account, amount);
+        put_sql(c, a, "", t.statements[0]);
     }
 }
 
@@ -512,15 +552,15 @@ static void put_failure(struct hj_client *c, struct atomic *a)
     switch (hf_prng_below(&c->rng, 4)) {
     case 0:
         add(&t, "INSERT INTO \"ledger%s\" VALUES (0, 0)", tag);
-        put_command(a, "SQL.EXEC", t.statements[0]);
+        put_sql(c, a, "", t.statements[0]);
         break;
     case 1:
         add(&t, "UPDATE \"ledger%s\" SET balance = balance + 1", tag);
-        put_command(a, "SQL.EXEC CHANGES 1", t.statements[0]);
+        put_sql(c, a, " CHANGES 1", t.statements[0]);
         break;
     case 2:
         add(&t, "INSERT INTO hf_commands(words) VALUES (json_array('LSET', 'ledger:none%s', 0, 0))", tag);
-        put_command(a, "SQL.EXEC", t.statements[0]);
+        put_sql(c, a, "", t.statements[0]);
         break;
     default:
         add(&t, "LSET ledger:none%s 0 0", tag);
@@ -554,7 +594,7 @@ static enum hj_fate transfer_atomically(struct hj_client *c, unsigned from, unsi
     return check_exec(c, fate, a.is_multi ? a.n + has_mode : 3);
 }
 
-void hj_step_ledger(struct hj_client *c)
+void hj_step_ledger(struct hj_shared *s, struct hj_client *c)
 {
     unsigned from = (unsigned)hf_prng_below(&c->rng, HJ_ACCOUNTS);
     unsigned to = (from + 1 + (unsigned)hf_prng_below(&c->rng, HJ_ACCOUNTS - 1)) % HJ_ACCOUNTS;
@@ -563,7 +603,7 @@ void hj_step_ledger(struct hj_client *c)
     uint32_t op;
 
     if (hf_prng_below(&c->rng, 3) == 0) {
-        hj_read_ledger(c);
+        hj_read_ledger(s, c);
         return;
     }
     if (hf_prng_below(&c->rng, 2)) {

@@ -11,7 +11,7 @@
 
 const char *const hj_workload_names[HJ_W_COUNT] = {
     "register", "append", "bank", "session", "bounded", "once",  "lock", "stream", "queue",  "set", "counter", "unique",
-    "ttl",      "list",   "zset", "wait",    "group",   "topic", "news", "cache",  "broker", "sql", "ledger"};
+    "ttl",      "list",   "zset", "wait",    "group",   "topic", "news", "cache",  "broker", "sql", "ledger",  "copy"};
 
 struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options *o, struct hj_recorder *recorder)
 {
@@ -116,7 +116,7 @@ uint32_t hj_begin(struct hj_client *c, enum hj_fn fn, const char *key, int64_t a
     uint32_t op;
 
     pthread_mutex_lock(&c->recorder->lock);
-    op = hj_invoke(&c->recorder->h, hj_now(), c->process, c->node + 1, fn, hj_key(&c->recorder->h, key), in);
+    op = hj_invoke(&c->recorder->h, hj_now(), c->process, hj_target_of(c), fn, hj_key(&c->recorder->h, key), in);
     pthread_mutex_unlock(&c->recorder->lock);
     return op;
 }
@@ -191,6 +191,8 @@ bool hj_workload_prepare(enum hj_workload w, struct hj_shared *s, struct hj_clie
     (void)s;
     if (w == HJ_W_BROKER)
         return hj_prepare_broker(c);
+    if (w == HJ_W_COPY)
+        return hj_prepare_copy(c);
     if (w == HJ_W_SQL)
         return hj_prepare_sql(c);
     if (w == HJ_W_LEDGER)
@@ -260,7 +262,10 @@ void hj_workload_step(enum hj_workload w, struct hj_shared *s, struct hj_client 
         hj_step_sql(s, c);
         break;
     case HJ_W_LEDGER:
-        hj_step_ledger(c);
+        hj_step_ledger(s, c);
+        break;
+    case HJ_W_COPY:
+        hj_step_copy(s, c, worker);
         break;
     case HJ_W_COUNT:
         HF_UNREACHABLE();
@@ -305,6 +310,8 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
         return hj_last_items(c, key);
     case HJ_W_BROKER:
         return hj_last_broker(s, c, key);
+    case HJ_W_COPY:
+        return hj_last_copy(s, c, key);
     case HJ_W_BANK:
         hj_read_bank(c);
         break;
@@ -312,7 +319,7 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
         hj_run_sql(c, &m, 1);
         break;
     case HJ_W_LEDGER:
-        hj_read_ledger(c);
+        hj_read_ledger(s, c);
         break;
     case HJ_W_SESSION:
     case HJ_W_BOUNDED:

@@ -11,6 +11,7 @@
  *     work_news.c  pub/sub
  *     work_cache.c client-side caching
  *     work_broker.c topics, through Kafka's protocol
+ *     work_copy.c  exactly-once copying between topics
  *     work_sql.c   list-append and transfers with SQL tables
  *
  * Values are unique within a workload, so a reply identifies the write that it reflects. Keys are retired after a
@@ -38,6 +39,7 @@ struct hj_shared {
      * which a queue is empty, or (for locks) the lease whose attached key should exist. */
     int64_t recent[HJ_SLOTS];
     int64_t final_offset; /* broker: the progress of the final read of a topic */
+    bool is_first_read;   /* the final reads run on a restored cluster, before its clients */
 };
 
 /* Chooses the key of one of n slots, favouring the first, and returns the slot. ops: how often a key is used. */
@@ -118,13 +120,16 @@ bool hj_prepare_sql(struct hj_client *c);
 void hj_step_sql(struct hj_shared *s, struct hj_client *c);
 void hj_run_sql(struct hj_client *c, const struct hj_micro *m, uint32_t n);
 bool hj_prepare_ledger(struct hj_client *c);
-void hj_step_ledger(struct hj_client *c);
-void hj_read_ledger(struct hj_client *c);
+void hj_step_ledger(struct hj_shared *s, struct hj_client *c);
+void hj_read_ledger(struct hj_shared *s, struct hj_client *c);
+bool hj_prepare_copy(struct hj_client *c);
+void hj_step_copy(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
 /* The final reads of a key. They return false if they must be retried. */
 bool hj_last_poll(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_drain(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_items(struct hj_client *c, const char *key);
 bool hj_last_elements(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_broker(struct hj_shared *s, struct hj_client *c, const char *key);
+bool hj_last_copy(struct hj_shared *s, struct hj_client *c, const char *key);
 
 #endif
