@@ -12,5 +12,7 @@ enum hf_ownership {
 
 /* `value` is that of HF_SETTING_MAP. */
 enum hf_ownership hf_map_decode_ownership(struct hf_slice value, uint32_t shard, uint32_t slot);
+/* Returns the shard that has the slot, which during a split is the parent. */
+uint32_t hf_map_decode_owner(struct hf_slice value, uint32_t slot);
 
 #endif

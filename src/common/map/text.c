@@ -298,6 +298,15 @@ enum hf_ownership hf_map_decode_ownership(struct hf_slice value, uint32_t shard,
     return is_listed ? HF_OWNED : HF_FOREIGN;
 }
 
+uint32_t hf_map_decode_owner(struct hf_slice value, uint32_t slot)
+{
+    map_next_field(&value, '\n');
+    for (uint32_t id = 0; value.len != 0 && id < HF_SHARDS_MAX; id++)
+        if (ranges_have(map_next_field(&value, '\n'), slot))
+            return id;
+    return 0;
+}
+
 uint32_t hf_map_decode_own_shard(struct hf_slice settings)
 {
     struct hf_slice value = find_setting(settings, hf_slice_str(HF_SETTING_OWN_SHARD));

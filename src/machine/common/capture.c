@@ -62,12 +62,17 @@ static void on_topic(void *data, uint64_t id)
     common_note(&((struct hf_common_capture *)data)->notes, COMMON_TOPIC, common_id_name(id, name));
 }
 
+static void on_event(void *data, struct hf_slice event)
+{
+    hf_buf_put(&((struct hf_common_capture *)data)->events, event.ptr, event.len);
+}
+
 void hf_common_begin_entry(struct hf_common_capture *c, struct hf_store *s)
 {
     *c = (struct hf_common_capture){.is_sharded = hf_stored_is_sharded(s)};
     if (!c->is_sharded || hf_stored_shard(s) != 0 || hf_common_recovery(s).generation != 0) /* R262 */
         return;
-    c->watch = (struct hf_store_watch){c, on_setting, on_script, on_user, on_lease, on_session, on_topic};
+    c->watch = (struct hf_store_watch){c, on_setting, on_script, on_user, on_lease, on_session, on_topic, on_event};
     hf_store_set_watch(s, &c->watch);
 }
 
@@ -104,9 +109,14 @@ static void append_change(struct hf_common_capture *c, struct hf_store *s, struc
     /* A renewal changes only the time that keys report, so leases survive a full log. */
     if (!hf_common_is_full(&head))
         hf_buf_put(&c->notes, c->renewals.data, c->renewals.len);
-    if (c->notes.len == 0)
+    if (c->notes.len + c->events.len == 0)
         return;
     common_put_change(s, hf_store_meta(s)->applied_index + 1, hf_buf_slice(&c->notes), &change);
+    if (c->events.len != 0) {
+        hf_buf_put_u8(&change, COMMON_EVENTS);
+        hf_buf_put_slice(&change, hf_slice_str(""));
+        hf_buf_put_slice(&change, hf_buf_slice(&c->events));
+    }
     common_append(s, &head, hf_buf_slice(&change));
     common_finish(s, &head, head.confirmed, feed);
     hf_buf_free(&change);
@@ -132,8 +142,9 @@ void hf_common_end_entry(struct hf_common_capture *c, struct hf_store *s, bool a
         hf_store_setting_visit(s, note_map, c);
     if (!is_sharded) /* it was canceled */
         common_drop(s, feed);
-    else if (c->notes.len + c->renewals.len != 0 && hf_stored_shard(s) == 0)
+    else if (c->notes.len + c->events.len + c->renewals.len != 0 && hf_stored_shard(s) == 0)
         append_change(c, s, feed);
     hf_buf_free(&c->notes);
     hf_buf_free(&c->renewals);
+    hf_buf_free(&c->events);
 }

@@ -2,7 +2,8 @@
  * users, functions, loaded scripts, leases, sessions and the definitions of topics. For the thread that has the store.
  *
  * While the cluster is sharded, shard 0 appends a change for each entry that has altered the common state. Changes are
- * numbered from 1, and a shard's position is the number of the last one that it has. */
+ * numbered from 1, and a shard's position is the number of the last one that it has. A change may also have events
+ * (topic/events.h), which a shard applies after its values. */
 #ifndef HF_COMMON_COMMON_H
 #define HF_COMMON_COMMON_H
 
@@ -27,7 +28,8 @@ enum {
     HF_OP_COMMON_CONFIRM, /* u64 position that every shard has */
     HF_OP_POINT_PAUSE,    /* u64 id, u64 number of shards */
     HF_OP_POINT_RESUME,   /* likewise */
-    /* An image: u32 shard, u64 position, u64 running hash, u32 generation of shard 0, bytes change with all objects */
+    /* An image: u32 shard, u64 position, u64 running hash, u32 generation of shard 0, bytes change with all objects,
+     * bytes history (history.c) */
     HF_OP_COMMON_REPLACE,
 };
 /* Both take a batch. They apply the changes that the shard lacks, or none after a gap, and return its position. */
@@ -75,6 +77,8 @@ bool hf_common_begin_recovery(struct hf_store *s, const uint8_t incarnation[16],
 /* In a recovered shard 0: takes what it lacks from the image of the most advanced shard, which is empty if there is no
  * other shard. Returns false after writing an error. It may be repeated. */
 bool hf_common_adopt(struct hf_apply_ctx *cx, struct hf_slice bytes, struct hf_reply *out);
+/* Appends the recent events of the shard whose image that was. */
+void hf_common_image_events(struct hf_slice bytes, struct hf_buf *out);
 /* After that: deletes the mark, and gives all leases and sessions their whole time to live. */
 void hf_common_end_recovery(struct hf_apply_ctx *cx);
 
@@ -84,7 +88,7 @@ void hf_common_end_recovery(struct hf_apply_ctx *cx);
 struct hf_common_capture {
     bool is_sharded; /* at the beginning of the entry */
     struct hf_store_watch watch;
-    struct hf_buf notes, renewals;
+    struct hf_buf notes, renewals, events;
 };
 /* Call before hf_store_begin, which may end leases and sessions. */
 void hf_common_begin_entry(struct hf_common_capture *c, struct hf_store *s);

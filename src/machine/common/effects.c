@@ -9,6 +9,7 @@
 #include "command/pause.h"
 #include "command/stored_map.h"
 #include "topic/definition.h"
+#include "topic/events.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -361,6 +362,11 @@ static bool write_topic(struct hf_apply_ctx *cx, struct hf_slice name, struct hf
     return true;
 }
 
+static bool are_events(struct hf_slice name, struct hf_slice value)
+{
+    return name.len == 0 && value.len != 0 && hf_broker_events_are_valid(value);
+}
+
 /* ---- changes ------------------------------------------------------------------------------------- */
 
 /* All removals of a change precede its writes, so that what fits in shard 0 also fits here. */
@@ -378,6 +384,7 @@ static const struct {
     [COMMON_LEASE] = {read_lease, is_lease, end_lease, write_lease, false},
     [COMMON_SESSION] = {read_session, is_session, end_session, write_session, false},
     [COMMON_TOPIC] = {read_topic, is_topic, remove_topic, write_topic, false},
+    [COMMON_EVENTS] = {NULL, are_events, NULL, NULL, false},
 };
 
 struct effect {
@@ -438,6 +445,16 @@ bool common_is_valid(struct hf_slice change)
     return hf_reader_done(&in);
 }
 
+struct hf_slice common_events_of(struct hf_slice change)
+{
+    struct effect e;
+
+    for (struct hf_reader in = effects_of(change); next_effect(&in, &e);)
+        if (e.kind == COMMON_EVENTS)
+            return e.value;
+    return NONE;
+}
+
 /* The store cannot revive a lease or session that has ended, and shard 0 never does. */
 static bool has_ended(struct hf_store *s, const struct effect *e, uint64_t index)
 {
@@ -465,6 +482,8 @@ bool common_apply(struct hf_apply_ctx *cx, struct hf_slice change, uint64_t inde
     }
     if (has_scripts)
         hf_command_learn(cx->store);
+    if (has_room) /* otherwise they would be applied twice */
+        hf_broker_events_run(cx, common_events_of(change));
     return has_room;
 }
 

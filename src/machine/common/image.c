@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "command/args.h"
 #include "command/stored_map.h"
+#include "topic/events.h"
+#include "topic/fence.h"
 
 #include <inttypes.h>
 
@@ -12,7 +14,7 @@ struct image {
     uint32_t shard;
     uint64_t position, hash;
     uint32_t generation;
-    struct hf_slice change;
+    struct hf_slice change, history;
 };
 
 static bool read_image(struct hf_slice bytes, struct image *out)
@@ -24,7 +26,9 @@ static bool read_image(struct hf_slice bytes, struct image *out)
     out->hash = hf_read_u64(&in);
     out->generation = hf_read_u32(&in);
     out->change = hf_read_slice(&in);
-    return hf_reader_done(&in) && out->position < INT64_MAX && common_is_valid(out->change);
+    out->history = hf_read_slice(&in);
+    return hf_reader_done(&in) && out->position < INT64_MAX && common_is_valid(out->change) &&
+           common_history_is_valid(out->history);
 }
 
 static struct hf_common_progress progress_of(struct hf_store *s)
@@ -66,7 +70,7 @@ bool hf_common_progress_decode(struct hf_slice bytes, struct hf_common_progress 
 void common_reply_image(struct hf_store *s, uint32_t shard, struct hf_reply *out)
 {
     struct hf_common_head head = hf_common_head(s);
-    struct hf_buf change = {0}, image = {0};
+    struct hf_buf change = {0}, history = {0}, image = {0};
 
     common_put_state(s, head.index, &change);
     hf_buf_put_u32(&image, shard);
@@ -75,6 +79,9 @@ void common_reply_image(struct hf_store *s, uint32_t shard, struct hf_reply *out
     hf_buf_put_u32(&image, progress_of(s).generation);
     hf_buf_put_slice(&image, hf_buf_slice(&change));
     hf_buf_free(&change);
+    common_history_read(s, &history);
+    hf_buf_put_slice(&image, hf_buf_slice(&history));
+    hf_buf_free(&history);
     hf_reply_array(out, 3);
     hf_reply_bulk_str(out, HF_COMMAND_COMMON_REPLACE);
     hf_reply_bulk(out, hf_buf_slice(&image));
@@ -83,7 +90,8 @@ void common_reply_image(struct hf_store *s, uint32_t shard, struct hf_reply *out
 }
 
 /* Empties the log, which then continues after this position. */
-static void restart_log(struct hf_apply_ctx *cx, uint64_t position, uint64_t hash, uint64_t index)
+static void restart_log(struct hf_apply_ctx *cx, uint64_t position, uint64_t hash, uint64_t index,
+                        struct hf_slice history)
 {
     struct hf_common_head head = {.position = position,
                                   .hash = hash,
@@ -94,6 +102,7 @@ static void restart_log(struct hf_apply_ctx *cx, uint64_t position, uint64_t has
 
     common_drop(cx->store, NULL);
     common_finish(cx->store, &head, position, cx->feed);
+    common_history_keep(cx->store, history);
 }
 
 /* ---- other shards -------------------------------------------------------------------------------- */
@@ -124,7 +133,8 @@ void common_apply_replace(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
                         image.shard);
     } else {
         if (common_replace_state(cx, image.change)) {
-            restart_log(cx, image.position, image.hash, hf_load_u64(image.change.ptr));
+            common_history_apply(cx, image.history, own.position);
+            restart_log(cx, image.position, image.hash, hf_load_u64(image.change.ptr), image.history);
             common_check_recovery(cx);
         }
         hf_reply_int(out, (int64_t)hf_common_head(cx->store).position);
@@ -159,6 +169,7 @@ static void delete_mark(struct hf_apply_ctx *cx)
 {
     hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_RECOVERY), hf_slice_str(""));
     cx->are_settings_changed = true;
+    hf_topic_end_recovery(cx);
 }
 
 void common_check_recovery(struct hf_apply_ctx *cx)
@@ -186,10 +197,28 @@ static bool has_history_of(struct hf_store *s, const struct image *image)
             (common_find(s, &head, image->position, &own) && own.hash == image->hash));
 }
 
+/* `image` is NULL if the survivor continues its own history. The coordinator keeps no open transaction. */
+static void restart_source(struct hf_apply_ctx *cx, uint64_t position, const struct image *image)
+{
+    uint64_t index = cx->revision >> 16;
+    uint8_t abort_all[HF_BROKER_EVENT_BYTES];
+    struct hf_buf history = {0};
+
+    if (image != NULL)
+        hf_buf_put(&history, image->history.ptr, image->history.len);
+    else
+        common_history_read(cx->store, &history);
+    hf_broker_event_encode(&(struct hf_broker_event){.kind = HF_BROKER_EVENT_ABORT_ALL}, abort_all);
+    common_history_add(&history, position, hf_slice(abort_all, sizeof abort_all));
+    restart_log(cx, position, index, index, hf_buf_slice(&history));
+    hf_buf_free(&history);
+}
+
 bool hf_common_adopt(struct hf_apply_ctx *cx, struct hf_slice bytes, struct hf_reply *out)
 {
     uint64_t index = cx->revision >> 16, position = hf_common_head(cx->store).position;
     struct image image = {0};
+    bool is_behind;
 
     if (bytes.len != 0 && !read_image(bytes, &image)) {
         hf_reply_error(out, "ERR the image of the common state is malformed");
@@ -202,14 +231,23 @@ bool hf_common_adopt(struct hf_apply_ctx *cx, struct hf_slice bytes, struct hf_r
                         (hf_load_u64(image.change.ptr) + 1) << 16);
         return false;
     }
-    if (bytes.len != 0 && !has_history_of(cx->store, &image) && !common_replace_state(cx, image.change)) {
+    is_behind = bytes.len != 0 && !has_history_of(cx->store, &image);
+    if (is_behind && !common_replace_state(cx, image.change)) {
         hf_reply_error(out, "TRYAGAIN the state has no room for the common state yet");
         return false;
     }
     /* R262: no shard has this position, so each receives an image. */
     if (hf_stored_is_sharded(cx->store) || bytes.len != 0)
-        restart_log(cx, (position > image.position ? position : image.position) + 1, index, index);
+        restart_source(cx, (position > image.position ? position : image.position) + 1, is_behind ? &image : NULL);
     return true;
+}
+
+void hf_common_image_events(struct hf_slice bytes, struct hf_buf *out)
+{
+    struct image image;
+
+    if (read_image(bytes, &image))
+        common_history_events(image.history, 0, out);
 }
 
 void hf_common_end_recovery(struct hf_apply_ctx *cx)

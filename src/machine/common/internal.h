@@ -5,6 +5,7 @@
  *   queue.c     the stored changes, and the head
  *   commands.c  reading, applying and confirming batches; refusals
  *   image.c     the whole common state in place of the log, after a recovery
+ *   history.c   the recent events, which an image carries
  *   point.c     `pause` and `resume` of a restore point
  *
  * A change is: u64 index of shard 0's entry, u8 1 if it needs the barrier, (u8 kind, bytes name, bytes value)... Each
@@ -23,6 +24,7 @@ enum common_kind {
     COMMON_LEASE,        /* named by its id, big-endian. i64 ttl, i64 remaining time */
     COMMON_SESSION,      /* likewise. i64 ttl */
     COMMON_TOPIC,        /* likewise. topic/definition.h */
+    COMMON_EVENTS,       /* no object and no name: the events of the entry, in order (topic/events.h) */
     COMMON_KINDS
 };
 #define COMMON_CHANGE_HEAD_BYTES 9u
@@ -41,6 +43,7 @@ enum common_kind common_kind_of_script(struct hf_slice name, struct hf_slice bef
 /* Appends the effect with the current value to a change. */
 void common_put_effect(struct hf_store *s, enum common_kind kind, struct hf_slice name, struct hf_buf *change);
 bool common_is_valid(struct hf_slice change);
+struct hf_slice common_events_of(struct hf_slice change);
 /* Applies a valid change that follows the one made at `index`. Returns false if there is no room for a lease or a
  * session yet; the change must then be applied again. */
 bool common_apply(struct hf_apply_ctx *cx, struct hf_slice change, uint64_t index);
@@ -59,6 +62,19 @@ int common_plan_replace(struct hf_plan *plan, const struct hf_args *args);
 void common_apply_replace(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 /* Outside shard 0: deletes the mark of a recovery if the map has its incarnation. */
 void common_check_recovery(struct hf_apply_ctx *cx);
+
+/* history.c */
+#define COMMON_HISTORY_KEY                                                                                             \
+    hf_slice("Lh", 2) /* in HF_DATABASE_BROKER: the history up to head.trimmed, after an image                         \
+                       */
+/* Fills an empty buffer with the history of this shard. */
+void common_history_read(struct hf_store *s, struct hf_buf *history);
+void common_history_add(struct hf_buf *history, uint64_t position, struct hf_slice events);
+void common_history_keep(struct hf_store *s, struct hf_slice history);
+bool common_history_is_valid(struct hf_slice history);
+/* These take the events after a position from a valid history. */
+void common_history_events(struct hf_slice history, uint64_t after, struct hf_buf *out);
+void common_history_apply(struct hf_apply_ctx *cx, struct hf_slice history, uint64_t after);
 
 /* point.c */
 int common_plan_point(struct hf_plan *plan, const struct hf_args *args);

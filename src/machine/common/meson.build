@@ -2,6 +2,7 @@ common_files = files(
   'capture.c',
   'commands.c',
   'effects.c',
+  'history.c',
   'image.c',
   'point.c',
   'queue.c',

@@ -1,7 +1,8 @@
 /* queue.c: the common log in HF_DATABASE_BROKER:
  *
  *   "L!"  string  the head: its key, and the fields of struct hf_common_head as u64
- *   "L"   list    the changes after head.trimmed: u64 running hash, u64 head.bytes, the change */
+ *   "L"   list    the changes after head.trimmed: u64 running hash, u64 head.bytes, the change
+ *   "Lh"  string  the events up to head.trimmed, from an image until the next trim (history.c) */
 #include "common/internal.h"
 
 #include "command/feed.h"
@@ -78,8 +79,10 @@ static void trim(struct hf_store *s, struct hf_common_head *head, uint64_t trim_
         after.trimmed_hash = next.hash;
         after.trimmed_bytes = next.bytes;
     }
-    if (after.trimmed != head->trimmed)
+    if (after.trimmed != head->trimmed) {
         hf_store_list_cut(s, QUEUE, 1, 0, after.trimmed - head->trimmed);
+        (void)hf_store_del(s, COMMON_HISTORY_KEY);
+    }
     *head = after;
 }
 
@@ -104,6 +107,7 @@ void common_drop(struct hf_store *s, struct hf_feed *feed)
 
     (void)hf_store_del(s, HF_COMMON_HEAD_KEY);
     (void)hf_store_del(s, QUEUE);
+    (void)hf_store_del(s, COMMON_HISTORY_KEY);
     hf_common_head_encode(&(struct hf_common_head){0}, &value);
     hf_feed_broker(feed, hf_buf_slice(&value));
     hf_buf_free(&value);

@@ -2,9 +2,11 @@
 #include "group/handlers.h"
 
 #include "base/mem.h"
+#include "command/stored_map.h"
 #include "group/consumer.h"
 #include "group/rebalance.h"
 #include "group/subscription.h"
+#include "topic/place.h"
 #include "topic/topic.h"
 
 #define LAGS_WORK_SOFT 500u /* groups and offsets in one reply */
@@ -134,6 +136,8 @@ void group_read_lags(struct hf_read_ctx *cx, const struct hf_args *args, struct 
     uint64_t cursor = (uint64_t)group_word_int(args, 1), work = 0;
     unsigned outer = hf_broker_enter(cx->store);
     struct hf_buf names = {0};
+    struct hf_slots own;
+    bool is_sharded = hf_stored_slots(cx->store, &own);
     struct group g;
     uint32_t n = 0;
     size_t mark;
@@ -143,13 +147,18 @@ void group_read_lags(struct hf_read_ctx *cx, const struct hf_args *args, struct 
     do {
         names.len = 0;
         cursor = hf_store_items_visit(cx->store, GROUP_KEY_TICKS, cursor, 1, group_collect_name, &names);
-        for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0; n++) {
-            group_open_to_read(&g, cx->store, hf_read_slice(&in));
+        for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0; work++) {
+            struct hf_slice name = hf_read_slice(&in);
+
+            if (is_sharded && !hf_slots_have(&own, hf_group_slot(name)))
+                continue;
+            n++;
+            group_open_to_read(&g, cx->store, name);
             hf_reply_array(out, 3);
             hf_reply_bulk(out, g.name);
             hf_reply_int(out, g.n_members);
             hf_reply_int(out, group_lag(&g));
-            work += 1 + group_offsets_count(&g);
+            work += group_offsets_count(&g);
             group_close(&g);
         }
     } while (cursor != 0 && work < LAGS_WORK_SOFT);
@@ -183,8 +192,10 @@ static void commit_if_empty(struct group *g, struct hf_slice topic, int32_t part
     struct hf_topic_info info;
     struct group_commit old;
 
-    if (hf_topic_find(g->store, topic, &info) && hf_partition_offsets(g->store, info.id, (uint32_t)partition, &p) &&
-        p.first == p.end && !group_offset_get(g, topic, partition, &old))
+    if (hf_topic_find(g->store, topic, &info) &&
+        hf_partition_ownership(g->store, info.id, (uint32_t)partition) != HF_FOREIGN &&
+        hf_partition_offsets(g->store, info.id, (uint32_t)partition, &p) && p.first == p.end &&
+        !group_offset_get(g, topic, partition, &old))
         (void)group_offset_put(
             g, &(struct hf_group_offset){.topic = topic, .partition = partition, .offset = p.end, .leader_epoch = -1});
 }

@@ -45,11 +45,14 @@
  *   WRITE _group-expel group generation (member stamp)...         -> the number of members removed
  *         Skips a member whose stamp has changed, which it does with every sign of life in the log.
  *
+ * With several shards, the commands that name no group omit those of other shards.
+ *
  * All functions select the broker's database themselves, and restore the previous selection. */
 #ifndef HF_GROUP_GROUP_H
 #define HF_GROUP_GROUP_H
 
 #include "command/command.h"
+#include "map/slots.h"
 #include "topic/errors.h"
 
 /* These limits are part of the replicated semantics. */
@@ -79,6 +82,12 @@ extern const struct hf_command hf_commands_group[], hf_commands_group_internal[]
 /* Returns the slot of the name's hash tag, or 0 if it has none. The commands for a group have this slot, so those for
  * several groups need one slot in a sharded cluster. Any thread. */
 uint32_t hf_group_slot(struct hf_slice name);
+
+/* For the cleanup after a split. Reports whether a key of the broker's database may have data of a group outside these
+ * slots. */
+bool hf_group_row_is_foreign(struct hf_slice key, const struct hf_slots *own);
+/* Deletes that data, and reports whether there was any. The caller selects the database. */
+bool hf_group_drop_row(struct hf_apply_ctx *cx, struct hf_slice key, const struct hf_slots *own);
 
 /* After a restore: removes all members, so that they join again and resume at the committed offsets. */
 void hf_group_expel_all(struct hf_apply_ctx *cx);

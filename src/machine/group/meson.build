@@ -4,6 +4,7 @@ group_files = files(
   'beat.c',
   'client.c',
   'consumer.c',
+  'drop.c',
   'membership.c',
   'migrate.c',
   'offset_delete.c',

@@ -5,13 +5,11 @@
 #include "group/consumer.h"
 #include "topic/topic.h"
 
-#define KEY_SETTINGS hf_slice_str("gs")
-
 static struct group_timing own_timing(const struct group *g)
 {
     struct hf_item item;
 
-    if (!hf_store_item_get(g->store, KEY_SETTINGS, g->name, &item) || item.value.len != 8)
+    if (!hf_store_item_get(g->store, GROUP_KEY_SETTINGS, g->name, &item) || item.value.len != 8)
         return (struct group_timing){0};
     return (struct group_timing){(int32_t)hf_load_u32(item.value.ptr), (int32_t)hf_load_u32(item.value.ptr + 4)};
 }
@@ -84,10 +82,10 @@ static void store_timing(const struct group *g, struct group_timing own)
     hf_store_u32(value, (uint32_t)own.session_ms);
     hf_store_u32(value + 4, (uint32_t)own.interval_ms);
     if (own.session_ms != 0 || own.interval_ms != 0)
-        hf_store_item_put(g->store, KEY_SETTINGS, HF_TYPE_HASH, g->cx->revision,
+        hf_store_item_put(g->store, GROUP_KEY_SETTINGS, HF_TYPE_HASH, g->cx->revision,
                           &(struct hf_item){.name = g->name, .value = hf_slice(value, sizeof value)});
     else
-        hf_store_item_del(g->store, KEY_SETTINGS, g->cx->revision, g->name);
+        hf_store_item_del(g->store, GROUP_KEY_SETTINGS, g->cx->revision, g->name);
 }
 
 static void alter(const struct group *g, struct group_timing wanted, bool only_validates, struct hf_reply *out)
@@ -103,7 +101,7 @@ static void alter(const struct group *g, struct group_timing wanted, bool only_v
     } else if (sets && all.interval_ms >= all.session_ms) {
         reply_result(out, HF_KAFKA_INVALID_CONFIG,
                      HF_GROUP_SETTING_SESSION " must be greater than " HF_GROUP_SETTING_INTERVAL ".");
-    } else if (sets && is_new && hf_store_items(g->store, KEY_SETTINGS) >= HF_GROUPS_MAX) {
+    } else if (sets && is_new && hf_store_items(g->store, GROUP_KEY_SETTINGS) >= HF_GROUPS_MAX) {
         reply_result(out, HF_KAFKA_POLICY_VIOLATION, "The cluster has the maximum number of groups with settings.");
     } else {
         if (!only_validates)

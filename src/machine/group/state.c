@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "command/feed.h"
+#include "command/stored_map.h"
+#include "topic/place.h"
 
 #include <stdlib.h>
 
@@ -175,6 +177,11 @@ void group_close(struct group *g)
     hf_store_select(g->store, g->outer_database);
 }
 
+enum hf_ownership group_ownership(struct hf_store *store, struct hf_slice name)
+{
+    return hf_slot_ownership(store, hf_group_slot(name));
+}
+
 enum hf_kafka_error group_create(struct group *g)
 {
     if (g->exists)
@@ -236,12 +243,22 @@ struct hf_slice *group_sorted(const struct hf_buf *slices, size_t *n)
 struct hf_slice *group_all_names(struct hf_store *store, struct hf_buf *names, size_t *n)
 {
     unsigned outer = hf_store_selected(store);
+    struct hf_slice *sorted;
+    struct hf_slots own;
+    size_t n_own = 0;
 
     hf_store_select(store, HF_DATABASE_BROKER);
     hf_store_items_walk(store, GROUP_KEY_TICKS, 0, hf_store_items(store, GROUP_KEY_TICKS), false, group_collect_name,
                         names);
     hf_store_select(store, outer);
-    return group_sorted(names, n);
+    sorted = group_sorted(names, n);
+    if (!hf_stored_slots(store, &own))
+        return sorted;
+    for (size_t i = 0; i < *n; i++)
+        if (hf_slots_have(&own, hf_group_slot(sorted[i])))
+            sorted[n_own++] = sorted[i];
+    *n = n_own;
+    return sorted;
 }
 
 /* ---- members ------------------------------------------------------------------------------------- */
@@ -262,6 +279,13 @@ static void set_all_members(const struct group *g, uint32_t n)
         hf_store_del(g->store, KEY_MEMBER_COUNT);
     else
         put_string(g, KEY_MEMBER_COUNT, hf_slice(value, sizeof value));
+}
+
+void group_uncount_members(const struct group *g)
+{
+    struct group_text key;
+
+    set_all_members(g, count_all_members(g) - (uint32_t)hf_store_items(g->store, group_key(g, "mm", &key)));
 }
 
 bool group_has_room(const struct group *g)

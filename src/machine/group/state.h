@@ -15,10 +15,12 @@
 
 #include "command/args.h"
 #include "group/group.h"
+#include "map/ownership.h"
 #include "store/items.h"
 
-#define GROUP_KEY_TICKS   hf_slice_str("gt")
-#define GROUP_KEY_CHANGES hf_slice_str("gc")
+#define GROUP_KEY_TICKS    hf_slice_str("gt")
+#define GROUP_KEY_CHANGES  hf_slice_str("gc")
+#define GROUP_KEY_SETTINGS hf_slice_str("gs")
 
 /* Every group is checked this often for offsets that have expired or whose topic is gone. */
 #define GROUP_SWEEP_MS 3600000
@@ -95,6 +97,7 @@ void group_make_id(struct hf_apply_ctx *cx, struct hf_slice prefix, struct group
 void group_open(struct group *g, struct hf_apply_ctx *cx, struct hf_slice name);
 void group_open_to_read(struct group *g, struct hf_store *store, struct hf_slice name);
 void group_close(struct group *g);
+enum hf_ownership group_ownership(struct hf_store *store, struct hf_slice name);
 /* Does nothing if the group exists. */
 enum hf_kafka_error group_create(struct group *g);
 /* Deletes a group with its offsets, unless it has members or pending offsets. */
@@ -113,6 +116,8 @@ bool group_member_get(const struct group *g, struct hf_slice id, struct group_me
 void group_member_put(struct group *g, struct group_member *m);
 void group_member_del(struct group *g, struct hf_slice id);
 bool group_has_room(const struct group *g);
+/* Call it before deleting the row with all members. */
+void group_uncount_members(const struct group *g);
 
 /* Iterates over the members that existed at its start. The group may be changed meanwhile. */
 struct group_members {
@@ -145,7 +150,7 @@ void group_extra_put(struct group *g, enum group_extra kind, struct hf_slice nam
 
 /* An hf_store_item_cb that appends the name to a buffer with hf_buf_put_slice. */
 bool group_collect_name(void *data, const struct hf_item *item);
-/* Returns the names of all groups in byte order. They point into `names`; the caller frees both. */
+/* Returns the names of this shard's groups in byte order. They point into `names`; the caller frees both. */
 struct hf_slice *group_all_names(struct hf_store *store, struct hf_buf *names, size_t *n);
 /* Returns a sorted array of the slices in a buffer filled by hf_buf_put_slice. */
 struct hf_slice *group_sorted(const struct hf_buf *slices, size_t *n);

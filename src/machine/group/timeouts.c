@@ -7,6 +7,7 @@
 #define TICK_GROUPS_MAX     64u        /* in one command */
 #define TICK_OFFSETS_SOFT   2000u      /* of those groups */
 #define SESSIONS_BYTES_SOFT (1u << 20) /* of one reply */
+#define WAITING_RECHECK_MS  250        /* the feed does not report the end of a split */
 
 /* ---- deadlines and expiry ------------------------------------------------------------------------ */
 
@@ -15,52 +16,57 @@ static int64_t retention_ms(struct hf_store *s)
     return hf_topic_cluster_number(s, HF_DEFAULT_OFFSETS_RETENTION);
 }
 
-static bool reply_name(void *data, const struct hf_item *item)
+/* Appends the names of as many due groups as fit into one command. Returns the time until the next round, or -1. */
+static int64_t find_due(struct hf_store *s, int64_t now_ms, struct hf_reply *names, uint32_t *n)
 {
-    hf_reply_bulk(data, item->name);
-    return true;
-}
-
-/* Returns how many of the n groups that are due fit into one command. */
-static uint64_t limit_tick(struct hf_store *s, uint64_t n)
-{
-    uint64_t i = 0, n_offsets = 0;
+    int64_t again_ms = -1;
+    uint64_t n_offsets = 0;
     struct group_text name;
     struct hf_item item;
     struct group g;
 
-    while (i < n && i < TICK_GROUPS_MAX && n_offsets < TICK_OFFSETS_SOFT &&
-           hf_store_item_at(s, GROUP_KEY_TICKS, i, &item)) {
+    for (uint64_t rank = 0;
+         *n < TICK_GROUPS_MAX && n_offsets < TICK_OFFSETS_SOFT && hf_store_item_at(s, GROUP_KEY_TICKS, rank, &item);
+         rank++) {
+        int64_t left_ms = (int64_t)hf_item_score(&item) - now_ms;
+        enum hf_ownership ownership;
+
+        if (left_ms > 0)
+            return again_ms >= 0 && again_ms < left_ms ? again_ms : left_ms;
         group_text_set(&name, item.name);
+        ownership = group_ownership(s, group_text(&name));
+        if (ownership == HF_WAITING && again_ms < 0)
+            again_ms = WAITING_RECHECK_MS;
+        if (ownership != HF_OWNED)
+            continue;
         group_open_to_read(&g, s, group_text(&name));
         n_offsets += group_offsets_count(&g);
+        hf_reply_bulk(names, g.name);
         group_close(&g);
-        i++;
+        again_ms = 0;
+        ++*n;
     }
-    return i;
+    return again_ms;
 }
 
 void group_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    int64_t now_ms = group_word_int(args, 1), again_ms = -1;
-    struct hf_bound bound = {.place = hf_score_order((double)now_ms), .is_after = true};
     unsigned outer = hf_broker_enter(cx->store);
-    uint64_t n = hf_store_items_before(cx->store, GROUP_KEY_TICKS, &bound);
-    struct hf_item first;
+    struct hf_reply names = {0};
+    uint32_t n = 0;
+    int64_t again_ms = find_due(cx->store, group_word_int(args, 1), &names, &n);
 
-    if (hf_store_item_at(cx->store, GROUP_KEY_TICKS, 0, &first))
-        again_ms = n != 0 ? 0 : (int64_t)hf_item_score(&first) - now_ms;
-    n = limit_tick(cx->store, n);
     hf_reply_array(out, 3);
     hf_reply_int(out, again_ms);
     hf_reply_bulk_str(out, "");
     hf_reply_array(out, n != 0);
     if (n != 0) {
-        hf_reply_array(out, (uint32_t)n + 2);
+        hf_reply_array(out, n + 2);
         hf_reply_bulk_str(out, "_group-tick");
         hf_reply_int(out, retention_ms(cx->store));
-        hf_store_items_walk(cx->store, GROUP_KEY_TICKS, 0, n, false, reply_name, out);
+        hf_buf_put(&out->buf, names.buf.data, names.buf.len);
     }
+    hf_reply_free(&names);
     hf_store_select(cx->store, outer);
 }
 
@@ -87,7 +93,11 @@ void group_apply_tick(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
         return;
     retention = hf_payload_int64(in);
     for (uint32_t n = hf_read_u32(in); n > 0; n--) {
-        group_open(&g, cx, hf_read_slice(in));
+        struct hf_slice name = hf_read_slice(in);
+
+        if (group_ownership(cx->store, name) != HF_OWNED)
+            continue;
+        group_open(&g, cx, name);
         group_check_deadline(&g);
         if (g.exists && cx->now_ms >= g.sweep_ms)
             sweep(&g, retention);
@@ -139,13 +149,15 @@ void group_read_sessions(struct hf_read_ctx *cx, const struct hf_args *args, str
     uint32_t n = 0;
     bool has_more;
 
-    while ((has_more = hf_store_item_at(cx->store, GROUP_KEY_CHANGES, rank + n, &item))) {
+    while ((has_more = hf_store_item_at(cx->store, GROUP_KEY_CHANGES, rank++, &item))) {
         int64_t index = (int64_t)hf_item_score(&item);
 
         if (index != since && groups.buf.len >= SESSIONS_BYTES_SOFT)
             break;
         since = index;
         group_text_set(&name, item.name);
+        if (group_ownership(cx->store, group_text(&name)) == HF_FOREIGN)
+            continue;
         group_open_to_read(&g, cx->store, group_text(&name));
         reply_sessions(&g, &groups);
         group_close(&g);
@@ -172,7 +184,8 @@ void group_apply_expel(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         return;
     group_open(&g, cx, hf_read_slice(in));
     before = g;
-    is_current = hf_payload_int64(in) == g.generation || g.is_consumer;
+    is_current =
+        (hf_payload_int64(in) == g.generation || g.is_consumer) && group_ownership(cx->store, g.name) != HF_FOREIGN;
     for (uint32_t n = hf_read_u32(in); n > 0; n--) {
         struct hf_slice id = hf_read_slice(in);
         uint64_t stamp = hf_read_u64(in);

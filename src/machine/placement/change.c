@@ -6,6 +6,7 @@
 #include "common/common.h"
 #include "placement/internal.h"
 #include "store/hold.h"
+#include "transaction/shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -334,7 +335,13 @@ static bool begin_split(struct change *c)
     child->is_cleaning = false;
     for (uint32_t i = 0; i < child->n_nodes; i++)
         child->nodes[i].is_voter = true;
-    return has_room_to_finish(c->map) ? save(c) : REFUSE(c->out, ERR_TOO_LONG);
+    if (!has_room_to_finish(c->map))
+        return REFUSE(c->out, ERR_TOO_LONG);
+    if (!save(c))
+        return false;
+    if (c->map->n_shards == 1)
+        hf_transaction_begin_sharding(c->cx);
+    return true;
 }
 
 static bool split(struct change *c)
@@ -408,6 +415,7 @@ static bool save_recovered(struct change *c)
 static bool recover_shard_0(struct change *c)
 {
     uint64_t version = c->map ? c->map->version : 0;
+    struct hf_buf events = {0};
 
     if (hf_common_recovery(c->cx->store).generation == 0)
         return true;
@@ -419,6 +427,9 @@ static bool recover_shard_0(struct change *c)
         c->map->version = version;
     if (c->map && !save_recovered(c))
         return false;
+    hf_common_image_events(c->step->text, &events);
+    hf_transaction_recover_coordinator(c->cx, hf_buf_slice(&events));
+    hf_buf_free(&events);
     hf_common_end_recovery(c->cx);
     return true;
 }
@@ -435,7 +446,10 @@ static bool recover_other(struct change *c)
         return true;
     if (step->number <= c->map->shards[step->shard].generation) /* R265 */
         return REFUSE(c->out, "ERR shard %" PRIu32 " was already recovered from another node", step->shard);
-    return save_recovered(c);
+    if (!save_recovered(c))
+        return false;
+    hf_transaction_recover_shard(c->cx, step->shard);
+    return true;
 }
 
 static bool recover(struct change *c)

@@ -2,6 +2,7 @@
  * earlier state, so every node checks again that it is foreign. */
 #include "command/args.h"
 #include "command/stored_map.h"
+#include "group/group.h"
 #include "placement/internal.h"
 #include "store/pages.h"
 #include "store/scatter.h"
@@ -11,8 +12,7 @@
 #define DATABASES_MAX     128u
 #define PAYLOAD_BYTES_MAX (256u << 10) /* exceeded by the last key */
 
-/* The first bytes of the broker's rows for groups, their members and offsets, transactions and producers. */
-static const char coordinator_kinds[] = {'g', 'm', 'c', 'x', 'P'};
+#define TRANSACTION_ROWS 'x' /* the first byte of their keys. Producers stay in every shard */
 
 struct owner {
     struct hf_slots slots;
@@ -30,7 +30,8 @@ static bool find_owner(struct hf_store *s, struct owner *out)
 static bool is_foreign(const struct owner *owner, unsigned kind, struct hf_slice name)
 {
     if (kind == HF_DROP_BROKER)
-        return !owner->is_first && name.len != 0 && memchr(coordinator_kinds, name.ptr[0], sizeof coordinator_kinds);
+        return (!owner->is_first && name.len != 0 && name.ptr[0] == TRANSACTION_ROWS) ||
+               hf_group_row_is_foreign(name, &owner->slots);
     if (kind == HF_DROP_SETTING)
         return !owner->is_first && hf_slice_eq(name, hf_slice_str(HF_SETTING_SHARD_LOCK));
     return !hf_slots_have(&owner->slots, hf_key_slot(name));
@@ -144,7 +145,7 @@ int placement_plan_drop(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
-static bool drop(struct hf_apply_ctx *cx, unsigned kind, struct hf_slice name)
+static bool drop(struct hf_apply_ctx *cx, const struct owner *owner, unsigned kind, struct hf_slice name)
 {
     if (kind == HF_DROP_SQL)
         return hf_pages_is_default(name) ? hf_store_pages_clear_default(cx->store)
@@ -155,6 +156,8 @@ static bool drop(struct hf_apply_ctx *cx, unsigned kind, struct hf_slice name)
         return true;
     }
     hf_store_select(cx->store, kind);
+    if (kind == HF_DROP_BROKER && hf_group_row_is_foreign(name, &owner->slots))
+        return hf_group_drop_row(cx, name, &owner->slots);
     return hf_store_del(cx->store, name);
 }
 
@@ -174,7 +177,7 @@ void placement_apply_drop(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 
     while (read_item(in, &kind, &name))
         if (may_drop && is_foreign(&owner, kind, name))
-            n += drop(cx, kind, name);
+            n += drop(cx, &owner, kind, name);
     hf_store_select(cx->store, selected);
     hf_store_take_changes(cx->store, ignore_change, NULL); /* the keys still exist for clients, in the other shard */
     hf_reply_int(out, n);

@@ -1,6 +1,7 @@
 /* fence.c: the gaps that restores leave in the offsets of partitions. See fence.h. */
 #include "topic/fence.h"
 
+#include "command/common_head.h"
 #include "topic/state.h"
 
 static int64_t greatest_end(struct hf_store *s)
@@ -25,10 +26,24 @@ void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps)
         int64_t end = greatest_end(cx->store);
         int64_t n_taken = ((end > c.offset_floor ? end : c.offset_floor) + HF_OFFSET_STEP / 2) / HF_OFFSET_STEP;
 
-        c.restored_id = c.last_id;
+        c.restored_id = hf_common_recovery(cx->store).generation != 0 ? UINT64_MAX : c.last_id;
         c.offset_floor = (n_steps > n_taken ? n_steps : n_taken + 1) * HF_OFFSET_STEP;
     }
     catalog_put(cx, &c);
+}
+
+/* R318 */
+void hf_topic_end_recovery(struct hf_apply_ctx *cx)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct catalog c = catalog_get(cx->store);
+
+    if (c.restored_ms != 0) {
+        c.restored_ms = cx->now_ms + 1;
+        c.restored_id = c.restored_id < c.last_id ? c.restored_id : c.last_id;
+        catalog_put(cx, &c);
+    }
+    hf_store_select(cx->store, before);
 }
 
 int64_t fence_next_offset(struct hf_store *s, const struct partition *p)

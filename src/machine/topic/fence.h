@@ -16,6 +16,9 @@
 /* The next batch of every topic that exists gets an offset of at least n_steps * HF_OFFSET_STEP; with 0
  * there is no new gap. */
 void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps);
+/* When a recovered shard has caught up with the common log: extends the fence to the topics and producers that it has
+ * received again, whose batches are lost too. It selects the database itself. */
+void hf_topic_end_recovery(struct hf_apply_ctx *cx);
 
 /* The number of offsets in [from, until) that are in no gap. */
 int64_t hf_partition_distance(struct hf_store *s, uint64_t topic, uint32_t partition, int64_t from, int64_t until);

@@ -6,6 +6,7 @@ topic_files = files(
   'compact.c',
   'definition.c',
   'describe.c',
+  'events.c',
   'fence.c',
   'fetch.c',
   'fetched.c',

@@ -5,7 +5,10 @@
  * must have sequence 0, differs from "wrote to a deleted topic of this name", where the client continues to count. */
 #include "topic/handlers.h"
 
+#include "command/common_head.h"
 #include "command/feed.h"
+#include "command/stored_map.h"
+#include "topic/events.h"
 
 #define BY_USE_KEY  hf_slice_str("P") /* a stream. Place: used_ms. Name: i64 id */
 #define SELF        hf_slice_str("!")
@@ -13,6 +16,9 @@
 #define USE_STEP_MS 3600000 /* the precision of used_ms */
 #define MAY_SKIP    0x8000u /* stored with an epoch, which is never negative */
 #define STATES_MAX  (2 * (uint64_t)HF_PARTITIONS_MAX)
+/* In a sharded cluster, an id is the index of its entry in shard 0 followed by this many random bits. */
+#define ID_RANDOM_BITS       8u
+#define ID_INDEXES_AHEAD_MAX (UINT64_C(1) << 32)
 
 struct producer {
     uint8_t key[9];
@@ -115,17 +121,45 @@ static void touch(struct hf_apply_ctx *cx, struct producer *p, bool is_new)
         hf_feed_broker(cx->feed, hf_slice_str("t"));
 }
 
-int64_t hf_producer_new(struct hf_apply_ctx *cx)
+/* A cluster that was restored from a backup repeats neither random ids nor indexes. The range grows with each attempt,
+ * because one entry can create thousands of producers. */
+static int64_t draw_id(struct hf_apply_ctx *cx, uint64_t attempt)
+{
+    if (!hf_stored_is_sharded(cx->store))
+        return (int64_t)(hf_prng_next(&cx->prng) >> 11);
+    return (int64_t)((cx->revision >> 16 << ID_RANDOM_BITS) +
+                     hf_prng_below(&cx->prng, attempt * attempt << ID_RANDOM_BITS));
+}
+
+/* R312: distinguishes a producer that this shard has not received yet from one that has expired. One in 8,192 of the
+ * random ids from before the first split is in that range too. */
+static bool is_on_its_way(struct hf_store *s, int64_t id)
+{
+    return hf_stored_shard(s) != 0 &&
+           ((uint64_t)id >> ID_RANDOM_BITS) - hf_common_head(s).index - 1 < ID_INDEXES_AHEAD_MAX;
+}
+
+void producer_add(struct hf_apply_ctx *cx, int64_t id)
 {
     struct producer p;
-    int64_t id;
 
-    do /* random, so that a cluster that was restored from a backup does not repeat ids */
-        id = (int64_t)(hf_prng_next(&cx->prng) >> 11);
-    while (load(cx->store, id, &p));
+    if (load(cx->store, id, &p)) /* its first batch was faster */
+        return;
     p.is_whole = true;
     touch(cx, &p, true);
-    return id;
+}
+
+int64_t hf_producer_new(struct hf_apply_ctx *cx)
+{
+    struct hf_broker_event e = {.kind = HF_BROKER_EVENT_PRODUCER};
+    uint64_t attempt = 0;
+    struct producer p;
+
+    do
+        e.producer = draw_id(cx, ++attempt);
+    while (load(cx->store, e.producer, &p));
+    (void)hf_broker_event_run(cx, &e);
+    return e.producer;
 }
 
 void hf_producer_fence(struct hf_apply_ctx *cx, int64_t producer, int16_t epoch)
@@ -272,6 +306,8 @@ enum hf_kafka_error producer_admit(struct hf_apply_ctx *cx, const struct topic *
     bool is_new = !load(cx->store, batch->producer_id, &producer), has_state;
 
     *offset = -1;
+    if (is_new)
+        producer.is_whole = is_on_its_way(cx->store, batch->producer_id);
     if (batch->producer_epoch < producer.epoch)
         return HF_KAFKA_INVALID_PRODUCER_EPOCH;
     if (!is_new && producer.used_ms < catalog_get(cx->store).restored_ms)

@@ -163,7 +163,8 @@ const struct hf_command hf_topic_commands[] = {
 const struct hf_command hf_topic_internal_commands[] = {
     {INTERNAL("_produce", -1, "hf.produce"), WRITES(OP_APPEND, HF_CMD_DENYOOM, plan_append, topic_apply_append),
      .visit = visit_append},
-    {INTERNAL("_producer-init", 1, "hf.produce"), WRITES(OP_PRODUCER_INIT, 0, plan_names, topic_apply_producer_init)},
+    {INTERNAL("_producer-init", 1, "hf.produce"),
+     WRITES(OP_PRODUCER_INIT, HF_CMD_COMMON, plan_names, topic_apply_producer_init)},
     {INTERNAL("_producer-expire", -3, NULL),
      WRITES(OP_PRODUCER_EXPIRE, 0, plan_producer_expire, topic_apply_producer_expire)},
     {INTERNAL("_topic-create", -2, "hf.topic|create"),

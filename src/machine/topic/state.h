@@ -290,6 +290,8 @@ void fence_add_gap(struct hf_apply_ctx *cx, const struct partition *p, int64_t f
  * is an error, the batch is recorded as appended at the partition's end. */
 enum hf_kafka_error producer_admit(struct hf_apply_ctx *cx, const struct topic *t, const struct partition *p,
                                    const struct hf_batch *batch, enum hf_kafka_error veto, int64_t *offset);
+/* Registers a producer that has not written yet, unless it is known. */
+void producer_add(struct hf_apply_ctx *cx, int64_t id);
 /* Gets the producer that is at this rank by its last use. */
 bool producer_at(struct hf_store *s, uint64_t rank, int64_t *id, int64_t *used_ms);
 
@@ -299,6 +301,8 @@ bool producer_at(struct hf_store *s, uint64_t rank, int64_t *id, int64_t *used_m
 enum hf_kafka_error transaction_check(struct hf_store *s, const struct partition *p, const struct hf_batch *batch);
 /* Records that a transactional batch is about to be appended. */
 void transaction_note(struct hf_apply_ctx *cx, struct partition *p, const struct hf_batch *batch);
+/* Aborts the transactions in all partitions of this shard. */
+void transaction_abort_all(struct hf_apply_ctx *cx);
 /* Appends i64 producer and i64 first offset of each aborted transaction that overlaps [from, until). */
 void transaction_list_aborted(struct hf_store *s, const struct partition *p, int64_t from, int64_t until,
                               struct hf_buf *to);

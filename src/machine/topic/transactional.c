@@ -128,6 +128,33 @@ void hf_partition_end(struct hf_apply_ctx *cx, uint64_t topic, uint32_t partitio
     partition_report(cx, &t, p.index);
 }
 
+static bool collect_enlisted(void *data, const struct hf_item *item)
+{
+    hf_buf_put(data, item->name.ptr, sizeof(int64_t));
+    hf_buf_put(data, item->value.ptr, sizeof(int64_t));
+    return true;
+}
+
+void transaction_abort_all(struct hf_apply_ctx *cx)
+{
+    struct hf_buf all = {0};
+    struct topic t = {0};
+
+    while (topic_next(cx->store, t.id + 1, &t)) {
+        for (struct partition p = {.topic = t.id}; p.index < t.n_partitions; p.index++) {
+            all.len = 0;
+            if (partition_ownership(cx->store, &t, p.index) != HF_FOREIGN)
+                hf_store_items_visit(cx->store, PART(&p, PART_ENLISTED), 0, UINT64_MAX, collect_enlisted, &all);
+            for (struct hf_reader in = hf_reader(hf_buf_slice(&all)); has_more(&in);) {
+                int64_t producer = hf_payload_int64(&in);
+
+                hf_partition_end(cx, t.id, p.index, producer, (int16_t)hf_payload_int64(&in), false);
+            }
+        }
+    }
+    hf_buf_free(&all);
+}
+
 struct listing {
     int64_t until;
     bool has_markers;

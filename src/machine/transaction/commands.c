@@ -1,5 +1,7 @@
 /* commands.c: the internal commands of transactions. */
 #include "command/args.h"
+#include "command/common_head.h"
+#include "command/stored_map.h"
 #include "group/group.h"
 #include "topic/fence.h"
 #include "topic/topic.h"
@@ -89,9 +91,18 @@ static enum hf_kafka_error load_for_sender(struct hf_apply_ctx *cx, struct hf_re
     return check_sender(is_known ? t : NULL, read_producer(in));
 }
 
-static void begin_reply(const struct hf_apply_ctx *cx, struct hf_reply *out, uint32_t n_errors)
+/* For the commands that end a transaction, which a full common log accepts. */
+static bool refuses_to_end(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    hf_reply_array(out, 1 + n_errors);
+    if (!hf_common_refuses(cx, false, out))
+        return false;
+    (void)hf_read_bytes(in, hf_reader_left(in));
+    return true;
+}
+
+static void begin_reply(const struct hf_apply_ctx *cx, struct hf_reply *out, uint32_t n_more)
+{
+    hf_reply_array(out, 1 + n_more);
     hf_reply_int(out, (int64_t)cx->revision);
 }
 
@@ -129,13 +140,16 @@ static void apply_init(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     unsigned before = hf_broker_enter(cx->store);
     struct hf_transaction t;
     enum hf_kafka_error error;
+    uint64_t shards;
 
     check_payload(*in, &init_form);
     error = init(cx, in, &t);
-    hf_reply_array(out, 3);
+    shards = error == HF_KAFKA_NONE ? t.shards : 0;
+    hf_reply_array(out, 3 + (shards != 0));
     hf_reply_int(out, error);
     hf_reply_int(out, error == HF_KAFKA_NONE ? t.current.producer : -1);
     hf_reply_int(out, error == HF_KAFKA_NONE ? t.current.epoch : -1);
+    hf_transaction_reply_shards(out, shards);
     hf_store_select(cx->store, before);
 }
 
@@ -156,8 +170,9 @@ static uint64_t read_partition(struct hf_store *s, struct hf_reader *in, uint32_
     return hf_topic_find(s, name, &topic) && *partition < topic.n_partitions ? topic.id : 0;
 }
 
-/* Either all partitions are added or none. Returns the error for those that exist. */
-static enum hf_kafka_error check_partitions(struct hf_store *s, struct hf_reader in, const struct hf_transaction *t)
+/* Either all partitions are added or none. Returns the error for those that exist, and collects their shards. */
+static enum hf_kafka_error check_partitions(struct hf_store *s, struct hf_reader in, const struct hf_transaction *t,
+                                            uint64_t *shards)
 {
     uint64_t total = hf_transaction_partitions(s, t);
 
@@ -168,6 +183,7 @@ static enum hf_kafka_error check_partitions(struct hf_store *s, struct hf_reader
         if (topic == 0)
             return HF_KAFKA_OPERATION_NOT_ATTEMPTED;
         total += !hf_transaction_has_partition(s, t, topic, partition);
+        *shards |= hf_partition_shard_bit(s, topic, partition);
     }
     return total > HF_TRANSACTION_PARTITIONS_MAX ? HF_KAFKA_POLICY_VIOLATION : HF_KAFKA_NONE;
 }
@@ -178,10 +194,13 @@ static void apply_add(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     uint32_t n = check_payload(*in, &add_form);
     struct hf_transaction t;
     enum hf_kafka_error error = load_for_sender(cx, in, &t);
+    uint64_t shards = 0;
 
     if (error == HF_KAFKA_NONE)
-        error = check_partitions(cx->store, *in, &t);
-    begin_reply(cx, out, n);
+        error = check_partitions(cx->store, *in, &t, &shards);
+    if (error != HF_KAFKA_NONE)
+        shards = 0;
+    begin_reply(cx, out, n + (shards != 0));
     for (uint32_t i = 0; i < n; i++) {
         uint32_t partition;
         uint64_t topic = read_partition(cx->store, in, &partition);
@@ -191,6 +210,7 @@ static void apply_add(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
             hf_transaction_add_partition(cx, &t, topic, partition);
         hf_reply_int(out, is_cause ? HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION : error);
     }
+    hf_transaction_reply_shards(out, shards);
     if (error == HF_KAFKA_NONE)
         hf_transaction_save(cx, &t);
     hf_store_select(cx->store, before);
@@ -203,6 +223,12 @@ static int plan_add_group(struct hf_plan *plan, const struct hf_args *args)
     return plan_form(plan, args, &add_group_form);
 }
 
+/* R314: a commit publishes offsets in the same entry, so they must stay in shard 0. */
+static bool may_leave(struct hf_store *s, struct hf_slice group)
+{
+    return hf_group_slot(group) != 0 && hf_stored_is_sharded(s);
+}
+
 static enum hf_kafka_error add_group(struct hf_apply_ctx *cx, struct hf_reader *in)
 {
     struct hf_transaction t;
@@ -211,7 +237,7 @@ static enum hf_kafka_error add_group(struct hf_apply_ctx *cx, struct hf_reader *
 
     if (error != HF_KAFKA_NONE || hf_transaction_has_group(cx->store, &t, group))
         return error;
-    if (group.len == 0 || group.len > HF_GROUP_NAME_MAX)
+    if (group.len == 0 || group.len > HF_GROUP_NAME_MAX || may_leave(cx->store, group))
         return HF_KAFKA_INVALID_GROUP_ID;
     if (t.n_groups == HF_TRANSACTION_GROUPS_MAX)
         return HF_KAFKA_POLICY_VIOLATION;
@@ -250,6 +276,8 @@ static enum hf_kafka_error begin_offsets(struct hf_apply_ctx *cx, struct hf_read
     sender->generation = (int32_t)hf_payload_int64(in);
     if (error != HF_KAFKA_NONE)
         return error;
+    if (may_leave(cx->store, sender->group))
+        return HF_KAFKA_INVALID_GROUP_ID;
     if (!hf_transaction_has_group(cx->store, t, sender->group))
         return HF_KAFKA_INVALID_TXN_STATE;
     if (seen < t->offsets_floor)
@@ -289,7 +317,7 @@ static int plan_end(struct hf_plan *plan, const struct hf_args *args)
     return plan_form(plan, args, &end_form);
 }
 
-static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in)
+static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in, uint64_t *shards)
 {
     struct hf_transaction t;
     bool is_known = hf_transaction_load(cx->store, hf_read_slice(in), &t);
@@ -314,16 +342,23 @@ static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in)
     /* Also for a repetition: an attempt between the first and this one may still be on its way. */
     t.end_floor = cx->revision;
     hf_transaction_save(cx, &t);
+    *shards = t.shards;
     return HF_KAFKA_NONE;
 }
 
 static void apply_end(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     unsigned before = hf_broker_enter(cx->store);
+    uint64_t shards = 0;
 
     check_payload(*in, &end_form);
-    begin_reply(cx, out, 1);
-    hf_reply_int(out, end(cx, in));
+    if (!refuses_to_end(cx, in, out)) {
+        enum hf_kafka_error error = end(cx, in, &shards);
+
+        begin_reply(cx, out, 1 + (shards != 0));
+        hf_reply_int(out, error);
+        hf_transaction_reply_shards(out, shards);
+    }
     hf_store_select(cx->store, before);
 }
 
@@ -339,7 +374,8 @@ static void apply_expire(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     unsigned before = hf_broker_enter(cx->store);
 
     check_payload(*in, &expire_form);
-    hf_reply_int(out, hf_transaction_expire(cx, hf_read_slice(in)));
+    if (!refuses_to_end(cx, in, out))
+        hf_reply_int(out, hf_transaction_expire(cx, hf_read_slice(in)));
     hf_store_select(cx->store, before);
 }
 
@@ -350,13 +386,18 @@ static int plan_restored(struct hf_plan *plan, const struct hf_args *args)
     return plan_form(plan, args, &restored_form);
 }
 
-/* The markers of the aborted transactions precede the gap. */
+/* The markers of the aborted transactions precede the gap. A restore gives all shards the same position in the common
+ * log, so a transaction that is open in one of them is aborted by shard 0 too. */
 static void apply_restored(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     unsigned before = hf_broker_enter(cx->store);
+    bool is_recovered = hf_common_recovery(cx->store).generation != 0; /* R316, R317 */
 
     check_payload(*in, &restored_form);
-    hf_transaction_forget_all(cx);
+    if (!is_recovered && hf_stored_shard(cx->store) == 0)
+        hf_transaction_forget_all(cx);
+    else if (!is_recovered)
+        (void)hf_broker_event_run(cx, &(struct hf_broker_event){.kind = HF_BROKER_EVENT_ABORT_ALL});
     hf_group_expel_all(cx);
     hf_topic_fence(cx, (int16_t)hf_payload_int64(in));
     hf_reply_ok(out);
@@ -416,14 +457,14 @@ static int32_t slot_zero(const struct hf_args *args)
 #define READS(name_, arity_, handler)                                                                                  \
     ROW(name_, arity_, HF_CMD_READ), .level = HF_LEVEL_TOPICS, .read = hf_transaction_read_##handler
 
-/* Groups and their pending offsets are in shard 0, so the commands that add them wait for no other shard. */
+/* HF_CMD_COMMON refuses a command while the common log is full. Offsets stay in shard 0, and add nothing to it. */
 const struct hf_command hf_commands_transaction_internal[] = {
     {WRITES("_txn-init", HF_OP_TRANSACTION_INIT, 5, HF_CMD_COMMON, init), OF_CLIENT(visit_id, "hf.produce")},
     {WRITES("_txn-add", HF_OP_TRANSACTION_ADD, -4, HF_CMD_COMMON, add), OF_CLIENT(visit_add, "hf.produce")},
     {WRITES("_txn-add-group", HF_OP_TRANSACTION_ADD_GROUP, 5, 0, add_group),
      OF_CLIENT(visit_add_group, "hf.group|commit")},
     {WRITES("_txn-offsets", HF_OP_TRANSACTION_OFFSETS, -9, 0, offsets), OF_CLIENT(visit_offsets, "hf.group|commit")},
-    {WRITES("_txn-end", HF_OP_TRANSACTION_END, 6, HF_CMD_COMMON, end), OF_CLIENT(visit_id, "hf.produce")},
+    {WRITES("_txn-end", HF_OP_TRANSACTION_END, 6, 0, end), OF_CLIENT(visit_id, "hf.produce")},
     {WRITES("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, 0, expire), OF_CLIENT(visit_id, NULL)},
     {WRITES("_restored", HF_OP_RESTORED, 2, 0, restored), .level = HF_LEVEL_RESTORES},
     {READS("_txn-describe", -1, describe), .slot = slot_zero},

@@ -1,5 +1,6 @@
 /* due.c: the leader's search for transactions that have timed out, and for ids that have expired. */
 #include "command/args.h"
+#include "command/stored_map.h"
 #include "store/items.h"
 #include "topic/topic.h"
 #include "transaction/state.h"
@@ -29,7 +30,7 @@ static int64_t add_due(struct hf_store *s, struct hf_slice set, int64_t now_ms, 
 void hf_transaction_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct hf_reply commands = {0};
-    int64_t now_ms, open_ms, idle_ms;
+    int64_t now_ms, open_ms = -1, idle_ms = -1;
     uint32_t n = 0;
     unsigned before;
 
@@ -38,8 +39,10 @@ void hf_transaction_read_due(struct hf_read_ctx *cx, const struct hf_args *args,
         return;
     }
     before = hf_broker_enter(cx->store);
-    open_ms = add_due(cx->store, HF_TRANSACTIONS_OPEN, now_ms, &commands, &n);
-    idle_ms = add_due(cx->store, HF_TRANSACTIONS_IDLE, now_ms, &commands, &n);
+    if (hf_stored_shard(cx->store) == 0) { /* its child has the rows until the cleanup */
+        open_ms = add_due(cx->store, HF_TRANSACTIONS_OPEN, now_ms, &commands, &n);
+        idle_ms = add_due(cx->store, HF_TRANSACTIONS_IDLE, now_ms, &commands, &n);
+    }
     hf_store_select(cx->store, before);
 
     hf_reply_array(out, 3);

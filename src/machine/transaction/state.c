@@ -64,6 +64,7 @@ bool hf_transaction_load(struct hf_store *s, struct hf_slice id, struct hf_trans
     t->n_groups = hf_read_u32(&in);
     t->end_floor = hf_read_u64(&in);
     t->offsets_floor = hf_read_u64(&in);
+    t->shards = hf_reader_left(&in) != 0 ? hf_read_u64(&in) : 0;
     return true;
 }
 
@@ -81,6 +82,8 @@ void hf_transaction_save(struct hf_apply_ctx *cx, const struct hf_transaction *t
     hf_buf_put_u32(&value, t->n_groups);
     hf_buf_put_u64(&value, t->end_floor);
     hf_buf_put_u64(&value, t->offsets_floor);
+    if (t->shards != 0)
+        hf_buf_put_u64(&value, t->shards);
     hf_store_put(cx->store, key_of(&key, KEY_ROW, t->id),
                  &(struct hf_row){.type = HF_TYPE_STRING, .version = cx->revision, .value = hf_buf_slice(&value)});
     hf_buf_free(&value);
@@ -124,6 +127,13 @@ bool hf_transaction_make_room(struct hf_apply_ctx *cx)
 
 /* ---- partitions and groups ----------------------------------------------------------------------- */
 
+static bool run_event(struct hf_apply_ctx *cx, const struct hf_transaction *t, enum hf_broker_event_kind kind,
+                      uint64_t topic, uint32_t partition)
+{
+    return hf_broker_event_run(
+        cx, &(struct hf_broker_event){kind, t->current.producer, t->current.epoch, topic, partition});
+}
+
 static bool add_member(struct hf_apply_ctx *cx, struct hf_transaction *t, struct hf_slice member)
 {
     struct name key;
@@ -147,7 +157,7 @@ void hf_transaction_add_partition(struct hf_apply_ctx *cx, struct hf_transaction
     struct name member;
 
     if (add_member(cx, t, partition_member(&member, topic, partition)))
-        (void)hf_partition_enlist(cx, topic, partition, t->current.producer, t->current.epoch);
+        (void)run_event(cx, t, HF_BROKER_EVENT_ENLIST, topic, partition);
 }
 
 void hf_transaction_add_group(struct hf_apply_ctx *cx, struct hf_transaction *t, struct hf_slice group)
@@ -171,6 +181,23 @@ bool hf_transaction_has_group(struct hf_store *s, const struct hf_transaction *t
     struct name member;
 
     return group.len > 0 && group.len <= HF_GROUP_NAME_MAX && has_member(s, t, group_member(&member, group));
+}
+
+static bool find_tagged_group(void *data, const struct hf_item *item)
+{
+    if (item->name.ptr[0] == MEMBER_GROUP && hf_group_slot(hf_slice(item->name.ptr + 1, item->name.len - 1)) != 0)
+        *(bool *)data = true;
+    return true;
+}
+
+bool hf_transaction_has_tagged_group(struct hf_store *s, const struct hf_transaction *t)
+{
+    bool is_found = false;
+    struct name key;
+
+    if (t->n_groups != 0)
+        hf_store_items_visit(s, key_of(&key, KEY_MEMBERS, t->id), 0, UINT64_MAX, find_tagged_group, &is_found);
+    return is_found;
 }
 
 uint64_t hf_transaction_partitions(struct hf_store *s, const struct hf_transaction *t)
@@ -205,14 +232,27 @@ static bool copy_member(void *data, const struct hf_item *item)
     return true;
 }
 
-static void end_member(struct hf_apply_ctx *cx, struct hf_producer_epoch by, struct hf_slice member, bool is_commit)
+/* Returns true if the end is an event for other shards. */
+static bool end_member(struct hf_apply_ctx *cx, struct hf_transaction *t, struct hf_slice member, bool is_commit)
 {
     struct hf_slice name = hf_slice(member.ptr + 1, member.len - 1);
+    uint32_t partition;
+    uint64_t topic;
 
-    if (member.ptr[0] == MEMBER_GROUP)
-        hf_group_end_pending(cx, name, by.producer, is_commit);
-    else
-        hf_partition_end(cx, hf_load_u64(name.ptr), hf_load_u32(name.ptr + 8), by.producer, by.epoch, is_commit);
+    if (member.ptr[0] == MEMBER_GROUP) {
+        hf_group_end_pending(cx, name, t->current.producer, is_commit);
+        return false;
+    }
+    topic = hf_load_u64(name.ptr);
+    partition = hf_load_u32(name.ptr + 8);
+    t->shards |= hf_partition_shard_bit(cx->store, topic, partition);
+    return run_event(cx, t, is_commit ? HF_BROKER_EVENT_COMMIT : HF_BROKER_EVENT_ABORT, topic, partition);
+}
+
+/* end_floor is constant while a transaction is open, and rises when it ends. */
+struct hf_broker_event hf_transaction_decision(const struct hf_transaction *t)
+{
+    return (struct hf_broker_event){HF_BROKER_EVENT_DECISION, t->current.producer, t->current.epoch, t->end_floor, 0};
 }
 
 void hf_transaction_end(struct hf_apply_ctx *cx, struct hf_transaction *t, bool is_commit)
@@ -220,12 +260,17 @@ void hf_transaction_end(struct hf_apply_ctx *cx, struct hf_transaction *t, bool 
     struct hf_buf members = {0};
     struct name room;
     struct hf_slice key = key_of(&room, KEY_MEMBERS, t->id);
+    struct hf_broker_event decision = hf_transaction_decision(t);
+    bool is_common = false;
 
+    t->shards = 0;
     hf_store_items_visit(cx->store, key, 0, UINT64_MAX, copy_member, &members);
     hf_store_del(cx->store, key);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&members)); hf_reader_left(&in) > 0;)
-        end_member(cx, t->current, hf_read_slice(&in), is_commit);
+        is_common |= end_member(cx, t, hf_read_slice(&in), is_commit);
     hf_buf_free(&members);
+    if (is_common && is_commit)
+        (void)hf_broker_event_run(cx, &decision);
     /* The client may have given up on offsets that are still on their way. */
     if (!is_commit && t->n_groups > 0)
         t->offsets_floor = cx->revision;
@@ -237,8 +282,9 @@ void hf_transaction_next_epoch(struct hf_apply_ctx *cx, struct hf_transaction *t
 {
     if (!is_new) {
         t->current.epoch++;
-        hf_producer_fence(cx, t->current.producer, t->current.epoch);
+        (void)run_event(cx, t, HF_BROKER_EVENT_FENCE, 0, 0);
     }
+    t->shards = 0;
     if (t->state == HF_TRANSACTION_OPEN)
         hf_transaction_end(cx, t, false);
     /* The highest epoch only fences the last holder of a producer id. */
@@ -247,6 +293,15 @@ void hf_transaction_next_epoch(struct hf_apply_ctx *cx, struct hf_transaction *t
     t->previous = (struct hf_producer_epoch){-1, -1};
     t->end_floor = t->offsets_floor = 0;
     set_state(cx, t, HF_TRANSACTION_NONE);
+}
+
+void hf_transaction_time_out(struct hf_apply_ctx *cx, struct hf_transaction *t)
+{
+    struct hf_producer_epoch late = t->current;
+
+    hf_transaction_next_epoch(cx, t, false);
+    t->previous = late;
+    hf_transaction_save(cx, t);
 }
 
 bool hf_transaction_expire(struct hf_apply_ctx *cx, struct hf_slice id)
@@ -261,16 +316,18 @@ bool hf_transaction_expire(struct hf_apply_ctx *cx, struct hf_slice id)
     if (!hf_store_item_get(cx->store, is_open ? HF_TRANSACTIONS_OPEN : HF_TRANSACTIONS_IDLE, id, &deadline) ||
         (int64_t)hf_item_score(&deadline) > cx->now_ms)
         return false;
-    if (is_open) {
-        struct hf_producer_epoch late = t.current;
-
-        hf_transaction_next_epoch(cx, &t, false);
-        t.previous = late;
-        hf_transaction_save(cx, &t);
-    } else {
+    if (is_open)
+        hf_transaction_time_out(cx, &t);
+    else
         delete_idle(cx, id);
-    }
     return true;
+}
+
+void hf_transaction_forget(struct hf_apply_ctx *cx, struct hf_transaction *t)
+{
+    if (t->state == HF_TRANSACTION_OPEN)
+        hf_transaction_end(cx, t, false);
+    delete_idle(cx, t->id);
 }
 
 void hf_transaction_forget_all(struct hf_apply_ctx *cx)
@@ -281,9 +338,8 @@ void hf_transaction_forget_all(struct hf_apply_ctx *cx)
     hf_store_items_walk(cx->store, HF_TRANSACTIONS_OPEN, 0, UINT64_MAX, false, copy_member, &ids);
     hf_store_items_walk(cx->store, HF_TRANSACTIONS_IDLE, 0, UINT64_MAX, false, copy_member, &ids);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&ids)); hf_reader_left(&in) > 0;) {
-        if (hf_transaction_load(cx->store, hf_read_slice(&in), &t) && t.state == HF_TRANSACTION_OPEN)
-            hf_transaction_end(cx, &t, false);
-        delete_idle(cx, t.id);
+        (void)hf_transaction_load(cx->store, hf_read_slice(&in), &t);
+        hf_transaction_forget(cx, &t);
     }
     hf_buf_free(&ids);
 }

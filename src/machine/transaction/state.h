@@ -8,6 +8,7 @@
 #define HF_TRANSACTION_STATE_H
 
 #include "topic/errors.h"
+#include "topic/events.h"
 #include "transaction/transaction.h"
 
 #define HF_TRANSACTIONS_OPEN hf_slice("xo", 2)
@@ -34,6 +35,7 @@ struct hf_transaction {
     uint32_t timeout_ms;
     uint32_t n_groups;                 /* in the open transaction */
     uint64_t end_floor, offsets_floor; /* a request with a lower `seen` may be a delayed one */
+    uint64_t shards; /* a bit for each that has a partition of the last transaction that ended; stored unless it is 0 */
 };
 
 /* Returns false if the id is unknown. The row is then zeroed but for the id. */
@@ -49,6 +51,7 @@ void hf_transaction_add_group(struct hf_apply_ctx *cx, struct hf_transaction *t,
 bool hf_transaction_has_partition(struct hf_store *s, const struct hf_transaction *t, uint64_t topic,
                                   uint32_t partition);
 bool hf_transaction_has_group(struct hf_store *s, const struct hf_transaction *t, struct hf_slice group);
+bool hf_transaction_has_tagged_group(struct hf_store *s, const struct hf_transaction *t);
 uint64_t hf_transaction_partitions(struct hf_store *s, const struct hf_transaction *t);
 struct hf_transaction_partition {
     uint64_t topic;
@@ -57,15 +60,23 @@ struct hf_transaction_partition {
 /* Appends one of these for each partition of the open transaction, in no particular order. */
 void hf_transaction_list_partitions(struct hf_store *s, const struct hf_transaction *t, struct hf_buf *to);
 
+/* The event that records the commit of the open transaction. */
+struct hf_broker_event hf_transaction_decision(const struct hf_transaction *t);
 /* Ends the open transaction. */
 void hf_transaction_end(struct hf_apply_ctx *cx, struct hf_transaction *t, bool is_commit);
 /* Aborts the open transaction, if any, and begins the next epoch, or the first one if is_new. */
 void hf_transaction_next_epoch(struct hf_apply_ctx *cx, struct hf_transaction *t, bool is_new);
+/* Aborts the open transaction with a new epoch, which its instance may obtain, and stores the row. */
+void hf_transaction_time_out(struct hf_apply_ctx *cx, struct hf_transaction *t);
 /* Aborts a transaction that has timed out, or deletes an id that has expired. Returns false if neither is due. */
 bool hf_transaction_expire(struct hf_apply_ctx *cx, struct hf_slice id);
 
-/* Aborts all open transactions, and deletes all ids as if they had expired. */
+/* Aborts the open transaction, if any, and deletes the id as if it had expired. */
+void hf_transaction_forget(struct hf_apply_ctx *cx, struct hf_transaction *t);
 void hf_transaction_forget_all(struct hf_apply_ctx *cx);
+
+/* Appends the element with the bits of shards (transaction.h), unless there is none. */
+void hf_transaction_reply_shards(struct hf_reply *out, uint64_t shards);
 
 /* The handlers of _txn-describe, _txn-list and _txn-due. */
 void hf_transaction_read_describe(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);

@@ -21,13 +21,18 @@
  *   WRITE _restored n-steps                                       -> OK
  *         The first command after a restore or a recovery (R110). Aborts the open transactions and deletes all ids,
  *         because a producer could otherwise commit a transaction of which a part is lost. Then it fences consumers
- *         and the other producers, with hf_group_expel_all and hf_topic_fence.
+ *         and the other producers, with hf_group_expel_all and hf_topic_fence. After the recovery of one
+ *         shard among several, the other shards know outcomes that it has lost, so transactions end later (shards.h).
  *   READ  _txn-describe id...
  *           -> [[error, state, timeout-ms, start time or -1, producer, epoch, [[topic, [partition...]]...]]...]
  *         An error is not followed by the other values. The states have Kafka's names.
  *   READ  _txn-list only-open duration-ms                         -> [[id, producer, state]...]
  *         Unless duration-ms is negative, only transactions that have been open for that long.
  *   READ  _txn-due now-ms cursor                                  the leader's duty (broker/broker.h)
+ *
+ * Shards. The coordinator is in shard 0. _txn-init, _txn-add and _txn-end append a string to their array if partitions
+ * of a sharded cluster are concerned. It has a bit for each shard that must confirm the end of the common log, and
+ * shard/distributor removes it. A group with a hash tag is refused with INVALID_GROUP_ID.
  *
  * Delayed requests. The protocol does not say which transaction of an epoch a request belongs to. A request that waits
  * in a paused node, while its retry succeeds elsewhere, could therefore end the next transaction or overwrite its

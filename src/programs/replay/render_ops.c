@@ -1066,7 +1066,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_COMMON] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_RIGHTS] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_CONFIRM] = ROW("$ u", .flags = INTERNAL),
-    [HF_OP_COMMON_REPLACE] = ROW("$ SHARD w AT u _uwb", .flags = INTERNAL),
+    [HF_OP_COMMON_REPLACE] = ROW("$ SHARD w AT u _uwbb", .flags = INTERNAL),
     [HF_OP_POINT_PAUSE] = ROW("$ u u", .flags = INTERNAL),
     [HF_OP_POINT_RESUME] = ROW("$ u u", .flags = INTERNAL),
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/table.h"
 #include "group/group.h"
+#include "map/map.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -38,6 +39,7 @@ struct hf_heartbeats {
     struct hf_duty duty;
     struct hf_command_hook hook, examine_hook;
     struct hf_env *env;
+    struct hf_state *state;
     struct hf_table groups, sessions;
     uint64_t seed; /* of both tables */
     int64_t since;
@@ -225,6 +227,17 @@ static void expel_silent(struct hf_heartbeats *h, struct watched *g, uint64_t no
     drop_unlisted(h, g);
 }
 
+/* R313: no shard answers the heartbeats of a group that waits for a split. */
+static void renew_if_waiting(const struct hf_heartbeats *h, struct watched *g)
+{
+    const struct hf_map *map = hf_state_map(h->state);
+
+    if (map == NULL || !map->split.is_pending || !hf_map_is_waiting(map, hf_group_slot(hf_slice(g->name, g->name_len))))
+        return;
+    for (struct session *s = g->sessions; s; s = s->next)
+        s->heard_ms = h->checked_ms;
+}
+
 static void on_sessions(void *data, enum hf_outcome outcome, struct hf_slice reply)
 {
     struct hf_heartbeats *h = data;
@@ -243,6 +256,7 @@ static void on_sessions(void *data, enum hf_outcome outcome, struct hf_slice rep
         update_group(h, &in);
     for (struct watched *g = hf_table_first(&h->groups), *next; g && !has_more; g = next) {
         next = hf_table_next(&h->groups, &g->link);
+        renew_if_waiting(h, g);
         if (g->due_ms <= h->checked_ms)
             expel_silent(h, g, h->checked_ms);
     }
@@ -288,6 +302,7 @@ struct hf_heartbeats *hf_heartbeats_open(struct hf_broker *b)
     struct hf_heartbeats *h = hf_calloc(1, sizeof *h);
 
     h->env = hf_broker_parts(b)->env;
+    h->state = hf_broker_parts(b)->state;
     h->seed = h->env->boot_ns(h->env);
     h->duty = (struct hf_duty){.data = h, .kinds = "g", .settle_ms = SETTLE_MS, .run = run, .on_lead = on_lead};
     h->hook = (struct hf_command_hook){.data = h,

@@ -13,6 +13,9 @@
 #include "command/pause.h"
 #include "common/common.h"
 #include "dispatch/delay.h"
+#include "topic/ops.h"
+#include "transaction/ops.h"
+#include "transaction/shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,7 +28,8 @@
 /* How a reply waits for a shard that lacks its change. */
 enum demand {
     DEMAND_NONE,
-    DEMAND_BRIEF,  /* a renewal: a longer wait could cost the client its lease */
+    DEMAND_NAMED,  /* only the shards that the reply names, as for DEMAND_STRICT */
+    DEMAND_BRIEF,  /* a renewal, where a longer wait could cost the client its lease; or a new producer */
     DEMAND_USUAL,  /* long enough for an election */
     DEMAND_STRICT, /* users and settings: the reply becomes UNKNOWN */
 };
@@ -60,7 +64,8 @@ struct delayed {
     struct hf_list_node in_list;
     struct hf_dispatch_req *req;
     enum demand demand;
-    uint64_t end; /* of the log when the command was applied */
+    uint64_t named; /* the bits of the shards that have a partition of the transaction */
+    uint64_t end;   /* of the log when the command was applied */
     uint64_t since_ms;
 };
 
@@ -360,8 +365,13 @@ static enum demand demand_of_row(const struct hf_command *row, const struct hf_a
     switch (row->op) {
     case HF_OP_SETTING:
         return hf_common_is_setting(args->at[1]) ? DEMAND_STRICT : DEMAND_NONE;
+    case HF_OP_TRANSACTION_ADD:
+    case HF_OP_TRANSACTION_END:
+        return DEMAND_NAMED;
     case HF_OP_LEASE_KEEPALIVE:
     case HF_OP_SESSION_KEEPALIVE:
+    case HF_OP_TRANSACTION_INIT:
+    case OP_PRODUCER_INIT:
         return DEMAND_BRIEF;
     case HF_OP_NODE_PASSWORD:
     case HF_OP_POINT_PAUSE:
@@ -396,7 +406,7 @@ static bool concerns(const struct hf_dispatch_req *req)
     return demand_of(req) != DEMAND_NONE;
 }
 
-/* The feed of an entry precedes its replies, so the head includes the command's change (R201). */
+/* The feed of an entry precedes its replies, so the head includes the command's change (R201, R311). */
 static void begin_delay(void *data, struct hf_dispatch_req *req)
 {
     struct hf_distributor *t = data;
@@ -404,19 +414,20 @@ static void begin_delay(void *data, struct hf_dispatch_req *req)
 
     w->req = req;
     w->demand = demand_of(req);
+    if (w->demand == DEMAND_NAMED || req->command->op == HF_OP_TRANSACTION_INIT)
+        w->named = hf_transaction_take_shards(&req->reply);
     w->end = t->is_head_known ? t->head.position : UNKNOWN_END;
     w->since_ms = now_ms(t);
     hf_list_append(&t->delayed, &w->in_list);
     schedule(t);
 }
 
-/* `lacking` is a shard that has not confirmed the change, or 0. */
+/* `lacking` is a shard that must confirm the change and has not, or 0. */
 static void end_delay(struct hf_distributor *t, struct delayed *w, uint32_t lacking)
 {
     struct hf_dispatch_req *req = w->req;
 
-    if (lacking != 0 && w->demand == DEMAND_STRICT &&
-        hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) != HF_REPLY_ERROR) {
+    if (lacking != 0 && hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) != HF_REPLY_ERROR) {
         req->outcome = HF_OUTCOME_UNKNOWN;
         req->reply.buf.len = 0;
         hf_reply_errorf(&req->reply,
@@ -438,12 +449,14 @@ static void check_delay(struct hf_distributor *t, struct delayed *w)
     for (uint32_t shard = 1; shard < t->n_shards; shard++) {
         const struct target *g = t->targets[shard];
         uint64_t since_ms = g != NULL && g->owes_ms != 0 && g->owes_ms < w->since_ms ? g->owes_ms : w->since_ms;
+        enum demand demand = (w->named >> shard & 1) != 0 ? DEMAND_STRICT : w->demand;
 
         if (g != NULL && g->confirmed >= w->end)
             continue;
-        if (!t->is_stopped && !is_due(t, since_ms + patience_ms[w->demand]))
+        if (!t->is_stopped && !is_due(t, since_ms + patience_ms[demand]))
             return;
-        lacking = shard;
+        if (demand == DEMAND_STRICT)
+            lacking = shard;
     }
     end_delay(t, w, lacking);
 }

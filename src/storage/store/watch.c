@@ -17,3 +17,9 @@ void hf_store_report_topic(struct hf_store *s, uint64_t id)
     if (s->watch)
         s->watch->on_topic(s->watch->data, id);
 }
+
+void hf_store_report_event(struct hf_store *s, struct hf_slice event)
+{
+    if (s->watch)
+        s->watch->on_event(s->watch->data, event);
+}

@@ -387,6 +387,7 @@ static void render_shards(void)
     payload.len = sizeof(uint32_t) + 2 * sizeof(uint64_t);
     hf_buf_put_u32(&payload, 1);
     hf_buf_put_slice(&payload, hf_slice_str(HASH));
+    hf_buf_put_slice(&payload, hf_slice_str("history"));
     expect(HF_OP_COMMON_REPLACE, hf_buf_slice(&payload), "!_COMMON-REPLACE SHARD 2 AT 40");
     hf_buf_free(&payload);
 }
