@@ -714,7 +714,7 @@ bool hj_cluster_open(struct hj_cluster *c, const struct hj_options *o)
     if (o->use_relay || !hj_network_open(c)) {
         if (!o->use_relay && o->shards)
             fprintf(stderr, "holdfast-jepsen: network namespaces are not available; using loopback instead, without "
-                            "the faults partition and net\n");
+                            "the faults partition, net, member and damage\n");
         else if (!o->use_relay)
             fprintf(
                 stderr, "holdfast-jepsen: network namespaces are not available; using relays on loopback instead%s\n",

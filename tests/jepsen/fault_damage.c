@@ -33,20 +33,16 @@ static int64_t number_of(const struct damage *d, const char *command, const char
     return hj_node_number(d->f->cluster, d->node, command, name);
 }
 
-/* Repeats a command until a leader accepts it. Returns an index that includes its effect; -1 when the time is up. */
-static int64_t command(const struct damage *d, const char *words, const char *last_word)
+/* Repeats a write until a leader accepts it. Returns an index that includes its effect; -1 when the time is up. */
+static int64_t set(const struct damage *d, const char *key, const char *value)
 {
-    char *text = hf_asprintf("%s %s", words, last_word);
-    int64_t index = -1;
+    int64_t index;
 
     do {
-        const struct hj_node *leader = hj_cluster_leader(d->f->cluster);
-        char *answer = leader ? hj_ask_node(leader, d->f->o->password, 2000, text) : NULL;
+        const struct hj_node *leader = hj_write_in_shard(d->f, key, value);
 
-        index = answer ? hj_node_applied(d->f->cluster, leader) : -1;
-        hf_free(answer);
+        index = leader ? hj_node_applied(d->f->cluster, leader) : -1;
     } while (index < 0 && goes_on(d));
-    hf_free(text);
     return index;
 }
 
@@ -60,7 +56,7 @@ static bool stop(const struct damage *d, bool may_forget)
         hj_node_kill(d->f->cluster, d->node, d->signal);
     if (!may_forget)
         return true;
-    index = command(d, "SET holdfast-jepsen", "damage");
+    index = set(d, "holdfast-jepsen", "damage");
     return index >= 0 && hj_wait_caught_up(d->f, index, d->node, GIVE_UP_MS);
 }
 
@@ -89,7 +85,7 @@ static void misapply(struct damage *d)
     char value[64];
 
     hj_node_wrong_text(d->node, value, sizeof value);
-    if (command(d, "SET holdfast-jepsen-wrong", value) >= 0)
+    if (set(d, "holdfast-jepsen-wrong", value) >= 0)
         snprintf(d->text, sizeof d->text, "an entry applied wrongly");
 }
 
@@ -123,7 +119,7 @@ static void lose_disk(struct damage *d)
  * the node's digest. Of the scrubs that end from now on, only the first can have begun earlier. */
 static bool wait_whole(const struct damage *d)
 {
-    int64_t index = command(d, "SET holdfast-jepsen", "whole"), scrubbed = -1;
+    int64_t index = set(d, "holdfast-jepsen", "whole"), scrubbed = -1;
     unsigned scrubs = 0;
 
     while (goes_on(d)) {
@@ -153,7 +149,7 @@ void hj_damage_fault(struct hj_faults *f)
     static void (*const causes[HJ_DAMAGES])(struct damage *) = {damage_file, misapply, lose_disk};
     enum hj_damage kind = turns[(f->fired[HJ_F_DAMAGE] + f->o->seed) % (sizeof turns / sizeof turns[0])];
     bool is_leader;
-    struct hj_node *node = &f->cluster->nodes[hj_choose_node(f, &is_leader)];
+    struct hj_node *node = hj_choose_member(f, &is_leader);
     struct damage d = {.f = f, .node = node, .until = hj_now() + GIVE_UP_MS * HJ_MS};
     unsigned alarms = hj_node_alarms(node);
     const char *result = "it was harmless";

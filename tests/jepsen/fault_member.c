@@ -34,11 +34,21 @@ static const char *role_in(const char *list, const char *name)
     return NULL;
 }
 
+static const struct hj_node *any_member(struct hj_faults *f)
+{
+    const struct hj_node *node;
+
+    do
+        node = &f->cluster->nodes[hj_dice(f, f->cluster->n)];
+    while (!hj_is_member(f->cluster, node));
+    return node;
+}
+
 /* Some node is asked, until one says that it was done. */
 static bool ask_some(struct hj_faults *f, const struct hj_node *but, unsigned tries, const char *command)
 {
     for (unsigned i = 0; i < tries && !hj_interrupted; i++) {
-        const struct hj_node *through = &f->cluster->nodes[hj_dice(f, f->cluster->n)];
+        const struct hj_node *through = any_member(f);
         char *answer;
 
         if (through == but)
@@ -82,7 +92,7 @@ static void transfer(struct hj_faults *f)
         struct hj_node *leader = hj_cluster_leader(f->cluster);
         char command[96];
 
-        snprintf(command, sizeof command, "HF.TRANSFER %s", f->cluster->nodes[hj_dice(f, f->cluster->n)].name);
+        snprintf(command, sizeof command, "HF.TRANSFER %s", any_member(f)->name);
         if (leader)
             hf_free(hj_ask_node(leader, f->o->password, 500, command));
         hj_wait_ms(f, (int64_t)hj_dice(f, 200));
@@ -99,7 +109,7 @@ static void ask_island(struct hj_faults *f, const struct hj_node *leader)
     for (unsigned i = 0; i < c->n && !hj_interrupted; i++) {
         char command[96];
 
-        if (&c->nodes[i] == leader)
+        if (&c->nodes[i] == leader || !hj_is_member(c, &c->nodes[i]))
             continue;
         c->nodes[i].is_leaving = true;
         snprintf(command, sizeof command, "HF.MEMBER REMOVE %s", c->nodes[i].name);
@@ -115,7 +125,7 @@ void hj_member_fault(struct hj_faults *f, unsigned depth)
                                         "transfers leadership repeatedly", "is cut off and asked to remove the others"};
     enum what what = hj_dice(f, 2) ? REMOVE : (enum what)hj_dice(f, WHATS);
     bool is_leader;
-    struct hj_node *node = &f->cluster->nodes[hj_choose_node(f, &is_leader)];
+    struct hj_node *node = hj_choose_member(f, &is_leader);
     char text[128];
 
     if ((what == ISLAND || what == TRANSFERS) && !is_leader) {
@@ -156,18 +166,16 @@ void hj_member_fault(struct hj_faults *f, unsigned depth)
  * when all are, "" when nobody can tell. */
 static const char *who_has_no_vote(struct hj_faults *f)
 {
-    const struct hj_node *leader = hj_cluster_leader(f->cluster);
-    char *answer = leader ? hj_ask_node(leader, f->o->password, 2000, "SET holdfast-jepsen settled") : NULL;
-    char *list = answer ? hj_member_roles(leader, f->o->password) : NULL;
+    const struct hj_node *leader = hj_write_in_shard(f, "holdfast-jepsen", "settled");
+    char *list = leader ? hj_member_roles(leader, f->o->password) : NULL;
     const char *without = list ? NULL : "";
 
     for (unsigned i = 0; i < f->cluster->n && !without; i++) {
         const char *role = role_in(list, f->cluster->nodes[i].name);
 
-        if (!role || strncmp(role, "voter", 5) != 0)
+        if (hj_is_member(f->cluster, &f->cluster->nodes[i]) && (!role || strncmp(role, "voter", 5) != 0))
             without = f->cluster->nodes[i].name;
     }
-    hf_free(answer);
     hf_free(list);
     return without;
 }
@@ -187,6 +195,10 @@ void hj_settle_members(struct hj_faults *f)
                           SETTLE_MS / 1000);
             return;
         }
+        /* With shards, a node that joins is idle. */
+        snprintf(command, sizeof command, "HF.SHARD ASSIGN %s %u", name, f->cluster->shard);
+        if (*name && f->shards)
+            ask_some(f, NULL, 1, command);
         /* Who joins gets its vote by itself; who was demoted does not. */
         snprintf(command, sizeof command, "HF.MEMBER PROMOTE %s", name);
         if (*name)

@@ -38,6 +38,7 @@ struct hj_shards {
     struct hf_prng rng; /* its own, so that the seed still determines the other faults */
     struct hj_tool tool;
     int64_t until, due, progress;
+    bool is_suspended;
 
     /* the current change */
     enum { NONE = 0, SPLIT, MOVE } change;
@@ -126,7 +127,7 @@ static void begin_change(struct hj_shards *s)
 {
     struct hj_listing l;
 
-    if (is_complete(s) || !hj_list_shards(s->f->cluster, &l) || !l.is_settled || !l.idle)
+    if (is_complete(s) || s->is_suspended || !hj_list_shards(s->f->cluster, &l) || !l.is_settled || !l.idle)
         return;
     s->change = s->splits + 1 < s->f->o->shards && s->splits <= s->moves ? SPLIT : MOVE;
     s->voters = ((1u << s->f->cluster->n) - 1) & ~l.idle;
@@ -287,7 +288,7 @@ void hj_shards_advance(struct hj_shards *s)
     s->f->cluster->held = 0;
 }
 
-/* ---- the end ---- */
+/* ---- between changes, and at the end ---- */
 
 static bool is_as_requested(const struct hj_cluster *c, const struct hj_listing *l)
 {
@@ -298,17 +299,23 @@ static bool is_as_requested(const struct hj_cluster *c, const struct hj_listing 
             return false;
         nodes |= l->voters[k];
     }
-    return l->is_settled && l->n_shards == c->o->shards && nodes == (1u << c->n) - 1;
+    return l->is_settled && nodes == (1u << c->n) - 1;
 }
 
-void hj_shards_finish(struct hj_shards *s)
+/* Returns the number of shards, or 0 after a stall. */
+static unsigned settle(struct hj_shards *s)
 {
     struct hj_cluster *c = s->f->cluster;
     struct hj_listing l = {0};
+    bool is_settled = false;
 
-    s->until = 0;
     s->progress = hj_now();
-    while (!(is_complete(s) && hj_list_shards(c, &l) && is_as_requested(c, &l)) && !hj_interrupted) {
+    while (!hj_interrupted) {
+        bool is_idle = s->is_suspended ? s->change == NONE : is_complete(s);
+
+        is_settled = is_idle && hj_list_shards(c, &l) && is_as_requested(c, &l) && l.n_shards == s->splits + 1;
+        if (is_settled)
+            break;
         if (hj_now() > s->progress + STALL_MS * HJ_MS) {
             hf_buf_printf(&c->troubles, "no progress for %d s %s: %s\n", STALL_MS / 1000,
                           s->change == NONE ? "in settling the shards after this change" : "in this change", s->text);
@@ -325,6 +332,34 @@ void hj_shards_finish(struct hj_shards *s)
             if (l.voters[k] >> i & 1)
                 c->nodes[i].shard = k;
     }
+    return is_settled ? l.n_shards : 0;
+}
+
+bool hj_shards_suspend(struct hj_shards *s)
+{
+    unsigned n;
+
+    s->is_suspended = true;
+    n = settle(s);
+    if (n != 0)
+        s->f->cluster->shard %= n;
+    return n != 0;
+}
+
+/* Otherwise the next fault could suspend the changes again before one has begun. */
+void hj_shards_resume(struct hj_shards *s)
+{
+    if (!s->is_suspended)
+        return;
+    s->is_suspended = false;
+    s->due = 0;
+    hj_shards_advance(s);
+}
+
+void hj_shards_finish(struct hj_shards *s)
+{
+    s->until = 0;
+    (void)settle(s);
 }
 
 /* DBSIZE also counts the keys that a cleanup has missed, and KEYS does not. Keys may expire between the two. */

@@ -53,6 +53,30 @@ unsigned hj_choose_node(struct hj_faults *f, bool *is_leader)
     return chosen;
 }
 
+struct hj_node *hj_choose_member(struct hj_faults *f, bool *is_leader)
+{
+    struct hj_node *node;
+
+    do
+        node = &f->cluster->nodes[hj_choose_node(f, is_leader)];
+    while (!hj_is_member(f->cluster, node));
+    return node;
+}
+
+const struct hj_node *hj_write_in_shard(struct hj_faults *f, const char *key, const char *value)
+{
+    static const char *const tags[] = {"{3}", "{1}", "{2}", "{a}", "{b}"}; /* of the shards, as they are split off */
+    const struct hj_node *leader = hj_cluster_leader(f->cluster);
+    char *command = hf_asprintf("SET %s%s %s", key, f->shards ? tags[f->cluster->shard] : "", value);
+    char *answer = leader ? hj_ask_node(leader, f->o->password, 2000, command) : NULL;
+
+    if (!answer)
+        leader = NULL;
+    hf_free(answer);
+    hf_free(command);
+    return leader;
+}
+
 void hj_name_nodes(struct hj_faults *f, unsigned nodes, char *text, size_t size)
 {
     const struct hj_node *leader = hj_cluster_leader(f->cluster);
@@ -251,7 +275,8 @@ bool hj_wait_caught_up(struct hj_faults *f, int64_t index, const struct hj_node 
         bool all = true;
 
         for (unsigned i = 0; i < f->cluster->n && all; i++)
-            all = &f->cluster->nodes[i] == but || hj_node_applied(f->cluster, &f->cluster->nodes[i]) >= index;
+            all = &f->cluster->nodes[i] == but || !hj_is_member(f->cluster, &f->cluster->nodes[i]) ||
+                  hj_node_applied(f->cluster, &f->cluster->nodes[i]) >= index;
         if (all)
             return true;
         hj_wait_ms(f, 50);
@@ -285,16 +310,17 @@ static void do_fault(struct hj_faults *f, enum hj_fault kind, unsigned depth);
 unsigned hj_possible(const struct hj_faults *f)
 {
     if (f->cluster->mode == HJ_MODE_RELAY && f->o->shards)
-        return f->o->faults & ~(1u << HJ_F_PARTITION | 1u << HJ_F_NET);
+        return f->o->faults & ~(1u << HJ_F_PARTITION | 1u << HJ_F_NET | 1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE);
     if (f->cluster->mode == HJ_MODE_RELAY)
         return f->o->faults & ~(1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE);
     return f->cluster->n < 3 ? f->o->faults & ~(1u << HJ_F_DAMAGE) : f->o->faults;
 }
 
-/* Damage needs all other nodes at first, and their data until it is repaired. */
-static bool goes_on_top(enum hj_fault other, enum hj_fault kind)
+/* Damage needs all other nodes at first, and their data until it is repaired. With shards, a fault of members must
+ * wait for the end of a split or a move. */
+static bool goes_on_top(const struct hj_faults *f, enum hj_fault other, enum hj_fault kind)
 {
-    return other != kind && other != HJ_F_DAMAGE && !(other == HJ_F_MEMBER && kind == HJ_F_DAMAGE);
+    return other != kind && other != HJ_F_DAMAGE && !(other == HJ_F_MEMBER && (kind == HJ_F_DAMAGE || f->shards));
 }
 
 void hj_last_for(struct hj_faults *f, enum hj_fault kind, int64_t ms, unsigned depth)
@@ -304,7 +330,7 @@ void hj_last_for(struct hj_faults *f, enum hj_fault kind, int64_t ms, unsigned d
     if (depth == 0 && hj_dice(f, 3) == 0) {
         enum hj_fault other = (enum hj_fault)hj_dice(f, HJ_F_COUNT);
 
-        if (goes_on_top(other, kind) && (hj_possible(f) >> other & 1)) {
+        if (goes_on_top(f, other, kind) && (hj_possible(f) >> other & 1)) {
             hj_wait_ms(f, ms / 4);
             do_fault(f, other, 1);
         }
@@ -344,8 +370,10 @@ static void do_fault(struct hj_faults *f, enum hj_fault kind, unsigned depth)
     unsigned nodes;
 
     f->fired[kind]++;
-    if (f->shards)
+    if (f->shards && depth == 0)
         c->shard = (unsigned)hj_dice(f, f->o->shards);
+    if (f->shards && (kind == HJ_F_MEMBER || kind == HJ_F_DAMAGE) && !hj_shards_suspend(f->shards))
+        return;
     switch (kind) {
     case HJ_F_MEMBER:
         hj_member_fault(f, depth);
@@ -463,7 +491,10 @@ void hj_faults_run(struct hj_faults *f, int64_t until)
         while (!(left >> kind & 1));
         left &= ~(1u << kind);
         do_fault(f, kind, 0);
-        hj_settle_members(f);
+        if (!f->shards || kind == HJ_F_MEMBER)
+            hj_settle_members(f);
+        if (f->shards)
+            hj_shards_resume(f->shards);
         count_election(f, kind);
         if (!is_late)
             hj_wait_ms(f, (int64_t)hj_dice(f, (uint64_t)(f->o->quiet_s * 1000) + 1));

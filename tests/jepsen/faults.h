@@ -13,6 +13,14 @@ void hj_wait_ms(struct hj_faults *f, int64_t ms);
 int64_t hj_a_while(struct hj_faults *f);
 /* Chooses a node; half of the time it is the leader. */
 unsigned hj_choose_node(struct hj_faults *f, bool *is_leader);
+/* The same among the members of the cluster's current shard. With shards, changes must be suspended. */
+struct hj_node *hj_choose_member(struct hj_faults *f, bool *is_leader);
+static inline bool hj_is_member(const struct hj_cluster *c, const struct hj_node *node)
+{
+    return node->shard == c->shard;
+}
+/* Sets a key of that shard through its leader, and returns the leader if that has succeeded. */
+const struct hj_node *hj_write_in_shard(struct hj_faults *f, const char *key, const char *value);
 /* Formats a set of nodes and marks the leader. The mark is used to count the faults that hit the leader. */
 void hj_name_nodes(struct hj_faults *f, unsigned nodes, char *text, size_t size);
 /* Chooses one node, a minority or (rarely) all nodes, and describes the set in text. */

@@ -61,7 +61,7 @@ static const char help[] =
     "      net           networks are slow, delay packets or lose them\n"
     "  --shards N        split the cluster into N shards and move replicas with holdfast rebalance; kill the tool\n"
     "                    and the leader of shard 0 in each step. It needs a server that was built with\n"
-    "                    crash_points, and excludes member and damage\n"
+    "                    crash_points\n"
     "  --restore KIND    archive or backup: make restore points during the run, restore one of them afterwards,\n"
     "                    and continue append, bank, set, counter, sql, ledger and copy on the restored cluster\n"
     "  --time S          duration of the load (60); extended until every fault has occurred\n"
@@ -205,26 +205,20 @@ static bool take_level(struct hj_options *o, char *text)
            (strcmp(text, "bounded") == 0 && o->level_ms);
 }
 
-/* Removes what `all` cannot include. Returns -1, or the exit code. */
-static int check_shards(struct hj_options *o, bool has_all_faults)
+/* Returns -1, or the exit code. */
+static int check_shards(struct hj_options *o)
 {
-    const unsigned of_one_shard = 1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE;
-
-    if (has_all_faults)
-        o->faults &= ~of_one_shard;
     if (o->cluster)
         return usage("--shards cannot be used with --cluster", "");
-    if (o->faults & of_one_shard)
-        return usage("the faults member and damage cannot be used with --shards", "");
-    if (o->use_relay && o->faults & (1u << HJ_F_PARTITION | 1u << HJ_F_NET))
-        return usage("with --shards, the faults partition and net cannot be used with --relay", "");
+    if (o->use_relay && o->faults & (1u << HJ_F_PARTITION | 1u << HJ_F_NET | 1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE))
+        return usage("with --shards, the faults partition, net, member and damage cannot be used with --relay", "");
     if (o->nodes < 3 || o->shards * o->nodes >= HJ_NODES_MAX)
         return usage("--shards requires at least 3 voters in each shard, and at most 15 in all", "");
     snprintf(o->tag, sizeof o->tag, "{" HJ_SHARD_TAG "}");
     return -1;
 }
 
-/* Likewise. */
+/* Likewise. It removes what `all` cannot include. */
 static int check_restore(struct hj_options *o, bool has_all_faults)
 {
     if (o->cluster)
@@ -238,7 +232,6 @@ static int check_restore(struct hj_options *o, bool has_all_faults)
     return -1;
 }
 
-/* Likewise. */
 static int check_options(struct hj_options *o)
 {
     bool has_all_faults = o->faults == (1u << HJ_F_COUNT) - 1;
@@ -247,7 +240,7 @@ static int check_options(struct hj_options *o)
     if (code >= 0)
         return code;
     if (o->shards)
-        return check_shards(o, has_all_faults);
+        return check_shards(o);
     if (o->cluster && o->faults && !o->hook)
         return usage("faults in an existing cluster require --hook", "");
     if (o->cluster && o->faults >> HJ_F_MEMBER)

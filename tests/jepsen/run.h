@@ -431,6 +431,10 @@ struct hj_shards *hj_shards_open(struct hj_faults *f, int64_t until);
 void hj_shards_close(struct hj_shards *s);
 /* Does whatever is due. It must be called often, by the main thread. */
 void hj_shards_advance(struct hj_shards *s);
+/* Completes the current change, and begins no other until hj_shards_resume. Sets the shard of each node, and replaces
+ * the cluster's current shard if that does not exist yet. Records a trouble and returns false after a stall. */
+bool hj_shards_suspend(struct hj_shards *s);
+void hj_shards_resume(struct hj_shards *s);
 /* After the other faults: completes the changes, checks their result, and sets the shard of each node. */
 void hj_shards_finish(struct hj_shards *s);
 /* After the load: records a trouble if a shard still stores keys of another. */
