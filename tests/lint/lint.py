@@ -79,7 +79,7 @@ LAYERS = {
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline sql",
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
-        "route": "acl command dispatch mesh sql",
+        "route": "acl command dispatch group mesh sql topic",
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
                    "integrity export inspect defaults",
@@ -156,13 +156,13 @@ PUBLIC = {
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
     "command": "args carrier client common_head doc events feed follow hidden limit local_ops metrics monitor nest "
-               "operation ops pause point redis resource rows shortage slot status stored_map subscription",
+               "operation ops pause placed point redis resource rows shortage slot status stored_map subscription",
     "rdb": "file_write",
     "acl": "kafka passwords rights",
     "coord": "edit",
     "types": "collection geohash trig",
     "stream": "rows",
-    "topic": "compact definition errors events fence lookup lost ops place sizes tier tier_ops",
+    "topic": "compact definition errors events fence lookup lost ops place sizes slots tier tier_ops",
     "group": "beat ops",
     "transaction": "ops shards",
     "sql": "ops",
@@ -172,6 +172,7 @@ PUBLIC = {
     "broker": "stale",
     "dispatch": "delay foreign space",
     "mesh": "view",
+    "route": "collect",
     "integrity": "compare heal scrub",
     "replica": "space",
 

@@ -4,6 +4,7 @@
 
 #include "base/util.h"
 #include "command/carrier.h"
+#include "command/placed.h"
 
 #include <string.h>
 
@@ -36,7 +37,8 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     int64_t database, origin = 0;
     bool has_origin = take_part(&word, &part), has_user = false;
 
-    if (!hf_parse_int64(part, &database) || database < 0)
+    if (!hf_parse_int64(part, &database) || database < 0 ||
+        (database >> CLAIM_SHIFT != 0 && !(database >> CLAIM_SHIFT & (int64_t)HF_CLAIM_MARK)))
         return false;
     if (has_origin) {
         has_user = take_part(&word, &part);

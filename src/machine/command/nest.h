@@ -20,7 +20,7 @@ enum hf_nest_allow {
     HF_NEST_REFUSALS = 1 << 2,  /* a refusal by the inner plan becomes that command's reply (HF_OP_REFUSED) */
     HF_NEST_IN = 1 << 3,        /* `_in`; only where a client cannot supply the first word */
     HF_NEST_INTERNAL = 1 << 4,  /* `_exec` and `_versions`; likewise */
-    HF_NEST_OUTERMOST = 1 << 5, /* HF.ONCE and SQL.RUN; only in the `_in` of a whole request */
+    HF_NEST_OUTERMOST = 1 << 5, /* HF.ONCE, SQL.RUN and HF.TOPIC RESTORE; only in the `_in` of a whole request */
 };
 
 #define HF_NEST_DEPTH_MAX 4u

@@ -20,7 +20,7 @@ enum {
 
 /* Returns the slot of a command whose arity was checked, including its nested commands, or one of the values above. */
 int32_t hf_command_slot(const struct hf_command *cmd, const struct hf_args *args);
-/* Returns the slot of a command that uses both. */
+/* Returns the slot of a command that uses both, neither of which is HF_SLOT_TOPICS. */
 int32_t hf_slot_join(int32_t a, int32_t b);
 /* Returns the slot of all keys with this prefix, or HF_SLOT_SEVERAL. */
 int32_t hf_prefix_slot(struct hf_slice prefix);
@@ -32,8 +32,9 @@ static inline bool hf_command_may_cross_slots(const struct hf_command *cmd)
            (cmd->keys.count_at | cmd->keys.store_from | cmd->keys.streams_from) != 0;
 }
 
-/* Reports whether a script or a trigger, whose own slot may be HF_SLOT_NONE, leaves that slot with this command. */
-bool hf_command_leaves_slot(const struct hf_command *cmd, const struct hf_args *args, int32_t slot);
+/* Reports whether a script or a trigger, whose own slot may be HF_SLOT_NONE, leaves that slot with this command.
+ * For the thread that has the store. */
+bool hf_command_leaves_slot(struct hf_store *s, const struct hf_command *cmd, const struct hf_args *args, int32_t slot);
 
 #define HF_METRIC_CROSS_SLOT "cross_slot_commands_total"
 /* Returns the counter for the name of a command, or for "script" or "trigger". The call is slow. */

@@ -3,7 +3,9 @@
 
 #include "base/mem.h"
 #include "command/rows.h"
+#include "command/stored_map.h"
 #include "group/ops.h"
+#include "topic/slots.h"
 #include "topic/topic.h"
 
 #include <inttypes.h>
@@ -138,57 +140,113 @@ static int plan_reset(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
-/* A partition without an offset is shifted from its first one. */
-static int64_t reset_offset(const struct group *g, const struct hf_group_offset *at, uint64_t topic_id, int64_t target,
-                            int64_t number)
+int group_plan_reset_within(struct hf_plan *plan, const struct hf_args *args)
 {
-    struct hf_partition_offsets p = {0};
-    struct group_commit old;
-    int64_t offset = number;
+    int rc = plan_reset(plan, args);
 
-    (void)hf_partition_offsets(g->store, topic_id, (uint32_t)at->partition, &p);
-    if (target == HF_GROUP_RESET_FIRST || target == HF_GROUP_RESET_END)
-        return target == HF_GROUP_RESET_FIRST ? p.first : p.end;
-    if (target == HF_GROUP_RESET_SHIFT &&
-        __builtin_add_overflow(group_offset_get(g, at->topic, at->partition, &old) ? old.at.offset : p.first, number,
+    hf_plan_put_bytes(plan, args->at[1]);
+    return rc;
+}
+
+struct reset {
+    struct hf_slice topic;
+    int64_t partition, target, number;
+    bool has_bounds; /* otherwise this shard has the partitions */
+    struct hf_slice bounds;
+};
+
+/* Returns false if the bounds lack the partition. */
+static bool find_bounds(const struct group *g, const struct reset *r, uint64_t topic_id, uint32_t partition,
+                        struct hf_partition_offsets *out)
+{
+    struct hf_reader in = hf_reader(r->bounds);
+
+    *out = (struct hf_partition_offsets){0};
+    if (!r->has_bounds) {
+        (void)hf_partition_offsets(g->store, topic_id, partition, out);
+        return true;
+    }
+    in.failed = hf_read_u64(&in) != topic_id;
+    (void)hf_read_bytes(&in, (size_t)partition * 2 * sizeof(int64_t));
+    out->first = hf_payload_int64(&in);
+    out->end = hf_payload_int64(&in);
+    return !in.failed && out->first >= 0;
+}
+
+/* A partition without an offset is shifted from its first one. */
+static int64_t reset_offset(const struct group *g, const struct reset *r, uint64_t topic_id, int32_t partition)
+{
+    struct hf_partition_offsets p;
+    struct group_commit old;
+    int64_t offset = r->number;
+
+    (void)find_bounds(g, r, topic_id, (uint32_t)partition, &p);
+    if (r->target == HF_GROUP_RESET_FIRST || r->target == HF_GROUP_RESET_END)
+        return r->target == HF_GROUP_RESET_FIRST ? p.first : p.end;
+    if (r->target == HF_GROUP_RESET_SHIFT &&
+        __builtin_add_overflow(group_offset_get(g, r->topic, partition, &old) ? old.at.offset : p.first, r->number,
                                &offset))
-        offset = number;
+        offset = r->number;
     return offset < p.first ? p.first : offset > p.end ? p.end : offset;
+}
+
+static void reset_topic(struct group *g, const struct reset *r, const struct hf_topic_info *topic, struct hf_reply *out)
+{
+    struct hf_group_offset at = {.topic = r->topic, .leader_epoch = -1};
+    uint32_t first = r->partition < 0 ? 0 : (uint32_t)r->partition, n = r->partition < 0 ? topic->n_partitions : 1;
+    struct hf_partition_offsets p;
+
+    for (uint32_t i = first; r->has_bounds && i - first < n && i < topic->n_partitions; i++) {
+        if (!find_bounds(g, r, topic->id, i, &p)) {
+            hf_reply_errorf(out, "TRYAGAIN nothing was reset: the shard of partition %u has not reported its offsets",
+                            i);
+            return;
+        }
+    }
+    /* Only the first partition can fail. */
+    for (uint32_t i = 0; i < n; i++) {
+        at.partition = (int32_t)(first + i);
+        at.offset = reset_offset(g, r, topic->id, at.partition);
+        if (!put_offset(g, &at, out))
+            return;
+        if (i == 0)
+            hf_reply_array(out, n);
+        hf_reply_int(out, at.offset);
+    }
+}
+
+static void reset(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, bool has_bounds)
+{
+    struct reset r = {.has_bounds = has_bounds};
+    struct hf_topic_info topic;
+    struct group g;
+
+    if (!group_payload_is(in, has_bounds ? "ssiils" : "ssiil"))
+        return;
+    group_open(&g, cx, hf_read_slice(in));
+    r.topic = hf_read_slice(in);
+    r.partition = hf_payload_int64(in);
+    r.target = hf_payload_int64(in);
+    r.number = hf_payload_int64(in);
+    if (has_bounds)
+        r.bounds = hf_read_slice(in);
+    if (g.state != GROUP_EMPTY)
+        hf_reply_error(out, ERR_BUSY);
+    else if (!hf_topic_find(g.store, r.topic, &topic))
+        hf_reply_error(out, ERR_NO_TOPIC);
+    else
+        reset_topic(&g, &r, &topic, out);
+    group_close(&g);
 }
 
 static void apply_reset(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    struct hf_group_offset at = {.leader_epoch = -1};
-    int64_t partition, target, number;
-    struct hf_topic_info topic;
-    struct group g;
+    reset(cx, in, out, false);
+}
 
-    if (!group_payload_is(in, "ssiil"))
-        return;
-    group_open(&g, cx, hf_read_slice(in));
-    at.topic = hf_read_slice(in);
-    partition = hf_payload_int64(in);
-    target = hf_payload_int64(in);
-    number = hf_payload_int64(in);
-    if (g.state != GROUP_EMPTY) {
-        hf_reply_error(out, ERR_BUSY);
-    } else if (!hf_topic_find(g.store, at.topic, &topic)) {
-        hf_reply_error(out, ERR_NO_TOPIC);
-    } else {
-        uint32_t n = partition < 0 ? topic.n_partitions : 1;
-
-        /* Only the first partition can fail. */
-        for (uint32_t i = 0; i < n; i++) {
-            at.partition = partition < 0 ? (int32_t)i : (int32_t)partition;
-            at.offset = reset_offset(&g, &at, topic.id, target, number);
-            if (!put_offset(&g, &at, out))
-                break;
-            if (i == 0)
-                hf_reply_array(out, n);
-            hf_reply_int(out, at.offset);
-        }
-    }
-    group_close(&g);
+void group_apply_reset_within(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    reset(cx, in, out, true);
 }
 
 static int plan_delete(struct hf_plan *plan, const struct hf_args *args)
@@ -258,7 +316,7 @@ static bool reply_commit(void *data, const struct group_commit *commit)
         return true;
     if (hf_read_is_too_long(l->cx, l->out, l->start))
         return false;
-    lag = group_lag_of(&l->g, commit, &end);
+    lag = group_served_lag_of(&l->g, commit, &end);
     hf_reply_map(l->out, 7);
     reply_field(l->out, "topic", commit->at.topic);
     reply_int_field(l->out, "partition", commit->at.partition);
@@ -297,6 +355,8 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
     struct hf_slice prefix = list_prefix(args), *names;
     size_t start = out->buf.len, n_names, mark;
     struct hf_buf bytes = {0};
+    struct hf_slots slots;
+    bool is_sharded = hf_stored_slots(cx->store, &slots);
     struct group g;
     uint32_t n = 0;
 
@@ -307,14 +367,15 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
     names = group_all_names(cx->store, &bytes, &n_names);
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     for (size_t i = 0; i < n_names && !hf_read_is_too_long(cx, out, start); i++) {
-        if (names[i].len < prefix.len || !hf_slice_eq(hf_slice(names[i].ptr, prefix.len), prefix))
+        if (names[i].len < prefix.len || !hf_slice_eq(hf_slice(names[i].ptr, prefix.len), prefix) ||
+            (is_sharded && !hf_slots_have(&slots, hf_group_slot(names[i]))))
             continue;
         group_open_to_read(&g, cx->store, names[i]);
         hf_reply_map(out, 4);
         reply_field(out, "name", g.name);
         reply_field(out, "state", hf_slice_str(group_state_name(&g)));
         reply_int_field(out, "members", g.n_members);
-        reply_int_field(out, "lag", group_lag(&g));
+        reply_int_field(out, "lag", group_served_lag(&g));
         group_close(&g);
         n++;
     }
@@ -376,7 +437,7 @@ static void read_describe(struct hf_read_ctx *cx, const struct hf_args *args, st
         reply_field(out, "type", group_text(&g.type));
         reply_field(out, "protocol", group_text(&g.protocol));
         reply_field(out, "leader", group_text(&g.leader));
-        reply_int_field(out, "lag", group_lag(&g));
+        reply_int_field(out, "lag", group_served_lag(&g));
         hf_reply_bulk_str(out, "members");
         hf_reply_array(out, g.n_members);
         for (struct group_members it = {0}; group_members_next(&g, &it);)
@@ -399,7 +460,7 @@ static void visit_delete(const struct hf_args *args, const struct hf_inside *ins
     (void)hf_broker_visit(inside, "group:", args->at[2], HF_ACCESS_WRITE);
 }
 
-static void visit_commit(const struct hf_args *args, const struct hf_inside *inside)
+void group_visit_commit(const struct hf_args *args, const struct hf_inside *inside)
 {
     if (hf_broker_visit(inside, "group:", args->at[2], HF_ACCESS_WRITE))
         (void)hf_broker_visit(inside, "topic:", args->at[3], HF_ACCESS_READ);
@@ -422,6 +483,24 @@ static void visit_list(const struct hf_args *args, const struct hf_inside *insid
                               "group:", list_prefix(args), HF_ACCESS_READ);
 }
 
+int32_t group_slot_of_subcommand(const struct hf_args *args)
+{
+    return (int32_t)hf_group_slot(args->at[2]);
+}
+
+/* Unless it is inside another command, a RESET on several slots becomes `_group-reset` (shard/route/groups.c). */
+static int32_t slot_of_reset(const struct hf_args *args, const struct hf_definition *topic, struct hf_choice choice)
+{
+    int64_t partition;
+
+    (void)choice;
+    if (!hf_arg_is(args, 4, "PARTITION"))
+        return hf_whole_topic_slot(topic);
+    return arg_in(args, 5, 0, INT32_MAX, &partition) ? hf_partition_slot(topic, partition) : HF_SLOT_NONE;
+}
+
+static const struct hf_placing placing_reset = {3, slot_of_reset, hf_topic_definition};
+
 #define GROUP_DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.3.0", complexity, args, summary)
 
 static const struct hf_command subcommands[] = {
@@ -433,7 +512,8 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_WRITE | HF_CMD_FAST,
         .plan = plan_commit,
         .apply = apply_commit,
-        .visit = visit_commit,
+        .visit = group_visit_commit,
+        .slot = group_slot_of_subcommand,
         GROUP_DOC("O(1)",
                   "group:string topic:string partition:integer offset:integer [IFEQ expected:integer] "
                   "[METADATA text:string]",
@@ -448,6 +528,7 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_READ | HF_CMD_FAST,
         .read = read_offset,
         .visit = visit_reader,
+        .slot = group_slot_of_subcommand,
         GROUP_DOC("O(1)", "group:string topic:string partition:integer",
                   "Returns the offset that a group has committed for a partition, or nil."),
     },
@@ -458,15 +539,16 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_READ,
         .read = read_offsets,
         .visit = visit_reader,
+        .slot = group_slot_of_subcommand,
         GROUP_DOC("O(N log N) with N the number of the group's offsets", "group:string [topic:string]",
                   "Returns a map for each committed offset of a group: topic, partition, offset, end, lag, the time "
-                  "of the commit, and metadata."),
+                  "of the commit, and metadata. The end and the lag are -1 if the partition's shard is unreachable."),
     },
     {
         .name = "hf.group|list",
         .level = HF_LEVEL_TOPICS,
         .arity = -2,
-        .flags = HF_CMD_READ,
+        .flags = HF_CMD_READ | HF_CMD_EVERY_SHARD,
         .read = read_list,
         .visit = visit_list,
         GROUP_DOC("O(N log N) with N the number of groups and offsets", "[prefix:string]",
@@ -479,6 +561,7 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_READ,
         .read = read_describe,
         .visit = visit_reader,
+        .slot = group_slot_of_subcommand,
         GROUP_DOC("O(N log N) with N the number of the group's members and offsets", "group:string",
                   "Returns a map that describes a group and its members with their partitions, or nil."),
     },
@@ -490,8 +573,10 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_WRITE,
         .plan = plan_reset,
         .apply = apply_reset,
+        .placing = &placing_reset,
         .audit = {HF_AUDIT_TOPICS, 2, 2, 0, false},
-        .visit = visit_commit,
+        .visit = group_visit_commit,
+        .slot = group_slot_of_subcommand,
         GROUP_DOC("O(N) with N the number of partitions",
                   "group:string topic:string [PARTITION partition:integer] (FIRST | END | OFFSET offset:integer | "
                   "SHIFT delta:integer)",
@@ -509,6 +594,7 @@ static const struct hf_command subcommands[] = {
         .categories = HF_CATEGORY_DANGEROUS,
         .audit = {HF_AUDIT_TOPICS, 2, 1, 0, false},
         .visit = visit_delete,
+        .slot = group_slot_of_subcommand,
         GROUP_DOC("O(1); with TOPIC, O(N log N) with N the number of the group's offsets",
                   "group:string [TOPIC topic:string]",
                   "Deletes a group without members, and returns 1, or 0 if it does not exist. With TOPIC, deletes "

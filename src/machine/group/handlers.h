@@ -65,6 +65,21 @@ uint32_t group_offsets_prune(struct group *g, struct hf_slice topic);
 int64_t group_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
 int64_t group_lag(const struct group *g);
 
+/* ---- lags.c -------------------------------------------------------------------------------------- */
+
+/* Like the two functions above, but return -1 if they would need a partition that this shard does not serve. */
+int64_t group_served_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
+int64_t group_served_lag(const struct group *g);
+group_read_fn group_read_commits;
+
+/* ---- client.c ------------------------------------------------------------------------------------ */
+
+/* `_group-reset` has the arguments of HF.GROUP RESET, with the bounds (ops.h) in place of RESET. */
+int group_plan_reset_within(struct hf_plan *plan, const struct hf_args *args);
+group_apply_fn group_apply_reset_within;
+void group_visit_commit(const struct hf_args *args, const struct hf_inside *inside);
+int32_t group_slot_of_subcommand(const struct hf_args *args);
+
 /* ---- offset_delete.c ----------------------------------------------------------------------------- */
 
 group_apply_fn group_apply_delete_offsets;

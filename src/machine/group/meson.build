@@ -5,6 +5,7 @@ group_files = files(
   'client.c',
   'consumer.c',
   'drop.c',
+  'lags.c',
   'membership.c',
   'migrate.c',
   'offset_delete.c',

@@ -26,6 +26,9 @@ enum hf_group_op {
      * topic, i64 kind)*; see beat.h */
     HF_OP_GROUP_BEAT,
     HF_OP_GROUP_ALTER, /* i64 only validate, (bytes group, i64 session timeout, i64 heartbeat interval)* */
+    /* Level 6. As HF_GROUP_RESET, then bytes bounds: u64 topic id, and i64 first and i64 end offset of each partition
+     * (-1 = unknown) */
+    HF_OP_GROUP_RESET_WITHIN,
 };
 
 enum hf_group_reset {

@@ -51,6 +51,7 @@ struct world {
     struct script_user *user; /* whose rights it has; NULL: all */
     int32_t slot;             /* of its declared keys */
     bool has_left_slot;
+    uint64_t free_work; /* of checking the slot, which earlier releases do not count */
 };
 
 /* ---- commands -------------------------------------------------------------------------------------- */
@@ -153,6 +154,7 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
 
 static void run_write(struct world *w, const struct hf_command *row, const struct hf_args *words, struct hf_reply *out)
 {
+    uint32_t topic_slot = w->apply->topic_slot;
     struct hf_reader in;
 
     w->plan.database = (uint8_t)hf_store_selected(w->store);
@@ -167,7 +169,9 @@ static void run_write(struct world *w, const struct hf_command *row, const struc
         return;
     }
     in = hf_reader(hf_buf_slice(&w->plan.payload));
+    w->apply->topic_slot = w->slot >= 0 ? (uint32_t)w->slot + 1 : 0;
     row->apply(w->apply, &in, out);
+    w->apply->topic_slot = topic_slot;
     hf_apply_payload_end(&in, row->name);
     hf_feed_changes(w->apply->feed, w->store, row->op, hf_buf_slice(&w->plan.payload));
 }
@@ -201,7 +205,10 @@ static bool has_failed_for_slot(const struct world *w)
 
 static bool may_use_slot(struct world *w, const struct hf_command *row, const struct hf_args *words)
 {
-    w->has_left_slot = w->has_left_slot || hf_command_leaves_slot(row, words, w->slot);
+    uint64_t before = hf_store_work(w->store);
+
+    w->has_left_slot = w->has_left_slot || hf_command_leaves_slot(w->store, row, words, w->slot);
+    w->free_work += hf_store_work(w->store) - before;
     return !has_failed_for_slot(w);
 }
 
@@ -242,11 +249,12 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
 
 static uint64_t run_command(struct script_call *call, const struct hf_args *words, struct hf_reply *out)
 {
-    const struct world *w = call->data;
+    struct world *w = call->data;
     uint64_t before = hf_store_work(w->store);
 
+    w->free_work = 0;
     run_any(call, words, out);
-    return hf_store_work(w->store) - before;
+    return hf_store_work(w->store) - before - w->free_work;
 }
 
 static bool may_run(struct script_call *call, const struct hf_command *row, const struct hf_args *words)

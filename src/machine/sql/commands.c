@@ -128,8 +128,7 @@ static bool may_use_slot(struct batch *b, const struct hf_command *row, const st
     struct hf_store *store = b->cx->store;
 
     if (!b->has_left_slot)
-        b->has_left_slot =
-            hf_command_leaves_slot(row, words, hf_sql_database_slot(hf_store_pages_selected_name(store)));
+        b->has_left_slot = hf_command_leaves_slot(store, row, words, (int32_t)b->cx->topic_slot - 1);
     return !b->has_left_slot || !hf_stored_is_sharded(store);
 }
 
@@ -169,8 +168,10 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     struct hf_reader rows = hf_reader(commands);
     unsigned database = hf_store_selected(cx->store);
     struct hf_args words = {0};
+    uint32_t topic_slot = cx->topic_slot;
     bool has_failed = false;
 
+    cx->topic_slot = (uint32_t)hf_sql_database_slot(hf_store_pages_selected_name(cx->store)) + 1;
     find_user(&b);
     hf_store_select(cx->store, 0);
     saved = hf_apply_save(cx);
@@ -192,6 +193,7 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     if (b.has_left_slot && !out->discard)
         hf_monitor_count_crossing(HF_CROSSING_TRIGGER);
     hf_store_select(cx->store, database);
+    cx->topic_slot = topic_slot;
     in->failed = in->failed || rows.failed;
     hf_free(words.at);
     hf_acl_user_free(b.user);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "command/feed.h"
 #include "command/shortage.h"
+#include "command/stored_map.h"
 #include "topic/ops.h"
 
 /* Whether apply can rely on the header. The records and the checksum are the front's to check. */
@@ -122,7 +123,7 @@ struct produce {
     uint32_t n_headers;
 };
 
-/* Collects the headers in `headers`. Returns NULL or an error message. */
+/* Collects the headers in `headers`, unless that is NULL. Returns NULL or an error message. */
 static const char *parse_produce(const struct hf_args *args, struct produce *r, struct hf_buf *headers)
 {
     bool is_tombstone = false;
@@ -143,8 +144,9 @@ static const char *parse_produce(const struct hf_args *args, struct produce *r, 
             if (!hf_arg_int64(args, ++i, &r->timestamp) || r->timestamp < 0)
                 return "ERR the timestamp must be in milliseconds since 1970";
         } else if (hf_arg_is(args, i, "HEADER") && left >= 2) {
-            hf_buf_put_slice(headers, args->at[++i]);
-            hf_buf_put_slice(headers, args->at[++i]);
+            for (uint32_t k = 1; headers != NULL && k <= 2; k++)
+                hf_buf_put_slice(headers, args->at[i + k]);
+            i += 2;
             r->n_headers++;
         } else if (hf_arg_is(args, i, "TOMBSTONE")) {
             is_tombstone = true;
@@ -155,6 +157,17 @@ static const char *parse_produce(const struct hf_args *args, struct produce *r, 
     if (is_tombstone == ((r->flags & PRODUCE_HAS_VALUE) != 0))
         return "ERR a record needs either VALUE or TOMBSTONE";
     return NULL;
+}
+
+bool topic_parse_destination(const struct hf_args *args, int64_t *partition, bool *has_key, struct hf_slice *key)
+{
+    struct produce r = {.partition = -1, .timestamp = -1};
+    bool is_valid = parse_produce(args, &r, NULL) == NULL;
+
+    *partition = r.partition;
+    *has_key = (r.flags & PRODUCE_HAS_KEY) != 0;
+    *key = r.key;
+    return is_valid;
 }
 
 TOPIC_PLAN(topic_plan_produce)
@@ -214,7 +227,8 @@ static void build_batch(struct hf_apply_ctx *cx, struct hf_reader *in, struct pr
     hf_free(headers);
 }
 
-/* Records without a key share a partition within an entry, so those of one transaction stay in order. */
+/* Records without a key share a partition within an entry, so those of one transaction stay in order. With
+ * several shards, the slot of the command selects that partition. */
 static int64_t choose_partition(const struct hf_apply_ctx *cx, const struct topic *t, const struct produce *r)
 {
     struct hf_prng prng;
@@ -223,6 +237,13 @@ static int64_t choose_partition(const struct hf_apply_ctx *cx, const struct topi
         return r->partition;
     if (r->flags & PRODUCE_HAS_KEY)
         return hf_partition_of_key(r->key, t->n_partitions);
+    if (cx->topic_slot != 0 && hf_stored_is_sharded(cx->store)) {
+        struct hf_definition d = topic_definition(t);
+        int64_t index = topic_partition_in(&d, cx->topic_slot - 1);
+
+        if (!d.is_tagged)
+            return index >= 0 ? index : 0;
+    }
     hf_prng_seed(&prng, cx->revision >> 16);
     return (int64_t)hf_prng_below(&prng, t->n_partitions);
 }
@@ -235,8 +256,14 @@ static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, str
     struct hf_batch batch;
     int64_t index;
 
-    if (!topic_ensure(cx, r->topic, true, t, problem))
+    if (!topic_ensure(cx, r->topic, true, t, problem)) {
+        if (problem->error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION && hf_stored_is_sharded(cx->store))
+            topic_fail(problem, problem->error,
+                       "topic '%.*s' does not exist, and with several shards HF.PRODUCE creates no topic: use "
+                       "HF.TOPIC CREATE",
+                       (int)r->topic.len, (const char *)r->topic.ptr);
         return false;
+    }
     if (parse_batch(bytes, &batch))
         error = check_batch(cx, t, &batch, (r->flags & PRODUCE_HAS_KEY) != 0);
     if (error == HF_KAFKA_MESSAGE_TOO_LARGE)
@@ -253,6 +280,17 @@ static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, str
     return partition_require(cx->store, t, index, p, problem);
 }
 
+/* The claim does not cover a topic that an earlier command of the same transaction has created or grown. */
+static bool leaves_slot(const struct hf_apply_ctx *cx, const struct topic *t, const struct partition *p)
+{
+    struct hf_definition d;
+
+    if (cx->topic_slot == 0 || !hf_stored_is_sharded(cx->store))
+        return false;
+    d = topic_definition(t);
+    return hf_partition_slot(&d, p->index) != (int32_t)cx->topic_slot - 1;
+}
+
 static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_slice batch, struct hf_reply *out)
 {
     struct problem problem;
@@ -265,6 +303,8 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
         cx->is_refused = true;
     } else if (!find_partition(cx, r, batch, &t, &p, &problem)) {
         topic_reply_problem(out, &problem);
+    } else if (leaves_slot(cx, &t, &p)) {
+        hf_reply_error(out, HF_ERR_CROSSSLOT);
     } else if (append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, &result) != HF_KAFKA_NONE) {
         hf_reply_error(out, "ERR " NEEDS_KEY);
     } else {

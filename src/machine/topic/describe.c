@@ -185,16 +185,19 @@ static void describe(struct hf_store *s, const struct topic *t, struct hf_reply 
 {
     uint8_t uuid[HF_TOPIC_UUID_BYTES];
     char hex[2 * HF_TOPIC_UUID_BYTES + 1];
+    struct hf_definition d = topic_definition(t);
+    bool is_sharded = hf_stored_is_sharded(s);
     struct hf_buf overrides = {0};
     struct partition p;
     int64_t bytes = 0;
 
-    for (uint32_t i = 0; i < t->n_partitions && partition_get(s, t->id, i, &p); i++)
-        bytes += p.bytes;
+    for (uint32_t i = 0; i < t->n_partitions; i++)
+        if (partition_get_owned(s, t, i, &p))
+            bytes += p.bytes;
     topic_uuid(t, uuid);
     hf_format_hex(hex, uuid, sizeof uuid);
     topic_get_overrides(s, t, &overrides);
-    hf_reply_map(out, 6);
+    hf_reply_map(out, is_sharded ? 7 : 6);
     hf_reply_bulk_str(out, "name");
     hf_reply_bulk(out, topic_name(t));
     hf_reply_bulk_str(out, "id");
@@ -206,21 +209,38 @@ static void describe(struct hf_store *s, const struct topic *t, struct hf_reply 
     hf_reply_bulk_str(out, "overrides");
     settings_reply_given(hf_buf_slice(&overrides), out);
     hf_buf_free(&overrides);
+    if (!is_sharded)
+        return;
+    hf_reply_bulk_str(out, "slots");
+    hf_reply_array(out, t->n_partitions);
+    for (uint32_t i = 0; i < t->n_partitions; i++)
+        hf_reply_int(out, hf_partition_slot(&d, i));
 }
 
+/* The client's node replaces each null by the value from another shard (shard/route/merge.c). */
 static void list_partitions(struct hf_store *s, const struct topic *t, struct hf_reply *out)
 {
+    struct hf_definition d = topic_definition(t);
+    bool is_sharded = hf_stored_is_sharded(s);
+
     hf_reply_array(out, t->n_partitions);
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         struct partition p;
 
-        partition_get(s, t->id, i, &p);
-        hf_reply_map(out, 5);
+        if (!partition_get_owned(s, t, i, &p)) {
+            hf_reply_null(out);
+            continue;
+        }
+        hf_reply_map(out, is_sharded ? 7 : 5);
         reply_field(out, "partition", i);
         reply_field(out, "first", p.first);
         reply_field(out, "stable", partition_stable(&p));
         reply_field(out, "end", p.end);
         reply_field(out, "bytes", p.bytes);
+        if (is_sharded) {
+            reply_field(out, "slot", hf_partition_slot(&d, i));
+            reply_field(out, "shard", hf_stored_shard(s));
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 #ifndef HF_TOPIC_HANDLERS_H
 #define HF_TOPIC_HANDLERS_H
 
+#include "topic/slots.h"
 #include "topic/state.h"
 
 #define TOPIC_PLAN(name)  int name(struct hf_plan *plan, const struct hf_args *args)
@@ -26,6 +27,16 @@ static inline bool has_more(const struct hf_reader *in)
 TOPIC_APPLY(topic_apply_append);
 TOPIC_PLAN(topic_plan_produce);
 TOPIC_APPLY(topic_apply_produce);
+/* Gets what selects the partition of HF.PRODUCE; -1 = no PARTITION. Returns false if the arguments are invalid. */
+bool topic_parse_destination(const struct hf_args *args, int64_t *partition, bool *has_key, struct hf_slice *key);
+
+/* slots.c */
+extern const struct hf_placing topic_placing_produce, topic_placing_fetch, topic_placing_partition, topic_placing_whole;
+struct hf_definition topic_definition(const struct topic *t);
+/* Returns the partition of an untagged topic that has this slot, or -1. */
+int64_t topic_partition_in(const struct hf_definition *topic, uint32_t slot);
+TOPIC_READ(topic_read_places);
+TOPIC_READ(topic_read_ranges);
 
 /* producer.c */
 TOPIC_APPLY(topic_apply_producer_init);

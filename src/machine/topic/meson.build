@@ -23,6 +23,7 @@ topic_files = files(
   'search.c',
   'settings.c',
   'sizes.c',
+  'slots.c',
   'sweep.c',
   'tier.c',
   'tier_plan.c',

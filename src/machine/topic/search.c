@@ -168,8 +168,14 @@ TOPIC_READ(topic_read_seek)
     } else {
         hf_reply_array(out, t.n_partitions);
         for (uint32_t i = 0; i < t.n_partitions && !hf_read_is_too_long(cx, out, start); i++) {
-            partition_get(cx->store, t.id, i, &p);
-            search(cx->store, &p, true, time, out);
+            struct fetched_writer w;
+
+            if (partition_get_owned(cx->store, &t, i, &p)) {
+                search(cx->store, &p, true, time, out);
+            } else { /* it becomes -1, which the client's node replaces (shard/route/merge.c) */
+                fetched_begin(&w, out, HF_KAFKA_NOT_LEADER_OR_FOLLOWER, i, NULL, -1, -1);
+                fetched_end(&w, hf_slice(NULL, 0));
+            }
         }
     }
     hf_store_select(cx->store, before);

@@ -2,12 +2,14 @@
  *
  * The selected database belongs to the connection, so a command is wrapped in an internal command that names it: `_in`
  * for writes, `_in-read` for reads. Commands in database 0 are not wrapped unless the client tracks keys. In that case
- * `_in` identifies the origin of the changes, and both wrappers can return the keys that scripts read. */
+ * `_in` identifies the origin of the changes, and both wrappers can return the keys that scripts read. With
+ * several shards, they also check the claim of a command with topics (command/placed.h). */
 #include "command/args.h"
 #include "command/carrier.h"
 #include "command/feed.h"
 #include "command/nest.h"
 #include "command/ops.h"
+#include "command/placed.h"
 #include "command/rows.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
@@ -34,6 +36,27 @@ static struct hf_args inner_words(const struct hf_args *args)
     return (struct hf_args){.at = args->at + 2, .n = args->n - 2};
 }
 
+static void list_topics(const struct hf_args *words, struct hf_buf *names)
+{
+    const struct hf_command *row = hf_command_resolve_internal(words);
+
+    if (row == NULL)
+        row = hf_command_resolve(words, &(struct hf_reply){.discard = true});
+    if (row != NULL)
+        hf_command_list_topics(row, words, names);
+}
+
+static void put_claim(struct hf_plan *plan, struct hf_carrier carrier, const struct hf_args *words)
+{
+    struct hf_buf names = {0};
+
+    hf_plan_needs(plan, HF_LEVEL_SHARDS);
+    list_topics(words, &names);
+    carrier.topics = hf_buf_slice(&names);
+    hf_carrier_put(&plan->payload, &carrier);
+    hf_buf_free(&names);
+}
+
 static int plan_in(struct hf_plan *plan, const struct hf_args *args)
 {
     struct hf_args words = inner_words(args);
@@ -47,7 +70,10 @@ static int plan_in(struct hf_plan *plan, const struct hf_args *args)
         hf_plan_needs(plan, HF_LEVEL_CORRECTIONS);
     if (carrier.is_full)
         hf_plan_needs(plan, HF_LEVEL_EVICTION);
-    hf_carrier_put(&plan->payload, &carrier);
+    if (carrier.claim != 0)
+        put_claim(plan, carrier, &words);
+    else
+        hf_carrier_put(&plan->payload, &carrier);
     plan->database = carrier.database;
     rc = hf_plan_nested(plan, &words, plan->depth == 0 ? ALLOWED | HF_NEST_OUTERMOST : ALLOWED, "select");
     if (hf_arg_is(&words, 0, "hf.once"))
@@ -64,19 +90,25 @@ static void visit_in(const struct hf_args *args, const struct hf_inside *inside)
         (void)inside->on_command(inside->data, &words);
 }
 
-/* HF.ONCE is nested in no other command, and its carrier does not count towards HF_NEST_DEPTH_MAX. */
+/* These are nested in no other command, and their carrier does not count towards HF_NEST_DEPTH_MAX. */
+static bool is_outermost(const struct hf_command *row)
+{
+    return row != NULL && (row->op == HF_OP_ONCE || (row->placing && (row->flags & HF_CMD_NO_MULTI)));
+}
+
 static void apply_carried(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    struct hf_reader rest = *in, once;
+    struct hf_reader rest = *in, inner;
+    const struct hf_command *row = hf_command_by_op(hf_read_u16(&rest));
 
-    if (cx->depth != 0 || hf_read_u16(&rest) != HF_OP_ONCE) {
+    if (cx->depth != 0 || !is_outermost(row)) {
         hf_apply_nested(cx, in, out);
         return;
     }
-    once = hf_reader(hf_read_slice(&rest));
-    hf_command_by_op(HF_OP_ONCE)->apply(cx, &once, out);
+    inner = hf_reader(hf_read_slice(&rest));
+    row->apply(cx, &inner, out);
     *in = rest;
-    in->failed = in->failed || !hf_reader_done(&once);
+    in->failed = in->failed || !hf_reader_done(&inner);
 }
 
 static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
@@ -88,6 +120,13 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
 
     if (in->failed)
         return;
+    if (carrier.claim != 0 && hf_claim_is_stale(cx->store, carrier.claim, carrier.topics)) {
+        hf_skip_nested(in);
+        hf_reply_error(out, HF_ERR_STALE_CLAIM);
+        return;
+    }
+    if (carrier.claim != 0)
+        cx->topic_slot = (uint32_t)(hf_claim_slot(carrier.claim) + 1);
     if (carrier.user.len != 0)
         cx->user = carrier.user;
     hf_store_select(cx->store, carrier.database);
@@ -108,7 +147,27 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
     if (cx->feed && carrier.origin != 0)
         cx->feed->origin = 0;
     cx->user = user;
+    if (carrier.claim != 0)
+        cx->topic_slot = 0;
     hf_store_select(cx->store, before);
+}
+
+/* A read with a claim may be one that no transaction allows, such as HF.FETCH. */
+static const struct hf_command *resolve_claimed(struct hf_store *s, uint64_t claim, const struct hf_args *words,
+                                                struct hf_reply *out)
+{
+    const struct hf_command *row = hf_command_resolve(words, &(struct hf_reply){.discard = true});
+    struct hf_buf names = {0};
+    bool is_stale;
+
+    list_topics(words, &names);
+    is_stale = hf_claim_is_stale(s, claim, hf_buf_slice(&names));
+    hf_buf_free(&names);
+    if (is_stale) {
+        hf_reply_error(out, HF_ERR_STALE_CLAIM);
+        return NULL;
+    }
+    return row && row->placing ? row : hf_nested_resolve(words, HF_NEST_READS | HF_NEST_INTERNAL, "select", out);
 }
 
 static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -123,7 +182,8 @@ static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct h
         hf_reply_error(out, HF_ERR_DATABASE);
         return;
     }
-    row = hf_nested_resolve(&words, HF_NEST_READS | HF_NEST_INTERNAL, "select", out);
+    row = carrier.claim != 0 ? resolve_claimed(cx->store, carrier.claim, &words, out)
+                             : hf_nested_resolve(&words, HF_NEST_READS | HF_NEST_INTERNAL, "select", out);
     if (row == NULL)
         return;
     if (row->read == NULL || row->read == read_in) {

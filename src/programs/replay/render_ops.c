@@ -1050,6 +1050,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_GROUP_BEAT] = ROW("$ bbbiiibbbbbbi *bi", .flags = INTERNAL),
     [HF_OP_HF_GROUP_COMMIT] = ROW("$ btii % METADATA?b", 0, expected_offset),
     [HF_OP_HF_GROUP_RESET] = ROW("$ bt PARTITION?i %", 0, reset_target),
+    [HF_OP_GROUP_RESET_WITHIN] = ROW("HF.GROUP RESET bt PARTITION?i % _b", 0, reset_target),
     [HF_OP_HF_GROUP_DELETE] = ROW("$ b ?t"),
     [HF_OP_GROUP_DELETE_OFFSETS] = ROW("$ b *ti"),
     [HF_OP_GROUP_ALTER] = ROW("$ i *bii"),

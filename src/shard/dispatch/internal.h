@@ -483,6 +483,8 @@ static inline bool hf_dispatch_checks_slots(const struct hf_lane *lane)
 }
 /* Reports whether this node must not run the command, or return its reply. */
 bool hf_dispatch_is_foreign(const struct hf_dispatch_req *req);
+/* Reports whether the state has refused the command's claim (command/placed.h). */
+bool hf_dispatch_is_stale(const struct hf_dispatch_req *req);
 /* Reports whether a write without a user must wait for hf_dispatch_is_barred too. */
 bool hf_dispatch_depends_on_map(const struct hf_dispatch_req *req);
 /* On the leader, after the command has started: reports whether the log may contain an unapplied split. */

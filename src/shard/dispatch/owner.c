@@ -3,7 +3,7 @@
  *
  * A command whose slot is foreign or waits for a split is MISROUTED. It does not wait here, where it would delay the
  * other commands of its node. Its lane then refuses the later commands too, so that none overtakes it (R231). */
-#include "command/slot.h"
+#include "command/placed.h"
 #include "dispatch/wait.h"
 #include "map/recovery.h"
 
@@ -28,6 +28,25 @@ static bool follows_misrouted(const struct hf_dispatch_req *req)
     return req->seq > req->lane->misrouted.after && req->seq <= req->lane->misrouted.until;
 }
 
+/* A command with topics has the slot of its claim, unless it runs in every shard. */
+static int32_t slot_of(const struct hf_dispatch_req *req)
+{
+    int32_t slot;
+
+    if (req->context.carrier.claim != 0)
+        return hf_claim_slot(req->context.carrier.claim);
+    slot = hf_command_slot(req->command, &req->args);
+    return slot == HF_SLOT_TOPICS && req->context.n_shards != 0 ? HF_SLOT_ALL : slot;
+}
+
+bool hf_dispatch_is_stale(const struct hf_dispatch_req *req)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+
+    return req->context.carrier.claim != 0 && hf_read_u8(&in) == HF_REPLY_ERROR &&
+           hf_slice_is(hf_read_slice(&in), HF_ERR_STALE_CLAIM);
+}
+
 static bool serves(const struct hf_dispatcher *d, const struct hf_dispatch_req *req, int32_t slot)
 {
     const struct hf_map *map;
@@ -48,7 +67,7 @@ static bool serves(const struct hf_dispatcher *d, const struct hf_dispatch_req *
     if (slot == HF_SLOT_ALL)
         return req->context.n_shards == map->n_shards && !(map->split.is_pending && map->split.parent == own);
     if (slot < 0) /* the router refuses several slots, because it knows what an earlier attempt may have done */
-        return slot != HF_SLOT_SEVERAL;
+        return slot != HF_SLOT_SEVERAL && slot != HF_SLOT_TOPICS;
     return map->owners[slot] == own && !hf_map_is_waiting(map, (uint32_t)slot);
 }
 
@@ -58,7 +77,7 @@ bool hf_dispatch_is_foreign(const struct hf_dispatch_req *req)
 
     if (!hf_dispatch_checks_slots(req->lane) || is_about_node(req->command))
         return false;
-    return follows_misrouted(req) || (d->is_sharded && !serves(d, req, hf_command_slot(req->command, &req->args)));
+    return follows_misrouted(req) || hf_dispatch_is_stale(req) || (d->is_sharded && !serves(d, req, slot_of(req)));
 }
 
 bool hf_dispatch_depends_on_map(const struct hf_dispatch_req *req)

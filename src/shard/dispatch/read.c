@@ -645,10 +645,10 @@ static enum hf_wait start_linearizable(struct hf_dispatcher *d, struct hf_lane *
     return WAIT_NOTHING;
 }
 
-/* A token is an index in one log. Only a client of the cluster port knows which. */
+/* A token is an index in one log. Only a client of the cluster port knows which, except for topics and groups. */
 static bool has_no_tokens(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
-    return d->is_sharded && !req->is_for_cluster;
+    return d->is_sharded && (!req->is_for_cluster || hf_dispatch_is_of_topics(req));
 }
 
 static enum hf_wait start_wait(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)

@@ -143,8 +143,11 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
 {
     struct hf_dispatcher *d = req->lane->d;
     uint64_t term = req->lane->term;
-    bool must_wait = fate == HF_FATE_APPLIED && req->outcome == HF_OUTCOME_REPLIED && is_delayed(req);
+    bool must_wait;
 
+    if (req->context.carrier.claim != 0 && fate == HF_FATE_APPLIED && hf_dispatch_is_stale(req))
+        hf_dispatch_set_misrouted(req);
+    must_wait = fate == HF_FATE_APPLIED && req->outcome == HF_OUTCOME_REPLIED && is_delayed(req);
     if (!must_wait)
         hf_dispatch_landed(req);
     d->growing.in_flight -= req->growing_bytes;
@@ -154,7 +157,7 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
         hf_dispatch_end_change(d, fate);
     switch (fate) {
     case HF_FATE_APPLIED:
-        if (req->outcome == HF_OUTCOME_MISROUTED) { /* by hf_dispatch_fail_sql */
+        if (req->outcome == HF_OUTCOME_MISROUTED) { /* also by hf_dispatch_fail_sql */
             hf_dispatch_finish(req, END_MISROUTED);
             break;
         }

@@ -100,6 +100,8 @@ void hf_waiter_settle(struct hf_dispatcher *d, struct hf_waiter *w, bool has_som
 /* wait_topic.c */
 /* Reports whether the read cannot wait on this node any longer, and must return to its lane. */
 bool hf_waiter_is_misplaced(const struct hf_waiter *w);
+/* Another shard has replied. Returns true if the read has found nothing, and is sent again to wait there. */
+bool hf_waiter_send_to_wait(struct hf_waiter *w);
 
 /* wait_read.c */
 /* Makes the arguments those of the client again, because the front uses them after the waiter is freed. */

@@ -51,7 +51,7 @@ bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
     if (req->lane->is_remote && !w->is_sent_to_wait) /* that node does the waiting */
         return false;
     if (hf_dispatch_is_of_topics(req))
-        return false;
+        return w->d->foreign && hf_waiter_send_to_wait(w);
     if (hf_reply_first_tag(flat) != HF_REPLY_PUSH)
         return hf_waiter_look_at_wrong_type(w);
     w->has_waited = true;

@@ -1,5 +1,8 @@
 /* wait_topic.c: reads of HF_GROUP_TOPIC that wait, as broker/broker.h describes. Unlike XREAD, such a read waits on the
- * node that has run it, and the state provides the reply after a timeout. */
+ * node that has run it, and the state provides the reply after a timeout.
+ *
+ * HF.FETCH for another shard is sent twice, as XREAD is (wait_read.c), so that its client's node knows the meaning of
+ * END and the remaining time when the leader changes or the partition moves. */
 #include "base/mem.h"
 #include "dispatch/wait.h"
 
@@ -14,32 +17,56 @@ static void set_argument(struct hf_waiter *w, uint64_t i, struct hf_slice word)
         args->at[i] = word;
 }
 
-/* The arguments may point into the PUSH afterwards, so the waiter keeps it. */
-static void join(struct hf_waiter *w, struct hf_reply *push)
+/* Replaces the arguments, and with `joins` joins the lines. They may point into the PUSH afterwards, so the waiter
+ * keeps it. */
+static void take_push(struct hf_waiter *w, struct hf_reply *push, bool joins)
 {
     struct hf_reader in = hf_reader(hf_buf_slice(&push->buf));
-    struct hf_slice *names;
-    uint32_t n = 0;
+    bool is_first = w->ids.len == 0; /* otherwise its arguments are fixed */
+    struct hf_buf names = {0};
 
     (void)hf_read_u8(&in);
-    names = hf_calloc((size_t)hf_read_u32(&in) + 1, sizeof *names);
-    while (hf_reader_left(&in) != 0) {
+    (void)hf_read_u32(&in);
+    while (hf_reader_left(&in) != 0 && !in.failed) {
         if (hf_read_u8(&in) == HF_REPLY_INT) {
             uint64_t i = hf_read_u64(&in);
+            struct hf_slice word;
 
             (void)hf_read_u8(&in);
-            set_argument(w, i, hf_read_slice(&in));
+            word = hf_read_slice(&in);
+            if (is_first)
+                set_argument(w, i, word);
         } else {
-            names[n++] = hf_read_slice(&in);
+            struct hf_slice name = hf_read_slice(&in);
+
+            hf_buf_put(&names, &name, sizeof name);
         }
     }
-    hf_waiter_join_topic_lines(w, names, n);
-    hf_waiter_start_timer(w);
-    hf_free(names);
-    if (w->ids.len == 0) { /* otherwise it has waited before, and its arguments are fixed */
+    if (joins) {
+        hf_waiter_join_topic_lines(w, (void *)names.data, (uint32_t)(names.len / sizeof(struct hf_slice)));
+        hf_waiter_start_timer(w);
+    }
+    hf_buf_free(&names);
+    w->has_waited = w->req->command->placing != NULL;
+    if (is_first) {
         w->ids = push->buf;
         push->buf = (struct hf_buf){0};
     }
+}
+
+bool hf_waiter_send_to_wait(struct hf_waiter *w)
+{
+    struct hf_dispatch_req *req = w->req;
+
+    if (hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) != HF_REPLY_PUSH)
+        return false;
+    take_push(w, &req->reply, false);
+    hf_reply_free(&req->reply);
+    if (w->unblocked != HF_UNBLOCK_NOT)
+        w->deadline_ms = 1;
+    hf_dispatch_landed(req);
+    hf_dispatch_put_back(req);
+    return true;
 }
 
 bool hf_waiter_is_misplaced(const struct hf_waiter *w)
@@ -59,8 +86,10 @@ bool hf_dispatch_wait_for_topic(struct hf_dispatch_req *req)
             hf_waiter_leave_lines(w);
         return !req->lane->is_closed && hf_dispatch_call_hook(req);
     }
+    if (req->lane->is_from_other_shard && req->command->placing && !w->is_sent_to_wait)
+        return false;
     if (!w->is_in_line) {
-        join(w, &req->reply);
+        take_push(w, &req->reply, true);
         /* The feed of later entries may have been delivered before this reply. */
         w->is_called = w->d->topic_index > req->index;
     }

@@ -1,12 +1,27 @@
 /* internal.h: the state of routes, private to this folder.
  *
- *   route.c   which command goes to which lane, and when
- *   every.c   commands that run in every shard
- *   merge.c   their replies; lifetime.c has those about leases and sessions */
+ *   route.c        which command goes to which lane, and when
+ *   every.c        commands that run in every shard
+ *   merge.c        their replies; lifetime.c has those about leases and sessions
+ *   topics.c       commands whose slot depends on the definitions of topics
+ *   definitions.c  the cache of those
+ *   groups.c       the lags and resets of groups
+ *   collect.c      the node's own reads in several shards; ranges.c reads partitions */
 #ifndef HF_ROUTE_INTERNAL_H
 #define HF_ROUTE_INTERNAL_H
 
-#include "route/route.h"
+#include "base/table.h"
+#include "command/placed.h"
+#include "route/collect.h"
+
+#define ROUTE_RETRY_MS 20u
+
+struct definitions {
+    struct hf_table table;
+    uint32_t seed;
+    uint64_t epoch; /* rises when an entry is removed or replaced */
+    struct hf_feed_listener listener;
+};
 
 struct hf_router {
     struct hf_router_parts parts;
@@ -19,6 +34,11 @@ struct hf_router {
     struct hf_prng prng;
     struct hf_counter **crossings; /* by the id of the command */
     const struct hf_command *scan, *list, *uncounted;
+    const struct hf_command *fetch, *groups, *describe, *offsets, *reset;
+    struct definitions definitions;
+    struct hf_list counts; /* topics.c */
+    uint32_t n_counts;
+    uint64_t salt; /* of the last route */
 };
 
 struct hf_route {
@@ -36,6 +56,13 @@ struct hf_route {
     uint64_t seq;
     uint64_t retry_ms, retry_version; /* misrouted commands wait for this time, or for another version of the map */
     struct every *every;              /* the progress of `first`; NULL = it has not begun */
+    struct group_job *job;            /* likewise */
+    struct lookup *lookup;            /* of the definitions for `first` */
+    bool is_verifying, is_verified;   /* they are being read, or were read, linearizably for it */
+    bool has_claims;                  /* the lanes may have commands with claims */
+    uint64_t epoch;                   /* of the definitions by which those were routed */
+    uint64_t salt;
+    bool is_inner; /* of a group_job */
     bool was_full;
     void (*on_ready)(void *data);
     void *ready_data;
@@ -45,6 +72,59 @@ struct hf_route {
 
 /* route.c */
 struct hf_lane *route_lane(struct hf_route *route, uint32_t shard);
+/* Reports whether all lanes are empty. */
+bool route_is_idle(const struct hf_route *route);
+/* Starts what can start. The route may be closed afterwards. */
+void route_resume(struct hf_route *route);
+void route_count_crossing(struct hf_router *r, const struct hf_dispatch_req *req);
+/* These concern route->first. The first three return true if it has left the route, and false if it waits. */
+bool route_stall(struct hf_route *route);
+bool route_start_everywhere(struct hf_route *route, const struct hf_map *map);
+bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32_t slot);
+bool route_redirects(const struct hf_route *route, const struct hf_map *map, int32_t slot);
+void route_deliver(struct hf_route *route, struct hf_lane_result *result);
+
+/* topics.c */
+/* Like route_start_in_slot, for HF_SLOT_TOPICS. */
+bool topics_start(struct hf_route *route, const struct hf_map *map);
+/* Reports whether route->first must wait because it may produce to a topic without naming it. */
+bool topics_delay(struct hf_route *route);
+/* With one shard: counts a command with HF_SLOT_TOPICS if it would fail with several. */
+void topics_count(struct hf_router *r, const struct hf_dispatch_req *req);
+void topics_stop(struct hf_router *r);
+
+/* definitions.c */
+void definitions_open(struct hf_router *r);
+void definitions_close(struct hf_router *r);
+struct placement {
+    bool is_known; /* all definitions are cached. Otherwise the rest is invalid */
+    bool has_absent;
+    int32_t slot;
+    uint64_t claim;
+    uint64_t confirmed; /* the shards that have received all of them, as bits */
+};
+struct placement definitions_place(const struct hf_router *r, const struct hf_dispatch_req *req, uint64_t seed);
+/* Makes the command's definitions unconfirmed. */
+void definitions_doubt(struct hf_router *r, const struct hf_dispatch_req *req);
+/* Reads the definitions for a command from a shard into the cache. is_current is false if the shard is unreachable or
+ * has older ones. The contract is that of collect.h. */
+typedef void lookup_cb(void *data, bool is_current);
+struct lookup *lookup_begin(struct hf_router *r, const struct hf_dispatch_req *req, uint32_t shard,
+                            enum hf_read_level level, lookup_cb *cb, void *data);
+void lookup_cancel(struct lookup *l);
+
+/* groups.c. These concern route->first. */
+bool groups_have_lags(const struct hf_route *route);
+/* Like route_start_in_slot. Call it until the command has left. */
+bool groups_start(struct hf_route *route);
+void groups_free(struct hf_route *route);
+
+/* collect.c */
+/* Returns a request with a copy of the words, as one block. */
+struct hf_dispatch_req *route_new_request(const struct hf_command *command, const struct hf_args *words);
+
+/* ranges.c: makes the result from the replies of `_partitions`. It borrows from them and from the empty `memory`. */
+struct hf_ranges ranges_read(const struct hf_slice *replies, uint32_t n_shards, struct hf_buf *memory);
 
 /* every.c. These concern route->first, and require that the lanes are empty. */
 /* Submits a part to each shard that has not replied. */

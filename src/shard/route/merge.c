@@ -4,46 +4,12 @@
 #include "base/util.h"
 #include "command/args.h"
 #include "route/internal.h"
+#include "route/values.h"
 #include "sql/sql.h"
 
 #include <stdlib.h>
 
 #define ERR_SHAPE "ERR the reply of a shard could not be read"
-
-static struct hf_slice take_value(struct hf_reader *in)
-{
-    const uint8_t *start = in->p;
-
-    hf_reply_skip(in, 1);
-    return hf_slice(start, (size_t)(in->p - start));
-}
-
-static void expect(struct hf_reader *in, enum hf_reply_tag tag)
-{
-    if (hf_read_u8(in) != tag)
-        in->failed = true;
-}
-
-static struct hf_slice take_bulk(struct hf_reader *in)
-{
-    expect(in, HF_REPLY_BULK);
-    return hf_read_slice(in);
-}
-
-static uint32_t take_container(struct hf_reader *in, enum hf_reply_tag tag)
-{
-    uint32_t n;
-
-    expect(in, tag);
-    n = hf_read_u32(in);
-    return in->failed ? 0 : n;
-}
-
-static void take_pair(struct hf_reader *in)
-{
-    if (take_container(in, HF_REPLY_ARRAY) != 2)
-        in->failed = true;
-}
 
 static void check(const struct hf_reader *in, struct hf_reply *out)
 {
@@ -114,7 +80,7 @@ static void take_list(struct hf_reader *in, struct hf_buf *all, struct hf_slice 
 {
     struct hf_reader own;
 
-    take_pair(in);
+    take_tuple(in, 2);
     if (in->failed)
         return;
     own = hf_reader(take_value(in));
@@ -167,6 +133,85 @@ static void merge_lists(struct hf_reader *in, uint32_t n_replies, uint64_t count
     hf_buf_free(&all);
 }
 
+/* ---- HF.TOPIC and HF.GROUP ----------------------------------------------------------------------------- */
+
+#define ERR_CHANGED "TRYAGAIN the topic has changed while its partitions were read"
+
+/* Each array has a value for each partition: null or -1 if the shard does not serve it. A topic that grows meanwhile
+ * has its former size. */
+static void merge_partitions(struct hf_reader *in, uint32_t n, struct hf_reply *out)
+{
+    struct hf_reader *arrays = hf_calloc(n + 1, sizeof *arrays);
+    uint32_t n_partitions = n != 0 ? UINT32_MAX : 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        uint32_t own;
+
+        arrays[i] = hf_reader(take_value(in));
+        own = take_container(&arrays[i], HF_REPLY_ARRAY);
+        in->failed |= arrays[i].failed;
+        n_partitions = own < n_partitions ? own : n_partitions;
+    }
+    hf_reply_array(out, n_partitions);
+    for (; n_partitions != 0; n_partitions--) {
+        struct hf_slice found = {0};
+
+        for (uint32_t i = 0; i < n; i++) {
+            struct hf_slice value = take_value(&arrays[i]);
+
+            if (hf_reply_first_tag(value) == HF_REPLY_MAP || int_of(value) >= 0)
+                found = value;
+        }
+        if (found.len == 0) {
+            out->buf.len = 0;
+            hf_reply_error(out, ERR_CHANGED);
+            break;
+        }
+        hf_buf_put(&out->buf, found.ptr, found.len);
+    }
+    hf_free(arrays);
+}
+
+static void merge_descriptions(struct hf_reader *in, uint32_t n, struct hf_reply *out)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        struct hf_slice map = take_value(in);
+        int64_t own = int_of(field_of(map, "bytes"));
+
+        in->failed |= own < 0;
+        bytes += (uint64_t)own;
+        if (i == 0)
+            hf_buf_put(&out->buf, map.ptr, map.len);
+    }
+    set_int(out, field_of(hf_buf_slice(&out->buf), "bytes"), (int64_t)bytes);
+}
+
+static void merge_groups(struct hf_reader *in, uint32_t n_replies, struct hf_reply *out)
+{
+    struct hf_buf all = {0};
+    struct listed *items;
+    size_t n;
+
+    for (uint32_t i = 0; i < n_replies; i++) {
+        for (n = take_container(in, HF_REPLY_ARRAY); n != 0 && !in->failed; n--) {
+            struct listed item = {.value = take_value(in)};
+
+            item.name = bulk_of(field_of(item.value, "name"));
+            hf_buf_put(&all, &item, sizeof item);
+        }
+    }
+    items = (struct listed *)(void *)all.data;
+    n = all.len / sizeof *items;
+    if (n != 0)
+        qsort(items, n, sizeof *items, compare_listed);
+    hf_reply_array(out, (uint32_t)n);
+    for (size_t i = 0; i < n; i++)
+        hf_buf_put(&out->buf, items[i].value.ptr, items[i].value.len);
+    hf_buf_free(&all);
+}
+
 /* ---- all commands ------------------------------------------------------------------------------------- */
 
 void merge_replies(struct hf_router *r, const struct hf_dispatch_req *req, struct hf_slice replies, uint32_t n,
@@ -176,6 +221,12 @@ void merge_replies(struct hf_router *r, const struct hf_dispatch_req *req, struc
 
     if (req->command == r->list)
         merge_lists(&in, n, hf_sql_list_count(&req->args), out);
+    else if (req->command == r->groups)
+        merge_groups(&in, n, out);
+    else if (req->command->placing && hf_reply_first_tag(replies) == HF_REPLY_MAP)
+        merge_descriptions(&in, n, out);
+    else if (req->command->placing)
+        merge_partitions(&in, n, out);
     else if (req->command->flags & HF_CMD_COMMON)
         merge_lifetimes(&in, n, &req->args, out);
     else if (hf_reply_first_tag(replies) == HF_REPLY_INT)
@@ -198,7 +249,7 @@ void merge_scan(struct hf_slice reply, uint64_t shard, uint32_t n_shards, struct
         hf_reply_error(out, HF_ERR_CURSOR);
         return;
     }
-    take_pair(&in);
+    take_tuple(&in, 2);
     if (!hf_parse_int64(take_bulk(&in), &cursor) || (uint64_t)cursor >> ROUTE_CURSOR_BITS != 0)
         in.failed = true;
     if (cursor == 0)

@@ -13,7 +13,6 @@
 #include "command/slot.h"
 #include "route/internal.h"
 
-#define RETRY_MS 20u
 /* Clients of the cluster port do not retry NOLEADER, so they wait longer by the time after which a split is canceled.
  * TRYAGAIN would not do: some do not retry that either, and a retry changes the order of a pipeline. */
 #define SPLIT_MS 30000u
@@ -106,7 +105,23 @@ static bool are_lanes_empty(const struct hf_route *route, const struct hf_lane *
     return find_lane(route, hf_lane_is_empty, false, except) == NULL;
 }
 
+bool route_is_idle(const struct hf_route *route)
+{
+    return are_lanes_empty(route, NULL);
+}
+
 /* ---- the queue ---------------------------------------------------------------------------------------- */
+
+/* Discards the preparations for the first command. */
+static void forget_first(struct hf_route *route)
+{
+    if (route->lookup)
+        lookup_cancel(route->lookup);
+    if (route->job)
+        groups_free(route);
+    route->lookup = NULL;
+    route->is_verified = false;
+}
 
 /* The commands of one lane return in order, so the search begins at the last one that has returned. */
 static void enqueue(struct hf_route *route, struct hf_dispatch_req *req)
@@ -119,6 +134,8 @@ static void enqueue(struct hf_route *route, struct hf_dispatch_req *req)
         at = &route->returned->routed.next;
     while (*at && (*at)->routed.seq < req->routed.seq)
         at = &(*at)->routed.next;
+    if (at == &route->first)
+        forget_first(route);
     req->routed.next = *at;
     *at = req;
     if (req->routed.next == NULL)
@@ -134,6 +151,7 @@ static void dequeue(struct hf_route *route, struct hf_lane *lane, struct hf_lane
 {
     struct hf_dispatch_req *req = route->first;
 
+    forget_first(route);
     route->first = req->routed.next;
     if (route->first == NULL)
         route->last = NULL;
@@ -148,19 +166,24 @@ static void dequeue(struct hf_route *route, struct hf_lane *lane, struct hf_lane
         hf_rights_release(req->user);
 }
 
+void route_deliver(struct hf_route *route, struct hf_lane_result *result)
+{
+    dequeue(route, route->own, result);
+}
+
 static void end_first(struct hf_route *route, enum hf_cause cause, uint64_t detail)
 {
     struct hf_lane_result result = {.outcome = hf_outcome_of(cause), .cause = cause, .detail = detail};
 
     if (route->every)
         every_finish(route, &result);
-    dequeue(route, route->own, &result);
+    route_deliver(route, &result);
 }
 
 /* ---- starting ----------------------------------------------------------------------------------------- */
 
 /* The first command waits as for a leader. Returns true if it has failed instead. */
-static bool stall(struct hf_route *route)
+bool route_stall(struct hf_route *route)
 {
     struct hf_env *env = route->router->parts.env;
     uint64_t now = now_ms(route);
@@ -174,7 +197,7 @@ static bool stall(struct hf_route *route)
         return true;
     }
     if (!hf_timer_is_active(&route->timer))
-        env->timer_start(env, &route->timer, RETRY_MS);
+        env->timer_start(env, &route->timer, ROUTE_RETRY_MS);
     return false;
 }
 
@@ -199,67 +222,86 @@ static bool send_to(struct hf_route *route, uint32_t shard, bool is_fence)
     return true;
 }
 
-static bool start_everywhere(struct hf_route *route, const struct hf_map *map)
+bool route_start_everywhere(struct hf_route *route, const struct hf_map *map)
 {
-    if (!are_lanes_empty(route, NULL))
+    if (!route_is_idle(route))
         return false;
     if (every_has_ended(route)) {
         end_first(route, HF_CAUSE_NONE, 0);
         return true;
     }
     if (map->split.is_pending)
-        return stall(route);
+        return route_stall(route);
     every_submit(route, map);
     return false;
 }
 
 /* A client of the cluster port follows a redirection, unless it would lose what the command may have taken. It sends
- * commands about the common state to any node. */
-static bool is_redirected(const struct hf_dispatch_req *req, int32_t slot)
+ * commands about the common state, topics and groups to any node. */
+bool route_redirects(const struct hf_route *route, const struct hf_map *map, int32_t slot)
 {
-    return req->is_for_cluster && (slot != 0 || hf_command_has_keys(req->command)) && !hf_dispatch_may_have_taken(req);
+    const struct hf_dispatch_req *req = route->first;
+
+    return req->is_for_cluster && map->owners[slot] != hf_mesh_shard(route->router->parts.mesh) &&
+           (slot != 0 || hf_command_has_keys(req->command)) && !hf_dispatch_may_have_taken(req) &&
+           hf_command_has_key_slot(req->command, &req->args);
 }
 
-/* Returns false if the first command has to wait. */
-static bool start_sharded(struct hf_route *route, const struct hf_map *map)
+bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32_t slot)
 {
     struct hf_dispatch_req *req = route->first;
-    uint32_t own = hf_mesh_shard(route->router->parts.mesh);
-    int32_t slot = hf_command_slot(req->command, &req->args);
 
     if (slot == HF_SLOT_SEVERAL) {
         end_first(route, HF_CAUSE_CROSS_SLOT, 0);
         return true;
     }
-    if (slot == HF_SLOT_ALL && (!req->is_for_cluster || (req->command->flags & HF_CMD_COMMON)))
-        return start_everywhere(route, map);
+    if (slot == HF_SLOT_ALL &&
+        (!req->is_for_cluster || (req->command->flags & HF_CMD_COMMON) || req->command->doc.group == HF_GROUP_TOPIC))
+        return route_start_everywhere(route, map);
     if (slot == HF_SLOT_ALL)
         req->context.n_shards = map->n_shards;
     if (slot < 0)
-        return send_to(route, own, true);
+        return send_to(route, hf_mesh_shard(route->router->parts.mesh), true);
     if (hf_map_is_waiting(map, (uint32_t)slot))
-        return stall(route);
-    if (map->owners[slot] != own && is_redirected(req, slot)) {
+        return route_stall(route);
+    if (route_redirects(route, map, slot)) {
         end_first(route, HF_CAUSE_MISROUTED, (uint64_t)slot);
         return true;
     }
     return send_to(route, map->owners[slot], slot == 0 || blocks(req));
 }
 
+/* Returns false if the first command has to wait. */
+static bool start_sharded(struct hf_route *route, const struct hf_map *map)
+{
+    int32_t slot = hf_command_slot(route->first->command, &route->first->args);
+
+    if (route->every)
+        return route_start_everywhere(route, map);
+    if (route->has_claims && topics_delay(route))
+        return false;
+    if (slot == HF_SLOT_TOPICS)
+        return topics_start(route, map);
+    return groups_have_lags(route) ? groups_start(route) : route_start_in_slot(route, map, slot);
+}
+
 static bool start_first(struct hf_route *route)
 {
     const struct hf_map *map = hf_mesh_map(route->router->parts.mesh);
 
+    if (route->job)
+        return groups_start(route);
     if (route->layout != layout_of(map)) {
-        if (!are_lanes_empty(route, NULL))
+        if (!route_is_idle(route))
             return false;
         if (now_ms(route) < route->retry_ms && version_of(map) == route->retry_version)
-            return stall(route);
+            return route_stall(route);
         route->layout = layout_of(map);
     }
     route->retry_version = version_of(map);
     if (route->layout != 0)
         return start_sharded(route, map);
+    route->first->context.carrier.claim = 0;
     dequeue(route, route->own, NULL);
     return true;
 }
@@ -270,7 +312,7 @@ static void advance(struct hf_route *route)
         ;
 }
 
-static void resume(struct hf_route *route)
+void route_resume(struct hf_route *route)
 {
     advance(route);
     if (route->was_full && route->n <= route->router->queue_max / 2) {
@@ -281,12 +323,12 @@ static void resume(struct hf_route *route)
 
 static void on_task(struct hf_task *task)
 {
-    resume(task->data);
+    route_resume(task->data);
 }
 
 static void on_timer(struct hf_timer *timer)
 {
-    resume(timer->data);
+    route_resume(timer->data);
 }
 
 static void on_empty(struct hf_lane_owner *owner)
@@ -302,7 +344,7 @@ static void on_misrouted(struct hf_lane_owner *owner, struct hf_dispatch_req *re
     struct hf_route *route = HF_CONTAINER_OF(owner, struct hf_route, owner);
 
     route->layout = LAYOUT_UNKNOWN;
-    route->retry_ms = now_ms(route) + RETRY_MS;
+    route->retry_ms = now_ms(route) + ROUTE_RETRY_MS;
     on_empty(owner);
     if (every_is_part(req)) {
         if (req->user)
@@ -312,6 +354,8 @@ static void on_misrouted(struct hf_lane_owner *owner, struct hf_dispatch_req *re
     }
     if (req->duration_us / 1000 >= SERVED_MS && blocks(req))
         req->routed.deadline_ms = 0;
+    if (req->context.carrier.claim != 0)
+        definitions_doubt(route->router, req);
     enqueue(route, req);
 }
 
@@ -326,6 +370,22 @@ static void count_crossing(struct hf_router *r, const struct hf_command *command
     if (r->crossings[command->id] == NULL)
         r->crossings[command->id] = hf_cross_slot_counter(r->parts.stats, command->name);
     hf_counter_add(r->crossings[command->id], 1);
+}
+
+void route_count_crossing(struct hf_router *r, const struct hf_dispatch_req *req)
+{
+    count_crossing(r, req->counts_as ? req->counts_as : req->command);
+}
+
+/* With several shards, topics_start counts the commands with topics. */
+static void check_crossing(struct hf_router *r, const struct hf_dispatch_req *req)
+{
+    int32_t slot = hf_command_slot(req->command, &req->args);
+
+    if (slot == HF_SLOT_SEVERAL)
+        route_count_crossing(r, req);
+    else if (slot == HF_SLOT_TOPICS && r->layout == 0)
+        topics_count(r, req);
 }
 
 bool hf_router_refuses(struct hf_router *r, const struct hf_command *command, const struct hf_args *args)
@@ -343,6 +403,7 @@ struct hf_route *hf_route_open(struct hf_router *r)
     struct hf_route *route = hf_calloc(1, sizeof *route);
 
     route->router = r;
+    route->salt = r->salt += UINT64_C(1) << 40;
     route->owner = (struct hf_lane_owner){.on_misrouted = on_misrouted, .on_empty = on_empty};
     route->task = (struct hf_task){.data = route, .cb = on_task};
     route->timer = (struct hf_timer){.data = route, .cb = on_timer};
@@ -378,8 +439,8 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
 {
     req->routed.seq = ++route->seq;
     req->routed.deadline_ms = 0;
-    if (hf_command_may_cross_slots(req->command) && hf_command_slot(req->command, &req->args) == HF_SLOT_SEVERAL)
-        count_crossing(route->router, req->counts_as ? req->counts_as : req->command);
+    if (hf_command_may_cross_slots(req->command))
+        check_crossing(route->router, req);
     if ((route->layout | route->router->layout) == 0) {
         hf_lane_submit(route->own, req);
         return;
@@ -414,7 +475,7 @@ uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatc
 
 static bool holds_blocked(const struct hf_route *route)
 {
-    return route->first && blocks(route->first) && are_lanes_empty(route, NULL);
+    return route->first && blocks(route->first) && route_is_idle(route);
 }
 
 bool hf_route_unblock(struct hf_route *route, enum hf_unblock how)
@@ -485,13 +546,20 @@ struct hf_router *hf_router_open(const struct hf_router_parts *parts)
     struct hf_router *r = hf_calloc(1, sizeof *r);
 
     r->parts = *parts;
+    definitions_open(r);
     r->parts.config = NULL;
+    r->salt = parts->config->seed;
     r->timeout_ms = parts->config->no_leader_timeout_ms;
     r->queue_max = parts->config->lane_queue_max;
     hf_prng_seed(&r->prng, parts->config->seed);
     r->scan = hf_command_find(hf_slice_str("scan"));
     r->list = hf_command_find_full(hf_slice_str("sql.database|list"));
     r->uncounted = hf_command_internal(hf_slice_str(HF_COMMAND_IN));
+    r->fetch = hf_command_find(hf_slice_str("hf.fetch"));
+    r->groups = hf_command_find_full(hf_slice_str("hf.group|list"));
+    r->describe = hf_command_find_full(hf_slice_str("hf.group|describe"));
+    r->offsets = hf_command_find_full(hf_slice_str("hf.group|offsets"));
+    r->reset = hf_command_find_full(hf_slice_str("hf.group|reset"));
     r->listener = (struct hf_mesh_listener){.data = r, .cb = on_mesh};
     hf_mesh_add_listener(parts->mesh, &r->listener);
     on_mesh(r);
@@ -504,6 +572,8 @@ void hf_router_stop(struct hf_router *r)
         return;
     r->is_stopped = true;
     hf_mesh_remove_listener(r->parts.mesh, &r->listener);
+    topics_stop(r);
+    definitions_close(r);
     if (r->returns)
         hf_route_close(r->returns, NULL);
     r->returns = NULL;

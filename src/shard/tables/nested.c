@@ -61,7 +61,7 @@ static bool read_shape(uint16_t op, struct hf_reader *in, struct shape *shape)
     *shape = (struct shape){.is_conditional = op != HF_OP_IN};
     switch (op) {
     case HF_OP_IN:
-        (void)hf_carrier_read(in);
+        shape->is_conditional = hf_carrier_read(in).claim != 0;
         break;
     case HF_OP_ONCE:
         (void)hf_read_bytes(in, 5 * sizeof(uint64_t));

@@ -224,6 +224,7 @@ static const char *const examples[][2] = {
     {"_group-expel g 1 m 5", "!_GROUP-EXPEL g 1 m 5"},
     {"hf.group commit g a 0 5 ifeq -1 metadata x", "HF.GROUP COMMIT g a 0 5 IFEQ -1 METADATA x"},
     {"hf.group reset g a partition 1 shift -2", "HF.GROUP RESET g a PARTITION 1 SHIFT -2"},
+    {"_group-reset bounds g a end", "HF.GROUP RESET g a END"},
     {"hf.group delete g", "HF.GROUP DELETE g"},
     {"_txn-init t 1 2 3", "!_TXN-INIT t 1 2 3"},
     {"_txn-add t 1 2 a 0", "!_TXN-ADD t 1 2 a 0"},
