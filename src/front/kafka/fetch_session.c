@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "command/feed.h"
+#include "command/stored_map.h"
 #include "kafka/internal.h"
 #include "topic/topic.h"
 
@@ -256,7 +257,7 @@ static void on_feed(void *data, struct hf_slice records)
         struct hf_slice topic;
         uint32_t index;
 
-        if (r.kind == HF_FEED_GAP) {
+        if (r.kind == HF_FEED_GAP || (r.kind == HF_FEED_BROKER && hf_slice_eq(r.name, HF_FEED_NAME_MAP))) {
             for (w = hf_table_first(&all->watches); w != NULL; w = hf_table_next(&all->watches, &w->link))
                 note_changes(w);
         } else if (r.kind == HF_FEED_BROKER && hf_partition_of_feed_name(r.name, &topic, &index)) {

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/feed.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -129,5 +130,6 @@ bool hf_stored_map_put(struct hf_apply_ctx *cx, struct hf_map *m)
     put_if_changed(cx->store, hf_slice_str(child), hf_slice_str("")); /* of a canceled split */
     put_if_changed(cx->store, hf_slice_str(HF_SETTING_OWN_SHARD), hf_slice_str(hf_map_is_sharded(m) ? "0" : ""));
     cx->are_settings_changed = true;
+    hf_feed_broker(cx->feed, HF_FEED_NAME_MAP);
     return true;
 }

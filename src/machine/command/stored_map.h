@@ -11,6 +11,9 @@
 
 #define HF_ERR_ARCHIVE_SHARDS "the archive requires a single shard, and this cluster has several or is being split"
 
+/* The name of the HF_FEED_BROKER record for a change of the map, by which any partition may have left or resumed. */
+#define HF_FEED_NAME_MAP hf_slice("t*", 2)
+
 /* hf_map_is_sharded, at the cost of looking up one setting. */
 bool hf_stored_is_sharded(struct hf_store *s);
 /* The shard that has this state. */

@@ -117,6 +117,8 @@ static bool write_setting(struct hf_apply_ctx *cx, struct hf_slice name, struct 
     cx->are_settings_changed = true;
     if (hf_slice_is(name, HF_SETTING_POINT))
         common_follow_point(cx, value);
+    if (hf_slice_is(name, HF_SETTING_MAP))
+        hf_feed_broker(cx->feed, HF_FEED_NAME_MAP);
     hf_buf_free(&own);
     return true;
 }

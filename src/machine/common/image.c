@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "command/args.h"
+#include "command/feed.h"
 #include "command/stored_map.h"
 #include "topic/events.h"
 #include "topic/fence.h"
@@ -168,6 +169,7 @@ bool hf_common_begin_recovery(struct hf_store *s, const uint8_t incarnation[16],
 static void delete_mark(struct hf_apply_ctx *cx)
 {
     hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_RECOVERY), hf_slice_str(""));
+    hf_feed_broker(cx->feed, HF_FEED_NAME_MAP);
     cx->are_settings_changed = true;
     hf_topic_end_recovery(cx);
 }

@@ -6,6 +6,7 @@
 #include "placement/internal.h"
 #include "store/pages.h"
 #include "store/scatter.h"
+#include "topic/foreign.h"
 
 /* Of one part of the search. Each takes a few milliseconds. */
 #define KEYS_MAX          1024u
@@ -32,6 +33,8 @@ static bool is_foreign(const struct owner *owner, unsigned kind, struct hf_slice
     if (kind == HF_DROP_BROKER)
         return (!owner->is_first && name.len != 0 && name.ptr[0] == TRANSACTION_ROWS) ||
                hf_group_row_is_foreign(name, &owner->slots);
+    if (kind == HF_DROP_PARTITION) /* topic/foreign.h checks these */
+        return true;
     if (kind == HF_DROP_SETTING)
         return !owner->is_first && hf_slice_eq(name, hf_slice_str(HF_SETTING_SHARD_LOCK));
     return !hf_slots_have(&owner->slots, hf_key_slot(name));
@@ -97,6 +100,17 @@ static bool search_databases(struct visit *v, struct hf_store *s)
     return v->search->name.len != 0;
 }
 
+static void visit_partition(void *data, struct hf_slice name)
+{
+    note(data, name);
+}
+
+static bool search_partitions(struct visit *v, struct hf_store *s)
+{
+    v->search->cursor = hf_foreign_partitions(s, v->search->cursor, visit_partition, v);
+    return v->search->cursor != 0;
+}
+
 void hf_drop_search_some(struct hf_drop_search *search, struct hf_store *s, struct hf_buf *out)
 {
     struct visit v = {.search = search, .out = out};
@@ -113,6 +127,8 @@ void hf_drop_search_some(struct hf_drop_search *search, struct hf_store *s, stru
         has_more = search_keys(&v, s);
     else if (search->kind == HF_DROP_SQL)
         has_more = search_databases(&v, s);
+    else if (search->kind == HF_DROP_PARTITION)
+        has_more = search_partitions(&v, s);
     else if (hf_store_setting_get(s, hf_slice_str(HF_SETTING_SHARD_LOCK), &value))
         note(&v, hf_slice_str(HF_SETTING_SHARD_LOCK));
     if (!has_more && search->kind < HF_DROP_END)
@@ -150,6 +166,8 @@ static bool drop(struct hf_apply_ctx *cx, const struct owner *owner, unsigned ki
     if (kind == HF_DROP_SQL)
         return hf_pages_is_default(name) ? hf_store_pages_clear_default(cx->store)
                                          : hf_store_pages_drop(cx->store, name);
+    if (kind == HF_DROP_PARTITION)
+        return hf_foreign_partition_drop(cx, name);
     if (kind == HF_DROP_SETTING) {
         hf_store_setting_put(cx->store, name, hf_slice_str(""));
         cx->are_settings_changed = true;

@@ -7,6 +7,7 @@
 #include "command/stored_map.h"
 #include "common/common.h"
 #include "placement/placement.h"
+#include "topic/tier.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -59,6 +60,7 @@ static void apply_fork(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         return;
     }
     hf_common_become_child(cx, shard);
+    hf_tier_become_child(cx);
     hf_reply_ok(out);
 }
 

@@ -168,7 +168,7 @@ TOPIC_READ(topic_read_compact_blocks)
     struct topic t;
 
     if (topic_get_by_id(cx->store, (uint64_t)word_int(args, 1), &t) &&
-        partition_get(cx->store, t.id, (uint32_t)word_int(args, 2), &p))
+        partition_get_owned(cx->store, &t, (uint32_t)word_int(args, 2), &p))
         flags = list_step(cx->store, &t, &p, &s);
     if (s.n != 0) /* the first block may begin before `from` */
         transaction_list_ranges(cx->store, &p, ((const struct hf_compact_block *)(void *)s.blocks.data)->first, s.next,
@@ -270,7 +270,7 @@ static bool replace(struct hf_apply_ctx *cx, struct hf_reader *in)
     struct topic t;
 
     if (in->failed || !topic_get_by_id(cx->store, id, &t) || t.revision != revision || !is_compacted(&t) ||
-        index >= t.n_partitions || !partition_get(cx->store, id, (uint32_t)index, &p) ||
+        index >= t.n_partitions || !partition_get_owned(cx->store, &t, (uint32_t)index, &p) ||
         !find_old(cx->store, &p, old, &from, &until) || !are_valid(blocks, from, until))
         return false;
     partition_cut_blocks(cx, &p, from, until);
@@ -299,8 +299,9 @@ static bool end_pass(struct hf_apply_ctx *cx, struct hf_reader *in)
     bool has_tombstones = hf_read_u8(in) != 0;
     struct partition p;
 
-    if (in->failed || index > UINT32_MAX || !partition_get(cx->store, id, (uint32_t)index, &p) ||
-        p.clean_end != clean_end || until < clean_end || until > p.end)
+    if (in->failed || index > UINT32_MAX || hf_partition_ownership(cx->store, id, (uint32_t)index) != HF_OWNED ||
+        !partition_get(cx->store, id, (uint32_t)index, &p) || p.clean_end != clean_end || until < clean_end ||
+        until > p.end)
         return false;
     p.clean_end = until;
     /* An earlier horizon stays until it has been used. */

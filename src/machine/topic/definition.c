@@ -20,6 +20,8 @@ static void remove_partitions(struct hf_apply_ctx *cx, const struct topic *t, ui
 
     for (uint32_t i = from; i < t->n_partitions; i++) {
         if (partition_get(cx->store, t->id, i, &p)) {
+            if (partition_ownership(cx->store, t, i) == HF_FOREIGN)
+                partition_disown(cx, &p, UINT64_MAX);
             partition_remove(cx, &p);
             partition_report(cx, t, i);
         }

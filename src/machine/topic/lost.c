@@ -56,9 +56,12 @@ static void visit_losses(struct hf_store *s, struct hf_slice ids, void (*visit)(
     struct loss l = {0};
 
     while (ids.len != 0 && topic_next(s, l.topic.id + 1, &l.topic)) {
-        for (uint32_t i = 0; i < l.topic.n_partitions && partition_get(s, l.topic.id, i, &l.partition); i++)
+        for (uint32_t i = 0; i < l.topic.n_partitions; i++) {
+            if (!partition_get(s, l.topic.id, i, &l.partition))
+                continue;
             for (int64_t from = 0; find_loss(s, ids, from, &l); from = l.last + 1)
                 visit(data, &l);
+        }
     }
     hf_store_select(s, before);
 }

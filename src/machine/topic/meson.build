@@ -10,6 +10,7 @@ topic_files = files(
   'fence.c',
   'fetch.c',
   'fetched.c',
+  'foreign.c',
   'list_producers.c',
   'lookup.c',
   'lost.c',

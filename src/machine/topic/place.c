@@ -96,3 +96,23 @@ enum hf_ownership hf_partition_ownership(struct hf_store *s, uint64_t topic, uin
     hf_store_select(s, before);
     return ownership;
 }
+
+static bool take_number(struct hf_slice *rest, int64_t *out)
+{
+    const uint8_t *end = rest->len != 0 ? memchr(rest->ptr, '-', rest->len) : NULL;
+    struct hf_slice field = hf_slice(rest->ptr, end != NULL ? (size_t)(end - rest->ptr) : rest->len);
+
+    *rest = end != NULL ? hf_slice(end + 1, rest->len - field.len - 1) : hf_slice_str("");
+    return hf_parse_int64(field, out);
+}
+
+bool partition_parse_name(struct hf_store *s, struct hf_slice text, struct topic *t, uint32_t *index)
+{
+    int64_t id, number;
+
+    if (!take_number(&text, &id) || !take_number(&text, &number) || !topic_get_by_id(s, (uint64_t)id, t) ||
+        number >= t->n_partitions)
+        return false;
+    *index = (uint32_t)number;
+    return true;
+}

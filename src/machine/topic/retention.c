@@ -177,7 +177,7 @@ TOPIC_APPLY(topic_apply_retain)
         struct topic t;
 
         if (!topic_get_by_id(cx->store, id, &t) || t.revision != revision || index >= t.n_partitions ||
-            !partition_get(cx->store, id, (uint32_t)index, &p))
+            !partition_get_owned(cx->store, &t, (uint32_t)index, &p))
             continue;
         partition_trim(cx, &p, first);
         if (opened_ms != 0 && opened_ms == p.opened_ms)

@@ -131,6 +131,8 @@ void topic_delete(struct hf_apply_ctx *cx, const struct topic *t);
 
 struct hf_placement topic_placement(const struct topic *t);
 enum hf_ownership partition_ownership(struct hf_store *s, const struct topic *t, uint32_t index);
+/* Finds the partition of a text such as "7-0", with the id of its topic and its number. Further fields are ignored. */
+bool partition_parse_name(struct hf_store *s, struct hf_slice text, struct topic *t, uint32_t *index);
 
 /* ---- cluster.c ----------------------------------------------------------------------------------- */
 
@@ -275,6 +277,8 @@ void partition_find_oldest(struct hf_store *s, struct partition *p);
 /* Advances the first offset, at most to the end. */
 void partition_trim(struct hf_apply_ctx *cx, struct partition *p, int64_t offset);
 void partition_remove(struct hf_apply_ctx *cx, struct partition *p);
+/* Before the first n segments of a foreign partition are removed: leaves their objects to the other shard. */
+void partition_disown(struct hf_apply_ctx *cx, const struct partition *p, uint64_t n);
 
 /* ---- fence.c ------------------------------------------------------------------------------------- */
 

@@ -1,14 +1,18 @@
 /* tier.c: the commands of the tier. See tier.h. */
 #include "topic/tier.h"
 
+#include "base/mem.h"
 #include "command/feed.h"
 #include "command/rows.h"
+#include "command/stored_map.h"
 #include "topic/handlers.h"
 #include "topic/tier_ops.h"
 
 #include <stdio.h>
 
 #define STATE_KEY       hf_slice_str("o!") /* u8 has-tier, u8 has-adopted, the owner */
+#define ANCESTORS_KEY   hf_slice_str("o<")
+#define OWNER_DIGITS    (HF_TIER_OWNER_BYTES - 1)
 #define SEGMENTS_LISTED 1000u
 
 static void copy_text(char *to, size_t cap, struct hf_slice text)
@@ -26,6 +30,8 @@ struct hf_tier_state hf_tier_state(struct hf_store *s)
         state.has_tier = row.value.ptr[0];
         state.has_adopted = row.value.ptr[1];
         copy_text(state.owner, sizeof state.owner, hf_slice(row.value.ptr + 2, row.value.len - 2));
+        if (hf_stored_shard(s) != 0 && hf_store_get(s, ANCESTORS_KEY, &row))
+            copy_text(state.ancestors, sizeof state.ancestors, row.value);
     }
     hf_store_select(s, before);
     return state;
@@ -40,20 +46,101 @@ static void put_state(struct hf_apply_ctx *cx, const struct hf_tier_state *state
     memcpy(value + 2, state->owner, n);
     hf_store_put(cx->store, STATE_KEY,
                  &(struct hf_row){.type = HF_TYPE_STRING, .version = cx->revision, .value = hf_slice(value, 2 + n)});
+    if (hf_stored_shard(cx->store) != 0)
+        hf_store_put(
+            cx->store, ANCESTORS_KEY,
+            &(struct hf_row){.type = HF_TYPE_STRING, .version = cx->revision, .value = hf_slice_str(state->ancestors)});
     hf_store_select(cx->store, before);
     hf_feed_broker(cx->feed, STATE_KEY);
 }
 
-bool hf_tier_has_written(const char *owner, const char *object)
+static bool is_named_by(const char *owner, size_t n, const char *object)
 {
-    size_t n = strlen(owner);
-
     return strncmp(object, owner, n) == 0 && object[n] == '/';
+}
+
+bool hf_tier_has_written(const struct hf_tier_state *state, const char *owner, const char *object)
+{
+    size_t n = strcmp(state->owner, owner) == 0 ? strlen(state->ancestors) : 0;
+
+    for (size_t at = 0; at + OWNER_DIGITS <= n; at += OWNER_DIGITS)
+        if (is_named_by(state->ancestors + at, OWNER_DIGITS, object))
+            return true;
+    return is_named_by(owner, strlen(owner), object);
 }
 
 bool hf_tier_owns(const struct hf_tier_state *state, const char *owner, const char *object)
 {
-    return hf_tier_has_written(owner, object) || (state->has_adopted && strcmp(state->owner, owner) == 0);
+    return hf_tier_has_written(state, owner, object) || (state->has_adopted && strcmp(state->owner, owner) == 0);
+}
+
+static void set_owner(struct hf_tier_state *state, struct hf_slice owner)
+{
+    if (hf_slice_eq(owner, hf_slice_str(state->owner)))
+        return;
+    state->has_adopted = false;
+    *state->ancestors = '\0';
+    copy_text(state->owner, sizeof state->owner, owner);
+}
+
+/* ---- shards -------------------------------------------------------------------------------------- */
+
+static struct hf_slice owner_of(const struct hf_map_shard *shard, char out[HF_TIER_OWNER_BYTES])
+{
+    hf_format_hex(out, shard->incarnation, sizeof shard->incarnation);
+    return hf_slice_str(out);
+}
+
+/* R306. The objects that are abandoned already remain the parent's to delete. */
+void hf_tier_become_child(struct hf_apply_ctx *cx)
+{
+    struct hf_tier_state state = hf_tier_state(cx->store);
+    struct hf_map *map = *state.owner != '\0' ? hf_stored_map(cx->store) : NULL;
+    char parent[HF_TIER_OWNER_BYTES];
+
+    if (map != NULL && map->split.is_pending) {
+        size_t n;
+
+        set_owner(&state, owner_of(&map->shards[map->split.parent], parent));
+        n = strlen(state.ancestors);
+        copy_text(state.ancestors + n, sizeof state.ancestors - n, hf_slice_str(parent));
+        (void)owner_of(&map->shards[map->n_shards], state.owner);
+        put_state(cx, &state);
+        hf_abandoned_clear(cx->store);
+    }
+    hf_free(map);
+}
+
+/* R307: the other side of a split would not know the new object, and may need the previous one. An object is named
+ * OWNER/TOPIC-PARTITION-... */
+static bool may_name(struct hf_store *s, const char *object)
+{
+    const char *slash = strchr(object, '/');
+    unsigned before;
+    struct topic t;
+    uint32_t index;
+    bool is_owned;
+
+    if (!hf_stored_is_sharded(s))
+        return true;
+    before = hf_broker_enter(s);
+    is_owned = slash != NULL && partition_parse_name(s, hf_slice_str(slash + 1), &t, &index) &&
+               partition_ownership(s, &t, index) == HF_OWNED;
+    hf_store_select(s, before);
+    return is_owned;
+}
+
+/* The announcement of a restored or recovered shard would undo an earlier adoption. */
+static bool is_announced(struct hf_store *s, const struct hf_tier_state *state)
+{
+    struct hf_map *map = hf_stored_is_sharded(s) ? hf_stored_map(s) : NULL;
+    uint32_t shard = hf_stored_shard(s);
+    char owner[HF_TIER_OWNER_BYTES];
+    bool is_current = map == NULL || (shard < map->n_shards &&
+                                      hf_slice_eq(owner_of(&map->shards[shard], owner), hf_slice_str(state->owner)));
+
+    hf_free(map);
+    return is_current;
 }
 
 /* ---- the leader's commands ----------------------------------------------------------------------- */
@@ -62,11 +149,9 @@ static TOPIC_APPLY(apply_announce)
 {
     while (has_more(in)) {
         struct hf_tier_state state = hf_tier_state(cx->store);
-        struct hf_slice owner = hf_read_slice(in);
 
-        state.has_adopted = state.has_adopted && hf_slice_eq(owner, hf_slice_str(state.owner));
+        set_owner(&state, hf_read_slice(in));
         state.has_tier = hf_read_u8(in) != 0;
-        copy_text(state.owner, sizeof state.owner, owner);
         put_state(cx, &state);
     }
     hf_reply_ok(out);
@@ -79,7 +164,8 @@ static TOPIC_APPLY(apply_name)
         char object[HF_SEGMENT_OBJECT_BYTES];
 
         copy_text(object, sizeof object, hf_read_slice(in));
-        hf_segment_name_object(cx->store, cx->revision, id, object);
+        if (may_name(cx->store, object))
+            hf_segment_name_object(cx->store, cx->revision, id, object);
     }
     hf_feed_broker(cx->feed, STATE_KEY);
     hf_reply_ok(out);
@@ -144,6 +230,10 @@ static TOPIC_APPLY(apply_adopt)
     (void)in;
     if (!state.has_tier) {
         hf_reply_error(out, "ERR the cluster has no tier: set tier-url on all nodes");
+        return;
+    }
+    if (!is_announced(cx->store, &state)) {
+        hf_reply_error(out, "TRYAGAIN nothing was executed: a shard has not recorded its new owner yet");
         return;
     }
     state.has_adopted = true;
@@ -241,7 +331,9 @@ PLAN(plan_adopt, 2, "b")
 static const struct hf_command subcommands[] = {
     {.name = "hf.tier|status",
      .arity = 2,
-     READS(read_status),
+     .level = HF_LEVEL_TOPICS,
+     .flags = HF_CMD_READ | HF_CMD_EVERY_SHARD,
+     .read = read_status,
      DOC("O(1)", "",
          "Returns a map: whether a tier is configured, the owner with which the names of new objects begin, whether "
          "the objects of other owners were adopted, the number of unused objects that remain to be deleted, and "
@@ -255,7 +347,11 @@ static const struct hf_command subcommands[] = {
          "state (open, local, uploading, uploaded or remote) and the name of its object.")},
     {.name = "hf.tier|adopt",
      .arity = 2,
-     WRITES(OP_TIER_ADOPT, plan_adopt, apply_adopt),
+     .op = OP_TIER_ADOPT,
+     .level = HF_LEVEL_TOPICS,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_EVERY_SHARD,
+     .plan = plan_adopt,
+     .apply = apply_adopt,
      .categories = HF_CATEGORY_ADMIN | HF_CATEGORY_DANGEROUS,
      .audit = {HF_AUDIT_TOPICS, 0, 0, 0, false},
      DOC("O(1)", "",

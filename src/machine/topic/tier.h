@@ -10,11 +10,15 @@
  *
  * The owner is the incarnation of the cluster in hex, and the name of an object begins with the owner that wrote it. A
  * cluster that was restored or recovered has a new incarnation. It reads the objects of other owners, but neither
- * deletes them nor gives up a file for them until HF.TIER ADOPT, because their owner may still be running. */
+ * deletes them nor gives up a file for them until HF.TIER ADOPT, because their owner may still be running.
+ *
+ * Each shard is an owner. A child inherits the owners of its parent, and its adoption, but has only the objects of its
+ * own partitions. */
 #ifndef HF_TOPIC_TIER_H
 #define HF_TOPIC_TIER_H
 
 #include "command/command.h"
+#include "map/map.h"
 #include "records/remote.h"
 
 extern const struct hf_command hf_tier_commands[], hf_tier_internal_commands[];
@@ -23,16 +27,22 @@ extern const struct hf_command hf_tier_commands[], hf_tier_internal_commands[];
 #define HF_TIER_UPLOADS_MAX  8u  /* in one plan */
 #define HF_TIER_RELEASES_MAX 64u
 
+/* Converts the state of a parent, whose split is pending, into that of the child. */
+void hf_tier_become_child(struct hf_apply_ctx *cx);
+
 /* The functions below only read. They select HF_DATABASE_BROKER themselves and restore the selection. */
 
 /* What the last leader has announced. All zero in a cluster that never had a tier. */
 struct hf_tier_state {
     char owner[HF_TIER_OWNER_BYTES];
     bool has_tier;
-    bool has_adopted; /* a new owner clears it */
+    bool has_adopted; /* a new owner clears it, and the ancestors */
+    /* The owners from which the shard has split off, without separators. */
+    char ancestors[(HF_TIER_OWNER_BYTES - 1) * HF_SHARDS_MAX + 1];
 };
 struct hf_tier_state hf_tier_state(struct hf_store *s);
-bool hf_tier_has_written(const char *owner, const char *object);
+/* Whether the shard with this incarnation, or an ancestor, has named the object. */
+bool hf_tier_has_written(const struct hf_tier_state *state, const char *owner, const char *object);
 /* Whether the cluster with this incarnation may rely on the object, and delete it. */
 bool hf_tier_owns(const struct hf_tier_state *state, const char *owner, const char *object);
 

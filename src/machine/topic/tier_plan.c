@@ -12,6 +12,7 @@
 struct planner {
     struct hf_store *store;
     const char *owner;
+    struct hf_tier_state state;
     int64_t now_ms;
     uint32_t uploads_max;
     struct hf_tier_plan *plan;
@@ -22,7 +23,7 @@ struct planner {
 /* An object of another owner does not count as an upload, even after adoption: that owner may have deleted it. */
 static enum hf_segment_place place_of(const struct planner *p, const struct hf_segment *file)
 {
-    bool is_foreign = file->place == HF_SEGMENT_UPLOADED && !hf_tier_has_written(p->owner, file->object);
+    bool is_foreign = file->place == HF_SEGMENT_UPLOADED && !hf_tier_has_written(&p->state, p->owner, file->object);
 
     return is_foreign ? HF_SEGMENT_LOCAL : file->place;
 }
@@ -142,7 +143,7 @@ static struct hf_tier_cursor scan(struct planner *p, struct hf_tier_cursor at)
             if (++steps > STEPS_A_PLAN || p->plan->n_uploads == p->uploads_max ||
                 p->plan->n_releases == HF_TIER_RELEASES_MAX)
                 return at;
-            if (partition_get(p->store, at.topic, at.partition, &p->partition) &&
+            if (partition_get_owned(p->store, &p->topic, at.partition, &p->partition) &&
                 p->partition.bytes != p->partition.tail_bytes)
                 plan_partition(p);
         }
@@ -156,6 +157,7 @@ void hf_tier_plan(struct hf_store *s, const char *owner, int64_t now_ms, struct 
     struct planner p = {.store = s, .owner = owner, .now_ms = now_ms, .uploads_max = uploads_max, .plan = out};
     unsigned before = hf_broker_enter(s);
 
+    p.state = hf_tier_state(s);
     out->n_uploads = out->n_releases = 0;
     out->due_ms = INT64_MAX;
     out->next = scan(&p, from);

@@ -1,6 +1,8 @@
 /* trim.c: removes batches from the start of a partition. */
 #include "topic/handlers.h"
 
+#include "records/remote.h"
+
 static bool add_block_bytes(void *data, const struct hf_item *item)
 {
     *(int64_t *)data += block_decode(item).at.length;
@@ -86,6 +88,15 @@ void partition_remove(struct hf_apply_ctx *cx, struct partition *p)
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         hf_store_del(cx->store, PART(p, parts[i]));
     hf_store_del(cx->store, PART(p, PART_ROW));
+}
+
+/* R305 */
+void partition_disown(struct hf_apply_ctx *cx, const struct partition *p, uint64_t n)
+{
+    struct segment g;
+
+    for (uint64_t rank = 0; rank < n && p->bytes != p->tail_bytes && segment_at(cx->store, p, rank, &g); rank++)
+        hf_segment_make_local(cx->store, cx->revision, g.id);
 }
 
 void hf_topic_drop_blocks(struct hf_apply_ctx *cx)

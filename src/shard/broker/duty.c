@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "broker/internal.h"
 #include "command/feed.h"
+#include "command/stored_map.h"
 
 struct call {
     struct hf_dispatch_req req; /* first: a closed lane frees the block by it */
@@ -109,7 +110,7 @@ static void on_feed(void *data, struct hf_slice records)
     if (b->term == 0)
         return;
     while (hf_feed_next(&in, &index, &r)) {
-        has_gap |= r.kind == HF_FEED_GAP;
+        has_gap |= r.kind == HF_FEED_GAP || (r.kind == HF_FEED_BROKER && hf_slice_eq(r.name, HF_FEED_NAME_MAP));
         if (r.kind == HF_FEED_BROKER && r.name.len != 0)
             is_seen[r.name.ptr[0]] = true;
     }

@@ -5,6 +5,7 @@
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/resource.h"
+#include "command/stored_map.h"
 #include "dispatch/wait.h"
 
 #include <string.h>
@@ -295,7 +296,9 @@ void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
             d->topic_index = r.index;
         if (hf_list_is_empty(&d->waiters))
             continue;
-        if (r.kind == HF_FEED_BROKER) {
+        if (r.kind == HF_FEED_BROKER && hf_slice_eq(r.name, HF_FEED_NAME_MAP)) { /* R308 */
+            call_all(d, false, TOPIC_LINES);
+        } else if (r.kind == HF_FEED_BROKER) {
             line = find_line(d, TOPIC_LINES, (struct hf_resource){HF_RESOURCE_KEY, r.name});
             if (line)
                 call_line(line, UINT64_MAX, NULL);

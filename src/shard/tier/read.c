@@ -5,6 +5,7 @@
 #include "tier/internal.h"
 
 #include "base/mem.h"
+#include "command/stored_map.h"
 
 /* Consecutive blocks of one segment and one read. */
 struct run {
@@ -29,6 +30,7 @@ struct probe {
     struct transfer transfer;
     char owner[HF_TIER_OWNER_BYTES];
     bool may_go;
+    uint32_t shard; /* of the state */
     struct hf_segment segment;
     struct hf_block last;
     struct backoff backoff;
@@ -267,6 +269,7 @@ static void find_last_block(void *data, struct hf_store *s)
     struct probe *p = &((struct reader *)data)->probe;
     struct hf_tier_state state = hf_tier_state(s);
 
+    p->shard = hf_stored_shard(s);
     p->may_go = hf_segment_get(s, p->id, &p->segment) && p->segment.place == HF_SEGMENT_REMOTE &&
                 hf_tier_owns(&state, p->owner, p->segment.object) && hf_segment_last_block(s, p->id, &p->last);
 }
@@ -276,7 +279,10 @@ static void on_spare_found(void *data, bool is_valid)
     struct reader *r = data;
     struct probe *p = &r->probe;
 
-    if (!is_valid || !p->may_go || atomic_load(&r->tier->is_stopped)) {
+    /* Until a child has applied its fork, it owns none of its parent's objects. */
+    is_valid =
+        is_valid && !atomic_load(&r->tier->is_stopped) && p->shard == hf_consensus_shard(r->tier->parts.consensus);
+    if (!is_valid || !p->may_go) {
         end_probe(r, is_valid ? HF_SPARE_KEEP : HF_SPARE_LATER);
         return;
     }

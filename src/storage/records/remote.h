@@ -16,7 +16,8 @@ void hf_segment_advance(struct hf_store *s, struct hf_records_changes *changes, 
 /* Returns false if there is no such segment, or it is empty. */
 bool hf_segment_last_block(struct hf_store *s, uint64_t segment, struct hf_block *out);
 
-/* Makes a segment LOCAL, without abandoning its object. For a restore that has the files of all segments. */
+/* Makes a segment LOCAL, without abandoning its object. For a restore that has the files of all segments, and before
+ * a shard drops the segment of another. */
 void hf_segment_make_local(struct hf_store *s, uint64_t version, uint64_t segment);
 
 /* An object that no segment uses any more, and that remains to be deleted. */
@@ -28,6 +29,7 @@ struct hf_abandoned_object {
  * two may be the same. Returns false if there is none. */
 bool hf_abandoned_next(struct hf_store *s, const struct hf_abandoned_object *after, struct hf_abandoned_object *out);
 uint64_t hf_abandoned_count(struct hf_store *s);
+void hf_abandoned_clear(struct hf_store *s);
 /* Does nothing if the object is not listed. */
 void hf_abandoned_remove(struct hf_store *s, uint64_t version, const struct hf_abandoned_object *object);
 

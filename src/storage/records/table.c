@@ -342,6 +342,14 @@ uint64_t hf_abandoned_count(struct hf_store *s)
     return n;
 }
 
+void hf_abandoned_clear(struct hf_store *s)
+{
+    unsigned before = enter(s);
+
+    (void)hf_store_del(s, ABANDONED);
+    hf_store_select(s, before);
+}
+
 static uint64_t rank_of_abandoned(struct hf_store *s, const struct hf_abandoned_object *object, bool is_after)
 {
     struct hf_bound bound = {.place = (uint64_t)object->since_ms,
