@@ -77,7 +77,7 @@ LAYERS = {
         "integrity": "acl apply consensus datadir entry peer snapshot inspect records store",
         "propose": "consensus command entry apply resp trace",
         "proxy": "command peer resp",
-        "dispatch": "acl command propose proxy consensus apply resp entry trace integrity pipeline sql",
+        "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline sql",
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
         "route": "acl command dispatch group mesh sql topic",
         "distributor": "apply command common dispatch mesh topic transaction",
@@ -86,8 +86,8 @@ LAYERS = {
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
-        "archiver": "apply archive cipher command consensus dispatch entry inspect integrity object propose snapshot "
-                    "topic",
+        "archiver": "apply archive cipher command consensus dispatch distributor entry inspect integrity mesh object "
+                    "propose snapshot topic",
         "evictor": "apply command dispatch store",
         "quota": "acl apply command dispatch engine entry propose sql store topic",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",

@@ -9,8 +9,6 @@
  * spaces: that of the slots of both sides, or 0 after `cancel`; the parent; and the store ids of the child's nodes. */
 #define HF_SETTING_CLEANUP "shard.cleanup"
 
-#define HF_ERR_ARCHIVE_SHARDS "the archive requires a single shard, and this cluster has several or is being split"
-
 /* The name of the HF_FEED_BROKER record for a change of the map, by which any partition may have left or resumed. */
 #define HF_FEED_NAME_MAP hf_slice("t*", 2)
 

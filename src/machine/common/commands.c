@@ -224,6 +224,12 @@ const struct hf_command hf_commands_common_internal[] = {
      .apply = common_apply_replace},
     {.name = HF_COMMAND_POINT_PAUSE, POINT(HF_OP_POINT_PAUSE), .apply = common_apply_pause},
     {.name = HF_COMMAND_POINT_RESUME, POINT(HF_OP_POINT_RESUME), .apply = common_apply_resume},
+    /* A hook of the dispatcher can delay the reply only of a command of this group. */
+    {.name = HF_COMMAND_ARCHIVE_CALL,
+     .arity = 2,
+     .flags = HF_CMD_READ | HF_CMD_NO_MULTI,
+     .read = common_read_point,
+     .doc.group = HF_GROUP_TOPIC},
     {.name = HF_COMMAND_COMMON_READ, .arity = 3, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_changes},
     {.name = HF_COMMAND_COMMON_HEAD, .arity = 1, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_head},
     {.name = HF_COMMAND_COMMON_IMAGE, .arity = 2, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_image},

@@ -77,6 +77,7 @@ void common_history_events(struct hf_slice history, uint64_t after, struct hf_bu
 void common_history_apply(struct hf_apply_ctx *cx, struct hf_slice history, uint64_t after);
 
 /* point.c */
+void common_read_point(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 int common_plan_point(struct hf_plan *plan, const struct hf_args *args);
 void common_apply_pause(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 void common_apply_resume(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);

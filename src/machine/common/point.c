@@ -44,30 +44,58 @@ void common_follow_point(struct hf_apply_ctx *cx, struct hf_slice value)
         p.until_ms = (uint64_t)cx->now_ms + HF_POINT_PAUSE_MS;
     else if (old.id == p.id && old.term == p.term && (uint64_t)cx->now_ms < old.until_ms)
         p.index = cx->revision >> 16;
+    p.archive_id = id < 0 ? p.id : old.archive_id;
+    p.archive_index = id < 0 ? p.index : old.archive_index;
     hf_buf_printf(&text, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " ", p.id, p.term, p.until_ms, p.index);
+    if (p.archive_id != 0)
+        hf_buf_printf(&text, "%" PRIu64 " %" PRIu64 " ", p.archive_id, p.archive_index);
     hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_OWN_POINT), hf_buf_slice(&text));
     cx->are_settings_changed = true;
     hf_buf_free(&text);
 }
 
 /* During a cleanup, two shards still have the data of one slot. */
-uint32_t hf_common_settled_shards(struct hf_store *s)
+static uint32_t count_shards(struct hf_store *s, bool allows_cleanup)
 {
     struct hf_map *m = hf_stored_map(s);
     uint32_t n = m && !m->split.is_pending ? m->n_shards : 0;
 
-    for (uint32_t id = 0; id < n; id++)
+    for (uint32_t id = 0; id < n && !allows_cleanup; id++)
         if (m->shards[id].is_cleaning)
             n = 0;
     hf_free(m);
     return n;
 }
 
+uint32_t hf_common_settled_shards(struct hf_store *s)
+{
+    return count_shards(s, false);
+}
+
+/* A backup can wait for the end of a cleanup. The archive cannot, because that may take hours. */
+static bool has_shards(struct hf_store *s, uint64_t id, uint64_t n_shards)
+{
+    return n_shards >= 2 && count_shards(s, (int64_t)id < 0) == n_shards;
+}
+
+void common_read_point(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct hf_point p = hf_common_point(cx->store);
+    struct hf_buf bytes = {0};
+
+    (void)args;
+    hf_buf_put_u64(&bytes, hf_store_meta(cx->store)->applied_index);
+    hf_buf_put_u64(&bytes, p.archive_id);
+    hf_buf_put_u64(&bytes, p.archive_index);
+    hf_reply_bulk(out, hf_buf_slice(&bytes));
+    hf_buf_free(&bytes);
+}
+
 int common_plan_point(struct hf_plan *plan, const struct hf_args *args)
 {
     int64_t id, n_shards;
 
-    if (!hf_arg_int64(args, 1, &id) || id <= 0 || !hf_arg_int64(args, 2, &n_shards) || n_shards < 2)
+    if (!hf_arg_int64(args, 1, &id) || id == 0 || !hf_arg_int64(args, 2, &n_shards) || n_shards < 2)
         return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
     hf_buf_put_u64(&plan->payload, (uint64_t)id);
     hf_buf_put_u64(&plan->payload, (uint64_t)n_shards);
@@ -78,7 +106,7 @@ static void log_step(struct hf_apply_ctx *cx, char step, uint64_t id, struct hf_
 {
     struct hf_buf value = {0};
 
-    hf_buf_printf(&value, "%c%" PRIu64, step, id);
+    hf_buf_printf(&value, "%c%" PRId64, step, (int64_t)id);
     hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_POINT), hf_buf_slice(&value));
     common_follow_point(cx, hf_buf_slice(&value));
     hf_buf_free(&value);
@@ -92,7 +120,7 @@ void common_apply_pause(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
 
     if (!hf_reader_done(in))
         return;
-    if (n_shards < 2 || hf_common_settled_shards(cx->store) != n_shards)
+    if (!has_shards(cx->store, id, n_shards))
         hf_reply_error(out, "TRYAGAIN a split or its cleanup is in progress");
     else if (!has_room(cx->store))
         hf_reply_error(out, "ERR the state has too many settings");
@@ -109,7 +137,7 @@ void common_apply_resume(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
 
     if (!hf_reader_done(in))
         return;
-    if (old.id != id || old.until_ms == 0 || hf_common_settled_shards(cx->store) != n_shards)
+    if (old.id != id || old.until_ms == 0 || !has_shards(cx->store, id, n_shards))
         hf_reply_error(out, "TRYAGAIN the restore point is void, because a split or another point has begun");
     else
         log_step(cx, 'r', id, out);

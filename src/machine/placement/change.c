@@ -258,9 +258,6 @@ bool hf_map_step_check_split(const struct hf_map *m, uint32_t parent, struct hf_
 /* R215 */
 static bool check_features(struct hf_store *s, struct hf_reply *err)
 {
-    if (setting_of(s, "config.archive").len != 0)
-        return REFUSE(err,
-                      "ERR a cluster with an archive cannot be split, because the archive requires a single shard");
     if (hf_store_is_expiry_held(s))
         return REFUSE(err, "ERR a cluster that follows a Redis server cannot be split; finish the move first");
     return true;

@@ -8,7 +8,6 @@
 #include "command/hidden.h"
 #include "command/ops.h"
 #include "command/rows.h"
-#include "command/stored_map.h"
 #include "types/types.h"
 
 #include <inttypes.h>
@@ -71,10 +70,6 @@ static void apply_setting(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     if (!is_setting_name(name) || value.len > HF_SETTING_VALUE_MAX)
         in->failed = true;
     hf_apply_payload_end(in, HF_COMMAND_SETTING);
-    if (value.len > 0 && hf_slice_is(name, "config.archive") && hf_stored_is_sharded(cx->store)) { /* R215 */
-        hf_reply_error(out, "ERR " HF_ERR_ARCHIVE_SHARDS);
-        return;
-    }
     if (value.len > 0 && !hf_store_setting_get(cx->store, name, &old)) {
         hf_store_setting_visit(cx->store, count_setting, &n);
         if (n >= HF_SETTINGS_MAX) {

@@ -95,8 +95,6 @@ static bool check_features(struct hf_tool *tool)
         cause = tool->client.why;
     else if (hf_tool_count(r.replies[0]) != 0)
         cause = "it has topics, which require a single shard";
-    else if (hf_info_number(r.replies[1], "archive_enabled") != 0)
-        cause = "it has an archive, which requires a single shard";
     else if (hf_info_field(r.replies[1], "followed0").len != 0)
         cause = "it follows a Redis server; finish that move first";
     hf_tool_request_free(&r);

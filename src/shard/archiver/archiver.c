@@ -86,7 +86,7 @@ static void choose_upload(struct hf_archiver *a)
         archiver_upload_end(a);
     }
     a->parting_until_ms = 0;
-    limit = is_on(a) ? wanted_limit(a) : 0;
+    limit = is_on(a) && !archiver_is_pending_child(a) ? wanted_limit(a) : 0;
     if (a->upload && (limit == 0 || (limit == NO_LIMIT) != (archiver_upload_limit(a->upload) == NO_LIMIT)))
         archiver_upload_end(a);
     if (!a->upload && limit != 0)
@@ -118,6 +118,7 @@ void archiver_review(struct hf_archiver *a)
         return;
     choose_upload(a);
     hold_journal(a);
+    archiver_shard_review(a);
     if (!is_on(a) && !a->upload)
         archiver_digests_clear(&a->digests);
     else if (!hf_timer_is_active(&a->tick))
@@ -135,6 +136,7 @@ static void on_tick(struct hf_timer *timer)
     archiver_requests_expire(a, archiver_boot_ms(a));
     if (!is_on(a))
         return;
+    archiver_shard_tick(a);
     if (a->upload && a->awaited_index > a->progress.archived_index)
         archiver_upload_flush(a->upload);
     archiver_check_tick(a);
@@ -227,6 +229,7 @@ static void set_url(struct hf_archiver *a, struct hf_slice url, const struct bin
     a->role_ms = archiver_boot_ms(a);
     memset(a->errors, 0, sizeof a->errors);
     archiver_requests_expire(a, UINT64_MAX);
+    archiver_shard_forget(a);
     archiver_check_reset(a);
     archiver_review(a);
 }
@@ -280,6 +283,10 @@ void hf_archiver_on_setting(void *data, struct hf_slice name, struct hf_slice va
         set_store(a, hf_slice_is(name, SETTING_STORE) ? &a->amendment : &a->setting, value);
         return;
     }
+    if (hf_slice_is(name, HF_SETTING_MAP) && is_on(a) && a->led_term != 0) {
+        archiver_review(a);
+        return;
+    }
     if (hf_slice_is(name, "config.archive-interval"))
         a->policy.interval_ms = number_or(value, INTERVAL_MS);
     else if (hf_slice_is(name, "config.archive-base-interval"))
@@ -288,6 +295,7 @@ void hf_archiver_on_setting(void *data, struct hf_slice name, struct hf_slice va
         a->policy.retention_ms = number_or(value, RETENTION_S) * 1000;
     else
         return;
+    archiver_points_reschedule(a);
     if (a->upload)
         archiver_upload_flush(a->upload);
     archiver_bases_wake(a->bases);
@@ -344,6 +352,7 @@ struct hf_archiver *hf_archiver_open(const struct hf_archiver_parts *parts, cons
     a->tick = (struct hf_timer){.data = a, .cb = on_tick};
     a->drain.timer = (struct hf_timer){.data = a, .cb = on_drain_timeout};
     a->bases = archiver_bases_open(a);
+    archiver_shard_open(a);
     ops->archiver = a;
     ops->archive_status = archiver_operate_status;
     ops->archive_base = archiver_operate_base;
@@ -369,6 +378,7 @@ void hf_archiver_stop(struct hf_archiver *a)
     env->timer_stop(env, &a->drain.timer);
     archiver_upload_end(a);
     archiver_requests_expire(a, UINT64_MAX);
+    archiver_shard_stop(a);
     archiver_check_stop(a);
     archiver_bases_stop(a->bases);
     hf_worker_close(&a->uploader);
@@ -379,6 +389,7 @@ void hf_archiver_close(struct hf_archiver *a)
     if (!a)
         return;
     archiver_bases_close(a->bases);
+    archiver_points_close(a->points);
     archiver_digests_clear(&a->digests);
     hf_plan_free(&a->plan);
     hf_free(a->setting);

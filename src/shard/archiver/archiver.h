@@ -1,14 +1,17 @@
 /* archiver.h: continuous backup. The leader copies the committed log and base backups to the object store that the
  * cluster setting `archive` names, and deletes what is older than the retention. Every member keeps its journal until
- * the entries are archived. archive/archive.h describes the format. Loop thread only.
+ * the entries are archived. archive/archive.h describes the format. With several shards, each writes its own history,
+ * and the leader of shard 0 adds restore points. Loop thread only.
  *
  * While the setting is empty, this folder has no thread, timer or message. */
 #ifndef HF_ARCHIVER_ARCHIVER_H
 #define HF_ARCHIVER_ARCHIVER_H
 
 #include "apply/apply.h"
+#include "archive/point.h"
 #include "command/operation.h"
 #include "consensus/consensus.h"
+#include "distributor/distributor.h"
 #include "integrity/integrity.h"
 #include "object/object.h"
 #include "propose/propose.h"
@@ -38,6 +41,9 @@ struct hf_archiver_parts {
     struct hf_consensus *consensus;
     struct hf_state *state;
     struct hf_proposer *proposer;
+    struct hf_dispatcher *dispatcher;
+    struct hf_mesh *mesh;
+    struct hf_distributor *distributor;
     struct hf_snapshots *snapshots;
     struct hf_integrity *integrity;
     struct hf_stats *stats;
@@ -82,7 +88,44 @@ struct hf_archiver_findings {
     char others[HF_ARCHIVER_OTHERS_MAX * 56];
 };
 
+/* Whether a shard can take part in a restore point. These numbers are on the wire. */
+enum hf_archiver_condition {
+    HF_ARCHIVER_READY,
+    HF_ARCHIVER_UNREACHABLE,
+    HF_ARCHIVER_RECOVERING,
+    HF_ARCHIVER_FAILING,
+    HF_ARCHIVER_NO_BASE,
+    HF_ARCHIVER_LAGGING,
+    HF_ARCHIVER_CONDITIONS
+};
+
+struct hf_archiver_shard {
+    char history[HF_ARCHIVE_HISTORY_SIZE];
+    uint64_t condition;
+    uint64_t kept_index; /* in the last restore point before the retention; 0 = none is known */
+    int64_t archived_ms, base_ms;
+    uint64_t pending_bytes;
+};
+
+/* What the leader of shard 0 knows about the archive of several shards. All other nodes receive it. */
+struct hf_archiver_summary {
+    uint64_t generation, term, serial; /* of its author; they order the summaries */
+    /* The last restore point, or the moment before the first split. The index is that of shard 0; 0 = none. */
+    uint64_t point_index;
+    int64_t point_ms;
+    int64_t complete_ms; /* it has every write that was acknowledged before this time */
+    int64_t oldest_ms;
+    uint64_t bases_requested, bases_ended;  /* of all shards at once */
+    char obstacle[HF_ARCHIVER_ERROR_BYTES]; /* why the next point is delayed; or "" */
+    char error[HF_ARCHIVER_ERROR_BYTES];    /* of the first shard that has one; or "" */
+    uint64_t n_shards;                      /* 0 = no summary has arrived */
+    struct hf_archiver_shard shards[HF_ARCHIVE_SHARDS_MAX];
+};
+
+/* With several shards, the newest moment, the oldest time and the requests for bases are those of the summary, and so
+ * is the error unless this shard has one. The other fields concern this node's shard. */
 struct hf_archiver_status {
+    const struct hf_archiver_summary *summary; /* NULL with one shard; valid until the next event */
     char url[HF_ARCHIVER_URL_BYTES];           /* "" = the cluster has no archive, and all other fields are 0 */
     char endpoint[HF_ARCHIVER_ENDPOINT_BYTES]; /* that the cluster has recorded; "" = Amazon S3, or none */
     char history[33];
@@ -108,6 +151,8 @@ void hf_archiver_stop(struct hf_archiver *a);
 void hf_archiver_close(struct hf_archiver *a);
 
 void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out);
+/* Appends the fields of a shard as NAME=VALUE,... */
+void hf_archiver_format_shard(const struct hf_archiver_shard *shard, struct hf_buf *out);
 /* Whether the cluster has an archive that lacks this entry. If so, the leader is asked to write it at once. */
 bool hf_archiver_awaits(struct hf_archiver *a, uint64_t index);
 /* Tests whether this node can use `url` as an archive. cb is called once, possibly from inside this call and at the

@@ -6,7 +6,6 @@
  * the tier, which deletes its objects independently. From feature level 6 on, bases share them (segments.h); before,
  * they follow the database in the parts. The manifest is written once the log has reached the index of the base. */
 #include "archiver/internal.h"
-#include "archiver/prune.h"
 #include "archiver/segments.h"
 
 #include "base/crashpoint.h"
@@ -275,6 +274,8 @@ static void on_pruned(struct hf_job *job)
         }
     } else if (b->step == EXPIRING) {
         use_survey(b, &b->pruning.survey);
+        if (b->pruning.has_point_survey)
+            archiver_points_on_survey(a, &b->pruning.points);
         b->schedule.is_surveyed = true;
         b->schedule.surveyed_ms = now_ms(b);
         hf_backoff_reset(&b->schedule.survey_backoff);
@@ -299,6 +300,8 @@ static void start_pruning(struct bases *b)
                                   .retention_ms = b->may_delete ? retention_ms : 0,
                                   .wall_ms = archiver_now_ms(a),
                                   .log_ms = hf_propose_clock_ms(a->parts.proposer)};
+    archiver_limit_pruning(a, &b->pruning);
+    b->pruning.points.expected_index = archiver_points_last_index(a);
     submit(b, run_pruning, on_pruned);
 }
 
@@ -352,6 +355,8 @@ static void on_glance_due(struct hf_timer *timer)
                                 .has_extents = b->schedule.has_extents && b->step == IDLE, /* the steps change them */
                                 .has_others = b->archiver->findings.n_others != 0};
     w->pruning = (struct pruning){.archive = &w->target->archive};
+    archiver_limit_pruning(b->archiver, &w->pruning);
+    w->pruning.has_points = false;
     w->is_outdated = false;
     w->job = (struct hf_job){.data = b, .run = run_glance, .done = on_glanced};
     hf_worker_submit(b->env, &w->worker, &w->job);
@@ -790,6 +795,11 @@ void archiver_bases_wake(struct bases *b)
 {
     if (b->current)
         advance_at(b, 0);
+}
+
+bool archiver_bases_lead_to_end(const struct bases *b)
+{
+    return b->current && !lacks_base(b);
 }
 
 void archiver_bases_stop(struct bases *b)

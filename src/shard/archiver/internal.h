@@ -10,12 +10,14 @@
  *   status.c    the status, and HF.ARCHIVE STATUS
  *   requests.c  HF.ARCHIVE BASE and SYNC
  *   base.c      base backups
- *   segments.c  the segments of a base, which it shares with the preceding one */
+ *   segments.c  the segments of a base, which it shares with the preceding one
+ *   shards.h    lists the files for several shards */
 #ifndef HF_ARCHIVER_INTERNAL_H
 #define HF_ARCHIVER_INTERNAL_H
 
 #include "archive/archive.h"
 #include "archiver/archiver.h"
+#include "archiver/prune.h"
 #include "base/backoff.h"
 #include "base/worker.h"
 
@@ -46,7 +48,7 @@ struct target {
     char url[HF_ARCHIVER_URL_BYTES];
 };
 
-enum activity { ACTIVITY_LOG, ACTIVITY_BASE, ACTIVITY_PRUNE, ACTIVITY_CHECK, ACTIVITIES };
+enum activity { ACTIVITY_LOG, ACTIVITY_BASE, ACTIVITY_PRUNE, ACTIVITY_CHECK, ACTIVITY_POINT, ACTIVITIES };
 
 enum request_kind { REQUEST_BASE = 1, REQUEST_SYNC }; /* on the wire */
 
@@ -117,6 +119,12 @@ struct hf_archiver {
     struct check *checks;
     uint64_t check_due_ms;
     bool is_probed;
+
+    /* shard.c */
+    struct hf_archiver_summary summary;
+    struct hf_command_hook hook;
+    struct hf_list forwards;
+    struct points *points;
 };
 
 /* archiver.c */
@@ -137,6 +145,7 @@ void archiver_upload_begin(struct hf_archiver *a, const char *url, uint64_t limi
 /* Cancels a->upload, if there is one, and clears it. Does not wait. */
 void archiver_upload_end(struct hf_archiver *a);
 uint64_t archiver_upload_limit(const struct upload *u);
+struct target *archiver_upload_target(const struct upload *u);
 /* The last entry that it knows to be archived, or 0. */
 uint64_t archiver_upload_index(const struct upload *u);
 bool archiver_upload_is_failing(const struct upload *u);
@@ -174,6 +183,10 @@ void archiver_notes_reply(struct hf_archiver *a, uint64_t member, uint64_t id, u
 /* requests.c */
 void archiver_operate_base(void *archiver, struct hf_operation *op);
 void archiver_operate_sync(void *archiver, struct hf_operation *op);
+/* On the leader: requests a base of this shard. */
+void archiver_requests_base(struct hf_archiver *a);
+/* On the leader: like SYNC, but only for this shard. It ends after the return. */
+void archiver_requests_flush(struct hf_archiver *a, struct hf_operation *op);
 void archiver_requests_take(struct hf_archiver *a, uint64_t member, uint64_t id, enum request_kind kind);
 void archiver_requests_take_reply(struct hf_archiver *a, uint64_t id, uint64_t result);
 /* This round has archived the log up to `index`, or with 0 it has failed. */
@@ -198,6 +211,8 @@ int64_t archiver_now_ms(const struct hf_archiver *a);
 /* On the leader: derives the newest restorable moment from the other fields of the progress, and forgets a gap that
  * is older than the retention. */
 void archiver_update_newest(struct hf_archiver *a);
+/* Like hf_archiver_status, without the summary. */
+void archiver_own_status(struct hf_archiver *a, struct hf_archiver_status *out);
 /* HF.ARCHIVE STATUS. */
 void archiver_operate_status(void *archiver, struct hf_operation *op);
 
@@ -211,8 +226,39 @@ void archiver_bases_begin(struct bases *b, struct target *t);
 void archiver_bases_end(struct bases *b);
 /* The policy, durable_index, progress.run_index (after a gap) or progress.bases_requested has changed. */
 void archiver_bases_wake(struct bases *b);
+/* Whether this node writes the archive, and knows that a base leads to the end of the log. */
+bool archiver_bases_lead_to_end(const struct bases *b);
 /* Called after archiver_bases_end; ends the threads, before the snapshots are closed. */
 void archiver_bases_stop(struct bases *b);
 void archiver_bases_close(struct bases *b);
+
+/* shard.c */
+/* Whether a shard other than 0 exists, as far as this node knows. */
+bool archiver_has_shards(const struct hf_archiver *a);
+/* The child of a split that has not finished, or was canceled. It must not use the archive (R350). */
+bool archiver_is_pending_child(const struct hf_archiver *a);
+/* Zeroes *out if there is no map, and in a pending child. */
+void archiver_describe_shard(const struct hf_archiver *a, struct hf_archive_shard *out);
+/* Adds what a pruning must know about the other shards and the restore points. */
+void archiver_limit_pruning(const struct hf_archiver *a, struct pruning *p);
+/* The end of a note with the progress. */
+void archiver_shard_put_note(const struct hf_archiver *a, struct hf_buf *note);
+void archiver_shard_take_note(struct hf_archiver *a, struct hf_reader *in);
+/* Passes HF.ARCHIVE BASE or SYNC to the leader of shard 0. */
+void archiver_shard_forward(struct hf_archiver *a, struct hf_operation *op, enum request_kind kind);
+void archiver_shard_open(struct hf_archiver *a);
+void archiver_shard_review(struct hf_archiver *a);
+void archiver_shard_tick(struct hf_archiver *a);
+/* The archive was replaced. */
+void archiver_shard_forget(struct hf_archiver *a);
+void archiver_shard_stop(struct hf_archiver *a);
+
+/* points.c */
+/* The index in shard 0 of the last point that this leader has stored, or 0. */
+uint64_t archiver_points_last_index(const struct hf_archiver *a);
+void archiver_points_on_survey(struct hf_archiver *a, const struct point_survey *survey);
+/* The interval has changed. */
+void archiver_points_reschedule(struct hf_archiver *a);
+void archiver_points_close(struct points *p);
 
 #endif

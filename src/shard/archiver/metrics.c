@@ -31,12 +31,20 @@ static void put_warning(struct hf_buf *out, const struct hf_archiver_status *s)
     const char *separator = "; ";
 
     hf_buf_printf(out, "archive_warning:");
-    if (p->newest_index == 0)
+    if (p->newest_index == 0 && s->summary && s->summary->n_shards == 0)
+        hf_buf_printf(out, "shard 0 has not reported the restore points yet");
+    else if (p->newest_index == 0 && s->summary)
+        hf_buf_printf(out, "nothing can be restored until the first restore point is stored");
+    else if (p->newest_index == 0)
         hf_buf_printf(out, "nothing can be restored until the first base backup is complete");
     else if (lag_ms(s) > LAG_MS_MAX + 2 * (int64_t)s->interval_ms)
         hf_buf_printf(out, "the writes of the last %" PRId64 " s cannot be restored", lag_ms(s) / 1000);
     else
         separator = "";
+    if (*separator && s->summary && *s->summary->obstacle) {
+        hf_buf_printf(out, "; the next restore point is delayed: ");
+        put_text(out, s->summary->obstacle);
+    }
     if (p->gap_last_index != 0 && s->now_ms - p->gap_to_ms < GAP_SHOWN_MS) {
         hf_buf_printf(out, "%sentries %" PRIu64 " to %" PRIu64 " were never archived", separator, p->gap_first_index,
                       p->gap_last_index);
@@ -52,6 +60,26 @@ static void put_warning(struct hf_buf *out, const struct hf_archiver_status *s)
         put_text(out, s->error);
     }
     hf_buf_printf(out, "\r\n");
+}
+
+static void put_summary(struct hf_buf *out, const struct hf_archiver_summary *s)
+{
+    hf_buf_printf(out, "archive_shards:%" PRIu64 "\r\narchive_point_time_ms:%" PRId64 "\r\n", s->n_shards, s->point_ms);
+    put_line(out, "archive_obstacle", s->obstacle);
+    for (uint64_t i = 0; i < s->n_shards; i++) {
+        hf_buf_printf(out, "archive_shard%" PRIu64 ":", i);
+        hf_archiver_format_shard(&s->shards[i], out);
+        hf_buf_printf(out, "\r\n");
+    }
+}
+
+static int64_t count_unready(const struct hf_archiver_summary *s)
+{
+    int64_t n = 0;
+
+    for (uint64_t i = 0; s && i < s->n_shards; i++)
+        n += s->shards[i].condition != HF_ARCHIVER_READY;
+    return n;
 }
 
 static void put_info(struct hf_buf *out, const struct hf_archiver_status *s)
@@ -90,6 +118,8 @@ static void put_info(struct hf_buf *out, const struct hf_archiver_status *s)
     put_line(out, "archive_other_history_list", s->findings.others);
     put_warning(out, s);
     put_line(out, "archive_node_error", s->node_error);
+    if (s->summary)
+        put_summary(out, s->summary);
 }
 
 static void set_gauges(struct hf_archiver_metrics *m, const struct hf_archiver_status *s)
@@ -115,6 +145,9 @@ static void set_gauges(struct hf_archiver_metrics *m, const struct hf_archiver_s
         {"archive_lost_segments", (int64_t)s->findings.n_lost,
          "Segments that the last base backup found lost in the tier"},
         {"archive_other_histories", (int64_t)s->findings.n_others, "Histories of other clusters in the archive"},
+        {"archive_last_point_seconds", s->summary ? s->summary->point_ms / 1000 : 0,
+         "With several shards, the time of the last restore point; 0 = none"},
+        {"archive_unready_shards", count_unready(s->summary), "Shards that delay the next restore point"},
     };
 
     _Static_assert(sizeof gauges / sizeof gauges[0] == HF_ARCHIVER_GAUGES, "each gauge needs a place");

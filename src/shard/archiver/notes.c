@@ -3,7 +3,8 @@
  *
  *   PROGRESS  from the leader, each second: the fields of hf_archiver_progress as u64, u64 index up to which the
  *             followers should write (0 = none), and the errors of the log, the bases and the pruning as strings.
- *             From feature level 6 on, the fields of hf_archiver_findings follow as u64 and strings
+ *             From feature level 6 on, the fields of hf_archiver_findings follow as u64 and strings.
+ *             With several shards, u32 CRC-32C of the whole setting and the summary (report.h) follow
  *   JOURNAL   from a follower, each second: u64 first index of its journal, u64 index for which it waits
  *   REQUEST   from a follower: u64 id, u64 kind
  *   REPLY     u64 that id, u64 result (0 = failure) */
@@ -74,6 +75,7 @@ static void send_progress(struct hf_archiver *a)
         hf_buf_put_slice(&note, hf_slice_str(a->findings.lost));
         hf_buf_put_u64(&note, a->findings.n_others);
         hf_buf_put_slice(&note, hf_slice_str(a->findings.others));
+        archiver_shard_put_note(a, &note);
     }
     hf_consensus_status(a->parts.consensus, &status);
     for (uint32_t i = 0; i < status.n_members; i++)
@@ -118,6 +120,7 @@ static void take_progress(struct hf_archiver *a, struct hf_reader *in)
     for (unsigned i = 0; i < ACTIVITY_CHECK; i++)
         copy_text(a->errors[i], sizeof a->errors[i], errors[i]);
     take_findings(&a->findings, in);
+    archiver_shard_take_note(a, in);
     archiver_review(a);
 }
 

@@ -62,13 +62,21 @@ void archiver_find_losses(const struct hf_archive_extents *e, struct hf_archiver
         f->n_lost += e->at[i].position == 0 && e->at[i].state != HF_EXTENT_STORED;
 }
 
-/* A folder without a head has only a probe. The pruning does not depend on the result, so errors are ignored. */
-static void find_others(const struct hf_archive *own, struct hf_archiver_findings *f, struct hf_object_call *call)
+static bool is_own(const struct pruning *p, const char *history)
 {
-    struct hf_archive other = *own;
+    for (uint32_t i = 0; i < p->n_siblings; i++)
+        if (strcmp(p->siblings[i], history) == 0)
+            return true;
+    return strcmp(p->archive->history, history) == 0;
+}
+
+/* A folder without a head has only a probe. The pruning does not depend on the result, so errors are ignored. */
+static void find_others(const struct pruning *p, struct hf_archiver_findings *f, struct hf_object_call *call)
+{
+    struct hf_archive other = *p->archive;
     struct hf_buf names = {0};
 
-    if (hf_archive_histories(own, &names, call) != 0)
+    if (hf_archive_histories(p->archive, &names, call) != 0)
         names.len = 0;
     other.allows_plain = true;
     for (size_t at = 0; at < names.len; at += sizeof other.history) {
@@ -77,7 +85,7 @@ static void find_others(const struct hf_archive *own, struct hf_archiver_finding
         int rc;
 
         memcpy(other.history, names.data + at, sizeof other.history);
-        if (strcmp(other.history, own->history) == 0)
+        if (is_own(p, other.history))
             continue;
         rc = hf_archive_head_get(&other, &head, call);
         if (rc != HF_E_NOENT && f->n_others++ < HF_ARCHIVER_OTHERS_MAX)
@@ -124,6 +132,57 @@ int archiver_glance(const struct hf_archive *a, struct glance glance, uint32_t *
     return rc;
 }
 
+/* ---- restore points ------------------------------------------------------------------------------ */
+
+/* Sets p->points.kept and *at to the last point that is old enough by both clocks. Log time ascends. */
+static int find_kept_point(struct pruning *p, const struct hf_archive_points *list, size_t *at,
+                           struct hf_object_call *call)
+{
+    int64_t retention_ms = (int64_t)p->retention_ms;
+    size_t low = 0, high = 0;
+
+    while (high < list->n && (int64_t)list->at[high].id <= p->wall_ms - retention_ms)
+        high++;
+    for (size_t i = high - 1; low < high; i = low + (high - low) / 2) {
+        struct hf_archive_point point;
+        int rc = hf_archive_point_get(p->archive, &list->at[i], &point, call);
+
+        if (rc != 0 && !hf_archive_is_permanent(rc))
+            return rc;
+        if (rc == 0 && point.log_ms <= p->log_ms - retention_ms) {
+            p->points.kept = point;
+            *at = i;
+            low = i + 1;
+        } else {
+            high = i;
+        }
+    }
+    return 0;
+}
+
+static int expire_points(struct pruning *p, struct hf_object_call *call)
+{
+    struct hf_archive_points list;
+    size_t at = 0;
+    int rc = hf_archive_points_list(p->archive, &list, call);
+
+    if (rc == 0 && p->retention_ms != 0)
+        rc = find_kept_point(p, &list, &at, call);
+    for (size_t i = 0; i < at && rc == 0; i++) {
+        rc = hf_archive_remove(p->archive, &list.at[i], call);
+        p->n_deleted += rc == 0;
+    }
+    p->has_point_survey = rc == 0;
+    if (rc == 0 && list.n != 0) {
+        p->points.oldest = list.at[at];
+        p->points.newest = list.at[list.n - 1];
+    }
+    if (rc == 0 && p->points.kept.n_shards != 0)
+        p->kept_index = p->points.kept.shards[0].index;
+    hf_archive_points_free(&list);
+    return rc;
+}
+
 /* ---- bases --------------------------------------------------------------------------------------- */
 
 static int take_survey(struct pruning *p, struct hf_archive_catalog *c, struct hf_object_call *call)
@@ -146,7 +205,7 @@ static int take_survey(struct pruning *p, struct hf_archive_catalog *c, struct h
                                                                      c->spans[c->n_spans - 1].last_index;
     s->is_end_restorable &= !c->lacks_extents;
     archiver_find_losses(&c->extents, &s->findings);
-    find_others(p->archive, &s->findings, call);
+    find_others(p, &s->findings, call);
     for (size_t i = 0; i < c->n_problems; i++) {
         if (c->problems[i].rc != 0 && s->damage[0] == 0)
             snprintf(s->damage, sizeof s->damage, "%s", c->problems[i].text);
@@ -179,7 +238,7 @@ static int find_first_kept(struct pruning *p, const struct hf_archive_catalog *c
         struct hf_archive_log log;
         int rc;
 
-        if (base->time_ms > p->wall_ms - retention_ms)
+        if (base->time_ms > p->wall_ms - retention_ms || (p->is_limited && base->index > p->kept_index)) /* R347 */
             continue;
         rc = find_log_at(c, base->index, &log, call);
         if (rc != 0 && !hf_archive_is_permanent(rc))
@@ -209,10 +268,13 @@ int archiver_expire(struct pruning *p, struct hf_object_call *call)
 {
     struct hf_archive_catalog catalog;
     struct pass pass = {.pruning = p};
-    uint64_t n_deleted = p->n_deleted;
+    uint64_t n_deleted;
     int rc = take_survey(p, &catalog, call);
 
     p->first_sequence = 0;
+    if (rc == 0 && p->has_points)
+        rc = expire_points(p, call);
+    n_deleted = p->n_deleted;
     if (rc == 0 && p->retention_ms != 0)
         rc = find_first_kept(p, &catalog, &pass.base, call);
     hf_archive_catalog_free(&catalog);

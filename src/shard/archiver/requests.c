@@ -1,4 +1,5 @@
-/* requests.c: HF.ARCHIVE BASE and SYNC. A follower passes them on to the leader.
+/* requests.c: HF.ARCHIVE BASE and SYNC. A follower passes them on to the leader. With several shards, shard.c
+ * passes them on to the leader of shard 0 instead.
  *
  * The leader answers a request for a base at once, with its number. It answers SYNC after a round of the upload that
  * has begun later than the request, with the last archived index. */
@@ -16,6 +17,7 @@ struct request {
     uint64_t member, id;     /* the follower, and its number for the request */
     uint64_t round;          /* on the leader, the round that SYNC waits for; otherwise 0 */
     uint64_t deadline_ms;
+    bool is_flush; /* it concerns only this shard, even if there are several */
 };
 
 static void reply_failure(const struct hf_archiver *a, const struct request *r)
@@ -36,6 +38,8 @@ static void finish(struct hf_archiver *a, struct request **at, uint64_t result)
     struct request *r = *at;
 
     *at = r->next;
+    if (r->round != 0 && !r->is_flush && archiver_has_shards(a)) /* the first split has finished meanwhile (R351) */
+        result = 0;
     if (!r->op) {
         archiver_notes_reply(a, r->member, r->id, result);
     } else {
@@ -46,6 +50,13 @@ static void finish(struct hf_archiver *a, struct request **at, uint64_t result)
         hf_operation_done(r->op);
     }
     hf_free(r);
+}
+
+void archiver_requests_base(struct hf_archiver *a)
+{
+    a->progress.bases_requested++;
+    archiver_bases_wake(a->bases);
+    archiver_notes_send(a);
 }
 
 static void begin(struct hf_archiver *a, struct request request)
@@ -63,9 +74,7 @@ static void begin(struct hf_archiver *a, struct request request)
         if (a->upload)
             archiver_upload_flush(a->upload);
     } else {
-        a->progress.bases_requested++;
-        archiver_bases_wake(a->bases);
-        archiver_notes_send(a);
+        archiver_requests_base(a);
         finish(a, &a->requests, a->progress.bases_requested);
     }
 }
@@ -74,6 +83,9 @@ static void operate(struct hf_archiver *a, struct hf_operation *op, enum request
 {
     if (!*a->policy.url) {
         hf_reply_error(&op->reply, "ERR the cluster has no archive: set it with CONFIG SET archive");
+    } else if (!a->is_stopped && archiver_has_shards(a)) {
+        archiver_shard_forward(a, op, kind);
+        return;
     } else if (a->is_stopped || (a->led_term == 0 && archiver_other_leader(a) == 0)) {
         hf_reply_error(&op->reply, "NOLEADER no leader is known");
     } else {
@@ -91,6 +103,11 @@ void archiver_operate_base(void *archiver, struct hf_operation *op)
 void archiver_operate_sync(void *archiver, struct hf_operation *op)
 {
     operate(archiver, op, REQUEST_SYNC);
+}
+
+void archiver_requests_flush(struct hf_archiver *a, struct hf_operation *op)
+{
+    begin(a, (struct request){.kind = REQUEST_SYNC, .op = op, .is_flush = true});
 }
 
 void archiver_requests_take(struct hf_archiver *a, uint64_t member, uint64_t id, enum request_kind kind)

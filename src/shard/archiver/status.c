@@ -3,9 +3,10 @@
 
 #include "base/log.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
-static const char *const activity_names[ACTIVITIES] = {"log", "base", "prune", "check"};
+static const char *const activity_names[ACTIVITIES] = {"log", "base", "prune", "check", "point"};
 
 void archiver_report(struct hf_archiver *a, enum activity activity, const char *why)
 {
@@ -51,7 +52,7 @@ void archiver_update_newest(struct hf_archiver *a)
     }
 }
 
-void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out)
+void archiver_own_status(struct hf_archiver *a, struct hf_archiver_status *out)
 {
     struct hf_consensus_status status;
     uint64_t from;
@@ -76,6 +77,54 @@ void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out)
         memcpy(out->error, a->errors[i], sizeof out->error);
     snprintf(out->node_error, sizeof out->node_error, "%s",
              *a->binding.refusal ? a->binding.refusal : a->errors[ACTIVITY_CHECK]);
+}
+
+void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out)
+{
+    const struct hf_archiver_summary *s = &a->summary;
+
+    archiver_own_status(a, out);
+    if (!*a->policy.url || !archiver_has_shards(a))
+        return;
+    out->summary = s;
+    out->progress.newest_index = s->point_index;
+    out->progress.newest_ms = s->complete_ms;
+    out->progress.oldest_ms = s->oldest_ms;
+    out->progress.bases_requested = s->bases_requested;
+    out->progress.bases_ended = s->bases_ended;
+    if (!*out->error)
+        memcpy(out->error, s->error, sizeof out->error);
+}
+
+void hf_archiver_format_shard(const struct hf_archiver_shard *shard, struct hf_buf *out)
+{
+    static const char *const names[HF_ARCHIVER_CONDITIONS] = {"ok",      "unreachable", "recovering",
+                                                              "failing", "no-base",     "lagging"};
+
+    hf_buf_printf(out, "history=%s,state=%s,archived_ms=%" PRId64 ",base_ms=%" PRId64 ",pending_bytes=%" PRIu64,
+                  shard->history, names[shard->condition], shard->archived_ms, shard->base_ms, shard->pending_bytes);
+}
+
+#define SUMMARY_ROWS 4u
+
+static void put_summary(const struct hf_archiver_summary *s, struct hf_reply *out)
+{
+    struct hf_buf line = {0};
+
+    hf_reply_bulk_str(out, "shards");
+    hf_reply_int(out, (int64_t)s->n_shards);
+    hf_reply_bulk_str(out, "point-ms");
+    hf_reply_int(out, s->point_ms);
+    hf_reply_bulk_str(out, "obstacle");
+    hf_reply_bulk_str(out, s->obstacle);
+    hf_reply_bulk_str(out, "shard-list");
+    hf_reply_array(out, (uint32_t)s->n_shards);
+    for (uint64_t i = 0; i < s->n_shards; i++) {
+        line.len = 0;
+        hf_archiver_format_shard(&s->shards[i], &line);
+        hf_reply_bulk(out, hf_buf_slice(&line));
+    }
+    hf_buf_free(&line);
 }
 
 static void put_status(const struct hf_archiver_status *s, struct hf_reply *out)
@@ -121,7 +170,7 @@ static void put_status(const struct hf_archiver_status *s, struct hf_reply *out)
     };
     const uint32_t n = sizeof rows / sizeof rows[0];
 
-    hf_reply_map(out, n);
+    hf_reply_map(out, n + (s->summary ? SUMMARY_ROWS : 0));
     for (uint32_t i = 0; i < n; i++) {
         hf_reply_bulk_str(out, rows[i].name);
         if (rows[i].text)
@@ -129,6 +178,8 @@ static void put_status(const struct hf_archiver_status *s, struct hf_reply *out)
         else
             hf_reply_int(out, rows[i].number);
     }
+    if (s->summary)
+        put_summary(s->summary, out);
 }
 
 void archiver_operate_status(void *archiver, struct hf_operation *op)

@@ -29,6 +29,7 @@
 #define OBJECT_ENTRIES 65536u
 #define DELEGATION_MS  20000u /* a leader waits this long for the followers' next object before it leaves a gap */
 #define APPLY_POLL_MS  10u
+#define FORK_ENTRIES   2u /* the second one makes the state that of the child */
 #define IDLE_HEAD_MS   3600000u
 /* An idle leader reads the head after this many intervals, within these limits. */
 #define IDLE_CHECK_INTERVALS 12u
@@ -79,6 +80,8 @@ struct upload {
     bool is_probed, has_head, checks_head, writes_head;
     uint64_t idle_interval_ms; /* for the head; 0 = the cluster is not idle */
     struct hf_archive_head head;
+    struct hf_archive_shard shard; /* zero with one shard */
+    bool writes_shard;
     struct hf_archive_log last;                  /* sequence 0 = the history has no log */
     struct hf_archive_log before_gap, after_gap; /* likewise, if no gap is known */
     uint64_t taken_sequence;                     /* a put has found that this object exists */
@@ -322,6 +325,7 @@ static void on_located(struct hf_job *job)
                                                        .bases_ended = u->a->progress.bases_ended};
     }
     u->phase = VERIFYING;
+    memset(&u->shard, 0, sizeof u->shard);
     u->gate_ms = 0;
     advance(u);
 }
@@ -356,13 +360,17 @@ static void begin_writing(struct upload *u, uint64_t next_index)
 static void begin_run(struct upload *u)
 {
     struct hf_archiver *a = u->a;
-    uint64_t index = archiver_ready_index(a);
+    uint64_t index = archiver_ready_index(a), since = a->since_index;
+    struct hf_archive_shard shard;
 
+    archiver_describe_shard(a, &shard);
+    if (shard.fork_index != 0 && since < shard.fork_index + FORK_ENTRIES) /* R350 */
+        since = shard.fork_index + FORK_ENTRIES;
     (void)hf_state_wall_offset(a->parts.state, &u->offset_ms);
-    if (u->last.sequence == 0 && a->since_index >= hf_journal_first_index(archiver_journal(a)) &&
-        a->since_index < index) {
-        index = a->since_index;
-        u->offset_ms = a->since_offset_ms;
+    if (u->last.sequence == 0 && since >= hf_journal_first_index(archiver_journal(a)) && since < index) {
+        index = since;
+        if (since == a->since_index)
+            u->offset_ms = a->since_offset_ms;
     }
     begin_writing(u, index);
 }
@@ -523,6 +531,8 @@ static void run_write(struct hf_job *job)
     struct upload *u = job->data;
 
     u->rc = u->checks_head && u->has_head ? check_head(u) : 0;
+    if (u->rc == 0 && u->writes_shard)
+        u->rc = hf_archive_shard_put(&u->target->archive, &u->shard, &u->call);
     if (u->rc == 0 && u->n_items > 0)
         u->rc = put_object(u);
     if (u->rc == 0 && u->writes_head)
@@ -606,6 +616,21 @@ static bool is_idle_head_due(const struct upload *u)
     return u->is_flush || u->gate_ms >= u->head.idle_until_ms || archiver_boot_ms(u->a) - u->head_ms >= IDLE_HEAD_MS;
 }
 
+/* Returns whether the description of the shard has changed. */
+static bool update_shard(struct upload *u)
+{
+    struct hf_archive_shard shard;
+    const struct hf_archive_shard *old = &u->shard;
+
+    if (!archiver_has_shards(u->a))
+        return false;
+    archiver_describe_shard(u->a, &shard);
+    if (!*shard.cluster || (strcmp(shard.cluster, old->cluster) == 0 && shard.generation == old->generation))
+        return false;
+    u->shard = shard;
+    return true;
+}
+
 static void write_items(struct upload *u)
 {
     bool ends_round = u->next_index + u->n_items > u->goal_index, is_idle = is_cluster_idle(u);
@@ -618,6 +643,7 @@ static void write_items(struct upload *u)
     else
         u->writes_head = (ends_round && (u->gate_ms != 0 || !leads(u))) ||
                          (leads(u) && archiver_boot_ms(u->a) - u->head_ms >= 2 * u->a->policy.interval_ms);
+    u->writes_shard = update_shard(u);
     u->checks_head = u->writes_head || (is_idle && is_check_due(u));
     submit(u, run_write, on_written);
 }
@@ -686,9 +712,18 @@ static void pass_gate(struct upload *u)
     hf_consensus_gate(u->a->parts.consensus, &u->gate);
 }
 
+/* With several shards, each restore point requests a round. The next one is due at about the end of the interval, and a
+ * round just before it would double the requests. */
+static uint64_t round_due_ms(const struct upload *u)
+{
+    uint64_t interval_ms = u->a->policy.interval_ms;
+
+    return u->round_ms + interval_ms + (u->is_flush && archiver_has_shards(u->a) ? interval_ms / 2 : 0);
+}
+
 static void begin_round(struct upload *u)
 {
-    uint64_t now_ms = archiver_boot_ms(u->a), due_ms = u->round_ms + u->a->policy.interval_ms;
+    uint64_t now_ms = archiver_boot_ms(u->a), due_ms = round_due_ms(u);
     bool is_due = u->is_flush_wanted || now_ms >= due_ms;
 
     if (!leads(u) && u->next_index > u->limit) {
@@ -779,6 +814,11 @@ void archiver_upload_end(struct hf_archiver *a)
 uint64_t archiver_upload_limit(const struct upload *u)
 {
     return u->limit;
+}
+
+struct target *archiver_upload_target(const struct upload *u)
+{
+    return u->target;
 }
 
 uint64_t archiver_upload_index(const struct upload *u)

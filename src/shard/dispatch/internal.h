@@ -91,7 +91,7 @@ struct hf_lane {
     bool is_full, is_closed;
     bool has_sent_sql;    /* the last command that it has forwarded is SQL */
     bool has_run_sql;     /* on this node: hf_dispatch_sql.leave is due */
-    bool is_paused;       /* its first waiting command is held by CLIENT PAUSE */
+    bool is_paused;       /* its first waiting command is held by pause.c */
     uint64_t leader_term; /* see hf_lane_open_as_leader; 0 = an ordinary lane */
     void (*on_ready)(void *data);
     void *ready_data;
@@ -192,7 +192,8 @@ struct hf_dispatcher {
     } memory;
 
     /* pause.c */
-    struct hf_pause pause;
+    struct hf_pause pause;                   /* until the later of these ends: */
+    int64_t client_until_ms, point_until_ms; /* of CLIENT PAUSE and of a restore point */
     struct hf_timer pause_timer;
 
     /* topic.c */
@@ -507,6 +508,8 @@ void hf_dispatch_pause_init(struct hf_dispatcher *d);
 bool hf_dispatch_is_paused(struct hf_dispatch_req *req);
 /* Keeps such a command waiting, or returns it to the node of its client. */
 enum hf_wait hf_dispatch_hold(struct hf_lane *lane, struct hf_dispatch_req *req);
+/* Whether CLIENT PAUSE is in effect, and not only the short pause of a restore point. */
+bool hf_dispatch_has_client_pause(struct hf_dispatcher *d);
 /* Clears is_paused. */
 void hf_dispatch_resume_lane(struct hf_lane *lane);
 /* Lets all paused lanes try again. */

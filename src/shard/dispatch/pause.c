@@ -2,13 +2,16 @@
  * point (command/point.h).
  *
  * A paused command stays first in its lane on the node of its client. If a node forwards one before it has applied the
- * pause, the leader refuses it, so paused commands never fill the link that CLIENT UNPAUSE needs.
+ * pause, the leader refuses it, so paused commands never fill the link that CLIENT UNPAUSE needs. For a restore
+ * point, the leader holds such a command instead, because a refusal delays all commands of that link, including
+ * `resume`.
  *
  * CLIENT PAUSE has HF_CMD_RIGHTS, so the leader starts no client's write between proposing and applying it, or after
  * an election before it has applied the earlier entries (rights.c). No write can therefore follow it in the log. */
 #include "base/log.h"
 #include "command/ops.h"
 #include "command/point.h"
+#include "common/common.h"
 #include "dispatch/internal.h"
 #include "map/recovery.h"
 
@@ -34,6 +37,19 @@ static int64_t remaining_ms(struct hf_dispatcher *d)
 bool hf_dispatcher_is_paused(struct hf_dispatcher *d)
 {
     return remaining_ms(d) != 0;
+}
+
+/* Whether the pause with this end is in effect. */
+static bool lasts(struct hf_dispatcher *d, int64_t until_ms)
+{
+    int64_t ms = remaining_ms(d);
+
+    return ms != 0 && ms > d->pause.until_ms - until_ms;
+}
+
+bool hf_dispatch_has_client_pause(struct hf_dispatcher *d)
+{
+    return lasts(d, d->client_until_ms);
 }
 
 /* Visits the commands of a transaction, and sets *data if one of them writes. */
@@ -67,11 +83,19 @@ static bool is_affected(const struct hf_dispatch_req *req, bool is_all)
     return (row->flags & HF_CMD_WRITE) || (is_all && !(row->flags & HF_CMD_ADMIN));
 }
 
+/* A restore point also holds the writes of Kafka clients (R353), and the next point (R352). */
+static bool waits_for_point(const struct hf_command *row)
+{
+    return (row->flags & HF_CMD_WRITE) &&
+           ((row->op >= HF_OP_FIRST_TOPIC && row->op < HF_OP_FIRST_SQL) || row->op == HF_OP_POINT_PAUSE);
+}
+
 bool hf_dispatch_is_paused(struct hf_dispatch_req *req)
 {
     struct hf_dispatcher *d = req->lane->d->home;
 
-    return hf_dispatcher_is_paused(d) && is_affected(req, d->pause.is_all);
+    return hf_dispatcher_is_paused(d) &&
+           (is_affected(req, d->pause.is_all) || (waits_for_point(req->command) && lasts(d, d->point_until_ms)));
 }
 
 enum hf_wait hf_dispatch_hold(struct hf_lane *lane, struct hf_dispatch_req *req)
@@ -79,7 +103,7 @@ enum hf_wait hf_dispatch_hold(struct hf_lane *lane, struct hf_dispatch_req *req)
     struct hf_dispatcher *d = lane->d;
     int64_t ms = remaining_ms(d);
 
-    if (lane->is_remote) {
+    if (lane->is_remote && hf_dispatch_has_client_pause(d)) {
         hf_dispatch_leave_queue(lane, req);
         hf_dispatch_return(req);
         return WAIT_NOTHING;
@@ -87,8 +111,10 @@ enum hf_wait hf_dispatch_hold(struct hf_lane *lane, struct hf_dispatch_req *req)
     if (hf_consensus_leader(d->consensus) == 0) /* this node might not learn of CLIENT UNPAUSE */
         return WAIT_LEADER;
     lane->is_paused = true;
+    if (lasts(d, d->point_until_ms))
+        ms -= d->pause.until_ms - d->point_until_ms;
     if (!hf_timer_is_active(&d->pause_timer))
-        d->env->timer_start(d->env, &d->pause_timer, (uint64_t)(ms < CHECK_MS ? ms : CHECK_MS));
+        d->env->timer_start(d->env, &d->pause_timer, (uint64_t)(ms < 1 ? 1 : ms < CHECK_MS ? ms : CHECK_MS));
     return WAIT_LANE;
 }
 
@@ -116,7 +142,7 @@ static void on_timer(struct hf_timer *timer)
 }
 
 /* The later end counts. */
-static struct hf_pause both_pauses(const struct hf_dispatcher *d)
+static struct hf_pause both_pauses(struct hf_dispatcher *d)
 {
     struct hf_reader in = hf_reader(hf_state_settings(d->state));
     struct hf_pause pause = {0};
@@ -130,6 +156,8 @@ static struct hf_pause both_pauses(const struct hf_dispatcher *d)
         else if (hf_slice_is(name, HF_SETTING_OWN_POINT))
             point_ms = (int64_t)hf_point_parse(value).until_ms;
     }
+    d->client_until_ms = pause.until_ms;
+    d->point_until_ms = point_ms;
     if (pause.until_ms >= point_ms)
         return pause;
     return (struct hf_pause){point_ms, pause.is_all && pause.until_ms > point_ms - HF_POINT_PAUSE_MS};
@@ -145,10 +173,13 @@ void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, str
     if (hf_slice_is(name, HF_SETTING_OWN_POINT)) {
         d->pause = both_pauses(d);
         hf_dispatch_recheck_paused(d);
+        if (d->point_until_ms == 0 && hf_timer_is_active(&d->lines.timer)) /* blocked pops have waited too */
+            d->env->timer_start(d->env, &d->lines.timer, 0);
     }
     if (!hf_slice_is(name, HF_SETTING_PAUSE))
         return;
     was_paused = hf_dispatcher_is_paused(d);
+    d->client_until_ms = hf_pause_parse(value).until_ms;
     d->pause = hf_map_is_sharded(hf_state_map(d->state)) ? both_pauses(d) : hf_pause_parse(value);
     if (hf_dispatcher_is_paused(d))
         HF_LOG_INFO("dispatch", "clients are paused by CLIENT PAUSE", "mode=%s remaining_ms=%" PRId64,

@@ -556,7 +556,9 @@ void hf_dispatch_leave(struct hf_lane *lane)
 
 bool hf_lane_is_blocked(const struct hf_lane *lane)
 {
-    return lane->blocked != NULL || (lane->waiting.first && (lane->waiting.first->waiter || lane->is_paused));
+    return lane->blocked != NULL ||
+           (lane->waiting.first &&
+            (lane->waiting.first->waiter || (lane->is_paused && hf_dispatch_has_client_pause(lane->d->home))));
 }
 
 bool hf_lane_unblock(struct hf_lane *lane, enum hf_unblock how)

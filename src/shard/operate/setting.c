@@ -14,7 +14,6 @@
 #include "command/hidden.h"
 #include "command/operation.h"
 #include "command/status.h"
-#include "command/stored_map.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>
@@ -211,11 +210,6 @@ static bool may_write(struct hf_operator *o, const struct hf_slice *names, const
         hf_free(replicated_value(o, names[i], values[i], &level));
         if (names[i].len + PREFIX_BYTES > HF_SETTING_NAME_MAX || o->lane == NULL) {
             hf_reply_error(reply, "ERR CONFIG SET failed - this node does not accept cluster settings");
-            return false;
-        }
-        if (hf_slice_is(names[i], "archive") && values[i].len != 0 && hf_map_is_sharded(hf_state_map(o->state))) {
-            hf_reply_error(reply,
-                           "ERR CONFIG SET failed (possibly related to argument 'archive') - " HF_ERR_ARCHIVE_SHARDS);
             return false;
         }
         if (hf_state_level(o->state) < level && hf_dispatcher_unready(o->dispatcher) & HF_UNREADY_BEHIND) {

@@ -548,6 +548,9 @@ static void open_tables(struct hf_replica *node)
 static void open_archiver(struct hf_replica *node)
 {
     struct hf_archiver_parts parts = {.env = node->env,
+                                      .dispatcher = node->dispatcher,
+                                      .mesh = node->mesh,
+                                      .distributor = node->distributor,
                                       .consensus = node->consensus,
                                       .state = node->state,
                                       .proposer = node->proposer,

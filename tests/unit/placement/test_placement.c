@@ -248,12 +248,7 @@ START_TEST(a_bad_split_changes_nothing)
     uint64_t version;
 
     join(3, 3);
-    run("_setting config.archive file:///somewhere");
     version = load_map()->version;
-    assert_has(about_child(HF_OP_SHARD_SPLIT, 3, UPPER), "archive");
-    run_row(hf_command_internal(hf_slice_str("_setting")),
-            &(struct hf_args){
-                (struct hf_slice[]){hf_slice_str("_setting"), hf_slice_str("config.archive"), hf_slice_str("")}, 3});
     assert_has(about_child(HF_OP_SHARD_SPLIT, 2, UPPER), "TRYAGAIN the map does not list n2");
     assert_has(about_child(HF_OP_SHARD_SPLIT, 1, UPPER), "TRYAGAIN the map does not list n1");
     assert_has(about_child(HF_OP_SHARD_SPLIT, 3, "0-5"), "slot 0");
@@ -395,7 +390,6 @@ START_TEST(a_command_that_follows_the_first_split_is_refused)
     about_child(HF_OP_SHARD_SPLIT, 3, UPPER);
     assert_has(run("HF.TOPIC CREATE orders"), "single shard");
     assert_has(run("HF.PRODUCE orders VALUE 1"), "single shard");
-    assert_has(run("_setting config.archive file:///somewhere"), "single shard");
     assert_has(run("HF.FOLLOW CLAIM source 1 0"), "several shards");
     assert_has(run("SWAPDB 0 1"), "several shards");
 }
