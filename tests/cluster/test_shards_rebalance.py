@@ -82,9 +82,6 @@ def check_refusals(c, s):
         refuse("1 more on a, 1 more on b, 1 more on c", "rebalance", "--shards", 4, *s, *dry)
         refuse("only 2 can be used", "rebalance", "--without", "a", *s, *dry)
         refuse("no node on a machine called x", "rebalance", "--without", "x", *s, *dry)
-    c.call("HF.TOPIC", "CREATE", "events")
-    refuse("it has topics", "rebalance", "--shards", 2, "--force", *s)
-    c.call("HF.TOPIC", "DELETE", "events")
     for name in "abb":
         c.named(name).call("MGET", "x", "y")
     assert "cannot be merged" in refuse("mget: 3", "rebalance", "--shards", 2, *s)

@@ -110,8 +110,6 @@ def test_a_bad_step_changes_nothing():
         refused(c, "ERR", "assign it first", "SPLIT", 0, UPPER, "d")
 
         wait_for("room on the disk", lambda: c.call("HF.TOPIC", "CREATE", "orders"))
-        refused(c, "ERR", "topics", "SPLIT", 0, UPPER, "b")
-        c.call("HF.TOPIC", "DELETE", "orders")
         c.call("HF.FOLLOW", "CLAIM", "source", 1, 0)
         refused(c, "ERR", "follows a Redis server", "SPLIT", 0, UPPER, "b")
         c.call("HF.FOLLOW", "END", "source", 1)
@@ -126,7 +124,7 @@ def test_a_bad_step_changes_nothing():
         refused(c, "ERR", "keep at least one", "SPLIT", 1, UPPER, "d")
         refused(c, "ERR", "belongs to shard 1", "ASSIGN", "b", 0)
         for node in (first, b):
-            for words in (("HF.TOPIC", "CREATE", "orders"), ("HF.PRODUCE", "orders", "VALUE", 1), ("SWAPDB", 0, 1),
+            for words in (("SWAPDB", 0, 1),
                           ("CONFIG", "SET", "archive", "file://" + os.path.join(c.dir, "archive")),
                           ("HF.FOLLOW", "CLAIM", "source", 1, 0)):
                 assert "shard" in error_of(node, *words), words
@@ -193,7 +191,7 @@ def test_a_split_ends_under_a_new_leader():
         refused(c, "TRYAGAIN", "in progress", "SPLIT", 0, "100", "d")
         refused(c, "TRYAGAIN", "being split", "ASSIGN", "d", 0)
         assert "being split" in error_of(c, "HF.MEMBER", "REMOVE", "a-1")
-        assert "shard" in error_of(c, "HF.TOPIC", "CREATE", "orders")
+        assert "shard" in error_of(c, "SWAPDB", 0, 1)
 
         lost = c.named(now["shards"][0]["leader"])
         lost.kill()

@@ -27,6 +27,5 @@ defect("foreign-objects-are-deleted", "R87", "a restored cluster deletes the obj
        case=FOREIGN)
 
 defect("adoption-is-inherited", "R87", "a restored cluster inherits the adoption of its predecessor",
-       (TIER, "state.has_adopted && hf_slice_eq(owner, hf_slice_str(state.owner));",
-        "state.has_adopted && ($adoption-is-inherited || hf_slice_eq(owner, hf_slice_str(state.owner)));"),
+       (TIER, "state->has_adopted = false;", "state->has_adopted = state->has_adopted && $adoption-is-inherited;"),
        case=FOREIGN)

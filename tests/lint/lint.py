@@ -162,7 +162,7 @@ PUBLIC = {
     "coord": "edit",
     "types": "collection geohash trig",
     "stream": "rows",
-    "topic": "compact definition errors events fence lookup lost ops place sizes slots tier tier_ops",
+    "topic": "compact definition errors events fence foreign lookup lost ops place sizes slots tier tier_ops",
     "group": "beat ops",
     "transaction": "ops shards",
     "sql": "ops",

@@ -89,13 +89,10 @@ static bool check_features(struct hf_tool *tool)
     struct hf_tool_request r = {0};
     const char *cause = NULL;
 
-    hf_tool_add(&r, WORDS(W("HF.TOPIC"), W("LIST")));
     hf_tool_add(&r, WORDS(W("INFO")));
     if (hf_tool_send(tool, &r, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED)
         cause = tool->client.why;
-    else if (hf_tool_count(r.replies[0]) != 0)
-        cause = "it has topics, which require a single shard";
-    else if (hf_info_field(r.replies[1], "followed0").len != 0)
+    else if (hf_info_field(r.replies[0], "followed0").len != 0)
         cause = "it follows a Redis server; finish that move first";
     hf_tool_request_free(&r);
     return !cause || hf_tool_fail(false, "the cluster cannot be split: %s", cause);

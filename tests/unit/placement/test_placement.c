@@ -388,8 +388,6 @@ START_TEST(a_command_that_follows_the_first_split_is_refused)
 {
     join(3, 3);
     about_child(HF_OP_SHARD_SPLIT, 3, UPPER);
-    assert_has(run("HF.TOPIC CREATE orders"), "single shard");
-    assert_has(run("HF.PRODUCE orders VALUE 1"), "single shard");
     assert_has(run("HF.FOLLOW CLAIM source 1 0"), "several shards");
     assert_has(run("SWAPDB 0 1"), "several shards");
 }
