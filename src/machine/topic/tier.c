@@ -342,6 +342,7 @@ static const struct hf_command subcommands[] = {
      .arity = -4,
      READS(read_segments),
      .visit = visit_segments,
+     .placing = &topic_placing_partition,
      DOC("O(N) with N the number of segments returned", "topic:string partition:integer [offset:integer]",
          "Returns a map for each of up to 1000 segments of a partition, from an offset on: id, last offset, bytes, "
          "state (open, local, uploading, uploaded or remote) and the name of its object.")},

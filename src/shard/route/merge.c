@@ -212,6 +212,39 @@ static void merge_groups(struct hf_reader *in, uint32_t n_replies, struct hf_rep
     hf_buf_free(&all);
 }
 
+/* ---- HF.TIER STATUS ----------------------------------------------------------------------------------- */
+
+/* The owner is that of shard 0, and the error the first that any of the nodes has. */
+static void merge_tiers(struct hf_reader *in, uint32_t n, struct hf_reply *out)
+{
+    struct hf_slice owner = {0}, error = {0};
+    bool is_configured = true, has_adopted = true;
+    uint64_t n_unused = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        struct hf_slice status = take_value(in);
+
+        if (i == 0)
+            owner = bulk_of(field_of(status, "owner"));
+        if (error.len == 0)
+            error = bulk_of(field_of(status, "node-error"));
+        is_configured &= int_of(field_of(status, "configured")) == 1;
+        has_adopted &= int_of(field_of(status, "adopted")) == 1;
+        n_unused += (uint64_t)int_of(field_of(status, "unused-objects"));
+    }
+    hf_reply_map(out, 5);
+    hf_reply_bulk_str(out, "configured");
+    hf_reply_int(out, is_configured);
+    hf_reply_bulk_str(out, "owner");
+    hf_reply_bulk(out, owner);
+    hf_reply_bulk_str(out, "adopted");
+    hf_reply_int(out, has_adopted);
+    hf_reply_bulk_str(out, "unused-objects");
+    hf_reply_int(out, (int64_t)n_unused);
+    hf_reply_bulk_str(out, "node-error");
+    hf_reply_bulk(out, error);
+}
+
 /* ---- all commands ------------------------------------------------------------------------------------- */
 
 void merge_replies(struct hf_router *r, const struct hf_dispatch_req *req, struct hf_slice replies, uint32_t n,
@@ -227,6 +260,8 @@ void merge_replies(struct hf_router *r, const struct hf_dispatch_req *req, struc
         merge_descriptions(&in, n, out);
     else if (req->command->placing)
         merge_partitions(&in, n, out);
+    else if (strcmp(req->command->name, "hf.tier|status") == 0)
+        merge_tiers(&in, n, out);
     else if (req->command->flags & HF_CMD_COMMON)
         merge_lifetimes(&in, n, &req->args, out);
     else if (hf_reply_first_tag(replies) == HF_REPLY_INT)
