@@ -45,5 +45,6 @@ TCase *stream_cases(void);
 TCase *zone_cases(void);
 TCase *heal_cases(void);
 TCase *transaction_cases(void);
+TCase *shard_transaction_cases(void);
 
 #endif

@@ -3,14 +3,17 @@
 #include "acl/acl.h"
 #include "apply/replay.h"
 #include "base/mem.h"
+#include "batch/batch.h"
 #include "command/pause.h"
 #include "command/stored_map.h"
 #include "common/common.h"
 #include "coord/coord.h"
 #include "local/local.h"
 #include "placement/step.h"
+#include "topic/topic.h"
 
 #include <check.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -802,10 +805,11 @@ static const char *send_image(uint32_t from, uint32_t to)
 /* Submits the step of a recovered shard. That of shard 0 has the image of shard 1. */
 static const char *register_shard(uint32_t k, uint8_t incarnation, uint32_t generation)
 {
-    struct hf_map_step step = {.shard = k, .number = generation, .entry.incarnation = {incarnation}};
+    struct hf_map_step step = {.shard = k, .number = generation, .entry = map->shards[k]};
     struct hf_buf image = {0}, payload = {0};
     const char *reply;
 
+    step.entry.incarnation[0] = incarnation;
     if (k == 0)
         take_image(1, 0, &image);
     step.text = hf_buf_slice(&image);
@@ -953,6 +957,332 @@ START_TEST(damaged_images_are_refused_or_harmless)
 }
 END_TEST
 
+/* ---- producers and transactions ------------------------------------------------------------------ */
+
+struct writer {
+    const char *id; /* NULL if it is only idempotent */
+    int64_t producer;
+    int32_t sequences[2]; /* in the topic of each shard */
+};
+
+/* Each shard has one of these topics. */
+static const char *const topics[] = {"b", "a"};
+
+/* The last store remains a member of that shard. A shard serves only if the map lists one of its nodes. */
+static void split_with_topics(uint32_t shard_of_survivor)
+{
+    for (uint32_t k = 0; k < 2; k++) {
+        ck_assert_str_eq(run(0, "HF.TOPIC CREATE %s SET placement.tag %s", topics[k], topics[k]), "OK");
+        map->shards[k].n_nodes = 1;
+        map->shards[k].nodes[0] = (struct hf_map_node){.name = {(char)('m' + k)}, .id = 1, .is_voter = true};
+    }
+    if (shard_of_survivor == 0)
+        split_with_survivor();
+    else
+        split(0);
+}
+
+static struct writer new_writer(const char *id)
+{
+    if (id == NULL)
+        return (struct writer){.producer = number(run(0, "_producer-init"))};
+    assert_reply(run(0, "_txn-init %s -1 -1 60000", id), "0 ");
+    return (struct writer){id, strtoll(text_seen() + 2, NULL, 10), {0}};
+}
+
+/* Returns the error of a reply that begins with a revision. */
+static long error_in(const char *reply)
+{
+    ck_assert_msg(isdigit((unsigned char)reply[0]), "%s", reply);
+    return strtol(strchr(reply, ' '), NULL, 10);
+}
+
+static long produce_to(uint32_t k, const char *topic, struct writer *w)
+{
+    struct hf_slice words[] = {
+        hf_slice_str("_produce"), hf_slice_str(topic), hf_slice_str("0"), hf_slice_str("0"), {0}};
+    struct hf_batch_writer batch;
+    struct hf_buf bytes = {0};
+    long error;
+
+    hf_batch_begin(&batch, &bytes);
+    hf_batch_add(&batch, 1000, hf_slice(NULL, 0), hf_slice_str("v"), NULL, 0);
+    batch.header.producer_id = w->producer;
+    batch.header.producer_epoch = 0;
+    batch.header.base_sequence = w->sequences[k];
+    batch.header.attributes |= w->id ? HF_BATCH_TRANSACTIONAL : 0;
+    words[4] = hf_batch_finish(&batch);
+    error = strtol(text_of(run_args(k, &(struct hf_args){words, 5})), NULL, 10);
+    w->sequences[k] += error == HF_KAFKA_NONE;
+    hf_buf_free(&bytes);
+    return error;
+}
+
+static void write_in(uint32_t k, struct writer *w)
+{
+    ck_assert_int_eq(error_in(run(0, "_txn-add %s %" PRId64 " 0 %s 0", w->id, w->producer, topics[k])), HF_KAFKA_NONE);
+    if (k != 0)
+        (void)catch_up(k);
+    ck_assert_int_eq(produce_to(k, topics[k], w), HF_KAFKA_NONE);
+}
+
+/* It writes in both shards, and has a pending offset in the group of its own name. */
+static struct writer open_transaction(const char *id)
+{
+    struct writer w = new_writer(id);
+
+    write_in(0, &w);
+    write_in(1, &w);
+    ck_assert_int_eq(error_in(run(0, "_txn-add-group %s %" PRId64 " 0 %s", id, w.producer, id)), HF_KAFKA_NONE);
+    ck_assert_int_eq(error_in(run(0, "_txn-offsets %s %" PRId64 " 0 0 %s m i -1 a 0 7 -1 x", id, w.producer, id)),
+                     HF_KAFKA_NONE);
+    return w;
+}
+
+static long finish(const struct writer *w, bool is_commit)
+{
+    return error_in(run(0, "_txn-end %s %" PRId64 " 0 %" PRId64 " %d", w->id, w->producer, INT64_MAX, is_commit));
+}
+
+/* Returns "open" if a transaction is, and otherwise the first offsets of the aborted ones. */
+static const char *outcomes(uint32_t k)
+{
+    static char text[64];
+    struct hf_fetched f;
+    struct hf_reader in;
+    uint32_t n;
+
+    (void)run(k, "_fetch 1 0 0 100000 %s 0 0 100000", topics[k]);
+    in = hf_reader(hf_buf_slice(&result.replies.buf));
+    ck_assert(hf_fetched_begin(&in, &n) && hf_fetched_read(&in, &f));
+    ck_assert_int_eq(f.error, HF_KAFKA_NONE);
+    if (f.stable != f.end)
+        return "open";
+    strcpy(text, "aborted:");
+    for (size_t at = 0; at < f.aborted.len; at += 16)
+        snprintf(text + strlen(text), sizeof text - strlen(text), " %" PRIu64, hf_load_u64(f.aborted.ptr + at + 8));
+    return text;
+}
+
+static void recover(uint32_t k)
+{
+    uint64_t lost = hf_store_meta(shards[k].store)->applied_index;
+
+    swap_survivor(k);
+    shards[k].now_ms = shards[SURVIVOR].now_ms;
+    if (k == 0)
+        skip_indexes(lost);
+    mark(k, 9);
+    ck_assert_str_eq(run(k, "_restored 1"), "OK");
+    ck_assert_str_eq(register_shard(k, 9, 1), "1");
+}
+
+START_TEST(a_restore_aborts_every_open_transaction_in_every_shard)
+{
+    struct writer done, open, idempotent;
+
+    split_with_topics(1);
+    done = open_transaction("done");
+    open = open_transaction("open");
+    idempotent = new_writer(NULL);
+    ck_assert_int_eq(finish(&done, true), HF_KAFKA_NONE);
+    (void)catch_up(1);
+    for (uint32_t k = 2; k-- > 0;) {
+        ck_assert_str_eq(run(k, "_restored 1"), "OK");
+        ck_assert_str_eq(outcomes(k), "aborted: 1");
+        ck_assert_int_eq(produce_to(k, topics[k], &open), HF_KAFKA_INVALID_TXN_STATE);
+    }
+    (void)catch_up(1);
+    ck_assert_str_eq(outcomes(1), "aborted: 1");
+    ck_assert_int_eq(finish(&open, true), HF_KAFKA_INVALID_PRODUCER_ID_MAPPING);
+    assert_reply(run(0, "_group-offsets open 1 0 a 0"), "a 0 0 -1");
+    idempotent.sequences[1] = 5;
+    ck_assert_int_eq(produce_to(1, "a", &idempotent), HF_KAFKA_NONE);
+    assert_reply(text_seen(), "0 1000000000000");
+}
+END_TEST
+
+/* _i selects what the survivor lacks: changes that shard 0 has kept, the same if it is sent an image, or trimmed ones.
+ */
+START_TEST(a_recovered_shard_ends_its_transactions_like_the_others)
+{
+    struct writer committed, aborted, open, elsewhere, idempotent;
+
+    split_with_topics(1);
+    committed = open_transaction("committed");
+    aborted = open_transaction("aborted");
+    open = open_transaction("open");
+    shards[SURVIVOR].log = SURVIVOR;
+    ck_assert_int_eq(produce_to(1, "a", &open), HF_KAFKA_NONE);
+    ck_assert_int_eq(finish(&committed, true), HF_KAFKA_NONE);
+    ck_assert_int_eq(finish(&aborted, false), HF_KAFKA_NONE);
+    for (uint64_t end = position_of(0); _i == 2 && hf_common_head(shards[0].store).trimmed < end;) {
+        ck_assert(grow_log());
+        (void)run(0, HF_COMMAND_COMMON_CONFIRM " %" PRIu64, position_of(0));
+    }
+    if (_i == 2) /* a later transaction of the same producer */
+        ck_assert_int_eq(error_in(run(0, "_txn-add aborted %" PRId64 " 0 a 0", aborted.producer)), HF_KAFKA_NONE);
+    if (_i == 2)
+        ck_assert_int_eq(finish(&aborted, true), HF_KAFKA_NONE);
+    ck_assert_str_eq(run(0, "HF.TOPIC CREATE new SET placement.tag a"), "OK");
+    idempotent = new_writer(NULL);
+    elsewhere = new_writer("elsewhere");
+    write_in(0, &elsewhere);
+
+    recover(1);
+    if (_i != 0)
+        ck_assert_int_eq(number(send_image(0, 1)), position_of(0));
+    (void)catch_up(1);
+    ck_assert_int_eq(finish(&open, true), HF_KAFKA_INVALID_PRODUCER_ID_MAPPING);
+    ck_assert_int_eq(finish(&elsewhere, true), HF_KAFKA_NONE);
+    ck_assert_str_eq(outcomes(0), "aborted: 1 2");
+    ck_assert(_i == 2 ? strlen(outcomes(1)) == strlen("aborted: 0 1 2") : !strcmp(outcomes(1), "aborted: 1 2"));
+
+    /* Its first batches are lost, and a consumer may be after them. */
+    idempotent.sequences[1] = 5;
+    ck_assert_int_eq(produce_to(1, "new", &idempotent), HF_KAFKA_NONE);
+    assert_reply(text_seen(), "0 1000000000000");
+    ck_assert_str_eq(run(0, "HF.TOPIC CREATE newer SET placement.tag a"), "OK");
+    (void)catch_up(1);
+    ck_assert_str_eq(run(1, "HF.PRODUCE newer VALUE v"), "0 0");
+}
+END_TEST
+
+/* With _i, the survivor has the outcomes and shard 1 lacks them. Otherwise it is the reverse. */
+START_TEST(a_recovered_shard_0_ends_its_transactions_like_the_others)
+{
+    struct writer committed, aborted, open, next;
+
+    split_with_topics(0);
+    committed = open_transaction("committed");
+    aborted = open_transaction("aborted");
+    open = open_transaction("open");
+    if (!_i)
+        shards[SURVIVOR].log = SURVIVOR;
+    ck_assert_int_eq(finish(&committed, true), HF_KAFKA_NONE);
+    ck_assert_int_eq(finish(&aborted, false), HF_KAFKA_NONE);
+    if (!_i) { /* its next transaction commits */
+        write_in(1, &aborted);
+        ck_assert_int_eq(finish(&aborted, true), HF_KAFKA_NONE);
+        (void)catch_up(1);
+    }
+
+    recover(0);
+    next = new_writer("next");
+    ck_assert_int_eq(error_in(run(0, "_txn-add next %" PRId64 " 0 a 0", next.producer)), HF_KAFKA_NONE);
+    ck_assert_int_eq(number(send_image(0, 1)), position_of(0));
+    ck_assert_str_eq(outcomes(1), "aborted: 1 2");
+    ck_assert(!strcmp(outcomes(0), "aborted: 1 2") || !strcmp(outcomes(0), "aborted: 2 1"));
+    assert_reply(run(0, "_group-offsets committed 1 0 a 0"), "a 0 0 7");
+    assert_reply(run(0, "_group-offsets aborted 1 0 a 0"), "a 0 0 -1");
+    ck_assert_int_eq(finish(&open, true), HF_KAFKA_INVALID_PRODUCER_ID_MAPPING);
+    ck_assert_int_eq(produce_to(1, "a", &open), HF_KAFKA_INVALID_TXN_STATE);
+    ck_assert_int_eq(produce_to(1, "a", &next), HF_KAFKA_NONE);
+    ck_assert_uint_eq(digest_of(1), digest_of(0));
+}
+END_TEST
+
+START_TEST(a_full_log_lets_transactions_end)
+{
+    struct writer committed, late;
+
+    split_with_topics(1);
+    committed = open_transaction("committed");
+    late = open_transaction("late");
+    while (grow_log())
+        continue;
+    assert_reply(run(0, "_producer-init"), "TRYAGAIN");
+    assert_reply(run(0, "_txn-add late %" PRId64 " 0 a 0", late.producer), "TRYAGAIN");
+    ck_assert_int_eq(finish(&committed, true), HF_KAFKA_NONE);
+    pass_time(0, 60000);
+    assert_reply(run(1, "_txn-expire late"), "ERR nothing was executed");
+    ck_assert_str_eq(run(0, "_txn-expire late"), "1");
+    (void)catch_up(1);
+    ck_assert_str_eq(outcomes(1), "aborted: 1");
+}
+END_TEST
+
+/* A timeout is no write of a client, so the pause does not hold it. With _i, it follows `resume`. */
+START_TEST(a_restore_point_has_all_markers_of_a_timeout_or_none)
+{
+    struct hf_buf batch = {0};
+
+    split_with_topics(1);
+    (void)open_transaction("late");
+    pass_time(0, 60000);
+    ck_assert_str_eq(run(0, HF_COMMAND_POINT_PAUSE " 17 2"), "OK");
+    (void)catch_up(1);
+    if (!_i)
+        ck_assert_str_eq(run(0, "_txn-expire late"), "1");
+    ck_assert_str_eq(run(0, HF_COMMAND_POINT_RESUME " 17 2"), "OK");
+    ck_assert_str_eq(outcomes(0), _i ? "open" : "aborted: 0");
+    ck_assert_str_eq(run(0, "_txn-expire late"), _i ? "1" : "0");
+    ck_assert_ptr_nonnull(take_batch(1, position_of(1), &batch));
+    (void)give_batch(1, &batch);
+    ck_assert_uint_eq(hf_common_point(shards[1].store).index, hf_store_meta(shards[1].store)->applied_index);
+    ck_assert_str_eq(outcomes(1), _i ? "open" : "aborted: 0");
+    hf_buf_free(&batch);
+}
+END_TEST
+
+START_TEST(a_producer_that_has_expired_in_one_shard_continues_there)
+{
+    struct writer w;
+
+    split_with_topics(1);
+    w = new_writer(NULL);
+    (void)catch_up(1);
+    ck_assert_int_eq(produce_to(1, "a", &w), HF_KAFKA_NONE);
+    w.sequences[1] = 5;
+    ck_assert_int_eq(produce_to(1, "a", &w), HF_KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    ck_assert_str_eq(run(1, "_producer-expire %" PRId64 " %" PRId64, w.producer, shards[1].now_ms), "OK");
+    ck_assert_int_eq(produce_to(1, "a", &w), HF_KAFKA_NONE);
+    w.sequences[0] = 5;
+    ck_assert_int_eq(produce_to(0, "b", &w), HF_KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+}
+END_TEST
+
+START_TEST(a_transaction_within_shard_0_adds_no_change)
+{
+    struct writer w;
+    uint64_t position;
+
+    split_with_topics(1);
+    w = new_writer("x");
+    position = position_of(0);
+    write_in(0, &w);
+    ck_assert_int_eq(finish(&w, true), HF_KAFKA_NONE);
+    ck_assert_str_eq(outcomes(0), "aborted:");
+    ck_assert_uint_eq(position_of(0), position);
+}
+END_TEST
+
+START_TEST(damaged_events_are_refused_or_harmless)
+{
+    struct hf_buf bytes = {0};
+    unsigned n_refused = 0;
+    struct hf_prng p;
+
+    hf_prng_seed(&p, 2);
+    split_with_topics(1);
+    for (unsigned i = 0; i < 300; i++) {
+        struct writer w = new_writer(NULL);
+
+        (void)run(0, "_txn-init x%u -1 -1 60000", i);
+        (void)run(0, "_txn-add x%u %lld 0 a 0", i, strtoll(text_seen() + 2, NULL, 10));
+        take_image(0, 1, &bytes);
+        hf_store_u32(bytes.data + 20, i + 1000);
+        for (unsigned k = 0; k < 2; k++)
+            bytes.data[bytes.len - 1 - hf_prng_below(&p, 100)] ^= (uint8_t)(1u << hf_prng_below(&p, 8));
+        n_refused += strstr(run_with(1, HF_COMMAND_COMMON_REPLACE, &bytes), "malformed") != NULL;
+        (void)produce_to(1, "a", &w);
+    }
+    ck_assert_uint_gt(n_refused, 20);
+    ck_assert(hf_store_digest_is_right(shards[1].store));
+    hf_buf_free(&bytes);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("common");
@@ -978,6 +1308,14 @@ int main(void)
     tcase_add_loop_test(t, a_recovered_shard_0_continues_the_most_advanced_history, 0, 6);
     tcase_add_loop_test(t, a_recovered_shard_waits_for_a_map_with_its_incarnation, 0, 2);
     tcase_add_test(t, damaged_images_are_refused_or_harmless);
+    tcase_add_test(t, a_restore_aborts_every_open_transaction_in_every_shard);
+    tcase_add_loop_test(t, a_recovered_shard_ends_its_transactions_like_the_others, 0, 3);
+    tcase_add_loop_test(t, a_recovered_shard_0_ends_its_transactions_like_the_others, 0, 2);
+    tcase_add_test(t, a_full_log_lets_transactions_end);
+    tcase_add_loop_test(t, a_restore_point_has_all_markers_of_a_timeout_or_none, 0, 2);
+    tcase_add_test(t, a_producer_that_has_expired_in_one_shard_continues_there);
+    tcase_add_test(t, a_transaction_within_shard_0_adds_no_change);
+    tcase_add_test(t, damaged_events_are_refused_or_harmless);
     suite_add_tcase(s, t);
     r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
