@@ -66,7 +66,7 @@ bool hf_broker_event_run(struct hf_apply_ctx *cx, const struct hf_broker_event *
     bool is_common = true;
 
     if (e->kind == HF_BROKER_EVENT_PRODUCER)
-        producer_add(cx, e->producer);
+        producer_register(cx, e->producer);
     else if (e->kind == HF_BROKER_EVENT_FENCE)
         hf_producer_fence(cx, e->producer, e->epoch);
     else if (e->kind == HF_BROKER_EVENT_ABORT_ALL)

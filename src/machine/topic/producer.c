@@ -139,7 +139,7 @@ static bool is_on_its_way(struct hf_store *s, int64_t id)
            ((uint64_t)id >> ID_RANDOM_BITS) - hf_common_head(s).index - 1 < ID_INDEXES_AHEAD_MAX;
 }
 
-void producer_add(struct hf_apply_ctx *cx, int64_t id)
+void producer_register(struct hf_apply_ctx *cx, int64_t id)
 {
     struct producer p;
 

@@ -295,7 +295,7 @@ void fence_add_gap(struct hf_apply_ctx *cx, const struct partition *p, int64_t f
 enum hf_kafka_error producer_admit(struct hf_apply_ctx *cx, const struct topic *t, const struct partition *p,
                                    const struct hf_batch *batch, enum hf_kafka_error veto, int64_t *offset);
 /* Registers a producer that has not written yet, unless it is known. */
-void producer_add(struct hf_apply_ctx *cx, int64_t id);
+void producer_register(struct hf_apply_ctx *cx, int64_t id);
 /* Gets the producer that is at this rank by its last use. */
 bool producer_at(struct hf_store *s, uint64_t rank, int64_t *id, int64_t *used_ms);
 
