@@ -14,6 +14,7 @@
 #define DATA_BYTES_MAX    (32u << 20)
 #define REQUEST_BYTES_MAX (64u << 20)
 #define CLIENTS_MAX       500u
+#define THREADS_MAX       4000u
 #define LOOK_MS           10
 
 struct run {
@@ -21,9 +22,9 @@ struct run {
     struct hf_bench_topic topic;
     uint64_t ns, warmup_ns;
     const char *kafka; /* NULL = ask the node */
-    char leader[HF_TOOL_SERVER_SIZE];
+    char bootstrap[HF_TOOL_SERVER_SIZE];
     bool is_temporary;
-    struct hf_bench_client *clients; /* the producers, and then the groups */
+    struct hf_bench_client *clients; /* the producers, and then the groups; each has one for each leader */
     uint64_t n_clients;
 };
 
@@ -31,9 +32,10 @@ static void print_help(void)
 {
     printf("usage: holdfast bench topic [options]\n\n"
            "Produces and consumes records through Kafka's protocol, and reports their throughput and latency. It\n"
-           "creates a topic and deletes it afterwards. The producers are idempotent and use acks=all.\n\n"
+           "creates a topic and deletes it afterwards. The producers are idempotent and use acks=all. With several\n"
+           "shards, each producer and group connects to the leader of every shard that has partitions.\n\n"
            "  -c PRODUCERS                number of producers (4). With 0, the groups read --topic from its start\n"
-           "  -P REQUESTS                 requests in flight for each producer (5)\n"
+           "  -P REQUESTS                 requests in flight for each producer and leader (5)\n"
            "  -d BYTES                    size of the values (100)\n"
            "      --batch BYTES           size of a full batch (16384)\n"
            "      --batches N             batches in a full request, each for another partition (8)\n"
@@ -49,7 +51,7 @@ static void print_help(void)
            "Examples:\n"
            "  holdfast bench topic -d 1000 --groups 3 --time 60\n"
            "  holdfast bench topic -c 1 --groups 1 --rate 200       # latency from producer to consumer\n\n"
-           "Any error, including a change of the leader, ends the test with exit status 1.\n",
+           "Any error, including a change of a leader or a split, ends the test with exit status 1.\n",
            hf_tool_options_help);
 }
 
@@ -109,58 +111,98 @@ static bool find_address(struct run *r)
     const char *server = r->tool->link_server;
 
     if (port)
-        snprintf(r->leader, sizeof r->leader, "%.*s%s", (int)(strrchr(server, ':') - server), server, port);
-    if (is_done(r, reply, NULL) && r->leader[0] == 0)
+        snprintf(r->bootstrap, sizeof r->bootstrap, "%.*s%s", (int)(strrchr(server, ':') - server), server, port);
+    if (is_done(r, reply, NULL) && r->bootstrap[0] == 0)
         hf_tool_error("%s does not serve Kafka clients; set kafka-listen", server);
-    return r->leader[0] != 0;
+    return r->bootstrap[0] != 0;
 }
 
-/* Sets the address of the leader, and the number of partitions. */
-static bool read_metadata(struct run *r, struct hf_bench_kafka *k)
+static void add_partition(struct hf_bench_topic *t, uint32_t partition, int64_t leader_id)
 {
-    struct hf_reader brokers = k->response;
-    int64_t leader;
+    struct hf_bench_leader *leader;
+    uint64_t i = 0;
 
-    for (int64_t n = hf_bench_kafka_get(k, 4); n > 0 && !k->response.failed; n--) {
-        (void)hf_bench_kafka_get(k, 4);
-        (void)hf_bench_kafka_get_bytes(k, 2);
-        (void)hf_bench_kafka_get(k, 4);
-        (void)hf_bench_kafka_get_bytes(k, 2);
+    while (i < t->n_leaders && t->leaders[i].id != leader_id)
+        i++;
+    if (i == t->n_leaders) {
+        t->leaders = hf_realloc(t->leaders, ++t->n_leaders * sizeof *t->leaders);
+        t->leaders[i] = (struct hf_bench_leader){.id = leader_id};
     }
-    leader = hf_bench_kafka_get(k, 4);
-    (void)hf_bench_kafka_get(k, 4);
-    if (!hf_bench_kafka_is_ok(k, "Metadata"))
-        return false;
-    (void)hf_bench_kafka_get_bytes(k, 2);
-    (void)hf_bench_kafka_get(k, 1);
-    r->topic.partitions = (uint64_t)hf_bench_kafka_get(k, 4);
-    if (r->topic.partitions == 0 || r->topic.partitions > hf_reader_left(&k->response))
-        return hf_bench_kafka_fail(k, "the response to Metadata is malformed");
-    k->response = brokers;
-    for (int64_t n = hf_bench_kafka_get(k, 4); n > 0; n--) {
-        int64_t id = hf_bench_kafka_get(k, 4);
-        struct hf_slice host = hf_bench_kafka_get_bytes(k, 2);
-        int port = (int)hf_bench_kafka_get(k, 4);
-        bool is_ipv6 = memchr(host.ptr, ':', host.len) != NULL;
+    leader = &t->leaders[i];
+    leader->partitions = hf_realloc(leader->partitions, (leader->n_partitions + 1) * sizeof *leader->partitions);
+    leader->partitions[leader->n_partitions++] = partition;
+}
 
-        (void)hf_bench_kafka_get_bytes(k, 2);
-        if (id == leader)
-            snprintf(r->leader, sizeof r->leader, "%s%.*s%s:%d", is_ipv6 ? "[" : "", (int)host.len,
-                     (const char *)host.ptr, is_ipv6 ? "]" : "", port);
+static bool read_partitions(struct hf_bench_topic *t, struct hf_bench_kafka *k)
+{
+    t->partitions = (uint64_t)hf_bench_kafka_get(k, 4);
+    if (t->partitions == 0 || t->partitions > hf_reader_left(&k->response))
+        return hf_bench_kafka_fail(k, "the response to Metadata is malformed");
+    for (uint64_t i = 0; i < t->partitions; i++) {
+        uint64_t partition;
+
+        if (!hf_bench_kafka_is_ok(k, "Metadata"))
+            return false;
+        partition = (uint64_t)hf_bench_kafka_get(k, 4) % t->partitions;
+        add_partition(t, (uint32_t)partition, hf_bench_kafka_get(k, 4));
+        for (int list = 0; list < 2; list++) /* the replicas, and those in sync */
+            (void)hf_read_bytes(&k->response, 4 * (size_t)(uint32_t)hf_bench_kafka_get(k, 4));
     }
     return true;
 }
 
-static bool find_leader(struct run *r)
+/* Sets the addresses of the leaders that are known so far. */
+static void read_brokers(struct hf_bench_topic *t, struct hf_bench_kafka *k)
+{
+    for (int64_t n = hf_bench_kafka_get(k, 4); n > 0 && !k->response.failed; n--) {
+        int64_t id = hf_bench_kafka_get(k, 4);
+        struct hf_slice host = hf_bench_kafka_get_bytes(k, 2);
+        int port = (int)hf_bench_kafka_get(k, 4);
+        bool is_ipv6 = host.len != 0 && memchr(host.ptr, ':', host.len) != NULL;
+
+        (void)hf_bench_kafka_get_bytes(k, 2);
+        for (uint64_t i = 0; i < t->n_leaders && host.len != 0; i++)
+            if (t->leaders[i].id == id)
+                snprintf(t->leaders[i].address, sizeof t->leaders[i].address, "%s%.*s%s:%d", is_ipv6 ? "[" : "",
+                         (int)host.len, (const char *)host.ptr, is_ipv6 ? "]" : "", port);
+    }
+}
+
+/* Sets the number of partitions and their leaders. */
+static bool read_metadata(struct hf_bench_topic *t, struct hf_bench_kafka *k)
+{
+    struct hf_reader brokers = k->response;
+
+    read_brokers(t, k);
+    (void)hf_read_bytes(&k->response, 4 + 4); /* the controller, and the number of topics */
+    if (!hf_bench_kafka_is_ok(k, "Metadata"))
+        return false;
+    (void)hf_bench_kafka_get_bytes(k, 2);
+    (void)hf_bench_kafka_get(k, 1);
+    if (!read_partitions(t, k))
+        return false;
+    k->response = brokers;
+    read_brokers(t, k);
+    for (uint64_t i = 0; i < t->n_leaders; i++)
+        if (t->leaders[i].address[0] == 0)
+            return hf_bench_kafka_fail(k, "partition %u has no leader that serves Kafka clients",
+                                       t->leaders[i].partitions[0]);
+    if ((t->producers + t->groups) * t->n_leaders > THREADS_MAX)
+        return hf_bench_kafka_fail(k, "%" PRIu64 " leaders would need more than %u connections; lower -c or --groups",
+                                   t->n_leaders, THREADS_MAX);
+    return true;
+}
+
+static bool find_leaders(struct run *r)
 {
     struct hf_bench_kafka k;
 
-    if (hf_bench_kafka_open(&k, r->tool, r->kafka ? r->kafka : r->leader)) {
+    if (hf_bench_kafka_open(&k, r->tool, r->kafka ? r->kafka : r->bootstrap)) {
         hf_bench_kafka_begin(&k, KEY_METADATA, 1);
         hf_bench_kafka_put(&k, 1, 4);
         hf_bench_kafka_put_string(&k, r->topic.name);
         if (hf_bench_kafka_send(&k) && hf_bench_kafka_receive(&k))
-            read_metadata(r, &k);
+            read_metadata(&r->topic, &k);
     }
     if (k.trouble[0] != 0)
         hf_tool_error("%s", k.trouble);
@@ -173,16 +215,18 @@ static bool connect_clients(struct run *r)
     struct hf_bench_topic *t = &r->topic;
     bool is_ok = true;
 
-    r->clients = hf_calloc(t->producers + t->groups, sizeof *r->clients);
-    while (is_ok && r->n_clients < t->producers + t->groups) {
-        bool is_producer = r->n_clients < t->producers;
+    r->clients = hf_calloc((t->producers + t->groups) * t->n_leaders, sizeof *r->clients);
+    while (is_ok && r->n_clients < (t->producers + t->groups) * t->n_leaders) {
+        uint64_t number = r->n_clients / t->n_leaders;
+        bool is_producer = number < t->producers;
         struct hf_bench_client *c = &r->clients[r->n_clients];
 
         c->topic = t;
-        c->number = (uint32_t)(is_producer ? r->n_clients : r->n_clients - t->producers);
+        c->number = (uint32_t)(is_producer ? number : number - t->producers);
+        c->leader = &t->leaders[r->n_clients % t->n_leaders];
         c->next = hf_calloc(t->partitions, sizeof *c->next);
         r->n_clients++;
-        is_ok = hf_bench_kafka_open(&c->link, r->tool, r->leader) &&
+        is_ok = hf_bench_kafka_open(&c->link, r->tool, c->leader->address) &&
                 (is_producer ? hf_bench_producer_init(c) : hf_bench_consumer_init(c));
     }
     return is_ok;
@@ -194,7 +238,7 @@ struct row {
     char name[32];
     uint64_t n_records, ns;
     uint64_t lag; /* of a group, at the end */
-    const struct hf_bench_latency *latency;
+    struct hf_bench_latency *latency;
 };
 
 static void print_row(const struct run *r, const struct row *row)
@@ -219,35 +263,45 @@ static uint64_t measured_ns(const struct hf_bench_topic *t, uint64_t ended)
     return ended > t->counted_from ? ended - t->counted_from : 0;
 }
 
+/* Combines n clients. Returns the number of their records at the end. */
+static uint64_t add_clients(const struct run *r, uint64_t first, uint64_t n, const uint64_t *at_end, struct row *row)
+{
+    uint64_t n_all = 0;
+
+    memset(row->latency, 0, sizeof *row->latency);
+    row->n_records = row->ns = 0;
+    for (uint64_t i = first; i < first + n; i++) {
+        uint64_t ns = measured_ns(&r->topic, r->clients[i].ended);
+
+        row->n_records += r->clients[i].n_counted;
+        row->ns = ns > row->ns ? ns : row->ns;
+        hf_bench_latency_merge(row->latency, &r->clients[i].latency);
+        n_all += at_end[i];
+    }
+    return n_all;
+}
+
 static void print_report(const struct run *r, const uint64_t *at_end, uint64_t ended)
 {
     const struct hf_bench_topic *t = &r->topic;
-    struct hf_bench_latency *latency = hf_calloc(1, sizeof *latency);
-    struct row row = {.name = "produce", .ns = measured_ns(t, ended), .latency = latency};
-    uint64_t n_produced = 0;
+    struct row row = {.name = "produce", .latency = hf_malloc(sizeof *row.latency)};
+    uint64_t n_produced = add_clients(r, 0, t->producers * t->n_leaders, at_end, &row);
 
     if (r->tool->style != HF_TOOL_JSON)
         printf("%" PRIu64 " producers, %" PRIu64 " partitions, values of %" PRIu64 " bytes\n\n"
                "TEST         RECORDS/S      MB/S       P50       P99    MAX MS        LAG\n",
                t->producers, t->partitions, t->data_size);
-    for (uint64_t i = 0; i < t->producers; i++) {
-        row.n_records += r->clients[i].n_counted;
-        n_produced += at_end[i];
-        hf_bench_latency_merge(latency, &r->clients[i].latency);
-    }
+    row.ns = measured_ns(t, ended);
     if (t->producers != 0)
         print_row(r, &row);
-    for (uint64_t i = t->producers; i < r->n_clients; i++) {
-        const struct hf_bench_client *c = &r->clients[i];
+    for (uint64_t i = 0; i < t->groups; i++) {
+        uint64_t n_read = add_clients(r, (t->producers + i) * t->n_leaders, t->n_leaders, at_end, &row);
 
-        row = (struct row){.n_records = c->n_counted,
-                           .ns = measured_ns(t, c->ended),
-                           .lag = n_produced > at_end[i] ? n_produced - at_end[i] : 0,
-                           .latency = &c->latency};
-        snprintf(row.name, sizeof row.name, "group %u", c->number + 1);
+        row.lag = n_produced > n_read ? n_produced - n_read : 0;
+        snprintf(row.name, sizeof row.name, "group %" PRIu64, i + 1);
         print_row(r, &row);
     }
-    hf_free(latency);
+    hf_free(row.latency);
 }
 
 /* ---- the run ------------------------------------------------------------------------------------- */
@@ -272,7 +326,8 @@ static void measure(struct run *r)
     t->end = t->counted_from + r->ns;
     t->n_running = r->n_clients;
     for (struct hf_bench_client *c = r->clients; n_started < r->n_clients; c++, n_started++) {
-        if (pthread_create(&c->thread, NULL, n_started < t->producers ? hf_bench_produce : hf_bench_consume, c) != 0) {
+        if (pthread_create(&c->thread, NULL,
+                           n_started < t->producers * t->n_leaders ? hf_bench_produce : hf_bench_consume, c) != 0) {
             t->is_over = !hf_bench_kafka_fail(&c->link, "cannot start a thread");
             break;
         }
@@ -305,6 +360,9 @@ static bool close_clients(struct run *r)
         hf_free(c->next);
     }
     hf_free(r->clients);
+    for (uint64_t i = 0; i < r->topic.n_leaders; i++)
+        hf_free(r->topic.leaders[i].partitions);
+    hf_free(r->topic.leaders);
     hf_buf_free(&r->topic.letters);
     return is_ok;
 }
@@ -340,7 +398,7 @@ static int run_on_topic(struct run *r)
         return HF_TOOL_FAILED;
     if (t->producers == 0 && !is_done(r, redisCommand(r->tool->link, "HF.TOPIC DESCRIBE %s", t->name), NULL))
         return HF_TOOL_FAILED;
-    is_ok = find_leader(r);
+    is_ok = find_leaders(r);
     if (is_ok && connect_clients(r))
         measure(r);
     is_ok &= close_clients(r);

@@ -84,11 +84,12 @@ bool hf_bench_producer_init(struct hf_bench_client *c)
     return true;
 }
 
-/* With a rate, the records of all producers are due in turn. */
+/* With a rate, the records of all producers are due in turn, and each leader receives an equal share. */
 static uint64_t due_of(const struct producer *p, uint64_t record, uint64_t now)
 {
     const struct hf_bench_topic *t = p->client->topic;
-    uint64_t k = record * t->producers + p->client->number;
+    uint64_t k =
+        (record * t->producers + p->client->number) * t->n_leaders + (uint64_t)(p->client->leader - t->leaders);
 
     return t->rate == 0 ? now : t->begun + k / t->rate * SECOND_NS + k % t->rate * SECOND_NS / t->rate;
 }
@@ -97,7 +98,7 @@ static void put_batch(struct producer *p, uint64_t now, int64_t timestamp)
 {
     struct hf_bench_client *c = p->client;
     const struct hf_bench_topic *t = c->topic;
-    uint64_t partition = p->partition++ % t->partitions, n = 0, due;
+    uint64_t partition = c->leader->partitions[p->partition++ % c->leader->n_partitions], n = 0, due;
     struct hf_batch_writer writer;
     size_t length_at;
 
@@ -134,7 +135,8 @@ static bool send_request(struct producer *p, uint64_t now)
     hf_bench_kafka_put(&c->link, 30000, 4);
     put_topic(c, 0);
     count_at = c->link.out.len - 4;
-    for (; n_batches < t->batches && n_batches < t->partitions && due_of(p, p->n_sent, now) <= now; n_batches++)
+    for (; n_batches < t->batches && n_batches < c->leader->n_partitions && due_of(p, p->n_sent, now) <= now;
+         n_batches++)
         put_batch(p, now, wall.tv_sec * 1000 + wall.tv_nsec / 1000000);
     hf_bench_kafka_patch(&c->link, count_at, n_batches);
     *sent = (struct sent){due_of(p, before, now), p->n_sent - before};
@@ -165,7 +167,7 @@ void *hf_bench_produce(void *client)
     struct hf_bench_topic *t = c->topic;
     struct producer p = {.client = c,
                          .per_batch = t->batch_bytes / (t->data_size + RECORD_OVERHEAD_BYTES),
-                         .partition = c->number * t->partitions / t->producers,
+                         .partition = c->number * c->leader->n_partitions / t->producers,
                          .sent = hf_calloc(t->pipeline, sizeof *p.sent),
                          .value = hf_malloc(t->data_size)};
     bool is_ok = true;
@@ -197,15 +199,15 @@ bool hf_bench_consumer_init(struct hf_bench_client *c)
 
     hf_bench_kafka_begin(k, KEY_LIST_OFFSETS, 1);
     hf_bench_kafka_put(k, -1, 4);
-    put_topic(c, c->topic->partitions);
-    for (uint64_t i = 0; i < c->topic->partitions; i++) {
-        hf_bench_kafka_put(k, (int64_t)i, 4);
+    put_topic(c, c->leader->n_partitions);
+    for (uint64_t i = 0; i < c->leader->n_partitions; i++) {
+        hf_bench_kafka_put(k, c->leader->partitions[i], 4);
         hf_bench_kafka_put(k, c->topic->producers == 0 ? -2 : -1, 8);
     }
     if (!hf_bench_kafka_send(k) || !hf_bench_kafka_receive(k))
         return false;
     (void)get_topic(k);
-    for (uint64_t i = 0; i < c->topic->partitions; i++) {
+    for (uint64_t i = 0; i < c->leader->n_partitions; i++) {
         uint64_t partition = (uint64_t)hf_bench_kafka_get(k, 4) % c->topic->partitions;
 
         if (!hf_bench_kafka_is_ok(k, "ListOffsets"))
@@ -233,11 +235,11 @@ static void take_batches(struct hf_bench_client *c, uint64_t partition, struct h
     }
 }
 
-/* Begins with the partition *turn, and advances it past those that have returned records. */
+/* Begins with the leader's partition at *turn, and advances it past those that have returned records. */
 static bool fetch(struct hf_bench_client *c, uint64_t *turn, bool *is_at_end)
 {
     struct hf_bench_kafka *k = &c->link;
-    uint64_t n_partitions = c->topic->partitions, now;
+    uint64_t n_partitions = c->leader->n_partitions, first = *turn, now;
 
     hf_bench_kafka_begin(k, KEY_FETCH, 4);
     hf_bench_kafka_put(k, -1, 4);
@@ -246,9 +248,11 @@ static bool fetch(struct hf_bench_client *c, uint64_t *turn, bool *is_at_end)
     hf_bench_kafka_put(k, FETCH_BYTES, 4);
     hf_bench_kafka_put(k, 1, 1); /* read_committed */
     put_topic(c, n_partitions);
-    for (uint64_t i = *turn; i < *turn + n_partitions; i++) {
-        hf_bench_kafka_put(k, (int64_t)(i % n_partitions), 4);
-        hf_bench_kafka_put(k, c->next[i % n_partitions], 8);
+    for (uint64_t i = first; i < first + n_partitions; i++) {
+        uint32_t partition = c->leader->partitions[i % n_partitions];
+
+        hf_bench_kafka_put(k, partition, 4);
+        hf_bench_kafka_put(k, c->next[partition], 8);
         hf_bench_kafka_put(k, FETCH_PARTITION_BYTES, 4);
     }
     if (!hf_bench_kafka_send(k) || !hf_bench_kafka_receive(k))
@@ -256,8 +260,8 @@ static bool fetch(struct hf_bench_client *c, uint64_t *turn, bool *is_at_end)
     now = hf_bench_now();
     *is_at_end = true;
     (void)hf_bench_kafka_get(k, 4);
-    for (int64_t n = get_topic(k); n > 0; n--) {
-        uint64_t partition = (uint64_t)hf_bench_kafka_get(k, 4) % n_partitions;
+    for (int64_t i = 0, n = get_topic(k); i < n; i++) {
+        uint64_t partition = (uint64_t)hf_bench_kafka_get(k, 4) % c->topic->partitions;
         int64_t stable, n_aborted;
         struct hf_slice batches;
 
@@ -269,7 +273,7 @@ static bool fetch(struct hf_bench_client *c, uint64_t *turn, bool *is_at_end)
         (void)hf_read_bytes(&k->response, n_aborted > 0 ? 16 * (size_t)n_aborted : 0);
         batches = hf_bench_kafka_get_bytes(k, 4);
         take_batches(c, partition, batches, now);
-        *turn = batches.len != 0 ? partition + 1 : *turn;
+        *turn = batches.len != 0 ? (first + (uint64_t)i + 1) % n_partitions : *turn;
         *is_at_end &= c->next[partition] >= stable;
     }
     return true;
@@ -286,10 +290,10 @@ static bool commit(struct hf_bench_client *c)
     hf_bench_kafka_put(k, -1, 4); /* no generation and no member */
     hf_bench_kafka_put_string(k, "");
     hf_bench_kafka_put(k, -1, 8);
-    put_topic(c, c->topic->partitions);
-    for (uint64_t i = 0; i < c->topic->partitions; i++) {
-        hf_bench_kafka_put(k, (int64_t)i, 4);
-        hf_bench_kafka_put(k, c->next[i], 8);
+    put_topic(c, c->leader->n_partitions);
+    for (uint64_t i = 0; i < c->leader->n_partitions; i++) {
+        hf_bench_kafka_put(k, c->leader->partitions[i], 4);
+        hf_bench_kafka_put(k, c->next[c->leader->partitions[i]], 8);
         hf_bench_kafka_put_string(k, "");
     }
     return hf_bench_kafka_send(k);

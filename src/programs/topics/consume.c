@@ -1,4 +1,7 @@
-/* consume.c: `holdfast consume`, which prints the records of a topic. */
+/* consume.c: `holdfast consume`, which prints the records of a topic.
+ *
+ * A fetch must have one slot if there are several shards, and counts against the first split otherwise. So each fetch
+ * reads one partition. To follow several partitions, the tool polls their offsets, because only one fetch can block. */
 #include "topics/internal.h"
 
 #include "base/mem.h"
@@ -11,12 +14,17 @@
 
 #define FETCH_RECORDS_MAX 5000 /* of each partition */
 #define REFRESH_MS        5000 /* --follow looks for new partitions this often */
+#define FETCHES_MAX       16   /* in one round trip */
+#define POLL_FIRST_MS     2u
+#define POLL_MAX_MS       100u
+#define PAUSE_MAX_MS      1000u
 #define DONE              (-1) /* in place of an exit code: stop with success */
 
 enum start { START_FIRST, START_LAST, START_OFFSET, START_TIME };
 
 struct position {
     int64_t next, end; /* end: as of the start */
+    int64_t latest;    /* the end as of the last refresh */
     int64_t committed;
 };
 
@@ -28,8 +36,9 @@ struct consumer {
     int64_t start_at; /* a number of offsets before the end, an offset or a time */
     bool follows, wants_uncommitted, has_zeros, is_verbose, is_terminal;
     struct position *positions;
-    size_t n_partitions, turn; /* turn: the partition that is requested first */
-    uint64_t refreshed_ms;
+    size_t n_partitions, turn; /* turn: the partition that is considered next */
+    uint64_t refreshed_ms, refresh_took_ms;
+    struct hf_backoff poll;
     struct hf_buf out;
 };
 
@@ -59,6 +68,11 @@ static bool is_selected(const struct consumer *c, size_t partition)
     return c->partition == TOPICS_NO_PARTITION || c->partition == partition;
 }
 
+static bool blocks(const struct consumer *c)
+{
+    return c->follows && (c->partition != TOPICS_NO_PARTITION || c->n_partitions == 1);
+}
+
 /* ---- positions ----------------------------------------------------------------------------------- */
 
 static int64_t first_of(const redisReply *partitions, size_t i)
@@ -72,14 +86,15 @@ static void add_partitions(struct consumer *c, const redisReply *partitions)
     size_t n = hf_tool_count(partitions);
 
     c->refreshed_ms = hf_tool_now_ms();
-    if (n <= c->n_partitions)
-        return;
-    c->positions = hf_realloc(c->positions, n * sizeof *c->positions);
-    for (; c->n_partitions < n; c->n_partitions++) {
-        const redisReply *end =
-            hf_tool_field(hf_tool_at(partitions, c->n_partitions), c->wants_uncommitted ? "end" : "stable");
+    if (n > c->n_partitions)
+        c->positions = hf_realloc(c->positions, n * sizeof *c->positions);
+    for (size_t i = 0; i < n; i++) {
+        int64_t end = topics_int(hf_tool_field(hf_tool_at(partitions, i), c->wants_uncommitted ? "end" : "stable"));
 
-        c->positions[c->n_partitions] = (struct position){first_of(partitions, c->n_partitions), topics_int(end), -1};
+        if (i == c->n_partitions)
+            c->positions[c->n_partitions++] =
+                (struct position){.next = first_of(partitions, i), .end = end, .committed = -1};
+        c->positions[i].latest = end;
     }
 }
 
@@ -101,10 +116,12 @@ static void skip_deleted(struct consumer *c, const redisReply *partitions, bool 
 static int refresh(struct consumer *c, bool *has_skipped)
 {
     struct topics_request *r = &c->request;
+    uint64_t started_ms = hf_tool_now_ms();
     int code;
 
     topics_add(&r->words, "sss", "HF.TOPIC", "OFFSETS", c->topic);
     code = topics_send(r, TOPICS_REPEATABLE);
+    c->refresh_took_ms = hf_tool_now_ms() - started_ms;
     if (code == HF_TOOL_OK) {
         add_partitions(c, r->replies[0]);
         skip_deleted(c, r->replies[0], has_skipped);
@@ -247,45 +264,62 @@ static bool put_partition(struct consumer *c, const redisReply *fetched)
         hf_buf_put_u8(&c->out, c->has_zeros ? 0 : '\n');
     }
     p->next = topics_int(hf_tool_at(fetched, 1));
+    p->latest = p->next > p->latest ? p->next : p->latest;
     return true;
 }
 
-/* A reply has limited size, so the partitions take turns at being first. Returns false if there is nothing to read. */
-static bool add_fetch(struct consumer *c)
+/* The server reports a position after the end, unless it is in the gap of a restore. */
+static bool is_due(const struct consumer *c, const struct position *p)
 {
-    struct topics_words *w = &c->request.words;
-    int64_t block_ms = (int64_t)c->request.tool->timeout_ms / 2 + 1;
+    return blocks(c) || (c->follows ? p->next != p->latest : p->next < p->end);
+}
 
-    for (size_t k = 0; k < c->n_partitions && c->n_left != 0; k++) {
-        size_t i = (c->turn + k) % c->n_partitions;
+/* The partitions take turns. Returns false if there is nothing to read. */
+static bool add_fetches(struct consumer *c)
+{
+    struct topics_request *r = &c->request;
+    int64_t block_ms = (int64_t)r->tool->timeout_ms / 2 + 1;
 
-        if (!is_selected(c, i) || (!c->follows && c->positions[i].next >= c->positions[i].end))
+    for (size_t k = 0; k < c->n_partitions && hf_tool_pending(&r->request) < FETCHES_MAX; k++) {
+        size_t i = c->turn++ % c->n_partitions;
+
+        if (!is_selected(c, i) || !is_due(c, &c->positions[i]))
             continue;
-        if (w->n == 0)
-            topics_add(w, "ss", "HF.FETCH", c->topic);
-        topics_add(w, "ii", (int64_t)i, c->positions[i].next);
+        topics_add(&r->words, "ssiisi", "HF.FETCH", c->topic, (int64_t)i, c->positions[i].next, "COUNT",
+                   c->n_left < FETCH_RECORDS_MAX ? (int64_t)c->n_left : (int64_t)FETCH_RECORDS_MAX);
+        if (blocks(c))
+            topics_add(&r->words, "si", "BLOCK", block_ms < REFRESH_MS ? block_ms : (int64_t)REFRESH_MS);
+        if (c->wants_uncommitted)
+            topics_add(&r->words, "s", "UNCOMMITTED");
+        topics_end_command(r);
     }
-    if (w->n == 0)
-        return false;
-    c->turn++;
-    topics_add(w, "si", "COUNT", c->n_left < FETCH_RECORDS_MAX ? (int64_t)c->n_left : (int64_t)FETCH_RECORDS_MAX);
-    if (c->follows)
-        topics_add(w, "si", "BLOCK", block_ms < REFRESH_MS ? block_ms : (int64_t)REFRESH_MS);
-    if (c->wants_uncommitted)
-        topics_add(w, "s", "UNCOMMITTED");
-    return true;
+    return hf_tool_pending(&r->request) != 0;
 }
 
-static int on_out_of_range(struct consumer *c)
+static int on_error(struct consumer *c, const redisReply *reply)
 {
-    char *error = hf_strdup(c->request.replies[0]->str);
     bool has_skipped = false;
-    int code = refresh(c, &has_skipped);
+    char *error;
+    int code;
 
+    if (!hf_tool_is_error(reply, "OUTOFRANGE"))
+        return topics_check(reply);
+    error = hf_strdup(reply->str);
+    code = refresh(c, &has_skipped);
     if (code == HF_TOOL_OK && !has_skipped)
         code = hf_tool_fail(HF_TOOL_FAILED, "%s", error);
     hf_free(error);
     return code;
+}
+
+/* The offsets of thousands of partitions take long, and must not keep the cluster busy. */
+static int poll_offsets(struct consumer *c)
+{
+    uint64_t ms = hf_backoff_next(&c->poll, POLL_FIRST_MS, POLL_MAX_MS) + c->refresh_took_ms;
+    bool has_skipped;
+
+    (void)poll(NULL, 0, (int)(ms < PAUSE_MAX_MS ? ms : PAUSE_MAX_MS));
+    return refresh(c, &has_skipped);
 }
 
 static int fetch(struct consumer *c)
@@ -294,17 +328,23 @@ static int fetch(struct consumer *c)
     bool has_advanced = false;
     int code;
 
-    if (!add_fetch(c))
+    if (c->n_left == 0)
         return DONE;
+    if (!add_fetches(c))
+        return c->follows ? poll_offsets(c) : DONE;
     code = topics_send(r, TOPICS_REPEATABLE | TOPICS_KEEPS_ERRORS);
     if (code != HF_TOOL_OK)
         return code;
-    if (hf_tool_is_error(r->replies[0], NULL))
-        return hf_tool_is_error(r->replies[0], "OUTOFRANGE") ? on_out_of_range(c) : topics_check(r->replies[0]);
-    for (size_t i = 0; i < hf_tool_count(r->replies[0]); i++)
-        has_advanced |= put_partition(c, hf_tool_at(r->replies[0], i));
+    for (size_t i = 0; i < r->request.n_replies; i++)
+        if (hf_tool_is_error(r->replies[i], NULL))
+            return on_error(c, r->replies[i]);
+    for (size_t i = 0; i < r->request.n_replies; i++)
+        has_advanced |= put_partition(c, hf_tool_at(r->replies[i], 0));
     if (!has_advanced && !c->follows)
         return hf_tool_fail(HF_TOOL_FAILED, "the topic ends earlier than before; it may have been created again");
+    if (!has_advanced && !blocks(c))
+        return poll_offsets(c);
+    c->poll = (struct hf_backoff){0};
     if (!topics_flush(&c->out))
         return errno == EPIPE ? DONE : HF_TOOL_FAILED;
     return commit(c);

@@ -157,30 +157,49 @@ static void begin_reset(struct topics_words *w, const struct call *c, uint64_t p
         topics_add(w, "si", "PARTITION", (int64_t)partition);
 }
 
-/* One transaction resets all partitions. */
+/* One transaction moves the offsets of all partitions. */
+static int move_offsets(struct call *c, const redisReply *offsets, bool commits)
+{
+    struct topics_request *r = &c->request;
+    struct topics_words command = {0};
+    size_t n = hf_tool_count(offsets);
+
+    topics_add(&r->words, "ssi", "HF.TXN", "THEN", (int64_t)n);
+    for (size_t i = 0; i < n; i++) {
+        topics_add(&command, "ssss", "HF.GROUP", commits ? "COMMIT" : "RESET", c->operands[1], c->operands[2]);
+        if (commits)
+            topics_add(&command, "ii", (int64_t)i, topics_int(hf_tool_at(offsets, i)));
+        else
+            topics_add(&command, "sisi", "PARTITION", (int64_t)i, "OFFSET", topics_int(hf_tool_at(offsets, i)));
+        topics_nest(&r->words, &command);
+    }
+    hf_buf_free(&command.bytes);
+    return topics_send(r, TOPICS_KEEPS_ERRORS);
+}
+
+/* Inside a transaction, RESET needs the partitions in the slot of the group, and COMMIT does not. */
 static int reset_to_time(struct call *c)
 {
     struct topics_request *r = &c->request;
-    bool is_one = c->partition != TOPICS_NO_PARTITION;
-    struct topics_words command = {0};
-    size_t n;
+    redisReply *offsets;
     int code;
 
     topics_add(&r->words, "sssi", "HF.TOPIC", "SEEK", c->operands[2], c->number);
     code = topics_send(r, TOPICS_REPEATABLE);
     if (code != HF_TOOL_OK)
         return code;
-    n = is_one ? 1 : hf_tool_count(r->replies[0]);
-    topics_add(&r->words, "ssi", "HF.TXN", "THEN", (int64_t)n);
-    for (size_t i = 0; i < n; i++) {
-        uint64_t partition = is_one ? c->partition : i;
-
-        begin_reset(&command, c, partition);
-        topics_add(&command, "si", "OFFSET", topics_int(hf_tool_at(r->replies[0], partition)));
-        topics_nest(&r->words, &command);
+    if (c->partition != TOPICS_NO_PARTITION) {
+        begin_reset(&r->words, c, c->partition);
+        topics_add(&r->words, "si", "OFFSET", topics_int(hf_tool_at(r->replies[0], c->partition)));
+        return topics_send(r, 0);
     }
-    hf_buf_free(&command.bytes);
-    code = topics_send(r, 0);
+    offsets = hf_tool_take_reply(&r->request);
+    code = move_offsets(c, offsets, false);
+    if (code == HF_TOOL_OK && hf_tool_is_error(r->replies[0], "CROSSSLOT"))
+        code = move_offsets(c, offsets, true);
+    freeReplyObject(offsets);
+    if (code == HF_TOOL_OK)
+        code = topics_check(r->replies[0]);
     return code == HF_TOOL_OK ? topics_check(hf_tool_at(hf_tool_at(r->replies[0], 1), 0)) : code;
 }
 
@@ -239,7 +258,7 @@ static void add_reset_row(struct topics_table *table, const struct call *c, cons
     const redisReply *old = old_row(c, int_field(row, "partition"));
 
     for (const char *const *column = offset_columns; *column; column++)
-        topics_cell(table, hf_tool_field(row, *column));
+        topics_cell_field(table, row, *column);
     topics_cell(table, old ? hf_tool_field(old, "offset") : NULL);
 }
 

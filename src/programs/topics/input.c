@@ -146,7 +146,7 @@ static bool has_only_known_members(const json_t *record)
     return n == json_object_size(record);
 }
 
-static const char *add_record(struct topics_words *w, const json_t *record)
+static const char *add_record(struct topics_words *w, const json_t *record, struct topics_key *key_out)
 {
     const json_t *key = json_object_get(record, "key"), *value = json_object_get(record, "value");
     const json_t *timestamp = json_object_get(record, "timestamp");
@@ -161,6 +161,7 @@ static const char *add_record(struct topics_words *w, const json_t *record)
         topics_add(w, "s", "KEY");
         if (!add_bytes(w, key))
             return "\"key\" must be a string, {\"hex\":\"...\"} or null";
+        *key_out = topics_last_key(w);
     }
     if (!add_headers(w, json_object_get(record, "headers")))
         return "\"headers\" must be an array of [name, value], each a string or {\"hex\":\"...\"}";
@@ -168,10 +169,10 @@ static const char *add_record(struct topics_words *w, const json_t *record)
     return json_is_null(value) || add_bytes(w, value) ? NULL : "\"value\" must be a string, {\"hex\":\"...\"} or null";
 }
 
-const char *topics_add_json_record(struct topics_words *w, struct hf_slice line)
+const char *topics_add_json_record(struct topics_words *w, struct hf_slice line, struct topics_key *key)
 {
     json_t *record = json_loadb((const char *)line.ptr, line.len, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, NULL);
-    const char *problem = record ? add_record(w, record) : "the line is not a JSON object";
+    const char *problem = record ? add_record(w, record, key) : "the line is not a JSON object";
 
     json_decref(record);
     return problem;

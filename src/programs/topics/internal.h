@@ -18,10 +18,18 @@
 struct topics_words {
     struct hf_buf bytes;
     uint32_t n;
+    size_t last_len; /* of the word that was added last */
 };
 void topics_word(struct topics_words *w, struct hf_slice word);
 /* Appends one word for each letter: s is a C string and i an int64_t. */
 void topics_add(struct topics_words *w, const char *letters, ...);
+/* The key of a record. */
+struct topics_key {
+    bool exists;
+    uint32_t hash; /* its remainder by the number of partitions is the partition */
+};
+/* Returns the key that is the last word. */
+struct topics_key topics_last_key(const struct topics_words *w);
 /* Appends the number of words of `command` and then the words, as HF.TXN expects. Empties `command`. */
 void topics_nest(struct topics_words *w, struct topics_words *command);
 
@@ -73,6 +81,8 @@ void topics_cell_text(struct topics_table *t, struct hf_slice text);
 void topics_cell_int(struct topics_table *t, int64_t value);
 /* A string or an integer; anything else is unknown. */
 void topics_cell(struct topics_table *t, const redisReply *value);
+/* Adds one field of a map. An end or a lag of -1, whose shard was unreachable, is unknown. */
+void topics_cell_field(struct topics_table *t, const redisReply *map, const char *name);
 /* Adds the fields of a map that the columns name. */
 void topics_row(struct topics_table *t, const redisReply *map);
 /* Appends the table and frees its cells. */
@@ -107,6 +117,6 @@ enum topics_input_result { TOPICS_RECORD, TOPICS_NOT_YET, TOPICS_END, TOPICS_UNR
  * after printing an error. */
 enum topics_input_result topics_read(struct topics_input *in, bool may_wait, struct hf_slice *record);
 /* Appends the arguments of HF.PRODUCE for a line of `holdfast consume --json`. Returns NULL or what is wrong. */
-const char *topics_add_json_record(struct topics_words *w, struct hf_slice line);
+const char *topics_add_json_record(struct topics_words *w, struct hf_slice line, struct topics_key *key);
 
 #endif

@@ -106,10 +106,22 @@ void topics_cell(struct topics_table *t, const redisReply *value)
         topics_cell_text(t, topics_bytes(value));
 }
 
+static const redisReply *known_field(const redisReply *map, const char *name)
+{
+    const redisReply *value = hf_tool_field(map, name);
+
+    return topics_int(value) < 0 && (strcmp(name, "lag") == 0 || strcmp(name, "end") == 0) ? NULL : value;
+}
+
+void topics_cell_field(struct topics_table *t, const redisReply *map, const char *name)
+{
+    topics_cell(t, known_field(map, name));
+}
+
 void topics_row(struct topics_table *t, const redisReply *map)
 {
     for (const char *const *column = t->columns; *column; column++)
-        topics_cell(t, hf_tool_field(map, *column));
+        topics_cell_field(t, map, *column);
 }
 
 static void put_objects(struct hf_buf *out, const struct topics_table *t)
@@ -206,7 +218,7 @@ void topics_put_fields(struct hf_buf *out, const struct hf_tool *tool, const red
     bool is_json = tool->style == HF_TOOL_JSON;
 
     for (size_t i = 0; names[i]; i++) {
-        const redisReply *value = hf_tool_field(map, names[i]);
+        const redisReply *value = known_field(map, names[i]);
 
         if (is_json)
             hf_buf_printf(out, "%c\"%s\":", i == 0 ? '{' : ',', names[i]);

@@ -1,10 +1,20 @@
 /* request.c: builds commands whose number of words is not known in advance, and reports their errors. */
 #include "topics/internal.h"
 
+#include "batch/batch.h"
+
 void topics_word(struct topics_words *w, struct hf_slice word)
 {
     hf_tool_put_word(&w->bytes, word);
     w->n++;
+    w->last_len = word.len;
+}
+
+struct topics_key topics_last_key(const struct topics_words *w)
+{
+    struct hf_slice key = hf_slice(w->bytes.data + w->bytes.len - strlen("\r\n") - w->last_len, w->last_len);
+
+    return (struct topics_key){true, hf_murmur2(key) & INT32_MAX};
 }
 
 void topics_add(struct topics_words *w, const char *letters, ...)

@@ -92,6 +92,7 @@ static int run_describe(struct call *c)
 {
     static const char *const fields[] = {"name", "id", "bytes", NULL};
     static const char *const of_partition[] = {"partition", "first", "stable", "end", "bytes", NULL};
+    static const char *const with_shards[] = {"partition", "first", "stable", "end", "bytes", "slot", "shard", NULL};
     static const char *const of_setting[] = {"setting", "value", "source", NULL};
     struct topics_request *r = &c->request;
     struct topics_table partitions = {r->tool, of_partition, {0}}, settings = {r->tool, of_setting, {0}};
@@ -104,6 +105,8 @@ static int run_describe(struct call *c)
     code = topics_send(r, TOPICS_REPEATABLE);
     if (code != HF_TOOL_OK)
         return code;
+    if (hf_tool_field(hf_tool_at(r->replies[1], 0), "shard"))
+        partitions.columns = with_shards;
     for (size_t i = 0; i < hf_tool_count(r->replies[1]); i++)
         topics_row(&partitions, hf_tool_at(r->replies[1], i));
     add_settings(&settings, r->replies[0]);
