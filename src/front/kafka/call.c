@@ -158,6 +158,10 @@ static void fail_as_stale(struct hf_kafka_flight *f)
         error = call->api->errors.unknown;
     else if (error == HF_KAFKA_COORDINATOR_NOT_AVAILABLE)
         error = HF_KAFKA_NOT_COORDINATOR;
+    if (f->conn->is_dismissed) {
+        hf_kafka_fail(call, error, "Partitions or replicas are being moved.");
+        return;
+    }
     hf_counter_add(f->conn->kafka->stale_requests, 1);
     if (hf_kafka_may_warn(f->conn->kafka))
         HF_LOG_WARN("kafka", "request refused: it was delayed, and its client may have repeated it at another node",
@@ -175,6 +179,9 @@ enum hf_clearance hf_kafka_call_guard(struct hf_dispatch_req *req)
 
     f->stale.is_guarded = (f->call.api->flags & HF_KAFKA_GUARDED) != 0;
     f->stale.is_unanswered = f->call.is_silent;
+    /* A removal would leave the outcome unknown, and the producer would repeat the records (R329). */
+    if ((f->call.api->flags & HF_KAFKA_PIPELINED) != 0 && !f->call.is_silent && hf_kafka_may_be_removed(&f->call))
+        hf_kafka_refuse_later_writes(&f->call);
     hf_kafka_shards_describe(f, req, &f->stale);
     clearance = hf_stale_judge(f->call.session->broker, &f->conn->stale, &f->stale);
     f->is_stale = clearance == HF_CLEARANCE_NEVER;
@@ -190,7 +197,10 @@ bool hf_kafka_is_first(struct hf_kafka_call *call)
 
 void hf_kafka_refuse_later_writes(struct hf_kafka_call *call)
 {
-    hf_kafka_flight_of(call)->conn->stale.is_refused = true;
+    struct hf_kafka_conn *c = hf_kafka_flight_of(call)->conn;
+
+    c->is_dismissed |= !c->stale.is_refused;
+    c->stale.is_refused = true;
 }
 
 uint64_t hf_kafka_seen_revision(struct hf_kafka_call *call)

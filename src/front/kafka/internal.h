@@ -110,7 +110,8 @@ struct hf_kafka_conn {
     uint64_t received_at_tick;
     uint64_t active_ms; /* the last input or output */
     bool is_paused, is_closing, has_checked_certificate;
-    bool is_settled; /* it is winding down, and all appends have been answered */
+    bool is_settled;   /* it is winding down, and all appends have been answered */
+    bool is_dismissed; /* stale.is_refused is set for another reason than a delay */
 };
 
 /* A call with what only the front needs. It is the message of the codec in both directions. */
@@ -228,6 +229,8 @@ void hf_kafka_shards_start(struct hf_kafka *kafka);
 void hf_kafka_shards_stop(struct hf_kafka *kafka);
 /* Lists the members of any shard, with their addresses for the listener of this connection. */
 void hf_kafka_members(const struct hf_kafka_conn *c, uint32_t shard, struct hf_kafka_members *out);
+/* Reports whether this node forwards writes, and rebalance is about to remove a voter of its shard. */
+bool hf_kafka_may_be_removed(struct hf_kafka_call *call);
 /* Sets the fields that depend on the shard to which the command is about to be sent. */
 void hf_kafka_shards_describe(const struct hf_kafka_flight *f, const struct hf_dispatch_req *req,
                               struct hf_stale_request *out);

@@ -39,10 +39,13 @@ void hf_kafka_members(const struct hf_kafka_conn *c, uint32_t shard, struct hf_k
     const struct hf_kafka_config *config = &c->kafka->config;
 
     *out = (struct hf_kafka_members){.shard = shard};
-    if (shard == hf_mesh_shard(config->mesh))
-        config->members(config->data, c->listener, out);
-    else
+    if (shard != hf_mesh_shard(config->mesh)) {
         list_foreign(c, shard, out);
+        return;
+    }
+    config->members(config->data, c->listener, out);
+    if (hf_map_is_sharded(hf_mesh_map(config->mesh)) && !hf_mesh_reaches_leader(config->mesh, shard))
+        out->leader = 0; /* a learner never forgets it, and answers Metadata through another shard */
 }
 
 /* ---- for handlers --------------------------------------------------------------------------------- */
@@ -76,6 +79,20 @@ bool hf_kafka_has_seen_split(struct hf_kafka_call *call)
     const struct hf_kafka_conn *c = hf_kafka_flight_of(call)->conn;
 
     return c->kafka->shards.is_splitting || c->stale.opened_ms <= c->kafka->shards.moved_ms;
+}
+
+bool hf_kafka_may_be_removed(struct hf_kafka_call *call)
+{
+    const struct hf_kafka *kafka = front_of(call);
+    const struct hf_map *map = hf_mesh_map(kafka->config.mesh);
+    uint32_t own = hf_kafka_own_shard(call);
+    const struct hf_kafka_cluster *cluster;
+
+    if (map == NULL || own >= map->n_shards || map->shards[own].staged_voters == 0 ||
+        hf_consensus_role(hf_broker_parts(kafka->common.broker)->consensus) == HF_ROLE_LEADER)
+        return false;
+    cluster = hf_kafka_cluster(call);
+    return cluster->own->voters.n > map->shards[own].staged_voters && cluster->own->leader != cluster->self;
 }
 
 /* ---- changes -------------------------------------------------------------------------------------- */
