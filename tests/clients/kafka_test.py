@@ -1,9 +1,10 @@
 """A producer or a consumer with the default settings of a Python library; see test_kafka.py for what they print.
-Run: kafka_test.py confluent|confluent-idempotent|kafka-python produce|consume BOOTSTRAP TOPIC"""
+Run: kafka_test.py confluent|confluent-idempotent|kafka-python produce|consume BOOTSTRAP TOPIC [GROUP]"""
 import os
 import sys
 
-library, role, bootstrap, topic = sys.argv[1:]
+library, role, bootstrap, topic = sys.argv[1:5]
+group = sys.argv[-1]
 
 
 def say(*words):
@@ -21,7 +22,7 @@ def produce_with_confluent():
 
 def consume_with_confluent():
     from confluent_kafka import Consumer
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": topic, "auto.offset.reset": "earliest"})
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest"})
     consumer.subscribe([topic], on_assign=lambda *_: say("assigned"))
     while True:
         m = consumer.poll()
@@ -51,7 +52,7 @@ def consume_with_kafka_python():
         def on_partitions_assigned(self, assigned):
             if assigned:  # it may join before it has the topic's metadata
                 say("assigned")
-    consumer = KafkaConsumer(bootstrap_servers=bootstrap, group_id=topic, auto_offset_reset="earliest")
+    consumer = KafkaConsumer(bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest")
     consumer.subscribe([topic], listener=Listener())
     # The iterator would return a record twice if it held two responses for one offset; poll() discards the second.
     while True:

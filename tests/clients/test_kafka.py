@@ -5,7 +5,11 @@ confluent-kafka and kafka-python. The tests of the Java client run only if KAFKA
 Run: HOLDFASTD=build/holdfastd tests/clients/test_kafka.py [part of a test's name ...]
 
 A producer sends each line of its input, a number, as key and value, and prints "acked N" or "failed N". A consumer
-joins the group of the topic's name, and prints "assigned" after each rebalance and "got PARTITION OFFSET N"."""
+joins a group, by default that of the topic's name, and prints "assigned" after each rebalance and
+"got PARTITION OFFSET N"."""
+import concurrent.futures
+import contextlib
+import functools
 import os
 import re
 import shutil
@@ -19,10 +23,13 @@ sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import restores  # noqa: E402
 from harness import PATIENCE, Cluster, Skip, at, pause, run_tests, tool, wait_for  # noqa: E402
 from kafka_wire import Kafka  # noqa: E402
+from operations import LONG  # noqa: E402
 from programs import debian_python  # noqa: E402
+from shards import Machines, Sharded  # noqa: E402
 
-PARTITIONS = 3
+PARTITIONS = 4
 OFFSET_FETCH = 9
+STACK = contextlib.ExitStack()
 
 
 def recent_python():
@@ -68,15 +75,17 @@ class Program:
 class Pair:
     """A producer and a consumer of one library, on a topic of their own."""
 
-    def __init__(self, topic, producer, consumer, is_idempotent=False, joins_again=False):
-        self.topic, self.commands = topic, (producer, consumer)
+    def __init__(self, topic, producer, consumer, group=None, is_idempotent=False, joins_again=False,
+                 n_used=PARTITIONS):
+        self.topic, self.group, self.commands, self.n_used = topic, group or topic, (producer, consumer), n_used
         self.is_idempotent, self.joins_again = is_idempotent, joins_again
         self.producer = self.consumer = None
         self.n_sent = 0
 
     @staticmethod
-    def of(c, topic, program, **traits):
-        return Pair(topic, *([*program, role, c.bootstrap(), topic] for role in ("produce", "consume")), **traits)
+    def of(c, topic, program, *group, **traits):
+        commands = ([*program, role, c.bootstrap(), topic, *group] for role in ("produce", "consume"))
+        return Pair(topic, *commands, *group, **traits)
 
     def start(self, c):
         c.leader().call("HF.TOPIC", "CREATE", self.topic, "PARTITIONS", PARTITIONS)
@@ -102,7 +111,7 @@ class Pair:
 
     def has_committed(self, c):
         kafka = Kafka(c.leader().kafka_port)
-        topics, = kafka.ask(OFFSET_FETCH, 1, self.topic, [(self.topic, range(PARTITIONS))])
+        topics, = kafka.ask(OFFSET_FETCH, 1, self.group, [(self.topic, range(PARTITIONS))])
         kafka.close()
         return sum(max(offset, 0) for _, offset, _, _ in topics[0][1]) == len(set(self.consumer.numbers("got")))
 
@@ -117,44 +126,68 @@ class Pair:
         n_assignments = sum("assigned" in line for line in self.consumer.lines)
         assert n_assignments == 1 or self.joins_again, f"{self.topic} has had a rebalance"
 
+    def check_order(self):
+        """So far no record has failed, and each partition has its records once and in order."""
+        assert not self.producer.numbers("failed"), self.topic
+        got = sorted(set(self.consumer.numbers("got")))
+        assert all(a[2] < b[2] for a, b in zip(got, got[1:]) if a[0] == b[0]), (self.topic, got)
 
-def through_failovers(c, n_failovers, pairs, stalls=False):
-    def flow():
-        """Until every consumer has received records that were sent after this call."""
-        marks = [pair.n_sent + 20 for pair in pairs]
+    def check_once(self):
+        """Only kafka-python may have reported failures, because it repeats nothing by default."""
+        assert "kafka-python" in self.commands[0] or not self.producer.numbers("failed"), self.topic
+        values = sorted(n for _, _, n in set(self.consumer.numbers("got")))
+        assert len(values) == len(set(values)), (self.topic, [a for a, b in zip(values, values[1:]) if a == b])
 
-        def have_arrived():
-            for pair in pairs:
-                pair.send()
-            return all(max(pair.values(), default=0) >= mark for pair, mark in zip(pairs, marks))
-        wait_for("records to flow", have_arrived, PATIENCE * 5, every=0.05)
+
+def one_shard(n):
+    return Cluster(n).with_kafka()
+
+
+def four_shards(n):
+    return Sharded(4, voters=n).with_kafka()
+
+
+@functools.cache
+def small_shards():
+    return STACK.enter_context(four_shards(1))
+
+
+def shared_shards(_):
+    """Four shards of one node, for the tests that inject no fault."""
+    return contextlib.nullcontext(small_shards())
+
+
+def also_with_shards(in_ci=False):
+    """The test takes a function that returns a cluster with a number of voters. It runs again with four shards: in CI
+    with one voter each, if at all."""
+    def add(test):
+        def with_shards():
+            test(four_shards if LONG else shared_shards)
+        with_shards.__name__ = test.__name__ + "_with_four_shards"
+        if LONG or in_ci:
+            globals()[with_shards.__name__] = with_shards
+        return functools.wraps(test)(lambda: test(one_shard))
+    return add
+
+
+def members_of(c, shard):
+    return c.members_of(shard) if isinstance(c, Sharded) else c.nodes
+
+
+@contextlib.contextmanager
+def running(c, pairs):
+    """Records flow at the start of the block. After it, all of them must have arrived."""
     try:
         for pair in pairs:
             pair.start(c)
-        flow()
-        if stalls:
-            stalled, others = c.leader(), c.followers()
-            stalled.pause()
-            for pair in pairs * 10:
-                pair.send()
-            c.leader(others)
-            stalled.resume()
-            flow()
-            assert stalled.counter("kafka_stale_requests_total") >= len(pairs)
-            assert not any(pair.producer.numbers("failed") for pair in pairs)
-        for _ in range(n_failovers):
-            killed = c.leader()
-            for pair in pairs * 10:  # some are in flight
-                pair.send()
-            killed.kill()
-            flow()
-            killed.start().wait_ready()
+        flow(pairs)
+        yield
         for pair in pairs:
             pair.finish()
         for pair in pairs:
-            wait_for(f"{pair.topic} to commit its offsets", lambda: pair.has_committed(c), every=0.2)
+            wait_for(f"{pair.topic} to commit its offsets", lambda: pair.has_committed(c), PATIENCE * 2, 0.2)
             pair.check()
-        c.same_digest()
+        c.same_digests() if isinstance(c, Sharded) else c.same_digest()
     except Exception:
         for pair in filter(lambda p: p.consumer, pairs):
             print(f"--- {pair.topic}: sent {pair.n_sent}, received {len(pair.values())}", pair.producer.remarks(),
@@ -165,47 +198,154 @@ def through_failovers(c, n_failovers, pairs, stalls=False):
             program.process.kill()
 
 
-def test_failover_of_debians_clients_and_kafkajs():
+def flow(pairs):
+    """Until every consumer has received records that were sent after this call, from every partition."""
+    marks = [pair.n_sent + 20 for pair in pairs]
+
+    def have_arrived():
+        for pair in pairs:
+            pair.send()
+        return all(len({p for p, _, n in pair.consumer.numbers("got") if n >= mark}) >= pair.n_used
+                   for pair, mark in zip(pairs, marks))
+    wait_for("records to flow", have_arrived, PATIENCE * 5, every=0.05)
+
+
+def flow_during(pairs, action):
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        result = pool.submit(action)
+        while concurrent.futures.wait([result], 0.01).not_done:
+            for pair in pairs:
+                pair.send()
+        result.result()
+    flow(pairs)
+
+
+def through_failovers(c, n_failovers, pairs, stalls=False):
+    """With several shards, the first failover is in shard 0, and the next in shard 1."""
+    with running(c, pairs):
+        if stalls:
+            members = members_of(c, 0)
+            stalled = c.leader(members)
+            stalled.pause()
+            for pair in pairs * 20:
+                pair.send()
+            c.leader([node for node in members if node is not stalled])
+            stalled.resume()
+            flow(pairs)
+            assert stalled.counter("kafka_stale_requests_total") >= len(pairs)
+            assert not any(pair.producer.numbers("failed") for pair in pairs)
+        for shard in range(n_failovers):
+            killed = c.leader(members_of(c, shard))
+            for pair in pairs * 10:  # some are in flight
+                pair.send()
+            killed.kill()
+            flow(pairs)
+            killed.start().wait_ready()
+
+
+def kcat_pair(c):
+    """Records without keys stay in one partition for a while."""
+    consumer = kcat(c, "-G", "kcat", "-X", "auto.offset.reset=earliest", "-u", "-f", r"got %p %o %s\n", "kcat")
+    return Pair("kcat", kcat(c, "-P", "-t", "kcat"), consumer, n_used=1)
+
+
+@also_with_shards()
+def test_failover_of_debians_clients_and_kafkajs(cluster):
     """kafkajs looks for the coordinator only when it joins. It retries the dead one for about a minute, and then
     joins as a new member."""
-    with Cluster(3).with_kafka() as c:
-        consumer = kcat(c, "-G", "kcat", "-X", "auto.offset.reset=earliest", "-u", "-f", r"got %p %o %s\n", "kcat")
+    with cluster(3) as c:
         through_failovers(c, 1, [
-            Pair("kcat", kcat(c, "-P", "-t", "kcat"), consumer),
+            kcat_pair(c),
             Pair.of(c, "python3-kafka", [debian_python("kafka", "python3-kafka"), "kafka_test.py", "kafka-python"]),
             Pair.of(c, "kafkajs", ["node", "kafka_test.js"], joins_again=True)])
 
 
-def test_failover_of_recent_python_clients():
+@also_with_shards()
+def test_failover_of_recent_python_clients(cluster):
     python = recent_python()
-    with Cluster(3).with_kafka() as c:
+    with cluster(3) as c:
         through_failovers(c, 2, [
             Pair.of(c, library, [python, "kafka_test.py", library], is_idempotent=library.endswith("idempotent"))
             for library in ("confluent", "confluent-idempotent", "kafka-python")])
 
 
-def test_clients_repeat_what_a_stalled_leader_refuses():
+@also_with_shards()
+def test_clients_repeat_what_a_stalled_leader_refuses(cluster):
     """kafka-python is left out: its producer repeats nothing by default."""
-    if not os.environ.get("HOLDFAST_LONG"):
+    if not LONG:
         raise Skip("HOLDFAST_LONG is not set")
     python = recent_python()
-    with Cluster(3).with_kafka() as c:
+    with cluster(3) as c:
         through_failovers(c, 0, stalls=True, pairs=[
             Pair.of(c, "kafkajs", ["node", "kafka_test.js"], joins_again=True),
             Pair.of(c, "confluent", [python, "kafka_test.py", "confluent"]),
             Pair.of(c, "idempotent", [python, "kafka_test.py", "confluent-idempotent"], is_idempotent=True)])
 
 
-def test_failover_of_java():
+@also_with_shards()
+def test_failover_of_java(cluster):
     program = java()
-    with Cluster(3).with_kafka() as c:
+    with cluster(3) as c:
         through_failovers(c, 2, [Pair.of(c, "java", program, is_idempotent=True)])
 
 
-def test_clients_live_through_a_restore():
+def pairs_for_moves(c):
+    """The groups with a tag move to shard 1."""
+    python, debian = recent_python(), debian_python("kafka", "python3-kafka")
+    pairs = [kcat_pair(c), Pair.of(c, "kafkajs", ["node", "kafka_test.js"], joins_again=True),
+             Pair.of(c, "python3-kafka", [debian, "kafka_test.py", "kafka-python"])]
+    for library in ("confluent", "confluent-idempotent", "kafka-python"):
+        pairs.append(Pair.of(c, library, [python, "kafka_test.py", library], "{a}" + library,
+                             is_idempotent=library.endswith("idempotent")))
+    if os.environ.get("KAFKA_CLASSPATH"):
+        pairs.append(Pair.of(c, "java", java(), is_idempotent=True))
+    return pairs
+
+
+def test_clients_follow_a_split_and_a_move():
+    """The move has the steps of `holdfast rebalance`, which needs three voters for each shard."""
+    with Sharded(1, voters=1, room=2).with_kafka() as c:
+        old, new, pairs = c.add_idle("a"), c.add_idle("b"), pairs_for_moves(c)
+
+        def move():
+            c.call("HF.SHARD", "STAGE", 1, 1, new.name)
+            c.assign([new], 1)
+            old.call("HF.MEMBER", "PROMOTE", new.name)
+            old.call("HF.MEMBER", "REMOVE", old.name)
+            wait_for("the node to be idle", lambda: old.name in [row["name"] for row in c.listing()["idle"]], every=0.1)
+            c.call("HF.SHARD", "STAGE", 1)
+        with running(c, pairs):
+            flow_during(pairs, lambda: c.split(nodes=[old]))
+            for pair in pairs:
+                pair.check_order()
+            flow_during(pairs, move)
+        for pair in pairs:
+            pair.check_once()
+
+
+def test_clients_follow_a_rebalance_that_empties_a_machine():
+    if not LONG:
+        raise Skip("HOLDFAST_LONG is not set")
+    with Machines(3, processes=3, room=1).with_kafka() as c:
+        pairs, s = pairs_for_moves(c), at(c.named("b"))
+
+        def rebalance(*options):
+            code, out, errors = tool("rebalance", *options, *s, patience=PATIENCE * 20)
+            assert code == 0, (out, errors)
+        c.add_machine()
+        c.wait_idle(9)
+        with running(c, pairs):
+            flow_during(pairs, lambda: rebalance("--shards", 3))
+            flow_during(pairs, lambda: rebalance("--without", "a"))
+        for pair in pairs:
+            pair.check_once()
+
+
+@also_with_shards()
+def test_clients_live_through_a_restore(cluster):
     """The consumers return after the new records have outnumbered the lost ones."""
     python, debian = recent_python(), debian_python("kafka", "python3-kafka")
-    with Cluster(1).with_kafka() as c:
+    with cluster(1) if cluster is one_shard else Machines(1, processes=4, shards=4).with_kafka() as c:
         node, printing = c.nodes[0], ("-E", "-u", "-f", r"got %p %o %s\n")
         commands = {"kcat": kcat(c, "-G", "kcat", "-X", "auto.offset.reset=earliest", *printing, "kcat"),
                     "no-group": kcat(c, "-C", "-t", "no-group", *printing)}
@@ -235,7 +375,7 @@ def test_clients_live_through_a_restore():
                          condition=lambda: set(numbers) <= {n for _, _, n in consumer.numbers("got")})
         try:
             produce(range(10))
-            go_back = restores.backup(c)
+            go_back = restores.backup(c) if cluster is one_shard else restores.backup_of_shards(c)
             produce(range(10, 20))
             receive(range(20))
             for consumer in consumers.values():
@@ -256,8 +396,9 @@ def test_clients_live_through_a_restore():
                 program.process.kill()
 
 
-def test_kcat_with_every_codec():
-    with Cluster(1).with_kafka() as c:
+@also_with_shards(in_ci=True)
+def test_kcat_with_every_codec(cluster):
+    with cluster(1) as c:
         lines = [f"key{i}:{'value' * 20}{i}" for i in range(5000)] + ["deleted:"]
         for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
             run(kcat(c, "-P", "-t", codec, "-z", codec, "-K:", "-Z", "-H", "origin=test"), "\n".join(lines) + "\n")
@@ -268,18 +409,22 @@ def test_kcat_with_every_codec():
         assert 'topic "zstd" with 1 partitions' in run(kcat(c, "-L"))
 
 
-def test_tour_of_kafkajs():
-    with Cluster(3).with_kafka() as c:
+@also_with_shards(in_ci=True)
+def test_tour_of_kafkajs(cluster):
+    with cluster(3) as c:
         run(["node", "kafka_test.js", "tour", c.bootstrap(), "tour"])
 
 
-def test_kafkajs_commits_after_a_reconnect_or_a_transfer():
-    with Cluster(3).with_kafka() as c:
-        first, second = c.leader(), c.followers()[0]
+@also_with_shards()
+def test_kafkajs_commits_after_a_reconnect_or_a_transfer(cluster):
+    with cluster(3) as c:
+        members = members_of(c, 0)
+        first = c.leader(members)
+        second = next(node for node in members if node is not first)
         first.call("HF.TOPIC", "CREATE", "t")
 
         def transfer(node):
-            assert tool("transfer", node.number, *at(c.leader()))[0] == 0 and c.leader([node])
+            assert tool("transfer", node.number, *at(c.leader(members)))[0] == 0 and c.leader([node])
 
         def disconnect():
             ids = [re.match(r"id=(\d+)", line)[1] for line in first.call("CLIENT", "LIST").decode().splitlines()
@@ -301,18 +446,21 @@ def test_kafkajs_commits_after_a_reconnect_or_a_transfer():
         assert [int(record[3]) for record in first.call("HF.FETCH", "t", 0, 0)[0][2]] == list(range(len(events) + 1))
 
 
-def test_a_user_is_managed_with_admin_clients():
+@also_with_shards(in_ci=True)
+def test_a_user_is_managed_with_admin_clients(cluster):
     python = recent_python()
-    with Cluster(1).with_kafka() as c:
+    with cluster(1) as c:
         c.leader().call("HF.TOPIC", "CREATE", "t")
         run([python, "kafka_users.py", c.bootstrap()])
 
 
-def test_tour_of_java():
+@also_with_shards()
+def test_tour_of_java(cluster):
     program = java()
-    with Cluster(3).with_kafka() as c:
+    with cluster(3) as c:
         run([*program, "tour", c.bootstrap(), "tour"])
 
 
 if __name__ == "__main__":
-    run_tests([f for name, f in list(globals().items()) if name.startswith("test_")])
+    with contextlib.closing(STACK):
+        run_tests([f for name, f in list(globals().items()) if name.startswith("test_")])

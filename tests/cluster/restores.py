@@ -29,6 +29,23 @@ def backup(c):
     return go_back(c, lambda _: ("restore", path))
 
 
+def backup_of_shards(c):
+    """For a single machine with a process for each shard."""
+    machine, path = c.machines[0], os.path.join(tempfile.mkdtemp(dir=c.dir), "backup")
+    code, _, errors = tool("backup", *at(machine), "--out", path)
+    assert code == 0, errors
+
+    def run():
+        machine.kill()
+        shutil.rmtree(machine.dir)
+        code, _, errors = tool("restore", path, "--dir", machine.dir, "--name", machine.name,
+                               "--peer-address", f"127.0.0.1:{machine.peer_port}")
+        assert code == 0, errors
+        machine.start()
+        c.settle_shards(c.first_shards)
+    return run
+
+
 def archive(c):
     """The cluster must have an archive in a directory."""
     index, _ = wait_archived(c)

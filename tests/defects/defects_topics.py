@@ -65,6 +65,10 @@ defect("queued-request-is-forwarded", "R160", "a Kafka request that has waited f
        (STALE, " && !request->is_guarded)\n", " && !request->is_guarded && !$queued-request-is-forwarded)\n"),
        case="schedules test_a_leader_that_was_cut_off_refuses_an_abandoned_commit")
 
+defect("foreign-lane-is-unguarded", "R327", "an abandoned Kafka request is forwarded to another shard",
+       ("src/shard/dispatch/foreign.c", "    if (lane->guard && ", "    if (!$foreign-lane-is-unguarded && lane->guard && "),
+       case="schedules test_r327_a_commit_for_another_shard_is_guarded")
+
 defect("stall-is-not-noticed", "R160", "a follower that has stalled forwards the Kafka requests in its sockets",
        (STALE, "    if (gap_ms > HF_STALE_MS && ", "    if (!$stall-is-not-noticed && gap_ms > HF_STALE_MS && "),
        case="schedules test_a_follower_that_has_stalled_forwards_only_for_a_client_that_waits")

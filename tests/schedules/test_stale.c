@@ -218,6 +218,46 @@ START_TEST(test_a_leader_without_a_successor_refuses_nothing)
 }
 END_TEST
 
+static void accept_for_shard_1(struct sim *s, struct node *n)
+{
+    hf_stale_watch(hf_replica_broker(n->node));
+    accept_at(s, n);
+    hf_route_set_guard(s->clients[LATE].route, guard);
+    late.request = hf_stale_new_request(late.broker);
+    topics_send(s, LATE, &late.answer, "_group-commit {a} '' '' -1 -1 t 0 10 -1 ''");
+}
+
+static void expect_offset_in_shard_1(struct sim *s, bool is_refused)
+{
+    (void)topics_await(s, &late.answer, 10000);
+    ck_assert_str_eq(topics_ask_at(s, story_leader_of(s, 1), "_group-offsets {a} 0 0 t 0"),
+                     is_refused ? "[[t 0 0 100 -1 '']]" : "[[t 0 0 10 -1 '']]");
+    ck_assert(late.client.is_refused == is_refused);
+}
+
+enum foreign { CLIENT_WAITS, CLIENT_HAS_CLOSED, LEADER_IS_NEW, FOREIGN_CASES };
+
+START_TEST(test_r327_a_commit_for_another_shard_is_guarded)
+{
+    struct sim *s = topics_of_two(1, 0, 1661 + (uint64_t)_i);
+    struct node *at = story_leader_of(s, 0), *owner = story_leader_of(s, 1);
+
+    ck_assert_str_eq(topics_ask_at(s, at, "HF.TOPIC CREATE t"), "OK");
+    story_cut_shards(s, 0, 1);
+    story_run(s, 30000); /* the link is closed, so the command waits in its lane */
+    accept_for_shard_1(s, at);
+    late.request.is_foreign = true;
+    story_run(s, 2 * HF_STALE_MS);
+    ck_assert_str_eq(topics_ask_at(s, owner, "_group-commit {a} '' '' -1 -1 t 0 100 -1 ''"), "[0]");
+    late.client.has_closed = _i == CLIENT_HAS_CLOSED;
+    if (_i == LEADER_IS_NEW)
+        late.request.elected_ms = hf_stale_new_request(late.broker).received_ms;
+    story_heal_links(s);
+    expect_offset_in_shard_1(s, _i != CLIENT_WAITS);
+    story_end(s);
+}
+END_TEST
+
 TCase *stale_cases(void)
 {
     TCase *tc = tcase_create("stale");
@@ -229,5 +269,6 @@ TCase *stale_cases(void)
     tcase_add_test(tc, test_transfers_and_jumps_of_the_wall_clock_refuse_nothing);
     tcase_add_loop_test(tc, test_connections_outlast_an_election_and_an_old_stall, 0, 3);
     tcase_add_test(tc, test_a_leader_without_a_successor_refuses_nothing);
+    tcase_add_loop_test(tc, test_r327_a_commit_for_another_shard_is_guarded, 0, FOREIGN_CASES);
     return tc;
 }
