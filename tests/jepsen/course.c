@@ -166,7 +166,7 @@ static bool course(const struct hj_options *o, struct hj_cluster *c, struct hj_l
         hj_shards_finish(f->shards);
     hj_load_note(l, HJ_NOTE_POINT, "heal", "no more faults");
     let_clients_work(l, 1);
-    if (*points)
+    if (*points && c->troubles.len == 0)
         hj_points_finish(*points);
     return finish(l);
 }
@@ -298,7 +298,8 @@ int hj_run_course(const struct hj_options *o)
     if (hj_cluster_open(&cluster, o)) {
         hj_load_init(&load, o, &cluster);
         list_histories(&load, &r);
-        if (course(o, &cluster, &load, &faults, &points) && (!points || run_sequel(&sequel, points, &load, &r))) {
+        if (course(o, &cluster, &load, &faults, &points) &&
+            (!points || cluster.troubles.len != 0 || run_sequel(&sequel, points, &load, &r))) {
             hf_buf_put_u8(&cluster.troubles, 0);
             r.troubles = (const char *)cluster.troubles.data;
             describe(o, &cluster, &faults, &setting);

@@ -28,11 +28,15 @@ JEPSEN = os.environ.get("HOLDFAST_JEPSEN", "build/tests/jepsen/holdfast-jepsen")
 VALID, INVALID, UNDECIDED, WRONG_USE, BROKEN = 0, 1, 2, 64, 70
 TURNS = 4
 WORKLOADS = ("register", "append", "bank", "session", "bounded", "once", "lock", "stream", "queue", "set", "counter",
-             "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker", "sql", "ledger")
+             "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker", "sql", "ledger",
+             "copy")
 FAULTS = ("kill", "pause", "partition", "clock", "member", "disk", "net", "damage")
 # Shards, the voters of each, and the other faults.
-SHARDED = ((5, 3, "none"), (2, 5, "all"), (4, 3, "all"),
-           *((3, 3, fault) for fault in FAULTS if fault not in ("member", "damage")))
+SHARDED = ((5, 3, "none"), (2, 5, "all"), (4, 3, "all"), *((3, 3, fault) for fault in FAULTS))
+# Shards (0: one), the source of the restore, and the faults. Few workloads share the rate, so that many writes of the
+# topics are near the restore point.
+RESTORED = ((0, "archive", "all"), (0, "backup", "all"), (2, "archive", "none"), (4, "archive", "all"),
+            (3, "backup", "all"))
 
 # Name, expected verdict, what it must say, arguments. Every workload and every fault is in one of them.
 SHORT = [
@@ -59,9 +63,11 @@ SHORT = [
     ("wrong apply", VALID, "1 of 1 wrong applies",
      "--workload register,append --faults damage --time 1 --seed 2"),
     ("relays", VALID, "", "--workload all --faults partition,kill,net --relay --time 10 --seed 5"),
-    # One split and one move. The verdict is undecided unless each step has had its kills.
-    ("shards", VALID, "1 splits, 1 moves.* cleanup 1, move 1",
-     "--workload all --shards 2 --rate 300 --quiet 0 --time 0.1 --seed 1"),
+    # One split, one move and a restore. The verdict is undecided unless each step has had its kills.
+    ("shards", VALID, r"1 splits, 1 moves.* cleanup 1, move 1(.|\n)*from the archive: 2 shards(.|\n)*copies restored",
+     "--workload all --shards 2 --restore archive --rate 300 --quiet 0 --time 0.1 --seed 1"),
+    ("backup", VALID, r"from a backup: 1 shard(.|\n)*copies restored",
+     "--workload copy,ledger --restore backup --time 1 --seed 1"),
     # All that was asked for happens, also in a short time.
     ("turns", VALID, "faults: kill [1-9][0-9]* pause [1-9][0-9]* partition [1-9][0-9]* clock [1-9]",
      "--workload register --faults kill,pause,partition,clock --time 1 --seed 1"),
@@ -70,7 +76,8 @@ SHORT = [
      "--workload register,session,cache --level eventual --faults partition,pause --time 8 --rate 1200 --seed 6"),
     ("eventual streams", INVALID, r"stream +INVALID",
      "--workload stream --level eventual --faults partition,pause --time 8 --rate 1200 --seed 6"),
-    ("uncommitted", INVALID, "(aborted|dirty) read", "--workload broker --level eventual --time 1 --seed 6"),
+    ("uncommitted", INVALID, r"(aborted|dirty) read(.|\n)*copy +INVALID",
+     "--workload broker,copy --level eventual --time 1 --rate 1000 --seed 6"),
     ("partial", INVALID, "wrong total", "--workload ledger --no-atomic --time 2 --seed 6"),
 ]
 
@@ -81,6 +88,10 @@ def long_matrix(seconds, seeds):
             yield (f"shards-{shards}x{nodes}-{fault}-{seed}", VALID, "",
                    f"--workload all --shards {shards} --faults {fault} --time {2 * seconds} --nodes {nodes} "
                    f"--seed {seed}")
+        for shards, source, fault in RESTORED:
+            yield (f"restore-{shards}-{source}-{fault}-{seed}", VALID, "copies restored",
+                   f"--workload copy,broker,ledger,sql,set --restore {source} --faults {fault} --time {seconds} "
+                   f"--rate 1000 --clients 30 --seed {seed}" + (f" --shards {shards}" if shards else ""))
         for nodes in (3, 5):
             for fault in FAULTS:
                 yield (f"all-{fault}-{nodes}-{seed}", VALID, "",
@@ -126,8 +137,9 @@ class Page(html.parser.HTMLParser):
 
 
 def look_at_histories(out, expected):
-    done = subprocess.run([JEPSEN, "check", *glob.glob(os.path.join(out, "*.history"))], stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, timeout=600)
+    histories = glob.glob(os.path.join(out, "**", "*.history"), recursive=True)
+    done = subprocess.run([JEPSEN, "check", *histories], stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          timeout=600)
     return "" if done.returncode == expected else f"judged again: {done.returncode}\n{done.stdout}{done.stderr}"
 
 
@@ -152,7 +164,7 @@ def one_run(expected, says, arguments, out):
     a loss of power took) is a matter of chance, though a likely one: when a slow machine let nothing happen, other
     seeds have a turn."""
     server = ["--server", os.environ["HOLDFASTD"]] if "HOLDFASTD" in os.environ else []
-    if server and "--shards" in arguments:
+    if server:
         server += ["--tool", os.path.join(os.path.dirname(server[1]), "holdfast")]
     for turn in range(TURNS):
         code, text = jepsen([*shlex.split(reseeded(arguments, 100 * turn)), *server], out)
@@ -195,7 +207,7 @@ def misuse(out):
     """What cannot be done is refused, before anything is started."""
     for arguments, says in ((["--faults", "disk", "--shims", out], "the shims were not found"),
                             (["--faults", "kil"], "invalid argument: kil"),
-                            (["--shards", "2", "--workload", "ledger"], "need topics"),
+                            (["--restore", "archive"], "--restore requires append"),
                             (["--shards", "6"], "at most 15 in all"),
                             (["check"], "a history file is required")):
         done = subprocess.run([JEPSEN, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True,
