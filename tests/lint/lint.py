@@ -83,13 +83,13 @@ LAYERS = {
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
                    "integrity export inspect defaults",
-        "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
+        "broker": "apply batch command consensus dispatch entry group propose records store topic transaction route",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
         "archiver": "apply archive cipher command consensus dispatch distributor entry inspect integrity mesh object "
                     "propose snapshot topic",
         "evictor": "apply command dispatch store",
-        "quota": "acl apply command dispatch engine entry propose sql store topic",
+        "quota": "acl apply command dispatch engine entry propose sql store topic mesh route",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp "
@@ -99,7 +99,7 @@ LAYERS = {
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
                  "entry",
-        "client": "acl audit command local pipeline sql tls uv",
+        "client": "acl audit command local pipeline sql tls uv mesh",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch mesh notify pipeline route sql tls",
         "kafka": "acl audit batch broker client command consensus coord dispatch group local mesh route topic "
@@ -156,7 +156,7 @@ PUBLIC = {
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
     "command": "args carrier client common_head doc events feed follow hidden limit local_ops metrics monitor nest "
-               "operation ops pause placed point redis resource rows shortage slot status stored_map subscription",
+               "operation ops pause placed point redis resource rows shortage slot status stored_map subscription usage",
     "rdb": "file_write",
     "acl": "kafka passwords rights",
     "coord": "edit",
@@ -172,12 +172,12 @@ PUBLIC = {
     "broker": "stale",
     "dispatch": "delay foreign space",
     "mesh": "view",
-    "route": "collect",
+    "route": "collect values",
     "integrity": "compare heal scrub",
     "replica": "space",
 
     "local": "client route",
-    "client": "certificates",
+    "client": "certificates rates",
     "pipeline": "ddl summary",
     "redis": "net session",
     "http": "admin",

@@ -73,6 +73,11 @@ struct hf_clients {
     struct hf_counter *accepted, *rejected, *timed_out;
     struct hf_gauge *connected, *throttled;
     struct hf_histogram *throttle_us;
+    struct {
+        void (*on_usage)(void *data); /* NULL = there is one shard */
+        void *data;
+        struct hf_list unreported; /* of throttle queues */
+    } sharing;                     /* rates.c */
 };
 
 /* `node` supplies the status, the settings and the passwords of the settings. It and `stats` are borrowed. */

@@ -5,6 +5,7 @@
  * secure.c        TLS of the ports
  * login.c         users, passwords and permission checks
  * throttle.c      the rate limits of users
+ * rates.c         shares these limits between the nodes of several shards (rates.h)
  * refused.c       ACL LOG
  * audit.c         the audit log's lines about clients
  * certificates.c  the node's TLS certificates (certificates.h) */
@@ -24,6 +25,12 @@ extern const struct hf_io_layer hf_secure_layer;
 
 /* throttle.c. Withdraws the request that is waiting, if there is one. */
 void hf_login_stop_waiting(struct hf_login *l);
+/* Appends what the users have used since the last call, or discards it if `usage` is NULL. */
+void hf_throttle_collect(struct hf_clients *clients, struct hf_buf *usage);
+/* Takes the usage of another node from this node's buckets, and appends what these have left. */
+void hf_throttle_charge(struct hf_clients *clients, struct hf_slice usage, struct hf_buf *credits);
+/* Lowers this node's buckets to those credits. */
+void hf_throttle_settle(struct hf_clients *clients, struct hf_slice credits);
 
 /* refused.c */
 void hf_refused_login(const struct hf_login *l, struct hf_slice user);

@@ -20,17 +20,19 @@
 struct bucket {
     int64_t rate; /* 0 = no limit */
     int64_t credit;
+    uint64_t unreported; /* what this node has used since its last report; only with several shards */
 };
 
 struct hf_throttle_queue {
     struct hf_clients *clients;
-    const struct hf_rights_user *user;
+    struct hf_rights_user *user;
     bool counts_bytes;
     struct bucket requests, bytes;
     uint64_t filled_ms;
     struct hf_list waiting; /* of struct hf_login */
     struct hf_timer timer;  /* active only while a connection waits, and so holds the user */
     uint64_t next_log_ms;
+    struct hf_list_node in_unreported; /* it holds the user meanwhile */
 };
 
 struct hf_throttle {
@@ -45,7 +47,7 @@ static void fill(struct bucket *b, int64_t rate, uint64_t elapsed_ms)
     int64_t full = rate * BURST_MS;
 
     if (rate == 0 || rate != b->rate || elapsed_ms > (uint64_t)((full - b->credit) / rate))
-        *b = (struct bucket){rate, full};
+        *b = (struct bucket){rate, full, b->unreported};
     else
         b->credit += rate * (int64_t)elapsed_ms;
 }
@@ -80,10 +82,21 @@ static uint64_t delay_ms(const struct hf_throttle_queue *q)
     return requests_ms > bytes_ms ? requests_ms : bytes_ms;
 }
 
-static void count_request(struct hf_throttle_queue *q, uint64_t bytes)
+static void count(struct hf_throttle_queue *q, uint64_t requests, uint64_t bytes)
 {
-    take(&q->requests, 1);
+    struct hf_clients *clients = q->clients;
+
+    take(&q->requests, requests);
     take(&q->bytes, bytes);
+    if (clients->sharing.on_usage == NULL)
+        return;
+    q->requests.unreported += requests;
+    q->bytes.unreported += bytes;
+    if (hf_list_holds(&clients->sharing.unreported, &q->in_unreported))
+        return;
+    (void)hf_rights_hold(q->user);
+    hf_list_append(&clients->sharing.unreported, &q->in_unreported);
+    clients->sharing.on_usage(clients->sharing.data);
 }
 
 void hf_login_stop_waiting(struct hf_login *l)
@@ -105,7 +118,7 @@ static void admit_waiting(struct hf_throttle_queue *q)
     struct hf_login *l;
 
     while (delay_ms(q) == 0 && (l = HF_LIST_FIRST(struct hf_login, &q->waiting, wait.in_queue)) != NULL) {
-        count_request(q, l->wait.bytes);
+        count(q, 1, l->wait.bytes);
         hf_histogram_record(q->clients->throttle_us, (q->filled_ms - l->wait.since_ms) * 1000);
         hf_login_stop_waiting(l);
         l->wait.is_over = true;
@@ -147,21 +160,26 @@ static void start_waiting(struct hf_login *l, struct hf_throttle_queue *q, uint6
                 ms_until_room(&q->bytes) != 0 ? "byte-rate" : "request-rate", l->client->addr);
 }
 
-static struct hf_throttle_queue *refilled_queue(struct hf_login *l, enum hf_traffic traffic)
+static struct hf_throttle_queue *queue_of(struct hf_clients *clients, struct hf_rights_user *user, bool is_data)
 {
-    struct hf_throttle *t = l->user->throttle;
+    struct hf_throttle *t = user->throttle;
     struct hf_throttle_queue *q;
 
     if (t == NULL) {
-        t = l->user->throttle = hf_malloc(sizeof *t);
-        t->data = t->control = (struct hf_throttle_queue){.clients = l->clients, .user = l->user, .timer.cb = on_timer};
+        t = user->throttle = hf_malloc(sizeof *t);
+        t->data = t->control = (struct hf_throttle_queue){.clients = clients, .user = user, .timer.cb = on_timer};
         t->data.counts_bytes = true;
         t->data.timer.data = &t->data;
         t->control.timer.data = &t->control;
     }
-    q = traffic == HF_TRAFFIC_CONTROL ? &t->control : &t->data;
+    q = is_data ? &t->data : &t->control;
     refill(q);
     return q;
+}
+
+static struct hf_throttle_queue *refilled_queue(struct hf_login *l, enum hf_traffic traffic)
+{
+    return queue_of(l->clients, l->user, traffic != HF_TRAFFIC_CONTROL);
 }
 
 /* ---- requests ------------------------------------------------------------------------------------- */
@@ -182,17 +200,94 @@ bool hf_login_admit(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes)
         start_waiting(l, q, bytes);
         return false;
     }
-    count_request(q, bytes);
+    count(q, 1, bytes);
     return true;
 }
 
 void hf_login_count_reply(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes)
 {
     if (traffic != HF_TRAFFIC_FREE)
-        take(&refilled_queue(l, traffic)->bytes, bytes);
+        count(refilled_queue(l, traffic), 0, bytes);
 }
 
 uint64_t hf_login_throttle_ms(struct hf_login *l, enum hf_traffic traffic)
 {
     return traffic == HF_TRAFFIC_FREE ? 0 : delay_ms(refilled_queue(l, traffic));
+}
+
+/* ---- several shards ------------------------------------------------------------------------------- */
+
+static void put_queue(struct hf_buf *to, const struct hf_throttle_queue *q)
+{
+    hf_buf_put_slice(to, hf_rights_name(q->user));
+    hf_buf_put_u8(to, q->counts_bytes);
+}
+
+/* Returns NULL if this node does not know the user. */
+static struct hf_throttle_queue *read_queue(struct hf_clients *clients, struct hf_reader *in)
+{
+    struct hf_rights_user *user = hf_rights_find(clients->config.rights, hf_read_slice(in));
+    bool is_data = hf_read_u8(in) != 0;
+
+    return user != NULL ? queue_of(clients, user, is_data) : NULL;
+}
+
+void hf_throttle_collect(struct hf_clients *clients, struct hf_buf *usage)
+{
+    struct hf_throttle_queue *q;
+
+    while ((q = HF_LIST_POP(struct hf_throttle_queue, &clients->sharing.unreported, in_unreported)) != NULL) {
+        if (usage != NULL) {
+            put_queue(usage, q);
+            hf_buf_put_u64(usage, q->requests.unreported);
+            hf_buf_put_u64(usage, q->bytes.unreported);
+        }
+        q->requests.unreported = q->bytes.unreported = 0;
+        hf_rights_release(q->user);
+    }
+}
+
+static void charge(struct bucket *b, uint64_t n, struct hf_buf *credits)
+{
+    take(b, n < DEBT_MAX / UNIT ? n : DEBT_MAX / UNIT);
+    hf_buf_put_u64(credits, (uint64_t)b->rate);
+    hf_buf_put_u64(credits, (uint64_t)b->credit);
+}
+
+void hf_throttle_charge(struct hf_clients *clients, struct hf_slice usage, struct hf_buf *credits)
+{
+    for (struct hf_reader in = hf_reader(usage); !in.failed && hf_reader_left(&in) != 0;) {
+        struct hf_throttle_queue *q = read_queue(clients, &in);
+        uint64_t requests = hf_read_u64(&in), bytes = hf_read_u64(&in);
+
+        if (q == NULL || in.failed)
+            continue;
+        put_queue(credits, q);
+        charge(&q->requests, requests, credits);
+        charge(&q->bytes, bytes, credits);
+    }
+}
+
+/* The rates differ while one of the nodes has not applied a change of the user. */
+static void settle(struct bucket *b, struct hf_reader *in)
+{
+    struct bucket shared = {.rate = (int64_t)hf_read_u64(in)};
+
+    shared.credit = (int64_t)hf_read_u64(in);
+    if (in->failed || shared.rate != b->rate || shared.credit < -DEBT_MAX)
+        return;
+    take(&shared, b->unreported);
+    if (shared.credit < b->credit)
+        b->credit = shared.credit;
+}
+
+void hf_throttle_settle(struct hf_clients *clients, struct hf_slice credits)
+{
+    for (struct hf_reader in = hf_reader(credits); !in.failed && hf_reader_left(&in) != 0;) {
+        struct hf_throttle_queue unknown = {0}, *q = read_queue(clients, &in);
+
+        q = q != NULL ? q : &unknown;
+        settle(&q->requests, &in);
+        settle(&q->bytes, &in);
+    }
 }

@@ -3,6 +3,7 @@
  * nodes. */
 #include "command/args.h"
 #include "command/local_ops.h"
+#include "command/usage.h"
 #include "local/rows.h"
 
 #define HISTORY_SECONDS_MAX 3600
@@ -113,12 +114,27 @@ const struct hf_command hf_commands_observe[] = {
         .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_NO_MULTI,
         .read = read_space,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Returns a map of the bytes that keys, topics, tables and the journal use on this node, the "
+                .summary = "Returns a map of the bytes that keys, topics, tables and the journal use in one copy, the "
                            "largest topics, tables and SQL databases that the user may read (ten by default), and the "
                            "reasons for which writes are refused.",
                 .since = "0.4.0",
                 .complexity = "O(N) with N the number of topics and tables",
                 .args = "[count:integer]"},
     },
+    {.name = NULL},
+};
+
+static void read_for_hook(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    (void)cx;
+    (void)args;
+    hf_reply_null(out);
+}
+
+/* The group lets them have a hook. */
+const struct hf_command hf_commands_observe_internal[] = {
+    {.name = HF_COMMAND_RATES, .arity = 2, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
+    {.name = HF_COMMAND_SIZES, .arity = 2, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
+    {.name = HF_COMMAND_USAGE, .arity = 1, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
     {.name = NULL},
 };

@@ -19,7 +19,7 @@ extern const struct hf_command hf_commands_unwatch[];
 extern const struct hf_command hf_commands_consistency[];
 extern const struct hf_command hf_commands_cluster[];
 extern const struct hf_command hf_commands_sentinel[];
-extern const struct hf_command hf_commands_observe[];
+extern const struct hf_command hf_commands_observe[], hf_commands_observe_internal[];
 
 extern const struct hf_command hf_subcommands_client[];
 extern const struct hf_command hf_subcommands_command[];

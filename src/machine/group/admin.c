@@ -157,7 +157,7 @@ void group_read_lags(struct hf_read_ctx *cx, const struct hf_args *args, struct 
             hf_reply_array(out, 3);
             hf_reply_bulk(out, g.name);
             hf_reply_int(out, g.n_members);
-            hf_reply_int(out, group_lag(&g));
+            group_reply_lag_or_commits(&g, out);
             work += group_offsets_count(&g);
             group_close(&g);
         }

@@ -41,6 +41,7 @@
  *         The groups that changed after `since`, which is 0 or the result of the previous call. Members that are
  *         waiting for a response are omitted. With more = 1, call it again.
  *   READ  _group-lags cursor                                      -> [[[group, members, lag]...], cursor]
+ *         If a partition is in another shard, [[topic, partition, offset]...] takes the place of the lag.
  *         A part of all groups, so that writes do not wait for long. The first and the last cursor are 0.
  *   WRITE _group-expel group generation (member stamp)...         -> the number of members removed
  *         Skips a member whose stamp has changed, which it does with every sign of life in the log.

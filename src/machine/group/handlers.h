@@ -63,13 +63,13 @@ void group_offsets_visit(const struct group *g, bool (*cb)(void *data, const str
 uint32_t group_offsets_prune(struct group *g, struct hf_slice topic);
 /* Returns the number of offsets after a committed one that are still in the partition. */
 int64_t group_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
-int64_t group_lag(const struct group *g);
 
 /* ---- lags.c -------------------------------------------------------------------------------------- */
 
-/* Like the two functions above, but return -1 if they would need a partition that this shard does not serve. */
+/* Like group_lag_of, and its sum, but return -1 if they would need a partition that this shard does not serve. */
 int64_t group_served_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
 int64_t group_served_lag(const struct group *g);
+void group_reply_lag_or_commits(const struct group *g, struct hf_reply *out);
 group_read_fn group_read_commits;
 
 /* ---- client.c ------------------------------------------------------------------------------------ */

@@ -54,6 +54,25 @@ static bool reply_commit(void *data, const struct group_commit *commit)
     return true;
 }
 
+static void reply_commits(const struct group *g, struct hf_reply *out)
+{
+    struct listing l = {out, 0};
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+
+    group_offsets_visit(g, reply_commit, &l);
+    hf_reply_end(out, mark, l.n);
+}
+
+void group_reply_lag_or_commits(const struct group *g, struct hf_reply *out)
+{
+    int64_t lag = group_served_lag(g);
+
+    if (lag >= 0)
+        hf_reply_int(out, lag);
+    else
+        reply_commits(g, out);
+}
+
 void group_read_commits(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     size_t start = out->buf.len;
@@ -62,18 +81,14 @@ void group_read_commits(struct hf_read_ctx *cx, const struct hf_args *args, stru
 
     hf_reply_array(out, args->n - 1);
     for (uint32_t i = 1; i < args->n && !hf_read_is_too_long(cx, out, start); i++) {
-        struct listing l = {out, 0};
         struct group g;
-        size_t mark;
 
         if (is_sharded && !hf_slots_have(&slots, hf_group_slot(args->at[i]))) {
             hf_reply_null(out);
             continue;
         }
         group_open_to_read(&g, cx->store, args->at[i]);
-        mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-        group_offsets_visit(&g, reply_commit, &l);
-        hf_reply_end(out, mark, l.n);
+        reply_commits(&g, out);
         group_close(&g);
     }
 }

@@ -227,28 +227,6 @@ int64_t group_lag_of(const struct group *g, const struct group_commit *commit, i
     return hf_partition_distance(g->store, commit->topic_id, (uint32_t)commit->at.partition, from, p.end);
 }
 
-struct lag {
-    const struct group *g;
-    int64_t sum;
-};
-
-static bool add_lag(void *data, const struct group_commit *commit)
-{
-    struct lag *lag = data;
-    int64_t end;
-
-    lag->sum += group_lag_of(lag->g, commit, &end);
-    return true;
-}
-
-int64_t group_lag(const struct group *g)
-{
-    struct lag lag = {g, 0};
-
-    group_offsets_visit(g, add_lag, &lag);
-    return lag.sum;
-}
-
 /* ---- OffsetCommit -------------------------------------------------------------------------------- */
 
 /* Old producers do not know the member for which they commit. */

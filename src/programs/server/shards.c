@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/series.h"
 #include "base/util.h"
+#include "client/rates.h"
 #include "distributor/distributor.h"
 #include "local/route.h"
 #include "mesh/mesh.h"
@@ -46,6 +47,7 @@ void hf_server_open_shards(struct hf_server *s)
     hf_mesh_add_listener(mesh, &shards->listener);
     hf_mesh_set_subscriber(mesh, on_message, s->net);
     on_change(shards);
+    s->rates = hf_rates_open(s->clients, mesh);
 }
 
 void hf_server_close_shards(struct hf_server *s)

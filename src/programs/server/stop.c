@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cipher/cipher.h"
+#include "client/rates.h"
 #include "config/keep.h"
 #include "server/history.h"
 #include "trace/trace.h"
@@ -208,8 +209,10 @@ void hf_server_close(struct hf_server *s)
         _exit(0);
     }
     hf_keeper_close(s->keeper); /* first: the node's operator waits for it */
+    hf_rates_stop(s->rates);
     hf_replica_close(s->node);
     s->node = NULL;
+    hf_rates_close(s->rates);
     hf_clients_close(s->clients);
     hf_io_close(s->io);
     hf_certificates_close(s->certificates);

@@ -29,6 +29,7 @@
 #include "dispatch/dispatch.h"
 
 struct hf_broker;
+struct hf_router;
 
 /* All are borrowed. */
 struct hf_broker_parts {
@@ -38,6 +39,7 @@ struct hf_broker_parts {
     struct hf_proposer *proposer;
     struct hf_dispatcher *dispatcher;
     struct hf_stats *stats;
+    struct hf_router *router;
 };
 
 struct hf_broker *hf_broker_open(const struct hf_broker_parts *parts);

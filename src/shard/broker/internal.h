@@ -41,6 +41,7 @@ struct hf_broker_metrics {
     uint64_t began_ms;    /* of its round */
     struct hf_buf groups; /* the rows of _group-lags so far */
     uint32_t n_groups;
+    struct hf_ranges_query *query; /* for the partitions of other shards */
 };
 
 struct hf_broker {

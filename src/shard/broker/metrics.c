@@ -4,6 +4,8 @@
 #include "base/series.h"
 #include "broker/internal.h"
 #include "command/feed.h"
+#include "route/collect.h"
+#include "route/values.h"
 
 #include <stdlib.h>
 
@@ -57,25 +59,50 @@ static void report(struct hf_stats *stats, const struct group *groups, uint32_t 
     hf_free(samples);
 }
 
-static int64_t read_int(struct hf_reader *in)
+/* Reads a row of _group-lags. The partitions of unreachable shards do not count. Without `ranges`, it appends the
+ * topics that the lag depends on to `topics`. */
+static struct group read_group(struct hf_reader *in, const struct hf_ranges *ranges, struct hf_buf *topics)
 {
-    (void)hf_read_u8(in);
-    return (int64_t)hf_read_u64(in);
+    struct group g = {0};
+    struct hf_slice last = {0};
+
+    take_tuple(in, 3);
+    g.name = take_bulk(in);
+    g.members = take_int(in);
+    if (hf_reply_first_tag(hf_slice(in->p, hf_reader_left(in))) == HF_REPLY_INT) {
+        g.lag = take_int(in);
+        return g;
+    }
+    for (uint32_t n = take_container(in, HF_REPLY_ARRAY); n != 0; n--) {
+        const struct hf_range *range;
+        struct hf_slice topic;
+        int64_t partition, offset;
+
+        take_tuple(in, 3);
+        topic = take_bulk(in);
+        partition = take_int(in);
+        offset = take_int(in);
+        if (topics != NULL && !hf_slice_eq(topic, last))
+            hf_buf_put(topics, &topic, sizeof topic);
+        last = topic;
+        range = ranges != NULL ? hf_ranges_find(ranges, topic, partition) : NULL;
+        if (range != NULL && __builtin_add_overflow(g.lag, hf_range_lag(range, offset), &g.lag))
+            g.lag = INT64_MAX;
+    }
+    return g;
 }
 
-static void end_round(struct hf_broker *b)
+static void end_round(void *data, const struct hf_ranges *ranges)
 {
+    struct hf_broker *b = data;
     struct hf_broker_metrics *m = &b->metrics;
     uint64_t pause_ms = TIME_SHARE * (b->parts.env->boot_ms(b->parts.env) - m->began_ms);
     struct hf_reader in = hf_reader(hf_buf_slice(&m->groups));
     struct group *groups = hf_calloc((size_t)m->n_groups + 1, sizeof *groups);
 
-    for (uint32_t i = 0; i < m->n_groups; i++) {
-        (void)hf_read_bytes(&in, 1 + 4 + 1); /* up to the length of the name */
-        groups[i].name = hf_read_slice(&in);
-        groups[i].members = read_int(&in);
-        groups[i].lag = read_int(&in);
-    }
+    m->query = NULL;
+    for (uint32_t i = 0; i < m->n_groups; i++)
+        groups[i] = read_group(&in, ranges, NULL);
     qsort(groups, m->n_groups, sizeof *groups, by_lag);
     report(b->parts.stats, groups, m->n_groups);
     hf_free(groups);
@@ -83,6 +110,22 @@ static void end_round(struct hf_broker *b)
     m->duty.settle_ms = pause_ms < INTERVAL_MS ? INTERVAL_MS : pause_ms < INTERVAL_MS_MAX ? pause_ms : INTERVAL_MS_MAX;
     /* A commit of offsets need not appear in the feed. */
     hf_duty_done(&m->duty, m->n_groups != 0 ? m->duty.settle_ms : HF_DUTY_IDLE);
+}
+
+static void collect_ranges(struct hf_broker *b)
+{
+    struct hf_broker_metrics *m = &b->metrics;
+    struct hf_reader in = hf_reader(hf_buf_slice(&m->groups));
+    struct hf_buf topics = {0};
+
+    for (uint32_t i = 0; i < m->n_groups; i++)
+        (void)read_group(&in, NULL, &topics);
+    if (topics.len != 0)
+        m->query = hf_collect_ranges(b->parts.router, (void *)topics.data, topics.len / sizeof(struct hf_slice),
+                                     INTERVAL_MS, end_round, b);
+    else
+        end_round(b, NULL);
+    hf_buf_free(&topics);
 }
 
 static hf_duty_cb on_lags;
@@ -112,11 +155,11 @@ static void on_lags(void *data, enum hf_outcome outcome, struct hf_slice reply)
     m->n_groups += hf_read_u32(&in);
     rows = hf_read_bytes(&in, hf_reader_left(&in) - (1 + 8)); /* up to the cursor */
     hf_buf_put(&m->groups, rows.ptr, rows.len);
-    cursor = read_int(&in);
+    cursor = take_int(&in);
     if (cursor != 0)
         ask_lags(b, cursor);
     else
-        end_round(b);
+        collect_ranges(b);
 }
 
 static void run(struct hf_duty *duty)
@@ -130,10 +173,18 @@ static void run(struct hf_duty *duty)
 
 static void on_lead(struct hf_duty *duty, uint64_t term)
 {
-    const struct hf_broker *b = duty->data;
+    struct hf_broker *b = duty->data;
+    struct hf_broker_metrics *m = &b->metrics;
 
-    if (term == 0)
-        report(b->parts.stats, NULL, 0);
+    if (term != 0)
+        return;
+    report(b->parts.stats, NULL, 0);
+    if (m->query == NULL)
+        return;
+    hf_collect_ranges_cancel(m->query);
+    m->query = NULL;
+    hf_buf_free(&m->groups);
+    hf_duty_done(duty, INTERVAL_MS);
 }
 
 void hf_broker_metrics_open(struct hf_broker *b)

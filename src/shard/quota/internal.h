@@ -2,13 +2,17 @@
  *
  *   quota.c    opening and closing; records the leader's decision in the state
  *   refuse.c   decides which writes are refused, and words the reasons
- *   report.c   HF.SPACE, the metrics, and the summary in errors
+ *   report.c   the metrics, and the summary in errors
+ *   command.c  HF.SPACE
  *   topics.c   keeps the size of each topic
  *   tables.c   measures the tables periodically
- *   databases.c  likewise the named SQL databases */
+ *   databases.c  likewise the named SQL databases
+ *   shards.c   exchanges the sizes with the leaders of the other shards */
 #ifndef HF_QUOTA_INTERNAL_H
 #define HF_QUOTA_INTERNAL_H
 
+#include "base/list.h"
+#include "base/series.h"
 #include "base/table.h"
 #include "base/worker.h"
 #include "dispatch/space.h"
@@ -18,6 +22,7 @@
 struct sized_topic {
     struct hf_table_link link;
     uint64_t bytes;
+    uint64_t elsewhere_bytes;  /* in other shards; only the leader knows them */
     uint64_t sweep;            /* the last one that knew of the topic */
     uint64_t measured_index;   /* `bytes` includes all appends up to this log index */
     uint64_t appended_index;   /* of the last append in the feed */
@@ -82,11 +87,47 @@ struct database_sizes {
     int err;
 };
 
+struct other_shard {
+    struct hf_buf report;
+    uint64_t term, version; /* of that report */
+    uint64_t received;      /* the last version of this shard's report that it has */
+    struct hf_lane *lane;   /* has an exchange in flight; NULL = none */
+};
+
+struct shard_sizes {
+    uint64_t topics_bytes, n_pages; /* of all other shards */
+    struct other_shard others[HF_SHARDS_MAX];
+    bool is_in_use, has_news;
+    size_t n_topics; /* that this node had when it last added up the reports */
+    struct hf_buf report;
+    uint64_t version;
+    uint64_t index, swept_ns; /* at which the report was last checked */
+    uint64_t due_ms;
+    struct hf_command_hook hook;
+};
+
 /* A statement fails at the first page that it cannot get, so the last few pages may remain unused. */
 static inline bool quota_is_nearly_reached(uint64_t bytes, uint64_t limit)
 {
     return limit != 0 && bytes >= limit - limit / 20;
 }
+
+enum item { ITEM_TOPIC, ITEM_TABLE, ITEM_DATABASE, ITEM_NONE };
+enum kind { KIND_KEYS, KIND_TOPICS, KIND_TABLES, KIND_JOURNAL, KINDS };
+
+/* The largest topics, tables or SQL databases, in descending order. */
+struct ranking {
+    struct hf_sample *at;
+    size_t n, n_max;
+};
+
+struct usage {
+    struct hf_sample kinds[KINDS];
+    int64_t tables_free_bytes, database_free_bytes;
+    uint64_t n_databases;
+    uint64_t largest_topic_bytes; /* including its partitions in other shards */
+    struct ranking topics, tables, databases;
+};
 
 /* Why something is refused. */
 enum reason { REASON_DISK, REASON_TOPICS_RESERVE, REASON_TABLES_RESERVE, REASON_TOPICS, REASON_TOPIC, REASON_TABLES };
@@ -102,7 +143,9 @@ struct hf_quota {
     struct topic_sizes topics;
     struct table_sizes tables;
     struct database_sizes databases;
-    struct hf_command_hook hook;
+    struct shard_sizes shards;
+    struct hf_command_hook space_hook, usage_hook;
+    struct hf_list space_commands; /* that wait for other shards */
     struct hf_sql_room sql_room;
     char usage[2][HF_SQL_ROOM_TEXT_BYTES / 2]; /* for errors: without names, and with them */
     /* The value of HF_SETTING_SHORTAGE. */
@@ -126,13 +169,23 @@ void quota_update_sql_room(struct hf_quota *q);
 /* report.c */
 void quota_put_bytes(struct hf_buf *to, uint64_t bytes);
 void quota_update_reports(struct hf_quota *q);
-bool quota_on_space_command(struct hf_command_hook *hook, struct hf_dispatch_req *req);
+/* A NULL user may see everything. */
+bool quota_may_see(const struct hf_rights_user *user, enum item item, struct hf_slice name);
+void quota_rank(struct ranking *r, struct hf_sample sample, const struct hf_rights_user *user, enum item item);
+/* The names are borrowed until the next event. */
+struct usage quota_gather(const struct hf_quota *q, const struct hf_rights_user *user, size_t n_max);
+void quota_free_usage(struct usage *u);
+bool quota_are_tables_full(const struct hf_quota *q, const struct usage *u);
+
+/* command.c */
+void space_command_start(struct hf_quota *q);
+void space_command_stop(struct hf_quota *q);
 
 /* topics.c */
 void topic_sizes_start(struct hf_quota *q);
 /* Begins a sweep if one is due. */
 void topic_sizes_refresh(struct hf_quota *q);
-const struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, struct hf_slice name);
+struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, struct hf_slice name);
 void topic_sizes_free(struct topic_sizes *sizes);
 
 /* tables.c: begins a measurement if one is due. */
@@ -143,5 +196,11 @@ struct hf_pages_totals table_sizes_totals(const struct hf_quota *q);
 /* databases.c */
 void database_sizes_refresh(struct hf_quota *q);
 void database_sizes_free(struct database_sizes *d);
+
+/* shards.c */
+void shard_sizes_start(struct hf_quota *q);
+void shard_sizes_refresh(struct hf_quota *q);
+/* Ends the exchanges, and counts nothing for the other shards any more. */
+void shard_sizes_forget(struct hf_quota *q);
 
 #endif

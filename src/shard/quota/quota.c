@@ -90,6 +90,7 @@ static void on_timer(struct hf_timer *timer)
     topic_sizes_refresh(q);
     table_sizes_refresh(q);
     database_sizes_refresh(q);
+    shard_sizes_refresh(q);
     if (q->parts.env->boot_ms(q->parts.env) >= q->reviewed_ms + REVIEW_MS)
         quota_review(q);
     q->parts.env->timer_start(q->parts.env, timer, TICK_MS);
@@ -99,6 +100,8 @@ void hf_quota_on_role(void *data, uint64_t led_term)
 {
     struct hf_quota *q = data;
 
+    q->term = 0;
+    shard_sizes_forget(q);
     q->term = led_term;
     q->reviewed_ms = 0;
 }
@@ -125,12 +128,11 @@ void hf_quota_set_disks(struct hf_quota *q, struct hf_quota_disks disks)
 static void activate(struct hf_quota *q)
 {
     q->is_active = true;
-    q->hook = (struct hf_command_hook){
-        .data = q, .command = hf_command_find(hf_slice_str("hf.space")), .on_reply = quota_on_space_command};
-    hf_dispatcher_add_hook(q->parts.dispatcher, &q->hook);
+    space_command_start(q);
     hf_dispatcher_set_space_guard(q->parts.dispatcher,
                                   &(struct hf_space_guard){q, quota_check, quota_refuse_for_disk, &q->sql_room});
     topic_sizes_start(q);
+    shard_sizes_start(q);
     q->parts.env->timer_start(q->parts.env, &q->timer, 0);
 }
 
@@ -141,6 +143,7 @@ void hf_quota_set_limits(struct hf_quota *q, struct hf_quota_limits limits)
     if (!q->is_active)
         activate(q);
     q->limits = limits;
+    q->shards.index = 0;
     quota_review(q);
     hf_dispatcher_wake_growing(q->parts.dispatcher);
 }
@@ -164,6 +167,8 @@ void hf_quota_stop(struct hf_quota *q)
         return;
     q->is_stopped = true;
     q->parts.env->timer_stop(q->parts.env, &q->timer);
+    shard_sizes_forget(q);
+    space_command_stop(q);
     if (q->is_active)
         hf_dispatcher_remove_listener(q->parts.dispatcher, &q->topics.listener);
     hf_dispatcher_set_space_guard(q->parts.dispatcher, &(struct hf_space_guard){0});

@@ -5,6 +5,7 @@
 #define HF_QUOTA_QUOTA_H
 
 #include "dispatch/dispatch.h"
+#include "route/route.h"
 
 struct hf_quota;
 
@@ -14,6 +15,8 @@ struct hf_quota_parts {
     struct hf_state *state;
     struct hf_proposer *proposer;
     struct hf_dispatcher *dispatcher;
+    struct hf_mesh *mesh;
+    struct hf_router *router;
     struct hf_stats *stats;
     uint64_t seed; /* random */
 };

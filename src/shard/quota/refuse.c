@@ -15,12 +15,12 @@
 
 bool quota_is_topic_full(const struct hf_quota *q, const struct sized_topic *t)
 {
-    return t != NULL && q->limits.topic_bytes != 0 && t->bytes >= q->limits.topic_bytes;
+    return t != NULL && q->limits.topic_bytes != 0 && t->bytes + t->elsewhere_bytes >= q->limits.topic_bytes;
 }
 
 bool quota_are_topics_full(const struct hf_quota *q)
 {
-    return q->limits.topics_bytes != 0 && q->topics.bytes >= q->limits.topics_bytes;
+    return q->limits.topics_bytes != 0 && q->topics.bytes + q->shards.topics_bytes >= q->limits.topics_bytes;
 }
 
 /* ---- messages ------------------------------------------------------------------------------------ */
@@ -32,29 +32,36 @@ static void put_limit(struct hf_buf *to, const char *setting, uint64_t bytes, co
     hf_buf_printf(to, "): %s, or raise the limit", remedy);
 }
 
-static void put_reserve(struct hf_buf *to, uint64_t node, const char *kind, const char *remedy)
+static void put_disk(const struct hf_quota *q, uint64_t node, struct hf_buf *to)
+{
+    hf_buf_printf(to, "the disk of node %" PRIu64, node);
+    if (hf_map_is_sharded(hf_state_map(q->parts.state)))
+        hf_buf_printf(to, " of shard %" PRIu32, hf_mesh_shard(q->parts.mesh));
+}
+
+static void put_reserve(struct hf_buf *to, const char *kind, const char *remedy)
 {
     hf_buf_printf(to,
-                  "the disk of node %" PRIu64 " has only the reserve for keys left, so %s cannot grow: %s, free disk "
-                  "space on that node, or lower disk-reserve-for-keys",
-                  node, kind, remedy);
+                  " has only the reserve for keys left, so %s cannot grow: %s, free disk space on that node, or lower "
+                  "disk-reserve-for-keys",
+                  kind, remedy);
 }
 
 void quota_put_reason(const struct hf_quota *q, enum reason reason, struct hf_slice topic, struct hf_buf *to)
 {
     switch (reason) {
     case REASON_DISK:
-        hf_buf_printf(to,
-                      "the disk of node %" PRIu64 " is nearly full, so writes that add data are refused: free disk "
-                      "space on it, delete keys, trim a topic, or drop a table and run VACUUM (min-free-disk is the "
-                      "threshold)",
-                      q->disks.low);
+        put_disk(q, q->disks.low, to);
+        hf_buf_printf(to, " is nearly full, so writes that add data are refused: free disk space on it, delete keys, "
+                          "trim a topic, or drop a table and run VACUUM (min-free-disk is the threshold)");
         break;
     case REASON_TOPICS_RESERVE:
-        put_reserve(to, q->disks.topics, "topics", FREE_TOPICS ", drop a table and run holdfast compact");
+        put_disk(q, q->disks.topics, to);
+        put_reserve(to, "topics", FREE_TOPICS ", drop a table and run holdfast compact");
         break;
     case REASON_TABLES_RESERVE:
-        put_reserve(to, q->disks.tables, "tables", FREE_TABLES " and run VACUUM, trim a topic");
+        put_disk(q, q->disks.tables, to);
+        put_reserve(to, "tables", FREE_TABLES " and run VACUUM, trim a topic");
         break;
     case REASON_TOPICS:
         hf_buf_printf(to, "the topics have reached");
@@ -95,6 +102,7 @@ void quota_update_sql_room(struct hf_quota *q)
     enum reason reason = q->disks.low ? REASON_DISK : q->disks.tables ? REASON_TABLES_RESERVE : REASON_TABLES;
     struct hf_buf text = {0};
 
+    n_pages -= n_pages < q->shards.n_pages ? n_pages : q->shards.n_pages;
     if (reason != REASON_TABLES || (q->limits.sql_bytes != 0 && n_pages == 0))
         n_pages = HF_SQL_NO_ROOM;
     room->pages_max = n_pages < UINT32_MAX ? (uint32_t)n_pages : 0;

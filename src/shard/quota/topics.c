@@ -18,7 +18,7 @@ static const struct pace {
     uint64_t min_ms, max_ms, share;
 } with_limits = {50, 2000, 20}, without_limits = {1000, 10000, 100};
 
-static struct sized_topic *find(const struct topic_sizes *sizes, struct hf_slice name)
+struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, struct hf_slice name)
 {
     struct sized_topic *t = hf_table_find(&sizes->table, XXH3_64bits_withSeed(name.ptr, name.len, sizes->seed));
 
@@ -27,14 +27,9 @@ static struct sized_topic *find(const struct topic_sizes *sizes, struct hf_slice
     return t;
 }
 
-const struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, struct hf_slice name)
-{
-    return find(sizes, name);
-}
-
 static struct sized_topic *touch(struct topic_sizes *sizes, struct hf_slice name)
 {
-    struct sized_topic *t = find(sizes, name);
+    struct sized_topic *t = topic_sizes_find(sizes, name);
 
     if (t == NULL) {
         t = hf_calloc(1, sizeof *t + name.len);
