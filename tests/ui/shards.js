@@ -33,7 +33,11 @@ export async function shards_are_shown_from_the_first_idle_node_to_a_failure() {
     await link(page, 'SQL').click();
     await page.getByText('of_shard_0').first().waitFor();
     await link(page, 'Topics').click();
-    await page.getByText('A cluster with several shards has no topics.').waitFor();
+    await page.getByRole('link', { name: 'spread', exact: true }).click();
+    for (const partition of [0, 1]) {
+        await row(page, 'Partitions', partition).waitFor();
+        assert.equal(await cell(page, 'Partitions', partition, 'End offset'), '1');
+    }
 
     await cluster.lock_shards('<b>operator');
     await link(page, 'Shards').click();

@@ -127,6 +127,9 @@ class Hands:
         for key in keys:
             c.call("SET", key, "v")
         c.call("SQL.EXEC", "CREATE TABLE of_shard_0(a)")
+        c.call("HF.TOPIC", "CREATE", "spread", "PARTITIONS", 2)
+        for partition in range(2):
+            c.call("HF.PRODUCE", "spread", "PARTITION", partition, "VALUE", "v")
         return {"url": f"http://127.0.0.1:{c.named('a-1').http_port}/ui", "keys": keys}
 
     def lock_shards(self, owner):

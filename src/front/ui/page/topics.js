@@ -2,7 +2,6 @@
  * selects which. */
 import { h, show, table } from './dom.js';
 import { links_to_console, put_text, take_text } from './link.js';
-import { is_sharded } from './listing.js';
 import { address_of_topic, show_records } from './records.js';
 import { refusals } from './refusal.js';
 import { error_of, fields, number, pairs } from './reply.js';
@@ -279,11 +278,6 @@ export const topics = {
     },
 
     async refresh() {
-        if (is_sharded()) {
-            parts.form.hidden = parts.records.hidden = true;
-            show(parts.top, h('p', { class: 'note' }, 'A cluster with several shards has no topics.'));
-            return;
-        }
         const [mine, began_ms] = [query, Date.now()];
         const [topic, group] = [mine.get('topic'), take_text(mine, 'group')];
         const found = await (topic !== null ? one_topic(topic) : group !== null ? one_group(group) : lists());
