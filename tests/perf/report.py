@@ -26,7 +26,7 @@ PERFORMANCE = "docs/operate/performance.md"
 # By block: its page, if that is another one, and the rows that only its script prints.
 OTHER_PAGES = {"figures": "README.md", "zones": "docs/operate/zones.md", "threads": "docs/operate/threads.md",
                "archive": "docs/operate/archive.md", "moving": "docs/use/moving-from-redis.md",
-               "hits": "docs/use/caching.md"}
+               "hits": "docs/use/caching.md", "sizing": "docs/operate/shards.md"}
 OMITTED_ROWS = {"threads": "TLS", "distance": r"^[04] ms|pipeline|, 16 clients", "archive": "^Processor",
                 "topics": "^Processor|^Bytes|^Three groups", "moving": "of 1,000,000"}
 
@@ -47,7 +47,7 @@ SECTIONS = {
     "zones": Section("zones", "--build {build}", "--seconds 0.6", "cc"),
     "failover": Section("failover", "", "--kills 1"),
     "scaling": Section("scaling", "rates", "--turns 1 --seconds 1"),
-    "shards": Section("scaling", "space split idle", "--seconds 1 --keys 2000 --stored-keys 2000 --rate 200"),
+    "shards": Section("scaling", "space split point idle", "--seconds 1 --keys 2000 --stored-keys 2000 --rate 200"),
     "sql": Section("sql", "--build {build}", "--runs 1 --seconds 0.3 --megabytes 8 --index-rows 20000",
                    "dqlite-benchmark"),
     "archive": Section("archive", "--turns 6", "--turns 2 --seconds 0.2 --requests 10000"),

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Measure clusters of several shards. It needs root, because each simulated machine is a cgroup with a processor quota.
 
-  HOLDFASTD=build/holdfastd tests/perf/scaling.py [rates] [space] [split] [idle]
+  HOLDFASTD=build/holdfastd tests/perf/scaling.py [rates] [space] [split] [point] [idle]
 
-rates  SET on 3, 4 and 8 machines, beside separate clusters whose replicas and leaders are on the same machines
+rates  SET and records on 3, 4 and 8 machines, beside separate clusters whose replicas and leaders are on the same
+       machines; and the rates that the processor times of a leader and a follower predict
 space  the state that each of 8 machines stores after `holdfast rebalance`
 split  the longest wait of clients while a shard is split under load
+point  the pause of writes for the restore points of the archive
 idle   the disk of an empty replica, and the processor time of nodes without load"""
 import argparse
 import collections
@@ -18,8 +20,8 @@ import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
 
 from page import Table, number, show, verdict
 from quota import Machines, busy_s
@@ -35,7 +37,14 @@ LONGEST_S = 1200  # of a rebalance
 CLIENTS = 64  # for each shard
 # A throttled process must not be mistaken for a failed one.
 PATIENT = ["--election-timeout", "5000", "--io-threads", "0"]
-Leaders = list[tuple[Node, str]]  # each with a prefix for the keys of its shard
+Leaders = list[tuple[Node, str]]  # each with a tag of its shard, which is also the name of a topic there
+
+
+class Turn(NamedTuple):
+    rate: float  # of all shards together
+    quota: float  # the share that the busiest machine has used
+    leader_us: float  # the processor time of a leader for each write of its shard
+    follower_us: float
 
 
 def start_load(node: Node, key: str, *options: object) -> subprocess.Popen[str]:
@@ -45,7 +54,7 @@ def start_load(node: Node, key: str, *options: object) -> subprocess.Popen[str]:
 
 def result(load: subprocess.Popen[str], may_fail: bool = False) -> dict[str, Any]:
     figures: dict[str, Any] = json.loads(load.communicate()[0].splitlines()[-1])
-    assert may_fail or not figures["errors"], figures
+    assert may_fail or not (load.returncode or figures.get("errors")), figures
     return figures
 
 
@@ -67,55 +76,97 @@ def grow(c: Sharded, n: int) -> None:
     rebalance(c, n)
 
 
+def with_topics(leaders: Leaders) -> Leaders:
+    for node, tag in leaders:
+        node.call("HF.TOPIC", "CREATE", tag, "PARTITIONS", 8, "SET", "placement.tag", tag)
+    return leaders
+
+
 @contextlib.contextmanager
 def separate_clusters(shards: list[dict[str, Any]]) -> Iterator[tuple[dict[Node, str], Leaders]]:
     """Clusters in the layout of these shards: the machine of each node, and the leaders."""
     with contextlib.ExitStack() as stack:
         places, leaders = {}, []
         for shard in shards:
-            c = stack.enter_context(Cluster(3, PATIENT))
+            c = stack.enter_context(Cluster(3, PATIENT).with_kafka())
             rows = sorted(shard["nodes"], key=lambda row: row["name"] != shard["leader"])
             places.update(zip([c.leader(), *c.followers()], (row["machine"] for row in rows)))
-            leaders.append((c.leader(), "{tag0}"))
-        yield places, leaders
-
-
-def turn(places: dict[Node, str], leaders: Leaders, seconds: float) -> tuple[float, float]:
-    """The rate of all shards together, and the share of its quota that the busiest machine has used."""
-    with Machines(CORES) as machines:
-        for node, machine in places.items():
-            machines.add(machine, node.proc.pid)
-        before = machines.used()
-        loads = [start_load(node, prefix + "{key}", "-c", CLIENTS, "--time", seconds) for node, prefix in leaders]
-        return sum(result(load)["per_s"] for load in loads), machines.busiest_since(before)
+            leaders.append((c.leader(), "tag0"))
+        yield places, with_topics(leaders)
 
 
 def layout(c: Sharded) -> tuple[dict[Node, str], Leaders]:
     shards = c.listing()["shards"]
     return ({c.named(row["name"]): row["machine"] for shard in shards for row in shard["nodes"]},
-            [(c.named(shard["leader"]), "{%s}" % c.key_in(shard["id"], "tag")) for shard in shards])
+            with_topics([(c.named(shard["leader"]), c.key_in(shard["id"], "tag")) for shard in shards]))
 
 
-def rates(options: argparse.Namespace) -> Table:
-    rows = Table("Machines", "Shards", "`SET`/s", "Against one shard", "Against separate clusters",
-                 "Quota used by the busiest machine", "Target")
-    with Sharded(1, extra=PATIENT) as single:
+def start_sets(node: Node, tag: str, seconds: float) -> subprocess.Popen[str]:
+    return start_load(node, "{%s}{key}" % tag, "-c", CLIENTS, "--time", seconds)
+
+
+def start_records(node: Node, tag: str, seconds: float) -> subprocess.Popen[str]:
+    command = [HOLDFAST, "bench", "topic", "--json", *at(node), "--topic", tag, "--time", str(seconds)]
+    return subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+
+
+Load = Callable[[Node, str, float], subprocess.Popen[str]]
+LOADS: dict[str, Load] = {"`SET`": start_sets, "records of 100 B": start_records}
+
+
+def turn(places: dict[Node, str], leaders: Leaders, start: Load, seconds: float) -> Turn:
+    with Machines(CORES) as machines:
+        for node, machine in places.items():
+            machines.add(machine, node.proc.pid)
+        before, busy = machines.used(), {node: busy_s(node.proc.pid) for node in places}
+        figures = [result(load) for load in [start(node, tag, seconds) for node, tag in leaders]]
+        quota, spent = machines.busiest_since(before), {node: busy_s(node.proc.pid) - busy[node] for node in places}
+    writes, led = sum(f["per_s"] * f["seconds"] for f in figures), sum(spent[node] for node, _ in leaders)
+    return Turn(sum(f["per_s"] for f in figures), quota, 1e6 * led / writes,
+                1e6 * (sum(spent.values()) - led) / 2 / writes)
+
+
+def median(turns: list[Turn]) -> Turn:
+    return Turn(*map(statistics.median, zip(*turns)))
+
+
+def ratio(turns: list[Turn], others: list[Turn]) -> float:
+    return statistics.median(a.rate / b.rate for a, b in zip(turns, others))
+
+
+def sizing(singles: dict[str, Turn]) -> Table:
+    """Each of n machines leads one of n shards, and follows two."""
+    sizes = 4, 8, 16, 64
+    rows = Table("Write", "L, measured", "F, measured", *(f"{n} machines, calculated" for n in sizes))
+    for name, t in singles.items():
+        gains = (n * t.leader_us / (t.leader_us + 2 * t.follower_us) for n in sizes)
+        rows.add(name, f"{t.leader_us:.3g} µs", f"{t.follower_us:.3g} µs", *(f"{gain:.1f} times" for gain in gains))
+    return rows
+
+
+def rates(options: argparse.Namespace) -> dict[str, Table]:
+    turns: dict[tuple[str, int], list[list[Turn]]] = {}
+    with Sharded(1, extra=PATIENT).with_kafka() as single:
+        alone = layout(single)
         for n in 4, 8:
-            with Sharded(1, extra=PATIENT, room=5 * n) as c:
+            with Sharded(1, extra=PATIENT, room=5 * n).with_kafka() as c:
                 grow(c, n)
                 with separate_clusters(c.listing()["shards"]) as separate:
-                    ways = layout(single), layout(c), separate
-                    turns = [[turn(*way, options.seconds) for way in ways] for _ in range(options.turns)]
-
-            def median(way: int, figure: int = 0) -> float:
-                return statistics.median(t[way][figure] for t in turns)
-
-            gain, share = (statistics.median(t[1][0] / t[other][0] for t in turns) for other in (0, 2))
-            if n == 4:
-                rows.add("3", "1", number(median(0)), "", "", f"{100 * median(0, 1):.0f} %")
-            rows.add(str(n), str(n), number(median(1)), f"{gain:.1f} times", f"{100 * share:.0f} %",
-                     f"{100 * median(1, 1):.0f} %", verdict("80 %", share >= 0.8))
-    return rows
+                    ways = alone, layout(c), separate
+                    for name, start in LOADS.items():
+                        got = [[turn(*way, start, options.seconds) for way in ways] for _ in range(options.turns)]
+                        turns[name, n] = [list(of_way) for of_way in zip(*got)]
+    rows = Table("Write", "Machines", "Shards", "Rate per second", "Against one shard", "Against separate clusters",
+                 "Quota used by the busiest machine", "Target")
+    singles = {name: median(turns[name, 4][0] + turns[name, 8][0]) for name in LOADS}
+    for name, t in singles.items():
+        rows.add(name, "3", "1", number(t.rate), "", "", f"{100 * t.quota:.0f} %")
+        for n in 4, 8:
+            one, sharded, bound = turns[name, n]
+            share = ratio(sharded, bound)
+            rows.add("", str(n), str(n), number(median(sharded).rate), f"{ratio(sharded, one):.1f} times",
+                     f"{100 * share:.0f} %", f"{100 * median(sharded).quota:.0f} %", verdict("80 %", share >= 0.8))
+    return {"scaling": rows, "sizing": sizing(singles)}
 
 
 def disk_mb(node: Node, pattern: str) -> float:
@@ -187,7 +238,7 @@ def idle(options: argparse.Namespace, rows: Table) -> None:
 
 
 def run(argv: list[str]) -> dict[str, Table]:
-    costs = {"space": space, "split": split, "idle": idle}
+    costs = {"space": space, "split": split, "point": point, "idle": idle}
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("what", nargs="*", default=["rates", *costs])
     p.add_argument("--turns", type=int, default=3)
@@ -196,7 +247,7 @@ def run(argv: list[str]) -> dict[str, Table]:
     p.add_argument("--stored-keys", type=int, default=400000, help="of the cluster that grows to 8 machines")
     p.add_argument("--rate", type=int, default=5000, help="writes a second during the split")
     options = p.parse_args(argv)
-    blocks = {"scaling": rates(options)} if "rates" in options.what else {}
+    blocks = rates(options) if "rates" in options.what else {}
     for name, measure in costs.items():
         if name in options.what:
             measure(options, blocks.setdefault("shards", Table()))
