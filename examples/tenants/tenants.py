@@ -1,4 +1,4 @@
-"""A shop for each tenant. One name identifies its user, its database, the tag of its keys and its topic."""
+"""A shop for each tenant. One name identifies its user, its database and its topic, and is the tag of all its data."""
 import json
 import os
 import pathlib
@@ -45,7 +45,8 @@ class Operator:
         name = name_of(tenant)
         self.call_unless("EXISTS", "SQL.DATABASE", "CREATE", name, "MAXBYTES", database_bytes)
         self.tool("database", "migrate", name, MIGRATIONS).check_returncode()
-        self.call_unless("EXISTS", "HF.TOPIC", "CREATE", name, "SET", "retention.bytes", 100_000_000)
+        self.call_unless("EXISTS", "HF.TOPIC", "CREATE", name, "SET", "placement.tag", name,
+                         "SET", "retention.bytes", 100_000_000)
         self.cluster.call("ACL", "SETUSER", name, "reset", "on", f">{password}", *(f"+{c}" for c in COMMANDS),
                           f"~{{{name}}}:database", f"~{{{name}}}:table:*", f"~{{{name}}}:key:*", f"~topic:{name}",
                           "request-rate=1000", "byte-rate=10mb")
