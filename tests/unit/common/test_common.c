@@ -10,7 +10,8 @@
 #include "coord/coord.h"
 #include "local/local.h"
 #include "placement/step.h"
-#include "topic/topic.h"
+#include "topic/lookup.h"
+#include "topic/place.h"
 
 #include <check.h>
 #include <ctype.h>
@@ -324,7 +325,7 @@ static void change_at_random(struct hf_prng *p, int64_t ids[4])
 {
     uint32_t a = (uint32_t)hf_prng_below(p, 4), b = (uint32_t)hf_prng_below(p, 3);
 
-    switch (hf_prng_below(p, 19)) {
+    switch (hf_prng_below(p, 23)) {
     case 0:
         (void)run(0, "ACL SETUSER u%u on >p%u ~k%u", a, b, b);
         break;
@@ -380,10 +381,49 @@ static void change_at_random(struct hf_prng *p, int64_t ids[4])
     case 17:
         (void)run(shards[b].log, "EVAL return\t%u 0", a);
         break;
+    case 18:
+        (void)run(0, "HF.TOPIC CREATE t%u PARTITIONS %u%s", a, b + 1, a == b ? " SET placement.tag a" : "");
+        break;
+    case 19:
+        (void)run(0, "HF.TOPIC ALTER t%u PARTITIONS %u SET retention.ms %u", a, 2 * b + 1, a + b);
+        break;
+    case 20:
+        (void)run(0, b ? "HF.TOPIC DELETE t%u" : "_topic-ensure t%u t4", a);
+        break;
+    case 21: /* with b, undone */
+        (void)run(0, "_exec 0 1 HF.ATOMIC 3 HF.TOPIC DELETE t%u 3 HF.TOPIC CREATE t%u%s", a, a,
+                  b ? " 3 LSET none 0 x" : "");
+        break;
     default:
         pass_time(shards[b].log, 1 + (int64_t)hf_prng_below(p, b ? 5000 : 1500));
         break;
     }
+}
+
+/* The shard has every partition that its decoded map gives it. */
+static void check_partitions(uint32_t k)
+{
+    struct hf_store *s = shards[k].store;
+    struct hf_map *own = hf_stored_map(s);
+    unsigned before = hf_broker_enter(s);
+
+    for (char name[] = "t0"; name[1] < '5'; name[1]++) {
+        struct hf_partition_offsets offsets;
+        struct hf_placement placement;
+        struct hf_topic_info t;
+
+        if (!hf_topic_find(s, hf_slice_str(name), &t) || !hf_topic_placement(s, hf_slice_str(name), &placement))
+            continue;
+        for (uint32_t i = 0; i < t.n_partitions; i++) {
+            uint32_t slot = hf_placement_slot(&placement, i), shard = hf_stored_shard(s);
+            bool is_kept = own->owners[slot] == shard || (shard == own->n_shards && hf_map_is_waiting(own, slot));
+
+            ck_assert_int_eq(hf_partition_ownership(s, t.id, i) != HF_FOREIGN, is_kept);
+            ck_assert(!is_kept || hf_partition_offsets(s, t.id, i, &offsets));
+        }
+    }
+    hf_store_select(s, before);
+    hf_free(own);
 }
 
 /* Batches are delayed, repeated and reordered, and the clocks differ. */
@@ -416,8 +456,11 @@ START_TEST(equal_positions_have_equal_common_states)
             (void)number(give_batch(k, batch));
         if (hf_prng_below(&p, 150) == 0)
             reopen((uint32_t)hf_prng_below(&p, N_STORES));
-        for (uint32_t i = 0; i < N_STORES && position_of(i) != 0; i++, n_compared++)
+        for (uint32_t i = 0; i < N_STORES && position_of(i) != 0; i++, n_compared++) {
             ck_assert_msg(digest_of(i) == digests[position_of(i)], "step %u, store %u", step, i);
+            if (step % 10 == 0)
+                check_partitions(i);
+        }
     }
     ck_assert_uint_gt(n_compared, 2000);
     for (uint32_t k = 1; k < N_STORES; k++) {
@@ -660,6 +703,7 @@ START_TEST(the_log_is_bounded)
     split(0);
     split(1);
     lease = number(run(0, "HF.LEASE GRANT 5000"));
+    ck_assert_str_eq(run(0, "HF.TOPIC CREATE t0"), "OK");
     while (grow_log())
         ck_assert_uint_le(++n, HF_COMMON_BACKLOG_BYTES >> 22);
     ck_assert_uint_eq(n, HF_COMMON_BACKLOG_BYTES >> 22);
@@ -667,6 +711,8 @@ START_TEST(the_log_is_bounded)
     assert_reply(run(0, "_exec 0 2 INCR {b}n 3 HF.LEASE GRANT 5000"),
                  "EXECABORT Transaction discarded because of: TRYAGAIN");
     assert_reply(run(0, "SCRIPT LOAD return"), "TRYAGAIN");
+    assert_reply(run(0, "_topic-ensure t1"), "TRYAGAIN");
+    assert_reply(run(0, "_exec 0 3 HF.TOPIC CREATE t1"), "EXECABORT Transaction discarded because of: TRYAGAIN");
     assert_reply(run(0, "_setting config.a 1"), "TRYAGAIN");
     head = hf_common_head(shards[0].store);
     ck_assert_uint_eq(head.trimmed, 0);
@@ -674,6 +720,7 @@ START_TEST(the_log_is_bounded)
     ck_assert_uint_eq(position_of(0), head.position);
     ck_assert_str_eq(run(0, "HF.LEASE REVOKE %" PRId64, lease), "1");
     ck_assert_str_eq(run(0, "ACL DELUSER u"), "1");
+    ck_assert_str_eq(run(0, "HF.TOPIC DELETE t0"), "1");
     (void)catch_up(1);
     ck_assert_uint_eq(digest_of(1), digest_of(0));
     ck_assert_str_eq(run(0, HF_COMMAND_COMMON_CONFIRM " %" PRIu64, position_of(0)), "OK");
@@ -685,6 +732,31 @@ START_TEST(the_log_is_bounded)
     (void)number(run(0, "HF.LEASE GRANT 5000"));
     ck_assert_ptr_null(take_batch(2, position_of(2), &batch)); /* as after its recovery from an old state */
     assert_reply(text_seen(), "ERR shard 2 has the common log up to change");
+}
+END_TEST
+
+START_TEST(only_the_common_log_changes_topics_and_needs_no_space)
+{
+    struct hf_topics_version versions[2];
+
+    split(0);
+    assert_reply(run(1, "_topic-ensure t0"), "ERR nothing was executed: only shard 0");
+    assert_reply(run(1, "_exec 0 3 HF.TOPIC CREATE t0"), "EXECABORT");
+    assert_reply(run(0, "HF.PRODUCE t0 VALUE 1"), "NOTOPIC");
+    ck_assert_str_eq(run(1, "_setting space.shortage 7"), "OK");
+    (void)run(0, "_exec 0 3 HF.TOPIC CREATE t0 3 HF.TOPIC DELETE t0");
+    ck_assert_str_eq(run(0, "HF.TOPIC CREATE t0 PARTITIONS 9"), "OK");
+    (void)run(0, "_exec 0 3 HF.TOPIC CREATE t1 3 HF.TOPIC DELETE t1");
+    (void)catch_up(1);
+    for (uint32_t k = 0; k < 2; k++) {
+        unsigned before = hf_broker_enter(shards[k].store);
+
+        versions[k] = hf_topics_version(shards[k].store);
+        hf_store_select(shards[k].store, before);
+        check_partitions(k);
+    }
+    ck_assert_uint_eq(hf_load_u64(versions[1].bytes), 3);
+    ck_assert_mem_eq(&versions[0], &versions[1], sizeof *versions);
 }
 END_TEST
 
@@ -849,6 +921,8 @@ START_TEST(a_recovered_shard_0_continues_the_most_advanced_history)
         (void)catch_up(1);
     for (unsigned i = 0; _i % 3 == 2 && i < 300; i++)
         (void)run(SURVIVOR, "_setting config.uncommitted %u", i);
+    for (unsigned i = 0; _i % 3 == 2 && i < 3; i++) /* with ids that other topics have in shard 1 */
+        (void)run(SURVIVOR, "_exec 0 3 HF.TOPIC DELETE t%u 5 HF.TOPIC CREATE t%u PARTITIONS 7", i, i);
 
     swap_survivor(0);
     mark(0, 1);
@@ -866,6 +940,9 @@ START_TEST(a_recovered_shard_0_continues_the_most_advanced_history)
     ck_assert_uint_gt(position_of(0), position_of(1));
     ck_assert_int_eq(number(send_image(0, 1)), position_of(0));
     ck_assert_uint_eq(digest_of(1), digest_of(0));
+
+    check_partitions(0);
+    check_partitions(1);
 
     /* The former shard 0 returns, and gets further than the recovered one. */
     while (position_of(SURVIVOR) <= position_of(0))
@@ -1303,6 +1380,7 @@ int main(void)
     tcase_add_test(t, a_restore_point_excludes_splits_and_other_points);
     tcase_add_test(t, scripts_that_only_ran_stay_in_their_shard);
     tcase_add_test(t, the_log_is_bounded);
+    tcase_add_test(t, only_the_common_log_changes_topics_and_needs_no_space);
     tcase_add_test(t, another_history_is_refused);
     tcase_add_test(t, damaged_batches_are_refused_or_harmless);
     tcase_add_loop_test(t, a_recovered_shard_0_continues_the_most_advanced_history, 0, 6);
