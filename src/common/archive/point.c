@@ -52,10 +52,9 @@ int hf_archive_shard_put(const struct hf_archive *a, const struct hf_archive_sha
 
     archive_begin(&object);
     hf_buf_put(&object, shard->cluster, HISTORY_DIGITS);
-    if (shard->fork_index != 0) {
+    if (shard->fork_index != 0)
         hf_buf_put(&object, shard->parent, HISTORY_DIGITS);
-        hf_buf_put(&object, shard->slots, sizeof shard->slots);
-    }
+    hf_buf_put(&object, shard->slots, sizeof shard->slots);
     return put(a, &name, ARCHIVE_LAYOUT(shard_fields), shard, &object, call);
 }
 
@@ -67,9 +66,7 @@ static bool decode_shard(const struct archive_object *o, struct hf_archive_shard
     if (out->shard >= HF_ARCHIVE_SHARDS_MAX || out->fork_index > ARCHIVE_NUMBER_MAX ||
         out->whole_index > ARCHIVE_NUMBER_MAX || out->whole_ms < 0 || !read_history(&in, out->cluster))
         return false;
-    if (out->fork_index == 0)
-        return hf_reader_done(&in);
-    if (!read_history(&in, out->parent) || hf_reader_left(&in) != sizeof out->slots)
+    if ((out->fork_index != 0 && !read_history(&in, out->parent)) || hf_reader_left(&in) != sizeof out->slots)
         return false;
     memcpy(out->slots, hf_read_bytes(&in, sizeof out->slots).ptr, sizeof out->slots);
     return true;

@@ -14,7 +14,7 @@
 
 /* ---- the shard of a history ---------------------------------------------------------------------------- */
 
-/* It is written before the first log object with a state of several shards, and again when a field changes. */
+/* It is written before the first log object with a state of several shards, and again by each writer. */
 struct hf_archive_shard {
     uint64_t shard;
     uint64_t generation;                   /* raised by each recovery of the shard, which begins another history */
@@ -23,7 +23,8 @@ struct hf_archive_shard {
      * cluster had an archive. */
     char parent[HF_ARCHIVE_HISTORY_SIZE];
     uint64_t fork_index;
-    uint8_t slots[HF_ARCHIVE_SLOTS_BYTES]; /* that it has received there; the bytes of a struct hf_slots */
+    /* The bytes of a struct hf_slots: those that it has received there, or else those that it owns. */
+    uint8_t slots[HF_ARCHIVE_SLOTS_BYTES];
     /* In shard 0: the last entry before the first split, and the time of that split. Up to this entry, each state of
      * the history is the whole cluster. Both are 0 if the history has no such state. */
     uint64_t whole_index;

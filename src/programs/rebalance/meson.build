@@ -5,6 +5,7 @@ rebalance_plan_files = files(
   'step.c',
 )
 tool_files += rebalance_plan_files + files(
+  'bases.c',
   'first.c',
   'rebalance.c',
   'run.c',

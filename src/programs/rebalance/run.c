@@ -489,6 +489,9 @@ int rebalance_run(struct hf_tool *tool, const struct rebalance_options *options)
             run_plans(&r);
     }
     unlock(&r);
+    if (r.code == HF_TOOL_OK && !options->is_dry_run && r.plan.n_shards > 1 &&
+        !rebalance_await_bases(tool, r.plan.n_shards, r.has_sent, options->patience_s))
+        r.code = HF_TOOL_FAILED;
     print_result(&r);
     rebalance_plan_free(&r.plan);
     hf_free(r.listing);

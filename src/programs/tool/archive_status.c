@@ -50,22 +50,77 @@ static void print_others(const redisReply *info, const char *label)
         printf("%sother histories never expire; see holdfast archive delete --help\n", label);
 }
 
+bool hf_archive_read_shard(const redisReply *info, uint64_t id, struct hf_archive_shard_status *out)
+{
+    char name[40], line[256], *rest;
+
+    snprintf(name, sizeof name, "archive_shard%" PRIu64, id);
+    hf_info_text(info, name, line, sizeof line);
+    *out = (struct hf_archive_shard_status){0};
+    for (char *item = strtok_r(line, ",", &rest); item; item = strtok_r(NULL, ",", &rest)) {
+        struct hf_slice key = hf_slice(item, strcspn(item, "="));
+        const char *value = item + key.len + (item[key.len] != 0);
+        int64_t number = 0;
+
+        if (!hf_parse_int64(hf_slice_str(value), &number) || number < 0)
+            number = 0;
+        if (hf_slice_is(key, "history"))
+            snprintf(out->history, sizeof out->history, "%s", value);
+        else if (hf_slice_is(key, "state"))
+            snprintf(out->state, sizeof out->state, "%s", value);
+        else if (hf_slice_is(key, "archived_ms"))
+            out->archived_ms = number;
+        else if (hf_slice_is(key, "base_ms"))
+            out->base_ms = number;
+        else if (hf_slice_is(key, "pending_bytes"))
+            out->pending_bytes = (uint64_t)number;
+    }
+    return *out->history != 0;
+}
+
+static bool has_shards(const redisReply *info)
+{
+    return hf_info_field(info, "archive_shards").len != 0;
+}
+
 void hf_archive_print_summary(const redisReply *info)
 {
     char oldest[HF_TIME_SIZE], newest[HF_TIME_SIZE];
 
-    if (hf_info_number(info, "archive_newest_index") != 0)
+    if (has_shards(info) && hf_info_number(info, "archive_newest_index") != 0)
+        printf("archive: all shards restorable from %s to %s (%.1f s ago)\n",
+               time_of(info, "archive_oldest_time_ms", oldest), time_of(info, "archive_newest_time_ms", newest),
+               (double)hf_info_number(info, "archive_lag_ms") / 1000);
+    else if (hf_info_number(info, "archive_newest_index") != 0)
         printf("archive: restorable from %s to %s (index %" PRIu64 ", %.1f s ago)\n",
                time_of(info, "archive_oldest_time_ms", oldest), time_of(info, "archive_newest_time_ms", newest),
                hf_info_number(info, "archive_newest_index"), (double)hf_info_number(info, "archive_lag_ms") / 1000);
+    if (hf_info_field(info, "archive_warning").len == 0)
+        (void)print_text(info, "archive: the next restore point is delayed: ", "archive_obstacle");
     print_others(info, "archive: ");
     (void)print_text(info, "warning: archive: ", "archive_warning");
 }
 
+static void put_shards(struct hf_buf *out, const redisReply *info)
+{
+    struct hf_archive_shard_status shard;
+
+    hf_buf_printf(out, ",\"shard_list\":[");
+    for (uint64_t id = 0; hf_archive_read_shard(info, id, &shard); id++) {
+        hf_buf_printf(out, "%s{\"id\":%" PRIu64, id != 0 ? "," : "", id);
+        hf_json_member(out, "history", shard.history, HF_JSON_TOOL);
+        hf_json_member(out, "state", shard.state, HF_JSON_TOOL);
+        hf_buf_printf(out,
+                      ",\"archived_time_ms\":%" PRId64 ",\"base_time_ms\":%" PRId64 ",\"pending_bytes\":%" PRIu64 "}",
+                      shard.archived_ms, shard.base_ms, shard.pending_bytes);
+    }
+    hf_buf_put_u8(out, ']');
+}
+
 void hf_archive_print_json(struct hf_buf *out, const redisReply *info)
 {
-    static const char *const texts[] = {"url",          "history",           "key_id", "warning", "node_error",
-                                        "lost_records", "other_history_list"};
+    static const char *const texts[] = {
+        "url", "history", "key_id", "warning", "node_error", "lost_records", "other_history_list", "obstacle"};
     const char *line = info->str;
     char separator = '{';
 
@@ -80,7 +135,8 @@ void hf_archive_print_json(struct hf_buf *out, const redisReply *info)
 
         line += strlen("\n" PREFIX);
         name = hf_slice(line, strcspn(line, ":\r\n"));
-        if (line[name.len] != ':' || hf_slice_is(name, "enabled"))
+        if (line[name.len] != ':' || hf_slice_is(name, "enabled") ||
+            (strncmp(line, "shard", strlen("shard")) == 0 && !hf_slice_is(name, "shards")))
             continue;
         value = hf_slice(line + name.len + 1, strcspn(line + name.len + 1, "\r\n"));
         for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
@@ -94,6 +150,8 @@ void hf_archive_print_json(struct hf_buf *out, const redisReply *info)
         else
             hf_json_string(out, value, HF_JSON_TOOL);
     }
+    if (has_shards(info))
+        put_shards(out, info);
     hf_buf_printf(out, "%s", separator == '{' ? "{}" : "}");
 }
 
@@ -113,14 +171,10 @@ static void print_bases(const redisReply *info)
                hf_info_number(info, "archive_base_done_bytes") * 100 / total, size);
 }
 
-static void print_details(const redisReply *info)
+static void print_history(const redisReply *info)
 {
     char from[HF_TIME_SIZE], to[HF_TIME_SIZE], size[32];
 
-    (void)print_text(info, "archive     ", "archive_url");
-    (void)print_text(info, "history     ", "archive_history");
-    if (!print_text(info, "encryption  key ", "archive_key_id"))
-        printf("encryption  none\n");
     if (hf_info_number(info, "archive_newest_index") != 0) {
         printf("oldest      %s, index %" PRIu64 "\n", time_of(info, "archive_oldest_time_ms", from),
                hf_info_number(info, "archive_oldest_index"));
@@ -134,6 +188,40 @@ static void print_details(const redisReply *info)
         printf("last gap    %s to %s, indexes %" PRIu64 " to %" PRIu64 "\n",
                time_of(info, "archive_gap_from_time_ms", from), time_of(info, "archive_gap_to_time_ms", to),
                hf_info_number(info, "archive_gap_first_index"), hf_info_number(info, "archive_gap_last_index"));
+}
+
+static void print_shards(const redisReply *info)
+{
+    char when[HF_TIME_SIZE], base[HF_TIME_SIZE], size[32];
+    struct hf_archive_shard_status shard;
+
+    if (hf_info_number(info, "archive_newest_index") != 0) {
+        printf("oldest      %s\n", time_of(info, "archive_oldest_time_ms", when));
+        printf("newest      %s, %.1f s ago\n", time_of(info, "archive_newest_time_ms", when),
+               (double)hf_info_number(info, "archive_lag_ms") / 1000);
+        printf("last point  %s, index %" PRIu64 " of shard 0\n", time_of(info, "archive_point_time_ms", when),
+               hf_info_number(info, "archive_newest_index"));
+    }
+    (void)print_text(info, "next point  delayed: ", "archive_obstacle");
+    for (uint64_t id = 0; hf_archive_read_shard(info, id, &shard); id++) {
+        hf_tool_format_bytes(size, sizeof size, shard.pending_bytes);
+        printf("shard %-5" PRIu64 " %s; history %s, log up to %s, %s pending, last base %s\n", id, shard.state,
+               shard.history, shard.archived_ms != 0 ? hf_time_format(shard.archived_ms, when) : "-", size,
+               shard.base_ms != 0 ? hf_time_format(shard.base_ms, base) : "-");
+    }
+}
+
+static void print_details(const redisReply *info)
+{
+    (void)print_text(info, "archive     ", "archive_url");
+    if (!has_shards(info))
+        (void)print_text(info, "history     ", "archive_history");
+    if (!print_text(info, "encryption  key ", "archive_key_id"))
+        printf("encryption  none\n");
+    if (has_shards(info))
+        print_shards(info);
+    else
+        print_history(info);
     print_others(info, "other       ");
     (void)print_text(info, "warning: ", "archive_warning");
     (void)print_text(info, "warning: this node cannot use the archive: ", "archive_node_error");
@@ -164,13 +252,13 @@ static int print_status(const struct hf_tool *tool, const redisReply *info)
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast archive status [options]\n\n"
-        "Asks a node for the state of continuous backup: the oldest and the newest restorable moment, the last\n"
-        "base backup, the last gap, other histories and any failure. It does not access the archive. The exit\n"
-        "status is 0 if the cluster has an archive and there is no warning, 3 if no node answers, and 1 otherwise.\n\n"
-        "%s",
-        hf_tool_options_help);
+    printf("usage: holdfast archive status [options]\n\n"
+           "Asks a node for the state of continuous backup: the oldest and the newest restorable moment, the last\n"
+           "base backup, the last gap, other histories and any failure. It does not access the archive. The exit\n"
+           "status is 0 if the cluster has an archive and there is no warning, 3 if no node answers, and 1 otherwise.\n"
+           "With several shards, it prints the last restore point and the state of each shard.\n\n"
+           "%s",
+           hf_tool_options_help);
 }
 
 int hf_archive_status_command(struct hf_tool *tool, int argc, char **argv)

@@ -104,7 +104,8 @@ struct hf_archiver_shard {
     uint64_t condition;
     uint64_t kept_index; /* in the last restore point before the retention; 0 = none is known */
     int64_t archived_ms, base_ms;
-    uint64_t pending_bytes;
+    int64_t gap_ms; /* the end of its last gap */
+    uint64_t n_lost, pending_bytes;
 };
 
 /* What the leader of shard 0 knows about the archive of several shards. All other nodes receive it. */

@@ -25,6 +25,26 @@ static int64_t lag_ms(const struct hf_archiver_status *s)
     return s->progress.newest_ms != 0 && s->now_ms > s->progress.newest_ms ? s->now_ms - s->progress.newest_ms : 0;
 }
 
+/* Those of this node's shard are reported in detail. Returns the next separator. */
+static const char *put_other_shards(struct hf_buf *out, const struct hf_archiver_status *s, const char *separator)
+{
+    for (uint64_t i = 0; s->summary && i < s->summary->n_shards; i++) {
+        const struct hf_archiver_shard *shard = &s->summary->shards[i];
+
+        if (strcmp(shard->history, s->history) == 0)
+            continue;
+        if (shard->gap_ms != 0 && s->now_ms - shard->gap_ms < GAP_SHOWN_MS) {
+            hf_buf_printf(out, "%sthe log of shard %" PRIu64 " has a gap", separator, i);
+            separator = "; ";
+        }
+        if (shard->n_lost != 0) {
+            hf_buf_printf(out, "%sthe tier has lost records of shard %" PRIu64, separator, i);
+            separator = "; ";
+        }
+    }
+    return separator;
+}
+
 static void put_warning(struct hf_buf *out, const struct hf_archiver_status *s)
 {
     const struct hf_archiver_progress *p = &s->progress;
@@ -55,6 +75,7 @@ static void put_warning(struct hf_buf *out, const struct hf_archiver_status *s)
         put_text(out, s->findings.lost);
         separator = "; ";
     }
+    separator = put_other_shards(out, s, separator);
     if (s->error[0] != 0) {
         hf_buf_printf(out, "%s", separator);
         put_text(out, s->error);

@@ -370,6 +370,8 @@ static void show_reports(struct points *p)
         p->has_news |= shard->base_ms != r->base_ms;
         shard->archived_ms = r->archived_ms;
         shard->base_ms = r->base_ms;
+        shard->gap_ms = r->gap_ms;
+        shard->n_lost = r->n_lost;
         shard->pending_bytes = r->pending_bytes;
         have_bases_ended &= r->bases_ended >= r->bases_requested;
         if (*r->error)
@@ -455,7 +457,7 @@ static bool is_lost(const struct points *p, const struct point *point)
 
         if (*r->history && strcmp(r->history, at->history) != 0)
             return true;
-        if (r->has_base && (r->run_index != point->run_indexes[id] || r->oldest_index > at->index))
+        if (r->has_base && (r->run_index != point->run_indexes[id] || (at->index != 0 && r->oldest_index > at->index)))
             return true;
     }
     return false;

@@ -10,7 +10,7 @@
 static const size_t report_fields[] = {
     AT(applied_index),   AT(point_id),       AT(point_index),    AT(has_base), AT(run_index),
     AT(oldest_index),    AT(archived_index), AT(archived_ms),    AT(base_ms),  AT(pending_bytes),
-    AT(bases_requested), AT(bases_ended),    AT(is_log_failing),
+    AT(bases_requested), AT(bases_ended),    AT(is_log_failing), AT(gap_ms),   AT(n_lost),
 };
 #undef AT
 #define AT(field) offsetof(struct hf_archiver_summary, field)
@@ -20,7 +20,8 @@ static const size_t summary_fields[] = {
 };
 #undef AT
 #define AT(field) offsetof(struct hf_archiver_shard, field)
-static const size_t shard_fields[] = {AT(condition), AT(kept_index), AT(archived_ms), AT(base_ms), AT(pending_bytes)};
+static const size_t shard_fields[] = {AT(condition), AT(kept_index), AT(archived_ms),  AT(base_ms),
+                                      AT(gap_ms),    AT(n_lost),     AT(pending_bytes)};
 
 static void put_fields(struct hf_buf *out, const void *from, const size_t *fields, size_t n)
 {

@@ -155,6 +155,7 @@ void archiver_describe_shard(const struct hf_archiver *a, struct hf_archive_shar
     const struct hf_map *map = hf_state_map(a->parts.state);
     struct hf_recovery mark = hf_recovery_find(hf_state_settings(a->parts.state));
     struct hf_consensus_status status;
+    struct hf_slots slots;
 
     memset(out, 0, sizeof *out);
     if (!map || archiver_is_pending_child(a))
@@ -162,6 +163,8 @@ void archiver_describe_shard(const struct hf_archiver *a, struct hf_archive_shar
     hf_consensus_status(a->parts.consensus, &status);
     out->shard = hf_consensus_shard(a->parts.consensus);
     out->generation = mark.generation != 0 ? mark.generation : map->shards[out->shard].generation;
+    hf_map_slots_of(map, (uint32_t)out->shard, &slots);
+    memcpy(out->slots, &slots, sizeof slots);
     if (out->shard == 0)
         snprintf(out->cluster, sizeof out->cluster, "%s", status.incarnation);
     else
@@ -258,6 +261,8 @@ static void add_progress(struct hf_archiver *a, struct hf_dispatch_req *req)
                        .archived_index = p->archived_index,
                        .archived_ms = p->archived_ms,
                        .base_ms = p->base_ms,
+                       .gap_ms = p->gap_to_ms,
+                       .n_lost = a->findings.n_lost,
                        .bases_requested = p->bases_requested,
                        .bases_ended = p->bases_ended,
                        .is_log_failing = *a->errors[ACTIVITY_LOG] != 0};

@@ -345,6 +345,52 @@ START_TEST(a_deposed_leader_leaves_the_extents_that_its_successor_shares)
 }
 END_TEST
 
+static void add_point(uint64_t index)
+{
+    int64_t log_ms = (int64_t)index * HOUR;
+    struct hf_archive_point point = {EPOCH + log_ms, log_ms, 2, {{"", index}, {"ffffffffffffffffffffffffffffffff", 1}}};
+
+    memcpy(point.shards[0].history, archive.history, sizeof archive.history);
+    ck_assert_int_eq(hf_archive_point_put(&archive, &point, &call), 0);
+}
+
+/* Returns the index of the last point before the horizon, or 0. */
+static uint64_t prune_shard_0(int64_t wall_hour, int64_t log_hour, uint64_t whole_index)
+{
+    struct pruning p = {.archive = &archive,
+                        .term = TERM,
+                        .retention_ms = HOUR,
+                        .wall_ms = EPOCH + wall_hour * HOUR,
+                        .log_ms = log_hour * HOUR,
+                        .is_limited = true,
+                        .kept_index = whole_index,
+                        .has_points = true};
+
+    ck_assert_int_eq(archiver_expire(&p, &call), 0);
+    ck_assert_int_eq(archiver_sweep(&p, &call), 0);
+    return p.points.kept.shards[0].index;
+}
+
+START_TEST(the_last_point_before_the_horizon_keeps_its_base)
+{
+    (void)add_usual_history();
+    ck_assert_uint_eq(prune_shard_0(1000, 1000, 0), 0);
+    ck_assert_uint_eq(prune_shard_0(1000, 1000, 3), 0);
+    ck_assert_str_eq(numbers(HF_ARCHIVE_BASE), "258");
+    for (uint64_t index = 3; index <= 7; index++)
+        add_point(index);
+    ck_assert_uint_eq(prune_shard_0(1000, 3, 0), 0);
+    ck_assert_uint_eq(prune_shard_0(3, 1000, 0), 0);
+    ck_assert_uint_eq(prune_shard_0(1000, 5, 0), 4);
+    ck_assert_str_eq(numbers(HF_ARCHIVE_POINT), "4567");
+    ck_assert_str_eq(numbers(HF_ARCHIVE_BASE), "258");
+    ck_assert_uint_eq(prune_shard_0(1000, 1000, 0), 7);
+    ck_assert_str_eq(numbers(HF_ARCHIVE_POINT), "7");
+    ck_assert_str_eq(numbers(HF_ARCHIVE_BASE), "58");
+    ck_assert_str_eq(numbers(HF_ARCHIVE_LOG), "56789");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("prune");
@@ -354,6 +400,7 @@ int main(void)
 
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_test(c, the_last_base_before_the_horizon_stays);
+    tcase_add_test(c, the_last_point_before_the_horizon_keeps_its_base);
     tcase_add_test(c, the_newest_base_and_log_object_never_expire);
     tcase_add_test(c, a_jump_of_one_clock_deletes_nothing);
     tcase_add_test(c, a_base_without_all_parts_replaces_no_other);
