@@ -30,3 +30,54 @@ defect("change-follows-resume", "R251", "the entry of a restore point applies la
        ("src/machine/common/commands.c", "        if (hf_common_point(cx->store).index == cx->revision >> 16)",
         "        if (hf_common_point(cx->store).index == cx->revision >> 16 && !$change-follows-resume)"),
        case="test_common no_change_shares_the_entry_of_a_restore_point")
+
+POINTS, PAUSE = "src/shard/archiver/points.c", "src/shard/dispatch/pause.c"
+
+defect("void-point-stored", "R345", "the archive stores a restore point although the pause of a shard has expired",
+       (POINTS, "        if (r->point_id != p->id || r->point_index == 0) {",
+        "        if ($void-point-stored && r->point_index == 0) {\n"
+        "            point->shards[id].index = r->applied_index;\n            continue;\n        }\n"
+        "        if (r->point_id != p->id || r->point_index == 0) {"),
+       case="schedules test_r345_a_void_point_is_not_stored")
+
+defect("point-without-base", "R346", "the archive stores a restore point before a child has a base",
+       (POINTS, "    if (!r->has_base)", "    if (!r->has_base && !$point-without-base)"),
+       case="schedules test_r346_no_point_precedes_the_base_of_a_child")
+
+defect("point-before-log", "R346", "the archive stores a restore point before a shard has archived its entries",
+       (POINTS, "    if (id < candidate->n_shards && r->", "    if (!$point-before-log && id < candidate->n_shards && r->"),
+       case="schedules test_r346_a_point_waits_for_the_log_of_every_shard")
+
+defect("prune-ignores-points", "R347", "a shard prunes by time alone, and deletes the base of the last restore point",
+       ("src/shard/archiver/prune.c", "(p->is_limited && ", "(!$prune-ignores-points && p->is_limited && "),
+       case="schedules test_r347_the_last_point_stays_restorable_while_a_shard_is_down")
+
+defect("point-while-idle", "R348", "the entries of a restore point cause the next one",
+       (POINTS, "} else if (is_cluster_idle(p)) {", "} else if (is_cluster_idle(p) && !$point-while-idle) {"),
+       case="schedules test_r348_an_idle_cluster_makes_no_point")
+
+defect("pending-child-archives", "R350", "the child of a split that is later canceled begins a history",
+       ("src/shard/archiver/archiver.c", "!archiver_is_pending_child(a)",
+        "(!archiver_is_pending_child(a) || $pending-child-archives)"),
+       case="schedules test_r350_the_child_of_a_canceled_split_writes_nothing")
+
+defect("sync-of-one-shard", "R351", "HF.ARCHIVE SYNC covers only shard 0 although the first split has finished",
+       ("src/shard/archiver/requests.c", "!r->is_flush && ", "!r->is_flush && !$sync-of-one-shard && "),
+       case="schedules test_r351_a_sync_of_one_shard_fails_after_the_first_split")
+
+defect("point-refuses-point", "R352", "a restore point of the archive makes that of a backup fail",
+       (PAUSE, "row->op == HF_OP_POINT_PAUSE", "(row->op == HF_OP_POINT_PAUSE && !$point-refuses-point)"),
+       case="schedules test_r352_a_backup_waits_for_a_point_of_the_archive")
+
+defect("backup-voids-point", "R352", "the restore point of a backup replaces the index of the archive's point",
+       (POINT, "p.index : old.archive_index", "p.index : $backup-voids-point ? 0 : old.archive_index"),
+       case="schedules test_r352_a_backup_waits_for_a_point_of_the_archive")
+
+defect("point-holds-no-producer", "R353", "Kafka clients write between the pause and the resume of a restore point",
+       (PAUSE, "row->op >= HF_OP_FIRST_TOPIC", "!$point-holds-no-producer && row->op >= HF_OP_FIRST_TOPIC"),
+       case="schedules test_r353_a_kafka_producer_waits_for_the_resume_of_its_shard")
+
+defect("point-refuses-forwarded", "R354", "a leader refuses forwarded writes during a restore point, which delays them",
+       (PAUSE, "lane->is_remote && hf_dispatch_has_client_pause(d)",
+        "lane->is_remote && (hf_dispatch_has_client_pause(d) || $point-refuses-forwarded)"),
+       case="schedules test_r354_a_forwarded_write_follows_resume_without_a_timer")

@@ -39,6 +39,7 @@ TCase *fork_cases(void);
 TCase *child_cases(void);
 TCase *slot_cases(void);
 TCase *point_cases(void);
+TCase *shard_archive_cases(void);
 TCase *placed_topic_cases(void);
 TCase *common_log_cases(void);
 TCase *stale_cases(void);
