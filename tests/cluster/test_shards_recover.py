@@ -3,12 +3,15 @@
 import shutil
 
 from harness import at, need_crash_points, run_tests, tool, wait_for
+from kafka_clients import TRANSACTIONAL, Producer
+from kafka_wire import Kafka, batch
 from node_files import flip
 from replies import error_of, pipeline
 from shards import Sharded
 
 QUICK = ["--no-leader-timeout", "1000"]
 N_KEYS = 60
+INVALID_GROUP_ID, INVALID_MAPPING = 24, 49
 
 
 def succeeds(*args):
@@ -84,6 +87,42 @@ def test_survivors_that_have_missed_splits_take_no_slot_back():
         assert c.call("HF.LEASE", "GRANT", 1000) > session
         assert c.call("HF.LEASE", "REVOKE", lease) == 1
         wait_for("the key of the lease to be deleted", lambda: c.call("GET", keys[2]) is None)
+
+
+def test_a_recovered_shard_ends_transactions_as_the_other_did():
+    with Sharded(1, voters=1, extra=QUICK, room=1).with_kafka() as c:
+        first = c.nodes[0]
+        for topic, tag in ("t", "b"), ("far", "a"):
+            c.call("HF.TOPIC", "CREATE", topic, "SET", "placement.tag", tag)
+        tagged = Producer(first, "tagged")
+        assert tagged.init() == 0 and tagged.add_group("{a}g") == 0
+        assert first.info("shards")["cross_slot_AddOffsetsToTxn"] == "1"
+        second = c.members_of(c.split())[0]
+        assert tagged.init() == 0 and tagged.add_group("{a}g") == INVALID_GROUP_ID
+
+        def begin(name):
+            p = Producer(first, name)
+            assert p.init() == 0 and p.add(("t", [0]), ("far", [0])) == [0, 0] and p.produce(name.encode()) == 0
+            data = batch([name.encode()], p.id, p.epoch, 0, TRANSACTIONAL)
+            assert Kafka(second.kafka_port).produce("far", 0, data, name)[0] == 0
+            return p
+
+        def end(p):
+            p.kafka = Producer(first, p.name).kafka
+            return p.end(True)
+
+        committed = []
+        for node, options in (second, ()), (first, ("--shards", 2)):
+            unfinished, finished = begin(f"open-{node.name}"), begin(f"committed-{node.name}")
+            save(node)
+            wait_for("the commit", lambda: end(finished) == 0)
+            committed.append(finished.name.encode())
+            recover_saved(node, *options)
+            node.start()
+            for topic in "t", "far":
+                wait_for(topic, lambda: [r[3] for r in first.call("HF.FETCH", topic, 0, 0)[0][2]] == committed)
+            assert end(unfinished) == INVALID_MAPPING
+            c.settle_shards(2)
 
 
 def test_a_recovered_shard_0_waits_for_a_pending_child():

@@ -16,8 +16,8 @@ defect("new-session-has-ended", "R203", "a session that a shard has not received
        case="schedules test_r203_a_skipped_shard_does_not_report_a_new_session_as_ended")
 
 defect("users-skip-a-shard", "R201", "a change of users is acknowledged although a shard lacks it",
-       (DISTRIBUTOR, "    if (lacking != 0 && w->demand == DEMAND_STRICT",
-        "    if (!$users-skip-a-shard && lacking != 0 && w->demand == DEMAND_STRICT"),
+       (DISTRIBUTOR, "        if (demand == DEMAND_STRICT)\n",
+        "        if (demand == DEMAND_STRICT && !$users-skip-a-shard)\n"),
        case="schedules test_r201_a_change_of_users_is_not_acknowledged_without_every_shard")
 
 CHILD_OF_0 = "schedules test_r204_a_child_of_shard_0_neither_ends_leases_nor_logs_changes"

@@ -7,11 +7,12 @@
 
 #include <stdio.h>
 
-#define NEAR       1u
-#define FAR        0u
-#define LONG_MS    600000
-#define SESSION_MS 3000
-#define JOIN       "_group-join {a}g %s '' c h consumer 0 3000 60000 range m"
+#define NEAR         1u
+#define FAR          0u
+#define LONG_MS      600000
+#define SESSION_MS   3000
+#define REBALANCE_MS 8000
+#define JOIN         "_group-join {a}g '' '' c h consumer 0 %d 8000 range m"
 
 static struct sim *one_shard(unsigned n_all, uint64_t seed)
 {
@@ -280,9 +281,9 @@ END_TEST
 
 /* ---- groups -------------------------------------------------------------------------------------- */
 
-static void join_alone(struct sim *s, char id[64])
+static void join_alone(struct sim *s, int session_ms, char id[64])
 {
-    ck_assert_int_eq(sscanf(topics_ask(s, 0, JOIN, "''"), "[-2 %63s 1 ", id), 1);
+    ck_assert_int_eq(sscanf(topics_ask(s, 0, JOIN, session_ms), "[-2 %63s 1 ", id), 1);
     story_assert_begins(topics_ask(s, 0, "_group-joined {a}g %s '' 1", id), "[0 ");
     story_assert_begins(topics_ask(s, 0, "_group-sync {a}g %s '' 1 '' '' %s A", id, id), "[0 ");
 }
@@ -295,7 +296,7 @@ START_TEST(test_r313_a_session_outlasts_the_wait_for_a_split)
 
     ck_assert_str_eq(topics_ask(s, 0, "_group-commit g '' '' -1 -1 far 0 1 -1 ''"), "[0]");
     story_assign(s, 0, 1, 1);
-    join_alone(s, id);
+    join_alone(s, SESSION_MS, id);
     story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
     story_cut_shards(s, 0, 1);
     story_run(s, 3 * SESSION_MS);
@@ -319,7 +320,8 @@ START_TEST(test_r313_a_session_outlasts_the_wait_for_a_split)
 }
 END_TEST
 
-/* The rebalance times out during the split, because the first member only sends heartbeats. With _i, it finishes. */
+/* The first member does not join again, so the rebalance ends at its timeout. With _i, the child ends it. Otherwise
+ * the timeout passes during the split, which is then canceled. */
 START_TEST(test_r313_a_waiting_join_follows_its_group)
 {
     struct sim *s = one_shard(2, 10);
@@ -327,27 +329,21 @@ START_TEST(test_r313_a_waiting_join_follows_its_group)
     char first[64], second[64];
 
     story_assign(s, 0, 1, 1);
-    ck_assert_int_eq(
-        sscanf(topics_ask(s, 0, "_group-join {a}g '' '' c h consumer 0 600000 5000 range m"), "[-2 %63s 1 ", first), 1);
-    story_assert_begins(topics_ask(s, 0, "_group-joined {a}g %s '' 1", first), "[0 ");
-    story_assert_begins(topics_ask(s, 0, "_group-sync {a}g %s '' 1 '' ''", first), "[0 ");
-    ck_assert_int_eq(
-        sscanf(topics_ask(s, 0, "_group-join {a}g '' '' c h consumer 0 600000 5000 range m"), "[-2 %63s 2 ", second),
-        1);
+    join_alone(s, LONG_MS, first);
+    ck_assert_int_eq(sscanf(topics_ask(s, 0, JOIN, LONG_MS), "[-2 %63s 2 ", second), 1);
     story_connect(s, 1, &s->nodes[0]);
     topics_send(s, 1, &joined, "_group-joined {a}g %s '' 2", second);
+    story_run(s, REBALANCE_MS / 2);
     story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
-    story_cut_shards(s, 0, 1);
-    story_run(s, _i ? 6000 : 0);
     ck_assert_msg(!joined.is_done, "%s", joined.text);
-    if (_i) {
-        story_heal_links(s);
-        story_assert_begins(topics_await(s, &joined, 20000), "[0 ");
-    }
+    if (_i)
+        story_assert_begins(topics_await(s, &joined, REBALANCE_MS), "[0 ");
+    else
+        story_cut_shards(s, 0, 1);
     story_continue(s, STORY_RESUMED);
     story_run(s, 1000);
-    story_assert_begins(topics_ask(s, 0, "_group-joined {a}g %s '' 2", second), "[0 ");
     ck_assert_str_eq(topics_ask(s, 0, "_group-heartbeat {a}g %s '' 2", first), "25");
+    story_assert_begins(topics_ask(s, 0, "_group-joined {a}g %s '' 2", second), "[0 ");
     story_end(s);
 }
 END_TEST

@@ -1,4 +1,5 @@
 /* transaction.c: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit and EndTxn. */
+#include "command/slot.h"
 #include "group/group.h"
 #include "kafka/api.h"
 #include "kafka/rights.h"
@@ -320,6 +321,8 @@ static void submit_add_group(struct hf_kafka_call *call)
 
     if (refuses_id(call, "_txn-add-group", request->id) || refuses_group(call, "_txn-add-group", request->group))
         return;
+    if (hf_group_slot(request->group) != 0)
+        hf_counter_add(hf_cross_slot_counter(call->session->stats, "AddOffsetsToTxn"), 1);
     begin_command(call, "_txn-add-group", request->id, request->producer, request->epoch);
     hf_kafka_word(call, request->group);
     hf_kafka_submit(call, finish_single);

@@ -9,9 +9,13 @@
 #include "common/common.h"
 #include "coord/coord.h"
 #include "local/local.h"
+#include "placement/placement.h"
 #include "placement/step.h"
+#include "store/items.h"
+#include "store/scatter.h"
 #include "topic/lookup.h"
 #include "topic/place.h"
+#include "topic/topic.h"
 
 #include <check.h>
 #include <ctype.h>
@@ -1197,10 +1201,9 @@ START_TEST(a_recovered_shard_ends_its_transactions_like_the_others)
         ck_assert(grow_log());
         (void)run(0, HF_COMMAND_COMMON_CONFIRM " %" PRIu64, position_of(0));
     }
-    if (_i == 2) /* a later transaction of the same producer */
-        ck_assert_int_eq(error_in(run(0, "_txn-add aborted %" PRId64 " 0 a 0", aborted.producer)), HF_KAFKA_NONE);
-    if (_i == 2)
-        ck_assert_int_eq(finish(&aborted, true), HF_KAFKA_NONE);
+    /* The next transaction of that producer commits. */
+    ck_assert_int_eq(error_in(run(0, "_txn-add aborted %" PRId64 " 0 a 0", aborted.producer)), HF_KAFKA_NONE);
+    ck_assert_int_eq(finish(&aborted, true), HF_KAFKA_NONE);
     ck_assert_str_eq(run(0, "HF.TOPIC CREATE new SET placement.tag a"), "OK");
     idempotent = new_writer(NULL);
     elsewhere = new_writer("elsewhere");
@@ -1334,6 +1337,75 @@ START_TEST(a_transaction_within_shard_0_adds_no_change)
 }
 END_TEST
 
+static void clean_up(uint32_t k)
+{
+    struct hf_drop_search search = {0};
+    struct hf_buf payload = {0};
+
+    while (search.kind != HF_DROP_END) {
+        payload.len = 0;
+        hf_drop_search_some(&search, shards[k].store, &payload);
+        if (payload.len != 0)
+            apply(k, HF_OP_SHARD_DROP, hf_buf_slice(&payload));
+    }
+    hf_buf_free(&search.name);
+    hf_buf_free(&payload);
+}
+
+static bool count_row(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    (void)row;
+    ((unsigned *)data)[key.ptr[0]]++;
+    return true;
+}
+
+START_TEST(the_cleanup_deletes_the_groups_and_transactions_of_other_shards)
+{
+    static const char *const groups[] = {"plain", "{a}tagged"};
+    struct writer w = new_writer("x");
+
+    ck_assert_str_eq(run(0, "HF.TOPIC CREATE t"), "OK");
+    for (uint32_t k = 0; k < 2; k++) {
+        ck_assert_str_eq(run(0, "_group-commit %s m i -1 -1 t 0 1 -1 x", groups[k]), "0");
+        assert_reply(run(0, "_group-alter 0 %s 50000 -1", groups[k]), "0");
+    }
+    ck_assert_int_eq(error_in(run(0, "_txn-add-group x %" PRId64 " 0 plain", w.producer)), HF_KAFKA_NONE);
+    ck_assert_int_eq(error_in(run(0, "_txn-offsets x %" PRId64 " 0 0 plain m i -1 t 0 7 -1 x", w.producer)),
+                     HF_KAFKA_NONE);
+    for (uint32_t k = 0; k < 2; k++) {
+        struct hf_slice words[12];
+        const char *const join[] = {"_group-join", groups[k], "",     "",     "c",     "h",
+                                    "consumer",    "0",       "9000", "9000", "range", "m"};
+
+        for (uint32_t i = 0; i < 12; i++)
+            words[i] = hf_slice_str(join[i]);
+        assert_reply(text_of(run_args(0, &(struct hf_args){words, 12})), "-2");
+    }
+    split_with_topics(1);
+    for (uint32_t k = 0; k < 2; k++) {
+        struct hf_store *s = shards[k].store;
+        unsigned n[UINT8_MAX + 1] = {0}, before;
+        uint64_t cursor = 0;
+        struct hf_row members;
+
+        assert_reply(run(k, "_group-list"), groups[k]);
+        ck_assert_ptr_null(strstr(text_seen(), groups[!k]));
+        clean_up(k);
+        before = hf_broker_enter(s);
+        do
+            cursor = hf_store_scan_scattered(s, cursor, 100, count_row, n);
+        while (cursor != 0);
+        ck_assert(hf_store_get(s, hf_slice_str("mn"), &members) && hf_load_u32(members.value.ptr) == 1);
+        for (const char *const *list = (const char *const[]){"gt", "gc", "gs", NULL}; *list; list++)
+            ck_assert_uint_eq(hf_store_items(s, hf_slice_str(*list)), 1);
+        hf_store_select(s, before);
+        ck_assert(n['g'] == 4 && n['m'] == 3 && n['P'] == 2);
+        ck_assert_uint_eq(n['c'], k == 0 ? 3 : 1);
+        ck_assert_uint_eq(n['x'], k == 0 ? 3 : 0);
+    }
+}
+END_TEST
+
 START_TEST(damaged_events_are_refused_or_harmless)
 {
     struct hf_buf bytes = {0};
@@ -1393,6 +1465,7 @@ int main(void)
     tcase_add_loop_test(t, a_restore_point_has_all_markers_of_a_timeout_or_none, 0, 2);
     tcase_add_test(t, a_producer_that_has_expired_in_one_shard_continues_there);
     tcase_add_test(t, a_transaction_within_shard_0_adds_no_change);
+    tcase_add_test(t, the_cleanup_deletes_the_groups_and_transactions_of_other_shards);
     tcase_add_test(t, damaged_events_are_refused_or_harmless);
     suite_add_tcase(s, t);
     r = srunner_create(s);
