@@ -305,11 +305,12 @@ def test_a_shard_without_a_leader_affects_only_its_own(c):
     for lost in 2, 0:
         c.of[lost].kill()
         leaders = [-1 if shard == lost else c.ids[shard] for shard in range(3)]
-        for node in c.up():
-            wait_for(f"{node.name} to miss the leader", lambda: ask(node, FIND_COORDINATOR, 0, groups[lost])[0])
-            assert metadata(node, "down")[1:] == (leaders[0], {"down": (0, [leaders[shard] for shard in shards])})
-            assert [(row[1], row[4]) for row in ask(node, FIND_COORDINATOR, 4, 0, groups)[1]] == [
-                (leader, NO_COORDINATOR if leader < 0 else 0) for leader in leaders]
+        for node in reversed(c.up()):  # the learner hears no leader first
+            wait_for(f"{node.name} to miss only this leader", lambda: [
+                (row[1], row[4]) for row in ask(node, FIND_COORDINATOR, 4, 0, groups)[1]] == [
+                (leader, NO_COORDINATOR if leader < 0 else 0) for leader in leaders])
+            wait_for(f"the metadata of {node.name}", lambda: metadata(node, "down")[1:] == (
+                leaders[0], {"down": (0, [leaders[shard] for shard in shards])}))
         k = Kafka(c.of[1].kafka_port)
         assert k.produce("down", parts[1], batch([b"x"]))[0] == 0
         assert commit(c.of[2 - lost], groups[1], "down", 1) == 0
