@@ -66,7 +66,8 @@ defect("queued-request-is-forwarded", "R160", "a Kafka request that has waited f
        case="schedules test_a_leader_that_was_cut_off_refuses_an_abandoned_commit")
 
 defect("foreign-lane-is-unguarded", "R327", "an abandoned Kafka request is forwarded to another shard",
-       ("src/shard/dispatch/foreign.c", "    if (lane->guard && ", "    if (!$foreign-lane-is-unguarded && lane->guard && "),
+       ("src/shard/dispatch/foreign.c", "    if (lane->guard && ",
+        "    if (!$foreign-lane-is-unguarded && lane->guard && "),
        case="schedules test_r327_a_commit_for_another_shard_is_guarded")
 
 defect("stall-is-not-noticed", "R160", "a follower that has stalled forwards the Kafka requests in its sockets",
