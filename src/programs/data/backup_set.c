@@ -5,7 +5,9 @@
 #include "base/mem.h"
 #include "command/stored_map.h"
 #include "common/common.h"
+#include "data/segments.h"
 #include "inspect/show.h"
+#include "uv/uv_env.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -112,17 +114,29 @@ static bool has_its_slots(const struct hf_backup_set *set, uint32_t shard, struc
     return hf_stored_slots(s, &own) && memcmp(&own, &expected, sizeof own) == 0;
 }
 
+/* Returns 0 without a map, and during a split. */
+static uint32_t count_shards(struct hf_store *s)
+{
+    struct hf_map *m = hf_stored_map(s);
+    uint32_t n = m && !m->split.is_pending ? m->n_shards : 0;
+
+    hf_free(m);
+    return n;
+}
+
 /* Returns NULL if the state belongs to the set. */
 static const char *find_mismatch(struct hf_backup_set *set, uint32_t shard, struct hf_store *s)
 {
     struct hf_common_head head = hf_common_head(s);
     struct hf_point point = hf_common_point(s);
 
+    if (!set->dir && !set->map)
+        set->point = point.id;
     if (point.id != set->point || point.index != hf_store_meta(s)->applied_index)
-        return "is not at the restore point of the manifest";
+        return set->dir ? "is not at the restore point of the manifest" : "is not at that restore point";
     if (hf_stored_shard(s) != shard)
         return "has the state of another shard";
-    if (hf_common_settled_shards(s) != set->n_shards)
+    if (count_shards(s) != set->n_shards)
         return "has another number of shards than the manifest";
     if (set->map == NULL) {
         set->map = hf_stored_map(s);
@@ -134,23 +148,34 @@ static const char *find_mismatch(struct hf_backup_set *set, uint32_t shard, stru
     return has_its_slots(set, shard, s) ? NULL : "leaves a slot without exactly one owner";
 }
 
-bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char *database, struct hf_backup_info *info,
-                          bool is_quiet)
+bool hf_backup_set_admit(struct hf_backup_set *set, uint32_t shard, const char *database, const char *name)
+{
+    char why[HF_WHY_BYTES] = "";
+    struct hf_show *show = NULL;
+    const char *mismatch;
+
+    if (hf_show_open_store(database, HF_LEVEL_MAX, &show, why, sizeof why) != 0)
+        return hf_tool_fail(false, "%s", why);
+    mismatch = find_mismatch(set, shard, hf_show_store(show));
+    hf_show_close(show);
+    return !mismatch || hf_tool_fail(false, "%s %s", name, mismatch);
+}
+
+bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char *database, const char *topics_dir,
+                          struct hf_backup_info *info, bool is_quiet)
 {
     char *path = hf_asprintf(HF_SET_FILE, set->dir, shard), why[HF_WHY_BYTES] = "";
-    struct hf_show *show = NULL;
-    bool is_ok = hf_backup_unpack(path, database, NULL, info, is_quiet, why, sizeof why) == 0 &&
-                 hf_backup_check(path, database, info, is_quiet, why, sizeof why) == 0 &&
-                 hf_show_open_store(database, HF_LEVEL_MAX, &show, why, sizeof why) == 0;
-    const char *mismatch = is_ok ? find_mismatch(set, shard, hf_show_store(show)) : NULL;
+    struct hf_fs fs;
+    bool is_ok;
 
-    if (!is_ok)
-        hf_tool_error("%s", why);
-    else if (mismatch)
-        hf_tool_error("%s %s", path, mismatch);
-    hf_show_close(show);
+    hf_uv_fs_init(&fs);
+    if (hf_segments_unpack(path, database, &fs, topics_dir, info, is_quiet, why, sizeof why) != 0 ||
+        hf_backup_check(path, database, info, is_quiet, why, sizeof why) != 0)
+        is_ok = hf_tool_fail(false, "%s", why);
+    else
+        is_ok = hf_backup_set_admit(set, shard, database, path);
     hf_free(path);
-    return is_ok && !mismatch;
+    return is_ok;
 }
 
 int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const char *tmp, bool is_quiet)
@@ -163,7 +188,7 @@ int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const char
 
     hf_tool_catch_signals();
     for (uint32_t shard = 0; is_sound && shard < set.n_shards; shard++) {
-        is_sound = hf_backup_set_unpack(&set, shard, database, &info, is_quiet);
+        is_sound = hf_backup_set_unpack(&set, shard, database, NULL, &info, is_quiet);
         hf_tool_remove_database(database);
     }
     if (tool->style == HF_TOOL_JSON) {

@@ -11,14 +11,15 @@
 
 #include "data/backup_save.h"
 #include "data/fence.h"
-#include "map/map.h"
+#include "replay/cut.h"
+#include "replay/replay.h"
 
 #define HF_SET_MANIFEST "%s/manifest"
 #define HF_SET_FILE     "%s/shard-%u.zst"
 
 struct hf_backup_set {
-    const char *dir;
-    uint64_t point;
+    const char *dir; /* NULL for the states of a point in an archive, */
+    uint64_t point;  /* which take its id from the first one */
     uint32_t n_shards;
     /* Of the first file that was unpacked. */
     struct hf_map *map; /* the caller frees it */
@@ -35,10 +36,12 @@ void hf_backup_set_delete(const char *dir);
 /* Makes the files' names durable, and then writes the manifest. */
 bool hf_backup_set_write_manifest(const struct hf_backup_set *set);
 bool hf_backup_set_open(const char *dir, struct hf_backup_set *out);
-/* Unpacks a shard to the new file `database`, and verifies it by itself and against the first one. The caller
- * deletes the file, also after an error. */
-bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char *database, struct hf_backup_info *info,
-                          bool is_quiet);
+/* Unpacks a shard to the new file `database`, and its segments to `topics_dir` unless that is NULL. Verifies it by
+ * itself and against the first one. The caller deletes the files, also after an error. */
+bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char *database, const char *topics_dir,
+                          struct hf_backup_info *info, bool is_quiet);
+/* Verifies only that a state belongs to the set. It may come from an archive; `name` describes it in messages. */
+bool hf_backup_set_admit(struct hf_backup_set *set, uint32_t shard, const char *database, const char *name);
 
 /* The subcommands return the exit code. */
 
@@ -49,15 +52,22 @@ bool hf_backup_is_sharded(struct hf_tool *tool);
 int hf_backup_shards(struct hf_tool *tool, const struct hf_backup_target *target, enum hf_backup_records records,
                      bool prints_result);
 
-/* restore_shards.c. The fields are the options of `holdfast restore`; the last three may be NULL. */
+/* restore_shards.c */
 struct hf_restore_shards {
+    /* The options of `holdfast restore`; the last four may be NULL. */
     const char *from, *dir, *name, *address, *cluster_word;
     uint64_t id;
     struct hf_fence_options fence;
     bool is_quiet;
-    const char *only, *join, *restore_id;
+    const char *only, *join, *restore_id, *topics_dir;
+    /* Set if `from` is an archive. */
+    const struct hf_cut *point;
+    struct hf_replay_options replay;
+    uint64_t last_index; /* the newest that any shard is known to have used */
 };
 int hf_restore_shards(const struct hf_restore_shards *plan);
+/* restore.c. Rewrites a database that consists mostly of free pages. Returns 0, or an hf_err with a reason in `why`. */
+HF_MUST_CHECK int hf_restore_shrink(const char *state, char *why, size_t why_size);
 
 #define HF_RESTORE_ID_DIGITS 16
 /* Makes a value for --restore-id. Prints an error and returns false on failure. */

@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "store/pages.h"
 #include "tool/sql_database.h"
 
 #include <errno.h>
@@ -117,7 +118,7 @@ struct plan {
     bool replace, is_stale;
     bool is_piped; /* to standard output */
     struct hf_export rdb;
-    const char *shards; /* the input, if that is a backup of several shards */
+    const struct hf_state_input *shards; /* the input of an RDB file, if that may have several shards */
 };
 
 static bool write_tables(const struct plan *plan, struct hf_show *show, const char *part)
@@ -135,11 +136,10 @@ static bool write_tables(const struct plan *plan, struct hf_show *show, const ch
     return rc == 0;
 }
 
-static bool write_content(struct plan *plan, struct hf_show *show, const char *part, int fd)
+static bool write_content(struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *index)
 {
     if (plan->shards)
-        return export_write_rdb_of_shards(&plan->rdb, plan->shards, hf_backup_tmp(plan->in.replay.tmp), fd, part,
-                                          plan->in.from.is_quiet);
+        return export_write_rdb_of_shards(&plan->rdb, plan->shards, fd, part, index);
     if (plan->format == FORMAT_RDB)
         return export_write_rdb(&plan->rdb, show, fd, part, plan->in.from.is_quiet);
     if (plan->format == FORMAT_SQL_TABLES)
@@ -229,7 +229,7 @@ static int write_file(struct hf_tool *tool, struct plan *plan, struct hf_show *s
         hf_tool_catch_signals();
         if (!show && !plan->shards)
             code = export_fetch_sqlite(tool, fd, part, plan->in.from.is_quiet, index);
-        else if (write_content(plan, show, part, fd))
+        else if (write_content(plan, show, part, fd, index))
             code = HF_TOOL_OK;
         if (code != HF_TOOL_OK)
             hf_tool_remove_database(part);
@@ -245,7 +245,7 @@ static int write_output(struct hf_tool *tool, struct plan *plan, struct hf_show 
 {
     if (!plan->is_piped)
         return write_file(tool, plan, show, index, bytes);
-    if (!write_content(plan, show, "standard output", STDOUT_FILENO))
+    if (!write_content(plan, show, "standard output", STDOUT_FILENO, index))
         return HF_TOOL_FAILED;
     *bytes = plan->rdb.bytes;
     return HF_TOOL_OK;
@@ -257,10 +257,12 @@ static int export_shards(struct hf_tool *tool, struct plan *plan, uint64_t *inde
     const char *tmp = plan->is_piped ? hf_tool_tmp_dir(plan->in.replay.tmp) : plan->in.replay.tmp;
     char *dir = tmp ? hf_asprintf("%s/export.%ld.shards", tmp, (long)getpid())
                     : hf_asprintf("%s.%ld.shards", plan->out, (long)getpid());
+    struct hf_state_input in = plan->in;
     int code = hf_backup_shards(tool, &(struct hf_backup_target){.path = dir, .level = 1}, HF_BACKUP_NO_RECORDS, false);
 
     if (code == HF_TOOL_OK) {
-        plan->shards = dir;
+        in.from.archive = dir;
+        plan->shards = &in;
         code = write_output(tool, plan, NULL, index, bytes);
         plan->shards = NULL;
         hf_backup_set_delete(dir);
@@ -271,13 +273,14 @@ static int export_shards(struct hf_tool *tool, struct plan *plan, uint64_t *inde
 
 static int export_state(struct hf_tool *tool, struct plan *plan, uint64_t *index, uint64_t *bytes)
 {
+    const char *operand = plan->in.from.archive;
     struct hf_show *show = NULL;
     int code;
 
-    if (plan->format == FORMAT_RDB && plan->in.from.archive && hf_backup_set_is_one(plan->in.from.archive)) {
-        plan->shards = plan->in.from.archive;
-        return hf_backup_use_key_file(plan->in.from.key_file) ? write_output(tool, plan, NULL, index, bytes)
-                                                              : HF_TOOL_FAILED;
+    if (plan->format == FORMAT_RDB && operand && (hf_backup_set_is_one(operand) || hf_source_is_archive(operand))) {
+        plan->shards = &plan->in;
+        code = hf_moment_check(&plan->in.from);
+        return code == HF_TOOL_OK ? write_output(tool, plan, NULL, index, bytes) : code;
     }
     if (plan->format == FORMAT_RDB && !plan->in.from.archive && !plan->node && !plan->is_stale) {
         if (!hf_tool_default_server(tool))
@@ -332,8 +335,8 @@ static const char *complete_plan(struct plan *plan, const char *rdb, const char 
         return "holdfast: --target takes redis-VERSION from 7.0 on or valkey-VERSION, such as redis-8 or valkey-9.1";
     if (from->archive && (plan->node || plan->is_stale))
         return "holdfast: --node and --stale apply only to the export of a running cluster";
-    if (!from->archive && (hf_moment_is_given(from) || from->history || from->key_file))
-        return "holdfast: a moment, --history and --key-file need an archive or a backup as the input";
+    if (!from->archive && (hf_moment_is_given(from) || from->history || from->shard || from->key_file))
+        return "holdfast: a moment, --history, --shard and --key-file need an archive or a backup as the input";
     if (from->archive && hf_backup_set_is_one(from->archive) && (hf_moment_is_given(from) || from->history))
         return "holdfast: a moment and --history need an archive as the input";
     if (sqlite && strcmp(sqlite, "-") == 0)
@@ -342,6 +345,7 @@ static const char *complete_plan(struct plan *plan, const char *rdb, const char 
         plan->out = rdb ? rdb : sqlite;
         plan->format = rdb ? FORMAT_RDB : FORMAT_SQL_TABLES;
         plan->in.needs_store = true;
+        plan->in.located = rdb ? NULL : plan->database ? plan->database : HF_PAGES_DEFAULT;
         plan->is_piped = strcmp(plan->out, "-") == 0;
     }
     return NULL;

@@ -2,8 +2,6 @@
 #include "data/export_rdb.h"
 
 #include "base/log.h"
-#include "base/mem.h"
-#include "data/backup_set.h"
 #include "local/local.h"
 #include "tool/tools.h"
 
@@ -85,30 +83,32 @@ bool export_write_rdb(struct hf_export *e, struct hf_show *show, int fd, const c
     return false;
 }
 
-bool export_write_rdb_of_shards(struct hf_export *e, const char *dir, const char *tmp, int fd, const char *name,
-                                bool is_quiet)
+struct merging {
+    struct hf_export *e;
+    int fd;
+    const char *name;
+    bool is_quiet;
+    uint64_t index;
+};
+
+static bool write_shard(void *data, const struct hf_state_part *part)
 {
-    char *database = hf_asprintf("%s/shard.%ld.state", tmp ? tmp : dir, (long)getpid()), why[HF_WHY_BYTES];
-    struct hf_backup_set set;
-    bool ok = hf_backup_set_open(dir, &set);
+    struct merging *m = data;
 
-    hf_tool_catch_signals();
-    for (uint32_t shard = 0; ok && shard < set.n_shards; shard++) {
-        struct hf_backup_info info;
-        struct hf_show *show = NULL;
+    m->e->follows_shard = !part->is_first;
+    m->e->precedes_shard = !part->is_last;
+    m->index = part->index;
+    return export_write_rdb(m->e, part->show, m->fd, m->name, m->is_quiet);
+}
 
-        ok =
-            hf_backup_set_unpack(&set, shard, database, &info, is_quiet) &&
-            (hf_show_open_store(database, HF_LEVEL_MAX, &show, why, sizeof why) == 0 || hf_tool_fail(false, "%s", why));
-        hf_tool_remove_database(database); /* SQLite has it open */
-        e->follows_shard = shard > 0;
-        e->precedes_shard = shard + 1 < set.n_shards;
-        ok = ok && export_write_rdb(e, show, fd, name, is_quiet);
-        hf_show_close(show);
-    }
-    hf_free(set.map);
-    hf_free(database);
-    return ok;
+bool export_write_rdb_of_shards(struct hf_export *e, const struct hf_state_input *in, int fd, const char *name,
+                                uint64_t *index)
+{
+    struct merging m = {e, fd, name, in->from.is_quiet, 0};
+    int code = hf_tool_visit_states(in, true, write_shard, &m);
+
+    *index = m.index;
+    return code == HF_TOOL_OK;
 }
 
 void export_put_rdb_counts(const struct hf_export *e, bool is_json, struct hf_buf *out)

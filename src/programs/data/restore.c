@@ -17,8 +17,10 @@
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
+#include "command/stored_map.h"
 #include "datadir/identity.h"
 #include "inspect/scrub.h"
+#include "placement/fork.h"
 #include "records/records.h"
 #include "tool/options.h"
 #include "tool/stop.h"
@@ -53,13 +55,15 @@ static void print_help(void)
            "      --peer-address H:P      address at which its peers will reach it (127.0.0.1:17379)\n"
            "      --cluster-id WORD       derive the cluster's id from this word (default: random)\n" HF_FENCE_HELP
            "      --quiet                 do not show progress\n\n");
-    printf("If FILE is the directory of a backup of several shards, it creates a node for each: DIR, DIR/node-1 and\n"
-           "so on, with consecutive ports, as holdfastd --processes runs them. To divide them among machines:\n"
-           "      --only SHARDS           restore only these shards, such as 0,2-3. Only their files and the\n"
-           "                              manifest are read\n"
-           "      --join H:P              on the machines without shard 0: the --peer-address of that shard\n"
-           "      --restore-id ID         the same on all machines, and new for each restore. The restore of\n"
-           "                              shard 0 prints it (default: 16 random hexadecimal digits)\n\n");
+    printf(
+        "Of several shards, FILE is the directory of their backup, and of an ARCHIVE it takes the last restore point\n"
+        "up to the moment. It creates a node for each shard: DIR, DIR/node-1 and so on, with consecutive ports, as\n"
+        "holdfastd --processes runs them. To divide them among machines:\n"
+        "      --only SHARDS           restore only these shards, such as 0,2-3. Of a backup, only their files\n"
+        "                              and the manifest are read\n"
+        "      --join H:P              on the machines without shard 0: the --peer-address of that shard\n"
+        "      --restore-id ID         the same on all machines, and new for each restore. The restore of\n"
+        "                              shard 0 prints it (default: 16 random hexadecimal digits)\n\n");
     printf(
         "For the records of topics in an ARCHIVE:\n%s"
         "      --skip-damaged-records  omit segments of which the archive has no intact copy, instead of failing\n\n",
@@ -164,7 +168,7 @@ static bool is_going_on(void *data, uint64_t done, uint64_t total)
 
 /* A backup of an earlier release, or one made with --raw, has the free pages of its node. If the disk lacks the space
  * for a rewrite, they stay. */
-static int shrink(const char *state, char *why, size_t why_size)
+int hf_restore_shrink(const char *state, char *why, size_t why_size)
 {
     char *live = hf_asprintf("%s.live", state), reason[128];
     int rc = 0;
@@ -234,7 +238,7 @@ static int unpack(struct hf_fs *fs, const struct plan *plan, const char *state, 
     out->index = info->index;
     if (rc == 0)
         rc = hf_segments_fit_state(state, info->records, &out->index, why, why_size);
-    return rc != 0 ? rc : shrink(state, why, why_size);
+    return rc != 0 ? rc : hf_restore_shrink(state, why, why_size);
 }
 
 /* Includes the other histories, whose clusters may have been restored from this one, as far as they can be read. */
@@ -288,21 +292,53 @@ static int take_replayed(struct hf_fs *fs, const struct plan *plan, struct hf_re
     return rc;
 }
 
+static struct hf_replay_options replay_options(const struct plan *plan)
+{
+    return (struct hf_replay_options){.dir = plan->work_dir,
+                                      .topics_dir = plan->has_topics_dir ? plan->topics_dir : NULL,
+                                      .needs_records = true,
+                                      .needs_intact_records = !plan->skips_damaged_records,
+                                      .tier = plan->tier,
+                                      .memory_mb = plan->in.replay.memory_mb,
+                                      .is_quiet = plan->in.from.is_quiet};
+}
+
+/* Without a restore point, the archive shows only afterwards that the state is not that of a whole cluster. */
+static int check_unsplit(const char *database, char *why, size_t why_size)
+{
+    struct hf_show *show;
+    int rc = hf_show_open_store(database, HF_LEVEL_MAX, &show, why, why_size);
+    uint64_t split;
+
+    if (rc != 0)
+        return rc;
+    split = hf_fork_split_index(hf_show_store(show));
+    if (hf_stored_is_sharded(hf_show_store(show))) {
+        rc = HF_E_INVALID;
+        if (split != 0)
+            snprintf(why, why_size,
+                     "a split was in progress at that moment; --before %" PRIu64 " restores the state before it",
+                     split);
+        else
+            snprintf(why, why_size,
+                     "the cluster had several shards at that moment, and the archive has only one of them; choose a "
+                     "moment before the split");
+    }
+    hf_show_close(show);
+    return rc;
+}
+
 /* After an error, the work folder has what the next attempt can use, or is gone. */
 static int replay_moment(const struct plan *plan, struct hf_replay *out, char *why, size_t why_size)
 {
-    struct hf_replay_options options = {.dir = plan->work_dir,
-                                        .topics_dir = plan->has_topics_dir ? plan->topics_dir : NULL,
-                                        .needs_records = true,
-                                        .needs_intact_records = !plan->skips_damaged_records,
-                                        .tier = plan->tier,
-                                        .memory_mb = plan->in.replay.memory_mb,
-                                        .is_quiet = plan->in.from.is_quiet};
+    struct hf_replay_options options = replay_options(plan);
     int rc = hf_replay(plan->moment, &options, out, why, why_size);
 
     if (rc != 0)
         return rc;
-    rc = shrink(out->database, why, why_size);
+    rc = check_unsplit(out->database, why, why_size);
+    if (rc == 0)
+        rc = hf_restore_shrink(out->database, why, why_size);
     if (rc != 0)
         hf_replay_end(out, true);
     return rc;
@@ -448,10 +484,32 @@ static int restore(const struct plan *plan)
     return code;
 }
 
+/* `point` is NULL for a backup. */
+static int restore_shards(const struct plan *plan, const struct hf_cut *point)
+{
+    return hf_restore_shards(
+        &(struct hf_restore_shards){plan->in.from.archive, plan->dir, plan->name, plan->address, plan->cluster_word,
+                                    plan->id, plan->fence, plan->in.from.is_quiet, plan->only, plan->join,
+                                    plan->restore_id, plan->has_topics_dir ? plan->topics_dir : NULL, point,
+                                    replay_options(plan), point ? newest_index(point->parts[0].moment.catalog) : 0});
+}
+
+static int restore_cut(struct plan *plan, const struct hf_cut *cut)
+{
+    if (cut->is_sharded)
+        return restore_shards(plan, cut);
+    if (plan->only || plan->join || plan->restore_id)
+        return hf_tool_fail(
+            HF_TOOL_USAGE,
+            "--only, --join and --restore-id need several shards, and the cluster had one at that moment");
+    plan->moment = &cut->parts[0].moment;
+    return restore(plan);
+}
+
 static int restore_archive(struct plan plan)
 {
     struct hf_source source;
-    struct hf_moment moment;
+    struct hf_cut *cut = NULL;
     char host[HF_TOOL_SERVER_SIZE];
     int code, port;
 
@@ -462,26 +520,22 @@ static int restore_archive(struct plan plan)
     if (code == HF_TOOL_OK)
         code = hf_source_open_tier(&source, &plan.in.from);
     plan.tier = source.tier;
-    plan.moment = &moment;
     if (code == HF_TOOL_OK)
-        code = hf_moment_resolve(&source, &plan.in.from, &moment);
+        code = hf_cut_at_instant(&source, &plan.in.from, &cut);
     if (code == HF_TOOL_OK)
-        code = restore(&plan);
+        code = restore_cut(&plan, cut);
+    hf_free(cut);
     hf_source_close(&source);
     return code;
 }
 
-static int restore_shards(const struct plan *plan)
+static int restore_backup_set(const struct plan *plan)
 {
     const struct hf_moment_options *from = &plan->in.from;
 
     if (hf_moment_is_given(from) || from->history || from->tier_url || plan->skips_damaged_records)
         return hf_tool_fail(HF_TOOL_USAGE, "the options for archives do not apply to a backup of several shards");
-    if (!hf_backup_use_key_file(from->key_file))
-        return HF_TOOL_FAILED;
-    return hf_restore_shards(&(struct hf_restore_shards){from->archive, plan->dir, plan->name, plan->address,
-                                                         plan->cluster_word, plan->id, plan->fence, from->is_quiet,
-                                                         plan->only, plan->join, plan->restore_id});
+    return hf_backup_use_key_file(from->key_file) ? restore_shards(plan, NULL) : HF_TOOL_FAILED;
 }
 
 int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
@@ -517,6 +571,10 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
         fprintf(stderr, "usage: holdfast restore FILE|ARCHIVE --dir DIR (see --help)\n");
         return HF_TOOL_USAGE;
     }
+    if (plan.in.from.shard && plan.in.from.base == 0)
+        return hf_tool_fail(
+            HF_TOOL_USAGE,
+            "a restore has all shards, and --shard only names that of --base; --only divides them among machines");
     if (*plan.name && !hf_member_name_is_good(hf_slice_str(plan.name)))
         return hf_tool_fail(HF_TOOL_USAGE, "--name takes 1 to %u letters, digits, '.', '_' and '-'",
                             HF_MEMBER_NAME_BYTES);
@@ -536,12 +594,12 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
     if (!plan.has_topics_dir)
         plan.topics_dir = topics_dir;
     if (hf_backup_set_is_one(plan.in.from.archive))
-        return restore_shards(&plan);
-    if (plan.only || plan.join || plan.restore_id)
-        return hf_tool_fail(HF_TOOL_USAGE, "--only, --join and --restore-id need the directory of a backup of several "
-                                           "shards, with its manifest");
+        return restore_backup_set(&plan);
     if (hf_source_is_archive(plan.in.from.archive))
         return restore_archive(plan);
+    if (plan.only || plan.join || plan.restore_id)
+        return hf_tool_fail(HF_TOOL_USAGE, "--only, --join and --restore-id need the directory of a backup of several "
+                                           "shards, with its manifest, or an archive");
     code = hf_tool_use_file(&plan.in.from);
     if (code == HF_TOOL_OK && (plan.skips_damaged_records || plan.in.from.tier_url || plan.in.from.tier_endpoint ||
                                plan.in.from.tier_region || plan.in.from.tier_ca_file))

@@ -1,19 +1,22 @@
-/* restore_shards.c: `holdfast restore` of a backup of several shards (backup_set.h). The chosen shards become the nodes
- * of one machine, as `processes` numbers them. All nodes are built in a work folder, and then moved into place, the
- * identity of node 0 last.
+/* restore_shards.c: `holdfast restore` of a backup of several shards (backup_set.h), or of a restore point in an
+ * archive. The chosen shards become the nodes of one machine, as `processes` numbers them. All nodes are built in a
+ * work folder, and then moved into place, the identity of node 0 last. An archive is first replayed in another folder,
+ * from which an interrupted restore resumes.
  *
  * The machines of one restore share only its id and the address of shard 0. From these, each writes the same map, which
  * has no nodes in the other shards. Each shard then reports its node, and serves once the map lists it (R270). */
 #include "data/backup_set.h"
 #include "data/offline.h"
+#include "data/segments.h"
 
 #include "base/address.h"
 #include "base/mem.h"
 #include "config/processes.h"
 #include "datadir/identity.h"
 #include "entry/entry.h"
+#include "records/records.h"
 #include "replay/applier.h"
-#include "replay/replay.h"
+#include "tool/times.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -27,14 +30,18 @@
 #include <unistd.h>
 
 #define WORK_NAME      "restore.db" /* no new node starts in a directory with this entry */
-#define OPEN_FILES_MAX 16           /* while a folder is deleted */
+#define REPLAYS_NAME   WORK_NAME ".work"
+#define OPEN_FILES_MAX 16 /* while a folder is deleted */
 
 struct restoring {
     const struct hf_restore_shards *plan;
     struct hf_backup_set set;
     struct hf_tool_world world;
-    char *work;
-    uint32_t shards[HF_SHARDS_MAX], n_nodes; /* node i has shards[i] */
+    char *work, *replays;
+    uint32_t shards[HF_SHARDS_MAX], n_nodes;     /* node i has shards[i] */
+    struct hf_replay replayed[HF_PROCESSES_MAX]; /* `folder` is set until the node has taken the files */
+    struct hf_buf remarks;                       /* paragraphs about the records of topics */
+    struct hf_fence lowest;                      /* of all nodes, without its entry */
     char machine[HF_MAP_NAME_BYTES], id[HF_RESTORE_ID_DIGITS + 1];
     char why[HF_WHY_BYTES];
 };
@@ -69,7 +76,7 @@ static bool choose_shards(struct restoring *r)
         if (!plan->only || hf_slots_have(&chosen, k))
             r->shards[r->n_nodes++] = k;
     if (!is_valid || (plan->only && hf_slots_count(&chosen) != r->n_nodes))
-        return hf_tool_fail(false, "--only takes a list such as 0,2-3, and this backup has the shards 0 to %" PRIu32,
+        return hf_tool_fail(false, "--only takes a list such as 0,2-3, and the source has the shards 0 to %" PRIu32,
                             r->set.n_shards - 1);
     if (r->n_nodes > HF_PROCESSES_MAX)
         return hf_tool_fail(false, "a machine runs at most %d nodes: divide the %" PRIu32 " shards with --only",
@@ -127,7 +134,7 @@ static const char *first_address(const struct restoring *r)
     return r->plan->join ? r->plan->join : r->plan->address;
 }
 
-/* Pins, preferred leaders and staged nodes name the former machines, and are dropped. */
+/* Pins, preferred leaders and staged nodes name the former machines, and are dropped. A cleanup continues. */
 static void renew_map(const struct restoring *r, struct hf_map *map)
 {
     struct hf_map_node *first = map->shards[0].nodes;
@@ -135,10 +142,8 @@ static void renew_map(const struct restoring *r, struct hf_map *map)
 
     for (uint32_t k = 0; k < map->n_shards; k++) {
         struct hf_map_shard *shard = &map->shards[k];
-        uint32_t level = shard->level;
 
-        memset(shard, 0, sizeof *shard);
-        shard->level = level;
+        *shard = (struct hf_map_shard){.level = shard->level, .is_cleaning = shard->is_cleaning};
         snprintf(word, sizeof word, "%s %" PRIu64 " %" PRIu32, r->id, r->set.point, k);
         hf_cluster_id(word, NULL, 0, shard->incarnation);
     }
@@ -171,6 +176,127 @@ static int store_map(struct restoring *r, const char *database, struct hf_slice 
     return rc;
 }
 
+/* ---- the states ------------------------------------------------------------------------------------------ */
+
+/* The directory of node i for --topics-dir, or NULL without that option. The caller frees it. */
+static char *own_topics_dir(const struct restoring *r, uint32_t i)
+{
+    const char *dir = r->plan->topics_dir;
+
+    return !dir ? NULL : i == 0 ? hf_strdup(dir) : hf_asprintf("%s/" HF_PROCESS_DIR, dir, i);
+}
+
+/* A replay recognizes its own files. */
+static bool prepare_topics_dirs(const struct restoring *r)
+{
+    bool is_ok = true;
+
+    for (uint32_t i = 0; is_ok && r->plan->topics_dir && i < r->n_nodes; i++) {
+        char *dir = own_topics_dir(r, i), *owner = hf_asprintf("%s/owner", dir);
+
+        if (access(owner, F_OK) == 0 || (!r->plan->point && hf_segment_files_exist(r->world.env->fs, dir)))
+            is_ok = hf_tool_fail(
+                false, "%s has the files of a node or of an earlier restore: empty it if no node uses it", dir);
+        else if (mkdir(dir, 0750) != 0 && errno != EEXIST)
+            is_ok = fail_errno("create", dir);
+        hf_free(owner);
+        hf_free(dir);
+    }
+    return is_ok;
+}
+
+static void empty_topics_dir(const struct restoring *r, uint32_t i)
+{
+    char *dir = own_topics_dir(r, i);
+
+    if (dir)
+        hf_segment_files_remove(r->world.env->fs, dir, NULL);
+    hf_free(dir);
+}
+
+static int replay_shard(struct restoring *r, uint32_t i)
+{
+    char *folder = hf_asprintf("%s/shard-%" PRIu32, r->replays, r->shards[i]), *topics_dir = own_topics_dir(r, i);
+    struct hf_replay_options options = r->plan->replay;
+    int rc;
+
+    options.dir = folder;
+    options.topics_dir = topics_dir;
+    rc = hf_replay(&r->plan->point->parts[r->shards[i]].moment, &options, &r->replayed[i], r->why, sizeof r->why);
+    if (rc == 0)
+        rc = hf_restore_shrink(r->replayed[i].database, r->why, sizeof r->why);
+    if (rc != 0)
+        hf_tool_error("shard %" PRIu32 ": %s", r->shards[i], r->why);
+    else if (!r->plan->is_quiet)
+        fprintf(stderr, "shard %" PRIu32 ": %s\n", r->shards[i], r->replayed[i].proof);
+    hf_free(topics_dir);
+    hf_free(folder);
+    return rc;
+}
+
+/* After an error, the folders remain if another attempt can use them. */
+static bool replay_shards(struct restoring *r)
+{
+    int rc = 0;
+
+    if (mkdir(r->replays, 0700) != 0 && errno != EEXIST)
+        return fail_errno("create", r->replays);
+    for (uint32_t i = 0; rc == 0 && i < r->n_nodes; i++)
+        rc = replay_shard(r, i);
+    for (uint32_t i = 0; rc != 0 && i < r->n_nodes && r->replayed[i].folder; i++) {
+        hf_replay_end(&r->replayed[i], !hf_archive_is_permanent(rc));
+        if (hf_archive_is_permanent(rc))
+            empty_topics_dir(r, i);
+    }
+    if (rc != 0)
+        (void)rmdir(r->replays);
+    return rc == 0;
+}
+
+static bool take_replayed(struct restoring *r, uint32_t i, const char *database, const char *topics_dir)
+{
+    const struct hf_replay *replay = &r->replayed[i];
+    struct hf_fs *fs = r->world.env->fs;
+    struct hf_buf remarks = {0};
+    char name[32];
+    bool is_ok;
+
+    snprintf(name, sizeof name, "shard %" PRIu32, r->shards[i]);
+    if (rename(replay->database, database) != 0)
+        return fail_errno("move", replay->database);
+    if (!r->plan->topics_dir && hf_segment_files_exist(fs, replay->topics_dir) &&
+        rename(replay->topics_dir, topics_dir) != 0)
+        return fail_errno("move", replay->topics_dir);
+    is_ok = hf_backup_set_admit(&r->set, r->shards[i], database, name) &&
+            (hf_segments_fit_moment(database, replay, &remarks, r->why, sizeof r->why) == 0 ||
+             hf_tool_fail(false, "%s", r->why));
+    if (remarks.len != 0) /* they begin with an empty line */
+        hf_buf_printf(&r->remarks, "\n\nIn %s:%.*s", name, (int)remarks.len - 1, (const char *)remarks.data + 1);
+    hf_buf_free(&remarks);
+    return is_ok;
+}
+
+static bool unpack_shard(struct restoring *r, uint32_t i, const char *database, const char *topics_dir, uint64_t *index)
+{
+    struct hf_backup_info info;
+
+    if (!hf_backup_set_unpack(&r->set, r->shards[i], database, topics_dir, &info, r->plan->is_quiet))
+        return false;
+    *index = info.index;
+    if (info.records == HF_BACKUP_NO_RECORDS)
+        hf_buf_printf(&r->remarks,
+                      "\n\nThe backup omits the segments of shard %" PRIu32
+                      ": each partition begins at its newest records.",
+                      r->shards[i]);
+    if (info.n_remote != 0)
+        hf_buf_printf(&r->remarks,
+                      "\n\n%" PRIu64 " segments of shard %" PRIu32
+                      " are only in the tier: give the nodes its settings.",
+                      info.n_remote, r->shards[i]);
+    return hf_segments_fit_state(database, info.records, &info.index, r->why, sizeof r->why) == 0 ||
+           hf_tool_fail(false, "%s", r->why);
+}
+
 /* ---- the nodes ------------------------------------------------------------------------------------------- */
 
 static bool create_node(struct restoring *r, uint32_t i, const char *dir, const char *database, uint64_t index)
@@ -190,7 +316,8 @@ static bool create_node(struct restoring *r, uint32_t i, const char *dir, const 
         rc = store_map(r, database, hf_buf_slice(&settings));
     hf_offline_configuration(id, name, address, seed, &configuration);
     if (rc == 0)
-        rc = hf_fence_state(database, &plan->fence, index, hf_buf_slice(&configuration), &fence, r->why, sizeof r->why);
+        rc = hf_fence_state(database, &plan->fence, index > plan->last_index ? index : plan->last_index,
+                            hf_buf_slice(&configuration), &fence, r->why, sizeof r->why);
     fence.start.old_index = index;
     fence.start.shard = r->shards[i];
     fence.start.incarnation = r->set.map->shards[r->shards[i]].incarnation;
@@ -198,6 +325,9 @@ static bool create_node(struct restoring *r, uint32_t i, const char *dir, const 
         rc = hf_offline_create(r->world.env, &r->world.loop, dir, id, name, address,
                                *plan->cluster_word ? plan->cluster_word : cluster_word, &fence.start, database, seed,
                                r->why, sizeof r->why);
+    r->lowest.has_gap = fence.has_gap;
+    if (i == 0 || fence.start.index < r->lowest.start.index)
+        r->lowest.start.index = fence.start.index;
     hf_log_entry_unref(fence.start.entry);
     hf_buf_free(&settings);
     hf_buf_free(&configuration);
@@ -208,13 +338,16 @@ static bool create_node(struct restoring *r, uint32_t i, const char *dir, const 
 static bool build_node(struct restoring *r, uint32_t i)
 {
     char *dir = hf_asprintf("%s/" HF_PROCESS_DIR, r->work, i), *database = hf_asprintf("%s/restore.db", dir);
-    struct hf_backup_info info;
-    bool is_ok = (mkdir(dir, 0750) == 0 || fail_errno("create", dir)) &&
-                 hf_backup_set_unpack(&r->set, r->shards[i], database, &info, r->plan->is_quiet);
+    char *topics_dir = r->plan->topics_dir ? own_topics_dir(r, i) : hf_asprintf("%s/" HF_RECORDS_DIR_NAME, dir);
+    uint64_t index = r->replayed[i].index;
+    bool is_ok =
+        (mkdir(dir, 0750) == 0 || fail_errno("create", dir)) &&
+        (r->plan->point ? take_replayed(r, i, database, topics_dir) : unpack_shard(r, i, database, topics_dir, &index));
 
     if (is_ok && i == 0)
         renew_map(r, r->set.map);
-    is_ok = is_ok && create_node(r, i, dir, database, info.index);
+    is_ok = is_ok && create_node(r, i, dir, database, index);
+    hf_free(topics_dir);
     hf_free(database);
     hf_free(dir);
     return is_ok;
@@ -222,7 +355,8 @@ static bool build_node(struct restoring *r, uint32_t i)
 
 /* ---- the directory --------------------------------------------------------------------------------------- */
 
-/* Returns false if `dir` has no entry other than `except` and those that a restore ignores, or cannot be listed. */
+/* Returns false if `dir` has no entry other than those that begin with `except` and those that a restore ignores, or
+ * cannot be listed. */
 static bool find_entry(const char *dir, const char *except, char name[NAME_MAX + 1])
 {
     DIR *d = opendir(dir);
@@ -230,8 +364,8 @@ static bool find_entry(const char *dir, const char *except, char name[NAME_MAX +
 
     *name = 0;
     while (d && !*name && (e = readdir(d)) != NULL)
-        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, except) != 0 &&
-            !hf_offline_is_ignored(e->d_name))
+        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+            strncmp(e->d_name, except, strlen(except)) != 0 && !hf_offline_is_ignored(e->d_name))
             snprintf(name, NAME_MAX + 1, "%s", e->d_name);
     if (d)
         closedir(d);
@@ -278,19 +412,19 @@ static int delete_one(const char *path, const struct stat *st, int kind, struct 
     return remove(path);
 }
 
-static bool delete_work(const struct restoring *r)
+static bool delete_folder(const char *path)
 {
-    return nftw(r->work, delete_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT ||
-           fail_errno("delete", r->work);
+    return nftw(path, delete_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT ||
+           fail_errno("delete", path);
 }
 
-static void keep_owner(const struct restoring *r)
+static void keep_owner(const struct restoring *r, const char *first)
 {
     struct stat owner;
 
-    hf_tool_keep_owner(r->plan->dir);
-    for (uint32_t i = 1; geteuid() == 0 && i < r->n_nodes && stat(r->plan->dir, &owner) == 0; i++) {
-        char *dir = hf_asprintf("%s/" HF_PROCESS_DIR, r->plan->dir, i);
+    hf_tool_keep_owner(first);
+    for (uint32_t i = 1; geteuid() == 0 && i < r->n_nodes && stat(first, &owner) == 0; i++) {
+        char *dir = hf_asprintf("%s/" HF_PROCESS_DIR, first, i);
 
         if (lchown(dir, owner.st_uid, owner.st_gid) != 0)
             (void)fail_errno("change the owner of", dir);
@@ -302,22 +436,33 @@ static void keep_owner(const struct restoring *r)
 static bool fill_directory(struct restoring *r)
 {
     char name[NAME_MAX + 1];
-    bool is_ok = true;
+    bool is_ok;
 
     if (find_entry(r->plan->dir, WORK_NAME, name))
         return hf_tool_fail(false, "%s is not empty (it contains %s): a new cluster needs a new directory",
                             r->plan->dir, name);
-    if (!delete_work(r)) /* of a restore that was killed */
-        return false;
-    if (mkdir(r->work, 0750) != 0)
-        return fail_errno("create", r->work);
+    if (!r->plan->point && access(r->replays, F_OK) == 0)
+        return hf_tool_fail(false, "%s remains from the restore of an archive: delete it first", r->replays);
     hf_tool_catch_signals();
+    /* A restore that was killed has left its work folder. */
+    if (!delete_folder(r->work) || !prepare_topics_dirs(r) || (r->plan->point && !replay_shards(r)))
+        return false;
+    is_ok = mkdir(r->work, 0750) == 0 || fail_errno("create", r->work);
     for (uint32_t i = 0; is_ok && i < r->n_nodes; i++)
         is_ok = build_node(r, i);
     is_ok = is_ok && move_into_place(r);
-    (void)delete_work(r);
+    for (uint32_t i = 0; i < r->n_nodes; i++) {
+        if (r->replayed[i].folder)
+            hf_replay_end(&r->replayed[i], false);
+        if (!is_ok)
+            empty_topics_dir(r, i);
+    }
+    (void)delete_folder(r->work);
+    (void)delete_folder(r->replays);
     if (is_ok)
-        keep_owner(r);
+        keep_owner(r, r->plan->dir);
+    if (is_ok && r->plan->topics_dir)
+        keep_owner(r, r->plan->topics_dir);
     return is_ok;
 }
 
@@ -346,6 +491,17 @@ static void put_cluster_word(const struct restoring *r, struct hf_buf *out)
     hf_buf_put_u8(out, '\n');
 }
 
+static void put_instant(const struct restoring *r, struct hf_buf *out)
+{
+    char time[HF_TIME_SIZE];
+
+    hf_buf_printf(out, "\nThey have the state at the restore point of %s.\n\n",
+                  hf_time_format(r->plan->point->time_ms, time));
+    hf_fence_describe(&r->lowest, out);
+    hf_buf_printf(out, "\nKeys whose time to live has ended since that moment expire at the start.\n"
+                       "The cluster keeps the setting archive, and each shard writes a new history there.");
+}
+
 static void print_next(const struct restoring *r)
 {
     const struct hf_restore_shards *plan = r->plan;
@@ -353,6 +509,9 @@ static void print_next(const struct restoring *r)
 
     hf_buf_printf(&out, "restored %" PRIu32 " of %" PRIu32 " shards into ", r->n_nodes, r->set.n_shards);
     hf_tool_print_word(&out, plan->dir);
+    if (plan->point)
+        put_instant(r, &out);
+    hf_buf_put(&out, r->remarks.data, r->remarks.len);
     hf_buf_printf(&out, "\n\nStart the nodes, without --peers, with --listen and their other settings:\n  holdfastd ");
     if (plan->join)
         hf_buf_printf(&out, "--name %s --join %s --dir ", plan->name, plan->join);
@@ -360,10 +519,17 @@ static void print_next(const struct restoring *r)
         hf_buf_printf(&out, "--id %" PRIu64 " --dir ", plan->id);
     hf_tool_print_word(&out, plan->dir);
     hf_buf_printf(&out, " --peer-listen %s --processes %" PRIu32, plan->address, r->n_nodes);
+    if (plan->topics_dir) {
+        hf_buf_printf(&out, " --topics-dir ");
+        hf_tool_print_word(&out, plan->topics_dir);
+    }
     put_cluster_word(r, &out);
     if (!plan->join && r->n_nodes < r->set.n_shards) {
         hf_buf_printf(&out, "Restore each other shard on one other machine:\n  holdfast restore ");
         hf_tool_print_word(&out, plan->from);
+        if (plan->point) /* a running cluster adds later points */
+            hf_buf_printf(&out, " --history %s --index 0:%" PRIu64,
+                          plan->point->parts[0].moment.catalog->archive.history, plan->point->parts[0].moment.index);
         hf_buf_printf(&out, " --only SHARDS --dir DIR --name NAME --peer-address HOST:PORT --join %s --restore-id %s",
                       plan->address, r->id);
         put_cluster_word(r, &out);
@@ -383,7 +549,9 @@ int hf_restore_shards(const struct hf_restore_shards *plan)
     char *parent;
     bool is_made, is_ok;
 
-    if (!hf_backup_set_open(plan->from, &r.set))
+    if (plan->point)
+        r.set = (struct hf_backup_set){.n_shards = plan->point->n_parts};
+    else if (!hf_backup_set_open(plan->from, &r.set))
         return HF_TOOL_FAILED;
     if (!choose_shards(&r) || !check_options(&r))
         return HF_TOOL_USAGE;
@@ -393,6 +561,7 @@ int hf_restore_shards(const struct hf_restore_shards *plan)
         return HF_TOOL_FAILED;
     fs = r.world.env->fs;
     r.work = hf_asprintf("%s/" WORK_NAME, plan->dir);
+    r.replays = hf_asprintf("%s/" REPLAYS_NAME, plan->dir);
     parent = hf_asprintf("%s/..", plan->dir);
     is_made = mkdir(plan->dir, 0750) == 0;
     if (is_made ? fs->sync_dir(fs, parent) != 0 : errno != EEXIST)
@@ -406,6 +575,8 @@ int hf_restore_shards(const struct hf_restore_shards *plan)
     hf_tool_world_close(&r.world);
     hf_free(parent);
     hf_free(r.work);
+    hf_free(r.replays);
+    hf_buf_free(&r.remarks);
     hf_free(r.set.map);
     return is_ok ? HF_TOOL_OK : HF_TOOL_FAILED;
 }

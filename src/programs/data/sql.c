@@ -118,7 +118,8 @@ static bool is_statement(const char *operand)
 static int query_cluster(struct hf_tool *tool, struct hf_printer *p, const struct hf_state_input *in, const char *level,
                          const char *text)
 {
-    if (hf_moment_is_given(&in->from) || in->from.history || in->from.key_file || in->from.endpoint || in->replay.tmp)
+    if (hf_moment_is_given(&in->from) || in->from.history || in->from.shard || in->from.key_file || in->from.endpoint ||
+        in->replay.tmp)
         return hf_tool_fail(HF_TOOL_USAGE, "these options need a FILE or an ARCHIVE (try holdfast sql --help)");
     return hf_tool_default_server(tool) ? hf_shell_run(tool, p, level, text) : HF_TOOL_USAGE;
 }
@@ -174,7 +175,7 @@ int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
     } else {
         p.mode = mode_of(tool->style, false);
         in.from.archive = words[0];
-        in.sql_database = tool->sql_database;
+        in.located = in.sql_database = tool->sql_database;
         code = query_file(&p, &in, words[1]);
     }
     hf_printer_free(&p);

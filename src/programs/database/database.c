@@ -56,7 +56,7 @@ static bool needs_stored_state(const struct call *c)
 {
     const struct hf_moment_options *o = &c->copy.from;
 
-    return hf_moment_is_given(o) || o->history || o->key_file || o->endpoint || o->region || o->ca_file ||
+    return hf_moment_is_given(o) || o->history || o->shard || o->key_file || o->endpoint || o->region || o->ca_file ||
            c->copy.replay.tmp || c->copy.replay.memory_mb != 0;
 }
 
@@ -66,6 +66,7 @@ struct listing {
     const char *pattern;
     struct hf_buf rows; /* each as the name, the size and the limit */
     size_t width;
+    const struct hf_slots *slots; /* of the stored state */
 };
 
 static void add_row(void *data, const struct hf_tool_sql_database *database)
@@ -110,29 +111,30 @@ static bool add_stored(void *data, struct hf_slice name, const struct hf_pages_i
     char text[HF_TOOL_SQL_DATABASE_SIZE];
 
     snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
-    if (hf_pages_name_is_valid(name) && hf_glob_match(W(l->pattern), name, false))
+    if (hf_pages_name_is_valid(name) && hf_slots_have(l->slots, hf_key_slot(name)) &&
+        hf_glob_match(W(l->pattern), name, false))
         add_row(data,
                 &(struct hf_tool_sql_database){text, (uint64_t)info->state.n_pages * HF_PAGE_SIZE, info->max_bytes});
     return true;
 }
 
+static bool list_part(void *data, const struct hf_state_part *part)
+{
+    struct listing *l = data;
+    const char *why = "";
+
+    l->slots = &part->slots;
+    hf_store_pages_visit(hf_show_store(part->show), W(""), add_stored, l);
+    return hf_store_error(hf_show_store(part->show), &why) == 0 || hf_tool_fail(false, "%s", why);
+}
+
 static int list_stored(const struct call *c, struct listing *l)
 {
     struct hf_state_input in = {.from = c->copy.from, .replay = c->copy.replay, .needs_store = true};
-    struct hf_show *show;
-    const char *why = "";
-    int code;
 
     in.from.archive = c->operands[2];
     in.from.is_quiet = c->migrate.is_quiet;
-    code = hf_tool_open_state(&in, &show);
-    if (code != HF_TOOL_OK)
-        return code;
-    hf_store_pages_visit(hf_show_store(show), W(""), add_stored, l);
-    if (hf_store_error(hf_show_store(show), &why) != 0)
-        code = hf_tool_fail(HF_TOOL_FAILED, "%s", why);
-    hf_show_close(show);
-    return code;
+    return hf_tool_visit_states(&in, false, list_part, l);
 }
 
 static int run_list(struct call *c)

@@ -300,12 +300,16 @@ static void put_count(struct hf_buf *line, bool is_requested, uint64_t n, const 
         hf_buf_printf(line, "%s%" PRIu64 " %s", line->len ? ", " : "", n, what);
 }
 
-void import_print_omissions(const struct import *im, struct hf_store *store)
+void import_print_omissions(const struct import *im, const struct import_source *s)
 {
-    uint64_t n_functions = count_listed(store, "FUNCTION"), n_users = 0, n_settings = 0;
+    const struct import_shard *tables = import_shard_of(s, hf_key_slot(W(HF_PAGES_DEFAULT)));
+    struct hf_store *store = s->store;
+    uint64_t n_functions = count_listed(store, "FUNCTION"), n_users = 0, n_settings = 0, n_databases = 0;
     const struct import_plan *plan = im->plan;
     struct hf_buf line = {0};
 
+    for (uint32_t i = 0; i < s->n_shards; i++)
+        n_databases += hf_pages_totals(hf_store_pages(s->shards[i].store)).n_named;
     hf_script_visit_loaded(store, count_script, &n_functions);
     hf_store_user_visit(store, count_user, &n_users);
     hf_store_setting_visit(store, count_setting, &n_settings);
@@ -313,10 +317,9 @@ void import_print_omissions(const struct import *im, struct hf_store *store)
     put_count(&line, plan->has_users, n_users, "users (--users)");
     put_count(&line, plan->has_settings, n_settings, "settings (--settings)");
     put_count(&line, plan->topic_patterns.len != 0, count_listed(store, "HF.TOPIC"), "topics (--topic)");
-    put_count(&line, plan->table_patterns.len != 0, hf_store_pages_state(store).n_pages,
+    put_count(&line, plan->table_patterns.len != 0, tables ? hf_store_pages_state(tables->store).n_pages : 0,
               "pages of SQL tables (--table)");
-    put_count(&line, im->tool->sql_database != NULL, hf_pages_totals(hf_store_pages(store)).n_named,
-              "named SQL databases (--sql-database)");
+    put_count(&line, im->tool->sql_database != NULL, n_databases, "named SQL databases (--sql-database)");
     put_count(&line, false, hf_store_lease_count(store), "leases");
     put_count(&line, false, hf_store_session_count(store), "sessions");
     if (line.len != 0)

@@ -2,8 +2,10 @@
  * an archive into a running cluster. */
 #include "import/internal.h"
 
+#include "base/mem.h"
 #include "base/util.h"
-#include "data/backup_file.h"
+#include "command/stored_map.h"
+#include "data/backup_set.h"
 #include "import/files.h"
 #include "import/live.h"
 #include "import/operand.h"
@@ -11,6 +13,7 @@
 #include "replay/moment.h"
 #include "replay/replay.h"
 #include "tool/sql_database.h"
+#include "tool/times.h"
 #include "topic/topic.h"
 
 #include <inttypes.h>
@@ -88,7 +91,7 @@ struct request {
     enum source_kind kind;
     const char *existing;
     bool keeps, has_sql_database;
-    uint64_t index; /* of the moment, or 0 */
+    char again[HF_TIME_SIZE + 16]; /* the option that selects the same moment, or "" */
 };
 
 static bool take_pattern(const struct hf_option *option, char *value) // NOLINT(readability-non-const-parameter)
@@ -154,6 +157,10 @@ static const char *complete_request(struct request *r)
         return "--at, --index, --before and --history need an archive, and the operand is not one";
     if ((error = import_check_operand(&r->operand, r->kind, p, r->existing || r->keeps)) != NULL)
         return error;
+    if (r->from.shard && r->kind != SOURCE_ARCHIVE && !hf_backup_set_is_one(r->from.archive))
+        return "--shard needs an archive, or the directory of a backup of several shards";
+    if (r->from.shard && (p->topic_patterns.len != 0 || p->group_patterns.len != 0))
+        return "--topic and --group need all shards, so they cannot be combined with --shard";
     if (r->kind == SOURCE_RDB && needs_state &&
         (access(r->from.archive, R_OK) == 0 || strcmp(r->from.archive, "-") == 0))
         return "--users, --settings, --topic, --group and --table need a backup or an archive";
@@ -231,13 +238,13 @@ static int load(struct import *im, const struct import_source *source)
     const struct import_plan *plan = im->plan;
     const uint64_t *counts = im->counts;
 
-    if (source->store && im->tool->sql_database && !import_find_database(im, source->store, &(struct hf_pages_info){0}))
+    if (source->store && im->tool->sql_database && !import_find_database(im, source))
         return im->exit;
-    if (source->store &&
-        !(import_load_position(im, source->store) && (!plan->has_keys || compare_age(im, source->store))))
+    if (source->store && !(import_load_position(im, source) &&
+                           (!plan->has_keys || hf_stored_is_sharded(source->store) || compare_age(im, source->store))))
         return im->exit;
     if (source->store && !plan->is_quiet)
-        import_print_omissions(im, source->store);
+        import_print_omissions(im, source);
     if (plan->is_dry)
         (void)run_pass(im, source, IMPORT_LISTING);
     else if (plan->existing != IMPORT_FAIL || im->is_resumed || check_absence(im, source))
@@ -249,18 +256,30 @@ static int load(struct import *im, const struct import_source *source)
     return im->exit;
 }
 
-static int open_moment(struct hf_tool *tool, struct request *r, struct import_source *source)
+static void note_moment(struct request *r, const struct hf_cut *cut)
+{
+    char time[HF_TIME_SIZE];
+
+    if (!cut->is_sharded)
+        snprintf(r->again, sizeof r->again, "--index %" PRIu64, cut->parts[0].moment.index);
+    else if (r->from.at)
+        snprintf(r->again, sizeof r->again, "--at %s", hf_time_format(cut->time_ms, time));
+}
+
+static int open_moment(struct hf_tool *tool, struct request *r, const struct hf_slots *wanted,
+                       struct import_source *source)
 {
     struct hf_source archive;
-    struct hf_moment moment;
+    struct hf_cut *cut = NULL;
     int code = hf_source_open(tool, &r->from, &archive);
 
     if (code == HF_TOOL_OK)
-        code = hf_moment_resolve(&archive, &r->from, &moment);
+        code = hf_cut_for_slots(&archive, &r->from, wanted, &cut);
     if (code == HF_TOOL_OK)
-        r->index = moment.index;
-    if (code == HF_TOOL_OK && !import_open_moment(source, &moment, &r->replay))
+        note_moment(r, cut);
+    if (code == HF_TOOL_OK && !import_open_cut(source, cut, wanted, &r->replay))
         code = HF_TOOL_FAILED;
+    hf_free(cut);
     hf_source_close(&archive);
     return code;
 }
@@ -274,8 +293,12 @@ static bool open_database(struct request *r, struct import_source *source)
     return true;
 }
 
-static int open_source(struct hf_tool *tool, struct request *r, struct import_source *source)
+static int open_source(struct import *im, struct request *r, struct import_source *source)
 {
+    struct hf_tool *tool = im->tool;
+    struct hf_slots wanted;
+    uint32_t only;
+
     if (r->kind == SOURCE_RDB) {
         r->files.tmp = r->replay.tmp;
         if (!import_open_files(&r->files, r->from.archive, &r->operand.input))
@@ -291,12 +314,22 @@ static int open_source(struct hf_tool *tool, struct request *r, struct import_so
     hf_tool_catch_signals();
     if (is_sql_file(r))
         return r->kind == SOURCE_CSV || open_database(r, source) ? HF_TOOL_OK : HF_TOOL_FAILED;
+    import_wanted_slots(im, &wanted);
     if (r->kind == SOURCE_ARCHIVE)
-        return open_moment(tool, r, source);
-    if (!hf_backup_use_key_file(r->from.key_file) ||
-        !import_open_backup(source, r->operand.input.path ? r->operand.input.path : r->from.archive, r->replay.tmp,
+        return open_moment(tool, r, &wanted, source);
+    if (!hf_moment_parse_shard(&r->from, &only))
+        return HF_TOOL_USAGE;
+    if (!hf_backup_use_key_file(r->from.key_file))
+        return HF_TOOL_FAILED;
+    if (hf_backup_set_is_one(r->from.archive))
+        return import_open_backup_set(source, r->from.archive, r->replay.tmp, &r->plan, &wanted, only) ? HF_TOOL_OK
+                                                                                                       : HF_TOOL_FAILED;
+    if (!import_open_backup(source, r->operand.input.path ? r->operand.input.path : r->from.archive, r->replay.tmp,
                             &r->plan))
         return HF_TOOL_FAILED;
+    if (hf_stored_is_sharded(source->store))
+        hf_tool_error("this is the backup of shard %" PRIu32 " only; its directory has all shards",
+                      hf_stored_shard(source->store));
     return HF_TOOL_OK;
 }
 
@@ -309,7 +342,7 @@ static int transfer(struct import *im, struct request *r, const struct import_so
     if (!im->tool->link && !hf_tool_open(im->tool))
         return HF_TOOL_NO_SERVER;
     if (r->plan.has_tables && source->store)
-        return import_tables(im, source->store);
+        return import_tables(im, source);
     if (r->plan.has_tables)
         return import_sqlite_file(im, r->operand.database, r->operand.input.name, r->replay.tmp);
     return r->files.n_commands != 0 ? import_aof(im, &r->files, r->from.archive) : load(im, source);
@@ -319,13 +352,13 @@ static int run(struct hf_tool *tool, struct request *r)
 {
     struct import im = {.tool = tool, .plan = &r->plan, .refused = UINT64_MAX};
     struct import_source source = {0};
-    int code = open_source(tool, r, &source);
+    int code = open_source(&im, r, &source);
 
     hf_tool_catch_signals();
     if (code == HF_TOOL_OK)
         code = transfer(&im, r, &source);
-    if (im.exit != HF_TOOL_OK && r->index != 0 && !r->from.index && !r->from.before)
-        hf_tool_error("to resume at the same moment, select it with --index %" PRIu64, r->index);
+    if (im.exit != HF_TOOL_OK && *r->again && !r->from.index && !r->from.before)
+        hf_tool_error("to resume at the same moment, select it with %s", r->again);
     import_close(&source, im.exit != HF_TOOL_OK || code == HF_TOOL_NO_SERVER);
     import_close_files(&r->files);
     hf_tool_request_free(&im.request);
@@ -338,7 +371,7 @@ static int run_live(struct hf_tool *tool, struct request *r)
     const struct import_plan *p = &r->plan;
     bool has_file_options = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX || p->has_functions ||
                             p->has_users || p->has_settings || p->has_tables || *p->topic_prefix || r->existing ||
-                            r->keeps || p->is_dry || hf_moment_is_given(&r->from) || r->from.history ||
+                            r->keeps || p->is_dry || hf_moment_is_given(&r->from) || r->from.history || r->from.shard ||
                             r->from.key_file || r->files.is_single || p->table_patterns.len != 0 || *p->table_prefix ||
                             p->group_topic_patterns.len != 0 || tool->sql_database ||
                             import_has_operand_options(&r->operand);

@@ -10,6 +10,7 @@
 #include "import/copy.h"
 #include "inspect/pages_db.h"
 #include "rdb/rdb.h"
+#include "replay/cut.h"
 #include "store/pages.h"
 #include "store/store.h"
 #include "tool/client.h"
@@ -74,7 +75,7 @@ enum import_count {
     IMPORT_COUNTS
 };
 
-/* How far the import of a state has come. A stage is the number of a database, or HF_DATABASES_MAX for topics. */
+/* How far the import of a state has come. Each shard has a stage for each database, and one more follows for topics. */
 struct import_position {
     uint64_t stage;
     uint64_t cursor; /* of the scan, or the number of the topic */
@@ -159,24 +160,47 @@ enum hf_rdb_result import_put_stream(struct import *im, struct hf_slice name, co
 
 /* ---- source.c, rdb.c, state.c, catalog.c, topic.c, same_topic.c, offsets.c, table.c ---------------------- */
 
-/* An RDB file, a SQLite file, or the state of a backup or of a moment. */
-struct import_source {
-    struct hf_slice rdb;        /* borrowed from import_files */
-    struct hf_pages_db *tables; /* of a SQLite file, unless it is imported as a whole */
+/* The state of one shard, or of a cluster that has only one. */
+struct import_shard {
     struct hf_store *store;
-    struct hf_fs fs;
     const char *topics_dir;
+    struct hf_slots slots; /* of the data that it provides. It may also contain data of other shards */
     /* private */
     struct hf_stats *stats;
     struct hf_replay *replay;
-    char *folder, *database, *segments;
+    char *database, *segments;
+};
+
+/* An RDB file, a SQLite file, or the states of a backup or of a moment. */
+struct import_source {
+    struct hf_slice rdb;         /* borrowed from import_files */
+    struct hf_pages_db *tables;  /* of a SQLite file, unless it is imported as a whole */
+    struct import_shard *shards; /* those that the plan needs */
+    uint32_t n_shards;
+    struct hf_store *store; /* of the first of them, for what is common to all */
+    struct hf_fs fs;
+    /* private */
+    char *folder;
     int folder_fd;
 };
 
 /* These print an error and return false on failure; import_close is needed in either case. */
 bool import_open_backup(struct import_source *s, const char *path, const char *tmp, const struct import_plan *plan);
-bool import_open_moment(struct import_source *s, const struct hf_moment *moment,
-                        const struct hf_replay_options *options);
+/* With `only` other than HF_SHARD_NONE, it opens only that one. */
+bool import_open_backup_set(struct import_source *s, const char *dir, const char *tmp, const struct import_plan *plan,
+                            const struct hf_slots *wanted, uint32_t only);
+bool import_open_cut(struct import_source *s, const struct hf_cut *cut, const struct hf_slots *wanted,
+                     const struct hf_replay_options *options);
+/* The slots in which the import may find what its plan selects. */
+void import_wanted_slots(const struct import *im, struct hf_slots *out);
+/* Returns NULL if the source lacks the shard with this slot. */
+const struct import_shard *import_shard_of(const struct import_source *s, uint32_t slot);
+/* Finds the shard with a partition of the source's topic, and selects the broker's database there. Sets *id to that of
+ * the topic, or to 0 if the shard had not received the partition. */
+const struct import_shard *import_shard_of_partition(const struct import_source *s, struct hf_slice topic,
+                                                     uint32_t partition, uint64_t *id);
+/* Appends the names of the source's consumer groups, each as by hf_buf_put_slice. */
+void import_list_groups(const struct import_source *s, struct hf_buf *out);
 /* With will_resume, a replayed state remains on disk. */
 void import_close(struct import_source *s, bool will_resume);
 
@@ -185,7 +209,7 @@ bool import_rdb(struct import *im, const struct import_source *s);
 bool import_state(struct import *im, const struct import_source *s);
 bool import_topics(struct import *im, const struct import_source *s);
 bool import_offsets(struct import *im, const struct import_source *s);
-bool import_single_tables(struct import *im, struct hf_store *store);
+bool import_single_tables(struct import *im, const struct import_source *s);
 bool import_merge_tables(struct import *im, struct hf_pages_db *db); /* the same for a file */
 bool import_catalog(struct import *im, struct hf_store *store);
 /* Interprets a reply of HF.TOPIC DESCRIBE, which may be NULL. */
@@ -197,7 +221,7 @@ bool import_library(struct import *im, struct hf_reader *in);
 /* Runs a read command on the state. The caller frees the reply. */
 redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n);
 /* Reports what the state has that is never imported, or was not requested. */
-void import_print_omissions(const struct import *im, struct hf_store *store);
+void import_print_omissions(const struct import *im, const struct import_source *s);
 
 /* ---- table_add.c ----------------------------------------------------------------------------------------- */
 
@@ -216,16 +240,17 @@ int import_snapshot(struct import *im, struct hf_pages_snapshot *snapshot);
 
 /* The name of the SQL database in a state. */
 const char *import_source_database(const struct import *im);
-bool import_find_database(struct import *im, struct hf_store *store, struct hf_pages_info *out);
+/* Returns the state that has it. Otherwise sets `exit`, and returns NULL. */
+struct hf_store *import_find_database(struct import *im, const struct import_source *s);
 /* Fails if the database that plan->copy must create exists, so that no archive is replayed in vain. */
 bool import_check_copy(struct import *im);
 /* Returns the exit code. */
-int import_tables(struct import *im, struct hf_store *store);
+int import_tables(struct import *im, const struct import_source *s);
 
 /* ---- resume.c -------------------------------------------------------------------------------------------- */
 
 /* Loads the position and the counts of an interrupted import of the same state with the same options. */
-bool import_load_position(struct import *im, struct hf_store *store);
+bool import_load_position(struct import *im, const struct import_source *s);
 /* Records that everything before `position` is done. Unless is_urgent, it writes at most once a second. */
 bool import_save_position(struct import *im, bool is_urgent);
 bool import_drop_position(struct import *im);

@@ -3,6 +3,7 @@
 #include "import/kafka.h"
 
 #include "base/mem.h"
+#include "topic/place.h"
 
 #include <inttypes.h>
 
@@ -233,6 +234,26 @@ static void copy_settings(struct kafka_move *m, struct kafka_topic *t, const red
 
 /* ---- definitions ----------------------------------------------------------------------------------------- */
 
+/* With several shards, the tag cannot be set afterwards. */
+static redisReply *create_closed(struct kafka_move *m, const struct kafka_topic *t)
+{
+    struct kafka_setting tag = {0};
+    bool has_tag = find_setting(t, W(HF_TOPIC_TAG_SETTING), &tag) && tag.is_given;
+    const struct hf_slice words[] = {W("HF.TOPIC"),
+                                     W("CREATE"),
+                                     W(t->name),
+                                     W("PARTITIONS"),
+                                     NUMBER(t->n_partitions),
+                                     W("SET"),
+                                     W(IMPORT_LIMIT_SETTING),
+                                     W(IMPORT_LIMIT_CLOSED),
+                                     W("SET"),
+                                     tag.name,
+                                     tag.value};
+
+    return import_call(&m->im, words, sizeof words / sizeof words[0] - (has_tag ? 0 : 3));
+}
+
 static bool create_or_grow(struct kafka_move *m, struct kafka_topic *t)
 {
     redisReply *reply;
@@ -240,9 +261,7 @@ static bool create_or_grow(struct kafka_move *m, struct kafka_topic *t)
     if (t->presence == IMPORT_OPEN && !delete_copy(m, t))
         return false;
     if (t->presence == IMPORT_ABSENT) {
-        reply =
-            import_call(&m->im, WORDS(W("HF.TOPIC"), W("CREATE"), W(t->name), W("PARTITIONS"), NUMBER(t->n_partitions),
-                                      W("SET"), W(IMPORT_LIMIT_SETTING), W(IMPORT_LIMIT_CLOSED)));
+        reply = create_closed(m, t);
         if (!hf_tool_is_error(reply, NULL))
             (void)kafka_note(m, "closed %s", t->name);
         if (!hf_tool_is_error(reply, "TOPICEXISTS"))

@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "group/group.h"
+#include "topic/topic.h"
 
 #include <inttypes.h>
 
@@ -108,8 +110,19 @@ static void refuse_topic(struct change *c, struct hf_slice topic, const char *wh
     hf_buf_free(&name);
 }
 
+/* The end of a partition in the source, which the group's own shard may not know. */
+static int64_t end_in_source(const struct import_source *source, struct hf_slice topic, uint32_t partition)
+{
+    struct hf_partition_offsets offsets;
+    uint64_t id;
+    const struct import_shard *shard = import_shard_of_partition(source, topic, partition, &id);
+
+    return id != 0 && hf_partition_offsets(shard->store, id, partition, &offsets) ? offsets.end : 0;
+}
+
 /* Returns false if an offset of the source is outside the topic of the cluster. */
-static bool pair_up(const struct change *c, size_t first, const redisReply *ranges, struct pair *pairs)
+static bool pair_up(const struct change *c, const struct import_source *source, size_t first, const redisReply *ranges,
+                    struct pair *pairs)
 {
     struct hf_slice topic = topic_of(c->old->element[first]);
 
@@ -119,7 +132,8 @@ static bool pair_up(const struct change *c, size_t first, const redisReply *rang
 
         if (partition >= ranges->elements ||
             (hf_tool_uint(row, "offset") > hf_tool_uint(ranges->element[partition], "end") &&
-             hf_tool_uint(row, "end") > hf_tool_uint(ranges->element[partition], "end")))
+             end_in_source(source, topic, (uint32_t)partition) >
+                 (int64_t)hf_tool_uint(ranges->element[partition], "end")))
             return false;
         pairs[partition].old = row;
     }
@@ -142,7 +156,8 @@ static void plan_topic(struct change *c, const struct import_source *source, siz
 
     if (ranges && hf_tool_is_error(ranges, NULL)) {
         refuse_topic(c, topic, ranges->str);
-    } else if (ranges && (!pair_up(c, first, ranges, pairs) || !import_is_same_topic(c->im, source, topic, topic))) {
+    } else if (ranges &&
+               (!pair_up(c, source, first, ranges, pairs) || !import_is_same_topic(c->im, source, topic, topic))) {
         refuse_topic(c, topic, "the topic was created again or restored, so these offsets do not apply to its records");
     } else {
         for (size_t i = 0; i < n; i++)
@@ -202,7 +217,8 @@ static bool send_change(struct change *c)
 /* Returns false if the group has no offsets in the selected topics. */
 static bool import_group(struct import *im, const struct import_source *source, struct hf_slice group)
 {
-    redisReply *old = import_read(source->store, WORDS(W("HF.GROUP"), W("OFFSETS"), group));
+    redisReply *old =
+        import_read(import_shard_of(source, hf_group_slot(group))->store, WORDS(W("HF.GROUP"), W("OFFSETS"), group));
     redisReply *now = import_call(im, WORDS(W("HF.GROUP"), W("OFFSETS"), group));
     struct change c = {.im = im, .group = group, .old = old, .now = now};
     bool is_readable = now != NULL && !hf_tool_is_error(now, NULL), has_offsets = !is_readable;
@@ -230,13 +246,13 @@ bool import_offsets(struct import *im, const struct import_source *s)
 {
     struct hf_reader patterns = hf_reader(hf_buf_slice(&im->plan->group_patterns));
     struct hf_buf found = {0}; /* the names of the groups that had offsets */
-    redisReply *groups;
+    struct hf_buf groups = {0};
 
     if (im->plan->group_patterns.len == 0)
         return true;
-    groups = import_read(s->store, WORDS(W("HF.GROUP"), W("LIST")));
-    for (size_t i = 0; i < groups->elements && im->exit == HF_TOOL_OK; i++) {
-        struct hf_slice name = hf_tool_bytes(hf_tool_field(groups->element[i], "name"));
+    import_list_groups(s, &groups);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&groups)); hf_reader_left(&in) != 0 && im->exit == HF_TOOL_OK;) {
+        struct hf_slice name = hf_read_slice(&in);
 
         if (import_matches(&im->plan->group_patterns, name) && import_group(im, s, name))
             hf_buf_put_slice(&found, name);
@@ -252,6 +268,6 @@ bool import_offsets(struct import *im, const struct import_source *s)
             import_fail(im, IMPORT_OFFSETS, pattern, "the source has no such group, or it has no offsets");
     }
     hf_buf_free(&found);
-    freeReplyObject(groups);
+    hf_buf_free(&groups);
     return im->exit == HF_TOOL_OK;
 }

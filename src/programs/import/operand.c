@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/utf8.h"
-#include "data/backup_file.h"
+#include "data/backup_set.h"
 #include "import/files.h"
 #include "import/table.h"
 #include "pipeline/ddl.h"
@@ -94,7 +94,9 @@ static enum source_kind classify(const struct import_operand *o, const struct im
 bool import_identify(struct import_operand *o, const char *path, const struct import_plan *plan, enum source_kind *kind)
 {
     *kind = !path || hf_source_is_archive(path) ? SOURCE_ARCHIVE : SOURCE_RDB;
-    if (*kind == SOURCE_ARCHIVE || import_has_manifest(path))
+    if (*kind != SOURCE_ARCHIVE && hf_backup_set_is_one(path))
+        *kind = SOURCE_BACKUP;
+    if (*kind != SOURCE_RDB || import_has_manifest(path))
         return true;
     /* An error of usage may explain a missing file better. */
     if (strcmp(path, "-") != 0 && access(path, F_OK) != 0 && !import_has_operand_options(o))

@@ -7,16 +7,17 @@
 #define SAVE_EVERY_MS 1000u
 #define LIVES_S       "86400"
 
-static void choose_name(struct import *im, struct hf_store *store)
+static void choose_name(struct import *im, const struct import_source *s)
 {
-    const struct hf_store_meta *meta = hf_store_meta(store);
+    const struct hf_store_meta *meta = hf_store_meta(s->store);
     const struct import_plan *p = im->plan;
     struct hf_buf all = {0};
 
     hf_buf_printf(&all, "%d %" PRIu64 " %" PRIu64 " %d %d %d %d %d %s ", IMPORT_COUNTS, meta->applied_index,
                   p->database, (int)p->existing, p->has_keys, p->has_functions, p->has_users, p->has_settings,
                   p->topic_prefix);
-    hf_buf_put(&all, meta->digest, sizeof meta->digest);
+    for (uint32_t i = 0; i < s->n_shards; i++)
+        hf_buf_put(&all, hf_store_meta(s->shards[i].store)->digest, sizeof meta->digest);
     hf_buf_put_slice(&all, hf_buf_slice(&p->key_patterns));
     hf_buf_put_slice(&all, hf_buf_slice(&p->topic_patterns));
     hf_buf_put_slice(&all, hf_buf_slice(&p->table_patterns));
@@ -43,12 +44,12 @@ static redisReply *call(struct import *im, const struct hf_slice *words, size_t 
     return reply;
 }
 
-bool import_load_position(struct import *im, struct hf_store *store)
+bool import_load_position(struct import *im, const struct import_source *s)
 {
     struct hf_reader in;
     redisReply *reply;
 
-    choose_name(im, store);
+    choose_name(im, s);
     reply = call(im, WORDS(W("GET"), W(im->marker)));
     if (!reply)
         return false;

@@ -2,12 +2,14 @@
 #include "import/internal.h"
 
 #include "batch/batch.h"
+#include "topic/place.h"
 #include "topic/topic.h"
 
 #define PIECES_MAX 8 /* that are searched for a committed record, from the end of a partition */
 
 struct sample {
-    struct import_source source;
+    const struct import_shard *shard;
+    struct hf_fs fs;
     uint64_t topic;
     uint32_t partition;
     struct hf_buf piece, scratch;
@@ -17,7 +19,7 @@ struct sample {
 /* Finds a committed record near the end. The source may lack its block. */
 static bool find_record(struct sample *s, int64_t first, int64_t end)
 {
-    struct hf_store *store = s->source.store;
+    struct hf_store *store = s->shard->store;
     struct hf_batch batch, found = {0};
     struct hf_batch_reader reader;
     struct hf_piece piece;
@@ -29,8 +31,7 @@ static bool find_record(struct sample *s, int64_t first, int64_t end)
             return false;
         hf_buf_put(&s->piece, piece.batches.ptr, piece.batches.len);
         if (piece.batches.len == 0 &&
-            (s->source.topics_dir == NULL ||
-             hf_block_load(&s->source.fs, s->source.topics_dir, &piece.block, &s->piece) != 0))
+            (s->shard->topics_dir == NULL || hf_block_load(&s->fs, s->shard->topics_dir, &piece.block, &s->piece) != 0))
             return false;
         for (struct hf_slice rest = hf_buf_slice(&s->piece); hf_batch_next(&rest, &batch);) {
             end = batch.base_offset < end ? batch.base_offset : end;
@@ -59,22 +60,21 @@ static bool has_other_record(struct import *im, struct hf_slice topic, const str
 static bool has_records(struct import *im, const struct import_source *source, struct hf_slice from, struct hf_slice to)
 {
     redisReply *present = import_call(im, WORDS(W("HF.TOPIC"), W("OFFSETS"), to));
-    unsigned before = hf_broker_enter(source->store);
-    struct sample s = {.source = *source};
+    struct sample s = {.fs = source->fs};
     struct hf_partition_offsets original;
-    struct hf_topic_info info = {0};
-    bool is_same = hf_topic_find(source->store, from, &info);
+    struct hf_placement placement = {0};
+    bool is_same = hf_topic_placement(source->store, from, &placement);
 
-    s.topic = info.id;
-    for (; is_same && s.partition < info.n_partitions; s.partition++) {
-        if (!hf_partition_offsets(source->store, s.topic, s.partition, &original) || original.first == original.end)
+    for (; is_same && s.partition < placement.n_partitions; s.partition++) {
+        s.shard = import_shard_of_partition(source, from, s.partition, &s.topic);
+        if (s.topic == 0 || !hf_partition_offsets(s.shard->store, s.topic, s.partition, &original) ||
+            original.first == original.end)
             continue;
         is_same = s.partition < hf_tool_count(present) &&
                   (int64_t)hf_tool_uint(present->element[s.partition], "end") >= original.end &&
                   !(find_record(&s, original.first, original.end) && has_other_record(im, to, &s));
-        hf_store_rest(source->store);
+        hf_store_rest(s.shard->store);
     }
-    hf_store_select(source->store, before);
     hf_buf_free(&s.piece);
     hf_buf_free(&s.scratch);
     freeReplyObject(present);

@@ -13,13 +13,16 @@ const char *import_source_database(const struct import *im)
     return name ? name : HF_PAGES_DEFAULT;
 }
 
-bool import_find_database(struct import *im, struct hf_store *store, struct hf_pages_info *out)
+struct hf_store *import_find_database(struct import *im, const struct import_source *s)
 {
     const char *name = import_source_database(im);
+    const struct import_shard *shard = import_shard_of(s, hf_key_slot(W(name)));
 
-    return hf_store_pages_info(store, W(name), out) ||
-           hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "the source has no SQL database '%s'; nothing was imported",
-                             name);
+    if (shard && hf_store_pages_info(shard->store, W(name), &(struct hf_pages_info){0}))
+        return shard->store;
+    hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "the source has no SQL database '%s'%s; nothing was imported", name,
+                      shard ? "" : ", which belongs to another shard");
+    return NULL;
 }
 
 /* Any other error is left to the commands of the import, which need other permissions. */
@@ -73,17 +76,17 @@ static int create_and_import(struct import *im, struct hf_pages_snapshot *snapsh
     return code;
 }
 
-int import_tables(struct import *im, struct hf_store *store)
+int import_tables(struct import *im, const struct import_source *s)
 {
-    struct hf_pages *pages = hf_store_pages(store);
-    uint64_t n_others = im->tool->sql_database ? 0 : hf_pages_totals(pages).n_named;
+    struct hf_store *store = import_find_database(im, s);
+    struct hf_pages *pages = store ? hf_store_pages(store) : NULL;
+    uint64_t n_others = im->tool->sql_database || !store ? 0 : hf_pages_totals(pages).n_named;
     struct hf_pages_snapshot *snapshot = NULL;
-    struct hf_pages_info info;
     int code;
 
     if (n_others != 0)
         hf_tool_error("the source also has %" PRIu64 " named SQL databases (--sql-database)", n_others);
-    if (!import_find_database(im, store, &info))
+    if (!store)
         return im->exit;
     code = hf_pages_open(pages, W(import_source_database(im)), true, &snapshot);
     if (code != 0)

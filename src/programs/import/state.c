@@ -49,6 +49,7 @@ static bool is_sound(struct import *im, struct hf_store *store)
 
 struct page {
     const struct import_plan *plan;
+    const struct hf_slots *slots;
     struct hf_buf keys;
     uint64_t n_visited;
 };
@@ -60,7 +61,8 @@ static bool collect_key(void *data, struct hf_slice key, const struct hf_row *ro
 
     (void)row;
     page->n_visited++;
-    if ((key.len < own.len || memcmp(key.ptr, own.ptr, own.len) != 0) && import_matches(&page->plan->key_patterns, key))
+    if ((key.len < own.len || memcmp(key.ptr, own.ptr, own.len) != 0) &&
+        import_matches(&page->plan->key_patterns, key) && hf_slots_have(page->slots, hf_key_slot(key)))
         hf_buf_put_slice(&page->keys, key);
     return page->keys.len < IMPORT_SEND_BYTES;
 }
@@ -95,23 +97,25 @@ static bool take_key(struct import *im, struct hf_store *store, struct hf_slice 
     return is_sound(im, store) && import_key(im, &key) && is_sound(im, store);
 }
 
-static uint64_t count_keys(const struct import *im, struct hf_store *store, uint64_t database)
+static uint64_t count_keys(const struct import *im, const struct import_source *s, uint64_t stage)
 {
     const struct import_plan *plan = im->plan;
+    uint64_t database = stage % HF_DATABASES_MAX;
 
     return plan->has_keys && (plan->database == UINT64_MAX || plan->database == database)
-               ? hf_store_count_in(store, (unsigned)database, NULL)
+               ? hf_store_count_in(s->shards[stage / HF_DATABASES_MAX].store, (unsigned)database, NULL)
                : 0;
 }
 
-static bool take_page(struct import *im, struct hf_store *store, uint64_t *n_visited)
+static bool take_page(struct import *im, const struct import_shard *shard, uint64_t *n_visited)
 {
+    struct hf_store *store = shard->store;
     struct import_position *at = &im->position;
-    struct page page = {.plan = im->plan};
+    struct page page = {.plan = im->plan, .slots = &shard->slots};
     bool is_ok = true;
     uint64_t next;
 
-    hf_store_select(store, (unsigned)at->stage);
+    hf_store_select(store, (unsigned)(at->stage % HF_DATABASES_MAX));
     next = hf_store_scan(store, at->cursor, IMPORT_BATCH_KEYS - 10, collect_key, &page); /* it may visit a few more */
     for (struct hf_reader in = hf_reader(hf_buf_slice(&page.keys)); is_ok && hf_reader_left(&in) != 0;)
         is_ok = take_key(im, store, hf_read_slice(&in));
@@ -127,31 +131,37 @@ static bool take_page(struct import *im, struct hf_store *store, uint64_t *n_vis
     return next == 0 || import_save_position(im, false);
 }
 
-static bool take_keys(struct import *im, struct hf_store *store)
+static bool take_keys(struct import *im, const struct import_source *s)
 {
     struct hf_tool_progress progress;
-    uint64_t total = 0, done = 0;
+    uint64_t total = 0, done = 0, end = (uint64_t)s->n_shards * HF_DATABASES_MAX;
     bool is_ok = true;
 
-    for (uint64_t database = im->position.stage; database < HF_DATABASES_MAX; database++)
-        total += count_keys(im, store, database);
+    for (uint64_t stage = im->position.stage; stage < end; stage++)
+        total += count_keys(im, s, stage);
     hf_tool_progress_begin(&progress, im->pass == IMPORT_WRITING ? "importing" : "checking", total, false,
                            im->plan->is_quiet || im->pass == IMPORT_LISTING || total == 0);
-    while (is_ok && im->position.stage < HF_DATABASES_MAX) {
-        if (count_keys(im, store, im->position.stage) == 0)
+    while (is_ok && im->position.stage < end) {
+        if (count_keys(im, s, im->position.stage) == 0)
             im->position.stage++;
         else
-            is_ok = take_page(im, store, &done);
-        hf_tool_progress_step(&progress, im->position.stage < HF_DATABASES_MAX ? done : total);
+            is_ok = take_page(im, &s->shards[im->position.stage / HF_DATABASES_MAX], &done);
+        hf_tool_progress_step(&progress, im->position.stage < end ? done : total);
     }
     hf_tool_progress_end(&progress);
     im->database = 0;
     return is_ok;
 }
 
+static bool are_sound(struct import *im, const struct import_source *s)
+{
+    for (uint32_t i = 0; i < s->n_shards; i++)
+        (void)is_sound(im, s->shards[i].store);
+    return im->exit == HF_TOOL_OK;
+}
+
 bool import_state(struct import *im, const struct import_source *s)
 {
-    return take_keys(im, s->store) && import_topics(im, s) && import_offsets(im, s) &&
-           import_single_tables(im, s->store) && is_sound(im, s->store) && import_catalog(im, s->store) &&
-           is_sound(im, s->store) && import_drop_position(im);
+    return take_keys(im, s) && import_topics(im, s) && import_offsets(im, s) && import_single_tables(im, s) &&
+           are_sound(im, s) && import_catalog(im, s->store) && is_sound(im, s->store) && import_drop_position(im);
 }

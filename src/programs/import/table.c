@@ -408,14 +408,16 @@ bool import_merge_tables(struct import *im, struct hf_pages_db *db)
     return im->exit == HF_TOOL_OK;
 }
 
-bool import_single_tables(struct import *im, struct hf_store *store)
+bool import_single_tables(struct import *im, const struct import_source *s)
 {
+    struct hf_store *store;
     struct hf_pages_db *db;
     bool is_ok;
 
     if (im->plan->table_patterns.len == 0)
         return true;
-    db = hf_pages_db_open(store, W(import_source_database(im)));
+    store = import_find_database(im, s);
+    db = store ? hf_pages_db_open(store, W(import_source_database(im))) : NULL;
     if (!db)
         return hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "cannot read the SQL database of the source");
     is_ok = import_merge_tables(im, db);

@@ -6,6 +6,7 @@
 
 #include "base/crashpoint.h"
 #include "batch/batch.h"
+#include "group/group.h"
 #include "topic/topic.h"
 
 #include <inttypes.h>
@@ -17,13 +18,14 @@
 struct copy {
     struct import *im;
     const struct import_source *source;
-    const redisReply *groups;
+    struct hf_buf groups; /* their names */
     struct hf_tool_progress progress;
     /* The current topic. */
     struct hf_slice from, to;
-    uint64_t id;
     const redisReply *description;
     /* The current partition. */
+    const struct import_shard *shard;
+    uint64_t id; /* of the topic */
     uint32_t partition;
     int64_t end, next_end; /* in the cluster, before and after `batches` */
     uint64_t n_records;
@@ -104,7 +106,7 @@ static bool add_piece(struct copy *c)
 
     for (struct hf_slice rest = hf_buf_slice(&c->piece); hf_batch_next(&rest, &batch);)
         if (hf_batch_last_offset(&batch) >= c->next_end &&
-            hf_partition_has_committed(c->source->store, c->id, c->partition, &batch) && !add_batch(c, &batch))
+            hf_partition_has_committed(c->shard->store, c->id, c->partition, &batch) && !add_batch(c, &batch))
             return false;
     hf_tool_progress_step(&c->progress, c->progress.done + c->piece.len);
     return true;
@@ -112,7 +114,8 @@ static bool add_piece(struct copy *c)
 
 static bool copy_partition(struct copy *c, int64_t first, int64_t end)
 {
-    struct import_source source = *c->source;
+    struct hf_store *store = c->shard->store;
+    struct hf_fs fs = c->source->fs;
     int64_t last, missing = -1, at;
     struct hf_piece piece;
 
@@ -122,14 +125,13 @@ static bool copy_partition(struct copy *c, int64_t first, int64_t end)
         if (!send_batches(c))
             return false;
     }
-    for (at = c->next_end = c->end; hf_partition_piece(source.store, c->id, c->partition, at, &piece, &last);
-         at = last + 1) {
+    for (at = c->next_end = c->end; hf_partition_piece(store, c->id, c->partition, at, &piece, &last); at = last + 1) {
         int rc = 0;
 
         c->piece.len = 0;
         hf_buf_put(&c->piece, piece.batches.ptr, piece.batches.len);
         if (piece.batches.len == 0)
-            rc = hf_block_load(&source.fs, source.topics_dir, &piece.block, &c->piece);
+            rc = hf_block_load(&fs, c->shard->topics_dir, &piece.block, &c->piece);
         if (rc == HF_E_NOENT) {
             missing = missing < 0 ? at : missing;
             continue;
@@ -144,32 +146,31 @@ static bool copy_partition(struct copy *c, int64_t first, int64_t end)
     }
     if (missing >= 0)
         report_missing(c, missing, at - 1, HF_E_NOENT);
-    if (hf_store_error(source.store, NULL) != 0 || (c->next_end < end && !add_empty_batch(c, end - 1)))
+    if (hf_store_error(store, NULL) != 0 || (c->next_end < end && !add_empty_batch(c, end - 1)))
         return false;
     return c->batches.len == 0 || send_batches(c);
 }
 
 static bool copy_records(struct copy *c)
 {
-    struct hf_store *store = c->source->store;
     redisReply *present = import_call(c->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), c->to));
-    unsigned before = hf_broker_enter(store);
+    uint64_t n_partitions = hf_tool_uint(c->description, "partitions");
     struct hf_partition_offsets original;
-    struct hf_topic_info info = {0};
-    bool is_ok = present && hf_topic_find(store, c->from, &info);
+    bool is_ok = present != NULL;
 
-    if (is_ok && present->elements < info.n_partitions) {
+    if (is_ok && present->elements < n_partitions) {
         import_fail(c->im, IMPORT_TOPICS, c->to, present->str ? present->str : "another client has changed it");
         is_ok = false;
     }
-    c->id = info.id;
-    for (c->partition = 0; is_ok && c->partition < info.n_partitions; c->partition++) {
+    for (c->partition = 0; is_ok && c->partition < n_partitions; c->partition++) {
+        c->shard = import_shard_of_partition(c->source, c->from, c->partition, &c->id);
         c->end = (int64_t)hf_tool_uint(present->element[c->partition], "end");
-        is_ok = hf_partition_offsets(store, c->id, c->partition, &original) &&
-                copy_partition(c, original.first, original.end);
-        hf_store_rest(store);
+        is_ok = c->shard && hf_store_error(c->shard->store, NULL) == 0 &&
+                (c->id == 0 || (hf_partition_offsets(c->shard->store, c->id, c->partition, &original) &&
+                                copy_partition(c, original.first, original.end)));
+        if (c->shard)
+            hf_store_rest(c->shard->store);
     }
-    hf_store_select(store, before);
     freeReplyObject(present);
     return is_ok;
 }
@@ -203,9 +204,11 @@ static void copy_offset(struct copy *c, struct hf_slice group, const redisReply 
 
 static bool copy_offsets(struct copy *c)
 {
-    for (size_t g = 0; g < c->groups->elements && c->im->exit == HF_TOOL_OK; g++) {
-        struct hf_slice group = hf_tool_bytes(hf_tool_field(c->groups->element[g], "name"));
-        redisReply *offsets = import_read(c->source->store, WORDS(W("HF.GROUP"), W("OFFSETS"), group, c->from));
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&c->groups));
+         hf_reader_left(&in) != 0 && c->im->exit == HF_TOOL_OK;) {
+        struct hf_slice group = hf_read_slice(&in);
+        redisReply *offsets = import_read(import_shard_of(c->source, hf_group_slot(group))->store,
+                                          WORDS(W("HF.GROUP"), W("OFFSETS"), group, c->from));
 
         for (size_t i = 0; i < offsets->elements; i++)
             copy_offset(c, group, offsets->element[i]);
@@ -384,6 +387,32 @@ static bool prepare_topic(struct copy *c, bool was_interrupted)
     return presence == IMPORT_CLOSED;
 }
 
+/* Returns false if the source is only one shard, and lacks a partition. */
+static bool has_partitions(struct copy *c)
+{
+    for (uint32_t i = 0; i < hf_tool_uint(c->description, "partitions"); i++) {
+        if (!import_shard_of_partition(c->source, c->from, i, &c->id)) {
+            import_fail(c->im, IMPORT_TOPICS, c->to, "it has partitions in shards that the source lacks");
+            return false;
+        }
+    }
+    return true;
+}
+
+/* For the progress. Each shard knows the size of its own partitions. */
+static uint64_t count_bytes(const struct copy *c)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < c->source->n_shards; i++) {
+        redisReply *description = import_read(c->source->shards[i].store, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->from));
+
+        bytes += hf_tool_is_error(description, NULL) ? 0 : hf_tool_uint(description, "bytes");
+        freeReplyObject(description);
+    }
+    return bytes;
+}
+
 static void copy_topic(struct copy *c, bool was_interrupted)
 {
     redisReply *description = import_read(c->source->store, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->from));
@@ -393,11 +422,11 @@ static void copy_topic(struct copy *c, bool was_interrupted)
     hf_buf_printf(&to, "%s%.*s", plan->topic_prefix, (int)c->from.len, (const char *)c->from.ptr);
     c->to = hf_buf_slice(&to);
     c->description = description;
-    if (!hf_tool_is_error(description, NULL) && prepare_topic(c, was_interrupted) && align_settings(c, false)) {
+    if (!hf_tool_is_error(description, NULL) && has_partitions(c) && prepare_topic(c, was_interrupted) &&
+        align_settings(c, false)) {
         bool is_copied;
 
-        hf_tool_progress_begin(&c->progress, "importing records", hf_tool_uint(description, "bytes"), true,
-                               plan->is_quiet);
+        hf_tool_progress_begin(&c->progress, "importing records", count_bytes(c), true, plan->is_quiet);
         is_copied = copy_records(c);
         hf_tool_progress_end(&c->progress);
         if (is_copied && copy_offsets(c))
@@ -413,15 +442,14 @@ bool import_topics(struct import *im, const struct import_source *s)
 {
     struct import_position *at = &im->position;
     struct hf_reader patterns = hf_reader(hf_buf_slice(&im->plan->topic_patterns));
-    redisReply *names, *groups;
+    redisReply *names;
     struct copy c = {.im = im, .source = s};
     bool was_interrupted = im->is_resumed, has_match = at->cursor != 0;
 
     if (im->plan->topic_patterns.len == 0)
         return true;
     names = import_read(s->store, WORDS(W("HF.TOPIC"), W("LIST")));
-    groups = import_read(s->store, WORDS(W("HF.GROUP"), W("LIST")));
-    c.groups = groups;
+    import_list_groups(s, &c.groups);
     for (; at->cursor < names->elements && im->exit == HF_TOOL_OK; at->cursor++) {
         c.from = hf_tool_bytes(names->element[at->cursor]);
         if (!import_matches(&im->plan->topic_patterns, c.from) || !import_save_position(im, true))
@@ -435,6 +463,6 @@ bool import_topics(struct import *im, const struct import_source *s)
     hf_buf_free(&c.batches);
     hf_buf_free(&c.piece);
     freeReplyObject(names);
-    freeReplyObject(groups);
+    hf_buf_free(&c.groups);
     return im->exit == HF_TOOL_OK && import_save_position(im, true);
 }

@@ -18,7 +18,7 @@ struct work_checkpoint {
     uint64_t version, stage;
     uint64_t base_index, base_id;
     uint64_t part, offset; /* FETCHING: the bytes before `offset` are durable, and this part begins at or before it */
-    uint64_t n_commands;   /* PARTIAL */
+    uint64_t n_commands;   /* PARTIAL; the upper half is hf_moment.change_at */
     char proof[HF_REPLAY_PROOF_SIZE]; /* PARTIAL */
     char history[HF_ARCHIVE_HISTORY_SIZE];
     uint64_t records_hash; /* identifies the directory of the segment files; 0 = there are none */

@@ -10,21 +10,40 @@
 
 static void print_help(void)
 {
-    printf("usage: holdfast archive list [ARCHIVE] [--json] [options]\n\n"
-           "Prints the histories of an archive: the moments that can be restored, the bases, gaps, and missing\n"
-           "objects. ARCHIVE is a directory or s3://BUCKET/PREFIX; the default is the archive and the history of the\n"
-           "cluster. Only listings and a few headers are read: `holdfast archive verify` reads everything.\n"
-           "The exit status is 1 if an object is missing or damaged.\n\n%s%s",
-           hf_source_options_help, hf_tool_options_help);
+    printf(
+        "usage: holdfast archive list [ARCHIVE] [--json] [options]\n\n"
+        "Prints the histories of an archive: the moments that can be restored, the bases, gaps, and missing\n"
+        "objects. ARCHIVE is a directory or s3://BUCKET/PREFIX; the default is the archive and the histories of the\n"
+        "cluster. Only listings and a few headers are read: `holdfast archive verify` reads everything.\n"
+        "The exit status is 1 if an object is missing or damaged.\n\n%s%s",
+        hf_source_options_help, hf_tool_options_help);
 }
 
-static void print_catalog(const struct hf_archive_catalog *c, FILE *to)
+static void print_place(const struct hf_history *h, FILE *to)
 {
+    const struct hf_archive_shard *p = &h->place;
+
+    fprintf(to, "  shard       %" PRIu64, p->shard);
+    if (p->shard != 0)
+        fprintf(to, " of the cluster with history %s", p->cluster);
+    if (*p->parent)
+        fprintf(to, ", split from %s at index %" PRIu64, strcmp(p->parent, p->cluster) == 0 ? "that" : p->parent,
+                p->fork_index);
+    if (p->whole_index != 0)
+        fprintf(to, ", and the whole cluster up to index %" PRIu64, p->whole_index);
+    fprintf(to, "%s\n", p->generation != 0 ? ", after a recovery" : "");
+}
+
+static void print_catalog(const struct hf_history *h, FILE *to)
+{
+    const struct hf_archive_catalog *c = h->catalog;
     char first[HF_TIME_SIZE], last[HF_TIME_SIZE], size[32];
 
     hf_tool_format_bytes(size, sizeof size, c->bytes);
     fprintf(to, "history %s: %" PRIu64 " objects, %s%s\n", c->archive.history, c->n_objects, size,
             c->is_encrypted ? ", encrypted" : "");
+    if (h->is_sharded)
+        print_place(h, to);
     if (c->n_ranges == 0)
         fprintf(to, "  restorable  nothing: there is no complete base\n");
     for (const struct hf_archive_range *r = c->ranges; r && r < c->ranges + c->n_ranges; r++)
@@ -41,10 +60,77 @@ static void print_catalog(const struct hf_archive_catalog *c, FILE *to)
         fprintf(to, "  error       there are more problems, which are not listed\n");
 }
 
+static const struct hf_history *history_at(const struct hf_source *source, size_t i)
+{
+    return hf_lineage_find(&source->lineage, source->catalogs[i].archive.history);
+}
+
 void hf_source_print(const struct hf_source *source, FILE *to)
 {
     for (size_t i = 0; i < source->n_catalogs; i++)
-        print_catalog(&source->catalogs[i], to);
+        if (hf_source_shows(source, &source->catalogs[i]))
+            print_catalog(history_at(source, i), to);
+}
+
+/* ---- restore points ------------------------------------------------------------------------------------ */
+
+struct points {
+    size_t n;
+    int64_t first_ms, last_ms;
+    int64_t restorable_ms; /* of the last one that every shard can restore; 0 = none */
+};
+
+/* Returns false if the history is not that of a shard 0 with several shards, or after an error, which sets *code. */
+static bool read_points(struct hf_source *source, const struct hf_history *h, struct points *out, int *code)
+{
+    struct hf_archive_points list;
+    struct hf_archive_choice choice;
+    int rc;
+
+    if (!h->is_sharded || h->place.shard != 0)
+        return false;
+    rc = hf_archive_points_list(&h->catalog->archive, &list, &source->call);
+    *out = (struct points){.n = list.n};
+    if (rc == 0 && list.n != 0) {
+        rc = hf_archive_point_find(&source->for_points, h->name, INT64_MAX, NULL, &choice, &source->call);
+        *out = (struct points){list.n, (int64_t)list.at[0].id, (int64_t)list.at[list.n - 1].id,
+                               rc == 0 ? choice.point.time_ms : 0};
+        rc = rc == HF_E_NOENT ? 0 : rc;
+    }
+    hf_archive_points_free(&list);
+    if (rc != 0)
+        *code = hf_tool_fail(HF_TOOL_FAILED, "%s", source->call.why);
+    return rc == 0;
+}
+
+static void print_points(const struct points *p)
+{
+    char first[HF_TIME_SIZE], last[HF_TIME_SIZE];
+
+    if (p->n == 0) {
+        printf("  points      none yet\n");
+        return;
+    }
+    printf("  points      %s to %s, %zu of them", hf_time_format(p->first_ms, first), hf_time_format(p->last_ms, last),
+           p->n);
+    if (p->restorable_ms == 0)
+        printf("; none can be restored");
+    else if (p->restorable_ms != p->last_ms)
+        printf("; the last that can be restored is that of %s", hf_time_format(p->restorable_ms, last));
+    printf("\n");
+}
+
+static void print_text(struct hf_source *source, int *code)
+{
+    struct points points;
+
+    for (size_t i = 0; i < source->n_catalogs; i++) {
+        if (!hf_source_shows(source, &source->catalogs[i]))
+            continue;
+        print_catalog(history_at(source, i), stdout);
+        if (read_points(source, history_at(source, i), &points, code))
+            print_points(&points);
+    }
 }
 
 /* ---- JSON ---------------------------------------------------------------------------------------------- */
@@ -92,20 +178,52 @@ static void put_catalog(struct hf_buf *out, const struct hf_archive_catalog *c)
     }
     put_problems(out, c, true);
     put_problems(out, c, false);
-    hf_buf_printf(out, "]}");
+    hf_buf_put_u8(out, ']');
 }
 
-static void print_json(const struct hf_source *source)
+static void put_place(struct hf_buf *out, const struct hf_archive_shard *p)
+{
+    hf_buf_printf(out, ",\"shard\":%" PRIu64 ",\"generation\":%" PRIu64 ",\"cluster\":\"%s\"", p->shard, p->generation,
+                  p->cluster);
+    if (*p->parent)
+        hf_buf_printf(out, ",\"parent\":\"%s\",\"fork_index\":%" PRIu64, p->parent, p->fork_index);
+    if (p->whole_index != 0)
+        hf_buf_printf(out, ",\"whole_index\":%" PRIu64, p->whole_index);
+}
+
+static void put_points(struct hf_buf *out, const struct points *p)
+{
+    hf_buf_printf(out, ",\"points\":{\"count\":%zu", p->n);
+    if (p->n != 0) {
+        put_time(out, "first_time", p->first_ms);
+        put_time(out, "last_time", p->last_ms);
+    }
+    if (p->restorable_ms != 0)
+        put_time(out, "restorable_time", p->restorable_ms);
+    hf_buf_put_u8(out, '}');
+}
+
+static void print_json(struct hf_source *source, int *code)
 {
     struct hf_buf out = {0};
+    struct points points;
 
     hf_buf_put_u8(&out, '{');
     hf_json_member(&out, "archive", source->url, HF_JSON_TOOL);
     hf_buf_printf(&out, ",\"histories\":[");
-    for (size_t i = 0; i < source->n_catalogs; i++) {
-        if (i > 0)
+    for (size_t i = 0, n = 0; i < source->n_catalogs; i++) {
+        const struct hf_history *h = history_at(source, i);
+
+        if (!hf_source_shows(source, h->catalog))
+            continue;
+        if (n++ > 0)
             hf_buf_put_u8(&out, ',');
-        put_catalog(&out, &source->catalogs[i]);
+        put_catalog(&out, h->catalog);
+        if (h->is_sharded)
+            put_place(&out, &h->place);
+        if (read_points(source, h, &points, code))
+            put_points(&out, &points);
+        hf_buf_put_u8(&out, '}');
     }
     hf_buf_printf(&out, "]}\n");
     fwrite(out.data, 1, out.len, stdout);
@@ -124,12 +242,12 @@ int hf_archive_list_command(struct hf_tool *tool, int argc, char **argv)
         return code;
     code = hf_source_open(tool, &o, &source);
     if (source.n_catalogs > 0 && tool->style == HF_TOOL_JSON)
-        print_json(&source);
+        print_json(&source, &code);
     else
-        hf_source_print(&source, stdout);
+        print_text(&source, &code);
     for (size_t i = 0; i < source.n_catalogs; i++)
         for (size_t k = 0; k < source.catalogs[i].n_problems; k++)
-            if (source.catalogs[i].problems[k].rc != 0)
+            if (source.catalogs[i].problems[k].rc != 0 && hf_source_shows(&source, &source.catalogs[i]))
                 code = HF_TOOL_FAILED;
     hf_source_close(&source);
     return code;

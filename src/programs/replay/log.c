@@ -1,6 +1,7 @@
 /* log.c: `holdfast log`: prints the history in an archive as commands, or as the changes that they made. */
 #include "replay/log.h"
 
+#include "base/mem.h"
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
@@ -8,10 +9,39 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Progress is shown only while no lines are, so that the two do not mix. */
 #define SILENCE_MS 2000u
+
+#define PREFETCHING_LANES_MAX 4u /* each keeps several objects in memory */
+
+/* The part of one history that is printed. */
+struct lane {
+    const struct hf_history *history;
+    struct hf_archive_catalog catalog; /* a shallow copy */
+    struct log_filter filter;          /* borrows the patterns */
+    uint64_t first, last;              /* the entries to read */
+    uint64_t next;                     /* the first one that no stretch has covered */
+    size_t span;                       /* the next span, or the next range for --effects */
+    bool is_incomplete;
+    /* What it prints next: an entry of the reader, or a line of the spool. */
+    bool has_item;
+    int64_t time_ms;
+    struct hf_archive_reader *reader;
+    struct hf_archive_entry entry;
+    uint64_t index; /* of the reader's next entry */
+    FILE *spool;
+    uint64_t line_len;
+};
+
+/* The shard of a position, and its time for the other shards. */
+struct bound {
+    uint32_t shard;
+    int64_t time_ms;
+};
 
 struct log {
     struct hf_moment_options options;
@@ -20,9 +50,12 @@ struct log {
     bool shows_effects;
     struct log_printer printer;
     struct hf_source source;
-    const struct hf_archive_catalog *catalog;
-    uint64_t first, last; /* the entries to read */
-    bool is_incomplete;
+    struct log_filter filter; /* the printer has that of its lane */
+    struct bound first, last;
+    struct lane *lanes;
+    size_t n_lanes;
+    uint64_t n_entries, n_done;
+    bool has_failed;
     struct hf_tool_progress progress;
     bool has_progress;
     uint64_t silent_since_ms, n_lines_seen;
@@ -34,7 +67,8 @@ static void print_help(void)
            "Prints the writes in an archive, oldest first, one command on each line:\n\n"
            "  POSITION TIME USER DATABASE COMMAND\n\n"
            "ARCHIVE is a directory or an s3:// URL; the default is the cluster's archive. `holdfast import` and\n"
-           "`holdfast restore` accept a position after --before. Passwords are never printed.\n\n"
+           "`holdfast restore` accept a position after --before. With several shards, it merges their writes by\n"
+           "time, and each position begins with its shard. Passwords are never printed.\n\n"
            "      --key PATTERN           commands that name a matching key, and FLUSHALL, FLUSHDB and SWAPDB\n"
            "      --topic PATTERN         commands that name a matching topic\n"
            "      --sql-database PATTERN  writes to a matching SQL database, including its creation and deletion\n"
@@ -118,28 +152,31 @@ static bool check_user(const struct log *log, bool is_given)
     return !(is_given && log->options.archive);
 }
 
-static bool read_position(const char *option, const char *text, uint64_t *index, uint32_t *command)
+/* *shard remains HF_SHARD_NONE unless the position names one. */
+static bool read_position(const char *option, const char *text, uint32_t *shard, uint64_t *index, uint32_t *command)
 {
-    if (text == NULL || hf_moment_parse_position(text, index, command))
+    *shard = HF_SHARD_NONE;
+    if (text == NULL || hf_moment_parse_position(text, shard, index, command))
         return true;
     return hf_tool_fail(false, "%s needs an index such as 1042, or a position such as 1042.3", option);
 }
 
 static bool read_bounds(struct log *log)
 {
-    struct log_filter *f = &log->printer.filter;
+    struct log_filter *f = &log->filter;
     unsigned flags = log->options.is_quiet ? HF_TIME_QUIET : 0;
     const char *problem = NULL;
 
-    if (!read_position("--from", log->from, &f->first_index, &f->first_command) ||
-        !read_position("--to", log->to, &f->last_index, &f->last_command) ||
+    if (!read_position("--from", log->from, &log->first.shard, &f->first_index, &f->first_command) ||
+        !read_position("--to", log->to, &log->last.shard, &f->last_index, &f->last_command) ||
         (log->since && !hf_time_option("--since", log->since, flags, &f->since_ms)) ||
         (log->until && !hf_time_option("--until", log->until, flags, &f->until_ms)))
         return false;
     if (f->since_ms > f->until_ms)
         problem = "--since is after --until";
-    else if (f->first_index > f->last_index ||
-             (f->first_index == f->last_index && f->last_command != 0 && f->first_command > f->last_command))
+    else if (log->first.shard == log->last.shard &&
+             (f->first_index > f->last_index ||
+              (f->first_index == f->last_index && f->last_command != 0 && f->first_command > f->last_command)))
         problem = "--from is after --to";
     else if (log->shows_effects && (f->topics.len != 0 || f->shows_all))
         problem = "--effects prints only changes of keys, and cannot be combined with --topic or --all";
@@ -173,7 +210,7 @@ static void flush(struct log *log)
 /* Pending output must precede the message. */
 #define report(log, ...) (flush(log), hf_tool_error(__VA_ARGS__))
 
-static void show_progress(struct log *log, uint64_t index)
+static void show_progress(struct log *log)
 {
     uint64_t now_ms = hf_tool_now_ms();
 
@@ -183,12 +220,13 @@ static void show_progress(struct log *log, uint64_t index)
     }
     if (!log->has_progress && now_ms - log->silent_since_ms >= SILENCE_MS) {
         flush(log);
-        hf_tool_progress_begin(&log->progress, "searching", log->last - log->first + 1, false, log->options.is_quiet);
+        hf_tool_progress_begin(&log->progress, "searching", log->n_entries, false, log->options.is_quiet);
         log->progress.unit = "entries";
         log->has_progress = true;
     }
+    log->n_done++;
     if (log->has_progress)
-        hf_tool_progress_step(&log->progress, index - log->first + 1);
+        hf_tool_progress_step(&log->progress, log->n_done);
 }
 
 /* ---- the entries --------------------------------------------------------------------------------- */
@@ -199,37 +237,134 @@ static bool is_wanted(const struct log_filter *f, const struct hf_archive_span *
            s->first_ms <= f->until_ms;
 }
 
-static int choose_history(struct log *log)
+/* A position bounds its own shard. The others are bounded by its time, in the order of the merge. */
+static struct log_filter filter_of(const struct log *log, uint32_t shard)
 {
+    struct log_filter f = log->filter;
+
+    if (log->from && shard != log->first.shard) {
+        int64_t since_ms = log->first.time_ms + (shard < log->first.shard);
+
+        f.since_ms = since_ms > f.since_ms ? since_ms : f.since_ms;
+        f.first_index = f.first_command = 0;
+    }
+    if (log->to && shard != log->last.shard) {
+        int64_t until_ms = log->last.time_ms - (shard > log->last.shard);
+
+        f.until_ms = until_ms < f.until_ms ? until_ms : f.until_ms;
+        f.last_index = UINT64_MAX;
+        f.last_command = 0;
+    }
+    return f;
+}
+
+static const struct hf_history *history_at(const struct log *log, size_t i)
+{
+    return hf_lineage_find(&log->source.lineage, log->source.catalogs[i].archive.history);
+}
+
+/* Returns the first history of the cluster that has entries in the range, or NULL after an error. */
+static const struct hf_history *choose_cluster(struct log *log)
+{
+    const struct hf_history *chosen = history_at(log, log->source.n_catalogs - 1);
+    uint32_t shard = log->from ? log->first.shard : log->last.shard;
+    struct log_filter f = log->filter;
     size_t n_found = 0;
 
-    log->catalog = &log->source.catalogs[log->source.n_catalogs - 1];
+    if (log->to && log->last.shard != shard)
+        f.last_index = UINT64_MAX;
     for (size_t i = 0; i < log->source.n_catalogs; i++) {
-        const struct hf_archive_catalog *c = &log->source.catalogs[i];
+        const struct hf_history *h = history_at(log, i);
         size_t k = 0;
 
-        while (k < c->n_spans && !is_wanted(&log->printer.filter, &c->spans[k]))
+        while (k < h->catalog->n_spans && !is_wanted(&f, &h->catalog->spans[k]))
             k++;
-        if (k < c->n_spans) {
-            log->catalog = c;
+        if (k < h->catalog->n_spans && (h->place.shard == shard || !(log->from || log->to)) &&
+            (n_found == 0 || h->cluster != chosen->cluster)) {
+            chosen = h;
             n_found++;
         }
     }
     if (n_found > 1) {
         report(log, "the archive has several histories: choose one with --history");
         hf_source_print(&log->source, stderr);
-        return HF_TOOL_USAGE;
+        return NULL;
     }
-    if (log->source.n_catalogs > 1 && !log->options.is_quiet)
-        report(log, "reading history %s", log->catalog->archive.history);
+    if (history_at(log, 0)->cluster != history_at(log, log->source.n_catalogs - 1)->cluster && !log->options.is_quiet)
+        report(log, "reading history %s", chosen->name);
+    return chosen;
+}
+
+/* A position before or after all entries of its shard has the time of the nearest one. */
+static bool time_bound(struct log *log, size_t cluster, uint64_t index, struct bound *b)
+{
+    const struct hf_archive_catalog *c = NULL;
+    const struct hf_archive_span *span = NULL;
+    struct hf_archive_reader *reader;
+    struct hf_archive_entry e;
+    int rc;
+
+    for (size_t i = 0; i < log->source.n_catalogs; i++) {
+        const struct hf_history *h = history_at(log, i);
+
+        for (size_t k = 0; h->cluster == cluster && h->place.shard == b->shard && k < h->catalog->n_spans; k++) {
+            if (!span || h->catalog->spans[k].first_index <= index) {
+                c = h->catalog;
+                span = &c->spans[k];
+            }
+        }
+    }
+    if (!span)
+        return hf_tool_fail(false, "the archive has no entries of shard %" PRIu32, b->shard);
+    b->time_ms = index < span->first_index ? span->first_ms - 1 : span->last_ms + 1;
+    if (index < span->first_index || index > span->last_index)
+        return true;
+    reader = hf_archive_reader_open(c, index, index, &log->source.call);
+    rc = hf_archive_reader_next(reader, &e);
+    b->time_ms = rc == 1 ? e.time_ms : 0;
+    hf_archive_reader_close(reader);
+    return rc == 1 || hf_tool_fail(false, "%s", log->source.call.why);
+}
+
+static int choose_lanes(struct log *log)
+{
+    uint32_t own = log->source.shard != HF_SHARD_NONE ? log->source.shard : 0;
+    const struct hf_history *chosen;
+    bool needs_first_time = false, needs_last_time = false;
+
+    log->first.shard = log->first.shard != HF_SHARD_NONE ? log->first.shard : own;
+    log->last.shard = log->last.shard != HF_SHARD_NONE ? log->last.shard : own;
+    chosen = choose_cluster(log);
+    if (!chosen)
+        return HF_TOOL_USAGE;
+    log->printer.names_shard = chosen->is_sharded;
+    log->lanes = hf_calloc(log->source.n_catalogs, sizeof *log->lanes);
+    for (size_t i = 0; i < log->source.n_catalogs; i++) {
+        const struct hf_history *h = history_at(log, i);
+
+        if (h->cluster != chosen->cluster || !hf_source_shows(&log->source, h->catalog))
+            continue;
+        log->lanes[log->n_lanes++] = (struct lane){.history = h, .catalog = *h->catalog};
+        needs_first_time = needs_first_time || (log->from && h->place.shard != log->first.shard);
+        needs_last_time = needs_last_time || (log->to && h->place.shard != log->last.shard);
+    }
+    if (log->n_lanes == 0)
+        return hf_tool_fail(HF_TOOL_FAILED, "history %s has no shard %" PRIu32, chosen->name, own);
+    if ((needs_first_time && !time_bound(log, chosen->cluster, log->filter.first_index, &log->first)) ||
+        (needs_last_time && !time_bound(log, chosen->cluster, log->filter.last_index, &log->last)))
+        return HF_TOOL_FAILED;
+    for (struct lane *l = log->lanes; l < log->lanes + log->n_lanes; l++) {
+        l->filter = filter_of(log, (uint32_t)l->history->place.shard);
+        l->catalog.archive.may_prefetch = log->shows_effects || log->n_lanes <= PREFETCHING_LANES_MAX;
+    }
     return HF_TOOL_OK;
 }
 
 /* Sets the first and last entry. They enclose those that are missing, so that these are reported. */
-static int choose_entries(struct log *log)
+static int choose_entries(struct log *log, struct lane *l)
 {
-    const struct hf_archive_catalog *c = log->catalog;
-    const struct log_filter *f = &log->printer.filter;
+    const struct hf_archive_catalog *c = &l->catalog;
+    const struct log_filter *f = &l->filter;
     uint64_t first = c->n_spans != 0 ? c->spans[0].first_index : 1, last = c->head.index, index;
     int rc = 0;
 
@@ -241,17 +376,20 @@ static int choose_entries(struct log *log)
     }
     for (size_t i = c->n_spans; i-- > 0 && c->spans[i].first_ms > f->until_ms;)
         last = i > 0 ? c->spans[i].first_index - 1 : 0;
-    if (log->since && (rc = hf_archive_index_at(c, f->since_ms - 1, &index, &log->source.call)) == 0)
+    if (f->since_ms != INT64_MIN && (rc = hf_archive_index_at(c, f->since_ms - 1, &index, &log->source.call)) == 0)
         first = index + 1;
-    if (log->until && (rc == 0 || rc == HF_E_AGAIN) &&
+    if (f->until_ms != INT64_MAX && (rc == 0 || rc == HF_E_AGAIN) &&
         (rc = hf_archive_index_at(c, f->until_ms, &index, &log->source.call)) == 0)
         last = index;
     if (rc != 0 && rc != HF_E_AGAIN) {
         report(log, "%s", log->source.call.why);
         return HF_TOOL_FAILED;
     }
-    log->first = first > f->first_index ? first : f->first_index;
-    log->last = last < f->last_index ? last : f->last_index;
+    l->next = l->first = first > f->first_index ? first : f->first_index;
+    l->last = last < f->last_index ? last : f->last_index;
+    if (log->shows_effects && c->n_ranges != 0 && l->next <= c->ranges[0].first_index)
+        l->next = c->ranges[0].first_index + 1;
+    log->n_entries += l->next <= l->last ? l->last - l->next + 1 : 0;
     return HF_TOOL_OK;
 }
 
@@ -260,20 +398,75 @@ static bool should_stop(const struct log *log)
     return log->printer.write_error != 0 || hf_tool_is_stopped();
 }
 
-static bool print_commands(struct log *log, uint64_t first, uint64_t last)
+static void select_lane(struct log *log, const struct lane *l)
 {
-    struct hf_archive_reader *reader = hf_archive_reader_open(log->catalog, first, last, &log->source.call);
-    struct hf_archive_entry e;
-    int rc = 0;
+    log->printer.filter = l->filter;
+    log->printer.shard = (uint32_t)l->history->place.shard;
+}
 
-    for (; !should_stop(log) && (rc = hf_archive_reader_next(reader, &e)) > 0; first++) {
-        log_print_entry(&log->printer, e.entry, e.time_ms);
-        show_progress(log, first);
+/* Returns "shard 2: " if the cluster has several, for messages. */
+static const char *name_lane(const struct lane *l, char out[32])
+{
+    *out = 0;
+    if (l->history->is_sharded)
+        snprintf(out, 32, "shard %" PRIu64 ": ", l->history->place.shard);
+    return out;
+}
+
+static void report_missing(struct log *log, struct lane *l, uint64_t last)
+{
+    char name[32];
+
+    report(log, "%sindexes %" PRIu64 " to %" PRIu64 " %s", name_lane(l, name), l->next, last,
+           log->shows_effects ? "cannot be replayed" : "are not in the archive");
+    l->is_incomplete = log->has_failed = true;
+    l->next = last + 1;
+}
+
+/* Finds the next consecutive entries, and reports those that are missing before them. Commands are in the spans of the
+ * log. Effects also need a base, and so begin after the first index of a range. */
+static bool next_stretch(struct log *log, struct lane *l, uint64_t *first, uint64_t *last)
+{
+    const struct hf_archive_catalog *c = &l->catalog;
+
+    for (; l->span < (log->shows_effects ? c->n_ranges : c->n_spans) && l->next <= l->last; l->span++) {
+        *first = log->shows_effects ? c->ranges[l->span].first_index + 1 : c->spans[l->span].first_index;
+        *last = log->shows_effects ? c->ranges[l->span].last_index : c->spans[l->span].last_index;
+        *last = *last < l->last ? *last : l->last;
+        if (l->next < *first && l->next <= *last)
+            report_missing(log, l, *first <= *last ? *first - 1 : *last);
+        if (l->next <= *last) {
+            *first = l->next;
+            l->next = *last + 1;
+            return true;
+        }
     }
-    hf_archive_reader_close(reader);
+    if (l->next <= l->last)
+        report_missing(log, l, l->last);
+    for (size_t i = 0; l->is_incomplete && i < c->n_problems; i++)
+        report(log, "%s", c->problems[i].text);
+    return false;
+}
+
+/* After an error, the other shards continue. */
+static void advance_reader(struct log *log, struct lane *l)
+{
+    int rc = l->reader ? hf_archive_reader_next(l->reader, &l->entry) : 0;
+    uint64_t last;
+    char name[32];
+
+    while (rc == 0 && next_stretch(log, l, &l->index, &last)) {
+        hf_archive_reader_close(l->reader);
+        l->reader = hf_archive_reader_open(&l->catalog, l->index, last, &log->source.call);
+        rc = hf_archive_reader_next(l->reader, &l->entry);
+    }
     if (rc < 0 && !should_stop(log))
-        report(log, "cannot read the history from index %" PRIu64 " on: %s", first, log->source.call.why);
-    return rc >= 0;
+        report(log, "%scannot read the history from index %" PRIu64 " on: %s", name_lane(l, name), l->index,
+               log->source.call.why);
+    log->has_failed = log->has_failed || rc < 0;
+    l->has_item = rc > 0;
+    l->time_ms = l->entry.time_ms;
+    l->index++;
 }
 
 static bool on_replayed(void *data, const struct hf_replay_step *step)
@@ -281,78 +474,149 @@ static bool on_replayed(void *data, const struct hf_replay_step *step)
     struct log *log = data;
 
     log_print_effects(&log->printer, step);
-    show_progress(log, step->entry->index);
+    show_progress(log);
     return !should_stop(log);
 }
 
-static bool print_effects(struct log *log, uint64_t first, uint64_t last)
+static void print_effects(struct log *log, struct lane *l)
 {
-    const struct hf_moment moment = {.catalog = log->catalog,
-                                     .base = hf_archive_base_for(log->catalog, first - 1),
-                                     .index = last,
-                                     .n_commands = HF_MOMENT_ALL_COMMANDS};
+    struct hf_moment moment = {.catalog = &l->catalog, .n_commands = HF_MOMENT_ALL_COMMANDS};
     struct hf_replay replay;
-    char why[HF_WHY_BYTES];
-    int rc;
+    char why[HF_WHY_BYTES], name[32];
+    int rc = 0;
 
     log->replay.is_quiet = log->options.is_quiet;
     log->replay.on_entry = on_replayed;
     log->replay.data = log;
-    log->replay.from = first;
-    rc = hf_replay(&moment, &log->replay, &replay, why, sizeof why);
-    if (rc == 0)
-        hf_replay_end(&replay, false);
-    else if (!should_stop(log))
-        report(log, "%s", why);
-    return rc == 0;
-}
-
-static void report_missing(struct log *log, uint64_t first, uint64_t last)
-{
-    report(log, "indexes %" PRIu64 " to %" PRIu64 " %s", first, last,
-           log->shows_effects ? "cannot be replayed" : "are not in the archive");
-    log->is_incomplete = true;
-}
-
-/* Commands are in the spans of the log. Effects also need a base, and so begin after the first index of a range. */
-static bool print_history(struct log *log)
-{
-    const struct hf_archive_catalog *c = log->catalog;
-    size_t n = log->shows_effects ? c->n_ranges : c->n_spans;
-    uint64_t next = log->first;
-
-    if (log->shows_effects && n != 0 && next <= c->ranges[0].first_index)
-        next = c->ranges[0].first_index + 1;
-    for (size_t i = 0; i < n && next <= log->last && !should_stop(log); i++) {
-        uint64_t first = log->shows_effects ? c->ranges[i].first_index + 1 : c->spans[i].first_index;
-        uint64_t last = log->shows_effects ? c->ranges[i].last_index : c->spans[i].last_index;
-
-        last = last < log->last ? last : log->last;
-        if (last < next)
-            continue;
-        if (next < first) {
-            report_missing(log, next, first <= last ? first - 1 : last);
-            next = first;
-        }
-        if (next <= last && !(log->shows_effects ? print_effects(log, next, last) : print_commands(log, next, last)))
-            return false;
-        next = last + 1;
+    select_lane(log, l);
+    while (rc == 0 && !should_stop(log) && next_stretch(log, l, &log->replay.from, &moment.index)) {
+        moment.base = hf_archive_base_for(&l->catalog, log->replay.from - 1);
+        rc = hf_replay(&moment, &log->replay, &replay, why, sizeof why);
+        if (rc == 0)
+            hf_replay_end(&replay, false);
+        else if (!should_stop(log))
+            report(log, "%s%s", name_lane(l, name), why);
     }
-    if (next <= log->last && !should_stop(log))
-        report_missing(log, next, log->last);
-    for (size_t i = 0; log->is_incomplete && i < c->n_problems; i++)
-        report(log, "%s", c->problems[i].text);
-    return !log->is_incomplete;
+    log->has_failed = log->has_failed || rc != 0;
+}
+
+/* A process replays one history at a time, so the lines wait in a file without a name. */
+static void spool_effects(struct log *log, struct lane *l)
+{
+    char *path = hf_asprintf("%s/holdfast-log-XXXXXX", hf_tool_tmp_dir(log->replay.tmp));
+    int fd = mkstemp(path);
+
+    l->spool = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w+") : NULL;
+    if (l->spool) {
+        log->printer.to = l->spool;
+        log->printer.is_spooled = true;
+        print_effects(log, l);
+        log->printer.to = stdout;
+        log->printer.is_spooled = false;
+    }
+    if (!l->spool || fseek(l->spool, 0, SEEK_SET) != 0)
+        log->printer.write_error = errno;
+    if (!l->spool && fd >= 0)
+        close(fd);
+    hf_free(path);
+}
+
+static void advance(struct log *log, struct lane *l)
+{
+    struct log_spooled head = {0};
+
+    if (!l->spool) {
+        advance_reader(log, l);
+        return;
+    }
+    l->has_item = fread(&head, sizeof head, 1, l->spool) == 1;
+    l->time_ms = head.time_ms;
+    l->line_len = head.len;
+    if (ferror(l->spool))
+        log->printer.write_error = EIO;
+}
+
+static void print_item(struct log *log, struct lane *l)
+{
+    char bytes[4096];
+
+    if (!l->spool) {
+        select_lane(log, l);
+        log_print_entry(&log->printer, l->entry.entry, l->time_ms);
+        show_progress(log);
+        return;
+    }
+    end_progress(log);
+    for (size_t n; l->line_len != 0 && !should_stop(log); l->line_len -= n) {
+        n = l->line_len < sizeof bytes ? l->line_len : sizeof bytes;
+        errno = EIO;
+        if (fread(bytes, 1, n, l->spool) != n || fwrite(bytes, 1, n, stdout) != n)
+            log->printer.write_error = errno;
+    }
+}
+
+/* Each shard keeps its own order, also if its clock was set back. */
+static void print_lanes(struct log *log)
+{
+    struct lane *end = log->lanes + log->n_lanes, *next;
+
+    if (log->shows_effects && log->n_lanes == 1) {
+        print_effects(log, log->lanes);
+        return;
+    }
+    for (struct lane *l = log->lanes; l < end && !should_stop(log); l++) {
+        if (log->shows_effects)
+            spool_effects(log, l);
+        if (!should_stop(log))
+            advance(log, l);
+    }
+    do {
+        next = NULL;
+        for (struct lane *l = log->lanes; l < end && !should_stop(log); l++)
+            if (l->has_item && (!next || l->time_ms < next->time_ms))
+                next = l;
+        if (next) {
+            print_item(log, next);
+            advance(log, next);
+        }
+    } while (next);
+}
+
+static void close_lanes(struct log *log)
+{
+    for (struct lane *l = log->lanes; l && l < log->lanes + log->n_lanes; l++) {
+        hf_archive_reader_close(l->reader);
+        if (l->spool)
+            (void)fclose(l->spool);
+    }
+    hf_free(log->lanes);
+}
+
+/* The time up to which every shard is complete. */
+static int64_t find_end(const struct log *log)
+{
+    int64_t end_ms = INT64_MAX;
+
+    for (const struct lane *l = log->lanes; l < log->lanes + log->n_lanes; l++) {
+        const struct hf_archive_catalog *c = &l->catalog;
+        int64_t last_ms = c->n_spans != 0 ? c->spans[c->n_spans - 1].last_ms : 0;
+
+        last_ms = c->head.complete_ms > last_ms ? c->head.complete_ms : last_ms;
+        if (last_ms < end_ms &&
+            (l + 1 == log->lanes + log->n_lanes || l[1].history->place.shard != l->history->place.shard))
+            end_ms = last_ms;
+    }
+    return end_ms;
 }
 
 /* The result is an answer only for the time that the archive covers. */
 static void report_coverage(struct log *log)
 {
-    const struct hf_archive_catalog *c = log->catalog;
-    const struct log_filter *f = &log->printer.filter;
+    const struct hf_archive_catalog *c = &log->lanes[0].catalog;
+    const struct log_filter *f = &log->lanes[0].filter;
     bool is_empty = log->printer.n_lines == 0, has_range = log->shows_effects && c->n_ranges != 0;
     char first[HF_TIME_SIZE], last[HF_TIME_SIZE];
-    int64_t first_ms, last_ms;
+    int64_t first_ms;
     uint64_t first_index;
 
     if (c->n_spans == 0) {
@@ -361,11 +625,9 @@ static void report_coverage(struct log *log)
     }
     first_ms = has_range ? c->ranges[0].first_ms : c->spans[0].first_ms;
     first_index = has_range ? c->ranges[0].first_index + 1 : c->spans[0].first_index;
-    last_ms = c->spans[c->n_spans - 1].last_ms;
-    if (is_empty || (log->since && f->since_ms < first_ms) || (log->from && f->first_index < first_index))
+    if (is_empty || (log->since && f->since_ms < first_ms) || (f->first_index != 0 && f->first_index < first_index))
         report(log, "%sthe archive covers %s (index %" PRIu64 ") to %s", is_empty ? "nothing matches; " : "",
-               hf_time_format(first_ms, first), first_index,
-               hf_time_format(c->head.complete_ms > last_ms ? c->head.complete_ms : last_ms, last));
+               hf_time_format(first_ms, first), first_index, hf_time_format(find_end(log), last));
     if (!log->printer.has_named_key && f->commands.len == 0 && f->keys.len != 0 && !log->shows_effects)
         report(log, "--effects also finds changes by expiry, by leases and by scripts that do not declare the key");
 }
@@ -373,14 +635,14 @@ static void report_coverage(struct log *log)
 static int run(struct log *log)
 {
     struct log_printer *p = &log->printer;
-    int code = choose_history(log);
+    int code = choose_lanes(log);
 
-    if (code == HF_TOOL_OK)
-        code = choose_entries(log);
+    for (size_t i = 0; code == HF_TOOL_OK && i < log->n_lanes; i++)
+        code = choose_entries(log, &log->lanes[i]);
     if (code != HF_TOOL_OK)
         return code;
-    if (!print_history(log))
-        code = HF_TOOL_FAILED;
+    print_lanes(log);
+    code = log->has_failed ? HF_TOOL_FAILED : HF_TOOL_OK;
     flush(log);
     if (p->write_error == EPIPE)
         return HF_TOOL_OK;
@@ -401,11 +663,9 @@ static int run(struct log *log)
 
 int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
 {
-    struct log log = {.printer = {.filter = {.last_index = UINT64_MAX, .since_ms = INT64_MIN, .until_ms = INT64_MAX},
-                                  .to = stdout,
-                                  .before_line = end_progress,
-                                  .data = &log}};
-    struct log_filter *f = &log.printer.filter;
+    struct log log = {.filter = {.last_index = UINT64_MAX, .since_ms = INT64_MIN, .until_ms = INT64_MAX},
+                      .printer = {.to = stdout, .before_line = end_progress, .data = &log}};
+    struct log_filter *f = &log.filter;
     const struct hf_option options[] = {
         {"--key", .needs = "a pattern", .take = take_pattern, .data = &f->keys},
         {"--topic", .needs = "a pattern", .take = take_pattern, .data = &f->topics},
@@ -438,8 +698,10 @@ int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
         code = hf_source_open(tool, &log.options, &log.source);
         if (code == HF_TOOL_OK)
             code = run(&log);
+        close_lanes(&log);
         hf_source_close(&log.source);
     }
+    log.printer.filter = log.filter;
     log_printer_free(&log.printer);
     return code;
 }

@@ -1,6 +1,6 @@
 /* log.h: declarations shared by the files of `holdfast log`.
  *
- *   log.c          options, and the choice of the entries
+ *   log.c          options, the choice of the entries, and the merge of the shards
  *   log_print.c    filters, and the lines for commands
  *   log_effects.c  the lines of --effects */
 #ifndef HF_REPLAY_LOG_H
@@ -24,7 +24,11 @@ struct log_filter {
 struct log_printer {
     struct log_filter filter;
     bool is_json, is_full;
+    bool names_shard; /* in each position */
+    uint32_t shard;
     FILE *to;
+    bool is_spooled; /* each line follows its struct log_spooled */
+    int64_t line_ms; /* the time of `line` */
     uint64_t n_lines, n_unreadable;
     bool has_named_key; /* some line is not one for all keys */
     int write_error;    /* an errno; nothing more is printed after it */
@@ -33,6 +37,11 @@ struct log_printer {
     /* private */
     struct hf_renderer *renderer;
     struct hf_buf line, name;
+};
+
+struct log_spooled {
+    int64_t time_ms;
+    uint64_t len;
 };
 
 /* Where a line comes from. */

@@ -2,7 +2,8 @@
 #include "replay/log.h"
 
 #include "base/json.h"
-#include "command/ops.h"
+#include "command/stored_map.h"
+#include "common/common.h"
 #include "entry/senders.h"
 #include "replay/replay.h"
 #include "sql/ops.h"
@@ -16,7 +17,8 @@
 /* The command whose changes are being printed. It is rendered only if one of them is selected. */
 struct cause {
     struct log_printer *p;
-    uint16_t op; /* 0 = none: the changes are those of expiry */
+    const struct hf_slots *slots; /* of the shard; NULL = all */
+    uint16_t op;                  /* 0 = none: the changes are those of expiry */
     struct hf_slice payload;
     uint32_t n_parts;
     uint16_t shown_op; /* of the command in `text`; 0 = that is a transaction */
@@ -59,6 +61,10 @@ static bool describe(struct cause *cause, const struct hf_feed_record *r, bool i
             hf_buf_printf(&p->name, "the end of lease %" PRIu64, r->change.ended_lease);
         else
             hf_buf_printf(&p->name, is_expiry ? "its expiry time" : "the expiry of fields");
+        return p->filter.commands.len == 0;
+    }
+    if (cause->op == HF_OP_COMMON || cause->op == HF_OP_COMMON_RIGHTS || cause->op == HF_OP_COMMON_REPLACE) {
+        hf_buf_printf(&p->name, "the end of its lease");
         return p->filter.commands.len == 0;
     }
     if (cause->n_parts == 0)
@@ -115,6 +121,8 @@ static void print_changes(struct cause *cause, struct log_place place, struct hf
 
         if (r.kind != HF_FEED_KEY || !(c->is_all || log_matches(&cause->p->filter.keys, c->key)))
             continue;
+        if (!c->is_all && cause->slots && !hf_slots_have(cause->slots, hf_key_slot(c->key))) /* left by a split */
+            continue;
         if (c->has_expired)
             print_effect(cause, place, &r, "expired", true);
         if (c->is_all)
@@ -134,7 +142,9 @@ void log_print_effects(struct log_printer *p, const struct hf_replay_step *step)
     struct hf_slice bytes = hf_slice(e->data, e->len);
     const struct log_place entry = {
         .index = e->index, .time_ms = hf_store_log_time_ms(step->store) + hf_store_wall_offset_ms(step->store)};
-    struct cause expiry = {.p = p}, cause = {.p = p};
+    struct hf_slots slots;
+    bool has_slots = p->names_shard && step->feed.len != 0 && hf_stored_slots(step->store, &slots);
+    struct cause expiry = {.p = p, .slots = has_slots ? &slots : NULL}, cause = expiry;
     struct hf_entry_reader reader;
     uint32_t n = step->result->n;
 

@@ -104,7 +104,11 @@ void log_begin_line(struct log_printer *p, const struct log_place *place, unsign
     char time[HF_TIME_SIZE];
 
     out->len = 0;
-    hf_buf_printf(out, "%s%" PRIu64, p->is_json ? "{\"position\":\"" : "", place->index);
+    p->line_ms = place->time_ms;
+    hf_buf_printf(out, "%s", p->is_json ? "{\"position\":\"" : "");
+    if (p->names_shard)
+        hf_buf_printf(out, "%" PRIu32 ":", p->shard);
+    hf_buf_printf(out, "%" PRIu64, place->index);
     if (place->command != 0)
         hf_buf_printf(out, ".%" PRIu32, place->command);
     if (!p->is_json) {
@@ -120,12 +124,17 @@ void log_begin_line(struct log_printer *p, const struct log_place *place, unsign
     else
         hf_buf_printf(out, "null");
     hf_buf_printf(out, ",\"db\":%u", database);
+    if (p->names_shard)
+        hf_buf_printf(out, ",\"shard\":%" PRIu32, p->shard);
 }
 
 void log_end_line(struct log_printer *p)
 {
     hf_buf_printf(&p->line, "%s\n", p->is_json ? "}" : "");
-    if (p->before_line)
+    if (p->is_spooled &&
+        fwrite(&(struct log_spooled){p->line_ms, p->line.len}, sizeof(struct log_spooled), 1, p->to) != 1)
+        p->write_error = errno;
+    if (p->before_line && !p->is_spooled)
         p->before_line(p->data);
     if (p->write_error == 0 && fwrite(p->line.data, 1, p->line.len, p->to) != p->line.len)
         p->write_error = errno;

@@ -6,7 +6,6 @@ tool_files += files(
   'folder.c',
   'list.c',
   'log.c',
-  'moment.c',
   'records.c',
   'replay.c',
   'source.c',
@@ -15,4 +14,5 @@ tool_files += files(
 # Tests link these without the rest of the tool.
 render_files = files('render.c', 'render_ops.c')
 log_files = files('log_effects.c', 'log_print.c')
-tool_files += render_files + log_files
+moment_files = files('counterpart.c', 'cut.c', 'lineage.c', 'moment.c')
+tool_files += render_files + log_files + moment_files

@@ -1,5 +1,5 @@
-/* moment.c: resolves --at, --index and --before to a history, a base and an entry. See moment.h. */
-#include "replay/moment.h"
+/* moment.c: resolves --at, --index and --before to a history, a base and an entry. See moment.h and target.h. */
+#include "replay/target.h"
 
 #include "base/util.h"
 #include "tool/times.h"
@@ -12,22 +12,38 @@ const char hf_moment_options_help[] =
     "      --at TIME               the state at this time: '10m ago', 14:30, '2026-03-01 14:30:05' (local time) or\n"
     "                              2026-03-01T14:30:05Z. Default: the latest state\n"
     "      --index N[.K]           the state after entry N, or after its command K, as `holdfast log` prints them\n"
+    "                              (with several shards: SHARD:N.K)\n"
     "      --before N[.K]          the state before that entry or command\n"
-    "      --base N                replay from a base at or before index N, if a later one is damaged\n";
+    "      --base N                replay from a base at or before index N, if a later one is damaged; in\n"
+    "                              shard 0, or in that of --shard or --history\n";
 
-struct target {
-    enum { LATEST, TIME, INDEX } kind;
-    int64_t time_ms;
-    uint64_t index;
-    uint32_t command; /* K, or 0 */
-    bool is_before;
-};
-
-bool hf_moment_parse_position(const char *text, uint64_t *index, uint32_t *command)
+static bool parse_shard(struct hf_slice text, uint32_t *shard)
 {
-    size_t n = strcspn(text, ".");
-    int64_t i, k = 0;
+    int64_t n;
 
+    if (!hf_parse_int64(text, &n) || n < 0 || n >= HF_SHARDS_MAX)
+        return false;
+    *shard = (uint32_t)n;
+    return true;
+}
+
+bool hf_moment_parse_shard(const struct hf_moment_options *options, uint32_t *shard)
+{
+    *shard = HF_SHARD_NONE;
+    return !options->shard || parse_shard(hf_slice_str(options->shard), shard) ||
+           hf_tool_fail(false, "--shard takes a number from 0 to %u", HF_SHARDS_MAX - 1);
+}
+
+bool hf_moment_parse_position(const char *text, uint32_t *shard, uint64_t *index, uint32_t *command)
+{
+    const char *colon = strchr(text, ':');
+    int64_t i, k = 0;
+    size_t n;
+
+    if (colon && !parse_shard(hf_slice(text, (size_t)(colon - text)), shard))
+        return false;
+    text = colon ? colon + 1 : text;
+    n = strcspn(text, ".");
     if (!hf_parse_int64(hf_slice(text, n), &i) || i < 1)
         return false;
     if (text[n] && (!hf_parse_int64(hf_slice_str(text + n + 1), &k) || k < 1 || k > HF_ENTRY_COMMANDS_MAX))
@@ -42,26 +58,44 @@ bool hf_moment_is_given(const struct hf_moment_options *options)
     return options->at || options->index || options->before || options->base != 0;
 }
 
-static bool parse_target(const struct hf_moment_options *o, bool is_quiet, struct target *t)
+struct target moment_before(uint32_t shard, uint64_t index, uint32_t command)
+{
+    bool is_inside = command > 1; /* otherwise the same as after the previous entry */
+
+    return (struct target){.kind = TARGET_INDEX,
+                           .shard = shard,
+                           .index = index - !is_inside,
+                           .command = is_inside ? command : 0,
+                           .is_before = is_inside,
+                           .before_index = index,
+                           .before_command = command};
+}
+
+bool moment_parse(const struct hf_moment_options *o, uint32_t shard, bool is_quiet, struct target *t)
 {
     const char *position = o->index ? o->index : o->before;
 
-    *t = (struct target){.kind = o->at ? TIME : position ? INDEX : LATEST, .is_before = o->before != NULL};
+    *t = (struct target){.kind = o->at      ? TARGET_TIME
+                                 : position ? TARGET_INDEX
+                                            : TARGET_LATEST,
+                         .shard = position && shard != HF_SHARD_NONE ? shard : 0};
     if ((o->at != NULL) + (o->index != NULL) + (o->before != NULL) > 1)
         return hf_tool_fail(false, "--at, --index and --before are mutually exclusive");
-    if (position && !hf_moment_parse_position(position, &t->index, &t->command))
+    if (position && !hf_moment_parse_position(position, &t->shard, &t->index, &t->command))
         return hf_tool_fail(false, "%s must be an index such as 1520 or a position such as 1520.3, not '%s'",
                             o->index ? "--index" : "--before", position);
-    if (t->is_before && t->command <= 1) /* the same as after the previous entry */
-        *t = (struct target){.kind = INDEX, .index = t->index - 1};
+    if (o->before)
+        *t = moment_before(t->shard, t->index, t->command);
     return !o->at || hf_time_option("--at", o->at, is_quiet ? HF_TIME_QUIET : 0, &t->time_ms);
 }
 
 int hf_moment_check(const struct hf_moment_options *options)
 {
     struct target t;
+    uint32_t shard;
 
-    return parse_target(options, true, &t) ? HF_TOOL_OK : HF_TOOL_USAGE;
+    return hf_moment_parse_shard(options, &shard) && moment_parse(options, shard, true, &t) ? HF_TOOL_OK
+                                                                                            : HF_TOOL_USAGE;
 }
 
 /* The end of the log, even if it cannot be restored: an older state must not pass for the latest. */
@@ -95,9 +129,9 @@ static int locate(const struct hf_archive_catalog *c, const struct target *t, st
     int rc = 0;
 
     *out = (struct hf_moment){.catalog = c, .index = t->index, .n_commands = HF_MOMENT_ALL_COMMANDS};
-    if (t->kind == LATEST)
+    if (t->kind == TARGET_LATEST)
         out->index = latest_index(c);
-    else if (t->kind == TIME)
+    else if (t->kind == TARGET_TIME)
         rc = hf_archive_index_at(c, t->time_ms, &out->index, call);
     if (rc != 0 && rc != HF_E_AGAIN)
         return rc;
@@ -105,7 +139,7 @@ static int locate(const struct hf_archive_catalog *c, const struct target *t, st
     if (rc == 0 && hf_archive_base_for(c, out->index))
         out->base = hf_archive_base_for(c, out->index - (t->command > 0));
     if (out->base || (c->n_ranges > 0 && out->index >= c->ranges[0].first_index &&
-                      (t->kind == LATEST || out->index + (rc != 0) <= latest_index(c))))
+                      (t->kind == TARGET_LATEST || out->index + (rc != 0) <= latest_index(c))))
         return 0;
     return HF_E_AGAIN;
 }
@@ -134,30 +168,60 @@ static int read_entry(struct hf_source *source, const struct target *t, struct h
     if (t->command > header.count)
         return hf_tool_fail(HF_TOOL_FAILED, "entry %" PRIu64 " has no command %" PRIu32 ": it has %u", m->index,
                             t->command, header.count);
-    if (t->command > 0 && t->command - t->is_before < header.count)
+    if (t->command > 0 && (t->command - t->is_before < header.count || t->change_at != 0))
         m->n_commands = t->command - t->is_before;
+    m->change_at = t->change_at;
     return HF_TOOL_OK;
 }
 
-static void explain_absence(const struct hf_source *source, const struct target *t)
+/* An older history of a recovered shard must not pass for the latest. */
+static bool is_candidate(const struct hf_source *source, const struct hf_history *h, size_t cluster,
+                         const struct target *t)
 {
-    const struct hf_archive_catalog *c = &source->catalogs[source->n_catalogs - 1];
-    const struct hf_archive_range *last = c->n_ranges > 0 ? &c->ranges[c->n_ranges - 1] : NULL;
+    const struct hf_lineage *l = &source->lineage;
+
+    for (const struct hf_history *other = l->at; t->kind == TARGET_LATEST && other < l->at + l->n; other++)
+        if (other->catalog && other->cluster == h->cluster && other->place.shard == h->place.shard &&
+            other->place.generation > h->place.generation)
+            return false;
+    return h->catalog && h->place.shard == t->shard && (cluster == SIZE_MAX || h->cluster == cluster);
+}
+
+static const struct hf_history *history_at(const struct hf_source *source, size_t i)
+{
+    return hf_lineage_find(&source->lineage, source->catalogs[i].archive.history);
+}
+
+static void explain_absence(const struct hf_source *source, size_t cluster, const struct target *t)
+{
+    const struct hf_history *h = NULL;
+    const struct hf_archive_catalog *c;
+    const struct hf_archive_range *last;
     char time[HF_TIME_SIZE];
 
-    if (t->kind == INDEX)
+    for (size_t i = 0; i < source->n_catalogs; i++)
+        h = is_candidate(source, history_at(source, i), cluster, t) ? history_at(source, i) : h;
+    if (!h) {
+        hf_tool_error("the archive has no history of shard %" PRIu32, t->shard);
+        return;
+    }
+    c = h->catalog;
+    last = c->n_ranges > 0 ? &c->ranges[c->n_ranges - 1] : NULL;
+    if (h->is_sharded)
+        hf_tool_error("shard %" PRIu32 " lacks that moment:", t->shard);
+    if (t->kind == TARGET_INDEX)
         hf_tool_error("the state %s index %" PRIu64 " cannot be restored from this archive",
                       t->command > 0 ? "inside" : "at", t->index);
-    else if (t->kind == TIME)
+    else if (t->kind == TARGET_TIME)
         hf_tool_error("the state at %s cannot be restored from this archive", hf_time_format(t->time_ms, time));
     else if (last)
         hf_tool_error("the latest state cannot be restored; choose an earlier one with --index or --at");
     else
         hf_tool_error("the archive has no complete base, so nothing can be restored from it");
-    if (last && t->kind == TIME && t->time_ms > last->last_ms && last->last_index == latest_index(c))
+    if (last && t->kind == TARGET_TIME && t->time_ms > last->last_ms && last->last_index == latest_index(c))
         hf_tool_error("the archive is complete only up to %s; omit --at for its latest state",
                       hf_time_format(last->last_ms, time));
-    if (t->kind == TIME && t->time_ms > c->head.complete_ms && t->time_ms <= source->read_ms && ends_idle(c))
+    if (t->kind == TARGET_TIME && t->time_ms > c->head.complete_ms && t->time_ms <= source->read_ms && ends_idle(c))
         hf_tool_error("if the cluster is running, HF.ARCHIVE SYNC completes the archive up to now");
     hf_source_print(source, stderr);
 }
@@ -176,10 +240,12 @@ static bool choose_older_base(struct hf_moment *m, uint64_t index_max)
     return m->base != NULL;
 }
 
-static void print_moment(const struct hf_moment *m)
+void moment_print(const struct hf_moment *m, uint32_t shard)
 {
     char time[HF_TIME_SIZE];
 
+    if (shard != HF_SHARD_NONE)
+        fprintf(stderr, "shard %" PRIu32 ", ", shard);
     fprintf(stderr, "history %s: the state after %s %" PRIu64, m->catalog->archive.history,
             m->n_commands == HF_MOMENT_ALL_COMMANDS ? "entry" : "command", m->index);
     if (m->n_commands != HF_MOMENT_ALL_COMMANDS)
@@ -187,65 +253,74 @@ static void print_moment(const struct hf_moment *m)
     fprintf(stderr, " of %s, from the base at index %" PRIu64 "\n", hf_time_format(m->time_ms, time), m->base->index);
 }
 
-/* For a time that no history covers. Returns the number of those that seem to have been idle then. */
-static size_t locate_idle(struct hf_source *source, int64_t time_ms, struct hf_moment *out)
+/* With is_idle, it considers the histories that seem to have been idle at the time. The catalogs of a cluster are
+ * consecutive, and the newest history of a shard is its last. */
+static int locate_all(struct hf_source *source, size_t cluster, const struct target *t, bool is_idle,
+                      struct hf_moment *out)
 {
-    size_t n_found = 0;
-    char time[HF_TIME_SIZE];
+    size_t last_cluster = SIZE_MAX;
+    int n_found = 0;
 
-    for (const struct hf_archive_catalog *c = source->catalogs; c < source->catalogs + source->n_catalogs; c++) {
+    for (size_t i = 0; i < source->n_catalogs; i++) {
+        const struct hf_history *h = history_at(source, i);
         struct hf_moment m;
+        int rc;
 
-        if (seems_idle_at(c, time_ms, source->read_ms) &&
-            locate(c, &(struct target){.kind = LATEST}, &m, &source->call) == 0 && n_found++ == 0)
-            *out = m;
+        if (!is_candidate(source, h, cluster, t) ||
+            (is_idle && !seems_idle_at(h->catalog, t->time_ms, source->read_ms)))
+            continue;
+        rc = locate(h->catalog, is_idle ? &(struct target){.kind = TARGET_LATEST} : t, &m, &source->call);
+        if (rc != 0 && rc != HF_E_AGAIN)
+            return hf_tool_fail(-1, "%s", source->call.why);
+        if (rc != 0)
+            continue;
+        n_found += h->cluster != last_cluster;
+        last_cluster = h->cluster;
+        *out = m;
     }
-    if (n_found == 1 && out->base)
-        hf_tool_error("warning: the cluster was idle at %s, and has archived no write since. If it could not "
-                      "archive a later write, this state lacks it; HF.ARCHIVE SYNC on a running cluster rules that out",
-                      hf_time_format(out->catalog->head.complete_ms, time));
     return n_found;
 }
 
-int hf_moment_resolve(struct hf_source *source, const struct hf_moment_options *options, struct hf_moment *out)
+int moment_find(struct hf_source *source, size_t cluster, const struct target *t, struct hf_moment *out, bool *is_idle)
 {
-    size_t n_found = 0;
-    struct target t;
-    int code;
+    int n_found;
 
-    if (!parse_target(options, options->is_quiet, &t))
-        return HF_TOOL_USAGE;
     *out = (struct hf_moment){0};
-    for (size_t i = 0; i < source->n_catalogs; i++) {
-        struct hf_moment m;
-        int rc = locate(&source->catalogs[i], &t, &m, &source->call);
+    n_found = locate_all(source, cluster, t, false, out);
+    *is_idle = n_found == 0 && t->kind == TARGET_TIME;
+    n_found = *is_idle ? locate_all(source, cluster, t, true, out) : n_found;
+    *is_idle = *is_idle && out->base;
+    return n_found;
+}
 
-        if (rc != 0 && rc != HF_E_AGAIN)
-            return hf_tool_fail(HF_TOOL_FAILED, "%s", source->call.why);
-        if (rc == 0 && n_found++ == 0)
-            *out = m;
-    }
-    if (n_found == 0 && t.kind == TIME)
-        n_found = locate_idle(source, t.time_ms, out);
+int moment_choose(struct hf_source *source, size_t cluster, const struct target *t, struct hf_moment *out)
+{
+    char time[HF_TIME_SIZE];
+    bool is_idle;
+    int n_found = moment_find(source, cluster, t, out, &is_idle);
+
     if (n_found > 1) {
-        hf_tool_error("%zu histories of the archive contain that moment; select one with --history", n_found);
+        hf_tool_error("%d histories of the archive contain that moment; select one with --history", n_found);
         hf_source_print(source, stderr);
-        return HF_TOOL_FAILED;
+    } else if (n_found >= 0 && !out->base) {
+        explain_absence(source, cluster, t);
+    } else if (n_found == 1 && is_idle) {
+        hf_tool_error("warning: the cluster was idle at %s, and has archived no write since. If it could not "
+                      "archive a later write, this state lacks it; HF.ARCHIVE SYNC on a running cluster rules that out",
+                      hf_time_format(out->catalog->head.complete_ms, time));
     }
-    if (!out->base) {
-        explain_absence(source, &t);
+    return n_found == 1 && out->base ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+int moment_complete(struct hf_source *source, const struct target *t, uint64_t base, struct hf_moment *m)
+{
+    if (base != 0 && m->base->index > base && !choose_older_base(m, base))
         return HF_TOOL_FAILED;
-    }
-    if (options->base != 0 && out->base->index > options->base && !choose_older_base(out, options->base))
-        return HF_TOOL_FAILED;
-    for (size_t i = 0; i < out->catalog->n_problems; i++)
-        if (out->catalog->problems[i].rc != 0)
-            hf_tool_error("warning: %s", out->catalog->problems[i].text);
-    if (out->catalog->archive.keys && out->catalog->has_head && !out->catalog->is_encrypted)
+    for (size_t i = 0; i < m->catalog->n_problems; i++)
+        if (m->catalog->problems[i].rc != 0)
+            hf_tool_error("warning: %s", m->catalog->problems[i].text);
+    if (m->catalog->archive.keys && m->catalog->has_head && !m->catalog->is_encrypted)
         hf_tool_error("warning: history %s is not encrypted, although a key file is configured",
-                      out->catalog->archive.history);
-    code = read_entry(source, &t, out);
-    if (code == HF_TOOL_OK && !options->is_quiet)
-        print_moment(out);
-    return code;
+                      m->catalog->archive.history);
+    return read_entry(source, t, m);
 }

@@ -3,26 +3,29 @@
 #ifndef HF_REPLAY_MOMENT_H
 #define HF_REPLAY_MOMENT_H
 
-#include "archive/archive.h"
+#include "map/map.h"
+#include "replay/lineage.h"
 #include "tool/options.h"
 
 /* NULL = not given. */
 struct hf_moment_options {
     const char *archive; /* the operand: a directory or URL, which may end with a history */
     const char *history; /* a prefix is enough */
+    const char *shard;
     const char *key_file, *endpoint, *region, *ca_file;
     const char *tier_url, *tier_endpoint, *tier_region, *tier_ca_file; /* for hf_source_open_tier */
     const char *at, *index, *before;
     uint64_t base;       /* the highest index of a base to use; 0 = any */
     bool may_lag;        /* do not ask the cluster to upload its latest writes */
     bool is_quiet;       /* print only errors */
-    bool skips_catalogs; /* only list the histories */
+    bool skips_catalogs; /* only load the lineage */
 };
 
 /* Rows for a table of options, and their descriptions for --help. */
 /* clang-format off */
 #define HF_SOURCE_OPTIONS(o)                                                                                           \
     {"--history", .text = &(o)->history},                                                                              \
+    {"--shard", .needs = "the number of a shard", .text = &(o)->shard},                                                \
     {"--key-file", .text = &(o)->key_file},                                                                            \
     {"--endpoint", .text = &(o)->endpoint},                                                                            \
     {"--region", .text = &(o)->region},                                                                                \
@@ -46,11 +49,14 @@ extern const char hf_tier_options_help[];
 
 struct hf_source {
     char *url; /* without the history */
-    /* The selected histories, ordered by their last time. Each has its struct hf_archive. */
+    /* The selected histories, ordered by their last time; those of a cluster are together. Each has its struct
+     * hf_archive. */
     struct hf_archive_catalog *catalogs;
     size_t n_catalogs;         /* at least 1, except with skips_catalogs */
     struct hf_archive archive; /* without a history */
-    struct hf_buf histories;   /* all of the archive; see hf_archive_histories */
+    struct hf_lineage lineage; /* all histories of the archive */
+    uint32_t shard;            /* of --shard, or of a --history that is not shard 0; otherwise HF_SHARD_NONE */
+    struct hf_archive_catalogs for_points; /* begins with pointers to `catalogs` */
     /* Of the cluster, if it was asked. */
     char own_history[HF_ARCHIVE_HISTORY_SIZE];
     bool is_own_restorable, has_own_losses;
@@ -73,6 +79,8 @@ int hf_source_open(struct hf_tool *tool, const struct hf_moment_options *options
 /* Sets source->tier if --tier-url or HOLDFAST_TIER_URL names one. Returns the exit code. */
 int hf_source_open_tier(struct hf_source *source, const struct hf_moment_options *options);
 void hf_source_close(struct hf_source *source);
+/* Whether `source->shard` selects a history. */
+bool hf_source_shows(const struct hf_source *source, const struct hf_archive_catalog *c);
 /* Prints the histories and their restorable ranges. */
 void hf_source_print(const struct hf_source *source, FILE *to);
 
@@ -86,16 +94,19 @@ struct hf_moment {
     uint64_t index;                           /* the last entry to apply; may be that of the base */
     uint32_t n_commands; /* how many of its commands: at least 1 and not all of them, or HF_MOMENT_ALL_COMMANDS */
     int64_t time_ms;     /* of that entry */
+    /* If not 0, the last of n_commands is a batch of the common log, and is applied only up to the change at this
+     * offset of the entry. It may then be the entry's last command. */
+    uint32_t change_at;
 };
 
-/* Parses N or N.K, where K counts the commands of entry N from 1, in the order of hf_entry_next. Without K, *command
- * is 0. */
-bool hf_moment_parse_position(const char *text, uint64_t *index, uint32_t *command);
+/* Parses [SHARD:]N[.K], where K counts the commands of entry N from 1, in the order of hf_entry_next. Without K,
+ * *command is 0. Without SHARD, *shard does not change. */
+bool hf_moment_parse_position(const char *text, uint32_t *shard, uint64_t *index, uint32_t *command);
+/* Sets *shard to the value of --shard, or to HF_SHARD_NONE. Prints an error and returns false if it is invalid. */
+bool hf_moment_parse_shard(const struct hf_moment_options *options, uint32_t *shard);
 /* Whether --at, --index, --before or --base was given. */
 bool hf_moment_is_given(const struct hf_moment_options *options);
 /* Checks the syntax of these options, as hf_source_open does first. Returns the exit code. */
 int hf_moment_check(const struct hf_moment_options *options);
-/* Chooses the history and the moment, by default the latest, and prints them on stderr. Returns the exit code. */
-int hf_moment_resolve(struct hf_source *source, const struct hf_moment_options *options, struct hf_moment *out);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "local/local.h"
 #include "replay/applier.h"
 #include "replay/records.h"
@@ -242,6 +243,23 @@ static int apply_entries(struct run *r)
     return rc != 0 || r->is_ended ? rc : more;
 }
 
+/* A batch of the common log ends at a change that does not follow its predecessor. */
+static struct hf_log_entry *cut_batch(const struct hf_log_entry *e, uint32_t change_at)
+{
+    struct hf_log_entry *copy = hf_log_entry_new(e->type, e->index, e->term, e->len);
+    size_t n = e->len - HF_ENTRY_TRAILER_BYTES;
+
+    memcpy(copy->data, e->data, n);
+    hf_store_u64(copy->data + change_at, 0);
+    hf_store_u32(copy->data + n, hf_crc32c(0, copy->data, n));
+    return copy;
+}
+
+static uint64_t partial_mark(const struct hf_moment *m)
+{
+    return (uint64_t)m->change_at << 32 | m->n_commands;
+}
+
 /* Between the two checkpoints, the database has a state from which no replay may continue. */
 static int apply_partial(struct run *r)
 {
@@ -249,16 +267,18 @@ static int apply_partial(struct run *r)
         hf_archive_reader_open(r->moment->catalog, r->moment->index, r->moment->index, &r->call);
     struct hf_archive_entry e;
     int rc = next_entry(r, reader, &e);
+    struct hf_log_entry *cut = rc == 1 && r->moment->change_at != 0 ? cut_batch(e.entry, r->moment->change_at) : NULL;
 
     if (rc == 1)
         rc = work_save(r->w, WORK_UNUSABLE, r->why);
     if (rc == 0)
-        rc = applier_apply(&r->applier, e.entry, r->moment->n_commands, &(struct hf_apply_notes){0});
+        rc = applier_apply(&r->applier, cut ? cut : e.entry, r->moment->n_commands, &(struct hf_apply_notes){0});
+    hf_log_entry_unref(cut);
     hf_archive_reader_close(reader);
     if (rc == 0)
         rc = applier_commit(&r->applier);
     hf_crash_point("replay-partial-committed");
-    r->w->checkpoint.n_commands = r->moment->n_commands;
+    r->w->checkpoint.n_commands = partial_mark(r->moment);
     return rc != 0 ? rc : work_save(r->w, WORK_PARTIAL, r->why);
 }
 
@@ -279,7 +299,8 @@ static bool can_resume(struct run *r)
     if (open_store(r) != 0)
         return false;
     if (c->stage == WORK_PARTIAL)
-        return !r->options->on_entry && applied_index(r) == r->moment->index && c->n_commands == r->moment->n_commands;
+        return !r->options->on_entry && applied_index(r) == r->moment->index &&
+               c->n_commands == partial_mark(r->moment);
     return applied_index(r) >= r->base->index && applied_index(r) <= index_max;
 }
 

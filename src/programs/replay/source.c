@@ -9,6 +9,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -21,6 +22,7 @@
 
 const char hf_source_options_help[] =
     "      --history NAME          the history to read, if the archive has several; a prefix is enough\n"
+    "      --shard N               read only this shard\n"
     "      --key-file FILE         the keys of encrypted data (or HOLDFAST_ARCHIVE_KEY_FILE)\n"
     "      --endpoint URL          the service for s3:// (or HOLDFAST_ARCHIVE_ENDPOINT, AWS_ENDPOINT_URL)\n"
     "      --region NAME           its region (or HOLDFAST_ARCHIVE_REGION, AWS_REGION)\n"
@@ -260,37 +262,105 @@ static int64_t last_time(const struct hf_archive_catalog *c)
     return c->n_ranges > 0 ? c->ranges[c->n_ranges - 1].last_ms : c->head.complete_ms;
 }
 
-static int compare_catalogs(const void *a, const void *b)
+static struct hf_history *history_of(const struct hf_source *s, const struct hf_archive_catalog *c)
 {
-    return (last_time(a) > last_time(b)) - (last_time(a) < last_time(b));
+    return hf_lineage_find(&s->lineage, c->archive.history);
 }
 
-static int load_catalogs(struct hf_source *s, struct hf_archive a, struct hf_slice names, const char *wanted)
+static int64_t cluster_time(const struct hf_source *s, size_t cluster)
 {
-    size_t n = names.len / HF_ARCHIVE_HISTORY_SIZE, n_failed = 0;
+    int64_t time_ms = INT64_MIN;
 
-    s->catalogs = hf_calloc(n + 1, sizeof *s->catalogs);
-    for (size_t i = 0; i < n; i++) {
-        struct hf_archive_catalog *c = &s->catalogs[s->n_catalogs];
-        int rc;
+    for (const struct hf_history *h = s->lineage.at; h < s->lineage.at + s->lineage.n; h++)
+        if (h->catalog && h->cluster == cluster && last_time(h->catalog) > time_ms)
+            time_ms = last_time(h->catalog);
+    return time_ms;
+}
 
-        memcpy(a.history, names.ptr + i * HF_ARCHIVE_HISTORY_SIZE, sizeof a.history);
-        if (wanted && strncasecmp(a.history, wanted, strlen(wanted)) != 0)
-            continue;
-        rc = hf_archive_catalog_load(&a, c, &s->call);
-        if (rc == 0 && (c->n_objects > 0 || c->has_head || c->n_problems > 0)) { /* not only a probe */
-            s->n_catalogs++;
-            continue;
+static bool precedes(const struct hf_source *s, const struct hf_history *a, const struct hf_history *b)
+{
+    int64_t a_ms, b_ms;
+
+    if (a->cluster == b->cluster)
+        return a->place.shard != b->place.shard ? a->place.shard < b->place.shard
+                                                : a->place.generation < b->place.generation;
+    a_ms = cluster_time(s, a->cluster);
+    b_ms = cluster_time(s, b->cluster);
+    return a_ms != b_ms ? a_ms < b_ms : a->cluster < b->cluster;
+}
+
+static void sort_catalogs(struct hf_source *s)
+{
+    for (size_t i = 1; i < s->n_catalogs; i++) {
+        for (struct hf_archive_catalog *c = &s->catalogs[i];
+             c > s->catalogs && precedes(s, history_of(s, c), history_of(s, c - 1)); c--) {
+            struct hf_archive_catalog moved = *c;
+
+            c[0] = c[-1];
+            c[-1] = moved;
+            history_of(s, c)->catalog = c;
+            history_of(s, c - 1)->catalog = c - 1;
         }
+    }
+}
+
+static bool has_prefix(const struct hf_history *h, const char *prefix)
+{
+    return strncasecmp(h->name, prefix, strlen(prefix)) == 0;
+}
+
+/* A history brings the other shards of its cluster with it. If the user has named it, it excludes the other histories
+ * of its own shard. */
+static bool is_selected(const struct hf_source *s, const struct hf_history *h, const char *wanted, bool is_named)
+{
+    for (const struct hf_history *other = s->lineage.at; wanted && other < s->lineage.at + s->lineage.n; other++)
+        if (has_prefix(other, wanted) && other->cluster == h->cluster &&
+            (other == h || !is_named || other->place.shard != h->place.shard))
+            return true;
+    return !wanted;
+}
+
+static int load_catalog(struct hf_source *s, struct hf_history *h)
+{
+    struct hf_archive_catalog *c = &s->catalogs[s->n_catalogs];
+    struct hf_archive a = s->archive;
+    int rc;
+
+    memcpy(a.history, h->name, sizeof a.history);
+    rc = hf_archive_catalog_load(&a, c, &s->call);
+    if (rc == 0 && h->place_rc != 0) /* as a cluster of its own, it would pass for shard 0 */
+        rc = hf_archive_shard_get(&a, &h->place, &s->call);
+    if (rc == 0 && (c->n_objects > 0 || c->has_head || c->n_problems > 0 || h->is_sharded)) { /* not only a probe */
+        h->catalog = c;
+        s->n_catalogs++;
+    } else {
         hf_archive_catalog_free(c);
+    }
+    return rc;
+}
+
+static int load_catalogs(struct hf_source *s, const char *wanted, bool is_named)
+{
+    size_t n_failed = 0;
+
+    s->catalogs = hf_calloc(s->lineage.n + 1, sizeof *s->catalogs);
+    for (struct hf_history *h = s->lineage.at; h < s->lineage.at + s->lineage.n; h++) {
+        int rc = is_selected(s, h, wanted, is_named) ? load_catalog(s, h) : 0;
+
+        if (is_named && has_prefix(h, wanted) && h->place.shard != 0 && s->shard == HF_SHARD_NONE)
+            s->shard = (uint32_t)h->place.shard;
         if (rc == 0)
             continue;
         n_failed++;
-        hf_tool_error("%s%s", s->call.why, rc == HF_E_LOCKED && !a.keys ? " (use --key-file)" : "");
+        hf_tool_error("%s%s", s->call.why, rc == HF_E_LOCKED && !s->keys ? " (use --key-file)" : "");
         if (!hf_archive_is_permanent(rc))
             return HF_TOOL_FAILED;
     }
-    qsort(s->catalogs, s->n_catalogs, sizeof *s->catalogs, compare_catalogs);
+    sort_catalogs(s);
+    s->for_points =
+        (struct hf_archive_catalogs){s->archive, hf_calloc(s->n_catalogs + 1, sizeof(struct hf_archive_catalog *)), 0};
+    for (; s->for_points.n < s->n_catalogs; s->for_points.n++)
+        s->for_points.at[s->for_points.n] = &s->catalogs[s->for_points.n];
     if (n_failed > 0 && s->n_catalogs > 0)
         hf_tool_error("other histories of the archive are readable; select one with --history");
     else if (n_failed == 0 && s->n_catalogs == 0 && wanted)
@@ -300,24 +370,51 @@ static int load_catalogs(struct hf_source *s, struct hf_archive a, struct hf_sli
     return n_failed == 0 && s->n_catalogs > 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 
+bool hf_source_shows(const struct hf_source *source, const struct hf_archive_catalog *c)
+{
+    return source->shard == HF_SHARD_NONE || history_of(source, c)->place.shard == source->shard;
+}
+
+static int check_shard(const struct hf_source *s)
+{
+    for (size_t i = 0; i < s->n_catalogs; i++)
+        if (hf_source_shows(s, &s->catalogs[i]))
+            return HF_TOOL_OK;
+    return hf_tool_fail(HF_TOOL_FAILED, "%s has no history of shard %" PRIu32, s->url, s->shard);
+}
+
 /* What a user looks for may have been written before a restore. */
 static void mention_others(struct hf_source *s)
 {
+    const struct hf_history *own = hf_lineage_find(&s->lineage, s->own_history);
     struct hf_archive other = s->archive;
 
     other.allows_plain = true;
     other.should_retry = NULL;
-    for (size_t at = 0; at < s->histories.len; at += sizeof other.history) {
+    for (const struct hf_history *h = s->lineage.at; h < s->lineage.at + s->lineage.n; h++) {
         struct hf_archive_head head;
         char when[HF_TIME_SIZE];
         int rc;
 
-        memcpy(other.history, s->histories.data + at, sizeof other.history);
-        rc = strcmp(other.history, s->own_history) != 0 ? hf_archive_head_get(&other, &head, &s->call) : HF_E_NOENT;
+        memcpy(other.history, h->name, sizeof other.history);
+        rc = h->place.shard == 0 && !(own && h->cluster == own->cluster) ? hf_archive_head_get(&other, &head, &s->call)
+                                                                         : HF_E_NOENT;
         if (rc != HF_E_NOENT)
             hf_tool_error("the archive also has history %s%s%s; select it with --history", other.history,
                           rc == 0 ? ", last written " : "", rc == 0 ? hf_time_format(head.complete_ms, when) : "");
     }
+}
+
+static int load_lineage(struct hf_source *s)
+{
+    struct hf_buf names = {0};
+    int rc = hf_archive_histories(&s->archive, &names, &s->call);
+
+    s->archive.should_retry = retry;
+    if (rc == 0)
+        rc = hf_lineage_load(&s->archive, hf_buf_slice(&names), &s->lineage, &s->call);
+    hf_buf_free(&names);
+    return rc == 0 ? HF_TOOL_OK : hf_tool_fail(HF_TOOL_FAILED, "cannot read the archive: %s", s->call.why);
 }
 
 static int open_archive(struct hf_source *s, const struct hf_moment_options *o, const struct cluster *cluster)
@@ -348,14 +445,13 @@ static int open_archive(struct hf_source *s, const struct hf_moment_options *o, 
                                      .allows_plain = !o->key_file,
                                      .may_prefetch = true,
                                      .should_retry = retry_at_open};
-    if (hf_archive_histories(&s->archive, &s->histories, &s->call) != 0)
-        return hf_tool_fail(HF_TOOL_FAILED, "cannot read the archive: %s", s->call.why);
-    s->archive.should_retry = retry;
-    if (o->skips_catalogs)
-        return HF_TOOL_OK;
+    code = load_lineage(s);
+    if (code != HF_TOOL_OK || o->skips_catalogs)
+        return code;
     if (cluster->history && !o->history && !o->is_quiet)
         mention_others(s);
-    return load_catalogs(s, s->archive, hf_buf_slice(&s->histories), FIRST_OF(history, o->history, cluster->history));
+    code = load_catalogs(s, FIRST_OF(history, o->history, cluster->history), FIRST_OF(history, o->history) != NULL);
+    return code == HF_TOOL_OK ? check_shard(s) : code;
 }
 
 int hf_source_open(struct hf_tool *tool, const struct hf_moment_options *options, struct hf_source *out)
@@ -365,7 +461,7 @@ int hf_source_open(struct hf_tool *tool, const struct hf_moment_options *options
 
     *out = (struct hf_source){.call.is_canceled = hf_tool_stop_flag()};
     out->read_ms = options->archive ? hf_time_now() : 0;
-    code = hf_moment_check(options);
+    code = hf_moment_parse_shard(options, &out->shard) ? hf_moment_check(options) : HF_TOOL_USAGE;
     if (code == HF_TOOL_OK && !options->archive)
         code = ask_cluster(tool, options, &cluster);
     snprintf(out->own_history, sizeof out->own_history, "%s", cluster.history ? cluster.history : "");
@@ -382,6 +478,11 @@ int hf_source_open(struct hf_tool *tool, const struct hf_moment_options *options
 
 void hf_source_close(struct hf_source *source)
 {
+    for (size_t i = source->n_catalogs; i < source->for_points.n; i++) {
+        hf_archive_catalog_free(source->for_points.at[i]);
+        hf_free(source->for_points.at[i]);
+    }
+    hf_free(source->for_points.at);
     for (size_t i = 0; i < source->n_catalogs; i++)
         hf_archive_catalog_free(&source->catalogs[i]);
     hf_free(source->catalogs);
@@ -389,7 +490,7 @@ void hf_source_close(struct hf_source *source)
         source->store->close(source->store);
     if (source->tier)
         source->tier->close(source->tier);
-    hf_buf_free(&source->histories);
+    hf_free(source->lineage.at);
     hf_keys_free(source->keys);
     hf_free(source->url);
     *source = (struct hf_source){0};

@@ -16,7 +16,7 @@ static void print_help(void)
         "usage: holdfast archive verify [ARCHIVE] [options]\n\n"
         "Restores every base of the archive into a scratch folder, replays the log on it, and compares the digests\n"
         "with those that the cluster had. Every object is read, and each missing or damaged one is named. ARCHIVE\n"
-        "is a directory or s3://BUCKET/PREFIX; the default is the archive and the history of the cluster.\n\n"
+        "is a directory or s3://BUCKET/PREFIX; the default is the archive and the histories of the cluster.\n\n"
         "      --tmp DIR               where to create the scratch folder, which needs the space of one node's state\n"
         "                              (default: $TMPDIR or /var/tmp)\n"
         "%s"
@@ -30,6 +30,8 @@ static void print_help(void)
 
 /* The verification of one history. */
 struct drill {
+    struct hf_source *source;
+    const struct hf_history *history;
     const struct hf_archive_catalog *catalog;
     const struct hf_replay_options *options;
     struct hf_object_call *call;
@@ -39,7 +41,8 @@ struct drill {
     uint64_t *ends;       /* for each base: the index up to which it was replayed, or 0 */
     struct hf_buf errors; /* the texts, each with a terminator */
     uint64_t n_errors, n_bases, n_entries;
-    bool is_aborted; /* by a signal or an error that is not the archive's */
+    uint64_t n_points; /* that every shard can restore */
+    bool is_aborted;   /* by a signal or an error that is not the archive's */
 };
 
 static const char *next_text(const struct hf_buf *texts, const char *text)
@@ -100,7 +103,8 @@ static void replay_base(struct drill *d, size_t i)
 {
     const struct hf_archive_catalog *c = d->catalog;
     const struct hf_archive_base *next = i + 1 < c->n_bases ? &c->bases[i + 1] : NULL;
-    struct hf_moment m = {c, &c->bases[i], end_of_base(c, i), HF_MOMENT_ALL_COMMANDS, 0};
+    struct hf_moment m = {
+        .catalog = c, .base = &c->bases[i], .index = end_of_base(c, i), .n_commands = HF_MOMENT_ALL_COMMANDS};
     struct hf_replay result;
     char why[HF_WHY_BYTES], digest[33];
     struct hf_replay_options options = *d->options;
@@ -188,6 +192,57 @@ static void read_span(struct drill *d, const struct hf_archive_span *span)
     read_entries(d, span, index, span->last_index);
 }
 
+/* ---- restore points --------------------------------------------------------------------------------------- */
+
+static bool has_points(const struct drill *d)
+{
+    return d->history->is_sharded && d->history->place.shard == 0;
+}
+
+/* A point before the first base of a shard, in a gap, or after the loaded catalog is no error of its own. A history
+ * that a recovery has replaced may be deleted, so only the last point must have all of its histories. */
+static void check_point(struct drill *d, const struct hf_archive_point *point, bool is_last)
+{
+    bool is_restorable = true;
+
+    for (uint64_t i = 0; i < point->n_shards && !d->is_aborted; i++) {
+        const struct hf_archive_catalog *c;
+        int rc = hf_archive_catalogs_get(&d->source->for_points, point->shards[i].history, &c, d->call);
+
+        if (rc == 0 && is_last && c->n_objects == 0 && !hf_lineage_is_replaced(&d->source->lineage, d->history)) {
+            snprintf(d->call->why, sizeof d->call->why,
+                     "the last restore point needs history %s of shard %" PRIu64 ", which is missing",
+                     point->shards[i].history, i);
+            rc = HF_E_NOENT;
+        }
+        if (rc != 0)
+            report(d, rc, d->call->why);
+        is_restorable = is_restorable && rc == 0 && hf_archive_base_for(c, point->shards[i].index);
+    }
+    d->n_points += is_restorable;
+}
+
+static void read_points(struct drill *d)
+{
+    struct hf_archive_points points;
+    int rc = hf_archive_points_list(&d->catalog->archive, &points, d->call);
+
+    if (rc != 0)
+        report(d, rc, d->call->why);
+    for (size_t i = 0; i < points.n && !d->is_aborted; i++) {
+        struct hf_archive_point point;
+
+        rc = hf_archive_point_get(&d->catalog->archive, &points.at[i], &point, d->call);
+        if (rc == 0)
+            check_point(d, &point, i + 1 == points.n);
+        else if (rc != HF_E_NOENT) /* pruned meanwhile */
+            report(d, rc, d->call->why);
+    }
+    if (d->n_points == 0 && !d->is_aborted && points.n != 0 && points.at[0].number <= d->catalog->last_index)
+        report(d, HF_E_NOENT, "no restore point can be restored in all shards");
+    hf_archive_points_free(&points);
+}
+
 /* ---- a history -------------------------------------------------------------------------------------------- */
 
 static void put_result(const struct drill *d, struct hf_buf *out)
@@ -201,15 +256,23 @@ static void put_result(const struct drill *d, struct hf_buf *out)
     if (c->n_ranges > 0)
         hf_time_format(c->ranges[c->n_ranges - 1].last_ms, time);
     if (!d->is_json) {
+        if (d->history->is_sharded)
+            hf_buf_printf(out, "shard %" PRIu64 ", ", d->history->place.shard);
         hf_buf_printf(out, "history %s: %s; bases %" PRIu64 ", entries %" PRIu64 ", gaps %" PRIu64 ", errors %" PRIu64,
                       c->archive.history, d->n_errors == 0 ? "ok" : "FAILED", d->n_bases, d->n_entries, n_gaps,
                       d->n_errors);
+        if (has_points(d))
+            hf_buf_printf(out, ", restore points %" PRIu64, d->n_points);
         hf_buf_printf(out, "%s%s\n", *time ? "; it ends at " : "", time);
         return;
     }
     hf_buf_printf(out, "%s{\"ok\":%s", out->len != 0 ? "," : "", d->n_errors == 0 ? "true" : "false");
     hf_json_member(out, "history", c->archive.history, HF_JSON_TOOL);
     hf_json_member(out, "last_time", time, HF_JSON_TOOL);
+    if (d->history->is_sharded)
+        hf_buf_printf(out, ",\"shard\":%" PRIu64, d->history->place.shard);
+    if (has_points(d))
+        hf_buf_printf(out, ",\"points\":%" PRIu64, d->n_points);
     hf_buf_printf(out, ",\"bases\":%" PRIu64 ",\"entries\":%" PRIu64 ",\"gaps\":%" PRIu64 ",\"errors\":[", d->n_bases,
                   d->n_entries, n_gaps);
     for (const char *text = NULL; (text = next_text(&d->errors, text)) != NULL;) {
@@ -242,6 +305,8 @@ static void verify_history(struct drill *d)
         replay_base(d, i);
     for (size_t i = 0; i < c->n_spans && !d->is_aborted; i++)
         read_span(d, &c->spans[i]);
+    if (has_points(d) && !d->is_aborted)
+        read_points(d);
 }
 
 static int verify_source(struct hf_source *source, const struct hf_replay_options *options, bool is_json)
@@ -250,9 +315,15 @@ static int verify_source(struct hf_source *source, const struct hf_replay_option
     bool is_good = true, is_aborted = false;
 
     for (size_t i = 0; i < source->n_catalogs && !is_aborted; i++) {
-        struct drill d = {
-            .catalog = &source->catalogs[i], .options = options, .call = &source->call, .is_json = is_json};
+        struct drill d = {.source = source,
+                          .catalog = &source->catalogs[i],
+                          .options = options,
+                          .call = &source->call,
+                          .is_json = is_json};
 
+        if (!hf_source_shows(source, d.catalog))
+            continue;
+        d.history = hf_lineage_find(&source->lineage, d.catalog->archive.history);
         d.ends = hf_calloc(d.catalog->n_bases + 1, sizeof *d.ends);
         d.extents = (struct hf_replay_drill){.data = &d, .on_damage = on_damage};
         verify_history(&d);

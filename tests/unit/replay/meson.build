@@ -6,3 +6,7 @@ test_replay = executable('test_replay', files('test_replay.c', '../../../src/pro
     '../../../src/programs/tool/errors.c'), memory_store,
   dependencies: [apply_dep, archive_dep, inspect_dep, local_dep, uv_dep, hiredis_tool_dep, threads_dep, check_dep])
 test('replay', test_replay, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
+test_cut = executable('test_cut', files('test_cut.c', '../../../src/programs/tool/errors.c',
+    '../../../src/programs/tool/times.c'), moment_files, render_files, memory_store, include_directories: inc,
+  dependencies: [archive_dep, local_dep, config_dep, datadir_dep, rdb_dep, batch_dep, hiredis_tool_dep, check_dep])
+test('cut', test_cut, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)

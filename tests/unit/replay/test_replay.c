@@ -164,7 +164,7 @@ static int replay(uint64_t index, uint32_t n_commands)
     if (catalog.n_bases == 0)
         ck_assert_int_eq(hf_archive_catalog_load(&archive, &catalog, &call), 0);
     memory.n_reads = 0;
-    return hf_replay(&(struct hf_moment){&catalog, hf_archive_base_for(&catalog, index), index, n_commands, 0},
+    return hf_replay(&(struct hf_moment){&catalog, hf_archive_base_for(&catalog, index), index, n_commands, 0, 0},
                      &options, &result, why, sizeof why);
 }
 
