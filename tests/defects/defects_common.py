@@ -11,8 +11,7 @@ defect("lease-expires-in-every-shard", "R202", "a shard ends a lease by its own 
        case="schedules test_r202_a_lock_outlives_the_time_of_a_lease_that_is_renewed_elsewhere")
 
 defect("new-session-has-ended", "R203", "a session that a shard has not received yet counts as ended",
-       (COMMANDS, "    return hf_stored_shard(cx->store) != 0 && id <",
-        "    return !$new-session-has-ended && hf_stored_shard(cx->store) != 0 && id <"),
+       (COMMANDS, " || id >= HF_SESSION_OF_NODES ||", " || $new-session-has-ended || id >= HF_SESSION_OF_NODES ||"),
        case="schedules test_r203_a_skipped_shard_does_not_report_a_new_session_as_ended")
 
 defect("users-skip-a-shard", "R201", "a change of users is acknowledged although a shard lacks it",
@@ -38,8 +37,8 @@ defect("canceled-child-follows-on", "R205", "the child of a canceled split appli
        case="test_common a_canceled_child_does_not_follow_its_successor")
 
 defect("common-log-is-unbounded", "R206", "the common log grows while a shard confirms nothing",
-       (COMMANDS, "    return adds && common_is_full(&head) &&",
-        "    return adds && !$common-log-is-unbounded && common_is_full(&head) &&"),
+       ("src/machine/command/common_head.c", "    return adds && hf_common_is_full(&head) &&",
+        "    return adds && !$common-log-is-unbounded && hf_common_is_full(&head) &&"),
        case="test_common the_log_is_bounded")
 
 defect("full-log-refuses-deletions", "R206", "a user cannot be deleted while the common log is full",

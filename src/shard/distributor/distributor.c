@@ -376,6 +376,7 @@ static enum demand demand_of_row(const struct hf_command *row, const struct hf_a
     case HF_OP_NODE_PASSWORD:
     case HF_OP_POINT_PAUSE:
     case HF_OP_VERIFIERS_ADD:
+    case OP_ALTER_BROKER:
         return DEMAND_STRICT;
     default:
         if (!(row->flags & HF_CMD_COMMON) || !(row->flags & HF_CMD_WRITE))
