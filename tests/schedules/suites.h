@@ -38,6 +38,7 @@ TCase *shard_cases(void);
 TCase *fork_cases(void);
 TCase *child_cases(void);
 TCase *slot_cases(void);
+TCase *topic_command_cases(void);
 TCase *point_cases(void);
 TCase *shard_archive_cases(void);
 TCase *placed_topic_cases(void);

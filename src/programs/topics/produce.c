@@ -3,6 +3,7 @@
 #include "topics/internal.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <inttypes.h>
 
@@ -100,16 +101,20 @@ static int count_partitions(struct producer *p)
     return code;
 }
 
-/* Chooses as the server would, if the records have different keys. Those without a key join the previous record. */
+/* Chooses as the server would, so that a retry reaches the same shard even if the topic has grown. Records without a
+ * key join the previous record. */
 static int choose_partitions(struct producer *p)
 {
     int64_t partition = p->partition != TOPICS_NO_PARTITION ? (int64_t)p->partition : NO_PARTITION;
-    bool chooses = partition == NO_PARTITION && run_length(p, 0) < p->n_batched;
-    int code = chooses ? count_partitions(p) : HF_TOOL_OK;
+    int code = partition == NO_PARTITION ? count_partitions(p) : HF_TOOL_OK;
+    struct hf_prng prng;
 
+    hf_prng_seed(&prng, (uint64_t)p->session + p->n_done);
     for (uint32_t i = 0; i < p->n_batched; i++) {
-        if (chooses && p->n_partitions != 0 && (p->records[i].key.exists || i == 0))
-            partition = (p->records[i].key.exists ? p->records[i].key.hash : (uint64_t)p->sequence) % p->n_partitions;
+        const struct topics_key *key = &p->records[i].key;
+
+        if (p->n_partitions != 0 && (key->exists || i == 0))
+            partition = (int64_t)((key->exists ? key->hash : hf_prng_next(&prng)) % p->n_partitions);
         p->records[i].partition = partition;
     }
     return code;

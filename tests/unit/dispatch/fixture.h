@@ -67,6 +67,7 @@ void check_prefix(struct request *r, const char *prefix);
 TCase *large_case(void);
 TCase *load_case(void);
 TCase *operate_case(void);
+TCase *placed_case(void);
 TCase *read_case(void);
 TCase *route_case(void);
 TCase *slot_case(void);

@@ -156,10 +156,10 @@ static const char *kind_of(const struct hf_command *row)
         return "every shard";
     if (row->flags & HF_CMD_COMMON)
         return "slot 0";
+    if (row->placing)
+        return "by the definition of its topic";
     if (row->slot)
         return "by its arguments";
-    if (row->doc.group == HF_GROUP_TOPIC)
-        return "topics";
     if (row->visit)
         return "by its keys and what it contains";
     return hf_command_has_keys(row) ? NULL : "any shard";
