@@ -36,6 +36,7 @@ import defects_zones  # noqa: F401
 import defects_common  # noqa: F401
 import defects_mesh  # noqa: F401
 import defects_route  # noqa: F401
+import defects_topic_commands  # noqa: F401
 import defects_fork  # noqa: F401
 import defects_shards  # noqa: F401
 import defects_slots  # noqa: F401

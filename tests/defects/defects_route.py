@@ -24,8 +24,8 @@ defect("misrouted-is-overtaken", "R231", "a lane answers the command after a mis
        case="unit_dispatch test_r231_a_lane_refuses_the_commands_after_a_misrouted_one")
 
 defect("new-map-at-once", "R231", "a route uses a new map while its lanes have commands",
-       (ROUTE, "        if (!are_lanes_empty(route, NULL))\n            return false;\n",
-        "        if (!are_lanes_empty(route, NULL) && !$new-map-at-once)\n            return false;\n"),
+       (ROUTE, "        if (!route_is_idle(route))\n            return false;\n",
+        "        if (!route_is_idle(route) && !$new-map-at-once)\n            return false;\n"),
        case="unit_dispatch test_r231_a_newer_map_waits_for_the_commands_in_flight")
 
 defect("moved-pop-starts-anew", "R232", "a blocked pop gets another sequence number in the child",
