@@ -223,6 +223,32 @@ def split(options: argparse.Namespace, rows: Table) -> None:
              verdict("none", not errors))
 
 
+def point(options: argparse.Namespace, rows: Table) -> None:
+    """Four shards of three voters, each of which receives 100 writes a second."""
+    with Sharded(4) as c:
+        first, seconds = c.leader_of(0)[0], 4 * options.seconds
+
+        def figures() -> list[float]:
+            metrics = dict(line.rsplit(" ", 1) for line in first.http("/metrics")[1].splitlines())
+            return [float(metrics[f"holdfast_archive_point_pause_seconds_{part}"]) for part in ("count", "sum")]
+
+        os.mkdir(f"{c.dir}/archive")
+        c.call("CONFIG", "SET", "archive", f"{c.dir}/archive", "archive-interval", 1000)
+        wait_for("the first restore point", lambda: first.call("HF.ARCHIVE", "SYNC"))
+        before = figures()
+        for load in [start_load(c.leader_of(shard)[0], c.key_in(shard), "-c", 1, "--rate", 100, "--time", seconds)
+                     for shard in range(4)]:
+            result(load)
+        first.call("HF.ARCHIVE", "SYNC")
+        busy = figures()
+        time.sleep(seconds)
+        n, n_idle = busy[0] - before[0], figures()[0] - busy[0]
+    ms = 1000 * (busy[1] - before[1]) / n
+    rows.add("Pause of writes for a restore point of 4 shards", f"{ms:.1f} ms, the mean of {n:.0f}",
+             verdict("20 ms", ms <= 20))
+    rows.add(f"Restore points in {seconds:.0f} intervals without writes", f"{n_idle:.0f}", verdict("none", not n_idle))
+
+
 def idle(options: argparse.Namespace, rows: Table) -> None:
     with Sharded(2, room=1) as c:
         members, spare = list(c.nodes), c.add_idle("a")
