@@ -29,7 +29,7 @@ class Dev:
 
     def __init__(self, *flags):
         self.dir = tempfile.mkdtemp(prefix="holdfast-test-")
-        self.port = harness.free_ports(5)
+        self.port = harness.free_ports(6)
         self.nodes = [f"127.0.0.1:{self.port + i}" for i in range(3)]
         self.env = {**CLEAN, "HOLDFASTD": os.path.abspath(HOLDFASTD), "HOLDFASTD_FLAGS": " ".join(flags),
                     "HOLDFAST_SERVER": ",".join(self.nodes)}

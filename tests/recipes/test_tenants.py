@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""examples/tenants: orders are atomic, tenants are separate, and each can be restored and removed alone."""
+"""examples/tenants: orders are atomic, tenants are separate, and each can be restored and removed alone, also after a
+split."""
 import json
 import os
 import sys
@@ -96,6 +97,7 @@ def test_the_life_of_two_tenants():
         assert "SQLITE_CONSTRAINT" in str(error_of(acme.order, "refund", "tea", -5))
 
         acme.query("DELETE FROM orders", command="SQL.EXEC")
+        dev.dev("up", "--shards", 2)
         other.order("late", "tea", 7)
         of_other.update(refund=-5, late=7)
         lines = operator.tool("log", "--sql-database", acme.name, "--json", "--quiet").stdout.splitlines()
