@@ -84,6 +84,9 @@ static bool spares_other_shards(const struct deletion *d)
         return hf_tool_fail(
             false, "cannot determine whether history %s is that of a shard: %s; nothing was deleted (see --force)",
             h->name, hf_strerror(h->place_rc));
+    if (h->place_rc != 0)
+        hf_tool_error("warning: history %s may be that of a shard, whose cluster then loses its restore points",
+                      h->name);
     if (is_replaced && !d->is_forced)
         return hf_tool_fail(
             false,

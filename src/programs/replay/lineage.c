@@ -62,7 +62,7 @@ int hf_lineage_load(const struct hf_archive *a, struct hf_slice names, struct hf
         memcpy(h->name, one.history, sizeof h->name);
         h->cluster = i;
         rc = hf_archive_shard_get(&one, &h->place, call);
-        if (rc != 0 && !hf_archive_is_permanent(rc))
+        if (rc != 0 && rc != HF_E_PERM && !hf_archive_is_permanent(rc)) /* it may be another cluster's folder */
             return rc;
         h->is_sharded = rc == 0;
         h->place_rc = rc == HF_E_NOENT ? 0 : rc;

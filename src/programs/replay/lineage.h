@@ -8,7 +8,7 @@ struct hf_history {
     char name[HF_ARCHIVE_HISTORY_SIZE];
     bool is_sharded;               /* its cluster has had several shards */
     struct hf_archive_shard place; /* zero unless is_sharded */
-    int place_rc;                  /* a permanent error other than HF_E_NOENT that has kept `place` from being read */
+    int place_rc;                  /* the error if `place` may exist, but cannot be read */
     size_t cluster;                /* equal in the histories of one cluster, also across the recovery of a shard */
     const struct hf_archive_catalog *catalog; /* NULL unless it is selected */
 };
