@@ -139,17 +139,19 @@ END_TEST
 START_TEST(test_r346_no_point_precedes_the_base_of_a_child)
 {
     struct sim *s = begin_one(1, 1, "500", 34600);
+    struct topics_answer synced;
 
     story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
-    story_hang(s, &s->nodes[1], "hf-base", 100000);
+    story_hang(s, &s->nodes[1], "hf-base", 16000);
     story_continue(s, STORY_RESUMED);
     story_connect(s, 0, &s->nodes[0]);
     keep_writing(s, "{d}k", 3);
     ck_assert_uint_eq(n_objects(s, &s->nodes[0], HF_ARCHIVE_POINT), 0);
     ck_assert_uint_eq(point_of(&s->nodes[0]).id, 0);
-    ck_assert_str_eq(topics_ask_at(s, &s->nodes[1], "HF.ARCHIVE SYNC"),
+    story_connect(s, ASKER, &s->nodes[1]);
+    topics_send(s, ASKER, &synced, "HF.ARCHIVE SYNC");
+    ck_assert_str_eq(topics_await(s, &synced, WAIT_MS),
                      "TIMEOUT no restore point was stored: shard 1 has no base backup yet");
-    story_hang(s, &s->nodes[1], "hf-base", 0);
     synchronize(s, &s->nodes[1]);
     ck_assert_uint_eq(last_point(s).n_shards, 2);
     story_end(s);
@@ -162,14 +164,13 @@ START_TEST(test_r346_a_point_waits_for_the_log_of_every_shard)
     struct sim *s = begin_two(1, 0, "500", 34601);
     uint64_t before = last_point(s).shards[0].index, id;
 
-    story_hang(s, &s->nodes[1], "hf-archive", 100000);
+    story_hang(s, &s->nodes[1], "hf-archive", 19000);
     keep_writing(s, "{d}k", 2);
     id = point_of(&s->nodes[0]).id;
     keep_writing(s, "{d}k", 15);
     ck_assert_uint_eq(last_point(s).shards[0].index, before);
     ck_assert_uint_eq(point_of(&s->nodes[0]).id, id);
     ck_assert_uint_eq(status_of(&s->nodes[1]).summary->shards[1].condition, HF_ARCHIVER_LAGGING);
-    story_hang(s, &s->nodes[1], "hf-archive", 0);
     story_until(s, 100, last_point(s).shards[0].index > before);
     story_end(s);
 }
@@ -179,6 +180,14 @@ static void shorten_retention(struct sim *s)
 {
     topics_set(s, "archive-base-interval", "1");
     topics_set(s, "archive-retention", "3");
+}
+
+/* Frequent bases would make the end of the story slow. */
+static void end_retention(struct sim *s)
+{
+    topics_set(s, "archive-base-interval", "86400");
+    topics_set(s, "archive-retention", "0");
+    story_end(s);
 }
 
 START_TEST(test_r347_the_last_point_stays_restorable_while_a_shard_is_down)
@@ -204,7 +213,7 @@ START_TEST(test_r347_the_last_point_stays_restorable_while_a_shard_is_down)
     ck_assert_uint_lt(n_objects(s, &s->nodes[0], HF_ARCHIVE_POINT), 10);
     for (unsigned i = 0; i < 3; i++)
         ck_assert_uint_lt(n_objects(s, &s->nodes[i], HF_ARCHIVE_BASE), 9);
-    story_end(s);
+    end_retention(s);
 }
 END_TEST
 
@@ -215,17 +224,15 @@ START_TEST(test_r347_the_moment_before_the_first_split_stays_restorable)
 
     shorten_retention(s);
     story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
-    story_hang(s, &s->nodes[1], "hf-base", 100000);
+    story_hang(s, &s->nodes[1], "hf-base", 11000);
     story_continue(s, STORY_RESUMED);
     story_connect(s, 0, &s->nodes[0]);
-    keep_writing(s, "{b}k", 12);
+    keep_writing(s, "{b}k", 9);
     status = status_of(&s->nodes[0]);
     ck_assert_uint_eq(status.progress.newest_index, s->nodes[1].shard->fork_index - 1);
     ck_assert_uint_le(status.progress.oldest_index, status.progress.newest_index);
-    story_hang(s, &s->nodes[1], "hf-base", 0);
-    keep_writing(s, "{b}k", 8);
-    ck_assert_uint_gt(status_of(&s->nodes[0]).progress.oldest_index, status.progress.newest_index);
-    story_end(s);
+    story_until(s, 500, status_of(&s->nodes[0]).progress.oldest_index > status.progress.newest_index);
+    end_retention(s);
 }
 END_TEST
 
@@ -313,11 +320,10 @@ START_TEST(test_r351_a_sync_of_one_shard_fails_after_the_first_split)
     struct topics_answer synced;
 
     story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
-    story_hang(s, &s->nodes[0], "hf-archive", 100000);
+    story_hang(s, &s->nodes[0], "hf-archive", 3000);
     story_connect(s, ASKER, &s->nodes[0]);
     topics_send(s, ASKER, &synced, "HF.ARCHIVE SYNC");
     story_continue(s, STORY_RESUMED);
-    story_hang(s, &s->nodes[0], "hf-archive", 0);
     story_assert_begins(topics_await(s, &synced, WAIT_MS), "TIMEOUT");
     story_end(s);
 }

@@ -140,9 +140,11 @@ struct hf_archive hf_sim_archive_open(struct sim *s, const struct node *n)
     return archive;
 }
 
+/* `archive` has the history of shard 0. */
 static struct hf_archive history_of(struct hf_archive archive, const struct shard *sh)
 {
-    hf_format_hex(archive.history, sh->incarnation, sizeof sh->incarnation);
+    if (sh->parent)
+        hf_format_hex(archive.history, sh->incarnation, sizeof sh->incarnation);
     return archive;
 }
 

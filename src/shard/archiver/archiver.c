@@ -284,6 +284,7 @@ void hf_archiver_on_setting(void *data, struct hf_slice name, struct hf_slice va
         return;
     }
     if (hf_slice_is(name, HF_SETTING_MAP) && is_on(a) && a->led_term != 0) {
+        archiver_bases_on_map(a->bases);
         archiver_review(a);
         return;
     }

@@ -797,6 +797,12 @@ void archiver_bases_wake(struct bases *b)
         advance_at(b, 0);
 }
 
+void archiver_bases_on_map(struct bases *b)
+{
+    if (!b->watch.target && b->archiver->findings.n_others != 0)
+        b->watch.has_checksum = false;
+}
+
 bool archiver_bases_lead_to_end(const struct bases *b)
 {
     return b->current && !lacks_base(b);

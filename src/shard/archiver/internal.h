@@ -226,6 +226,8 @@ void archiver_bases_begin(struct bases *b, struct target *t);
 void archiver_bases_end(struct bases *b);
 /* The policy, durable_index, progress.run_index (after a gap) or progress.bases_requested has changed. */
 void archiver_bases_wake(struct bases *b);
+/* The map has changed, so another history may now be one of this cluster. */
+void archiver_bases_on_map(struct bases *b);
 /* Whether this node writes the archive, and knows that a base leads to the end of the log. */
 bool archiver_bases_lead_to_end(const struct bases *b);
 /* Called after archiver_bases_end; ends the threads, before the snapshots are closed. */

@@ -101,7 +101,7 @@ static uint64_t now_ms(const struct points *p)
 static void set_text(struct points *p, char *field, const char *text)
 {
     p->has_news |= strcmp(field, text) != 0;
-    snprintf(field, HF_ARCHIVER_ERROR_BYTES, "%s", text);
+    snprintf(field, HF_ARCHIVER_ERROR_BYTES, "%.*s", (int)HF_ARCHIVER_ERROR_BYTES - 1, text);
 }
 
 /* ---- requests -------------------------------------------------------------------------------------- */
@@ -432,8 +432,9 @@ static void on_stored(struct hf_job *job)
     p->target = NULL;
     if (p->step != STORING)
         return;
+    if (strcmp(s->error, p->a->errors[ACTIVITY_POINT]) == 0) /* no shard has another error */
+        set_text(p, s->error, p->rc != 0 ? p->call.why : "");
     archiver_report(p->a, ACTIVITY_POINT, p->rc != 0 ? p->call.why : NULL);
-    set_text(p, s->error, p->rc != 0 ? p->call.why : s->error);
     if (p->rc != 0) {
         fail_syncs(p, p->call.why);
         conclude(p, "shard 0 cannot store it");

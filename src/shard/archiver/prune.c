@@ -134,22 +134,23 @@ int archiver_glance(const struct hf_archive *a, struct glance glance, uint32_t *
 
 /* ---- restore points ------------------------------------------------------------------------------ */
 
-/* Sets p->points.kept and *at to the last point that is old enough by both clocks. Log time ascends. */
+/* Sets p->points.kept and *at to the last point that is old enough by both clocks. Log time ascends.
+ * After a jump of the wall clock, the result may be an earlier one. */
 static int find_kept_point(struct pruning *p, const struct hf_archive_points *list, size_t *at,
                            struct hf_object_call *call)
 {
     int64_t retention_ms = (int64_t)p->retention_ms;
-    size_t low = 0, high = 0;
+    size_t low = 0, high = list->n;
 
-    while (high < list->n && (int64_t)list->at[high].id <= p->wall_ms - retention_ms)
-        high++;
+    while (high > 0 && (int64_t)list->at[high - 1].id > p->wall_ms - retention_ms)
+        high--;
     for (size_t i = high - 1; low < high; i = low + (high - low) / 2) {
         struct hf_archive_point point;
         int rc = hf_archive_point_get(p->archive, &list->at[i], &point, call);
 
         if (rc != 0 && !hf_archive_is_permanent(rc))
             return rc;
-        if (rc == 0 && point.log_ms <= p->log_ms - retention_ms) {
+        if (rc == 0 && point.log_ms <= p->log_ms - retention_ms && point.time_ms <= p->wall_ms - retention_ms) {
             p->points.kept = point;
             *at = i;
             low = i + 1;

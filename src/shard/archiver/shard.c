@@ -423,7 +423,8 @@ void archiver_shard_tick(struct hf_archiver *a)
 
 void archiver_shard_forget(struct hf_archiver *a)
 {
-    memset(&a->summary, 0, sizeof a->summary);
+    /* A shard that misses the change of the setting still compares the serial numbers. */
+    a->summary = (struct hf_archiver_summary){.serial = a->summary.serial};
     expire_forwards(a, UINT64_MAX);
     archiver_points_forget(a->points);
 }
