@@ -176,18 +176,14 @@ START_TEST(test_r346_a_point_waits_for_the_log_of_every_shard)
 }
 END_TEST
 
-static void shorten_retention(struct sim *s)
+/* Shards 0 and 1 get a new base in each second, even while another one is down. */
+static void keep_taking_bases(struct sim *s, unsigned seconds)
 {
-    topics_set(s, "archive-base-interval", "1");
-    topics_set(s, "archive-retention", "3");
-}
-
-/* Frequent bases would make the end of the story slow. */
-static void end_retention(struct sim *s)
-{
-    topics_set(s, "archive-base-interval", "86400");
-    topics_set(s, "archive-retention", "0");
-    story_end(s);
+    for (unsigned i = 0; i < seconds; i++) {
+        ck_assert_str_eq(topics_ask(s, 0, "SET {b}k %u", i), "OK");
+        keep_writing(s, "{d}k", 1);
+        (void)topics_ask(s, 0, "HF.ARCHIVE BASE");
+    }
 }
 
 START_TEST(test_r347_the_last_point_stays_restorable_while_a_shard_is_down)
@@ -197,23 +193,22 @@ START_TEST(test_r347_the_last_point_stays_restorable_while_a_shard_is_down)
 
     story_assign(s, 1, 2, 1);
     story_split(s, 1, "12288-16383", 2, 1, STORY_COMPLETE);
-    shorten_retention(s);
+    topics_set(s, "archive-retention", "3");
     synchronize(s, &s->nodes[2]);
     story_crash(s, &s->nodes[2]);
     story_run(s, 1000);
     point = last_point(s);
-    for (unsigned i = 0; i < 6; i++)
-        keep_writing(s, i % 2 ? "{b}k" : "{d}k", 2);
+    keep_taking_bases(s, 12);
     ck_assert_uint_eq(point.n_shards, 3);
     ck_assert_uint_eq(last_point(s).shards[0].index, point.shards[0].index);
     ck_assert_uint_eq(n_objects(s, &s->nodes[0], HF_ARCHIVE_POINT), 1);
     ck_assert_uint_gt(n_objects(s, &s->nodes[1], HF_ARCHIVE_BASE), 9);
     story_start(s, &s->nodes[2]);
-    keep_writing(s, "{d}k", 10);
+    keep_taking_bases(s, 10);
     ck_assert_uint_lt(n_objects(s, &s->nodes[0], HF_ARCHIVE_POINT), 10);
     for (unsigned i = 0; i < 3; i++)
         ck_assert_uint_lt(n_objects(s, &s->nodes[i], HF_ARCHIVE_BASE), 9);
-    end_retention(s);
+    story_end(s);
 }
 END_TEST
 
@@ -222,17 +217,17 @@ START_TEST(test_r347_the_moment_before_the_first_split_stays_restorable)
     struct sim *s = begin_one(1, 1, "500", 34701);
     struct hf_archiver_status status;
 
-    shorten_retention(s);
+    topics_set(s, "archive-retention", "3");
     story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
-    story_hang(s, &s->nodes[1], "hf-base", 11000);
+    story_hang(s, &s->nodes[1], "hf-base", 12000);
     story_continue(s, STORY_RESUMED);
     story_connect(s, 0, &s->nodes[0]);
-    keep_writing(s, "{b}k", 9);
+    keep_taking_bases(s, 9);
     status = status_of(&s->nodes[0]);
     ck_assert_uint_eq(status.progress.newest_index, s->nodes[1].shard->fork_index - 1);
     ck_assert_uint_le(status.progress.oldest_index, status.progress.newest_index);
     story_until(s, 500, status_of(&s->nodes[0]).progress.oldest_index > status.progress.newest_index);
-    end_retention(s);
+    story_end(s);
 }
 END_TEST
 

@@ -29,6 +29,8 @@
 #define VOID_MS_MIN 1000u
 #define VOID_MS_MAX 30000u
 
+#define ERR_BASE "UNKNOWN outcome: not all shards have confirmed the request for a base"
+
 enum step { IDLE, ASKING, PAUSING, RESUMING, FLUSHING, STORING, TELLING };
 
 struct point {
@@ -137,11 +139,13 @@ static void succeed(struct points *p, enum call_kind kind, uint64_t up_to, uint6
     hf_buf_free(&bytes);
 }
 
-static void fail_syncs(struct points *p, const char *why)
+/* For the requests that preceded the round. */
+static void fail(struct points *p, enum call_kind kind, const char *why)
 {
     HF_LIST_EACH_SAFE (struct waiter, w, &p->waiters, in_waiters) {
-        if (w->kind == CALL_SYNC_ALL && w->number <= p->n_seen) {
-            hf_reply_errorf(&w->req->reply, "ERR the log cannot be archived: %s", why);
+        if (w->kind == kind && w->number <= p->n_seen) {
+            hf_reply_errorf(&w->req->reply, "%s: %s",
+                            kind == CALL_BASE_ALL ? ERR_BASE : "ERR the log cannot be archived", why);
             finish(p, w);
         }
     }
@@ -152,10 +156,8 @@ static void expire(struct points *p, uint64_t at_ms, const char *why)
     HF_LIST_EACH_SAFE (struct waiter, w, &p->waiters, in_waiters) {
         if (at_ms < w->deadline_ms)
             continue;
-        hf_reply_errorf(&w->req->reply,
-                        w->kind == CALL_BASE_ALL ? "UNKNOWN outcome: not all shards have confirmed the request: %s"
-                                                 : "TIMEOUT no restore point was stored: %s",
-                        why);
+        hf_reply_errorf(&w->req->reply, "%s: %s",
+                        w->kind == CALL_BASE_ALL ? ERR_BASE : "TIMEOUT no restore point was stored", why);
         finish(p, w);
     }
 }
@@ -384,6 +386,8 @@ static void show_reports(struct points *p)
     }
     if (have_all_replied && p->kind == CALL_BASE)
         succeed(p, CALL_BASE_ALL, p->n_seen, ++s->bases_requested);
+    else if (p->kind == CALL_BASE) /* another attempt would repeat the bases of the other shards */
+        fail(p, CALL_BASE_ALL, "one is unreachable");
 }
 
 /* Returns false after concluding the round, unless the first n shards are ready. */
@@ -400,7 +404,7 @@ static bool check_shards(struct points *p, uint64_t n)
 
     for (uint32_t id = 0; id < n && p->kind == CALL_FLUSH; id++)
         if (s->shards[id].condition == HF_ARCHIVER_FAILING)
-            fail_syncs(p, s->error);
+            fail(p, CALL_SYNC_ALL, s->error);
     for (uint32_t id = 0; id < n; id++) {
         uint64_t condition = s->shards[id].condition;
         const char *detail = condition == HF_ARCHIVER_UNREACHABLE ? p->reports[id].error : "";
@@ -436,7 +440,7 @@ static void on_stored(struct hf_job *job)
         set_text(p, s->error, p->rc != 0 ? p->call.why : "");
     archiver_report(p->a, ACTIVITY_POINT, p->rc != 0 ? p->call.why : NULL);
     if (p->rc != 0) {
-        fail_syncs(p, p->call.why);
+        fail(p, CALL_SYNC_ALL, p->call.why);
         conclude(p, "shard 0 cannot store it");
         return;
     }
