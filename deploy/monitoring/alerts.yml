@@ -415,11 +415,23 @@ groups:
           max by (cluster) (holdfast_archive_enabled) == 1
           unless min by (cluster) (holdfast_archive_lag_seconds - holdfast_archive_interval_seconds
             and holdfast_archive_newest_index > 0) < 60
+          unless max by (cluster) (holdfast_shards) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: Recent writes cannot be restored from the archive
           description: "`holdfast archive status` shows the newest restorable moment and the reason."
+      - alert: HoldfastRestorePointOld
+        # Also after a split, until the new shard has a base backup. The last point of an idle cluster does not age.
+        expr: |
+          max by (cluster) (holdfast_archive_enabled) == 1 and max by (cluster) (holdfast_shards) > 1
+          unless min by (cluster) (holdfast_archive_lag_seconds - holdfast_archive_interval_seconds
+            and holdfast_archive_newest_index > 0) < 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The last restore point of the archive lacks recent writes
+          description: "`holdfast archive status` names the shard that delays the next one."
       - alert: HoldfastArchiveFails
         expr: max by (cluster) (holdfast_archive_failing) == 1
         for: 15m
@@ -448,7 +460,10 @@ groups:
           description: "`holdfast archive status` names the topics and offsets."
       - alert: HoldfastArchiveBaseOverdue
         expr: |
-          time() - max by (cluster) (holdfast_archive_last_base_seconds > 0)
+          time() - (
+            min by (cluster) (max by (cluster, shard) (
+              (holdfast_archive_last_base_seconds > 0) * on (cluster, instance) group_left (shard) holdfast:node))
+            or max by (cluster) (holdfast_archive_last_base_seconds > 0))
             > 2 * max by (cluster) (holdfast_archive_base_interval_seconds)
         for: 1h
         labels: {severity: warning}

@@ -162,6 +162,7 @@ def test_rebalance_returns_when_an_encrypted_archive_has_the_new_shard():
             start_archive(c, store, "archive-interval", 60000)
             for machine in "abc":
                 c.add_idle(machine)
+            wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 3)
             code, out, errors = tool("rebalance", "--shards", 2, *at(c.nodes[0]))
             assert code == 0, (out, errors)
             rows = shard_rows(c.leader_of(0))

@@ -383,6 +383,11 @@ tests:
       - {series: 'holdfast_archive_failing{cluster="new", instance="b"}', values: 0x40}
       - {series: 'holdfast_archive_unusable{cluster="new", instance="c"}', values: 1x40}
       - {series: 'holdfast_archive_lost_segments{cluster="new", instance="b"}', values: 0x15 2x25}
+      - {series: 'holdfast_archive_enabled{cluster="split", instance="e"}', values: 1x40}
+      - {series: 'holdfast_shards{cluster="split", instance="e"}', values: 2x40}
+      - {series: 'holdfast_archive_newest_index{cluster="split", instance="e"}', values: 9x40}
+      - {series: 'holdfast_archive_lag_seconds{cluster="split", instance="e"}', values: 3x10 60+60x30}
+      - {series: 'holdfast_archive_interval_seconds{cluster="split", instance="e"}', values: 5x40}
       - {series: 'holdfast_archive_enabled{cluster="off", instance="d"}', values: 0x40}
       - {series: 'holdfast_archive_newest_index{cluster="off", instance="d"}', values: 0x40}
     alert_rule_test:
@@ -400,6 +405,14 @@ tests:
             exp_annotations:
               summary: Recent writes cannot be restored from the archive
               description: "`holdfast archive status` shows the newest restorable moment and the reason."
+      - {alertname: HoldfastRestorePointOld, eval_time: 20m, exp_alerts: []}
+      - alertname: HoldfastRestorePointOld
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: split}
+            exp_annotations:
+              summary: The last restore point of the archive lacks recent writes
+              description: "`holdfast archive status` names the shard that delays the next one."
       - {alertname: HoldfastArchiveFails, eval_time: 20m, exp_alerts: []}
       - alertname: HoldfastArchiveFails
         eval_time: 30m

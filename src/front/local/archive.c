@@ -32,7 +32,8 @@ static const struct hf_command archive_subcommands[] = {
                 .summary = "Returns a map: archive and history; index and time of the newest and the oldest restorable "
                            "moment, of the end of the archived log and of the last base; the last gap; the leader's "
                            "error, and this node's own (node-error). Times are Unix times in milliseconds, and 0 means "
-                           "none.",
+                           "none. With several shards, the newest moment is the last restore point, and the map also "
+                           "has the state of each shard and the obstacle to the next point.",
                 .since = "0.3.0",
                 .complexity = "O(1)",
                 .args = ""},
@@ -45,7 +46,7 @@ static const struct hf_command archive_subcommands[] = {
         .audit = {.kind = HF_AUDIT_BACKUP},
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary =
-                    "Requests a base backup in the archive now, and returns the number of the request. The attempt "
+                    "Requests a base backup of every shard now, and returns the number of the request. The attempt "
                     "has ended when bases-ended of HF.ARCHIVE STATUS reaches that number.",
                 .since = "0.3.0",
                 .complexity = "O(1); the base is O(N) with N the size of the state",
@@ -57,8 +58,10 @@ static const struct hf_command archive_subcommands[] = {
         .flags = HF_CMD_OPERATE | HF_CMD_LOADING | HF_CMD_ADMIN,
         .operate = operate_archive_sync,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Waits up to 10 seconds until every write that was acknowledged before is in the archive, "
-                           "and returns the last archived index.",
+                .summary =
+                    "Waits up to 10 seconds until every write that was acknowledged before is in the archive, "
+                    "and returns the last archived index. With several shards, it waits for a restore point, and "
+                    "returns its index in shard 0.",
                 .since = "0.3.0",
                 .complexity = "O(N) with N the size of the entries that are not archived yet",
                 .args = ""},

@@ -810,7 +810,7 @@ static void add_listeners(struct hf_replica *node)
         {node->broker, hf_broker_on_role, NULL, NULL},
         {node->archiver, hf_archiver_on_role, hf_archiver_on_setting, hf_archiver_on_durable},
         {node->evictor, hf_evictor_on_role, hf_evictor_on_setting, NULL},
-        {node->tables, hf_tables_on_role, NULL, NULL},
+        {node->tables, hf_tables_on_role, hf_tables_on_setting, NULL},
         {node->quota, hf_quota_on_role, hf_quota_on_setting, NULL},
         {node->splitter, hf_splitter_on_role, hf_splitter_on_setting, hf_splitter_on_durable},
     };

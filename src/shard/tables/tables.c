@@ -1,6 +1,7 @@
 /* tables.c: connects the writers and the readers to dispatch. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/point.h"
 #include "tables/readers.h"
 #include "tables/versions.h"
 #include "tables/writer.h"
@@ -84,6 +85,13 @@ void hf_tables_on_role(void *data, uint64_t led_term)
 
     hf_versions_exchange(t->versions);
     hf_sql_writers_on_role(t->writers, led_term);
+}
+
+/* A writer that has waited for a restore point would otherwise continue only at its next poll. */
+void hf_tables_on_setting(void *data, struct hf_slice name, struct hf_slice value)
+{
+    if (hf_slice_is(name, HF_SETTING_OWN_POINT) && hf_point_parse(value).until_ms == 0)
+        hf_sql_writers_wake(((struct hf_tables *)data)->writers);
 }
 
 void hf_tables_on_link_up(struct hf_tables *t, uint64_t member)

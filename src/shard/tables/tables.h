@@ -41,10 +41,11 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
 /* Takes effect from the next request on. */
 void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limits);
 
-/* The functions below accept NULL, except for hf_tables_on_role. */
+/* The functions below accept NULL, except for hf_tables_on_role and hf_tables_on_setting. */
 
 /* led_term is 0 unless this node is the leader. */
 void hf_tables_on_role(void *data, uint64_t led_term);
+void hf_tables_on_setting(void *data, struct hf_slice name, struct hf_slice value);
 void hf_tables_on_link_up(struct hf_tables *t, uint64_t member);
 void hf_tables_on_message(struct hf_tables *t, uint64_t member, struct hf_slice payload);
 /* The version of a member's SQLite, such as 3040001 for 3.40.1, or 0 if it is unknown. Member 0 is this node. */
