@@ -121,7 +121,7 @@ LAYERS = {
                 "common placement script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
-                  "dialect entry pipeline shell sql store topic uv",
+                  "dialect entry group pipeline shell sql store topic uv",
         "database": "tool data import shell pipeline store",
         "rebalance": "tool entry",
         "topics": "tool batch",
@@ -157,6 +157,7 @@ PUBLIC = {
 
     "command": "args carrier client common_head doc events feed follow hidden limit local_ops metrics monitor nest "
                "operation ops pause placed point redis resource rows shortage slot status stored_map subscription usage",
+    "archive": "point",
     "rdb": "file_write",
     "acl": "kafka passwords rights",
     "coord": "edit",
@@ -185,9 +186,9 @@ PUBLIC = {
     "config": "keep lines processes",
     "tool": "archive_status cli client info input local options secure shards sql_database stop times tools",
     "follow": "apply compare cut source",
-    "replay": "applier moment",
+    "replay": "applier cut moment",
     "shell": "csv_import load print session split",
-    "data": "backup_file backup_set fence offline segments state_file",
+    "data": "backup_file backup_set fence offline segments sharded state_file",
     "import": "copy",
 }
 # Each library is known to these folders or layers only.
