@@ -66,11 +66,6 @@ defect("sessions-end-during-a-split", "R313", "the members of a group are expell
         "        if (!$sessions-end-during-a-split)\n            renew_if_waiting(h, g);\n"),
        case="schedules test_r313_a_session_outlasts_the_wait_for_a_split")
 
-defect("group-timeout-is-lost-in-a-split", "R313", "a rebalance whose timeout passes during a split never ends",
-       ("src/machine/group/timeouts.c", "        if (ownership == HF_WAITING && again_ms < 0)\n",
-        "        if (ownership == HF_WAITING && again_ms < 0 && !$group-timeout-is-lost-in-a-split)\n"),
-       case="schedules test_r313_a_waiting_join_follows_its_group")
-
 defect("pending-offsets-leave-shard-0", "R314", "the first split moves a group that has pending offsets",
        (SHARDS, "    if (hf_transaction_has_tagged_group(cx->store, t))\n",
         "    if (hf_transaction_has_tagged_group(cx->store, t) && !$pending-offsets-leave-shard-0)\n"),

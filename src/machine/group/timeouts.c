@@ -7,7 +7,6 @@
 #define TICK_GROUPS_MAX     64u        /* in one command */
 #define TICK_OFFSETS_SOFT   2000u      /* of those groups */
 #define SESSIONS_BYTES_SOFT (1u << 20) /* of one reply */
-#define WAITING_RECHECK_MS  250        /* the feed does not report the end of a split */
 
 /* ---- deadlines and expiry ------------------------------------------------------------------------ */
 
@@ -19,7 +18,6 @@ static int64_t retention_ms(struct hf_store *s)
 /* Appends the names of as many due groups as fit into one command. Returns the time until the next round, or -1. */
 static int64_t find_due(struct hf_store *s, int64_t now_ms, struct hf_reply *names, uint32_t *n)
 {
-    int64_t again_ms = -1;
     uint64_t n_offsets = 0;
     struct group_text name;
     struct hf_item item;
@@ -29,24 +27,19 @@ static int64_t find_due(struct hf_store *s, int64_t now_ms, struct hf_reply *nam
          *n < TICK_GROUPS_MAX && n_offsets < TICK_OFFSETS_SOFT && hf_store_item_at(s, GROUP_KEY_TICKS, rank, &item);
          rank++) {
         int64_t left_ms = (int64_t)hf_item_score(&item) - now_ms;
-        enum hf_ownership ownership;
 
         if (left_ms > 0)
-            return again_ms >= 0 && again_ms < left_ms ? again_ms : left_ms;
+            return *n != 0 ? 0 : left_ms;
         group_text_set(&name, item.name);
-        ownership = group_ownership(s, group_text(&name));
-        if (ownership == HF_WAITING && again_ms < 0)
-            again_ms = WAITING_RECHECK_MS;
-        if (ownership != HF_OWNED)
+        if (group_ownership(s, group_text(&name)) != HF_OWNED) /* the end of a split begins a round (R308) */
             continue;
         group_open_to_read(&g, s, group_text(&name));
         n_offsets += group_offsets_count(&g);
         hf_reply_bulk(names, g.name);
         group_close(&g);
-        again_ms = 0;
         ++*n;
     }
-    return again_ms;
+    return *n != 0 ? 0 : -1;
 }
 
 void group_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
