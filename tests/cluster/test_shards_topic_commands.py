@@ -44,14 +44,6 @@ def ask(server, *command):
     return decoded(pipeline(server, ("HELLO", 3), command)[1])
 
 
-def records(node, topic, partition=0):
-    return decoded(node.call("HF.FETCH", topic, partition, "FIRST", "COUNT", 1000000))[0][2]
-
-
-def values(node, topic, partition=0):
-    return [record[3] for record in records(node, topic, partition)]
-
-
 def ends(node, topic):
     return [row["end"] for row in ask(node, "HF.TOPIC", "OFFSETS", topic)]
 
@@ -173,15 +165,16 @@ def live_through_a_split(prefix):
         typist.stdin.flush()
 
     def transact(n):
-        replies = converse(atomic, ("MULTI",), ("INCR", tenant), ("SQL.EXEC", "DATABASE", tenant, "INSERT INTO a VALUES (1)"),
+        replies = converse(atomic, ("MULTI",), ("INCR", tenant),
+                           ("SQL.EXEC", "DATABASE", tenant, "INSERT INTO a VALUES (1)"),
                            ("HF.PRODUCE", tenant, "VALUE", n), ("EXEC",), ("EVAL", SCRIPT, 1, tenant, tenant))
         assert replies[4][0::2] == [2 * n + 1, [0, 3 * n + 1]] and replies[5] == [0, 3 * n + 2], replies
 
     waiter.send("HF.FETCH", quiet, 0, "END", "BLOCK", 0)
     wait_for("the fetch to block", lambda: int(node.info("clients")["blocked_clients"]) == 1)
     followed = []
-    with subprocess.Popen([HOLDFAST, "produce", *at(node), "--timeout", "60000", "-K", ":", typed], stdin=subprocess.PIPE,
-                          text=True) as typist, \
+    with subprocess.Popen([HOLDFAST, "produce", *at(node), "--timeout", "60000", "-K", ":", typed],
+                          stdin=subprocess.PIPE, text=True) as typist, \
             subprocess.Popen([HOLDFAST, "consume", *at(node), "--timeout", "60000", "--json", "-f", typed],
                              stdout=subprocess.PIPE, text=True) as follower:
         try:
@@ -217,12 +210,14 @@ def test_every_port_serves_every_partition():
     nodes = world.with_shards(3)
     servers = nodes + [Remote(node.cluster_port) for node in nodes]
     assert "creates no topic" in ask(nodes[1], "HF.PRODUCE", "wide", "VALUE", 1)
-    replies = pipeline(nodes[1], ("HF.TOPIC", "CREATE", "wide", "PARTITIONS", 8), ("HF.PRODUCE", "wide", "KEY", "foobar", "VALUE", 1))
+    replies = pipeline(nodes[1], ("HF.TOPIC", "CREATE", "wide", "PARTITIONS", 8),
+                       ("HF.PRODUCE", "wide", "KEY", "foobar", "VALUE", 1))
     assert replies[1] == [6, 0]  # as Kafka's Java client
     assert ask(nodes[0], "HF.TOPIC", "TRIM", "wide", 6, "END") == 1
     for i, server in enumerate(servers):
         replies = pipeline(server, *(command for p in range(8) for command in (
-            ("HF.PRODUCE", "wide", "PARTITION", p, "TIMESTAMP", 1000 + i, "VALUE", i), ("HF.FETCH", "wide", p, i + (p == 6)))))
+            ("HF.PRODUCE", "wide", "PARTITION", p, "TIMESTAMP", 1000 + i, "VALUE", i),
+            ("HF.FETCH", "wide", p, i + (p == 6)))))
         assert [reply[0][2][0][3] for reply in replies[1::2]] == [b"%d" % i] * 8
     for server in servers:
         rows = ask(server, "HF.TOPIC", "OFFSETS", "wide")
@@ -241,7 +236,8 @@ def test_every_port_serves_every_partition():
         assert ask(server, "HF.PRODUCE", "no topic", "VALUE", 1).startswith("ERR")
     assert {reply[0] for reply in pipeline(nodes[0], *[("HF.PRODUCE", "wide", "VALUE", 1)] * 300)} == set(range(8))
     nodes[0].call("HF.TOPIC", "CREATE", "copy", "PARTITIONS", 4)
-    assert [ask(nodes[0], "HF.TOPIC", "RESTORE", "copy", p, 10 + p) for p in range(4)] == ends(nodes[2], "copy") == [10, 11, 12, 13]
+    restored = [ask(nodes[0], "HF.TOPIC", "RESTORE", "copy", p, 10 + p) for p in range(4)]
+    assert restored == ends(nodes[2], "copy") == [10, 11, 12, 13]
 
     with contextlib.closing(nodes[0].conn()) as conn:
         client = conn.call("CLIENT", "ID")
@@ -255,9 +251,11 @@ def test_a_topic_that_changes_is_routed_by_its_new_definition():
     nodes = world.with_shards(3)
     for shard in (1, 2, 0):
         tag = name_in(shard, "tag")
-        pipeline(nodes[0], ("HF.TOPIC", "DELETE", "again"), ("HF.TOPIC", "CREATE", "again", "SET", "placement.tag", tag))
+        pipeline(nodes[0], ("HF.TOPIC", "DELETE", "again"),
+                 ("HF.TOPIC", "CREATE", "again", "SET", "placement.tag", tag))
         for i, node in enumerate(nodes):
-            assert pipeline(node, ("MULTI",), ("INCR", tag), ("HF.PRODUCE", "again", "VALUE", i), ("EXEC",))[3] == [i + 1, [0, i]]
+            replies = pipeline(node, ("MULTI",), ("INCR", tag), ("HF.PRODUCE", "again", "VALUE", i), ("EXEC",))
+            assert replies[3] == [i + 1, [0, i]]
         assert ask(nodes[0], "HF.TOPIC", "OFFSETS", "again")[0]["shard"] == shard
     nodes[0].call("HF.TOPIC", "CREATE", "grown", "PARTITIONS", 2)
     assert nodes[1].call("HF.PRODUCE", "grown", "KEY", "foobar", "VALUE", 1) == [0, 0]
@@ -271,13 +269,14 @@ def test_a_tag_keeps_records_with_keys_and_rows():
                     "ACL SETUSER acme on >secret ~{acme}* ~topic:acme-* +@read +@write +@transaction",
                     "HF.TOPIC CREATE acme-spread PARTITIONS 4"):
         nodes[1].call(*command.split())
-    near = next(tag for tag in (f"n{i}" for i in itertools.count()) if abs(slot_of(tag) - slot_of("acme")) in range(1, 9))
+    near = next(f"n{i}" for i in itertools.count() if 0 < abs(slot_of(f"n{i}") - slot_of("acme")) < 9)
     nodes[1].call("HF.TOPIC", "CREATE", "acme-near", "SET", "placement.tag", near)
     for statement in ("CREATE TABLE orders(x)", "CREATE TABLE far(x)", TRIGGER.format("far", "acme-near")):
         nodes[0].call("SQL.EXEC", "DATABASE", "acme", statement)
 
     def order(topic):
-        return (("MULTI",), ("INCR", "{acme}:orders"), ("SQL.EXEC", "DATABASE", "acme", "INSERT INTO orders VALUES (17)"),
+        return (("MULTI",), ("INCR", "{acme}:orders"),
+                ("SQL.EXEC", "DATABASE", "acme", "INSERT INTO orders VALUES (17)"),
                 ("HF.PRODUCE", topic, "VALUE", 17), ("EXEC",))
     for i, node in enumerate(nodes):
         assert pipeline(node, ("AUTH", "acme", "secret"), *order("acme-orders"))[-1][0::2] == [i + 1, [0, i]]
@@ -288,7 +287,8 @@ def test_a_tag_keeps_records_with_keys_and_rows():
         assert [reply[:6] for reply in pipeline(
             node, ("AUTH", "acme", "secret"), ("HF.PRODUCE", "outbox", "VALUE", 1), ("HF.TOPIC", "OFFSETS", "wide"),
             ("HF.GROUP", "OFFSETS", "g"), ("HF.GROUP", "RESET", "g", "acme-spread", "END"))[1:]] == ["NOPERM"] * 4
-    assert nodes[0].call("GET", "{acme}:orders") == b"3" and sum(ends(nodes[0], "acme-spread") + ends(nodes[0], "acme-near")) == 0
+    assert nodes[0].call("GET", "{acme}:orders") == b"3"
+    assert sum(ends(nodes[0], "acme-spread") + ends(nodes[0], "acme-near")) == 0
     assert ask(nodes[0], "SQL.QUERY", "DATABASE", "acme", "SELECT count(*) FROM orders")["rows"] == [[3]]
 
     produce = ("HF.PRODUCE", "acme-orders", "VALUE", "x")
@@ -296,16 +296,18 @@ def test_a_tag_keeps_records_with_keys_and_rows():
     assert ask(nodes[0], "HF.FENCED", "{acme}:lock", token, *produce) == [0, 3]
     assert ask(nodes[1], "HF.TXN", "IF", 1, "EXISTS", "{acme}:orders", "THEN", 2, 4, *produce,
                6, "HF.GROUP", "COMMIT", "{acme}:billing", "acme-spread", 1, 0)[1] == [[0, 4], "OK"]
-    assert ask(nodes[1], "HF.TXN", "THEN", 2, 4, *produce, 6, "HF.GROUP", "COMMIT", "billing", "acme-orders", 0, 0).startswith("CROSSSLOT")
+    untagged = ("HF.GROUP", "COMMIT", "billing", "acme-orders", 0, 0)
+    assert ask(nodes[1], "HF.TXN", "THEN", 2, 4, *produce, 6, *untagged).startswith("CROSSSLOT")
     nodes[0].call("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('emit', function(keys, args) "
                   "return redis.call('HF.PRODUCE', args[1], 'VALUE', 'f') end)")
     assert ask(nodes[2], "FCALL", "emit", 1, "{acme}", "acme-orders") == [0, 5]
     for seq in range(1, 9):  # every node chooses the same partition
-        assert len({tuple(node.call("HF.ONCE", session, seq, "HF.PRODUCE", "acme-spread", "VALUE", seq)) for node in nodes}) == 1
+        once = ("HF.ONCE", session, seq, "HF.PRODUCE", "acme-spread", "VALUE", seq)
+        assert len({tuple(node.call(*once)) for node in nodes}) == 1
     assert sum(ends(nodes[0], "acme-spread")) == 8
-    other = next(node for shard, node in enumerate(nodes) if not RANGES[shard][0] <= slot_of("acme") <= RANGES[shard][1])
-    assert ask(Remote(other.cluster_port), "HF.TXN", "IF", 1, "EXISTS", "{acme}:orders", "THEN", 1, 4, *produce).startswith("MOVED")
-    assert ask(Remote(other.cluster_port), "HF.TXN", "THEN", 1, 4, *produce)[1] == [[0, 6]]
+    other = Remote(nodes[0 if slot_of("acme") > RANGES[0][1] else 1].cluster_port)
+    assert ask(other, "HF.TXN", "IF", 1, "EXISTS", "{acme}:orders", "THEN", 1, 4, *produce).startswith("MOVED")
+    assert ask(other, "HF.TXN", "THEN", 1, 4, *produce)[1] == [[0, 6]]
     nodes[0].call("HF.GROUP", "DELETE", "{acme}:billing")
 
 
@@ -313,30 +315,36 @@ def test_lags_and_resets_cover_all_shards():
     nodes = world.with_shards(3)
     groups = sorted(["plain", "{%s}g" % name_in(1, "g"), "{%s}g" % name_in(2, "g")])
     nodes[0].call("HF.TOPIC", "CREATE", "lagging", "PARTITIONS", 4)
-    pipeline(nodes[0], *(("HF.PRODUCE", "lagging", "PARTITION", p, "TIMESTAMP", 1000 * i, "VALUE", i) for p in range(4) for i in range(3 + p)))
+    pipeline(nodes[0], *(("HF.PRODUCE", "lagging", "PARTITION", p, "TIMESTAMP", 1000 * i, "VALUE", i)
+                         for p in range(4) for i in range(3 + p)))
     nodes[0].call("HF.TOPIC", "TRIM", "lagging", 3, 2)
     for group, server in zip(groups, (nodes[2], Remote(nodes[0].cluster_port), nodes[1])):
         assert ask(server, "HF.GROUP", "RESET", group, "lagging", "END") == [3, 4, 5, 6]
         assert ask(server, "HF.GROUP", "RESET", group, "lagging", "SHIFT", -5) == [0, 0, 0, 2]
         assert ask(server, "HF.GROUP", "RESET", group, "lagging", "PARTITION", 1, "OFFSET", 99) == [4]
         assert ask(server, "HF.GROUP", "COMMIT", group, "lagging", 3, 0) == "OK"
-        assert [(r["end"], r["lag"]) for r in ask(server, "HF.GROUP", "OFFSETS", group)] == [(3, 3), (4, 0), (5, 5), (6, 4)]
-        assert ask(server, "HF.GROUP", "DESCRIBE", group)["lag"] == 12 and ask(server, "HF.GROUP", "OFFSET", group, "lagging", 1) == 4
+        rows = ask(server, "HF.GROUP", "OFFSETS", group)
+        assert [(r["end"], r["lag"]) for r in rows] == [(3, 3), (4, 0), (5, 5), (6, 4)]
+        assert ask(server, "HF.GROUP", "DESCRIBE", group)["lag"] == 12
+        assert ask(server, "HF.GROUP", "OFFSET", group, "lagging", 1) == 4
         assert ask(server, "HF.GROUP", "RESET", group, "lagging", "PARTITION", 4, "END").startswith("NOTOPIC")
         assert ask(server, "HF.GROUP", "RESET", group, "lagging", "SOON").startswith("ERR syntax")
     for server in (*nodes, Remote(nodes[1].cluster_port)):
-        assert [(row["name"], row["lag"]) for row in ask(server, "HF.GROUP", "LIST")] == [(group, 12) for group in groups]
+        assert [(r["name"], r["lag"]) for r in ask(server, "HF.GROUP", "LIST")] == [(group, 12) for group in groups]
     rows = json.loads(run(nodes[1], "group", "--json", "reset", "plain", "lagging", "--since", 1000))
     assert [(row["offset"], row["lag"]) for row in rows] == [(1, 2), (1, 3), (1, 4), (2, 4)]
     assert len(run(nodes[2], "consume", "--group", "plain", "lagging").splitlines()) == 13
     assert ask(nodes[0], "HF.GROUP", "DESCRIBE", "plain")["lag"] == 0
 
     nodes[2].pause()
+    resetter = nodes[1].conn()
     try:
+        resetter.send("HF.GROUP", "RESET", "plain", "lagging", "FIRST")
         rows = json.loads(run(nodes[0], "group", "--json", "--timeout", 60000, "lag", "plain"))
         assert [row["lag"] for row in rows] == [None if shard_of("lagging", p) == 2 else 0 for p in range(4)]
-        assert ask(nodes[1], "HF.GROUP", "RESET", "plain", "lagging", "FIRST").startswith("TRYAGAIN nothing was reset")
+        assert str(resetter.read()).startswith("TRYAGAIN nothing was reset")
     finally:
+        resetter.close()
         nodes[2].resume()
     assert [row["offset"] for row in ask(nodes[0], "HF.GROUP", "OFFSETS", "plain")] == [3, 4, 5, 6]
 
@@ -352,11 +360,13 @@ def test_the_tools_handle_thousands_of_partitions():
         assert nodes[0].call("HF.PRODUCE", "many", "KEY", row["key"], "VALUE", "")[0] == row["partition"]
     described = json.loads(run(nodes[0], "topic", "--json", "describe", "many"))
     assert [row["shard"] for row in described["partitions"]] == [shard_of("many", p) for p in range(2000)]
-    assert {"name": "many", "partitions": 2000, "bytes": described["bytes"]} in json.loads(run(nodes[1], "topic", "--json", "list"))
+    listed = json.loads(run(nodes[1], "topic", "--json", "list"))
+    assert {"name": "many", "partitions": 2000, "bytes": described["bytes"]} in listed
 
     nodes[0].call("HF.TOPIC", "CREATE", "blind", "PARTITIONS", 4)
     nodes[0].call("ACL", "SETUSER", "writer", "on", "nopass", "%W~topic:blind", "+@all")
-    run(nodes[1], "produce", "--user", "writer", "-a", "x", "-K", ":", "blind", text="".join(f"k{i // 2}:{i}\n" for i in range(20)))
+    run(nodes[1], "produce", "--user", "writer", "-a", "x", "-K", ":", "blind",
+        text="".join(f"k{i // 2}:{i}\n" for i in range(20)))
     assert_in_order(run(nodes[0], "consume", "--json", "blind").splitlines(), 20)
 
 

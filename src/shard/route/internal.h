@@ -87,7 +87,7 @@ void route_deliver(struct hf_route *route, struct hf_lane_result *result);
 /* topics.c */
 /* Like route_start_in_slot, for HF_SLOT_TOPICS. */
 bool topics_start(struct hf_route *route, const struct hf_map *map);
-/* Reports whether route->first must wait because it may produce to a topic without naming it. */
+/* Reports whether route->first, which has no claim, must wait because its script or trigger may produce. */
 bool topics_delay(struct hf_route *route);
 /* With one shard: counts a command with HF_SLOT_TOPICS if it would fail with several. */
 void topics_count(struct hf_router *r, const struct hf_dispatch_req *req);

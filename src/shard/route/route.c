@@ -278,10 +278,10 @@ static bool start_sharded(struct hf_route *route, const struct hf_map *map)
 
     if (route->every)
         return route_start_everywhere(route, map);
-    if (route->has_claims && topics_delay(route))
-        return false;
     if (slot == HF_SLOT_TOPICS)
         return topics_start(route, map);
+    if (route->has_claims && topics_delay(route))
+        return false;
     return groups_have_lags(route) ? groups_start(route) : route_start_in_slot(route, map, slot);
 }
 
