@@ -289,8 +289,9 @@ def test_topics_and_groups_are_put_back():
     before = contents()
     run("backup", "--out", f"{c.dir}/backup")
     c.call("HF.GROUP", "DELETE", groups[1])
+    position = log("--command", "hf.group delete")[-1]["position"]
     c.call("HF.GROUP", "COMMIT", groups[0], "orders", 1, 4)
-    run("import", "--group", "*", "--before", log("--command", "hf.group delete")[-1]["position"])
+    run("import", "--group", "*", "--before", position)
     assert contents() == before
     for source in ["--before"], [f"{c.dir}/backup/"]:
         delete_in_one_batch(c, topics)

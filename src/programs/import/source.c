@@ -30,7 +30,7 @@ static bool add_slot_of_pattern(struct hf_slots *slots, struct hf_slice pattern)
     const uint8_t *open, *close;
     size_t n = 0;
 
-    while (n < pattern.len && !memchr("*?[\\", pattern.ptr[n], 4))
+    while (n < pattern.len && !strchr("*?[\\", pattern.ptr[n]))
         n++;
     open = n != 0 ? memchr(pattern.ptr, '{', n) : NULL;
     close = open ? memchr(open, '}', n - (size_t)(open - pattern.ptr)) : NULL;

@@ -178,11 +178,12 @@ static uint32_t parent_of(const struct choice *c, uint32_t id)
 /* R355: the parent's position decides, not the child's clock. */
 static bool was_split(const struct choice *c, uint32_t id)
 {
+    const struct shard *s = &c->shards[id], *parent;
     uint32_t from = parent_of(c, id);
-    const struct shard *s = &c->shards[id], *parent = from != HF_SHARD_NONE ? &c->shards[from] : NULL;
 
-    if (!parent)
+    if (from == HF_SHARD_NONE)
         return !c->shards[0].moment.base || !is_whole(c, &c->shards[0].moment);
+    parent = &c->shards[from];
     return parent->exists &&
            (parent->moment.base ? last_whole_entry(&parent->moment) >= s->first->place.fork_index : s->is_covered);
 }
