@@ -126,7 +126,7 @@ LAYERS = {
         "rebalance": "tool entry",
         "topics": "tool batch",
         "bench": "tool batch",
-        "dev": "tool data",
+        "dev": "tool data replay",
         "setup": "tool cipher config data datadir entry replay tls",
         "docgen": "command local",
     },

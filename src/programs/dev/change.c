@@ -1,8 +1,11 @@
 /* change.c: the commands of `holdfast dev` that change the whole cluster: add, restore and rolling-restart. */
+#include "base/mem.h"
 #include "data/backup_set.h"
 #include "dev/dev.h"
+#include "replay/cut.h"
 #include "tool/tools.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -51,12 +54,42 @@ int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms)
     return HF_TOOL_OK;
 }
 
-uint32_t hf_dev_count_shards(const struct hf_dev *d, const char *file)
+/* Each shard is restored by another process, and all must choose the same point. Returns 0 after an error. */
+static uint32_t choose_point(const char *archive, struct hf_dev_source *s)
+{
+    const struct hf_moment_options options = {.archive = archive,
+                                              .key_file = s->key_file,
+                                              .history = s->history,
+                                              .at = s->at,
+                                              .index = s->index,
+                                              .before = s->before,
+                                              .is_quiet = true};
+    struct hf_source source;
+    struct hf_cut *cut = NULL;
+    bool is_ok = hf_source_open(NULL, &options, &source) == HF_TOOL_OK &&
+                 hf_cut_at_instant(&source, &options, &cut) == HF_TOOL_OK;
+    uint32_t n_shards = is_ok ? cut->n_parts : 0;
+
+    if (n_shards > 1) {
+        snprintf(s->point_history, sizeof s->point_history, "%s", cut->parts[0].moment.catalog->archive.history);
+        snprintf(s->point_index, sizeof s->point_index, "0:%" PRIu64, cut->parts[0].moment.index);
+        s->history = s->point_history;
+        s->index = s->point_index;
+        s->at = s->before = NULL;
+    }
+    hf_free(cut);
+    hf_source_close(&source);
+    return n_shards;
+}
+
+uint32_t hf_dev_count_shards(const struct hf_dev *d, const char *file, struct hf_dev_source *source)
 {
     struct hf_backup_set set = {.n_shards = 1};
 
     if (hf_backup_set_is_one(file) && !hf_backup_set_open(file, &set))
         return 0;
+    if (hf_source_is_archive(file) && (set.n_shards = choose_point(file, source)) == 0)
+        hf_dev_fail(d, "%s was not restored", file);
     if (set.n_shards <= HF_DEV_SHARDS_MAX)
         return set.n_shards;
     hf_dev_fail(d, "%s has %u shards, and a local cluster has at most %u", file, set.n_shards, HF_DEV_SHARDS_MAX);

@@ -359,7 +359,7 @@ int hf_tool_dev(struct hf_tool *tool, int argc, char **argv)
         return misuse(&dev);
     if (commands[call.command].takes_node)
         (void)take_number(call.words[1], &call.number); /* what is wrong with it is said when the nodes are known */
-    if (call.command == RESTORE && (call.shards = hf_dev_count_shards(&dev, call.words[1])) == 0)
+    if (call.command == RESTORE && (call.shards = hf_dev_count_shards(&dev, call.words[1], &call.source)) == 0)
         return HF_TOOL_FAILED;
     hf_dev_find_server(&dev);
     if ((commands[call.command].needs_server && !hf_dev_need_server(&dev)) || !hf_dev_find_dir(&dev, call.dir) ||

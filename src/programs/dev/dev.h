@@ -166,9 +166,11 @@ int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms);
 /* Options for `holdfast restore`; NULL = not given. */
 struct hf_dev_source {
     const char *key_file, *history, *at, *index, *before;
+    char point_history[33], point_index[32]; /* for hf_dev_count_shards */
 };
-/* Returns the number of shards in a backup or an archive, or 0 after printing an error. */
-uint32_t hf_dev_count_shards(const struct hf_dev *d, const char *file);
+/* Returns the number of shards in a backup or an archive, or 0 after printing an error. For several shards of an
+ * archive, it changes *source to name their restore point. */
+uint32_t hf_dev_count_shards(const struct hf_dev *d, const char *file, struct hf_dev_source *source);
 int hf_dev_restore(struct hf_dev *d, const char *file, uint32_t shards, const struct hf_dev_source *source);
 int hf_dev_rolling_restart(const struct hf_dev *d);
 /* shards.c */
