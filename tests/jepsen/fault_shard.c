@@ -286,6 +286,8 @@ void hj_shards_advance(struct hj_shards *s)
     else if (s->step < s->end)
         strike(s);
     s->f->cluster->held = 0;
+    if (s->f->cluster->splits_max <= s->splits) /* a split cannot finish while its learners wait */
+        s->f->cluster->splits_max = s->splits + (s->change == SPLIT && s->step != LEARNERS);
 }
 
 /* ---- between changes, and at the end ---- */

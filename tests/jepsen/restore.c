@@ -127,7 +127,7 @@ static bool make_point(struct hj_points *p)
     point.from = hj_now();
     if (point.n_shards == 0 || !(is_archive(p) ? sync_archive(p, node, &point) : make_backup(p, node, &point)))
         return false;
-    if (hj_count_shards(c, node) != point.n_shards)
+    if (point.n_shards != c->splits_max + 1) /* the node lags, or a split may have finished meanwhile */
         point.n_shards = 0;
     p->at = hf_realloc(p->at, (p->n + 1) * sizeof *p->at);
     p->at[p->n++] = point;

@@ -149,6 +149,7 @@ struct hj_cluster {
     bool cut[HJ_NODES_MAX][HJ_NODES_MAX]; /* from, to */
     struct hj_relays *relays;
     unsigned shard;                 /* whose leader the faults prefer */
+    atomic_uint splits_max;         /* no more splits can have finished */
     unsigned held;                  /* bit set of the nodes that wait at a crash point, and may not reply */
     unsigned crashes;               /* at crash points */
     unsigned hook_did, hook_failed; /* bit sets of hook commands; see hj_hook_cannot */

@@ -15,7 +15,7 @@ struct hj_listing {
 
 /* Asks the leader of shard 0. Returns false if there is none, or if it does not reply. */
 bool hj_list_shards(struct hj_cluster *c, struct hj_listing *out);
-/* Asks this node, on any thread. Returns 0 if it does not reply, or during a split. */
+/* Returns the number in the map of this node, on any thread; or 0 if it does not reply, or during a split. */
 unsigned hj_count_shards(const struct hj_cluster *c, const struct hj_node *node);
 
 /* Makes every node wait when it reaches the crash point, until hj_release. See base/crashpoint.h. */
