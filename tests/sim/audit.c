@@ -130,7 +130,7 @@ static uint64_t delivered_at_start(const struct request *r, const struct shard *
 
 static bool is_modeled(const struct sim *s, const struct request *r)
 {
-    return !s->has_no_model && r->req.command->doc.group != HF_GROUP_TOPIC &&
+    return !s->has_no_model && !r->is_placed && r->req.command->doc.group != HF_GROUP_TOPIC &&
            r->req.command->doc.group != HF_GROUP_SQL && !(s->may_split && r->slot == HF_SLOT_ALL);
 }
 
@@ -187,7 +187,8 @@ void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
     const struct hf_map *map = hf_state_map(hf_replica_state(s->nodes[c->at].node));
     bool is_write = (r->req.command->flags & HF_CMD_WRITE) != 0;
 
-    r->slot = s->may_split ? hf_command_slot(r->req.command, &r->req.args) : HF_SLOT_NONE;
+    if (!r->is_placed)
+        r->slot = s->may_split ? hf_command_slot(r->req.command, &r->req.args) : HF_SLOT_NONE;
     r->is_sharded = map && map->n_shards > 1;
     for (unsigned i = 0; i < s->n_shards; i++)
         r->delivered[i] = hf_model_index(s->shards[i]->model);
@@ -469,6 +470,13 @@ static bool was_read_elsewhere(struct sim *s, struct request *r, struct hf_slice
     return is_read;
 }
 
+/* The shard of a command may depend on the definition of its topic. Without one, any shard returns the error. */
+static bool may_run_anywhere(const struct sim *s, const struct request *r, struct hf_slice flat)
+{
+    return r->slot == HF_SLOT_TOPICS || hf_sim_is_error(flat, "NOTOPIC") ||
+           (s->has_no_model && r->req.command->doc.group == HF_GROUP_TOPIC);
+}
+
 enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request *r)
 {
     struct hf_slice flat = hf_buf_slice(&r->req.reply.buf);
@@ -490,11 +498,12 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         (hf_reply_first_tag(flat) == HF_REPLY_NULL || hf_reply_first_tag(flat) == HF_REPLY_NULL_ARRAY))
         return ANSWER_GIVEN; /* its time was up */
 
+    if (s->was_sharded && hf_slice_is(r->words[0], "_produce"))
+        hf_sim_note_write(s, r);
     /* Its index is not that of one log. */
     if (s->was_sharded && (r->slot == HF_SLOT_ALL || (r->slot == HF_SLOT_NONE && !(is_write && is_modeled(s, r)))))
         return ANSWER_GIVEN;
-    /* Its shard may depend on the definition of its topic. */
-    if (s->was_sharded && r->req.command->doc.group == HF_GROUP_TOPIC)
+    if (s->was_sharded && may_run_anywhere(s, r, flat))
         return hf_sim_is_by_suspect(s, r) ? ANSWER_UNKNOWN : ANSWER_GIVEN;
     if (s->was_sharded && index != 0 && !find_shard(s, r, is_write))
         complain_of(s, r, "where no shard served it; slot", (uint64_t)r->slot);
@@ -508,6 +517,8 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         return ANSWER_UNKNOWN;
     if (index == 0) /* no model checks it */
         return hf_sim_is_by_suspect(s, r) ? ANSWER_UNKNOWN : ANSWER_GIVEN;
+    if (is_write && r->slot >= 0 && hf_reply_first_tag(flat) != HF_REPLY_ERROR)
+        hf_sim_note_write(s, r);
     c->batch[r->place].index = index;
     check_order(s, c, r);
     if (r->req.command->special == HF_SPECIAL_WAIT)
@@ -584,7 +595,7 @@ static bool read_key(void *data, struct hf_slice key)
 {
     struct walk *w = data;
 
-    if (!hf_sim_serves(w->shard, hf_key_slot(key), UINT64_MAX))
+    if (!hf_sim_serves(w->shard, hf_key_slot(key), UINT64_MAX) || begins(key, "{T")) /* the keys of tenants */
         return true;
     switch (hf_model_type(w->shard->model, key)) {
     case HF_TYPE_HASH:
@@ -675,9 +686,12 @@ static void count_logged(void *data, const struct hf_model_command *c)
         return;
     if (c->op == HF_OP_TAKE || c->op == HF_OP_GIVE_BACK) /* as often as it takes: work_wait.c looks at the outcome */
         return;
+    if (!p && w->s->works >> WORK_TENANT & 1 && c->op == HF_OP_EXEC)
+        return;
     if (p)
         p->logged++;
-    else if (c->op != HF_OP_SETTING && c->op != HF_OP_LEVEL && c->op < HF_OP_FIRST_TOPIC && !s->has_no_model)
+    else if (c->op != HF_OP_SETTING && c->op != HF_OP_LEVEL && c->op != HF_OP_IN && c->op < HF_OP_FIRST_TOPIC &&
+             !s->has_no_model)
         hf_sim_complain(s, "entry %" PRIu64 " holds a command that nobody sent (number %u)", c->index, c->op);
 }
 

@@ -41,6 +41,22 @@ void hf_sim_abandon(struct client *c)
     c->next_ms = hf_sim_now_ms(s) + 50;
 }
 
+static void abandon_at(struct client *clients, unsigned count, const struct node *n)
+{
+    for (struct client *c = clients; c < clients + count; c++)
+        if (c->lane && (!n || c->at == n->number))
+            hf_sim_abandon(c);
+}
+
+void hf_sim_abandon_all(struct sim *s, const struct node *n)
+{
+    abandon_at(s->clients, CLIENTS, n);
+    abandon_at(s->consumers, GROUP_CLIENTS, n);
+    abandon_at(s->producers, KAFKA_CLIENTS, n);
+    abandon_at(&s->visitor, 1, n);
+    abandon_at(&s->operator, 1, n);
+}
+
 /* A version names one write of its shard, and so one value (R1). */
 static void check_version(struct sim *s, const struct shard *sh, uint64_t version, uint64_t value)
 {
@@ -313,6 +329,38 @@ struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, e
     return submit(s, c, new_tagged_request(s, text), text, level, bound_ms, done);
 }
 
+struct request *hf_sim_send_to(struct sim *s, struct client *c, uint32_t slot, const char *text,
+                               enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done)
+{
+    struct request *r = hf_sim_new_request(text);
+
+    r->is_placed = true;
+    r->slot = (int32_t)slot;
+    return submit(s, c, r, text, level, bound_ms, done);
+}
+
+void hf_sim_await(struct sim *s, struct client *c)
+{
+    for (uint64_t end = hf_sim_now_ms(s) + CLIENT_PATIENCE_MS; c->n_busy > 0 && hf_sim_world_step(s->world, end);)
+        ;
+}
+
+bool hf_sim_is_error(struct hf_slice reply, const char *code)
+{
+    struct hf_reader in = hf_reader(reply);
+    struct hf_slice text = hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice_str("");
+
+    return text.len >= strlen(code) && memcmp(text.ptr, code, strlen(code)) == 0;
+}
+
+void hf_sim_complain_of_reply(struct sim *s, const struct request *r, struct hf_slice reply)
+{
+    size_t skip = hf_reply_first_tag(reply) == HF_REPLY_ERROR ? 5 : reply.len;
+
+    hf_sim_complain(s, "%s has an unexpected reply: %.*s", r->bytes, (int)(reply.len - skip),
+                    (const char *)reply.ptr + skip);
+}
+
 struct request *hf_sim_send_words(struct sim *s, struct client *c, const struct hf_args *words,
                                   enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done)
 {
@@ -487,9 +535,9 @@ static void work_register(struct sim *s, struct client *c)
 
 const char *hf_sim_work_name(enum work w)
 {
-    static const char *const names[WORKS] = {"register", "reads", "once",  "bank",   "list", "lock",   "hash",
-                                             "string",   "queue", "set",   "zset",   "wait", "stream", "script",
-                                             "topic",    "sql",   "group", "rights", "scan"};
+    static const char *const names[WORKS] = {
+        "register", "reads",  "once",   "bank",  "list", "lock",  "hash",   "string", "queue",     "set",    "zset",
+        "wait",     "stream", "script", "topic", "sql",  "group", "rights", "scan",   "retention", "tenant", "kafka"};
 
     return names[w];
 }
@@ -497,18 +545,22 @@ const char *hf_sim_work_name(enum work w)
 static void work(struct sim *s, struct client *c)
 {
     static void (*const turns[WORKS])(struct sim *, struct client *) = {
-        [WORK_REGISTER] = work_register,    [WORK_READS] = hf_sim_work_reads,   [WORK_ONCE] = hf_sim_work_once,
-        [WORK_BANK] = hf_sim_work_bank,     [WORK_LIST] = hf_sim_work_list,     [WORK_LOCK] = hf_sim_work_lock,
-        [WORK_HASH] = hf_sim_work_hash,     [WORK_STRING] = hf_sim_work_string, [WORK_QUEUE] = hf_sim_work_queue,
-        [WORK_SET] = hf_sim_work_set,       [WORK_ZSET] = hf_sim_work_zset,     [WORK_WAIT] = hf_sim_work_wait,
-        [WORK_STREAM] = hf_sim_work_stream, [WORK_SCRIPT] = hf_sim_work_script, [WORK_TOPIC] = hf_sim_work_topic,
-        [WORK_SQL] = hf_sim_work_sql,       [WORK_RIGHTS] = hf_sim_work_rights, [WORK_SCAN] = hf_sim_work_scan,
+        [WORK_REGISTER] = work_register,          [WORK_READS] = hf_sim_work_reads,
+        [WORK_ONCE] = hf_sim_work_once,           [WORK_BANK] = hf_sim_work_bank,
+        [WORK_LIST] = hf_sim_work_list,           [WORK_LOCK] = hf_sim_work_lock,
+        [WORK_HASH] = hf_sim_work_hash,           [WORK_STRING] = hf_sim_work_string,
+        [WORK_QUEUE] = hf_sim_work_queue,         [WORK_SET] = hf_sim_work_set,
+        [WORK_ZSET] = hf_sim_work_zset,           [WORK_WAIT] = hf_sim_work_wait,
+        [WORK_STREAM] = hf_sim_work_stream,       [WORK_SCRIPT] = hf_sim_work_script,
+        [WORK_TOPIC] = hf_sim_work_topic,         [WORK_SQL] = hf_sim_work_sql,
+        [WORK_RIGHTS] = hf_sim_work_rights,       [WORK_SCAN] = hf_sim_work_scan,
+        [WORK_RETENTION] = hf_sim_work_retention, [WORK_TENANT] = hf_sim_work_tenant,
     };
     unsigned which;
 
     do {
         which = (unsigned)hf_prng_below(&s->prng, s->works >> (WORK_GROUP + 1) ? WORKS : WORK_GROUP);
-    } while (!(s->works >> which & 1) || which == WORK_GROUP);
+    } while (!((s->works & ~WORKS_APART) >> which & 1));
     if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) /* other clients wait for it */
         which = WORK_SQL;
     turns[which](s, c);
@@ -526,20 +578,28 @@ bool hf_sim_connect(struct client *c, struct node *n)
     return true;
 }
 
+bool hf_sim_is_ready(struct sim *s, struct client *c)
+{
+    if (c->n_busy == 0)
+        return hf_sim_now_ms(s) >= c->next_ms;
+    if (hf_sim_now_ms(s) - c->busy[0]->started_ms > CLIENT_PATIENCE_MS) {
+        const struct hf_map *map = hf_sim_map(s->shards[0]);
+        /* On the cluster port, a command waits until a split without a child is canceled. */
+        bool may_wait = c->busy[0]->req.is_for_cluster && map && map->split.is_pending;
+
+        if (s->heal_ms != 0 && c->busy[0]->started_ms > s->heal_ms + 2000 && !may_wait)
+            hf_sim_complain(s, "client %u got no answer within %u ms although everything had healed", c->number,
+                            CLIENT_PATIENCE_MS);
+        hf_sim_abandon(c);
+    }
+    return false;
+}
+
 void hf_sim_client_turn(struct sim *s, struct client *c)
 {
     bool is_consumer = c->number > CLIENTS;
 
-    if (c->n_busy > 0) {
-        if (hf_sim_now_ms(s) - c->busy[0]->started_ms > CLIENT_PATIENCE_MS) {
-            if (s->heal_ms != 0 && c->busy[0]->started_ms > s->heal_ms + 2000)
-                hf_sim_complain(s, "client %u got no answer within %u ms although everything had healed", c->number,
-                                CLIENT_PATIENCE_MS);
-            hf_sim_abandon(c);
-        }
-        return;
-    }
-    if (hf_sim_now_ms(s) < c->next_ms || (!is_consumer && (s->works & ~(1u << WORK_GROUP)) == 0))
+    if (!hf_sim_is_ready(s, c) || (!is_consumer && (s->works & ~WORKS_APART) == 0))
         return;
     /* Each transaction that stayed open would hold the writer for sql-idle-timeout, while other clients wait. */
     if (s->is_ending && !is_consumer && c->sql.stream.transaction == HF_SQL_AUTOCOMMIT)

@@ -18,10 +18,10 @@
 #define SEEDS_PER_SPLIT 11u
 
 /* In the order of their bits. */
-static const char *const kind_names[] = {"crash", "pause", "cut",     "stop",    "clock",    "handover", "hang",
-                                         "aim",   "long",  "members", "wipe",    "short",    "kill",     "eio",
-                                         "full",  "rot",   "damage",  "shapes",  "messages", "corrupt",  "slow",
-                                         "lost",  "apply", "upkeep",  "archive", "spares",   "failover", "shards"};
+static const char *const kind_names[] = {
+    "crash", "pause", "cut",   "stop",   "clock",   "handover", "hang",     "aim",    "long",     "members",
+    "wipe",  "short", "kill",  "eio",    "full",    "rot",      "damage",   "shapes", "messages", "corrupt",
+    "slow",  "lost",  "apply", "upkeep", "archive", "spares",   "failover", "shards", "tier"};
 
 const char *hf_sim_fault_name(unsigned bit)
 {

@@ -14,7 +14,8 @@ hf_sim_lib = static_library('hf_sim', files('run.c', 'jobs.c', 'minimise.c', 'be
   'work_group.c', 'work_group_classic.c', 'work_group_modern.c',
   'work_sql.c', 'audit.c', 'clock.c', 'logs.c', 'model.c', 'model_ops.c', 'model_key.c', 'model_hash.c',
   'model_items.c', 'model_stream.c', 'model_group.c', 'model_wait.c', 'model_script.c', 'faults.c', 'faults_disk.c',
-  'faults_damage.c', 'integrity.c', 'upkeep.c', 'archive.c', 'tier.c', 'kafka.c', 'faults_net.c', 'members.c', 'shards.c', 'history.c',
+  'faults_damage.c', 'integrity.c', 'upkeep.c', 'archive.c', 'tier.c', 'kafka.c', 'points.c',
+  'work_kafka.c', 'work_kafka_producer.c', 'work_retention.c', 'work_tenant.c', 'faults_net.c', 'members.c', 'shards.c', 'history.c',
   'ownership.c', 'operator.c', 'tags.c', 'work_shards.c', 'model_common.c', 'feed.c', 'vfs.c'),
   include_directories: [inc, sim_inc], dependencies: hf_sim_deps)
 # --wrap: the audit hears what is given to a state; the trace holds what nodes log.

@@ -556,6 +556,8 @@ void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, stru
     case HF_OP_SETTING:     /* the cluster's own; not shown to clients */
         hf_reply_ok(out);
         break;
+    case HF_OP_IN: /* only commands with topics have a carrier */
+        break;
     case HF_OP_LEVEL: {
         uint32_t level = hf_read_u32(&in);
 

@@ -274,16 +274,7 @@ static void take_down(struct sim *s, struct node *n, enum way way)
         hf_sim_node_crash(n->fake, &disk);
     if (way == WAY_EXIT)
         hf_sim_node_exit(n->fake, &disk);
-    for (unsigned i = 0; i < CLIENTS; i++)
-        if (s->clients[i].lane && s->clients[i].at == n->number)
-            hf_sim_abandon(&s->clients[i]);
-    for (unsigned i = 0; i < GROUP_CLIENTS; i++)
-        if (s->consumers[i].lane && s->consumers[i].at == n->number)
-            hf_sim_abandon(&s->consumers[i]);
-    if (s->visitor.lane && s->visitor.at == n->number)
-        hf_sim_abandon(&s->visitor);
-    if (s->operator.lane && s->operator.at == n->number)
-        hf_sim_abandon(&s->operator);
+    hf_sim_abandon_all(s, n);
     if (n->idle)
         hf_replica_close(n->idle);
     if (n->node) {

@@ -4,7 +4,7 @@
  * - No slot is served by two shards at any moment, and in the end each slot is served by one.
  * - The nodes of a child fork at the entry that made the split pending in its parent.
  * - The common state is equal at equal positions of the common log, and in the end all shards have the same position.
- * - After the cleanup, a node has only the keys and SQL databases of its shard's slots.
+ * - After the cleanup, a node has only the keys, SQL databases and partitions of its shard's slots.
  * - After random faults, every node can write to every shard.
  *
  * audit.c checks each reply and each logged command against the maps that are recorded here. */
@@ -14,6 +14,8 @@
 #include "common/common.h"
 #include "sim/sim.h"
 #include "store/pages.h"
+#include "topic/place.h"
+#include "topic/topic.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -61,6 +63,15 @@ struct shard *hf_sim_owner(const struct sim *s, uint32_t slot)
         if (hf_sim_serves(s->shards[i], slot, UINT64_MAX))
             return s->shards[i];
     return NULL;
+}
+
+void hf_sim_check_served(struct sim *s, const struct request *r, uint32_t slot)
+{
+    uint64_t index = r->req.index, before = index - (r->req.command->flags & HF_CMD_WRITE ? 1 : 0);
+
+    if (index != 0 && !hf_sim_serves(r->shard, slot, index) && !hf_sim_serves(r->shard, slot, before))
+        hf_sim_complain(s, "shard %u answers %s at index %" PRIu64 ", where it does not serve slot %u", r->shard->id,
+                        r->bytes, index, slot);
 }
 
 static void check_owners(struct sim *s, const struct shard *changed)
@@ -120,6 +131,11 @@ void hf_sim_check_fork(struct sim *s, const struct shard *child)
 
 /* ---- the common state --------------------------------------------------------------------------------- */
 
+uint64_t hf_sim_position_at(const struct shard *sh, uint64_t index)
+{
+    return hf_load_u64(sh->positions.data + 8 * (index - sh->fork_index));
+}
+
 static void compare_common(struct sim *s, const struct node *n, struct hf_store *store, uint64_t origin)
 {
     uint64_t position, digest = hf_common_digest(store, &position) | 1, known;
@@ -149,6 +165,7 @@ static void look_at(struct sim *s, struct node *n, struct hf_store *store, bool 
     if (index > sh->applied) {
         sh->applied = index;
         sh->position = head.position;
+        hf_store_u64(hf_sim_element(&sh->positions, index - sh->fork_index), head.position);
     }
     if (head.position != 0 && n->integrity.harm != HARM_LOST &&
         (head.position != n->position || index % DIGEST_EVERY == 0))
@@ -226,6 +243,37 @@ static bool check_database(void *data, struct hf_slice name, const struct hf_pag
     return true;
 }
 
+/* The key of each row of a partition is p, a letter, the id of its topic and its number. */
+static bool collect_partition(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    (void)row;
+    if (key.len == 14 && key.ptr[0] == 'p')
+        hf_buf_put(data, key.ptr + 2, key.len - 2);
+    return true;
+}
+
+static void check_partitions(struct node *n, struct hf_store *store)
+{
+    struct hf_buf rows = {0}, name = {0};
+    uint64_t cursor = 0;
+
+    do {
+        cursor = hf_store_scan(store, cursor, KEYS, collect_partition, &rows);
+    } while (cursor != 0);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&rows)); hf_reader_left(&in) != 0;) {
+        uint64_t topic = hf_read_u64(&in);
+        uint32_t partition = hf_read_u32(&in);
+        struct hf_placement placement;
+
+        if (!hf_topic_name_of(store, topic, &name) || !hf_topic_placement(store, hf_buf_slice(&name), &placement) ||
+            !hf_sim_serves(n->shard, hf_placement_slot(&placement, partition), UINT64_MAX))
+            hf_sim_complain(n->sim, "node %u of shard %u still has partition %u of topic %" PRIu64, n->number + 1,
+                            n->shard->id, partition, topic);
+    }
+    hf_buf_free(&rows);
+    hf_buf_free(&name);
+}
+
 static void check_data(struct node *n)
 {
     struct hf_store *store = hf_replica_state(n->node)->store;
@@ -236,6 +284,8 @@ static void check_data(struct node *n)
     do {
         cursor = hf_store_scan(store, cursor, KEYS, check_key, n);
     } while (cursor != 0);
+    hf_store_select(store, HF_DATABASE_BROKER);
+    check_partitions(n, store);
     hf_store_select(store, selected);
     hf_store_pages_visit(store, hf_slice_str(""), check_database, n);
 }
@@ -257,8 +307,7 @@ static void write_to(struct sim *s, struct client *c, const struct shard *sh)
         if (!hf_sim_serves(sh, hf_key_slot(hf_slice(text, (size_t)len)), UINT64_MAX))
             continue;
         hf_sim_send(s, c, text, HF_READ_LINEARIZABLE, 0, on_written)->args[0] = sh->id;
-        for (uint64_t end = hf_sim_now_ms(s) + CLIENT_PATIENCE_MS; c->n_busy > 0 && hf_sim_world_step(s->world, end);)
-            ;
+        hf_sim_await(s, c);
         return;
     }
 }

@@ -12,10 +12,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FORM_MS        4000u
-#define FIRST_SPLIT_MS 6000u /* until then, the faults wait for a split to begin */
-#define WATCH_MS       50u
-#define QUIET_MS       36000u /* a copy that was received and is not asked for any more is kept for half a minute */
+#define FORM_MS          4000u
+#define FIRST_SPLIT_MS   6000u  /* until then, the faults wait for a split to begin */
+#define TIER_GRACE_MS    20000u /* longer than an upload can be delayed */
+#define SEEDS_PER_BROKER 37u    /* one of so many has the workloads that otherwise need shards. It is a prime */
+#define WATCH_MS         50u
+#define QUIET_MS         36000u /* a copy that was received and is not asked for any more is kept for half a minute */
 
 /* A process has one at a time. */
 static struct sim *running;
@@ -113,12 +115,14 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
             hf_sim_member_turn(s);
             hf_sim_upkeep_turn(s);
             hf_sim_archive_turn(s);
+            hf_sim_tier_turn(s);
         }
         hf_sim_operator_turn(s); /* also before the faults, under which few splits can begin */
         for (unsigned i = 0; i < CLIENTS; i++)
             hf_sim_client_turn(s, &s->clients[i]);
         for (unsigned i = 0; i < GROUP_CLIENTS && s->group; i++)
             hf_sim_client_turn(s, &s->consumers[i]);
+        hf_sim_kafka_turn(s);
         hf_sim_draw_as(s, DRAW_PROBE);
         if (hf_prng_below(&s->prng, 10) == 0)
             hf_sim_probe(s, &s->nodes[hf_prng_below(&s->prng, s->n_all)]);
@@ -139,8 +143,10 @@ static void choose_works(struct sim *s)
     if (hf_prng_below(&s->prng, 5) == 0)
         s->works |= 1u << WORK_GROUP;
     for (unsigned w = WORK_GROUP + 1; w < WORKS && s->may_split; w++)
-        if (hf_prng_below(&s->prng, 3) == 0)
+        if (hf_prng_below(&s->prng, w == WORK_KAFKA ? 2 : 3) == 0)
             s->works |= 1u << w;
+    if (s->seed % SEEDS_PER_BROKER == 0)
+        s->works |= 1u << WORK_RETENTION | 1u << WORK_TENANT | 1u << WORK_KAFKA;
 }
 
 static struct sim *new_for(const struct hf_sim_spec *spec)
@@ -169,6 +175,10 @@ static struct sim *new_for(const struct hf_sim_spec *spec)
     }
     s->operator.sim = s;
     s->operator.number = CLIENTS + 1 + GROUP_CLIENTS;
+    for (unsigned i = 0; i < KAFKA_CLIENTS; i++) {
+        s->producers[i].sim = s;
+        s->producers[i].number = s->operator.number + 1 + i;
+    }
     s->visitor.sim = s;
     s->visitor.number = CLIENTS;
     hf_sim_choose_calm(s);
@@ -202,11 +212,10 @@ void hf_sim_begin(struct sim *s, unsigned n, unsigned n_all)
     }
 }
 
-/* Returns the number of idle nodes. Topics and the archive exclude several shards. */
+/* Returns the number of idle nodes. */
 static unsigned choose_shards(struct sim *s, unsigned n)
 {
     s->may_split = true;
-    s->faults &= ~(unsigned)FAULT_ARCHIVE;
     return (n == 1 ? 2 : n) + (unsigned)hf_prng_below(&s->prng, n > 3 ? 2 : 4);
 }
 
@@ -218,21 +227,28 @@ static void begin_random(struct sim *s)
     hf_sim_choose_faults(s);
     if (s->faults & FAULT_MEMBERS)
         n_all += n == 1 ? 2 : 1 + (unsigned)hf_prng_below(&s->prng, 2);
-    s->faults = (s->faults | s->spec.with) & ~s->spec.without;
+    s->faults |= s->spec.with;
+    if (s->faults & ~s->spec.without & FAULT_SHARDS && s->seed % 7 == 4)
+        s->faults |= FAULT_ARCHIVE;
+    if ((s->faults & ~s->spec.without & FAULT_SHARDS || s->seed % SEEDS_PER_BROKER == 0) && s->seed % 7 % 2 == 0)
+        s->faults |= FAULT_TIER;
+    s->faults &= ~s->spec.without;
     if (s->faults & FAULT_SHARDS)
         n_all = n + choose_shards(s, n);
     s->heals = (s->faults & FAULTS_HEALED) != 0;
     s->knows_harm = true;
     if (s->faults & FAULT_ARCHIVE)
         hf_sim_archive_begin(s);
+    if (s->faults & FAULT_TIER)
+        hf_sim_tier_begin(s, TIER_GRACE_MS);
     hf_sim_begin(s, n, n_all);
     for (unsigned i = n; i < n_all && s->may_split; i++)
         hf_sim_start_idle(s, &s->nodes[i]);
     choose_works(s);
     if (s->spec.works != 0)
         s->works = s->spec.works;
-    if (s->may_split && s->works & (1u << WORK_TOPIC | 1u << WORK_GROUP))
-        s->works = (s->works & ~(1u << WORK_TOPIC | 1u << WORK_GROUP)) | 1u << WORK_REGISTER;
+    if (s->works >> WORK_KAFKA & 1)
+        hf_sim_kafka_begin(s);
     if (s->works >> WORK_GROUP & 1)
         hf_sim_group_begin(s, (unsigned)hf_prng_below(&s->prng, GROUP_MIXTURES));
 }
@@ -264,6 +280,19 @@ void hf_sim_heal(struct sim *s)
     s->heal_ms = hf_sim_now_ms(s);
 }
 
+static void check_topics(struct sim *s, struct node *n)
+{
+    /* A node that the cluster has not admitted has no state. */
+    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_TOPICS)
+        return;
+    hf_sim_check_segments(s, n);
+    hf_sim_check_topic(s, n);
+    hf_sim_check_retention(s, n);
+    hf_sim_check_tenants(s, n);
+    if (s->kafka)
+        hf_sim_check_kafka(s, n);
+}
+
 void hf_sim_settle(struct sim *s)
 {
     uint64_t deadline, settled_index;
@@ -272,6 +301,8 @@ void hf_sim_settle(struct sim *s)
 
     if (!s->is_healing)
         hf_sim_heal(s);
+    if (s->kafka)
+        hf_sim_kafka_settle(s);
     s->is_ending = true;
     if (s->group)
         hf_sim_group_settle(s);
@@ -297,6 +328,8 @@ void hf_sim_settle(struct sim *s)
     if (s->may_split)
         hf_sim_check_ownership(s);
     hf_sim_check_archive(s, settled_index);
+    hf_sim_check_points(s);
+    hf_sim_check_tier(s);
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node) {
             hf_sim_check_reports(s, &s->nodes[i], false);
@@ -310,9 +343,9 @@ void hf_sim_settle(struct sim *s)
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node)
             hf_sim_audit_read_all(s, &s->nodes[i]);
-    for (unsigned i = 0; i < s->n_all && !s->is_broken && s->works >> WORK_TOPIC & 1; i++)
+    for (unsigned i = 0; i < s->n_all && !s->is_broken && (s->topic.created != 0 || s->kafka); i++)
         if (s->nodes[i].node)
-            hf_sim_check_topic(s, &s->nodes[i]);
+            check_topics(s, &s->nodes[i]);
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node)
             hf_sim_check_sql(s, &s->nodes[i]);
@@ -355,12 +388,7 @@ static void stop_all(struct sim *s)
             hf_sim_node_resume(s->nodes[i].fake);
             s->nodes[i].resume_at_ms = 0;
         }
-    for (unsigned i = 0; i < CLIENTS; i++)
-        hf_sim_abandon(&s->clients[i]);
-    for (unsigned i = 0; i < GROUP_CLIENTS; i++)
-        hf_sim_abandon(&s->consumers[i]);
-    hf_sim_abandon(&s->visitor);
-    hf_sim_abandon(&s->operator);
+    hf_sim_abandon_all(s, NULL);
     for (unsigned i = 0; i < s->n_all; i++)
         if (s->nodes[i].fake)
             hf_sim_stop(s, &s->nodes[i], false);
@@ -399,6 +427,8 @@ void hf_sim_free(struct sim *s)
     hf_buf_free(&s->streams.entries);
     hf_sim_topic_free(s);
     hf_sim_group_free(s);
+    hf_sim_kafka_free(s);
+    hf_buf_free(&s->archive.writes);
     hf_buf_free(&s->sql.fates);
     hf_sim_logs_watch(NULL);
     hf_sim_shards_free(s);
@@ -482,7 +512,14 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "splits",
                                         "canceled",
                                         "replicas moved",
-                                        "members made idle"};
+                                        "members made idle",
+                                        "transactions committed",
+                                        "aborted",
+                                        "producers fenced",
+                                        "requests delayed",
+                                        "orders of tenants",
+                                        "objects in the tier",
+                                        "restore points"};
 
     _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
     for (unsigned i = 0; i < TALLIES; i++)

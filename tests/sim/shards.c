@@ -45,6 +45,7 @@ void hf_sim_shards_free(struct sim *s)
         hf_free(sh->entries);
         hf_free(sh->delivered);
         hf_buf_free(&sh->feed_sums);
+        hf_buf_free(&sh->positions);
         hf_sim_logs_free(sh->logs);
         hf_model_free(sh->model);
         hf_free(sh);
@@ -120,6 +121,8 @@ struct shard *hf_sim_shard(const struct sim *s, uint32_t id)
 
 static struct shard *find_shard(struct sim *s, const struct node *n, const struct hf_identity *identity)
 {
+    if (identity->shard == 0 && identity->is_formed)
+        memcpy(s->shards[0]->incarnation, identity->incarnation, sizeof identity->incarnation);
     if (identity->shard == 0)
         return s->shards[0];
     for (unsigned i = 1; i < s->n_shards; i++)

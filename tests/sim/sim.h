@@ -21,6 +21,7 @@
 #define SHARDS_MAX         16 /* including those whose split was canceled */
 #define CLIENTS            5
 #define GROUP_CLIENTS      4
+#define KAFKA_CLIENTS      6
 #define KEYS               1000
 #define TURN_MS            5u
 #define FAULT_MS           16000u
@@ -67,6 +68,7 @@ enum {
     FAULT_SPARES = 1 << 25,   /* with MEMBERS: operators name spares, which replace silent voters */
     FAULT_FAILOVER = 1 << 26, /* the leader's port refuses connections, whether its process has ended or not */
     FAULT_SHARDS = 1 << 27,   /* there are idle nodes, with which an operator splits shards */
+    FAULT_TIER = 1 << 28,     /* the cluster has a tier, whose store fails */
 };
 #define FAULTS_HEALED (FAULT_DAMAGE | FAULT_LOST | FAULT_APPLY) /* nodes repair themselves in these seeds only */
 #define FAULTS_DISK   (FAULT_KILL | FAULT_EIO | FAULT_FULL | FAULT_SLOW)
@@ -109,6 +111,13 @@ enum hf_sim_tally {
     TALLY_CANCEL,
     TALLY_MOVE, /* of a replica of a shard */
     TALLY_IDLE, /* a member became idle */
+    TALLY_COMMITTED,
+    TALLY_ABORTED,
+    TALLY_FENCED_PRODUCER,
+    TALLY_DELAYED, /* a request of a producer */
+    TALLY_ORDER,   /* of a tenant */
+    TALLY_OBJECT,  /* in the tier at the end */
+    TALLY_POINT,   /* in the archive at the end */
     TALLIES
 };
 
@@ -133,6 +142,9 @@ enum hf_sim_drawer {
     DRAW_CONSUMER, /* plus the consumer's number */
     DRAW_CONSUMER_REPLY = DRAW_CONSUMER + GROUP_CLIENTS,
     DRAW_OPERATOR = DRAW_CONSUMER_REPLY + GROUP_CLIENTS,
+    DRAW_TIER,
+    DRAW_KAFKA,                                    /* plus the position in sim.producers */
+    DRAW_KAFKA_REPLY = DRAW_KAFKA + KAFKA_CLIENTS, /* plus the client's number */
 };
 
 struct sim;
@@ -225,6 +237,7 @@ struct shard {
         uint64_t ms, index;
     } * delivered; /* when which entry was the newest that any node had */
     size_t n_delivered, delivered_cap;
+    struct hf_buf positions; /* u64 per index since its fork: the position in the common log */
     struct hf_buf feed_sums; /* u32 per index: checksum of the entry's feed; 0 = none yet */
     struct {
         uint64_t index;
@@ -319,11 +332,15 @@ enum work {
     WORK_SCRIPT,
     WORK_TOPIC,
     WORK_SQL,
-    WORK_GROUP,  /* the consumers run this one, and the clients the others */
-    WORK_RIGHTS, /* from here on, only in seeds with shards */
+    WORK_GROUP,
+    WORK_RIGHTS, /* from here on, only in seeds with shards and a few others */
     WORK_SCAN,
+    WORK_RETENTION,
+    WORK_TENANT,
+    WORK_KAFKA,
     WORKS
 };
+#define WORKS_APART (1u << WORK_GROUP | 1u << WORK_KAFKA) /* these have clients of their own */
 
 /* The known state of an element of a queue with blocking consumers. */
 enum element { ELEMENT_PUSHED = 1, ELEMENT_TAKEN = 2, ELEMENT_LEFT = 4 };
@@ -394,7 +411,12 @@ struct client_scan {
     uint64_t missing; /* bits of the keys that it must still return */
 };
 
-#define TOPIC_PARTITIONS 2u
+/* The topics of the workloads, except those of the consumers. */
+#define TENANTS 2u
+enum { TOPIC_T, TOPIC_X, TOPIC_Y, TOPIC_C, TOPIC_R, TOPIC_D, TOPIC_TENANT };
+
+#define RETENTION_PARTITIONS 2u
+#define TOPIC_PARTITIONS     2u
 struct sim_partition {
     struct hf_buf values; /* u64 by offset; 0 = not known */
     uint64_t trimmed;     /* the highest offset in any trim that was sent */
@@ -451,6 +473,7 @@ struct request {
     uint64_t delivered[SHARDS_MAX]; /* the newest entry that any node of each shard had when it was sent */
     uint64_t floor;                 /* the client's floor at that time */
     int32_t slot;                   /* hf_command_slot */
+    bool is_placed;                 /* its sender has set the slot, and the model lacks it */
     bool is_sharded;                /* the node had several shards when it was sent */
     bool has_level;                 /* the node's feature level gives replies an index */
     unsigned served_by;             /* bit i: the state of node i may have computed the reply */
@@ -503,7 +526,9 @@ struct sim {
     struct client clients[CLIENTS];
     struct client visitor; /* reads from a node that was just resumed, before it catches up */
     struct client consumers[GROUP_CLIENTS];
-    struct hf_sim_group *group;       /* NULL unless the consumers are working */
+    struct hf_sim_group *group; /* NULL unless the consumers are working */
+    struct client producers[KAFKA_CLIENTS];
+    struct hf_sim_kafka *kafka;       /* NULL without their workload */
     struct shard *shards[SHARDS_MAX]; /* in the order of their forks */
     unsigned n_shards;
     bool may_split;               /* the nodes have names and machines, and clients use routes */
@@ -539,11 +564,20 @@ struct sim {
         struct stream_entry recent[4][STREAM_RECENT]; /* entries known to clients, per stream */
     } streams;
     struct {
-        bool has_small_blocks, is_created;
+        bool has_small_blocks;
+        unsigned created; /* bits of TOPIC_... */
         uint64_t last_value;
         struct hf_buf places; /* u64 by value: its partition and offset; 0 = not known */
         struct sim_partition partitions[TOPIC_PARTITIONS];
     } topic;
+    struct {
+        struct hf_buf values[2][RETENTION_PARTITIONS]; /* u64 by offset; 0 = not known */
+        int64_t first;                                 /* in the last reply */
+    } retention;
+    struct {
+        bool has_database, has_table;
+        struct hf_buf fates; /* a byte for each order */
+    } tenants[TENANTS];
     struct {
         struct {
             bool exists, has_tables;
@@ -554,6 +588,7 @@ struct sim {
     struct {
         struct hf_sim_disk *disk; /* NULL = none */
         uint64_t down_until_ms;
+        struct hf_buf writes; /* for points.c */
     } archive;
     struct {
         struct hf_sim_disk *disk; /* NULL = none */
@@ -727,6 +762,9 @@ const struct hf_map *hf_sim_map(const struct shard *sh);
 bool hf_sim_serves(const struct shard *sh, uint32_t slot, uint64_t index);
 /* Returns the shard that serves the slot now, or NULL. */
 struct shard *hf_sim_owner(const struct sim *s, uint32_t slot);
+/* Complains unless the shard of the client's node served the slot at the index of this reply. */
+void hf_sim_check_served(struct sim *s, const struct request *r, uint32_t slot);
+uint64_t hf_sim_position_at(const struct shard *sh, uint64_t index);
 void hf_sim_check_fork(struct sim *s, const struct shard *child);
 /* Returns true if no split or cleanup is in progress, and all shards have the whole common log. */
 bool hf_sim_shards_settled(struct sim *s, char *why, size_t why_size);
@@ -756,6 +794,13 @@ struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, e
 /* The same for words that may contain any bytes. They are copied. */
 struct request *hf_sim_send_words(struct sim *s, struct client *c, const struct hf_args *words,
                                   enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done);
+/* Like hf_sim_send, for a command that the model lacks. The audit cannot derive its slot from its words. */
+struct request *hf_sim_send_to(struct sim *s, struct client *c, uint32_t slot, const char *text,
+                               enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done);
+/* After settling: runs the world until the client has its replies. */
+void hf_sim_await(struct sim *s, struct client *c);
+bool hf_sim_is_error(struct hf_slice reply, const char *code);
+void hf_sim_complain_of_reply(struct sim *s, const struct request *r, struct hf_slice reply);
 /* A command that is built word by word. */
 struct hf_sim_text {
     char s[TEXT_MAX];
@@ -768,6 +813,10 @@ void hf_sim_send_text(struct sim *s, struct client *c, const struct hf_sim_text 
 enum hf_read_level hf_sim_choose_level(struct sim *s, uint64_t *bound_ms);
 /* Abandons the client's pending commands; their outcome is unknown. */
 void hf_sim_abandon(struct client *c);
+/* Abandons the pending commands of all clients of this node, or with NULL of all nodes. */
+void hf_sim_abandon_all(struct sim *s, const struct node *n);
+/* Returns true if the client may send its next command. It abandons commands that have waited too long. */
+bool hf_sim_is_ready(struct sim *s, struct client *c);
 void hf_sim_client_turn(struct sim *s, struct client *c);
 const char *hf_sim_work_name(enum work w);
 /* Reads from a node that was just resumed. */
@@ -814,10 +863,21 @@ void hf_sim_work_script(struct sim *s, struct client *c);
 void hf_sim_work_rights(struct sim *s, struct client *c);
 void hf_sim_work_scan(struct sim *s, struct client *c);
 void hf_sim_work_topic(struct sim *s, struct client *c);
+void hf_sim_work_retention(struct sim *s, struct client *c);
+void hf_sim_work_tenant(struct sim *s, struct client *c);
+/* Returns true if this TOPIC_... is known to exist. Otherwise it may send a request, to create it with these words. */
+bool hf_sim_has_topic(struct sim *s, struct client *c, unsigned topic, const char *words);
+/* Returns true if a fault explains that a node cannot read a block. */
+bool hf_sim_may_lack_blocks(const struct sim *s);
+/* Returns an element of an array of u64 that grows with zeros. */
+uint8_t *hf_sim_element(struct hf_buf *array, uint64_t i);
 /* Complains unless the node has every block of its state on disk, and no file of another segment. */
 void hf_sim_check_segments(struct sim *s, struct node *n);
-/* After settling: checks the segments, and fetches all records from the node. */
+/* After settling, these read all records that the node owns. */
 void hf_sim_check_topic(struct sim *s, struct node *n);
+void hf_sim_check_retention(struct sim *s, struct node *n);
+void hf_sim_check_tenants(struct sim *s, struct node *n);
+void hf_sim_check_kafka(struct sim *s, struct node *n);
 void hf_sim_topic_free(struct sim *s);
 /* Starts the consumers. The higher the mixture, the more of them use the classic protocol; with 0, none does. */
 #define GROUP_MIXTURES 4u
@@ -826,6 +886,12 @@ void hf_sim_work_group(struct sim *s, struct client *c);
 /* After healing: runs until the group has converged, and then stops the consumers. */
 void hf_sim_group_settle(struct sim *s);
 void hf_sim_group_free(struct sim *s);
+/* Starts the producers, and the reader of their transactions. */
+void hf_sim_kafka_begin(struct sim *s);
+void hf_sim_kafka_turn(struct sim *s);
+/* After healing: runs until every producer has succeeded, and then stops them. */
+void hf_sim_kafka_settle(struct sim *s);
+void hf_sim_kafka_free(struct sim *s);
 void hf_sim_work_sql(struct sim *s, struct client *c);
 /* Sends statements that are separated by '|' as one SQL.RUN in c->sql.database. Each runs if the one before it has
  * succeeded. A NULL stream is a new one that ends with the request. */
@@ -900,6 +966,12 @@ struct hf_archive hf_sim_archive_open(struct sim *s, const struct node *n);
 /* After settling: checks the archive, if the cluster has one, against the log. */
 void hf_sim_check_archive(struct sim *s, uint64_t last_index);
 
+/* ---- points.c */
+/* Records a write that was acknowledged. */
+void hf_sim_note_write(struct sim *s, const struct request *r);
+/* After settling: checks the restore points, if the cluster has an archive and several shards. */
+void hf_sim_check_points(struct sim *s);
+
 /* ---- tier.c */
 /* Gives the nodes a tier. Call it before they start. */
 void hf_sim_tier_begin(struct sim *s, uint64_t grace_ms);
@@ -907,6 +979,9 @@ void hf_sim_tier_free(struct sim *s);
 void hf_sim_tier_set_down(struct sim *s, bool is_down);
 /* Returns the number of objects. */
 unsigned hf_sim_tier_count(const struct sim *s);
+void hf_sim_tier_turn(struct sim *s);
+/* After settling: runs until the tier has exactly the objects that the shards need. */
+void hf_sim_check_tier(struct sim *s);
 
 /* ---- faults_disk.c */
 /* Returns NULL if the node has no disk. */

@@ -31,24 +31,6 @@ static struct sim_consumer *consumer_of(struct sim *s, const struct client *c)
 
 /* ---- requests and replies ------------------------------------------------------------------------------ */
 
-uint32_t work_read_array(struct hf_reader *in)
-{
-    in->failed |= hf_read_u8(in) != HF_REPLY_ARRAY;
-    return hf_read_u32(in);
-}
-
-int64_t work_read_int(struct hf_reader *in)
-{
-    in->failed |= hf_read_u8(in) != HF_REPLY_INT;
-    return (int64_t)hf_read_u64(in);
-}
-
-struct hf_slice work_read_bulk(struct hf_reader *in)
-{
-    in->failed |= hf_read_u8(in) != HF_REPLY_BULK;
-    return hf_read_slice(in);
-}
-
 unsigned work_topic_of(struct hf_reader *in, struct hf_slice name)
 {
     in->failed |= name.len != 2 || name.ptr[0] != 'g' || (unsigned)(name.ptr[1] - '0') >= WORK_TOPICS;
@@ -78,7 +60,7 @@ void work_add(struct sim_consumer *k, const char *fmt, ...)
 
 void work_begin(struct sim_consumer *k, const char *command, const struct identity *id, hf_sim_done_cb *done)
 {
-    work_add(k, "%s g", command);
+    work_add(k, "%s %s", command, k->client->sim->group->name);
     hf_buf_put_slice(&k->next, hf_slice_str(id->member));
     hf_buf_put_slice(&k->next, hf_slice_str(id->instance));
     k->on_next = done;
@@ -188,8 +170,8 @@ static int64_t receive_commit(struct sim *s, struct request *r, enum answer answ
     if (!work_receive(s, r, answer == ANSWER_UNKNOWN ? ANSWER_NONE : answer, reply))
         return HF_GROUP_WAIT;
     r->client->next_ms = 0;
-    work_read_array(&in);
-    return work_read_int(&in);
+    hf_sim_read_array(&in);
+    return hf_sim_read_int(&in);
 }
 
 static void on_tested(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
@@ -245,9 +227,9 @@ static void on_altered(struct sim *s, struct request *r, enum answer answer, str
 
     if (answer != ANSWER_GIVEN || hf_reply_first_tag(reply) == HF_REPLY_ERROR)
         return;
-    work_read_array(&in);
-    work_read_array(&in);
-    error = work_read_int(&in);
+    hf_sim_read_array(&in);
+    hf_sim_read_array(&in);
+    error = hf_sim_read_int(&in);
     if (in.failed || error != HF_KAFKA_NONE)
         work_complain(s, r, error);
     s->group->has_short_sessions = true;
@@ -258,7 +240,7 @@ static void shorten_sessions(struct sim *s, struct client *c)
 {
     struct hf_sim_text t = {0};
 
-    hf_sim_add(&t, "_group-alter 0 g %d %u", WORK_SESSION_MS, HEARTBEAT_MS);
+    hf_sim_add(&t, "_group-alter 0 %s %d %u", s->group->name, WORK_SESSION_MS, HEARTBEAT_MS);
     hf_sim_send(s, c, t.s, HF_READ_LINEARIZABLE, 0, on_altered);
 }
 
@@ -271,9 +253,9 @@ static void on_grown(struct sim *s, struct request *r, enum answer answer, struc
 
     if (answer != ANSWER_GIVEN)
         return;
-    work_read_array(&in);
-    work_read_array(&in);
-    error = work_read_int(&in);
+    hf_sim_read_array(&in);
+    hf_sim_read_array(&in);
+    error = hf_sim_read_int(&in);
     if (in.failed ||
         (error != HF_KAFKA_NONE && error != HF_KAFKA_TOPIC_ALREADY_EXISTS && error != HF_KAFKA_INVALID_PARTITIONS))
         work_complain(s, r, error);
@@ -416,6 +398,7 @@ void hf_sim_group_begin(struct sim *s, unsigned mixture)
 
     s->group = hf_calloc(1, sizeof *s->group);
     s->group->classic_percent = percents[mixture];
+    s->group->name = s->may_split && work_below(s, 3) != 0 ? "{g}" : "g";
     for (unsigned i = 0; i < GROUP_CLIENTS; i++)
         s->group->consumers[i].client = &s->consumers[i];
 }

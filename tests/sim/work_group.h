@@ -4,6 +4,7 @@
 #define HF_SIM_WORK_GROUP_H
 
 #include "group/group.h"
+#include "sim/kafka.h"
 #include "sim/sim.h"
 
 /* The topics are g0, g1 and so on. A set of partitions has a bit for each, at WORK_PARTITIONS * topic + partition. */
@@ -60,6 +61,7 @@ struct sim_consumer {
 
 struct hf_sim_group {
     struct sim_consumer consumers[GROUP_CLIENTS];
+    const char *name; /* in most seeds with shards, it has a tag */
     unsigned n_ids;
     unsigned classic_percent;
     bool has_short_sessions;
@@ -77,9 +79,6 @@ static inline uint32_t work_bits_of(unsigned topic)
 
 /* ---- work_group.c */
 unsigned work_below(struct sim *s, unsigned n);
-uint32_t work_read_array(struct hf_reader *in);
-int64_t work_read_int(struct hf_reader *in);
-struct hf_slice work_read_bulk(struct hf_reader *in);
 /* Returns the number of a topic, or fails the reader. */
 unsigned work_topic_of(struct hf_reader *in, struct hf_slice name);
 void work_set_member(struct sim_consumer *k, struct hf_slice member);

@@ -97,10 +97,10 @@ static void read_listed(struct hf_reader *reply, struct listed *m)
 {
     struct hf_reader in;
 
-    work_read_array(reply);
-    *m = (struct listed){.id = work_read_bulk(reply)};
-    work_read_bulk(reply);
-    in = hf_reader(work_read_bulk(reply));
+    hf_sim_read_array(reply);
+    *m = (struct listed){.id = hf_sim_read_bulk(reply)};
+    hf_sim_read_bulk(reply);
+    in = hf_reader(hf_sim_read_bulk(reply));
     uint32_t version = read_number(&in, 2), len;
 
     for (uint32_t n = read_number(&in, 4); n > 0 && !in.failed; n--)
@@ -115,7 +115,7 @@ static void read_listed(struct hf_reader *reply, struct listed *m)
 static void add_assignments(struct sim *s, struct sim_consumer *k, struct hf_reader *in)
 {
     struct listed members[LISTED_MAX];
-    uint32_t n = work_read_array(in);
+    uint32_t n = hf_sim_read_array(in);
 
     in->failed |= n > LISTED_MAX;
     if (in->failed)
@@ -172,7 +172,7 @@ static void on_synced(struct sim *s, struct request *r, enum answer answer, stru
 {
     struct sim_consumer *k = work_receive(s, r, answer, reply);
     struct hf_reader in = hf_reader(reply);
-    int64_t error = (work_read_array(&in), work_read_int(&in));
+    int64_t error = (hf_sim_read_array(&in), hf_sim_read_int(&in));
     uint32_t assigned = 0;
 
     if (k == NULL)
@@ -187,9 +187,9 @@ static void on_synced(struct sim *s, struct request *r, enum answer answer, stru
         handle_error(s, k, r, error);
         return;
     }
-    work_read_bulk(&in);
-    work_read_bulk(&in);
-    struct hf_reader assignment = hf_reader(work_read_bulk(&in));
+    hf_sim_read_bulk(&in);
+    hf_sim_read_bulk(&in);
+    struct hf_reader assignment = hf_reader(hf_sim_read_bulk(&in));
 
     if (hf_reader_left(&assignment) != 0) {
         read_number(&assignment, 2);
@@ -206,9 +206,9 @@ static void on_joined(struct sim *s, struct request *r, enum answer answer, stru
 {
     struct sim_consumer *k = work_receive(s, r, answer, reply);
     struct hf_reader in = hf_reader(reply);
-    int64_t error = (work_read_array(&in), work_read_int(&in));
-    struct hf_slice member = work_read_bulk(&in);
-    int64_t generation = work_read_int(&in);
+    int64_t error = (hf_sim_read_array(&in), hf_sim_read_int(&in));
+    struct hf_slice member = hf_sim_read_bulk(&in);
+    int64_t generation = hf_sim_read_int(&in);
 
     if (k == NULL)
         return;
@@ -222,8 +222,8 @@ static void on_joined(struct sim *s, struct request *r, enum answer answer, stru
         handle_error(s, k, r, error);
     } else {
         for (int i = 0; i < 3; i++)
-            work_read_bulk(&in);
-        work_read_int(&in);
+            hf_sim_read_bulk(&in);
+        hf_sim_read_int(&in);
         k->id.epoch = generation;
         k->client->next_ms = hf_sim_now_ms(s) + (work_below(s, 2) ? work_below(s, 500) : 0);
         work_begin(k, "_group-sync", &k->id, on_synced);
@@ -238,7 +238,7 @@ static void on_heartbeat(struct sim *s, struct request *r, enum answer answer, s
 {
     struct sim_consumer *k = work_receive(s, r, answer, reply);
     struct hf_reader in = hf_reader(reply);
-    int64_t error = work_read_int(&in);
+    int64_t error = hf_sim_read_int(&in);
 
     if (k != NULL && error != HF_KAFKA_NONE)
         handle_error(s, k, r, error);

@@ -23,16 +23,16 @@ static uint32_t read_assignment(struct sim *s, struct hf_reader *in)
 {
     uint32_t set = 0;
 
-    for (uint32_t n_topics = work_read_array(in); n_topics > 0 && work_read_array(in) == 3; n_topics--) {
-        struct hf_slice uuid = work_read_bulk(in);
-        unsigned t = work_topic_of(in, work_read_bulk(in));
+    for (uint32_t n_topics = hf_sim_read_array(in); n_topics > 0 && hf_sim_read_array(in) == 3; n_topics--) {
+        struct hf_slice uuid = hf_sim_read_bulk(in);
+        unsigned t = work_topic_of(in, hf_sim_read_bulk(in));
 
         in->failed |= uuid.len != 16;
         if (in->failed)
             break;
         s->group->topic_ids[t] = hf_load_u64(uuid.ptr + 8);
-        for (uint32_t n = work_read_array(in); n > 0 && !in->failed; n--)
-            set |= 1u << (t * WORK_PARTITIONS + (uint64_t)work_read_int(in) % WORK_PARTITIONS);
+        for (uint32_t n = hf_sim_read_array(in); n > 0 && !in->failed; n--)
+            set |= 1u << (t * WORK_PARTITIONS + (uint64_t)hf_sim_read_int(in) % WORK_PARTITIONS);
     }
     return set;
 }
@@ -53,11 +53,11 @@ static void add_beat(struct sim_consumer *k, const struct request *r, struct hf_
             hf_buf_put_slice(&k->next, r->words[i]);
     }
     if (has_subscription) {
-        hf_buf_put_slice(&k->next, work_read_bulk(in));
-        work_add(k, "%" PRId64, work_read_int(in));
-        for (uint32_t n = work_read_array(in); n > 0 && work_read_array(in) == 2; n--) {
-            hf_buf_put_slice(&k->next, work_read_bulk(in));
-            work_add(k, "%" PRId64, work_read_int(in));
+        hf_buf_put_slice(&k->next, hf_sim_read_bulk(in));
+        work_add(k, "%" PRId64, hf_sim_read_int(in));
+        for (uint32_t n = hf_sim_read_array(in); n > 0 && hf_sim_read_array(in) == 2; n--) {
+            hf_buf_put_slice(&k->next, hf_sim_read_bulk(in));
+            work_add(k, "%" PRId64, hf_sim_read_int(in));
         }
     }
     k->on_next = on_heartbeat;
@@ -80,7 +80,7 @@ static void on_heartbeat(struct sim *s, struct request *r, enum answer answer, s
 {
     struct sim_consumer *k = work_receive(s, r, answer, reply);
     struct hf_reader in = hf_reader(reply);
-    int64_t error = (work_read_array(&in), work_read_int(&in));
+    int64_t error = (hf_sim_read_array(&in), hf_sim_read_int(&in));
 
     if (k == NULL)
         return;
@@ -88,11 +88,11 @@ static void on_heartbeat(struct sim *s, struct request *r, enum answer answer, s
         handle_error(s, k, r, error);
         return;
     }
-    work_read_bulk(&in);
-    struct hf_slice member = work_read_bulk(&in);
-    int64_t epoch = work_read_int(&in);
-    uint32_t assigned = (work_read_int(&in), read_assignment(s, &in));
-    int64_t needs = r->req.command->flags & HF_CMD_WRITE ? 0 : work_read_int(&in);
+    hf_sim_read_bulk(&in);
+    struct hf_slice member = hf_sim_read_bulk(&in);
+    int64_t epoch = hf_sim_read_int(&in);
+    uint32_t assigned = (hf_sim_read_int(&in), read_assignment(s, &in));
+    int64_t needs = r->req.command->flags & HF_CMD_WRITE ? 0 : hf_sim_read_int(&in);
 
     if (needs != 0) {
         add_beat(k, r, &in, needs & HF_BEAT_NEEDS_TOPICS);

@@ -8,7 +8,9 @@
 #include "base/mem.h"
 #include "batch/batch.h"
 #include "command/hidden.h"
+#include "sim/kafka.h"
 #include "sim/sim.h"
+#include "topic/errors.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,8 +27,7 @@ static unsigned below(struct sim *s, unsigned n)
 
 /* ---- what clients know --------------------------------------------------------------------------------- */
 
-/* An element of an array of u64 that grows with zeros. */
-static uint8_t *slot(struct hf_buf *array, uint64_t i)
+uint8_t *hf_sim_element(struct hf_buf *array, uint64_t i)
 {
     while (array->len <= 8 * i)
         hf_buf_put_u64(array, 0);
@@ -46,7 +47,8 @@ static void note_record(struct sim *s, unsigned partition, uint64_t offset, uint
 {
     struct sim_partition *p = &s->topic.partitions[partition];
     uint64_t place = 1 + offset * TOPIC_PARTITIONS + partition;
-    uint64_t other = hf_load_u64(slot(&p->values, offset)), before = hf_load_u64(slot(&s->topic.places, value));
+    uint64_t other = hf_load_u64(hf_sim_element(&p->values, offset)),
+             before = hf_load_u64(hf_sim_element(&s->topic.places, value));
 
     if (other != 0 && other != value)
         hf_sim_complain(s, "offset %" PRIu64 " of partition %u has the records %" PRIu64 " and %" PRIu64, offset,
@@ -55,8 +57,8 @@ static void note_record(struct sim *s, unsigned partition, uint64_t offset, uint
         hf_sim_complain(s, "record %" PRIu64 " was refused, and is in partition %u", value, partition);
     if (before != 0 && before != place)
         hf_sim_complain(s, "record %" PRIu64 " is in the topic twice", value);
-    hf_store_u64(slot(&p->values, offset), value);
-    hf_store_u64(slot(&s->topic.places, value), place);
+    hf_store_u64(hf_sim_element(&p->values, offset), value);
+    hf_store_u64(hf_sim_element(&s->topic.places, value), place);
 }
 
 static uint64_t known_end(const struct sim *s, unsigned partition)
@@ -76,42 +78,60 @@ static uint64_t read_int(struct hf_reader *in)
     return hf_read_u64(in);
 }
 
-static bool is_error(struct hf_slice reply, const char *code)
-{
-    struct hf_reader in = hf_reader(reply);
-    struct hf_slice text = hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice_str("");
-
-    return text.len >= strlen(code) && memcmp(text.ptr, code, strlen(code)) == 0;
-}
-
-static void complain_of(struct sim *s, const struct request *r, struct hf_slice reply)
-{
-    size_t skip = hf_reply_first_tag(reply) == HF_REPLY_ERROR ? 5 : reply.len;
-
-    hf_sim_complain(s, "%s has an unexpected reply: %.*s", r->bytes, (int)(reply.len - skip),
-                    (const char *)reply.ptr + skip);
-}
-
 /* ---- setting up ---------------------------------------------------------------------------------------- */
 
 static void on_set(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
-    if (answer != ANSWER_GIVEN)
-        return;
-    if (hf_reply_first_tag(reply) == HF_REPLY_ERROR && !is_error(reply, "TOPICEXISTS"))
-        complain_of(s, r, reply);
-    *(r->args[0] ? &s->topic.is_created : &s->topic.has_small_blocks) = true;
+    (void)r, (void)reply;
+    s->topic.has_small_blocks |= answer == ANSWER_GIVEN;
 }
 
-static void set_up(struct sim *s, struct client *c)
+/* The leader may not have announced the tier yet. */
+static void on_created(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
+    if (answer != ANSWER_GIVEN)
+        return;
+    if (hf_reply_first_tag(reply) != HF_REPLY_ERROR || hf_sim_is_error(reply, "TOPICEXISTS"))
+        s->topic.created |= 1u << r->args[0];
+    else if (!s->tier.disk || !memmem(reply.ptr, reply.len, "tier", 4))
+        hf_sim_complain_of_reply(s, r, reply);
+}
+
+bool hf_sim_has_topic(struct sim *s, struct client *c, unsigned topic, const char *words)
+{
+    const struct node *n = &s->nodes[c->at];
     struct hf_sim_text t = {0};
 
-    if (s->topic.has_small_blocks)
-        hf_sim_add(&t, "HF.TOPIC CREATE t PARTITIONS %u SET segment.bytes 4096", TOPIC_PARTITIONS);
-    else
-        hf_sim_add(&t, HF_COMMAND_SETTING " config.topic-block-bytes 1024");
-    hf_sim_send(s, c, t.s, HF_READ_LINEARIZABLE, 0, on_set)->args[0] = s->topic.has_small_blocks;
+    if (s->topic.created >> topic & 1)
+        return true;
+    if (!s->topic.has_small_blocks) {
+        c->is_disappointed = n->shard->id != 0; /* the internal command is not routed */
+        if (!c->is_disappointed)
+            hf_sim_send(s, c, HF_COMMAND_SETTING " config.topic-block-bytes 1024", HF_READ_LINEARIZABLE, 0, on_set);
+    } else if (topic == TOPIC_T || hf_state_level(hf_replica_state(n->node)) >= HF_LEVEL_SHARDS) {
+        hf_sim_add(&t, "HF.TOPIC CREATE %s SET segment.bytes 4096", words);
+        if (s->tier.disk && topic != TOPIC_C)
+            hf_sim_add(&t, " SET remote.storage.enable true SET local.retention.bytes %u", 4096 * below(s, 2));
+        hf_sim_send(s, c, t.s, HF_READ_LINEARIZABLE, 0, on_created)->args[0] = topic;
+    }
+    return false;
+}
+
+bool hf_sim_may_lack_blocks(const struct sim *s)
+{
+    return s->tally[TALLY_ROT] + s->tally[TALLY_EIO] != 0 || s->faults & FAULT_TIER;
+}
+
+/* The creation of a topic does not wait for a shard that is unreachable. */
+static bool is_unknown(const struct sim *s, struct hf_slice reply)
+{
+    return s->was_sharded && hf_sim_is_error(reply, "NOTOPIC");
+}
+
+static struct request *send_to(struct sim *s, struct client *c, unsigned partition, const struct hf_sim_text *t,
+                               hf_sim_done_cb *done)
+{
+    return hf_sim_send_to(s, c, hf_sim_partition_slot("t", partition), t->s, HF_READ_LINEARIZABLE, 0, done);
 }
 
 /* ---- appending ----------------------------------------------------------------------------------------- */
@@ -119,8 +139,10 @@ static void set_up(struct sim *s, struct client *c)
 static void on_produced(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
     struct hf_reader in = hf_reader(reply);
-    uint8_t *place = slot(&s->topic.places, r->args[1]);
+    uint8_t *place = hf_sim_element(&s->topic.places, r->args[1]);
 
+    if (is_unknown(s, reply))
+        answer = ANSWER_NONE;
     if (answer == ANSWER_NONE && hf_load_u64(place) != 0)
         hf_sim_complain(s, "record %" PRIu64 " is in the topic, and was refused", r->args[1]);
     if (answer == ANSWER_NONE)
@@ -128,7 +150,7 @@ static void on_produced(struct sim *s, struct request *r, enum answer answer, st
     if (answer != ANSWER_GIVEN)
         return;
     if (read_array(&in) != 2 || read_int(&in) != r->args[0] || in.failed)
-        complain_of(s, r, reply);
+        hf_sim_complain_of_reply(s, r, reply);
     else
         note_record(s, (unsigned)r->args[0], read_int(&in), r->args[1]);
 }
@@ -141,7 +163,7 @@ static void produce(struct sim *s, struct client *c, unsigned partition)
     struct request *r;
 
     hf_sim_add(&t, "HF.PRODUCE t PARTITION %u VALUE %.*s", partition, (int)value.len, bytes);
-    r = hf_sim_send(s, c, t.s, HF_READ_LINEARIZABLE, 0, on_produced);
+    r = send_to(s, c, partition, &t, on_produced);
     r->args[0] = partition;
     r->args[1] = s->topic.last_value;
 }
@@ -154,19 +176,25 @@ static void on_producer(struct sim *s, struct request *r, enum answer answer, st
         return;
     r->client->producer.id = (int64_t)read_int(&in);
     if (in.failed)
-        complain_of(s, r, reply);
+        hf_sim_complain_of_reply(s, r, reply);
 }
 
 static void on_batch(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
     struct client_producer *p = &r->client->producer;
     struct hf_reader in = hf_reader(reply);
-    uint64_t offset;
+    uint64_t error, offset;
 
     if (answer != ANSWER_GIVEN)
         return;
-    if (read_array(&in) != 1 || read_array(&in) != 4 || read_int(&in) != 0 || in.failed) {
-        complain_of(s, r, reply);
+    in.failed |= read_array(&in) != 1 || read_array(&in) != 4;
+    error = read_int(&in);
+    if (s->was_sharded && (error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER || error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)) {
+        r->client->is_disappointed = true;
+        return;
+    }
+    if (error != HF_KAFKA_NONE || in.failed) {
+        hf_sim_complain_of_reply(s, r, reply);
         return;
     }
     offset = read_int(&in);
@@ -237,7 +265,7 @@ static uint64_t note_fetched(struct sim *s, const struct request *r, struct hf_s
             note_record(s, (unsigned)r->args[0], offset, value);
     }
     if (in.failed || (from != UINT64_MAX && next != from))
-        complain_of(s, r, reply);
+        hf_sim_complain_of_reply(s, r, reply);
     return next;
 }
 
@@ -246,11 +274,12 @@ static void on_fetched(struct sim *s, struct request *r, enum answer answer, str
 {
     bool is_linearizable = r->req.level == HF_READ_LINEARIZABLE;
     bool is_trimmed = r->args[1] < s->topic.partitions[r->args[0]].trimmed;
-    bool may_be_damaged = s->tally[TALLY_ROT] + s->tally[TALLY_EIO] != 0;
+    bool may_be_damaged = hf_sim_may_lack_blocks(s);
     uint64_t next;
 
-    if (answer != ANSWER_GIVEN || (is_error(reply, "OUTOFRANGE") && (is_trimmed || !is_linearizable)) ||
-        (is_error(reply, "NOTOPIC") && !is_linearizable) || (is_error(reply, "TRYAGAIN") && may_be_damaged))
+    if (answer != ANSWER_GIVEN || (hf_sim_is_error(reply, "OUTOFRANGE") && (is_trimmed || !is_linearizable)) ||
+        (hf_sim_is_error(reply, "NOTOPIC") && !is_linearizable) || is_unknown(s, reply) ||
+        (hf_sim_is_error(reply, "TRYAGAIN") && may_be_damaged))
         return;
     next = note_fetched(s, r, reply, r->args[1]);
     /* A fetch returns the records before a damaged block. The next one gets the error. */
@@ -270,7 +299,7 @@ static void fetch(struct sim *s, struct client *c, unsigned partition)
     hf_sim_add(&t, "HF.FETCH t %u %" PRIu64 " COUNT %" PRIu64, partition, offset, count);
     if (below(s, 4) == 0)
         hf_sim_add(&t, " BLOCK %u", 1 + below(s, 200));
-    r = hf_sim_send(s, c, t.s, level, bound_ms, on_fetched);
+    r = hf_sim_send_to(s, c, hf_sim_partition_slot("t", partition), t.s, level, bound_ms, on_fetched);
     r->args[0] = partition;
     r->args[1] = offset;
     r->args[2] = offset + count < end ? offset + count : end;
@@ -280,8 +309,8 @@ static void on_trimmed(struct sim *s, struct request *r, enum answer answer, str
 {
     struct hf_reader in = hf_reader(reply);
 
-    if (answer == ANSWER_GIVEN && (read_int(&in) < r->args[0] || in.failed))
-        complain_of(s, r, reply);
+    if (answer == ANSWER_GIVEN && !is_unknown(s, reply) && (read_int(&in) < r->args[0] || in.failed))
+        hf_sim_complain_of_reply(s, r, reply);
 }
 
 static void trim(struct sim *s, struct client *c, unsigned partition)
@@ -293,16 +322,16 @@ static void trim(struct sim *s, struct client *c, unsigned partition)
 
     p->trimmed = offset > p->trimmed ? offset : p->trimmed;
     hf_sim_add(&t, "HF.TOPIC TRIM t %u %" PRIu64, partition, offset);
-    hf_sim_send(s, c, t.s, HF_READ_LINEARIZABLE, 0, on_trimmed)->args[0] = offset;
+    send_to(s, c, partition, &t, on_trimmed)->args[0] = offset;
 }
 
 void hf_sim_work_topic(struct sim *s, struct client *c)
 {
     unsigned dice = below(s, 20), partition = below(s, TOPIC_PARTITIONS);
 
-    if (!s->topic.is_created) {
-        set_up(s, c);
-    } else if (dice < 6) {
+    if (!hf_sim_has_topic(s, c, TOPIC_T, "t PARTITIONS 2"))
+        return;
+    if (dice < 6) {
         for (unsigned n = 1 + below(s, 3); n > 0; n--)
             produce(s, c, partition);
     } else if (dice < 10) {
@@ -376,19 +405,14 @@ void hf_sim_check_topic(struct sim *s, struct node *n)
 {
     struct client *c = &s->visitor;
 
-    /* A node that the cluster has not admitted has no state. */
-    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_TOPICS)
-        return;
-    hf_sim_check_segments(s, n);
-    if (!s->topic.is_created || !hf_sim_connect(c, n))
+    if (!(s->topic.created >> TOPIC_T & 1) || !hf_sim_connect(c, n))
         return;
     for (unsigned partition = 0; partition < TOPIC_PARTITIONS; partition++) {
         struct hf_sim_text t = {0};
 
         hf_sim_add(&t, "HF.FETCH t %u FIRST COUNT 10000", partition);
         hf_sim_send(s, c, t.s, HF_READ_EVENTUAL, 0, on_fetched_all)->args[0] = partition;
-        while (c->n_busy > 0 && hf_sim_world_step(s->world, hf_sim_now_ms(s) + 1000))
-            ;
+        hf_sim_await(s, c);
     }
     hf_sim_abandon(c);
 }
@@ -398,4 +422,8 @@ void hf_sim_topic_free(struct sim *s)
     for (unsigned i = 0; i < TOPIC_PARTITIONS; i++)
         hf_buf_free(&s->topic.partitions[i].values);
     hf_buf_free(&s->topic.places);
+    for (unsigned i = 0; i < 2 * RETENTION_PARTITIONS; i++)
+        hf_buf_free(&s->retention.values[i % 2][i / 2]);
+    for (unsigned i = 0; i < TENANTS; i++)
+        hf_buf_free(&s->tenants[i].fates);
 }
