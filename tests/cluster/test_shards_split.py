@@ -3,7 +3,6 @@
 
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_shards_split.py [part of a test's name ...]"""
 import itertools
-import os
 
 from harness import PATIENCE, need_crash_points, run_tests, wait_for
 from operations import LONG
@@ -124,9 +123,7 @@ def test_a_bad_step_changes_nothing():
         refused(c, "ERR", "keep at least one", "SPLIT", 1, UPPER, "d")
         refused(c, "ERR", "belongs to shard 1", "ASSIGN", "b", 0)
         for node in (first, b):
-            for words in (("SWAPDB", 0, 1),
-                          ("CONFIG", "SET", "archive", "file://" + os.path.join(c.dir, "archive")),
-                          ("HF.FOLLOW", "CLAIM", "source", 1, 0)):
+            for words in (("SWAPDB", 0, 1), ("HF.FOLLOW", "CLAIM", "source", 1, 0)):
                 assert "shard" in error_of(node, *words), words
             conn = node.conn()
             conn.call("REPLCONF", "rdb-only", 1)

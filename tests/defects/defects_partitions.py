@@ -25,7 +25,8 @@ defect("topic-is-known-by-its-name", "R300", "a shard keeps the records of a top
         "            t.id = old.id;\n            t.salt = old.salt;\n        }\n        had = make_room(cx, &t);\n"),
        case=AGAIN)
 
-defect("waiting-partition-is-not-created", "R301", "a topic that is created during a split lacks the waiting partitions",
+defect("waiting-partition-is-not-created", "R301",
+       "a topic that is created during a split lacks the waiting partitions",
        (DEFINITION, "!= HF_FOREIGN) /* R301 */",
         "< ($waiting-partition-is-not-created ? HF_WAITING : HF_FOREIGN))"),
        case=SPLIT)
@@ -59,7 +60,8 @@ defect("child-adopts-everything", "R306", "the child of a restored cluster delet
        case="schedules test_r306_a_child_deletes_the_objects_of_a_predecessor_only_after_their_adoption")
 
 defect("parent-names-late", "R307", "a parent replaces the object of a segment after the entry of its split",
-       (TIER, "        if (may_name(cx->store, object))", "        if ($parent-names-late || may_name(cx->store, object))"),
+       (TIER, "        if (may_name(cx->store, object))",
+        "        if ($parent-names-late || may_name(cx->store, object))"),
        case="schedules test_r307_a_parent_names_no_object_for_a_partition_that_leaves")
 
 defect("fetch-waits-after-a-split", "R308", "a fetch continues to wait for a partition that has left",

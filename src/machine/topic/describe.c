@@ -60,6 +60,7 @@ bool hf_topic_name_of(struct hf_store *s, uint64_t id, struct hf_buf *name)
 
 /* ---- for Kafka's clients ------------------------------------------------------------------------- */
 
+/* In a sharded state, a topic also has the slot and is-tagged of its placement. */
 static void reply_topic(struct hf_store *s, struct hf_reply *out, enum hf_kafka_error error, struct hf_slice name,
                         struct hf_slice uuid, const struct topic *t)
 {
