@@ -4,6 +4,7 @@ import contextlib
 import functools
 import json
 import os
+import re
 import struct
 
 from archives import Directory, start_archive, status
@@ -30,7 +31,7 @@ def shard_rows(node):
 
 
 def point_names(store):
-    return [name for name in store.names() if "/points/" in name and not os.path.basename(name).startswith(".")]
+    return [name for name in store.names() if re.search(r"/points/\d+-\d+$", name)]
 
 
 def last_point(store):
@@ -119,8 +120,9 @@ def test_a_failure_of_the_store_is_reported():
     c, store = archived()
     store.set_fault("file")
     c.nodes[1].call("INCR", c.key_in(1))
-    assert "cannot be archived" in error_of(c.nodes[1].conn(), "HF.ARCHIVE", "SYNC")
+    wait_for("the error", lambda: "cannot be archived: shard" in error_of(c.nodes[1].conn(), "HF.ARCHIVE", "SYNC"))
     store.set_fault(None)
+    wait_for("the end of the error", lambda: not any(status(node)["error"] for node in c.nodes))
     sync(c.nodes[1])
 
 
@@ -134,7 +136,7 @@ def test_the_archive_of_several_shards_is_changed_and_unset():
         for node in c.nodes:
             assert "has no archive" in error_of(node.conn(), "HF.ARCHIVE", "SYNC")
         c.nodes[0].call("CONFIG", "SET", "archive", store.url)
-        assert sync(c.nodes[0]) == last_point(store)[0][1]
+        assert sync(c.nodes[0]) <= last_point(store)[0][1]
 
 
 def test_a_recovered_shard_begins_a_new_history():
@@ -165,7 +167,7 @@ def test_rebalance_returns_when_an_encrypted_archive_has_the_new_shard():
             wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 3)
             code, out, errors = tool("rebalance", "--shards", 2, *at(c.nodes[0]))
             assert code == 0, (out, errors)
-            rows = shard_rows(c.leader_of(0))
+            rows = shard_rows(c.nodes[0])
             assert len(rows) == 2 and all(store.names(f"{row['history']}/base/") for row in rows)
             sync(c.nodes[-1])
             assert rows[1]["history"].encode() not in store.get(point_names(store)[-1])

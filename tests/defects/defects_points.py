@@ -45,7 +45,8 @@ defect("point-without-base", "R346", "the archive stores a restore point before 
        case="schedules test_r346_no_point_precedes_the_base_of_a_child")
 
 defect("point-before-log", "R346", "the archive stores a restore point before a shard has archived its entries",
-       (POINTS, "    if (id < candidate->n_shards && r->", "    if (!$point-before-log && id < candidate->n_shards && r->"),
+       (POINTS, "    if (id < candidate->n_shards && r->",
+        "    if (!$point-before-log && id < candidate->n_shards && r->"),
        case="schedules test_r346_a_point_waits_for_the_log_of_every_shard")
 
 defect("prune-ignores-points", "R347", "a shard prunes by time alone, and deletes the base of the last restore point",
