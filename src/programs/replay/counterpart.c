@@ -142,27 +142,27 @@ static struct flushes burst_of(struct flushes f, size_t i)
     return (struct flushes){f.at + first, last - first + 1};
 }
 
-/* Within a burst, the delay of a part can exceed the interval, so the order decides. Returns NULL if the nearest one
- * belongs to another flush. */
-static const struct flush *match_flush(const struct subject *s, struct flushes other)
+/* Within a burst, the delay of a part can exceed the interval, so the order decides. Returns an index in `other`, or
+ * other.n if the nearest one belongs to another flush. */
+static size_t match_flush(const struct subject *s, struct flushes other)
 {
     struct flushes own = flushes_in(&s->flushes), ours, theirs;
-    const struct flush *nearest, *back;
-    size_t i = 0;
+    const struct flush *back;
+    size_t i = 0, nearest;
 
     while (i < own.n && (own.at[i].index != s->index || own.at[i].command != s->command))
         i++;
     if (i == own.n || other.n == 0)
-        return NULL;
-    nearest = &other.at[find_nearest(other, s->time_ms)];
-    back = &own.at[find_nearest(own, nearest->time_ms)];
+        return other.n;
+    nearest = find_nearest(other, s->time_ms);
+    back = &own.at[find_nearest(own, other.at[nearest].time_ms)];
     ours = burst_of(own, i);
-    theirs = burst_of(other, (size_t)(nearest - other.at));
+    theirs = burst_of(other, nearest);
     if (back < ours.at || back >= ours.at + ours.n)
-        return NULL;
+        return other.n;
     if (ours.n != theirs.n || ours.at[ours.n - 1].time_ms - ours.at[0].time_ms > COUNTERPART_WINDOW_MS / 2)
         return nearest;
-    return theirs.at + (&own.at[i] - ours.at);
+    return (size_t)((theirs.at - other.at) + (&own.at[i] - ours.at));
 }
 
 static int find_flush(const struct subject *s, const struct hf_history *h, struct target *out, bool *is_found,
@@ -170,11 +170,12 @@ static int find_flush(const struct subject *s, const struct hf_history *h, struc
 {
     struct hf_buf flushes = {0};
     int rc = collect_flushes(s, h->catalog, &flushes, call);
-    const struct flush *match = rc == 0 ? match_flush(s, flushes_in(&flushes)) : NULL;
+    struct flushes other = flushes_in(&flushes);
+    size_t match = match_flush(s, other);
 
-    *is_found = match != NULL;
-    if (match)
-        *out = moment_before((uint32_t)h->place.shard, match->index, match->command);
+    *is_found = rc == 0 && match < other.n;
+    if (*is_found)
+        *out = moment_before((uint32_t)h->place.shard, other.at[match].index, other.at[match].command);
     hf_buf_free(&flushes);
     return rc;
 }

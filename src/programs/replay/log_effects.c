@@ -2,8 +2,8 @@
 #include "replay/log.h"
 
 #include "base/json.h"
+#include "command/ops.h"
 #include "command/stored_map.h"
-#include "common/common.h"
 #include "entry/senders.h"
 #include "replay/replay.h"
 #include "sql/ops.h"
@@ -61,10 +61,6 @@ static bool describe(struct cause *cause, const struct hf_feed_record *r, bool i
             hf_buf_printf(&p->name, "the end of lease %" PRIu64, r->change.ended_lease);
         else
             hf_buf_printf(&p->name, is_expiry ? "its expiry time" : "the expiry of fields");
-        return p->filter.commands.len == 0;
-    }
-    if (cause->op == HF_OP_COMMON || cause->op == HF_OP_COMMON_RIGHTS || cause->op == HF_OP_COMMON_REPLACE) {
-        hf_buf_printf(&p->name, "the end of its lease");
         return p->filter.commands.len == 0;
     }
     if (cause->n_parts == 0)

@@ -258,6 +258,7 @@ void moment_print(const struct hf_moment *m, uint32_t shard)
 static int locate_all(struct hf_source *source, size_t cluster, const struct target *t, bool is_idle,
                       struct hf_moment *out)
 {
+    static const struct target latest = {.kind = TARGET_LATEST};
     size_t last_cluster = SIZE_MAX;
     int n_found = 0;
 
@@ -269,7 +270,7 @@ static int locate_all(struct hf_source *source, size_t cluster, const struct tar
         if (!is_candidate(source, h, cluster, t) ||
             (is_idle && !seems_idle_at(h->catalog, t->time_ms, source->read_ms)))
             continue;
-        rc = locate(h->catalog, is_idle ? &(struct target){.kind = TARGET_LATEST} : t, &m, &source->call);
+        rc = locate(h->catalog, is_idle ? &latest : t, &m, &source->call);
         if (rc != 0 && rc != HF_E_AGAIN)
             return hf_tool_fail(-1, "%s", source->call.why);
         if (rc != 0)
