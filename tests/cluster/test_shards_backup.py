@@ -49,7 +49,7 @@ def test_a_copy_of_one_shard_is_refused():
 def test_keys_are_imported():
     c = two_shards()
     large = [c.key_in(shard, "large") for shard in (0, 1)] + ["a}{b", "{tag}large"]
-    saved, rdb, aof = (os.path.join(c.dir, name) for name in ("saved", "dump.rdb", "appendonly.aof"))
+    saved, rdb = (os.path.join(c.dir, name) for name in ("saved", "dump.rdb"))
     with Cluster(1) as old:
         source = old.leader().conn()
         pipeline(source, *(("SET", f"small{i}", i) for i in range(300)), *(("RPUSH", k, *range(9000)) for k in large))
@@ -61,10 +61,31 @@ def test_keys_are_imported():
         assert c.call("DBSIZE") == 304 and c.call("GET", "small299") == b"299"
         assert [(c.call("LLEN", key), c.call("TTL", key)) for key in large] == [(9000, -1)] * 4
     c.call("FLUSHALL")
-    with open(aof, "wb") as f:
-        f.write(source.encode("SET", "a", 1))
-    fails("several shards", "import", aof, *at(c.nodes[0]))
-    assert c.call("DBSIZE") == 0
+
+
+def test_an_append_only_file_is_imported():
+    c = two_shards()
+    aof, tmp = pathlib.Path(c.dir, "appendonly.aof"), pathlib.Path(c.dir, "scratch")
+    tmp.mkdir()
+    a, b, kept = c.key_in(0, "a"), c.key_in(1, "b"), c.key_in(1, "kept")
+    encode, now_ms = c.nodes[0].conn().encode, int(time.time() * 1000)
+    commands = [("SET", "flushed", 1), ("FLUSHALL",), ("MULTI",), ("RPUSH", a, *range(9000)), ("RENAME", a, b),
+                ("SET", a, 1, "PXAT", now_ms - 1000), ("EXEC",), *[("INCR", a)] * 3000,
+                ("PEXPIREAT", a, now_ms + 3600_000), ("SET", "expired", 1, "PXAT", now_ms - 1000),
+                *(("SET", f"small{i}", i) for i in range(300)),
+                ("FUNCTION", "LOAD", "#!lua name=moved\nredis.register_function('seven', function() return 7 end)")]
+    c.call("SET", kept, 1)
+    c.call("SET", b, "replaced")
+    aof.write_bytes(b"".join(encode(*words) for words in [*commands, ("INCR", b)]))
+    fails("cannot apply INCR", "import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
+    assert c.call("DBSIZE") == 2 and c.call("GET", b) == b"replaced"
+    aof.write_bytes(b"".join(encode(*words) for words in commands))
+    succeeds("import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
+    assert (c.call("DBSIZE"), c.call("LLEN", b), c.call("GET", kept)) == (303, 9000, b"1")
+    assert (c.call("GET", a), c.call("PEXPIRETIME", a)) == (b"3001", now_ms + 3600_000)
+    assert c.call("FCALL", "seven", 1, b) == 7
+    assert not list(tmp.iterdir())
+    c.call("FLUSHALL")
 
 
 def test_an_sql_database_is_imported_and_exported():

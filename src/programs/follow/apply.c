@@ -256,19 +256,40 @@ static void resend(struct follow_applier *a)
     a->sent_ms = hf_tool_now_ms();
 }
 
+/* Returns false if the reply of the first batch has not arrived. Sets *reply to NULL if the batch must be sent again.
+ */
+static bool take_reply(struct follow_applier *a, bool waits, redisReply **reply)
+{
+    struct batch *b = batch_at(a, 0);
+    bool is_overdue = hf_tool_now_ms() - a->sent_ms >= a->link.tool.timeout_ms;
+    void *received = NULL;
+
+    if (a->link.execute) {
+        hf_buf_put(&b->head, b->commands.words.data, b->commands.words.len);
+        *reply = a->link.execute(a->link.data, hf_buf_slice(&b->head));
+        hf_buf_free(&b->head);
+        return true;
+    }
+    if (!read_reply(a->link.tool.link, waits, &received) && !is_overdue)
+        return false;
+    *reply = received;
+    if (hf_tool_classify(&a->link.tool, *reply) != HF_TOOL_ANSWERED || hf_tool_is_error(*reply, HF_FOLLOW_GAP)) {
+        freeReplyObject(*reply);
+        *reply = NULL;
+    }
+    return true;
+}
+
 /* Takes the replies that have arrived, and waits for more until at most n_max batches are in flight. */
 static bool receive(struct follow_applier *a, size_t n_max)
 {
     while (a->n_sent != 0 && !follow_is_failed(a)) {
         struct batch *b = batch_at(a, 0);
-        bool is_overdue = hf_tool_now_ms() - a->sent_ms >= a->link.tool.timeout_ms;
-        void *received = NULL;
         redisReply *reply;
 
-        if (!read_reply(a->link.tool.link, a->n_sent > n_max, &received) && !is_overdue)
+        if (!take_reply(a, a->n_sent > n_max, &reply))
             break;
-        reply = received;
-        if (hf_tool_classify(&a->link.tool, reply) != HF_TOOL_ANSWERED || hf_tool_is_error(reply, HF_FOLLOW_GAP)) {
+        if (!reply) {
             resend(a);
         } else if (reply->type == REDIS_REPLY_ERROR) {
             fail_with(a, reply, &b->commands);
@@ -310,7 +331,8 @@ static bool send_batch(struct follow_applier *a)
               10);
     a->bytes_sent += b->commands.words.len;
     a->is_moved = false;
-    write_batch(a, b);
+    if (!a->link.execute)
+        write_batch(a, b);
     a->sent_ms = hf_tool_now_ms();
     return true;
 }
@@ -632,16 +654,32 @@ bool follow_end(struct follow_applier *a)
     return a->run == 0 || call(a, 4, (const char *[]){"HF.FOLLOW", "END", a->name, run});
 }
 
-struct follow_applier *follow_open(const struct hf_tool *tool, const char *name, const uint8_t *slots)
+static struct follow_applier *new_applier(const char *name)
 {
     struct follow_applier *a = hf_calloc(1, sizeof *a);
 
     snprintf(a->name, sizeof a->name, "%s", name);
+    clear(&a->open);
+    clear(&a->transaction);
+    return a;
+}
+
+struct follow_applier *follow_open_local(const char *name, follow_execute_cb execute, void *data)
+{
+    struct follow_applier *a = new_applier(name);
+
+    a->link.execute = execute;
+    a->link.data = data;
+    return a;
+}
+
+struct follow_applier *follow_open(const struct hf_tool *tool, const char *name, const uint8_t *slots)
+{
+    struct follow_applier *a = new_applier(name);
+
     a->is_shard = slots != NULL;
     if (slots)
         memcpy(a->slots, slots, sizeof a->slots);
-    clear(&a->open);
-    clear(&a->transaction);
     if (follow_link_open(&a->link, tool, tool->is_timeout_given ? tool->timeout_ms : PATIENCE_MS))
         (void)read_position(a);
     return a;

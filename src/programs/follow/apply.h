@@ -47,6 +47,10 @@ struct follow_applier;
  * `slots` is NULL, or FOLLOW_SLOT_BYTES for a shard of a Redis Cluster: FLUSHALL and follow_begin then delete only the
  * keys of these slots. The applier copies `tool`, and does not use tool->link. Never returns NULL. */
 struct follow_applier *follow_open(const struct hf_tool *tool, const char *name, const uint8_t *slots);
+/* Executes one write command, which is in RESP, and never returns NULL. */
+typedef redisReply *(*follow_execute_cb)(void *data, struct hf_slice request);
+/* Opens an applier for an empty state in this process instead of a cluster. It cannot resume or delete keys. */
+struct follow_applier *follow_open_local(const char *name, follow_execute_cb execute, void *data);
 /* Drops the commands that were not acknowledged; call follow_drain first to avoid that. */
 void follow_close(struct follow_applier *a);
 /* HF_TOOL_OK while there is no error, and also after follow_is_ended has become true. */

@@ -23,6 +23,12 @@ redisReply *follow_link_call(struct follow_link *l, uint32_t database, int n, co
     hf_tool_begin(&request, (size_t)n);
     for (int i = 0; i < n; i++)
         hf_tool_put_word(&request.bytes, W(words[i]));
+    if (l->execute) {
+        redisReply *reply = l->execute(l->data, hf_buf_slice(&request.bytes));
+
+        hf_tool_request_free(&request);
+        return reply;
+    }
     l->tool.client.database = database;
     if (hf_tool_send(&l->tool, &request, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED)
         follow_link_give_up(l);

@@ -2,11 +2,14 @@
 #ifndef HF_FOLLOW_APPLY_LINK_H
 #define HF_FOLLOW_APPLY_LINK_H
 
+#include "follow/apply.h"
 #include "tool/client.h"
 
 struct follow_link {
-    struct hf_tool tool; /* a copy, with its own connection */
-    int exit;            /* HF_TOOL_OK until follow_link_fail is called */
+    struct hf_tool tool;       /* a copy, with its own connection */
+    int exit;                  /* HF_TOOL_OK until follow_link_fail is called */
+    follow_execute_cb execute; /* if set, it gets the commands, and `tool` is unused */
+    void *data;
 };
 
 /* Prints the first failure. Returns false. */

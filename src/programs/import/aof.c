@@ -1,6 +1,7 @@
 /* aof.c: replays append-only files. The commands take the path of a replication stream (follow/apply.h): each is
  * applied once, an interrupted import resumes, and no key expires before its last command. The offset of a command
- * counts the bytes of all files. See files.h. */
+ * counts the bytes of all files. A command may use keys of any slots, so for several shards the files are replayed into
+ * a temporary state, which is then imported like a backup. See files.h. */
 #include "import/files.h"
 
 #include "base/util.h"
@@ -19,6 +20,7 @@ struct replay {
     const struct import_files *files;
     struct follow_applier *applier;
     struct hf_tool_progress progress;
+    const char *what; /* for the progress of the commands */
     uint64_t total, n_steps;
     uint64_t from;     /* the offset up to which commands are skipped */
     uint32_t database; /* for delete_keys */
@@ -193,7 +195,7 @@ static bool start(struct replay *r, const char *id, bool replaces)
 {
     return follow_begin(r->applier, FOLLOW_KEYS_KEEP) &&
            (!replaces || run_phase(r, "deleting replaced keys", delete_keys, NULL)) &&
-           run_phase(r, "importing", apply_command, id);
+           run_phase(r, r->what, apply_command, id);
 }
 
 static bool resume(struct replay *r)
@@ -202,7 +204,7 @@ static bool resume(struct replay *r)
         return false;
     r->from = follow_position(r->applier)->offset;
     hf_tool_error("resuming an interrupted import at byte %" PRIu64 " of %" PRIu64, r->from, r->total);
-    return run_phase(r, "importing", apply_command, NULL);
+    return run_phase(r, r->what, apply_command, NULL);
 }
 
 static int print_result(const struct replay *r)
@@ -241,10 +243,39 @@ static int replay(struct replay *r)
     return follow_exit(r->applier) != HF_TOOL_OK ? follow_exit(r->applier) : HF_TOOL_FAILED;
 }
 
+static uint64_t total_of(const struct import_files *f)
+{
+    uint64_t total = 0;
+
+    for (size_t i = 0; i < f->n; i++)
+        total += f->at[i].end;
+    return total;
+}
+
+static bool fill_scratch(void *data, struct import_scratch *scratch)
+{
+    struct replay *r = data;
+    bool is_ok;
+
+    r->applier = follow_open_local("file", import_scratch_execute, scratch);
+    is_ok = start(r, "file", false) && follow_end(r->applier);
+    follow_close(r->applier);
+    return is_ok;
+}
+
+bool import_open_aof(struct import *im, const struct import_files *f, const struct hf_replay_options *options,
+                     struct import_source *source)
+{
+    struct replay r = {.im = im, .files = f, .what = "replaying", .total = total_of(f)};
+
+    hf_commands_init();
+    return import_open_scratch(source, options, fill_scratch, &r);
+}
+
 int import_aof(struct import *im, const struct import_files *f, const char *path)
 {
     const struct import_plan *plan = im->plan;
-    struct replay r = {.im = im, .files = f};
+    struct replay r = {.im = im, .files = f, .what = "importing", .total = total_of(f)};
     char name[FOLLOW_NAME_MAX], *absolute;
     int code;
 
@@ -252,8 +283,6 @@ int import_aof(struct import *im, const struct import_files *f, const char *path
         return hf_tool_fail(HF_TOOL_USAGE,
                             "an append-only file is imported as a whole, because its commands depend on each "
                             "other; omit --keys, --match, --database and --functions");
-    for (size_t i = 0; i < f->n; i++)
-        r.total += f->at[i].end;
     absolute = realpath(path, NULL);
     snprintf(name, sizeof name, "file:%016" PRIx64,
              hf_rdb_crc64(0, absolute ? absolute : "", absolute ? strlen(absolute) : 0));

@@ -41,5 +41,8 @@ void import_close_files(struct import_files *f);
 
 /* Loads the RDB data and replays the commands, or continues to. Returns the exit code. */
 int import_aof(struct import *im, const struct import_files *f, const char *path);
+/* Replays them into a temporary state instead, which becomes the source. */
+bool import_open_aof(struct import *im, const struct import_files *f, const struct hf_replay_options *options,
+                     struct import_source *source);
 
 #endif

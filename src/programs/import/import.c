@@ -12,6 +12,7 @@
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
+#include "tool/shards.h"
 #include "tool/sql_database.h"
 #include "tool/times.h"
 #include "topic/topic.h"
@@ -237,13 +238,15 @@ static int load(struct import *im, const struct import_source *source)
 {
     const struct import_plan *plan = im->plan;
     const uint64_t *counts = im->counts;
+    bool is_cluster = source->store && !source->is_scratch;
 
     if (source->store && im->tool->sql_database && !import_find_database(im, source))
         return im->exit;
-    if (source->store && !(import_load_position(im, source) &&
-                           (!plan->has_keys || hf_stored_is_sharded(source->store) || compare_age(im, source->store))))
+    if (source->store && !import_load_position(im, source))
         return im->exit;
-    if (source->store && !plan->is_quiet)
+    if (is_cluster && plan->has_keys && !hf_stored_is_sharded(source->store) && !compare_age(im, source->store))
+        return im->exit;
+    if (is_cluster && !plan->is_quiet)
         import_print_omissions(im, source);
     if (plan->is_dry)
         (void)run_pass(im, source, IMPORT_LISTING);
@@ -333,7 +336,7 @@ static int open_source(struct import *im, struct request *r, struct import_sourc
     return HF_TOOL_OK;
 }
 
-static int transfer(struct import *im, struct request *r, const struct import_source *source)
+static int transfer(struct import *im, struct request *r, struct import_source *source)
 {
     if (r->kind == SOURCE_CSV)
         return import_csv(im, &r->operand, r->existing || r->keeps);
@@ -345,7 +348,11 @@ static int transfer(struct import *im, struct request *r, const struct import_so
         return import_tables(im, source);
     if (r->plan.has_tables)
         return import_sqlite_file(im, r->operand.database, r->operand.input.name, r->replay.tmp);
-    return r->files.n_commands != 0 ? import_aof(im, &r->files, r->from.archive) : load(im, source);
+    if (r->files.n_commands == 0)
+        return load(im, source);
+    if (!hf_tool_has_shards(im->tool))
+        return import_aof(im, &r->files, r->from.archive);
+    return import_open_aof(im, &r->files, &r->replay, source) ? load(im, source) : HF_TOOL_FAILED;
 }
 
 static int run(struct hf_tool *tool, struct request *r)

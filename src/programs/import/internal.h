@@ -158,6 +158,17 @@ bool import_large(struct import *im, const struct import_key *key);
 enum hf_rdb_result import_put_stream(struct import *im, struct hf_slice name, const struct import_key *key,
                                      bool (*flush)(void *data), void *data, uint64_t *n_entries);
 
+/* ---- scratch.c ------------------------------------------------------------------------------------------- */
+
+struct import_scratch;
+
+/* Creates the database. Prints an error and returns NULL on failure. */
+struct import_scratch *import_scratch_open(const char *database, struct hf_fs *fs, uint64_t memory_mb);
+/* A follow_execute_cb for the scratch in `data`. */
+redisReply *import_scratch_execute(void *data, struct hf_slice request);
+/* Returns whether the database was committed. */
+bool import_scratch_close(struct import_scratch *s, bool commits);
+
 /* ---- source.c, rdb.c, state.c, catalog.c, topic.c, same_topic.c, offsets.c, table.c ---------------------- */
 
 /* The state of one shard, or of a cluster that has only one. */
@@ -178,6 +189,7 @@ struct import_source {
     struct import_shard *shards; /* those that the plan needs */
     uint32_t n_shards;
     struct hf_store *store; /* of the first of them, for what is common to all */
+    bool is_scratch;        /* the state is not that of a cluster */
     struct hf_fs fs;
     /* private */
     char *folder;
@@ -191,6 +203,9 @@ bool import_open_backup_set(struct import_source *s, const char *dir, const char
                             const struct hf_slots *wanted, uint32_t only);
 bool import_open_cut(struct import_source *s, const struct hf_cut *cut, const struct hf_slots *wanted,
                      const struct hf_replay_options *options);
+/* Opens the state that `fill` builds, which returns false after printing an error. */
+bool import_open_scratch(struct import_source *s, const struct hf_replay_options *options,
+                         bool (*fill)(void *data, struct import_scratch *scratch), void *data);
 /* The slots in which the import may find what its plan selects. */
 void import_wanted_slots(const struct import *im, struct hf_slots *out);
 /* Returns NULL if the source lacks the shard with this slot. */
@@ -218,6 +233,8 @@ enum import_presence import_presence_of(const redisReply *description);
 bool import_is_same_topic(struct import *im, const struct import_source *s, struct hf_slice from, struct hf_slice to);
 /* Imports the next function library of an RDB file or of FUNCTION DUMP. */
 bool import_library(struct import *im, struct hf_reader *in);
+/* Converts a flat reply. The caller frees the result. */
+redisReply *import_decode(struct hf_slice flat);
 /* Runs a read command on the state. The caller frees the reply. */
 redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n);
 /* Reports what the state has that is never imported, or was not requested. */

@@ -15,6 +15,7 @@ tool_files += files(
   'report.c',
   'resume.c',
   'same_topic.c',
+  'scratch.c',
   'source.c',
   'sql_target.c',
   'state.c',

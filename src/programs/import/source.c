@@ -227,6 +227,22 @@ bool import_open_backup_set(struct import_source *s, const char *dir, const char
     return is_ok;
 }
 
+bool import_open_scratch(struct import_source *s, const struct hf_replay_options *options,
+                         bool (*fill)(void *data, struct import_scratch *scratch), void *data)
+{
+    struct import_scratch *scratch;
+    struct import_shard *shard;
+
+    if (!claim_folder(s, "holdfast-aof", hf_tool_tmp_dir(options->tmp)))
+        return false;
+    s->is_scratch = true;
+    shard = add_unpacked(s);
+    scratch = import_scratch_open(shard->database, &s->fs, options->memory_mb);
+    if (!scratch || !import_scratch_close(scratch, fill(data, scratch)))
+        return hf_tool_fail(false, "nothing was imported");
+    return open_store(s, shard, shard->database);
+}
+
 static bool open_part(struct import_source *s, const struct hf_cut_part *part, const struct hf_slots *wanted,
                       const struct hf_replay_options *options)
 {

@@ -11,24 +11,33 @@
 
 #include <inttypes.h>
 
-redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n)
+redisReply *import_decode(struct hf_slice flat)
 {
-    struct hf_args args = {.at = words, .n = (uint32_t)n};
-    struct hf_read_ctx cx = {.store = store};
     redisReader *reader = redisReaderCreate();
-    struct hf_reply flat = {0};
-    const struct hf_command *command = hf_command_resolve(&args, &flat);
     struct hf_buf encoded = {0};
     void *reply = NULL;
 
-    HF_ASSERT(command && command->read && reader);
-    command->read(&cx, &args, &flat);
-    hf_resp_encode(&encoded, hf_buf_slice(&flat.buf), 2);
+    HF_ASSERT(reader);
+    hf_resp_encode(&encoded, flat, 2);
     if (redisReaderFeed(reader, (const char *)encoded.data, encoded.len) == REDIS_OK)
         (void)redisReaderGetReply(reader, &reply);
     HF_ASSERT(reply);
     redisReaderFree(reader);
     hf_buf_free(&encoded);
+    return reply;
+}
+
+redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n)
+{
+    struct hf_args args = {.at = words, .n = (uint32_t)n};
+    struct hf_read_ctx cx = {.store = store};
+    struct hf_reply flat = {0};
+    const struct hf_command *command = hf_command_resolve(&args, &flat);
+    redisReply *reply;
+
+    HF_ASSERT(command && command->read);
+    command->read(&cx, &args, &flat);
+    reply = import_decode(hf_buf_slice(&flat.buf));
     hf_reply_free(&flat);
     return reply;
 }
