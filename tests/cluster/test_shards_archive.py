@@ -174,5 +174,5 @@ def test_rebalance_returns_when_an_encrypted_archive_has_the_new_shard():
 
 
 if __name__ == "__main__":
-    with STACK:
+    with contextlib.closing(STACK):
         run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -310,5 +310,5 @@ def test_one_shard_with_a_map_is_restored_and_recovered():
 
 
 if __name__ == "__main__":
-    with STACK:
+    with contextlib.closing(STACK):
         run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

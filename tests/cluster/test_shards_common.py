@@ -239,5 +239,5 @@ def test_a_new_leader_of_shard_0_continues_the_log():
 
 
 if __name__ == "__main__":
-    with STACK:
+    with contextlib.closing(STACK):
         run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -154,7 +154,7 @@ def test_a_users_rate_is_shared_by_all_nodes():
 
 
 if __name__ == "__main__":
-    with STACK:
+    with contextlib.closing(STACK):
         try:
             run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
         except SystemExit as end:  # after a success, the cluster checks the logs of its nodes

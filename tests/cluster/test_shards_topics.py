@@ -106,5 +106,5 @@ def test_a_restored_cluster_deletes_objects_only_after_adoption():
 
 
 if __name__ == "__main__":
-    with STACK:
+    with contextlib.closing(STACK):
         run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -337,5 +337,5 @@ def test_topics_are_moved_from_kafka():
 
 
 if __name__ == "__main__":
-    with STACK:
+    with contextlib.closing(STACK):
         run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

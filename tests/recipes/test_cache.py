@@ -366,5 +366,5 @@ def test_page():
 
 
 if __name__ == "__main__":
-    with STACK:
+    with contextlib.closing(STACK):
         run_tests(globals())
