@@ -28,7 +28,7 @@
  * READ
  *   _metadata ALL | NAMES topic* | UUIDS uuid*
  *       [may-create, [[error, topic, uuid, partitions]*]]
- *       ALL lists the topics by name. A uuid has HF_TOPIC_UUID_BYTES.
+ *       ALL lists the topics by name. A uuid has HF_TOPIC_UUID_BYTES. A sharded state appends slot and is-tagged.
  *   _topic-settings topic*
  *   _broker-settings broker*                                               "" lists only those set at run time
  *       [[error, [[name, value, origin, type, help, [[name, value, origin]*]]*]]*]
