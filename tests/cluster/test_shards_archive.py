@@ -67,7 +67,7 @@ def test_sync_on_any_node_stores_a_point_with_the_writes_of_all_shards():
         assert point[shard][1] > written and point[0][1] == index == status(asked)["newest-index"]
         assert [history for history, _ in point] == [status(node)["history"] for node in c.nodes]
     c.call("CONFIG", "SET", "archive-interval", 100)
-    assert c.nodes[0].counter("archive_point_pause_us_count") >= 2
+    assert c.nodes[0].counter("archive_point_pause_seconds_count") >= 2
 
 
 def test_an_idle_cluster_makes_no_point_and_stays_current():

@@ -230,7 +230,7 @@ def point(options: argparse.Namespace, rows: Table) -> None:
 
         def figures() -> list[float]:
             metrics = dict(line.rsplit(" ", 1) for line in first.http("/metrics")[1].splitlines())
-            return [float(metrics[f"holdfast_archive_point_pause_us_{part}"]) for part in ("count", "sum")]
+            return [float(metrics[f"holdfast_archive_point_pause_seconds_{part}"]) for part in ("count", "sum")]
 
         os.mkdir(f"{c.dir}/archive")
         c.call("CONFIG", "SET", "archive", f"{c.dir}/archive", "archive-interval", 1000)

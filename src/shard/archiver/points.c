@@ -812,7 +812,7 @@ struct points *archiver_points_open(struct hf_archiver *a)
     p->timer = (struct hf_timer){.data = p, .cb = on_timer};
     p->links = (struct hf_mesh_listener){.data = p, .cb = on_links};
     p->pause_time = hf_stats_histogram(
-        stats, "archive_point_pause_us", NULL,
+        stats, "archive_point_pause_seconds", NULL,
         "On the leader of shard 0: time from the start of a restore point until all shards have resumed writes");
     p->stored_total = hf_stats_counter(stats, "archive_points_total", NULL, "Restore points that this node has stored");
     p->void_total = hf_stats_counter(stats, "archive_void_points_total", NULL,
