@@ -164,7 +164,7 @@ static void check_fates(struct sim *s, const struct hf_buf *fates, const struct 
 
         for (size_t at = 0; at < orders->len; at += 8)
             n += hf_load_u64(orders->data + at) == order;
-        if (n > (fates->data[order] != ORDER_REFUSED) || n < (fates->data[order] == ORDER_DONE))
+        if (n > 1 || fates->data[order] == (n == 0 ? ORDER_DONE : ORDER_REFUSED))
             hf_sim_complain(s, "order %" PRIu64 " with the fate %u exists %u times", order, fates->data[order], n);
     }
 }
