@@ -156,6 +156,8 @@ void hj_damage_fault(struct hj_faults *f)
     char text[320];
     int64_t id;
 
+    if (kind == HJ_DAMAGE_APPLY && f->o->restore == HJ_RESTORE_ARCHIVE) /* a leader would archive its wrong digests */
+        kind = HJ_DAMAGE_FILE;
     wait_for_checksums(&d);
     id = number_of(&d, "INFO raft", "raft_node_id:");
     if (kind == HJ_DAMAGE_DISK || (kind == HJ_DAMAGE_FILE && hj_dice(f, 2)))
