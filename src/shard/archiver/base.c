@@ -207,7 +207,9 @@ static void record_attempt(struct bases *b, const char *why)
     s->is_surveyed = false;
     if (!why)
         hf_backoff_reset(&s->base_backoff);
-    s->base_not_before_ms = now_ms(b) + (why ? hf_backoff_next(&s->base_backoff, PAUSE_MS_MIN, PAUSE_MS_MAX) : 0);
+    /* A base has the time of its copy of the state, so one from a reused copy can be overdue at once. */
+    s->base_not_before_ms =
+        why ? now_ms(b) + hf_backoff_next(&s->base_backoff, PAUSE_MS_MIN, PAUSE_MS_MAX) : b->started_ms + PAUSE_MS_MIN;
 }
 
 /* ---- pruning ------------------------------------------------------------------------------------- */
