@@ -132,14 +132,15 @@ def take_port_range():
     return None, first, random.randrange(1000)
 
 
-def free_ports(n):
+def free_ports(n, step=17):
     """n consecutive ports, free now together with their +10000 and +1000 companions. All below those that the kernel
-    gives to outgoing connections (32768 on), so that they stay free while a node is down."""
+    gives to outgoing connections (32768 on), so that they stay free while a node is down. The range is reused
+    after 1,000 ports, of which each call takes at least `step`."""
     global port_range
     holder, first, used = port_range or take_port_range()
     while True:
         base = first + used % (1000 - n)
-        used += 17
+        used += max(n, step)
         candidates = [base + i + shift for i in range(n) for shift in (0, 10000, 1000)]
         sockets = []
         try:
@@ -259,7 +260,7 @@ class Node(Remote):
 
     def add_kafka(self):
         """From the next start on, the node serves Kafka's clients on kafka_port."""
-        self.kafka_port = free_ports(1)
+        self.kafka_port = free_ports(1, step=1)
         self.extra += ["--kafka-listen", f"127.0.0.1:{self.kafka_port}"]
         return self
 

@@ -243,7 +243,7 @@ def point(options: argparse.Namespace, rows: Table) -> None:
         busy = figures()
         time.sleep(seconds)
         n, n_idle = busy[0] - before[0], figures()[0] - busy[0]
-    ms = (busy[1] - before[1]) / n / 1000
+    ms = 1000 * (busy[1] - before[1]) / n
     rows.add("Pause of writes for a restore point of 4 shards", f"{ms:.1f} ms, the mean of {n:.0f}",
              verdict("20 ms", ms <= 20))
     rows.add(f"Restore points in {seconds:.0f} intervals without writes", f"{n_idle:.0f}", verdict("none", not n_idle))
