@@ -60,7 +60,6 @@ struct hf_apply_ctx {
     struct hf_feed *feed;      /* receives the changes (feed.h); NULL = no listener */
     struct hf_slice user;      /* the user that scripts run as; "" = `default` */
     struct hf_reads *reads;    /* collects the keys that scripts read; NULL = not needed */
-    bool is_common_changed;    /* out: the common log has grown, or this shard has applied more of it */
     uint32_t topic_slot;       /* with several shards: 1 + the slot whose partitions it may use (placed.h); 0 = none */
 
     struct hf_records_changes *records; /* receives the blocks of topics (records/records.h); NULL = discarded */
