@@ -98,6 +98,14 @@ def test_an_sql_database_is_imported_and_exported():
     succeeds("export", "--sqlite", copy, "--sql-database", name, *at(c.nodes[0]))
     with contextlib.closing(sqlite3.connect(copy)) as db:
         assert db.execute("SELECT n FROM t").fetchall() == [(17,)]
+    other, empty = c.key_in(0, "tenant"), c.key_in(1, "empty")
+    fails("more than --max-bytes", "database", "create", other, "--from", name, "--max-bytes", 4096, *at(c.nodes[0]))
+    fails("absent", "database", "create", other, "--from", "absent", *at(c.nodes[0]))
+    succeeds("database", "create", other, "--from", name, *at(c.nodes[0]))
+    assert succeeds("sql", "--sql-database", other, "SELECT n FROM t", *at(c.nodes[1])).split() == ["17"]
+    fails("exists", "database", "create", other, "--from", name, *at(c.nodes[0]))
+    c.call("SQL.DATABASE", "CREATE", empty)
+    succeeds("database", "create", "empty-too", "--from", empty, *at(c.nodes[0]))
 
 
 def test_a_repaired_node_rejoins_its_shard():

@@ -189,7 +189,7 @@ PUBLIC = {
     "follow": "apply compare cut source",
     "replay": "applier cut moment",
     "shell": "csv_import load print session split",
-    "data": "backup_file backup_set fence offline segments sharded state_file",
+    "data": "backup_file backup_set export_sqlite fence offline segments sharded state_file",
     "import": "copy",
 }
 # Each library is known to these folders or layers only.

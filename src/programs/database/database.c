@@ -6,6 +6,7 @@
 #include "data/state_file.h"
 #include "import/copy.h"
 #include "store/pages.h"
+#include "tool/shards.h"
 #include "tool/sql_database.h"
 
 #include <inttypes.h>
@@ -179,18 +180,24 @@ static int run_change(struct call *c)
 
 static int run_create(struct call *c)
 {
-    bool is_stored = c->operands[2] || hf_moment_is_given(&c->copy.from);
+    bool is_stored = c->operands[2] || hf_moment_is_given(&c->copy.from), has_shards = false;
 
     if (is_stored && !c->copy.source)
         return hf_tool_fail(HF_TOOL_USAGE, "--from must name the database to copy");
     if (!is_stored && needs_stored_state(c))
         return hf_tool_fail(HF_TOOL_USAGE, "these options need a backup, an archive or a moment");
-    if (!is_stored)
+    if (!is_stored && c->copy.source) {
+        if (!hf_tool_open(c->tool))
+            return HF_TOOL_NO_SERVER;
+        has_shards = hf_tool_has_shards(c->tool);
+        hf_tool_disconnect(c->tool); /* the copy needs another timeout */
+    }
+    if (!is_stored && !has_shards)
         return run_change(c);
     c->tool->sql_database = c->operands[1];
     c->copy.from.archive = c->operands[2];
     c->copy.from.is_quiet = c->migrate.is_quiet;
-    return hf_import_copy(c->tool, &c->copy);
+    return is_stored ? hf_import_copy(c->tool, &c->copy) : hf_import_copy_current(c->tool, &c->copy);
 }
 
 static int run_drop(struct call *c)

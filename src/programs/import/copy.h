@@ -1,4 +1,4 @@
-/* copy.h: creates a SQL database as a copy of one in a backup or at a moment of an archive. */
+/* copy.h: creates a SQL database as a copy of one in a backup, at a moment of an archive, or in another slot. */
 #ifndef HF_IMPORT_COPY_H
 #define HF_IMPORT_COPY_H
 
@@ -14,5 +14,7 @@ struct hf_import_copy {
 
 /* Creates tool->sql_database, which must not exist. Returns the exit code. */
 int hf_import_copy(struct hf_tool *tool, const struct hf_import_copy *copy);
+/* The same for the current content of the source, which passes through a temporary file. */
+int hf_import_copy_current(struct hf_tool *tool, const struct hf_import_copy *copy);
 
 #endif

@@ -2,9 +2,15 @@
  * internal.h. */
 #include "import/internal.h"
 
+#include "base/mem.h"
+#include "data/export_sqlite.h"
 #include "tool/sql_database.h"
 
+#include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 const char *import_source_database(const struct import *im)
 {
@@ -54,11 +60,11 @@ static int change(struct import *im, const char *subcommand, uint64_t max_bytes)
     return hf_tool_change_sql_database(im->tool, words, max_bytes != 0 ? 5 : 3);
 }
 
-/* The limit of the source may have been lowered below its size. It is therefore set after the import. */
-static int create_and_import(struct import *im, struct hf_pages_snapshot *snapshot)
+/* The source is the snapshot, or else the file. Its limit may have been lowered below its size, and is therefore set
+ * after the import. */
+static int create_and_import(struct import *im, struct hf_pages_snapshot *snapshot, const char *file, uint64_t bytes)
 {
     const struct hf_import_copy *copy = im->plan->copy;
-    uint64_t bytes = (uint64_t)snapshot->state.n_pages * HF_PAGE_SIZE;
     uint64_t max_bytes = copy ? copy->max_bytes : snapshot->max_bytes;
     int code;
 
@@ -67,7 +73,7 @@ static int create_and_import(struct import *im, struct hf_pages_snapshot *snapsh
     code = change(im, "CREATE", bytes > max_bytes ? 0 : max_bytes);
     if (code != HF_TOOL_OK)
         return code;
-    code = import_snapshot(im, snapshot);
+    code = snapshot ? import_snapshot(im, snapshot) : import_sqlite_file(im, file, copy->source, NULL);
     if (code == HF_TOOL_OK && max_bytes != 0 && bytes > max_bytes)
         return change(im, "ALTER", max_bytes);
     if (code != HF_TOOL_OK)
@@ -94,7 +100,47 @@ int import_tables(struct import *im, const struct import_source *s)
     if (im->plan->is_dry || !hf_tool_is_named_database(im->tool->sql_database) || (!im->plan->copy && exists(im)))
         code = im->exit == HF_TOOL_OK ? import_snapshot(im, snapshot) : im->exit;
     else
-        code = create_and_import(im, snapshot);
+        code = create_and_import(im, snapshot, NULL, (uint64_t)snapshot->state.n_pages * HF_PAGE_SIZE);
     hf_pages_release(snapshot);
+    return code;
+}
+
+static int copy_through_file(struct import *im, const char *path, int fd)
+{
+    const char *target = im->tool->sql_database;
+    struct stat st;
+    uint64_t index;
+    int code;
+
+    hf_tool_disconnect(im->tool);
+    im->tool->sql_database = im->plan->copy->source;
+    code = export_fetch_sqlite(im->tool, fd, path, im->plan->is_quiet, &index);
+    im->tool->sql_database = target;
+    if (code == EXPORT_NEEDS_COPY)
+        return hf_tool_fail(HF_TOOL_FAILED, "the source changes while it is read; copy it from a backup, or with --at");
+    if (code != HF_TOOL_OK)
+        return code;
+    if (!hf_tool_open(im->tool))
+        return HF_TOOL_NO_SERVER;
+    return create_and_import(im, NULL, path, fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0);
+}
+
+int hf_import_copy_current(struct hf_tool *tool, const struct hf_import_copy *copy)
+{
+    const struct import_plan plan = {.has_tables = true, .is_quiet = copy->from.is_quiet, .copy = copy};
+    struct import im = {.tool = tool, .plan = &plan};
+    char *path = hf_asprintf("%s/holdfast-copy-XXXXXX", hf_tool_tmp_dir(NULL)), reason[128];
+    int fd = mkstemp(path), code;
+
+    if (fd < 0) {
+        code = hf_tool_fail(HF_TOOL_FAILED, "cannot create %s: %s", path, strerror_r(errno, reason, sizeof reason));
+    } else {
+        hf_tool_catch_signals();
+        code = import_check_copy(&im) ? copy_through_file(&im, path, fd) : im.exit;
+        close(fd);
+        hf_tool_remove_database(path);
+    }
+    hf_tool_request_free(&im.request);
+    hf_free(path);
     return code;
 }
