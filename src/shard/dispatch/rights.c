@@ -120,7 +120,7 @@ void hf_dispatch_begin_change(struct hf_dispatcher *d)
 void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate)
 {
     d->rights.n_changes--;
-    if (fate == HF_FATE_UNKNOWN) { /* it may be applied yet */
+    if (fate == HF_FATE_UNKNOWN && !d->is_stopped) { /* it may be applied yet. After a stop, consensus is closed */
         d->rights.term = 0;
         d->rights.unsure_term = hf_consensus_term(d->consensus);
     }
