@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "command/feed.h"
 #include "sql/sql.h"
+#include "topic/tier.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -191,6 +192,12 @@ struct hf_sql_database hf_sql_planned_database(uint16_t op, struct hf_slice payl
 {
     (void)op, (void)payload;
     return (struct hf_sql_database){0};
+}
+
+/* The real one is linked with its commands, and thereby with the real table. */
+void hf_tier_become_child(struct hf_apply_ctx *cx)
+{
+    (void)cx;
 }
 
 void hf_planned_keys(uint16_t op, struct hf_slice payload,
