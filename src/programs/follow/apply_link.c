@@ -3,6 +3,7 @@
 
 bool follow_link_open(struct follow_link *l, const struct hf_tool *tool, uint64_t patience_ms)
 {
+    l->execute = NULL;
     hf_tool_copy(&l->tool, tool);
     l->tool.client.patience_ms = patience_ms;
     l->exit = hf_tool_open(&l->tool) ? HF_TOOL_OK : HF_TOOL_NO_SERVER;
