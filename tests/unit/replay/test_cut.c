@@ -165,6 +165,8 @@ static void tear_down(void)
 {
     for (size_t i = 0; i < source.n_catalogs; i++)
         hf_archive_catalog_free(&source.catalogs[i]);
+    for (size_t i = 0; i < n_histories; i++)
+        hf_archive_writer_free(histories[i].writer);
     hf_archive_catalogs_free(&source.for_points);
     hf_free(source.catalogs);
     hf_free(source.lineage.at);
@@ -188,7 +190,6 @@ static void open_source(void)
         struct hf_archive_log log;
 
         hf_archive_writer_finish(h->writer, &h->archive, &log, &object);
-        hf_archive_writer_free(h->writer);
         ck_assert_int_eq(hf_archive_log_put(&h->archive, 1, hf_buf_slice(&object), &call), 0);
         ck_assert_int_eq(
             hf_archive_head_put(&h->archive, &(struct hf_archive_head){1, h->index, T0 + h->end_ms, 1, 1, 0, 0}, &call),
