@@ -31,7 +31,7 @@ export async function shards_are_shown_from_the_first_idle_node_to_a_failure() {
     await link(page, 'Keys').click();
     for (const key of keys) await page.locator('.keys.tree').getByText(key).waitFor();
     await link(page, 'SQL').click();
-    await page.getByText('of_shard_0').first().waitFor();
+    await page.getByText('of_shard_0').locator('visible=true').first().waitFor();
     await link(page, 'Topics').click();
     await page.getByRole('link', { name: 'spread', exact: true }).click();
     for (const partition of [0, 1]) {
