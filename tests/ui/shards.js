@@ -48,7 +48,7 @@ export async function shards_are_shown_from_the_first_idle_node_to_a_failure() {
 
     await cluster.kill_first_shard();
     await link(page, 'Overview').click();
-    await page.locator('#view-overview').getByText('Shard 0 is unreachable').waitFor();
+    await page.locator('#view-overview').getByText('Shard 0 is unreachable, so its slots').waitFor();
     await link(page, 'Shards').click();
     await until('shard 0 is unreachable', async () => (await cell(page, 'Shards', 0, 'State')) === 'unreachable');
     await cluster.end_shards();
