@@ -104,11 +104,12 @@ static bool check_names(const struct element *e, uint32_t enqueue, bool may)
     return e->v->found != before;
 }
 
-/* The operations of one element as those of a register. An enqueue that was not answered may have happened; that counts
- * also for one that was sent again. */
+/* The operations of one element as those of a register. An enqueue that was not answered may have happened. Its
+ * repetition with HF.ONCE then returns the stored reply, so it counts from the first attempt on. */
 static void check_register_of(const struct element *e)
 {
     struct hj_reg_op *regs = hf_malloc(e->n * sizeof *regs + 1);
+    const struct hj_op *first_enqueue = NULL;
     uint32_t n = 0, stuck = 0;
     enum hj_result result;
 
@@ -120,6 +121,8 @@ static void check_register_of(const struct element *e)
             continue;
         *r = (struct hj_reg_op){.kind = HJ_REG_CAS, .begin = op->begin, .end = hj_op_end(op), .op = e->uses[i].op};
         if (op->fn == HJ_ENQUEUE) {
+            first_enqueue = first_enqueue ? first_enqueue : op;
+            r->begin = first_enqueue->begin;
             r->from = HJ_NIL;
             r->to = READY;
         } else if (op->fn == HJ_TAKE) {

@@ -99,6 +99,7 @@ START_TEST(test_queues)
     ck_assert(finds("queue", "0 1 1 enqueue q 7 => 0\n6 7 1 drain q => 1", "lost element"));
     ck_assert(finds("queue", "0 1 1 enqueue q 7 => 0\n2 3 2 take q 7 0 51 => 1\n6 7 1 drain q => 1", "lost element"));
     ck_assert(finds("queue", "0 1 1 enqueue q 7 => 0\n2 3 2 enqueue q 8 => 0", "two elements in one place"));
+    ck_assert_str_eq(verdict_of("queue", "0 info 1 enqueue q 7\n2 3 2 take q 7 0 51 => 1\n4 5 3 enqueue q 7 => 0"), "");
     ck_assert_str_eq(verdict_of("queue", "0 info 1 enqueue q 7\n2 3 1 enqueue q 7 => 0\n4 5 2 enqueue q 8 => 1"), "");
     /* Two have the first claim. */
     ck_assert(
