@@ -216,7 +216,8 @@ static bool check_words(const struct hf_dev *d, struct call *c)
         return false;
     if (c->is_following && c->command != LOGS)
         return hf_dev_fail(d, "-f applies only to logs");
-    if (memcmp(&c->source, &(struct hf_dev_source){0}, sizeof c->source) != 0 && c->command != RESTORE)
+    if ((c->source.key_file || c->source.history || c->source.at || c->source.index || c->source.before) &&
+        c->command != RESTORE)
         return hf_dev_fail(d, "--key-file, --history, --at, --index and --before apply only to restore");
     if (c->command == UP)
         return c->n_words == 1 || (c->n_words == 2 && take_number(c->words[1], &c->number)) ||

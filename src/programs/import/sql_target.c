@@ -62,10 +62,10 @@ static int change(struct import *im, const char *subcommand, uint64_t max_bytes)
 
 /* The source is the snapshot, or else the file. Its limit may have been lowered below its size, and is therefore set
  * after the import. */
-static int create_and_import(struct import *im, struct hf_pages_snapshot *snapshot, const char *file, uint64_t bytes)
+static int create_and_import(struct import *im, struct hf_pages_snapshot *snapshot, const char *file, uint64_t bytes,
+                             uint64_t max_bytes)
 {
     const struct hf_import_copy *copy = im->plan->copy;
-    uint64_t max_bytes = copy ? copy->max_bytes : snapshot->max_bytes;
     int code;
 
     if (copy && max_bytes != 0 && bytes > max_bytes)
@@ -73,7 +73,7 @@ static int create_and_import(struct import *im, struct hf_pages_snapshot *snapsh
     code = change(im, "CREATE", bytes > max_bytes ? 0 : max_bytes);
     if (code != HF_TOOL_OK)
         return code;
-    code = snapshot ? import_snapshot(im, snapshot) : import_sqlite_file(im, file, copy->source, NULL);
+    code = snapshot ? import_snapshot(im, snapshot) : import_sqlite_file(im, file, import_source_database(im), NULL);
     if (code == HF_TOOL_OK && max_bytes != 0 && bytes > max_bytes)
         return change(im, "ALTER", max_bytes);
     if (code != HF_TOOL_OK)
@@ -100,7 +100,8 @@ int import_tables(struct import *im, const struct import_source *s)
     if (im->plan->is_dry || !hf_tool_is_named_database(im->tool->sql_database) || (!im->plan->copy && exists(im)))
         code = im->exit == HF_TOOL_OK ? import_snapshot(im, snapshot) : im->exit;
     else
-        code = create_and_import(im, snapshot, NULL, (uint64_t)snapshot->state.n_pages * HF_PAGE_SIZE);
+        code = create_and_import(im, snapshot, NULL, (uint64_t)snapshot->state.n_pages * HF_PAGE_SIZE,
+                                 im->plan->copy ? im->plan->copy->max_bytes : snapshot->max_bytes);
     hf_pages_release(snapshot);
     return code;
 }
@@ -122,7 +123,7 @@ static int copy_through_file(struct import *im, const char *path, int fd)
         return code;
     if (!hf_tool_open(im->tool))
         return HF_TOOL_NO_SERVER;
-    return create_and_import(im, NULL, path, fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0);
+    return create_and_import(im, NULL, path, fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0, im->plan->copy->max_bytes);
 }
 
 int hf_import_copy_current(struct hf_tool *tool, const struct hf_import_copy *copy)
