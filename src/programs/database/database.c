@@ -190,7 +190,6 @@ static int run_create(struct call *c)
         if (!hf_tool_open(c->tool))
             return HF_TOOL_NO_SERVER;
         has_shards = hf_tool_has_shards(c->tool);
-        hf_tool_disconnect(c->tool); /* the copy needs another timeout */
     }
     if (!is_stored && !has_shards)
         return run_change(c);
