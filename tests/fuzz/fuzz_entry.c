@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/util.h"
 #include "entry/senders.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -24,10 +23,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     bytes = hf_memdup(data + 1, size - 1);
     payload = hf_slice(bytes, size - 1);
-    if ((data[0] & 0x80) != 0 && payload.len >= HF_ENTRY_TRAILER_BYTES) {
+    if ((data[0] & 0x80) != 0 && payload.len >= HF_ENTRY_HEADER_BYTES + HF_ENTRY_TRAILER_BYTES) {
         size_t body = payload.len - HF_ENTRY_TRAILER_BYTES;
 
-        hf_store_u32(bytes + body, hf_crc32c(0, bytes, body));
+        hf_store_u32(bytes + body, hf_entry_checksum(bytes, body));
     }
     if (hf_entry_decode(&r, payload) != 0) {
         (void)!hf_entry_peek(&peeked, payload);
@@ -47,6 +46,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     hf_senders_finish(&senders, &w);
     HF_ASSERT(n == r.header.count);
+    if (r.header.is_masked)
+        hf_entry_mask_checksum(&w);
     if (r.header.has_offset)
         hf_entry_set_offset(&w, r.header.offset_ms);
     HF_ASSERT(hf_entry_size(&w) == payload.len);

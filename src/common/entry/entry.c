@@ -12,6 +12,7 @@
 #define FLAG_OFFSET   1u
 #define FLAG_SENDERS  2u
 #define FLAG_COMPLETE 4u /* senders.h */
+#define FLAG_MASKED   8u
 #define OFFSET_BYTES  8u
 
 /* Offsets inside the header, patched in place by hf_entry_finish. */
@@ -127,6 +128,19 @@ void hf_entry_set_offset(struct hf_entry_writer *w, int64_t offset_ms)
     w->offset_ms = offset_ms;
 }
 
+void hf_entry_mask_checksum(struct hf_entry_writer *w)
+{
+    w->buf.data[AT_FLAGS] |= FLAG_MASKED;
+}
+
+uint32_t hf_entry_checksum(const uint8_t *bytes, size_t n)
+{
+    uint8_t crc[sizeof(uint32_t)];
+
+    hf_store_u32(crc, hf_crc32c(0, bytes, n));
+    return bytes[AT_FLAGS] & FLAG_MASKED ? hf_crc32c(0, crc, sizeof crc) : hf_load_u32(crc);
+}
+
 size_t hf_entry_size(const struct hf_entry_writer *w)
 {
     return w->buf.len + (w->has_offset ? OFFSET_BYTES : 0) + HF_ENTRY_TRAILER_BYTES;
@@ -150,7 +164,7 @@ struct hf_log_entry *hf_entry_finish(struct hf_entry_writer *w, uint64_t nonce, 
     hf_store_u64(p + AT_STAMP, (uint64_t)stamp_ms);
     hf_store_u64(p + AT_SEED, seed);
 
-    hf_buf_put_u32(&w->buf, hf_crc32c(0, p, w->buf.len));
+    hf_buf_put_u32(&w->buf, hf_entry_checksum(p, w->buf.len));
     if (size > HF_BUF_LARGE_BYTES) {
         e = hf_log_entry_adopt(HF_ENTRY_COMMAND, 0, 0, hf_buf_slice(&w->buf), &w->buf);
     } else {
@@ -182,9 +196,10 @@ int hf_entry_peek(struct hf_entry_header *h, struct hf_slice payload)
         return HF_E_VERSION;
     if (payload.len < least)
         return HF_E_CORRUPT;
-    if ((payload.ptr[AT_FLAGS] & ~(FLAG_OFFSET | FLAG_SENDERS | FLAG_COMPLETE)) != 0)
+    if ((payload.ptr[AT_FLAGS] & ~(FLAG_OFFSET | FLAG_SENDERS | FLAG_COMPLETE | FLAG_MASKED)) != 0)
         return HF_E_VERSION;
     h->has_offset = payload.ptr[AT_FLAGS] & FLAG_OFFSET;
+    h->is_masked = payload.ptr[AT_FLAGS] & FLAG_MASKED;
     h->offset_ms = 0;
     if (h->has_offset) {
         if (payload.len < least + OFFSET_BYTES)
@@ -230,7 +245,7 @@ int hf_entry_decode(struct hf_entry_reader *r, struct hf_slice payload)
     if (rc != HF_OK)
         return rc;
     body_end = payload.len - HF_ENTRY_TRAILER_BYTES;
-    if (hf_crc32c(0, payload.ptr, body_end) != hf_load_u32(payload.ptr + body_end))
+    if (hf_entry_checksum(payload.ptr, body_end) != hf_load_u32(payload.ptr + body_end))
         return HF_E_CORRUPT;
     if (!split_body(payload, &commands, &senders))
         return HF_E_CORRUPT;

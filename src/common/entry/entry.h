@@ -5,7 +5,8 @@
  *
  *   u8  version (1)          an unknown version stops the node before anything is applied
  *   u8  flags                bit 0: the offset of the wall clock follows the commands (HF_LEVEL_CLOCK); bits 1 and 2:
- *                            senders.h (HF_LEVEL_ARCHIVE); any other bit is an unknown feature and stops the node
+ *                            senders.h (HF_LEVEL_ARCHIVE); bit 3: the checksum is masked (HF_LEVEL_MASKED_CRC); any
+ *                            other bit is an unknown feature and stops the node
  *   u16 command count        0..65535; 0 = a tick, which only advances log time
  *   u64 nonce                chosen by the proposer; identifies the proposal together with (index, term)
  *   i64 stamp_ms             the leader's log clock when it closed the entry
@@ -13,7 +14,7 @@
  *   then `count` times: u16 op, u32 length, payload bytes
  *   with flag 1: the runs of senders.h, and their u32 length
  *   with flag 0: i64 offset_ms, the wall clock minus the log clock, effective from this entry's commands on
- *   u32 CRC-32C of everything before it
+ *   u32 CRC-32C of everything before it; with flag 3, the CRC-32C of those four bytes instead (R359)
  *
  * The payloads of BARRIER and CONFIGURATION entries belong to libraft and are opaque here. */
 #ifndef HF_ENTRY_ENTRY_H
@@ -110,6 +111,7 @@ enum hf_level {
     HF_LEVEL_KAFKA_ADMIN = 6,  /* Kafka's calls that change offsets, credentials, permissions and quotas */
     HF_LEVEL_ASSIGNORS = 6,    /* groups of the consumer protocol, whose partitions the cluster assigns */
     HF_LEVEL_SHARDS = 6,       /* the map, the common log, idle nodes and links between shards */
+    HF_LEVEL_MASKED_CRC = 6,   /* entries have masked checksums */
     HF_LEVEL_MAX = 6           /* what this release supports */
 };
 
@@ -145,6 +147,10 @@ bool hf_entry_add(struct hf_entry_writer *w, uint16_t op, struct hf_slice payloa
 bool hf_entry_move(struct hf_entry_writer *w, uint16_t op, struct hf_buf *payload);
 /* Sets how far the wall clock is ahead of the log clock, for the commands of this entry and all later ones. */
 void hf_entry_set_offset(struct hf_entry_writer *w, int64_t offset_ms);
+/* Without this, an enclosing CRC-32C cannot distinguish the entry from another one of the same length. */
+void hf_entry_mask_checksum(struct hf_entry_writer *w);
+/* Returns the trailer for the n bytes that precede it, which include the header. */
+uint32_t hf_entry_checksum(const uint8_t *bytes, size_t n);
 /* The size that the finished entry will have. */
 size_t hf_entry_size(const struct hf_entry_writer *w);
 /* Completes the header and the checksum and returns a new COMMAND entry with index and term 0. The writer is empty
@@ -157,7 +163,7 @@ struct hf_entry_header {
     uint64_t nonce;
     int64_t stamp_ms;
     uint64_t seed;
-    bool has_offset;
+    bool has_offset, is_masked;
     int64_t offset_ms; /* valid if has_offset */
 };
 

@@ -251,7 +251,7 @@ static struct hf_log_entry *cut_batch(const struct hf_log_entry *e, uint32_t cha
 
     memcpy(copy->data, e->data, n);
     hf_store_u64(copy->data + change_at, 0);
-    hf_store_u32(copy->data + n, hf_crc32c(0, copy->data, n));
+    hf_store_u32(copy->data + n, hf_entry_checksum(copy->data, n));
     return copy;
 }
 

@@ -162,7 +162,7 @@ START_TEST(unknown_version_or_flags_are_told_from_damage)
     ck_assert_int_eq(hf_entry_decode(&r, hf_slice(e->data, e->len)), HF_E_VERSION);
     ck_assert_int_eq(hf_entry_peek(&h, hf_slice(e->data, 1)), HF_E_VERSION);
     e->data[0] = 1;
-    e->data[1] = 8;
+    e->data[1] = 16;
     seal(e->data, e->len);
     ck_assert_int_eq(hf_entry_decode(&r, hf_slice(e->data, e->len)), HF_E_VERSION);
     hf_log_entry_unref(e);

@@ -149,6 +149,39 @@ START_TEST(body_is_checked_record_by_record)
 }
 END_TEST
 
+static struct hf_buf body_with_tick(uint64_t nonce, bool is_masked)
+{
+    struct hf_entry_writer w = {0};
+    struct hf_buf body = {0};
+    struct hf_log_entry *e;
+
+    hf_entry_begin(&w);
+    if (is_masked)
+        hf_entry_mask_checksum(&w);
+    e = hf_entry_finish(&w, nonce, 0, 0);
+    e->index = sample().first_index;
+    hf_jrecord_put(&body, e);
+    hf_log_entry_unref(e);
+    hf_entry_writer_free(&w);
+    return body;
+}
+
+/* Only the headers have reached the disk, and a recycled file has an older payload after them. */
+START_TEST(r359_an_older_payload_is_detected_by_a_masked_checksum)
+{
+    for (int is_masked = 0; is_masked < 2; is_masked++) {
+        struct hf_buf written = body_with_tick(2, is_masked), torn = body_with_tick(1, is_masked);
+        struct hf_jbatch b = sample();
+
+        b.count = 1;
+        ck_assert_int_eq(check(&b, &written), HF_OK);
+        ck_assert_int_eq(hf_jbatch_check_body(&b, torn.data), is_masked ? HF_E_CORRUPT : HF_OK);
+        hf_buf_free(&written);
+        hf_buf_free(&torn);
+    }
+}
+END_TEST
+
 START_TEST(segment_header_and_vote_round_trip)
 {
     struct hf_jseg_header h = {.id = 9, .salt = 77, .flags = HF_JSEG_RECYCLED}, h2;
@@ -200,6 +233,7 @@ Suite *format_suite(void)
     tcase_add_test(t, batch_header_round_trip);
     tcase_add_test(t, batch_fields_must_make_sense);
     tcase_add_test(t, body_is_checked_record_by_record);
+    tcase_add_test(t, r359_an_older_payload_is_detected_by_a_masked_checksum);
     tcase_add_test(t, segment_header_and_vote_round_trip);
     tcase_add_test(t, segment_names);
     suite_add_tcase(s, t);
