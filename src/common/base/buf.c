@@ -38,8 +38,11 @@ bool hf_slice_is(struct hf_slice s, const char *word)
 
 void hf_buf_free(struct hf_buf *b)
 {
-    hf_free(b->data);
+    uint8_t *data = b->data;
+
     *b = (struct hf_buf){0};
+    if (data != NULL)
+        hf_free(data);
 }
 
 void hf_buf_grow(struct hf_buf *b, size_t n)
@@ -50,16 +53,19 @@ void hf_buf_grow(struct hf_buf *b, size_t n)
     HF_ASSERT(n <= SIZE_MAX / 4 - b->len);
     while (cap - b->len < n)
         cap *= 2;
-    b->data = hf_realloc(b->data, cap);
+    b->data = b->data != NULL ? hf_realloc(b->data, cap) : hf_malloc(cap);
     b->cap = cap;
 }
 
 void hf_buf_put_slice(struct hf_buf *b, struct hf_slice s)
 {
+    uint8_t *p;
+
     HF_ASSERT(s.len <= UINT32_MAX);
-    hf_store_u32(hf_buf_reserve(b, 4 + s.len), (uint32_t)s.len);
-    b->len += 4;
-    hf_buf_put(b, s.ptr, s.len);
+    p = hf_buf_append(b, 4 + s.len);
+    hf_store_u32(p, (uint32_t)s.len);
+    if (s.len != 0)
+        memcpy(p + 4, s.ptr, s.len);
 }
 
 void hf_buf_printf(struct hf_buf *b, const char *fmt, ...)

@@ -3,6 +3,7 @@
 #ifndef HF_BASE_BUF_H
 #define HF_BASE_BUF_H
 
+#include <endian.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -35,48 +36,47 @@ int hf_slice_cmp(struct hf_slice a, struct hf_slice b);
 /* Compares with a C string, ignoring ASCII case. Used for command names and options. */
 bool hf_slice_is(struct hf_slice s, const char *word);
 
-/* Fixed-offset encoders for headers that are patched in place. Written as byte loads and stores that the
- * compiler folds into one unaligned access on little-endian machines. */
+/* Encoders and decoders for any alignment. */
 static inline void hf_store_u16(uint8_t *p, uint16_t v)
 {
-    p[0] = (uint8_t)v;
-    p[1] = (uint8_t)(v >> 8);
+    v = htole16(v);
+    memcpy(p, &v, sizeof v);
 }
 
 static inline void hf_store_u32(uint8_t *p, uint32_t v)
 {
-    p[0] = (uint8_t)v;
-    p[1] = (uint8_t)(v >> 8);
-    p[2] = (uint8_t)(v >> 16);
-    p[3] = (uint8_t)(v >> 24);
+    v = htole32(v);
+    memcpy(p, &v, sizeof v);
 }
 
 static inline void hf_store_u64(uint8_t *p, uint64_t v)
 {
-    p[0] = (uint8_t)v;
-    p[1] = (uint8_t)(v >> 8);
-    p[2] = (uint8_t)(v >> 16);
-    p[3] = (uint8_t)(v >> 24);
-    p[4] = (uint8_t)(v >> 32);
-    p[5] = (uint8_t)(v >> 40);
-    p[6] = (uint8_t)(v >> 48);
-    p[7] = (uint8_t)(v >> 56);
+    v = htole64(v);
+    memcpy(p, &v, sizeof v);
 }
 
 static inline uint16_t hf_load_u16(const uint8_t *p)
 {
-    return (uint16_t)(p[0] | (uint16_t)p[1] << 8);
+    uint16_t v;
+
+    memcpy(&v, p, sizeof v);
+    return le16toh(v);
 }
 
 static inline uint32_t hf_load_u32(const uint8_t *p)
 {
-    return (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
+    uint32_t v;
+
+    memcpy(&v, p, sizeof v);
+    return le32toh(v);
 }
 
 static inline uint64_t hf_load_u64(const uint8_t *p)
 {
-    return (uint64_t)p[0] | (uint64_t)p[1] << 8 | (uint64_t)p[2] << 16 | (uint64_t)p[3] << 24 | (uint64_t)p[4] << 32 |
-           (uint64_t)p[5] << 40 | (uint64_t)p[6] << 48 | (uint64_t)p[7] << 56;
+    uint64_t v;
+
+    memcpy(&v, p, sizeof v);
+    return le64toh(v);
 }
 
 /* An owned buffer that grows by doubling. A zeroed one is empty; hf_buf_free releases the memory and zeroes it. */
@@ -97,36 +97,39 @@ static inline uint8_t *hf_buf_reserve(struct hf_buf *b, size_t n)
     return b->data + b->len;
 }
 
+/* Appends n uninitialized bytes and returns their address. */
+static inline uint8_t *hf_buf_append(struct hf_buf *b, size_t n)
+{
+    uint8_t *p = hf_buf_reserve(b, n);
+
+    b->len += n;
+    return p;
+}
+
 static inline void hf_buf_put(struct hf_buf *b, const void *ptr, size_t n)
 {
-    if (n == 0)
-        return;
-    memcpy(hf_buf_reserve(b, n), ptr, n);
-    b->len += n;
+    if (n != 0)
+        memcpy(hf_buf_append(b, n), ptr, n);
 }
 
 static inline void hf_buf_put_u8(struct hf_buf *b, uint8_t v)
 {
-    hf_buf_reserve(b, 1)[0] = v;
-    b->len += 1;
+    *hf_buf_append(b, 1) = v;
 }
 
 static inline void hf_buf_put_u16(struct hf_buf *b, uint16_t v)
 {
-    hf_store_u16(hf_buf_reserve(b, 2), v);
-    b->len += 2;
+    hf_store_u16(hf_buf_append(b, 2), v);
 }
 
 static inline void hf_buf_put_u32(struct hf_buf *b, uint32_t v)
 {
-    hf_store_u32(hf_buf_reserve(b, 4), v);
-    b->len += 4;
+    hf_store_u32(hf_buf_append(b, 4), v);
 }
 
 static inline void hf_buf_put_u64(struct hf_buf *b, uint64_t v)
 {
-    hf_store_u64(hf_buf_reserve(b, 8), v);
-    b->len += 8;
+    hf_store_u64(hf_buf_append(b, 8), v);
 }
 
 /* Appends a u32 length and the bytes. */
