@@ -252,7 +252,7 @@ static void on_feed(void *data, struct hf_slice records)
     struct hf_feed_record r;
     uint64_t log_index = 0;
 
-    while (all->watches.n != 0 && hf_feed_next(&in, &log_index, &r)) {
+    while (all->watches.n != 0 && hf_feed_next_except_keys(&in, &log_index, &r)) {
         const struct hf_fetch_watch *w;
         struct hf_slice topic;
         uint32_t index;

@@ -12,6 +12,20 @@ enum {
     FLAG_LEASE = 32
 };
 
+/* Offsets in a KEY record, after its kind. The origin and the lease follow the key if their flags are set. */
+enum {
+    AT_OP = 0,
+    AT_DETAIL = 2,
+    AT_FLAGS = 4,
+    AT_DATABASE = 5,
+    AT_BEFORE = 6,
+    AT_AFTER = 7,
+    AT_ITEMS_BEFORE = 8,
+    AT_ITEMS = 16,
+    AT_KEY_LEN = 24,
+    AT_KEY = 28
+};
+
 static void begin(struct hf_feed *f, enum hf_feed_kind kind)
 {
     if (f->begun != f->index) {
@@ -39,22 +53,24 @@ static void put_change(void *data, const struct hf_change *c)
 {
     const struct writing *w = data;
     struct hf_buf *to = &w->f->records;
+    uint8_t *p;
 
     if (!(w->f->wants & HF_FEED_KEYS) && !may_be_waited_for(c))
         return;
     begin(w->f, HF_FEED_KEY);
-    hf_buf_put_u16(to, w->op);
-    hf_buf_put(to, w->detail, sizeof w->detail);
-    hf_buf_put_u8(to,
-                  (uint8_t)((c->is_all ? FLAG_ALL : 0) | (c->has_expired ? FLAG_EXPIRED : 0) |
+    p = hf_buf_append(to, AT_KEY);
+    hf_store_u16(p + AT_OP, w->op);
+    memcpy(p + AT_DETAIL, w->detail, sizeof w->detail);
+    p[AT_FLAGS] = (uint8_t)((c->is_all ? FLAG_ALL : 0) | (c->has_expired ? FLAG_EXPIRED : 0) |
                             (c->is_expiry_changed ? FLAG_EXPIRY_CHANGED : 0) | (c->has_expiry ? FLAG_HAS_EXPIRY : 0) |
-                            (c->ended_lease != 0 ? FLAG_LEASE : 0) | (w->f->origin != 0 ? FLAG_HAS_ORIGIN : 0)));
-    hf_buf_put_u8(to, (uint8_t)c->database);
-    hf_buf_put_u8(to, (uint8_t)c->before);
-    hf_buf_put_u8(to, (uint8_t)c->after);
-    hf_buf_put_u64(to, c->items_before);
-    hf_buf_put_u64(to, c->items);
-    hf_buf_put_slice(to, c->key);
+                            (c->ended_lease != 0 ? FLAG_LEASE : 0) | (w->f->origin != 0 ? FLAG_HAS_ORIGIN : 0));
+    p[AT_DATABASE] = (uint8_t)c->database;
+    p[AT_BEFORE] = (uint8_t)c->before;
+    p[AT_AFTER] = (uint8_t)c->after;
+    hf_store_u64(p + AT_ITEMS_BEFORE, c->items_before);
+    hf_store_u64(p + AT_ITEMS, c->items);
+    hf_store_u32(p + AT_KEY_LEN, (uint32_t)c->key.len);
+    hf_buf_put(to, c->key.ptr, c->key.len);
     if (w->f->origin != 0)
         hf_buf_put_u64(to, w->f->origin);
     if (c->ended_lease != 0)
@@ -159,22 +175,21 @@ void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text)
 static void read_change(struct hf_reader *in, struct hf_feed_record *out)
 {
     struct hf_change *c = &out->change;
-    uint8_t flags;
+    const uint8_t *p = in->p, flags = p[AT_FLAGS];
 
-    out->op = hf_read_u16(in);
-    out->detail[0] = hf_read_u8(in);
-    out->detail[1] = hf_read_u8(in);
-    flags = hf_read_u8(in);
+    out->op = hf_load_u16(p + AT_OP);
+    memcpy(out->detail, p + AT_DETAIL, sizeof out->detail);
     c->is_all = (flags & FLAG_ALL) != 0;
     c->has_expired = (flags & FLAG_EXPIRED) != 0;
     c->is_expiry_changed = (flags & FLAG_EXPIRY_CHANGED) != 0;
     c->has_expiry = (flags & FLAG_HAS_EXPIRY) != 0;
-    c->database = hf_read_u8(in);
-    c->before = (enum hf_type)hf_read_u8(in);
-    c->after = (enum hf_type)hf_read_u8(in);
-    c->items_before = hf_read_u64(in);
-    c->items = hf_read_u64(in);
-    c->key = hf_read_slice(in);
+    c->database = p[AT_DATABASE];
+    c->before = (enum hf_type)p[AT_BEFORE];
+    c->after = (enum hf_type)p[AT_AFTER];
+    c->items_before = hf_load_u64(p + AT_ITEMS_BEFORE);
+    c->items = hf_load_u64(p + AT_ITEMS);
+    c->key = hf_slice(p + AT_KEY, hf_load_u32(p + AT_KEY_LEN));
+    in->p = c->key.ptr + c->key.len;
     out->origin = flags & FLAG_HAS_ORIGIN ? hf_read_u64(in) : 0;
     c->ended_lease = flags & FLAG_LEASE ? hf_read_u64(in) : 0;
 }
@@ -209,4 +224,22 @@ bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *
         }
     }
     return false;
+}
+
+bool hf_feed_next_except_keys(struct hf_reader *in, uint64_t *index, struct hf_feed_record *out)
+{
+    const uint8_t *p = in->p;
+
+    while (p != in->end && (*p == HF_FEED_KEY || *p == HF_FEED_ENTRY)) {
+        if (*p++ == HF_FEED_ENTRY) {
+            *index = hf_load_u64(p);
+            p += sizeof *index;
+        } else {
+            size_t n_numbers = ((p[AT_FLAGS] & FLAG_HAS_ORIGIN) != 0) + ((p[AT_FLAGS] & FLAG_LEASE) != 0);
+
+            p += AT_KEY + hf_load_u32(p + AT_KEY_LEN) + n_numbers * sizeof(uint64_t);
+        }
+    }
+    in->p = p;
+    return hf_feed_next(in, index, out);
 }

@@ -70,7 +70,9 @@ bool hf_is_sentinel_channel(struct hf_slice channel);
 #define HF_ERR_SENTINEL_CHANNEL "ERR this channel is reserved for Sentinel events"
 
 /* Reads the next record, skipping those of kind ENTRY. The caller must preserve *index between calls. Returns false at
- * the end. */
+ * the end. The input must consist of whole records. */
 bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *out);
+/* The same, but also skips those of kind KEY, without decoding them. */
+bool hf_feed_next_except_keys(struct hf_reader *in, uint64_t *index, struct hf_feed_record *out);
 
 #endif

@@ -109,7 +109,7 @@ static void on_feed(void *data, struct hf_slice records)
 
     if (b->term == 0)
         return;
-    while (hf_feed_next(&in, &index, &r)) {
+    while (hf_feed_next_except_keys(&in, &index, &r)) {
         has_gap |= r.kind == HF_FEED_GAP || (r.kind == HF_FEED_BROKER && hf_slice_eq(r.name, HF_FEED_NAME_MAP));
         if (r.kind == HF_FEED_BROKER && r.name.len != 0)
             is_seen[r.name.ptr[0]] = true;

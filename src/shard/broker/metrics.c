@@ -26,7 +26,7 @@ static void on_feed(void *data, struct hf_slice records)
     struct hf_feed_record r;
     uint64_t index = 0;
 
-    while (hf_feed_next(&in, &index, &r)) {
+    while (hf_feed_next_except_keys(&in, &index, &r)) {
         if (r.kind != HF_FEED_APPEND)
             continue;
         hf_counter_add(m->appended_records, r.append.records);

@@ -289,7 +289,7 @@ void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
     struct hf_feed_record r;
     uint64_t index = 0;
 
-    while (hf_feed_next(&in, &index, &r)) {
+    while (hf_list_is_empty(&d->waiters) ? hf_feed_next_except_keys(&in, &index, &r) : hf_feed_next(&in, &index, &r)) {
         struct line *line;
 
         if ((r.kind == HF_FEED_BROKER || r.kind == HF_FEED_GAP) && r.index > d->topic_index)

@@ -144,7 +144,7 @@ static void on_feed(void *data, struct hf_slice records)
     struct hf_feed_record r;
     uint64_t index = 0;
 
-    while (t->is_source && hf_feed_next(&in, &index, &r)) {
+    while (t->is_source && hf_feed_next_except_keys(&in, &index, &r)) {
         if (r.kind == HF_FEED_GAP)
             t->is_head_known = false;
         else if (r.kind == HF_FEED_BROKER && hf_common_head_decode(r.name, &t->head))

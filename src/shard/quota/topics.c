@@ -76,7 +76,7 @@ static void on_feed(void *data, struct hf_slice records)
     struct hf_feed_record r;
     uint32_t partition;
 
-    while (hf_feed_next(&in, &index, &r)) {
+    while (hf_feed_next_except_keys(&in, &index, &r)) {
         if (r.kind == HF_FEED_APPEND && name.len != 0) {
             has_reached_limit |= add_append(q, name, index, r.append.bytes);
             n_appends++;

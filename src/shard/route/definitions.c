@@ -58,7 +58,7 @@ static void on_feed(void *data, struct hf_slice records)
     struct hf_feed_record record;
     uint64_t index = 0;
 
-    while (all->table.n != 0 && hf_feed_next(&in, &index, &record)) {
+    while (all->table.n != 0 && hf_feed_next_except_keys(&in, &index, &record)) {
         struct cached *c = NULL;
 
         if (record.kind == HF_FEED_GAP)
