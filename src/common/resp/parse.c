@@ -21,7 +21,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define WORDS_AT_FIRST 8
+#define WORDS_AT_FIRST   8
+#define SHORT_DIGITS_MAX 4
 
 void hf_resp_parser_init(struct hf_resp_parser *p, const struct hf_resp_limits *limits)
 {
@@ -95,6 +96,24 @@ static void grow_words(struct hf_resp_parser *p)
     p->args.at = hf_realloc(p->args.at, p->cap * sizeof *p->args.at);
 }
 
+/* Reads a line with a positive number of a few digits after its type byte, as nearly all are. Returns the length of the
+ * line, or 0 for any other input. */
+static inline size_t read_short_number(const uint8_t *line, size_t left, size_t *out)
+{
+    size_t at = 2;
+
+    if (left < SHORT_DIGITS_MAX + 3 || line[1] < '1' || line[1] > '9')
+        return 0;
+    for (*out = line[1] - (size_t)'0'; line[at] != '\r'; at++) {
+        size_t digit = line[at] - (size_t)'0';
+
+        if (digit > 9 || at > SHORT_DIGITS_MAX)
+            return 0;
+        *out = *out * 10 + digit;
+    }
+    return at + 2;
+}
+
 /* Find the number line that begins at p->line, past its type byte. MORE, COMMAND (*out is the number, *end the
  * offset after the line) or ERROR (not a number: *too_long tells which error it is). */
 static inline enum hf_resp_status read_number(struct hf_resp_parser *p, struct hf_slice input, int64_t *out,
@@ -102,23 +121,13 @@ static inline enum hf_resp_status read_number(struct hf_resp_parser *p, struct h
 {
     const uint8_t *line = input.ptr + p->line;
     size_t left = input.len - p->line;
-    size_t window, from;
+    size_t number, short_len = read_short_number(line, left, &number), window, from;
     const uint8_t *cr;
 
-    /* One and two digits are nearly all there is: no search. */
-    if (left >= 5 && line[1] >= '1' && line[1] <= '9') {
-        if (line[2] == '\r') {
-            *out = line[1] - '0';
-            p->line += 4;
-            p->pos = p->line;
-            return HF_RESP_COMMAND;
-        }
-        if (line[2] >= '0' && line[2] <= '9' && line[3] == '\r') {
-            *out = (line[1] - '0') * 10 + (line[2] - '0');
-            p->line += 5;
-            p->pos = p->line;
-            return HF_RESP_COMMAND;
-        }
+    if (short_len != 0) {
+        *out = (int64_t)number;
+        p->pos = p->line += short_len;
+        return HF_RESP_COMMAND;
     }
 
     /* A line may have at most inline_bytes_max bytes before its CR, whether or not the CR is already here: the answer
@@ -284,6 +293,30 @@ static enum hf_resp_status parse_words(struct hf_resp_parser *p, struct hf_slice
     return HF_RESP_COMMAND;
 }
 
+/* Parses a command that is complete and within all limits, without the state for resuming. Returns its length, or 0 if
+ * it needs the general parser. */
+static size_t parse_whole(struct hf_resp_parser *p, struct hf_slice input)
+{
+    size_t n, len, at = read_short_number(input.ptr, input.len, &n);
+    uint64_t len_max = p->limits->bulk_bytes_max;
+
+    if (at == 0 || n > p->cap || n > p->limits->args_max)
+        return 0;
+    for (struct hf_slice *word = p->args.at, *end = word + n; word != end; word++) {
+        const uint8_t *line = input.ptr + at;
+        size_t head = read_short_number(line, input.len - at, &len);
+
+        if (head == 0 || *line != '$' || len > len_max)
+            return 0;
+        *word = hf_slice(line + head, len);
+        at += head + len + 2;
+        if (at > input.len)
+            return 0;
+    }
+    p->args.n = (uint32_t)n;
+    return at <= p->limits->query_bytes_max ? at : 0;
+}
+
 enum hf_resp_status hf_resp_parse(struct hf_resp_parser *p, struct hf_slice input, size_t *consumed)
 {
     bool too_long = false;
@@ -298,6 +331,8 @@ enum hf_resp_status hf_resp_parse(struct hf_resp_parser *p, struct hf_slice inpu
         return parse_words(p, input, consumed);
     if (input.ptr[0] != '*')
         return parse_inline(p, input, consumed);
+    if (p->pos == 0 && (*consumed = parse_whole(p, input)) != 0)
+        return HF_RESP_COMMAND;
 
     switch (read_number(p, input, &n, &too_long)) {
     case HF_RESP_MORE:
