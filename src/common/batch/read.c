@@ -8,6 +8,12 @@ static inline int64_t read_varint(struct hf_reader *r, unsigned bits)
 {
     uint64_t value = 0;
 
+    if (hf_reader_left(r) >= 2 && (r->p[0] & r->p[1]) < 0x80) { /* one or two bytes, as nearly all are */
+        value = *r->p++;
+        if (value >= 0x80)
+            value = (value & 0x7f) | (uint64_t)*r->p++ << 7;
+        return (int64_t)(value >> 1 ^ -(value & 1));
+    }
     for (unsigned shift = 0; shift < bits && r->p != r->end; shift += 7) {
         uint64_t byte = *r->p++;
 

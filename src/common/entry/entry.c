@@ -263,11 +263,14 @@ int hf_entry_decode(struct hf_entry_reader *r, struct hf_slice payload)
 
 bool hf_entry_next(struct hf_entry_reader *r, uint16_t *op, struct hf_slice *payload)
 {
+    const uint8_t *p = r->in.p;
+
     if (r->position == r->header.count)
         return false;
-    *op = hf_read_u16(&r->in);
-    *payload = hf_read_slice(&r->in);
-    HF_ASSERT(!r->in.failed); /* decode walked it */
+    *op = hf_load_u16(p);
+    *payload = hf_slice(p + HF_ENTRY_COMMAND_HEADER_BYTES, hf_load_u32(p + sizeof *op));
+    r->in.p = payload->ptr + payload->len;
+    HF_ASSERT(r->in.p <= r->in.end); /* hf_entry_decode has checked the lengths */
     r->position++;
     return true;
 }

@@ -325,8 +325,3 @@ bool hf_reply_is_valid(struct hf_slice flat)
         }
     }
 }
-
-enum hf_reply_tag hf_reply_first_tag(struct hf_slice flat)
-{
-    return flat.len == 0 ? (enum hf_reply_tag)0 : (enum hf_reply_tag)flat.ptr[0];
-}

@@ -86,6 +86,9 @@ bool hf_reply_is_valid(struct hf_slice flat);
 /* Skips n values of trusted input. */
 void hf_reply_skip(struct hf_reader *in, uint64_t n);
 /* Returns the tag of the first value, or 0 if the input is empty. */
-enum hf_reply_tag hf_reply_first_tag(struct hf_slice flat);
+static inline enum hf_reply_tag hf_reply_first_tag(struct hf_slice flat)
+{
+    return flat.len == 0 ? (enum hf_reply_tag)0 : (enum hf_reply_tag)flat.ptr[0];
+}
 
 #endif

@@ -262,8 +262,10 @@ static void on_answer(struct hf_dispatch_req *req)
     if ((request->watch_era != 0 || request->txn != NULL) && !hf_net_multi_answered(c, request))
         return;
     request->is_finishing = false;
-    note_error(c, hf_buf_slice(&req->reply.buf));
-    hf_login_note_reply(&c->login, req->counts_as ? req->counts_as : req->command, hf_buf_slice(&req->reply.buf));
+    if (hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR) {
+        note_error(c, hf_buf_slice(&req->reply.buf));
+        hf_login_note_reply(&c->login, req->counts_as ? req->counts_as : req->command, hf_buf_slice(&req->reply.buf));
+    }
     hf_net_leaderless_error(c, req->outcome);
     if (request->is_muted || c->is_over_limit)
         hf_reply_free(&req->reply);

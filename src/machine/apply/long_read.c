@@ -111,7 +111,9 @@ static bool trial_may_go_on(struct hf_pauses *p)
         return true;
     if (r->st->reads_take_long)
         return end_trial(r);
-    return ++r->n_asked % ASKED_EACH != 0 || r->st->env->boot_ns(r->st->env) < r->ends_ns || end_trial(r);
+    if (++r->n_asked == 2) /* a read of one row needs no clock */
+        r->ends_ns = r->st->env->boot_ns(r->st->env) + TRIAL_NS;
+    return r->n_asked % ASKED_EACH != 0 || r->st->env->boot_ns(r->st->env) < r->ends_ns || end_trial(r);
 }
 
 static bool trial_has_all(struct hf_reader_turn *t, uint64_t n_steps)
@@ -140,7 +142,6 @@ void long_reads_try(struct hf_state *st, struct hf_state_read *req, uint64_t now
 
     if (req->phase != HF_READ_NEW) /* it has only come to be answered */
         return;
-    r.ends_ns = st->env->boot_ns(st->env) + TRIAL_NS;
     if (!run_read(&r, false, now_ms) || !admit_reply(&st->longs, req))
         req->phase = HF_READ_LONG;
     leave_store(&r);

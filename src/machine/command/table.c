@@ -437,7 +437,11 @@ bool hf_command_next_key(const struct hf_command *cmd, const struct hf_args *arg
 /* Larger keys could not be stored beside the largest value (store.h). Checked before a key can enter the log. */
 static bool has_oversized_key(const struct hf_command *cmd, const struct hf_args *args)
 {
-    for (uint32_t i = 0; hf_command_next_key(cmd, args, &i);)
+    size_t bytes = 0;
+
+    for (uint32_t i = 1; i < args->n; i++)
+        bytes += args->at[i].len;
+    for (uint32_t i = 0; bytes > HF_KEY_BYTES_MAX && hf_command_next_key(cmd, args, &i);)
         if (args->at[i].len > HF_KEY_BYTES_MAX)
             return true;
     return false;

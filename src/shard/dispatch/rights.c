@@ -50,7 +50,7 @@ bool hf_dispatch_find_user(struct hf_dispatch_req *req)
 bool hf_dispatch_is_refused(struct hf_dispatch_req *req)
 {
     struct hf_dispatcher *d = req->lane->d;
-    struct hf_acl_refusal refusal = {HF_ACL_COMMAND, req->command, hf_slice_str(req->command->name)};
+    struct hf_acl_refusal refusal;
     uint64_t era;
 
     if (d->config.rights == NULL || (req->user == NULL && !req->is_userless))
@@ -58,6 +58,7 @@ bool hf_dispatch_is_refused(struct hf_dispatch_req *req)
     era = hf_rights_era(d->config.rights);
     if (req->rights_era == era)
         return false;
+    refusal = (struct hf_acl_refusal){HF_ACL_COMMAND, req->command, hf_slice_str(req->command->name)};
     if (req->user && hf_rights_allow(req->user, req->command, &req->args, &refusal)) {
         req->rights_era = era;
         return false;
