@@ -143,6 +143,15 @@ void hf_buf_consume(struct hf_buf *b, size_t n);
  * shorter one. */
 void hf_buf_move(struct hf_buf *to, struct hf_buf *from);
 
+/* If `b` has no memory, it takes over that of the empty buffer `spare`, which may be NULL. */
+static inline void hf_buf_take_spare(struct hf_buf *b, struct hf_buf *spare)
+{
+    if (spare != NULL && b->data == NULL) {
+        *b = *spare;
+        *spare = (struct hf_buf){0};
+    }
+}
+
 static inline struct hf_slice hf_buf_slice(const struct hf_buf *b)
 {
     return hf_slice(b->data, b->len);

@@ -103,7 +103,8 @@ struct hf_net_request {
     bool is_finishing;                   /* except that the LOCAL commands of EXEC are running */
     bool is_muted;
     bool wants_index;
-    bool is_own; /* submitted by the node, not by the client */
+    bool is_own;         /* submitted by the node, not by the client */
+    struct hf_buf spare; /* the memory of an earlier reply; must be last, because it survives the reuse of the block */
 };
 
 struct hf_net_conn {

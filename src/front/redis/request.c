@@ -14,24 +14,32 @@
 #include "command/ops.h"
 #include "command/slot.h"
 
+/* A reply in a buffer of at most this size is copied if it can join the previous one, and the buffer is reused. */
+#define SPARE_BYTES_MAX 512u
+
 static struct hf_net_request *new_request(struct hf_net *net, size_t extra)
 {
     size_t bytes = sizeof(struct hf_net_request) + extra;
     struct hf_net_request *request = net->free_requests;
 
-    if (bytes > HF_NET_REQUEST_BYTES) {
-        request = hf_malloc(bytes);
-    } else if (request != NULL) {
+    if (bytes < HF_NET_REQUEST_BYTES)
         bytes = HF_NET_REQUEST_BYTES;
+    if (bytes == HF_NET_REQUEST_BYTES && request != NULL) {
         net->free_requests = request->next;
         net->n_free_requests--;
     } else {
-        bytes = HF_NET_REQUEST_BYTES;
         request = hf_malloc(bytes);
+        request->spare = (struct hf_buf){0};
     }
-    memset(request, 0, sizeof *request);
+    memset(request, 0, offsetof(struct hf_net_request, spare));
     request->bytes = bytes;
     return request;
+}
+
+static void free_block(struct hf_net_request *request)
+{
+    hf_buf_free(&request->spare);
+    hf_free(request);
 }
 
 static void free_request(struct hf_net *net, struct hf_net_request *request)
@@ -49,7 +57,7 @@ static void free_request(struct hf_net *net, struct hf_net_request *request)
         net->free_requests = request;
         net->n_free_requests++;
     } else {
-        hf_free(request);
+        free_block(request);
     }
 }
 
@@ -62,7 +70,7 @@ static void release_orphan(struct hf_dispatch_req *req)
     hf_net_txn_free(request->txn);
     hf_notify_reading_free(request->reading);
     hf_free(request->input);
-    hf_free(request);
+    free_block(request);
 }
 
 /* What an answer costs until it is encoded: a small one costs little more than its block. */
@@ -101,6 +109,12 @@ static bool put_part(struct hf_net_conn *c, struct hf_net_request *request, size
     size_t n;
 
     if (request->reply_at == 0) {
+        if (!request->wants_index && request->req.reply.buf.cap <= SPARE_BYTES_MAX &&
+            hf_net_block_join(c->out, hf_buf_slice(&request->req.reply.buf), request->protocol)) {
+            request->req.reply.buf.len = 0;
+            hf_buf_take_spare(&request->spare, &request->req.reply.buf);
+            return true;
+        }
         record.kind = HF_NET_OUTPUT_REPLY;
         record.bytes = request->req.reply.buf;
         record.index = request->wants_index && request->protocol >= 3 ? request->req.index : 0;
@@ -288,6 +302,7 @@ struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf
     request->wants_index = c->client.wants_tokens;
     request->in_flight_bytes = request->bytes;
     request->req.cb = on_answer;
+    request->req.spare = &request->spare;
     request->req.command = command;
     request->req.is_for_cluster = c->client.is_cluster;
     request->req.user = c->login.user;
@@ -450,7 +465,7 @@ void hf_net_requests_free_spare(struct hf_net *net)
         struct hf_net_request *request = net->free_requests;
 
         net->free_requests = request->next;
-        hf_free(request);
+        free_block(request);
     }
     net->n_free_requests = 0;
 }

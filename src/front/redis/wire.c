@@ -19,6 +19,8 @@
 /* The input buffer of a longer command is handed over instead of being copied, unless more input than that follows. */
 #define COPIED_BYTES_MAX (16u << 10)
 #define FIRST_OUTPUTS    4u
+/* Of replies that share a record. malloc has a cache for blocks up to this size. */
+#define JOINED_BYTES_MAX 1024u
 /* For HF_NET_OUTPUT_STORE. The send buffer of a client on Linux has up to 4 MiB. */
 #define STORED_BYTES_MAX (6u << 20)
 
@@ -96,6 +98,26 @@ void hf_net_block_put(struct hf_net_block **b, const struct hf_net_output *recor
     to->len += sizeof *record;
     to->message.bytes += bytes;
     *b = to;
+}
+
+bool hf_net_block_join(struct hf_net_block *b, struct hf_slice reply, int protocol)
+{
+    struct hf_net_output *last = b != NULL && b->len != 0 ? (void *)(b->records + b->len - sizeof *last) : NULL;
+
+    if (last == NULL || last->kind != HF_NET_OUTPUT_REPLY || last->protocol != protocol ||
+        last->until != last->bytes.len || last->until + reply.len > JOINED_BYTES_MAX)
+        return false;
+    if (last->until + reply.len > last->bytes.cap) {
+        struct hf_buf first = last->bytes;
+
+        last->bytes.data = memcpy(hf_malloc(JOINED_BYTES_MAX), first.data, first.len);
+        last->bytes.cap = JOINED_BYTES_MAX;
+        hf_buf_free(&first);
+    }
+    hf_buf_put(&last->bytes, reply.ptr, reply.len);
+    last->until += reply.len;
+    b->message.bytes += reply.len;
+    return true;
 }
 
 /* ---- input --------------------------------------------------------------------------------------- */

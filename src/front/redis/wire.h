@@ -30,7 +30,7 @@ struct hf_net_input {
 };
 
 enum hf_net_output_kind {
-    HF_NET_OUTPUT_REPLY,    /* a flat reply, or its first part */
+    HF_NET_OUTPUT_REPLY,    /* one or more flat replies, or the first part of one */
     HF_NET_OUTPUT_PART,     /* the next part of that reply */
     HF_NET_OUTPUT_RAW,      /* bytes that are sent unchanged */
     HF_NET_OUTPUT_LIMITS,   /* the limits have changed */
@@ -78,5 +78,8 @@ void hf_net_block_free(struct hf_net_block *b);
 void hf_net_block_reuse(struct hf_net_block *b);
 /* Appends a record to *b, which may be NULL and may move. `bytes` is an estimate of its output. */
 void hf_net_block_put(struct hf_net_block **b, const struct hf_net_output *record, size_t bytes);
+/* Copies a flat reply to the end of the last record, if that has only whole, short replies for the same protocol.
+ * Returns false otherwise. `b` may be NULL. */
+bool hf_net_block_join(struct hf_net_block *b, struct hf_slice reply, int protocol);
 
 #endif

@@ -73,6 +73,7 @@ struct hf_state_read {
     bool may_wait;                       /* see hf_read_ctx */
     bool is_bounded;                     /* it limits its own work, and is never restarted as a long read */
     const struct hf_node_status *status; /* for INFO and similar commands; must stay valid until cb */
+    struct hf_buf *spare;                /* NULL, or an empty buffer whose memory the reply may take over */
     bool is_failed;                      /* out: no reply, because the state has failed */
     struct hf_reply reply;               /* out; owned by the caller in cb */
     uint64_t index;                      /* out: applied index of the state that was read */

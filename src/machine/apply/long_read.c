@@ -70,6 +70,7 @@ static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
 
     if (cx.shown_clock_ms == 0)
         cx.shown_clock_ms = req->shown_clock_ms ? req->shown_clock_ms : state_guess_clock_ms(st, now_ms);
+    hf_buf_take_spare(&req->reply.buf, req->spare);
     hf_store_begin_pauses(st->store, &r->pauses, has_notes);
     req->command->read(&cx, &req->args, &req->reply);
     if (r->pauses.is_over || r->turn.is_over || atomic_load(&st->monitor.has_interrupted)) {

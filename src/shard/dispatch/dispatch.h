@@ -141,6 +141,7 @@ struct hf_dispatch_req {
     bool is_for_cluster;                /* the client uses the cluster port (hf_node_status.is_for_cluster) */
     struct hf_rights_user *user; /* held until cb, and NULL in it. NULL = the node itself, which may do everything */
     uint64_t rights_era;         /* hf_rights_era at which the command was found to be allowed; 0 = not checked */
+    struct hf_buf *spare;        /* NULL, or an empty buffer whose memory the reply may take over */
     /* results */
     struct hf_reply reply;   /* one flat value, which the caller frees */
     enum hf_outcome outcome; /* unless REPLIED, the reply is an error whose message may be empty */

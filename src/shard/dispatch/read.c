@@ -124,6 +124,7 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     read->data = req;
     read->cb = on_read;
     read->lane = req->lane;
+    read->spare = req->spare;
     read->command = hf_dispatch_wrap(req, &read->args);
     read->may_wait = req->waiter && !(req->waiter->is_over && hf_dispatch_is_of_topics(req));
     read->clock_ms = req->clock_ms;

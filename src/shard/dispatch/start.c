@@ -302,6 +302,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     req->op.propose.trace = req->context.trace;
     req->op.propose.user = hf_dispatch_sender(req);
     req->op.propose.reply = &req->reply.buf;
+    req->op.propose.spare = req->spare;
     rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
     if (rc == 0) {
         d->growing.in_flight += req->growing_bytes;

@@ -163,7 +163,8 @@ static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate
         if (req->reply && reply.len > HF_BUF_LARGE_BYTES && reply.len > b->apply.result.replies.buf.len / 2) {
             hf_buf_free(req->reply);
             take_reply(&b->apply.result, position, req->reply);
-        } else if (req->reply) {
+        } else if (req->reply && reply.len != 0) {
+            hf_buf_take_spare(req->reply, req->spare);
             hf_buf_put(req->reply, reply.ptr, reply.len);
         }
         req->cb(req, fate, req->reply ? hf_buf_slice(req->reply) : reply);

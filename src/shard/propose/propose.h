@@ -25,6 +25,7 @@ struct hf_propose_req { /* embedded in a structure of the caller */
     void (*cb)(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply);
     uint64_t trace;       /* of the command, 0 = none (trace/trace.h) */
     struct hf_buf *reply; /* NULL, or an empty buffer that receives the reply before cb */
+    struct hf_buf *spare; /* NULL, or an empty buffer whose memory `reply` may take over */
     struct hf_slice user; /* recorded as the sender (entry/senders.h); borrowed only for hf_propose */
     uint64_t index;       /* out, with APPLIED: of the entry */
     /* private */
