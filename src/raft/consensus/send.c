@@ -76,12 +76,17 @@ static int send_large(struct hf_link *link, struct hf_buf *buf, struct hf_log_en
 
 static int send_copied(struct hf_link *link, struct hf_buf *buf, struct hf_log_entry *const *entries, uint32_t n)
 {
-    struct hf_slice part;
+    struct hf_slice parts[2] = {{0}};
 
-    for (uint32_t i = 0; i < n; i++)
+    /* Only the link copies the last payload, which is usually the only one. */
+    for (uint32_t i = 0; i + 1 < n; i++)
         hf_codec_put_entry(buf, entries[i]);
-    part = hf_buf_slice(buf);
-    return hf_link_send(link, HF_MSG_APPEND_ENTRIES, n == 0, &part, 1);
+    if (n != 0) {
+        hf_codec_put_entry_header(buf, entries[n - 1]);
+        parts[1] = hf_slice(entries[n - 1]->data, entries[n - 1]->len);
+    }
+    parts[0] = hf_buf_slice(buf);
+    return hf_link_send(link, HF_MSG_APPEND_ENTRIES, n == 0, parts, 2);
 }
 
 static bool send_append(struct hf_consensus *c, struct hf_link *link, const struct raft_append_entries *header,

@@ -25,6 +25,9 @@
  * of this size, so that a busy disk is not mistaken for a hung one. */
 #define WRITE_BYTES_MAX   (4u * 1024u * 1024u)
 #define SEGMENT_BYTES_MIN (16u * 1024u)
+/* A payload of this size is written in place, because a copy costs more than two further system calls. */
+#define IN_PLACE_BYTES_MIN (48u * 1024u)
+#define PARTS_MAX          (2 * (WRITE_BYTES_MAX / IN_PLACE_BYTES_MIN) + 1)
 
 static struct hf_jsegment *active(const struct hf_journal *j)
 {
@@ -46,36 +49,41 @@ void hf_journal_fail(struct hf_journal *j, int rc, const char *doing, const char
 
 /* ---- one write ----------------------------------------------------------------------------------- */
 
-/* Encodes the batch as one part. */
-static unsigned encode_batch(struct hf_jwrite *w, struct hf_slice *parts)
+/* Returns the number of parts, which are alternately in w->buf and in an entry. */
+static unsigned encode_batch(struct hf_jwrite *w, struct hf_slice parts[PARTS_MAX])
 {
+    static const uint8_t zeroes[HF_JBATCH_ALIGN];
     struct hf_jbatch *h = &w->header;
+    size_t copied = HF_JBATCH_HEADER_BYTES + h->body_bytes, from = 0;
+    unsigned n = 0;
 
-    (void)hf_buf_reserve(&w->buf, HF_JBATCH_HEADER_BYTES + h->body_bytes);
-    w->buf.len = HF_JBATCH_HEADER_BYTES;
     for (uint32_t i = 0; i < h->count; i++)
-        hf_jrecord_put(&w->buf, w->entries[i]);
-    HF_ASSERT(w->buf.len == HF_JBATCH_HEADER_BYTES + h->body_bytes);
-    h->body_crc = hf_crc32c(0, w->buf.data + HF_JBATCH_HEADER_BYTES, h->body_bytes);
-    parts[0] = hf_buf_slice(&w->buf);
-    return 1;
-}
+        copied -= w->entries[i]->len < IN_PLACE_BYTES_MIN ? 0 : w->entries[i]->len;
+    w->buf.len = 0;
+    (void)hf_buf_reserve(&w->buf, copied); /* so that the parts do not move */
+    w->buf.len = HF_JBATCH_HEADER_BYTES;
+    for (uint32_t i = 0; i < h->count; i++) {
+        const struct hf_log_entry *e = w->entries[i];
 
-/* Encodes a batch of one large entry as three parts: the headers, the payload in place, and the padding. */
-static unsigned encode_large_batch(struct hf_jwrite *w, struct hf_slice *parts)
-{
-    static const uint8_t zeroes[8];
-    const struct hf_log_entry *e = w->entries[0];
-    struct hf_jbatch *h = &w->header;
-    uint8_t *record = hf_buf_reserve(&w->buf, HF_JBATCH_HEADER_BYTES + HF_JRECORD_BYTES) + HF_JBATCH_HEADER_BYTES;
-    size_t n_padding = h->body_bytes - HF_JRECORD_BYTES - e->len;
-
-    hf_jrecord_encode_header(record, e);
-    h->body_crc = hf_crc32c(hf_crc32c(hf_crc32c(0, record, HF_JRECORD_BYTES), e->data, e->len), zeroes, n_padding);
-    parts[0] = hf_slice(w->buf.data, HF_JBATCH_HEADER_BYTES + HF_JRECORD_BYTES);
-    parts[1] = hf_slice(e->data, e->len);
-    parts[2] = hf_slice(zeroes, n_padding);
-    return n_padding != 0 ? 3 : 2;
+        if (e->len < IN_PLACE_BYTES_MIN) {
+            hf_jrecord_put(&w->buf, e);
+            continue;
+        }
+        HF_ASSERT(n + 2 < PARTS_MAX);
+        hf_jrecord_encode_header(hf_buf_append(&w->buf, HF_JRECORD_BYTES), e);
+        parts[n++] = hf_slice(w->buf.data + from, w->buf.len - from);
+        parts[n++] = hf_slice(e->data, e->len);
+        from = w->buf.len;
+        hf_buf_put(&w->buf, zeroes, (0 - e->len) % HF_JBATCH_ALIGN);
+    }
+    HF_ASSERT(w->buf.len == copied);
+    if (from != copied)
+        parts[n++] = hf_slice(w->buf.data + from, copied - from);
+    h->body_crc = 0;
+    for (unsigned i = 0, skipped = HF_JBATCH_HEADER_BYTES; i < n; i++, skipped = 0)
+        h->body_crc = hf_crc32c(h->body_crc, parts[i].ptr + skipped, parts[i].len - skipped);
+    hf_jbatch_encode(w->buf.data, h);
+    return n;
 }
 
 static void sync_file(struct hf_jwrite *w)
@@ -114,12 +122,8 @@ static void run_write(struct hf_job *job)
     struct hf_jwrite *w = HF_CONTAINER_OF(job, struct hf_jwrite, job);
     bool is_large = w->header.count == 1 && hf_log_entry_is_large(w->entries[0]);
     uint64_t offset = w->header.offset, began_ns;
-    struct hf_slice parts[3];
-    unsigned n_parts;
-
-    w->buf.len = 0;
-    n_parts = is_large ? encode_large_batch(w, parts) : encode_batch(w, parts);
-    hf_jbatch_encode(w->buf.data, &w->header);
+    struct hf_slice parts[PARTS_MAX];
+    unsigned n_parts = encode_batch(w, parts);
 
     began_ns = w->env->boot_ns(w->env);
     w->rc = HF_OK;
