@@ -1,5 +1,3 @@
-# XXH3 is compiled in (header only): nothing of libxxhash is needed at run time.
-xxhash_dep = dependency('libxxhash', version: '>=0.8.0').partial_dependency(compile_args: true, includes: true)
 archive_deps = [base_dep, entry_dep, object_dep, cipher_dep, zstd_dep, xxhash_dep, threads_dep]
 archive_lib = static_library('hf_archive',
   files('base.c', 'catalog.c', 'envelope.c', 'log.c', 'names.c', 'point.c', 'prefetch.c', 'reader.c', 'search.c'),

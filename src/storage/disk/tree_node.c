@@ -2,6 +2,7 @@
 #include "disk/tree_node.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 
 #include <string.h>
 
@@ -445,7 +446,7 @@ bool item_open(struct hf_slice node, int64_t *expires_at_ms, struct hf_slice *na
 
 void item_hash_canon(struct hf_slice canon, uint64_t hash[2])
 {
-    XXH128_hash_t h = XXH3_128bits(canon.ptr, canon.len);
+    struct hf_hash128 h = hf_hash128(canon.ptr, canon.len);
 
     hash[0] = h.low64;
     hash[1] = h.high64;

@@ -1,12 +1,10 @@
 /* file.c: references to blocks, the names of segment files, and checked reads. Any thread. */
 #include "records/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <inttypes.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define NAME_DIGITS 12u /* zero-padded, so that names sort by age */
 #define NAME_SUFFIX ".seg"
@@ -34,10 +32,11 @@ void hf_block_read(struct hf_reader *in, struct hf_block *block)
 
 void records_hash(struct hf_slice bytes, uint8_t hash[16])
 {
-    XXH128_canonical_t canonical;
+    struct hf_hash128 h = hf_hash128(bytes.ptr, bytes.len);
 
-    XXH128_canonicalFromHash(&canonical, XXH3_128bits(bytes.ptr, bytes.len));
-    memcpy(hash, canonical.digest, sizeof canonical.digest);
+    /* The canonical form of xxHash is big-endian. */
+    hf_store_u64(hash, __builtin_bswap64(h.high64));
+    hf_store_u64(hash + 8, __builtin_bswap64(h.low64));
 }
 
 bool hf_block_matches(const struct hf_block *block, struct hf_slice bytes)

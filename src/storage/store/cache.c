@@ -5,12 +5,10 @@
  * Nothing here may affect results, because the sets of cached, changed and frozen rows differ between nodes. */
 #include "store/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define STRIPES          16u
 #define STRIPE_BITS      18u /* 256 KiB of memory */
@@ -84,8 +82,8 @@ struct row *patch_new(uint64_t id)
 
 void row_digest(const struct row *r, uint64_t digest[2])
 {
-    XXH128_hash_t h =
-        XXH3_128bits(r->canon, CANON_HEADER + (size_t)row_key_len(r) + type_digest_len(row_type(r), r->value_len));
+    struct hf_hash128 h =
+        hf_hash128(r->canon, CANON_HEADER + (size_t)row_key_len(r) + type_digest_len(row_type(r), r->value_len));
 
     digest[0] = h.low64;
     digest[1] = h.high64;

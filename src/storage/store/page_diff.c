@@ -1,12 +1,10 @@
 /* page_diff.c: sums and differences of pages; see pages.h. */
 #include "store/pages.h"
 
+#include "base/hash.h"
 #include "base/util.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define WORD_BYTES 8u
 #define SKIP_BYTES 160u /* equal ranges are skipped in steps of this size */
@@ -16,15 +14,15 @@ static const uint8_t zeros[HF_PAGE_BYTES];
 static void add_page(struct hf_pages_sum *sum, uint32_t number, const uint8_t *bytes, uint64_t sign)
 {
     uint8_t both[20];
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     if (!bytes || memcmp(bytes, zeros, HF_PAGE_BYTES) == 0)
         return;
-    h = XXH3_128bits(bytes, HF_PAGE_BYTES);
+    h = hf_hash128(bytes, HF_PAGE_BYTES);
     hf_store_u64(both, h.low64);
     hf_store_u64(both + 8, h.high64);
     hf_store_u32(both + 16, number);
-    h = XXH3_128bits(both, sizeof both);
+    h = hf_hash128(both, sizeof both);
     sum->half[0] += sign * h.low64;
     sum->half[1] += sign * h.high64;
 }

@@ -8,6 +8,7 @@
  * history hash, XXH3-128 of the entry's bytes). */
 #include "store/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
@@ -184,7 +185,7 @@ void hf_store_set_configuration(struct hf_store *s, uint64_t index, struct hf_sl
 void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
 {
     uint8_t both[32];
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     if (s->err != 0) {
         s->in_entry = false;
@@ -193,11 +194,11 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
     HF_ASSERT(s->in_entry);
     databases_end(s);
     pages_end_entry(s, s->meta.applied_index + 1);
-    h = XXH3_128bits(entry_bytes.ptr, entry_bytes.len);
+    h = hf_hash128(entry_bytes.ptr, entry_bytes.len);
     memcpy(both, s->meta.history, 16);
     hf_store_u64(both + 16, h.low64);
     hf_store_u64(both + 24, h.high64);
-    h = XXH3_128bits(both, sizeof both);
+    h = hf_hash128(both, sizeof both);
     hf_store_u64(s->meta.history, h.low64);
     hf_store_u64(s->meta.history + 8, h.high64);
     for (unsigned i = 0; i < 2; i++)

@@ -1,11 +1,15 @@
 /* test_util.c: checksums, the random generator, numbers, glob patterns. */
 #include "test_base.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 START_TEST(test_crc_known_vectors)
 {
@@ -346,6 +350,23 @@ START_TEST(test_glob_work_is_bounded)
 }
 END_TEST
 
+START_TEST(test_hash128_is_xxh3_at_any_length_and_alignment)
+{
+    uint8_t bytes[4200];
+    struct hf_prng prng;
+
+    hf_prng_seed(&prng, 1);
+    for (size_t i = 0; i < sizeof bytes; i++)
+        bytes[i] = (uint8_t)hf_prng_next(&prng);
+    for (size_t at = 0; at <= sizeof bytes; at++) {
+        struct hf_hash128 ours = hf_hash128(bytes + at, sizeof bytes - at);
+        XXH128_hash_t theirs = XXH3_128bits(bytes + at, sizeof bytes - at);
+
+        ck_assert(ours.low64 == theirs.low64 && ours.high64 == theirs.high64);
+    }
+}
+END_TEST
+
 TCase *util_case(void)
 {
     TCase *tc = tcase_create("util");
@@ -353,6 +374,7 @@ TCase *util_case(void)
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_crc_known_vectors);
     tcase_add_test(tc, test_crc_chains_and_agrees);
+    tcase_add_test(tc, test_hash128_is_xxh3_at_any_length_and_alignment);
     tcase_add_test(tc, test_prng_is_fixed_for_ever);
     tcase_add_test(tc, test_prng_below_is_fair);
     tcase_add_test(tc, test_parse_int64);
