@@ -12,12 +12,6 @@ _Noreturn void hf_fatal(const char *fmt, ...) __attribute__((format(printf, 1, 2
 
 #define HF_ASSERT(expr) ((expr) ? (void)0 : hf_assert_failed(__FILE__, __LINE__, #expr))
 
-#ifdef HF_SLOW_ASSERTS
-#define HF_ASSERT_SLOW(expr) HF_ASSERT(expr)
-#else
-#define HF_ASSERT_SLOW(expr) ((void)0)
-#endif
-
 #define HF_UNREACHABLE()                   hf_assert_failed(__FILE__, __LINE__, "unreachable")
 #define HF_CONTAINER_OF(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
 

@@ -64,8 +64,8 @@ static inline void hf_list_remove(struct hf_list *list, struct hf_list_node *nod
 {
     struct hf_list_node *prev = node->prev, *next = node->next;
 
-    HF_ASSERT_SLOW((prev != NULL ? prev->next : list->first) == node);
-    HF_ASSERT_SLOW((next != NULL ? next->prev : list->last) == node);
+    HF_ASSERT((prev != NULL ? prev->next : list->first) == node);
+    HF_ASSERT((next != NULL ? next->prev : list->last) == node);
     *(prev != NULL ? &prev->next : &list->first) = next;
     *(next != NULL ? &next->prev : &list->last) = prev;
     *node = (struct hf_list_node){0};
