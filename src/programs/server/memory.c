@@ -80,6 +80,8 @@ void hf_memory_resident(uint64_t *rss, uint64_t *peak)
     if (!f)
         return;
     while (fgets(line, sizeof line, f)) {
+        if (line[0] != 'V')
+            continue;
         if (sscanf(line, "VmRSS: %llu kB", &v) == 1)
             *rss = v * 1024;
         else if (sscanf(line, "VmHWM: %llu kB", &v) == 1)
