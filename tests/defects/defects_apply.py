@@ -133,11 +133,11 @@ defect("failed-store-answers", "R15", "a read that a failed store answered becom
        case="test_apply test_a_failed_store_answers_no_read")
 
 defect("digest-ignores-expiry", "I2", "the digest does not cover when a key expires",
-       ("src/storage/store/cache.c", "    XXH128_hash_t h =\n        XXH3_128bits(r->canon, CANON_HEADER + "
+       ("src/storage/store/cache.c", "    struct hf_hash128 h =\n        hf_hash128(r->canon, CANON_HEADER + "
         "(size_t)row_key_len(r) + type_digest_len(row_type(r), r->value_len));\n",
-        "    uint8_t expiry[8];\n    XXH128_hash_t h;\n\n    memcpy(expiry, r->canon + 8, sizeof expiry);\n"
+        "    uint8_t expiry[8];\n    struct hf_hash128 h;\n\n    memcpy(expiry, r->canon + 8, sizeof expiry);\n"
         "    if ($digest-ignores-expiry)\n        memset(r->canon + 8, 0, sizeof expiry);\n"
-        "    h = XXH3_128bits(r->canon, CANON_HEADER + (size_t)row_key_len(r) + "
+        "    h = hf_hash128(r->canon, CANON_HEADER + (size_t)row_key_len(r) + "
         "type_digest_len(row_type(r), r->value_len));\n"
         "    memcpy(r->canon + 8, expiry, sizeof expiry);\n"),
        ("src/storage/store/verify.c", "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n",
