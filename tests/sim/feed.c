@@ -1,6 +1,7 @@
 /* feed.c: checks that all nodes report the same changes and messages for each entry (command/feed.h), in log order, so
  * that listeners receive the same events on any node. */
 #include "command/feed.h"
+#include "base/assert.h"
 #include "base/util.h"
 #include "sim/sim.h"
 
@@ -41,13 +42,16 @@ static void compare(struct node *n, uint64_t index, uint32_t sum)
 
 static void on_feed(void *data, struct hf_slice records)
 {
-    struct hf_reader in = hf_reader(records);
-    struct hf_feed_record r = {0};
+    struct hf_reader in = hf_reader(records), others = in;
+    struct hf_feed_record r = {0}, other;
     struct node *n = data;
-    uint64_t index = 0, last = 0;
+    uint64_t index = 0, other_index = 0, last = 0;
     uint32_t sum = 0;
 
     while (hf_feed_next(&in, &index, &r)) {
+        if (r.kind != HF_FEED_KEY)
+            HF_ASSERT(hf_feed_next_except_keys(&others, &other_index, &other) && others.p == in.p &&
+                      other.index == index);
         if (r.kind == HF_FEED_GAP)
             continue;
         if (index != last)

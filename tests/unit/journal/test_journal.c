@@ -62,6 +62,24 @@ START_TEST(what_waits_goes_into_one_write)
 }
 END_TEST
 
+/* Payloads of 48 KiB are written in place. These fill a whole write, and then alternate with copied ones. */
+START_TEST(copied_and_uncopied_entries_share_a_write)
+{
+    struct fixture f;
+
+    fixture_init(&f, 3, 8 << 20);
+    fixture_must_open(&f);
+    fixture_append(&f, 1, 200, (48 << 10) + 1);
+    for (uint32_t i = 0; i < 24; i++)
+        fixture_append(&f, 1, 1, i % 3 == 0 ? i : (48 << 10) - 2 + i);
+    fixture_wait_durable(&f, 224);
+    fixture_crash(&f, LOSS_ALL);
+    fixture_must_open(&f);
+    fixture_check_scan(&f, 1, 225);
+    fixture_free(&f);
+}
+END_TEST
+
 START_TEST(close_keeps_what_was_appended)
 {
     struct fixture f;
@@ -754,6 +772,7 @@ Suite *journal_suite(void)
     tcase_add_test(t, new_journal_is_empty);
     tcase_add_test(t, appended_entries_become_durable_and_survive);
     tcase_add_test(t, what_waits_goes_into_one_write);
+    tcase_add_test(t, copied_and_uncopied_entries_share_a_write);
     tcase_add_test(t, close_keeps_what_was_appended);
     tcase_add_test(t, vote_is_durable_in_both_slots);
     tcase_add_test(t, vote_goes_ahead_of_waiting_appends);

@@ -702,6 +702,20 @@ END_TEST
 
 #define HOUR INT64_C(3600000)
 
+START_TEST(test_r359_checksums_are_masked_from_their_level_on)
+{
+    begin();
+    lead(1);
+    for (uint32_t i = 0; i < 2; i++) {
+        state.level = HF_LEVEL_MASKED_CRC - 1 + i;
+        must_ask(&asked[i]);
+        test_env_turn(&te);
+        ck_assert_int_eq(header_at(consensus.last_index).is_masked, i);
+    }
+    end();
+}
+END_TEST
+
 /* The wall clock is set by an hour: stamps go on as if nothing had happened, and the next entry brings the new offset,
  * once; without one that is to be written a tick does. */
 START_TEST(test_wall_clock_is_set_at_the_newest_level)
@@ -936,6 +950,7 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_submit_not_leader_refuses);
     tcase_add_test(t, test_follower_passes_entries_on);
     tcase_add_test(t, test_stamps_rise);
+    tcase_add_test(t, test_r359_checksums_are_masked_from_their_level_on);
     tcase_add_test(t, test_wall_clock_is_set_at_the_newest_level);
     tcase_add_test(t, test_older_releases_see_no_offset);
     tcase_add_test(t, test_first_leader_after_all_were_down_reads_the_log_first);

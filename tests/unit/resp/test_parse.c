@@ -18,6 +18,8 @@ static void run(struct hf_buf *out, struct hf_slice input, size_t step)
     bool is_over = false;
 
     hf_resp_parser_init(&p, &limits);
+    if ((input.len - step) % 2 == 0) /* a parser that has room for the words takes a shorter path */
+        ck_assert_int_eq(hf_resp_parse(&p, hf_slice_str("PING\n"), &used), HF_RESP_COMMAND);
     out->len = 0;
     while (end < input.len && !is_over) {
         uint8_t *copy;
