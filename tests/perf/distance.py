@@ -42,7 +42,7 @@ ROWS = [Row("SET", 1), Row("SET", 16), Row("SET", 256), Row("SET", 256, pipeline
 # With these round trips and syncs, only the loads that show the share of the processor in the latency are measured.
 CONTROLS = {(0, 0): [Row("SET", 256), Row("GET", 256)], (4, 0): [Row("SET", 256)]}
 # By round trip, sync and load: the percentile, and its limit as a multiple of the floor.
-TARGETS = {(2, 2, Row("SET", 256)): (50, 1.7), (2, 2, Row("GET", 256)): (50, 1.5),
+TARGETS = {(2, 2, Row("SET", 16)): (50, 1.5),
            **{(30, 2, row): (99, 1.4) for row in ROWS if row.pipeline == 1}}
 
 

@@ -27,7 +27,7 @@ PERFORMANCE = "docs/operate/performance.md"
 OTHER_PAGES = {"figures": "README.md", "zones": "docs/operate/zones.md", "threads": "docs/operate/threads.md",
                "archive": "docs/operate/archive.md", "moving": "docs/use/moving-from-redis.md",
                "hits": "docs/use/caching.md", "sizing": "docs/operate/shards.md"}
-OMITTED_ROWS = {"threads": "TLS", "distance": r"^[04] ms|pipeline|, 16 clients", "archive": "^Processor",
+OMITTED_ROWS = {"threads": "TLS", "distance": r"^[04] ms|pipeline|`GET`, 16", "archive": "^Processor",
                 "topics": "^Processor|^Bytes|^Three groups", "moving": "of 1,000,000"}
 
 

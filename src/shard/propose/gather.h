@@ -16,10 +16,12 @@
 struct hf_gather {
     uint32_t window; /* the configured maximum of entries in flight; 0 = automatic */
     struct hf_cadence cadence;
-    uint32_t n_under_way; /* commands in submitted, undecided entries */
-    uint32_t n_before;    /* commands in the entry that was decided last */
-    uint32_t n_expected;  /* the next entry waits for so many commands ... */
-    uint64_t expected_ns; /* ... until then */
+    uint32_t n_under_way;   /* commands in submitted, undecided entries */
+    uint32_t n_before;      /* commands in the entry that was decided last */
+    uint32_t n_expected;    /* the next entry waits for so many commands ... */
+    uint64_t expected_ns;   /* ... until then */
+    uint32_t n_misses;      /* recent entries that had fewer */
+    uint64_t unexpected_ns; /* until then, an entry waits for them only if no other is in flight */
 };
 
 /* The open entry. */

@@ -4,6 +4,7 @@
 #include "suites.h"
 
 #include "base/mem.h"
+#include "propose/gather.h"
 #include "propose/propose.h"
 
 #include <stdio.h>
@@ -271,6 +272,34 @@ START_TEST(test_the_next_entry_waits_a_moment_for_the_clients_that_were_answered
     test_consensus_commit(&consensus, 2);
     test_state_apply(&state, UINT32_MAX);
     end();
+}
+END_TEST
+
+/* Commits take 4 ms, and another entry is always in flight. _i: twelve of the answered clients return, or only two. */
+START_TEST(test_slow_entries_wait_for_a_group_only_while_it_returns)
+{
+    const uint64_t ms_ns = 1000000;
+    struct hf_gather g = {0};
+
+    hf_gather_submitted(&g, 1, 0);
+    for (uint64_t round = 0; round < 130; round++) {
+        uint64_t now_ns = (round + 1) * 4 * ms_ns;
+
+        /* These two entries have shared a sync. */
+        for (int i = 0; i < 2; i++)
+            hf_gather_submitted(&g, 6, now_ns - 4 * ms_ns);
+        for (int i = 0; i < 2; i++) {
+            hf_gather_decided(&g, 6);
+            hf_gather_committed(&g, 100, 0, 4 * ms_ns, now_ns);
+        }
+        if (round != 0) /* which only measures the time of a commit */
+            ck_assert_uint_eq(hf_gather_wait_ms(&g, &(struct hf_gathered){11, 100, 1}, now_ns),
+                              _i == 0 || round < 5 || round == 129);
+        ck_assert_uint_eq(hf_gather_wait_ms(&g, &(struct hf_gathered){12, 100, 1}, now_ns), 0);
+        ck_assert_uint_eq(hf_gather_wait_ms(&g, &(struct hf_gathered){2, 100, 1}, now_ns + ms_ns), 0);
+        hf_gather_submitted(&g, _i == 0 ? 12 : 2, now_ns);
+        hf_gather_decided(&g, _i == 0 ? 12 : 2);
+    }
 }
 END_TEST
 
@@ -931,6 +960,7 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_full_window_gathers_commands);
     tcase_add_test(t, test_entries_keep_their_distance_when_members_ask_for_it);
     tcase_add_test(t, test_commands_gather_behind_a_large_entry);
+    tcase_add_loop_test(t, test_slow_entries_wait_for_a_group_only_while_it_returns, 0, 2);
     tcase_add_loop_test(t, test_the_next_entry_waits_a_moment_for_the_clients_that_were_answered, 0, 13);
     tcase_add_test(t, test_entry_size_is_bounded);
     tcase_add_test(t, test_queue_is_bounded);
