@@ -45,5 +45,5 @@ defect("upgrade-forgets-partitions", "R172", "the change of protocol frees the p
        case=WORKLOAD)
 
 defect("stale-epoch-commits", "R172", "a commit from before the loss of a partition is accepted",
-       (CONSUMER, " || epoch < c.commit_epoch || ", " || (epoch < c.commit_epoch && !$stale-epoch-commits) || "),
+       (CONSUMER, "(epoch, c.commit_epoch, ", "(epoch, $stale-epoch-commits ? 0 : c.commit_epoch, "),
        case=WORKLOAD)

@@ -117,7 +117,7 @@ static bool has_valid_epoch(const struct beat *b)
     struct hf_buf foreign = {0};
     bool is_valid;
 
-    if (b->c.is_away || b->epoch < b->c.known_epoch || b->epoch > b->c.epoch)
+    if (b->c.is_away || !group_epoch_is_within(b->epoch, b->c.known_epoch, b->c.epoch))
         return false;
     if (b->epoch == b->c.epoch)
         return true;

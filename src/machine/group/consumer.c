@@ -223,15 +223,15 @@ void consumer_reconcile(const struct group *g, struct consumer *c, const struct 
     parts_intersect(&c->assigned, &c->target);
     has_lost = has_revoked || c->revoking.len != 0;
     if (must_wait_for_revocation(g, c, owned)) {
-        if (has_revoked && c->epoch < g->assignment_epoch)
-            c->commit_epoch = ++c->epoch;
+        if (has_revoked && c->epoch != g->assignment_epoch)
+            c->commit_epoch = c->epoch = group_epoch_after(c->epoch);
         return;
     }
     c->epoch = g->assignment_epoch;
     if (has_lost)
         c->commit_epoch = c->epoch;
     /* A target from before the member's last change of subscription may have topics that it must not receive. */
-    if (c->subscribed_epoch <= g->assignment_epoch && consumer_take_free(g, c))
+    if (c->subscribed_epoch != group_epoch_after(c->epoch) && consumer_take_free(g, c))
         c->settled_epoch = g->assignment_epoch;
 }
 
@@ -243,7 +243,7 @@ enum hf_kafka_error consumer_check_epoch(const struct group *g, struct hf_slice 
     consumer_load(g, id, &c);
     if (c.is_classic && epoch != c.epoch)
         error = HF_KAFKA_ILLEGAL_GENERATION;
-    else if (!c.is_classic && (c.is_away || epoch < c.commit_epoch || epoch > c.epoch))
+    else if (!c.is_classic && (c.is_away || !group_epoch_is_within(epoch, c.commit_epoch, c.epoch)))
         error = HF_KAFKA_STALE_MEMBER_EPOCH;
     consumer_free(&c);
     return error;

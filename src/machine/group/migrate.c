@@ -290,7 +290,8 @@ static bool must_join(const struct group *g, struct hf_slice id, const struct co
 {
     if (c->epoch != g->assignment_epoch || c->revoking.len != 0 || target_misses_topics(g, id, c))
         return true;
-    return c->settled_epoch != c->epoch && c->subscribed_epoch <= c->epoch && !consumer_is_blocked(g, c);
+    return c->settled_epoch != c->epoch && c->subscribed_epoch != group_epoch_after(c->epoch) &&
+           !consumer_is_blocked(g, c);
 }
 
 enum hf_kafka_error migrate_heartbeat(const struct group *g, struct hf_slice id, int32_t generation)

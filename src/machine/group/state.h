@@ -105,9 +105,18 @@ enum hf_kafka_error group_delete(struct group *g);
 /* Builds the key of this kind in `key`. */
 struct hf_slice group_key(const struct group *g, const char *kind, struct group_text *key);
 const char *group_state_name(const struct group *g);
+/* Generations and epochs wrap, so they have no order. */
+static inline int32_t group_epoch_after(int32_t epoch)
+{
+    return epoch == INT32_MAX ? 1 : epoch + 1;
+}
+static inline bool group_epoch_is_within(int32_t epoch, int32_t first, int32_t last)
+{
+    return first <= last ? epoch >= first && epoch <= last : epoch >= first || (epoch > 0 && epoch <= last);
+}
 static inline int32_t group_next_generation(const struct group *g)
 {
-    return g->generation == INT32_MAX ? 1 : g->generation + 1;
+    return group_epoch_after(g->generation);
 }
 
 /* Members, including invited ones. */

@@ -443,7 +443,7 @@ static void append_entry(struct harness *h, struct hf_entry_writer *w, struct hf
     if (h->offset_ms != 0)
         hf_entry_set_offset(w, h->offset_ms);
     e = hf_entry_finish(w, 1, h->clock_ms, h->seed);
-    e->index = h->n_log + 1;
+    e->index = hf_store_meta(h->store)->applied_index + 1;
     e->term = 1;
     h->log = hf_realloc(h->log, (h->n_log + 1) * sizeof(h->log[0]));
     h->reply_sums = hf_realloc(h->reply_sums, (h->n_log + 1) * sizeof(h->reply_sums[0]));

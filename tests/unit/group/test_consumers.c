@@ -3,6 +3,7 @@
 #include "../command/harness.h"
 
 #include "group/beat.h"
+#include "group/state.h"
 #include "topic/topic.h"
 
 #include <check.h>
@@ -196,11 +197,16 @@ static void setup(void)
     create('a', 2);
 }
 
+static void teardown_without_replay(void)
+{
+    harness_close(&h);
+    hf_buf_free(&text);
+}
+
 static void teardown(void)
 {
     harness_check_replay(&h);
-    harness_close(&h);
-    hf_buf_free(&text);
+    teardown_without_replay();
 }
 
 /* x has been asked to revoke a1, for which y waits. */
@@ -469,6 +475,55 @@ START_TEST(test_other_protocols_keep_their_group)
 }
 END_TEST
 
+/* ---- the last epoch ------------------------------------------------------------------------------ */
+
+/* Creates an empty group whose next epoch is the last. The log lacks this change, so it cannot be replayed. */
+static void setup_old_group(void)
+{
+    struct hf_apply_ctx cx;
+    struct group g;
+
+    setup();
+    IS("[0]", ask("_group-commit g '' '' -1 -1 a 0 1 -1 ''"));
+    cx = (struct hf_apply_ctx){.store = h.store, .now_ms = h.clock_ms, .revision = 1};
+    hf_store_begin(h.store, hf_store_meta(h.store)->applied_index + 1, 1, h.clock_ms);
+    group_open(&g, &cx, hf_slice_str("g"));
+    g.generation = INT32_MAX - 1;
+    g.is_changed = true;
+    group_close(&g);
+    hf_store_end(h.store, hf_slice_str("entry"));
+}
+
+START_TEST(test_a_member_continues_when_the_epoch_wraps)
+{
+    IS("2147483647: a0 a1", BEAT("x", .topics = "ab", .assignor = "range"));
+    create('b', 1);
+    IS("1: a0 a1 b0", BEAT("x", .epoch = INT32_MAX));
+    IS("1: a0 a1 b0", BEAT("x", .epoch = INT32_MAX));
+    IS("1: a0 a1 b0", BEAT("x", .epoch = 1));
+    IS("error 110", BEAT("x", .epoch = 2));
+    IS("[0]", ask("_group-commit g x '' %d -1 a 1 5 -1 ''", INT32_MAX));
+    IS("[0]", ask("_group-commit g x '' 1 -1 a 1 5 -1 ''"));
+    IS("[113]", ask("_group-commit g x '' 0 -1 a 1 5 -1 ''"));
+    IS("2:", BEAT("y", .topics = "a", .assignor = "range"));
+    IS("2: a0 b0", BEAT("x", .epoch = 1, .owned = "a0 b0"));
+    IS("[113]", ask("_group-commit g x '' %d -1 a 1 5 -1 ''", INT32_MAX));
+}
+END_TEST
+
+START_TEST(test_a_classic_generation_wraps)
+{
+    char id[64];
+
+    ck_assert_int_eq(sscanf(ask("_group-join g '' '' c h other 0 10000 60000 range m"), "[-2 %63s", id), 1);
+    pass(1000);
+    HAS("[0 ", ask("_group-sync g %s '' %d '' ''", id, INT32_MAX));
+    HAS(" 1 other range ", ask("_group-join g %s '' c h other 0 10000 60000 range m", id));
+    HAS("[0 ", ask("_group-sync g %s '' 1 '' ''", id));
+    IS("22", ask("_group-heartbeat g %s '' %d", id, INT32_MAX));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("consumers");
@@ -491,6 +546,11 @@ int main(void)
     tcase_add_test(tc, test_a_classic_member_must_join_in_time);
     tcase_add_test(tc, test_the_change_back_waits_for_a_common_generation);
     tcase_add_loop_test(tc, test_other_protocols_keep_their_group, 0, 2);
+    suite_add_tcase(suite, tc);
+    tc = tcase_create("wrap");
+    tcase_add_checked_fixture(tc, setup_old_group, teardown_without_replay);
+    tcase_add_test(tc, test_a_member_continues_when_the_epoch_wraps);
+    tcase_add_test(tc, test_a_classic_generation_wraps);
     suite_add_tcase(suite, tc);
     srunner_run_all(runner, CK_NORMAL);
     n_failed = srunner_ntests_failed(runner);
