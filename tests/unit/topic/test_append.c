@@ -1,6 +1,8 @@
 /* test_append.c: appends, idempotent producers, and sealing. */
 #include "suites.h"
 
+#include <stdlib.h>
+
 static const char *offer(int64_t producer, int16_t epoch, int32_t sequence, const char *text)
 {
     batch((struct by){producer, epoch, sequence, 0}, "%s", text);
@@ -96,6 +98,28 @@ START_TEST(test_an_unknown_producer_may_begin_anywhere_and_sequences_wrap)
 }
 END_TEST
 
+START_TEST(test_a_transactional_id_gets_a_new_producer_after_its_last_epoch)
+{
+    long long old = strtoll(run("_txn-init x -1 -1 1000") + 3, NULL, 10), next;
+    char *epoch;
+
+    expect("OK", "HF.TOPIC CREATE t");
+    for (int i = 1; i < INT16_MAX; i++)
+        run("_txn-init x -1 -1 1000");
+    expect_part(" 0]", "_txn-add x %lld 32766 t 0", old);
+    batch((struct by){old, 32766, 0, HF_BATCH_TRANSACTIONAL}, "a");
+    expect_part("[[0 ", "_produce t 0 1 @");
+    fx.now_ms += 1000;
+    expect("1", "_txn-expire x");
+    next = strtoll(run("_txn-init x %lld 32766 1000", old) + 3, &epoch, 10);
+    ck_assert_str_eq(epoch, " 0]");
+    ck_assert_int_ne(next, old);
+    ck_assert_str_eq(records(0, false), "0:a 1:abort");
+    ck_assert_str_eq(offer(old, 32766, 1, "b"), "[[47 -1 -1 -1]]");
+    expect_part(" 0]", "_txn-add x %lld 0 t 0", next);
+}
+END_TEST
+
 START_TEST(test_a_producer_outlives_its_topic)
 {
     int64_t p = new_producer();
@@ -174,6 +198,7 @@ void add_append_tests(TCase *tc)
     tcase_add_test(tc, test_the_last_five_batches_are_recognized);
     tcase_add_test(tc, test_epochs);
     tcase_add_test(tc, test_an_unknown_producer_may_begin_anywhere_and_sequences_wrap);
+    tcase_add_test(tc, test_a_transactional_id_gets_a_new_producer_after_its_last_epoch);
     tcase_add_test(tc, test_a_producer_outlives_its_topic);
     tcase_add_test(tc, test_a_script_that_fails_leaves_nothing);
     tcase_add_test(tc, test_an_entry_seals_a_large_tail_into_several_blocks);
