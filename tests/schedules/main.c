@@ -16,7 +16,8 @@ int main(void)
         archive_cases,       eviction_cases,   sql_cases,        sql_version_cases,   sql_deferred_cases,
         sql_database_cases,  zone_cases,       failover_cases,   spare_cases,         stale_cases,
         shard_cases,         child_cases,      slot_cases,       topic_command_cases, point_cases,
-        shard_archive_cases, fork_cases,       common_log_cases, placed_topic_cases,  shard_transaction_cases};
+        shard_archive_cases, fork_cases,       common_log_cases, placed_topic_cases,  shard_transaction_cases,
+        month_cases};
     Suite *suite = suite_create("schedules");
     SRunner *runner;
     int failed;

@@ -44,6 +44,7 @@ TCase *shard_archive_cases(void);
 TCase *placed_topic_cases(void);
 TCase *common_log_cases(void);
 TCase *stale_cases(void);
+TCase *month_cases(void);
 TCase *stream_cases(void);
 TCase *zone_cases(void);
 TCase *heal_cases(void);
