@@ -1,0 +1,261 @@
+"""The clients of the soak test. Each writes at a fixed rate under names that never repeat, reads every acknowledged
+write back later, and lets it expire or deletes it."""
+import collections
+import contextlib
+import http.client
+import itertools
+import random
+import threading
+import time
+
+from fetch_sessions import Session
+from harness import Conn, ReplyError
+from hrana_wire import CLOSE, Refused, Stream, execute
+from kafka_clients import COMMIT, JOIN, OFFSET_FETCH, SYNC, TRANSACTIONAL, Producer
+from kafka_wire import Kafka, batch
+
+CONSUMER_HEARTBEAT, DELETE_GROUPS = 68, 42
+OUT_OF_RANGE, NO_GROUP = 1, 69
+READ_AFTER_S, KEPT_S = 40, 240
+FAILURES = (OSError, ReplyError, Refused, http.client.HTTPException)
+
+
+def value(n):
+    return random.Random(n).randbytes(500).hex().encode()
+
+
+def need(error, *harmless):
+    if error not in (0, *harmless):
+        raise ReplyError(f"Kafka error {error}")
+
+
+def create_topic(server, name, tag, settings=()):
+    words = [word for pair in {"placement.tag": tag, **dict(settings)}.items() for word in ("SET", *pair)]
+    server.call("HF.TOPIC", "CREATE", name, *words)
+
+
+class Sql(Stream):
+    def __init__(self, node, database):
+        super().__init__(node, prefix=f"/db/{database}")
+
+    def close(self):
+        self.http.close()
+
+
+class Workload(threading.Thread):
+    """Uses the hash tag and the SQL database c.tags[shard]. write(conn, n) returns a receipt, which
+    check(conn, n, receipt) gets later. remove(conn, n) follows, also if the write has failed."""
+    PERIOD_S = 1
+
+    def __init__(self, c, shard):
+        super().__init__(name=f"{type(self).__name__} {shard}", daemon=True)
+        self.c, self.tag, self.nodes, self.members = c, c.tags[shard], c.nodes, c.shards[shard]
+        self.random, self.kept, self.unread = random.Random(self.name), {}, collections.deque()
+        self.acknowledged, self.verified, self.failures = 0, 0, collections.Counter()
+        self.is_ending = False
+        self.prepare()
+
+    def prepare(self):
+        pass
+
+    def connect(self, node):
+        return node.conn()
+
+    def remove(self, conn, n):
+        pass
+
+    def attempt(self, action, *args):
+        """A quarter of the attempts have a connection of their own. The other connections last until they fail."""
+        node, is_brief = self.random.choice([n for n in self.nodes if n.alive()]), self.random.random() < 0.25
+        try:
+            with contextlib.ExitStack() as stack:
+                conn = self.connect(node) if is_brief or node not in self.kept else self.kept.pop(node)
+                stack.callback(conn.close)
+                result = action(conn, *args)
+                if not is_brief:
+                    self.kept[node] = conn
+                    stack.pop_all()
+                return result
+        except FAILURES as e:
+            self.failures[str(e)[:40]] += 1
+            return None
+
+    def read_back(self, conn):
+        while self.unread and self.unread[0][0] <= time.monotonic():
+            due, n, receipt = self.unread[0]
+            if receipt is not None:
+                self.check(conn, n, receipt)
+                self.verified += 1
+                self.unread[0] = due, n, None
+            self.remove(conn, n)
+            self.unread.popleft()
+
+    def run(self):
+        for n in itertools.count(1):
+            if not self.is_ending:
+                receipt = self.attempt(self.write, n)
+                self.acknowledged += receipt is not None
+                self.unread.append((time.monotonic() + READ_AFTER_S, n, receipt))
+            elif not self.unread:
+                return
+            self.attempt(self.read_back)
+            time.sleep(self.PERIOD_S - time.monotonic() % self.PERIOD_S)
+
+
+class Keys(Workload):
+    def write(self, conn, n):
+        key = f"{{{self.tag}}}:"
+        commands = [("MULTI",), *(("SET", f"{key}{n}:{i}", value(n), "EX", KEPT_S) for i in range(4)),
+                    ("XADD", key + "stream", "MAXLEN", 200, "*", "n", n), ("ZADD", key + "ranks", n, n),
+                    ("ZREMRANGEBYRANK", key + "ranks", 0, -200), ("SPUBLISH", key + "news", n),
+                    ("EVAL", "return redis.call('HSET', KEYS[1], ARGV[1], 1)", 1, key + "hash", n),
+                    ("HEXPIRE", key + "hash", KEPT_S, "FIELDS", 1, n), ("EXEC",)]
+        conn.raw(b"".join(conn.encode(*command) for command in commands))
+        replies = [conn.read() for _ in commands][-1]
+        if isinstance(replies, ReplyError):
+            raise replies
+        assert not any(isinstance(reply, ReplyError) for reply in replies), replies
+        return [f"{key}{n}:{i}" for i in range(4)]
+
+    def check(self, conn, n, keys):
+        assert conn.call("MGET", *keys) == [value(n)] * 4, keys
+
+
+class Rows(Workload):
+    def prepare(self):
+        self.c.call("SQL.EXEC", "DATABASE", self.tag, "CREATE TABLE t(n INTEGER PRIMARY KEY, v UNIQUE)")
+
+    def connect(self, node):
+        return Sql(node, self.tag)
+
+    def write(self, conn, n):
+        conn.call(execute("BEGIN"), execute("INSERT INTO t VALUES (?, ?)", {"type": "integer", "value": str(n)},
+                                            {"type": "text", "value": value(n).decode()}))
+        return conn.call(execute(f"DELETE FROM t WHERE n < {n - KEPT_S}"), execute("COMMIT"), CLOSE)
+
+    def check(self, conn, n, _):
+        rows = conn.call(execute("SELECT v FROM t WHERE n = ?", {"type": "integer", "value": str(n)}), CLOSE)
+        assert [row[0]["value"] for row in rows[0]["result"]["rows"]] == [value(n).decode()], n
+
+
+class Records(Workload):
+    """A record is in the tier when it is read."""
+    SETTINGS = {"remote.storage.enable": "true", "local.retention.ms": 5000, "retention.ms": KEPT_S * 1000}
+
+    def prepare(self):
+        self.nodes, self.topic = self.members, self.name.replace(" ", "-")
+        create_topic(self.c, self.topic, self.tag, {"segment.ms": 15000, **self.SETTINGS})
+
+    def connect(self, node):
+        return Kafka(node.kafka_port)
+
+    def write(self, conn, n):
+        error, offset = conn.produce(self.topic, 0, batch([value(n)]))
+        need(error)
+        return offset
+
+    def check(self, conn, n, offset):
+        error, end, records = conn.fetch(self.topic, 0, offset, is_committed=True, max_bytes=1)
+        need(error, OUT_OF_RANGE)
+        if not records and error == 0 and offset < end:
+            raise ReplyError("the tier is slow")
+        assert [(r[0], r[2]) for r in records[:1]] == [(offset, value(n))], (self.topic, offset, error, end)
+
+
+class Transactions(Records):
+    """Keeps its transactional id, because an unused one stays for a week."""
+    PERIOD_S = 2
+    SETTINGS = {"cleanup.policy": "compact", "delete.retention.ms": 10000, "min.cleanable.dirty.ratio": 0.1}
+
+    def write(self, conn, n):
+        p = Producer(self.random.choice(self.c.shards[0][:2]), self.topic)
+        with contextlib.closing(p.kafka):
+            need(p.init(10000))
+            for sequence, is_commit in enumerate((False, True)):
+                need(*p.add((self.topic, [0])))
+                data = batch([(b"%d" % (n % (KEPT_S // 2)), value(n))], p.id, p.epoch, sequence, TRANSACTIONAL)
+                error, offset = conn.produce(self.topic, 0, data, p.name)
+                need(error)
+                need(p.end(is_commit))
+        return offset
+
+
+class Groups(Records):
+    """Members of both protocols join, commit and fall silent."""
+    PERIOD_S = 4
+    SETTINGS = {}
+
+    def write(self, conn, n):
+        group = f"{{{self.tag}}}{n}"
+        if n % 2:
+            error, epoch, _, _, member, _ = conn.ask(JOIN, 1, group, 10000, 10000, "", "test", [("p", b"")])
+            need(error)
+            need(conn.ask(SYNC, 0, group, epoch, member, [(member, b"1")])[0])
+        else:
+            _, error, _, member, epoch, *_ = conn.ask(CONSUMER_HEARTBEAT, 0, group, f"m{n}", 0, None, None, 10000,
+                                                      [self.topic], None, [])
+            need(error)
+        need(conn.ask(COMMIT, 9, group, epoch, member, None, [(self.topic, [(0, n, -1, "")])])[1][0][1][0][1])
+        return group
+
+    def check(self, conn, n, group):
+        _, offset, _, error = conn.ask(OFFSET_FETCH, 1, group, [(self.topic, [0])])[0][0][1][0]
+        need(error)
+        assert offset == n, (group, offset)
+
+    def remove(self, conn, n):
+        need(conn.ask(DELETE_GROUPS, 0, [f"{{{self.tag}}}{n}"])[1][0][1], NO_GROUP)
+
+
+class Tenants(Workload):
+    """Users, topics and databases come and go."""
+    PERIOD_S = 10
+
+    def write(self, conn, n):
+        name = f"{self.tag}-{n}"
+        conn.call("ACL", "SETUSER", name, "on", f">{name}", f"~{name}", "+get")
+        create_topic(conn, name, name)
+        conn.call("HF.PRODUCE", name, "VALUE", value(n) * 10)
+        conn.call("SQL.DATABASE", "CREATE", name)
+        conn.call("SQL.EXEC", "DATABASE", name, f"CREATE TABLE t AS SELECT {n} AS n")
+        return name
+
+    def check(self, conn, n, name):
+        assert conn.call("HF.FETCH", name, 0, 0)[0][2][0][3] == value(n) * 10, name
+        assert conn.call("SQL.QUERY", "DATABASE", name, "SELECT n FROM t")[3] == [[n]], name
+
+    def remove(self, conn, n):
+        for command in (("ACL", "DELUSER"), ("HF.TOPIC", "DELETE"), ("SQL.DATABASE", "DROP")):
+            try:
+                conn.call(*command, f"{self.tag}-{n}")
+            except ReplyError as e:
+                if not str(e).startswith(("NOTOPIC", "NODATABASE")):
+                    raise
+
+
+class Deserters(Workload):
+    """Clients disconnect without releasing what they hold."""
+    PERIOD_S = 2
+
+    def write(self, conn, n):
+        key, node = f"{{{self.tag}}}:left:{n}", self.random.choice(self.members[:2])
+        leader = next((m for m in self.members[:2] if m.info()["raft_state"] == "leader"), node)
+        with contextlib.closing(Conn(leader.cluster_port)) as redis:
+            for command in (("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("GET", key), ("WATCH", key),
+                            ("HF.WATCH", key), ("SUBSCRIBE", key)):
+                redis.call(*command)
+            redis.send("BLPOP", key + ":list", 0)
+            with contextlib.closing(Kafka(node.kafka_port)) as kafka, contextlib.closing(Sql(node, self.tag)) as sql:
+                session = Session(kafka, {(self.tag, 0): 0})
+                session.fetch()
+                session.send(wait_ms=60000)
+                sql.call({"type": "store_sql", "sql_id": 1, "sql": "SELECT 1"}, execute("SELECT 1"))
+        conn.call("HF.LOCK", key + ":lock", "LEASE", conn.call("HF.LEASE", "GRANT", 10000))
+        conn.call("HF.ONCE", conn.call("HF.SESSION", "OPEN", 10000), 1, "SET", key, n, "EX", KEPT_S)
+        return key
+
+    def check(self, conn, n, key):
+        assert conn.call("GET", key) == b"%d" % n, key
+
+
+WORKLOADS = (Keys, Rows, Records, Transactions, Groups, Tenants, Deserters)
