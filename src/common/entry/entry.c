@@ -283,7 +283,7 @@ void hf_senders_add(struct hf_senders *s, uint32_t position, struct hf_slice use
     if (user.len == s->name_len &&
         (user.len == 0 || hf_slice_eq(hf_slice(s->runs.data + s->runs.len - user.len, user.len), user)))
         return;
-    HF_ASSERT(position < HF_ENTRY_COMMANDS_MAX && user.len <= UINT8_MAX);
+    HF_ASSERT(position < HF_ENTRY_COMMANDS_MAX && user.len <= UINT8_MAX && (user.ptr != NULL || user.len == 0));
     hf_buf_put_u16(&s->runs, (uint16_t)position);
     hf_buf_put_u8(&s->runs, (uint8_t)user.len);
     hf_buf_put(&s->runs, user.ptr, user.len);
