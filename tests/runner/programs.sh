@@ -11,6 +11,7 @@ get_debian_packages() {
     # shellcheck disable=SC2086 # a list of names
     wants $REST packages coverage && need="$need $REST_PACKAGES"
     wants cluster && need="$need libmicrohttpd-dev" # for the earlier releases
+    wants instructions && need="$need valgrind"
     wants ui && need="$need chromium fonts-dejavu-core"
     if wants cluster clients recipes ui lint; then
         command -v node >/dev/null || need="$need nodejs"
