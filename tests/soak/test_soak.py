@@ -99,6 +99,16 @@ def fill_common_log(c):
                       f"#!lua name=filler\nredis.register_function('f', function() return {n} end)".ljust(1 << 16))
 
 
+def fill_reader_pools(nodes):
+    """A node keeps a connection to each of the last 64 databases that it has read, including dropped ones."""
+    for name in (f"filler{n}" for n in range(160)):
+        nodes[0].call("SQL.DATABASE", "CREATE", name)
+        nodes[0].call("SQL.EXEC", "DATABASE", name, "CREATE TABLE t AS SELECT 1 AS n")
+        for node in nodes:
+            node.call("SQL.QUERY", "DATABASE", name, "SELECT n FROM t")
+        nodes[0].call("SQL.DATABASE", "DROP", name)
+
+
 def start_cluster(stack):
     tier, archive = stack.enter_context(Cloud()), stack.enter_context(Directory())
     c = Sharded(1, room=3, extra=[*SETTINGS, "--tier-url", f"s3://{BUCKET}/tier", "--tier-endpoint", tier.endpoint,
@@ -111,6 +121,7 @@ def start_cluster(stack):
     c.split(nodes=c.nodes[3:])
     c.tier, c.archive, c.shards = tier, archive, (c.nodes[:3], c.nodes[3:])
     fill_common_log(c)
+    fill_reader_pools(c.nodes)
     for setting in {**CLUSTER_SETTINGS, "archive": archive.url}.items():
         c.call("CONFIG", "SET", *setting)
     c.tags = [add_tag(c, c.key_in(shard)) for shard in range(2)]
