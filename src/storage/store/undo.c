@@ -100,6 +100,13 @@ void undo_free(struct hf_store *s)
     pop(s);
 }
 
+static void clear_marks(const struct table *t)
+{
+    for (uint64_t i = 0; i < UINT64_C(1) << t->bits; i++)
+        if (t->cells[i].row)
+            t->cells[i].row->undo_mark = 0;
+}
+
 void hf_store_save(struct hf_store *s)
 {
     struct undo *u = &s->cache.undo;
@@ -107,6 +114,14 @@ void hf_store_save(struct hf_store *s)
     if (s->err != 0)
         return;
     HF_ASSERT(s->in_entry);
+    /* A row that already has the new mark would not be copied. The upper half is left for nested savepoints. */
+    if (!u->is_open && s->n_savepoints > UINT32_MAX / 2) {
+        clear_marks(&s->cache.keys);
+        clear_marks(&s->cache.nodes);
+        clear_marks(&s->broker.keys);
+        clear_marks(&s->broker.nodes);
+        s->n_savepoints = 0;
+    }
     s->before = (struct before){.outer = u->is_open ? hf_memdup(&s->before, sizeof s->before) : NULL,
                                 .mark = ++s->n_savepoints,
                                 .n_rows = u->n,

@@ -372,6 +372,28 @@ START_TEST(test_undone_commands_leave_no_trace)
 }
 END_TEST
 
+/* A new row has the mark 0, and "old" keeps the mark 1. */
+START_TEST(test_undo_works_after_four_billion_savepoints)
+{
+    struct hf_store *s = open_store();
+
+    begin(s, 1);
+    hf_store_select(s, _i ? HF_DATABASE_BROKER : 0);
+    hf_store_save(s);
+    put(s, "old", "v", 0);
+    hf_store_keep(s);
+    s->n_savepoints = UINT32_MAX;
+    hf_store_save(s);
+    put(s, "new", "v", 0);
+    hf_store_del(s, hf_slice_str("old"));
+    hf_store_undo(s);
+    ck_assert(has(s, "old") && !has(s, "new"));
+    hf_store_select(s, 0);
+    end(s);
+    hf_store_close(s);
+}
+END_TEST
+
 Suite *suite_undo(void)
 {
     Suite *suite = suite_create("undo");
@@ -381,6 +403,7 @@ Suite *suite_undo(void)
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_undone_commands_leave_no_trace, 0, 8);
+    tcase_add_loop_test(tc, test_undo_works_after_four_billion_savepoints, 0, 2);
     suite_add_tcase(suite, tc);
     return suite;
 }
