@@ -4,6 +4,7 @@ import functools
 import json
 import pathlib
 import platform
+import re
 import sys
 from typing import Iterator
 
@@ -16,9 +17,11 @@ NEGLIGIBLE = 0.01  # allocations for each request
 
 
 def compiler() -> str:
-    found = json.loads((pathlib.Path(HOLDFASTD).parent / "meson-info/intro-compilers.json").read_text())["host"]["c"]
+    """Each object names its compiler in the program. Those of static libraries have the system's GCC."""
+    found = re.findall(rb"(GCC|clang)(?:: \(.*?\)| version) (\d+)\.", pathlib.Path(HOLDFASTD).read_bytes())
+    names = sorted({b" ".join(pair).decode() for pair in found})
     has_avx2 = "avx2" in pathlib.Path("/proc/cpuinfo").read_text().split()
-    return f"{found['id']} {found['version'].split('.')[0]} {platform.machine()}{' avx2' if has_avx2 else ''}"
+    return ", ".join([*names, platform.machine(), *["AVX2"] * has_avx2])
 
 
 @functools.cache
