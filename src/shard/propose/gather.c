@@ -52,11 +52,14 @@ void hf_gather_decided(struct hf_gather *g, uint32_t n_commands)
 void hf_gather_committed(struct hf_gather *g, size_t bytes, uint32_t n_open, uint64_t took_ns, uint64_t now_ns)
 {
     bool keeps = keeps_groups(g, now_ns);
-    /* Entries that have shared a sync are committed together, and their clients become one group. */
-    uint32_t n = g->n_before + (keeps && g->n_expected != 0 && now_ns < g->expected_ns ? g->n_expected : n_open);
+    /* Entries that have shared a sync are committed together, and their clients become one group. The first commit sets
+     * the deadline. */
+    bool joins = keeps && g->n_expected != 0 && (now_ns < g->expected_ns || n_open != 0);
+    uint32_t n = g->n_before + (joins ? g->n_expected : n_open);
 
     g->n_expected = n <= FEW_COMMANDS && !keeps ? 0 : n < ENOUGH_COMMANDS ? n : ENOUGH_COMMANDS;
-    g->expected_ns = now_ns + (took_ns / 2 < MS_NS ? took_ns / 2 : MS_NS);
+    if (!joins)
+        g->expected_ns = now_ns + (took_ns / 2 < MS_NS ? took_ns / 2 : MS_NS);
     /* The time of a large entry includes its transfer, so it is only an upper bound. */
     if (bytes < ENOUGH_BYTES || g->cadence.round_trip_ns == 0 || took_ns < g->cadence.round_trip_ns)
         hf_cadence_sample(&g->cadence, took_ns, now_ns);

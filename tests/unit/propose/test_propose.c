@@ -303,6 +303,21 @@ START_TEST(test_slow_entries_wait_for_a_group_only_while_it_returns)
 }
 END_TEST
 
+START_TEST(test_further_commits_do_not_prolong_the_wait)
+{
+    struct hf_gather g = {0};
+
+    hf_gather_submitted(&g, 100, 0);
+    for (uint64_t i = 0; i < 5; i++) {
+        uint64_t now_ns = 4000000 + i * 600000;
+
+        hf_gather_decided(&g, 10);
+        hf_gather_committed(&g, 100, 1, 4000000, now_ns);
+        ck_assert_uint_eq(hf_gather_wait_ms(&g, &(struct hf_gathered){1, 100, 1}, now_ns), i < 2);
+    }
+}
+END_TEST
+
 /* An entry is closed at its size; a command larger than that goes alone. */
 START_TEST(test_entry_size_is_bounded)
 {
@@ -961,6 +976,7 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_entries_keep_their_distance_when_members_ask_for_it);
     tcase_add_test(t, test_commands_gather_behind_a_large_entry);
     tcase_add_loop_test(t, test_slow_entries_wait_for_a_group_only_while_it_returns, 0, 2);
+    tcase_add_test(t, test_further_commits_do_not_prolong_the_wait);
     tcase_add_loop_test(t, test_the_next_entry_waits_a_moment_for_the_clients_that_were_answered, 0, 13);
     tcase_add_test(t, test_entry_size_is_bounded);
     tcase_add_test(t, test_queue_is_bounded);
