@@ -34,7 +34,8 @@ static size_t nullable_bytes(struct hf_slice s)
 static void put_nullable(struct hf_buf *out, struct hf_slice s)
 {
     put_varint(out, s.ptr == NULL ? -1 : (int64_t)s.len);
-    hf_buf_put(out, s.ptr, s.len);
+    if (s.ptr != NULL)
+        hf_buf_put(out, s.ptr, s.len);
 }
 
 void hf_batch_begin_like(struct hf_batch_writer *writer, struct hf_buf *out, const struct hf_batch *original)

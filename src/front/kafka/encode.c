@@ -58,7 +58,8 @@ static void put_value(struct hf_buf *out, struct hf_kafka_format format, const s
         if (f->type == HF_KAFKA_TYPE_STRING && s.len > HF_KAFKA_STRING_BYTES_MAX)
             s.len = HF_KAFKA_STRING_BYTES_MAX;
         put_length(out, format, is_null ? -1 : (int64_t)s.len, f->type == HF_KAFKA_TYPE_STRING ? 2 : 4);
-        hf_buf_put(out, s.ptr, s.len);
+        if (s.ptr != NULL)
+            hf_buf_put(out, s.ptr, s.len);
     }
 }
 

@@ -235,6 +235,7 @@ START_TEST(a_malformed_tree_or_free_list_is_survived)
         "CREATE TABLE other AS " NUMBERS(6) "SELECT zeroblob(3000) FROM n|CREATE TABLE gone AS SELECT zeroblob(9000)|"
                                             "DROP TABLE gone");
     hf_buf_put(&sound, fx.pages.data, fx.pages.len);
+    ck_assert_ptr_nonnull(sound.data);
     for (uint32_t number = first + 1; number <= fx.state.n_pages; number++) {
         fx.pages.data[(size_t)(number - 1) * HF_PAGE_BYTES + (_i % 2 == 0 ? 8 : below(12))] = (uint8_t)(1 + below(255));
         lose();

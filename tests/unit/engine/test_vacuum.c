@@ -218,6 +218,7 @@ START_TEST(a_malformed_database_is_survived)
     commit(NUMBERS(30) "INSERT INTO t SELECT printf('%d%.*c', i, i * i * i / 3, 'y') FROM n");
     commit("DELETE FROM t WHERE rowid % 3 = 0|DROP TABLE gone");
     hf_buf_put(&sound, fx.pages.data, fx.pages.len);
+    ck_assert_ptr_nonnull(sound.data);
     for (int i = 0; i < 500; i++) {
         enum hf_engine_progress progress;
         struct hf_engine_change change;
