@@ -25,7 +25,7 @@
  * of this size, so that a busy disk is not mistaken for a hung one. */
 #define WRITE_BYTES_MAX   (4u * 1024u * 1024u)
 #define SEGMENT_BYTES_MIN (16u * 1024u)
-/* A payload of this size is written in place, because a copy costs more than two further system calls. */
+/* A payload of this size is written in place, which saves a copy and takes up to two further system calls. */
 #define IN_PLACE_BYTES_MIN (48u * 1024u)
 #define PARTS_MAX          (2 * (WRITE_BYTES_MAX / IN_PLACE_BYTES_MIN) + 1)
 
