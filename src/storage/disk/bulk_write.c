@@ -1,14 +1,14 @@
-/* bulk_write.c: writes a run of rows with one statement. With one statement per row, SQLite spends more than a quarter
+/* bulk_write.c: writes many rows with one statement. With one statement per row, SQLite spends more than a quarter
  * of the time starting and ending statements. Here it reads from a virtual table that presents the generation's rows
- * from writer.next to run_end. The table exists only on the writer's connection.
+ * from writer.next to bulk_end. The table exists only on the writer's connection.
  *
- * SQLite keeps a copy of each changed page until the statement ends. Runs are therefore short, and rows that are spread
- * thinly over many pages gain nothing (see write_rows). */
+ * SQLite keeps a copy of each changed page until the statement ends. It is therefore short, and rows that are spread
+ * thinly over many pages gain nothing (see write_rows.c). */
 #include "disk/writer.h"
 
 #include "base/mem.h"
 
-struct run_table {
+struct bulk_table {
     sqlite3_vtab base; /* must be first: SQLite uses only this part */
     const struct hf_writer *w;
 };
@@ -22,8 +22,8 @@ enum column { COLUMN_ROWID, COLUMN_KEY, COLUMN_TYPE, COLUMN_VERSION, COLUMN_VALU
 
 static int connect_table(sqlite3 *db, void *writer, int argc, const char *const *argv, sqlite3_vtab **out, char **why)
 {
-    struct run_table *t;
-    int rc = sqlite3_declare_vtab(db, "CREATE TABLE run (slot, key, type, version, value)");
+    struct bulk_table *t;
+    int rc = sqlite3_declare_vtab(db, "CREATE TABLE bulk (slot, key, type, version, value)");
 
     (void)argc;
     (void)argv;
@@ -67,7 +67,7 @@ static int close_cursor(sqlite3_vtab_cursor *c)
 
 static const struct hf_writer *writer_of(const sqlite3_vtab_cursor *c)
 {
-    return ((const struct run_table *)(const void *)c->pVtab)->w;
+    return ((const struct bulk_table *)(const void *)c->pVtab)->w;
 }
 
 static int begin(sqlite3_vtab_cursor *c, int index, const char *index_name, int argc, sqlite3_value **argv)
@@ -88,7 +88,7 @@ static int go_on(sqlite3_vtab_cursor *c)
 
 static int is_at_end(sqlite3_vtab_cursor *c)
 {
-    return ((struct cursor *)(void *)c)->at >= writer_of(c)->run_end;
+    return ((struct cursor *)(void *)c)->at >= writer_of(c)->bulk_end;
 }
 
 static int show_rowid(sqlite3_vtab_cursor *c, sqlite3_int64 *out)
@@ -126,7 +126,7 @@ static int show_column(sqlite3_vtab_cursor *c, sqlite3_context *out, int which)
     return SQLITE_OK;
 }
 
-int writer_register_run(struct hf_writer *w)
+int writer_register_bulk(struct hf_writer *w)
 {
     /* Without xCreate the table is eponymous-only: it cannot be created, and is not in the stored schema. */
     static const sqlite3_module module = {.xConnect = connect_table,
@@ -140,5 +140,5 @@ int writer_register_run(struct hf_writer *w)
                                           .xColumn = show_column,
                                           .xRowid = show_rowid};
 
-    return sqlite3_create_module(w->c.db, "run", &module, w);
+    return sqlite3_create_module(w->c.db, "bulk", &module, w);
 }

@@ -39,8 +39,8 @@ static const char *const stmt_sql[STMT_N] = {
                     "VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
     [STMT_UPDATE] = "UPDATE keys SET type = ?3, version = ?4, expires_at = ?5, value = ?6 WHERE slot = ?1",
     [STMT_REPLACE] = "UPDATE keys SET type = ?2, version = ?3, value = ?4 WHERE slot = ?1",
-    [STMT_RUN] = "REPLACE INTO keys (slot, key, type, version, expires_at, value) "
-                 "SELECT slot, key, type, version, 0, value FROM run",
+    [STMT_BULK] = "REPLACE INTO keys (slot, key, type, version, expires_at, value) "
+                  "SELECT slot, key, type, version, 0, value FROM bulk",
     [STMT_DELETE] = "DELETE FROM keys WHERE slot = ?1",
     [STMT_LAST_ROWID] = "SELECT max(slot) FROM keys WHERE slot BETWEEN ?1 AND ?2",
     [STMT_ROWIDS] = "SELECT slot FROM keys WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot",

@@ -236,7 +236,7 @@ int reader_adopt(const struct refusal *r, struct connection *c)
 int writer_prepare(const struct refusal *r, struct hf_writer *w)
 {
     int64_t pages = 0;
-    int rc = writer_register_run(w);
+    int rc = writer_register_bulk(w);
 
     if (rc == SQLITE_OK)
         rc = connection_prepare(&w->c, STMT_READ_N, STMT_N);

@@ -38,7 +38,7 @@ struct hf_writer {
     bool is_retry;     /* its transaction was rolled back, so rowids may be wrong */
     uint64_t started_us;
     unsigned group_bits;            /* same as the store's */
-    uint32_t next, run_end;         /* indexes in gen.rows; see bulk_write.c */
+    uint32_t next, bulk_end;        /* indexes in gen.rows; see bulk_write.c */
     uint32_t next_touch;            /* see touch_top_of_tree */
     struct hf_buf leaf;             /* a leaf with its patch applied */
     uint64_t n_free;                /* tree nodes to free in this transaction */
@@ -78,8 +78,13 @@ int writer_reconnect(struct hf_writer *w, const struct hf_store_config *config, 
 
 /* Frees the rows of the generation that are not settled; see cache_free. */
 void generation_free(struct generation *g);
-/* Registers the virtual table that STMT_RUN reads, before the statements are prepared. Returns SQLite's result code. */
-int writer_register_run(struct hf_writer *w);
+/* Registers the virtual table that STMT_BULK reads, before the statements are prepared. Returns SQLite's result code.
+ */
+int writer_register_bulk(struct hf_writer *w);
+/* Writes at most n_max rows, from gen.rows.at[w->next] on. */
+void writer_put_rows(struct hf_writer *w, uint64_t n_max);
+/* Updates rows_permille. */
+void writer_note_progress(struct hf_writer *w);
 /* Writes the row of table meta. */
 void writer_put_meta(struct connection *c, const struct hf_store_meta *meta, uint64_t keys_expiring, uint64_t key_seed);
 /* Returns SQLite's own handle of the WAL, or NULL if there is none. */
