@@ -7,6 +7,7 @@
  *
  *   - commit-interval has passed, and writing the last one took at most a thirtieth of the time since, or
  *   - changes fill their share of the memory, or
+ *   - enough changes for a sorted run have accumulated, or
  *   - the entries since the last one would take long to replay after a crash, or
  *   - changed SQL pages fill their share of the free disk space, or
  *   - a caller requests it, as a backup does.
@@ -179,8 +180,9 @@ static bool wants_freeze(const struct hf_state *st)
     const struct commits *c = &st->commits;
 
     /* Above half of the memory writes are about to be slowed down (pressure.h). */
-    return c->has_changes && (c->is_asked || c->changed_bytes >= c->bytes_max || c->log_bytes >= c->log_bytes_max ||
-                              is_full_to(c, 4) || has_many_pages(st) || rewriter_wants_commit(st));
+    return c->has_changes &&
+           (c->is_asked || c->is_run_due || c->changed_bytes >= c->bytes_max || c->log_bytes >= c->log_bytes_max ||
+            is_full_to(c, 4) || has_many_pages(st) || rewriter_wants_commit(st));
 }
 
 /* The journal or the memory gets short, or clients wait for the writer. */
@@ -237,7 +239,7 @@ static void go_on(struct hf_state *st)
     if (st->is_closing || st->is_failed)
         return;
     if (c->is_writing)
-        hf_writer_hurry(c->writer, c->is_asked || is_pressed(st));
+        hf_writer_hurry(c->writer, c->is_asked || c->is_run_due || is_pressed(st));
     if (st->point.step != HF_POINT_NONE)
         point_go_on(st);
     if (c->is_maintaining)
@@ -338,6 +340,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
     c->held_bytes = j->held_bytes;
     c->has_changes = j->has_changes;
     c->has_old = j->has_old;
+    c->is_run_due = j->is_run_due;
     if ((j->kind == JOB_FREEZE && j->is_frozen) || (j->is_at_point && j->point_index != 0)) {
         c->is_writing = true;
         c->is_committed = false;
@@ -372,6 +375,7 @@ void commit_start(struct hf_state *st, const struct hf_state_config *config)
     c->job = (struct hf_job){.data = st, .run = write_step, .done = on_step};
     c->sync = (struct hf_records_sync){.data = st, .cb = on_blocks_synced};
     c->writer = hf_store_writer(st->store);
+    c->free_bytes_min = config->redo_free_bytes_min;
     c->memory_max = hf_store_memory_max(st->store);
     /* What redo files have brought is committed even if no entry comes. */
     c->has_changes = !hf_store_is_durable(st->store);

@@ -61,6 +61,7 @@ struct state_job {
     uint64_t changed_bytes, changed_page_bytes, frozen_bytes, held_bytes;
     uint64_t grown_bytes;         /* ITEMS: bytes added to the changes */
     bool has_changes;             /* not yet in the database */
+    bool is_run_due;              /* see store/runs.h */
     bool has_old;                 /* memory from before a FLUSHALL remains to be freed */
     bool is_frozen;               /* FREEZE: there were changes to freeze */
     bool is_unfinished;           /* SETTLE: another job must continue */
@@ -106,11 +107,12 @@ struct commits {
     uint64_t begun_ms, written_ms, pause_ms;
     uint64_t log_bytes_seen;       /* when the timer was started */
     uint64_t stepped_ms, progress; /* when the writer last made progress, and how far it was */
+    uint64_t free_bytes_min;       /* disk space that sorted runs must leave free; constant */
     uint64_t generation_bytes;     /* memory of the last frozen generation */
     uint64_t log_bytes;            /* of entries since the last freeze */
     /* As reported by the last job of the state thread. */
     uint64_t changed_bytes, changed_page_bytes, frozen_bytes, held_bytes, memory_max;
-    bool has_changes, has_old;
+    bool has_changes, has_old, is_run_due;
 };
 
 /* See halt.c. The last two fields belong to the loop thread, and the others are constant. */

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "command/metrics.h"
 #include "store/pages.h"
+#include "store/runs.h"
 #include "trace/trace.h"
 
 #include <inttypes.h>
@@ -281,6 +282,10 @@ static void run_suspend(struct state_job *j)
 
 bool state_freeze(struct state_job *j)
 {
+    uint64_t free_bytes = (uint64_t)hf_gauge_get(j->st->stats.disk_free_bytes);
+
+    if (hf_store_level(j->st->store) >= HF_LEVEL_SHARDS) /* earlier releases would ignore the runs (R361) */
+        hf_store_allow_runs(j->st->store, free_bytes != 0 ? free_bytes : UINT64_MAX, j->st->commits.free_bytes_min);
     if (hf_store_redo_is_behind(j->st->store))
         hf_store_redo_piece(j->st->store, true, &j->piece);
     return hf_store_freeze(j->st->store);
@@ -348,6 +353,7 @@ static void run_in_turn(struct state_job *j)
     j->held_bytes = hf_store_held_bytes(st->store);
     j->has_changes =
         hf_store_meta(st->store)->applied_index != hf_store_durable_index(st->store) || hf_store_has_garbage(st->store);
+    j->is_run_due = hf_store_is_run_due(st->store);
     j->has_old = hf_store_free_some(st->store, 0);
 }
 

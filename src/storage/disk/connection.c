@@ -1,7 +1,7 @@
 /* connection.c: the prepared statements of a connection, its error state, and the steps in which the state thread
  * passes statements to the writer. The schema is in open.c. */
 #include "disk/connection.h"
-#include "disk/row.h"
+#include "disk/runs.h"
 
 #include "base/log.h"
 
@@ -9,14 +9,24 @@
 #include <stdio.h>
 #include <string.h>
 
+#define SQL_SCAN(table)                                                                                                \
+    "SELECT slot, type, version, expires_at, key FROM " table " WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot"
+#define SQL_MEASURE(table)                                                                                             \
+    "SELECT type, key, length(value), CASE WHEN type & 15 >= 3 THEN value END FROM " table                             \
+    " WHERE slot BETWEEN ?1 AND ?2"
+#define SQL_FILTER(table) "SELECT slot FROM " table " WHERE slot > ?1 ORDER BY slot"
+
 static const char *const stmt_sql[STMT_N] = {
     [STMT_GET] = "SELECT slot, type, version, expires_at, value FROM keys WHERE slot BETWEEN ?1 AND ?2 AND key = ?3",
     [STMT_PEEK] = "SELECT slot, type, version, expires_at FROM keys WHERE slot BETWEEN ?1 AND ?2 AND key = ?3",
     [STMT_AHEAD] = "SELECT slot, type, version, expires_at, value, key FROM keys WHERE slot >= ?1 ORDER BY slot",
-    [STMT_SCAN] = "SELECT slot, type, version, expires_at, key FROM keys WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot",
-    [STMT_MEASURE] = "SELECT type, key, length(value), CASE WHEN type & 15 >= 3 THEN value END FROM keys "
-                     "WHERE slot BETWEEN ?1 AND ?2",
-    [STMT_FILTER] = "SELECT slot FROM keys WHERE slot > ?1 ORDER BY slot",
+    [STMT_SCAN] = SQL_SCAN("keys"),
+    [STMT_MEASURE] = SQL_MEASURE("keys"),
+    [STMT_FILTER] = SQL_FILTER("keys"),
+    [STMT_VIEW_SCAN] = SQL_SCAN(RUN_VIEW),
+    [STMT_VIEW_MEASURE] = SQL_MEASURE(RUN_VIEW),
+    [STMT_VIEW_FILTER] = SQL_FILTER(RUN_VIEW),
+    [STMT_BLOCK] = SQL_RUN_BLOCK,
     /* SQLite seeks to the first lower bound in the text. The partial index requires expires_at > 0. */
     [STMT_DUE] = "SELECT slot, expires_at, key FROM keys WHERE (expires_at, key) >= (?2, ?3) AND expires_at <= ?1 "
                  "AND expires_at > 0 ORDER BY expires_at, key, slot",
@@ -31,12 +41,13 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_PAGE] = "SELECT version, bytes FROM pages WHERE id = ?1",
     [STMT_READ] = "BEGIN",
     [STMT_READ_END] = "COMMIT",
-    [STMT_ALL] = "SELECT slot, type, version, expires_at, value, key FROM keys",
+    [STMT_ALL] = "SELECT slot, type, version, expires_at, value, key FROM " RUN_VIEW,
     [STMT_BEGIN] = "BEGIN IMMEDIATE",
     [STMT_COMMIT] = "COMMIT",
     [STMT_FIND] = "SELECT slot FROM keys WHERE slot BETWEEN ?1 AND ?2 AND key = ?3",
     [STMT_INSERT] = "INSERT OR IGNORE INTO keys (slot, key, type, version, expires_at, value) "
                     "VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+    [STMT_PUT] = "REPLACE INTO keys (slot, key, type, version, expires_at, value) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
     [STMT_UPDATE] = "UPDATE keys SET type = ?3, version = ?4, expires_at = ?5, value = ?6 WHERE slot = ?1",
     [STMT_REPLACE] = "UPDATE keys SET type = ?2, version = ?3, value = ?4 WHERE slot = ?1",
     [STMT_BULK] = "REPLACE INTO keys (slot, key, type, version, expires_at, value) "
@@ -86,6 +97,13 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_PAGES_DELETE] = "DELETE FROM pages WHERE id IN "
                           "(SELECT id FROM pages WHERE id >= ?1 AND id < ?2 AND version <= ?4 ORDER BY id LIMIT ?3)",
     [STMT_PAGE_NEXT] = "SELECT id, version, bytes FROM pages WHERE id >= ?1 AND id < ?2 ORDER BY id LIMIT 1",
+    [STMT_RUN_PUT] = "REPLACE INTO runs (id, cursor, entries) VALUES (?1, ?2, ?3)",
+    [STMT_RUN_DELETE] = "DELETE FROM runs WHERE id = ?1",
+    [STMT_RUNS_CLEAR] = "DELETE FROM runs",
+    [STMT_BLOCK_GET] = SQL_RUN_BLOCK,
+    [STMT_BLOCK_PUT] = "INSERT INTO run_blocks (id, bytes) VALUES (?1, ?2)",
+    [STMT_BLOCKS_DELETE] = "DELETE FROM run_blocks WHERE id BETWEEN ?1 AND ?1 + 255",
+    [STMT_BLOCKS_CLEAR] = "DELETE FROM run_blocks",
 };
 
 /* ---- errors -------------------------------------------------------------------------------------- */
@@ -166,6 +184,13 @@ void connection_done(struct connection *c, enum stmt which)
 {
     if (c->err == 0)
         sqlite3_reset(c->stmt[which]);
+}
+
+struct hf_slice column_slice(sqlite3_stmt *st, int i)
+{
+    const void *bytes = sqlite3_column_blob(st, i);
+
+    return hf_slice(bytes, (size_t)sqlite3_column_bytes(st, i));
 }
 
 void bind_slice(sqlite3_stmt *st, int i, struct hf_slice v)

@@ -6,12 +6,16 @@
 
 enum stmt {
     /* the state thread's connection */
-    STMT_GET,        /* rowid range, key -> rowid, type, version, expires_at, value */
-    STMT_PEEK,       /* the same without the value */
-    STMT_AHEAD,      /* first rowid -> whole rows from there on, ascending */
-    STMT_SCAN,       /* rowid range -> rows without values, ascending */
-    STMT_MEASURE,    /* rowid range -> type, key, length of the value, the value if it is the root of a tree */
-    STMT_FILTER,     /* rowid -> the following rowids, ascending */
+    STMT_GET,       /* rowid range, key -> rowid, type, version, expires_at, value */
+    STMT_PEEK,      /* the same without the value */
+    STMT_AHEAD,     /* first rowid -> whole rows from there on, ascending */
+    STMT_SCAN,      /* rowid range -> rows without values, ascending */
+    STMT_MEASURE,   /* rowid range -> type, key, length of the value, the value if it is the root of a tree */
+    STMT_FILTER,    /* rowid -> the following rowids, ascending */
+    STMT_VIEW_SCAN, /* the last three on RUN_VIEW */
+    STMT_VIEW_MEASURE,
+    STMT_VIEW_FILTER,
+    STMT_BLOCK,      /* SQL_RUN_BLOCK */
     STMT_DUE,        /* time, cursor (expiry, key, rowid) -> rows in this order */
     STMT_DUE_LEASE,  /* -(lease id), cursor (key, rowid) -> its rows in this order */
     STMT_NEXT_DUE,   /* time -> earliest expiry after it */
@@ -28,6 +32,7 @@ enum stmt {
     STMT_COMMIT,
     STMT_FIND,       /* rowid range, key -> rowid */
     STMT_INSERT,     /* ignored when the rowid is taken */
+    STMT_PUT,        /* as STMT_INSERT, but replaces any row at the rowid */
     STMT_UPDATE,     /* by rowid */
     STMT_REPLACE,    /* by rowid; sets only type, version and value, so no index is updated */
     STMT_BULK,       /* as STMT_REPLACE, for the rows from writer.next to bulk_end */
@@ -70,6 +75,13 @@ enum stmt {
     STMT_DROPPED_CLEAR, /* except the broker's trees */
     STMT_PAGES_DELETE,  /* first id, end id, limit, latest version */
     STMT_PAGE_NEXT,     /* first id, end id -> id, version and bytes of the first row */
+    STMT_RUN_PUT,       /* id, cursor, entries */
+    STMT_RUN_DELETE,
+    STMT_RUNS_CLEAR,
+    STMT_BLOCK_GET, /* SQL_RUN_BLOCK */
+    STMT_BLOCK_PUT,
+    STMT_BLOCKS_DELETE, /* id of a run's first block */
+    STMT_BLOCKS_CLEAR,
     STMT_N,
 };
 
@@ -95,6 +107,7 @@ void connection_done(struct connection *c, enum stmt which);
 /* Records the error, unless there is one already, and rolls back. */
 void connection_fail(struct connection *c, int sqlite_rc, const char *doing);
 void connection_fail_damaged(struct connection *c, const char *what);
+struct hf_slice column_slice(sqlite3_stmt *st, int i);
 void bind_slice(sqlite3_stmt *st, int i, struct hf_slice v); /* as a blob */
 
 /* Steps are encoded statements with their parameters, which the writer runs in order. Each letter of `types` describes

@@ -97,11 +97,19 @@ static const char later_sql[] = "CREATE TABLE IF NOT EXISTS settings ("
                                 "CREATE TABLE IF NOT EXISTS pages ("
                                 "id INTEGER PRIMARY KEY, "
                                 "version INTEGER NOT NULL, "
+                                "bytes BLOB NOT NULL) STRICT;"
+                                "CREATE TABLE IF NOT EXISTS runs ("
+                                "id INTEGER PRIMARY KEY, "
+                                "cursor INTEGER NOT NULL, "
+                                "entries BLOB NOT NULL) STRICT;"
+                                "CREATE TABLE IF NOT EXISTS run_blocks ("
+                                "id INTEGER PRIMARY KEY, "
                                 "bytes BLOB NOT NULL) STRICT";
 static const char count_later_sql[] = "SELECT count(*) FROM sqlite_schema WHERE name IN "
                                       "('settings', 'leases', 'sessions', 'results', 'nodes', 'dropped', 'due', "
-                                      "'databases', 'scripts', 'subscribers', 'keys_by_lease', 'sizes', 'pages')";
-#define LATER_N 13
+                                      "'databases', 'scripts', 'subscribers', 'keys_by_lease', 'sizes', 'pages', "
+                                      "'runs', 'run_blocks')";
+#define LATER_N 15
 
 static int set_wal(sqlite3 *db, bool *is_wal)
 {
@@ -195,7 +203,7 @@ static int open_connection(struct refusal *r, struct connection *c, const struct
 
 /* This connection omits cell_size_check, which checks all rows of a page to look up one. The check prevents damage from
  * spreading, and only the writer could spread it. */
-int reader_open(struct refusal *r, struct connection *c, const struct hf_store_config *config)
+int reader_open(struct refusal *r, struct connection *c, struct run_index *runs, const struct hf_store_config *config)
 {
     char sql[256];
     int rc, err = open_connection(r, c, config, 0);
@@ -209,12 +217,14 @@ int reader_open(struct refusal *r, struct connection *c, const struct hf_store_c
              (config->page_cache_bytes ? config->page_cache_bytes : 16u << 20) / 1024);
     rc = sqlite3_exec(c->db, sql, NULL, NULL, NULL);
     if (rc == SQLITE_OK)
+        rc = run_view_register(c->db, runs);
+    if (rc == SQLITE_OK)
         rc = connection_prepare(c, 0, STMT_READ_N);
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");
 }
 
 /* A file of an earlier release lacks some tables. SQLite then finds the empty ones of the attached database. */
-int reader_adopt(const struct refusal *r, struct connection *c)
+int reader_adopt(const struct refusal *r, struct connection *c, struct run_index *runs)
 {
     static const char create[] = "CREATE TABLE IF NOT EXISTS ";
     int rc = sqlite3_exec(r->db, "ATTACH ':memory:' AS absent", NULL, NULL, NULL);
@@ -229,6 +239,8 @@ int reader_adopt(const struct refusal *r, struct connection *c)
         hf_free(sql);
     }
     if (rc == SQLITE_OK)
+        rc = run_view_register(c->db, runs);
+    if (rc == SQLITE_OK)
         rc = connection_prepare(c, 0, STMT_READ_N);
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");
 }
@@ -238,6 +250,8 @@ int writer_prepare(const struct refusal *r, struct hf_writer *w)
     int64_t pages = 0;
     int rc = writer_register_bulk(w);
 
+    if (rc == SQLITE_OK)
+        rc = run_view_register(w->c.db, &w->runs);
     if (rc == SQLITE_OK)
         rc = connection_prepare(&w->c, STMT_READ_N, STMT_N);
     if (rc != SQLITE_OK) /* a required table or column is missing */
@@ -278,7 +292,7 @@ int writer_reconnect(struct hf_writer *w, const struct hf_store_config *config, 
         err = synced_prepare(&r, config->vfs);
     if (err == 0)
         err = writer_prepare(&r, w);
-    return err == 0 ? reader_open(&r, reader, config) : err;
+    return err == 0 ? reader_open(&r, reader, &w->runs, config) : err;
 }
 
 /* SQLite's memory statistics take a global lock at each allocation. That costs a fifth of the time needed to write a

@@ -7,8 +7,7 @@
  *
  * The new file has no journal and is written in one transaction: an unfinished file is deleted, never recovered. */
 #include "disk/rewrite_copy.h"
-#include "disk/connection.h"
-#include "disk/row.h"
+#include "disk/runs.h"
 
 #include "base/mem.h"
 
@@ -17,13 +16,13 @@
 #include <sys/stat.h>
 
 #define ROW_BYTES 256 /* a larger row counts as several */
+#define SQL_KEYS(table)                                                                                                \
+    "SELECT slot, key, type, version, expires_at, value FROM " table " WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot"
 
 static const struct {
     const char *name, *select, *insert;
 } parts[COPY_PARTS] = {
-    [COPY_KEYS] = {"keys",
-                   "SELECT slot, key, type, version, expires_at, value FROM keys WHERE slot BETWEEN ?1 AND ?2 "
-                   "ORDER BY slot",
+    [COPY_KEYS] = {"keys", SQL_KEYS("keys"),
                    "INSERT INTO keys (slot, key, type, version, expires_at, value) VALUES (?, ?, ?, ?, ?, ?)"},
     [COPY_NODES] = {"nodes", "SELECT id, bytes FROM nodes WHERE id BETWEEN ?1 AND ?2 ORDER BY id",
                     "INSERT INTO nodes (id, bytes) VALUES (?, ?)"},
@@ -128,13 +127,6 @@ static int execute(const struct copier *c, char *sql)
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
-
-static struct hf_slice column_slice(sqlite3_stmt *st, int i)
-{
-    const void *bytes = sqlite3_column_blob(st, i);
-
-    return hf_slice(bytes, (size_t)sqlite3_column_bytes(st, i));
-}
 
 static int copy_row(struct copier *c, sqlite3_stmt *from, sqlite3_stmt *to, int64_t *n_left)
 {
@@ -316,8 +308,8 @@ static int copy_small_table(struct copier *c, const char *name, const char *sql)
     char *select;
     int err;
 
-    if (part_of(name) != COPY_PARTS || strncmp(sql, "CREATE TABLE", 12) != 0 ||
-        (c->skips_dropped && strcmp(name, "dropped") == 0))
+    if (part_of(name) != COPY_PARTS || strncmp(sql, "CREATE TABLE", 12) != 0 || strcmp(name, "runs") == 0 ||
+        strcmp(name, "run_blocks") == 0 || (c->skips_dropped && strcmp(name, "dropped") == 0))
         return 0;
     select = sqlite3_mprintf("SELECT * FROM \"%w\"", name);
     err = check_read(c, select ? sqlite3_prepare_v2(c->from.db, select, -1, &from, NULL) : SQLITE_NOMEM);
@@ -374,9 +366,11 @@ static int prepare(struct copier *c)
         c, disk_query_int(c->from.db, "SELECT count(*) FROM sqlite_schema WHERE name = 'pages'", &has_pages));
 
     for (enum copy_part i = COPY_KEYS; i < end && err == 0; i++) {
+        const char *select = i == COPY_KEYS && strcmp(c->keys, RUN_VIEW) == 0 ? SQL_KEYS(RUN_VIEW) : parts[i].select;
+
         if (i == COPY_PAGES && !has_pages)
             continue;
-        err = check_read(c, sqlite3_prepare_v2(c->from.db, parts[i].select, -1, &c->select[i], NULL));
+        err = check_read(c, sqlite3_prepare_v2(c->from.db, select, -1, &c->select[i], NULL));
         if (err == 0)
             err = check_write(c, sqlite3_prepare_v2(c->to.db, parts[i].insert, -1, &c->insert[i], NULL));
         if (err == 0 && i < COPY_TABLES)
@@ -385,12 +379,14 @@ static int prepare(struct copier *c)
     return err;
 }
 
-int copier_open(struct copier *c, const struct refusal *from, const char *to_path, const char *vfs, bool with_checksums)
+int copier_open(struct copier *c, const struct refusal *from, const char *keys, const char *to_path, const char *vfs,
+                bool with_checksums)
 {
     int err;
 
     *c = (struct copier){.from = *from,
                          .to = {.path = to_path, .why = from->why, .why_size = from->why_size},
+                         .keys = keys,
                          .vfs = vfs,
                          .prints = vfs_prints_new(),
                          .next = INT64_MIN,
@@ -516,11 +512,14 @@ static int skip_dropped(struct copier *c)
 
 int rewrite_copy(const struct refusal *from, const char *to_path, const char *vfs, bool with_checksums)
 {
-    struct copier c;
+    struct copier c = {0};
+    const char *keys;
     int64_t n_left = INT64_MAX;
     bool has_head;
-    int err = copier_open(&c, from, to_path, vfs, with_checksums);
+    int err = run_view_open(from, &keys);
 
+    if (err == 0)
+        err = copier_open(&c, from, keys, to_path, vfs, with_checksums);
     if (err == 0)
         err = skip_dropped(&c);
     if (err == 0)

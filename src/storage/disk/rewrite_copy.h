@@ -1,5 +1,5 @@
 /* rewrite_copy.h: copies the rows of a database to a new file, a few at a time. The new file has no free pages, and
- * therefore no deleted data. Rows keep their rowids. */
+ * therefore no deleted data. Sorted runs are merged into the table. Rows keep their rowids. */
 #ifndef HF_DISK_REWRITE_COPY_H
 #define HF_DISK_REWRITE_COPY_H
 
@@ -26,6 +26,7 @@ void ids_sort(struct ids *ids);
  * copier_close is allowed. */
 struct copier {
     struct refusal from, to;
+    const char *keys; /* the source of table `keys`; see run_view_open */
     const char *vfs;
     struct vfs_prints *prints; /* of the new file. The owner may take them before copier_close */
     enum copy_part part;       /* being copied; COPY_PARTS = finished */
@@ -42,8 +43,8 @@ struct copier {
     sqlite3_stmt *select[COPY_PARTS], *insert[COPY_PARTS], *remove[COPY_TABLES];
 };
 
-/* `from` is copied; its texts, to_path and vfs are borrowed. copier_close must follow, also after an error. */
-int copier_open(struct copier *c, const struct refusal *from, const char *to_path, const char *vfs,
+/* `from` is copied; all texts are borrowed. copier_close must follow, also after an error. */
+int copier_open(struct copier *c, const struct refusal *from, const char *keys, const char *to_path, const char *vfs,
                 bool with_checksums);
 /* Copies the next rows: *n_left of them, or fewer large ones. Subtracts their number. */
 int copier_step(struct copier *c, int64_t *n_left);

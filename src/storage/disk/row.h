@@ -24,7 +24,7 @@
  * tree node. The patch of a leaf (store/patch.c) has the same id and one more byte in its key.
  *
  * A frozen row belongs to the writer. Its bytes do not change, and the state thread must not rely on the fields that
- * describe the stored row (rowid, is_indexed, due_at) until the row is settled. */
+ * describe the stored row (rowid, needs_table, due_at) until the row is settled. */
 struct row {
     uint64_t hash; /* of the key; see key_hash */
     int64_t rowid; /* in table `keys`; 0 = not in the database; or ROWID_UNKNOWN */
@@ -38,7 +38,7 @@ struct row {
     uint8_t generation; /* 0 = clean (equal to the stored row); the cache's number = changed; else frozen */
     bool present;       /* false: deleted, and the deletion is not written yet */
     bool referenced;    /* the eviction clock skips it once */
-    bool is_indexed;    /* the stored row has an expiry or a lease, and thus an index entry */
+    bool needs_table;   /* row_needs_table of the stored row */
     bool is_node;
     uint8_t canon[];
 };
@@ -48,6 +48,7 @@ struct row {
 #define ROWID_UNKNOWN   1   /* the row may be in the database */
 #define NODE_KEY_BYTES  8u
 #define PATCH_KEY_BYTES 9u
+#define RUN_ROW_MAX     1300u /* bytes of key and value */
 
 static inline uint64_t row_version(const struct row *r)
 {
@@ -77,6 +78,12 @@ static inline struct hf_slice row_value(const struct row *r)
 static inline bool row_is_patch(const struct row *r)
 {
     return r->is_node && row_key_len(r) == PATCH_KEY_BYTES;
+}
+/* Whether a change from or to this row must be written to table `keys`, and not to a sorted run. An expiry or a lease
+ * has an index entry. A large row would gain little, and would keep its space after it is deleted. */
+static inline bool row_needs_table(const struct row *r)
+{
+    return r->present && (row_expires(r) != 0 || (uint64_t)row_key_len(r) + r->value_len > RUN_ROW_MAX);
 }
 static inline bool type_has_items(enum hf_type type)
 {

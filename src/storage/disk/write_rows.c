@@ -6,20 +6,36 @@
 #define TOUCH_PAGES   8192u /* fewer than the pages below any page two levels above the leaves */
 #define TOUCH_REACH   24u   /* this many times TOUCH_PAGES exceeds the pages below two such pages */
 
-/* Returns a free rowid at a scan position whose first rowid is used by another key. */
-static int64_t find_free_rowid(struct hf_writer *w, unsigned database, uint64_t group)
+static int64_t first_rowid(const struct hf_writer *w, const struct row *r)
 {
-    int64_t first = rowid_at(database, group, 0), last = rowid_at(database, group, STORE_ORDINAL_MAX), rowid = first;
-    sqlite3_stmt *st = connection_stmt(&w->c, STMT_LAST_ROWID);
+    unsigned database = hash_database(r->hash);
 
-    if (!st)
-        return 0;
+    return rowid_at(database, hash_group(r->hash, group_bits_in(w->group_bits, database)), 0);
+}
+
+/* Returns the greatest rowid in this range that the table has, or 0. */
+static int64_t find_last_rowid(struct hf_writer *w, int64_t first, int64_t last)
+{
+    sqlite3_stmt *st = w->c.stmt[STMT_LAST_ROWID];
+    int64_t rowid = 0;
+
     sqlite3_bind_int64(st, 1, first);
     sqlite3_bind_int64(st, 2, last);
     if (connection_step(&w->c, STMT_LAST_ROWID)) {
         rowid = sqlite3_column_int64(st, 0);
         connection_done(&w->c, STMT_LAST_ROWID);
     }
+    return rowid;
+}
+
+/* Returns a free rowid at a scan position whose first rowid, `taken`, is used by another key. */
+static int64_t find_free_rowid(struct hf_writer *w, int64_t taken)
+{
+    int64_t first = taken + 1, last = taken | STORE_ORDINAL_MAX, rowid = find_last_rowid(w, first, last);
+    sqlite3_stmt *st;
+
+    if (rowid == 0)
+        return first;
     if (rowid < last)
         return rowid + 1;
     /* The last rowid of the range is in use, so search for a gap that deleted keys have left. */
@@ -40,23 +56,33 @@ static int64_t find_free_rowid(struct hf_writer *w, unsigned database, uint64_t 
     return rowid;
 }
 
-static void insert_row(struct hf_writer *w, struct row *r, int64_t rowid)
+/* Whether a new key may have the first rowid of its position. The table shows neither what the runs have, nor the
+ * preceding rows of this generation, which are sorted by 32 bits of their hashes. */
+static bool is_first_rowid_free(struct hf_writer *w, const struct row *r, int64_t first)
 {
-    sqlite3_bind_int64(w->c.stmt[STMT_INSERT], 1, rowid);
-    connection_step(&w->c, STMT_INSERT);
-    r->rowid = rowid;
+    const struct row_ref *rows = w->gen.rows.at;
+    unsigned bits = w->group_bits < 32 ? w->group_bits : 32;
+    uint64_t block = runs_find(w->gen.runs.before, first);
+
+    for (uint32_t i = w->next; i-- > 0 && hash_group(rows[i].hash, bits) == hash_group(r->hash, bits);)
+        if (rows[i].row->rowid == first && !rows[i].row->is_node)
+            return false;
+    return block != 0 ? run_is_deleted(block) : find_last_rowid(w, first, first) == 0;
 }
 
-static void bind_columns(struct hf_writer *w, enum stmt which, const struct row *r)
+/* which: STMT_INSERT, STMT_PUT or STMT_UPDATE. */
+static void put_row(struct hf_writer *w, enum stmt which, const struct row *r)
 {
     sqlite3_stmt *st = w->c.stmt[which];
 
-    if (which == STMT_INSERT)
+    sqlite3_bind_int64(st, 1, r->rowid);
+    if (which != STMT_UPDATE)
         bind_slice(st, 2, row_key(r));
     sqlite3_bind_int(st, 3, r->canon[20]);
     sqlite3_bind_int64(st, 4, (int64_t)row_version(r));
     sqlite3_bind_int64(st, 5, row_expires(r));
     bind_slice(st, 6, row_value(r));
+    connection_step(&w->c, which);
 }
 
 static void change_due(struct hf_writer *w, enum stmt which, int64_t due_at, const struct row *r)
@@ -118,15 +144,16 @@ static void write_patch(struct hf_writer *w, const struct row *r)
 /* Returns 0 if the key is not in the database. */
 static int64_t find_rowid(struct hf_writer *w, const struct row *r)
 {
-    sqlite3_stmt *st = connection_stmt(&w->c, STMT_FIND);
-    unsigned database = hash_database(r->hash);
-    uint64_t group = hash_group(r->hash, group_bits_in(w->group_bits, database));
-    int64_t rowid = 0;
+    sqlite3_stmt *st = w->c.stmt[STMT_FIND];
+    int64_t first = first_rowid(w, r), rowid = 0;
+    struct run_row in_run;
 
-    if (!st)
-        return 0;
-    sqlite3_bind_int64(st, 1, rowid_at(database, group, 0));
-    sqlite3_bind_int64(st, 2, rowid_at(database, group, STORE_ORDINAL_MAX));
+    if (runs_get(w->gen.runs.before, &w->c, STMT_BLOCK_GET, &first, row_key(r), &in_run)) {
+        connection_done(&w->c, STMT_BLOCK_GET);
+        return first;
+    }
+    sqlite3_bind_int64(st, 1, first);
+    sqlite3_bind_int64(st, 2, first | STORE_ORDINAL_MAX);
     bind_slice(st, 3, row_key(r));
     if (connection_step(&w->c, STMT_FIND)) {
         rowid = sqlite3_column_int64(st, 0);
@@ -139,7 +166,7 @@ static int64_t find_rowid(struct hf_writer *w, const struct row *r)
  * expires_at saves SQLite the maintenance of two indexes, which is half of the work. */
 static bool has_new_content_only(const struct row *r)
 {
-    return r->present && r->rowid != 0 && r->rowid != ROWID_UNKNOWN && !r->is_indexed && row_expires(r) == 0 &&
+    return r->present && r->rowid != 0 && r->rowid != ROWID_UNKNOWN && !r->needs_table && row_expires(r) == 0 &&
            !r->is_node && r->due_at == row_due(r);
 }
 
@@ -158,13 +185,39 @@ static void replace_content(struct hf_writer *w, const struct row *r)
 
 static void insert_new(struct hf_writer *w, struct row *r)
 {
-    unsigned database = hash_database(r->hash);
-    uint64_t group = hash_group(r->hash, group_bits_in(w->group_bits, database));
+    int64_t first = first_rowid(w, r);
 
-    bind_columns(w, STMT_INSERT, r);
-    insert_row(w, r, rowid_at(database, group, 0));
-    if (w->c.err == 0 && sqlite3_changes(w->c.db) == 0)
-        insert_row(w, r, find_free_rowid(w, database, group));
+    if (w->gen.runs.n_rows != 0 || w->gen.runs.before->n_runs != 0) {
+        w->gen.runs.n_new++;
+        r->rowid = is_first_rowid_free(w, r, first) ? first : find_free_rowid(w, first);
+        if (!writer_concerns_runs(w, r) || !writer_offer_row(w, r))
+            put_row(w, STMT_PUT, r);
+        return;
+    }
+    r->rowid = first;
+    put_row(w, STMT_INSERT, r);
+    if (w->c.err == 0 && sqlite3_changes(w->c.db) == 0) {
+        r->rowid = find_free_rowid(w, first);
+        put_row(w, STMT_INSERT, r);
+    }
+}
+
+static void change_stored(struct hf_writer *w, struct row *r)
+{
+    bool concerns_runs = writer_concerns_runs(w, r);
+
+    if (concerns_runs && writer_offer_row(w, r))
+        return;
+    if (!r->present) {
+        sqlite3_bind_int64(w->c.stmt[STMT_DELETE], 1, r->rowid);
+        connection_step(&w->c, STMT_DELETE);
+    } else if (concerns_runs) { /* the table may have no row or another key there */
+        put_row(w, STMT_PUT, r);
+    } else if (has_new_content_only(r)) {
+        replace_content(w, r);
+    } else {
+        put_row(w, STMT_UPDATE, r);
+    }
 }
 
 static void write_row(struct hf_writer *w, struct row *r)
@@ -181,20 +234,10 @@ static void write_row(struct hf_writer *w, struct row *r)
     write_due(w, r);
     if (r->rowid == ROWID_UNKNOWN || w->is_retry)
         r->rowid = find_rowid(w, r);
-    if (!r->present) {
-        if (r->rowid != 0 && connection_stmt(&w->c, STMT_DELETE)) {
-            sqlite3_bind_int64(w->c.stmt[STMT_DELETE], 1, r->rowid);
-            connection_step(&w->c, STMT_DELETE);
-        }
-    } else if (r->rowid == 0) {
+    if (r->rowid != 0)
+        change_stored(w, r);
+    else if (r->present)
         insert_new(w, r);
-    } else if (has_new_content_only(r)) {
-        replace_content(w, r);
-    } else {
-        bind_columns(w, STMT_UPDATE, r);
-        sqlite3_bind_int64(w->c.stmt[STMT_UPDATE], 1, r->rowid);
-        connection_step(&w->c, STMT_UPDATE);
-    }
 }
 
 /* A page that changes again after it has left SQLite's cache is overwritten in the WAL. The commit then recomputes the
@@ -205,17 +248,13 @@ static void touch_top_of_tree(struct hf_writer *w, const struct row *r)
 {
     uint64_t n_places = w->database_pages / TOUCH_PAGES + 1, span = UINT64_MAX / n_places, here = r->hash / span;
     unsigned database = hash_database(r->hash);
-    sqlite3_stmt *st = n_places > 1 && !r->is_node ? connection_stmt(&w->c, STMT_LAST_ROWID) : NULL;
 
-    if (!st)
+    if (n_places == 1 || r->is_node || w->gen.rows.n - w->gen.runs.n_rows < TOUCH_ROWS)
         return;
     for (uint64_t i = here > TOUCH_REACH ? here - TOUCH_REACH : 0; i <= here + TOUCH_REACH && i <= n_places; i++) {
         int64_t rowid = rowid_at(database, hash_group(i * span, group_bits_in(w->group_bits, database)), 0);
 
-        sqlite3_bind_int64(st, 1, rowid);
-        sqlite3_bind_int64(st, 2, rowid);
-        if (connection_step(&w->c, STMT_LAST_ROWID))
-            connection_done(&w->c, STMT_LAST_ROWID);
+        find_last_rowid(w, rowid, rowid);
     }
 }
 
@@ -236,7 +275,7 @@ void writer_put_rows(struct hf_writer *w, uint64_t n_max)
         for (w->bulk_end = w->next; w->bulk_end < rows->n && w->bulk_end - w->next < bulk_max && n_max != 0;
              w->bulk_end++) {
             row_vec_prefetch(rows, w->bulk_end);
-            if (!has_new_content_only(rows->at[w->bulk_end].row))
+            if (!has_new_content_only(rows->at[w->bulk_end].row) || writer_concerns_runs(w, rows->at[w->bulk_end].row))
                 break;
             n_max--;
         }

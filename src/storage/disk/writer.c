@@ -34,20 +34,14 @@ static void run(struct hf_writer *w, enum stmt which)
 void writer_note_progress(struct hf_writer *w)
 {
     const struct generation *g = &w->gen;
-    uint64_t n = g->rows.n + (uint64_t)g->pages.n * PAGE_ROWS;
+    uint64_t n = g->runs.n_to_merge + g->rows.n + (uint64_t)g->pages.n * PAGE_ROWS;
 
     if (n != 0)
-        w->rows_permille = (uint32_t)(1000 * (w->next + (uint64_t)g->pages.n_written * PAGE_ROWS) / n);
+        w->rows_permille =
+            (uint32_t)(1000 * (g->runs.n_merged + w->next + (uint64_t)g->pages.n_written * PAGE_ROWS) / n);
 }
 
 /* ---- transactions -------------------------------------------------------------------------------- */
-
-static struct hf_slice column_slice(sqlite3_stmt *st, int i)
-{
-    const void *bytes = sqlite3_column_blob(st, i);
-
-    return hf_slice(bytes, (size_t)sqlite3_column_bytes(st, i));
-}
 
 /* Returns false if the steps that insert the broker's rows would exceed bytes_max. */
 static bool save_broker_rows(struct hf_writer *w, uint64_t bytes_max, struct hf_buf *steps)
@@ -95,6 +89,7 @@ static void begin(struct hf_writer *w)
         run(w, STMT_DUE_CLEAR);
         run(w, STMT_DROPPED_CLEAR); /* their tree nodes are among those that the clear frees */
     }
+    writer_plan_runs(w);
     steps_run(&w->c, &w->gen.steps);
     w->n_free = w->gen.rows.n == 0 ? FREED_ALONE : FREED_FOR_ONE_MADE * w->gen.nodes_made + FREED_MIN;
     if (!w->has_garbage)
@@ -273,6 +268,16 @@ void hf_writer_end_soon(struct hf_writer *w)
 
 /* ---- the interface ------------------------------------------------------------------------------- */
 
+static enum phase phase_after_runs(const struct generation *g)
+{
+    return g->pages.n != 0 || g->pages.has_garbage ? PHASE_PAGES : PHASE_FREE;
+}
+
+static enum phase phase_after_rows(const struct generation *g)
+{
+    return g->runs.entries.n != 0 || g->runs.before->n_runs != 0 ? PHASE_RUNS : phase_after_runs(g);
+}
+
 static enum hf_written work(struct hf_writer *w, uint64_t n_max)
 {
     switch (w->phase) {
@@ -280,12 +285,21 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
         break;
     case PHASE_BEGIN:
         begin(w);
-        w->phase = PHASE_ROWS;
+        w->phase = w->gen.runs.n_to_merge != 0 ? PHASE_MERGE : PHASE_ROWS;
+        break;
+    case PHASE_MERGE:
+        if (writer_merge_runs(w, n_max))
+            w->phase = PHASE_ROWS;
+        writer_note_progress(w);
         break;
     case PHASE_ROWS:
         writer_put_rows(w, n_max);
         if (w->next == w->gen.rows.n)
-            w->phase = w->gen.pages.n != 0 || w->gen.pages.has_garbage ? PHASE_PAGES : PHASE_FREE;
+            w->phase = phase_after_rows(&w->gen);
+        break;
+    case PHASE_RUNS:
+        if (writer_put_runs(w, n_max))
+            w->phase = phase_after_runs(&w->gen);
         break;
     case PHASE_PAGES:
         if (writer_put_pages(w, n_max))
@@ -383,6 +397,7 @@ void generation_free(struct generation *g)
     for (uint32_t i = g->pages.n_settled; i < g->pages.n; i++)
         hf_free(g->pages.at[i]);
     hf_free(g->pages.at);
+    run_generation_free(&g->runs);
     hf_buf_free(&g->steps);
     hf_buf_free(&g->configuration);
     memset(g, 0, sizeof *g);
@@ -398,6 +413,7 @@ void hf_writer_free(struct hf_writer *w)
         sqlite3_db_config(w->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     connection_close(&w->c);
     generation_free(&w->gen);
+    runs_free(&w->runs);
     hf_buf_free(&w->leaf);
     hf_free(w->path);
     hf_free(w);

@@ -5,7 +5,7 @@
 #include "base/stats.h"
 #include "disk/connection.h"
 #include "disk/page.h"
-#include "disk/row.h"
+#include "disk/run_write.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -19,6 +19,7 @@ struct generation {
     struct row_vec rows;
     uint32_t n_settled;
     struct page_generation pages;
+    struct run_generation runs;
     struct hf_buf steps;
     bool is_cleared; /* delete all stored keys first */
     uint64_t nodes_made, last_dropped;
@@ -27,12 +28,27 @@ struct generation {
     uint64_t keys_expiring, key_seed;
 };
 
-enum phase { PHASE_IDLE, PHASE_BEGIN, PHASE_ROWS, PHASE_PAGES, PHASE_FREE, PHASE_COMMIT, PHASE_CHECKPOINT, PHASE_CUT };
+enum phase {
+    PHASE_IDLE,
+    PHASE_BEGIN,
+    PHASE_MERGE,
+    PHASE_ROWS,
+    PHASE_RUNS,
+    PHASE_PAGES,
+    PHASE_FREE,
+    PHASE_COMMIT,
+    PHASE_CHECKPOINT,
+    PHASE_CUT
+};
 
 struct hf_writer {
     struct connection c;
     char *path;
     struct generation gen;
+    struct run_index runs; /* changed by the state thread; see runs.h */
+    /* Reports the changes of keys that SQLite's update hook does not see. May be NULL. */
+    void (*on_run_entry)(void *data, int64_t rowid);
+    void *on_run_entry_data;
     enum phase phase;
     bool is_committed; /* the generation is committed but not settled yet */
     bool is_retry;     /* its transaction was rolled back, so rowids may be wrong */
@@ -59,7 +75,7 @@ struct hf_writer {
     struct {
         struct hf_histogram *commit_us, *writeback_us, *checkpoint_us;
         struct hf_gauge *wal_bytes, *database_bytes;
-        struct hf_counter *rows_written;
+        struct hf_counter *rows_written, *rows_merged;
     } stats;
 };
 
@@ -67,10 +83,11 @@ struct hf_writer {
 int writer_open(struct refusal *r, struct hf_writer *w, const struct hf_store_config *config);
 /* Prepares the writer's statements. Call it after the feature level has been checked. */
 int writer_prepare(const struct refusal *r, struct hf_writer *w);
-/* Opens the connection that the state thread reads with. It becomes r->db, and must be closed even after an error. */
-int reader_open(struct refusal *r, struct connection *c, const struct hf_store_config *config);
+/* Opens the connection that the state thread reads with. It becomes r->db, and must be closed even after an error.
+ * `runs` may be NULL if it reads no keys. */
+int reader_open(struct refusal *r, struct connection *c, struct run_index *runs, const struct hf_store_config *config);
 /* The same on r->db, a connection to a closed file, which c takes over even after an error. */
-int reader_adopt(const struct refusal *r, struct connection *c);
+int reader_adopt(const struct refusal *r, struct connection *c, struct run_index *runs);
 /* After a rewrite: connects the writer, which has no connection, and *reader to config->path. That file has the rows
  * of the writer's last commit and no WAL. *reader must be closed even after an error. */
 int writer_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct vfs_prints *prints,

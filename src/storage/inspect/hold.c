@@ -32,8 +32,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HOLD_CACHE_KIB  512
-#define HOLD_ATTEMPTS   20 /* with a pause before each but the first few */
+#define HOLD_CACHE_KIB  2048 /* a scan reads up to 300 sorted runs side by side */
+#define HOLD_ATTEMPTS   20   /* with a pause before each but the first few */
 #define HOLD_QUICK      3
 #define HOLD_PAUSE_MS   10
 #define HOLD_WAIT_MS    60000 /* for a checkpoint of the store, which may write a GiB */

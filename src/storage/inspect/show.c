@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/open.h"
 #include "dialect/dialect.h"
+#include "disk/runs.h"
 #include "store/settings.h"
 #include "store/verify.h"
 
@@ -189,8 +190,11 @@ static int read_facts(struct hf_show *s, const struct refusal *r, uint32_t level
 
 static int prepare_tables(struct hf_show *s, const struct refusal *r)
 {
-    int rc = show_create_tables(s);
+    int rc, err = run_view_open(r, &s->keys);
 
+    if (err != 0)
+        return err;
+    rc = show_create_tables(s);
     if (rc != SQLITE_OK)
         return disk_refuse_sqlite(r, rc, "cannot read the state database");
     show_restrict(s, true);

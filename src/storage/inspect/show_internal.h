@@ -25,6 +25,7 @@ struct hf_show {
     uint64_t key_seed;
     int numbers[HF_DATABASES_MAX]; /* the database number in each place; -1 = its keys are being deleted */
     int64_t wall_offset_ms;
+    const char *keys;  /* from run_view_open */
     bool has_leases;   /* the file has the table `leases` */
     bool is_refused;   /* the statement being prepared is not read-only */
     int fd, wal_fd;    /* to detect changes; wal_fd -1 = no WAL */

@@ -529,11 +529,11 @@ static int prepare_rows(struct show_cursor *c, int plan)
     hf_buf_printf(&sql,
                   "SELECT key, type & 15, version, expires_at, %s, length(value), %s, "
                   "CASE WHEN " SQL_IS_BROKER_ROW " THEN 16 ELSE type >> 4 END "
-                  "FROM main.keys AS k NOT INDEXED",
+                  "FROM %s AS k NOT INDEXED",
                   c->show->has_leases ? "CASE WHEN expires_at < 0 THEN "
                                         "(SELECT l.expires_at FROM main.leases AS l WHERE l.id = -k.expires_at) END"
                                       : "NULL",
-                  value);
+                  value, c->show->keys);
     if (plan & PLAN_KEY)
         hf_buf_printf(&sql, " WHERE slot BETWEEN ?1 AND ?2 AND key = ?3");
     if (types)

@@ -133,6 +133,41 @@ static void go_to(struct place *p, int64_t rowid)
     step(p);
 }
 
+static void keep(struct hf_store *s, struct row *r)
+{
+    hf_counter_add(s->stats.misses, 1);
+    cache_insert(&s->cache, r);
+    store_make_room(s, r);
+}
+
+/* Returns false if no sorted run has the scan position. Otherwise caches the key's row, if that is the one in the run.
+ */
+static bool take_from_run(struct place *p, uint64_t hash, struct hf_slice key, int64_t first)
+{
+    struct hf_store *s = p->s;
+    uint64_t block = runs_find(&s->writer->runs, first);
+    sqlite3_stmt *st = block != 0 && !run_is_deleted(block) ? store_stmt(s, STMT_BLOCK) : NULL;
+    struct run_row row;
+    bool is_lost;
+    int rc;
+
+    if (!st)
+        return block != 0;
+    warm_never_wait();
+    rc = run_row_read(st, block, first, &row);
+    is_lost = warm_wait_again() && rc != SQLITE_OK;
+    if (rc == SQLITE_OK && hf_slice_eq(row.key, key))
+        keep(s, store_row_from_run(&row, hash));
+    if (rc != SQLITE_OK && !is_lost)
+        store_poison(s, rc, "cannot read a sorted run");
+    sqlite3_reset(st);
+    if (is_lost) {
+        end(p);
+        s->is_reading = !sqlite3_get_autocommit(s->c.db);
+    }
+    return true;
+}
+
 /* Searches the rows of a scan position for the key, and caches its row unless it is too large. */
 static void take(struct place *p, uint64_t hash, struct hf_slice key, int64_t last)
 {
@@ -145,9 +180,7 @@ static void take(struct place *p, uint64_t hash, struct hf_slice key, int64_t la
                 row_free(r);
                 return;
             }
-            hf_counter_add(p->s->stats.misses, 1);
-            cache_insert(&p->s->cache, r);
-            store_make_room(p->s, r);
+            keep(p->s, r);
             return;
         }
         p->from = p->rowid + 1;
@@ -180,7 +213,7 @@ void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
 
         if (is_ending && atomic_load_explicit(is_ending, memory_order_relaxed))
             break;
-        if (cache_find(&s->cache, hash, key) || filter_is_absent(s, hash))
+        if (cache_find(&s->cache, hash, key) || filter_is_absent(s, hash) || take_from_run(&place, hash, key, first))
             continue;
         go_to(&place, first);
         if (place.is_lost)

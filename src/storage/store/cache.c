@@ -403,7 +403,7 @@ void cache_settle(struct row_cache *c, struct row *r)
         row_free(r);
     } else {
         r->generation = 0;
-        r->is_indexed = row_expires(r) != 0;
+        r->needs_table = row_needs_table(r);
         r->due_at = row_due(r);
         heaps_remove(c, r);
         if (!r->present || r->size > STORE_CLEAN_ROW_MAX || row_is_patch(r))
@@ -436,11 +436,11 @@ struct row *row_copy(const struct row_cache *c, const struct row *r, uint64_t va
     copy->is_node = r->is_node;
     if (!row_is_frozen(c, r) || r->is_node) {
         copy->rowid = r->is_node ? (int64_t)hf_load_u64(r->canon + CANON_HEADER) : r->rowid;
-        copy->is_indexed = !r->is_node && r->is_indexed;
+        copy->needs_table = !r->is_node && r->needs_table;
         copy->due_at = r->is_node ? 0 : r->due_at;
     } else {
         copy->rowid = ROWID_UNKNOWN; /* even if deleted: the database has the row until the deletion is written */
-        copy->is_indexed = r->present && row_expires(r) != 0;
+        copy->needs_table = row_needs_table(r);
         copy->due_at = row_due(r);
     }
     memcpy(copy->canon, r->canon, CANON_HEADER + (size_t)row_key_len(r) + kept);

@@ -37,7 +37,7 @@ uint64_t hf_store_memory_max(const struct hf_store *s)
 
 bool hf_store_has_garbage(const struct hf_store *s)
 {
-    return s->has_garbage || pages_have_garbage(&s->pages);
+    return s->has_garbage || s->runs.has_garbage || pages_have_garbage(&s->pages);
 }
 
 struct hf_writer *hf_store_writer(struct hf_store *s)
@@ -95,6 +95,7 @@ bool hf_store_freeze(struct hf_store *s)
     cache_freeze(&s->broker, &g->rows);
     pages_freeze(s, &g->pages);
     dropped_forget_new(s);
+    g->runs.limits = store_run_limits(s);
     g->n_settled = 0;
     g->is_cleared = s->is_cleared;
     s->is_cleared = false;
@@ -128,6 +129,8 @@ bool hf_store_settle(struct hf_store *s, uint64_t n_max)
         s->hides_below = s->is_cleared;
         s->has_garbage = w->has_garbage;
     }
+    if (g->n_settled == 0 && !store_settle_runs(s, g, n_max))
+        return false;
     expiry_settling(s);
     ahead_forget(s);
     for (; g->n_settled < g->rows.n; g->n_settled++) {

@@ -9,6 +9,7 @@
  *   ahead.c        prefetching many keys in rowid order
  *   filter.c       the Bloom filter
  *   generation.c   freezing changes for the writer, and settling them after the commit
+ *   runs.c         the limits of sorted runs, and their part of settling
  *   redo.c         writing redo files; restore.c reads them at a start
  *   settings.c     replicated settings; also offset.c, scripts.c, users.c and subscribers.c
  *   databases.c    the places of the numbered databases
@@ -165,6 +166,16 @@ struct redo {
     uint64_t bytes_more;                              /* extra size allowed for the next piece */
 };
 
+/* See runs.c. The index belongs to the writer, which may outlive the store. */
+struct store_runs {
+    uint64_t keys_min, rows_min;      /* of a state, and of a generation, that has runs */
+    uint64_t free_bytes, spare_bytes; /* on the disk; spare_bytes 0 = no run is written */
+    uint64_t n_entries, n_pages;      /* of all stored runs */
+    uint64_t memory_bytes;            /* of the index */
+    bool freezes_early;               /* the last generation would have gained nothing from growing */
+    bool has_garbage;                 /* a generation without rows would merge or delete some */
+};
+
 struct hf_store {
     uint64_t key_seed; /* seed of the key hash: replicated, secret, set by the first log entry */
     struct connection c;
@@ -198,6 +209,7 @@ struct hf_store {
     struct hf_buf absent_key;
     struct ahead ahead;
     struct filter filter;
+    struct store_runs runs;
     struct changes changes;
     const struct hf_store_watch *watch; /* borrowed; may be NULL */
     struct hf_usage *usage;             /* borrowed; may be NULL */
@@ -240,7 +252,7 @@ struct hf_store {
     uint64_t due_lease; /* the lease that due_lease_keys refers to; 0 = none */
 
     struct {
-        struct hf_gauge *dirty_bytes, *cache_bytes, *cache_rows, *reusable_bytes, *keys;
+        struct hf_gauge *dirty_bytes, *cache_bytes, *cache_rows, *reusable_bytes, *run_bytes, *keys;
         struct hf_counter *hits, *misses, *expired, *evicted;
     } stats;
 };
@@ -323,6 +335,7 @@ uint64_t filter_bytes(const struct filter *f);
 void filter_free(struct filter *f);
 /* Creates a row from a statement whose columns are `slot`, `type`, `version`, `expires_at` and `value`. */
 struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_slice key);
+struct row *store_row_from_run(const struct run_row *from, uint64_t hash);
 /* Evicts clean rows until the cache is within its limit or none are left. */
 void store_make_room(struct hf_store *s, const struct row *keep);
 void store_update_gauges(struct hf_store *s);
@@ -335,6 +348,14 @@ void generation_freeze_tables(struct hf_store *s);
 void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted);
 /* Ends the file. Call it after the steps are taken and before the rows are frozen. */
 void redo_freeze(struct hf_store *s);
+
+/* runs.c */
+int store_load_runs(const struct refusal *r, struct hf_store *s);
+/* After the rewrite, whose file has no runs. */
+void store_forget_runs(struct hf_store *s);
+struct run_limits store_run_limits(const struct hf_store *s);
+/* Adds about n_max entries to the index, before any row is settled. Returns true when it has all. */
+bool store_settle_runs(struct hf_store *s, struct generation *gen, uint64_t n_max);
 
 /* ---- changes.c ------------------------------------------------------------------------------------------ */
 

@@ -1,5 +1,5 @@
-/* open.c: opens and closes a store, and loads the small tables into memory. No large table is read in full, so the time
- * to open does not depend on the size of the state. */
+/* open.c: opens and closes a store, and loads the small tables into memory. Of the large tables, only the entries of
+ * the sorted runs are read in full, and the memory limits their number. */
 #include "store/internal.h"
 #include "store/tree_check.h"
 #include "store/verify.h"
@@ -137,7 +137,9 @@ static int open_database(struct refusal *r, struct hf_store *s, const struct hf_
         err = read_trees(r, s);
     if (err == 0)
         err = read_databases(r, s);
-    return err == 0 ? reader_open(r, &s->c, config) : err;
+    if (err == 0)
+        err = store_load_runs(r, s);
+    return err == 0 ? reader_open(r, &s->c, &s->writer->runs, config) : err;
 }
 
 static void register_stats(struct hf_store *s, struct hf_stats *st)
@@ -162,6 +164,9 @@ static void register_stats(struct hf_store *s, struct hf_stats *st)
     s->stats.expired = hf_stats_counter(st, "keyspace_expired_total", NULL, "Keys deleted because they expired");
     s->stats.evicted = hf_stats_counter(st, "keyspace_evicted_total", NULL, "Keys deleted because of maxmemory");
     w->stats.rows_written = hf_stats_counter(st, "store_rows_written_total", NULL, "Rows written to the database");
+    w->stats.rows_merged =
+        hf_stats_counter(st, "store_rows_merged_total", NULL, "Rows merged from sorted runs into the table of keys");
+    s->stats.run_bytes = hf_stats_gauge(st, "store_run_bytes", NULL, "Space of sorted runs in the state database");
 }
 
 /* Frees everything except the writer. */
@@ -226,8 +231,10 @@ static struct hf_store *new_store(const struct hf_store_config *config, struct h
 int store_open_closed(const struct refusal *r, struct hf_store **out)
 {
     struct hf_store *s = new_store(&(struct hf_store_config){.path = r->path, .memory_max = CLOSED_MEMORY_BYTES}, NULL);
-    int err = reader_adopt(r, &s->c);
+    int err = reader_adopt(r, &s->c, &s->writer->runs);
 
+    if (err == 0)
+        err = store_load_runs(r, s);
     if (err == 0)
         err = store_read_tables(r, s);
     if (err == 0)

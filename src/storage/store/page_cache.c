@@ -363,7 +363,7 @@ static struct page_reader *take_reader(struct hf_pages *p)
     reader = hf_calloc(1, sizeof *reader);
     reader->c.path = p->path;
     r = (struct refusal){p->path, NULL, true, reader->c.err_text, sizeof reader->c.err_text};
-    reader->c.err = reader_open(&r, &reader->c, &config);
+    reader->c.err = reader_open(&r, &reader->c, NULL, &config);
     return reader;
 }
 

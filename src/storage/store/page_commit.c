@@ -122,7 +122,7 @@ void pages_rest(struct hf_store *s)
             least(bytes + s->memory_max / GROWTH_SHARE, held > half ? least(held, half + half / 2) : half);
         store_make_room(s, NULL);
     }
-    bytes = s->cache.bytes + s->broker.bytes - CACHE_EMPTY_BYTES + filter_bytes(&s->filter);
+    bytes = s->cache.bytes + s->broker.bytes - CACHE_EMPTY_BYTES + filter_bytes(&s->filter) + s->runs.memory_bytes;
     atomic_store_explicit(&p->bytes_max, s->memory_max - least(bytes, s->memory_max), memory_order_relaxed);
     pages_trim(p);
     hf_gauge_set(t->stats.cache_bytes, (int64_t)(p->n_allocated * sizeof(struct page)));

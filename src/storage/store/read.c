@@ -52,6 +52,14 @@ static bool reads_broker(const struct hf_store *s, enum stmt which)
            (which == STMT_GET || which == STMT_PEEK || which == STMT_SCAN || which == STMT_NODE);
 }
 
+/* The view is slower than the table, so it is used only while there are runs. */
+static enum stmt with_runs(const struct hf_store *s, enum stmt which)
+{
+    if (which < STMT_SCAN || which > STMT_FILTER || s->writer->runs.n_entries == 0)
+        return which;
+    return (enum stmt)(which - STMT_SCAN + STMT_VIEW_SCAN);
+}
+
 sqlite3_stmt *store_stmt(struct hf_store *s, enum stmt which)
 {
     if (s->err != 0 || (s->hides_below && which != STMT_PAGE && !reads_broker(s, which)))
@@ -60,7 +68,7 @@ sqlite3_stmt *store_stmt(struct hf_store *s, enum stmt which)
         store_step(s, STMT_READ);
         s->is_reading = s->err == 0;
     }
-    return connection_stmt(&s->c, which);
+    return connection_stmt(&s->c, with_runs(s, which));
 }
 
 void hf_store_rest(struct hf_store *s)
@@ -77,7 +85,7 @@ void hf_store_rest(struct hf_store *s)
 
 bool store_step(struct hf_store *s, enum stmt which)
 {
-    bool is_row = s->err == 0 && connection_step(&s->c, which);
+    bool is_row = s->err == 0 && connection_step(&s->c, with_runs(s, which));
 
     take_error(s);
     return is_row;
@@ -85,38 +93,55 @@ bool store_step(struct hf_store *s, enum stmt which)
 
 void store_done(struct hf_store *s, enum stmt which)
 {
-    connection_done(&s->c, which);
+    connection_done(&s->c, with_runs(s, which));
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_slice key)
+static struct row *make_row(const struct run_row *from, uint64_t hash, int64_t expires)
 {
-    const void *value = sqlite3_column_blob(st, 4);
-    uint32_t value_len = (uint32_t)sqlite3_column_bytes(st, 4);
-    struct row *r = row_new(hash, key, value_len);
+    struct row *r = row_new(hash, from->key, (uint32_t)from->value.len);
 
-    r->rowid = sqlite3_column_int64(st, 0);
-    r->is_indexed = sqlite3_column_int64(st, 3) != 0;
-    hf_store_u64(r->canon, (uint64_t)sqlite3_column_int64(st, 2));
-    hf_store_u64(r->canon + 8, (uint64_t)sqlite3_column_int64(st, 3));
-    r->canon[20] = (uint8_t)sqlite3_column_int(st, 1);
-    r->value_len = value_len;
-    if (value_len != 0)
-        memcpy(r->canon + CANON_HEADER + key.len, value, value_len);
+    r->rowid = from->rowid;
+    hf_store_u64(r->canon, from->version);
+    hf_store_u64(r->canon + 8, (uint64_t)expires);
+    r->canon[20] = from->type;
+    r->value_len = (uint32_t)from->value.len;
+    if (r->value_len != 0)
+        memcpy(r->canon + CANON_HEADER + from->key.len, from->value.ptr, r->value_len);
     r->present = true;
+    r->needs_table = row_needs_table(r);
     r->due_at = row_due(r);
     return r;
+}
+
+struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_slice key)
+{
+    struct run_row from = {sqlite3_column_int64(st, 0), (uint64_t)sqlite3_column_int64(st, 2),
+                           (uint8_t)sqlite3_column_int(st, 1), key, column_slice(st, 4)};
+
+    return make_row(&from, hash, sqlite3_column_int64(st, 3));
+}
+
+struct row *store_row_from_run(const struct run_row *from, uint64_t hash)
+{
+    return make_row(from, hash, 0);
 }
 
 struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
 {
     sqlite3_stmt *st = store_stmt(s, STMT_GET);
     int64_t first = store_first_rowid(s, hash);
+    struct run_row in_run;
     struct row *r = NULL;
 
     if (!st)
         return NULL;
+    if (runs_get(&s->writer->runs, &s->c, STMT_BLOCK, &first, key, &in_run)) {
+        r = store_row_from_run(&in_run, hash);
+        store_done(s, STMT_BLOCK);
+        return r;
+    }
     sqlite3_bind_int64(st, 1, first);
     sqlite3_bind_int64(st, 2, first | (int64_t)STORE_ORDINAL_MAX);
     bind_slice(st, 3, key);
@@ -146,7 +171,8 @@ static uint64_t broker_bytes(const struct hf_store *s)
 
 void store_make_room(struct hf_store *s, const struct row *keep)
 {
-    uint64_t bytes_max = s->memory_max - filter_bytes(&s->filter) - s->pages.claimed_bytes, n_vain = 0;
+    uint64_t bytes_max = s->memory_max - filter_bytes(&s->filter) - s->runs.memory_bytes - s->pages.claimed_bytes;
+    uint64_t n_vain = 0;
 
     while (s->cache.bytes + broker_bytes(s) > bytes_max) {
         struct row_cache *c = clean_bytes(&s->broker) > clean_bytes(&s->cache) ? &s->broker : &s->cache;

@@ -9,6 +9,7 @@
 #define PIECES_IN_FIRST 32u   /* a piece is due when rows_min / this many rows are not saved */
 #define PIECE_BYTES_ROW 8u    /* a piece has about rows_min * this many bytes: 1 MiB by default */
 #define PIECE_BYTES_MIN 256u
+#define LAG_FACTOR      4u
 #define LAST_FACTOR     8u
 #define ENTRY_FACTOR    4u  /* a small row is up to this many times as large as the command that wrote it */
 #define MORE_SHARE      32u /* of the memory, for the largest piece */
@@ -90,9 +91,10 @@ void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted)
     r->tables_saved = s->table_steps.len;
 }
 
+/* Changes that go to sorted runs are frozen at rows_min, and need a file only if the writer lags. */
 static bool has_many_rows(const struct hf_store *s)
 {
-    return store_changed_rows(s) >= s->redo.rows_min;
+    return store_changed_rows(s) >= (uint64_t)s->redo.rows_min * (s->runs.freezes_early ? LAG_FACTOR : 1);
 }
 
 void redo_freeze(struct hf_store *s)
@@ -162,7 +164,7 @@ void hf_store_redo_keep_up(struct hf_store *s, uint64_t entry_bytes)
 
 static void put_row(struct hf_buf *out, const struct row *r)
 {
-    hf_buf_put_u8(out, (uint8_t)((r->present ? REDO_ROW_PRESENT : 0) | (r->is_indexed ? REDO_ROW_INDEXED : 0) |
+    hf_buf_put_u8(out, (uint8_t)((r->present ? REDO_ROW_PRESENT : 0) | (r->needs_table ? REDO_ROW_NEEDS_TABLE : 0) |
                                  (r->is_node ? REDO_ROW_NODE : 0)));
     hf_buf_put_u64(out, r->hash);
     hf_buf_put_u64(out, (uint64_t)r->rowid);

@@ -26,7 +26,7 @@
 #define REDO_HEADER_BYTES 12u
 
 enum { REDO_IS_POINT = 1, REDO_BASE_IS_COMMITTED = 2 };
-enum { REDO_ROW_PRESENT = 1, REDO_ROW_INDEXED = 2, REDO_ROW_NODE = 4 };
+enum { REDO_ROW_PRESENT = 1, REDO_ROW_NEEDS_TABLE = 2, REDO_ROW_NODE = 4 };
 
 uint64_t redo_checksum(uint64_t seed, struct hf_slice body);
 /* Returns the small tables' part of the digest. If restoring gives a different sum, the start uses the journal. */

@@ -90,7 +90,7 @@ static bool read_row(struct restore *t, struct hf_reader *in)
     r->rowid = rowid;
     r->due_at = due_at;
     r->present = (flags & REDO_ROW_PRESENT) != 0;
-    r->is_indexed = (flags & REDO_ROW_INDEXED) != 0;
+    r->needs_table = (flags & REDO_ROW_NEEDS_TABLE) != 0;
     r->is_node = (flags & REDO_ROW_NODE) != 0;
     if (row_is_patch(r)) /* it may include changes from the previous file */
         patch_claim_all(r);
@@ -112,7 +112,7 @@ static void take_row(struct row_cache *c, struct row *r)
     }
     if (cell) {
         r->rowid = cell->row->rowid == 0 && !r->present ? ROWID_UNKNOWN : cell->row->rowid;
-        r->is_indexed = cell->row->is_indexed;
+        r->needs_table = cell->row->needs_table;
         r->due_at = cell->row->due_at;
     }
     cache_replace(c, cell, r);

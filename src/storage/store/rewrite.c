@@ -3,7 +3,7 @@
  * SQLite's update hook on the writer's connection reports each changed row of `keys`, `nodes` and `pages`. Those that
  * the copy has passed are noted and copied again before the copy goes on, so the new file equals the old one up to the
  * copy's position whenever nothing is noted (R61). FLUSHALL deletes rows without the hook, and makes the rewrite start
- * over.
+ * over. Keys are read with the sorted runs applied, so their entries count as changes, and their merge does not.
  *
  * Deleted collections are not copied: the rewrite waits until the writer has freed those that were in table `dropped`
  * at its start. */
@@ -173,7 +173,7 @@ static void note_change(void *data, int operation, const char *database, const c
         rw->n_owed++;
         rw->is_cleared = rw->is_cleared || rw->w->gen.is_cleared;
     }
-    if (part == COPY_NODES && strcmp(table, "nodes") != 0)
+    if (rw->w->phase == PHASE_MERGE || (part == COPY_NODES && strcmp(table, "nodes") != 0))
         return;
     if (operation == SQLITE_INSERT || rw->copier.part >= COPY_TABLES) /* an update may add an entry to an index */
         rw->n_owed += ROWS_OWED;
@@ -183,6 +183,11 @@ static void note_change(void *data, int operation, const char *database, const c
         widen_ranges(c, rw->config.changed_max / 2);
     ids_add(&c->ids, id >> c->shift);
     c->is_sorted = false;
+}
+
+static void note_run_entry(void *data, int64_t rowid)
+{
+    note_change(data, SQLITE_INSERT, "main", "keys", rowid);
 }
 
 static int copy_changes(struct hf_rewrite *rw, enum copy_part part, int64_t *n_left)
@@ -213,8 +218,10 @@ static bool has_changes(const struct hf_rewrite *rw)
 
 static void stop_copying(struct hf_rewrite *rw)
 {
-    if (rw->stage != STAGE_REMOVE)
+    if (rw->stage != STAGE_REMOVE) {
         sqlite3_update_hook(rw->w->c.db, NULL, NULL);
+        rw->w->on_run_entry = NULL;
+    }
     copier_close(&rw->copier);
     for (enum copy_part part = COPY_KEYS; part < COPY_TABLES; part++)
         forget_changes(&rw->changed[part], part);
@@ -287,10 +294,12 @@ static enum hf_rewrite_next begin_copy(struct hf_rewrite *rw)
     if (rw->err == 0)
         rw->err = reserve_disk(rw, &usage);
     if (rw->err == 0)
-        rw->err = copier_open(&rw->copier, &r, rw->new_path, rw->vfs,
+        rw->err = copier_open(&rw->copier, &r, RUN_VIEW, rw->new_path, rw->vfs,
                               usage.has_checksums || usage.level >= rw->config.checksums_level);
     rw->stage = STAGE_COPY;
     sqlite3_update_hook(r.db, note_change, rw);
+    rw->w->on_run_entry = note_run_entry;
+    rw->w->on_run_entry_data = rw;
     return HF_REWRITE_STEP;
 }
 
@@ -407,6 +416,7 @@ void hf_store_adopt(struct hf_store *s, struct hf_rewrite_reader *reader)
     *reader = old;
     pages_set_database(s->pages.shared, s->path, s->pages.vfs, NULL);
     hf_rewrite_reader_free(reader);
+    store_forget_runs(s);
     hf_store_measure(s);
 }
 

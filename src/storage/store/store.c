@@ -320,8 +320,9 @@ bool hf_store_get(struct hf_store *s, struct hf_slice key, struct hf_row *row)
 
 static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct hf_row *row)
 {
-    uint64_t group = hash_group(hash, store_group_bits(s, s->selected));
+    int64_t first = store_first_rowid(s, hash);
     struct cell *cell = cache_find(store_cache(s), hash, key);
+    struct run_row in_run;
     sqlite3_stmt *st;
     bool found;
 
@@ -340,8 +341,14 @@ static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct 
     st = store_stmt(s, STMT_PEEK);
     if (!st)
         return false;
-    sqlite3_bind_int64(st, 1, rowid_at(s->selected, group, 0));
-    sqlite3_bind_int64(st, 2, rowid_at(s->selected, group, STORE_ORDINAL_MAX));
+    if (runs_get(&s->writer->runs, &s->c, STMT_BLOCK, &first, key, &in_run)) {
+        row->type = type_shown((enum hf_type)(in_run.type & TYPE_MASK));
+        row->version = in_run.version;
+        store_done(s, STMT_BLOCK);
+        return true;
+    }
+    sqlite3_bind_int64(st, 1, first);
+    sqlite3_bind_int64(st, 2, first | STORE_ORDINAL_MAX);
     bind_slice(st, 3, key);
     found = store_step(s, STMT_PEEK);
     if (found) {

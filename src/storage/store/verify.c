@@ -7,7 +7,7 @@
 #include "store/tree_check.h"
 
 #include "base/mem.h"
-#include "disk/row.h"
+#include "disk/runs.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -78,6 +78,7 @@ int store_read_info(const struct refusal *r, struct hf_store_info *info)
 
 struct verify {
     const struct refusal *r;
+    const char *keys; /* from run_view_open */
     bool (*progress)(void *data, uint64_t done, uint64_t total);
     void *data;
     uint64_t total;
@@ -170,11 +171,11 @@ static int check_rows(struct verify *v, const struct facts *facts, int64_t first
     sqlite3_stmt *st = NULL;
     uint64_t n = 0;
     int err = 0;
-    int rc = sqlite3_prepare_v2(v->r->db,
-                                "SELECT slot, type, version, expires_at, key, value FROM keys NOT INDEXED "
-                                "WHERE slot BETWEEN ?1 AND ?2",
-                                -1, &st, NULL);
+    char *sql = hf_asprintf(
+        "SELECT slot, type, version, expires_at, key, value FROM %s NOT INDEXED WHERE slot BETWEEN ?1 AND ?2", v->keys);
+    int rc = sqlite3_prepare_v2(v->r->db, sql, -1, &st, NULL);
 
+    hf_free(sql);
     if (rc == SQLITE_OK) {
         sqlite3_bind_int64(st, 1, first);
         sqlite3_bind_int64(st, 2, last);
@@ -323,6 +324,8 @@ static int check_content(struct verify *v, const struct file_state *f)
     int err = trees_start(v->r, f->facts.key_seed, &v->trees);
 
     if (err == 0)
+        err = run_view_open(v->r, &v->keys);
+    if (err == 0)
         err = check_rows(v, &f->facts, INT64_MIN, INT64_MAX);
     if (err == 0)
         err = check_nodes(v, INT64_MIN, INT64_MAX - 1);
@@ -419,6 +422,17 @@ void hf_store_digest_free(struct hf_store_digest *d)
     hf_free(d);
 }
 
+static int find_other_places(const struct refusal *r, const char *keys, bool *has_others)
+{
+    char *sql = hf_asprintf("SELECT slot FROM %s ORDER BY slot LIMIT 1", keys);
+    int64_t least_rowid = 0;
+    int rc = disk_query_int(r->db, sql, &least_rowid);
+
+    hf_free(sql);
+    *has_others = least_rowid < 0;
+    return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read table keys");
+}
+
 /* All shares have the same number of positions in each database, and thus about the same number of rows. */
 static int check_share(struct verify *v, const struct facts *facts, unsigned share, bool has_others)
 {
@@ -464,20 +478,24 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
     struct file_state state = {0};
     struct hf_store_info info = {0};
     unsigned share = 0;
-    int64_t least_rowid = 0;
+    bool has_others = false;
+    const char *keys = NULL;
     int err = disk_open_closed(&r, d->vfs);
 
     if (err == 0)
         err = read_state(&r, &state, &info);
-    if (err == 0 && disk_query_int(r.db, "SELECT min(slot) FROM keys", &least_rowid) != SQLITE_OK)
-        err = disk_refuse_sqlite(&r, sqlite3_errcode(r.db), "cannot read table keys");
+    if (err == 0)
+        err = run_view_open(&r, &keys);
+    if (err == 0)
+        err = find_other_places(&r, keys, &has_others);
     while (err == 0 && (share = atomic_fetch_add(&d->next_share, 1)) < SHARES) {
-        struct verify v = {.r = &r, .progress = tell, .data = &w, .total = info.meta.keys + info.broker_rows};
+        struct verify v = {
+            .r = &r, .keys = keys, .progress = tell, .data = &w, .total = info.meta.keys + info.broker_rows};
 
         w.told = 0;
         err = trees_start(&r, state.facts.key_seed, &v.trees);
         if (err == 0)
-            err = check_share(&v, &state.facts, share, least_rowid < 0);
+            err = check_share(&v, &state.facts, share, has_others);
         if (err == 0)
             err = check_nodes(&v, first_node(&v, share), first_node(&v, share + 1) - 1);
         if (err == 0)

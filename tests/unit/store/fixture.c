@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "store/internal.h"
+#include "store/runs.h"
 #include "store/size.h"
 
 #include <sqlite3.h>
@@ -23,6 +24,7 @@ void make_dir(void)
     strcpy(dir, access("/dev/shm", W_OK) == 0 ? "/dev/shm/hf-store-XXXXXX" : "/tmp/hf-store-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
     hf_log_silence(true);
+    uses_runs = false;
 }
 
 const char *path_of(const char *name)
@@ -77,6 +79,14 @@ void copy_file(const char *from, const char *to)
     fclose(out);
 }
 
+bool uses_runs;
+
+void allow_runs(struct hf_store *s)
+{
+    hf_store_allow_runs(s, UINT64_MAX, 0);
+    s->runs.keys_min = s->runs.rows_min = 0;
+}
+
 struct hf_store *open_with(const char *name, uint64_t memory_max)
 {
     char why[512] = "";
@@ -86,6 +96,8 @@ struct hf_store *open_with(const char *name, uint64_t memory_max)
     int rc = hf_store_open(&config, NULL, &s, why, sizeof why);
 
     ck_assert_msg(rc == 0, "%s", why);
+    if (uses_runs)
+        allow_runs(s);
     return s;
 }
 
@@ -257,6 +269,7 @@ struct hf_store *run_history(const struct history *h, uint64_t seed)
     uint64_t known = 0, frozen = 0, committed = 0, index;
     struct hf_prng p;
 
+    uses_runs = seed % 2 == 1; /* from the first restart on */
     hf_prng_seed(&p, seed + 76);
     s->redo.rows_min = redo_rows_min;
     while ((index = hf_store_meta(s)->applied_index) < h->entries) {

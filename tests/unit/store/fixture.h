@@ -21,6 +21,9 @@ uint64_t file_size(const char *name); /* 0 if it does not exist */
 /* Returns DIR/name; the last four results stay valid. */
 const char *path_of(const char *name);
 
+/* Makes the store write sorted runs, however small it is. open_with does so if the test has set uses_runs. */
+void allow_runs(struct hf_store *s);
+extern bool uses_runs;
 struct hf_store *open_with(const char *name, uint64_t memory_max);
 struct hf_store *open_store(void); /* a.db */
 /* Opens and closes a.db, and returns the error code. */
@@ -90,6 +93,7 @@ Suite *suite_databases(void);
 Suite *suite_broker(void);
 Suite *suite_writer(void);
 Suite *suite_redo(void);
+Suite *suite_runs(void);
 Suite *suite_warm(void);
 Suite *suite_eviction(void);
 Suite *suite_filter(void);

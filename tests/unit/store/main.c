@@ -27,6 +27,7 @@ int main(void)
     srunner_add_suite(runner, suite_broker());
     srunner_add_suite(runner, suite_writer());
     srunner_add_suite(runner, suite_redo());
+    srunner_add_suite(runner, suite_runs());
     srunner_add_suite(runner, suite_warm());
     srunner_add_suite(runner, suite_eviction());
     srunner_add_suite(runner, suite_filter());

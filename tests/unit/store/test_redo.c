@@ -57,6 +57,7 @@ START_TEST(test_random_entries_match_the_model_after_restoring)
     struct hf_prng p;
 
     hf_prng_seed(&p, (uint64_t)_i);
+    uses_runs = _i >= 2; /* from the first restart on */
     model_init(m, (uint64_t)_i + 4800);
     hf_store_narrow_groups(s, group_bits);
     while (index_of(s) < 1500) {

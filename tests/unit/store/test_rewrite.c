@@ -242,8 +242,11 @@ START_TEST(test_r61_rows_that_change_during_a_rewrite_are_copied_again)
     hf_prng_seed(&prng, (uint64_t)_i);
     if (_i % 2 == 0)
         set_level();
+    if (_i >= 12)
+        allow_runs(s);
     for (unsigned i = 0; i < 10; i++)
         write_generation(100, false);
+    ck_assert_int_eq(s->writer->runs.n_entries != 0, _i >= 12);
     begin_rewrite(0, _i % 3 == 0 ? 4 : 0);
     while (next != HF_REWRITE_READY) {
         const char *text;
@@ -337,6 +340,25 @@ START_TEST(test_r63_deleted_collections_are_not_copied)
 }
 END_TEST
 
+START_TEST(test_a_rewrite_erases_what_sorted_runs_have_replaced)
+{
+    hf_prng_seed(&prng, 3);
+    write_generation(500, false);
+    for (unsigned i = 0; i < 3; i++) {
+        begin(s, 1);
+        put(s, "key", i < 2 ? SECRET : "last", 0);
+        end(s);
+        ck_assert_int_eq(hf_store_commit(s), 0);
+        allow_runs(s);
+    }
+    ck_assert_int_eq(query(s, "SELECT count(*) FROM keys WHERE instr(value, CAST('" SECRET "' AS BLOB))"), 1);
+    ck_assert_int_eq(query(s, "SELECT count(*) FROM run_blocks WHERE instr(bytes, CAST('" SECRET "' AS BLOB))"), 1);
+    rewrite();
+    ck_assert_int_eq(find_text(PLACED, SECRET), -1);
+    check_placed_file();
+}
+END_TEST
+
 START_TEST(test_a_rewrite_leaves_disk_space_for_writes)
 {
     struct hf_store_usage usage;
@@ -399,6 +421,7 @@ Suite *suite_rewrite(void)
     tcase_add_test(tc, test_r61_damage_of_the_old_file_gets_no_checksums);
     tcase_add_test(tc, test_r78_a_lost_write_of_the_last_step_is_reported);
     tcase_add_loop_test(tc, test_r63_deleted_collections_are_not_copied, 0, 2);
+    tcase_add_test(tc, test_a_rewrite_erases_what_sorted_runs_have_replaced);
     tcase_add_test(seeded, test_a_rewrite_leaves_disk_space_for_writes);
     tcase_add_loop_test(seeded, test_a_failed_write_of_the_new_file_leaves_the_store_alone, 0, 2);
     suite_add_tcase(suite, tc);

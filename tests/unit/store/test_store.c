@@ -63,7 +63,9 @@ static void run_model(uint64_t seed, unsigned group_bits)
     hf_prng_seed(&p, seed);
     model_init(m, seed);
     /* a: everything stays in the cache. b: nearly nothing does. */
+    uses_runs = false;
     a = open_with("a.db", 0);
+    uses_runs = seed % 3 != 0;
     b = open_with("b.db", 20000 + hf_prng_below(&p, 100000));
     if (group_bits != 0) {
         hf_store_narrow_groups(a, group_bits);

@@ -60,7 +60,7 @@ static size_t value_len(unsigned i)
     return i % 200 == 1 ? 20000 : 1000;
 }
 
-/* a.db has the keys with odd numbers. */
+/* a.db has the keys with odd numbers. The last of them are in sorted runs. */
 static void make_database(void)
 {
     static char value[20001];
@@ -76,6 +76,12 @@ static void make_database(void)
         value[value_len(i)] = '\0';
         if (i % 2)
             put(s, keys[i], value, 0);
+        if (i == KEYS * 3 / 4) {
+            end(s);
+            ck_assert_int_eq(hf_store_commit(s), 0);
+            allow_runs(s);
+            begin(s, 1);
+        }
     }
     end(s);
     hf_store_close(s);

@@ -1,0 +1,112 @@
+/* runs.c: sets the limits of the sorted runs for each generation, and updates their index after its commit. */
+#include "store/runs.h"
+#include "store/internal.h"
+
+/* Runs write less than large generations if the table has over twice the rows of such a generation. */
+#define KEYS_MIN_FACTOR 20u  /* times redo.rows_min: that limit where the journal bounds a generation ... */
+#define MEMORY_A_KEY    384u /* ... and where the memory does */
+#define SMALL_SHARE     512u /* of redo.rows_min: a smaller generation goes to the table */
+#define TABLE_SHARE     32u  /* a generation with a larger share of other rows gains from growing, ... */
+#define NEW_SHARE       4u   /* ... as does one with a larger share of new keys */
+#define MEMORY_AN_ENTRY 80u  /* the index takes an eighth of the memory at most */
+#define DISK_SHARE      4u
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void hf_store_allow_runs(struct hf_store *s, uint64_t free_bytes, uint64_t free_bytes_min)
+{
+    s->runs.keys_min = least((uint64_t)s->redo.rows_min * KEYS_MIN_FACTOR, s->memory_max / MEMORY_A_KEY);
+    s->runs.rows_min = s->redo.rows_min / SMALL_SHARE;
+    s->runs.free_bytes = free_bytes;
+    s->runs.spare_bytes = free_bytes - least(free_bytes, free_bytes_min);
+}
+
+bool hf_store_is_run_due(const struct hf_store *s)
+{
+    return s->runs.freezes_early && store_changed_rows(s) >= s->redo.rows_min;
+}
+
+/* With entries for half of the keys, a bucket has one entry for each of its rows when it is merged. */
+static uint64_t entries_max(const struct hf_store *s)
+{
+    const struct store_runs *r = &s->runs;
+    uint64_t n = least(s->meta.keys / 2, s->memory_max / MEMORY_AN_ENTRY), pages = s->writer->database_pages;
+    uint64_t reusable = (uint64_t)hf_gauge_get(s->stats.reusable_bytes) / STORE_PAGE_BYTES;
+    uint64_t other_pages = pages - least(pages, r->n_pages + reusable);
+    uint64_t pages_max =
+        least(other_pages / 2, (r->spare_bytes / STORE_PAGE_BYTES + r->n_pages + reusable) / DISK_SHARE);
+
+    if (r->spare_bytes == 0 || s->meta.keys < r->keys_min)
+        return 0;
+    return r->n_pages != 0 ? least(n, pages_max * r->n_entries / r->n_pages) : n;
+}
+
+struct run_limits store_run_limits(const struct hf_store *s)
+{
+    return (struct run_limits){.entries_max = entries_max(s),
+                               .rows_min = s->runs.rows_min,
+                               .merged_max = s->runs.free_bytes / DISK_SHARE / STORE_PAGE_BYTES};
+}
+
+static void measure(struct hf_store *s)
+{
+    const struct run_index *x = &s->writer->runs;
+
+    s->runs.n_entries = s->runs.n_pages = 0;
+    s->runs.has_garbage = false;
+    for (uint32_t i = 0; i < x->n_runs; i++) {
+        s->runs.n_entries += x->runs[i].n_entries;
+        s->runs.n_pages += x->runs[i].n_pages;
+        s->runs.has_garbage = s->runs.has_garbage || x->runs[i].merged_at <= x->cursor;
+    }
+    s->runs.memory_bytes = least(x->bytes, s->memory_max / 8); /* another node may have written them */
+    hf_gauge_set(s->stats.run_bytes, (int64_t)(s->runs.n_pages * STORE_PAGE_BYTES));
+}
+
+int store_load_runs(const struct refusal *r, struct hf_store *s)
+{
+    int err = runs_load(r, &s->writer->runs);
+
+    s->runs.free_bytes = UINT64_MAX;
+    measure(s);
+    return err;
+}
+
+void store_forget_runs(struct hf_store *s)
+{
+    runs_free(&s->writer->runs);
+    measure(s);
+}
+
+bool store_settle_runs(struct hf_store *s, struct generation *gen, uint64_t n_max)
+{
+    struct run_index *x = &s->writer->runs;
+    struct run_generation *g = &gen->runs;
+    uint64_t n_other = gen->rows.n - g->n_rows + gen->pages.n;
+
+    if (!g->is_advanced) {
+        if (gen->is_cleared)
+            runs_free(x);
+        runs_advance(x, g->cursor);
+        g->is_advanced = true;
+    }
+    for (uint64_t n = 0; g->settled_bytes < g->created.len;) {
+        struct hf_reader in =
+            hf_reader(hf_slice(g->created.data + g->settled_bytes, g->created.len - g->settled_bytes));
+        uint32_t id = hf_read_u32(&in);
+        struct hf_slice entries = hf_read_slice(&in);
+
+        if (n >= n_max)
+            return false;
+        runs_add(x, id, entries);
+        n += entries.len / 8;
+        g->settled_bytes = g->created.len - hf_reader_left(&in);
+    }
+    measure(s);
+    s->runs.has_garbage = s->runs.has_garbage || x->n_entries > g->limits.entries_max;
+    s->runs.freezes_early = g->n_rows > n_other * TABLE_SHARE && g->n_rows > g->n_new * NEW_SHARE;
+    return true;
+}
