@@ -191,6 +191,48 @@ START_TEST(test_writes_after_a_pause_do_not_wait_for_a_heartbeat)
 }
 END_TEST
 
+static void write_values(struct sim *s, struct node *leader, unsigned n, size_t bytes)
+{
+    struct load *load = hf_calloc(1, sizeof *load);
+    char *value = hf_calloc(1, bytes);
+    struct hf_slice words[] = {hf_slice_str("SET"), hf_slice_str("k"), hf_slice(value, bytes)};
+
+    load->callers[0].lane = hf_lane_open(hf_replica_dispatcher(leader->node));
+    for (unsigned i = 0; i < n; i++) {
+        send_next(load, &(struct hf_args){words, 3});
+        story_until(s, 1, load->n_busy == 0);
+    }
+    hf_lane_close(load->callers[0].lane, NULL);
+    hf_free(value);
+    hf_free(load);
+}
+
+/* The follower lacks 12 MB, which the leader's disk supplies much faster than the link carries it. */
+START_TEST(test_the_journal_is_read_no_faster_than_a_follower_receives_it)
+{
+    struct sim *s = begin(2000, 0);
+    struct node *leader = story_leader(s, NULL, 5000), *follower = story_other(s, leader, NULL);
+    struct hf_consensus *c = story_member(leader);
+    uint64_t end_ms;
+    size_t most = 0;
+
+    story_crash(s, follower);
+    write_values(s, leader, 200, 60000);
+    story_start(s, follower);
+    end_ms = hf_sim_now_ms(s) + 1000;
+    while (hf_sim_now_ms(s) < end_ms && story_step(s)) {
+        const struct hf_link *link = hf_peers_link(c->peers, follower->number + 1, HF_CHANNEL_RAFT);
+
+        if (link && hf_link_queued(link) > most)
+            most = hf_link_queued(link);
+    }
+    ck_assert_uint_eq(story_member(follower)->commit_index, c->commit_index);
+    ck_assert_uint_gt(most, HF_APPEND_BYTES_MAX / 2);
+    ck_assert_uint_lt(most, 3 * (size_t)HF_APPEND_BYTES_MAX);
+    story_end(s);
+}
+END_TEST
+
 TCase *distance_cases(void)
 {
     TCase *tc = tcase_create("distance");
@@ -199,5 +241,6 @@ TCase *distance_cases(void)
     tcase_add_loop_test(tc, test_many_clients_wait_little_longer_than_one, 0, sizeof rows / sizeof rows[0]);
     tcase_add_test(tc, test_a_follower_learns_of_a_commit_while_later_entries_are_in_flight);
     tcase_add_test(tc, test_writes_after_a_pause_do_not_wait_for_a_heartbeat);
+    tcase_add_test(tc, test_the_journal_is_read_no_faster_than_a_follower_receives_it);
     return tc;
 }

@@ -9,6 +9,11 @@
 #define MESSAGE_KEEP_BYTES (64u << 10)
 /* How long a new commit index waits for an entry to carry it. */
 #define TELL_COMMIT_MS 4u
+/* The core's window counts entries, so it may cover the whole journal. Nothing more is read from disk for a member
+ * whose link has this many unsent bytes. A full read exceeds it, so the loop also serves its sockets before the next
+ * one. */
+#define UNSENT_BYTES_MAX (HF_APPEND_BYTES_MAX / 2)
+#define UNSENT_RETRY_MS  1u
 
 /* R23: a leader whose disk hangs must not prevent its followers from electing another. */
 bool hf_consensus_is_mute(const struct hf_consensus *c)
@@ -211,6 +216,16 @@ static bool pass_over_large(struct hf_consensus *c, struct hf_other *o, struct h
 }
 
 static void on_read(struct hf_journal_read *req, int rc, struct hf_log_entry **entries, size_t n);
+static void on_tell_timer(struct hf_timer *timer);
+
+/* Schedules the sending of waiting entries and of the commit index, unless it is scheduled already. */
+static void send_later(struct hf_consensus *c, uint64_t delay_ms)
+{
+    if (hf_timer_is_active(&c->tell_timer))
+        return;
+    c->tell_timer = (struct hf_timer){.data = c, .cb = on_tell_timer};
+    c->env->timer_start(c->env, &c->tell_timer, delay_ms);
+}
 
 /* Sends the member's waiting entries in order, until one must first be read from disk, stored or committed. */
 static void pump(struct hf_consensus *c, struct hf_other *o)
@@ -236,6 +251,10 @@ static void pump(struct hf_consensus *c, struct hf_other *o)
         }
         if (n == 0 && rc != HF_E_AGAIN) { /* cut meanwhile; the core will detect that */
             hf_consensus_drop_sends(o);
+            return;
+        }
+        if (n == 0 && hf_link_queued(link) >= UNSENT_BYTES_MAX) {
+            send_later(c, UNSENT_RETRY_MS);
             return;
         }
         if (n == 0) {
@@ -368,8 +387,10 @@ static void send_commit(struct hf_consensus *c)
 
 static void on_tell_timer(struct hf_timer *timer)
 {
-    if (hf_consensus_is_leader(timer->data))
-        send_commit(timer->data);
+    if (!hf_consensus_is_leader(timer->data))
+        return;
+    hf_consensus_send_held(timer->data);
+    send_commit(timer->data);
 }
 
 /* Reads and messages at other nodes wait for the commit index, and the next heartbeat would be late for them. On a busy
@@ -382,9 +403,8 @@ void hf_consensus_tell_commit(struct hf_consensus *c)
     if (c->commit_index == hf_journal_next_index(c->journal) - 1 &&
         !(c->events.has_next_entry && c->events.has_next_entry(c->events.data))) {
         send_commit(c);
-    } else if (!hf_timer_is_active(&c->tell_timer)) {
-        c->tell_timer = (struct hf_timer){.data = c, .cb = on_tell_timer};
-        c->env->timer_start(c->env, &c->tell_timer, TELL_COMMIT_MS);
+    } else {
+        send_later(c, TELL_COMMIT_MS);
     }
 }
 
