@@ -1,6 +1,7 @@
 /* test_shards_child.c: a child from its fork to the end of its cleanup. Shard 0 is node 0. */
 #include "shards.h"
 #include "suites.h"
+#include "writer.h"
 
 #include "apply/limit.h"
 #include "command/hidden.h"
@@ -172,6 +173,37 @@ START_TEST(test_r213_a_slow_learner_is_not_promoted_after_the_decision)
 }
 END_TEST
 
+/* Clients wait while the child's nodes recover what they have not committed. Here each commit is slow, and lacks a
+ * write that arrives while it runs, so the learner must also stop repeating it. */
+START_TEST(test_a_learner_repeats_a_slow_commit_twice_before_a_split)
+{
+    struct sim *s = before_split(story_new(8), 1);
+    struct node *learner = &s->nodes[1];
+    struct story_answer split;
+
+    story_run(s, 5000);
+    hf_sim_node_ration(learner->fake, "hf-writer", 0);
+    story_fill(s, "{a}", 1, 200);
+    story_connect(s, 1, &s->nodes[0]);
+    story_send(s, 1, "HF.SHARD SPLIT 0 " STORY_UPPER " m2", &split);
+    for (unsigned i = 0; i < 3; i++) {
+        story_run(s, 600);
+        ck_assert_msg(!split.is_done, "\"%s\" after %u commits", split.text, i);
+        story_fill(s, "{b}", 1, 600);
+        for (uint64_t begun_ms = commits_of(learner)->begun_ms;
+             !split.is_done && commits_of(learner)->is_writing && commits_of(learner)->begun_ms == begun_ms;) {
+            hf_sim_node_ration(learner->fake, "hf-writer", 1);
+            story_step(s);
+        }
+        hf_sim_node_ration(learner->fake, "hf-writer", 0);
+    }
+    story_await(s, &split, 500);
+    ck_assert_str_eq(split.text, "1");
+    writer_let_go(learner);
+    story_end(s);
+}
+END_TEST
+
 /* The child has a lease from shard 0, and runs without contact for longer than the lease lasts. */
 START_TEST(test_r204_a_child_of_shard_0_neither_ends_leases_nor_logs_changes)
 {
@@ -242,6 +274,7 @@ TCase *child_cases(void)
     tcase_add_test(tc, test_r245_a_learner_that_was_promoted_does_not_fork);
     tcase_add_test(tc, test_r213_a_learner_is_not_promoted_after_its_split);
     tcase_add_test(tc, test_r213_a_slow_learner_is_not_promoted_after_the_decision);
+    tcase_add_test(tc, test_a_learner_repeats_a_slow_commit_twice_before_a_split);
     tcase_add_test(tc, test_r204_a_child_of_shard_0_neither_ends_leases_nor_logs_changes);
     tcase_add_test(tc, test_r214_no_key_is_evicted_for_the_data_of_the_other_side);
     return tc;

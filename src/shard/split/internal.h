@@ -210,7 +210,7 @@ struct hf_splitter {
     struct question waiting; /* for a commit; its `from` is 0 if there is none */
     uint64_t durable_index, compacted_for;
     uint64_t attempt_ms; /* of the last request to commit */
-    uint64_t goal_index;
+    uint64_t goal_index, goal_ms;
     uint32_t n_goals;
 
     struct duty duty;

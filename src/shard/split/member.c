@@ -7,6 +7,8 @@
 /* Requests to commit that follow each other within this time are attempts of one split. */
 #define ATTEMPT_MS 60000u
 #define GOALS_MAX  3u /* indexes that a learner must commit for one split */
+/* A goal that is reached later than this leaves too many newer entries for the restart. */
+#define GOAL_AGE_MAX_MS 1000u
 
 static bool is_self(const struct hf_splitter *s, uint64_t member)
 {
@@ -80,6 +82,13 @@ static void reply(struct hf_splitter *s, const struct question *q)
     (void)tell(s, q->from, &message);
 }
 
+static void set_goal(struct hf_splitter *s, uint64_t index)
+{
+    s->goal_index = index;
+    s->goal_ms = s->env->boot_ms(s->env);
+    s->n_goals++;
+}
+
 void member_on_durable(struct hf_splitter *s, uint64_t index)
 {
     struct question q = s->waiting;
@@ -87,6 +96,10 @@ void member_on_durable(struct hf_splitter *s, uint64_t index)
     s->durable_index = index;
     if (q.from == 0 || s->is_stopped)
         return;
+    if (index >= q.commit_index && s->n_goals < GOALS_MAX && s->env->boot_ms(s->env) - s->goal_ms > GOAL_AGE_MAX_MS) {
+        set_goal(s, hf_state_applied_index(s->parts.state));
+        q.commit_index = s->waiting.commit_index = s->goal_index;
+    }
     if (index < q.commit_index) {
         hf_state_commit(s->parts.state);
         return;
@@ -106,10 +119,8 @@ static uint64_t index_to_commit(struct hf_splitter *s, uint64_t asked_index)
     if (now_ms - s->attempt_ms > ATTEMPT_MS)
         s->n_goals = 0;
     s->attempt_ms = now_ms;
-    if (s->n_goals == 0 || (s->n_goals < GOALS_MAX && s->goal_index <= s->durable_index)) {
-        s->goal_index = asked_index;
-        s->n_goals++;
-    }
+    if (s->n_goals == 0 || (s->n_goals < GOALS_MAX && s->goal_index <= s->durable_index))
+        set_goal(s, asked_index);
     return s->goal_index;
 }
 
