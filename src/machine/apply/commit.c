@@ -202,6 +202,7 @@ static void submit_maintenance(struct hf_state *st, enum job_kind kind)
     if (kind == JOB_FREEZE) {
         c->is_asked = false;
         c->log_bytes = 0;
+        c->free_bytes_min = 2 * rewriter_spare_bytes(st); /* the threshold of the warning */
         c->begun_ms = st->env->boot_ms(st->env);
         st->env->timer_stop(st->env, &c->timer);
     }
@@ -375,7 +376,6 @@ void commit_start(struct hf_state *st, const struct hf_state_config *config)
     c->job = (struct hf_job){.data = st, .run = write_step, .done = on_step};
     c->sync = (struct hf_records_sync){.data = st, .cb = on_blocks_synced};
     c->writer = hf_store_writer(st->store);
-    c->free_bytes_min = config->redo_free_bytes_min;
     c->memory_max = hf_store_memory_max(st->store);
     /* What redo files have brought is committed even if no entry comes. */
     c->has_changes = !hf_store_is_durable(st->store);

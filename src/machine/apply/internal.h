@@ -107,7 +107,7 @@ struct commits {
     uint64_t begun_ms, written_ms, pause_ms;
     uint64_t log_bytes_seen;       /* when the timer was started */
     uint64_t stepped_ms, progress; /* when the writer last made progress, and how far it was */
-    uint64_t free_bytes_min;       /* disk space that sorted runs must leave free; constant */
+    uint64_t free_bytes_min;       /* that sorted runs leave on the disk; read by the job that freezes */
     uint64_t generation_bytes;     /* memory of the last frozen generation */
     uint64_t log_bytes;            /* of entries since the last freeze */
     /* As reported by the last job of the state thread. */

@@ -437,6 +437,13 @@ static void on_timer(struct hf_timer *timer)
     commit_on_turn(r->st);
 }
 
+uint64_t rewriter_spare_bytes(const struct hf_state *st)
+{
+    const struct hf_rewrite_events *events = &st->rewriter->events;
+
+    return events->spare_bytes ? events->spare_bytes(events->data) : 0;
+}
+
 void rewriter_go_on(struct hf_state *st)
 {
     struct rewriter *r = st->rewriter;

@@ -25,6 +25,8 @@ void rewriter_on_written(struct hf_state *st);
 /* While no generation is being written, these report whether the next one must wait, or should begin at once. */
 bool rewriter_holds_writer(const struct hf_state *st);
 bool rewriter_wants_commit(const struct hf_state *st);
+/* Returns min-free-disk, or 0 until the rewrite is enabled. */
+uint64_t rewriter_spare_bytes(const struct hf_state *st);
 /* Reports whether the writer thread has a rewrite job. */
 bool rewriter_is_at_work(const struct hf_state *st);
 /* Submits the next step, if any. Called when no generation is in progress. */
