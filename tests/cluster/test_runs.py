@@ -98,6 +98,7 @@ def test_backups_queries_and_compaction_include_the_runs():
     with Cluster(1, OPTIONS) as c:
         keys, node = Keys(c), c.nodes[0]
         wait_for("page checksums", node.is_past_first_rewrite)
+        node.call("SQL.EXEC", "CREATE TABLE current_keys (x)")  # has the name of the view
         keys.change_until("a merge", lambda: has_runs(node) and node.counter("store_rows_merged_total") > 0)
         succeed("backup", *at(node), "--out", f"{c.dir}/backup.zst")
         subprocess.run(["zstd", "-qd", f"{c.dir}/backup.zst"], check=True)
@@ -106,7 +107,7 @@ def test_backups_queries_and_compaction_include_the_runs():
         assert node.stop() == 0 and table_of(node.state_file()) != keys.values
         rows = succeed("sql", node.state_file(), "--json", "SELECT key, value FROM keys JOIN strings USING (key)")
         assert {row["key"].encode(): row["value"].encode() for row in json.loads(rows)} == keys.values
-        succeed("check", "--dir", node.dir)
+        succeed("inspect", "--dir", node.dir)
 
         node.start().wait_ready()
         succeed("compact", *at(node))

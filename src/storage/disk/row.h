@@ -80,7 +80,7 @@ static inline bool row_is_patch(const struct row *r)
     return r->is_node && row_key_len(r) == PATCH_KEY_BYTES;
 }
 /* Whether a change from or to this row must be written to table `keys`, and not to a sorted run. An expiry or a lease
- * has an index entry. A large row would gain little, and would keep its space after it is deleted. */
+ * has an index entry. A large row would gain little, and would keep its space after it is replaced. */
 static inline bool row_needs_table(const struct row *r)
 {
     return r->present && (row_expires(r) != 0 || (uint64_t)row_key_len(r) + r->value_len > RUN_ROW_MAX);

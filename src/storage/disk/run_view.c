@@ -144,20 +144,14 @@ static void seek_run(struct cursor *c, int64_t first)
     c->has_row = false;
 }
 
-static int step(struct cursor *c)
+static int next_row(sqlite3_vtab_cursor *base)
 {
+    struct cursor *c = (struct cursor *)(void *)base;
     bool is_in_table = c->table && (c->block == 0 || c->table_rowid <= c->run_rowid);
 
     if (is_in_run(c))
         seek_run(c, c->run_rowid + 1);
     return is_in_table ? step_table(c) : SQLITE_OK;
-}
-
-static int skip_deleted(struct cursor *c, int rc)
-{
-    while (rc == SQLITE_OK && is_in_run(c) && run_is_deleted(c->block))
-        rc = step(c);
-    return rc;
 }
 
 static int64_t bound_of(sqlite3_value *v, int64_t otherwise)
@@ -183,14 +177,7 @@ static int first_row(sqlite3_vtab_cursor *base, int plan, const char *name, int 
     sqlite3_bind_int64(c->table, 1, first);
     sqlite3_bind_int64(c->table, 2, c->last);
     seek_run(c, first);
-    return skip_deleted(c, step_table(c));
-}
-
-static int next_row(sqlite3_vtab_cursor *base)
-{
-    struct cursor *c = (struct cursor *)(void *)base;
-
-    return skip_deleted(c, step(c));
+    return step_table(c);
 }
 
 static int is_at_end(sqlite3_vtab_cursor *base)
@@ -266,7 +253,7 @@ static const sqlite3_module module = {.xConnect = connect_view,
 
 int run_view_register(sqlite3 *db, struct run_index *x)
 {
-    return sqlite3_create_module(db, RUN_VIEW, &module, x);
+    return sqlite3_create_module(db, RUN_VIEW_NAME, &module, x);
 }
 
 static void free_index(void *index)
@@ -285,6 +272,6 @@ int run_view_open(const struct refusal *r, const char **table)
         free_index(x);
         return err;
     }
-    rc = sqlite3_create_module_v2(r->db, RUN_VIEW, &module, x, free_index);
+    rc = sqlite3_create_module_v2(r->db, RUN_VIEW_NAME, &module, x, free_index);
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the sorted runs");
 }

@@ -5,9 +5,10 @@
 #include "base/mem.h"
 
 #define BLOCK_BYTES_MAX 4024u /* one block fills a page */
-#define RUN_ENTRIES_MAX 4096u /* a short run covers few buckets, so it is deleted soon after its first row is merged   \
-                               */
-#define MERGED_MIN 8192u      /* of an excess, a generation merges this many entries and two for each of its rows */
+#define RUN_ENTRIES_MAX                                                                                                \
+    4096u                  /* a short run covers few buckets, so it is deleted soon after its first row is merged      \
+                            */
+#define MERGED_MIN 131072u /* of an excess, a generation merges this many entries and two for each of its rows */
 
 void run_generation_free(struct run_generation *g)
 {
@@ -24,7 +25,7 @@ static uint64_t least(uint64_t a, uint64_t b)
 
 static bool is_suitable(const struct row *r)
 {
-    return !r->is_node && !r->needs_table && !row_needs_table(r) && !row_is_brokers(r);
+    return r->present && !r->is_node && !r->needs_table && !row_needs_table(r) && !row_is_brokers(r);
 }
 
 /* Ids start again at 1 when all runs are merged. The upper half is left for the entries RUN_IN_TABLE until then. */
@@ -91,9 +92,7 @@ static void merge_row(struct hf_writer *w, int64_t rowid, uint64_t block)
     sqlite3_stmt *st = w->c.stmt[STMT_PUT];
     struct run_row row;
 
-    if (run_is_deleted(block)) {
-        run_with_id(w, STMT_DELETE, rowid);
-    } else if (run_row_get(&w->c, STMT_BLOCK_GET, block, rowid, &row)) {
+    if (run_row_get(&w->c, STMT_BLOCK_GET, block, rowid, &row)) {
         bind_slice(st, 2, row.key);
         sqlite3_bind_int(st, 3, row.type);
         sqlite3_bind_int64(st, 4, (int64_t)row.version);
@@ -172,12 +171,12 @@ static void put_run(struct hf_writer *w)
 
     g->last_id++;
     HF_ASSERT(g->last_id <= RUN_ID_MAX);
-    for (; g->n_written < g->entries.n && entries.len / 8 < RUN_ENTRIES_MAX && number + 1 < RUN_DELETED;
+    for (; g->n_written < g->entries.n && entries.len / 8 < RUN_ENTRIES_MAX && number + 1 < RUN_IN_TABLE;
          g->n_written++) {
         const struct row_ref *e = &g->entries.at[g->n_written];
-        uint32_t where = e->row ? RUN_DELETED : RUN_IN_TABLE;
+        uint32_t where = RUN_IN_TABLE;
 
-        if (e->row && e->row->present) {
+        if (e->row) {
             if (block.len + RUN_ROW_HEADER + row_key_len(e->row) + e->row->value_len > BLOCK_BYTES_MAX)
                 put_block(w, number++, &block);
             run_row_put(&block, e->row);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define BLOCK_ID_BITS 36u
@@ -66,6 +67,30 @@ static void put(struct run_index *x, struct run_bucket *b, uint64_t element)
         b->n--;
         memmove(b->at + i, b->at + i + 1, (b->n - i) * sizeof b->at[0]);
     }
+}
+
+static void append(struct run_index *x, struct run_bucket *b, uint64_t element)
+{
+    insert(x, b, b->n, element);
+}
+
+static int compare_elements(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return x < y ? -1 : x > y;
+}
+
+/* After append: has the result of put for each element, without its quadratic time. */
+static void sort_bucket(struct run_bucket *b)
+{
+    uint32_t n = 0;
+
+    qsort(b->at, b->n, sizeof b->at[0], compare_elements);
+    for (uint32_t i = 0; i < b->n; i++)
+        if (!has_position(b, i + 1, b->at[i]) && (uint8_t)b->at[i] != RUN_IN_TABLE)
+            b->at[n++] = b->at[i];
+    b->n = n;
 }
 
 uint64_t runs_next_bucket(const struct run_index *x, uint64_t cursor, uint64_t end)
@@ -166,7 +191,8 @@ static struct run *new_run(struct run_index *x, uint32_t id)
     return &x->runs[x->n_runs++];
 }
 
-static void add_run(struct run_index *x, uint32_t id, uint64_t created_at, struct hf_slice entries)
+static void add_run(struct run_index *x, uint32_t id, uint64_t created_at, struct hf_slice entries,
+                    void (*add)(struct run_index *x, struct run_bucket *b, uint64_t element))
 {
     struct run *run = new_run(x, id);
 
@@ -177,22 +203,21 @@ static void add_run(struct run_index *x, uint32_t id, uint64_t created_at, struc
 
         if (merged_at > run->merged_at)
             run->merged_at = merged_at;
-        if (number < RUN_DELETED)
-            run->n_pages = number + 1;
+        if (number != RUN_IN_TABLE)
+            run->n_blocks = number + 1;
         if (merged_at <= x->cursor)
             continue;
         x->used[k / 64] |= UINT64_C(1) << k % 64;
         x->n_entries++;
         x->buckets[k].n_entries++;
-        put(x, &x->buckets[k], element_of(rowid, (uint64_t)id << RUN_BLOCK_BITS | number));
+        add(x, &x->buckets[k], element_of(rowid, (uint64_t)id << RUN_BLOCK_BITS | number));
     }
     run->n_entries = (uint32_t)(entries.len / 8);
-    run->n_pages += (uint32_t)((entries.len + STORE_PAGE_BYTES - 1) / STORE_PAGE_BYTES);
 }
 
 void runs_add(struct run_index *x, uint32_t id, struct hf_slice entries)
 {
-    add_run(x, id, x->cursor, entries);
+    add_run(x, id, x->cursor, entries, put);
 }
 
 /* Returns false if the row of table `runs` is invalid. */
@@ -206,7 +231,7 @@ static bool load_row(struct run_index *x, sqlite3_stmt *st)
     if (id < 0 || id > RUN_ID_MAX || cursor < 0 || (uint64_t)cursor > x->cursor || entries.len % 8 != 0)
         return false;
     if (id != 0)
-        add_run(x, (uint32_t)id, (uint64_t)cursor, entries);
+        add_run(x, (uint32_t)id, (uint64_t)cursor, entries, append);
     return true;
 }
 
@@ -224,6 +249,8 @@ int runs_load(const struct refusal *r, struct run_index *x)
     if (err == 0 && rc != SQLITE_OK && rc != SQLITE_DONE)
         err = disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table runs");
     sqlite3_finalize(st);
+    for (uint64_t i = 0; (i = runs_next_bucket(x, i, RUN_BUCKETS)) != RUN_BUCKETS; i++)
+        sort_bucket(&x->buckets[i]);
     return err;
 }
 
@@ -278,7 +305,7 @@ bool runs_get(const struct run_index *x, struct connection *c, enum stmt which, 
 
     if (block == 0)
         return false;
-    if (!run_is_deleted(block) && run_row_get(c, which, block, *first, out) && hf_slice_eq(out->key, key))
+    if (run_row_get(c, which, block, *first, out) && hf_slice_eq(out->key, key))
         return true;
     connection_done(c, which);
     ++*first;

@@ -7,6 +7,7 @@
  *
  * A run maps rowids to their new content. It has only the first rowid of a scan position, and only rows for which
  * row_needs_table is false before and after the change. The indexes of table `keys` are therefore always current.
+ * Deletions go to the table too, so that a scan never has to skip deleted rows.
  *
  * The rowids are divided into RUN_BUCKETS ranges. The merge visits them in a cycle, and its cursor counts the visits. A
  * run records the cursor at its creation, which determines when each of its entries is merged. */
@@ -18,17 +19,17 @@
 
 #define RUN_BUCKETS    65536u
 #define RUN_ID_MAX     ((1u << 28) - 1)
-#define RUN_BLOCK_BITS 8u /* the id of a block is that of its run, followed by its number */
-/* In place of the number of a block: */
-#define RUN_DELETED  254u
-#define RUN_IN_TABLE 255u /* the row was written to the table, so earlier runs are obsolete for it */
+#define RUN_BLOCK_BITS 8u   /* the id of a block is that of its run, followed by its number */
+#define RUN_IN_TABLE   255u /* in place of that number: the table was changed, so earlier runs are obsolete for the row \
+                             */
 
 #define RUN_ROW_HEADER 21u
-#define RUN_VIEW       "current_keys"
+#define RUN_VIEW_NAME  "current_keys"
+#define RUN_VIEW       "main." RUN_VIEW_NAME
 #define SQL_RUN_BLOCK  "SELECT bytes FROM run_blocks WHERE id = ?1"
 
 struct run {
-    uint32_t id, n_entries, n_pages;
+    uint32_t id, n_entries, n_blocks;
     uint64_t merged_at; /* the cursor from which all its entries are merged */
 };
 
@@ -75,10 +76,6 @@ static inline int64_t run_bucket_first(uint64_t cursor)
 static inline int64_t run_bucket_last(uint64_t cursor)
 {
     return run_rowid(((cursor + 1) << 48) - 1);
-}
-static inline bool run_is_deleted(uint64_t block)
-{
-    return (uint8_t)block == RUN_DELETED;
 }
 
 /* Fills an empty index. Returns an hf_err. */

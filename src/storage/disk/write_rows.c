@@ -62,12 +62,11 @@ static bool is_first_rowid_free(struct hf_writer *w, const struct row *r, int64_
 {
     const struct row_ref *rows = w->gen.rows.at;
     unsigned bits = w->group_bits < 32 ? w->group_bits : 32;
-    uint64_t block = runs_find(w->gen.runs.before, first);
 
     for (uint32_t i = w->next; i-- > 0 && hash_group(rows[i].hash, bits) == hash_group(r->hash, bits);)
         if (rows[i].row->rowid == first && !rows[i].row->is_node)
             return false;
-    return block != 0 ? run_is_deleted(block) : find_last_rowid(w, first, first) == 0;
+    return runs_find(w->gen.runs.before, first) == 0 && find_last_rowid(w, first, first) == 0;
 }
 
 /* which: STMT_INSERT, STMT_PUT or STMT_UPDATE. */
@@ -211,7 +210,7 @@ static void change_stored(struct hf_writer *w, struct row *r)
     if (!r->present) {
         sqlite3_bind_int64(w->c.stmt[STMT_DELETE], 1, r->rowid);
         connection_step(&w->c, STMT_DELETE);
-    } else if (concerns_runs) { /* the table may have no row or another key there */
+    } else if (concerns_runs) { /* the table may not have the row yet */
         put_row(w, STMT_PUT, r);
     } else if (has_new_content_only(r)) {
         replace_content(w, r);

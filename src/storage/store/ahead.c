@@ -146,7 +146,7 @@ static bool take_from_run(struct place *p, uint64_t hash, struct hf_slice key, i
 {
     struct hf_store *s = p->s;
     uint64_t block = runs_find(&s->writer->runs, first);
-    sqlite3_stmt *st = block != 0 && !run_is_deleted(block) ? store_stmt(s, STMT_BLOCK) : NULL;
+    sqlite3_stmt *st = block != 0 ? store_stmt(s, STMT_BLOCK) : NULL;
     struct run_row row;
     bool is_lost;
     int rc;

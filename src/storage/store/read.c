@@ -171,8 +171,8 @@ static uint64_t broker_bytes(const struct hf_store *s)
 
 void store_make_room(struct hf_store *s, const struct row *keep)
 {
-    uint64_t bytes_max = s->memory_max - filter_bytes(&s->filter) - s->runs.memory_bytes - s->pages.claimed_bytes;
-    uint64_t n_vain = 0;
+    uint64_t others = filter_bytes(&s->filter) + s->runs.memory_bytes + s->pages.claimed_bytes;
+    uint64_t bytes_max = others < s->memory_max ? s->memory_max - others : 0, n_vain = 0;
 
     while (s->cache.bytes + broker_bytes(s) > bytes_max) {
         struct row_cache *c = clean_bytes(&s->broker) > clean_bytes(&s->cache) ? &s->broker : &s->cache;

@@ -59,7 +59,7 @@ static void measure(struct hf_store *s)
     s->runs.has_garbage = false;
     for (uint32_t i = 0; i < x->n_runs; i++) {
         s->runs.n_entries += x->runs[i].n_entries;
-        s->runs.n_pages += x->runs[i].n_pages;
+        s->runs.n_pages += x->runs[i].n_blocks + 1 + x->runs[i].n_entries * 8 / STORE_PAGE_BYTES;
         s->runs.has_garbage = s->runs.has_garbage || x->runs[i].merged_at <= x->cursor;
     }
     s->runs.memory_bytes = least(x->bytes, s->memory_max / 8); /* another node may have written them */
@@ -106,7 +106,7 @@ bool store_settle_runs(struct hf_store *s, struct generation *gen, uint64_t n_ma
         g->settled_bytes = g->created.len - hf_reader_left(&in);
     }
     measure(s);
-    s->runs.has_garbage = s->runs.has_garbage || x->n_entries > g->limits.entries_max;
+    s->runs.has_garbage = s->runs.has_garbage || (x->n_entries > g->limits.entries_max && g->n_merged != 0);
     s->runs.freezes_early = g->n_rows > n_other * TABLE_SHARE && g->n_rows > g->n_new * NEW_SHARE;
     return true;
 }

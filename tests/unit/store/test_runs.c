@@ -56,7 +56,7 @@ static void change_some(void)
     for (unsigned n = 0; n < ROWS; n++) {
         unsigned i = (unsigned)hf_prng_below(&prng, KEYS);
 
-        if (n % 20 == 0)
+        if (n == 0)
             erase(i);
         else
             set(i, 0);
@@ -164,14 +164,13 @@ START_TEST(test_r362_a_row_in_the_table_supersedes_older_runs)
 {
     allow_runs(s);
     begin(s, 1);
-    for (unsigned i = 0; i < 100; i += 2) {
+    for (unsigned i = 0; i < 120; i++)
         set(i, 0);
-        erase(i + 1);
-    }
     commit_entry();
     begin(s, 1);
     for (unsigned i = 0; i < 110; i++)
         set(i, i < 100 ? 1000 : 0);
+    erase(110);
     commit_entry();
     ck_assert_int_eq(count_runs(), 2);
     reopen();
@@ -182,7 +181,7 @@ START_TEST(test_r362_a_row_in_the_table_supersedes_older_runs)
 }
 END_TEST
 
-START_TEST(test_deleting_a_large_row_frees_its_space_at_once)
+START_TEST(test_replacing_a_large_row_frees_its_space_at_once)
 {
     char *value = hf_asprintf("%050000d", 1);
 
@@ -191,7 +190,7 @@ START_TEST(test_deleting_a_large_row_frees_its_space_at_once)
     put(s, "large", value, 0);
     commit_entry();
     change_some();
-    ck_assert(hf_store_del(s, hf_slice_str("large")));
+    put(s, "large", "small", 0);
     commit_entry();
     ck_assert_int_eq(count_runs(), 2);
     ck_assert_int_eq(query(s, "SELECT max(length(value)) FROM keys"), 200);
@@ -204,6 +203,9 @@ START_TEST(test_runs_are_merged_and_deleted_when_the_disk_is_short)
     allow_runs(s);
     write_generations(5);
     ck_assert_int_gt(hf_gauge_get(s->stats.run_bytes), 0);
+    hf_store_allow_runs(s, 0, 2u << 20);
+    write_generations(1);
+    ck_assert(!hf_store_has_garbage(s)); /* further commits could merge nothing */
     hf_store_allow_runs(s, 1u << 20, 2u << 20);
     write_generations(1);
     ck_assert_uint_lt(hf_counter_get(s->writer->stats.rows_merged), 100); /* the WAL must fit */
@@ -343,7 +345,7 @@ Suite *suite_runs(void)
     tcase_add_test(seeded, test_runs_write_less_than_half_the_pages_in_bounded_space);
     tcase_add_test(tc, test_r360_keys_are_readable_between_a_merge_and_its_settling);
     tcase_add_test(tc, test_r362_a_row_in_the_table_supersedes_older_runs);
-    tcase_add_test(tc, test_deleting_a_large_row_frees_its_space_at_once);
+    tcase_add_test(tc, test_replacing_a_large_row_frees_its_space_at_once);
     tcase_add_test(tc, test_runs_are_merged_and_deleted_when_the_disk_is_short);
     tcase_add_test(tc, test_a_run_is_written_again_after_the_disk_was_full);
     tcase_add_test(tc, test_the_ids_of_runs_start_again);
