@@ -211,13 +211,16 @@ static bool delete_run(struct hf_writer *w)
 }
 
 /* SQLite writes a page that a deletion has freed. Deletions therefore alternate with new runs, which reuse those pages
- * while they are still cached. */
+ * while they are still cached. The cursor shares its page with the oldest run, so it comes first: see
+ * touch_top_of_tree. */
 bool writer_put_runs(struct hf_writer *w, uint64_t n_max)
 {
     struct run_generation *g = &w->gen.runs;
 
-    if (g->n_written == 0)
+    if (g->n_written == 0 && g->next_old == 0) {
         sort_refs(g->entries.at, g->entries.n);
+        put_run_row(w, 0, hf_slice(NULL, 0));
+    }
     for (uint64_t n = 0; n < n_max && w->c.err == 0; n += RUN_ENTRIES_MAX) {
         bool has_deleted = delete_run(w);
 
@@ -225,7 +228,6 @@ bool writer_put_runs(struct hf_writer *w, uint64_t n_max)
             put_run(w);
             hf_crash_point("runs-writing");
         } else if (!has_deleted) {
-            put_run_row(w, 0, hf_slice(NULL, 0));
             return true;
         }
     }
