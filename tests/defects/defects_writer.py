@@ -4,6 +4,7 @@ from defects import defect
 CACHE = "src/storage/store/cache.c"
 EXPIRY = "src/storage/store/expiry.c"
 GENERATION = "src/storage/store/generation.c"
+RUNS = "src/storage/disk/run_write.c"
 WRITER = "src/storage/disk/writer.c"
 
 CHANGES = "test_store test_r33_changes_hold_while_older_ones_are_written"
@@ -168,3 +169,13 @@ defect("restored-patch-trusts-a-lost-commit", "R49", "the changes that a patch h
        "committed",
        (RESTORE, "    if (row_is_patch(r))", "    if (row_is_patch(r) && !$restored-patch-trusts-a-lost-commit)"),
        case="test_store test_r49_a_restored_patch_keeps_the_changes_of_a_lost_commit")
+
+defect("merged-runs-are-deleted-at-once", "R360", "the commit that merges a sorted run also deletes it",
+       (RUNS, "if (run->merged_at <= g->before->cursor) {",
+        "if (run->merged_at <= ($merged-runs-are-deleted-at-once ? g->cursor : g->before->cursor)) {"),
+       case="test_store test_r360_keys_are_readable_between_a_merge_and_its_settling")
+
+defect("runs-hide-the-table", "R362", "a sorted run keeps a key that was changed in the table afterwards",
+       (RUNS, "|| runs_find(w->gen.runs.before, r->rowid) != 0;",
+        "|| (!$runs-hide-the-table && runs_find(w->gen.runs.before, r->rowid) != 0);"),
+       case="test_store test_r362_a_row_in_the_table_supersedes_older_runs")

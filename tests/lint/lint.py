@@ -148,9 +148,9 @@ PUBLIC = {
     "members": "idle",
     "datadir": "configuration convert damaged identity offline repairs",
 
-    "disk": "connection file pace page rewrite_copy row tree_node vfs wal warm writer",
-    "store": "hold items long page_set pages pause redo rewrite sample scatter settings size subscribers usage verify "
-             "watch",
+    "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
+    "store": "hold items long page_set pages pause redo rewrite runs sample scatter settings size subscribers usage "
+             "verify watch",
     "records": "owner remote",
     "engine": "btree schema",
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",

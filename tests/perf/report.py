@@ -54,8 +54,9 @@ SECTIONS = {
     "moving": Section("moving", "--keys 1000000,3000000 --seconds 15", "--keys 1000,3000 --seconds 1 --rate 1000",
                       "redis-server"),
     "hits": Section("cache", "hits --keys 20000 --policy allkeys-lru --policy allkeys-lfu", "--keys 500", "$REDIS_8"),
-    # These two come last, because the disk is slow while it discards their files.
+    # These come last, because the disk is slow while it discards their files.
     "sizes": Section("keys", "sizes --build {build}", "--seconds 0.05 --sizes 1000,3000"),
+    "costs": Section("states", "--build {build}", "--sizes 1000 --requests 1000 --counted 0", "valgrind"),
     "topics": Section("topics", "--build {build}",
                       "--runs 1 --seconds 2 --long-seconds 2 --gigabytes 0.05 --warm-megabytes 0 "
                       "--moved-records 20000", "nats-server kcat")}

@@ -284,7 +284,7 @@ struct hf_consensus {
     struct hf_task delivery_task;
     struct hf_task tell_task;   /* sends the commit index to the other members */
     unsigned tell_rounds;       /* how often that task still reposts itself first */
-    struct hf_timer tell_timer; /* sends it if no entry has carried it */
+    struct hf_timer tell_timer; /* sends it if no entry has carried it, and entries that wait for a link */
 
     enum hf_role role; /* as last reported to the owner, like the next two */
     uint64_t reported_term, reported_leader;

@@ -20,8 +20,7 @@
 #define RUN_BUCKETS    65536u
 #define RUN_ID_MAX     ((1u << 28) - 1)
 #define RUN_BLOCK_BITS 8u   /* the id of a block is that of its run, followed by its number */
-#define RUN_IN_TABLE   255u /* in place of that number: the table was changed, so earlier runs are obsolete for the row \
-                             */
+#define RUN_IN_TABLE   255u /* in place of that number: the table has a newer change than any earlier run */
 
 #define RUN_ROW_HEADER 21u
 #define RUN_VIEW_NAME  "current_keys"
