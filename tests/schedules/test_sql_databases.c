@@ -178,6 +178,28 @@ START_TEST(test_sql_writes_of_a_connection_to_two_databases_keep_their_order)
 }
 END_TEST
 
+START_TEST(test_sql_readers_close_the_connections_that_they_no_longer_use)
+{
+    struct node *l;
+    struct sim *s = acme_story(5607, &l);
+    struct hf_gauge *idle = hf_stats_gauge(l->stats, "sql_read_idle_connections", NULL, "");
+
+    s->clients[1].sql.database = NULL;
+    expect_of(s, 0, "SELECT count(*) FROM sqlite_master", "0");
+    ck_assert_str_eq(story_ask(s, ADMIN, "SQL.DATABASE DROP acme"), "OK");
+    for (unsigned i = 0; i < 5; i++) {
+        expect_of(s, 1, "SELECT count(*) FROM t", "0");
+        story_run(s, 25000);
+        ck_assert_int_ge(hf_gauge_get(idle), i < 2 ? 2 : 1);
+    }
+    ck_assert_int_eq(hf_gauge_get(idle), 1);
+    story_run(s, 100000);
+    ck_assert_int_eq(hf_gauge_get(idle), 0);
+    expect_of(s, 1, "SELECT count(*) FROM t", "0");
+    story_end(s);
+}
+END_TEST
+
 TCase *sql_database_cases(void)
 {
     TCase *tc = tcase_create("sql_databases");
@@ -189,5 +211,6 @@ TCase *sql_database_cases(void)
     tcase_add_test(tc, test_sql_a_transaction_does_not_continue_in_another_database);
     tcase_add_test(tc, test_sql_a_deposed_leader_does_not_report_a_missing_database);
     tcase_add_test(tc, test_sql_writes_of_a_connection_to_two_databases_keep_their_order);
+    tcase_add_test(tc, test_sql_readers_close_the_connections_that_they_no_longer_use);
     return tc;
 }

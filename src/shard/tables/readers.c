@@ -24,6 +24,7 @@
 #include "base/table.h"
 #include "base/util.h"
 #include "sql/sql.h"
+#include "tables/closer.h"
 #include "tables/migrations.h"
 #include "tables/read_job.h"
 #include "tables/versions.h"
@@ -38,6 +39,7 @@
 /* Parsing a longer request can take longer than SHORT_NS, and cannot be stopped. */
 #define SHORT_REQUEST_BYTES_MAX (64u << 10)
 #define SPARE_ENGINES_MAX       64u
+#define SPARE_ENGINE_MS         60000u
 /* With more open transactions, their connections keep no caches between requests. */
 #define CACHING_TRANSACTIONS_MAX 4u
 #define EXPIRED_MAX              256u
@@ -62,6 +64,7 @@ struct queue {
 struct spare {
     struct hf_engine *engine;
     uint32_t database; /* key_of its name */
+    uint64_t since_ms;
 };
 
 struct transaction {
@@ -103,6 +106,8 @@ struct hf_readers {
     uint32_t n_unbounded; /* jobs without a budget */
     struct spare *spare;  /* the latest last */
     size_t n_spare, spare_cap;
+    struct hf_timer spare_timer;
+    struct hf_worker closer;
     struct transaction *transactions;
     uint32_t n_transactions;
     struct {
@@ -115,7 +120,7 @@ struct hf_readers {
     struct hf_task task;
     struct hf_timer timer;
     struct hf_counter *long_total, *canceled_total, *timeouts_total;
-    struct hf_gauge *queries_gauge, *long_gauge, *transactions_gauge;
+    struct hf_gauge *queries_gauge, *long_gauge, *transactions_gauge, *spare_gauge;
     struct hf_histogram *duration_us;
 };
 
@@ -265,6 +270,7 @@ static struct hf_engine *take_spare(struct hf_readers *r, size_t i)
     struct hf_engine *engine = r->spare[i].engine;
 
     memmove(r->spare + i, r->spare + i + 1, (--r->n_spare - i) * sizeof *r->spare);
+    hf_gauge_set(r->spare_gauge, (int64_t)r->n_spare);
     return engine;
 }
 
@@ -279,13 +285,31 @@ static struct hf_engine *take_engine(struct hf_readers *r, uint32_t database)
         .fs = r->env->fs, .temp_dir = r->config.temp_dir, .monotonic_ms = engine_monotonic_ms, .data = r->env});
 }
 
+static void keep_spare_timer(struct hf_readers *r)
+{
+    if (r->n_spare > 0 && !r->is_stopped && !hf_timer_is_active(&r->spare_timer))
+        r->env->timer_start(r->env, &r->spare_timer, SPARE_ENGINE_MS);
+}
+
+/* This also frees the engines of databases that were dropped or have moved to another shard. */
+static void expire_spares(struct hf_timer *timer)
+{
+    struct hf_readers *r = timer->data;
+
+    while (r->n_spare > 0 && now_ms(r) - r->spare[0].since_ms >= SPARE_ENGINE_MS)
+        hf_closer_free_engine(r->env, &r->closer, take_spare(r, 0));
+    keep_spare_timer(r);
+}
+
 static void put_back(struct hf_readers *r, struct hf_engine *engine, uint32_t database)
 {
     if (r->n_spare == r->spare_cap) {
         r->spare_cap = 2 * r->spare_cap + 8;
         r->spare = hf_realloc(r->spare, r->spare_cap * sizeof *r->spare);
     }
-    r->spare[r->n_spare++] = (struct spare){engine, database};
+    r->spare[r->n_spare++] = (struct spare){engine, database, now_ms(r)};
+    hf_gauge_set(r->spare_gauge, (int64_t)r->n_spare);
+    keep_spare_timer(r);
 }
 
 static struct hf_slice user_of(const struct hf_dispatch_req *req)
@@ -946,6 +970,8 @@ struct hf_readers *hf_readers_open(const struct hf_readers_config *config)
     hf_prng_seed(&r->prng, config->seed);
     r->task = (struct hf_task){.data = r, .cb = start_jobs};
     r->timer = (struct hf_timer){.data = r, .cb = on_timer};
+    r->spare_timer = (struct hf_timer){.data = r, .cb = expire_spares};
+    r->closer.name = HF_THREAD_SQL_CLOSE;
     r->duration_us = hf_stats_histogram(stats, "sql_read_us", NULL, "Run time of SQL requests that only read");
     r->long_total = hf_stats_counter(stats, "sql_reads_long_total", NULL,
                                      "SQL reads that took over 2 ms and moved to a thread of low priority");
@@ -959,6 +985,7 @@ struct hf_readers *hf_readers_open(const struct hf_readers_config *config)
         hf_stats_gauge(stats, "sql_reads_long", NULL, "SQL reads that are running on threads of low priority");
     r->transactions_gauge =
         hf_stats_gauge(stats, "sql_read_transactions", NULL, "Open read-only and deferred SQL transactions");
+    r->spare_gauge = hf_stats_gauge(stats, "sql_read_idle_connections", NULL, "Idle connections for SQL reads");
     return r;
 }
 
@@ -975,6 +1002,7 @@ void hf_readers_stop(struct hf_readers *r)
     r->is_stopped = true;
     r->env->unpost(r->env, &r->task);
     r->env->timer_stop(r->env, &r->timer);
+    r->env->timer_stop(r->env, &r->spare_timer);
     for (struct line *line = hf_table_first(&r->lines); line != NULL; line = hf_table_next(&r->lines, &line->link))
         atomic_store(&line->is_canceled, true);
     finish_held(r);
@@ -988,6 +1016,7 @@ void hf_readers_stop(struct hf_readers *r)
         end_transaction(r, r->transactions);
     while (r->n_spare > 0)
         hf_engine_free(take_spare(r, r->n_spare - 1));
+    hf_worker_close(&r->closer);
 }
 
 void hf_readers_close(struct hf_readers *r)

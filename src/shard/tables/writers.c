@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"
+#include "tables/closer.h"
 #include "tables/writer.h"
 
 #define TRANSACTIONS_MAX 1024u
@@ -123,16 +124,6 @@ static bool has_too_many_idle(const struct hf_sql_writers *all)
 
 /* ---- the writers -------------------------------------------------------------------------------------- */
 
-static void free_engine(struct hf_job *job)
-{
-    hf_engine_free(job->data);
-}
-
-static void on_engine_freed(struct hf_job *job)
-{
-    hf_free(job);
-}
-
 static void activate(struct hf_sql_writer *s)
 {
     if (!s->is_idle)
@@ -149,12 +140,8 @@ static void free_writer(struct hf_sql_writer *s)
     struct hf_env *env = all->parts.env;
 
     HF_ASSERT(hf_list_is_empty(&s->writes) && s->thread == NULL);
-    if (s->job.engine != NULL) { /* it may have temporary files */
-        struct hf_job *job = hf_malloc(sizeof *job);
-
-        *job = (struct hf_job){.data = s->job.engine, .run = free_engine, .done = on_engine_freed};
-        hf_worker_submit(env, &all->closer, job);
-    }
+    if (s->job.engine != NULL)
+        hf_closer_free_engine(env, &all->closer, s->job.engine);
     activate(s);
     hf_list_remove(&all->active, &s->in_all);
     hf_table_remove(&all->by_name, &s->link);
@@ -278,7 +265,7 @@ struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, 
     all->readers = readers;
     hf_prng_seed(&all->prng, parts->seed);
     all->idle_timer = (struct hf_timer){.data = all, .cb = trim_idle};
-    all->closer.name = "hf-sql-close";
+    all->closer.name = HF_THREAD_SQL_CLOSE;
     all->writes_total = hf_stats_counter(stats, "sql_writes_total", NULL, "SQL requests that the leader has proposed");
     all->reruns_total = hf_stats_counter(stats, "sql_reruns_total", NULL,
                                          "SQL writes that ran again because an earlier one was not applied");
