@@ -27,19 +27,26 @@
 #define SLOW_S                20L
 #define BUFFER_BYTES          (256L << 10)
 #define IDLE_HANDLES_MAX      8u
+#define IDLE_HANDLE_MS        60000
 #define ERROR_BYTES_MAX       4096u       /* of a response */
 #define LISTING_BYTES_MAX     (16u << 20) /* of a page of 1,000 names */
 #define UNKNOWN               UINT64_MAX
 #define SHA256_OF_NOTHING     "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+/* It keeps its connection, its buffers and further descriptors. */
+struct idle_handle {
+    CURL *easy;
+    int64_t since_ms;
+};
 
 struct s3 {
     struct hf_object_store store;
     const struct hf_libcurl *curl;
     struct object_credentials *credentials;
     char *bucket_url, *origin, *prefix, *region, *ca_file;
-    _Atomic int64_t down_until_ms; /* boot clock: before this time, requests are not repeated */
-    pthread_mutex_t lock;          /* guards the idle handles */
-    CURL *idle[IDLE_HANDLES_MAX];  /* each keeps its connection */
+    _Atomic int64_t down_until_ms;             /* boot clock: before this time, requests are not repeated */
+    pthread_mutex_t lock;                      /* guards the idle handles */
+    struct idle_handle idle[IDLE_HANDLES_MAX]; /* the latest last */
     uint32_t n_idle;
 };
 
@@ -320,23 +327,28 @@ static CURL *take_handle(struct s3 *s)
     CURL *easy;
 
     pthread_mutex_lock(&s->lock);
-    easy = s->n_idle != 0 ? s->idle[--s->n_idle] : s->curl->init();
+    easy = s->n_idle != 0 ? s->idle[--s->n_idle].easy : s->curl->init();
     pthread_mutex_unlock(&s->lock);
     return easy;
 }
 
+/* Also closes the handles that remain from an earlier burst of concurrent requests. */
 static void return_handle(struct s3 *s, CURL *easy)
 {
-    bool is_kept;
+    CURL *surplus[IDLE_HANDLES_MAX];
+    int64_t now_ms = object_boot_ms();
+    uint32_t n = 0;
 
     s->curl->reset(easy);
     pthread_mutex_lock(&s->lock);
-    is_kept = s->n_idle < IDLE_HANDLES_MAX;
-    if (is_kept)
-        s->idle[s->n_idle++] = easy;
+    while (s->n_idle == IDLE_HANDLES_MAX || (s->n_idle != 0 && now_ms - s->idle[0].since_ms >= IDLE_HANDLE_MS)) {
+        surplus[n++] = s->idle[0].easy;
+        memmove(s->idle, s->idle + 1, --s->n_idle * sizeof *s->idle);
+    }
+    s->idle[s->n_idle++] = (struct idle_handle){easy, now_ms};
     pthread_mutex_unlock(&s->lock);
-    if (!is_kept)
-        s->curl->cleanup(easy);
+    while (n != 0)
+        s->curl->cleanup(surplus[--n]);
 }
 
 static int transfer(struct request *q)
@@ -665,7 +677,7 @@ static void close_s3(struct hf_object_store *store)
     struct s3 *s = (struct s3 *)store;
 
     while (s->n_idle != 0)
-        s->curl->cleanup(s->idle[--s->n_idle]);
+        s->curl->cleanup(s->idle[--s->n_idle].easy);
     pthread_mutex_destroy(&s->lock);
     hf_free(s->bucket_url);
     hf_free(s->prefix);

@@ -19,6 +19,15 @@ static struct hf_object_store *store;
 static struct hf_object_call call;
 static atomic_bool is_canceled;
 static char why[256], got[32];
+static int64_t skipped_ms;
+
+int64_t __real_object_boot_ms(void);
+int64_t __wrap_object_boot_ms(void);
+
+int64_t __wrap_object_boot_ms(void)
+{
+    return __real_object_boot_ms() + skipped_ms;
+}
 
 static int open_store(struct hf_object_config config)
 {
@@ -572,6 +581,50 @@ START_TEST(a_creation_is_conditional)
 }
 END_TEST
 
+static void *remove_object(void *result)
+{
+    *(int *)result = store->remove(store, "a", &(struct hf_object_call){0});
+    return NULL;
+}
+
+static void finish_removal(int fd, pthread_t client, const int *result)
+{
+    memset(server.request, 0, sizeof server.request);
+    read_until(fd, "\r\n\r\n");
+    dprintf(fd, "HTTP/1.1 204 No Content\r\n\r\n");
+    pthread_join(client, NULL);
+    ck_assert_int_eq(*result, 0);
+}
+
+static bool is_readable(int fd, int wait_ms)
+{
+    return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, wait_ms) == 1;
+}
+
+START_TEST(a_surplus_connection_is_closed_after_a_minute)
+{
+    pthread_t clients[2];
+    int fds[2], results[2];
+
+    for (unsigned i = 0; i < 2; i++) {
+        ck_assert_int_eq(pthread_create(&clients[i], NULL, remove_object, &results[i]), 0);
+        fds[i] = accept(server.listener, NULL, NULL);
+    }
+    for (unsigned i = 0; i < 2; i++)
+        finish_removal(fds[i], clients[i], &results[i]);
+    for (unsigned i = 0; i < 2; i++) {
+        ck_assert(!is_readable(fds[0], 0));
+        skipped_ms += 31000;
+        ck_assert_int_eq(pthread_create(&clients[1], NULL, remove_object, &results[1]), 0);
+        finish_removal(fds[1], clients[1], &results[1]);
+    }
+    ck_assert(is_readable(fds[0], 5000) && read(fds[0], got, 1) == 0);
+    ck_assert(!is_readable(fds[1], 0));
+    close(fds[0]);
+    close(fds[1]);
+}
+END_TEST
+
 #define FAILURE(status) "HTTP/1.1 " status "\r\nConnection: close\r\n\r\n"
 
 static void fail_first(unsigned n, const char *failure)
@@ -727,6 +780,7 @@ int main(void)
     tcase_add_loop_test(c, a_transient_error_is_repeated, 0, 6);
     tcase_add_test(c, a_repeated_creation_stays_conditional);
     tcase_add_test(c, a_service_that_is_down_gets_one_attempt_until_it_responds);
+    tcase_add_test(c, a_surplus_connection_is_closed_after_a_minute);
     tcase_add_test(c, a_pause_can_be_canceled);
     tcase_add_loop_test(c, a_read_returns_the_size, 0, 5);
     tcase_add_test(c, a_listing_follows_its_tokens);
