@@ -47,6 +47,22 @@ START_TEST(test_both_channels_come_up_and_carry_messages_both_ways)
 }
 END_TEST
 
+START_TEST(test_frame_numbers_wrap)
+{
+    struct node *a = start(0), *b = start(1);
+
+    add(a, 1);
+    run(100);
+    for (int sent = 0; sent <= UINT16_MAX;) {
+        for (int i = 0; i < 500; i++, sent++)
+            ck_assert_int_eq(send_bytes(a, link_to(a, 1), 5, false, "x", 1), 0);
+        run(100);
+        ck_assert_int_eq(b->messages, sent);
+    }
+    ck_assert_int_eq(a->downs + b->downs, 0);
+}
+END_TEST
+
 START_TEST(test_three_nodes_dial_each_other)
 {
     for (unsigned i = 0; i < 3; i++)
@@ -639,6 +655,7 @@ Suite *peer_suite(void)
     tcase_set_timeout(t, 60);
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_test(t, test_both_channels_come_up_and_carry_messages_both_ways);
+    tcase_add_test(t, test_frame_numbers_wrap);
     tcase_add_test(t, test_three_nodes_dial_each_other);
     tcase_add_test(t, test_wrong_cluster_is_refused_with_the_reason_on_both_sides);
     tcase_add_test(t, test_dialer_may_refuse_the_answer_and_the_accepter_never_sees_a_link);

@@ -84,6 +84,21 @@ START_TEST(test_each_command_is_one_use_and_a_new_key_starts_over)
 }
 END_TEST
 
+START_TEST(test_idle_times_continue_when_the_clock_wraps)
+{
+    const uint64_t period_ms = UINT64_C(4) << 32;
+
+    hf_store_note_read(s, name_of(1));
+    now_ms = period_ms - 1000;
+    hf_store_note_read(s, name_of(2));
+    ck_assert_uint_eq(hf_store_use_of(s, name_of(1)).idle_ms, now_ms);
+    now_ms += 120000;
+    ck_assert_uint_eq(hf_store_use_of(s, name_of(2)).idle_ms, 120000);
+    ck_assert_uint_eq(frequency_of(2), 4);
+    ck_assert_uint_eq(hf_store_use_of(s, name_of(1)).idle_ms, now_ms - period_ms);
+}
+END_TEST
+
 /* Redis documents 18 for 1,000 hits with the default factor. */
 START_TEST(test_the_frequency_is_logarithmic)
 {
@@ -198,6 +213,7 @@ Suite *suite_eviction(void)
 
     tcase_add_checked_fixture(tc, set_up, tear_down);
     tcase_add_test(tc, test_each_command_is_one_use_and_a_new_key_starts_over);
+    tcase_add_test(tc, test_idle_times_continue_when_the_clock_wraps);
     tcase_add_test(tc, test_the_frequency_is_logarithmic);
     tcase_add_test(tc, test_the_table_grows_and_a_report_restores_it);
     tcase_add_loop_test(tc, test_samples_find_every_evictable_key, 0, 4);
