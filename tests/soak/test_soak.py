@@ -92,21 +92,29 @@ def add_tag(server, tag):
 
 
 def fill_common_log(c):
-    """Every shard keeps its last 64 MiB, which the clients would take more than a day to write."""
+    """Every shard keeps its last 64 MiB, which the clients would take more than a day to write. Their small changes use
+    90 % of a page. Each filler does too, so that the database keeps its size while they replace the fillers."""
+    size, batch = 3620, 16
     with contextlib.closing(c.leader(c.shards[0]).conn()) as conn:
-        for n in range(65 * 16):
-            conn.call("FUNCTION", "LOAD", "REPLACE",
-                      f"#!lua name=filler\nredis.register_function('f', function() return {n} end)".ljust(1 << 16))
+        for first in range(0, (64 << 20) // size, batch):
+            for n in range(first, first + batch):
+                conn.send("FUNCTION", "LOAD", "REPLACE",
+                          f"#!lua name=filler\nredis.register_function('f', function() return {n} end)".ljust(size))
+            replies = [conn.read() for _ in range(batch)]
+            assert replies == [b"filler"] * batch, replies
 
 
-def fill_reader_pools(nodes):
-    """A node keeps a connection to each of the last 64 databases that it has read, including dropped ones."""
-    for name in (f"filler{n}" for n in range(160)):
-        nodes[0].call("SQL.DATABASE", "CREATE", name)
-        nodes[0].call("SQL.EXEC", "DATABASE", name, "CREATE TABLE t AS SELECT 1 AS n")
-        for node in nodes:
-            node.call("SQL.QUERY", "DATABASE", name, "SELECT n FROM t")
-        nodes[0].call("SQL.DATABASE", "DROP", name)
+def fill_trails(c):
+    """A node's ring of recent digests doubles for the last time after 65,536 entries, which would take an hour."""
+    leaders = [c.leader(members) for members in c.shards]
+    with contextlib.ExitStack() as stack:
+        conns = [stack.enter_context(contextlib.closing(node.conn())) for node in leaders]
+        while min(node.status()["applied_index"] for node in leaders) < 1 << 16:
+            for _ in range(500):
+                for conn, tag in zip(conns, c.tags):
+                    conn.send("INCR", tag)
+                replies = [conn.read() for conn in conns]
+            assert all(isinstance(reply, int) for reply in replies), replies
 
 
 def start_cluster(stack):
@@ -120,11 +128,11 @@ def start_cluster(stack):
         c.add_idle(machine, ["--sql-listen", f"127.0.0.1:{port}"]).sql_port = port
     c.split(nodes=c.nodes[3:])
     c.tier, c.archive, c.shards = tier, archive, (c.nodes[:3], c.nodes[3:])
+    c.tags = [add_tag(c, c.key_in(shard)) for shard in range(2)]
     fill_common_log(c)
-    fill_reader_pools(c.nodes)
+    fill_trails(c)
     for setting in {**CLUSTER_SETTINGS, "archive": archive.url}.items():
         c.call("CONFIG", "SET", *setting)
-    c.tags = [add_tag(c, c.key_in(shard)) for shard in range(2)]
     lead(c.shards[1][0])
     return c
 
@@ -158,6 +166,7 @@ def observe(c, until, samples):
 
 def test_nothing_grows_and_nothing_is_lost():
     CLEAN["LD_PRELOAD"] = os.path.join(os.path.dirname(HOLDFAST), "tests/soak/libheap_shim.so")
+    CLEAN["GLIBC_TUNABLES"] = "glibc.malloc.tcache_count=0"  # freed memory in these caches would count as allocated
     os.makedirs(OUTPUT, exist_ok=True)
     with contextlib.ExitStack() as stack, open(f"{OUTPUT}/samples.jsonl", "w", encoding="ascii") as samples:
         c = start_cluster(stack)
