@@ -13,6 +13,7 @@
 #define FLAG_SENDERS  2u
 #define FLAG_COMPLETE 4u /* senders.h */
 #define FLAG_MASKED   8u
+#define KEPT_BYTES    (32u << 10) /* a writer always keeps a buffer of this size */
 #define OFFSET_BYTES  8u
 
 /* Offsets inside the header, patched in place by hf_entry_finish. */
@@ -171,6 +172,9 @@ struct hf_log_entry *hf_entry_finish(struct hf_entry_writer *w, uint64_t nonce, 
         e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, (uint32_t)size);
         memcpy(e->data, w->buf.data, size);
     }
+    /* Writers are pooled, so occasional large entries would otherwise enlarge all of them in turn. */
+    if (w->buf.cap > KEPT_BYTES && size < w->buf.cap / 16)
+        hf_buf_free(&w->buf);
     w->buf.len = 0;
     w->count = 0;
     w->has_offset = false;

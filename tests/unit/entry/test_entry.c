@@ -68,6 +68,23 @@ START_TEST(round_trip_keeps_every_command)
 }
 END_TEST
 
+START_TEST(test_a_writer_keeps_a_large_buffer_only_for_large_entries)
+{
+    static const uint8_t payload[200000];
+    static const size_t sizes[] = {sizeof payload, sizeof payload / 4, 100, 100};
+    struct hf_entry_writer w = {0};
+
+    for (unsigned i = 0; i < 4; i++) {
+        hf_entry_begin(&w);
+        ck_assert(hf_entry_add(&w, 1, hf_slice(payload, sizes[i])));
+        hf_log_entry_unref(hf_entry_finish(&w, 1, 1, 1));
+        ck_assert_int_eq(w.buf.cap >= sizeof payload, i < 2);
+    }
+    ck_assert_uint_gt(w.buf.cap, 0);
+    hf_entry_writer_free(&w);
+}
+END_TEST
+
 START_TEST(size_is_known_before_the_end)
 {
     struct hf_entry_writer w = {0};
@@ -296,6 +313,7 @@ int main(void)
     int failed;
 
     tcase_add_test(t, round_trip_keeps_every_command);
+    tcase_add_test(t, test_a_writer_keeps_a_large_buffer_only_for_large_entries);
     tcase_add_test(t, size_is_known_before_the_end);
     tcase_add_loop_test(t, an_entry_is_made_of_the_block_that_holds_its_payload, 0, 40);
     tcase_add_test(t, no_more_than_65535_commands);
