@@ -32,7 +32,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HOLD_CACHE_KIB  2048 /* a scan reads up to 300 sorted runs side by side */
+#define HOLD_CACHE_KIB  2048 /* a scan may read hundreds of sorted runs side by side */
 #define HOLD_ATTEMPTS   20   /* with a pause before each but the first few */
 #define HOLD_QUICK      3
 #define HOLD_PAUSE_MS   10
