@@ -293,6 +293,15 @@ static void check_topics(struct sim *s, struct node *n)
         hf_sim_check_kafka(s, n);
 }
 
+/* Several members that share a low transfer-rate can need longer than CONVERGE_MS for their copies. */
+static void lift_transfer_rate(struct sim *s)
+{
+    s->snapshot_rate = 0;
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (hf_sim_is_up(&s->nodes[i]))
+            hf_snapshots_set_rate(hf_replica_snapshots(s->nodes[i].node), 0);
+}
+
 void hf_sim_settle(struct sim *s)
 {
     uint64_t deadline, settled_index;
@@ -310,6 +319,8 @@ void hf_sim_settle(struct sim *s)
     while (!hf_sim_is_over(s) && hf_sim_now_ms(s) < deadline && !is_settled) {
         bool is_idle;
 
+        if (s->snapshot_rate != 0 && hf_sim_now_ms(s) >= deadline - CONVERGE_MS / 2)
+            lift_transfer_rate(s);
         run_turns(s, hf_sim_now_ms(s) + 100, true);
         hf_sim_watch(s);
         is_idle = s->operator.n_busy == 0;
