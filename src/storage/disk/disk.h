@@ -7,7 +7,8 @@
  *   open.c          the schema, and the connections of a running store
  *   connection.c    prepared statements, and their encoding as steps
  *   writer.c        writes a generation, commits and checkpoints
- *   bulk_write.c    writes a run of rows with one statement
+ *   write_rows.c    writes its rows; bulk_write.c writes many with one statement
+ *   run*.c          sorted runs; see runs.h
  *   garbage.c       frees the tree nodes of deleted collections
  *   rewrite_copy.c  copies the live rows to a new file
  *   synced.c        the records of DB-synced, and the check of the WAL before recovery

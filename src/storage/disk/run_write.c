@@ -4,11 +4,9 @@
 #include "base/crashpoint.h"
 #include "base/mem.h"
 
-#define BLOCK_BYTES_MAX 4024u /* one block fills a page */
-#define RUN_ENTRIES_MAX                                                                                                \
-    4096u                  /* a short run covers few buckets, so it is deleted soon after its first row is merged      \
-                            */
-#define MERGED_MIN 131072u /* of an excess, a generation merges this many entries and two for each of its rows */
+#define BLOCK_BYTES_MAX 4024u   /* one block fills a page */
+#define RUN_ENTRIES_MAX 4096u   /* a short run covers few buckets, so its merged rows are deleted soon */
+#define MERGED_MIN      131072u /* of an excess, a generation merges this many entries and two for each of its rows */
 
 void run_generation_free(struct run_generation *g)
 {

@@ -161,8 +161,8 @@ static int64_t find_rowid(struct hf_writer *w, const struct row *r)
     return rowid;
 }
 
-/* Whether the row is stored and has no index entry before or after the change. Most rows never expire, and not updating
- * expires_at saves SQLite the maintenance of two indexes, which is half of the work. */
+/* Whether the stored row is small, and has no index entry before or after the change. Most rows never expire, and not
+ * updating expires_at saves SQLite the maintenance of two indexes, which is half of the work. */
 static bool has_new_content_only(const struct row *r)
 {
     return r->present && r->rowid != 0 && r->rowid != ROWID_UNKNOWN && !r->needs_table && row_expires(r) == 0 &&
