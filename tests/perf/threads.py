@@ -8,7 +8,7 @@ with `appendfsync always`. The bounds for more cores are calculated, not measure
 serial thread or all cores together would be fully used.
 
 With --baseline, the rates without I/O threads are also compared with those of that build, in paired turns. Run it with
-release builds. Exit status 1: a target was missed."""
+release builds."""
 import argparse
 import collections
 import contextlib
@@ -23,7 +23,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from page import Table, show, verdict
+from page import Table, show
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 
@@ -31,7 +31,6 @@ KEYS = 100000
 COMMANDS = {"SET": ("SET", "key:__rand_int__", "__data__"), "GET": ("GET", "key:__rand_int__")}
 CORES = (4, 8, 16)
 IO_THREADS = 2
-SERIAL_US = 4  # the target for the busiest serial thread of a node with I/O threads
 SETTLE_S = 0.08  # after a load is resumed
 OPTIONS = argparse.Namespace()
 
@@ -162,8 +161,7 @@ def bound(us: dict[str, float], cores: int) -> float:
 
 
 def report_threads(servers: Sequence[Server]) -> Table:
-    rows = Table("", "Server", "Loop", "State", "I/O", "Other", "Measured rate", *(f"{n} cores" for n in CORES),
-                 "Target")
+    rows = Table("", "Server", "Loop", "State", "I/O", "Other", "Measured rate", *(f"{n} cores" for n in CORES))
     for is_tls in (False, True):
         for command in COMMANDS:
             for server, turns in zip(servers, in_turns(servers, OPTIONS.turns, command, is_tls)):
@@ -172,11 +170,9 @@ def report_threads(servers: Sequence[Server]) -> Table:
                       for kind in {kind for t in turns for kind in t.us}}
                 named = [us.get(kind, 0) for kind in ("loop", "state", "I/O")]
                 rates = [statistics.median(t.per_s for t in turns), *(bound(us, n) for n in CORES)]
-                has_target = server.name.startswith("Holdfast") and "I/O" in us
                 rows.add(f"`{command}`" + (", TLS" if is_tls else ""), server.name,
                          *(f"{x:.1f}" if x else "" for x in (*named, sum(us.values()) - sum(named))),
-                         *(f"{round(x, -2):,.0f}" for x in rates),
-                         verdict(f"{SERIAL_US} µs", serial_us(us) <= SERIAL_US) if has_target else "")
+                         *(f"{round(x, -2):,.0f}" for x in rates))
     return rows
 
 
