@@ -19,8 +19,7 @@ defect("swap-before-journal-reset", "R16", "the state is swapped before the jour
 defect("swap-before-sync", "R16", "a copy is installed without having been synced",
        (TARGET, "    in->sync_rc = fs->sync(fs, in->file);\n",
         "    in->sync_rc = $swap-before-sync ? 0 : fs->sync(fs, in->file);\n"),
-       (TARGET, "    if (fs->open(fs, s->incoming_path, HF_FS_WRITE, &f) != 0)\n        return;\n",
-        "    if ($swap-before-sync || fs->open(fs, s->incoming_path, HF_FS_WRITE, &f) != 0)\n        return;\n"),
+       (TARGET, "in->rc = hf_sync_steps_wrote(", "in->rc = $swap-before-sync ? 0 : hf_sync_steps_wrote("),
        case="schedules test_r16_power_loss_at_each_step_of_an_install")
 
 defect("current-before-its-file", "R16", "CURRENT names a new database before that is in its place",

@@ -44,7 +44,6 @@
 #define HF_COPY_READ_BYTES_MAX   (4 * HF_COPY_CHUNK_BYTES) /* read from a copy per job */
 #define HF_COPY_QUEUE_BYTES_MAX  (2u << 20)                /* reading pauses while a link has this much unsent */
 #define HF_COPY_WINDOW_BYTES_MAX (64u << 20)               /* upper limit, whatever is configured or requested */
-#define HF_COPY_SYNC_BYTES       (4u << 20)                /* the target syncs after each such amount */
 #define HF_COPY_HOLD_WAL_BYTES   (256u << 20)              /* default of hold_wal_bytes */
 #define HF_COPY_HOLD_WAL_TIMES   4u                        /* maximum multiple of that for a large database */
 #define HF_COPY_FILES_MAX        3u                        /* copies at one time: one per index still being read */
@@ -231,14 +230,11 @@ struct incoming {
     char why[256];
     struct hf_file *file;
     struct hf_file_hash *running;
+    struct hf_sync_steps steps;
     _Atomic bool cancel;
     _Atomic uint64_t verify_done, verify_total;
-    /* Owned by the second executor. It syncs early through its own handle, so that the stream does not wait. At the end
-     * it does the last sync and part of the verification. */
-    struct hf_job sync_job, verify_job;
-    bool is_syncing;
-    bool owes_ack; /* an ACK is withheld, because a sync is running and the next is already due */
-    uint64_t synced;
+    /* Owned by the second executor, which does the last sync and part of the verification. */
+    struct hf_job verify_job;
     struct hf_store_digest *digest;
     unsigned verifiers; /* unfinished jobs */
     int sync_rc;

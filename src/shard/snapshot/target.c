@@ -27,6 +27,14 @@ void hf_target_open(struct hf_snapshots *s)
 
 /* ---- what we say --------------------------------------------------------------------------------- */
 
+static void acknowledge(const struct incoming *in)
+{
+    struct hf_transfer_wire w = {.type = HF_TRANSFER_ACK, .offer = in->offer, .offset = in->written};
+
+    if (!in->owes_want && in->link != NULL && hf_snapshots_say(in->link, &w) != 0)
+        hf_link_close(in->link); /* otherwise the source would wait forever */
+}
+
 static void say_verifying(struct hf_snapshots *s)
 {
     struct incoming *in = &s->in;
@@ -77,7 +85,6 @@ static void drop(struct hf_snapshots *s, const char *why)
     in->phase = RECEIVE_NONE;
     in->link = NULL;
     in->owes_want = false;
-    in->owes_ack = false;
     in->is_dropped = true;
     in->filling.len = 0;
     atomic_store(&in->cancel, true);
@@ -110,6 +117,7 @@ static void open_run(struct hf_job *job)
 
     close_file(s);
     hf_file_hash_reset(in->running);
+    in->steps = (struct hf_sync_steps){0};
     in->rc = hf_snapshots_unlink(fs, s->incoming_path);
     if (in->rc == 0)
         in->rc = fs->open(fs, s->incoming_path, HF_FS_WRITE | HF_FS_CREATE, &in->file);
@@ -129,6 +137,8 @@ static void write_run(struct hf_job *job)
 
         hf_file_hash_feed(in->running, in->writing.data + at, n);
         in->rc = fs->write(fs, in->file, in->written + at, in->writing.data + at, n);
+        if (in->rc == 0)
+            in->rc = hf_sync_steps_wrote(&in->steps, s->env, in->file, n);
         at += n;
     }
 }
@@ -222,35 +232,6 @@ static void start_job(struct hf_snapshots *s, enum receive_job what, void (*run)
     hf_worker_submit(s->env, &s->worker, &s->in.job);
 }
 
-/* ---- early write-back ---------------------------------------------------------------------------- */
-
-/* Makes the last sync short. Its own result decides nothing: what it meets, the last sync meets too. */
-static void sync_run(struct hf_job *job)
-{
-    struct hf_snapshots *s = job->data;
-    struct hf_fs *fs = s->env->fs;
-    struct hf_file *f;
-
-    if (fs->open(fs, s->incoming_path, HF_FS_WRITE, &f) != 0)
-        return;
-    (void)!fs->sync(fs, f);
-    fs->close(fs, f);
-}
-
-static void acknowledge(struct hf_snapshots *s);
-static void sync_early(struct hf_snapshots *s);
-
-static void sync_done(struct hf_job *job)
-{
-    struct hf_snapshots *s = job->data;
-
-    s->in.is_syncing = false;
-    if (s->in.phase != RECEIVE_GOING)
-        return;
-    sync_early(s);
-    acknowledge(s);
-}
-
 static void sync_and_verify_done(struct hf_job *job)
 {
     struct hf_snapshots *s = job->data;
@@ -268,34 +249,6 @@ static void start_verifying(struct hf_snapshots *s)
     start_job(s, JOB_VERIFY, verify_run);
     in->verify_job = (struct hf_job){.data = s, .run = sync_and_verify_run, .done = sync_and_verify_done};
     hf_worker_submit(s->env, &s->syncer, &in->verify_job);
-}
-
-static void sync_early(struct hf_snapshots *s)
-{
-    struct incoming *in = &s->in;
-
-    if (in->is_syncing || in->written - in->synced < HF_COPY_SYNC_BYTES)
-        return;
-    in->is_syncing = true;
-    in->synced = in->written;
-    in->sync_job = (struct hf_job){.data = s, .run = sync_run, .done = sync_done};
-    hf_worker_submit(s->env, &s->syncer, &in->sync_job);
-}
-
-/* The source goes on when it hears this. Not faster than the disk: a gigabyte that waits in the kernel for its sync
- * holds up the syncs of the journals on the same disk, and so the cluster's writes. */
-static void acknowledge(struct hf_snapshots *s)
-{
-    struct incoming *in = &s->in;
-    struct hf_transfer_wire w = {.type = HF_TRANSFER_ACK, .offer = in->offer, .offset = in->written};
-
-    if (!in->owes_ack || in->owes_want || in->link == NULL)
-        return;
-    if (in->is_syncing && in->written - in->synced >= HF_COPY_SYNC_BYTES && in->written < in->held.info.bytes)
-        return;
-    in->owes_ack = false;
-    if (hf_snapshots_say(in->link, &w) != 0)
-        hf_link_close(in->link); /* without it the source would wait for ever */
 }
 
 /* ---- what follows a job -------------------------------------------------------------------------- */
@@ -324,12 +277,10 @@ static void after_write(struct hf_snapshots *s)
     in->written += in->writing.len;
     in->writing.len = 0;
     in->progress_ms = hf_snapshots_now(s);
-    in->owes_ack = true;
     if (hf_speed_is_tenth(&in->speed, in->written, in->held.info.bytes))
         HF_LOG_INFO(HF_COPY_LOG, "receiving", "member=%" PRIu64 " percent=%u bytes=%" PRIu64 " of=%" PRIu64, in->member,
                     in->speed.tenth * 10, in->written, in->held.info.bytes);
-    sync_early(s);
-    acknowledge(s);
+    acknowledge(in);
 }
 
 static void set_verified(struct hf_snapshots *s)
@@ -472,8 +423,7 @@ static void begin_next(struct hf_snapshots *s)
     in->next_link = NULL;
     hf_held_info_set(&in->held, &in->next_held.info);
     in->owes_want = true;
-    in->owes_ack = false;
-    in->received = in->written = in->synced = 0;
+    in->received = in->written = 0;
     in->restarts = 0;
     in->filling.len = in->writing.len = 0;
     in->is_dropped = false;
@@ -510,7 +460,7 @@ static void say_want(struct hf_snapshots *s)
     if (in->link == NULL)
         return;
     if (hf_snapshots_say(in->link, &w) == 0)
-        in->owes_want = in->owes_ack = false;
+        in->owes_want = false;
     else
         hf_snapshots_poke_in(s, HF_COPY_LINK_RETRY_MS);
 }
@@ -534,9 +484,8 @@ static void check_hash(struct hf_snapshots *s)
         fail(s, HF_TRANSFER_DAMAGED, "the hash of the copy is repeatedly wrong");
         return;
     }
-    in->received = in->written = in->synced = 0;
+    in->received = in->written = 0;
     in->owes_want = true;
-    in->owes_ack = false;
     in->phase = RECEIVE_OPENING;
     start_job(s, JOB_OPEN, open_run);
 }

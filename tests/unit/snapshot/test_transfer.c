@@ -70,7 +70,7 @@ START_TEST(test_any_size_arrives)
 {
     static const uint64_t sizes[] = {FAKE_PAGE,          FAKE_PAGE + 1,      16 * KB - 1,  16 * KB,
                                      16 * KB + 1,        128 * KB,           128 * KB + 1, 5 * MB + 12345,
-                                     HF_COPY_SYNC_BYTES, 100 * MB + 4096 + 7};
+                                     HF_SYNC_STEP_BYTES, 100 * MB + 4096 + 7};
     struct node *a = boot(0), *b = boot(1);
 
     if (sizes[_i] > 10 * MB)
@@ -192,18 +192,15 @@ START_TEST(test_target_that_stands_still_holds_back_one_window)
 }
 END_TEST
 
-/* What waits in the target's kernel for a sync would hold up the syncs of the journals on that disk. */
-START_TEST(test_target_takes_no_more_than_its_disk_syncs)
+/* A large sync would delay those of the journals on the same disk. */
+START_TEST(test_target_syncs_in_small_steps)
 {
     struct node *a = start(0), *b = start(1);
 
-    set_live(a, 7, 160 * MB);
-    hf_sim_node_hang(b->fake, "hf-snap-sync", 30 * SECONDS);
+    set_live(a, 7, 16 * MB);
     send_to(a, b, 1);
-    run(20 * SECONDS);
-    ck_assert_uint_ge(b->s->in.written, 2 * HF_COPY_SYNC_BYTES);
-    ck_assert_uint_le(b->s->in.written, 2 * HF_COPY_SYNC_BYTES + MB);
     ck_assert(run_until(60 * SECONDS, is_delivered));
+    ck_assert_uint_lt(hf_sim_disk_take_synced(hf_sim_node_fs(b->fake)).most_bytes, 2 * HF_SYNC_STEP_BYTES);
     assert_received(b, &fake_store.live[0]);
 }
 END_TEST
@@ -443,7 +440,7 @@ Suite *transfer_suite(void)
     tcase_add_test(t, test_rate_is_kept_and_changes_while_it_runs);
     tcase_add_test(t, test_rate_is_shared_by_all_targets_evenly);
     tcase_add_test(t, test_target_that_stands_still_holds_back_one_window);
-    tcase_add_test(t, test_target_takes_no_more_than_its_disk_syncs);
+    tcase_add_test(t, test_target_syncs_in_small_steps);
     tcase_add_test(t, test_smaller_window_of_the_two_counts);
     tcase_add_test(t, test_two_targets_read_one_copy);
     tcase_add_test(t, test_node_sends_and_receives_at_once);
