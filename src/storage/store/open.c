@@ -313,6 +313,9 @@ void hf_store_leave(struct hf_store *s)
     } left; /* keeps the memory reachable for leak checkers */
 
     HF_ASSERT(!left.rows.keys.cells);
+    /* A checkpoint would delay the restart, and the file would still lack the last changes. */
+    if (s->err == 0 && !hf_store_is_durable(s))
+        sqlite3_db_config(s->writer->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     left.rows = s->cache;
     cache_init(&s->cache, &s->leases);
     left.broker_rows = s->broker;

@@ -621,6 +621,25 @@ START_TEST(test_a_node_that_stops_gives_up_a_step_with_much_to_write)
 }
 END_TEST
 
+START_TEST(test_a_stop_without_a_commit_skips_the_checkpoint)
+{
+    struct hf_store *s = open_store();
+
+    begin(s, 1);
+    put(s, "a", "committed", 0);
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    begin(s, 1);
+    put(s, "a", "in the journal", 0);
+    end(s);
+    hf_store_leave(s);
+    ck_assert_uint_gt(file_size("a.db-wal"), 0);
+    s = open_store();
+    ck_assert_pstr_eq(value_of(s, "a"), "committed");
+    hf_store_close(s);
+}
+END_TEST
+
 /* R54: to write a long log once more takes seconds. */
 START_TEST(test_a_log_that_was_synced_is_not_written_again)
 {
@@ -660,6 +679,7 @@ Suite *suite_writer(void)
     tcase_add_test(tc, test_a_large_log_is_cut_in_steps_and_a_crash_between_them_loses_nothing);
     tcase_add_test(tc, test_a_writer_in_a_hurry_leaves_the_cut_to_the_next_generation);
     tcase_add_test(tc, test_a_node_that_stops_gives_up_a_step_with_much_to_write);
+    tcase_add_test(tc, test_a_stop_without_a_commit_skips_the_checkpoint);
     if (getenv("HOLDFAST_LONG"))
         tcase_add_test(tc, test_a_generation_for_a_large_table_goes_into_the_log_once);
     tcase_add_test(tc, test_a_log_that_was_synced_is_not_written_again);
