@@ -8,9 +8,11 @@ import random
 import sqlite3
 import subprocess
 
+from archives import Directory, start_archive, wait_archived
 from harness import HOLDFASTD, Cluster, at, need_crash_points, run_tests, tool, wait_for
 from releases import old_server
 from replies import write_all
+from shards import Sharded
 
 OPTIONS = ["--state-memory", "2mb", "--commit-interval", "50"]
 KEYS = 8000
@@ -113,6 +115,29 @@ def test_backups_queries_and_compaction_include_the_runs():
         succeed("compact", *at(node))
         assert not has_runs(node)
         keys.check(node)
+
+
+def test_a_base_backup_includes_the_runs():
+    with Directory() as store, Cluster(1, OPTIONS) as c:
+        keys, node = Keys(c), c.nodes[0]
+        wait_for("page checksums", node.is_past_first_rewrite)
+        keys.change_until("runs", lambda: has_runs(node))
+        start_archive(c, store)
+        keys.change()
+        wait_archived(c)
+        store.run("restore", store.url, "--dir", f"{c.dir}/restored", "--peer-address", "127.0.0.1:1")
+        assert table_of(*pathlib.Path(c.dir, "restored").glob("state-*.db")) == keys.values
+
+
+def test_a_split_divides_the_keys_in_runs():
+    with Sharded(1, voters=1, extra=OPTIONS, room=1) as c:
+        keys, node = Keys(c), c.nodes[0]
+        wait_for("page checksums", node.is_past_first_rewrite)
+        keys.change_until("runs", lambda: has_runs(node))
+        c.split()
+        assert all(n.stop() == 0 for n in c.nodes)
+        parent, child = (table_of(n.state_file()) for n in c.nodes)
+        assert parent and child and sorted([*parent.items(), *child.items()]) == sorted(keys.values.items())
 
 
 def test_runs_are_merged_when_the_disk_is_short():
