@@ -49,6 +49,7 @@ fuzz_targets = {
   'render': {'deps': [local_dep, config_dep, datadir_dep, rdb_dep, batch_dep], 'sources': render_files},
   'reply': {'deps': [resp_dep]},
   'resp': {'deps': [resp_dep]},
+  'runs': {'deps': [store_dep]},
   'scram': {'deps': [kafka_dep]},
   'script': {'deps': [script_dep, resp_dep]},
   'snapshot': {'deps': [snapshot_dep, sim_world_dep], 'sources': files('../unit/snapshot/no_blocks.c')},
