@@ -55,11 +55,12 @@ SECTIONS = {
                       "redis-server"),
     "hits": Section("cache", "hits --keys 20000 --policy allkeys-lru --policy allkeys-lfu", "--keys 500", "$REDIS_8"),
     # These come last, because the disk is slow while it discards their files.
+    "stalls": Section("stalls", "--build {build}", "--megabytes 8 --seconds 0.3"),
     "sizes": Section("keys", "sizes --build {build}", "--seconds 0.05 --sizes 1000,3000"),
-    "costs": Section("states", "--build {build}", "--sizes 1000 --requests 1000 --counted 0", "valgrind"),
     "topics": Section("topics", "--build {build}",
                       "--runs 1 --seconds 2 --long-seconds 2 --gigabytes 0.05 --warm-megabytes 0 "
-                      "--moved-records 20000", "nats-server kcat")}
+                      "--moved-records 20000", "nats-server kcat"),
+    "costs": Section("states", "--build {build}", "--sizes 1000 --requests 1000 --counted 0", "valgrind")}
 
 
 def measure(section, options, folder):

@@ -72,7 +72,8 @@ def vacuum(c: Any) -> Action:
     return lambda: leader.call("SQL.EXEC", "VACUUM")
 
 
-WORK = {prepare.__name__: prepare for prepare in (repair, copy, base, vacuum)}
+WORK = {"repair": (repair, "Repair of a follower"), "copy": (copy, "Copy for a new member"),
+        "base": (base, "Base backup"), "vacuum": (vacuum, "`VACUUM`")}
 
 
 def beside(port: int, action: Action) -> Any:
@@ -92,22 +93,25 @@ def run(argv: list[str]) -> dict[str, Table]:
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--megabytes", type=int, default=300, help="size of the state")
     p.add_argument("--rate", type=int, default=5000, help="SETs per second")
-    p.add_argument("--seconds", type=float, default=10, help="length of the measurement before the work")
+    p.add_argument("--seconds", type=float, default=4, help="length of each of three turns before the work")
     measure.OPTIONS = args = p.parse_args(argv)
     args.bench = os.path.join(args.build, "holdfast")
     os.environ["HOLDFASTD"] = os.path.join(args.build, "holdfastd")  # the harness reads it when it is imported
     from harness import Cluster
     table = Table("Work", "Duration", "p99 before", "p99 meanwhile", "Longest write", "Target")
     for name in args.work:
+        prepare, label = WORK[name]
         with Cluster(3, ["--scrub-period", "0"], room=1) as c:
             port = c.leader().port
             if name != "vacuum":
                 measure.fill(port, 1000 * args.megabytes, size=1000)
                 measure.wait_written(c)
-            action = WORK[name](c)
-            before, during = beside(port, lambda: time.sleep(args.seconds)), beside(port, action)
-        ratio = during["p99_ms"] / before["p99_ms"]
-        table.add(name, f"{during['took_s']:.1f} s", f"{before['p99_ms']:.1f} ms",
+            action = prepare(c)
+            # The nodes are still freeing the files of the preparation, which would lower the ratio.
+            before = min(beside(port, lambda: time.sleep(args.seconds))["p99_ms"] for _ in range(3))
+            during = beside(port, action)
+        ratio = during["p99_ms"] / before
+        table.add(label, f"{during['took_s']:.1f} s", f"{before:.1f} ms",
                   f"{during['p99_ms']:.1f} ms ({ratio:.1f} ×)", f"{during['max_ms']:.0f} ms",
                   verdict("3 ×", ratio <= 3))
     return {"stalls": table}
