@@ -236,10 +236,11 @@ class Remote:
 
     def counter(self, name):
         """A metric without labels."""
-        for line in self.http("/metrics")[1].splitlines():
+        status, text = self.http("/metrics")
+        for line in text.splitlines():
             if line.startswith(f"holdfast_{name} "):
                 return int(line.split()[1])
-        raise AssertionError(f"no metric {name}")
+        raise AssertionError(f"no metric {name} in a response with status {status}")
 
 
 class Node(Remote):
