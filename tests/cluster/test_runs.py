@@ -135,6 +135,7 @@ def test_a_split_divides_the_keys_in_runs():
         wait_for("page checksums", node.is_past_first_rewrite)
         keys.change_until("runs", lambda: has_runs(node))
         c.split()
+        wait_for("the rewrites", lambda: not any(n.counter("store_run_bytes") for n in c.nodes))
         assert all(n.stop() == 0 for n in c.nodes)
         parent, child = (table_of(n.state_file()) for n in c.nodes)
         assert parent and child and sorted([*parent.items(), *child.items()]) == sorted(keys.values.items())
