@@ -4,6 +4,7 @@ and stops or heals, the cluster goes on meanwhile. And what the disk is used for
 restart does not read the state.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_disk.py [part of a test's name ...]
 HF_TEST_STATE_MIB=4096 makes the state of the restart test so large (default 64)."""
+import contextlib
 import ctypes
 import os
 import re
@@ -84,6 +85,25 @@ def test_a_failing_database_stops_the_node_or_waits():
         stops_and_comes_back(c, load, c.leader(), "write *.db-wal EIO once", database, "input/output error")
         load.stop().verify()
         c.same_digest()
+
+
+def test_tools_read_a_database_whose_first_opening_was_interrupted():
+    """A node creates state-1.db, and rewrites it as state-2.db. SQLite switches each to WAL mode."""
+    for call in ("sync */state-1.db", "sync */state-1.db-wal", "sync */state-2.db-journal", "write */state-2.db",
+                 "sync */state-2.db"):
+        c = ShimCluster(1)
+        with contextlib.ExitStack() as stack:
+            node = stack.push(c).nodes[0]
+            node.rules(call + " hang")
+            wait_for(call, node.start().calls)
+            node.kill()
+            code, out, err = tool("inspect", "--json", "--dir", node.dir)
+            assert code == 0 and ('"keys":0' in out) == ("state-2" in call), (call, out, err)
+            if "state-2" in call:
+                code, out, err = tool("sql", f"{node.dir}/state-2.db", "SELECT 6 * 7")
+                assert code == 0 and "42" in out, (call, out, err)
+            node.rules()
+            node.start().wait_ready()
 
 
 def test_a_failing_vote_file_stops_the_node():

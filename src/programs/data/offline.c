@@ -304,6 +304,10 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     if (has_database(&s)) {
         state_rc = check_state(&s, is_quick, is_quiet, &c, state_why, sizeof state_why);
         has_state = state_rc == 0;
+        if (c.other.is_blank && s.marker_index == 0) { /* the node stopped while it created the database */
+            state_rc = 0;
+            state_why[0] = 0;
+        }
     }
     if (has_state && c.state.level >= HF_LEVEL_TOPICS)
         state_rc = check_records(world.env->fs, &s, dir, topics_dir, is_quick, is_quiet, &records, state_why,

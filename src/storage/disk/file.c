@@ -2,13 +2,20 @@
 #include "disk/file.h"
 
 #include "base/mem.h"
+#include "base/open.h"
 
+#include <endian.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
-#define PAGE_CACHE_KIB 4096 /* of a closed file */
+#define PAGE_CACHE_KIB      4096 /* of a closed file */
+#define JOURNAL_PAGES_WORD  4    /* the size of the database before the transaction */
+#define JOURNAL_SECTOR_WORD 5
 
 uint64_t disk_now_us(void)
 {
@@ -240,6 +247,37 @@ static bool has_content(sqlite3_vfs *vfs, const char *path, const char *suffix)
     return is_there != 0;
 }
 
+/* The layout is in "The Rollback Journal" of SQLite's file format: a header of one sector, and for each page its
+ * number, its content and a checksum. */
+static bool covers_only_first_page(int journal_fd, const char *database)
+{
+    uint32_t header[JOURNAL_SECTOR_WORD + 1], page = 0;
+    struct stat journal, file;
+    off_t sector, n_pages;
+
+    if (fstat(journal_fd, &journal) != 0 || stat(database, &file) != 0 ||
+        pread(journal_fd, header, sizeof header, 0) != (ssize_t)sizeof header)
+        return false;
+    sector = be32toh(header[JOURNAL_SECTOR_WORD]);
+    n_pages = be32toh(header[JOURNAL_PAGES_WORD]);
+    return journal.st_size <= sector + 4 + STORE_PAGE_BYTES + 4 && pread(journal_fd, &page, sizeof page, sector) >= 0 &&
+           be32toh(page) <= 1 && file.st_size == (n_pages ? n_pages : 1) * STORE_PAGE_BYTES;
+}
+
+bool disk_needs_rollback(const char *path, const char *vfs_name)
+{
+    bool is_needed = has_content(sqlite3_vfs_find(vfs_name), path, "-journal");
+    char *name = hf_asprintf("%s-journal", path);
+    int fd = is_needed && !vfs_name ? hf_open(name, O_RDONLY | O_CLOEXEC, 0) : -1;
+
+    if (fd >= 0) {
+        is_needed = !covers_only_first_page(fd, path);
+        close(fd);
+    }
+    hf_free(name);
+    return is_needed;
+}
+
 char *disk_make_uri(const char *path, const char *parameters)
 {
     struct hf_buf uri = {0};
@@ -255,7 +293,6 @@ char *disk_make_uri(const char *path, const char *parameters)
 /* The caller closes r->db, even after an error. */
 static int open_at_rest(struct refusal *r, const char *vfs_name, bool is_immutable)
 {
-    static const char *const beside[] = {"-wal", "-journal"};
     sqlite3_vfs *vfs = sqlite3_vfs_find(vfs_name);
     int flags = SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     char sql[200];
@@ -265,12 +302,10 @@ static int open_at_rest(struct refusal *r, const char *vfs_name, bool is_immutab
         return disk_refuse(r, HF_E_INVALID, "no such SQLite VFS");
     if (!has_content(vfs, r->path, ""))
         return disk_refuse(r, HF_E_NOENT, "there is no such file, or it is empty");
-    for (unsigned i = 0; i < 2; i++)
-        if (has_content(vfs, r->path, beside[i])) {
-            char what[100];
-            snprintf(what, sizeof what, "it has a %s file with changes; start and stop its node first", beside[i]);
-            return disk_refuse(r, HF_E_LOCKED, what);
-        }
+    if (disk_needs_rollback(r->path, vfs_name))
+        return disk_refuse(r, HF_E_LOCKED, "it has a -journal file with changes; start and stop its node first");
+    if (has_content(vfs, r->path, "-wal"))
+        return disk_refuse(r, HF_E_LOCKED, "it has a -wal file with changes; start and stop its node first");
     if (is_immutable) {
         char *uri = disk_make_uri(r->path, "immutable=1");
 

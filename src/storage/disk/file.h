@@ -58,8 +58,11 @@ void disk_copy_meta(struct hf_store_meta *to, struct hf_buf *bytes, const struct
 
 /* Returns "file:PATH?PARAMETERS" with the path escaped. The caller frees it. */
 char *disk_make_uri(const char *path, const char *parameters);
+/* Whether a rollback journal may undo changes of data. A crash during the switch to WAL mode also leaves a journal, but
+ * the switch changes only the header, so the database can be read as it is. */
+bool disk_needs_rollback(const char *path, const char *vfs_name);
 /* Opens r->path as immutable: SQLite takes no locks and creates no files. The main file must then contain the whole
- * state, so a non-empty WAL or rollback journal is refused with HF_E_LOCKED. Close r->db even after an error. */
+ * state, so a non-empty WAL or a needed rollback is refused with HF_E_LOCKED. Close r->db even after an error. */
 int disk_open_closed(struct refusal *r, const char *vfs);
 /* The same, but for writing. */
 int disk_open_closed_for_update(struct refusal *r, const char *vfs);

@@ -338,6 +338,13 @@ static int read_content(const struct refusal *r, struct hf_store_content *out)
     return err;
 }
 
+static bool is_blank(sqlite3 *db)
+{
+    int64_t pages = 0;
+
+    return db && disk_query_int(db, "PRAGMA page_count", &pages) == SQLITE_OK && pages == 1;
+}
+
 int hf_store_scrub_stopped(const char *path, bool is_quick, struct hf_store_info *info,
                            struct hf_store_content *content, hf_store_progress_cb *progress, void *data, char *why,
                            size_t why_size)
@@ -345,11 +352,12 @@ int hf_store_scrub_stopped(const char *path, bool is_quick, struct hf_store_info
     struct reading g = {.r = {path, NULL, false, why, why_size}, .progress = progress, .data = data};
     uint64_t offset = 0;
     int err = disk_open_closed(&g.r, NULL);
-    bool has_wal = err == HF_E_LOCKED;
+    bool has_wal = err == HF_E_LOCKED && !disk_needs_rollback(path, NULL);
 
     memset(info, 0, sizeof *info);
     if (has_wal)
         err = inspect_open_with_wal(&g.r);
+    content->is_blank = err == HF_E_CORRUPT && is_blank(g.r.db);
     if (err == 0)
         err = store_read_info(&g.r, info);
     if (err == 0)

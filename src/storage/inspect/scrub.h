@@ -51,6 +51,7 @@ typedef bool hf_store_progress_cb(void *data, uint64_t done, uint64_t total);
 struct hf_store_content {
     uint64_t sql_pages, named_databases; /* the pages are those of all SQL databases */
     uint32_t scripts, users;             /* the scripts include function libraries */
+    bool is_blank;                       /* with HF_E_CORRUPT: the file is an SQLite database without tables */
 };
 /* Runs all three checks on the database of a stopped node, with its WAL if it has one. Nothing is written. *info must
  * be freed even after an error. */

@@ -52,9 +52,7 @@ static bool is_in_use(int fd)
 
 static int open_files(struct hf_show *s, const struct refusal *r)
 {
-    struct stat journal;
     char reason[128];
-    int fd;
 
     s->fd = hf_open(s->path, O_RDONLY | O_CLOEXEC, 0);
     if (s->fd < 0 || fstat(s->fd, &s->as_of) != 0)
@@ -70,12 +68,9 @@ static int open_files(struct hf_show *s, const struct refusal *r)
                  r->path);
         return HF_E_LOCKED;
     }
-    fd = open_beside(s->path, "-journal", &journal);
-    if (fd >= 0) {
-        close(fd);
+    if (disk_needs_rollback(s->path, NULL))
         return disk_refuse(r, HF_E_INVALID,
                            "it has a -journal file: a program was stopped while it wrote this copy; make another one");
-    }
     s->wal_fd = open_beside(s->path, "-wal", &s->wal_as_of);
     return 0;
 }

@@ -400,6 +400,25 @@ START_TEST(test_other_files_are_refused)
 }
 END_TEST
 
+/* The journal has another page than the first; only the first, of a file that has grown; and both. */
+START_TEST(test_an_interrupted_transaction_is_refused)
+{
+    static const char *const changes[] = {"UPDATE meta SET key_count = 99", "CREATE TABLE t (a)",
+                                          "PRAGMA user_version = 1; UPDATE meta SET key_count = 99"};
+    sqlite3 *db = NULL;
+
+    make_few();
+    ck_assert_int_eq(sqlite3_open(path_of("a.db"), &db), SQLITE_OK);
+    ck_assert_int_eq(sqlite3_exec(db, "PRAGMA journal_mode = DELETE; BEGIN", NULL, NULL, NULL), SQLITE_OK);
+    ck_assert_int_eq(sqlite3_exec(db, changes[_i], NULL, NULL, NULL), SQLITE_OK);
+    ck_assert_int_eq(sqlite3_db_cacheflush(db), SQLITE_OK);
+    copy_file("a.db", "b.db");
+    copy_file("a.db-journal", "b.db-journal");
+    sqlite3_close(db);
+    ck_assert_int_eq(refuse("b.db", "-journal"), HF_E_INVALID);
+}
+END_TEST
+
 /* Files of the first release have one table less for each feature that came later. */
 START_TEST(test_files_without_later_tables_are_read)
 {
@@ -603,6 +622,7 @@ Suite *suite_show(void)
     tcase_add_test(tc, test_long_strings_are_whole);
     tcase_add_test(tc, test_only_reading_is_possible);
     tcase_add_test(tc, test_other_files_are_refused);
+    tcase_add_loop_test(tc, test_an_interrupted_transaction_is_refused, 0, 3);
     tcase_add_test(tc, test_files_without_later_tables_are_read);
     tcase_add_test(tc, test_a_damaged_tree_is_told);
     tcase_add_test(tc, test_a_wal_is_read_and_left_alone);
