@@ -367,7 +367,7 @@ static void limit_connection(struct hf_kafka_conn *conn)
 static int32_t new_id(struct hf_fetch_sessions *all, struct hf_kafka_call *call)
 {
     do
-        all->last_id = all->last_id % INT32_MAX + 1;
+        all->last_id = hf_fetch_session_next(all->last_id);
     while (hf_fetch_session_find(call, all->last_id) != NULL);
     return all->last_id;
 }
@@ -417,7 +417,7 @@ bool hf_fetch_session_use(struct hf_fetch_session *s, struct hf_kafka_call *call
     if (s->is_committed != is_committed)
         hf_fetch_session_invalidate(s);
     s->is_committed = is_committed;
-    s->epoch = s->epoch % INT32_MAX + 1;
+    s->epoch = hf_fetch_session_next(s->epoch);
     if (shrink_to(all, all->kafka->config.fetch_session_bytes_max, 0))
         return true;
     hf_counter_add(all->evicted, 1);

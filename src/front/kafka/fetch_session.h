@@ -54,6 +54,12 @@ struct hf_fetch_session {
     uint64_t user_changed;
 };
 
+/* The successor of an id or an epoch. The protocol reserves 0 and the negative numbers. */
+static inline int32_t hf_fetch_session_next(int32_t n)
+{
+    return n % INT32_MAX + 1;
+}
+
 /* ---- for the front -------------------------------------------------------------------------------- */
 
 struct hf_fetch_sessions *hf_fetch_sessions_open(struct hf_kafka *kafka);

@@ -2,6 +2,7 @@
 #include "base/util.h"
 #include "kafka/api.h"
 #include "kafka/codec.h"
+#include "kafka/fetch_session.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -223,6 +224,14 @@ START_TEST(every_version_of_every_api_has_the_fields_that_kafka_defines)
 }
 END_TEST
 
+START_TEST(session_numbers_wrap)
+{
+    ck_assert_int_eq(hf_fetch_session_next(0), 1);
+    ck_assert_int_eq(hf_fetch_session_next(INT32_MAX - 1), INT32_MAX);
+    ck_assert_int_eq(hf_fetch_session_next(INT32_MAX), 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("kafka");
@@ -239,6 +248,7 @@ int main(void)
     tcase_add_test(t, the_elements_of_all_arrays_share_one_limit);
     tcase_add_loop_test(t, a_long_string_is_truncated_and_long_bytes_are_not, 0, 3);
     tcase_add_test(t, every_version_of_every_api_has_the_fields_that_kafka_defines);
+    tcase_add_test(t, session_numbers_wrap);
     suite_add_tcase(s, t);
     r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
