@@ -8,6 +8,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+static inline uint64_t hf_min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
 /* CRC-32C (Castagnoli, RFC 3720), hardware-assisted where the CPU has it. Start with crc 0; chainable. */
 uint32_t hf_crc32c(uint32_t crc, const void *data, size_t n);
 /* The same checksum in software; the fallback of hf_crc32c. */

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/local_ops.h"
 #include "command/metrics.h"
 #include "resp/resp.h"
@@ -90,11 +91,6 @@ static void unmark(struct hf_net_conn *c)
 
 /* ---- clients that have yet to say AUTH ------------------------------------------------------------ */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* What this client's next command may be. */
 static const struct hf_resp_limits *limits_of(const struct hf_net_conn *c)
 {
@@ -106,13 +102,13 @@ static const struct hf_resp_limits *limits_of(const struct hf_net_conn *c)
         /* An old leader closes the link, with the commands of all clients, when it gets a word above its own default.
          */
         c->net->lowered_limits = *limits;
-        c->net->lowered_limits.bulk_bytes_max = least(limits->bulk_bytes_max, HF_NET_OLD_BULK_BYTES);
+        c->net->lowered_limits.bulk_bytes_max = hf_min_u64(limits->bulk_bytes_max, HF_NET_OLD_BULK_BYTES);
         return &c->net->lowered_limits;
     }
     c->net->lowered_limits =
-        (struct hf_resp_limits){.bulk_bytes_max = least(limits->bulk_bytes_max, HF_NET_STRANGER_WORD_BYTES),
+        (struct hf_resp_limits){.bulk_bytes_max = hf_min_u64(limits->bulk_bytes_max, HF_NET_STRANGER_WORD_BYTES),
                                 .query_bytes_max = limits->query_bytes_max,
-                                .args_max = (uint32_t)least(limits->args_max, HF_NET_STRANGER_WORDS),
+                                .args_max = (uint32_t)hf_min_u64(limits->args_max, HF_NET_STRANGER_WORDS),
                                 .inline_bytes_max = limits->inline_bytes_max,
                                 .is_unauthenticated = true};
     return &c->net->lowered_limits;

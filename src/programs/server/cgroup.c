@@ -2,6 +2,7 @@
 #include "server/cgroup.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -10,11 +11,6 @@
 #include <string.h>
 
 typedef uint64_t limit_fn(const char *dir);
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* Reads one or two numbers. Those that are missing, such as "max", keep their values. */
 static void read_numbers(const char *dir, const char *name, int64_t *first, int64_t *second)
@@ -49,7 +45,7 @@ static uint64_t memory_in(const char *dir)
 
         read_numbers(dir, names[i], &bytes, &unused);
         if (bytes > 0)
-            lowest = least(lowest, (uint64_t)bytes);
+            lowest = hf_min_u64(lowest, (uint64_t)bytes);
     }
     return lowest;
 }
@@ -62,7 +58,7 @@ static uint64_t lowest_along(const char *mount, const char *group, limit_fn *lim
 
     while ((slash = strrchr(dir + strlen(mount), '/')) != NULL) {
         *slash = '\0';
-        lowest = least(lowest, limit_in(dir));
+        lowest = hf_min_u64(lowest, limit_in(dir));
     }
     hf_free(dir);
     return lowest;
@@ -79,7 +75,7 @@ static bool is_listed(char *controllers, const char *controller)
 static uint64_t lowest_limit(const char *groups_file, const char *root, const char *controller, limit_fn *limit_in)
 {
     char *mount_v1 = hf_asprintf("%s/%s", root, controller), line[PATH_MAX];
-    uint64_t lowest = least(limit_in(root), limit_in(mount_v1));
+    uint64_t lowest = hf_min_u64(limit_in(root), limit_in(mount_v1));
     FILE *f = fopen(groups_file, "re");
 
     while (f != NULL && fgets(line, sizeof line, f) != NULL) { /* ID:CONTROLLERS:GROUP; version 2 has no controllers */
@@ -89,9 +85,9 @@ static uint64_t lowest_limit(const char *groups_file, const char *root, const ch
         (void)strsep(&group, ":");
         controllers = strsep(&group, ":");
         if (group != NULL && *controllers == '\0')
-            lowest = least(lowest, lowest_along(root, group, limit_in));
+            lowest = hf_min_u64(lowest, lowest_along(root, group, limit_in));
         else if (group != NULL && is_listed(controllers, controller))
-            lowest = least(lowest, lowest_along(mount_v1, group, limit_in));
+            lowest = hf_min_u64(lowest, lowest_along(mount_v1, group, limit_in));
     }
     if (f != NULL)
         fclose(f);

@@ -4,16 +4,13 @@
 #include "config/config.h"
 #include "server/cgroup.h"
 
+#include "base/util.h"
+
 #include <sched.h>
 #include <unistd.h>
 
 /* With more, the loop thread is the limit even with TLS. */
 #define AUTO_THREADS_MAX 8
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 uint64_t hf_cores_usable(void)
 {
@@ -21,12 +18,12 @@ uint64_t hf_cores_usable(void)
     /* The call fails on a machine with more cores than a cpu_set_t holds. */
     long cores = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : sysconf(_SC_NPROCESSORS_ONLN);
 
-    return least(cores > 0 ? (uint64_t)cores : 1, hf_cgroup_cores(HF_CGROUP_FILE, HF_CGROUP_ROOT));
+    return hf_min_u64(cores > 0 ? (uint64_t)cores : 1, hf_cgroup_cores(HF_CGROUP_FILE, HF_CGROUP_ROOT));
 }
 
 uint64_t hf_cores_for_io(uint64_t setting, uint64_t cores)
 {
-    uint64_t threads = setting == HF_CONFIG_AUTO ? least(cores / 2, AUTO_THREADS_MAX) : setting;
+    uint64_t threads = setting == HF_CONFIG_AUTO ? hf_min_u64(cores / 2, AUTO_THREADS_MAX) : setting;
 
     return threads > 1 ? threads : 1;
 }

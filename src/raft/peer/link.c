@@ -160,11 +160,6 @@ static void enqueue(struct hf_link *link, uint8_t type, const struct hf_slice *p
     link->queue_bytes += sizeof(*m) + len;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Each channel has its own limits, so that a full one does not affect the others. */
 uint64_t hf_link_message_bytes_max(const struct hf_link *link)
 {
@@ -172,9 +167,9 @@ uint64_t hf_link_message_bytes_max(const struct hf_link *link)
 
     switch (link->channel) {
     case HF_CHANNEL_STATE:
-        return smaller(max, HF_PEER_STATE_MESSAGE_BYTES_MAX);
+        return hf_min_u64(max, HF_PEER_STATE_MESSAGE_BYTES_MAX);
     case HF_CHANNEL_JOIN:
-        return smaller(max, HF_PEER_JOIN_MESSAGE_BYTES_MAX);
+        return hf_min_u64(max, HF_PEER_JOIN_MESSAGE_BYTES_MAX);
     case HF_CHANNEL_RAFT:
     case HF_CHANNEL_PROXY:
     case HF_CHANNEL_SHARD:
@@ -190,9 +185,9 @@ static uint64_t queue_bytes_max(const struct hf_link *link)
 
     switch (link->channel) {
     case HF_CHANNEL_STATE:
-        return smaller(max, HF_PEER_STATE_QUEUE_BYTES_MAX);
+        return hf_min_u64(max, HF_PEER_STATE_QUEUE_BYTES_MAX);
     case HF_CHANNEL_JOIN:
-        return smaller(max, HF_PEER_JOIN_QUEUE_BYTES_MAX);
+        return hf_min_u64(max, HF_PEER_JOIN_QUEUE_BYTES_MAX);
     case HF_CHANNEL_RAFT:
     case HF_CHANNEL_PROXY:
     case HF_CHANNEL_SHARD:

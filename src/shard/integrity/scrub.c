@@ -89,11 +89,6 @@ static uint64_t now_ms(const struct hf_scrub *s)
     return s->env->boot_ms(s->env);
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static bool needs_hold(enum step step)
 {
     return step >= STEP_PAGES && step <= STEP_ROWS;
@@ -216,7 +211,7 @@ static void end(struct hf_scrub *s, enum hf_scrub_result result, const char *det
         hf_gauge_set(s->completed_gauge, s->completed_ms / 1000);
         HF_LOG_INFO("scrub", "scrub found no damage", "index=%" PRIu64 " ms=%" PRIu64, s->index, took_ms);
     } else {
-        s->not_before_ms = now_ms(s) + smaller(RETRY_MS, s->config.policy.period_ms);
+        s->not_before_ms = now_ms(s) + hf_min_u64(RETRY_MS, s->config.policy.period_ms);
         HF_LOG_WARN("scrub", "scrub did not complete", "step=%s reason=\"%s\"", steps[s->step].name, detail);
     }
     if (s->check != 0) {
@@ -271,7 +266,7 @@ static uint64_t pause_after(struct hf_scrub *s, uint64_t bytes)
 
     hf_counter_add(s->read_bytes, bytes);
     s->next_piece_ms = now_ms(s) + pause_ms;
-    return smaller(pause_ms, TICK_MS);
+    return hf_min_u64(pause_ms, TICK_MS);
 }
 
 /* The scrub continues after a bad block, so that one pass has all of them repaired. */
@@ -442,7 +437,7 @@ static void on_timer(struct hf_timer *timer)
     if (s->step != STEP_IDLE)
         s->env->timer_start(s->env, timer, TICK_MS);
     else if (due_ms(s) != UINT64_MAX)
-        s->env->timer_start(s->env, timer, due_ms(s) - smaller(due_ms(s), now_ms(s)));
+        s->env->timer_start(s->env, timer, due_ms(s) - hf_min_u64(due_ms(s), now_ms(s)));
 }
 
 /* A record from the future means that the clock was wrong, and is ignored. */
@@ -528,7 +523,7 @@ void hf_scrub_set_policy(struct hf_scrub *s, struct hf_scrub_policy policy)
 {
     s->config.policy = policy;
     if (policy.period_ms != 0)
-        s->not_before_ms = smaller(s->not_before_ms, now_ms(s) + policy.period_ms);
+        s->not_before_ms = hf_min_u64(s->not_before_ms, now_ms(s) + policy.period_ms);
     set_rate(s);
     hf_gauge_set(s->period_gauge, (int64_t)(policy.period_ms / 1000));
     if (s->step != STEP_IDLE || due_ms(s) != UINT64_MAX)

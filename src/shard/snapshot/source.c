@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/util.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -458,11 +459,6 @@ static void send_end(struct transfer *t)
     set_phase(t, SEND_VERIFYING);
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void pump(struct transfer *t)
 {
     struct hf_snapshots *s = t->s;
@@ -475,11 +471,11 @@ static void pump(struct transfer *t)
         return;
     }
     /* Not for every small acknowledgement a small read. */
-    if (room < smaller(left, t->window / 4 + 1) || hf_link_queued(t->link) > HF_COPY_QUEUE_BYTES_MAX ||
+    if (room < hf_min_u64(left, t->window / 4 + 1) || hf_link_queued(t->link) > HF_COPY_QUEUE_BYTES_MAX ||
         !hf_source_has_tokens(s))
         return;
     s->is_lenders_turn = true;
-    start_read(t, smaller(slice_bytes(s), smaller(left, room)), false);
+    start_read(t, hf_min_u64(slice_bytes(s), hf_min_u64(left, room)), false);
 }
 
 /* When the rate is what holds them back, the one that was served goes to the end of the line. */
@@ -552,7 +548,7 @@ static void on_want(struct transfer *t, struct hf_link *link, const struct hf_tr
     if (t->phase == SEND_VERIFYING || w->offset != 0)
         HF_LOG_INFO(HF_COPY_LOG, "transfer resumed", "member=%" PRIu64 " offset=%" PRIu64, t->member, w->offset);
     t->sent = t->acked = w->offset;
-    t->window = smaller(w->window, t->s->config.window_bytes);
+    t->window = hf_min_u64(w->window, t->s->config.window_bytes);
     t->is_stale = t->is_reading;
     set_phase(t, SEND_SENDING);
     hf_speed_start(&t->speed, hf_snapshots_now(t->s), w->offset);

@@ -3,6 +3,7 @@
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
+#include "base/util.h"
 
 #define BLOCK_BYTES_MAX 4024u   /* one block fills a page */
 #define RUN_ENTRIES_MAX 4096u   /* a short run covers few buckets, so its merged rows are deleted soon */
@@ -12,11 +13,6 @@ void run_generation_free(struct run_generation *g)
 {
     hf_free(g->entries.at);
     hf_buf_free(&g->created);
-}
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 /* ---- planning ------------------------------------------------------------------------------------ */
@@ -47,9 +43,10 @@ static uint64_t entries_to_merge(const struct generation *gen)
 {
     const struct run_generation *g = &gen->runs;
     uint64_t after = g->before->n_entries + g->n_rows;
-    uint64_t excess = least(after - least(after, g->limits.entries_max), MERGED_MIN + 2 * (uint64_t)gen->rows.n);
+    uint64_t excess =
+        hf_min_u64(after - hf_min_u64(after, g->limits.entries_max), MERGED_MIN + 2 * (uint64_t)gen->rows.n);
 
-    return g->n_rows != 0 ? excess : least(excess + gen->rows.n, g->limits.merged_max);
+    return g->n_rows != 0 ? excess : hf_min_u64(excess + gen->rows.n, g->limits.merged_max);
 }
 
 void writer_plan_runs(struct hf_writer *w)

@@ -2,6 +2,7 @@
 #include "store/internal.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <string.h>
 
@@ -78,11 +79,6 @@ void hf_store_use_pages(struct hf_store *s, struct hf_pages *p)
 
 /* ---- memory -------------------------------------------------------------------------------------- */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t pages_changed_bytes(const struct page_state *t)
 {
     return ((uint64_t)t->unsaved.n + t->saved.n) * sizeof(struct page);
@@ -97,7 +93,7 @@ uint64_t pages_held_bytes(const struct page_state *t)
 {
     uint32_t n_clean = t->shared->n_clean, n_allocated = t->shared->n_allocated;
 
-    return (n_allocated - least(n_clean, n_allocated)) * sizeof(struct page);
+    return (n_allocated - hf_min_u64(n_clean, n_allocated)) * sizeof(struct page);
 }
 
 /* Pages may use all memory that rows do not use. Rows are evicted until pages have half of the memory, or up to three
@@ -119,11 +115,11 @@ void pages_rest(struct hf_store *s)
     }
     if (bytes != 0 && s->err == 0) {
         t->claimed_bytes =
-            least(bytes + s->memory_max / GROWTH_SHARE, held > half ? least(held, half + half / 2) : half);
+            hf_min_u64(bytes + s->memory_max / GROWTH_SHARE, held > half ? hf_min_u64(held, half + half / 2) : half);
         store_make_room(s, NULL);
     }
     bytes = s->cache.bytes + s->broker.bytes - CACHE_EMPTY_BYTES + filter_bytes(&s->filter) + s->runs.memory_bytes;
-    atomic_store_explicit(&p->bytes_max, s->memory_max - least(bytes, s->memory_max), memory_order_relaxed);
+    atomic_store_explicit(&p->bytes_max, s->memory_max - hf_min_u64(bytes, s->memory_max), memory_order_relaxed);
     pages_trim(p);
     hf_gauge_set(t->stats.cache_bytes, (int64_t)(p->n_allocated * sizeof(struct page)));
     hf_gauge_set(t->stats.database_bytes,

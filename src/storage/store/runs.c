@@ -2,6 +2,8 @@
 #include "store/runs.h"
 #include "store/internal.h"
 
+#include "base/util.h"
+
 /* Runs write less than large generations if the table has over twice the rows of such a generation. */
 #define KEYS_MIN_FACTOR 20u  /* times redo.rows_min: that limit where the journal bounds a generation ... */
 #define MEMORY_A_KEY    384u /* ... and where the memory does */
@@ -11,17 +13,12 @@
 #define MEMORY_AN_ENTRY 80u  /* the index takes an eighth of the memory at most */
 #define DISK_SHARE      4u
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 void hf_store_allow_runs(struct hf_store *s, uint64_t free_bytes, uint64_t free_bytes_min)
 {
-    s->runs.keys_min = least((uint64_t)s->redo.rows_min * KEYS_MIN_FACTOR, s->memory_max / MEMORY_A_KEY);
+    s->runs.keys_min = hf_min_u64((uint64_t)s->redo.rows_min * KEYS_MIN_FACTOR, s->memory_max / MEMORY_A_KEY);
     s->runs.rows_min = s->redo.rows_min / SMALL_SHARE;
     s->runs.free_bytes = free_bytes;
-    s->runs.spare_bytes = free_bytes - least(free_bytes, free_bytes_min);
+    s->runs.spare_bytes = free_bytes - hf_min_u64(free_bytes, free_bytes_min);
 }
 
 bool hf_store_is_run_due(const struct hf_store *s)
@@ -33,15 +30,15 @@ bool hf_store_is_run_due(const struct hf_store *s)
 static uint64_t entries_max(const struct hf_store *s)
 {
     const struct store_runs *r = &s->runs;
-    uint64_t n = least(s->meta.keys / 2, s->memory_max / MEMORY_AN_ENTRY), pages = s->writer->database_pages;
+    uint64_t n = hf_min_u64(s->meta.keys / 2, s->memory_max / MEMORY_AN_ENTRY), pages = s->writer->database_pages;
     uint64_t reusable = (uint64_t)hf_gauge_get(s->stats.reusable_bytes) / STORE_PAGE_BYTES;
-    uint64_t other_pages = pages - least(pages, r->n_pages + reusable);
+    uint64_t other_pages = pages - hf_min_u64(pages, r->n_pages + reusable);
     uint64_t pages_max =
-        least(other_pages / 2, (r->spare_bytes / STORE_PAGE_BYTES + r->n_pages + reusable) / DISK_SHARE);
+        hf_min_u64(other_pages / 2, (r->spare_bytes / STORE_PAGE_BYTES + r->n_pages + reusable) / DISK_SHARE);
 
     if (r->spare_bytes == 0 || s->meta.keys < r->keys_min)
         return 0;
-    return r->n_pages != 0 ? least(n, pages_max * r->n_entries / r->n_pages) : n;
+    return r->n_pages != 0 ? hf_min_u64(n, pages_max * r->n_entries / r->n_pages) : n;
 }
 
 struct run_limits store_run_limits(const struct hf_store *s)
@@ -62,7 +59,7 @@ static void measure(struct hf_store *s)
         s->runs.n_pages += x->runs[i].n_blocks + 1 + x->runs[i].n_entries * 8 / STORE_PAGE_BYTES;
         s->runs.has_garbage = s->runs.has_garbage || x->runs[i].merged_at <= x->cursor;
     }
-    s->runs.memory_bytes = least(x->bytes, s->memory_max / 8); /* another node may have written them */
+    s->runs.memory_bytes = hf_min_u64(x->bytes, s->memory_max / 8); /* another node may have written them */
     hf_gauge_set(s->stats.run_bytes, (int64_t)(s->runs.n_pages * STORE_PAGE_BYTES));
 }
 
