@@ -192,7 +192,8 @@ def test_nothing_grows_and_nothing_is_lost():
             print(f"{client.name}: {client.verified} verified; failures: {dict(client.failures)}")
             assert client.verified == client.acknowledged > MINUTES * 60 / client.PERIOD_S / 2, client.name
         c.same_digests()
-        assert all(members[0].counter("tier_read_bytes_total") > 0 for members in c.shards)
+        for counter in ("tier_read_bytes_total", "store_rows_merged_total"):
+            assert all(members[0].counter(counter) > 0 for members in c.shards), counter
         c.call("CONFIG", "SET", "archive-retention", 0)  # pruning would delete objects during the verification
         c.archive.run("archive", "verify", c.archive.url)
         trends = trend.report(samples.name)

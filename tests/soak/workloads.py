@@ -1,5 +1,5 @@
-"""The clients of the soak test. Each writes at a fixed rate under names that never repeat, reads every acknowledged
-write back later, and lets it expire or deletes it."""
+"""The clients of the soak test. Each writes at a fixed rate and reads every acknowledged write back later. Most use
+names that never repeat, and let their data expire or delete it."""
 import collections
 import contextlib
 import http.client
@@ -119,6 +119,21 @@ class Keys(Workload):
 
     def check(self, conn, n, keys):
         assert conn.call("MGET", *keys) == [value(n)] * 4, keys
+
+
+class Overwrites(Workload):
+    """Reuses its keys. They are numerous and never expire, so their changes pass through sorted runs."""
+    PERIOD_S = 3
+    GROUPS, KEYS = 20, 300
+
+    def write(self, conn, n):
+        keys = [f"{{{self.tag}}}/{n % self.GROUPS}/{i}" for i in range(self.KEYS)]
+        conn.call("MSET", *(word for key in keys for word in (key, f"{n:020}")))
+        return keys
+
+    def check(self, conn, n, keys):
+        values = set(map(int, conn.call("MGET", *keys)))
+        assert len(values) == 1 and min(values) >= n, (n, values)
 
 
 class Rows(Workload):
@@ -258,4 +273,4 @@ class Deserters(Workload):
         assert conn.call("GET", key) == b"%d" % n, key
 
 
-WORKLOADS = (Keys, Rows, Records, Transactions, Groups, Tenants, Deserters)
+WORKLOADS = (Keys, Overwrites, Rows, Records, Transactions, Groups, Tenants, Deserters)
