@@ -6,9 +6,11 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_disk.py [part of a test's name
 HF_TEST_STATE_MIB=4096 makes the state of the restart test so large (default 64)."""
 import contextlib
 import ctypes
+import glob
 import os
 import re
 import shutil
+import sqlite3
 import subprocess
 import threading
 import time
@@ -104,6 +106,21 @@ def test_tools_read_a_database_whose_first_opening_was_interrupted():
                 assert code == 0 and "42" in out, (call, out, err)
             node.rules()
             node.start().wait_ready()
+
+
+def test_inspect_reports_a_database_that_has_lost_its_tables():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        wait_for("the second database", node.is_past_first_rewrite)
+        assert node.stop() == 0
+        with contextlib.closing(sqlite3.connect(f"{c.dir}/blank.db")) as db:
+            db.execute("PRAGMA journal_mode = WAL")
+        path = node.state_file()
+        for name in glob.glob(path + "*"):
+            os.unlink(name)
+        os.rename(f"{c.dir}/blank.db", path)
+        code, _, err = tool("inspect", "--dir", node.dir)
+        assert code == 1 and "not a Holdfast database" in err, (code, err)
 
 
 def test_a_failing_vote_file_stops_the_node():

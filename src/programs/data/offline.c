@@ -304,7 +304,8 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     if (has_database(&s)) {
         state_rc = check_state(&s, is_quick, is_quiet, &c, state_why, sizeof state_why);
         has_state = state_rc == 0;
-        if (c.other.is_blank && s.marker_index == 0) { /* the node stopped while it created the database */
+        /* The node stopped while it created its first database. */
+        if (c.other.is_blank && s.generation == 1 && s.marker_index == 0) {
             state_rc = 0;
             state_why[0] = 0;
         }
