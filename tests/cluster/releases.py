@@ -1,20 +1,26 @@
 #!/usr/bin/env python3
 """The programs of earlier releases, built from the repository's history. With HOLDFAST_LONG=1 these include two commits
-of lower feature levels that preceded the first release. Run as a program, this builds all of them."""
+of lower feature levels that preceded the first release. With HF_TEST_SHORT=1 only the last release is available.
+
+    releases.py [LEVEL...]    builds the releases of these feature levels, or all that are available
+"""
 import fcntl
 import os
 import shutil
 import subprocess
+import sys
 import time
 
 from harness import HOLDFASTD, Skip
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-RELEASES = {3: "0462b04", 4: "6cce441", 5: "48baf259"}  # by feature level: 0.1.0, 0.2.0 and 0.3.0
+RELEASES = {3: "0462b04", 4: "6cce441", 5: "48baf259", 6: "399fc5e0"}  # by feature level: 0.1.0 to 0.4.0
 if os.environ.get("HOLDFAST_LONG"):
     RELEASES = {1: "675e5cabe0c956003f9245476c8d7dffc6a922dc", 2: "d72157b", **RELEASES}
-NEW_LEVEL = 6
+LAST_LEVEL = max(RELEASES)
+NEW_LEVEL = 7
 # Scripts can observe the address of Lua's memory, which AddressSanitizer moves (src/machine/script/memory.c).
+# Nodes with different addresses refuse each other, so every cluster of mixed releases needs this.
 ASAN_ADDRESS = "-DFIXED_ADDRESS=0x200000000000"
 
 
@@ -23,15 +29,21 @@ def has_asan():
         return b"__asan_init" in f.read()
 
 
+def is_available(level):
+    return level == LAST_LEVEL or os.environ.get("HF_TEST_SHORT") != "1"
+
+
 def old_server(level):
     """The holdfastd of the last release of this feature level. It is built once."""
+    if not is_available(level):
+        raise Skip("runs only in ./tests/run full")
     at = os.path.join(TOP, "build-earlier", RELEASES[level] + ("-beside-asan" if has_asan() else ""))
     server = os.path.join(at, "build", "holdfastd")
     os.makedirs(os.path.dirname(at), exist_ok=True)
     with open(f"{at}.lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # another suite may be building it
         if not all(os.access(program, os.X_OK) for program in (server, server[:-1])):
-            build(RELEASES[level], at)
+            build(RELEASES[level], at, 0 if level == LAST_LEVEL else 1)  # CI builds the last one with an empty cache
     return server
 
 
@@ -40,7 +52,7 @@ def old_tool(level):
     return old_server(level)[:-1]
 
 
-def build(commit, at):
+def build(commit, at, optimization):
     git = ["git", "-C", TOP]
     try:
         found = subprocess.run([*git, "cat-file", "-e", commit + "^{commit}"], capture_output=True).returncode
@@ -55,10 +67,10 @@ def build(commit, at):
     archive = subprocess.run([*git, "archive", commit], check=True, capture_output=True).stdout
     subprocess.run(["tar", "x", "-C", at], input=archive, check=True)
     # With these settings ccache shares its results between clones in different directories.
-    env = {**os.environ, "CCACHE_NOHASHDIR": "1", "CCACHE_BASEDIR": at}
+    env = {**os.environ, "CCACHE_NOHASHDIR": "1", "CCACHE_BASEDIR": at, "CCACHE_DEPEND": "1"}
     if "CC" not in env and shutil.which("ccache"):
         env["CC"] = "ccache gcc"
-    options = ["-Doptimization=1", "-Ddebug=false", "-Dwerror=false", "-Dtests=false"]
+    options = [f"-Doptimization={optimization}", "-Ddebug=false", "-Dwerror=false", "-Dtests=false"]
     if has_asan():
         options.append(f"-Dc_args={ASAN_ADDRESS}")
     for command in (["meson", "setup", "build", *options], ["ninja", "-C", "build", "holdfastd", "holdfast"]):
@@ -77,14 +89,20 @@ def for_each_release(test, levels=RELEASES):
     return [bound(level) for level in levels]
 
 
-if __name__ == "__main__":
-    try:
-        for known in RELEASES:
-            old_server(known)
-    except Skip as e:
-        print(e)
-
-
 def level(node):
     """The cluster's feature level as this node knows it; a server of the first release knows only its own."""
     return int(node.info("members").get("feature_level", 1))
+
+
+def main(words):
+    if not set(words) <= set(map(str, RELEASES)):
+        sys.exit(f"usage: releases.py [LEVEL...], where LEVEL is one of {', '.join(map(str, RELEASES))}")
+    for wanted in map(int, words) if words else filter(is_available, RELEASES):
+        try:
+            old_server(wanted)
+        except Skip as e:
+            print(f"     the release {RELEASES[wanted]} was not built: {e}")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

@@ -61,7 +61,7 @@ void hf_log_entry_unref(struct hf_log_entry *e); /* NULL allowed */
  * before applying an entry, a configuration or a state whose level is above its own.
  *
  * Each feature has a constant with the lowest level at which it may be used. Everything that the log, the state or the
- * messages between nodes did not have at level 5 belongs to level 6, until a release ships with that level. This
+ * messages between nodes did not have at level 6 belongs to level 7, until a release ships with that level. This
  * includes corrected results and changed defaults of anything that runs in an entry, such as a read called by a
  * script. */
 enum hf_level {
@@ -112,7 +112,7 @@ enum hf_level {
     HF_LEVEL_ASSIGNORS = 6,    /* groups of the consumer protocol, whose partitions the cluster assigns */
     HF_LEVEL_SHARDS = 6,       /* the map, the common log, idle nodes and links between shards */
     HF_LEVEL_MASKED_CRC = 6,   /* entries have masked checksums */
-    HF_LEVEL_MAX = 6           /* what this release supports */
+    HF_LEVEL_MAX = 7           /* what this release supports */
 };
 
 /* Membership requests, which come from operators' commands and joining nodes and are forwarded between nodes. The
