@@ -67,7 +67,7 @@ holdfastd_exe = executable('holdfastd', server_files, supervisor_files, include_
   dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, kafka_dep, admin_dep, ui_dep, tls_dep, uv_dep,
     hrana_dep, local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tool_files, include_directories: inc, install: true,
-  dependencies: [base_dep, pipeline_dep, rdb_dep, export_dep, uv_dep, local_dep, inspect_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep, jansson_dep,
+  dependencies: [base_dep, pipeline_dep, rdb_dep, export_dep, uv_dep, local_dep, inspect_dep, datadir_dep, hiredis_tool_dep, edit_dep, zstd_dep, jansson_dep,
     config_dep, tls_dep, records_dep, batch_dep, apply_dep, archive_dep, object_dep, threads_dep])
 install_headers('include/holdfast/errors.h', subdir: 'holdfast')
 # The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.

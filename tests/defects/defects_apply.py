@@ -140,9 +140,9 @@ defect("digest-ignores-expiry", "I2", "the digest does not cover when a key expi
         "    h = hf_hash128(r->canon, CANON_HEADER + (size_t)row_key_len(r) + "
         "type_digest_len(row_type(r), r->value_len));\n"
         "    memcpy(r->canon + 8, expiry, sizeof expiry);\n"),
-       ("src/storage/store/verify.c", "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n",
+       ("src/storage/store/verify.c", "    h = hf_hash128(p, CANON_HEADER + key.len + value.len);\n",
         "    if ($digest-ignores-expiry)\n        memset(p + 8, 0, 8);\n"
-        "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n"),
+        "    h = hf_hash128(p, CANON_HEADER + key.len + value.len);\n"),
        case="schedules test_i2_the_digest_covers_when_a_key_expires")
 
 defect("digest-has-shape", "I2", "the digest of a hash depends on how its fields are spread over nodes of the tree",

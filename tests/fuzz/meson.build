@@ -15,7 +15,7 @@ fuzz_targets = {
   'acl': {'deps': [acl_dep, local_dep]},
   'aof': {'deps': [resp_dep], 'sources': files('../../src/programs/import/aof_format.c')},
   'archive': {'deps': [archive_dep], 'inc': [include_directories('..')], 'sources': memory_store},
-  'backup': {'deps': [cipher_dep, zstd_dep, jansson_dep, xxhash_dep, hiredis_tool_dep],
+  'backup': {'deps': [cipher_dep, zstd_dep, jansson_dep, hiredis_tool_dep],
     'sources': files('../../src/programs/data/backup_file.c', '../../src/programs/tool/progress.c', '../../src/programs/tool/new_file.c',
       '../../src/programs/tool/errors.c')},
   'batch': {'deps': [batch_dep]},

@@ -203,8 +203,7 @@ LIBRARIES = {
     "lua-bitop.h": "script",
     "sqlite3.h": "storage",
     "pcre2.h": "dialect",
-    "xxhash.h": "base archive storage snapshot types stream common coord topic broker compactor quota redis kafka "
-                "notify data follow database",
+    "xxhash.h": "base",
     "zstd.h": "archive batch data tool",
     "zlib.h": "batch tool",
     "lz4frame.h": "batch",

@@ -2,13 +2,11 @@
 #include "archive/internal.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define MAGIC       "HFARCHIV"
 #define FLAG_SEALED 1u
@@ -30,7 +28,7 @@ enum {
 
 uint64_t archive_hash(const void *bytes, size_t n)
 {
-    return XXH3_64bits(bytes, n);
+    return hf_hash64(bytes, n, 0);
 }
 
 bool hf_archive_is_permanent(int rc)

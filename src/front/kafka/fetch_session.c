@@ -1,6 +1,7 @@
 /* fetch_session.c: see fetch_session.h. */
 #include "kafka/fetch_session.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "command/feed.h"
 #include "command/stored_map.h"
@@ -8,9 +9,6 @@
 #include "topic/topic.h"
 
 #include <stdlib.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define CONNECTION_SESSIONS_MAX 8u
 /* A new session does not displace one that was used within this time, or consumers would evict each other in turns. */
@@ -96,7 +94,7 @@ static bool make_room(struct hf_fetch_sessions *all, bool is_hidden, uint64_t by
 
 static uint64_t hash_of(const struct hf_fetch_sessions *all, struct hf_slice topic, int32_t index)
 {
-    return XXH3_64bits_withSeed(topic.ptr, topic.len, all->kafka->config.seed + (uint32_t)index);
+    return hf_hash64(topic.ptr, topic.len, all->kafka->config.seed + (uint32_t)index);
 }
 
 static struct hf_fetch_watch *find_watch(const struct hf_fetch_sessions *all, struct hf_slice topic, int32_t index,

@@ -10,11 +10,9 @@
 
 #include "base/address.h"
 #include "base/backoff.h"
+#include "base/hash.h"
 #include "consensus/zones.h"
 #include "kafka/internal.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define CHECK_MS 500u
 /* The leader sends a report every second, whatever the heartbeat. */
@@ -173,14 +171,14 @@ static bool is_candidate(const struct hf_kafka_conn *c, const struct hf_kafka_me
 static int32_t choose(struct hf_kafka_call *call, struct hf_kafka_conn *c, struct hf_slice rack)
 {
     struct hf_slice host = hf_address_host(call->session->client.addr);
-    uint64_t key = XXH3_64bits_withSeed(call->client_id.ptr, call->client_id.len, XXH3_64bits(host.ptr, host.len));
+    uint64_t key = hf_hash64(call->client_id.ptr, call->client_id.len, hf_hash64(host.ptr, host.len, 0));
     const struct hf_kafka_member *best = NULL;
     struct hf_kafka_members members;
     uint64_t best_score = 0;
 
     hf_kafka_members(c, hf_kafka_own_shard(call), &members);
     for (const struct hf_kafka_member *m = members.at; m < members.at + members.n; m++) {
-        uint64_t score = XXH3_64bits_withSeed(&m->id, sizeof m->id, key);
+        uint64_t score = hf_hash64(&m->id, sizeof m->id, key);
 
         if (m->id == members.self && !c->kafka->config.spreads_consumers)
             score = UINT64_MAX;
@@ -269,5 +267,5 @@ uint64_t hf_kafka_position_hash(struct hf_slice topic, int32_t partition, int64_
 {
     int64_t numbers[] = {partition, offset};
 
-    return XXH3_64bits_withSeed(numbers, sizeof numbers, XXH3_64bits(topic.ptr, topic.len));
+    return hf_hash64(numbers, sizeof numbers, hf_hash64(topic.ptr, topic.len, 0));
 }

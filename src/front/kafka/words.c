@@ -1,15 +1,13 @@
 /* words.c: the words of a call's command, the values of its reply, and texts in the call's memory. */
 #include "kafka/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "topic/topic.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 struct hf_slice hf_kafka_copy(struct hf_kafka_call *call, struct hf_slice bytes)
 {
@@ -60,7 +58,7 @@ bool hf_kafka_is_repeated(struct hf_kafka_call *call, struct hf_slice name, int3
 
     if (name.len > HF_BROKER_NAME_MAX) /* it names nothing, and hashing it for each partition would take long */
         return false;
-    hash = XXH3_64bits_withSeed(name.ptr, name.len, f->conn->kafka->config.seed + (uint32_t)partition);
+    hash = hf_hash64(name.ptr, name.len, f->conn->kafka->config.seed + (uint32_t)partition);
     for (named = hf_table_find(&f->named, hash); named != NULL; named = hf_table_find_next(&named->link))
         if (named->partition == partition && hf_slice_eq(named->name, name))
             return true;

@@ -6,17 +6,15 @@
 #include "notify/internal.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "command/metrics.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 /* ---- topics -------------------------------------------------------------------------------------- */
 
 static uint64_t hash_of(const struct hf_notify *nt, enum hf_subscription kind, struct hf_slice name)
 {
-    return XXH3_64bits_withSeed(name.ptr, name.len, nt->config.seed + kind);
+    return hf_hash64(name.ptr, name.len, nt->config.seed + kind);
 }
 
 struct hf_notify_topic *hf_notify_topic_find(struct hf_notify *nt, enum hf_subscription kind, struct hf_slice name)

@@ -3,10 +3,8 @@
 #include "notify/internal.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 /* With more buckets than this for each key, the table is rebuilt. */
 #define SPARSE_BUCKETS 1024u
@@ -15,7 +13,7 @@
 
 uint64_t hf_notify_tracked_hash(const struct hf_notify_tracked *t, struct hf_slice key)
 {
-    return XXH3_64bits_withSeed(key.ptr, key.len, t->seed);
+    return hf_hash64(key.ptr, key.len, t->seed);
 }
 
 /* ---- holders --------------------------------------------------------------------------------------- */

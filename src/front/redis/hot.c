@@ -5,13 +5,12 @@
  * combines two tables: the current one and the completed one before it. */
 #include "redis/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define SAMPLES        256u /* a second */
 #define KEYS           256u /* of a table */
@@ -56,7 +55,7 @@ static void skip_some(struct hf_net *net)
 
 static uint32_t place_of(struct table *t, unsigned database, struct hf_slice key)
 {
-    uint64_t hash = XXH3_64bits_withSeed(key.ptr, key.len, database) | 1;
+    uint64_t hash = hf_hash64(key.ptr, key.len, database) | 1;
     struct hot_key *k;
     uint32_t least = 0;
 

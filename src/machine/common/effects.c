@@ -3,6 +3,7 @@
 #include "common/internal.h"
 
 #include "acl/passwords.h"
+#include "base/hash.h"
 #include "base/util.h"
 #include "command/carrier.h"
 #include "command/feed.h"
@@ -13,9 +14,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define NONE        hf_slice("", 0)
 #define TIME_MS_MAX (INT64_C(1) << 60)
@@ -631,7 +629,7 @@ static void mix(void *data, struct hf_slice name, struct hf_slice value)
 {
     uint64_t *hash = data;
 
-    *hash = XXH3_64bits_withSeed(value.ptr, value.len, XXH3_64bits_withSeed(name.ptr, name.len, *hash));
+    *hash = hf_hash64(value.ptr, value.len, hf_hash64(name.ptr, name.len, *hash));
 }
 
 static void mix_setting(void *data, struct hf_slice name, struct hf_slice value)

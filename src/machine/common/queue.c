@@ -5,11 +5,9 @@
  *   "Lh"  string  the events up to head.trimmed, from an image until the next trim (history.c) */
 #include "common/internal.h"
 
+#include "base/hash.h"
 #include "command/feed.h"
 #include "store/items.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define QUEUE hf_slice("L", 1)
 /* Limits the work of one command after a long backlog. Later commands continue. */
@@ -25,7 +23,7 @@ static unsigned select_broker(struct hf_store *s)
 
 uint64_t common_next_hash(uint64_t hash, struct hf_slice change)
 {
-    return XXH3_64bits_withSeed(change.ptr, change.len, hash);
+    return hf_hash64(change.ptr, change.len, hash);
 }
 
 bool common_find(struct hf_store *s, const struct hf_common_head *head, uint64_t position, struct common_stored *out)

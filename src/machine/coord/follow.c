@@ -7,6 +7,7 @@
  *
  * Expiry is held (store/hold.h) while any source has a position. */
 #include "command/follow.h"
+#include "base/hash.h"
 #include "command/args.h"
 #include "command/carrier.h"
 #include "command/nest.h"
@@ -19,9 +20,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define PREFIX           "follow."
 #define PREFIX_BYTES     (sizeof PREFIX - 1)
@@ -85,7 +83,7 @@ static struct position decode(struct hf_slice value)
 
 static struct hf_slice setting_of(struct hf_slice name, char text[SETTING_BYTES + 1])
 {
-    snprintf(text, SETTING_BYTES + 1, PREFIX "%016" PRIx64, (uint64_t)XXH3_64bits(name.ptr, name.len));
+    snprintf(text, SETTING_BYTES + 1, PREFIX "%016" PRIx64, hf_hash64(name.ptr, name.len, 0));
     return hf_slice(text, SETTING_BYTES);
 }
 

@@ -9,6 +9,7 @@
  *
  * A write renews its session, but only if less than 7/8 of the time to live remains, which saves most writes that
  * work. With several shards it does not, because only shard 0 could. */
+#include "base/hash.h"
 #include "command/args.h"
 #include "command/carrier.h"
 #include "command/nest.h"
@@ -20,9 +21,6 @@
 #include "coord/lifetime.h"
 
 #include <inttypes.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define ERR_NO_SESSION "SESSIONEXPIRED there is no such session, or it has ended"
 
@@ -59,19 +57,18 @@ static const char *parse_once(const struct hf_args *args, struct once *once, str
  * through another node must come to the same sum: XXH3 is the same on all machines. */
 static void hash_words(const struct hf_args *words, uint64_t hash[2])
 {
-    XXH3_state_t state;
-    XXH128_hash_t h;
+    struct hf_hasher state;
+    struct hf_hash128 h;
 
-    XXH3_INITSTATE(&state);
-    (void)XXH3_128bits_reset(&state); /* fails for NULL alone, like update */
+    hf_hasher_start(&state, 0);
     for (uint32_t i = 0; i < words->n; i++) {
         uint8_t length[8];
 
         hf_store_u64(length, words->at[i].len);
-        (void)XXH3_128bits_update(&state, length, sizeof(length));
-        (void)XXH3_128bits_update(&state, words->at[i].ptr, words->at[i].len);
+        hf_hasher_add(&state, length, sizeof(length));
+        hf_hasher_add(&state, words->at[i].ptr, words->at[i].len);
     }
-    h = XXH3_128bits_digest(&state);
+    h = hf_hasher_get128(&state);
     hash[0] = h.low64;
     hash[1] = h.high64;
 }

@@ -2,6 +2,7 @@
  * consumer group commands. */
 #include "stream/stream.h"
 
+#include "base/hash.h"
 #include "command/args.h"
 #include "command/feed.h"
 #include "command/follow.h"
@@ -9,9 +10,6 @@
 #include "command/rows.h"
 #include "stream/rows.h"
 #include "types/collection.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define ERR_TOO_SMALL "ERR The ID specified in XADD is equal or smaller than the target stream top item"
 #define ERR_EXHAUSTED "ERR The stream has exhausted the last possible ID, unable to add more items"
@@ -82,7 +80,7 @@ static int plan_fields(struct hf_plan *plan, const struct hf_args *args, uint32_
         return hf_plan_refuse(plan, HF_ERR_STRING_SIZE);
     stream_put_words(&fields, args->at + from, args->n - from);
     if (x->is_hashed) {
-        XXH128_hash_t h = XXH3_128bits(fields.data, fields.len);
+        struct hf_hash128 h = hf_hash128(fields.data, fields.len);
 
         hf_store_u64(hash, h.low64);
         hf_store_u64(hash + 8, h.high64);

@@ -9,14 +9,12 @@
 #include "types/decimal.h"
 #include "types/types.h"
 
+#include "base/hash.h"
 #include "base/util.h"
 #include "store/hold.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 /* ---- comparisons --------------------------------------------------------------------------------- */
 
@@ -55,20 +53,19 @@ bool hf_plan_may_compare(struct hf_plan *plan, unsigned comparison, struct hf_sl
 /* XXH3 with 64 bits, the same on all machines. */
 static void format_digest(struct hf_store *s, const struct hf_string *string, char text[DIGEST_DIGITS + 1])
 {
-    XXH3_state_t state;
+    struct hf_hasher state;
 
-    XXH3_INITSTATE(&state);
-    (void)XXH3_64bits_reset(&state); /* fails for NULL alone, like update */
+    hf_hasher_start(&state, 0);
     for (uint64_t at = 0; at < string->len;) {
         uint64_t left = string->len - at;
         struct hf_slice part = hf_store_read_string(s, string, at, left < DIGEST_PART_BYTES ? left : DIGEST_PART_BYTES);
 
         if (part.len == 0)
             break; /* the store has failed, and says so */
-        (void)XXH3_64bits_update(&state, part.ptr, part.len);
+        hf_hasher_add(&state, part.ptr, part.len);
         at += part.len;
     }
-    snprintf(text, DIGEST_DIGITS + 1, "%016" PRIx64, (uint64_t)XXH3_64bits_digest(&state));
+    snprintf(text, DIGEST_DIGITS + 1, "%016" PRIx64, hf_hasher_get64(&state));
 }
 
 bool hf_apply_compare(struct hf_apply_ctx *cx, unsigned comparison, const struct hf_string *string,

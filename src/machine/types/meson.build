@@ -37,7 +37,7 @@ types_files = files(
   'zset_algebra.c',
   'zset_range.c',
 )
-types_deps = [acl_dep, command_dep, rdb_dep, xxhash_dep, math_dep]
+types_deps = [acl_dep, command_dep, rdb_dep, math_dep]
 types_lib = static_library('hf_types', types_files, c_args: '-ffp-contract=off',
   include_directories: inc, dependencies: types_deps)
 types_dep = declare_dependency(link_with: types_lib, include_directories: inc, dependencies: types_deps)

@@ -2,13 +2,11 @@
 #include "data/backup_file.h"
 
 #include "base/crashpoint.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/sync_steps.h"
 #include "base/util.h"
 #include "tool/tools.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #include <errno.h>
 #include <fcntl.h>
@@ -48,12 +46,12 @@ static int fail_errno(char *why, size_t why_size, const char *what, const char *
     return -1;
 }
 
-static void hash_text(const XXH3_state_t *state, char out[HASH_TEXT])
+static void hash_text(const struct hf_hasher *state, char out[HASH_TEXT])
 {
-    XXH128_canonical_t canonical;
+    uint8_t bytes[16];
 
-    XXH128_canonicalFromHash(&canonical, XXH3_128bits_digest(state));
-    hf_format_hex(out, canonical.digest, sizeof canonical.digest);
+    hf_hasher_get_bytes(state, bytes);
+    hf_format_hex(out, bytes, sizeof bytes);
 }
 
 /* ---- encryption ------------------------------------------------------------------------------------------- */
@@ -175,7 +173,7 @@ struct hf_backup_writer {
     ZSTD_CStream *zstd;
     uint8_t *out;
     size_t out_size;
-    XXH3_state_t *database, *file;
+    struct hf_hasher database, file;
 };
 
 static void free_writer(struct hf_backup_writer *w)
@@ -185,8 +183,6 @@ static void free_writer(struct hf_backup_writer *w)
     hf_sealer_free(w->sealer);
     hf_buf_free(&w->sealed);
     ZSTD_freeCStream(w->zstd);
-    XXH3_freeState(w->database);
-    XXH3_freeState(w->file);
     hf_free(w->out);
     hf_buf_free(&w->piece);
     hf_buf_free(&w->frame);
@@ -230,7 +226,7 @@ static int put_bytes(struct hf_backup_writer *w, const void *bytes, size_t n, ch
 {
     struct hf_slice out = hf_slice(bytes, n);
 
-    XXH3_128bits_update(w->file, bytes, n);
+    hf_hasher_add(&w->file, bytes, n);
     w->written += n;
     if (w->sealer) {
         hf_sealer_write(w->sealer, out, &w->sealed);
@@ -352,21 +348,19 @@ int hf_backup_create(const char *path, const struct hf_backup_info *info, int le
     w->expected = info->bytes;
     w->record_bytes = info->record_bytes;
     w->zstd = ZSTD_createCStream();
-    w->database = XXH3_createState();
-    w->file = XXH3_createState();
     w->out_size = ZSTD_CStreamOutSize();
     w->out = hf_malloc(w->out_size);
     if (open_part(w, why, why_size) != 0) {
         free_writer(w);
         return -1;
     }
-    if (!w->zstd || !w->database || !w->file) {
+    if (!w->zstd) {
         snprintf(why, why_size, "out of memory");
     } else if (ftruncate(w->fd, 0) != 0) {
         rc = fail_errno(why, why_size, "cannot truncate", w->part);
     } else {
-        XXH3_128bits_reset(w->database);
-        XXH3_128bits_reset(w->file);
+        hf_hasher_start(&w->database, 0);
+        hf_hasher_start(&w->file, 0);
         ZSTD_CCtx_setParameter(w->zstd, ZSTD_c_compressionLevel, level);
         ZSTD_CCtx_setParameter(w->zstd, ZSTD_c_checksumFlag, 1);
         ZSTD_CCtx_setPledgedSrcSize(w->zstd, info->bytes);
@@ -448,7 +442,7 @@ int hf_backup_write(struct hf_backup_writer *w, const void *bytes, size_t n, cha
     if (n != 0 && w->taken >= w->expected)
         return put_records(w, bytes, n, why, why_size);
     w->taken += n;
-    XXH3_128bits_update(w->database, bytes, n);
+    hf_hasher_add(&w->database, bytes, n);
     return compress(w, bytes, n, ZSTD_e_continue, why, why_size);
 }
 
@@ -463,8 +457,8 @@ int hf_backup_finish(struct hf_backup_writer *w, bool replace, uint64_t *file_by
         snprintf(why, why_size, "the node sent %" PRIu64 " bytes but had announced %" PRIu64, w->taken,
                  w->expected + w->record_bytes);
     } else if (w->record_bytes != 0 || compress(w, NULL, 0, ZSTD_e_end, why, why_size) == 0) {
-        hash_text(w->database, database);
-        hash_text(w->file, file);
+        hash_text(&w->database, database);
+        hash_text(&w->file, file);
         put_sums(&json, w->expected, database, w->written, file);
         put_frame(&frame, FRAME_END, &json);
         rc = put_bytes(w, frame.data, frame.len, why, why_size);
@@ -500,7 +494,7 @@ struct reader {
     size_t in_pos;
     struct hf_unsealer *unsealer; /* NULL if the file is not encrypted */
     char key_id[HF_KEY_ID_SIZE];
-    XXH3_state_t *hash; /* of everything handed out, NULL = not now */
+    struct hf_hasher *hash; /* of everything handed out, NULL = not now */
 };
 
 static int damaged(const struct reader *r, char *why, size_t why_size, const char *what)
@@ -532,7 +526,6 @@ static int open_reader(struct reader *r, const char *path, char *why, size_t why
 static void close_reader(struct reader *r)
 {
     close(r->fd);
-    XXH3_freeState(r->hash);
     hf_unsealer_free(r->unsealer);
     hf_buf_free(&r->in);
     hf_buf_free(&r->sealed);
@@ -583,7 +576,7 @@ static int fill(struct reader *r, char *why, size_t why_size)
 static void take(struct reader *r, size_t n)
 {
     if (r->hash)
-        XXH3_128bits_update(r->hash, r->in.data + r->in_pos, n);
+        hf_hasher_add(r->hash, r->in.data + r->in_pos, n);
     r->in_pos += n;
     r->at += n;
 }
@@ -685,7 +678,7 @@ int hf_backup_look(const char *path, struct hf_backup_info *info, char *why, siz
 }
 
 /* The zstd frame, up to its last byte and no further. */
-static int take_database(struct reader *r, int fd, const char *to, ZSTD_DStream *zstd, XXH3_state_t *database,
+static int take_database(struct reader *r, int fd, const char *to, ZSTD_DStream *zstd, struct hf_hasher *database,
                          uint64_t *bytes, bool is_quiet, char *why, size_t why_size)
 {
     struct hf_tool_progress progress;
@@ -713,7 +706,7 @@ static int take_database(struct reader *r, int fd, const char *to, ZSTD_DStream 
         }
         take(r, in.pos);
         *bytes += out.pos;
-        XXH3_128bits_update(database, plain, out.pos);
+        hf_hasher_add(database, plain, out.pos);
         rc = write_all(fd, to, plain, out.pos, why, why_size);
         hf_tool_progress_step(&progress, r->at);
         if (rc == 0 && hf_tool_is_stopped()) {
@@ -777,8 +770,8 @@ static int take_records(struct reader *r, ZSTD_DStream *zstd, uint64_t left, con
 
 /* After the database and the records: the sums of what was read so far against those of the last frame, and the end of
  * the file. */
-static int take_end(struct reader *r, const struct hf_backup_info *info, const XXH3_state_t *database, uint64_t bytes,
-                    char *why, size_t why_size)
+static int take_end(struct reader *r, const struct hf_backup_info *info, const struct hf_hasher *database,
+                    uint64_t bytes, char *why, size_t why_size)
 {
     char database_text[HASH_TEXT], file_text[HASH_TEXT], want_database[HASH_TEXT], want_file[HASH_TEXT], *text;
     uint64_t want_bytes, want_file_bytes, file_bytes = r->at;
@@ -823,7 +816,7 @@ int hf_backup_unpack(const char *path, const char *to, const struct hf_backup_si
 {
     struct reader r;
     ZSTD_DStream *zstd;
-    XXH3_state_t *database;
+    struct hf_hasher database, file;
     uint64_t bytes = 0;
     int fd, rc = open_reader(&r, path, why, why_size);
 
@@ -836,29 +829,27 @@ int hf_backup_unpack(const char *path, const char *to, const struct hf_backup_si
         return rc;
     }
     zstd = ZSTD_createDStream();
-    database = XXH3_createState();
-    r.hash = XXH3_createState();
-    if (!zstd || !database || !r.hash) {
+    if (!zstd) {
         snprintf(why, why_size, "out of memory");
         rc = -1;
     } else {
-        XXH3_128bits_reset(database);
-        XXH3_128bits_reset(r.hash);
+        hf_hasher_start(&database, 0);
+        hf_hasher_start(&file, 0);
+        r.hash = &file;
         rc = take_front(&r, info, why, why_size);
     }
     if (rc == 0)
-        rc = take_database(&r, fd, to, zstd, database, &bytes, is_quiet, why, why_size);
+        rc = take_database(&r, fd, to, zstd, &database, &bytes, is_quiet, why, why_size);
     if (rc == 0 && info->record_bytes != 0)
         rc = take_records(&r, zstd, info->record_bytes, records, is_quiet, why, why_size);
     if (rc == 0)
-        rc = take_end(&r, info, database, bytes, why, why_size);
+        rc = take_end(&r, info, &database, bytes, why, why_size);
     if (rc == 0 && fsync(fd) != 0)
         rc = fail_errno(why, why_size, "cannot sync", to);
     close(fd);
     if (rc != 0)
         (void)unlink(to);
     ZSTD_freeDStream(zstd);
-    XXH3_freeState(database);
     close_reader(&r);
     return rc;
 }

@@ -1,6 +1,7 @@
 /* migration.c: see migration.h. */
 #include "database/migration.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -16,9 +17,6 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define FILE_BYTES_MAX (128u << 20)
 #define STATEMENTS_MAX (HF_PIPELINE_STEPS_MAX - 16)
@@ -140,7 +138,7 @@ static void compute_checksum(struct migration *m, const struct script *s)
 
         (void)hf_read_u32(&in);
         sql = hf_read_slice(&in);
-        sum = XXH64(sql.ptr, sql.len, sum);
+        sum = hf_hash_xxh64(sql.ptr, sql.len, sum);
     }
     snprintf(m->checksum, sizeof m->checksum, "%016" PRIx64, sum);
 }

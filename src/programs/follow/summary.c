@@ -4,15 +4,13 @@
  * collection is the sum of the hashes of its items, so it does not depend on their order or on the size of a page. */
 #include "follow/side.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <time.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 /* Pages begin small and grow, because most values are small and the server buffers the replies of a pipeline. */
 #define FIRST_PAGE_BYTES  (16u << 10) /* holds a whole HyperLogLog */
@@ -59,12 +57,12 @@ struct pass {
 
 static uint64_t mix(uint64_t hash, struct hf_slice text)
 {
-    return XXH3_64bits_withSeed(text.ptr, text.len, hash);
+    return hf_hash64(text.ptr, text.len, hash);
 }
 
 static uint64_t mix_number(uint64_t hash, uint64_t n)
 {
-    return XXH3_64bits_withSeed(&n, sizeof n, hash);
+    return hf_hash64(&n, sizeof n, hash);
 }
 
 static struct hf_slice text_at(const redisReply *array, size_t i)

@@ -2,13 +2,11 @@
  * expulsion names the generation and the member's stamp, so it has no effect on a member that has joined again. */
 #include "broker/heartbeat.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/table.h"
 #include "group/group.h"
 #include "map/map.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define ROUND_MS     250u /* while there are sessions */
 #define SETTLE_MS    50u
@@ -59,7 +57,7 @@ static uint64_t now_ms(const struct hf_heartbeats *h)
 
 static struct watched *find_group(const struct hf_heartbeats *h, struct hf_slice name)
 {
-    struct watched *g = hf_table_find(&h->groups, XXH3_64bits_withSeed(name.ptr, name.len, h->seed));
+    struct watched *g = hf_table_find(&h->groups, hf_hash64(name.ptr, name.len, h->seed));
 
     while (g && !hf_slice_eq(hf_slice(g->name, g->name_len), name))
         g = hf_table_find_next(&g->link);
@@ -68,7 +66,7 @@ static struct watched *find_group(const struct hf_heartbeats *h, struct hf_slice
 
 static uint64_t hash_of_session(const struct watched *g, struct hf_slice id)
 {
-    return XXH3_64bits_withSeed(id.ptr, id.len, g->link.hash);
+    return hf_hash64(id.ptr, id.len, g->link.hash);
 }
 
 static struct session *find_session(const struct hf_heartbeats *h, const struct watched *g, struct hf_slice id)
@@ -163,7 +161,7 @@ static void update_group(struct hf_heartbeats *h, struct hf_reader *in)
         g = hf_calloc(1, sizeof *g + name.len);
         g->name_len = name.len;
         memcpy(g->name, name.ptr, name.len);
-        hf_table_add(&h->groups, &g->link, XXH3_64bits_withSeed(name.ptr, name.len, h->seed));
+        hf_table_add(&h->groups, &g->link, hf_hash64(name.ptr, name.len, h->seed));
     }
     g->generation = read_int(in);
     g->due_ms = 0;

@@ -8,6 +8,6 @@ broker_files = files(
   'replies.c',
   'stale.c',
 )
-broker_deps = [route_dep, dispatch_dep, batch_dep, records_dep, topic_dep, group_dep, transaction_dep, xxhash_dep]
+broker_deps = [route_dep, dispatch_dep, batch_dep, records_dep, topic_dep, group_dep, transaction_dep]
 broker_lib = static_library('hf_broker', broker_files, include_directories: inc, dependencies: broker_deps)
 broker_dep = declare_dependency(link_with: broker_lib, include_directories: inc, dependencies: broker_deps)

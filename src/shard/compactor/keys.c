@@ -1,20 +1,18 @@
 /* keys.c: see keys.h. Open addressing with linear probing; at most three quarters of the slots are used. */
 #include "compactor/keys.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define SLOTS_MIN 1024u
 
 struct key_slot {
-    XXH128_hash_t hash;
+    struct hf_hash128 hash;
     int64_t end; /* the offset + 1; 0 = free */
 };
 
 /* Returns the slot with this hash, or the free one where it belongs. */
-static struct key_slot *find(const struct key_map *m, XXH128_hash_t hash)
+static struct key_slot *find(const struct key_map *m, struct hf_hash128 hash)
 {
     uint32_t mask = m->n_slots - 1, i = (uint32_t)hash.low64 & mask;
 
@@ -38,7 +36,7 @@ static void grow(struct key_map *m)
 
 bool key_map_put(struct key_map *m, struct hf_slice key, int64_t offset)
 {
-    XXH128_hash_t hash = XXH3_128bits_withSeed(key.ptr, key.len, m->seed);
+    struct hf_hash128 hash = hf_hash128_seeded(key.ptr, key.len, m->seed);
     struct key_slot *slot;
 
     if (m->n < m->n_max && m->n >= m->n_slots / 4 * 3)
@@ -53,7 +51,7 @@ bool key_map_put(struct key_map *m, struct hf_slice key, int64_t offset)
 
 int64_t key_map_get(const struct key_map *m, struct hf_slice key)
 {
-    return m->n != 0 ? find(m, XXH3_128bits_withSeed(key.ptr, key.len, m->seed))->end - 1 : -1;
+    return m->n != 0 ? find(m, hf_hash128_seeded(key.ptr, key.len, m->seed))->end - 1 : -1;
 }
 
 void key_map_free(struct key_map *m)

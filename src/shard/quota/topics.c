@@ -2,14 +2,12 @@
  * have a reply. Everything else, such as retention and the tier, is found by sweeps, which read all partitions in
  * bounded steps. */
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "command/feed.h"
 #include "quota/internal.h"
 #include "topic/sizes.h"
 #include "topic/topic.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define NS_PER_MS 1000000u
 
@@ -20,7 +18,7 @@ static const struct pace {
 
 struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, struct hf_slice name)
 {
-    struct sized_topic *t = hf_table_find(&sizes->table, XXH3_64bits_withSeed(name.ptr, name.len, sizes->seed));
+    struct sized_topic *t = hf_table_find(&sizes->table, hf_hash64(name.ptr, name.len, sizes->seed));
 
     while (t != NULL && !hf_slice_eq(t->name, name))
         t = hf_table_find_next(&t->link);
@@ -34,7 +32,7 @@ static struct sized_topic *touch(struct topic_sizes *sizes, struct hf_slice name
     if (t == NULL) {
         t = hf_calloc(1, sizeof *t + name.len);
         t->name = hf_slice(memcpy(t->name_bytes, name.ptr, name.len), name.len);
-        hf_table_add(&sizes->table, &t->link, XXH3_64bits_withSeed(name.ptr, name.len, sizes->seed));
+        hf_table_add(&sizes->table, &t->link, hf_hash64(name.ptr, name.len, sizes->seed));
     }
     if (t->step != sizes->step)
         t->step_bytes = 0;

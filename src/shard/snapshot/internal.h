@@ -23,6 +23,7 @@
 #ifndef HF_SNAPSHOT_INTERNAL_H
 #define HF_SNAPSHOT_INTERNAL_H
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/sync_steps.h"
 #include "base/table.h"
@@ -31,7 +32,6 @@
 #include "inspect/blocks.h"
 #include "inspect/scrub.h"
 #include "snapshot/fill.h"
-#include "snapshot/hash.h"
 #include "snapshot/snapshot.h"
 #include "snapshot/wire.h"
 
@@ -111,7 +111,7 @@ struct copy {
     uint64_t bytes, settled;
     struct hf_sync_steps steps;
     /* The reader that reaches the next unhashed byte updates the hash. */
-    struct hf_file_hash *hash;
+    struct hf_hasher hash;
     uint64_t hashed;
 };
 
@@ -229,7 +229,7 @@ struct incoming {
     int rc;
     char why[256];
     struct hf_file *file;
-    struct hf_file_hash *running;
+    struct hf_hasher running;
     struct hf_sync_steps steps;
     _Atomic bool cancel;
     _Atomic uint64_t verify_done, verify_total;

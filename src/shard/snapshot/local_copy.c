@@ -30,7 +30,6 @@ static void free_copy(struct copy *c)
     if (c->s->config.records != NULL)
         hf_records_release(c->s->config.records, &c->files);
     hf_held_info_free(&c->held);
-    hf_file_hash_free(c->hash);
     hf_free(c->path);
     hf_free(c->live);
     hf_free(c);
@@ -259,7 +258,7 @@ static void start_copy(struct hf_snapshots *s, const char *live)
     c->number = ++s->last_number;
     c->path = hf_asprintf("%s/copy-%" PRIu64 ".db", s->config.dir, c->number);
     c->live = hf_strdup(live);
-    c->hash = hf_file_hash_new();
+    hf_hasher_start(&c->hash, 0);
     c->is_making = true;
     c->wants.is_clean = s->requests != NULL;
     c->wants.is_verified = s->is_doubted;
@@ -667,7 +666,7 @@ int hf_copies_read(struct copy *c, uint64_t offset, void *buf, size_t n)
     if (offset <= c->hashed && c->hashed < offset + n) {
         size_t known = (size_t)(c->hashed - offset);
 
-        hf_file_hash_feed(c->hash, (uint8_t *)buf + known, n - known);
+        hf_hasher_add(&c->hash, (uint8_t *)buf + known, n - known);
         c->hashed = offset + n;
     }
     return 0;

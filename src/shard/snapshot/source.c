@@ -360,7 +360,7 @@ static void read_run(struct hf_job *job)
     t->rc = t->n != 0 ? hf_copies_read(c, t->offset, t->buf, t->n) : 0;
     t->read_has_hash = t->rc == 0 && c->hashed == c->bytes;
     if (t->read_has_hash)
-        hf_file_hash_get(c->hash, t->read_hash);
+        hf_hasher_get_bytes(&c->hash, t->read_hash);
 }
 
 static void send_read(struct transfer *t)

@@ -22,7 +22,7 @@
 void hf_target_open(struct hf_snapshots *s)
 {
     s->in.phase = RECEIVE_NONE;
-    s->in.running = hf_file_hash_new();
+    hf_hasher_start(&s->in.running, 0);
 }
 
 /* ---- what we say --------------------------------------------------------------------------------- */
@@ -116,7 +116,7 @@ static void open_run(struct hf_job *job)
     struct hf_fs *fs = s->env->fs;
 
     close_file(s);
-    hf_file_hash_reset(in->running);
+    hf_hasher_start(&in->running, 0);
     in->steps = (struct hf_sync_steps){0};
     in->rc = hf_snapshots_unlink(fs, s->incoming_path);
     if (in->rc == 0)
@@ -135,7 +135,7 @@ static void write_run(struct hf_job *job)
     for (size_t at = 0; at < in->writing.len && in->rc == 0;) {
         size_t n = in->writing.len - at < WRITE_PIECE_BYTES ? in->writing.len - at : WRITE_PIECE_BYTES;
 
-        hf_file_hash_feed(in->running, in->writing.data + at, n);
+        hf_hasher_add(&in->running, in->writing.data + at, n);
         in->rc = fs->write(fs, in->file, in->written + at, in->writing.data + at, n);
         if (in->rc == 0)
             in->rc = hf_sync_steps_wrote(&in->steps, s->env, in->file, n);
@@ -471,7 +471,7 @@ static void check_hash(struct hf_snapshots *s)
     struct incoming *in = &s->in;
     uint8_t hash[16];
 
-    hf_file_hash_get(in->running, hash);
+    hf_hasher_get_bytes(&in->running, hash);
     if (memcmp(hash, in->hash, sizeof(hash)) == 0) {
         in->phase = RECEIVE_VERIFYING;
         say_verifying(s);
@@ -807,5 +807,4 @@ void hf_target_close(struct hf_snapshots *s)
     hf_buf_free(&in->writing);
     hf_held_info_free(&in->held);
     hf_held_info_free(&in->next_held);
-    hf_file_hash_free(in->running);
 }

@@ -2,17 +2,15 @@
 #include "disk/row.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 uint64_t key_hash(uint64_t key_seed, unsigned database, struct hf_slice key)
 {
-    uint64_t hash = XXH3_64bits_withSeed(key.ptr, key.len, key_seed + database);
+    uint64_t hash = hf_hash64(key.ptr, key.len, key_seed + database);
 
     return (hash & ~(uint64_t)HASH_PLACE_MASK) | database;
 }
@@ -75,7 +73,7 @@ void sort_refs(struct row_ref *at, uint32_t n)
 /* The seed is secret, so clients cannot construct two versions of a leaf with the same hash. */
 uint64_t patch_hash_leaf(struct hf_slice leaf, uint64_t key_seed)
 {
-    return XXH3_64bits_withSeed(leaf.ptr, leaf.len, key_seed);
+    return hf_hash64(leaf.ptr, leaf.len, key_seed);
 }
 
 static bool apply_splice(struct hf_buf *leaf, size_t at, size_t n_old, struct hf_slice bytes)

@@ -12,15 +12,13 @@
 #include "disk/vfs_file.h"
 #include "disk/writer.h"
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define NOTE_BYTES       (WAL_SALTS_BYTES + 8)
 #define CHECKPOINT_AT    512
@@ -88,7 +86,7 @@ static int write_checkpoint(sqlite3_file *f, const struct wal_extent *extent, bo
     memcpy(record, extent->salts, WAL_SALTS_BYTES);
     hf_store_u32(record + FRAMES_AT, extent->n_frames);
     hf_store_u32(record + COMPLETE_AT, is_complete);
-    hf_store_u64(record + CHECKSUM_AT, XXH3_64bits(record, CHECKSUM_AT));
+    hf_store_u64(record + CHECKSUM_AT, hf_hash64(record, CHECKSUM_AT, 0));
     rc = f->pMethods->xWrite(f, record, sizeof record, CHECKPOINT_AT);
     return rc == SQLITE_OK ? f->pMethods->xSync(f, SQLITE_SYNC_NORMAL) : rc;
 }
@@ -101,7 +99,7 @@ static int read_checkpoint(sqlite3_file *f, struct wal_extent *extent, bool *is_
 
     *extent = (struct wal_extent){0};
     *is_complete = true;
-    if (rc == SQLITE_OK && hf_load_u64(record + CHECKSUM_AT) == XXH3_64bits(record, CHECKSUM_AT)) {
+    if (rc == SQLITE_OK && hf_load_u64(record + CHECKSUM_AT) == hf_hash64(record, CHECKSUM_AT, 0)) {
         memcpy(extent->salts, record, WAL_SALTS_BYTES);
         extent->n_frames = hf_load_u32(record + FRAMES_AT);
         *is_complete = hf_load_u32(record + COMPLETE_AT) != 0;

@@ -6,9 +6,6 @@
 
 #include <string.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #define FLAG_EXPIRES  1u
 #define FLAG_OUTSIDE  2u
 #define FLAG_NUMBERED 4u
@@ -142,7 +139,7 @@ uint64_t position_of_number(struct hf_slice name)
 
 uint64_t position_of_name(struct hf_slice name, uint64_t key_seed, uint64_t mask)
 {
-    uint64_t position = XXH3_64bits_withSeed(name.ptr, name.len, key_seed) >> (64u - POSITION_BITS) & mask;
+    uint64_t position = hf_hash64(name.ptr, name.len, key_seed) >> (64u - POSITION_BITS) & mask;
 
     return position ? position : 1;
 }
@@ -620,7 +617,7 @@ struct ref ref_of_child(const struct child *child, uint8_t height)
 
     child_write(bytes, child);
     bytes[CHILD_BYTES] = height;
-    return (struct ref){height, child->id, XXH3_64bits(bytes, sizeof bytes)};
+    return (struct ref){height, child->id, hf_hash64(bytes, sizeof bytes, 0)};
 }
 
 struct ref ref_of_item(uint64_t id, uint64_t position, const uint64_t hash[2])
@@ -631,7 +628,7 @@ struct ref ref_of_item(uint64_t id, uint64_t position, const uint64_t hash[2])
     hf_store_u64(bytes + 8, position);
     hf_store_u64(bytes + 16, hash[0]);
     hf_store_u64(bytes + 24, hash[1]);
-    return (struct ref){NODE_ITEM, id, XXH3_64bits(bytes, sizeof bytes)};
+    return (struct ref){NODE_ITEM, id, hf_hash64(bytes, sizeof bytes, 0)};
 }
 
 void ref_put(struct hf_buf *to, const struct ref *ref)

@@ -12,12 +12,11 @@
  * that have a fingerprint (vfs_prints.c). */
 #include "disk/vfs_file.h"
 
+#include "base/hash.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define TRAILER_MARKER 0xc5f14a86u
 #define MARKER_AT      (STORE_PAGE_BYTES - PAGE_TRAILER_BYTES)
@@ -51,7 +50,7 @@ static uint64_t compute_checksum(const uint8_t *page, uint32_t number)
         page = first;
     }
     hf_store_u32(name, number);
-    return XXH3_64bits(page, CHECKSUM_AT) ^ XXH3_64bits(name, sizeof name);
+    return hf_hash64(page, CHECKSUM_AT, 0) ^ hf_hash64(name, sizeof name, 0);
 }
 
 static void seal(const struct vfs_file *db, uint8_t *page, uint32_t number)
@@ -294,7 +293,7 @@ static uint32_t hash_place(const uint8_t *salts, const uint8_t *page, sqlite3_in
     memcpy(place, salts, WAL_SALTS_BYTES);
     hf_store_u64(place + WAL_SALTS_BYTES, (uint64_t)frame_at);
     memcpy(place + WAL_SALTS_BYTES + 8, page + CHECKSUM_AT, 8);
-    return (uint32_t)XXH3_64bits(place, sizeof place);
+    return (uint32_t)hf_hash64(place, sizeof place, 0);
 }
 
 /* The salts come from shared memory, because the file's header may be as stale as the frame. Before the first commit

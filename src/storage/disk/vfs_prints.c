@@ -10,12 +10,10 @@
  * and the next checkpoint writes both again. */
 #include "disk/vfs_file.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define BLOCK_BYTES    512u
 #define BLOCK_PAGES    126u
@@ -120,7 +118,7 @@ void prints_share(struct vfs_file *db)
 
 static uint64_t block_checksum(const struct vfs_file *db, const uint8_t *bytes, size_t number)
 {
-    return XXH3_64bits_withSeed(bytes, CHECKSUM_AT, (uint64_t)db->id << 32 | number);
+    return hf_hash64(bytes, CHECKSUM_AT, (uint64_t)db->id << 32 | number);
 }
 
 static sqlite3_int64 block_offset(size_t number)

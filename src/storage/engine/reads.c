@@ -8,10 +8,8 @@
  * run with its permissions and cannot write. */
 #include "engine/reads.h"
 
+#include "base/hash.h"
 #include "engine/connection.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define ENTRY_HEAD_BYTES 80u /* at most */
 #define LIST_BYTES_MAX   (2 * (size_t)HF_ENGINE_READS_BYTES_MAX)
@@ -155,8 +153,8 @@ void reads_end_run(struct reads *reads, bool is_void)
 
 static void digest_of(const struct reads_statement *s, uint8_t out[READS_DIGEST_BYTES])
 {
-    XXH64_hash_t seed = s->code != NULL ? XXH3_64bits(s->code, strlen(s->code)) : 0;
-    XXH128_hash_t hash = XXH3_128bits_withSeed(s->result.ptr, s->result.len, seed);
+    uint64_t seed = s->code != NULL ? hf_hash64(s->code, strlen(s->code), 0) : 0;
+    struct hf_hash128 hash = hf_hash128_seeded(s->result.ptr, s->result.len, seed);
 
     hf_store_u64(out, hash.low64);
     hf_store_u64(out + 8, hash.high64);

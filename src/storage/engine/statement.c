@@ -1,11 +1,9 @@
 /* statement.c: classifies, caches and binds statements. See statement.h. */
 #include "engine/statement.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "pipeline/pipeline.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define CACHE_COUNT_MAX     256u
 #define CACHE_BYTES_MAX     (4u << 20)
@@ -132,7 +130,7 @@ struct cached_statement {
 
 sqlite3_stmt *statement_find(struct statement_cache *cache, struct hf_slice sql)
 {
-    struct cached_statement *s = hf_table_find(&cache->table, XXH3_64bits(sql.ptr, sql.len));
+    struct cached_statement *s = hf_table_find(&cache->table, hf_hash64(sql.ptr, sql.len, 0));
 
     while (s != NULL && !hf_slice_eq(hf_slice(s->sql, s->len), sql))
         s = hf_table_find_next(&s->link);
@@ -174,7 +172,7 @@ bool statement_keep(struct statement_cache *cache, struct hf_slice sql, enum sta
     s->bytes = bytes;
     s->len = sql.len;
     memcpy(s->sql, sql.ptr, sql.len);
-    hf_table_add(&cache->table, &s->link, XXH3_64bits(sql.ptr, sql.len));
+    hf_table_add(&cache->table, &s->link, hf_hash64(sql.ptr, sql.len, 0));
     hf_list_append(&cache->order, &s->in_order);
     cache->bytes += bytes;
     return true;

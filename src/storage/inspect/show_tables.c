@@ -4,12 +4,10 @@
  * the key or on an item's name becomes a lookup by hash, so it needs no scan of the file. */
 #include "inspect/show_internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 /* The bits of idxNum, which passes the query plan to the cursor. */
 #define PLAN_KEY   1 /* the first argument is the key */
@@ -557,7 +555,7 @@ static void look_for_key(struct show_cursor *c, unsigned database)
 
 static void want_item(struct show_cursor *c, struct hf_slice name)
 {
-    uint64_t position = XXH3_64bits_withSeed(name.ptr, name.len, c->show->key_seed) >> (64u - POSITION_BITS);
+    uint64_t position = hf_hash64(name.ptr, name.len, c->show->key_seed) >> (64u - POSITION_BITS);
 
     c->wanted_position = position ? position : 1;
     c->wanted.len = 0;

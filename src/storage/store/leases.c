@@ -3,12 +3,10 @@
  * hf_store_expire (expiry.c) has removed its last key. */
 #include "store/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 static struct lease *find(const struct leases *t, uint64_t id)
 {
@@ -18,12 +16,12 @@ static struct lease *find(const struct leases *t, uint64_t id)
 static void compute_digest(struct leases *t, struct lease *l)
 {
     uint8_t canon[24];
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     hf_store_u64(canon, l->g.id);
     hf_store_u64(canon + 8, (uint64_t)l->g.ttl_ms);
     hf_store_u64(canon + 16, (uint64_t)l->g.expires_at_ms);
-    h = XXH3_128bits_withSeed(canon, sizeof canon, STORE_LEASE_SEED);
+    h = hf_hash128_seeded(canon, sizeof canon, STORE_LEASE_SEED);
     grants_set_digest(&t->t, &l->g, h.low64, h.high64);
 }
 

@@ -6,13 +6,11 @@
 #include "disk/warm.h"
 #include "store/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define HEAD_SEED    0x7061676573ull
 #define PAGES_MAX    0xfffffffeu /* SQLite's limit */
@@ -26,11 +24,11 @@ _Static_assert(PAGE_BYTES == HF_PAGE_BYTES, "the store keeps all used bytes of a
 static void add_row(uint64_t digest[2], const uint8_t *bytes, size_t len, uint64_t sign)
 {
     static const uint8_t empty[PAGE_HEAD_BYTES];
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     if (memcmp(bytes, empty, len) == 0)
         return;
-    h = XXH3_128bits_withSeed(bytes, len, HEAD_SEED);
+    h = hf_hash128_seeded(bytes, len, HEAD_SEED);
     digest[0] += sign * h.low64;
     digest[1] += sign * h.high64;
 }

@@ -1,9 +1,7 @@
 /* redo.c: creates the pieces of redo files; see redo.h and redo_format.h. restore.c reads them. */
 #include "store/redo.h"
+#include "base/hash.h"
 #include "store/redo_format.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define ROW_BYTES_MAX   1024u /* if the average row is larger, writing a piece does not pay */
 #define PIECES_IN_FIRST 32u   /* a piece is due when rows_min / this many rows are not saved */
@@ -18,7 +16,7 @@
 
 uint64_t redo_checksum(uint64_t seed, struct hf_slice body)
 {
-    return XXH3_64bits_withSeed(body.ptr, body.len, seed);
+    return hf_hash64(body.ptr, body.len, seed);
 }
 
 void redo_put_facts(struct hf_buf *out, const struct hf_store *s)

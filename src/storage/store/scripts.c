@@ -3,12 +3,10 @@
  * have their own seed. A user's name is prefixed with a letter that no other name begins with. */
 #include "store/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 struct script {
     uint64_t digest[2];
@@ -53,19 +51,18 @@ static bool has_room(struct scripts *t, const struct script *old, struct hf_slic
 static struct script *make(struct hf_slice name, struct hf_slice text)
 {
     struct script *e = hf_malloc(sizeof *e + name.len + text.len);
-    XXH3_state_t state;
+    struct hf_hasher state;
     uint8_t length[4];
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     *e = (struct script){.name_len = (uint32_t)name.len, .text_len = (uint32_t)text.len};
     memcpy(e->bytes, name.ptr, name.len);
     memcpy(e->bytes + name.len, text.ptr, text.len);
     hf_store_u32(length, e->name_len);
-    XXH3_INITSTATE(&state);
-    (void)XXH3_128bits_reset_withSeed(&state, STORE_SCRIPT_SEED); /* like update, fails only for a NULL state */
-    (void)XXH3_128bits_update(&state, length, sizeof length);
-    (void)XXH3_128bits_update(&state, e->bytes, name.len + text.len);
-    h = XXH3_128bits_digest(&state);
+    hf_hasher_start(&state, STORE_SCRIPT_SEED);
+    hf_hasher_add(&state, length, sizeof length);
+    hf_hasher_add(&state, e->bytes, name.len + text.len);
+    h = hf_hasher_get128(&state);
     e->digest[0] = h.low64;
     e->digest[1] = h.high64;
     return e;

@@ -5,12 +5,10 @@
  * hf_store_expire, but are removed at once if the total memory would otherwise exceed the limits. */
 #include "store/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define CELLS_MIN 4u
 
@@ -29,13 +27,13 @@ static struct session *find_live(const struct hf_store *s, uint64_t id)
 static void compute_digest(struct sessions *t, struct session *session)
 {
     uint8_t canon[32];
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     hf_store_u64(canon, session->g.id);
     hf_store_u64(canon + 8, (uint64_t)session->g.ttl_ms);
     hf_store_u64(canon + 16, (uint64_t)session->g.expires_at_ms);
     hf_store_u64(canon + 24, session->lowest_seq);
-    h = XXH3_128bits_withSeed(canon, sizeof canon, STORE_SESSION_SEED);
+    h = hf_hash128_seeded(canon, sizeof canon, STORE_SESSION_SEED);
     grants_set_digest(&t->t, &session->g, h.low64, h.high64);
 }
 
@@ -163,7 +161,7 @@ static void add_result(struct sessions *t, struct session *session, const struct
     uint32_t reply_len = is_dropped ? 0 : (uint32_t)from->reply.len;
     struct result *r = hf_malloc(sizeof *r + reply_len);
     uint8_t head[33];
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     *r = (struct result){.session = session,
                          .seq = from->seq,
@@ -182,12 +180,12 @@ static void add_result(struct sessions *t, struct session *session, const struct
         uint8_t canon[sizeof head + 256];
         memcpy(canon, head, sizeof head);
         memcpy(canon + sizeof head, r->reply, reply_len);
-        h = XXH3_128bits_withSeed(canon, sizeof head + reply_len, STORE_RESULT_SEED);
+        h = hf_hash128_seeded(canon, sizeof head + reply_len, STORE_RESULT_SEED);
     } else {
         struct hf_buf canon = {0};
         hf_buf_put(&canon, head, sizeof head);
         hf_buf_put(&canon, r->reply, reply_len);
-        h = XXH3_128bits_withSeed(canon.data, canon.len, STORE_RESULT_SEED);
+        h = hf_hash128_seeded(canon.data, canon.len, STORE_RESULT_SEED);
         hf_buf_free(&canon);
     }
     r->digest[0] = h.low64;

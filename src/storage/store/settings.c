@@ -3,25 +3,23 @@
  * key can have the same term as a setting. */
 #include "store/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 static void setting_init(struct setting *e, struct hf_slice name, struct hf_slice value)
 {
     uint8_t canon[4 + HF_SETTING_NAME_MAX + HF_SETTING_VALUE_MAX];
     uint8_t *bytes = hf_malloc(name.len + value.len);
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     hf_store_u32(canon, (uint32_t)name.len);
     memcpy(canon + 4, name.ptr, name.len);
     memcpy(canon + 4 + name.len, value.ptr, value.len);
-    h = XXH3_128bits_withSeed(canon, 4 + name.len + value.len, STORE_SETTING_SEED);
+    h = hf_hash128_seeded(canon, 4 + name.len + value.len, STORE_SETTING_SEED);
     memcpy(bytes, canon + 4, name.len + value.len);
     e->name = hf_slice(bytes, name.len);
     e->value = hf_slice(bytes + name.len, value.len);

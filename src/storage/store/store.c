@@ -13,9 +13,6 @@
 
 #include <string.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 uint64_t hf_store_hash_key(const struct hf_store *s, struct hf_slice key)
 {
     return key_hash(s->key_seed, s->selected, key);
@@ -175,7 +172,7 @@ void hf_store_set_configuration(struct hf_store *s, uint64_t index, struct hf_sl
     /* The first entry holds the members' random store ids, which no client sees. Their hash seeds the hash of keys, so
      * clients cannot choose keys that share a scan position. It determines the scan order, so it never changes. */
     if (index == 1 && s->meta.configuration_index == 0 && s->meta.keys == 0)
-        s->key_seed = XXH3_64bits_withSeed(bytes.ptr, bytes.len, STORE_KEY_SEED);
+        s->key_seed = hf_hash64(bytes.ptr, bytes.len, STORE_KEY_SEED);
     s->configuration.len = 0;
     hf_buf_put(&s->configuration, bytes.ptr, bytes.len);
     s->meta.configuration = hf_buf_slice(&s->configuration);

@@ -5,12 +5,10 @@
 #include "store/subscribers.h"
 #include "store/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define SEED 0x7375627363726962ull
 
@@ -25,7 +23,7 @@ struct subscriber_row {
 
 static uint64_t hash_of(struct hf_slice name)
 {
-    return XXH3_64bits_withSeed(name.ptr, name.len, SEED);
+    return hf_hash64(name.ptr, name.len, SEED);
 }
 
 static struct hf_slice name_of(const struct subscriber_row *r)
@@ -51,12 +49,12 @@ static struct subscriber_row *find(const struct subscribers *t, uint64_t hash, c
 static void add_to_digest(uint64_t digest[2], const struct subscriber_row *r, uint64_t sign)
 {
     uint8_t canon[17];
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     hf_store_u64(canon, r->node);
     canon[8] = r->kind;
     hf_store_u64(canon + 9, r->count);
-    h = XXH3_128bits_withSeed(canon, sizeof canon, r->link.hash);
+    h = hf_hash128_seeded(canon, sizeof canon, r->link.hash);
     digest[0] += sign * h.low64;
     digest[1] += sign * h.high64;
 }

@@ -7,12 +7,10 @@
  * expiries are then right from the leaves to the root. The hash includes the height, which rules out cycles. */
 #include "store/tree_check.h"
 
+#include "base/hash.h"
 #include "disk/row.h"
 
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 /* The reference that the last FLUSHALL left, if any, is in the first row that is not the broker's. */
 static int read_first_node(const struct refusal *r, struct tree_check *out)
@@ -186,7 +184,7 @@ static bool check_node(struct tree_check *t, struct hf_slice body, struct child 
 
 static uint64_t due_summand(int64_t due_at, int64_t database, struct hf_slice key)
 {
-    return XXH3_64bits_withSeed(key.ptr, key.len, (uint64_t)due_at * HF_DATABASES_MAX + (uint64_t)database);
+    return hf_hash64(key.ptr, key.len, (uint64_t)due_at * HF_DATABASES_MAX + (uint64_t)database);
 }
 
 bool trees_add_row(struct tree_check *t, unsigned database, enum hf_type type, struct hf_slice key,

@@ -6,15 +6,13 @@
 #include "store/settings.h"
 #include "store/tree_check.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "disk/runs.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #define ROWS_A_REPORT  65536u
 #define NODES_A_REPORT 8192u
@@ -118,10 +116,10 @@ static int check_structure(struct verify *v)
 
 static uint64_t expiry_summand(int64_t rowid, int64_t expires_at_ms, struct hf_slice key)
 {
-    return XXH3_64bits_withSeed(key.ptr, key.len, (uint64_t)rowid ^ (uint64_t)expires_at_ms * 0x9e3779b97f4a7c15ull);
+    return hf_hash64(key.ptr, key.len, (uint64_t)rowid ^ (uint64_t)expires_at_ms * 0x9e3779b97f4a7c15ull);
 }
 
-static void count_row(struct database *d, const XXH128_hash_t *h, int64_t expires_at_ms)
+static void count_row(struct database *d, const struct hf_hash128 *h, int64_t expires_at_ms)
 {
     d->digest[0] += h->low64;
     d->digest[1] += h->high64;
@@ -138,7 +136,7 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
     uint64_t group = hash_group(key_hash(facts->key_seed, database, key), group_bits_in(STORE_GROUP_BITS, database));
     enum hf_type type = (enum hf_type)(type_byte & TYPE_MASK);
     uint8_t *p;
-    XXH128_hash_t h;
+    struct hf_hash128 h;
 
     if (type_has_items(type) && !trees_add_row(&v->trees, database, type, key, value))
         return false;
@@ -153,7 +151,7 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
         memcpy(p + CANON_HEADER, key.ptr, key.len);
     if (value.len != 0)
         memcpy(p + CANON_HEADER + key.len, value.ptr, value.len);
-    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);
+    h = hf_hash128(p, CANON_HEADER + key.len + value.len);
     count_row(&v->databases[0], &h, expires_at_ms);
     if (database != 0)
         count_row(&v->databases[database], &h, expires_at_ms);

@@ -367,6 +367,33 @@ START_TEST(test_hash128_is_xxh3_at_any_length_and_alignment)
 }
 END_TEST
 
+START_TEST(test_a_hasher_equals_the_hash_of_the_whole_input)
+{
+    uint8_t bytes[2100];
+    struct hf_prng prng;
+    struct hf_hasher hasher;
+
+    hf_prng_seed(&prng, 2);
+    for (size_t i = 0; i < sizeof bytes; i++)
+        bytes[i] = (uint8_t)hf_prng_next(&prng);
+    for (size_t n = 0; n <= sizeof bytes; n++) {
+        uint64_t seed = n % 2 ? 0 : hf_prng_next(&prng);
+        XXH128_hash_t theirs = seed ? XXH3_128bits_withSeed(bytes, n, seed) : XXH3_128bits(bytes, n);
+        struct hf_hash128 whole = hf_hash128_seeded(bytes, n, seed), parts;
+
+        hf_hasher_start(&hasher, seed);
+        hf_hasher_add(&hasher, bytes, n / 3);
+        hf_hasher_add(&hasher, bytes + n / 3, n - n / 3);
+        parts = hf_hasher_get128(&hasher);
+        ck_assert(whole.low64 == theirs.low64 && whole.high64 == theirs.high64);
+        ck_assert(parts.low64 == theirs.low64 && parts.high64 == theirs.high64);
+        ck_assert_uint_eq(hf_hash64(bytes, n, seed),
+                          seed ? XXH3_64bits_withSeed(bytes, n, seed) : XXH3_64bits(bytes, n));
+        ck_assert_uint_eq(hf_hasher_get64(&hasher), hf_hash64(bytes, n, seed));
+    }
+}
+END_TEST
+
 TCase *util_case(void)
 {
     TCase *tc = tcase_create("util");
@@ -375,6 +402,7 @@ TCase *util_case(void)
     tcase_add_test(tc, test_crc_known_vectors);
     tcase_add_test(tc, test_crc_chains_and_agrees);
     tcase_add_test(tc, test_hash128_is_xxh3_at_any_length_and_alignment);
+    tcase_add_test(tc, test_a_hasher_equals_the_hash_of_the_whole_input);
     tcase_add_test(tc, test_prng_is_fixed_for_ever);
     tcase_add_test(tc, test_prng_below_is_fair);
     tcase_add_test(tc, test_parse_int64);
