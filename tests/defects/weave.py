@@ -235,7 +235,7 @@ def compile_errors(files, woven):
         lua = subprocess.run(["pkg-config", "--cflags", "lua5.1"], capture_output=True, text=True).stdout.split()
         changed = [path for path, body in woven.items() if path.endswith(".c") and body != files.get(path)]
         run = subprocess.run(["cc", "-fsyntax-only", "-std=c11", "-Werror=implicit-function-declaration", *lua,
-                              "-D_GNU_SOURCE", '-DHF_VERSION=""', "-Iinclude", "-Itests",
+                              "-D_GNU_SOURCE", '-DHF_VERSION=""', "-Iinclude", "-Itests", "-Itests/lint/include",
                               *(f"-I{layer}" for layer in (tree / "src").iterdir()), *changed],
                              cwd=tree, capture_output=True, text=True)
     if run.returncode:

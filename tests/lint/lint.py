@@ -250,7 +250,8 @@ ALLOWED_CALLS = {
     ("src/common/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",
     ("src/front/local/server.c", "nanosleep"): "DEBUG SLEEP, which blocks on purpose; off by default",
 }
-INCLUDES = [f"-Isrc/{layer}" for layer in LAYERS]
+GENERATED_HEADERS = "tests/lint/include"  # substitutes for those of a build
+INCLUDES = [*(f"-Isrc/{layer}" for layer in LAYERS), f"-I{GENERATED_HEADERS}"]
 FILE_LINES_MAX = 1500
 LINE_CHARS_MAX = 120
 CPPCHECK = "2.10"
@@ -404,7 +405,7 @@ def check_includes(root):
                     yield f"{place}: {folder} may not include {target}"
                 elif target not in (folder, "base", header) and header not in PUBLIC.get(target, "").split():
                     yield f"{place}: {name} is not a public header of {target}"
-                elif not is_ours:
+                elif not is_ours and not (root / GENERATED_HEADERS / name).is_file():
                     yield f"{place}: there is no {name}"
 
 

@@ -8,10 +8,12 @@
 #ifndef HF_BASE_CRASHPOINT_H
 #define HF_BASE_CRASHPOINT_H
 
+#include "base/build_options.h"
+
 /* Called by the macro. Returns unless the process is to be killed here; a pause ends with SIGCONT. */
 void hf_crash_point_reached(const char *name);
 
-#ifdef HF_CRASH_POINTS
+#if HF_CRASH_POINTS
 #define hf_crash_point(name) hf_crash_point_reached(name)
 #else
 #define hf_crash_point(name) ((void)0)

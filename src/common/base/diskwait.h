@@ -5,6 +5,8 @@
 #ifndef HF_BASE_DISKWAIT_H
 #define HF_BASE_DISKWAIT_H
 
+#include "base/build_options.h"
+
 #include <stdbool.h>
 
 /* Forbids or allows disk I/O on the calling thread. */
@@ -16,7 +18,7 @@ void hf_diskwait_end(void);
 /* Called by the macro. Aborts if disk I/O is forbidden on this thread. */
 void hf_diskwait_reached(const char *call);
 
-#ifdef HF_CRASH_POINTS
+#if HF_CRASH_POINTS
 #define hf_diskwait_check(call) hf_diskwait_reached(call)
 #else
 #define hf_diskwait_check(call) ((void)0)

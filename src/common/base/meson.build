@@ -1,3 +1,9 @@
+# Not on the command line, so that ccache shares all files that do not use these options between builds.
+configure_file(output: 'build_options.h', configuration: {
+  'HF_CRASH_POINTS': get_option('crash_points').to_int(),
+  'HF_SLOW_ASSERTS': get_option('slow_asserts').to_int(),
+  'HF_CHECK_INVARIANTS': (get_option('crash_points') or get_option('slow_asserts')).to_int(),
+})
 # XXH3 is compiled in (header only): nothing of libxxhash is needed at run time.
 xxhash_dep = dependency('libxxhash', version: '>=0.8.0').partial_dependency(compile_args: true, includes: true)
 # This folder is no include path, because xxhash.h needs the system's assert.h.

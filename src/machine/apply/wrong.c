@@ -1,7 +1,7 @@
 /* wrong.c: injects a wrong apply in test builds. See wrong.h. */
 #include "apply/wrong.h"
 
-#ifdef HF_CRASH_POINTS
+#if HF_CRASH_POINTS
 #include <stdlib.h>
 
 struct hf_slice hf_wrong_payload(struct hf_slice payload)

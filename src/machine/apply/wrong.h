@@ -5,10 +5,11 @@
 #define HF_APPLY_WRONG_H
 
 #include "base/buf.h"
+#include "base/build_options.h"
 
 /* Returns the payload, or a changed copy that is valid until the next call on this thread. A payload of more than 4 KiB
  * is never changed. */
-#ifdef HF_CRASH_POINTS
+#if HF_CRASH_POINTS
 struct hf_slice hf_wrong_payload(struct hf_slice payload);
 #else
 #define hf_wrong_payload(payload) (payload)

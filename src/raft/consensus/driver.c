@@ -1,5 +1,6 @@
 /* driver.c: passes events to libraft's core, carries out its updates, and delivers committed entries. core.h describes
  * the order of effects, and docs/internals/consensus.md what the core leaves to us. */
+#include "base/build_options.h"
 #include "base/crashpoint.h"
 #include "consensus/internal.h"
 #include "trace/trace.h"
@@ -176,7 +177,7 @@ static void excuse_stall(struct hf_consensus *c, uint64_t now)
 
 static void check_invariants(const struct hf_consensus *c)
 {
-#ifdef HF_CHECK_INVARIANTS
+#if HF_CHECK_INVARIANTS
     const char *broken = hf_consensus_broken_invariant(c);
 
     if (broken)

@@ -40,9 +40,6 @@ struct raft_buffer hf_consensus_core_copy(struct hf_slice bytes);
 int hf_consensus_decode_configuration(struct hf_slice bytes, struct raft_configuration *out);
 
 /* invariants.c */
-#if defined(HF_CRASH_POINTS) || defined(HF_SLOW_ASSERTS) /* the options of test builds */
-#define HF_CHECK_INVARIANTS
-#endif
 /* Returns the text of the first invariant that does not hold, or NULL. The core must have started. */
 const char *hf_consensus_broken_invariant(const struct hf_consensus *c);
 

@@ -8,6 +8,7 @@
  * history hash, XXH3-128 of the entry's bytes). */
 #include "store/internal.h"
 
+#include "base/build_options.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -202,7 +203,7 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
         hf_store_u64(s->meta.digest + i * 8, store_digest(s, i));
     s->meta.applied_index++;
     s->in_entry = false;
-#ifdef HF_SLOW_ASSERTS
+#if HF_SLOW_ASSERTS
     if (store_cached_rows(s) < 500 || s->meta.applied_index % 1024 == 0)
         store_check(s);
 #endif

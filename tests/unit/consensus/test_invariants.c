@@ -1,4 +1,5 @@
 /* test_invariants.c: the check of struct hf_consensus reports a corrupted state, and a step runs it. */
+#include "base/build_options.h"
 #include "group.h"
 #include "suites.h"
 
@@ -37,7 +38,7 @@ START_TEST(test_a_broken_invariant_is_named)
 }
 END_TEST
 
-#ifdef HF_CHECK_INVARIANTS
+#if HF_CHECK_INVARIANTS
 START_TEST(test_a_step_ends_the_process_if_an_invariant_is_broken)
 {
     struct group g;
@@ -64,7 +65,7 @@ Suite *invariants_suite(void)
     TCase *t = tcase_create("invariants");
 
     tcase_add_test(t, test_a_broken_invariant_is_named);
-#ifdef HF_CHECK_INVARIANTS
+#if HF_CHECK_INVARIANTS
     tcase_add_test(t, test_a_step_ends_the_process_if_an_invariant_is_broken);
 #endif
     suite_add_tcase(s, t);
