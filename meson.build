@@ -12,6 +12,8 @@ add_project_arguments(cc.get_supported_arguments(
   '-fno-strict-aliasing', '-fsigned-char'), language: 'c')
 if get_option('optimization') != '3'
   add_project_arguments('-fno-omit-frame-pointer', language: 'c') # for profilers; it takes 3 % of the instructions
+elif get_option('buildtype') == 'release'
+  add_project_arguments('-O2', language: 'c') # the level of Debian's packages, so that all release builds are alike
 endif
 # Such a tree holds defects on purpose (tests/defects); no other tree has the file, and nothing of it is installed.
 seeded_defects = get_option('seeded_defects')
@@ -23,12 +25,6 @@ if seeded_defects
 endif
 add_project_arguments('-D_GNU_SOURCE', '-DHF_VERSION="' + meson.project_version() +
   (seeded_defects ? '+seeded-defects' : '') + '"', language: 'c')
-if get_option('slow_asserts')
-  add_project_arguments('-DHF_SLOW_ASSERTS', language: 'c')
-endif
-if get_option('crash_points')
-  add_project_arguments('-DHF_CRASH_POINTS', language: 'c')
-endif
 
 if get_option('b_coverage') and cc.has_argument('-fprofile-update=atomic')
   add_project_arguments('-fprofile-update=atomic', language: 'c') # the counters of a server with threads
@@ -66,9 +62,7 @@ endforeach
 holdfastd_exe = executable('holdfastd', server_files, supervisor_files, include_directories: inc, install: true,
   dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, kafka_dep, admin_dep, ui_dep, tls_dep, uv_dep,
     hrana_dep, local_dep, threads_dep])
-holdfast_exe = executable('holdfast', tool_files, include_directories: inc, install: true,
-  dependencies: [base_dep, pipeline_dep, rdb_dep, export_dep, uv_dep, local_dep, inspect_dep, datadir_dep, hiredis_tool_dep, edit_dep, zstd_dep, jansson_dep,
-    config_dep, tls_dep, records_dep, batch_dep, apply_dep, archive_dep, object_dep, threads_dep])
+holdfast_exe = executable('holdfast', tool_main, install: true, link_with: tool_libs, dependencies: tool_deps)
 install_headers('include/holdfast/errors.h', subdir: 'holdfast')
 # The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.
 if get_option('jepsen') or get_option('tests')

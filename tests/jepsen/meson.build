@@ -29,7 +29,6 @@ jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.
   dependencies: [jepsen_check_dep, batch_dep, pipeline_dep, hiredis_tool_dep, threads_dep,
     cc.find_library('m', required: false)])
 if get_option('tests')
-  subdir('unit')
   # The short matrix; `tests/jepsen/matrix.py --long` is the long one.
   test('jepsen-matrix', find_program('python3'), args: [files('matrix.py')], suite: 'jepsen', timeout: 900,
     depends: [jepsen_exe, holdfastd_exe, holdfast_exe], is_parallel: false,

@@ -1,4 +1,4 @@
-tool_files += files(
+sources = files(
   'answer.c',
   'bench.c',
   'fill.c',
@@ -15,3 +15,5 @@ tool_files += files(
   'topic.c',
   'topic_load.c',
 )
+bench_lib = static_library('hf_bench', sources, dependencies: tool_deps)
+tool_libs += [bench_lib]

@@ -1,4 +1,4 @@
-tool_files += files(
+sources = files(
   'backup.c',
   'backup_fetch.c',
   'backup_file.c',
@@ -19,3 +19,5 @@ tool_files += files(
   'sql.c',
   'state_file.c',
 )
+data_lib = static_library('hf_data', sources, dependencies: tool_deps)
+tool_libs += [data_lib]

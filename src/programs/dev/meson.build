@@ -1,4 +1,4 @@
-tool_files += files(
+sources = files(
   'ask.c',
   'change.c',
   'delay.c',
@@ -9,3 +9,5 @@ tool_files += files(
   'saved.c',
   'shards.c',
 )
+dev_lib = static_library('hf_dev', sources, dependencies: tool_deps)
+tool_libs += [dev_lib]

@@ -1,4 +1,4 @@
-tool_files += files(
+sources = files(
   'apply.c',
   'apply_link.c',
   'apply_rewrite.c',
@@ -15,3 +15,5 @@ tool_files += files(
   'summary.c',
   'verify.c',
 )
+follow_lib = static_library('hf_follow', sources, dependencies: tool_deps)
+tool_libs += [follow_lib]

@@ -1,4 +1,4 @@
-tool_files += files(
+sources = files(
   'aof.c',
   'aof_format.c',
   'catalog.c',
@@ -30,7 +30,7 @@ tool_files += files(
 )
 # librdkafka is not linked: only its header is needed.
 if cc.has_header_symbol('librdkafka/rdkafka.h', 'rd_kafka_ListConsumerGroups')
-  tool_files += files(
+  sources += files(
     'kafka_catalog.c',
     'kafka_check.c',
     'kafka_groups.c',
@@ -45,5 +45,7 @@ if cc.has_header_symbol('librdkafka/rdkafka.h', 'rd_kafka_ListConsumerGroups')
   )
 else
   warning('the header of librdkafka 2.0 or later was not found, so holdfast cannot import from Kafka')
-  tool_files += files('kafka_absent.c')
+  sources += files('kafka_absent.c')
 endif
+import_lib = static_library('hf_import', sources, dependencies: tool_deps)
+tool_libs += [import_lib]

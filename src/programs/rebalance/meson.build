@@ -1,12 +1,14 @@
-rebalance_plan_files = files(
+sources = files(
+  'bases.c',
+  'first.c',
   'order.c',
   'place.c',
   'plan.c',
-  'step.c',
-)
-tool_files += rebalance_plan_files + files(
-  'bases.c',
-  'first.c',
   'rebalance.c',
   'run.c',
+  'step.c',
 )
+rebalance_lib = static_library('hf_rebalance', sources, dependencies: tool_deps)
+tool_libs += [rebalance_lib]
+# Tests link these without the rest of the tool.
+rebalance_plan_objects = rebalance_lib.extract_objects('order.c', 'place.c', 'plan.c', 'step.c')

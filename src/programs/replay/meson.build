@@ -1,18 +1,25 @@
-tool_files += files(
+sources = files(
   'applier.c',
   'command.c',
+  'counterpart.c',
+  'cut.c',
   'delete.c',
   'fetch.c',
   'folder.c',
+  'lineage.c',
   'list.c',
   'log.c',
+  'log_effects.c',
+  'log_print.c',
+  'moment.c',
   'records.c',
+  'render.c',
+  'render_ops.c',
   'replay.c',
   'source.c',
   'verify.c',
 )
+replay_lib = static_library('hf_replay', sources, dependencies: tool_deps)
+tool_libs += [replay_lib]
 # Tests link these without the rest of the tool.
-render_files = files('render.c', 'render_ops.c')
-log_files = files('log_effects.c', 'log_print.c')
-moment_files = files('counterpart.c', 'cut.c', 'lineage.c', 'moment.c')
-tool_files += render_files + log_files + moment_files
+render_objects = replay_lib.extract_objects('render.c', 'render_ops.c')

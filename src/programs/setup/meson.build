@@ -1,4 +1,4 @@
-tool_files += files(
+sources = files(
   'carry.c',
   'certificates.c',
   'certify.c',
@@ -12,3 +12,5 @@ tool_files += files(
   'settings.c',
   'setup.c',
 )
+setup_lib = static_library('hf_setup', sources, dependencies: tool_deps)
+tool_libs += [setup_lib]

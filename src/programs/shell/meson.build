@@ -1,4 +1,4 @@
-tool_files += files(
+sources = files(
   'commands.c',
   'csv.c',
   'csv_import.c',
@@ -12,3 +12,5 @@ tool_files += files(
   'shell.c',
   'split.c',
 )
+shell_lib = static_library('hf_shell', sources, dependencies: tool_deps)
+tool_libs += [shell_lib]

@@ -1,4 +1,4 @@
-tool_files = files(
+sources = files(
   'archive_status.c',
   'bulk.c',
   'check.c',
@@ -9,7 +9,6 @@ tool_files = files(
   'edit.c',
   'encoding.c',
   'errors.c',
-  'holdfast.c',
   'follow_status.c',
   'info.c',
   'input.c',
@@ -33,3 +32,10 @@ tool_files = files(
 )
 hiredis_tool_dep = dependency('hiredis')
 edit_dep = dependency('libedit')
+# What every folder of the tool may use. Each adds its library to tool_libs.
+tool_deps = [base_dep, pipeline_dep, rdb_dep, export_dep, uv_dep, local_dep, inspect_dep, datadir_dep, hiredis_tool_dep,
+  edit_dep, zstd_dep, jansson_dep, config_dep, tls_dep, records_dep, batch_dep, apply_dep, archive_dep, object_dep,
+  threads_dep]
+tool_main = files('holdfast.c')
+tool_lib = static_library('hf_tool', sources, dependencies: tool_deps)
+tool_libs = [tool_lib]

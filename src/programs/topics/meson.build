@@ -1,4 +1,4 @@
-tool_files += files(
+sources = files(
   'consume.c',
   'group.c',
   'input.c',
@@ -8,3 +8,5 @@ tool_files += files(
   'time.c',
   'topic.c',
 )
+topics_lib = static_library('hf_topics', sources, dependencies: tool_deps)
+tool_libs += [topics_lib]

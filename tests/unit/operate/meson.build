@@ -1,4 +1,3 @@
 # unit tests of src/shard/operate: everything around it is a double
-unit_operate = executable('unit_operate', files('main.c'), propose_doubles, include_directories: propose_doubles_inc,
-  dependencies: [operate_dep, local_dep, entry_dep, base_dep, check_dep])
+unit_operate = executable('unit_operate', files('main.c'), dependencies: [propose_doubles_dep, operate_dep, local_dep, entry_dep, base_dep, check_dep])
 test('operate', unit_operate, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
