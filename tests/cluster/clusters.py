@@ -39,6 +39,7 @@ class ShimNode(Node):
         with open(temporary, "w", encoding="utf-8") as f:
             f.write("".join(line + "\n" for line in lines))
         os.rename(temporary, self.control)
+        self.is_wedged = any(line.endswith(" hang") for line in lines)
 
     def calls(self):
         try:

@@ -4,6 +4,7 @@ import atexit
 import contextlib
 import glob
 import json
+import mmap
 import os
 import random
 import re
@@ -15,10 +16,28 @@ import sys
 import tempfile
 import threading
 import time
+import traceback
 import urllib.error
 import urllib.request
+from http.client import HTTPException
 
 HOLDFASTD = os.environ.get("HOLDFASTD", "build/holdfastd")
+
+
+def server_contains(*texts):
+    if not os.path.isfile(HOLDFASTD):
+        return False
+    with open(HOLDFASTD, "rb") as f, mmap.mmap(f.fileno(), 0, access=mmap.ACCESS_READ) as program:
+        return any(program.find(text) >= 0 for text in texts)
+
+
+HAS_LEAK_SANITIZER = server_contains(b"__asan_init", b"__lsan_init")
+# Every process of a suite writes its sanitizer's report to this directory, so a report is found even if the test
+# ignores the exit status or discards the output. AddressSanitizer also reads LSAN_OPTIONS.
+REPORTS = tempfile.mkdtemp(prefix="holdfast-reports-") if HAS_LEAK_SANITIZER else None
+if REPORTS:
+    os.chmod(REPORTS, 0o1733)  # some tests run a program as another user
+    os.environ["LSAN_OPTIONS"] = f"{os.environ.get('LSAN_OPTIONS', '')}:log_path={REPORTS}/report:log_exe_name=1"
 # The operators' tool is built beside the server.
 HOLDFAST = os.path.join(os.path.dirname(os.path.abspath(HOLDFASTD)), "holdfast")
 # Nothing of the caller's settings may change what the programs do.
@@ -28,8 +47,10 @@ if os.environ.get("HF_TEST_IO_THREADS"):
     CLEAN["HOLDFAST_IO_THREADS"] = os.environ["HF_TEST_IO_THREADS"]
 # Sanitized builds on a small machine are slow; deadlines are for hangs, not for speed.
 PATIENCE = float(os.environ.get("HF_TEST_PATIENCE", "30"))
-# A build that counts which lines ran writes that down when a node leaves by itself, not when it is killed.
-LEAVES_GENTLY = bool(os.environ.get("HF_TEST_COVERAGE"))
+# A process checks for leaks, and writes its coverage counters, only when it exits. Otherwise, killing it is quicker.
+STOPS_NODES = HAS_LEAK_SANITIZER or bool(os.environ.get("HF_TEST_COVERAGE"))
+# For what several tests share. It is closed after the last test, and an error in closing it fails the suite.
+SUITE = contextlib.ExitStack()
 
 
 class ReplyError(Exception):
@@ -41,9 +62,27 @@ class Skip(Exception):
 
 
 def need_crash_points():
-    with open(HOLDFASTD, "rb") as f:
-        if b"HOLDFAST_CRASH_AT" not in f.read():
-            raise Skip("this build has no crash points (-Dcrash_points=true)")
+    if not server_contains(b"HOLDFAST_CRASH_AT"):
+        raise Skip("this build has no crash points (-Dcrash_points=true)")
+
+
+def only_in_full():
+    if "HF_TEST_SHORT" in os.environ:
+        raise Skip("runs only in ./tests/run full")
+
+
+def check_sanitizer_reports():
+    """Prints and removes the reports that were written since the last call, and fails if there are any."""
+    summaries = []
+    for name in sorted(os.listdir(REPORTS)) if REPORTS else ():
+        with open(os.path.join(REPORTS, name), encoding="utf-8", errors="replace") as f:
+            text = f.read()
+        if lines := [line for line in text.splitlines() if "Sanitizer" in line]:
+            os.remove(f.name)
+            print(f"--- {name}\n{text}", file=sys.stderr, flush=True)
+            summaries.append(f"{name}: {lines[-1]}")
+    if summaries:
+        raise AssertionError(summaries[0])
 
 
 class Conn:
@@ -227,9 +266,9 @@ class Remote:
         wait_for(f"the node on port {self.port} to be ready", self.is_ready, patience)
         return self
 
-    def http(self, path):
+    def http(self, path, timeout=PATIENCE):
         try:
-            with urllib.request.urlopen(f"http://{self.host}:{self.http_port}{path}", timeout=PATIENCE) as r:
+            with urllib.request.urlopen(f"http://{self.host}:{self.http_port}{path}", timeout=timeout) as r:
                 return r.status, r.read().decode()
         except urllib.error.HTTPError as e:
             return e.code, e.read().decode()
@@ -256,6 +295,7 @@ class Node(Remote):
         self.log = os.path.join(cluster.dir, f"node{number}.log")
         self.binary, self.extra, self.env = cluster.binary or HOLDFASTD, list(extra), {}
         self.is_alone = self.is_starting = False
+        self.is_wedged = False  # the test has made an orderly stop impossible; reset by each start
         self.log_start = 0  # the size of the log at the last start
         self.proc = self.kafka_port = self.sql_port = None
 
@@ -278,11 +318,13 @@ class Node(Remote):
     def start(self, *extra, env=None):
         """env: for this process only, on top of self.env."""
         assert self.proc is None or self.proc.poll() is not None
+        env = {**CLEAN, **self.env, **(env or {})}
         with open(self.log, "ab") as log:
             self.log_start = log.tell()
             self.proc = subprocess.Popen(self.command(*extra), stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                         env={**CLEAN, **self.env, **(env or {})})
+                                         env=env)
         self.is_starting = True
+        self.is_wedged = "HOLDFAST_CRASH_AT" in env or "HOLDFAST_PAUSE_AT" in env  # the stop could reach that point
         return self
 
     def wait_listening(self):
@@ -315,6 +357,16 @@ class Node(Remote):
         """SIGTERM; the exit code."""
         self.proc.terminate()
         return self.proc.wait(PATIENCE)
+
+    def must_stop_cleanly(self):
+        """Whether the end of the cluster checks this node's stop. An earlier release is not under test."""
+        return not self.is_wedged and self.proc.args[0] == HOLDFASTD
+
+    def may_lead(self):
+        try:
+            return json.loads(self.http("/status", timeout=2)[1])["role"] == "leader"
+        except (OSError, HTTPException, ValueError, KeyError):
+            return True
 
     def wait_end(self, patience=PATIENCE):
         """The exit code of a node that ends by itself; negative: the signal."""
@@ -379,6 +431,21 @@ def at(node):
     return ("--server", f"127.0.0.1:{node.port}")
 
 
+def stop_together(nodes):
+    """Sends SIGTERM to all these nodes, and returns a description of each stop that was not clean."""
+    problems, end = [], time.monotonic() + PATIENCE
+    for node in nodes:
+        node.proc.terminate()
+    for node in nodes:
+        try:
+            status = node.wait_end(max(0, end - time.monotonic()))
+            if status not in (0, -signal.SIGTERM):  # a node that is still starting has no handler
+                problems.append(f"node {node.number} exited with status {status}")
+        except subprocess.TimeoutExpired:
+            problems.append(f"node {node.number} still ran {PATIENCE:.0f} s after SIGTERM")
+    return problems
+
+
 class Cluster:
     """n members of a list, and room for more nodes that join. binary: another server than $HOLDFASTD.
     `with` starts the nodes and waits until they have settled."""
@@ -408,30 +475,54 @@ class Cluster:
 
     def __exit__(self, kind, value, trace):
         everyone = self.nodes + self.former
-        left = [node for node in everyone if node.alive()]
-        for node in left:
-            node.resume()
-            node.proc.terminate() if LEAVES_GENTLY else node.kill()
-        for node in left:
-            try:
-                node.wait_end()
-            except subprocess.TimeoutExpired:
-                node.kill()
-        complaints = self.complaints()
-        if kind is not None:
+        try:
+            problems = self.stop_cleanly() if STOPS_NODES and kind is None else []
+        finally:
+            self.kill_all()
+        problems = [f"a node complained: {line}" for line in self.complaints(self.expects_fatal)] + problems
+        if kind is not None or problems:
             for node in everyone:
                 if os.path.exists(node.log):
                     print(f"--- log of node {node.number}, last lines", file=sys.stderr)
                     print("\n".join(node.log_text().splitlines()[-25:]), file=sys.stderr)
         elif self.owns_dir:
             shutil.rmtree(self.dir, ignore_errors=True)
-        if kind is None and complaints and not self.expects_fatal:
-            raise AssertionError("a node complained: " + complaints[0])
+        if kind is None and problems:
+            raise AssertionError(problems[0])
 
-    def complaints(self):
-        return [f"node {n.number}: {line}" for n in self.nodes + self.former if os.path.exists(n.log)
-                for line in n.log_text().splitlines()
-                if "Sanitizer" in line or "runtime error:" in line or " FATAL " in line]
+    def started(self):
+        """The running processes that the harness itself has started."""
+        return [node for node in self.nodes + self.former if node.alive()]
+
+    def kill_all(self):
+        for node in self.started():
+            node.kill()
+
+    def stop_order(self, nodes):
+        """Groups of nodes that stop together. A leader without followers does not wait to transfer its leadership."""
+        leaders = [node for node in nodes if node.may_lead()]
+        return [node for node in nodes if node not in leaders], leaders
+
+    def stop_cleanly(self):
+        """Stops the nodes with SIGTERM, and returns the problems."""
+        sizes = {node: node.log_size() for node in self.nodes + self.former if os.path.exists(node.log)}
+        for node in self.started():
+            node.resume() if node.must_stop_cleanly() else node.kill()
+        problems = [problem for group in self.stop_order(self.started()) for problem in stop_together(group)]
+        # Such a node exits with status 0, but without a check for leaks.
+        problems += [f"node {node.number} gave up its orderly stop" for node, size in sizes.items()
+                     if "exiting with clients still connected" in node.log_since(size)]
+        return [f"unclean stop: {problem}" for problem in problems]
+
+    def complaints(self, allows_fatal=False):
+        """The lines that report a defect, in the nodes' logs and their rotated copies."""
+        signs = ["Sanitizer", "runtime error:"] + ([] if allows_fatal else [" FATAL "])
+        found = []
+        for node in self.nodes + self.former:
+            for path in glob.glob(glob.escape(node.log) + "*"):
+                with open(path, encoding="utf-8", errors="replace") as f:
+                    found += [f"node {node.number}: {line.rstrip()}" for line in f if any(s in line for s in signs)]
+        return found
 
     def with_cluster_ports(self, without=()):
         """Before the start: all nodes but those with these numbers serve clients of Redis Cluster as well."""
@@ -565,10 +656,29 @@ def shared(n=3):
         idle_clusters[n] = c
 
 
+def close_suite():
+    """Stops everything that the tests have shared."""
+    with contextlib.ExitStack() as stack:
+        stack.callback(check_sanitizer_reports)
+        stack.callback(SUITE.close)
+        while idle_clusters:
+            stack.callback(idle_clusters.popitem()[1].__exit__, None, None, None)
+
+
 @atexit.register
-def stop_idle_clusters():
-    for c in idle_clusters.values():
-        c.__exit__(None, None, None)
+def close_at_exit():
+    """For a program that does not use run_tests. An exception in here would not change the exit status."""
+    has_failed = False
+    try:
+        close_suite()
+    except Exception:  # noqa: BLE001
+        traceback.print_exc()
+        has_failed = True
+    if REPORTS:
+        shutil.rmtree(REPORTS, ignore_errors=True)
+    if has_failed:
+        sys.stdout.flush()
+        os._exit(1)
 
 
 def agreed_leader(nodes):
@@ -702,16 +812,24 @@ def run_tests(tests, programs=(HOLDFASTD, HOLDFAST)):
             continue
         began = time.monotonic()
         try:
-            test()
+            try:
+                test()
+            finally:
+                check_sanitizer_reports()
             passed += 1
             print(f"ok   {test.__name__} ({time.monotonic() - began:.1f} s)", flush=True)
         except Skip as e:
             skipped += 1
             print(f"skip {test.__name__}: {e}", flush=True)
         except Exception as e:  # noqa: BLE001 - a test may fail in any way
-            import traceback
             traceback.print_exc()
             failed += 1
             print(f"FAIL {test.__name__}: {e}", flush=True)
+    try:
+        close_suite()
+    except Exception as e:  # noqa: BLE001
+        traceback.print_exc()
+        failed += 1
+        print(f"FAIL the end of the suite: {e}", flush=True)
     print(f"{passed} passed, {failed} failed, {skipped} skipped")
     sys.exit(1 if failed else 0)

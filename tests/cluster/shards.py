@@ -7,7 +7,7 @@ import os
 import signal
 import sys
 
-from harness import LEAVES_GENTLY, PATIENCE, Cluster, Node, ReplyError, agreed_leader, free_ports, same_digest, wait_for
+from harness import PATIENCE, Cluster, Node, ReplyError, agreed_leader, free_ports, same_digest, wait_for
 
 SLOTS = 16384
 MACHINES = "abcdefghijklmnop"
@@ -305,12 +305,15 @@ class Machines(Sharded):
         return self
 
     def __exit__(self, kind, value, trace):
-        for machine in self.machines:
-            if machine.alive():
-                machine.resume()
-                machine.stop() if LEAVES_GENTLY else machine.kill()
         self.former += self.machines  # for their logs
         super().__exit__(kind, value, trace)
+
+    def started(self):
+        return [node for node in super().started() if not isinstance(node, Supervised)]
+
+    def stop_order(self, nodes):
+        """Any machine may have a leader, whose transfer is quick only if the successor keeps running."""
+        return [[machine] for machine in nodes]
 
     def with_kafka(self, without=()):
         """Before the start. `without` has the names of machines."""

@@ -26,7 +26,8 @@ OFFSET_FETCH = 9
 TOO_LARGE, NOT_COORDINATOR = 10, 16
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 SUPPRESSIONS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "librdkafka.supp")
-CLEAN["LSAN_OPTIONS"] = shells.CLEAN["LSAN_OPTIONS"] = f"suppressions={SUPPRESSIONS}:print_suppressions=0"
+CLEAN["LSAN_OPTIONS"] = shells.CLEAN["LSAN_OPTIONS"] = (
+    f"{CLEAN.get('LSAN_OPTIONS', '')}:suppressions={SUPPRESSIONS}:print_suppressions=0")
 servers = contextlib.ExitStack()
 
 

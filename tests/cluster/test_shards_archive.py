@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """The archive of several shards. The tests share one cluster, which gets its archive before the first split."""
-import contextlib
 import functools
 import json
 import os
@@ -8,11 +7,9 @@ import re
 import struct
 
 from archives import Directory, start_archive, status
-from harness import ReplyError, at, run_tests, tool, wait_for
+from harness import SUITE, ReplyError, at, run_tests, tool, wait_for
 from replies import error_of
 from shards import Sharded
-
-STACK = contextlib.ExitStack()
 
 
 def sync(node):
@@ -47,8 +44,8 @@ def applied(node):
 @functools.cache
 def archived():
     """(cluster, store): two shards of one voter."""
-    store = STACK.enter_context(Directory())
-    c = STACK.enter_context(Sharded(1, voters=1, room=1))
+    store = SUITE.enter_context(Directory())
+    c = SUITE.enter_context(Sharded(1, voters=1, room=1))
     start_archive(c, store)
     c.split()
     sync(c.nodes[0])
@@ -174,5 +171,4 @@ def test_rebalance_returns_when_an_encrypted_archive_has_the_new_shard():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(STACK):
-        run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
+    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

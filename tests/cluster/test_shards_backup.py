@@ -13,11 +13,9 @@ import sqlite3
 import threading
 import time
 
-from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import SUITE, Cluster, ReplyError, at, run_tests, tool, wait_for
 from replies import error_of, pipeline
 from shards import Machines, Sharded
-
-STACK = contextlib.ExitStack()
 
 
 def succeeds(*args):
@@ -33,7 +31,7 @@ def fails(text, *args):
 
 @functools.cache
 def two_shards():
-    return STACK.enter_context(Sharded(2, voters=1, room=1))
+    return SUITE.enter_context(Sharded(2, voters=1, room=1))
 
 
 def test_a_copy_of_one_shard_is_refused():
@@ -318,5 +316,4 @@ def test_one_shard_with_a_map_is_restored_and_recovered():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(STACK):
-        run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
+    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

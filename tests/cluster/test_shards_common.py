@@ -5,13 +5,13 @@ import functools
 import os
 import time
 
-from harness import Conn, ReplyError, run_tests, wait_for
+from harness import SUITE, Conn, ReplyError, run_tests, wait_for
 from kafka_clients import Login
 from replies import error_of, pipeline
 from shards import Sharded, decoded
 
 LIBRARY = "#!lua name=lib\nredis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)"
-STACK = contextlib.ExitStack()
+STACK = SUITE.enter_context(contextlib.ExitStack())
 
 
 @functools.cache
@@ -239,5 +239,4 @@ def test_a_new_leader_of_shard_0_continues_the_log():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(STACK):
-        run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
+    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -10,7 +10,7 @@ import socket
 import struct
 import time
 
-from harness import PATIENCE, Skip, free_ports, need_crash_points, run_tests, wait_for
+from harness import PATIENCE, SUITE, Skip, free_ports, need_crash_points, run_tests, wait_for
 from kafka_clients import (ALTER, CLUSTER, COMMIT, DELETE, DESCRIBE, GROW, HEARTBEAT, JOIN, OFFSET_FETCH, SYNC, TOPIC,
                            TRANSACTIONAL, TRIM, Login, Producer, create, new, receive_fetch, send_fetch)
 from kafka_wire import (FETCH, FIND_COORDINATOR, INIT_PRODUCER_ID, LAYOUTS, LIST_OFFSETS, METADATA, PRODUCE, Kafka,
@@ -24,7 +24,7 @@ PRODUCERS, DESCRIBE_TRANSACTIONS, LIST_TRANSACTIONS, CONSUMER_HEARTBEAT, CONSUME
 NO_LEADER, NOT_LEADER, NO_COORDINATOR, NOT_COORDINATOR, INVALID_GROUP = 5, 6, 15, 16, 24
 GROUP = 32
 PATIENT = ["--no-leader-timeout", "60000", "--no-leader-disconnect", "0"]
-STACK = contextlib.ExitStack()
+STACK = SUITE.enter_context(contextlib.ExitStack())
 
 
 @functools.cache
@@ -442,5 +442,4 @@ def test_each_process_advertises_its_own_port():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(STACK):
-        run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
+    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """The links between shards, and what clients see of several shards: the cluster port, PUBLISH and notifications.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_shards_mesh.py [part of a test's name ...]"""
-import atexit
 import contextlib
 import functools
 import os
@@ -9,20 +8,18 @@ import subprocess
 
 import certificates
 import hrana_wire
-from harness import Conn, ReplyError, run_tests, wait_for
+from harness import SUITE, Conn, ReplyError, run_tests, wait_for
 from shards import Sharded, slot_of
 
 LOW, HIGH = "b", "a"  # names in the lower and the upper half of the slots
 assert slot_of(LOW) < 8192 <= slot_of(HIGH)
 EVENTS = ["--notify-keyspace-events", "KEA"]
-stack = contextlib.ExitStack()
-atexit.register(stack.close)
 
 
 @functools.cache
 def small():
     """Two shards of one node each, for the tests that inject no fault."""
-    c = stack.enter_context(Sharded(2, voters=1, extra=EVENTS).with_sql())
+    c = SUITE.enter_context(Sharded(2, voters=1, extra=EVENTS).with_sql())
     return c, leader_of(c, 0), leader_of(c, 1)
 
 

@@ -1,16 +1,14 @@
 #!/usr/bin/env python3
 """The files of topics and their objects in the tier, across a split and a restore. The tests share one cluster."""
-import contextlib
 import functools
 import os
 import tempfile
 
-from harness import at, run_tests, tool, wait_for
+from harness import SUITE, at, run_tests, tool, wait_for
 from replies import as_map, error_of
 from shards import Machines, Sharded
 from tiers import QUICK, files_of, objects_in, status, value
 
-STACK = contextlib.ExitStack()
 RECORDS = 24
 # The child gets partition 0 of `a`, and the tag `d`.
 PARTITIONS = [("a", 0), ("a", 1), ("tagged", 0), ("tagged", 1)]
@@ -42,8 +40,8 @@ def check(node, partitions):
 @functools.cache
 def split_cluster():
     """`a` is in the tier, except for its open segments. `tagged` is in the files, and in a backup of one shard."""
-    tier = STACK.enter_context(tempfile.TemporaryDirectory())
-    c = STACK.enter_context(Sharded(1, voters=1, room=2, extra=QUICK + ["--tier-url", tier]))
+    tier = SUITE.enter_context(tempfile.TemporaryDirectory())
+    c = SUITE.enter_context(Sharded(1, voters=1, room=2, extra=QUICK + ["--tier-url", tier]))
     c.tier, node = tier, c.nodes[0]
     wait_for("the tier", lambda: status(node)["configured"])
     node.call("CONFIG", "SET", "topic-block-bytes", 4000, "topic-segment-bytes", 16000, "topic-partitions", 2)
@@ -106,5 +104,4 @@ def test_a_restored_cluster_deletes_objects_only_after_adoption():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(STACK):
-        run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])

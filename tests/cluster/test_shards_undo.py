@@ -11,11 +11,10 @@ import shutil
 import sqlite3
 import types
 
-from harness import Cluster, Conn, ReplyError, at, run_tests, tool, wait_for
+from harness import SUITE, Cluster, Conn, ReplyError, at, run_tests, tool, wait_for
 from replies import as_map, pipeline
 from shards import Machines, Sharded, slot_of
 
-STACK = contextlib.ExitStack()
 KEYS = [f"user:{i}" for i in range(60)]
 PARTITIONS = 4
 
@@ -76,7 +75,7 @@ def write_era(c, name):
 
 @functools.cache
 def cluster():
-    c = STACK.enter_context(Sharded(1, voters=1, room=2).with_kafka())
+    c = SUITE.enter_context(Sharded(1, voters=1, room=2).with_kafka())
     c.archive = os.path.join(c.dir, "archive")
     c.tenant = next(name for name in (f"tenant{i}" for i in range(100)) if slot_of(name) >= 12288)  # ends in shard 2
     os.mkdir(c.archive)
@@ -337,5 +336,4 @@ def test_topics_are_moved_from_kafka():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(STACK):
-        run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
+    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
