@@ -71,6 +71,7 @@ def test_examples_for_operators():
         check(name, before=up, rewrite="--rewrite" in sys.argv)
     check("operate/zones.md")
     check("operate/security.md", before=up, is_exact=True)
+    check("operate/tls.md", is_exact=True)
     check("operate/rates.md", before=up, is_exact=True)
     check("operate/kafka-security.md", before=up, is_exact=True)
     check("internals/store.md", before=f"{up}; holdfast cli SET user:1 ada", rewrite="--rewrite" in sys.argv)
