@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 from collections import Counter
+from collections.abc import Iterator
 
 SEE_ALSO = [("holdfast", 1), ("holdfastd", 8), ("holdfast.conf", 5), ("holdfast-jepsen", 1), ("redis-cli", 1)]
 
@@ -71,21 +72,27 @@ def lists(lines):
     return out + [".RE"] * is_nested
 
 
-def paragraphs(text, heading=".PP"):
-    """The text of a help: paragraphs, lists, and titles right above a list."""
-    out = []
+def parts(text: str) -> Iterator[tuple[list[str], bool, bool]]:
+    """(lines, whether they are a list, whether a list follows directly) for each paragraph and list of a help."""
     for block in re.split(r"\n{2,}", text.strip("\n")):
         lines = block.split("\n")
         while lines:
             is_list = lines[0].startswith("  ")
             n = next((i for i, line in enumerate(lines) if line.startswith("  ") != is_list), len(lines))
             part, lines = lines[:n], lines[n:]
-            if is_list:
-                out += lists(part)
-            elif heading != ".PP" and lines and len(part) == 1 and not part[0].endswith((":", ".")):
-                out.append(f'{heading} "{escape(part[0])}"')
-            else:
-                out += [".PP", escape(" ".join(part))]
+            yield part, is_list, bool(lines) and not is_list
+
+
+def paragraphs(text, heading=".PP"):
+    """The text of a help: paragraphs, lists, and titles right above a list."""
+    out = []
+    for part, is_list, is_title in parts(text):
+        if is_list:
+            out += lists(part)
+        elif heading != ".PP" and is_title and len(part) == 1 and not part[0].endswith((":", ".")):
+            out.append(f'{heading} "{escape(part[0])}"')
+        else:
+            out += [".PP", escape(" ".join(part))]
     return out
 
 
