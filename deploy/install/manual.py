@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""Generates a man page from the help of a program, so that the two cannot differ.
+"""Generates a man page or the tool's reference from the help of a program, so that they cannot differ.
 
 usage: manual.py VERSION SECTION NAME SUMMARY PROGRAM [--print-docs | --subcommands]
+       manual.py --reference PROGRAM
 
-The page is made from PROGRAM --help. With --subcommands it has a part for each subcommand that this lists, from
-PROGRAM SUBCOMMAND --help; with --print-docs it is made from that output, which is Markdown."""
+The man page is made from PROGRAM --help. With --subcommands it has a part for each subcommand that this lists, from
+PROGRAM SUBCOMMAND --help; with --print-docs it is made from that output, which is Markdown.
+--reference prints docs/reference/cli.md."""
 import re
 import subprocess
 import sys
@@ -12,6 +14,14 @@ from collections import Counter
 from collections.abc import Iterator
 
 SEE_ALSO = [("holdfast", 1), ("holdfastd", 8), ("holdfast.conf", 5), ("holdfast-jepsen", 1), ("redis-cli", 1)]
+SHARED_BY = 3  # the reference lists an option once if this many subcommands explain it alike
+REFERENCE_HEAD = """# Options of the `holdfast` tool
+
+This page is generated from `holdfast SUBCOMMAND --help`, which also describes each subcommand. Defaults are in
+parentheses. [The `holdfast` tool](../operate/cli.md) explains the behavior that all have in common. A subcommand also
+accepts the [shared options](#shared-options) that name it."""
+
+Item = tuple[str, ...]  # a term, and the lines of its explanation
 
 
 def ask(program, *args):
@@ -154,7 +164,77 @@ def settings(text):
     return out
 
 
+def helps(program: str, *words: str) -> Iterator[tuple[str, str]]:
+    """(name, help) of the command and of each subcommand that its help refers to, at any depth."""
+    text = ask(program, *words, "--help")
+    yield " ".join(words), text
+    ways = text.partition("\n\n")[0]
+    names = re.findall(r"(\w+) \[options\] .*it has its own --help", ways)
+    if "SUBCOMMAND" in ways:
+        names = [item[0] for item in next(titled_lists(text))[1]]
+    for name in names:
+        yield from helps(program, *words, name)
+
+
+def titled_lists(text: str) -> Iterator[tuple[list[str], list[Item]]]:
+    """The lists of a help except its examples, each with the text directly above it."""
+    title: list[str] = []
+    for lines, is_list, is_title in parts(text.partition("\n\n")[2]):
+        if is_list and text_column(lines) is None and title != ["Examples:"]:
+            yield title, [(line.strip(),) for line in lines]
+        elif is_list and title != ["Examples:"]:
+            yield title, [(term, *explanation) for _, term, explanation in items(lines)]
+        title = lines if is_title else []
+
+
+def aligned(found: list[Item]) -> list[str]:
+    """A term that is too long for its column gets its own line."""
+    width = max((len(term) for term, *text in found if text and len(term) <= 24), default=0)
+    out = []
+    for term, *text in found:
+        if len(term) > width or not text:
+            out.append(term)
+            term = ""
+        out += [f"{'' if i else term:{width}}  {line}" for i, line in enumerate(text)]
+    return out
+
+
+def fenced(*blocks: list[str]) -> str:
+    return "```\n" + "\n\n".join("\n".join(block) for block in blocks) + "\n```"
+
+
+def reference(program: str) -> str:
+    """The usage and the lists of every subcommand. The descriptions are left to the help and the manual."""
+    (_, top), *commands = helps(program)
+    common = list(titled_lists(top))[-1][1]
+    users: dict[Item, list[str]] = {}
+    for name, text in commands:
+        for item in (item for _, found in titled_lists(text) for item in found if item not in common):
+            users.setdefault(item, []).append(name)
+    shared: dict[tuple[str, ...], list[Item]] = {}
+    for item, names in users.items():
+        if len(names) >= SHARED_BY:
+            shared.setdefault(tuple(names), []).append(item)
+
+    exit_status = top.split("\n\n")[-1].strip()
+    page = [REFERENCE_HEAD, exit_status, "## Shared options", "For the subcommands that connect to a node:",
+            fenced(aligned(common))]
+    for group in sorted(shared, key=len, reverse=True):
+        page += [f"For {', '.join(f'`{name}`' for name in group)}:", fenced(aligned(shared[group]))]
+    for name, text in commands:
+        ways = text.partition("\n\n")[0].split("\n")
+        blocks = [[re.split(" {2,}", way.removeprefix("usage:").strip())[0] for way in ways]]
+        for title, found in titled_lists(text):
+            if own := [item for item in found if item not in common and len(users[item]) < SHARED_BY]:
+                blocks.append([*title, *aligned(own)])
+        page += [f"## {name}", fenced(*blocks)]
+    return "\n\n".join(page)
+
+
 def main():
+    if sys.argv[1] == "--reference":
+        print(reference(sys.argv[2]))
+        return
     version, section, name, summary, program, *kind = sys.argv[1:]
     page = [f'.TH "{name.upper()}" {section} "" "Holdfast {version}" "Holdfast"', ".SH NAME",
             f"{escape(name)} \\- {escape(summary)}"]

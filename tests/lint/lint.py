@@ -265,6 +265,7 @@ GENERATED = {
     "docs/reference/commands.md": ["src/programs/docgen/cmddoc"],
     "docs/reference/redis-commands.md": ["src/programs/docgen/cmddoc", "redis"],
     "docs/reference/configuration.md": ["holdfastd", "--print-docs"],
+    "docs/reference/cli.md": ["deploy/install/manual.py", "--reference", "holdfast"],
     "deploy/holdfast.conf": ["holdfastd", "--print-config"],
 }
 # Pages that name functions of all kinds, by which a reader finds his way.
@@ -485,7 +486,11 @@ def check_generated(root):
 
 
 def generate(command):
-    program = [str(build / command[0]), *command[1:]]
+    """Runs a program of the build, or a script of the source whose last argument is such a program."""
+    if command[0].endswith(".py"):
+        program = [sys.executable, str(TOP / command[0]), *command[1:-1], str(build / command[-1])]
+    else:
+        program = [str(build / command[0]), *command[1:]]
     return subprocess.run(program, check=True, capture_output=True, text=True, timeout=60).stdout
 
 
