@@ -12,6 +12,7 @@ import importlib
 import multiprocessing
 import os
 import pathlib
+import re
 import shutil
 import signal
 import sys
@@ -23,12 +24,27 @@ import page
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 PERFORMANCE = "docs/operate/performance.md"
-# By block: its page, if that is another one, and the rows that only its script prints.
+# By block: its page, if that is another one.
 OTHER_PAGES = {"figures": "README.md", "zones": "docs/operate/zones.md", "threads": "docs/operate/threads.md",
                "archive": "docs/operate/archive.md", "moving": "docs/use/moving-from-redis.md",
                "hits": "docs/use/caching.md", "sizing": "docs/operate/shards.md"}
-OMITTED_ROWS = {"threads": "TLS", "distance": r"^[04] ms|pipeline|`GET`, 16", "archive": "^Processor",
-                "topics": "^Processor|^Bytes|^Three groups", "moving": "of 1,000,000"}
+# What only the scripts print: details, and figures that mostly show the variation of a shared machine.
+OMITTED_BLOCKS = {"stalls"}
+OMITTED_COLUMNS = {"scaling": "Against separate clusters"}
+OMITTED_TEXT = r", which is \d+ % of a sixth of the disk's \S+ MB/s"
+OMITTED_ROWS = {
+    "threads": "TLS",
+    "archive": "^Processor",
+    "moving": "of 1,000,000",
+    "commands": "^`(INCR|HSET|SADD|ZADD|MULTI)`",
+    "options": "^`SET` (at|in)|session level",
+    "costs": "Zipf",
+    "distance": r"^[04] ms|^2 ms(?!.*`SET`, 256)|pipeline|, 16 clients|`GET`, 256 clients\|",
+    "failover": "^Idle|lease-ms 100",
+    "shards": "^State on|^All files|that stays|another shard|^Restore points in|idle node",
+    "topics": "^Processor|^Bytes|^Three groups|^One record|^The same with|^1,000 `SET`/s beside [0-9]|`byte-rate`|lz4|"
+              "^A node with",
+    "sql-limits": "^The same|^`SQL.DATABASE|^Creating"}
 
 
 class Section(NamedTuple):
@@ -63,6 +79,12 @@ SECTIONS = {
     "costs": Section("states", "--build {build}", "--sizes 1000 --requests 1000 --counted 0", "valgrind")}
 
 
+def for_manual(name, block):
+    rows = [line.split("|") for line in page.for_manual(block, OMITTED_ROWS.get(name)).splitlines()]
+    kept = [i for i, title in enumerate(rows[0]) if title.strip() != OMITTED_COLUMNS.get(name)]
+    return re.sub(OMITTED_TEXT, "", "\n".join("|".join(row[i] for i in kept) for row in rows))
+
+
 def measure(section, options, folder):
     os.setpgrp()
     os.environ["TMPDIR"] = tempfile.tempdir = folder
@@ -70,8 +92,8 @@ def measure(section, options, folder):
     blocks = importlib.import_module(section.script).run([word.format(**vars(options)) for word in words])
     page.show(blocks)
     for name, block in blocks.items():
-        page.put(options.top / OTHER_PAGES.get(name, PERFORMANCE), name,
-                 page.for_manual(block, OMITTED_ROWS.get(name)))
+        if name not in OMITTED_BLOCKS:
+            page.put(options.top / OTHER_PAGES.get(name, PERFORMANCE), name, for_manual(name, block))
 
 
 def succeeds(section, options):
