@@ -335,7 +335,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Any host that reaches the peer port of {{ $labels.instance }} can join the cluster
-          description: Set up certificates or a secret between the nodes, see docs/operate/security.md.
+          description: Set up certificates or a secret between the nodes, see docs/operate/tls.md.
       - alert: HoldfastBackupsStopped
         # Of a cluster that once had some: a node forgets it when it starts. For daily backups take 2 days.
         expr: |

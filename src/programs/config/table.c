@@ -103,7 +103,7 @@ const struct hf_setting hf_settings_table[] = {
      "data directory of this node; created if missing"},
     {"peer-secret", SECRET, AT(peer_secret), "", 0, 0, FIXED, NULL, NULL, "Authentication between nodes",
      "secret of at least 16 characters that all nodes share; only nodes that prove that they know it may connect. See "
-     "docs/operate/security.md"},
+     "docs/operate/tls.md"},
     {"peer-secret-former", SECRET, AT(peer_secret_former), "", 0, 0, FIXED, NULL, NULL, NULL,
      "the previous secret, which is also accepted while the nodes are switched to a new one"},
     {"peer-secret-file", TEXT, AT(peer_secret_file), "", 0, 0, FIXED, NULL, NULL, NULL,
@@ -123,7 +123,7 @@ const struct hf_setting hf_settings_table[] = {
     {"log-file", TEXT, AT(log_file), "", 0, 0, FIXED, "logfile", NULL, NULL,
      "file to append the log to, reopened on SIGHUP; empty = stderr"},
     {"audit-log", TEXT, AT(audit_log), "", 0, 0, FIXED, NULL, NULL, NULL,
-     "file for the audit log, reopened on SIGHUP, or stderr; empty = none. See docs/operate/security.md"},
+     "file for the audit log, reopened on SIGHUP, or stderr; empty = none. See docs/operate/audit.md"},
     {"audit-connections", FLAG, AT(audit_connections), "no", 0, 0, FIXED, NULL, NULL, NULL,
      "whether the audit log also records client connections and disconnections"},
     {"otlp-endpoint", TEXT, AT(otlp_endpoint), "", 0, 0, FIXED, NULL, NULL, "Traces",

@@ -266,7 +266,7 @@ static int up(struct hf_dev *d, const struct call *c)
     snprintf(tls, sizeof tls, "%.4000s/tls", d->dir);
     if (c->wants_tls && d->formed != 0 && stat(tls, &st) != 0) {
         hf_dev_fail(d,
-                    "the cluster in %s was created without certificates; docs/operate/security.md describes how to "
+                    "the cluster in %s was created without certificates; docs/operate/tls.md describes how to "
                     "introduce them",
                     d->dir);
         return HF_TOOL_FAILED;

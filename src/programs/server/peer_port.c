@@ -14,7 +14,7 @@ const char *hf_peer_port_warning(const struct hf_config *c)
     if (strcmp(c->tls_replication, "yes") == 0)
         return "";
     if (!*c->peer_secret || strcmp(c->peer_auth, "none") == 0)
-        return "any host can join as a node: set peer-secret (docs/operate/security.md)";
+        return "any host can join as a node: set peer-secret (docs/operate/tls.md)";
     if (strcmp(c->peer_auth, "optional") == 0)
         return "nodes without the secret are accepted: remove the setting peer-auth optional";
     return "";

@@ -94,7 +94,7 @@ static void tell_next(const struct plan *p, const struct hf_issuer *issuer)
         "  tls-replication yes\n");
     if (strcmp(issuer->domain, HF_DOMAIN_DEFAULT) != 0)
         printf("  tls-peer-domain %s\n", issuer->domain);
-    printf("A running cluster must be switched in two steps: see docs/operate/security.md.\n");
+    printf("A running cluster must be switched in two steps: see docs/operate/tls.md.\n");
 }
 
 static int run(struct plan *p)
