@@ -18,6 +18,9 @@ from pathlib import Path
 
 from analysis import analyze
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "runner"))
+from changes import changed_paths  # noqa: E402
+
 # The layers of src and their folders, lowest first. A folder may include itself, base, value, map, and the folders in
 # its row, which must be listed before it. In the other direction there are only callbacks.
 LAYERS = {
@@ -316,7 +319,17 @@ def new_files(root, folders, suffixes):
 
 
 def analyzed_files(root):
-    return [*files(root, ["src"], (".c",)), *new_files(root, ["tests"], (".c",))]
+    """With HF_TEST_SHORT, only those that have changed since the last full run."""
+    paths = [*map(str, files(root, ["src"], (".c",))), *new_files(root, ["tests"], (".c",))]
+    return affected(paths, changed_paths() if root == TOP and os.environ.get("HF_TEST_SHORT") else None)
+
+
+def affected(paths, changed):
+    """A changed header selects the files of its folder. changed is None if it is not known."""
+    if changed is None or ".clang-tidy" in changed:
+        return paths
+    folders = {os.path.dirname(path) for path in changed if path.endswith(".h")}
+    return [path for path in paths if path in changed or os.path.dirname(path) in folders]
 
 
 def c_flags():
@@ -527,6 +540,12 @@ def check_docs(root):
                 yield f"{path}:{line_at(text, m.start())}: there is no {m.group(1)}"
 
 
+def check_site(root):
+    """MkDocs builds the manual without a warning."""
+    with tempfile.TemporaryDirectory() as folder:
+        yield from findings_of(root, ["mkdocs", "build", "--quiet", "--strict", "--site-dir"], [folder])
+
+
 def check_rules(root):
     """Every rule that a comment names is in docs/internals/rules.md."""
     page = root / "docs/internals/rules.md"
@@ -722,6 +741,11 @@ def check_selftest(_):
                 yield f"{check}: {path} is fine, but: {found[0]}"
             elif want is not None and not any(want in f for f in found):
                 yield f"{check}: {path} must be reported with '{want}', but: {found}"
+    paths = ["a/x.c", "a/y.c", "a/b/z.c"]
+    for changed, want in ((None, paths), ([".clang-tidy"], paths), (["a/y.c", "README.md"], ["a/y.c"]),
+                          (["a/x.h"], paths[:2])):
+        if affected(paths, changed) != want:
+            yield f"after a change of {changed}, {affected(paths, changed)} are analyzed"
     yield from faults_of_the_cache()
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """An installation from a source archive: builds the files that Git knows in a folder elsewhere, without Git and without
-the settings of the developers, installs that under another root and looks at what is there. Usage: test_install.py
+the settings of the developers, installs that under another root and looks at what is there. With --build=FOLDER it
+installs that build instead, which needs --prefix=/usr and --libdir=lib. Usage: test_install.py [--build=FOLDER]
 [NAME ...]. Closes with `N passed, N failed`."""
 import atexit
 import os
@@ -15,6 +16,7 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(TOP, "tests", "cluster"))
 from harness import CLEAN, Skip, run_tests  # noqa: E402
 
+BUILD = next((word.removeprefix("--build=") for word in sys.argv if word.startswith("--build=")), None)
 # What each option brings, below the prefix.
 PARTS = {
     None: ["bin/holdfast", "bin/holdfastd", "include/holdfast/errors.h"],
@@ -48,6 +50,11 @@ class Installation:
         self.dir = tempfile.mkdtemp(prefix="holdfast-install-")
         atexit.register(shutil.rmtree, self.dir, ignore_errors=True)
         self.source = os.path.join(self.dir, "holdfast")
+        if not BUILD:
+            self.build_archive()
+        self.usr = os.path.join(self.install("root"), "usr")
+
+    def build_archive(self):
         for path in run("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", cwd=TOP).split("\0"):
             if path and os.path.exists(os.path.join(TOP, path)):
                 os.makedirs(os.path.dirname(os.path.join(self.source, path)), exist_ok=True)
@@ -56,11 +63,10 @@ class Installation:
         run("meson", "setup", "build", "--prefix=/usr", "--libdir=lib", "--buildtype=plain", "-Dtests=false",
             cwd=self.source, env={"CC": compiler})
         run("ninja", "-C", "build", cwd=self.source)
-        self.usr = os.path.join(self.install("root"), "usr")
 
     def install(self, name):
         root = os.path.join(self.dir, name)
-        run("meson", "install", "-C", "build", "--no-rebuild", "--destdir", root, cwd=self.source)
+        run("meson", "install", "-C", BUILD or os.path.join(self.source, "build"), "--no-rebuild", "--destdir", root)
         return root
 
     def path(self, *names):
@@ -90,7 +96,7 @@ def test_everything_is_installed():
 
 
 def test_parts_can_be_left_out():
-    """Each option leaves out its part and nothing else."""
+    """Each option leaves out its part and nothing else. This changes the build, so it does not run with --build."""
     here = installation()
     options = [option for option in PARTS if option]
     run("meson", "configure", "build", *(f"-D{option}=false" for option in options), cwd=here.source)
@@ -192,4 +198,5 @@ def test_completion():
 
 
 if __name__ == "__main__":
-    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")], programs=())
+    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")
+               and not (BUILD and value is test_parts_can_be_left_out)], programs=())

@@ -1,5 +1,6 @@
 /* check_wrappers.c: replaces three functions of the library check in all test programs. */
 #include <check.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,12 +19,27 @@ void __wrap__mark_point(const char *file, int line)
     (void)line;
 }
 
+/* HF_TEST_PART=2/4 selects the second of every four tests, so that a long program can run on several cores. */
+static bool is_in_part(void)
+{
+    static unsigned long n_seen;
+    const char *text = getenv("HF_TEST_PART");
+    char *end;
+    unsigned long part, n_parts;
+
+    if (text == NULL)
+        return true;
+    part = strtoul(text, &end, 10);
+    n_parts = *end == '/' ? strtoul(end + 1, NULL, 10) : 0;
+    return n_parts != 0 && n_seen++ % n_parts + 1 == part;
+}
+
 /* check selects only whole cases. HF_TEST_NAME selects the tests whose names contain it. */
 void __wrap__tcase_add_test(TCase *tc, const TTest *test, int signal, int status, int start, int end)
 {
     const char *part = getenv("HF_TEST_NAME");
 
-    if (part == NULL || strstr(test->name, part) != NULL)
+    if ((part == NULL || strstr(test->name, part) != NULL) && is_in_part())
         __real__tcase_add_test(tc, test, signal, status, start, end);
 }
 

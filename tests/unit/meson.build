@@ -48,6 +48,3 @@ subdir('hrana')
 subdir('server')
 subdir('tool')
 subdir('replay')
-# What the suite `threaded` runs: all that the build under TSan needs besides the server.
-alias_target('threaded', test_admin, test_apply, test_archive, test_base, test_uv, unit_journal, unit_peer,
-  unit_snapshot_loopback, unit_store, unit_tls)

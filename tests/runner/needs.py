@@ -1,0 +1,85 @@
+"""The builds and the other programs that suites need, and how each is obtained."""
+import dataclasses
+
+
+@dataclasses.dataclass(frozen=True)
+class Build:
+    """A configuration of the source, in the folder build-NAME."""
+    options: tuple
+    flags: str = ""
+    processor_seconds: int = 0  # for both programs, with an empty ccache
+    slowdown: float = 1  # of a test, against the checked build
+    compiler: str = ""
+
+
+@dataclasses.dataclass(frozen=True)
+class Need:
+    packages: str = ""  # of Debian
+    command: str = ""  # a function of programs.sh with its arguments, or any other command
+    seconds: int = 0
+    processor_seconds: int = 0
+    env: tuple = ()  # pairs of a variable and a path. PATH is extended at its end.
+
+
+O1 = ("-Doptimization=1", "-Ddebug=false")
+CHECKS = ("-Dcrash_points=true", "-Dslow_asserts=true")
+# At -O1, GCC reports variables as uninitialized that are not.
+LEAN = "-g1 -Wno-maybe-uninitialized"
+FUZZ = ("-Ddebug=false", "-Dfuzz=true", "-Dslow_asserts=true", "-Db_lundef=false", "-Db_sanitize=address,undefined")
+FUZZ_FLAGS = "-g1 -fsanitize=fuzzer-no-link"
+BUILDS = {
+    "checked": Build((*O1, *CHECKS), LEAN, 260),
+    # A third of the time of a sanitized build would go into the omitted checks. A NULL pointer ends a program without
+    # them, and the build of the fuzzers has them, for the code that it reaches.
+    "asan": Build((*O1, "-Dcrash_points=true", "-Db_sanitize=address,undefined"),
+                  f"{LEAN} -fno-sanitize=null,alignment,object-size", 520, 3),
+    # It differs from the checked build only in base/build_options.h, so ccache has nearly all of it.
+    "counted": Build((*O1, "-Dtests=false"), LEAN, 40),
+    "tsan": Build((*O1, "-Dcrash_points=true", "-Db_sanitize=thread"), LEAN, 420, 5),
+    # The short runs of the fuzzers take less time than the optimizer would.
+    "fuzzers": Build(("-Doptimization=0", *FUZZ), FUZZ_FLAGS, 400, compiler="ccache clang"),
+    "fuzzers-o1": Build(("-Doptimization=1", *FUZZ), FUZZ_FLAGS, 700, compiler="ccache clang"),
+    "release": Build(("--buildtype=release",), processor_seconds=380),
+}
+PACKAGES_OF_ALL = "check python3 ccache iproute2"
+
+
+def conda(name, packages, **env):
+    return Need("", f"from_conda {name} {packages}", 20, 10,
+                tuple((variable, f"build-conda/{name}/{path}") for variable, path in env.items()))
+
+
+def npm(folder, options="", packages=""):
+    return Need(f"nodejs npm {packages}", f"from_npm {folder} {options}", 15, 8)
+
+
+NEEDS = {
+    **{name: Need("clang libclang-rt-dev" if build.compiler else "") for name, build in BUILDS.items()},
+    "tools": Need("redis-server redis-tools sqlite3 zstd curl kcat python3-redis python3-kafka"),
+    "frameworks": Need("python3-rq python3-celery ruby-sidekiq php-cli php-redis php-illuminate-queue "
+                       "php-illuminate-redis"),
+    "compilers": Need("clang libclang-rt-dev g++"),
+    "linters": npm("tests/lint", packages="clang-format clang-tidy cppcheck flake8 mypy mkdocs"),
+    "man": Need("man-db zsh"),
+    "valgrind": Need("valgrind"),
+    "qemu": Need("gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user", "tests/arm64/run build", 300, 600),
+    "gcovr": Need("gcovr"),
+    "nspawn": Need("debootstrap systemd-container"),
+    "examples": npm("examples"),
+    "browser": npm("tests/ui", packages="chromium fonts-dejavu-core"),
+    "js": npm("tests/clients"),
+    "js-sql": npm("tests/clients/sql", "--ignore-scripts"),
+    "prometheus": Need("", "get_prometheus", 10, 3, (("PATH", "build-prometheus/usr/bin"),)),
+    "kafka": conda("kafka", "python-confluent-kafka kafka-python python-snappy lz4 zstandard",
+                   KAFKA_PYTHON="bin/python"),
+    "minio": conda("minio", "minio-server", MINIO="bin/minio"),
+    "kubernetes": conda("kubernetes", "kubernetes-server kubernetes-client etcd", PATH="bin"),
+    "redis": conda("redis", "redis-server=8.6", REDIS_8="bin/redis-server"),
+    "valkey": conda("valkey", "valkey-server=9.1", VALKEY="bin/valkey-server"),
+    # A newer SQLite than the system's, and the libcurl of Debian 13.
+    "sqlite": conda("sqlite", "'libsqlite>=3.54'", NEWER_SQLITE="lib/libsqlite3.so.0"),
+    "libcurl": conda("libcurl", "libcurl=8.14", NEWER_LIBCURL="lib/libcurl.so.4"),
+    "last": Need("", "HF_TEST_SHORT=1 python3 tests/cluster/releases.py", 90, 170),
+    "earlier": Need("libmicrohttpd-dev", "python3 tests/cluster/releases.py", 250, 480),
+}
+RELEASES = {"last", "earlier"}  # They are built a second time for ASan, which moves the memory of scripts.
