@@ -31,6 +31,16 @@ static inline bool hf_slice_eq(struct hf_slice a, struct hf_slice b)
     return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);
 }
 
+static inline bool hf_has_prefix(struct hf_slice s, struct hf_slice prefix)
+{
+    return s.len >= prefix.len && hf_slice_eq(hf_slice(s.ptr, prefix.len), prefix);
+}
+
+static inline bool hf_has_prefix_str(struct hf_slice s, const char *prefix)
+{
+    return hf_has_prefix(s, hf_slice_str(prefix));
+}
+
 /* Compares like memcmp; a prefix sorts first. */
 int hf_slice_cmp(struct hf_slice a, struct hf_slice b);
 /* Compares with a C string, ignoring ASCII case. Used for command names and options. */

@@ -112,6 +112,49 @@ void hf_format_hex(char *out, const uint8_t *bytes, size_t n)
     *out = 0;
 }
 
+int hf_hex_digit(uint8_t c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    c |= 0x20;
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+bool hf_parse_hex(struct hf_slice text, uint8_t *out)
+{
+    uint64_t byte;
+
+    for (size_t i = 0; i + 1 < text.len; i += 2) {
+        if (!hf_parse_hex_u64(hf_slice(text.ptr + i, 2), &byte))
+            return false;
+        out[i / 2] = (uint8_t)byte;
+    }
+    return text.len % 2 == 0;
+}
+
+bool hf_parse_hex_u64(struct hf_slice digits, uint64_t *out)
+{
+    uint64_t n = 0;
+
+    for (size_t i = 0; i < digits.len; i++) {
+        int digit = hf_hex_digit(digits.ptr[i]);
+
+        if (digit < 0 || i == 16)
+            return false;
+        n = n << 4 | (uint64_t)digit;
+    }
+    *out = n;
+    return true;
+}
+
+bool hf_is_lower_hex(struct hf_slice text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        if (!(text.ptr[i] >= '0' && text.ptr[i] <= '9') && !(text.ptr[i] >= 'a' && text.ptr[i] <= 'f'))
+            return false;
+    return true;
+}
+
 size_t hf_format_int64(char *out, int64_t v)
 {
     char digits[20];

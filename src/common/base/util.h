@@ -36,6 +36,14 @@ bool hf_parse_bytes(const char *s, uint64_t *out);
 size_t hf_format_int64(char *out, int64_t v);
 /* Writes two lower-case digits for each byte, and a terminator. */
 void hf_format_hex(char *out, const uint8_t *bytes, size_t n);
+/* Returns the value of a hexadecimal digit in either case, or -1. */
+int hf_hex_digit(uint8_t c);
+/* These two stop at the first byte that is not a digit, such as a terminator, and write no value that includes it. The
+ * first parses two digits for each byte of `out`, and the second at most 16 digits. */
+bool hf_parse_hex(struct hf_slice text, uint8_t *out);
+bool hf_parse_hex_u64(struct hf_slice digits, uint64_t *out);
+/* Reports whether the text has only digits that hf_format_hex writes. */
+bool hf_is_lower_hex(struct hf_slice text);
 
 /* Redis' glob (stringmatchlen): * ? [a-c] [^x] \x. Iterative, bounded work: O(pattern * string). */
 bool hf_glob_match(struct hf_slice pattern, struct hf_slice s, bool nocase);
