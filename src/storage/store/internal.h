@@ -480,7 +480,6 @@ void undo_save(struct row_cache *c, const struct row *r); /* before the row chan
 /* Call before FLUSHALL moves the rows to `cleared`. */
 void undo_save_all(struct hf_store *s, struct row_cache *cleared);
 void undo_save_lease(struct hf_store *s, uint64_t id); /* before it is granted, renewed or ended */
-void undo_free(struct hf_store *s);
 
 /* ---- work --------------------------------------------------------------------------------------------- */
 

@@ -93,13 +93,6 @@ static void pop(struct hf_store *s)
     }
 }
 
-void undo_free(struct hf_store *s)
-{
-    while (s->before.outer)
-        pop(s);
-    pop(s);
-}
-
 static void clear_marks(const struct table *t)
 {
     for (uint64_t i = 0; i < UINT64_C(1) << t->bits; i++)
