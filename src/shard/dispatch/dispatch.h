@@ -182,6 +182,11 @@ struct hf_dispatch_req {
     } op;
 };
 
+static inline struct hf_slice hf_dispatch_reply(const struct hf_dispatch_req *req)
+{
+    return hf_buf_slice(&req->reply.buf);
+}
+
 /* Makes the reply of a finished command the Redis error for its outcome. */
 static inline void hf_dispatch_format_error(struct hf_dispatch_req *req)
 {
@@ -287,6 +292,31 @@ uint64_t hf_lane_token(const struct hf_lane *lane);
 /* Returns false if the token lacks a reply from a leader below feature level 3, which reports no indexes. The next
  * linearizable read at a higher level corrects the token. */
 bool hf_lane_is_token_known(const struct hf_lane *lane);
+
+/* Returns an hf_malloc block that has a request, then `extra` zeroed bytes, and a copy of the words. */
+struct hf_dispatch_req *hf_dispatch_new_request(const struct hf_command *command, const struct hf_args *words,
+                                                size_t extra);
+
+/* A call is a command of the node itself, whose memory the dispatcher manages. The request is freed after the callback,
+ * which may change it or take its reply. If the command has failed, the reply is an error with a message. */
+struct hf_call;
+typedef void hf_call_cb(void *data, struct hf_dispatch_req *req);
+struct hf_call_spec {
+    const struct hf_command *command; /* NULL = the internal command that the first word names */
+    struct hf_args words;             /* copied */
+    enum hf_read_level level;
+    hf_call_cb *cb;
+    void *data;
+    size_t data_size; /* unless 0, the call has a copy of *data, which it passes to cb instead */
+};
+/* Submits a call, and returns the data that cb will receive.
+ *
+ * With a slot, the call takes over the lane, which has no other commands. *slot must be NULL; it is set until the call
+ * is canceled or cb begins. Without a slot the lane remains the caller's, and hf_lane_close(lane, NULL) cancels all of
+ * its calls. */
+void *hf_lane_call(struct hf_lane *lane, struct hf_call **slot, const struct hf_call_spec *spec);
+/* cb is not called any more, but a write may still be executed. *slot may be NULL, and is NULL afterwards. */
+void hf_call_cancel(struct hf_call **slot);
 
 /* With several shards, a command whose slot this shard does not serve ends with HF_OUTCOME_MISROUTED, as do the later
  * ones that its lane has by then. A lane with an owner passes them to that instead of calling cb. The owner must pass

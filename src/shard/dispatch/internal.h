@@ -1,6 +1,7 @@
 /* internal.h: the dispatcher's state, private to this folder.
  *
  *   dispatch.c   lanes: which command starts when, and the delivery of replies
+ *   call.c       commands of the node itself
  *   start.c      proposing or forwarding one command, and the meaning of each result
  *   read.c       reads: which state may answer them, and when it is recent enough
  *   wrap.c       the request as a command of the state machine
