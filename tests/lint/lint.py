@@ -138,7 +138,7 @@ LAYERS = {
 INDEPENDENT = [{"raft", "storage"}]
 # Other folders may include <folder>/<folder>.h, and these headers:
 PUBLIC = {
-    "value": "reply",
+    "value": "read reply",
     "placement": "fork step",
     "entry": "senders",
     "map": "ownership recovery slots",
@@ -177,7 +177,7 @@ PUBLIC = {
     "broker": "stale",
     "dispatch": "delay foreign space",
     "mesh": "view",
-    "route": "collect values",
+    "route": "collect",
     "integrity": "compare heal scrub",
     "replica": "space",
 

@@ -5,7 +5,7 @@
 #include "broker/internal.h"
 #include "command/feed.h"
 #include "route/collect.h"
-#include "route/values.h"
+#include "value/read.h"
 
 #include <stdlib.h>
 
@@ -66,22 +66,22 @@ static struct group read_group(struct hf_reader *in, const struct hf_ranges *ran
     struct group g = {0};
     struct hf_slice last = {0};
 
-    take_tuple(in, 3);
-    g.name = take_bulk(in);
-    g.members = take_int(in);
+    hf_take_tuple(in, 3);
+    g.name = hf_take_bulk(in);
+    g.members = hf_take_int(in);
     if (hf_reply_first_tag(hf_slice(in->p, hf_reader_left(in))) == HF_REPLY_INT) {
-        g.lag = take_int(in);
+        g.lag = hf_take_int(in);
         return g;
     }
-    for (uint32_t n = take_container(in, HF_REPLY_ARRAY); n != 0; n--) {
+    for (uint32_t n = hf_take_array(in); n != 0; n--) {
         const struct hf_range *range;
         struct hf_slice topic;
         int64_t partition, offset;
 
-        take_tuple(in, 3);
-        topic = take_bulk(in);
-        partition = take_int(in);
-        offset = take_int(in);
+        hf_take_tuple(in, 3);
+        topic = hf_take_bulk(in);
+        partition = hf_take_int(in);
+        offset = hf_take_int(in);
         if (topics != NULL && !hf_slice_eq(topic, last))
             hf_buf_put(topics, &topic, sizeof topic);
         last = topic;
@@ -155,7 +155,7 @@ static void on_lags(void *data, enum hf_outcome outcome, struct hf_slice reply)
     m->n_groups += hf_read_u32(&in);
     rows = hf_read_bytes(&in, hf_reader_left(&in) - (1 + 8)); /* up to the cursor */
     hf_buf_put(&m->groups, rows.ptr, rows.len);
-    cursor = take_int(&in);
+    cursor = hf_take_int(&in);
     if (cursor != 0)
         ask_lags(b, cursor);
     else

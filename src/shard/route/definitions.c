@@ -6,8 +6,8 @@
 #include "base/util.h"
 #include "command/feed.h"
 #include "route/internal.h"
-#include "route/values.h"
 #include "topic/topic.h"
+#include "value/read.h"
 
 /* A full cache is emptied. The topics of one command may exceed this. */
 #define DEFINITIONS_MAX 65536u
@@ -185,19 +185,19 @@ static bool learn_all(const struct lookup *l, struct hf_slice reply)
     struct cached read = {.confirmed = UINT64_C(1) << l->shard};
     bool is_current = true;
 
-    take_tuple(&in, 2);
-    read.last_id = (uint64_t)take_int(&in);
-    (void)take_container(&in, HF_REPLY_ARRAY);
+    hf_take_tuple(&in, 2);
+    read.last_id = (uint64_t)hf_take_int(&in);
+    (void)hf_take_array(&in);
     if (all->table.n >= DEFINITIONS_MAX)
         forget_all(all);
     while (hf_reader_left(&names) != 0) {
         struct hf_slice name = hf_read_slice(&names);
 
-        take_tuple(&in, 4);
-        read.definition.id = (uint64_t)take_int(&in);
-        read.definition.slot = (uint32_t)take_count(&in, HF_KEY_SLOTS - 1);
-        read.definition.n_partitions = (uint32_t)take_count(&in, HF_TOPIC_PARTITIONS_MAX);
-        read.definition.is_tagged = take_int(&in) != 0;
+        hf_take_tuple(&in, 4);
+        read.definition.id = (uint64_t)hf_take_int(&in);
+        read.definition.slot = (uint32_t)hf_take_count(&in, HF_KEY_SLOTS - 1);
+        read.definition.n_partitions = (uint32_t)hf_take_count(&in, HF_TOPIC_PARTITIONS_MAX);
+        read.definition.is_tagged = hf_take_int(&in) != 0;
         if (in.failed || (read.definition.id != 0 && read.definition.n_partitions == 0))
             return false;
         if (hf_topic_name_is_valid(name))

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "group/group.h"
 #include "route/internal.h"
-#include "route/values.h"
+#include "value/read.h"
 
 /* A lag that is missing from the reply. */
 struct hole {
@@ -69,21 +69,22 @@ static void take_result(struct group_job *job, struct hf_dispatch_req *req)
 static bool visit_offsets(const struct group_job *job, const struct hole *h,
                           bool (*cb)(void *data, struct hf_slice topic, int64_t partition, int64_t offset), void *data)
 {
-    struct hf_slice topic = bulk_of(field_of(h->map, "topic"));
+    struct hf_slice topic = hf_value_bulk(hf_value_field(h->map, "topic"));
     struct hf_reader in = hf_reader(hf_buf_slice(&job->commits));
 
     if (topic.len != 0)
-        return cb(data, topic, int_of(field_of(h->map, "partition")), int_of(field_of(h->map, "offset")));
+        return cb(data, topic, hf_value_int(hf_value_field(h->map, "partition")),
+                  hf_value_int(hf_value_field(h->map, "offset")));
     if (h->commits_at == 0)
         return false;
     (void)hf_read_bytes(&in, h->commits_at - 1);
-    for (uint32_t n = take_container(&in, HF_REPLY_ARRAY); n != 0; n--) {
+    for (uint32_t n = hf_take_array(&in); n != 0; n--) {
         int64_t partition, offset;
 
-        take_tuple(&in, 3);
-        topic = take_bulk(&in);
-        partition = take_int(&in);
-        offset = take_int(&in);
+        hf_take_tuple(&in, 3);
+        topic = hf_take_bulk(&in);
+        partition = hf_take_int(&in);
+        offset = hf_take_int(&in);
         if (in.failed || !cb(data, topic, partition, offset))
             return false;
     }
@@ -118,8 +119,8 @@ static void fill_holes(void *data, const struct hf_ranges *ranges)
 
         if (!visit_offsets(job, &holes[i], add_lag, &sum))
             continue;
-        set_int(&job->result.reply, field_of(holes[i].map, "lag"), sum.lag);
-        set_int(&job->result.reply, field_of(holes[i].map, "end"), sum.end);
+        hf_reply_set_int(&job->result.reply, hf_value_field(holes[i].map, "lag"), sum.lag);
+        hf_reply_set_int(&job->result.reply, hf_value_field(holes[i].map, "end"), sum.end);
     }
     finish(job);
 }
@@ -164,9 +165,9 @@ static void on_commits(void *data, const struct hf_slice *replies, uint32_t n_sh
     for (uint32_t shard = 0; shard < n_shards; shard++) {
         struct hf_reader in = hf_reader(replies[shard]);
 
-        (void)take_container(&in, HF_REPLY_ARRAY);
+        (void)hf_take_array(&in);
         for (size_t i = 0; i < n && !in.failed; i++) {
-            struct hf_slice list = take_value(&in);
+            struct hf_slice list = hf_take_value(&in);
 
             if (hf_reply_first_tag(list) != HF_REPLY_ARRAY)
                 continue;
@@ -188,7 +189,7 @@ static void collect_commits(struct group_job *job)
 
     words.at[0] = hf_slice_str("_group-commits");
     for (size_t i = 0; i < n; i++) {
-        words.at[i + 1] = bulk_of(field_of(holes[i].map, "name"));
+        words.at[i + 1] = hf_value_bulk(hf_value_field(holes[i].map, "name"));
         shards |= UINT64_C(1) << (map ? map->owners[hf_group_slot(words.at[i + 1])] : 0);
     }
     job->collection = hf_collect(r, &words, shards, HF_READ_LINEARIZABLE, on_commits, job);
@@ -205,12 +206,12 @@ static void on_read(struct hf_dispatch_req *req)
     take_result(job, req);
     in = hf_reader(hf_buf_slice(&job->result.reply.buf));
     if (hf_reply_first_tag(hf_buf_slice(&job->result.reply.buf)) == HF_REPLY_ARRAY)
-        n = take_container(&in, HF_REPLY_ARRAY);
+        n = hf_take_array(&in);
     for (; n != 0 && !in.failed; n--) {
-        struct hole h = {.map = take_value(&in)};
-        struct hf_slice lag = field_of(h.map, "lag");
+        struct hole h = {.map = hf_take_value(&in)};
+        struct hf_slice lag = hf_value_field(h.map, "lag");
 
-        if (lag.len != 0 && int_of(lag) < 0)
+        if (lag.len != 0 && hf_value_int(lag) < 0)
             hf_buf_put(&job->holes, &h, sizeof h);
     }
     if (has_offsets || job->holes.len == 0)

@@ -4,8 +4,8 @@
 #include "base/util.h"
 #include "command/args.h"
 #include "route/internal.h"
-#include "route/values.h"
 #include "sql/sql.h"
+#include "value/read.h"
 
 #include <stdlib.h>
 
@@ -24,7 +24,7 @@ static void add_numbers(struct hf_reader *in, uint32_t n, struct hf_reply *out)
     uint64_t sum = 0;
 
     for (uint32_t i = 0; i < n; i++) {
-        expect(in, HF_REPLY_INT);
+        hf_take_tag(in, HF_REPLY_INT);
         sum += hf_read_u64(in);
     }
     hf_reply_int(out, (int64_t)sum);
@@ -36,7 +36,7 @@ static void join_arrays(struct hf_reader *in, uint32_t n, struct hf_reply *out)
     uint32_t total = 0;
 
     for (uint32_t i = 0; i < n && !in->failed; i++) {
-        uint32_t own = take_container(in, HF_REPLY_ARRAY);
+        uint32_t own = hf_take_array(in);
         const uint8_t *start = in->p;
 
         hf_reply_skip(in, own);
@@ -53,7 +53,7 @@ static void pick_one(struct hf_prng *prng, struct hf_reader *in, uint32_t n, str
     uint64_t n_seen = 0;
 
     for (uint32_t i = 0; i < n; i++) {
-        struct hf_slice value = take_value(in);
+        struct hf_slice value = hf_take_value(in);
 
         if (hf_reply_first_tag(value) != HF_REPLY_NULL && hf_prng_next(prng) % ++n_seen == 0)
             picked = value;
@@ -80,23 +80,23 @@ static void take_list(struct hf_reader *in, struct hf_buf *all, struct hf_slice 
 {
     struct hf_reader own;
 
-    take_tuple(in, 2);
+    hf_take_tuple(in, 2);
     if (in->failed)
         return;
-    own = hf_reader(take_value(in));
+    own = hf_reader(hf_take_value(in));
     if (hf_read_u8(&own) == HF_REPLY_BULK) {
         struct hf_slice name = hf_read_slice(&own);
 
         if (after->len == 0 || hf_slice_cmp(name, *after) < 0)
             *after = name;
     }
-    for (uint32_t n = take_container(in, HF_REPLY_ARRAY); n != 0 && !in->failed; n--) {
-        struct listed item = {.value = take_value(in)};
+    for (uint32_t n = hf_take_array(in); n != 0 && !in->failed; n--) {
+        struct listed item = {.value = hf_take_value(in)};
 
         own = hf_reader(item.value);
-        (void)take_container(&own, HF_REPLY_MAP);
-        (void)take_bulk(&own);
-        item.name = take_bulk(&own);
+        (void)hf_take_container(&own, HF_REPLY_MAP);
+        (void)hf_take_bulk(&own);
+        item.name = hf_take_bulk(&own);
         in->failed |= own.failed;
         hf_buf_put(all, &item, sizeof item);
     }
@@ -147,8 +147,8 @@ static void merge_partitions(struct hf_reader *in, uint32_t n, struct hf_reply *
     for (uint32_t i = 0; i < n; i++) {
         uint32_t own;
 
-        arrays[i] = hf_reader(take_value(in));
-        own = take_container(&arrays[i], HF_REPLY_ARRAY);
+        arrays[i] = hf_reader(hf_take_value(in));
+        own = hf_take_array(&arrays[i]);
         in->failed |= arrays[i].failed;
         n_partitions = own < n_partitions ? own : n_partitions;
     }
@@ -157,9 +157,9 @@ static void merge_partitions(struct hf_reader *in, uint32_t n, struct hf_reply *
         struct hf_slice found = {0};
 
         for (uint32_t i = 0; i < n; i++) {
-            struct hf_slice value = take_value(&arrays[i]);
+            struct hf_slice value = hf_take_value(&arrays[i]);
 
-            if (hf_reply_first_tag(value) == HF_REPLY_MAP || int_of(value) >= 0)
+            if (hf_reply_first_tag(value) == HF_REPLY_MAP || hf_value_int(value) >= 0)
                 found = value;
         }
         if (found.len == 0) {
@@ -177,15 +177,15 @@ static void merge_descriptions(struct hf_reader *in, uint32_t n, struct hf_reply
     uint64_t bytes = 0;
 
     for (uint32_t i = 0; i < n; i++) {
-        struct hf_slice map = take_value(in);
-        int64_t own = int_of(field_of(map, "bytes"));
+        struct hf_slice map = hf_take_value(in);
+        int64_t own = hf_value_int(hf_value_field(map, "bytes"));
 
         in->failed |= own < 0;
         bytes += (uint64_t)own;
         if (i == 0)
             hf_buf_put(&out->buf, map.ptr, map.len);
     }
-    set_int(out, field_of(hf_buf_slice(&out->buf), "bytes"), (int64_t)bytes);
+    hf_reply_set_int(out, hf_value_field(hf_buf_slice(&out->buf), "bytes"), (int64_t)bytes);
 }
 
 static void merge_groups(struct hf_reader *in, uint32_t n_replies, struct hf_reply *out)
@@ -195,10 +195,10 @@ static void merge_groups(struct hf_reader *in, uint32_t n_replies, struct hf_rep
     size_t n;
 
     for (uint32_t i = 0; i < n_replies; i++) {
-        for (n = take_container(in, HF_REPLY_ARRAY); n != 0 && !in->failed; n--) {
-            struct listed item = {.value = take_value(in)};
+        for (n = hf_take_array(in); n != 0 && !in->failed; n--) {
+            struct listed item = {.value = hf_take_value(in)};
 
-            item.name = bulk_of(field_of(item.value, "name"));
+            item.name = hf_value_bulk(hf_value_field(item.value, "name"));
             hf_buf_put(&all, &item, sizeof item);
         }
     }
@@ -222,15 +222,15 @@ static void merge_tiers(struct hf_reader *in, uint32_t n, struct hf_reply *out)
     uint64_t n_unused = 0;
 
     for (uint32_t i = 0; i < n; i++) {
-        struct hf_slice status = take_value(in);
+        struct hf_slice status = hf_take_value(in);
 
         if (i == 0)
-            owner = bulk_of(field_of(status, "owner"));
+            owner = hf_value_bulk(hf_value_field(status, "owner"));
         if (error.len == 0)
-            error = bulk_of(field_of(status, "node-error"));
-        is_configured &= int_of(field_of(status, "configured")) == 1;
-        has_adopted &= int_of(field_of(status, "adopted")) == 1;
-        n_unused += (uint64_t)int_of(field_of(status, "unused-objects"));
+            error = hf_value_bulk(hf_value_field(status, "node-error"));
+        is_configured &= hf_value_int(hf_value_field(status, "configured")) == 1;
+        has_adopted &= hf_value_int(hf_value_field(status, "adopted")) == 1;
+        n_unused += (uint64_t)hf_value_int(hf_value_field(status, "unused-objects"));
     }
     hf_reply_map(out, 5);
     hf_reply_bulk_str(out, "configured");
@@ -284,8 +284,8 @@ void merge_scan(struct hf_slice reply, uint64_t shard, uint32_t n_shards, struct
         hf_reply_error(out, HF_ERR_CURSOR);
         return;
     }
-    take_tuple(&in, 2);
-    if (!hf_parse_int64(take_bulk(&in), &cursor) || (uint64_t)cursor >> ROUTE_CURSOR_BITS != 0)
+    hf_take_tuple(&in, 2);
+    if (!hf_parse_int64(hf_take_bulk(&in), &cursor) || (uint64_t)cursor >> ROUTE_CURSOR_BITS != 0)
         in.failed = true;
     if (cursor == 0)
         shard = (shard + 1) % n_shards;

@@ -2,8 +2,8 @@
 #include "base/mem.h"
 #include "route/collect.h"
 #include "route/internal.h"
-#include "route/values.h"
 #include "topic/topic.h"
+#include "value/read.h"
 
 #include <stdlib.h>
 
@@ -27,22 +27,22 @@ static bool take_ranges(struct hf_slice reply, uint32_t shard, struct hf_buf *al
     struct hf_reader in = hf_reader(reply);
     size_t start = all->len;
 
-    for (uint32_t n_topics = take_container(&in, HF_REPLY_ARRAY); n_topics != 0 && !in.failed; n_topics--) {
+    for (uint32_t n_topics = hf_take_array(&in); n_topics != 0 && !in.failed; n_topics--) {
         struct hf_range r = {.shard = shard, .partition = NO_PARTITION};
 
-        take_tuple(&in, 4);
-        r.topic = take_bulk(&in);
-        r.topic_id = (uint64_t)take_int(&in);
-        r.n_partitions = (uint32_t)take_count(&in, HF_TOPIC_PARTITIONS_MAX);
+        hf_take_tuple(&in, 4);
+        r.topic = hf_take_bulk(&in);
+        r.topic_id = (uint64_t)hf_take_int(&in);
+        r.n_partitions = (uint32_t)hf_take_count(&in, HF_TOPIC_PARTITIONS_MAX);
         hf_buf_put(all, &r, sizeof r);
-        for (uint32_t n = take_container(&in, HF_REPLY_ARRAY); n != 0 && !in.failed; n--) {
-            take_tuple(&in, 6);
-            r.partition = (uint32_t)take_count(&in, (int64_t)r.n_partitions - 1);
-            r.first = take_count(&in, INT64_MAX);
-            r.stable = take_count(&in, INT64_MAX);
-            r.end = take_count(&in, INT64_MAX);
-            r.bytes = take_count(&in, INT64_MAX);
-            r.gaps = take_bulk(&in);
+        for (uint32_t n = hf_take_array(&in); n != 0 && !in.failed; n--) {
+            hf_take_tuple(&in, 6);
+            r.partition = (uint32_t)hf_take_count(&in, (int64_t)r.n_partitions - 1);
+            r.first = hf_take_count(&in, INT64_MAX);
+            r.stable = hf_take_count(&in, INT64_MAX);
+            r.end = hf_take_count(&in, INT64_MAX);
+            r.bytes = hf_take_count(&in, INT64_MAX);
+            r.gaps = hf_take_bulk(&in);
             hf_buf_put(all, &r, sizeof r);
         }
     }
