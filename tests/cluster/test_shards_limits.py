@@ -5,16 +5,15 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_shards_limits.py [part of a te
 import contextlib
 import functools
 
-from harness import ReplyError, run_tests, wait_for
+from harness import SUITE, ReplyError, run_tests, wait_for
 from shards import Sharded, decoded, partition_slot
 
-STACK = contextlib.ExitStack()
 KB = 1000
 
 
 @functools.cache
 def cluster():
-    c = STACK.enter_context(Sharded(2, voters=1))
+    c = SUITE.enter_context(Sharded(2, voters=1))
     for topic in "spread", "other":
         c.call("HF.TOPIC", "CREATE", topic, "PARTITIONS", 2)
     return c
@@ -154,9 +153,4 @@ def test_a_users_rate_is_shared_by_all_nodes():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(STACK):
-        try:
-            run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
-        except SystemExit as end:  # after a success, the cluster checks the logs of its nodes
-            if end.code != 0:
-                raise
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
