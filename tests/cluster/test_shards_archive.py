@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 """The archive of several shards. The tests share one cluster, which gets its archive before the first split."""
+import contextlib
 import functools
 import json
 import os
 import re
 import struct
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from archives import Directory, start_archive, status
 from harness import SUITE, ReplyError, at, run_tests, tool, wait_for
@@ -82,9 +85,34 @@ def test_an_idle_cluster_makes_no_point_and_stays_current():
 
 
 def test_a_backup_succeeds_between_frequent_points():
-    c, _ = archived()
-    code, out, errors = tool("backup", "--out", os.path.join(c.dir, "backup"), *at(c.nodes[1]))
-    assert code == 0, (out, errors)
+    """A backup needs a restore point of its own, and only one point can be in progress."""
+    c, store = archived()
+    keys, stopping = [c.key_in(shard) for shard in (0, 1)], threading.Event()
+
+    def write():
+        with contextlib.closing(c.nodes[0].conn()) as conn:
+            while not stopping.wait(0.002):
+                for key in keys:
+                    conn.call("INCR", key)
+
+    def wait_points():
+        """More than a backup alone causes."""
+        before = set(point_names(store))
+        wait_for("five more points", lambda: len(set(point_names(store)) - before) >= 5)
+
+    with ThreadPoolExecutor() as pool:
+        c.call("CONFIG", "SET", "archive-interval", 10)
+        writer = pool.submit(write)
+        try:
+            for i in range(3):
+                wait_points()
+                code, out, errors = tool("backup", "--out", os.path.join(c.dir, f"backup{i}"), *at(c.nodes[1]))
+                assert code == 0, (out, errors)
+            wait_points()
+        finally:
+            stopping.set()
+            c.call("CONFIG", "SET", "archive-interval", 100)
+            writer.result()
 
 
 def test_a_base_is_taken_of_every_shard():
