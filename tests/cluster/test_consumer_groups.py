@@ -6,7 +6,6 @@ import io
 import json
 import os
 import subprocess
-import time
 
 from harness import PATIENCE, Cluster, Skip, at, run_tests, tool, wait_for
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, OFFSET_FETCH, SYNC, TXN_OFFSET_COMMIT, Producer, errors_of
@@ -190,27 +189,6 @@ def check_settings(node):
     assert alter((SESSION, None), (INTERVAL, None)) == 0 and settings() == [("5000", 3), ("45000", 5)]
 
 
-def check_sessions(node):
-    """A heartbeat that writes nothing renews the session too, so a member outlasts a silent one that joined later."""
-    kept, silent = Member(node, "kept", "x", ["t"]), Member(node, "silent", "x", ["t"])
-    changes = [(GROUP, m.group, [(SESSION, 0, "1000"), (INTERVAL, 0, "200")]) for m in (kept, silent)]
-    assert [result[0] for result in kept.kafka.ask(ALTER_CONFIGS, 1, changes, False)[1]] == [0, 0]
-    times = [time.monotonic()]
-
-    def has_expired():
-        is_empty = state_of(node, "silent")[0] == b"Empty"
-        kept.beat()
-        times.append(time.monotonic())
-        return is_empty
-
-    assert kept.beat() and silent.beat()
-    wait_for("the end of the session", has_expired, every=0.05)
-    result = kept.beat()
-    times.append(time.monotonic())
-    was_late = any(later - earlier >= 0.4 for earlier, later in zip(times, times[1:]))
-    assert result == {"t": [0, 1]} or was_late, result
-
-
 def check_permissions(node):
     x = Member(node, "ours", "x", pattern="t|u")
     node.call("ACL", "SETUSER", "default", "resetkeys", "~group:ours", "%R~topic:t", "%W~topic:u")
@@ -235,7 +213,6 @@ def test_requests_through_a_follower():
         check_classic_members(node)
         check_admin_calls(node, cluster.leader())
         check_settings(node)
-        check_sessions(node)
         check_permissions(node)
         cluster.same_digest()
 

@@ -60,6 +60,35 @@ START_TEST(test_a_silent_member_is_expelled_after_its_session)
 }
 END_TEST
 
+/* The words of a heartbeat in the consumer group protocol, after the group: member x joins, or repeats its epoch. */
+#define BEAT_JOIN  "x '' 0 7 60000 c h '' range '' '' 0 t 1"
+#define BEAT_AGAIN "x '' 1 0 -1 c h '' '' '' '' 0"
+
+/* _group-examine is a read, so only the leader's memory shows that the member is alive. The silent member has joined
+ * later, and its session would otherwise end last. */
+START_TEST(test_a_heartbeat_that_writes_nothing_renews_the_session)
+{
+    struct sim *s = topics_of(3, 3907);
+
+    story_connect(s, 1, story_other(s, story_leader(s, NULL, 1000), NULL));
+    topics_ask(s, 1, "HF.TOPIC CREATE t PARTITIONS 2");
+    ck_assert_str_eq(topics_ask(s, 1, "_group-alter 0 kept 1000 200 silent 1000 200"), "[[0 ''] [0 '']]");
+    story_assert_begins(topics_ask(s, 1, "_group-beat kept " BEAT_JOIN), "[0 '' x 1 200 ");
+    story_assert_begins(topics_ask(s, 1, "_group-beat silent " BEAT_JOIN), "[0 '' x 1 200 ");
+    for (unsigned ms = 200; ms <= 3000; ms += 200) {
+        story_run(s, 200);
+        story_assert_begins(topics_ask(s, 1, "_group-examine kept " BEAT_AGAIN), "[0 '' x 1 200 ");
+        ck_assert_ptr_nonnull(strstr(topics_last()->text, " t [0 1]]] 0 ")); /* it needs no write */
+        if (ms == 600)
+            story_assert_begins(topics_ask(s, 1, "_group-consumers silent"), "[[0 Stable ");
+    }
+    story_assert_begins(topics_ask(s, 1, "_group-consumers silent"), "[[0 Empty ");
+    story_run(s, 1500);
+    story_assert_begins(topics_ask(s, 1, "_group-consumers kept"), "[[0 Empty ");
+    story_end(s);
+}
+END_TEST
+
 /* The new leader has heard no heartbeat, and the last request of a member in the log is several sessions old. */
 START_TEST(test_a_new_leader_starts_all_sessions_anew)
 {
@@ -175,6 +204,7 @@ TCase *group_cases(void)
     TCase *tc = tcase_create("groups");
 
     tcase_add_test(tc, test_a_silent_member_is_expelled_after_its_session);
+    tcase_add_test(tc, test_a_heartbeat_that_writes_nothing_renews_the_session);
     tcase_add_test(tc, test_a_new_leader_starts_all_sessions_anew);
     tcase_add_test(tc, test_a_leader_that_returns_has_forgotten_its_sessions);
     tcase_add_test(tc, test_a_stall_of_the_leader_expels_nobody);
