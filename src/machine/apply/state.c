@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/metrics.h"
+#include "map/invariants.h"
 #include "store/pages.h"
 #include "store/runs.h"
 #include "trace/trace.h"
@@ -398,6 +399,8 @@ static void decode_map(struct hf_state *st)
         hf_free(map);
         return;
     }
+    if (map)
+        hf_map_check_invariants(map);
     hf_free(st->map);
     st->map = map;
 }

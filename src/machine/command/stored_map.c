@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/feed.h"
+#include "map/invariants.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -120,6 +121,7 @@ bool hf_stored_map_put(struct hf_apply_ctx *cx, struct hf_map *m)
         hf_buf_free(&settings);
         return false;
     }
+    hf_map_check_invariants(m);
     for (in = hf_reader(hf_buf_slice(&settings)); hf_reader_left(&in) != 0;) {
         struct hf_slice name = hf_read_slice(&in);
 

@@ -4,6 +4,7 @@ common_files = files(
   'effects.c',
   'history.c',
   'image.c',
+  'invariants.c',
   'point.c',
   'queue.c',
 )

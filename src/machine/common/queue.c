@@ -5,8 +5,11 @@
  *   "Lh"  string  the events up to head.trimmed, from an image until the next trim (history.c) */
 #include "common/internal.h"
 
+#include "base/assert.h"
+#include "base/build_options.h"
 #include "base/hash.h"
 #include "command/feed.h"
+#include "common/invariants.h"
 #include "store/items.h"
 
 #define QUEUE hf_slice("L", 1)
@@ -84,6 +87,18 @@ static void trim(struct hf_store *s, struct hf_common_head *head, uint64_t trim_
     *head = after;
 }
 
+static void check_invariants(struct hf_store *s)
+{
+#if HF_CHECK_INVARIANTS
+    const char *broken = hf_common_broken_invariant(s);
+
+    if (broken)
+        hf_assert_failed(__FILE__, __LINE__, broken);
+#else
+    (void)s;
+#endif
+}
+
 void common_finish(struct hf_store *s, struct hf_common_head *head, uint64_t trim_max, struct hf_feed *feed)
 {
     unsigned before = select_broker(s);
@@ -96,6 +111,7 @@ void common_finish(struct hf_store *s, struct hf_common_head *head, uint64_t tri
     hf_feed_broker(feed, hf_buf_slice(&value));
     hf_buf_free(&value);
     hf_store_select(s, before);
+    check_invariants(s);
 }
 
 void common_drop(struct hf_store *s, struct hf_feed *feed)

@@ -260,6 +260,7 @@ static void begin_split(uint32_t parent)
 
     map->split.is_pending = true;
     map->split.parent = parent;
+    map->shards[child].incarnation[15] = (uint8_t)(child - 1); /* they must differ */
     ck_assert(hf_slots_parse(hf_slice_str(child == 1 ? "8192-16383" : "12288-16383"), &map->split.slots));
     put_map();
     if (parent != 0)

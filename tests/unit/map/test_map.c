@@ -1,6 +1,7 @@
 /* test_map.c: sets of slots, and the text of the map. */
 #include "base/mem.h"
 #include "base/util.h"
+#include "map/invariants.h"
 #include "map/map.h"
 
 #include <check.h>
@@ -137,6 +138,59 @@ START_TEST(a_damaged_map_is_refused_or_consistent)
 }
 END_TEST
 
+/* Three shards, and a pending child of shard 0 with the nodes a and b. */
+static struct hf_map *sound_map(void)
+{
+    struct hf_prng p;
+    struct hf_map *m;
+
+    hf_prng_seed(&p, 7);
+    m = random_map(&p, 3, true);
+    m->shards[3] = (struct hf_map_shard){
+        .n_nodes = 2, .nodes = {{.name = "a", .id = 4, .is_voter = true}, {.name = "b", .id = 5, .is_voter = true}}};
+    ck_assert_ptr_null(hf_map_broken_invariant(m));
+    return m;
+}
+
+static void assert_broken(struct hf_map *m, const char *words)
+{
+    const char *broken = hf_map_broken_invariant(m);
+
+    ck_assert_msg(broken && strstr(broken, words), "expected %s, found %s", words, broken ? broken : "nothing");
+    hf_free(m);
+}
+
+#define ASSERT_BREAKS(change, words)                                                                                   \
+    do {                                                                                                               \
+        struct hf_map *m = sound_map();                                                                                \
+                                                                                                                       \
+        change;                                                                                                        \
+        assert_broken(m, (words));                                                                                     \
+    } while (0)
+
+START_TEST(wrong_slots_break_an_invariant)
+{
+    ASSERT_BREAKS(m->owners[0] = 1, "owners[0]");
+    ASSERT_BREAKS(m->owners[5] = 3, "< m->n_shards");
+    ASSERT_BREAKS(m->split.slots = (struct hf_slots){0}, "hf_slots_count");
+    ASSERT_BREAKS(m->split.parent = 1, "split.parent");
+    ASSERT_BREAKS(memset(m->owners, 0, sizeof m->owners), "n_served");
+}
+END_TEST
+
+START_TEST(wrong_shards_break_an_invariant)
+{
+    ASSERT_BREAKS(m->version = 0, "version");
+    ASSERT_BREAKS(m->n_shards = HF_SHARDS_MAX, "HF_SHARDS_MAX");
+    ASSERT_BREAKS(m->shards[1].n_nodes = HF_SHARD_NODES_MAX + 1, "n_nodes");
+    ASSERT_BREAKS(*m->shards[1].preferred = 'a', "preferred");
+    ASSERT_BREAKS(m->shards[2] = m->shards[1], "incarnation");
+    ASSERT_BREAKS(m->shards[3].is_cleaning = true, "is_cleaning");
+    ASSERT_BREAKS(m->shards[3].nodes[1].is_voter = false, "is_voter");
+    ASSERT_BREAKS(*m->shards[3].nodes[1].name = 'a', "node->name");
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("map");
@@ -148,6 +202,8 @@ int main(void)
     tcase_add_loop_test(t, a_map_survives_its_encoding, 0, 6);
     tcase_add_test(t, a_map_that_cannot_be_stored_is_refused);
     tcase_add_test(t, a_damaged_map_is_refused_or_consistent);
+    tcase_add_test(t, wrong_slots_break_an_invariant);
+    tcase_add_test(t, wrong_shards_break_an_invariant);
     suite_add_tcase(s, t);
     r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

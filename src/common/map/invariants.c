@@ -1,0 +1,79 @@
+/* invariants.c: the conditions that every stored map satisfies. Test builds verify them (HF_CHECK_INVARIANTS) when
+ * shard 0 stores a map, and when a node reads a new version. The members of a shard are only reported, and may be
+ * outdated, so a name can appear in two shards. */
+#include "map/invariants.h"
+
+#include "base/assert.h"
+#include "base/build_options.h"
+
+#define REQUIRE(condition)                                                                                             \
+    do {                                                                                                               \
+        if (!(condition))                                                                                              \
+            return #condition;                                                                                         \
+    } while (0)
+
+/* Each shard serves at least one slot, even during a split, and only slots of the parent wait. */
+static const char *broken_slots(const struct hf_map *m)
+{
+    uint32_t n_served[HF_SHARDS_MAX] = {0};
+
+    REQUIRE(m->owners[0] == 0 && !hf_slots_have(&m->split.slots, 0));
+    REQUIRE(!m->split.is_pending || hf_slots_count(&m->split.slots) != 0);
+    for (uint32_t slot = 0; slot < HF_KEY_SLOTS; slot++) {
+        REQUIRE(m->owners[slot] < m->n_shards);
+        if (hf_map_is_waiting(m, slot))
+            REQUIRE(m->owners[slot] == m->split.parent);
+        else
+            n_served[m->owners[slot]]++;
+    }
+    for (uint32_t id = 0; id < m->n_shards; id++)
+        REQUIRE(n_served[id] != 0);
+    return NULL;
+}
+
+static uint32_t count_named(const struct hf_map_shard *s, const char *name)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < s->n_nodes; i++)
+        n += strcmp(s->nodes[i].name, name) == 0;
+    return n;
+}
+
+static const char *broken_child(const struct hf_map_shard *child)
+{
+    REQUIRE(!child->is_cleaning);
+    for (const struct hf_map_node *node = child->nodes; node < child->nodes + child->n_nodes; node++) {
+        REQUIRE(node->is_voter && node->id != 0 && node->id < HF_SHARD_IDS);
+        REQUIRE(count_named(child, node->name) == 1);
+    }
+    return NULL;
+}
+
+const char *hf_map_broken_invariant(const struct hf_map *m)
+{
+    const char *broken;
+
+    REQUIRE(m->version != 0);
+    REQUIRE(m->n_shards != 0 && hf_map_n_listed(m) <= HF_SHARDS_MAX);
+    for (const struct hf_map_shard *s = m->shards; s < m->shards + hf_map_n_listed(m); s++) {
+        REQUIRE(s->n_nodes <= HF_SHARD_NODES_MAX && s->staged_voters <= HF_SHARD_NODES_MAX);
+        REQUIRE(*s->preferred == 0 || count_named(s, s->preferred) != 0);
+        for (const struct hf_map_shard *other = m->shards + 1; other < s; other++) /* R210 */
+            REQUIRE(memcmp(other->incarnation, s->incarnation, sizeof s->incarnation) != 0);
+    }
+    broken = broken_slots(m);
+    return broken == NULL && m->split.is_pending ? broken_child(&m->shards[m->n_shards]) : broken;
+}
+
+void hf_map_check_invariants(const struct hf_map *m)
+{
+#if HF_CHECK_INVARIANTS
+    const char *broken = hf_map_broken_invariant(m);
+
+    if (broken)
+        hf_assert_failed(__FILE__, __LINE__, broken);
+#else
+    (void)m;
+#endif
+}
