@@ -64,13 +64,15 @@ def environment(job, is_short):
         "ASAN_OPTIONS": asan,
         "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1",
         "TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1",
-        "HF_TEST_SHORT": "1" if is_short else "",
         "BUILD": str(folder),
         "CORES": str(CORES),
         "HOLDFASTD": str(folder / "holdfastd"),
         "HIREDIS_TEST": str(folder / "tests/clients/hiredis_test"),
         "HOLDFAST_JEPSEN": str(folder / "tests/jepsen/holdfast-jepsen"),
     }
+    env.pop("HF_TEST_SHORT", None)
+    if is_short:
+        env["HF_TEST_SHORT"] = "1"
     for name in needs_of(job, is_short):
         for variable, path in NEEDS[name].env:
             if (TOP / path).exists():
