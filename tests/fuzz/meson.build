@@ -1,11 +1,8 @@
 # fuzz: decoders of bytes from outside. A target is one file fuzz_<name>.c with LLVMFuzzerTestOneInput, a line below and
-# a directory corpus/<name>. Every build runs the corpus through it (suite 'fuzz'); the fuzzers themselves, fuzz_<name>,
-# come from a build of their own:
+# a directory corpus/<name>. Every build can run the corpus through it (`tests/run corpus`). The fuzzers themselves,
+# fuzz_<name>, come from a build of their own (`tests/run fuzz`):
 #
-#   CC=clang meson setup build-fuzz -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false \
-#       -Dc_args=-fsanitize=fuzzer-no-link
-#   ninja -C build-fuzz tests/fuzz/fuzz_resp
-#   build-fuzz/tests/fuzz/fuzz_resp -max_total_time=60 NEW_CORPUS tests/fuzz/corpus/resp
+#   build-fuzzers/tests/fuzz/fuzz_resp -max_total_time=60 NEW_CORPUS tests/fuzz/corpus/resp
 #
 # An input that crashed becomes a file of the corpus, and a unit test that tells what it showed.
 fuzz_harness_dep = declare_dependency(dependencies: command_harness_dep,

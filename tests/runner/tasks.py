@@ -111,7 +111,9 @@ def targets_of(job):
 
 
 def shell_task(name, command, seconds, processor_seconds, after=()):
-    return Task(name, lambda: (["bash", "-c", command], None, TOP), seconds, processor_seconds, True, list(after))
+    """A build is a batch task. A download is not, because it mostly waits."""
+    return Task(name, lambda: (["bash", "-c", command], None, TOP), seconds, processor_seconds,
+                is_batch=processor_seconds > seconds, after=list(after))
 
 
 def build_tasks(build, jobs):
@@ -123,7 +125,7 @@ def build_tasks(build, jobs):
             targets = " ".join(sorted({target for job in some for target in targets_of(job)}))
             cost = BUILDS[build].processor_seconds / (len(steps) + 1)
             steps.append(shell_task(f"build {build} {title}", f"python3 tests/runner/build.py {build} {targets}",
-                                    cost / CORES, cost, steps))
+                                    cost / max(CORES, 2), cost, steps))
             waits.update(dict.fromkeys(some, steps[-1]))
     return waits
 
