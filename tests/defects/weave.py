@@ -205,10 +205,12 @@ def missing_cases(files):
     """Scripted cases that are named and not there."""
     text = "\n".join(body.decode(errors="replace") for path, body in files.items()
                      if path.startswith("tests/") and path.endswith((".c", ".py")))
+    known = set(re.findall(r"\w+", text))
     for d in DEFECTS:
         for case in d.case.split(","):
             words = case.split()
-            if words and (len(words) != 2 or not re.search(rf"\b{re.escape(words[1])}\b", text)):
+            if words and (len(words) != 2 or words[1] not in known and
+                          not re.search(rf"\b{re.escape(words[1])}\b", text)):
                 yield f"{d.id}: there is no case {case.strip()}"
 
 
