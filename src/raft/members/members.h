@@ -53,6 +53,8 @@ void hf_members_set_guard(struct hf_consensus *c, enum hf_members_verdict (*guar
 
 /* Sets the cluster's feature level, as read from the state. It determines what this node may send. */
 void hf_members_set_level(struct hf_consensus *c, uint32_t level);
+/* The index of the latest change of members, even if it is not committed; 0 if there has been none. */
+uint64_t hf_members_change_index(const struct hf_consensus *c);
 
 /* Sets how long a voter must be silent before a spare replaces it; 0 = never. */
 void hf_members_set_spare_after(struct hf_consensus *c, uint64_t after_ms);

@@ -262,6 +262,14 @@ void hf_members_set_level(struct hf_consensus *c, uint32_t level)
     hf_members_level_saved(c);
 }
 
+uint64_t hf_members_change_index(const struct hf_consensus *c)
+{
+    uint64_t uncommitted = c->raft.configuration_uncommitted_index;
+    uint64_t index = uncommitted != 0 ? uncommitted : c->raft.configuration_committed_index;
+
+    return index > 1 ? index : 0; /* the first entry lists the founders */
+}
+
 void hf_members_level_saved(struct hf_consensus *c)
 {
     if (c->identity.level != c->membership->identity_next.level || c->level == c->membership->level_next)

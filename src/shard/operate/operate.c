@@ -121,7 +121,12 @@ static uint32_t highest_level(const struct hf_operator *o)
     const struct hf_map *map = hf_state_map(o->state);
     uint32_t level = HF_LEVEL_MAX;
 
-    for (uint32_t i = 1; map != NULL && hf_consensus_shard(o->consensus) == 0 && i < hf_map_n_listed(map); i++)
+    if (hf_consensus_shard(o->consensus) != 0)
+        return level;
+    /* Former members may have become a shard that the map of this state does not have yet. */
+    if (hf_state_applied_index(o->state) < hf_members_change_index(o->consensus))
+        return 0;
+    for (uint32_t i = 1; map != NULL && i < hf_map_n_listed(map); i++)
         if (map->shards[i].level < level)
             level = map->shards[i].level;
     return level;

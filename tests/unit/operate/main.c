@@ -38,6 +38,13 @@ void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req)
 
 static uint64_t applied_index;
 static unsigned n_commits;
+static uint64_t change_index;
+
+uint64_t hf_members_change_index(const struct hf_consensus *c)
+{
+    (void)c;
+    return change_index;
+}
 
 /* No member has a zone. */
 bool hf_consensus_put_zones(const struct hf_consensus *c, struct hf_buf *out)
@@ -471,7 +478,7 @@ static void begin_with(const struct hf_settings_ops *s)
         hf_integrity_open(&te.env, &(struct hf_integrity_events){.applied_index = answered_index}, stats);
     ck_assert_int_eq(hf_operator_open(&te.env, &config, &consensus, NULL, &state, NULL, s, stats, &o), 0);
     ops = hf_operator_ops(o);
-    applied_index = 0;
+    applied_index = change_index = 0;
     n_commits = 0;
     for (int i = 0; i < 8; i++)
         fresh(&rq[i]);
@@ -1118,6 +1125,35 @@ START_TEST(test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded)
 }
 END_TEST
 
+/* The log has a split, and then the removal of the learners that became the child. They run an older release. */
+START_TEST(test_r207_a_new_leader_applies_a_split_before_it_raises_the_level)
+{
+    struct hf_map *map = hf_calloc(1, sizeof *map + 3 * sizeof map->shards[0]);
+
+    begin();
+    map->n_shards = 1;
+    state.level = HF_LEVEL_SHARDS;
+    state.map = map;
+    consensus.members_level = HF_LEVEL_MAX;
+    applied_index = 10;
+    change_index = 20;
+    hf_operator_on_role(o, 1);
+    test_env_pass(&te, 3000);
+    ck_assert_uint_eq(n_proposed, 0);
+    map->n_shards = 2;
+    map->shards[1].level = HF_LEVEL_SHARDS;
+    applied_index = 20;
+    test_env_pass(&te, 3000);
+    ck_assert_uint_eq(n_proposed, 0);
+    map->shards[1].level = HF_LEVEL_MAX;
+    test_env_pass(&te, 3000);
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_MAX);
+    end_proposal(HF_FATE_UNKNOWN);
+    end();
+    hf_free(map);
+}
+END_TEST
+
 START_TEST(test_level_waits_for_all_members_and_never_passes_ours)
 {
     begin();
@@ -1175,6 +1211,7 @@ int main(void)
     tcase_add_test(t, test_told_settings);
     tcase_add_test(t, test_level_is_raised_by_the_leader);
     tcase_add_test(t, test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded);
+    tcase_add_test(t, test_r207_a_new_leader_applies_a_split_before_it_raises_the_level);
     tcase_add_test(t, test_level_waits_for_all_members_and_never_passes_ours);
     suite_add_tcase(s, t);
     runner = srunner_create(s);
