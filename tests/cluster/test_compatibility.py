@@ -178,5 +178,5 @@ def backups_are_restored_and_imported(level):
 
 
 if __name__ == "__main__":
-    run_tests([test_old_and_new_nodes_compute_the_same_state, *for_each_release(data_directories_open, (3, 4, 5)),
-               *for_each_release(backups_are_restored_and_imported, (3, 4, 5))])
+    run_tests([test_old_and_new_nodes_compute_the_same_state, *for_each_release(data_directories_open, (3, 4, 5, 6)),
+               *for_each_release(backups_are_restored_and_imported, (3, 4, 5, 6))])

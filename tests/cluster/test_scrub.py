@@ -289,15 +289,15 @@ def test_backups_pass_between_releases(level):
         assert node.start().wait_ready().call("DBSIZE") == 1000
 
 
-def test_tools_of_earlier_releases_take_a_backup():
+def test_tools_of_earlier_releases_take_a_backup(level):
+    program = old_tool(level)
     with Cluster(1) as c:
         fill(c.leader())
         c.settle()
-        for level in 4, 5:
-            path = f"{c.dir}/backup-{level}.zst"
-            subprocess.run([old_tool(level), "backup", "--out", path, *at(c.leader())], check=True, capture_output=True)
-            assert tool("backup", "verify", path)[0] == 0
-            assert b"key:1500" in live_keys(unpack(path))
+        path = f"{c.dir}/backup.zst"
+        subprocess.run([program, "backup", "--out", path, *at(c.leader())], check=True, capture_output=True)
+        assert tool("backup", "verify", path)[0] == 0
+        assert b"key:1500" in live_keys(unpack(path))
 
 
 def live_keys(path):
@@ -312,4 +312,5 @@ if __name__ == "__main__":
     for test in test_backups_pass_between_releases, test_restore_does_not_inherit_free_pages:
         tests.remove(test)
         tests += for_each_release(test, [level for level in RELEASES if level < 5])  # without page checksums
-    run_tests(tests)
+    tests.remove(test_tools_of_earlier_releases_take_a_backup)
+    run_tests(tests + for_each_release(test_tools_of_earlier_releases_take_a_backup, [4, 5, 6]))

@@ -190,12 +190,12 @@ def test_rolling_upgrade_and_no_way_back_after_it(old):
 def fingerprint(top):
     """What is in the files that hold data."""
     found = {}
-    for at, _, names in os.walk(top):
+    for folder, _, names in os.walk(top):
         for name in names:
             if name in ("lock", "ballast") or name.endswith("-shm"):
                 continue
-            with open(os.path.join(at, name), "rb") as f:
-                found[os.path.relpath(os.path.join(at, name), top)] = hash(f.read())
+            with open(os.path.join(folder, name), "rb") as f:
+                found[os.path.relpath(os.path.join(folder, name), top)] = hash(f.read())
     return found
 
 
@@ -369,5 +369,5 @@ def shards_need_every_member_upgraded(old):
 
 if __name__ == "__main__":
     run_tests([t for k, v in sorted(globals().items()) if k.startswith("test_") for t in for_each_release(v)] +
-              for_each_release(requests_cross_releases, [4, 5]) +
+              for_each_release(requests_cross_releases, [4, 5, 6]) +
               for_each_release(shards_need_every_member_upgraded, [5]))
