@@ -1,22 +1,23 @@
 #!/usr/bin/env python3
-"""Topics, groups, open transactions, tables, a tier and an archive of release 0.3.0, through a rolling upgrade, a
-return to that release, a crash and a restore.
+"""Topics, groups, open transactions, tables, a tier and an archive of the releases since 0.3.0, through a rolling
+upgrade, a return to that release, a crash and a restore.
 Run: HOLDFASTD=build/holdfastd [MINIO=path] tests/cluster/test_upgrade_data.py [part of a test's name ...]"""
 import os
 import subprocess
 
+import tenants
 import tiers
-from archives import Bucket, Directory, start_archive, take_base, wait_archived, with_each_store
+from archives import Bucket, Directory, start_archive, take_base, wait_archived
 from harness import CLEAN, HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream
 from kafka_clients import (ALTER, BROKER, COMMIT, DESCRIBE, HEARTBEAT, JOIN, SYNC, TOPIC, TRANSACTIONAL, Producer, ask,
                            create, new)
 from kafka_wire import API_VERSIONS, INIT_PRODUCER_ID, Kafka, batch
-from releases import NEW_LEVEL, level, old_server, old_tool
+from releases import NEW_LEVEL, RELEASES, for_each_release, level, old_server, old_tool
 from replies import as_map, error_of
 from stores import BUCKET, KEY, SECRET
 
-OLD = 5
+LEVELS = [known for known in RELEASES if known >= 5]
 SCHEMA = ("CREATE TABLE orders(id INTEGER PRIMARY KEY, note TEXT UNIQUE)",
           "CREATE TABLE lines(parent REFERENCES orders ON DELETE CASCADE)",
           "CREATE VIRTUAL TABLE notes USING fts5(note)",
@@ -31,7 +32,7 @@ COUNTS = """SELECT (SELECT count(*) FROM orders WHERE note LIKE 'order %'), (SEL
 RECORDS = 10  # of each step; a segment has 8
 
 
-def old_cluster(n, store):
+def old_cluster(n, store, old):
     """The tier is in the same kind of store as the archive, and has the settings that 0.3.0 knows."""
     store.encrypt()
     if isinstance(store, Bucket):
@@ -40,8 +41,8 @@ def old_cluster(n, store):
     else:
         options = ["--tier-url", os.path.join(store.scratch, "tier")]
         os.mkdir(options[1])
-    extra = ["--commit-interval", "50", *options, *store.node_options]
-    return Cluster(n, extra, binary=old_server(OLD)).with_kafka().with_sql()
+    extra = [*(tenants.OPTIONS if old >= 6 else ["--commit-interval", "50"]), *options, *store.node_options]
+    return Cluster(n, extra, binary=old_server(old)).with_kafka().with_sql()
 
 
 def rows(node, statement):
@@ -53,7 +54,8 @@ def values(node, topic, *options):
 
 
 class Content:
-    """Data of every kind that level 5 added. A group has a member, and a transaction is open until finish()."""
+    """Data of every kind that level 5 added, and level 6 if the cluster has it. A group has a member, and a transaction
+    is open until finish()."""
 
     def __init__(self, c, store):
         self.c, self.steps, self.moments = c, 0, []
@@ -64,6 +66,7 @@ class Content:
             node.call("HF.TOPIC", "CREATE", topic)
         for statement in SCHEMA:
             node.call("SQL.EXEC", statement)
+        self.tenant = tenants.Tenant("tenant", node) if level(node) >= 6 else None
 
         kafka = Kafka(node.kafka_port)
         self.idempotent = kafka.call(INIT_PRODUCER_ID, 0, "si", (None, 60000), "ihqh")[2:]
@@ -92,12 +95,17 @@ class Content:
             assert kafka.produce("once", 0, batch([b"%d" % n], *self.idempotent, n)) == (0, n)
         assert ask(kafka, COMMIT, 5, 3, "readers", self.generation, self.member,
                    [("t", [(0, self.steps, None)])]) == ([("t", [(0, 0)])],)
+        if self.tenant:
+            self.tenant.step(through, through)
         self.moments.append(wait_archived(self.c))
         for node in self.c.nodes:
             self.check(node)
         self.c.same_digest()
 
-    def wait_tiered(self):
+    def wait_stored(self):
+        """Some records are only in the tier, and from level 6 on some keys are in sorted runs."""
+        if self.tenant:
+            self.tenant.make_runs(self.c.nodes)
         wait_for("a segment that is only in the tier", lambda: tiers.segments(self.c.leader())[0]["state"] == "remote")
 
     def check(self, node):
@@ -107,6 +115,8 @@ class Content:
         assert node.call("HF.GROUP", "OFFSET", "readers", "t", 0) == self.steps
         assert values(node, "open") == [] and values(node, "open", "UNCOMMITTED") == [b"aborted", b"pending"]
         assert node.call("HF.GROUP", "OFFSET", "g", "t", 0) is None
+        if self.tenant:
+            self.tenant.check(node)
 
     def finish(self, node):
         """The member is still in its generation, and the transaction that the old release opened commits."""
@@ -122,6 +132,8 @@ class Content:
         self.producer.kafka = kafka = Kafka(node.kafka_port)
         assert ask(kafka, HEARTBEAT, 2, 1, "readers", self.generation, self.member) != (0,)
         assert self.producer.end(True) != 0 and values(node, "open") == []
+        if self.tenant:
+            self.tenant.check_fenced(node)
         assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
 
     def check_archive(self, store, moments):
@@ -150,28 +162,28 @@ def wait_new_level(c):
     assert all(level(node) == NEW_LEVEL for node in c.nodes)
 
 
-def rolling_upgrade(store):
-    with old_cluster(3, store) as c:
+def rolling_upgrade(store, old):
+    with old_cluster(3, store, old) as c:
         content = Content(c, store)
         first, second, third = c.nodes
         for node in c.nodes:
             content.step(node)
-        content.wait_tiered()
+        content.wait_stored()
 
         restart_as(first, HOLDFASTD)
         for leader, follower in (second, first), (first, second):
             lead(c, leader)
             content.step(follower)
         take_base(c)
-        restart_as(first, old_server(OLD))  # it reads what the new release wrote below the new level
+        restart_as(first, old_server(old))  # it reads what the new release wrote below the new level
         lead(c, first)
         content.step(first)
-        subprocess.run([old_tool(OLD), "archive", "verify", store.url, *store.tool_options], check=True,
+        subprocess.run([old_tool(old), "archive", "verify", store.url, *store.tool_options], check=True,
                        stdout=subprocess.DEVNULL, env={**CLEAN, **store.env, "TMPDIR": store.scratch})
-        assert not any("/segments/" in name for name in store.names())
+        assert any("/segments/" in name for name in store.names()) == (old >= 6)
 
         for node in c.nodes:
-            assert level(node) == OLD
+            assert level(node) == old
             restart_as(node, HOLDFASTD)
         wait_new_level(c)
         lead(c, third)
@@ -182,12 +194,23 @@ def rolling_upgrade(store):
         content.check_archive(store, [content.moments[0], content.moments[4], content.moments[-1], wait_archived(c)])
 
 
-def test_the_new_release_applies_the_journal_of_the_old_one():
-    with Directory() as store, old_cluster(3, store) as c:
+def test_rolling_upgrade_in_a_directory(old):
+    with Directory() as store:
+        rolling_upgrade(store, old)
+
+
+def test_rolling_upgrade_in_a_bucket(old):
+    old_server(old)  # if the release is not available, the test is skipped before minio starts
+    with Bucket() as store:
+        rolling_upgrade(store, old)
+
+
+def test_the_new_release_applies_the_journal_of_the_old_one(old):
+    with Directory() as store, old_cluster(3, store, old) as c:
         content = Content(c, store)
         for node in c.nodes:
             content.step(node)
-        content.wait_tiered()
+        content.wait_stored()
         c.leader().call("CONFIG", "SET", "commit-interval", 60000)
         content.step(c.leader())
         for node in c.nodes:
@@ -201,14 +224,14 @@ def test_the_new_release_applies_the_journal_of_the_old_one():
         content.check_archive(store, content.moments[-2:])
 
 
-def test_a_backup_and_an_archive_of_the_old_release_are_restored():
-    with Directory() as store, old_cluster(1, store) as c:
+def test_a_backup_and_an_archive_of_the_old_release_are_restored(old):
+    with Directory() as store, old_cluster(1, store, old) as c:
         content, node, backup = Content(c, store), c.nodes[0], os.path.join(c.dir, "backup.zst")
         for _ in range(3):
             content.step(node)
-        content.wait_tiered()
+        content.wait_stored()
         wait_archived(c)
-        subprocess.run([old_tool(OLD), "backup", *at(node), "--out", backup], check=True, capture_output=True,
+        subprocess.run([old_tool(old), "backup", *at(node), "--out", backup], check=True, capture_output=True,
                        env=CLEAN)
         node.binary, node.is_alone = HOLDFASTD, True
         for name, source in ("backup", [backup]), ("archive", [store.url, *store.tool_options]):
@@ -224,7 +247,7 @@ def test_a_backup_and_an_archive_of_the_old_release_are_restored():
 
 
 def test_the_settings_of_topics_wait_for_the_new_level():
-    with Cluster(2, binary=old_server(OLD)).with_kafka() as c:
+    with Cluster(2, binary=old_server(5)).with_kafka() as c:
         new_node, old_node = c.nodes
         lz4 = new("lz4", settings=[("compression.type", "lz4")])
         old_node.call("HF.PRODUCE", "__consumer_offsets", "VALUE", "v")
@@ -255,6 +278,8 @@ def test_the_settings_of_topics_wait_for_the_new_level():
 
 
 if __name__ == "__main__":
-    run_tests([*with_each_store(rolling_upgrade), test_the_new_release_applies_the_journal_of_the_old_one,
-               test_a_backup_and_an_archive_of_the_old_release_are_restored,
+    tests = (test_rolling_upgrade_in_a_directory, test_rolling_upgrade_in_a_bucket,
+             test_the_new_release_applies_the_journal_of_the_old_one,
+             test_a_backup_and_an_archive_of_the_old_release_are_restored)
+    run_tests([*(each for test in tests for each in for_each_release(test, LEVELS)),
                test_the_settings_of_topics_wait_for_the_new_level])

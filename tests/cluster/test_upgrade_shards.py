@@ -1,0 +1,284 @@
+#!/usr/bin/env python3
+"""Upgrades of a cluster with several shards and an archive, and restores of what the earlier release has saved.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_upgrade_shards.py [part of a test's name ...]"""
+import contextlib
+import copy
+import os
+import shutil
+import subprocess
+import time
+
+from archives import Directory, status
+from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, at, run_tests, wait_for
+from load import Load
+from releases import NEW_LEVEL, RELEASES, for_each_release, level, old_server, old_tool
+from replies import error_of
+from shards import Machines, Sharded, format_slots, parse_slots, slot_of
+from tenants import OPTIONS, Tenant
+
+LEVEL_OF_SHARDS = 6
+
+
+def run(program, *args):
+    """The tool of either release, which must succeed."""
+    p = subprocess.run([program, *map(str, args)], capture_output=True, text=True, timeout=4 * PATIENCE, env=CLEAN,
+                       stdin=subprocess.DEVNULL)
+    assert p.returncode == 0, (program, args, p.returncode, p.stdout, p.stderr)
+    return p.stdout
+
+
+def old_machines(n, old):
+    """Each machine has a node of both shards."""
+    c = Machines(n, processes=2, shards=2, extra=OPTIONS).with_kafka()
+    for machine in c.machines:
+        machine.binary = old_server(old)
+    return c
+
+
+def sync(c):
+    """Makes a restore point, and returns its index in shard 0."""
+    return wait_for("a restore point", lambda: c.call("HF.ARCHIVE", "SYNC"), 2 * PATIENCE)
+
+
+def start_archive(c, store):
+    c.call("CONFIG", "SET", "archive-interval", 500)
+    c.call("CONFIG", "SET", "archive", store.url)
+    sync(c)
+
+
+def take_bases(c):
+    node = c.nodes[0]
+    number = wait_for("the request for bases", lambda: node.call("HF.ARCHIVE", "BASE"))
+    wait_for("the bases", lambda: status(node)["bases-ended"] >= number, 2 * PATIENCE)
+
+
+def wait_levels(c, *expected):
+    """Every member has the level of its shard."""
+    def levels():
+        return [{level(node) for node in c.members_of(shard)} for shard in range(len(expected))]
+    try:
+        wait_for(f"the levels {expected}", lambda: levels() == [{n} for n in expected], every=0.1)
+    except AssertionError as e:
+        raise AssertionError(f"{e}: {levels()}") from None
+
+
+def wait_linked(c):
+    """Every shard has a leader that all nodes reach."""
+    for shard in c.listing()["shards"]:
+        wait_for("a leader", lambda shard=shard: c.leader_of(shard["id"]), every=0.05)
+    for node in c.up():
+        if node.status()["role"] != "idle":
+            wait_for(f"{node.name} to reach all shards", lambda node=node: node.call("DBSIZE"))
+
+
+def lead(c, shard, node):
+    leader, _ = wait_for("a leader", lambda: c.leader_of(shard), every=0.05)
+    if leader is not node:
+        leader.call("HF.TRANSFER", node.name)
+    wait_for(f"{node.name} to lead", lambda: c.leader_of(shard)[0] is node, every=0.05)
+
+
+class Content:
+    """A tenant in each shard, and common state."""
+
+    def __init__(self, c):
+        self.steps = 0
+        self.tenants = [Tenant(c.key_in(shard["id"], "tenant"), c.members_of(shard["id"])[0])
+                        for shard in c.listing()["shards"]]
+
+    def homes(self, c):
+        """[(tenant, the members of its shard)]"""
+        shards = c.listing()["shards"]
+        return [(tenant, c.members_of(shard["id"])) for tenant in self.tenants for shard in shards
+                if slot_of(tenant.name) in parse_slots(shard["slots"])]
+
+    def step(self, c, node):
+        """Writes to all shards through this node. The user and the function reach them through the common log."""
+        self.steps += 1
+        node.call("ACL", "SETUSER", f"user{self.steps}", "on", "nopass", "~*", "+fcall")
+        node.call("FUNCTION", "LOAD", "REPLACE",
+                  f"#!lua name=steps\nredis.register_function('steps', function() return {self.steps} end)")
+        for tenant, members in self.homes(c):
+            tenant.step(node, members[self.steps % len(members)])
+
+    def check(self, *nodes):
+        for node in nodes:
+            with contextlib.closing(node.conn()) as conn:
+                conn.call("AUTH", f"user{self.steps}", "any")
+                for tenant in self.tenants:
+                    assert conn.call("FCALL", "steps", 1, tenant.name) == self.steps
+                    tenant.check(node)
+
+    def make_runs(self, c):
+        for tenant, members in self.homes(c):
+            tenant.make_runs(members)
+
+    def check_restored(self, n, source):
+        """This release restores the current content as n shards, which reach its level and accept writes."""
+        c = Machines(1, processes=n, extra=OPTIONS).with_kafka()
+        machine = c.machines[0]
+        run(HOLDFAST, "restore", source, "--dir", machine.dir, "--name", machine.name, "--peer-address",
+            f"127.0.0.1:{machine.peer_port}")
+        with c:
+            c.settle_shards(n)
+            wait_levels(c, *[NEW_LEVEL] * n)
+            self.check(c.nodes[-1])
+            for tenant, (home,) in self.homes(c):
+                tenant.check_fenced(home)
+                assert c.nodes[0].call("INCR", tenant.name) == 1
+
+
+def rolling_upgrade_under_load(old):
+    def change_release(machine, binary):
+        begin = time.monotonic()
+        assert machine.stop() == 0
+        machine.binary = binary
+        machine.start()
+        c.settle_shards(2)
+        changes.append((begin, time.monotonic(), [node.port for node in c.nodes if node not in machine.nodes]))
+        for load in loads:
+            load.wait(20)
+
+    with Directory() as store, old_machines(3, old) as c, contextlib.ExitStack() as stack:
+        first, second, third = c.machines
+        content, changes = Content(c), []
+        start_archive(c, store)
+        content.step(c, first)
+        content.make_runs(c)
+        loads = [Load(c.nodes, rate=40, clients=6, failover=False) for _ in content.tenants]
+        for load, tenant in zip(loads, content.tenants):
+            load.tag = b"{%s}load" % tenant.name.encode()
+            stack.enter_context(load)
+
+        change_release(first, HOLDFASTD)
+        for leaders in (first, second), (second, first):
+            for shard, machine in enumerate(leaders):
+                lead(c, shard, machine.nodes[shard])
+            wait_linked(c)
+            for node in first.nodes[1], second.nodes[0]:
+                content.step(c, node)
+            content.check(first.nodes[0], second.nodes[1])
+            take_bases(c)
+            sync(c)
+
+        # The earlier release reads what this one has written below the new level.
+        content.make_runs(c)
+        change_release(first, old_server(old))
+        lead(c, 0, first.nodes[0])
+        wait_linked(c)
+        content.step(c, first)
+        content.check(*first.nodes)
+        sync(c)
+        run(old_tool(old), "archive", "verify", store.url)
+
+        for machine in c.machines:
+            wait_levels(c, old, old)
+            change_release(machine, HOLDFASTD)
+        wait_levels(c, NEW_LEVEL, NEW_LEVEL)
+        wait_linked(c)
+        content.step(c, third.nodes[1])
+        for load in loads:
+            ledger = load.stop()
+            ledger.verify(first.nodes[0], third.nodes[1])
+            for begin, end, ports in changes:
+                failed = ledger.failures(begin=begin, end=end, nodes=ports)
+                assert not failed, (ledger.describe(failed), [e for e in ledger.errors if begin <= e[0] <= end][:5])
+        content.check(*third.nodes)
+        sync(c)
+        c.same_digests()
+        run(HOLDFAST, "check", *at(first))
+        assert len(store.histories()) == 2, "the upgrade began a new history"
+        run(HOLDFAST, "archive", "verify", store.url)
+        content.check_restored(2, store.url)
+
+
+def each_shard_raises_its_level_and_shard_0_is_last(old):
+    """R207. Each shard has one voter, so it supports the new level as soon as that node is upgraded."""
+    def change_release(node, binary):
+        assert node.stop() == 0
+        node.binary = binary
+        node.start().wait_ready()
+        wait_linked(c)
+
+    def work():
+        for node in c.nodes[:2]:
+            content.step(c, node)
+        content.check(*c.nodes[1:3])
+
+    c = Sharded(1, voters=1, extra=OPTIONS, room=3).with_kafka()
+    c.binary = c.nodes[0].binary = old_server(old)
+    with c:
+        c.split()
+        content = Content(c)
+        first, second, third = *c.nodes, c.add_idle("a")
+        change_release(second, HOLDFASTD)
+        wait_levels(c, old, NEW_LEVEL)
+
+        # A node of the earlier release can join only the shard that still has its level.
+        wait_for("the idle node", lambda: c.listing()["idle"])
+        for node in first, second:
+            assert "upgrade it first" in error_of(node, "HF.SHARD", "ASSIGN", third.name, 1)
+        c.split(parent=0, nodes=[third])
+        wait_levels(c, old, NEW_LEVEL, old)
+        work()
+
+        # A leader raises the level directly after its election, so the writes would follow that entry.
+        change_release(first, HOLDFASTD)
+        work()
+        assert [level(node) for node in c.nodes] == [old, NEW_LEVEL, old]
+        backup = os.path.join(c.dir, "backup")
+        run(HOLDFAST, "backup", "--out", backup, *at(third))
+        content.check_restored(3, backup)
+        change_release(first, old_server(old))
+        change_release(first, HOLDFASTD)
+
+        change_release(third, HOLDFASTD)
+        wait_levels(c, *[NEW_LEVEL] * 3)
+        c.binary = HOLDFASTD
+        tenant = content.tenants[1]
+        c.split(parent=1, slots=format_slots([slot_of(tenant.name)]))
+        wait_levels(c, *[NEW_LEVEL] * 4)
+        work()
+
+        assert second.stop() == 0
+        second.binary = old_server(old)
+        code, output = second.run()
+        assert code > 0 and "newer release" in output, (code, output)
+
+
+def data_backups_and_archives_open(old):
+    with Directory() as store, old_machines(1, old) as c:
+        machine, content = c.machines[0], Content(c)
+        start_archive(c, store)
+        for node in c.nodes:
+            content.step(c, node)
+        content.make_runs(c)
+        take_bases(c)
+        backup = os.path.join(c.dir, "backup")
+        run(old_tool(old), "backup", "--out", backup, *at(machine))
+        in_backup = copy.deepcopy(content)
+
+        c.call("CONFIG", "SET", "commit-interval", 60000)  # the next step is only in the journal and the archive's log
+        content.step(c, machine)
+        index = sync(c)
+        machine.kill()
+        archive, in_archive = shutil.copytree(store.url, os.path.join(c.dir, "archive")), copy.deepcopy(content)
+
+        machine.binary = HOLDFASTD
+        machine.start()
+        c.settle_shards(2)
+        wait_levels(c, NEW_LEVEL, NEW_LEVEL)
+        content.check(*c.nodes)
+        content.step(c, machine)
+        assert sync(c) > index and len(store.histories()) == 2
+        run(HOLDFAST, "archive", "verify", store.url)
+
+        # These come last, because a restored cluster adds its own histories to the archive.
+        in_backup.check_restored(2, backup)
+        in_archive.check_restored(2, archive)
+
+
+if __name__ == "__main__":
+    with_shards = [known for known in RELEASES if known >= LEVEL_OF_SHARDS]
+    tests = rolling_upgrade_under_load, each_shard_raises_its_level_and_shard_0_is_last, data_backups_and_archives_open
+    run_tests([each for test in tests for each in for_each_release(test, with_shards)])
