@@ -136,12 +136,18 @@ def test_a_revoked_password_outlasts_many_rotations():
 
 
 def test_followers_refuse_a_revoked_password_at_once():
+    def verdict(conn, password):
+        """A follower that lags returns LOADING, which accepts nothing either."""
+        reply = outcome(conn, "AUTH", "ann", password)
+        return not reply.startswith("LOADING") and reply
+
     with Cluster(3) as c:
         leader, followers = c.leader().conn(), [node.conn() for node in c.followers()]
         for i in range(50):
             assert leader.call("ACL", "SETUSER", "ann", "on", "resetpass", f">{i + 1}") == "OK"
             for conn in followers:
-                assert outcome(conn, "AUTH", "ann", i).startswith("WRONGPASS")
+                reply = wait_for("a follower to apply the revocation", lambda: verdict(conn, i))
+                assert reply.startswith("WRONGPASS"), reply
 
 
 def test_acl_load_revokes_and_acl_save_shows_all_passwords():
