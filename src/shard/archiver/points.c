@@ -73,13 +73,13 @@ struct points {
     bool is_obsolete; /* the archive has changed during its pause */
     bool has_news;    /* for the other shards */
     uint64_t id, paused_ns;
-    struct call *logging;
+    struct hf_call *logging;
 
     /* the poll */
     enum call_kind kind;
     uint32_t n_polled;
     uint64_t polled_ms;
-    struct call *calls[HF_SHARDS_MAX];
+    struct hf_call *calls[HF_SHARDS_MAX];
     struct report *reports; /* history "" = no reply, and `error` has the reason */
 
     /* These belong to the worker thread while there is a target. */
@@ -200,14 +200,19 @@ static void check_poll(struct points *p)
     on_polled(p);
 }
 
-static void on_report(void *data, uint32_t shard, const struct hf_dispatch_req *req)
-{
-    struct points *p = data;
-    struct hf_reader in = archiver_reply_string(req);
+struct polled {
+    struct points *p;
+    uint32_t shard;
+};
 
-    if (!archiver_report_read(&in, &p->reports[shard]))
-        note_silence(p, shard, archiver_reply_error(req));
-    check_poll(p);
+static void on_report(void *data, struct hf_dispatch_req *req)
+{
+    const struct polled *from = data;
+    struct hf_reader in = hf_value_reader(hf_dispatch_reply(req));
+
+    if (!archiver_report_read(&in, &from->p->reports[from->shard]))
+        note_silence(from->p, from->shard, hf_value_error(hf_dispatch_reply(req)));
+    check_poll(from->p);
 }
 
 static struct hf_lane *open_lane(const struct points *p, uint32_t shard)
@@ -238,9 +243,13 @@ static void poll_shards(struct points *p, enum step step, enum call_kind kind)
     archiver_summary_put(&argument, &p->a->summary);
     words[1] = hf_buf_slice(&argument);
     for (uint32_t shard = 0; shard < p->n_polled; shard++) {
+        struct polled from = {p, shard};
+
         note_silence(p, shard, hf_slice_str(""));
         if (is_reached(p, shard))
-            archiver_call(open_lane(p, shard), shard, &(struct hf_args){words, 2}, &p->calls[shard], on_report, p);
+            hf_lane_call(
+                open_lane(p, shard), &p->calls[shard],
+                &(struct hf_call_spec){.words = {words, 2}, .cb = on_report, .data = &from, .data_size = sizeof from});
     }
     hf_buf_free(&argument);
 }
@@ -252,7 +261,7 @@ static void watch_poll(struct points *p)
         return;
     for (uint32_t shard = 0; shard < p->n_polled; shard++)
         if (!is_reached(p, shard) || now_ms(p) - p->polled_ms >= POLL_MS)
-            archiver_call_cancel(&p->calls[shard]);
+            hf_call_cancel(&p->calls[shard]);
     check_poll(p);
 }
 
@@ -517,7 +526,7 @@ static bool take_indexes(struct points *p)
     return true;
 }
 
-static void log_step(struct points *p, enum step step, call_cb *cb)
+static void log_step(struct points *p, enum step step, hf_call_cb *cb)
 {
     char id[24], n_shards[24];
     struct hf_slice words[] = {hf_slice_str(step == PAUSING ? HF_COMMAND_POINT_PAUSE : HF_COMMAND_POINT_RESUME),
@@ -525,13 +534,13 @@ static void log_step(struct points *p, enum step step, call_cb *cb)
                                hf_slice(n_shards, hf_format_int64(n_shards, p->n_polled))};
 
     p->step = step;
-    archiver_call(open_lane(p, 0), 0, &(struct hf_args){words, 3}, &p->logging, cb, p);
+    hf_lane_call(open_lane(p, 0), &p->logging, &(struct hf_call_spec){.words = {words, 3}, .cb = cb, .data = p});
 }
 
 /* Returns false after ending the round. */
 static bool check_step(struct points *p, const struct hf_dispatch_req *req)
 {
-    struct hf_slice error = archiver_reply_error(req);
+    struct hf_slice error = hf_value_error(hf_dispatch_reply(req));
 
     if (error.len == 0 && (p->step == PAUSING || !p->is_obsolete))
         return true;
@@ -546,22 +555,20 @@ static bool check_step(struct points *p, const struct hf_dispatch_req *req)
     return false;
 }
 
-static void on_resumed(void *data, uint32_t shard, const struct hf_dispatch_req *req)
+static void on_resumed(void *data, struct hf_dispatch_req *req)
 {
     struct points *p = data;
 
-    (void)shard;
     hf_histogram_record(p->pause_time, (p->env->boot_ns(p->env) - p->paused_ns) / 1000);
     if (check_step(p, req))
         poll_shards(p, FLUSHING, CALL_FLUSH);
 }
 
-static void on_paused(void *data, uint32_t shard, const struct hf_dispatch_req *req)
+static void on_paused(void *data, struct hf_dispatch_req *req)
 {
     struct points *p = data;
     struct point *c = &p->m.candidate;
 
-    (void)shard;
     if (!check_step(p, req))
         return;
     memset(c, 0, sizeof *c);
@@ -738,9 +745,9 @@ uint64_t archiver_points_last_index(const struct hf_archiver *a)
 
 static void cancel_round(struct points *p)
 {
-    archiver_call_cancel(&p->logging);
+    hf_call_cancel(&p->logging);
     for (uint32_t shard = 0; shard < p->n_polled; shard++)
-        archiver_call_cancel(&p->calls[shard]);
+        hf_call_cancel(&p->calls[shard]);
     p->env->timer_stop(p->env, &p->timer);
     p->step = IDLE;
 }

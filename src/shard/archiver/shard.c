@@ -3,7 +3,6 @@
  * their followers. */
 #include "archiver/shards.h"
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/point.h"
@@ -12,86 +11,9 @@
 #include <stdio.h>
 
 #define FORWARD_MS 13000u /* longer than the leader of shard 0 keeps a request */
-#define WORDS_MAX  3u
 
 _Static_assert(HF_ARCHIVE_SHARDS_MAX == HF_SHARDS_MAX && HF_ARCHIVE_SLOTS_BYTES == sizeof(struct hf_slots),
                "the format must fit the map");
-
-/* ---- commands -------------------------------------------------------------------------------------- */
-
-struct call {
-    struct hf_dispatch_req req;
-    struct hf_lane *lane;
-    uint32_t shard;
-    struct call **slot;
-    call_cb *cb;
-    struct hf_slice words[WORDS_MAX];
-    uint8_t bytes[];
-};
-
-static void free_call(struct hf_dispatch_req *req)
-{
-    hf_reply_free(&req->reply);
-    hf_free(HF_CONTAINER_OF(req, struct call, req));
-}
-
-static void on_reply(struct hf_dispatch_req *req)
-{
-    struct call *c = HF_CONTAINER_OF(req, struct call, req);
-
-    hf_dispatch_format_error(req);
-    archiver_call_cancel(c->slot);
-    c->cb(req->data, c->shard, req);
-    free_call(req);
-}
-
-void archiver_call(struct hf_lane *lane, uint32_t shard, const struct hf_args *words, struct call **slot, call_cb *cb,
-                   void *data)
-{
-    size_t n = 0;
-    struct call *c;
-
-    HF_ASSERT(words->n <= WORDS_MAX && *slot == NULL);
-    for (uint32_t i = 0; i < words->n; i++)
-        n += words->at[i].len;
-    c = *slot = hf_calloc(1, sizeof *c + n);
-    n = 0;
-    for (uint32_t i = 0; i < words->n; n += words->at[i++].len) {
-        memcpy(c->bytes + n, words->at[i].ptr, words->at[i].len);
-        c->words[i] = hf_slice(c->bytes + n, words->at[i].len);
-    }
-    c->lane = lane;
-    c->shard = shard;
-    c->slot = slot;
-    c->cb = cb;
-    c->req = (struct hf_dispatch_req){
-        .data = data, .cb = on_reply, .command = hf_command_internal(c->words[0]), .args = {c->words, words->n}};
-    hf_lane_submit(lane, &c->req);
-}
-
-void archiver_call_cancel(struct call **slot)
-{
-    if (*slot)
-        hf_lane_close((*slot)->lane, free_call);
-    *slot = NULL;
-}
-
-struct hf_slice archiver_reply_error(const struct hf_dispatch_req *req)
-{
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-
-    return hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice_str("");
-}
-
-struct hf_reader archiver_reply_string(const struct hf_dispatch_req *req)
-{
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-    bool is_string = hf_read_u8(&in) == HF_REPLY_BULK;
-
-    in = hf_reader(hf_read_slice(&in));
-    in.failed = !is_string;
-    return in;
-}
 
 /* ---- the place of the history ---------------------------------------------------------------------- */
 
@@ -252,7 +174,7 @@ static bool refuse(struct hf_dispatch_req *req, const char *error)
 static void add_progress(struct hf_archiver *a, struct hf_dispatch_req *req)
 {
     const struct hf_archiver_progress *p = &a->progress;
-    struct hf_reader in = archiver_reply_string(req);
+    struct hf_reader in = hf_value_reader(hf_dispatch_reply(req));
     struct hf_archiver_status status;
     struct hf_buf bytes = {0};
     struct report r = {.has_base = archiver_bases_lead_to_end(a->bases),
@@ -301,7 +223,7 @@ static bool on_call(struct hf_command_hook *hook, struct hf_dispatch_req *req)
     uint8_t kind = hf_read_u8(&in);
     struct flush *f;
 
-    if (archiver_reply_string(req).failed)
+    if (hf_value_reader(hf_dispatch_reply(req)).failed)
         return false;
     if (a->is_stopped || a->led_term == 0)
         return refuse(req, "TRYAGAIN the shard is changing its leader");
@@ -335,7 +257,7 @@ struct forward {
     struct hf_list_node in_forwards;
     struct hf_archiver *a;
     struct hf_operation *op;
-    struct call *call;
+    struct hf_call *call;
     enum request_kind kind;
     uint32_t setting_hash;
     uint64_t deadline_ms;
@@ -343,7 +265,7 @@ struct forward {
 
 static void end_forward(struct forward *f)
 {
-    archiver_call_cancel(&f->call);
+    hf_call_cancel(&f->call);
     hf_list_remove(&f->a->forwards, &f->in_forwards);
     hf_operation_done(f->op);
     hf_free(f);
@@ -358,14 +280,13 @@ static void fail_forward(struct forward *f)
     end_forward(f);
 }
 
-static void on_forwarded(void *data, uint32_t shard, const struct hf_dispatch_req *req)
+static void on_forwarded(void *data, struct hf_dispatch_req *req)
 {
     struct forward *f = data;
-    struct hf_reader in = archiver_reply_string(req);
+    struct hf_reader in = hf_value_reader(hf_dispatch_reply(req));
     uint64_t result = hf_read_u64(&in);
 
-    (void)shard;
-    if (archiver_reply_error(req).len != 0) {
+    if (hf_value_error(hf_dispatch_reply(req)).len != 0) {
         hf_buf_put(&f->op->reply.buf, req->reply.buf.data, req->reply.buf.len);
     } else if (in.failed || f->setting_hash != archiver_setting_hash(f->a)) {
         fail_forward(f);
@@ -386,8 +307,8 @@ void archiver_shard_forward(struct hf_archiver *a, struct hf_operation *op, enum
     *f = (struct forward){.a = a, .op = op, .kind = kind, .setting_hash = archiver_setting_hash(a)};
     f->deadline_ms = archiver_boot_ms(a) + FORWARD_MS;
     hf_list_append(&a->forwards, &f->in_forwards);
-    archiver_call(hf_lane_open(hf_mesh_dispatcher(a->parts.mesh, 0)), 0, &(struct hf_args){words, 2}, &f->call,
-                  on_forwarded, f);
+    hf_lane_call(hf_lane_open(hf_mesh_dispatcher(a->parts.mesh, 0)), &f->call,
+                 &(struct hf_call_spec){.words = {words, 2}, .cb = on_forwarded, .data = f});
 }
 
 static void expire_forwards(struct hf_archiver *a, uint64_t now_ms)

@@ -8,22 +8,9 @@
 
 #include "archiver/internal.h"
 #include "archiver/report.h"
+#include "value/read.h"
 
 /* ---- shard.c --------------------------------------------------------------------------------------- */
-
-/* A command of this node, in a lane of its own. */
-struct call;
-typedef void call_cb(void *data, uint32_t shard, const struct hf_dispatch_req *req);
-/* Sets *slot, and clears it before cb. The first word names an internal command, and there are at most 3. If the
- * outcome is not HF_OUTCOME_REPLIED, the reply is an error with the reason. */
-void archiver_call(struct hf_lane *lane, uint32_t shard, const struct hf_args *words, struct call **slot, call_cb *cb,
-                   void *data);
-/* Accepts an empty slot. cb is not called. */
-void archiver_call_cancel(struct call **slot);
-/* Returns the text of an error, or an empty one. */
-struct hf_slice archiver_reply_error(const struct hf_dispatch_req *req);
-/* Returns a reader that has failed unless the reply is a string. */
-struct hf_reader archiver_reply_string(const struct hf_dispatch_req *req);
 
 uint32_t archiver_setting_hash(const struct hf_archiver *a);
 void archiver_history_of(const struct hf_map_shard *shard, char out[HF_ARCHIVE_HISTORY_SIZE]);

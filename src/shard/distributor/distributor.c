@@ -16,6 +16,7 @@
 #include "topic/ops.h"
 #include "transaction/ops.h"
 #include "transaction/shards.h"
+#include "value/read.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -35,14 +36,6 @@ enum demand {
 };
 static const uint64_t patience_ms[] = {[DEMAND_BRIEF] = 100, [DEMAND_USUAL] = 3000, [DEMAND_STRICT] = 5000};
 
-/* A command of this node. Closing its lane frees it. */
-struct call {
-    struct hf_dispatch_req req; /* first */
-    uint64_t from, end;         /* the positions before and after a batch */
-    struct hf_slice words[2];
-    uint8_t bytes[];
-};
-
 struct target {
     struct hf_distributor *t;
     uint32_t shard;
@@ -51,6 +44,7 @@ struct target {
     uint64_t position;  /* as it has last reported; UNKNOWN_END = it has not */
     uint64_t confirmed; /* it has shard 0's changes up to this position */
     uint64_t owes_ms;   /* since then it has lacked changes without progress; 0 = it lacks none */
+    uint64_t from, end; /* the positions before and after the batch in flight */
     uint64_t retry_ms;
     bool is_reading, is_sending, has_fault;
     bool needs_image;  /* the log cannot be continued from its position */
@@ -87,7 +81,7 @@ struct hf_distributor {
     bool is_head_known, is_reading_head;
     struct hf_state_read head_read;
     struct hf_slice head_word;
-    struct hf_lane *confirming; /* has a command in flight; NULL = none */
+    struct hf_call *confirming;
     uint64_t confirm_ms;
     struct hf_list delayed;
     struct target *targets[HF_SHARDS_MAX]; /* created on first use */
@@ -115,26 +109,6 @@ static bool is_due(struct hf_distributor *t, uint64_t at_ms)
     return false;
 }
 
-static struct call *submit(struct hf_lane *lane, struct hf_slice name, struct hf_slice argument,
-                           void (*cb)(struct hf_dispatch_req *req), void *data)
-{
-    struct call *call = hf_calloc(1, sizeof *call + argument.len);
-
-    memcpy(call->bytes, argument.ptr, argument.len);
-    call->req = (struct hf_dispatch_req){
-        .data = data, .cb = cb, .command = hf_command_internal(name), .args = {call->words, 2}};
-    call->words[0] = hf_slice_str(call->req.command->name);
-    call->words[1] = hf_slice(call->bytes, argument.len);
-    hf_lane_submit(lane, &call->req);
-    return call;
-}
-
-static void free_call(struct hf_dispatch_req *req)
-{
-    hf_reply_free(&req->reply);
-    hf_free(req);
-}
-
 /* ---- the head ------------------------------------------------------------------------------------ */
 
 static void on_feed(void *data, struct hf_slice records)
@@ -160,10 +134,11 @@ static void on_head(struct hf_state_read *read)
 {
     struct hf_distributor *t = read->data;
     struct hf_reader in = hf_reader(hf_buf_slice(&read->reply.buf));
+    struct hf_slice head = hf_take_bulk(&in);
 
     t->is_reading_head = false;
-    if (!t->is_head_known && !read->is_failed && hf_read_u8(&in) == HF_REPLY_BULK && !hf_state_is_suspended(t->state))
-        t->is_head_known = hf_common_head_decode(hf_read_slice(&in), &t->head);
+    if (!t->is_head_known && !read->is_failed && !in.failed && !hf_state_is_suspended(t->state))
+        t->is_head_known = hf_common_head_decode(head, &t->head);
     hf_reply_free(&read->reply);
     if (t->is_head_known)
         schedule(t);
@@ -212,10 +187,10 @@ static void note_fault(struct target *g, struct hf_slice why)
     g->retry_ms = now_ms(g->t) + FAULT_RETRY_MS;
 }
 
-static void take_position(struct target *g, const struct call *call, uint64_t position)
+static void take_position(struct target *g, uint64_t position)
 {
     /* The shard has compared the hashes, unless the batch began after its position. */
-    uint64_t confirmed = position < call->from ? 0 : position < call->end ? position : call->end;
+    uint64_t confirmed = position < g->from ? 0 : position < g->end ? position : g->end;
 
     if (confirmed > g->confirmed) {
         g->owes_ms = 0;
@@ -228,40 +203,34 @@ static void take_position(struct target *g, const struct call *call, uint64_t po
     g->confirmed = confirmed;
 }
 
-static void on_sent(struct hf_dispatch_req *req)
+static void on_sent(void *data, struct hf_dispatch_req *req)
 {
-    struct target *g = req->data;
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-    uint8_t tag = hf_read_u8(&in);
+    struct target *g = data;
+    struct hf_reader in = hf_reader(hf_dispatch_reply(req));
+    uint64_t position = (uint64_t)hf_take_int(&in);
 
     g->is_sending = false;
     if (req->outcome != HF_OUTCOME_REPLIED)
         g->retry_ms = now_ms(g->t) + RETRY_MS;
-    else if (tag == HF_REPLY_INT)
-        take_position(g, HF_CONTAINER_OF(req, struct call, req), hf_read_u64(&in));
+    else if (!in.failed)
+        take_position(g, position);
     else
-        note_fault(g, hf_read_slice(&in));
-    free_call(req);
+        note_fault(g, hf_value_error(hf_dispatch_reply(req)));
     schedule(g->t);
 }
 
 static void send_batch(struct target *g, struct hf_reader *in)
 {
-    struct hf_slice name, batch;
-    struct call *call;
+    struct hf_slice words[2];
 
-    (void)hf_read_u32(in);
-    (void)hf_read_u8(in);
-    name = hf_read_slice(in);
-    (void)hf_read_u8(in);
-    batch = hf_read_slice(in);
-    (void)hf_read_u8(in);
+    words[0] = hf_take_bulk(in);
+    words[1] = hf_take_bulk(in);
+    g->from = hf_load_u64(words[1].ptr + sizeof(uint32_t));
+    g->end = (uint64_t)hf_take_int(in);
+    g->is_sending = true;
     if (g->lane == NULL)
         g->lane = hf_lane_open(hf_mesh_dispatcher(g->t->mesh, g->shard));
-    call = submit(g->lane, name, batch, on_sent, g);
-    call->from = hf_load_u64(batch.ptr + sizeof(uint32_t));
-    call->end = hf_read_u64(in);
-    g->is_sending = true;
+    hf_lane_call(g->lane, NULL, &(struct hf_call_spec){.words = {words, 2}, .cb = on_sent, .data = g});
 }
 
 static void on_read(struct hf_state_read *read)
@@ -272,10 +241,10 @@ static void on_read(struct hf_state_read *read)
     g->is_reading = false;
     if (g->is_read_void || read->is_failed || hf_state_is_suspended(g->t->state))
         g->retry_ms = now_ms(g->t) + RETRY_MS;
-    else if (hf_read_u8(&in) == HF_REPLY_ARRAY)
+    else if (hf_take_array(&in) == 3)
         send_batch(g, &in);
     else
-        note_fault(g, hf_read_slice(&in));
+        note_fault(g, hf_value_error(hf_buf_slice(&read->reply.buf)));
     hf_reply_free(&read->reply);
     schedule(g->t);
 }
@@ -322,20 +291,12 @@ static void serve(struct hf_distributor *t, const struct hf_map *map, uint32_t s
 
 /* ---- trimming ------------------------------------------------------------------------------------ */
 
-static void end_confirming(struct hf_distributor *t)
+static void on_confirmed(void *data, struct hf_dispatch_req *req)
 {
-    if (t->confirming != NULL)
-        hf_lane_close(t->confirming, NULL);
-    t->confirming = NULL;
-}
+    struct hf_distributor *t = data;
 
-static void on_confirmed(struct hf_dispatch_req *req)
-{
-    struct hf_distributor *t = req->data;
-
+    (void)req;
     t->confirm_ms = now_ms(t) + RETRY_MS;
-    free_call(req);
-    end_confirming(t);
     schedule(t);
 }
 
@@ -343,6 +304,7 @@ static void on_confirmed(struct hf_dispatch_req *req)
 static void confirm(struct hf_distributor *t, uint32_t n_listed)
 {
     uint64_t position = t->head.position, backlog = t->head.bytes - t->head.confirmed_bytes;
+    struct hf_slice words[2] = {hf_slice_str(HF_COMMAND_COMMON_CONFIRM)};
     char text[24];
 
     for (uint32_t shard = 1; shard < n_listed; shard++)
@@ -353,9 +315,9 @@ static void confirm(struct hf_distributor *t, uint32_t n_listed)
     hf_gauge_set(t->backlog_gauge, (int64_t)backlog);
     if (t->confirming != NULL || position <= t->head.confirmed || backlog < CONFIRM_BYTES || !is_due(t, t->confirm_ms))
         return;
-    t->confirming = hf_lane_open_as_leader(t->dispatcher, t->led_term);
-    (void)submit(t->confirming, hf_slice_str(HF_COMMAND_COMMON_CONFIRM),
-                 hf_slice(text, hf_format_int64(text, (int64_t)position)), on_confirmed, t);
+    words[1] = hf_slice(text, hf_format_int64(text, (int64_t)position));
+    hf_lane_call(hf_lane_open_as_leader(t->dispatcher, t->led_term), &t->confirming,
+                 &(struct hf_call_spec){.words = {words, 2}, .cb = on_confirmed, .data = t});
 }
 
 /* ---- delayed replies ----------------------------------------------------------------------------- */
@@ -611,7 +573,7 @@ void hf_distributor_stop(struct hf_distributor *t)
     hf_mesh_remove_listener(t->mesh, &t->links);
     t->is_head_known = false; /* the state applies further entries while it closes */
     forget_from(t, 0);
-    end_confirming(t);
+    hf_call_cancel(&t->confirming);
 }
 
 void hf_distributor_close(struct hf_distributor *t)

@@ -91,7 +91,7 @@ struct other_shard {
     struct hf_buf report;
     uint64_t term, version; /* of that report */
     uint64_t received;      /* the last version of this shard's report that it has */
-    struct hf_lane *lane;   /* has an exchange in flight; NULL = none */
+    struct hf_call *call;   /* the exchange in flight; NULL = none */
 };
 
 struct shard_sizes {

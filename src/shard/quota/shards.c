@@ -4,9 +4,9 @@
  * did.
  *
  * report = u32 shard, u64 term, u64 version, u64 bytes of all topics, u64 SQL pages, (bytes topic, u64 its bytes)... */
-#include "base/mem.h"
 #include "command/usage.h"
 #include "quota/internal.h"
+#include "value/read.h"
 
 #define SIZES_AT (4u + 8u + 8u)
 /* Topics are omitted below this fraction of topic-max-bytes, divided by the number of shards. */
@@ -16,11 +16,9 @@
 #define BYTES_PER_MS  1000u
 
 struct exchange {
-    struct hf_dispatch_req req; /* first */
+    struct hf_quota *q;
     uint32_t shard;
     uint64_t version;
-    struct hf_slice words[2];
-    uint8_t report[];
 };
 
 static uint32_t own_shard(const struct hf_quota *q)
@@ -149,46 +147,26 @@ static bool on_report(struct hf_command_hook *hook, struct hf_dispatch_req *req)
     return false;
 }
 
-static void free_exchange(struct hf_dispatch_req *req)
+static void on_exchanged(void *data, struct hf_dispatch_req *req)
 {
-    hf_reply_free(&req->reply);
-    hf_free(req);
-}
+    const struct exchange *x = data;
+    struct hf_reader in = hf_reader(hf_dispatch_reply(req));
+    struct hf_slice report = hf_take_bulk(&in);
 
-static void close_lane(struct other_shard *other)
-{
-    if (other->lane != NULL)
-        hf_lane_close(other->lane, free_exchange);
-    other->lane = NULL;
-}
-
-static void on_exchanged(struct hf_dispatch_req *req)
-{
-    const struct exchange *x = HF_CONTAINER_OF(req, struct exchange, req);
-    struct hf_quota *q = req->data;
-    struct other_shard *other = &q->shards.others[x->shard];
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-
-    if (req->outcome == HF_OUTCOME_REPLIED && hf_read_u8(&in) == HF_REPLY_BULK) {
-        take_report(q, hf_read_slice(&in));
-        other->received = x->version;
-    }
-    free_exchange(req);
-    close_lane(other);
+    if (in.failed)
+        return;
+    take_report(x->q, report);
+    x->q->shards.others[x->shard].received = x->version;
 }
 
 static void send_report(struct hf_quota *q, uint32_t shard)
 {
     struct shard_sizes *s = &q->shards;
-    struct exchange *x = hf_calloc(1, sizeof *x + s->report.len);
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SIZES), hf_buf_slice(&s->report)};
+    struct exchange x = {q, shard, s->version};
 
-    x->shard = shard;
-    x->version = s->version;
-    x->words[0] = hf_slice_str(HF_COMMAND_SIZES);
-    x->words[1] = hf_slice(memcpy(x->report, s->report.data, s->report.len), s->report.len);
-    x->req = (struct hf_dispatch_req){.data = q, .cb = on_exchanged, .command = s->hook.command, .args = {x->words, 2}};
-    s->others[shard].lane = hf_lane_open(hf_mesh_dispatcher(q->parts.mesh, shard));
-    hf_lane_submit(s->others[shard].lane, &x->req);
+    hf_lane_call(hf_lane_open(hf_mesh_dispatcher(q->parts.mesh, shard)), &s->others[shard].call,
+                 &(struct hf_call_spec){.words = {words, 2}, .cb = on_exchanged, .data = &x, .data_size = sizeof x});
 }
 
 void shard_sizes_refresh(struct hf_quota *q)
@@ -211,7 +189,7 @@ void shard_sizes_refresh(struct hf_quota *q)
     update_report(q, map);
     s->due_ms = now_ms + (map->n_shards - 1) * (MS_PER_REPORT + s->report.len / BYTES_PER_MS);
     for (uint32_t k = 0; k < map->n_shards; k++)
-        if (k != own_shard(q) && s->others[k].lane == NULL && s->others[k].received != s->version)
+        if (k != own_shard(q) && s->others[k].call == NULL && s->others[k].received != s->version)
             send_report(q, k);
 }
 
@@ -222,7 +200,7 @@ void shard_sizes_forget(struct hf_quota *q)
     if (!s->is_in_use && !s->has_news)
         return;
     for (struct other_shard *other = s->others; other < s->others + HF_SHARDS_MAX; other++) {
-        close_lane(other);
+        hf_call_cancel(&other->call);
         hf_buf_free(&other->report);
     }
     hf_buf_free(&s->report);

@@ -5,37 +5,20 @@
 #include "base/mem.h"
 #include "route/internal.h"
 
+struct asked {
+    struct hf_collection *c;
+    struct hf_call *call;
+    struct hf_reply reply;
+};
+
 struct hf_collection {
     struct hf_router *router;
     hf_collect_cb *cb;
     void *data;
     uint32_t n_shards, n_missing;
     struct hf_timer timer;
-    struct {
-        struct hf_lane *lane; /* NULL = not asked */
-        struct hf_reply reply;
-    } shards[];
+    struct asked shards[];
 };
-
-struct hf_dispatch_req *route_new_request(const struct hf_command *command, const struct hf_args *words)
-{
-    struct hf_dispatch_req *req;
-    size_t bytes = 0;
-    uint8_t *at;
-
-    for (uint32_t i = 0; i < words->n; i++)
-        bytes += words->at[i].len;
-    req = hf_calloc(1, sizeof *req + words->n * sizeof *words->at + bytes);
-    req->command = command;
-    req->args = (struct hf_args){(struct hf_slice *)(void *)(req + 1), words->n};
-    at = (uint8_t *)(req->args.at + words->n);
-    for (uint32_t i = 0; i < words->n; at += words->at[i++].len) {
-        req->args.at[i] = hf_slice(at, words->at[i].len);
-        if (words->at[i].len != 0)
-            memcpy(at, words->at[i].ptr, words->at[i].len);
-    }
-    return req;
-}
 
 void hf_collect_cancel(struct hf_collection *c)
 {
@@ -43,8 +26,7 @@ void hf_collect_cancel(struct hf_collection *c)
         return;
     c->router->parts.env->timer_stop(c->router->parts.env, &c->timer);
     for (uint32_t i = 0; i < c->n_shards; i++) {
-        if (c->shards[i].lane)
-            hf_lane_close(c->shards[i].lane, NULL);
+        hf_call_cancel(&c->shards[i].call);
         hf_reply_free(&c->shards[i].reply);
     }
     hf_free(c);
@@ -66,14 +48,14 @@ static void on_timer(struct hf_timer *timer)
     finish(timer->data);
 }
 
-static void on_reply(struct hf_dispatch_req *req)
+static void on_reply(void *data, struct hf_dispatch_req *req)
 {
-    struct hf_collection *c = req->data;
+    struct asked *a = data;
 
-    c->shards[req->routed.seq].reply = req->reply;
-    hf_free(req);
-    if (--c->n_missing == 0)
-        finish(c);
+    a->reply = req->reply;
+    req->reply = (struct hf_reply){0};
+    if (--a->c->n_missing == 0)
+        finish(a->c);
 }
 
 struct hf_collection *hf_collect(struct hf_router *r, const struct hf_args *words, uint64_t shards,
@@ -91,18 +73,14 @@ struct hf_collection *hf_collect(struct hf_router *r, const struct hf_args *word
     c->n_shards = n;
     c->timer = (struct hf_timer){.data = c, .cb = on_timer};
     for (uint32_t i = 0; i < n; i++) {
-        struct hf_dispatch_req *req;
+        struct asked *a = &c->shards[i];
 
         if (!(shards >> i & 1))
             continue;
-        req = route_new_request(command, words);
-        req->data = c;
-        req->cb = on_reply;
-        req->level = level;
-        req->routed.seq = i;
-        c->shards[i].lane = hf_lane_open(i == own ? r->parts.dispatcher : hf_mesh_dispatcher(r->parts.mesh, i));
+        a->c = c;
         c->n_missing++;
-        hf_lane_submit(c->shards[i].lane, req);
+        hf_lane_call(hf_lane_open(i == own ? r->parts.dispatcher : hf_mesh_dispatcher(r->parts.mesh, i)), &a->call,
+                     &(struct hf_call_spec){.words = *words, .level = level, .cb = on_reply, .data = a});
     }
     r->parts.env->timer_start(r->parts.env, &c->timer, c->n_missing != 0 ? HF_COLLECT_MS : 0);
     return c;

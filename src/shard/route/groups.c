@@ -41,7 +41,7 @@ static void submit(struct group_job *job, const struct hf_command *command, cons
                    void (*cb)(struct hf_dispatch_req *req))
 {
     const struct hf_dispatch_req *whole = job->route->first;
-    struct hf_dispatch_req *req = route_new_request(command, words);
+    struct hf_dispatch_req *req = hf_dispatch_new_request(command, words, 0);
 
     req->data = job;
     req->cb = cb;

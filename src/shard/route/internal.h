@@ -119,10 +119,6 @@ bool groups_have_lags(const struct hf_route *route);
 bool groups_start(struct hf_route *route);
 void groups_free(struct hf_route *route);
 
-/* collect.c */
-/* Returns a request with a copy of the words, as one block. */
-struct hf_dispatch_req *route_new_request(const struct hf_command *command, const struct hf_args *words);
-
 /* ranges.c: makes the result from the replies of `_partitions`. It borrows from them and from the empty `memory`. */
 struct hf_ranges ranges_read(const struct hf_slice *replies, uint32_t n_shards, struct hf_buf *memory);
 

@@ -155,7 +155,7 @@ struct hf_ranges_query *hf_collect_ranges(struct hf_router *r, const struct hf_s
     *q = (struct hf_ranges_query){.router = r,
                                   .cb = cb,
                                   .data = data,
-                                  .read = route_new_request(NULL, &words),
+                                  .read = hf_dispatch_new_request(NULL, &words, 0),
                                   .deadline_ms = r->parts.env->boot_ms(r->parts.env) + patience_ms,
                                   .timer = {.data = q, .cb = ask}};
     hf_free(words.at);

@@ -162,7 +162,7 @@ void topics_count(struct hf_router *r, const struct hf_dispatch_req *req)
         return;
     c = hf_calloc(1, sizeof *c);
     c->router = r;
-    c->req = route_new_request(req->command, &req->args);
+    c->req = hf_dispatch_new_request(req->command, &req->args, 0);
     c->req->counts_as = req->counts_as;
     c->lookup = lookup_begin(r, req, hf_mesh_shard(r->parts.mesh), HF_READ_EVENTUAL, on_count, c);
     hf_list_append(&r->counts, &c->in_router);

@@ -24,10 +24,10 @@ static void pause_then_continue(struct hf_splitter *s)
     s->env->timer_start(s->env, &s->cleanup.timer, taken_ms < PAUSE_MAX_MS ? taken_ms : PAUSE_MAX_MS);
 }
 
-static void on_dropped(void *data, const struct hf_dispatch_req *req)
+static void on_dropped(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
-    int64_t n = split_reply_number(req);
+    int64_t n = hf_value_int(hf_dispatch_reply(req));
 
     if (n < 0) { /* the payload is sent again */
         s->env->timer_start(s->env, &s->cleanup.timer, PAUSE_MAX_MS);
@@ -40,11 +40,8 @@ static void on_dropped(void *data, const struct hf_dispatch_req *req)
 
 static void drop(struct hf_splitter *s)
 {
-    struct hf_buf copy = {0};
-
-    hf_buf_put(&copy, s->cleanup.payload.data, s->cleanup.payload.len);
-    split_call(hf_lane_open_as_leader(s->parts.dispatcher, s->term), hf_command_by_op(HF_OP_SHARD_DROP), &copy,
-               &s->cleanup.call, on_dropped, s);
+    split_call(hf_lane_open_as_leader(s->parts.dispatcher, s->term), hf_command_by_op(HF_OP_SHARD_DROP),
+               hf_buf_slice(&s->cleanup.payload), &s->cleanup.call, on_dropped, s);
 }
 
 static void search(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -118,7 +115,7 @@ void cleanup_reset(struct hf_splitter *s)
     struct cleanup *c = &s->cleanup;
 
     s->env->timer_stop(s->env, &c->timer);
-    split_cancel(&c->call);
+    hf_call_cancel(&c->call);
     c->id = c->n_deleted = 0;
     c->is_deleted = false;
     c->must_restart = true;

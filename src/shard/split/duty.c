@@ -55,14 +55,15 @@ static void rest(struct hf_splitter *s)
 
 /* ---- shard 0 ------------------------------------------------------------------------------------- */
 
-static void on_canceled(void *data, const struct hf_dispatch_req *req)
+static void on_canceled(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
+    int64_t result = hf_value_int(hf_dispatch_reply(req));
 
-    if (split_reply_number(req) == 0)
+    if (result == 0)
         HF_LOG_WARN("shards", "the split was canceled, because the new shard did not start in time", "limit_ms=%u",
                     CANCEL_MS);
-    else if (split_reply_number(req) < 0 && !hf_timer_is_active(&s->duty.cancel_timer))
+    else if (result < 0 && !hf_timer_is_active(&s->duty.cancel_timer))
         s->env->timer_start(s->env, &s->duty.cancel_timer, RETRY_MS);
 }
 
@@ -72,7 +73,7 @@ static void on_cancel_timer(struct hf_timer *timer)
     struct hf_map_step step = {0};
 
     memcpy(step.entry.incarnation, s->duty.pending, sizeof s->duty.pending);
-    split_cancel(&s->duty.cancel);
+    hf_call_cancel(&s->duty.cancel);
     split_call_step(s, HF_OP_SHARD_CANCEL, &step, &s->duty.cancel, on_canceled, s);
 }
 
@@ -103,7 +104,7 @@ static void watch_lock(struct hf_splitter *s)
         s->env->timer_start(s->env, &s->duty.lock_timer, (uint64_t)(end_ms > now_ms ? end_ms - now_ms : 0) + RETRY_MS);
 }
 
-static void on_unlocked(void *data, const struct hf_dispatch_req *req)
+static void on_unlocked(void *data, struct hf_dispatch_req *req)
 {
     (void)req;
     watch_lock(data);
@@ -120,10 +121,10 @@ static void on_lock_timer(struct hf_timer *timer)
 
 /* ---- a pending child ----------------------------------------------------------------------------- */
 
-static void on_decided(void *data, const struct hf_dispatch_req *req)
+static void on_decided(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
-    int64_t is_finished = split_reply_number(req);
+    int64_t is_finished = hf_value_int(hf_dispatch_reply(req));
 
     if (is_finished < 0) {
         retry_in(s, RETRY_MS);
@@ -189,10 +190,10 @@ static bool have_all_connected(const struct survey *v, unsigned flag)
 }
 
 /* A successful report changes the map, which starts the next round. That may take long if the common log is delayed. */
-static void on_reported(void *data, const struct hf_dispatch_req *req)
+static void on_reported(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
-    struct hf_slice error = split_reply_error(req);
+    struct hf_slice error = hf_value_error(hf_dispatch_reply(req));
 
     if (req->outcome == HF_OUTCOME_REPLIED && error.len != 0)
         HF_LOG_WARN("shards", "shard 0 has refused the report of this shard", "reason=\"%.*s\"", (int)error.len,
@@ -203,7 +204,7 @@ static void on_reported(void *data, const struct hf_dispatch_req *req)
         retry(s);
 }
 
-static void on_surveyed(void *data, const struct hf_dispatch_req *req)
+static void on_surveyed(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
     const struct hf_map *map = hf_state_map(s->parts.state);
@@ -213,7 +214,7 @@ static void on_surveyed(void *data, const struct hf_dispatch_req *req)
     struct survey v;
 
     /* R212: the surveyed configuration must be at least as new as the entry that it replaces. */
-    if (!survey_decode(hf_buf_slice(&req->reply.buf), &v) || map == NULL || map->version != s->duty.map_version) {
+    if (!survey_decode(hf_dispatch_reply(req), &v) || map == NULL || map->version != s->duty.map_version) {
         retry(s);
         return;
     }
@@ -294,7 +295,7 @@ static void on_timer(struct hf_timer *timer)
         return;
     }
     if (s->recovery.generation != 0) { /* it has ended, perhaps before the reply */
-        split_cancel(&s->duty.call);
+        hf_call_cancel(&s->duty.call);
         recovery_reset(s);
         HF_LOG_INFO("shards", "the recovered shard serves again", "shard=%" PRIu32, own_shard(s));
     }
@@ -318,9 +319,9 @@ void duty_reset(struct hf_splitter *s)
     s->env->timer_stop(s->env, &d->timer);
     s->env->timer_stop(s->env, &d->cancel_timer);
     s->env->timer_stop(s->env, &d->lock_timer);
-    split_cancel(&d->call);
-    split_cancel(&d->cancel);
-    split_cancel(&d->unlock);
+    hf_call_cancel(&d->call);
+    hf_call_cancel(&d->cancel);
+    hf_call_cancel(&d->unlock);
     hf_backoff_reset(&d->backoff);
     memset(d->pending, 0, sizeof d->pending);
     d->compacts = d->is_decided = false;

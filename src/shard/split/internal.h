@@ -18,24 +18,15 @@
 #include "members/members.h"
 #include "placement/step.h"
 #include "split/split.h"
+#include "value/read.h"
 
 /* ---- commands (split.c) -------------------------------------------------------------------------- */
 
-/* A command in a lane of its own. */
-struct call;
-/* The reply is borrowed. If the outcome is not REPLIED, it is an error with a message. */
-typedef void call_cb(void *data, const struct hf_dispatch_req *req);
-/* Takes the argument. *slot is the call until it has ended or is canceled, and then NULL. */
-void split_call(struct hf_lane *lane, const struct hf_command *row, struct hf_buf *argument, struct call **slot,
-                call_cb *cb, void *data);
-void split_call_step(struct hf_splitter *s, enum hf_placement_op op, const struct hf_map_step *step, struct call **slot,
-                     call_cb *cb, void *data);
-/* cb is not called any more, but a write may still be executed. *slot may be NULL. */
-void split_cancel(struct call **slot);
-/* Returns the reply if it is an integer, and otherwise -1. */
-int64_t split_reply_number(const struct hf_dispatch_req *req);
-/* Returns the message if the reply is an error, and otherwise an empty slice. */
-struct hf_slice split_reply_error(const struct hf_dispatch_req *req);
+/* Like hf_lane_call for a command with one argument. */
+void split_call(struct hf_lane *lane, const struct hf_command *row, struct hf_slice argument, struct hf_call **slot,
+                hf_call_cb *cb, void *data);
+void split_call_step(struct hf_splitter *s, enum hf_placement_op op, const struct hf_map_step *step,
+                     struct hf_call **slot, hf_call_cb *cb, void *data);
 
 /* ---- surveys (survey.c) -------------------------------------------------------------------------- */
 
@@ -84,8 +75,8 @@ struct survey {
 void survey_open(struct hf_splitter *s);
 void survey_stop(struct hf_splitter *s);
 /* `learners` are the ids of the members that SURVEY_COMMIT concerns. */
-void survey_call(struct hf_lane *lane, unsigned flags, const struct hf_map_shard *learners, struct call **slot,
-                 call_cb *cb, void *data);
+void survey_call(struct hf_lane *lane, unsigned flags, const struct hf_map_shard *learners, struct hf_call **slot,
+                 hf_call_cb *cb, void *data);
 /* Returns false if the flat reply is not a survey. */
 bool survey_decode(struct hf_slice reply, struct survey *out);
 bool survey_next_idle(struct hf_reader *in, struct hf_idle_node *out);
@@ -133,8 +124,8 @@ struct duty {
     struct hf_backoff backoff;
     struct hf_propose_req tick;
     bool is_ticking;
-    struct call *call; /* a survey, a report or `finish` */
-    bool is_outdated;  /* an event has arrived since that began */
+    struct hf_call *call; /* a survey, a report or `finish` */
+    bool is_outdated;     /* an event has arrived since that began */
 
     uint64_t map_version; /* when the survey began */
     bool compacts;        /* only the compactions of the cleanup remain */
@@ -146,7 +137,7 @@ struct duty {
 
     struct hf_timer cancel_timer, lock_timer;
     uint8_t pending[16]; /* the incarnation for which cancel_timer runs */
-    struct call *cancel, *unlock;
+    struct hf_call *cancel, *unlock;
 };
 void duty_open(struct hf_splitter *s);
 /* Something has changed that may require a step. */
@@ -158,7 +149,7 @@ struct cleanup {
     uint64_t id; /* of the cleanup that has begun; 0 = none */
     bool is_deleted;
     struct hf_timer timer;
-    struct call *call;
+    struct hf_call *call;
     uint64_t started_ms, n_deleted;
     struct hf_buf payload; /* belongs to the state thread while is_reading, like `search` */
     struct hf_drop_search search;

@@ -38,30 +38,30 @@ static void wait_for(struct hf_splitter *s, uint32_t shard, const struct hf_disp
 
     if (shard < larger(r->n_shards, 1))
         retry(s, shard, "this recovered shard serves nothing until another shard responds: start or recover that one",
-              split_reply_error(req));
+              hf_value_error(hf_dispatch_reply(req)));
     else
         retry(s, shard,
               "this recovered shard waits for the child of a split. If no node belongs to that shard, repeat holdfast "
               "recover with the shard's id as --shards",
-              split_reply_error(req));
+              hf_value_error(hf_dispatch_reply(req)));
 }
 
 /* ---- the new incarnation ------------------------------------------------------------------------- */
 
 /* After a success, the change of the map deletes the mark, unless a recovery of shard 0 loses that change. */
-static void on_registered(void *data, const struct hf_dispatch_req *req)
+static void on_registered(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
 
-    if (split_reply_number(req) > 0)
+    if (hf_value_int(hf_dispatch_reply(req)) > 0)
         s->env->timer_start(s->env, &s->duty.timer, recovery_is_active(s) ? RETRY_MAX_MS : 0);
     else if (req->outcome == HF_OUTCOME_REPLIED)
-        retry(s, 0, "shard 0 has not accepted the recovery of this shard", split_reply_error(req));
+        retry(s, 0, "shard 0 has not accepted the recovery of this shard", hf_value_error(hf_dispatch_reply(req)));
     else
         wait_for(s, 0, req);
 }
 
-static void on_surveyed(void *data, const struct hf_dispatch_req *req)
+static void on_surveyed(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
     struct recovery *r = &s->recovery;
@@ -69,8 +69,8 @@ static void on_surveyed(void *data, const struct hf_dispatch_req *req)
         .shard = hf_consensus_shard(s->parts.consensus), .number = r->generation, .text = hf_buf_slice(&r->image)};
     struct survey v;
 
-    if (!survey_decode(hf_buf_slice(&req->reply.buf), &v)) {
-        retry(s, step.shard, "cannot survey the recovered shard", split_reply_error(req));
+    if (!survey_decode(hf_dispatch_reply(req), &v)) {
+        retry(s, step.shard, "cannot survey the recovered shard", hf_value_error(hf_dispatch_reply(req)));
         return;
     }
     survey_to_entry(&v, NULL, &(struct hf_cleanup){0}, step.shard, &step.entry);
@@ -79,23 +79,21 @@ static void on_surveyed(void *data, const struct hf_dispatch_req *req)
 
 /* ---- shard 0 ------------------------------------------------------------------------------------- */
 
-static void ask(struct hf_splitter *s, uint32_t shard, const char *command, call_cb *cb)
+static void ask(struct hf_splitter *s, uint32_t shard, const char *command, hf_call_cb *cb)
 {
-    struct hf_buf argument = {0};
-
-    hf_buf_put_u8(&argument, '0');
     split_call(hf_lane_open(hf_mesh_dispatcher(s->parts.mesh, shard)), hf_command_internal(hf_slice_str(command)),
-               &argument, &s->duty.call, cb, s);
+               hf_slice_str("0"), &s->duty.call, cb, s);
 }
 
-static void on_progress(void *data, const struct hf_dispatch_req *req)
+static void on_progress(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
     struct recovery *r = &s->recovery;
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct hf_reader in = hf_reader(hf_dispatch_reply(req));
+    struct hf_slice progress = hf_take_bulk(&in);
     struct hf_common_progress p;
 
-    if (hf_read_u8(&in) != HF_REPLY_BULK || !hf_common_progress_decode(hf_read_slice(&in), &p)) {
+    if (in.failed || !hf_common_progress_decode(progress, &p)) {
         wait_for(s, r->n_asked, req);
         return;
     }
@@ -110,19 +108,16 @@ static void on_progress(void *data, const struct hf_dispatch_req *req)
     recovery_continue(s);
 }
 
-static void on_image(void *data, const struct hf_dispatch_req *req)
+static void on_image(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-    bool is_array = hf_read_u8(&in) == HF_REPLY_ARRAY;
+    struct hf_reader in = hf_reader(hf_dispatch_reply(req));
     struct hf_slice image;
 
-    (void)hf_read_u32(&in);
-    (void)hf_read_u8(&in);
-    (void)hf_read_slice(&in);
-    (void)hf_read_u8(&in);
-    image = hf_read_slice(&in);
-    if (!is_array || image.len == 0) {
+    hf_take_tuple(&in, 3);
+    (void)hf_take_bulk(&in); /* the command that applies the image */
+    image = hf_take_bulk(&in);
+    if (image.len == 0) {
         wait_for(s, s->recovery.donor, req);
         return;
     }

@@ -25,7 +25,7 @@ typedef bool next_fn(struct request *r);
 
 struct asked {
     struct request *r;
-    struct call *call;
+    struct hf_call *call;
     bool was_sent;
 };
 
@@ -42,20 +42,20 @@ struct request {
     struct asked asked[HF_SHARDS_MAX];
     struct hf_map_step step; /* until it is checked, the nodes of its entry have only their names */
     struct hf_buf text;
-    struct call *write;
+    struct hf_call *write;
 };
 
 static void cancel_surveys(struct request *r)
 {
     r->s->env->timer_stop(r->s->env, &r->timer);
     for (uint32_t id = 0; id < HF_SHARDS_MAX; id++)
-        split_cancel(&r->asked[id].call);
+        hf_call_cancel(&r->asked[id].call);
 }
 
 static void end(struct request *r)
 {
     cancel_surveys(r);
-    split_cancel(&r->write);
+    hf_call_cancel(&r->write);
     for (uint32_t id = 0; id < HF_SHARDS_MAX; id++)
         hf_free(r->view.surveys[id]);
     hf_list_remove(&r->s->requests, &r->in_requests);
@@ -67,7 +67,7 @@ static void end(struct request *r)
     hf_free(r);
 }
 
-static void on_written(void *data, const struct hf_dispatch_req *req)
+static void on_written(void *data, struct hf_dispatch_req *req)
 {
     struct request *r = data;
 
@@ -95,7 +95,7 @@ static void end_surveys(struct hf_timer *timer)
         end(r);
 }
 
-static void on_survey(void *data, const struct hf_dispatch_req *req);
+static void on_survey(void *data, struct hf_dispatch_req *req);
 
 static void ask(struct request *r, uint32_t shard, unsigned flags)
 {
@@ -123,12 +123,12 @@ static void ask_more(struct request *r)
         end_surveys(&r->timer);
 }
 
-static void on_survey(void *data, const struct hf_dispatch_req *req)
+static void on_survey(void *data, struct hf_dispatch_req *req)
 {
     struct asked *a = data;
     struct request *r = a->r;
     struct survey **v = &r->view.surveys[a - r->asked];
-    struct hf_slice reply = hf_buf_slice(&req->reply.buf);
+    struct hf_slice reply = hf_dispatch_reply(req);
 
     if (a == r->asked) {
         r->first.len = 0;

@@ -6,80 +6,23 @@
 
 /* ---- commands ------------------------------------------------------------------------------------ */
 
-struct call {
-    struct hf_dispatch_req req;
-    struct hf_lane *lane;
-    struct hf_slice words[2];
-    struct hf_buf argument;
-    struct call **slot;
-    call_cb *cb;
-};
-
-static void free_call(struct hf_dispatch_req *req)
+void split_call(struct hf_lane *lane, const struct hf_command *row, struct hf_slice argument, struct hf_call **slot,
+                hf_call_cb *cb, void *data)
 {
-    struct call *c = HF_CONTAINER_OF(req, struct call, req);
+    struct hf_slice words[] = {hf_slice_str(row->name), argument};
 
-    hf_reply_free(&req->reply);
-    hf_buf_free(&c->argument);
-    hf_free(c);
+    hf_lane_call(lane, slot, &(struct hf_call_spec){.command = row, .words = {words, 2}, .cb = cb, .data = data});
 }
 
-static void on_reply(struct hf_dispatch_req *req)
-{
-    struct call *c = HF_CONTAINER_OF(req, struct call, req);
-
-    hf_dispatch_format_error(req);
-    split_cancel(c->slot);
-    c->cb(req->data, req);
-    free_call(req);
-}
-
-void split_call(struct hf_lane *lane, const struct hf_command *row, struct hf_buf *argument, struct call **slot,
-                call_cb *cb, void *data)
-{
-    struct call *c = hf_calloc(1, sizeof *c);
-
-    c->lane = lane;
-    c->argument = *argument;
-    *argument = (struct hf_buf){0};
-    c->words[0] = hf_slice_str(row->name);
-    c->words[1] = hf_buf_slice(&c->argument);
-    c->slot = slot;
-    c->cb = cb;
-    c->req = (struct hf_dispatch_req){.data = data, .cb = on_reply, .command = row, .args = {c->words, 2}};
-    *slot = c;
-    hf_lane_submit(lane, &c->req);
-}
-
-void split_call_step(struct hf_splitter *s, enum hf_placement_op op, const struct hf_map_step *step, struct call **slot,
-                     call_cb *cb, void *data)
+void split_call_step(struct hf_splitter *s, enum hf_placement_op op, const struct hf_map_step *step,
+                     struct hf_call **slot, hf_call_cb *cb, void *data)
 {
     struct hf_buf payload = {0};
 
     hf_map_step_put(&payload, step);
-    split_call(hf_lane_open(hf_mesh_dispatcher(s->parts.mesh, 0)), hf_command_by_op((uint16_t)op), &payload, slot, cb,
-               data);
-}
-
-void split_cancel(struct call **slot)
-{
-    if (*slot)
-        hf_lane_close((*slot)->lane, free_call);
-    *slot = NULL;
-}
-
-int64_t split_reply_number(const struct hf_dispatch_req *req)
-{
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-
-    return hf_read_u8(&in) == HF_REPLY_INT ? (int64_t)hf_read_u64(&in) : -1;
-}
-
-struct hf_slice split_reply_error(const struct hf_dispatch_req *req)
-{
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-
-    return hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice("", 0);
+    split_call(hf_lane_open(hf_mesh_dispatcher(s->parts.mesh, 0)), hf_command_by_op((uint16_t)op),
+               hf_buf_slice(&payload), slot, cb, data);
+    hf_buf_free(&payload);
 }
 
 /* ---- events -------------------------------------------------------------------------------------- */

@@ -98,23 +98,12 @@ static void encode(const struct survey *v, struct hf_reply *reply)
     hf_buf_free(&out);
 }
 
-/* Returns a reader that has failed unless the reply is a string. */
-static struct hf_reader open_string(struct hf_slice reply)
-{
-    struct hf_reader in = hf_reader(reply);
-    bool is_string = hf_read_u8(&in) == HF_REPLY_BULK;
-
-    in = hf_reader(hf_read_slice(&in));
-    in.failed = !is_string;
-    return in;
-}
-
 bool survey_decode(struct hf_slice reply, struct survey *out)
 {
     uint64_t *const numbers[] = {&out->leader,    &out->id_max,          &out->keys,
                                  &out->databases, &out->bytes,           &out->writes,
                                  &out->reads,     &out->common_position, &out->free_bytes_min};
-    struct hf_reader in = open_string(reply);
+    struct hf_reader in = hf_value_reader(reply);
 
     memset(out, 0, sizeof *out);
     for (size_t i = 0; i < sizeof out->incarnation; i++)
@@ -136,15 +125,16 @@ bool survey_decode(struct hf_slice reply, struct survey *out)
 
 /* ---- using a survey ------------------------------------------------------------------------------ */
 
-void survey_call(struct hf_lane *lane, unsigned flags, const struct hf_map_shard *learners, struct call **slot,
-                 call_cb *cb, void *data)
+void survey_call(struct hf_lane *lane, unsigned flags, const struct hf_map_shard *learners, struct hf_call **slot,
+                 hf_call_cb *cb, void *data)
 {
     struct hf_buf argument = {0};
 
     hf_buf_put_u8(&argument, (uint8_t)flags);
     for (uint32_t i = 0; learners && i < learners->n_nodes; i++)
         hf_buf_put_u64(&argument, learners->nodes[i].id);
-    split_call(lane, hf_command_internal(hf_slice_str(HF_COMMAND_SURVEY)), &argument, slot, cb, data);
+    split_call(lane, hf_command_internal(hf_slice_str(HF_COMMAND_SURVEY)), hf_buf_slice(&argument), slot, cb, data);
+    hf_buf_free(&argument);
 }
 
 const struct survey_member *survey_find(const struct survey *v, struct hf_slice name)
@@ -405,7 +395,7 @@ static void ask_members(struct poll *p, uint64_t index, struct hf_reader ids)
 static bool on_read(struct hf_command_hook *hook, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = hook->data;
-    struct hf_reader in = open_string(hf_buf_slice(&req->reply.buf)), argument = hf_reader(req->args.at[1]);
+    struct hf_reader in = hf_value_reader(hf_buf_slice(&req->reply.buf)), argument = hf_reader(req->args.at[1]);
     struct poll *p;
 
     if (in.failed)
