@@ -6,23 +6,18 @@
 #include "base/mem.h"
 #include "client/internal.h"
 #include "command/usage.h"
+#include "value/read.h"
 
 #define INTERVAL_MS 50u
 /* Older usage is not reported, because it would delay the user in all shards at once. */
 #define AGE_MS_MAX 1000u
-
-struct report {
-    struct hf_dispatch_req req; /* first */
-    struct hf_slice words[2];
-    struct hf_buf usage;
-};
 
 struct hf_rates {
     struct hf_clients *clients; /* NULL after hf_rates_stop */
     struct hf_mesh *mesh;
     struct hf_mesh_listener listener;
     struct hf_command_hook hook;
-    struct hf_lane *lane; /* has a report in flight; NULL = none */
+    struct hf_call *report; /* in flight; NULL = none */
     struct hf_timer timer;
     uint64_t sent_ms;
 };
@@ -37,35 +32,20 @@ static void on_usage(void *data)
     struct hf_rates *r = data;
     uint64_t ms = age_ms(r);
 
-    if (r->lane == NULL && !hf_timer_is_active(&r->timer))
+    if (r->report == NULL && !hf_timer_is_active(&r->timer))
         r->clients->env->timer_start(r->clients->env, &r->timer, ms < INTERVAL_MS ? INTERVAL_MS - ms : 0);
 }
 
-static void free_report(struct hf_dispatch_req *req)
+static void on_reported(void *data, struct hf_dispatch_req *req)
 {
-    hf_reply_free(&req->reply);
-    hf_buf_free(&HF_CONTAINER_OF(req, struct report, req)->usage);
-    hf_free(req);
-}
-
-static void close_lane(struct hf_rates *r)
-{
-    if (r->lane != NULL)
-        hf_lane_close(r->lane, free_report);
-    r->lane = NULL;
-}
-
-static void on_reported(struct hf_dispatch_req *req)
-{
-    struct hf_rates *r = req->data;
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct hf_rates *r = data;
+    struct hf_reader in = hf_reader(hf_dispatch_reply(req));
+    struct hf_slice credits = hf_take_bulk(&in);
 
     if (age_ms(r) > AGE_MS_MAX)
         hf_throttle_collect(r->clients, NULL);
-    else if (req->outcome == HF_OUTCOME_REPLIED && hf_read_u8(&in) == HF_REPLY_BULK)
-        hf_throttle_settle(r->clients, hf_read_slice(&in));
-    free_report(req);
-    close_lane(r);
+    else if (!in.failed)
+        hf_throttle_settle(r->clients, credits);
     if (!hf_list_is_empty(&r->clients->sharing.unreported))
         on_usage(r);
 }
@@ -73,16 +53,15 @@ static void on_reported(struct hf_dispatch_req *req)
 static void on_timer(struct hf_timer *timer)
 {
     struct hf_rates *r = timer->data;
-    struct report *report = hf_calloc(1, sizeof *report);
+    struct hf_slice words[2] = {hf_slice_str(HF_COMMAND_RATES)};
+    struct hf_buf usage = {0};
 
-    hf_throttle_collect(r->clients, &report->usage);
-    report->words[0] = hf_slice_str(HF_COMMAND_RATES);
-    report->words[1] = hf_buf_slice(&report->usage);
-    report->req =
-        (struct hf_dispatch_req){.data = r, .cb = on_reported, .command = r->hook.command, .args = {report->words, 2}};
+    hf_throttle_collect(r->clients, &usage);
+    words[1] = hf_buf_slice(&usage);
     r->sent_ms = r->clients->env->boot_ms(r->clients->env);
-    r->lane = hf_lane_open(hf_mesh_dispatcher(r->mesh, 0));
-    hf_lane_submit(r->lane, &report->req);
+    hf_lane_call(hf_lane_open(hf_mesh_dispatcher(r->mesh, 0)), &r->report,
+                 &(struct hf_call_spec){.words = {words, 2}, .cb = on_reported, .data = r});
+    hf_buf_free(&usage);
 }
 
 /* On the leader of shard 0, whose own usage is in its buckets already. */
@@ -91,7 +70,7 @@ static bool on_report(struct hf_command_hook *hook, struct hf_dispatch_req *req)
     const struct hf_rates *r = hook->data;
     struct hf_buf credits = {0};
 
-    if (r->clients == NULL || req->cb == on_reported)
+    if (r->clients == NULL || req->data == r)
         return false;
     hf_throttle_charge(r->clients, req->args.at[1], &credits);
     req->reply.buf.len = 0;
@@ -105,7 +84,7 @@ static void stop_sharing(struct hf_rates *r)
     r->clients->sharing.on_usage = NULL;
     r->clients->env->timer_stop(r->clients->env, &r->timer);
     hf_throttle_collect(r->clients, NULL);
-    close_lane(r);
+    hf_call_cancel(&r->report);
 }
 
 static void on_map(void *data)

@@ -18,6 +18,7 @@
 #include "command/hidden.h"
 #include "command/status.h"
 #include "command/subscription.h"
+#include "value/read.h"
 
 #define REPORT_BYTES (256u << 10) /* a report ends with the first topic beyond this */
 #define HOLD_MS      3000u        /* replies wait this long for a request to succeed */
@@ -25,7 +26,7 @@
 /* A new leader needs a moment to hear from everyone, and a broken link to come back. */
 #define ABSENT_TICKS 2u
 
-static void on_answer(struct hf_dispatch_req *req);
+static hf_call_cb on_answer;
 
 static void schedule(struct hf_notify *nt)
 {
@@ -152,33 +153,27 @@ static void lose_session(struct hf_notify *nt)
 enum request_kind { REQUEST_REPORT, REQUEST_END, REQUEST_REPORTERS };
 
 struct request {
-    struct hf_dispatch_req req; /* first: the lane frees the block by it */
+    struct hf_notify *nt;
     enum request_kind kind;
-    struct hf_slice words[2];
-    uint8_t payload[];
 };
 
 static void submit(struct hf_notify *nt, enum request_kind kind, struct hf_slice payload)
 {
     struct hf_notify_reports *r = &nt->reports;
-    struct request *q = hf_calloc(1, sizeof *q + payload.len);
+    struct hf_slice words[] = {hf_slice_str(kind == REQUEST_REPORTERS ? HF_COMMAND_REPORTERS : HF_COMMAND_SUBSCRIBERS),
+                               payload};
+    struct hf_call_spec call = {.words = {words, kind == REQUEST_REPORTERS ? 1 : 2},
+                                .level = HF_READ_SESSION, /* this node's state, with the earlier requests */
+                                .cb = on_answer,
+                                .data = &(struct request){nt, kind},
+                                .data_size = sizeof(struct request)};
 
-    q->kind = kind;
-    q->words[0] = hf_slice_str(kind == REQUEST_REPORTERS ? HF_COMMAND_REPORTERS : HF_COMMAND_SUBSCRIBERS);
-    q->words[1] = hf_slice(q->payload, payload.len);
-    if (payload.len != 0)
-        memcpy(q->payload, payload.ptr, payload.len);
-    q->req.data = nt;
-    q->req.cb = on_answer;
-    q->req.command = hf_command_internal(q->words[0]);
-    q->req.args = (struct hf_args){q->words, kind == REQUEST_REPORTERS ? 1 : 2};
-    q->req.level = HF_READ_SESSION; /* this node's state, once that includes the earlier requests */
     if (!r->lane)
         r->lane = hf_lane_open(nt->config.dispatcher);
     r->is_busy = true;
     if (r->waiting_since_ms == 0)
         r->waiting_since_ms = nt->config.env->boot_ms(nt->config.env);
-    hf_lane_submit(r->lane, &q->req);
+    hf_lane_call(r->lane, NULL, &call);
 }
 
 static void put_header(struct hf_buf *to, uint64_t node, uint64_t session, uint64_t number)
@@ -248,35 +243,28 @@ static void take_reporters(struct hf_notify *nt, struct hf_slice bytes)
         lose_session(nt);
 }
 
-static void release_request(struct hf_dispatch_req *req)
+static void on_answer(void *data, struct hf_dispatch_req *req)
 {
-    hf_reply_free(&req->reply);
-    hf_free(req);
-}
-
-static void on_answer(struct hf_dispatch_req *req)
-{
-    enum request_kind kind = HF_CONTAINER_OF(req, struct request, req)->kind;
-    struct hf_notify *nt = req->data;
+    const struct request *q = data;
+    struct hf_notify *nt = q->nt;
     struct hf_notify_reports *r = &nt->reports;
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-    bool has_failed = hf_read_u8(&in) == HF_REPLY_ERROR;
+    struct hf_reader in = hf_reader(hf_dispatch_reply(req));
+    bool has_failed = hf_reply_first_tag(hf_dispatch_reply(req)) == HF_REPLY_ERROR;
 
     r->is_busy = false;
     if (!has_failed)
         r->waiting_since_ms = 0;
-    if (has_failed || kind == REQUEST_END) {
+    if (has_failed || q->kind == REQUEST_END) {
         r->are_reporters_known = false;
-    } else if (kind == REQUEST_REPORTERS) {
-        take_reporters(nt, hf_read_slice(&in));
+    } else if (q->kind == REQUEST_REPORTERS) {
+        take_reporters(nt, hf_take_bulk(&in));
     } else {
         hf_buf_free(&r->report);
-        if (hf_read_u64(&in) != 0)
+        if (hf_take_int(&in) != 0)
             release_replies(r, r->report_change);
         else
             lose_session(nt);
     }
-    release_request(req);
     if (!has_failed)
         schedule(nt); /* otherwise the timer or the tick tries again */
 }
@@ -381,7 +369,7 @@ void hf_notify_reports_free(struct hf_notify *nt)
     nt->config.env->unpost(nt->config.env, &r->task);
     nt->config.env->timer_stop(nt->config.env, &r->timer);
     if (r->lane)
-        hf_lane_close(r->lane, release_request);
+        hf_lane_close(r->lane, NULL);
     hf_buf_free(&r->report);
     hf_free(r->reporters);
 }

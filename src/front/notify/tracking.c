@@ -462,52 +462,37 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
 
 /* A query of the leader's log position. It is submitted as a read, which any node may answer (R5). */
 struct question {
-    struct hf_dispatch_req req; /* first: the lane releases the block by it */
-    struct hf_notify *nt;
+    struct hf_notify_tracking *tracking;
     uint64_t asked_ms;
-    struct hf_slice words[2];
 };
 
-static void release_question(struct hf_dispatch_req *req)
+static void on_answer(void *data, struct hf_dispatch_req *req)
 {
-    hf_reply_free(&req->reply);
-    hf_free(req);
-}
+    const struct question *q = data;
 
-static void on_answer(struct hf_dispatch_req *req)
-{
-    struct question *q = HF_CONTAINER_OF(req, struct question, req);
-    struct hf_notify_tracking *tr = &q->nt->tracking;
-
-    tr->is_asking = false;
-    if (hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) != HF_REPLY_ERROR) {
-        tr->asked_ms = q->asked_ms;
-        tr->reached_index = req->index;
+    q->tracking->is_asking = false;
+    if (hf_reply_first_tag(hf_dispatch_reply(req)) != HF_REPLY_ERROR) {
+        q->tracking->asked_ms = q->asked_ms;
+        q->tracking->reached_index = req->index;
     }
-    release_question(req);
 }
 
 static void ask(struct hf_notify *nt, uint64_t now_ms)
 {
-    struct question *q = hf_calloc(1, sizeof *q);
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_VERSIONS), hf_slice_str("")};
+    struct question q = {&nt->tracking, now_ms};
 
     if (!nt->tracking.lane)
         nt->tracking.lane = hf_lane_open(nt->config.dispatcher);
     nt->tracking.is_asking = true;
-    q->nt = nt;
-    q->asked_ms = now_ms;
-    q->words[0] = hf_slice_str(HF_COMMAND_VERSIONS);
-    q->words[1] = hf_slice_str("");
-    q->req.cb = on_answer;
-    q->req.command = hf_command_internal(q->words[0]);
-    q->req.args = (struct hf_args){q->words, 2};
-    hf_lane_submit(nt->tracking.lane, &q->req);
+    hf_lane_call(nt->tracking.lane, NULL,
+                 &(struct hf_call_spec){.words = {words, 2}, .cb = on_answer, .data = &q, .data_size = sizeof q});
 }
 
 static void stop_asking(struct hf_notify *nt)
 {
     if (nt->tracking.lane)
-        hf_lane_close(nt->tracking.lane, release_question);
+        hf_lane_close(nt->tracking.lane, NULL);
     nt->tracking.lane = NULL;
     nt->tracking.is_asking = false;
     nt->tracking.reached_index = 0;

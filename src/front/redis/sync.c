@@ -9,73 +9,62 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "local/client.h"
+#include "value/read.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define WORDS_MAX   5
+#define NUMBERS_MAX 3
 #define NUMBER_SIZE 24
 
 struct hf_net_sync {
-    struct hf_dispatch_req req; /* must be first: a closed lane frees the block */
-    struct hf_slice words[WORDS_MAX];
-    char numbers[3][NUMBER_SIZE];
+    struct hf_slice words[2];
+    struct hf_args args; /* of SYNC, for the audit log */
     struct hf_net_sync *next;
     struct hf_net *net;
     struct hf_net_conn *conn; /* NULL = the client needs nothing more */
     struct hf_lane *lane;
-    bool is_waiting; /* for the reply to req */
+    bool is_waiting; /* for a reply */
     uint64_t id;     /* of the backup; 0 = the file is not ready */
     uint64_t bytes, offset;
 };
 
-static void release(struct hf_dispatch_req *req)
-{
-    hf_reply_free(&req->reply);
-    hf_free(req);
-}
-
 static void free_sync(struct hf_net_sync *s)
 {
     struct hf_net_sync **at = &s->net->syncs;
-    bool is_waiting = s->is_waiting;
 
     while (*at != s)
         at = &(*at)->next;
     *at = s->next;
-    hf_lane_close(s->lane, release);
-    if (!is_waiting)
-        release(&s->req);
+    hf_lane_close(s->lane, NULL);
+    hf_free(s);
 }
 
 /* The rights of the client were checked for SYNC, so the node itself is the user. */
-static void submit(struct hf_net_sync *s, const struct hf_command *command, uint32_t n_words,
-                   void (*cb)(struct hf_dispatch_req *req))
+static void submit(struct hf_net_sync *s, const struct hf_command *command, struct hf_args words, hf_call_cb *cb)
 {
-    hf_reply_free(&s->req.reply);
-    s->req = (struct hf_dispatch_req){.data = s, .cb = cb, .command = command, .args = {s->words, n_words}};
     s->is_waiting = true;
-    hf_lane_submit(s->lane, &s->req);
+    hf_lane_call(s->lane, NULL, &(struct hf_call_spec){.command = command, .words = words, .cb = cb, .data = s});
 }
 
 static void submit_backup(struct hf_net_sync *s, const char *subcommand, const uint64_t *numbers, uint32_t n,
-                          void (*cb)(struct hf_dispatch_req *req))
+                          hf_call_cb *cb)
 {
-    s->words[0] = hf_slice_str("hf.backup");
-    s->words[1] = hf_slice_str(subcommand);
+    struct hf_slice words[2 + NUMBERS_MAX] = {hf_slice_str("hf.backup"), hf_slice_str(subcommand)};
+    struct hf_args args = {words, 2 + n};
+    char texts[NUMBERS_MAX][NUMBER_SIZE];
+
     for (uint32_t i = 0; i < n; i++) {
-        snprintf(s->numbers[i], NUMBER_SIZE, "%" PRIu64, numbers[i]);
-        s->words[2 + i] = hf_slice_str(s->numbers[i]);
+        snprintf(texts[i], NUMBER_SIZE, "%" PRIu64, numbers[i]);
+        words[2 + i] = hf_slice_str(texts[i]);
     }
-    submit(s, hf_command_resolve(&(struct hf_args){s->words, 2 + n}, &(struct hf_reply){.discard = true}), 2 + n, cb);
+    submit(s, hf_command_resolve(&args, &(struct hf_reply){.discard = true}), args, cb);
 }
 
-static void on_ended(struct hf_dispatch_req *req)
+static void on_ended(void *data, struct hf_dispatch_req *req)
 {
-    struct hf_net_sync *s = req->data;
-
-    s->is_waiting = false;
-    free_sync(s);
+    (void)req;
+    free_sync(data);
 }
 
 /* Detaches the connection, and ends the backup as soon as no request is in flight. */
@@ -92,54 +81,39 @@ static void finish(struct hf_net_sync *s)
         free_sync(s);
 }
 
-static void on_chunk(struct hf_dispatch_req *req)
+static void on_chunk(void *data, struct hf_dispatch_req *req)
 {
-    struct hf_net_sync *s = req->data;
+    struct hf_net_sync *s = data;
     struct hf_net_conn *c = s->conn;
-    struct hf_reader in;
-    struct hf_slice bytes;
-    bool is_chunk;
+    struct hf_reader in = hf_reader(hf_dispatch_reply(req));
+    struct hf_slice bytes = hf_take_bulk(&in), error = hf_value_error(hf_dispatch_reply(req));
 
     s->is_waiting = false;
-    hf_dispatch_format_error(req);
-    in = hf_reader(hf_buf_slice(&req->reply.buf));
-    is_chunk = hf_read_u8(&in) == HF_REPLY_BULK;
-    bytes = hf_read_slice(&in);
-    if (c != NULL && is_chunk) {
+    if (c != NULL && !in.failed) {
         hf_net_conn_put_raw(c, bytes);
         s->offset += bytes.len;
         c->client.close_after_reply = s->offset == s->bytes;
     } else if (c != NULL) { /* an error reply would be taken for a part of the file */
         HF_LOG_WARN("net", "client closed: its RDB file cannot be sent", "client=%" PRIu64 " addr=%s error=\"%.*s\"",
-                    c->client.id, c->client.addr, (int)bytes.len, (const char *)bytes.ptr);
+                    c->client.id, c->client.addr, (int)error.len, (const char *)error.ptr);
         c->client.killed = true;
     }
-    if (c == NULL || !is_chunk || s->offset == s->bytes)
+    if (c == NULL || in.failed || s->offset == s->bytes)
         finish(s);
 }
 
-static uint64_t take_number(struct hf_reader *in)
+static void on_ready(void *data, struct hf_dispatch_req *req)
 {
-    (void)hf_read_u8(in);
-    return hf_read_u64(in);
-}
-
-static void on_ready(struct hf_dispatch_req *req)
-{
-    struct hf_net_sync *s = req->data;
+    struct hf_net_sync *s = data;
     struct hf_net_conn *c = s->conn;
-    struct hf_reader in;
+    struct hf_reader in = hf_reader(hf_dispatch_reply(req));
 
     s->is_waiting = false;
-    hf_dispatch_format_error(req);
-    in = hf_reader(hf_buf_slice(&req->reply.buf));
-    if (hf_read_u8(&in) == HF_REPLY_ARRAY) {
-        (void)hf_read_u32(&in);
-        s->id = take_number(&in);
-        s->bytes = take_number(&in);
-    }
+    (void)hf_take_array(&in);
+    s->id = (uint64_t)hf_take_int(&in);
+    s->bytes = (uint64_t)hf_take_int(&in);
     if (c != NULL && hf_login_is_audited(req->command))
-        hf_login_audit(&c->login, req->command, &req->args, hf_buf_slice(&req->reply.buf), req->entry, req->term);
+        hf_login_audit(&c->login, req->command, &req->args, hf_dispatch_reply(req), req->entry, req->term);
     if (c != NULL && s->id != 0) {
         char line[NUMBER_SIZE];
 
@@ -173,7 +147,8 @@ void hf_net_sync_start(struct hf_net_conn *c, struct hf_reply *error)
     c->net->syncs = s;
     s->words[0] = hf_slice_str("sync");
     s->words[1] = hf_slice_str("functions");
-    submit(s, c->net->sync, c->client.wants_only_functions ? 2 : 1, on_ready);
+    s->args = (struct hf_args){s->words, c->client.wants_only_functions ? 2 : 1};
+    submit(s, c->net->sync, s->args, on_ready);
 }
 
 void hf_net_sync_attend(struct hf_net_conn *c)
@@ -194,8 +169,8 @@ void hf_net_sync_leave(struct hf_net_conn *c)
 {
     struct hf_net_sync *s = c->sync;
 
-    if (s->id == 0 && hf_login_is_audited(s->req.command))
-        hf_login_audit(&c->login, s->req.command, &s->req.args, hf_slice(NULL, 0), 0, 0);
+    if (s->id == 0 && hf_login_is_audited(c->net->sync))
+        hf_login_audit(&c->login, c->net->sync, &s->args, hf_slice(NULL, 0), 0, 0);
     finish(s);
 }
 

@@ -1,17 +1,17 @@
 /* duty.c: schedules the rounds of the leader's duties, and runs their commands. A duty has a lane only while it has
  * commands, and its next round waits for them, so all commands of a lane belong to one term. */
+#include "base/assert.h"
 #include "base/mem.h"
 #include "broker/internal.h"
 #include "command/feed.h"
 #include "command/stored_map.h"
 
+/* The data of a command in flight. */
 struct call {
-    struct hf_dispatch_req req; /* first: a closed lane frees the block by it */
     struct hf_duty_state *state;
     struct call *next;
     hf_duty_cb *cb;
     void *data;
-    struct hf_slice words[]; /* followed by their bytes */
 };
 
 struct hf_duty_state {
@@ -122,9 +122,9 @@ static void on_feed(void *data, struct hf_slice records)
 
 /* ---- commands ------------------------------------------------------------------------------------ */
 
-static void on_reply(struct hf_dispatch_req *req)
+static void on_reply(void *data, struct hf_dispatch_req *req)
 {
-    struct call *call = req->data, **at = &call->state->calls, *previous = NULL;
+    struct call *call = data, **at = &call->state->calls, *previous = NULL;
     struct hf_duty_state *s = call->state;
 
     for (; *at != call; at = &previous->next) /* one that is refused may end before earlier ones */
@@ -132,11 +132,8 @@ static void on_reply(struct hf_dispatch_req *req)
     *at = call->next;
     if (s->last_call == call)
         s->last_call = previous;
-    hf_dispatch_format_error(req);
     if (call->cb)
-        call->cb(call->data, req->outcome, hf_buf_slice(&req->reply.buf));
-    hf_reply_free(&req->reply);
-    hf_free(call);
+        call->cb(call->data, req->outcome, hf_dispatch_reply(req));
     if (s->calls == NULL) {
         hf_lane_close(s->lane, NULL);
         s->lane = NULL;
@@ -144,45 +141,25 @@ static void on_reply(struct hf_dispatch_req *req)
     }
 }
 
-static struct call *copy_words(const struct hf_args *words)
-{
-    size_t bytes = sizeof(struct call) + words->n * sizeof *words->at;
-    struct call *call;
-    uint8_t *at;
-
-    for (uint32_t i = 0; i < words->n; i++)
-        bytes += words->at[i].len;
-    call = hf_calloc(1, bytes);
-    at = (uint8_t *)(call->words + words->n);
-    for (uint32_t i = 0; i < words->n; at += words->at[i++].len) {
-        call->words[i] = hf_slice(at, words->at[i].len);
-        if (words->at[i].len != 0)
-            memcpy(at, words->at[i].ptr, words->at[i].len);
-    }
-    call->req.args = (struct hf_args){call->words, words->n};
-    return call;
-}
-
 void hf_duty_call(struct hf_duty *duty, const struct hf_args *words, hf_duty_cb *cb, void *data)
 {
     struct hf_duty_state *s = duty->state;
+    struct hf_call_spec spec = {.command = hf_command_resolve_internal(words),
+                                .words = *words,
+                                .level = HF_READ_EVENTUAL,
+                                .cb = on_reply,
+                                .data = &(struct call){.state = s, .cb = cb, .data = data},
+                                .data_size = sizeof(struct call)};
     struct call *call;
 
     if (s == NULL)
         return;
-    call = copy_words(words);
-    call->state = s;
-    call->cb = cb;
-    call->data = data;
-    call->req.data = call;
-    call->req.cb = on_reply;
-    call->req.command = hf_command_resolve_internal(words);
-    call->req.level = HF_READ_EVENTUAL;
-    *(s->last_call ? &s->last_call->next : &s->calls) = call;
-    s->last_call = call;
+    HF_ASSERT(spec.command != NULL);
     if (s->lane == NULL)
         s->lane = hf_lane_open_as_leader(s->broker->parts.dispatcher, s->round_term);
-    hf_lane_submit(s->lane, &call->req);
+    call = hf_lane_call(s->lane, NULL, &spec);
+    *(s->last_call ? &s->last_call->next : &s->calls) = call;
+    s->last_call = call;
 }
 
 /* ---- life ---------------------------------------------------------------------------------------- */

@@ -127,7 +127,7 @@ void hf_operation_fail(struct hf_operation *op, const char *text);
 typedef void hf_operate_cb(void *data, const struct hf_dispatch_req *req, struct hf_slice error);
 /* Submits a copy of a valid command to the operator's lane. cb is not called once the operator is closed. A change of
  * the common state runs in shard 0; req->entry is then an index of this node's shard that includes it. */
-void hf_operate_submit(struct hf_operator *o, const struct hf_slice *words, uint32_t n, hf_operate_cb *cb, void *data);
+void hf_operate_submit(struct hf_operator *o, struct hf_slice *words, uint32_t n, hf_operate_cb *cb, void *data);
 
 /* defaults.c */
 void hf_operate_defaults_record(struct hf_operator *o); /* on the leader, periodically */

@@ -100,8 +100,8 @@ int hf_operate_point_index(const struct hf_operator *o, uint64_t id, uint64_t *i
 static void submit(struct hf_operator *o, const char *name, hf_operate_cb *cb)
 {
     char id[24], n_shards[24];
-    const struct hf_slice words[] = {hf_slice_str(name), hf_slice(id, hf_format_int64(id, (int64_t)o->making.id)),
-                                     hf_slice(n_shards, hf_format_int64(n_shards, o->making.n_shards))};
+    struct hf_slice words[] = {hf_slice_str(name), hf_slice(id, hf_format_int64(id, (int64_t)o->making.id)),
+                               hf_slice(n_shards, hf_format_int64(n_shards, o->making.n_shards))};
 
     hf_operate_submit(o, words, 3, cb, o);
 }

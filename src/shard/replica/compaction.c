@@ -17,6 +17,7 @@
 #include "base/worker.h"
 #include "command/hidden.h"
 #include "command/operation.h"
+#include "value/read.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -59,8 +60,7 @@ struct hf_compaction {
 };
 
 struct sync {
-    struct hf_dispatch_req req; /* first: see hf_lane_close */
-    struct hf_slice words[2];
+    struct hf_compaction *c;
 };
 
 static void go_to(struct hf_compaction *c, enum step step)
@@ -87,48 +87,39 @@ static void end(struct hf_compaction *c, const char *why)
 
 static void send_sync(struct hf_compaction *c);
 
-static void on_synced(struct hf_dispatch_req *req)
+static void on_synced(void *data, struct hf_dispatch_req *req)
 {
-    struct hf_compaction *c = req->data;
-    struct hf_reader in;
+    const struct sync *s = data;
+    struct hf_compaction *c = s->c;
 
-    hf_dispatch_format_error(req);
-    in = hf_reader(hf_buf_slice(&req->reply.buf));
-    if (c->sync && &c->sync->req == req) {
-        c->sync = NULL;
-        if (hf_read_u8(&in) != HF_REPLY_ERROR) {
-            c->sync_index = req->index;
-            c->n_syncs_failed = 0;
-        } else if (++c->n_syncs_failed < SYNC_TRIES) {
-            send_sync(c);
-        } else {
-            struct hf_slice text = hf_read_slice(&in);
-            char why[400];
+    if (c->sync != s)
+        return;
+    c->sync = NULL;
+    if (hf_reply_first_tag(hf_dispatch_reply(req)) != HF_REPLY_ERROR) {
+        c->sync_index = req->index;
+        c->n_syncs_failed = 0;
+    } else if (++c->n_syncs_failed < SYNC_TRIES) {
+        send_sync(c);
+    } else {
+        struct hf_slice text = hf_value_error(hf_dispatch_reply(req));
+        char why[400];
 
-            snprintf(why, sizeof why, "compaction needs a cluster that accepts writes: %.*s", (int)text.len,
-                     (const char *)text.ptr);
-            end(c, why);
-        }
+        snprintf(why, sizeof why, "compaction needs a cluster that accepts writes: %.*s", (int)text.len,
+                 (const char *)text.ptr);
+        end(c, why);
     }
-    hf_reply_free(&req->reply);
-    hf_free(req);
 }
 
 /* Raising the feature level to 1 changes nothing, and every release accepts it, also on a full disk. */
 static void send_sync(struct hf_compaction *c)
 {
-    struct sync *s = hf_calloc(1, sizeof *s);
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_LEVEL), hf_slice_str("1")};
+    struct sync s = {c};
 
-    s->words[0] = hf_slice_str(HF_COMMAND_LEVEL);
-    s->words[1] = hf_slice_str("1");
-    s->req.data = c;
-    s->req.cb = on_synced;
-    s->req.command = hf_command_internal(s->words[0]);
-    s->req.args = (struct hf_args){s->words, 2};
-    c->sync = s;
     if (!c->lane)
         c->lane = hf_lane_open(c->parts.dispatcher);
-    hf_lane_submit(c->lane, &s->req);
+    c->sync = hf_lane_call(
+        c->lane, NULL, &(struct hf_call_spec){.words = {words, 2}, .cb = on_synced, .data = &s, .data_size = sizeof s});
 }
 
 static bool is_synced(const struct hf_compaction *c)

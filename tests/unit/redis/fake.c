@@ -350,12 +350,20 @@ static void remove_pending(struct fake *f, unsigned i)
     f->n_pending--;
 }
 
+static void free_request(struct hf_dispatch_req *req)
+{
+    hf_reply_free(&req->reply);
+    hf_free(req);
+}
+
 /* The oldest one counts as in flight and is released at the end, the others are dropped at once. */
 void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req *req))
 {
     struct fake *f = lane->fake;
     bool is_first = true;
 
+    if (release == NULL)
+        release = free_request;
     for (unsigned i = 0; i < f->n_pending;) {
         struct hf_dispatch_req *req = f->pending[i].req;
 
