@@ -4,8 +4,8 @@ from defects import defect
 HEARTBEAT = "src/shard/broker/heartbeat.c"
 
 defect("sessions-start-before-the-election", "R92", "a new leader expels the members that it has not heard yet",
-       (HEARTBEAT, "    s->timeout_ms = (uint64_t)read_int(in);\n",
-        "    s->timeout_ms = (uint64_t)read_int(in);\n"
+       (HEARTBEAT, "    s->timeout_ms = (uint64_t)hf_take_int(in);\n",
+        "    s->timeout_ms = (uint64_t)hf_take_int(in);\n"
         "    if ($sessions-start-before-the-election && h->checked_ms <= ROUND_MS + STALL_MS)\n"
         "        s->timeout_ms = 0;\n"),
        case="schedules test_a_new_leader_starts_all_sessions_anew")

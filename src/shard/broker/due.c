@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "broker/internal.h"
+#include "value/read.h"
 
 #define RETRY_MS     500u
 #define NUMBER_BYTES 21u
@@ -35,23 +36,19 @@ static void on_command(void *data, enum hf_outcome outcome, struct hf_slice repl
         hf_duty_done(&due->duty, due->again_ms);
 }
 
-static uint32_t read_array(struct hf_reader *in)
-{
-    in->failed |= hf_read_u8(in) != HF_REPLY_ARRAY;
-    return hf_read_u32(in);
-}
-
 static void call_next(struct hf_due *due, struct hf_reader *in)
 {
-    struct hf_args words = {.n = read_array(in)};
+    struct hf_args words = {.n = hf_take_array(in)};
     char *numbers = hf_calloc(words.n + 1, NUMBER_BYTES);
 
     words.at = hf_calloc(words.n + 1, sizeof *words.at);
     for (uint32_t i = 0; i < words.n; i++) {
         char *text = numbers + (size_t)i * NUMBER_BYTES;
 
-        words.at[i] = hf_read_u8(in) == HF_REPLY_INT ? hf_slice(text, hf_format_int64(text, (int64_t)hf_read_u64(in)))
-                                                     : hf_read_slice(in);
+        if (hf_reply_first_tag(hf_slice(in->p, hf_reader_left(in))) == HF_REPLY_INT)
+            words.at[i] = hf_slice(text, hf_format_int64(text, hf_take_int(in)));
+        else
+            words.at[i] = hf_take_bulk(in);
     }
     in->failed |= words.n == 0 || hf_command_resolve_internal(&words) == NULL;
     if (!in->failed) {
@@ -69,15 +66,14 @@ static void on_list(void *data, enum hf_outcome outcome, struct hf_slice reply)
     struct hf_slice cursor;
     int64_t again_ms;
 
-    in.failed = read_array(&in) != 3 || hf_read_u8(&in) != HF_REPLY_INT;
-    again_ms = (int64_t)hf_read_u64(&in);
-    in.failed |= hf_read_u8(&in) != HF_REPLY_BULK;
-    cursor = hf_read_slice(&in);
+    hf_take_tuple(&in, 3);
+    again_ms = hf_take_int(&in);
+    cursor = hf_take_bulk(&in);
     choose_settle_time(due, due->cursor.len != 0 || cursor.len != 0);
     due->cursor.len = 0;
     hf_buf_put(&due->cursor, cursor.ptr, cursor.len);
     due->again_ms = again_ms < 0 ? HF_DUTY_IDLE : (uint64_t)again_ms;
-    for (uint32_t n = read_array(&in); n > 0 && !in.failed; n--)
+    for (uint32_t n = hf_take_array(&in); n > 0 && !in.failed; n--)
         call_next(due, &in);
     if (in.failed) {
         if (outcome == HF_OUTCOME_REPLIED)

@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "group/group.h"
 #include "map/map.h"
+#include "value/read.h"
 
 #define ROUND_MS     250u /* while there are sessions */
 #define SETTLE_MS    50u
@@ -112,29 +113,11 @@ static void forget_all(struct hf_heartbeats *h)
 
 /* ---- the reply of _group-sessions ---------------------------------------------------------------- */
 
-static uint32_t read_array(struct hf_reader *in)
-{
-    in->failed |= hf_read_u8(in) != HF_REPLY_ARRAY;
-    return hf_read_u32(in);
-}
-
-static int64_t read_int(struct hf_reader *in)
-{
-    in->failed |= hf_read_u8(in) != HF_REPLY_INT;
-    return (int64_t)hf_read_u64(in);
-}
-
-static struct hf_slice read_bulk(struct hf_reader *in)
-{
-    in->failed |= hf_read_u8(in) != HF_REPLY_BULK;
-    return hf_read_slice(in);
-}
-
 static void update_session(struct hf_heartbeats *h, struct watched *g, struct hf_reader *in)
 {
-    struct hf_slice id = read_bulk(in);
+    struct hf_slice id = hf_take_bulk(in);
     struct session *s = find_session(h, g, id);
-    int64_t stamp = read_int(in);
+    int64_t stamp = hf_take_int(in);
 
     if (!s) {
         s = hf_calloc(1, sizeof *s + id.len);
@@ -148,13 +131,13 @@ static void update_session(struct hf_heartbeats *h, struct watched *g, struct hf
     if (s->stamp != stamp)
         s->heard_ms = now_ms(h);
     s->stamp = stamp;
-    s->timeout_ms = (uint64_t)read_int(in);
+    s->timeout_ms = (uint64_t)hf_take_int(in);
     s->is_listed = true;
 }
 
 static void update_group(struct hf_heartbeats *h, struct hf_reader *in)
 {
-    struct hf_slice name = read_bulk(in);
+    struct hf_slice name = hf_take_bulk(in);
     struct watched *g = find_group(h, name);
 
     if (!g) {
@@ -163,9 +146,9 @@ static void update_group(struct hf_heartbeats *h, struct hf_reader *in)
         memcpy(g->name, name.ptr, name.len);
         hf_table_add(&h->groups, &g->link, hf_hash64(name.ptr, name.len, h->seed));
     }
-    g->generation = read_int(in);
+    g->generation = hf_take_int(in);
     g->due_ms = 0;
-    for (uint32_t n = read_array(in); n > 0 && read_array(in) == 3; n--)
+    for (uint32_t n = hf_take_array(in); n > 0 && hf_take_array(in) == 3; n--)
         update_session(h, g, in);
     drop_unlisted(h, g);
 }
@@ -242,15 +225,15 @@ static void on_sessions(void *data, enum hf_outcome outcome, struct hf_slice rep
     struct hf_reader in = hf_reader(reply);
     bool has_more;
 
-    if (outcome != HF_OUTCOME_REPLIED || h->round_term != h->term || read_array(&in) != 3) {
+    if (outcome != HF_OUTCOME_REPLIED || h->round_term != h->term || hf_take_array(&in) != 3) {
         hf_duty_done(&h->duty, ROUND_MS);
         return;
     }
     h->checked_ms = now_ms(h);
     h->stalled_ms = h->env->boot_ms(h->env) - h->checked_ms;
-    h->since = read_int(&in);
-    has_more = read_int(&in) != 0;
-    for (uint32_t n = read_array(&in); n > 0 && read_array(&in) == 3; n--)
+    h->since = hf_take_int(&in);
+    has_more = hf_take_int(&in) != 0;
+    for (uint32_t n = hf_take_array(&in); n > 0 && hf_take_array(&in) == 3; n--)
         update_group(h, &in);
     for (struct watched *g = hf_table_first(&h->groups), *next; g && !has_more; g = next) {
         next = hf_table_next(&h->groups, &g->link);
@@ -288,8 +271,8 @@ static bool on_heartbeat(struct hf_command_hook *hook, struct hf_dispatch_req *r
     int64_t error;
 
     if (hook == &h->examine_hook)
-        (void)read_array(&in);
-    error = read_int(&in);
+        (void)hf_take_array(&in);
+    error = hf_take_int(&in);
     if (s && !in.failed && (error == HF_KAFKA_NONE || error == HF_KAFKA_REBALANCE_IN_PROGRESS))
         s->heard_ms = now_ms(h);
     return false;

@@ -9,7 +9,7 @@
 #include "base/util.h"
 #include "batch/batch.h"
 #include "compactor/keys.h"
-#include "value/reply.h"
+#include "value/read.h"
 
 #include <stdlib.h>
 
@@ -263,29 +263,21 @@ struct hf_args pass_command(struct pass *p)
     return step;
 }
 
-static int64_t read_int(struct hf_reader *in)
-{
-    in->failed |= hf_read_u8(in) != HF_REPLY_INT;
-    return (int64_t)hf_read_u64(in);
-}
-
 /* The copy is aligned. */
-static void read_bulk(struct hf_reader *in, struct hf_buf *to)
+static void copy_bulk(struct hf_reader *in, struct hf_buf *to)
 {
-    struct hf_slice bytes;
+    struct hf_slice bytes = hf_take_bulk(in);
 
-    in->failed |= hf_read_u8(in) != HF_REPLY_BULK;
-    bytes = hf_read_slice(in);
     to->len = 0;
     hf_buf_put(to, bytes.ptr, bytes.len);
 }
 
 static uint32_t take_blocks(struct pass *p, struct hf_reader *in)
 {
-    in->failed = hf_read_u8(in) != HF_REPLY_ARRAY || hf_read_u32(in) != 3;
-    p->flags = (unsigned)read_int(in);
-    read_bulk(in, &p->listed);
-    read_bulk(in, &p->aborted);
+    hf_take_tuple(in, 3);
+    p->flags = (unsigned)hf_take_int(in);
+    copy_bulk(in, &p->listed);
+    copy_bulk(in, &p->aborted);
     if (in->failed) {
         p->result.outcome = PASS_REFUSED;
         return 0;
@@ -306,7 +298,7 @@ uint32_t pass_take_reply(struct pass *p, struct hf_slice reply, const struct hf_
 
     if (p->phase != ENDING && !p->has_step) {
         n = take_blocks(p, &in);
-    } else if (read_int(&in) != 1 || in.failed) {
+    } else if (hf_take_int(&in) != 1) {
         p->result.outcome = PASS_REFUSED;
     } else if (p->has_step) {
         p->has_step = false;
