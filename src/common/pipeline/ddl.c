@@ -1,11 +1,6 @@
 /* ddl.c: a tokenizer that agrees with SQLite's on spaces, comments, words and quotes. */
 #include "pipeline/ddl.h"
 
-static bool has_prefix(struct hf_slice text, const char *prefix)
-{
-    return text.len >= strlen(prefix) && memcmp(text.ptr, prefix, strlen(prefix)) == 0;
-}
-
 static struct hf_slice take(struct hf_slice *text, size_t n)
 {
     struct hf_slice taken = hf_slice(text->ptr, n);
@@ -26,11 +21,11 @@ static void skip_spaces(struct hf_slice *text)
     while (text->len != 0) {
         if (text->ptr[0] <= ' ')
             (void)take(text, 1);
-        else if (has_prefix(*text, "\xef\xbb\xbf"))
+        else if (hf_has_prefix_str(*text, "\xef\xbb\xbf"))
             (void)take(text, 3);
-        else if (has_prefix(*text, "--"))
+        else if (hf_has_prefix_str(*text, "--"))
             skip_comment(text, "\n");
-        else if (has_prefix(*text, "/*"))
+        else if (hf_has_prefix_str(*text, "/*"))
             skip_comment(text, "*/");
         else
             return;
@@ -122,7 +117,7 @@ struct hf_slice hf_ddl_skip(struct hf_slice sql)
 {
     while (skip_word(&sql, ";"))
         continue;
-    while (sql.len != 0 && !has_prefix(hf_ddl_token(&sql), ";"))
+    while (sql.len != 0 && !hf_has_prefix_str(hf_ddl_token(&sql), ";"))
         continue;
     return sql;
 }

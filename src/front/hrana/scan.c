@@ -118,7 +118,7 @@ bool hf_scan_open(struct hf_slice text, struct hf_slice *value, size_t *offset)
     const uint8_t *start;
     bool is_valid;
 
-    if (text.len >= 3 && memcmp(text.ptr, "\xef\xbb\xbf", 3) == 0)
+    if (hf_has_prefix_str(text, "\xef\xbb\xbf"))
         r.p += 3;
     skip_space(&r);
     start = r.p;

@@ -114,16 +114,11 @@ static int16_t error_for(const struct hf_kafka_api *api, enum hf_outcome outcome
     return api->errors.not_done;
 }
 
-static bool starts_with(struct hf_slice text, const char *prefix)
-{
-    return text.len >= strlen(prefix) && memcmp(text.ptr, prefix, strlen(prefix)) == 0;
-}
-
 /* With several shards, a command can fail for the moment without any effect: after a recovery, while the common log is
  * full, or because the first split has begun since the call chose its groups. */
 static bool is_transient(struct hf_slice message)
 {
-    return starts_with(message, "TRYAGAIN ") || starts_with(message, "CROSSSLOT ");
+    return hf_has_prefix_str(message, "TRYAGAIN ") || hf_has_prefix_str(message, "CROSSSLOT ");
 }
 
 /* Another shard's lack of a leader is no reason to leave this node. */

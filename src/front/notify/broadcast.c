@@ -25,11 +25,6 @@ struct hf_slice hf_notify_prefix_name(const struct hf_notify_prefix *p)
     return hf_slice(p->name, p->len);
 }
 
-static bool begins_with(struct hf_slice s, const struct hf_notify_prefix *p)
-{
-    return s.len >= p->len && memcmp(s.ptr, p->name, p->len) == 0;
-}
-
 /* The number of prefixes that do not sort after this name. */
 static uint32_t count_up_to(const struct hf_notify_broadcast *b, struct hf_slice name)
 {
@@ -51,7 +46,7 @@ static void link_all(struct hf_notify_broadcast *b)
     struct hf_notify_prefix *before = NULL;
 
     for (uint32_t i = 0; i < b->n; i++) {
-        while (before && !begins_with(hf_notify_prefix_name(b->at[i]), before))
+        while (before && !hf_has_prefix(hf_notify_prefix_name(b->at[i]), hf_notify_prefix_name(before)))
             before = before->outer;
         b->at[i]->outer = before;
         before = b->at[i];
@@ -142,7 +137,7 @@ void hf_notify_broadcast_leave(struct hf_notify_broadcast *b, struct hf_notify_t
 bool hf_notify_broadcast_reaches(const struct hf_notify_tracker *t, struct hf_slice key)
 {
     for (uint32_t i = 0; i < t->n_prefixes; i++)
-        if (begins_with(key, t->prefixes[i]))
+        if (hf_has_prefix(key, hf_notify_prefix_name(t->prefixes[i])))
             return true;
     return false;
 }
@@ -155,7 +150,7 @@ void hf_notify_broadcast_note(struct hf_notify_broadcast *b, struct hf_slice key
     for (; p; p = p->outer) {
         size_t at = p->changes.len, before = p->last_change;
 
-        if (!begins_with(key, p))
+        if (!hf_has_prefix(key, hf_notify_prefix_name(p)))
             continue;
         if (at == 0) {
             p->next_changed = b->changed;

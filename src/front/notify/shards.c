@@ -13,17 +13,12 @@
 #define ERR_CLUSTER_PORT(what)                                                                                         \
     "ERR in a cluster with several shards, " what " is available only on the port of cluster-listen"
 
-static bool begins_with(struct hf_slice name, const char *start)
-{
-    return name.len >= strlen(start) && memcmp(name.ptr, start, strlen(start)) == 0;
-}
-
 /* A pattern counts if it is evidently meant for such channels, like "__key*__:*". */
 static bool is_for_keyspace(struct hf_slice name, bool is_pattern)
 {
-    return begins_with(name, "__keyspace@") || begins_with(name, "__keyevent@") ||
-           (is_pattern && (begins_with(name, "__keyspace") || begins_with(name, "__keyevent") ||
-                           begins_with(name, "__key*") || begins_with(name, "__key?")));
+    return hf_has_prefix_str(name, "__keyspace@") || hf_has_prefix_str(name, "__keyevent@") ||
+           (is_pattern && (hf_has_prefix_str(name, "__keyspace") || hf_has_prefix_str(name, "__keyevent") ||
+                           hf_has_prefix_str(name, "__key*") || hf_has_prefix_str(name, "__key?")));
 }
 
 const char *hf_notify_refusal(const struct hf_notify_conn *c, const struct hf_command *command,

@@ -152,11 +152,6 @@ static inline bool acl_is_wildcard(const struct hf_acl_entry *e)
 {
     return e->pattern == HF_ACL_LITERAL && e->name.len == 1 && e->name.ptr[0] == '*';
 }
-static inline bool acl_begins_with(struct hf_slice text, struct hf_slice prefix)
-{
-    return text.len >= prefix.len && hf_slice_eq(hf_slice(text.ptr, prefix.len), prefix);
-}
-
 /* kafka_check.c. As hf_acl_check_key, by the user's Kafka ACLs. key NULL: for some key. */
 bool acl_kafka_allows(const struct hf_acl_user *u, const struct hf_command *command, const struct hf_slice *key,
                       unsigned access);

@@ -61,7 +61,7 @@ static bool has(const struct hf_acl_user *u, enum hf_acl_resource resource, enum
     unsigned bits = bits_that_allow(operation);
 
     if (key != NULL && resource != HF_ACL_CLUSTER) {
-        if (!acl_begins_with(*key, prefix))
+        if (!hf_has_prefix(*key, prefix))
             return false;
         filter.name = hf_slice(key->ptr + prefix.len, key->len - prefix.len);
     }

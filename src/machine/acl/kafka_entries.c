@@ -44,7 +44,7 @@ bool hf_acl_entry_matches(const struct hf_acl_entry *f, const struct hf_acl_entr
     if (f->name.ptr == NULL || hf_slice_eq(f->name, e->name))
         return true;
     return f->pattern == HF_ACL_MATCH &&
-           (e->pattern == HF_ACL_PREFIXED ? acl_begins_with(f->name, e->name) : acl_is_wildcard(e));
+           (e->pattern == HF_ACL_PREFIXED ? hf_has_prefix(f->name, e->name) : acl_is_wildcard(e));
 }
 
 /* ---- the grants of a user ------------------------------------------------------------------------ */
@@ -151,7 +151,7 @@ static void add_patterns(struct grants *all, struct acl_selector *s, enum hf_acl
 
     for (uint32_t i = 0; i < patterns->n; i++) {
         struct acl_text *t = &patterns->at[i];
-        bool is_own = t->len > prefix.len && acl_begins_with(acl_slice(t), prefix), is_wide = acl_covers(t, prefix);
+        bool is_own = t->len > prefix.len && hf_has_prefix(acl_slice(t), prefix), is_wide = acl_covers(t, prefix);
         struct grant g;
 
         if (!is_own && !is_wide && !acl_matches_some(t, acl_resources[resource].prefix))

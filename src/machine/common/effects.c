@@ -18,11 +18,6 @@
 #define NONE        hf_slice("", 0)
 #define TIME_MS_MAX (INT64_C(1) << 60)
 
-static bool has_prefix(struct hf_slice name, const char *prefix)
-{
-    return name.len >= strlen(prefix) && memcmp(name.ptr, prefix, strlen(prefix)) == 0;
-}
-
 static void put_text(struct hf_buf *out, struct hf_slice text)
 {
     hf_buf_put(out, text.ptr, text.len);
@@ -32,13 +27,13 @@ static void put_text(struct hf_buf *out, struct hf_slice text)
 
 static bool is_about_rights(struct hf_slice name)
 {
-    return has_prefix(name, HF_SETTING_SHARD_PREFIX) || has_prefix(name, "passwords.") ||
+    return hf_has_prefix_str(name, HF_SETTING_SHARD_PREFIX) || hf_has_prefix_str(name, "passwords.") ||
            hf_slice_is(name, HF_SETTING_PAUSE);
 }
 
 bool hf_common_is_setting(struct hf_slice name)
 {
-    return (is_about_rights(name) || has_prefix(name, "config.") || has_prefix(name, "startup.")) &&
+    return (is_about_rights(name) || hf_has_prefix_str(name, "config.") || hf_has_prefix_str(name, "startup.")) &&
            !hf_slice_is(name, HF_SETTING_OWN_SHARD) && !hf_slice_is(name, "shard.split");
 }
 
@@ -127,8 +122,8 @@ static bool write_setting(struct hf_apply_ctx *cx, struct hf_slice name, struct 
 
 static bool is_common_script(struct hf_slice name, struct hf_slice text)
 {
-    return text.len != 0 &&
-           (has_prefix(name, "f") || has_prefix(name, "l") || (has_prefix(name, "s") && text.ptr[0] != 0));
+    return text.len != 0 && (hf_has_prefix_str(name, "f") || hf_has_prefix_str(name, "l") ||
+                             (hf_has_prefix_str(name, "s") && text.ptr[0] != 0));
 }
 
 enum common_kind common_kind_of_script(struct hf_slice name, struct hf_slice before, struct hf_slice after)

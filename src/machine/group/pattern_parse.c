@@ -29,7 +29,7 @@ static void fail(struct parser *p, const char *error)
 
 static bool sees(const struct parser *p, const char *text)
 {
-    return p->rest.len >= strlen(text) && memcmp(p->rest.ptr, text, strlen(text)) == 0;
+    return hf_has_prefix_str(p->rest, text);
 }
 
 static void skip(struct parser *p, size_t n)

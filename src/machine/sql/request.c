@@ -58,7 +58,7 @@ bool hf_sql_find_database(const struct hf_command *row, const struct hf_args *ar
 
 static bool begins_with(const uint8_t *p, const uint8_t *end, const char *text)
 {
-    return (size_t)(end - p) >= strlen(text) && memcmp(p, text, strlen(text)) == 0;
+    return hf_has_prefix_str(hf_slice(p, (size_t)(end - p)), text);
 }
 
 static const uint8_t *skip_past(const uint8_t *p, const uint8_t *end, const char *text)

@@ -48,7 +48,7 @@ static bool find_named(const struct stream *st, uint64_t place, struct hf_slice 
     bound.name = hf_buf_slice(&prefix);
     *rank = hf_store_items_before(st->store, st->key, &bound);
     is_found = hf_store_item_at(st->store, st->key, *rank, &item) && item.position == place &&
-               item.name.len >= prefix.len && memcmp(item.name.ptr, prefix.data, prefix.len) == 0;
+               hf_has_prefix(item.name, hf_buf_slice(&prefix));
     if (is_found)
         *data = hf_slice(item.name.ptr + prefix.len, item.name.len - prefix.len);
     hf_buf_free(&prefix);

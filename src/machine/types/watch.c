@@ -32,8 +32,7 @@ static bool visit_key(void *data, struct hf_slice key, const struct hf_row *row)
 
     if (hf_read_is_due(l->cx, row->expires_at_ms) || hf_read_is_too_long(l->cx, l->out, l->start))
         return false;
-    if (key.len >= l->prefix.len && memcmp(key.ptr, l->prefix.ptr, l->prefix.len) == 0 &&
-        (!l->is_sharded || hf_slots_have(&l->slots, hf_key_slot(key))))
+    if (hf_has_prefix(key, l->prefix) && (!l->is_sharded || hf_slots_have(&l->slots, hf_key_slot(key))))
         put_key(l, key, row);
     return true;
 }

@@ -12,11 +12,6 @@
 
 #define SETTING_PREFIX "config."
 
-static bool has_prefix(struct hf_slice text, const char *prefix)
-{
-    return text.len >= strlen(prefix) && memcmp(text.ptr, prefix, strlen(prefix)) == 0;
-}
-
 /* Asks whether an object exists, and decides as import_decide. The reply is nil, empty or 0 if it does not. */
 static bool is_wanted(struct import *im, enum import_count kind, struct hf_slice name, const struct hf_slice *words,
                       size_t n)
@@ -164,10 +159,10 @@ static void take_setting(void *data, struct hf_slice stored, struct hf_slice val
     struct settings *s = data;
     struct hf_slice name;
 
-    if (!has_prefix(stored, SETTING_PREFIX))
+    if (!hf_has_prefix_str(stored, SETTING_PREFIX))
         return;
     name = hf_slice(stored.ptr + strlen(SETTING_PREFIX), stored.len - strlen(SETTING_PREFIX));
-    if (has_prefix(name, "archive"))
+    if (hf_has_prefix_str(name, "archive"))
         import_leave_out(s->im, IMPORT_SETTINGS, name, "an import never changes the cluster's archive");
     else if (hf_slice_is(name, "cluster-requirepass"))
         import_leave_out(s->im, IMPORT_SETTINGS, name, "an import never changes the cluster's password");
@@ -274,7 +269,7 @@ static void count_user(void *data, struct hf_slice name, struct hf_slice rules)
 static void count_setting(void *data, struct hf_slice name, struct hf_slice value)
 {
     (void)value;
-    *(uint64_t *)data += has_prefix(name, SETTING_PREFIX) && !has_prefix(name, SETTING_PREFIX "archive");
+    *(uint64_t *)data += hf_has_prefix_str(name, SETTING_PREFIX) && !hf_has_prefix_str(name, SETTING_PREFIX "archive");
 }
 
 static bool count_script(void *data, struct hf_slice sha, struct hf_slice source)

@@ -59,7 +59,7 @@ static bool take_command(const struct dump *d, struct hf_slice line)
     static const char *const ignored[] = {".dbconfig ", ".bail ", ".echo ", ".header", ".mode ", ".timer "};
 
     for (size_t i = 0; i < sizeof ignored / sizeof ignored[0]; i++)
-        if (line.len >= strlen(ignored[i]) && memcmp(line.ptr, ignored[i], strlen(ignored[i])) == 0)
+        if (hf_has_prefix_str(line, ignored[i]))
             return true;
     return fail(d, d->line, "a dump may not contain commands of the sqlite3 shell");
 }
@@ -92,7 +92,7 @@ static bool take_lines(struct dump *d, struct hf_tool_progress *progress)
 {
     struct hf_slice text = d->in->bytes;
     const uint8_t *end = text.len != 0 ? memchr(text.ptr, '\n', text.len) : NULL;
-    size_t released = 0, at = text.len >= 3 && memcmp(text.ptr, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    size_t released = 0, at = hf_has_prefix_str(text, "\xef\xbb\xbf") ? 3 : 0;
     const char *error;
 
     d->line_end = end ? '\n' : '\r';

@@ -13,11 +13,6 @@
 
 #define END_MARK_BYTES 40u /* of a diskless transfer; `redis-cli --rdb -` cannot remove it from its output */
 
-static bool begins_with(struct hf_slice bytes, const char *text)
-{
-    return bytes.len >= strlen(text) && memcmp(bytes.ptr, text, strlen(text)) == 0;
-}
-
 static const char *file_name(const char *path)
 {
     const char *slash = strrchr(path, '/');
@@ -102,13 +97,13 @@ static bool add_file(struct import_files *f, const char *name, struct hf_slice b
     f->at = hf_realloc(f->at, (f->n + 1) * sizeof *f->at);
     file = &f->at[f->n++];
     *file = (struct import_file){.bytes = bytes};
-    if (begins_with(bytes, "REDIS") || begins_with(bytes, "VALKEY")) {
+    if (hf_has_prefix_str(bytes, "REDIS") || hf_has_prefix_str(bytes, "VALKEY")) {
         if (f->n != 1)
             return hf_tool_fail(false, "%s contains RDB data, but is not the base file; nothing was imported", name);
         if (!import_check_rdb(name, bytes, &file->start, &f->n_keys, &f->checksum))
             return false;
         f->rdb = hf_slice(bytes.ptr, file->start);
-    } else if (bytes.len != 0 && !begins_with(bytes, "*") && !begins_with(bytes, "#")) {
+    } else if (bytes.len != 0 && !hf_has_prefix_str(bytes, "*") && !hf_has_prefix_str(bytes, "#")) {
         return refuse_format(name, bytes);
     }
     file->end = file->start;

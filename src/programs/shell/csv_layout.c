@@ -405,7 +405,7 @@ bool csv_open(struct csv_file *f, struct hf_slice text)
         text.len--;
     f->reader.text = text;
     f->reader.has_quotes = !f->options.lacks_quotes;
-    f->data_at = text.len >= 3 && memcmp(text.ptr, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    f->data_at = hf_has_prefix_str(text, "\xef\xbb\xbf") ? 3 : 0;
     f->data_line = 1;
     separator = take_separator_line(f);
     separator = f->options.separator ? f->options.separator : separator;

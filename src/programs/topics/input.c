@@ -14,19 +14,14 @@
 
 /* ---- splitting ----------------------------------------------------------------------------------- */
 
-static bool starts_with(struct hf_slice text, const char *start)
-{
-    return text.len >= strlen(start) && memcmp(text.ptr, start, strlen(start)) == 0;
-}
-
 /* Files from Windows have a carriage return before each line feed, and may begin with a byte order mark. */
 static enum topics_input_result trim_line(const struct topics_input *in, struct hf_slice *line)
 {
-    if (in->number == 1 && (starts_with(*line, "\xff\xfe") || starts_with(*line, "\xfe\xff"))) {
+    if (in->number == 1 && (hf_has_prefix_str(*line, "\xff\xfe") || hf_has_prefix_str(*line, "\xfe\xff"))) {
         hf_tool_error("the input is in UTF-16; convert it to UTF-8, or use -z or --whole for binary records");
         return TOPICS_UNREADABLE;
     }
-    if (in->number == 1 && starts_with(*line, "\xef\xbb\xbf"))
+    if (in->number == 1 && hf_has_prefix_str(*line, "\xef\xbb\xbf"))
         *line = hf_slice(line->ptr + 3, line->len - 3);
     if (line->len != 0 && line->ptr[line->len - 1] == '\r')
         line->len--;

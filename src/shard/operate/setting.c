@@ -377,7 +377,7 @@ static bool cut_prefix(struct hf_slice *name, const char *prefix)
 {
     size_t n = strlen(prefix);
 
-    if (name->len <= n || memcmp(name->ptr, prefix, n) != 0)
+    if (name->len <= n || !hf_has_prefix_str(*name, prefix))
         return false;
     *name = hf_slice(name->ptr + n, name->len - n);
     return true;

@@ -12,9 +12,9 @@
 
 /* ---- first words ------------------------------------------------------------------------------------- */
 
-static bool starts_with(const struct hf_reader *r, const char *two)
+static bool starts_with(const struct hf_reader *r, const char *text)
 {
-    return hf_reader_left(r) >= 2 && memcmp(r->p, two, 2) == 0;
+    return hf_has_prefix_str(hf_slice(r->p, hf_reader_left(r)), text);
 }
 
 /* Skips spaces, comments and byte order marks, as SQLite's tokenizer does. */
@@ -31,7 +31,7 @@ static void skip_blanks(struct hf_reader *r)
         } else if (starts_with(r, "/*")) {
             end = memmem(r->p + 2, hf_reader_left(r) - 2, "*/", 2);
             r->p = end != NULL ? end + 2 : r->end;
-        } else if (starts_with(r, "\xef\xbb") && hf_reader_left(r) >= 3 && r->p[2] == 0xbf) {
+        } else if (starts_with(r, "\xef\xbb\xbf")) {
             r->p += 3;
         } else {
             return;
