@@ -1,6 +1,8 @@
 /* names.c: the names of objects, and what needs nothing else: listing, removal and the probe. */
 #include "archive/internal.h"
 
+#include "base/util.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -17,10 +19,7 @@ static const size_t n_numbers[] = {[HF_ARCHIVE_LOG] = 1,     [HF_ARCHIVE_BASE] =
 
 bool hf_archive_is_history(struct hf_slice name)
 {
-    for (size_t i = 0; i < name.len; i++)
-        if (name.ptr[i] == 0 || !strchr("0123456789abcdef", name.ptr[i]))
-            return false;
-    return name.len == HF_ARCHIVE_HISTORY_SIZE - 1;
+    return name.len == HF_ARCHIVE_HISTORY_SIZE - 1 && hf_is_lower_hex(name);
 }
 
 void hf_archive_format_name(const char *history, const struct hf_archive_name *name, char out[HF_ARCHIVE_NAME_SIZE])

@@ -1,6 +1,8 @@
 /* words.c: see words.h. */
 #include "base/words.h"
 
+#include "base/util.h"
+
 static bool is_separator(uint8_t c)
 {
     return c == ' ' || c == '\t' || c == '\r' || c == '\n';
@@ -12,14 +14,6 @@ static bool is_space(uint8_t c)
     return is_separator(c) || c == '\v' || c == '\f';
 }
 
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Reads what follows a backslash inside double quotes. At least one byte is left. */
 static uint8_t read_escape(struct hf_reader *r)
 {
@@ -27,10 +21,8 @@ static uint8_t read_escape(struct hf_reader *r)
     uint8_t c = *r->p++;
     const char *letter = memchr(letters, c, sizeof letters - 1);
 
-    if (c == 'x' && hf_reader_left(r) >= 2 && hex_value(r->p[0]) >= 0 && hex_value(r->p[1]) >= 0) {
-        c = (uint8_t)(hex_value(r->p[0]) * 16 + hex_value(r->p[1]));
+    if (c == 'x' && hf_reader_left(r) >= 2 && hf_parse_hex(hf_slice(r->p, 2), &c))
         r->p += 2;
-    }
     return letter ? (uint8_t)meanings[letter - letters] : c;
 }
 

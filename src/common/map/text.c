@@ -133,19 +133,10 @@ static void read_text(struct hf_slice *line, char *out, size_t size, bool *ok)
 
 static void read_hex(struct hf_slice *line, uint8_t *out, size_t n, bool *ok)
 {
-    static const char digits[16] = {'0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'};
     struct hf_slice field = map_next_field(line, ' ');
 
     memset(out, 0, n);
-    *ok = *ok && field.len == 2 * n;
-    for (size_t i = 0; *ok && i < 2 * n; i++) {
-        const char *digit = memchr(digits, field.ptr[i], sizeof digits);
-
-        if (digit == NULL)
-            *ok = false;
-        else
-            out[i / 2] = (uint8_t)(out[i / 2] << 4 | (digit - digits));
-    }
+    *ok = *ok && field.len == 2 * n && hf_is_lower_hex(field) && hf_parse_hex(field, out);
 }
 
 static bool decode_node(struct hf_slice line, struct hf_map_node *n)

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "base/util.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -134,10 +133,10 @@ static void decode_url(char *text)
     char *to = text;
 
     for (const char *from = text; *from != 0; from++) {
-        long byte = 0;
+        uint8_t byte = 0;
 
-        if (*from == '%' && isxdigit((uint8_t)from[1]) && isxdigit((uint8_t)from[2]))
-            byte = strtol((char[]){from[1], from[2], 0}, NULL, 16);
+        if (*from == '%')
+            (void)hf_parse_hex(hf_slice(from + 1, 2), &byte);
         *to++ = (char)(byte != 0 ? byte : *from == '+' ? ' ' : *from);
         from += byte != 0 ? 2 : 0;
     }

@@ -1,6 +1,8 @@
 /* scan.c: see scan.h. */
 #include "hrana/scan.h"
 
+#include "base/util.h"
+
 #include <ctype.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -208,10 +210,10 @@ bool hf_scan_members(struct hf_slice object, const char *const *names, struct hf
 
 static uint32_t read_code_unit(const uint8_t *digits)
 {
-    char text[5] = {0};
+    uint64_t unit = 0;
 
-    memcpy(text, digits, 4);
-    return (uint32_t)strtoul(text, NULL, 16);
+    (void)hf_parse_hex_u64(hf_slice(digits, 4), &unit);
+    return (uint32_t)unit;
 }
 
 /* The reader is after "\u". */

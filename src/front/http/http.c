@@ -1,6 +1,8 @@
 /* http.c: see http.h. A request whose length is ambiguous is refused, because a proxy might read it differently. */
 #include "http/http.h"
 
+#include "base/util.h"
+
 #include <ctype.h>
 
 #define KEPT_BYTES 8192u
@@ -16,20 +18,13 @@ struct hf_slice hf_http_cut(struct hf_slice *text, char separator)
     return before;
 }
 
-static unsigned digit_value(uint8_t c)
-{
-    return (unsigned)(isdigit(c) ? c - '0' : tolower(c) - 'a' + 10);
-}
-
 void hf_http_unescape(struct hf_buf *out, struct hf_slice text)
 {
     for (size_t i = 0; i < text.len; i++) {
         uint8_t c = text.ptr[i];
 
-        if (c == '%' && text.len - i > 2 && isxdigit(text.ptr[i + 1]) && isxdigit(text.ptr[i + 2])) {
-            c = (uint8_t)(digit_value(text.ptr[i + 1]) << 4 | digit_value(text.ptr[i + 2]));
+        if (c == '%' && text.len - i > 2 && hf_parse_hex(hf_slice(text.ptr + i + 1, 2), &c))
             i += 2;
-        }
         hf_buf_put_u8(out, c);
     }
 }
@@ -57,11 +52,11 @@ static enum hf_http_progress take_length(struct hf_http_request *r, struct hf_sl
         return fail(r, 400, "a length is empty");
     r->left = 0;
     for (size_t i = 0; i < digits.len; i++) {
-        uint8_t c = digits.ptr[i];
+        int digit = hf_hex_digit(digits.ptr[i]);
 
-        if (!(base == 16 ? isxdigit(c) : isdigit(c)))
+        if (digit < 0 || (unsigned)digit >= base)
             return fail(r, 400, "a length is not a number");
-        r->left = r->left * base + digit_value(c);
+        r->left = r->left * base + (unsigned)digit;
         if (r->left + r->body.len > HF_HTTP_BODY_BYTES_MAX)
             return fail(r, 413, "the body of the request exceeds 256 MiB");
     }

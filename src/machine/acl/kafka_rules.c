@@ -57,25 +57,6 @@ static struct hf_slice take(struct hf_slice *text, uint8_t separator)
     return part;
 }
 
-static int digit_of(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
-static bool parse_hex(struct hf_slice text, uint8_t *out)
-{
-    for (size_t i = 0; i + 1 < text.len; i += 2) {
-        int high = digit_of(text.ptr[i]), low = digit_of(text.ptr[i + 1]);
-
-        if (high < 0 || low < 0)
-            return false;
-        out[i / 2] = (uint8_t)(high << 4 | low);
-    }
-    return text.len % 2 == 0;
-}
-
 static void put_hex(struct hf_buf *out, const uint8_t *bytes, size_t n)
 {
     hf_format_hex((char *)hf_buf_reserve(out, 2 * n + 1), bytes, n);
@@ -154,7 +135,7 @@ static bool parse_resource(struct hf_slice text, struct hf_buf *out)
         if (c <= ' ' || (c == '*' && (is_prefix || text.len > 1)))
             return false;
         if (c == '%') {
-            if (text.len - i < 3 || !parse_hex(hf_slice(text.ptr + i + 1, 2), &c))
+            if (text.len - i < 3 || !hf_parse_hex(hf_slice(text.ptr + i + 1, 2), &c))
                 return false;
             i += 2;
         }
@@ -230,7 +211,7 @@ static bool parse_credential(enum hf_scram_hash hash, struct hf_slice text, stru
         text.len != 4 * hf_scram_key_bytes(hash))
         return false;
     *out = (struct hf_credential){.iterations = (uint32_t)iterations, .salt_len = (uint32_t)salt.len / 2};
-    return parse_hex(salt, out->salt) && parse_hex(text, out->keys);
+    return hf_parse_hex(salt, out->salt) && hf_parse_hex(text, out->keys);
 }
 
 void hf_acl_credential_rule(enum hf_scram_hash hash, const struct hf_credential *c, struct hf_buf *out)

@@ -99,12 +99,7 @@ void hf_acl_hash(struct hf_slice password, char out[HF_ACL_HASH_CHARS + 1])
 
 bool hf_acl_is_hash(struct hf_slice text)
 {
-    if (text.len != HF_ACL_HASH_CHARS)
-        return false;
-    for (size_t i = 0; i < text.len; i++)
-        if (!(text.ptr[i] >= '0' && text.ptr[i] <= '9') && !(text.ptr[i] >= 'a' && text.ptr[i] <= 'f'))
-            return false;
-    return true;
+    return text.len == HF_ACL_HASH_CHARS && hf_is_lower_hex(text);
 }
 
 static enum acl_problem plain_password(struct hf_slice word, struct hf_buf *out)

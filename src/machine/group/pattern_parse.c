@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "base/util.h"
 
 #define UNLIMITED  UINT32_MAX
 #define CODE_MAX   0x10ffffu
@@ -75,13 +76,12 @@ static size_t read_digits(struct parser *p, unsigned base, size_t n_max, uint32_
     size_t n = 0;
 
     for (*value = 0; n < n_max && p->rest.len != 0; n++, skip(p, 1)) {
-        unsigned c = p->rest.ptr[0], lower = c | 0x20;
-        unsigned digit = c >= '0' && c <= '9' ? c - '0' : lower >= 'a' ? lower - 'a' + 10 : base;
+        int digit = hf_hex_digit(p->rest.ptr[0]);
 
-        if (digit >= base)
+        if (digit < 0 || (unsigned)digit >= base)
             break;
         if (*value <= CODE_MAX)
-            *value = *value * base + digit;
+            *value = *value * base + (unsigned)digit;
     }
     return n;
 }

@@ -226,6 +226,7 @@ static int plan_eval(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
+/* Unlike hf_parse_hex, this also accepts the bytes 0x10 to 0x19 as digits. */
 static bool read_id(struct hf_slice text, uint8_t id[SCRIPT_ID_BYTES])
 {
     if (text.len != 2 * SCRIPT_ID_BYTES)

@@ -36,15 +36,11 @@ unsigned hf_arg_comparison(const struct hf_args *args, uint32_t i)
 
 bool hf_plan_may_compare(struct hf_plan *plan, unsigned comparison, struct hf_slice with)
 {
-    bool is_digest = with.len == DIGEST_DIGITS;
+    uint64_t digest;
+    bool is_digest = with.len == DIGEST_DIGITS && hf_parse_hex_u64(with, &digest);
 
     if (!(comparison & HF_SET_BY_DIGEST))
         return true;
-    for (size_t i = 0; i < with.len && is_digest; i++) {
-        uint8_t c = with.ptr[i];
-
-        is_digest = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
-    }
     if (!is_digest)
         hf_plan_refuse(plan, "ERR must be exactly 16 hexadecimal characters");
     return is_digest;

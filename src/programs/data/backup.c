@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "store/store.h"
 #include "tool/options.h"
 
@@ -260,12 +261,6 @@ static bool show_rows(void *data, uint64_t done, uint64_t total)
     return !hf_tool_is_stopped();
 }
 
-static void hex(const uint8_t *bytes, size_t n, char *out)
-{
-    for (size_t i = 0; i < n; i++)
-        snprintf(out + 2 * i, 3, "%02x", bytes[i]);
-}
-
 int hf_backup_check(const char *path, const char *database, const struct hf_backup_info *info, bool is_quiet, char *why,
                     size_t why_size)
 {
@@ -286,8 +281,8 @@ int hf_backup_check(const char *path, const char *database, const struct hf_back
             snprintf(why, why_size, "the database in %s cannot be checked: %s", path, reason);
         return rc;
     }
-    hex(found.meta.digest, sizeof found.meta.digest, digest);
-    hex(found.meta.history, sizeof found.meta.history, history);
+    hf_format_hex(digest, found.meta.digest, sizeof found.meta.digest);
+    hf_format_hex(history, found.meta.history, sizeof found.meta.history);
     if (found.meta.applied_index != info->index || found.meta.applied_term != info->term ||
         strcmp(digest, info->digest) != 0 || (*info->history && strcmp(history, info->history) != 0)) {
         snprintf(why, why_size,

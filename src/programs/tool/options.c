@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/util.h"
 
-#include <ctype.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -86,27 +85,21 @@ static bool is_port(const char *text)
 
 /* ---- redis://user:password@host:port/0 --------------------------------------------------------------------- */
 
-static int hex_digit(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c ? strchr(digits, tolower((unsigned char)c)) : NULL;
-
-    return at ? (int)(at - digits) : -1;
-}
-
 /* %40 is '@'. In place; false: not of that form. */
 static bool decode_percents(char *text)
 {
     char *to = text;
 
     for (const char *p = text; *p; p++) {
+        uint8_t byte;
+
         if (*p != '%') {
             *to++ = *p;
             continue;
         }
-        if (hex_digit(p[1]) < 0 || hex_digit(p[2]) < 0 || (p[1] == '0' && p[2] == '0'))
+        if (!hf_parse_hex(hf_slice(p + 1, 2), &byte) || byte == 0)
             return false;
-        *to++ = (char)(hex_digit(p[1]) * 16 + hex_digit(p[2]));
+        *to++ = (char)byte;
         p += 2;
     }
     *to = 0;

@@ -2,8 +2,8 @@
 #include "topics/internal.h"
 
 #include "base/err.h"
+#include "base/util.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <jansson.h>
 #include <poll.h>
@@ -85,20 +85,12 @@ enum topics_input_result topics_read(struct topics_input *in, bool may_wait, str
 static bool add_hex(struct topics_words *w, const char *hex, size_t len)
 {
     struct hf_buf bytes = {0};
+    bool is_hex = hf_parse_hex(hf_slice(hex, len), hf_buf_append(&bytes, len / 2));
 
-    if (len % 2 != 0 || strspn(hex, "0123456789abcdefABCDEF") != len)
-        return false;
-    for (size_t i = 0; i < len; i++) {
-        int digit = isdigit((unsigned char)hex[i]) ? hex[i] - '0' : tolower((unsigned char)hex[i]) - 'a' + 10;
-
-        if (i % 2 == 0)
-            hf_buf_put_u8(&bytes, (uint8_t)(digit << 4));
-        else
-            bytes.data[i / 2] |= (uint8_t)digit;
-    }
-    topics_word(w, hf_buf_slice(&bytes));
+    if (is_hex)
+        topics_word(w, hf_buf_slice(&bytes));
     hf_buf_free(&bytes);
-    return true;
+    return is_hex;
 }
 
 /* The reverse of topics_put_json. */

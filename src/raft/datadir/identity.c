@@ -310,22 +310,7 @@ void hf_member_format(const struct hf_member *m, char *out, size_t out_size)
 
 static bool parse_store_id(struct hf_slice digits, uint64_t *out)
 {
-    uint64_t id = 0;
-
-    if (digits.len != STORE_ID_DIGITS)
-        return false;
-    for (size_t i = 0; i < digits.len; i++) {
-        uint8_t c = digits.ptr[i];
-
-        if (c >= '0' && c <= '9')
-            id = id << 4 | (uint64_t)(c - '0');
-        else if (c >= 'a' && c <= 'f')
-            id = id << 4 | (uint64_t)(c - 'a' + 10);
-        else
-            return false;
-    }
-    *out = id;
-    return true;
+    return digits.len == STORE_ID_DIGITS && hf_is_lower_hex(digits) && hf_parse_hex_u64(digits, out);
 }
 
 /* Only the canonical form is accepted: libraft would treat two texts for one member as two members. */

@@ -51,22 +51,11 @@ void hf_jseg_name(char out[HF_JSEG_NAME_BYTES], uint64_t id)
 
 bool hf_jseg_parse_name(const char *name, uint64_t *id)
 {
-    uint64_t v = 0;
+    struct hf_slice digits = hf_slice(name, 16);
 
     if (strlen(name) != HF_JSEG_NAME_BYTES - 1 || strcmp(name + 16, ".seg") != 0)
         return false;
-    for (int i = 0; i < 16; i++) {
-        char c = name[i];
-
-        if (c >= '0' && c <= '9')
-            v = v << 4 | (uint64_t)(c - '0');
-        else if (c >= 'a' && c <= 'f')
-            v = v << 4 | (uint64_t)(c - 'a' + 10);
-        else
-            return false;
-    }
-    *id = v;
-    return v != 0;
+    return hf_is_lower_hex(digits) && hf_parse_hex_u64(digits, id) && *id != 0;
 }
 
 /* ---- batches ------------------------------------------------------------------------------------- */

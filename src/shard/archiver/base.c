@@ -11,6 +11,7 @@
 #include "base/crashpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -414,11 +415,7 @@ static void describe_base(struct bases *b)
                                        .records = blocks.are_any ? HF_BACKUP_ALL_RECORDS : HF_BACKUP_UNSPECIFIED};
     memcpy(b->base.digest, info->digest, sizeof b->base.digest);
     memcpy(b->base.history_hash, info->history, sizeof b->base.history_hash);
-    for (size_t i = 0; i < sizeof b->base.cluster_id; i++) {
-        const char digits[] = {status.cluster_id[2 * i], status.cluster_id[2 * i + 1], 0};
-
-        b->base.cluster_id[i] = (uint8_t)strtoul(digits, NULL, 16);
-    }
+    (void)hf_parse_hex(hf_slice_str(status.cluster_id), b->base.cluster_id);
 }
 
 static void inherit(struct hf_job *job)

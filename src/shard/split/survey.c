@@ -247,12 +247,6 @@ static void add_member(struct poll *p, const struct hf_configuration_server *ser
     p->survey.n_members++;
 }
 
-static void read_incarnation(const char *hex, uint8_t out[16])
-{
-    for (size_t i = 0; i < 32; i++)
-        out[i / 2] = (uint8_t)(out[i / 2] << 4 | (hex[i] <= '9' ? hex[i] - '0' : hex[i] - 'a' + 10));
-}
-
 /* Takes the reply of the state, and returns its index. */
 static uint64_t describe_shard(struct poll *p, struct hf_reader *in)
 {
@@ -274,7 +268,7 @@ static uint64_t describe_shard(struct poll *p, struct hf_reader *in)
         if (configuration.servers[i].id > v->id_max)
             v->id_max = configuration.servers[i].id;
     }
-    read_incarnation(status.incarnation, v->incarnation);
+    (void)hf_parse_hex(hf_slice_str(status.incarnation), v->incarnation);
     v->leader = status.node_id;
     v->level = hf_state_level(s->parts.state);
     v->bytes = hf_state_rewrite_status(s->parts.state).file_bytes;

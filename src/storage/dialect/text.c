@@ -1,6 +1,8 @@
 /* text.c: functions on texts and blobs, with the results of a current SQLite. */
 #include "dialect/internal.h"
 
+#include "base/util.h"
+
 bool dialect_get_text(sqlite3_context *context, sqlite3_value *value, struct hf_slice *text)
 {
     if (sqlite3_value_type(value) == SQLITE_NULL)
@@ -93,11 +95,11 @@ static bool read_hex(const uint8_t *text, size_t n, uint32_t *value)
 {
     *value = 0;
     for (size_t i = 0; i < n; i++) {
-        unsigned digit = text[i] - (unsigned)'0', letter = (text[i] | 0x20u) - 'a';
+        int digit = hf_hex_digit(text[i]);
 
-        if (digit > 9 && letter > 5)
+        if (digit < 0)
             return false;
-        *value = *value << 4 | (digit <= 9 ? digit : letter + 10);
+        *value = *value << 4 | (uint32_t)digit;
     }
     return true;
 }

@@ -8,6 +8,7 @@
 #include "store/internal.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <string.h>
 
@@ -37,11 +38,6 @@ static void write_setting(struct hf_store *s)
     settings_put(s, hf_slice_str(SETTING), hf_slice(text, len));
 }
 
-static int digit(uint8_t c)
-{
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 bool places_read(const struct settings *t, struct places *out)
 {
     struct hf_slice text = settings_find(t, hf_slice_str(SETTING));
@@ -55,7 +51,7 @@ bool places_read(const struct settings *t, struct places *out)
     if (text.len < HF_DATABASES_MAX || (text.len > HF_DATABASES_MAX && text.ptr[HF_DATABASES_MAX] != '-'))
         return false;
     for (size_t i = 0; i < text.len; i++) {
-        int n = digit(text.ptr[i]);
+        int n = hf_is_lower_hex(hf_slice(text.ptr + i, 1)) ? hf_hex_digit(text.ptr[i]) : -1;
 
         if (i == HF_DATABASES_MAX)
             continue;
