@@ -141,13 +141,7 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
     time_t now = time(NULL);
 
     /* The copy exists only on this node. */
-    hf_tool_copy(&b->node_tool, b->tool);
-    snprintf(b->node_tool.servers[0], HF_TOOL_SERVER_SIZE, "%s", b->node);
-    b->node_tool.n_servers = 1;
-    b->node_tool.is_default = false;
-    b->node_tool.client = (struct hf_tool_client){
-        .patience_ms = COPY_KEPT_MS, .is_pinned = true, .is_quiet = true, .checks_cluster = true};
-    if (!hf_tool_reconnect(&b->node_tool)) {
+    if (!hf_tool_open_member(&b->node_tool, b->tool, b->node, COPY_KEPT_MS)) {
         snprintf(why, why_size, "%s", b->node_tool.client.why);
         return false;
     }

@@ -319,18 +319,11 @@ static void *work(void *data)
     return NULL;
 }
 
-/* If the connection fails, the first request tries the other servers. */
 static void init_job(struct job *j, struct run *run, const struct hf_tool *tool, bool is_first)
 {
     j->run = run;
     j->is_recorded = hf_calloc(run->migrations.n, sizeof *j->is_recorded);
-    hf_tool_copy(&j->tool, tool);
-    j->tool.client.checks_cluster = j->tool.client.has_connected = true;
-    j->tool.client.current = tool->client.current;
-    j->tool.client.is_quiet = !is_first;
-    j->tool.link_server = tool->link_server;
-    j->tool.link =
-        hf_tool_connect(tool, tool->link_server, tool->timeout_ms, j->tool.client.why, sizeof j->tool.client.why);
+    hf_tool_copy_for_thread(&j->tool, tool, is_first);
     hf_tool_allow_long_replies(&j->tool, REPLY_S);
 }
 

@@ -245,6 +245,27 @@ void hf_tool_copy(struct hf_tool *copy, const struct hf_tool *tool)
     memcpy(copy->client.cluster, tool->client.cluster, sizeof copy->client.cluster);
 }
 
+void hf_tool_copy_for_thread(struct hf_tool *copy, const struct hf_tool *tool, bool reports_outages)
+{
+    hf_tool_copy(copy, tool);
+    copy->client.checks_cluster = copy->client.has_connected = true;
+    copy->client.current = tool->client.current;
+    copy->client.is_quiet = !reports_outages;
+    copy->link_server = tool->link_server;
+    copy->link = hf_tool_connect(tool, tool->link_server, tool->timeout_ms, copy->client.why, sizeof copy->client.why);
+}
+
+bool hf_tool_open_member(struct hf_tool *copy, const struct hf_tool *tool, const char *address, uint64_t patience_ms)
+{
+    hf_tool_copy(copy, tool);
+    snprintf(copy->servers[0], HF_TOOL_SERVER_SIZE, "%s", address);
+    copy->n_servers = 1;
+    copy->is_default = false;
+    copy->client = (struct hf_tool_client){
+        .patience_ms = patience_ms, .is_pinned = true, .is_quiet = true, .checks_cluster = true};
+    return hf_tool_reconnect(copy);
+}
+
 /* A server sends nothing between requests, unless it closes the connection. */
 void hf_tool_notice_close(struct hf_tool *tool)
 {

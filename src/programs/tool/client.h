@@ -72,6 +72,12 @@ enum hf_tool_outcome hf_tool_send(struct hf_tool *tool, struct hf_tool_request *
 void hf_tool_allow_long_replies(struct hf_tool *tool, uint32_t seconds);
 /* Makes `copy` a client without a connection that has the options of `tool` and what it has learned. */
 void hf_tool_copy(struct hf_tool *copy, const struct hf_tool *tool);
+/* The same for another thread, after hf_tool_open. The copy connects to the same server; if that fails, its first
+ * request tries the others. */
+void hf_tool_copy_for_thread(struct hf_tool *copy, const struct hf_tool *tool, bool reports_outages);
+/* Connects `copy`, with the options of `tool`, to this member only. It reconnects only to the same address and cluster,
+ * and reports no outage. On failure, copy->client.why has the cause. */
+bool hf_tool_open_member(struct hf_tool *copy, const struct hf_tool *tool, const char *address, uint64_t patience_ms);
 /* Closes the connection if the server has closed it. No reply may be outstanding. */
 void hf_tool_notice_close(struct hf_tool *tool);
 
