@@ -216,6 +216,22 @@ START_TEST(test_a_moved_buffer_is_appended_and_a_large_one_keeps_no_memory)
 }
 END_TEST
 
+START_TEST(test_prefixes)
+{
+    struct hf_slice text = hf_slice("ab\0cd", 4), nothing = hf_slice(NULL, 0);
+
+    for (size_t n = 0; n <= 5; n++)
+        ck_assert_int_eq(hf_has_prefix(text, hf_slice("ab\0cd", n)), n <= text.len);
+    ck_assert(!hf_has_prefix(text, hf_slice("ab\0d", 4)));
+    ck_assert(hf_has_prefix(nothing, nothing));
+    ck_assert(hf_has_prefix_str(text, "ab"));
+    ck_assert(!hf_has_prefix_str(text, "aB"));
+    ck_assert(!hf_has_prefix_str(text, "b"));
+    ck_assert(hf_has_prefix_str(nothing, ""));
+    ck_assert(!hf_has_prefix_str(nothing, "a"));
+}
+END_TEST
+
 TCase *buf_case(void)
 {
     TCase *tc = tcase_create("buf");
@@ -229,5 +245,6 @@ TCase *buf_case(void)
     tcase_add_test(tc, test_reader_refuses_lying_lengths);
     tcase_add_test(tc, test_error_texts);
     tcase_add_test(tc, test_memory);
+    tcase_add_test(tc, test_prefixes);
     return tc;
 }

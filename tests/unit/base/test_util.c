@@ -5,8 +5,10 @@
 #include "base/mem.h"
 #include "base/util.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -394,6 +396,49 @@ START_TEST(test_a_hasher_equals_the_hash_of_the_whole_input)
 }
 END_TEST
 
+START_TEST(test_every_byte_as_a_hexadecimal_digit)
+{
+    for (int c = 0; c < 256; c++) {
+        const char text[] = {(char)c, 0};
+
+        ck_assert_int_eq(hf_hex_digit((uint8_t)c), isxdigit(c) ? strtol(text, NULL, 16) : -1);
+        ck_assert_int_eq(hf_is_lower_hex(hf_slice(text, 1)), isxdigit(c) && !isupper(c));
+    }
+    ck_assert(!hf_is_lower_hex(hf_slice_str("00fF")));
+}
+END_TEST
+
+START_TEST(test_parse_hex)
+{
+    static const char *const invalid[] = {"0", "abc", "0g", "g0", "0x", " 1", "+1", "-1", "00g0"};
+    uint8_t bytes[4] = {0, 0, 0, 7};
+
+    ck_assert(hf_parse_hex(hf_slice_str("00aBfF"), bytes));
+    ck_assert_mem_eq(bytes, "\x00\xab\xff\x07", 4);
+    ck_assert(hf_parse_hex(hf_slice(NULL, 0), NULL));
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+        ck_assert_msg(!hf_parse_hex(hf_slice_str(invalid[i]), bytes), "%s", invalid[i]);
+    ck_assert(!hf_parse_hex(hf_slice_str("1g"), bytes + 3));
+    ck_assert_uint_eq(bytes[3], 7);
+}
+END_TEST
+
+START_TEST(test_parse_hex_u64)
+{
+    char *ended = hf_strdup("1"); /* on the heap, so that a sanitizer detects a read after the terminator */
+    uint64_t n = 0;
+
+    ck_assert(hf_parse_hex_u64(hf_slice_str("FEDCba9876543210"), &n));
+    ck_assert_uint_eq(n, UINT64_C(0xfedcba9876543210));
+    ck_assert(hf_parse_hex_u64(hf_slice_str("abc"), &n));
+    ck_assert(!hf_parse_hex_u64(hf_slice_str("10000000000000000"), &n));
+    ck_assert(!hf_parse_hex_u64(hf_slice_str("0x1"), &n));
+    ck_assert(!hf_parse_hex_u64(hf_slice(ended, 4), &n));
+    ck_assert_uint_eq(n, 0xabc);
+    hf_free(ended);
+}
+END_TEST
+
 TCase *util_case(void)
 {
     TCase *tc = tcase_create("util");
@@ -412,5 +457,8 @@ TCase *util_case(void)
     tcase_add_test(tc, test_glob_examples);
     tcase_add_test(tc, test_glob_against_naive);
     tcase_add_test(tc, test_glob_work_is_bounded);
+    tcase_add_test(tc, test_every_byte_as_a_hexadecimal_digit);
+    tcase_add_test(tc, test_parse_hex);
+    tcase_add_test(tc, test_parse_hex_u64);
     return tc;
 }

@@ -64,6 +64,7 @@ void settle(void);
 void check_done(struct request *r, const char *reply);
 void check_prefix(struct request *r, const char *prefix);
 
+TCase *call_case(void);
 TCase *large_case(void);
 TCase *load_case(void);
 TCase *operate_case(void);

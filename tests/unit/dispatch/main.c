@@ -18,6 +18,7 @@ int main(int argc, char **argv)
     hf_log_silence(getenv("HF_TEST_LOG") == NULL);
     hf_commands_init();
     suite_add_tcase(s, script_case(argc > 1 && strcmp(argv[1], "--rewrite") == 0));
+    suite_add_tcase(s, call_case());
     suite_add_tcase(s, large_case());
     suite_add_tcase(s, load_case());
     suite_add_tcase(s, operate_case());

@@ -2,6 +2,7 @@
 #include "suites.h"
 
 #include "resp/resp.h"
+#include "value/read.h"
 
 /* Encodes r for both protocols, compares, and starts r anew. */
 static void expect_wire(struct hf_reply *r, const char *resp2, const char *resp3)
@@ -223,6 +224,88 @@ START_TEST(test_the_validator_refuses_what_the_encoder_could_not_trust)
 }
 END_TEST
 
+/* Reads [3, "text", [nil]] in full. */
+static bool read_sample(struct hf_slice flat)
+{
+    struct hf_reader in = hf_reader(flat);
+    bool is_equal;
+
+    hf_take_tuple(&in, 3);
+    is_equal = hf_take_count(&in, 3) == 3 && hf_slice_is(hf_take_bulk(&in), "text") && hf_take_array(&in) == 1 &&
+               hf_reply_first_tag(hf_take_value(&in)) == HF_REPLY_NULL;
+    return is_equal && hf_reader_done(&in);
+}
+
+START_TEST(test_the_reader_rejects_every_truncated_or_changed_reply)
+{
+    struct hf_reply r = {0};
+
+    hf_reply_array(&r, 3);
+    hf_reply_int(&r, 3);
+    hf_reply_bulk_str(&r, "text");
+    hf_reply_array(&r, 1);
+    hf_reply_null(&r);
+    ck_assert(read_sample(hf_buf_slice(&r.buf)));
+    for (size_t i = 0; i < r.buf.len; i++) {
+        ck_assert(!read_sample(hf_slice(r.buf.data, i)));
+        r.buf.data[i]++;
+        ck_assert_msg(!read_sample(hf_buf_slice(&r.buf)), "byte %zu", i);
+        r.buf.data[i]--;
+    }
+    hf_reply_free(&r);
+}
+END_TEST
+
+START_TEST(test_a_failed_reader_returns_nothing)
+{
+    struct hf_reply r = {0};
+    struct hf_reader in;
+
+    hf_reply_int(&r, -1);
+    hf_reply_int(&r, 1);
+    in = hf_reader(hf_buf_slice(&r.buf));
+    ck_assert_int_eq(hf_take_count(&in, 5), 0);
+    ck_assert(in.failed);
+    ck_assert_int_eq(hf_take_int(&in), 0);
+    ck_assert_uint_eq(hf_take_array(&in), 0);
+    ck_assert_uint_eq(hf_take_bulk(&in).len, 0);
+    ck_assert_uint_eq(hf_take_value(&in).len, 0);
+    hf_reply_free(&r);
+}
+END_TEST
+
+START_TEST(test_single_values_are_examined_by_their_tags)
+{
+    struct hf_reply r = {0};
+    struct hf_slice number, text, error;
+
+    hf_reply_map(&r, 3);
+    hf_reply_bulk_str(&r, "number");
+    hf_reply_int(&r, 7);
+    hf_reply_bulk_str(&r, "text");
+    hf_reply_bulk_str(&r, "longer than a number");
+    hf_reply_bulk_str(&r, "error");
+    hf_reply_error(&r, "ERR why");
+    number = hf_value_field(hf_buf_slice(&r.buf), "number");
+    text = hf_value_field(hf_buf_slice(&r.buf), "text");
+    error = hf_value_field(hf_buf_slice(&r.buf), "error");
+    ck_assert_uint_eq(hf_value_field(hf_buf_slice(&r.buf), "missing").len, 0);
+    ck_assert_int_eq(hf_value_int(number), 7);
+    hf_reply_set_int(&r, number, 8);
+    hf_reply_set_int(&r, text, 9);
+    ck_assert_int_eq(hf_value_int(number), 8);
+    ck_assert_int_eq(hf_value_int(text), -1);
+    ck_assert(hf_slice_is(hf_value_bulk(text), "longer than a number"));
+    ck_assert_uint_eq(hf_value_bulk(error).len, 0);
+    ck_assert(hf_slice_is(hf_value_error(error), "ERR why"));
+    ck_assert_uint_eq(hf_value_error(text).len, 0);
+    ck_assert_ptr_eq(hf_value_reader(text).p, hf_value_bulk(text).ptr);
+    ck_assert(!hf_value_reader(text).failed);
+    ck_assert(hf_value_reader(error).failed);
+    hf_reply_free(&r);
+}
+END_TEST
+
 TCase *reply_tests(void)
 {
     TCase *t = tcase_create("reply");
@@ -235,5 +318,8 @@ TCase *reply_tests(void)
     tcase_add_test(t, test_line_ends_in_an_error_become_spaces);
     tcase_add_test(t, test_a_discarding_reply_stays_empty);
     tcase_add_test(t, test_the_validator_refuses_what_the_encoder_could_not_trust);
+    tcase_add_test(t, test_the_reader_rejects_every_truncated_or_changed_reply);
+    tcase_add_test(t, test_a_failed_reader_returns_nothing);
+    tcase_add_test(t, test_single_values_are_examined_by_their_tags);
     return t;
 }
