@@ -10,7 +10,7 @@ import signal
 import struct
 import subprocess
 import tempfile
-from ctypes import c_size_t
+from ctypes import CDLL, c_size_t
 
 import certificates
 import shells
@@ -215,6 +215,25 @@ def test_records_keep_their_codec():
                                                                                     "--topic", "b.*")
     move(address(source), target, "--topic", "b.none", "--replace", "--compression", "zstd")
     assert codec_of(target, "b.none") == "zstd"
+
+
+def test_a_warning_if_librdkafka_does_not_log_the_codec():
+    """The tool loads a copy of the library in which the line has other words."""
+    source, target = pair()
+    kcat(address(source), "-P", "-t", "quiet.first", text="uncompressed\n")
+    kcat(address(source), "-P", "-t", "quiet.second", text="uncompressed\n")
+    warning, args = "does not report the codec", (address(source), target, "--topic", "quiet.*", "--replace")
+    assert warning not in move(*args)
+    CDLL("librdkafka.so.1")
+    with open("/proc/self/maps") as maps:
+        path = next(line.split()[-1] for line in maps if "/librdkafka.so" in line)
+    with tempfile.TemporaryDirectory() as folder:
+        with open(path, "rb") as original, open(os.path.join(folder, "librdkafka.so.1"), "wb") as changed:
+            changed.write(original.read().replace(b" ops) on ", b" ops) in "))
+        env = {"LD_LIBRARY_PATH": folder}
+        assert warning not in move(*args, "--compression", "lz4", env=env)
+        assert move(*args, env=env).count(warning) == 1
+    assert records(address(target), "quiet.second") == records(address(source), "quiet.second") != []
 
 
 def test_settings_and_internal_topics():

@@ -59,6 +59,7 @@ struct kafka_move {
     char link_text[512];            /* and its description */
     bool is_down, must_wake;
     pthread_mutex_t lock;
+    bool has_codec_line; /* librdkafka's log has had the line that names a codec; under the lock */
     struct kafka_slot slots[KAFKA_WINDOW];
 
     /* The selected topics, ordered by name. */
@@ -135,6 +136,8 @@ void kafka_close_group_client(struct kafka_move *m);
 int kafka_timeout_ms(const struct kafka_move *m); /* of a request */
 /* Returns -1 for an unknown name. */
 int kafka_codec_of(struct hf_slice name);
+/* Returns the codec for the copy of records that the slot has delivered. */
+enum hf_codec kafka_codec_of_slot(struct kafka_move *m, size_t i);
 
 /* One request of the admin API: begin it, call its function with `options` and `queue`, and finish it. */
 struct kafka_admin {

@@ -52,14 +52,11 @@ static struct kafka_partition *partition_of(const struct copy *c, size_t i)
 
 static void finish_batch(struct copy *c)
 {
-    struct kafka_move *m = c->m;
     struct hf_slice batch;
 
     if (c->open == NONE)
         return;
-    pthread_mutex_lock(&m->lock);
-    c->writer.header.attributes |= (uint16_t)(m->codec >= 0 ? m->codec : (int)m->slots[c->open].codec);
-    pthread_mutex_unlock(&m->lock);
+    c->writer.header.attributes |= (uint16_t)kafka_codec_of_slot(c->m, c->open);
     batch = hf_batch_finish(&c->writer);
     hf_buf_put(&c->lanes[c->open].batches, batch.ptr, batch.len);
     c->n_bytes += batch.len;

@@ -111,7 +111,8 @@ bool kafka_parse_url(struct kafka_move *m, char *url)
  *
  *     Enqueue 3 message(s) (30 bytes, 3 ops) on orders [0] fetch queue (qlen 0, ..., 0 aborted msgsets, lz4)
  *
- * Without the line, the copy is not compressed. This runs on librdkafka's threads. */
+ * The last word can also be "uncompressed". Without the line, the copy is not compressed. This runs on librdkafka's
+ * threads. */
 static void on_log(const rd_kafka_t *client, int level, const char *facility, const char *line)
 {
     const char *label = strcmp(facility, "CONSUME") == 0 ? strstr(line, " ops) on ") : NULL;
@@ -120,15 +121,33 @@ static void on_log(const rd_kafka_t *client, int level, const char *facility, co
     struct kafka_move *m;
 
     (void)level;
-    if (!client || !label || codec < 0)
+    if (!client || !label || (codec < 0 && strcmp(word, "uncompressed)") != 0))
         return;
     m = rdk.opaque(client);
     label += strlen(" ops) on ");
     pthread_mutex_lock(&m->lock);
-    for (struct kafka_slot *s = m->slots; s < m->slots + KAFKA_WINDOW; s++)
+    m->has_codec_line = true;
+    for (struct kafka_slot *s = m->slots; codec >= 0 && s < m->slots + KAFKA_WINDOW; s++)
         if (*s->label && strncmp(label, s->label, strlen(s->label)) == 0)
             s->codec = (enum hf_codec)codec;
     pthread_mutex_unlock(&m->lock);
+}
+
+enum hf_codec kafka_codec_of_slot(struct kafka_move *m, size_t i)
+{
+    enum hf_codec codec;
+    bool is_known;
+
+    if (m->codec >= 0)
+        return (enum hf_codec)m->codec;
+    pthread_mutex_lock(&m->lock);
+    codec = m->slots[i].codec;
+    is_known = m->has_codec_line;
+    pthread_mutex_unlock(&m->lock);
+    if (!is_known)
+        kafka_warn(m, "this version of librdkafka does not report the codec of records, so the copy is not compressed; "
+                      "--compression selects a codec");
+    return codec;
 }
 
 static bool is_refusal(rd_kafka_resp_err_t error)
