@@ -141,7 +141,7 @@ PUBLIC = {
     "value": "read reply",
     "placement": "fork step",
     "entry": "senders",
-    "map": "ownership recovery slots",
+    "map": "invariants ownership recovery slots",
     "uv": "io uv_env",
     "tls": "pem",
     "batch": "portable",
