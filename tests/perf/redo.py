@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measure what redo files save of the start of one node after kill -9.
 
-  tests/perf/redo.py [--build DIR] [--sizes MILLIONS,...] [CASE ...]
+  tests/perf/redo.py [--build DIR] [--sizes MILLIONS,...] [--state-memory SIZE] [CASE ...]
 
 Clients overwrite random keys or fields, and the node is killed shortly before a commit, when its database lacks the
 most writes. Copies of its directory are then started with and without the redo files, until the node answers a write.
@@ -101,6 +101,7 @@ def run(argv: list[str]) -> dict[str, Table]:
     p.add_argument("cases", nargs="*", metavar="CASE", help=f"{', '.join(CASES)} (default: all)")
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--sizes", default="1,3,10", help="millions of keys or fields, at most 10")
+    p.add_argument("--state-memory", default="1280mb", help="that setting, which limits the uncommitted writes")
     measure.OPTIONS = args = p.parse_args(argv)
     if unknown := set(args.cases) - set(CASES):
         p.error(f"unknown case {min(unknown)}")
@@ -113,7 +114,7 @@ def run(argv: list[str]) -> dict[str, Table]:
     table = Table("Case", "Size", "Uncommitted writes", "Earlier maximum", "Redo files", "Elapsed", "Processor",
                   "State thread")
     for case in args.cases or CASES:
-        with Cluster(1, ["--state-memory", "1280mb", "--scrub-period", "0"]) as cluster:
+        with Cluster(1, ["--state-memory", args.state_memory, "--scrub-period", "0"]) as cluster:
             node, filled = cluster.nodes[0], 0
             for parts in sizes:
                 for part in range(filled, parts):
