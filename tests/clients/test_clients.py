@@ -11,7 +11,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import certificates  # noqa: E402
 from clusters import cluster_with_relays  # noqa: E402
-from harness import CLEAN, HOLDFASTD, PATIENCE, Cluster, Skip, free_ports, run_tests, wait_for  # noqa: E402
+from harness import CLEAN, HOLDFASTD, PATIENCE, Cluster, Skip, free_ports, only_in_full, run_tests  # noqa: E402
+from harness import wait_for  # noqa: E402
 from programs import debian_python, through_a_failover  # noqa: E402
 
 
@@ -138,6 +139,7 @@ def run_example(name):
 
 
 def test_the_order_pipeline():
+    only_in_full()
     run_example("run")
 
 

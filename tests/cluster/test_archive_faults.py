@@ -8,8 +8,8 @@ import random
 import re
 import signal
 
-from archives import MixedLoad, moment, start_archive, status, take_base, wait_archived, with_each_store
-from harness import PATIENCE, Cluster, need_crash_points, run_tests, wait_for
+from archives import Bucket, MixedLoad, moment, start_archive, status, take_base, wait_archived, with_each_store
+from harness import PATIENCE, Cluster, need_crash_points, only_in_full, run_tests, wait_for
 from operations import SMALL_JOURNAL
 from relay import Relays
 from releases import TOP
@@ -84,6 +84,8 @@ class Faults:
 
 def random_indexes_restore_after_faults(store):
     """The journals are small, so that they would lose entries if they were not kept for the archive."""
+    if isinstance(store, Bucket):
+        only_in_full()
     rng = random.Random(SEED)
     store.encrypt()
     c = Cluster(3, extra=[*store.node_options, *SMALL_JOURNAL], room=1)

@@ -4,7 +4,7 @@ Run: HOLDFASTD=build/holdfastd [MINIO=path] tests/cluster/test_archive_objects.p
 import os
 
 from archives import Bucket, Directory, moment, start_archive, status, take_base, wait_archived, with_each_store
-from harness import PATIENCE, Cluster, run_tests, wait_for
+from harness import PATIENCE, Cluster, only_in_full, run_tests, wait_for
 
 
 def short_history(store, *options):
@@ -62,6 +62,7 @@ def test_wrong_key_and_changed_byte_are_distinguished():
 
 def test_listings_of_more_than_1000_objects_are_paged():
     """minio returns 1,000 names at a time. Objects of the second page must be found, and their absence too."""
+    only_in_full()
     with Bucket(has_proxy=False) as store:
         with Cluster(1, extra=store.node_options) as c:
             node = c.node(1)

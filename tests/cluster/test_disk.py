@@ -16,7 +16,7 @@ import threading
 import time
 
 from clusters import MIB, SHIM, ShimCluster
-from harness import HOLDFASTD, PATIENCE, Cluster, Conn, Load, ReplyError, at, run_tests, tool, wait_for
+from harness import HOLDFASTD, PATIENCE, Cluster, Conn, Load, ReplyError, at, only_in_full, run_tests, tool, wait_for
 
 STATE_MIB = int(os.environ.get("HF_TEST_STATE_MIB", "64"))
 EXIT_FAILED = 70
@@ -479,6 +479,7 @@ def test_a_disk_that_is_really_full():
 
 def test_deleting_makes_room_on_a_full_disk():
     """Filled by the state itself: all that clients can do then is delete, and that brings service back."""
+    only_in_full()
     c = Cluster(1, extra=["--min-free-disk", "40mb", "--journal-segment-bytes", "1mb", "--journal-max-bytes", "16mb",
                           "--journal-retain-bytes", "1mb", "--snapshot-journal-bytes", "4mb"])
     node = c.nodes[0]
@@ -600,6 +601,7 @@ def directory_bytes(path):
 
 def test_the_journal_stays_within_its_bound():
     """Several times the bound goes through while one member is down for good, in small and in large entries."""
+    only_in_full()
     segment, kept = 256 << 10, 2 * MIB
     with Cluster(3, extra=["--journal-segment-bytes", str(segment), "--journal-max-bytes", str(kept),
                            "--journal-retain-bytes", str(segment), "--snapshot-journal-bytes", str(segment),

@@ -14,8 +14,8 @@ import subprocess
 import tempfile
 import time
 
-from harness import (CLEAN, HOLDFASTD, Cluster, Conn, Remote, ReplyError, at, free_ports, run_tests, same_digest, tool,
-                     wait_for)
+from harness import (CLEAN, HOLDFASTD, Cluster, Conn, Remote, ReplyError, at, free_ports, only_in_full, run_tests,
+                     same_digest, tool, wait_for)
 from load import Load
 from node_files import generation, one_database
 from operations import LEAN, LONG, SMALL, cut_journals, fill, finish, role, wait_caught_up, wait_role
@@ -196,6 +196,7 @@ def transfer_of(megabytes):
 
 
 def test_memory_stays_flat_while_the_state_travels():
+    only_in_full()
     megabytes = 4096 if LONG else 200
     grown, took, size = transfer_of(megabytes)
     print(f"     {size >> 20} MB in {took:.1f} s; beyond what they had: leader {grown[1] >> 20} MB, "

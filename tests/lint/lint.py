@@ -614,10 +614,11 @@ def check_flake8(root):
 def check_mypy(root):
     """New Python outside tests/ has type annotations, and they are right."""
     paths = [path for path in new_files(root, ["."], (".py",)) if not path.startswith("tests/")]
-    command = ["mypy", "--strict", "--follow-imports=silent", f"--cache-dir={os.devnull}",
-               "--disable-error-code=import"]  # the libraries need not be installed
-    for path in paths:  # one at a time, because modules of different folders may have the same name
-        yield from findings_of(root, command, [path], MYPYPATH=str(Path(path).parent))
+    with tempfile.TemporaryDirectory() as cache:
+        command = ["mypy", "--strict", "--follow-imports=silent", f"--cache-dir={cache}",
+                   "--disable-error-code=import"]  # the libraries need not be installed
+        for path in paths:  # one at a time, because modules of different folders may have the same name
+            yield from findings_of(root, command, [path], MYPYPATH=str(Path(path).parent))
 
 
 def check_eslint(root):

@@ -31,7 +31,7 @@ SELECTIONS = {"quick": table.TIERS[:1], "rest": table.TIERS[1:2], "ci": table.TI
               "long": table.TIERS}
 # Minutes of processor time from cold, with the builds. Two cores then need about half of it.
 AIMS = {"quick": 11, "rest": 55, "ci": 66}
-CHANGED_SECONDS_MAX = 240  # of processor time, for the changed suites that CI takes from the full tier
+CHANGED_SECONDS_MAX = 180  # of processor time, for the changed suites that CI takes from the full tier
 LONG_ROUNDS = 20
 LONG_ENV = {"HOLDFAST_LONG": "1", "HF_STORE_SEEDS": "200", "HF_JOURNAL_SEEDS": "4000", "HF_TEST_STATE_MIB": "4096"}
 FAILED = FOLDER / "failed.txt"  # the tier or "-", then the names of the jobs

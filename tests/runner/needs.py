@@ -49,8 +49,8 @@ def conda(name, packages, **env):
                 tuple((variable, f"build-conda/{name}/{path}") for variable, path in env.items()))
 
 
-def npm(folder, options="", packages=""):
-    return Need(f"nodejs npm {packages}", f"from_npm {folder} {options}", 15, 8)
+def npm(folder, options="", packages="", seconds=20):
+    return Need(f"nodejs npm {packages}", f"from_npm {folder} {options}", seconds, seconds * 3 // 4)
 
 
 NEEDS = {
@@ -68,7 +68,7 @@ NEEDS = {
     "examples": npm("examples"),
     "browser": npm("tests/ui", packages="chromium fonts-dejavu-core"),
     "js": npm("tests/clients"),
-    "js-sql": npm("tests/clients/sql", "--ignore-scripts"),
+    "js-sql": npm("tests/clients/sql", "--ignore-scripts", seconds=80),
     "prometheus": Need("", "get_prometheus", 10, 3, (("PATH", "build-prometheus/usr/bin"),)),
     "kafka": conda("kafka", "python-confluent-kafka kafka-python python-snappy lz4 zstandard",
                    KAFKA_PYTHON="bin/python"),

@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Callable
 
 TIMED_SHARE = 0.85  # of the cores
-TIMED_TASKS_PER_CORE = 4
+LOAD_MIN = 0.2  # of a task. The costs omit the processes that end together with their PID namespace.
 BATCH_NICENESS = 19
-POLL_SECONDS = 0.02
+POLL_SECONDS = 0.05
 
 
 @dataclasses.dataclass(eq=False)
@@ -35,7 +35,7 @@ class Task:
 
     @property
     def load(self):
-        return self.processor_seconds / max(self.seconds, 1)
+        return max(self.processor_seconds / max(self.seconds, 1), LOAD_MIN)
 
 
 def may_start(task, running, cores):
@@ -45,8 +45,7 @@ def may_start(task, running, cores):
     if task.is_batch:
         batch = [other for other in running if other.is_batch]
         return not batch or sum(other.load for other in (*running, task)) <= cores + 1
-    return not timed or (len(timed) < TIMED_TASKS_PER_CORE * cores and
-                         sum(min(other.load, 1) for other in (*timed, task)) <= TIMED_SHARE * cores)
+    return not timed or sum(min(other.load, 1) for other in (*timed, task)) <= TIMED_SHARE * cores
 
 
 def start(task, folder):

@@ -174,7 +174,7 @@ def test_an_unexpected_skip_prevents_the_record_of_a_full_run():
 
 def test_ci_adds_the_latest_changed_suites_within_its_budget():
     p = Project(recording("always", "- none - -"),
-                *(recording(name, "- - none -", "100 100", f"files/{name}") for name in "abcd"))
+                *(recording(name, "- - none -", "80 80", f"files/{name}") for name in "abcd"))
     p.write(".ci/last-full", p.git("rev-parse", "HEAD"))
     assert p.run("rest")[0] == 0 and p.ran == ["always"], p.lines
     for name in "cab":

@@ -34,12 +34,27 @@ static bool is_in_part(void)
     return n_parts != 0 && n_seen++ % n_parts + 1 == part;
 }
 
-/* check selects only whole cases. HF_TEST_NAME selects the tests whose names contain it. */
+/* `parts` is a list with commas. */
+static bool contains_any(const char *name, const char *parts)
+{
+    for (;;) {
+        size_t n = strcspn(parts, ",");
+
+        if (memmem(name, strlen(name), parts, n) != NULL)
+            return true;
+        if (parts[n] == 0)
+            return false;
+        parts += n + 1;
+    }
+}
+
+/* check selects only whole cases. HF_TEST_NAME selects tests by parts of their names, and HF_TEST_OMIT omits them.
+ * The first has priority over the other two variables. */
 void __wrap__tcase_add_test(TCase *tc, const TTest *test, int signal, int status, int start, int end)
 {
-    const char *part = getenv("HF_TEST_NAME");
+    const char *selected = getenv("HF_TEST_NAME"), *omitted = getenv("HF_TEST_OMIT");
 
-    if ((part == NULL || strstr(test->name, part) != NULL) && is_in_part())
+    if (selected ? contains_any(test->name, selected) : !(omitted && contains_any(test->name, omitted)) && is_in_part())
         __real__tcase_add_test(tc, test, signal, status, start, end);
 }
 
