@@ -5,7 +5,6 @@ Run: HOLDFASTD=build/holdfastd [MINIO=path] tests/cluster/test_upgrade_data.py [
 import os
 import subprocess
 
-import tenants
 import tiers
 from archives import Bucket, Directory, start_archive, take_base, wait_archived
 from harness import CLEAN, HOLDFASTD, Cluster, at, run_tests, tool, wait_for
@@ -16,6 +15,7 @@ from kafka_wire import API_VERSIONS, INIT_PRODUCER_ID, Kafka, batch
 from releases import NEW_LEVEL, RELEASES, for_each_release, level, old_server, old_tool
 from replies import as_map, error_of
 from stores import BUCKET, KEY, SECRET
+from tenant_data import OPTIONS as TENANT_OPTIONS, Tenant
 
 LEVELS = [known for known in RELEASES if known >= 5]
 SCHEMA = ("CREATE TABLE orders(id INTEGER PRIMARY KEY, note TEXT UNIQUE)",
@@ -41,7 +41,7 @@ def old_cluster(n, store, old):
     else:
         options = ["--tier-url", os.path.join(store.scratch, "tier")]
         os.mkdir(options[1])
-    extra = [*(tenants.OPTIONS if old >= 6 else ["--commit-interval", "50"]), *options, *store.node_options]
+    extra = [*(TENANT_OPTIONS if old >= 6 else ["--commit-interval", "50"]), *options, *store.node_options]
     return Cluster(n, extra, binary=old_server(old)).with_kafka().with_sql()
 
 
@@ -66,7 +66,7 @@ class Content:
             node.call("HF.TOPIC", "CREATE", topic)
         for statement in SCHEMA:
             node.call("SQL.EXEC", statement)
-        self.tenant = tenants.Tenant("tenant", node) if level(node) >= 6 else None
+        self.tenant = Tenant("tenant", node) if level(node) >= 6 else None
 
         kafka = Kafka(node.kafka_port)
         self.idempotent = kafka.call(INIT_PRODUCER_ID, 0, "si", (None, 60000), "ihqh")[2:]

@@ -14,7 +14,7 @@ from load import Load
 from releases import NEW_LEVEL, RELEASES, for_each_release, level, old_server, old_tool
 from replies import error_of
 from shards import Machines, Sharded, format_slots, parse_slots, slot_of
-from tenants import OPTIONS, Tenant
+from tenant_data import OPTIONS, Tenant
 
 LEVEL_OF_SHARDS = 6
 
