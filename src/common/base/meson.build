@@ -7,10 +7,11 @@ configure_file(output: 'build_options.h', configuration: {
 # XXH3 is compiled in (header only): nothing of libxxhash is needed at run time.
 xxhash_dep = dependency('libxxhash', version: '>=0.8.0').partial_dependency(compile_args: true, includes: true)
 # This folder is no include path, because xxhash.h needs the system's assert.h.
-hash_avx2_lib = []
+# The hashes are optimized in every build: at lower levels they would take most of the instructions of a write.
+hash_options = {'include_directories': inc, 'implicit_include_directories': false, 'dependencies': xxhash_dep}
+hash_libs = [static_library('hf_hash', 'hash.c', c_args: '-O2', kwargs: hash_options)]
 if host_machine.cpu_family() == 'x86_64'
-  hash_avx2_lib = static_library('hf_hash_avx2', 'hash.c', c_args: ['-mavx2', '-DHF_HASH_AVX2'],
-    include_directories: inc, implicit_include_directories: false, dependencies: xxhash_dep)
+  hash_libs += static_library('hf_hash_avx2', 'hash.c', c_args: ['-O2', '-mavx2', '-DHF_HASH_AVX2'], kwargs: hash_options)
 endif
-base_lib = static_library('hf_base', files('address.c', 'buf.c', 'cadence.c', 'codec.c', 'crashpoint.c', 'crc32c.c', 'diskwait.c', 'err.c', 'fs.c', 'fs_guard.c', 'hash.c', 'heap.c', 'json.c', 'line.c', 'log.c', 'logsink.c', 'mem.c', 'open.c', 'saved.c', 'stats.c', 'stream.c', 'sync_steps.c', 'table.c', 'text.c', 'timer.c', 'turns.c', 'utf8.c', 'util.c', 'words.c', 'worker.c'), include_directories: inc, implicit_include_directories: false, link_whole: hash_avx2_lib, dependencies: [threads_dep, xxhash_dep])
+base_lib = static_library('hf_base', files('address.c', 'buf.c', 'cadence.c', 'codec.c', 'crashpoint.c', 'crc32c.c', 'diskwait.c', 'err.c', 'fs.c', 'fs_guard.c', 'heap.c', 'json.c', 'line.c', 'log.c', 'logsink.c', 'mem.c', 'open.c', 'saved.c', 'stats.c', 'stream.c', 'sync_steps.c', 'table.c', 'text.c', 'timer.c', 'turns.c', 'utf8.c', 'util.c', 'words.c', 'worker.c'), include_directories: inc, implicit_include_directories: false, link_whole: hash_libs, dependencies: threads_dep)
 base_dep = declare_dependency(link_with: base_lib, include_directories: inc, dependencies: [threads_dep])
