@@ -71,7 +71,8 @@ def environment(job, is_short):
         "HOLDFAST_JEPSEN": str(folder / "tests/jepsen/holdfast-jepsen"),
     }
     env.pop("HF_TEST_SHORT", None)
-    if is_short and (job.tier != "full" or "earlier" in job.suite.needs):
+    # A suite of a later tier runs whole, unless that would build the earlier releases.
+    if is_short and (job.tier in ("quick", "ci") or "earlier" in job.suite.needs):
         env["HF_TEST_SHORT"] = "1"
     for name in needs_of(job, is_short):
         for variable, path in NEEDS[name].env:
