@@ -169,8 +169,13 @@ START_TEST(test_a_deposed_leader_does_not_claim_that_the_archive_is_complete)
     struct sim *s = begin(11040, 100);
     struct node *old = &s->nodes[0];
     struct hf_env *env = hf_sim_node_env(old->fake);
-    int64_t cut_ms = env->wall_ms(env);
+    int64_t cut_ms;
 
+    /* The second write is left for a round that begins after the cut. */
+    ck_assert_str_eq(story_ask(s, 0, "SET k 1"), "OK");
+    story_run(s, 30);
+    ck_assert_str_eq(story_ask(s, 0, "SET k 2"), "OK");
+    cut_ms = env->wall_ms(env);
     story_hang(s, &s->nodes[1], "hf-archive", 3000);
     story_hang(s, &s->nodes[2], "hf-archive", 3000);
     story_isolate(s, old);

@@ -210,6 +210,6 @@ TCase *group_cases(void)
     tcase_add_test(tc, test_a_stall_of_the_leader_expels_nobody);
     tcase_add_test(tc, test_an_expulsion_spares_a_member_that_has_joined_again);
     tcase_add_test(tc, test_a_rebalance_continues_through_a_failover);
-    tcase_add_loop_test(tc, test_random_consumers_never_share_a_partition, 0, GROUP_MIXTURES);
+    tcase_add_loop_test(tc, test_random_consumers_never_share_a_partition, 0, 6 * GROUP_MIXTURES);
     return tc;
 }
