@@ -112,6 +112,10 @@ enum hf_level {
     HF_LEVEL_ASSIGNORS = 6,    /* groups of the consumer protocol, whose partitions the cluster assigns */
     HF_LEVEL_SHARDS = 6,       /* the map, the common log, idle nodes and links between shards */
     HF_LEVEL_MASKED_CRC = 6,   /* entries have masked checksums */
+    HF_LEVEL_BUDGET = 7,       /* a request has a budget of memory for applying it */
+    HF_LEVEL_COLLECTOR = 7,    /* the work of Lua's collector counts as steps */
+    HF_LEVEL_OWNERS = 7,       /* a session records its user; leases are confined to a user's key patterns */
+    HF_LEVEL_NEIGHBOURS = 7,   /* a limit on the connections of a user; nodes exchange who causes their load */
     HF_LEVEL_MAX = 7           /* what this release supports */
 };
 
