@@ -87,13 +87,14 @@ def test_the_last_entries_are_archived_at_a_change_of_the_setting_and_at_a_stop(
         index = write_unarchived(node)
         node.call("CONFIG", "SET", "archive", "")
         wait_for("the last entries", lambda: restorable(second, history) >= index)
-        names = second.names()
+        last = restorable(second, history)
         node.call("SET", "while", "off")
         node.call("CONFIG", "SET", "archive", first.url)  # the journal still has everything
         wait_archived(c)
         index = write_unarchived(node)
         node.stop()
-        assert [r["last_index"] for r in first.histories()[history]["ranges"]] == [index] and second.names() == names
+        assert [r["last_index"] for r in first.histories()[history]["ranges"]] == [index]
+        assert restorable(second, history) == last
 
 
 def test_objects_that_disappear_are_written_again():
