@@ -305,6 +305,14 @@ bool script_is_legacy(struct hf_store *store)
     return hf_store_level(store) < HF_LEVEL_LONG_SCRIPTS;
 }
 
+void script_set_level(struct script_code *code, struct hf_store *store)
+{
+    uint32_t level = hf_store_level(store);
+
+    code->is_legacy = level < HF_LEVEL_LONG_SCRIPTS;
+    code->counts_collector = level >= HF_LEVEL_COLLECTOR;
+}
+
 static uint64_t find_memory(struct hf_store *store)
 {
     struct hf_slice value;
@@ -355,7 +363,7 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     w->slot = HF_SLOT_NONE;
     for (uint32_t i = 0; i < r->n_keys && w->slot != HF_SLOT_SEVERAL; i++)
         w->slot = hf_slot_join(w->slot, (int32_t)hf_key_slot(r->keys[i]));
-    code.is_legacy = script_is_legacy(w->store);
+    script_set_level(&code, w->store);
     set_limits(w, &call);
     hf_prng_seed(&w->prng, seed);
     w->is_in_entry = w->apply || w->read->is_in_entry;

@@ -28,6 +28,8 @@ void script_read(struct hf_read_ctx *cx, const struct script_request *request, s
 
 /* Returns the value of script_code.is_legacy at this position in the log. */
 bool script_is_legacy(struct hf_store *store);
+/* Sets the fields that depend on the cluster's feature level. */
+void script_set_level(struct script_code *code, struct hf_store *store);
 
 /* Splits off the words after "#!" on the first line, if any. *text is the rest, which Lua reads; it includes the line
  * break, so that line numbers are preserved. */

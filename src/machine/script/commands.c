@@ -410,10 +410,11 @@ static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     struct hf_slice script = hf_read_slice(in);
     char name[2 * SCRIPT_ID_BYTES + 1];
     uint8_t id[SCRIPT_ID_BYTES];
-    struct script_code code = {.id = hf_slice(id, sizeof id), .is_legacy = script_is_legacy(cx->store)};
+    struct script_code code = {.id = hf_slice(id, sizeof id)};
     struct hf_reply problem = {0};
     unsigned flags;
 
+    script_set_level(&code, cx->store);
     if (!hf_reader_done(in) || hf_common_refuses(cx, true, out))
         return;
     script_hash(script, id);

@@ -1,9 +1,10 @@
-/* core.c: changes to the core of Lua 5.1 that its API cannot express. The linker redirects four internal functions of
+/* core.c: changes to the core of Lua 5.1 that its API cannot express. The linker redirects five internal functions of
  * the static library to this file (--wrap, see meson.build). A legacy machine gets the library's own behaviour.
  *
  * - Strings are hashed over all bytes. Lua samples at most 32, so that documents of one length that differ only in an
  *   id collide, and loading n of them takes n * n comparisons. Redis hashes all bytes too.
  * - Hashing, and the empty table positions that `next` skips, count as steps.
+ * - From HF_LEVEL_COLLECTOR, so do the cycles of the collector and the resizing of tables.
  * - The tables of the sandbox are read-only. A metatable cannot protect existing fields.
  *
  * The hash formula and the table of interned strings are the design of Lua 5.1, by Lua.org, PUC-Rio. */
@@ -25,6 +26,8 @@ struct core_value *WRAP(luaH_set)(lua_State *L, struct core_table *t, const stru
 struct core_value *REAL(luaH_set)(lua_State *L, struct core_table *t, const struct core_value *key);
 struct core_value *WRAP(luaH_setnum)(lua_State *L, struct core_table *t, int key);
 struct core_value *REAL(luaH_setnum)(lua_State *L, struct core_table *t, int key);
+void WRAP(luaC_step)(lua_State *L);
+void REAL(luaC_step)(lua_State *L);
 
 static struct core_global *global_of(lua_State *L)
 {
@@ -136,6 +139,38 @@ int WRAP(luaH_next)(lua_State *L, struct core_table *t, struct core_value *key)
     return is_found;
 }
 
+/* ---- managing memory ------------------------------------------------------------------------------- */
+
+/* A cycle traverses the whole heap, and changes the current white once. At the default pace, the allocations since the
+ * last cycle have already paid for that, so only a script that changes the pace is charged here. */
+void WRAP(luaC_step)(lua_State *L)
+{
+    struct core_global *g = global_of(L);
+    struct machine *m = g->machine;
+    uint64_t due = m->collected_at + g->bytes / COLLECTED_BYTES;
+    uint8_t white = g->white;
+
+    if (m->counts_collector && m->heap->work > m->steps_end) {
+        g->collect_at = SIZE_MAX; /* the next check of the budget can be a thousand cycles away */
+        return;
+    }
+    REAL(luaC_step)(L);
+    if (m->counts_collector && g->white != white) {
+        if (m->heap->work < due)
+            m->heap->work = due;
+        m->collected_at = m->heap->work;
+    }
+}
+
+/* Lua counts the items of the array whenever it replaces the nodes, which a script can cause with every new key. */
+static void charge_resize(lua_State *L, const struct core_table *t, const struct core_node *old_nodes)
+{
+    const struct machine *m = global_of(L)->machine;
+
+    if (t->nodes != old_nodes && m->counts_collector && (size_t)t->n_array > SMALL_TABLE_SLOTS)
+        m->heap->work += (size_t)t->n_array / SLOTS_A_STEP;
+}
+
 /* ---- read-only tables ------------------------------------------------------------------------------ */
 
 void make_read_only(lua_State *L, int at)
@@ -162,14 +197,24 @@ static void check_writable(lua_State *L, const struct core_table *t)
 
 struct core_value *WRAP(luaH_set)(lua_State *L, struct core_table *t, const struct core_value *key)
 {
+    const struct core_node *nodes = t->nodes;
+    struct core_value *value;
+
     check_writable(L, t);
-    return REAL(luaH_set)(L, t, key);
+    value = REAL(luaH_set)(L, t, key);
+    charge_resize(L, t, nodes);
+    return value;
 }
 
 struct core_value *WRAP(luaH_setnum)(lua_State *L, struct core_table *t, int key)
 {
+    const struct core_node *nodes = t->nodes;
+    struct core_value *value;
+
     check_writable(L, t);
-    return REAL(luaH_setnum)(L, t, key);
+    value = REAL(luaH_setnum)(L, t, key);
+    charge_resize(L, t, nodes);
+    return value;
 }
 
 /* ---- functions ------------------------------------------------------------------------------------- */

@@ -11,7 +11,6 @@
 #define SORT_STEPS      4u    /* of a comparison */
 #define FORMAT_STEPS    50u   /* of a value */
 #define DIGITS_STEPS    1000u /* of a number with hundreds of digits */
-#define COLLECTED_BYTES 64u   /* that are looked at in a step */
 
 /* ---- arguments ------------------------------------------------------------------------------------- */
 

@@ -298,13 +298,13 @@ static bool load(struct hf_store *store, struct hf_slice code, bool may_replace,
                  struct hf_reply *err)
 {
     uint8_t id[SCRIPT_ID_BYTES];
-    struct script_code parsed = {
-        .id = hf_slice(id, sizeof id), .is_library = true, .is_legacy = script_is_legacy(store)};
+    struct script_code parsed = {.id = hf_slice(id, sizeof id), .is_library = true};
     struct found found = {0};
     struct hf_buf old = {0};
     struct library library;
     bool is_loaded = false, is_there;
 
+    script_set_level(&parsed, store);
     if (!read_first_line(code, parsed.is_legacy, name, &parsed.text, err))
         return false;
     is_there = find_library(store, *name, &library);

@@ -39,13 +39,14 @@
 #define ERR_READ_ONLY_TABLE "Attempt to modify a readonly table"
 
 #define HOOK_STEPS              1000 /* instructions between two checks of the budget */
+#define COLLECTED_BYTES         64u  /* of the heap, that are traversed in one step */
 #define SANDBOX_TABLES_MAX      32u
 #define SCRIPT_IMAGES_MAX       128u        /* compiled scripts that a machine caches */
 #define SCRIPT_IMAGES_BYTES_MAX (32u << 20) /* their total size, unless there is only one */
 
 struct compiled {
     uint8_t id[20];
-    bool is_there, is_legacy;
+    bool is_there, is_legacy, counts_collector;
     uint64_t used; /* greater = more recently used */
     struct script_image image;
 };
@@ -91,6 +92,8 @@ struct machine {
     struct hf_reply *out;
     size_t out_start;
     uint64_t steps_end, poll_at; /* values of heap->work */
+    uint64_t collected_at;       /* likewise, at the collector's last cycle */
+    bool counts_collector;       /* as in struct script_code */
     uint64_t memory_max;
     uint64_t value_bytes_max; /* limits the reply and the result of cjson.encode */
     bool is_unlocked;         /* read-only tables accept writes */

@@ -155,6 +155,7 @@ static void build_sandbox(struct machine *m, struct sandbox *sandbox)
     m->steps_end = UINT64_MAX;
     m->over = OVER_NOT;
     m->is_unlocked = true;
+    m->counts_collector = false;
     L = sandbox->lua = lua_newstate(change_memory, m);
     HF_ASSERT(L);
     (void)lua_atpanic(L, on_panic);
@@ -234,14 +235,16 @@ bool hf_script_reserve(void)
 }
 
 /* image: one that was made from m->sandbox. */
-static void begin(struct machine *m, const struct script_image *image, uint64_t steps, uint64_t memory)
+static void begin(struct machine *m, const struct script_code *code, const struct script_image *image, uint64_t steps,
+                  uint64_t memory)
 {
     count_for(m->heap);
     script_heap_clear(m->heap);
     script_heap_limit(m->heap, memory);
     script_image_put_back(m->heap, image);
     m->steps_end = m->heap->work + steps;
-    m->poll_at = 0;
+    m->poll_at = m->collected_at = 0;
+    m->counts_collector = code->counts_collector;
     m->memory_max = memory;
     m->value_bytes_max = m->sandbox->is_legacy ? SCRIPT_LEGACY_VALUE_BYTES : memory;
     m->is_unlocked = false;
@@ -317,7 +320,7 @@ static bool compile(struct machine *m, const struct script_code *code, struct hf
     m->sandbox = &m->sandboxes[code->is_legacy];
     if (!m->sandbox->lua)
         build_sandbox(m, m->sandbox);
-    begin(m, &m->sandbox->image, load_steps(m), LOAD_MEMORY);
+    begin(m, code, &m->sandbox->image, load_steps(m), LOAD_MEMORY);
     if (code->text.len > SCRIPT_CODE_BYTES_MAX) {
         hf_reply_errorf(out, "ERR the code is longer than %u bytes", SCRIPT_CODE_BYTES_MAX);
         return false;
@@ -352,7 +355,8 @@ static struct compiled *find_compiled(struct machine *m, const struct script_cod
     struct compiled *unused = &m->compiled[0];
 
     for (struct compiled *c = m->compiled; c < m->compiled + SCRIPT_IMAGES_MAX; c++) {
-        if (c->is_there && c->is_legacy == code->is_legacy && memcmp(c->id, code->id.ptr, sizeof c->id) == 0)
+        if (c->is_there && c->is_legacy == code->is_legacy && c->counts_collector == code->counts_collector &&
+            memcmp(c->id, code->id.ptr, sizeof c->id) == 0)
             return c;
         if (unused->is_there && (!c->is_there || c->used < unused->used))
             unused = c;
@@ -368,6 +372,7 @@ static void keep_compiled(struct machine *m, struct compiled *c, const uint8_t *
     memcpy(c->id, id, sizeof c->id);
     c->is_there = true;
     c->is_legacy = m->sandbox->is_legacy;
+    c->counts_collector = m->counts_collector;
     c->used = ++m->n_runs;
     m->compiled_bytes += c->image.len;
     while (m->compiled_bytes > SCRIPT_IMAGES_BYTES_MAX) {
@@ -601,7 +606,7 @@ bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
     if (image) {
         uint64_t work;
 
-        begin(m, image, call->steps_max, call->memory_max);
+        begin(m, call->code, image, call->steps_max, call->memory_max);
         work = m->heap->work;
         m->call = call;
         m->out = out;

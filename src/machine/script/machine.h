@@ -29,7 +29,8 @@ struct script_code {
     struct hf_slice id;   /* unique: the SHA-1 of the text */
     struct hf_slice text; /* without the #! line, but with its line break */
     bool is_library;
-    bool is_legacy; /* the cluster is below level 5: Lua and its libraries behave as in release 0.2.0 */
+    bool is_legacy;        /* the cluster is below level 5: Lua and its libraries behave as in release 0.2.0 */
+    bool counts_collector; /* the cluster has HF_LEVEL_COLLECTOR */
 };
 
 enum script_level { SCRIPT_DEBUG = 0, SCRIPT_VERBOSE, SCRIPT_NOTICE, SCRIPT_WARNING };

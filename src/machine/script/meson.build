@@ -5,7 +5,7 @@ lua_bit_dep = cc.find_library('lua5.1-bitop', static: true)
 lua_wraps = []
 foreach name : ['strcoll', 'strtod', 'exp', 'log', 'log10', 'pow', 'sin', 'cos', 'tan', 'asin', 'acos', 'atan', 'atan2', 'sinh',
                 'cosh', 'tanh', # libc.c
-                'luaS_newlstr', 'luaH_next', 'luaH_set', 'luaH_setnum', # core.c
+                'luaS_newlstr', 'luaH_next', 'luaH_set', 'luaH_setnum', 'luaC_step', # core.c
                 'luaV_execute', 'luaD_callhook', 'luaE_newthread', # interpreter.c
                 'luaK_posfix', 'lua_tointeger', # numbers.c
                 'strbuf_new', 'strbuf_init', 'strbuf_free', 'strbuf_resize', 'lua_next'] # json.c

@@ -134,6 +134,60 @@ START_TEST(test_r77_probes_keep_their_hashes)
 }
 END_TEST
 
+#define LARGE_HEAP "local t = {} for i = 1, 16384 do t[i] = {} end "
+#define NO_PAUSE   "collectgarbage('setpause', 0) collectgarbage('setstepmul', 0) collectgarbage() "
+#define FEW_STEPS  2000000u
+
+/* Returns the steps of a script, or of the function f of a library; 0 if it fails. */
+static uint64_t count_steps(const char *text, bool is_library, bool counts_collector)
+{
+    uint32_t id[5] = {hf_crc32c(0, text, strlen(text))};
+    struct script_code code = {.id = hf_slice(id, sizeof id),
+                               .text = hf_slice_str(text),
+                               .is_library = is_library,
+                               .counts_collector = counts_collector};
+    struct script_call call = {.code = &code,
+                               .function = is_library ? "f" : NULL,
+                               .name = "x",
+                               .steps_max = FEW_STEPS,
+                               .memory_max = 16u << 20};
+    struct hf_reply reply = {0};
+    bool is_done = script_run(&call, true, &reply);
+
+    ck_assert(is_done || memmem(reply.buf.data, reply.buf.len, " steps", 6));
+    hf_reply_free(&reply);
+    return is_done ? call.steps : 0;
+}
+
+START_TEST(test_managing_memory_counts_from_level_7)
+{
+    static const char *const wasteful[] = {
+        LARGE_HEAP NO_PAUSE "for i = 1, 300 do local x = {} end",
+        LARGE_HEAP NO_PAUSE "string.gsub(string.rep('a', 300), 'a', {})",
+        LARGE_HEAP "t.a, t.b, t.c = 1, 2, 3 for i = 1, 4000 do t[-i] = 1 t[-i] = nil end",
+    };
+    static const char usual[] = LARGE_HEAP "for i = 1, 50000 do local x = {} end";
+
+    for (size_t i = 0; i < sizeof wasteful / sizeof wasteful[0]; i++) {
+        ck_assert_uint_gt(count_steps(wasteful[i], false, false), 0);
+        ck_assert_uint_eq(count_steps(wasteful[i], false, true), 0);
+    }
+    ck_assert_uint_gt(count_steps(usual, false, true), 0);
+    ck_assert_uint_eq(count_steps(usual, false, true), count_steps(usual, false, false));
+}
+END_TEST
+
+/* A node that has cached the library before the upgrade must get the same result as one that has not. */
+START_TEST(test_a_library_is_loaded_again_at_level_7)
+{
+    static const char library[] = "local s = string.rep('x', 4e6) " NO_PAUSE "for i = 1, 1000 do local x = {} end "
+                                  "redis.register_function('f', function() return #s end)";
+
+    ck_assert_uint_gt(count_steps(library, true, false), 0);
+    ck_assert_uint_eq(count_steps(library, true, true), 0);
+}
+END_TEST
+
 int main(int argc, char **argv)
 {
     Suite *suite = suite_create("script");
@@ -145,6 +199,8 @@ int main(int argc, char **argv)
     tcase_set_timeout(tc, 240);
     tcase_add_test(tc, test_r77_scripts_give_their_results);
     tcase_add_test(tc, test_r77_probes_keep_their_hashes);
+    tcase_add_test(tc, test_managing_memory_counts_from_level_7);
+    tcase_add_test(tc, test_a_library_is_loaded_again_at_level_7);
     suite_add_tcase(suite, tc);
     srunner_run_all(runner, CK_NORMAL);
     n_failed = srunner_ntests_failed(runner);
