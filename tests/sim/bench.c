@@ -43,7 +43,6 @@ static void set_sizes(const struct sim *s, struct hf_replica_config *c)
     c->proposer.entry_bytes_max = MIB / 4;
     c->proposer.queue_bytes_max = 64 * MIB;
     c->state.queue_bytes_max = 64 * MIB;
-    c->dispatch.overload_bytes = 64 * MIB;
     c->dispatch.lane_queue_max = 1024;
 }
 

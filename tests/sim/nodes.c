@@ -118,7 +118,6 @@ static void set_sizes(const struct sim *s, struct hf_replica_config *c)
     c->dispatch.read_wait_ms = 100;
     c->dispatch.users_age_ms = 5000;
     c->dispatch.lane_queue_max = 64;
-    c->dispatch.overload_bytes = 512u << 10;
     c->limits.bulk_bytes_max = 1u << 20;
     c->limits.query_bytes_max = 2u << 20;
     c->limits.args_max = 1024;

@@ -94,6 +94,8 @@ static void note_position(struct hf_apply_notes *notes, uint32_t position)
 {
     if (notes->feed && notes->feed_at)
         notes->feed_at[position] = notes->feed->records.len;
+    if (notes->times_ns)
+        notes->times_ns[position] = notes->env->boot_ns(notes->env);
 }
 
 static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, const struct hf_log_entry *e,

@@ -52,7 +52,9 @@ struct hf_state_entry {
     void *data;
     void (*cb)(struct hf_state_entry *req); /* if NULL, req is freed with hf_free */
     struct hf_log_entry *entry;             /* one reference, owned by req and dropped before cb */
+    uint64_t *times_ns; /* NULL, or receives the boot clock before each command and after the last */
     bool wants_replies;
+    bool ends_job;                 /* cb does not wait for later requests */
     bool is_failed;                /* out: not applied, because the state has failed */
     struct hf_apply_result result; /* filled when wants_replies; owned by the caller in cb */
     struct hf_state_entry *next;   /* private */
@@ -82,6 +84,9 @@ struct hf_state_read {
     bool needs_write;                    /* out: as in hf_read_ctx; there is no reply */
     const void *lane;                    /* reads with the same lane complete in order, and none sees an older state
                                           * than its predecessor; NULL = no ordering */
+    /* Unless NULL: called before cb, whenever the read has returned from the state thread, where it took tried_ns. */
+    void (*on_tried)(struct hf_state_read *req, bool is_long);
+    uint64_t tried_ns;
     /* private */
     enum { HF_READ_NEW = 0, HF_READ_LONG, HF_READ_DONE, HF_READ_FAILED } phase;
     bool is_queued;

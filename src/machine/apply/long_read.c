@@ -376,6 +376,8 @@ void long_reads_deliver(struct hf_state *st, struct hf_state_read *req, bool is_
     struct hf_state_read *before;
 
     req->is_queued = false;
+    if (req->on_tried)
+        req->on_tried(req, is_long);
     if (req->phase == HF_READ_DONE || req->phase == HF_READ_FAILED) {
         finish(st, req, is_done && req->phase == HF_READ_DONE);
         return;

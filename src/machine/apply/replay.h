@@ -11,6 +11,8 @@ struct hf_apply_notes {
     struct hf_feed *feed;
     /* With a feed: receives its length before each command and after the last one. */
     size_t *feed_at;
+    uint64_t *times_ns; /* likewise for the boot clock of env */
+    struct hf_env *env;
     struct hf_records_changes *changes;
     bool are_settings_changed; /* set, and never cleared, if the entry may have changed settings */
 };

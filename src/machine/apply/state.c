@@ -93,7 +93,8 @@ static void job_push(struct state_job *j, uintptr_t item)
 static int run_entry(struct state_job *j, struct hf_state_entry *req)
 {
     struct hf_apply_result *result = req->wants_replies ? &req->result : NULL;
-    struct hf_apply_notes notes = {.result = result, .feed = &j->feed, .changes = &j->records};
+    struct hf_apply_notes notes = {
+        .result = result, .feed = &j->feed, .times_ns = req->times_ns, .env = j->st->env, .changes = &j->records};
     int err = hf_apply_commands(j->st->store, req->entry, HF_ENTRY_COMMANDS_MAX, &notes, j->why, sizeof j->why);
 
     j->has_settings = j->has_settings || notes.are_settings_changed;
@@ -126,10 +127,13 @@ int64_t state_guess_clock_ms(struct hf_state *st, uint64_t now_ms)
 
 static int run_read(struct state_job *j, struct hf_state_read *req, uint64_t now_ms)
 {
+    uint64_t started_ns = req->on_tried ? j->st->env->boot_ns(j->st->env) : 0;
     const char *text;
     int err;
 
     long_reads_try(j->st, req, now_ms);
+    if (req->on_tried)
+        req->tried_ns = j->st->env->boot_ns(j->st->env) - started_ns;
     /* A store that failed under a read has answered "absent": that must not become a reply (R15). */
     err = j->st->is_blank ? 0 : hf_store_error(j->st->store, &text);
     if (err != 0)
@@ -740,6 +744,8 @@ void hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
     if (req->entry->index > st->queued_index)
         st->queued_index = req->entry->index;
     hf_gauge_set(st->stats.queued_bytes, (int64_t)st->queued_bytes);
+    if (req->ends_job)
+        submit_open(st);
 }
 
 void state_queue_read(struct hf_state *st, struct hf_state_read *req)

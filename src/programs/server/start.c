@@ -195,8 +195,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                      .no_leader_timeout_ms = c->no_leader_timeout_ms,
                      .read_wait_ms = c->read_wait_ms,
                      .users_age_ms = c->users_age_s * 1000,
-                     .lane_queue_max = (uint32_t)c->pipeline_max,
-                     .overload_bytes = c->propose_queue_bytes / 2},
+                     .lane_queue_max = (uint32_t)c->pipeline_max},
         /* The node of the client has applied its settings to a forwarded command; ours may differ. */
         .limits = {.bulk_bytes_max = HF_RESP_BULK_BYTES_LIMIT, .query_bytes_max = UINT64_MAX, .args_max = UINT32_MAX},
         .free_bytes_min = c->free_disk_min,

@@ -57,7 +57,7 @@ static void propose_step(struct hf_dispatch_req *req, uint64_t id)
                                               .cb = abandons ? on_abandoned : hf_dispatch_on_copy_step,
                                               .user = hf_dispatch_sender(req),
                                               .reply = abandons ? NULL : &req->reply.buf};
-    if (hf_propose(d->proposer, &req->op.propose, &plan) != 0)
+    if (hf_turns_propose(req, &req->op.propose, &plan) != 0)
         hf_dispatch_end_write(req, abandons ? HF_FATE_APPLIED : HF_FATE_REFUSED, 0);
     hf_plan_free(&plan);
 }

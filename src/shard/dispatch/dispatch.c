@@ -1,7 +1,7 @@
 /* dispatch.c: lanes, and the run that advances them. internal.h lists the other files.
  *
  * The commands of a lane wait in order. The first starts when the lane has nothing in flight, or only commands of the
- * same kind and destination. If it cannot start for a reason outside the lane (no leader, no link, no room), the lane
+ * same kind and destination. If it cannot start for a reason outside the lane (no leader, no link, no turn), the lane
  * joins the list for that reason. Each list is woken by the events that may end its reason. All are woken by a change
  * of role and every POLL_MS, because a link does not report that it has opened or drained.
  *
@@ -95,8 +95,6 @@ void hf_dispatch_landed(struct hf_dispatch_req *req)
     HF_ASSERT(lane->n_in_flight > 0);
     if (lane->blocked == req)
         lane->blocked = NULL;
-    if (hf_dispatch_is_of_topics(req))
-        hf_dispatch_end_append(req);
     if (lane->kind == KIND_SQL || lane->has_sent_sql)
         lane->query_ms = lane->d->env->boot_ms(lane->d->env);
     lane->n_in_flight--;
@@ -146,6 +144,14 @@ void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error)
     hf_dispatch_leave_queue(req->lane, req);
     hf_reply_error(&req->reply, error);
     hf_dispatch_finish(req, END_REJECTED);
+}
+
+void hf_dispatch_drop_waiting(struct hf_lane *lane)
+{
+    while (lane->waiting.first)
+        hf_dispatch_reject(lane->waiting.first, "ERR the command was not executed, because its client has gone");
+    remove_lane(lane);
+    make_ready(lane);
 }
 
 void hf_dispatch_return(struct hf_dispatch_req *req)
@@ -272,6 +278,7 @@ static void free_lane(struct hf_lane *lane)
     }
     remove_lane(lane);
     hf_dispatch_drop_memory(d, lane);
+    hf_flows_unbind(lane);
     hf_list_remove(&d->lanes, &lane->in_lanes);
     hf_gauge_set(d->lanes_gauge, --d->home->n_lanes);
     hf_free(lane);
@@ -279,7 +286,9 @@ static void free_lane(struct hf_lane *lane)
 
 static uint64_t deadline_of(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
-    return req->queued_ns + d->config.no_leader_timeout_ms * 1000000;
+    uint64_t waited_ns = req->lane->turn.waited_ns;
+
+    return (req->queued_ns > waited_ns ? req->queued_ns : waited_ns) + d->config.no_leader_timeout_ms * 1000000;
 }
 
 /* True: the first command waited too long for a leader. It is out of the queue before its error is written, so that
@@ -336,7 +345,10 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
         free_lane(lane);
         return WAIT_NOTHING;
     }
+    if (lane->turn.is_waiting)
+        lane->turn.waited_ns = d->turns.now_ns;
     wait = start_waiting(d, lane);
+    lane->turn.is_waiting = wait == WAIT_TURN || wait == WAIT_APPLY;
     if (wait != WAIT_MEMORY)
         hf_dispatch_drop_memory(d, lane);
     if (wait != WAIT_NOTHING && wait != WAIT_LANE)
@@ -353,8 +365,8 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
         append_lane(&d->wait_link, lane);
         note_deadline(d, lane);
         break;
-    case WAIT_ROOM:
-        append_lane(&d->wait_room, lane);
+    case WAIT_TURN:
+        append_lane(hf_turns_enqueue(lane), lane);
         lane->is_full = true;
         break;
     case WAIT_RIGHTS:
@@ -363,15 +375,15 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
     case WAIT_MEMORY:
         append_lane(&d->wait_memory, lane);
         break;
-    case WAIT_APPENDS:
-        append_lane(&d->wait_appends, lane);
+    case WAIT_APPLY:
+        append_lane(&d->wait_apply, lane);
         lane->is_full = true;
         break;
     case WAIT_SIZE:
         append_lane(&d->wait_size, lane);
         break;
     }
-    if (lane->is_full && wait != WAIT_ROOM && wait != WAIT_APPENDS && lane->n <= d->config.lane_queue_max / 2) {
+    if (lane->is_full && !lane->turn.is_waiting && lane->n <= d->config.lane_queue_max / 2) {
         lane->is_full = false;
         /* Last, because it may submit, or close the lane (which then is freed in a later round of the run). */
         if (!lane->is_closed && lane->on_ready)
@@ -389,15 +401,28 @@ static void wake(struct hf_dispatcher *d, struct lane_list *list, enum hf_wait r
             break;
 }
 
+/* The role or the permissions have changed, which may end commands that wait for their turn. */
+static void wake_turns(struct hf_dispatcher *d)
+{
+    struct hf_lane *lane;
+
+    d->wakes_apply = true;
+    while ((lane = hf_turns_next(&d->turns, true)) != NULL) {
+        remove_lane(lane);
+        append_lane(&d->wait_apply, lane);
+    }
+}
+
 static void on_run(struct hf_task *task)
 {
     struct hf_dispatcher *d = task->data;
 
+    hf_turns_update(d);
     do {
-        bool all = d->wakes_all, link = d->wakes_link, room = d->wakes_room, rights = d->wakes_rights;
+        bool all = d->wakes_all, link = d->wakes_link, rights = d->wakes_rights;
         struct hf_lane *lane;
 
-        d->wakes_all = d->wakes_link = d->wakes_room = d->wakes_rights = false;
+        d->wakes_all = d->wakes_link = d->wakes_rights = false;
         if (d->wakes_awaiting)
             hf_dispatch_wake_awaiting(d);
         if (all) {
@@ -406,6 +431,8 @@ static void on_run(struct hf_task *task)
             hf_dispatch_waits_on_role(d);
             wake(d, &d->wait_leader, WAIT_LEADER, true);
         }
+        if (all || d->rights.have_changed)
+            wake_turns(d);
         if (d->rights.have_changed) {
             d->rights.have_changed = false;
             hf_dispatch_look_at_waiters(d);
@@ -414,16 +441,9 @@ static void on_run(struct hf_task *task)
             wake(d, &d->wait_rights, WAIT_RIGHTS, true);
         if (all || link)
             wake(d, &d->wait_link, WAIT_LINK, all);
-        if (all || room) {
-            d->is_waking_room = true;
-            wake(d, &d->wait_room, WAIT_ROOM, all);
-            d->is_waking_room = false;
-        }
-        if (all || d->wakes_appends) {
-            d->wakes_appends = false;
-            d->is_waking_appends = true;
-            wake(d, &d->wait_appends, WAIT_APPENDS, all);
-            d->is_waking_appends = false;
+        if (d->wakes_apply) {
+            d->wakes_apply = false;
+            wake(d, &d->wait_apply, WAIT_APPLY, true);
         }
         if (all || d->wakes_size) {
             d->wakes_size = false;
@@ -431,12 +451,14 @@ static void on_run(struct hf_task *task)
         }
         while ((lane = first_lane(&d->ready)) != NULL)
             move_lane(d, lane);
+        while ((d->turns.served = hf_turns_next(&d->turns, false)) != NULL)
+            move_lane(d, d->turns.served);
         hf_dispatch_open_gate(d);
         hand_out(d);
     } while (d->ready.n != 0 || d->wakes_all);
     if (hf_plan_is_large(&d->plan)) /* of a command that was not proposed */
         hf_plan_free(&d->plan);
-    if ((d->wait_leader.n != 0 || d->wait_link.n != 0 || d->wait_room.n != 0 || d->wait_rights.n != 0) &&
+    if ((d->wait_leader.n != 0 || d->wait_link.n != 0 || d->wait_apply.n != 0 || d->wait_rights.n != 0) &&
         !hf_timer_is_active(&d->poll_timer))
         d->env->timer_start(d->env, &d->poll_timer, POLL_MS);
     if (d->wait_memory.n != 0 && !hf_timer_is_active(&d->memory.timer))
@@ -448,6 +470,7 @@ static void on_memory(struct hf_timer *timer)
 {
     struct hf_dispatcher *d = timer->data;
 
+    hf_turns_update(d);
     if (d->memory.lane == NULL)
         d->memory.lane = first_lane(&d->wait_memory);
     if (d->memory.lane)
@@ -460,7 +483,7 @@ static void on_poll(struct hf_timer *timer)
     struct hf_dispatcher *d = timer->data;
     bool has_leader = hf_dispatch_leader(d) != 0;
 
-    d->wakes_link = d->wakes_room = d->wakes_rights = true;
+    d->wakes_link = d->wakes_apply = d->wakes_rights = true;
     if ((d->wait_leader.n != 0 && has_leader) || d->env->boot_ns(d->env) >= d->deadline_ns)
         d->wakes_all = true;
     on_run(&d->run_task);
@@ -497,6 +520,18 @@ void hf_lane_set_guard(struct hf_lane *lane, enum hf_clearance (*guard)(struct h
     lane->guard = guard;
 }
 
+/* If the message is lost, the leader closes its lane, which has the same effect. */
+static void abandon_forwarded(struct hf_lane *lane)
+{
+    struct hf_link *link;
+
+    if (lane->kind != KIND_FORWARDED || lane->blocked || lane->forwarded_write_seq == 0 || lane->d->is_stopped)
+        return;
+    link = hf_dispatch_link(lane->d, lane->node_id);
+    if (link)
+        (void)hf_proxy_abandon(lane->d->proxy, link, lane->id, lane->term);
+}
+
 void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req *req))
 {
     struct hf_dispatch_req *req;
@@ -512,6 +547,7 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
         lane->d->wakes_awaiting = true;
     hf_dispatch_leave(lane);
     hf_dispatch_leave_sql(lane);
+    abandon_forwarded(lane);
     remove_lane(lane);
     make_ready(lane);
 }
@@ -623,6 +659,7 @@ static struct hf_dispatcher *new_dispatcher(struct hf_env *env, const struct hf_
     hf_prng_seed(&d->prng, env->boot_ns(env));
     d->n_figures = hf_command_count();
     d->figures = hf_calloc(d->n_figures, sizeof *d->figures);
+    hf_turns_open(d);
     hf_dispatch_reads_init(d);
     hf_dispatch_wrap_init(d);
     hf_dispatch_waits_init(d, config->seed);
@@ -678,6 +715,7 @@ struct hf_dispatcher *hf_dispatcher_open_foreign(struct hf_dispatcher *home, str
 
 void hf_dispatcher_stop(struct hf_dispatcher *d)
 {
+    hf_turns_flush_reads(d);
     d->is_stopped = true;
     hf_dispatch_waits_stop(d);
     hf_dispatch_resume_copies(d);
@@ -712,6 +750,7 @@ void hf_dispatcher_close(struct hf_dispatcher *d)
     }
     while (!hf_list_is_empty(&d->lanes))
         free_lane(HF_LIST_FIRST(struct hf_lane, &d->lanes, in_lanes));
+    hf_turns_close(d);
     hf_dispatch_reads_free(d);
     hf_dispatch_waits_free(d);
     hf_plan_free(&d->plan);
@@ -731,6 +770,7 @@ void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing)
 {
     if (d->delivered_index < hf_state_queued_index(d->state))
         d->delivered_index = hf_state_queued_index(d->state);
+    hf_turns_flush_reads(d); /* none may wait for the next database, which can be older */
     d->is_bypassing = is_bypassing;
     d->wakes_awaiting = true;
     hf_dispatcher_on_role(d);

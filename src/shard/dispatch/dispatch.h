@@ -37,12 +37,10 @@ struct hf_dispatch_config {
     uint64_t no_leader_timeout_ms; /* how long a command may wait for a leader */
     uint32_t lane_queue_max;       /* commands, waiting or in flight, at which a lane is full */
     uint64_t read_wait_ms;         /* how long a read waits for this node's state before it goes to the leader */
-    uint64_t overload_bytes;       /* size of the proposer's queue above which new writes wait in their lanes */
     uint64_t seed;                 /* random, and different at each start */
     const struct hf_operator_ops *operator_ops; /* for OPERATE commands; borrowed. NULL = they are refused */
     uint64_t users_age_ms;    /* if there are users, the greatest age of a state that answers a client; 0 = any */
     struct hf_rights *rights; /* the users' permissions; borrowed. NULL = everything is allowed */
-    uint64_t append_bytes;    /* of appends to topics in flight, at which further ones wait; 0 = the default */
 };
 
 /* Copies config and borrows the rest. Installs the dispatcher as the proxy's handler. `status` returns a single
@@ -174,6 +172,14 @@ struct hf_dispatch_req {
     const struct hf_command *writer; /* the original row of a WRITE that runs as a READ (seems_to_read), or NULL */
     uint64_t needed_index, deadline_ms;
     uint64_t growing_bytes; /* limit.c */
+    struct {
+        struct hf_flow *flow;
+        struct hf_cost *cost;
+        uint64_t key, bytes, work_ns;
+        uint64_t sent_ns;     /* when it was forwarded */
+        uint64_t until_ended; /* of delayed SQL: the flow's n_ended that it waits for at most */
+        bool is_variable, has_sql, is_long;
+    } turn; /* turns.h */
     union {
         struct hf_propose_req propose;
         struct hf_state_read read;
@@ -239,7 +245,7 @@ enum hf_clearance {
 };
 enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows);
 /* Proposes a plan on behalf of the command. The contract is that of hf_propose; op->data and op->cb are the caller's.
- */
+ * HF_E_BUSY also means that earlier results of the same user must be applied first. */
 HF_MUST_CHECK int hf_dispatch_propose_sql(struct hf_dispatch_req *req, struct hf_propose_req *op, struct hf_plan *plan);
 /* With APPLIED the reply is set, and `index` is that of its entry, or 0. With REFUSED the command returns to its lane.
  */

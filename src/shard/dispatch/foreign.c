@@ -38,6 +38,8 @@ enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *
     }
     if (is_paused(d, lane, req))
         return WAIT_LEADER;
+    if (!hf_dispatch_bind(lane, req))
+        return WAIT_LANE;
     shard->on_use(shard);
     if (shard->leader == 0)
         return WAIT_LEADER;

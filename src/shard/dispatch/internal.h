@@ -14,7 +14,8 @@
  *   pause.c      CLIENT PAUSE
  *   feed.c       the listeners of the feed
  *   wait*.c      blocking commands (wait.h)
- *   topic.c      hooks, and the limit on appends
+ *   topic.c      hooks
+ *   turns*.c     fairness between users, with flows.c, costs.c and window.c (turns.h)
  *   sql.c        writes that contain SQL
  *   trace.c      spans of sampled commands
  *
@@ -33,6 +34,7 @@
 #include "dispatch/dispatch.h"
 #include "dispatch/foreign.h"
 #include "dispatch/space.h"
+#include "dispatch/turns.h"
 #include "trace/trace.h"
 
 /* hf_dispatch_req.state */
@@ -57,17 +59,12 @@ enum hf_wait {
     WAIT_NOTHING = 0, /* it was started or finished */
     WAIT_LANE,        /* commands in flight of another kind or destination */
     WAIT_LEADER,
-    WAIT_LINK,    /* the link to the leader is closed or full */
-    WAIT_ROOM,    /* this node is the leader, and its queue is full */
-    WAIT_RIGHTS,  /* a change of users is in progress, or not applied here yet */
-    WAIT_MEMORY,  /* for its copy */
-    WAIT_APPENDS, /* too many bytes of appends to topics are in flight */
-    WAIT_SIZE,    /* for eviction, or for writes in flight that may reach maxmemory */
-};
-
-struct lane_list {
-    struct hf_list lanes;
-    uint32_t n;
+    WAIT_LINK,   /* the link to the leader is closed or full */
+    WAIT_TURN,   /* this node is the leader, and its window is full */
+    WAIT_RIGHTS, /* a change of users is in progress, or not applied here yet */
+    WAIT_MEMORY, /* for its copy */
+    WAIT_APPLY,  /* for writes in flight: they show how long it will take, or have filled the proposer's memory */
+    WAIT_SIZE,   /* for eviction, or for writes in flight that may reach maxmemory */
 };
 
 struct req_list {
@@ -98,6 +95,17 @@ struct hf_lane {
     void *ready_data;
     void (*release)(struct hf_dispatch_req *req);
     enum hf_clearance (*guard)(struct hf_dispatch_req *req);
+    /* turns.h */
+    struct {
+        struct sharer *sharer;       /* of the commands in flight; NULL before the first */
+        struct hf_rights_user *user; /* of that sharer; held */
+        struct load reserved;
+        uint64_t waited_ns; /* when it last ceased to wait for a busy leader (boot clock) */
+        bool is_waiting;    /* with WAIT_TURN or WAIT_APPLY */
+        struct req_list reads;
+        struct hf_list_node in_readers;
+        uint32_t n_long; /* long reads in flight */
+    } turn;
     /* owner.c */
     struct hf_lane_owner *owner;
     struct {
@@ -159,7 +167,8 @@ struct hf_dispatcher {
     struct hf_prng prng;
 
     struct hf_list lanes;
-    struct lane_list ready, wait_leader, wait_link, wait_room, wait_rights, wait_memory, wait_appends, wait_size;
+    struct lane_list ready, wait_leader, wait_link, wait_apply, wait_rights, wait_memory, wait_size;
+    struct turns turns;
     struct req_list done;
     struct req_list paused_copies; /* copy.c */
     struct hf_timer copy_timer;
@@ -183,7 +192,7 @@ struct hf_dispatcher {
     struct destination *destinations;
     struct hf_timer former_timer;
     uint64_t remote_bytes, remote_came_ms; /* the latter: last arrival (boot clock); 0 = none */
-    bool wakes_all, wakes_link, wakes_room, wakes_rights, is_waking_room, is_stopped, is_closed;
+    bool wakes_all, wakes_link, wakes_apply, wakes_rights, is_stopped, is_closed;
 
     /* memory.c */
     struct {
@@ -199,8 +208,6 @@ struct hf_dispatcher {
 
     /* topic.c */
     struct hf_command_hook *hooks;
-    uint64_t append_bytes; /* in flight */
-    bool wakes_appends, is_waking_appends;
 
     /* rights.c */
     struct {
@@ -298,6 +305,35 @@ static inline struct hf_slice hf_dispatch_copy(uint8_t **at, struct hf_slice byt
     return copy;
 }
 
+/* FNV-1a. A checksum of 32 bits would be equal for some of 100,000 names. */
+static inline uint64_t hf_dispatch_hash(struct hf_slice name)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+
+    for (size_t i = 0; i < name.len; i++)
+        hash = (hash ^ name.ptr[i]) * UINT64_C(0x100000001b3);
+    return hash;
+}
+
+static inline void hf_dispatch_note_user(struct turns *t, const struct sharer *s)
+{
+    if (s->link.hash != t->users.last && s->link.hash != 0)
+        hf_flows_alternate(t, &t->users, s->link.hash);
+}
+
+/* Makes the command's user that of its lane. Returns false while another user's commands are in flight there. */
+static inline bool hf_dispatch_bind(struct hf_lane *lane, const struct hf_dispatch_req *req)
+{
+    if (lane->turn.sharer && lane->turn.user == req->user)
+        return true;
+    if (lane->n_in_flight == 0)
+        hf_flows_bind(lane, req->user);
+    return lane->n_in_flight == 0;
+}
+
+/* turns.c: returns WAIT_NOTHING if a classified write may be proposed now. */
+enum hf_wait hf_dispatch_take_turn(struct hf_dispatch_req *req);
+
 /* dispatch.c */
 void hf_dispatch_push(struct req_list *list, struct hf_dispatch_req *req);
 struct hf_dispatch_req *hf_dispatch_pop(struct req_list *list);
@@ -317,6 +353,8 @@ void hf_dispatch_set_cause(struct hf_dispatch_req *req, enum hf_cause cause);
 void hf_dispatch_fail(struct hf_dispatch_req *req, enum hf_cause cause);
 /* Finishes the first waiting command of its lane with an error of its own. */
 void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error);
+/* Does so for all waiting commands of a remote client that has gone. */
+void hf_dispatch_drop_waiting(struct hf_lane *lane);
 
 /* start.c */
 /* The rule of lanes: nothing is in flight, or only commands of this kind and destination. */
@@ -343,6 +381,8 @@ enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *
 
 /* sql.c */
 bool hf_dispatch_has_sql(const struct hf_dispatch_req *req);
+/* Reports whether such a command continues a transaction for which other writers wait. */
+bool hf_dispatch_holds_writer(const struct hf_dispatch_req *req);
 /* Identifies the writer of such a command. It is the destination of KIND_SQL, in place of a node's id. */
 uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req);
 /* copy.c: the callback of the proposal of SQL.DATABASE CREATE ... FROM. */
@@ -371,13 +411,16 @@ struct hf_args hf_dispatch_wrap_wait(struct hf_dispatch_req *req, const struct h
 int hf_dispatch_plan(struct hf_dispatch_req *req);
 
 /* memory.c */
+/* What a plan or a message adds to each word, and to all of them; more only costs a few more pages at once. */
+#define HF_DISPATCH_WORD_BYTES   8u
+#define HF_DISPATCH_HEADER_BYTES 4096u
 /* Returns the approximate size of a copy of this command. */
 size_t hf_dispatch_copy_bytes(const struct hf_args *args);
 /* Returns false if the lane has to wait (WAIT_MEMORY). Otherwise the copy can be made; for a large one, *out has been
  * replaced by an empty buffer with the prepared memory. */
 bool hf_dispatch_take_memory(struct hf_dispatcher *d, struct hf_lane *lane, size_t bytes, struct hf_buf *out);
 /* The lane no longer waits for memory. */
-void hf_dispatch_drop_memory(struct hf_dispatcher *d, const struct hf_lane *lane);
+void hf_dispatch_drop_memory(struct hf_dispatcher *d, struct hf_lane *lane);
 
 /* read.c */
 void hf_dispatch_reads_init(struct hf_dispatcher *d);
@@ -453,11 +496,6 @@ bool hf_dispatch_call_hook(struct hf_dispatch_req *req);
 enum hf_space_verdict hf_dispatch_check_space(struct hf_dispatch_req *req);
 /* Sets the reply and the outcome. */
 void hf_dispatch_refuse_for_disk(struct hf_dispatch_req *req);
-/* Reports whether the command is an append that must wait for others (WAIT_APPENDS). */
-bool hf_dispatch_must_wait_to_append(const struct hf_dispatch_req *req);
-/* A command of HF_GROUP_TOPIC has taken off; it has landed. */
-void hf_dispatch_begin_append(const struct hf_dispatch_req *req);
-void hf_dispatch_end_append(const struct hf_dispatch_req *req);
 
 /* rights.c */
 void hf_dispatch_rights_init(struct hf_dispatcher *d);

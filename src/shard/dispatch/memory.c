@@ -6,16 +6,13 @@
 #include "dispatch/internal.h"
 
 #define STEP_BYTES (2u << 20)
-/* What a plan or a message adds to each word, and to all of them; more only costs a few more pages at once. */
-#define WORD_BYTES   8u
-#define HEADER_BYTES 4096u
 
 size_t hf_dispatch_copy_bytes(const struct hf_args *args)
 {
-    size_t bytes = HEADER_BYTES;
+    size_t bytes = HF_DISPATCH_HEADER_BYTES;
 
     for (uint32_t i = 0; i < args->n; i++)
-        bytes += WORD_BYTES + args->at[i].len;
+        bytes += HF_DISPATCH_WORD_BYTES + args->at[i].len;
     return bytes;
 }
 
@@ -42,8 +39,10 @@ bool hf_dispatch_take_memory(struct hf_dispatcher *d, struct hf_lane *lane, size
     return true;
 }
 
-void hf_dispatch_drop_memory(struct hf_dispatcher *d, const struct hf_lane *lane)
+void hf_dispatch_drop_memory(struct hf_dispatcher *d, struct hf_lane *lane)
 {
+    if (lane->turn.reserved.n != 0)
+        hf_turns_unreserve(lane);
     if (d->memory.lane != lane)
         return;
     d->memory.lane = NULL;

@@ -140,7 +140,7 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     req->lane->n_in_state++;
     if (req->context.trace != 0)
         hf_dispatch_trace_stage(req, HF_TRACE_CONFIRM);
-    hf_state_read(d->state, read);
+    hf_turns_read(req);
 }
 
 void hf_dispatch_read_again(struct hf_dispatch_req *req)
@@ -238,6 +238,8 @@ static void on_read(struct hf_state_read *read)
     struct hf_dispatcher *d = lane->d;
     uint64_t index = read->index;
 
+    if (req->turn.is_long)
+        hf_turns_end_long_read(req);
     hf_free((void *)read->status);
     lane->n_in_state--;
     if (req->context.trace != 0)

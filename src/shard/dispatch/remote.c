@@ -8,6 +8,8 @@
 /* Bytes of other nodes' commands held here at most; beyond it they are answered with OVERLOADED. The window of
  * each stream keeps well-behaved nodes far below it. */
 #define REMOTE_BYTES_MAX (UINT64_C(512) << 20)
+/* A command up to this size is accepted beyond that limit if its client has no other. */
+#define SMALL_BYTES 4096u
 
 struct remote_req {
     struct hf_dispatch_req req; /* first: the lane releases the block by it */
@@ -72,7 +74,7 @@ static void submit_copy(struct hf_lane *lane, uint64_t sequence, uint64_t term, 
 
     for (uint32_t i = 0; i < args->n; i++)
         bytes += args->at[i].len;
-    if (d->remote_bytes > 0 && d->remote_bytes + bytes > REMOTE_BYTES_MAX) {
+    if (d->remote_bytes > 0 && d->remote_bytes + bytes > REMOTE_BYTES_MAX && (lane->n != 0 || bytes > SMALL_BYTES)) {
         struct hf_reply error = {0};
 
         hf_counter_add(d->overloaded_total, 1);
@@ -160,6 +162,11 @@ static void take_leave(void *state)
         hf_dispatch_leave_sql(lane);
 }
 
+static void take_abandon(void *state)
+{
+    hf_dispatch_drop_waiting(note_arrival(state));
+}
+
 static void take_tell(void *state, uint64_t node, struct hf_slice bytes)
 {
     const struct hf_lane *lane = state;
@@ -210,6 +217,7 @@ void hf_dispatch_serve_remotes(struct hf_dispatcher *d)
                                        .command = take_command,
                                        .ask = take_ask,
                                        .leave = take_leave,
+                                       .abandon = take_abandon,
                                        .tell = take_tell,
                                        .close = close_remote};
 

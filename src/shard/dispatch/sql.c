@@ -2,6 +2,7 @@
  * result. */
 #include "sql/sql.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/nest.h"
 #include "dispatch/internal.h"
 #include "pipeline/pipeline.h"
@@ -25,16 +26,12 @@ bool hf_dispatch_has_sql(const struct hf_dispatch_req *req)
     return hf_nested_find(req->command, &req->args, is_sql, NULL);
 }
 
-/* FNV-1a. A checksum of 32 bits would be equal for some of 100,000 names. */
 uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req)
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
     struct hf_slice name;
 
     (void)hf_sql_find_database(req->command, &req->args, &name);
-    for (size_t i = 0; i < name.len && i <= UINT8_MAX; i++)
-        hash = (hash ^ name.ptr[i]) * UINT64_C(0x100000001b3);
-    return hash;
+    return hf_dispatch_hash(hf_slice(name.ptr, hf_min_u64(name.len, UINT8_MAX + 1)));
 }
 
 uint32_t hf_dispatch_sql_level(const struct hf_dispatch_req *req)
@@ -64,7 +61,7 @@ int hf_dispatch_propose_sql(struct hf_dispatch_req *req, struct hf_propose_req *
 {
     op->trace = req->context.trace;
     op->user = hf_dispatch_sender(req);
-    return hf_propose(req->lane->d->proposer, op, plan);
+    return hf_turns_delays_sql(req) ? HF_E_BUSY : hf_turns_propose(req, op, plan);
 }
 
 void hf_dispatch_end_sql(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index)
@@ -106,17 +103,27 @@ bool hf_dispatch_defers_sql(const struct hf_dispatch_req *req)
     return is_run_as_write(req) && sql->defers(sql->data) && hf_sql_seems_to_defer(&req->args);
 }
 
+static struct hf_sql_stream stream_of(const struct hf_dispatch_req *req)
+{
+    struct hf_reader in = hf_reader(hf_sql_run_pipeline(&req->args));
+
+    (void)hf_read_u16(&in); /* its version and flags */
+    return hf_sql_stream_read(&in);
+}
+
+bool hf_dispatch_holds_writer(const struct hf_dispatch_req *req)
+{
+    return is_run_as_write(req) && !req->needs_writer && stream_of(req).transaction == HF_SQL_OPEN_WRITE;
+}
+
 void hf_dispatch_follow_deferred(struct hf_dispatch_req *req)
 {
     const struct hf_dispatch_sql *sql = &req->lane->d->sql;
     struct hf_sql_stream stream;
-    struct hf_reader in;
 
     if (!is_run_as_write(req) || req->needs_writer)
         return;
-    in = hf_reader(hf_sql_run_pipeline(&req->args));
-    (void)hf_read_u16(&in); /* its version and flags */
-    stream = hf_sql_stream_read(&in);
+    stream = stream_of(req);
     if (stream.transaction != HF_SQL_OPEN_WRITE || !sql->has_deferred(sql->data, req->lane, stream.id))
         return;
     req->writer = req->command;

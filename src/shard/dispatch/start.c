@@ -26,6 +26,8 @@
 #define REFUSED_PAUSE_MS 20u
 /* A healthy former leader knows the fate of its last entries as soon as its successor commits. */
 #define FORMER_LEADER_MS 1000u
+/* A command that is refused after this time has waited for its turn on the leader. */
+#define QUEUED_NS (1000 * MS_NS)
 
 /* ---- leaving the queue -------------------------------------------------------------------------------- */
 
@@ -60,8 +62,6 @@ void hf_dispatch_take_off(struct hf_lane *lane, struct hf_dispatch_req *req, enu
     lane->d->n_in_flight++;
     if (kind == KIND_SQL || (kind == KIND_FORWARDED && (req->command->flags & HF_CMD_SQL)))
         lane->query_ms = lane->d->env->boot_ms(lane->d->env);
-    if (hf_dispatch_is_of_topics(req))
-        hf_dispatch_begin_append(req);
 }
 
 /* Ends the first waiting command of its lane. */
@@ -176,10 +176,6 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
         hf_dispatch_fail(req, HF_CAUSE_NOT_COMMITTED);
         break;
     }
-    if (d->wait_room.n != 0) {
-        d->wakes_room = true;
-        hf_dispatch_ask_run(d);
-    }
 }
 
 static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
@@ -226,20 +222,24 @@ static void drop_early_carrier(const struct hf_dispatcher *d, struct hf_dispatch
 
 /* ---- writes on the leader ------------------------------------------------------------------------------ */
 
-/* Those that wait already come first. A command whose memory is being made has had its turn among them. */
-static bool must_wait_for_room(const struct hf_dispatcher *d, const struct hf_lane *lane)
+/* The lane keeps its turn while the memory of a large command is prepared. */
+static enum hf_wait take_turn_and_memory(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
 {
-    bool is_overloaded = hf_propose_queued_bytes(d->proposer) > d->config.overload_bytes;
+    enum hf_wait wait = hf_dispatch_take_turn(req);
 
-    if (d->memory.lane == lane)
-        return is_overloaded && d->memory.buf.len == 0;
-    return is_overloaded || (d->wait_room.n != 0 && !d->is_waking_room);
+    if (wait != WAIT_NOTHING || req->turn.bytes <= HF_BUF_LARGE_BYTES)
+        return wait;
+    hf_turns_reserve(req);
+    if (!hf_dispatch_take_memory(d, lane, HF_DISPATCH_HEADER_BYTES + req->turn.bytes, &d->plan.payload))
+        return WAIT_MEMORY;
+    hf_turns_unreserve(lane);
+    return WAIT_NOTHING;
 }
 
 static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                 uint64_t term)
 {
-    enum lane_kind kind = d->sql.write && hf_dispatch_has_sql(req) ? KIND_SQL : KIND_WRITE;
+    enum lane_kind kind = d->sql.write && req->turn.has_sql ? KIND_SQL : KIND_WRITE;
     bool is_copy = hf_sql_copied_database(req->command, &req->args).len != 0;
     /* No other write of the lane is in flight with a copy, which has many entries, or with a delayed reply. */
     uint64_t writer = is_delayed(req)    ? req->seq + 1
@@ -248,6 +248,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
                                          : 0;
     enum hf_space_verdict space;
     enum hf_admission admission;
+    enum hf_wait wait;
     int rc;
 
     if (!hf_dispatch_may_start(lane, kind, writer, term))
@@ -266,10 +267,9 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         hf_dispatch_finish(req, END_REJECTED);
         return WAIT_NOTHING;
     }
-    if (must_wait_for_room(d, lane))
-        return WAIT_ROOM;
-    if (!hf_dispatch_take_memory(d, lane, hf_dispatch_copy_bytes(&req->args), &d->plan.payload))
-        return WAIT_MEMORY;
+    wait = take_turn_and_memory(d, lane, req);
+    if (wait != WAIT_NOTHING)
+        return wait;
     req->context.carrier.is_full = admission == ADMIT_AS_FULL;
     rc = hf_dispatch_plan(req);
     req->context.carrier.is_full = false; /* it may yet be forwarded to another leader */
@@ -303,7 +303,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     req->op.propose.user = hf_dispatch_sender(req);
     req->op.propose.reply = &req->reply.buf;
     req->op.propose.spare = req->spare;
-    rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
+    rc = hf_turns_propose(req, &req->op.propose, &d->plan);
     if (rc == 0) {
         d->growing.in_flight += req->growing_bytes;
         hf_dispatch_take_off(lane, req, KIND_WRITE, writer, term);
@@ -312,7 +312,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         return WAIT_NOTHING;
     }
     if (rc == HF_E_BUSY)
-        return WAIT_ROOM;
+        return WAIT_APPLY;
     if (rc == HF_E_NOT_LEADER)
         return WAIT_LEADER; /* its news of the role is ahead of ours, or behind */
     return fail_first(req, HF_CAUSE_TOO_LARGE_FOR_LOG, 0);
@@ -400,6 +400,7 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
     struct hf_dispatcher *d = lane->d;
 
     count_answered(d, lane->node_id, lane->term);
+    req->turn.flow->forwarded_bytes -= call->bytes;
     if (req->context.trace != 0)
         hf_dispatch_trace_stage(req, HF_TRACE_FORWARD);
     switch (fate) {
@@ -437,6 +438,8 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
     case HF_PROXY_REFUSED:
         if (hf_dispatch_has_sql(req)) /* its time in the leader's queue does not count towards NOLEADER */
             req->queued_ns = d->env->boot_ns(d->env);
+        if (call->is_sent && d->env->boot_ns(d->env) - req->turn.sent_ns >= QUEUED_NS) /* likewise */
+            lane->turn.waited_ns = d->env->boot_ns(d->env);
         lane->refused_term = req->term;
         hf_dispatch_note_refusal(d, req->term);
         hf_dispatch_landed(req);
@@ -486,6 +489,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
                                  uint64_t leader, uint64_t term)
 {
     size_t bytes = hf_dispatch_copy_bytes(&req->args);
+    bool is_light = hf_flows_is_light(req);
     struct hf_request request;
     struct hf_buf memory = {0};
     struct hf_link *link;
@@ -499,7 +503,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     link = hf_dispatch_link(d, leader);
     if (link == NULL)
         return WAIT_LINK;
-    if (bytes > HF_BUF_LARGE_BYTES && !hf_proxy_has_room(d->proxy, link, bytes))
+    if (bytes > HF_BUF_LARGE_BYTES && !hf_proxy_has_room(d->proxy, link, bytes, is_light))
         return wait_for_window(d, req);
     if (!hf_dispatch_take_memory(d, lane, bytes, &memory))
         return WAIT_MEMORY;
@@ -522,11 +526,14 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     req->op.call.wants_index = hf_dispatch_level(d) >= HF_LEVEL_READS;
     req->op.call.request = &request;
     req->op.call.is_write = (req->command->flags & HF_CMD_WRITE) != 0;
+    req->op.call.is_light = is_light;
     req->op.call.memory = memory;
     rc = hf_proxy_send(d->proxy, link, lane->id, term, &req->args, &req->op.call);
     if (rc == 0) {
         hf_dispatch_take_off(lane, req, KIND_FORWARDED, leader, term);
         count_forwarded(d, leader, term);
+        req->turn.flow->forwarded_bytes += req->op.call.bytes;
+        req->turn.sent_ns = d->turns.now_ns;
         req->term = term;
         lane->forwarded_to = leader;
         lane->has_sent_sql = (req->command->flags & HF_CMD_SQL) != 0;
@@ -568,6 +575,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         return hf_dispatch_hold(lane, req);
     if (!hf_dispatch_find_user(req))
         return WAIT_RIGHTS;
+    if (!hf_dispatch_bind(lane, req))
+        return WAIT_LANE;
     /* Elsewhere the leader looks, or the read is looked at when it is answered. */
     if ((leads || req->command->flags & HF_CMD_OPERATE) && hf_dispatch_is_refused(req)) {
         hf_dispatch_leave_queue(lane, req);
@@ -592,13 +601,11 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         if (clearance != HF_CLEARANCE_NOW)
             return clearance == HF_CLEARANCE_LATER ? WAIT_LEADER : fail_first(req, HF_CAUSE_LEADER_TIMEOUT, 0);
     }
-    if (hf_dispatch_must_wait_to_append(req)) {
-        req->queued_ns = d->env->boot_ns(d->env);
-        return WAIT_APPENDS;
-    }
     drop_early_carrier(d, req);
-    if (leads)
+    if (leads) {
+        hf_costs_classify(req, lane->turn.sharer);
         return start_write(d, lane, req, term);
+    }
     if (!is_level_reached(d, req))
         return wait_for_level(d, req, false);
     req->missing_level = 0;

@@ -389,7 +389,7 @@ static void take(struct hf_waiter *w)
     w->op.take.cb = on_taken;
     w->op.take.user = hf_dispatch_sender(w->req);
     w->is_called = false;
-    rc = hf_propose(d->proposer, &w->op.take, &d->plan);
+    rc = hf_turns_propose(w->req, &w->op.take, &d->plan);
     if (rc == 0) {
         w->state = TAKING;
         hf_crash_point("wait-submitted");

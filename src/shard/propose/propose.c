@@ -50,6 +50,8 @@ struct batch {
     uint64_t index, term, nonce;
     uint64_t submitted_ns, unknown_ns; /* the latter: when it is given up */
     uint64_t trace, traced_ns;         /* of its first command that has one, and when that came */
+    uint64_t committed_ns;
+    struct hf_buf times; /* the memory of apply.times_ns */
     bool is_in_window;
 };
 
@@ -86,6 +88,7 @@ static void free_batch(struct batch *b)
     hf_entry_writer_free(&b->writer);
     hf_buf_free(&b->senders.runs);
     hf_apply_result_free(&b->apply.result);
+    hf_buf_free(&b->times);
     hf_free(b);
 }
 
@@ -99,6 +102,7 @@ static void leave_window(struct hf_proposer *p, struct batch *b)
 static void recycle_batch(struct hf_proposer *p, struct batch *b)
 {
     struct hf_entry_writer writer = b->writer;
+    struct hf_buf times = b->times;
 
     HF_ASSERT(b->commands == NULL);
     HF_ASSERT(b->ticks == NULL);
@@ -114,6 +118,7 @@ static void recycle_batch(struct hf_proposer *p, struct batch *b)
     memset(b, 0, sizeof *b);
     b->p = p;
     b->writer = writer;
+    b->times = times;
     hf_list_prepend(&p->spare, &b->in_list);
     p->n_spare++;
 }
@@ -159,7 +164,9 @@ static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate
         if (fate == HF_FATE_APPLIED) {
             reply = hf_apply_result_at(&b->apply.result, position);
             req->index = b->index;
+            req->apply_ns = b->apply.times_ns[position + 1] - b->apply.times_ns[position];
         }
+        req->committed_ns = next ? 0 : b->committed_ns;
         if (req->reply && reply.len > HF_BUF_LARGE_BYTES && reply.len > b->apply.result.replies.buf.len / 2) {
             hf_buf_free(req->reply);
             take_reply(&b->apply.result, position, req->reply);
@@ -171,6 +178,7 @@ static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate
     }
     for (; tick; tick = next) {
         next = tick->next;
+        tick->committed_ns = b->committed_ns;
         tick->cb(tick, fate, hf_slice(NULL, 0));
     }
     if (fate == HF_FATE_UNKNOWN)
@@ -444,6 +452,13 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
     return 0;
 }
 
+void hf_propose_cut(struct hf_proposer *p)
+{
+    p->open->apply.ends_job = true;
+    hf_list_append(&p->queued, &p->open->in_list);
+    p->open = NULL;
+}
+
 int hf_propose_tick(struct hf_proposer *p, struct hf_propose_req *req)
 {
     struct batch *b;
@@ -457,6 +472,13 @@ int hf_propose_tick(struct hf_proposer *p, struct hf_propose_req *req)
     *b->ticks_tail = req;
     b->ticks_tail = &req->next;
     return 0;
+}
+
+uint64_t hf_propose_applying_since_ns(const struct hf_proposer *p)
+{
+    const struct batch *b = first_batch(&p->applying);
+
+    return b ? b->committed_ns : 0;
 }
 
 uint64_t hf_propose_queued_bytes(const struct hf_proposer *p)
@@ -542,6 +564,8 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
     hf_histogram_record(p->commit_us, (now_ns - b->submitted_ns) / 1000);
     hf_trace_tell(&(struct hf_trace_span){
         .trace = b->trace, .stage = HF_TRACE_COMMIT, .start_ns = b->submitted_ns, .end_ns = now_ns, .index = e->index});
+    b->committed_ns = now_ns;
+    b->apply.times_ns = (void *)hf_buf_reserve(&b->times, (b->n_commands + 1) * sizeof *b->apply.times_ns);
     b->apply.data = b;
     b->apply.cb = on_applied;
     b->apply.wants_replies = b->n_commands > 0;

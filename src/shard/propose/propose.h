@@ -23,14 +23,23 @@ enum hf_fate {
 struct hf_propose_req { /* embedded in a structure of the caller */
     void *data;
     void (*cb)(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply);
-    uint64_t trace;       /* of the command, 0 = none (trace/trace.h) */
-    struct hf_buf *reply; /* NULL, or an empty buffer that receives the reply before cb */
-    struct hf_buf *spare; /* NULL, or an empty buffer whose memory `reply` may take over */
-    struct hf_slice user; /* recorded as the sender (entry/senders.h); borrowed only for hf_propose */
-    uint64_t index;       /* out, with APPLIED: of the entry */
+    uint64_t trace;        /* of the command, 0 = none (trace/trace.h) */
+    struct hf_buf *reply;  /* NULL, or an empty buffer that receives the reply before cb */
+    struct hf_buf *spare;  /* NULL, or an empty buffer whose memory `reply` may take over */
+    struct hf_slice user;  /* recorded as the sender (entry/senders.h); borrowed only for hf_propose */
+    uint64_t index;        /* out, with APPLIED: of the entry */
+    size_t bytes;          /* out, from hf_propose on: in the entry */
+    uint64_t apply_ns;     /* out, with APPLIED: its time on the state thread */
+    uint64_t committed_ns; /* out: when its entry was committed (boot clock), for a tick or the last command; or 0 */
+    struct {
+        void (*cb)(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply);
+        struct hf_flow *flow;
+        struct hf_cost *cost;
+        uint64_t key, work_ns, proposed_ns, bytes_in_flight;
+        bool is_first_run;
+    } turn; /* for dispatch/turns.c */
     /* private */
     struct hf_propose_req *next;
-    size_t bytes;
 };
 
 struct hf_proposer_config {
@@ -51,6 +60,8 @@ void hf_proposer_close(struct hf_proposer *p);
  * called exactly once, after this function returns. The reply is borrowed for cb, and is empty unless APPLIED. Errors:
  * HF_E_NOT_LEADER, HF_E_BUSY (queue_bytes_max), HF_E_LIMIT (too large for an entry). */
 HF_MUST_CHECK int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan *plan);
+/* After hf_propose: ends the entry with that command. Its replies do not wait for later entries. */
+void hf_propose_cut(struct hf_proposer *p);
 /* Requests an entry that advances log time to the leader's clock. Concurrent requests share one. The contract is that
  * of hf_propose, and the reply is empty. */
 HF_MUST_CHECK int hf_propose_tick(struct hf_proposer *p, struct hf_propose_req *req);
@@ -61,7 +72,9 @@ int64_t hf_propose_clock_ms(struct hf_proposer *p);
 /* Returns the cluster's clock as this node counts it, in any role, and the term of the leader from which it has it.
  * Returns 0 if the node does not know the clock yet. */
 int64_t hf_propose_cluster_clock(struct hf_proposer *p, uint64_t *term);
-/* Returns the bytes that are waiting or in flight, for back-pressure and status. */
+/* Returns when the oldest of its unapplied entries was committed (boot clock), or 0 if there is none. */
+uint64_t hf_propose_applying_since_ns(const struct hf_proposer *p);
+/* Returns the bytes that are waiting or in flight. */
 uint64_t hf_propose_queued_bytes(const struct hf_proposer *p);
 
 /* ---- events of consensus and state, passed on by the replica ----------------------------------------------- */

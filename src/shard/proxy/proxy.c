@@ -46,6 +46,7 @@ enum record_kind {
 #define CELL_BITS          20u
 #define CELLS_MAX          (1u << CELL_BITS)
 #define WINDOW_BYTES       (32u << 20)
+#define RESERVE_BYTES      (32u << 20) /* beyond the window, for light calls */
 #define REMOTES_MAX        (256u << 10)
 #define SERVED_MAX         (1u << 20)
 #define REPLIES_BYTES_HIGH (32u << 20)
@@ -373,6 +374,12 @@ static int send_alone(struct hf_proxy_stream *s, uint64_t term, struct hf_proxy_
     return rc;
 }
 
+static bool has_room(const struct hf_proxy_stream *s, uint64_t bytes, bool is_light)
+{
+    return hf_queue_takes(s->window_bytes, bytes, WINDOW_BYTES) ||
+           (is_light && s->window_bytes + bytes <= WINDOW_BYTES + RESERVE_BYTES);
+}
+
 static int queue_call(struct hf_proxy *p, struct hf_link *link, enum hf_wire_kind kind, uint64_t connection,
                       uint64_t term, const struct hf_args *args, struct hf_proxy_call *call)
 {
@@ -388,7 +395,7 @@ static int queue_call(struct hf_proxy *p, struct hf_link *link, enum hf_wire_kin
     if (bytes > RECORD_BYTES_MAX)
         return HF_E_LIMIT;
     /* The window may be full of the blocked commands that only such a message ends. */
-    if (kind != HF_WIRE_LEAVE && !hf_queue_takes(s->window_bytes, bytes, WINDOW_BYTES))
+    if (kind != HF_WIRE_LEAVE && kind != HF_WIRE_ABANDON && !has_room(s, bytes, call->is_light))
         return HF_E_BUSY;
     if (!take_cell(p, &cell))
         return HF_E_BUSY;
@@ -468,16 +475,21 @@ bool hf_proxy_leave(struct hf_proxy *p, struct hf_link *link, uint64_t connectio
     return send_message(p, link, HF_WIRE_LEAVE, connection, term, &(struct hf_args){0});
 }
 
+bool hf_proxy_abandon(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term)
+{
+    return send_message(p, link, HF_WIRE_ABANDON, connection, term, &(struct hf_args){0});
+}
+
 bool hf_proxy_tell(struct hf_proxy *p, struct hf_link *link, struct hf_slice bytes)
 {
     return send_message(p, link, HF_WIRE_TELL, NO_CONNECTION, 0, &(struct hf_args){&bytes, 1});
 }
 
-bool hf_proxy_has_room(struct hf_proxy *p, const struct hf_link *link, uint64_t bytes)
+bool hf_proxy_has_room(struct hf_proxy *p, const struct hf_link *link, uint64_t bytes, bool is_light)
 {
     const struct hf_proxy_stream *s = find_stream(p, link);
 
-    return s != NULL && hf_queue_takes(s->window_bytes, bytes, WINDOW_BYTES);
+    return s != NULL && has_room(s, bytes, is_light);
 }
 
 void hf_proxy_end(struct hf_proxy *p, struct hf_link *link, uint64_t connection)
@@ -634,6 +646,10 @@ static void handle_call(struct hf_proxy_remote *r, uint64_t sequence, uint64_t t
         return;
     case HF_WIRE_LEAVE:
         handler->leave(r->state);
+        break;
+    case HF_WIRE_ABANDON:
+        if (handler->abandon)
+            handler->abandon(r->state);
         break;
     case HF_WIRE_TELL:
         handler->tell(r->state, hf_link_node_id(r->stream->link), args.at[0]);

@@ -36,16 +36,17 @@ struct hf_proxy_call {
     void (*cb)(struct hf_proxy_call *call, enum hf_proxy_fate fate, struct hf_slice reply);
     const struct hf_request *request; /* in: borrowed until the sending function returns; may be NULL */
     bool is_write;                    /* in */
+    bool is_light;        /* in: its sender has little in flight, so it may use the reserve beyond the window */
     bool wants_index;     /* in: the other node has feature level 3, and may report the index that a reply reflects */
     struct hf_buf memory; /* in: an empty buffer for the record of a large command; the sending function frees it */
     enum hf_outcome outcome; /* out, with ANSWERED; the reply contains the error message */
     uint64_t index;          /* out, with ANSWERED: the log index that the reply reflects; 0 = not reported */
+    size_t bytes;            /* out: of its record */
+    bool is_sent;            /* out: it has left this node */
     /* private */
     struct hf_list_node in_stream;
     uint64_t connection, sequence;
     struct hf_proxy_stream *stream;
-    size_t bytes;
-    bool is_sent;
 };
 
 /* Sends a command of the client `connection`, a non-zero number that is unique on this node. args are copied. On
@@ -57,11 +58,12 @@ HF_MUST_CHECK int hf_proxy_send(struct hf_proxy *p, struct hf_link *link, uint64
 /* The same for a command about the other node itself (HF.NODE), which need not be the leader. */
 HF_MUST_CHECK int hf_proxy_ask(struct hf_proxy *p, struct hf_link *link, const struct hf_args *args,
                                struct hf_proxy_call *call);
-/* Two messages without a reply, which are lost if the stream breaks. Both return false if nothing was sent. */
+/* Messages without a reply, which are lost if the stream breaks. All return false if nothing was sent. */
 bool hf_proxy_leave(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term);
+bool hf_proxy_abandon(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term);
 bool hf_proxy_tell(struct hf_proxy *p, struct hf_link *link, struct hf_slice bytes);
 /* Reports whether the link's window has room for a command of this size. */
-bool hf_proxy_has_room(struct hf_proxy *p, const struct hf_link *link, uint64_t bytes);
+bool hf_proxy_has_room(struct hf_proxy *p, const struct hf_link *link, uint64_t bytes, bool is_light);
 /* Closes the client's lane on the other node, because the client has disconnected or uses another leader. All its calls
  * on this link must have been answered. */
 void hf_proxy_end(struct hf_proxy *p, struct hf_link *link, uint64_t connection);
@@ -82,6 +84,8 @@ struct hf_proxy_handler {
     void (*ask)(void *state, uint64_t sequence, const struct hf_request *request, const struct hf_args *args);
     /* From hf_proxy_leave: the client's blocking command must stop waiting. */
     void (*leave)(void *state);
+    /* From hf_proxy_abandon: the client has gone, so its commands need not start. All must be answered. May be NULL. */
+    void (*abandon)(void *state);
     /* From hf_proxy_tell on this node. */
     void (*tell)(void *state, uint64_t node, struct hf_slice bytes);
     /* The client or its stream is gone, and no more replies may be given. remote is freed afterwards. */

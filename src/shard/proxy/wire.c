@@ -7,12 +7,13 @@
 
 #include <string.h>
 
-#define WORD_TRACE  "_trace"
-#define WORD_AS     "_as"
-#define WORD_SHARDS "_shards"
-#define WORD_ASK    "_node"
-#define WORD_LEAVE  "_leave"
-#define WORD_TELL   "_tell"
+#define WORD_TRACE   "_trace"
+#define WORD_AS      "_as"
+#define WORD_SHARDS  "_shards"
+#define WORD_ASK     "_node"
+#define WORD_LEAVE   "_leave"
+#define WORD_ABANDON "_abandon"
+#define WORD_TELL    "_tell"
 
 #define TRACE_BITS 56u
 
@@ -77,8 +78,10 @@ static uint32_t put_request(struct hf_buf *out, const struct hf_request *r, bool
 
 uint32_t hf_wire_put_prefix(struct hf_buf *out, enum hf_wire_kind kind, const struct hf_request *request, bool is_write)
 {
-    static const char *const words[] = {
-        [HF_WIRE_ASK] = WORD_ASK, [HF_WIRE_LEAVE] = WORD_LEAVE, [HF_WIRE_TELL] = WORD_TELL};
+    static const char *const words[] = {[HF_WIRE_ASK] = WORD_ASK,
+                                        [HF_WIRE_LEAVE] = WORD_LEAVE,
+                                        [HF_WIRE_ABANDON] = WORD_ABANDON,
+                                        [HF_WIRE_TELL] = WORD_TELL};
     uint32_t n;
 
     out->len = 0;
@@ -108,6 +111,8 @@ enum hf_wire_kind hf_wire_take_prefix(struct hf_args *args, struct hf_request *r
     *request = (struct hf_request){0};
     if (begins(args, WORD_LEAVE, 0))
         return HF_WIRE_LEAVE;
+    if (args->n == 1 && begins(args, WORD_ABANDON, 0))
+        return HF_WIRE_ABANDON;
     if (begins(args, WORD_TELL, 1) && args->n == 2) {
         skip(args, 1);
         return HF_WIRE_TELL;

@@ -5,6 +5,7 @@
  *   COMMAND   [_trace id] [_as user index] [_shards n] [_wait header] [_in carrier | _in-read carrier] arguments...
  *   ASK       [_as user index] _node arguments...
  *   LEAVE     _leave
+ *   ABANDON   _abandon   (releases before feature level 7 answer it as an unknown command, which is ignored)
  *   TELL      _tell bytes
  *
  * An outcome other than REPLIED is an error reply with the Redis message, and is recognized by the start of that. */
@@ -14,7 +15,7 @@
 #include "proxy/outcome.h"
 #include "proxy/request.h"
 
-enum hf_wire_kind { HF_WIRE_COMMAND, HF_WIRE_ASK, HF_WIRE_LEAVE, HF_WIRE_TELL };
+enum hf_wire_kind { HF_WIRE_COMMAND, HF_WIRE_ASK, HF_WIRE_LEAVE, HF_WIRE_ABANDON, HF_WIRE_TELL };
 
 /* Replaces the content of `out` with the words that precede the arguments, each as hf_buf_put_slice writes it, and
  * returns their number. request may be NULL. */

@@ -1,6 +1,6 @@
 /* cleanup.c: deletes the data that a split has left in this shard. The leader alternates between a part of the search
- * on the state thread and the command that deletes what it has found. After each pair it pauses for as long as that
- * took, so the cleanup slows down when the shard is busy. A new leader searches from the start. */
+ * on the state thread and the command that deletes what it has found. That command takes its turn
+ * like those of users. A new leader searches from the start. */
 #include "base/crashpoint.h"
 #include "base/log.h"
 #include "command/stored_map.h"
@@ -8,7 +8,7 @@
 
 #include <inttypes.h>
 
-#define PAUSE_MAX_MS 100u
+#define RETRY_MS 100u
 
 uint64_t cleanup_id(const struct hf_splitter *s)
 {
@@ -17,25 +17,18 @@ uint64_t cleanup_id(const struct hf_splitter *s)
     return value.len != 0 ? (uint64_t)hf_crc32c(0, value.ptr, value.len) + 1 : 0;
 }
 
-static void pause_then_continue(struct hf_splitter *s)
-{
-    uint64_t taken_ms = s->env->boot_ms(s->env) - s->cleanup.started_ms;
-
-    s->env->timer_start(s->env, &s->cleanup.timer, taken_ms < PAUSE_MAX_MS ? taken_ms : PAUSE_MAX_MS);
-}
-
 static void on_dropped(void *data, struct hf_dispatch_req *req)
 {
     struct hf_splitter *s = data;
     int64_t n = hf_value_int(hf_dispatch_reply(req));
 
     if (n < 0) { /* the payload is sent again */
-        s->env->timer_start(s->env, &s->cleanup.timer, PAUSE_MAX_MS);
+        s->env->timer_start(s->env, &s->cleanup.timer, RETRY_MS);
         return;
     }
     s->cleanup.n_deleted += (uint64_t)n;
     s->cleanup.payload.len = 0;
-    pause_then_continue(s);
+    s->env->timer_start(s->env, &s->cleanup.timer, 0);
 }
 
 static void drop(struct hf_splitter *s)
@@ -64,11 +57,11 @@ static void on_searched(struct hf_state_read *read)
         return;
     hf_crash_point("cleanup-searched");
     if (c->must_restart)
-        s->env->timer_start(s->env, &c->timer, PAUSE_MAX_MS);
+        s->env->timer_start(s->env, &c->timer, RETRY_MS);
     else if (c->payload.len != 0)
         drop(s);
     else
-        pause_then_continue(s);
+        s->env->timer_start(s->env, &s->cleanup.timer, 0);
 }
 
 static void on_timer(struct hf_timer *timer)
@@ -84,7 +77,6 @@ static void on_timer(struct hf_timer *timer)
         c->search.kind = 0;
         c->search.cursor = c->search.name.len = c->payload.len = 0;
     }
-    c->started_ms = s->env->boot_ms(s->env);
     if (c->payload.len != 0) {
         drop(s);
     } else if (c->search.kind != HF_DROP_END) {

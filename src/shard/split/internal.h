@@ -150,7 +150,7 @@ struct cleanup {
     bool is_deleted;
     struct hf_timer timer;
     struct hf_call *call;
-    uint64_t started_ms, n_deleted;
+    uint64_t n_deleted;
     struct hf_buf payload; /* belongs to the state thread while is_reading, like `search` */
     struct hf_drop_search search;
     struct hf_state_read read;

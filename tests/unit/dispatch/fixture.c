@@ -217,19 +217,18 @@ void role(enum hf_role r, uint64_t term, uint64_t leader)
 
 const struct hf_operator_ops *begin_ops;
 struct hf_rights *begin_rights;
+bool begin_has_defaults;
 
 void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max)
 {
-    struct hf_proposer_config pc = {.entry_bytes_max = 4096,
-                                    .entries_in_flight = 4,
+    struct hf_proposer_config pc = {.entry_bytes_max = begin_has_defaults ? 256u << 10 : 4096,
+                                    .entries_in_flight = begin_has_defaults ? 0 : 4,
                                     .queue_bytes_max = queue_bytes_max,
                                     .unknown_timeout_ms = 3000,
                                     .seed = 7};
     struct hf_dispatch_config dc = {.no_leader_timeout_ms = 1000,
                                     .read_wait_ms = 100,
                                     .lane_queue_max = lane_queue_max,
-                                    .overload_bytes = queue_bytes_max,
-                                    .append_bytes = 200,
                                     .rights = begin_rights,
                                     .operator_ops = begin_ops};
 

@@ -56,6 +56,7 @@ extern struct hf_node_status *last_status;
 void role(enum hf_role r, uint64_t term, uint64_t leader);
 extern const struct hf_operator_ops *begin_ops;
 extern struct hf_rights *begin_rights;
+extern bool begin_has_defaults; /* entries have the server's default size and number */
 void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max);
 void begin(void);
 void finish(void);
@@ -73,6 +74,7 @@ TCase *read_case(void);
 TCase *route_case(void);
 TCase *slot_case(void);
 TCase *topic_case(void);
+TCase *turns_case(void);
 TCase *wait_case(void);
 /* is_rewriting: regenerate the scripts' expected output, in the test runner's own process (CK_FORK=no). */
 TCase *script_case(bool is_rewriting);

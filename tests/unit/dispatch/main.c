@@ -27,6 +27,7 @@ int main(int argc, char **argv)
     suite_add_tcase(s, route_case());
     suite_add_tcase(s, slot_case());
     suite_add_tcase(s, topic_case());
+    suite_add_tcase(s, turns_case());
     suite_add_tcase(s, wait_case());
     runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

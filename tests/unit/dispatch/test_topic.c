@@ -1,4 +1,4 @@
-/* test_topic.c: commands of topics: waiting for the feed, hooks, the limit on appends, and the lanes of duties. */
+/* test_topic.c: commands of topics: waiting for the feed, hooks, and the lanes of duties. */
 #include "fixture.h"
 
 #include "base/mem.h"
@@ -158,32 +158,6 @@ START_TEST(test_kept_read_holds_its_lane)
 }
 END_TEST
 
-START_TEST(test_write_passes_waiting_appends)
-{
-    struct hf_lane *first = lead(), *lanes[] = {first, hf_lane_open(d), hf_lane_open(d)};
-    struct request *appends[40], *set;
-
-    for (int i = 0; i < 40; i++)
-        appends[i] = submit(lanes[i / 20], "hf.produce t value 012345678901234567890123456789");
-    test_env_turn(&te);
-    ck_assert(hf_lane_is_full(lanes[0]) && hf_lane_is_full(lanes[1]));
-    set = submit(lanes[2], "set k v");
-    settle();
-    ck_assert_uint_lt(set->order, appends[10]->order);
-    ck_assert_uint_lt(appends[20]->order, appends[19]->order); /* the lanes take turns */
-    for (int i = 39; i >= 0; i--) {
-        ck_assert_int_eq(appends[i]->calls, 1);
-        ck_assert(i % 20 == 0 || appends[i - 1]->order < appends[i]->order);
-        hf_free(appends[i]);
-    }
-    hf_free(set);
-    ck_assert(!hf_lane_is_full(lanes[0]) && !hf_lane_is_full(lanes[1]));
-    hf_lane_close(lanes[1], release);
-    hf_lane_close(lanes[2], release);
-    leave(lanes[0]);
-}
-END_TEST
-
 /* Neither forwarded, nor proposed in a later term of the same node. */
 START_TEST(test_decision_ends_with_its_term)
 {
@@ -215,7 +189,6 @@ TCase *topic_case(void)
     tcase_add_test(c, test_state_replies_after_the_timeout);
     tcase_add_test(c, test_waiting_read_leaves_a_bypassed_state);
     tcase_add_test(c, test_kept_read_holds_its_lane);
-    tcase_add_test(c, test_write_passes_waiting_appends);
     tcase_add_loop_test(c, test_decision_ends_with_its_term, 0, 2);
     return c;
 }

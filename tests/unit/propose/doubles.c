@@ -405,6 +405,15 @@ uint64_t hf_state_queued_bytes(const struct hf_state *st)
     return st->queued_bytes;
 }
 
+static void report_times(const struct hf_state *st, struct hf_entry_reader in, uint64_t *times_ns)
+{
+    struct hf_slice payload;
+    uint16_t op;
+
+    for (*times_ns = 0; hf_entry_next(&in, &op, &payload); times_ns++)
+        times_ns[1] = times_ns[0] + (st->cost_ns ? st->cost_ns(op) : 0);
+}
+
 void test_state_apply(struct hf_state *st, uint32_t n)
 {
     for (; n > 0 && st->entries; n--) {
@@ -424,6 +433,8 @@ void test_state_apply(struct hf_state *st, uint32_t n)
                 HF_UNREACHABLE();
             if (in.header.stamp_ms > st->log_time_ms)
                 st->log_time_ms = in.header.stamp_ms;
+            if (req->times_ns)
+                report_times(st, in, req->times_ns);
             if (req->wants_replies) {
                 req->result.end = hf_calloc(in.header.count, sizeof *req->result.end);
                 for (uint32_t i = 0; i < in.header.count; i++) {
@@ -465,6 +476,9 @@ void test_state_answer_read(struct hf_state *st)
         st->on_read(st, req);
     else
         hf_reply_status(&req->reply, "read");
+    req->tried_ns = st->read_ns;
+    if (req->on_tried)
+        req->on_tried(req, false);
     req->cb(req);
 }
 

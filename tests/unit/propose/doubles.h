@@ -81,6 +81,8 @@ struct hf_state {
     /* Fills in the reply of a read; NULL: "read". */
     void (*on_read)(struct hf_state *st, struct hf_state_read *read);
     unsigned feed_wants;
+    uint64_t (*cost_ns)(uint16_t op); /* the time that a command is reported to have taken; NULL = none */
+    uint64_t read_ns;                 /* likewise for a read */
 };
 void test_state_init(struct hf_state *st);
 /* Apply at most n entries, then answer all waiting reads. */
