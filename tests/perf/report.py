@@ -60,6 +60,7 @@ SECTIONS = {
                      "--runs 1 --seconds 0.2 --keys 1000", "$REDIS_8 etcd /usr/bin/go"),
     "threads": Section("threads", "--build {build}", "--turns 1 --seconds 0.2", "$REDIS_8"),
     "distance": Section("distance", "--build {build}", "--runs 1 --seconds 0.3", "cc"),
+    "neighbours": Section("neighbours", "--build {build}", "--seconds 0.5 0,0", "cc kcat redis-benchmark"),
     "zones": Section("zones", "--build {build}", "--seconds 0.6", "cc"),
     "failover": Section("failover", "", "--kills 1"),
     "scaling": Section("scaling", "rates", "--turns 1 --seconds 1"),
