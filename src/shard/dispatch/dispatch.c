@@ -239,7 +239,8 @@ static void hand_out(struct hf_dispatcher *d)
             lane->owner->on_empty(lane->owner);
         hf_free(req->wrapped);
         req->wrapped = NULL;
-        hf_dispatch_restore_pipeline(req);
+        if (req->resumed)
+            hf_dispatch_restore_pipeline(req);
         if (req->end == END_MISROUTED && hf_dispatch_pass_to_owner(req))
             continue;
         if (req->user)
@@ -582,7 +583,8 @@ static void enter_lane(struct hf_lane *lane, struct hf_dispatch_req *req)
         hf_dispatch_move_wait(req);
     } else {
         req->waiter = NULL;
-        hf_dispatch_note_wait(req);
+        if (req->command->waits || hook || req->context.wait)
+            hf_dispatch_note_wait(req);
     }
     req->is_moving = false;
     req->writer = NULL;

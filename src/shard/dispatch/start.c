@@ -126,7 +126,7 @@ void hf_dispatcher_set_delay(struct hf_dispatcher *d, const struct hf_delay *del
     d->delay = delay;
 }
 
-static bool is_delayed(const struct hf_dispatch_req *req)
+static inline bool is_delayed(const struct hf_dispatch_req *req)
 {
     const struct hf_delay *delay = req->lane->d->delay;
 
@@ -163,7 +163,8 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
         }
         req->index = req->entry = index;
         req->term = term;
-        hf_dispatch_call_hook(req);
+        if (hf_dispatch_is_of_topics(req))
+            hf_dispatch_call_hook(req);
         if (must_wait)
             d->delay->begin(d->delay->data, req);
         else
@@ -240,7 +241,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
                                 uint64_t term)
 {
     enum lane_kind kind = d->sql.write && req->turn.has_sql ? KIND_SQL : KIND_WRITE;
-    bool is_copy = hf_sql_copied_database(req->command, &req->args).len != 0;
+    bool is_copy = req->command->op >= HF_OP_FIRST_SQL && hf_sql_copied_database(req->command, &req->args).len != 0;
     /* No other write of the lane is in flight with a copy, which has many entries, or with a delayed reply. */
     uint64_t writer = is_delayed(req)    ? req->seq + 1
                       : kind == KIND_SQL ? hf_dispatch_sql_writer(req)
@@ -585,7 +586,7 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     }
     if (req->command->flags & HF_CMD_OPERATE)
         return start_operate(d, lane, req);
-    if (leads)
+    if (leads && req->command->flags & HF_CMD_SQL)
         hf_dispatch_follow_deferred(req);
     if (req->command->flags & HF_CMD_READ) {
         if (req->command->flags & HF_CMD_SQL && hf_state_level(d->state) < hf_dispatch_sql_level(req)) {

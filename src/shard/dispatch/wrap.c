@@ -59,7 +59,10 @@ struct hf_args hf_dispatch_wrap_wait(struct hf_dispatch_req *req, const struct h
 int hf_dispatch_plan(struct hf_dispatch_req *req)
 {
     struct hf_args args;
-    const struct hf_command *command = hf_dispatch_wrap(req, &args);
+    const struct hf_command *command;
 
+    if (!hf_carrier_is_needed(&req->context.carrier))
+        return hf_command_plan(req->command, &req->lane->d->plan, &req->args);
+    command = hf_dispatch_wrap(req, &args);
     return hf_command_plan(command, &req->lane->d->plan, &args);
 }
