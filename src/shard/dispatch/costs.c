@@ -39,7 +39,8 @@ enum flow_kind hf_costs_kind(const struct hf_command *row)
 static bool is_variable(const struct hf_command *row)
 {
     return row->doc.group != HF_GROUP_STRING && !(row->categories & HF_CATEGORY_FAST) &&
-           row->doc.group != HF_GROUP_TOPIC && row->doc.group != HF_GROUP_SQL && row->op != HF_OP_DEL;
+           row->doc.group != HF_GROUP_TOPIC && row->doc.group != HF_GROUP_SQL && row->op != HF_OP_DEL &&
+           row->waits == NULL;
 }
 
 static bool add_command(void *data, const struct hf_command *row, const struct hf_args *args)

@@ -146,10 +146,9 @@ void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error)
     hf_dispatch_finish(req, END_REJECTED);
 }
 
-void hf_dispatch_drop_waiting(struct hf_lane *lane)
+void hf_dispatch_abandon(struct hf_lane *lane)
 {
-    while (lane->waiting.first)
-        hf_dispatch_reject(lane->waiting.first, "ERR the command was not executed, because its client has gone");
+    lane->turn.is_abandoned = true;
     remove_lane(lane);
     make_ready(lane);
 }

@@ -102,6 +102,7 @@ struct hf_lane {
         struct load reserved;
         uint64_t waited_ns; /* when it last ceased to wait for a busy leader (boot clock) */
         bool is_waiting;    /* with WAIT_TURN or WAIT_APPLY */
+        bool is_abandoned;
         struct req_list reads;
         struct hf_list_node in_readers;
         uint32_t n_long; /* long reads in flight */
@@ -353,8 +354,8 @@ void hf_dispatch_set_cause(struct hf_dispatch_req *req, enum hf_cause cause);
 void hf_dispatch_fail(struct hf_dispatch_req *req, enum hf_cause cause);
 /* Finishes the first waiting command of its lane with an error of its own. */
 void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error);
-/* Does so for all waiting commands of a remote client that has gone. */
-void hf_dispatch_drop_waiting(struct hf_lane *lane);
+/* The client of this remote lane has gone. Its commands are dropped from the first slow one on. */
+void hf_dispatch_abandon(struct hf_lane *lane);
 
 /* start.c */
 /* The rule of lanes: nothing is in flight, or only commands of this kind and destination. */

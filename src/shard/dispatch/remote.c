@@ -164,7 +164,7 @@ static void take_leave(void *state)
 
 static void take_abandon(void *state)
 {
-    hf_dispatch_drop_waiting(note_arrival(state));
+    hf_dispatch_abandon(note_arrival(state));
 }
 
 static void take_tell(void *state, uint64_t node, struct hf_slice bytes)

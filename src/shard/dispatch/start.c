@@ -237,6 +237,14 @@ static enum hf_wait take_turn_and_memory(struct hf_dispatcher *d, struct hf_lane
     return WAIT_NOTHING;
 }
 
+/* Fast commands still run: a client that has only closed its sending side relies on them. */
+static enum hf_wait drop_waiting(struct hf_lane *lane)
+{
+    while (lane->waiting.first)
+        hf_dispatch_reject(lane->waiting.first, "ERR the command was not executed, because its client has gone");
+    return WAIT_NOTHING;
+}
+
 static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                 uint64_t term)
 {
@@ -269,6 +277,8 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         return WAIT_NOTHING;
     }
     wait = take_turn_and_memory(d, lane, req);
+    if (lane->turn.is_abandoned && hf_turns_is_slow(req))
+        return drop_waiting(lane);
     if (wait != WAIT_NOTHING)
         return wait;
     req->context.carrier.is_full = admission == ADMIT_AS_FULL;

@@ -152,6 +152,12 @@ enum hf_wait hf_dispatch_take_turn(struct hf_dispatch_req *req)
     return WAIT_TURN;
 }
 
+/* A high estimate of another command may only mean that the state thread was preempted. */
+bool hf_turns_is_slow(const struct hf_dispatch_req *req)
+{
+    return req->turn.is_variable && req->turn.work_ns >= SLOW_NS;
+}
+
 /* The wait ends at the latest when all that was in flight at its start is applied, so no database starves. */
 bool hf_turns_delays_sql(struct hf_dispatch_req *req)
 {

@@ -132,6 +132,8 @@ void hf_turns_update(struct hf_dispatcher *d);
 struct lane_list *hf_turns_enqueue(struct hf_lane *lane);
 /* Returns the waiting lane whose turn it is, or NULL. With is_any, the log need not have room. */
 struct hf_lane *hf_turns_next(struct turns *t, bool is_any);
+/* After hf_dispatch_take_turn: reports whether the command is known to be slow. */
+bool hf_turns_is_slow(const struct hf_dispatch_req *req);
 /* The flow is about to be freed. */
 void hf_turns_forget(struct turns *t, struct hf_flow *f);
 /* The lane keeps its turn, and the room for this command, while it waits for memory. */
