@@ -16,6 +16,8 @@
 #define TRIAL_GROWTH 4u
 /* Estimates are not trusted while an entry takes this much longer than all work in flight should. */
 #define OVERDUE_NS (50 * MS_NS)
+/* Records of at least this size compete with their own user's other writes like another user. */
+#define BATCH_BYTES 4096u
 /* A full window has at least so many entries. */
 #define WINDOW_PARTS 2u
 
@@ -143,7 +145,8 @@ enum hf_wait hf_dispatch_take_turn(struct hf_dispatch_req *req)
     if (lane->turn.reserved.n != 0 || never_waits(req))
         return WAIT_NOTHING;
     hf_dispatch_note_user(t, s);
-    if (party != t->kinds.last && kind != FLOW_CONTROL && req->user)
+    if (party != t->kinds.last && kind != FLOW_CONTROL && req->user &&
+        (!hf_dispatch_is_of_topics(req) || req->turn.bytes >= BATCH_BYTES))
         hf_flows_alternate(t, &t->kinds, party);
     if (req->turn.is_variable && kind != FLOW_CONTROL && is_on_trial(lane->d, c))
         return WAIT_APPLY;
