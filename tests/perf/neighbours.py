@@ -124,7 +124,7 @@ def run(argv: list[str]) -> dict[str, Table]:
     p.add_argument("--baseline", help="folder of another holdfastd to compare with")
     p.add_argument("--follower", action="store_true", help="connect the Redis clients to a follower")
     p.add_argument("--runs", type=int, default=1, help="of each row; the table shows the median")
-    p.add_argument("--seconds", type=float, default=2.5, help="alone, and again beside the quiet user")
+    p.add_argument("--seconds", type=float, default=2.2, help="alone, and again beside the quiet user")
     options = p.parse_args(argv)
     os.environ["HOLDFASTD"] = os.path.join(options.build, "holdfastd")
     header = ["Round trip", "Sync", "Busy user", "Idle median", "Median", "p99", "Busy rate alone", "Rate kept"]

@@ -167,7 +167,7 @@ bool hf_turns_delays_sql(struct hf_dispatch_req *req)
     struct turns *t = &req->lane->d->turns;
     const struct hf_flow *f = req->turn.flow, *first = first_waiting(t);
 
-    if (t->window.is_probing)
+    if (t->window.is_draining)
         return true;
     if (req->turn.until_ended == 0)
         req->turn.until_ended = f->n_ended + f->load.n;
@@ -217,17 +217,18 @@ static void on_probed(struct hf_propose_req *op, enum hf_fate fate, struct hf_sl
     (void)reply;
     if (fate == HF_FATE_APPLIED)
         hf_window_probed(&d->turns.window, op->committed_ns - op->turn.proposed_ns, op->committed_ns);
-    d->turns.window.is_probing = false;
+    d->turns.window.is_draining = false;
     hf_dispatch_ask_run(d);
 }
 
-/* Measures the base with an empty entry. */
-static void send_probe(struct hf_dispatcher *d)
+/* Measures the base with an empty entry, if that is due. */
+static void end_draining(struct hf_dispatcher *d)
 {
     struct turns *t = &d->turns;
 
     t->probe = (struct hf_propose_req){.data = d, .cb = on_probed, .turn.proposed_ns = d->env->boot_ns(d->env)};
-    t->window.is_probing = !d->is_stopped && hf_propose_tick(d->proposer, &t->probe) == 0;
+    t->window.is_draining = !d->is_stopped && hf_window_needs_probe(&t->window, t->probe.turn.proposed_ns) &&
+                            hf_propose_tick(d->proposer, &t->probe) == 0;
 }
 
 /* The load still includes this command. */
@@ -237,9 +238,11 @@ static void note_commit(struct turns *t, const struct hf_propose_req *op)
     bool is_busy = t->waiting.n != 0 || (own->n > 1 && own->bytes >= t->window.bytes / 2); /* SQL waits elsewhere */
 
     hf_window_sample(&t->window, op);
-    if (t->window.is_probing || !is_busy || !hf_window_needs_probe(&t->window, op->committed_ns))
+    /* The commands behind one that exceeds the window would otherwise also share a sync with the next such command. */
+    if (t->window.is_draining || !is_busy ||
+        !(hf_window_needs_probe(&t->window, op->committed_ns) || (t->window.is_shared && op->bytes > t->window.bytes)))
         return;
-    t->window.is_probing = true;
+    t->window.is_draining = true;
     t->n_draining = t->load.n - t->n_reserved;
 }
 
@@ -259,7 +262,7 @@ static void on_ended(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
     if (op->committed_ns != 0)
         note_commit(t, op);
     if (t->n_draining != 0 && --t->n_draining == 0)
-        send_probe(d);
+        end_draining(d);
     remove_load(&t->load, op->bytes, op->turn.work_ns);
     remove_load(&f->load, op->bytes, op->turn.work_ns);
     t->n_loaded -= f->load.n == 0;

@@ -64,7 +64,7 @@ struct window {
     uint64_t bytes;       /* that commit within the goal */
     uint64_t measured_ns; /* when the base was last measured (boot clock) */
     uint64_t probed_ns;   /* the commit time of the last probe */
-    bool is_shared, is_probing;
+    bool is_shared, is_draining;
 };
 
 /* Detects that two parties use the node alternately. */
@@ -81,7 +81,7 @@ struct turns {
     struct window window;
     struct load load;
     uint64_t n_reserved; /* of that load: not proposed yet */
-    uint64_t n_draining; /* proposals that must end before the probe */
+    uint64_t n_draining; /* proposals that must end before the window opens again */
     struct hf_propose_req probe;
     uint64_t uncut_ns;            /* charged since the last hf_propose_cut */
     uint32_t n_loaded, n_reading; /* flows with a load; sharers with read_ns */

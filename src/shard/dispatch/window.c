@@ -7,7 +7,7 @@
 #define BYTES_FIRST (UINT64_C(4) << 20)
 #define BYTES_MAX   (UINT64_C(64) << 20)
 /* The goal exceeds the base by at least this time. */
-#define SLACK_NS (3 * MS_NS)
+#define SLACK_NS (4 * MS_NS)
 /* It is longer by this time while no other user would notice. */
 #define ALONE_NS (100 * MS_NS)
 /* The state thread is idle during the commit of a command that is alone in the log. That is acceptable if the command
@@ -86,7 +86,7 @@ void hf_window_sample(struct window *w, const struct hf_propose_req *op)
 
 bool hf_window_has_room(const struct window *w, const struct load *load)
 {
-    if (w->is_probing)
+    if (w->is_draining)
         return false;
     if (load->bytes < w->bytes && load->work_ns < w->goal_ns)
         return true;
