@@ -32,7 +32,7 @@ enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *
 {
     struct hf_foreign_shard *shard = d->foreign;
 
-    if (req->command->flags & (HF_CMD_OPERATE | HF_CMD_NOGATE)) {
+    if (req->command->flags & (HF_CMD_OPERATE | HF_CMD_NOGATE) && req->command->special != HF_SPECIAL_NODE) {
         hf_dispatch_reject(req, "ERR the command can run only on the node that its client is connected to");
         return WAIT_NOTHING;
     }

@@ -2,7 +2,7 @@
  * like any other, and is stopped and closed in the same way. Loop thread only.
  *
  * All its reads are linearizable. Indexes of another log mean nothing on this node, so index, entry and the lane's
- * token remain 0. Commands about a node (HF_CMD_OPERATE, HF_CMD_NOGATE) are refused. */
+ * token remain 0. Commands about a node (HF_CMD_OPERATE, HF_CMD_NOGATE) are refused, except for HF.NODE. */
 #ifndef HF_DISPATCH_FOREIGN_H
 #define HF_DISPATCH_FOREIGN_H
 

@@ -1,9 +1,10 @@
 /* node.c: HF.NODE, which lets a client query any member about itself through the node to which it is connected. The
  * query uses the proxy (hf_proxy_ask), independently of lanes and of the leader. It changes nothing, so a missing reply
- * is a plain error.
+ * is a plain error. A query for a member of another shard is first forwarded to that shard's leader.
  *
  * Both nodes check the user's permissions. A node that has applied less than the client's node relies on that node's
  * check. */
+#include "dispatch/node.h"
 #include "base/mem.h"
 #include "dispatch/internal.h"
 
@@ -109,10 +110,14 @@ static void run_local(struct hf_dispatcher *d, const struct hf_command *command,
         hf_reply_error(reply, "ERR this node does not serve clients yet");
 }
 
-static const struct hf_consensus_member *find_member(const struct hf_consensus_status *status, struct hf_slice name)
+static const struct hf_consensus_member *find_member(const struct hf_dispatcher *d,
+                                                     const struct hf_consensus_status *status, struct hf_slice name)
 {
+    uint64_t shard = hf_node_take_shard(&name);
     char id[24];
 
+    if (shard != UINT64_MAX && shard != hf_consensus_shard(d->consensus))
+        return NULL;
     for (uint32_t i = 0; i < status->n_members; i++) {
         snprintf(id, sizeof id, "%" PRIu64, status->members[i].id);
         if (hf_slice_is(name, status->members[i].name) || hf_slice_eq(name, hf_slice_str(id)))
@@ -133,7 +138,7 @@ enum hf_wait hf_dispatch_start_ask(struct hf_dispatcher *d, struct hf_lane *lane
         return WAIT_LANE;
     command = hf_command_resolve_of_node(&inner, &req->reply);
     hf_consensus_status(d->consensus, &status);
-    to = find_member(&status, req->args.at[1]);
+    to = find_member(d, &status, req->args.at[1]);
     if (command != NULL && to == NULL)
         hf_reply_error(&req->reply, "ERR no member of the cluster has this name or id; see HF.MEMBER LIST");
     if (command == NULL || to == NULL) {

@@ -130,7 +130,8 @@ static void take_command(void *state, uint64_t sequence, uint64_t term, const st
         return;
     }
     hf_reply_free(&error);
-    if (!(command->flags & (HF_CMD_WRITE | HF_CMD_READ)) || (command->flags & HF_CMD_NOGATE)) {
+    if (!(command->flags & (HF_CMD_WRITE | HF_CMD_READ)) ||
+        ((command->flags & HF_CMD_NOGATE) && command->special != HF_SPECIAL_NODE)) {
         hf_reply_error(&error, "ERR the command can run only on the node that its client is connected to");
         answer_now(lane, sequence, &error);
         return;

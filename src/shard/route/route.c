@@ -11,6 +11,7 @@
 #include "command/carrier.h"
 #include "command/ops.h"
 #include "command/slot.h"
+#include "dispatch/node.h"
 #include "route/internal.h"
 
 /* Clients of the cluster port do not retry NOLEADER, so they wait longer by the time after which a split is canceled.
@@ -247,6 +248,15 @@ bool route_redirects(const struct hf_route *route, const struct hf_map *map, int
            hf_command_has_key_slot(req->command, &req->args);
 }
 
+static uint32_t shard_without_slot(const struct hf_route *route, const struct hf_map *map)
+{
+    const struct hf_dispatch_req *req = route->first;
+    struct hf_slice node = req->command->special == HF_SPECIAL_NODE ? req->args.at[1] : hf_slice(NULL, 0);
+    uint64_t shard = hf_node_take_shard(&node);
+
+    return shard < map->n_shards ? (uint32_t)shard : hf_mesh_shard(route->router->parts.mesh);
+}
+
 bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32_t slot)
 {
     struct hf_dispatch_req *req = route->first;
@@ -261,7 +271,7 @@ bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32
     if (slot == HF_SLOT_ALL)
         req->context.n_shards = map->n_shards;
     if (slot < 0)
-        return send_to(route, hf_mesh_shard(route->router->parts.mesh), true);
+        return send_to(route, shard_without_slot(route, map), true);
     if (hf_map_is_waiting(map, (uint32_t)slot))
         return route_stall(route);
     if (route_redirects(route, map, slot)) {
