@@ -242,20 +242,20 @@ static int redis_set_repl(lua_State *L)
     return 0;
 }
 
-static bool is_of_level_6(const struct hf_command *row)
+static bool is_since(const struct hf_command *row, const char *release)
 {
-    return row && row->doc.since && strcmp(row->doc.since, "0.4.0") == 0;
+    return row && row->doc.since && strcmp(row->doc.since, release) == 0;
 }
 
-/* Reports whether the nodes of level 5 do not know this command. */
-static bool is_after_level_5(const struct hf_args *words)
+/* Reports whether this release has added the command. */
+static bool is_new_in(const struct hf_args *words, const char *release)
 {
     const struct hf_command *row = hf_command_find(words->at[0]);
 
     for (const struct hf_command *sub = row && words->n > 1 ? row->subcommands : NULL; sub && sub->name; sub++)
-        if (is_of_level_6(sub) && hf_slice_is(words->at[1], strchr(sub->name, '|') + 1))
+        if (is_since(sub, release) && hf_slice_is(words->at[1], strchr(sub->name, '|') + 1))
             return true;
-    return is_of_level_6(row);
+    return is_since(row, release);
 }
 
 const struct hf_command *script_resolve(const struct hf_args *words, uint32_t level, struct hf_reply *problem)
@@ -267,7 +267,9 @@ const struct hf_command *script_resolve(const struct hf_args *words, uint32_t le
                                         "sql.query",  "sql.run",   "sql.import"};
     bool is_legacy = level < HF_LEVEL_CORRECTIONS;
 
-    if (level < HF_LEVEL_ATOMIC && is_after_level_5(words))
+    if (level < HF_LEVEL_ATOMIC && is_new_in(words, "0.4.0"))
+        return NULL;
+    if (level < HF_LEVEL_NEIGHBOURS && is_new_in(words, "0.5.0"))
         return NULL;
     for (size_t i = 0; is_legacy && i < sizeof added / sizeof added[0]; i++)
         if (hf_slice_is(words->at[0], added[i]))
