@@ -47,7 +47,7 @@ layers = {
     'sql', 'placement', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'replica'],
-  'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
+  'front': ['local', 'client', 'load', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'programs': ['config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
                'rebalance', 'dev', 'setup', 'docgen'],
 }

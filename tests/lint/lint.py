@@ -103,9 +103,10 @@ LAYERS = {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
                  "entry",
         "client": "acl audit command local pipeline sql tls uv mesh",
+        "load": "command dispatch sql",
         "notify": "acl command local dispatch",
-        "redis": "acl audit client resp command local dispatch mesh notify pipeline route sql tls",
-        "kafka": "acl audit batch broker client command consensus coord dispatch group local mesh route topic "
+        "redis": "acl audit client resp command local dispatch load mesh notify pipeline route sql tls",
+        "kafka": "acl audit batch broker client command consensus coord dispatch group load local mesh route topic "
                  "transaction",
         "http": "audit command local tls uv",
         "ui": "client command http redis uv",
@@ -175,7 +176,7 @@ PUBLIC = {
 
     "archiver": "metrics",
     "broker": "stale",
-    "dispatch": "delay foreign space",
+    "dispatch": "delay foreign meter node space",
     "mesh": "view",
     "route": "collect",
     "integrity": "compare heal scrub",

@@ -140,6 +140,8 @@ def test_every_panel_shows_something():
             for node in c.nodes:
                 node.call("SET", "k", "v")
                 node.call("GET", "k")
+                node.call("SQL.QUERY", "SELECT 1")
+                node.call("HF.TOPIC", "OFFSETS", "events")
                 try:
                     node.call("INCR", "k")
                 except ReplyError:

@@ -67,6 +67,12 @@ def use_every_feature(c):
                    "space_sql_database_bytes{"):
         wait_for(series, lambda: any(f"\nholdfast_{series}" in node.http("/metrics")[1] for node in c.nodes))
 
+    def is_sampled():
+        for command in ("SET", "k", "w"), ("SQL.QUERY", "SELECT 1"), ("HF.PRODUCE", "events", "VALUE", "v"):
+            leader.call(*command)
+        return all(labels for name, (_, labels, _) in exported([leader]).items() if name.startswith("holdfast_top_"))
+    wait_for("samples of the load", is_sampled)
+
 
 def test_the_reference_has_every_metric():
     c = Cluster(3).with_kafka().with_sql()

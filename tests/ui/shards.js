@@ -28,6 +28,11 @@ export async function shards_are_shown_from_the_first_idle_node_to_a_failure() {
     assert.match(await page.locator('.summary [data-key=Keys]').innerText(), /2\s+in 2 shards/);
     assert.match(await page.locator('#scope').innerText(), /shard 1/);
 
+    await link(page, 'Load').click();
+    await page.getByText('Estimates for 2 of 2 nodes').waitFor();
+    await page.getByLabel('Sort by').selectOption('Bytes');
+    for (const key of keys) await page.getByRole('table', { name: 'Keys' }).getByText(key, { exact: true }).waitFor();
+
     await link(page, 'Keys').click();
     for (const key of keys) await page.locator('.keys.tree').getByText(key).waitFor();
     await link(page, 'SQL').click();
@@ -51,5 +56,7 @@ export async function shards_are_shown_from_the_first_idle_node_to_a_failure() {
     await page.locator('#view-overview').getByText('Shard 0 is unreachable, so its slots').waitFor();
     await link(page, 'Shards').click();
     await until('shard 0 is unreachable', async () => (await cell(page, 'Shards', 0, 'State')) === 'unreachable');
+    await link(page, 'Load').click();
+    await page.getByText('Node a is not included').waitFor();
     await cluster.end_shards();
 }

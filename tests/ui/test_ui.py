@@ -125,7 +125,7 @@ class Hands:
         c.split(nodes=[c.named("a-1")])
         keys = [c.key_in(shard) for shard in range(2)]
         for key in keys:
-            c.call("SET", key, "v")
+            c.call("SET", key, "v" * 100000)  # too large for the samples of the load to miss
         c.call("SQL.EXEC", "CREATE TABLE of_shard_0(a)")
         c.call("HF.TOPIC", "CREATE", "spread", "PARTITIONS", 2)
         for partition in range(2):

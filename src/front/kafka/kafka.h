@@ -42,6 +42,7 @@ struct hf_kafka_config {
     uint64_t fetch_session_bytes_max; /* of all fetch sessions together */
     uint64_t seed;                    /* random, for hash tables */
     struct hf_mesh *mesh;             /* borrowed */
+    struct hf_load *load;             /* borrowed */
     /* Lists the members of this node's shard. */
     void (*members)(void *data, enum hf_kafka_listener listener, struct hf_kafka_members *out);
     void *data;

@@ -44,6 +44,6 @@ kafka_files = files(
   'wire.c',
   'words.c',
 )
-kafka_deps = [base_dep, broker_dep, client_dep, local_dep, route_dep]
+kafka_deps = [base_dep, broker_dep, client_dep, load_dep, local_dep, route_dep]
 kafka_lib = static_library('hf_kafka', kafka_files, include_directories: inc, dependencies: kafka_deps)
 kafka_dep = declare_dependency(link_with: kafka_lib, include_directories: inc, dependencies: kafka_deps)

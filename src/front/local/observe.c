@@ -1,16 +1,17 @@
-/* observe.c: the monitoring commands HF.HISTORY (recent samples of metrics), HF.HOTKEYS (the most used keys) and
- * HF.NODE (queries another node). The server and the Redis front supply the figures; dispatch contacts the other
+/* observe.c: the monitoring commands HF.HISTORY (recent samples of metrics), HF.TOP and HF.HOTKEYS (the sources of the
+ * load) and HF.NODE (queries another node). The server and front/load supply the figures; dispatch contacts the other
  * nodes. */
 #include "command/args.h"
 #include "command/local_ops.h"
 #include "command/usage.h"
+#include "local/route.h"
 #include "local/rows.h"
 
 #define HISTORY_SECONDS_MAX 3600
-#define HOT_KEYS            10
+#define BUSIEST             10
 #define LARGEST             10
 #define LARGEST_MAX         1000
-#define HOT_KEYS_MAX        100
+#define BUSIEST_MAX         100
 
 static void local_history(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
@@ -24,16 +25,89 @@ static void local_history(struct hf_local_ctx *cx, const struct hf_args *args, s
         cx->ops->history(cx->ops->data, (uint32_t)(seconds < HISTORY_SECONDS_MAX ? seconds : HISTORY_SECONDS_MAX), out);
 }
 
+/* Returns false after replying with an error. */
+static bool parse_count(const struct hf_args *args, const char *command, uint32_t *count, struct hf_reply *out)
+{
+    int64_t n = BUSIEST;
+
+    if (args->n > 2) {
+        hf_reply_errorf(out, "ERR wrong number of arguments for '%s' command", command);
+        return false;
+    }
+    if (args->n == 2 && (!hf_arg_int64(args, 1, &n) || n < 0)) {
+        hf_reply_error(out, "ERR count is not an integer or out of range");
+        return false;
+    }
+    *count = (uint32_t)(n < BUSIEST_MAX ? n : BUSIEST_MAX);
+    return true;
+}
+
 static void local_hot_keys(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    int64_t n = HOT_KEYS;
+    uint32_t n;
 
-    if (args->n > 2)
-        hf_reply_error(out, "ERR wrong number of arguments for 'hf.hotkeys' command");
-    else if (args->n == 2 && (!hf_arg_int64(args, 1, &n) || n < 0))
-        hf_reply_error(out, "ERR count is not an integer or out of range");
-    else
-        cx->ops->hot_keys(cx->ops->data, (uint32_t)(n < HOT_KEYS_MAX ? n : HOT_KEYS_MAX), out);
+    if (parse_count(args, "hf.hotkeys", &n, out))
+        cx->ops->hot_keys(cx->ops->data, n, out);
+}
+
+struct node_list {
+    struct hf_reply rows;
+    uint32_t n, shard;
+};
+
+static void list_node(struct node_list *l, uint64_t id, const char *name, const char *address, bool is_reachable)
+{
+    l->n++;
+    hf_reply_map(&l->rows, 5);
+    hf_reply_bulk_str(&l->rows, "shard");
+    hf_reply_int(&l->rows, l->shard);
+    hf_reply_bulk_str(&l->rows, "id");
+    hf_reply_int(&l->rows, (int64_t)id);
+    hf_reply_bulk_str(&l->rows, "name");
+    hf_reply_bulk_str(&l->rows, name);
+    hf_reply_bulk_str(&l->rows, "address");
+    hf_reply_bulk_str(&l->rows, address);
+    hf_reply_bulk_str(&l->rows, "reachable");
+    hf_reply_int(&l->rows, is_reachable);
+}
+
+static void list_other_shard(struct node_list *l, const struct hf_cluster_view *cluster)
+{
+    const struct hf_view *view = cluster->view_of(cluster->data, l->shard);
+    const struct hf_map_shard *mapped = &cluster->map->shards[l->shard];
+
+    for (const struct hf_view_member *m = view->members; m < view->members + view->n_members; m++)
+        list_node(l, m->id, m->name, m->client_address, view->leader != 0 && m->is_connected);
+    for (uint32_t i = 0; view->n_members == 0 && i < mapped->n_nodes; i++)
+        list_node(l, mapped->nodes[i].id, mapped->nodes[i].name, "", false);
+}
+
+/* Unlike INFO and HF.SHARD LIST, this does not wait for a state thread, which the load may be blocking. */
+static void list_nodes(const struct hf_local_ops *ops, struct hf_reply *out)
+{
+    const struct hf_cluster_view *cluster = ops->cluster != NULL ? ops->cluster(ops->data) : NULL;
+    const struct hf_node_status *st = ops->status(ops->data);
+    struct node_list l = {.shard = st->shard};
+
+    list_node(&l, st->node_id, st->name, st->client_address, true);
+    for (uint32_t i = 0; i < st->n_peers; i++)
+        list_node(&l, st->peers[i].id, st->peers[i].name, st->peers[i].client_address, st->peers[i].is_connected);
+    for (l.shard = 0; cluster != NULL && l.shard < cluster->map->n_shards; l.shard++)
+        if (l.shard != cluster->shard)
+            list_other_shard(&l, cluster);
+    hf_reply_array(out, l.n);
+    hf_buf_put(&out->buf, l.rows.buf.data, l.rows.buf.len);
+    hf_reply_free(&l.rows);
+}
+
+static void local_top(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    uint32_t n;
+
+    if (args->n == 2 && hf_arg_is(args, 1, "NODES"))
+        list_nodes(cx->ops, out);
+    else if (parse_count(args, "hf.top", &n, out))
+        cx->ops->top(cx->ops->data, n, out);
 }
 
 /* shard/quota replaces the count with the reply. */
@@ -77,7 +151,8 @@ const struct hf_command hf_commands_observe[] = {
             {.group = HF_GROUP_HOLDFAST,
              .summary =
                  "Runs a status command on another node (name or id) with the permissions of the current user: INFO, "
-                 "CONFIG GET, SLOWLOG GET, CLIENT LIST, HF.HISTORY, HF.HOTKEYS and others that change nothing.",
+                 "CONFIG GET, SLOWLOG GET, CLIENT LIST, HF.HISTORY, HF.TOP and others that change nothing. A node of "
+                 "another shard is written as shard/node.",
              .since = "0.2.0",
              .complexity = "Depends on the command",
              .args = "node:string command:string [arg:string...]"},
@@ -103,10 +178,25 @@ const struct hf_command hf_commands_observe[] = {
         .local = local_hot_keys,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns the keys that clients of this node have used most in the last minute, ten by "
-                           "default, with their estimated reads and writes per second.",
+                           "default, with their estimated reads and writes per second. The leader adds those of "
+                           "hf_commands.",
                 .since = "0.2.0",
                 .complexity = "O(N log N) with N the number of counted keys, a few hundred",
                 .args = "[count:integer]"},
+    },
+    {
+        .name = "hf.top",
+        .arity = -1,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
+        .local = local_top,
+        .doc = {.group = HF_GROUP_HOLDFAST,
+                .summary = "Returns this node's busiest users, SQL databases, topics and keys of the last minute, with "
+                           "their estimated reads, writes, bytes and seconds of run time (busy) per second. Each list "
+                           "has the first count names (default 10, at most 100) by requests, by bytes and by run time. "
+                           "NODES lists the nodes of all shards instead, beginning with this one.",
+                .since = "0.5.0",
+                .complexity = "O(N log N) with N the number of counted names, a few hundred",
+                .args = "[count:integer | NODES]"},
     },
     {
         .name = "hf.space",

@@ -237,6 +237,7 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
         outcome = check_login(c, reply);
     duration_us = (net->env->boot_ns(net->env) - started_ns) / 1000;
     hf_histogram_record(stats->duration_us, duration_us);
+    hf_load_count(net->config.load, c->login.user, command, args, reply->buf.len, duration_us * 1000);
     if (!(command->flags & HF_CMD_NO_AUTH)) /* which have passwords */
         hf_net_slowlog_note(c, args, duration_us);
     hf_counter_add(stats->calls, 1);
@@ -290,7 +291,6 @@ static void submit(struct hf_net_conn *c, const struct hf_command *command, cons
 {
     struct hf_net_request *request = hf_net_request_copy(c, command, args);
 
-    hf_net_hot_note(c->net, c->client.database, command, args);
     request->req.level = hf_net_multi_level(c, level);
     request->req.bound_ms = bound_ms;
     if (c->notify.tracker != NULL)

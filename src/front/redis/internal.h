@@ -13,7 +13,6 @@
  * sync.c        sends an RDB file in reply to SYNC
  * monitor.c     MONITOR
  * slowlog.c     the slow log
- * hot.c         the keys that clients use most
  * oversize.c    logs commands refused for their size
  *
  * In each loop turn, on_message submits commands, and replies from the routes are moved to the output block of their
@@ -198,8 +197,6 @@ struct hf_net {
     struct hf_error_stats error_words;
     bool have_rights_changed;
     struct hf_net_slowlog slowlog;
-    struct hf_net_hot *hot;
-    uint32_t hot_skip; /* commands until the next sample of hot.c */
     struct hf_notify *notify;
     const struct hf_cluster_view *cluster; /* NULL unless there are several shards */
     struct {
@@ -256,21 +253,6 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
                                       const struct hf_args *args, struct hf_reply *reply);
 /* Returns the connection's route, which is opened on first use. */
 struct hf_route *hf_net_conn_route(struct hf_net_conn *c);
-
-/* hot.c */
-void hf_net_hot_open(struct hf_net *net, uint64_t seed);
-/* Called once a second with the number of commands since the previous call. */
-void hf_net_hot_tick(struct hf_net *net, uint64_t n_commands, uint64_t now_ms);
-void hf_net_hot_tell(struct hf_net *net, uint32_t n_max, struct hf_reply *out);
-void hf_net_hot_count(struct hf_net *net, unsigned database, const struct hf_command *command,
-                      const struct hf_args *args);
-/* Called for each permitted command; passes a sample of them to hf_net_hot_count. */
-static inline void hf_net_hot_note(struct hf_net *net, unsigned database, const struct hf_command *command,
-                                   const struct hf_args *args)
-{
-    if (--net->hot_skip == 0)
-        hf_net_hot_count(net, database, command, args);
-}
 
 /* leader.c */
 void hf_net_leader_open(struct hf_net *net);

@@ -289,7 +289,6 @@ bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command,
         abort_open(c);
     } else {
         append(txn, command, args);
-        hf_net_hot_note(c->net, txn->database, command, args);
         hf_reply_status(reply, "QUEUED");
     }
     show(c, txn);

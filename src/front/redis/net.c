@@ -136,7 +136,12 @@ static void local_refused(void *data, bool (*cb)(void *arg, const struct hf_refu
 
 static void local_hot_keys(void *data, uint32_t n_max, struct hf_reply *out)
 {
-    hf_net_hot_tell(net_of(data), n_max, out);
+    hf_load_reply_hot_keys(net_of(data)->config.load, n_max, out);
+}
+
+static void local_top(void *data, uint32_t n_max, struct hf_reply *out)
+{
+    hf_load_reply_top(net_of(data)->config.load, n_max, out);
 }
 
 static void local_forget_refused(void *data)
@@ -219,6 +224,7 @@ static const struct hf_local_ops forwarding_ops = {
     .forget_slow = local_forget_slow,
     .history = local_history,
     .hot_keys = local_hot_keys,
+    .top = local_top,
     .refused = local_refused,
     .forget_refused = local_forget_refused,
     .clients = local_clients,
@@ -307,7 +313,6 @@ static void finish_close(struct hf_net *net)
     hf_notify_free(net->notify);
     hf_net_requests_free_spare(net);
     hf_net_slowlog_clear(net);
-    hf_free(net->hot);
     hf_free(net->command_stats);
     hf_free(net);
     if (done != NULL)
@@ -354,7 +359,7 @@ static void on_tick(struct hf_timer *timer)
     hf_notify_tick(net->notify);
     hf_net_leader_look(net);
     hf_net_leaderless_tick(net, now_ms);
-    hf_net_hot_tick(net, commands - net->commands_at_tick, now_ms);
+    hf_load_tick(net->config.load);
     net->commands_at_tick = commands;
     hf_net_slowlog_look(net); /* a setting may have come from another node */
     HF_LIST_EACH_SAFE (struct hf_net_conn, c, &net->conns, in_conns)
@@ -425,7 +430,6 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
     net->ops.data = &net->ops_data;
     net->ops.cluster = op_cluster;
     hf_net_slowlog_look(net);
-    hf_net_hot_open(net, config->seed);
     net->stats = stats;
     net->task.data = net;
     net->task.cb = on_task;

@@ -11,6 +11,7 @@
 #include "command/command.h"
 #include "command/local_ops.h"
 #include "dispatch/dispatch.h"
+#include "load/load.h"
 #include "map/map.h"
 #include "resp/resp.h"
 #include "route/route.h"
@@ -29,6 +30,7 @@ struct hf_net_config {
     uint64_t no_leader_disconnect_ms; /* time without a leader until dependent clients are closed; 0 = never */
     bool is_bulk_default;             /* the operator has not set limits.bulk_bytes_max */
     uint32_t pipeline_max;            /* commands of one connection in flight or queued; more wait unparsed */
+    struct hf_load *load;             /* borrowed */
     struct hf_resp_limits limits;     /* can be changed at run time through hf_net_config_live */
 };
 

@@ -37,9 +37,10 @@ struct hf_local_ops {
     /* Visits the slow log, newest entry first, until cb returns false; and clears it. */
     void (*slow_commands)(void *data, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
     void (*forget_slow)(void *data);
-    /* Write the complete replies to HF.HISTORY and HF.HOTKEYS. */
+    /* Write the complete replies to HF.HISTORY, HF.HOTKEYS and HF.TOP. */
     void (*history)(void *data, uint32_t seconds, struct hf_reply *out);
     void (*hot_keys)(void *data, uint32_t n_max, struct hf_reply *out);
+    void (*top)(void *data, uint32_t n_max, struct hf_reply *out);
     /* Visits and clears ACL LOG, like the slow log. */
     void (*refused)(void *data, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg);
     void (*forget_refused)(void *data);

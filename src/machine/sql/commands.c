@@ -68,8 +68,7 @@ bool hf_sql_put_command(void *data, const struct hf_slice *words, size_t n, stru
     return is_valid;
 }
 
-/* Reads one row into *words, whose array it reallocates. */
-static bool next_command(struct hf_reader *in, struct hf_args *words)
+bool hf_sql_next_command(struct hf_reader *in, struct hf_args *words)
 {
     if (hf_reader_left(in) == 0 || in->failed)
         return false;
@@ -91,7 +90,7 @@ bool hf_sql_commands_may_grow(struct hf_slice commands)
     struct hf_args words = {0};
     bool may_grow = false;
 
-    while (!may_grow && next_command(&in, &words)) {
+    while (!may_grow && hf_sql_next_command(&in, &words)) {
         const struct hf_command *row = hf_command_resolve(&words, &none);
 
         may_grow = row != NULL && hf_command_may_grow(row, &words);
@@ -175,7 +174,7 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     find_user(&b);
     hf_store_select(cx->store, 0);
     saved = hf_apply_save(cx);
-    while (!has_failed && next_command(&rows, &words)) {
+    while (!has_failed && hf_sql_next_command(&rows, &words)) {
         apply_command(&b, &words);
         has_failed = hf_reply_first_tag(hf_buf_slice(&b.reply.buf)) == HF_REPLY_ERROR;
     }

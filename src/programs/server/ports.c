@@ -48,14 +48,18 @@ static void open_fronts(struct hf_server *s)
     s->ops = hf_server_local_ops(s);
     s->history = hf_history_open(s->env, s->stats, hf_server_status, s);
     s->clients = hf_clients_open(s->env, &clients, &s->ops, s->stats);
+    s->load = net.load = hf_load_open(s->env, hf_server_random());
+    hf_dispatcher_set_meter(hf_replica_dispatcher(s->node), hf_load_meter(s->load));
     s->net = hf_net_open(s->env, &net, s->clients, hf_replica_dispatcher(s->node), hf_replica_router(s->node), &s->ops,
                          s->stats);
     hf_server_open_shards(s);
     if (*c->kafka_listen || *c->kafka_second_listen)
-        s->kafka = hf_kafka_open(
-            &(struct hf_kafka_config){
-                .seed = hf_server_random(), .mesh = hf_replica_mesh(s->node), .members = list_members, .data = s},
-            s->clients, hf_replica_broker(s->node), hf_replica_router(s->node), &s->ops);
+        s->kafka = hf_kafka_open(&(struct hf_kafka_config){.seed = hf_server_random(),
+                                                           .mesh = hf_replica_mesh(s->node),
+                                                           .load = s->load,
+                                                           .members = list_members,
+                                                           .data = s},
+                                 s->clients, hf_replica_broker(s->node), hf_replica_router(s->node), &s->ops);
     hf_server_apply_client_settings(s);
 }
 
@@ -139,8 +143,11 @@ static int open_hrana(struct hf_server *s, char *why, size_t why_size)
 
 static struct hf_node_status *status_for_http(void *data)
 {
-    hf_server_measure_shards(data);
-    return hf_server_status(data);
+    struct hf_server *s = data;
+
+    hf_server_measure_shards(s);
+    hf_load_measure(s->load, s->stats);
+    return hf_server_status(s);
 }
 
 static int open_http(struct hf_server *s, char *why, size_t why_size)

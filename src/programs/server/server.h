@@ -37,6 +37,7 @@ struct hf_server {
     struct hf_net *net; /* NULL before it is opened and after it is closed */
     struct hf_server_shards *shards;
     struct hf_rates *rates;
+    struct hf_load *load;
     struct hf_kafka *kafka; /* likewise, and without a port for Kafka; it is closed before `net` */
     struct hf_hrana *hrana; /* likewise, and without sql-listen; it is closed after `net` */
     struct hf_admin *admin;

@@ -213,6 +213,7 @@ void hf_server_close(struct hf_server *s)
     hf_replica_close(s->node);
     s->node = NULL;
     hf_rates_close(s->rates);
+    hf_load_close(s->load);
     hf_clients_close(s->clients);
     hf_io_close(s->io);
     hf_certificates_close(s->certificates);

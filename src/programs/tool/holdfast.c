@@ -19,6 +19,7 @@ static const struct {
     {"setup", "prepare settings, certificates and scripts for a cluster on several machines", hf_tool_setup, true},
     {"cli", "start an interactive shell, or run one command: holdfast cli SET a b", hf_tool_cli, false},
     {"status", "show each node's role, term, lag, journal, transfers and problems", hf_tool_status, false},
+    {"top", "show the busiest users, SQL databases, topics and keys", hf_tool_top, false},
     {"topic", "list, describe, create, alter, trim or delete topics", hf_tool_topic, false},
     {"produce", "append the lines of standard input to a topic", hf_tool_produce, false},
     {"consume", "print the records of a topic, or follow it", hf_tool_consume, false},

@@ -28,6 +28,7 @@ sources = files(
   'targets.c',
   'terminal.c',
   'times.c',
+  'top.c',
   'words.c',
 )
 hiredis_tool_dep = dependency('hiredis')

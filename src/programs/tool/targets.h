@@ -1,4 +1,4 @@
-/* targets.h: shared by `holdfast check` and `holdfast compact`, which run a job on every member or on one node. */
+/* targets.h: shared by `holdfast check`, `compact` and `top`, which run a job on every member or on one node. */
 #ifndef HF_TOOL_TARGETS_H
 #define HF_TOOL_TARGETS_H
 

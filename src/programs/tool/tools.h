@@ -97,6 +97,7 @@ struct hf_tool {
 /* A subcommand: argv[0] is its name. Returns the exit code. */
 int hf_tool_cli(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_status(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_top(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_database(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_topic(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_produce(struct hf_tool *tool, int argc, char **argv);

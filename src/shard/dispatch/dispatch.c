@@ -242,6 +242,8 @@ static void hand_out(struct hf_dispatcher *d)
             hf_dispatch_restore_pipeline(req);
         if (req->end == END_MISROUTED && hf_dispatch_pass_to_owner(req))
             continue;
+        if (!lane->is_remote)
+            hf_dispatch_meter_request(req);
         if (req->user)
             hf_rights_release(req->user);
         req->user = NULL;

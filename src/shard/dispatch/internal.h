@@ -9,6 +9,7 @@
  *   remote.c     lanes of other nodes' clients
  *   foreign.c    starting a command for another shard
  *   node.c       HF.NODE
+ *   meter.c      samples of the load
  *   rights.c     permission checks where a command takes effect
  *   owner.c      checks that this shard owns the slot of a command
  *   pause.c      CLIENT PAUSE
@@ -33,6 +34,7 @@
 #include "dispatch/delay.h"
 #include "dispatch/dispatch.h"
 #include "dispatch/foreign.h"
+#include "dispatch/meter.h"
 #include "dispatch/space.h"
 #include "dispatch/turns.h"
 #include "trace/trace.h"
@@ -162,6 +164,7 @@ struct hf_dispatcher {
     struct hf_proposer *proposer;
     struct hf_state *state;
     struct hf_proxy *proxy;
+    struct hf_load_meter *meter; /* NULL = none */
     struct hf_node_status *(*status)(void *data);
     void *status_data;
     struct hf_stats *stats;

@@ -15,6 +15,7 @@
 #include "command/carrier.h"
 #include "command/nest.h"
 #include "coord/coord.h"
+#include "dispatch/meter.h"
 #include "pipeline/summary.h"
 #include "sql/ops.h"
 
@@ -80,6 +81,35 @@ static bool read_shape(uint16_t op, struct hf_reader *in, struct shape *shape)
     }
     shape->head = hf_slice(start, (size_t)(in->p - start));
     return true;
+}
+
+void nested_meter_rows(const struct hf_dispatch_req *req, uint16_t op, struct hf_slice payload)
+{
+    struct hf_reader in = hf_reader(payload);
+    struct shape shape = {0};
+
+    if (op == HF_OP_SQL || op == HF_OP_SQL_RESULTS)
+        (void)hf_read_slice(&in); /* the summary */
+    if (op == HF_OP_SQL || op == HF_OP_SQL_AROUND) {
+        (void)hf_read_slice(&in); /* the sender */
+        (void)hf_read_u8(&in);
+    }
+    if (op == HF_OP_SQL || op == HF_OP_SQL_RESULTS) { /* one alternative stands for all */
+        (void)hf_sql_read_change(&in);
+        hf_dispatch_meter_rows(req, hf_read_slice(&in));
+        return;
+    }
+    if (op == HF_OP_SQL_AROUND)
+        (void)hf_read_bytes(&in, 2 * sizeof(struct hf_pages_sum));
+    else if (!read_shape(op, &in, &shape))
+        return;
+    for (unsigned list = 0; list == 0 || list < shape.n_lists; list++) {
+        for (uint32_t n = shape.n_lists != 0 ? hf_read_u32(&in) : 1; n > 0; n--) {
+            uint16_t inner = hf_read_u16(&in);
+
+            nested_meter_rows(req, inner, hf_read_slice(&in));
+        }
+    }
 }
 
 static uint32_t add(struct nested *x, struct instruction instruction)

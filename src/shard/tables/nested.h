@@ -22,4 +22,8 @@ struct nested_result {
 HF_MUST_CHECK int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller,
                              const struct hf_sql_sender *sender, struct hf_plan *plan, struct nested_result *out);
 
+/* Passes the rows of hf_commands in any plan of the writer to hf_dispatch_meter_rows. Loop thread. */
+struct hf_dispatch_req;
+void nested_meter_rows(const struct hf_dispatch_req *req, uint16_t op, struct hf_slice payload);
+
 #endif

@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "base/table.h"
 #include "base/util.h"
+#include "dispatch/meter.h"
 #include "sql/sql.h"
 #include "tables/closer.h"
 #include "tables/migrations.h"
@@ -548,6 +549,7 @@ static struct hf_query *finish_line(struct reader *reader, struct hf_query *q, s
     bool is_in_order = true, is_stopped = false;
 
     for (; q < end && q->owner == line; q++) {
+        hf_dispatch_meter_sql(q->req, q->duration_ns, 0);
         is_stopped |= is_in_order && q->end == HF_QUERY_STOPPED;
         is_in_order = is_in_order && deliver(reader, q);
         hf_rights_release_sql(&q->rights);

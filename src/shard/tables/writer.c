@@ -18,7 +18,9 @@
 #include "base/util.h"
 #include "command/carrier.h"
 #include "command/ops.h"
+#include "dispatch/meter.h"
 #include "tables/migrations.h"
+#include "tables/nested.h"
 
 #include <inttypes.h>
 
@@ -448,6 +450,10 @@ static void collect(struct hf_sql_writer *s, bool is_done)
             discard(s, w);
             continue;
         }
+        hf_dispatch_meter_sql(w->req, result->duration_ns,
+                              result->plan.payload.len + (uint64_t)result->n_ahead * HF_PAGE_SIZE);
+        if (result->is_conditional && !result->is_refused && result->error == 0)
+            nested_meter_rows(w->req, result->plan.op, hf_buf_slice(&result->plan.payload));
         w->stage = HF_WRITE_RAN;
         w->held_bytes = result->plan.payload.len + result->reply.buf.len;
         s->held_bytes += w->held_bytes;

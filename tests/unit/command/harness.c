@@ -250,6 +250,7 @@ void harness_open(struct harness *h)
         .slow_commands = visit_slow,
         .history = tell_history,
         .hot_keys = tell_hot_keys,
+        .top = tell_hot_keys,
         .forget_slow = forget_slow,
         .status = get_status,
         .config_get = get_config,

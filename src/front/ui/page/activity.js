@@ -1,14 +1,12 @@
-/* Slow commands and hot keys, of all nodes together. */
+/* The slow commands of all nodes of this shard. */
 import { at, name_of, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
-import { link_to_key } from './link.js';
 import { refusals } from './refusal.js';
-import { error_of, fields, number } from './reply.js';
+import { error_of, number } from './reply.js';
 import { run } from './server.js';
-import { microseconds, moment, plural, rough, shown } from './text.js';
+import { microseconds, moment, shown } from './text.js';
 
-const SLOW_SHOWN = 25,
-    HOT_SHOWN = 20;
+const SLOW_SHOWN = 25;
 
 let parts;
 
@@ -29,13 +27,6 @@ const SLOW = [
     { title: 'Node', cell: (s) => name_of(s.node) },
 ];
 
-const HOT = [
-    { title: 'Key', class: 'wide', cell: (k) => link_to_key(k.database, k.key) },
-    { title: 'Database', class: 'number', cell: (k) => k.database },
-    { title: 'Reads/s', class: 'number', cell: (k) => rough(k.reads) },
-    { title: 'Writes/s', class: 'number', cell: (k) => rough(k.writes) },
-];
-
 function slow_of(node, reply) {
     return error_of(reply)
         ? []
@@ -49,41 +40,20 @@ function slow_of(node, reply) {
           }));
 }
 
-/* A key that is hot on several nodes is one. */
-function hot_of(replies) {
-    const keys = new Map();
-
-    for (const reply of replies.filter((r) => !error_of(r))) {
-        for (const row of (fields(reply).keys ?? []).map(fields)) {
-            const id = JSON.stringify([row.database, row.key]);
-            const sum = keys.get(id) ?? { id, key: row.key, database: number(row.database), reads: 0, writes: 0 };
-
-            sum.reads += number(row.reads);
-            sum.writes += number(row.writes);
-            keys.set(id, sum);
-        }
-    }
-    return [...keys.values()].sort((a, b) => b.reads + b.writes - a.reads - a.writes).slice(0, HOT_SHOWN);
-}
-
 export const activity = {
     name: 'activity',
-    title: 'Slow & hot',
+    title: 'Slow log',
     every_ms: 10000,
 
     build(section) {
-        parts = { slow: h('div', null), hot: h('div', null) };
-        section.append(parts.slow, parts.hot);
+        parts = { slow: h('div', null) };
+        section.append(parts.slow);
     },
 
     async refresh() {
         const asked = reachable();
-        const replies = await run(
-            asked.flatMap((id) => [at(id, 'SLOWLOG', 'GET', SLOW_SHOWN), at(id, 'HF.HOTKEYS', HOT_SHOWN)]),
-        );
-        const slow = asked.flatMap((id, i) => slow_of(id, replies[2 * i]));
-        const hot = replies.filter((_, i) => i % 2);
-        const seconds = Math.max(0, ...hot.map((reply) => number(error_of(reply) ? 0 : fields(reply).seconds)));
+        const replies = await run(asked.map((id) => at(id, 'SLOWLOG', 'GET', SLOW_SHOWN)));
+        const slow = asked.flatMap((id, i) => slow_of(id, replies[i]));
 
         slow.sort((a, b) => b.at_ms - a.at_ms || b.took_us - a.took_us);
         show(
@@ -95,18 +65,7 @@ export const activity = {
                 (s) => `${s.node}-${s.id}`,
                 'No command took longer than slowlog-log-slower-than.',
             ),
-            refusals(replies.filter((_, i) => i % 2 === 0)),
-        );
-        show(
-            parts.hot,
-            table(
-                seconds ? `Hot keys of the last ${plural(seconds, 'second')}` : 'Hot keys',
-                HOT,
-                hot_of(hot),
-                (k) => k.id,
-                'No key is used frequently.',
-            ),
-            refusals(hot),
+            refusals(replies),
         );
     },
 };

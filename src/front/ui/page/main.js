@@ -6,6 +6,7 @@ import { console_view } from './console.js';
 import { h, show } from './dom.js';
 import { keys } from './keys.js';
 import { is_sharded, probe_shards } from './listing.js';
+import { load } from './load.js';
 import { members_view } from './members.js';
 import { overview } from './overview.js';
 import { is_new, log_in, log_out, who } from './server.js';
@@ -14,7 +15,7 @@ import { sql } from './sql.js';
 import { clock, duration } from './text.js';
 import { topics } from './topics.js';
 
-const VIEWS = [overview, shards_view, activity, members_view, keys, topics, sql, console_view];
+const VIEWS = [overview, shards_view, load, activity, members_view, keys, topics, sql, console_view];
 /* These describe the nodes of one shard. */
 const VIEWS_OF_SHARD = [overview, activity, members_view];
 /* How soon to look again while something is wrong. */

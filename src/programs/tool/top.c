@@ -1,0 +1,280 @@
+/* top.c: `holdfast top`: adds up HF.TOP of all nodes. It connects to each one, so it needs no leader. */
+#include "base/json.h"
+#include "base/mem.h"
+#include "tool/targets.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define COUNT_DEFAULT 10u
+#define COUNT_MAX     100u
+#define REQUEST       "HF.TOP 100" /* a name can be among the first of the cluster without being so on any node */
+#define TOO_OLD       "its release does not measure the load; upgrade it"
+
+enum { USERS, DATABASES, TOPICS, KEYS, KINDS };
+enum { REQUESTS, BYTES, BUSY, QUANTITIES };
+
+static const char *const fields[KINDS] = {"users", "databases", "topics", "keys"};
+static const char *const titles[KINDS] = {"USER", "SQL DATABASE", "TOPIC", "DB  KEY"};
+static const char *const quantities[QUANTITIES] = {"requests", "bytes", "busy"};
+
+struct row {
+    struct hf_slice name; /* in a reply */
+    uint64_t database;
+    double of[QUANTITIES], writes, rank;
+};
+
+struct top {
+    struct hf_targets nodes;
+    redisReply **replies; /* of each node; NULL = none */
+    uint64_t count, seconds;
+    int order; /* QUANTITIES = by the greatest share of any */
+};
+
+static void print_help(void)
+{
+    printf("usage: holdfast top [--sort requests|bytes|busy] [--count N] [options]\n\n"
+           "Shows the busiest users, SQL databases, topics and keys of all nodes and shards in the last 30 to 60\n"
+           "seconds. The rates are estimates. BUSY is the run time of the requests; 100%% is one thread.\n\n"
+           "      --sort QUANTITY         the default is a row's greatest share of requests, bytes or run time\n"
+           "      --count N               rows of each table, up to %u (default %u)\n"
+           "%s\n"
+           "Exit status: 0 all nodes are included; 1 some are not; 2 invalid usage; 3 no server reached.\n",
+           COUNT_MAX, COUNT_DEFAULT, hf_tool_options_help);
+}
+
+static bool take_order(const struct hf_option *option, char *value)
+{
+    int *order = option->data;
+
+    for (*order = 0; *order < QUANTITIES; ++*order)
+        if (strcmp(value, quantities[*order]) == 0)
+            return true;
+    return hf_tool_fail(false, "--sort must be requests, bytes or busy");
+}
+
+/* ---- asking -------------------------------------------------------------------------------------- */
+
+/* During a split, both shards can list a node. */
+static void add_node(struct hf_targets *nodes, const char *name, const char *address)
+{
+    struct hf_target *t = &nodes->at[nodes->n];
+
+    for (size_t i = 0; i < nodes->n; i++)
+        if (strcmp(nodes->at[i].name, name) == 0)
+            return;
+    snprintf(t->name, sizeof t->name, "%s", name);
+    snprintf(t->address, sizeof t->address, "%s", address);
+    nodes->n++;
+}
+
+/* Returns the exit code. */
+static int list_nodes(struct hf_tool *tool, struct hf_targets *nodes)
+{
+    struct hf_target first = {0};
+    redisReply *list;
+
+    if (!hf_tool_connect_any(tool))
+        return HF_TOOL_NO_SERVER;
+    first.link = tool->link;
+    list = hf_target_ask(&first, "HF.TOP NODES", REDIS_REPLY_ARRAY, TOO_OLD ", or connect to another node");
+    tool->link = first.link;
+    if (list == NULL)
+        return hf_tool_fail(HF_TOOL_FAILED, "%s: %s", tool->link_server, first.detail);
+    nodes->at = hf_calloc(list->elements + 1, sizeof *nodes->at);
+    for (size_t i = 0; i < list->elements; i++)
+        add_node(nodes, hf_tool_text(list->element[i], "name"),
+                 i == 0 ? tool->link_server : hf_tool_text(list->element[i], "address"));
+    freeReplyObject(list);
+    return HF_TOOL_OK;
+}
+
+static void ask_nodes(struct hf_tool *tool, struct top *top)
+{
+    if (!tool->is_timeout_given)
+        tool->timeout_ms = hf_tool_probe_ms(tool);
+    top->replies = hf_calloc(top->nodes.n + 1, sizeof *top->replies);
+    for (size_t i = 0; i < top->nodes.n; i++) {
+        struct hf_target *t = &top->nodes.at[i];
+
+        if (hf_target_connect(tool, t))
+            top->replies[i] = hf_target_ask(t, REQUEST, REDIS_REPLY_ARRAY, TOO_OLD);
+        if (top->replies[i] == NULL)
+            continue;
+        hf_target_finish(t, "ok", "");
+        if (hf_tool_uint(top->replies[i], "seconds") > top->seconds)
+            top->seconds = hf_tool_uint(top->replies[i], "seconds");
+    }
+}
+
+/* ---- adding up ----------------------------------------------------------------------------------- */
+
+static double rate_of(const redisReply *map, const char *name)
+{
+    double rate = strtod(hf_tool_text(map, name), NULL);
+
+    return rate > 0 && rate < 1e15 ? rate : 0;
+}
+
+static int by_name(const void *left, const void *right)
+{
+    const struct row *a = left, *b = right;
+
+    return a->database != b->database ? (a->database < b->database ? -1 : 1) : hf_slice_cmp(a->name, b->name);
+}
+
+static int by_rank(const void *left, const void *right)
+{
+    const struct row *a = left, *b = right;
+
+    return a->rank < b->rank ? 1 : a->rank > b->rank ? -1 : by_name(a, b);
+}
+
+/* Returns the rows of all nodes, which the caller frees. */
+static struct row *read_rows(const struct top *top, int kind, size_t *n)
+{
+    struct row *rows = hf_malloc(sizeof *rows);
+
+    *n = 0;
+    for (size_t i = 0; i < top->nodes.n; i++) {
+        const redisReply *list = top->replies[i] ? hf_tool_field(top->replies[i], fields[kind]) : NULL;
+
+        rows = hf_realloc(rows, (*n + hf_tool_count(list) + 1) * sizeof *rows);
+        for (size_t k = 0; k < hf_tool_count(list); k++) {
+            const redisReply *r = hf_tool_at(list, k);
+            double writes = rate_of(r, "writes");
+
+            rows[(*n)++] = (struct row){.name = hf_tool_bytes(hf_tool_field(r, "name")),
+                                        .database = hf_tool_uint(r, "database"),
+                                        .of = {rate_of(r, "reads") + writes, rate_of(r, "bytes"), rate_of(r, "busy")},
+                                        .writes = writes};
+        }
+    }
+    return rows;
+}
+
+/* Merges the rows of each name and sorts them. Returns the number to print. */
+static size_t rank_rows(const struct top *top, struct row *rows, size_t n_all)
+{
+    double totals[QUANTITIES] = {0};
+    size_t n = 0;
+
+    qsort(rows, n_all, sizeof *rows, by_name);
+    for (size_t i = 0; i < n_all; i++) {
+        struct row row = rows[i];
+
+        if (n == 0 || by_name(&rows[n - 1], &row) != 0)
+            rows[n++] = (struct row){.name = row.name, .database = row.database};
+        rows[n - 1].writes += row.writes;
+        for (int q = 0; q < QUANTITIES; q++) {
+            rows[n - 1].of[q] += row.of[q];
+            totals[q] += row.of[q];
+        }
+    }
+    for (struct row *row = rows; row < rows + n; row++)
+        for (int q = 0; q < QUANTITIES; q++)
+            if ((top->order == q || top->order == QUANTITIES) && row->of[q] > row->rank * totals[q])
+                row->rank = row->of[q] / totals[q];
+    qsort(rows, n, sizeof *rows, by_rank);
+    return n < top->count ? n : top->count;
+}
+
+/* ---- printing ------------------------------------------------------------------------------------ */
+
+static void put_json(struct hf_buf *out, int kind, const struct row *rows, size_t n)
+{
+    hf_buf_printf(out, ",\"%s\":[", fields[kind]);
+    for (const struct row *r = rows; r < rows + n; r++) {
+        hf_buf_printf(out, "%s{\"name\":", r != rows ? "," : "");
+        hf_json_bytes(out, r->name, HF_JSON_HEX_IF_BINARY);
+        if (kind == KEYS)
+            hf_buf_printf(out, ",\"database\":%" PRIu64, r->database);
+        hf_buf_printf(out, ",\"reads\":%.3f,\"writes\":%.3f,\"bytes\":%.1f,\"busy\":%.6f}", r->of[REQUESTS] - r->writes,
+                      r->writes, r->of[BYTES], r->of[BUSY]);
+    }
+    hf_buf_put_u8(out, ']');
+}
+
+static void put_table(struct hf_buf *out, int kind, const struct row *rows, size_t n)
+{
+    if (n != 0)
+        hf_buf_printf(out, "\n%10s %10s %10s %7s  %s\n", "READS/S", "WRITES/S", "BYTES/S", "BUSY", titles[kind]);
+    for (const struct row *r = rows; r < rows + n; r++) {
+        char bytes[32];
+
+        hf_tool_format_bytes(bytes, sizeof bytes, (uint64_t)r->of[BYTES]);
+        hf_buf_printf(out, "%10.2f %10.2f %10s %6.1f%%  ", r->of[REQUESTS] - r->writes, r->writes, bytes,
+                      100 * r->of[BUSY]);
+        if (kind == KEYS)
+            hf_buf_printf(out, "%2" PRIu64 "  ", r->database);
+        hf_tool_put_printable(out, r->name);
+        hf_buf_put_u8(out, '\n');
+    }
+}
+
+static void put_nodes_as_json(struct hf_buf *out, const struct top *top)
+{
+    hf_buf_printf(out, "{\"ok\":%s,\"seconds\":%" PRIu64 ",\"nodes\":[",
+                  hf_targets_are_ok(&top->nodes) ? "true" : "false", top->seconds);
+    for (size_t i = 0; i < top->nodes.n; i++) {
+        hf_target_open_json(out, &top->nodes, i);
+        hf_buf_put_u8(out, '}');
+    }
+    hf_buf_put_u8(out, ']');
+}
+
+static void put_nodes(struct hf_buf *out, const struct top *top)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < top->nodes.n; i++) {
+        n += top->replies[i] != NULL;
+        if (top->replies[i] != NULL)
+            continue;
+        hf_buf_printf(out, "node %s is not included: ", top->nodes.at[i].name);
+        hf_tool_put_printable(out, hf_slice_str(top->nodes.at[i].detail));
+        hf_buf_put_u8(out, '\n');
+    }
+    if (n != 0)
+        hf_buf_printf(out, "load of %zu of %zu nodes in the last %" PRIu64 " s\n", n, top->nodes.n, top->seconds);
+}
+
+static void print_top(const struct top *top, bool is_json)
+{
+    struct hf_buf out = {0};
+
+    (is_json ? put_nodes_as_json : put_nodes)(&out, top);
+    for (int kind = 0; kind < KINDS; kind++) {
+        size_t n;
+        struct row *rows = read_rows(top, kind, &n);
+
+        (is_json ? put_json : put_table)(&out, kind, rows, rank_rows(top, rows, n));
+        hf_free(rows);
+    }
+    hf_buf_printf(&out, "%s", is_json ? "}\n" : "");
+    fwrite(out.data, 1, out.len, stdout);
+    hf_buf_free(&out);
+}
+
+int hf_tool_top(struct hf_tool *tool, int argc, char **argv)
+{
+    struct top top = {.count = COUNT_DEFAULT, .order = QUANTITIES};
+    const struct hf_option options[] = {{"--sort", .needs = "a quantity", .take = take_order, .data = &top.order},
+                                        {"--count", .number = &top.count, .low = 1, .high = COUNT_MAX},
+                                        {0}};
+    int code;
+
+    if (!hf_options_parse(tool, options, argc, argv, print_help, NULL, 0, &code))
+        return code;
+    code = hf_tool_default_server(tool) ? list_nodes(tool, &top.nodes) : HF_TOOL_USAGE;
+    if (code != HF_TOOL_OK)
+        return code;
+    ask_nodes(tool, &top);
+    print_top(&top, tool->style == HF_TOOL_JSON);
+    code = hf_targets_are_ok(&top.nodes) ? HF_TOOL_OK : HF_TOOL_FAILED;
+    for (size_t i = 0; i < top.nodes.n; i++)
+        freeReplyObject(top.replies[i]);
+    hf_free(top.replies);
+    hf_free(top.nodes.at);
+    return code;
+}
