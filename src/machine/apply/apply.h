@@ -86,7 +86,7 @@ struct hf_state_read {
                                           * than its predecessor; NULL = no ordering */
     /* Unless NULL: called before cb, whenever the read has returned from the state thread, where it took tried_ns. */
     void (*on_tried)(struct hf_state_read *req, bool is_long);
-    uint64_t tried_ns;
+    uint64_t tried_ns; /* in cb, it includes the time as a long read */
     /* private */
     enum { HF_READ_NEW = 0, HF_READ_LONG, HF_READ_DONE, HF_READ_FAILED } phase;
     bool is_queued;

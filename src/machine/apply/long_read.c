@@ -241,6 +241,7 @@ static bool attempt(struct hf_state *st, struct hf_state_read *req, bool has_pau
     st->longs.is_inside = true;
     hf_monitor_attach(&st->monitor);
     is_done = run_read(&r, has_pauses, now_ns / 1000000);
+    req->tried_ns += st->env->boot_ns(st->env) - now_ns;
     hf_monitor_attach(NULL);
     if (r.has_left)
         hf_turns_take(&st->longs.turns);

@@ -240,6 +240,8 @@ static void on_read(struct hf_state_read *read)
 
     if (req->turn.is_long)
         hf_turns_end_long_read(req);
+    if (read->tried_ns != 0)
+        hf_dispatch_meter_time(req, read->tried_ns);
     hf_free((void *)read->status);
     lane->n_in_state--;
     if (req->context.trace != 0)

@@ -182,6 +182,8 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
 static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
 {
     (void)reply; /* it is in req->reply */
+    if (fate == HF_FATE_APPLIED)
+        hf_dispatch_meter_time(op->data, op->apply_ns);
     hf_dispatch_end_write(op->data, fate, op->index);
 }
 

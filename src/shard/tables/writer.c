@@ -279,6 +279,7 @@ static void on_proposed(struct hf_propose_req *proposal, enum hf_fate fate, stru
 
     s->n_proposed--;
     if (fate == HF_FATE_APPLIED) {
+        hf_dispatch_meter_time(w->req, proposal->apply_ns);
         on_applied(s, w, reply);
     } else if (fate == HF_FATE_REFUSED || w->request.is_vacuuming) { /* a step may be repeated */
         if (fate != HF_FATE_REFUSED)
