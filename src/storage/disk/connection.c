@@ -52,6 +52,7 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_REPLACE] = "UPDATE keys SET type = ?2, version = ?3, value = ?4 WHERE slot = ?1",
     [STMT_BULK] = "REPLACE INTO keys (slot, key, type, version, expires_at, value) "
                   "SELECT slot, key, type, version, 0, value FROM bulk",
+    [STMT_EXPIRY] = "UPDATE keys SET version = ?2, expires_at = ?3 WHERE slot = ?1",
     [STMT_DELETE] = "DELETE FROM keys WHERE slot = ?1",
     [STMT_LAST_ROWID] = "SELECT max(slot) FROM keys WHERE slot BETWEEN ?1 AND ?2",
     [STMT_ROWIDS] = "SELECT slot FROM keys WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot",

@@ -36,6 +36,7 @@ enum stmt {
     STMT_UPDATE,     /* by rowid */
     STMT_REPLACE,    /* by rowid; sets only type, version and value, so no index is updated */
     STMT_BULK,       /* as STMT_REPLACE, for the rows from writer.next to bulk_end */
+    STMT_EXPIRY,     /* by rowid; sets only version and expiry */
     STMT_DELETE,     /* by rowid */
     STMT_LAST_ROWID, /* rowid range -> greatest rowid in use */
     STMT_ROWIDS,     /* rowid range -> rowids in use, ascending */

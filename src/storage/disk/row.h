@@ -12,6 +12,13 @@
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
+/* What a row has in place of its value. */
+enum row_form {
+    ROW_WHOLE,
+    ROW_BARE, /* a changed string whose value is that of the stored row; it has only the u32 length */
+    ROW_STUB, /* nothing: a savepoint's note that the row was clean. Never in the cache */
+};
+
 /* One row in memory. The fixed part is followed by the row's canonical encoding, which is contiguous so that its hash
  * (its term of the digest, version 1) takes one pass:
  *
@@ -40,6 +47,7 @@ struct row {
     bool referenced;    /* the eviction clock skips it once */
     bool needs_table;   /* row_needs_table of the stored row */
     bool is_node;
+    uint8_t form; /* enum row_form */
     uint8_t canon[];
 };
 
@@ -83,7 +91,8 @@ static inline bool row_is_patch(const struct row *r)
  * has an index entry. A large row would gain little, and would keep its space after it is replaced. */
 static inline bool row_needs_table(const struct row *r)
 {
-    return r->present && (row_expires(r) != 0 || (uint64_t)row_key_len(r) + r->value_len > RUN_ROW_MAX);
+    return r->present &&
+           (row_expires(r) != 0 || r->form == ROW_BARE || (uint64_t)row_key_len(r) + r->value_len > RUN_ROW_MAX);
 }
 static inline bool type_has_items(enum hf_type type)
 {

@@ -182,6 +182,19 @@ static void replace_content(struct hf_writer *w, const struct row *r)
     connection_step(&w->c, STMT_REPLACE);
 }
 
+/* The value is too long for a sorted run, so the table has it. */
+static void change_expiry(struct hf_writer *w, const struct row *r)
+{
+    sqlite3_stmt *st = w->c.stmt[STMT_EXPIRY];
+
+    sqlite3_bind_int64(st, 1, r->rowid);
+    sqlite3_bind_int64(st, 2, (int64_t)row_version(r));
+    sqlite3_bind_int64(st, 3, row_expires(r));
+    connection_step(&w->c, STMT_EXPIRY);
+    if (w->c.err == 0 && sqlite3_changes(w->c.db) != 1)
+        connection_fail_damaged(&w->c, "a key whose expiry has changed is missing");
+}
+
 static void insert_new(struct hf_writer *w, struct row *r)
 {
     int64_t first = first_rowid(w, r);
@@ -233,7 +246,9 @@ static void write_row(struct hf_writer *w, struct row *r)
     write_due(w, r);
     if (r->rowid == ROWID_UNKNOWN || w->is_retry)
         r->rowid = find_rowid(w, r);
-    if (r->rowid != 0)
+    if (r->form == ROW_BARE)
+        change_expiry(w, r);
+    else if (r->rowid != 0)
         change_stored(w, r);
     else if (r->present)
         insert_new(w, r);

@@ -406,7 +406,7 @@ void cache_settle(struct row_cache *c, struct row *r)
         r->needs_table = row_needs_table(r);
         r->due_at = row_due(r);
         heaps_remove(c, r);
-        if (!r->present || r->size > STORE_CLEAN_ROW_MAX || row_is_patch(r))
+        if (!r->present || r->size > STORE_CLEAN_ROW_MAX || row_is_patch(r) || r->form == ROW_BARE)
             cache_remove(c, cell);
     }
     if (c->frozen_bytes == 0) {
@@ -434,6 +434,7 @@ struct row *row_copy(const struct row_cache *c, const struct row *r, uint64_t va
     copy->present = r->present;
     copy->referenced = true;
     copy->is_node = r->is_node;
+    copy->form = r->form;
     if (!row_is_frozen(c, r) || r->is_node) {
         copy->rowid = r->is_node ? (int64_t)hf_load_u64(r->canon + CANON_HEADER) : r->rowid;
         copy->needs_table = !r->is_node && r->needs_table;
@@ -457,12 +458,13 @@ static void set_size(struct row_cache *c, struct row *r, uint32_t size)
 
 /* A small block may come from another thread's arena through glibc's per-thread cache. realloc would allocate in that
  * arena and return the old block to the cache for the next new row. All rows would thus migrate to that arena, and the
- * process would keep memory for twice as many. */
+ * process would keep memory for twice as many. A large block that shrinks in place would leave a gap that is too small
+ * for the next one. */
 static struct row *reallocate(struct row *r, uint32_t size)
 {
     struct row *moved;
 
-    if (r->size > CACHED_BYTES_MAX)
+    if (r->size > CACHED_BYTES_MAX && size > CACHED_BYTES_MAX)
         return hf_realloc(r, size);
     moved = memcpy(hf_malloc(size), r, r->size < size ? r->size : size);
     row_free(r);
@@ -533,6 +535,7 @@ struct row *cache_set(struct row_cache *c, struct cell *cell, uint64_t version, 
     hf_store_u64(r->canon + 8, (uint64_t)expires_at_ms);
     r->canon[20] = (uint8_t)(hash_database(r->hash) << DATABASE_BITS | (unsigned)type);
     if (value) {
+        r->form = ROW_WHOLE;
         r->value_len = (uint32_t)value->len;
         if (value->len != 0)
             memcpy(r->canon + CANON_HEADER + row_key_len(r), value->ptr, value->len);
@@ -540,6 +543,16 @@ struct row *cache_set(struct row_cache *c, struct cell *cell, uint64_t version, 
     r->present = true;
     heaps_insert(c, r);
     return r;
+}
+
+void cache_strip(struct row_cache *c, struct cell *cell)
+{
+    uint32_t len = cell->row->value_len;
+    struct row *r = own(c, cell, sizeof len, false);
+
+    hf_store_u32(r->canon + CANON_HEADER + row_key_len(r), len);
+    r->value_len = sizeof len;
+    r->form = ROW_BARE;
 }
 
 void cache_erase(struct row_cache *c, struct cell *cell)
@@ -553,6 +566,7 @@ void cache_erase(struct row_cache *c, struct cell *cell)
         return;
     }
     r->present = false;
+    r->form = ROW_WHOLE;
     r->value_len = 0;
 }
 
@@ -684,7 +698,7 @@ static void check_table(const struct row_cache *c, const struct table *t, uint64
         HF_ASSERT(find(t, r->hash, row_key(r), r->is_node) == &t->cells[i]);
         HF_ASSERT(needed_size(row_key_len(r), r->value_len) <= r->size);
         if (row_is_clean(r))
-            HF_ASSERT(r->present && r->rowid != 0 && !row_is_patch(r));
+            HF_ASSERT(r->present && r->rowid != 0 && !row_is_patch(r) && r->form == ROW_WHOLE);
         if (row_is_patch(r) && r->present) {
             const struct cell *leaf = find_by_id(c, hf_load_u64(row_key(r).ptr), NODE_KEY_BYTES);
 

@@ -111,6 +111,8 @@ struct row *cache_set(struct row_cache *c, struct cell *cell, uint64_t version, 
 struct row *cache_resize(struct row_cache *c, struct row *r, uint64_t value_len);
 /* The same for a clean leaf that stays clean. The caller records the change in its patch. */
 struct row *cache_resize_clean(struct row_cache *c, struct row *r, uint64_t value_len);
+/* Makes a changed string ROW_BARE. It may move. */
+void cache_strip(struct row_cache *c, struct cell *cell);
 /* Deletes the key. The row stays as a tombstone, unless the database never had it. */
 void cache_erase(struct row_cache *c, struct cell *cell);
 /* Inserts a detached row as a changed one, replacing the changed row in this cell (NULL if the key is not cached). The

@@ -320,6 +320,10 @@ bool store_step(struct hf_store *s, enum stmt which);
 void store_done(struct hf_store *s, enum stmt which);
 /* Loads a detached row. Returns NULL if the key is absent or the store is poisoned. */
 struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key);
+/* Loads a detached, whole copy of a ROW_BARE or ROW_STUB. Returns NULL if the store is poisoned. */
+struct row *store_load_whole(struct hf_store *s, const struct row *r);
+/* The same, borrowed like s->loaded. A whole row is returned itself. */
+struct row *store_whole(struct hf_store *s, struct row *r);
 /* ahead.c: for a hash that is not in the cache, whether the database is known to have no such row. */
 bool ahead_is_absent(const struct hf_store *s, uint64_t hash);
 /* Call before the database gets rows that the cache may lack. */
@@ -538,7 +542,7 @@ static inline uint64_t store_digest(const struct hf_store *s, unsigned half)
 void store_subtract(struct hf_store *s, const struct row *r);
 void store_add(struct hf_store *s, const struct row *r);
 /* Returns the cell of the key's row, even an expired one, and loads it if necessary. Returns NULL if the key is
- * absent. */
+ * absent. A string may be ROW_BARE. */
 struct cell *store_fetch_for_write(struct hf_store *s, uint64_t hash, struct hf_slice key);
 /* For reading only: a large string may be returned in s->loaded. */
 struct row *store_fetch(struct hf_store *s, struct hf_slice key);

@@ -391,8 +391,10 @@ bool hf_store_item_del(struct hf_store *s, struct hf_slice key, uint64_t version
     HF_ASSERT(s->in_entry);
     cell = store_fetch_for_write(s, hf_store_hash_key(s, key), key);
     if (!cell || !is_collection(s, cell->row) || !tree_find(s, cell->row, tree_position(s, name), name, &p) ||
-        !item_is_live(s, &p.item))
+        !item_is_live(s, &p.item)) {
+        store_make_room(s, NULL);
         return false;
+    }
     if (row_type(cell->row) != HF_TYPE_ZSET) {
         remove_item(s, &p, version);
         return s->err == 0;
@@ -523,6 +525,7 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
 {
     uint64_t hash = key_hash(s->key_seed, store_place_of(s, database), to);
     struct cell *cell, *old;
+    const struct row *whole;
     struct hf_buf value = {0};
     enum hf_type type;
     int64_t expires;
@@ -542,7 +545,10 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
     HF_ASSERT(cell && store_is_live(s, row_expires(cell->row)));
     type = row_type(cell->row);
     expires = row_expires(cell->row);
-    hf_buf_put(&value, row_value(cell->row).ptr, cell->row->value_len);
+    whole = store_whole(s, cell->row);
+    if (!whole)
+        return;
+    hf_buf_put(&value, row_value(whole).ptr, whole->value_len);
     store_subtract(s, cell->row);
     cache_erase(store_cache(s), cell);
     old = old ? cache_find(store_cache(s), hash, to) : NULL; /* cells have moved */

@@ -316,9 +316,13 @@ void hf_store_write_string(struct hf_store *s, struct hf_slice key, uint64_t ver
         hf_buf_free(&t.chunk);
         return;
     } else {
-        HF_ASSERT(row_type(cell->row) == HF_TYPE_STRING);
-        hf_buf_reserve(&value, cell->row->value_len + bytes.len);
-        hf_buf_put(&value, row_value(cell->row).ptr, cell->row->value_len);
+        const struct row *whole = store_whole(s, cell->row);
+
+        if (!whole)
+            return;
+        HF_ASSERT(row_type(whole) == HF_TYPE_STRING);
+        hf_buf_reserve(&value, whole->value_len + bytes.len);
+        hf_buf_put(&value, row_value(whole).ptr, whole->value_len);
     }
     extend_row(s, &t, cell, &old, &value, at, bytes);
     hf_buf_free(&value);

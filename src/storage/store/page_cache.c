@@ -212,6 +212,17 @@ static void end_snapshot(struct hf_pages *p, struct snapshot *snap, int err)
         pages_outdate(p, 0);
 }
 
+void page_retire_dropped(struct hf_pages *p, uint64_t id)
+{
+    /* A lookup has no set for each file. */
+    HF_LIST_EACH_SAFE (struct snapshot, snap, &p->snapshots, in_snapshots) {
+        if (snap->shown.file == PAGE_FILE_CATALOG)
+            end_snapshot(p, snap, HF_E_LIMIT);
+        else if (snap->shown.file == id >> 32)
+            page_set_add(&snap->dropped, (uint32_t)id);
+    }
+}
+
 /* Returns the oldest snapshot of the file for which most versions are kept. */
 static struct snapshot *find_victim(const struct hf_pages *p)
 {
@@ -402,7 +413,8 @@ static int read_disk(struct hf_pages *p, const struct snapshot *snap, uint64_t i
     pthread_mutex_lock(&p->mutex);
     err = read_memory(p, snap, id, out);
     if (err == HF_E_NOENT && is_loaded) {
-        page_add_clean(p, id, version, out);
+        if (!page_find(p, id, PAGE_CURRENT - 1)) /* the entry in progress may have replaced it */
+            page_add_clean(p, id, version, out);
         err = 0;
     } else if (err == HF_E_NOENT) {
         err = c->err == HF_E_CORRUPT || c->err == HF_E_NOMEM ? c->err : HF_E_IO;

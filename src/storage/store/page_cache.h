@@ -92,6 +92,8 @@ void page_discard(struct hf_pages *p, struct page *page);
 /* Keeps a replaced version, which is in no list, if a snapshot sees it; otherwise discards it. Versions
  * of free pages may use only half of the memory for kept ones. */
 void page_retire(struct hf_pages *p, struct page *page, bool was_free);
+/* Call instead of page_retire if the replaced version was discarded. The snapshots of its file cannot read it then. */
+void page_retire_dropped(struct hf_pages *p, uint64_t id);
 /* Marks the snapshots that read this file of a named database, which has left the state. */
 void pages_outdate(struct hf_pages *p, uint32_t file);
 /* Makes this head visible to new snapshots, and ends old ones if too many versions are kept. */

@@ -13,6 +13,7 @@ struct settings;
 struct page_step {
     struct page *made, *replaced;
     bool was_free;
+    bool is_dropped; /* the replaced version was clean, and has left the memory */
 };
 
 struct page_state {
@@ -22,6 +23,7 @@ struct page_state {
     uint32_t n_frozen;
     struct page_step *steps;
     uint32_t n_steps, cap_steps;
+    uint32_t n_replaced;           /* clean versions that the current entry has replaced */
     struct page_database selected; /* if it has a name; otherwise `default` is selected */
     struct page_note *notes;       /* of the current entry; their index is not set */
     uint32_t n_notes, cap_notes;

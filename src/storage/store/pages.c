@@ -168,6 +168,22 @@ static bool must_keep(const struct hf_store *s, const struct page *page)
     return page->version <= s->meta.applied_index || (s->cache.undo.is_open && page->step < s->before.n_page_steps);
 }
 
+/* Snapshots cannot keep more than their share of replaced versions, so an entry does not collect more clean ones. Until
+ * it ends, and after an undo, the database has them. */
+static void drop_if_needless(struct hf_store *s, struct page_step *step)
+{
+    struct page_state *t = &s->pages;
+
+    if (step->replaced->status != PAGE_CLEAN ||
+        t->n_replaced++ <= s->memory_max / PAGES_KEPT_SHARE / sizeof(struct page))
+        return;
+    pthread_mutex_lock(&t->shared->mutex);
+    page_discard(t->shared, step->replaced);
+    pthread_mutex_unlock(&t->shared->mutex);
+    step->replaced = NULL;
+    step->is_dropped = true;
+}
+
 /* Returns a version to be changed, which no snapshot sees, or NULL if the store is poisoned. With `sum`, the page must
  * be part of the state: it keeps its content, and is subtracted from the sum. */
 static struct page *own(struct hf_store *s, uint64_t id, struct hf_pages_sum *sum)
@@ -186,6 +202,8 @@ static struct page *own(struct hf_store *s, uint64_t id, struct hf_pages_sum *su
         add_term(sum, old, UINT64_MAX);
     if (old && sum && page != old)
         memcpy(page->bytes, old->bytes, PAGE_BYTES);
+    if (old && page != old)
+        drop_if_needless(s, &s->pages.steps[page->step]);
     page->has_term = false;
     return page;
 }
@@ -243,6 +261,7 @@ void pages_undo(struct hf_store *s)
     }
     pthread_mutex_unlock(&t->shared->mutex);
     t->n_notes = s->before.n_page_notes;
+    t->n_replaced = (uint32_t)hf_min_u64(t->n_replaced, t->n_steps);
     pages_set_head(s, &s->before.page_head);
     (void)hf_store_pages_select(s, page_name_slice(&selected));
 }
@@ -275,16 +294,19 @@ void pages_end_entry(struct hf_store *s, uint64_t index)
         return;
     }
     pthread_mutex_lock(&t->shared->mutex);
-    for (uint32_t i = 0; i < t->n_steps; i++)
+    for (uint32_t i = 0; i < t->n_steps; i++) {
         if (t->steps[i].replaced)
             page_retire(t->shared, t->steps[i].replaced, t->steps[i].was_free);
+        else if (t->steps[i].is_dropped)
+            page_retire_dropped(t->shared, t->steps[i].made->id);
+    }
     for (uint32_t i = 0; i < t->n_notes; i++)
         if (t->notes[i].first == 0)
             pages_outdate(t->shared, t->notes[i].file);
     pages_publish(t->shared, &s->settings.page_head, index);
     pthread_mutex_unlock(&t->shared->mutex);
     store_notes(s, index);
-    t->n_steps = 0;
+    t->n_steps = t->n_replaced = 0;
     t->is_entry_changing = false;
 }
 

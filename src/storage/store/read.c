@@ -154,6 +154,32 @@ struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
     return r;
 }
 
+struct row *store_load_whole(struct hf_store *s, const struct row *r)
+{
+    unsigned selected = s->selected;
+    struct row *whole;
+
+    s->selected = hash_database(r->hash);
+    whole = store_load(s, r->hash, row_key(r));
+    s->selected = selected;
+    if (whole && row_type(whole) == row_type(r)) {
+        memcpy(whole->canon, r->canon, CANON_HEADER);
+        return whole;
+    }
+    row_free(whole);
+    store_damaged(s, "the stored value of a key is missing");
+    return NULL;
+}
+
+struct row *store_whole(struct hf_store *s, struct row *r)
+{
+    if (r->form == ROW_WHOLE)
+        return r;
+    row_free(s->loaded);
+    s->loaded = store_load_whole(s, r);
+    return s->loaded;
+}
+
 static uint64_t cells_of(const struct row_cache *c)
 {
     return (1ull << c->keys.bits) + (1ull << c->nodes.bits);

@@ -163,7 +163,7 @@ void hf_store_redo_keep_up(struct hf_store *s, uint64_t entry_bytes)
 static void put_row(struct hf_buf *out, const struct row *r)
 {
     hf_buf_put_u8(out, (uint8_t)((r->present ? REDO_ROW_PRESENT : 0) | (r->needs_table ? REDO_ROW_NEEDS_TABLE : 0) |
-                                 (r->is_node ? REDO_ROW_NODE : 0)));
+                                 (r->is_node ? REDO_ROW_NODE : 0) | (r->form == ROW_BARE ? REDO_ROW_BARE : 0)));
     hf_buf_put_u64(out, r->hash);
     hf_buf_put_u64(out, (uint64_t)r->rowid);
     hf_buf_put_u64(out, (uint64_t)r->due_at);

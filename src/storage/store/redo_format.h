@@ -22,11 +22,11 @@
 
 #include "store/internal.h"
 
-#define REDO_FORMAT       4u /* files of another format are ignored */
+#define REDO_FORMAT       5u /* files of another format are ignored */
 #define REDO_HEADER_BYTES 12u
 
 enum { REDO_IS_POINT = 1, REDO_BASE_IS_COMMITTED = 2 };
-enum { REDO_ROW_PRESENT = 1, REDO_ROW_NEEDS_TABLE = 2, REDO_ROW_NODE = 4 };
+enum { REDO_ROW_PRESENT = 1, REDO_ROW_NEEDS_TABLE = 2, REDO_ROW_NODE = 4, REDO_ROW_BARE = 8 };
 
 uint64_t redo_checksum(uint64_t seed, struct hf_slice body);
 /* Returns the small tables' part of the digest. If restoring gives a different sum, the start uses the journal. */

@@ -92,6 +92,7 @@ static bool read_row(struct restore *t, struct hf_reader *in)
     r->present = (flags & REDO_ROW_PRESENT) != 0;
     r->needs_table = (flags & REDO_ROW_NEEDS_TABLE) != 0;
     r->is_node = (flags & REDO_ROW_NODE) != 0;
+    r->form = (flags & REDO_ROW_BARE) && value_len == sizeof(uint32_t) ? ROW_BARE : ROW_WHOLE;
     if (row_is_patch(r)) /* it may include changes from the previous file */
         patch_claim_all(r);
     add_waiting(t, r);

@@ -21,6 +21,8 @@ static uint64_t size_of(enum hf_type type, uint64_t key_len, struct hf_slice val
 
 uint64_t size_of_row(const struct row *r)
 {
+    if (r->form == ROW_BARE)
+        return HF_SIZE_PER_KEY + (uint64_t)row_key_len(r) + hf_load_u32(row_value(r).ptr);
     return size_of(row_type(r), row_key_len(r), row_value(r));
 }
 

@@ -53,6 +53,14 @@ int64_t hf_store_log_time_ms(const struct hf_store *s)
 
 /* ---- bookkeeping --------------------------------------------------------------------------------- */
 
+static void digest_stored(struct hf_store *s, const struct row *r, uint64_t digest[2])
+{
+    struct row *whole = store_load_whole(s, r);
+
+    row_digest(whole ? whole : r, digest);
+    row_free(whole);
+}
+
 /* sign: 1 or -1 */
 static void count(struct hf_store *s, const struct row *r, uint64_t sign)
 {
@@ -63,7 +71,10 @@ static void count(struct hf_store *s, const struct row *r, uint64_t sign)
     HF_ASSERT(r->present);
     if (s->scan)
         scan_touch(s, r, sign != 1);
-    row_digest(r, digest);
+    if (r->form == ROW_BARE)
+        digest_stored(s, r, digest);
+    else
+        row_digest(r, digest);
     if (database == HF_DATABASE_BROKER) {
         HF_ASSERT(expiring == 0 && row_due(r) == 0);
     } else {
@@ -192,6 +203,10 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
     HF_ASSERT(s->in_entry);
     databases_end(s);
     pages_end_entry(s, s->meta.applied_index + 1);
+    /* Many FLUSHALL in a row leave small caches faster than the owner frees them. */
+    while (s->old_caches && s->old_caches->next &&
+           s->old_caches->keys.bits + s->old_caches->nodes.bits <= 2 * TABLE_BITS_MIN)
+        hf_store_free_some(s, UINT64_MAX);
     h = hf_hash128(entry_bytes.ptr, entry_bytes.len);
     memcpy(both, s->meta.history, 16);
     hf_store_u64(both + 16, h.low64);
@@ -276,6 +291,8 @@ static struct row *fetch(struct hf_store *s, uint64_t hash, struct hf_slice key)
         hf_counter_add(s->stats.hits, 1);
         r = cell->row;
         r->referenced = true;
+        if (r->form == ROW_BARE)
+            return store_whole(s, r);
         return r->present ? r : NULL;
     }
     if (needs_no_lookup(s, hash))
@@ -406,10 +423,18 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
     store_make_room(s, NULL);
 }
 
+/* A bare row is read from the database at each use, so values stay in memory while changes take little of it. */
+static bool should_strip(const struct hf_store *s, const struct row *r)
+{
+    return r->value_len > RUN_ROW_MAX && row_is_clean(r) && !type_has_items(row_type(r)) &&
+           s->cache.changed_bytes + s->cache.frozen_bytes + r->size > s->memory_max / 4;
+}
+
 /* `expires` is encoded as in row_expires. */
 static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int64_t expires)
 {
     struct cell *cell;
+    bool strips;
 
     if (s->err != 0)
         return;
@@ -420,8 +445,11 @@ static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int
     HF_ASSERT(cell);
     HF_ASSERT(store_is_live(s, row_expires(cell->row)));
     s->expiries_set += expires != 0;
+    strips = should_strip(s, cell->row);
     store_subtract(s, cell->row);
     store_add(s, cache_set(store_cache(s), cell, version, expires, row_type(cell->row), NULL));
+    if (strips)
+        cache_strip(store_cache(s), cell);
     store_make_room(s, NULL);
 }
 

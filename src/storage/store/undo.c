@@ -2,12 +2,30 @@
  * hf_store_save, and restoring the copies also restores the counters and the digest. An undone command leaves no trace
  * in the state, but the ids of its tree nodes are not reused.
  *
+ * A large clean row is not copied. The database has it, and no commit changes it meanwhile, so undo only removes the
+ * changed row from the cache (R370).
+ *
  * Nested savepoints share one stack of copies. When an inner one is kept, the outer one adopts those that it lacks. */
 #include "store/internal.h"
 
 #include "base/mem.h"
 
 #include <string.h>
+
+#define COPIED_BYTES_MAX 128u /* of a clean value */
+
+static struct row *copy_or_stub(struct row_cache *c, const struct row *r)
+{
+    struct row *stub;
+
+    /* A leaf with a patch is clean, but differs from the stored one. */
+    if (r->value_len <= COPIED_BYTES_MAX || !row_is_clean(r) || (r->is_node && cache_find_patch(c, (uint64_t)r->rowid)))
+        return row_copy(c, r, r->value_len, true);
+    stub = row_copy(c, r, 0, false);
+    stub->value_len = 0;
+    stub->form = ROW_STUB;
+    return stub;
+}
 
 void undo_save(struct row_cache *c, const struct row *r)
 {
@@ -19,7 +37,7 @@ void undo_save(struct row_cache *c, const struct row *r)
         u->cap = u->cap ? u->cap * 2 : 16;
         u->rows = hf_realloc(u->rows, u->cap * sizeof u->rows[0]);
     }
-    u->rows[u->n++] = row_copy(c, r, r->value_len, true);
+    u->rows[u->n++] = copy_or_stub(c, r);
     ((struct row *)(uintptr_t)r)->undo_mark = u->mark;
 }
 
@@ -256,7 +274,7 @@ static void put_back(struct hf_store *s, struct row *was)
 
     if (cell && !was->is_node && cell->row->present)
         store_subtract(s, cell->row);
-    if (was_there) {
+    if (was_there && was->form != ROW_STUB) {
         cache_put_back(c, was);
         if (!was->is_node && was->present)
             store_add(s, was);
@@ -264,6 +282,12 @@ static void put_back(struct hf_store *s, struct row *was)
     }
     if (cell)
         cache_remove(c, cell);
+    if (was_there) {
+        struct row *stored = store_load_whole(s, was);
+
+        store_add(s, stored ? stored : was);
+        row_free(stored);
+    }
     row_free(was);
 }
 
