@@ -12,3 +12,6 @@ test('property_assignor', property_assignor, args: ['1', '1000'], suite: 'proper
 property_rebalance = executable('property_rebalance', files('rebalance.c'), objects: rebalance_plan_objects,
   dependencies: [map_dep])
 test('property_rebalance', property_rebalance, args: ['1', '200'], suite: 'property', timeout: 300)
+property_meter = executable('property_meter', files('meter.c'), link_args: '-Wl,--wrap=hf_store_swap_meter',
+  dependencies: [apply_dep, local_dep])
+test('property_meter', property_meter, args: ['1', '8'], suite: 'property', timeout: 300)

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/budget.h"
 #include "load/load.h"
 
 #include <inttypes.h>
@@ -138,6 +139,8 @@ static void fail_for(struct hf_kafka_flight *f, enum hf_outcome outcome, struct 
     call->closes = call->closes || (outcome == HF_OUTCOME_NO_LEADER && lacks_leader(call));
     if (outcome == HF_OUTCOME_REPLIED && is_transient(message))
         outcome = f->n_repeats != 0 ? HF_OUTCOME_UNKNOWN : HF_OUTCOME_OVERLOADED;
+    if (outcome == HF_OUTCOME_REPLIED && hf_has_prefix_str(message, HF_ERR_BUDGET))
+        outcome = HF_OUTCOME_TOO_LARGE;
     if (outcome == HF_OUTCOME_NEEDS_LEVEL && hf_kafka_may_warn(f->conn->kafka))
         HF_LOG_WARN("kafka", "request refused: topics need a higher feature level", "client=%" PRIu64 " addr=%s",
                     call->session->client.id, call->session->client.addr);

@@ -6,6 +6,7 @@
 #include "base/sqlite_version.h"
 #include "base/util.h"
 #include "command/args.h"
+#include "command/budget.h"
 #include "command/limit.h"
 #include "command/metrics.h"
 #include "command/monitor.h"
@@ -234,6 +235,8 @@ static void put_stats(struct info *info)
     put(info, "tracking_total_keys", gauge(info, HF_METRIC_TRACKED_KEYS, HF_METRIC_TRACKED_KEYS_HELP));
     put(info, "tracking_total_items", gauge(info, HF_METRIC_TRACKED_ITEMS, HF_METRIC_TRACKED_ITEMS_HELP));
     put(info, "tracking_total_prefixes", gauge(info, HF_METRIC_TRACKED_PREFIXES, HF_METRIC_TRACKED_PREFIXES_HELP));
+    put(info, "apply_memory", gauge(info, HF_METRIC_BUDGET, HF_METRIC_BUDGET_HELP));
+    put(info, "apply_refusals", counter(info, HF_METRIC_OVER_BUDGET, HF_METRIC_OVER_BUDGET_HELP));
     put(info, "scripts_slow", counter(info, HF_METRIC_SLOW_SCRIPTS, HF_METRIC_SLOW_SCRIPTS_HELP));
     put(info, "scripts_ended", counter(info, HF_METRIC_ENDED_SCRIPTS, HF_METRIC_ENDED_SCRIPTS_HELP));
     put(info, "total_error_replies", counter(info, HF_METRIC_ERRORS, "Error replies to clients"));

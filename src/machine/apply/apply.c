@@ -9,6 +9,8 @@
 #include "apply/wrong.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/budget.h"
+#include "command/nest.h"
 #include "common/common.h"
 #include "placement/fork.h"
 #include "topic/topic.h"
@@ -74,11 +76,13 @@ static int check_ops(struct hf_entry_reader reader, const struct hf_log_entry *e
 
 /* The reply that begins at `start` is the last so far. What is kept for others (HF.ONCE) is not touched by this. The
  * first very large reply, such as a script's, does not count: *exempt is its size. */
-static void bound_reply(struct hf_apply_result *result, size_t start, size_t *exempt)
+static void bound_reply(struct hf_apply_result *result, uint64_t budget_bytes, size_t start, size_t *exempt)
 {
     uint64_t max = result->bytes_max ? result->bytes_max : HF_APPLY_REPLY_BYTES_MAX;
     struct hf_buf *buf = &result->replies.buf;
 
+    if (budget_bytes != 0 && budget_bytes / 2 < max && max > HF_NEST_REPLY_BYTES_MAX)
+        max = budget_bytes / 2 > HF_NEST_REPLY_BYTES_MAX ? budget_bytes / 2 : HF_NEST_REPLY_BYTES_MAX;
     if (*exempt == 0 && buf->len - start > HF_APPLY_REPLY_BYTES_MAX / 4)
         *exempt = buf->len - start;
     /* Positions have 32 bits, and the later commands need room for this error. */
@@ -112,6 +116,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
     uint32_t position = 0;
     size_t exempt = 0;
 
+    cx.budget = hf_budget_of(s);
     for (; position < n_commands && hf_entry_next(reader, &op, &payload); position++) {
         const struct hf_command *command = hf_command_by_op(op);
         struct hf_reader in = hf_reader(hf_wrong_payload(payload));
@@ -122,7 +127,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
         if (is_sharded && hf_common_refuses_command(&cx, command, payload, out))
             (void)hf_read_bytes(&in, hf_reader_left(&in));
         else
-            command->apply(&cx, &in, out);
+            hf_apply_request(&cx, command, &in, out);
         hf_feed_changes(feed, s, op, payload);
         if (!hf_reader_done(&in)) {
             snprintf(why, why_size, "entry %" PRIu64 ": command %u (%s) has a malformed payload", e->index, position,
@@ -130,7 +135,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
             return HF_E_CORRUPT;
         }
         if (result) {
-            bound_reply(result, result->n > 0 ? result->end[result->n - 1] : 0, &exempt);
+            bound_reply(result, cx.budget.bytes, result->n > 0 ? result->end[result->n - 1] : 0, &exempt);
             HF_ASSERT(out->buf.len <= UINT32_MAX);
             result->end[result->n++] = (uint32_t)out->buf.len;
         }

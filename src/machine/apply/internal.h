@@ -4,6 +4,7 @@
  *   settings.c  lists and compares replicated settings; the feature level
  *   state.c     the state thread
  *   long_read.c long-running reads, on a separate thread
+ *   stall.c     interrupts the queue while memory is short
  *   ahead.c     reads ahead the rows that commands will need
  *   redo.c      redo files, which let a restart skip most entries
  *   halt.c      stops the state of a learner that is to fork
@@ -51,7 +52,10 @@ struct state_job {
     uint64_t database; /* the database that it was submitted for; counts swaps */
     struct hf_state_swap *swap;
     uint64_t submitted_ns;
+    bool is_resumed; /* it has the items that earlier jobs have left */
     /* Results. */
+    bool is_cut; /* the rest must be submitted again */
+    uint64_t reply_bytes;
     uint32_t n_done;
     int err;
     bool has_all_users; /* feed.users is a complete list */
@@ -133,6 +137,13 @@ struct point {
     enum hf_point_step step;
 };
 
+/* See stall.c. */
+struct stall {
+    bool is_cutting;        /* belongs to the state thread, and the others to the loop */
+    struct state_job *rest; /* NULL = the queue is not interrupted */
+    bool owes_report;       /* a REPORT job was cut */
+};
+
 struct hf_state {
     struct hf_env *env;
     struct hf_state_events events;
@@ -147,6 +158,7 @@ struct hf_state {
     struct hf_pages *pages;
     struct halting halting;
     struct point point;
+    struct stall stall;
 
     /* Owned by the thread that has the turn (long_read.h). */
     struct hf_store_config store_config; /* except for the path */
@@ -203,6 +215,9 @@ struct hf_state {
 
 struct state_job *state_job_new(struct hf_state *st, enum job_kind kind);
 void state_job_recycle(struct state_job *j);
+void state_job_push(struct state_job *j, uintptr_t item);
+/* Items that were not run fail; with is_void, all entries do. */
+void state_deliver_items(struct state_job *j, bool is_void);
 /* Estimates the leader's clock: log time plus the time since it last advanced on this node. */
 int64_t state_guess_clock_ms(struct hf_state *st, uint64_t now_ms);
 /* Queues a read with the items of this loop iteration. */
@@ -216,6 +231,15 @@ void state_give_room(struct hf_state *st);
 /* On the state thread, for a job with many entries: reads ahead the rows for the items starting at `from`, as far as
  * memory allows. Returns the item at which to call it again. */
 uint32_t state_read_ahead(struct state_job *j, uint32_t from);
+
+/* On the state thread, before each job and each entry: set and return j->is_cut. */
+bool stall_cuts_job(struct state_job *j);
+bool stall_cuts_entry(struct state_job *j);
+/* Takes the items that a cut job has not run, unless its database is being replaced or closed. */
+void stall_take_rest(struct state_job *j);
+/* Fails the items that wait for such a database. */
+void stall_abandon(struct hf_state *st);
+void stall_go_on(struct hf_state *st);
 
 /* On the thread that has the store: sets is_halted, and returns a description if it is true. */
 struct hf_halt *halt_check(struct hf_state *st);

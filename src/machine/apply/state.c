@@ -56,6 +56,8 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
     j->n = j->n_done = 0;
     j->entry_bytes = j->grown_bytes = 0;
     j->err = 0;
+    j->reply_bytes = 0;
+    j->is_resumed = j->is_cut = false;
     j->is_damaged = j->has_all_users = j->is_unfinished = j->is_swapped = j->has_settings = j->is_at_point = false;
     j->swap = NULL;
     j->writer = j->old_writer = NULL;
@@ -79,7 +81,7 @@ void state_job_recycle(struct state_job *j)
     j->st->pool = j;
 }
 
-static void job_push(struct state_job *j, uintptr_t item)
+void state_job_push(struct state_job *j, uintptr_t item)
 {
     if (j->n == j->cap) {
         j->cap = j->cap ? j->cap * 2 : 16;
@@ -97,6 +99,7 @@ static int run_entry(struct state_job *j, struct hf_state_entry *req)
         .result = result, .feed = &j->feed, .times_ns = req->times_ns, .env = j->st->env, .changes = &j->records};
     int err = hf_apply_commands(j->st->store, req->entry, HF_ENTRY_COMMANDS_MAX, &notes, j->why, sizeof j->why);
 
+    j->reply_bytes += req->result.replies.buf.len;
     j->has_settings = j->has_settings || notes.are_settings_changed;
     if (err == 0 && atomic_load_explicit(&j->st->monitor.has_interrupted, memory_order_relaxed)) {
         /* The entry has a result that no other node has. A failed store commits nothing; the next start replays it. */
@@ -161,6 +164,8 @@ static void run_items(struct state_job *j)
     for (; j->n_done < j->n && !j->st->is_halted; j->n_done++) {
         uintptr_t item = j->items[j->n_done];
 
+        if (j->is_cut || (!(item & ITEM_IS_READ) && stall_cuts_entry(j)))
+            break;
         if (j->n_done == looked_up && reads_ahead)
             looked_up = state_read_ahead(j, looked_up);
         if (atomic_load_explicit(&j->st->is_in_hurry, memory_order_relaxed)) {
@@ -303,6 +308,8 @@ static void run_in_turn(struct state_job *j)
     const char *text;
 
     if (st->is_stopped && j->kind != JOB_SUSPEND)
+        return;
+    if (stall_cuts_job(j) && j->kind == JOB_REPORT)
         return;
     switch (j->kind) {
     case JOB_ITEMS:
@@ -491,7 +498,7 @@ static void deliver_entry(struct hf_state *st, struct hf_state_entry *req, bool 
     hf_free(req);
 }
 
-static void deliver_items(struct state_job *j, bool is_void)
+void state_deliver_items(struct state_job *j, bool is_void)
 {
     for (uint32_t i = 0; i < j->n; i++) {
         uintptr_t item = j->items[i];
@@ -559,6 +566,7 @@ static uint64_t queue_limit(const struct hf_state *st)
 
 void state_give_room(struct hf_state *st)
 {
+    stall_go_on(st);
     if (!st->wants_room || st->is_closing || st->is_failed || st->queued_bytes > queue_limit(st) / 2 ||
         commit_is_memory_full(st))
         return;
@@ -576,7 +584,7 @@ static void finish_void_job(struct state_job *j)
     j->piece = (struct hf_redo_piece){0};
     if (j->kind == JOB_ITEMS) {
         st->n_out--;
-        deliver_items(j, true);
+        state_deliver_items(j, true);
         if (st->is_held && !st->is_closing)
             st->env->post(st->env, &st->task);
     }
@@ -637,6 +645,15 @@ static void finish_job(struct hf_job *job)
     struct state_job *j = job->data;
     struct hf_state *st = j->st;
 
+    stall_abandon(st);
+    if (j->is_cut && j->kind == JOB_REPORT) {
+        st->stall.owes_report = true;
+        state_job_recycle(j);
+        stall_go_on(st);
+        return;
+    }
+    if (j->is_cut)
+        stall_take_rest(j);
     if (j->kind == JOB_MEASURE)
         st->is_measuring = false;
     if (j->is_damaged && j->database >= st->suspended_database)
@@ -664,7 +681,7 @@ static void finish_job(struct hf_job *job)
     if (j->kind == JOB_ITEMS) {
         st->n_out--;
         room_note_applied(&st->room, j->entry_bytes, j->grown_bytes);
-        deliver_items(j, false);
+        state_deliver_items(j, false);
         if (st->is_held && !st->is_closing)
             st->env->post(st->env, &st->task);
     }
@@ -707,7 +724,7 @@ static void on_task(struct hf_task *task)
 {
     struct hf_state *st = task->data;
 
-    st->is_held = should_hold(st);
+    st->is_held = st->stall.rest || should_hold(st);
     if (!st->is_held)
         submit_open(st);
     tell_first_settings(st);
@@ -737,7 +754,7 @@ void hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
     memset(&req->result, 0, sizeof req->result);
     req->next = NULL;
     req->given_ns = st->env->boot_ns(st->env);
-    job_push(j, (uintptr_t)req);
+    state_job_push(j, (uintptr_t)req);
     j->entry_bytes += req->entry->len;
     st->queued_bytes += req->entry->len;
     st->commits.log_bytes += req->entry->len;
@@ -751,7 +768,7 @@ void hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
 void state_queue_read(struct hf_state *st, struct hf_state_read *req)
 {
     req->is_queued = true;
-    job_push(open_job(st), (uintptr_t)req | ITEM_IS_READ);
+    state_job_push(open_job(st), (uintptr_t)req | ITEM_IS_READ);
 }
 
 void hf_state_read(struct hf_state *st, struct hf_state_read *req)
@@ -1090,6 +1107,7 @@ void hf_state_close(struct hf_state *st)
     submit_open(st);
     st->env->executor_close(st->env, st->executor);
     st->env->executor_close(st->env, st->write_executor);
+    stall_abandon(st);
     commit_end(st);
     redo_files_close(st->redo);
     hf_records_close(st->records);

@@ -44,6 +44,14 @@ bool hf_plan_is_large(const struct hf_plan *p);
 
 struct hf_reads;
 
+/* What the requests of an entry have used of apply-memory (budget.h). */
+struct hf_budget {
+    uint64_t bytes;        /* for one request; 0 = none, below HF_LEVEL_BUDGET */
+    uint64_t weight_bytes; /* of the requests so far */
+    uint64_t excess_bytes; /* that they have needed beyond their weights */
+    bool is_in_request;
+};
+
 /* Everything that an apply handler may use. */
 struct hf_apply_ctx {
     struct hf_store *store;
@@ -62,6 +70,7 @@ struct hf_apply_ctx {
     struct hf_reads *reads;    /* collects the keys that scripts read; NULL = not needed */
     uint32_t topic_slot;       /* with several shards: 1 + the slot whose partitions it may use (placed.h); 0 = none */
 
+    struct hf_budget budget;            /* private */
     struct hf_records_changes *records; /* receives the blocks of topics (records/records.h); NULL = discarded */
 };
 
@@ -269,6 +278,7 @@ struct hf_local_ctx;
 struct hf_operation;
 struct hf_operator_ops;
 struct hf_placing;
+struct hf_weight;
 
 struct hf_command {
     const char *name; /* lower case; "client|id" style for subcommands */
@@ -313,6 +323,8 @@ struct hf_command {
      * HF_READY_WRONG_TYPE if a key has another type, which is an error only before the command has blocked; or
      * HF_READY_ANYWAY if there is an error to report, or no key whose wait queue matters. */
     uint32_t (*find_ready)(struct hf_read_ctx *cx, const struct hf_args *args);
+    /* Adds the weight of a payload (budget.h). Without it, the op has that of the table in weight.c. Any thread. */
+    void (*weigh)(struct hf_weight *w, struct hf_reader *in);
     /* Replaces DENYOOM where that depends on the arguments. */
     bool (*may_grow)(const struct hf_args *args);
     /* For rows with nested commands or irregular key positions: visits them, up to the first argument that plan or read

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/args.h"
+#include "command/budget.h"
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/shortage.h"
@@ -231,7 +232,7 @@ static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     if (row == NULL || row->read == NULL || !is_allowed(row, HF_NEST_READS))
         in->failed = true;
     else if (!out->discard)
-        row->read(&read, &words, out);
+        hf_apply_metered_read(cx, row, &read, &words, out);
     /* On all nodes alike, so that a transaction with HF.ONCE can not take the memory of every one of them. */
     if (read.is_too_long) {
         out->buf.len = start;
@@ -256,6 +257,8 @@ void hf_apply_nested(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
     const struct hf_command *row;
     struct hf_slice flat;
 
+    if (!hf_store_fits(cx->store, 0)) /* the request will be undone */
+        return;
     if (in->failed || ++cx->depth > HF_NEST_DEPTH_MAX) {
         in->failed = true;
         return;
@@ -275,7 +278,7 @@ void hf_apply_nested(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
         row = hf_command_by_op(op);
         if (is_allowed_op(op, row)) {
             cx->is_irreversible |= hf_op_is_irreversible(op);
-            row->apply(cx, &inner, out);
+            hf_apply_request(cx, row, &inner, out);
             hf_feed_changes(cx->feed, cx->store, op, payload);
         } else
             inner.failed = true;

@@ -31,6 +31,7 @@ enum hf_nest_allow {
 
 /* The error of an atomic transaction begins with this text and the number of the failed command, from 1. */
 #define HF_ERR_ATOMIC_START "EXECABORT Transaction discarded because command "
+#define HF_ERR_EXEC_REFUSED "EXECABORT Transaction discarded because of: "
 #define HF_ERR_ATOMIC_PLACE "ERR HF.ATOMIC must be the first command of a transaction"
 
 /* Resolves and plans `words`, and appends the `command` to plan->payload. Returns 0, or non-zero with plan->refusal

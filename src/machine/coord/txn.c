@@ -9,6 +9,8 @@
  * - The list is atomic: it begins with HF_OP_ATOMIC, or is nested in such a list.
  * - The client could not prevent the error (hf_apply_ctx.is_refused, R164).
  *
+ * A transaction that exceeds apply-memory is undone as a whole, like any request (command/budget.h).
+ *
  * A version identifies the state in which a transaction left a key. Within a transaction, a written key has the
  * transaction's own revision, which no client can know in advance. A version obtained earlier therefore never matches a
  * key that the transaction has written, and version 0 matches a key that it has deleted.
@@ -32,6 +34,7 @@
 #include "store/size.h"
 
 #include "base/assert.h"
+#include "command/budget.h"
 #include "command/hidden.h"
 
 enum txn_compare { COMPARE_VERSION = 1, COMPARE_VALUE, COMPARE_EXISTS, COMPARE_ABSENT, COMPARE_LOCK };
@@ -421,7 +424,7 @@ static void apply_exec(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     } else if (!apply_all(cx, in, out) && !out->discard && !is_atomic) {
         struct hf_buf text = {0};
 
-        hf_buf_printf(&text, "EXECABORT Transaction discarded because of: ");
+        hf_buf_printf(&text, HF_ERR_EXEC_REFUSED);
         prefix_error(out, start, &text);
     }
 }
@@ -730,6 +733,24 @@ uint32_t hf_txn_skip_conditions(uint16_t op, struct hf_reader *in)
     return n;
 }
 
+static void weigh_lists(struct hf_weight *w, uint16_t op, struct hf_reader *in)
+{
+    (void)hf_txn_skip_conditions(op, in);
+    while (hf_reader_left(in) != 0 && !in->failed)
+        for (uint32_t n = hf_read_u32(in); n > 0 && !in->failed; n--)
+            hf_weigh_nested(w, in);
+}
+
+static void weigh_exec(struct hf_weight *w, struct hf_reader *in)
+{
+    weigh_lists(w, HF_OP_EXEC, in);
+}
+
+static void weigh_txn(struct hf_weight *w, struct hf_reader *in)
+{
+    weigh_lists(w, HF_OP_TXN, in);
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 const struct hf_command hf_commands_txn[] = {
@@ -814,6 +835,7 @@ const struct hf_command hf_commands_txn[] = {
         .flags = HF_CMD_WRITE | HF_CMD_WRAPS,
         .plan = plan_txn,
         .apply = apply_txn,
+        .weigh = weigh_txn,
         .visit = visit_txn,
         .doc = {.group = HF_GROUP_TRANSACTIONS,
                 .summary = "Runs the commands after THEN if all conditions are true, otherwise those after ELSE, as "
@@ -838,6 +860,7 @@ const struct hf_command hf_commands_internal_txn[] = {
         .flags = HF_CMD_WRITE | HF_CMD_WRAPS,
         .plan = plan_exec,
         .apply = apply_exec,
+        .weigh = weigh_exec,
         .visit = visit_exec,
     },
     {

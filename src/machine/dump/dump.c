@@ -12,6 +12,7 @@
 #include "rdb/rdb.h"
 #include "store/hold.h"
 #include "store/long.h"
+#include "store/meter.h"
 
 /* In the payload of RESTORE. */
 #define RESTORE_REPLACE  1u /* whatever the key holds, but for a lock */
@@ -174,6 +175,22 @@ static int64_t restored_expiry(struct hf_apply_ctx *cx, uint8_t flags, int64_t t
     return flags & RESTORE_ABSOLUTE ? hf_expiry_from_wall(cx->store, ttl) : hf_expiry_from_now(cx->now_ms, ttl);
 }
 
+/* Reading decompresses the value, which therefore must fit the budget. */
+static bool measure(struct hf_apply_ctx *cx, struct hf_slice value, struct hf_rdb_content *content,
+                    struct hf_reply *out)
+{
+    uint64_t budget_bytes = hf_store_meter_limit(cx->store);
+    struct hf_rdb_limits own = limits;
+    enum hf_rdb_result result;
+
+    if (budget_bytes != 0 && budget_bytes < own.bytes_max)
+        own.bytes_max = budget_bytes;
+    result = hf_rdb_read(value, &own, NULL, NULL, content);
+    if (result == HF_RDB_TOO_LARGE && own.bytes_max == budget_bytes)
+        (void)hf_store_fits(cx->store, budget_bytes + 1);
+    return check_result(result, content, out);
+}
+
 static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     uint8_t flags = hf_read_u8(in);
@@ -189,8 +206,7 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         hf_reply_error(out, "BUSYKEY Target key name already exists.");
         return;
     }
-    if (!hf_apply_may_replace(cx, l.key, out) ||
-        !check_result(hf_rdb_read(value, &limits, NULL, NULL, &content), &content, out) ||
+    if (!hf_apply_may_replace(cx, l.key, out) || !measure(cx, value, &content, out) ||
         !hf_apply_may_copy(cx, content.bytes, out))
         return;
     l.kind = content.kind;

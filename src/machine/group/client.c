@@ -2,6 +2,7 @@
 #include "group/handlers.h"
 
 #include "base/mem.h"
+#include "command/budget.h"
 #include "command/rows.h"
 #include "command/stored_map.h"
 #include "group/ops.h"
@@ -568,6 +569,7 @@ static const struct hf_command subcommands[] = {
     {
         .name = "hf.group|reset",
         .op = HF_OP_HF_GROUP_RESET,
+        .weigh = hf_weigh_copy,
         .level = HF_LEVEL_TOPICS,
         .arity = -5,
         .flags = HF_CMD_WRITE,

@@ -2,6 +2,7 @@
  * shape describes both. */
 #include "group/handlers.h"
 
+#include "command/budget.h"
 #include "command/slot.h"
 #include "group/consumer.h"
 #include "group/ops.h"
@@ -282,6 +283,7 @@ const struct hf_command hf_commands_group_internal[] = {
      .op = HF_OP_GROUP_RESET_WITHIN,
      .plan = group_plan_reset_within,
      .apply = group_apply_reset_within,
+     .weigh = hf_weigh_copy,
      .visit = group_visit_commit,
      .slot = group_slot_of_subcommand,
      .stands_for = "hf.group|reset"},

@@ -20,6 +20,7 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "script/memory.h"
+#include "store/meter.h"
 #include "store/pause.h"
 #include "store/size.h"
 
@@ -51,7 +52,8 @@ struct world {
     struct script_user *user; /* whose rights it has; NULL: all */
     int32_t slot;             /* of its declared keys */
     bool has_left_slot;
-    uint64_t free_work; /* of checking the slot, which earlier releases do not count */
+    bool has_less_memory; /* than script-memory, because of apply-memory */
+    uint64_t free_work;   /* of checking the slot, which earlier releases do not count */
 };
 
 /* ---- commands -------------------------------------------------------------------------------------- */
@@ -270,7 +272,7 @@ static bool may_go_on(struct script_call *call)
     struct world *w = call->data;
 
     return hf_monitored_poll(&w->monitored) &&
-           (w->is_in_entry || (hf_store_may_go_on(w->store) && !w->read->needs_tick));
+           (w->is_in_entry ? hf_store_fits(w->store, 0) : hf_store_may_go_on(w->store) && !w->read->needs_tick);
 }
 
 static void log_text(struct script_call *call, enum script_level level, struct hf_slice text)
@@ -330,10 +332,14 @@ static uint64_t find_memory(struct hf_store *store)
 static void set_limits(struct world *w, struct script_call *call)
 {
     bool is_legacy = call->code->is_legacy;
+    uint64_t budget_bytes = hf_store_meter_limit(w->store);
 
     call->steps_max =
         find_number(w->store, "config.script-steps", is_legacy ? SCRIPT_LEGACY_STEPS : SCRIPT_STEPS_DEFAULT);
     call->memory_max = is_legacy ? SCRIPT_LEGACY_MEMORY : find_memory(w->store);
+    w->has_less_memory = budget_bytes != 0 && budget_bytes < call->memory_max;
+    if (w->has_less_memory)
+        call->memory_max = budget_bytes > SCRIPT_MEMORY_MIN ? budget_bytes : SCRIPT_MEMORY_MIN;
     w->reply_bytes_max = is_legacy ? HF_NEST_REPLY_BYTES_MAX : call->memory_max;
 }
 
@@ -373,6 +379,10 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     w->user = script_hold_user(w->store, w->user_name);
     hf_monitored_begin(&w->monitored, r->name);
     is_answered = script_run(&call, w->is_in_entry, out);
+    if (w->has_less_memory && call.exceeded && strcmp(call.exceeded, "script-memory") == 0) {
+        call.exceeded = "apply-memory";
+        (void)hf_store_fits(w->store, call.memory_max + 1);
+    }
     hf_monitored_end(&w->monitored, call.steps, call.exceeded);
     if (w->has_left_slot && w->slot != HF_SLOT_SEVERAL && is_heard) /* otherwise its command was counted */
         hf_monitor_count_crossing(HF_CROSSING_SCRIPT);
@@ -403,7 +413,7 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
         return false;
     }
     saved = hf_apply_save(cx);
-    if (run(&w, request, hf_prng_next(&cx->prng), !out->discard, &is_code_right, &own)) {
+    if (run(&w, request, hf_prng_next(&cx->prng), !out->discard, &is_code_right, &own) && hf_store_fits(cx->store, 0)) {
         hf_apply_keep(cx);
     } else {
         hf_apply_undo(cx, &saved);

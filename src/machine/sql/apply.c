@@ -2,6 +2,7 @@
  * nothing on other pages. Its reply is the fate, or an array of the client's reply and the fate. */
 #include "sql/internal.h"
 
+#include "command/budget.h"
 #include "command/feed.h"
 #include "command/nest.h"
 #include "sql/ops.h"
@@ -297,7 +298,7 @@ static void apply_around(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     }
     hf_reply_array(out, 2);
     set_sender(cx, &sender);
-    row->apply(cx, &inner, out);
+    hf_apply_request(cx, row, &inner, out);
     set_sender(cx, NULL);
     hf_reply_int(out, is_current(cx, expected) ? HF_SQL_APPLIED : HF_SQL_DIVERTED);
     select_default(cx);
@@ -328,23 +329,71 @@ static void apply_results(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
                             "transaction was rolled back by a row of hf_commands");
 }
 
-#define ROW(name_, op_, flags_, apply_)                                                                                \
+/* ---- weights ------------------------------------------------------------------------------------- */
+
+#define COMMANDS_WEIGHT 64u /* a guess, for each byte of the rows of hf_commands */
+
+/* Reads a change and its commands. */
+static void weigh_change(struct hf_weight *w, struct hf_reader *in)
+{
+    struct hf_reader diffs = hf_reader(hf_sql_read_change(in).diffs);
+    struct hf_slice commands = hf_read_slice(in), runs;
+    uint32_t number;
+
+    while (hf_pages_diff_next(&diffs, &number, &runs))
+        w->bytes += HF_PAGE_SIZE;
+    w->bytes += COMMANDS_WEIGHT * (uint64_t)commands.len;
+    w->is_open = w->is_open || commands.len != 0;
+}
+
+/* Without a summary, it is one of the bounded steps in which the leader fills or removes free pages. */
+static void weigh_commit(struct hf_weight *w, struct hf_reader *in)
+{
+    bool has_summary = hf_read_slice(in).len != 0;
+
+    (void)read_sender(in);
+    weigh_change(w, in);
+    w->is_exempt = !has_summary && !w->is_open;
+}
+
+static void weigh_around(struct hf_weight *w, struct hf_reader *in)
+{
+    (void)read_sender(in);
+    (void)hf_read_bytes(in, 2 * sizeof(struct hf_pages_sum));
+    hf_weigh_nested(w, in);
+    w->is_carrier = true;
+}
+
+static void weigh_results(struct hf_weight *w, struct hf_reader *in)
+{
+    (void)hf_read_slice(in);
+    while (hf_reader_left(in) != 0 && !in->failed) {
+        weigh_change(w, in);
+        (void)hf_read_slice(in);
+    }
+}
+
+/* ---- rows ---------------------------------------------------------------------------------------- */
+
+#define ROW(name_, op_, flags_, apply_, weigh_)                                                                        \
     {                                                                                                                  \
-        .name = (name_), .op = (op_), .level = HF_LEVEL_SQL, .arity = 1, .flags = (flags_), .apply = (apply_)          \
+        .name = (name_), .op = (op_), .level = HF_LEVEL_SQL, .arity = 1, .flags = (flags_), .apply = (apply_),         \
+        .weigh = (weigh_)                                                                                              \
     }
 /* The error of an atomic transaction names the client's command. */
 #define RESULTS(name_, op_, level_, for_)                                                                              \
     {                                                                                                                  \
-        .name = (name_), .op = (op_), .level = (level_), .arity = 1, .stands_for = (for_), .apply = apply_results      \
+        .name = (name_), .op = (op_), .level = (level_), .arity = 1, .stands_for = (for_), .apply = apply_results,     \
+        .weigh = weigh_results                                                                                         \
     }
 
 /* They have no plan, so that no node accepts them as words. */
 const struct hf_command hf_commands_sql_internal[] = {
-    ROW("_sql", HF_OP_SQL, HF_CMD_NO_MULTI, apply_commit),
-    ROW("_sql-around", HF_OP_SQL_AROUND, HF_CMD_NO_MULTI, apply_around),
+    ROW("_sql", HF_OP_SQL, HF_CMD_NO_MULTI, apply_commit, weigh_commit),
+    ROW("_sql-around", HF_OP_SQL_AROUND, HF_CMD_NO_MULTI, apply_around, weigh_around),
     RESULTS("_sql-results", HF_OP_SQL_RESULTS, HF_LEVEL_SQL, "sql.exec"),
     RESULTS("_sql-query-results", HF_OP_SQL_QUERY_RESULTS, HF_LEVEL_ATOMIC, "sql.query"),
-    ROW("_sql-ahead", HF_OP_SQL_AHEAD, HF_CMD_NO_MULTI, apply_ahead),
+    ROW("_sql-ahead", HF_OP_SQL_AHEAD, HF_CMD_NO_MULTI, apply_ahead, NULL),
     {.name = "_sql-copy",
      .op = HF_OP_SQL_COPY,
      .level = HF_LEVEL_DATABASES,

@@ -12,6 +12,7 @@
 #include "command/ops.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
+#include "store/meter.h"
 #include "store/settings.h"
 #include "store/size.h"
 
@@ -174,7 +175,7 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     find_user(&b);
     hf_store_select(cx->store, 0);
     saved = hf_apply_save(cx);
-    while (!has_failed && hf_sql_next_command(&rows, &words)) {
+    while (!has_failed && hf_store_fits(cx->store, 0) && hf_sql_next_command(&rows, &words)) {
         apply_command(&b, &words);
         has_failed = hf_reply_first_tag(hf_buf_slice(&b.reply.buf)) == HF_REPLY_ERROR;
     }

@@ -1,6 +1,7 @@
 /* rows.c: the commands of topics. */
 #include "topic/handlers.h"
 
+#include "command/budget.h"
 #include "command/rows.h"
 #include "topic/ops.h"
 
@@ -147,6 +148,7 @@ const struct hf_command hf_topic_commands[] = {
      WRITES(OP_PRODUCE, HF_CMD_DENYOOM | HF_CMD_FAST, topic_plan_produce, topic_apply_produce),
      .placing = &topic_placing_produce,
      .visit = visit_produce,
+     .weigh = hf_weigh_payload,
      DOC("O(1)",
          "topic:string [KEY key:string] [PARTITION partition:integer] [TIMESTAMP milliseconds:unix-time] "
          "[HEADER (name:string text:string)]... (VALUE value:string | TOMBSTONE)",

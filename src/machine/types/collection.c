@@ -5,6 +5,7 @@
 #include "types/types.h"
 
 #include "base/assert.h"
+#include "store/meter.h"
 
 /* ---- the key ------------------------------------------------------------------------------------- */
 
@@ -170,6 +171,12 @@ bool hf_apply_may_copy(struct hf_apply_ctx *cx, uint64_t bytes, struct hf_reply 
     }
     cx->copied_bytes += bytes;
     return true;
+}
+
+/* The result exists twice while it is stored or returned. */
+bool hf_may_collect(struct hf_store *store, uint64_t bytes)
+{
+    return bytes <= HF_COPY_BYTES_MAX && hf_store_fits(store, 2 * bytes);
 }
 
 bool hf_apply_may_replace(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out)

@@ -59,6 +59,8 @@ void hf_events_of_zmpop(const struct hf_feed_record *r, struct hf_event events[2
  * results are not in the log, so nothing else bounds the memory of an entry: a transaction, or many clients at once,
  * can store a large result repeatedly. */
 bool hf_apply_may_copy(struct hf_apply_ctx *cx, uint64_t bytes, struct hf_reply *out);
+/* Reports whether a result that is collected in memory may have this size, by HF_COPY_BYTES_MAX and apply-memory. */
+bool hf_may_collect(struct hf_store *store, uint64_t bytes);
 /* Reports whether a result may replace the key, which it may unless the key is a lock. If not, out has the error. */
 bool hf_apply_may_replace(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out);
 

@@ -146,12 +146,17 @@ static int plan_store(struct hf_plan *plan, const struct hf_args *args)
     return hf_plan_items(plan, args, 2, args->n - 2, 1);
 }
 
+struct kept {
+    struct hf_store *store;
+    struct hf_buf names;
+};
+
 static bool keep(void *data, struct hf_slice name)
 {
-    struct hf_buf *names = data;
+    struct kept *k = data;
 
-    hf_buf_put_slice(names, name);
-    return names->len <= HF_COPY_BYTES_MAX;
+    hf_buf_put_slice(&k->names, name);
+    return hf_may_collect(k->store, k->names.len);
 }
 
 /* The target may be one of the sets, so all members are known before it changes. */
@@ -180,8 +185,8 @@ static void apply_store(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     struct hf_slice to = hf_read_slice(in), *keys;
     uint32_t n;
     struct hf_reader all = hf_payload_items(in, 1, &n);
-    struct hf_buf names = {0};
-    struct algebra a = {.store = cx->store, .kind = kind, .n_keys = n, .cb = keep, .data = &names};
+    struct kept kept = {.store = cx->store};
+    struct algebra a = {.store = cx->store, .kind = kind, .n_keys = n, .cb = keep, .data = &kept};
     bool may = true, is_there;
 
     in->failed = in->failed || n == 0;
@@ -194,9 +199,9 @@ static void apply_store(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     }
     if (may) {
         run(&a);
-        store_members(cx, to, &names, out);
+        store_members(cx, to, &kept.names, out);
     }
-    hf_buf_free(&names);
+    hf_buf_free(&kept.names);
     hf_free(keys);
 }
 

@@ -140,7 +140,7 @@ static bool load_element(void *data, const struct hf_item *item)
     }
     hf_buf_put(&s->names, name.ptr, name.len);
     s->at[s->n++].name.len = name.len;
-    return s->n < s->n_max && s->names.len <= HF_COPY_BYTES_MAX;
+    return s->n < s->n_max && hf_may_collect(s->cx->store, s->names.len);
 }
 
 /* LIMIT of n elements. */
@@ -181,7 +181,7 @@ static bool load(struct sort *s, struct hf_slice key)
     }
     for (size_t i = 0, at = 0; i < s->n && s->names.len > 0; at += s->at[i++].name.len)
         s->at[i].name.ptr = s->names.data + at;
-    return s->names.len <= HF_COPY_BYTES_MAX;
+    return hf_may_collect(s->cx->store, s->names.len);
 }
 
 /* False: a weight is no number. What has none, or an empty one, weighs 0. */
@@ -214,7 +214,7 @@ static bool find_texts(struct sort *s)
             hf_buf_put(&s->texts, text.ptr, text.len);
             e->text.len = text.len;
             e->has_text = true;
-            if (s->texts.len > HF_COPY_BYTES_MAX)
+            if (!hf_may_collect(s->cx->store, s->texts.len))
                 return false;
         }
     }
@@ -311,7 +311,7 @@ static bool put_values(struct sort *s, struct hf_reply *out, struct hf_buf *kept
     patterns[0].kind = PATTERN_ELEMENT;
     for (uint32_t i = 0; i < s->order.n_gets; i++)
         patterns[i] = parse_pattern(s->order.gets[i]);
-    for (uint64_t i = 0; i < n && bytes->len - start <= HF_COPY_BYTES_MAX; i++) {
+    for (uint64_t i = 0; i < n && hf_may_collect(s->cx->store, bytes->len - start); i++) {
         struct hf_slice element = element_at(s, (uint32_t)(i / n_patterns)), value;
         bool is_there = look_up(s->cx, &patterns[i % n_patterns], element, UINT64_MAX, &s->key, &value);
 
@@ -325,7 +325,7 @@ static bool put_values(struct sort *s, struct hf_reply *out, struct hf_buf *kept
             hf_reply_null(out);
     }
     hf_free(patterns);
-    return bytes->len - start <= HF_COPY_BYTES_MAX;
+    return hf_may_collect(s->cx->store, bytes->len - start);
 }
 
 /* ---- arguments ----------------------------------------------------------------------------------- */

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/util.h"
 #include "store/hold.h"
+#include "store/meter.h"
 
 static bool is_wrong_type(const struct hf_row *row, struct hf_reply *out)
 {
@@ -137,10 +138,10 @@ static bool is_set_refused(unsigned flags, const struct hf_row *old, struct hf_r
     return false;
 }
 
-/* A value that nobody waits for is not read. */
+/* A value that nobody waits for is not read, but it must fit on every node alike. */
 static void reply_value(struct hf_apply_ctx *cx, const struct hf_string *string, struct hf_reply *out)
 {
-    if (!out->discard)
+    if (hf_store_fits(cx->store, string->len) && !out->discard)
         hf_reply_bulk(out, hf_store_read_string(cx->store, string, 0, string->len));
 }
 

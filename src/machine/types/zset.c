@@ -45,7 +45,7 @@ bool hf_show_member(void *data, const struct hf_item *item)
 
 bool hf_scores_add(struct hf_scores *s, struct hf_slice name, double score)
 {
-    if (s->n == HF_ITEMS_WORK_MAX || s->names.len + name.len > HF_COPY_BYTES_MAX)
+    if (s->n == HF_ITEMS_WORK_MAX || !hf_may_collect(s->store, s->names.len + name.len))
         return false;
     if (s->n == s->cap) {
         s->cap = s->cap ? s->cap * 2 : 64;

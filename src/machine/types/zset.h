@@ -48,11 +48,12 @@ struct hf_scored {
     size_t name_at;
 };
 struct hf_scores {
+    struct hf_store *store;
     struct hf_buf names;
     struct hf_scored *at;
     uint32_t n, cap;
 };
-/* Returns false if there are more than HF_ITEMS_WORK_MAX members or more than HF_COPY_BYTES_MAX bytes. */
+/* Returns false if there are more than HF_ITEMS_WORK_MAX members or hf_may_collect refuses their size. */
 bool hf_scores_add(struct hf_scores *s, struct hf_slice name, double score);
 /* Sorts in the order of a sorted set. */
 void hf_scores_sort(struct hf_scores *s);

@@ -232,7 +232,7 @@ static void show_all(struct hf_read_ctx *cx, struct hf_scores *scores, bool has_
 static void read_algebra(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum kind kind,
                          const char *too_few)
 {
-    struct hf_scores scores = {0};
+    struct hf_scores scores = {.store = cx->store};
     struct algebra a = {.kind = kind, .scores = &scores};
     uint32_t level = hf_store_level(cx->store);
     struct options o;
@@ -370,7 +370,7 @@ static bool read_sources(struct hf_apply_ctx *cx, struct hf_reader *in, struct a
 
 static void apply_store(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, enum kind kind)
 {
-    struct hf_scores scores = {0};
+    struct hf_scores scores = {.store = cx->store};
     struct algebra a = {.store = cx->store, .kind = kind, .scores = &scores};
     struct hf_slice to;
 

@@ -268,6 +268,9 @@ const struct hf_setting hf_settings_table[] = {
      "growing. 0 = none"},
     {"auto-compact", FLAG, AT(auto_compact), "yes", 0, 0, CLUSTER, NULL, NULL, NULL,
      "whether the database shrinks automatically when more than half of its file is free; see also holdfast compact"},
+    {"apply-memory", BYTES, AT(apply_memory), "0", 0, 1024 * GB, REPLICATED, NULL, NULL, NULL,
+     "memory for applying one request; a request that needs more has no effect. 0 = a third of the memory that the "
+     "smallest member of the shard has beyond its state-memory. Requires feature level 7"},
     {"script-steps", NUMBER, AT(script_steps), "500000000", 10000, UINT64_C(1000000000000), REPLICATED, NULL, NULL,
      NULL,
      "amount of work after which a script is aborted and rolled back. A step is one Lua instruction or about 10 ns of "

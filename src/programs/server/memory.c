@@ -5,6 +5,7 @@
 
 #include <malloc.h>
 #include <stdio.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define MIB (UINT64_C(1) << 20)
@@ -27,9 +28,10 @@ void hf_memory_setup(void)
 #endif
 }
 
-uint64_t hf_memory_there(void)
+uint64_t hf_memory_there(uint64_t processes)
 {
     static uint64_t there;
+    struct rlimit data;
 
     if (there == 0) {
         long pages = sysconf(_SC_PHYS_PAGES), page_bytes = sysconf(_SC_PAGESIZE);
@@ -38,7 +40,16 @@ uint64_t hf_memory_there(void)
 
         there = limit < machine ? limit : machine;
     }
-    return there;
+    return getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur < there / processes ? data.rlim_cur * processes : there;
+}
+
+/* The other thirds are for what is not counted: the request itself in the client's buffer and in the log, its reply,
+ * and the memory of Lua or of the SQL engine. */
+uint64_t hf_memory_for_apply(uint64_t there, uint64_t state_memory)
+{
+    uint64_t rest = state_memory < there / 4 * 3 ? there - state_memory : there / 4;
+
+    return (rest / 3 / MIB + 1) * MIB;
 }
 
 struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t there)

@@ -9,9 +9,9 @@
 /* Makes malloc map large blocks separately. Call it once, before other threads exist. */
 void hf_memory_setup(void);
 
-/* The memory available to this process: the machine's, or the limit of its control groups if that is lower. The first
- * call reads files, and must precede other threads' calls. */
-uint64_t hf_memory_there(void);
+/* The memory available to this many server processes together: the lowest of the machine's, the limit of the control
+ * groups, and RLIMIT_DATA for each. The first call reads files, and must precede other threads' calls. */
+uint64_t hf_memory_there(uint64_t processes);
 /* The limits of SQL, with a share of the available memory if sql-total-memory is not set. */
 struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t there);
 /* The budget of the state: the setting state-memory, else the sum of the two settings that it replaced, else a share of
@@ -22,6 +22,9 @@ uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64
 /* The part of that budget that is left for rows, after the allocator's overhead, SQLite's two page caches and, in a
  * large budget, a reserve for one large value in transit. */
 uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes);
+
+/* What a process with this much memory and this budget of the state can afford as apply-memory. */
+uint64_t hf_memory_for_apply(uint64_t there, uint64_t state_memory);
 
 /* The current and the peak resident size of this process, in bytes. Reads /proc. */
 void hf_memory_resident(uint64_t *rss, uint64_t *peak);

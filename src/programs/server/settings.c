@@ -170,7 +170,8 @@ void hf_server_apply_settings(struct hf_server *s)
         hf_ui_set_rules(s->ui, &rules);
     }
     if (s->node && !hf_replica_is_idle(s->node)) {
-        struct hf_sql_limits sql = hf_memory_for_sql(s->config.sql, hf_memory_there() / s->config.processes);
+        struct hf_sql_limits sql =
+            hf_memory_for_sql(s->config.sql, hf_memory_there(s->config.processes) / s->config.processes);
 
         sql.defers = strcmp(s->config.sql_begin, "deferred") == 0;
         sql.reply_bytes = hf_server_output_bytes_max(&s->config, HF_CLIENT_NORMAL);

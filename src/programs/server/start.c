@@ -178,7 +178,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                   .records_dir = *c->topics_dir ? c->topics_dir : NULL,
                   .store = {.memory_max =
                                 hf_memory_for_rows(hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes,
-                                                                       hf_memory_there(), c->processes),
+                                                                       hf_memory_there(c->processes), c->processes),
                                                    c->page_cache_bytes),
                             .page_cache_bytes = c->page_cache_bytes},
                   .commit_interval_ms = c->commit_interval_ms,
@@ -203,7 +203,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
         .repair = hf_server_repair_policy(c),
         .rewrite = {.is_automatic = c->auto_compact},
         .scrub = hf_server_scrub_policy(c),
-        .sql = hf_memory_for_sql(c->sql, hf_memory_there() / c->processes),
+        .sql = hf_memory_for_sql(c->sql, hf_memory_there(c->processes) / c->processes),
         .tier = {.objects = s->tier, .grace_ms = c->tier_grace_s * 1000},
         .archive = {.objects = archive_objects(c), .keys = s->archive_keys},
         .settings = &s->settings_ops,
@@ -219,6 +219,9 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
         .removed_data = s,
     };
 
+    nc.consensus.apply_bytes = hf_memory_for_apply(hf_memory_there(c->processes) / c->processes,
+                                                   hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes,
+                                                                       hf_memory_there(c->processes), c->processes));
     snprintf(nc.consensus.zone, sizeof nc.consensus.zone, "%s", c->zone);
     snprintf(nc.consensus.machine, sizeof nc.consensus.machine, "%s", c->machine);
     nc.operate.dir = c->dir;
@@ -482,7 +485,8 @@ int hf_server_start(struct hf_server *s)
     hf_commands_init();
     hf_store_setup();
     hf_tables_setup();
-    hf_store_set_warm_bytes(hf_memory_there() / s->config.processes / 4); /* the database and its log: half */
+    hf_store_set_warm_bytes(hf_memory_there(s->config.processes) / s->config.processes /
+                            4); /* the database and its log: half */
     rc = open_parts(s, why, sizeof why);
     if (rc < 0) {
         hf_log_tell("holdfastd: %s", why);

@@ -24,7 +24,7 @@ enum hf_raft_message_type {
                            term, u8 flags (bit 0: disk space is low) */
     /* Feature level 2 and later. Releases ignore the types that they do not know. */
     HF_MSG_LEVEL = 20,   /* u32 feature level that the sender supports. With zones: u8 length, zone, u8 flags, u8 voters
-                            heard (prefer.c), which older releases ignore */
+                            heard (prefer.c), and then u64 apply_bytes. Older releases ignore these */
     HF_MSG_OPERATE = 21, /* a membership request for the leader; see members/change.c */
     HF_MSG_OPERATED = 22,     /* its result */
     HF_MSG_READ_INDEX = 24,   /* request for a read index, from level 3 on; see readindex.c */

@@ -35,6 +35,7 @@ struct hf_consensus_config {
     const char *members;              /* "1=host:port,..."; "" = this node alone, at listen_address */
     const char *cluster_id;           /* a word, or "" */
     const char *name;                 /* of this node; "" = the id in digits */
+    uint64_t apply_bytes;             /* the memory that this node has for applying a request; 0 = unknown */
     char zone[HF_ZONE_BYTES];         /* of this node; "" = none */
     char machine[HF_NODE_NAME_BYTES]; /* of this node; "" = not set, so a new node joins a single shard at once */
     const char *join;                 /* "host:port,...": peer addresses of members to join through; "" = do not join */
@@ -243,6 +244,8 @@ uint64_t hf_consensus_marker_index(const struct hf_consensus *c);
 /* The lowest feature level that the members of the configuration have announced; 0 if one of them has announced none.
  * The leader raises the cluster's level to it. */
 uint32_t hf_consensus_members_level(const struct hf_consensus *c);
+/* The lowest apply_bytes that a member has announced, or 0. *is_complete tells whether all have announced one. */
+uint64_t hf_consensus_members_apply_bytes(struct hf_consensus *c, bool *is_complete);
 /* The cluster's level when this node last ran, from its identity file. */
 uint32_t hf_consensus_level_before(const struct hf_consensus *c);
 void hf_consensus_set_timeouts(struct hf_consensus *c, uint32_t election_timeout_ms, uint32_t heartbeat_ms);

@@ -101,11 +101,12 @@ struct hf_other {
     uint32_t wall_steps;                           /* how often its wall clock was set, as last reported */
     uint64_t clock_news_ms;                        /* when its clock was last logged as wrong; 0 = it is right */
     uint8_t disk;                                  /* enum hf_disk_flags, as last reported */
-    uint64_t needs_from; /* the lowest index that the cluster needs, as it reported when leader; 0 = unknown */
-    uint64_t needs_term; /* the term of that report */
-    bool needs_copy;     /* on the leader: it needs entries that were cut, and has not caught up yet */
-    uint32_t level;      /* announced feature level; 0 = unknown */
-    uint32_t vote_ms;    /* the time that it needs to store a vote: reported (has_pace) or observed */
+    uint64_t needs_from;  /* the lowest index that the cluster needs, as it reported when leader; 0 = unknown */
+    uint64_t needs_term;  /* the term of that report */
+    bool needs_copy;      /* on the leader: it needs entries that were cut, and has not caught up yet */
+    uint64_t apply_bytes; /* as announced; 0 = unknown */
+    uint32_t level;       /* announced feature level; 0 = unknown */
+    uint32_t vote_ms;     /* the time that it needs to store a vote: reported (has_pace) or observed */
     bool has_pace;
     uint32_t pressure;           /* how far changes are ahead of its writer (pressure.c) */
     uint32_t sent_pressure;      /* our pressure, as last sent to it */

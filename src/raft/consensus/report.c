@@ -12,6 +12,11 @@ static void send_level(struct hf_consensus *c, uint64_t to)
 
     hf_buf_put_u32(&buf, HF_LEVEL_MAX);
     hf_consensus_put_placement(c, to, &buf);
+    if (c->config.apply_bytes != 0) {
+        if (buf.len == sizeof(uint32_t))
+            hf_buf_put(&buf, (uint8_t[3]){0}, 3); /* the same as no placement */
+        hf_buf_put_u64(&buf, c->config.apply_bytes);
+    }
     if (hf_peers_link(c->peers, to, HF_CHANNEL_RAFT))
         hf_consensus_send_simple(c, to, HF_MSG_LEVEL, hf_buf_slice(&buf));
     hf_buf_free(&buf);
@@ -27,6 +32,26 @@ void hf_consensus_on_level(struct hf_consensus *c, uint64_t from, struct hf_slic
         return;
     o->level = level;
     hf_consensus_read_placement(c, o, &r);
+    o->apply_bytes = hf_read_u64(&r);
+}
+
+uint64_t hf_consensus_members_apply_bytes(struct hf_consensus *c, bool *is_complete)
+{
+    uint64_t lowest = c->config.apply_bytes;
+
+    *is_complete = c->is_raft_open;
+    for (unsigned i = 0; c->is_raft_open && i < c->raft.configuration.n; i++) {
+        const struct raft_server *s = &c->raft.configuration.servers[i];
+        const struct hf_other *o = hf_consensus_other(c, s->id);
+
+        if (s->role == RAFT_SPARE || s->id == c->config.node_id)
+            continue;
+        if (o && o->apply_bytes != 0)
+            lowest = hf_min_u64(lowest, o->apply_bytes);
+        else
+            *is_complete = false;
+    }
+    return lowest;
 }
 
 /* The first configuration has no names, because all founders must compute the same one, whatever their release. The

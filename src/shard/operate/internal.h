@@ -11,6 +11,7 @@
  *   password.c   this node's requirepass in the replicated state
  *   users.c      ACL files, and the first users of a cluster
  *   zones.c      the record of the members' zones
+ *   budget.c     the default of apply-memory
  *   rescue.c     restoring access when nobody can log in */
 #ifndef HF_OPERATE_INTERNAL_H
 #define HF_OPERATE_INTERNAL_H
@@ -116,6 +117,12 @@ struct hf_operator {
         uint32_t n_writing;
         bool are_proposed; /* since this node became the leader */
     } defaults;
+    struct {
+        uint64_t set_bytes, default_bytes; /* as applied; 0 = none */
+        struct hf_propose_req write;
+        bool is_recording;
+        struct hf_gauge *gauge;
+    } budget;
     struct hf_plan plan;
 };
 
@@ -185,6 +192,10 @@ bool hf_operate_password_is_pending(const struct hf_operator *o);
 /* zones.c */
 void hf_operate_zones_on_setting(struct hf_operator *o, struct hf_slice name, struct hf_slice value);
 void hf_operate_zones_record(struct hf_operator *o); /* on the leader, periodically */
+
+/* budget.c */
+void hf_operate_budget_on_setting(struct hf_operator *o, struct hf_slice name, struct hf_slice value);
+void hf_operate_budget_record(struct hf_operator *o); /* on the leader, periodically */
 
 /* rescue.c */
 /* Sets the rescue password, if one is configured. Called once there is a leader. */

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/budget.h"
 #include "command/hidden.h"
 #include "command/operation.h"
 #include "members/members.h"
@@ -168,6 +169,7 @@ static void on_level_timer(struct hf_timer *timer)
         return;
     look_at_level(o);
     hf_operate_defaults_record(o);
+    hf_operate_budget_record(o);
     hf_operate_password_look(o);
     hf_operate_zones_record(o);
     o->env->timer_start(o->env, timer, LEVEL_LOOK_MS);
@@ -226,6 +228,7 @@ int hf_operator_open(struct hf_env *env, const struct hf_operator_config *config
                                       .config_set = hf_operate_config_set_pairs,
                                       .users_load = hf_operate_users_load,
                                       .users_save = hf_operate_users_save};
+    o->budget.gauge = hf_stats_gauge(stats, HF_METRIC_BUDGET, NULL, HF_METRIC_BUDGET_HELP);
     hf_operate_backups_open(o, stats);
     hf_operate_settings_open(o);
     hf_operate_awaited_open(o);

@@ -402,6 +402,7 @@ void hf_operator_on_setting(void *data, struct hf_slice name, struct hf_slice va
 
     hf_operate_password_on_setting(o, name, value);
     hf_operate_zones_on_setting(o, name, value);
+    hf_operate_budget_on_setting(o, name, value);
     if (cut_prefix(&name, HF_SETTING_CONFIG))
         remember(o, name, value);
     else if (cut_prefix(&name, HF_DEFAULT_STARTUP))

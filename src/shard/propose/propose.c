@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/budget.h"
 #include "entry/senders.h"
 #include "trace/trace.h"
 
@@ -47,6 +48,7 @@ struct batch {
     struct hf_propose_req *ticks, **ticks_tail; /* want the stamp only */
     uint32_t n_commands;
     size_t bytes;
+    uint64_t weight_bytes; /* of its commands (command/budget.h) */
     uint64_t index, term, nonce;
     uint64_t submitted_ns, unknown_ns; /* the latter: when it is given up */
     uint64_t trace, traced_ns;         /* of its first command that has one, and when that came */
@@ -419,6 +421,7 @@ static bool takes_commands(const struct hf_proposer *p)
 int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan *plan)
 {
     size_t bytes = plan->payload.len + HF_ENTRY_COMMAND_HEADER_BYTES;
+    struct hf_weight weight = {0};
     struct batch *b;
 
     if (!takes_commands(p))
@@ -428,7 +431,9 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
     if (!hf_queue_takes(p->queued_bytes, bytes, p->config.queue_bytes_max))
         return HF_E_BUSY;
     b = open_batch(p);
+    hf_weigh(&weight, plan->op, hf_buf_slice(&plan->payload));
     if (b->n_commands == HF_ENTRY_COMMANDS_MAX ||
+        (b->n_commands > 0 && b->weight_bytes + weight.bytes > HF_ENTRY_WEIGHT_MAX) ||
         (b->n_commands > 0 && hf_entry_size(&b->writer) + b->senders.runs.len + bytes > p->config.entry_bytes_max)) {
         hf_list_append(&p->queued, &b->in_list);
         p->open = NULL;
@@ -446,6 +451,7 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
     *b->commands_tail = req;
     b->commands_tail = &req->next;
     b->n_commands++;
+    b->weight_bytes += weight.bytes;
     b->bytes += bytes;
     p->queued_bytes += bytes;
     hf_gauge_set(p->queue_gauge, (int64_t)p->queued_bytes);

@@ -5,6 +5,7 @@
  *   cache.c        the rows in memory: hash tables, changes, eviction
  *   heap.c         the changed rows that expire
  *   undo.c         savepoints
+ *   meter.c        the count of the memory that a request needs
  *   read.c         lookups in the database
  *   ahead.c        prefetching many keys in rowid order
  *   filter.c       the Bloom filter
@@ -49,6 +50,7 @@
 #include "store/cache.h"
 #include "store/grants.h"
 #include "store/items.h"
+#include "store/meter.h"
 #include "store/page_state.h"
 #include "store/pause.h"
 #include "store/settings.h"
@@ -176,6 +178,15 @@ struct store_runs {
     bool has_garbage;                 /* a generation without rows would merge or delete some */
 };
 
+/* See meter.c. */
+struct meter {
+    struct hf_meter now;
+    struct metered_key *keys; /* those counted in this entry; open addressing */
+    uint32_t n_keys, n_slots;
+    uint64_t epoch;
+    struct hf_buf scripts; /* as they were before each change */
+};
+
 struct hf_store {
     uint64_t key_seed; /* seed of the key hash: replicated, secret, set by the first log entry */
     struct connection c;
@@ -207,6 +218,7 @@ struct hf_store {
     bool has_absent;
     uint64_t absent_hash;
     struct hf_buf absent_key;
+    struct meter meter;
     struct ahead ahead;
     struct filter filter;
     struct store_runs runs;
@@ -253,7 +265,7 @@ struct hf_store {
 
     struct {
         struct hf_gauge *dirty_bytes, *cache_bytes, *cache_rows, *reusable_bytes, *run_bytes, *keys;
-        struct hf_counter *hits, *misses, *expired, *evicted;
+        struct hf_counter *hits, *misses, *expired, *evicted, *over_budget;
     } stats;
 };
 
@@ -484,6 +496,45 @@ void undo_save(struct row_cache *c, const struct row *r); /* before the row chan
 /* Call before FLUSHALL moves the rows to `cleared`. */
 void undo_save_all(struct hf_store *s, struct row_cache *cleared);
 void undo_save_lease(struct hf_store *s, uint64_t id); /* before it is granted, renewed or ended */
+
+/* ---- meter.c ------------------------------------------------------------------------------------------ */
+
+#define METER_ERROR         1 /* in s->err while the meter is exceeded; real errors are negative */
+#define METERED_ANY_RANK    UINT64_MAX
+#define METERED_PAGE_BYTES  4200u
+#define METERED_CLEAR_BYTES (36u << 10)
+enum metered_change { METERED_VALUE, METERED_EXPIRY, METERED_DELETION };
+
+static inline bool meter_is_on(const struct hf_store *s)
+{
+    return s->meter.now.limit_bytes != 0;
+}
+/* Call only where the state is consistent, before a change that adds this many bytes. */
+static inline bool store_may_change(struct hf_store *s, uint64_t bytes)
+{
+    return s->err == 0 && (!meter_is_on(s) || hf_store_fits(s, bytes));
+}
+/* Between these two, the store works although the meter is exceeded. */
+static inline void meter_lift(struct hf_store *s)
+{
+    if (s->err == METER_ERROR)
+        s->err = 0;
+}
+static inline void meter_enforce(struct hf_store *s)
+{
+    if (s->meter.now.is_exceeded && s->err == 0)
+        s->err = METER_ERROR;
+}
+/* These three require meter_is_on. The last two are called before the change; item NULL = it is removed. */
+void meter_count_row(struct meter *m, const struct row *r, enum metered_change change);
+void meter_count_item(struct meter *m, const struct path *p, const struct hf_item *item);
+void meter_count_leaf(struct meter *m, const struct row *root, uint64_t rank, uint64_t rewritten_bytes);
+/* Call before a script changes. */
+void meter_save_script(struct hf_store *s, struct hf_slice name);
+/* Call when another collection gets this key. */
+void meter_forget_tree(struct meter *m, uint64_t hash);
+void meter_forget_keys(struct meter *m);
+void meter_free(struct meter *m);
 
 /* ---- work --------------------------------------------------------------------------------------------- */
 

@@ -282,12 +282,13 @@ struct row *items_make_root(struct hf_store *s, uint64_t hash, struct hf_slice k
 
 /* Returns the root of a collection that is about to change, or of a new one, or NULL if the store is poisoned. The root
  * is subtracted from the state until items_finish. */
-static struct row *open_root(struct hf_store *s, struct hf_slice key, enum hf_type type, uint64_t version)
+static struct row *open_root(struct hf_store *s, struct hf_slice key, enum hf_type type, uint64_t version,
+                             uint64_t item_bytes)
 {
     uint64_t hash = hf_store_hash_key(s, key);
     struct cell *cell;
 
-    if (s->err != 0)
+    if (!store_may_change(s, item_bytes))
         return NULL;
     HF_ASSERT(s->in_entry);
     cell = store_fetch_for_write(s, hash, key);
@@ -309,7 +310,7 @@ static void close_root(struct hf_store *s, const struct path *p, uint64_t versio
 bool hf_store_item_put(struct hf_store *s, struct hf_slice key, enum hf_type type, uint64_t version,
                        const struct hf_item *item)
 {
-    struct row *root = open_root(s, key, type, version);
+    struct row *root = open_root(s, key, type, version, item->name.len + item->value.len);
     struct path p;
     bool is_new;
 
@@ -345,7 +346,7 @@ static bool remove_score(struct hf_store *s, struct path *p, struct hf_slice nam
 
 bool hf_store_score_put(struct hf_store *s, struct hf_slice key, uint64_t version, struct hf_slice name, double score)
 {
-    struct row *root = open_root(s, key, HF_TYPE_ZSET, version);
+    struct row *root = open_root(s, key, HF_TYPE_ZSET, version, 2 * name.len);
     struct hf_bound bound = {.place = hf_score_order(score), .name = name, .has_name = true};
     uint8_t value[SCORE_BYTES];
     struct hf_item item = {.name = name, .value = hf_slice(value, sizeof value)};
@@ -386,7 +387,7 @@ bool hf_store_item_del(struct hf_store *s, struct hf_slice key, uint64_t version
     struct path p;
 
     store_worked(s, WORK_CHANGE_ITEM);
-    if (s->err != 0)
+    if (!store_may_change(s, 0))
         return false;
     HF_ASSERT(s->in_entry);
     cell = store_fetch_for_write(s, hf_store_hash_key(s, key), key);
@@ -413,7 +414,7 @@ bool hf_store_item_del(struct hf_store *s, struct hf_slice key, uint64_t version
 void hf_store_list_insert(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t rank,
                           struct hf_slice value)
 {
-    struct row *root = open_root(s, key, HF_TYPE_LIST, version);
+    struct row *root = open_root(s, key, HF_TYPE_LIST, version, value.len);
     struct hf_item item = {.value = value};
     struct path p;
 
@@ -427,7 +428,7 @@ void hf_store_list_insert(struct hf_store *s, struct hf_slice key, uint64_t vers
 
 void hf_store_list_set(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t rank, struct hf_slice value)
 {
-    struct row *root = open_root(s, key, HF_TYPE_LIST, version);
+    struct row *root = open_root(s, key, HF_TYPE_LIST, version, value.len);
     struct hf_item item = {.value = value};
     struct path p;
 
@@ -441,9 +442,11 @@ void hf_store_list_set(struct hf_store *s, struct hf_slice key, uint64_t version
 
 static void cut(struct hf_store *s, struct hf_slice key, enum hf_type type, uint64_t version, uint64_t rank, uint64_t n)
 {
-    struct row *root = open_root(s, key, type, version);
+    struct row *root = open_root(s, key, type, version, 0);
     struct path p;
 
+    if (root && n != 1 && meter_is_on(s))
+        meter_count_leaf(&s->meter, root, METERED_ANY_RANK, 0);
     if (n == 1 && root && tree_find_rank(s, root, rank, &p)) { /* the common case */
         tree_remove(s, &p);
         root = p.at[0].row;
@@ -486,7 +489,7 @@ static void put_in_stream(struct hf_store *s, struct path *p, uint64_t version, 
 void hf_store_stream_add(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t place,
                          struct hf_slice name)
 {
-    struct row *root = open_root(s, key, HF_TYPE_STREAM, version);
+    struct row *root = open_root(s, key, HF_TYPE_STREAM, version, name.len);
     struct hf_bound bound = {.place = place, .name = name, .has_name = true};
     struct path p;
 
@@ -500,7 +503,7 @@ void hf_store_stream_add(struct hf_store *s, struct hf_slice key, uint64_t versi
 void hf_store_stream_set(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t rank, uint64_t place,
                          struct hf_slice name)
 {
-    struct row *root = open_root(s, key, HF_TYPE_STREAM, version);
+    struct row *root = open_root(s, key, HF_TYPE_STREAM, version, name.len);
     struct path p;
 
     store_worked(s, WORK_CHANGE_ITEM);
@@ -525,7 +528,7 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
 {
     uint64_t hash = key_hash(s->key_seed, store_place_of(s, database), to);
     struct cell *cell, *old;
-    const struct row *whole;
+    const struct row *whole, *moved;
     struct hf_buf value = {0};
     enum hf_type type;
     int64_t expires;
@@ -549,10 +552,16 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
     if (!whole)
         return;
     hf_buf_put(&value, row_value(whole).ptr, whole->value_len);
+    if (meter_is_on(s))
+        meter_count_row(&s->meter, cell->row, METERED_DELETION);
     store_subtract(s, cell->row);
     cache_erase(store_cache(s), cell);
     old = old ? cache_find(store_cache(s), hash, to) : NULL; /* cells have moved */
-    store_add(s, replace_row(s, hash, to, old, type, version, expires, hf_buf_slice(&value)));
+    moved = replace_row(s, hash, to, old, type, version, expires, hf_buf_slice(&value));
+    store_add(s, moved);
+    meter_forget_tree(&s->meter, hash);
+    if (meter_is_on(s))
+        meter_count_row(&s->meter, moved, METERED_VALUE);
     hf_buf_free(&value);
     store_make_room(s, NULL);
 }

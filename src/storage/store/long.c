@@ -72,8 +72,11 @@ static void read_chunks(struct hf_store *s, struct row *root, uint64_t from, uin
 /* Returns a row that is borrowed like s->loaded, or NULL if the store is poisoned. */
 static struct row *read_part(struct hf_store *s, struct row *root, uint64_t from, uint64_t n)
 {
-    struct row *r = row_new(0, hf_slice(NULL, 0), (uint32_t)n);
+    struct row *r;
 
+    if (!hf_store_fits(s, n))
+        return NULL;
+    r = row_new(0, hf_slice(NULL, 0), (uint32_t)n);
     hf_store_u64(r->canon, row_version(root));
     hf_store_u64(r->canon + 8, (uint64_t)row_expires(root));
     r->canon[20] = HF_TYPE_STRING;
@@ -200,7 +203,7 @@ static struct hf_slice without_zeros(struct hf_slice v)
 /* Overwrites the chunk with these bytes from offset `at` on. */
 static void patch_chunk(struct hf_store *s, struct target *t, uint32_t number, uint32_t at, struct hf_slice bytes)
 {
-    struct row *root = fetch_root(s, t);
+    struct row *root = store_may_change(s, 0) ? fetch_root(s, t) : NULL;
     struct hf_item old = {0};
     uint8_t name[4];
     struct path p;

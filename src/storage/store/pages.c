@@ -138,6 +138,7 @@ static struct page *replace(struct hf_store *s, uint64_t id, struct page *old)
         t->cap_steps = t->cap_steps ? 2 * t->cap_steps : 64;
         t->steps = hf_realloc(t->steps, t->cap_steps * sizeof t->steps[0]);
     }
+    s->meter.now.bytes += METERED_PAGE_BYTES;
     made->step = t->n_steps;
     t->steps[t->n_steps++] = (struct page_step){.made = made, .replaced = old};
     t->is_entry_changing = true;
@@ -326,7 +327,7 @@ static void resize(struct hf_store *s, uint32_t file, uint32_t from, uint32_t to
 {
     bool is_cut = to < from;
 
-    for (uint32_t n = is_cut ? to : from; n < (is_cut ? from : to) && s->err == 0; n++) {
+    for (uint32_t n = is_cut ? to : from; n < (is_cut ? from : to) && store_may_change(s, 0); n++) {
         struct page *page = own(s, page_id(file, n + 1), is_cut ? sum : NULL);
 
         if (page)
@@ -372,7 +373,7 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
         n_pages > PAGES_MAX || (n_pages > n_before ? n_pages - n_before : n_before - n_pages) > HF_PAGES_RESIZE_MAX;
     if (!in.failed)
         resize(s, db.file, n_before, n_pages, &sum);
-    while (s->err == 0 && hf_pages_diff_next(&in, &number, &runs)) {
+    while (store_may_change(s, 0) && hf_pages_diff_next(&in, &number, &runs)) {
         in.failed = number > n_pages;
         if (!in.failed)
             patch_page(s, page_id(db.file, number), runs, &sum);

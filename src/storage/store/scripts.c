@@ -228,6 +228,7 @@ bool hf_store_script_put(struct hf_store *s, struct hf_slice name, struct hf_sli
     if (!has_room(t, is_there ? t->at[i] : NULL, name, text))
         return false;
     report(s, name, is_there ? t->at[i] : NULL, text);
+    meter_save_script(s, name);
     begin_change(s);
     e = make(name, text);
     e->is_changed = true;
@@ -251,6 +252,7 @@ bool hf_store_script_delete(struct hf_store *s, struct hf_slice name)
     report(s, name, is_there ? s->settings.scripts.at[i] : NULL, hf_slice("", 0));
     if (!is_there || s->err != 0)
         return false;
+    meter_save_script(s, name);
     begin_change(s);
     hf_buf_put_slice(&s->settings.scripts.removed, name);
     remove_at(&s->settings, i);

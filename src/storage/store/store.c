@@ -201,6 +201,8 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
         return;
     }
     HF_ASSERT(s->in_entry);
+    if (s->meter.n_keys != 0)
+        meter_forget_keys(&s->meter);
     databases_end(s);
     pages_end_entry(s, s->meta.applied_index + 1);
     /* Many FLUSHALL in a row leave small caches faster than the owner frees them. */
@@ -395,7 +397,7 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
     struct cell *cell;
 
     store_worked(s, WORK_CHANGE + row->value.len / WORK_BYTES);
-    if (s->err != 0)
+    if (!store_may_change(s, 0))
         return;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(row->type != HF_TYPE_NONE && !type_has_items(row->type));
@@ -420,6 +422,8 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
     }
     store_add(s, cache_set(store_cache(s), cell, row->version, row->lease ? -(int64_t)row->lease : row->expires_at_ms,
                            row->type, &row->value));
+    if (meter_is_on(s))
+        meter_count_row(&s->meter, cell->row, METERED_VALUE);
     store_make_room(s, NULL);
 }
 
@@ -436,7 +440,7 @@ static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int
     struct cell *cell;
     bool strips;
 
-    if (s->err != 0)
+    if (!store_may_change(s, 0))
         return;
     HF_ASSERT(s->in_entry);
     cell = store_fetch_for_write(s, hf_store_hash_key(s, key), key);
@@ -445,6 +449,8 @@ static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int
     HF_ASSERT(cell);
     HF_ASSERT(store_is_live(s, row_expires(cell->row)));
     s->expiries_set += expires != 0;
+    if (meter_is_on(s))
+        meter_count_row(&s->meter, cell->row, METERED_EXPIRY);
     strips = should_strip(s, cell->row);
     store_subtract(s, cell->row);
     store_add(s, cache_set(store_cache(s), cell, version, expires, row_type(cell->row), NULL));
@@ -477,6 +483,8 @@ bool hf_store_del(struct hf_store *s, struct hf_slice key)
     cell = store_fetch_for_write(s, hf_store_hash_key(s, key), key);
     if (!cell)
         return false;
+    if (meter_is_on(s))
+        meter_count_row(&s->meter, cell->row, METERED_DELETION);
     was_live = store_is_live(s, row_expires(cell->row));
     store_subtract(s, cell->row);
     dropped_add(s, cell->row);
@@ -493,6 +501,8 @@ void hf_store_clear(struct hf_store *s)
     if (s->err != 0)
         return;
     HF_ASSERT(s->in_entry);
+    s->meter.now.bytes += METERED_CLEAR_BYTES;
+    meter_forget_keys(&s->meter); /* their rows stay in memory */
     scan_lose(s);
     for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
         if (s->changes.is_on && hf_store_count_in(s, i, NULL) != 0)

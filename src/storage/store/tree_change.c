@@ -395,6 +395,8 @@ void tree_put(struct hf_store *s, struct path *p, const struct hf_item *item)
     struct changed changed;
     uint32_t old_size = 0;
 
+    if (meter_is_on(s))
+        meter_count_item(&s->meter, p, item);
     if (new.order == ORDER_NAMES)
         new.is_numbered = p->item.is_numbered;
     else if (new.order == ORDER_SCORES)
@@ -427,6 +429,8 @@ void tree_remove(struct hf_store *s, struct path *p)
     uint64_t hash[2];
 
     HF_ASSERT(p->is_found);
+    if (meter_is_on(s))
+        meter_count_item(&s->meter, p, NULL);
     item_hash(&p->item, hash);
     expect(p, hash, NULL, &changed);
     if (p->item.outside != 0)

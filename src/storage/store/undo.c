@@ -122,7 +122,7 @@ void hf_store_save(struct hf_store *s)
 {
     struct undo *u = &s->cache.undo;
 
-    if (s->err != 0)
+    if (s->err != 0 && s->err != METER_ERROR)
         return;
     HF_ASSERT(s->in_entry);
     /* A row that already has the new mark would not be copied. The upper half is left for nested savepoints. */
@@ -177,7 +177,7 @@ void hf_store_keep(struct hf_store *s)
 {
     struct before *b = &s->before, *outer = b->outer;
 
-    if (outer && s->err == 0) {
+    if (outer && (s->err == 0 || s->err == METER_ERROR)) {
         hf_buf_put(&outer->granted, b->granted.data, b->granted.len);
         adopt_rows(&s->broker, b->n_broker_rows, outer->mark);
         if (!b->flushed.rows) { /* otherwise the copies are of two caches */
@@ -295,6 +295,8 @@ void hf_store_undo(struct hf_store *s)
 {
     struct undo *u = &s->cache.undo;
 
+    meter_lift(s);
+    meter_forget_keys(&s->meter);
     if (s->err == 0) {
         HF_ASSERT(u->is_open);
         u->is_open = s->broker.undo.is_open = false;
@@ -317,5 +319,6 @@ void hf_store_undo(struct hf_store *s)
         s->changes.is_paused = false;
         changes_forget(&s->changes, s->before.n_changes);
     }
+    meter_enforce(s);
     pop(s);
 }

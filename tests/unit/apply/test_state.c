@@ -860,6 +860,52 @@ START_TEST(test_swap_has_its_place_in_the_queue)
 }
 END_TEST
 
+static bool is_stalled(struct world *w)
+{
+    return w->st->stall.rest != NULL || w->n_callbacks > 2;
+}
+
+/* The entries behind one that has overfilled the memory wait for the writer, or fail with a swap or a close. */
+START_TEST(test_r373_the_queue_waits_for_memory)
+{
+    enum { WAITS, SWAPS, CLOSES, LARGE_BYTES = 18 << 20 };
+    struct hf_state_config config = {.store = {.path = test_path(), .memory_max = 1 << 20}};
+    char *large = memset(hf_calloc(1, LARGE_BYTES + 1), 'x', LARGE_BYTES);
+    struct world w;
+    struct request it[5];
+    struct hf_state_swap swap = {.data = &w, .cb = on_swapped, .path = test_path_b()};
+
+    make_database_b(50, 2);
+    world_open_with(&w, &config);
+    w.st->commits.is_maintaining = true; /* so that no commit begins */
+    give_entry(&w, &it[0], 'a', entry_put(1, 1, "large", large, 0));
+    give_read(&w, &it[1], 'b', &fake_get, "k");
+    give_entry(&w, &it[2], 'c', entry_put(2, 1, "k", "one", 0));
+    run_until(&w, is_stalled);
+    ck_assert_uint_eq(w.n_callbacks, 2);
+    give_read(&w, &it[3], 'd', &fake_get, "k");
+    give_entry(&w, &it[4], 'e', entry_put(3, 1, "k", "two", 0));
+    w.st->commits.is_maintaining = false;
+    w.wanted = 5;
+    if (_i == SWAPS) {
+        hf_state_swap(w.st, &swap);
+        run_until(&w, is_swapped);
+        ck_assert(hf_slice_is(hf_buf_slice(&w.order), "abcde!"));
+    } else if (_i == WAITS) {
+        run_until(&w, all_called);
+        ck_assert(hf_slice_is(hf_buf_slice(&w.order), "abcde"));
+        ck_assert(reply_is_bulk(&it[3].read.reply, "one"));
+        ck_assert_uint_ge(w.durable_index, 1);
+    }
+    world_close(&w);
+    ck_assert_uint_eq(w.n_callbacks, 5);
+    ck_assert(it[2].entry.is_failed == (_i != WAITS) && it[4].entry.is_failed == (_i != WAITS));
+    for (unsigned i = 0; i < 5; i++)
+        free_item(&it[i]);
+    hf_free(large);
+}
+END_TEST
+
 /* A setting that was told and is not in the new database is told to be gone; one that stays the same is told again. */
 START_TEST(test_settings_and_due_time_after_a_swap)
 {
@@ -1084,5 +1130,6 @@ TCase *state_case(void)
     tcase_add_test(tc, test_failed_swap_stops_the_node);
     tcase_add_test(tc, test_close_with_a_swap_in_the_queue);
     tcase_add_test(tc, test_many_swaps);
+    tcase_add_loop_test(tc, test_r373_the_queue_waits_for_memory, 0, 3);
     return tc;
 }

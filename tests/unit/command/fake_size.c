@@ -1,6 +1,7 @@
 /* fake_size.c: store/size.h for the model in fake_store.c, and what commands use of sample.h, scatter.h and usage.h.
  * Unlike the real store, it counts the gaps of long strings. */
 #include "store/items.h"
+#include "store/meter.h"
 #include "store/sample.h"
 #include "store/scatter.h"
 #include "store/size.h"
@@ -78,4 +79,25 @@ struct hf_use hf_store_use_of(const struct hf_store *s, struct hf_slice key)
 uint64_t hf_store_scan_scattered(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data)
 {
     return hf_store_scan(s, cursor, count, cb, data);
+}
+
+/* The model has no limit on memory. */
+struct hf_meter hf_store_swap_meter(struct hf_store *s, struct hf_meter next)
+{
+    (void)s;
+    (void)next;
+    return (struct hf_meter){0};
+}
+
+uint64_t hf_store_meter_limit(const struct hf_store *s)
+{
+    (void)s;
+    return 0;
+}
+
+bool hf_store_fits(struct hf_store *s, uint64_t bytes)
+{
+    (void)s;
+    (void)bytes;
+    return true;
 }

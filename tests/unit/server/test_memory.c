@@ -32,7 +32,7 @@ START_TEST(test_share_of_the_machine)
     ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB, 5), 256 * MIB);
     ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 256 * MIB, 16), 16 * MIB);
     ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 0, 0, 64 * GIB, 5), 200 * MIB);
-    ck_assert_uint_gt(hf_memory_there(), 0);
+    ck_assert_uint_gt(hf_memory_there(1), 0);
     ck_assert_uint_eq(hf_memory_for_sql(HF_SQL_LIMITS_DEFAULT, 4 * GIB).total_bytes, 2 * GIB);
     ck_assert_uint_eq(hf_memory_for_sql((struct hf_sql_limits){.total_bytes = 3 * GIB}, 4 * GIB).total_bytes, 3 * GIB);
 }

@@ -1,0 +1,61 @@
+/* budget.h: apply-memory, the limit on the memory for applying one request. All of this is part of the replicated
+ * semantics from HF_LEVEL_BUDGET on.
+ *
+ * A request has a weight, which estimates its memory from its payload alone. The leader limits the weights in an entry.
+ * Most requests cannot need much more than their weight, and simply run. The others run under a savepoint and the
+ * store's meter (store/meter.h), and are undone if they exceed the budget. */
+#ifndef HF_COMMAND_BUDGET_H
+#define HF_COMMAND_BUDGET_H
+
+#include "command/command.h"
+#include "store/meter.h"
+
+#define HF_SETTING_BUDGET         "config.apply-memory"
+#define HF_SETTING_BUDGET_DEFAULT "apply.default-bytes" /* the leader's record for the members of its shard */
+#define HF_METRIC_BUDGET          "apply_memory_limit_bytes"
+#define HF_METRIC_BUDGET_HELP     "The value of apply-memory that is in effect in this shard; 0 = none yet"
+#define HF_ERR_BUDGET             "ERR the request needs more memory than apply-memory allows"
+
+#define HF_ENTRY_WEIGHT_MAX (32u << 20) /* unless the entry has only one request */
+
+struct hf_weight {
+    uint64_t bytes;
+    uint32_t depth;  /* private */
+    bool is_open;    /* the memory depends on the data, so `bytes` is only a guess */
+    bool is_carrier; /* set by a row's `weigh`, for HF_GUARD_CARRIER */
+    bool is_exempt;  /* set by a row's `weigh` for the leader's own work, which is never refused */
+};
+
+/* How a request that is not part of another one is kept within the budget. */
+enum hf_guard {
+    HF_GUARD_UNDO,    /* by a savepoint, if its weight is open or large */
+    HF_GUARD_SCRIPT,  /* likewise, but it has a savepoint of its own */
+    HF_GUARD_SIZE,    /* it cannot be undone, and is refused beforehand if its payload exceeds the budget */
+    HF_GUARD_NONE,    /* it is never refused */
+    HF_GUARD_CARRIER, /* the commands inside it are the requests */
+};
+
+/* Adds the weight of a planned command, which may be malformed. Any thread. */
+void hf_weigh(struct hf_weight *w, uint16_t op, struct hf_slice payload);
+/* The same for the next `command` (nest.h). */
+void hf_weigh_nested(struct hf_weight *w, struct hf_reader *in);
+/* A `weigh` for commands that store their payload and little else. */
+void hf_weigh_payload(struct hf_weight *w, struct hf_reader *in);
+/* A `weigh` for short commands that may store much. */
+void hf_weigh_copy(struct hf_weight *w, struct hf_reader *in);
+enum hf_guard hf_guard_of(const struct hf_command *row);
+
+/* Parses the value of either setting; 0 = not set. */
+uint64_t hf_budget_parse(struct hf_slice value);
+/* The budget for the next entry. */
+struct hf_budget hf_budget_of(struct hf_store *s);
+/* Calls row->apply. Unless the command is part of a request, it is one: if it exceeds the budget, it has no effect, its
+ * reply is an error, and cx->is_refused is set. */
+void hf_apply_request(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in,
+                      struct hf_reply *out);
+/* Calls row->read within an entry. It changes nothing and may run on one node only, so it has a meter of its own, and
+ * exceeding that only replaces its reply. */
+void hf_apply_metered_read(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_read_ctx *read,
+                           const struct hf_args *words, struct hf_reply *out);
+
+#endif

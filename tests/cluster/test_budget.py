@@ -1,0 +1,193 @@
+#!/usr/bin/env python3
+"""apply-memory: requests that need too much memory have no effect, and the others succeed on nodes with little of it.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_budget.py [part of a test's name ...]"""
+import contextlib
+
+import kafka_wire
+from harness import HAS_LEAK_SANITIZER, PATIENCE, Cluster, Conn, ReplyError, Skip, only_in_full, run_tests, wait_for
+
+MIB = 1 << 20
+BITMAPS = "for i = 1, ARGV[2] do redis.pcall('SETBIT', ARGV[1] .. i, 500000, 1) end return 1"  # of 61 KiB each
+MESSAGE_TOO_LARGE = 10
+
+
+def cap(node, mib):
+    if HAS_LEAK_SANITIZER:
+        raise Skip("a sanitizer does not run under RLIMIT_DATA")
+    node.command = lambda *extra: ["prlimit", "--core=0", f"--data={mib * MIB}", *type(node).command(node, *extra)]
+
+
+@contextlib.contextmanager
+def capped(n, mib, *extra):
+    cluster = Cluster(n, extra=["--election-timeout", "3000", *extra] if n > 1 else extra)
+    for node in cluster.nodes:
+        cap(node, mib)
+    with cluster as c:
+        yield c, c.leader().conn(10 * PATIENCE)
+
+
+def pipeline(conn, commands):
+    conn.raw(b"".join(Conn.encode(*command) for command in commands))
+    return [conn.read() for _ in commands]
+
+
+def multi(conn, commands):
+    return pipeline(conn, [("MULTI",), *commands, ("EXEC",)])[-1]
+
+
+def setbits(n, prefix="seen:"):
+    return [("SETBIT", f"{prefix}{i}", 500000, 1) for i in range(n)]
+
+
+def is_refused(reply):
+    return isinstance(reply, ReplyError) and "ERR the request needs more memory than apply-memory" in str(reply)
+
+
+def numbers(n):
+    return f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {n})"
+
+
+def add_documents(conn, thousands):
+    conn.call("CONFIG", "SET", "sql-statement-timeout", 300000)
+    conn.call("SQL.EXEC", "CREATE TABLE documents(id INTEGER PRIMARY KEY, state, body)")
+    for _ in range(thousands):
+        conn.call("SQL.EXEC", f"{numbers(1000)} INSERT INTO documents(state, body) SELECT 2, randomblob(3500) FROM n")
+
+
+def budget(node):
+    return int(node.info("stats")["apply_memory"])
+
+
+def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
+    cluster = Cluster(3).with_kafka()
+    cluster.node(1).extra += ["--state-memory", "1mb"]
+    for node in cluster.nodes[1:]:
+        node.extra += ["--commit-interval", "60000"]
+    with cluster as c:
+        c.prevent_elections()
+        leader = c.leader()
+        conn, kafka = leader.conn(), kafka_wire.Kafka(leader.kafka_port)
+        kafka.metadata("t", create=True)
+        add_documents(conn, 1)
+        conn.call("SQL.EXEC", "CREATE TABLE visits(name)")
+        conn.call("SQL.EXEC", "CREATE TRIGGER mark AFTER INSERT ON visits BEGIN "
+                  "INSERT INTO hf_commands(words) VALUES (json_array('SETBIT', new.name, 500000, 1)); END")
+        conn.call("SET", "long", b"x" * MIB)
+        conn.call("SADD", "set", *(f"{i:0900}" for i in range(1000)))
+        pipeline(conn, setbits(20, "old:"))
+        session, dump = conn.call("HF.SESSION", "OPEN", 600000), conn.call("DUMP", "long")
+        conn.call("CONFIG", "SET", "apply-memory", "256kb")
+        library = "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
+        update = ("SQL.EXEC", "UPDATE documents SET state = 3 WHERE id < 200")
+        requests = [("COPY", "long", "to"), ("COPY", "set", "to"), ("SUNIONSTORE", "to", "set"), ("GETDEL", "long"),
+                    ("ZUNIONSTORE", "to", 1, "set"), ("SORT", "set", "ALPHA", "STORE", "to"),
+                    ("RESTORE", "to", 0, dump), ("MSET", *range(4000)), ("EVAL", BITMAPS, 0, "s", 10), update,
+                    ("EVAL", "return #string.rep('x', 3e7)", 0),
+                    ("HF.TXN", "THEN", 10, *(word for command in setbits(10) for word in (4, *command))),
+                    ("SQL.EXEC", f"{numbers(10)} INSERT INTO visits SELECT i FROM n")]
+        before = leader.info()["raft_digest"]
+        for request in requests:
+            for reply in (pipeline(conn, [request])[0],
+                          multi(conn, [("DEL", "old:0"), ("FUNCTION", "LOAD", library), request, ("INCR", "n")]),
+                          multi(conn, [("HF.ATOMIC",), ("EXPIRE", "old:1", 1000), request])):
+                assert is_refused(reply), (request[0], str(reply)[:300])
+        assert kafka.produce("t", 0, kafka_wire.batch([b"x" * 300000]))[0] == MESSAGE_TOO_LARGE
+        assert leader.info()["raft_digest"] == before
+        c.settle()
+        assert {int(node.info("stats")["apply_refusals"]) for node in c.nodes} == {3 * len(requests) + 1}
+
+        once = ("HF.ONCE", session, 1, "COPY", "long", "to")
+        assert is_refused(pipeline(conn, [once])[0])
+        written, read = multi(conn, [("INCR", "n"), ("GET", "long")])  # only the leader reads
+        assert written == 1 and "apply-memory" in str(read)
+        assert len(multi(conn, setbits(1) * 100 + [("DEL", f"old:{i}") for i in range(20)])) == 120
+        conn.call("CONFIG", "SET", "apply-memory", 1)
+        assert conn.call("DEL", "set", *range(4000)) == 1
+        conn.call("CONFIG", "SET", "apply-memory", 0)
+        assert conn.call(*once) == 1
+        conn.call(*update)
+        replaying = c.node(3 if leader is c.node(2) else 2)
+        replaying.kill()
+        replaying.start()
+        c.settle()
+        c.same_digest()
+
+
+def test_r372_the_default_follows_the_smallest_member():
+    cluster = Cluster(3, extra=["--state-memory", "64mb"])
+    for node, mib in zip(cluster.nodes, (1000, 1000, 600)):
+        cap(node, mib)
+    with cluster as c:
+        assert {budget(node) for node in c.nodes} == {179 * MIB}
+        c.kill_all()
+        for node in c.nodes[:2]:
+            node.start()
+        c.settle()
+        c.leader().call("SET", "clock", 1, "PX", 2100)
+        wait_for("two checks of the leader", lambda: c.leader().call("GET", "clock") is None)
+        assert budget(c.leader()) == 179 * MIB
+        cap(c.node(3), 700)
+        c.node(3).start()
+        wait_for("the budget to rise", lambda: budget(c.leader()) == 213 * MIB)
+
+
+def test_r373_pipelines_of_small_requests_with_much_data_succeed():
+    with capped(1, 300, "--state-memory", "16mb") as (c, conn):
+        assert is_refused(multi(conn, setbits(24000)))
+        assert pipeline(conn, setbits(5000) + [("DBSIZE",)]) == [0] * 5000 + [5000]
+        assert pipeline(conn, [("FLUSHALL",)] * 12000) == ["OK"] * 12000
+        scripts = [("EVAL", BITMAPS, 0, f"{i}:", 900) for i in range(8)]
+        replies = pipeline(conn, [command for script in scripts for command in (script, ("INCR", "n"))])
+        assert replies[0] == 1 and replies[1::2] == list(range(1, 9)), replies
+        assert all(reply == 1 or str(reply).startswith("TRYAGAIN") for reply in replies[::2]), replies
+        assert conn.call("DBSIZE") == 1 + 900 * replies[::2].count(1)
+
+
+def change_expiries(n, state_mib):
+    with capped(1, 600, "--state-memory", f"{state_mib}mb") as (c, conn):
+        node, value = c.node(1), b"v" * 50000
+        for first in range(0, n, 50):
+            pipeline(conn, [("SET", i, value) for i in range(first, first + 50)])
+        peak = node.rss(is_peak=True)
+        assert multi(conn, [("HF.ATOMIC",)] + [("EXPIRE", i, 9000) for i in range(n)]) == ["OK"] + [1] * n
+        undone = multi(conn, [("HF.ATOMIC",)] + [("DEL", i) for i in range(1, n)] + [("INCR", 0)])
+        assert "not an integer" in str(undone)
+        assert node.rss(is_peak=True) - peak < n * len(value) / 3, (peak, node.rss(is_peak=True))
+        assert node.stop() == 0
+        node.start().wait_ready()
+        assert node.call("GET", n - 1) == value and node.call("TTL", n - 1) > 0
+
+
+def test_r370_an_expiry_or_a_deletion_keeps_no_value_in_memory():
+    change_expiries(1200, 8)
+
+
+def test_an_atomic_expiry_of_400_mb():
+    only_in_full()
+    change_expiries(8000, 64)
+
+
+def test_a_transaction_with_24000_bitmaps():
+    only_in_full()
+    with capped(3, 1024, "--state-memory", "128mb") as (c, conn):
+        conn.call("CONFIG", "SET", "maxmemory", "200mb")
+        assert is_refused(multi(conn, setbits(24000))) and conn.call("DBSIZE") == 0
+        assert multi(conn, setbits(3000)) == [0] * 3000
+        c.same_digest()
+
+
+def test_an_atomic_update_of_300_mb():
+    only_in_full()
+    with capped(1, 600, "--state-memory", "64mb", "--sql-total-memory", "300mb") as (c, conn):
+        def update(n):
+            statement = f"UPDATE documents SET state = 3 WHERE id <= {n}"
+            return multi(conn, [("HF.ATOMIC",), ("SQL.EXEC", statement), ("INCR", "version")])
+        add_documents(conn, 75)
+        assert is_refused(update(75000))
+        assert update(40000)[-1] == 1
+        conn.call("SQL.EXEC", "UPDATE documents SET state = 4")
+        conn.call("SQL.EXEC", "DELETE FROM documents WHERE state = 4")
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in list(globals().items()) if k.startswith("test_") and callable(v)])
