@@ -82,7 +82,7 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
         requests = [("COPY", "long", "to"), ("COPY", "set", "to"), ("SUNIONSTORE", "to", "set"), ("GETDEL", "long"),
                     ("ZUNIONSTORE", "to", 1, "set"), ("SORT", "set", "ALPHA", "STORE", "to"),
                     ("RESTORE", "to", 0, dump), ("MSET", *range(4000)), ("EVAL", BITMAPS, 0, "s", 10), update,
-                    ("EVAL", "return #string.rep('x', 3e7)", 0),
+                    ("EVAL", "local t = {} for i = 1, 40 do t[i] = string.rep(i, 5e5) end", 0),
                     ("HF.TXN", "THEN", 10, *(word for command in setbits(10) for word in (4, *command))),
                     ("SQL.EXEC", f"{numbers(10)} INSERT INTO visits SELECT i FROM n")]
         before = leader.info()["raft_digest"]
@@ -99,6 +99,8 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
         once = ("HF.ONCE", session, 1, "COPY", "long", "to")
         assert is_refused(pipeline(conn, [once])[0])
         written, read = multi(conn, [("INCR", "n"), ("GET", "long")])  # only the leader reads
+        for reply in pipeline(conn, [("SORT_RO", "set", "ALPHA"), ("ZUNION", 1, "set")]):
+            assert "apply-memory" in str(reply)
         assert written == 1 and "apply-memory" in str(read)
         assert len(multi(conn, setbits(1) * 100 + [("DEL", f"old:{i}") for i in range(20)])) == 120
         conn.call("CONFIG", "SET", "apply-memory", 1)

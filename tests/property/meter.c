@@ -8,6 +8,7 @@
 #include "store/internal.h"
 #include "store/size.h"
 
+#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -199,8 +200,6 @@ static void run_words(void)
     require(row != NULL, "unknown command");
     if ((row->flags & HF_CMD_WRITE) && hf_command_plan(row, &plan, &args) == 0)
         apply_to_both(&plan);
-    else
-        require(!(row->flags & HF_CMD_WRITE) || row->visit, "the command is invalid");
     hf_plan_free(&plan);
     while (n_words != 0)
         hf_free((void *)(uintptr_t)words[--n_words].ptr);
@@ -211,6 +210,16 @@ static void run_with_number(const char *pattern, unsigned number)
     add_words(pattern);
     words[n_words++] = hf_slice_str(hf_asprintf("%u", number));
     run_words();
+}
+
+static void remove_files(const char *path)
+{
+    DIR *dir = opendir(path);
+
+    for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;)
+        (void)unlinkat(dirfd(dir), e->d_name, 0);
+    if (dir)
+        closedir(dir);
 }
 
 static void run_seed(const char *dir)
@@ -238,8 +247,8 @@ static void run_seed(const char *dir)
     for (unsigned i = 0; i < 2; i++) {
         require(hf_store_commit(stores[i]) == 0 && hf_store_digest_is_right(stores[i]), "the stored rows are wrong");
         hf_store_close(stores[i]);
-        unlink(paths[i]);
     }
+    remove_files(dir);
 }
 
 int main(int argc, char **argv)

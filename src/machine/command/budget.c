@@ -129,6 +129,10 @@ void hf_apply_metered_read(struct hf_apply_ctx *cx, const struct hf_command *row
         return;
     read->is_too_long = false;
     out->buf.len = start;
-    hf_reply_errorf(out, "ERR this read needs more memory than apply-memory allows (%" PRIu64 " bytes)",
-                    cx->budget.bytes);
+    hf_reply_read_over_budget(out, cx->budget.bytes);
+}
+
+void hf_reply_read_over_budget(struct hf_reply *out, uint64_t budget_bytes)
+{
+    hf_reply_errorf(out, "ERR this read needs more memory than apply-memory allows (%" PRIu64 " bytes)", budget_bytes);
 }

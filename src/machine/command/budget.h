@@ -57,5 +57,6 @@ void hf_apply_request(struct hf_apply_ctx *cx, const struct hf_command *row, str
  * exceeding that only replaces its reply. */
 void hf_apply_metered_read(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_read_ctx *read,
                            const struct hf_args *words, struct hf_reply *out);
+void hf_reply_read_over_budget(struct hf_reply *out, uint64_t budget_bytes);
 
 #endif

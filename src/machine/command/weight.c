@@ -19,7 +19,7 @@ enum form {
     FORM_OPEN,
     FORM_SET,   /* open if it reads the old value */
     FORM_ITEMS, /* after `offset`: bytes key, u32 number of items, each of which takes `bytes` */
-    FORM_COUNT, /* likewise with an i64 */
+    FORM_COUNT, /* likewise with an i64; open if it returns several items */
     FORM_IN,
     FORM_ONCE,
     FORM_TAKE,
@@ -212,6 +212,7 @@ static __attribute__((noinline)) void weigh_by_content(struct hf_weight *w, uint
         (void)hf_read_slice(&in);
         n = rule->form == FORM_ITEMS ? hf_read_u32(&in) : (int64_t)hf_read_u64(&in);
         w->bytes += 2 * payload.len + rule->bytes * (n < 1 ? 1 : hf_min_u64((uint64_t)n, UINT32_MAX));
+        w->is_open = w->is_open || (rule->form == FORM_COUNT && n > 1);
         return;
     case FORM_IN:
         (void)hf_carrier_read(&in);

@@ -332,7 +332,8 @@ static uint64_t find_memory(struct hf_store *store)
 static void set_limits(struct world *w, struct script_call *call)
 {
     bool is_legacy = call->code->is_legacy;
-    uint64_t budget_bytes = hf_store_meter_limit(w->store);
+    /* Half of it, because the heap may grow to four times its limit (memory.h). */
+    uint64_t budget_bytes = (hf_store_meter_limit(w->store) + 1) / 2;
 
     call->steps_max =
         find_number(w->store, "config.script-steps", is_legacy ? SCRIPT_LEGACY_STEPS : SCRIPT_STEPS_DEFAULT);
@@ -381,7 +382,7 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     is_answered = script_run(&call, w->is_in_entry, out);
     if (w->has_less_memory && call.exceeded && strcmp(call.exceeded, "script-memory") == 0) {
         call.exceeded = "apply-memory";
-        (void)hf_store_fits(w->store, call.memory_max + 1);
+        (void)hf_store_fits(w->store, hf_store_meter_limit(w->store) + 1);
     }
     hf_monitored_end(&w->monitored, call.steps, call.exceeded);
     if (w->has_left_slot && w->slot != HF_SLOT_SEVERAL && is_heard) /* otherwise its command was counted */

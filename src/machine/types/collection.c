@@ -5,7 +5,7 @@
 #include "types/types.h"
 
 #include "base/assert.h"
-#include "store/meter.h"
+#include "command/budget.h"
 
 /* ---- the key ------------------------------------------------------------------------------------- */
 
@@ -173,10 +173,25 @@ bool hf_apply_may_copy(struct hf_apply_ctx *cx, uint64_t bytes, struct hf_reply 
     return true;
 }
 
-/* The result exists twice while it is stored or returned. */
-bool hf_may_collect(struct hf_store *store, uint64_t bytes)
+struct hf_collector hf_collector_of(struct hf_store *store)
 {
-    return bytes <= HF_COPY_BYTES_MAX && hf_store_fits(store, 2 * bytes);
+    if (hf_store_meter_limit(store) != 0)
+        return (struct hf_collector){.metered = store};
+    return (struct hf_collector){.budget_bytes = hf_budget_of(store).bytes};
+}
+
+/* The result exists twice while it is stored or returned. */
+bool hf_may_collect(struct hf_collector *c, uint64_t bytes)
+{
+    c->is_over_budget |= c->budget_bytes != 0 && 2 * bytes > c->budget_bytes;
+    return bytes <= HF_COPY_BYTES_MAX && !c->is_over_budget && (!c->metered || hf_store_fits(c->metered, 2 * bytes));
+}
+
+bool hf_collector_refuses(const struct hf_collector *c, struct hf_reply *out)
+{
+    if (c->is_over_budget)
+        hf_reply_read_over_budget(out, c->budget_bytes);
+    return c->is_over_budget;
 }
 
 bool hf_apply_may_replace(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out)

@@ -59,8 +59,16 @@ void hf_events_of_zmpop(const struct hf_feed_record *r, struct hf_event events[2
  * results are not in the log, so nothing else bounds the memory of an entry: a transaction, or many clients at once,
  * can store a large result repeatedly. */
 bool hf_apply_may_copy(struct hf_apply_ctx *cx, uint64_t bytes, struct hf_reply *out);
-/* Reports whether a result that is collected in memory may have this size, by HF_COPY_BYTES_MAX and apply-memory. */
-bool hf_may_collect(struct hf_store *store, uint64_t bytes);
+/* Limits a result that is collected in memory, by HF_COPY_BYTES_MAX and apply-memory. */
+struct hf_collector {
+    struct hf_store *metered; /* NULL outside an entry, where a read may have released the store */
+    uint64_t budget_bytes;    /* without `metered`; 0 = none */
+    bool is_over_budget;
+};
+struct hf_collector hf_collector_of(struct hf_store *store);
+bool hf_may_collect(struct hf_collector *c, uint64_t bytes);
+/* Returns true, with the error in out, if a read has stopped because of apply-memory. */
+bool hf_collector_refuses(const struct hf_collector *c, struct hf_reply *out);
 /* Reports whether a result may replace the key, which it may unless the key is a lock. If not, out has the error. */
 bool hf_apply_may_replace(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out);
 

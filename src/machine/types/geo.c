@@ -544,7 +544,7 @@ static void apply_search(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     struct hf_slice to = hf_read_slice(in);
     struct hf_slice key = hf_read_slice(in);
     struct search s = take_search(in);
-    struct hf_scores scores = {.store = cx->store};
+    struct hf_scores scores = {.collector = hf_collector_of(cx->store)};
     struct finder f = {.store = cx->store, .key = key, .search = &s};
     struct hf_item item;
     bool is_there, may = true;

@@ -5,6 +5,7 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "store/meter.h"
 #include "types/sample.h"
 #include "types/types.h"
 
@@ -110,7 +111,7 @@ static bool draw(struct hf_apply_ctx *cx, struct hf_slice key, uint64_t count, s
         hf_reply_error(out, HF_ERR_TOO_MUCH_WORK);
         return false;
     }
-    for (uint64_t i = 0; i < count && hf_sample_next(&sample, &rank); i++) {
+    for (uint64_t i = 0; i < count && hf_store_fits(cx->store, 2 * names->len) && hf_sample_next(&sample, &rank); i++) {
         if (hf_store_item_at(cx->store, key, rank, &item))
             hf_buf_put_slice(names, item.name);
         if (i != 0 && names->len > HF_REPLY_BYTES_MAX) {

@@ -147,7 +147,7 @@ static int plan_store(struct hf_plan *plan, const struct hf_args *args)
 }
 
 struct kept {
-    struct hf_store *store;
+    struct hf_collector collector;
     struct hf_buf names;
 };
 
@@ -156,7 +156,7 @@ static bool keep(void *data, struct hf_slice name)
     struct kept *k = data;
 
     hf_buf_put_slice(&k->names, name);
-    return hf_may_collect(k->store, k->names.len);
+    return hf_may_collect(&k->collector, k->names.len);
 }
 
 /* The target may be one of the sets, so all members are known before it changes. */
@@ -185,7 +185,7 @@ static void apply_store(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     struct hf_slice to = hf_read_slice(in), *keys;
     uint32_t n;
     struct hf_reader all = hf_payload_items(in, 1, &n);
-    struct kept kept = {.store = cx->store};
+    struct kept kept = {.collector = hf_collector_of(cx->store)};
     struct algebra a = {.store = cx->store, .kind = kind, .n_keys = n, .cb = keep, .data = &kept};
     bool may = true, is_there;
 

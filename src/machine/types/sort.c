@@ -112,6 +112,7 @@ struct element {
 
 struct sort {
     struct hf_read_ctx *cx;
+    struct hf_collector collector;
     struct order order;
     enum hf_type type;
     struct hf_buf names, texts, key;
@@ -140,7 +141,7 @@ static bool load_element(void *data, const struct hf_item *item)
     }
     hf_buf_put(&s->names, name.ptr, name.len);
     s->at[s->n++].name.len = name.len;
-    return s->n < s->n_max && hf_may_collect(s->cx->store, s->names.len);
+    return s->n < s->n_max && hf_may_collect(&s->collector, s->names.len);
 }
 
 /* LIMIT of n elements. */
@@ -181,7 +182,7 @@ static bool load(struct sort *s, struct hf_slice key)
     }
     for (size_t i = 0, at = 0; i < s->n && s->names.len > 0; at += s->at[i++].name.len)
         s->at[i].name.ptr = s->names.data + at;
-    return hf_may_collect(s->cx->store, s->names.len);
+    return hf_may_collect(&s->collector, s->names.len);
 }
 
 /* False: a weight is no number. What has none, or an empty one, weighs 0. */
@@ -214,7 +215,7 @@ static bool find_texts(struct sort *s)
             hf_buf_put(&s->texts, text.ptr, text.len);
             e->text.len = text.len;
             e->has_text = true;
-            if (!hf_may_collect(s->cx->store, s->texts.len))
+            if (!hf_may_collect(&s->collector, s->texts.len))
                 return false;
         }
     }
@@ -247,9 +248,11 @@ static struct hf_slice element_at(const struct sort *s, uint32_t i)
     return s->at[is_back ? s->n - 1 - s->first - i : s->first + i].name;
 }
 
-static void refuse_size(struct hf_reply *out, uint32_t n_max)
+static void refuse_size(const struct sort *s, struct hf_reply *out, uint32_t n_max)
 {
-    hf_reply_errorf(out, "ERR nothing was done: more than %u elements, or %u bytes of them", n_max, HF_COPY_BYTES_MAX);
+    if (!hf_collector_refuses(&s->collector, out))
+        hf_reply_errorf(out, "ERR nothing was done: more than %u elements, or %u bytes of them", n_max,
+                        HF_COPY_BYTES_MAX);
 }
 
 /* As in Redis, a set is sorted in spite of BY nosort if the result is stored or goes to a script. */
@@ -284,7 +287,7 @@ static bool sort_key(struct sort *s, struct hf_slice key, struct hf_reply *out)
     if (is_short && (s->order.flags & (ORDER_NONE | ORDER_ALPHA)) == ORDER_ALPHA)
         is_short = find_texts(s);
     if (!is_short) {
-        refuse_size(out, HF_ITEMS_WORK_MAX);
+        refuse_size(s, out, HF_ITEMS_WORK_MAX);
         return false;
     }
     if (s->n > 1 && !(s->order.flags & ORDER_NONE))
@@ -311,7 +314,7 @@ static bool put_values(struct sort *s, struct hf_reply *out, struct hf_buf *kept
     patterns[0].kind = PATTERN_ELEMENT;
     for (uint32_t i = 0; i < s->order.n_gets; i++)
         patterns[i] = parse_pattern(s->order.gets[i]);
-    for (uint64_t i = 0; i < n && hf_may_collect(s->cx->store, bytes->len - start); i++) {
+    for (uint64_t i = 0; i < n && hf_may_collect(&s->collector, bytes->len - start); i++) {
         struct hf_slice element = element_at(s, (uint32_t)(i / n_patterns)), value;
         bool is_there = look_up(s->cx, &patterns[i % n_patterns], element, UINT64_MAX, &s->key, &value);
 
@@ -325,7 +328,7 @@ static bool put_values(struct sort *s, struct hf_reply *out, struct hf_buf *kept
             hf_reply_null(out);
     }
     hf_free(patterns);
-    return hf_may_collect(s->cx->store, bytes->len - start);
+    return hf_may_collect(&s->collector, bytes->len - start);
 }
 
 /* ---- arguments ----------------------------------------------------------------------------------- */
@@ -387,7 +390,9 @@ static void visit_sort(const struct hf_args *args, const struct hf_inside *insid
 
 static void read_order(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, bool may_store)
 {
-    struct sort s = {.cx = cx, .order = {.gets = hf_calloc(args->n, sizeof(struct hf_slice))}};
+    struct sort s = {.cx = cx,
+                     .collector = hf_collector_of(cx->store),
+                     .order = {.gets = hf_calloc(args->n, sizeof(struct hf_slice))}};
     const char *error = parse(&s.order, args, may_store);
     size_t start = out->buf.len;
 
@@ -397,7 +402,7 @@ static void read_order(struct hf_read_ctx *cx, const struct hf_args *args, struc
         hf_reply_array(out, (uint32_t)count_values(&s));
         if (count_values(&s) > VALUES_MAX || !put_values(&s, out, NULL)) {
             out->buf.len = start;
-            refuse_size(out, VALUES_MAX);
+            refuse_size(&s, out, VALUES_MAX);
         }
     }
     hf_free(s.order.gets);
@@ -453,7 +458,7 @@ static void store_values(struct hf_apply_ctx *cx, struct sort *s, struct hf_repl
     struct hf_reader in;
 
     if (count_values(s) > HF_ITEMS_WORK_MAX || !put_values(s, NULL, &values)) {
-        refuse_size(out, HF_ITEMS_WORK_MAX);
+        refuse_size(s, out, HF_ITEMS_WORK_MAX);
     } else if (hf_apply_may_copy(cx, values.len, out)) {
         in = hf_reader(hf_buf_slice(&values));
         hf_store_del(cx->store, s->order.to);
@@ -467,7 +472,8 @@ static void store_values(struct hf_apply_ctx *cx, struct sort *s, struct hf_repl
 static void apply_sort(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_read_ctx read = {.store = cx->store}; /* by log time */
-    struct sort s = {.cx = &read, .order = {.is_stored = true, .to = hf_read_slice(in)}};
+    struct sort s = {
+        .cx = &read, .collector = hf_collector_of(cx->store), .order = {.is_stored = true, .to = hf_read_slice(in)}};
     struct hf_slice key = hf_read_slice(in);
     struct hf_reader gets;
 

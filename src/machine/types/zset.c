@@ -8,6 +8,7 @@
 #include "types/types.h"
 
 #include "base/mem.h"
+#include "store/meter.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -45,7 +46,7 @@ bool hf_show_member(void *data, const struct hf_item *item)
 
 bool hf_scores_add(struct hf_scores *s, struct hf_slice name, double score)
 {
-    if (s->n == HF_ITEMS_WORK_MAX || !hf_may_collect(s->store, s->names.len + name.len))
+    if (s->n == HF_ITEMS_WORK_MAX || !hf_may_collect(&s->collector, s->names.len + name.len))
         return false;
     if (s->n == s->cap) {
         s->cap = s->cap ? s->cap * 2 : 64;
@@ -254,6 +255,7 @@ static bool take(struct hf_apply_ctx *cx, struct hf_slice key, bool is_max, uint
     struct hf_items_info info = {0};
     struct hf_buf name = {0};
     struct hf_item item;
+    uint64_t reply_bytes = 0;
 
     (void)hf_store_items_info(cx->store, key, &info);
     count = count < info.count ? count : info.count;
@@ -263,6 +265,9 @@ static bool take(struct hf_apply_ctx *cx, struct hf_slice key, bool is_max, uint
     }
     for (; count != 0; count--) {
         if (!hf_store_item_at(cx->store, key, is_max ? --info.count : 0, &item))
+            break;
+        reply_bytes += item.name.len;
+        if (!hf_store_fits(cx->store, 2 * reply_bytes))
             break;
         hf_show_member(m, &item);
         name.len = 0;

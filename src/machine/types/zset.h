@@ -48,7 +48,7 @@ struct hf_scored {
     size_t name_at;
 };
 struct hf_scores {
-    struct hf_store *store;
+    struct hf_collector collector;
     struct hf_buf names;
     struct hf_scored *at;
     uint32_t n, cap;

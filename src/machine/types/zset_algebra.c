@@ -232,7 +232,7 @@ static void show_all(struct hf_read_ctx *cx, struct hf_scores *scores, bool has_
 static void read_algebra(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum kind kind,
                          const char *too_few)
 {
-    struct hf_scores scores = {.store = cx->store};
+    struct hf_scores scores = {.collector = hf_collector_of(cx->store)};
     struct algebra a = {.kind = kind, .scores = &scores};
     uint32_t level = hf_store_level(cx->store);
     struct options o;
@@ -245,9 +245,9 @@ static void read_algebra(struct hf_read_ctx *cx, const struct hf_args *args, str
     a.aggregate = o.aggregate;
     if (open_sources(cx, &a, args, &o, out)) {
         run(&a);
-        if (a.is_full)
+        if (a.is_full && !hf_collector_refuses(&scores.collector, out))
             hf_reply_errorf(out, "ERR more than %u members, or %u bytes of them", HF_ITEMS_WORK_MAX, HF_COPY_BYTES_MAX);
-        else if (hf_read_has_all(cx, 20 * (uint64_t)scores.n))
+        else if (!a.is_full && hf_read_has_all(cx, 20 * (uint64_t)scores.n))
             show_all(cx, &scores, o.has_scores, level, out);
     }
     hf_free(a.sources);
@@ -370,7 +370,7 @@ static bool read_sources(struct hf_apply_ctx *cx, struct hf_reader *in, struct a
 
 static void apply_store(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, enum kind kind)
 {
-    struct hf_scores scores = {.store = cx->store};
+    struct hf_scores scores = {.collector = hf_collector_of(cx->store)};
     struct algebra a = {.store = cx->store, .kind = kind, .scores = &scores};
     struct hf_slice to;
 

@@ -406,7 +406,7 @@ static void apply_zrangestore(struct hf_apply_ctx *cx, struct hf_reader *in, str
     struct hf_slice to = hf_read_slice(in);
     struct hf_slice key = hf_read_slice(in);
     struct range r = read_range(in);
-    struct kept k = {.scores.store = cx->store};
+    struct kept k = {.scores.collector = hf_collector_of(cx->store)};
     uint64_t from, count;
     bool is_there;
 
