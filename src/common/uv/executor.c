@@ -12,6 +12,8 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 /* A ninth of the weight of other threads (sched(7)): background work uses the time that they leave, and still makes
@@ -22,6 +24,7 @@
 #define STACK_BYTES (8u << 20)
 /* For threads that run users' SQL; engine/memory.c gives the reason. Only the part in use takes memory. */
 #define SQL_STACK_BYTES (256u << 20)
+#define GUARD_BYTES     (64u << 10)
 
 /* The threads that differ from the first row. */
 static const struct kind {
@@ -56,6 +59,7 @@ struct job_list {
 struct thread {
     const struct kind *kind;
     pthread_t id;
+    void *stack; /* NULL = the C library has allocated it */
     char name[16];
     unsigned n_executors; /* loop thread */
 
@@ -167,14 +171,35 @@ static void *worker_main(void *arg)
 
 /* ---- the loop's side ----------------------------------------------------------------------------- */
 
-int hf_uv_thread_start(pthread_t *thread, size_t stack_bytes, void *(*run)(void *arg), void *arg)
+/* RLIMIT_DATA counts the whole of a stack that the C library allocates, so a few idle SQL threads would take the memory
+ * on which apply-memory relies. It does not count a mapping that is marked as a stack. Returns NULL without that limit.
+ */
+static void *map_stack(size_t bytes)
+{
+    struct rlimit data;
+    void *stack;
+
+    if (getrlimit(RLIMIT_DATA, &data) != 0 || data.rlim_cur == RLIM_INFINITY)
+        return NULL;
+    stack = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK | MAP_GROWSDOWN, -1, 0);
+    if (stack == MAP_FAILED)
+        return NULL;
+    if (mprotect(stack, GUARD_BYTES, PROT_NONE) == 0)
+        return stack;
+    munmap(stack, bytes);
+    return NULL;
+}
+
+static int start_thread(pthread_t *thread, void *stack, size_t stack_bytes, void *(*run)(void *arg), void *arg)
 {
     pthread_attr_t attributes;
     sigset_t all, before;
     int rc;
 
     pthread_attr_init(&attributes);
-    if (stack_bytes != 0)
+    if (stack != NULL)
+        pthread_attr_setstack(&attributes, stack, stack_bytes);
+    else if (stack_bytes != 0)
         pthread_attr_setstacksize(&attributes, stack_bytes);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -182,6 +207,11 @@ int hf_uv_thread_start(pthread_t *thread, size_t stack_bytes, void *(*run)(void 
     pthread_attr_destroy(&attributes);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return rc == 0 ? 0 : rc == EAGAIN ? HF_E_LIMIT : hf_err_from_errno(rc);
+}
+
+int hf_uv_thread_start(pthread_t *thread, size_t stack_bytes, void *(*run)(void *arg), void *arg)
+{
+    return start_thread(thread, NULL, stack_bytes, run, arg);
 }
 
 uint64_t hf_uv_thread_ns(pthread_t thread)
@@ -221,6 +251,8 @@ static const struct kind *kind_of(const char *name)
 
 static void free_thread(struct thread *t)
 {
+    if (t->stack != NULL)
+        munmap(t->stack, t->kind->stack_bytes);
     pthread_cond_destroy(&t->cond);
     pthread_mutex_destroy(&t->lock);
     hf_free(t);
@@ -242,7 +274,8 @@ static int executor_open(struct hf_env *env, const char *name, struct hf_executo
         pthread_mutex_init(&t->lock, NULL);
         pthread_cond_init(&t->cond, NULL);
         list_init(&t->queue);
-        rc = hf_uv_thread_start(&t->id, kind->stack_bytes, worker_main, t);
+        t->stack = map_stack(kind->stack_bytes);
+        rc = start_thread(&t->id, t->stack, kind->stack_bytes, worker_main, t);
         if (rc != 0) {
             free_thread(t);
             return rc;
