@@ -138,6 +138,8 @@ def test_r373_pipelines_of_small_requests_with_much_data_succeed():
         assert is_refused(multi(conn, setbits(24000)))
         assert pipeline(conn, setbits(5000) + [("DBSIZE",)]) == [0] * 5000 + [5000]
         assert pipeline(conn, [("FLUSHALL",)] * 12000) == ["OK"] * 12000
+        flushing = ("EVAL", "redis.call('FLUSHALL') " + BITMAPS, 0, "f", 24000)
+        assert all(map(is_refused, pipeline(conn, [flushing] * 4)))
         scripts = [("EVAL", BITMAPS, 0, f"{i}:", 900) for i in range(8)]
         replies = pipeline(conn, [command for script in scripts for command in (script, ("INCR", "n"))])
         assert replies[0] == 1 and replies[1::2] == list(range(1, 9)), replies

@@ -213,6 +213,7 @@ struct hf_store {
     struct before before;         /* the innermost savepoint */
     uint32_t n_savepoints;        /* since the store was opened */
     struct row_cache *old_caches; /* left by FLUSHALL; freed a few rows at a time */
+    uint64_t old_bytes;           /* of all that have joined that list since it was empty */
     /* The last key that was found neither in the cache nor in the database, unless a row was created since. A command
      * that reads a key before it writes it thus queries SQLite only once. */
     bool has_absent;
@@ -597,6 +598,14 @@ void store_add(struct hf_store *s, const struct row *r);
 struct cell *store_fetch_for_write(struct hf_store *s, uint64_t hash, struct hf_slice key);
 /* For reading only: a large string may be returned in s->loaded. */
 struct row *store_fetch(struct hf_store *s, struct hf_slice key);
+/* Outside savepoints: frees the old caches at once if FLUSHALL leaves them faster than the owner frees them. */
+#define OLD_SLACK_BYTES (16u << 20)
+static inline void store_limit_old_caches(struct hf_store *s)
+{
+    if (s->old_bytes > s->memory_max + OLD_SLACK_BYTES)
+        while (hf_store_free_some(s, UINT64_MAX))
+            continue;
+}
 /* Asserts all invariants that hold between calls. Slow. */
 void store_check(struct hf_store *s);
 

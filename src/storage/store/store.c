@@ -205,10 +205,7 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
         meter_forget_keys(&s->meter);
     databases_end(s);
     pages_end_entry(s, s->meta.applied_index + 1);
-    /* Many FLUSHALL in a row leave small caches faster than the owner frees them. */
-    while (s->old_caches && s->old_caches->next &&
-           s->old_caches->keys.bits + s->old_caches->nodes.bits <= 2 * TABLE_BITS_MIN)
-        hf_store_free_some(s, UINT64_MAX);
+    store_limit_old_caches(s);
     h = hf_hash128(entry_bytes.ptr, entry_bytes.len);
     memcpy(both, s->meta.history, 16);
     hf_store_u64(both + 16, h.low64);
@@ -515,6 +512,7 @@ void hf_store_clear(struct hf_store *s)
     old->hand.at = 0;
     old->next = s->old_caches;
     s->old_caches = old;
+    s->old_bytes += old->bytes - frozen;
     cache_init(&s->cache, &s->leases);
     s->cache.generation = old->generation;
     s->cache.undo = old->undo;
@@ -542,6 +540,7 @@ bool hf_store_free_some(struct hf_store *s, uint64_t n_max)
 
     if (old && cache_free_some(old, n_max)) {
         s->old_caches = next;
+        s->old_bytes = next ? s->old_bytes : 0;
         hf_free(old);
     }
     return s->old_caches != NULL;

@@ -2,7 +2,7 @@
  * hf_store_save, and restoring the copies also restores the counters and the digest. An undone command leaves no trace
  * in the state, but the ids of its tree nodes are not reused.
  *
- * A large clean row is not copied. The database has it, and no commit changes it meanwhile, so undo only removes the
+ * A clean row is not copied. The database has it, and no commit changes it meanwhile, so undo only removes the
  * changed row from the cache (R370).
  *
  * Nested savepoints share one stack of copies. When an inner one is kept, the outer one adopts those that it lacks. */
@@ -12,14 +12,12 @@
 
 #include <string.h>
 
-#define COPIED_BYTES_MAX 128u /* of a clean value */
-
 static struct row *copy_or_stub(struct row_cache *c, const struct row *r)
 {
     struct row *stub;
 
     /* A leaf with a patch is clean, but differs from the stored one. */
-    if (r->value_len <= COPIED_BYTES_MAX || !row_is_clean(r) || (r->is_node && cache_find_patch(c, (uint64_t)r->rowid)))
+    if (!r->present || !row_is_clean(r) || (r->is_node && cache_find_patch(c, (uint64_t)r->rowid)))
         return row_copy(c, r, r->value_len, true);
     stub = row_copy(c, r, 0, false);
     stub->value_len = 0;
@@ -108,6 +106,7 @@ static void pop(struct hf_store *s)
     } else {
         free_rows(&s->cache.undo);
         free_rows(&s->broker.undo);
+        store_limit_old_caches(s);
     }
 }
 
@@ -198,6 +197,7 @@ static void put_back_cleared(struct hf_store *s)
     struct row_cache since = s->cache;
     struct hf_reader in = hf_reader(hf_buf_slice(&b->leases));
 
+    s->old_bytes += since.bytes - b->rows->bytes;
     since.undo = (struct undo){0};
     since.next = b->rows->next;
     s->cache = *b->rows;
