@@ -61,8 +61,8 @@ static uint64_t limit_for(const struct hf_budget *b, uint64_t own_bytes)
     return hf_min_u64(b->bytes, own_bytes + (b->excess_bytes < shared ? shared - b->excess_bytes : 1));
 }
 
-static void apply_metered(struct hf_apply_ctx *cx, const struct hf_command *row, uint64_t own_bytes,
-                          struct hf_reader *in, struct hf_reply *out)
+static __attribute__((noinline)) void apply_metered(struct hf_apply_ctx *cx, const struct hf_command *row,
+                                                    uint64_t own_bytes, struct hf_reader *in, struct hf_reply *out)
 {
     enum hf_guard guard = hf_guard_of(row);
     struct hf_savepoint saved = guard == HF_GUARD_UNDO ? hf_apply_save(cx) : (struct hf_savepoint){0};
@@ -93,7 +93,8 @@ static void apply_metered(struct hf_apply_ctx *cx, const struct hf_command *row,
     cx->is_refused = true;
 }
 
-void hf_apply_request(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in, struct hf_reply *out)
+static __attribute__((noinline)) void apply_weighed(struct hf_apply_ctx *cx, const struct hf_command *row,
+                                                    struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_budget *b = &cx->budget;
     struct hf_weight w = {0};
@@ -116,6 +117,22 @@ void hf_apply_request(struct hf_apply_ctx *cx, const struct hf_command *row, str
     else
         apply_metered(cx, row, has_room ? hf_min_u64(w.bytes, HF_ENTRY_WEIGHT_MAX) : 0, in, out);
     b->is_in_request = false;
+}
+
+/* The usual SET takes a short cut with the same result. */
+void hf_apply_request(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_budget *b = &cx->budget;
+    struct hf_slice payload = hf_slice(in->p, hf_reader_left(in));
+    uint64_t bytes = b->weight_bytes + HF_ROW_WEIGHT + payload.len;
+
+    if (row->op == HF_OP_SET && !b->is_in_request && bytes <= HF_ENTRY_WEIGHT_MAX && bytes <= b->bytes / 2 &&
+        hf_set_is_blind(payload)) {
+        b->weight_bytes = bytes;
+        row->apply(cx, in, out);
+    } else {
+        apply_weighed(cx, row, in, out);
+    }
 }
 
 void hf_apply_metered_read(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_read_ctx *read,

@@ -8,6 +8,7 @@
 #define HF_COMMAND_BUDGET_H
 
 #include "command/command.h"
+#include "command/ops.h"
 #include "store/meter.h"
 
 #define HF_SETTING_BUDGET         "config.apply-memory"
@@ -34,6 +35,14 @@ enum hf_guard {
     HF_GUARD_NONE,    /* it is never refused */
     HF_GUARD_CARRIER, /* the commands inside it are the requests */
 };
+
+#define HF_ROW_WEIGHT 256u
+
+/* Whether this payload of SET leaves the old value unread. Its weight is then HF_ROW_WEIGHT and its length. */
+static inline bool hf_set_is_blind(struct hf_slice payload)
+{
+    return payload.len >= 2 && !(hf_load_u16(payload.ptr) & (HF_SET_GET | HF_SET_IFDEQ | HF_SET_IFDNE));
+}
 
 /* Adds the weight of a planned command, which may be malformed. Any thread. */
 void hf_weigh(struct hf_weight *w, uint16_t op, struct hf_slice payload);

@@ -7,7 +7,7 @@
 #include "command/nest.h"
 #include "command/ops.h"
 
-#define ROW    256u
+#define ROW    HF_ROW_WEIGHT
 #define LEAF   4096u
 #define STRING (64u << 10) /* the longest that is not stored in chunks */
 #define GUESS  (16u << 10)
@@ -238,11 +238,9 @@ static __attribute__((noinline)) void weigh_by_content(struct hf_weight *w, uint
 
 void hf_weigh(struct hf_weight *w, uint16_t op, struct hf_slice payload)
 {
-    const unsigned reads_value = HF_SET_GET | HF_SET_IFDEQ | HF_SET_IFDNE;
-
     if (op >= HF_OP_LIMIT)
         return;
-    if (rules[op].form == FORM_SET && payload.len >= 2 && !(hf_load_u16(payload.ptr) & reads_value))
+    if (rules[op].form == FORM_SET && hf_set_is_blind(payload))
         w->bytes += ROW + payload.len;
     else if (rules[op].form == FORM_PLAIN)
         w->bytes += rules[op].bytes + rules[op].factor * (uint64_t)payload.len;
