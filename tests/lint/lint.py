@@ -153,13 +153,13 @@ PUBLIC = {
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
-    "store": "hold items long page_set pages pause redo rewrite runs sample scatter settings size subscribers usage "
-             "verify watch",
+    "store": "hold items long meter page_set pages pause redo rewrite runs sample scatter settings size subscribers "
+             "usage verify watch",
     "records": "owner remote",
     "engine": "btree schema",
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
-    "command": "args carrier client common_head doc events feed follow hidden limit local_ops metrics monitor nest "
+    "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor nest "
                "operation ops pause placed point redis resource rows shortage slot status stored_map subscription "
                "usage",
     "archive": "point",

@@ -336,12 +336,11 @@ static void apply_results(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 /* Reads a change and its commands. */
 static void weigh_change(struct hf_weight *w, struct hf_reader *in)
 {
-    struct hf_reader diffs = hf_reader(hf_sql_read_change(in).diffs);
-    struct hf_slice commands = hf_read_slice(in), runs;
-    uint32_t number;
+    struct hf_slice commands;
 
-    while (hf_pages_diff_next(&diffs, &number, &runs))
-        w->bytes += HF_PAGE_SIZE;
+    (void)hf_read_bytes(in, 2 * sizeof(struct hf_pages_sum) + sizeof(uint32_t) + sizeof(uint64_t));
+    w->bytes += hf_pages_diff_count(hf_read_slice(in)) * HF_PAGE_SIZE;
+    commands = hf_read_slice(in);
     w->bytes += COMMANDS_WEIGHT * (uint64_t)commands.len;
     w->is_open = w->is_open || commands.len != 0;
 }

@@ -73,6 +73,16 @@ void hf_pages_diff(struct hf_buf *out, struct hf_pages_sum *sum, uint32_t number
                    const uint8_t *after);
 /* Reads the next page of a list of differences. Returns false at the end, and sets in->failed if it is malformed. */
 bool hf_pages_diff_next(struct hf_reader *in, uint32_t *number, struct hf_slice *runs);
+/* The number of pages in such a list, which is not checked. */
+static inline uint64_t hf_pages_diff_count(struct hf_slice diffs)
+{
+    uint64_t n = 0;
+
+    for (size_t at = 6; at <= diffs.len; at += 6, n++)
+        for (unsigned n_runs = hf_load_u16(diffs.ptr + at - 2); n_runs != 0 && at + 4 <= diffs.len; n_runs--)
+            at += 4 + (size_t)hf_load_u16(diffs.ptr + at + 2);
+    return n;
+}
 
 /* ---- databases (state thread; changes only between hf_store_begin and hf_store_end) -------------- */
 
