@@ -5,6 +5,7 @@ import contextlib
 
 import kafka_wire
 from harness import HAS_LEAK_SANITIZER, PATIENCE, Cluster, Conn, ReplyError, Skip, only_in_full, run_tests, wait_for
+from shards import Sharded
 
 MIB = 1 << 20
 BITMAPS = "for i = 1, ARGV[2] do redis.pcall('SETBIT', ARGV[1] .. i, 500000, 1) end return 1"  # of 61 KiB each
@@ -113,6 +114,20 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
         replaying.start()
         c.settle()
         c.same_digest()
+
+
+def test_ticks_and_the_common_log_are_never_refused():
+    with Sharded(2, voters=1) as c:
+        child = c.named("a-1")
+        assert budget(child) > MIB
+        c.call("SET", "a", 1, "PX", 500)  # in the child
+        c.call("CONFIG", "SET", "apply-memory", 1)
+        assert is_refused(pipeline(child.conn(), [("SET", "a", 2)])[0])
+        c.call("ACL", "SETUSER", "late", "on", ">secret", "+@all")
+        assert child.call("AUTH", "late", "secret") == "OK"
+        wait_for("the key to be deleted", lambda: c.call("DBSIZE") == 0)
+        c.call("CONFIG", "SET", "apply-memory", 0)
+        assert child.call("SET", "a", 3) == "OK"
 
 
 def test_r372_the_default_follows_the_smallest_member():

@@ -159,9 +159,9 @@ PUBLIC = {
     "engine": "btree schema",
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
-    "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor nest "
-               "operation ops pause placed point redis resource rows shortage slot status stored_map subscription "
-               "usage",
+    "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
+               "nest operation ops pause placed point redis resource rows shortage slot status stored_map "
+               "subscription usage",
     "archive": "point",
     "rdb": "file_write",
     "acl": "kafka passwords rights",
