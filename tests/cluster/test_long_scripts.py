@@ -50,7 +50,7 @@ def test_other_clients_wait_and_get_no_errors():
         writes = [pool.submit(pipeline, node, write) for node in [leader] * 8 + [follower] * 44]
         reads = [pool.submit(pipeline, node, [("GET", "read"), ("EVAL_RO", "return 1", 0)]) for node in c.nodes]
         assert error_of(leader, "SCRIPT", "KILL").startswith("UNKILLABLE")
-        assert all(node.call("PING") == "PONG" and node.is_ready() for node in c.nodes)
+        assert all(node.call("PING") == "PONG" and node.http("/readyz?ignore-disk")[0] == 200 for node in c.nodes)
         assert scripts.result() == [b"done"] * 2
         assert all(w.result() == ["OK"] for w in writes)
         assert all(r.result() == [b"value", 1] for r in reads)

@@ -316,13 +316,13 @@ static void on_parsed(struct hf_hrana_conn *c)
         log_in(c);
 }
 
-/* Low disk space is ignored, because it affects all nodes together and clients must still read and delete. */
+/* Low disk space and a slow entry are ignored, because they affect all nodes together. */
 static void check_health(struct hf_hrana_conn *c)
 {
     const struct hf_local_ops *node = c->front->config.clients->node;
     const struct hf_node_status *status = node->status(node->data);
 
-    if (status->unready & ~(uint32_t)HF_UNREADY_DISK)
+    if (status->unready & ~(uint32_t)(HF_UNREADY_DISK | HF_UNREADY_STALLED))
         hf_hrana_call_refuse(c->call, 503, hf_slice_str("NOT_READY"), hf_slice_str(status->problem));
     hf_hrana_conn_respond(c);
 }

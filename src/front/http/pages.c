@@ -157,7 +157,7 @@ void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const str
                        struct hf_admin_answer *out)
 {
     /* These conditions affect all nodes together, and clients are needed to resolve them. */
-    const uint32_t shared = HF_UNREADY_DISK | HF_UNREADY_DIFFERS;
+    const uint32_t shared = HF_UNREADY_DISK | HF_UNREADY_DIFFERS | HF_UNREADY_STALLED;
     uint64_t leader = hf_near_leader(st);
     bool leads = leader != 0 && leader == st->node_id && (st->unready & ~shared) == 0, is_ok = true;
 
@@ -186,7 +186,8 @@ void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const str
         break;
     case HF_HTTP_PAGE_READY:
     case HF_HTTP_PAGE_READY_ANY_DISK:
-        is_ok = put_readiness(st, page == HF_HTTP_PAGE_READY ? 0 : HF_UNREADY_DISK, NULL, &out->body);
+        is_ok =
+            put_readiness(st, page == HF_HTTP_PAGE_READY ? 0 : HF_UNREADY_DISK | HF_UNREADY_STALLED, NULL, &out->body);
         break;
     case HF_HTTP_PAGES:
         HF_UNREACHABLE();

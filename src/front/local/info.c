@@ -398,7 +398,7 @@ static void put_store(struct info *info)
 static void put_raft_fields(struct info *info, bool with_digest)
 {
     const struct hf_node_status *st = info->st;
-    const struct hf_store_meta *meta = hf_store_meta(info->cx->store);
+    uint64_t applied = info->cx->store ? hf_store_meta(info->cx->store)->applied_index : st->applied_index;
     char digest[HF_DIGEST_TEXT_BYTES];
 
     put_text(info, "raft_state", st->role);
@@ -411,14 +411,15 @@ static void put_raft_fields(struct info *info, bool with_digest)
     put(info, "raft_leader_id", st->leader_id);
     put(info, "raft_first_index", st->first_index);
     put(info, "raft_last_index", st->last_index);
-    put(info, "raft_commit_index", st->commit_index > meta->applied_index ? st->commit_index : meta->applied_index);
-    put(info, "raft_applied_index", meta->applied_index);
+    put(info, "raft_commit_index", st->commit_index > applied ? st->commit_index : applied);
+    put(info, "raft_applied_index", applied);
     put(info, "raft_durable_index", st->durable_index);
     put(info, "raft_snapshot_index", st->snapshot_index);
     put_text(info, "raft_voters", st->voters);
     put(info, "raft_lease", st->has_lease);
+    hf_buf_printf(&info->text, "%s", st->stall.lines);
     if (with_digest) {
-        hf_digest_text(meta, digest);
+        hf_digest_text(hf_store_meta(info->cx->store), digest);
         put_text(info, "raft_digest", digest);
     }
     for (uint32_t i = 0; i < st->n_peers; i++) {
@@ -557,6 +558,24 @@ static void put_errorstats(struct info *info)
     }
 }
 
+/* The fields that `holdfast status` needs, as far as they do not come from the store. */
+static void put_nowait(struct info *info)
+{
+    hf_buf_printf(&info->text, "# Nowait\r\n");
+    put_server(info);
+    put(info, "connected_clients", info->st->connected_clients);
+    put(info, "used_memory_rss", info->st->rss_bytes);
+    put(info, "journal_bytes", info->st->journal_bytes);
+    put(info, "journal_bytes_max", info->st->journal_bytes_max);
+    put(info, "shard", info->st->shard);
+    put(info, "shards", info->st->n_shards);
+    put_raft(info);
+    put_members(info);
+    put_copies(info);
+    put_integrity(info);
+    put_archive(info);
+}
+
 /* ---- INFO ---------------------------------------------------------------------------------------- */
 
 /* In the order of output. is_default: part of INFO without arguments. */
@@ -610,6 +629,8 @@ void hf_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_
         hf_reply_error(out, "ERR INFO is not available here");
         return;
     }
+    if (args->n == 2 && hf_arg_is(args, 1, HF_INFO_NOWAIT))
+        put_nowait(&info);
     for (size_t s = 0; s < sizeof(sections) / sizeof(sections[0]); s++) {
         bool is_named = false, is_wanted = args->n == 1 && is_default(cx, &sections[s]);
 

@@ -121,6 +121,8 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
         const struct hf_command *command = hf_command_by_op(op);
         struct hf_reader in = hf_reader(hf_wrong_payload(payload));
 
+        current_set_command(notes->current, e, position + 1);
+        hf_wrong_reach(payload);
         note_position(notes, position);
         cx.revision = e->index << 16 | position;
         hf_prng_seed(&cx.prng, reader->header.seed + position * UINT64_C(0x9e3779b97f4a7c15));
@@ -141,6 +143,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
         }
     }
     note_position(notes, position);
+    current_set_command(notes->current, e, 0);
     hf_topic_end_entry(&cx);
     if (cx.are_settings_changed) {
         hf_fork_end_entry(s, e->index);

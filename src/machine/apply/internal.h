@@ -8,6 +8,8 @@
  *   ahead.c     reads ahead the rows that commands will need
  *   redo.c      redo files, which let a restart skip most entries
  *   halt.c      stops the state of a learner that is to fork
+ *   current.c   publishes the entry that is being applied
+ *   outline.c   names the commands and the user of an entry
  *   point.c     commits the state of a restore point
  *   rewrite.c   schedules the rewrite of the database
  *   commit.c    schedules writes to the database; the writer thread */
@@ -15,6 +17,7 @@
 #define HF_APPLY_INTERNAL_H
 
 #include "apply/apply.h"
+#include "apply/current.h"
 #include "apply/halt.h"
 #include "apply/limit.h"
 #include "apply/long_read.h"
@@ -157,6 +160,7 @@ struct hf_state {
     struct hf_monitor monitor;
     struct hf_pages *pages;
     struct halting halting;
+    struct hf_current current;
     struct point point;
     struct stall stall;
 

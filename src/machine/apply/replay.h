@@ -14,6 +14,7 @@ struct hf_apply_notes {
     uint64_t *times_ns; /* likewise for the boot clock of env */
     struct hf_env *env;
     struct hf_records_changes *changes;
+    struct hf_current *current;
     bool are_settings_changed; /* set, and never cleared, if the entry may have changed settings */
 };
 

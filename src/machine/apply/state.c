@@ -95,10 +95,16 @@ void state_job_push(struct state_job *j, uintptr_t item)
 static int run_entry(struct state_job *j, struct hf_state_entry *req)
 {
     struct hf_apply_result *result = req->wants_replies ? &req->result : NULL;
-    struct hf_apply_notes notes = {
-        .result = result, .feed = &j->feed, .times_ns = req->times_ns, .env = j->st->env, .changes = &j->records};
-    int err = hf_apply_commands(j->st->store, req->entry, HF_ENTRY_COMMANDS_MAX, &notes, j->why, sizeof j->why);
+    struct hf_apply_notes notes = {.result = result,
+                                   .feed = &j->feed,
+                                   .times_ns = req->times_ns,
+                                   .env = j->st->env,
+                                   .changes = &j->records,
+                                   .current = &j->st->current};
+    int err;
 
+    current_begin(j->st, req->entry);
+    err = hf_apply_commands(j->st->store, req->entry, HF_ENTRY_COMMANDS_MAX, &notes, j->why, sizeof j->why);
     j->reply_bytes += req->result.replies.buf.len;
     j->has_settings = j->has_settings || notes.are_settings_changed;
     if (err == 0 && atomic_load_explicit(&j->st->monitor.has_interrupted, memory_order_relaxed)) {
@@ -110,6 +116,7 @@ static int run_entry(struct state_job *j, struct hf_state_entry *req)
         j->halt = halt_check(j->st);
         point_check(j);
     }
+    current_end(j->st, req->entry, err);
     memcpy(req->digest, hf_store_meta(j->st->store)->digest, sizeof req->digest);
     hf_counter_add(j->st->stats.entries, 1);
     if (result)

@@ -2,7 +2,22 @@
 #include "apply/wrong.h"
 
 #if HF_CRASH_POINTS
+#include "base/crashpoint.h"
+
 #include <stdlib.h>
+
+void hf_wrong_reach(struct hf_slice payload)
+{
+    static _Thread_local const char *text;
+
+    if (!text) {
+        const char *value = getenv("HOLDFAST_MARKED_APPLY");
+
+        text = value ? value : "";
+    }
+    if (*text && payload.len != 0 && memmem(payload.ptr, payload.len, text, strlen(text)))
+        hf_crash_point("apply-marked");
+}
 
 struct hf_slice hf_wrong_payload(struct hf_slice payload)
 {

@@ -11,7 +11,10 @@
  * is never changed. */
 #if HF_CRASH_POINTS
 struct hf_slice hf_wrong_payload(struct hf_slice payload);
+/* Reaches the crash point "apply-marked" if the payload contains the text of HOLDFAST_MARKED_APPLY. */
+void hf_wrong_reach(struct hf_slice payload);
 #else
+#define hf_wrong_reach(payload)   ((void)0)
 #define hf_wrong_payload(payload) (payload)
 #endif
 

@@ -50,8 +50,18 @@ enum hf_unready {
     HF_UNREADY_BEHIND = 1 << 1,  /* it has not caught up, so its state may lack the cluster's feature level */
     HF_UNREADY_COPY = 1 << 2,    /* it needs a copy of the state to catch up */
     HF_UNREADY_DIFFERS = 1 << 3, /* replicas differ, and no majority decides which is right */
-    HF_UNREADY_DISK = 1 << 4     /* disk space is low; reads and deletes work */
+    HF_UNREADY_DISK = 1 << 4,    /* disk space is low; reads and deletes work */
+    HF_UNREADY_STALLED = 1 << 5  /* one entry has taken seconds so far, or has ended an earlier start */
 };
+
+/* Empty without HF_UNREADY_STALLED. */
+struct hf_node_stall {
+    char lines[512]; /* of INFO */
+    char problem[2400];
+};
+
+/* With this as its only argument, INFO runs on the loop thread, without a store. */
+#define HF_INFO_NOWAIT "nowait"
 
 struct hf_node_status {
     uint64_t node_id;
@@ -100,6 +110,7 @@ struct hf_node_status {
     uint64_t journal_bytes_max; /* size limit of the journal on disk */
     struct hf_slice integrity;  /* the lines of the INFO section of that name */
     struct hf_slice archive;    /* likewise */
+    struct hf_node_stall stall;
 };
 
 #endif

@@ -11,6 +11,7 @@ server_files = files(
   'ports.c',
   'settings.c',
   'shards.c',
+  'stall.c',
   'start.c',
   'status.c',
   'stop.c',

@@ -14,6 +14,7 @@
 #include "script/script.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
+#include "server/stall.h"
 #include "store/store.h"
 #include "trace/trace.h"
 #include "uv/uv_env.h"
@@ -236,10 +237,12 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
     add_port(&nc.consensus.endpoints, HF_PROTOCOL_KAFKA, c, c->kafka_listen, c->kafka_advertise);
     add_port(&nc.consensus.endpoints, HF_PROTOCOL_KAFKA_SECOND, c, c->kafka_second_listen, c->kafka_second_advertise);
     hf_server_open_settings(s);
+    s->stall = hf_stall_open(s->env, c->dir);
     int rc = hf_replica_open(s->env, &nc, s->stats, &s->node, why, why_size);
 
     if (rc != 0 || hf_replica_is_idle(s->node))
         return rc;
+    hf_stall_start(s->stall, s->node, s->stats);
     hf_server_apply_space_settings(s);
     rc = *c->topics_dir ? hf_records_note_dir(s->env->fs, c->dir, c->topics_dir) : 0;
     if (rc != 0)

@@ -7,6 +7,7 @@
 #include "server/history.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
+#include "server/stall.h"
 #include "uv/io.h"
 
 #include <stdio.h>
@@ -67,6 +68,7 @@ struct hf_node_status *hf_server_status(void *data)
     char plain[HF_CONFIG_LISTEN_BYTES];
 
     check_admission(s, st);
+    hf_stall_report(s->stall, st);
     hf_config_plain_address(&s->config, plain, sizeof plain);
     st->client_port = port_of(plain);
     st->peer_port = port_of(s->config.peer_listen);

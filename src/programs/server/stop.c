@@ -11,6 +11,7 @@
 #include "client/rates.h"
 #include "config/keep.h"
 #include "server/history.h"
+#include "server/stall.h"
 #include "trace/trace.h"
 #include "uv/io.h"
 
@@ -212,6 +213,7 @@ void hf_server_close(struct hf_server *s)
     hf_rates_stop(s->rates);
     hf_replica_close(s->node);
     s->node = NULL;
+    hf_stall_close(s->stall);
     hf_rates_close(s->rates);
     hf_load_close(s->load);
     hf_clients_close(s->clients);

@@ -13,6 +13,7 @@
 #include "tool/tools.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -24,6 +25,8 @@
 /* Wall clocks that differ by more are warned of. */
 #define CLOCK_FAR_MS   1000
 #define INFO_TIMEOUT_S 30
+/* A node that has not replied for this long is asked whether an entry stalls it. */
+#define STALL_PROBE_MS 500
 
 /* A state on its way, as one of its ends tells. */
 struct copy {
@@ -38,6 +41,12 @@ struct fault {
     uint64_t from_index, to_index, detected_time, resolved_time;
 };
 
+/* An entry that has taken seconds so far, or has ended an earlier start. */
+struct stall {
+    uint64_t index, command, seconds, starts; /* index 0 = none */
+    char commands[160], user[160];
+};
+
 struct node {
     char address[280];      /* for clients; "" of a member that nobody has heard it from */
     char peer_address[280]; /* "" when unknown */
@@ -45,6 +54,7 @@ struct node {
     char cluster_id[128], version[32], name[80], zone[80], member_role[16], problem[2400], warning[256];
     char sqlite_version[16], digest[40], last_summary[768], archive_error[768];
     struct fault fault, last_fault;
+    struct stall stall;
     uint64_t n_repairs;
     bool is_answering, is_duplicate;
     uint64_t shard, id, term, leader_id, commit_index, applied_index, clients, rss_bytes, uptime_s;
@@ -219,21 +229,64 @@ static bool is_complete(const struct hf_tool *tool, const struct survey *s, uint
     return true;
 }
 
+static bool has_reply_soon(const redisContext *link)
+{
+    return poll(&(struct pollfd){.fd = link->fd, .events = POLLIN}, 1, STALL_PROBE_MS) != 0;
+}
+
+/* Runs a command that waits for the state thread. If an entry stalls that, it returns NULL, sets *brief to the reply to
+ * INFO nowait, and replaces *link. Releases before 0.5.0 do not have that section, and are waited for. */
+static redisReply *ask_state(const struct hf_tool *tool, const struct node *node, redisContext **link,
+                             const char *command, redisReply **brief)
+{
+    uint64_t end_ms = hf_tool_now_ms() + INFO_TIMEOUT_S * UINT64_C(1000);
+    redisContext *second = NULL;
+    void *reply = NULL;
+    char why[512];
+    int is_sent = 0;
+
+    redisAppendCommand(*link, command);
+    while (!is_sent)
+        if (redisBufferWrite(*link, &is_sent) != REDIS_OK)
+            return NULL;
+    while (!has_reply_soon(*link)) {
+        redisReply *info;
+        bool is_known;
+
+        second = second ? second : hf_tool_connect(tool, node->address, ANSWER_TIMEOUT_MS, why, sizeof why);
+        info = second ? redisCommand(second, "INFO nowait") : NULL;
+        is_known = info && info->type == REDIS_REPLY_STRING && hf_info_field(info, "raft_state").len != 0;
+        if (is_known && (hf_info_number(info, "stalled_seconds") != 0 || hf_tool_now_ms() >= end_ms)) {
+            freeReplyObject(*brief);
+            *brief = info;
+            redisFree(*link);
+            *link = second;
+            redisSetTimeout(second, (struct timeval){.tv_sec = INFO_TIMEOUT_S});
+            return NULL;
+        }
+        freeReplyObject(info);
+        if (!is_known)
+            break;
+    }
+    redisFree(second);
+    return redisGetReply(*link, &reply) == REDIS_OK ? reply : NULL;
+}
+
 static redisReply *ask(const struct hf_tool *tool, struct survey *s, struct node *node)
 {
     char why[512];
     redisContext *link = hf_tool_connect(tool, node->address, ANSWER_TIMEOUT_MS, why, sizeof why);
-    redisReply *info = NULL;
+    redisReply *info = NULL, *brief = NULL;
 
     if (!link) {
         hf_tool_error("%s", why);
         snprintf(node->state, sizeof node->state, "not reached");
         return NULL;
     }
-    /* A node that is running a script answers PING at once, and INFO afterwards. */
     if (hf_tool_is_alive(tool, link)) {
         redisSetTimeout(link, (struct timeval){.tv_sec = INFO_TIMEOUT_S});
-        info = redisCommand(link, "INFO default raft"); /* only a named section has the digest */
+        info = ask_state(tool, node, &link, "INFO default raft", &brief); /* only a named section has the digest */
+        info = info ? info : brief;
     }
     if (!info) {
         hf_tool_error("no answer from %s: %s", node->address, hf_tool_trouble(link));
@@ -245,7 +298,7 @@ static redisReply *ask(const struct hf_tool *tool, struct survey *s, struct node
         freeReplyObject(info);
         info = NULL;
     } else {
-        node->space = redisCommand(link, "HF.SPACE 5");
+        node->space = brief ? NULL : ask_state(tool, node, &link, "HF.SPACE 5", &info);
         ask_for_shards(s, node, link, info);
     }
     redisFree(link);
@@ -348,6 +401,24 @@ static void compare_old_nodes(struct survey *s)
     }
 }
 
+static void read_stall(struct node *node, const redisReply *info)
+{
+    struct stall *s = &node->stall;
+    size_t n = strlen(node->problem);
+
+    s->index = hf_info_number(info, "stalled_index");
+    s->command = hf_info_number(info, "stalled_command");
+    s->seconds = hf_info_number(info, "stalled_seconds");
+    s->starts = hf_info_number(info, "stalled_starts");
+    hf_info_text(info, "stalled_commands", s->commands, sizeof s->commands);
+    hf_info_text(info, "stalled_user", s->user, sizeof s->user);
+    if (s->index != 0)
+        snprintf(node->problem + n, sizeof node->problem - n, " (command %" PRIu64 ": %s; user %s)", s->command,
+                 s->commands, s->user);
+    else if (n == 0 && strncmp(info->str, "# Nowait", strlen("# Nowait")) == 0)
+        snprintf(node->problem, sizeof node->problem, "a read has waited %d s for earlier commands", INFO_TIMEOUT_S);
+}
+
 static void read_info(struct node *node, const redisReply *info)
 {
     node->is_answering = true;
@@ -385,6 +456,7 @@ static void read_info(struct node *node, const redisReply *info)
     if (!hf_parse_int64(hf_info_field(info, "clock_ahead_ms"), &node->clock_ahead_ms)) /* not told by older releases */
         node->clock_ahead_ms = 0;
     read_copies(node, info);
+    read_stall(node, info);
 }
 
 /* The default node is down: its cluster is found through another node. */
@@ -711,6 +783,18 @@ static void print_json_fault(struct hf_buf *out, const char *name, const struct 
                   f->from_index, f->to_index, f->detected_time, f->resolved_time);
 }
 
+static void print_json_stall(struct hf_buf *out, const struct stall *s)
+{
+    if (s->index == 0) {
+        hf_buf_printf(out, ",\"stalled\":null");
+        return;
+    }
+    hf_buf_printf(out, ",\"stalled\":{\"index\":%" PRIu64 ",\"command\":%" PRIu64, s->index, s->command);
+    hf_json_member(out, "commands", s->commands, HF_JSON_TOOL);
+    hf_json_member(out, "user", s->user, HF_JSON_TOOL);
+    hf_buf_printf(out, ",\"seconds\":%" PRIu64 ",\"starts\":%" PRIu64 "}", s->seconds, s->starts);
+}
+
 /* Appends the members of an object, without its braces. */
 static void put_json(struct hf_buf *out, const struct survey *s)
 {
@@ -755,6 +839,7 @@ static void put_json(struct hf_buf *out, const struct survey *s)
             hf_json_member(out, "warning", node->warning, HF_JSON_TOOL);
             hf_json_member(out, "archive_error", node->archive_error, HF_JSON_TOOL);
             print_json_copies(out, node);
+            print_json_stall(out, &node->stall);
             hf_buf_printf(out, ",\"repairs\":%" PRIu64, node->n_repairs);
             print_json_fault(out, "last_fault", &node->last_fault);
         }
@@ -806,7 +891,7 @@ static struct survey *survey_shard(struct hf_tool *tool, const struct survey *fi
     struct survey *s = hf_calloc(1, sizeof *s);
 
     for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
-        if (n->shard == k && n->is_connected && *n->address)
+        if (n->shard == k && (n->is_connected || l->shards[k].state == HF_LISTED_UNREACHABLE) && *n->address)
             add_address(s, n->address);
     for (uint32_t i = 0; s->n == 0 && i < first->n; i++)
         if (first->nodes[i].is_answering && first->nodes[i].shard == k)

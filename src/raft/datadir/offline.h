@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "base/env.h"
+#include "entry/attempt.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -65,6 +66,10 @@ struct hf_offline_note {
 };
 /* Returns the note once, when the server starts. False if there is none. */
 bool hf_offline_take_note(struct hf_fs *fs, const char *dir, struct hf_offline_note *out);
+
+/* Returns the record of the last start, with a position at which it has ended counted as fatal. It is zero if there is
+ * none. The file is not synced, so the caller must ignore an entry that is applied or not in the journal. */
+struct hf_attempt hf_offline_last_attempt(struct hf_fs *fs, const char *dir);
 
 /* How offline functions run env's loop. `run` returns after a callback has called `stop`. */
 struct hf_offline_loop {

@@ -354,6 +354,22 @@ int hf_offline_visit_entries(struct hf_fs *fs, const char *dir, int (*cb)(void *
     return rc;
 }
 
+struct hf_attempt hf_offline_last_attempt(struct hf_fs *fs, const char *dir)
+{
+    char *path = hf_asprintf("%s/" HF_ATTEMPT_FILE_NAME, dir);
+    struct hf_attempt a = {0};
+    struct hf_buf bytes = {0};
+
+    if (hf_fs_read_all(fs, path, sizeof a, &bytes) == 0 && bytes.len == sizeof a)
+        memcpy(&a, bytes.data, sizeof a);
+    hf_buf_free(&bytes);
+    hf_free(path);
+    if (a.position == 0)
+        return a;
+    return (struct hf_attempt){.fatal_position = a.position,
+                               .n_ends = a.position >> 16 == a.fatal_position >> 16 ? a.n_ends + 1 : 1};
+}
+
 /* ---- before a start ------------------------------------------------------------------------------- */
 
 /* A restored directory is a new cluster of one node, which others join. Restoring the same backup on every machine and

@@ -101,6 +101,20 @@ static void give_to_sql(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     d->sql.read(d->sql.data, req);
 }
 
+/* INFO nowait is answered while the state thread is busy, unless earlier reads of its lane are there. */
+static bool answer_at_once(struct hf_dispatch_req *req, struct hf_node_status *status)
+{
+    if (req->args.n != 2 || !hf_slice_is(req->args.at[0], "info") || !hf_slice_is(req->args.at[1], HF_INFO_NOWAIT) ||
+        req->lane->n_in_state != 0)
+        return false;
+    req->command->read(&(struct hf_read_ctx){.status = status}, &req->args, &req->reply);
+    hf_free(status);
+    req->index = 0;
+    hf_dispatch_landed(req);
+    hf_dispatch_finish(req, END_RAN);
+    return true;
+}
+
 static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
     struct hf_state_read *read = &req->op.read;
@@ -135,6 +149,8 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
         struct hf_node_status *status = d->status(d->status_data);
 
         status->is_for_cluster = req->is_for_cluster;
+        if (answer_at_once(req, status))
+            return;
         read->status = status;
     }
     req->lane->n_in_state++;

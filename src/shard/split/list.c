@@ -2,6 +2,8 @@
 #include "base/mem.h"
 #include "split/internal.h"
 
+#include <stdio.h>
+
 static void put_number(struct hf_reply *out, const char *name, uint64_t n)
 {
     hf_reply_bulk_str(out, name);
@@ -97,6 +99,17 @@ static const char *state_of(const struct view *view, const struct hf_map *map, u
     return map->shards[id].is_cleaning ? "cleaning" : "serving";
 }
 
+/* The members of a shard that is busy with one entry answer no survey, but `holdfast status` can still ask them. */
+static void guess_addresses(const struct hf_view *known, struct survey *out)
+{
+    for (uint32_t i = 0; known->reporter != 0 && i < known->n_members; i++) {
+        struct survey_member *m = &out->members[out->n_members++];
+
+        *m = (struct survey_member){.node.id = known->members[i].id, .free_bytes = -1};
+        snprintf(m->client_address, sizeof m->client_address, "%s", known->members[i].client_address);
+    }
+}
+
 static void put_shard(struct hf_splitter *s, const struct view *view, const struct hf_map *map, uint32_t id,
                       struct hf_reply *out)
 {
@@ -108,6 +121,8 @@ static void put_shard(struct hf_splitter *s, const struct view *view, const stru
 
     if (v == NULL && id == hf_mesh_shard(s->parts.mesh))
         survey_guess(s, &guess);
+    else if (v == NULL)
+        guess_addresses(hf_mesh_view(s->parts.mesh, id), &guess);
     if (v != NULL || view->map == NULL)
         survey_to_entry(v ? v : &guess, &map->shards[id], &view->cleanup, id, &entry);
     for (uint32_t i = 0; v && i < v->n_members; i++)
