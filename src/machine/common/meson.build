@@ -5,6 +5,7 @@ common_files = files(
   'history.c',
   'image.c',
   'invariants.c',
+  'peek.c',
   'point.c',
   'queue.c',
 )

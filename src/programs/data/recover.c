@@ -2,9 +2,11 @@
  * that concerns the state: a log cannot skip indexes, so the journal is applied here and not by the node. */
 #include "data/offline.h"
 
+#include "base/crashpoint.h"
 #include "base/mem.h"
 #include "command/stored_map.h"
 #include "common/common.h"
+#include "data/discard.h"
 #include "data/fence.h"
 #include "datadir/identity.h"
 #include "local/local.h"
@@ -24,7 +26,9 @@ struct recovery {
     struct hf_fence_options options;
     struct hf_fs *fs;
     struct applier applier;
-    uint64_t last_index;
+    struct hf_discard discard;
+    uint64_t last_index; /* that is kept */
+    uint32_t level;      /* of the state */
     struct hf_fence fence;
     uint32_t shard;
     uint64_t stated_shards; /* --shards; 0 = not given */
@@ -101,8 +105,10 @@ static int apply_journal(struct recovery *r, const char *database, uint64_t *ind
         snprintf(r->why, sizeof r->why, "cannot read %s/journal: %s", r->dir, hf_strerror(rc));
     if (rc == 0)
         rc = applier_commit(&r->applier);
-    if (rc == 0)
+    if (rc == 0) {
         *index = hf_store_meta(r->applier.store)->applied_index;
+        r->level = hf_store_level(r->applier.store);
+    }
     if (rc == 0 && *index < r->last_index) {
         snprintf(r->why, sizeof r->why, "%s: damaged: it ends at index %" PRIu64 ", but it had index %" PRIu64,
                  database, *index, r->last_index);
@@ -123,14 +129,30 @@ static int advance(void *data, const char *database, uint64_t last_index, struct
     uint64_t index = 0;
     int rc;
 
-    r->last_index = last_index;
+    r->last_index = r->discard.index != 0 ? r->discard.index - 1 : last_index;
     rc = apply_journal(r, database, &index);
+    hf_crash_point("offline-recover-applied");
+    if (index < last_index) /* other members may have applied the discarded entries, and issued their tokens */
+        index = last_index;
     if (rc == 0)
         rc = hf_fence_state(database, &r->options, index, configuration, &r->fence, r->why, sizeof r->why);
     if (rc != 0)
         snprintf(why, why_size, "%s; remove the cause and run the same command again", r->why);
     r->fence.has_gap = r->fence.has_gap && r->known_shards == 0; /* there are no topics to report */
     *out = r->fence.start;
+    out->level = r->discard.index != 0 ? r->level : 0;
+    return rc;
+}
+
+static int prepare(void *data, const struct hf_offline_summary *summary, bool dry_run, char *why, size_t why_size)
+{
+    struct recovery *r = data;
+    int rc = hf_discard_check(&r->discard, r->fs, r->dir, summary);
+
+    if (rc == 0 && !dry_run)
+        rc = hf_discard_begin(&r->discard);
+    if (rc != 0)
+        snprintf(why, why_size, "%s", r->discard.node.why);
     return rc;
 }
 
@@ -147,7 +169,10 @@ static void print_recover_help(void)
            "with holdfast inspect. The node must be stopped.\n\n"
            "With several shards, it recovers the shard of this node. Run it for each shard that has lost its\n"
            "majority, start the nodes, and run holdfast rebalance.\n\n"
+           "With --before, it is for a cluster whose members all end or hang at one entry. It discards that entry\n"
+           "and all later ones, lists their writes, and saves them in DIR/discarded-INDEX for holdfast log.\n\n"
            "      --dir DIR               its data directory; make a copy first\n"
+           "      --before INDEX          keep only the entries before this one\n"
            "      --topics-dir DIR        the node's setting topics-dir (default: as at its last start)\n"
            "      --peer-address H:P      the new peer address of the node\n" HF_FENCE_HELP
            "      --shards N              for shard 0: the number of shards, if the node may have missed a split\n"
@@ -169,6 +194,12 @@ static void print_result(const struct recovery *r, uint64_t node_id)
                   "recovered: node %" PRIu64 " is the only voter now. Start it as before; wipe the others with\n"
                   "holdfast repair before they join it.\n\n",
                   node_id);
+    if (r->discard.index != 0) {
+        char *path = hf_discard_path(&r->discard);
+
+        hf_buf_printf(&out, "The discarded entries are saved. To print them: holdfast log %s\n\n", path);
+        hf_free(path);
+    }
     if (r->shard != 0)
         hf_buf_printf(&out, "Shard %" PRIu32 " serves when it has reached shard 0.", r->shard);
     else if (r->known_shards != 0)
@@ -207,9 +238,36 @@ static int check_shard(struct recovery *r, const struct hf_offline_summary *s, c
     return HF_E_INVALID;
 }
 
+static int print_loss(struct recovery *r, const struct hf_offline_summary *s, char *why, size_t why_size)
+{
+    struct hf_discard *d = &r->discard;
+    uint64_t fatal_index = hf_stopped_fatal_index(&d->node);
+
+    fprintf(stderr, "%s contains:\n", r->dir);
+    hf_tool_print_summary(s, stderr);
+    if (fatal_index != 0 && (d->index == 0 || d->index > fatal_index))
+        fprintf(stderr,
+                "\nWARNING: the last start of this node has ended at entry %" PRIu64
+                ", which this recovery applies too.\n"
+                "--before %" PRIu64 " discards it.\n",
+                fatal_index, fatal_index);
+    if (d->index != 0 && !d->is_saved) {
+        fprintf(stderr, "\nEntries %" PRIu64 " to %" PRIu64 " will be discarded, with these writes:\n", d->index,
+                s->last_index);
+        if (hf_stopped_list(&d->node, d->index) != 0) {
+            snprintf(why, why_size, "%s", d->node.why);
+            return HF_E_IO;
+        }
+    }
+    fprintf(stderr, "\nWARNING: writes that this node lacks will be lost.\n");
+    hf_tool_print_wrapped(stderr, why);
+    fprintf(stderr, "\n");
+    return 0;
+}
+
 static int recover(struct recovery *r, const char *topics_dir)
 {
-    const struct hf_offline_advance state = {r, advance};
+    const struct hf_offline_advance state = {r, advance, prepare, r->discard.index};
     const char *dir = r->dir;
     struct hf_offline_summary s = {0};
     struct hf_tool_world world;
@@ -220,17 +278,14 @@ static int recover(struct recovery *r, const char *topics_dir)
     if (!hf_tool_world_open(&world))
         return HF_TOOL_FAILED;
     r->fs = world.env->fs;
-    rc = hf_offline_recover(world.env, &world.loop, dir, r->address, world.seed, true, NULL, &s, why, sizeof why);
+    rc = hf_offline_recover(world.env, &world.loop, dir, r->address, world.seed, true, &state, &s, why, sizeof why);
     if (rc == 0)
         rc = check_shard(r, &s, why, sizeof why);
     if (rc == 0)
         rc = find_topics_dir(r, topics_dir, why, sizeof why);
+    if (rc == 0)
+        rc = print_loss(r, &s, why, sizeof why);
     if (rc == 0) {
-        fprintf(stderr, "%s contains:\n", dir);
-        hf_tool_print_summary(&s, stderr);
-        fprintf(stderr, "\nWARNING: writes that this node lacks will be lost.\n");
-        hf_tool_print_wrapped(stderr, why);
-        fprintf(stderr, "\n");
         snprintf(word, sizeof word, "%.*s", CLUSTER_DIGITS, s.cluster_id);
         snprintf(question, sizeof question,
                  "Type the first %d digits of the cluster's id (%s) to confirm:", CLUSTER_DIGITS, word);
@@ -242,6 +297,8 @@ static int recover(struct recovery *r, const char *topics_dir)
             rc = hf_offline_recover(world.env, &world.loop, dir, r->address, world.seed, false, &state, &s, why,
                                     sizeof why);
     }
+    if (rc == 0 && !r->dry_run && !is_refused && hf_discard_end(&r->discard) != 0)
+        hf_tool_error("%s", r->discard.node.why);
     hf_tool_world_close(&world);
     if (!r->dry_run)
         hf_tool_keep_owner(dir);
@@ -264,6 +321,7 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
     const char *topics_dir = NULL;
     const struct hf_option options[] = {
         {"--dir", .text = &r.dir},
+        {"--before", .number = &r.discard.index, .low = 2, .high = INT64_MAX},
         {"--topics-dir", .text = &topics_dir},
         {"--peer-address", .text = &r.address},
         {"--shards", .number = &r.stated_shards, .low = 1, .high = HF_SHARDS_MAX},

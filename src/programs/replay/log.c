@@ -1,11 +1,13 @@
-/* log.c: `holdfast log`: prints the history in an archive as commands, or as the changes that they made. */
+/* log.c: `holdfast log`: prints the history in an archive or a journal as commands, or as their changes. */
 #include "replay/log.h"
 
 #include "base/mem.h"
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
+#include "replay/stopped.h"
 #include "tool/times.h"
+#include "uv/uv_env.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -45,7 +47,7 @@ struct bound {
 
 struct log {
     struct hf_moment_options options;
-    const char *since, *until, *from, *to;
+    const char *since, *until, *from, *to, *dir;
     struct hf_replay_options replay;
     bool shows_effects;
     struct log_printer printer;
@@ -63,12 +65,16 @@ struct log {
 
 static void print_help(void)
 {
-    printf("usage: holdfast log [ARCHIVE] [options]\n\n"
+    printf("usage: holdfast log [ARCHIVE] [options]\n"
+           "       holdfast log --dir DIR [options]\n"
+           "       holdfast log DIR/discarded-INDEX [options]\n\n"
            "Prints the writes in an archive, oldest first, one command on each line:\n\n"
            "  POSITION TIME USER DATABASE COMMAND\n\n"
            "ARCHIVE is a directory or an s3:// URL; the default is the cluster's archive. `holdfast import` and\n"
            "`holdfast restore` accept a position after --before. With several shards, it merges their writes by\n"
            "time, and each position begins with its shard. Passwords are never printed.\n\n"
+           "The other forms read the journal of a stopped node, whose last entries may be uncommitted, and the\n"
+           "entries that `holdfast recover --before` has saved.\n\n"
            "      --key PATTERN           commands that name a matching key, and FLUSHALL, FLUSHDB and SWAPDB\n"
            "      --topic PATTERN         commands that name a matching topic\n"
            "      --sql-database PATTERN  writes to a matching SQL database, including its creation and deletion\n"
@@ -79,6 +85,7 @@ static void print_help(void)
            "      --until TIME            up to this time\n"
            "      --from POSITION         from this position or index on\n"
            "      --to POSITION           up to and including this position or index\n"
+           "      --dir DIR               read the journal in this data directory\n"
            "      --effects               replay the log, and print the changes of keys instead, including those by\n"
            "                              expiry, leases and scripts\n"
            "      --tmp DIR               where --effects builds the state (default: $TMPDIR, or /var/tmp)\n"
@@ -147,9 +154,11 @@ static bool check_names(const struct hf_buf *names)
 
 static bool check_user(const struct log *log, bool is_given)
 {
-    if (is_given && log->options.archive)
+    bool is_offline = log->options.archive || log->dir;
+
+    if (is_given && is_offline)
         hf_tool_error("--user logs in to a cluster; --by selects the commands of a user");
-    return !(is_given && log->options.archive);
+    return !(is_given && is_offline);
 }
 
 /* *shard remains HF_SHARD_NONE unless the position names one. */
@@ -632,17 +641,10 @@ static void report_coverage(struct log *log)
         report(log, "--effects also finds changes by expiry, by leases and by scripts that do not declare the key");
 }
 
-static int run(struct log *log)
+static int end_output(struct log *log)
 {
-    struct log_printer *p = &log->printer;
-    int code = choose_lanes(log);
+    const struct log_printer *p = &log->printer;
 
-    for (size_t i = 0; code == HF_TOOL_OK && i < log->n_lanes; i++)
-        code = choose_entries(log, &log->lanes[i]);
-    if (code != HF_TOOL_OK)
-        return code;
-    print_lanes(log);
-    code = log->has_failed ? HF_TOOL_FAILED : HF_TOOL_OK;
     flush(log);
     if (p->write_error == EPIPE)
         return HF_TOOL_OK;
@@ -656,8 +658,74 @@ static int run(struct log *log)
                p->n_unreadable);
         return HF_TOOL_FAILED;
     }
-    if (code == HF_TOOL_OK && !log->options.is_quiet)
+    return log->has_failed ? HF_TOOL_FAILED : HF_TOOL_OK;
+}
+
+static bool wants_notes(const struct log *log, int code)
+{
+    return code == HF_TOOL_OK && !log->options.is_quiet && log->printer.write_error == 0;
+}
+
+static int print_archive(struct hf_tool *tool, struct log *log)
+{
+    int code = hf_source_open(tool, &log->options, &log->source);
+
+    if (code == HF_TOOL_OK)
+        code = choose_lanes(log);
+    for (size_t i = 0; code == HF_TOOL_OK && i < log->n_lanes; i++)
+        code = choose_entries(log, &log->lanes[i]);
+    if (code == HF_TOOL_OK) {
+        print_lanes(log);
+        code = end_output(log);
+    }
+    if (wants_notes(log, code))
         report_coverage(log);
+    close_lanes(log);
+    hf_source_close(&log->source);
+    return code;
+}
+
+/* ---- a stopped node ------------------------------------------------------------------------------ */
+
+static int print_entries(struct log *log, struct hf_stopped *s)
+{
+    uint64_t fatal_index = hf_stopped_fatal_index(s);
+    int code;
+
+    if ((log->first.shard != HF_SHARD_NONE && log->first.shard != s->shard) ||
+        (log->last.shard != HF_SHARD_NONE && log->last.shard != s->shard))
+        return hf_tool_fail(HF_TOOL_USAGE, "%s has only the entries of shard %" PRIu32, s->path, s->shard);
+    log->printer.filter = log->filter;
+    log->has_failed = hf_stopped_print(s, &log->printer) != 0;
+    if (log->has_failed)
+        report(log, "%s", s->why);
+    code = end_output(log);
+    if (!wants_notes(log, code))
+        return code;
+    report(log, "%sthe %s has the entries %" PRIu64 " to %" PRIu64,
+           log->printer.n_lines == 0 ? "nothing matches; " : "", s->is_file ? "file" : "journal", s->first_index,
+           s->last_index);
+    if (fatal_index != 0)
+        report(log, "the last start of the node has ended at entry %" PRIu64, fatal_index);
+    return code;
+}
+
+static int print_stopped(struct log *log)
+{
+    struct hf_stopped s;
+    struct hf_env *env;
+    int rc, code;
+
+    if (log->dir && log->options.archive)
+        return hf_tool_fail(HF_TOOL_USAGE, "specify either an archive or --dir");
+    if (log->shows_effects || log->options.history || log->options.shard)
+        return hf_tool_fail(HF_TOOL_USAGE, "--effects, --history and --shard need an archive");
+    rc = hf_uv_env_open(&env);
+    if (rc != 0)
+        return hf_tool_fail(HF_TOOL_FAILED, "cannot start: %s", hf_strerror(rc));
+    rc = hf_stopped_open(&s, env, log->dir ? log->dir : log->options.archive);
+    code = rc == 0 ? print_entries(log, &s) : hf_tool_fail(HF_TOOL_FAILED, "%s", s.why);
+    hf_uv_env_close(env);
     return code;
 }
 
@@ -676,6 +744,7 @@ int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
         {"--until", .needs = "a time", .text = &log.until},
         {"--from", .needs = "an index or a position", .text = &log.from},
         {"--to", .needs = "an index or a position", .text = &log.to},
+        {"--dir", .needs = "a data directory", .text = &log.dir},
         {"--effects", .flag = &log.shows_effects},
         {"--tmp", .needs = "a directory", .text = &log.replay.tmp},
         HF_REPLAY_MEMORY_OPTION(&log.replay),
@@ -692,14 +761,13 @@ int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
     hf_commands_init();
     if (hf_options_parse(tool, options, argc, argv, print_help, &log.options.archive, 1, &code) &&
         check_user(&log, tool->user != login) && check_names(&f->commands) && read_bounds(&log) &&
-        (log.options.archive || hf_tool_default_server(tool))) {
+        (log.options.archive || log.dir || hf_tool_default_server(tool))) {
         log.printer.is_json = tool->style == HF_TOOL_JSON;
         hf_tool_catch_signals();
-        code = hf_source_open(tool, &log.options, &log.source);
-        if (code == HF_TOOL_OK)
-            code = run(&log);
-        close_lanes(&log);
-        hf_source_close(&log.source);
+        if (log.dir || (log.options.archive && hf_stopped_is_at(log.options.archive)))
+            code = print_stopped(&log);
+        else
+            code = print_archive(tool, &log);
     }
     log.printer.filter = log.filter;
     log_printer_free(&log.printer);

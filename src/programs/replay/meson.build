@@ -17,6 +17,7 @@ sources = files(
   'render_ops.c',
   'replay.c',
   'source.c',
+  'stopped.c',
   'verify.c',
 )
 replay_lib = static_library('hf_replay', sources, dependencies: tool_deps)

@@ -309,7 +309,8 @@ static bool is_state(const char *name)
 {
     return strncmp(name, "CURRENT", 7) == 0 || strncmp(name, "state-", 6) == 0 || strncmp(name, "copy-", 5) == 0 ||
            strncmp(name, "incoming.db", 11) == 0 || strcmp(name, "restored") == 0 || strcmp(name, "offline") == 0 ||
-           strncmp(name, "damaged", 7) == 0 || strncmp(name, "scrubbed", 8) == 0 || strncmp(name, "backed-up", 9) == 0 || strcmp(name, HF_ATTEMPT_FILE_NAME) == 0;
+           strncmp(name, "damaged", 7) == 0 || strncmp(name, "scrubbed", 8) == 0 ||
+           strncmp(name, "backed-up", 9) == 0 || strcmp(name, HF_ATTEMPT_FILE_NAME) == 0;
 }
 
 static bool is_scratch(const char *name)
@@ -420,7 +421,8 @@ static uint64_t greatest_id(const struct hf_offline_found *f)
 }
 
 /* Describes the consequences of the recovery for the operator. */
-static void describe(const struct hf_offline_found *f, const struct hf_member *self, char *why, size_t why_size)
+static void describe(const struct hf_offline_found *f, const struct hf_member *self, uint64_t discarded_index,
+                     char *why, size_t why_size)
 {
     struct hf_member members[HF_MEMBERS_MAX];
     const char *roles[HF_MEMBERS_MAX];
@@ -428,12 +430,17 @@ static void describe(const struct hf_offline_found *f, const struct hf_member *s
     char name[HF_MEMBER_NAME_BYTES + 1];
     struct hf_buf text = {0};
 
-    hf_buf_printf(
-        &text,
-        "node %s at %s becomes the only voter of a new incarnation of its cluster. Its log ends at index %" PRIu64
-        " (term %" PRIu64 "); all of it counts as committed, including writes at its end that were never acknowledged. "
-        "Writes that only other members had are lost, even if they were acknowledged.",
-        hf_member_name(self, name), self->address, f->journal.next_index - 1, f->last_term);
+    hf_buf_printf(&text, "node %s at %s becomes the only voter of a new incarnation of its cluster. ",
+                  hf_member_name(self, name), self->address);
+    if (discarded_index != 0)
+        hf_buf_printf(&text, "It keeps the entries before %" PRIu64 ", and discards that entry and all later ones.",
+                      discarded_index);
+    else
+        hf_buf_printf(&text,
+                      "Its log ends at index %" PRIu64 " (term %" PRIu64 "); all of it counts as committed, including "
+                      "writes at its end that were never acknowledged.",
+                      f->journal.next_index - 1, f->last_term);
+    hf_buf_printf(&text, " Writes that only other members had are lost, even if they were acknowledged.");
     for (uint32_t i = 0; i < n; i++) {
         if (members[i].id == self->id || strcmp(roles[i], "spare") == 0)
             continue;
@@ -544,8 +551,12 @@ static int recover(struct hf_env *env, const struct hf_offline_loop *loop, struc
         if (rc != 0)
             snprintf(why, why_size, "cannot delete %s/restored: %s", f->dir, hf_strerror(rc));
     }
-    if (rc == 0)
+    if (rc == 0 && advance != NULL && advance->discarded_index != 0)
+        rc = hf_offline_put_note(env->fs, f->dir, "recover", advance->discarded_index - 1, start.term, why, why_size);
+    else if (rc == 0)
         rc = hf_offline_put_note(env->fs, f->dir, "recover", f->journal.next_index - 1, f->last_term, why, why_size);
+    if (start.level != 0 && start.level < id.level) /* the entry that raised it is gone */
+        id.level = start.level >= 2 ? start.level : 0;
     if (rc == 0)
         rc = save_identity(env->fs, f->dir, &id, HF_UNFINISHED_NONE, why, why_size);
     return rc;
@@ -571,10 +582,12 @@ int hf_offline_recover(struct hf_env *env, const struct hf_offline_loop *loop, c
         rc = hf_offline_judge(env->fs, &f, why, why_size);
     if (rc == 0)
         rc = survivor(&f, address, &self, why, why_size);
+    if (rc == 0 && advance != NULL && advance->prepare != NULL)
+        rc = advance->prepare(advance->data, before, dry_run, why, why_size);
     if (rc == 0 && !dry_run)
         rc = recover(env, loop, &f, &self, seed, advance, why, why_size);
     if (rc == 0)
-        describe(&f, &self, why, why_size);
+        describe(&f, &self, advance ? advance->discarded_index : 0, why, why_size);
     hf_offline_found_free(&f);
     hf_offline_unlock(env->fs, lock);
     return rc;

@@ -25,6 +25,7 @@ struct hf_offline_summary {
     char name[65];
     char cluster_id[33], incarnation[33]; /* hex */
     bool is_formed, is_joining, is_removed, is_idle;
+    bool is_unfinished; /* an offline command must be repeated */
     uint32_t shard;
     uint64_t term, vote;                         /* of the journal */
     uint64_t first_index, last_index, last_term; /* of the journal; last_index < first_index: empty */
@@ -83,6 +84,7 @@ struct hf_offline_start {
     uint64_t index, term;       /* of the state */
     uint64_t old_index;         /* of the state before it skipped ahead */
     struct hf_log_entry *entry; /* the first command entry, which gets its index and term here; borrowed, or NULL */
+    uint32_t level;             /* of a state whose later entries are discarded; otherwise 0 */
     /* only for hf_offline_create */
     uint32_t shard;             /* that has the state */
     const uint8_t *incarnation; /* 16 bytes; NULL = random */
@@ -95,6 +97,9 @@ struct hf_offline_advance {
     void *data;
     int (*run)(void *data, const char *database, uint64_t last_index, struct hf_slice configuration,
                struct hf_offline_start *out, char *why, size_t why_size);
+    /* Called with the directory locked, before anything changes. An error ends the recovery. May be NULL. */
+    int (*prepare)(void *data, const struct hf_offline_summary *summary, bool dry_run, char *why, size_t why_size);
+    uint64_t discarded_index; /* `run` omits the entries from this one on; 0 = none */
 };
 
 /* Makes the survivor in `dir` the only voter of a new incarnation of its cluster (R20). Everything in its journal

@@ -210,6 +210,7 @@ void hf_offline_summarise(const struct hf_offline_found *f, struct hf_offline_su
         out->is_formed = f->identity.is_formed;
         out->is_joining = f->identity.is_joining;
         out->is_removed = f->identity.is_removed;
+        out->is_unfinished = f->identity.unfinished != HF_UNFINISHED_NONE;
         out->is_idle = f->identity.is_idle;
         out->shard = out->is_idle ? 0 : f->identity.shard;
         memcpy(self.name, f->identity.name, sizeof(self.name));

@@ -8,6 +8,7 @@
 #include "disk/rewrite_copy.h"
 #include "disk/wal.h"
 #include "inspect/hold.h"
+#include "map/map.h"
 #include "store/settings.h"
 #include "store/verify.h"
 
@@ -328,12 +329,17 @@ static int read_content(const struct refusal *r, struct hf_store_content *out)
 {
     struct settings settings = {0};
     int err = settings_load(r, &settings);
+    struct hf_slice map = settings_find(&settings, hf_slice_str(HF_SETTING_MAP));
 
     *out = (struct hf_store_content){.sql_pages = settings.page_head.runs[RUN_FILE].n +
                                                   settings.page_head.catalog.database_pages,
                                      .named_databases = settings.page_head.catalog.n_databases,
                                      .scripts = settings.scripts.room.n,
                                      .users = settings.scripts.users_room.n};
+    if (!hf_parse_int64(settings_find(&settings, hf_slice_str(HF_SETTING_OFFSET)), &out->wall_offset_ms))
+        out->wall_offset_ms = 0;
+    if (map.len != 0 && map.len < sizeof out->map)
+        memcpy(out->map, map.ptr, map.len);
     settings_free(&settings);
     return err;
 }

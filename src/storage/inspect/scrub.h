@@ -52,6 +52,9 @@ struct hf_store_content {
     uint64_t sql_pages, named_databases; /* the pages are those of all SQL databases */
     uint32_t scripts, users;             /* the scripts include function libraries */
     bool is_blank;                       /* with HF_E_CORRUPT: the file is an SQLite database without tables */
+    /* The settings that a reader of the journal needs. */
+    int64_t wall_offset_ms;
+    char map[HF_SETTING_VALUE_MAX + 1]; /* "" = none */
 };
 /* Runs all three checks on the database of a stopped node, with its WAL if it has one. Nothing is written. *info must
  * be freed even after an error. */
