@@ -222,8 +222,6 @@ struct hf_dispatcher {
         bool is_ticking;
         uint32_t n_changes; /* HF_CMD_RIGHTS commands in flight */
         bool have_changed;
-        bool has_archive; /* as of settings_index */
-        uint64_t settings_index;
     } rights;
 
     /* owner.c */
@@ -513,7 +511,7 @@ bool hf_dispatch_is_barred(struct hf_dispatcher *d);
 /* An HF_CMD_RIGHTS command has been proposed; it has ended. */
 void hf_dispatch_begin_change(struct hf_dispatcher *d);
 void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate);
-/* Returns the sender of a write, for hf_senders_add. Without an archive it is unknown. */
+/* Returns the sender of a write, for hf_senders_add. Below HF_LEVEL_ARCHIVE it is unknown. */
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req);
 /* Sets the user of a request for another node. */
 void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request *out);

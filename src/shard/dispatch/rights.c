@@ -131,29 +131,9 @@ void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate)
 
 /* ---- the sender of a write ------------------------------------------------------------------------- */
 
-static bool has_archive(const struct hf_state *state)
-{
-    struct hf_reader in = hf_reader(hf_state_settings(state));
-
-    while (!in.failed && hf_reader_left(&in) != 0) {
-        struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
-
-        if (hf_slice_is(name, "config.archive"))
-            return value.len != 0 && hf_state_level(state) >= HF_LEVEL_ARCHIVE;
-    }
-    return false;
-}
-
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req)
 {
-    struct hf_dispatcher *d = req->lane->d;
-    uint64_t index = hf_state_applied_index(d->state);
-
-    if (d->rights.settings_index != index) {
-        d->rights.settings_index = index;
-        d->rights.has_archive = has_archive(d->state);
-    }
-    if (!d->rights.has_archive)
+    if (hf_state_level(req->lane->d->state) < HF_LEVEL_ARCHIVE)
         return hf_slice(NULL, 0);
     return req->user && !hf_rights_is_default(req->user) ? hf_rights_name(req->user) : hf_slice_str("");
 }
