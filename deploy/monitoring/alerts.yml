@@ -99,6 +99,18 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} is minutes behind the others
           description: Its disk or processor may be too slow, or it is receiving a copy of the state.
+      - alert: HoldfastEntrySlow
+        expr: max_over_time(holdfast_stalled_seconds[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has spent {{ $value }} seconds or more on one entry
+          description: All other commands of its shard wait meanwhile. Its log names the commands and the user.
+      - alert: HoldfastEntryStuck
+        expr: holdfast_stalled_seconds >= 60 or holdfast_stalled_starts > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} hangs or ends at one entry
+          description: Its log and `holdfast status` name the entry, its commands and the user.
       - alert: HoldfastLeaderChanges
         expr: |
           sum by (cluster, shard) (

@@ -45,6 +45,34 @@ tests:
       - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 106m, exp_samples: [{labels: '{}', value: 0}]}
       - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 199m, exp_samples: [{labels: '{}', value: 0}]}
 
+  - name: an entry is slow on node a, hangs on b, and has ended c
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_stalled_seconds{instance="a"}', values: 0 0 8 0x20}
+      - {series: 'holdfast_stalled_seconds{instance="b"}', values: 0x10 30+60x10}
+      - {series: 'holdfast_stalled_starts{instance="c"}', values: 0x10 1x10}
+    alert_rule_test:
+      - alertname: HoldfastEntrySlow
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: Node a has spent 8 seconds or more on one entry
+              description: All other commands of its shard wait meanwhile. Its log names the commands and the user.
+      - {alertname: HoldfastEntrySlow, eval_time: 9m, exp_alerts: []}
+      - {alertname: HoldfastEntryStuck, eval_time: 2m, exp_alerts: []}
+      - alertname: HoldfastEntryStuck
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: b}
+            exp_annotations:
+              summary: Node b hangs or ends at one entry
+              description: Its log and `holdfast status` name the entry, its commands and the user.
+          - exp_labels: {severity: critical, instance: c}
+            exp_annotations:
+              summary: Node c hangs or ends at one entry
+              description: Its log and `holdfast status` name the entry, its commands and the user.
+
   - name: one of three nodes is down, and then all
     interval: 1m
     input_series:
