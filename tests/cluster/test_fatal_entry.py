@@ -208,7 +208,7 @@ def test_a_recovery_does_not_go_back_across_a_split():
             child.start()
             c.settle_shards(parent + 2)
             child.kill()
-            assert "belongs to a split" in refusal("recover", "--dir", child.dir, "--before", index, "--yes")
+            assert "go back across" in refusal("recover", "--dir", child.dir, "--before", index, "--yes")
 
 
 def test_an_interrupted_recovery_discards_acknowledged_writes_and_fences_their_clients():

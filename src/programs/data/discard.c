@@ -134,8 +134,8 @@ int hf_discard_check(struct hf_discard *d, struct hf_fs *fs, const char *dir, co
         return rc;
     return REFUSE(d,
                   "the database already contains the entries up to %" PRIu64 ", so this node cannot go back before "
-                  "entry %" PRIu64 ": use another member, or holdfast restore --before with an archive",
-                  node->stored_index, d->index);
+                  "entry %" PRIu64 ": use another member, or holdfast restore --before with an archive%s",
+                  node->stored_index, d->index, *node->content.map ? ". No member can go back across a split" : "");
 }
 
 char *hf_discard_path(const struct hf_discard *d)

@@ -27,6 +27,8 @@
 #define INFO_TIMEOUT_S 30
 /* A node that has not replied for this long is asked whether an entry stalls it. */
 #define STALL_PROBE_MS 500
+/* A node that has stalled during its start does not answer HF.SHARD LIST. */
+#define STALL_LIST_TIMEOUT_S 6
 
 /* A state on its way, as one of its ends tells. */
 struct copy {
@@ -261,7 +263,7 @@ static redisReply *ask_state(const struct hf_tool *tool, const struct node *node
             *brief = info;
             redisFree(*link);
             *link = second;
-            redisSetTimeout(second, (struct timeval){.tv_sec = INFO_TIMEOUT_S});
+            redisSetTimeout(second, (struct timeval){.tv_sec = STALL_LIST_TIMEOUT_S});
             return NULL;
         }
         freeReplyObject(info);
@@ -299,7 +301,8 @@ static redisReply *ask(const struct hf_tool *tool, struct survey *s, struct node
         info = NULL;
     } else {
         node->space = brief ? NULL : ask_state(tool, node, &link, "HF.SPACE 5", &info);
-        ask_for_shards(s, node, link, info);
+        if (!brief || hf_info_number(info, "shards") > 1)
+            ask_for_shards(s, node, link, info);
     }
     redisFree(link);
     return info;
