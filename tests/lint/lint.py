@@ -141,7 +141,7 @@ INDEPENDENT = [{"raft", "storage"}]
 PUBLIC = {
     "value": "read reply",
     "placement": "fork step",
-    "entry": "senders",
+    "entry": "attempt senders",
     "map": "invariants ownership recovery slots",
     "uv": "io uv_env",
     "tls": "pem",
@@ -172,7 +172,8 @@ PUBLIC = {
     "group": "beat ops",
     "transaction": "ops shards",
     "sql": "ops",
-    "apply": "halt limit point replay rewrite",
+    "common": "peek",
+    "apply": "current halt limit outline point replay rewrite",
 
     "archiver": "metrics",
     "broker": "stale",
@@ -191,7 +192,7 @@ PUBLIC = {
     "config": "keep lines processes",
     "tool": "archive_status cli client info input local options secure shards sql_database stop times tools",
     "follow": "apply compare cut source",
-    "replay": "applier cut moment",
+    "replay": "applier cut moment stopped",
     "shell": "csv_import load print session split",
     "data": "backup_file backup_set export_sqlite fence offline segments sharded state_file",
     "import": "copy",
