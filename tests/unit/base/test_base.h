@@ -11,6 +11,7 @@ TCase *cadence_case(void);
 TCase *crashpoint_case(void);
 TCase *fs_case(void);
 TCase *heap_case(void);
+TCase *shares_case(void);
 TCase *json_case(void);
 TCase *list_case(void);
 TCase *log_case(void);

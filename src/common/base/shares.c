@@ -1,0 +1,172 @@
+/* shares.c: see shares.h. */
+#include "base/shares.h"
+
+#include "base/mem.h"
+
+struct holder {
+    struct hf_table_link link;
+    uint64_t amount;
+};
+
+struct hf_fair_user {
+    struct hf_table_link link;
+    struct hf_list_node in_turns;
+    struct hf_list items; /* never empty */
+};
+
+/* A bijection, so equal hashes mean equal users. */
+static uint64_t hash_of(uint64_t user)
+{
+    uint64_t product = user * UINT64_C(0x9e3779b97f4a7c15);
+
+    return product ^ product >> 32;
+}
+
+/* ---- the tally ---------------------------------------------------------------------------------------- */
+
+void hf_tally_add(struct hf_tally *t, uint64_t user, int64_t amount)
+{
+    struct holder *h;
+
+    if (amount == 0)
+        return;
+    h = hf_table_find(&t->users, hash_of(user));
+    if (h == NULL) {
+        h = hf_calloc(1, sizeof *h);
+        hf_table_add(&t->users, &h->link, hash_of(user));
+    }
+    HF_ASSERT((int64_t)h->amount + amount >= 0);
+    h->amount += (uint64_t)amount;
+    t->total += (uint64_t)amount;
+    if (h->amount != 0)
+        return;
+    hf_table_remove(&t->users, &h->link);
+    hf_free(h);
+    if (t->users.n == 0)
+        hf_table_free(&t->users);
+}
+
+static uint64_t amount_at(const struct hf_tally *t, uint64_t hash)
+{
+    const struct holder *h = hf_table_find(&t->users, hash);
+
+    return h != NULL ? h->amount : 0;
+}
+
+uint64_t hf_tally_of(const struct hf_tally *t, uint64_t user)
+{
+    return amount_at(t, hash_of(user));
+}
+
+uint64_t hf_tally_largest(const struct hf_tally *t, uint64_t except)
+{
+    uint64_t largest = 0;
+
+    for (const struct holder *h = hf_table_first(&t->users); h != NULL; h = hf_table_next(&t->users, &h->link))
+        if (h->amount > largest && h->link.hash != hash_of(except))
+            largest = h->amount;
+    return largest;
+}
+
+void hf_tally_clear(struct hf_tally *t)
+{
+    for (struct holder *h = hf_table_first(&t->users), *next; h != NULL; h = next) {
+        next = hf_table_next(&t->users, &h->link);
+        hf_free(h);
+    }
+    hf_table_free(&t->users);
+    t->total = 0;
+}
+
+/* ---- the queue ---------------------------------------------------------------------------------------- */
+
+static void insert(struct hf_fair_queue *q, uint64_t user, struct hf_fair_node *node, bool is_last)
+{
+    struct hf_fair_user *u = hf_table_find(&q->users, hash_of(user));
+
+    if (u == NULL) {
+        u = hf_malloc(sizeof *u);
+        u->items = (struct hf_list){0};
+        hf_table_add(&q->users, &u->link, hash_of(user));
+        hf_list_insert_after(&q->turns, is_last ? q->turns.last : NULL, &u->in_turns);
+    }
+    node->user = u;
+    hf_list_insert_after(&u->items, is_last ? u->items.last : NULL, &node->in_user);
+}
+
+void hf_fair_append(struct hf_fair_queue *q, uint64_t user, struct hf_fair_node *node)
+{
+    insert(q, user, node, true);
+}
+
+void hf_fair_prepend(struct hf_fair_queue *q, uint64_t user, struct hf_fair_node *node)
+{
+    insert(q, user, node, false);
+}
+
+void hf_fair_remove(struct hf_fair_queue *q, struct hf_fair_node *node)
+{
+    struct hf_fair_user *u = node->user;
+
+    node->user = NULL;
+    hf_list_remove(&u->items, &node->in_user);
+    if (!hf_list_is_empty(&u->items))
+        return;
+    hf_list_remove(&q->turns, &u->in_turns);
+    hf_table_remove(&q->users, &u->link);
+    hf_free(u);
+}
+
+static struct hf_fair_node *first_of(const struct hf_fair_user *u)
+{
+    return u != NULL ? HF_LIST_FIRST(struct hf_fair_node, &u->items, in_user) : NULL;
+}
+
+struct hf_fair_node *hf_fair_first(const struct hf_fair_queue *q)
+{
+    return first_of(HF_LIST_FIRST(struct hf_fair_user, &q->turns, in_turns));
+}
+
+struct hf_fair_node *hf_fair_next(const struct hf_fair_node *node)
+{
+    struct hf_fair_node *next = HF_LIST_NEXT(struct hf_fair_node, node, in_user);
+
+    return next != NULL ? next : first_of(HF_LIST_NEXT(struct hf_fair_user, node->user, in_turns));
+}
+
+void hf_fair_end_turn(struct hf_fair_queue *q, uint64_t user)
+{
+    struct hf_fair_user *u = q->users.n > 1 ? hf_table_find(&q->users, hash_of(user)) : NULL;
+
+    if (u == NULL)
+        return;
+    hf_list_remove(&q->turns, &u->in_turns);
+    hf_list_append(&q->turns, &u->in_turns);
+}
+
+void hf_fair_prefer_least(struct hf_fair_queue *q, const struct hf_tally *held)
+{
+    struct hf_fair_user *found = NULL;
+    uint64_t least = UINT64_MAX;
+
+    HF_LIST_EACH (struct hf_fair_user, u, &q->turns, in_turns) {
+        uint64_t amount = amount_at(held, u->link.hash);
+
+        if (amount < least) {
+            least = amount;
+            found = u;
+        }
+        if (least == 0)
+            break;
+    }
+    if (found == NULL)
+        return;
+    hf_list_remove(&q->turns, &found->in_turns);
+    hf_list_prepend(&q->turns, &found->in_turns);
+}
+
+void hf_fair_free(struct hf_fair_queue *q)
+{
+    HF_ASSERT(q->users.n == 0);
+    hf_table_free(&q->users);
+}
