@@ -17,6 +17,8 @@ struct hf_sql_limits {
     uint64_t reply_bytes;       /* the reply to a query on the Redis port; 0 = no limit */
     uint64_t transaction_bytes; /* sql-transaction-bytes: the changes of one transaction to existing pages */
     uint64_t temporary_bytes;   /* sql-temp-bytes: the temporary files of one connection */
+    uint64_t low_disk_bytes;    /* min-free-disk */
+    uint64_t keys_disk_bytes;   /* disk-reserve-for-keys */
     uint64_t readers;           /* sql-readers: threads that run queries */
     bool defers;                /* sql-begin deferred */
 };

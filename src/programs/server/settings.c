@@ -174,6 +174,8 @@ void hf_server_apply_settings(struct hf_server *s)
             hf_memory_for_sql(s->config.sql, hf_memory_there(s->config.processes) / s->config.processes);
 
         sql.defers = strcmp(s->config.sql_begin, "deferred") == 0;
+        sql.low_disk_bytes = s->config.free_disk_min;
+        sql.keys_disk_bytes = s->config.keys_reserve_bytes;
         sql.reply_bytes = hf_server_output_bytes_max(&s->config, HF_CLIENT_NORMAL);
         if (s->config.clients_bytes_max != 0 && clients_bytes_max(&s->config) < sql.reply_bytes)
             sql.reply_bytes = clients_bytes_max(&s->config);

@@ -1,6 +1,8 @@
 /* budget.c: see budget.h. */
 #include "engine/budget.h"
 
+#include "base/shares.h"
+
 #include <pthread.h>
 #include <time.h>
 
@@ -11,10 +13,13 @@
 #define WRITER_UNCOUNTED_BYTES (UINT64_C(20) << 20)
 #define RESULT_COPIES          2 /* the results and the reply */
 #define POLL_NS                2000000
+/* A user may have this multiple of what remains free in the shared part. */
+#define SHARE_FACTOR 3
 
 static struct {
     pthread_mutex_t lock;
-    uint64_t shared_bytes; /* in use */
+    struct hf_tally shared; /* bytes in use */
+    uint64_t large_user;    /* the current or last one */
     bool has_large, has_uncounted_writer;
     struct hf_list waiters;
 } node = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -46,18 +51,43 @@ static void adjust_uncounted(struct budget *b, uint64_t bytes)
     pthread_mutex_unlock(&node.lock);
 }
 
+static bool may_share(const struct budget *b, uint64_t more_bytes)
+{
+    uint64_t kept_free = b->user != 0 ? (hf_tally_of(&node.shared, b->user) + more_bytes) / SHARE_FACTOR : 0;
+
+    return node.shared.total + more_bytes + kept_free <= b->shared_bytes;
+}
+
+static void end_turn(uint64_t user)
+{
+    struct hf_list own = {0};
+
+    HF_LIST_EACH_SAFE (struct budget, b, &node.waiters, in_waiters) {
+        if (b->user == user) {
+            hf_list_remove(&node.waiters, &b->in_waiters);
+            hf_list_append(&own, &b->in_waiters);
+        }
+    }
+    while (!hf_list_is_empty(&own))
+        hf_list_append(&node.waiters, hf_list_pop(&own));
+}
+
 /* Only the first waiter may take the large part, so that no waiter starves. */
 static bool try_grant(struct budget *b, uint64_t bytes)
 {
     const struct budget *first = HF_LIST_FIRST(struct budget, &node.waiters, in_waiters);
-    uint64_t others = node.shared_bytes - (b->is_large ? 0 : b->granted_bytes);
-    bool is_shared = bytes == 0 || others + bytes <= b->shared_bytes || (!b->is_large && bytes <= b->granted_bytes);
+    uint64_t held = b->is_large ? 0 : b->granted_bytes;
+    bool is_shared = bytes <= held || may_share(b, bytes - held);
 
     if (!is_shared && !b->is_large && (node.has_large || (first != NULL && first != b)))
         return false;
-    if (b->is_large || !is_shared)
+    if (b->is_large && is_shared)
+        end_turn(b->user);
+    if (b->is_large || !is_shared) {
         node.has_large = b->is_large = !is_shared;
-    node.shared_bytes = others + (is_shared ? bytes : 0);
+        node.large_user = b->user;
+    }
+    hf_tally_add(&node.shared, b->user, (int64_t)(is_shared ? bytes : 0) - (int64_t)held);
     b->granted_bytes = bytes;
     return true;
 }
@@ -71,7 +101,9 @@ static bool grant(struct budget *b, uint64_t bytes)
     is_granted = try_grant(b, bytes);
     if (!is_granted) {
         hf_list_append(&node.waiters, &b->in_waiters);
+        b->n_foreign_polls = 0;
         while (!is_granted && !must_stop) {
+            b->n_foreign_polls = node.large_user != b->user ? b->n_foreign_polls + 1 : 0;
             pthread_mutex_unlock(&node.lock);
             nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
             must_stop = b->must_stop(b->data);

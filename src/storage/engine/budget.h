@@ -2,7 +2,9 @@
  *
  * A request cannot know its needs in advance, and keeps what it has while it waits for more. The total therefore has
  * two parts. All requests draw on the shared part. One that finds it exhausted waits until there is room, or until it
- * can move to the large part, which holds one request at a time. That request never waits, so there is no deadlock. */
+ * can move to the large part, which holds one request at a time. That request never waits, so there is no deadlock.
+ *
+ * A user leaves some of the shared part to the others, and users take turns at the large part. */
 #ifndef HF_ENGINE_BUDGET_H
 #define HF_ENGINE_BUDGET_H
 
@@ -21,6 +23,8 @@ enum budget_refusal {
 struct budget {
     bool (*must_stop)(void *data); /* polled during a wait; set by the owner */
     void *data;
+    uint64_t user;            /* set by the owner while the request has no memory; 0 may have all of the shared part */
+    uint64_t n_foreign_polls; /* the consecutive polls of this wait at which another user had the large part */
     enum budget_refusal refusal; /* in the current statement */
     uint64_t large_bytes;
     /* private */

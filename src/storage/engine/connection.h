@@ -9,7 +9,7 @@
 #include "pipeline/summary.h"
 
 /* Why the engine has interrupted the current statement. */
-enum interruption { NOT_INTERRUPTED, INTERRUPTED_BY_CALLER, INTERRUPTED_BY_TIME };
+enum interruption { NOT_INTERRUPTED, INTERRUPTED_BY_CALLER, INTERRUPTED_BY_TIME, INTERRUPTED_BY_SPACE };
 
 struct hf_engine {
     struct hf_engine_config config;
@@ -45,6 +45,8 @@ struct hf_engine {
     bool is_timed;      /* a user's statement is being compiled or run */
     sqlite3_stmt *stmt; /* if it is being run */
     uint64_t deadline_ms;
+    uint64_t polled_ms;           /* during a wait for memory */
+    uint64_t excused_ms;          /* of the run's waits for memory, which have extended its deadlines */
     int64_t total_changes_before; /* of the connection, at the start of the statement */
     enum interruption interruption;
     bool has_called_interrupt; /* sqlite3_interrupt, during the statement */

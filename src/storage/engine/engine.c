@@ -29,6 +29,9 @@ bool connection_must_stop(struct hf_engine *e)
         e->interruption = INTERRUPTED_BY_CALLER;
     else if (e->is_timed && e->config.monotonic_ms != NULL && e->config.monotonic_ms(e->config.data) >= e->deadline_ms)
         e->interruption = INTERRUPTED_BY_TIME;
+    else if (e->space.yield_bytes != 0 && e->config.monotonic_ms != NULL &&
+             temp_must_yield(&e->space, e->config.monotonic_ms(e->config.data)))
+        e->interruption = INTERRUPTED_BY_SPACE;
     return e->interruption != NOT_INTERRUPTED;
 }
 
@@ -60,11 +63,27 @@ bool connection_is_stuck(const struct hf_engine *e)
     return false;
 }
 
+/* The wait for another user's memory counts towards sql-queue-timeout first. */
+static void excuse_wait(struct hf_engine *e)
+{
+    uint64_t now_ms = e->config.monotonic_ms(e->config.data);
+
+    if (e->budget.n_foreign_polls > 1 && e->excused_ms < e->caller.limits.queue_ms) {
+        e->excused_ms += now_ms - e->polled_ms;
+        e->deadline_ms += now_ms - e->polled_ms;
+    }
+    e->polled_ms = now_ms;
+}
+
 static bool on_memory_wait(void *data)
 {
     struct preemption *preemption = preempt_suspend();
-    bool must_stop = connection_must_stop(data);
+    struct hf_engine *e = data;
+    bool must_stop;
 
+    if (e->config.monotonic_ms != NULL)
+        excuse_wait(e);
+    must_stop = connection_must_stop(e);
     preempt_resume(preemption);
     return must_stop;
 }
@@ -202,8 +221,8 @@ int connection_enter(struct hf_engine *e)
     int rc = SQLITE_OK;
 
     e->overlay.is_readable = true;
-    e->space.limit = e->caller.limits.temporary_bytes;
-    e->space.may_use_reserve = e->config.is_writer;
+    temp_begin(&e->space, &e->caller.limits, e->caller.user);
+    e->space.adds_no_page = e->config.is_writer;
     if (e->db == NULL)
         rc = open_connection(e);
     if (rc != SQLITE_OK)

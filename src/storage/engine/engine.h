@@ -73,6 +73,7 @@ enum hf_engine_migration {
 struct hf_engine_caller {
     struct hf_sql_limits limits;
     struct hf_sql_rights rights; /* zeroed: all */
+    uint64_t user;               /* requests with the same number have one share of memory and of temporary files */
     enum hf_engine_migration migration;
     struct hf_dialect_members voters; /* a statement fails if one of them could not write its table */
     uint64_t wall_ms;                 /* `now`; 0 asks the engine's clock */
@@ -137,7 +138,8 @@ enum hf_engine_deferral { HF_ENGINE_NOT_DEFERRABLE, HF_ENGINE_HAS_NOT_READ, HF_E
 /* Of the open transaction. */
 enum hf_engine_deferral hf_engine_deferral(const struct hf_engine *e);
 /* Appends the reads of the transaction that was open after the last run, or before it if a reader has not
- * returned HF_ENGINE_DONE. `sum` is that of the pages that it has read. Returns false if it cannot move. */
+ * returned HF_ENGINE_DONE. `sum` is that of the pages that it has read. Returns false if it cannot move. The
+ * reads of a reader's READONLY transaction are not checked, so they must be used only on the same source. */
 bool hf_engine_save_reads(const struct hf_engine *e, struct hf_pages_sum sum, struct hf_buf *out);
 /* Reports whether the last run has failed a transaction because of its reads. */
 bool hf_engine_has_conflict(const struct hf_engine *e);

@@ -80,7 +80,7 @@ static uint32_t find_room(struct walk *w)
         w->r->lacks_room = true;
         return 0;
     }
-    w->o->space->may_use_reserve = false;
+    w->o->space->adds_no_page = false;
     return w->n_pages = number;
 }
 

@@ -70,6 +70,12 @@ static void fail_interrupted(struct run *r)
         fail(r, SQLITE_INTERRUPT, "the statement was canceled");
         return;
     }
+    if (r->e->interruption == INTERRUPTED_BY_SPACE) {
+        r->e->vfs.error = fail(r, SQLITE_FULL, TEMP_NO_SPACE);
+        r->e->vfs.message = TEMP_NO_SPACE;
+        r->e->vfs.lacks_space = true;
+        return;
+    }
     fail(r, SQLITE_INTERRUPT, "the statement exceeded sql-statement-timeout");
     hf_buf_printf(&r->message, " (%" PRIu64 " ms)", r->e->caller.limits.statement_ms);
     if (r->e->budget.refusal == BUDGET_TIMED_OUT)
@@ -344,6 +350,8 @@ static int execute(struct run *r, struct statement *s)
     if (writes && s->kind == STATEMENT_VACUUM)
         return ask_for_vacuum(r, s);
     e->vfs.may_add_data |= writes && !s->removes && !statement_controls_transaction(s->kind);
+    if (!statement_controls_transaction(s->kind))
+        e->space.only_removes = writes && !e->vfs.may_add_data;
     e->total_changes_before = sqlite3_total_changes64(e->db);
     s->has_started = true;
     if (s->alters_column)
@@ -564,7 +572,9 @@ static void run_statement(struct run *r, struct statement *s)
 
     s->removes = statement_removes(sql);
     e->vfs.may_add_data &= was_open;
-    if (e->interruption == INTERRUPTED_BY_TIME)
+    if (!was_open || s->kind == STATEMENT_ROLLBACK)
+        temp_end_transaction(&e->space);
+    if (e->interruption != INTERRUPTED_BY_CALLER)
         e->interruption = NOT_INTERRUPTED;
     if (rc != SQLITE_OK)
         fail_as_sqlite(r, rc);
@@ -580,6 +590,8 @@ static void run_statement(struct run *r, struct statement *s)
         fail(r, SQLITE_ERROR, "VACUUM INTO is not supported; holdfast export --sqlite copies the database");
     else
         run_guarded(r, s);
+    if (e->interruption == INTERRUPTED_BY_SPACE && r->code != NULL)
+        hf_engine_rollback(e);
     if (keeps_rows)
         foreign_keys_resume(e);
     if (s->kind == STATEMENT_PRAGMA && e->db != NULL)
@@ -740,6 +752,8 @@ enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipelin
     int rc;
 
     e->caller = *caller;
+    e->budget.user = caller->user;
+    e->excused_ms = 0;
     budget_begin(&e->budget, &caller->limits, e->config.is_writer);
     e->stream = pipeline->stream;
     e->wants_vacuum = e->has_conflict = false;

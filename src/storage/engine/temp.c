@@ -2,40 +2,128 @@
 #include "engine/temp.h"
 
 #include "base/mem.h"
+#include "base/shares.h"
+#include "base/util.h"
 
-#define MEMORY_BYTES_MAX (UINT64_C(1) << 20)   /* of one file */
-#define CHECK_BYTES      (UINT64_C(16) << 20)  /* between two checks of the free space */
-#define RESERVE_BYTES    (UINT64_C(512) << 20) /* of free space that temporary files leave */
-#define SHRINK_BYTES     (UINT64_C(32) << 20)  /* freed at once; see hf_fs_unlink_large */
+#include <pthread.h>
 
-/* The free space that must remain. The smaller amount is still as large as the files at the next check. */
-static uint64_t reserve_of(const struct temp_space *space)
+#define MIB              (UINT64_C(1) << 20)
+#define MEMORY_BYTES_MAX MIB /* of one file */
+#define STEP_BYTES       MIB /* between two checks of the free space */
+#define CHECK_MS         50u /* the same while the files do not grow */
+/* Files below these totals for an engine and for its user are not checked, so ordinary requests work on a full disk. */
+#define SMALL_BYTES      (16 * MIB)
+#define USER_SMALL_BYTES (64 * MIB)
+/* Larger ones leave RESERVE_BYTES free, and a margin above the threshold at which writes are refused. The margin grows
+ * with the user's files, so a user that has reached it leaves room for those of others. */
+#define RESERVE_BYTES    (512 * MIB)
+#define MARGIN_BYTES     (128 * MIB)
+#define MARGIN_BYTES_MAX (2048 * MIB)
+#define SHRINK_BYTES     (32 * MIB) /* freed at once; see hf_fs_unlink_large */
+
+static struct {
+    pthread_mutex_t lock;
+    struct hf_tally bytes;
+} node = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+struct usage {
+    uint64_t user_bytes, all_bytes;
+};
+
+/* ---- the free space ----------------------------------------------------------------------------------- */
+
+static struct usage count(struct temp_space *space, uint64_t bytes)
 {
-    uint64_t smaller = space->used + 2 * CHECK_BYTES;
+    struct usage usage;
 
-    return space->may_use_reserve && smaller < RESERVE_BYTES ? smaller : RESERVE_BYTES;
+    pthread_mutex_lock(&node.lock);
+    hf_tally_add(&node.bytes, space->user, (int64_t)bytes - (int64_t)space->counted);
+    usage = (struct usage){hf_tally_of(&node.bytes, space->user), node.bytes.total};
+    pthread_mutex_unlock(&node.lock);
+    space->counted = bytes;
+    return usage;
+}
+
+static void release(struct temp_space *space, uint64_t bytes)
+{
+    space->used -= bytes;
+    if (space->counted <= space->used)
+        return;
+    (void)count(space, space->used);
+    if (space->used < SMALL_BYTES)
+        space->yield_bytes = 0;
+}
+
+void temp_begin(struct temp_space *space, const struct hf_sql_limits *limits, uint64_t user)
+{
+    if (user != space->user && space->counted != 0)
+        (void)count(space, 0);
+    space->user = user;
+    space->limit = limits->temporary_bytes;
+    space->low_bytes = limits->low_disk_bytes;
+    space->short_bytes = limits->low_disk_bytes + limits->keys_disk_bytes;
+}
+
+/* A write that adds no page disregards a threshold that the disk is below even without temporary files. A deletion also
+ * disregards one that is near, since it is the remedy. */
+static uint64_t threshold_of(const struct temp_space *space, uint64_t available_without_files)
+{
+    uint64_t near = space->only_removes ? MARGIN_BYTES : 0;
+
+    if (!space->adds_no_page || available_without_files >= space->short_bytes + near)
+        return space->short_bytes;
+    return available_without_files >= space->low_bytes + near ? space->low_bytes : 0;
+}
+
+/* The free space that must remain. */
+static uint64_t reserve_of(uint64_t threshold, uint64_t user_bytes)
+{
+    uint64_t bytes = threshold + hf_min_u64(MARGIN_BYTES + user_bytes / 4, MARGIN_BYTES_MAX);
+
+    return bytes > RESERVE_BYTES ? bytes : RESERVE_BYTES;
+}
+
+static int check_growth(struct temp_space *space, uint64_t bytes)
+{
+    struct usage usage = count(space, space->used + bytes);
+    uint64_t available, threshold, reserve;
+    int err;
+
+    if (space->counted < SMALL_BYTES && usage.user_bytes < USER_SMALL_BYTES)
+        return 0;
+    err = space->fs->free_bytes(space->fs, space->dir, &available);
+    if (err != 0)
+        return err;
+    threshold = threshold_of(space, available + usage.all_bytes);
+    reserve = reserve_of(threshold, usage.user_bytes);
+    if (space->adds_no_page) /* it may take about half of the room, however little that is */
+        reserve = hf_min_u64(reserve, threshold + usage.user_bytes + SMALL_BYTES);
+    space->yield_bytes = threshold + (reserve - threshold) / 2;
+    return available < reserve + bytes ? HF_E_NOSPC : 0;
 }
 
 int temp_charge(struct temp_space *space, uint64_t bytes)
 {
+    int err = 0;
+
     if (space->used + bytes > space->limit)
         return HF_E_LIMIT;
-    if (space->unchecked > space->used) /* the rest has been released */
-        space->unchecked = space->used;
-    if (space->unchecked + bytes >= CHECK_BYTES) {
-        uint64_t available;
-        int err = space->fs->free_bytes(space->fs, space->dir, &available);
-
-        if (err != 0)
-            return err;
-        if (available < reserve_of(space) + bytes)
-            return HF_E_NOSPC;
-        space->unchecked = 0;
-    } else {
-        space->unchecked += bytes;
-    }
+    if (space->used + bytes >= space->counted + STEP_BYTES)
+        err = check_growth(space, bytes);
     space->used += bytes;
-    return 0;
+    if (err != 0)
+        release(space, bytes);
+    return err;
+}
+
+bool temp_must_yield(struct temp_space *space, uint64_t now_ms)
+{
+    uint64_t available;
+
+    if (space->yield_bytes == 0 || now_ms - space->checked_ms < CHECK_MS)
+        return false;
+    space->checked_ms = now_ms;
+    return space->fs->free_bytes(space->fs, space->dir, &available) == 0 && available < space->yield_bytes;
 }
 
 bool temp_has_room(const struct temp_space *space, uint64_t bytes, uint64_t other_bytes)
@@ -44,8 +132,18 @@ bool temp_has_room(const struct temp_space *space, uint64_t bytes, uint64_t othe
 
     return space->fs == NULL ||
            (space->used + bytes <= space->limit && space->fs->free_bytes(space->fs, space->dir, &available) == 0 &&
-            available >= RESERVE_BYTES + bytes + other_bytes);
+            available >= reserve_of(space->short_bytes, space->used + bytes) + bytes + other_bytes);
 }
+
+bool temp_can_store(const struct temp_space *space, uint64_t bytes)
+{
+    uint64_t available;
+
+    return bytes < SMALL_BYTES || space->fs == NULL ||
+           (space->fs->free_bytes(space->fs, space->dir, &available) == 0 && available >= space->short_bytes + bytes);
+}
+
+/* ---- files -------------------------------------------------------------------------------------------- */
 
 int temp_create(struct temp_space *space, struct hf_file **out)
 {
@@ -66,13 +164,13 @@ int temp_create(struct temp_space *space, struct hf_file **out)
 
 void temp_destroy(struct temp_space *space, struct hf_file *file, uint64_t size, uint64_t charged)
 {
-    space->used -= charged;
-    if (file == NULL)
-        return;
-    while (charged > SHRINK_BYTES && size > SHRINK_BYTES &&
-           space->fs->truncate(space->fs, file, size - SHRINK_BYTES) == 0)
-        size -= SHRINK_BYTES;
-    space->fs->close(space->fs, file);
+    if (file != NULL) {
+        while (charged > SHRINK_BYTES && size > SHRINK_BYTES &&
+               space->fs->truncate(space->fs, file, size - SHRINK_BYTES) == 0)
+            size -= SHRINK_BYTES;
+        space->fs->close(space->fs, file);
+    }
+    release(space, charged);
 }
 
 int temp_read(struct temp_space *space, struct temp_file *t, uint64_t offset, void *out, size_t n, size_t *got)
@@ -143,7 +241,7 @@ int temp_truncate(struct temp_space *space, struct temp_file *t, uint64_t size)
 
         if (err != 0)
             return err;
-        space->used -= t->size - size;
+        release(space, t->size - size);
     } else {
         t->memory.len = (size_t)size;
     }

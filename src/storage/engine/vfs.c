@@ -58,7 +58,7 @@ static int fail_with(struct vfs *v, int rc, int err)
     if (err == HF_E_LIMIT)
         return fail(v, SQLITE_FULL, SQLITE_FULL, "temporary files exceed sql-temp-bytes");
     if (err == HF_E_NOSPC)
-        return fail_for_space(v, "not enough disk space for temporary files");
+        return fail_for_space(v, TEMP_NO_SPACE);
     return fail(v, rc, SQLITE_IOERR, "cannot create, read or write a temporary file");
 }
 
@@ -159,7 +159,7 @@ static int database_write(sqlite3_file *file, const void *page, int amount, sqli
         return fail_for_space(v, v->caller->no_space != NULL ? v->caller->no_space
                                                              : "the disk is nearly full, so the database cannot grow");
     if (number > overlay_size(v->overlay))
-        v->overlay->space->may_use_reserve = false;
+        v->overlay->space->adds_no_page = false;
     poll_sometimes(v);
     vacuum_note_write(v->vacuum, number);
     err = overlay_write(v->overlay, number, page);
@@ -216,10 +216,13 @@ static int prepare_commit(struct vfs *v)
     struct relocation r = {v->overlay, v->vacuum, .pages_max = caller->pages_max != 0 ? caller->pages_max : UINT32_MAX};
     uint64_t limit = caller->limits.transaction_bytes, goal = limit < DIFFS_BYTES_GOAL ? limit : DIFFS_BYTES_GOAL;
     struct overlay_changes changes;
+    uint64_t n_new = overlay_size(v->overlay) - overlay_committed_size(v->overlay);
     bool may_move = !caller->is_nested, is_widespread;
     int err;
 
     v->is_committing = false;
+    if (!temp_can_store(v->overlay->space, n_new * HF_PAGE_SIZE))
+        return fail_for_space(v, TEMP_NO_SPACE);
     if (overlay_is_small(v->overlay, limit))
         return SQLITE_OK;
     if (caller->is_disk_full)

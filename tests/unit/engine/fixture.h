@@ -82,6 +82,7 @@ void add_preemption_tests(Suite *suite);
 void add_large_tests(Suite *suite);
 void add_random_tests(Suite *suite);
 void add_reads_tests(Suite *suite);
+void add_temp_tests(Suite *suite);
 void add_vacuum_tests(Suite *suite);
 
 #endif

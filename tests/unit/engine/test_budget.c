@@ -122,6 +122,65 @@ START_TEST(a_statement_waits_until_its_timeout)
 }
 END_TEST
 
+START_TEST(a_user_leaves_some_of_the_shared_part)
+{
+    struct budget large = new_budget(at_once), same = large, other = large;
+
+    large.user = same.user = 1;
+    other.user = 2;
+    ck_assert(budget_set_statement(&large, 60 * MIB) && budget_set_statement(&same, 10 * MIB));
+    ck_assert(!budget_set_statement(&same, 11 * MIB) && budget_set_statement(&other, 5 * MIB));
+    budget_end_statement(&large, 0);
+    budget_end_statement(&same, 0);
+    budget_end_statement(&other, 0);
+}
+END_TEST
+
+static struct budget holder, latecomer;
+
+static bool end_holder(void *data)
+{
+    (void)data;
+    budget_end_statement(&holder, 0);
+    return latecomer.n_foreign_polls > 1;
+}
+
+static bool add_latecomer(void *data)
+{
+    (void)data;
+    ck_assert(budget_set_statement(&latecomer, 60 * MIB));
+    return true;
+}
+
+/* The callbacks run while their requests wait. */
+START_TEST(users_take_turns_at_the_large_part)
+{
+    struct budget waiter = new_budget(add_latecomer);
+
+    holder = new_budget(never);
+    latecomer = new_budget(end_holder);
+    holder.user = waiter.user = 1;
+    latecomer.user = 2;
+    ck_assert(budget_set_statement(&holder, 60 * MIB) && !budget_set_statement(&waiter, 60 * MIB));
+    budget_end_statement(&latecomer, 0);
+}
+END_TEST
+
+START_TEST(a_wait_for_another_user_has_the_queue_timeout_too)
+{
+    struct budget other = new_budget(never);
+
+    fx.caller.limits.total_bytes = 64 * MIB;
+    fx.caller.limits.statement_ms = 20;
+    fx.caller.limits.queue_ms = 100;
+    fx.tick_ms = other.user = 1;
+    ck_assert(budget_set_statement(&other, 60 * MIB));
+    EXPECT(query("SELECT length(randomblob(30e6))"), "!SQLITE_INTERRUPT");
+    ck_assert(fx.now_ms >= 120 && fx.now_ms < 140);
+    budget_end_statement(&other, 0);
+}
+END_TEST
+
 START_TEST(a_request_that_cannot_fit_fails)
 {
     fx.caller.limits.total_bytes = 16 * MIB;
@@ -142,6 +201,9 @@ void add_budget_tests(Suite *suite)
     tcase_add_test(c, one_request_at_a_time_exceeds_the_shared_part);
     tcase_add_test(c, requests_that_all_grow_finish_within_the_total);
     tcase_add_test(c, a_statement_waits_until_its_timeout);
+    tcase_add_test(c, a_user_leaves_some_of_the_shared_part);
+    tcase_add_test(c, users_take_turns_at_the_large_part);
+    tcase_add_test(c, a_wait_for_another_user_has_the_queue_timeout_too);
     tcase_add_test(c, a_request_that_cannot_fit_fails);
     suite_add_tcase(suite, c);
 }

@@ -489,6 +489,7 @@ int main(void)
     add_large_tests(suite);
     add_random_tests(suite);
     add_reads_tests(suite);
+    add_temp_tests(suite);
     add_vacuum_tests(suite);
     add_preemption_tests(suite);
     srunner_run_all(runner, CK_NORMAL);
