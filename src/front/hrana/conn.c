@@ -1,6 +1,7 @@
 /* conn.c: one HTTP connection. It serves one request at a time, and only after the previous response is sent. */
 #include "hrana/internal.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
 
@@ -188,6 +189,9 @@ static void on_task(struct hf_task *task)
 
 /* ---- jobs -------------------------------------------------------------------------------------------- */
 
+/* One runs and one is ready. The others wait in a queue in which users take turns. */
+#define WORKER_JOBS_MAX 2u
+
 static void run_job(struct hf_job *job)
 {
     struct hf_hrana_conn *c = job->data;
@@ -195,11 +199,30 @@ static void run_job(struct hf_job *job)
     c->work(c->call);
 }
 
+static uint64_t user_of(const struct hf_hrana_conn *c)
+{
+    return hf_hash64(c->identity.data, c->identity.len, 0);
+}
+
+static void submit_next(struct hf_hrana *h)
+{
+    struct hf_hrana_conn *c = HF_FAIR_ITEM(struct hf_hrana_conn, hf_fair_first(&h->jobs), in_jobs);
+
+    if (c == NULL || h->job_count == WORKER_JOBS_MAX)
+        return;
+    hf_fair_remove(&h->jobs, &c->in_jobs);
+    hf_fair_end_turn(&h->jobs, user_of(c));
+    h->job_count++;
+    hf_worker_submit(env_of(c), &h->worker, &c->job);
+}
+
 static void on_job_done(struct hf_job *job)
 {
     struct hf_hrana_conn *c = job->data;
 
     c->has_job = false;
+    c->front->job_count--;
+    submit_next(c->front);
     if (c->stream == NULL)
         free_conn(c);
     else if (c->state != HF_HRANA_CLOSED)
@@ -212,7 +235,8 @@ void hf_hrana_conn_work(struct hf_hrana_conn *c, void (*work)(struct hf_hrana_ca
     c->has_job = true;
     c->work = work;
     c->job = (struct hf_job){.data = c, .run = run_job, .done = on_job_done};
-    hf_worker_submit(env_of(c), &c->front->worker, &c->job);
+    hf_fair_append(&c->front->jobs, user_of(c), &c->in_jobs);
+    submit_next(c->front);
 }
 
 /* ---- output ------------------------------------------------------------------------------------------ */
