@@ -11,11 +11,11 @@
 
 static void set_open(struct hf_sql_writer *s, struct hf_open_transaction open)
 {
-    s->all->n_open -= s->open.lane != NULL;
-    s->all->n_open += open.lane != NULL;
+    hf_tally_add(&s->all->open, open.user, open.lane != NULL);
+    hf_tally_add(&s->all->open, s->open.user, -(s->open.lane != NULL));
     hf_pages_release(s->open.snapshot);
     s->open = open;
-    hf_gauge_set(s->all->open_gauge, s->all->n_open);
+    hf_gauge_set(s->all->open_gauge, (int64_t)s->all->open.total);
 }
 
 void hf_open_end(struct hf_sql_writer *s)
@@ -49,8 +49,8 @@ static bool defer(struct hf_sql_writer *s)
         return false;
     renew_snapshot(s);
     if (open->snapshot == NULL ||
-        !hf_readers_adopt(s->all->readers, &(struct hf_deferral){open->lane, open->id, open->turn, s->database,
-                                                                 s->job.engine, open->snapshot}))
+        !hf_readers_adopt(s->all->readers, &(struct hf_deferral){open->lane, open->user, open->id, open->turn,
+                                                                 s->database, s->job.engine, open->snapshot}))
         return false;
     hf_counter_add(s->all->deferrals_total, 1);
     hf_open_end(s);
@@ -118,6 +118,7 @@ void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w)
         s->needs_tidying = true;
     else if (result->stays_open)
         set_open(s, (struct hf_open_transaction){.lane = w->req->lane,
+                                                 .user = w->request.user,
                                                  .id = w->request.id,
                                                  .turn = w->request.turn,
                                                  .user_era = w->user_era,

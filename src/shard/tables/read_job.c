@@ -55,7 +55,8 @@ static bool should_stop(void *data)
         job->has_entered_continued = true;
     else
         job->has_left_continued |= job->has_entered_continued;
-    return is_over_budget(job) || atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
+    return is_over_budget(job) || atomic_load_explicit(&job->must_yield, memory_order_relaxed) ||
+           atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
 }
 
 /* The node of a client that has reached the leader as HF_SQL_OPEN_WRITE must continue to forward its requests. */
@@ -79,7 +80,8 @@ static void add_reads(const struct hf_read_job *job, const struct hf_pipeline *p
 {
     struct hf_buf reads = {0};
 
-    if (job->continued != NULL && hf_engine_save_reads(job->engine, job->continued->state.sum, &reads))
+    if (job->continued != NULL && job->is_deferred &&
+        hf_engine_save_reads(job->engine, job->continued->state.sum, &reads))
         hf_pipeline_put_resumed(&q->resumed, pipeline, hf_buf_slice(&reads), job->continued->file);
     hf_buf_free(&reads);
 }
@@ -90,6 +92,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
     const struct hf_engine_source latest = source_of(job, job->snapshot);
     const struct hf_engine_caller caller = {.limits = job->limits,
                                             .rights = q->rights,
+                                            .user = q->user,
                                             .wall_ms = job->wall_ms,
                                             .timeout = job->timeout,
                                             .after_transaction = job->continued ? &latest : NULL,

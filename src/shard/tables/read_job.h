@@ -16,7 +16,7 @@ enum hf_query_end {
     HF_QUERY_NOT_RUN = 0,
     HF_QUERY_DONE,
     HF_QUERY_UNREADABLE,   /* like DONE, but the reply reports a fault of this node's state */
-    HF_QUERY_STOPPED,      /* it was canceled or exceeded the job's budget, and has no reply */
+    HF_QUERY_STOPPED,      /* it was canceled, has yielded or has exceeded the job's budget, and has no reply */
     HF_QUERY_NEEDS_WRITER, /* it has no reply */
 };
 
@@ -25,6 +25,7 @@ struct hf_query {
     void *owner; /* equal for the queries of one lane, which are adjacent */
     const atomic_bool *is_canceled;
     struct hf_sql_rights rights;
+    uint64_t user; /* hf_tables_user_of */
     /* out */
     enum hf_query_end end;
     struct hf_reply reply;
@@ -48,10 +49,12 @@ struct hf_read_job {
     uint64_t node, id, turn;
     /* The snapshot of the transaction that is open in the engine and that the only query continues, or NULL. */
     struct hf_pages_snapshot *continued;
-    struct hf_slice reads; /* if not empty, the engine does not have that transaction, and opens it from these */
-    bool is_unread;        /* it then moves to `snapshot` */
-    const char *timeout;   /* as in hf_engine_caller, for the only query */
-    bool shrinks;          /* an engine whose transaction stays open frees its caches */
+    struct hf_slice reads;  /* if not empty, the engine does not have that transaction, and opens it from these */
+    bool is_unread;         /* it then moves to `snapshot` */
+    bool is_deferred;       /* it can move to the writer */
+    const char *timeout;    /* as in hf_engine_caller, for the only query */
+    bool shrinks;           /* an engine whose transaction stays open frees its caches */
+    atomic_bool must_yield; /* set by the loop while the job runs; stops its query */
     /* out */
     const struct hf_query *opener; /* the query that has left a transaction open, or NULL */
     bool has_left_continued;       /* statements have run at `snapshot` instead */

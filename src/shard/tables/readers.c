@@ -13,14 +13,18 @@
  *
  * A job uses one database. Engines are pooled and lent to jobs, preferably of the database that they had last, since an
  * engine needs a new connection for another one. BEGIN TRANSACTION READONLY keeps its job's engine and snapshot. Its
- * later requests cannot run twice, so they are MEDIUM without a budget.
+ * later requests start as MEDIUM; if one is stopped, the transaction is opened again from its reads.
  *
  * A deferred transaction runs here until a request needs the writer, and that request takes its reads to the leader.
- * The transaction can be opened again from these, so its requests may be stopped, and start as SHORT in jobs of their
- * own. It has no idle limit, so it belongs to its lane and ends with it. */
+ * Its requests start as SHORT in jobs of their own. It has no idle limit, so it belongs to its lane and ends with it.
+ *
+ * Users take turns in each tier. One user may have all threads and transactions, but loses the newest to a user that
+ * has at least two fewer (R400). */
 #include "tables/readers.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
+#include "base/shares.h"
 #include "base/table.h"
 #include "base/util.h"
 #include "dispatch/meter.h"
@@ -45,21 +49,20 @@
 #define CACHING_TRANSACTIONS_MAX 4u
 #define EXPIRED_MAX              256u
 #define TIMER_MS                 50u
+/* A request that runs this much longer than sql-statement-timeout is overdue. */
+#define OVERDUE_MS 5000u
 
 enum query_tier { TIER_SHORT, TIER_MEDIUM, TIER_LONG, N_TIERS };
 
 /* It exists while it has requests, and is then either in a queue or in a job. */
 struct line {
     struct hf_table_link link;
-    struct line *next;
+    struct hf_fair_node in_queue;
+    uint64_t user; /* of its first request when it was queued */
     const struct hf_lane *lane;
     struct hf_dispatch_req *first, *last;
     uint64_t queued_ns;
     atomic_bool is_canceled;
-};
-
-struct queue {
-    struct line *first, *last;
 };
 
 struct spare {
@@ -71,7 +74,8 @@ struct spare {
 struct transaction {
     struct transaction *next;
     uint64_t id, turn, began_ms, used_ms;
-    struct hf_buf user, database;
+    uint64_t user;
+    struct hf_buf user_name, database;
     struct hf_engine *engine;
     struct hf_pages_snapshot *snapshot;
     const struct hf_lane *lane; /* of its last request */
@@ -91,9 +95,11 @@ struct reader {
     enum query_tier tier;
     uint32_t database; /* key_of its name */
     uint64_t started_ms;
+    uint64_t number; /* of its job, in the order of their starts */
     bool is_busy;
-    bool is_ahead; /* its snapshot may be newer than the permissions that its queries got */
-    bool is_held;  /* its job is done, and waits for the state */
+    bool is_overdue; /* its query must yield, and then fails */
+    bool is_ahead;   /* its snapshot may be newer than the permissions that its queries got */
+    bool is_held;    /* its job is done, and waits for the state */
     struct hf_query queries[];
 };
 
@@ -102,15 +108,16 @@ struct hf_readers {
     struct hf_env *env;
     struct hf_prng prng;
     struct hf_table lines;
-    struct queue queues[N_TIERS];
+    struct hf_fair_queue queues[N_TIERS];
     struct reader *quick[HF_SQL_READERS_MAX], *slow[HF_SQL_READERS_MAX];
-    uint32_t n_unbounded; /* jobs without a budget */
-    struct spare *spare;  /* the latest last */
+    uint64_t n_jobs;
+    struct hf_tally unbounded; /* jobs without a budget */
+    struct spare *spare;       /* the latest last */
     size_t n_spare, spare_cap;
     struct hf_timer spare_timer;
     struct hf_worker closer;
-    struct transaction *transactions;
-    uint32_t n_transactions;
+    struct transaction *transactions; /* the newest first */
+    struct hf_tally open;             /* their number */
     struct {
         uint64_t id;
         const char *message;
@@ -120,7 +127,7 @@ struct hf_readers {
     bool is_in_state, has_state_failed, is_stopped;
     struct hf_task task;
     struct hf_timer timer;
-    struct hf_counter *long_total, *canceled_total, *timeouts_total;
+    struct hf_counter *long_total, *canceled_total, *timeouts_total, *displaced_total;
     struct hf_gauge *queries_gauge, *long_gauge, *transactions_gauge, *spare_gauge;
     struct hf_histogram *duration_us;
 };
@@ -158,30 +165,21 @@ static struct line *find_line(const struct hf_readers *r, const struct hf_lane *
     return line;
 }
 
-static void push(struct queue *queue, struct line *line)
+uint64_t hf_tables_user_of(const struct hf_dispatch_req *req)
 {
-    line->next = NULL;
-    *(queue->first ? &queue->last->next : &queue->first) = line;
-    queue->last = line;
+    struct hf_slice name = req->user ? hf_rights_name(req->user) : hf_slice_str("default");
+
+    return hf_hash64(name.ptr, name.len, 0);
 }
 
-static struct line *pop(struct queue *queue)
+static struct line *first_line(const struct hf_fair_queue *queue)
 {
-    struct line *line = queue->first;
-
-    if (line != NULL)
-        queue->first = line->next;
-    return line;
+    return HF_FAIR_ITEM(struct line, hf_fair_first(queue), in_queue);
 }
 
-static void prepend(struct queue *queue, const struct queue *front)
+static struct line *line_after(const struct line *line)
 {
-    if (front->first == NULL)
-        return;
-    if (queue->first == NULL)
-        queue->last = front->last;
-    front->last->next = queue->first;
-    queue->first = front->first;
+    return HF_FAIR_ITEM(struct line, hf_fair_next(&line->in_queue), in_queue);
 }
 
 static void end_first(struct hf_readers *r, struct line *line, enum hf_sql_read_end end)
@@ -248,8 +246,20 @@ static void enqueue(struct hf_readers *r, struct line *line, enum query_tier tie
     if (!trim(r, line))
         return;
     line->queued_ns = r->env->boot_ns(r->env);
-    push(&r->queues[tier == TIER_SHORT && !is_short(r, line->first) ? TIER_MEDIUM : tier], line);
+    line->user = hf_tables_user_of(line->first);
+    hf_fair_append(&r->queues[tier == TIER_SHORT && !is_short(r, line->first) ? TIER_MEDIUM : tier], line->user,
+                   &line->in_queue);
     ask_start(r);
+}
+
+/* Returns false if nobody wants the first request of a queued line. The line is then freed or queued again. */
+static bool check_wanted(struct hf_readers *r, struct hf_fair_queue *queue, struct line *line)
+{
+    if (hf_dispatch_wants_sql_read(line->first))
+        return true;
+    hf_fair_remove(queue, &line->in_queue);
+    enqueue(r, line, TIER_SHORT);
+    return false;
 }
 
 /* ---- engines and transactions ------------------------------------------------------------------------- */
@@ -324,7 +334,7 @@ static struct transaction *find_transaction(const struct hf_readers *r, const st
 {
     for (struct transaction *t = r->transactions; t != NULL && stream->node == r->config.node_id; t = t->next) {
         if (t->id == stream->id && t->turn == stream->turn && !t->is_running &&
-            (t->is_deferred ? t->lane == req->lane : hf_slice_eq(hf_buf_slice(&t->user), user_of(req))) &&
+            (t->is_deferred ? t->lane == req->lane : hf_slice_eq(hf_buf_slice(&t->user_name), user_of(req))) &&
             hf_slice_eq(hf_buf_slice(&t->database), database_of(req)))
             return t;
     }
@@ -349,17 +359,19 @@ static const char *find_timeout(const struct hf_readers *r, uint64_t id)
     return NULL;
 }
 
-static struct transaction *add_transaction(struct hf_readers *r, uint64_t id, struct hf_slice database,
+static struct transaction *add_transaction(struct hf_readers *r, uint64_t user, uint64_t id, struct hf_slice database,
                                            struct hf_engine *engine)
 {
     struct transaction *t = hf_calloc(1, sizeof *t);
 
+    t->user = user;
     t->id = id;
     t->engine = engine;
     hf_buf_put(&t->database, database.ptr, database.len);
     t->next = r->transactions;
     r->transactions = t;
-    hf_gauge_set(r->transactions_gauge, ++r->n_transactions);
+    hf_tally_add(&r->open, user, 1);
+    hf_gauge_set(r->transactions_gauge, (int64_t)r->open.total);
     keep_timer(r);
     return t;
 }
@@ -403,13 +415,45 @@ static void end_transaction(struct hf_readers *r, struct transaction *t)
     while (*at != t)
         at = &(*at)->next;
     *at = t->next;
-    hf_gauge_set(r->transactions_gauge, --r->n_transactions);
+    hf_tally_add(&r->open, t->user, -1);
+    hf_gauge_set(r->transactions_gauge, (int64_t)r->open.total);
     put_back(r, t->engine, key_of(hf_buf_slice(&t->database)));
     hf_pages_release(t->snapshot);
-    hf_buf_free(&t->user);
+    hf_buf_free(&t->user_name);
     hf_buf_free(&t->database);
     hf_buf_free(&t->reads);
     hf_free(t);
+}
+
+/* Its next request fails with the message. */
+static void abort_transaction(struct hf_readers *r, struct transaction *t, const char *message)
+{
+    r->expired[r->n_expired % EXPIRED_MAX].id = t->id;
+    r->expired[r->n_expired++ % EXPIRED_MAX].message = message;
+    end_transaction(r, t);
+}
+
+/* Returns false if the user may not open another transaction. */
+static bool make_room(struct hf_readers *r, uint64_t user)
+{
+    struct transaction *newest = NULL;
+    uint64_t most = hf_tally_of(&r->open, user) + 1;
+
+    if (r->open.total < HF_READERS_TRANSACTIONS_MAX)
+        return true;
+    for (struct transaction *t = r->transactions; t != NULL; t = t->next) {
+        if (!t->is_running && hf_tally_of(&r->open, t->user) > most) {
+            most = hf_tally_of(&r->open, t->user);
+            newest = t;
+        }
+    }
+    if (newest == NULL)
+        return false;
+    hf_counter_add(r->displaced_total, 1);
+    abort_transaction(r, newest,
+                      "the transaction has ended because too many transactions are open on this node, and its user had "
+                      "the most");
+    return true;
 }
 
 /* ---- waiting for the state ---------------------------------------------------------------------------- */
@@ -492,7 +536,7 @@ static bool admit_opener(struct reader *reader, const struct hf_query *q)
     struct hf_readers *r = reader->r;
     struct hf_slice user = user_of(q->req);
 
-    if (reader->transaction == NULL && r->n_transactions >= HF_READERS_TRANSACTIONS_MAX) {
+    if (reader->transaction == NULL && !make_room(r, q->user)) {
         if (hf_engine_deferral(reader->work.engine) != HF_ENGINE_NOT_DEFERRABLE)
             end_first(r, q->owner, HF_SQL_READ_NEEDS_WRITER);
         else
@@ -500,10 +544,10 @@ static bool admit_opener(struct reader *reader, const struct hf_query *q)
         return false;
     }
     if (reader->transaction == NULL)
-        reader->transaction = add_transaction(r, reader->work.id, database_of(q->req), reader->work.engine);
+        reader->transaction = add_transaction(r, q->user, reader->work.id, database_of(q->req), reader->work.engine);
     reader->transaction->lane = q->req->lane;
-    reader->transaction->user.len = 0;
-    hf_buf_put(&reader->transaction->user, user.ptr, user.len);
+    reader->transaction->user_name.len = 0;
+    hf_buf_put(&reader->transaction->user_name, user.ptr, user.len);
     return true;
 }
 
@@ -513,6 +557,12 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     struct hf_readers *r = reader->r;
     struct line *line = q->owner;
 
+    if (q->end == HF_QUERY_STOPPED && reader->is_overdue) {
+        refuse_first(r, line,
+                     "OVERLOADED the statements of the request together exceeded sql-statement-timeout while another "
+                     "user waited for an SQL reader; see sql-readers");
+        return true;
+    }
     if (q->end == HF_QUERY_NOT_RUN || q->end == HF_QUERY_STOPPED)
         return false;
     /* The snapshot may contain what was written after the user lost a permission (R47). */
@@ -541,7 +591,7 @@ static bool deliver(struct reader *reader, struct hf_query *q)
 }
 
 /* Handles the queries of one line, and returns the query after them. */
-static struct hf_query *finish_line(struct reader *reader, struct hf_query *q, struct queue *unserved)
+static struct hf_query *finish_line(struct reader *reader, struct hf_query *q)
 {
     const struct hf_query *first = q, *end = reader->queries + reader->work.n;
     struct hf_readers *r = reader->r;
@@ -550,7 +600,7 @@ static struct hf_query *finish_line(struct reader *reader, struct hf_query *q, s
 
     for (; q < end && q->owner == line; q++) {
         hf_dispatch_meter_sql(q->req, q->duration_ns, 0);
-        is_stopped |= is_in_order && q->end == HF_QUERY_STOPPED;
+        is_stopped |= is_in_order && q->end == HF_QUERY_STOPPED && !reader->is_overdue;
         is_in_order = is_in_order && deliver(reader, q);
         hf_rights_release_sql(&q->rights);
         hf_reply_free(&q->reply);
@@ -560,18 +610,29 @@ static struct hf_query *finish_line(struct reader *reader, struct hf_query *q, s
         hf_counter_add(r->canceled_total, 1);
     else if (is_stopped && reader->tier == TIER_SHORT)
         hf_counter_add(r->long_total, 1);
-    if (first->end == HF_QUERY_NOT_RUN)
-        push(unserved, line);
-    else
+    if (first->end != HF_QUERY_NOT_RUN)
         enqueue(r, line, !is_stopped ? TIER_SHORT : reader->tier == TIER_SHORT ? TIER_MEDIUM : TIER_LONG);
     return q;
+}
+
+/* The lines that the job has not reached keep their places. Its first user has had a turn. */
+static void return_unserved(struct reader *reader)
+{
+    struct hf_fair_queue *queue = &reader->r->queues[reader->tier];
+
+    for (uint32_t i = reader->work.n; i-- > 0;) {
+        struct line *line = reader->queries[i].owner;
+
+        if (reader->queries[i].end == HF_QUERY_NOT_RUN && (i == 0 || reader->queries[i - 1].owner != line))
+            hf_fair_prepend(queue, line->user, &line->in_queue);
+    }
+    hf_fair_end_turn(queue, reader->queries[0].user);
 }
 
 static void finish_job(struct reader *reader)
 {
     struct hf_read_job *work = &reader->work;
     struct hf_readers *r = reader->r;
-    struct queue unserved = {0};
     bool stays_open = work->opener != NULL && hf_dispatch_wants_sql_read(work->opener->req);
     bool runs_again = work->queries[0].end == HF_QUERY_STOPPED && hf_dispatch_wants_sql_read(work->queries[0].req);
 
@@ -586,17 +647,18 @@ static void finish_job(struct reader *reader)
         hf_state_check(r->config.state);
     if (reader->transaction != NULL)
         reader->transaction->is_running = false;
+    return_unserved(reader);
     for (struct hf_query *q = reader->queries; q < reader->queries + work->n;)
-        q = finish_line(reader, q, &unserved);
-    prepend(&r->queues[TIER_SHORT], &unserved);
+        q = finish_line(reader, q);
     if (reader->transaction == NULL)
         put_back(r, work->engine, reader->database);
     else if (stays_open)
         keep_transaction(r, reader->transaction, work);
-    else if (!runs_again || !reader->transaction->is_deferred || !save_reads(reader->transaction))
+    else if (!runs_again || !save_reads(reader->transaction))
         end_transaction(r, reader->transaction);
     hf_pages_release(work->snapshot);
-    r->n_unbounded -= work->budget_ns == 0;
+    if (work->budget_ns == 0)
+        hf_tally_add(&r->unbounded, work->queries[0].user, -1);
     hf_gauge_add(r->long_gauge, -(reader->tier != TIER_SHORT));
     reader->is_busy = false;
     ask_start(r);
@@ -660,54 +722,54 @@ static void add_query(struct reader *reader, struct line *line, struct hf_dispat
 {
     reader->queries[reader->work.n++] = (struct hf_query){.req = req,
                                                           .owner = line,
+                                                          .user = line->user,
                                                           .is_canceled = &line->is_canceled,
                                                           .rights = hf_rights_hold_sql(req->user, database_of(req))};
 }
 
-/* Returns the next line whose first request may run at the snapshot. Those that must wait move to `early`. */
-static struct line *next_line(struct hf_readers *r, struct queue *queue, const struct hf_pages_snapshot *snapshot,
-                              struct queue *early)
+/* Reports whether the first request of a queued line may run at the snapshot. If not, the line may have been freed. */
+static bool check_ready(struct hf_readers *r, struct hf_fair_queue *queue, struct line *line,
+                        const struct hf_pages_snapshot *snapshot)
 {
-    struct line *line;
-
-    while ((line = pop(queue)) != NULL) {
-        if (!trim(r, line))
-            continue;
-        if (snapshot != NULL && snapshot->index >= line->first->needed_index)
-            return line;
-        if (snapshot != NULL && will_reach(r, line->first->needed_index)) {
-            push(early, line);
-            wait_for_state(r);
-            continue;
-        }
-        hf_reply_error(&line->first->reply, "LOADING the SQL tables of this node are not available now");
-        end_first(r, line, HF_SQL_READ_UNREADABLE);
-        enqueue(r, line, TIER_SHORT);
+    if (!check_wanted(r, queue, line))
+        return false;
+    if (snapshot != NULL && snapshot->index >= line->first->needed_index)
+        return true;
+    if (snapshot != NULL && will_reach(r, line->first->needed_index)) {
+        wait_for_state(r);
+        return false;
     }
-    return NULL;
+    hf_fair_remove(queue, &line->in_queue);
+    hf_reply_error(&line->first->reply, "LOADING the SQL tables of this node are not available now");
+    end_first(r, line, HF_SQL_READ_UNREADABLE);
+    enqueue(r, line, TIER_SHORT);
+    return false;
 }
 
-static void fill_job(struct reader *reader, struct queue *queue)
+static void fill_job(struct reader *reader, struct hf_fair_queue *queue)
 {
     struct hf_read_job *work = &reader->work;
     uint32_t n_max = reader->tier == TIER_SHORT ? JOB_QUERIES_MAX : 1;
-    struct queue early = {0};
+    struct line *next = first_line(queue);
     uint32_t n_passed = 0;
-    struct line *line;
 
-    while (work->n < n_max && n_passed < PASSED_LINES_MAX &&
-           (line = next_line(reader->r, queue, work->snapshot, &early)) != NULL) {
+    while (next != NULL && work->n < n_max && n_passed < PASSED_LINES_MAX) {
         uint32_t end = work->n + LINE_QUERIES_MAX < n_max ? work->n + LINE_QUERIES_MAX : n_max;
+        struct line *line = next;
         struct hf_dispatch_req *req = line->first;
-        bool is_alone = !may_share_job(req);
+        bool is_alone;
 
+        next = line_after(line);
+        if (!check_ready(reader->r, queue, line, work->snapshot))
+            continue;
+        is_alone = !may_share_job(req);
         if (work->n == 0)
             work->database = database_of(req);
         if (!hf_slice_eq(database_of(req), work->database) || (is_alone && work->n != 0)) {
-            push(&early, line);
             n_passed++;
             continue;
         }
+        hf_fair_remove(queue, &line->in_queue);
         if (is_alone)
             n_max = end = 1;
         do {
@@ -716,7 +778,6 @@ static void fill_job(struct reader *reader, struct queue *queue)
         } while (req != NULL && work->n < end && req->needed_index <= work->snapshot->index && may_share_job(req) &&
                  hf_slice_eq(database_of(req), work->database));
     }
-    prepend(queue, &early);
 }
 
 /* Makes the job use the engine and snapshot of the transaction that its query continues, if there is one. */
@@ -739,8 +800,7 @@ static void continue_transaction(struct reader *reader)
         t->began_ms = now_ms(reader->r);
     t->is_running = true;
     reader->transaction = t;
-    if (!t->is_deferred)
-        work->budget_ns = 0;
+    work->is_deferred = t->is_deferred;
     work->engine = t->engine;
     work->continued = t->snapshot;
     work->id = t->id;
@@ -762,7 +822,7 @@ static uint64_t cluster_wall_ms(const struct hf_readers *r)
 /* Returns false if no job was started. */
 static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budget_ns)
 {
-    struct reader *reader = r->queues[tier].first ? find_idle(r, tier == TIER_SHORT) : NULL;
+    struct reader *reader = r->queues[tier].users.n != 0 ? find_idle(r, tier == TIER_SHORT) : NULL;
     struct hf_read_job *work;
 
     if (reader == NULL)
@@ -775,12 +835,14 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
                                  .limits = *r->config.limits,
                                  .wall_ms = cluster_wall_ms(r),
                                  .budget_ns = budget_ns,
-                                 .shrinks = r->n_transactions >= CACHING_TRANSACTIONS_MAX,
+                                 .shrinks = r->open.total >= CACHING_TRANSACTIONS_MAX,
                                  .node = r->config.node_id,
                                  .id = hf_prng_next(&r->prng) | 1};
     work->limits.defers = hf_readers_defers(r);
     reader->tier = tier;
     reader->transaction = NULL;
+    if (budget_ns == 0)
+        hf_fair_prefer_least(&r->queues[tier], &r->unbounded);
     fill_job(reader, &r->queues[tier]);
     if (work->n == 0) {
         hf_pages_release(work->snapshot);
@@ -796,7 +858,11 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
     reader->is_ahead =
         work->snapshot->index > hf_state_applied_index(r->config.state) || !hf_pages_is_default(work->database);
     reader->started_ms = now_ms(r);
-    r->n_unbounded += work->budget_ns == 0;
+    reader->number = ++r->n_jobs;
+    reader->is_overdue = false;
+    hf_fair_end_turn(&r->queues[tier], work->queries[0].user);
+    if (budget_ns == 0)
+        hf_tally_add(&r->unbounded, work->queries[0].user, 1);
     hf_gauge_add(r->long_gauge, tier != TIER_SHORT);
     r->env->executor_submit(r->env, reader->executor, &reader->job);
     return true;
@@ -804,7 +870,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
 
 static bool may_start_unbounded(const struct hf_readers *r)
 {
-    return r->n_unbounded == 0 || r->n_unbounded + 1 < slow_max(r);
+    return r->unbounded.total == 0 || r->unbounded.total + 1 < slow_max(r);
 }
 
 static void start_jobs(struct hf_task *task)
@@ -819,6 +885,53 @@ static void start_jobs(struct hf_task *task)
         continue;
     if (r->lines.n > 0)
         keep_timer(r);
+}
+
+/* ---- taking a thread back ----------------------------------------------------------------------------- */
+
+/* Returns the job that must yield to a user that has `n_own` threads, or NULL. A user's oldest query is never started
+ * again, so each one ends. It fails if it is overdue, since a request can have any number of statements. */
+static struct reader *choose_displaced(struct hf_readers *r, uint64_t n_own)
+{
+    struct reader *newest = NULL, *overdue = NULL;
+    uint64_t most = n_own + 1;
+
+    for (uint32_t i = 0; i < HF_SQL_READERS_MAX; i++) {
+        struct reader *reader = r->slow[i];
+        uint64_t n;
+
+        if (reader == NULL || !reader->is_busy || reader->work.budget_ns != 0)
+            continue;
+        if (atomic_load(&reader->work.must_yield))
+            return NULL;
+        n = hf_tally_of(&r->unbounded, reader->queries[0].user);
+        if (n > most || (n == most && newest != NULL && reader->number > newest->number)) {
+            most = n;
+            newest = reader;
+        }
+        if (n_own == 0 && now_ms(r) - reader->started_ms >= reader->work.limits.statement_ms + OVERDUE_MS)
+            overdue = reader;
+    }
+    return newest != NULL ? newest : overdue;
+}
+
+static void displace_query(struct hf_readers *r)
+{
+    /* With one slow thread, no query has a budget on it, so none reaches the last tier. */
+    struct hf_fair_queue *queue = &r->queues[slow_max(r) > 1 ? TIER_LONG : TIER_MEDIUM];
+    const struct line *line;
+    struct reader *reader;
+
+    hf_fair_prefer_least(queue, &r->unbounded);
+    line = first_line(queue);
+    if (line == NULL || may_start_unbounded(r))
+        return;
+    reader = choose_displaced(r, hf_tally_of(&r->unbounded, line->user));
+    if (reader == NULL)
+        return;
+    hf_counter_add(r->displaced_total, 1);
+    reader->is_overdue = hf_tally_of(&r->unbounded, reader->queries[0].user) == 1;
+    atomic_store(&reader->work.must_yield, true);
 }
 
 /* ---- timeouts ----------------------------------------------------------------------------------------- */
@@ -836,36 +949,39 @@ static bool are_quick_stuck(const struct hf_readers *r)
 static void expire_queue(struct hf_readers *r, enum query_tier tier)
 {
     uint64_t now_ns = r->env->boot_ns(r->env), limit_ns = r->config.limits->queue_ms * 1000000;
-    struct queue queue = r->queues[tier];
-    struct line *line;
+    struct hf_fair_queue *queue = &r->queues[tier];
 
-    r->queues[tier].first = NULL;
-    while ((line = pop(&queue)) != NULL) {
-        if (!trim(r, line))
+    for (struct line *line = first_line(queue), *next; line != NULL; line = next) {
+        next = line_after(line);
+        if (!check_wanted(r, queue, line) || now_ns < line->queued_ns + limit_ns)
             continue;
-        if (now_ns - line->queued_ns < limit_ns) {
-            push(&r->queues[tier], line);
-            continue;
-        }
+        hf_fair_remove(queue, &line->in_queue);
         hf_counter_add(r->timeouts_total, 1);
         refuse_first(r, line, "OVERLOADED no SQL reader became free within sql-queue-timeout; see sql-readers");
         enqueue(r, line, TIER_SHORT);
     }
 }
 
+static bool waits_for_thread(const struct hf_readers *r, const struct transaction *t)
+{
+    const struct line *line = find_line(r, t->lane);
+    struct hf_pipeline pipeline;
+
+    return line != NULL && hf_dispatch_continues_sql_read(line->first, &pipeline) && pipeline.stream.id == t->id;
+}
+
 static void expire_transaction(struct hf_readers *r, struct transaction *t)
 {
     uint64_t now = now_ms(r);
-    bool has_idled = !t->is_deferred && now - t->used_ms >= r->config.limits->idle_ms;
+    bool has_idled = !t->is_deferred && now - t->used_ms >= r->config.limits->idle_ms && !waits_for_thread(r, t);
 
     if (t->is_running || (!has_idled && now - t->began_ms < r->config.limits->transaction_ms))
         return;
     hf_counter_add(r->timeouts_total, 1);
-    r->expired[r->n_expired % EXPIRED_MAX].id = t->id;
-    r->expired[r->n_expired++ % EXPIRED_MAX].message =
-        has_idled ? "the transaction has ended because it was idle for longer than sql-idle-timeout"
-                  : "the transaction has ended because it was open for longer than sql-transaction-timeout";
-    end_transaction(r, t);
+    abort_transaction(r, t,
+                      has_idled
+                          ? "the transaction has ended because it was idle for longer than sql-idle-timeout"
+                          : "the transaction has ended because it was open for longer than sql-transaction-timeout");
 }
 
 static void on_timer(struct hf_timer *timer)
@@ -877,13 +993,14 @@ static void on_timer(struct hf_timer *timer)
         next = t->next;
         expire_transaction(r, t);
     }
-    if (are_quick_stuck(r)) {
-        prepend(&r->queues[TIER_MEDIUM], &r->queues[TIER_SHORT]);
-        r->queues[TIER_SHORT].first = NULL;
+    for (struct line *line; are_quick_stuck(r) && (line = first_line(&r->queues[TIER_SHORT])) != NULL;) {
+        hf_fair_remove(&r->queues[TIER_SHORT], &line->in_queue);
+        hf_fair_prepend(&r->queues[TIER_MEDIUM], line->user, &line->in_queue);
     }
     for (enum query_tier tier = TIER_SHORT; tier < N_TIERS; tier++)
         expire_queue(r, tier);
     start_jobs(&r->task);
+    displace_query(r);
     if (r->transactions != NULL)
         keep_timer(r);
 }
@@ -952,9 +1069,10 @@ bool hf_readers_adopt(struct hf_readers *r, const struct hf_deferral *deferral)
 {
     struct transaction *t;
 
-    if (r->is_stopped || r->n_transactions >= HF_READERS_TRANSACTIONS_MAX)
+    if (r->is_stopped || !make_room(r, deferral->user))
         return false;
-    t = add_transaction(r, deferral->id, deferral->database, take_engine(r, key_of(deferral->database)));
+    t = add_transaction(r, deferral->user, deferral->id, deferral->database,
+                        take_engine(r, key_of(deferral->database)));
     t->turn = deferral->turn;
     t->lane = deferral->lane;
     set_snapshot(r, t, deferral->snapshot);
@@ -982,6 +1100,9 @@ struct hf_readers *hf_readers_open(const struct hf_readers_config *config)
     r->timeouts_total =
         hf_stats_counter(stats, "sql_read_timeouts_total", NULL,
                          "SQL reads that found no free thread, and read-only transactions that expired");
+    r->displaced_total =
+        hf_stats_counter(stats, "sql_reads_displaced_total", NULL,
+                         "SQL reads and read transactions that were stopped to give another user a turn");
     r->queries_gauge = hf_stats_gauge(stats, "sql_reads_pending", NULL, "SQL reads that are running or waiting");
     r->long_gauge =
         hf_stats_gauge(stats, "sql_reads_long", NULL, "SQL reads that are running on threads of low priority");
@@ -1023,6 +1144,8 @@ void hf_readers_stop(struct hf_readers *r)
 
 void hf_readers_close(struct hf_readers *r)
 {
+    for (enum query_tier tier = TIER_SHORT; tier < N_TIERS; tier++)
+        hf_fair_free(&r->queues[tier]);
     hf_table_free(&r->lines);
     hf_free(r->spare);
     hf_free(r);

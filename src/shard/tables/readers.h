@@ -26,6 +26,9 @@ struct hf_readers_config {
     uint64_t seed; /* different at each start */
 };
 
+/* The number by which the shares of SQL's resources know the request's user. */
+uint64_t hf_tables_user_of(const struct hf_dispatch_req *req);
+
 /* Threads and connections start at their first use. */
 struct hf_readers *hf_readers_open(const struct hf_readers_config *config);
 /* For hf_dispatch_sql.read and hf_dispatch_sql.leave. */
@@ -39,12 +42,12 @@ bool hf_readers_has_deferred(const struct hf_readers *r, const struct hf_lane *l
 /* An idle transaction of a writer. */
 struct hf_deferral {
     const struct hf_lane *lane;
-    uint64_t id, turn;
+    uint64_t user, id, turn;
     struct hf_slice database;
     const struct hf_engine *engine;     /* in which it is open and deferrable */
     struct hf_pages_snapshot *snapshot; /* has the pages that it has read */
 };
-/* Continues the transaction at its snapshot. Returns false if this node has too many. */
+/* Continues the transaction at its snapshot. Returns false if the node is at its limit and the user has its share. */
 bool hf_readers_adopt(struct hf_readers *r, const struct hf_deferral *deferral);
 
 /* Interrupts the running queries, joins the threads and ends all requests. Call it after hf_dispatcher_stop and before

@@ -187,7 +187,7 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
     if (result->stays_open && result->needs_vacuum)
         hf_reply_error(&result->reply, "SQLITE_ERROR the request was not executed: it contains VACUUM, so it must not "
                                        "leave a transaction open");
-    else if (result->stays_open && !job->may_stay_open)
+    else if (result->stays_open && !request->may_stay_open)
         hf_reply_error(&result->reply,
                        "OVERLOADED the request was not executed and its transaction was rolled back: too many "
                        "transactions are open in other SQL databases, or they use too much of sql-total-memory");
@@ -239,6 +239,7 @@ void hf_write_job_run(struct hf_write_job *job)
                                       .command = hf_sql_put_command,
                                       .data = job};
     uint64_t held_bytes = 0, start_ns = job->env->boot_ns(job->env);
+    uint64_t turn_end_ns = start_ns + HF_WRITE_TURN_MS * 1000000;
     struct hf_buf results = {0};
     bool goes_on = true;
     char own_limit[160] = "";
@@ -264,6 +265,7 @@ void hf_write_job_run(struct hf_write_job *job)
         uint64_t end_ns;
 
         caller.rights = request->rights;
+        caller.user = job->last_user = request->user;
         caller.migration = request->migration;
         caller.timeout = request->timeout;
         caller.no_space = *own_limit                 ? own_limit
@@ -286,7 +288,8 @@ void hf_write_job_run(struct hf_write_job *job)
         result->is_barrier |= job->is_cautious && result->is_conditional;
         held_bytes += result->plan.payload.len + result->reply.buf.len;
         goes_on = result->error == 0 && !result->is_refused && !result->is_barrier && !result->stays_open &&
-                  held_bytes < HF_WRITE_HELD_BYTES && hf_engine_overlay_bytes(job->engine) < HF_WRITE_HELD_BYTES;
+                  end_ns < turn_end_ns && held_bytes < HF_WRITE_HELD_BYTES &&
+                  hf_engine_overlay_bytes(job->engine) < HF_WRITE_HELD_BYTES;
         atomic_store_explicit(&job->n_finished, i + 1, memory_order_release);
     }
     if (job->shrinks)

@@ -11,6 +11,8 @@
 #include <stdatomic.h>
 
 #define HF_WRITE_JOB_MAX 256u
+/* After this time a job ends with its current request, and the waiting writes of other users go first. */
+#define HF_WRITE_TURN_MS UINT64_C(20)
 /* No further request runs while the overlay, or the plans and replies of unanswered requests, have this size. */
 #define HF_WRITE_HELD_BYTES (UINT64_C(32) << 20)
 
@@ -50,9 +52,11 @@ struct hf_write_request {
     struct hf_slice pipeline;    /* otherwise: in the payload */
     struct hf_sql_demand demand; /* likewise */
     struct hf_sql_rights rights;
+    uint64_t user; /* hf_tables_user_of */
     enum hf_engine_migration migration;
     bool is_vacuuming;       /* its statements are applied, and each further run is a step of VACUUM */
     bool may_see_all;        /* hf_dispatch_may_see_all */
+    bool may_stay_open;      /* otherwise it is refused if it leaves a transaction open */
     bool continues;          /* the open transaction of the engine */
     const char *timeout;     /* hf_engine_caller.timeout */
     uint64_t id, turn;       /* of the transaction, if one is open afterwards */
@@ -70,7 +74,6 @@ struct hf_write_job {
     bool is_disk_full; /* hf_engine_caller.is_disk_full */
     struct hf_sql_room room;
     bool shrinks;                       /* finally free the caches */
-    bool may_stay_open;                 /* otherwise a request that leaves a transaction open is refused */
     bool is_cautious;                   /* a conditional plan is a barrier */
     bool lists_statements;              /* otherwise a summary has only the first one */
     bool may_vacuum;                    /* hf_engine_caller.may_vacuum */
@@ -88,11 +91,13 @@ struct hf_write_job {
     /* out */
     uint64_t overlay_bytes;
     uint64_t kept_bytes; /* hf_engine_trim */
+    uint64_t last_user;  /* of the last request that has run, in this job or an earlier one */
     /* private */
     struct hf_write_request *running;
 };
 
-/* Runs the requests in order. It ends early after one that fails, is a barrier or leaves a transaction open. */
+/* Runs the requests in order. It ends early after one that fails, is a barrier, leaves a transaction open or ends the
+ * turn. */
 void hf_write_job_run(struct hf_write_job *job);
 
 #endif

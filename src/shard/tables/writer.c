@@ -1,8 +1,9 @@
 /* writer.c: the queue of writes to one SQL database on the leader, and their way through the log.
  *
- * Requests run in the order of their arrival, in jobs on a thread hf-sql. Each runs on the applied pages and the
- * overlay, which has the changes of earlier requests, and becomes one command. The next request does not wait for its
- * commit. The client is answered when the command is applied, so a request happens as a whole or not at all.
+ * Users take turns, and the requests of each run in the order of their arrival, in jobs on a thread hf-sql. Each runs
+ * on the applied pages and the overlay, which has the changes of earlier requests, and becomes one command. The next
+ * request does not wait for its commit. The client is answered when the command is applied, so a request happens as a
+ * whole or not at all.
  *
  * A command names the sum of the pages on which it was built, and misses if they are different. After a command that
  * did not change the pages as planned, all later ones miss. The writer then waits for their fates, drops the overlay
@@ -115,6 +116,32 @@ static void discard(struct hf_sql_writer *s, struct hf_write *w)
     hf_reply_free(&w->reply);
     hf_buf_free(&w->request.payload);
     hf_free(w);
+}
+
+/* Moves the waiting writes of other users before those of the last one. A connection can change its user, and its
+ * writes must keep their order (R401). */
+static void pass_turn(struct hf_sql_writer *s)
+{
+    struct hf_write *first = s->waiting, *noted;
+    struct hf_tally passed_lanes = {0};
+
+    while (first != NULL && (first->request.user != s->last_user || first->request.is_vacuuming))
+        first = next_write(first);
+    noted = first;
+    for (struct hf_write *w = first, *next; w != NULL; w = next) {
+        next = next_write(w);
+        if (w->request.user == s->last_user)
+            continue;
+        for (; noted != w; noted = next_write(noted))
+            hf_tally_add(&passed_lanes, (uintptr_t)noted->req->lane, 1);
+        if (hf_tally_of(&passed_lanes, (uintptr_t)w->req->lane) != 0)
+            continue;
+        noted = next;
+        w->has_overtaken = true;
+        take_out(s, w);
+        insert(s, w, first);
+    }
+    hf_tally_clear(&passed_lanes);
 }
 
 /* ---- the end of a write ------------------------------------------------------------------------------- */
@@ -493,7 +520,9 @@ static void on_job_done(struct hf_job *job)
     }
     hf_pages_release(s->job.snapshot);
     s->job.snapshot = NULL;
-    s->all->kept_bytes += s->job.kept_bytes - s->kept_bytes;
+    hf_tally_add(&s->all->kept, s->job.last_user, (int64_t)s->job.kept_bytes);
+    hf_tally_add(&s->all->kept, s->last_user, -(int64_t)s->kept_bytes);
+    s->last_user = s->job.last_user;
     s->kept_bytes = s->job.kept_bytes;
     s->is_busy = false;
     hf_sql_writer_return_thread(s);
@@ -570,6 +599,7 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     request->timeout = hf_open_timeout(s, &w->stream);
     request->ahead_id = hf_prng_next(&s->all->prng) | 1;
     request->rights = hf_rights_hold_sql(w->req->user, s->database);
+    request->may_stay_open = hf_sql_writer_may_stay_open(s, request->user);
     request->may_see_all = hf_dispatch_may_see_all(w->req);
     request->migration =
         hf_migration_of(s->all->parts.state, w->req->user, s->database, hf_propose_clock_ms(s->all->parts.proposer));
@@ -601,10 +631,15 @@ static bool has_lost_room(const struct hf_sql_writer *s)
 static void start_job(struct hf_sql_writer *s)
 {
     struct hf_write_job *job = &s->job;
-    bool runs = may_run(s);
-    uint64_t now_ms, n_arrived = 0;
+    uint64_t now_ms = hf_sql_writer_now_ms(s), n_arrived = 0;
     int64_t offset_ms;
+    bool runs;
 
+    if (s->open.lane == NULL && !s->lookup.is_done && now_ms - s->turn_began_ms >= HF_WRITE_TURN_MS) {
+        s->turn_began_ms = now_ms;
+        pass_turn(s);
+    }
+    runs = may_run(s);
     if (!runs && (!s->needs_tidying || s->open.lane != NULL || first_write(s) != s->waiting))
         return;
     if (!prepare_thread(s))
@@ -626,7 +661,6 @@ static void start_job(struct hf_sql_writer *s)
             add_request(s, s->waiting);
     if (job->engine == NULL)
         job->engine = new_engine(s->all);
-    now_ms = hf_sql_writer_now_ms(s);
     (void)hf_state_wall_offset(s->all->parts.state, &offset_ms);
     job->wall_ms = (uint64_t)(hf_propose_clock_ms(s->all->parts.proposer) + offset_ms);
     job->limits = *s->all->limits;
@@ -638,7 +672,6 @@ static void start_job(struct hf_sql_writer *s)
     job->voters = hf_versions_of_voters(s->all->versions, hf_state_level(s->all->parts.state));
     job->has_vacuum = s->n_vacuuming != 0;
     job->shrinks = hf_sql_writer_must_shrink(s);
-    job->may_stay_open = hf_sql_writer_may_stay_open(s);
     job->applied = s->applied;
     atomic_store(&job->is_canceled, false);
     atomic_store(&job->n_finished, 0);
@@ -652,7 +685,7 @@ static void start_job(struct hf_sql_writer *s)
 /* It may free the writer. */
 static void poll_or_rest(struct hf_sql_writer *s)
 {
-    bool lacks_thread = hf_list_holds(&s->all->thread_queue, &s->in_thread_queue);
+    bool lacks_thread = s->in_thread_queue.user != NULL;
     bool has_work = !hf_list_is_empty(&s->writes) || s->is_busy;
     uint64_t poll_ms = has_work && !lacks_thread ? POLL_MS : SLOW_POLL_MS;
 
@@ -718,10 +751,12 @@ static void watch_thread(struct hf_sql_writer *s, uint64_t now_ms)
 static void expire_waiting(struct hf_sql_writer *s, uint64_t now_ms)
 {
     for (struct hf_write *w = s->waiting, *next; w; w = next) {
+        bool has_time = now_ms - w->queued_ms < s->all->limits->queue_ms;
+
         next = next_write(w);
-        if (w->request.continues || w->request.is_vacuuming)
+        if (w->request.continues || w->request.is_vacuuming || (has_time && w->has_overtaken))
             continue;
-        if (now_ms - w->queued_ms < s->all->limits->queue_ms)
+        if (has_time)
             break;
         hf_reply_error(&w->req->reply,
                        "SQLITE_BUSY the request was not executed: other writes held the database for longer than "
@@ -777,6 +812,7 @@ void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, s
     hf_database_on_arrival(s, w);
     w->queued_ms = hf_sql_writer_now_ms(s);
     w->request.command = req->command;
+    w->request.user = hf_tables_user_of(req);
     w->request.is_nested = !(req->command->flags & HF_CMD_SQL);
     w->request.op = plan->op;
     w->request.payload = plan->payload;

@@ -3,6 +3,7 @@
 #define HF_TABLES_WRITER_H
 
 #include "base/list.h"
+#include "base/shares.h"
 #include "base/table.h"
 #include "base/worker.h"
 #include "tables/readers.h"
@@ -11,7 +12,8 @@
 #include "tables/write_job.h"
 
 #define HF_EXPIRED_MAX 1024u
-/* The writers that run statements at the same time. */
+/* The writers that run statements at the same time. Beyond that, a user that has no thread gets one, until as many
+ * users have threads. */
 #define HF_WRITER_THREADS_MAX 64u
 
 enum hf_write_stage {
@@ -35,6 +37,7 @@ struct hf_write {
     uint64_t held_bytes;         /* its part of the writer's */
     struct hf_sql_stream stream; /* of the request */
     bool is_abandoned;           /* its client has gone */
+    bool has_overtaken;          /* an older write, as it was its user's turn */
     struct hf_reply reply;       /* while it is vacuuming */
     bool is_partly_applied;      /* it is vacuuming, and had other statements */
     struct hf_propose_req proposal;
@@ -44,7 +47,7 @@ struct hf_write {
 /* The transaction that holds the writer between the requests of its client. */
 struct hf_open_transaction {
     const struct hf_lane *lane; /* NULL: there is none */
-    uint64_t id, turn, user_era;
+    uint64_t id, turn, user, user_era;
     uint64_t began_ms, idle_since_ms;
     struct hf_pages_sum sum;            /* of the pages on which it runs */
     struct hf_pages_snapshot *snapshot; /* of those, if it is idle and deferrable; may be NULL */
@@ -98,17 +101,18 @@ struct hf_sql_writers {
     struct hf_timer idle_timer;
     struct hf_worker closer; /* frees engines */
 
-    struct hf_executor *spare_threads[HF_WRITER_THREADS_MAX];
-    uint32_t n_threads, n_spare_threads;
-    struct hf_list thread_queue;
+    struct hf_executor *spare_threads[2 * HF_WRITER_THREADS_MAX];
+    uint32_t n_spare_threads;
+    struct hf_tally lent_threads;
+    struct hf_fair_queue thread_queue;
 
     bool is_settled; /* all entries are applied, except for those of the proposed writes */
     bool is_ticking, is_tick_outdated;
     struct hf_propose_req tick;
 
     uint64_t queued_bytes, held_bytes; /* of all requests; of their results */
-    uint64_t kept_bytes;               /* of all writers */
-    uint32_t n_open;                   /* transactions */
+    struct hf_tally kept;              /* the writers' kept_bytes */
+    struct hf_tally open;              /* transactions */
     const struct hf_write *checked;    /* versions.h checks one schema at a time */
     bool is_recording;                 /* each record of a pragma builds on the previous one */
     struct {
@@ -127,15 +131,19 @@ struct hf_sql_writer {
     struct hf_table_link link;
     struct hf_sql_writers *all;
     struct hf_slice database; /* its name */
-    struct hf_list_node in_all, in_thread_queue;
+    struct hf_list_node in_all;
+    struct hf_fair_node in_thread_queue;
     bool is_idle;
     uint64_t idle_since_ms;
     struct hf_executor *thread; /* borrowed for one job, or NULL */
+    uint64_t thread_user;       /* for whom it has or awaits the thread */
     struct hf_task step_task;
     struct hf_timer timer;
     uint64_t poll_ms; /* of the active timer */
 
     uint64_t kept_bytes; /* the memory that its engine kept after the last job */
+    uint64_t last_user;  /* of the last request that a finished job has run */
+    uint64_t turn_began_ms;
 
     /* The database */
     struct hf_database_lookup lookup;
@@ -195,9 +203,9 @@ void hf_sql_writer_return_thread(struct hf_sql_writer *s);
 /* The writer has nothing to do. It may be freed at once. */
 void hf_sql_writer_rest(struct hf_sql_writer *s);
 
-/* Reports whether the writer should free its caches after a job, and whether it may keep a transaction open. */
+/* Reports whether the writer should free its caches after a job, and whether the user may keep a transaction open. */
 bool hf_sql_writer_must_shrink(const struct hf_sql_writer *s);
-bool hf_sql_writer_may_stay_open(const struct hf_sql_writer *s);
+bool hf_sql_writer_may_stay_open(const struct hf_sql_writer *s, uint64_t user);
 
 /* writer.c */
 void hf_sql_writer_init(struct hf_sql_writer *s);

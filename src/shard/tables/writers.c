@@ -1,7 +1,7 @@
 /* writers.c: gives each database in use a writer, and lends threads to the writers.
  *
  * A writer has a thread only during a job, so an open transaction whose client pauses occupies none. While all threads
- * are busy, the writers take turns. An idle writer keeps its connection for the next write, within limits. */
+ * are busy, their users take turns. An idle writer keeps its connection for the next write, within limits. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -10,6 +10,8 @@
 #include "tables/writer.h"
 
 #define TRANSACTIONS_MAX 1024u
+/* For a user with fewer open transactions, the limits on them disregard the user that has the most. */
+#define FEW_TRANSACTIONS 4u
 #define IDLE_WRITERS_MAX 256u
 /* While the writers keep more memory than this, only the latest idle one remains. */
 #define IDLE_BYTES_MAX (UINT64_C(64) << 20)
@@ -17,28 +19,48 @@
 
 /* ---- threads ------------------------------------------------------------------------------------------ */
 
-int hf_sql_writer_take_thread(struct hf_sql_writer *s)
+static bool may_lend_thread(const struct hf_sql_writer *s)
+{
+    const struct hf_tally *lent = &s->all->lent_threads;
+
+    return lent->total < HF_WRITER_THREADS_MAX ||
+           (hf_tally_of(lent, s->thread_user) == 0 && lent->users.n < HF_WRITER_THREADS_MAX);
+}
+
+static int lend_thread(struct hf_sql_writer *s)
 {
     struct hf_sql_writers *all = s->all;
-    int rc = HF_E_BUSY;
 
-    if (s->thread == NULL && all->n_spare_threads != 0)
-        s->thread = all->spare_threads[--all->n_spare_threads];
+    if (!may_lend_thread(s))
+        return HF_E_BUSY;
+    if (all->n_spare_threads == 0) {
+        int rc = all->parts.env->executor_open(all->parts.env, "hf-sql", &all->spare_threads[0]);
+
+        if (rc != 0)
+            return all->lent_threads.total == 0 ? rc : HF_E_BUSY;
+        all->n_spare_threads++;
+    }
+    s->thread = all->spare_threads[--all->n_spare_threads];
+    hf_tally_add(&all->lent_threads, s->thread_user, 1);
+    return 0;
+}
+
+int hf_sql_writer_take_thread(struct hf_sql_writer *s)
+{
+    uint64_t user = s->waiting != NULL ? s->waiting->request.user : s->last_user;
+    int rc;
+
     if (s->thread != NULL)
         return 0;
-    if (hf_list_holds(&all->thread_queue, &s->in_thread_queue))
+    if (s->in_thread_queue.user != NULL && user == s->thread_user)
         return HF_E_BUSY;
-    if (all->n_threads < HF_WRITER_THREADS_MAX)
-        rc = all->parts.env->executor_open(all->parts.env, "hf-sql", &s->thread);
-    if (rc == 0) {
-        all->n_threads++;
-        return 0;
-    }
-    s->thread = NULL;
-    if (all->n_threads == 0)
-        return rc;
-    hf_list_append(&all->thread_queue, &s->in_thread_queue);
-    return HF_E_BUSY;
+    if (s->in_thread_queue.user != NULL)
+        hf_fair_remove(&s->all->thread_queue, &s->in_thread_queue);
+    s->thread_user = user;
+    rc = lend_thread(s);
+    if (rc == HF_E_BUSY)
+        hf_fair_append(&s->all->thread_queue, user, &s->in_thread_queue);
+    return rc;
 }
 
 void hf_sql_writer_return_thread(struct hf_sql_writer *s)
@@ -48,14 +70,16 @@ void hf_sql_writer_return_thread(struct hf_sql_writer *s)
 
     if (s->thread == NULL)
         return;
-    next = HF_LIST_POP(struct hf_sql_writer, &all->thread_queue, in_thread_queue);
-    if (next != NULL) {
-        next->thread = s->thread;
-        hf_sql_writer_wake(next);
-    } else {
-        all->spare_threads[all->n_spare_threads++] = s->thread;
-    }
+    all->spare_threads[all->n_spare_threads++] = s->thread;
     s->thread = NULL;
+    hf_tally_add(&all->lent_threads, s->thread_user, -1);
+    hf_fair_end_turn(&all->thread_queue, s->thread_user);
+    hf_fair_prefer_least(&all->thread_queue, &all->lent_threads);
+    next = HF_FAIR_ITEM(struct hf_sql_writer, hf_fair_first(&all->thread_queue), in_thread_queue);
+    if (next != NULL && lend_thread(next) == 0) {
+        hf_fair_remove(&all->thread_queue, &next->in_thread_queue);
+        hf_sql_writer_wake(next);
+    }
 }
 
 /* ---- settling ----------------------------------------------------------------------------------------- */
@@ -94,24 +118,33 @@ bool hf_sql_writers_settle(struct hf_sql_writers *all)
 
 /* ---- memory ------------------------------------------------------------------------------------------- */
 
-/* Reports whether the memory that the other writers keep exceeds this fraction of sql-total-memory. */
-static bool do_others_keep(const struct hf_sql_writer *s, uint64_t divisor)
+/* Reports whether the memory that the other writers keep exceeds this fraction of sql-total-memory by `extra_bytes`. */
+static bool do_others_keep(const struct hf_sql_writer *s, uint64_t divisor, uint64_t extra_bytes)
 {
     uint64_t total = s->all->limits->total_bytes;
 
-    return total != 0 && s->all->kept_bytes - s->kept_bytes > total / divisor;
+    return total != 0 && s->all->kept.total - s->kept_bytes > total / divisor + extra_bytes;
 }
 
 bool hf_sql_writer_must_shrink(const struct hf_sql_writer *s)
 {
-    return do_others_keep(s, 8);
+    return do_others_keep(s, 8, 0);
 }
 
-bool hf_sql_writer_may_stay_open(const struct hf_sql_writer *s)
+static bool has_room(const struct hf_sql_writer *s, uint64_t n_extra, uint64_t extra_bytes)
 {
-    uint32_t n_others = s->all->n_open - (s->open.lane != NULL);
+    uint64_t n_others = s->all->open.total - (s->open.lane != NULL);
 
-    return n_others == 0 || ((s->open.lane != NULL || n_others < TRANSACTIONS_MAX) && !do_others_keep(s, 4));
+    return n_others == 0 ||
+           ((s->open.lane != NULL || n_others < TRANSACTIONS_MAX + n_extra) && !do_others_keep(s, 4, extra_bytes));
+}
+
+bool hf_sql_writer_may_stay_open(const struct hf_sql_writer *s, uint64_t user)
+{
+    const struct hf_sql_writers *all = s->all;
+
+    return has_room(s, 0, 0) || (hf_tally_of(&all->open, user) < FEW_TRANSACTIONS + (s->open.lane != NULL) &&
+                                 has_room(s, hf_tally_largest(&all->open, user), hf_tally_largest(&all->kept, user)));
 }
 
 static bool has_too_many_idle(const struct hf_sql_writers *all)
@@ -119,7 +152,7 @@ static bool has_too_many_idle(const struct hf_sql_writers *all)
     uint64_t share = all->limits->total_bytes / 16;
 
     return all->n_idle > IDLE_WRITERS_MAX ||
-           (all->n_idle > 1 && all->kept_bytes > (share != 0 && share < IDLE_BYTES_MAX ? share : IDLE_BYTES_MAX));
+           (all->n_idle > 1 && all->kept.total > (share != 0 && share < IDLE_BYTES_MAX ? share : IDLE_BYTES_MAX));
 }
 
 /* ---- the writers -------------------------------------------------------------------------------------- */
@@ -147,7 +180,7 @@ static void free_writer(struct hf_sql_writer *s)
     hf_table_remove(&all->by_name, &s->link);
     env->unpost(env, &s->step_task);
     env->timer_stop(env, &s->timer);
-    all->kept_bytes -= s->kept_bytes;
+    hf_tally_add(&all->kept, s->last_user, -(int64_t)s->kept_bytes);
     hf_database_forget(s);
     hf_ahead_reset(s);
     hf_free(s);
@@ -292,8 +325,8 @@ void hf_sql_writers_stop(struct hf_sql_writers *all)
     all->term = 0;
     env->timer_stop(env, &all->idle_timer);
     free_idle(all);
-    while (hf_list_pop(&all->thread_queue) != NULL)
-        continue;
+    while (all->thread_queue.users.n != 0)
+        hf_fair_remove(&all->thread_queue, hf_fair_first(&all->thread_queue));
     HF_LIST_EACH (struct hf_sql_writer, s, &all->active, in_all)
         hf_sql_writer_stop(s);
     HF_LIST_EACH (struct hf_sql_writer, s, &all->active, in_all) {
@@ -314,6 +347,8 @@ void hf_sql_writers_close(struct hf_sql_writers *all)
 {
     HF_LIST_EACH_SAFE (struct hf_sql_writer, s, &all->active, in_all)
         free_writer(s);
+    hf_fair_free(&all->thread_queue);
+    hf_tally_clear(&all->lent_threads);
     hf_table_free(&all->by_name);
     hf_free(all);
 }

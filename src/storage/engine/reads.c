@@ -193,7 +193,7 @@ static void put_read(struct hf_engine *e, const struct reads_statement *s)
         .digest = hf_slice(digest, sizeof digest)};
 
     reads->now.has_read = true;
-    if (reads->now.has_gap)
+    if (reads->now.has_gap || e->is_read_transaction)
         return;
     digest_of(s, digest);
     reads->now.has_gap = !put_entry(reads, &entry, HF_ENGINE_READS_BYTES_MAX);
@@ -218,6 +218,14 @@ static void note_deferred_keys(struct hf_engine *e)
     sqlite3_finalize(stmt);
 }
 
+/* Reports whether the transaction that this statement has begun gets a list. */
+static bool is_recorded(const struct hf_engine *e, const struct reads_statement *s)
+{
+    if (s->kind == STATEMENT_BEGIN_READ)
+        return !e->config.is_writer;
+    return !s->has_written && (e->config.is_writer || e->caller.limits.defers);
+}
+
 static void record(struct hf_engine *e, const struct reads_statement *s)
 {
     struct reads *reads = &e->reads;
@@ -225,9 +233,7 @@ static void record(struct hf_engine *e, const struct reads_statement *s)
     if (!hf_engine_in_transaction(e))
         reads->now.is_recording = false;
     else if (!s->was_open)
-        reads->now = (struct reads_state){.start = reads->list.len,
-                                          .is_recording = !s->has_written && s->kind != STATEMENT_BEGIN_READ &&
-                                                          (e->config.is_writer || e->caller.limits.defers)};
+        reads->now = (struct reads_state){.start = reads->list.len, .is_recording = is_recorded(e, s)};
     if (reads->now.is_recording) {
         if (s->step->kind == HF_STEP_DESCRIBE || !statement_controls_transaction(s->kind))
             put_read(e, s);
@@ -267,7 +273,7 @@ bool hf_engine_save_reads(const struct hf_engine *e, struct hf_pages_sum sum, st
 
 enum hf_engine_deferral hf_engine_deferral(const struct hf_engine *e)
 {
-    if (!e->reads.now.is_recording || !hf_engine_in_transaction(e))
+    if (!e->reads.now.is_recording || e->is_read_transaction || !hf_engine_in_transaction(e))
         return HF_ENGINE_NOT_DEFERRABLE;
     return e->reads.now.has_read ? HF_ENGINE_HAS_READ : HF_ENGINE_HAS_NOT_READ;
 }
