@@ -82,7 +82,7 @@ LAYERS = {
         "proxy": "command peer resp",
         "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline sql",
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
-        "route": "acl command dispatch group mesh sql topic",
+        "route": "acl command coord dispatch group mesh sql topic",
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
                    "integrity export inspect defaults",
@@ -153,8 +153,8 @@ PUBLIC = {
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
-    "store": "hold items long meter page_set pages pause redo rewrite runs sample scatter settings size subscribers "
-             "usage verify watch",
+    "store": "hold items lease_keys long meter page_set pages pause redo rewrite runs sample scatter settings size "
+             "subscribers usage verify watch",
     "records": "owner remote",
     "engine": "btree schema",
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
@@ -164,7 +164,7 @@ PUBLIC = {
                "subscription usage",
     "archive": "point",
     "rdb": "file_write",
-    "acl": "kafka passwords rights",
+    "acl": "caller kafka passwords rights",
     "coord": "edit",
     "types": "collection geohash trig",
     "stream": "rows",

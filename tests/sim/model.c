@@ -262,6 +262,22 @@ bool hf_model_is_same(const struct hf_model *m, const struct hf_log_entry *e)
     return memcmp(sum, m->entries[e->index - m->first].sum, sizeof sum) == 0;
 }
 
+/* The writes of HF.SESSION have a carrier with only their user, who may do everything here. */
+static void unwrap_session(uint16_t *op, struct hf_slice *payload)
+{
+    struct hf_reader in = hf_reader(*payload);
+    uint16_t inner;
+
+    if (*op != HF_OP_IN || hf_read_u8(&in) != 0x40)
+        return;
+    (void)hf_read_slice(&in);
+    inner = hf_read_u16(&in);
+    if (inner >= HF_OP_SESSION_OPEN && inner <= HF_OP_SESSION_CLOSE) {
+        *op = inner;
+        *payload = hf_read_slice(&in);
+    }
+}
+
 static void keep_command(struct hf_model *m, struct hf_model_command *c, uint16_t op, struct hf_slice payload)
 {
     struct hf_model_command **at;
@@ -326,6 +342,7 @@ bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char
         c->position = entry->n++;
         m->revision = e->index << 16 | c->position;
         hf_prng_seed(&m->prng, reader.header.seed + c->position * UINT64_C(0x9e3779b97f4a7c15));
+        unwrap_session(&op, &payload);
         keep_command(m, c, op, payload);
         hf_model_run(m, op, payload, &c->reply);
     }

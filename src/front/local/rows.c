@@ -78,23 +78,13 @@ void hf_commands_init(void)
         hf_commands_shard,
         NULL,
     };
-    static const struct hf_command *const internal[] = {hf_commands_internal,
-                                                        hf_commands_internal_txn,
-                                                        hf_commands_internal_database,
-                                                        hf_commands_internal_evict,
-                                                        hf_commands_internal_take,
-                                                        hf_commands_internal_user,
-                                                        hf_commands_internal_publish,
-                                                        hf_topic_internal_commands,
-                                                        hf_tier_internal_commands,
-                                                        hf_commands_transaction_internal,
-                                                        hf_commands_group_internal,
-                                                        hf_commands_sql_internal,
-                                                        hf_commands_common_internal,
-                                                        hf_commands_placement_internal,
-                                                        hf_commands_fork_internal,
-                                                        hf_commands_observe_internal,
-                                                        NULL};
+    static const struct hf_command *const internal[] = {
+        hf_commands_internal,       hf_commands_internal_txn,         hf_commands_internal_database,
+        hf_commands_internal_evict, hf_commands_internal_take,        hf_commands_internal_user,
+        hf_commands_internal_lease, hf_commands_internal_publish,     hf_topic_internal_commands,
+        hf_tier_internal_commands,  hf_commands_transaction_internal, hf_commands_group_internal,
+        hf_commands_sql_internal,   hf_commands_common_internal,      hf_commands_placement_internal,
+        hf_commands_fork_internal,  hf_commands_observe_internal,     NULL};
 
     hf_command_table_init(rows, internal);
 }

@@ -85,6 +85,12 @@ enum hf_acl_verdict hf_acl_check(const struct hf_acl_user *u, const struct hf_co
  * user. */
 enum hf_acl_verdict hf_acl_check_key(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice key,
                                      unsigned access, struct hf_acl_refusal *refusal);
+/* Reports whether the user may run a READ or WRITE command, and may read or write all keys with this prefix. */
+bool hf_acl_reaches_all(const struct hf_acl_user *u, const struct hf_command *command, const char *prefix);
+/* hf_acl_check for a client's request. In addition, an administrative command that `+@write` grants and that affects
+ * all keys or all topics needs access to them. Scripts cannot run those, so this rule is not replicated. */
+enum hf_acl_verdict hf_acl_check_request(const struct hf_acl_user *u, const struct hf_command *command,
+                                         const struct hf_args *args, struct hf_acl_refusal *refusal);
 /* Appends the Redis error, such as "NOPERM No permissions to access a key". */
 void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refusal, struct hf_reply *out);
 bool hf_acl_may_read(const struct hf_acl_user *u, struct hf_slice key);

@@ -310,6 +310,107 @@ void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refus
     }
 }
 
+/* ---- keys that a command does not name ----------------------------------------------------------- */
+
+bool hf_acl_reaches_all(const struct hf_acl_user *u, const struct hf_command *command, const char *prefix)
+{
+    static const struct hf_args no_args;
+
+    for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++)
+        if (may_run(s, command, &no_args) && may_use_key(s, hf_slice_str(prefix), true, acl_access_of(command)))
+            return true;
+    return false;
+}
+
+enum hf_acl_verdict hf_acl_check_request(const struct hf_acl_user *u, const struct hf_command *command,
+                                         const struct hf_args *args, struct hf_acl_refusal *refusal)
+{
+    const uint32_t both = HF_CATEGORY_ADMIN | HF_CATEGORY_WRITE;
+    enum hf_acl_verdict verdict = check(u, command, args, 0, refusal);
+    bool is_topic = command->doc.group == HF_GROUP_TOPIC;
+
+    if (verdict != HF_ACL_ALLOWED || (command->categories & both) != both || command->id == UINT16_MAX ||
+        (is_topic ? command->visit != NULL : command->doc.group != HF_GROUP_HOLDFAST) ||
+        hf_acl_reaches_all(u, command, is_topic ? "topic:" : ""))
+        return verdict;
+    *refusal = (struct hf_acl_refusal){HF_ACL_KEY, command, hf_slice_str(is_topic ? "topic:*" : "*")};
+    return HF_ACL_KEY;
+}
+
+bool acl_reaches(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice key, unsigned access,
+                 size_t *prefix_len)
+{
+    static const struct hf_args no_args;
+
+    for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++) {
+        const struct acl_grant *g = &s->grants[HF_RESOURCE_KEY];
+
+        if (!may_run(s, command, &no_args))
+            continue;
+        if (g->has_all)
+            return true;
+        for (uint32_t i = 0; i < g->patterns.n; i++) {
+            const struct acl_text *pattern = &g->patterns.at[i];
+
+            if ((pattern->access & access) != access || !matches(pattern, key))
+                continue;
+            if (pattern->is_prefix)
+                *prefix_len = pattern->len - 1;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_special(struct hf_slice pattern, size_t i)
+{
+    return i < pattern.len && strchr("*?[\\", pattern.ptr[i]) != NULL;
+}
+
+static bool may_overlap(const struct acl_text *pattern, struct hf_slice other)
+{
+    for (size_t i = 0; !is_special(acl_slice(pattern), i) && !is_special(other, i); i++) {
+        if (i == pattern->len || i == other.len)
+            return pattern->len == other.len;
+        if (pattern->ptr[i] != other.ptr[i])
+            return false;
+    }
+    return true;
+}
+
+static bool reaches_some(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice pattern)
+{
+    static const struct hf_args no_args;
+
+    for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++)
+        if (may_run(s, command, &no_args) &&
+            may_use(s, (struct hf_resource){HF_RESOURCE_KEY, pattern}, acl_access_of(command), may_overlap))
+            return true;
+    return false;
+}
+
+bool acl_are_separate(const struct hf_acl_user *owner, const struct hf_acl_user *u, const struct hf_command *command)
+{
+    bool has_keys = false;
+
+    for (const struct acl_selector *s = owner->selectors; s < owner->selectors + owner->n; s++) {
+        const struct acl_grant *g = &s->grants[HF_RESOURCE_KEY];
+
+        if (!acl_may_run_named(s, "hf.lease|attach") && !acl_may_run_named(s, "hf.lock"))
+            continue;
+        if (g->has_all)
+            return false;
+        for (uint32_t i = 0; i < g->patterns.n; i++) {
+            if (!(g->patterns.at[i].access & HF_ACCESS_WRITE))
+                continue;
+            if (reaches_some(u, command, acl_slice(&g->patterns.at[i])))
+                return false;
+            has_keys = true;
+        }
+    }
+    return has_keys;
+}
+
 /* ---- SQL tables ---------------------------------------------------------------------------------- */
 
 static bool matches_any_case(const struct acl_text *pattern, struct hf_slice text)

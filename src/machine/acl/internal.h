@@ -6,6 +6,7 @@
  *   rules.c     compiles rules into a set of commands
  *   describe.c  formats users as text
  *   check.c     permission checks
+ *   caller.c    those that depend on the state; the owners of leases and sessions
  *   file.c      ACL files
  *   passwords.c the passwords of `default` that come from settings
  *   revoke.c    their revocation in the state
@@ -126,6 +127,17 @@ bool acl_may_write_some(const struct hf_acl_user *u, const struct hf_command *co
 /* Returns a key pattern, such as "t*", that grants access to some tables, topics or groups although it does not begin
  * with their prefix, and sets *prefix. Returns NULL if there is none. */
 const struct acl_text *acl_find_broad_pattern(const struct hf_acl_user *u, const char **prefix);
+
+static inline unsigned acl_access_of(const struct hf_command *command)
+{
+    return command->flags & HF_CMD_WRITE ? HF_ACCESS_WRITE : HF_ACCESS_READ;
+}
+/* Reports whether a selector allows both the command and the key. Sets *prefix_len as an hf_key_test does. */
+bool acl_reaches(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice key, unsigned access,
+                 size_t *prefix_len);
+/* Reports whether `owner` may put some keys on a lease, and `u` reaches none of them with the command. It compares the
+ * patterns only up to their first special character, so it can return false although that is the case. */
+bool acl_are_separate(const struct hf_acl_user *owner, const struct hf_acl_user *u, const struct hf_command *command);
 
 /* Reports whether a pattern matches all texts that begin with the prefix; some of them. */
 bool acl_covers(const struct acl_text *pattern, struct hf_slice prefix);

@@ -368,7 +368,7 @@ bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *co
             *refusal = (struct hf_acl_refusal){HF_ACL_COMMAND, command, hf_slice_str(command->name)};
         return false;
     }
-    return hf_acl_check(u->acl, command, args, refusal ? refusal : &unused) == HF_ACL_ALLOWED;
+    return hf_acl_check_request(u->acl, command, args, refusal ? refusal : &unused) == HF_ACL_ALLOWED;
 }
 
 bool hf_rights_may_write_some(const struct hf_rights_user *u, const struct hf_command *command, const char *prefix)

@@ -13,8 +13,8 @@
 
 static bool is_allowed(const struct hf_command *row, uint32_t allow)
 {
-    if ((row->flags & HF_CMD_NO_MULTI) &&
-        (row->op == HF_OP_ONCE || (row->flags & HF_CMD_SQL) || (row->placing && row->apply)))
+    if ((row->flags & HF_CMD_NO_MULTI) && ((row->op >= HF_OP_SESSION_OPEN && row->op <= HF_OP_ONCE) ||
+                                           (row->flags & HF_CMD_SQL) || (row->placing && row->apply)))
         return (allow & HF_NEST_OUTERMOST) != 0;
     if (row->flags & (HF_CMD_NO_MULTI | HF_CMD_NOGATE | HF_CMD_LOCAL | HF_CMD_OPERATE) ||
         row->special == HF_SPECIAL_LISTEN)

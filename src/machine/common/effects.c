@@ -2,6 +2,7 @@
  * log times and indexes, so values that contain one are converted. */
 #include "common/internal.h"
 
+#include "acl/caller.h"
 #include "acl/passwords.h"
 #include "base/hash.h"
 #include "base/util.h"
@@ -263,9 +264,9 @@ static uint64_t id_of(struct hf_slice name)
 static bool has_times(struct hf_slice name, struct hf_slice value, size_t n)
 {
     if (name.len != COMMON_ID_BYTES || id_of(name) - 1 >= HF_SESSION_OF_NODES - 1 ||
-        (value.len != 0 && value.len != 8 * n))
+        (value.len != 0 && (value.len < 8 * n || value.len > 8 * n + HF_USER_NAME_MAX)))
         return false;
-    for (size_t at = 0; at < value.len; at += 8)
+    for (size_t at = 0; at < value.len && at < 8 * n; at += 8)
         if (hf_load_u64(value.ptr + at) - 1 >= (uint64_t)TIME_MS_MAX)
             return false;
     return true;
@@ -281,6 +282,7 @@ static void read_lease(struct hf_store *s, struct hf_slice name, struct hf_buf *
     left_ms = lease.expires_at_ms % HF_HELD_MS - hf_store_log_time_ms(s);
     hf_buf_put_u64(out, (uint64_t)lease.ttl_ms);
     hf_buf_put_u64(out, (uint64_t)(left_ms > 0 ? left_ms : 1));
+    put_text(out, hf_owner_get(s, lease.id));
 }
 
 static bool is_lease(struct hf_slice name, struct hf_slice value)
@@ -290,7 +292,8 @@ static bool is_lease(struct hf_slice name, struct hf_slice value)
 
 static void end_lease(struct hf_apply_ctx *cx, struct hf_slice name)
 {
-    (void)hf_store_lease_end(cx->store, id_of(name));
+    if (hf_store_lease_end(cx->store, id_of(name)))
+        hf_owner_put(cx, id_of(name), NONE);
 }
 
 static bool write_lease(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slice value)
@@ -301,6 +304,7 @@ static bool write_lease(struct hf_apply_ctx *cx, struct hf_slice name, struct hf
         return true;
     lease.ttl_ms = (int64_t)hf_load_u64(value.ptr);
     lease.expires_at_ms = HF_HELD_MS + cx->now_ms + (int64_t)hf_load_u64(value.ptr + 8);
+    hf_owner_put(cx, lease.id, hf_slice(value.ptr + 16, value.len - 16));
     return hf_store_lease_put(cx->store, &lease);
 }
 
@@ -308,8 +312,10 @@ static void read_session(struct hf_store *s, struct hf_slice name, struct hf_buf
 {
     struct hf_session session;
 
-    if (hf_store_session_get(s, id_of(name), &session))
-        hf_buf_put_u64(out, (uint64_t)session.ttl_ms);
+    if (!hf_store_session_get(s, id_of(name), &session))
+        return;
+    hf_buf_put_u64(out, (uint64_t)session.ttl_ms);
+    put_text(out, hf_owner_get(s, session.id));
 }
 
 static bool is_session(struct hf_slice name, struct hf_slice value)
@@ -319,7 +325,8 @@ static bool is_session(struct hf_slice name, struct hf_slice value)
 
 static void end_session(struct hf_apply_ctx *cx, struct hf_slice name)
 {
-    (void)hf_store_session_close(cx->store, id_of(name));
+    if (hf_store_session_close(cx->store, id_of(name)))
+        hf_owner_put(cx, id_of(name), NONE);
 }
 
 static bool write_session(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slice value)
@@ -330,6 +337,7 @@ static bool write_session(struct hf_apply_ctx *cx, struct hf_slice name, struct 
         return true;
     session = (struct hf_session){
         .id = id_of(name), .ttl_ms = (int64_t)hf_load_u64(value.ptr), .expires_at_ms = HF_HELD_MS, .lowest_seq = 1};
+    hf_owner_put(cx, session.id, hf_slice(value.ptr + 8, value.len - 8));
     return hf_store_session_put(cx->store, &session);
 }
 

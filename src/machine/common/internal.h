@@ -21,8 +21,8 @@ enum common_kind {
     COMMON_SCRIPT_CACHE, /* SCRIPT FLUSH has emptied the cache that EVAL fills. No name and no value */
     COMMON_SCRIPT,       /* a loaded script, a library or a function, with its stored name and text */
     COMMON_USER,         /* bytes text, SCRAM verifiers */
-    COMMON_LEASE,        /* named by its id, big-endian. i64 ttl, i64 remaining time */
-    COMMON_SESSION,      /* likewise. i64 ttl */
+    COMMON_LEASE,        /* named by its id, big-endian. i64 ttl, i64 remaining time, the name of any owner */
+    COMMON_SESSION,      /* likewise. i64 ttl, the name of any owner */
     COMMON_TOPIC,        /* likewise. topic/definition.h */
     COMMON_EVENTS,       /* no object and no name: the events of the entry, in order (topic/events.h) */
     COMMON_KINDS

@@ -17,12 +17,16 @@ uint32_t hf_txn_skip_conditions(uint16_t op, struct hf_reader *in);
 /* Reports whether a list of commands in such a payload begins with HF_OP_ATOMIC. */
 bool hf_txn_is_atomic(struct hf_reader list);
 
+/* Parses the arguments of HF.LEASE LIST or HF.SESSION LIST. Returns false with the error in err. */
+bool hf_lifetime_parse_list(const struct hf_args *args, uint64_t *from, uint32_t *count, struct hf_reply *err);
+
 /* Appends lines for INFO about the followed sources, if there are any. */
 void hf_follow_print_info(const struct hf_read_ctx *cx, struct hf_buf *text);
 
 /* Rows that clients cannot name (hf_command_internal). */
 extern const struct hf_command hf_commands_internal_txn[];
 extern const struct hf_command hf_commands_internal_user[];
+extern const struct hf_command hf_commands_internal_lease[];
 
 /* SCRAM verifiers. `_verifiers user` returns a bulk string with the user's salt and verifiers, newest first, or an
  * empty one. `_verifiers-add user bytes` adds those in such a string whose passwords the user has; with another salt

@@ -3,10 +3,12 @@
  *
  * Expiry is decided only during apply, by log time. A deposed leader therefore cannot end a lease, because its entries
  * are not committed. A new leader continues the clock of the log and does not restart any lease. */
+#include "base/mem.h"
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "command/slot.h"
+#include "command/stored_map.h"
 #include "common/common.h"
 #include "coord/coord.h"
 #include "coord/lifetime.h"
@@ -37,10 +39,12 @@ static void apply_grant(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         return;
     }
     lease.expires_at_ms = hf_expiry_from_now(cx->now_ms, lease.ttl_ms);
-    if (hf_store_lease_put(cx->store, &lease))
-        hf_reply_int(out, (int64_t)lease.id);
-    else
+    if (!hf_store_lease_put(cx->store, &lease)) {
         hf_reply_errorf(out, "ERR there are %u leases: revoke some, or wait until some expire", HF_LEASES_MAX);
+        return;
+    }
+    hf_owner_put(cx, lease.id, cx->user.len != 0 ? cx->user : hf_slice_str("default"));
+    hf_reply_int(out, (int64_t)lease.id);
 }
 
 static int64_t restart(struct hf_store *s, uint64_t id, int64_t now_ms)
@@ -64,7 +68,25 @@ static void list_leases(struct hf_store *s, uint64_t from, struct coord_list *li
     hf_store_lease_visit(s, from, visit_lease, list);
 }
 
-static const struct coord_kind leases = {HF_ERR_LEASE_EXPIRED, restart, hf_store_lease_end, list_leases};
+/* With several shards, only a nested LIST of a confined user arrives here, and it cannot consult the other shards. */
+static bool is_listed(struct hf_caller *c, uint64_t id)
+{
+    return hf_stored_is_sharded(c->store) ? hf_caller_owns(c, id) : hf_caller_may_use_lease(c, id, HF_LEASE_HOLD);
+}
+
+static bool refuses(struct hf_apply_ctx *cx, uint64_t id, bool ends, struct hf_reply *out)
+{
+    return hf_lease_refuses(cx->store, cx->user, ends ? "hf.lease|revoke" : "hf.lease|keepalive", id,
+                            ends ? HF_LEASE_REACH : HF_LEASE_HOLD, out);
+}
+
+static const struct coord_kind leases = {.err_ended = HF_ERR_LEASE_EXPIRED,
+                                         .restart = restart,
+                                         .end = hf_store_lease_end,
+                                         .list = list_leases,
+                                         .list_command = "hf.lease|list",
+                                         .is_listed = is_listed,
+                                         .refuses = refuses};
 
 static void apply_keepalive(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
@@ -130,6 +152,8 @@ static void apply_attach(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
             hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
         return;
     }
+    if (hf_lease_refuses(cx->store, cx->user, "hf.lease|attach", id, HF_LEASE_HOLD, out))
+        return;
     if (is_any_lock) {
         hf_reply_error(out, HF_ERR_IS_LOCK);
         return;
@@ -182,6 +206,8 @@ static void read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct
         hf_reply_null(out);
         return;
     }
+    if (hf_lease_refuses(cx->store, cx->user, "hf.lease|info", id, n_max > 0 ? HF_LEASE_REACH : HF_LEASE_HOLD, out))
+        return;
     coord_begin_info(cx, (struct coord_lifetime){id, lease.ttl_ms, lease.expires_at_ms}, 1, out);
     hf_reply_bulk_str(out, "keys");
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
@@ -194,6 +220,51 @@ static void read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct
 static int32_t slot_of_info(const struct hf_args *args)
 {
     return hf_arg_is(args, 4, "0") ? 0 : HF_SLOT_ALL;
+}
+
+/* ---- permissions in this shard, for routes ------------------------------------------------------- */
+
+static void put_rights(struct hf_caller *c, uint64_t id, bool tests_keys, struct hf_buf *out)
+{
+    struct hf_lease lease;
+    uint8_t flags = 0;
+
+    if (hf_store_lease_get(c->store, id, &lease))
+        flags = hf_caller_owns(c, id) ? HF_LEASE_IS_LIVE | HF_LEASE_IS_OWN : HF_LEASE_IS_LIVE;
+    if (tests_keys && !hf_caller_may_use_lease(c, id, HF_LEASE_REACH))
+        flags |= HF_LEASE_IS_FORBIDDEN;
+    hf_buf_put_u64(out, id);
+    hf_buf_put_u8(out, flags);
+}
+
+static void read_rights(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    bool tests_keys = hf_arg_is(args, 0, HF_COMMAND_LEASE_RIGHTS);
+    struct hf_map *map = tests_keys ? hf_stored_map(cx->store) : NULL;
+    struct hf_buf bytes = {0};
+
+    hf_buf_put_u32(&bytes, map != NULL ? map->n_shards : 0);
+    for (uint32_t i = 2; i + 1 < args->n; i += 2) {
+        const struct hf_command *row = hf_command_find_full(args->at[i]);
+        struct coord_list list = {.cx = cx, .n_max = UINT32_MAX};
+        struct hf_caller caller;
+        uint64_t id;
+
+        if (row == NULL)
+            break;
+        caller = hf_caller_open(cx->store, args->at[1], row->name);
+        if (hf_arg_id(args, i + 1, &id))
+            hf_buf_put_u64(&list.ids, id);
+        else
+            list_leases(cx->store, 0, &list);
+        for (size_t at = 0; at < list.ids.len; at += 8)
+            put_rights(&caller, hf_load_u64(list.ids.data + at), tests_keys, &bytes);
+        hf_buf_free(&list.ids);
+        hf_caller_close(&caller);
+    }
+    hf_reply_bulk(out, hf_buf_slice(&bytes));
+    hf_buf_free(&bytes);
+    hf_free(map);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
@@ -301,5 +372,11 @@ const struct hf_command hf_commands_lease[] = {
                 .complexity = "Depends on the subcommand",
                 .args = ""},
     },
+    {.name = NULL},
+};
+
+const struct hf_command hf_commands_internal_lease[] = {
+    {.name = HF_COMMAND_LEASE_RIGHTS, .arity = -4, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_rights},
+    {.name = HF_COMMAND_LEASE_OWNER, .arity = -4, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_rights},
     {.name = NULL},
 };

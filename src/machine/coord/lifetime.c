@@ -3,6 +3,7 @@
 
 #include "command/args.h"
 #include "common/common.h"
+#include "coord/coord.h"
 
 int coord_plan_id(struct hf_plan *plan, const struct hf_args *args)
 {
@@ -20,7 +21,7 @@ void coord_apply_keepalive(const struct coord_kind *kind, struct hf_apply_ctx *c
     uint64_t id = hf_read_u64(in);
     int64_t ttl_ms;
 
-    if (!hf_reader_done(in) || hf_common_refuses(cx, false, out))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, false, out) || kind->refuses(cx, id, false, out))
         return;
     ttl_ms = kind->restart(cx->store, id, cx->now_ms);
     if (ttl_ms != 0)
@@ -32,9 +33,14 @@ void coord_apply_keepalive(const struct coord_kind *kind, struct hf_apply_ctx *c
 void coord_apply_end(const struct coord_kind *kind, struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     uint64_t id = hf_read_u64(in);
+    bool has_ended;
 
-    if (hf_reader_done(in) && !hf_common_refuses(cx, false, out))
-        hf_reply_int(out, kind->end(cx->store, id));
+    if (!hf_reader_done(in) || hf_common_refuses(cx, false, out) || kind->refuses(cx, id, true, out))
+        return;
+    has_ended = kind->end(cx->store, id);
+    if (has_ended)
+        hf_owner_put(cx, id, hf_slice_str(""));
+    hf_reply_int(out, has_ended);
 }
 
 void coord_begin_info(const struct hf_read_ctx *cx, struct coord_lifetime life, uint32_t n_more, struct hf_reply *out)
@@ -48,21 +54,15 @@ void coord_begin_info(const struct hf_read_ctx *cx, struct coord_lifetime life, 
     hf_reply_int(out, hf_read_left_ms(cx, life.expires_at_ms));
 }
 
-struct coord_list {
-    struct hf_read_ctx *cx;
-    struct hf_reply *out;
-    uint32_t n, n_max;
-};
-
 bool coord_list_add(struct coord_list *list, uint64_t id, int64_t expires_at_ms)
 {
     if (hf_read_is_due(list->cx, expires_at_ms))
         return false;
-    hf_reply_int(list->out, (int64_t)id);
-    return ++list->n < list->n_max;
+    hf_buf_put_u64(&list->ids, id);
+    return list->ids.len / 8 < list->n_max;
 }
 
-static bool parse_list(const struct hf_args *args, uint64_t *from, uint32_t *count, struct hf_reply *err)
+bool hf_lifetime_parse_list(const struct hf_args *args, uint64_t *from, uint32_t *count, struct hf_reply *err)
 {
     int64_t n = COORD_COUNT_DEFAULT;
 
@@ -92,13 +92,27 @@ static bool parse_list(const struct hf_args *args, uint64_t *from, uint32_t *cou
 void coord_read_list(const struct coord_kind *kind, struct hf_read_ctx *cx, const struct hf_args *args,
                      struct hf_reply *out)
 {
-    struct coord_list list = {.cx = cx, .out = out};
+    struct coord_list list = {.cx = cx};
+    struct hf_caller caller;
+    uint32_t n = 0, n_max;
     uint64_t from;
     size_t mark;
 
-    if (!parse_list(args, &from, &list.n_max, out))
+    if (!hf_lifetime_parse_list(args, &from, &n_max, out))
         return;
-    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    caller = hf_caller_open(cx->store, cx->user, kind->list_command);
+    list.n_max = hf_caller_is_confined(&caller) ? UINT32_MAX : n_max;
     kind->list(cx->store, from, &list);
-    hf_reply_end(out, mark, list.n);
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (size_t at = 0; at < list.ids.len && n < n_max; at += 8) {
+        uint64_t id = hf_load_u64(list.ids.data + at);
+
+        if (!hf_caller_is_confined(&caller) || kind->is_listed(&caller, id)) {
+            hf_reply_int(out, (int64_t)id);
+            n++;
+        }
+    }
+    hf_reply_end(out, mark, n);
+    hf_buf_free(&list.ids);
+    hf_caller_close(&caller);
 }

@@ -3,15 +3,18 @@
 #ifndef HF_COORD_LIFETIME_H
 #define HF_COORD_LIFETIME_H
 
-#include "command/command.h"
+#include "acl/caller.h"
 
 struct coord_lifetime {
     uint64_t id;
     int64_t ttl_ms, expires_at_ms;
 };
 
-/* The state of a LIST command. */
-struct coord_list;
+struct coord_list {
+    struct hf_read_ctx *cx;
+    uint32_t n_max;
+    struct hf_buf ids; /* each a u64 */
+};
 
 /* Access to the leases or the sessions in the store. */
 struct coord_kind {
@@ -22,6 +25,10 @@ struct coord_kind {
     bool (*end)(struct hf_store *s, uint64_t id);
     /* Passes the objects with ids >= from to coord_list_add, in ascending order, until it returns false. */
     void (*list)(struct hf_store *s, uint64_t from, struct coord_list *list);
+    const char *list_command;
+    bool (*is_listed)(struct hf_caller *c, uint64_t id);
+    /* Checks the user's permission to renew or to end the object. Returns true after writing an error. */
+    bool (*refuses)(struct hf_apply_ctx *cx, uint64_t id, bool ends, struct hf_reply *out);
 };
 
 /* Plans a subcommand whose first argument is an id. */

@@ -8,6 +8,7 @@
  * Ownership is decided during apply, by log time. A client cannot know whether it still holds a lock, because its clock
  * or its process may have been paused. HF.FENCED therefore sends the token with a write, which is executed only if the
  * lock is held with this token at that position in the log. */
+#include "acl/caller.h"
 #include "command/args.h"
 #include "command/nest.h"
 #include "command/ops.h"
@@ -75,6 +76,8 @@ static void apply_lock(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
             hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
         return;
     }
+    if (lease_id != 0 && hf_lease_refuses(cx->store, cx->user, "hf.lock", lease_id, HF_LEASE_HOLD, out))
+        return;
     if (hf_store_get(cx->store, key, &old)) {
         if (old.type != HF_TYPE_LOCK) {
             hf_reply_error(out, HF_ERR_WRONGTYPE);

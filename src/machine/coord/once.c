@@ -24,6 +24,18 @@
 
 #define ERR_NO_SESSION "SESSIONEXPIRED there is no such session, or it has ended"
 
+/* Returns true after writing an error. */
+static bool is_foreign(struct hf_store *s, struct hf_slice user, const char *command, uint64_t id, struct hf_reply *out)
+{
+    struct hf_caller caller = hf_caller_open(s, user, command);
+    bool may_use = hf_caller_may_use_session(&caller, id);
+
+    hf_caller_close(&caller);
+    if (!may_use)
+        hf_reply_error(out, HF_ERR_FOREIGN_SESSION);
+    return !may_use;
+}
+
 /* ---- HF.ONCE: the leader's part ------------------------------------------------------------------ */
 
 struct once {
@@ -181,6 +193,8 @@ static void apply_once(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
                            ERR_NO_SESSION ": nothing was executed now; the outcome of earlier attempts is unknown");
         return;
     }
+    if (is_foreign(cx->store, cx->user, "hf.once", once.session, out))
+        return;
     renew(cx, &session, once.lowest);
     if (once.seq < session.lowest_seq) {
         hf_reply_errorf(out,
@@ -224,14 +238,16 @@ static void apply_open(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 
     if (session.ttl_ms < HF_SESSION_TTL_MS_MIN || session.ttl_ms > HF_SESSION_TTL_MS_MAX)
         in->failed = true;
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || (cx->user.len != 0 && hf_common_refuses(cx, true, out)))
         return;
     session.expires_at_ms = hf_expiry_from_now(cx->now_ms, session.ttl_ms);
     session.lowest_seq = 1;
-    if (hf_store_session_count(cx->store) < n_max && hf_store_session_put(cx->store, &session))
-        hf_reply_int(out, (int64_t)session.id);
-    else
+    if (hf_store_session_count(cx->store) >= n_max || !hf_store_session_put(cx->store, &session)) {
         hf_reply_errorf(out, "ERR there are %u sessions: close some, or wait until some expire", n_max);
+        return;
+    }
+    hf_owner_put(cx, session.id, cx->user);
+    hf_reply_int(out, (int64_t)session.id);
 }
 
 static int64_t restart(struct hf_store *s, uint64_t id, int64_t now_ms)
@@ -256,7 +272,20 @@ static void list_sessions(struct hf_store *s, uint64_t from, struct coord_list *
     hf_store_session_visit(s, from, visit_session, list);
 }
 
-static const struct coord_kind sessions = {ERR_NO_SESSION, restart, hf_store_session_close, list_sessions};
+/* A write of HF.SESSION names its user, even `default`, unless it was planned below HF_LEVEL_OWNERS (R422). */
+static bool refuses(struct hf_apply_ctx *cx, uint64_t id, bool ends, struct hf_reply *out)
+{
+    return cx->user.len != 0 &&
+           is_foreign(cx->store, cx->user, ends ? "hf.session|close" : "hf.session|keepalive", id, out);
+}
+
+static const struct coord_kind sessions = {.err_ended = ERR_NO_SESSION,
+                                           .restart = restart,
+                                           .end = hf_store_session_close,
+                                           .list = list_sessions,
+                                           .list_command = "hf.session|list",
+                                           .is_listed = hf_caller_may_use_session,
+                                           .refuses = refuses};
 
 static void apply_keepalive(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
@@ -286,6 +315,8 @@ static void read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct
         hf_reply_null(out);
         return;
     }
+    if (is_foreign(cx->store, cx->user, "hf.session|info", id, out))
+        return;
     coord_begin_info(cx, (struct coord_lifetime){id, session.ttl_ms, session.expires_at_ms}, 2, out);
     hf_reply_bulk_str(out, "lowest-seq");
     hf_reply_int(out, (int64_t)session.lowest_seq);

@@ -419,7 +419,7 @@ static void read_dryrun(struct hf_read_ctx *cx, const struct hf_args *args, stru
         hf_reply_errorf(out, "ERR Command '%.*s' not found", (int)words.at[0].len, (const char *)words.at[0].ptr);
     else if (row == NULL)
         hf_buf_put(&out->buf, error.buf.data, out->discard ? 0 : error.buf.len);
-    else if (row->flags & HF_CMD_ANY_USER || hf_acl_check(u, row, &words, &refusal) == HF_ACL_ALLOWED)
+    else if (row->flags & HF_CMD_ANY_USER || hf_acl_check_request(u, row, &words, &refusal) == HF_ACL_ALLOWED)
         hf_reply_ok(out);
     else
         tell_verdict(&refusal, args->at[2], out);

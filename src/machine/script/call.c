@@ -8,6 +8,7 @@
 #include "command/slot.h"
 #include "command/stored_map.h"
 
+#include "acl/caller.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -131,7 +132,8 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
                              .seed = hf_prng_next(&w->prng),
                              .bytes_max = w->reply_bytes_max,
                              .is_in_entry = w->apply != NULL,
-                             .is_in_script = true};
+                             .is_in_script = true,
+                             .user = w->user_name};
 
     if (w->read) {
         cx.clock_ms = w->read->clock_ms;
@@ -230,6 +232,8 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
                         w->level);
     } else if (!may_use_slot(w, row, words)) {
         hf_reply_error(out, ERR_SLOT);
+    } else if (w->user != NULL && hf_lease_refuses_script(w->store, w->user_name, row, words, out)) {
+        return;
     } else if (row->flags & HF_CMD_READ) {
         run_read(w, row, words, out);
     } else if (w->is_read_only || !w->apply) {

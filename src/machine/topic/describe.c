@@ -1,6 +1,7 @@
 /* describe.c: the commands that list and describe topics. */
 #include "topic/handlers.h"
 
+#include "acl/caller.h"
 #include "base/mem.h"
 #include "command/stored_map.h"
 
@@ -167,11 +168,19 @@ TOPIC_READ(topic_read_list)
 {
     unsigned before = hf_broker_enter(cx->store);
     struct names names = list_names(cx->store);
+    struct hf_caller caller = hf_caller_open(cx->store, cx->user, "hf.topic|list");
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    uint32_t n = 0;
 
     (void)args;
-    hf_reply_array(out, names.n);
-    for (uint32_t i = 0; i < names.n; i++)
-        hf_reply_bulk(out, names.at[i]);
+    for (uint32_t i = 0; i < names.n; i++) {
+        if (hf_caller_sees_topic(&caller, names.at[i])) {
+            hf_reply_bulk(out, names.at[i]);
+            n++;
+        }
+    }
+    hf_reply_end(out, mark, n);
+    hf_caller_close(&caller);
     free_names(&names);
     hf_store_select(cx->store, before);
 }

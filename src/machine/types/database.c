@@ -93,7 +93,8 @@ static void visit_in(const struct hf_args *args, const struct hf_inside *inside)
 /* These are nested in no other command, and their carrier does not count towards HF_NEST_DEPTH_MAX. */
 static bool is_outermost(const struct hf_command *row)
 {
-    return row != NULL && (row->op == HF_OP_ONCE || (row->placing && (row->flags & HF_CMD_NO_MULTI)));
+    return row != NULL && ((row->op >= HF_OP_SESSION_OPEN && row->op <= HF_OP_ONCE) ||
+                           (row->placing && (row->flags & HF_CMD_NO_MULTI)));
 }
 
 static void apply_carried(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)

@@ -1,5 +1,6 @@
 /* wrap.c: converts a request to the commands of the state machine (command/carrier.h). The log has no place for a
  * context, so a command that needs one is planned or read inside _in, _in-read, _wait, _look or _give-back. */
+#include "acl/caller.h"
 #include "base/mem.h"
 #include "dispatch/internal.h"
 
@@ -20,24 +21,44 @@ static struct hf_slice *copy_arguments(struct hf_dispatch_req *req)
     size_t n = WAIT_WORDS + IN_WORDS + req->args.n;
 
     if (req->wrapped == NULL)
-        req->wrapped = hf_malloc(n * sizeof *req->wrapped + HF_CARRIER_BYTES + req->context.carrier.user.len);
+        req->wrapped =
+            hf_malloc(n * sizeof *req->wrapped + HF_CARRIER_BYTES + HF_ACL_NAME_MAX + req->context.carrier.user.len);
     return memcpy(req->wrapped + WAIT_WORDS + IN_WORDS, req->args.at, req->args.n * sizeof *req->wrapped);
+}
+
+/* The node that runs a command names its user, because the client's node may not know the feature level yet. Earlier
+ * releases can apply all these commands inside _in, except the writes of HF.SESSION (R422). */
+static struct hf_slice caller_of(const struct hf_dispatch_req *req)
+{
+    const struct hf_dispatcher *d = req->lane->d;
+    bool is_default = req->user == NULL || hf_rights_is_default(req->user);
+
+    if (d->config.rights == NULL || !hf_command_needs_caller(req->command) ||
+        (req->command->flags & HF_CMD_NO_MULTI ? hf_state_level(d->state) < HF_LEVEL_OWNERS : is_default))
+        return hf_slice(NULL, 0);
+    return is_default ? hf_slice_str("default") : hf_rights_name(req->user);
 }
 
 const struct hf_command *hf_dispatch_wrap(struct hf_dispatch_req *req, struct hf_args *out)
 {
     const struct hf_command *in = req->command->flags & HF_CMD_READ ? req->lane->d->in_read : req->lane->d->in;
-    struct hf_slice *at;
+    struct hf_slice *at, caller = {0};
+    struct hf_carrier context;
     uint8_t *carrier;
 
     *out = req->args;
-    if (!hf_carrier_is_needed(&req->context.carrier))
+    if (req->command->doc.group >= HF_GROUP_HOLDFAST)
+        caller = caller_of(req);
+    if (caller.len == 0 && !hf_carrier_is_needed(&req->context.carrier))
         return req->command;
+    context = req->context.carrier;
+    if (caller.len != 0)
+        context.user = caller;
     at = copy_arguments(req);
     carrier = (uint8_t *)(at + req->args.n);
     *out = (struct hf_args){at - IN_WORDS, req->args.n + IN_WORDS};
     out->at[0] = hf_slice_str(in->name);
-    out->at[1] = hf_slice(carrier, hf_carrier_print(&req->context.carrier, carrier));
+    out->at[1] = hf_slice(carrier, hf_carrier_print(&context, carrier));
     return in;
 }
 

@@ -6,6 +6,7 @@
  *   topics.c       commands whose slot depends on the definitions of topics
  *   definitions.c  the cache of those
  *   groups.c       the lags and resets of groups
+ *   leases.c       permissions for leases, whose keys are in all shards
  *   collect.c      the node's own reads in several shards; ranges.c reads partitions */
 #ifndef HF_ROUTE_INTERNAL_H
 #define HF_ROUTE_INTERNAL_H
@@ -33,7 +34,7 @@ struct hf_router {
     bool is_stopped;
     struct hf_prng prng;
     struct hf_counter **crossings; /* by the id of the command */
-    const struct hf_command *scan, *list, *uncounted;
+    const struct hf_command *scan, *list, *leases, *uncounted;
     const struct hf_command *fetch, *groups, *describe, *offsets, *reset;
     struct definitions definitions;
     struct hf_list counts; /* topics.c */
@@ -57,11 +58,15 @@ struct hf_route {
     uint64_t retry_ms, retry_version; /* misrouted commands wait for this time, or for another version of the map */
     struct every *every;              /* the progress of `first`; NULL = it has not begun */
     struct group_job *job;            /* likewise */
+    struct lease_check *leases;       /* likewise */
     struct lookup *lookup;            /* of the definitions for `first` */
     bool is_verifying, is_verified;   /* they are being read, or were read, linearizably for it */
     bool has_claims;                  /* the lanes may have commands with claims */
     uint64_t epoch;                   /* of the definitions by which those were routed */
     uint64_t salt;
+    struct {
+        uint64_t lease, user_era;
+    } owned;       /* the user whose hf_rights_user.changed is user_era has granted this lease */
     bool is_inner; /* of a group_job */
     bool was_full;
     void (*on_ready)(void *data);
@@ -118,6 +123,12 @@ bool groups_have_lags(const struct hf_route *route);
 /* Like route_start_in_slot. Call it until the command has left. */
 bool groups_start(struct hf_route *route);
 void groups_free(struct hf_route *route);
+
+/* leases.c. These concern route->first, which must have a user. */
+bool route_leases_need_check(struct hf_route *route, const struct hf_map *map);
+/* Like route_start_in_slot. Call it as long as the function above returns true. */
+bool route_leases_check(struct hf_route *route);
+void route_leases_free(struct hf_route *route);
 
 /* ranges.c: makes the result from the replies of `_partitions`. It borrows from them and from the empty `memory`. */
 struct hf_ranges ranges_read(const struct hf_slice *replies, uint32_t n_shards, struct hf_buf *memory);

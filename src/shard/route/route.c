@@ -120,6 +120,8 @@ static void forget_first(struct hf_route *route)
         lookup_cancel(route->lookup);
     if (route->job)
         groups_free(route);
+    if (route->leases)
+        route_leases_free(route);
     route->lookup = NULL;
     route->is_verified = false;
 }
@@ -288,6 +290,8 @@ static bool start_sharded(struct hf_route *route, const struct hf_map *map)
 
     if (route->every)
         return route_start_everywhere(route, map);
+    if (route->first->user && !route->first->user->may_all && route_leases_need_check(route, map))
+        return route_leases_check(route);
     if (slot == HF_SLOT_TOPICS)
         return topics_start(route, map);
     if (route->has_claims && topics_delay(route))
@@ -564,6 +568,7 @@ struct hf_router *hf_router_open(const struct hf_router_parts *parts)
     hf_prng_seed(&r->prng, parts->config->seed);
     r->scan = hf_command_find(hf_slice_str("scan"));
     r->list = hf_command_find_full(hf_slice_str("sql.database|list"));
+    r->leases = hf_command_find_full(hf_slice_str("hf.lease|list"));
     r->uncounted = hf_command_internal(hf_slice_str(HF_COMMAND_IN));
     r->fetch = hf_command_find(hf_slice_str("hf.fetch"));
     r->groups = hf_command_find_full(hf_slice_str("hf.group|list"));

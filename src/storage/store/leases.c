@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "store/lease_keys.h"
 
 #include <string.h>
 
@@ -310,4 +311,69 @@ void hf_store_lease_visit(struct hf_store *s, uint64_t from, bool (*cb)(void *da
 uint32_t hf_store_lease_count(const struct hf_store *s)
 {
     return s->leases.t.due.n;
+}
+
+/* ---- testing the keys ---------------------------------------------------------------------------- */
+
+/* Sets `to` to the first name after all with this prefix, or empties it if there is none. */
+static void skip_prefix(struct hf_slice prefix, struct hf_buf *to)
+{
+    while (prefix.len != 0 && prefix.ptr[prefix.len - 1] == UINT8_MAX)
+        prefix.len--;
+    hf_buf_put(to, prefix.ptr, prefix.len);
+    if (to->len != 0)
+        to->data[to->len - 1]++;
+}
+
+/* Tests the keys in the database from *from on, up to the first prefix that passes. Advances *from past that prefix, or
+ * empties it at the end. */
+static bool test_stored(struct hf_store *s, uint64_t id, struct hf_buf *from, hf_key_test *test, void *data)
+{
+    sqlite3_stmt *st = store_stmt(s, STMT_DUE_LEASE);
+    size_t prefix_len = SIZE_MAX;
+    struct hf_buf next = {0};
+    bool passes = true;
+
+    if (!st) {
+        from->len = 0;
+        return true;
+    }
+    sqlite3_bind_int64(st, 1, -(int64_t)id);
+    bind_slice(st, 3, hf_buf_slice(from));
+    while (passes && prefix_len == SIZE_MAX && store_step(s, STMT_DUE_LEASE)) {
+        const void *name = sqlite3_column_blob(st, 2);
+        struct hf_slice key = hf_slice(name, (size_t)sqlite3_column_bytes(st, 2));
+
+        if (!test(data, key, &prefix_len)) {
+            unsigned database = rowid_database(sqlite3_column_int64(st, 0));
+            const struct cell *cell = cache_find(&s->cache, key_hash(s->key_seed, database, key), key);
+
+            passes = cell && !row_is_clean(cell->row); /* the stored row is outdated */
+        } else if (prefix_len != SIZE_MAX) {
+            skip_prefix(hf_slice(key.ptr, prefix_len), &next);
+        }
+    }
+    store_done(s, STMT_DUE_LEASE);
+    hf_buf_free(from);
+    *from = next;
+    return passes;
+}
+
+enum hf_lease_keys hf_store_lease_test(struct hf_store *s, uint64_t id, hf_key_test *test, void *data)
+{
+    const struct lease *l = find(&s->leases, id);
+    struct hf_buf from = {0};
+    bool passes = true;
+    size_t unused;
+
+    store_worked(s, WORK_VISIT_KEY);
+    if (s->err != 0 || !l || l->g.is_ended || l->n_keys == 0)
+        return HF_LEASE_EMPTY;
+    store_worked(s, WORK_VISIT * l->n_keys);
+    for (uint32_t i = 1; passes && i <= l->rows.n; i++)
+        passes = test(data, row_key(l->rows.at[i]), &unused);
+    for (bool has_more = l->n_keys > l->rows.n; passes && has_more; has_more = from.len != 0)
+        passes = test_stored(s, id, &from, test, data);
+    hf_buf_free(&from);
+    return passes ? HF_LEASE_PASSES : HF_LEASE_FAILS;
 }
