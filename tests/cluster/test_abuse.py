@@ -119,12 +119,13 @@ def test_too_many_clients():
         def admitted():
             conn = c.nodes[0].conn()     # may meet the limit while the server still closes earlier connections
             try:
-                return conn if conn.call("PING") == "PONG" else None
+                return conn if conn.call("EXISTS", "k") == 0 else None
             except (ReplyError, OSError):
                 conn.close()
                 return None
         conns = [wait_for(f"client {i + 1} to be let in", admitted) for i in range(10)]
         extra = c.nodes[0].conn()
+        extra.send("GET", "k")
         reply = extra.read()
         assert isinstance(reply, ReplyError) and "max number of clients reached" in str(reply), reply
         assert all(conn.call("PING") == "PONG" for conn in conns)

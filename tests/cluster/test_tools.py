@@ -1192,6 +1192,7 @@ def test_settings_come_from_flags_file_and_environment():
                      lambda: b"connected_clients:2\r" in first.call("INFO", "clients"))
             assert first.call("CONFIG", "SET", "maxclients", "2") == "OK" and second.call("PING") == "PONG"
             third = n.conn()
+            third.send("GET", "k")
             reply = third.read()
             assert isinstance(reply, ReplyError) and "max number of clients" in str(reply), reply
             for conn in (first, second, third):

@@ -8,6 +8,7 @@
  *   hf_login_admit       whether the request is within its user's rate limits
  *   hf_login_refusal     whether this node knows enough to admit the command
  *   hf_login_is_needed   whether the client still has to authenticate
+ *   hf_login_enter       whether the connection is within the limits on connections
  *   hf_login_may_run     whether its user has the permission
  *   hf_login_audit       when the reply is known
  *
@@ -24,6 +25,12 @@
 
 /* The time that a client has to authenticate. */
 #define HF_LOGIN_TIMEOUT_MS 60000u
+
+/* Connections beyond clients_max, for administrators. As many again can be in the process of closing. */
+#define HF_CLIENTS_RESERVED 16u
+/* The time that such a connection has to prove that it is an administrator's. */
+#define HF_CLIENTS_TRIAL_MS 5000u
+#define HF_CLIENTS_FULL     "max number of clients reached"
 
 /* As hf_clients_config.refusal, this error also answers INFO and similar commands. */
 extern const char hf_clients_no_rights[];
@@ -63,7 +70,10 @@ struct hf_clients {
     struct hf_list accounts;
     size_t account_bytes; /* their total */
     struct hf_secure_thread *secure_threads;
-    uint32_t n_open; /* includes connections that are being closed, because they still hold a descriptor */
+    uint32_t n_open;          /* includes connections that are being closed, because they still hold a descriptor */
+    uint32_t n_reserved;      /* those of them beyond clients_max */
+    struct hf_list on_trial;  /* their logins that may not be administrators, oldest first */
+    uint64_t next_warning_ms; /* about max-connections */
     uint64_t next_id;
     bool has_node_id;                 /* next_id includes it */
     uint64_t news_index;              /* the log index that the leader's latest reply to a news query reflects */
@@ -89,6 +99,7 @@ void hf_clients_close(struct hf_clients *clients);
 struct hf_port_config {
     const char *address; /* host:port */
     bool is_tls;
+    bool has_reserve;        /* administrators may exceed clients_max. The front must set hf_login.on_excess */
     const char *plain_reply; /* static text for a client that connects to a TLS port without TLS; NULL = none */
     const char *full_reply;  /* static text for a client that exceeds clients_max; NULL = none */
     /* Called for each connection within the limit, after the TLS handshake. Must set s->events and s->data. */
@@ -159,7 +170,12 @@ struct hf_login {
     struct hf_rights_user *user;             /* held; NULL if hf_clients_config.rights is */
     bool must_have_password;                 /* set by the front: users without a password may not log in */
     void (*on_admitted)(struct hf_login *l); /* set by the front; see hf_login_admit */
+    void (*on_excess)(struct hf_login *l);   /* set by the front: it sends HF_CLIENTS_FULL, and closes soon */
+    bool has_entered;                        /* hf_login_enter need not be called */
     /* private */
+    bool is_counted; /* in user->n_connections */
+    bool is_reserved, is_on_trial;
+    struct hf_list_node in_trial;
     struct {
         struct hf_throttle_queue *queue; /* NULL: no request is waiting */
         struct hf_list_node in_queue;
@@ -227,6 +243,15 @@ bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, cons
 void hf_login_note_refusal(const struct hf_login *l, const struct hf_acl_refusal *refusal);
 /* Logs a refusal if this flat reply, which comes from a script or another node, is one. */
 void hf_login_note_reply(struct hf_login *l, const struct hf_command *command, struct hf_slice flat);
+
+/* ---- limits on connections ------------------------------------------------------------------------ */
+
+/* Counts the connection for its user. Call it after a login and before any other request. Returns NULL, or a static
+ * message without an error code, which the front sends before it closes the connection. `command` may be NULL on a port
+ * without has_reserve. */
+const char *hf_login_enter(struct hf_login *l, const struct hf_command *command);
+/* Ends that at once, for a connection that is about to be closed. */
+void hf_login_uncount(struct hf_login *l);
 
 /* ---- rate limits ---------------------------------------------------------------------------------- */
 

@@ -1,4 +1,4 @@
-/* clients.c: the client ports of a node, the limit on the number of connections, and their registration. */
+/* clients.c: the client ports of a node, and the registration of connections. */
 #include "client/internal.h"
 
 #include "base/assert.h"
@@ -25,19 +25,11 @@ struct hf_port {
 
 /* ---- ports ---------------------------------------------------------------------------------------- */
 
-bool hf_clients_has_room(struct hf_clients *clients)
-{
-    if (clients->n_open < clients->config.clients_max)
-        return true;
-    hf_counter_add(clients->rejected, 1);
-    return false;
-}
-
 static void on_ready(void *data, struct hf_stream *s)
 {
     struct hf_port *p = data;
 
-    if (hf_clients_has_room(p->clients)) {
+    if ((p->config.has_reserve && client_make_reserve(p->clients)) || hf_clients_has_room(p->clients)) {
         p->config.on_accept(p->config.data, s);
         return;
     }
@@ -133,7 +125,7 @@ void hf_login_open(struct hf_login *l, struct hf_clients *clients, struct hf_cli
         client->certificate_name = certificate->common_name;
         client->is_certificate_login = clients->config.is_certificate_login;
     }
-    clients->n_open++;
+    client_count_open(l);
     hf_gauge_set(clients->connected, ++clients->n_connected);
     hf_counter_add(clients->accepted, 1);
     hf_login_audit_connection(l, HF_AUDIT_CONNECT);
@@ -147,6 +139,7 @@ bool hf_clients_has_hung_up(struct hf_stream *s)
 
 bool hf_login_is_overdue(struct hf_login *l, uint64_t now_ms)
 {
+    client_check_trial(l, now_ms);
     if (!hf_login_is_needed(l))
         l->anonymous_since_ms = 0;
     else if (l->anonymous_since_ms == 0)
@@ -162,17 +155,21 @@ bool hf_login_is_overdue(struct hf_login *l, uint64_t now_ms)
 void hf_login_leave(struct hf_login *l)
 {
     hf_login_stop_waiting(l);
+    hf_login_uncount(l);
+    client_end_trial(l);
     hf_login_audit_connection(l, HF_AUDIT_DISCONNECT);
     hf_gauge_set(l->clients->connected, --l->clients->n_connected);
 }
 
 void hf_login_free(struct hf_login *l)
 {
+    hf_login_uncount(l);
     if (l->user)
         hf_rights_release(l->user);
     hf_free(l->client->name);
     hf_free(l->client->lib_name);
     hf_free(l->client->lib_ver);
+    l->clients->n_reserved -= l->is_reserved;
     l->clients->n_open--;
 }
 

@@ -1,6 +1,7 @@
 /* internal.h: functions shared by the files of this folder.
  *
- * clients.c       ports, the limit on connections, and the life of a connection
+ * clients.c       ports, and the life of a connection
+ * admission.c     the limits on the number of connections
  * account.c       the limit on the memory of all connections
  * secure.c        TLS of the ports
  * login.c         users, passwords and permission checks
@@ -22,6 +23,12 @@ struct hf_secure_port {
     int rc; /* set if TLS could not be started on an I/O thread; the port must then be closed before it accepts */
 };
 extern const struct hf_io_layer hf_secure_layer;
+
+/* admission.c. The first reports whether a new connection exceeds clients_max but fits into the reserve. */
+bool client_make_reserve(struct hf_clients *clients);
+void client_count_open(struct hf_login *l);
+void client_check_trial(struct hf_login *l, uint64_t now_ms);
+void client_end_trial(struct hf_login *l);
 
 /* throttle.c. Withdraws the request that is waiting, if there is one. */
 void hf_login_stop_waiting(struct hf_login *l);

@@ -44,6 +44,8 @@ static void become(struct hf_login *l, struct hf_rights_user *user)
     struct hf_rights_user *before = l->user;
 
     hf_login_stop_waiting(l); /* the queue belongs to the former user */
+    if (user != before)
+        hf_login_uncount(l);
     l->user = hf_rights_hold(user);
     l->client->user = hf_rights_name(user);
     l->rights_seen = user->changed;

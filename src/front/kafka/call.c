@@ -528,6 +528,9 @@ static void start_if_logged_in(struct hf_kafka_call *call)
 {
     if (lacks_login(call))
         refuse(hf_kafka_flight_of(call), "it has not authenticated with SASL", call->api->key, call->version);
+    else if (!call->session->login.has_entered && !(call->api->flags & HF_KAFKA_BEFORE_LOGIN) &&
+             hf_login_enter(&call->session->login, NULL) != NULL)
+        hang_up(hf_kafka_flight_of(call));
     else
         call->api->start(call);
 }

@@ -79,6 +79,9 @@ static void conclude(struct hf_kafka_call *call, bool is_in, struct hf_slice tok
 
     session->sasl->state = IS_DONE;
     session->on_token = NULL;
+    /* Clients do not retry a failed login, so a connection above max-connections is closed after the response. */
+    if (is_in && hf_login_enter(&session->login, NULL) != NULL)
+        call->closes = true;
     if (is_in)
         send_token(call, token);
     else if (session->sasl->mechanism == PLAIN)

@@ -234,7 +234,7 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
     else
         command->local(&cx, args, reply);
     if (command->flags & HF_CMD_NO_AUTH)
-        outcome = check_login(c, reply);
+        outcome = hf_net_login_is_excess(c, command, reply) ? HF_OUTCOME_OVERLOADED : check_login(c, reply);
     duration_us = (net->env->boot_ns(net->env) - started_ns) / 1000;
     hf_histogram_record(stats->duration_us, duration_us);
     hf_load_count(net->config.load, c->login.user, command, args, reply->buf.len, duration_us * 1000);
@@ -500,7 +500,9 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
         answer_as(c, &reply, HF_OUTCOME_NO_LEADER);
         return true;
     }
-    if ((command->flags & HF_CMD_NO_AUTH) == 0 && hf_login_is_needed(&c->login)) {
+    if (!c->login.has_entered && !(command->flags & HF_CMD_NO_AUTH) && hf_net_login_is_excess(c, command, &reply)) {
+        answer_as(c, &reply, HF_OUTCOME_OVERLOADED);
+    } else if ((command->flags & HF_CMD_NO_AUTH) == 0 && hf_login_is_needed(&c->login)) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_reply_error(&reply, "NOAUTH Authentication required.");
         hf_net_multi_refused(c, command, &reply);
@@ -1011,6 +1013,7 @@ struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, 
     c->client.protocol = 2;
     c->watch_era = 1;
     c->login.on_admitted = on_admitted;
+    c->login.on_excess = hf_net_login_on_excess;
     hf_login_open(&c->login, net->clients, &c->client, s);
     if (session != NULL) {
         s->events = &conn_events;

@@ -357,6 +357,9 @@ void hf_net_requests_free_spare(struct hf_net *net);
 void hf_net_login_open(struct hf_net *net);
 /* Submits the news query for which hf_login_must_wait has asked. */
 void hf_net_login_ask_leader(struct hf_net_conn *c);
+/* Calls hf_login_enter. If that refuses the connection, replaces the reply with the error and returns true. */
+bool hf_net_login_is_excess(struct hf_net_conn *c, const struct hf_command *command, struct hf_reply *reply);
+void hf_net_login_on_excess(struct hf_login *l);
 /* Closes the connections that a change of users no longer allows. */
 void hf_net_login_look(struct hf_net *net);
 

@@ -1,5 +1,5 @@
 /* login.c: the part of logins that is specific to the Redis front: submitting the news query (client/client.h), and
- * closing the connections that a change of users or passwords no longer allows. */
+ * closing the connections that exceed a limit, or that a change of users or passwords no longer allows. */
 #include "redis/internal.h"
 
 #include "base/log.h"
@@ -17,6 +17,33 @@ void hf_net_login_ask_leader(struct hf_net_conn *c)
     request->req.user = NULL;
     memcpy(request->req.args.at, words, sizeof words);
     hf_net_request_submit(c, request, true);
+}
+
+bool hf_net_login_is_excess(struct hf_net_conn *c, const struct hf_command *command, struct hf_reply *reply)
+{
+    const char *message;
+
+    /* A large HTTP request logs in with a second session to continue a transaction, which must work at the limit. */
+    if (c->session != NULL && (command->flags & HF_CMD_NO_AUTH))
+        return false;
+    message = hf_login_enter(&c->login, command);
+    if (message == NULL)
+        return false;
+    hf_reply_free(reply);
+    hf_reply_errorf(reply, "%s %s", c->session != NULL ? "OVERLOADED" : "ERR", message);
+    c->client.close_after_reply = true;
+    return true;
+}
+
+void hf_net_login_on_excess(struct hf_login *l)
+{
+    struct hf_net_conn *c = HF_CONTAINER_OF(l, struct hf_net_conn, login);
+    struct hf_reply reply = {0};
+
+    hf_reply_error(&reply, "ERR " HF_CLIENTS_FULL);
+    c->client.close_after_reply = true;
+    hf_net_request_answer(c, &reply, HF_OUTCOME_OVERLOADED, false);
+    hf_reply_free(&reply);
 }
 
 void hf_net_admit(struct hf_net *net)

@@ -387,7 +387,8 @@ int hf_net_listen(struct hf_net *net, enum hf_net_port port, const char *address
     struct hf_port_config config = {.address = address,
                                     .is_tls = is_tls,
                                     .plain_reply = "-ERR this port requires TLS: connect with --tls or rediss://\r\n",
-                                    .full_reply = "-ERR max number of clients reached\r\n",
+                                    .has_reserve = port != HF_NET_PORT_SENTINEL,
+                                    .full_reply = "-ERR " HF_CLIENTS_FULL "\r\n",
                                     .on_accept = port == HF_NET_PORT_CLUSTER    ? on_accept_cluster
                                                  : port == HF_NET_PORT_SENTINEL ? on_accept_sentinel
                                                                                 : on_accept,

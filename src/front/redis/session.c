@@ -153,6 +153,7 @@ void hf_net_session_kill(struct hf_net_session *s)
 {
     s->events = NULL;
     s->conn->client.killed = true;
+    hf_login_uncount(&s->conn->login);
     hf_net_conn_mark(s->conn);
 }
 

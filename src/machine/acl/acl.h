@@ -21,9 +21,9 @@
 
 struct hf_acl_user;
 
-/* The rules request-rate and byte-rate, per second and node. 0 = no limit. */
+/* The rules request-rate and byte-rate, per second and node, and max-connections, per node. 0 = no limit. */
 struct hf_acl_rates {
-    uint64_t requests, bytes;
+    uint64_t requests, bytes, connections;
 };
 
 /* Returns a user as Redis creates it: off, with no passwords, keys, channels or commands. */
@@ -41,9 +41,10 @@ bool hf_acl_user_change(struct hf_acl_user *u, const struct hf_slice *words, uin
  * words. Their effect is the same in every release, so the log contains plain words. */
 bool hf_acl_plain(const struct hf_slice *words, uint32_t n, struct hf_buf *out, struct hf_buf *error);
 bool hf_acl_user_change_plain(struct hf_acl_user *u, struct hf_slice plain, struct hf_buf *error);
-/* Reports whether these plain words, or the text of a user, contain a rule that needs HF_LEVEL_RATES. */
-bool hf_acl_plain_has_rates(struct hf_slice plain);
-bool hf_acl_text_has_rates(struct hf_slice text);
+/* Return the feature level that the limits in these plain words, or in the text of a user, need; 0 if there are none.
+ */
+uint32_t hf_acl_plain_rates_level(struct hf_slice plain);
+uint32_t hf_acl_text_rates_level(struct hf_slice text);
 /* Writes the zero-terminated hexadecimal SHA-256, as it follows '#' in a rule. */
 void hf_acl_hash(struct hf_slice password, char out[HF_ACL_HASH_CHARS + 1]);
 bool hf_acl_is_hash(struct hf_slice text);

@@ -71,6 +71,8 @@ void hf_acl_user_describe(const struct hf_acl_user *u, struct hf_buf *out)
         hf_buf_printf(out, "request-rate=%" PRIu64 " ", u->rates.requests);
     if (u->rates.bytes != 0)
         hf_buf_printf(out, "byte-rate=%" PRIu64 " ", u->rates.bytes);
+    if (u->rates.connections != 0)
+        hf_buf_printf(out, "max-connections=%" PRIu64 " ", u->rates.connections);
     acl_put_kafka_rules(u, out);
     put_selector(&u->selectors[0], out);
     for (uint32_t i = 1; i < u->n; i++) {
@@ -113,7 +115,8 @@ void hf_acl_user_show(const struct hf_acl_user *u, struct hf_reply *out)
     struct hf_buf kafka = {0};
 
     acl_put_kafka_rules(u, &kafka);
-    hf_reply_map(out, 6u + (u->rates.requests != 0) + (u->rates.bytes != 0) + (kafka.len != 0));
+    hf_reply_map(out, 6u + (u->rates.requests != 0) + (u->rates.bytes != 0) + (u->rates.connections != 0) +
+                          (kafka.len != 0));
     hf_reply_bulk_str(out, "flags");
     hf_reply_set(out, 2u + u->is_without_password);
     hf_reply_bulk_str(out, u->is_on ? "on" : "off");
@@ -133,6 +136,7 @@ void hf_acl_user_show(const struct hf_acl_user *u, struct hf_reply *out)
     }
     reply_rate(out, "request-rate", u->rates.requests);
     reply_rate(out, "byte-rate", u->rates.bytes);
+    reply_rate(out, "max-connections", u->rates.connections);
     if (kafka.len != 0) {
         hf_reply_bulk_str(out, "kafka");
         hf_reply_bulk(out, hf_slice(kafka.data, kafka.len - 1));

@@ -83,6 +83,16 @@ static bool describe_broad_pattern(const struct hf_rights_user *u, char *out, si
     return true;
 }
 
+/* The category @admin would not do, because +@read and +@write grant some of its commands. */
+static bool is_administrator(const struct hf_acl_user *acl)
+{
+    for (const struct acl_selector *s = acl->selectors; s < acl->selectors + acl->n; s++)
+        if (s->has_all_commands || acl_may_run_named(s, "client|kill") || acl_may_run_named(s, "config|set") ||
+            acl_may_run_named(s, "hf.member|list"))
+            return true;
+    return false;
+}
+
 /* Takes over `acl`. */
 static void give(struct hf_rights_user *u, struct hf_acl_user *acl, uint64_t era)
 {
@@ -91,6 +101,7 @@ static void give(struct hf_rights_user *u, struct hf_acl_user *acl, uint64_t era
     hf_acl_user_free(u->acl);
     u->acl = acl;
     u->may_all = acl != NULL && hf_acl_user_may_all(acl);
+    u->is_administrator = acl != NULL && is_administrator(acl);
     u->rates = acl != NULL ? hf_acl_user_rates(acl) : (struct hf_acl_rates){0};
     u->changed = era;
     u->has_broad_pattern = describe_broad_pattern(u, text, sizeof text);

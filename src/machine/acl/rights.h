@@ -18,7 +18,9 @@ struct hf_rights_user {
     struct hf_acl_rates rates;
     struct hf_throttle *throttle; /* allocated by the fronts (client/throttle.c), and freed with the user */
     uint32_t n_holders;
+    uint32_t n_connections; /* counted by the fronts (client/admission.c) */
     bool may_all, has_broad_pattern;
+    bool is_administrator; /* may use the connections beyond maxclients */
     uint32_t name_len;
     uint8_t name[];
 };

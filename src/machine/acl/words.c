@@ -39,6 +39,8 @@ const char *acl_problem_text(enum acl_problem problem)
     case ACL_BAD_RATE:
         return "A rate must be a whole number from 0 (no limit) to 10^12. A byte-rate may have a unit, as in "
                "byte-rate=10mb";
+    case ACL_BAD_CONNECTIONS:
+        return "max-connections must be a whole number from 0 (no limit) to 10^12";
     case ACL_RATE_IN_SELECTOR:
         return "A rate applies to the whole user, so it cannot be part of a selector";
     case ACL_BAD_KAFKA_ACL:

@@ -53,8 +53,7 @@ static int plan_setuser(struct hf_plan *plan, const struct hf_args *args)
     if (hf_acl_plain(args->at + 3, args->n - 3, &plain, &error)) {
         hf_plan_put_bytes(plan, args->at[2]);
         hf_plan_put_bytes(plan, hf_buf_slice(&plain));
-        if (hf_acl_plain_has_rates(hf_buf_slice(&plain)))
-            hf_plan_needs(plan, HF_LEVEL_RATES);
+        hf_plan_needs(plan, hf_acl_plain_rates_level(hf_buf_slice(&plain)));
         if (hf_acl_plain_has_kafka(hf_buf_slice(&plain)))
             hf_plan_needs(plan, HF_LEVEL_KAFKA_ADMIN);
     } else {
@@ -162,8 +161,7 @@ static int plan_users(struct hf_plan *plan, const struct hf_args *args)
 
         (void)hf_read_slice(&in);
         text = hf_read_slice(&in);
-        if (hf_acl_text_has_rates(text))
-            hf_plan_needs(plan, HF_LEVEL_RATES);
+        hf_plan_needs(plan, hf_acl_text_rates_level(text));
         if (hf_acl_text_has_kafka(text))
             hf_plan_needs(plan, HF_LEVEL_KAFKA_ADMIN);
     }

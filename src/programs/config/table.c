@@ -143,7 +143,7 @@ const struct hf_setting hf_settings_table[] = {
      "password for all nodes, including those that join later, stored as its SHA-256; each node also accepts its own "
      "requirepass. Empty = none"},
     {"maxclients", NUMBER, AT(maxclients), "10000", 1, 1000000, LIVE, "maxclients", NULL, NULL,
-     "maximum number of client connections"},
+     "maximum number of client connections; administrators can open 16 more"},
     {"timeout", SECONDS, AT(timeout_s), "0", 0, 31536000, LIVE, "timeout", NULL, NULL,
      "disconnect clients that are idle for this many seconds; 0 = never"},
     {"proto-max-bulk-len", BYTES, AT(bulk_bytes_max), "512mb", KB, 512 * MB, LIVE, "proto-max-bulk-len", NULL, NULL,

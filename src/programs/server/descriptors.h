@@ -5,9 +5,10 @@
 
 #include <stdint.h>
 
-/* About 30 files, 40 segment files, 24 for the tier, two connections in each direction with each of 15 members, and
- * HF_ADMIN_CONNECTIONS_MAX. If the limit is less than twice this number, half of the limit is reserved. */
-#define HF_DESCRIPTORS_RESERVED 192u
+/* About 30 files, 40 segment files, 24 for the tier, two connections in each direction with each of 15 members,
+ * HF_ADMIN_CONNECTIONS_MAX, and twice HF_CLIENTS_RESERVED. If the limit is less than twice this number, half of the
+ * limit is reserved. */
+#define HF_DESCRIPTORS_RESERVED 224u
 
 /* The event loop of an I/O thread has an epoll instance, an io_uring, eventfds, a pipe and a spare descriptor. */
 #define HF_DESCRIPTORS_OF_THREAD 7u

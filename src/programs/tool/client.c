@@ -129,7 +129,8 @@ static bool check_cluster(struct hf_tool *tool)
         return no_answer(tool);
     if (info->type == REDIS_REPLY_STRING)
         hf_info_text(info, "raft_cluster_id", id, sizeof id);
-    if (hf_tool_is_error(info, NULL) && (*known || strstr(info->str, HF_TOOL_NEEDS_TLS)))
+    if (hf_tool_is_error(info, NULL) &&
+        (*known || strstr(info->str, HF_TOOL_NEEDS_TLS) || strstr(info->str, HF_TOOL_IS_FULL)))
         SET_WHY(tool, "%s: %s", tool->link_server, info->str);
     else if (*known && strcmp(id, known) != 0)
         SET_WHY(tool, "%s is not a node of the same cluster", tool->link_server);

@@ -148,6 +148,8 @@ static bool log_in(const struct hf_tool *tool, redisContext *link, const char *s
         ok = true;
     } else if (has_error(reply, HF_TOOL_NEEDS_TLS)) {
         snprintf(why, why_size, "%s: " NEEDS_TLS, server);
+    } else if (has_error(reply, HF_TOOL_IS_FULL)) {
+        snprintf(why, why_size, "%s refuses the connection: %s", server, reply->str);
     } else {
         snprintf(why, why_size, "%s refuses the password: %s", server, reply->str);
     }
@@ -219,18 +221,21 @@ uint64_t hf_tool_probe_ms(const struct hf_tool *tool)
 bool hf_tool_is_alive(const struct hf_tool *tool, redisContext *link)
 {
     redisReply *reply;
-    bool needs_tls;
+    bool needs_tls, is_full;
 
     redisSetTimeout(link, timeval_of(hf_tool_probe_ms(tool)));
     reply = redisCommand(link, "PING");
     if (!reply)
         return false;
-    needs_tls = has_error(reply, HF_TOOL_NEEDS_TLS); /* any other error is a sign of life */
+    needs_tls = has_error(reply, HF_TOOL_NEEDS_TLS);
+    is_full = has_error(reply, HF_TOOL_IS_FULL); /* any other error is a sign of life */
+    if (is_full)
+        snprintf(link->errstr, sizeof link->errstr, "%s", reply->str);
     freeReplyObject(reply);
     if (needs_tls)
         snprintf(link->errstr, sizeof link->errstr, NEEDS_TLS);
     redisSetTimeout(link, timeval_of(tool->timeout_ms));
-    return !needs_tls;
+    return !needs_tls && !is_full;
 }
 
 void hf_tool_disconnect(struct hf_tool *tool)

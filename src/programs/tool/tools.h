@@ -17,8 +17,10 @@
 #define HF_TOOL_PORT_DEFAULT   "7379"
 #define HF_TOOL_SERVER_DEFAULT HF_TOOL_HOST_DEFAULT ":" HF_TOOL_PORT_DEFAULT
 #define HF_TOOL_NEEDS_TLS      "requires TLS" /* in the error that a TLS port returns to a client without TLS */
-#define HF_TOOL_TIMEOUT_MS     30000u
-#define HF_WHY_BYTES           2048
+/* A node closes the connection after an error with this text. */
+#define HF_TOOL_IS_FULL    "max number of clients reached"
+#define HF_TOOL_TIMEOUT_MS 30000u
+#define HF_WHY_BYTES       2048
 
 /* The files of an installed node; see deploy/holdfast.service. */
 #define HF_SERVICE_SETTINGS     "/etc/holdfast.conf"

@@ -150,7 +150,7 @@ START_TEST(test_rate_that_changes_releases_waiting_requests)
     send_times(c, "SET a 1\r\n", 50);
     serve(f, 1000);
     ck_assert_uint_eq(count_ok(c), 1);
-    user.rates = (struct hf_acl_rates){_i == 0 ? 0 : HF_ACL_RATE_MAX, _i == 0 ? 0 : HF_ACL_RATE_MAX};
+    user.rates = (struct hf_acl_rates){_i == 0 ? 0 : HF_ACL_RATE_MAX, _i == 0 ? 0 : HF_ACL_RATE_MAX, 0};
     serve(f, 100);
     ck_assert_uint_eq(count_ok(c), 50);
     f->now_ms += 1ull << 40;

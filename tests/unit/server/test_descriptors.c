@@ -38,8 +38,8 @@ static int clients_of(rlim_t soft, rlim_t hard, uint64_t clients)
 START_TEST(test_clients_that_fit)
 {
     ck_assert_int_eq(clients_of(100, 1000, 200), 200); /* raised */
-    ck_assert_int_eq(clients_of(400, 400, 10000), 400 - HF_DESCRIPTORS_RESERVED);
-    ck_assert_int_eq(clients_of(100, 400, 10000), 400 - HF_DESCRIPTORS_RESERVED);
+    ck_assert_int_eq(clients_of(450, 450, 10000), 450 - HF_DESCRIPTORS_RESERVED);
+    ck_assert_int_eq(clients_of(100, 450, 10000), 450 - HF_DESCRIPTORS_RESERVED);
     ck_assert_int_eq(clients_of(300, 300, 100), 100);
     ck_assert_int_eq(clients_of(100, 100, 10000), 50); /* too few for the whole reserve */
 }
