@@ -26,6 +26,11 @@ static struct hf_slice *copy_arguments(struct hf_dispatch_req *req)
     return memcpy(req->wrapped + WAIT_WORDS + IN_WORDS, req->args.at, req->args.n * sizeof *req->wrapped);
 }
 
+static bool may_need_caller(const struct hf_dispatch_req *req)
+{
+    return req->command->doc.group >= HF_GROUP_HOLDFAST;
+}
+
 /* The node that runs a command names its user, because the client's node may not know the feature level yet. Earlier
  * releases can apply all these commands inside _in, except the writes of HF.SESSION (R422). */
 static struct hf_slice caller_of(const struct hf_dispatch_req *req)
@@ -47,7 +52,7 @@ const struct hf_command *hf_dispatch_wrap(struct hf_dispatch_req *req, struct hf
     uint8_t *carrier;
 
     *out = req->args;
-    if (req->command->doc.group >= HF_GROUP_HOLDFAST)
+    if (may_need_caller(req))
         caller = caller_of(req);
     if (caller.len == 0 && !hf_carrier_is_needed(&req->context.carrier))
         return req->command;
@@ -82,7 +87,7 @@ int hf_dispatch_plan(struct hf_dispatch_req *req)
     struct hf_args args;
     const struct hf_command *command;
 
-    if (!hf_carrier_is_needed(&req->context.carrier))
+    if (!may_need_caller(req) && !hf_carrier_is_needed(&req->context.carrier))
         return hf_command_plan(req->command, &req->lane->d->plan, &req->args);
     command = hf_dispatch_wrap(req, &args);
     return hf_command_plan(command, &req->lane->d->plan, &args);
