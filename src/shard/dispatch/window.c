@@ -10,9 +10,11 @@
 #define SLACK_NS (4 * MS_NS)
 /* It is longer by this time while no other user would notice. */
 #define ALONE_NS (100 * MS_NS)
+/* Work may exceed the goal by this time, because busy processors delay the commits that supply the state thread. */
+#define BUSY_NS (3 * MS_NS)
 /* The state thread is idle during the commit of a command that is alone in the log. That is acceptable if the command
  * takes so many times the base. */
-#define SHARED_BASES 6u
+#define SHARED_BASES 12u
 #define ALONE_BASES  64u
 /* Only a commit with so few bytes in flight measures the base, or a standing queue would raise its own limit (R381). */
 #define NO_QUEUE_BYTES (16u << 10)
@@ -86,11 +88,13 @@ void hf_window_sample(struct window *w, const struct hf_propose_req *op)
 
 bool hf_window_has_room(const struct window *w, const struct load *load)
 {
+    bool has_time = load->work_ns < w->goal_ns + BUSY_NS;
+
     if (w->is_draining)
         return false;
-    if (load->bytes < w->bytes && load->work_ns < w->goal_ns)
+    if (load->bytes < w->bytes && has_time)
         return true;
     if (load->n > 1 || (w->is_shared && load->bytes >= w->bytes))
         return false;
-    return load->work_ns < w->goal_ns || load->work_ns < w->base_ns * (w->is_shared ? SHARED_BASES : ALONE_BASES);
+    return has_time || load->work_ns < w->base_ns * (w->is_shared ? SHARED_BASES : ALONE_BASES);
 }
