@@ -70,6 +70,10 @@ struct hf_apply_ctx {
     struct hf_reads *reads;    /* collects the keys that scripts read; NULL = not needed */
     uint32_t topic_slot;       /* with several shards: 1 + the slot whose partitions it may use (placed.h); 0 = none */
 
+    /* private: the scripts of this entry that have reached script-steps, and the last of them (script/call.c) */
+    struct {
+        uint64_t steps, revision, name_hash;
+    } runaway;
     struct hf_budget budget;            /* private */
     struct hf_records_changes *records; /* receives the blocks of topics (records/records.h); NULL = discarded */
 };

@@ -226,7 +226,7 @@ static int plan_next(struct hf_plan *plan, struct list *list, const struct hf_ar
 static bool may_be_refused(const struct hf_apply_ctx *cx)
 {
     return (hf_store_is_full(cx->store) || cx->copied_bytes != 0 || hf_shortage_get(cx->store).flags != 0 ||
-            hf_stored_is_sharded(cx->store)) &&
+            cx->runaway.steps != 0 || hf_stored_is_sharded(cx->store)) &&
            hf_store_level(cx->store) >= HF_LEVEL_ATOMIC;
 }
 

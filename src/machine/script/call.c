@@ -10,6 +10,7 @@
 
 #include "acl/caller.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -35,6 +36,8 @@
 #define WRITTEN_BYTES_A_STEP 2u
 /* The data that a script may add on a low disk. Part of the replicated semantics. */
 #define SHORTAGE_BYTES_MAX (16u << 10)
+/* The steps that an entry spends on scripts that do not finish, before it refuses further calls. Likewise. */
+#define RUNAWAY_STEPS_MAX 500000000u
 
 struct world {
     struct hf_store *store;
@@ -348,6 +351,28 @@ static void set_limits(struct world *w, struct script_call *call)
     w->reply_bytes_max = is_legacy ? HF_NEST_REPLY_BYTES_MAX : call->memory_max;
 }
 
+static uint64_t hash_name(const struct script_request *r)
+{
+    return hf_hash64(r->name, strlen(r->name), 0);
+}
+
+static void note_runaway(struct world *w, const struct script_request *r, const struct script_call *call)
+{
+    if (!w->apply || w->level < HF_LEVEL_BUDGET || call->steps <= call->steps_max)
+        return;
+    w->apply->runaway.steps += call->steps_max;
+    w->apply->runaway.revision = w->apply->revision;
+    w->apply->runaway.name_hash = hash_name(r);
+}
+
+/* The leader admits few calls of a slow script at a time, but it cannot foresee that a fast one begins to loop, and it
+ * cannot divide a transaction. */
+static bool follows_runaway(const struct hf_apply_ctx *cx, const struct script_request *r)
+{
+    return cx->runaway.steps >= RUNAWAY_STEPS_MAX &&
+           (cx->runaway.revision == cx->revision || cx->runaway.name_hash == hash_name(r));
+}
+
 /* is_heard: somebody waits for the answer here; so this is the node whose log gets what the script says. */
 static bool run(struct world *w, const struct script_request *r, uint64_t seed, bool is_heard, bool *is_code_right,
                 struct hf_reply *out)
@@ -388,6 +413,7 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
         call.exceeded = "apply-memory";
         (void)hf_store_fits(w->store, hf_store_meter_limit(w->store) + 1);
     }
+    note_runaway(w, r, &call);
     hf_monitored_end(&w->monitored, call.steps, call.exceeded);
     if (w->has_left_slot && w->slot != HF_SLOT_SEVERAL && is_heard) /* otherwise its command was counted */
         hf_monitor_count_crossing(HF_CROSSING_SCRIPT);
@@ -410,6 +436,11 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
     struct hf_reply own = {0}; /* also where nobody waits for it: whether it is an error decides what stays */
     bool is_code_right;
 
+    if (follows_runaway(cx, request)) {
+        hf_reply_error(out, "TRYAGAIN the script was not run, because an earlier call has exceeded script-steps");
+        cx->is_refused = true;
+        return false;
+    }
     w.shortage = request->allows_oom ? 0 : hf_shortage_get(cx->store).flags;
     w.is_full = hf_store_is_full(cx->store) && !request->allows_oom && !request->is_read_only;
     if (w.is_full && request->has_flags) {
