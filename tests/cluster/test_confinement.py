@@ -76,6 +76,7 @@ def check_sessions(node, shop, bank, tag=""):
 
 def test_leases_and_sessions_in_one_shard():
     with Cluster(3) as c:
+        c.prevent_elections()
         node = c.followers()[0]
         shop = user(node, "shop", "~shop:*", "%R~public:*", "~table:*", "(~* +exists)")
         bank, teller = user(node, "bank", "~bank:*", "%R~public:*"), user(node, "teller", "~bank:[ab]")
@@ -167,6 +168,7 @@ def test_only_the_owner_revokes_while_a_shard_is_down():
         node.call("CLIENT", "KILL", "USER", "shop")
         shop = log_in(node, "shop")
         assert error_of(shop, "HF.LEASE", "REVOKE", foreign).startswith("NOLEADER")
+        assert error_of(shop, "HF.LOCK", f"shop:{SLOT_0}", "LEASE", foreign).startswith("NOLEADER")
         assert shop.call("HF.LEASE", "LIST") == [own] and shop.call("HF.LEASE", "REVOKE", own) == 1
         assert node.call("HF.LEASE", "LIST") == [shared, foreign]
 
@@ -176,6 +178,7 @@ def test_leases_and_sessions_of_the_previous_level():
     new, old = c.nodes
     binary, old.binary = old.binary, old_server(6)
     with c:
+        c.prevent_elections()
         made = []
         for leader in (old, new):
             if c.leader() is not leader:

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/nest.h"
+#include "command/ops.h"
 #include "coord/coord.h"
 #include "route/internal.h"
 #include "value/read.h"
@@ -108,7 +109,7 @@ static enum step decide(struct lease_check *c, struct hf_reader *shards, uint32_
             hf_reply_error(&c->result.reply, HF_ERR_FOREIGN_LEASE);
             return ANSWERED;
         }
-        if (!is_complete && uses[i].how == HF_LEASE_REACH && !(flags & HF_LEASE_IS_OWN))
+        if (!is_complete && uses[i].row->op != HF_OP_LEASE_KEEPALIVE && !(flags & HF_LEASE_IS_OWN))
             return ASK_AGAIN;
     }
     return ALLOWED;
