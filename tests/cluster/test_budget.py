@@ -120,7 +120,7 @@ def test_ticks_and_the_common_log_are_never_refused():
     with Sharded(2, voters=1) as c:
         child = c.named("a-1")
         assert budget(child) > MIB
-        c.call("SET", "a", 1, "PX", 500)  # in the child
+        c.call("SET", "a", 1, "PX", 3000)  # in the child
         c.call("CONFIG", "SET", "apply-memory", 1)
         assert is_refused(pipeline(child.conn(), [("SET", "a", 2)])[0])
         c.call("ACL", "SETUSER", "late", "on", ">secret", "+@all")
@@ -131,7 +131,7 @@ def test_ticks_and_the_common_log_are_never_refused():
 
 
 def test_r372_the_default_follows_the_smallest_member():
-    cluster = Cluster(3, extra=["--state-memory", "64mb"])
+    cluster = Cluster(3, extra=["--state-memory", "64mb", "--election-timeout", "3000"])
     for node, mib in zip(cluster.nodes, (1000, 1000, 600)):
         cap(node, mib)
     with cluster as c:

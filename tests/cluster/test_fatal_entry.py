@@ -78,7 +78,7 @@ def restart_until_reported(nodes):
         return all(found) and {m.groups()[:3] for m in found}
     [(index, commands, user)] = wait_for("every node to report the entry", reports, patience=120)
     for node in nodes:
-        node.kill()
+        node.stop()  # a kill could be recorded at an earlier entry
     return int(index), commands, user
 
 
