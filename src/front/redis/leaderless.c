@@ -16,7 +16,7 @@ static bool is_overdue(const struct hf_net *net, uint64_t since_ms, uint64_t now
 {
     uint64_t limit_ms = net->config.no_leader_disconnect_ms;
 
-    return limit_ms != 0 && net->leader.lost_ms != 0 && now_ms - since_ms >= limit_ms;
+    return limit_ms != 0 && net->leader.lost_ms != 0 && now_ms >= since_ms + limit_ms;
 }
 
 static bool is_for_operators(const struct hf_command *command)
