@@ -227,8 +227,8 @@ def test_a_collector_that_is_gone_costs_nothing_but_traces():
             return node.counter("trace_spans_lost_total")
 
         # Each of a hundred, more or less, has five spans.
-        wait_for("the loss", lambda: lost() > 0)
-        assert 50 * 5 < lost() + len(collector.spans) < 200 * 5, lost()
+        wait_for("the loss of several batches", lambda: lost() > 0 and lost() + len(collector.spans) > 50 * 5, 120)
+        assert lost() + len(collector.spans) < 200 * 5, lost()
         wait_for("the log", lambda: "status 503" in node.log_text())
         assert collector.batches[:5] == [collector.batches[0]] * 5 and node.counter("trace_spans_rejected_total") == 0
         assert conn.call("GET", "k299") == b"v"
