@@ -3,6 +3,7 @@
 runs nested in the others. Unlike tests/fuzz/fuzz_command.c, this reaches the assertions of the real store.
 Run: HOLDFASTD=build/holdfastd [SEED=7] [ROUNDS=100] tests/cluster/test_extremes.py [part of a test's name ...]"""
 import contextlib
+import itertools
 import json
 import os
 import random
@@ -171,5 +172,17 @@ def test_small_requests_do_not_build_huge_replies():
         assert "not executed" in str(replies[99]) and replies[100:] == ["OK", "OK"] and conn.call("GET", "k") == b"v"
 
 
+def test_the_keys_of_xread_are_found_in_one_pass():
+    """A search for STREAMS from each argument would take minutes for the last request."""
+    short = [words for n in range(3, 9) for words in itertools.product((b"STREAMS", b"k"), repeat=n)]
+    with Cluster(1) as c, contextlib.closing(c.leader().conn()) as conn:
+        for words in *short, (b"COUNT", b"1") * 100000 + (b"STREAMS",) + (b"k",) * 200000:
+            rest = words[words.index(b"STREAMS") + 1:] if b"STREAMS" in words else ()
+            conn.send("COMMAND", "GETKEYS", "XREAD", *words)
+            reply = conn.read()
+            assert ([] if isinstance(reply, ReplyError) else reply) == list(rest[:len(rest) // 2]), words[:9]
+
+
 if __name__ == "__main__":
-    run_tests([test_every_command_with_extreme_arguments, test_small_requests_do_not_build_huge_replies])
+    run_tests([test_every_command_with_extreme_arguments, test_small_requests_do_not_build_huge_replies,
+               test_the_keys_of_xread_are_found_in_one_pass])

@@ -390,14 +390,22 @@ static bool is_counted_key(const struct hf_command *cmd, const struct hf_args *a
            (i - at - 1) / step < n;
 }
 
-/* Whether argument i is in the first half of what follows the word STREAMS. */
-static bool is_stream(const struct hf_command *cmd, const struct hf_args *args, int64_t i)
+/* The keys are the first half of what follows the first word STREAMS. Argument i is thus a key unless that word is at
+ * 2 * i - n or earlier, and after a key only two of those positions are new. */
+static bool next_stream(const struct hf_command *cmd, const struct hf_args *args, uint32_t *at)
 {
-    int64_t word = cmd->keys.streams_from;
+    int64_t from = cmd->keys.streams_from, last;
 
-    while (word < i && !hf_slice_is(args->at[word], "STREAMS"))
-        word++;
-    return word < i && i - word <= ((int64_t)args->n - word - 1) / 2;
+    if (*at == 0) {
+        for (*at = (uint32_t)from; *at < args->n && !hf_slice_is(args->at[*at], "STREAMS");)
+            ++*at;
+        return ++*at + 1 < args->n;
+    }
+    last = 2 * (int64_t)++ * at - args->n;
+    for (int64_t i = last - 1; i <= last && *at < args->n; i++)
+        if (i >= from && hf_slice_is(args->at[i], "STREAMS"))
+            *at = args->n;
+    return *at < args->n;
 }
 
 static bool is_key(const struct hf_command *cmd, const struct hf_args *args, int64_t i)
@@ -406,7 +414,7 @@ static bool is_key(const struct hf_command *cmd, const struct hf_args *args, int
 
     if (first != 0 && i >= first && i <= last && (i - first) % cmd->keys.step == 0)
         return true;
-    if (is_counted_key(cmd, args, i) || (cmd->keys.streams_from != 0 && is_stream(cmd, args, i)))
+    if (is_counted_key(cmd, args, i))
         return true;
     return cmd->keys.store_from != 0 && i > cmd->keys.store_from &&
            (hf_slice_is(args->at[i - 1], "STORE") || hf_slice_is(args->at[i - 1], "STOREDIST"));
@@ -426,6 +434,8 @@ bool hf_command_next_key(const struct hf_command *cmd, const struct hf_args *arg
         *at = *at == 0 ? (uint32_t)cmd->keys.first : *at + (uint32_t)cmd->keys.step;
         return *at <= last && *at < args->n;
     }
+    if (cmd->keys.streams_from != 0)
+        return next_stream(cmd, args, at);
     if (!hf_command_has_keys(cmd))
         return false;
     while (++*at < args->n)
