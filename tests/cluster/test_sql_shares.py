@@ -53,9 +53,9 @@ def test_a_query_gets_a_thread_beside_endless_ones():
     with Cluster(1, [*PATIENT, "--sql-readers", "4"]) as c:
         node = prepare(c)
         busy = [connect(node, "busy") for _ in range(4)]
-        for conn in busy:
+        for n, conn in enumerate(busy, 1):
             conn.send("SQL.QUERY", ENDLESS)
-        wait_count(node, "sql_reads_long_total", len(busy))
+            wait_count(node, "sql_reads_long_total", n)
         limit_further_queries(node)
         assert error_of(connect(node, "quiet"), "SQL.QUERY", ENDLESS).startswith("SQLITE_INTERRUPT")
         assert node.counter("sql_reads_displaced_total") <= 1
@@ -116,7 +116,7 @@ def test_read_only_transactions_are_divided_equally():
             stream.sql("COMMIT")
 
 
-def test_large_responses_of_several_users_are_printed_in_turns():
+def test_large_responses_of_several_users_arrive_whole():
     def select(user):
         return Stream(node, f"{user}:pw").sql(numbers(30) + f"SELECT printf('%100000s', '{user}') FROM c")
 

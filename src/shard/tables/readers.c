@@ -984,6 +984,14 @@ static void expire_transaction(struct hf_readers *r, struct transaction *t)
                           : "the transaction has ended because it was open for longer than sql-transaction-timeout");
 }
 
+static void prepend_reversed(struct hf_fair_queue *to, struct hf_fair_queue *from)
+{
+    for (struct line *line; (line = first_line(from)) != NULL;) {
+        hf_fair_remove(from, &line->in_queue);
+        hf_fair_prepend(to, line->user, &line->in_queue);
+    }
+}
+
 static void on_timer(struct hf_timer *timer)
 {
     struct hf_readers *r = timer->data;
@@ -993,9 +1001,12 @@ static void on_timer(struct hf_timer *timer)
         next = t->next;
         expire_transaction(r, t);
     }
-    for (struct line *line; are_quick_stuck(r) && (line = first_line(&r->queues[TIER_SHORT])) != NULL;) {
-        hf_fair_remove(&r->queues[TIER_SHORT], &line->in_queue);
-        hf_fair_prepend(&r->queues[TIER_MEDIUM], line->user, &line->in_queue);
+    if (are_quick_stuck(r)) {
+        struct hf_fair_queue reversed = {0};
+
+        prepend_reversed(&reversed, &r->queues[TIER_SHORT]);
+        prepend_reversed(&r->queues[TIER_MEDIUM], &reversed);
+        hf_fair_free(&reversed);
     }
     for (enum query_tier tier = TIER_SHORT; tier < N_TIERS; tier++)
         expire_queue(r, tier);

@@ -12,8 +12,8 @@
 struct temp_space {
     struct hf_fs *fs; /* NULL: files stay in memory */
     char *dir;
-    bool adds_no_page; /* the writer's transaction, so far */
-    bool only_removes; /* it consists of DELETE and DROP */
+    bool adds_no_page; /* the writer's current request, so far */
+    bool only_removes; /* its transaction consists of DELETE and DROP */
     /* private */
     uint64_t limit, used;
     uint64_t low_bytes, short_bytes; /* the free space below which all writes, or those of topics and tables, fail */
