@@ -206,6 +206,20 @@ START_TEST(test_a_quiet_user_waits_little_and_a_busy_one_keeps_its_rate)
 }
 END_TEST
 
+START_TEST(test_a_write_passes_the_records_of_its_user)
+{
+    struct client *quiet;
+
+    begin_model(2);
+    add_clients(N_BUSY, loads[1]);
+    quiet = add_clients(1, (struct client){.user = "busy", .line = "set q v", .pause_ns = 23 * MS_NS});
+    run_ms(1500);
+    run_ms(1000);
+    ck_assert_uint_le(mean_ms(quiet), 20);
+    end_model();
+}
+END_TEST
+
 START_TEST(test_r381_a_standing_queue_does_not_raise_its_own_limit)
 {
     struct client *quiet;
@@ -525,6 +539,7 @@ TCase *turns_case(void)
 
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, test_a_quiet_user_waits_little_and_a_busy_one_keeps_its_rate, 0, 6);
+    tcase_add_test(tc, test_a_write_passes_the_records_of_its_user);
     tcase_add_test(tc, test_r381_a_standing_queue_does_not_raise_its_own_limit);
     tcase_add_test(tc, test_the_window_follows_a_longer_round_trip);
     tcase_add_loop_test(tc, test_a_renewal_passes_the_bulk_load_of_its_user, 0, 3);
