@@ -6,7 +6,8 @@
  *   rules.c     compiles rules into a set of commands
  *   describe.c  formats users as text
  *   check.c     permission checks
- *   caller.c    those that depend on the state; the owners of leases and sessions
+ *   caller.c    those that depend on the state
+ *   owner.c     the owners of leases and sessions
  *   file.c      ACL files
  *   passwords.c the passwords of `default` that come from settings
  *   revoke.c    their revocation in the state
