@@ -106,6 +106,13 @@ class Data:
                 ("SQL.QUERY", "SELECT rowid, n FROM t WHERE rowid IN (1, (SELECT max(rowid) FROM t))"),
                 *((*words, key) for key in ends for words in (("MEMORY", "USAGE"), ("PEXPIRETIME",)))])
 
+    def memory_cap(self, template, form):
+        if template.kind == "string" and len(self.keys) == 1 and form in ("alone", "pipelined"):
+            return MEMORY_CAP + 3 * DATA_BYTES  # a read returns a single value of any size
+        if template.kind == "table" and form == "pipelined":
+            return 2 * MEMORY_CAP  # the leader keeps the pages of the writes in flight
+        return MEMORY_CAP
+
     def problem(self, template, form):
         node = self.node
         shutil.copytree(self.saved, node.dir, ignore=shutil.ignore_patterns("ballast"))
@@ -115,7 +122,7 @@ class Data:
             reply = exchange(node, self.commands(template, form))
             node.call("PUBLISH", "after", "all entries")
             memory, seconds = node.rss(is_peak=True) - memory, processor_seconds(node) - seconds
-            if memory > MEMORY_CAP or seconds > PROCESSOR_SECONDS_CAP:
+            if memory > self.memory_cap(template, form) or seconds > PROCESSOR_SECONDS_CAP:
                 return f"it took {memory // MB} MB and {seconds:.1f} s; the reply was {str(reply)[:80]}"
             if is_refusal(reply) and form != "pipelined" and self.contents() != before:
                 return "it was refused, but had an effect"

@@ -41,7 +41,7 @@ def setbits(n, prefix="seen:"):
 
 
 def is_refused(reply):
-    return isinstance(reply, ReplyError) and "ERR the request needs more memory than apply-memory" in str(reply)
+    return isinstance(reply, ReplyError) and "more memory than apply-memory allows" in str(reply)
 
 
 def numbers(n):

@@ -16,12 +16,23 @@ struct hf_sql_limits {
     uint64_t result_bytes;      /* sql-result-bytes: the results of one request */
     uint64_t reply_bytes;       /* the reply to a query on the Redis port; 0 = no limit */
     uint64_t transaction_bytes; /* sql-transaction-bytes: the changes of one transaction to existing pages */
+    uint64_t apply_bytes;       /* apply-memory, as it is in effect; 0 = none */
     uint64_t temporary_bytes;   /* sql-temp-bytes: the temporary files of one connection */
     uint64_t low_disk_bytes;    /* min-free-disk */
     uint64_t keys_disk_bytes;   /* disk-reserve-for-keys */
     uint64_t readers;           /* sql-readers: threads that run queries */
     bool defers;                /* sql-begin deferred */
 };
+
+/* The size of one entry's changes that apply-memory allows. They exist three times: as pages, in the plan and in the
+ * log. Smaller ones than the minimum endanger no leader, so apply decides. */
+#define HF_SQL_CHANGES_BYTES_MIN (UINT64_C(4) << 20)
+static inline uint64_t hf_sql_changes_max(const struct hf_sql_limits *limits)
+{
+    uint64_t bytes = limits->apply_bytes != 0 ? limits->apply_bytes / 3 : UINT64_MAX;
+
+    return bytes > HF_SQL_CHANGES_BYTES_MIN ? bytes : HF_SQL_CHANGES_BYTES_MIN;
+}
 
 /* The defaults of the settings, for programs that have no configuration. */
 #define HF_SQL_LIMITS_DEFAULT                                                                                          \

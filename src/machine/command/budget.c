@@ -8,7 +8,7 @@
 
 #define UNLIMITED_BYTES (UINT64_C(1) << 50) /* until a leader has recorded the default */
 
-uint64_t hf_budget_parse(struct hf_slice value)
+static uint64_t parse_setting(struct hf_slice value)
 {
     char text[HF_SETTING_VALUE_MAX + 1];
     uint64_t bytes;
@@ -23,11 +23,20 @@ uint64_t hf_budget_parse(struct hf_slice value)
     return hf_parse_bytes(text, &bytes) ? hf_min_u64(bytes, UNLIMITED_BYTES) : 0;
 }
 
+void hf_budget_follow(struct hf_budget_settings *s, struct hf_slice name, struct hf_slice value)
+{
+    if (hf_slice_is(name, HF_SETTING_BUDGET))
+        s->set_bytes = parse_setting(value);
+    else if (hf_slice_is(name, HF_SETTING_BUDGET_DEFAULT))
+        s->default_bytes = parse_setting(value);
+    s->bytes = s->set_bytes != 0 ? s->set_bytes : s->default_bytes;
+}
+
 static uint64_t read_setting(struct hf_store *s, const char *name)
 {
     struct hf_slice value;
 
-    return hf_store_setting_get(s, hf_slice_str(name), &value) ? hf_budget_parse(value) : 0;
+    return hf_store_setting_get(s, hf_slice_str(name), &value) ? parse_setting(value) : 0;
 }
 
 struct hf_budget hf_budget_of(struct hf_store *s)
@@ -140,8 +149,13 @@ void hf_apply_metered_read(struct hf_apply_ctx *cx, const struct hf_command *row
 {
     struct hf_meter outer = hf_store_swap_meter(cx->store, (struct hf_meter){.limit_bytes = cx->budget.bytes});
     size_t start = out->buf.len;
+    bool limits_reply = cx->budget.bytes != 0 && cx->budget.bytes < read->bytes_max;
 
+    if (limits_reply)
+        read->bytes_max = cx->budget.bytes;
     row->read(read, words, out);
+    if (limits_reply && read->is_too_long)
+        (void)hf_store_fits(cx->store, cx->budget.bytes + 1);
     if (!hf_store_swap_meter(cx->store, outer).is_exceeded)
         return;
     read->is_too_long = false;

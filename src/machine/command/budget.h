@@ -54,8 +54,13 @@ void hf_weigh_payload(struct hf_weight *w, struct hf_reader *in);
 void hf_weigh_copy(struct hf_weight *w, struct hf_reader *in);
 enum hf_guard hf_guard_of(const struct hf_command *row);
 
-/* Parses the value of either setting; 0 = not set. */
-uint64_t hf_budget_parse(struct hf_slice value);
+/* The two settings, for the loop thread; 0 = not set. */
+struct hf_budget_settings {
+    uint64_t set_bytes, default_bytes;
+    uint64_t bytes; /* in effect */
+};
+/* Call with each change of a replicated setting. */
+void hf_budget_follow(struct hf_budget_settings *s, struct hf_slice name, struct hf_slice value);
 /* The budget for the next entry. */
 struct hf_budget hf_budget_of(struct hf_store *s);
 /* Calls row->apply. Unless the command is part of a request, it is one: if it exceeds the budget, it has no effect, its

@@ -2,6 +2,7 @@
 #include "stream/stream.h"
 
 #include "base/mem.h"
+#include "store/meter.h"
 #include "types/collection.h"
 
 void stream_keep_pending(struct stream_pendings *all, const struct stream_pending *p)
@@ -56,9 +57,16 @@ void stream_end_handing(struct stream_handing *h)
     stream_save_group(h->st, h->name, &h->group);
 }
 
+uint64_t stream_reply_bytes_max(const struct stream *st)
+{
+    uint64_t half = (hf_store_meter_limit(st->store) + 1) / 2;
+
+    return half != 0 && half < HF_REPLY_BYTES_MAX ? half : HF_REPLY_BYTES_MAX;
+}
+
 bool stream_is_reply_full(const struct stream *st, uint64_t bytes)
 {
-    return bytes >= HF_REPLY_BYTES_MAX && hf_store_level(st->store) >= HF_LEVEL_DELIVERIES;
+    return bytes >= stream_reply_bytes_max(st) && hf_store_level(st->store) >= HF_LEVEL_DELIVERIES;
 }
 
 void stream_hand_over(struct stream_handing *h, const struct stream_pending *pending)

@@ -52,6 +52,7 @@ static int plan_xreadgroup(struct hf_plan *plan, const struct hf_args *args)
 struct delivery {
     struct hf_reply *out;
     uint64_t count, bytes; /* the latter bounds the reply, and is the same on every node */
+    uint64_t bytes_max;
     int64_t claim_ms;
     bool is_not_pending;
     uint32_t n;
@@ -78,7 +79,7 @@ static bool deliver_new(void *data, const struct stream_entry *entry)
 
     reply_delivered(d, entry, 0, 0);
     stream_put_id(&d->ids, entry->id);
-    return d->bytes < HF_REPLY_BYTES_MAX;
+    return d->bytes < d->bytes_max;
 }
 
 static bool has_deleted_behind(const struct stream *st, struct stream_id id)
@@ -175,7 +176,7 @@ static void read_idle(struct stream_handing *h, struct delivery *d)
     struct stream_pendings idle = {0};
 
     find_idle(h, d->claim_ms, &idle);
-    for (uint64_t i = 0; i < idle.n && d->n < d->count && d->bytes < HF_REPLY_BYTES_MAX; i++) {
+    for (uint64_t i = 0; i < idle.n && d->n < d->count && d->bytes < d->bytes_max; i++) {
         struct stream_pending *p = &idle.at[i];
         struct stream_entry entry;
 
@@ -198,7 +199,7 @@ static void read_history(struct stream_handing *h, struct delivery *d, struct st
     struct stream_pendings owned = {0};
 
     stream_find_owned(h->st, &h->group, h->who, h->consumer.n_pending, after, d->count, &owned);
-    for (uint64_t i = 0; i < owned.n && d->bytes < HF_REPLY_BYTES_MAX; i++) {
+    for (uint64_t i = 0; i < owned.n && d->bytes < d->bytes_max; i++) {
         struct stream_pending *p = &owned.at[i];
         struct stream_entry entry;
 
@@ -227,6 +228,7 @@ static bool read_stream(struct stream_handing *h, struct delivery *d, bool is_ne
     bool is_shown;
 
     d->out = &entries;
+    d->bytes_max = stream_reply_bytes_max(h->st);
     d->n = 0;
     d->ids.len = 0;
     if (!is_new)

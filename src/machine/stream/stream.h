@@ -190,6 +190,8 @@ struct stream_handing {
 /* The consumer need not exist yet. Returns false if the group does not exist. */
 bool stream_begin_handing(struct stream_handing *h, struct stream *st, struct hf_slice name, struct hf_slice who);
 void stream_end_handing(struct stream_handing *h);
+/* HF_REPLY_BYTES_MAX, or half of apply-memory if that is less. */
+uint64_t stream_reply_bytes_max(const struct stream *st);
 /* Reports whether a command that has returned so many bytes of entries must deliver no further one. */
 bool stream_is_reply_full(const struct stream *st, uint64_t bytes);
 /* Assigns the pending entry to this consumer, regardless of its previous owner. */

@@ -8,6 +8,8 @@
 #include "types/types.h"
 
 #include "base/mem.h"
+#include "base/util.h"
+#include "store/meter.h"
 
 #include <string.h>
 
@@ -466,11 +468,19 @@ static bool is_source(const struct bitop *b, struct hf_slice key)
     return false;
 }
 
+/* About an eighth of apply-memory, in whole MiB. */
+static uint64_t window_bytes(const struct hf_store *store)
+{
+    uint64_t limit = hf_store_meter_limit(store);
+
+    return limit != 0 ? hf_min_u64(WINDOW_BYTES, ((limit / 8 >> 20) + 1) << 20) : WINDOW_BYTES;
+}
+
 /* The target may be one of the strings: it is not longer than the result, and each window is read before it is written.
  */
 static void store_result(struct hf_apply_ctx *cx, struct bitop *b, struct hf_slice to)
 {
-    size_t n = b->len < WINDOW_BYTES ? b->len : WINDOW_BYTES;
+    size_t n = hf_min_u64(b->len, window_bytes(cx->store));
 
     if (is_source(b, to))
         hf_store_touch(cx->store, to, cx->revision, 0);

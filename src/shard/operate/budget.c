@@ -6,11 +6,8 @@
 
 void hf_operate_budget_on_setting(struct hf_operator *o, struct hf_slice name, struct hf_slice value)
 {
-    if (hf_slice_is(name, HF_SETTING_BUDGET))
-        o->budget.set_bytes = hf_budget_parse(value);
-    else if (hf_slice_is(name, HF_SETTING_BUDGET_DEFAULT))
-        o->budget.default_bytes = hf_budget_parse(value);
-    hf_gauge_set(o->budget.gauge, (int64_t)(o->budget.set_bytes != 0 ? o->budget.set_bytes : o->budget.default_bytes));
+    hf_budget_follow(&o->budget.settings, name, value);
+    hf_gauge_set(o->budget.gauge, (int64_t)o->budget.settings.bytes);
 }
 
 static void on_recorded(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)
@@ -23,7 +20,8 @@ static void on_recorded(struct hf_propose_req *req, enum hf_fate fate, struct hf
 void hf_operate_budget_record(struct hf_operator *o)
 {
     bool is_complete;
-    uint64_t bytes = hf_consensus_members_apply_bytes(o->consensus, &is_complete), recorded = o->budget.default_bytes;
+    uint64_t bytes = hf_consensus_members_apply_bytes(o->consensus, &is_complete);
+    uint64_t recorded = o->budget.settings.default_bytes;
     uint64_t own_index = hf_consensus_own_term_index(o->consensus);
     uint32_t level = o->is_raising ? o->raised_level : hf_state_level(o->state);
     char text[24];

@@ -18,6 +18,7 @@
 
 #include "apply/point.h"
 #include "base/saved.h"
+#include "command/budget.h"
 #include "command/operation.h"
 #include "defaults/defaults.h"
 #include "operate/operate.h"
@@ -118,7 +119,7 @@ struct hf_operator {
         bool are_proposed; /* since this node became the leader */
     } defaults;
     struct {
-        uint64_t set_bytes, default_bytes; /* as applied; 0 = none */
+        struct hf_budget_settings settings;
         struct hf_propose_req write;
         bool is_recording;
         struct hf_gauge *gauge;

@@ -18,6 +18,7 @@
 #include "dispatch/meter.h"
 #include "pipeline/summary.h"
 #include "sql/ops.h"
+#include "store/page_set.h"
 
 #define REPLY_BYTES_MIN 1024u /* that a statement may return after the others have reached the limit */
 
@@ -38,7 +39,8 @@ struct nested {
     uint32_t n, cap;
     uint32_t next;       /* the next instruction that `rewrite` looks at */
     uint64_t reply_room; /* what remains of NESTED_REPLY_BYTES_MAX */
-    uint64_t change_bytes;
+    uint64_t change_bytes, page_bytes;
+    struct hf_buf pages; /* the set of those that the statements have changed */
     bool grows;
     bool is_atomic; /* `compile` is inside such a list */
     struct hf_reply *refusal;
@@ -287,6 +289,20 @@ static int check_failure(struct nested *x)
     return HF_E_LIMIT;
 }
 
+/* The pages of small statements stay in the leader's memory, so it cannot leave this decision to apply. */
+static bool fits_budget(struct nested *x, struct hf_slice diffs)
+{
+    uint64_t bytes_max = hf_sql_changes_max(&x->caller.limits);
+    struct hf_slice runs;
+    uint32_t number;
+
+    for (struct hf_reader in = hf_reader(diffs); hf_pages_diff_next(&in, &number, &runs);) {
+        x->page_bytes += page_set_has(&x->pages, number) ? 0 : HF_PAGE_SIZE;
+        page_set_add(&x->pages, number);
+    }
+    return x->change_bytes <= bytes_max && x->page_bytes / 3 <= bytes_max;
+}
+
 /* Leaves the statement's reply in x->reply. */
 static int run_statement(struct nested *x, struct instruction *statement, struct path *path)
 {
@@ -320,6 +336,8 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
     if (x->change_bytes > caller.limits.transaction_bytes)
         return refuse(x, "SQLITE_TOOBIG",
                       "the statements together change more than sql-transaction-bytes; split the work");
+    if (!fits_budget(x, change.pages.diffs))
+        return refuse(x, "SQLITE_NOMEM", "the changes need more memory than apply-memory allows; split the work");
     x->grows =
         x->grows || change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
     if (is_met)
@@ -415,6 +433,7 @@ int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, 
     for (uint32_t i = 0; i < x.n; i++)
         hf_buf_free(&x.program[i].results);
     hf_free(x.program);
+    hf_buf_free(&x.pages);
     hf_buf_free(&x.results);
     hf_reply_free(&x.reply);
     return err;

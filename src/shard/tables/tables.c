@@ -1,6 +1,7 @@
 /* tables.c: connects the writers and the readers to dispatch. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/budget.h"
 #include "command/point.h"
 #include "tables/readers.h"
 #include "tables/versions.h"
@@ -8,6 +9,7 @@
 
 struct hf_tables {
     struct hf_sql_limits limits;
+    struct hf_budget_settings budget;
     struct hf_versions *versions;
     struct hf_sql_writers *writers;
     struct hf_readers *readers;
@@ -77,6 +79,7 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
 void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limits)
 {
     t->limits = *limits;
+    t->limits.apply_bytes = t->budget.bytes;
 }
 
 void hf_tables_on_role(void *data, uint64_t led_term)
@@ -87,11 +90,15 @@ void hf_tables_on_role(void *data, uint64_t led_term)
     hf_sql_writers_on_role(t->writers, led_term);
 }
 
-/* A writer that has waited for a restore point would otherwise continue only at its next poll. */
 void hf_tables_on_setting(void *data, struct hf_slice name, struct hf_slice value)
 {
+    struct hf_tables *t = data;
+
+    hf_budget_follow(&t->budget, name, value);
+    t->limits.apply_bytes = t->budget.bytes;
+    /* A writer that has waited for a restore point would otherwise continue only at its next poll. */
     if (hf_slice_is(name, HF_SETTING_OWN_POINT) && hf_point_parse(value).until_ms == 0)
-        hf_sql_writers_wake(((struct hf_tables *)data)->writers);
+        hf_sql_writers_wake(t->writers);
 }
 
 void hf_tables_on_link_up(struct hf_tables *t, uint64_t member)

@@ -1,6 +1,7 @@
 /* vfs.c: the files of an engine's connection. See vfs.h. */
 #include "engine/vfs.h"
 
+#include "base/util.h"
 #include "engine/relocate.h"
 
 #include <stdio.h>
@@ -198,6 +199,11 @@ static int move_pages(struct vfs *v, struct relocation *r, size_t bytes_min)
     return relocate(r, bytes_min);
 }
 
+static uint64_t changes_max(const struct vfs *v)
+{
+    return hf_min_u64(v->caller->limits.transaction_bytes, hf_sql_changes_max(&v->caller->limits));
+}
+
 /* Moving needs space for temporary files, the log and the store. A transaction that lacks it, or that may be meant to
  * release some, moves pages only if it exceeds the limit. */
 static bool can_afford_move(const struct vfs *v, const struct relocation *r, struct overlay_changes changes)
@@ -205,7 +211,7 @@ static bool can_afford_move(const struct vfs *v, const struct relocation *r, str
     uint64_t bytes = (changes.n_pages + changes.n_pages / 8) * HF_PAGE_SIZE; /* parents may move too */
 
     return v->may_add_data && r->pages_max >= overlay_size(v->overlay) &&
-           (changes.bytes > v->caller->limits.transaction_bytes ||
+           (changes.bytes > changes_max(v) ||
             temp_has_room(v->overlay->space, bytes + v->overlay->pages * HF_PAGE_SIZE, 2 * bytes));
 }
 
@@ -214,7 +220,7 @@ static int prepare_commit(struct vfs *v)
 {
     const struct hf_engine_caller *caller = v->caller;
     struct relocation r = {v->overlay, v->vacuum, .pages_max = caller->pages_max != 0 ? caller->pages_max : UINT32_MAX};
-    uint64_t limit = caller->limits.transaction_bytes, goal = limit < DIFFS_BYTES_GOAL ? limit : DIFFS_BYTES_GOAL;
+    uint64_t limit = changes_max(v), goal = limit < DIFFS_BYTES_GOAL ? limit : DIFFS_BYTES_GOAL;
     struct overlay_changes changes;
     uint64_t n_new = overlay_size(v->overlay) - overlay_committed_size(v->overlay);
     bool may_move = !caller->is_nested, is_widespread;
@@ -238,6 +244,9 @@ static int prepare_commit(struct vfs *v)
         return fail_with(v, SQLITE_IOERR_FSYNC, err);
     if (changes.bytes <= limit)
         return SQLITE_OK;
+    if (limit < caller->limits.transaction_bytes)
+        return fail(v, SQLITE_FULL, SQLITE_NOMEM,
+                    "the changes need more memory than apply-memory allows; divide the work among several requests");
     return fail(v, SQLITE_FULL, SQLITE_TOOBIG,
                 r.lacks_room ? "the changes exceed sql-transaction-bytes, and the database has no room for a copy of "
                                "the changed pages; make room, or divide the work among several requests"
