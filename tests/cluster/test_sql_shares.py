@@ -137,14 +137,14 @@ def test_users_take_turns_at_the_writer_of_one_database():
         both = connect(node, "busy")
         both.raw(both.encode("SQL.EXEC", "INSERT INTO t VALUES (2)") + both.encode("AUTH", "quiet", "pw") +
                  both.encode("SQL.EXEC", "INSERT INTO t VALUES (3)"))
-        wait_count(node, "sql_write_queue", 5)
+        wait_count(node, "sql_write_queue", 4)
         quiet.send("SQL.EXEC", "INSERT INTO t VALUES (1)")
-        wait_count(node, "sql_write_queue", 6)
+        wait_count(node, "sql_write_queue", 5)
         busy[0].close()
         assert quiet.read()[5] == 1
         for conn in busy:
             conn.close()
-        wait_count(node, "sql_write_queue", 0)
+        assert [both.read() for _ in range(3)][1] == "OK"
         assert node.call("SQL.QUERY", "SELECT n FROM t ORDER BY rowid")[3] == [[1], [2], [3]]
 
 

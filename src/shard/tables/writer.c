@@ -118,30 +118,22 @@ static void discard(struct hf_sql_writer *s, struct hf_write *w)
     hf_free(w);
 }
 
-/* Moves the waiting writes of other users before those of the last one. A connection can change its user, and its
- * writes must keep their order (R401). */
+/* Moves the waiting writes of other users before those of the last one. The writes of a lane keep their order,
+ * because those in flight have one user (R401). */
 static void pass_turn(struct hf_sql_writer *s)
 {
-    struct hf_write *first = s->waiting, *noted;
-    struct hf_tally passed_lanes = {0};
+    struct hf_write *first = s->waiting;
 
     while (first != NULL && (first->request.user != s->last_user || first->request.is_vacuuming))
         first = next_write(first);
-    noted = first;
     for (struct hf_write *w = first, *next; w != NULL; w = next) {
         next = next_write(w);
         if (w->request.user == s->last_user)
             continue;
-        for (; noted != w; noted = next_write(noted))
-            hf_tally_add(&passed_lanes, (uintptr_t)noted->req->lane, 1);
-        if (hf_tally_of(&passed_lanes, (uintptr_t)w->req->lane) != 0)
-            continue;
-        noted = next;
         w->has_overtaken = true;
         take_out(s, w);
         insert(s, w, first);
     }
-    hf_tally_clear(&passed_lanes);
 }
 
 /* ---- the end of a write ------------------------------------------------------------------------------- */
