@@ -1,8 +1,8 @@
 """Small requests for large data, generated from the command table.
 
-Random arguments follow the grammar of COMMAND DOCS, and are tried on a small sample of each kind of data. A command keeps
-those that return, add or remove the most. A new command is therefore covered without a change here, unless it needs a
-value that VALUES lacks."""
+Random arguments follow the grammar of COMMAND DOCS, and are tried on a small sample of each kind of data. A command
+keeps those that return, add or remove the most. A new command is therefore covered without a change here, unless it
+needs a value that VALUES lacks."""
 import collections
 import dataclasses
 import json
@@ -42,10 +42,10 @@ STATEMENTS = (f"UPDATE t SET n = n + 1 WHERE k = '{KEY}'", f"DELETE FROM t WHERE
 
 NUMBERS = (0, 1, 1, -1, 500000, 500000)
 VALUES = {
-    "topic": [TOPIC], "lease": [LEASE], "group": ["g"], "consumer": ["c"], "statement": STATEMENTS, "pattern": ["*", "#"],
-    "offset": [0, 500000], "numkeys": [N_KEYS], "numfields": [1], "numids": [1], "field": [1],
-    "partition": [0], "cursor": [0],
-    "encoding": ["u8"], "timeout": [0.001], "min-idle-time": [0], "id": ["1-0", "0", ">"], "last-id": [f"{FUTURE_MS}-0"],
+    "topic": [TOPIC], "lease": [LEASE], "group": ["g"], "consumer": ["c"], "statement": STATEMENTS,
+    "pattern": ["*", "#"], "offset": [0, 500000], "numkeys": [N_KEYS], "numfields": [1], "numids": [1], "field": [1],
+    "partition": [0], "cursor": [0], "last-id": [f"{FUTURE_MS}-0"],
+    "encoding": ["u8"], "timeout": [0.001], "min-idle-time": [0], "id": ["1-0", "0", ">"],
     "start": [0, "-"], "min": [0, "-"], "stop": [-1, 0], "end": [-1, "+"], "max": [-1, "+", "+inf"],
     "unix-time-seconds": [FUTURE_MS // 1000], "unix-time-milliseconds": [FUTURE_MS], "lock": [TARGET],
     **dict.fromkeys(("seconds", "milliseconds", "ttl-ms", "radius", "width", "height"), [500000]),

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""No small request makes a node use memory in proportion to the data that it touches (I8). Each command of the table runs
-on more data than the cap: alone, pipelined, in transactions, in a script and from a trigger.
+"""No small request makes a node use memory in proportion to the data that it touches (I8). Each command of the table
+runs on more data than the cap: alone, pipelined, in transactions, in a script and from a trigger.
 
 CI runs a sample on large data, the full tier every command, and the long tier every command in every form.
 Run: HOLDFASTD=build/holdfastd [SEED=7] [COMMANDS="copy sort"] tests/cluster/test_amplification.py every"""

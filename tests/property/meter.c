@@ -101,15 +101,19 @@ struct hf_meter __wrap_hf_store_swap_meter(struct hf_store *s, struct hf_meter n
     return old;
 }
 
-static void require(bool condition, const char *what)
+static _Noreturn void fail(const char *what)
 {
-    if (condition)
-        return;
     fprintf(stderr, "seed %" PRIu64 ": %s:", seed, what);
     for (uint32_t i = 0; i < n_words; i++)
         fprintf(stderr, " %.20s", (const char *)words[i].ptr);
     fprintf(stderr, "\n");
     exit(1);
+}
+
+static void require(bool condition, const char *what)
+{
+    if (!condition)
+        fail(what);
 }
 
 static unsigned below(unsigned n)
@@ -180,6 +184,8 @@ static void apply_to_both(struct hf_plan *plan)
     require(counted[0] == counted[1], "the counts differ");
     require(memcmp(meta->digest, hf_store_meta(stores[1])->digest, sizeof before) == 0, "the digests differ");
     require(hf_store_size(stores[0]).bytes == hf_store_size(stores[1]).bytes, "the sizes differ");
+    if (!result.replies.buf.data)
+        fail("no reply");
     if (memmem(result.replies.buf.data, result.replies.buf.len, HF_ERR_BUDGET, strlen(HF_ERR_BUDGET))) {
         require(memcmp(meta->digest, before, sizeof before) == 0, "a refused request had an effect");
         n_refused++;
@@ -197,7 +203,8 @@ static void run_words(void)
 
     if (!row)
         row = hf_command_resolve(&args, &(struct hf_reply){.discard = true});
-    require(row != NULL, "unknown command");
+    if (!row)
+        fail("unknown command");
     if ((row->flags & HF_CMD_WRITE) && hf_command_plan(row, &plan, &args) == 0)
         apply_to_both(&plan);
     hf_plan_free(&plan);

@@ -102,7 +102,7 @@ static void reply_kind(const struct hf_load *load, int kind, uint32_t n_max, str
 {
     struct ranking *r = list_rows(load, kind);
     bool is_chosen[2 * LOAD_ROWS] = {0};
-    uint32_t chosen[2 * LOAD_ROWS], n = 0;
+    uint32_t chosen[2 * LOAD_ROWS] = {0}, n = 0;
 
     for (int q = 0; q < HF_QUANTITIES; q++) {
         for (uint32_t i = 0, end = rank_by(r, q, n_max); i < end; i++) {
