@@ -178,7 +178,7 @@ def change_expiries(n, state_mib):
 
 
 def test_r370_an_expiry_or_a_deletion_keeps_no_value_in_memory():
-    change_expiries(1200, 8)
+    change_expiries(3000, 8)  # caches add up to about 20 MB at any size
 
 
 def test_an_atomic_expiry_of_400_mb():
