@@ -216,6 +216,16 @@ void kafka_read(struct kafka_move *m, const struct kafka_reader *reader);
 /* Names the first part in which a record of HF.FETCH differs, or returns NULL. */
 const char *kafka_compare_record(const struct kafka_record *record, const redisReply *copy);
 
+/* ---- kafka_compare.c -------------------------------------------------------------------------------------- */
+
+struct kafka_comparison {
+    void (*differ)(struct kafka_move *m, struct kafka_topic *t, uint32_t partition, int64_t offset, const char *text);
+    uint64_t n_offsets; /* for the progress */
+    /* Results: the source's records, those that one side has compacted, and the offsets that the copy has deleted. */
+    uint64_t n_records, n_compacted, n_expired;
+};
+void kafka_compare(struct kafka_move *m, struct kafka_comparison *c);
+
 /* ---- kafka_records.c, kafka_groups.c, kafka_check.c, kafka_verify.c -------------------------------------- */
 
 void kafka_copy_records(struct kafka_move *m);

@@ -33,6 +33,7 @@ if cc.has_header_symbol('librdkafka/rdkafka.h', 'rd_kafka_ListConsumerGroups')
   sources += files(
     'kafka_catalog.c',
     'kafka_check.c',
+    'kafka_compare.c',
     'kafka_groups.c',
     'kafka_move.c',
     'kafka_read.c',
