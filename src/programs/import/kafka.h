@@ -22,6 +22,14 @@ struct kafka_range {
 
 struct kafka_partition {
     struct kafka_range source, copy;
+    int64_t high; /* the source's end including open transactions, read before source.end */
+    /* Kept from round to round. */
+    struct kafka_watch {
+        int64_t first_high; /* when this process first read it */
+        int64_t end;        /* the last source.end, */
+        uint64_t since_ms;  /* and since when a transaction has kept it there; 0 = nothing has been read */
+        uint64_t read_ms;
+    } watch;
     bool is_known; /* it has a leader, so `source` is valid after kafka_read_ranges */
 };
 
@@ -134,6 +142,8 @@ rd_kafka_t *kafka_uncommitted_client(struct kafka_move *m);
 rd_kafka_t *kafka_group_client(struct kafka_move *m);
 void kafka_close_group_client(struct kafka_move *m);
 int kafka_timeout_ms(const struct kafka_move *m); /* of a request */
+/* How long to wait for something that takes a moment in a healthy source. */
+uint64_t kafka_patience_ms(const struct kafka_move *m);
 /* Returns -1 for an unknown name. */
 int kafka_codec_of(struct hf_slice name);
 /* Returns the codec for the copy of records that the slot has delivered. */
@@ -158,8 +168,8 @@ void kafka_free_topics(struct kafka_move *m);
 bool kafka_list_topics(struct kafka_move *m);
 bool kafka_read_settings(struct kafka_move *m);
 bool kafka_read_ranges(struct kafka_move *m);
-/* Sets m->busy if a transaction is open. Requires the ranges. */
-void kafka_find_transactions(struct kafka_move *m);
+/* Reads only source.end again. */
+bool kafka_read_ends(struct kafka_move *m);
 
 struct kafka_setting {
     struct hf_slice name, value;
@@ -168,6 +178,20 @@ struct kafka_setting {
 bool kafka_next_setting(struct hf_reader *in, struct kafka_setting *out);
 /* Whether a setting decides which records a topic has, so that its inherited value is copied too. */
 bool kafka_is_essential(struct hf_slice name);
+
+/* ---- kafka_transactions.c: open transactions of the source ------------------------------------------------ */
+
+/* All of these require the ranges. A transaction is old if it was open when this process first read its partition. */
+bool kafka_has_old_transactions(const struct kafka_move *m);
+/* Advances source.end until no transaction is old, and reports those that still are after `ms`. Returns false if the
+ * source cannot be read. */
+bool kafka_await_transactions(struct kafka_move *m, uint64_t ms,
+                              void (*report)(struct kafka_move *m, const char *text));
+void kafka_warn_of_transaction(struct kafka_move *m, const char *text);
+/* Warns of the transactions that have been open for `ms`, and adds the offsets that any one delays to m->lag. */
+void kafka_watch_transactions(struct kafka_move *m, uint64_t ms);
+/* Sets m->busy if a transaction is open. */
+void kafka_find_transactions(struct kafka_move *m);
 
 /* ---- kafka_topics.c: the topics of the cluster ----------------------------------------------------------- */
 

@@ -75,6 +75,8 @@ static void take_topic(struct kafka_move *m, struct kafka_topic *t, const struct
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct rd_kafka_metadata_partition *p = &from->partitions[i];
 
+        if (old && i < old->n_partitions)
+            t->partitions[i].watch = old->partitions[i].watch;
         if ((uint32_t)p->id < t->n_partitions && p->leader >= 0)
             t->partitions[p->id].is_known = true;
         else
@@ -267,6 +269,20 @@ bool kafka_read_settings(struct kafka_move *m)
 
 enum position { FIRST, STABLE, END };
 
+static void take_end(struct kafka_partition *p, int64_t end)
+{
+    struct kafka_watch *w = &p->watch;
+
+    w->read_ms = hf_tool_now_ms();
+    p->source.end = end > p->source.first ? end : p->source.first;
+    p->high = p->high > p->source.end ? p->high : p->source.end;
+    if (w->since_ms == 0 || p->high < w->first_high)
+        w->first_high = p->high;
+    if (w->since_ms == 0 || p->source.end != w->end || p->source.end == p->high)
+        w->since_ms = w->read_ms;
+    w->end = p->source.end;
+}
+
 static void take_offset(struct kafka_move *m, enum position position, const rd_kafka_topic_partition_t *result)
 {
     struct kafka_topic *t = kafka_find_topic(m, result->topic);
@@ -277,11 +293,9 @@ static void take_offset(struct kafka_move *m, enum position position, const rd_k
     else if (position == FIRST)
         p->source.first = result->offset;
     else if (position == STABLE)
-        p->source.end = result->offset > p->source.first ? result->offset : p->source.first;
-    else if (result->offset > p->source.end && *m->busy == 0)
-        snprintf(m->busy, sizeof m->busy,
-                 "topic %s has an open transaction at offset %" PRId64 " of partition %" PRId32, t->name, p->source.end,
-                 result->partition);
+        take_end(p, result->offset);
+    else
+        p->high = result->offset;
 }
 
 static bool read_offsets(struct kafka_move *m, rd_kafka_t *client, enum position position)
@@ -314,9 +328,9 @@ static bool read_offsets(struct kafka_move *m, rd_kafka_t *client, enum position
                                                : kafka_source_error(m, NULL, "read the offsets of partitions", error);
 }
 
-bool kafka_read_ranges(struct kafka_move *m)
+bool kafka_read_ends(struct kafka_move *m)
 {
-    if (!read_offsets(m, m->client, FIRST) || !read_offsets(m, m->client, STABLE))
+    if (!read_offsets(m, m->client, STABLE))
         return false;
     for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++) {
         uint64_t ends = 0;
@@ -330,8 +344,18 @@ bool kafka_read_ranges(struct kafka_move *m)
     return true;
 }
 
-void kafka_find_transactions(struct kafka_move *m)
+/* R440 */
+bool kafka_read_ranges(struct kafka_move *m)
 {
-    if (kafka_uncommitted_client(m))
-        (void)read_offsets(m, m->uncommitted_client, END);
+    const struct rd_kafka_metadata *metadata;
+    rd_kafka_resp_err_t error;
+
+    if (!kafka_uncommitted_client(m))
+        return false;
+    /* This client has its own cache of partitions and leaders. */
+    error = rdk.metadata(m->uncommitted_client, 1, NULL, &metadata, kafka_timeout_ms(m));
+    if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
+        return kafka_source_error(m, NULL, "list the topics", error);
+    rdk.metadata_destroy(metadata);
+    return read_offsets(m, m->client, FIRST) && read_offsets(m, m->uncommitted_client, END) && kafka_read_ends(m);
 }

@@ -57,7 +57,7 @@ static void check_topic(struct kafka_move *m, struct kafka_topic *t)
         check_setting(m, t, &s);
     c->n_partitions += t->n_partitions;
     for (uint32_t i = 0; i < t->n_partitions; i++)
-        c->n_offsets += (uint64_t)(t->partitions[i].source.end - t->partitions[i].source.first);
+        c->n_offsets += (uint64_t)(t->partitions[i].high - t->partitions[i].source.first);
 }
 
 /* One record of each topic shows that its user may read it. */
@@ -100,7 +100,8 @@ static void check_round(struct kafka_move *m)
     struct check *c = m->step;
 
     c->n_partitions = c->n_offsets = 0;
-    if (!kafka_list_topics(m) || !kafka_read_settings(m) || !kafka_read_ranges(m))
+    if (!kafka_list_topics(m) || !kafka_read_settings(m) || !kafka_read_ranges(m) ||
+        !kafka_await_transactions(m, kafka_patience_ms(m), kafka_warn_of_transaction))
         return;
     for (size_t i = 0; i < m->n_topics; i++)
         check_topic(m, &m->topics[i]);

@@ -13,6 +13,12 @@
 #define JSON_MS         1000u
 #define CUT_PAUSE_MS    100u
 
+static void fail_for_transaction(struct kafka_move *m, const char *text)
+{
+    (void)kafka_fail(m, NULL, "%s, so the later records are not copied; commit or abort it, and run the command again",
+                     text);
+}
+
 /* The cluster is read before the source. Otherwise another process could copy more in between, and the copy would seem
  * to be ahead of the source. */
 static void copy_round(struct kafka_move *m)
@@ -22,12 +28,19 @@ static void copy_round(struct kafka_move *m)
     /* The source may have been shut down after a cut-over, which the former list still detects. */
     if (!kafka_continues(m) || !kafka_look_up(m) || !kafka_claim_topics(m) || !is_listed)
         return;
-    if (!kafka_read_settings(m) || !kafka_read_ranges(m) || !kafka_define_topics(m))
+    if (!kafka_read_settings(m) || !kafka_read_ranges(m))
+        return;
+    if (!m->options->follows && !m->options->cuts_over &&
+        !kafka_await_transactions(m, m->im.tool->timeout_ms, fail_for_transaction))
+        return;
+    if (!kafka_define_topics(m))
         return;
     kafka_copy_records(m);
     kafka_settle_differences(m);
     kafka_copy_offsets(m);
-    if (m->options->cuts_over && *m->busy == 0 && kafka_continues(m))
+    if (m->options->follows)
+        kafka_watch_transactions(m, m->has_caught_up ? m->im.tool->timeout_ms : kafka_patience_ms(m));
+    else if (*m->busy == 0 && (!m->options->cuts_over || kafka_read_ranges(m)))
         kafka_find_transactions(m);
     m->is_first = false;
     m->compares_all = m->compares_all && m->is_incomplete;
@@ -96,7 +109,7 @@ static int follow(struct kafka_move *m)
             hf_tool_fail_once(&(int){HF_TOOL_OK}, HF_TOOL_FAILED, "%s; trying again", m->why);
             is_reported = true;
         }
-        if (!m->has_caught_up && !m->is_incomplete && m->n_failures == 0 &&
+        if (!m->has_caught_up && !m->is_incomplete && m->n_failures == 0 && !kafka_has_old_transactions(m) &&
             (m->lag == 0 || now_ms - began_ms < CAUGHT_UP_MS)) {
             hf_tool_error("the cluster has caught up; --verify and --cut-over can be used while this command runs");
             m->has_caught_up = true;

@@ -9,6 +9,7 @@
 
 #define CONFIG_BYTES_MAX   (1u << 20)
 #define REQUEST_MS_MAX     10000u
+#define PATIENCE_MS        5000u
 #define CONNECT_FIRST_MS   250u
 #define DOWN_PATIENCE_MS   1500u /* a name may have several addresses, which librdkafka tries in turn */
 #define ADMIN_POLL_MS      100
@@ -20,6 +21,11 @@ int kafka_timeout_ms(const struct kafka_move *m)
     uint64_t ms = m->im.tool->timeout_ms;
 
     return (int)(ms < REQUEST_MS_MAX || (m->im.tool->is_timeout_given && ms < INT32_MAX / 2) ? ms : REQUEST_MS_MAX);
+}
+
+uint64_t kafka_patience_ms(const struct kafka_move *m)
+{
+    return m->im.tool->timeout_ms < PATIENCE_MS ? m->im.tool->timeout_ms : PATIENCE_MS;
 }
 
 int kafka_codec_of(struct hf_slice name)

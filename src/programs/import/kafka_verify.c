@@ -7,9 +7,8 @@
 
 #include <inttypes.h>
 
-#define NAMED_MAX   100u
-#define CATCH_UP_MS 5000u /* without progress, after which a lag is a difference */
-#define POLL_MS     100u
+#define NAMED_MAX 100u
+#define POLL_MS   100u
 
 struct verify {
     struct kafka_move *m;
@@ -46,6 +45,11 @@ static void differ_at(struct kafka_move *m, struct kafka_topic *t, uint32_t part
     differ(m->step, "topic %s, partition %" PRIu32 ", offset %" PRId64 ": %s", t->name, partition, offset, text);
 }
 
+static void differ_by_transaction(struct kafka_move *m, const char *text)
+{
+    differ(m->step, "%s, so the later records are not copied", text);
+}
+
 /* ---- definitions ----------------------------------------------------------------------------------------- */
 
 /* The offsets that closed copies lack, where a missing topic or partition counts as one. Without a closed copy,
@@ -66,11 +70,6 @@ static uint64_t lag_of(const struct kafka_move *m)
     return is_moving ? lag : 0;
 }
 
-static uint64_t patience_ms(const struct kafka_move *m)
-{
-    return m->im.tool->timeout_ms < CATCH_UP_MS ? m->im.tool->timeout_ms : CATCH_UP_MS;
-}
-
 /* Waits while --follow approaches the ends that the source had at the start. */
 static bool await_copy(struct kafka_move *m)
 {
@@ -82,7 +81,7 @@ static bool await_copy(struct kafka_move *m)
         if (lag < last)
             since_ms = hf_tool_now_ms();
         last = lag;
-        if (lag == 0 || hf_tool_now_ms() - since_ms >= patience_ms(m) || !kafka_pause(m, POLL_MS))
+        if (lag == 0 || hf_tool_now_ms() - since_ms >= kafka_patience_ms(m) || !kafka_pause(m, POLL_MS))
             return kafka_continues(m);
     }
     return false;
@@ -166,7 +165,7 @@ static void compare_group(void *data, const struct kafka_group *g)
 static void compare_groups(struct verify *v)
 {
     struct kafka_move *m = v->m;
-    uint64_t end_ms = hf_tool_now_ms() + patience_ms(m);
+    uint64_t end_ms = hf_tool_now_ms() + kafka_patience_ms(m);
 
     v->reports_groups = false;
     do {
@@ -191,7 +190,8 @@ static void verify_round(struct kafka_move *m)
     for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++)
         for (const struct kafka_partition *p = t->partitions; p < t->partitions + t->n_partitions; p++)
             t->is_different |= t->presence == IMPORT_CLOSED && p->is_known && p->copy.end > p->source.end;
-    if (m->is_incomplete || !await_copy(m))
+    if (m->is_incomplete || !kafka_await_transactions(m, m->im.tool->timeout_ms, differ_by_transaction) ||
+        !await_copy(m))
         return;
     for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++)
         v->records.n_offsets += t->is_skipped ? 0 : compare_topic(v, t);

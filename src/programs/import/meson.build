@@ -41,6 +41,7 @@ if cc.has_header_symbol('librdkafka/rdkafka.h', 'rd_kafka_ListConsumerGroups')
     'kafka_report.c',
     'kafka_source.c',
     'kafka_topics.c',
+    'kafka_transactions.c',
     'kafka_verify.c',
     'librdkafka.c',
   )
