@@ -43,6 +43,10 @@ static const struct setting settings[] = {
     {"flush.ms", NO_EFFECT, HF_SETTING_LONG, "0", 0, ANY, NULL, "No effect: every record is synced."},
     {"follower.replication.throttled.replicas", NO_EFFECT, HF_SETTING_STRING, "", 0, INT16_MAX, NULL,
      "No effect: partitions are never moved."},
+    {"import.offsets", NO_EFFECT, HF_SETTING_LONG, "-1", -1, ANY, NULL,
+     "The sum of the source's end offsets when a move opened the topic."},
+    {"import.source", NO_EFFECT, HF_SETTING_STRING, "", 0, 0, NULL,
+     "The id of the Kafka cluster from which the topic is or was moved."},
     {"index.interval.bytes", NO_EFFECT, HF_SETTING_INT, "4096", 0, INT32_MAX, NULL,
      "No effect: every block is indexed."},
     {"internal.segment.bytes", NO_EFFECT, HF_SETTING_INT, "134217728", 0, INT32_MAX, NULL,
@@ -146,12 +150,20 @@ static bool is_earlier(struct hf_store *store)
     return hf_store_level(store) < HF_LEVEL_DEFAULTS;
 }
 
+/* R441. Kafka's clients do not see the record of a move, because their tools would reset it or copy it to Kafka. */
+static bool is_of_move(const struct setting *s)
+{
+    return strncmp(s->name, "import.", strlen("import.")) == 0;
+}
+
 /* Returns the row that is valid in this state, or NULL. */
 static const struct setting *at_level(struct hf_store *store, const struct setting *s)
 {
     bool is_old = is_earlier(store);
 
     if (s->index == TOPIC_TAG_SLOT && hf_store_level(store) < HF_LEVEL_SHARDS)
+        return NULL;
+    if (is_of_move(s) && hf_store_level(store) < HF_LEVEL_IMPORTS)
         return NULL;
     for (size_t i = 0; is_old && i < sizeof earlier_settings / sizeof earlier_settings[0]; i++)
         if (strcmp(earlier_settings[i].name, s->name) == 0)
@@ -414,7 +426,8 @@ bool settings_change(struct hf_store *store, struct hf_buf *overrides, enum hf_s
 
     if (operation == HF_SETTING_DELETE && hf_slice_eq(name, hf_slice_str("*"))) {
         for (const struct setting *s = settings; s < settings + N_SETTINGS; s++)
-            reset(store, overrides, s);
+            if (!is_of_move(s))
+                reset(store, overrides, s);
         return true;
     }
     if (changed != NULL)
@@ -556,7 +569,7 @@ void settings_reply_list(struct hf_store *store, struct hf_slice overrides, bool
         struct hf_default_text room;
         struct hf_slice value;
 
-        if (s == NULL)
+        if (s == NULL || is_of_move(s))
             continue;
         origin = find_effective(store, overrides, s, &value, &room);
         hf_reply_array(out, has_synonyms ? 6 : 5);

@@ -40,6 +40,8 @@ struct kafka_topic {
     enum import_presence presence; /* in the cluster */
     struct hf_buf settings;        /* of the source; see kafka_next_setting */
     uint64_t ends;                 /* the sum of the source's ends, which is kept from round to round */
+    bool is_recorded;              /* the cluster has recorded that the copy belongs to a move from this source */
+    int64_t opened_ends;           /* and `ends` when that move opened it, or -1 */
     bool is_compacted;
     bool is_skipped;   /* for the rest of this round */
     bool is_different; /* the copy has records that the source does not have */
@@ -61,6 +63,7 @@ struct kafka_move {
 
     /* kafka_source.c */
     char *servers; /* as in the URL, without credentials */
+    char source_id[128];
     struct hf_upstream login;
     rd_kafka_t *client, *uncommitted_client, *group_client;
     rd_kafka_resp_err_t link_error; /* the most significant error of a connection, */
@@ -80,6 +83,7 @@ struct kafka_move {
     bool is_first;       /* no earlier round has examined the cluster */
     bool compares_all;   /* also partitions without new records are compared with their copies */
     bool has_ended;      /* another process has opened all topics */
+    bool cannot_record;  /* the cluster has refused the record of the move */
     bool is_incomplete;  /* another round may complete it */
     uint64_t n_failures; /* that no further round resolves */
     char why[1024];      /* for is_incomplete; may be empty */
@@ -199,6 +203,8 @@ void kafka_find_transactions(struct kafka_move *m);
 bool kafka_look_up(struct kafka_move *m);
 /* Skips the topics that are open, or sets has_ended. */
 bool kafka_claim_topics(struct kafka_move *m);
+/* Skips those that this move has opened earlier. Requires the ranges. */
+void kafka_skip_opened(struct kafka_move *m);
 /* Creates topics and partitions, and copies the settings. */
 bool kafka_define_topics(struct kafka_move *m);
 /* Whether a reply of HF.TOPIC DESCRIBE has this value. */

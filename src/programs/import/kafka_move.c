@@ -30,6 +30,7 @@ static void copy_round(struct kafka_move *m)
         return;
     if (!kafka_read_settings(m) || !kafka_read_ranges(m))
         return;
+    kafka_skip_opened(m);
     if (!m->options->follows && !m->options->cuts_over &&
         !kafka_await_transactions(m, m->im.tool->timeout_ms, fail_for_transaction))
         return;

@@ -317,6 +317,10 @@ static bool is_other_cluster(struct kafka_move *m)
     char *id = rdk.clusterid(m->client, 0);
     bool is_same = id && *id && strcmp(id, m->im.tool->client.cluster) == 0;
 
+    snprintf(m->source_id, sizeof m->source_id, "%s", id && *id ? id : "unknown");
+    for (char *c = m->source_id; *c; c++)
+        if (*c <= ' ' || *c > '~')
+            *c = '?';
     if (id)
         rdk.mem_free(m->client, id);
     return !is_same || FAIL(m, HF_TOOL_USAGE, "%s belongs to the cluster into which it would be imported", m->servers);

@@ -3,12 +3,15 @@
 #include "import/kafka.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 #include "topic/place.h"
 
 #include <inttypes.h>
 
 #define TOPICS_A_REQUEST     64u
 #define TOPICS_A_TRANSACTION 65535u /* the limit of HF.TXN */
+#define SOURCE_SETTING       "import.source"
+#define OFFSETS_SETTING      "import.offsets"
 
 /* ---- the state of the cluster ---------------------------------------------------------------------------- */
 
@@ -28,6 +31,16 @@ static void take_ranges(struct kafka_topic *t, const redisReply *rows)
     }
 }
 
+static void take_description(const struct kafka_move *m, struct kafka_topic *t, const redisReply *description)
+{
+    const redisReply *settings = description ? hf_tool_field(description, "settings") : NULL;
+
+    t->presence = import_presence_of(description);
+    t->is_recorded = settings && strcmp(hf_tool_text(settings, SOURCE_SETTING), m->source_id) == 0;
+    if (!settings || !hf_parse_int64(W(hf_tool_text(settings, OFFSETS_SETTING)), &t->opened_ends))
+        t->opened_ends = -1;
+}
+
 static bool on_look(void *data, size_t i, redisReply *reply)
 {
     struct look *l = data;
@@ -39,7 +52,7 @@ static bool on_look(void *data, size_t i, redisReply *reply)
     } else if (i % 2 == 0) {
         take_ranges(t, reply);
     } else {
-        t->presence = import_presence_of(reply);
+        take_description(l->m, t, reply);
     }
     return false;
 }
@@ -77,29 +90,74 @@ static bool delete_copy(struct kafka_move *m, struct kafka_topic *t)
     return true;
 }
 
-/* An open topic may be in use. Only the first round deletes one, because a later round cannot know whether a cut-over
- * has opened it. */
+static bool was_opened(const struct kafka_topic *t)
+{
+    return t->presence == IMPORT_OPEN && t->is_recorded;
+}
+
+/* Only the first round deletes an open topic, and not in a move that has begun without a record. */
+static bool has_conflicts(struct kafka_move *m, bool lacks_record)
+{
+    bool replaces = m->is_first && m->options->follow.replaces;
+    size_t n = 0;
+
+    if (replaces && !(lacks_record && m->options->follows))
+        return false;
+    for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++)
+        if (t->presence == IMPORT_OPEN && !t->is_skipped && !t->is_recorded)
+            n += !kafka_fail(m, t, "the cluster already has a topic of this name, which accepts records");
+    if (!m->is_first || n == 0)
+        return false;
+    return !hf_tool_fail_once(
+        &m->im.exit, HF_TOOL_FAILED, "nothing was imported; --exclude-topic omits such topics%s",
+        replaces ? ". --replace does not delete them, because a move is in progress that may have opened them"
+                 : ", and --replace deletes them");
+}
+
+/* R441 */
 bool kafka_claim_topics(struct kafka_move *m)
 {
-    size_t n_closed = 0, n_opened = 0, n_conflicts = 0;
+    size_t n_closed = 0, n_opened = 0, n_opened_earlier = 0;
+    bool lacks_record = false;
 
     for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++) {
         if (t->presence == IMPORT_CLOSED) {
             (void)kafka_note(m, "closed %s", t->name);
+            lacks_record |= !t->is_recorded;
             n_closed++;
         } else if (t->presence == IMPORT_OPEN && kafka_is_noted(m, "closed %s", t->name)) {
             t->is_skipped = true;
             n_opened++;
+        } else if (was_opened(t)) {
+            kafka_warn(m, "topic %s: this move has already opened it, so it is left unchanged", t->name);
+            t->is_skipped |= m->options->follows;
+            n_opened_earlier++;
         }
     }
+    if (m->is_first && n_opened_earlier != 0 && n_opened_earlier == m->n_topics)
+        return hf_tool_fail_once(
+            &m->im.exit, HF_TOOL_FAILED,
+            "nothing was imported, because the move has ended; to repeat it, delete the topics in the cluster");
     m->has_ended = n_opened != 0 && n_closed == 0;
-    for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics && !m->has_ended; t++)
-        if (t->presence == IMPORT_OPEN && !t->is_skipped && !(m->is_first && m->options->follow.replaces))
-            n_conflicts += !kafka_fail(m, t, "the cluster already has a topic of this name, which accepts records");
-    if (m->is_first && n_conflicts != 0)
-        return hf_tool_fail_once(&m->im.exit, HF_TOOL_FAILED,
-                                 "nothing was imported; --exclude-topic omits such topics, and --replace deletes them");
-    return !m->has_ended;
+    return !m->has_ended && !has_conflicts(m, lacks_record);
+}
+
+/* R442 */
+void kafka_skip_opened(struct kafka_move *m)
+{
+    for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++) {
+        uint64_t ends = 0;
+
+        if (t->is_skipped || !was_opened(t))
+            continue;
+        t->is_skipped = true;
+        for (uint32_t i = 0; i < t->n_partitions; i++)
+            ends += (uint64_t)t->partitions[i].high;
+        if (!m->is_incomplete && ends != (uint64_t)t->opened_ends)
+            (void)kafka_fail(m, t, "%s; omit it with --exclude-topic, or delete it in the cluster to copy it again",
+                             t->opened_ends < 0 ? "it was opened without a cut-over"
+                                                : "the source has changed since its cut-over");
+    }
 }
 
 bool kafka_is_still_closed(struct kafka_move *m, const struct kafka_topic *t)
@@ -188,7 +246,7 @@ static redisReply *alter(struct kafka_move *m, const struct kafka_topic *t, cons
     for (size_t i = 0; i < hf_tool_count(overrides); i++) {
         struct hf_slice name = hf_tool_bytes(overrides->element[i]);
 
-        if (!kafka_is_essential(name) && !find_setting(t, name, &s)) {
+        if (!kafka_is_essential(name) && !find_setting(t, name, &s) && !hf_slice_is(name, SOURCE_SETTING)) {
             hf_tool_put_word(&words, W("RESET"));
             hf_tool_put_word(&words, name);
             n += 2;
@@ -278,6 +336,25 @@ static bool create_or_grow(struct kafka_move *m, struct kafka_topic *t)
         import_call(&m->im, WORDS(W("HF.TOPIC"), W("ALTER"), W(t->name), W("PARTITIONS"), NUMBER(t->n_partitions))));
 }
 
+/* A single copy is a move of its own, which a later --replace may repeat. */
+static void record_move(struct kafka_move *m, struct kafka_topic *t)
+{
+    redisReply *reply;
+
+    if (t->is_recorded || m->cannot_record || !(m->options->follows || m->options->cuts_over))
+        return;
+    reply =
+        import_call(&m->im, WORDS(W("HF.TOPIC"), W("ALTER"), W(t->name), W("SET"), W(SOURCE_SETTING), W(m->source_id)));
+    if (hf_tool_is_error(reply, NULL) && strstr(reply->str, "unknown topic setting")) {
+        kafka_warn(m,
+                   "the cluster cannot record the move below feature level 7; do not use --replace after a cut-over");
+        m->cannot_record = true;
+        freeReplyObject(reply);
+    } else {
+        t->is_recorded = succeeds(m, t, reply);
+    }
+}
+
 static bool keep_description(void *data, size_t i, redisReply *reply)
 {
     ((redisReply **)data)[i] = reply;
@@ -303,11 +380,13 @@ bool kafka_define_topics(struct kafka_move *m)
         if (n != 0)
             (void)import_run(&m->im, keep_description, descriptions);
         for (size_t i = 0; i < n; i++) {
-            topics[i]->presence = import_presence_of(descriptions[i]);
-            if (topics[i]->presence == IMPORT_CLOSED)
+            take_description(m, topics[i], descriptions[i]);
+            if (topics[i]->presence == IMPORT_CLOSED) {
+                record_move(m, topics[i]);
                 copy_settings(m, topics[i], descriptions[i]);
-            else
+            } else {
                 topics[i]->is_skipped = m->is_incomplete = true;
+            }
             freeReplyObject(descriptions[i]);
         }
     }
@@ -345,10 +424,13 @@ static bool send_openings(struct kafka_move *m, struct openings *o)
     return m->im.exit == HF_TOOL_OK;
 }
 
-/* Without `limit`, the topic gets the default. */
-static void add_opening(struct kafka_move *m, struct openings *o, const char *topic, const struct kafka_setting *limit)
+/* Without `limit`, the topic gets the default. `ends` is recorded unless it is NULL. */
+static void add_opening(struct kafka_move *m, struct openings *o, const char *topic, const struct kafka_setting *limit,
+                        const uint64_t *ends)
 {
-    hf_tool_put_word(&o->words, NUMBER(limit ? 6 : 5));
+    uint32_t n = (limit ? 6u : 5u) + (ends ? 3u : 0u);
+
+    hf_tool_put_word(&o->words, NUMBER(n));
     hf_tool_put_word(&o->words, W("HF.TOPIC"));
     hf_tool_put_word(&o->words, W("ALTER"));
     hf_tool_put_word(&o->words, W(topic));
@@ -356,7 +438,12 @@ static void add_opening(struct kafka_move *m, struct openings *o, const char *to
     hf_tool_put_word(&o->words, W(IMPORT_LIMIT_SETTING));
     if (limit)
         hf_tool_put_word(&o->words, limit->value);
-    o->n_words += limit ? 7 : 6;
+    if (ends) {
+        hf_tool_put_word(&o->words, W("SET"));
+        hf_tool_put_word(&o->words, W(OFFSETS_SETTING));
+        hf_tool_put_word(&o->words, NUMBER(*ends));
+    }
+    o->n_words += 1 + n;
     if (++o->n == TOPICS_A_TRANSACTION)
         (void)send_openings(m, o);
 }
@@ -399,14 +486,15 @@ bool kafka_open_topics(struct kafka_move *m)
         struct kafka_setting limit;
 
         if (!t->is_skipped)
-            add_opening(m, &o, t->name, find_setting(t, W(IMPORT_LIMIT_SETTING), &limit) ? &limit : NULL);
+            add_opening(m, &o, t->name, find_setting(t, W(IMPORT_LIMIT_SETTING), &limit) ? &limit : NULL,
+                        t->is_recorded ? &t->ends : NULL);
     }
     return send_openings(m, &o);
 }
 
 static void abandon_copy(struct kafka_move *m, const char *name, void *data)
 {
-    add_opening(m, data, name, NULL);
+    add_opening(m, data, name, NULL, NULL);
 }
 
 int kafka_abandon(struct kafka_move *m)
