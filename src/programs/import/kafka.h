@@ -30,6 +30,9 @@ struct kafka_partition {
         uint64_t since_ms;  /* and since when a transaction has kept it there; 0 = nothing has been read */
         uint64_t read_ms;
     } watch;
+    int64_t compared_end;                                        /* of kafka_compare, */
+    bool has_singles;                                            /* which has found records on one side only */
+    enum { KAFKA_TRUSTED, KAFKA_DOUBTED, KAFKA_COMPARED } trust; /* in the keys of a compacted copy */
     bool is_known; /* it has a leader, so `source` is valid after kafka_read_ranges */
 };
 
@@ -42,9 +45,11 @@ struct kafka_topic {
     uint64_t ends;                 /* the sum of the source's ends, which is kept from round to round */
     bool is_recorded;              /* the cluster has recorded that the copy belongs to a move from this source */
     int64_t opened_ends;           /* and `ends` when that move opened it, or -1 */
-    bool is_compacted;
-    bool is_skipped;   /* for the rest of this round */
-    bool is_different; /* the copy has records that the source does not have */
+    uint64_t copied_ms;            /* the end of the last round that copied all of it, or 0; also kept */
+    char copy_id[33];
+    bool is_compacted, has_retention; /* the parts of cleanup.policy */
+    bool is_skipped;                  /* for the rest of this round */
+    bool is_different;                /* the copy has records that the source does not have */
 };
 
 /* A partition that is being read. librdkafka's threads use `label` and `codec` under kafka_move.lock. */
@@ -180,6 +185,8 @@ struct kafka_setting {
     bool is_given; /* for the topic, and not inherited from the broker */
 };
 bool kafka_next_setting(struct hf_reader *in, struct kafka_setting *out);
+/* Returns -1 if the topic has no such number. */
+int64_t kafka_setting_number(const struct kafka_topic *t, const char *name);
 /* Whether a setting decides which records a topic has, so that its inherited value is copied too. */
 bool kafka_is_essential(struct hf_slice name);
 
@@ -250,11 +257,15 @@ const char *kafka_compare_record(const struct kafka_record *record, const redisR
 
 struct kafka_comparison {
     void (*differ)(struct kafka_move *m, struct kafka_topic *t, uint32_t partition, int64_t offset, const char *text);
-    uint64_t n_offsets; /* for the progress */
+    bool only_doubted;
     /* Results: the source's records, those that one side has compacted, and the offsets that the copy has deleted. */
     uint64_t n_records, n_compacted, n_expired;
 };
+/* Compares the offsets that both sides have reached, and may read the ranges of both again. The result is partial if
+ * the round is incomplete. */
 void kafka_compare(struct kafka_move *m, struct kafka_comparison *c);
+/* Compares the partitions with KAFKA_DOUBTED, and sets is_different. Returns true if the copying must be resumed. */
+bool kafka_resolve_doubts(struct kafka_move *m);
 
 /* ---- kafka_records.c, kafka_groups.c, kafka_check.c, kafka_verify.c -------------------------------------- */
 

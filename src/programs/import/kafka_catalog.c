@@ -67,7 +67,8 @@ static void take_topic(struct kafka_move *m, struct kafka_topic *t, const struct
     *t = (struct kafka_topic){.name = hf_strdup(from->topic),
                               .n_partitions = (uint32_t)from->partition_cnt,
                               .partitions = hf_calloc((size_t)from->partition_cnt + 1, sizeof *t->partitions),
-                              .ends = old ? old->ends : UINT64_MAX};
+                              .ends = old ? old->ends : UINT64_MAX,
+                              .copied_ms = old ? old->copied_ms : 0};
     if (from->err != RD_KAFKA_RESP_ERR_NO_ERROR || t->n_partitions == 0) {
         t->is_skipped = true;
         (void)kafka_source_error(m, t, "describe it", from->err ? from->err : RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE);
@@ -169,6 +170,17 @@ bool kafka_next_setting(struct hf_reader *in, struct kafka_setting *out)
     return true;
 }
 
+int64_t kafka_setting_number(const struct kafka_topic *t, const char *name)
+{
+    struct kafka_setting s;
+    int64_t number;
+
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&t->settings)); kafka_next_setting(&in, &s);)
+        if (hf_slice_is(s.name, name) && hf_parse_int64(s.value, &number))
+            return number;
+    return -1;
+}
+
 static void add_setting(struct kafka_topic *t, const char *name, const char *value, bool is_given)
 {
     if (!value || !(is_given || kafka_is_essential(W(name))))
@@ -180,6 +192,7 @@ static void add_setting(struct kafka_topic *t, const char *name, const char *val
     hf_buf_put_slice(&t->settings, W(value));
     hf_buf_put_u8(&t->settings, is_given);
     t->is_compacted |= strcmp(name, "cleanup.policy") == 0 && strstr(value, "compact") != NULL;
+    t->has_retention |= strcmp(name, "cleanup.policy") == 0 && strstr(value, "delete") != NULL;
 }
 
 static void assume_settings(struct kafka_move *m, struct kafka_topic *t)

@@ -13,6 +13,14 @@
 #define JSON_MS         1000u
 #define CUT_PAUSE_MS    100u
 
+static bool is_copied(const struct kafka_topic *t)
+{
+    for (const struct kafka_partition *p = t->partitions; p < t->partitions + t->n_partitions; p++)
+        if (!p->is_known || p->copy.end != p->source.end)
+            return false;
+    return !t->is_skipped;
+}
+
 static void fail_for_transaction(struct kafka_move *m, const char *text)
 {
     (void)kafka_fail(m, NULL, "%s, so the later records are not copied; commit or abort it, and run the command again",
@@ -36,13 +44,18 @@ static void copy_round(struct kafka_move *m)
         return;
     if (!kafka_define_topics(m))
         return;
-    kafka_copy_records(m);
+    do
+        kafka_copy_records(m);
+    while (kafka_resolve_doubts(m));
     kafka_settle_differences(m);
     kafka_copy_offsets(m);
     if (m->options->follows)
         kafka_watch_transactions(m, m->has_caught_up ? m->im.tool->timeout_ms : kafka_patience_ms(m));
     else if (*m->busy == 0 && (!m->options->cuts_over || kafka_read_ranges(m)))
         kafka_find_transactions(m);
+    for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++)
+        if (is_copied(t))
+            t->copied_ms = hf_tool_now_ms();
     m->is_first = false;
     m->compares_all = m->compares_all && m->is_incomplete;
 }

@@ -12,6 +12,7 @@
 #define SEND_BYTES      (4u << 20)
 #define SEND_PARTITIONS 1024u
 #define SAMPLE_SPAN_MAX (1 << 20) /* of offsets before the end of a copy, in which a record is sought */
+#define ABSENCE_MS_MIN  5000      /* between two rounds; a shorter one is no interruption */
 #define NONE            KAFKA_WINDOW
 
 /* The state of a slot. */
@@ -21,6 +22,7 @@ struct lane {
     uint64_t n_records;
     int64_t sample_offset; /* a record of the copy that the source must have too; -1 = none */
     uint32_t sample_sum;
+    bool doubts_gaps; /* they may have had tombstones for keys of the copy */
 };
 
 /* A pending HF.TOPIC RESTORE. */
@@ -142,6 +144,25 @@ static uint32_t sum_of(int64_t timestamp, struct hf_slice key, struct hf_slice v
     return hf_crc32c(hf_crc32c(hf_crc32c(0, &timestamp, sizeof timestamp), key.ptr, key.len), value.ptr, value.len);
 }
 
+/* R445. The source keeps a tombstone for delete.retention.ms. One that the copy lacks was written after the sample, and
+ * after the last round that copied the topic. */
+static bool may_miss_tombstones(const struct kafka_topic *t, int64_t sample_ms)
+{
+    int64_t kept_ms = kafka_setting_number(t, "delete.retention.ms"), now_ms = import_now_ms();
+    int64_t absent_ms = t->copied_ms != 0 ? (int64_t)(hf_tool_now_ms() - t->copied_ms) : INT64_MAX;
+
+    return t->is_compacted && absent_ms >= kept_ms && absent_ms >= ABSENCE_MS_MIN &&
+           (sample_ms <= now_ms - kept_ms || sample_ms > now_ms + ABSENCE_MS_MIN);
+}
+
+/* R444. Returns true if nothing may be appended to the partition before kafka_resolve_doubts. */
+static bool doubt(struct kafka_partition *p)
+{
+    if (p->trust == KAFKA_TRUSTED)
+        p->trust = KAFKA_DOUBTED;
+    return p->trust == KAFKA_DOUBTED;
+}
+
 /* librdkafka 2.0 does not report the ids of topics, so a record near the end of the copy identifies the topic. */
 static void find_sample(struct copy *c, size_t i)
 {
@@ -150,7 +171,7 @@ static void find_sample(struct copy *c, size_t i)
     int64_t first = p->copy.first > p->source.first ? p->copy.first : p->source.first, from = p->copy.end;
     struct lane *l = &c->lanes[i];
 
-    for (int64_t span = 1; l->sample_offset < 0 && from > first && span <= SAMPLE_SPAN_MAX; span *= 4) {
+    for (int64_t span = 1; l->sample_offset < 0 && from > first && span <= SAMPLE_SPAN_MAX; span *= 2) {
         const redisReply *record;
         redisReply *reply;
 
@@ -160,6 +181,7 @@ static void find_sample(struct copy *c, size_t i)
         record = hf_tool_at(hf_tool_at(hf_tool_at(reply, 0), 2), 0);
         if (hf_tool_count(record) > 3 && record->element[0]->integer < p->copy.end) {
             l->sample_offset = record->element[0]->integer;
+            l->doubts_gaps = may_miss_tombstones(s->topic, record->element[1]->integer);
             l->sample_sum = sum_of(record->element[1]->integer, hf_tool_bytes(record->element[2]),
                                    hf_tool_bytes(record->element[3]));
         }
@@ -210,24 +232,30 @@ static int64_t on_begin(void *data, size_t i)
     find_sample(c, i);
     if (l->sample_offset >= 0)
         return l->sample_offset;
+    if (t->is_compacted && p->copy.first < p->copy.end && doubt(partition_of(c, i)))
+        return -1;
     return l->next > p->source.first ? l->next : p->source.first;
 }
 
 /* ---- records --------------------------------------------------------------------------------------------- */
 
-/* `record` is the first one from the sample's offset on, or NULL. */
-static bool has_sample(struct copy *c, size_t i, const struct kafka_record *record)
+/* Whether the source's next record, or with NULL its end, is consistent with the copy. */
+static bool continues_copy(struct copy *c, size_t i, const struct kafka_record *record)
 {
     struct kafka_topic *t = c->m->slots[i].topic;
+    struct kafka_partition *p = partition_of(c, i);
     struct lane *l = &c->lanes[i];
-    bool is_same = record && record->offset == l->sample_offset
-                       ? sum_of(record->timestamp, record->key, record->value) == l->sample_sum
-                       : t->is_compacted;
+    int64_t offset = record ? record->offset : p->source.end, sample_offset = l->sample_offset;
 
     l->sample_offset = -1;
-    if (!is_same)
-        t->is_different = t->is_skipped = true;
-    return is_same;
+    if (sample_offset < 0)
+        return !(l->doubts_gaps && offset > l->next && doubt(p));
+    if (offset != sample_offset && t->is_compacted)
+        return !doubt(p);
+    if (record && offset == sample_offset && sum_of(record->timestamp, record->key, record->value) == l->sample_sum)
+        return true;
+    t->is_different = t->is_skipped = true;
+    return false;
 }
 
 /* With the time of the append, all records of a batch have one timestamp. */
@@ -246,7 +274,7 @@ static bool on_record(void *data, size_t i, const struct kafka_record *record)
     struct copy *c = data;
     struct lane *l = &c->lanes[i];
 
-    if (l->sample_offset >= 0 && !has_sample(c, i, record))
+    if (!continues_copy(c, i, record))
         return false;
     if (record->offset < l->next)
         return true;
@@ -272,7 +300,7 @@ static void on_end(void *data, size_t i, bool is_whole)
     int64_t end = partition_of(c, i)->source.end;
 
     /* Consumers reach the end of a partition only through a batch. */
-    if (is_whole && (l->sample_offset < 0 || has_sample(c, i, NULL)) && l->next < end) {
+    if (is_whole && continues_copy(c, i, NULL) && l->next < end) {
         begin_batch(c, i, end - 1);
         l->next = end;
     }

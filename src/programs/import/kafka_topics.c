@@ -36,6 +36,7 @@ static void take_description(const struct kafka_move *m, struct kafka_topic *t, 
     const redisReply *settings = description ? hf_tool_field(description, "settings") : NULL;
 
     t->presence = import_presence_of(description);
+    snprintf(t->copy_id, sizeof t->copy_id, "%s", settings ? hf_tool_text(description, "id") : "");
     t->is_recorded = settings && strcmp(hf_tool_text(settings, SOURCE_SETTING), m->source_id) == 0;
     if (!settings || !hf_parse_int64(W(hf_tool_text(settings, OFFSETS_SETTING)), &t->opened_ends))
         t->opened_ends = -1;
@@ -178,7 +179,8 @@ void kafka_settle_differences(struct kafka_move *m)
         if (!m->options->follow.replaces) {
             (void)kafka_fail(m, t,
                              "the source lacks records that were copied, probably because the topic was created "
-                             "again; --replace deletes the copy and starts it over");
+                             "again%s; --replace deletes the copy and starts it over",
+                             t->is_compacted ? " or has removed tombstones before they were copied" : "");
         } else if (delete_copy(m, t)) {
             hf_tool_error("topic %s: the source lacks records that were copied, so the copy starts over", t->name);
             m->is_incomplete = true;
@@ -328,8 +330,8 @@ static bool create_or_grow(struct kafka_move *m, struct kafka_topic *t)
         m->is_incomplete = true;
         return false;
     }
-    t->is_different = t->n_copy_partitions > t->n_partitions;
-    if (t->n_copy_partitions >= t->n_partitions)
+    t->is_different = t->n_copy_partitions > t->n_partitions || kafka_is_noted(m, "different %s", t->copy_id);
+    if (t->is_different || t->n_copy_partitions >= t->n_partitions)
         return !t->is_different;
     return succeeds(
         m, t,

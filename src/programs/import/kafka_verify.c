@@ -99,32 +99,22 @@ static void compare_settings(struct verify *v, const struct kafka_topic *t)
     freeReplyObject(description);
 }
 
-/* Limits the range of the source to what both sides have. Returns the number of these offsets. */
-static uint64_t compare_range(struct verify *v, const struct kafka_topic *t, uint32_t index)
+static void compare_end(struct verify *v, const struct kafka_topic *t, uint32_t index)
 {
-    struct kafka_partition *p = &t->partitions[index];
+    const struct kafka_partition *p = &t->partitions[index];
 
     if (p->copy.end < p->source.end)
         differ(v,
                "topic %s, partition %" PRIu32 ": it ends at %" PRId64 " in the source, at %" PRId64 " in the cluster",
                t->name, index, p->source.end, p->copy.end);
-    /* --follow trims the copy to a later first offset of the source, and an open topic has its own retention. */
-    if (p->copy.first > p->source.first)
-        v->records.n_expired +=
-            (uint64_t)((p->copy.first < p->source.end ? p->copy.first : p->source.end) - p->source.first);
-    p->source.first = p->source.first > p->copy.first ? p->source.first : p->copy.first;
-    p->source.end = p->source.end < p->copy.end ? p->source.end : p->copy.end;
-    return p->source.end > p->source.first ? (uint64_t)(p->source.end - p->source.first) : 0;
 }
 
-static uint64_t compare_topic(struct verify *v, struct kafka_topic *t)
+static void compare_topic(struct verify *v, struct kafka_topic *t)
 {
-    uint64_t n = 0;
-
     if (t->presence == IMPORT_ABSENT) {
         differ(v, "topic %s: the cluster does not have it", t->name);
         t->is_skipped = true;
-        return 0;
+        return;
     }
     if (t->n_copy_partitions != t->n_partitions)
         differ(v, "topic %s: %" PRIu32 " partition%s in the source, %" PRIu32 " in the cluster", t->name,
@@ -133,8 +123,8 @@ static uint64_t compare_topic(struct verify *v, struct kafka_topic *t)
         differ(v, "topic %s: the copy has offsets that the source has not reached", t->name);
     compare_settings(v, t);
     for (uint32_t i = 0; i < t->n_partitions; i++)
-        n += t->partitions[i].is_known ? compare_range(v, t, i) : 0;
-    return n;
+        if (t->partitions[i].is_known)
+            compare_end(v, t, i);
 }
 
 /* ---- groups ---------------------------------------------------------------------------------------------- */
@@ -194,7 +184,8 @@ static void verify_round(struct kafka_move *m)
         !await_copy(m))
         return;
     for (struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++)
-        v->records.n_offsets += t->is_skipped ? 0 : compare_topic(v, t);
+        if (!t->is_skipped)
+            compare_topic(v, t);
     kafka_compare(m, &v->records);
     if (!m->is_incomplete)
         compare_groups(v);

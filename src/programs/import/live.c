@@ -29,7 +29,9 @@ void import_live_print_help(void)
            "and --abandon takes the URL. --topic and --group select what is copied; the default is everything.\n"
            "      --exclude-topic PATTERN, --exclude-group PATTERN\n"
            "                              omit these; may be repeated\n"
-           "      --replace               delete topics that the cluster has, or that the source has created again\n"
+           "      --replace               delete topics that the cluster has, or that the source has created again,\n"
+           "                              but none that this move has opened\n"
+           "      --tmp DIR               directory for comparing the keys of large compacted topics\n"
            "      --compression CODEC     none, gzip, snappy, lz4 or zstd; the default is the source's codec\n"
            "      --source-mechanism NAME for SASL: plain (default), scram-sha-256 or scram-sha-512\n"
            "      --source-config FILE    further properties of librdkafka, as lines of NAME=VALUE\n\n");
@@ -68,8 +70,8 @@ static const char *find_kafka_error(const struct import_live *l, bool has_file_o
         return "specify only one of --check, --follow, --verify, --cut-over and --abandon";
     if (l->then && !l->cuts_over)
         return "--then needs --cut-over";
-    if (has_file_options || l->follow.restarts || l->follow.folder)
-        return "of the options for files and archives, only --topic and --group apply to Kafka";
+    if (has_file_options || l->follow.restarts)
+        return "of the options for files and archives, only --topic and --group, and --tmp, apply to Kafka";
     if (l->follow.replaces && (!copies || l->cuts_over))
         return "--replace applies only to a single copy and to --follow";
     return l->compression && !copies ? "--compression applies only to steps that copy records" : NULL;

@@ -5,6 +5,7 @@ sources = files(
   'dump.c',
   'files.c',
   'import.c',
+  'kafka_keys.c',
   'keys.c',
   'large.c',
   'link.c',
