@@ -9,6 +9,7 @@
 
 #define CONFIG_BYTES_MAX   (1u << 20)
 #define REQUEST_MS_MAX     10000u
+#define SCRAM_VERSION      0x02060100
 #define PATIENCE_MS        5000u
 #define CONNECT_FIRST_MS   250u
 #define DOWN_PATIENCE_MS   1500u /* a name may have several addresses, which librdkafka tries in turn */
@@ -326,6 +327,16 @@ static bool is_other_cluster(struct kafka_move *m)
     return !is_same || FAIL(m, HF_TOOL_USAGE, "%s belongs to the cluster into which it would be imported", m->servers);
 }
 
+/* Earlier releases send their nonce twice. Kafka 4 refuses that with the same error as a wrong password. */
+static bool has_faulty_scram(const struct kafka_move *m)
+{
+    char mechanism[32] = "";
+    size_t size = sizeof mechanism;
+
+    (void)rdk.conf_get(rdk.conf(m->client), "sasl.mechanisms", mechanism, &size);
+    return strncmp(mechanism, "SCRAM", strlen("SCRAM")) == 0 && rdk.version() < SCRAM_VERSION;
+}
+
 bool kafka_connect(struct kafka_move *m)
 {
     uint64_t began_ms = hf_tool_now_ms(), waited_ms = 0;
@@ -346,6 +357,11 @@ bool kafka_connect(struct kafka_move *m)
         (void)rdk.poll(m->client, 10);
         waited_ms = hf_tool_now_ms() - began_ms;
     }
+    if (m->link_error == RD_KAFKA_RESP_ERR__AUTHENTICATION && has_faulty_scram(m))
+        hf_tool_error("SCRAM with Kafka 4 needs librdkafka 2.6.1 or later, and this is %s, so even a correct password "
+                      "can be refused. Use a newer library, as in Debian 13 and Holdfast's container image, or another "
+                      "--source-mechanism",
+                      rdk.version_str());
     return FAIL(m, HF_TOOL_NO_SERVER, "cannot connect to the source %s: %s", m->servers,
                 *m->link_text ? m->link_text
                 : m->is_down  ? "it closes the connection; it may require kafkas:// or --source-user"

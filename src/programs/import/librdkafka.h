@@ -10,7 +10,7 @@
 #define LIBRDKAFKA_FUNCTIONS(F)                                                                                        \
     F(conf_new) F(conf_destroy) F(conf_set) F(conf_set_opaque) F(conf_set_log_cb) F(conf_set_error_cb)                 \
     F(new) F(destroy) F(opaque) F(poll) F(err2str) F(last_error) F(error_code) F(mem_free) F(clusterid)                \
-    F(metadata) F(metadata_destroy) F(offsets_for_times)                                                               \
+    F(metadata) F(metadata_destroy) F(offsets_for_times) F(version) F(version_str) F(conf) F(conf_get)                 \
     F(topic_partition_list_new) F(topic_partition_list_add) F(topic_partition_list_destroy)                            \
     F(topic_new) F(topic_destroy) F(consume_start_queue) F(consume_stop) F(consume_queue)                              \
     F(message_destroy) F(message_errstr) F(message_timestamp) F(message_headers) F(header_get_all)                     \
