@@ -7,9 +7,10 @@
 #include <inttypes.h>
 
 #define FOLLOW_PAUSE_MS 500u
-#define CAUGHT_UP_MS    5000u /* a round that copies for longer leaves a lag that would delay a cut-over */
-#define OUTAGE_MS       3000u /* a shorter one is not reported */
-#define QUIET_MS        1000u /* for which the source must not change before a cut-over */
+#define CAUGHT_UP_MS    5000u  /* a round that copies for longer leaves a lag that would delay a cut-over */
+#define OUTAGE_MS       3000u  /* a shorter one is not reported */
+#define QUIET_MS        1000u  /* for which the source must not change before a cut-over */
+#define CUT_OVER_MS     60000u /* a stopped Kafka Streams application stays in its group for 45 s */
 #define JSON_MS         1000u
 #define CUT_PAUSE_MS    100u
 
@@ -143,7 +144,8 @@ static int follow(struct kafka_move *m)
 /* Kafka cannot pause writes, so this copies until the source has been at rest between two complete rounds. */
 static bool await_rest(struct kafka_move *m)
 {
-    uint64_t changed_ms = hf_tool_now_ms(), end_ms = changed_ms + m->im.tool->timeout_ms;
+    uint64_t changed_ms = hf_tool_now_ms();
+    uint64_t end_ms = changed_ms + (m->im.tool->is_timeout_given ? m->im.tool->timeout_ms : CUT_OVER_MS);
 
     while (kafka_pause(m, CUT_PAUSE_MS)) {
         uint64_t began_ms = hf_tool_now_ms();
