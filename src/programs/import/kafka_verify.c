@@ -129,17 +129,21 @@ static void compare_topic(struct verify *v, struct kafka_topic *t)
 
 /* ---- groups ---------------------------------------------------------------------------------------------- */
 
-/* In an open topic, the group may have continued in the cluster. */
+/* The import sets an offset after the end to that end. In an open topic, the group may have continued in the cluster.
+ */
 static void compare_group(void *data, const struct kafka_group *g)
 {
     struct verify *v = data;
 
     v->n_active += g->has_members;
     for (const struct kafka_offset *o = g->offsets; o < g->offsets + g->n && !g->has_members; o++) {
+        const struct kafka_partition *p = &o->topic->partitions[o->partition];
+        bool is_at_end = o->offset > p->high && o->copy_offset >= p->source.end && o->copy_offset < o->offset;
         bool is_open = o->topic->presence == IMPORT_OPEN;
         char copy[24] = "none";
 
-        if (o->copy_offset == o->offset ? o->has_same_metadata || is_open : o->copy_offset > o->offset && is_open)
+        if (o->copy_offset == o->offset || is_at_end ? o->has_same_metadata || is_open
+                                                     : o->copy_offset > o->offset && is_open)
             continue;
         v->n_lagging += !is_open;
         if (o->copy_offset >= 0)
