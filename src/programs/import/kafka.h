@@ -30,6 +30,7 @@ struct kafka_partition {
         uint64_t since_ms;  /* and since when a transaction has kept it there; 0 = nothing has been read */
         uint64_t read_ms;
     } watch;
+    double estimated_bytes;                                      /* by --check */
     int64_t compared_end;                                        /* of kafka_compare, */
     bool has_singles;                                            /* which has found records on one side only */
     enum { KAFKA_TRUSTED, KAFKA_DOUBTED, KAFKA_COMPARED } trust; /* in the keys of a compacted copy */
@@ -48,8 +49,9 @@ struct kafka_topic {
     uint64_t copied_ms;            /* the end of the last round that copied all of it, or 0; also kept */
     char copy_id[33];
     bool is_compacted, has_retention; /* the parts of cleanup.policy */
-    bool is_skipped;                  /* for the rest of this round */
-    bool is_different;                /* the copy has records that the source does not have */
+    bool has_assumed_settings;
+    bool is_skipped;   /* for the rest of this round */
+    bool is_different; /* the copy has records that the source does not have */
 };
 
 /* A partition that is being read. librdkafka's threads use `label` and `codec` under kafka_move.lock. */
@@ -267,7 +269,7 @@ void kafka_compare(struct kafka_move *m, struct kafka_comparison *c);
 /* Compares the partitions with KAFKA_DOUBTED, and sets is_different. Returns true if the copying must be resumed. */
 bool kafka_resolve_doubts(struct kafka_move *m);
 
-/* ---- kafka_records.c, kafka_groups.c, kafka_check.c, kafka_verify.c -------------------------------------- */
+/* ---- kafka_records.c, kafka_groups.c, kafka_retention.c, kafka_check.c, kafka_verify.c ------------------- */
 
 void kafka_copy_records(struct kafka_move *m);
 
@@ -289,6 +291,7 @@ void kafka_visit_groups(struct kafka_move *m, bool compares, void (*visit)(void 
                         void *data);
 void kafka_copy_offsets(struct kafka_move *m);
 
+void kafka_check_retention(struct kafka_move *m);
 /* Both return the exit code. */
 int kafka_check(struct kafka_move *m);
 int kafka_verify(struct kafka_move *m);

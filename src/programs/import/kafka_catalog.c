@@ -198,6 +198,7 @@ static void add_setting(struct kafka_topic *t, const char *name, const char *val
 static void assume_settings(struct kafka_move *m, struct kafka_topic *t)
 {
     kafka_warn(m, "the source does not report the settings of topics, so the copies keep their records forever");
+    t->has_assumed_settings = true;
     add_setting(t, "cleanup.policy", "delete", false);
     add_setting(t, "retention.bytes", "-1", false);
     add_setting(t, "retention.ms", "-1", false);
@@ -205,12 +206,9 @@ static void assume_settings(struct kafka_move *m, struct kafka_topic *t)
 
 static void warn_of_size_limit(struct kafka_move *m, const struct kafka_topic *t)
 {
-    struct kafka_setting s;
-
-    for (struct hf_reader in = hf_reader(hf_buf_slice(&t->settings)); kafka_next_setting(&in, &s);)
-        if (hf_slice_is(s.name, "retention.bytes") && !hf_slice_is(s.value, "-1"))
-            kafka_warn(m, "the copies of topics with retention.bytes can lack the oldest records, because Kafka keeps "
-                          "up to a segment more than that limit, and Holdfast does not");
+    if (!m->options->checks && t->has_retention && kafka_setting_number(t, "retention.bytes") >= 0)
+        kafka_warn(m, "the copies of topics with retention.bytes can lack the oldest records, because Kafka keeps "
+                      "up to a segment more than that limit, and Holdfast does not; --check names them");
 }
 
 static void take_settings(struct kafka_move *m, const rd_kafka_ConfigResource_t *resource)

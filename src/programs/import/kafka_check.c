@@ -109,6 +109,7 @@ static void check_round(struct kafka_move *m)
         (void)kafka_fail(m, NULL, "the topics have %" PRIu64 " partitions, and the limit is %u", c->n_partitions,
                          HF_PARTITIONS_MAX);
     kafka_read(m, &(struct kafka_reader){on_begin, on_record, on_end, NULL, m});
+    kafka_check_retention(m);
     kafka_visit_groups(m, false, check_group, m);
 }
 

@@ -198,7 +198,7 @@ static int run_step(struct kafka_move *m, char *url)
         return m->im.exit;
     if (o->compression && m->codec < 0)
         return hf_tool_fail(HF_TOOL_USAGE, "--compression takes none, gzip, snappy, lz4 or zstd");
-    if (!o->checks && !hf_tool_default_server(m->im.tool))
+    if (!hf_tool_default_server(m->im.tool))
         return HF_TOOL_USAGE;
     if (!o->checks && !hf_tool_open(m->im.tool))
         return HF_TOOL_NO_SERVER;

@@ -40,6 +40,7 @@ if cc.has_header_symbol('librdkafka/rdkafka.h', 'rd_kafka_ListConsumerGroups')
     'kafka_read.c',
     'kafka_records.c',
     'kafka_report.c',
+    'kafka_retention.c',
     'kafka_source.c',
     'kafka_topics.c',
     'kafka_transactions.c',
