@@ -22,7 +22,8 @@ struct kafka_range {
 
 struct kafka_partition {
     struct kafka_range source, copy;
-    int64_t high; /* the source's end including open transactions, read before source.end */
+    int64_t copy_stable; /* before copy.end if an open topic has an open transaction */
+    int64_t high;        /* the source's end including open transactions, read before source.end */
     /* Kept from round to round. */
     struct kafka_watch {
         int64_t first_high; /* when this process first read it */
@@ -179,8 +180,6 @@ void kafka_free_topics(struct kafka_move *m);
 bool kafka_list_topics(struct kafka_move *m);
 bool kafka_read_settings(struct kafka_move *m);
 bool kafka_read_ranges(struct kafka_move *m);
-/* Reads only source.end again. */
-bool kafka_read_ends(struct kafka_move *m);
 
 struct kafka_setting {
     struct hf_slice name, value;
@@ -196,7 +195,7 @@ bool kafka_is_essential(struct hf_slice name);
 
 /* All of these require the ranges. A transaction is old if it was open when this process first read its partition. */
 bool kafka_has_old_transactions(const struct kafka_move *m);
-/* Advances source.end until no transaction is old, and reports those that still are after `ms`. Returns false if the
+/* Reads the ranges until no transaction is old, and reports those that still are after `ms`. Returns false if the
  * source cannot be read. */
 bool kafka_await_transactions(struct kafka_move *m, uint64_t ms,
                               void (*report)(struct kafka_move *m, const char *text));

@@ -339,7 +339,7 @@ static bool read_offsets(struct kafka_move *m, rd_kafka_t *client, enum position
                                                : kafka_source_error(m, NULL, "read the offsets of partitions", error);
 }
 
-bool kafka_read_ends(struct kafka_move *m)
+static bool read_stable_ends(struct kafka_move *m)
 {
     if (!read_offsets(m, m->client, STABLE))
         return false;
@@ -368,5 +368,5 @@ bool kafka_read_ranges(struct kafka_move *m)
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
         return kafka_source_error(m, NULL, "list the topics", error);
     rdk.metadata_destroy(metadata);
-    return read_offsets(m, m->client, FIRST) && read_offsets(m, m->uncommitted_client, END) && kafka_read_ends(m);
+    return read_offsets(m, m->client, FIRST) && read_offsets(m, m->uncommitted_client, END) && read_stable_ends(m);
 }

@@ -203,7 +203,7 @@ static int64_t on_later_begin(void *data, size_t i)
     if (w->m->is_incomplete || !p->has_singles)
         return -1;
     w->next[i] = p->compared_end;
-    for (const redisReply *copy; (copy = peek(w, i, p->copy.end)) != NULL; advance(w, i, copy))
+    for (const redisReply *copy; (copy = peek(w, i, p->copy_stable)) != NULL; advance(w, i, copy))
         add_key(w, i, record_of(copy), KAFKA_IN_COPY | KAFKA_LATER);
     return p->compared_end > p->source.first ? p->compared_end : p->source.first;
 }

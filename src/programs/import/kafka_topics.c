@@ -28,6 +28,7 @@ static void take_ranges(struct kafka_topic *t, const redisReply *rows)
 
         t->partitions[i].copy.first = (int64_t)hf_tool_uint(row, "first");
         t->partitions[i].copy.end = (int64_t)hf_tool_uint(row, "end");
+        t->partitions[i].copy_stable = (int64_t)hf_tool_uint(row, "stable");
     }
 }
 

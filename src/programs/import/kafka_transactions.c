@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#define POLL_MS    200u
+#define POLL_MS    250u
 #define TEXT_BYTES 512
 #define OPEN_TEXT  "topic %s has an open transaction at offset %" PRId64 " of partition %" PRIu32
 
@@ -54,7 +54,7 @@ bool kafka_await_transactions(struct kafka_move *m, uint64_t ms, void (*report)(
     for (uint64_t end_ms = hf_tool_now_ms() + ms; kafka_has_old_transactions(m) && hf_tool_now_ms() < end_ms;) {
         if (!m->im.plan->is_quiet && !kafka_note(m, "waiting"))
             hf_tool_error("waiting for open transactions of the source");
-        if (!kafka_pause(m, POLL_MS) || !kafka_read_ends(m))
+        if (!kafka_pause(m, POLL_MS) || !kafka_read_ranges(m))
             return false;
     }
     for (const struct kafka_partition *p; (p = next_open(m, &at)) != NULL;) {
