@@ -9,6 +9,7 @@ import shutil
 import signal
 import struct
 import subprocess
+import sys
 import tempfile
 from ctypes import CDLL, c_size_t
 
@@ -20,9 +21,10 @@ from kafka_mock import MockCluster
 from kafka_wire import Kafka, batch
 from manual import check
 from relay import Relay
+from releases import old_server
 
 FETCH, OFFSET_COMMIT, JOIN_GROUP, LEAVE_GROUP, INIT_PRODUCER_ID, ADD_PARTITIONS, END_TXN = 1, 8, 11, 13, 22, 24, 26
-OFFSET_FETCH = 9
+OFFSET_FETCH, SYNC_GROUP, DESCRIBE_CONFIGS, ALTER_CONFIGS = 9, 14, 32, 33
 TOO_LARGE, NOT_COORDINATOR = 10, 16
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 SUPPRESSIONS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "librdkafka.supp")
@@ -89,6 +91,15 @@ def append(node, topic, *values, partition=0):
 def produce(node, topic, data):
     with contextlib.closing(Kafka(node.kafka_port)) as kafka:
         return kafka.produce(topic, 0, data)
+
+
+def compacted(node, topic, contents, **values):
+    """Creates the topic anew, as compaction has left it. contents: {offset: (key, value)}."""
+    node.call("HF.TOPIC", "DELETE", topic)
+    create(node, topic, **{"cleanup_policy": "compact", **values})
+    end = 0
+    for offset, record in sorted(contents.items()):
+        end = node.call("HF.TOPIC", "RESTORE", topic, 0, end, struct.pack(">q", offset) + batch([record])[8:])
 
 
 class Transaction:
@@ -169,8 +180,6 @@ def test_records_keep_their_offsets_and_contents():
     Transaction(source, "a1", "a.txn", b"aborted").end(False)
     Transaction(source, "a2", "a.txn", b"committed").end(True)
     Transaction(source, "a3", "a.txn", b"aborted", b"too").end(False)
-    unfinished = Transaction(source, "a4", "a.txn", b"open")
-    append(source, "a.txn", "after the open one")
 
     create(source, "a.omitted")
     source.call("HF.GROUP", "COMMIT", "a-group", "a.plain", 1, 2, "METADATA", "note")
@@ -190,7 +199,7 @@ def test_records_keep_their_offsets_and_contents():
 
     assert "nothing was imported" in move(address(source), target, *selection, code=1)
     assert ranges(target, "a.plain")[0] == (1, 6)
-    unfinished.end(True)
+    Transaction(source, "a4", "a.txn", b"later").end(True)
     move(address(source), target, *selection, "--replace")
     assert ranges(target, "a.plain")[0] == (1, 5)
     assert records(address(target), "a.txn") == records(address(source), "a.txn")
@@ -307,7 +316,7 @@ def test_follow_and_cut_over():
             unfinished.end(True)
             assert cut.wait(PATIENCE) == 0 and cut.text().endswith("switched\n")
         assert follower.wait(PATIENCE) == 0
-    assert settings(target, "d.t") == settings(source, "d.t")
+    assert settings(target, "d.t").items() >= settings(source, "d.t").items()
     assert produce(target, "d.t", batch([b"after"])) == (0, 7)
     read = kcat(address(target), "-G", "d-group", "-X", "auto.offset.reset=earliest", "-e", "-q", "d.t")
     assert sorted(read.splitlines()) == ["4", "after", "last", "new partition"]
@@ -323,6 +332,163 @@ def test_a_cut_over_is_refused_while_the_source_is_in_use():
     assert "no cut-over" in move(address(source), target, "--cut-over", "--topic", "h.t", "--timeout", 4000, code=1)
     unfinished.end(False)
     assert produce(target, "h.t", batch([b"too early"]))[0] == TOO_LARGE
+
+
+def test_every_step_notices_an_open_transaction():
+    """R440"""
+    source, target = pair()
+    args, text = (address(source), target, "--topic", "n.t"), "topic n.t has an open transaction at offset 1"
+    append(source, "n.t", "before")
+    unfinished = Transaction(source, "n1", "n.t", b"open")
+    append(source, "n.t", "after")
+    with running(*args, "--check") as checker:
+        assert text in move(*args, "--timeout", 4000, code=1)
+        assert checker.wait(PATIENCE) == 0
+        assert f"warning: {text}" in checker.text() and "up to 3 records" in checker.text()
+    assert produce(target, "n.t", batch([b"too early"]))[0] == TOO_LARGE
+    with running(*args, "--follow", "--json") as follower:
+        assert text in move(*args, "--verify", "--timeout", 4000, code=1)
+        follower.expect(text)
+        assert "caught up" not in follower.text() and '"lag":2' in follower.text()
+    with running(*args) as copy:
+        copy.expect("waiting for open transactions")
+        later = Transaction(source, "n2", "n.t", b"not awaited")
+        unfinished.end(False)
+        assert copy.wait(PATIENCE) == 0 and "the source is in use" in copy.text()
+    later.end(False)
+    assert [r["payload"] for r in records(address(target), "n.t")] == ["before", "after"]
+
+
+def test_a_move_keeps_the_topics_that_it_has_opened():
+    """R441, R442"""
+    source, target = pair()
+    args, everything = (address(source), target), ("--topic", "o.*")
+    for topic in ("o.first", "o.late", "o.last"):
+        append(source, topic, "moved")
+    source.call("HF.GROUP", "COMMIT", "o-group", "o.first", 0, 1)
+    with following(*args, *everything, "--replace"):
+        move(*args, "--cut-over", "--topic", "o.first", "--topic", "o.late")
+    append(target, "o.first", "new")
+    target.call("HF.GROUP", "COMMIT", "o-group", "o.first", 0, 2)
+    with contextlib.closing(Kafka(target.kafka_port)) as kafka:
+        assert kafka.ask(ALTER_CONFIGS, 0, [(2, "o.first", [])], False)[1][0][0] == 0
+        listed = str(kafka.ask(DESCRIBE_CONFIGS, 1, [(2, "o.first", None)], False))
+        assert "retention.ms" in listed and "import." not in listed
+    with following(*args, *everything) as follower:
+        assert "topic o.first: this move has already opened it" in follower.text()
+    with following(*args, *everything, "--replace") as follower:
+        append(source, "o.late", "forgotten producer")
+        assert "topic o.late: the source has changed since" in move(*args, "--cut-over", *everything, code=1)
+        move(*args, "--cut-over", *everything, "--exclude-topic", "o.late")
+        assert follower.wait(PATIENCE) == 0
+    for step in (("--follow",), ()):
+        assert "the move has ended" in move(*args, *step, "--replace", *everything, code=1)
+    assert produce(target, "o.first", batch([b"newer"])) == (0, 2) and offsets(target, "o-group")[0][2] == 2
+    target.call("HF.TOPIC", "ALTER", "o.first", "RESET", "import.source")
+    move(*args, "--replace", "--topic", "o.first")
+    assert ranges(target, "o.first") == [(0, 1)]
+
+
+def test_a_move_in_stages_to_a_cluster_that_cannot_record_it():
+    source = pair()[0]
+    append(source, "p.first", "moved")
+    append(source, "p.last", "moved")
+    c = Cluster(3).with_kafka()
+    c.node(3).binary = old_server(6)
+    with c:
+        args = (address(source), c.node(1))
+        with following(*args, "--topic", "p.*", "--replace") as follower:
+            assert "cannot record the move below feature level 7" in follower.text()
+            move(*args, "--cut-over", "--topic", "p.first")
+        append(c.node(1), "p.first", "new")
+        assert "may have opened them" in move(*args, "--follow", "--topic", "p.*", "--replace", code=1)
+        assert ranges(c.node(1), "p.first") == [(0, 2)]
+        assert all("import.source" not in settings(c.node(i), "p.last") for i in (1, 2, 3))
+
+
+def test_compacted_topics_that_change_during_an_interruption():
+    """R444, R445"""
+    source, target = pair()
+    args = (address(source), target, "--topic", "q.*")
+    old, hot, hotter = (b"old", b"1"), (b"hot", b"1"), (b"hot", b"2")
+    later = {"q.again": {0: (b"new", b"1"), 5: hotter}, "q.cleaned": {5: hotter}, "q.tombstone": {1: hot, 5: hotter},
+             "q.same": {0: old, 5: hotter}, "q.gap": {0: old, 1: hot, 5: hotter}}
+    for topic in later:
+        compacted(source, topic, {0: old, 1: hot})
+    with following(*args):
+        pass
+    for topic, contents in later.items():
+        compacted(source, topic, contents)
+    for _ in range(2):
+        text = move(*args, "--cut-over", code=1)
+        for topic, contents in later.items():
+            is_same = old in contents.values()
+            assert (f"topic {topic}: the source lacks records" not in text) == is_same, text
+            assert ranges(target, topic) == [(0, 6 if is_same else 2)]
+    move(*args, "--replace")
+    assert " 0 differences" in move(*args, "--verify")
+    assert [r["key"] for r in records(address(target), "q.again")] == ["new", "hot"]
+
+
+def test_verify_compares_the_last_value_of_each_key():
+    """R443"""
+    source, target = pair()
+    common = {0: (b"undeleted", b"1"), 9: (b"replaced", b"3")}
+    compacted(source, "r.t", {**common, 1: (b"replaced", b"1"), 3: (b"undeleted", None), 5: (b"lost", b"1"),
+                              8: (b"continued", b"1")})
+    compacted(target, "r.t", {**common, 2: (b"replaced", b"2"), 4: (b"alive", b""), 6: (b"deleted", b"1"),
+                              7: (b"deleted", None), 10: (b"continued", b"2")})
+    unfinished = Transaction(target, "r1", "r.t", (b"lost", b"2"))
+    result = json.loads(move(address(source), target, "--verify", "--json", "--topic", "r.t", code=1))
+    unfinished.end(False)
+    assert sorted(result["listed"]) == [
+        f"topic r.t, partition 0, offset {offset}: the last value of its key is only in the {side}"
+        for offset, side in ((3, "source"), (4, "cluster"), (5, "source"))] and result["compacted"] == 5, result
+    for node, first in ((source, 1), (target, 0)):
+        compacted(node, "r.trimmed", {0: (b"a", b"1"), 1: (b"b", b"1")}, cleanup_policy="compact,delete")
+        node.call("HF.TOPIC", "TRIM", "r.trimmed", 0, first)
+    assert " 0 differences" in move(address(source), target, "--verify", "--topic", "r.trimmed")
+
+
+def test_check_warns_of_a_shorter_retention():
+    with Cluster(1, extra=["--topic-retention-ms", "2592000000"]).with_kafka() as c:
+        source, target = c.node(1), pair()[1]
+        for topic, limit, codec in (("full", 2100000, "none"), ("roomy", 4000000, "none"), ("packed", 900000, "zstd")):
+            create(source, topic, 2, retention_bytes=limit, retention_ms=-1)
+            kcat(address(source), "-P", "-t", topic, "-p", 1, "-z", codec, text=("v" * 1000 + "\n") * 2000)
+        text = move(address(source), target, "--check")
+        assert "default of retention.ms is 2592000000, and the cluster's is 604800000" in text, text
+        assert "topic full: partition 1 is near or above" in text and text.endswith(" 2 warnings\n"), text
+        assert "default of" not in move(address(source), source, "--check")
+        code, text, _ = tool("--server", f"127.0.0.1:{free_ports(1)}", "import", "--check",
+                             f"kafka://{address(source)}")
+        assert code == 0 and "built-in one is 604800000" in text, text
+
+
+def slow_cut_over_outwaits_a_member_that_does_not_leave():
+    source, target = pair()
+    append(source, "s.t", "v")
+    source.call("HF.GROUP", "COMMIT", "s-group", "s.t", 0, 1)
+    with contextlib.closing(Kafka(source.kafka_port)) as kafka:
+        joined = kafka.ask(JOIN_GROUP, 0, "s-group", 45000, "", "consumer", [("stream", b"")])
+        assert kafka.ask(SYNC_GROUP, 0, "s-group", joined[1], joined[4], [(joined[4], b"")])[0] == 0
+    with running(address(source), target, "--cut-over", "--topic", "s.t") as cut:
+        cut.expect("group s-group has members")
+        assert cut.wait(60 + PATIENCE) == 0
+
+
+def slow_verify_has_more_keys_than_its_memory():
+    source, target = pair()
+    args, n = (address(source), target, "--topic", "u.t"), 600000
+    create(source, "u.t", cleanup_policy="compact")
+    kcat(address(source), "-P", "-t", "u.t", "-K:", text="".join(f"{i}:v\n" for i in range(n)))
+    move(*args)
+    produce(target, "u.t", batch([(b"alive", b"v"), (b"last", b"v")]))
+    source.call("HF.TOPIC", "RESTORE", "u.t", 0, n, struct.pack(">q", n + 1) + batch([(b"last", b"v")])[8:])
+    with tempfile.TemporaryDirectory() as folder:
+        text = move(*args, "--verify", "--tmp", folder, code=1)
+        assert f"offset {n}: the last value" in text and text.endswith(" 1 difference\n") and not os.listdir(folder)
+    assert "cannot use a temporary file" in move(*args, "--verify", "--tmp", folder, code=1)
 
 
 def test_groups_outside_of_the_copy():
@@ -341,6 +507,9 @@ def test_groups_outside_of_the_copy():
     source.call("HF.GROUP", "COMMIT", "l-behind", "l.t", 0, 2)
     assert "group l-ahead: its offset in topic l.t, partition 0 is after the end" in move(brokers, target, *selection)
     assert offsets(target, "l-ahead") == [(b"l.t", 0, 5, b"")]
+    assert " 0 differences" in move(brokers, target, "--verify", *selection)
+    target.call("HF.GROUP", "COMMIT", "l-ahead", "l.t", 0, 4)
+    assert "offset 9 in the source, 4 in the cluster" in move(brokers, target, "--verify", *selection, code=1)
 
 
 def test_progress_on_a_terminal():
@@ -508,7 +677,10 @@ def test_tls_and_sasl():
         run("--check", *tls, "--source-config", path, content="\ufeff# login\r\nsecurity.protocol = SASL_SSL\r\n\r\n"
             f"sasl.mechanism=SCRAM-SHA-256\r\nsasl.username=mover\r\nsasl.password={secret}\r\n")
         assert f"{path}:1: expected NAME=VALUE" in run("--source-config", path, content=f"jaas={secret}", code=2)
-        assert "SASL authentication error" in run(*tls, credentials="mover:s3cret@", code=3)
+        for mechanism in ("plain", "scram-sha-256"):
+            text = run(*tls, "--source-mechanism", mechanism, credentials="mover:s3cret@", code=3)
+            is_faulty = mechanism != "plain" and CDLL("librdkafka.so.1").rd_kafka_version() < 0x02060100
+            assert "SASL authentication error" in text and ("needs librdkafka 2.6.1" in text) == is_faulty, text
         assert "certificate verify failed" in run("--source-cacert", certificates.path("foreign.pem"), *tls[2:], code=3)
 
 
@@ -534,9 +706,10 @@ def test_the_page_of_the_manual():
     if shutil.which("kcat") is None:
         raise Skip("no kcat here")
     check("use/moving-from-kafka.md", is_exact=True,
-          before="deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done")
+          before="deploy/cluster up; until holdfast status | grep 'feature level [7-9]'; do sleep 0.05; done")
 
 
 if __name__ == "__main__":
     with contextlib.closing(servers):
-        run_tests([f for name, f in list(globals().items()) if name.startswith("test_")])
+        prefixes = ("test_", "slow_") if sys.argv[1:] else "test_"
+        run_tests([f for name, f in list(globals().items()) if name.startswith(prefixes)])

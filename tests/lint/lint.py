@@ -125,7 +125,7 @@ LAYERS = {
                 "common placement script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
-                  "dialect entry group pipeline shell sql store topic uv",
+                  "defaults dialect entry group pipeline shell sql store topic uv",
         "database": "tool data import shell pipeline store",
         "rebalance": "tool entry",
         "topics": "tool batch",

@@ -11,5 +11,7 @@ test_render = executable('test_render', files('test_render.c'), objects: render_
 test('render', test_render, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
 test('psync', executable('test_psync', files('test_psync.c'), objects: follow_lib.extract_objects('psync.c', 'spool.c'),
   dependencies: [base_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
+test('kafka-keys', executable('test_kafka_keys', files('test_kafka_keys.c'), objects: import_lib.extract_objects('kafka_keys.c'),
+  dependencies: [base_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
 test('split', executable('test_split', files('test_split.c'), objects: shell_lib.extract_objects('split.c'),
   dependencies: [base_dep, sqlite_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'])
