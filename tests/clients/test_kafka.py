@@ -22,7 +22,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import restores  # noqa: E402
 from harness import PATIENCE, Cluster, Skip, at, pause, run_tests, tool, wait_for  # noqa: E402
-from kafka_wire import Kafka  # noqa: E402
+from kafka_wire import Kafka, batch_at  # noqa: E402
 from operations import LONG  # noqa: E402
 from programs import debian_python  # noqa: E402
 from shards import Machines, Sharded  # noqa: E402
@@ -394,6 +394,27 @@ def test_clients_live_through_a_restore(cluster):
         finally:
             for program in producer, *consumers.values():
                 program.process.kill()
+
+
+def test_clients_pass_batches_without_records():
+    """The large record does not fit into a response with the empty batches before it."""
+    python = debian_python("kafka", "python3-kafka")
+    stored = [batch_at(0, [b"1"]), batch_at(1), batch_at(5, span=5), batch_at(10, [b"2".ljust(1 << 20)]), batch_at(11),
+              batch_at(10**10)]
+    with one_shard(1) as c, contextlib.ExitStack() as stack:
+        node, expected = c.node(1), [(0, 0, 1), (0, 10, 2), (0, 10**10 + 1, 3)]
+        for topic, command in (
+                ("kcat", kcat(c, "-C", "-q", "-u", "-f", r"got %p %o %s\n", "-t")),
+                ("kafkajs", ["node", "kafka_test.js", "consume", c.bootstrap()]),
+                ("python3-kafka", [python, "kafka_test.py", "kafka-python", "consume", c.bootstrap()])):
+            node.call("HF.TOPIC", "CREATE", topic)
+            for end, data in zip((0, 1, 2, 10, 11, 12), stored):
+                node.call("HF.TOPIC", "RESTORE", topic, 0, end, data)
+            consumer = Program([*command, topic])
+            stack.callback(consumer.process.kill)
+            wait_for(f"{topic} to pass the first gap", lambda: consumer.numbers("got") == expected[:2], PATIENCE * 2)
+            node.call("HF.PRODUCE", topic, "VALUE", 3)
+            wait_for(f"{topic} to pass the second gap", lambda: consumer.numbers("got") == expected)
 
 
 @also_with_shards(in_ci=True)

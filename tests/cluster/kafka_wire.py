@@ -142,6 +142,15 @@ def batch(records, producer=-1, epoch=-1, sequence=-1, attributes=0, timestamp=1
     return struct.pack(">qiibI", 0, len(data) + 9, -1, 2, crc32c(data)) + data
 
 
+def batch_at(offset, records=(), span=1):
+    """For HF.TOPIC RESTORE: a batch that covers at least `span` offsets, even without records."""
+    data = bytearray(batch(records))
+    struct.pack_into(">q", data, 0, offset)
+    struct.pack_into(">i", data, 23, max(span, len(records)) - 1)
+    struct.pack_into(">I", data, 17, crc32c(data[21:]))
+    return bytes(data)
+
+
 def records_of(data):
     """[(offset, key, value)] of uncompressed batches, without control batches."""
     records = []

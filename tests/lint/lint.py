@@ -145,7 +145,7 @@ PUBLIC = {
     "map": "invariants ownership recovery slots",
     "uv": "io uv_env",
     "tls": "pem",
-    "batch": "portable",
+    "batch": "empty portable",
 
     "peer": "shards",
     "consensus": "core zones",

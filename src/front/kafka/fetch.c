@@ -7,6 +7,7 @@
  *   3. If that has too few records, the call waits for a change or for its deadline, and repeats step 2.
  *
  * If a command was forwarded, the feed may lag or be absent. The request then reads all partitions. */
+#include "batch/empty.h"
 #include "kafka/fetch_session.h"
 #include "kafka/followers.h"
 #include "kafka/results.h"
@@ -155,7 +156,18 @@ static struct response *begin_response(struct hf_kafka_call *call)
     return response;
 }
 
-static void read_result(struct hf_kafka_call *call, struct result *r)
+/* Whether the client may pass markers to its application as records. kafka-python 2.0.2 uses version 4. The Reader of
+ * kafka-go uses version 10 like sarama, but has one limit for the response and its partition. Other clients that match
+ * also pass a hidden marker, although some need a fetch for each offset. */
+static bool may_deliver_markers(const struct hf_kafka_call *call, int32_t partition_bytes_max)
+{
+    const struct request *request = call->request;
+
+    return call->version == 4 || (call->version <= 10 && request->bytes_max == partition_bytes_max);
+}
+
+/* `offset` and `bytes_max` are those that the client has requested for the partition. */
+static void read_result(struct hf_kafka_call *call, struct result *r, int64_t offset, int32_t bytes_max)
 {
     struct hf_slice aborted;
 
@@ -166,6 +178,13 @@ static void read_result(struct hf_kafka_call *call, struct result *r)
     r->end = hf_kafka_read_int(call);
     aborted = hf_kafka_read_bytes(call);
     r->batches = hf_kafka_read_bytes(call);
+    if (hf_batches_have_empty(r->batches)) {
+        struct hf_buf batches = {0};
+
+        hf_batches_put_without_empty(&batches, r->batches, offset, may_deliver_markers(call, bytes_max));
+        r->batches = hf_kafka_copy(call, hf_buf_slice(&batches));
+        hf_buf_free(&batches);
+    }
     if (r->error == HF_KAFKA_STORAGE_ERROR && call->version < 6)
         r->error = HF_KAFKA_NOT_LEADER_OR_FOLLOWER;
     HF_KAFKA_MAKE_LIST(call, r->aborted, aborted.len / ABORTED_BYTES);
@@ -272,7 +291,7 @@ static void finish(struct hf_kafka_call *call)
 
     (void)hf_kafka_read_array(call);
     EACH_OPEN (response, t, r) {
-        read_result(call, r);
+        read_result(call, r, r->position->offset, r->position->bytes_max);
     }
     respond(call);
 }
@@ -453,7 +472,7 @@ static void on_read(struct hf_kafka_call *call)
     }
     for (uint32_t i = 0; i < f->results.n; i++)
         if (f->results.at[i].error == HF_KAFKA_NONE)
-            read_result(call, &f->results.at[i]);
+            read_result(call, &f->results.at[i], f->read[i]->offset, f->read[i]->bytes_max);
     make_response(call);
     respond(call);
 }
