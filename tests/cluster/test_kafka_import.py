@@ -11,6 +11,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import zlib
 from ctypes import CDLL, c_size_t
 
 import certificates
@@ -18,7 +19,7 @@ import shells
 from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, Skip, at, free_ports, need_crash_points, run_tests,
                      tool, wait_for)
 from kafka_mock import MockCluster
-from kafka_wire import Kafka, batch
+from kafka_wire import Kafka, batch, batch_at, crc32c
 from manual import check
 from relay import Relay
 from releases import old_server
@@ -203,6 +204,25 @@ def test_records_keep_their_offsets_and_contents():
     move(address(source), target, *selection, "--replace")
     assert ranges(target, "a.plain")[0] == (1, 5)
     assert records(address(target), "a.txn") == records(address(source), "a.txn")
+
+
+def test_records_without_a_timestamp():
+    """The mock cluster checks only the first batch of a request, and assigns as many offsets as that claims."""
+    _, target = pair()
+    first, now = bytearray(batch([b"a"], timestamp=-1)), 1700000000000
+    struct.pack_into(">i", first, 57, 3)
+    struct.pack_into(">I", first, 17, crc32c(first[21:]))
+    body = struct.pack(">bbii1s", 0, 0, -1, 1, b"b")
+    format_0 = struct.pack(">qiI", 1, len(body) + 4, zlib.crc32(body)) + body
+    with MockCluster(1) as mock:
+        mock.do("topic_create", "timeless", 1, 1)
+        with contextlib.closing(Kafka(mock.port(1))) as kafka:
+            assert kafka.produce("timeless", 0, bytes(first) + format_0 + batch_at(2, [b"c"])) == (0, 0)
+        move(mock.bootstrap, target, "--group", "none")
+    assert [r["ts"] for r in records(address(target), "timeless")] == [-1, -1, now]
+    assert target.call("HF.TOPIC", "SEEK", "timeless", 0) == [2]
+    with contextlib.closing(Kafka(target.kafka_port)) as kafka:
+        assert kafka.fetch("timeless", 0, 2)[2] == [(2, None, b"c")], "the record begins a batch"
 
 
 def test_records_keep_their_codec():

@@ -135,6 +135,8 @@ static void take_record(struct reading *r, size_t i, const rd_kafka_message_t *m
                                   .key = {message->key, message->key_len},
                                   .value = {message->payload, message->len}};
 
+    if (type == RD_KAFKA_TIMESTAMP_NOT_AVAILABLE) /* message format 0, for which librdkafka returns 0 */
+        record.timestamp = -1;
     record.has_append_time = type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME;
     if (record.offset >= end)
         end_slot(r, i, true);

@@ -139,8 +139,10 @@ static redisReply *call(struct copy *c, const struct hf_slice *words, size_t n)
     return reply;
 }
 
+/* Release 0.4.0 has copied a missing timestamp as 0, which must not make the copy that of another topic. */
 static uint32_t sum_of(int64_t timestamp, struct hf_slice key, struct hf_slice value)
 {
+    timestamp = timestamp == -1 ? 0 : timestamp;
     return hf_crc32c(hf_crc32c(hf_crc32c(0, &timestamp, sizeof timestamp), key.ptr, key.len), value.ptr, value.len);
 }
 
@@ -258,13 +260,14 @@ static bool continues_copy(struct copy *c, size_t i, const struct kafka_record *
     return false;
 }
 
-/* With the time of the append, all records of a batch have one timestamp. */
+/* With the time of the append, all records of a batch have one timestamp. sarama computes wrong timestamps in a batch
+ * whose first record has none. */
 static bool fits(const struct copy *c, size_t i, const struct kafka_record *record)
 {
     const struct hf_batch *header = &c->writer.header;
 
     return c->open == i && c->batch.len + record->key.len + record->value.len <= BATCH_BYTES &&
-           record->offset - header->base_offset < INT32_MAX &&
+           record->offset - header->base_offset < INT32_MAX && (header->base_timestamp >= 0 || record->timestamp < 0) &&
            record->has_append_time == ((header->attributes & HF_BATCH_APPEND_TIME) != 0) &&
            (!record->has_append_time || record->timestamp == header->max_timestamp);
 }
