@@ -298,9 +298,9 @@ def test_lag_omits_the_gap_of_a_restore():
         restores.backup(c)()
         o = Operator(c)
         assert o.conn.call("HF.PRODUCE", "t", "VALUE", "new")[1] == 10 ** 12
-        for options, lag in (("--dry-run",), None), ((), 2):
+        for options in ("--dry-run",), ():
             out, _ = o.run("group", "reset", "g", "t", "--to", "first", "--json", *options)
-            assert json.loads(out)[0]["lag"] == lag, out
+            assert json.loads(out)[0]["lag"] == 2, out
         o.back_up()
         assert o.load(o.saved, "--topic", "t", "--topic-prefix", "old.")[0]["records"] == 2
         assert as_map(o.conn.call("HF.GROUP", "OFFSETS", "g", "old.t")[0])["lag"] == 2

@@ -67,7 +67,7 @@ LAYERS = {
         "topic": "acl batch defaults types command records store entry",
         "common": "acl command store entry topic",
         "coord": "common acl types command store",
-        "group": "acl topic types command store entry",
+        "group": "acl batch topic types command store entry",
         "transaction": "acl batch group topic command store entry",
         "script": "acl common types command store resp rdb entry",
         "sql": "acl types command pipeline store",
@@ -82,7 +82,7 @@ LAYERS = {
         "proxy": "command peer resp",
         "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline sql",
         "mesh": "acl apply command consensus dispatch entry peer proxy resp",
-        "route": "acl command coord dispatch group mesh sql topic",
+        "route": "acl batch command coord dispatch group mesh sql topic",
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
                    "integrity export inspect defaults",
@@ -145,7 +145,7 @@ PUBLIC = {
     "map": "invariants ownership recovery slots",
     "uv": "io uv_env",
     "tls": "pem",
-    "batch": "empty portable",
+    "batch": "empty gaps portable",
 
     "peer": "shards",
     "consensus": "core zones",

@@ -2,10 +2,12 @@
 #include "group/handlers.h"
 
 #include "base/mem.h"
+#include "batch/gaps.h"
 #include "command/budget.h"
 #include "command/rows.h"
 #include "command/stored_map.h"
 #include "group/ops.h"
+#include "topic/fence.h"
 #include "topic/slots.h"
 #include "topic/topic.h"
 
@@ -154,6 +156,7 @@ struct reset {
     int64_t partition, target, number;
     bool has_bounds; /* otherwise this shard has the partitions */
     struct hf_slice bounds;
+    size_t gaps_at; /* the next pair in `bounds` that find_gaps examines */
 };
 
 /* Returns false if the bounds lack the partition. */
@@ -174,8 +177,23 @@ static bool find_bounds(const struct group *g, const struct reset *r, uint64_t t
     return !in.failed && out->first >= 0;
 }
 
+/* The calls must be in the order of the partitions. */
+static void find_gaps(const struct group *g, struct reset *r, uint64_t topic_id, int32_t partition, struct hf_buf *out)
+{
+    if (!r->has_bounds)
+        hf_partition_gaps(g->store, topic_id, (uint32_t)partition, out);
+    for (; r->gaps_at + 2 * sizeof(int64_t) <= r->bounds.len; r->gaps_at += 2 * sizeof(int64_t)) {
+        int64_t tag = (int64_t)hf_load_u64(r->bounds.ptr + r->gaps_at);
+
+        if (tag < HF_GROUP_GAP_TAG(partition))
+            break;
+        if (tag == HF_GROUP_GAP_TAG(partition))
+            hf_buf_put(out, r->bounds.ptr + r->gaps_at + sizeof tag, sizeof(int64_t));
+    }
+}
+
 /* A partition without an offset is shifted from its first one. */
-static int64_t reset_offset(const struct group *g, const struct reset *r, uint64_t topic_id, int32_t partition)
+static int64_t reset_offset(const struct group *g, struct reset *r, uint64_t topic_id, int32_t partition)
 {
     struct hf_partition_offsets p;
     struct group_commit old;
@@ -184,14 +202,22 @@ static int64_t reset_offset(const struct group *g, const struct reset *r, uint64
     (void)find_bounds(g, r, topic_id, (uint32_t)partition, &p);
     if (r->target == HF_GROUP_RESET_FIRST || r->target == HF_GROUP_RESET_END)
         return r->target == HF_GROUP_RESET_FIRST ? p.first : p.end;
-    if (r->target == HF_GROUP_RESET_SHIFT &&
-        __builtin_add_overflow(group_offset_get(g, r->topic, partition, &old) ? old.at.offset : p.first, r->number,
-                               &offset))
-        offset = r->number;
+    if (r->target == HF_GROUP_RESET_SHIFT) {
+        int64_t from = group_offset_get(g, r->topic, partition, &old) ? old.at.offset : p.first;
+        struct hf_buf gaps = {0};
+
+        if (hf_store_level(g->store) >= HF_LEVEL_GAPS && from >= 0) {
+            find_gaps(g, r, topic_id, partition, &gaps);
+            offset = hf_gaps_shift(hf_buf_slice(&gaps), p.end, from, r->number);
+            hf_buf_free(&gaps);
+        } else if (__builtin_add_overflow(from, r->number, &offset)) {
+            offset = r->number;
+        }
+    }
     return offset < p.first ? p.first : offset > p.end ? p.end : offset;
 }
 
-static void reset_topic(struct group *g, const struct reset *r, const struct hf_topic_info *topic, struct hf_reply *out)
+static void reset_topic(struct group *g, struct reset *r, const struct hf_topic_info *topic, struct hf_reply *out)
 {
     struct hf_group_offset at = {.topic = r->topic, .leader_epoch = -1};
     uint32_t first = r->partition < 0 ? 0 : (uint32_t)r->partition, n = r->partition < 0 ? topic->n_partitions : 1;
@@ -218,7 +244,7 @@ static void reset_topic(struct group *g, const struct reset *r, const struct hf_
 
 static void reset(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, bool has_bounds)
 {
-    struct reset r = {.has_bounds = has_bounds};
+    struct reset r = {.has_bounds = has_bounds, .gaps_at = sizeof(uint64_t)};
     struct hf_topic_info topic;
     struct group g;
 
@@ -583,7 +609,7 @@ static const struct hf_command subcommands[] = {
                   "group:string topic:string [PARTITION partition:integer] (FIRST | END | OFFSET offset:integer | "
                   "SHIFT delta:integer)",
                   "Moves the offsets of a group without members, within the range of each partition. Returns the new "
-                  "offsets."),
+                  "offsets. SHIFT does not count the gaps that restores have left."),
     },
     {
         .name = "hf.group|delete",

@@ -38,4 +38,8 @@ enum hf_group_reset {
     HF_GROUP_RESET_SHIFT = 3,
 };
 
+/* The bounds of `_group-reset` end with the gaps of the partitions, in order. Each offset of batch/gaps.h follows this
+ * i64 tag. It is negative, so no release takes the pair for the bounds of a partition that was added meanwhile. */
+#define HF_GROUP_GAP_TAG(partition) (-2 - (int64_t)(partition))
+
 #endif

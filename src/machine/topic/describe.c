@@ -3,6 +3,7 @@
 
 #include "acl/caller.h"
 #include "base/mem.h"
+#include "batch/gaps.h"
 #include "command/stored_map.h"
 
 #include <stdlib.h>
@@ -227,11 +228,23 @@ static void describe(struct hf_store *s, const struct topic *t, struct hf_reply 
         hf_reply_int(out, hf_partition_slot(&d, i));
 }
 
+static void reply_gaps(struct hf_reply *out, struct hf_slice gaps)
+{
+    hf_reply_bulk_str(out, "gaps");
+    hf_reply_array(out, (uint32_t)(gaps.len / HF_GAP_BYTES));
+    for (struct hf_reader in = hf_reader(gaps); has_more(&in);) {
+        hf_reply_array(out, 2);
+        hf_reply_int(out, hf_payload_int64(&in));
+        hf_reply_int(out, hf_payload_int64(&in));
+    }
+}
+
 /* The client's node replaces each null by the value from another shard (shard/route/merge.c). */
 static void list_partitions(struct hf_store *s, const struct topic *t, struct hf_reply *out)
 {
     struct hf_definition d = topic_definition(t);
     bool is_sharded = hf_stored_is_sharded(s);
+    struct hf_buf gaps = {0};
 
     hf_reply_array(out, t->n_partitions);
     for (uint32_t i = 0; i < t->n_partitions; i++) {
@@ -241,7 +254,9 @@ static void list_partitions(struct hf_store *s, const struct topic *t, struct hf
             hf_reply_null(out);
             continue;
         }
-        hf_reply_map(out, is_sharded ? 7 : 5);
+        if (hf_store_level(s) >= HF_LEVEL_GAPS)
+            fence_list_gaps(s, &p, &gaps);
+        hf_reply_map(out, (is_sharded ? 7u : 5u) + (gaps.len != 0));
         reply_field(out, "partition", i);
         reply_field(out, "first", p.first);
         reply_field(out, "stable", partition_stable(&p));
@@ -251,7 +266,10 @@ static void list_partitions(struct hf_store *s, const struct topic *t, struct hf
             reply_field(out, "slot", hf_partition_slot(&d, i));
             reply_field(out, "shard", hf_stored_shard(s));
         }
+        if (gaps.len != 0)
+            reply_gaps(out, hf_buf_slice(&gaps));
     }
+    hf_buf_free(&gaps);
 }
 
 static void with_topic(struct hf_store *s, struct hf_slice name, struct hf_reply *out,

@@ -1,6 +1,7 @@
 /* fence.c: the gaps that restores leave in the offsets of partitions. See fence.h. */
 #include "topic/fence.h"
 
+#include "batch/gaps.h"
 #include "command/common_head.h"
 #include "topic/state.h"
 
@@ -61,30 +62,37 @@ void fence_add_gap(struct hf_apply_ctx *cx, const struct partition *p, int64_t f
     hf_store_stream_add(cx->store, PART(p, PART_GAPS), cx->revision, (uint64_t)p->end, hf_slice(name, sizeof name));
 }
 
-struct range {
-    int64_t from, until;
-    int64_t n_skipped;
-};
-
-static bool add_overlap(void *data, const struct hf_item *item)
+static bool put_gap(void *data, const struct hf_item *item)
 {
-    struct range *r = data;
-    int64_t from = (int64_t)hf_load_u64(item->name.ptr), until = (int64_t)item_place(item);
-
-    from = from > r->from ? from : r->from;
-    until = until < r->until ? until : r->until;
-    r->n_skipped += from < until ? until - from : 0;
+    hf_buf_put_u64(data, hf_load_u64(item->name.ptr));
+    hf_buf_put_u64(data, item_place(item));
     return true;
+}
+
+void fence_list_gaps(struct hf_store *s, const struct partition *p, struct hf_buf *out)
+{
+    out->len = 0;
+    if (p->end >= HF_OFFSET_STEP) /* spares the lookup of an absent row */
+        hf_store_items_walk(s, PART(p, PART_GAPS), 0, UINT64_MAX, false, put_gap, out);
+}
+
+void hf_partition_gaps(struct hf_store *s, uint64_t topic, uint32_t partition, struct hf_buf *out)
+{
+    struct partition p;
+
+    (void)partition_get(s, topic, partition, &p);
+    fence_list_gaps(s, &p, out);
 }
 
 int64_t hf_partition_distance(struct hf_store *s, uint64_t topic, uint32_t partition, int64_t from, int64_t until)
 {
-    struct partition p = {.topic = topic, .index = partition};
-    struct range r = {from, until, 0};
+    struct hf_buf gaps = {0};
+    int64_t n;
 
     if (from >= until)
         return 0;
-    if (until >= HF_OFFSET_STEP)
-        hf_store_items_walk(s, PART(&p, PART_GAPS), 0, UINT64_MAX, false, add_overlap, &r);
-    return until - from - r.n_skipped;
+    hf_partition_gaps(s, topic, partition, &gaps);
+    n = hf_gaps_distance(hf_buf_slice(&gaps), from, until);
+    hf_buf_free(&gaps);
+    return n;
 }

@@ -20,6 +20,8 @@ void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps);
  * received again, whose batches are lost too. It selects the database itself. */
 void hf_topic_end_recovery(struct hf_apply_ctx *cx);
 
+/* Replaces `out` by the gaps before the end of a partition, in the form of batch/gaps.h. */
+void hf_partition_gaps(struct hf_store *s, uint64_t topic, uint32_t partition, struct hf_buf *out);
 /* The number of offsets in [from, until) that are in no gap. */
 int64_t hf_partition_distance(struct hf_store *s, uint64_t topic, uint32_t partition, int64_t from, int64_t until);
 

@@ -127,7 +127,8 @@ static const struct hf_command subcommands[] = {
      .visit = visit_described,
      DOC("O(N) with N the number of partitions", "topic:string",
          "Returns a map for each partition: partition, first offset, stable offset (the start of the oldest open "
-         "transaction), end and bytes. With several shards, it also has the slot and the shard.")},
+         "transaction), end and bytes. With several shards, it also has the slot and the shard. If restores "
+         "have left gaps in the offsets, gaps has the first offset and the end of each.")},
     {.name = "hf.topic|seek",
      .arity = 4,
      READS(HF_CMD_NO_MULTI, topic_read_seek),

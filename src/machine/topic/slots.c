@@ -7,7 +7,6 @@
  *       `gaps` has the i64 first and the i64 end offset of each gap (fence.h). */
 #include "topic/slots.h"
 
-#include "topic/fence.h"
 #include "topic/handlers.h"
 #include "topic/place.h"
 
@@ -132,13 +131,6 @@ TOPIC_READ(topic_read_places)
     hf_store_select(cx->store, before);
 }
 
-static bool put_gap(void *data, const struct hf_item *item)
-{
-    hf_buf_put_u64(data, hf_load_u64(item->name.ptr));
-    hf_buf_put_u64(data, item_place(item));
-    return true;
-}
-
 static void reply_partitions(struct hf_store *s, const struct topic *t, struct hf_reply *out)
 {
     struct hf_buf gaps = {0};
@@ -155,9 +147,7 @@ static void reply_partitions(struct hf_store *s, const struct topic *t, struct h
 
         if (!partition_get_owned(s, t, i, &p))
             continue;
-        gaps.len = 0;
-        if (p.end >= HF_OFFSET_STEP)
-            hf_store_items_walk(s, PART(&p, PART_GAPS), 0, UINT64_MAX, false, put_gap, &gaps);
+        fence_list_gaps(s, &p, &gaps);
         hf_reply_array(out, 6);
         hf_reply_int(out, i);
         hf_reply_int(out, p.first);

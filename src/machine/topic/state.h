@@ -286,6 +286,8 @@ void partition_disown(struct hf_apply_ctx *cx, const struct partition *p, uint64
 int64_t fence_next_offset(struct hf_store *s, const struct partition *p);
 /* Records that the offsets from this one to the partition's end are skipped. */
 void fence_add_gap(struct hf_apply_ctx *cx, const struct partition *p, int64_t from);
+/* As hf_partition_gaps. */
+void fence_list_gaps(struct hf_store *s, const struct partition *p, struct hf_buf *out);
 
 /* ---- producer.c ---------------------------------------------------------------------------------- */
 

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "batch/gaps.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -129,6 +130,18 @@ static int refresh(struct consumer *c, bool *has_skipped)
     return code;
 }
 
+static void seek_last(struct position *p, const redisReply *partition, int64_t n)
+{
+    struct hf_buf gaps = {0};
+    int64_t offset;
+
+    topics_gaps(partition, &gaps);
+    offset = hf_gaps_shift(hf_buf_slice(&gaps), p->end, p->end, -n);
+    p->next = offset > p->next ? offset : p->next;
+    hf_buf_free(&gaps);
+}
+
+/* The request still has the reply of refresh. */
 static int seek(struct consumer *c)
 {
     struct topics_request *r = &c->request;
@@ -145,8 +158,8 @@ static int seek(struct consumer *c)
             p->next = topics_int(hf_tool_at(r->replies[0], i));
         else if (c->start == START_OFFSET)
             p->next = c->start_at < p->end ? c->start_at : p->end;
-        else if (c->start == START_LAST && p->end - c->start_at > p->next)
-            p->next = p->end - c->start_at;
+        else if (c->start == START_LAST)
+            seek_last(p, hf_tool_at(r->replies[0], i), c->start_at);
     }
     return code;
 }

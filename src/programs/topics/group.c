@@ -2,10 +2,9 @@
 #include "topics/internal.h"
 
 #include "base/util.h"
+#include "batch/gaps.h"
 
 #include <stdlib.h>
-
-#define GAP_STEP INT64_C(1000000000000) /* the gap that a restore leaves in offsets ends at a multiple of this */
 
 enum target { TO_FIRST, TO_END, TO_OFFSET, BY_SHIFT, TO_TIME };
 
@@ -268,18 +267,18 @@ static void add_predicted_row(struct topics_table *table, const struct call *c, 
     int64_t partition = int_field(range, "partition"), first = int_field(range, "first"), end = int_field(range, "end");
     int64_t offset = c->target == TO_FIRST ? first : c->target == TO_END ? end : number;
     const redisReply *old = old_row(c, partition);
+    struct hf_buf gaps = {0};
 
-    if (c->target == BY_SHIFT && __builtin_add_overflow(old ? int_field(old, "offset") : first, number, &offset))
-        offset = number;
+    topics_gaps(range, &gaps);
+    if (c->target == BY_SHIFT)
+        offset = hf_gaps_shift(hf_buf_slice(&gaps), end, old ? int_field(old, "offset") : first, number);
     offset = offset < first ? first : offset > end ? end : offset;
     topics_cell_text(table, hf_slice_str(c->operands[2]));
     topics_cell_int(table, partition);
     topics_cell_int(table, offset);
     topics_cell_int(table, end);
-    if (offset / GAP_STEP == end / GAP_STEP)
-        topics_cell_int(table, end - offset);
-    else /* only the cluster knows where the gap begins */
-        topics_cell(table, NULL);
+    topics_cell_int(table, hf_gaps_distance(hf_buf_slice(&gaps), offset, end));
+    hf_buf_free(&gaps);
     topics_cell(table, old ? hf_tool_field(old, "offset") : NULL);
 }
 

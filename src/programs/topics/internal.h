@@ -55,6 +55,8 @@ int topics_finish(struct topics_request *r, int code);
 /* Accessors that return an empty value if the reply, which may be NULL, has another form. */
 int64_t topics_int(const redisReply *reply);
 struct hf_slice topics_bytes(const redisReply *reply); /* the pointer is NULL unless it is a string */
+/* Replaces `out` by the gaps of a partition in HF.TOPIC OFFSETS, in the form of batch/gaps.h. */
+void topics_gaps(const redisReply *partition, struct hf_buf *out);
 /* Prints the reply and returns HF_TOOL_FAILED if it is an error; otherwise returns HF_TOOL_OK. */
 int topics_check(const redisReply *reply);
 

@@ -90,6 +90,15 @@ struct hf_slice topics_bytes(const redisReply *reply)
     return reply && reply->type == REDIS_REPLY_STRING ? hf_slice(reply->str, reply->len) : hf_slice(NULL, 0);
 }
 
+void topics_gaps(const redisReply *partition, struct hf_buf *out)
+{
+    const redisReply *gaps = partition ? hf_tool_field(partition, "gaps") : NULL;
+
+    out->len = 0;
+    for (size_t i = 0; i < 2 * hf_tool_count(gaps); i++)
+        hf_buf_put_u64(out, (uint64_t)topics_int(hf_tool_at(hf_tool_at(gaps, i / 2), i % 2)));
+}
+
 int topics_check(const redisReply *reply)
 {
     return hf_tool_is_error(reply, NULL) ? hf_tool_fail(HF_TOOL_FAILED, "%s", reply->str) : HF_TOOL_OK;

@@ -6,6 +6,7 @@
  * with the collected offsets. */
 #include "base/mem.h"
 #include "group/group.h"
+#include "group/ops.h"
 #include "route/internal.h"
 #include "value/read.h"
 
@@ -245,6 +246,12 @@ static void reset(void *data, const struct hf_ranges *ranges)
 
         hf_buf_put_u64(&bounds, range ? (uint64_t)range->first : UINT64_MAX);
         hf_buf_put_u64(&bounds, range ? (uint64_t)range->end : UINT64_MAX);
+    }
+    for (size_t i = 0; i < ranges->n; i++) {
+        for (struct hf_reader in = hf_reader(ranges->at[i].gaps); hf_reader_left(&in) >= sizeof(int64_t);) {
+            hf_buf_put_u64(&bounds, (uint64_t)HF_GROUP_GAP_TAG(ranges->at[i].partition));
+            hf_buf_put_u64(&bounds, hf_read_u64(&in));
+        }
     }
     words.at[0] = hf_slice_str("_group-reset");
     words.at[1] = hf_buf_slice(&bounds);

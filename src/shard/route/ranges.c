@@ -1,5 +1,6 @@
 /* ranges.c: collects the offsets and sizes of partitions with `_partitions` (topic/ranges.c). See collect.h. */
 #include "base/mem.h"
+#include "batch/gaps.h"
 #include "route/collect.h"
 #include "route/internal.h"
 #include "topic/topic.h"
@@ -7,7 +8,6 @@
 
 #include <stdlib.h>
 
-#define GAP_BYTES 16u
 /* Each topic of a reply adds an entry with this partition, so that a topic without any range is noticed. */
 #define NO_PARTITION UINT32_MAX
 
@@ -185,15 +185,5 @@ const struct hf_range *hf_ranges_find(const struct hf_ranges *ranges, struct hf_
 /* As hf_partition_distance. */
 int64_t hf_range_lag(const struct hf_range *range, int64_t offset)
 {
-    int64_t from = offset > range->first ? offset : range->first, lag = range->end - from;
-
-    for (size_t at = 0; lag > 0 && at + GAP_BYTES <= range->gaps.len; at += GAP_BYTES) {
-        int64_t begin = (int64_t)hf_load_u64(range->gaps.ptr + at),
-                end = (int64_t)hf_load_u64(range->gaps.ptr + at + 8);
-
-        begin = begin > from ? begin : from;
-        end = end < range->end ? end : range->end;
-        lag -= begin < end ? end - begin : 0;
-    }
-    return lag > 0 ? lag : 0;
+    return hf_gaps_distance(range->gaps, offset > range->first ? offset : range->first, range->end);
 }

@@ -66,9 +66,17 @@ function build(element) {
     );
 }
 
+/* The start of the page that ends at this offset. The gaps that restores have left do not count. */
+function page_before(end, gaps) {
+    let start = end - PAGE;
+
+    for (const [from, until] of gaps.map((gap) => gap.map(number)).reverse())
+        if (from < end && start < until) start -= Math.min(until, end) - from;
+    return start;
+}
+
 /* Returns the offset that `from` means, or an error reply. A date without a time begins at local midnight. */
-async function find_start(topic, partition, from, end) {
-    if (!from) return end - PAGE;
+async function find_start(topic, partition, from) {
     if (/^-?\d+$/.test(from)) return Number(from);
     const time = from.length > 10 ? from.replace(' ', 'T') : `${from}T00:00`;
     const ms = /^\d{4}-\d\d-\d\dT/.test(time) ? Date.parse(time) : NaN;
@@ -90,12 +98,14 @@ async function fetch_page(topic, partition, start) {
     return reply;
 }
 
-async function contents(topic, { partition, first, stable }, from) {
-    const wanted = await find_start(topic, partition, from, stable);
+async function contents(topic, { partition, first, stable, gaps = [] }, from) {
+    const wanted = from ? await find_start(topic, partition, from) : page_before(stable, gaps);
 
     if (error_of(wanted)) return refusals([wanted]);
     const start = Math.max(first, Math.min(wanted, stable));
-    const id = JSON.stringify([topic, partition, start, Math.min(stable, start + PAGE)]);
+    const earlier = Math.max(first, page_before(start, gaps));
+    const is_full = start <= page_before(stable, gaps);
+    const id = JSON.stringify([topic, partition, start, is_full || stable, gaps]);
 
     if (page?.id !== id || error_of(page.reply)) page = { id, reply: await fetch_page(topic, partition, start) };
     if (error_of(page.reply)) return refusals([page.reply]);
@@ -113,7 +123,7 @@ async function contents(topic, { partition, first, stable }, from) {
         h(
             'p',
             { class: 'changes' },
-            start > first && [link('First', { from: first }), link('Earlier', { from: Math.max(first, start - PAGE) })],
+            start > first && [link('First', { from: first }), link('Earlier', { from: earlier })],
             number(next) < stable && link('Later', { from: number(next) }),
             from !== '' && link('Latest'),
         ),
