@@ -42,12 +42,16 @@ struct catalog catalog_get(struct hf_store *s)
         c.restored_id = hf_read_u64(&in);
         c.offset_floor = hf_payload_int64(&in);
     }
+    if (hf_reader_left(&in) != 0) {
+        c.gap_id = hf_read_u64(&in);
+        c.gap = hf_payload_int64(&in);
+    }
     return c;
 }
 
 void catalog_put(struct hf_apply_ctx *cx, const struct catalog *c)
 {
-    uint8_t value[40];
+    uint8_t value[56];
 
     hf_store_u64(value, c->last_id);
     hf_store_u32(value + 8, c->n_partitions);
@@ -55,7 +59,9 @@ void catalog_put(struct hf_apply_ctx *cx, const struct catalog *c)
     hf_store_u64(value + 16, (uint64_t)c->restored_ms);
     hf_store_u64(value + 24, c->restored_id);
     hf_store_u64(value + 32, (uint64_t)c->offset_floor);
-    put_string(cx, CATALOG_KEY, hf_slice(value, c->restored_ms != 0 ? sizeof value : 16));
+    hf_store_u64(value + 40, c->gap_id);
+    hf_store_u64(value + 48, (uint64_t)c->gap);
+    put_string(cx, CATALOG_KEY, hf_slice(value, c->gap != 0 ? sizeof value : c->restored_ms != 0 ? 40 : 16));
 }
 
 uint64_t catalog_count(struct hf_store *s)

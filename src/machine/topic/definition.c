@@ -28,6 +28,14 @@ static void remove_partitions(struct hf_apply_ctx *cx, const struct topic *t, ui
     }
 }
 
+static void create_partition(struct hf_apply_ctx *cx, const struct topic *t, uint32_t index)
+{
+    struct partition p = {.topic = t->id, .index = index, .first_open = -1};
+
+    fence_new_partition(cx->store, &p);
+    partition_put(cx, &p);
+}
+
 void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had)
 {
     if (t->id == 0)
@@ -35,7 +43,7 @@ void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice over
     topic_put(cx, t, overrides);
     for (uint32_t i = had; i < t->n_partitions; i++)
         if (partition_ownership(cx->store, t, i) != HF_FOREIGN) /* R301 */
-            partition_put(cx, &(struct partition){.topic = t->id, .index = i, .first_open = -1});
+            create_partition(cx, t, i);
     count_partitions(cx, had, t->n_partitions);
     hf_store_report_topic(cx->store, t->id);
 }
@@ -125,10 +133,8 @@ static uint32_t make_room(struct hf_apply_ctx *cx, const struct topic *t)
     }
     remove_partitions(cx, &old, t->n_partitions);
     for (uint32_t i = 0; old.settings[TOPIC_TAG_SLOT] != t->settings[TOPIC_TAG_SLOT] && i < t->n_partitions; i++) {
-        if (partition_ownership(cx->store, t, i) != HF_FOREIGN && !partition_get(cx->store, t->id, i, &p)) {
-            p.first_open = -1;
-            partition_put(cx, &p);
-        }
+        if (partition_ownership(cx->store, t, i) != HF_FOREIGN && !partition_get(cx->store, t->id, i, &p))
+            create_partition(cx, t, i);
     }
     return old.n_partitions;
 }

@@ -5,6 +5,17 @@
 #include "command/common_head.h"
 #include "topic/state.h"
 
+static int64_t own_next_offset(const struct partition *p)
+{
+    return p->end > p->floor ? p->end : p->floor;
+}
+
+/* The last topic that may have had records in the lost state. */
+static uint64_t last_fenced_id(struct hf_store *s, const struct catalog *c)
+{
+    return hf_common_recovery(s).generation != 0 ? UINT64_MAX : c->last_id;
+}
+
 static int64_t greatest_end(struct hf_store *s)
 {
     struct topic t = {0};
@@ -13,8 +24,8 @@ static int64_t greatest_end(struct hf_store *s)
 
     while (topic_next(s, t.id + 1, &t))
         for (uint32_t i = 0; i < t.n_partitions; i++)
-            if (partition_get(s, t.id, i, &p) && p.end > end)
-                end = p.end;
+            if (partition_get(s, t.id, i, &p) && own_next_offset(&p) > end)
+                end = own_next_offset(&p);
     return end;
 }
 
@@ -27,10 +38,39 @@ void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps)
         int64_t end = greatest_end(cx->store);
         int64_t n_taken = ((end > c.offset_floor ? end : c.offset_floor) + HF_OFFSET_STEP / 2) / HF_OFFSET_STEP;
 
-        c.restored_id = hf_common_recovery(cx->store).generation != 0 ? UINT64_MAX : c.last_id;
+        c.restored_id = last_fenced_id(cx->store, &c);
+        c.gap = 0;
         c.offset_floor = (n_steps > n_taken ? n_steps : n_taken + 1) * HF_OFFSET_STEP;
     }
     catalog_put(cx, &c);
+}
+
+/* R452 */
+void hf_topic_leave_gap(struct hf_apply_ctx *cx, int64_t n_offsets)
+{
+    struct catalog c = catalog_get(cx->store);
+    struct topic t = {0};
+    struct partition p;
+
+    while (topic_next(cx->store, t.id + 1, &t)) {
+        for (uint32_t i = 0; i < t.n_partitions; i++) {
+            if (partition_get(cx->store, t.id, i, &p)) {
+                p.floor = fence_next_offset(cx->store, &p) + n_offsets;
+                partition_put(cx, &p);
+            }
+        }
+    }
+    c.gap_id = last_fenced_id(cx->store, &c);
+    c.gap += n_offsets;
+    catalog_put(cx, &c);
+}
+
+void fence_new_partition(struct hf_store *s, struct partition *p)
+{
+    struct catalog c = catalog_get(s);
+
+    if (p->topic <= c.gap_id)
+        p->floor = fence_next_offset(s, p) + c.gap;
 }
 
 /* R318 */
@@ -42,6 +82,7 @@ void hf_topic_end_recovery(struct hf_apply_ctx *cx)
     if (c.restored_ms != 0) {
         c.restored_ms = cx->now_ms + 1;
         c.restored_id = c.restored_id < c.last_id ? c.restored_id : c.last_id;
+        c.gap_id = c.gap_id < c.last_id ? c.gap_id : c.last_id;
         catalog_put(cx, &c);
     }
     hf_store_select(cx->store, before);
@@ -50,8 +91,9 @@ void hf_topic_end_recovery(struct hf_apply_ctx *cx)
 int64_t fence_next_offset(struct hf_store *s, const struct partition *p)
 {
     struct catalog c = catalog_get(s);
+    int64_t next = own_next_offset(p);
 
-    return p->topic <= c.restored_id && p->end < c.offset_floor ? c.offset_floor : p->end;
+    return p->topic <= c.restored_id && next < c.offset_floor ? c.offset_floor : next;
 }
 
 void fence_add_gap(struct hf_apply_ctx *cx, const struct partition *p, int64_t from)
@@ -72,7 +114,7 @@ static bool put_gap(void *data, const struct hf_item *item)
 void fence_list_gaps(struct hf_store *s, const struct partition *p, struct hf_buf *out)
 {
     out->len = 0;
-    if (p->end >= HF_OFFSET_STEP) /* spares the lookup of an absent row */
+    if (p->floor != 0 || p->end >= HF_OFFSET_STEP) /* spares the lookup of an absent row */
         hf_store_items_walk(s, PART(p, PART_GAPS), 0, UINT64_MAX, false, put_gap, out);
 }
 

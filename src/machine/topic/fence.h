@@ -10,12 +10,14 @@
 
 #include "command/command.h"
 
-/* A gap ends at a multiple of this offset, and is at least half as long. */
+/* By default, a gap ends at a multiple of this offset, and is at least half as long. */
 #define HF_OFFSET_STEP INT64_C(1000000000000)
 
 /* The next batch of every topic that exists gets an offset of at least n_steps * HF_OFFSET_STEP; with 0
  * there is no new gap. */
 void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps);
+/* After hf_topic_fence without steps: the next batch of each partition skips 1 to HF_OFFSET_STEP further offsets. */
+void hf_topic_leave_gap(struct hf_apply_ctx *cx, int64_t n_offsets);
 /* When a recovered shard has caught up with the common log: extends the fence to the topics and producers that it has
  * received again, whose batches are lost too. It selects the database itself. */
 void hf_topic_end_recovery(struct hf_apply_ctx *cx);

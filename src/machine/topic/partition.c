@@ -13,6 +13,7 @@ static const size_t fields[] = {
     offsetof(struct partition, opened_ms),  offsetof(struct partition, is_full),
     offsetof(struct partition, clean_end),  offsetof(struct partition, horizon),
     offsetof(struct partition, horizon_ms), offsetof(struct partition, has_aborted),
+    offsetof(struct partition, floor),
 };
 #define N_FIELDS (sizeof fields / sizeof fields[0])
 
@@ -91,6 +92,8 @@ void partition_put(struct hf_apply_ctx *cx, const struct partition *p)
         memcpy(&value, (const char *)p + fields[i], sizeof value);
         hf_store_u64(bytes + 8 * i, value);
     }
+    if (p->floor == 0)
+        row.value.len -= sizeof p->floor;
     hf_store_put(cx->store, PART(p, PART_ROW), &row);
 }
 

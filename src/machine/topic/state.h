@@ -99,6 +99,9 @@ struct catalog {
     int64_t restored_ms;  /* earlier log times precede it */
     uint64_t restored_id; /* topics up to this id */
     int64_t offset_floor; /* append no batch below this offset */
+    /* Of the restores with a chosen gap since the last one with the default; stored only if there was one. */
+    uint64_t gap_id; /* a new partition of a topic up to this id */
+    int64_t gap;     /* skips this many offsets */
 };
 struct catalog catalog_get(struct hf_store *s);
 void catalog_put(struct hf_apply_ctx *cx, const struct catalog *c);
@@ -171,6 +174,8 @@ struct partition {
     /* Compaction. */
     int64_t clean_end;           /* a pass has covered the offsets before this one */
     int64_t horizon, horizon_ms; /* the same for a pass that has left tombstones, and its time; 0 = none */
+    /* No new batch has a lower offset (fence.h). Stored only if it is not 0. */
+    int64_t floor;
 };
 
 /* The rows of a partition. The numbers are stored. All but the first and the last are streams. */
@@ -284,6 +289,8 @@ void partition_disown(struct hf_apply_ctx *cx, const struct partition *p, uint64
 
 /* The offset of the next batch: the end, unless that batch is the first after a restore. */
 int64_t fence_next_offset(struct hf_store *s, const struct partition *p);
+/* Sets the floor of a partition that is being created, and that may have existed in the state that a restore lost. */
+void fence_new_partition(struct hf_store *s, struct partition *p);
 /* Records that the offsets from this one to the partition's end are skipped. */
 void fence_add_gap(struct hf_apply_ctx *cx, const struct partition *p, int64_t from);
 /* As hf_partition_gaps. */

@@ -18,7 +18,7 @@ struct form {
 
 static const struct form init_form = {"slhi", ""}, add_form = {"slh", "si"}, add_group_form = {"slhs", ""},
                          offsets_form = {"slhlsssi", "silis"}, end_form = {"slhlb", ""}, expire_form = {"s", ""},
-                         restored_form = {"h", ""};
+                         restored_form = {"h", ""}, gap_form = {"l", ""};
 
 static bool is_in_range(char type, int64_t value)
 {
@@ -404,6 +404,27 @@ static void apply_restored(struct hf_apply_ctx *cx, struct hf_reader *in, struct
     hf_store_select(cx->store, before);
 }
 
+static int plan_gap(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &gap_form);
+}
+
+static void apply_gap(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    int64_t n_offsets;
+
+    check_payload(*in, &gap_form);
+    n_offsets = hf_payload_int64(in);
+    if (n_offsets < 1 || n_offsets > HF_OFFSET_STEP) {
+        hf_reply_error(out, HF_ERR_NOT_INTEGER);
+    } else {
+        hf_topic_leave_gap(cx, n_offsets);
+        hf_reply_ok(out);
+    }
+    hf_store_select(cx->store, before);
+}
+
 /* ---- rights -------------------------------------------------------------------------------------- */
 
 static bool visit_topics(const struct hf_args *args, const struct hf_inside *inside, const struct form *form,
@@ -467,6 +488,7 @@ const struct hf_command hf_commands_transaction_internal[] = {
     {WRITES("_txn-end", HF_OP_TRANSACTION_END, 6, 0, end), OF_CLIENT(visit_id, "hf.produce")},
     {WRITES("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, 0, expire), OF_CLIENT(visit_id, NULL)},
     {WRITES("_restored", HF_OP_RESTORED, 2, 0, restored), .level = HF_LEVEL_RESTORES},
+    {WRITES("_restored-gap", HF_OP_RESTORED_GAP, 2, 0, gap), .level = HF_LEVEL_GAPS},
     {READS("_txn-describe", -1, describe), .slot = slot_zero},
     {READS("_txn-list", 3, list), .slot = slot_zero},
     {READS("_txn-due", 3, due)},

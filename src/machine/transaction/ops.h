@@ -13,6 +13,7 @@ enum hf_transaction_op {
     HF_OP_TRANSACTION_END,
     HF_OP_TRANSACTION_EXPIRE,
     HF_OP_RESTORED,
+    HF_OP_RESTORED_GAP,
 };
 
 #endif

@@ -23,6 +23,8 @@
  *         because a producer could otherwise commit a transaction of which a part is lost. Then it fences consumers
  *         and the other producers, with hf_group_expel_all and hf_topic_fence. After the recovery of one
  *         shard among several, the other shards know outcomes that it has lost, so transactions end later (shards.h).
+ *   WRITE _restored-gap n-offsets                                 -> OK
+ *         Follows `_restored 0` if the operator has chosen the size of the gap. See hf_topic_leave_gap.
  *   READ  _txn-describe id...
  *           -> [[error, state, timeout-ms, start time or -1, producer, epoch, [[topic, [partition...]]...]]...]
  *         An error is not followed by the other values. The states have Kafka's names.

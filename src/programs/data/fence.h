@@ -7,20 +7,25 @@
 
 struct hf_fence_options {
     uint64_t token_min;
+    uint64_t gap; /* in offsets; 0 = the default */
     bool keeps_offsets;
 };
 
 /* Leaves room for a few more restores below 2^53, the limit of JavaScript's numbers. */
 #define HF_FENCE_TOKEN_MAX UINT64_C(8000000000000000)
+#define HF_FENCE_GAP_MAX   UINT64_C(1000000000000)
 
 /* clang-format off */
 #define HF_FENCE_OPTIONS(o)                                                                                            \
     {"--min-token", .number = &(o)->token_min, .low = 1, .high = HF_FENCE_TOKEN_MAX},                                  \
+    {"--offset-gap", .number = &(o)->gap, .low = 1, .high = HF_FENCE_GAP_MAX},                                         \
     {"--keep-offsets", .flag = &(o)->keeps_offsets}
 /* clang-format on */
 #define HF_FENCE_HELP                                                                                                  \
     "      --min-token N           the highest lock token or version that is known to have been issued; new\n"         \
     "                              ones are far above it (default: far above those in the data)\n"                     \
+    "      --offset-gap N          skip N offsets in each partition (default: about 10^12); N must exceed\n"           \
+    "                              what any partition has lost, or consumers may skip new records\n"                   \
     "      --keep-offsets          leave no gap in the offsets of topics; consumers that stay connected may\n"         \
     "                              then skip new records\n"
 
@@ -28,6 +33,11 @@ struct hf_fence {
     struct hf_offline_start start; /* the caller releases its entry */
     bool has_gap;                  /* in the offsets of topics */
 };
+
+/* Returns false after printing an error if the options contradict each other. Warns of a chosen gap. */
+bool hf_fence_check_options(const struct hf_fence_options *options);
+/* Appends the options for a command line, each after a space. */
+void hf_fence_put_options(const struct hf_fence_options *options, struct hf_buf *out);
 
 /* Gives the closed database this configuration as of a higher index; its rows do not change. last_index is the newest
  * index that the old cluster is known to have used. Returns 0, or an hf_err with a reason in `why`. */

@@ -339,6 +339,8 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
         fprintf(stderr, "usage: holdfast recover --dir DIR [--dry-run] (see --help)\n");
         return HF_TOOL_USAGE;
     }
+    if (!hf_fence_check_options(&r.options))
+        return HF_TOOL_USAGE;
     hf_commands_init();
     hf_store_setup();
     if (!hf_script_reserve())

@@ -571,6 +571,8 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
         fprintf(stderr, "usage: holdfast restore FILE|ARCHIVE --dir DIR (see --help)\n");
         return HF_TOOL_USAGE;
     }
+    if (!hf_fence_check_options(&plan.fence))
+        return HF_TOOL_USAGE;
     if (plan.in.from.shard && plan.in.from.base == 0)
         return hf_tool_fail(
             HF_TOOL_USAGE,

@@ -532,6 +532,7 @@ static void print_next(const struct restoring *r)
                           plan->point->parts[0].moment.catalog->archive.history, plan->point->parts[0].moment.index);
         hf_buf_printf(&out, " --only SHARDS --dir DIR --name NAME --peer-address HOST:PORT --join %s --restore-id %s",
                       plan->address, r->id);
+        hf_fence_put_options(&plan->fence, &out);
         put_cluster_word(r, &out);
     }
     hf_buf_printf(&out,

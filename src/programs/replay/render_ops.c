@@ -1062,6 +1062,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TRANSACTION_END] = ROW("$ biiii", .flags = INTERNAL),
     [HF_OP_TRANSACTION_EXPIRE] = ROW("$ b", .flags = BOOKKEEPING),
     [HF_OP_RESTORED] = ROW("$ i", .flags = BOOKKEEPING),
+    [HF_OP_RESTORED_GAP] = ROW("$ i", .flags = BOOKKEEPING),
     [HF_OP_FORK] = ROW("$ w", .flags = BOOKKEEPING),
 
     [HF_OP_COMMON] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),

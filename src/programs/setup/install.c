@@ -289,10 +289,8 @@ static void put_restore(const struct hf_setup *s, const struct hf_setup_machine 
     put_option(out, "--before", o->before);
     if (o->base != 0)
         hf_buf_printf(out, " --base %" PRIu64, o->base);
-    if (s->fence.token_min != 0)
-        hf_buf_printf(out, " --min-token %" PRIu64, s->fence.token_min);
-    hf_buf_printf(out, "%s%s \"$@\"\n}\n", s->fence.keeps_offsets ? " --keep-offsets" : "",
-                  o->archive ? " ${remote:+--tier-url \"$remote\"}" : "");
+    hf_fence_put_options(&s->fence, out);
+    hf_buf_printf(out, "%s \"$@\"\n}\n", o->archive ? " ${remote:+--tier-url \"$remote\"}" : "");
 }
 
 /* The client addresses of the machines that are members already. */

@@ -53,7 +53,7 @@ static void print_help(void)
            "                              and settings of DIR, if there are any. The first machine reads an\n"
            "                              archive: give a URL, or file:///PATH for a directory that is not here.\n"
            "                              The shards of a backup are divided among the machines\n"
-           "      --at TIME, --index N[.K], --before N[.K], --history NAME, --base N, --min-token N,\n"
+           "      --at TIME, --index N[.K], --before N[.K], --history NAME, --base N, --min-token N, --offset-gap N,\n"
            "      --keep-offsets          as for `holdfast restore`\n"
            "      --key-file FILE         the key of an encrypted BACKUP. It is copied to the folder of each machine\n"
            "                              that restores data, whose install script deletes it there\n"
@@ -482,10 +482,12 @@ static int check_backup(struct hf_setup *s, struct call *c)
 
     if (s->key_file && (!s->backup || (stat(s->key_file, &st) == 0 && !S_ISREG(st.st_mode))))
         return hf_tool_fail(HF_TOOL_USAGE, "--key-file needs --restore, and a regular file that can be copied");
-    if (!s->backup && (has_moment || s->fence.token_min || s->fence.keeps_offsets))
+    if (!s->backup && (has_moment || s->fence.token_min || s->fence.gap || s->fence.keeps_offsets))
         return hf_tool_fail(HF_TOOL_USAGE, "the options of `holdfast restore` need --restore");
     if (!s->backup)
         return HF_TOOL_OK;
+    if (!hf_fence_check_options(&s->fence))
+        return HF_TOOL_USAGE;
     if (!hf_backup_use_key_file(s->key_file))
         return HF_TOOL_FAILED;
     bool is_here = stat(s->backup, &st) == 0, is_set = hf_backup_set_is_one(s->backup);
