@@ -213,6 +213,7 @@ ARGUMENTS = {
     "hf.follow|claim": "source 1 0", "hf.follow|apply": "source 1 1 id 0 0 0 0 2 DEL secret",
     "hf.follow|end": "source 1",
     "hf.topic|create": "secret2", "hf.topic|alter": "secret PARTITIONS 9", "hf.topic|delete": "secret",
+    "hf.topic|replace": "secret APPLY 00000000",
     "hf.topic|trim": "secret 0 END", "hf.topic|restore": "secret 0 1", "hf.topic|describe": "secret",
     "hf.topic|offsets": "secret", "hf.topic|seek": "secret 0", "hf.tier|segments": "secret 0",
     "hf.produce": "secret VALUE v", "hf.fetch": "secret 0 FIRST",

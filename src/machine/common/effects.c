@@ -372,7 +372,7 @@ static bool are_events(struct hf_slice name, struct hf_slice value)
 
 /* ---- changes ------------------------------------------------------------------------------------- */
 
-/* All removals of a change precede its writes, so that what fits in shard 0 also fits here. */
+/* Removals precede the writes of a change (but see is_removed_last), so that what fits in shard 0 also fits here. */
 static const struct {
     void (*read)(struct hf_store *s, struct hf_slice name, struct hf_buf *out);
     bool (*is_valid)(struct hf_slice name, struct hf_slice value);
@@ -470,19 +470,28 @@ static bool has_ended(struct hf_store *s, const struct effect *e, uint64_t index
                                    : !hf_store_session_get(s, id_of(e->name), &session);
 }
 
+/* R450: a topic that replaces another needs the offsets of its partitions. */
+static bool is_removed_last(struct hf_store *s, const struct effect *e)
+{
+    return e->kind == COMMON_TOPIC && e->value.len == 0 && hf_store_level(s) >= HF_LEVEL_GAPS;
+}
+
 bool common_apply(struct hf_apply_ctx *cx, struct hf_slice change, uint64_t index)
 {
     bool has_room = true, has_scripts = false;
     struct effect e;
 
     for (struct hf_reader in = effects_of(change); next_effect(&in, &e);)
-        if (e.value.len == 0 || kinds[e.kind].is_replaced)
+        if ((e.value.len == 0 || kinds[e.kind].is_replaced) && !is_removed_last(cx->store, &e))
             kinds[e.kind].remove(cx, e.name);
     for (struct hf_reader in = effects_of(change); next_effect(&in, &e);) {
         if (kinds[e.kind].write != NULL && !has_ended(cx->store, &e, index))
             has_room = kinds[e.kind].write(cx, e.name, e.value) && has_room;
         has_scripts = has_scripts || e.kind == COMMON_SCRIPT;
     }
+    for (struct hf_reader in = effects_of(change); next_effect(&in, &e);)
+        if (is_removed_last(cx->store, &e))
+            kinds[e.kind].remove(cx, e.name);
     if (has_scripts)
         hf_command_learn(cx->store);
     if (has_room) /* otherwise they would be applied twice */

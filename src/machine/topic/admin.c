@@ -21,18 +21,16 @@ static void put_setting(struct hf_plan *plan, int64_t operation, struct hf_slice
     hf_plan_put_bytes(plan, value);
 }
 
-/* HF.TOPIC CREATE|ALTER topic [PARTITIONS n] [SET name value | RESET name]... */
-TOPIC_PLAN(topic_plan_change)
+/* [PARTITIONS n] [SET name value | RESET name]... */
+static int plan_options(struct hf_plan *plan, const struct hf_args *args, uint32_t first)
 {
     int64_t partitions = -1;
     uint32_t n = 0;
-    size_t mark;
+    size_t mark = plan->payload.len;
 
-    hf_plan_put_bytes(plan, args->at[2]);
-    mark = plan->payload.len;
     hf_plan_put_int64(plan, 0);
     hf_buf_put_u32(&plan->payload, 0);
-    for (uint32_t i = 3; i < args->n; i += 2) {
+    for (uint32_t i = first; i < args->n; i += 2) {
         if (hf_arg_is(args, i, "PARTITIONS") && i + 1 < args->n && partitions < 0) {
             if (!hf_arg_int64(args, i + 1, &partitions) || partitions < 1)
                 return hf_plan_refuse(plan, "ERR the number of partitions must be a positive integer");
@@ -50,6 +48,26 @@ TOPIC_PLAN(topic_plan_change)
     hf_store_u64(plan->payload.data + mark, (uint64_t)partitions);
     hf_store_u32(plan->payload.data + mark + 8, n);
     return 0;
+}
+
+/* HF.TOPIC CREATE|ALTER topic options */
+TOPIC_PLAN(topic_plan_change)
+{
+    hf_plan_put_bytes(plan, args->at[2]);
+    return plan_options(plan, args, 3);
+}
+
+/* HF.TOPIC REPLACE topic APPLY|CHECK floors options */
+TOPIC_PLAN(topic_plan_replace)
+{
+    if (!hf_arg_is(args, 3, "APPLY") && !hf_arg_is(args, 3, "CHECK"))
+        return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+    if (!floors_are_valid(args->at[4]))
+        return hf_plan_refuse(plan, "ERR expected an offset of 8 bytes, little-endian, for each partition");
+    hf_buf_put_u8(&plan->payload, hf_arg_is(args, 3, "CHECK"));
+    hf_plan_put_bytes(plan, args->at[2]);
+    hf_plan_put_bytes(plan, args->at[4]);
+    return plan_options(plan, args, 5);
 }
 
 static bool take_int(const struct hf_args *args, uint32_t *at, int64_t min, int64_t max, int64_t *out)
@@ -110,10 +128,12 @@ enum change_kind {
 struct change {
     enum change_kind kind;
     bool only_validates;
-    struct hf_slice name;
+    bool replaces; /* with CHANGE_CREATE */
+    struct hf_slice name, floors;
     int64_t partitions;
     struct hf_slice settings; /* as in the payload, without the count */
     /* Results. */
+    uint32_t n_replaced; /* partitions */
     struct topic topic;
     struct hf_buf overrides;
     struct problem problem;
@@ -125,6 +145,9 @@ static void read_change(struct hf_reader *in, struct change *c)
     uint32_t n;
 
     c->name = hf_read_slice(in);
+    if (c->replaces)
+        c->floors = hf_read_slice(in);
+    in->failed |= !floors_are_valid(c->floors);
     c->partitions = hf_payload_int64(in);
     n = hf_read_u32(in);
     for (start = in->p; n != 0 && !in->failed; n--) {
@@ -138,14 +161,17 @@ static void read_change(struct hf_reader *in, struct change *c)
 
 static bool prepare_new(struct hf_store *s, struct change *c)
 {
-    if (topic_require(s, c->name, &c->topic, &c->problem))
+    bool exists = topic_require(s, c->name, &c->topic, &c->problem);
+
+    if (exists && !c->replaces)
         return topic_fail(&c->problem, HF_KAFKA_TOPIC_ALREADY_EXISTS, "topic '%.*s' already exists", (int)c->name.len,
                           (const char *)c->name.ptr);
-    if (c->problem.error != HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+    if (!exists && c->problem.error != HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
         return false;
-    if (catalog_count(s) >= HF_TOPICS_MAX)
+    if (!exists && catalog_count(s) >= HF_TOPICS_MAX)
         return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION, "a cluster can have at most %u topics",
                           HF_TOPICS_MAX);
+    c->n_replaced = exists ? c->topic.n_partitions : 0;
     c->topic = (struct topic){.name_len = (uint8_t)c->name.len};
     memcpy(c->topic.name, c->name.ptr, c->name.len);
     settings_inherit(s, &c->overrides);
@@ -174,7 +200,7 @@ static bool check_partitions(struct hf_store *s, struct change *c)
     if (c->partitions < 1 || c->partitions > HF_TOPIC_PARTITIONS_MAX)
         return topic_fail(&c->problem, HF_KAFKA_INVALID_PARTITIONS, "a topic must have 1 to %u partitions",
                           HF_TOPIC_PARTITIONS_MAX);
-    if (catalog_get(s).n_partitions + c->partitions - have > HF_PARTITIONS_MAX)
+    if (catalog_get(s).n_partitions + c->partitions - have - c->n_replaced > HF_PARTITIONS_MAX)
         return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION, "a cluster can have at most %u partitions",
                           HF_PARTITIONS_MAX);
     return true;
@@ -230,24 +256,26 @@ static bool make_change(struct hf_apply_ctx *cx, struct change *c)
     if (c->only_validates)
         return true;
     c->topic.revision++;
-    topic_define(cx, &c->topic, hf_buf_slice(&c->overrides), had);
+    if (c->replaces)
+        topic_replace(cx, &c->topic, hf_buf_slice(&c->overrides), c->floors);
+    else
+        topic_define(cx, &c->topic, hf_buf_slice(&c->overrides), had);
     return true;
 }
 
-static void change_one(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, enum change_kind kind)
+static void change_one(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, struct change *c)
 {
-    struct change c = {.kind = kind};
     unsigned before;
 
-    read_change(in, &c);
-    if (hf_common_refuses(cx, true, out))
+    read_change(in, c);
+    if (in->failed || hf_common_refuses(cx, true, out))
         return;
     before = hf_broker_enter(cx->store);
-    if (make_change(cx, &c))
+    if (make_change(cx, c))
         hf_reply_ok(out);
     else
-        topic_reply_problem(out, &c.problem);
-    hf_buf_free(&c.overrides);
+        topic_reply_problem(out, &c->problem);
+    hf_buf_free(&c->overrides);
     hf_store_select(cx->store, before);
 }
 
@@ -292,12 +320,19 @@ static void change_many(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
 
 TOPIC_APPLY(topic_apply_create)
 {
-    change_one(cx, in, out, CHANGE_CREATE);
+    change_one(cx, in, out, &(struct change){.kind = CHANGE_CREATE});
+}
+
+TOPIC_APPLY(topic_apply_replace)
+{
+    struct change c = {.kind = CHANGE_CREATE, .replaces = true, .only_validates = hf_read_u8(in) != 0};
+
+    change_one(cx, in, out, &c);
 }
 
 TOPIC_APPLY(topic_apply_alter)
 {
-    change_one(cx, in, out, CHANGE_ALTER);
+    change_one(cx, in, out, &(struct change){.kind = CHANGE_ALTER});
 }
 
 TOPIC_APPLY(topic_apply_create_many)

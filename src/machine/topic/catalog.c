@@ -7,6 +7,7 @@
 #define IDS_KEY     hf_slice_str("t#")
 #define ROW         ':'
 #define OVERRIDES   '='
+#define FLOORS      '>'
 
 struct name_key {
     uint8_t bytes[2 + HF_TOPIC_NAME_MAX];
@@ -132,6 +133,37 @@ void topic_get_overrides(struct hf_store *s, const struct topic *t, struct hf_bu
         hf_buf_put(to, row.value.ptr, row.value.len);
 }
 
+int64_t floors_at(struct hf_slice floors, uint32_t index)
+{
+    return index < floors.len / sizeof(int64_t) ? (int64_t)hf_load_u64(floors.ptr + index * sizeof(int64_t)) : 0;
+}
+
+bool floors_are_valid(struct hf_slice floors)
+{
+    bool is_valid = floors.len % sizeof(int64_t) == 0 && floors.len / sizeof(int64_t) <= HF_TOPIC_PARTITIONS_MAX;
+
+    for (uint32_t i = 0; is_valid && i < floors.len / sizeof(int64_t); i++)
+        is_valid = (uint64_t)floors_at(floors, i) <= TOPIC_OFFSET_MAX;
+    return is_valid;
+}
+
+void topic_get_floors(struct hf_store *s, const struct topic *t, struct hf_buf *to)
+{
+    struct name_key key;
+    struct hf_row row;
+
+    if (hf_store_get(s, name_key(&key, FLOORS, topic_name(t)), &row))
+        hf_buf_put(to, row.value.ptr, row.value.len);
+}
+
+void topic_put_floors(struct hf_apply_ctx *cx, const struct topic *t, struct hf_slice floors)
+{
+    struct name_key key;
+
+    if (floors.len != 0)
+        put_string(cx, name_key(&key, FLOORS, topic_name(t)), floors);
+}
+
 void topic_uuid(const struct topic *t, uint8_t out[HF_TOPIC_UUID_BYTES])
 {
     hf_store_u64(out, t->salt);
@@ -178,6 +210,7 @@ void topic_remove(struct hf_apply_ctx *cx, const struct topic *t)
 
     hf_store_stream_cut(cx->store, IDS_KEY, cx->revision, part_rank(cx->store, IDS_KEY, (int64_t)t->id), 1);
     hf_store_del(cx->store, name_key(&key, OVERRIDES, topic_name(t)));
+    hf_store_del(cx->store, name_key(&key, FLOORS, topic_name(t)));
     hf_store_del(cx->store, name_key(&key, ROW, topic_name(t)));
     hf_feed_broker(cx->feed, name_key(&key, ROW, topic_name(t)));
 }

@@ -28,24 +28,35 @@ static void remove_partitions(struct hf_apply_ctx *cx, const struct topic *t, ui
     }
 }
 
-static void create_partition(struct hf_apply_ctx *cx, const struct topic *t, uint32_t index)
+static void create_partition(struct hf_apply_ctx *cx, const struct topic *t, uint32_t index, struct hf_slice floors)
 {
-    struct partition p = {.topic = t->id, .index = index, .first_open = -1};
+    struct partition p = {.topic = t->id, .index = index, .first_open = -1, .floor = floors_at(floors, index)};
 
     fence_new_partition(cx->store, &p);
     partition_put(cx, &p);
 }
 
-void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had)
+static void define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had,
+                   struct hf_slice floors)
 {
     if (t->id == 0)
         hf_store_report_topic(cx->store, 0);
     topic_put(cx, t, overrides);
     for (uint32_t i = had; i < t->n_partitions; i++)
         if (partition_ownership(cx->store, t, i) != HF_FOREIGN) /* R301 */
-            create_partition(cx, t, i);
+            create_partition(cx, t, i, floors);
     count_partitions(cx, had, t->n_partitions);
     hf_store_report_topic(cx->store, t->id);
+}
+
+void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had)
+{
+    struct hf_buf floors = {0};
+
+    if (had != 0)
+        topic_get_floors(cx->store, t, &floors);
+    define(cx, t, overrides, had, hf_buf_slice(&floors));
+    hf_buf_free(&floors);
 }
 
 void topic_delete(struct hf_apply_ctx *cx, const struct topic *t)
@@ -54,6 +65,45 @@ void topic_delete(struct hf_apply_ctx *cx, const struct topic *t)
     topic_remove(cx, t);
     count_partitions(cx, t->n_partitions, 0);
     hf_store_report_topic(cx->store, t->id);
+}
+
+/* R450: appends the given floors, raised to the next offsets of the topic that `t` replaces. */
+static void inherit_floors(struct hf_store *s, const struct topic *t, struct hf_slice given, struct hf_buf *out)
+{
+    struct hf_buf earlier = {0};
+    struct topic old;
+
+    if (!topic_get(s, topic_name(t), &old) || old.id == t->id) {
+        hf_buf_put(out, given.ptr, given.len);
+        return;
+    }
+    topic_get_floors(s, &old, &earlier);
+    for (uint32_t i = 0; i < old.n_partitions || out->len < given.len || out->len < earlier.len; i++) {
+        struct partition p;
+        int64_t next;
+
+        if (!partition_get(s, old.id, i, &p)) {
+            p.floor = floors_at(hf_buf_slice(&earlier), i);
+            fence_new_partition(s, &p);
+        }
+        next = fence_next_offset(s, &p);
+        next = next > floors_at(given, i) ? next : floors_at(given, i);
+        hf_buf_put_u64(out, (uint64_t)(next < TOPIC_OFFSET_MAX ? next : TOPIC_OFFSET_MAX));
+    }
+    hf_buf_free(&earlier);
+}
+
+void topic_replace(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, struct hf_slice floors)
+{
+    struct hf_buf raised = {0};
+    struct topic old;
+
+    inherit_floors(cx->store, t, floors, &raised);
+    if (topic_get(cx->store, topic_name(t), &old))
+        topic_delete(cx, &old);
+    topic_put_floors(cx, t, hf_buf_slice(&raised));
+    define(cx, t, overrides, 0, hf_buf_slice(&raised));
+    hf_buf_free(&raised);
 }
 
 /* ---- values -------------------------------------------------------------------------------------- */
@@ -73,12 +123,14 @@ void hf_definition_read(struct hf_store *s, uint64_t id, struct hf_buf *out)
         hf_buf_put_u64(out, t.revision);
         hf_buf_put_u32(out, t.n_partitions);
         hf_buf_put_slice(out, hf_buf_slice(&overrides));
+        topic_get_floors(s, &t, out);
     }
     hf_buf_free(&overrides);
     hf_store_select(s, before);
 }
 
-static bool decode(uint64_t id, struct hf_slice value, struct topic *t, struct hf_slice *overrides)
+static bool decode(uint64_t id, struct hf_slice value, struct topic *t, struct hf_slice *overrides,
+                   struct hf_slice *floors)
 {
     struct hf_reader in = hf_reader(value);
     struct hf_slice name = hf_read_slice(&in);
@@ -89,7 +141,8 @@ static bool decode(uint64_t id, struct hf_slice value, struct topic *t, struct h
     t->revision = hf_read_u64(&in);
     t->n_partitions = hf_read_u32(&in);
     *overrides = hf_read_slice(&in);
-    if (!hf_reader_done(&in) || !hf_topic_name_is_valid(name) || t->revision == 0 ||
+    *floors = hf_read_bytes(&in, hf_reader_left(&in));
+    if (!hf_reader_done(&in) || !floors_are_valid(*floors) || !hf_topic_name_is_valid(name) || t->revision == 0 ||
         t->n_partitions - 1 >= HF_TOPIC_PARTITIONS_MAX)
         return false;
     t->name_len = (uint8_t)name.len;
@@ -103,12 +156,12 @@ static bool decode(uint64_t id, struct hf_slice value, struct topic *t, struct h
 
 bool hf_definition_is_valid(uint64_t id, struct hf_slice value)
 {
-    struct hf_slice overrides;
+    struct hf_slice overrides, floors;
     struct topic t;
 
     if (id == 0)
         return value.len == sizeof id && hf_load_u64(value.ptr) - 1 < INT64_MAX;
-    return id < INT64_MAX && decode(id, value, &t, &overrides);
+    return id < INT64_MAX && decode(id, value, &t, &overrides, &floors);
 }
 
 static bool is_same_topic(const struct topic *a, const struct topic *b)
@@ -118,7 +171,7 @@ static bool is_same_topic(const struct topic *a, const struct topic *b)
 
 /* An image may contradict the state: a recovered shard can have changes that were never committed, or lack a change of
  * a tag. Returns the number of partitions that remain. */
-static uint32_t make_room(struct hf_apply_ctx *cx, const struct topic *t)
+static uint32_t make_room(struct hf_apply_ctx *cx, const struct topic *t, struct hf_slice floors)
 {
     struct partition p;
     struct topic old;
@@ -134,7 +187,7 @@ static uint32_t make_room(struct hf_apply_ctx *cx, const struct topic *t)
     remove_partitions(cx, &old, t->n_partitions);
     for (uint32_t i = 0; old.settings[TOPIC_TAG_SLOT] != t->settings[TOPIC_TAG_SLOT] && i < t->n_partitions; i++) {
         if (partition_ownership(cx->store, t, i) != HF_FOREIGN && !partition_get(cx->store, t->id, i, &p))
-            create_partition(cx, t, i);
+            create_partition(cx, t, i, floors);
     }
     return old.n_partitions;
 }
@@ -143,18 +196,24 @@ void hf_definition_write(struct hf_apply_ctx *cx, uint64_t id, struct hf_slice v
 {
     unsigned before = hf_broker_enter(cx->store);
     struct catalog c = catalog_get(cx->store);
-    struct hf_slice overrides;
+    struct hf_slice overrides, floors;
     struct topic t;
 
     if (id == 0 && c.last_id < hf_load_u64(value.ptr)) { /* R300 */
         c.last_id = hf_load_u64(value.ptr);
         catalog_put(cx, &c);
-    } else if (id != 0 && decode(id, value, &t, &overrides)) {
-        uint32_t had = make_room(cx, &t);
+    } else if (id != 0 && decode(id, value, &t, &overrides, &floors)) {
+        struct hf_buf raised = {0};
+        uint32_t had;
 
+        if (floors.len != 0)
+            inherit_floors(cx->store, &t, floors, &raised);
+        had = make_room(cx, &t, floors);
         if (had == 0)
             catalog_list(cx, &t);
-        topic_define(cx, &t, overrides, had);
+        topic_put_floors(cx, &t, floors); /* the definition is equal in all shards */
+        define(cx, &t, overrides, had, hf_buf_slice(&raised));
+        hf_buf_free(&raised);
     }
     hf_store_select(cx->store, before);
 }

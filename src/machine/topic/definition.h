@@ -1,7 +1,8 @@
 /* definition.h: the definitions of topics as values of the common log (common/common.h). The functions select
  * HF_DATABASE_BROKER themselves.
  *
- *   a topic's id   bytes name, u64 salt, u64 revision, u32 partitions, bytes overrides; empty if it does not exist
+ *   a topic's id   bytes name, u64 salt, u64 revision, u32 partitions, bytes overrides, and the floors of
+ *                  state.h to the end; empty if it does not exist
  *   id 0           u64 last id that a topic has received; empty before the first topic */
 #ifndef HF_TOPIC_DEFINITION_H
 #define HF_TOPIC_DEFINITION_H

@@ -67,6 +67,8 @@ TOPIC_READ(topic_read_sizes);
 
 /* admin.c */
 TOPIC_PLAN(topic_plan_change);
+TOPIC_PLAN(topic_plan_replace);
+TOPIC_APPLY(topic_apply_replace);
 TOPIC_PLAN(topic_plan_create_many);
 TOPIC_PLAN(topic_plan_grow_many);
 TOPIC_PLAN(topic_plan_alter_many);

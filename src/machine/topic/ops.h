@@ -26,8 +26,9 @@ enum topic_op {
     OP_PRODUCER_EXPIRE, /* (i64 producer, i64 used_ms)... */
     OP_COMPACT_STEP,    /* i64 topic id, i64 its revision, i64 partition, i64 from, bytes old, bytes new */
     OP_COMPACT_END,     /* i64 each: topic id, partition, clean end, until, horizon; u8 has-tombstones */
-    OP_RESTORE,         /* bytes topic, i64 partition, i64 offset, bytes batches */
+    OP_RESTORE,         /* bytes topic, i64 partition, i64 offset, bytes batches, and only with GAP: u8 1 */
     OP_ALTER_BROKER,    /* as OP_ALTER_MANY, with a broker's id in place of the topic */
+    OP_REPLACE,         /* u8 only-validate, change with bytes floors after its topic */
 };
 
 enum produce_flags {

@@ -6,7 +6,6 @@
 
 #include <inttypes.h>
 
-#define OFFSET_MAX (INT64_MAX / 2)
 #define AT_CRC     17u
 #define AT_CHECKED 21u
 
@@ -65,7 +64,7 @@ bool hf_partition_has_committed(struct hf_store *s, uint64_t topic, uint32_t par
     return !search.is_found;
 }
 
-/* ---- HF.TOPIC RESTORE topic partition offset [batches] ------------------------------------------- */
+/* ---- HF.TOPIC RESTORE topic partition offset [batches [GAP]] ------------------------------------- */
 
 /* Whether apply can rely on the headers. Only the first batch may begin before `offset`. */
 static bool are_in_order(struct hf_slice batches, int64_t offset)
@@ -74,13 +73,13 @@ static bool are_in_order(struct hf_slice batches, int64_t offset)
     int64_t base_min = 0;
 
     while (hf_batch_next(&batches, &batch)) {
-        if (batch.base_offset < base_min || batch.base_offset > OFFSET_MAX || batch.last_offset_delta < 0 ||
+        if (batch.base_offset < base_min || batch.base_offset > TOPIC_OFFSET_MAX || batch.last_offset_delta < 0 ||
             batch.count - 1 > batch.last_offset_delta || hf_batch_last_offset(&batch) < offset ||
             batch.producer_id != -1 || (batch.attributes & (HF_BATCH_TRANSACTIONAL | HF_BATCH_CONTROL)))
             return false;
         base_min = hf_batch_last_offset(&batch) + 1;
     }
-    return batches.len == 0 && offset >= 0 && offset <= OFFSET_MAX;
+    return batches.len == 0 && offset >= 0 && offset <= TOPIC_OFFSET_MAX;
 }
 
 /* The loop thread must not decompress, so only the checksum protects compressed records. */
@@ -110,9 +109,9 @@ TOPIC_PLAN(topic_plan_restore)
     struct hf_batch batch;
     int64_t index, offset;
 
-    if (args->n > 6)
+    if (args->n > 7 || (args->n == 7 && !hf_arg_is(args, 6, "GAP")))
         return hf_plan_refuse(plan, HF_ERR_SYNTAX);
-    if (!hf_arg_int64(args, 3, &index) || !hf_arg_int64(args, 4, &offset) || offset < 0 || offset > OFFSET_MAX)
+    if (!hf_arg_int64(args, 3, &index) || !hf_arg_int64(args, 4, &offset) || offset < 0 || offset > TOPIC_OFFSET_MAX)
         return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
     if (batches.len > HF_TOPIC_BATCH_BYTES_MAX)
         return hf_plan_refuse(plan, "ERR the batches are larger than 64 MiB");
@@ -125,11 +124,15 @@ TOPIC_PLAN(topic_plan_restore)
     hf_plan_put_int64(plan, index);
     hf_plan_put_int64(plan, offset);
     hf_plan_put_bytes(plan, batches);
+    if (args->n == 7) {
+        hf_plan_needs(plan, HF_LEVEL_GAPS);
+        hf_buf_put_u8(&plan->payload, 1);
+    }
     return 0;
 }
 
 static void restore(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p, int64_t offset,
-                    struct hf_slice batches, struct hf_reply *out)
+                    struct hf_slice batches, bool follows_gap, struct hf_reply *out)
 {
     bool is_empty = p->first == p->end && p->bytes == 0 && p->first_open < 0;
     struct hf_batch batch;
@@ -143,13 +146,16 @@ static void restore(struct hf_apply_ctx *cx, const struct topic *t, struct parti
     }
     if (batches.len == 0)
         p->first = p->end = offset;
-    while (hf_batch_next(&batches, &batch)) {
+    for (; hf_batch_next(&batches, &batch); follows_gap = false) {
         int64_t end = p->end;
 
         p->end = batch.base_offset;
-        /* Only a restore leaves a gap of this size in the original. */
-        if (p->end - end >= HF_OFFSET_STEP / 2 && hf_store_level(cx->store) >= HF_LEVEL_RESTORES)
+        if (follows_gap && p->end > end) {
+            p->floor = p->floor > p->end ? p->floor : p->end; /* for fence_list_gaps */
             fence_add_gap(cx, p, end);
+        } else if (p->end - end >= HF_OFFSET_STEP / 2 && hf_store_level(cx->store) >= HF_LEVEL_RESTORES) {
+            fence_add_gap(cx, p, end); /* only a restore leaves a gap of this size in the original */
+        }
         (void)tail_append(cx, t, p, batch.bytes, -1);
     }
     partition_put(cx, p);
@@ -162,6 +168,7 @@ TOPIC_APPLY(topic_apply_restore)
     struct hf_slice name = hf_read_slice(in);
     int64_t index = hf_payload_int64(in), offset = hf_payload_int64(in);
     struct hf_slice batches = hf_read_slice(in);
+    bool follows_gap = has_more(in) && hf_read_u8(in) != 0;
     struct problem problem;
     struct partition p;
     struct topic t;
@@ -173,7 +180,7 @@ TOPIC_APPLY(topic_apply_restore)
         return;
     before = hf_broker_enter(cx->store);
     if (topic_require(cx->store, name, &t, &problem) && partition_require(cx->store, &t, index, &p, &problem))
-        restore(cx, &t, &p, offset, batches, out);
+        restore(cx, &t, &p, offset, batches, follows_gap, out);
     else
         topic_reply_problem(out, &problem);
     hf_store_select(cx->store, before);

@@ -104,9 +104,26 @@ static const struct hf_command subcommands[] = {
      .placing = &topic_placing_partition,
      .visit = visit_changed,
      .categories = HF_CATEGORY_DANGEROUS,
-     DOC("O(N) with N the size of the batches", "topic:string partition:integer offset:integer [batches:string]",
+     DOC("O(N) with N the size of the batches", "topic:string partition:integer offset:integer [batches:string] [GAP]",
          "For holdfast import. Appends record batches with their original offsets to a partition that ends at offset, "
-         "or without batches advances an empty partition to it. Returns the new end.")},
+         "or without batches advances an empty partition to it. With GAP, the offsets before the first batch do "
+         "not count as lag. Returns the new end.")},
+    {.name = "hf.topic|replace",
+     .arity = -5,
+     .op = OP_REPLACE,
+     .level = HF_LEVEL_GAPS,
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_COMMON | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
+     .plan = topic_plan_replace,
+     .apply = topic_apply_replace,
+     .visit = visit_changed,
+     .categories = HF_CATEGORY_DANGEROUS,
+     .audit = {HF_AUDIT_TOPICS, 2, 2, 0, false},
+     HF_DOC(
+         HF_GROUP_TOPIC, "0.5.0", "O(N) with N the number of partitions and segments",
+         "topic:string (APPLY | CHECK) ends:string [PARTITIONS partitions:integer] [SET (name:string value:string)]...",
+         "For holdfast import. Deletes a topic if it exists, and creates an empty one whose new records continue its "
+         "offsets. ends is empty, or has a lower limit for each partition in 8 bytes, little-endian. CHECK changes "
+         "nothing.")},
     {.name = "hf.topic|list",
      .arity = 2,
      READS(0, topic_read_list),

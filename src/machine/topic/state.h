@@ -116,6 +116,13 @@ bool topic_get_by_id(struct hf_store *s, uint64_t id, struct topic *out);
 /* Gets the topic with the lowest id that is at least `id`. Returns false if there is none. */
 bool topic_next(struct hf_store *s, uint64_t id, struct topic *out);
 void topic_get_overrides(struct hf_store *s, const struct topic *t, struct hf_buf *to);
+/* A topic that has replaced another has `floors`: for each partition of that one, the i64 offset that its next record
+ * would have had, as far as shard 0 knew. */
+#define TOPIC_OFFSET_MAX (INT64_MAX / 2) /* that a client may choose */
+bool floors_are_valid(struct hf_slice floors);
+int64_t floors_at(struct hf_slice floors, uint32_t index);                           /* 0 after their end */
+void topic_get_floors(struct hf_store *s, const struct topic *t, struct hf_buf *to); /* appends */
+void topic_put_floors(struct hf_apply_ctx *cx, const struct topic *t, struct hf_slice floors);
 void topic_uuid(const struct topic *t, uint8_t out[HF_TOPIC_UUID_BYTES]);
 /* Stores a topic. One with id 0 is new, and gets its id here. */
 void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides);
@@ -129,6 +136,8 @@ void topic_remove(struct hf_apply_ctx *cx, const struct topic *t);
 /* Like topic_put, and creates the partitions from `had` on that this shard keeps. */
 void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had);
 void topic_delete(struct hf_apply_ctx *cx, const struct topic *t);
+/* Defines a new topic, and deletes the one with its name, whose offsets it continues. */
+void topic_replace(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, struct hf_slice floors);
 
 /* ---- place.c ------------------------------------------------------------------------------------- */
 

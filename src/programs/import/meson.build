@@ -28,6 +28,7 @@ sources = files(
   'table_sql.c',
   'tables.c',
   'topic.c',
+  'topic_check.c',
 )
 # librdkafka is not linked: only its header is needed.
 if cc.has_header_symbol('librdkafka/rdkafka.h', 'rd_kafka_ListConsumerGroups')

@@ -1,6 +1,6 @@
 /* state.c: walks over the state of a backup or of a moment: its keys, then its topics and tables, then the rest. See
  * internal.h. */
-#include "import/internal.h"
+#include "import/topic.h"
 
 #include "base/assert.h"
 #include "base/crashpoint.h"
@@ -171,6 +171,7 @@ static bool are_sound(struct import *im, const struct import_source *s)
 
 bool import_state(struct import *im, const struct import_source *s)
 {
-    return take_keys(im, s) && import_topics(im, s) && import_offsets(im, s) && import_single_tables(im, s) &&
-           are_sound(im, s) && import_catalog(im, s->store) && is_sound(im, s->store) && import_drop_position(im);
+    return import_check_replacements(im, s) && take_keys(im, s) && import_topics(im, s) && import_offsets(im, s) &&
+           import_single_tables(im, s) && are_sound(im, s) && import_catalog(im, s->store) && is_sound(im, s->store) &&
+           import_drop_position(im);
 }

@@ -2,11 +2,13 @@
  *
  * A topic is created with a max.message.bytes that admits no batch, and gets its own value last. Until then only the
  * import can append, so the end of each partition is the position from which it resumes. See internal.h. */
-#include "import/internal.h"
+#include "import/topic.h"
 
 #include "base/crashpoint.h"
-#include "batch/batch.h"
+#include "batch/gaps.h"
 #include "group/group.h"
+#include "topic/fence.h"
+#include "topic/place.h"
 #include "topic/topic.h"
 
 #include <inttypes.h>
@@ -14,6 +16,9 @@
 #define AT_ATTRIBUTES_LOW 22u /* in a batch */
 #define AT_PRODUCER       43u /* id, epoch and sequence */
 #define PRODUCER_BYTES    14u
+
+/* Closes a topic that is about to be replaced. A resumed import would take IMPORT_LIMIT_CLOSED for its own copy. */
+#define LIMIT_REPLACED "6"
 
 struct copy {
     struct import *im;
@@ -23,13 +28,15 @@ struct copy {
     /* The current topic. */
     struct hf_slice from, to;
     const redisReply *description;
+    bool has_offsets; /* those of its groups are imported */
     /* The current partition. */
     const struct import_shard *shard;
     uint64_t id; /* of the topic */
     uint32_t partition;
     int64_t end, next_end; /* in the cluster, before and after `batches` */
     uint64_t n_records;
-    struct hf_buf batches, piece;
+    struct hf_buf batches, piece, gaps;
+    bool follows_gap; /* the first of `batches` */
 };
 
 /* Frees the reply. Returns false after an error other than the one that a repetition of the command causes. */
@@ -48,11 +55,18 @@ static bool succeeds(struct copy *c, redisReply *reply, const char *of_repetitio
 
 static bool send_batches(struct copy *c)
 {
-    bool is_ok = succeeds(c,
-                          import_call(c->im, WORDS(W("HF.TOPIC"), W("RESTORE"), c->to, NUMBER(c->partition),
-                                                   NUMBER(c->end), hf_buf_slice(&c->batches))),
-                          "FENCED");
+    struct hf_slice words[] = {
+        W("HF.TOPIC"), W("RESTORE"), c->to, NUMBER(c->partition), NUMBER(c->end), hf_buf_slice(&c->batches), W("GAP")};
+    size_t n = sizeof words / sizeof words[0];
+    redisReply *reply = import_call(c->im, words, n - !c->follows_gap);
+    bool is_ok;
 
+    if (c->follows_gap && hf_tool_is_error(reply, "ERR")) { /* the cluster may be below HF_LEVEL_GAPS */
+        freeReplyObject(reply);
+        reply = import_call(c->im, words, n - 1);
+    }
+    is_ok = succeeds(c, reply, "FENCED");
+    c->follows_gap = false;
     hf_crash_point("import-records");
     if (is_ok)
         c->im->counts[IMPORT_RECORDS] += c->n_records;
@@ -65,10 +79,14 @@ static bool send_batches(struct copy *c)
 static bool add_batch(struct copy *c, const struct hf_batch *batch)
 {
     int64_t last = hf_batch_last_offset(batch);
+    bool follows_gap =
+        hf_gaps_distance(hf_buf_slice(&c->gaps), c->next_end, batch->base_offset) < batch->base_offset - c->next_end;
     uint8_t *bytes;
 
-    if (c->batches.len != 0 && c->batches.len + batch->bytes.len > IMPORT_SEND_BYTES && !send_batches(c))
+    if (c->batches.len != 0 && (follows_gap || c->batches.len + batch->bytes.len > IMPORT_SEND_BYTES) &&
+        !send_batches(c))
         return false;
+    c->follows_gap |= follows_gap;
     hf_buf_put(&c->batches, batch->bytes.ptr, batch->bytes.len);
     bytes = c->batches.data + c->batches.len - batch->bytes.len;
     bytes[AT_ATTRIBUTES_LOW] &= (uint8_t)~HF_BATCH_TRANSACTIONAL;
@@ -120,6 +138,8 @@ static bool copy_partition(struct copy *c, int64_t first, int64_t end)
     struct hf_piece piece;
 
     c->batches.len = c->n_records = 0;
+    c->follows_gap = false;
+    hf_partition_gaps(store, c->id, c->partition, &c->gaps);
     if (c->end < first) {
         c->end = c->next_end = first;
         if (!send_batches(c))
@@ -228,9 +248,9 @@ static const redisReply *setting_of(const redisReply *description, const char *n
 
 /* Returns the number of the given settings, and sets *has_limit if IMPORT_LIMIT_SETTING is one of them. With `out`, it
  * also appends the words for the others. */
-static uint32_t put_settings(const struct copy *c, struct hf_buf *out, bool *has_limit)
+static uint32_t put_settings(const redisReply *description, struct hf_buf *out, bool *has_limit)
 {
-    const redisReply *given = hf_tool_field(c->description, "overrides");
+    const redisReply *given = hf_tool_field(description, "overrides");
 
     *has_limit = false;
     for (size_t i = 0; i < given->elements; i++) {
@@ -241,28 +261,70 @@ static uint32_t put_settings(const struct copy *c, struct hf_buf *out, bool *has
         } else if (out) {
             hf_tool_put_word(out, W("SET"));
             hf_tool_put_word(out, W(name));
-            hf_tool_put_word(out, hf_tool_bytes(setting_of(c->description, name)));
+            hf_tool_put_word(out, hf_tool_bytes(setting_of(description, name)));
         }
     }
     return (uint32_t)given->elements;
 }
 
-static bool create_closed(struct copy *c)
+redisReply *import_define_topic(const struct import_topic *t, const char *mode, struct hf_slice ends)
 {
-    struct hf_buf *out = &c->im->request.bytes;
+    struct hf_buf *out = &t->im->request.bytes;
     bool has_limit;
-    uint32_t n = put_settings(c, NULL, &has_limit);
+    uint32_t n = put_settings(t->description, NULL, &has_limit);
 
-    import_put_command(c->im, 5 + 3 * (n + !has_limit), "HF.TOPIC");
-    hf_tool_put_word(out, W("CREATE"));
-    hf_tool_put_word(out, c->to);
+    import_put_command(t->im, (mode ? 7 : 5) + 3 * (n + !has_limit), "HF.TOPIC");
+    hf_tool_put_word(out, W(mode ? "REPLACE" : "CREATE"));
+    hf_tool_put_word(out, t->to);
+    if (mode) {
+        hf_tool_put_word(out, W(mode));
+        hf_tool_put_word(out, ends);
+    }
     hf_tool_put_word(out, W("PARTITIONS"));
-    hf_tool_put_word(out, NUMBER(hf_tool_uint(c->description, "partitions")));
-    (void)put_settings(c, out, &has_limit);
+    hf_tool_put_word(out, NUMBER(hf_tool_uint(t->description, "partitions")));
+    (void)put_settings(t->description, out, &has_limit);
     hf_tool_put_word(out, W("SET"));
     hf_tool_put_word(out, W(IMPORT_LIMIT_SETTING));
     hf_tool_put_word(out, W(IMPORT_LIMIT_CLOSED));
-    return succeeds(c, import_reply(c->im), "TOPICEXISTS");
+    return import_reply(t->im);
+}
+
+/* R450: a shard passes the end of a partition on to its successor only if it has both. Otherwise the end must not
+ * change after the import has read it. */
+static bool close_if_partitions_leave(struct copy *c)
+{
+    redisReply *old = import_call(c->im, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->to));
+    bool must_close = hf_tool_count(old) != 0 && hf_tool_field(old, "slots") != NULL &&
+                      (hf_tool_uint(old, "partitions") > hf_tool_uint(c->description, "partitions") ||
+                       !hf_slice_eq(hf_tool_bytes(setting_of(old, HF_TOPIC_TAG_SETTING)),
+                                    hf_tool_bytes(setting_of(c->description, HF_TOPIC_TAG_SETTING))));
+
+    if (!succeeds(c, old, NULL))
+        return false;
+    return !must_close || succeeds(c,
+                                   import_call(c->im, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("SET"),
+                                                            W(IMPORT_LIMIT_SETTING), W(LIMIT_REPLACED))),
+                                   NULL);
+}
+
+/* The groups are checked again, because earlier topics may have taken long. A repeated replacement does no harm. */
+static bool replace_topic(struct copy *c, const struct import_topic *t)
+{
+    struct hf_buf ends = {0};
+    redisReply *present;
+    bool is_ok;
+
+    if (!import_check_groups(t) || !close_if_partitions_leave(c))
+        return false;
+    present = import_call(c->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), c->to));
+    for (size_t i = 0; i < hf_tool_count(present); i++)
+        hf_buf_put_u64(&ends, hf_tool_uint(hf_tool_at(present, i), "end"));
+    hf_crash_point("import-replace");
+    is_ok = succeeds(c, present, NULL) && succeeds(c, import_define_topic(t, "APPLY", hf_buf_slice(&ends)), NULL);
+    hf_buf_free(&ends);
+    /* Before the records, so that a consumer that joins meanwhile cannot make the import fail. */
+    c->has_offsets = is_ok && copy_offsets(c);
+    return c->has_offsets;
 }
 
 /* The copy has inherited the cluster's defaults, which may differ from those of the source. */
@@ -303,7 +365,7 @@ static void open_topic(struct copy *c)
     struct hf_slice limit = hf_tool_bytes(setting_of(c->description, IMPORT_LIMIT_SETTING));
     bool has_limit;
 
-    (void)put_settings(c, NULL, &has_limit);
+    (void)put_settings(c->description, NULL, &has_limit);
     if (has_limit)
         hf_tool_add(&c->im->request, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("SET"), W(IMPORT_LIMIT_SETTING), limit));
     else
@@ -356,7 +418,8 @@ static void offer_other_name(struct copy *c)
 static bool prepare_topic(struct copy *c, bool was_interrupted)
 {
     struct import *im = c->im;
-    enum import_presence presence = look_up(c);
+    const struct import_topic t = {im, c->source, hf_buf_slice(&c->groups), c->from, c->to, c->description};
+    enum import_presence presence = import_has_partitions(&t) ? look_up(c) : IMPORT_UNKNOWN;
 
     if (presence == IMPORT_UNKNOWN || (presence == IMPORT_CLOSED && was_interrupted))
         return presence == IMPORT_CLOSED;
@@ -377,26 +440,15 @@ static bool prepare_topic(struct copy *c, bool was_interrupted)
             (void)copy_offsets(c);
         return false;
     }
-    if ((presence != IMPORT_ABSENT && !succeeds(c, import_call(im, WORDS(W("HF.TOPIC"), W("DELETE"), c->to)), NULL)) ||
-        !create_closed(c))
+    if (presence != IMPORT_ABSENT)
+        return replace_topic(c, &t);
+    if (!succeeds(c, import_define_topic(&t, NULL, W("")), "TOPICEXISTS"))
         return false;
     /* After a repetition, a producer may have created it. */
     presence = im->is_repeated ? look_up(c) : IMPORT_CLOSED;
     if (presence == IMPORT_ABSENT || presence == IMPORT_OPEN)
         import_fail(im, IMPORT_TOPICS, c->to, "another client has changed it");
     return presence == IMPORT_CLOSED;
-}
-
-/* Returns false if the source is only one shard, and lacks a partition. */
-static bool has_partitions(struct copy *c)
-{
-    for (uint32_t i = 0; i < hf_tool_uint(c->description, "partitions"); i++) {
-        if (!import_shard_of_partition(c->source, c->from, i, &c->id)) {
-            import_fail(c->im, IMPORT_TOPICS, c->to, "it has partitions in shards that the source lacks");
-            return false;
-        }
-    }
-    return true;
 }
 
 /* For the progress. Each shard knows the size of its own partitions. */
@@ -422,14 +474,14 @@ static void copy_topic(struct copy *c, bool was_interrupted)
     hf_buf_printf(&to, "%s%.*s", plan->topic_prefix, (int)c->from.len, (const char *)c->from.ptr);
     c->to = hf_buf_slice(&to);
     c->description = description;
-    if (!hf_tool_is_error(description, NULL) && has_partitions(c) && prepare_topic(c, was_interrupted) &&
-        align_settings(c, false)) {
+    c->has_offsets = false;
+    if (!hf_tool_is_error(description, NULL) && prepare_topic(c, was_interrupted) && align_settings(c, false)) {
         bool is_copied;
 
         hf_tool_progress_begin(&c->progress, "importing records", count_bytes(c), true, plan->is_quiet);
         is_copied = copy_records(c);
         hf_tool_progress_end(&c->progress);
-        if (is_copied && copy_offsets(c))
+        if (is_copied && (c->has_offsets || copy_offsets(c)))
             open_topic(c);
         else
             hf_tool_error("topic %.*s is incomplete and rejects records", (int)to.len, (const char *)to.data);
@@ -462,6 +514,7 @@ bool import_topics(struct import *im, const struct import_source *s)
         import_fail(im, IMPORT_TOPICS, hf_read_slice(&patterns), "the source has no such topic");
     hf_buf_free(&c.batches);
     hf_buf_free(&c.piece);
+    hf_buf_free(&c.gaps);
     freeReplyObject(names);
     hf_buf_free(&c.groups);
     return im->exit == HF_TOOL_OK && import_save_position(im, true);

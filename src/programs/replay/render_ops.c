@@ -559,6 +559,12 @@ static void topic_change(struct hf_renderer *r)
     setting_changes(r);
 }
 
+static void restored_gap(struct hf_renderer *r)
+{
+    if (hf_reader_left(&r->in) != 0)
+        render_layout(r, "GAP _c");
+}
+
 static void trim_offset(struct hf_renderer *r)
 {
     int64_t offset = read_int(r);
@@ -1030,7 +1036,8 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [OP_PRODUCER_EXPIRE] = ROW("$ +ii", .flags = BOOKKEEPING),
     [OP_COMPACT_STEP] = ROW("$ iiiibb", .flags = BOOKKEEPING),
     [OP_COMPACT_END] = ROW("$ iiiiic", .flags = BOOKKEEPING),
-    [OP_RESTORE] = ROW("$ tii ?b"),
+    [OP_RESTORE] = ROW("$ tii ?b %", 0, restored_gap),
+    [OP_REPLACE] = ROW("$ t @0=APPLY|CHECK b PARTITIONS?i %", 1, setting_changes),
     [OP_ALTER_BROKER] = ROW("%", 1, kafka_topics),
 
     [OP_TIER_ANNOUNCE] = ROW("$ +bc", .flags = BOOKKEEPING),
