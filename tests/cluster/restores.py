@@ -35,11 +35,11 @@ def backup_of_shards(c):
     code, _, errors = tool("backup", *at(machine), "--out", path)
     assert code == 0, errors
 
-    def run():
+    def run(*options):
         machine.kill()
         shutil.rmtree(machine.dir)
         code, _, errors = tool("restore", path, "--dir", machine.dir, "--name", machine.name,
-                               "--peer-address", f"127.0.0.1:{machine.peer_port}")
+                               "--peer-address", f"127.0.0.1:{machine.peer_port}", *options)
         assert code == 0, errors
         machine.start()
         c.settle_shards(c.first_shards)

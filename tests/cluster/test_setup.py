@@ -336,8 +336,9 @@ def test_options_for_the_archive_and_the_tier():
             assert stat.S_IMODE(os.stat(f.at("s", name, "archive.key")).st_mode) == 0o600
         assert re.findall(r'- "(.*):8379"', f.text("s", "prometheus.yml")) == NOBODY[1:6]
         # Only the machines have that directory.
-        assert f.setup("--restore", "/srv/it's $here", "--at", "2026-03-01T14:30+01:00", "--min-token", "7")[0] == 0
-        assert r"restore '/srv/it'\''s $here' --at 2026-03-01T13:30:00.000Z --min-token 7 " in f.text(
+        assert f.setup("--restore", "/srv/it's $here", "--at", "2026-03-01T14:30+01:00", "--min-token", "7",
+                       "--offset-gap", "9")[0] == 0
+        assert r"restore '/srv/it'\''s $here' --at 2026-03-01T13:30:00.000Z --min-token 7 --offset-gap 9 " in f.text(
             "s", "node1", "install")
 
 

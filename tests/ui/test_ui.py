@@ -65,6 +65,14 @@ class Hands:
         code, out, err = tool("backup", "--node", node, "--force", "--out", f"{self.cluster.dir}/backup.zst")
         assert code == 0, (out, err)
 
+    def replace_topic(self, topic, *commands):
+        """Runs the commands, and then returns the topic to its earlier state."""
+        self.back_up(self.leader())
+        self.run(*commands)
+        code, out, err = tool("import", f"{self.cluster.dir}/backup.zst", "--topic", topic, "--existing", "replace",
+                              *at(self.cluster.leader()))
+        assert code == 0, (out, err)
+
     def check(self):
         code, out, err = tool("check", *at(self.cluster.leader()))
         assert code == 0, (out, err)

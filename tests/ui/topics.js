@@ -39,6 +39,35 @@ export async function records_are_paged_and_found_by_time() {
     await page.getByText('NOTOPIC').waitFor();
 }
 
+export async function pages_cross_the_gap_of_a_restore() {
+    const records = (n) => Array.from({ length: n }, () => ['HF.PRODUCE', 'gapped', 'VALUE', 'v']);
+
+    await cluster.run(...records(40));
+    await cluster.replace_topic('gapped', ...records(100));
+    await cluster.run(...records(5));
+    const page = await browser.open(url_of(2, 'topics?topic=gapped'));
+    const offsets = () => page.getByRole('table', { name: 'Records of partition 0' }).getByRole('rowheader');
+    const shows = (first, last) =>
+        until(`offsets ${first} to ${last}`, async () => {
+            const all = await offsets().allInnerTexts();
+
+            return all[0] === first && all.at(-1) === last;
+        });
+
+    await shows('20', '144');
+    await page.getByLabel('From').fill('38');
+    await page.getByRole('button', { name: 'Show' }).click();
+    await shows('38', '144');
+    await cluster.run(...records(1));
+    await shows('38', '145');
+    await page.getByLabel('From').fill('141');
+    await page.getByRole('button', { name: 'Show' }).click();
+    await shows('141', '145');
+    await page.getByRole('link', { name: 'Earlier' }).click();
+    await shows('16', '140');
+    await cluster.run(['HF.TOPIC', 'DELETE', 'gapped']);
+}
+
 export async function groups_are_listed_with_their_lag() {
     await cluster.run(
         ...['a', 'b', 'c'].map((value) => ['HF.PRODUCE', 'jobs', 'VALUE', value]),
