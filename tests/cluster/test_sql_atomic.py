@@ -202,7 +202,7 @@ def check_commands(c, conn):
     assert conn.call("HGETALL", "data") == [b"1", b"\0\xff"] and conn.call("GET", "count") == b"1"
     assert str(conn.call("HF.FETCH", "changes", 0, 0)).count(r"\x00\xff") == 1
 
-    for words in (("GET", "k"), ("FLUSHALL",), ("EVAL", "return 1", 0), ("BLPOP", "k", 0), ("SQL.EXEC", "SELECT 1"),
+    for words in (("GET", "k"), ("FLUSHALL",), ("SCRIPT", "FLUSH"), ("BLPOP", "k", 0), ("SQL.EXEC", "SELECT 1"),
                   ("ACL", "SETUSER", "u"), ("HF.TOPIC", "DELETE", "changes"), ("HF.LOCK", "l", 1000), ("_level", 9),
                   ("HF.TXN", "THEN", 0), ("SET", "k"), ("SET", "k", "v", "EX", 0), ()):
         fails(conn, "SQLITE_ERROR hf_commands: ", *command(*words))

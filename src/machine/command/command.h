@@ -34,6 +34,7 @@ struct hf_plan {
                               * or a nested command requires */
     uint32_t level_max;      /* in: the cluster's level if the plan runs inside an entry, else 0 (hf_plan_is_at) */
     uint32_t depth;          /* private: nesting depth */
+    uint32_t scripts_hash;   /* of an SQL result: hf_sql_hash_scripts */
     uint8_t database;        /* the database in which the command runs */
 };
 void hf_plan_free(struct hf_plan *p);
@@ -74,6 +75,12 @@ struct hf_apply_ctx {
     struct {
         uint64_t steps, revision, name_hash;
     } runaway;
+    /* private: the scripts in the rows of hf_commands, which share script-steps in each request (R464) */
+    struct {
+        uint64_t steps, revision; /* used so far by the request with this revision */
+        bool are_running;
+        bool are_silent; /* no client waits for the request on this node */
+    } sql_rows;
     struct hf_budget budget;            /* private */
     struct hf_records_changes *records; /* receives the blocks of topics (records/records.h); NULL = discarded */
 };

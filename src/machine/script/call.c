@@ -26,6 +26,7 @@
 #include "store/pause.h"
 #include "store/size.h"
 
+#include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 
@@ -351,6 +352,11 @@ static void set_limits(struct world *w, struct script_call *call)
     w->reply_bytes_max = is_legacy ? HF_NEST_REPLY_BYTES_MAX : call->memory_max;
 }
 
+static bool has_exceeded(const struct script_call *call, const char *limit)
+{
+    return call->exceeded != NULL && strcmp(call->exceeded, limit) == 0;
+}
+
 static uint64_t hash_name(const struct script_request *r)
 {
     return hf_hash64(r->name, strlen(r->name), 0);
@@ -371,6 +377,33 @@ static bool follows_runaway(const struct hf_apply_ctx *cx, const struct script_r
 {
     return cx->runaway.steps >= RUNAWAY_STEPS_MAX &&
            (cx->runaway.revision == cx->revision || cx->runaway.name_hash == hash_name(r));
+}
+
+/* Like script_run, with the steps that the request's earlier rows of hf_commands have left (R464). */
+static bool run_as_row(struct hf_apply_ctx *cx, struct script_call *call, struct hf_reply *out)
+{
+    uint64_t steps_max = call->steps_max, used = cx->sql_rows.revision == cx->revision ? cx->sql_rows.steps : 0;
+    size_t start = out->buf.len;
+
+    if (used < steps_max) {
+        bool is_answered;
+
+        call->steps_max = steps_max - used;
+        is_answered = script_run(call, true, out);
+        call->steps_max = steps_max;
+        cx->sql_rows.revision = cx->revision;
+        cx->sql_rows.steps = used + call->start_steps + call->steps;
+        if (!has_exceeded(call, "script-steps"))
+            return is_answered;
+    }
+    call->exceeded = "script-steps";
+    call->steps = steps_max + 1; /* the request counts as one script that did not finish */
+    out->buf.len = start;
+    hf_reply_errorf(out,
+                    "ERR the scripts of this request together take more than the %" PRIu64
+                    " steps that the setting script-steps allows",
+                    steps_max);
+    return false;
 }
 
 /* is_heard: somebody waits for the answer here; so this is the node whose log gets what the script says. */
@@ -408,8 +441,11 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     w->user_name = w->apply ? w->apply->user : w->read->user;
     w->user = script_hold_user(w->store, w->user_name);
     hf_monitored_begin(&w->monitored, r->name);
-    is_answered = script_run(&call, w->is_in_entry, out);
-    if (w->has_less_memory && call.exceeded && strcmp(call.exceeded, "script-memory") == 0) {
+    if (w->apply && w->apply->sql_rows.are_running)
+        is_answered = run_as_row(w->apply, &call, out);
+    else
+        is_answered = script_run(&call, w->is_in_entry, out);
+    if (w->has_less_memory && has_exceeded(&call, "script-memory")) {
         call.exceeded = "apply-memory";
         (void)hf_store_fits(w->store, hf_store_meter_limit(w->store) + 1);
     }
@@ -434,7 +470,7 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
     struct world w = {.store = cx->store, .apply = cx};
     struct hf_savepoint saved;
     struct hf_reply own = {0}; /* also where nobody waits for it: whether it is an error decides what stays */
-    bool is_code_right;
+    bool is_heard = !out->discard && !cx->sql_rows.are_silent, is_code_right;
 
     if (follows_runaway(cx, request)) {
         hf_reply_error(out, "TRYAGAIN the script was not run, because an earlier call has exceeded script-steps");
@@ -449,7 +485,7 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
         return false;
     }
     saved = hf_apply_save(cx);
-    if (run(&w, request, hf_prng_next(&cx->prng), !out->discard, &is_code_right, &own) && hf_store_fits(cx->store, 0)) {
+    if (run(&w, request, hf_prng_next(&cx->prng), is_heard, &is_code_right, &own) && hf_store_fits(cx->store, 0)) {
         hf_apply_keep(cx);
     } else {
         hf_apply_undo(cx, &saved);

@@ -54,6 +54,7 @@ struct compiled {
 /* A Lua state with the globals, before any code is compiled. */
 struct sandbox {
     bool is_legacy; /* as in struct script_code */
+    uint64_t work;  /* of the heap in its image */
     lua_State *lua; /* in the heap, and therefore part of each image */
     struct script_image image;
     uintptr_t read_only[SANDBOX_TABLES_MAX], read_only_last; /* addresses of tables, and the highest of them */

@@ -165,6 +165,7 @@ static void build_sandbox(struct machine *m, struct sandbox *sandbox)
     (void)lua_gc(L, LUA_GCCOLLECT, 0);
     lua_pushcfunction(L, run_protected); /* the code that it runs comes on top of it */
     script_image_save(m->heap, &sandbox->image);
+    sandbox->work = m->heap->work;
 }
 
 /* NULL: the system does not give the addresses. */
@@ -619,6 +620,8 @@ bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
             put_abort(m, out);
         }
         call->steps = m->heap->work - work;
+        /* The instructions after the last hook are not counted either. */
+        call->start_steps = work - m->sandbox->work + call->code->text.len + HOOK_STEPS;
         if (m->over != OVER_NOT && m->over != OVER_CANCELED)
             call->exceeded = m->over == OVER_STEPS ? "script-steps" : "script-memory";
     }

@@ -60,6 +60,7 @@ struct script_call {
     uint64_t written_bytes; /* maintained by `run`: an estimate of the memory that the writes occupy */
     bool is_code_right;     /* out: the code compiled */
     uint64_t steps;         /* out */
+    uint64_t start_steps;   /* out: not in `steps`: the work of loading the code, even if it was cached */
     const char *exceeded;   /* out: the name of the limit that ended the run, or NULL */
 };
 

@@ -84,6 +84,7 @@ static struct hf_buf *begin_plan(struct hf_plan *plan, uint16_t op)
 {
     plan->op = op;
     plan->level = HF_LEVEL_SQL;
+    plan->scripts_hash = 0;
     plan->payload.len = plan->refusal.buf.len = 0;
     return &plan->payload;
 }
@@ -97,6 +98,7 @@ void hf_sql_plan_commit(struct hf_plan *plan, const struct hf_sql_commit *commit
     put_change(out, &commit->change);
     hf_buf_put_slice(out, commit->commands);
     put_database(plan, &commit->sender.database);
+    plan->scripts_hash = hf_sql_hash_scripts(0, commit->commands);
 }
 
 void hf_sql_plan_ahead(struct hf_plan *plan, const struct hf_sql_database *database, struct hf_pages_sum before,

@@ -4,6 +4,7 @@
 
 #include "acl/acl.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/args.h"
 #include "command/feed.h"
 #include "command/limit.h"
@@ -38,11 +39,26 @@ static bool is_allowed(const struct hf_command *row)
     return hf_command_has_keys(row) || row->channels != HF_CHANNELS_NONE;
 }
 
+/* Returns the row of EVAL, EVALSHA or FCALL, or NULL. A script that only reads also runs as a write here, because its
+ * error undoes the transaction. */
+static const struct hf_command *find_script(const struct hf_args *words)
+{
+    const struct hf_command *row = words->n >= 3 ? hf_command_find(words->at[0]) : NULL;
+
+    return row != NULL && (row->op == HF_OP_EVAL || row->op == HF_OP_EVALSHA || row->op == HF_OP_FCALL) ? row : NULL;
+}
+
 /* Returns the row with its plan, or NULL with the error in plan->refusal. */
 static const struct hf_command *plan_command(struct hf_plan *plan, const struct hf_args *words)
 {
-    const struct hf_command *row;
+    const struct hf_command *row = hf_plan_is_at(plan, HF_LEVEL_TRIGGERS) ? find_script(words) : NULL;
 
+    if (row != NULL) {
+        if (hf_command_plan(row, plan, words) != 0)
+            return NULL;
+        hf_plan_needs(plan, HF_LEVEL_TRIGGERS);
+        return row;
+    }
     plan->refusal.buf.len = 0;
     row = hf_nested_resolve(words, 0, TABLE, &plan->refusal);
     if (row != NULL && !is_allowed(row)) {
@@ -52,13 +68,22 @@ static const struct hf_command *plan_command(struct hf_plan *plan, const struct 
     return row != NULL && hf_command_plan(row, plan, words) == 0 ? row : NULL;
 }
 
-bool hf_sql_put_command(void *data, const struct hf_slice *words, size_t n, struct hf_buf *out, struct hf_buf *error)
+static bool lacks_level(const struct hf_command *row, const struct hf_plan *plan, uint32_t level, struct hf_reply *out)
+{
+    if (plan->level > level)
+        hf_reply_errorf(out, "ERR '%s' needs feature level %u, and this cluster has %u", row->name, plan->level, level);
+    return plan->level > level;
+}
+
+bool hf_sql_put_command(uint32_t level, const struct hf_slice *words, size_t n, struct hf_buf *out,
+                        struct hf_buf *error)
 {
     struct hf_plan plan = {0};
-    bool is_valid = plan_command(&plan, &(struct hf_args){(struct hf_slice *)(uintptr_t)words, (uint32_t)n}) != NULL;
+    struct hf_args args = {(struct hf_slice *)(uintptr_t)words, (uint32_t)n};
+    const struct hf_command *row = plan_command(&plan, &args);
+    bool is_valid = row != NULL && !lacks_level(row, &plan, level, &plan.refusal);
     struct hf_slice problem = text_of(&plan.refusal);
 
-    (void)data;
     if (is_valid) {
         hf_buf_put_u32(out, (uint32_t)n);
         for (size_t i = 0; i < n; i++)
@@ -98,6 +123,18 @@ bool hf_sql_commands_may_grow(struct hf_slice commands)
     }
     hf_free(words.at);
     return may_grow;
+}
+
+uint32_t hf_sql_hash_scripts(uint32_t hash, struct hf_slice commands)
+{
+    struct hf_reader in = hf_reader(commands);
+    struct hf_args words = {0};
+
+    while (hf_sql_next_command(&in, &words))
+        if (find_script(&words) != NULL)
+            hash = hf_crc32c(hash, words.at[1].ptr, words.at[1].len) | 1;
+    hf_free(words.at);
+    return hash;
 }
 
 /* ---- applying ------------------------------------------------------------------------------------ */
@@ -143,14 +180,13 @@ static void apply_command(struct batch *b, const struct hf_args *words)
     b->reply.buf.len = 0;
     if (row == NULL) {
         hf_buf_move(&b->reply.buf, &b->plan.refusal.buf);
-    } else if (b->plan.level > b->plan.level_max) {
-        hf_reply_errorf(&b->reply, "ERR '%s' needs feature level %u, and this cluster has %u", row->name, b->plan.level,
-                        b->plan.level_max);
+    } else if (lacks_level(row, &b->plan, b->plan.level_max, &b->reply)) {
+        return;
     } else if (b->user != NULL && hf_acl_check(b->user, row, words, &refusal) != HF_ACL_ALLOWED) {
         hf_acl_refuse(b->user_name, &refusal, &b->reply);
     } else if (!may_use_slot(b, row, words)) {
         hf_reply_error(&b->reply, "CROSSSLOT the command does not use the slot of the SQL database");
-    } else if (hf_store_is_full(store) && hf_row_growth(row) != HF_GROWTH_NONE) {
+    } else if (hf_store_is_full(store) && hf_row_growth(row) == HF_GROWTH_DIRECT) {
         hf_reply_error(&b->reply, HF_ERR_OOM);
         b->cx->is_refused = true;
     } else {
@@ -172,6 +208,8 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     bool has_failed = false;
 
     cx->topic_slot = (uint32_t)hf_sql_database_slot(hf_store_pages_selected_name(cx->store)) + 1;
+    cx->sql_rows.are_running = true;
+    cx->sql_rows.are_silent = out->discard;
     find_user(&b);
     hf_store_select(cx->store, 0);
     saved = hf_apply_save(cx);
@@ -194,6 +232,7 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
         hf_monitor_count_crossing(HF_CROSSING_TRIGGER);
     hf_store_select(cx->store, database);
     cx->topic_slot = topic_slot;
+    cx->sql_rows.are_running = cx->sql_rows.are_silent = false;
     in->failed = in->failed || rows.failed;
     hf_free(words.at);
     hf_acl_user_free(b.user);

@@ -129,12 +129,15 @@ enum hf_sql_fate hf_sql_fate_of(struct hf_slice reply, struct hf_slice *inner);
 
 /* ---- hf_commands --------------------------------------------------------------------------------- */
 
-/* Implements `command` of hf_engine_caller, and ignores `data`. It checks a row as far as possible without the state.
+/* For `command` of hf_engine_caller, at this feature level. It checks a row as far as possible without the state.
  * Apply checks it again, and also the user's rights and maxmemory. */
-bool hf_sql_put_command(void *data, const struct hf_slice *words, size_t n, struct hf_buf *out, struct hf_buf *error);
+bool hf_sql_put_command(uint32_t level, const struct hf_slice *words, size_t n, struct hf_buf *out,
+                        struct hf_buf *error);
 /* Reads one row into *words, whose array it reallocates. Returns false at the end. */
 bool hf_sql_next_command(struct hf_reader *in, struct hf_args *words);
 /* Reports whether one of these commands may grow the state, and must be refused when a disk is full. */
 bool hf_sql_commands_may_grow(struct hf_slice commands);
+/* Adds the scripts among these commands to a hash, by which the leader estimates their time. It stays 0 without any. */
+uint32_t hf_sql_hash_scripts(uint32_t hash, struct hf_slice commands);
 
 #endif

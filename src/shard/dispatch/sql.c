@@ -61,7 +61,7 @@ int hf_dispatch_propose_sql(struct hf_dispatch_req *req, struct hf_propose_req *
 {
     op->trace = req->context.trace;
     op->user = hf_dispatch_sender(req);
-    return hf_turns_delays_sql(req) ? HF_E_BUSY : hf_turns_propose(req, op, plan);
+    return hf_turns_delays_sql(req, plan) ? HF_E_BUSY : hf_turns_propose(req, op, plan);
 }
 
 void hf_dispatch_end_sql(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index)

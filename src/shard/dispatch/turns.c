@@ -161,18 +161,33 @@ bool hf_turns_is_slow(const struct hf_dispatch_req *req)
     return req->turn.is_variable && req->turn.work_ns >= SLOW_NS;
 }
 
+/* Only the result of SQL shows that it runs scripts, which makes its time variable (R465). */
+static bool has_scripts_on_trial(struct hf_dispatch_req *req, const struct hf_plan *plan)
+{
+    struct hf_dispatcher *d = req->lane->d;
+    const struct hf_cost *c;
+
+    if (plan->scripts_hash == 0)
+        return false;
+    hf_turns_update(d);
+    req->turn.is_variable = true;
+    c = hf_costs_find(&d->turns, hf_costs_sized(req->turn.key + plan->scripts_hash, plan->payload.len));
+    return is_on_trial(d, is_first_run(req, c) ? hf_costs_of_new(&d->turns, req->turn.flow->sharer) : c);
+}
+
 /* The wait ends at the latest when all that was in flight at its start is applied, so no database starves. */
-bool hf_turns_delays_sql(struct hf_dispatch_req *req)
+bool hf_turns_delays_sql(struct hf_dispatch_req *req, const struct hf_plan *plan)
 {
     struct turns *t = &req->lane->d->turns;
     const struct hf_flow *f = req->turn.flow, *first = first_waiting(t);
+    bool is_untried = has_scripts_on_trial(req, plan);
 
     if (t->window.is_draining)
         return true;
     if (req->turn.until_ended == 0)
         req->turn.until_ended = f->n_ended + f->load.n;
-    if (f->n_ended < req->turn.until_ended &&
-        (!hf_window_has_room(&t->window, &f->load) || (first && f->charged_ns > first->charged_ns + t->window.goal_ns)))
+    if (f->n_ended < req->turn.until_ended && (is_untried || !hf_window_has_room(&t->window, &f->load) ||
+                                               (first && f->charged_ns > first->charged_ns + t->window.goal_ns)))
         return true;
     req->turn.until_ended = 0;
     return false;
@@ -304,6 +319,7 @@ int hf_turns_propose(struct hf_dispatch_req *req, struct hf_propose_req *op, str
     struct turns *t = &req->lane->d->turns;
     struct hf_flow *f = req->turn.flow;
     struct hf_cost *c = req->turn.cost;
+    size_t bytes = plan->payload.len;
     int rc = hf_propose(req->lane->d->proposer, op, plan);
 
     if (rc != 0)
@@ -311,7 +327,7 @@ int hf_turns_propose(struct hf_dispatch_req *req, struct hf_propose_req *op, str
     op->turn.key = req->turn.key;
     if (req->state == REQ_STARTED) { /* SQL, a copy or a blocking command, whose turn was in an earlier run */
         hf_turns_update(req->lane->d);
-        op->turn.key = hf_costs_sized(op->turn.key, op->bytes);
+        op->turn.key = hf_costs_sized(op->turn.key + plan->scripts_hash, bytes);
         c = hf_costs_find(t, op->turn.key);
     }
     op->turn.cost = c;

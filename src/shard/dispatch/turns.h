@@ -140,7 +140,7 @@ void hf_turns_forget(struct turns *t, struct hf_flow *f);
 void hf_turns_reserve(struct hf_dispatch_req *req);
 void hf_turns_unreserve(struct hf_lane *lane);
 /* Reports whether the result of SQL statements must wait for earlier results of the same user. */
-bool hf_turns_delays_sql(struct hf_dispatch_req *req);
+bool hf_turns_delays_sql(struct hf_dispatch_req *req, const struct hf_plan *plan);
 /* Like hf_propose, for a command that has had its turn. Charges the command's flow. */
 HF_MUST_CHECK int hf_turns_propose(struct hf_dispatch_req *req, struct hf_propose_req *op, struct hf_plan *plan);
 

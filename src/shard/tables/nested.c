@@ -41,6 +41,7 @@ struct nested {
     uint64_t reply_room; /* what remains of NESTED_REPLY_BYTES_MAX */
     uint64_t change_bytes, page_bytes;
     struct hf_buf pages; /* the set of those that the statements have changed */
+    uint32_t scripts_hash;
     bool grows;
     bool is_atomic; /* `compile` is inside such a list */
     struct hf_reply *refusal;
@@ -340,6 +341,7 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
         return refuse(x, "SQLITE_NOMEM", "the changes need more memory than apply-memory allows; split the work");
     x->grows =
         x->grows || change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
+    x->scripts_hash = hf_sql_hash_scripts(x->scripts_hash, change.commands);
     if (is_met)
         hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);
     hf_sql_put_result(&statement->results, &change.pages, change.commands, hf_buf_slice(&x->reply.buf));
@@ -410,6 +412,7 @@ static int run_all(struct nested *x, const struct hf_sql_sender *sender, struct 
         return err;
     rewrite(x, plan->op, hf_buf_slice(&plan->payload), &command);
     hf_sql_plan_around(plan, sender, base.pages.after.sum, path.sum, hf_buf_slice(&command));
+    plan->scripts_hash = x->scripts_hash;
     hf_buf_free(&command);
     return 0;
 }

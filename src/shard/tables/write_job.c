@@ -228,6 +228,13 @@ static bool limit_size(const struct hf_write_job *job, struct hf_engine_caller *
     return true;
 }
 
+static bool put_command(void *data, const struct hf_slice *words, size_t n, struct hf_buf *out, struct hf_buf *error)
+{
+    const struct hf_write_job *job = data;
+
+    return hf_sql_put_command(job->level, words, n, out, error);
+}
+
 void hf_write_job_run(struct hf_write_job *job)
 {
     struct hf_engine_caller caller = {.limits = job->limits,
@@ -236,7 +243,7 @@ void hf_write_job_run(struct hf_write_job *job)
                                       .may_vacuum = job->may_vacuum,
                                       .voters = job->voters,
                                       .should_stop = should_stop,
-                                      .command = hf_sql_put_command,
+                                      .command = put_command,
                                       .data = job};
     uint64_t held_bytes = 0, start_ns = job->env->boot_ns(job->env);
     uint64_t turn_end_ns = start_ns + HF_WRITE_TURN_MS * 1000000;

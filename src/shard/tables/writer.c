@@ -659,6 +659,7 @@ static void start_job(struct hf_sql_writer *s)
     job->resets = s->needs_reset;
     copy_room(s, job);
     job->is_cautious = now_ms < s->cautious_until_ms;
+    job->level = hf_state_level(s->all->parts.state);
     job->lists_statements = hf_state_level(s->all->parts.state) >= HF_LEVEL_UNDO;
     job->may_vacuum = hf_state_level(s->all->parts.state) >= HF_LEVEL_VACUUM;
     job->voters = hf_versions_of_voters(s->all->versions, hf_state_level(s->all->parts.state));

@@ -474,17 +474,22 @@ static void on_result(struct hf_propose_req *op, enum hf_fate fate, struct hf_sl
     hf_dispatch_end_sql(req, fate, op->index);
 }
 
-/* The statement has added 1 MiB to hf_commands. */
-static int propose_result(struct hf_dispatch_req *req)
+static int propose_commands(struct hf_dispatch_req *req, size_t bytes, uint32_t scripts_hash)
 {
-    struct hf_plan plan = {.op = HF_OP_FIRST_SQL};
+    struct hf_plan plan = {.op = HF_OP_FIRST_SQL, .scripts_hash = scripts_hash};
     int rc;
 
-    hf_buf_put(&plan.payload, value, sizeof value);
+    hf_buf_put(&plan.payload, value, bytes);
     req->op.propose = (struct hf_propose_req){.data = req, .cb = on_result};
     rc = hf_dispatch_propose_sql(req, &req->op.propose, &plan);
     hf_plan_free(&plan);
     return rc;
+}
+
+/* The statement has added 1 MiB to hf_commands. */
+static int propose_result(struct hf_dispatch_req *req)
+{
+    return propose_commands(req, sizeof value, 0);
 }
 
 static void begin_sql(void)
@@ -533,6 +538,31 @@ START_TEST(test_r382_only_proposed_sql_occupies_the_window)
 }
 END_TEST
 
+/* The results have the same script, or each has another. */
+START_TEST(test_r465_few_results_with_new_scripts_are_proposed)
+{
+    struct hf_lane *lane;
+    unsigned n = 0;
+
+    begin_sql();
+    lane = send_calls("sql.exec insert", 0);
+    test_env_turn(&te);
+    while (n < 10)
+        ck_assert_int_eq(propose_commands(statements[n++], 100, 0), 0);
+    settle();
+    while (n < N_BUSY && propose_commands(statements[n], 100, _i == 0 ? 1 : n) == 0)
+        n++;
+    ck_assert_uint_eq(n, 12);
+    settle();
+    while (n < 18)
+        ck_assert_int_eq(propose_commands(statements[n++], 100, _i == 0 ? 1 : 10), 0);
+    close_calls(lane);
+    while (n < N_BUSY)
+        hf_dispatch_end_sql(statements[n++], HF_FATE_REFUSED, 0);
+    end_model();
+}
+END_TEST
+
 TCase *turns_case(void)
 {
     TCase *tc = tcase_create("turns");
@@ -554,5 +584,6 @@ TCase *turns_case(void)
     tcase_add_test(tc, test_slow_reads_of_one_user_do_not_fill_the_queue_of_the_state);
     tcase_add_test(tc, test_sql_is_charged_with_what_it_adds_to_the_log);
     tcase_add_test(tc, test_r382_only_proposed_sql_occupies_the_window);
+    tcase_add_loop_test(tc, test_r465_few_results_with_new_scripts_are_proposed, 0, 2);
     return tc;
 }

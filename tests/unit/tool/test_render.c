@@ -308,7 +308,7 @@ static void render_sql(void)
     hf_sql_plan_commit(&plan, &commit);
     expect(plan.op, hf_buf_slice(&plan.payload), "!SQL \"DROP TABLE t\" PAGES 0");
     hf_pages_diff(&diffs, &commit.change.after.sum, 1, NULL, page);
-    ck_assert(hf_sql_put_command(NULL, words, 3, &commands, &results));
+    ck_assert(hf_sql_put_command(HF_LEVEL_MAX, words, 3, &commands, &results));
     commit.change.diffs = hf_buf_slice(&diffs);
     commit.commands = hf_buf_slice(&commands);
     hf_sql_plan_commit(&plan, &commit);
