@@ -10,6 +10,8 @@ import subprocess
 from harness import PATIENCE, Cluster, Skip, at, run_tests, tool, wait_for
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, OFFSET_FETCH, SYNC, TXN_OFFSET_COMMIT, Producer, errors_of
 from kafka_wire import METADATA, Kafka, decode, encode
+from replies import error_of, pipeline
+from shards import Sharded
 
 BEAT, DESCRIBE, DESCRIBE_CLASSIC, LIST, DELETE = 68, 69, 15, 16, 42
 DESCRIBE_CONFIGS, REPLACE_CONFIGS, ALTER_CONFIGS, GROUP = 32, 33, 44, 32
@@ -204,6 +206,63 @@ def check_permissions(node):
     assert invalid.beat() == 128 and invalid.message.startswith("The pattern is invalid: ")
 
 
+def check_classic_commits(node, group, commit):
+    a, b = Classic(node, group), Classic(node, group)
+    assert a.join() == 0 and "rebalancing" in commit(a, 0, 1) and "rebalancing" in commit(a, 0, 1, "GENERATION", 1)
+    assert a.sync(0) == {"t": [0]} and commit(a, 0, 2) is None and "not assigned" in commit(a, 1, 1)
+    assert "offset is 2" in commit(a, 0, 2) and "offset is 2" in commit(a, 0, 3, "IFEQ", 1)
+    assert commit(a, 0, 1, "IFEQ", 2) is None and commit(a, 0, 0, "GENERATION", 1) is None
+    b.send_join()
+    wait_for("the rebalance", lambda: a.heartbeat() == 27)
+    assert commit(a, 0, 3) is None and commit(a, 0, 4, "GENERATION", 1) is None
+    assert a.join() == 0 and b.receive_join() == 0 and a.sync(1) == {"t": [1]}
+    assert "not assigned" in commit(a, 0, 5) and "another generation" in commit(a, 0, 5, "GENERATION", 1)
+    assert "not assigned" in commit(b, 1, 5) and commit(a, 1, 5) is None
+    for error, *options in (("GROUPBUSY",), ("ERR", "MEMBER", ""), ("ERR", "MEMBER", "m" * 1025), ("ERR", "MEMBER"),
+                            ("ERR", "GENERATION", 2), ("ERR", "MEMBER", a.id, "GENERATION", -1)):
+        assert error_of(node.conn(), "HF.GROUP", "COMMIT", group, "t", 1, 9, *options).startswith(error)
+
+
+def check_consumer_commits(node, group, commit):
+    x, y = Member(node, group, "x", ["t"]), Member(node, group, "y", ["t"])
+    assert "no such member" in commit(x, 0, 1)
+    assert x.beat() == {"t": [0, 1]} and commit(x, 1, 1) is None and "not assigned" in commit(x, 65536, 1)
+    assert [y.beat(), x.beat()] == [{}, {"t": [0]}]
+    assert commit(x, 1, 2) is None and "not assigned" in commit(y, 1, 3)  # x has not revoked it yet
+    assert [x.beat(), y.beat()] == [{"t": [0]}, {"t": [1]}]
+    assert "not assigned" in commit(x, 1, 3) and "another generation" in commit(x, 1, 3, "GENERATION", 1)
+    assert commit(y, 1, 3, "GENERATION", y.epoch) is None
+    y.leave()
+    assert "no such member" in commit(y, 1, 4)
+    assert x.beat() == {"t": [0, 1]} and "offset is 3" in commit(x, 1, 3)
+
+
+def test_members_commit_with_their_rows():
+    """The groups and the database are in shard 1, and the topic has a partition in each shard."""
+    with Sharded(voters=1).with_kafka() as cluster:
+        node, conn, name = cluster.members_of(1)[0], cluster.members_of(0)[0].conn(), cluster.key_in(1, "tenant")
+        sql = ("SQL.EXEC", "DATABASE", name)
+        conn.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", 2)
+        conn.call("SQL.DATABASE", "CREATE", name)
+        conn.call(*sql, "CREATE TABLE done(words)")
+        conn.call(*sql, "CREATE TRIGGER c AFTER INSERT ON done BEGIN INSERT INTO hf_commands VALUES (new.words); END")
+
+        def commit(member, partition, offset, *options):
+            """Returns None, or the error."""
+            def stored():
+                return (conn.call(*sql, "SELECT count(*) FROM done")[3][0][0],
+                        conn.call("HF.GROUP", "OFFSET", member.group, "t", partition))
+            before = stored()
+            words = ["HF.GROUP", "COMMIT", member.group, "t", partition, offset, "MEMBER", member.id, *options]
+            reply, = pipeline(conn, (*sql, "INSERT INTO done VALUES (?)", json.dumps(words)))
+            is_fenced = str(reply).startswith("FENCED")
+            assert stored() == (before if is_fenced else (before[0] + 1, offset)), reply
+            return str(reply) if is_fenced else None
+
+        check_classic_commits(node, f"{{{name}}}classic", commit)
+        check_consumer_commits(node, f"{{{name}}}consumer", commit)
+
+
 def test_requests_through_a_follower():
     with Cluster(3).with_kafka() as cluster:
         node = cluster.prevent_elections().followers()[0]
@@ -334,4 +393,5 @@ def test_librdkafka_changes_the_protocol_online_and_survives_the_leader():
 
 
 if __name__ == "__main__":
-    run_tests([test_requests_through_a_follower, test_librdkafka_changes_the_protocol_online_and_survives_the_leader])
+    run_tests([test_requests_through_a_follower, test_members_commit_with_their_rows,
+               test_librdkafka_changes_the_protocol_online_and_survives_the_leader])

@@ -14,6 +14,7 @@
 #include <inttypes.h>
 
 #define ERR_BUSY     "GROUPBUSY the group has members; stop its consumers first"
+#define ERR_FENCED   "FENCED nothing was committed: "
 #define ERR_NO_TOPIC "NOTOPIC there is no such topic or partition"
 
 static void reply_int_field(struct hf_reply *out, const char *name, int64_t value)
@@ -61,18 +62,35 @@ static bool put_offset(struct group *g, const struct hf_group_offset *offset, st
 static int plan_commit(struct hf_plan *plan, const struct hf_args *args)
 {
     struct hf_slice metadata = hf_slice(NULL, 0);
-    int64_t partition, offset, expected = -1;
-    bool compares = false;
+    const struct hf_slice *member = NULL;
+    int64_t partition, offset, expected = -1, generation = -1;
+    bool compares = false, knows_members = hf_plan_is_at(plan, HF_LEVEL_COMMITS);
 
     if (!arg_in(args, 4, 0, INT32_MAX, &partition) || !arg_in(args, 5, 0, INT64_MAX, &offset))
         return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
     for (uint32_t i = 6; i < args->n; i += 2) {
-        if (i + 1 < args->n && hf_arg_is(args, i, "METADATA"))
-            metadata = args->at[i + 1];
-        else if (i + 1 == args->n || !hf_arg_is(args, i, "IFEQ"))
+        bool is_in_range = true;
+
+        if (i + 1 == args->n)
             return hf_plan_refuse(plan, HF_ERR_SYNTAX);
-        else if (!(compares = arg_in(args, i + 1, -1, INT64_MAX, &expected)))
+        if (hf_arg_is(args, i, "METADATA"))
+            metadata = args->at[i + 1];
+        else if (hf_arg_is(args, i, "IFEQ"))
+            is_in_range = compares = arg_in(args, i + 1, -1, INT64_MAX, &expected);
+        else if (knows_members && hf_arg_is(args, i, "MEMBER"))
+            member = &args->at[i + 1];
+        else if (knows_members && hf_arg_is(args, i, "GENERATION"))
+            is_in_range = arg_in(args, i + 1, 0, INT32_MAX, &generation);
+        else
+            return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+        if (!is_in_range)
             return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+    }
+    if (member == NULL && generation >= 0)
+        return hf_plan_refuse(plan, "ERR GENERATION requires MEMBER");
+    if (member != NULL && (member->len == 0 || member->len > HF_GROUP_NAME_MAX)) {
+        hf_reply_errorf(&plan->refusal, "ERR the id of a member must have 1 to %u bytes", HF_GROUP_NAME_MAX);
+        return HF_E_INVALID;
     }
     if (metadata.len > HF_GROUP_OFFSET_METADATA_MAX) {
         hf_reply_errorf(&plan->refusal, "ERR the metadata is longer than %u bytes", HF_GROUP_OFFSET_METADATA_MAX);
@@ -85,18 +103,26 @@ static int plan_commit(struct hf_plan *plan, const struct hf_args *args)
     hf_plan_put_int64(plan, compares);
     hf_plan_put_int64(plan, expected);
     hf_plan_put_bytes(plan, metadata);
+    if (member != NULL) {
+        hf_plan_needs(plan, HF_LEVEL_COMMITS);
+        hf_plan_put_bytes(plan, *member);
+        hf_plan_put_int64(plan, generation);
+    }
     return 0;
 }
 
 static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_group_offset offset = {.leader_epoch = -1};
-    int64_t expected, actual;
+    struct hf_group_sender sender = {0};
+    struct hf_reader probe = *in;
+    bool has_member = group_payload_is(&probe, "ssililssi"), compares, must_advance = false;
+    const char *obstacle = NULL;
+    int64_t expected, actual = -1;
     struct group_commit old;
     struct group g;
-    bool compares;
 
-    if (!group_payload_is(in, "ssilils"))
+    if (!has_member && !group_payload_is(in, "ssilils"))
         return;
     group_open(&g, cx, hf_read_slice(in));
     offset.topic = hf_read_slice(in);
@@ -105,13 +131,23 @@ static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     compares = hf_payload_int64(in) != 0;
     expected = hf_payload_int64(in);
     offset.metadata = hf_read_slice(in);
-    actual = compares && group_offset_get(&g, offset.topic, offset.partition, &old) ? old.at.offset : -1;
-    if (g.state != GROUP_EMPTY) {
+    if (has_member) {
+        sender.member = hf_read_slice(in);
+        sender.generation = (int32_t)hf_payload_int64(in);
+        obstacle = group_commit_obstacle(&g, &sender, &offset);
+        must_advance = sender.generation < 0; /* it may have lost the partition and received it again (R466) */
+    }
+    if ((compares || must_advance) && group_offset_get(&g, offset.topic, offset.partition, &old))
+        actual = old.at.offset;
+    if (!has_member && g.state != GROUP_EMPTY) {
         hf_reply_error(out, ERR_BUSY);
-    } else if (compares && actual != expected) {
-        hf_reply_errorf(out, "FENCED nothing was committed: the group's offset is %" PRId64, actual);
+    } else if (obstacle != NULL) {
+        hf_reply_errorf(out, ERR_FENCED "%s", obstacle);
+    } else if (compares ? actual != expected : must_advance && offset.offset <= actual) {
+        hf_reply_errorf(out, ERR_FENCED "the group's offset is %" PRId64, actual);
     } else if (put_offset(&g, &offset, out)) {
-        g.retention_ms = INT64_MAX;
+        if (!has_member)
+            g.retention_ms = INT64_MAX;
         hf_reply_ok(out);
     }
     group_close(&g);
@@ -543,10 +579,11 @@ static const struct hf_command subcommands[] = {
         .slot = group_slot_of_subcommand,
         GROUP_DOC("O(1)",
                   "group:string topic:string partition:integer offset:integer [IFEQ expected:integer] "
-                  "[METADATA text:string]",
+                  "[METADATA text:string] [MEMBER id:string] [GENERATION generation:integer]",
                   "Commits the offset of the next record that a group will read. With IFEQ, returns a FENCED error "
-                  "unless the committed offset is the expected one, or -1 for none. The group must not have members. "
-                  "Its offsets then never expire."),
+                  "unless the committed offset is the expected one, or -1 for none. Without MEMBER, the group must "
+                  "not have members, and its offsets then never expire. A member receives FENCED if its GENERATION is "
+                  "stale, or without that option, unless it owns the partition and advances its offset."),
     },
     {
         .name = "hf.group|offset",

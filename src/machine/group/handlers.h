@@ -64,6 +64,13 @@ uint32_t group_offsets_prune(struct group *g, struct hf_slice topic);
 /* Returns the number of offsets after a committed one that are still in the partition. */
 int64_t group_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
 
+/* ---- owner.c ------------------------------------------------------------------------------------- */
+
+/* Returns NULL if a member may commit this offset with HF.GROUP COMMIT, and otherwise the reason. Its generation is -1
+ * if the client does not know it. */
+const char *group_commit_obstacle(const struct group *g, const struct hf_group_sender *sender,
+                                  const struct hf_group_offset *offset);
+
 /* ---- lags.c -------------------------------------------------------------------------------------- */
 
 /* Like group_lag_of, and its sum, but return -1 if they would need a partition that this shard does not serve. */

@@ -10,6 +10,7 @@ group_files = files(
   'migrate.c',
   'offset_delete.c',
   'offsets.c',
+  'owner.c',
   'parts.c',
   'pattern.c',
   'pattern_parse.c',

@@ -18,7 +18,7 @@ enum hf_group_op {
     HF_OP_GROUP_EXPEL,  /* bytes group, i64 generation, (bytes member, i64 stamp)* */
     /* The subcommands of HF.GROUP. */
     HF_OP_HF_GROUP_COMMIT, /* bytes group, bytes topic, i64 partition, i64 offset, i64 compare, i64 expected offset,
-                            * bytes metadata */
+                            * bytes metadata, and from level 7 [bytes member, i64 generation (-1 = unknown)] */
     HF_OP_HF_GROUP_RESET,  /* bytes group, bytes topic, i64 partition (-1 = all), i64 hf_group_reset, i64 number */
     HF_OP_HF_GROUP_DELETE, /* bytes group, bytes topic ("" = the whole group) */
     HF_OP_GROUP_DELETE_OFFSETS, /* bytes group, (bytes topic, i64 partition)* */

@@ -675,9 +675,12 @@ static void kafka_groups(struct hf_renderer *r)
         render_layout(r, "HF.GROUP DELETE b");
 }
 
-static void expected_offset(struct hf_renderer *r)
+static void commit_options(struct hf_renderer *r)
 {
     render_layout(r, read_int(r) != 0 ? "IFEQ i" : "_i");
+    render_layout(r, "METADATA?b");
+    if (has_more(r))
+        render_layout(r, "MEMBER b GENERATION?i");
 }
 
 static void reset_target(struct hf_renderer *r)
@@ -1055,7 +1058,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_GROUP_TICK] = ROW("$ i *b", .flags = BOOKKEEPING),
     [HF_OP_GROUP_EXPEL] = ROW("$ bi *bi", .flags = BOOKKEEPING),
     [HF_OP_GROUP_BEAT] = ROW("$ bbbiiibbbbbbi *bi", .flags = INTERNAL),
-    [HF_OP_HF_GROUP_COMMIT] = ROW("$ btii % METADATA?b", 0, expected_offset),
+    [HF_OP_HF_GROUP_COMMIT] = ROW("$ btii %", 0, commit_options),
     [HF_OP_HF_GROUP_RESET] = ROW("$ bt PARTITION?i %", 0, reset_target),
     [HF_OP_GROUP_RESET_WITHIN] = ROW("HF.GROUP RESET bt PARTITION?i % _b", 0, reset_target),
     [HF_OP_HF_GROUP_DELETE] = ROW("$ b ?t"),

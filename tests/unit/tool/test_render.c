@@ -223,6 +223,8 @@ static const char *const examples[][2] = {
     {"_group-tick 5 g", "!_GROUP-TICK 5 g"},
     {"_group-expel g 1 m 5", "!_GROUP-EXPEL g 1 m 5"},
     {"hf.group commit g a 0 5 ifeq -1 metadata x", "HF.GROUP COMMIT g a 0 5 IFEQ -1 METADATA x"},
+    {"hf.group commit g a 0 5 member m", "HF.GROUP COMMIT g a 0 5 MEMBER m"},
+    {"hf.group commit g a 0 5 generation 0 member m", "HF.GROUP COMMIT g a 0 5 MEMBER m GENERATION 0"},
     {"hf.group reset g a partition 1 shift -2", "HF.GROUP RESET g a PARTITION 1 SHIFT -2"},
     {"_group-reset bounds g a end", "HF.GROUP RESET g a END"},
     {"hf.group delete g", "HF.GROUP DELETE g"},
