@@ -66,6 +66,7 @@ NEEDS = {
     "gcovr": Need("gcovr"),
     "nspawn": Need("debootstrap systemd-container"),
     "examples": npm("examples"),
+    "orm": npm("examples/orm", "--ignore-scripts"),
     "browser": npm("tests/ui", packages="chromium fonts-dejavu-core"),
     "js": npm("tests/clients"),
     "js-sql": npm("tests/clients/sql", "--ignore-scripts", seconds=80),
