@@ -122,7 +122,7 @@ LAYERS = {
                   "records acl coord pipeline placement script sql store topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
-                "common placement script store topic transaction shell uv",
+                "common dialect placement script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "defaults dialect entry group pipeline shell sql store topic uv",
@@ -156,6 +156,7 @@ PUBLIC = {
     "store": "hold items lease_keys long meter page_set pages pause redo rewrite runs sample scatter settings size "
              "subscribers usage verify watch",
     "records": "owner remote",
+    "dialect": "computed dialect",
     "engine": "btree schema",
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 

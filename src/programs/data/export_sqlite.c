@@ -1,6 +1,7 @@
 /* export_sqlite.c: see export_sqlite.h. The file consists of the stored pages, each followed by its reserved bytes. */
 #include "data/export_sqlite.h"
 
+#include "dialect/computed.h"
 #include "inspect/sqlite_file.h"
 #include "store/pages.h"
 #include "tool/sql_database.h"
@@ -77,6 +78,8 @@ static bool write_snapshot(struct hf_show *show, struct hf_pages_snapshot *snaps
             break;
         memset(page + HF_PAGE_BYTES, 0, HF_PAGE_RESERVE);
         hf_pages_sum_change(&sum, i + 1, NULL, page);
+        if (i == 0)
+            hf_computed_erase(page);
         pages.len += HF_PAGE_SIZE;
         if (pages.len >= WRITE_BYTES || i + 1 == n_pages) {
             is_ok = flush(&pages, fd, name);
@@ -147,6 +150,8 @@ static int take_part(struct fetch *f, const redisReply *reply)
     for (size_t at = 0; at < bytes.len; at += HF_PAGE_BYTES) {
         hf_pages_sum_change(&f->received.sum, ++f->received.n_pages, NULL, bytes.ptr + at);
         hf_buf_put(&f->pages, bytes.ptr + at, HF_PAGE_BYTES);
+        if (f->received.n_pages == 1)
+            hf_computed_erase(f->pages.data);
         hf_buf_put(&f->pages, (const uint8_t[HF_PAGE_RESERVE]){0}, HF_PAGE_RESERVE);
     }
     f->progress.total = (uint64_t)state.n_pages * HF_PAGE_SIZE;

@@ -653,6 +653,10 @@ static void print_sql(const struct survey *s)
     if (n_writes != 0)
         printf("; writes in progress or waiting: %" PRIu64, n_writes);
     printf("\n");
+    if (sql_number(s, "sql_index_faults") != 0)
+        printf("warning: SQL databases with duplicates in a unique index, or with an unusable index: %" PRIu64
+               "; holdfast check names them\n",
+               sql_number(s, "sql_index_faults"));
 }
 
 /* The reply of the leader, or else of the first node that has one. */
@@ -805,6 +809,7 @@ static void put_json(struct hf_buf *out, const struct survey *s)
     bool is_first = true;
 
     hf_buf_printf(out, "\"leader_id\":%" PRIu64, s->leader ? s->leader->id : 0);
+    hf_buf_printf(out, ",\"sql_index_faults\":%" PRIu64, sql_number(s, "sql_index_faults"));
     hf_json_member(out, "critical_zone", zones.critical, HF_JSON_TOOL);
     hf_json_member(out, "leader_zones", zones.preferred, HF_JSON_TOOL);
     hf_json_member(out, "leader_zones_note", zones.note, HF_JSON_TOOL);

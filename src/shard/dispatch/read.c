@@ -327,6 +327,18 @@ bool hf_dispatch_wants_sql_read(const struct hf_dispatch_req *req)
     return !lane->d->is_stopped && !lane->d->is_bypassing && !lane->is_closed && !is_overtaken(lane, req);
 }
 
+/* SQL.QUERY needs the writer for an index that the leader has yet to verify. It keeps its name and permissions. */
+static const struct hf_command *query_as_write(const struct hf_command *query)
+{
+    static _Thread_local struct hf_command row;
+
+    if (row.name == NULL) {
+        row = *query;
+        row.flags ^= HF_CMD_READ | HF_CMD_WRITE;
+    }
+    return &row;
+}
+
 void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end end)
 {
     struct hf_lane *lane = req->lane;
@@ -340,6 +352,12 @@ void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end 
         hf_dispatch_landed(req);
         hf_dispatch_fail(req, HF_CAUSE_STOPPING);
         return;
+    }
+    if (end == HF_SQL_READ_NEEDS_WRITER && req->writer == NULL) {
+        if (lane->is_remote || hf_dispatch_leads(d))
+            req->writer = query_as_write(req->command);
+        else
+            end = HF_SQL_READ_UNREADABLE;
     }
     if (end == HF_SQL_READ_UNREADABLE && (lane->is_remote || hf_dispatch_leads(d)))
         end = HF_SQL_READ_DONE;

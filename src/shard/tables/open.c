@@ -64,7 +64,7 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
     /* The limit protects other writers. Without them, a dump of any size can be loaded. */
     bool is_too_old = s->waiting != NULL && now_ms - open->began_ms >= s->all->limits->transaction_ms;
 
-    if (!open->is_idle || ((has_idled || is_too_old || s->all->limits->defers) && defer(s)) ||
+    if (!open->is_idle || ((has_idled || is_too_old || open->is_read_only || s->all->limits->defers) && defer(s)) ||
         (!has_idled && !is_too_old))
         return;
     HF_LOG_WARN("sql", "an open transaction was rolled back", "limit=%s age_ms=%" PRIu64,
@@ -124,6 +124,7 @@ void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w)
                                                  .user_era = w->user_era,
                                                  .began_ms = began_ms,
                                                  .sum = result->sum,
+                                                 .is_read_only = result->is_read_only,
                                                  .is_deferrable = result->is_deferrable});
 }
 

@@ -95,6 +95,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
                                             .user = q->user,
                                             .wall_ms = job->wall_ms,
                                             .timeout = job->timeout,
+                                            .checks_indexes = true,
                                             .after_transaction = job->continued ? &latest : NULL,
                                             .should_stop = should_stop,
                                             .data = job};

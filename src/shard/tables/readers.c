@@ -81,7 +81,8 @@ struct transaction {
     const struct hf_lane *lane; /* of its last request */
     struct hf_buf reads;        /* hf_read_job.reads of its next request */
     bool is_deferred;
-    bool is_unread; /* its next request takes a new snapshot */
+    bool is_unread;  /* its next request takes a new snapshot */
+    bool is_adopted; /* from a writer; it belongs to its lane */
     bool is_running;
 };
 
@@ -334,7 +335,8 @@ static struct transaction *find_transaction(const struct hf_readers *r, const st
 {
     for (struct transaction *t = r->transactions; t != NULL && stream->node == r->config.node_id; t = t->next) {
         if (t->id == stream->id && t->turn == stream->turn && !t->is_running &&
-            (t->is_deferred ? t->lane == req->lane : hf_slice_eq(hf_buf_slice(&t->user_name), user_of(req))) &&
+            (t->is_deferred || t->is_adopted ? t->lane == req->lane
+                                             : hf_slice_eq(hf_buf_slice(&t->user_name), user_of(req))) &&
             hf_slice_eq(hf_buf_slice(&t->database), database_of(req)))
             return t;
     }
@@ -1044,7 +1046,7 @@ void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane)
         atomic_store(&line->is_canceled, true);
     for (struct transaction *t = r->transactions, *next; t != NULL; t = next) {
         next = t->next;
-        if (t->is_deferred && t->lane == lane && !t->is_running)
+        if ((t->is_deferred || t->is_adopted) && t->lane == lane && !t->is_running)
             end_transaction(r, t);
     }
 }
@@ -1086,6 +1088,8 @@ bool hf_readers_adopt(struct hf_readers *r, const struct hf_deferral *deferral)
                         take_engine(r, key_of(deferral->database)));
     t->turn = deferral->turn;
     t->lane = deferral->lane;
+    t->used_ms = now_ms(r);
+    t->is_adopted = true;
     set_snapshot(r, t, deferral->snapshot);
     note_deferral(t, deferral->engine);
     return true;

@@ -9,6 +9,7 @@
  *   write_job.c   the work of the threads hf-sql
  *   nested.c      statements inside MULTI, HF.TXN, HF.ONCE and HF.FENCED
  *   versions.c    the check of a new schema by the member with the oldest SQLite
+ *   index_faults.c  the report of duplicates, and of indexes that cannot be rebuilt
  *   readers.c     requests that only read, on any node
  *   read_job.c    the work of their threads */
 #ifndef HF_TABLES_TABLES_H

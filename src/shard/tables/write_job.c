@@ -31,6 +31,28 @@ static bool should_stop(void *data)
            atomic_load_explicit(&job->running->is_canceled, memory_order_relaxed);
 }
 
+/* A verification outlasts its request, because the next one would have to begin it again. */
+static bool should_stop_verifying(void *data)
+{
+    struct hf_write_job *job = data;
+
+    atomic_fetch_add_explicit(&job->pulse, 1, memory_order_relaxed);
+    return atomic_load_explicit(&job->is_canceled, memory_order_relaxed);
+}
+
+/* Returns true if the engine has a change to take. */
+static bool verify_indexes(struct hf_write_job *job, const struct hf_engine_caller *caller)
+{
+    struct hf_engine_caller patient = *caller;
+    enum hf_engine_verification outcome;
+
+    patient.should_stop = should_stop_verifying;
+    outcome = hf_engine_verify_indexes(job->engine, &patient);
+    if (outcome != HF_ENGINE_NOTHING_DUE)
+        job->verified_change = hf_engine_mark(job->engine) + 1;
+    return outcome == HF_ENGINE_CHANGED;
+}
+
 static bool has_left_transaction(struct hf_results results)
 {
     struct hf_step_result step;
@@ -155,6 +177,13 @@ static void plan_change(struct hf_write_job *job)
     hf_buf_free(&scratch);
 }
 
+/* The rebuilt indexes are a change of their own, since the request may be undone or unable to send pages ahead. */
+static void postpone(struct hf_write_job *job)
+{
+    job->running->result.is_postponed = job->running->result.is_barrier = true;
+    plan_change(job);
+}
+
 /* Even a request that changes nothing goes through the log, because it has seen the overlay of a node that may have
  * been deposed. Only within an open transaction has that been settled, by the request that began it. */
 static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller *caller, struct hf_buf *bytes)
@@ -180,7 +209,8 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
         return;
     }
     result->stays_open = hf_engine_in_transaction(job->engine);
-    result->is_deferrable = hf_engine_deferral(job->engine) != HF_ENGINE_NOT_DEFERRABLE;
+    result->is_read_only = hf_engine_has_movable_snapshot(job->engine);
+    result->is_deferrable = result->is_read_only || hf_engine_deferral(job->engine) != HF_ENGINE_NOT_DEFERRABLE;
     result->has_conflict = hf_engine_has_conflict(job->engine);
     result->needs_vacuum = hf_engine_wants_vacuum(job->engine);
     result->has_other_statements = result->needs_vacuum && !is_one_statement(pipeline);
@@ -206,6 +236,7 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
         hf_results_set_stream(bytes->data, &results.stream);
     }
     hf_sql_reply(request->command, hf_buf_slice(bytes), job->limits.reply_bytes, &result->reply);
+    (void)verify_indexes(job, caller); /* the request may have repaired a fault */
     plan_change(job);
 }
 
@@ -241,6 +272,8 @@ void hf_write_job_run(struct hf_write_job *job)
                                       .wall_ms = job->wall_ms,
                                       .is_disk_full = job->is_disk_full,
                                       .may_vacuum = job->may_vacuum,
+                                      .checks_indexes = true,
+                                      .records_indexes = job->records_indexes,
                                       .voters = job->voters,
                                       .should_stop = should_stop,
                                       .command = put_command,
@@ -251,6 +284,10 @@ void hf_write_job_run(struct hf_write_job *job)
     bool goes_on = true;
     char own_limit[160] = "";
 
+    if (job->term != job->verified_term || (job->resets && job->applied < job->verified_change)) { /* R431 */
+        hf_engine_forget_indexes(job->engine);
+        job->verified_term = job->term;
+    }
     if (job->resets)
         hf_engine_reset(job->engine);
     else if (job->n == 0 || !job->requests[0]->continues)
@@ -280,6 +317,8 @@ void hf_write_job_run(struct hf_write_job *job)
                                                      : NULL;
         if (request->is_vacuuming)
             run_vacuum_step(job);
+        else if (verify_indexes(job, &caller))
+            postpone(job);
         else if (request->is_nested)
             run_nested(job, &caller);
         else

@@ -28,6 +28,8 @@ struct hf_write_result {
     bool grows;            /* it needs disk space */
     bool stays_open;       /* the engine has a transaction */
     bool is_deferrable;    /* that transaction can move to the readers */
+    bool is_read_only;     /* it does so at once */
+    bool is_postponed;     /* the plan only has verified indexes; the request runs after it is applied */
     bool has_conflict;     /* hf_engine_has_conflict */
     uint64_t number;       /* of the engine's last change; 0 = it has made none */
     struct hf_pages_sum before, sum; /* of the engine's pages before and afterwards */
@@ -73,12 +75,14 @@ struct hf_write_job {
     bool resets;       /* first drop the overlay */
     bool is_disk_full; /* hf_engine_caller.is_disk_full */
     struct hf_sql_room room;
-    bool shrinks;                       /* finally free the caches */
-    bool is_cautious;                   /* a conditional plan is a barrier */
+    bool shrinks;                     /* finally free the caches */
+    bool is_cautious;                 /* a conditional plan is a barrier */
+    bool lists_statements;            /* otherwise a summary has only the first one */
+    bool may_vacuum;                  /* hf_engine_caller.may_vacuum */
+    struct hf_dialect_members voters; /* hf_engine_caller.voters */
+    bool records_indexes;             /* hf_engine_caller.records_indexes */
+    uint64_t term;
     uint32_t level;                     /* the feature level of the cluster */
-    bool lists_statements;              /* otherwise a summary has only the first one */
-    bool may_vacuum;                    /* hf_engine_caller.may_vacuum */
-    struct hf_dialect_members voters;   /* hf_engine_caller.voters */
     bool has_vacuum;                    /* a request is vacuuming, in this job or in the queue */
     struct hf_pages_snapshot *snapshot; /* NULL if n is 0 */
     uint64_t applied;                   /* the snapshot contains the engine's changes up to this number */
@@ -95,6 +99,7 @@ struct hf_write_job {
     uint64_t last_user;  /* of the last request that has run, in this job or an earlier one */
     /* private */
     struct hf_write_request *running;
+    uint64_t verified_term, verified_change; /* in which the engine last verified indexes */
 };
 
 /* Runs the requests in order. It ends early after one that fails, is a barrier, leaves a transaction open or ends the

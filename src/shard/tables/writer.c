@@ -278,6 +278,13 @@ static void on_applied(struct hf_sql_writer *s, struct hf_write *w, struct hf_sl
         s->applied = result->number;
         s->sum = result->sum;
     }
+    if (fate == HF_SQL_APPLIED && result->is_postponed) {
+        atomic_store(&w->request.is_canceled, false);
+        w->queued_ms = hf_sql_writer_now_ms(s);
+        w->stage = HF_WRITE_MISSED;
+        hf_sql_writer_break(s);
+        return;
+    }
     if (fate == HF_SQL_APPLIED && result->needs_vacuum) {
         requeue(s, w);
         return;
@@ -291,6 +298,13 @@ static void on_applied(struct hf_sql_writer *s, struct hf_write *w, struct hf_sl
     answer(s, w, w->proposal.index);
 }
 
+/* Reports whether the proposal has no effects that the client could see twice. */
+static bool may_repeat(const struct hf_write *w)
+{
+    return w->request.is_vacuuming || w->request.result.is_postponed ||
+           strcmp(w->request.command->name, "sql.query") == 0;
+}
+
 static void on_proposed(struct hf_propose_req *proposal, enum hf_fate fate, struct hf_slice reply)
 {
     struct hf_write *w = proposal->data;
@@ -300,7 +314,7 @@ static void on_proposed(struct hf_propose_req *proposal, enum hf_fate fate, stru
     if (fate == HF_FATE_APPLIED) {
         hf_dispatch_meter_time(w->req, proposal->apply_ns);
         on_applied(s, w, reply);
-    } else if (fate == HF_FATE_REFUSED || w->request.is_vacuuming) { /* a step may be repeated */
+    } else if (fate == HF_FATE_REFUSED || may_repeat(w)) {
         if (fate != HF_FATE_REFUSED)
             hf_sql_writers_unsettle(s->all);
         w->stage = HF_WRITE_MISSED;
@@ -510,6 +524,7 @@ static void on_job_done(struct hf_job *job)
         if (w->req == NULL)
             discard(s, w);
     }
+    hf_index_faults_update(s);
     hf_pages_release(s->job.snapshot);
     s->job.snapshot = NULL;
     hf_tally_add(&s->all->kept, s->job.last_user, (int64_t)s->job.kept_bytes);
@@ -663,6 +678,8 @@ static void start_job(struct hf_sql_writer *s)
     job->lists_statements = hf_state_level(s->all->parts.state) >= HF_LEVEL_UNDO;
     job->may_vacuum = hf_state_level(s->all->parts.state) >= HF_LEVEL_VACUUM;
     job->voters = hf_versions_of_voters(s->all->versions, hf_state_level(s->all->parts.state));
+    job->records_indexes = hf_state_level(s->all->parts.state) >= HF_LEVEL_INDEXES;
+    job->term = s->all->term;
     job->has_vacuum = s->n_vacuuming != 0;
     job->shrinks = hf_sql_writer_must_shrink(s);
     job->applied = s->applied;

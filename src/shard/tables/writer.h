@@ -52,6 +52,7 @@ struct hf_open_transaction {
     struct hf_pages_sum sum;            /* of the pages on which it runs */
     struct hf_pages_snapshot *snapshot; /* of those, if it is idle and deferrable; may be NULL */
     bool is_deferrable;                 /* it has only read, so it can release the writer */
+    bool is_read_only;                  /* it does so at once */
     bool is_idle;                       /* none of its requests is unanswered */
 };
 
@@ -83,6 +84,14 @@ struct hf_absence {
     struct hf_propose_req tick;
     bool is_ticking;
     uint64_t n_arrived, n_confirmed; /* the writes that precede the tick; that precede an applied one */
+};
+
+/* The databases in which this leader has found a fault of an index. */
+struct hf_index_faults {
+    struct hf_table by_name;
+    struct hf_timer timer;
+    struct hf_counter *verified_total, *rebuilt_total;
+    struct hf_gauge *gauge;
 };
 
 /* What the writers share. */
@@ -120,6 +129,7 @@ struct hf_sql_writers {
         const char *message;
     } expired[HF_EXPIRED_MAX]; /* the last transactions that a time limit has ended */
     unsigned n_expired;
+    struct hf_index_faults index_faults;
 
     struct hf_counter *writes_total, *reruns_total, *timeouts_total, *ahead_total, *conflicts_total, *deferrals_total;
     struct hf_gauge *queue_gauge, *open_gauge;
@@ -252,6 +262,12 @@ void hf_open_end(struct hf_sql_writer *s);
 /* Returns the message for a transaction that a time limit has ended recently, or NULL. */
 const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream);
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms);
+
+/* index_faults.c */
+void hf_index_faults_init(struct hf_sql_writers *all);
+/* Call it after each job. */
+void hf_index_faults_update(const struct hf_sql_writer *s);
+void hf_index_faults_clear(struct hf_sql_writers *all);
 
 /* ahead.c */
 /* Sends the next pages of the first unproposed write. Returns true once all are applied. */

@@ -278,6 +278,7 @@ void hf_sql_writers_on_role(struct hf_sql_writers *all, uint64_t led_term)
     if (led_term == all->term || all->is_stopped)
         return;
     all->term = led_term;
+    hf_index_faults_clear(all);
     hf_sql_writers_unsettle(all);
     free_idle(all);
     HF_LIST_EACH (struct hf_sql_writer, s, &all->active, in_all)
@@ -314,6 +315,7 @@ struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, 
     all->open_gauge =
         hf_stats_gauge(stats, "sql_write_transactions", NULL, "Open transactions that hold the writer of a database");
     all->run_us = hf_stats_histogram(stats, "sql_write_us", NULL, "Time for which one SQL request uses the writer");
+    hf_index_faults_init(all);
     return all;
 }
 
@@ -323,6 +325,7 @@ void hf_sql_writers_stop(struct hf_sql_writers *all)
 
     all->is_stopped = true;
     all->term = 0;
+    hf_index_faults_clear(all);
     env->timer_stop(env, &all->idle_timer);
     free_idle(all);
     while (all->thread_queue.users.n != 0)

@@ -137,3 +137,28 @@ bool column_replace(struct hf_slice create, const struct column_change *change, 
     }
     return false;
 }
+
+void column_visit_stored(struct hf_slice create,
+                         void (*cb)(void *data, struct hf_slice name, struct hf_slice expression), void *data)
+{
+    struct hf_slice token;
+
+    do
+        token = hf_ddl_token(&create);
+    while (token.len != 0 && token.ptr[0] != '(');
+    while (token.len != 0 && (token.ptr[0] == '(' || token.ptr[0] == ',')) {
+        struct hf_slice name = hf_ddl_token(&create);
+        struct item item = take_item(&create);
+
+        token = item.end;
+        while (item.text.len != 0) {
+            struct hf_slice expression;
+
+            if (!takes_word(&item.text, "as") || !takes_word(&item.text, "("))
+                continue;
+            expression = take_item(&item.text).text;
+            if (takes_word(&item.text, "stored"))
+                cb(data, name, expression);
+        }
+    }
+}

@@ -2,6 +2,7 @@
 #ifndef HF_ENGINE_CONNECTION_H
 #define HF_ENGINE_CONNECTION_H
 
+#include "engine/indexes.h"
 #include "engine/memory.h"
 #include "engine/reads.h"
 #include "engine/statement.h"
@@ -27,6 +28,8 @@ struct hf_engine {
     uint64_t last_schema_change;
     enum hf_engine_pragma pragma;
     struct reads reads;
+    uint64_t library; /* hf_computed_library */
+    struct indexes indexes;
 
     /* The connection; db is NULL while there is none. */
     sqlite3 *db;

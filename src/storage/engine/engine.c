@@ -299,6 +299,7 @@ struct hf_engine *hf_engine_new(const struct hf_engine_config *config)
                           .data = e};
     if (vfs_register(&e->vfs) != SQLITE_OK)
         hf_fatal("cannot initialize SQLite");
+    e->library = hf_computed_library();
     return e;
 }
 
@@ -308,6 +309,7 @@ void hf_engine_free(struct hf_engine *e)
         return;
     hf_engine_reset(e);
     hf_engine_end_vacuum(e);
+    hf_engine_forget_indexes(e);
     vfs_unregister(&e->vfs);
     commands_free(e->commands);
     hf_buf_free(&e->reads.list);
@@ -333,6 +335,7 @@ void hf_engine_use(struct hf_engine *e, const struct hf_engine_source *source, u
     if (source->epoch != e->source.epoch) {
         hf_engine_reset(e);
         hf_engine_end_vacuum(e);
+        hf_engine_forget_indexes(e);
     }
     if (applied >= e->vacuum_change)
         e->vacuum_change = 0;
@@ -356,6 +359,8 @@ void hf_engine_reset(struct hf_engine *e)
     overlay_rewind(&e->overlay, 0);
     if (e->vacuum_change != 0)
         hf_engine_end_vacuum(e);
+    if (e->indexes.is_spoiled)
+        hf_engine_forget_indexes(e);
     hf_buf_free(&e->diffs);
     hf_buf_free(&e->taken_commands);
     hf_buf_free(&e->taken_schemas);
@@ -403,7 +408,7 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
     empty(&e->diffs);
     empty(&e->taken_commands);
     e->overlay.is_readable = true;
-    err = overlay_take(&e->overlay, !e->caller.is_nested, &e->diffs, out);
+    err = e->indexes.is_spoiled ? HF_E_IO : overlay_take(&e->overlay, !e->caller.is_nested, &e->diffs, out);
     if (err == 0 && out->changes_schema && append_schema(e) != SQLITE_OK)
         err = e->overlay.source_err != 0 ? e->overlay.source_err : HF_E_IO;
     e->overlay.is_readable = false;

@@ -80,7 +80,9 @@ struct hf_engine_caller {
     bool is_nested;       /* part of MULTI or the like: BEGIN, COMMIT, ROLLBACK, SAVEPOINT and RELEASE fail */
     bool is_disk_full;    /* a transaction that makes the database larger fails with SQLITE_FULL */
     bool may_vacuum;      /* the cluster has HF_LEVEL_VACUUM */
-    uint32_t pages_max;   /* likewise beyond this size, unless it only deletes or drops; 0 = no limit */
+    bool checks_indexes;  /* see hf_engine_verify_indexes */
+    bool records_indexes; /* the cluster has HF_LEVEL_INDEXES */
+    uint32_t pages_max;   /* as is_disk_full beyond this size, unless it only deletes or drops; 0 = no limit */
     uint32_t pages_cap;   /* likewise beyond this size, whatever it does; 0 = no limit */
     const char *no_space; /* the message for these; NULL = a general one */
     const char *timeout;  /* the message if a time limit has ended the stream's transaction; otherwise NULL */
@@ -141,6 +143,8 @@ enum hf_engine_deferral hf_engine_deferral(const struct hf_engine *e);
  * returned HF_ENGINE_DONE. `sum` is that of the pages that it has read. Returns false if it cannot move. The
  * reads of a reader's READONLY transaction are not checked, so they must be used only on the same source. */
 bool hf_engine_save_reads(const struct hf_engine *e, struct hf_pages_sum sum, struct hf_buf *out);
+/* Reports whether the writer has a READONLY transaction that the readers of this node can continue. */
+bool hf_engine_has_movable_snapshot(const struct hf_engine *e);
 /* Reports whether the last run has failed a transaction because of its reads. */
 bool hf_engine_has_conflict(const struct hf_engine *e);
 
@@ -191,6 +195,27 @@ uint64_t hf_engine_overlay_bytes(const struct hf_engine *e);
 /* Frees the large buffers of the last change. Returns the memory that the engine keeps for later requests: the overlay,
  * the remaining buffers, the cached pages and statements, and the schema. */
 uint64_t hf_engine_trim(struct hf_engine *e);
+
+/* ---- computed indexes (dialect/computed.h) ----------------------------------------------------------- */
+
+enum hf_engine_verification {
+    HF_ENGINE_NOTHING_DUE,
+    HF_ENGINE_VERIFIED,
+    HF_ENGINE_CHANGED, /* likewise, and there is a change to take */
+};
+/* Verifies the indexes if another library may have computed them, and rebuilds those that differ. The limits on time
+ * and on the size of the database do not apply. With checks_indexes, the writer must call it before each run, and a
+ * reader returns HF_ENGINE_NEEDS_WRITER instead of using such an index. */
+enum hf_engine_verification hf_engine_verify_indexes(struct hf_engine *e, const struct hf_engine_caller *caller);
+/* Call it if another writer may have changed the database, or if the state that was verified has been dropped. */
+void hf_engine_forget_indexes(struct hf_engine *e);
+
+struct hf_engine_indexes {
+    uint32_t n_verified, n_rebuilt; /* tables, since the last report */
+    char fault[440];                /* what a user has to repair; may be empty */
+};
+/* Returns false if the indexes have not been verified. */
+bool hf_engine_report_indexes(struct hf_engine *e, struct hf_engine_indexes *out);
 
 /* ---- VACUUM: only the writer ------------------------------------------------------------------------- */
 

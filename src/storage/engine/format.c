@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#define FILE_HEADER_BYTES 100
 #define CELL_BYTES_MIN    4
 #define FREE_BLOCK_HEADER 4
 

@@ -5,6 +5,7 @@
 
 #include "store/pages.h"
 
+#define FILE_HEADER_BYTES 100
 /* Offsets of numbers in page 1. */
 #define CHANGE_COUNTER_OFFSET 24
 #define SIZE_OFFSET           28 /* valid if the change counter equals the number at SIZE_VERSION_OFFSET */

@@ -222,7 +222,7 @@ static void note_deferred_keys(struct hf_engine *e)
 static bool is_recorded(const struct hf_engine *e, const struct reads_statement *s)
 {
     if (s->kind == STATEMENT_BEGIN_READ)
-        return !e->config.is_writer;
+        return !e->config.is_writer || e->vfs.record.library != 0;
     return !s->has_written && (e->config.is_writer || e->caller.limits.defers);
 }
 
@@ -269,6 +269,11 @@ bool hf_engine_save_reads(const struct hf_engine *e, struct hf_pages_sum sum, st
     hf_buf_put_u64(out, sum.half[1]);
     hf_buf_put(out, e->reads.list.data, e->reads.list.len);
     return true;
+}
+
+bool hf_engine_has_movable_snapshot(const struct hf_engine *e)
+{
+    return e->is_read_transaction && e->reads.now.is_recording;
 }
 
 enum hf_engine_deferral hf_engine_deferral(const struct hf_engine *e)

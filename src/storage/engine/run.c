@@ -424,8 +424,7 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
         if ((r->extended_code & 0xff) == SQLITE_ERROR)
             hf_dialect_explain(s->text, &r->message);
         else if (r->extended_code == SQLITE_CORRUPT_INDEX)
-            hf_buf_printf(&r->message, "; an index lacks a row, for example because a function that it calls has "
-                                       "another result since an upgrade: run REINDEX");
+            hf_buf_printf(&r->message, "; an index lacks a row: run REINDEX");
     }
     if (s->is_cached) {
         sqlite3_reset(s->stmt);
@@ -433,6 +432,8 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
     } else {
         sqlite3_finalize(s->stmt);
     }
+    if (e->vfs.has_hit_bar && r->code == NULL) /* integrity_check returns it as damage */
+        fail_as_sqlite(r, rc);
     reported = hf_guard_end(e->guard, rc, &message);
     if (message != NULL && r->code != NULL)
         fail(r, reported, message);
@@ -571,6 +572,8 @@ static void run_statement(struct run *r, struct statement *s)
     bool keeps_rows = rc == SQLITE_OK && s->kind == STATEMENT_OTHER && foreign_keys_suspend(e, s->sql);
 
     s->removes = statement_removes(sql);
+    if (rc == SQLITE_OK)
+        rc = indexes_before_statement(e, s->removes && s->kind == STATEMENT_OTHER);
     e->vfs.may_add_data &= was_open;
     if (!was_open || s->kind == STATEMENT_ROLLBACK)
         temp_end_transaction(&e->space);
@@ -603,6 +606,8 @@ static void run_statement(struct run *r, struct statement *s)
     if (e->config.is_writer)
         summarize(r, s, sql, was_open);
     note_read(r, s, sql, was_open);
+    indexes_after_statement(e, s->kind, s->has_started && (s->flags & (HF_RESULT_READONLY | HF_RESULT_EXPLAIN)) == 0);
+    r->needs_writer |= e->vfs.has_hit_bar && !e->config.is_writer;
 
     /* The result code does not show whether a transaction has ended: OR ROLLBACK, a limit or an interruption can roll
      * it back, and a deferred foreign key makes COMMIT fail without ending it. */
@@ -728,6 +733,9 @@ static enum hf_engine_status finish(struct run *r)
         e->stream.transaction = HF_SQL_OPEN_READ;
     else
         r->needs_writer = true;
+    /* It could not move to the leader later (R432). */
+    r->needs_writer |= e->is_read_transaction && e->caller.checks_indexes && !e->config.is_writer &&
+                       !e->indexes.is_verified && !is_stopped;
     if (r->is_aborted && r->conflict != NULL)
         e->stream.turn = HF_SQL_TURN_CONFLICT;
     else if (e->stream.turn == HF_SQL_TURN_CONFLICT)

@@ -8,6 +8,7 @@
  * its ancestors, so the next step scans only what has changed. Pages move only while page 1 is scanned. */
 #include "engine/vacuum.h"
 
+#include "dialect/computed.h"
 #include "engine/format.h"
 
 /* A step ends after this many pages, except that it does not interrupt the free list or a chain of overflow pages. */
@@ -448,9 +449,12 @@ static void cut_last_page(struct step *s)
 static void commit(struct step *s)
 {
     uint8_t first[HF_PAGE_BYTES];
+    struct hf_computed_record record;
 
     read_page(s, 1, first);
+    record = hf_computed_load(first);
     store_number(first + CHANGE_COUNTER_OFFSET, load_number(first + CHANGE_COUNTER_OFFSET) + 1);
+    hf_computed_store(first, record);
     store_number(first + SIZE_VERSION_OFFSET, load_number(first + CHANGE_COUNTER_OFFSET));
     store_number(first + SIZE_OFFSET, s->n_pages);
     store_number(first + FREE_COUNT_OFFSET, s->n_free);

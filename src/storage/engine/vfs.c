@@ -3,6 +3,7 @@
 
 #include "base/util.h"
 #include "engine/relocate.h"
+#include "store/page_set.h"
 
 #include <stdio.h>
 
@@ -126,12 +127,18 @@ static int database_read(sqlite3_file *file, void *out, int amount, sqlite3_int6
         memset(out, 0xff, n);
         return SQLITE_OK;
     }
+    if (v->barred != NULL && page_set_has(v->barred, number)) {
+        v->has_hit_bar = true;
+        return fail(v, SQLITE_IOERR_READ, SQLITE_ERROR, v->bar_message);
+    }
     poll_sometimes(v);
     err = overlay_read(v->overlay, (uint32_t)number, is_whole ? out : v->overlay->scratch[0], &page);
     if (err != 0)
         return fail_with(v, SQLITE_IOERR_READ, err);
     if (page != out)
         memcpy(out, page + start, is_whole ? HF_PAGE_BYTES : n);
+    if (offset == 0 && n >= FILE_HEADER_BYTES)
+        hf_computed_erase(out);
     if (is_whole)
         memset((uint8_t *)out + HF_PAGE_BYTES, 0, HF_PAGE_RESERVE);
     return SQLITE_OK;
@@ -163,6 +170,10 @@ static int database_write(sqlite3_file *file, const void *page, int amount, sqli
         v->overlay->space->adds_no_page = false;
     poll_sometimes(v);
     vacuum_note_write(v->vacuum, number);
+    if (number == 1) {
+        page = memcpy(v->overlay->scratch[0], page, HF_PAGE_BYTES);
+        hf_computed_store(v->overlay->scratch[0], v->record);
+    }
     err = overlay_write(v->overlay, number, page);
     return err != 0 ? fail_with(v, SQLITE_IOERR_WRITE, err) : SQLITE_OK;
 }

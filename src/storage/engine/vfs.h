@@ -6,6 +6,7 @@
 #define HF_ENGINE_VFS_H
 
 #include "base/list.h"
+#include "dialect/computed.h"
 #include "engine/vacuum.h"
 
 #include <sqlite3.h>
@@ -24,6 +25,11 @@ struct vfs {
     bool is_cache_stale; /* set by the owner; the next transaction drops SQLite's cache */
     bool may_add_data;   /* set by the owner; the transaction does more than delete and drop */
     bool has_relocated; /* a commit has moved pages, and SQLite has not yet released its lock, so it trusts its cache */
+    /* Set by the owner; see indexes.c. */
+    struct hf_computed_record record; /* replaces that of page 1 when it is written */
+    const struct hf_buf *barred;      /* NULL, or a set of pages whose reads fail and set has_hit_bar */
+    const char *bar_message;
+    bool has_hit_bar;
     /* The cause of the last failure, which SQLite reports only as SQLITE_IOERR or SQLITE_FULL. */
     int error;
     const char *message;

@@ -1,6 +1,8 @@
 /* pages_vfs.c: see pages_vfs.h. */
 #include "inspect/pages_vfs.h"
 
+#include "dialect/computed.h"
+
 #include <stdio.h>
 
 struct file {
@@ -17,6 +19,8 @@ static int read_file(sqlite3_file *file, void *out, int n, sqlite3_int64 offset)
     if (at + (size_t)n > HF_PAGE_SIZE)
         return SQLITE_CORRUPT;
     err = hf_pages_read(((struct file *)file)->snapshot, (uint32_t)(offset / HF_PAGE_SIZE + 1), page);
+    if (offset < HF_PAGE_SIZE)
+        hf_computed_erase(page);
     memcpy(out, page + at, (size_t)n);
     return err == 0 ? SQLITE_OK : err == HF_E_CORRUPT ? SQLITE_CORRUPT : SQLITE_IOERR_READ;
 }

@@ -3,6 +3,7 @@
 #include "inspect/sqlite_file.h"
 
 #include "base/mem.h"
+#include "dialect/computed.h"
 #include "disk/file.h"
 
 #include <errno.h>
@@ -15,6 +16,15 @@
 #define STEPS_A_REPORT 2000
 #define PAGES_A_REPORT 1000
 #define BUSY_MS        10000
+
+#define FIND_DAMAGE                                                                                                    \
+    "SELECT 'it is damaged: ' || integrity_check FROM pragma_integrity_check(2000000000) "                             \
+    "WHERE integrity_check != 'ok'"
+/* Another library may have computed these indexes. The copy has no record, so the leader verifies them. */
+#define EXCEPT_COMPUTED                                                                                                \
+    " AND integrity_check NOT GLOB 'index * imprecise floating-point *' "                                              \
+    "AND substr(integrity_check, instr(integrity_check, ' index ') + 7) NOT IN "                                       \
+    "(SELECT name FROM sqlite_master m WHERE " HF_COMPUTED_INDEX_SQL ")"
 
 /* Each of these queries returns the reason for a refusal, or no row. */
 static const char *const refusals[] = {
@@ -247,8 +257,7 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
     if (err == 0)
         err = open_file(&c, to, "mode=ro");
     if (err == 0)
-        err = check(&c, "SELECT 'it is damaged: ' || integrity_check FROM pragma_integrity_check "
-                        "WHERE integrity_check != 'ok'");
+        err = check(&c, members->trust_indexes ? FIND_DAMAGE : FIND_DAMAGE EXCEPT_COMPUTED);
     sqlite3_close(c.r.db);
     return err;
 }

@@ -1,0 +1,355 @@
+/* reindex.c: lists, verifies and rebuilds computed indexes with ordinary statements. See indexes.h. */
+#include "base/mem.h"
+#include "engine/column.h"
+#include "engine/connection.h"
+#include "pipeline/ddl.h"
+
+#include <stdarg.h>
+
+#define OUTDATED_ROWS_MAX 16384u
+#define CHECK_FAULTS_MAX  100u /* after these, integrity_check ends */
+#define TWIN              "hf_rebuilt_index_7c1e9a44"
+
+/* ---- statements -------------------------------------------------------------------------------------- */
+
+/* The format is that of sqlite3_mprintf. */
+static int prepare(struct hf_engine *e, sqlite3_stmt **stmt, const char *format, ...)
+{
+    va_list args;
+    char *sql;
+    int rc;
+
+    va_start(args, format);
+    sql = sqlite3_vmprintf(format, args);
+    va_end(args);
+    *stmt = NULL;
+    rc = sql != NULL ? sqlite3_prepare_v2(e->db, sql, -1, stmt, NULL) : SQLITE_NOMEM;
+    sqlite3_free(sql);
+    return rc;
+}
+
+/* Returns true if there is another row. *rc stays SQLITE_OK at the end. */
+static bool next_row(sqlite3_stmt *stmt, int *rc)
+{
+    int step = *rc == SQLITE_OK ? sqlite3_step(stmt) : *rc;
+
+    if (step != SQLITE_ROW && step != SQLITE_DONE)
+        *rc = step;
+    return step == SQLITE_ROW;
+}
+
+static int finish(struct hf_engine *e, sqlite3_stmt *stmt, int rc)
+{
+    if (stmt != NULL)
+        e->indexes.cost += (unsigned)sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_VM_STEP, 0);
+    sqlite3_finalize(stmt);
+    return rc;
+}
+
+static int run(struct hf_engine *e, const char *format, const char *argument)
+{
+    sqlite3_stmt *stmt;
+    int rc = prepare(e, &stmt, format, argument);
+
+    (void)next_row(stmt, &rc);
+    return finish(e, stmt, rc);
+}
+
+/* The value must not be NULL. */
+static const char *text_of(sqlite3_stmt *stmt, int column, int *rc)
+{
+    const char *text = (const char *)sqlite3_column_text(stmt, column);
+
+    if (text == NULL)
+        *rc = SQLITE_NOMEM;
+    return text != NULL ? text : "";
+}
+
+static int read_number(struct hf_engine *e, const char *format, const char *argument, int64_t *out)
+{
+    sqlite3_stmt *stmt;
+    int rc = prepare(e, &stmt, format, argument);
+
+    *out = next_row(stmt, &rc) ? sqlite3_column_int64(stmt, 0) : 0;
+    sqlite3_finalize(stmt);
+    return rc;
+}
+
+int reindex_read_cookie(struct hf_engine *e, uint32_t *out)
+{
+    int64_t cookie;
+    int rc = read_number(e, "PRAGMA schema_version", NULL, &cookie);
+
+    *out = (uint32_t)cookie;
+    return rc;
+}
+
+int reindex_touch_header(struct hf_engine *e)
+{
+    int64_t version;
+    char text[24];
+    int rc = read_number(e, "PRAGMA user_version", NULL, &version);
+
+    sqlite3_snprintf(sizeof text, text, "%d", (int)version);
+    return rc == SQLITE_OK ? run(e, "PRAGMA user_version = %s", text) : rc;
+}
+
+/* ---- listing ----------------------------------------------------------------------------------------- */
+
+static struct computed_table *table_named(struct computed_table **tables, const char *name)
+{
+    if (*tables == NULL || sqlite3_stricmp((*tables)->name, name) != 0) {
+        struct computed_table *t = hf_calloc(1, sizeof *t + strlen(name) + 1);
+
+        memcpy(t->name, name, strlen(name) + 1);
+        t->next = *tables;
+        *tables = t;
+    }
+    return *tables;
+}
+
+/* The comparison applies the column's affinity to the expression. */
+static void add_stored_column(void *data, struct hf_slice name, struct hf_slice expression)
+{
+    struct hf_buf *sql = data;
+
+    hf_buf_printf(sql, "%st.%.*s COLLATE BINARY IS NOT +(%.*s)", sql->len != 0 ? " OR " : "", (int)name.len,
+                  (const char *)name.ptr, (int)expression.len, (const char *)expression.ptr);
+}
+
+static int describe(struct hf_engine *e, struct computed_table *t)
+{
+    static const char lacks_rowids[] =
+        "WITH t(n) AS (VALUES (%Q)) SELECT 1 FROM t, temp.pragma_table_xinfo(n) WHERE name = '_rowid_' COLLATE NOCASE "
+        "UNION ALL SELECT 1 FROM t, temp.pragma_index_info(n)"; /* it describes a WITHOUT ROWID table too */
+    static const char has_not_null_key[] =
+        "WITH t(n) AS (VALUES (%Q)) SELECT 1 FROM t, temp.pragma_index_list(n) l, temp.pragma_index_info(l.name) k "
+        "LEFT JOIN temp.pragma_table_xinfo(n) c ON c.cid = k.cid WHERE l.\"unique\" GROUP BY l.name "
+        "HAVING min(ifnull(c.\"notnull\" OR c.pk, 0)) AND max(l.partial OR c.hidden)";
+    int64_t answer;
+    int rc = read_number(e, lacks_rowids, t->name, &answer);
+
+    t->has_rowids = answer == 0;
+    if (rc == SQLITE_OK)
+        rc = read_number(e, has_not_null_key, t->name, &answer);
+    t->has_not_null_key = answer != 0;
+    return rc;
+}
+
+int reindex_list(struct hf_engine *e, struct computed_table **out)
+{
+    static const char query[] =
+        "SELECT tbl_name, type = 'index', rootpage, iif(type = 'index', name, sql) FROM sqlite_master m "
+        "WHERE " HF_COMPUTED_INDEX_SQL " OR type = 'table' AND rootpage > 0 AND sql LIKE '%stored%' AND EXISTS "
+        "(SELECT 1 FROM temp.pragma_table_xinfo(m.name) WHERE hidden = 3) ORDER BY 1 COLLATE NOCASE";
+    sqlite3_stmt *stmt;
+    int rc = prepare(e, &stmt, "%s", query);
+
+    *out = NULL;
+    while (next_row(stmt, &rc)) {
+        struct computed_table *t = table_named(out, text_of(stmt, 0, &rc));
+        const char *text = text_of(stmt, 3, &rc);
+
+        if (sqlite3_column_int(stmt, 1) != 0) {
+            hf_buf_put(&t->indexes, text, strlen(text) + 1);
+            hf_buf_put_u32(&t->roots, (uint32_t)sqlite3_column_int64(stmt, 2));
+        } else {
+            column_visit_stored(hf_slice_str(text), add_stored_column, &t->outdated_sql);
+            hf_buf_put_u8(&t->outdated_sql, 0);
+        }
+    }
+    sqlite3_finalize(stmt);
+    for (struct computed_table *t = *out; t != NULL && rc == SQLITE_OK && e->config.is_writer; t = t->next)
+        rc = describe(e, t);
+    return rc;
+}
+
+void reindex_free(struct computed_table *tables)
+{
+    for (struct computed_table *t = tables, *next; t != NULL; t = next) {
+        next = t->next;
+        hf_buf_free(&t->indexes);
+        hf_buf_free(&t->roots);
+        hf_buf_free(&t->outdated_sql);
+        hf_buf_free(&t->outdated_rows);
+        hf_free(t);
+    }
+}
+
+/* ---- rebuilding -------------------------------------------------------------------------------------- */
+
+static struct hf_slice text_after(const char *sql, const char *keyword)
+{
+    struct hf_slice text = hf_slice_str(sql);
+
+    while (text.len != 0 && !hf_slice_is(hf_ddl_token(&text), keyword))
+        continue;
+    return text;
+}
+
+/* Appends what follows ON in the definition. The index of a UNIQUE constraint has no text. */
+static int read_definition(struct hf_engine *e, const char *index, struct hf_buf *out)
+{
+    static const char query[] =
+        "SELECT ifnull(sql, printf('ON \"%w\"(%s)', tbl_name, (SELECT group_concat(printf('\"%w\" COLLATE \"%w\" %s', "
+        "name, coll, iif(\"desc\", 'DESC', ''))) FROM temp.pragma_index_xinfo(m.name) WHERE \"key\"))) "
+        "FROM sqlite_master m WHERE type = 'index' AND name =";
+    sqlite3_stmt *stmt;
+    int rc = prepare(e, &stmt, "%s %Q", query, index);
+    struct hf_slice text = text_after(next_row(stmt, &rc) ? text_of(stmt, 0, &rc) : "", "on");
+
+    hf_buf_put(out, text.ptr, text.len);
+    hf_buf_put_u8(out, 0);
+    return finish(e, stmt, rc);
+}
+
+/* REINDEX refuses duplicates, so the index takes the tree of a twin that is not unique. It keeps its definition, and
+ * therefore refuses further duplicates. */
+static int rebuild_with_duplicates(struct hf_engine *e, const char *index)
+{
+    static const char swap[] = "WITH pair AS MATERIALIZED (SELECT rowid AS id, rootpage AS root FROM sqlite_master "
+                               "WHERE type = 'index' AND name IN (%Q, '" TWIN "')) UPDATE sqlite_master "
+                               "SET rootpage = (SELECT sum(root) FROM pair) - rootpage "
+                               "WHERE rowid IN (SELECT id FROM pair)";
+    struct hf_buf definition = {0};
+    int rc = read_definition(e, index, &definition);
+
+    if (rc == SQLITE_OK)
+        rc = run(e, "CREATE INDEX " TWIN " ON %s", (const char *)definition.data);
+    hf_buf_free(&definition);
+    if (rc != SQLITE_OK)
+        return rc;
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_DEFENSIVE, 0, (int *)NULL);
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, (int *)NULL);
+    rc = run(e, swap, index);
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 0, (int *)NULL);
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_DEFENSIVE, 1, (int *)NULL);
+    if (rc == SQLITE_OK)
+        rc = connection_touch_schema(e);
+    return rc == SQLITE_OK ? run(e, "DROP INDEX " TWIN, NULL) : rc;
+}
+
+static int rebuild(struct hf_engine *e, struct computed_table *t)
+{
+    int rc = run(e, "SAVEPOINT rebuild", NULL);
+
+    for (size_t at = 0; at < t->indexes.len && rc == SQLITE_OK;) {
+        const char *index = (const char *)t->indexes.data + at;
+
+        rc = run(e, "REINDEX main.\"%w\"", index);
+        if (rc == SQLITE_CONSTRAINT) {
+            t->has_duplicates = true;
+            e->vfs.record.flags |= HF_COMPUTED_DUPLICATES;
+            rc = rebuild_with_duplicates(e, index);
+        }
+        at += strlen(index) + 1;
+    }
+    if (rc == SQLITE_OK)
+        rc = run(e, "RELEASE rebuild", NULL);
+    e->indexes.report.n_rebuilt += rc == SQLITE_OK;
+    return rc;
+}
+
+/* ---- verifying --------------------------------------------------------------------------------------- */
+
+/* Any fault but a duplicate leads to a rebuild, so an unknown message does no harm. The pragma may take a name that
+ * begins like a number for its limit, and then checks the other tables too. */
+static int compare(struct hf_engine *e, struct computed_table *t, bool *matches)
+{
+    unsigned n_duplicates = 0, limit = strspn(t->name, "+-0123456789") == 0 ? CHECK_FAULTS_MAX : 1;
+    sqlite3_stmt *stmt;
+    int rc = prepare(e, &stmt, "PRAGMA main.integrity_check(%Q)", t->name);
+
+    *matches = true;
+    while (*matches && next_row(stmt, &rc)) {
+        const char *line = text_of(stmt, 0, &rc);
+
+        *matches = strcmp(line, "ok") == 0 || (sqlite3_strglob("non-unique *", line) == 0 && ++n_duplicates < limit);
+    }
+    *matches &= rc == SQLITE_OK;
+    t->has_duplicates |= *matches && n_duplicates != 0;
+    return finish(e, stmt, rc != SQLITE_ERROR ? rc : SQLITE_OK); /* it may be that of a column without an index */
+}
+
+/* Each cell of an index is an entry, also in an interior page. The tree has passed integrity_check. */
+static bool count_entries(struct hf_engine *e, uint32_t root, int64_t *count)
+{
+    struct hf_buf pending = {0};
+    bool is_ok = true;
+
+    hf_buf_put_u32(&pending, root);
+    while (is_ok && pending.len != 0) {
+        struct btree_page page;
+        struct btree_cell cell;
+        const uint8_t *bytes;
+        uint32_t number;
+
+        pending.len -= 4;
+        number = hf_load_u32(pending.data + pending.len);
+        is_ok = !connection_must_stop(e) && overlay_read(&e->overlay, number, e->overlay.scratch[0], &bytes) == 0 &&
+                btree_open(&page, number, bytes);
+        *count += is_ok ? page.n_cells : 0;
+        if (!is_ok || page.last_child_at == 0)
+            continue;
+        hf_buf_put_u32(&pending, load_number(bytes + page.last_child_at));
+        for (uint32_t i = 0; i < page.n_cells && (is_ok = btree_cell(&page, i, &cell)); i++)
+            hf_buf_put_u32(&pending, load_number(bytes + cell.child_at));
+    }
+    e->overlay.source_err = 0;
+    hf_buf_free(&pending);
+    return is_ok;
+}
+
+/* In newer versions, integrity_check misses the surplus entries of a partial index. A query could skip them too. */
+static int compare_counts(struct hf_engine *e, const struct computed_table *t, bool *matches)
+{
+    sqlite3_stmt *indexes, *rows;
+    int rc = prepare(e, &indexes,
+                     "SELECT sql, rootpage FROM sqlite_master WHERE type = 'index' AND name IN "
+                     "(SELECT name FROM temp.pragma_index_list(%Q) WHERE partial)",
+                     t->name);
+
+    while (*matches && next_row(indexes, &rc)) {
+        struct hf_slice condition = text_after(text_of(indexes, 0, &rc), "where");
+        int64_t n_entries = 0;
+
+        rc = prepare(e, &rows, "SELECT count(*) FILTER (WHERE %s\n) FROM main.\"%w\"", condition.ptr, t->name);
+        if (rc == SQLITE_OK)
+            rc = sqlite3_db_cacheflush(e->db);
+        *matches = next_row(rows, &rc) && count_entries(e, (uint32_t)sqlite3_column_int64(indexes, 1), &n_entries) &&
+                   n_entries == sqlite3_column_int64(rows, 0);
+        rc = finish(e, rows, rc != SQLITE_ERROR ? rc : SQLITE_OK);
+    }
+    return finish(e, indexes, rc);
+}
+
+int reindex_verify(struct hf_engine *e, struct computed_table *t)
+{
+    bool matches = true;
+    int rc = run(e, "PRAGMA ignore_check_constraints = ON", NULL);
+
+    if (rc == SQLITE_OK && t->indexes.len != 0)
+        rc = compare(e, t, &matches);
+    if (rc == SQLITE_OK)
+        rc = compare_counts(e, t, &matches);
+    if (rc == SQLITE_OK)
+        rc = run(e, "PRAGMA ignore_check_constraints = OFF", NULL);
+    return rc != SQLITE_OK || matches ? rc : rebuild(e, t);
+}
+
+void reindex_find_outdated(struct hf_engine *e, struct computed_table *t)
+{
+    size_t bytes_max = t->has_rowids ? OUTDATED_ROWS_MAX * sizeof(int64_t) : 0;
+    sqlite3_stmt *stmt;
+    int rc;
+
+    if (t->outdated_sql.len == 0)
+        return;
+    rc = prepare(e, &stmt, "SELECT %s FROM main.\"%w\" AS t NOT INDEXED WHERE %s %s", t->has_rowids ? "_rowid_" : "0",
+                 t->name, t->outdated_sql.data, t->has_rowids ? "ORDER BY 1" : "");
+    while (t->outdated_rows.len <= bytes_max && next_row(stmt, &rc))
+        hf_buf_put(&t->outdated_rows, &(int64_t){sqlite3_column_int64(stmt, 0)}, sizeof(int64_t));
+    t->has_outdated = finish(e, stmt, rc) != SQLITE_OK || t->outdated_rows.len != 0;
+    if (rc != SQLITE_OK || t->outdated_rows.len > bytes_max)
+        hf_buf_free(&t->outdated_rows);
+}
