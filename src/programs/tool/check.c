@@ -1,6 +1,7 @@
 /* check.c: `holdfast check`: starts a check on every member (HF.CHECK), waits for all, and prints the results. */
 #include "base/json.h"
 #include "base/mem.h"
+#include "tool/check_indexes.h"
 #include "tool/options.h"
 #include "tool/targets.h"
 
@@ -23,8 +24,9 @@ static void print_help(void)
         "Makes every member verify all data on its disk now: the journal, every page of the database, and the\n"
         "digest of all rows. The members keep serving. A member that finds damage reports it and repairs itself\n"
         "if it can; holdfast status shows the repair. Records that the last base backup of the archive found lost in\n"
-        "the tier count as damage too.\n\n"
-        "      --node HOST:PORT        check this node only\n"
+        "the tier count as damage too. If all members are intact, the indexes of all SQL databases are then\n"
+        "compared with their tables.\n\n"
+        "      --node HOST:PORT        check this node only, and no indexes\n"
         "      --quiet                 do not show progress\n"
         "%s\n"
         "Exit status: 0 no damage on any member; 1 damage, or a member could not be checked; 2 invalid usage;\n"
@@ -116,12 +118,13 @@ static void run_checks(const struct hf_tool *tool, struct hf_targets *all, char 
     hf_free(checks);
 }
 
-static void print_results(const struct hf_targets *all, const char *lost, bool is_json)
+static void print_results(const struct hf_targets *all, const char *lost, struct hf_slice indexes, bool is_json)
 {
     struct hf_buf out = {0};
 
     if (is_json)
-        hf_buf_printf(&out, "{\"ok\":%s,\"nodes\":[", hf_targets_are_ok(all) && !*lost ? "true" : "false");
+        hf_buf_printf(&out, "{\"ok\":%s,\"nodes\":[",
+                      hf_targets_are_ok(all) && !*lost && indexes.len == 0 ? "true" : "false");
     for (size_t i = 0; i < all->n; i++) {
         const struct hf_target *t = &all->at[i];
 
@@ -137,10 +140,14 @@ static void print_results(const struct hf_targets *all, const char *lost, bool i
         hf_buf_put_u8(&out, ']');
         if (*lost)
             hf_json_member(&out, "lost_records", lost, HF_JSON_TOOL);
+        if (indexes.len != 0)
+            hf_buf_printf(&out, ",\"indexes\":[%.*s]", (int)indexes.len, (const char *)indexes.ptr);
         hf_buf_printf(&out, "}\n");
     } else if (*lost) {
         hf_buf_printf(&out, "topics: %s\n", lost);
     }
+    if (!is_json)
+        hf_buf_put(&out, indexes.ptr, indexes.len);
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
 }
@@ -149,13 +156,17 @@ int hf_tool_check(struct hf_tool *tool, int argc, char **argv)
 {
     struct hf_targets all;
     char lost[LOST_BYTES] = "";
+    struct hf_buf indexes = {0};
     int code;
 
     if (!hf_targets_select(tool, argc, argv, print_help, NULL, &all, &code))
         return code;
     run_checks(tool, &all, lost);
-    print_results(&all, lost, tool->style == HF_TOOL_JSON);
-    code = hf_targets_are_ok(&all) && !*lost ? HF_TOOL_OK : HF_TOOL_FAILED;
+    if (!all.is_one_node && hf_targets_are_ok(&all))
+        hf_tool_check_indexes(tool, &indexes);
+    print_results(&all, lost, hf_buf_slice(&indexes), tool->style == HF_TOOL_JSON);
+    code = hf_targets_are_ok(&all) && !*lost && indexes.len == 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
+    hf_buf_free(&indexes);
     hf_free(all.at);
     return code;
 }

@@ -2,6 +2,7 @@ sources = files(
   'archive_status.c',
   'bulk.c',
   'check.c',
+  'check_indexes.c',
   'cli.c',
   'client.c',
   'compact.c',

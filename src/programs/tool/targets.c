@@ -71,6 +71,7 @@ bool hf_targets_select(struct hf_tool *tool, int argc, char **argv, void (*help)
     *out = (struct hf_targets){0};
     if (!hf_options_parse(tool, options, argc, argv, help, NULL, 0, code))
         return false;
+    out->is_one_node = node != NULL;
     if (node)
         hf_tool_change_server(tool, node);
     *code = hf_tool_default_server(tool) ? list_members(tool, node != NULL, out) : HF_TOOL_USAGE;

@@ -15,7 +15,7 @@ struct hf_target {
 struct hf_targets {
     struct hf_target *at; /* the caller frees it */
     size_t n;
-    bool is_quiet;
+    bool is_quiet, is_one_node;
 };
 
 /* Parses the command line and lists the members that it selects. `extra` is one more option, or NULL. Returns false if

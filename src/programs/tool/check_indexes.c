@@ -1,0 +1,110 @@
+/* check_indexes.c: see check_indexes.h. All members have the same pages, so one comparison suffices. It consists of
+ * ordinary queries, which reach the leader if it has to verify a database first. */
+#include "tool/check_indexes.h"
+
+#include "base/json.h"
+#include "tool/sql_database.h"
+
+#include <string.h>
+
+#define REPLY_SECONDS 3600u
+
+struct index_check {
+    struct hf_tool *tool;
+    struct hf_buf *faults;
+    bool lacks_permission;
+};
+
+static void put_printable(struct hf_buf *out, const char *prefix, const char *text)
+{
+    hf_buf_printf(out, "%s", *text ? prefix : "");
+    for (; *text; text++)
+        hf_buf_put_u8(out, (uint8_t)*text < ' ' ? ' ' : (uint8_t)*text);
+}
+
+static void report(struct index_check *c, const char *database, const char *table, const char *result,
+                   const char *detail)
+{
+    struct hf_buf *out = c->faults;
+
+    if (strncmp(detail, "NOPERM", 6) == 0 || strncmp(detail, "SQLITE_AUTH", 11) == 0) {
+        c->lacks_permission = true;
+    } else if (c->tool->style == HF_TOOL_JSON) {
+        hf_buf_printf(out, "%s{", out->len != 0 ? "," : "");
+        hf_json_member(out, "database", database, HF_JSON_TOOL);
+        hf_json_member(out, "table", table, HF_JSON_TOOL);
+        hf_json_member(out, "result", result, HF_JSON_TOOL);
+        hf_json_member(out, "detail", detail, HF_JSON_TOOL);
+        hf_buf_put_u8(out, '}');
+    } else {
+        hf_buf_printf(out, "indexes");
+        put_printable(out, " of the database ", database);
+        put_printable(out, ", table ", table);
+        put_printable(out, ": ", result);
+        put_printable(out, ": ", detail);
+        hf_buf_put_u8(out, '\n');
+    }
+}
+
+/* The object was dropped meanwhile, or the cluster is too old to have it. */
+static bool is_absent(const char *error)
+{
+    return strncmp(error, "NODATABASE", 10) == 0 || strstr(error, "no such table") != NULL ||
+           strstr(error, "unknown command") != NULL || strstr(error, "feature level") != NULL ||
+           strcmp(error, HF_TOOL_NO_NAMED_DATABASES) == 0;
+}
+
+/* Returns the rows, which belong to the request, or NULL. */
+static const redisReply *query(struct index_check *c, struct hf_tool_request *r, const char *database,
+                               const char *table, struct hf_slice sql)
+{
+    hf_tool_add_sql(r, database, WORDS(W("SQL.QUERY"), sql));
+    if (hf_tool_send(c->tool, r, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED)
+        report(c, database, table, "failed", c->tool->client.why);
+    else if (!hf_tool_is_error(r->replies[0], NULL))
+        return hf_tool_at(r->replies[0], 3);
+    else if (!is_absent(r->replies[0]->str))
+        report(c, database, table, "failed", r->replies[0]->str);
+    return NULL;
+}
+
+static const char *text_at(const redisReply *rows, size_t row, size_t column)
+{
+    const char *text = hf_tool_at(hf_tool_at(rows, row), column)->str;
+
+    return text != NULL ? text : "";
+}
+
+static void check_database(void *data, const struct hf_tool_sql_database *database)
+{
+    static const char list[] = "SELECT DISTINCT tbl_name, 'PRAGMA integrity_check(' || quote(tbl_name) || ')' "
+                               "FROM sqlite_master WHERE type = 'index'";
+    struct hf_tool_request listing = {0}, r = {0};
+    struct index_check *c = data;
+    const redisReply *tables = database->bytes != 0 ? query(c, &listing, database->name, "", W(list)) : NULL;
+
+    for (size_t i = 0; tables != NULL && i < tables->elements; i++) {
+        const char *table = text_at(tables, i, 0);
+        const redisReply *rows = query(c, &r, database->name, table, W(text_at(tables, i, 1)));
+
+        if (rows != NULL && strcmp(text_at(rows, 0, 0), "ok") != 0)
+            report(c, database->name, table, "damaged", text_at(rows, 0, 0));
+    }
+    hf_tool_request_free(&r);
+    hf_tool_request_free(&listing);
+}
+
+void hf_tool_check_indexes(struct hf_tool *tool, struct hf_buf *faults)
+{
+    struct index_check c = {.tool = tool, .faults = faults};
+
+    hf_tool_allow_long_replies(tool, REPLY_SECONDS);
+    if (hf_tool_list_sql_databases(tool, "*", check_database, &c) != HF_TOOL_OK) {
+        if (is_absent(tool->client.why))
+            check_database(&c, &(struct hf_tool_sql_database){.name = "default", .bytes = 1});
+        else
+            report(&c, "", "", "failed", tool->client.why);
+    }
+    if (c.lacks_permission)
+        hf_tool_error("the indexes of SQL tables that this user may not list or query were not checked");
+}
