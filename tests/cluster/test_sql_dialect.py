@@ -382,9 +382,8 @@ def test_release_0_3_0_lacks_the_supplied_functions():
         old.start()
         c.settle(c.nodes)
         sql(old, SCHEMA)
-        if release(old) < 44:  # the index has NULL
-            assert error_of(new, "SQL.EXEC", "DELETE FROM d WHERE rowid = 1").endswith("run REINDEX")
-        sql(new, "REINDEX; DELETE FROM d WHERE rowid = 1")
+        assert rows(new, "SELECT rowid FROM d WHERE strftime('%F', x) = '2026-01-01'") == [[1]]  # the index had NULL
+        sql(new, "DELETE FROM d WHERE rowid = 1")
 
 
 if __name__ == "__main__":

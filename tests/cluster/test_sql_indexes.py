@@ -1,0 +1,238 @@
+#!/usr/bin/env python3
+"""Indexes whose entries depend on the library: after an upgrade, with mixed members, in imports, and in
+`holdfast check`. NEWER_SQLITE is the path of a current libsqlite3.so.0."""
+import json
+import os
+import sqlite3
+from contextlib import closing
+
+from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
+from hrana_wire import Stream, execute
+from releases import level, old_server
+from replies import checked_pipeline, error_of, login, rows
+from test_sql_dialect import lead, newer_environment, sql
+
+# The text of this number is 0.3 with the SQLite of Debian 12 or 13, and has 17 digits with a current one.
+ODD = "(0.1 + 0.2)"
+OK = [[b"ok"]]
+SCHEMA = f"""
+    CREATE TABLE e(x, note); CREATE UNIQUE INDEX e_text ON e(x || '');
+    CREATE TABLE p(x, note); CREATE INDEX p_short ON p(note) WHERE length(x) = 3;
+    CREATE TABLE "1 ""v'"(x PRIMARY KEY, g AS (x || '') UNIQUE) WITHOUT ROWID;
+    CREATE TABLE plain(x UNIQUE); CREATE VIEW broken AS SELECT * FROM absent; CREATE VIRTUAL TABLE f USING fts5(x);
+    CREATE TABLE same(x); CREATE INDEX same_odd ON same(-x) WHERE same.x % 2;
+    WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3000) INSERT INTO same SELECT i FROM n;
+    INSERT INTO e VALUES ({ODD}, 1); INSERT INTO p VALUES ({ODD}, 1); INSERT INTO "1 ""v'" VALUES ({ODD});
+"""
+FIND = f"SELECT count(*) FROM e INDEXED BY e_text WHERE x || '' = {ODD} || ''"
+
+
+def metric(node, name):
+    return int(node.info("sql")["sql_" + name])
+
+
+def restart(node, is_newer):
+    assert node.stop() == 0
+    node.env = newer_environment() if is_newer else {}
+    node.start().wait_ready()
+
+
+def check(node):
+    code, out, err = tool("check", "--json", *at(node))
+    faults = json.loads(out).get("indexes", [])
+    assert code == (1 if faults else 0), (out, err)
+    return [(fault["database"], fault["table"], fault["detail"]) for fault in faults]
+
+
+def test_the_first_use_after_a_change_of_the_library_is_right():
+    with Cluster(1) as c:
+        node = c.leader()
+        sql(node, SCHEMA)
+        for name in "query", "insert", "multi", "idle":
+            node.call("SQL.DATABASE", "CREATE", name, "FROM", "default")
+        schema = rows(node, "SELECT * FROM sqlite_master")
+        restart(node, True)
+        assert rows(node, "SELECT count(*) FROM plain") == [[0]] and metric(node, "index_verifications_total") == 0
+        reader = login(node, node, "reader", "+sql.query", "%R~*")
+        assert rows(reader, "DATABASE", "query", FIND) == [[1]]
+        assert metric(node, "index_rebuilds_total") == 3
+        assert "UNIQUE" in error_of(node, "SQL.EXEC", "DATABASE", "insert", f"INSERT INTO e VALUES ({ODD}, 2)")
+        checked_pipeline(node.conn(), [["MULTI"], ["SQL.EXEC", "DATABASE", "multi", "DELETE FROM e WHERE x"], ["EXEC"]])
+        assert rows(node, "DATABASE", "multi", FIND) == [[0]]
+        assert check(node) == [] and metric(node, "index_rebuilds_total") == 15
+        assert rows(node, "SELECT * FROM sqlite_master") == schema
+        assert rows(node, "SELECT note FROM p INDEXED BY p_short WHERE length(x) = 3") == []
+
+        # The record survives writes, VACUUM, a copy and a restart, and is not exported.
+        sql(node, "INSERT INTO plain VALUES (zeroblob(50000)); DELETE FROM plain; VACUUM")
+        node.call("SQL.DATABASE", "CREATE", "copy", "FROM", "default")
+        restart(node, True)
+        assert check(node) == [] and metric(node, "index_verifications_total") == 0
+        for i, options in enumerate([[], ["--sql-database", "copy"]]):
+            path = os.path.join(c.dir, f"{i}.db")
+            assert tool("export", "--sqlite", path, *options, *at(node))[0] == 0
+            with open(path, "rb") as file:
+                assert file.read(92)[72:] == bytes(20)
+
+        # The tool and the node now compute differently from the library that wrote the file.
+        restart(node, False)
+        sql(node, "DELETE FROM e")
+        code, _, err = tool("import", path, "--existing", "replace", *at(node))
+        assert code == 0, err
+        assert rows(node, FIND) == [[1]] and rows(node, "PRAGMA integrity_check") == OK
+
+
+def test_a_member_that_computes_differently_forwards():
+    c = Cluster(2, ["--sql-idle-timeout", "600000", "--sql-transaction-timeout", "600000"]).with_sql()
+    c.nodes[1].env = newer_environment()
+    with c:
+        c.prevent_elections()
+        sql(c.leader(), SCHEMA)
+        c.leader().call("CONFIG", "SET", "sql-begin", "deferred")
+        for leader, follower in c.nodes, c.nodes[::-1], c.nodes:
+            lead(c, leader)
+            # The first query waits for the leader's verification, and keeps its place.
+            query = ["SQL.QUERY", f"SELECT ({FIND}), max(note) FROM e"]
+            replies = checked_pipeline(leader.conn(), [query, query, ["SQL.EXEC", "UPDATE e SET note = 2"], query,
+                                                       ["SQL.EXEC", "UPDATE e SET note = 1"]])
+            assert [reply[3] for reply in replies] == [[[1, 1]], [[1, 1]], [], [[1, 2]], []]
+            own, leaders = (rows(node, "SELECT sqlite_version()")[0][0] for node in (follower, leader))
+            writes = metric(leader, "writes_total")
+            assert rows(follower, "SELECT sqlite_version() FROM e NOT INDEXED") == [[own]]
+            for prefix in [], ["HF.READ", "EVENTUAL"]:
+                assert follower.call(*prefix, "SQL.QUERY", f"SELECT ({FIND}), sqlite_version()")[3] == [[1, leaders]]
+            assert metric(leader, "writes_total") == writes
+            assert Stream(follower).sql(FIND) == [["1"]]
+            for begin in "BEGIN TRANSACTION READONLY", "BEGIN":
+                s = Stream(follower)
+                s.sql(begin)
+                before = s.sql("SELECT count(*) FROM plain")
+                assert s.sql(FIND) == [["1"]]
+                sql(leader, "INSERT INTO plain VALUES (random())")  # the transaction does not hold the writer
+                assert s.sql("SELECT count(*) FROM plain") == before
+                s.call(execute(FIND), execute("COMMIT"))
+            assert Stream(follower).fetch("/dump")[1].endswith(b"COMMIT;\n")
+            assert rows(follower, "PRAGMA integrity_check") == OK
+
+
+def test_duplicates_are_kept_reported_and_deletable():
+    c = Cluster(1)
+    c.nodes[0].env = newer_environment()
+    with c:
+        node = c.leader()
+        sql(node, "CREATE TABLE e(x); CREATE UNIQUE INDEX \"on\" ON e(x || '' DESC) WHERE x > 0;"
+                  "CREATE TABLE v(x, g AS (x || '') NOT NULL UNIQUE);"
+                  f"INSERT INTO e VALUES (0.3), ({ODD}); INSERT INTO v SELECT x FROM e")
+        schema = rows(node, "SELECT name, sql FROM sqlite_master")
+        restart(node, False)
+        assert rows(node, "SELECT rowid FROM e WHERE x || '' = '0.3' AND x > 0") == [[1], [2]]
+        assert rows(node, "SELECT name, sql FROM sqlite_master") == schema
+        assert check(node) == [("default", "e", "non-unique entry in index on"),
+                               ("default", "v", "non-unique entry in index sqlite_autoindex_v_1")]
+        assert "duplicates in a unique index" in tool("status", *at(node))[1]
+        node.wait_log("have become equal in a unique index")
+        restart(node, False)
+        for name in "copy", "dropped":
+            node.call("SQL.DATABASE", "CREATE", name, "FROM", "default")
+        for name in "default", "copy", "dropped":
+            for table in "ev":
+                assert "UNIQUE" in error_of(node, "SQL.EXEC", "DATABASE", name, f"INSERT INTO {table} VALUES (0.3)")
+        sql(node, "BEGIN; DELETE FROM e WHERE rowid = 1; DELETE FROM v WHERE rowid = 1; ROLLBACK")
+        wait_for("the reports", lambda: metric(node, "index_faults") == 3)
+        node.call("SQL.DATABASE", "DROP", "dropped")
+        for name, rowid in ("default", 1), ("copy", 2):
+            out = sql(node, f"BEGIN; DELETE FROM e WHERE rowid = {rowid}; DELETE FROM v WHERE rowid = {rowid};"
+                            "SELECT rowid FROM v WHERE g = '0.3'; COMMIT", "--sql-database", name)
+            assert int(out) == 3 - rowid
+        wait_for("the end of the reports", lambda: metric(node, "index_faults") == 0)
+        assert check(node) == []
+
+
+def test_stored_values_are_kept_and_their_indexes_stay_right():
+    with Cluster(1) as c:
+        node = c.leader()
+        for table, option in ("s", ""), ("w", "WITHOUT ROWID"):
+            sql(node, f"CREATE TABLE {table}(id INTEGER PRIMARY KEY, x, n, [g h] TEXT AS (CAST(x AS TEXT)) STORED)"
+                      f"{option}; CREATE INDEX {table}_g ON {table}([g h]);"
+                      f"INSERT INTO {table} VALUES (1, {ODD}, 0), (2, {ODD}, 0), (3, {ODD}, 0), (4, 5, 0)")
+        restart(node, True)
+        for table in "sw":
+            assert rows(node, f"SELECT count(*) FROM {table} WHERE [g h] = '0.3'") == [[3]]
+        assert metric(node, "index_rebuilds_total") == 0
+        restart(node, True)
+        for table in "sw":
+            assert sql(node, f"BEGIN; UPDATE {table} SET n = 1 WHERE id = 1; PRAGMA integrity_check;"
+                             f"ALTER TABLE {table} RENAME TO {table}2; UPDATE {table}2 SET n = 1 WHERE id = 2; COMMIT;"
+                             f"PRAGMA integrity_check; SELECT [g h] FROM {table}2 WHERE id = 3") == "ok\nok\n0.3\n"
+
+
+def test_a_rebuild_is_exempt_from_the_limits():
+    with Cluster(1) as c:
+        node = c.leader()
+        node.call("SQL.DATABASE", "CREATE", "big", "MAXBYTES", 6 << 20)
+        sql(node, "CREATE TABLE e(x); CREATE INDEX e_text ON e(x || '', x || 'a', x || 'b');"
+                  f"WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) INSERT INTO e SELECT {ODD} "
+                  "FROM n", "--sql-database", "big")
+        restart(node, True)
+        node.call("CONFIG", "SET", "sql-statement-timeout", 10, "sql-transaction-bytes", 1 << 20)
+        error_of(node, "SQL.EXEC", "DATABASE", "big", "DELETE FROM absent")  # it starts the rebuild
+        node.call("CONFIG", "SET", "sql-statement-timeout", 600000)
+        assert metric(node, "index_rebuilds_total") == 1
+        assert rows(node, "DATABASE", "big", FIND) == [[100000]]
+        assert rows(node, "DATABASE", "big", "PRAGMA page_count")[0][0] > (6 << 20) // 4096
+
+
+def test_an_index_that_cannot_be_rebuilt_is_refused_until_it_is_dropped():
+    c = Cluster(1)
+    c.nodes[0].env = newer_environment()
+    with c:
+        node = c.leader()
+        sql(node, SCHEMA + "CREATE TABLE j(x CHECK (x > 0)); CREATE INDEX j_a ON j(json(iif(length(x) = 3, '{', 1)));"
+                           f"INSERT INTO j VALUES ({ODD})")
+        restart(node, False)
+        assert "table j cannot be rebuilt" in error_of(node, "SQL.EXEC", "INSERT INTO j VALUES (1)")
+        assert rows(node, FIND) == [[1]]
+        assert any(table == "j" for _, table, _ in check(node)) and metric(node, "index_faults") == 1
+        sql(node, "INSERT INTO e VALUES (1, 1); DROP INDEX j_a; INSERT INTO j VALUES (1)")
+        assert "CHECK" in error_of(node, "SQL.EXEC", "INSERT INTO j VALUES (0)")
+        assert check(node) == [] and metric(node, "index_faults") == 0
+
+
+def test_an_import_still_refuses_a_damaged_ordinary_index():
+    with Cluster(1) as c:
+        path = os.path.join(c.dir, "damaged.db")
+        with closing(sqlite3.connect(path)) as db:
+            db.executescript("CREATE TABLE t(a, b); CREATE INDEX i ON t(a); INSERT INTO t VALUES (1, 2);"
+                             "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = replace(sql, '(a)', '(b)')")
+        code, _, err = tool("import", path, *at(c.leader()))
+        assert code == 1 and "missing from index i" in err, err
+
+
+def test_a_rolling_upgrade_from_0_4_0():
+    c = Cluster(2, binary=old_server(6))
+    new, old = c.nodes
+    new.binary, new.env = HOLDFASTD, newer_environment()
+    with c:
+        c.prevent_elections()
+        lead(c, old)
+        sql(old, SCHEMA)
+        for _ in range(2):
+            lead(c, old)
+            sql(old, "REINDEX")
+            assert rows(new, FIND) == [[1]]
+            lead(c, new)
+            assert "UNIQUE" in error_of(old, "SQL.EXEC", f"INSERT INTO e VALUES ({ODD}, 2)")
+            assert rows(new, FIND) == [[1]]
+        assert metric(new, "index_verifications_total") == 8
+        assert new.call("SQL.EXPORT", 1, "DATABASE", "default")[3][72:92] == bytes(20)
+        old.binary = HOLDFASTD
+        restart(old, False)
+        wait_for("the feature level", lambda: level(new) == level(old) >= 7)
+        query = ["SQL.QUERY", FIND]
+        replies = checked_pipeline(old.conn(), [["SET", "a", 1], query, query, ["SQL.EXEC", "DELETE FROM e"], query])
+        assert [reply[3] for reply in replies[1:]] == [[[1]], [[1]], [], [[0]]]
+        assert new.call("SQL.EXPORT", 1, "DATABASE", "default")[3][72:92] != bytes(20)
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])
