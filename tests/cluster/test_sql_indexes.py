@@ -10,6 +10,7 @@ from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, execute
 from releases import level, old_server
 from replies import checked_pipeline, error_of, login, rows
+from shards import Sharded
 from test_sql_dialect import lead, newer_environment, sql
 
 # The text of this number is 0.3 with the SQLite of Debian 12 or 13, and has 17 digits with a current one.
@@ -113,6 +114,17 @@ def test_a_member_that_computes_differently_forwards():
                 s.call(execute(FIND), execute("COMMIT"))
             assert Stream(follower).fetch("/dump")[1].endswith(b"COMMIT;\n")
             assert rows(follower, "PRAGMA integrity_check") == OK
+
+
+def test_a_query_from_another_shard_waits_for_the_verification():
+    with Sharded(2, 1) as c:
+        first, second, name = c.members_of(0)[0], c.members_of(1)[0], c.key_in(1)
+        first.call("SQL.DATABASE", "CREATE", name)
+        sql(first, SCHEMA, "--sql-database", name)
+        restart(second, True)
+        c.settle_shards(2)
+        assert rows(first, "DATABASE", name, FIND) == [[1]]
+        assert check(first) == [] and metric(second, "index_rebuilds_total") == 3
 
 
 def test_duplicates_are_kept_reported_and_deletable():
