@@ -42,6 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < N_PAGES && part != 0; i++)
         memcpy(pages[i], data + i * part, part < PAGE_BYTES ? part : PAGE_BYTES);
     page_catalog_put(&c, NULL, &busy);
+    page_catalog_forget_triggers(&c, hf_slice_str("a"));
     page_catalog_find_busy(&c, NULL, &names);
     page_catalog_visit(&c, hf_slice_str(""), on_database, &last);
     if (page_catalog_get(&c, page_name_slice(&last.name), &found))

@@ -117,7 +117,7 @@ LAYERS = {
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
                   "members notify object records redis replica script store supervisor trace ui uv",
-        "tool": "command config local resp tls uv",
+        "tool": "command config local resp store tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
                   "records acl coord pipeline placement script sql store topic transaction types uv",
         "shell": "tool inspect pipeline",
@@ -154,7 +154,7 @@ PUBLIC = {
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "hold items lease_keys long meter page_set pages pause redo rewrite runs sample scatter settings size "
-             "subscribers usage verify watch",
+             "lost_triggers subscribers usage verify watch",
     "records": "owner remote",
     "dialect": "computed dialect",
     "engine": "btree schema",
@@ -172,7 +172,7 @@ PUBLIC = {
     "topic": "compact definition errors events fence foreign lookup lost ops place sizes slots tier tier_ops",
     "group": "beat ops",
     "transaction": "ops shards",
-    "sql": "ops",
+    "sql": "ops triggers",
     "common": "peek",
     "apply": "current halt limit outline point replay rewrite",
 
@@ -186,12 +186,12 @@ PUBLIC = {
 
     "local": "client route",
     "client": "certificates rates",
-    "pipeline": "ddl summary",
+    "pipeline": "ddl schema_events summary",
     "redis": "net session",
     "http": "admin",
 
     "config": "keep lines processes",
-    "tool": "archive_status cli client info input local options secure shards sql_database stop times tools",
+    "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop times tools",
     "follow": "apply compare cut source",
     "replay": "applier cut moment stopped",
     "shell": "csv_import load print session split",

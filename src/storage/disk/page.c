@@ -37,7 +37,7 @@ void page_head_write(const struct page_head *h, uint8_t out[PAGE_HEAD_BYTES])
         page_run_write(&h->runs[i], out + 4 + i * PAGE_RUN_BYTES);
 }
 
-void catalog_head_write(const struct catalog_head *h, uint8_t out[CATALOG_HEAD_BYTES])
+size_t catalog_head_write(const struct catalog_head *h, uint8_t out[CATALOG_HEAD_BYTES])
 {
     hf_store_u32(out, h->n_pages);
     hf_store_u32(out + 4, h->first_free);
@@ -48,6 +48,9 @@ void catalog_head_write(const struct catalog_head *h, uint8_t out[CATALOG_HEAD_B
     hf_store_u32(out + 32, h->n_copies);
     hf_store_u64(out + 36, h->database_pages);
     hf_store_u64(out + 44, (uint64_t)h->due_ms);
+    hf_store_u32(out + 52, h->n_lost_triggers);
+    hf_store_u32(out + 56, h->default_options);
+    return (h->n_lost_triggers | h->default_options) != 0 ? CATALOG_HEAD_BYTES : 52;
 }
 
 static struct hf_reader bytes_of(sqlite3_stmt *row)
@@ -76,6 +79,10 @@ static bool read_catalog_head(struct hf_reader in, struct catalog_head *h)
     h->n_copies = hf_read_u32(&in);
     h->database_pages = hf_read_u64(&in);
     h->due_ms = (int64_t)hf_read_u64(&in);
+    if (hf_reader_left(&in) != 0) {
+        h->n_lost_triggers = hf_read_u32(&in);
+        h->default_options = hf_read_u32(&in);
+    }
     return hf_reader_done(&in) && h->n_files <= PAGE_FILES_MAX;
 }
 

@@ -70,7 +70,7 @@ enum page_run_kind {
     RUN_NEW_FILE, /* sent ahead; has the next file number */
     PAGE_RUNS,
 };
-/* Row 0 of PAGE_FILE_CATALOG (store/page_catalog.h). It is absent until a named database is created. */
+/* Row 0 of PAGE_FILE_CATALOG (store/page_catalog.h). It is absent while n_files is 0. */
 struct catalog_head {
     uint32_t n_pages, first_free;
     uint64_t sum[2];
@@ -78,8 +78,11 @@ struct catalog_head {
     uint32_t n_databases, n_copies;
     uint64_t database_pages;
     int64_t due_ms; /* no series expires before this log time; 0 = there is none */
+    /* These are stored only if one is not 0. */
+    uint32_t n_lost_triggers;
+    uint32_t default_options;
 };
-#define CATALOG_HEAD_BYTES 52u
+#define CATALOG_HEAD_BYTES 60u /* at most */
 /* Its first part is the row with id 0, which is absent or all zeros if the database `default` has no pages. */
 struct page_head {
     uint32_t file;
@@ -101,7 +104,8 @@ struct page_filter {
 };
 /* `row` has the columns id, version and bytes. */
 bool page_is_live(struct page_filter *f, sqlite3_stmt *row);
-void catalog_head_write(const struct catalog_head *h, uint8_t out[CATALOG_HEAD_BYTES]);
+/* Returns the length. */
+size_t catalog_head_write(const struct catalog_head *h, uint8_t out[CATALOG_HEAD_BYTES]);
 void page_head_write(const struct page_head *h, uint8_t out[PAGE_HEAD_BYTES]);
 /* *is_stored is false if both rows are absent, or in a file of an earlier release the table. */
 int page_head_load(const struct refusal *r, struct page_head *out, bool *is_stored);

@@ -271,6 +271,7 @@ static struct snapshot *begin_snapshot(struct hf_pages *p, struct catalog_head *
         *snap = (struct snapshot){.shown = {.index = p->index,
                                             .epoch = (uint64_t)p->n_cleared << 32,
                                             .file = PAGE_FILE_CATALOG,
+                                            .options = p->head.catalog.default_options,
                                             .other_pages = p->head.runs[RUN_FILE].n + p->head.catalog.database_pages},
                                   .pages = hf_pages_ref(p),
                                   .n_refs = 1};
@@ -524,6 +525,7 @@ static int open_named(struct hf_pages *p, struct hf_slice name, bool may_wait, s
     if (err == 0) {
         show(snap, db.file, &db.runs[RUN_FILE]);
         snap->shown.max_bytes = db.max_bytes;
+        snap->shown.options = db.options;
         pass_kept(p, snap, snap);
         *out = &snap->shown;
     }

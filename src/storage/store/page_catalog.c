@@ -12,8 +12,10 @@
 #define ENTRY_BYTES_MAX (2u + 2 * UINT8_MAX)
 #define SHORT_BYTES     (12u + PAGE_RUN_BYTES) /* file, max_bytes and RUN_FILE */
 #define LONG_BYTES      (SHORT_BYTES + 4 + 2 * PAGE_RUN_BYTES)
+#define HAS_OPTIONS     0x80000000u /* in the number of the file */
+#define FIRST_NAME      "0"         /* all other keys precede it */
 
-_Static_assert(LONG_BYTES + HF_PAGES_NAME_MAX <= UINT8_MAX, "a value has a length of one byte");
+_Static_assert(LONG_BYTES + 1 + HF_PAGES_NAME_MAX <= UINT8_MAX, "a value has a length of one byte");
 
 struct page_name page_name_of(struct hf_slice name)
 {
@@ -27,7 +29,8 @@ struct page_name page_name_of(struct hf_slice name)
 
 struct page_database page_database_default(const struct page_head *head)
 {
-    struct page_database db = {.file = head->file, .new_file = head->file + 1};
+    struct page_database db = {
+        .file = head->file, .new_file = head->file + 1, .options = head->catalog.default_options};
 
     memcpy(db.runs, head->runs, sizeof db.runs);
     return db;
@@ -265,19 +268,21 @@ static void walk(struct walk *w)
 /* ---- databases ----------------------------------------------------------------------------------- */
 
 /* The value is u32 file, u64 max_bytes and RUN_FILE. A busy database adds u32 new file, its other runs and its
- * source. */
+ * source. With HAS_OPTIONS, the value ends with u8 options. */
 static struct hf_slice encode(const struct page_database *db, uint8_t out[UINT8_MAX])
 {
-    hf_store_u32(out, db->file);
+    size_t len = page_database_is_busy(db) ? LONG_BYTES + db->source.len : SHORT_BYTES;
+
+    hf_store_u32(out, db->file | (db->options != 0 ? HAS_OPTIONS : 0));
     hf_store_u64(out + 4, db->max_bytes);
     page_run_write(&db->runs[RUN_FILE], out + 12);
-    if (!page_database_is_busy(db))
-        return hf_slice(out, SHORT_BYTES);
     hf_store_u32(out + SHORT_BYTES, db->new_file);
     page_run_write(&db->runs[RUN_TAIL], out + SHORT_BYTES + 4);
     page_run_write(&db->runs[RUN_NEW_FILE], out + SHORT_BYTES + 4 + PAGE_RUN_BYTES);
     memcpy(out + LONG_BYTES, db->source.bytes, db->source.len);
-    return hf_slice(out, LONG_BYTES + db->source.len);
+    if (db->options != 0)
+        out[len++] = (uint8_t)db->options;
+    return hf_slice(out, len);
 }
 
 static bool on_database(struct walk *w, struct hf_slice key, struct hf_slice value)
@@ -285,8 +290,9 @@ static bool on_database(struct walk *w, struct hf_slice key, struct hf_slice val
     struct hf_reader in = hf_reader(value);
     struct page_database db = {.file = hf_read_u32(&in)};
 
-    if (key.len != 0 && key.ptr[0] == CATALOG_BUSY)
-        return true;
+    if ((db.file & HAS_OPTIONS) && hf_reader_left(&in) != 0)
+        db.options = *--in.end;
+    db.file &= ~HAS_OPTIONS;
     db.max_bytes = hf_read_u64(&in);
     db.runs[RUN_FILE] = page_run_read(&in);
     if (hf_reader_left(&in) != 0) {
@@ -304,6 +310,8 @@ static bool on_database(struct walk *w, struct hf_slice key, struct hf_slice val
 void page_catalog_visit(struct catalog *c, struct hf_slice from, bool (*cb)(void *data, const struct page_database *db),
                         void *data)
 {
+    if (from.len == 0 || from.ptr[0] < FIRST_NAME[0])
+        from = hf_slice_str(FIRST_NAME);
     walk(&(struct walk){.c = c, .from = from, .on_entry = on_database, .on_database = cb, .data = data});
 }
 
@@ -378,4 +386,106 @@ void page_catalog_put(struct catalog *c, const struct page_database *old, const 
     if (is_busy)
         value = page_name_slice(&db->source);
     put_entry(c, hf_slice(key, 1u + any->name.len), is_busy ? &value : NULL);
+}
+
+/* ---- triggers ------------------------------------------------------------------------------------ */
+
+/* The key is u8 kind, the name of the database, u8 0, u64 id of the table and u64 id of the trigger. The value is u64
+ * revision, and both names, each after its u8 length. */
+#define IDS_BYTES 16u
+_Static_assert(8 + 2 * (1 + HF_TRIGGER_NAME_MAX) <= UINT8_MAX, "a value has a length of one byte");
+
+struct trigger_search {
+    hf_trigger_cb cb;
+    void *data;
+};
+
+static void begin_trigger_key(struct hf_buf *key, const struct hf_slice *database, bool is_lost)
+{
+    hf_buf_put_u8(key, is_lost ? CATALOG_LOST : CATALOG_DETACHED);
+    if (database) {
+        struct hf_slice name = database->len != 0 ? *database : hf_slice_str(HF_PAGES_DEFAULT);
+
+        hf_buf_put(key, name.ptr, name.len);
+        hf_buf_put_u8(key, 0);
+    }
+}
+
+static bool read_trigger_name(const uint8_t *id, struct hf_reader *in, struct hf_trigger_name *out)
+{
+    struct hf_slice name = hf_read_bytes(in, hf_read_u8(in));
+
+    if (in->failed || name.len > HF_TRIGGER_NAME_MAX)
+        return false;
+    *out = (struct hf_trigger_name){.id = hf_load_u64(id), .len = (uint8_t)name.len};
+    memcpy(out->bytes, name.ptr, name.len);
+    return true;
+}
+
+static bool on_trigger(struct walk *w, struct hf_slice key, struct hf_slice value)
+{
+    const struct trigger_search *search = w->data;
+    struct hf_reader in = hf_reader(value);
+    struct hf_trigger_record record = {.revision = hf_read_u64(&in), .is_lost = w->from.ptr[0] == CATALOG_LOST};
+
+    if (key.len < w->from.len || memcmp(key.ptr, w->from.ptr, w->from.len) != 0)
+        return false;
+    if (key.len <= 2 + IDS_BYTES || !read_trigger_name(key.ptr + key.len - IDS_BYTES, &in, &record.table) ||
+        !read_trigger_name(key.ptr + key.len - IDS_BYTES / 2, &in, &record.trigger))
+        return malformed(w->c);
+    return search->cb(search->data, hf_slice(key.ptr + 1, key.len - 2 - IDS_BYTES), &record);
+}
+
+void page_catalog_visit_triggers(struct catalog *c, const struct hf_slice *database, bool is_lost, hf_trigger_cb cb,
+                                 void *data)
+{
+    struct trigger_search search = {cb, data};
+    struct hf_buf prefix = {0};
+
+    if (is_lost && c->head.n_lost_triggers == 0)
+        return;
+    begin_trigger_key(&prefix, database, is_lost);
+    walk(&(struct walk){.c = c, .from = hf_buf_slice(&prefix), .on_entry = on_trigger, .data = &search});
+    hf_buf_free(&prefix);
+}
+
+static void put_trigger_name(struct hf_buf *key, struct hf_buf *value, const struct hf_trigger_name *name)
+{
+    hf_buf_put_u64(key, name->id);
+    hf_buf_put_u8(value, name->len);
+    hf_buf_put(value, name->bytes, name->len);
+}
+
+void page_catalog_put_trigger(struct catalog *c, struct hf_slice database, const struct hf_trigger_record *record,
+                              bool adds)
+{
+    struct hf_buf key = {0}, value = {0};
+
+    begin_trigger_key(&key, &database, record->is_lost);
+    hf_buf_put_u64(&value, record->revision);
+    put_trigger_name(&key, &value, &record->table);
+    put_trigger_name(&key, &value, &record->trigger);
+    put_entry(c, hf_buf_slice(&key), adds ? &(struct hf_slice){value.data, value.len} : NULL);
+    if (record->is_lost)
+        c->head.n_lost_triggers += adds ? 1 : UINT32_MAX;
+    hf_buf_free(&key);
+    hf_buf_free(&value);
+}
+
+static bool collect_trigger(void *data, struct hf_slice database, const struct hf_trigger_record *record)
+{
+    (void)database;
+    hf_buf_put(data, record, sizeof *record);
+    return true;
+}
+
+void page_catalog_forget_triggers(struct catalog *c, struct hf_slice database)
+{
+    struct hf_buf records = {0};
+
+    page_catalog_visit_triggers(c, &database, true, collect_trigger, &records);
+    page_catalog_visit_triggers(c, &database, false, collect_trigger, &records);
+    for (size_t at = 0; at < records.len; at += sizeof(struct hf_trigger_record))
+        page_catalog_put_trigger(c, database, (const void *)(records.data + at), false);
+    hf_buf_free(&records);
 }

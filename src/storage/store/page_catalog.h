@@ -10,14 +10,18 @@
  * Pages are not merged. An empty one joins the free list, and then has only the u32 number of the next free page.
  *
  * A database has an entry with its name as the key. While it has pages that were sent ahead or copied, it has a second
- * one, whose key begins with CATALOG_BUSY, so that all such databases are adjacent. */
+ * one, whose key begins with CATALOG_BUSY, so that all such databases are adjacent. Likewise, the key of a struct
+ * hf_trigger_record begins with CATALOG_LOST or CATALOG_DETACHED. */
 #ifndef HF_STORE_PAGE_CATALOG_H
 #define HF_STORE_PAGE_CATALOG_H
 
 #include "disk/page.h"
+#include "store/lost_triggers.h"
 #include "store/pages.h"
 
-#define CATALOG_BUSY 1u
+#define CATALOG_BUSY     1u
+#define CATALOG_LOST     2u
+#define CATALOG_DETACHED 3u
 
 struct page_name {
     uint8_t len, bytes[HF_PAGES_NAME_MAX];
@@ -34,6 +38,7 @@ struct page_database {
     uint32_t file, new_file;
     struct page_run runs[PAGE_RUNS];
     uint64_t max_bytes;
+    unsigned options;
     struct page_name source; /* not empty: it is hidden, and RUN_NEW_FILE equals the first pages of that database */
 };
 
@@ -50,7 +55,7 @@ static inline struct hf_pages_info page_database_info(const struct page_database
 {
     const struct page_run *run = &db->runs[RUN_FILE];
 
-    return (struct hf_pages_info){db->file, {run->n, {{run->sum[0], run->sum[1]}}}, db->max_bytes};
+    return (struct hf_pages_info){db->file, {run->n, {{run->sum[0], run->sum[1]}}}, db->max_bytes, db->options};
 }
 struct page_database page_database_default(const struct page_head *head);
 /* Makes RUN_NEW_FILE the database, and discards the other runs. */
@@ -77,5 +82,12 @@ void page_catalog_find_busy(struct catalog *c, const struct hf_slice *source, st
 /* Creates (old = NULL), changes or deletes (db = NULL) the entries of a database, and updates the counts in the head.
  */
 void page_catalog_put(struct catalog *c, const struct page_database *old, const struct page_database *db);
+
+/* As in lost_triggers.h. */
+void page_catalog_visit_triggers(struct catalog *c, const struct hf_slice *database, bool is_lost, hf_trigger_cb cb,
+                                 void *data);
+void page_catalog_put_trigger(struct catalog *c, struct hf_slice database, const struct hf_trigger_record *record,
+                              bool adds);
+void page_catalog_forget_triggers(struct catalog *c, struct hf_slice database);
 
 #endif

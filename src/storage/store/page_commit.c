@@ -19,6 +19,8 @@ void pages_init(struct hf_store *s, const char *vfs, struct hf_stats *stats)
     t->vfs = vfs ? hf_strdup(vfs) : NULL;
     t->stats.database_bytes = hf_stats_gauge(stats, "sql_database_bytes", NULL, "Size of all SQL databases");
     t->stats.databases = hf_stats_gauge(stats, "sql_databases", NULL, "SQL databases, including `default`");
+    t->stats.lost_triggers =
+        hf_stats_gauge(stats, "sql_lost_triggers", NULL, "Triggers that were lost when their table was rebuilt");
     t->stats.cache_bytes = hf_stats_gauge(stats, "sql_cache_bytes", NULL, "Memory of the pages of SQL databases");
     t->stats.misses = hf_stats_counter(stats, "sql_cache_misses_total", NULL, "SQL pages that were read from disk");
     t->stats.expired =
@@ -125,6 +127,7 @@ void pages_rest(struct hf_store *s)
     hf_gauge_set(t->stats.database_bytes,
                  (int64_t)((head->runs[RUN_FILE].n + head->catalog.database_pages) * HF_PAGE_SIZE));
     hf_gauge_set(t->stats.databases, (int64_t)head->catalog.n_databases + 1);
+    hf_gauge_set(t->stats.lost_triggers, head->catalog.n_lost_triggers);
 }
 
 /* ---- generations --------------------------------------------------------------------------------- */
@@ -143,10 +146,9 @@ void pages_freeze_head(struct hf_store *s)
         return;
     page_head_write(&s->settings.page_head, bytes);
     steps_put(&s->table_steps, STMT_PAGE_PUT, "iib", INT64_C(0), INT64_C(0), hf_slice(bytes, sizeof bytes));
-    catalog_head_write(&s->settings.page_head.catalog, bytes);
     if (s->settings.page_head.catalog.n_files != 0)
         steps_put(&s->table_steps, STMT_PAGE_PUT, "iib", (int64_t)page_id(PAGE_FILE_CATALOG, 0), INT64_C(0),
-                  hf_slice(bytes, CATALOG_HEAD_BYTES));
+                  hf_slice(bytes, catalog_head_write(&s->settings.page_head.catalog, bytes)));
     s->settings.is_page_head_changed = false;
 }
 

@@ -147,16 +147,19 @@ static void save(struct hf_store *s, const struct page_database *old, const stru
         note_garbage(s, old, db, old->file);
     if (old && old->runs[RUN_NEW_FILE].id != 0)
         note_garbage(s, old, db, old->new_file);
+    if (old && (!db || db->file != old->file))
+        page_catalog_forget_triggers(&c, page_name_slice(&old->name));
     if (db && db->name.len == 0) {
+        c.head.default_options = db->options;
         head.file = db->file;
         memcpy(head.runs, db->runs, sizeof head.runs);
     } else {
         page_catalog_put(&c, old, db);
-        close_catalog(s, &c);
         if (db)
             schedule_expiry(&c.head, db);
-        head.catalog = c.head;
     }
+    close_catalog(s, &c);
+    head.catalog = c.head;
     pages_set_head(s, &head);
 }
 
@@ -184,7 +187,10 @@ static struct hf_pages_info info_of_default(const struct hf_store *s)
 {
     const struct page_run *run = &s->settings.page_head.runs[RUN_FILE];
 
-    return (struct hf_pages_info){s->settings.page_head.file, {run->n, {{run->sum[0], run->sum[1]}}}, 0};
+    return (struct hf_pages_info){s->settings.page_head.file,
+                                  {run->n, {{run->sum[0], run->sum[1]}}},
+                                  0,
+                                  s->settings.page_head.catalog.default_options};
 }
 
 struct hf_pages_info hf_store_pages_selected(const struct hf_store *s)
@@ -315,6 +321,51 @@ bool hf_store_pages_set_limit(struct hf_store *s, struct hf_slice name, uint64_t
     return true;
 }
 
+/* ---- options and lost triggers ------------------------------------------------------------------- */
+
+/* The head of the catalog is written only after a file number has been used, and `default` uses none. */
+static void require_head(struct hf_store *s)
+{
+    if (s->settings.page_head.catalog.n_files == 0)
+        (void)pages_new_file(s);
+}
+
+bool hf_store_pages_set_options(struct hf_store *s, struct hf_slice name, struct hf_pages_switches switches)
+{
+    struct page_database old, db;
+
+    if (!find(s, name, &old))
+        return false;
+    db = old;
+    db.options = hf_pages_switched(old.options, switches);
+    if (db.options != old.options) {
+        require_head(s);
+        save(s, &old, &db);
+    }
+    return true;
+}
+
+void hf_store_triggers_visit(struct hf_store *s, const struct hf_slice *database, bool is_lost, hf_trigger_cb cb,
+                             void *data)
+{
+    struct catalog c = open_catalog(s);
+
+    page_catalog_visit_triggers(&c, database, is_lost, cb, data);
+    close_catalog(s, &c);
+}
+
+void hf_store_triggers_put(struct hf_store *s, struct hf_slice database, const struct hf_trigger_record *record,
+                           bool adds)
+{
+    struct catalog c;
+
+    require_head(s);
+    c = open_catalog(s);
+    page_catalog_put_trigger(&c, database, record, adds);
+    close_catalog(s, &c);
+    set_catalog_head(s, &c.head);
+}
+
 /* ---- copies -------------------------------------------------------------------------------------- */
 
 static void copy_page(struct hf_store *s, uint32_t from_file, struct page_database *copy, uint32_t number)
@@ -356,7 +407,7 @@ void pages_mirror(struct hf_store *s, const struct hf_pages_change *change)
         visit_busy(s, &source, mirror, change);
 }
 
-static int begin_copy(struct hf_store *s, const struct hf_pages_copy *step, struct page_database *out)
+static int begin_copy(struct hf_store *s, const struct hf_pages_copy *step, unsigned options, struct page_database *out)
 {
     int err = begin_database(s, step->name, step->max_bytes, out);
 
@@ -364,6 +415,7 @@ static int begin_copy(struct hf_store *s, const struct hf_pages_copy *step, stru
         err = HF_E_LIMIT;
     if (err != 0)
         return err;
+    out->options = hf_pages_switched(options, step->switches); /* R457 */
     out->source = page_name_of(step->source.len != 0 ? step->source : hf_slice_str(HF_PAGES_DEFAULT));
     out->runs[RUN_NEW_FILE] = (struct page_run){.id = step->id, .part_ms = s->meta.log_time_ms};
     save(s, NULL, out);
@@ -408,7 +460,7 @@ int hf_store_pages_copy(struct hf_store *s, const struct hf_pages_copy *step)
     else if (step->max_bytes != 0 && source.runs[RUN_FILE].n > step->max_bytes / HF_PAGE_SIZE)
         err = HF_E_NOSPC;
     else if (!is_begun)
-        err = begin_copy(s, step, &db);
+        err = begin_copy(s, step, source.options, &db);
     if (err != 0 && is_begun)
         save(s, &db, NULL);
     return err != 0 ? err : continue_copy(s, &source, &db, step->n_pages);

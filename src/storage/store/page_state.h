@@ -34,7 +34,7 @@ struct page_state {
     uint64_t claimed_bytes;     /* the memory that rows must leave to pages */
     struct hf_buf expected;     /* u64 ids of pages to prefetch */
     struct {
-        struct hf_gauge *database_bytes, *databases, *cache_bytes;
+        struct hf_gauge *database_bytes, *databases, *lost_triggers, *cache_bytes;
         struct hf_counter *misses, *expired;
     } stats;
 };

@@ -39,8 +39,7 @@ static void add_head(uint64_t digest[2], const struct page_head *head, uint64_t 
 
     page_head_write(head, bytes);
     add_row(digest, bytes, PAGE_HEAD_BYTES, sign);
-    catalog_head_write(&head->catalog, bytes);
-    add_row(digest, bytes, CATALOG_HEAD_BYTES, sign);
+    add_row(digest, bytes, catalog_head_write(&head->catalog, bytes), sign);
 }
 
 int pages_load_head(const struct refusal *r, struct settings *out)

@@ -86,10 +86,26 @@ static inline uint64_t hf_pages_diff_count(struct hf_slice diffs)
 
 /* ---- databases (state thread; changes only between hf_store_begin and hf_store_end) -------------- */
 
+/* The bits are permanent, and need HF_LEVEL_TRIGGERS. The store only keeps them. */
+enum hf_pages_option {
+    HF_PAGES_DISCARDS_COMMANDS = 1,  /* the rows of hf_commands do not run */
+    HF_PAGES_RECURSIVE_TRIGGERS = 2, /* the default of that pragma is ON */
+};
+/* The options to turn on and off. */
+struct hf_pages_switches {
+    uint8_t on, off;
+};
+
+static inline unsigned hf_pages_switched(unsigned options, struct hf_pages_switches switches)
+{
+    return (options | switches.on) & ~(unsigned)switches.off;
+}
+
 struct hf_pages_info {
     uint32_t file; /* changes with an import. No two databases ever use the same number */
     struct hf_pages_state state;
     uint64_t max_bytes; /* 0 = no limit. The store does not enforce it */
+    unsigned options;   /* enum hf_pages_option */
 };
 /* Returns false if there is no such database, or the store is poisoned. */
 bool hf_store_pages_info(struct hf_store *s, struct hf_slice name, struct hf_pages_info *out);
@@ -102,6 +118,8 @@ HF_MUST_CHECK int hf_store_pages_create(struct hf_store *s, struct hf_slice name
 /* These return false if there is no such named database. */
 bool hf_store_pages_drop(struct hf_store *s, struct hf_slice name);
 bool hf_store_pages_set_limit(struct hf_store *s, struct hf_slice name, uint64_t max_bytes);
+/* Also for `default`. */
+bool hf_store_pages_set_options(struct hf_store *s, struct hf_slice name, struct hf_pages_switches switches);
 
 /* Deletes the pages of `default`. Returns false if it has none. */
 bool hf_store_pages_clear_default(struct hf_store *s);
@@ -114,6 +132,8 @@ struct hf_pages_copy {
     uint64_t id;      /* not 0; the same for all steps */
     bool is_first;    /* it may begin the copy, and then abandons another one with this name */
     uint32_t n_pages; /* to copy at most; 0 abandons the copy */
+    /* In the first step: how its options differ from those of the source. */
+    struct hf_pages_switches switches;
 };
 /* Returns 0 if the copy is complete, also when a step is repeated, and HF_E_AGAIN if it needs more steps. It ends with
  * the errors of hf_store_pages_create, with HF_E_NOENT without a source, with HF_E_NOSPC if that exceeds max_bytes, and
@@ -201,6 +221,7 @@ struct hf_pages_snapshot {
     uint32_t file;        /* as in hf_pages_info */
     uint64_t max_bytes;   /* likewise */
     uint64_t other_pages; /* the size of all other databases */
+    unsigned options;     /* as in hf_pages_info */
 };
 /* Returns a snapshot of `default` after the last applied entry, which is at least hf_state_applied_index; it does not
  * wait for a disk. Returns NULL while there is no usable store. Release it soon: it keeps replaced pages in memory. */

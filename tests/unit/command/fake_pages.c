@@ -1,4 +1,5 @@
 /* fake_pages.c: store/pages.h for the model in fake_store.c. It has no SQL tables, so no change matches. */
+#include "store/lost_triggers.h"
 #include "store/pages.h"
 
 bool hf_store_pages_select(struct hf_store *s, struct hf_slice name)
@@ -40,6 +41,24 @@ bool hf_store_pages_set_limit(struct hf_store *s, struct hf_slice name, uint64_t
 {
     (void)max_bytes;
     return hf_store_pages_drop(s, name);
+}
+
+bool hf_store_pages_set_options(struct hf_store *s, struct hf_slice name, struct hf_pages_switches switches)
+{
+    (void)switches;
+    return hf_store_pages_drop(s, name);
+}
+
+void hf_store_triggers_visit(struct hf_store *s, const struct hf_slice *database, bool is_lost, hf_trigger_cb cb,
+                             void *data)
+{
+    (void)s, (void)database, (void)is_lost, (void)cb, (void)data;
+}
+
+void hf_store_triggers_put(struct hf_store *s, struct hf_slice database, const struct hf_trigger_record *record,
+                           bool adds)
+{
+    (void)s, (void)database, (void)record, (void)adds;
 }
 
 struct hf_pages_state hf_store_pages_state(const struct hf_store *s)
