@@ -70,7 +70,7 @@ struct hf_sql_value hf_sql_value_read(struct hf_reader *r)
 static void store_stream(uint8_t *p, const struct hf_sql_stream *stream)
 {
     p[0] = (uint8_t)stream->transaction;
-    p[1] = stream->foreign_keys_off;
+    p[1] = (uint8_t)((unsigned)stream->recursion << 1 | (stream->foreign_keys_off ? 1 : 0));
     hf_store_u64(p + 2, stream->node);
     hf_store_u64(p + 10, stream->id);
     hf_store_u64(p + 18, stream->turn);
@@ -88,9 +88,12 @@ void hf_sql_stream_put(struct hf_buf *out, const struct hf_sql_stream *stream)
 struct hf_sql_stream hf_sql_stream_read(struct hf_reader *r)
 {
     struct hf_sql_stream stream;
+    uint8_t pragmas;
 
     stream.transaction = (enum hf_sql_transaction)read_up_to(r, HF_SQL_ABORTED);
-    stream.foreign_keys_off = read_up_to(r, 1);
+    pragmas = read_up_to(r, HF_SQL_RECURSION_ON << 1 | 1);
+    stream.foreign_keys_off = pragmas & 1;
+    stream.recursion = (enum hf_sql_recursion)(pragmas >> 1);
     stream.node = hf_read_u64(r);
     stream.id = hf_read_u64(r);
     stream.turn = hf_read_u64(r);

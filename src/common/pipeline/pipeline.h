@@ -40,6 +40,9 @@ enum hf_sql_transaction {
     HF_SQL_ABORTED,    /* rolled back by the server: statements fail until ROLLBACK, and COMMIT fails */
 };
 
+/* PRAGMA recursive_triggers. Nodes set it only from HF_LEVEL_TRIGGERS on. */
+enum hf_sql_recursion { HF_SQL_RECURSION_DEFAULT, HF_SQL_RECURSION_OFF, HF_SQL_RECURSION_ON };
+
 /* A zeroed one is a new stream. */
 struct hf_sql_stream {
     enum hf_sql_transaction transaction;
@@ -48,6 +51,7 @@ struct hf_sql_stream {
     uint64_t turn; /* requests that the open transaction has run; lets its holder refuse an outdated state */
     bool foreign_keys_off;
     int64_t last_rowid, changes, total_changes;
+    enum hf_sql_recursion recursion;
 };
 
 /* A bit of `turn` in HF_SQL_OPEN_READ: the next request chooses the snapshot, because the transaction has not read. */

@@ -6,6 +6,7 @@
 #include "command/usage.h"
 #include "local/route.h"
 #include "local/rows.h"
+#include "sql/triggers.h"
 
 #define HISTORY_SECONDS_MAX 3600
 #define BUSIEST             10
@@ -110,18 +111,35 @@ static void local_top(struct hf_local_ctx *cx, const struct hf_args *args, struc
         cx->ops->top(cx->ops->data, n, out);
 }
 
-/* shard/quota replaces the count with the reply. */
+/* shard/quota replaces it. It is the count, or with lost triggers a string of u64 count and their list. */
+static void reply_for_quota(const struct hf_read_ctx *cx, int64_t count, struct hf_reply *out)
+{
+    struct hf_buf bytes = {0};
+
+    hf_buf_put_u64(&bytes, (uint64_t)count);
+    if (hf_sql_triggers_list(cx->store, NULL, &bytes) == 0)
+        hf_reply_int(out, count);
+    else
+        hf_reply_bulk(out, hf_buf_slice(&bytes));
+    hf_buf_free(&bytes);
+}
+
+static void read_usage(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    (void)args;
+    reply_for_quota(cx, LARGEST_MAX, out);
+}
+
 static void read_space(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     int64_t n = LARGEST;
 
-    (void)cx;
     if (args->n > 2)
         hf_reply_error(out, "ERR wrong number of arguments for 'hf.space' command");
     else if (args->n == 2 && (!hf_arg_int64(args, 1, &n) || n < 0 || n > LARGEST_MAX))
         hf_reply_errorf(out, "ERR count must be from 0 to %d", LARGEST_MAX);
     else
-        hf_reply_int(out, n);
+        reply_for_quota(cx, n, out);
 }
 
 /* Dispatch takes it out before this could run. */
@@ -205,8 +223,8 @@ const struct hf_command hf_commands_observe[] = {
         .read = read_space,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map of the bytes that keys, topics, tables and the journal use in one copy, the "
-                           "largest topics, tables and SQL databases that the user may read (ten by default), and the "
-                           "reasons for which writes are refused.",
+                           "largest topics, tables and SQL databases that the user may read (ten by default), the "
+                           "reasons for which writes are refused, and the lost triggers.",
                 .since = "0.4.0",
                 .complexity = "O(N) with N the number of topics and tables",
                 .args = "[count:integer]"},
@@ -225,6 +243,6 @@ static void read_for_hook(struct hf_read_ctx *cx, const struct hf_args *args, st
 const struct hf_command hf_commands_observe_internal[] = {
     {.name = HF_COMMAND_RATES, .arity = 2, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
     {.name = HF_COMMAND_SIZES, .arity = 2, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
-    {.name = HF_COMMAND_USAGE, .arity = 1, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
+    {.name = HF_COMMAND_USAGE, .arity = 1, .flags = HF_CMD_READ, .read = read_usage, .doc.group = HF_GROUP_TOPIC},
     {.name = NULL},
 };

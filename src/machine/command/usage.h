@@ -1,5 +1,5 @@
 /* usage.h: the internal READ commands by which shards exchange what counts towards a limit of the whole cluster. Each
- * runs on a leader, where a hook replaces its null reply with a string. */
+ * runs on a leader, where a hook replaces its reply with a string. */
 #ifndef HF_COMMAND_USAGE_H
 #define HF_COMMAND_USAGE_H
 

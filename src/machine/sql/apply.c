@@ -5,7 +5,9 @@
 #include "command/budget.h"
 #include "command/feed.h"
 #include "command/nest.h"
+#include "pipeline/schema_events.h"
 #include "sql/ops.h"
+#include "sql/triggers.h"
 #include "store/size.h"
 
 /* ---- encoding ------------------------------------------------------------------------------------ */
@@ -170,6 +172,7 @@ struct hf_sql_database hf_sql_planned_database(uint16_t op, struct hf_slice payl
     case HF_OP_SQL_COPY:
     case HF_OP_SQL_DROP:
     case HF_OP_SQL_ALTER:
+    case HF_OP_SQL_DISMISS:
         return (struct hf_sql_database){.name = hf_read_slice(&in)};
     default:
         return (struct hf_sql_database){0};
@@ -226,9 +229,16 @@ static void set_sender(struct hf_apply_ctx *cx, const struct hf_sql_sender *send
 static bool commit(struct hf_apply_ctx *cx, const struct hf_pages_change *change, struct hf_slice commands,
                    struct hf_reader *in, struct hf_reply *error)
 {
-    if (commands.len != 0 && !sql_apply_commands(cx, commands, in, error))
+    struct hf_reader rows = hf_reader(commands);
+    struct hf_slice events = hf_schema_events_take(&rows);
+    bool runs = hf_reader_left(&rows) != 0 &&
+                !(hf_store_pages_selected(cx->store).options & HF_PAGES_DISCARDS_COMMANDS); /* R456 */
+
+    if (runs && !sql_apply_commands(cx, commands, in, error))
         return false;
     (void)hf_store_pages_patch(cx->store, change);
+    if (rows.failed || (events.len != 0 && !hf_sql_triggers_apply(cx, events)))
+        in->failed = true;
     return true;
 }
 
@@ -338,13 +348,14 @@ static void apply_results(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 /* Reads a change and its commands. */
 static void weigh_change(struct hf_weight *w, struct hf_reader *in)
 {
-    struct hf_slice commands;
+    struct hf_reader rows;
 
     (void)hf_read_bytes(in, 2 * sizeof(struct hf_pages_sum) + sizeof(uint32_t) + sizeof(uint64_t));
     w->bytes += hf_pages_diff_count(hf_read_slice(in)) * HF_PAGE_SIZE;
-    commands = hf_read_slice(in);
-    w->bytes += COMMANDS_WEIGHT * (uint64_t)commands.len;
-    w->is_open = w->is_open || commands.len != 0;
+    rows = hf_reader(hf_read_slice(in));
+    w->bytes += hf_schema_events_take(&rows).len; /* a database has a bounded number of records */
+    w->bytes += COMMANDS_WEIGHT * (uint64_t)hf_reader_left(&rows);
+    w->is_open = w->is_open || hf_reader_left(&rows) != 0;
 }
 
 /* Without a summary, it is one of the bounded steps in which the leader fills or removes free pages. */

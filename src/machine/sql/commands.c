@@ -13,6 +13,7 @@
 #include "command/ops.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
+#include "pipeline/schema_events.h"
 #include "store/meter.h"
 #include "store/settings.h"
 #include "store/size.h"
@@ -96,6 +97,7 @@ bool hf_sql_put_command(uint32_t level, const struct hf_slice *words, size_t n, 
 
 bool hf_sql_next_command(struct hf_reader *in, struct hf_args *words)
 {
+    (void)hf_schema_events_take(in);
     if (hf_reader_left(in) == 0 || in->failed)
         return false;
     words->n = hf_read_u32(in);

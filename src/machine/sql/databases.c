@@ -7,13 +7,16 @@
 #include "command/slot.h"
 #include "command/stored_map.h"
 #include "sql/ops.h"
+#include "sql/triggers.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define COPY_STEP_PAGES 256u
 #define COUNT_DEFAULT   1000u
-#define EXAMINED_MAX    10000u /* names in one LIST */
+#define EXAMINED_MAX    10000u     /* names in one LIST */
+#define LISTED_BYTES    (4u << 20) /* no further database is added to such a reply */
+#define KEPT_LIMIT      UINT64_MAX
 #define PATTERN_MAX     1024u
 #define SHOWN_NAME_MAX  (HF_PAGES_NAME_MAX + 2)
 
@@ -84,6 +87,56 @@ static int plan_limit(struct hf_plan *plan, const struct hf_args *args, uint32_t
     return 0;
 }
 
+static const struct option {
+    const char *word, *field, *off, *on;
+    uint8_t bit;
+} options[] = {
+    {"COMMANDS", "commands", "run", "discard", HF_PAGES_DISCARDS_COMMANDS},
+    {"RECURSIVETRIGGERS", "recursive-triggers", "off", "on", HF_PAGES_RECURSIVE_TRIGGERS},
+};
+#define N_OPTIONS (sizeof options / sizeof options[0])
+
+/* Reports whether the arguments after the name are these options and n_others further pairs. */
+static bool parse_switches(const struct hf_args *args, uint32_t n_others, struct hf_pages_switches *out)
+{
+    uint32_t n = n_others;
+
+    *out = (struct hf_pages_switches){0};
+    for (const struct option *o = options; o < options + N_OPTIONS; o++) {
+        uint32_t at = find_option(args, 3, o->word);
+
+        if (at != 0 && hf_slice_is(args->at[at], o->on))
+            out->on |= o->bit;
+        else if (at != 0 && hf_slice_is(args->at[at], o->off))
+            out->off |= o->bit;
+        else
+            continue;
+        n++;
+    }
+    return args->n == 3 + 2 * n;
+}
+
+static int plan_switches(struct hf_plan *plan, struct hf_pages_switches switches)
+{
+    if ((switches.on | switches.off) != 0) {
+        plan->level = HF_LEVEL_TRIGGERS;
+        hf_buf_put_u8(&plan->payload, switches.on);
+        hf_buf_put_u8(&plan->payload, switches.off);
+    }
+    return 0;
+}
+
+static struct hf_pages_switches read_switches(struct hf_reader *in)
+{
+    struct hf_pages_switches switches = {0};
+
+    if (hf_reader_left(in) != 0) {
+        switches.on = hf_read_u8(in);
+        switches.off = hf_read_u8(in);
+    }
+    return switches;
+}
+
 static struct hf_slice read_name(struct hf_reader *in)
 {
     struct hf_slice name = hf_read_slice(in);
@@ -102,11 +155,11 @@ static void visit_create(const struct hf_args *args, const struct hf_inside *ins
         sql_visit_all_tables(inside, args->at[from], HF_ACCESS_READ);
 }
 
-static int plan_create(struct hf_plan *plan, const struct hf_args *args)
+static int plan_creation(struct hf_plan *plan, const struct hf_args *args, struct hf_pages_switches *switches)
 {
     uint32_t from = find_option(args, 3, "FROM"), limit = find_option(args, 3, "MAXBYTES");
 
-    if (args->n != 3 + (from != 0 ? 2u : 0) + (limit != 0 ? 2u : 0))
+    if (!parse_switches(args, (uint32_t)((from != 0) + (limit != 0)), switches))
         return hf_plan_refuse(plan, ERR_SYNTAX);
     if (!hf_pages_name_is_valid(args->at[2]))
         return hf_plan_refuse(plan, ERR_NAME);
@@ -117,6 +170,13 @@ static int plan_create(struct hf_plan *plan, const struct hf_args *args)
     hf_plan_put_bytes(plan, args->at[2]);
     hf_plan_put_bytes(plan, from != 0 ? args->at[from] : hf_slice_str(""));
     return plan_limit(plan, args, limit);
+}
+
+static int plan_create(struct hf_plan *plan, const struct hf_args *args)
+{
+    struct hf_pages_switches switches;
+
+    return plan_creation(plan, args, &switches) == 0 ? plan_switches(plan, switches) : -1;
 }
 
 struct hf_slice hf_sql_copied_database(const struct hf_command *row, const struct hf_args *args)
@@ -138,7 +198,7 @@ void hf_sql_plan_copy(struct hf_plan *plan, const struct hf_args *args, uint64_t
     plan->op = HF_OP_SQL_COPY;
     plan->level = HF_LEVEL_DATABASES;
     plan->payload.len = 0;
-    (void)plan_create(plan, args);
+    (void)plan_creation(plan, args, &(struct hf_pages_switches){0});
     hf_buf_put_u64(&plan->payload, id);
     hf_buf_put_u32(&plan->payload, abandons ? 0 : COPY_STEP_PAGES);
 }
@@ -174,17 +234,25 @@ static void reply_creation(int err, const struct hf_pages_copy *c, struct hf_rep
                             "or the source was dropped");
 }
 
+static int create_empty(struct hf_store *s, const struct hf_pages_copy *c)
+{
+    int err = hf_store_pages_create(s, c->name, c->max_bytes);
+
+    if (err == 0 && c->switches.on != 0)
+        (void)hf_store_pages_set_options(s, c->name, c->switches);
+    return err;
+}
+
 static void apply_create(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_pages_copy c = read_creation(in);
 
+    c.switches = read_switches(in);
     c.id = cx->revision;
     c.is_first = true;
     c.n_pages = COPY_STEP_PAGES;
     if (hf_reader_done(in))
-        reply_creation(c.source.len != 0 ? hf_store_pages_copy(cx->store, &c)
-                                         : hf_store_pages_create(cx->store, c.name, c.max_bytes),
-                       &c, out);
+        reply_creation(c.source.len != 0 ? hf_store_pages_copy(cx->store, &c) : create_empty(cx->store, &c), &c, out);
 }
 
 void sql_apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
@@ -198,15 +266,16 @@ void sql_apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_rep
         reply_creation(hf_store_pages_copy(cx->store, &c), &c, out);
 }
 
-/* ---- DROP and ALTER ------------------------------------------------------------------------------ */
+/* ---- DROP, ALTER and DISMISS --------------------------------------------------------------------- */
 
+/* about_default is the refusal for `default`, or NULL. */
 static int plan_existing(struct hf_plan *plan, struct hf_slice name, const char *about_default)
 {
     if (!hf_pages_name_is_valid(name)) {
         hf_sql_reply_no_database(&plan->refusal, name);
         return -1;
     }
-    if (hf_pages_is_default(name))
+    if (about_default != NULL && hf_pages_is_default(name))
         return hf_plan_refuse(plan, about_default);
     hf_plan_put_bytes(plan, name);
     return 0;
@@ -235,20 +304,57 @@ static void apply_drop(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 
 static int plan_alter(struct hf_plan *plan, const struct hf_args *args)
 {
-    if (!hf_arg_is(args, 3, "MAXBYTES"))
+    uint32_t limit = find_option(args, 3, "MAXBYTES");
+    struct hf_pages_switches switches;
+
+    if (!parse_switches(args, limit != 0, &switches))
         return hf_plan_refuse(plan, ERR_SYNTAX);
-    if (plan_existing(plan, args->at[2], "ERR only sql-max-bytes limits the SQL database 'default'") != 0)
+    if (plan_existing(plan, args->at[2],
+                      limit != 0 ? "ERR only sql-max-bytes limits the SQL database 'default'" : NULL) != 0)
         return -1;
-    return plan_limit(plan, args, 4);
+    if (limit == 0)
+        hf_buf_put_u64(&plan->payload, KEPT_LIMIT);
+    else if (plan_limit(plan, args, limit) != 0)
+        return -1;
+    return plan_switches(plan, switches);
 }
 
 static void apply_alter(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_slice name = read_name(in);
     uint64_t max_bytes = hf_read_u64(in);
+    struct hf_pages_switches switches = read_switches(in);
 
     if (hf_reader_done(in))
-        reply_change(hf_store_pages_set_limit(cx->store, name, max_bytes), name, out);
+        reply_change((max_bytes == KEPT_LIMIT || hf_store_pages_set_limit(cx->store, name, max_bytes)) &&
+                         hf_store_pages_set_options(cx->store, name, switches),
+                     name, out);
+}
+
+static int plan_dismiss(struct hf_plan *plan, const struct hf_args *args)
+{
+    if (args->n > 4)
+        return hf_plan_refuse(plan, ERR_SYNTAX);
+    if (plan_existing(plan, args->at[2], NULL) != 0)
+        return -1;
+    if (args->n == 4)
+        hf_plan_put_bytes(plan, args->at[3]);
+    return 0;
+}
+
+static void apply_dismiss(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_slice name = read_name(in);
+    bool has_trigger = hf_reader_left(in) != 0;
+    struct hf_slice trigger = has_trigger ? hf_read_slice(in) : hf_slice(NULL, 0);
+
+    if (!hf_reader_done(in))
+        return;
+    if (hf_store_pages_select(cx->store, name))
+        hf_reply_int(out, hf_sql_triggers_dismiss(cx->store, has_trigger ? &trigger : NULL));
+    else
+        hf_sql_reply_no_database(out, name);
+    (void)hf_store_pages_select(cx->store, hf_slice(NULL, 0));
 }
 
 /* ---- slots --------------------------------------------------------------------------------------- */
@@ -297,6 +403,7 @@ static void visit_list(const struct hf_args *args, const struct hf_inside *insid
 }
 
 struct listing {
+    struct hf_store *store;
     struct hf_slice pattern, prefix, after;
     uint64_t count;
     uint32_t n, n_examined;
@@ -307,6 +414,40 @@ struct listing {
     struct hf_slots slots;
 };
 
+static void reply_database(struct hf_store *s, struct hf_slice name, const struct hf_pages_info *info,
+                           struct hf_reply *out)
+{
+    struct hf_buf lost = {0};
+    uint32_t n_lost = hf_sql_triggers_list(s, &name, &lost), n_fields = n_lost != 0 ? 4 : 3;
+
+    for (size_t i = 0; i < N_OPTIONS; i++)
+        n_fields += (info->options & options[i].bit) != 0;
+    hf_reply_map(out, n_fields);
+    hf_reply_bulk_str(out, "name");
+    hf_reply_bulk(out, name);
+    hf_reply_bulk_str(out, "bytes");
+    hf_reply_int(out, (int64_t)info->state.n_pages * HF_PAGE_SIZE);
+    hf_reply_bulk_str(out, "max-bytes");
+    hf_reply_int(out, (int64_t)info->max_bytes);
+    for (size_t i = 0; i < N_OPTIONS; i++) {
+        if (info->options & options[i].bit) {
+            hf_reply_bulk_str(out, options[i].field);
+            hf_reply_bulk_str(out, options[i].on);
+        }
+    }
+    if (n_lost == 0)
+        return;
+    hf_reply_bulk_str(out, "lost-triggers");
+    hf_reply_array(out, n_lost);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&lost)); hf_reader_left(&in) != 0;) {
+        (void)hf_read_slice(&in);
+        hf_reply_array(out, 2);
+        hf_reply_bulk(out, hf_read_slice(&in));
+        hf_reply_bulk(out, hf_read_slice(&in));
+    }
+    hf_buf_free(&lost);
+}
+
 static bool list_one(void *data, struct hf_slice name, const struct hf_pages_info *info)
 {
     struct listing *l = data;
@@ -316,7 +457,7 @@ static bool list_one(void *data, struct hf_slice name, const struct hf_pages_inf
     if (name.len < l->prefix.len || !hf_slice_eq(hf_slice(name.ptr, l->prefix.len), l->prefix) ||
         (l->prefix.len == l->pattern.len && name.len != l->prefix.len))
         return false;
-    l->has_more = l->n == l->count || l->n_examined == EXAMINED_MAX;
+    l->has_more = l->n == l->count || l->n_examined == EXAMINED_MAX || l->items.buf.len >= LISTED_BYTES;
     if (l->has_more)
         return false;
     l->n_examined++;
@@ -325,13 +466,7 @@ static bool list_one(void *data, struct hf_slice name, const struct hf_pages_inf
     if (!hf_glob_match(l->pattern, name, false) || (l->is_sharded && !hf_slots_have(&l->slots, hf_key_slot(name))))
         return true;
     l->n++;
-    hf_reply_map(&l->items, 3);
-    hf_reply_bulk_str(&l->items, "name");
-    hf_reply_bulk(&l->items, name);
-    hf_reply_bulk_str(&l->items, "bytes");
-    hf_reply_int(&l->items, (int64_t)info->state.n_pages * HF_PAGE_SIZE);
-    hf_reply_bulk_str(&l->items, "max-bytes");
-    hf_reply_int(&l->items, (int64_t)info->max_bytes);
+    reply_database(l->store, name, info, &l->items);
     return true;
 }
 
@@ -347,7 +482,7 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
 {
     uint32_t after = find_option(args, 2, "AFTER"), count = find_option(args, 2, "COUNT");
     uint32_t n_options = (uint32_t)((find_option(args, 2, "MATCH") != 0) + (after != 0) + (count != 0));
-    struct listing l = {.pattern = pattern_of(args), .count = COUNT_DEFAULT};
+    struct listing l = {.store = cx->store, .pattern = pattern_of(args), .count = COUNT_DEFAULT};
 
     if (args->n != 2 + 2 * n_options) {
         hf_reply_error(out, ERR_SYNTAX);
@@ -379,19 +514,34 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
     .name = "sql.database|" name_, .op = (op_), .level = HF_LEVEL_DATABASES, .arity = (arity_),                        \
     .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | (flags_), .plan = (plan_), .apply = (apply_),             \
     .audit = {.kind = HF_AUDIT_SCHEMA, .first = 2}
+#define SWITCHES "[COMMANDS (RUN | DISCARD)] [RECURSIVETRIGGERS (ON | OFF)]"
 #define DOC(...) HF_DOC(HF_GROUP_SQL, "0.4.0", __VA_ARGS__)
 
 static const struct hf_command subcommands[] = {
     {WRITE("create", HF_OP_SQL_CREATE, -3, HF_CMD_DENYOOM, plan_create, apply_create), .visit = visit_create,
      .slot = slot_of_create,
      DOC("O(log N) with N the number of databases, plus the size of the source",
-         "name:string [FROM source:string] [MAXBYTES bytes:string]",
-         "Creates an empty SQL database, or a consistent copy of another one. MAXBYTES limits its size.")},
-    {WRITE("alter", HF_OP_SQL_ALTER, 5, 0, plan_alter, apply_alter), .visit = visit_name, .slot = slot_of_name,
-     DOC("O(log N) with N the number of databases", "name:string MAXBYTES bytes:string",
-         "Changes the size limit of an SQL database. 0 removes the limit.")},
+         "name:string [FROM source:string] [MAXBYTES bytes:string] " SWITCHES,
+         "Creates an empty SQL database, or a consistent copy of another one. MAXBYTES limits its size. A copy "
+         "inherits the other options unless they are given.")},
+    {WRITE("alter", HF_OP_SQL_ALTER, -5, 0, plan_alter, apply_alter), .visit = visit_name, .slot = slot_of_name,
+     DOC("O(log N) with N the number of databases", "name:string [MAXBYTES bytes:string] " SWITCHES,
+         "Changes the size limit of an SQL database (0 removes it), whether the rows of its hf_commands run, or its "
+         "default for PRAGMA recursive_triggers.")},
     {WRITE("drop", HF_OP_SQL_DROP, 3, 0, plan_drop, apply_drop), .visit = visit_name, .slot = slot_of_name,
      DOC("O(log N) with N the number of databases", "name:string", "Deletes an SQL database with all its tables.")},
+    {.name = "sql.database|dismiss",
+     .op = HF_OP_SQL_DISMISS,
+     .level = HF_LEVEL_TRIGGERS,
+     .arity = -3,
+     .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
+     .plan = plan_dismiss,
+     .apply = apply_dismiss,
+     .audit = {.kind = HF_AUDIT_SCHEMA, .first = 2},
+     .visit = visit_name,
+     .slot = slot_of_name,
+     HF_DOC(HF_GROUP_SQL, "0.5.0", "O(N) with N the number of its notices", "name:string [trigger:string]",
+            "Deletes the notices of an SQL database's lost triggers, or of one trigger, and returns their number.")},
     {.name = "sql.database|list",
      .level = HF_LEVEL_DATABASES,
      .arity = -2,
@@ -401,7 +551,8 @@ static const struct hf_command subcommands[] = {
      DOC("O(N) with N the number of names examined, at most 10,000",
          "[MATCH pattern:pattern] [AFTER name:string] [COUNT count:integer]",
          "Returns the AFTER of the next call, which is null at the end, and up to COUNT (1,000) SQL databases in the "
-         "order of their names. Each is a map of name, bytes and max-bytes.")},
+         "order of their names. Each is a map of name, bytes and max-bytes, and where they apply, of commands, "
+         "recursive-triggers and lost-triggers.")},
     HF_ROW_HELP("sql.database", HF_GROUP_SQL),
     {.name = NULL},
 };

@@ -13,6 +13,7 @@
 #include "coord/edit.h"
 #include "group/ops.h"
 #include "pipeline/ddl.h"
+#include "pipeline/schema_events.h"
 #include "pipeline/summary.h"
 #include "placement/fork.h"
 #include "placement/step.h"
@@ -698,7 +699,7 @@ struct hf_slice render_sql_database(const struct hf_renderer *r)
     uint16_t op = r->command.op;
     struct hf_slice name;
 
-    if (op < HF_OP_SQL || op > HF_OP_SQL_IMPORT_FINISH)
+    if (op < HF_OP_SQL || op >= HF_OP_FIRST_COMMON)
         return hf_slice(NULL, 0);
     name = op == HF_OP_SQL_RESULTS || op == HF_OP_SQL_QUERY_RESULTS
                ? r->around
@@ -764,15 +765,16 @@ static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, ui
 static void sql_change(struct hf_renderer *r, struct hf_slice summary, const struct hf_pages_change *change,
                        struct hf_slice commands)
 {
-    struct hf_reader outer = r->in, diffs = hf_reader(change->diffs), items;
+    struct hf_reader outer = r->in, diffs = hf_reader(change->diffs), rows = hf_reader(commands), items;
     struct hf_summary_item item = {.text = summary};
     struct hf_slice runs;
     uint32_t number, n_pages = 0;
 
     while (hf_pages_diff_next(&diffs, &number, &runs))
         n_pages++;
+    (void)hf_schema_events_take(&rows);
     /* A change without a summary fills free pages for a large transaction. */
-    if ((summary.len == 0 || hf_pages_sum_eq(change->before, change->after.sum)) && commands.len == 0)
+    if ((summary.len == 0 || hf_pages_sum_eq(change->before, change->after.sum)) && hf_reader_left(&rows) == 0)
         r->command.flags |= HF_RENDER_INTERNAL;
     r->in.failed = r->in.failed || diffs.failed;
     if (r->in.failed)
@@ -785,7 +787,7 @@ static void sql_change(struct hf_renderer *r, struct hf_slice summary, const str
     literal(r, "hf_commands");
     render_enter(r);
     r->command.database = 0;
-    for (r->in = hf_reader(commands); has_more(r); render_emit(r))
+    for (r->in = rows; has_more(r); render_emit(r))
         sql_command(r);
     outer.failed = r->in.failed;
     r->in = outer;
@@ -834,6 +836,20 @@ static void sql_database(struct hf_renderer *r)
 {
     if (has_more(r))
         render_layout(r, "DATABASE n _w");
+}
+
+static void sql_switches(struct hf_renderer *r)
+{
+    unsigned on, given;
+
+    if (!has_more(r))
+        return;
+    on = hf_read_u8(&r->in);
+    given = on | hf_read_u8(&r->in);
+    if (given & HF_PAGES_DISCARDS_COMMANDS)
+        render_layout(r, (on & HF_PAGES_DISCARDS_COMMANDS) ? "COMMANDS DISCARD" : "COMMANDS RUN");
+    if (given & HF_PAGES_RECURSIVE_TRIGGERS)
+        render_layout(r, (on & HF_PAGES_RECURSIVE_TRIGGERS) ? "RECURSIVETRIGGERS ON" : "RECURSIVETRIGGERS OFF");
 }
 
 static void sql_imported(struct hf_renderer *r)
@@ -1088,10 +1104,11 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SQL_QUERY_RESULTS] = ROW("%", 0, sql_results),
     [HF_OP_SQL_STATEMENT] = ROW("$ _b", .flags = INTERNAL),
     [HF_OP_SQL_AHEAD] = ROW("$ _uuu FIRST w _b %", 0, sql_database, INTERNAL),
-    [HF_OP_SQL_CREATE] = ROW("$ n FROM?n MAXBYTES?u"),
+    [HF_OP_SQL_CREATE] = ROW("$ n FROM?n MAXBYTES?u %", 0, sql_switches),
     [HF_OP_SQL_COPY] = ROW("$ n FROM n _uuw", .flags = INTERNAL),
     [HF_OP_SQL_DROP] = ROW("$ n"),
-    [HF_OP_SQL_ALTER] = ROW("$ n MAXBYTES u"),
+    [HF_OP_SQL_ALTER] = ROW("$ n MAXBYTES?i %", 0, sql_switches),
+    [HF_OP_SQL_DISMISS] = ROW("$ n +n"),
     [HF_OP_SQL_IMPORT_PAGES] = ROW("$ uw _b %", 1, sql_imported, INTERNAL),
     [HF_OP_SQL_IMPORT_FINISH] = ROW("$ uwb @0&REPLACE %", 1, sql_imported),
 

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 enum { TOTAL_FREE_IN_TABLES = KINDS, TOTAL_FREE_IN_DATABASE, TOTAL_NAMED_DATABASES, TOTALS };
-enum line_kind { LINE_SIZE, LINE_REFUSAL };
+enum line_kind { LINE_SIZE, LINE_REFUSAL, LINE_LOST_TRIGGER /* its text is bytes table, bytes trigger */ };
 
 struct line {
     uint8_t kind, item;
@@ -90,7 +90,40 @@ static void put_refusals(const struct hf_quota *q, const struct usage *u, struct
     hf_buf_free(&text);
 }
 
-static void put_summary(const struct hf_quota *q, const struct hf_rights_user *user, size_t n_max, struct hf_buf *to)
+/* `lost` is the list of sql/triggers.h. */
+static void put_lost_triggers(struct hf_reader lost, struct hf_buf *to)
+{
+    while (hf_reader_left(&lost) != 0 && !lost.failed) {
+        struct hf_slice database = hf_read_slice(&lost);
+        const uint8_t *start = lost.p;
+
+        (void)hf_read_slice(&lost);
+        (void)hf_read_slice(&lost);
+        put_line(to, (struct line){LINE_LOST_TRIGGER, ITEM_DATABASE, database,
+                                   hf_slice(start, (size_t)(lost.p - start)), 0, 0});
+    }
+}
+
+/* Reads what the command's handler has returned. Returns false if the reply is an error, or has become one. */
+static bool take_handled(const struct hf_quota *q, struct hf_dispatch_req *req, size_t *count, struct hf_reader *lost)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    uint8_t tag = hf_read_u8(&in);
+
+    if (tag != HF_REPLY_INT && tag != HF_REPLY_BULK)
+        return false;
+    if (q->is_stopped) {
+        req->reply.buf.len = 0;
+        hf_reply_error(&req->reply, "TRYAGAIN the node is stopping");
+        return false;
+    }
+    *lost = tag == HF_REPLY_BULK ? hf_reader(hf_read_slice(&in)) : in;
+    *count = (size_t)hf_read_u64(lost);
+    return true;
+}
+
+static void put_summary(const struct hf_quota *q, const struct hf_rights_user *user, size_t n_max,
+                        struct hf_reader lost, struct hf_buf *to)
 {
     struct usage u = quota_gather(q, user, n_max);
 
@@ -103,6 +136,7 @@ static void put_summary(const struct hf_quota *q, const struct hf_rights_user *u
     put_sizes(to, ITEM_TABLE, &u.tables);
     put_sizes(to, ITEM_DATABASE, &u.databases);
     put_refusals(q, &u, to);
+    put_lost_triggers(lost, to);
     quota_free_usage(&u);
 }
 
@@ -110,10 +144,12 @@ static bool on_usage(struct hf_command_hook *hook, struct hf_dispatch_req *req)
 {
     const struct hf_quota *q = hook->data;
     struct hf_buf summary = {0};
+    struct hf_reader lost;
+    size_t count;
 
-    if (q->is_stopped)
+    if (!take_handled(q, req, &count, &lost))
         return false;
-    put_summary(q, NULL, DATABASES_KEPT, &summary);
+    put_summary(q, NULL, count, lost, &summary);
     req->reply.buf.len = 0;
     hf_reply_bulk(&req->reply, hf_buf_slice(&summary));
     hf_buf_free(&summary);
@@ -227,6 +263,27 @@ static void reply_refusals(struct hf_reply *out, const struct view *v)
     hf_reply_end(out, mark, n);
 }
 
+static void reply_lost_triggers(struct hf_reply *out, const struct view *v)
+{
+    size_t n = 0, mark;
+
+    hf_reply_bulk_str(out, "first-lost-triggers");
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (size_t i = 0; i < v->n; i++) {
+        const struct line *line = &v->lines[i];
+        struct hf_reader names = hf_reader(line->text);
+
+        if (line->kind != LINE_LOST_TRIGGER || !quota_may_see(v->user, ITEM_DATABASE, line->name) || n++ >= v->count)
+            continue;
+        hf_reply_array(out, 3);
+        hf_reply_bulk(out, line->name);
+        hf_reply_bulk(out, hf_read_slice(&names));
+        hf_reply_bulk(out, hf_read_slice(&names));
+    }
+    hf_reply_end(out, mark, (uint32_t)(n < v->count ? n : v->count));
+    reply_number(out, "lost-triggers", (int64_t)n);
+}
+
 /* Frees the sum. */
 static void reply_sum(struct hf_dispatch_req *req, size_t count, struct sum *sum)
 {
@@ -236,7 +293,7 @@ static void reply_sum(struct hf_dispatch_req *req, size_t count, struct sum *sum
     struct hf_reply *out = &req->reply;
 
     out->buf.len = 0;
-    hf_reply_map(out, TOTAL_NAMED_DATABASES + 5);
+    hf_reply_map(out, TOTAL_NAMED_DATABASES + 7);
     for (int i = 0; i < TOTAL_NAMED_DATABASES; i++)
         reply_number(out, names[i], sum->totals[i]);
     reply_largest(out, "largest-topics", &v, ITEM_TOPIC);
@@ -244,6 +301,7 @@ static void reply_sum(struct hf_dispatch_req *req, size_t count, struct sum *sum
     reply_refusals(out, &v);
     reply_number(out, "sql-databases", sum->totals[TOTAL_NAMED_DATABASES] + 1);
     reply_largest(out, "largest-sql-databases", &v, ITEM_DATABASE);
+    reply_lost_triggers(out, &v);
     hf_buf_free(&sum->lines);
 }
 
@@ -279,20 +337,18 @@ static void on_summaries(void *data, const struct hf_slice *replies, uint32_t n_
     finish(w);
 }
 
-/* The command's handler has checked the arguments, and returned the count. */
 static bool on_space(struct hf_command_hook *hook, struct hf_dispatch_req *req)
 {
     struct hf_quota *q = hook->data;
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct hf_reader lost;
     const struct hf_map *map = hf_mesh_map(q->parts.mesh);
     struct hf_slice word = hf_slice_str(HF_COMMAND_USAGE);
     struct hf_buf summary = {0};
     struct sum sum = {0};
     size_t count;
 
-    if (q->is_stopped || hf_read_u8(&in) != HF_REPLY_INT)
+    if (!take_handled(q, req, &count, &lost))
         return false;
-    count = (size_t)hf_read_u64(&in);
     if (map != NULL && map->n_shards > 1) {
         struct waiting *w = hf_malloc(sizeof *w);
         uint64_t reached = 0; /* a status must not wait for the others */
@@ -305,7 +361,7 @@ static bool on_space(struct hf_command_hook *hook, struct hf_dispatch_req *req)
             hf_collect(q->parts.router, &(struct hf_args){&word, 1}, reached, HF_READ_LINEARIZABLE, on_summaries, w);
         return true;
     }
-    put_summary(q, req->user, count, &summary);
+    put_summary(q, req->user, count, lost, &summary);
     add_summary(&sum, hf_buf_slice(&summary));
     reply_sum(req, count, &sum);
     hf_buf_free(&summary);

@@ -96,6 +96,9 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
                                             .wall_ms = job->wall_ms,
                                             .timeout = job->timeout,
                                             .checks_indexes = true,
+                                            .has_trigger_level = job->has_trigger_level,
+                                            .has_recursive_triggers =
+                                                job->snapshot->options & HF_PAGES_RECURSIVE_TRIGGERS,
                                             .after_transaction = job->continued ? &latest : NULL,
                                             .should_stop = should_stop,
                                             .data = job};

@@ -53,6 +53,7 @@ struct hf_read_job {
     bool is_unread;         /* it then moves to `snapshot` */
     bool is_deferred;       /* it can move to the writer */
     const char *timeout;    /* as in hf_engine_caller, for the only query */
+    bool has_trigger_level; /* as in hf_engine_caller */
     bool shrinks;           /* an engine whose transaction stays open frees its caches */
     atomic_bool must_yield; /* set by the loop while the job runs; stops its query */
     /* out */

@@ -841,6 +841,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
                                  .node = r->config.node_id,
                                  .id = hf_prng_next(&r->prng) | 1};
     work->limits.defers = hf_readers_defers(r);
+    work->has_trigger_level = hf_state_level(r->config.state) >= HF_LEVEL_TRIGGERS;
     reader->tier = tier;
     reader->transaction = NULL;
     if (budget_ns == 0)

@@ -69,7 +69,7 @@ static struct hf_slice summarize(const struct hf_write_job *job, struct hf_slice
     struct hf_summary_item first;
     struct hf_reader items;
 
-    if (job->lists_statements && list.len != 0)
+    if (job->level >= HF_LEVEL_UNDO && list.len != 0)
         return list;
     if (hf_summary_open(list, &items) && hf_summary_next(&items, &first))
         return first.text;
@@ -271,9 +271,9 @@ void hf_write_job_run(struct hf_write_job *job)
     struct hf_engine_caller caller = {.limits = job->limits,
                                       .wall_ms = job->wall_ms,
                                       .is_disk_full = job->is_disk_full,
-                                      .may_vacuum = job->may_vacuum,
+                                      .may_vacuum = job->level >= HF_LEVEL_VACUUM,
                                       .checks_indexes = true,
-                                      .records_indexes = job->records_indexes,
+                                      .records_indexes = job->level >= HF_LEVEL_INDEXES,
                                       .voters = job->voters,
                                       .should_stop = should_stop,
                                       .command = put_command,
@@ -298,6 +298,8 @@ void hf_write_job_run(struct hf_write_job *job)
         hf_engine_use(job->engine,
                       &(struct hf_engine_source){read_page, job, job->snapshot->state, job->snapshot->epoch},
                       job->applied);
+    caller.has_trigger_level = job->level >= HF_LEVEL_TRIGGERS;
+    caller.has_recursive_triggers = job->snapshot && (job->snapshot->options & HF_PAGES_RECURSIVE_TRIGGERS);
     if (job->snapshot && limit_size(job, &caller))
         snprintf(own_limit, sizeof own_limit,
                  "the database cannot grow beyond its MAXBYTES (%" PRIu64 "): delete rows or drop a table, or have the "

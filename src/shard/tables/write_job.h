@@ -77,10 +77,7 @@ struct hf_write_job {
     struct hf_sql_room room;
     bool shrinks;                     /* finally free the caches */
     bool is_cautious;                 /* a conditional plan is a barrier */
-    bool lists_statements;            /* otherwise a summary has only the first one */
-    bool may_vacuum;                  /* hf_engine_caller.may_vacuum */
     struct hf_dialect_members voters; /* hf_engine_caller.voters */
-    bool records_indexes;             /* hf_engine_caller.records_indexes */
     uint64_t term;
     uint32_t level;                     /* the feature level of the cluster */
     bool has_vacuum;                    /* a request is vacuuming, in this job or in the queue */

@@ -675,10 +675,7 @@ static void start_job(struct hf_sql_writer *s)
     copy_room(s, job);
     job->is_cautious = now_ms < s->cautious_until_ms;
     job->level = hf_state_level(s->all->parts.state);
-    job->lists_statements = hf_state_level(s->all->parts.state) >= HF_LEVEL_UNDO;
-    job->may_vacuum = hf_state_level(s->all->parts.state) >= HF_LEVEL_VACUUM;
     job->voters = hf_versions_of_voters(s->all->versions, hf_state_level(s->all->parts.state));
-    job->records_indexes = hf_state_level(s->all->parts.state) >= HF_LEVEL_INDEXES;
     job->term = s->all->term;
     job->has_vacuum = s->n_vacuuming != 0;
     job->shrinks = hf_sql_writer_must_shrink(s);

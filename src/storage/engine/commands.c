@@ -14,7 +14,7 @@
 #define WORDS_MAX (1u << 20)
 
 struct mark {
-    size_t len;
+    size_t len, events_len;
     uint32_t n;
 };
 
@@ -26,6 +26,8 @@ struct commands {
     struct hf_buf savepoints; /* struct mark, by level */
     struct hf_buf committed;
     uint32_t n_committed;
+    struct hf_buf events, committed_events;
+    bool has_joined; /* the open transaction */
 };
 
 struct table {
@@ -223,6 +225,8 @@ static void forget_rows(struct commands *c)
 {
     if (c->rows.cap > HF_BUF_LARGE_BYTES)
         hf_buf_free(&c->rows);
+    hf_buf_free(&c->events);
+    c->has_joined = false;
     c->rows.len = c->savepoints.len = c->n_rows = 0;
 }
 
@@ -232,12 +236,21 @@ static int on_forget(sqlite3_vtab *vtab)
     return SQLITE_OK;
 }
 
+static int on_begin(sqlite3_vtab *vtab)
+{
+    forget_rows(commands_of(vtab));
+    commands_of(vtab)->has_joined = true;
+    return SQLITE_OK;
+}
+
 static int on_commit(sqlite3_vtab *vtab)
 {
     struct commands *c = commands_of(vtab);
 
     hf_buf_move(&c->committed, &c->rows);
     c->n_committed += c->n_rows;
+    if (c->events.len != 0)
+        hf_buf_move(&c->committed_events, &c->events);
     return on_forget(vtab);
 }
 
@@ -256,7 +269,7 @@ static int on_release(sqlite3_vtab *vtab, int level)
 static int on_savepoint(sqlite3_vtab *vtab, int level)
 {
     struct commands *c = commands_of(vtab);
-    struct mark mark = {c->rows.len, c->n_rows};
+    struct mark mark = {c->rows.len, c->events.len, c->n_rows};
 
     on_release(vtab, level);
     while (level >= 0 && c->savepoints.len <= (size_t)level * sizeof mark)
@@ -270,11 +283,12 @@ static int on_rollback_to(sqlite3_vtab *vtab, int level)
     struct mark mark;
 
     if (level < 0)
-        return on_forget(vtab);
+        return on_begin(vtab);
     if ((size_t)level * sizeof mark < c->savepoints.len) {
         memcpy(&mark, c->savepoints.data + (size_t)level * sizeof mark, sizeof mark);
         c->rows.len = mark.len;
         c->n_rows = mark.n;
+        c->events.len = mark.events_len;
     }
     return on_release(vtab, level + 1);
 }
@@ -289,7 +303,7 @@ static const sqlite3_module module = {
     .xFilter = on_filter,
     .xEof = on_eof,
     .xUpdate = on_update,
-    .xBegin = on_forget,
+    .xBegin = on_begin,
     .xCommit = on_commit,
     .xRollback = on_forget,
     .xSavepoint = on_savepoint,
@@ -309,7 +323,8 @@ void commands_free(struct commands *c)
 {
     hf_buf_free(&c->rows);
     hf_buf_free(&c->savepoints);
-    hf_buf_free(&c->committed);
+    hf_buf_free(&c->events);
+    commands_drop(c);
     hf_free(c);
 }
 
@@ -320,19 +335,43 @@ int commands_attach(struct commands *c, sqlite3 *db)
     return sqlite3_create_module(db, COMMANDS_TABLE, &module, c);
 }
 
+/* SQLite reports savepoints and the end of a transaction only after a statement of it has written to the table.
+ * That is impossible if an imported table or view has its name, and the events are then omitted. */
+int commands_add_events(struct commands *c, struct hf_slice events, bool is_in_transaction)
+{
+    int rc = SQLITE_OK;
+
+    if (events.len != 0 && is_in_transaction && !c->has_joined)
+        rc = sqlite3_exec(c->db, "DELETE FROM " COMMANDS_TABLE " WHERE 0", NULL, NULL, NULL);
+    if (c->has_joined || !is_in_transaction)
+        hf_buf_put(is_in_transaction ? &c->events : &c->committed_events, events.ptr, events.len);
+    return rc == SQLITE_ERROR ? SQLITE_OK : rc;
+}
+
+size_t commands_event_bytes(const struct commands *c)
+{
+    return c->events.len + c->committed_events.len;
+}
+
 void commands_drop(struct commands *c)
 {
+    hf_buf_free(&c->committed_events);
     hf_buf_free(&c->committed);
     c->n_committed = 0;
 }
 
 bool commands_pending(const struct commands *c)
 {
-    return c->n_committed != 0;
+    return c->n_committed != 0 || c->committed_events.len != 0;
 }
 
 void commands_take(struct commands *c, struct hf_buf *out)
 {
+    if (c->committed_events.len != 0) {
+        hf_buf_put_u32(out, 0);
+        hf_buf_put_slice(out, hf_buf_slice(&c->committed_events));
+        hf_buf_free(&c->committed_events);
+    }
     hf_buf_move(out, &c->committed);
     c->n_committed = 0;
 }

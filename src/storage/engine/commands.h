@@ -9,8 +9,9 @@
 
 #define COMMANDS_TABLE "hf_commands"
 /* Limits of one change. The state thread of every node runs its commands without a pause. */
-#define COMMANDS_MAX       100000u
-#define COMMANDS_BYTES_MAX (128u << 20)
+#define COMMANDS_MAX             100000u
+#define COMMANDS_BYTES_MAX       (128u << 20)
+#define COMMANDS_EVENT_BYTES_MAX (8u << 20)
 
 struct sqlite3;
 struct commands;
@@ -21,6 +22,10 @@ struct commands *commands_new(const struct hf_engine_caller *caller);
 void commands_free(struct commands *c);
 /* Adds the table to a new connection. The rows that former ones have committed remain. Returns SQLite's result code. */
 int commands_attach(struct commands *c, struct sqlite3 *db);
+/* Adds the schema events (pipeline/schema_events.h) of a statement that has succeeded. They are committed, dropped and
+ * taken with the rows. Returns SQLite's result code; it can fail only in a transaction. */
+int commands_add_events(struct commands *c, struct hf_slice events, bool is_in_transaction);
+size_t commands_event_bytes(const struct commands *c);
 /* Drops the committed rows. */
 void commands_drop(struct commands *c);
 /* Reports whether there are committed rows that were not taken. */

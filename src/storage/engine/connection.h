@@ -40,8 +40,9 @@ struct hf_engine {
     uint32_t schema_cookie;
     int schema_bytes; /* 0: not measured since the schema was loaded or changed */
     bool has_foreign_keys;
-    bool is_read_transaction; /* the open transaction began with BEGIN TRANSACTION READONLY */
-    bool has_run_pragma;      /* whose effect the next stream must not inherit */
+    enum hf_sql_recursion recursion; /* the default means that it is unknown */
+    bool is_read_transaction;        /* the open transaction began with BEGIN TRANSACTION READONLY */
+    bool has_run_pragma;             /* whose effect the next stream must not inherit */
 
     /* The current run. */
     struct hf_sql_stream stream;

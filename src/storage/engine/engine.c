@@ -8,6 +8,7 @@
 #include "engine/guard.h"
 #include "engine/preempt.h"
 #include "engine/schema.h"
+#include "engine/triggers.h"
 
 #include <stdio.h>
 
@@ -190,6 +191,7 @@ static int open_connection(struct hf_engine *e)
     sqlite3_progress_handler(e->db, PROGRESS_INSTRUCTIONS, on_progress, e);
     sqlite3_commit_hook(e->db, on_commit, e);
     e->has_foreign_keys = true;
+    e->recursion = HF_SQL_RECURSION_OFF;
     return SQLITE_OK;
 }
 
@@ -225,6 +227,8 @@ int connection_enter(struct hf_engine *e)
     e->space.adds_no_page = e->config.is_writer;
     if (e->db == NULL)
         rc = open_connection(e);
+    if (rc == SQLITE_OK)
+        rc = triggers_set_recursion(e);
     if (rc != SQLITE_OK)
         return rc;
     sqlite3_set_last_insert_rowid(e->db, e->stream.last_rowid);

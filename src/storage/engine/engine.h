@@ -86,6 +86,8 @@ struct hf_engine_caller {
     uint32_t pages_cap;   /* likewise beyond this size, whatever it does; 0 = no limit */
     const char *no_space; /* the message for these; NULL = a general one */
     const char *timeout;  /* the message if a time limit has ended the stream's transaction; otherwise NULL */
+    /* The cluster has HF_LEVEL_TRIGGERS; the default of the database for PRAGMA recursive_triggers. */
+    bool has_trigger_level, has_recursive_triggers;
     /* On a reader, if not NULL: replaces the source when the transaction that the request continues has ended. */
     const struct hf_engine_source *after_transaction;
     bool (*should_stop)(void *data); /* polled between statements, and about every 20 microseconds within one */
@@ -164,7 +166,7 @@ struct hf_engine_change {
     /* The free pages that must be written before those: see hf_engine_read_reused. `pages` is built on the result. */
     uint32_t n_reused;
     bool changes_schema;
-    struct hf_slice commands; /* the rows of hf_commands; valid like the differences */
+    struct hf_slice commands; /* the rows of hf_commands, after any schema events; valid like the differences */
     struct hf_slice summary;  /* the statements that wrote (pipeline/summary.h); likewise */
 };
 

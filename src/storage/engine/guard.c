@@ -246,7 +246,7 @@ static const struct {
     {"page_size", PRAGMA_READ_ONLY},
     {"quick_check", PRAGMA_CHECK},
     {"read_uncommitted", PRAGMA_FIXED},
-    {"recursive_triggers", PRAGMA_READ_ONLY},
+    {"recursive_triggers", PRAGMA_ALLOWED},
     {"schema_version", PRAGMA_READ_ONLY},
     {"synchronous", PRAGMA_FIXED},
     {"table_info", PRAGMA_ALLOWED},
@@ -298,6 +298,8 @@ static int authorize_pragma(struct hf_guard *g, const char *name, const char *va
     g->seen |= HF_GUARD_PRAGMA;
     if (value != NULL && sqlite3_stricmp(name, "foreign_keys") == 0)
         g->seen |= HF_GUARD_FOREIGN_KEYS;
+    if (value != NULL && sqlite3_stricmp(name, "recursive_triggers") == 0)
+        g->seen |= HF_GUARD_RECURSION;
     for (size_t i = 0; i < sizeof pragmas / sizeof pragmas[0]; i++) {
         if (sqlite3_stricmp(name, pragmas[i].name) != 0)
             continue;

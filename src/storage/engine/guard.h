@@ -55,6 +55,7 @@ enum hf_guard_seen {
     HF_GUARD_RELEASE = 64,       /* RELEASE or ROLLBACK TO */
     HF_GUARD_ROWS = 128,         /* INSERT, UPDATE or DELETE on a table other than SQLite's own */
     HF_GUARD_FOREIGN_KEYS = 256, /* PRAGMA foreign_keys with a value */
+    HF_GUARD_RECURSION = 512,    /* likewise PRAGMA recursive_triggers */
 };
 unsigned hf_guard_seen(const struct hf_guard *g);
 

@@ -1,9 +1,11 @@
 /* run.c: runs the steps of a pipeline on an engine's connection, and writes their results. */
 #include "base/mem.h"
 #include "engine/alter.h"
+#include "engine/commands.h"
 #include "engine/connection.h"
 #include "engine/guard.h"
 #include "engine/preempt.h"
+#include "engine/triggers.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -20,6 +22,7 @@ struct run {
     size_t results_start, step_start;
     bool is_aborted; /* the server has rolled back the stream's transaction */
     bool needs_writer;
+    bool is_whole_stream; /* the stream ends after one step, and has not set recursive_triggers */
     const char *conflict; /* the message, if its reads were the reason */
     bool is_conflict_new; /* no statement has failed for it, so the transaction can still end as one that only read */
     /* The error of the current step; code is NULL if there is none. */
@@ -473,6 +476,26 @@ static void run_guarded(struct run *r, struct statement *s)
     budget_end_statement(&e->budget, r->out->len - r->results_start);
 }
 
+/* For statements that may change the schema. */
+static void run_watched(struct run *r, struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    struct hf_buf events = {0};
+    int rc = triggers_foresee(e, s->sql, &events);
+
+    if (rc == SQLITE_TOOBIG)
+        fail(r, rc, "the transaction creates, drops or renames too many tables and triggers; split the work");
+    if (rc == SQLITE_OK)
+        run_guarded(r, s);
+    if (rc == SQLITE_OK && r->code == NULL)
+        rc = commands_add_events(e->commands, hf_buf_slice(&events), hf_engine_in_transaction(e));
+    if (rc != SQLITE_OK) {
+        fail_as_sqlite(r, rc);
+        hf_engine_rollback(e);
+    }
+    hf_buf_free(&events);
+}
+
 /* PRAGMA foreign_keys acts when it is compiled. It counts only if it was also run. */
 static void after_pragma(struct run *r, const struct statement *s)
 {
@@ -484,6 +507,19 @@ static void after_pragma(struct run *r, const struct statement *s)
     e->has_foreign_keys = is_on != 0;
     e->stream.foreign_keys_off = is_on == 0;
     e->has_run_pragma = true;
+    if (hf_guard_seen(e->guard) & HF_GUARD_RECURSION) {
+        const char *refusal =
+            counts ? triggers_take_recursion(e, r->is_whole_stream && s->step->kind == HF_STEP_EXECUTE) : NULL;
+        int rc;
+
+        if (refusal != NULL)
+            fail(r, SQLITE_AUTH, refusal);
+        e->recursion = HF_SQL_RECURSION_DEFAULT;
+        if ((rc = triggers_set_recursion(e)) != SQLITE_OK) {
+            fail_as_sqlite(r, rc);
+            connection_end(e);
+        }
+    }
 }
 
 /* Other connections load new statistics only together with a changed schema, and they stay open indefinitely. */
@@ -591,6 +627,8 @@ static void run_statement(struct run *r, struct statement *s)
         fail(r, SQLITE_ERROR, "transaction statements are not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
     else if (s->kind == STATEMENT_VACUUM_INTO)
         fail(r, SQLITE_ERROR, "VACUUM INTO is not supported; holdfast export --sqlite copies the database");
+    else if (runs && s->kind == STATEMENT_OTHER && e->config.is_writer && e->caller.has_trigger_level)
+        run_watched(r, s);
     else
         run_guarded(r, s);
     if (e->interruption == INTERRUPTED_BY_SPACE && r->code != NULL)
@@ -764,6 +802,8 @@ enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipelin
     e->excused_ms = 0;
     budget_begin(&e->budget, &caller->limits, e->config.is_writer);
     e->stream = pipeline->stream;
+    r.is_whole_stream = pipeline->count == 1 && (r.flags & HF_PIPELINE_CLOSE) && !caller->is_nested &&
+                        e->stream.recursion == HF_SQL_RECURSION_DEFAULT;
     e->wants_vacuum = e->has_conflict = false;
     e->interruption = NOT_INTERRUPTED;
     if (transaction == HF_SQL_AUTOCOMMIT || transaction == HF_SQL_ABORTED)

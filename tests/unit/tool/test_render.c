@@ -343,6 +343,12 @@ static void render_sql(void)
     expect(HF_OP_SQL_COPY, hf_buf_slice(&plan.payload), "!_SQL-COPY b FROM a");
     ck_assert(plan_line("sql.database alter b maxbytes 0", &plan));
     expect(plan.op, hf_buf_slice(&plan.payload), "SQL.DATABASE ALTER b MAXBYTES 0");
+    ck_assert(plan_line("sql.database create b commands discard", &plan));
+    expect(plan.op, hf_buf_slice(&plan.payload), "SQL.DATABASE CREATE b COMMANDS DISCARD");
+    ck_assert(plan_line("sql.database alter b commands run recursivetriggers on", &plan));
+    expect(plan.op, hf_buf_slice(&plan.payload), "SQL.DATABASE ALTER b COMMANDS RUN RECURSIVETRIGGERS ON");
+    ck_assert(plan_line("sql.database dismiss b capture", &plan));
+    expect(plan.op, hf_buf_slice(&plan.payload), "SQL.DATABASE DISMISS b capture");
     ck_assert(plan_line("sql.database drop b", &plan));
     expect(plan.op, hf_buf_slice(&plan.payload), "SQL.DATABASE DROP b");
     ck_assert(plan_line("sql.exec x", &plan));

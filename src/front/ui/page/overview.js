@@ -6,7 +6,7 @@ import { History } from './history.js';
 import { is_sharded, list_shards, listing, shard_problems } from './listing.js';
 import { error_of, parts as parts_of } from './reply.js';
 import { run } from './server.js';
-import { space_refusals, space_table } from './space.js';
+import { lost_triggers, space_refusals, space_table } from './space.js';
 import { summary } from './summary.js';
 import { clock, count, duration, microseconds, moment, plural, rough, shown, size } from './text.js';
 import { refusals } from './refusal.js';
@@ -90,6 +90,7 @@ function problems() {
 
     if (is_sharded()) found.push(...shard_problems(cluster.here.shard));
     found.push(...space_refusals(space).map((text) => ['bad', text]));
+    found.push(...lost_triggers(space).map((text) => ['warn', text]));
     if (leading?.critical_zone)
         found.push(['warn', `The loss of zone ${leading.critical_zone} would leave the voters without a majority.`]);
     if (leading?.leader_zones_note)

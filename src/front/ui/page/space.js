@@ -9,6 +9,19 @@ const KINDS = { keys: 'Keys', topics: 'Topics', tables: 'Tables', journal: 'Jour
 export const space_refusals = (reply) =>
     (fields(reply).refusals ?? []).map(text_in).map((text) => `${text[0].toUpperCase()}${text.slice(1)}.`);
 
+export function lost_triggers(reply) {
+    const space = fields(reply);
+    const first = (space['first-lost-triggers'] ?? []).map((names) => names.map(text_in));
+    const texts = first.map(
+        ([database, name, trigger]) =>
+            `The table ${name} of the SQL database ${database} was rebuilt without its trigger ${trigger}.`,
+    );
+
+    if (first.length > 0 && number(space['lost-triggers']) > first.length)
+        texts.push('More triggers were lost: see holdfast database notices.');
+    return texts;
+}
+
 function largest(list = []) {
     if (list.length === 0) return '–';
     return h(
