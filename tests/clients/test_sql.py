@@ -73,6 +73,7 @@ def test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it():
             for statement in ("CREATE TABLE users(id INTEGER PRIMARY KEY NOT NULL, name TEXT NOT NULL DEFAULT 'old')",
                               "CREATE TABLE posts(id INTEGER PRIMARY KEY NOT NULL, author INTEGER NOT NULL, "
                               "FOREIGN KEY (author) REFERENCES users(id) ON DELETE CASCADE)",
+                              "CREATE TRIGGER capture AFTER INSERT ON users BEGIN SELECT 1; END",
                               "INSERT INTO users VALUES (1, 'ada')", "INSERT INTO posts VALUES (1, 1), (2, 1)"):
                 node.call("SQL.EXEC", statement)
             push = subprocess.run(["node", os.path.join(FOLDER, "node_modules", program), *words], text=True,
@@ -81,6 +82,7 @@ def test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it():
             assert push.returncode == 0, push
             assert node.call("SQL.EXEC", "INSERT INTO users(id) VALUES (2) RETURNING name")[3] == [[b"new"]], push
             assert node.call("SQL.QUERY", "SELECT * FROM posts")[3] == [[1, 1], [2, 1]], push
+            assert node.call("SQL.DATABASE", "DISMISS", "default", "capture") == 1, "the lost trigger has a notice"
             node.call("SQL.EXEC", "DROP TABLE users")
             assert node.call("SQL.QUERY", "SELECT * FROM posts")[3] == []
             node.call("SQL.EXEC", "DROP TABLE posts")

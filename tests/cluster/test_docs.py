@@ -43,14 +43,14 @@ def test_examples_for_sql():
     check("use/sql.md", before=up, is_exact=True)
     check("operate/import-csv.md", before=up, is_exact=True)
     check("use/sql-drivers.md", before=up, is_exact=True)
-    check("use/sql-migrations.md", before=up, is_exact=True)
+    check("use/sql-migrations.md", before=up.replace("[5-9]", "[7-9]"), is_exact=True)
     check("use/sql-transactions.md", before=up.replace("[5-9]", "[6-9]"), is_exact=True)
     check("use/sql-dialect.md", before=up.replace("[5-9]", "[6-9]"), is_exact=True)
-    check("use/sql-databases.md", before=up.replace("[5-9]", "[6-9]"), is_exact=True)
+    check("use/sql-databases.md", before=up.replace("[5-9]", "[7-9]"), is_exact=True)
 
 
 def test_examples_for_databases_in_the_tool():
-    up = "deploy/cluster up; until holdfast status | grep 'feature level [6-9]'; do sleep 0.05; done"
+    up = "deploy/cluster up; until holdfast status | grep 'feature level [7-9]'; do sleep 0.05; done"
     check("operate/cli-databases.md", before=up, rewrite="--rewrite" in sys.argv)
 
 

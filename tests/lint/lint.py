@@ -191,7 +191,8 @@ PUBLIC = {
     "http": "admin",
 
     "config": "keep lines processes",
-    "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop times tools",
+    "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop "
+            "times tools",
     "follow": "apply compare cut source",
     "replay": "applier cut moment stopped",
     "shell": "csv_import load print session split",

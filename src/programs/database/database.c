@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "data/state_file.h"
+#include "database/triggers.h"
 #include "import/copy.h"
 #include "store/pages.h"
 #include "tool/shards.h"
@@ -27,22 +28,28 @@ static void print_help(void)
 {
     printf("usage: holdfast database [options] COMMAND\n\n"
            "Manages the SQL databases of the cluster. PATTERN is a glob, such as 'shop-*'.\n\n"
-           "  list [PATTERN [FILE]]       list the databases with their sizes and limits in bytes\n"
-           "  create NAME [FILE]          create a database; takes --max-bytes and --from\n"
-           "  alter NAME                  change the limit of a database; takes --max-bytes\n"
+           "  list [PATTERN [FILE]]       list the databases with their sizes and limits in bytes, and options\n"
+           "  create NAME [FILE]          create a database; takes --from and the options of alter\n"
+           "  alter NAME                  change --max-bytes, --commands or --recursive-triggers\n"
            "  drop NAME                   delete a database with all its tables\n"
            "  migrate PATTERN PATH...     apply the migrations in these files and directories to each matching\n"
-           "                              database that lacks them\n\n"
+           "                              database that lacks them\n"
+           "  notices [PATTERN]           list the triggers that were lost when their table was rebuilt\n"
+           "  dismiss PATTERN [TRIGGER]   delete these notices, or those of one trigger\n\n"
            "FILE is a backup or an archive. With --from, the new database is a copy of SOURCE as it is now, in FILE,\n"
            "or at a moment of the cluster's archive.\n\n"
            "Each migration is one transaction, which also records it in the database's table holdfast_migrations.\n"
            "A failure is reported, and the other databases continue. The command can be run again at any time.\n\n"
            "      --max-bytes SIZE        limit the size of the database, such as 100mb; 0 removes its own limit\n"
+           "      --commands run|discard  what happens to the rows of hf_commands; discard them for a rehearsal\n"
+           "      --recursive-triggers on|off\n"
+           "                              the default of that pragma; if on, REPLACE fires delete triggers\n"
            "      --from SOURCE           copy this database\n"
            "      --tmp DIR               directory for unpacking a backup or replaying an archive\n"
            "      --yes                   drop without asking\n"
            "      --dry-run               list the migrations that each database lacks, and change nothing\n"
            "      --record-only           record the migrations as applied, without running them\n"
+           "      --require-triggers      undo a migration that rebuilds a table without its triggers\n"
            "      --jobs N                migrate this many databases concurrently (%d)\n"
            "      --quiet                 do not show progress\n"
            "%s\n"
@@ -65,7 +72,7 @@ static bool needs_stored_state(const struct call *c)
 
 struct listing {
     const char *pattern;
-    struct hf_buf rows; /* each as the name, the size and the limit */
+    struct hf_buf rows; /* each as the name, the size, the limit and the options */
     size_t width;
     const struct hf_slots *slots; /* of the stored state */
 };
@@ -77,8 +84,17 @@ static void add_row(void *data, const struct hf_tool_sql_database *database)
     hf_buf_put_slice(&l->rows, W(database->name));
     hf_buf_put_u64(&l->rows, database->bytes);
     hf_buf_put_u64(&l->rows, database->max_bytes);
+    hf_buf_put_u32(&l->rows, database->options);
     if (strlen(database->name) > l->width)
         l->width = strlen(database->name);
+}
+
+static void print_options(unsigned options, bool is_json)
+{
+    if (options & HF_PAGES_DISCARDS_COMMANDS)
+        printf(is_json ? ",\"commands\":\"discard\"" : "  commands=discard");
+    if (options & HF_PAGES_RECURSIVE_TRIGGERS)
+        printf(is_json ? ",\"recursive-triggers\":\"on\"" : "  recursive-triggers=on");
 }
 
 /* A name needs no escapes. */
@@ -96,11 +112,13 @@ static void print_listing(const struct listing *l, bool is_json)
         struct hf_slice limit = max_bytes != 0 ? NUMBER(max_bytes) : W(is_json ? "null" : "-");
 
         if (is_json)
-            printf("{\"name\":\"%.*s\",\"bytes\":%" PRIu64 ",\"max-bytes\":%.*s}%s", (int)name.len, name.ptr, bytes,
-                   (int)limit.len, limit.ptr, hf_reader_left(&in) != 0 ? "," : "");
+            printf("{\"name\":\"%.*s\",\"bytes\":%" PRIu64 ",\"max-bytes\":%.*s", (int)name.len, name.ptr, bytes,
+                   (int)limit.len, limit.ptr);
         else
-            printf("%-*.*s  %12" PRIu64 "  %12.*s\n", (int)l->width, (int)name.len, name.ptr, bytes, (int)limit.len,
+            printf("%-*.*s  %12" PRIu64 "  %12.*s", (int)l->width, (int)name.len, name.ptr, bytes, (int)limit.len,
                    limit.ptr);
+        print_options(hf_read_u32(&in), is_json);
+        fputs(!is_json ? "\n" : hf_reader_left(&in) != 0 ? "}," : "}", stdout);
     }
     if (is_json)
         printf("]\n");
@@ -114,8 +132,8 @@ static bool add_stored(void *data, struct hf_slice name, const struct hf_pages_i
     snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
     if (hf_pages_name_is_valid(name) && hf_slots_have(l->slots, hf_key_slot(name)) &&
         hf_glob_match(W(l->pattern), name, false))
-        add_row(data,
-                &(struct hf_tool_sql_database){text, (uint64_t)info->state.n_pages * HF_PAGE_SIZE, info->max_bytes});
+        add_row(data, &(struct hf_tool_sql_database){text, (uint64_t)info->state.n_pages * HF_PAGE_SIZE,
+                                                     info->max_bytes, info->options, NULL});
     return true;
 }
 
@@ -158,7 +176,7 @@ static int run_list(struct call *c)
 
 static int run_change(struct call *c)
 {
-    struct hf_slice words[7] = {W("SQL.DATABASE"), W(c->operands[0]), W(c->operands[1])};
+    struct hf_slice words[11] = {W("SQL.DATABASE"), W(c->operands[0]), W(c->operands[1])};
     struct hf_slice max_bytes = NUMBER(c->copy.max_bytes);
     size_t n = 3;
     int code;
@@ -172,13 +190,14 @@ static int run_change(struct call *c)
         words[n++] = W("MAXBYTES");
         words[n++] = max_bytes;
     }
+    n += hf_tool_sql_option_words(c->copy.switches.on, c->copy.switches.off, words + n);
     code = hf_tool_change_sql_database(c->tool, words, n);
     if (code == HF_TOOL_OK)
         printf(c->tool->style == HF_TOOL_JSON ? "\"OK\"\n" : "OK\n");
     return code;
 }
 
-static int run_create(struct call *c)
+static int create(struct call *c)
 {
     bool is_stored = c->operands[2] || hf_moment_is_given(&c->copy.from), has_shards = false;
 
@@ -199,6 +218,16 @@ static int run_create(struct call *c)
     return is_stored ? hf_import_copy(c->tool, &c->copy) : hf_import_copy_current(c->tool, &c->copy);
 }
 
+static int run_create(struct call *c)
+{
+    bool has_chosen = (c->copy.switches.on | c->copy.switches.off) & HF_PAGES_DISCARDS_COMMANDS;
+    int code = create(c);
+
+    if (code == HF_TOOL_OK && c->copy.source && !has_chosen)
+        database_warn_of_commands(c->tool, c->operands[1], c->copy.source);
+    return code;
+}
+
 static int run_drop(struct call *c)
 {
     if (!c->is_confirmed &&
@@ -214,9 +243,21 @@ static int run_migrate(struct call *c)
     return database_migrate(c->tool, &c->migrate, c->operands[1], c->operands + 2);
 }
 
+static int run_notices(struct call *c)
+{
+    return database_notices(c->tool, c->operands[1] ? c->operands[1] : "*");
+}
+
+static int run_dismiss(struct call *c)
+{
+    return database_dismiss(c->tool, c->operands[1], c->operands[2]);
+}
+
 /* ---- the command line ------------------------------------------------------------------------------------ */
 
-enum { LIMIT = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16 }; /* groups of options */
+#define PROPERTIES "[--max-bytes SIZE] [--commands run|discard] [--recursive-triggers on|off]"
+
+enum { PROPERTY = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16 }; /* groups of options */
 
 static const struct command {
     const char *name, *usage;
@@ -226,19 +267,24 @@ static const struct command {
     int (*run)(struct call *c);
 } commands[] = {
     {"list", "[PATTERN [FILE|ARCHIVE]]", 0, 2, false, STATE, 0, run_list},
-    {"create", "NAME [--max-bytes SIZE] [--from SOURCE [FILE|ARCHIVE] [--at TIME | --index N | --before N]]", 1, 2,
-     true, LIMIT | COPY | STATE, 0, run_create},
-    {"alter", "NAME --max-bytes SIZE", 1, 1, true, LIMIT, LIMIT, run_change},
+    {"create", "NAME " PROPERTIES " [--from SOURCE [FILE|ARCHIVE] [--at TIME | --index N | --before N]]", 1, 2, true,
+     PROPERTY | COPY | STATE, 0, run_create},
+    {"alter", "NAME " PROPERTIES, 1, 1, true, PROPERTY, PROPERTY, run_change},
     {"drop", "NAME [--yes]", 1, 1, true, CONFIRMATION, 0, run_drop},
-    {"migrate", "PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--jobs N]", 2, INT32_MAX, false, MIGRATION, 0,
-     run_migrate},
+    {"migrate", "PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--require-triggers] [--jobs N]", 2, INT32_MAX,
+     false, MIGRATION, 0, run_migrate},
+    {"notices", "[PATTERN]", 0, 1, false, 0, 0, run_notices},
+    {"dismiss", "PATTERN [TRIGGER]", 1, 2, false, 0, 0, run_dismiss},
 };
 
 static int run(struct call *c)
 {
-    unsigned given = (c->max_bytes ? LIMIT : 0) | (c->copy.source ? COPY : 0) | (needs_stored_state(c) ? STATE : 0) |
-                     (c->is_confirmed ? CONFIRMATION : 0) |
-                     (c->migrate.is_dry || c->migrate.only_records || c->migrate.jobs != 0 ? MIGRATION : 0);
+    unsigned given =
+        (c->max_bytes || c->copy.switches.on || c->copy.switches.off ? PROPERTY : 0) | (c->copy.source ? COPY : 0) |
+        (needs_stored_state(c) ? STATE : 0) | (c->is_confirmed ? CONFIRMATION : 0) |
+        (c->migrate.is_dry || c->migrate.only_records || c->migrate.requires_triggers || c->migrate.jobs != 0
+             ? MIGRATION
+             : 0);
     int n = 0;
 
     while (c->operands[0] && c->operands[n + 1])
@@ -254,8 +300,9 @@ static int run(struct call *c)
             return HF_TOOL_USAGE;
         return k->run(c);
     }
-    return hf_tool_fail(HF_TOOL_USAGE, "database takes list, create, alter, drop or migrate (try holdfast database "
-                                       "--help)");
+    return hf_tool_fail(
+        HF_TOOL_USAGE,
+        "database takes list, create, alter, drop, migrate, notices or dismiss (try holdfast database --help)");
 }
 
 static bool take_size(const struct hf_option *option, char *text)
@@ -266,16 +313,39 @@ static bool take_size(const struct hf_option *option, char *text)
            hf_tool_fail(false, "%s must be a size such as 500000 or 100mb, not '%s'", option->name, text);
 }
 
+struct choice {
+    struct hf_pages_switches *switches;
+    uint8_t bit;
+    const char *on, *off;
+};
+
+static bool take_choice(const struct hf_option *option, char *text) // NOLINT(readability-non-const-parameter)
+{
+    const struct choice *c = option->data;
+    bool is_on = hf_slice_is(W(text), c->on);
+
+    if (!is_on && !hf_slice_is(W(text), c->off))
+        return hf_tool_fail(false, "%s must be %s, not '%s'", option->name, option->needs, text);
+    *(is_on ? &c->switches->on : &c->switches->off) |= c->bit;
+    *(is_on ? &c->switches->off : &c->switches->on) &= (uint8_t)~c->bit;
+    return true;
+}
+
 int hf_tool_database(struct hf_tool *tool, int argc, char **argv)
 {
     struct call c = {.tool = tool, .operands = hf_calloc((size_t)argc + 3, sizeof *c.operands)};
     const struct hf_option options[] = {
         {"--max-bytes", .needs = "a size", .text = &c.max_bytes, .take = take_size, .data = &c.copy.max_bytes},
         {"--from", .needs = "the name of a SQL database", .text = &c.copy.source, .take = hf_tool_take_sql_database},
+        {"--commands", .needs = "run or discard", .take = take_choice,
+         .data = &(struct choice){&c.copy.switches, HF_PAGES_DISCARDS_COMMANDS, "discard", "run"}},
+        {"--recursive-triggers", .needs = "on or off", .take = take_choice,
+         .data = &(struct choice){&c.copy.switches, HF_PAGES_RECURSIVE_TRIGGERS, "on", "off"}},
         {"--tmp", .text = &c.copy.replay.tmp},
         {"--yes", .flag = &c.is_confirmed},
         {"--dry-run", .flag = &c.migrate.is_dry},
         {"--record-only", .flag = &c.migrate.only_records},
+        {"--require-triggers", .flag = &c.migrate.requires_triggers},
         {"--jobs", .number = &c.migrate.jobs, .low = 1, .high = MIGRATE_JOBS_MAX},
         {"--quiet", .flag = &c.migrate.is_quiet},
         HF_MOMENT_OPTIONS(&c.copy.from),

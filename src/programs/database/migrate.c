@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "database/migration.h"
 #include "pipeline/pipeline.h"
+#include "tool/lost_triggers.h"
 #include "tool/sql_database.h"
 
 #include <inttypes.h>
@@ -14,6 +15,8 @@
 
 /* The wait for a reply without --timeout. The server limits the time of each statement, but a migration has many. */
 #define REPLY_S 3600
+/* Further lost triggers are only counted, except in JSON. */
+#define WARNINGS_MAX 20u
 
 enum result { MIGRATED, CURRENT, DROPPED, STOPPED, FAILED, UNKNOWN, N_RESULTS };
 
@@ -26,9 +29,9 @@ struct run {
     bool is_json, is_listed;
     pthread_mutex_t lock; /* for the rest, and for the output */
     size_t next;          /* in `names` */
-    uint64_t counts[N_RESULTS], n_done;
-    bool is_unavailable;             /* the cluster has not answered within the tool's patience */
-    struct hf_buf pending, failures; /* elements of JSON arrays */
+    uint64_t counts[N_RESULTS], n_done, n_lost;
+    bool is_unavailable;                   /* the cluster has not answered within the tool's patience */
+    struct hf_buf pending, failures, lost; /* elements of JSON arrays */
     struct hf_tool_progress progress;
 };
 
@@ -44,6 +47,7 @@ struct job {
     const struct migration *current; /* that the error concerns, or NULL */
     uint32_t line;
     struct hf_buf error;
+    struct hf_buf lost; /* three slices for each lost trigger: the migration, the table and its name */
     bool is_unavailable;
 };
 
@@ -140,11 +144,41 @@ static bool confirm_record(struct job *j, size_t i)
     return read_records(j) && (j->is_recorded[i] || fail(j, FAILED, "cannot insert a row into " MIGRATIONS_TABLE));
 }
 
+static struct hf_lost_trigger read_lost(struct hf_reader *rows)
+{
+    struct hf_lost_trigger lost = {.table = hf_sql_value_read(rows).bytes};
+
+    lost.trigger = hf_sql_value_read(rows).bytes;
+    return lost;
+}
+
+static bool fail_for_triggers(struct job *j, struct hf_step_result *found)
+{
+    for (uint64_t i = 0; i < found->row_count && i < WARNINGS_MAX; i++) {
+        struct hf_lost_trigger lost = read_lost(&found->rows);
+
+        hf_lost_trigger_describe(&j->error, &lost);
+        hf_buf_printf(&j->error, "; ");
+    }
+    return fail(j, FAILED, "the migration was undone");
+}
+
+static void note_lost(struct job *j, struct hf_step_result *found)
+{
+    for (uint64_t i = 0; i < found->row_count; i++) {
+        struct hf_lost_trigger lost = read_lost(&found->rows);
+
+        hf_buf_put_slice(&j->lost, W(j->current->name));
+        hf_buf_put_slice(&j->lost, lost.table);
+        hf_buf_put_slice(&j->lost, lost.trigger);
+    }
+}
+
 static bool apply(struct job *j, size_t i)
 {
     const struct migration *m = &j->run->migrations.at[i];
     struct hf_results results;
-    struct hf_step_result r;
+    struct hf_step_result r, lost = {0};
 
     j->current = m;
     if (!send_pipeline(j, &m->pipeline, &results))
@@ -152,8 +186,12 @@ static bool apply(struct job *j, size_t i)
     if (results.count != m->lines.len / 4)
         return fail(j, UNKNOWN, "the reply of the cluster is malformed");
     for (uint32_t step = 0; hf_result_next(&results.steps, &r); step++) {
+        if (step == m->lost_step)
+            lost = r;
         if (r.status != HF_STEP_FAILED)
             continue;
+        if (lost.row_count != 0 && j->run->options->requires_triggers)
+            return fail_for_triggers(j, &lost);
         if (step == m->record_step && hf_slice_is(r.code, "SQLITE_CONSTRAINT"))
             return confirm_record(j, i);
         if (step == m->check_step && hf_slice_is(r.code, "SQLITE_CONSTRAINT"))
@@ -164,6 +202,7 @@ static bool apply(struct job *j, size_t i)
             j->result = UNKNOWN;
         return false;
     }
+    note_lost(j, &lost);
     j->result = MIGRATED;
     return true;
 }
@@ -173,7 +212,7 @@ static void migrate_database(struct job *j)
     bool is_ok;
 
     j->result = CURRENT;
-    j->error.len = j->line = 0;
+    j->error.len = j->lost.len = j->line = 0;
     is_ok = read_records(j);
     for (size_t i = 0; i < j->run->migrations.n && is_ok; i++) {
         if (j->is_recorded[i])
@@ -201,6 +240,34 @@ static void put_printable(struct hf_buf *out, struct hf_slice text)
     hf_buf_put(out, line.text, line.len);
 }
 
+static void clear_progress(const struct run *run)
+{
+    if (run->progress.is_terminal && !run->progress.is_quiet)
+        fputs("\r\033[K", stderr);
+}
+
+static void report_lost(struct run *run, const struct job *j)
+{
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&j->lost)); hf_reader_left(&in) != 0; run->n_lost++) {
+        struct hf_slice migration = hf_read_slice(&in), table = hf_read_slice(&in);
+        const struct hf_lost_trigger lost = {W(j->database), table, hf_read_slice(&in)};
+        struct hf_buf text = {0};
+
+        if (run->is_json) {
+            hf_buf_put(&run->lost, ",", run->n_lost != 0);
+            hf_lost_trigger_put_json(&run->lost, &lost);
+        }
+        if (run->n_lost >= WARNINGS_MAX)
+            continue;
+        put_printable(&text, migration);
+        hf_buf_printf(&text, ": ");
+        hf_lost_trigger_describe(&text, &lost);
+        clear_progress(run);
+        hf_tool_error("warning: %s: %.*s", j->database, (int)text.len, (const char *)text.data);
+        hf_buf_free(&text);
+    }
+}
+
 static void report_failure(struct run *run, const struct job *j)
 {
     struct hf_buf text = {0}, *json = &run->failures;
@@ -212,8 +279,7 @@ static void report_failure(struct run *run, const struct job *j)
         hf_buf_printf(&text, ": ");
     }
     put_printable(&text, hf_buf_slice(&j->error));
-    if (run->progress.is_terminal && !run->progress.is_quiet)
-        fputs("\r\033[K", stderr);
+    clear_progress(run);
     hf_tool_error("%s: %.*s%s", j->database, (int)text.len, (const char *)text.data,
                   j->result == UNKNOWN ? "; the migration may or may not have been applied" : "");
     hf_buf_free(&text);
@@ -254,6 +320,7 @@ static void report_pending(struct run *run, const struct job *j)
 
 static void report(struct run *run, const struct job *j)
 {
+    report_lost(run, j);
     if (j->result == STOPPED)
         return;
     if (j->result >= FAILED)
@@ -283,6 +350,8 @@ static void print_summary(struct run *run)
                o->is_dry ? "true" : "false");
         hf_buf_put_u8(&run->pending, 0);
         hf_buf_put_u8(&run->failures, 0);
+        hf_buf_put_u8(&run->lost, 0);
+        printf("\"lost_triggers\":[%s],", (char *)run->lost.data);
         printf("\"pending\":[%s],\"failures\":[%s]}\n", (char *)run->pending.data, (char *)run->failures.data);
         return;
     }
@@ -344,6 +413,7 @@ static void run_jobs(struct run *run, const struct hf_tool *tool)
         hf_tool_disconnect(&jobs[i].tool);
         hf_tool_request_free(&jobs[i].request);
         hf_buf_free(&jobs[i].error);
+        hf_buf_free(&jobs[i].lost);
         hf_free(jobs[i].is_recorded);
     }
     hf_free(jobs);
@@ -389,6 +459,9 @@ static int migrate_all(struct run *run, const struct hf_tool *tool)
     if (run->n_done < run->n_databases)
         hf_tool_error("%s; run the command again to continue",
                       hf_tool_is_stopped() ? "stopped" : "the cluster is unavailable");
+    if (run->n_lost != 0)
+        hf_tool_error("warning: %" PRIu64 " trigger%s lost; a further migration can create %s again", run->n_lost,
+                      run->n_lost == 1 ? "" : "s", run->n_lost == 1 ? "it" : "them");
     print_summary(run);
     if (run->counts[UNKNOWN] != 0)
         return HF_TOOL_NO_ANSWER;
@@ -400,6 +473,7 @@ int database_migrate(struct hf_tool *tool, const struct migrate_options *options
 {
     struct run run = {.options = options,
                       .migrations.only_records = options->only_records,
+                      .migrations.requires_triggers = options->requires_triggers,
                       .is_json = tool->style == HF_TOOL_JSON,
                       .lock = PTHREAD_MUTEX_INITIALIZER};
     int code = HF_TOOL_OK;
@@ -415,5 +489,6 @@ int database_migrate(struct hf_tool *tool, const struct migrate_options *options
     hf_buf_free(&run.names);
     hf_buf_free(&run.pending);
     hf_buf_free(&run.failures);
+    hf_buf_free(&run.lost);
     return code;
 }

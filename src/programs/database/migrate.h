@@ -9,7 +9,7 @@
 
 struct migrate_options {
     uint64_t jobs; /* databases that are migrated concurrently */
-    bool is_dry, only_records, is_quiet;
+    bool is_dry, only_records, requires_triggers, is_quiet;
 };
 
 /* `paths` ends with NULL. Returns the exit code. */

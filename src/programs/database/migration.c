@@ -27,7 +27,7 @@
 
 struct script {
     struct hf_buf statements; /* each as its line in a u32 and a slice */
-    uint32_t n;
+    uint32_t n;               /* of their steps */
     bool disables_foreign_keys;
 };
 
@@ -61,6 +61,13 @@ static bool sets_foreign_keys(struct hf_slice sql, struct hf_slice *value)
     return is_word(name, "foreign_keys") && (hf_slice_is(next, "=") || hf_slice_is(next, "("));
 }
 
+/* Whether the statement drops a trigger, or drops or renames what can have one. */
+static bool affects_triggers(struct hf_slice sql, struct hf_ddl *ddl)
+{
+    return hf_ddl_parse(sql, ddl) && strcmp(ddl->kind, "index") != 0 &&
+           (strcmp(ddl->verb, "drop") == 0 || ddl->new_name.len != 0);
+}
+
 /* The whole file becomes one transaction, in which BEGIN would fail and PRAGMA foreign_keys would have no effect.
  * Returns NULL or an error. */
 static const char *take_statement(struct script *s, const struct hf_split *split, uint32_t line)
@@ -83,7 +90,8 @@ static const char *take_statement(struct script *s, const struct hf_split *split
     }
     hf_buf_put_u32(&s->statements, line);
     hf_buf_put_slice(&s->statements, sql);
-    return ++s->n > STATEMENTS_MAX ? "the migration has too many statements; split it" : NULL;
+    s->n += affects_triggers(sql, &(struct hf_ddl){0}) ? 2 : 1;
+    return s->n > STATEMENTS_MAX ? "the migration has too many statements; split it" : NULL;
 }
 
 /* In the files of dbmate, goose and sql-migrate, the statements after this comment revert the migration. */
@@ -153,8 +161,9 @@ static uint32_t put_step(struct migration *m, uint32_t line, struct hf_slice sql
 
     if (number > 0)
         hf_condition_put(&condition, HF_IF_OK, number - 1);
-    hf_step_put(&m->pipeline,
-                &(struct hf_step){.omits_rows = true, .condition = hf_buf_slice(&condition), .sql = sql, .args = args});
+    hf_step_put(
+        &m->pipeline,
+        &(struct hf_step){.omits_rows = line != 0, .condition = hf_buf_slice(&condition), .sql = sql, .args = args});
     hf_buf_free(&condition);
     hf_buf_put_u32(&m->lines, line);
     return number;
@@ -175,10 +184,48 @@ static uint32_t put_own_step(struct migration *m, const char *sql, unsigned n_ar
     return number;
 }
 
+/* Until the migration ends, the table of migrations also has a row for each trigger of a table that it has dropped or
+ * renamed: a name that no file can have, the table, and the trigger. */
+#define IS_NOTE "name GLOB '/*'"
+#define IS_LOST                                                                                                        \
+    IS_NOTE " AND lower(checksum) IN (SELECT lower(name) FROM sqlite_schema WHERE type IN ('table', 'view'))"          \
+            " AND name NOT IN (SELECT " NOTE_NAME " FROM sqlite_schema WHERE type = 'trigger')"
+#define NOTE_NAME "'/' || hex(lower(tbl_name)) || '/' || lower(name)"
+
+/* Precedes the statement. Returns whether it has added a step. */
+static bool put_note_step(struct migration *m, uint32_t line, struct hf_slice sql)
+{
+    static const char note[] = "INSERT OR IGNORE INTO " MIGRATIONS_TABLE " SELECT " NOTE_NAME ", tbl_name, name"
+                               " FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE";
+    static const char forget[] =
+        "DELETE FROM " MIGRATIONS_TABLE " WHERE " IS_NOTE " AND applied_at COLLATE NOCASE IN"
+        " (SELECT name FROM sqlite_schema WHERE type = 'trigger' AND name = ?1 COLLATE NOCASE)";
+    struct hf_buf name = {0}, args = {0};
+    struct hf_ddl ddl;
+
+    if (!affects_triggers(sql, &ddl))
+        return false;
+    hf_ddl_unquote(ddl.name, &name);
+    hf_sql_arg_put(&args, hf_slice_str(""), &(struct hf_sql_value){.type = HF_SQL_TEXT, .bytes = hf_buf_slice(&name)});
+    put_step(m, line, hf_slice_str(strcmp(ddl.kind, "trigger") == 0 ? forget : note), hf_buf_slice(&args));
+    hf_buf_free(&name);
+    hf_buf_free(&args);
+    return true;
+}
+
+static void put_lost_steps(struct migration *m, bool requires_triggers)
+{
+    m->lost_step = put_own_step(m, "SELECT checksum, applied_at FROM " MIGRATIONS_TABLE " WHERE " IS_LOST, 0);
+    if (requires_triggers)
+        put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE " IS_LOST, 0);
+    put_own_step(m, "DELETE FROM " MIGRATIONS_TABLE " WHERE " IS_NOTE, 0);
+}
+
 /* The record is inserted first, so that its primary key stops a second run. Without the enforcement of foreign keys,
  * the migration must not add violations. Until it ends, applied_at holds their earlier number. */
-static void build_pipeline(struct migration *m, const struct script *s, bool only_records)
+static void build_pipeline(struct migration *m, const struct script *s, const struct migrations *all)
 {
+    bool only_records = all->only_records, has_notes = false;
     bool checks = s->disables_foreign_keys && !only_records;
 
     hf_pipeline_begin(&m->pipeline, HF_PIPELINE_CLOSE, &(struct hf_sql_stream){.foreign_keys_off = checks});
@@ -192,9 +239,13 @@ static void build_pipeline(struct migration *m, const struct script *s, bool onl
         put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = " VIOLATIONS " WHERE name = ?1", 1);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&s->statements)); !only_records && hf_reader_left(&in) != 0;) {
         uint32_t line = hf_read_u32(&in);
+        struct hf_slice sql = hf_read_slice(&in);
 
-        put_step(m, line, hf_read_slice(&in), hf_slice(NULL, 0));
+        has_notes |= put_note_step(m, line, sql);
+        put_step(m, line, sql, hf_slice(NULL, 0));
     }
+    if (has_notes)
+        put_lost_steps(m, all->requires_triggers);
     if (checks)
         m->check_step = put_own_step(
             m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE name = ?1 AND " VIOLATIONS " > applied_at + 0",
@@ -261,7 +312,7 @@ static bool add_file(struct migrations *all, const char *path)
 
     if (is_ok) {
         compute_checksum(&m, &script);
-        build_pipeline(&m, &script, all->only_records);
+        build_pipeline(&m, &script, all);
         all->at = hf_realloc(all->at, (all->n + 1) * sizeof *all->at);
         all->at[all->n++] = m;
     } else {

@@ -13,11 +13,13 @@ struct migration {
     struct hf_buf lines;    /* for each step, the line of its statement as u32, or 0 */
     uint32_t record_step;   /* violates a constraint if the database already has the migration */
     uint32_t check_step;    /* violates one if the migration has broken foreign keys; 0 = there is no such step */
+    uint32_t lost_step;     /* returns the table and the name of each lost trigger; likewise */
 };
 
-/* Zero it, and set only_records. */
+/* Zero it, and set the options. */
 struct migrations {
-    bool only_records; /* the pipelines omit the statements of the files */
+    bool only_records;      /* the pipelines omit the statements of the files */
+    bool requires_triggers; /* the step after lost_step fails if that has returned a row */
     struct migration *at;
     size_t n;
 };

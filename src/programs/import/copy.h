@@ -4,12 +4,14 @@
 
 #include "replay/moment.h"
 #include "replay/replay.h"
+#include "store/pages.h"
 
 struct hf_import_copy {
     const char *source;            /* the name of the database there */
     struct hf_moment_options from; /* from.archive may also be a backup */
     struct hf_replay_options replay;
-    uint64_t max_bytes; /* 0 = no limit */
+    uint64_t max_bytes;                /* 0 = no limit */
+    struct hf_pages_switches switches; /* the other options are those of the source */
 };
 
 /* Creates tool->sql_database, which must not exist. Returns the exit code. */

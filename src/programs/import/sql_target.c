@@ -52,30 +52,50 @@ bool import_check_copy(struct import *im)
     return im->exit == HF_TOOL_OK;
 }
 
-static int change(struct import *im, const char *subcommand, uint64_t max_bytes)
+static int change(struct import *im, const char *subcommand, uint64_t max_bytes, unsigned options)
 {
-    const struct hf_slice words[] = {W("SQL.DATABASE"), W(subcommand), W(im->tool->sql_database), W("MAXBYTES"),
-                                     NUMBER(max_bytes)};
+    struct hf_slice words[9] = {W("SQL.DATABASE"), W(subcommand), W(im->tool->sql_database), W("MAXBYTES"),
+                                NUMBER(max_bytes)};
+    size_t n = max_bytes != 0 ? 5 : 3;
 
-    return hf_tool_change_sql_database(im->tool, words, max_bytes != 0 ? 5 : 3);
+    n += hf_tool_sql_option_words(options, 0, words + n);
+    return hf_tool_change_sql_database(im->tool, words, n);
+}
+
+/* An existing database keeps its options, so that an import cannot make a rehearsal run its commands. */
+static int import_into_existing(struct import *im, struct hf_pages_snapshot *snapshot)
+{
+    const char *name = import_source_database(im);
+    int code = import_snapshot(im, snapshot);
+    struct hf_slice words[4];
+    unsigned own;
+
+    if (code != HF_TOOL_OK || snapshot->options == 0 || !hf_tool_get_sql_options(im->tool, name, &own))
+        return code;
+    for (size_t i = 0, n = hf_tool_sql_option_words(snapshot->options & ~own, 0, words); i < n; i += 2)
+        hf_tool_error(
+            "warning: the source has the option %s %s, which the database %s lacks; see holdfast database alter",
+            (const char *)words[i].ptr, (const char *)words[i + 1].ptr, name);
+    return code;
 }
 
 /* The source is the snapshot, or else the file. Its limit may have been lowered below its size, and is therefore set
  * after the import. */
 static int create_and_import(struct import *im, struct hf_pages_snapshot *snapshot, const char *file, uint64_t bytes,
-                             uint64_t max_bytes)
+                             uint64_t max_bytes, unsigned options)
 {
     const struct hf_import_copy *copy = im->plan->copy;
     int code;
 
     if (copy && max_bytes != 0 && bytes > max_bytes)
         return hf_tool_fail(HF_TOOL_FAILED, "the source has %" PRIu64 " bytes, which is more than --max-bytes", bytes);
-    code = change(im, "CREATE", bytes > max_bytes ? 0 : max_bytes);
+    code = change(im, "CREATE", bytes > max_bytes ? 0 : max_bytes,
+                  copy ? hf_pages_switched(options, copy->switches) : options);
     if (code != HF_TOOL_OK)
         return code;
     code = snapshot ? import_snapshot(im, snapshot) : import_sqlite_file(im, file, import_source_database(im), NULL);
     if (code == HF_TOOL_OK && max_bytes != 0 && bytes > max_bytes)
-        return change(im, "ALTER", max_bytes);
+        return change(im, "ALTER", max_bytes, 0);
     if (code != HF_TOOL_OK)
         hf_tool_error("the database %s was created, and remains%s", im->tool->sql_database,
                       copy ? "; drop it before you run the command again" : "");
@@ -98,10 +118,10 @@ int import_tables(struct import *im, const struct import_source *s)
     if (code != 0)
         return hf_tool_fail(HF_TOOL_FAILED, "cannot read the source: %s", hf_pages_strerror(code));
     if (im->plan->is_dry || !hf_tool_is_named_database(im->tool->sql_database) || (!im->plan->copy && exists(im)))
-        code = im->exit == HF_TOOL_OK ? import_snapshot(im, snapshot) : im->exit;
+        code = im->exit == HF_TOOL_OK ? import_into_existing(im, snapshot) : im->exit;
     else
         code = create_and_import(im, snapshot, NULL, (uint64_t)snapshot->state.n_pages * HF_PAGE_SIZE,
-                                 im->plan->copy ? im->plan->copy->max_bytes : snapshot->max_bytes);
+                                 im->plan->copy ? im->plan->copy->max_bytes : snapshot->max_bytes, snapshot->options);
     hf_pages_release(snapshot);
     return code;
 }
@@ -111,6 +131,7 @@ static int copy_through_file(struct import *im, const char *path, int fd)
     const char *target = im->tool->sql_database;
     struct stat st;
     uint64_t index;
+    unsigned options;
     int code;
 
     hf_tool_disconnect(im->tool);
@@ -123,7 +144,10 @@ static int copy_through_file(struct import *im, const char *path, int fd)
         return code;
     if (!hf_tool_open(im->tool))
         return HF_TOOL_NO_SERVER;
-    return create_and_import(im, NULL, path, fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0, im->plan->copy->max_bytes);
+    if (!hf_tool_get_sql_options(im->tool, im->plan->copy->source, &options))
+        hf_tool_error("warning: the source cannot be listed, so the copy does not inherit its options");
+    return create_and_import(im, NULL, path, fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0, im->plan->copy->max_bytes,
+                             options);
 }
 
 int hf_import_copy_current(struct hf_tool *tool, const struct hf_import_copy *copy)

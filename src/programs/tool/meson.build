@@ -14,6 +14,7 @@ sources = files(
   'info.c',
   'input.c',
   'local.c',
+  'lost_triggers.c',
   'member.c',
   'neighbour.c',
   'new_file.c',

@@ -1,6 +1,8 @@
 /* sql_database.c: see sql_database.h. */
 #include "tool/sql_database.h"
 
+#include "store/pages.h"
+
 #include <string.h>
 
 #define NAME_BYTES_MAX (HF_TOOL_SQL_DATABASE_SIZE - 1)
@@ -53,6 +55,12 @@ static const char *describe_error(const redisReply *reply)
     return hf_tool_is_error(reply, "ERR unknown command") ? HF_TOOL_NO_NAMED_DATABASES : reply->str;
 }
 
+static unsigned options_of(const redisReply *map)
+{
+    return (strcmp(hf_tool_text(map, "commands"), "discard") == 0 ? HF_PAGES_DISCARDS_COMMANDS : 0u) |
+           (strcmp(hf_tool_text(map, "recursive-triggers"), "on") == 0 ? HF_PAGES_RECURSIVE_TRIGGERS : 0u);
+}
+
 /* Copies the name after which the next page begins to `after`, which is empty after the last page. */
 static int take_page(struct hf_tool *tool, const redisReply *reply, char *after, hf_tool_sql_database_cb cb, void *data)
 {
@@ -67,7 +75,8 @@ static int take_page(struct hf_tool *tool, const redisReply *reply, char *after,
     for (size_t i = 0; i < hf_tool_count(page); i++) {
         const redisReply *map = hf_tool_at(page, i);
         const struct hf_tool_sql_database database = {hf_tool_text(map, "name"), hf_tool_uint(map, "bytes"),
-                                                      hf_tool_uint(map, "max-bytes")};
+                                                      hf_tool_uint(map, "max-bytes"), options_of(map),
+                                                      hf_tool_field(map, "lost-triggers")};
 
         if (is_name(database.name))
             cb(data, &database);
@@ -92,6 +101,35 @@ int hf_tool_list_sql_databases(struct hf_tool *tool, const char *pattern, hf_too
     } while (code == HF_TOOL_OK && *after);
     hf_tool_request_free(&r);
     return code;
+}
+
+static void take_options(void *data, const struct hf_tool_sql_database *database)
+{
+    *(int *)data = (int)database->options;
+}
+
+bool hf_tool_get_sql_options(struct hf_tool *tool, const char *database, unsigned *options)
+{
+    int found = -1;
+
+    (void)hf_tool_list_sql_databases(tool, database, take_options, &found);
+    *options = found < 0 ? 0 : (unsigned)found;
+    return found >= 0;
+}
+
+size_t hf_tool_sql_option_words(unsigned on, unsigned off, struct hf_slice *words)
+{
+    size_t n = 0;
+
+    if ((on | off) & HF_PAGES_DISCARDS_COMMANDS) {
+        words[n++] = W("COMMANDS");
+        words[n++] = W((on & HF_PAGES_DISCARDS_COMMANDS) ? "DISCARD" : "RUN");
+    }
+    if ((on | off) & HF_PAGES_RECURSIVE_TRIGGERS) {
+        words[n++] = W("RECURSIVETRIGGERS");
+        words[n++] = W((on & HF_PAGES_RECURSIVE_TRIGGERS) ? "ON" : "OFF");
+    }
+    return n;
 }
 
 int hf_tool_change_sql_database(struct hf_tool *tool, const struct hf_slice *words, size_t n)

@@ -26,12 +26,18 @@ void hf_tool_add_sql(struct hf_tool_request *r, const char *database, const stru
 
 struct hf_tool_sql_database {
     const char *name;
-    uint64_t bytes, max_bytes; /* 0 = it has no limit of its own */
+    uint64_t bytes, max_bytes;       /* 0 = it has no limit of its own */
+    unsigned options;                /* enum hf_pages_option */
+    const redisReply *lost_triggers; /* pairs of a table and a trigger, or NULL */
 };
 typedef void (*hf_tool_sql_database_cb)(void *data, const struct hf_tool_sql_database *database);
 /* Visits the databases that match a glob, in the order of their names. The callback may use the tool. Returns the exit
  * code; tool->client.why then has the cause, unless hf_tool_open has printed it. */
 int hf_tool_list_sql_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data);
+/* Returns false, without a message, if the database is absent or the user may not list it. */
+bool hf_tool_get_sql_options(struct hf_tool *tool, const char *database, unsigned *options);
+/* Writes the up to 4 words of SQL.DATABASE that turn these options on and off, and returns their number. */
+size_t hf_tool_sql_option_words(unsigned on, unsigned off, struct hf_slice *words);
 /* Runs a subcommand of SQL.DATABASE at most once. Returns the exit code, and has printed any error. */
 int hf_tool_change_sql_database(struct hf_tool *tool, const struct hf_slice *words, size_t n);
 

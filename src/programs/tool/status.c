@@ -7,6 +7,7 @@
 #include "tool/archive_status.h"
 #include "tool/follow_status.h"
 #include "tool/info.h"
+#include "tool/lost_triggers.h"
 #include "tool/options.h"
 #include "tool/shards.h"
 #include "tool/space_status.h"
@@ -736,6 +737,7 @@ static void print_table(const struct survey *s)
     print_zones(s);
     print_sql(s);
     hf_space_print_summary(space_of(s));
+    hf_lost_triggers_print(space_of(s));
     hf_follow_print_summary(s->info);
     hf_archive_print_summary(s->info);
     for (uint32_t i = 0; i < s->n; i++)
@@ -862,6 +864,7 @@ static void put_json(struct hf_buf *out, const struct survey *s)
     hf_follow_print_json(out, s->info);
     hf_buf_printf(out, ",\"space\":");
     hf_space_print_json(out, space_of(s));
+    hf_lost_triggers_put_json(out, space_of(s));
     hf_buf_printf(out, ",\"archive\":%s", s->info ? "" : "null");
     if (s->info)
         hf_archive_print_json(out, s->info);

@@ -1,0 +1,167 @@
+/* triggers.c: see triggers.h. */
+#include "database/triggers.h"
+
+#include "base/line.h"
+#include "store/pages.h"
+#include "tool/lost_triggers.h"
+#include "tool/sql_database.h"
+
+#include <inttypes.h>
+
+#define NAMES_SHOWN   5u
+#define DISMISS_BATCH 100u
+
+/* ---- copies ---------------------------------------------------------------------------------------------- */
+
+/* Returns false if the query has failed. */
+static bool find_commanding_triggers(struct hf_tool *tool, const char *database, struct hf_line *names)
+{
+    static const char query[] =
+        "SELECT name FROM sqlite_schema WHERE type = 'trigger' AND instr(lower(sql), 'hf_commands') ORDER BY 1";
+    struct hf_tool_request r = {0};
+    const redisReply *rows;
+    bool is_ok;
+
+    hf_tool_add_sql(&r, database, WORDS(W("SQL.QUERY"), W(query)));
+    is_ok = hf_tool_send(tool, &r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED && !hf_tool_is_error(r.replies[0], NULL);
+    rows = is_ok ? hf_tool_field(r.replies[0], "rows") : NULL;
+    for (size_t i = 0; i < hf_tool_count(rows) && i <= NAMES_SHOWN; i++) {
+        struct hf_slice name = i < NAMES_SHOWN ? hf_tool_bytes(hf_tool_at(hf_tool_at(rows, i), 0)) : W("...");
+
+        hf_line_put_str(names, i != 0 ? ", " : "");
+        hf_line_put_escaped(names, (const char *)name.ptr, name.len, false);
+    }
+    hf_tool_request_free(&r);
+    return is_ok;
+}
+
+/* A user who may make a copy can read the source, but not necessarily the copy. */
+void database_warn_of_commands(struct hf_tool *tool, const char *copy, const char *source)
+{
+    struct hf_line names = {0};
+    unsigned options;
+
+    if (!find_commanding_triggers(tool, copy, &names) && !find_commanding_triggers(tool, source, &names))
+        hf_tool_error("warning: cannot check whether triggers of %s use hf_commands; see --commands", copy);
+    if (names.len == 0)
+        return;
+    if (hf_tool_get_sql_options(tool, copy, &options) && (options & HF_PAGES_DISCARDS_COMMANDS))
+        hf_tool_error("warning: like %s, the copy discards the hf_commands of its triggers (%.*s). To run them: "
+                      "holdfast database alter %s --commands run",
+                      source, (int)names.len, names.text, copy);
+    else
+        hf_tool_error(
+            "warning: the copy has triggers that use hf_commands (%.*s), so a write to it can change the same keys and "
+            "topics as one to %s. To prevent that: holdfast database alter %s --commands discard",
+            (int)names.len, names.text, source, copy);
+}
+
+/* ---- notices --------------------------------------------------------------------------------------------- */
+
+struct notices {
+    struct hf_tool *tool;
+    uint64_t n;
+    struct hf_buf text;
+    /* for dismissing */
+    const char *trigger;
+    struct hf_tool_request request;
+    size_t n_pending;
+    bool is_listed;
+    int code;
+};
+
+static int visit(struct notices *all, const char *pattern, hf_tool_sql_database_cb cb)
+{
+    int code = hf_tool_list_sql_databases(all->tool, pattern, cb, all);
+
+    if (code != HF_TOOL_OK && *all->tool->client.why)
+        hf_tool_error("%s", all->tool->client.why);
+    return code;
+}
+
+static void add_notices(void *data, const struct hf_tool_sql_database *database)
+{
+    struct notices *all = data;
+
+    for (size_t i = 0; i < hf_tool_count(database->lost_triggers); i++, all->n++) {
+        const redisReply *pair = hf_tool_at(database->lost_triggers, i);
+        const struct hf_lost_trigger lost = {W(database->name), hf_tool_bytes(hf_tool_at(pair, 0)),
+                                             hf_tool_bytes(hf_tool_at(pair, 1))};
+
+        if (all->tool->style == HF_TOOL_JSON) {
+            hf_buf_put(&all->text, ",", all->n != 0);
+            hf_lost_trigger_put_json(&all->text, &lost);
+        } else {
+            hf_buf_printf(&all->text, "%s: ", database->name);
+            hf_lost_trigger_describe(&all->text, &lost);
+            hf_buf_put_u8(&all->text, '\n');
+        }
+    }
+}
+
+int database_notices(struct hf_tool *tool, const char *pattern)
+{
+    struct notices all = {.tool = tool};
+    int code = visit(&all, pattern, add_notices);
+
+    hf_buf_put_u8(&all.text, 0);
+    if (code == HF_TOOL_OK)
+        printf(tool->style == HF_TOOL_JSON ? "[%s]\n" : "%s", (const char *)all.text.data);
+    hf_buf_free(&all.text);
+    return code;
+}
+
+static void send_pending(struct notices *all)
+{
+    size_t n = all->n_pending;
+
+    all->n_pending = 0;
+    if (n != 0 && hf_tool_send(all->tool, &all->request, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED) {
+        hf_tool_fail_once(&all->code, all->request.exit, "%s; run the command again", all->tool->client.why);
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        const redisReply *reply = all->request.replies[i];
+
+        if (!hf_tool_is_error(reply, NULL))
+            all->n += (uint64_t)reply->integer;
+        else if (!all->is_listed || !hf_tool_is_error(reply, "NODATABASE"))
+            hf_tool_fail_once(&all->code, HF_TOOL_FAILED, "%s", reply->str);
+    }
+}
+
+static void dismiss(void *data, const struct hf_tool_sql_database *database)
+{
+    struct notices *all = data;
+    const struct hf_slice words[] = {W("SQL.DATABASE"), W("DISMISS"), W(database->name),
+                                     W(all->trigger ? all->trigger : "")};
+
+    if (all->code != HF_TOOL_OK || (all->is_listed && database->lost_triggers == NULL))
+        return;
+    hf_tool_add(&all->request, words, all->trigger ? 4 : 3);
+    if (++all->n_pending == DISMISS_BATCH)
+        send_pending(all);
+}
+
+int database_dismiss(struct hf_tool *tool, const char *pattern, const char *trigger)
+{
+    struct notices all = {.tool = tool, .trigger = trigger, .is_listed = strpbrk(pattern, "*?[\\") != NULL};
+    int code = HF_TOOL_OK;
+
+    if (!hf_tool_open(tool))
+        return HF_TOOL_NO_SERVER;
+    if (all.is_listed)
+        code = visit(&all, pattern, dismiss);
+    else
+        dismiss(&all, &(struct hf_tool_sql_database){.name = pattern});
+    if (code == HF_TOOL_OK) {
+        send_pending(&all);
+        code = all.code;
+    }
+    hf_tool_request_free(&all.request);
+    if (code == HF_TOOL_OK && tool->style == HF_TOOL_JSON)
+        printf("{\"dismissed\":%" PRIu64 "}\n", all.n);
+    else if (code == HF_TOOL_OK)
+        printf("%" PRIu64 " notice%s dismissed\n", all.n, all.n == 1 ? "" : "s");
+    return code;
+}
