@@ -118,9 +118,13 @@ enum hf_level {
     HF_LEVEL_NEIGHBOURS = 7,   /* a limit on the connections of a user; nodes exchange who causes their load */
     HF_LEVEL_INDEXES = 7,      /* an SQL database records what computed its indexes on expressions */
     HF_LEVEL_TRIGGERS = 7,     /* options of SQL databases; notices of lost triggers; scripts in hf_commands */
-    HF_LEVEL_IMPORTS = 7,      /* a move records the topics that it has opened; batches keep a timestamp of -1 */
+    HF_LEVEL_IMPORTS = 7,      /* a move from Kafka records the topics that it has opened */
     HF_LEVEL_GAPS = 7,         /* the size of the gap in offsets is a choice; a replaced topic reuses no offset */
     HF_LEVEL_COMMITS = 7,      /* HF.GROUP COMMIT for a member of a group */
+    HF_LEVEL_ISOLATION = 7,    /* the common log, restore points and maxmemory do not depend on each single shard */
+    HF_LEVEL_MACHINES = 7,     /* spare machines; a shard can be restored alone; a node announces that it leaves */
+    HF_LEVEL_UNTAGGED = 7,     /* keys without a tag can share slot 0; the state records what a split would break */
+    HF_LEVEL_RELAY = 7,        /* events, subscribers, scripts and the use of sessions reach other shards */
     HF_LEVEL_MAX = 7           /* what this release supports */
 };
 
