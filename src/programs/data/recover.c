@@ -19,10 +19,16 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* R455 */
+#define GAP_REFUSAL                                                                                                    \
+    "--offset-gap needs feature level 7, which this shard has not reached, so other shards may not support it: omit "  \
+    "the option"
+
 struct recovery {
     const char *dir, *address;
     char *topics_dir;
     bool dry_run, is_sure;
+    bool raises_level; /* for --offset-gap */
     struct hf_fence_options options;
     struct hf_fs *fs;
     struct applier applier;
@@ -83,6 +89,10 @@ static int mark_shard(struct recovery *r)
     }
     if (!hf_stored_is_sharded(s) && r->stated_shards <= 1 && hf_common_recovery(s).generation == 0)
         return 0;
+    if (r->raises_level) { /* only the journal had the map */
+        snprintf(r->why, sizeof r->why, GAP_REFUSAL);
+        return HF_E_INVALID;
+    }
     rc = hf_identity_load_unfinished(r->fs, r->dir, &id, r->why, sizeof r->why); /* it has the new incarnation */
     if (rc != 0)
         return rc;
@@ -222,6 +232,7 @@ static int check_shard(struct recovery *r, const struct hf_offline_summary *s, c
     int rc = hf_identity_load_unfinished(r->fs, r->dir, &id, reason, sizeof reason);
 
     r->shard = s->shard;
+    r->raises_level = rc == 0 && r->options.gap != 0 && id.level < HF_LEVEL_GAPS;
     if (rc != 0)
         snprintf(why, why_size, "%s", reason);
     else if (id.split_version != 0) /* R266 */
@@ -233,6 +244,8 @@ static int check_shard(struct recovery *r, const struct hf_offline_summary *s, c
             r->dir, s->shard);
     else if (s->shard != 0 && r->stated_shards != 0)
         snprintf(why, why_size, "--shards is only for shard 0, and %s belongs to shard %" PRIu32, r->dir, s->shard);
+    else if (r->raises_level && (s->shard != 0 || r->stated_shards > 1 || *r->discard.node.content.map != 0))
+        snprintf(why, why_size, GAP_REFUSAL ". Nothing was changed");
     else
         return 0;
     return HF_E_INVALID;
