@@ -7,10 +7,12 @@ import signal
 import subprocess
 
 import restores
-from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, need_crash_points, run_tests, tool, wait_for
-from kafka_clients import JOIN, ask
+from archives import Directory, start_archive
+from harness import (CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, ReplyError, at, need_crash_points, run_tests, tool,
+                     wait_for)
+from kafka_clients import JOIN, Producer, ask
 from kafka_wire import Kafka
-from releases import old_server
+from releases import level, old_server, old_tool
 from replies import as_map
 from shards import Machines, Sharded
 
@@ -112,7 +114,7 @@ def test_a_refusal_precedes_every_change():
             assert why in err and "nothing was changed" in err, err
             assert consume(node, "a") == "kn" and node.call("GET", "key") == b"new" and node.call("DBSIZE") == 1
         refused("does not contain", *partial, "large")
-        for rule in "-hf.topic|restore", "-hf.topic|alter", "-hf.topic|replace", "-hf.group|commit":
+        for rule in "-hf.topic|restore", "-hf.topic|alter", "-hf.topic|delete", "-hf.topic|create", "-hf.group|commit":
             node.call("ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@all", rule)
             refused("NOPERM", *whole, "b", "--user", "limited", "--password", "secret")
         node.call("CONFIG", "SET", "topic-max-bytes", "100kb")
@@ -154,6 +156,89 @@ def test_replacement_with_shards():
         node.call("HF.TOPIC", "ALTER", "t", "PARTITIONS", 4)
         assert [produce(node, "t", "c", i) for i in range(4)] == [3, 4, 5, 6]
 
+        c.nodes[1].kill()
+        run(node, *replace, "--timeout", 2, code=4)
+        c.nodes[1].start().wait_ready()
+        assert sorted(consume(node, "t")) == sorted("ababcccc") and produce(node, "t", "d") == 4
+
+
+def replace_in_steps(c, *options):
+    need_crash_points()
+    node = c.leader()
+    produce(node, "t", "ab")
+    replace = *back_up(c), "t", *options
+    produce(node, "t", "xxx")
+    for offset, (point, *again) in enumerate((["import-replace"], ["import-deleted"], ["import-records"],
+                                              ["import-records", "--restart"]), 5):
+        assert tool(*replace, *at(node), env={"HOLDFAST_CRASH_AT": point})[0] == -signal.SIGKILL
+        run(node, *replace, *again)
+        assert produce(node, "t", "c") == offset and consume(node, "t") == "abc" and node.call("DBSIZE") == 0
+    return node, replace
+
+
+def test_replacement_during_an_upgrade():
+    with Cluster(2, binary=old_server(6)) as c:
+        _, replace = replace_in_steps(c)
+        old, new = c.nodes
+        new.kill()
+        new.binary = HOLDFASTD
+        new.start().wait_ready()
+        run(new, *replace)
+        assert produce(new, "t", "d") == 9
+        for node in c.nodes:
+            node.kill()
+        subprocess.run([old_tool(6), "recover", "--dir", old.dir, "--yes"], check=True, capture_output=True, env=CLEAN)
+        old.is_alone = True
+        old.start().wait_ready()
+        run(old, *replace)
+        assert produce(old, "t", "e") == STEP, "the gap of the recovery was still pending"
+        assert json.loads(run(old, "group", "reset", "g", "t", "--shift", 1, "--dry-run", "--json"))[0]["lag"] is None
+
+
+def test_replacement_with_the_permissions_of_earlier_releases():
+    with Cluster(1).with_kafka() as c:
+        c.leader().call("ACL", "SETUSER", "u", "on", ">secret", "~*", "+@all", "-hf.topic|replace")
+        node, replace = replace_in_steps(c, "--user", "u", "--password", "secret")
+        producer = Producer(node, "p")
+        producer.init()
+        producer.add(("t", [0]))
+        assert producer.produce(b"x") == 0
+        replace_during(node, replace, lambda: producer.end(True))
+        assert produce(node, "t", "d") == 11, "the marker had offset 10"
+        node.call("ACL", "SETUSER", "u", "resetkeys", "~topic:t", "-@all", "+@connection", "+hf.topic",
+                  "-hf.topic|replace")
+        run(node, *replace)
+        assert produce(node, "t", "e") == 12
+        node.call("ACL", "SETUSER", "u", "+@all", "-hf.topic|delete")
+        assert b"hf.topic|delete" in node.call("ACL", "DRYRUN", "u", "HF.TOPIC", "REPLACE", "t", "APPLY", "")
+
+
+def test_a_chosen_gap_from_an_archive():
+    with Directory() as store, Cluster(1) as c:
+        start_archive(c, store)
+        produce(c.leader(), "t", "ab")
+        restores.archive(c)("--offset-gap", 100)
+        assert produce(c.leader(), "t", "c") == 102
+
+
+def test_shards_of_an_earlier_release():
+    c = Sharded(2, voters=1)
+    c.binary = c.nodes[0].binary = old_server(6)
+    with c:
+        for node in c.nodes:
+            assert level(node) == 6
+        node.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", 2)
+        replace = *back_up(c), "t"
+        assert [produce(node, "t", "xx", i) for i in (0, 1)] == [0, 0]
+        run(node, *replace)
+        assert [produce(node, "t", "a", i) for i in (0, 1)] == [2, 2] and consume(node, "t") == "aa"
+        for node in c.nodes:
+            node.kill()
+            recover = "recover", "--dir", node.dir, "--yes"
+            code, _, err = tool(*recover, "--offset-gap", 5)
+            assert code == 1 and "feature level 7" in err, err
+            assert tool(*recover)[0] == 0
+
 
 def test_chosen_gaps_and_counting_across_them():
     with Cluster(1, binary=old_server(6)) as c:
@@ -161,7 +246,6 @@ def test_chosen_gaps_and_counting_across_them():
         node.call("HF.TOPIC", "CREATE", "two", "PARTITIONS", 2)
         produce(node, "two", "abc")
         produce(node, "t", "ab")
-        assert "nothing was changed" in run(node, *back_up(c), "t", code=1), "this release cannot keep the offsets"
         restores.backup(c)("--offset-gap", 100)
         assert node.call("HF.FETCH", "t", 0, 50)[0][2] == []
         node.call("HF.GROUP", "COMMIT", "g", "t", 0, 50)
@@ -192,7 +276,15 @@ def test_a_chosen_gap_with_shards():
         node = c.machines[0]
         node.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", 2)
         produce(node, "t", "ab")
+        node.call("HF.TOPIC", "CREATE", "u", "PARTITIONS", 1)
+        produce(node, "u", "a")
+        replace = *back_up(c, "small"), "u"
+        node.call("HF.TOPIC", "ALTER", "u", "PARTITIONS", 3)
+        assert [produce(node, "u", "ab", i) for i in (1, 2)] == [0, 0]
         restores.backup_of_shards(c)("--offset-gap", 100)
+        run(node, *replace)
+        node.call("HF.TOPIC", "ALTER", "u", "PARTITIONS", 3)
+        assert [produce(node, "u", "c", i) for i in range(3)] == [101, 102, 102], "removed partitions keep their gaps"
         assert [produce(node, "t", "c", i) for i in (0, 1)] == [102, 100]
         code, out, err = tool("restore", back_up(c)[1], "--dir", f"{c.dir}/new", "--only", 0, "--offset-gap", 7)
         assert code == 0 and " --offset-gap 7" in out, (out, err)

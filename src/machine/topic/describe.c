@@ -249,6 +249,7 @@ static void list_partitions(struct hf_store *s, const struct topic *t, struct hf
     hf_reply_array(out, t->n_partitions);
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         struct partition p;
+        int64_t next;
 
         if (!partition_get_owned(s, t, i, &p)) {
             hf_reply_null(out);
@@ -256,7 +257,8 @@ static void list_partitions(struct hf_store *s, const struct topic *t, struct hf
         }
         if (hf_store_level(s) >= HF_LEVEL_GAPS)
             fence_list_gaps(s, &p, &gaps);
-        hf_reply_map(out, (is_sharded ? 7u : 5u) + (gaps.len != 0));
+        next = hf_store_level(s) >= HF_LEVEL_GAPS ? fence_next_offset(s, &p) : p.end;
+        hf_reply_map(out, (is_sharded ? 7u : 5u) + (gaps.len != 0) + (next != p.end));
         reply_field(out, "partition", i);
         reply_field(out, "first", p.first);
         reply_field(out, "stable", partition_stable(&p));
@@ -266,6 +268,8 @@ static void list_partitions(struct hf_store *s, const struct topic *t, struct hf
             reply_field(out, "slot", hf_partition_slot(&d, i));
             reply_field(out, "shard", hf_stored_shard(s));
         }
+        if (next != p.end)
+            reply_field(out, "next", next);
         if (gaps.len != 0)
             reply_gaps(out, hf_buf_slice(&gaps));
     }

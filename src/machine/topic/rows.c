@@ -30,6 +30,19 @@ VISIT(visit_described, 2, ONCE, HF_ACCESS_READ)
 VISIT(visit_append, 1, 4, HF_ACCESS_WRITE)
 VISIT(visit_fetch, 5, 4, HF_ACCESS_READ)
 
+/* Rules that deny the deletion or the creation of a topic also deny its replacement. */
+static void visit_replace(const struct hf_args *args, const struct hf_inside *inside)
+{
+    struct hf_slice words[] = {args->at[0], hf_slice_str("DELETE"), args->at[2]};
+    const struct hf_args part = {.at = words, .n = 3};
+
+    visit_changed(args, inside);
+    if (!inside->on_command || !inside->on_command(inside->data, &part))
+        return;
+    words[1] = hf_slice_str("CREATE");
+    (void)inside->on_command(inside->data, &part);
+}
+
 #define PLAN(name, first, format)                                                                                      \
     static TOPIC_PLAN(name)                                                                                            \
     {                                                                                                                  \
@@ -115,7 +128,7 @@ static const struct hf_command subcommands[] = {
      .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_COMMON | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
      .plan = topic_plan_replace,
      .apply = topic_apply_replace,
-     .visit = visit_changed,
+     .visit = visit_replace,
      .categories = HF_CATEGORY_DANGEROUS,
      .audit = {HF_AUDIT_TOPICS, 2, 2, 0, false},
      HF_DOC(
@@ -123,7 +136,7 @@ static const struct hf_command subcommands[] = {
          "topic:string (APPLY | CHECK) ends:string [PARTITIONS partitions:integer] [SET (name:string value:string)]...",
          "For holdfast import. Deletes a topic if it exists, and creates an empty one whose new records continue its "
          "offsets. ends is empty, or has a lower limit for each partition in 8 bytes, little-endian. CHECK changes "
-         "nothing.")},
+         "nothing. It also needs the permissions for DELETE and CREATE.")},
     {.name = "hf.topic|list",
      .arity = 2,
      READS(0, topic_read_list),
@@ -145,7 +158,8 @@ static const struct hf_command subcommands[] = {
      DOC("O(N) with N the number of partitions", "topic:string",
          "Returns a map for each partition: partition, first offset, stable offset (the start of the oldest open "
          "transaction), end and bytes. With several shards, it also has the slot and the shard. If restores "
-         "have left gaps in the offsets, gaps has the first offset and the end of each.")},
+         "have left gaps in the offsets, gaps has the first offset and the end of each. If the next record will follow "
+         "a gap, next is its offset.")},
     {.name = "hf.topic|seek",
      .arity = 4,
      READS(HF_CMD_NO_MULTI, topic_read_seek),

@@ -29,6 +29,7 @@ sources = files(
   'tables.c',
   'topic.c',
   'topic_check.c',
+  'topic_ends.c',
 )
 # librdkafka is not linked: only its header is needed.
 if cc.has_header_symbol('librdkafka/rdkafka.h', 'rd_kafka_ListConsumerGroups')

@@ -28,7 +28,8 @@ struct copy {
     /* The current topic. */
     struct hf_slice from, to;
     const redisReply *description;
-    bool has_offsets; /* those of its groups are imported */
+    bool has_offsets;   /* those of its groups are imported */
+    struct hf_buf ends; /* of import_save_ends */
     /* The current partition. */
     const struct import_shard *shard;
     uint64_t id; /* of the topic */
@@ -58,10 +59,12 @@ static bool send_batches(struct copy *c)
     struct hf_slice words[] = {
         W("HF.TOPIC"), W("RESTORE"), c->to, NUMBER(c->partition), NUMBER(c->end), hf_buf_slice(&c->batches), W("GAP")};
     size_t n = sizeof words / sizeof words[0];
-    redisReply *reply = import_call(c->im, words, n - !c->follows_gap);
+    bool has_gap = c->follows_gap && !c->im->lacks_level;
+    redisReply *reply = import_call(c->im, words, n - !has_gap);
     bool is_ok;
 
-    if (c->follows_gap && hf_tool_is_error(reply, "ERR")) { /* the cluster may be below HF_LEVEL_GAPS */
+    if (has_gap && hf_tool_is_error(reply, "ERR")) { /* the cluster may be below HF_LEVEL_GAPS */
+        c->im->lacks_level = strstr(reply->str, "feature level") != NULL;
         freeReplyObject(reply);
         reply = import_call(c->im, words, n - 1);
     }
@@ -171,6 +174,19 @@ static bool copy_partition(struct copy *c, int64_t first, int64_t end)
     return c->batches.len == 0 || send_batches(c);
 }
 
+static bool reach_old_end(struct copy *c)
+{
+    size_t at = c->partition * sizeof(uint64_t);
+    int64_t end = at < c->ends.len ? (int64_t)hf_load_u64(c->ends.data + at) : 0;
+
+    if (end <= c->end)
+        return true;
+    c->batches.len = c->n_records = 0;
+    c->next_end = c->end;
+    c->follows_gap = true;
+    return add_empty_batch(c, end - 1) && send_batches(c);
+}
+
 static bool copy_records(struct copy *c)
 {
     redisReply *present = import_call(c->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), c->to));
@@ -187,12 +203,13 @@ static bool copy_records(struct copy *c)
         c->end = (int64_t)hf_tool_uint(present->element[c->partition], "end");
         is_ok = c->shard && hf_store_error(c->shard->store, NULL) == 0 &&
                 (c->id == 0 || (hf_partition_offsets(c->shard->store, c->id, c->partition, &original) &&
-                                copy_partition(c, original.first, original.end)));
+                                copy_partition(c, original.first, original.end))) &&
+                reach_old_end(c);
         if (c->shard)
             hf_store_rest(c->shard->store);
     }
     freeReplyObject(present);
-    return is_ok;
+    return is_ok && (c->ends.len == 0 || import_save_ends(c->im, c->to, W("")));
 }
 
 /* ---- the offsets of groups ------------------------------------------------------------------------------- */
@@ -289,6 +306,13 @@ redisReply *import_define_topic(const struct import_topic *t, const char *mode, 
     return import_reply(t->im);
 }
 
+static bool close_old_topic(struct copy *c)
+{
+    hf_tool_add(&c->im->request,
+                WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("SET"), W(IMPORT_LIMIT_SETTING), W(LIMIT_REPLACED)));
+    return succeeds(c, import_reply(c->im), NULL);
+}
+
 /* R450: a shard passes the end of a partition on to its successor only if it has both. Otherwise the end must not
  * change after the import has read it. */
 static bool close_if_partitions_leave(struct copy *c)
@@ -301,27 +325,66 @@ static bool close_if_partitions_leave(struct copy *c)
 
     if (!succeeds(c, old, NULL))
         return false;
-    return !must_close || succeeds(c,
-                                   import_call(c->im, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("SET"),
-                                                            W(IMPORT_LIMIT_SETTING), W(LIMIT_REPLACED))),
-                                   NULL);
+    return !must_close || close_old_topic(c);
+}
+
+static enum import_presence look_up(struct copy *c)
+{
+    redisReply *reply = import_call(c->im, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->to));
+    enum import_presence presence = import_presence_of(reply);
+
+    if (presence == IMPORT_UNKNOWN && hf_tool_is_error(reply, NULL))
+        import_fail(c->im, IMPORT_TOPICS, c->to, reply->str);
+    freeReplyObject(reply);
+    return presence;
+}
+
+static bool create_topic(struct copy *c, const struct import_topic *t)
+{
+    enum import_presence presence;
+
+    if (!succeeds(c, import_define_topic(t, NULL, W("")), "TOPICEXISTS"))
+        return false;
+    /* After a repetition, a producer may have created it. */
+    presence = c->im->is_repeated ? look_up(c) : IMPORT_CLOSED;
+    if (presence == IMPORT_ABSENT || presence == IMPORT_OPEN)
+        import_fail(c->im, IMPORT_TOPICS, c->to, "another client has changed it");
+    return presence == IMPORT_CLOSED;
+}
+
+/* R453 */
+static bool delete_and_create(struct copy *c, const struct import_topic *t, struct hf_slice ends)
+{
+    c->ends.len = 0;
+    hf_buf_put(&c->ends, ends.ptr, ends.len);
+    if (!import_save_ends(c->im, c->to, ends) ||
+        !succeeds(c, import_call(c->im, WORDS(W("HF.TOPIC"), W("DELETE"), c->to)), "NOTOPIC"))
+        return false;
+    hf_crash_point("import-deleted");
+    return create_topic(c, t);
 }
 
 /* The groups are checked again, because earlier topics may have taken long. A repeated replacement does no harm. */
 static bool replace_topic(struct copy *c, const struct import_topic *t)
 {
+    redisReply *reply = import_try_replace(t);
+    bool is_atomic = reply != NULL, is_ok;
     struct hf_buf ends = {0};
-    redisReply *present;
-    bool is_ok;
 
-    if (!import_check_groups(t) || !close_if_partitions_leave(c))
+    freeReplyObject(reply);
+    if (!import_check_groups(t) || !(is_atomic ? close_if_partitions_leave(c) : close_old_topic(c)))
         return false;
-    present = import_call(c->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), c->to));
-    for (size_t i = 0; i < hf_tool_count(present); i++)
-        hf_buf_put_u64(&ends, hf_tool_uint(hf_tool_at(present, i), "end"));
+    reply = import_call(c->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), c->to));
+    hf_buf_put(&ends, c->ends.data, c->ends.len);
+    import_raise_ends(t, reply, !is_atomic, &ends);
     hf_crash_point("import-replace");
-    is_ok = succeeds(c, present, NULL) && succeeds(c, import_define_topic(t, "APPLY", hf_buf_slice(&ends)), NULL);
+    is_ok =
+        succeeds(c, reply, NULL) && (is_atomic ? succeeds(c, import_define_topic(t, "APPLY", hf_buf_slice(&ends)), NULL)
+                                               : delete_and_create(c, t, hf_buf_slice(&ends)));
     hf_buf_free(&ends);
+    if (!is_ok)
+        hf_tool_error("topic %.*s may reject records until the import is repeated", (int)c->to.len,
+                      (const char *)c->to.ptr);
     /* Before the records, so that a consumer that joins meanwhile cannot make the import fail. */
     c->has_offsets = is_ok && copy_offsets(c);
     return c->has_offsets;
@@ -374,17 +437,6 @@ static void open_topic(struct copy *c)
         (void)align_settings(c, true);
 }
 
-static enum import_presence look_up(struct copy *c)
-{
-    redisReply *reply = import_call(c->im, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->to));
-    enum import_presence presence = import_presence_of(reply);
-
-    if (presence == IMPORT_UNKNOWN && hf_tool_is_error(reply, NULL))
-        import_fail(c->im, IMPORT_TOPICS, c->to, reply->str);
-    freeReplyObject(reply);
-    return presence;
-}
-
 static void offer_other_name(struct copy *c)
 {
     struct hf_buf prefix = {0}, text = {0};
@@ -419,7 +471,8 @@ static bool prepare_topic(struct copy *c, bool was_interrupted)
 {
     struct import *im = c->im;
     const struct import_topic t = {im, c->source, hf_buf_slice(&c->groups), c->from, c->to, c->description};
-    enum import_presence presence = import_has_partitions(&t) ? look_up(c) : IMPORT_UNKNOWN;
+    enum import_presence presence =
+        import_has_partitions(&t) && import_load_ends(im, c->to, &c->ends) ? look_up(c) : IMPORT_UNKNOWN;
 
     if (presence == IMPORT_UNKNOWN || (presence == IMPORT_CLOSED && was_interrupted))
         return presence == IMPORT_CLOSED;
@@ -440,15 +493,7 @@ static bool prepare_topic(struct copy *c, bool was_interrupted)
             (void)copy_offsets(c);
         return false;
     }
-    if (presence != IMPORT_ABSENT)
-        return replace_topic(c, &t);
-    if (!succeeds(c, import_define_topic(&t, NULL, W("")), "TOPICEXISTS"))
-        return false;
-    /* After a repetition, a producer may have created it. */
-    presence = im->is_repeated ? look_up(c) : IMPORT_CLOSED;
-    if (presence == IMPORT_ABSENT || presence == IMPORT_OPEN)
-        import_fail(im, IMPORT_TOPICS, c->to, "another client has changed it");
-    return presence == IMPORT_CLOSED;
+    return presence == IMPORT_ABSENT ? create_topic(c, &t) : replace_topic(c, &t);
 }
 
 /* For the progress. Each shard knows the size of its own partitions. */
@@ -515,6 +560,7 @@ bool import_topics(struct import *im, const struct import_source *s)
     hf_buf_free(&c.batches);
     hf_buf_free(&c.piece);
     hf_buf_free(&c.gaps);
+    hf_buf_free(&c.ends);
     freeReplyObject(names);
     hf_buf_free(&c.groups);
     return im->exit == HF_TOOL_OK && import_save_position(im, true);
