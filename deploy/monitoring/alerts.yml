@@ -254,6 +254,12 @@ groups:
         annotations:
           summary: No majority has confirmed the state of {{ $labels.instance }} for an hour
           description: Divergence could go unnoticed. Start the voters that are down, and finish a pending upgrade.
+      - alert: HoldfastSqlIndexFault
+        expr: max without (instance) (holdfast_sql_index_faults) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: An SQL database has duplicates in a unique index, or an index that cannot be rebuilt
+          description: Run `holdfast check`, which names the tables. Delete the surplus rows, or drop the index.
       - alert: HoldfastScrubOverdue
         expr: |
           time() - ((holdfast_scrub_last_completed_seconds > 0) or holdfast_start_time_seconds)

@@ -54,6 +54,21 @@ tests:
                 Its disk or memory is probably failing. Replace the machine.
       - {alertname: HoldfastRepairsRepeat, eval_time: 9d, exp_alerts: []}
 
+  - name: duplicates outlast a change of the leader, and are then deleted
+    interval: 1h
+    input_series:
+      - {series: 'holdfast_sql_index_faults{cluster="main", instance="a"}', values: 0 1 0 0}
+      - {series: 'holdfast_sql_index_faults{cluster="main", instance="b"}', values: 0 0 1 0}
+    alert_rule_test:
+      - alertname: HoldfastSqlIndexFault
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main}
+            exp_annotations:
+              summary: An SQL database has duplicates in a unique index, or an index that cannot be rebuilt
+              description: Run `holdfast check`, which names the tables. Delete the surplus rows, or drop the index.
+      - {alertname: HoldfastSqlIndexFault, eval_time: 3h, exp_alerts: []}
+
   - name: node a completes no scrub, node b one each day, and node c has them turned off
     interval: 1h
     input_series:

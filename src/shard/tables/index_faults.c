@@ -1,14 +1,21 @@
-/* index_faults.c: reports what the leader's writers have found in computed indexes. */
+/* index_faults.c: reports what the leader's writers have found in computed indexes, and the duplicates that the
+ * records of databases without a writer show. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "dialect/computed.h"
 #include "tables/writer.h"
 
 /* At this interval, the faults of dropped databases are forgotten. */
 #define SWEEP_MS 1000u
+/* The records are read in steps, with a pause after the last database. */
+#define SCAN_DATABASES 256u
+#define SCAN_STEP_MS   1000u
+#define SCAN_PAUSE_MS  60000u
 
 struct index_fault {
     struct hf_table_link link; /* the hash is that of the name */
     uint64_t epoch;
+    bool is_scanned; /* no writer has confirmed it */
     size_t len;
     char database[];
 };
@@ -38,22 +45,121 @@ static void sweep(struct hf_timer *timer)
         all->parts.env->timer_start(all->parts.env, timer, SWEEP_MS);
 }
 
-static void add(const struct hf_sql_writer *s, uint64_t hash, char *text)
+static struct index_fault *find(const struct hf_sql_writers *all, struct hf_slice database)
 {
-    struct hf_index_faults *faults = &s->all->index_faults;
-    struct index_fault *f = hf_malloc(sizeof *f + s->database.len);
+    struct index_fault *f = hf_table_find(&all->index_faults.by_name, hf_crc32c(0, database.ptr, database.len));
 
-    f->epoch = s->epoch;
-    f->len = s->database.len;
-    memcpy(f->database, s->name, f->len);
-    hf_table_add(&faults->by_name, &f->link, hash);
+    while (f != NULL && !hf_slice_eq(hf_slice(f->database, f->len), database))
+        f = hf_table_find_next(&f->link);
+    return f;
+}
+
+static struct index_fault *add(struct hf_sql_writers *all, struct hf_slice database, uint64_t epoch, char *text)
+{
+    struct hf_index_faults *faults = &all->index_faults;
+    struct index_fault *f = hf_calloc(1, sizeof *f + database.len);
+
+    f->epoch = epoch;
+    f->len = database.len;
+    memcpy(f->database, database.ptr, f->len);
+    hf_table_add(&faults->by_name, &f->link, hf_crc32c(0, database.ptr, database.len));
     hf_gauge_add(faults->gauge, 1);
     if (!hf_timer_is_active(&faults->timer))
-        s->all->parts.env->timer_start(s->all->parts.env, &faults->timer, SWEEP_MS);
+        all->parts.env->timer_start(all->parts.env, &faults->timer, SWEEP_MS);
     for (char *c = text; *c != '\0'; c++) /* it contains names that users have chosen */
         if ((unsigned char)*c < ' ' || *c == '"' || *c == '\\')
             *c = '?';
     HF_LOG_WARN("sql", "an index needs attention", "database=%.*s fault=\"%s\"", (int)f->len, f->database, text);
+    return f;
+}
+
+struct scanned_record {
+    char name[HF_PAGES_NAME_MAX + 1];
+    uint64_t epoch;
+    bool is_read, has_duplicates;
+};
+
+struct record_scan {
+    struct hf_job job;
+    struct hf_sql_writers *all;
+    struct hf_pages *pages;
+    uint64_t term;
+    char from[HF_PAGES_NAME_MAX + 1], next[HF_PAGES_NAME_MAX + 1];
+    size_t n;
+    struct scanned_record records[SCAN_DATABASES];
+};
+
+static bool add_name(void *data, struct hf_slice name, const struct hf_pages_info *info)
+{
+    struct record_scan *scan = data;
+
+    (void)info;
+    memcpy(scan->n < SCAN_DATABASES ? scan->records[scan->n++].name : scan->next, name.ptr, name.len);
+    return scan->next[0] == '\0';
+}
+
+static void run_scan(struct hf_job *job)
+{
+    struct record_scan *scan = job->data;
+    uint8_t page[HF_PAGE_BYTES];
+
+    (void)add_name(scan, hf_slice_str(HF_PAGES_DEFAULT), NULL);
+    if (hf_pages_visit_named(scan->pages, hf_slice_str(scan->from), add_name, scan) != 0)
+        return;
+    for (struct scanned_record *r = scan->records; r < scan->records + scan->n; r++) {
+        struct hf_pages_snapshot *snapshot = NULL;
+
+        r->is_read = hf_pages_open(scan->pages, hf_slice_str(r->name), true, &snapshot) == 0 &&
+                     hf_pages_read(snapshot, 1, page) == 0;
+        if (r->is_read) {
+            r->epoch = snapshot->epoch;
+            r->has_duplicates = (hf_computed_load(page).flags & HF_COMPUTED_DUPLICATES) != 0;
+        }
+        hf_pages_release(snapshot);
+    }
+}
+
+/* A record may have been outdated when it was read (R434). */
+static void on_scanned(struct hf_job *job)
+{
+    struct record_scan *scan = job->data;
+    struct hf_sql_writers *all = scan->all;
+    char text[] = "rows have become equal in a unique index; holdfast check names the table";
+
+    for (const struct scanned_record *r = scan->records; r < scan->records + scan->n && scan->term == all->term; r++) {
+        struct hf_slice name = hf_slice_str(r->name);
+        struct index_fault *f = find(all, name);
+
+        if (f == NULL && r->has_duplicates && hf_sql_writers_find(all, name) == NULL)
+            add(all, name, r->epoch, text)->is_scanned = true;
+        else if (f != NULL && f->is_scanned && r->is_read && !r->has_duplicates)
+            forget(all, f);
+    }
+    if (scan->term == all->term) {
+        memcpy(all->index_faults.scan_from, scan->next, sizeof scan->next);
+        all->parts.env->timer_start(all->parts.env, &all->index_faults.scan_timer,
+                                    scan->next[0] != '\0' ? SCAN_STEP_MS : SCAN_PAUSE_MS);
+    }
+    hf_free(scan);
+}
+
+static void start_scan(struct hf_timer *timer)
+{
+    struct hf_sql_writers *all = timer->data;
+    struct hf_pages_totals totals = hf_pages_totals(hf_state_pages(all->parts.state));
+    struct record_scan *scan;
+
+    if (totals.default_pages + totals.named_pages == 0) {
+        all->parts.env->timer_start(all->parts.env, timer, SCAN_PAUSE_MS);
+        return;
+    }
+    scan = hf_calloc(1, sizeof *scan);
+    scan->job = (struct hf_job){.data = scan, .run = run_scan, .done = on_scanned};
+    scan->all = all;
+    scan->pages = hf_state_pages(all->parts.state);
+    scan->term = all->term;
+    memcpy(scan->from, all->index_faults.scan_from, sizeof scan->from);
+    hf_worker_submit(all->parts.env, &all->closer, &scan->job);
 }
 
 void hf_index_faults_update(const struct hf_sql_writer *s)
@@ -61,7 +167,6 @@ void hf_index_faults_update(const struct hf_sql_writer *s)
     struct hf_index_faults *faults = &s->all->index_faults;
     struct hf_engine_indexes report;
     struct index_fault *f;
-    uint64_t hash;
 
     if (s->all->term == 0 || !hf_engine_report_indexes(s->job.engine, &report))
         return;
@@ -70,16 +175,13 @@ void hf_index_faults_update(const struct hf_sql_writer *s)
     if (report.n_verified != 0 && report.n_rebuilt != 0)
         HF_LOG_INFO("sql", "indexes were rebuilt for the SQLite of this node", "database=%.*s tables=%u",
                     (int)s->database.len, s->name, report.n_rebuilt);
-    hash = hf_crc32c(0, s->name, s->database.len);
-    f = hf_table_find(&faults->by_name, hash);
-    while (f != NULL && !hf_slice_eq(hf_slice(f->database, f->len), s->database))
-        f = hf_table_find_next(&f->link);
-    if (f != NULL && (report.fault[0] == '\0' || f->epoch != s->epoch)) {
+    f = find(s->all, s->database);
+    if (f != NULL && (report.fault[0] == '\0' || f->is_scanned || f->epoch != s->epoch)) {
         forget(s->all, f);
         f = NULL;
     }
     if (f == NULL && report.fault[0] != '\0')
-        add(s, hash, report.fault);
+        (void)add(s->all, s->database, s->epoch, report.fault);
 }
 
 void hf_index_faults_clear(struct hf_sql_writers *all)
@@ -92,6 +194,10 @@ void hf_index_faults_clear(struct hf_sql_writers *all)
     }
     hf_table_free(faults);
     all->parts.env->timer_stop(all->parts.env, &all->index_faults.timer);
+    all->parts.env->timer_stop(all->parts.env, &all->index_faults.scan_timer);
+    all->index_faults.scan_from[0] = '\0';
+    if (all->term != 0)
+        all->parts.env->timer_start(all->parts.env, &all->index_faults.scan_timer, SCAN_STEP_MS);
 }
 
 void hf_index_faults_init(struct hf_sql_writers *all)
@@ -100,6 +206,7 @@ void hf_index_faults_init(struct hf_sql_writers *all)
     struct hf_stats *stats = all->parts.stats;
 
     faults->timer = (struct hf_timer){.data = all, .cb = sweep};
+    faults->scan_timer = (struct hf_timer){.data = all, .cb = start_scan};
     faults->verified_total = hf_stats_counter(stats, "sql_index_verifications_total", NULL,
                                               "SQL tables whose computed indexes the leader has verified");
     faults->rebuilt_total = hf_stats_counter(stats, "sql_index_rebuilds_total", NULL,

@@ -89,7 +89,8 @@ struct hf_absence {
 /* The databases in which this leader has found a fault of an index. */
 struct hf_index_faults {
     struct hf_table by_name;
-    struct hf_timer timer;
+    struct hf_timer timer, scan_timer;
+    char scan_from[HF_PAGES_NAME_MAX + 1]; /* the next database whose record is read */
     struct hf_counter *verified_total, *rebuilt_total;
     struct hf_gauge *gauge;
 };
@@ -212,6 +213,8 @@ HF_MUST_CHECK int hf_sql_writer_take_thread(struct hf_sql_writer *s);
 void hf_sql_writer_return_thread(struct hf_sql_writer *s);
 /* The writer has nothing to do. It may be freed at once. */
 void hf_sql_writer_rest(struct hf_sql_writer *s);
+/* Returns NULL if the database has no writer. */
+struct hf_sql_writer *hf_sql_writers_find(const struct hf_sql_writers *all, struct hf_slice database);
 
 /* Reports whether the writer should free its caches after a job, and whether the user may keep a transaction open. */
 bool hf_sql_writer_must_shrink(const struct hf_sql_writer *s);

@@ -221,22 +221,28 @@ void hf_sql_writer_rest(struct hf_sql_writer *s)
     trim_idle(&all->idle_timer);
 }
 
+struct hf_sql_writer *hf_sql_writers_find(const struct hf_sql_writers *all, struct hf_slice database)
+{
+    struct hf_sql_writer *s = hf_table_find(&all->by_name, hf_crc32c(0, database.ptr, database.len));
+
+    while (s != NULL && !hf_slice_eq(s->database, database))
+        s = hf_table_find_next(&s->link);
+    return s;
+}
+
 static struct hf_sql_writer *writer_of(struct hf_sql_writers *all, struct hf_slice database)
 {
-    uint64_t hash = hf_crc32c(0, database.ptr, database.len);
-    struct hf_sql_writer *s;
+    struct hf_sql_writer *s = hf_sql_writers_find(all, database);
 
-    for (s = hf_table_find(&all->by_name, hash); s != NULL; s = hf_table_find_next(&s->link)) {
-        if (hf_slice_eq(s->database, database)) {
-            activate(s);
-            return s;
-        }
+    if (s != NULL) {
+        activate(s);
+        return s;
     }
     s = hf_calloc(1, sizeof *s + database.len);
     s->all = all;
     s->database = hf_slice(memcpy(s->name, database.ptr, database.len), database.len);
     hf_sql_writer_init(s);
-    hf_table_add(&all->by_name, &s->link, hash);
+    hf_table_add(&all->by_name, &s->link, hf_crc32c(0, database.ptr, database.len));
     hf_list_append(&all->active, &s->in_all);
     return s;
 }
