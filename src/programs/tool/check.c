@@ -163,7 +163,7 @@ int hf_tool_check(struct hf_tool *tool, int argc, char **argv)
         return code;
     run_checks(tool, &all, lost);
     if (!all.is_one_node && hf_targets_are_ok(&all))
-        hf_tool_check_indexes(tool, &indexes);
+        hf_tool_check_indexes(tool, all.is_quiet, &indexes);
     print_results(&all, lost, hf_buf_slice(&indexes), tool->style == HF_TOOL_JSON);
     code = hf_targets_are_ok(&all) && !*lost && indexes.len == 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
     hf_buf_free(&indexes);

@@ -4,14 +4,19 @@
 
 #include "base/json.h"
 #include "tool/sql_database.h"
+#include "tool/targets.h"
 
+#include <stdio.h>
 #include <string.h>
 
-#define REPLY_SECONDS 3600u
+#define REPLY_SECONDS 86400u
+#define ATTEMPTS      3u
 
 struct index_check {
     struct hf_tool *tool;
     struct hf_buf *faults;
+    struct hf_tool_progress clock;
+    size_t n_databases, n_tables; /* that are done */
     bool lacks_permission;
 };
 
@@ -22,14 +27,26 @@ static void put_printable(struct hf_buf *out, const char *prefix, const char *te
         hf_buf_put_u8(out, (uint8_t)*text < ' ' ? ' ' : (uint8_t)*text);
 }
 
+/* These errors result from load or limits, not from the data. The members have just verified their disks, so an I/O
+ * error means that the snapshot has expired. */
+static bool is_limit(const char *error)
+{
+    static const char *const words[] = {"SQLITE_INTERRUPT", "SQLITE_NOMEM", "SQLITE_IOERR", "NOSPACE"};
+
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (strncmp(error, words[i], strlen(words[i])) == 0)
+            return strstr(error, "damaged") == NULL;
+    return strstr(error, ": OVERLOADED ") != NULL; /* after the client's own attempts */
+}
+
 static void report(struct index_check *c, const char *database, const char *table, const char *result,
                    const char *detail)
 {
-    struct hf_buf *out = c->faults;
+    struct hf_buf warning = {0}, *out = is_limit(detail) ? &warning : c->faults;
 
     if (strncmp(detail, "NOPERM", 6) == 0 || strncmp(detail, "SQLITE_AUTH", 11) == 0) {
         c->lacks_permission = true;
-    } else if (c->tool->style == HF_TOOL_JSON) {
+    } else if (c->tool->style == HF_TOOL_JSON && out == c->faults) {
         hf_buf_printf(out, "%s{", out->len != 0 ? "," : "");
         hf_json_member(out, "database", database, HF_JSON_TOOL);
         hf_json_member(out, "table", table, HF_JSON_TOOL);
@@ -40,10 +57,13 @@ static void report(struct index_check *c, const char *database, const char *tabl
         hf_buf_printf(out, "indexes");
         put_printable(out, " of the database ", database);
         put_printable(out, ", table ", table);
-        put_printable(out, ": ", result);
+        put_printable(out, ": ", out == c->faults ? result : "not checked");
         put_printable(out, ": ", detail);
         hf_buf_put_u8(out, '\n');
     }
+    if (warning.len != 0)
+        hf_tool_error("%.*s", (int)warning.len - 1, (const char *)warning.data);
+    hf_buf_free(&warning);
 }
 
 /* The object was dropped meanwhile, or the cluster is too old to have it. */
@@ -58,8 +78,17 @@ static bool is_absent(const char *error)
 static const redisReply *query(struct index_check *c, struct hf_tool_request *r, const char *database,
                                const char *table, struct hf_slice sql)
 {
-    hf_tool_add_sql(r, database, WORDS(W("SQL.QUERY"), sql));
-    if (hf_tool_send(c->tool, r, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED)
+    unsigned n = 0;
+    bool is_answered;
+
+    if (hf_target_is_progress_due(&c->clock))
+        fprintf(stderr, "checking indexes: %zu databases and %zu tables done%s", c->n_databases, c->n_tables,
+                c->clock.is_terminal ? "\033[K\r" : "\n");
+    do {
+        hf_tool_add_sql(r, database, WORDS(W("SQL.QUERY"), sql));
+        is_answered = hf_tool_send(c->tool, r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED;
+    } while (is_answered && hf_tool_is_error(r->replies[0], NULL) && is_limit(r->replies[0]->str) && ++n < ATTEMPTS);
+    if (!is_answered)
         report(c, database, table, "failed", c->tool->client.why);
     else if (!hf_tool_is_error(r->replies[0], NULL))
         return hf_tool_at(r->replies[0], 3);
@@ -86,18 +115,25 @@ static void check_database(void *data, const struct hf_tool_sql_database *databa
     for (size_t i = 0; tables != NULL && i < tables->elements; i++) {
         const char *table = text_at(tables, i, 0);
         const redisReply *rows = query(c, &r, database->name, table, W(text_at(tables, i, 1)));
+        size_t row = 0;
 
-        if (rows != NULL && strcmp(text_at(rows, 0, 0), "ok") != 0)
-            report(c, database->name, table, "damaged", text_at(rows, 0, 0));
+        /* Another library may have accepted the row, and no index is affected. */
+        while (rows != NULL && row < rows->elements && strncmp(text_at(rows, row, 0), "CHECK ", 6) == 0)
+            row++;
+        if (rows != NULL && row < rows->elements && strcmp(text_at(rows, row, 0), "ok") != 0)
+            report(c, database->name, table, "damaged", text_at(rows, row, 0));
+        c->n_tables++;
     }
+    c->n_databases++;
     hf_tool_request_free(&r);
     hf_tool_request_free(&listing);
 }
 
-void hf_tool_check_indexes(struct hf_tool *tool, struct hf_buf *faults)
+void hf_tool_check_indexes(struct hf_tool *tool, bool is_quiet, struct hf_buf *faults)
 {
     struct index_check c = {.tool = tool, .faults = faults};
 
+    hf_tool_progress_begin(&c.clock, "", 0, false, is_quiet);
     hf_tool_allow_long_replies(tool, REPLY_SECONDS);
     if (hf_tool_list_sql_databases(tool, "*", check_database, &c) != HF_TOOL_OK) {
         if (is_absent(tool->client.why))
@@ -105,6 +141,8 @@ void hf_tool_check_indexes(struct hf_tool *tool, struct hf_buf *faults)
         else
             report(&c, "", "", "failed", tool->client.why);
     }
+    if (!is_quiet && c.clock.is_terminal)
+        fprintf(stderr, "\033[K");
     if (c.lacks_permission)
         hf_tool_error("the indexes of SQL tables that this user may not list or query were not checked");
 }

@@ -4,7 +4,8 @@
 
 #include "tool/tools.h"
 
-/* Appends a line, or a JSON object of a list, for each table that has a fault or cannot be checked. */
-void hf_tool_check_indexes(struct hf_tool *tool, struct hf_buf *faults);
+/* Appends a line, or a JSON object of a list, for each table that has a fault or cannot be checked. If permissions or
+ * limits prevent the comparison, it only prints a warning. */
+void hf_tool_check_indexes(struct hf_tool *tool, bool is_quiet, struct hf_buf *faults);
 
 #endif

@@ -95,6 +95,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
                                             .user = q->user,
                                             .wall_ms = job->wall_ms,
                                             .timeout = job->timeout,
+                                            .may_check = q->may_check,
                                             .checks_indexes = true,
                                             .has_trigger_level = job->has_trigger_level,
                                             .has_recursive_triggers =

@@ -25,7 +25,8 @@ struct hf_query {
     void *owner; /* equal for the queries of one lane, which are adjacent */
     const atomic_bool *is_canceled;
     struct hf_sql_rights rights;
-    uint64_t user; /* hf_tables_user_of */
+    uint64_t user;  /* hf_tables_user_of */
+    bool may_check; /* hf_tables_may_check */
     /* out */
     enum hf_query_end end;
     struct hf_reply reply;

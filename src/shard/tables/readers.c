@@ -173,6 +173,17 @@ uint64_t hf_tables_user_of(const struct hf_dispatch_req *req)
     return hf_hash64(name.ptr, name.len, 0);
 }
 
+bool hf_tables_may_check(const struct hf_dispatch_req *req)
+{
+    struct hf_slice words[] = {hf_slice_str("hf.check"), hf_slice_str("start")};
+    const struct hf_command *check;
+
+    if (req->user == NULL || req->user->may_all)
+        return true;
+    check = hf_command_find_full(hf_slice_str("hf.check|start"));
+    return check != NULL && hf_rights_allow(req->user, check, &(struct hf_args){.at = words, .n = 2}, NULL);
+}
+
 static struct line *first_line(const struct hf_fair_queue *queue)
 {
     return HF_FAIR_ITEM(struct line, hf_fair_first(queue), in_queue);
@@ -725,6 +736,7 @@ static void add_query(struct reader *reader, struct line *line, struct hf_dispat
     reader->queries[reader->work.n++] = (struct hf_query){.req = req,
                                                           .owner = line,
                                                           .user = line->user,
+                                                          .may_check = hf_tables_may_check(req),
                                                           .is_canceled = &line->is_canceled,
                                                           .rights = hf_rights_hold_sql(req->user, database_of(req))};
 }

@@ -28,6 +28,8 @@ struct hf_readers_config {
 
 /* The number by which the shares of SQL's resources know the request's user. */
 uint64_t hf_tables_user_of(const struct hf_dispatch_req *req);
+/* Reports whether its user may run HF.CHECK START. */
+bool hf_tables_may_check(const struct hf_dispatch_req *req);
 
 /* Threads and connections start at their first use. */
 struct hf_readers *hf_readers_open(const struct hf_readers_config *config);

@@ -312,6 +312,7 @@ void hf_write_job_run(struct hf_write_job *job)
 
         caller.rights = request->rights;
         caller.user = job->last_user = request->user;
+        caller.may_check = request->may_check;
         caller.migration = request->migration;
         caller.timeout = request->timeout;
         caller.no_space = *own_limit                 ? own_limit

@@ -57,6 +57,7 @@ struct hf_write_request {
     uint64_t user; /* hf_tables_user_of */
     enum hf_engine_migration migration;
     bool is_vacuuming;       /* its statements are applied, and each further run is a step of VACUUM */
+    bool may_check;          /* hf_tables_may_check */
     bool may_see_all;        /* hf_dispatch_may_see_all */
     bool may_stay_open;      /* otherwise it is refused if it leaves a transaction open */
     bool continues;          /* the open transaction of the engine */

@@ -607,6 +607,7 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     request->ahead_id = hf_prng_next(&s->all->prng) | 1;
     request->rights = hf_rights_hold_sql(w->req->user, s->database);
     request->may_stay_open = hf_sql_writer_may_stay_open(s, request->user);
+    request->may_check = hf_tables_may_check(w->req);
     request->may_see_all = hf_dispatch_may_see_all(w->req);
     request->migration =
         hf_migration_of(s->all->parts.state, w->req->user, s->database, hf_propose_clock_ms(s->all->parts.proposer));

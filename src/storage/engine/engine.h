@@ -80,6 +80,7 @@ struct hf_engine_caller {
     bool is_nested;       /* part of MULTI or the like: BEGIN, COMMIT, ROLLBACK, SAVEPOINT and RELEASE fail */
     bool is_disk_full;    /* a transaction that makes the database larger fails with SQLITE_FULL */
     bool may_vacuum;      /* the cluster has HF_LEVEL_VACUUM */
+    bool may_check;       /* PRAGMA integrity_check with an argument has no time limit */
     bool checks_indexes;  /* see hf_engine_verify_indexes */
     bool records_indexes; /* the cluster has HF_LEVEL_INDEXES */
     uint32_t pages_max;   /* as is_disk_full beyond this size, unless it only deletes or drops; 0 = no limit */

@@ -87,7 +87,7 @@ static void begin_work(struct hf_engine *e)
     hf_guard_trust(e->guard);
     e->vfs.message = NULL;
     e->interruption = NOT_INTERRUPTED;
-    e->deadline_ms = UINT64_MAX / 2;
+    e->deadline_ms = NO_DEADLINE;
     e->is_timed = true;
     e->heap.budget = &e->budget;
 }
@@ -198,6 +198,9 @@ enum hf_engine_verification hf_engine_verify_indexes(struct hf_engine *e, const 
     } else if (x->records != caller->records_indexes) { /* the list may lack new indexes */
         x->is_verified = false;
     }
+    if (x->has_failed && x->was_disk_full && !caller->is_disk_full)
+        x->is_verified = false;
+    x->was_disk_full = caller->is_disk_full;
     x->records = caller->records_indexes;
     is_due = needs_survey(x) || needs_record(e);
     if (is_due) {

@@ -32,6 +32,7 @@ struct indexes {
     /* Only in the writer. */
     bool records;          /* hf_engine_caller.records_indexes */
     bool has_failed;       /* to rebuild an index */
+    bool was_disk_full;    /* at the last request outside a transaction */
     uint32_t flags;        /* of the record */
     bool may_be_solved;    /* a statement may have removed the cause of a flag or of a barred index */
     uint64_t cost, credit; /* instructions of the last verification; those that later statements have granted */
@@ -49,6 +50,9 @@ void reindex_free(struct computed_table *tables);
 /* Rebuilds the table's computed indexes unless they match its rows, and sets has_duplicates. After an error, the caller
  * must close the connection. */
 int reindex_verify(struct hf_engine *e, struct computed_table *t);
+/* Clears *matches if a partial index has surplus entries, which integrity_check misses in newer versions. The table
+ * must have passed that check. */
+int reindex_compare_counts(struct hf_engine *e, const char *table, bool *matches);
 /* Sets has_outdated and outdated_rows. After an error, any row counts as outdated. */
 void reindex_find_outdated(struct hf_engine *e, struct computed_table *t);
 /* Commits a transaction that changes only the header. */

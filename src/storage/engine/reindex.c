@@ -8,23 +8,29 @@
 
 #define OUTDATED_ROWS_MAX 16384u
 #define CHECK_FAULTS_MAX  100u /* after these, integrity_check ends */
-#define TWIN              "hf_rebuilt_index_7c1e9a44"
 
 /* ---- statements -------------------------------------------------------------------------------------- */
 
 /* The format is that of sqlite3_mprintf. */
-static int prepare(struct hf_engine *e, sqlite3_stmt **stmt, const char *format, ...)
+static int vprepare(struct hf_engine *e, sqlite3_stmt **stmt, const char *format, va_list args)
 {
-    va_list args;
-    char *sql;
+    char *sql = sqlite3_vmprintf(format, args);
     int rc;
 
-    va_start(args, format);
-    sql = sqlite3_vmprintf(format, args);
-    va_end(args);
     *stmt = NULL;
     rc = sql != NULL ? sqlite3_prepare_v2(e->db, sql, -1, stmt, NULL) : SQLITE_NOMEM;
     sqlite3_free(sql);
+    return rc;
+}
+
+static int prepare(struct hf_engine *e, sqlite3_stmt **stmt, const char *format, ...)
+{
+    va_list args;
+    int rc;
+
+    va_start(args, format);
+    rc = vprepare(e, stmt, format, args);
+    va_end(args);
     return rc;
 }
 
@@ -46,11 +52,15 @@ static int finish(struct hf_engine *e, sqlite3_stmt *stmt, int rc)
     return rc;
 }
 
-static int run(struct hf_engine *e, const char *format, const char *argument)
+static int run(struct hf_engine *e, const char *format, ...)
 {
     sqlite3_stmt *stmt;
-    int rc = prepare(e, &stmt, format, argument);
+    va_list args;
+    int rc;
 
+    va_start(args, format);
+    rc = vprepare(e, &stmt, format, args);
+    va_end(args);
     (void)next_row(stmt, &rc);
     return finish(e, stmt, rc);
 }
@@ -208,30 +218,34 @@ static int read_definition(struct hf_engine *e, const char *index, struct hf_buf
 static int rebuild_with_duplicates(struct hf_engine *e, const char *index)
 {
     static const char swap[] = "WITH pair AS MATERIALIZED (SELECT rowid AS id, rootpage AS root FROM sqlite_master "
-                               "WHERE type = 'index' AND name IN (%Q, '" TWIN "')) UPDATE sqlite_master "
+                               "WHERE type = 'index' AND name IN (%Q, %Q)) UPDATE sqlite_master "
                                "SET rootpage = (SELECT sum(root) FROM pair) - rootpage "
                                "WHERE rowid IN (SELECT id FROM pair)";
     struct hf_buf definition = {0};
+    unsigned long long number;
+    char twin[32];
     int rc = read_definition(e, index, &definition);
 
+    sqlite3_randomness(sizeof number, &number); /* users can take any fixed name */
+    sqlite3_snprintf(sizeof twin, twin, "hf_twin_%llx", number);
     if (rc == SQLITE_OK)
-        rc = run(e, "CREATE INDEX " TWIN " ON %s", (const char *)definition.data);
+        rc = run(e, "CREATE INDEX %s ON %s", twin, (const char *)definition.data);
     hf_buf_free(&definition);
     if (rc != SQLITE_OK)
         return rc;
     sqlite3_db_config(e->db, SQLITE_DBCONFIG_DEFENSIVE, 0, (int *)NULL);
     sqlite3_db_config(e->db, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, (int *)NULL);
-    rc = run(e, swap, index);
+    rc = run(e, swap, index, twin);
     sqlite3_db_config(e->db, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 0, (int *)NULL);
     sqlite3_db_config(e->db, SQLITE_DBCONFIG_DEFENSIVE, 1, (int *)NULL);
     if (rc == SQLITE_OK)
         rc = connection_touch_schema(e);
-    return rc == SQLITE_OK ? run(e, "DROP INDEX " TWIN, NULL) : rc;
+    return rc == SQLITE_OK ? run(e, "DROP INDEX %s", twin) : rc;
 }
 
 static int rebuild(struct hf_engine *e, struct computed_table *t)
 {
-    int rc = run(e, "SAVEPOINT rebuild", NULL);
+    int rc = run(e, "SAVEPOINT rebuild");
 
     for (size_t at = 0; at < t->indexes.len && rc == SQLITE_OK;) {
         const char *index = (const char *)t->indexes.data + at;
@@ -245,7 +259,7 @@ static int rebuild(struct hf_engine *e, struct computed_table *t)
         at += strlen(index) + 1;
     }
     if (rc == SQLITE_OK)
-        rc = run(e, "RELEASE rebuild", NULL);
+        rc = run(e, "RELEASE rebuild");
     e->indexes.report.n_rebuilt += rc == SQLITE_OK;
     return rc;
 }
@@ -300,24 +314,25 @@ static bool count_entries(struct hf_engine *e, uint32_t root, int64_t *count)
     return is_ok;
 }
 
-/* In newer versions, integrity_check misses the surplus entries of a partial index. A query could skip them too. */
-static int compare_counts(struct hf_engine *e, const struct computed_table *t, bool *matches)
+/* A query on the index could skip the surplus entries, so its pages are counted. */
+int reindex_compare_counts(struct hf_engine *e, const char *table, bool *matches)
 {
     sqlite3_stmt *indexes, *rows;
     int rc = prepare(e, &indexes,
                      "SELECT sql, rootpage FROM sqlite_master WHERE type = 'index' AND name IN "
                      "(SELECT name FROM temp.pragma_index_list(%Q) WHERE partial)",
-                     t->name);
+                     table);
 
     while (*matches && next_row(indexes, &rc)) {
         struct hf_slice condition = text_after(text_of(indexes, 0, &rc), "where");
         int64_t n_entries = 0;
 
-        rc = prepare(e, &rows, "SELECT count(*) FILTER (WHERE %s\n) FROM main.\"%w\"", condition.ptr, t->name);
+        rc = prepare(e, &rows, "SELECT count(*) FILTER (WHERE %s\n) FROM main.\"%w\"", condition.ptr, table);
         if (rc == SQLITE_OK)
             rc = sqlite3_db_cacheflush(e->db);
-        *matches = next_row(rows, &rc) && count_entries(e, (uint32_t)sqlite3_column_int64(indexes, 1), &n_entries) &&
-                   n_entries == sqlite3_column_int64(rows, 0);
+        if (next_row(rows, &rc) && !count_entries(e, (uint32_t)sqlite3_column_int64(indexes, 1), &n_entries))
+            rc = e->interruption != NOT_INTERRUPTED ? SQLITE_INTERRUPT : SQLITE_IOERR;
+        *matches = rc == SQLITE_OK && n_entries == sqlite3_column_int64(rows, 0);
         rc = finish(e, rows, rc != SQLITE_ERROR ? rc : SQLITE_OK);
     }
     return finish(e, indexes, rc);
@@ -326,14 +341,14 @@ static int compare_counts(struct hf_engine *e, const struct computed_table *t, b
 int reindex_verify(struct hf_engine *e, struct computed_table *t)
 {
     bool matches = true;
-    int rc = run(e, "PRAGMA ignore_check_constraints = ON", NULL);
+    int rc = run(e, "PRAGMA ignore_check_constraints = ON");
 
     if (rc == SQLITE_OK && t->indexes.len != 0)
         rc = compare(e, t, &matches);
     if (rc == SQLITE_OK)
-        rc = compare_counts(e, t, &matches);
+        rc = reindex_compare_counts(e, t->name, &matches);
     if (rc == SQLITE_OK)
-        rc = run(e, "PRAGMA ignore_check_constraints = OFF", NULL);
+        rc = run(e, "PRAGMA ignore_check_constraints = OFF");
     return rc != SQLITE_OK || matches ? rc : rebuild(e, t);
 }
 

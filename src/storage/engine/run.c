@@ -6,6 +6,7 @@
 #include "engine/guard.h"
 #include "engine/preempt.h"
 #include "engine/triggers.h"
+#include "pipeline/ddl.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -222,6 +223,7 @@ struct statement {
     int64_t changes;
     bool alters_column;
     struct alter alter;
+    struct hf_buf checked_table; /* the argument of PRAGMA integrity_check, with a zero byte */
 };
 
 static int compile_alter(struct run *r, struct statement *s)
@@ -280,6 +282,32 @@ static int describe(struct run *r, const struct statement *s)
     return rc;
 }
 
+static void find_checked_table(struct statement *s)
+{
+    struct hf_slice sql = s->sql;
+
+    if (s->kind == STATEMENT_PRAGMA && hf_slice_is(hf_ddl_token(&sql), "pragma") &&
+        hf_slice_is(hf_ddl_token(&sql), "integrity_check") && hf_slice_is(hf_ddl_token(&sql), "(") &&
+        (sql = hf_ddl_token(&sql)).len != 0) {
+        hf_ddl_unquote(sql, &s->checked_table);
+        hf_buf_put_u8(&s->checked_table, 0);
+    }
+}
+
+static int put_check_row(struct run *r, const struct statement *s)
+{
+    const struct hf_sql_value fault = {.type = HF_SQL_TEXT,
+                                       .bytes = hf_slice_str("wrong # of entries in a partial index")};
+    bool matches = true;
+    int rc = SQLITE_OK;
+
+    if (sqlite3_stricmp((const char *)sqlite3_column_text(s->stmt, 0), "ok") == 0)
+        rc = reindex_compare_counts(r->e, (const char *)s->checked_table.data, &matches);
+    if (!matches)
+        hf_sql_value_put(r->out, &fault);
+    return rc == SQLITE_OK && matches ? put_row(r, s->stmt) : rc;
+}
+
 static int step_to_end(struct run *r, struct statement *s)
 {
     bool has_columns = s->step->kind == HF_STEP_EXECUTE, has_rows = has_columns && !s->step->omits_rows;
@@ -290,7 +318,7 @@ static int step_to_end(struct run *r, struct statement *s)
         put = put_columns(r, s->stmt);
     while (rc == SQLITE_ROW && put == SQLITE_OK) {
         if (has_rows) {
-            put = put_row(r, s->stmt);
+            put = s->checked_table.len != 0 ? put_check_row(r, s) : put_row(r, s->stmt);
             s->n_rows++;
         }
         if (put == SQLITE_OK)
@@ -456,7 +484,10 @@ static void run_guarded(struct run *r, struct statement *s)
     bool has_returned;
 
     e->vfs.message = NULL;
-    if (e->config.monotonic_ms != NULL)
+    find_checked_table(s);
+    if (s->checked_table.len != 0 && e->caller.may_check)
+        e->deadline_ms = NO_DEADLINE;
+    else if (e->config.monotonic_ms != NULL)
         e->deadline_ms = e->config.monotonic_ms(e->config.data) + e->caller.limits.statement_ms;
     hf_guard_begin(e->guard, &e->caller.rights, &e->caller.limits);
     e->is_timed = true;
@@ -473,6 +504,7 @@ static void run_guarded(struct run *r, struct statement *s)
     }
     if (s->alters_column)
         alter_end(e, &s->alter);
+    hf_buf_free(&s->checked_table);
     budget_end_statement(&e->budget, r->out->len - r->results_start);
 }
 

@@ -18,7 +18,7 @@
 #define BUSY_MS        10000
 
 #define FIND_DAMAGE                                                                                                    \
-    "SELECT 'it is damaged: ' || integrity_check FROM pragma_integrity_check(2000000000) "                             \
+    "SELECT 'it is damaged: ' || integrity_check FROM temp.pragma_integrity_check(2000000000) "                        \
     "WHERE integrity_check != 'ok'"
 /* Another library may have computed these indexes. The copy has no record, so the leader verifies them. */
 #define EXCEPT_COMPUTED                                                                                                \
@@ -29,9 +29,9 @@
 /* Each of these queries returns the reason for a refusal, or no row. */
 static const char *const refusals[] = {
     "SELECT 'it is the state database of a Holdfast node; import a backup with --tables, or use `holdfast export "
-    "--sqlite`' FROM pragma_application_id WHERE application_id = 0x48467374",
+    "--sqlite`' FROM temp.pragma_application_id WHERE application_id = 0x48467374",
     "SELECT 'its text is in ' || encoding || ', and only UTF-8 is supported; use --add, or import its .dump' "
-    "FROM pragma_encoding WHERE encoding != 'UTF-8'",
+    "FROM temp.pragma_encoding WHERE encoding != 'UTF-8'",
     "SELECT 'it has a ' || type || ' named hf_commands, which would hide the built-in table; drop it first' "
     "FROM sqlite_schema WHERE name = 'hf_commands' COLLATE NOCASE AND type IN ('table', 'view')",
 };
@@ -170,8 +170,8 @@ static bool needs_writable_source(const struct conversion *c)
     (void)disk_query_int(
         c->r.db,
         "SELECT count(*) FROM sqlite_schema t WHERE type = 'table' AND rootpage > 0 AND sql LIKE "
-        "'%check%' AND (EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name) WHERE hidden) OR EXISTS "
-        "(SELECT 1 FROM pragma_index_list(t.name) i, pragma_index_xinfo(i.name) WHERE partial OR cid = "
+        "'%check%' AND (EXISTS (SELECT 1 FROM temp.pragma_table_xinfo(t.name) WHERE hidden) OR EXISTS "
+        "(SELECT 1 FROM temp.pragma_index_list(t.name) i, temp.pragma_index_xinfo(i.name) WHERE partial OR cid = "
         "-2))",
         &n);
     return n != 0;
