@@ -28,7 +28,7 @@ class ShimNode(Node):
         # Below the sanitizer's own calls, which is what it warns of.
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         env = {**CLEAN, "LD_PRELOAD": SHIM, "HF_SHIM_CONTROL": self.control, "HF_SHIM_LOG": self.shim_log,
-               "ASAN_OPTIONS": asan}
+               "ASAN_OPTIONS": asan, **self.env}
         with open(self.log, "ab") as log:
             self.proc = subprocess.Popen(self.command(*extra), stdout=log, stderr=log,
                                          stdin=subprocess.DEVNULL, env=env)

@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
 """Indexes whose entries depend on the library: after an upgrade, with mixed members, in imports, and in
 `holdfast check`. NEWER_SQLITE is the path of a current libsqlite3.so.0."""
+import ctypes
 import json
 import os
 import sqlite3
+import struct
 from contextlib import closing
 
-from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
+from archives import Directory, start_archive, wait_archived
+from clusters import ShimCluster
+from harness import HOLDFASTD, Cluster, Node, at, run_tests, tool, wait_for
 from hrana_wire import Stream, execute
 from releases import level, old_server
 from replies import checked_pipeline, error_of, login, rows
@@ -21,6 +25,8 @@ SCHEMA = f"""
     CREATE TABLE p(x, note); CREATE INDEX p_short ON p(note) WHERE length(x) = 3;
     CREATE TABLE "1 ""v'"(x PRIMARY KEY, g AS (x || '') UNIQUE) WITHOUT ROWID;
     CREATE TABLE plain(x UNIQUE); CREATE VIEW broken AS SELECT * FROM absent; CREATE VIRTUAL TABLE f USING fts5(x);
+    CREATE TABLE pragma_index_list(a); CREATE TABLE pragma_index_xinfo(a); CREATE TABLE pragma_integrity_check(a);
+    CREATE VIEW pragma_table_xinfo AS SELECT 1; CREATE VIEW pragma_index_info AS SELECT 1;
     CREATE TABLE same(x); CREATE INDEX same_odd ON same(-x) WHERE same.x % 2;
     WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3000) INSERT INTO same SELECT i FROM n;
     INSERT INTO e VALUES ({ODD}, 1); INSERT INTO p VALUES ({ODD}, 1); INSERT INTO "1 ""v'" VALUES ({ODD});
@@ -41,7 +47,7 @@ def restart(node, is_newer):
 def check(node):
     code, out, err = tool("check", "--json", *at(node))
     faults = json.loads(out).get("indexes", [])
-    assert code == (1 if faults else 0), (out, err)
+    assert code == (1 if faults else 0) and "not checked" not in err, (out, err)
     return [(fault["database"], fault["table"], fault["detail"]) for fault in faults]
 
 
@@ -143,9 +149,11 @@ def test_duplicates_are_kept_reported_and_deletable():
                                ("default", "v", "non-unique entry in index sqlite_autoindex_v_1")]
         assert "duplicates in a unique index" in tool("status", *at(node))[1]
         node.wait_log("have become equal in a unique index")
-        restart(node, False)
+        checked_pipeline(node.conn(), [["SQL.DATABASE", "CREATE", f"d{i}"] for i in range(254)])  # a step of the scan
         for name in "copy", "dropped":
             node.call("SQL.DATABASE", "CREATE", name, "FROM", "default")
+        restart(node, False)
+        wait_for("the reports without any use", lambda: metric(node, "index_faults") == 3)
         for name in "default", "copy", "dropped":
             for table in "ev":
                 assert "UNIQUE" in error_of(node, "SQL.EXEC", "DATABASE", name, f"INSERT INTO {table} VALUES (0.3)")
@@ -188,6 +196,10 @@ def test_a_rebuild_is_exempt_from_the_limits():
         restart(node, True)
         node.call("CONFIG", "SET", "sql-statement-timeout", 10, "sql-transaction-bytes", 1 << 20)
         error_of(node, "SQL.EXEC", "DATABASE", "big", "DELETE FROM absent")  # it starts the rebuild
+        assert check(node) == []
+        query = "DATABASE", "big", "PRAGMA integrity_check(e)"
+        assert rows(login(node, node, "checker", "+sql.query", "+hf.check", "%R~*"), *query) == OK
+        assert "timeout" in error_of(login(node, node, "reader", "+sql.query", "%R~*"), "SQL.QUERY", *query)
         node.call("CONFIG", "SET", "sql-statement-timeout", 600000)
         assert metric(node, "index_rebuilds_total") == 1
         assert rows(node, "DATABASE", "big", FIND) == [[100000]]
@@ -207,6 +219,83 @@ def test_an_index_that_cannot_be_rebuilt_is_refused_until_it_is_dropped():
         assert any(table == "j" for _, table, _ in check(node)) and metric(node, "index_faults") == 1
         sql(node, "INSERT INTO e VALUES (1, 1); DROP INDEX j_a; INSERT INTO j VALUES (1)")
         assert "CHECK" in error_of(node, "SQL.EXEC", "INSERT INTO j VALUES (0)")
+        assert check(node) == [] and metric(node, "index_faults") == 0
+
+
+def sum_of(pages):
+    """The argument of SQL.IMPORT FINISH."""
+    class Hash(ctypes.Structure):
+        _fields_ = [("low", ctypes.c_uint64), ("high", ctypes.c_uint64)]
+    xxh = ctypes.CFUNCTYPE(Hash, ctypes.c_char_p, ctypes.c_size_t)(("XXH3_128bits", ctypes.CDLL("libxxhash.so.0")))
+    hashes = [xxh(bytes(xxh(pages[i * 4000:], 4000)) + struct.pack("<I", i + 1), 20) for i in range(len(pages) // 4000)]
+    return struct.pack("<QQ", sum(h.low for h in hashes) % 2**64, sum(h.high for h in hashes) % 2**64)
+
+
+def test_check_finds_surplus_entries_despite_a_valid_record():
+    with Cluster(1) as c:
+        node = c.leader()
+        restart(node, True)
+        sql(node, "CREATE TABLE [p'](x); CREATE INDEX i ON [p'](x) WHERE x > 0; INSERT INTO [p'] VALUES (1), (2)")
+        pages = node.call("SQL.EXPORT", 1, "DATABASE", "default")[3].replace(b"x > 0", b"x > 1")
+        node.call("SQL.IMPORT", "PAGES", 1, 1, pages, "REPLACE")
+        node.call("SQL.IMPORT", "FINISH", 1, 3, sum_of(pages), "REPLACE")
+        (_, table, detail), = check(node)
+        assert table == "p'" and "wrong # of entries" in detail
+        sql(node, "REINDEX")
+        assert check(node) == []
+
+
+def test_restores_and_imported_tables_get_the_indexes_of_their_new_library():
+    with Cluster(1) as c:
+        node, store, backup = c.leader(), Directory(), os.path.join(c.dir, "backup.zst")
+        start_archive(c, store)
+        sql(node, f"CREATE TABLE e(x); CREATE INDEX e_text ON e(x || ''); INSERT INTO e VALUES ({ODD})")
+        wait_archived(c)
+        store.run("backup", "--out", backup, *at(node))
+        for source in store.url, backup:
+            with Cluster(0) as trial:
+                new = Node(trial, 1)
+                store.run("restore", source, "--dir", new.dir, "--peer-address", f"127.0.0.1:{new.peer_port}")
+                new.is_alone, new.env = True, newer_environment()
+                trial.nodes.append(new)
+                new.start().wait_ready()
+                assert rows(new, FIND) == [[1]] and metric(new, "index_rebuilds_total") == 1
+                sql(new, "DROP TABLE e")
+                store.run("import", backup, "--table", "e", *at(new))
+                assert rows(new, FIND) == [[1]] and check(new) == []
+
+
+def test_a_split_moves_a_database_to_another_library():
+    with Sharded(1, 1, room=1) as c:
+        first = c.members_of(0)[0]
+        first.call("SQL.DATABASE", "CREATE", "a")  # its slot is in the upper half
+        sql(first, SCHEMA, "--sql-database", "a")
+        second = c.add_idle("b")
+        second.kill()
+        second.env = newer_environment()
+        second.start()
+        c.split(nodes=[second])
+        assert rows(first, "DATABASE", "a", FIND) == [[1]]
+        assert check(first) == [] and metric(second, "index_rebuilds_total") == 3
+
+
+def test_a_rebuild_that_lacks_disk_space_is_repeated():
+    with ShimCluster(1, ["--min-free-disk", "1gb"]) as c:
+        node = c.leader()
+        sql(node, "CREATE TABLE e(x); CREATE INDEX e_text ON e(x || '');"
+                  f"WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20000) INSERT INTO e SELECT {ODD} "
+                  "FROM n")
+        restart(node, True)
+
+        def is_full():
+            return tool("cli", *at(node), "SET", "a", "1")[0] != 0
+        node.rules(f"free * {500 << 20}")
+        wait_for("a full disk", is_full)
+        assert "cannot be rebuilt" in error_of(node, "SQL.QUERY", FIND)
+        assert rows(node, "SELECT count(x) FROM e NOT INDEXED") == [[20000]]
+        node.rules(f"free * {100 << 30}")
+        wait_for("free space", lambda: not is_full())
+        assert rows(node, FIND) == [[20000]]
         assert check(node) == [] and metric(node, "index_faults") == 0
 
 
