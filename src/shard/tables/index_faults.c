@@ -135,7 +135,9 @@ static void on_scanned(struct hf_job *job)
         else if (f != NULL && f->is_scanned && r->is_read && !r->has_duplicates)
             forget(all, f);
     }
-    if (scan->term == all->term) {
+    /* A large catalog is read again only to clear faults, so idle databases cause no lasting work. */
+    if (scan->term == all->term &&
+        (scan->from[0] == '\0' || scan->next[0] != '\0' || all->index_faults.by_name.n != 0)) {
         memcpy(all->index_faults.scan_from, scan->next, sizeof scan->next);
         all->parts.env->timer_start(all->parts.env, &all->index_faults.scan_timer,
                                     scan->next[0] != '\0' ? SCAN_STEP_MS : SCAN_PAUSE_MS);
