@@ -50,6 +50,47 @@ def limited_bytes(shard, setting):
     return node_of(shard).counter(f'space_limited_bytes{{setting="{setting}"}}')
 
 
+def fill(shard, name, n, *options):
+    """Writes n keys of 10 KB, and returns the first error."""
+    conn = node_of(shard).conn()
+    with contextlib.closing(conn):
+        errors = (refusal(conn.call, "SET", f"{{{'ba'[shard]}}}{name}{i}", "x" * 10 * KB, *options) for i in range(n))
+        return next(filter(None, errors), "")
+
+
+def await_sizes(*ranges):
+    def sizes():
+        return [int(node_of(shard).info("memory")["used_memory"]) // KB for shard in range(2)]
+    wait_for(f"sizes of {ranges} KB", lambda: all(low <= kb <= high for kb, (low, high) in zip(sizes(), ranges)))
+
+
+def test_maxmemory_limits_the_keys_of_all_shards():
+    """R550"""
+    c = cluster()
+    c.call("CONFIG", "SET", "maxmemory", 1000 * KB)
+    assert fill(0, "k", 80) == "" and fill(1, "k", 10) == ""
+    c.call("CONFIG", "SET", "maxmemory", 850 * KB)
+    for shard in range(2):
+        wait_for("the refusal", lambda shard=shard: fill(shard, "k", 1).startswith("OOM"))
+
+    c.call("CONFIG", "SET", "maxmemory", 600 * KB, "maxmemory-policy", "allkeys-lru")
+    await_sizes((480, 500), (100, 105))
+    assert int(node_of(1).info("stats")["evicted_keys"]) == 0
+    assert fill(1, "more", 50) == ""
+    await_sizes((280, 315), (280, 315))
+    c.call("FLUSHALL")
+
+
+def test_other_shards_make_room_for_one_that_cannot_evict():
+    c = cluster()
+    c.call("CONFIG", "SET", "maxmemory", 1000 * KB, "maxmemory-policy", "volatile-lru")
+    assert fill(0, "k", 90, "EX", 3600) == "" and fill(1, "k", 80) == ""
+    await_sizes((170, 200), (800, 820))
+    assert fill(1, "more", 40).startswith("OOM")
+    c.call("CONFIG", "SET", "maxmemory", 0)
+    c.call("FLUSHALL")
+
+
 def test_the_size_of_a_topic_is_that_of_all_its_partitions():
     c = cluster()
     c.call("CONFIG", "SET", "topic-max-bytes", 100 * KB)

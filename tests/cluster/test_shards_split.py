@@ -146,7 +146,7 @@ def test_each_side_deletes_the_data_of_the_other():
             (("HF.LOCK", "{%s}lock" % key, 3600000) for key in keys[:20]),
             (("SELECT", 15),), (("HSET", key, "a", 1, "b", 2) for key in keys[:100])))
         parent.call("SQL.EXEC", "CREATE TABLE t AS SELECT 'in default' AS v")
-        # All keys fit, but neither side's share would hold them.
+        # All keys fit, but not if both sides counted them.
         limit = int(int(parent.call("MEMORY", "STATS")[9]) * 1.3)
         parent.call("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "allkeys-random")
         c.assign([child], 0)
@@ -164,7 +164,7 @@ def test_each_side_deletes_the_data_of_the_other():
             assert local_keys(node) == {"db0": n_own(keys) + n_own(keys[:20]), "db15": n_own(keys[:100])}
             assert c.listing()["shards"][shard]["databases"] == n_own(databases + ["default"])
             assert int(node.info("stats")["evicted_keys"]) == 0
-            wait_for("the share", lambda: int(node.info("memory")["maxmemory"]) == (limit + 1) // 2)
+            assert int(node.info("memory")["maxmemory"]) == limit
             assert "compaction completed" in node.log_text()
             with open(node.state_file(), "rb") as f:
                 assert (b"in default" in f.read()) == (is_upper("default") == shard)

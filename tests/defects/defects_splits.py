@@ -41,6 +41,6 @@ defect("promotion-after-split", "R213", "a learner that has not forked yet is pr
        case="schedules test_r213_a_slow_learner_is_not_promoted_after_the_decision")
 
 defect("share-falls-at-once", "R214", "a shard's share of maxmemory falls before its cleanup",
-       ("src/machine/command/stored_map.c", "    n = slots_before_split(s);",
-        "    n = $share-falls-at-once ? 0 : slots_before_split(s);"),
+       ("src/shard/evictor/evictor.c", "|| map->shards[shard].is_cleaning;",
+        "|| (!$share-falls-at-once && map->shards[shard].is_cleaning);"),
        case="schedules test_r214_no_key_is_evicted_for_the_data_of_the_other_side")

@@ -30,10 +30,10 @@ static uint64_t number_of(struct hf_store *s, const char *setting, uint64_t if_n
     return hf_parse_bytes(text, &n) ? n : if_none;
 }
 
-/* Rounds up, because 0 would mean no limit. */
+/* Before the shards exchange their sizes, each has the share of its slots. Rounds up, because 0 would mean no limit. */
 static uint64_t own_share(struct hf_store *s, uint64_t bytes)
 {
-    uint64_t n_slots = bytes != 0 ? hf_stored_share(s) : 0;
+    uint64_t n_slots = bytes != 0 && hf_store_level(s) < HF_LEVEL_ISOLATION ? hf_stored_share(s) : HF_KEY_SLOTS;
 
     return bytes / HF_KEY_SLOTS * n_slots + (bytes % HF_KEY_SLOTS * n_slots + HF_KEY_SLOTS - 1) / HF_KEY_SLOTS;
 }

@@ -25,7 +25,7 @@ static inline bool hf_policy_is_lfu(enum hf_policy policy)
 }
 
 struct hf_limit {
-    uint64_t bytes; /* this shard's share of maxmemory; 0 = no limit */
+    uint64_t bytes; /* maxmemory, or below HF_LEVEL_ISOLATION the share of this shard's slots; 0 = no limit */
     enum hf_policy policy;
     uint32_t samples;                       /* maxmemory-samples, 1 to 64 */
     uint32_t lfu_log_factor, lfu_decay_min; /* lfu-log-factor and lfu-decay-time */

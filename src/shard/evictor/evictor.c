@@ -9,14 +9,17 @@
 #include "command/feed.h"
 #include "command/hidden.h"
 #include "evictor/gate.h"
+#include "evictor/share.h"
 #include "evictor/victims.h"
+#include "map/map.h"
 #include "store/usage.h"
 
 #define BUSY_TICK_MS    20u        /* between reports while keys are read, and after a failure */
 #define IDLE_TICK_MS    200u       /* otherwise */
 #define INBOX_BYTES_MAX (1u << 20) /* of reports from other nodes; further ones are dropped */
 #define NODES_MAX       32u
-#define SEARCH_PARTS    5u /* futile searches for victims take at most one of this many parts of the time */
+#define SPLIT_PARTS     20u /* during a split and its cleanup, a shard may grow by one of this many parts */
+#define SEARCH_PARTS    5u  /* futile searches for victims take at most one of this many parts of the time */
 
 /* Belongs to the state thread while it runs. */
 struct step {
@@ -53,7 +56,13 @@ struct hf_evictor {
     struct hf_propose_req proposal;
     uint64_t proposed_bytes;
     bool is_proposing, is_backing_off; /* the latter until the next tick */
-    struct gate gate;
+    struct gate gate;                  /* its limit is this shard's share */
+
+    uint32_t shard;
+    struct hf_shard_keys reported[HF_SHARDS_MAX];
+    uint64_t fixed_share; /* share_without_eviction, or 0 if no other shard can make room */
+    uint64_t split_share; /* the least share until the cleanup has ended; 0 = there is no split */
+    uint64_t map_version; /* for which the shares were computed */
 
     /* The last search that has found nothing to evict. */
     struct {
@@ -74,7 +83,7 @@ static void schedule(struct hf_evictor *e)
 static bool must_evict(const struct hf_evictor *e)
 {
     return e->term != 0 && e->limit.bytes != 0 && e->limit.policy != HF_POLICY_NOEVICTION &&
-           hf_state_size(e->state).bytes > e->limit.bytes;
+           hf_state_size(e->state).bytes > e->gate.limit;
 }
 
 static bool is_futile(const struct hf_evictor *e)
@@ -83,11 +92,48 @@ static bool is_futile(const struct hf_evictor *e)
                                     e->env->boot_ms(e->env) < e->futile.until_ms);
 }
 
+/* Whether its size may include the keys of another shard (R214). */
+static bool has_foreign_keys(const struct hf_map *map, uint32_t shard)
+{
+    return shard >= map->n_shards || map->shards[shard].is_cleaning;
+}
+
+static void update_share(struct hf_evictor *e)
+{
+    const struct hf_map *map = hf_state_map(e->state);
+    struct hf_shard_keys others[HF_SHARDS_MAX] = {{0}};
+    uint64_t size = hf_state_size(e->state).bytes, share;
+    bool can_make_room = false;
+
+    if (map == NULL)
+        return;
+    e->map_version = map->version;
+    for (uint32_t k = 0; k < map->n_shards && hf_state_level(e->state) >= HF_LEVEL_ISOLATION; k++) {
+        if (e->reported[k].n_shards >= map->n_shards)
+            others[k] = e->reported[k];
+        others[k].is_fixed |= e->limit.policy == HF_POLICY_NOEVICTION;
+        can_make_room |= others[k].bytes != 0 && !others[k].is_fixed;
+    }
+    if (!has_foreign_keys(map, e->shard))
+        e->split_share = 0;
+    else if (e->split_share == 0 || hf_state_size(e->state).is_partial)
+        e->split_share = size + size / SPLIT_PARTS + 1;
+    share = share_with_eviction(e->limit.bytes, others);
+    if (share < e->split_share)
+        share = e->split_share < e->limit.bytes ? e->split_share : e->limit.bytes;
+    e->fixed_share = can_make_room ? share_without_eviction(e->limit.bytes, others) : 0;
+    gate_move(&e->gate, share);
+    hf_dispatcher_wake_growing(e->dispatcher);
+    schedule(e);
+}
+
 static void start_over(struct hf_evictor *e)
 {
     gate_reset(&e->gate, e->limit.bytes);
     memset(&e->futile, 0, sizeof e->futile);
     e->is_outdated = true;
+    e->split_share = 0;
+    update_share(e);
     hf_dispatcher_wake_growing(e->dispatcher);
     schedule(e);
 }
@@ -97,6 +143,8 @@ static void follow_limit(struct hf_evictor *e)
     const struct hf_limit *now = hf_state_limit(e->state);
     bool is_other = now->bytes != e->limit.bytes || now->policy != e->limit.policy;
 
+    if (now->bytes != 0 && hf_state_map(e->state) != NULL && hf_state_map(e->state)->version != e->map_version)
+        update_share(e);
     if (!is_other && now->lfu_log_factor == e->limit.lfu_log_factor && now->lfu_decay_min == e->limit.lfu_decay_min)
         return;
     e->limit = *now;
@@ -177,7 +225,9 @@ static enum hf_fullness admit(void *data, struct hf_growing growing)
         gate_lift(&e->gate, size.bytes);
     if (gate_has_room(&e->gate, size.bytes, growing))
         return HF_FULLNESS_ROOM;
-    if (size.bytes <= e->limit.bytes)
+    if (e->futile.index != 0 && size.bytes + growing.in_flight < e->fixed_share) /* other shards evict instead */
+        return HF_FULLNESS_ROOM;
+    if (size.bytes <= e->gate.limit)
         return HF_FULLNESS_EVICTING;
     if (e->limit.policy == HF_POLICY_NOEVICTION || is_futile(e))
         return HF_FULLNESS_FULL;
@@ -255,6 +305,7 @@ static void start_step(struct hf_evictor *e, bool wants_victims)
     e->inbox = empty;
     s->report.len = 0;
     hf_buf_put_u8(&s->report, HF_TOLD_USAGE);
+    s->victims.share = e->gate.limit;
     s->term = wants_victims ? e->term : 0;
     s->read = (struct hf_state_read){.data = e, .cb = on_stepped, .command = &row, .is_bounded = true};
     e->is_stepping = true;
@@ -316,6 +367,25 @@ static void on_feed(void *data, struct hf_slice records)
     }
 }
 
+struct hf_shard_keys hf_evictor_own_keys(const struct hf_evictor *e)
+{
+    const struct hf_map *map = hf_state_map(e->state);
+
+    if (e->limit.bytes == 0 || has_foreign_keys(map, e->shard))
+        return (struct hf_shard_keys){0};
+    return (struct hf_shard_keys){hf_state_size(e->state).bytes, e->futile.index != 0, (uint8_t)map->n_shards};
+}
+
+void hf_evictor_set_keys(struct hf_evictor *e, uint32_t shard, struct hf_shard_keys keys)
+{
+    struct hf_shard_keys *old = &e->reported[shard];
+
+    if (e->is_stopped || (old->bytes == keys.bytes && old->is_fixed == keys.is_fixed && old->n_shards == keys.n_shards))
+        return;
+    *old = keys;
+    update_share(e);
+}
+
 void hf_evictor_on_role(void *data, uint64_t led_term)
 {
     struct hf_evictor *e = data;
@@ -348,7 +418,7 @@ void hf_evictor_on_change(struct hf_evictor *e)
 /* ---- opening and closing ------------------------------------------------------------------------- */
 
 struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, struct hf_proposer *proposer,
-                                   struct hf_dispatcher *dispatcher, uint64_t seed)
+                                   struct hf_dispatcher *dispatcher, uint32_t shard, uint64_t seed)
 {
     struct hf_evictor *e = hf_calloc(1, sizeof *e);
 
@@ -356,6 +426,7 @@ struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, s
     e->state = state;
     e->proposer = proposer;
     e->dispatcher = dispatcher;
+    e->shard = shard;
     e->task = (struct hf_task){.data = e, .cb = on_task};
     e->timer = (struct hf_timer){.data = e, .cb = on_tick};
     e->listener = (struct hf_feed_listener){.data = e, .on_feed = on_feed, .on_told = on_told};

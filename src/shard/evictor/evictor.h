@@ -4,6 +4,7 @@
  *
  *   evictor.c   the steps on the state thread, the proposals, and the reports
  *   victims.c   the choice of keys
+ *   share.c     the part of maxmemory that one of several shards may use
  *   gate.c      the admission of writes */
 #ifndef HF_EVICTOR_EVICTOR_H
 #define HF_EVICTOR_EVICTOR_H
@@ -14,7 +15,17 @@ struct hf_evictor;
 
 /* Borrows all arguments. */
 struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, struct hf_proposer *proposer,
-                                   struct hf_dispatcher *dispatcher, uint64_t seed);
+                                   struct hf_dispatcher *dispatcher, uint32_t shard, uint64_t seed);
+
+/* What the leaders of several shards exchange (quota/shards.c). */
+struct hf_shard_keys {
+    uint64_t bytes;
+    bool is_fixed;    /* the shard cannot evict */
+    uint8_t n_shards; /* in its map; a size from before a split may include the keys of the child */
+};
+struct hf_shard_keys hf_evictor_own_keys(const struct hf_evictor *e);
+void hf_evictor_set_keys(struct hf_evictor *e, uint32_t shard, struct hf_shard_keys keys);
+
 /* The functions below accept NULL, except for hf_evictor_on_role. */
 
 /* led_term is 0 unless this node is the leader. */

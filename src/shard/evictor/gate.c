@@ -10,6 +10,13 @@ void gate_reset(struct gate *g, uint64_t limit)
     *g = (struct gate){.limit = limit, .factor = 1, .last_ended = UINT64_MAX};
 }
 
+void gate_move(struct gate *g, uint64_t limit)
+{
+    g->limit = limit;
+    if (g->ceiling != 0 && g->ceiling < limit + limit / EVICTING_PARTS)
+        gate_lift(g, 0);
+}
+
 /* The estimate is the length of the arguments, but scripts, SETRANGE or COPY can add much more. The factor rises at
  * once to that of the writes that have just ended, and falls gradually. */
 static double learn_factor(struct gate *g, uint64_t size, uint64_t ended)

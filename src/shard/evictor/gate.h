@@ -17,6 +17,8 @@ struct gate {
 };
 
 void gate_reset(struct gate *g, uint64_t limit);
+/* Changes the limit, and keeps what the gate has learned. */
+void gate_move(struct gate *g, uint64_t limit);
 /* Whether another write may start. */
 bool gate_has_room(struct gate *g, uint64_t size, struct hf_growing growing);
 /* An eviction of this many bytes has been applied. */

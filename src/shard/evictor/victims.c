@@ -102,14 +102,14 @@ static void take_coldest(struct pool *p, const struct hf_limit *limit, uint32_t 
 void victims_choose(struct victims *v, struct hf_store *s)
 {
     struct hf_limit limit = hf_limit_of(s);
-    uint64_t size = hf_store_size(s).bytes, slack = limit.bytes / SLACK_DIVISOR, excess, n;
+    uint64_t size = hf_store_size(s).bytes, slack = v->share / SLACK_DIVISOR, excess, n;
     uint32_t samples = limit.samples > SAMPLES_MIN ? limit.samples : SAMPLES_MIN;
     struct pool p = {.v = v, .s = s};
 
     v->payload.len = 0;
     v->bytes = 0;
     v->is_exhausted = false;
-    if (limit.bytes == 0 || limit.policy == HF_POLICY_NOEVICTION || size <= limit.bytes)
+    if (limit.bytes == 0 || limit.policy == HF_POLICY_NOEVICTION || size <= v->share)
         return;
     v->is_exhausted = hf_store_is_expiry_held(s); /* later commands of a followed source may need any key */
     if (v->is_exhausted)
@@ -118,7 +118,7 @@ void victims_choose(struct victims *v, struct hf_store *s)
         hf_sampler_free(&v->sampler);
     v->policy = limit.policy;
     p.is_sharded = hf_stored_served_slots(s, &p.slots);
-    excess = size - limit.bytes + (slack < SLACK_BYTES_MAX ? slack : SLACK_BYTES_MAX);
+    excess = size - v->share + (slack < SLACK_BYTES_MAX ? slack : SLACK_BYTES_MAX);
     n = (excess / (size / (hf_store_meta(s)->keys + 1) + 1) + 1) * samples;
     /* After an empty sample, the search for the rare evictable keys should not take many steps. */
     n = n > SAMPLE_KEYS_MAX || v->was_empty ? SAMPLE_KEYS_MAX : n < SAMPLE_KEYS_MIN ? SAMPLE_KEYS_MIN : n;

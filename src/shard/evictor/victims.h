@@ -8,6 +8,7 @@
 /* Zero-initialize it, and seed prng. */
 struct victims {
     struct hf_prng prng;
+    uint64_t share; /* of maxmemory */
     /* Results. */
     struct hf_buf payload; /* of HF_OP_EVICT; empty if no key was chosen */
     uint64_t bytes;        /* the size of the chosen keys */
@@ -18,7 +19,7 @@ struct victims {
     bool was_empty;
 };
 
-/* Chooses keys whose deletion brings the store below its limit, or as many as one step allows. */
+/* Chooses keys whose deletion brings the store below its share, or as many as one step allows. */
 void victims_choose(struct victims *v, struct hf_store *s);
 void victims_free(struct victims *v);
 

@@ -102,6 +102,7 @@ struct shard_sizes {
     struct hf_buf report;
     uint64_t version;
     uint64_t index, swept_ns; /* at which the report was last checked */
+    bool has_fixed_keys;      /* then */
     uint64_t due_ms;
     struct hf_command_hook hook;
 };

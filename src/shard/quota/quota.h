@@ -17,6 +17,7 @@ struct hf_quota_parts {
     struct hf_dispatcher *dispatcher;
     struct hf_mesh *mesh;
     struct hf_router *router;
+    struct hf_evictor *evictor;
     struct hf_stats *stats;
     uint64_t seed; /* random */
 };

@@ -1,10 +1,15 @@
-/* shards.c: with several shards, makes the limits on topics and tables apply to the whole cluster. While a limit is
- * set, each leader sends its sizes to the other leaders after its election and whenever they have changed. The reply
+/* shards.c: with several shards, makes the limits on keys, topics and tables apply to the whole cluster. While a limit
+ * is set, each leader sends its sizes to the other leaders after its election and whenever they have changed. The reply
  * has the sizes of the receiver. An idle cluster therefore sends nothing, and a shard that is down counts as it last
  * did.
  *
- * report = u32 shard, u64 term, u64 version, u64 bytes of all topics, u64 SQL pages, (bytes topic, u64 its bytes)... */
+ * report = u32 shard, u64 term, u64 version, u64 bytes of all topics, u64 SQL pages, (bytes topic, u64 its bytes)...
+ *
+ * The keys are listed under a name that no topic can have, so release 0.4.0 ignores them:
+ * '/', u8 is_fixed, u8 n_shards. */
+#include "apply/limit.h"
 #include "command/usage.h"
+#include "evictor/evictor.h"
 #include "quota/internal.h"
 #include "value/read.h"
 
@@ -30,7 +35,9 @@ static uint32_t own_shard(const struct hf_quota *q)
 static const struct hf_map *map_to_report_to(const struct hf_quota *q)
 {
     const struct hf_map *map = hf_state_map(q->parts.state);
-    bool has_limit = (q->limits.topic_bytes | q->limits.topics_bytes | q->limits.sql_bytes) != 0;
+    bool has_limit =
+        (q->limits.topic_bytes | q->limits.topics_bytes | q->limits.sql_bytes) != 0 ||
+        (hf_state_limit(q->parts.state)->bytes != 0 && hf_state_level(q->parts.state) >= HF_LEVEL_ISOLATION);
 
     return has_limit && q->term != 0 && !q->is_stopped && map != NULL && map->n_shards > 1 &&
                    own_shard(q) < map->n_shards
@@ -44,12 +51,15 @@ static void put_sizes(const struct hf_quota *q, const struct hf_map *map, struct
 {
     const struct hf_table *topics = &q->topics.table;
     struct hf_pages_totals totals = table_sizes_totals(q);
+    struct hf_shard_keys keys = hf_evictor_own_keys(q->parts.evictor);
     uint64_t floor = q->limits.topic_bytes / FLOOR_DIVISOR / map->n_shards;
     /* Until its cleanup has ended, the pages include those of the other side of a split. */
     bool counts_pages = q->limits.sql_bytes != 0 && !map->shards[own_shard(q)].is_cleaning;
 
     hf_buf_put_u64(to, q->limits.topics_bytes != 0 ? q->topics.bytes : 0);
     hf_buf_put_u64(to, counts_pages ? totals.default_pages + totals.named_pages : 0);
+    hf_buf_put_slice(to, hf_slice((uint8_t[]){'/', keys.is_fixed, keys.n_shards}, 3));
+    hf_buf_put_u64(to, keys.bytes);
     if (q->limits.topic_bytes == 0)
         return;
     for (const struct sized_topic *t = hf_table_first(topics); t != NULL; t = hf_table_next(topics, &t->link)) {
@@ -69,11 +79,13 @@ static void update_report(struct hf_quota *q, const struct hf_map *map)
 {
     struct shard_sizes *s = &q->shards;
     uint64_t index = hf_state_applied_index(q->parts.state);
+    bool has_fixed_keys = hf_evictor_own_keys(q->parts.evictor).is_fixed;
     struct hf_buf report = {0};
 
-    if (index == s->index && q->topics.current_ns == s->swept_ns)
+    if (index == s->index && q->topics.current_ns == s->swept_ns && has_fixed_keys == s->has_fixed_keys)
         return;
     s->index = index;
+    s->has_fixed_keys = has_fixed_keys;
     s->swept_ns = q->topics.current_ns;
     hf_buf_put_u32(&report, own_shard(q));
     hf_buf_put_u64(&report, q->term);
@@ -119,16 +131,21 @@ static void add_up(struct hf_quota *q)
         t->elsewhere_bytes = 0;
     for (uint32_t k = 0; k < HF_SHARDS_MAX; k++) {
         struct hf_reader in = hf_reader(sizes_of(&s->others[k].report));
+        struct hf_shard_keys keys = {0};
 
         s->topics_bytes += hf_read_u64(&in);
         s->n_pages += hf_read_u64(&in);
         while (!in.failed && hf_reader_left(&in) != 0) {
-            struct sized_topic *t = topic_sizes_find(&q->topics, hf_read_slice(&in));
+            struct hf_slice name = hf_read_slice(&in);
+            struct sized_topic *t = topic_sizes_find(&q->topics, name);
             uint64_t bytes = hf_read_u64(&in);
 
             if (t != NULL)
                 t->elsewhere_bytes += bytes;
+            else if (name.len == 3 && name.ptr[0] == '/')
+                keys = (struct hf_shard_keys){bytes, name.ptr[1] != 0, name.ptr[2]};
         }
+        hf_evictor_set_keys(q->parts.evictor, k, keys);
     }
     quota_review(q);
 }

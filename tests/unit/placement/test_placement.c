@@ -164,7 +164,7 @@ static const char *about_child(uint16_t op, unsigned n, const char *slots)
 }
 
 /* Shard 0 has the voter n1, and n2 is assigned. */
-static void setup(void)
+static void setup_at(unsigned level)
 {
     struct hf_map_step step = {0};
     char why[256];
@@ -177,11 +177,16 @@ static void setup(void)
         hf_store_open(&(struct hf_store_config){.path = path, .memory_max = 64 << 20}, NULL, &store, why, sizeof why),
         0);
     now_ms = 1000000;
-    snprintf(why, sizeof why, "_level %u", (unsigned)HF_LEVEL_MAX);
+    snprintf(why, sizeof why, "_level %u", level);
     run(why);
     add_node(&step.entry, 1, 1, true);
     add_node(&step.entry, 2, 0, false);
     ck_assert_str_eq(run_step(HF_OP_SHARD_ASSIGN, &step), "OK");
+}
+
+static void setup(void)
+{
+    setup_at(HF_LEVEL_MAX);
 }
 
 static void teardown(void)
@@ -371,6 +376,8 @@ END_TEST
 
 START_TEST(the_share_of_maxmemory_falls_after_the_cleanup)
 {
+    teardown();
+    setup_at(HF_LEVEL_SHARDS);
     run("_setting config.maxmemory 1000");
     join(3, 3);
     about_child(HF_OP_SHARD_SPLIT, 3, "4096-16383");
@@ -381,6 +388,9 @@ START_TEST(the_share_of_maxmemory_falls_after_the_cleanup)
     ck_assert_uint_eq(hf_limit_of(store).bytes, 250);
     run("_setting config.maxmemory 1");
     ck_assert_uint_eq(hf_limit_of(store).bytes, 1);
+    run("_level 7");
+    run("_setting config.maxmemory 1000");
+    ck_assert_uint_eq(hf_limit_of(store).bytes, 1000);
 }
 END_TEST
 
