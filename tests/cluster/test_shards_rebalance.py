@@ -5,6 +5,7 @@ import collections
 import contextlib
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -65,6 +66,23 @@ def test_invalid_command_lines_are_refused():
         code, out, err = tool(*words, *nowhere)
         assert (code, out) == (2, "") and err, (words, code, err)
     assert tool("rebalance", *nowhere)[0] == tool("shard", "list", *nowhere)[0] == 3
+
+
+def test_a_split_is_near_the_median():
+    """Keys, a database and a partition of 10 MB each have low slots, and every slot counts with 2 KB more."""
+    tags = [tag for tag in map("t{}".format, range(2000)) if slot_of(tag) < 500]
+    with Machines() as c:
+        def first_moved():
+            return int(re.search(r"gets slots (\d+)-16383", succeed("rebalance", "--shards", 2, "--dry-run",
+                                                                    *at(c.nodes[0])))[1])
+        assert first_moved() == 8192
+        c.call("MSET", *(word for i in range(2500) for word in (f"{{{tags[0]}}}{i}", "x" * 4000)))
+        c.call("SQL.DATABASE", "CREATE", tags[1])
+        c.call("SQL.EXEC", "DATABASE", tags[1], "CREATE TABLE t AS SELECT zeroblob(10000000)")
+        c.call("HF.TOPIC", "CREATE", "topic", "SET", "placement.tag", tags[2])
+        for _ in range(10):
+            c.call("HF.PRODUCE", "topic", "VALUE", "x" * 1000000)
+        assert 500 < first_moved() < 1000
 
 
 def test_one_shard_without_idle_nodes_is_shown_as_before():

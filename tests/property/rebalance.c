@@ -716,6 +716,41 @@ static void large_cluster(void)
     CHECK(w.n_copies <= 8);
 }
 
+static const struct rebalance_step *next_split(struct rebalance_use *use)
+{
+    const struct rebalance_step *split = NULL;
+
+    set_goal(l->n_shards + 1, "");
+    goal.use = use;
+    rebalance_plan_free(&plan);
+    CHECK(rebalance_plan(l, &goal, &plan));
+    goal.use = NULL;
+    for (uint32_t i = 0; i < plan.n_steps; i++)
+        if (plan.steps[i].kind == REBALANCE_SPLIT)
+            split = &plan.steps[i];
+    CHECK(split != NULL);
+    return split;
+}
+
+static void largest_or_busiest(void)
+{
+    struct rebalance_use *use = hf_calloc(1, sizeof *use);
+
+    found(3, 0, 4, 4, 100 * GB);
+    set_goal(2, "");
+    succeed(0);
+    CHECK(next_split(use)->shard == 0);
+    use->rates[1] = 50000;
+    CHECK(next_split(use)->shard == 1 && hf_slots_count(&next_split(use)->slots) == HF_KEY_SLOTS / 4);
+    use->rates[1] = 0;
+    for (uint32_t slot = 9000; slot < 9100; slot++)
+        use->bytes[slot] = GB;
+    CHECK(next_split(use)->shard == 1 && hf_slots_count(&next_split(use)->slots) == HF_KEY_SLOTS - 9050);
+    use->bytes[5] = 500 * GB; /* one tag, which cannot be divided */
+    CHECK(next_split(use)->shard == 1);
+    hf_free(use);
+}
+
 int main(int argc, char **argv)
 {
     uint64_t first = argc > 1 ? strtoull(argv[1], NULL, 10) : 1, n = argc > 2 ? strtoull(argv[2], NULL, 10) : 200;
@@ -731,6 +766,7 @@ int main(int argc, char **argv)
         if (seed % 100 == 1) {
             order_of_emptying();
             refusals();
+            largest_or_busiest();
             large_cluster();
         }
     }

@@ -3,6 +3,7 @@ placement_files = files(
   'drop.c',
   'fork.c',
   'rows.c',
+  'sizes.c',
   'step.c',
 )
 placement_deps = [common_dep, coord_dep, sql_dep, topic_dep, transaction_dep]

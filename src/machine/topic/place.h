@@ -24,4 +24,8 @@ enum hf_ownership hf_slot_ownership(struct hf_store *s, uint32_t slot);
 /* The same for the slot of a partition. With several shards, those of a deleted topic are HF_FOREIGN. */
 enum hf_ownership hf_partition_ownership(struct hf_store *s, uint64_t topic, uint32_t partition);
 
+/* Visits about 1,000 owned partitions, from cursor 0 on. Returns the next cursor, or 0 at the end. */
+uint64_t hf_partition_sizes(struct hf_store *s, uint64_t cursor, void (*cb)(void *data, uint32_t slot, uint64_t bytes),
+                            void *data);
+
 #endif

@@ -177,3 +177,23 @@ TOPIC_READ(topic_read_ranges)
     hf_reply_end(out, mark, n);
     hf_store_select(cx->store, before);
 }
+
+uint64_t hf_partition_sizes(struct hf_store *s, uint64_t cursor, void (*cb)(void *data, uint32_t slot, uint64_t bytes),
+                            void *data)
+{
+    enum { STEP_PARTITIONS = 1000 };
+    unsigned before = hf_broker_enter(s);
+    struct partition p;
+    struct topic t;
+    uint32_t n = 0;
+
+    for (; n < STEP_PARTITIONS && cursor < INT64_MAX && topic_next(s, cursor, &t); cursor = t.id + 1) {
+        struct hf_definition d = topic_definition(&t);
+
+        for (uint32_t i = 0; i < t.n_partitions; i++, n++)
+            if (partition_get_owned(s, &t, i, &p))
+                cb(data, (uint32_t)hf_partition_slot(&d, i), (uint64_t)p.bytes);
+    }
+    hf_store_select(s, before);
+    return n < STEP_PARTITIONS ? 0 : cursor;
+}

@@ -26,7 +26,15 @@ enum hold {
     HOLD_FIRST_VOTER, /* node 0 */
 };
 
+/* The best split of a shard. */
+struct median {
+    double total, lesser; /* bytes of the shard, and of the smaller side */
+    uint32_t n_upper;     /* slots of the child; 0 = not computed */
+};
+
 struct shard {
+    struct median median;
+    double rate;
     struct hf_slots slots;
     uint32_t n_slots;
     uint32_t parent;                               /* NONE unless the plan creates it */
@@ -51,6 +59,11 @@ struct layout {
     struct shard shards[HF_SHARDS_MAX];
 };
 
+static inline bool shard_is_ordinary(const struct shard *s)
+{
+    return !*s->pinned && s->n_slots > 1;
+}
+
 static inline bool shard_is_on(const struct shard *s, uint32_t machine)
 {
     for (uint32_t i = 0; i < s->n_target; i++)
@@ -71,6 +84,11 @@ bool layout_fail(struct layout *y, const char *format, ...) __attribute__((forma
 bool layout_is_staged(const struct hf_listing *l, const struct hf_listed_node *node);
 /* The order in which the nodes of a machine are filled: i for NAME-i, and otherwise 0. */
 uint32_t layout_node_index(const struct hf_listed_node *node);
+
+/* The estimated size of these slots; never 0 for any. */
+double layout_weigh(const struct layout *y, const struct hf_slots *slots);
+/* Returns the shard to split next, or NONE, and adds the slots of its child to `gift`. */
+uint32_t layout_choose_split(struct layout *y, struct hf_slots *gift);
 
 /* Sets the target of each shard. Fails if that needs more nodes than a machine has. */
 bool layout_place(struct layout *y);

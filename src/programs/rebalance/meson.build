@@ -1,6 +1,8 @@
 sources = files(
   'bases.c',
   'first.c',
+  'measure.c',
+  'median.c',
   'order.c',
   'place.c',
   'plan.c',
@@ -11,4 +13,4 @@ sources = files(
 rebalance_lib = static_library('hf_rebalance', sources, dependencies: tool_deps)
 tool_libs += [rebalance_lib]
 # Tests link these without the rest of the tool.
-rebalance_plan_objects = rebalance_lib.extract_objects('order.c', 'place.c', 'plan.c', 'step.c')
+rebalance_plan_objects = rebalance_lib.extract_objects('median.c', 'order.c', 'place.c', 'plan.c', 'step.c')

@@ -247,16 +247,20 @@ static bool check_machines(struct layout *y, uint32_t k)
 
 /* ---- the shards ---------------------------------------------------------------------------------------- */
 
-/* The data is assumed to be spread evenly over the slots. */
+/* The load is assumed to follow the data. */
 static void split(struct layout *y, uint32_t parent, const struct hf_slots *slots)
 {
     struct shard *p = &y->shards[parent], *c = &y->shards[y->n_shards++];
+    double part = layout_weigh(y, slots) / layout_weigh(y, &p->slots);
 
     c->parent = parent;
     c->slots = c->gift = *slots;
     c->n_slots = hf_slots_count(slots);
     c->copy_bytes = p->bytes;
-    c->bytes = c->gift_bytes = (uint64_t)((double)p->bytes * c->n_slots / p->n_slots);
+    c->bytes = c->gift_bytes = (uint64_t)((double)p->bytes * part);
+    c->rate = p->rate * part;
+    p->rate -= c->rate;
+    p->median.n_upper = 0;
     c->pinned = "";
     for (size_t i = 0; i < sizeof slots->bits; i++)
         p->slots.bits[i] &= (uint8_t)~slots->bits[i];
@@ -289,27 +293,13 @@ static bool add_tenant(struct layout *y)
     return true;
 }
 
-static bool is_ordinary(const struct shard *s)
-{
-    return !*s->pinned && s->n_slots > 1;
-}
-
 static bool halve_largest(struct layout *y)
 {
     struct hf_slots upper = {0};
-    uint32_t largest = NONE;
+    uint32_t largest = layout_choose_split(y, &upper);
 
-    for (uint32_t k = 0; k < y->n_shards; k++)
-        if (is_ordinary(&y->shards[k]) && (largest == NONE || y->shards[k].n_slots > y->shards[largest].n_slots))
-            largest = k;
     if (largest == NONE)
         return layout_fail(y, "no shard can be split, because each is pinned or has only one slot");
-    for (uint32_t slot = HF_KEY_SLOTS - 1, n = y->shards[largest].n_slots / 2; n != 0; slot--) {
-        if (hf_slots_have(&y->shards[largest].slots, slot)) {
-            hf_slots_add(&upper, slot);
-            n--;
-        }
-    }
     split(y, largest, &upper);
     return true;
 }
@@ -331,6 +321,7 @@ static void read_shards(struct layout *y)
         s->n_slots = hf_slots_count(&s->slots);
         s->bytes = s->copy_bytes = l->shards[k].bytes;
         s->pinned = l->shards[k].machines;
+        s->rate = y->goal->use ? (double)y->goal->use->rates[k] : 0;
     }
 }
 
@@ -404,7 +395,7 @@ static bool plan_default(struct layout *y)
     read_shards(y);
     reserve_machines(y);
     for (uint32_t k = 0; k < n_now; k++)
-        n_ordinary += is_ordinary(&y->shards[k]);
+        n_ordinary += shard_is_ordinary(&y->shards[k]);
     for (const struct machine *m = y->machines; m < y->machines + y->n_machines; m++)
         n_machines += m->capacity != 0 && !m->is_reserved;
     while ((wanted < n_machines || wanted < n_ordinary) && n_now - n_ordinary + 2 * wanted <= HF_SHARDS_MAX)

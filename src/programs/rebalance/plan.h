@@ -11,6 +11,13 @@
 /* The disk space that a new replica needs besides its copy and min-free-disk: the ballast and the journal. */
 #define REBALANCE_REPLICA_BYTES (128u << 20)
 
+/* The measurements by which splits are chosen. */
+struct rebalance_use {
+    uint32_t n_shards; /* at that time */
+    uint64_t bytes[HF_KEY_SLOTS];
+    uint64_t rates[HF_SHARDS_MAX]; /* commands per second */
+};
+
 /* Lists are separated by commas, and are never NULL. */
 struct rebalance_goal {
     uint32_t n_shards;           /* 0 = the default */
@@ -20,6 +27,7 @@ struct rebalance_goal {
     bool is_continued;        /* an earlier plan for this goal has been carried out */
     const char *leader_zones; /* the cluster's settings */
     uint64_t min_free_bytes;
+    struct rebalance_use *use; /* NULL = even over the slots */
 };
 
 enum rebalance_kind {

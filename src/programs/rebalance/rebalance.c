@@ -40,7 +40,7 @@ static void print_rebalance_help(void)
         "The first split requires --shards. From then on, commands on several slots fail, and shards cannot be\n"
         "merged. By default, shards are halved until their number is a power of two and at least that of the\n"
         "machines, if the idle nodes suffice. With --without, the default is to add none.\n\n"
-        "      --shards N              halve the shard with the most slots until there are N, at most %u\n" RUN_HELP
+        "      --shards N              halve the largest or busiest shard until there are N, at most %u\n" RUN_HELP
         "%s\n" EXIT_HELP,
         HF_SHARDS_MAX, hf_tool_options_help);
 }

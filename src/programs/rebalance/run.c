@@ -386,6 +386,19 @@ static bool is_settled(const struct hf_listing *l)
     return !l->may_lack_idle;
 }
 
+/* Measuring takes time, so it is done only if the plan would split. */
+static bool plan_once(struct run *r)
+{
+    bool ok = rebalance_plan(r->listing, &r->goal, &r->plan);
+
+    if (r->plan.n_shards == r->listing->n_shards || (r->goal.use && r->goal.use->n_shards == r->listing->n_shards))
+        return ok;
+    hf_free(r->goal.use);
+    r->goal.use = rebalance_measure(r->tool, r->listing);
+    rebalance_plan_free(&r->plan);
+    return rebalance_plan(r->listing, &r->goal, &r->plan);
+}
+
 static bool make_plan(struct run *r)
 {
     uint64_t began_ms = hf_tool_now_ms();
@@ -394,7 +407,7 @@ static bool make_plan(struct run *r)
         bool is_late = hf_tool_now_ms() - began_ms >= SETTLE_MS, ok;
 
         rebalance_plan_free(&r->plan);
-        ok = rebalance_plan(r->listing, &r->goal, &r->plan);
+        ok = plan_once(r);
         if (ok && (is_late || is_settled(r->listing)))
             return true;
         if (!ok &&
@@ -494,6 +507,7 @@ int rebalance_run(struct hf_tool *tool, const struct rebalance_options *options)
         r.code = HF_TOOL_FAILED;
     print_result(&r);
     rebalance_plan_free(&r.plan);
+    hf_free(r.goal.use);
     hf_free(r.listing);
     hf_buf_free(&r.json);
     return r.code;

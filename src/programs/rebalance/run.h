@@ -23,6 +23,9 @@ struct hf_listing *rebalance_list(struct hf_tool *tool, int *code);
 /* Whether a cluster with one shard may be split. If not, it prints the reasons. See first.c. */
 bool rebalance_may_split(struct hf_tool *tool, const struct hf_listing *l, bool is_forced);
 
+/* Warns of each shard that cannot be measured. Free the result with hf_free. */
+struct rebalance_use *rebalance_measure(struct hf_tool *tool, const struct hf_listing *l);
+
 /* Waits until every shard has a base in the archive, if there is one. After a change, it then requests a restore point.
  * Prints the reason and returns false if the archive fails for longer than the patience. */
 bool rebalance_await_bases(struct hf_tool *tool, uint32_t n_shards, bool has_changed, uint64_t patience_s);

@@ -206,6 +206,8 @@ uint64_t hf_store_scan_scattered(struct hf_store *s, uint64_t cursor, uint64_t c
     uint64_t bits = cursor >> STORE_GROUP_BITS, width, first;
     struct range g = {.has_pauses = true};
 
+    if (bits > store_group_bits(s, s->selected)) /* no scan has returned this cursor */
+        return 0;
     while (cursor == 0 && positions >> bits > 1 && hf_store_count(s) >> bits > count)
         bits++;
     width = positions >> bits;
