@@ -310,7 +310,8 @@ static bool is_state(const char *name)
     return strncmp(name, "CURRENT", 7) == 0 || strncmp(name, "state-", 6) == 0 || strncmp(name, "copy-", 5) == 0 ||
            strncmp(name, "incoming.db", 11) == 0 || strcmp(name, "restored") == 0 || strcmp(name, "offline") == 0 ||
            strncmp(name, "damaged", 7) == 0 || strncmp(name, "scrubbed", 8) == 0 ||
-           strncmp(name, "backed-up", 9) == 0 || strcmp(name, HF_ATTEMPT_FILE_NAME) == 0;
+           strncmp(name, "backed-up", 9) == 0 || strcmp(name, HF_ATTEMPT_FILE_NAME) == 0 ||
+           strcmp(name, HF_DUPLICATE_NAME) == 0;
 }
 
 static bool is_scratch(const char *name)
@@ -858,11 +859,11 @@ bool hf_offline_is_ignored(const char *name)
     return strcmp(name, "lost+found") == 0 || strncmp(name, "unused.", 7) == 0;
 }
 
-/* A restore has written the directory "topics" already. */
+/* A restore has written the directory "topics" already. The machine may have other nodes. */
 static bool is_foreign(const char *name)
 {
     return strcmp(name, "lock") != 0 && strcmp(name, "topics") != 0 && strcmp(name, "identity.tmp") != 0 &&
-           !hf_offline_is_ignored(name);
+           strncmp(name, "node-", 5) != 0 && !hf_offline_is_ignored(name);
 }
 
 /* The directory must be empty, except for the remains of an earlier attempt, with or without an identity. */
@@ -982,7 +983,7 @@ static int create(struct hf_env *env, const struct hf_offline_loop *loop, const 
             snprintf(why, why_size, "cannot write %s/CURRENT: %s", dir, hf_strerror(rc));
     }
     hf_crash_point("offline-create-current");
-    if (rc == 0 && id->shard == 0) /* the other nodes of its machine have `join` */
+    if (rc == 0 && id->shard == 0 && start->cluster_id == NULL) /* the other nodes of its machine have `join` */
         rc = mark_restored(fs, dir, why, why_size);
     if (rc == 0)
         rc = hf_offline_put_note(fs, dir, "restore", start->old_index, marker->term, why, why_size);
@@ -1032,6 +1033,8 @@ int hf_offline_create(struct hf_env *env, const struct hf_offline_loop *loop, co
         memcpy(id.incarnation, start->incarnation, sizeof(id.incarnation));
     if (cluster_word != NULL && cluster_word[0] != '\0')
         hf_cluster_id(cluster_word, NULL, 0, id.cluster_id);
+    if (start->cluster_id != NULL)
+        memcpy(id.cluster_id, start->cluster_id, sizeof(id.cluster_id));
     encode_configuration(&id.members[0], 0, &marker.configuration);
     if (rc == 0)
         rc = create(env, loop, dir, &id, &marker, start, state, why, why_size);

@@ -14,6 +14,11 @@
 
 struct hf_log_entry;
 
+/* The log of a restored or recovered state skips at least this many indexes (R110). */
+#define HF_OFFLINE_INDEX_STEP UINT64_C(1000000000)
+/* No node starts in a directory with this file (members/duplicate.c). */
+#define HF_DUPLICATE_NAME "second-cluster"
+
 struct hf_offline_member {
     uint64_t id;
     char name[65], address[256];
@@ -88,6 +93,7 @@ struct hf_offline_start {
     /* only for hf_offline_create */
     uint32_t shard;             /* that has the state */
     const uint8_t *incarnation; /* 16 bytes; NULL = random */
+    const uint8_t *cluster_id;  /* 16 bytes, of the running cluster that the shard returns to; NULL = a new one */
 };
 
 /* The part of a recovery that concerns the state. `run` applies the journal up to last_index to the database, and then

@@ -5,6 +5,8 @@
  * (R19). Nodes of another cluster or another incarnation are refused too (R20). */
 #include "members/internal.h"
 
+#include "peer/shards.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -309,6 +311,7 @@ int hf_members_listen(struct hf_consensus *c, char *why, size_t why_size)
         snprintf(why, why_size, "cannot listen for the other members on %s: %s", c->listen_address, hf_strerror(rc));
         return rc;
     }
+    hf_peers_on_disowned(c->peers, hf_members_on_disowned);
     hf_consensus_members_changed(c);
     return 0;
 }

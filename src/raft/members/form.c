@@ -122,7 +122,7 @@ void hf_members_try_form(struct hf_consensus *c)
         }
         e = first_entry(c);
         hash_entry(e, incarnation);
-        if (!members_are_ready(c, incarnation)) {
+        if (!members_are_ready(c, incarnation) || hf_members_stop_duplicate(c)) {
             hf_log_entry_unref(e);
             return;
         }

@@ -15,6 +15,15 @@
 /* The first retry interval of a learner that asks for promotion. It doubles each time. */
 #define HF_VOTE_WAIT_MS 50u
 
+/* The last node of another shard that has refused this node as a member of its shard 0. */
+struct hf_disowner {
+    uint64_t until_ms; /* no cluster forms before this time */
+    uint32_t shard;
+    char address[256];
+    bool is_stopping; /* the job has been submitted, and reads the address */
+    struct hf_job job;
+};
+
 /* An identity that is being written. */
 struct hf_saving {
     struct hf_job job;
@@ -119,6 +128,7 @@ struct hf_membership {
     struct hf_member listed[HF_MEMBERS_MAX]; /* from the setting, or this node alone */
     uint32_t n_listed;
     struct hf_peers_events peers_events;
+    struct hf_disowner disowner;
     bool is_shut_out; /* this node is not a member, and a formed member has refused it */
     struct hf_claim claim;
     struct hf_damage damage;
@@ -272,5 +282,12 @@ void hf_members_joined(struct hf_consensus *c);
 void hf_members_removal_saved(struct hf_consensus *c);
 /* Updates the identity from the committed configuration, which may have added or removed this node. */
 void hf_members_check_self(struct hf_consensus *c);
+
+/* duplicate.c */
+void hf_members_on_disowned(void *data, const struct hf_hello *theirs, bool was_formed);
+/* Ends the node and returns true if it has just been disowned. */
+bool hf_members_stop_duplicate(struct hf_consensus *c);
+/* Returns HF_E_FOREIGN and `why` if that has happened to this directory. */
+HF_MUST_CHECK int hf_members_check_duplicate(struct hf_consensus *c, char *why, size_t why_size);
 
 #endif

@@ -50,6 +50,7 @@ void hf_link_send_hello(struct hf_link *link)
     struct hf_hello self = p->config.self;
     struct hf_buf payload = {0};
 
+    link->was_formed = self.is_formed;
     self.channel = link->channel;
     self.target_id = link->is_dialed ? link->node_id : 0;
     if (link->channel == HF_CHANNEL_SHARD)
@@ -105,6 +106,20 @@ static bool is_about_proof(const char *why)
     return false;
 }
 
+void hf_peers_on_disowned(struct hf_peers *p, hf_disowned_cb *cb)
+{
+    p->on_disowned = cb;
+}
+
+/* A link is answered only after the other side has passed all checks. */
+static bool is_disowned(const struct hf_link *link, const char *why)
+{
+    char expected[HF_REFUSE_BYTES_MAX];
+
+    snprintf(expected, sizeof(expected), "node %" PRIu64 HF_PEER_NOT_FIRST_SHARD, link->p->config.self.node_id);
+    return link->channel == HF_CHANNEL_SHARD && link->state == LINK_ANSWERED && strcmp(why, expected) == 0;
+}
+
 void hf_link_was_refused(struct hf_link *link, struct hf_slice text)
 {
     struct hf_peers *p = link->p;
@@ -117,6 +132,8 @@ void hf_link_was_refused(struct hf_link *link, struct hf_slice text)
         hf_peers_end_link(link, false, "refusal longer than the limit");
         return;
     }
+    if (p->on_disowned != NULL && is_disowned(link, why))
+        p->on_disowned(p->events.data, &link->theirs, link->was_formed);
     link->was_refused = true;
     link->is_moving = link->dial != NULL && p->encryption.tls != NULL && !hf_link_is_encrypted(link) &&
                       strncmp(why, NO_TLS, strlen(NO_TLS)) == 0;

@@ -65,6 +65,7 @@ struct hf_link {
     bool was_up;         /* on_link_down must still be called */
     bool was_plain;      /* it was up without encryption */
     bool was_refused;    /* dialed: redial slowly */
+    bool was_formed;     /* as in our hello */
     bool is_moving;      /* it ends in order to be redialed with TLS */
     bool has_input;      /* bytes have arrived */
     bool is_unanswered;  /* dialed: it ended while we waited for the hello */
@@ -143,6 +144,7 @@ struct hf_peers {
     struct hf_peers_config config; /* listen_address is NULL, since only open needs it */
     struct hf_peers_events events;
     struct hf_shard_events shard_events; /* zero = such links are refused */
+    hf_disowned_cb *on_disowned;         /* or NULL */
     struct hf_secrets secrets;
     struct hf_peers_encryption encryption; /* tls NULL = none; we own domain and a reference to the context */
     struct hf_tls_door door;

@@ -24,6 +24,14 @@ void hf_peers_serve_shards(struct hf_peers *p, const struct hf_shard_events *eve
 void hf_peers_set_shard(struct hf_peers *p, uint32_t shard, uint32_t generation);
 const struct hf_hello *hf_peers_self(const struct hf_peers *p);
 
+/* The refusal of a dialer that has found a new cluster at the address of its shard 0 (R485). It follows "node ID".
+ * Release 0.4.0 sends the same text. */
+#define HF_PEER_NOT_FIRST_SHARD " belongs to another incarnation of shard 0"
+/* Sets the event for that refusal. `theirs` is authenticated and has this cluster's id. was_formed is from the hello
+ * that it has refused, and `data` from hf_peers_events. */
+typedef void hf_disowned_cb(void *data, const struct hf_hello *theirs, bool was_formed);
+void hf_peers_on_disowned(struct hf_peers *p, hf_disowned_cb *cb);
+
 /* Keeps a link to the address, redialed with back-off. Each of its links begins with `data` as hf_link_data. */
 struct hf_shard_dial;
 struct hf_shard_dial *hf_shard_dial_open(struct hf_peers *p, const char *address, void *data);

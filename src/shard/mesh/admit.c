@@ -73,14 +73,51 @@ static bool is_second_copy(const struct hf_map *map, const struct hf_hello *thei
     return false;
 }
 
+/* Whether the address of shard 0 has a node that was never part of it, nor recovered from it. */
+static bool is_new_cluster(const struct other *dialed, const struct hf_hello *theirs)
+{
+    return dialed->id == 0 && theirs->shard == 0 && theirs->generation == 0 &&
+           memcmp(dialed->incarnation, theirs->incarnation, sizeof theirs->incarnation) != 0;
+}
+
+/* R486: this node may be a remnant of a cluster that was replaced. */
+static bool may_be_stale(const struct hf_mesh *m, const struct other *first)
+{
+    return !hf_consensus_hears_leader(m->parts.consensus) && first->view.n_members == 0;
+}
+
+/* R488: a restored shard may have a new id at a former address. It dials back, and is then dialed under that id. */
+static bool is_expected(const struct hf_mesh *m, const struct contact *dialed, const struct hf_hello *theirs)
+{
+    return theirs->shard == dialed->other->id &&
+           (theirs->node_id == dialed->id ||
+            (theirs->shard < m->map->n_shards && theirs->generation > m->map->shards[theirs->shard].generation));
+}
+
+/* R487 */
+void hf_mesh_accept(struct hf_mesh *m, const struct hf_hello *theirs)
+{
+    struct other *o = hf_mesh_other(m, theirs->shard);
+
+    if (theirs->generation > o->generation && memcmp(o->incarnation, theirs->incarnation, sizeof o->incarnation) != 0) {
+        hf_other_set_incarnation(o, theirs->incarnation, theirs->generation);
+        hf_guests_check(m);
+    }
+}
+
 bool hf_mesh_on_hello(void *data, struct hf_link *link, char *why, size_t why_size)
 {
     struct hf_mesh *m = data;
     const struct hf_hello *theirs = hf_link_hello(link);
     const struct contact *dialed = hf_link_data(link);
-    struct other *o;
+    const struct other *o;
 
-    if (dialed != NULL && (theirs->shard != dialed->other->id || theirs->node_id != dialed->id)) {
+    if (dialed != NULL && is_new_cluster(dialed->other, theirs)) {
+        snprintf(why, why_size, "node %" PRIu64 HF_PEER_NOT_FIRST_SHARD "%s", theirs->node_id,
+                 may_be_stale(m, dialed->other) ? ", or the node that has dialed it is outdated" : "");
+        return false;
+    }
+    if (dialed != NULL && !is_expected(m, dialed, theirs)) {
         snprintf(why, why_size,
                  "expected node %" PRIu64 " of shard %" PRIu32 ", but this is node %" PRIu64 " of shard %" PRIu32,
                  dialed->id, dialed->other->id, theirs->node_id, theirs->shard);
@@ -97,13 +134,8 @@ bool hf_mesh_on_hello(void *data, struct hf_link *link, char *why, size_t why_si
         return false;
     }
     o = hf_mesh_other(m, theirs->shard);
-    if (memcmp(o->incarnation, theirs->incarnation, sizeof o->incarnation) == 0)
+    if (memcmp(o->incarnation, theirs->incarnation, sizeof o->incarnation) == 0 || theirs->generation > o->generation)
         return true;
-    if (theirs->generation > o->generation) {
-        hf_other_set_incarnation(o, theirs->incarnation, theirs->generation);
-        hf_guests_check(m);
-        return true;
-    }
     snprintf(why, why_size, "node %" PRIu64 " belongs to another incarnation of shard %" PRIu32, theirs->node_id,
              theirs->shard);
     return dialed == NULL && theirs->generation == o->generation;

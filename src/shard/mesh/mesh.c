@@ -205,8 +205,10 @@ static void take_map(struct hf_mesh *m, struct contact *c, struct hf_slice paylo
 static void on_link_up(void *data, struct hf_link *link)
 {
     struct hf_mesh *m = data;
-    struct contact *c = hf_link_is_dialed(link) ? hf_link_data(link) : hf_guest_open(m, link);
+    struct contact *c;
 
+    hf_mesh_accept(m, hf_link_hello(link));
+    c = hf_link_is_dialed(link) ? hf_link_data(link) : hf_guest_open(m, link);
     c->link = link;
     c->stamp = (struct stamp){0};
     hf_proxy_on_link_up(m->parts.proxy, link);
