@@ -74,6 +74,8 @@ static inline bool hf_common_is_ahead(const struct hf_common_progress *a, const 
 
 /* Within an entry: stores the mark, with the next generation. Returns false if the state has too many settings. */
 bool hf_common_begin_recovery(struct hf_store *s, const uint8_t incarnation[16], uint32_t n_shards);
+/* Within an entry that has changed the common state outside its log: makes sure that an image follows (R481). */
+void hf_common_detach(struct hf_store *s);
 /* In a recovered shard 0: takes what it lacks from the image of the most advanced shard, which is empty if there is no
  * other shard. Returns false after writing an error. It may be repeated. */
 bool hf_common_adopt(struct hf_apply_ctx *cx, struct hf_slice bytes, struct hf_reply *out);

@@ -166,6 +166,16 @@ bool hf_common_begin_recovery(struct hf_store *s, const uint8_t incarnation[16],
     return true;
 }
 
+void hf_common_detach(struct hf_store *s)
+{
+    struct hf_common_head head = hf_common_head(s);
+    struct hf_buf history = {0};
+
+    common_history_read(s, &history);
+    restart_log(&(struct hf_apply_ctx){.store = s}, head.position, head.hash + 1, head.index, hf_buf_slice(&history));
+    hf_buf_free(&history);
+}
+
 static void delete_mark(struct hf_apply_ctx *cx)
 {
     hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_RECOVERY), hf_slice_str(""));

@@ -31,6 +31,9 @@ static const struct hf_command subcommands[] = {
          "Returns a map: version, operator (the owner of the lock), split (the one in progress), shards (each with its "
          "slots, state, size and nodes) and idle (the nodes without a shard). A shard that does not reply within 2 "
          "seconds is listed as unreachable.")},
+    {SUBCOMMAND("map", 2),
+     HF_DOC(HF_GROUP_HOLDFAST, "0.5.0", "O(N) with N the number of nodes", "",
+            "Returns the newest map that this node knows, in an internal format for holdfast recover, or null.")},
     {SUBCOMMAND("assign", 4), AUDITED,
      DOC("One change of the map", "node:string shard:integer", "Makes an idle node a learner of a shard.")},
     {.name = "hf.shard|sizes",

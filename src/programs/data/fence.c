@@ -12,7 +12,7 @@
 /* Versions, lock tokens, the ids of sessions and leases, and the positions of watches are derived from the index. The
  * old cluster may have gone on after the newest entry that is known, so the new log begins this much later. Tokens stay
  * below 2^53 for 137 such steps. */
-#define INDEX_STEP UINT64_C(1000000000)
+#define INDEX_STEP HF_OFFLINE_INDEX_STEP
 
 _Static_assert(HF_FENCE_GAP_MAX == HF_OFFSET_STEP, "the state accepts every gap that the option does");
 

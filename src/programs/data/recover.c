@@ -8,6 +8,7 @@
 #include "common/common.h"
 #include "data/discard.h"
 #include "data/fence.h"
+#include "data/recover_shard.h"
 #include "datadir/identity.h"
 #include "local/local.h"
 #include "records/owner.h"
@@ -178,7 +179,8 @@ static void print_recover_help(void)
            "Run it on the survivor with the most recent journal: compare the last term, and then the last entry,\n"
            "with holdfast inspect. The node must be stopped.\n\n"
            "With several shards, it recovers the shard of this node. Run it for each shard that has lost its\n"
-           "majority, start the nodes, and run holdfast rebalance.\n\n"
+           "majority, start the nodes, and run holdfast rebalance. A shard without a survivor is restored from the\n"
+           "archive or a backup with --shard; see below.\n\n"
            "With --before, it is for a cluster whose members all end or hang at one entry. It discards that entry\n"
            "and all later ones, lists their writes, and saves them in DIR/discarded-INDEX for holdfast log.\n\n"
            "      --dir DIR               its data directory; make a copy first\n"
@@ -190,7 +192,8 @@ static void print_recover_help(void)
            "      --yes                   do not ask for confirmation\n\n"
            "When run as root, it assigns the files to the owner of DIR.\n\n"
            "Exit status: 0 success; 1 nothing was done, or it did not finish and must be run again; 2 invalid\n"
-           "usage.\n");
+           "usage.\n\n");
+    hf_recover_shard_help();
 }
 
 /* What has to be typed: enough of the cluster's id to know which one it is. */
@@ -345,7 +348,12 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
     };
     int code;
 
-    (void)tool;
+    for (int i = 1; i < argc; i++) {
+        struct hf_slice name = hf_slice(argv[i], strcspn(argv[i], "="));
+
+        if (hf_slice_is(name, "--shard") || hf_slice_is(name, "--from"))
+            return hf_recover_shard(tool, argc, argv);
+    }
     if (!hf_options_parse(NULL, options, argc, argv, print_recover_help, NULL, 0, &code))
         return code;
     if (!r.dir) {

@@ -8,12 +8,11 @@
  * Segment files are durable in their final place before the identity.
  *
  * An archive is first replayed in the folder DIR/restore.db.work, from which an interrupted restore resumes. */
+#include "data/restore.h"
+
 #include "data/backup_set.h"
-#include "data/fence.h"
-#include "data/offline.h"
 #include "data/segments.h"
 #include "data/sharded.h"
-#include "data/state_file.h"
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
@@ -78,6 +77,7 @@ static void print_help(void)
 
 struct foreign {
     char name[256];
+    bool allows_nodes; /* the other nodes of a machine */
 };
 
 /* Not what an attempt that did not get far leaves behind, nor what a new file system has in it. */
@@ -85,16 +85,19 @@ static void note_foreign(void *data, const char *name)
 {
     struct foreign *f = data;
 
+    if (f->allows_nodes && strncmp(name, "node-", 5) == 0)
+        return;
     if (strncmp(name, STATE_NAME, strlen(STATE_NAME)) != 0 && strcmp(name, "lock") != 0 &&
         strcmp(name, HF_RECORDS_DIR_NAME) != 0 && !hf_offline_is_ignored(name) && *f->name == 0)
         snprintf(f->name, sizeof f->name, "%s", name);
 }
 
-static bool is_vacant(struct hf_tool_world *world, const char *dir)
+static bool is_vacant(struct hf_tool_world *world, const struct hf_restore_plan *plan)
 {
+    const char *dir = plan->dir;
     struct hf_fs *fs = world->env->fs;
     struct hf_offline_summary s;
-    struct foreign foreign = {{0}};
+    struct foreign foreign = {.allows_nodes = plan->make_shard != NULL};
     char why[HF_WHY_BYTES];
     int rc = fs->list(fs, dir, note_foreign, &foreign);
 
@@ -111,7 +114,8 @@ static bool is_vacant(struct hf_tool_world *world, const char *dir)
     if (rc == HF_E_LOCKED)
         hf_tool_error("%s", why);
     else
-        hf_tool_error("%s is not empty (it contains %s): a new cluster needs a new directory", dir, foreign.name);
+        hf_tool_error("%s is not empty (it contains %s): a %s needs a new directory", dir, foreign.name,
+                      plan->make_shard ? "restored shard" : "new cluster");
     return false;
 }
 
@@ -128,7 +132,7 @@ static int claim(const char *dir, bool *is_made)
     if (fd < 0) {
         hf_tool_error("cannot open %s: %s", dir, strerror_r(errno, reason, sizeof reason));
     } else if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        hf_tool_error("another holdfast restore is using %s", dir);
+        hf_tool_error("another holdfast restore is using %s, or holdfastd is", dir);
         close(fd);
         fd = -1;
     }
@@ -136,27 +140,6 @@ static int claim(const char *dir, bool *is_made)
 }
 
 /* ---- the work --------------------------------------------------------------------------------------------- */
-
-struct plan {
-    struct hf_state_input in;
-    const struct hf_moment *moment; /* NULL for a backup */
-    const char *dir, *name, *address, *cluster_word;
-    const char *topics_dir, *work_dir;
-    bool has_topics_dir; /* it is not the default */
-    bool skips_damaged_records;
-    struct hf_object_store *tier; /* or NULL */
-    uint64_t id;
-    struct hf_fence_options fence;
-    const char *only, *join, *restore_id;
-};
-
-struct restored {
-    struct hf_backup_info info; /* of a moment: only index, term and digest */
-    char proof[HF_REPLAY_PROOF_SIZE];
-    struct hf_buf records; /* of a moment: paragraphs about the segments */
-    uint64_t index;        /* the newest that the old cluster is known to have used */
-    struct hf_fence fence;
-};
 
 static bool is_going_on(void *data, uint64_t done, uint64_t total)
 {
@@ -188,7 +171,7 @@ int hf_restore_shrink(const char *state, char *why, size_t why_size)
 
 /* Files are taken for the remains of an earlier attempt only within its directory. Elsewhere they may be those of a
  * node. */
-static bool clear_topics_dir(struct hf_tool_world *world, const struct plan *plan, const char *state)
+static bool clear_topics_dir(struct hf_tool_world *world, const struct hf_restore_plan *plan, const char *state)
 {
     struct hf_fs *fs = world->env->fs;
     struct hf_offline_summary s;
@@ -206,7 +189,7 @@ static bool clear_topics_dir(struct hf_tool_world *world, const struct plan *pla
                         plan->topics_dir);
 }
 
-static int check_whole(const struct plan *plan, const char *state, char *why, size_t why_size)
+static int check_whole(const struct hf_restore_plan *plan, const char *state, char *why, size_t why_size)
 {
     struct hf_map *map;
     uint32_t shard;
@@ -221,19 +204,21 @@ static int check_whole(const struct plan *plan, const char *state, char *why, si
     return rc;
 }
 
-static int unpack(struct hf_fs *fs, const struct plan *plan, const char *state, struct restored *out, char *why,
-                  size_t why_size)
+static int unpack(struct hf_fs *fs, const struct hf_restore_plan *plan, const char *state, struct hf_restored *out,
+                  char *why, size_t why_size)
 {
     struct hf_backup_info *info = &out->info;
     int rc;
 
     hf_tool_remove_database(state);
+    if (!plan->in.from.archive)
+        return 0;
     rc = hf_segments_unpack(plan->in.from.archive, state, fs, plan->topics_dir, info, plan->in.from.is_quiet, why,
                             why_size);
     hf_crash_point("restore-unpacked");
     if (rc == 0)
         rc = hf_backup_check(plan->in.from.archive, state, info, plan->in.from.is_quiet, why, why_size);
-    if (rc == 0 && info->level >= HF_LEVEL_SHARDS && info->level <= HF_LEVEL_MAX)
+    if (rc == 0 && !plan->make_shard && info->level >= HF_LEVEL_SHARDS && info->level <= HF_LEVEL_MAX)
         rc = check_whole(plan, state, why, why_size);
     out->index = info->index;
     if (rc == 0)
@@ -272,8 +257,8 @@ static int move(struct hf_fs *fs, const char *from, const char *to, char *why, s
 }
 
 /* Takes the files out of the work folder, and deletes it. */
-static int take_replayed(struct hf_fs *fs, const struct plan *plan, struct hf_replay *replay, const char *state,
-                         struct restored *out, char *why, size_t why_size)
+static int take_replayed(struct hf_fs *fs, const struct hf_restore_plan *plan, struct hf_replay *replay,
+                         const char *state, struct hf_restored *out, char *why, size_t why_size)
 {
     int rc;
 
@@ -292,7 +277,7 @@ static int take_replayed(struct hf_fs *fs, const struct plan *plan, struct hf_re
     return rc;
 }
 
-static struct hf_replay_options replay_options(const struct plan *plan)
+static struct hf_replay_options replay_options(const struct hf_restore_plan *plan)
 {
     return (struct hf_replay_options){.dir = plan->work_dir,
                                       .topics_dir = plan->has_topics_dir ? plan->topics_dir : NULL,
@@ -329,14 +314,14 @@ static int check_unsplit(const char *database, char *why, size_t why_size)
 }
 
 /* After an error, the work folder has what the next attempt can use, or is gone. */
-static int replay_moment(const struct plan *plan, struct hf_replay *out, char *why, size_t why_size)
+static int replay_moment(const struct hf_restore_plan *plan, struct hf_replay *out, char *why, size_t why_size)
 {
     struct hf_replay_options options = replay_options(plan);
     int rc = hf_replay(plan->moment, &options, out, why, why_size);
 
     if (rc != 0)
         return rc;
-    rc = check_unsplit(out->database, why, why_size);
+    rc = plan->make_shard ? 0 : check_unsplit(out->database, why, why_size);
     if (rc == 0)
         rc = hf_restore_shrink(out->database, why, why_size);
     if (rc != 0)
@@ -344,8 +329,8 @@ static int replay_moment(const struct plan *plan, struct hf_replay *out, char *w
     return rc;
 }
 
-static int lay_down(struct hf_tool_world *world, const struct plan *plan, const char *state, struct restored *out,
-                    char *why, size_t why_size)
+static int lay_down(struct hf_tool_world *world, const struct hf_restore_plan *plan, const char *state,
+                    struct hf_restored *out, char *why, size_t why_size)
 {
     struct hf_buf configuration = {0};
     int rc;
@@ -360,7 +345,19 @@ static int lay_down(struct hf_tool_world *world, const struct plan *plan, const 
                              plan->cluster_word, &out->fence.start, state, world->seed, why, why_size);
 }
 
-static void print_next(const struct plan *plan, const struct restored *restored, bool is_of_root)
+void hf_restore_put_records(const struct hf_restored *restored, struct hf_buf *out)
+{
+    const struct hf_backup_info *info = &restored->info;
+
+    hf_buf_put(out, restored->records.data, restored->records.len);
+    if (info->records == HF_BACKUP_NO_RECORDS)
+        hf_buf_printf(out, "\n\nThe backup omits the segments of topics: each partition begins at its newest records.");
+    if (info->n_remote != 0)
+        hf_buf_printf(out, "\n\n%" PRIu64 " segments of topics are only in the tier: give the nodes its settings.",
+                      info->n_remote);
+}
+
+static void print_next(const struct hf_restore_plan *plan, const struct hf_restored *restored, bool is_of_root)
 {
     const struct hf_backup_info *info = &restored->info;
     struct hf_buf out = {0};
@@ -374,13 +371,7 @@ static void print_next(const struct plan *plan, const struct restored *restored,
     if (plan->moment)
         hf_buf_printf(&out, "\nKeys whose time to live has ended since that moment expire at the start.\n"
                             "The cluster keeps the setting archive, and writes a new history there.");
-    hf_buf_put(&out, restored->records.data, restored->records.len);
-    if (info->records == HF_BACKUP_NO_RECORDS)
-        hf_buf_printf(&out,
-                      "\n\nThe backup omits the segments of topics: each partition begins at its newest records.");
-    if (info->n_remote != 0)
-        hf_buf_printf(&out, "\n\n%" PRIu64 " segments of topics are only in the tier: give the nodes its settings.",
-                      info->n_remote);
+    hf_restore_put_records(restored, &out);
     if (is_of_root) {
         hf_buf_printf(&out,
                       "\n\n"
@@ -412,8 +403,8 @@ static void print_next(const struct plan *plan, const struct restored *restored,
     hf_buf_free(&out);
 }
 
-static int fill_directory(struct hf_tool_world *world, const struct plan *plan, const char *state, struct restored *out,
-                          char *why, size_t why_size)
+static int fill_directory(struct hf_tool_world *world, const struct hf_restore_plan *plan, const char *state,
+                          struct hf_restored *out, char *why, size_t why_size)
 {
     struct hf_fs *fs = world->env->fs;
     struct hf_replay replay;
@@ -431,7 +422,8 @@ static int fill_directory(struct hf_tool_world *world, const struct plan *plan, 
         rc = unpack(fs, plan, state, out, why, why_size);
     }
     if (rc == 0)
-        rc = lay_down(world, plan, state, out, why, why_size);
+        rc = plan->make_shard ? plan->make_shard(plan->data, world, state, out, why)
+                              : lay_down(world, plan, state, out, why, why_size);
     if (rc != 0) {
         hf_segment_files_remove(fs, plan->topics_dir, NULL);
         if (!plan->has_topics_dir)
@@ -441,25 +433,26 @@ static int fill_directory(struct hf_tool_world *world, const struct plan *plan, 
     return rc;
 }
 
-static int restore(const struct plan *plan)
+int hf_restore_node(const struct hf_restore_plan *plan)
 {
     struct hf_tool_world world;
-    struct restored restored = {0};
+    struct hf_restored restored = {0};
     char why[HF_WHY_BYTES] = "", *state;
     size_t n = strlen(plan->dir) + sizeof "/" STATE_NAME;
     bool is_made = false;
     int fd = -1, code = HF_TOOL_FAILED;
 
     /* First what costs nothing: a file that is no backup leaves no directory behind. */
-    if (!plan->moment && hf_backup_look(plan->in.from.archive, &restored.info, why, sizeof why) != 0)
+    if (!plan->moment && plan->in.from.archive &&
+        hf_backup_look(plan->in.from.archive, &restored.info, why, sizeof why) != 0)
         return hf_tool_fail(HF_TOOL_FAILED, "%s", why);
     if (!hf_tool_world_open(&world))
         return HF_TOOL_FAILED;
     state = hf_malloc(n);
     snprintf(state, n, "%s/" STATE_NAME, plan->dir);
-    if (is_vacant(&world, plan->dir))
+    if (is_vacant(&world, plan))
         fd = claim(plan->dir, &is_made);
-    if (fd >= 0 && is_vacant(&world, plan->dir) && clear_topics_dir(&world, plan, state)) {
+    if (fd >= 0 && is_vacant(&world, plan) && clear_topics_dir(&world, plan, state)) {
         hf_tool_catch_signals();
         if (fill_directory(&world, plan, state, &restored, why, sizeof why) == 0) {
             code = HF_TOOL_OK;
@@ -478,14 +471,14 @@ static int restore(const struct plan *plan)
     }
     hf_free(state);
     hf_log_entry_unref(restored.fence.start.entry);
-    if (code == HF_TOOL_OK)
+    if (code == HF_TOOL_OK && !plan->make_shard)
         print_next(plan, &restored, is_made && geteuid() == 0);
     hf_buf_free(&restored.records);
     return code;
 }
 
 /* `point` is NULL for a backup. */
-static int restore_shards(const struct plan *plan, const struct hf_cut *point)
+static int restore_shards(const struct hf_restore_plan *plan, const struct hf_cut *point)
 {
     return hf_restore_shards(
         &(struct hf_restore_shards){plan->in.from.archive, plan->dir, plan->name, plan->address, plan->cluster_word,
@@ -494,7 +487,7 @@ static int restore_shards(const struct plan *plan, const struct hf_cut *point)
                                     replay_options(plan), point ? newest_index(point->parts[0].moment.catalog) : 0});
 }
 
-static int restore_cut(struct plan *plan, const struct hf_cut *cut)
+static int restore_cut(struct hf_restore_plan *plan, const struct hf_cut *cut)
 {
     if (cut->is_sharded)
         return restore_shards(plan, cut);
@@ -503,10 +496,10 @@ static int restore_cut(struct plan *plan, const struct hf_cut *cut)
             HF_TOOL_USAGE,
             "--only, --join and --restore-id need several shards, and the cluster had one at that moment");
     plan->moment = &cut->parts[0].moment;
-    return restore(plan);
+    return hf_restore_node(plan);
 }
 
-static int restore_archive(struct plan plan)
+static int restore_archive(struct hf_restore_plan plan)
 {
     struct hf_source source;
     struct hf_cut *cut = NULL;
@@ -524,26 +517,48 @@ static int restore_archive(struct plan plan)
         code = hf_cut_at_instant(&source, &plan.in.from, &cut);
     if (code == HF_TOOL_OK)
         code = restore_cut(&plan, cut);
+    if (code == HF_TOOL_OK)
+        hf_restore_print_archive_loss(&source, cut);
     hf_free(cut);
     hf_source_close(&source);
     return code;
 }
 
-static int restore_backup_set(const struct plan *plan)
+static int restore_backup_set(const struct hf_restore_plan *plan)
 {
     const struct hf_moment_options *from = &plan->in.from;
+    int code;
 
     if (hf_moment_is_given(from) || from->history || from->tier_url || plan->skips_damaged_records)
         return hf_tool_fail(HF_TOOL_USAGE, "the options for archives do not apply to a backup of several shards");
-    return hf_backup_use_key_file(from->key_file) ? restore_shards(plan, NULL) : HF_TOOL_FAILED;
+    code = hf_backup_use_key_file(from->key_file) ? restore_shards(plan, NULL) : HF_TOOL_FAILED;
+    if (code == HF_TOOL_OK)
+        hf_restore_print_backup_loss(from->archive);
+    return code;
+}
+
+void hf_restore_set_paths(struct hf_restore_plan *plan, struct hf_restore_paths *paths)
+{
+    /* "DIR/" is DIR: names within are compared as texts. */
+    size_t n = strlen(plan->dir);
+
+    while (n > 1 && plan->dir[n - 1] == '/')
+        n--;
+    snprintf(paths->dir, sizeof paths->dir, "%.*s", (int)n, plan->dir);
+    plan->dir = paths->dir;
+    snprintf(paths->topics_dir, sizeof paths->topics_dir, "%s/" HF_RECORDS_DIR_NAME, paths->dir);
+    snprintf(paths->work_dir, sizeof paths->work_dir, "%s/" WORK_NAME, paths->dir);
+    plan->work_dir = paths->work_dir;
+    plan->has_topics_dir = plan->topics_dir != NULL;
+    if (!plan->has_topics_dir)
+        plan->topics_dir = paths->topics_dir;
 }
 
 int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
 {
-    struct plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
-    char dir[4096], topics_dir[sizeof dir + sizeof HF_RECORDS_DIR_NAME], work_dir[sizeof dir + sizeof WORK_NAME],
-        digits[24];
-    size_t n;
+    struct hf_restore_plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
+    struct hf_restore_paths paths;
+    char digits[24];
     const struct hf_option options[] = {
         {"--dir", .text = &plan.dir},
         {"--topics-dir", .text = &plan.topics_dir},
@@ -576,25 +591,15 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
     if (plan.in.from.shard && plan.in.from.base == 0)
         return hf_tool_fail(
             HF_TOOL_USAGE,
-            "a restore has all shards, and --shard only names that of --base; --only divides them among machines");
+            "a restore has all shards, and --shard only names that of --base; --only divides them among machines"
+            ", and holdfast recover --shard restores one");
     if (*plan.name && !hf_member_name_is_good(hf_slice_str(plan.name)))
         return hf_tool_fail(HF_TOOL_USAGE, "--name takes 1 to %u letters, digits, '.', '_' and '-'",
                             HF_MEMBER_NAME_BYTES);
     snprintf(digits, sizeof digits, "%" PRIu64, plan.id);
     if (strcmp(plan.name, digits) == 0) /* its name anyway */
         plan.name = "";
-    /* "DIR/" is DIR: names within are compared as texts. */
-    n = strlen(plan.dir);
-    while (n > 1 && plan.dir[n - 1] == '/')
-        n--;
-    snprintf(dir, sizeof dir, "%.*s", (int)n, plan.dir);
-    plan.dir = dir;
-    snprintf(topics_dir, sizeof topics_dir, "%s/" HF_RECORDS_DIR_NAME, dir);
-    snprintf(work_dir, sizeof work_dir, "%s/" WORK_NAME, dir);
-    plan.work_dir = work_dir;
-    plan.has_topics_dir = plan.topics_dir != NULL;
-    if (!plan.has_topics_dir)
-        plan.topics_dir = topics_dir;
+    hf_restore_set_paths(&plan, &paths);
     if (hf_backup_set_is_one(plan.in.from.archive))
         return restore_backup_set(&plan);
     if (hf_source_is_archive(plan.in.from.archive))
@@ -607,5 +612,5 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
                                plan.in.from.tier_region || plan.in.from.tier_ca_file))
         return hf_tool_fail(HF_TOOL_USAGE, "--skip-damaged-records and the options of the tier need an archive; for a "
                                            "backup file, give the tier's settings to the nodes");
-    return code == HF_TOOL_OK ? restore(&plan) : code;
+    return code == HF_TOOL_OK ? hf_restore_node(&plan) : code;
 }

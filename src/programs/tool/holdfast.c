@@ -40,7 +40,7 @@ static const struct {
     {"database", "list, create, copy, limit, drop or migrate SQL databases", hf_tool_database, false},
     {"export", "write the keys to an RDB file for Redis, or to a plain SQLite database", hf_tool_export, false},
     {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, false},
-    {"recover", "make a stopped node serve again after the loss of a majority", hf_tool_recover, true},
+    {"recover", "make a node serve again after the loss of a majority, or restore one shard", hf_tool_recover, false},
     {"repair", "wipe a stopped, damaged node so that it fetches the state from its peers", hf_tool_repair, true},
     {"certificates", "create a certificate authority and certificates for nodes and clients", hf_tool_certificates,
      true},

@@ -179,6 +179,8 @@ bool recovery_is_active(const struct hf_splitter *s);
 /* Takes the next step, with the call and the timer of the duties. */
 void recovery_continue(struct hf_splitter *s);
 void recovery_reset(struct hf_splitter *s);
+/* HF.SHARD MAP, on any node: the result of hf_map_encode. */
+void recovery_reply_map(const struct hf_splitter *s, struct hf_reply *out);
 
 /* ---- the splitter -------------------------------------------------------------------------------- */
 

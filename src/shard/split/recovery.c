@@ -2,6 +2,7 @@
  * to put the new incarnation into the map. Shard 0 itself first asks every shard how far it has followed the common
  * log, and reads the image of the most advanced one (R261). */
 #include "base/log.h"
+#include "base/mem.h"
 #include "split/internal.h"
 
 #include <inttypes.h>
@@ -162,4 +163,39 @@ void recovery_reset(struct hf_splitter *s)
 {
     hf_buf_free(&s->recovery.image);
     s->recovery = (struct recovery){0};
+}
+
+/* ---- HF.SHARD MAP -------------------------------------------------------------------------------- */
+
+/* R488: the leader of a recovered shard is not in the map until shard 0 serves. */
+static void add_leader(struct hf_map_shard *shard, const struct hf_view *view)
+{
+    for (const struct hf_view_member *m = view->members; m < view->members + view->n_members; m++) {
+        uint32_t i = 0;
+
+        while (i < shard->n_nodes && shard->nodes[i].id != m->id)
+            i++;
+        if (m->id != view->leader || i == HF_SHARD_NODES_MAX)
+            continue;
+        if (i == shard->n_nodes)
+            shard->nodes[shard->n_nodes++] = (struct hf_map_node){.id = m->id, .is_voter = true};
+        memcpy(shard->nodes[i].address, m->address, sizeof m->address);
+    }
+}
+
+void recovery_reply_map(const struct hf_splitter *s, struct hf_reply *out)
+{
+    struct hf_mesh *mesh = s->parts.mesh;
+    struct hf_map *map = hf_mesh_map(mesh) ? hf_map_copy(hf_mesh_map(mesh)) : NULL;
+    struct hf_buf bytes = {0};
+
+    for (uint32_t k = 0; map != NULL && k < map->n_shards; k++)
+        if (k != hf_mesh_shard(mesh))
+            add_leader(&map->shards[k], hf_mesh_view(mesh, k));
+    if (map != NULL && hf_map_encode(map, &bytes))
+        hf_reply_bulk(out, hf_buf_slice(&bytes));
+    else
+        hf_reply_null(out);
+    hf_buf_free(&bytes);
+    hf_free(map);
 }

@@ -453,6 +453,10 @@ static bool start(struct request *r, const struct hf_args *args)
     r->is_list = hf_arg_is(args, 1, "list");
     if (r->is_list)
         return begin_surveys(r, reply_list);
+    if (hf_arg_is(args, 1, "map")) {
+        recovery_reply_map(r->s, &r->op->reply);
+        return false;
+    }
     if (hf_arg_is(args, 1, "assign"))
         return take_names(r, args, 2, 3) && take_shard(r, args, 3) && begin_surveys(r, assign);
     if (hf_arg_is(args, 1, "unassign"))
