@@ -61,5 +61,11 @@ def test_split_and_moves():
             assert said.split() == [str(c.leader(c.members_of(shard)).cluster_port) for shard in (0, 1)], (p.args, said)
 
 
+def test_socket_io_on_ordinary_ports():
+    with Sharded(2, voters=1) as c:
+        ports = [str(c.nodes[i].port) for i in (0, 1, 1)]
+        subprocess.run(["node", "frameworks/socket_io.js", *ports], check=True, timeout=4 * PATIENCE, cwd=HERE)
+
+
 if __name__ == "__main__":
-    run_tests([test_split_and_moves])
+    run_tests([test_split_and_moves, test_socket_io_on_ordinary_ports])

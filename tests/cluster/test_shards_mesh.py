@@ -163,10 +163,10 @@ def test_publish_reaches_every_shard_once():
     for listener in listeners:
         listener.call("SUBSCRIBE", "news")
     large = os.urandom(1 << 20)
-    for node, n_subscribers, key in ((first, 1, LOW), (second, 2, HIGH)):
+    for node, key in ((first, LOW), (second, HIGH)):
         conn = node.conn()
-        assert conn.call("PUBLISH", "news", "plain") == n_subscribers
-        assert conn.call("PUBSUB", "NUMSUB", "news") == [b"news", n_subscribers]
+        assert conn.call("PUBLISH", "news", "plain") == 3
+        assert conn.call("PUBSUB", "NUMSUB", "news") == [b"news", 3]
         conn.call("PUBLISH", "news", large)
         conn.call("EVAL", "return redis.call('PUBLISH', 'news', 'script')", 1, key)
         error_of(conn, "EVAL", "redis.call('PUBLISH', 'news', 'undone'); error('no')", 1, key)
@@ -178,22 +178,19 @@ def test_publish_reaches_every_shard_once():
         assert listener.call("PING") == [b"pong", b""]
 
 
-def test_notifications_need_the_cluster_port():
+def test_cluster_port_has_notifications_of_its_shard():
     _, first, second = small()
     conn = first.conn()
-    for command in (("HF.WATCH", LOW), ("CLIENT", "TRACKING", "ON"), ("SSUBSCRIBE", LOW),
-                    ("SUBSCRIBE", "x", "__keyevent@0__:set"), ("PSUBSCRIBE", "__key*__:*")):
-        assert "cluster-listen" in error_of(conn, *command), command
-    assert conn.call("CLIENT", "TRACKING", "OFF") == "OK"
+    assert "cluster-listen" in error_of(conn, "HF.WATCH", LOW)
     conn.call("PSUBSCRIBE", "*")
     events, shard = cluster_conn(first), cluster_conn(first)
     events.call("SUBSCRIBE", "__keyevent@0__:set")
     shard.call("SSUBSCRIBE", LOW)
     second.call("SET", HIGH, 1)
+    assert conn.read()[2] == f"__keyspace@0__:{HIGH}".encode()
     second.call("SET", LOW, 1)
     assert events.read()[2] == LOW.encode()
     assert second.call("SPUBLISH", LOW, "hello") == 1 and shard.read() == [b"smessage", LOW.encode(), b"hello"]
-    assert conn.call("PING") == [b"pong", b""], "it would receive the events of one shard only"
 
 
 def test_split_is_a_gap():
@@ -208,8 +205,7 @@ def test_split_is_a_gap():
             return conn, reply
 
         tracking = ("CLIENT", "TRACKING", "ON"), ("GET", HIGH)
-        ordinary = [listen(first.conn(), *commands)[0] for commands in (
-            tracking, [("HF.WATCH", LOW)], [("SSUBSCRIBE", LOW)], [("SUBSCRIBE", "__keyevent@0__:set")])]
+        ordinary, _ = listen(first.conn(), ("HF.WATCH", LOW))
         plain, _ = listen(first.conn(), ("SUBSCRIBE", "news"))
         cache, _ = listen(cluster_conn(first), *tracking)
         watcher, token = listen(cluster_conn(first), ("HF.WATCH", "", "PREFIX"))
@@ -221,7 +217,7 @@ def test_split_is_a_gap():
 
         c.split()
         second = leader_of(c, 1)
-        assert [read_to_end(conn) for conn in ordinary] == [[]] * 4
+        assert read_to_end(ordinary) == []
         assert cache.read() == [b"invalidate", None] and error_of(cache, "GET", HIGH) == moved(HIGH, second)
         assert read_to_end(watcher) == []
         assert channels.read() == [b"sunsubscribe", HIGH.encode(), 1]

@@ -17,6 +17,7 @@ from shards import Machines, Sharded, format_slots, parse_slots, slot_of
 from tenant_data import OPTIONS, Tenant
 
 LEVEL_OF_SHARDS = 6
+LEVEL_OF_RELAY = 7
 
 
 def run(program, *args):
@@ -213,6 +214,10 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         first, second, third = *c.nodes, c.add_idle("a")
         change_release(second, HOLDFASTD)
         wait_levels(c, old, NEW_LEVEL)
+        subscriber = second.conn()
+        subscriber.call("SUBSCRIBE", "news")
+        if old < LEVEL_OF_RELAY:
+            assert "until all nodes are upgraded" in error_of(second, "CLIENT", "TRACKING", "ON")
 
         # A node of the earlier release can join only the shard that still has its level.
         wait_for("the idle node", lambda: c.listing()["idle"])
@@ -234,6 +239,8 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
 
         change_release(third, HOLDFASTD)
         wait_levels(c, *[NEW_LEVEL] * 3)
+        wait_for("all shards to count", lambda: all(n.call("PUBSUB", "NUMSUB", "news")[1] == 1 for n in c.nodes))
+        assert second.call("CLIENT", "TRACKING", "ON") == "OK"
         c.binary = HOLDFASTD
         tenant = content.tenants[1]
         c.split(parent=1, slots=format_slots([slot_of(tenant.name)]))

@@ -81,7 +81,7 @@ LAYERS = {
         "propose": "consensus command entry apply resp trace",
         "proxy": "command peer resp",
         "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline sql",
-        "mesh": "acl apply command consensus dispatch entry peer proxy resp",
+        "mesh": "acl apply command consensus dispatch entry peer placement proxy resp",
         "route": "acl batch command coord dispatch group mesh sql topic",
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
@@ -104,7 +104,7 @@ LAYERS = {
                  "entry",
         "client": "acl audit command local pipeline sql tls uv mesh",
         "load": "command dispatch sql",
-        "notify": "acl command local dispatch",
+        "notify": "acl command local dispatch mesh",
         "redis": "acl audit client resp command local dispatch load mesh notify pipeline route sql tls",
         "kafka": "acl audit batch broker client command consensus coord dispatch group load local mesh route topic "
                  "transaction",
@@ -179,7 +179,7 @@ PUBLIC = {
     "archiver": "metrics",
     "broker": "stale",
     "dispatch": "delay foreign meter node space",
-    "mesh": "view",
+    "mesh": "follow view",
     "route": "collect",
     "integrity": "compare heal scrub",
     "replica": "space",

@@ -225,6 +225,8 @@ void hf_notify_broadcast_send(struct hf_notify_broadcast *b,
         for (uint32_t i = 0; i < p->n; i++) {
             struct hf_notify_tracker *t = p->clients[i];
 
+            if (t->conn->nt->relayed.is_delivering && !hf_notify_is_ordinary(t->conn))
+                continue;
             some.buf.len = 0;
             if (hf_notify_tracker_ignored(t) == 0 && !restricted_user(t))
                 cb(t, hf_buf_slice(&all.buf));

@@ -8,12 +8,14 @@
  * watch.c      HF.WATCH
  * backlog.c    recent key changes, from which a watch can resume
  * shards.c     the effects of several shards, and of a split
+ * relayed.c    the feeds of other shards
  * tracking.h   CLIENT TRACKING and its files */
 #ifndef HF_NOTIFY_INTERNAL_H
 #define HF_NOTIFY_INTERNAL_H
 
 #include "base/table.h"
 #include "command/feed.h"
+#include "mesh/follow.h"
 #include "notify/notify.h"
 #include "notify/tracking.h"
 
@@ -25,7 +27,8 @@ struct hf_notify_subscription {
     struct hf_notify_conn *conn;
     struct hf_notify_topic *topic;
     struct hf_list_node in_topic, in_conn;
-    uint64_t after; /* HF.WATCH: changes up to this index have been sent */
+    uint64_t after;    /* HF.WATCH: changes up to this index have been sent */
+    uint32_t n_shards; /* shards.n_relaying when it began */
 };
 
 /* An HF.WATCH message under construction: the changes that one log entry made to one topic. */
@@ -43,10 +46,9 @@ struct hf_notify_topic {
     struct hf_notify_topic *next_changed;
     struct hf_notify_message *message; /* NULL unless it is on the list watch.changed */
     struct hf_list subscriptions;      /* oldest first */
-    struct hf_notify_reported {
-        struct hf_list_node in_queue; /* of report.c */
-        uint64_t change;              /* the change that queued it; 0 = not queued */
-        bool is_in_state;             /* the last reported count was not 0 */
+    struct {
+        uint64_t queued; /* the shards that lack its count, as bits */
+        uint64_t stored; /* those whose last reported count was not 0 */
     } reported;
     enum hf_subscription kind;
     uint32_t n;                              /* subscribers on this node */
@@ -74,36 +76,31 @@ struct hf_notify_backlog {
     bool has_dropped; /* changes were discarded since the last tick */
 };
 
-/* A node's reporting session, as recorded in the state. */
-struct hf_notify_reporter {
-    uint64_t node, session, number;
-    uint32_t n_absent; /* consecutive ticks at which this node led and did not hear from that one */
-};
-
 struct hf_notify_reports {
     bool is_on; /* the cluster has HF_LEVEL_SUBSCRIBERS */
     struct hf_prng prng;
-    struct hf_lane *lane;
     struct hf_task task;
     struct hf_timer timer;
-    bool has_news;             /* subscriptions have changed in this loop turn */
-    bool is_busy;              /* a request is in flight */
-    uint64_t waiting_since_ms; /* start of the first request since the last successful one; 0 = none */
-
-    uint64_t session, number;   /* of this node's last report; number 0 = no session */
-    struct hf_buf report;       /* that report, until it is known to be applied */
-    uint64_t report_change;     /* it covers all changes up to this one */
-    struct hf_list queue;       /* topics whose counts have yet to be reported */
+    bool has_news;              /* subscriptions have changed in this loop turn */
     uint64_t change, confirmed; /* subscription changes are numbered: the latest, and the latest released */
     struct hf_list waiting;     /* connections with held replies */
+    struct hf_list targets;     /* the shards that receive reports; this node's is the first */
+    uint32_t n_shards;          /* all below this are among them */
+};
 
-    struct hf_notify_reporter *reporters;
-    uint32_t n_reporters;
-    bool are_reporters_known;
+/* What a subscription or a tracker needs from other shards. */
+enum hf_notify_need {
+    HF_NEED_NOTHING,
+    HF_NEED_MESSAGES,
+    HF_NEED_KEYS,
+    HF_NEED_ENABLED_EVENTS, /* a general pattern, such as "*" */
+    HF_NEEDS
 };
 
 struct hf_notify_shards {
     bool is_sharded, is_splitting;
+    uint32_t own;                  /* the shard of this node */
+    uint32_t n_relaying;           /* the number of shards if is_sharded and all have HF_LEVEL_RELAY, or else 0 */
     struct hf_slots owned, served; /* by this node's shard: with and without the slots that wait for a split */
 };
 
@@ -137,6 +134,11 @@ struct hf_notify {
     struct hf_notify_node nodes[HF_NOTIFY_NODES_MAX];
     struct hf_timer census_timer;
     struct hf_notify_shards shards;
+    struct {
+        struct hf_follower follower;
+        uint64_t n_needs[HF_NEEDS]; /* on the ordinary port */
+        bool is_delivering;         /* the current records are those of another shard */
+    } relayed;
 };
 
 static inline void hf_notify_push(struct hf_notify_conn *c, struct hf_slice flat)
@@ -155,7 +157,30 @@ static inline bool hf_notify_covers(const struct hf_notify *nt, struct hf_slice 
     return !nt->shards.is_sharded || hf_slots_have(&nt->shards.owned, hf_key_slot(key));
 }
 
-/* shards.c: returns the error for an HF.WATCH that has its reply but must not begin, or NULL. */
+static inline bool hf_notify_lacks_relay(const struct hf_notify *nt)
+{
+    return nt->shards.is_sharded && nt->shards.n_relaying == 0;
+}
+
+static inline bool hf_notify_is_ordinary(const struct hf_notify_conn *c)
+{
+    return !c->client->is_cluster && !c->client->is_sentinel;
+}
+
+/* relayed.c */
+void hf_notify_relayed_open(struct hf_notify *nt);
+/* Requests what the current clients and settings need from other shards. */
+void hf_notify_relayed_update(struct hf_notify *nt);
+/* Counts a subscription to the topic, or with NULL a tracker. */
+void hf_notify_relayed_count(struct hf_notify_conn *c, const struct hf_notify_topic *t, bool is_added);
+/* Returns the shard of a key by the newest map, which must be sharded. */
+uint32_t hf_notify_owner(const struct hf_notify *nt, struct hf_slice key);
+
+/* shards.c */
+bool hf_notify_is_for_keyspace(struct hf_slice name, bool is_pattern);
+/* Closes a connection that would miss messages. */
+void hf_notify_disconnect(struct hf_notify_conn *c);
+/* Returns the error for an HF.WATCH that has its reply but must not begin, or NULL. */
 const char *hf_notify_watch_refusal(const struct hf_notify_conn *c, const struct hf_args *words);
 
 /* notify.c */
@@ -187,6 +212,10 @@ void hf_notify_reports_open(struct hf_notify *nt);
 void hf_notify_reports_free(struct hf_notify *nt);
 /* This connection has changed the number of the topic's subscribers. */
 void hf_notify_reports_note(struct hf_notify_conn *c, struct hf_notify_topic *t);
+/* Holds the connection's next replies until the reports are applied and the other shards relay their feeds. */
+void hf_notify_reports_hold(struct hf_notify_conn *c);
+/* The shards or their feeds have changed. */
+void hf_notify_reports_wake(struct hf_notify *nt);
 /* Removes the connection from the list of those with held replies. */
 void hf_notify_reports_leave(struct hf_notify_conn *c);
 /* The sessions in the state may have changed. */

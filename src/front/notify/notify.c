@@ -86,6 +86,7 @@ uint64_t hf_notify_want_feed(struct hf_notify *nt)
 void hf_notify_set_events(struct hf_notify *nt, uint32_t classes)
 {
     nt->config.events = classes;
+    hf_notify_relayed_update(nt);
     (void)hf_notify_want_feed(nt);
 }
 
@@ -94,6 +95,8 @@ struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
     struct hf_notify *nt = hf_calloc(1, sizeof *nt);
 
     nt->config = *config;
+    nt->shards.own = hf_mesh_shard(config->mesh);
+    hf_notify_relayed_open(nt);
     hf_notify_census_open(nt);
     hf_notify_reports_open(nt);
     hf_notify_topics_open(nt);
@@ -110,6 +113,7 @@ struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
 void hf_notify_stop(struct hf_notify *nt)
 {
     nt->is_closing = true;
+    hf_notify_relayed_update(nt);
 }
 
 void hf_notify_free(struct hf_notify *nt)
@@ -127,6 +131,7 @@ void hf_notify_free(struct hf_notify *nt)
 
 void hf_notify_tick(struct hf_notify *nt)
 {
+    hf_mesh_follow_tick(nt->config.mesh);
     hf_notify_census_tick(nt);
     hf_notify_reports_tick(nt);
     hf_notify_watch_tick(nt);

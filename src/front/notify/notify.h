@@ -11,7 +11,7 @@
 #include "base/stats.h"
 #include "command/local_ops.h"
 #include "dispatch/dispatch.h"
-#include "map/map.h"
+#include "mesh/mesh.h"
 
 struct hf_notify;
 struct hf_notify_reading;
@@ -48,6 +48,7 @@ struct hf_notify_events {
 struct hf_notify_config {
     struct hf_env *env;
     struct hf_dispatcher *dispatcher;
+    struct hf_mesh *mesh;
     const struct hf_local_ops *ops; /* for the node's status and settings */
     const struct hf_notify_events *front;
     struct hf_stats *stats;

@@ -1,7 +1,9 @@
-/* shards.c: notifications in a cluster with several shards (R223). The feed covers only this node's shard, so those
- * that derive from keys are available only on the cluster port, whose clients know the shards.
+/* shards.c: notifications in a cluster with several shards (R223). On the cluster port, those that derive from keys
+ * cover this node's shard. On the ordinary port they cover all (relayed.c), or are refused below HF_LEVEL_RELAY.
+ * HF.WATCH is always refused there, because its indexes belong to one log.
  *
- * A split is a gap in the feed. It takes effect when this node's state has it, so it is ordered with the changes. */
+ * A split is a gap for watchers and caches. It takes effect when this node's state has it, so it is ordered with the
+ * changes. */
 #include "notify/internal.h"
 
 #include "base/log.h"
@@ -12,9 +14,10 @@
 
 #define ERR_CLUSTER_PORT(what)                                                                                         \
     "ERR in a cluster with several shards, " what " is available only on the port of cluster-listen"
+#define ERR_NO_RELAY(what) ERR_CLUSTER_PORT(what) " until all nodes are upgraded"
 
 /* A pattern counts if it is evidently meant for such channels, like "__key*__:*". */
-static bool is_for_keyspace(struct hf_slice name, bool is_pattern)
+bool hf_notify_is_for_keyspace(struct hf_slice name, bool is_pattern)
 {
     return hf_has_prefix_str(name, "__keyspace@") || hf_has_prefix_str(name, "__keyevent@") ||
            (is_pattern && (hf_has_prefix_str(name, "__keyspace") || hf_has_prefix_str(name, "__keyevent") ||
@@ -30,18 +33,20 @@ const char *hf_notify_refusal(const struct hf_notify_conn *c, const struct hf_co
         return NULL;
     if (subscribes && hf_command_has_keys(command)) {
         if (!c->client->is_cluster)
-            return ERR_CLUSTER_PORT("SSUBSCRIBE");
+            return hf_notify_lacks_relay(c->nt) ? ERR_NO_RELAY("SSUBSCRIBE") : NULL;
         return hf_command_slot(command, args) == HF_SLOT_SEVERAL ? HF_ERR_CROSSSLOT : NULL;
     }
     if (c->client->is_cluster)
         return NULL;
     if (command->special == HF_SPECIAL_LISTEN)
         return ERR_CLUSTER_PORT("HF.WATCH");
+    if (!hf_notify_lacks_relay(c->nt))
+        return NULL;
     if (strcmp(command->name, "client|tracking") == 0 && hf_arg_is(args, 2, "ON"))
-        return ERR_CLUSTER_PORT("CLIENT TRACKING");
+        return ERR_NO_RELAY("CLIENT TRACKING");
     for (uint32_t i = 1; subscribes && i < args->n; i++)
-        if (is_for_keyspace(args->at[i], command->channels == HF_CHANNELS_PATTERNS))
-            return ERR_CLUSTER_PORT("a subscription to keyspace events");
+        if (hf_notify_is_for_keyspace(args->at[i], command->channels == HF_CHANNELS_PATTERNS))
+            return ERR_NO_RELAY("a subscription to keyspace events");
     return NULL;
 }
 
@@ -66,7 +71,7 @@ static bool needs_whole_feed(const struct hf_notify_conn *c)
 
         if (kind != HF_SUBSCRIPTION_CHANNEL && kind != HF_SUBSCRIPTION_PATTERN)
             return true;
-        if (is_for_keyspace(hf_notify_topic_name(s->topic), kind == HF_SUBSCRIPTION_PATTERN))
+        if (hf_notify_is_for_keyspace(hf_notify_topic_name(s->topic), kind == HF_SUBSCRIPTION_PATTERN))
             return true;
     }
     return (c->client->tracking.flags & HF_TRACKING_ON) != 0;
@@ -79,16 +84,28 @@ static bool has_watches(const struct hf_notify_conn *c)
 
 /* Closing the connection is the only notice that all clients understand. Its subscriptions end first, so that it
  * receives no index from after the split. */
+void hf_notify_disconnect(struct hf_notify_conn *c)
+{
+    hf_notify_unsubscribe_all(c);
+    c->client->killed = true;
+    c->nt->config.front->wake(c);
+}
+
+static bool is_affected(const struct hf_notify_conn *c, bool is_gap)
+{
+    if (!hf_notify_is_ordinary(c))
+        return is_gap && has_watches(c);
+    return hf_notify_lacks_relay(c->nt) ? needs_whole_feed(c) : has_watches(c);
+}
+
 static void close_affected(struct hf_notify *nt, bool is_gap)
 {
     uint64_t n = 0;
 
     HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns) {
-        if (c->client->is_sentinel || !(c->client->is_cluster ? is_gap && has_watches(c) : needs_whole_feed(c)))
+        if (!is_affected(c, is_gap))
             continue;
-        hf_notify_unsubscribe_all(c);
-        c->client->killed = true;
-        nt->config.front->wake(c);
+        hf_notify_disconnect(c);
         n++;
     }
     if (n != 0)
@@ -139,14 +156,20 @@ static bool has_lost(const struct hf_slots *before, const struct hf_slots *now)
 void hf_notify_set_shards(struct hf_notify *nt, bool is_sharded, const struct hf_map *map, uint32_t shard)
 {
     struct hf_notify_shards *s = &nt->shards, before = *s;
-    bool is_gap;
+    bool is_gap, lacked_relay = hf_notify_lacks_relay(nt);
 
     s->is_sharded = is_sharded || hf_map_is_sharded(map);
+    s->n_relaying = is_sharded && hf_mesh_can_relay(nt->config.mesh) ? hf_mesh_map(nt->config.mesh)->n_shards : 0;
+    if (!is_sharded && s->is_sharded) /* this node's state lacks the cancellation of the first split */
+        s->n_relaying = before.n_relaying;
     find_slots(map, shard, &s->owned, &s->served);
     s->is_splitting = has_lost(&s->owned, &s->served);
     is_gap = has_lost(&before.served, &s->served);
     if (nt->is_closing)
         return;
+    hf_notify_relayed_update(nt);
+    if (s->n_relaying != 0)
+        hf_notify_reports_wake(nt);
     if (is_gap) {
         struct hf_feed_record gap = {.kind = HF_FEED_GAP, .index = hf_notify_want_feed(nt)};
 
@@ -154,9 +177,10 @@ void hf_notify_set_shards(struct hf_notify *nt, bool is_sharded, const struct hf
             hf_notify_tracking_change(nt, &gap);
         hf_notify_backlog_restart(&nt->backlog, gap.index);
     }
-    if (is_gap || (s->is_sharded && !before.is_sharded))
+    if (is_gap || (s->is_sharded && !before.is_sharded) || (hf_notify_lacks_relay(nt) && !lacked_relay))
         close_affected(nt, is_gap);
     if (has_lost(&before.owned, &s->owned))
         HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
-            end_shard_subscriptions(c);
+            if (c->client->is_cluster)
+                end_shard_subscriptions(c);
 }

@@ -55,7 +55,7 @@ static uint64_t count_all(const struct hf_notify_topic *t)
 
 void hf_notify_topic_release(struct hf_notify *nt, struct hf_notify_topic *t)
 {
-    if (t->n != 0 || t->is_unsent || t->reported.change != 0 || count_all(t) != 0)
+    if (t->n != 0 || t->is_unsent || t->reported.queued != 0 || count_all(t) != 0)
         return;
     hf_notify_watch_topic_freed(nt, t);
     hf_table_remove(&nt->topics.table, &t->link);
@@ -101,6 +101,7 @@ static struct hf_notify_subscription *find_subscription(struct hf_notify_conn *c
 
 static void count_change(struct hf_notify_conn *c, struct hf_notify_topic *t, bool is_added)
 {
+    hf_notify_relayed_count(c, t, is_added);
     if (hf_subscription_is_told(t->kind) && !c->client->is_sentinel) {
         t->n_counted = is_added ? t->n_counted + 1 : t->n_counted - 1;
         hf_notify_census_note(c->nt, t);
@@ -124,6 +125,7 @@ struct hf_notify_subscription *hf_notify_subscription_open(struct hf_notify_conn
     s = hf_calloc(1, sizeof *s);
     s->conn = c;
     s->topic = t;
+    s->n_shards = nt->shards.n_relaying;
     hf_list_prepend(&c->subscriptions, &s->in_conn);
     hf_list_append(&t->subscriptions, &s->in_topic);
     if (t->n++ == 0 && nt->topics.gauges[kind])
@@ -254,13 +256,24 @@ void hf_notify_channels_visit(struct hf_notify *nt, bool is_own, enum hf_subscri
 
 /* ---- messages ------------------------------------------------------------------------------------ */
 
-enum audience { FOR_ALL, FOR_ALL_BUT_SENTINELS, FOR_CLUSTER_PORT };
+enum audience { FOR_ALL, FOR_ALL_BUT_SENTINELS, FOR_CLUSTER_PORT, FOR_ORDINARY_PORT };
+
+static bool is_among(const struct hf_notify_conn *c, enum audience audience)
+{
+    if (c->client->is_sentinel)
+        return audience == FOR_ALL;
+    return audience != (c->client->is_cluster ? FOR_ORDINARY_PORT : FOR_CLUSTER_PORT);
+}
+
+static enum audience audience_of_feed(const struct hf_notify *nt)
+{
+    return nt->relayed.is_delivering ? FOR_ORDINARY_PORT : FOR_ALL_BUT_SENTINELS;
+}
 
 static void push_to_all(const struct hf_notify_topic *t, struct hf_reply *message, enum audience audience)
 {
     HF_LIST_EACH (const struct hf_notify_subscription, s, &t->subscriptions, in_topic)
-        if (audience == FOR_CLUSTER_PORT ? s->conn->client->is_cluster
-                                         : audience == FOR_ALL || !s->conn->client->is_sentinel)
+        if (is_among(s->conn, audience))
             hf_notify_push(s->conn, hf_buf_slice(&message->buf));
     hf_reply_free(message);
 }
@@ -296,12 +309,12 @@ static void deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_sli
 void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard)
 {
     deliver(nt, channel, message, is_shard,
-            !is_shard && hf_is_sentinel_channel(channel) ? FOR_ALL : FOR_ALL_BUT_SENTINELS);
+            !is_shard && hf_is_sentinel_channel(channel) ? FOR_ALL : audience_of_feed(nt));
 }
 
 void hf_notify_deliver_event(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message)
 {
-    deliver(nt, channel, message, false, nt->shards.is_sharded ? FOR_CLUSTER_PORT : FOR_ALL_BUT_SENTINELS);
+    deliver(nt, channel, message, false, hf_notify_lacks_relay(nt) ? FOR_CLUSTER_PORT : audience_of_feed(nt));
 }
 
 void hf_notify_topics_open(struct hf_notify *nt)

@@ -33,6 +33,7 @@ struct hf_notify_reading {
     uint32_t n;             /* keys; those beyond HF_NOTIFY_TRACKED_TOGETHER are only counted */
     struct hf_buf keys;     /* each as u32 length, bytes */
     struct hf_buf declared; /* likewise: KEYS of scripts, which count if a script turns out to read anything */
+    uint64_t own_index, foreign_number; /* the changes that had arrived when the command was submitted */
 };
 
 static void show(const struct hf_notify *nt)
@@ -144,15 +145,20 @@ static void push_invalidation(struct hf_notify_tracker *t, struct hf_slice what)
     hf_reply_free(&all);
 }
 
-static void invalidate_everything(struct hf_notify *nt)
+void hf_notify_tracker_empty(struct hf_notify_tracker *t)
 {
     struct hf_reply none = {0};
 
     hf_reply_null(&none);
+    push_invalidation(t, hf_buf_slice(&none.buf));
+    hf_reply_free(&none);
+}
+
+static void invalidate_everything(struct hf_notify *nt)
+{
     HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
         if (c->tracker)
-            push_invalidation(c->tracker, hf_buf_slice(&none.buf));
-    hf_reply_free(&none);
+            hf_notify_tracker_empty(c->tracker);
 }
 
 static void put_news(struct hf_notify *nt, struct hf_slice key, uint32_t n)
@@ -263,11 +269,20 @@ static void begin_anew(struct hf_notify *nt, uint64_t index)
     forget_everything(nt);
 }
 
+void hf_notify_tracking_invalidate(struct hf_notify *nt, const struct hf_feed_record *r, uint64_t index)
+{
+    struct hf_notify_tracked_key *k = hf_notify_tracked_find(&nt->tracking.keys, r->change.key);
+
+    if (k)
+        invalidate(nt, k, index, r->origin);
+    hf_notify_broadcast_note(&nt->tracking.broadcast, r->change.key, r->origin);
+}
+
 void hf_notify_tracking_change(struct hf_notify *nt, const struct hf_feed_record *r)
 {
     struct hf_notify_changed *changed;
-    struct hf_notify_tracked_key *k;
 
+    nt->tracking.fed_index = r->index;
     hf_notify_own_change(nt, r);
     if (r->kind == HF_FEED_GAP || r->change.is_all) {
         begin_anew(nt, r->index);
@@ -278,10 +293,7 @@ void hf_notify_tracking_change(struct hf_notify *nt, const struct hf_feed_record
     changed = changed_at(nt, r->change.key);
     changed->origin = changed->index != r->index || changed->origin == r->origin ? r->origin : 0;
     changed->index = r->index;
-    k = hf_notify_tracked_find(&nt->tracking.keys, r->change.key);
-    if (k)
-        invalidate(nt, k, r->index, r->origin);
-    hf_notify_broadcast_note(&nt->tracking.broadcast, r->change.key, r->origin);
+    hf_notify_tracking_invalidate(nt, r, r->index);
 }
 
 void hf_notify_tracking_end_feed(struct hf_notify *nt, uint64_t index)
@@ -357,6 +369,10 @@ size_t hf_notify_tracking_note(struct hf_notify_conn *c, struct hf_notify_readin
         else
             add_key(open_reading(reading), words->at[i]);
     }
+    if (*reading) {
+        (*reading)->own_index = c->nt->tracking.fed_index;
+        (*reading)->foreign_number = c->nt->tracking.foreign.number;
+    }
     return memory_of(*reading) - before;
 }
 
@@ -369,6 +385,8 @@ void hf_notify_tracking_answered(struct hf_notify_conn *c, struct hf_notify_read
 
     if (req->index > t->answered_index)
         t->answered_index = req->index;
+    if (req->index == 0 && !(req->command->flags & HF_CMD_READ))
+        t->has_written_foreign = false;
     if (!has_reads)
         return;
     if (!hf_reads_unwrap(&req->reply, &keys)) {
@@ -438,13 +456,18 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
     }
     if ((req->command->flags & HF_CMD_WRITE) && index != 0)
         index--; /* EXEC, EVAL: later commands of the same entry may have changed what it has read */
+    if (req->index == 0 && nt->shards.n_relaying != 0 && req->level == HF_READ_LINEARIZABLE)
+        index = reading->own_index; /* the reply was combined from several parts */
     while (hf_reader_left(&in) != 0) {
         struct hf_slice key = hf_read_slice(&in);
         const struct hf_notify_changed *changed = changed_at(nt, key);
         bool is_ignored =
             changed->index == index + 1 && changed->origin != 0 && changed->origin == hf_notify_tracker_ignored(t);
         bool is_old = index < nt->tracking.complete_after || (changed->index > index && !is_ignored);
+        uint32_t shard = nt->shards.n_relaying > 1 ? hf_notify_owner(nt, key) : nt->shards.own;
 
+        if (shard != nt->shards.own) /* with an index, it was read here and has moved since */
+            is_old = req->index != 0 || hf_notify_foreign_is_old(t, key, shard, reading->foreign_number);
         if (is_broadcast(t) ? is_old && hf_notify_broadcast_reaches(t, key)
                             : is_old || key.len > HF_NOTIFY_TRACKED_KEY_BYTES_MAX || is_full(&nt->tracking)) {
             put_news(nt, key, 1);
@@ -482,11 +505,15 @@ static void ask(struct hf_notify *nt, uint64_t now_ms)
     struct hf_slice words[] = {hf_slice_str(HF_COMMAND_VERSIONS), hf_slice_str("")};
     struct question q = {&nt->tracking, now_ms};
 
+    if (nt->shards.is_sharded) /* another shard may own that key */
+        words[0] = hf_slice_str(HF_COMMAND_REPORTERS);
     if (!nt->tracking.lane)
         nt->tracking.lane = hf_lane_open(nt->config.dispatcher);
     nt->tracking.is_asking = true;
-    hf_lane_call(nt->tracking.lane, NULL,
-                 &(struct hf_call_spec){.words = {words, 2}, .cb = on_answer, .data = &q, .data_size = sizeof q});
+    hf_lane_call(
+        nt->tracking.lane, NULL,
+        &(struct hf_call_spec){
+            .words = {words, nt->shards.is_sharded ? 1 : 2}, .cb = on_answer, .data = &q, .data_size = sizeof q});
 }
 
 static void stop_asking(struct hf_notify *nt)
@@ -521,6 +548,8 @@ static void look_if_behind(struct hf_notify *nt, uint64_t now_ms)
         forget_everything(nt);
         release_deferred(nt, 0);
     }
+    if (hf_notify_foreign_check_lag(nt, now_ms))
+        release_deferred(nt, 0);
     if (!tr->is_asking && tr->reached_index == 0)
         ask(nt, now_ms);
 }
@@ -551,8 +580,9 @@ static struct hf_notify_conn *find_client(const struct hf_notify *nt, uint64_t i
 
 static void begin(struct hf_notify *nt)
 {
+    nt->tracking.foreign.gap_number = ++nt->tracking.foreign.number;
     nt->tracking.changed = hf_calloc(CHANGED_PLACES, sizeof *nt->tracking.changed);
-    nt->tracking.complete_after = hf_notify_want_feed(nt);
+    nt->tracking.complete_after = nt->tracking.fed_index = hf_notify_want_feed(nt);
     nt->tracking.sure_ms = nt->tracking.looked_ms = nt->config.env->boot_ms(nt->config.env);
     hf_notify_tracking_configure(nt);
 }
@@ -562,6 +592,8 @@ static void end(struct hf_notify *nt)
     hf_notify_tracked_forget(&nt->tracking.keys);
     hf_free(nt->tracking.changed);
     nt->tracking.changed = NULL;
+    hf_free(nt->tracking.foreign.places);
+    nt->tracking.foreign = (struct hf_notify_foreign){.number = nt->tracking.foreign.number};
     stop_asking(nt);
     (void)hf_notify_want_feed(nt);
 }
@@ -573,6 +605,7 @@ void hf_notify_tracking_stop(struct hf_notify_conn *c)
     if (!c->tracker || !hf_notify_tracker_is_on(c->tracker))
         return;
     c->client->tracking = (struct hf_tracking){0};
+    hf_notify_relayed_count(c, NULL, false);
     hf_notify_own_close(c->tracker);
     hf_notify_broadcast_leave(&nt->tracking.broadcast, c->tracker);
     redirect(c->tracker, NULL);
@@ -593,6 +626,10 @@ void hf_notify_track(struct hf_notify_conn *c, const struct hf_tracking *how, co
     }
     if (!hf_notify_tracker_is_on(t) && nt->tracking.n_clients++ == 0)
         begin(nt);
+    if (!hf_notify_tracker_is_on(t))
+        hf_notify_relayed_count(c, NULL, true);
+    if (hf_notify_is_ordinary(c) && hf_mesh_awaits_feeds(nt->config.mesh))
+        hf_notify_reports_hold(c);
     c->client->tracking = *how;
     hf_notify_own_open(t);
     to = how->redirect ? find_client(nt, how->redirect) : NULL;
@@ -683,13 +720,9 @@ void hf_notify_tracking_wake(struct hf_notify *nt, uint64_t now_ms)
 
 static void look_for_listeners(struct hf_notify *nt)
 {
-    struct hf_reply none = {0};
-
-    hf_reply_null(&none);
     HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
         if (c->tracker && receiver_of(c->tracker)->has_missed)
-            push_invalidation(c->tracker, hf_buf_slice(&none.buf));
-    hf_reply_free(&none);
+            hf_notify_tracker_empty(c->tracker);
 }
 
 void hf_notify_tracking_tick(struct hf_notify *nt)

@@ -2,6 +2,7 @@
  *
  * tracking.c      decides which client gets which invalidation, and when
  * tracking_own.c  defers the invalidations that a client causes itself
+ * tracking_foreign.c  the keys of other shards
  * tracked.c       the table of keys that clients may have cached
  * broadcast.c     BCAST mode: invalidations by key prefix, regardless of what the client has read */
 #ifndef HF_NOTIFY_TRACKING_H
@@ -41,8 +42,9 @@ struct hf_notify_tracker {
     bool has_missed;   /* an invalidation could not be sent, so the next one must cover all keys */
     uint64_t origin;   /* identifies its writes in the log; 0 while tracking is off, and below feature level 4 */
     uint64_t written_index, answered_index; /* of its latest change in the feed, and of its latest reply */
-    struct hf_buf deferred;                 /* pushes, each as hf_buf_put_slice writes it */
-    uint64_t deferred_ms;                   /* when the first of them was added */
+    bool has_written_foreign; /* another shard has relayed its change since the last reply of such a write */
+    struct hf_buf deferred;   /* pushes, each as hf_buf_put_slice writes it */
+    uint64_t deferred_ms;     /* when the first of them was added */
 };
 
 /* ---- tracking_own.c -------------------------------------------------------------------------------- */
@@ -57,6 +59,25 @@ void hf_notify_own_change(struct hf_notify *nt, const struct hf_feed_record *r);
 void hf_notify_own_push(struct hf_notify_tracker *t, struct hf_slice flat);
 /* Sends the deferred pushes if that reply has arrived or the oldest of them has waited age_ms. */
 void hf_notify_own_release(struct hf_notify_tracker *t, uint64_t age_ms);
+
+/* ---- tracking_foreign.c ---------------------------------------------------------------------------- */
+
+struct hf_notify_foreign {
+    uint64_t number, gap_number; /* of the last relayed change, and of the last one that concerned all keys */
+    struct hf_notify_foreign_place *places; /* indexed by hash; NULL until it is needed */
+    uint64_t lagging;                       /* the shards whose feeds are overdue, as bits */
+    uint64_t emptied_ms;                    /* when caches were last invalidated for that reason */
+};
+
+/* Like hf_notify_tracking_change and hf_notify_tracking_end_feed, for relayed records. */
+void hf_notify_foreign_change(struct hf_notify *nt, const struct hf_feed_record *r);
+void hf_notify_foreign_end_feed(struct hf_notify *nt);
+/* Invalidates all caches of the ordinary port. */
+void hf_notify_foreign_gap(struct hf_notify *nt);
+/* Reports whether a key of this shard may have changed after the change with this number. */
+bool hf_notify_foreign_is_old(const struct hf_notify_tracker *t, struct hf_slice key, uint32_t shard, uint64_t number);
+/* Returns true if it has invalidated caches because a feed is overdue. */
+bool hf_notify_foreign_check_lag(struct hf_notify *nt, uint64_t now_ms);
 
 /* ---- tracked.c ------------------------------------------------------------------------------------- */
 
@@ -133,6 +154,8 @@ struct hf_notify_tracking {
     struct hf_notify_tracked keys;
     struct hf_notify_broadcast broadcast;
     struct hf_table by_origin;
+    struct hf_notify_foreign foreign;
+    uint64_t fed_index;                /* of the last change in this node's own feed */
     uint64_t keys_max;                 /* tracking-table-max-keys; 0 = no limit */
     struct hf_notify_changed *changed; /* indexed by hash */
     uint64_t complete_after;           /* `changed` covers all changes after this index */
@@ -148,6 +171,8 @@ struct hf_notify_tracking {
 };
 
 void hf_notify_tracker_release(struct hf_notify_tracker *t);
+/* Invalidates its whole cache. */
+void hf_notify_tracker_empty(struct hf_notify_tracker *t);
 bool hf_notify_tracker_is_on(const struct hf_notify_tracker *t);
 /* The origin whose changes the client does not want invalidations for (NOLOOP); 0 = none. */
 uint64_t hf_notify_tracker_ignored(const struct hf_notify_tracker *t);
@@ -160,6 +185,8 @@ void hf_notify_tracking_stop(struct hf_notify_conn *c);
 void hf_notify_tracking_leave(struct hf_notify_conn *c);
 /* Processes a feed record of the kind HF_FEED_KEY or HF_FEED_GAP. */
 void hf_notify_tracking_change(struct hf_notify *nt, const struct hf_feed_record *r);
+/* Queues the invalidations for a changed key, for BCAST and for the reads before this index. */
+void hf_notify_tracking_invalidate(struct hf_notify *nt, const struct hf_feed_record *r, uint64_t index);
 /* Ends a batch of the feed whose last entry has this index, and sends its invalidations. */
 void hf_notify_tracking_end_feed(struct hf_notify *nt, uint64_t index);
 void hf_notify_tracking_tick(struct hf_notify *nt);

@@ -48,13 +48,16 @@ void hf_notify_own_change(struct hf_notify *nt, const struct hf_feed_record *r)
 {
     struct hf_notify_tracker *t = r->kind == HF_FEED_KEY && r->origin != 0 ? find(nt, r->origin) : NULL;
 
-    if (t)
+    if (t && nt->relayed.is_delivering)
+        t->has_written_foreign = nt->config.front->has_requests_in_flight(t->conn);
+    else if (t)
         t->written_index = r->index;
 }
 
 static bool awaits_reply(const struct hf_notify_tracker *t)
 {
-    return t->answered_index < t->written_index && t->conn->nt->config.front->has_requests_in_flight(t->conn);
+    return (t->answered_index < t->written_index || t->has_written_foreign) &&
+           t->conn->nt->config.front->has_requests_in_flight(t->conn);
 }
 
 void hf_notify_own_push(struct hf_notify_tracker *t, struct hf_slice flat)
@@ -78,6 +81,7 @@ void hf_notify_own_release(struct hf_notify_tracker *t, uint64_t age_ms)
 
     if (deferred.len == 0 || (awaits_reply(t) && env->boot_ms(env) - t->deferred_ms < age_ms))
         return;
+    t->has_written_foreign = false;
     t->deferred = (struct hf_buf){0};
     while (hf_reader_left(&in) != 0)
         hf_notify_push(t->conn, hf_read_slice(&in));

@@ -446,6 +446,7 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
     register_metrics(net);
     net->notify = hf_notify_open(&(struct hf_notify_config){.env = env,
                                                             .dispatcher = dispatcher,
+                                                            .mesh = config->mesh,
                                                             .ops = ops,
                                                             .front = &notify_events,
                                                             .stats = stats,

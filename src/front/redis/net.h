@@ -31,6 +31,7 @@ struct hf_net_config {
     bool is_bulk_default;             /* the operator has not set limits.bulk_bytes_max */
     uint32_t pipeline_max;            /* commands of one connection in flight or queued; more wait unparsed */
     struct hf_load *load;             /* borrowed */
+    struct hf_mesh *mesh;             /* borrowed */
     struct hf_resp_limits limits;     /* can be changed at run time through hf_net_config_live */
 };
 

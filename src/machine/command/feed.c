@@ -1,4 +1,5 @@
-/* feed.c: encodes and decodes the records of the feed. See feed.h. */
+/* feed.c: encodes and decodes the records of the feed. See feed.h. Those of keys and messages are sent to other shards,
+ * so a change of their format needs a feature level. */
 #include "command/feed.h"
 
 #include "base/util.h"
@@ -172,11 +173,15 @@ void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text)
     hf_buf_put_slice(&f->users, text);
 }
 
-static void read_change(struct hf_reader *in, struct hf_feed_record *out)
+static bool read_change(struct hf_reader *in, struct hf_feed_record *out)
 {
     struct hf_change *c = &out->change;
-    const uint8_t *p = in->p, flags = p[AT_FLAGS];
+    const uint8_t *p = hf_reader_take(in, AT_KEY);
+    uint8_t flags;
 
+    if (p == NULL)
+        return false;
+    flags = p[AT_FLAGS];
     out->op = hf_load_u16(p + AT_OP);
     memcpy(out->detail, p + AT_DETAIL, sizeof out->detail);
     c->is_all = (flags & FLAG_ALL) != 0;
@@ -188,15 +193,15 @@ static void read_change(struct hf_reader *in, struct hf_feed_record *out)
     c->after = (enum hf_type)p[AT_AFTER];
     c->items_before = hf_load_u64(p + AT_ITEMS_BEFORE);
     c->items = hf_load_u64(p + AT_ITEMS);
-    c->key = hf_slice(p + AT_KEY, hf_load_u32(p + AT_KEY_LEN));
-    in->p = c->key.ptr + c->key.len;
+    c->key = hf_read_bytes(in, hf_load_u32(p + AT_KEY_LEN));
     out->origin = flags & FLAG_HAS_ORIGIN ? hf_read_u64(in) : 0;
     c->ended_lease = flags & FLAG_LEASE ? hf_read_u64(in) : 0;
+    return !in->failed;
 }
 
 bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *out)
 {
-    while (hf_reader_left(in) != 0) {
+    while (hf_reader_left(in) != 0 && !in->failed) {
         out->kind = (enum hf_feed_kind)hf_read_u8(in);
         out->index = *index;
         switch (out->kind) {
@@ -204,8 +209,7 @@ bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *
             *index = hf_read_u64(in);
             continue;
         case HF_FEED_KEY:
-            read_change(in, out);
-            return true;
+            return read_change(in, out);
         case HF_FEED_MESSAGE:
             out->is_shard = hf_read_u8(in) != 0;
             out->channel = hf_read_slice(in);

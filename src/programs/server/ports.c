@@ -42,6 +42,7 @@ static void open_fronts(struct hf_server *s)
     struct hf_net_config net = {.output_soft_bytes = 1u << 20,
                                 .pipeline_max = (uint32_t)c->pipeline_max,
                                 .backlog_bytes = c->watch_history_bytes,
+                                .mesh = hf_replica_mesh(s->node),
                                 .seed = hf_server_random(),
                                 .limits = {.inline_bytes_max = HF_RESP_INLINE_BYTES_DEFAULT}};
 

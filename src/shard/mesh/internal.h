@@ -5,6 +5,7 @@
  *   reach.c   the links that this node dials, and the choice of each shard's leader (R221)
  *   serve.c   the links that it accepts, and the view of its own shard
  *   relay.c   the messages of PUBLISH (R222)
+ *   follow.c  requests the feeds of other shards; feed.c sends that of this one
  *
  * A link carries the proxy's messages (type 1), with commands from the dialer only, and these:
  *
@@ -13,13 +14,16 @@
  *   STAMP   from both sides, at first and after each change: u32 generation of shard 0, u64 version of their map
  *   WANT    empty; the reply is MAP, in the format of hf_map_encode
  *   PUBLISHED  from the listener (relay.c)
+ *   FOLLOW  from the dialer: u64 number of the request, u64 index after which it wants the feed, u8 hf_feed_wants
+ *   FEED    its reply, and the later records: u64 number of the last request, u64 index up to which the feed has been
+ *           sent, u8 1 after a gap, and records (command/feed.c)
  *
  * Unknown types are ignored, so a later release can add optional ones. */
 #ifndef HF_MESH_INTERNAL_H
 #define HF_MESH_INTERNAL_H
 
 #include "dispatch/foreign.h"
-#include "mesh/mesh.h"
+#include "mesh/follow.h"
 #include "peer/shards.h"
 
 enum message {
@@ -30,8 +34,19 @@ enum message {
     MESSAGE_STAMP,
     MESSAGE_WANT,
     MESSAGE_MAP,
-    MESSAGE_PUBLISHED
+    MESSAGE_PUBLISHED,
+    MESSAGE_FOLLOW = 20,
+    MESSAGE_FEED
 };
+
+#define FEED_HEADER_BYTES 17u /* of FOLLOW and FEED */
+/* Special indexes of FOLLOW. */
+#define AFTER_NOW  UINT64_MAX
+#define AFTER_FORK (UINT64_MAX - 1) /* the beginning of the shard */
+#define AFTER_SENT (UINT64_MAX - 2) /* what this link has carried */
+
+/* Nothing is relayed to a node that has this much unread data, so that the replies to its commands still have room. */
+#define QUEUED_BYTES_MAX (16u << 20)
 
 /* Orders maps. A recovery of shard 0 may lower the version. */
 struct stamp {
@@ -55,13 +70,57 @@ struct relay {
     void *deliver_data;
 };
 
+/* Bytes that several links send. */
+struct shared {
+    uint32_t n_users;
+    struct hf_buf bytes;
+};
+
+struct recent_feed {
+    bool is_on;
+    struct hf_feed_listener listener;
+    struct feed_half {
+        struct hf_buf records;
+        uint64_t after;             /* it begins after this index */
+    } halves[2];                    /* the older one first */
+    uint64_t index;                 /* at which they end */
+    bool is_parent;                 /* of a pending split */
+    uint64_t shrunk_index;          /* up to here, the shard may have had more slots than now */
+    uint64_t fork_index, forked_ms; /* 0 unless this process has been in a pending child */
+    struct hf_counter *sent_bytes;
+};
+
+struct following {
+    const struct hf_follower *follower;
+    unsigned wants;
+    uint32_t n_shards;          /* those below it have a stream */
+    uint64_t number;            /* of the last request */
+    uint64_t raised, raised_ms; /* the first request that had all of `wants` */
+};
+
+/* The feed of another shard. */
+struct stream {
+    uint64_t after; /* it has arrived up to this index of that incarnation */
+    uint8_t incarnation[16];
+    uint64_t first, term;       /* the first request to the current leader, or 0; its term */
+    unsigned confirmed, missed; /* parts of `wants` */
+    struct hf_call *probe;
+    uint64_t probed_ms, proof; /* the start of the last probe; the unanswered request after it, or 0 */
+    uint64_t sure_ms;          /* all writes that were acknowledged before this time have arrived */
+};
+
 /* A node of another shard: one that this node dials, or one whose link it has accepted. It is the data of the link. */
 struct contact {
     struct hf_list_node in_owner; /* other->contacts, or the mesh's `guests` */
     struct hf_link *link;         /* NULL unless it is up */
     struct stamp stamp;           /* of its map */
     bool is_outdated;             /* accepted: its incarnation is not that of its shard, so it receives only the map */
+    struct {
+        unsigned wants;
+        uint64_t number, after;
+    } feed; /* accepted: its last FOLLOW, and the index that it has reached */
     /* dialed */
+    uint64_t stream; /* stream.first, if that was sent on this link */
     struct other *other;
     struct hf_shard_dial *dial;
     uint64_t id;
@@ -85,6 +144,7 @@ struct other {
     bool is_used;          /* since the last tick */
     bool is_wanted;        /* it is in use or has dialed this node, so it is dialed even as a pending child */
     struct position heard; /* the last published message */
+    struct stream stream;
     struct hf_timer timer;
 };
 
@@ -103,6 +163,8 @@ struct hf_mesh {
     struct hf_timer view_timer;
     struct hf_task view_task;
     struct relay relay;
+    struct recent_feed feed;
+    struct following following;
 };
 
 static inline uint64_t hf_mesh_now(const struct hf_mesh *m)
@@ -136,7 +198,22 @@ void hf_other_stop(struct other *o);
 void hf_contact_on_down(struct contact *c);
 void hf_contact_on_message(struct contact *c, uint8_t type, struct hf_slice payload);
 
+/* follow.c */
+/* Call it after the map or a leader has changed. */
+void hf_follow_update(struct hf_mesh *m);
+void hf_follow_receive(struct other *from, struct hf_slice payload);
+
+/* feed.c */
+void hf_recent_feed_init(struct hf_mesh *m);
+/* Call it after either map or `peers` has changed. */
+void hf_recent_feed_update(struct hf_mesh *m);
+void hf_guest_on_follow(struct hf_mesh *m, struct contact *guest, struct hf_slice payload);
+
 /* relay.c */
+struct shared *hf_shared_new(void);
+void hf_shared_release(void *shared);
+/* Sends `head` and the bytes as one message, with the results of hf_link_send. */
+int hf_shared_send(struct shared *s, struct hf_link *link, enum message type, struct hf_slice head);
 void hf_relay_init(struct hf_mesh *m);
 /* Starts or stops relaying, according to the map and to `peers`. */
 void hf_relay_update(struct hf_mesh *m);

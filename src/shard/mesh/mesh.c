@@ -34,6 +34,7 @@ static void each_link(struct hf_mesh *m, void (*visit)(struct hf_mesh *m, const 
 
 static void call_listeners(struct hf_mesh *m)
 {
+    hf_follow_update(m);
     HF_LIST_EACH_SAFE (struct hf_mesh_listener, listener, &m->listeners, in_mesh)
         listener->cb(listener->data);
 }
@@ -137,6 +138,7 @@ void hf_mesh_on_setting(void *data, struct hf_slice name, struct hf_slice value)
     }
     if (m->peers != NULL)
         hf_mesh_introduce(m);
+    hf_recent_feed_update(m);
     call_listeners(m);
 }
 
@@ -210,6 +212,7 @@ static void on_link_up(void *data, struct hf_link *link)
     hf_mesh_accept(m, hf_link_hello(link));
     c = hf_link_is_dialed(link) ? hf_link_data(link) : hf_guest_open(m, link);
     c->link = link;
+    c->stream = 0;
     c->stamp = (struct stamp){0};
     hf_proxy_on_link_up(m->parts.proxy, link);
     send_stamp(m, c);
@@ -250,6 +253,10 @@ static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf
         take_map(m, c, payload);
     else if (type == MESSAGE_PUBLISHED && c->other != NULL && c->view != NULL)
         hf_relay_receive(c->other, payload);
+    else if (type == MESSAGE_FEED && c->other != NULL && c->view != NULL)
+        hf_follow_receive(c->other, payload);
+    else if (type == MESSAGE_FOLLOW && c->other == NULL)
+        hf_guest_on_follow(m, c, payload);
     else if (c->other != NULL)
         hf_contact_on_message(c, type, payload);
     else if (type == MESSAGE_PING)
@@ -269,6 +276,7 @@ struct hf_mesh *hf_mesh_open(const struct hf_mesh_parts *parts)
     m->ask_timer = (struct hf_timer){.data = m, .cb = on_ask_timer};
     hf_guests_init(m);
     hf_relay_init(m);
+    hf_recent_feed_init(m);
     return m;
 }
 

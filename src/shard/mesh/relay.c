@@ -12,24 +12,37 @@
 /* For this long after its first message, a leader keeps up to this much for new links. */
 #define EARLY_MS        2000u
 #define EARLY_BYTES_MAX (1u << 20)
-/* A node that has this much unread data misses messages, so that the replies to its commands still have room. */
-#define QUEUED_BYTES_MAX (16u << 20)
 /* A longer message is shared by the links instead of copied. */
 #define COPIED_BYTES_MAX (16u << 10)
 
-struct shared {
-    uint32_t n_users;
-    struct hf_buf bytes;
-};
-
-static void release(void *data)
+struct shared *hf_shared_new(void)
 {
-    struct shared *s = data;
+    struct shared *s = hf_calloc(1, sizeof *s);
+
+    s->n_users = 1;
+    return s;
+}
+
+void hf_shared_release(void *shared)
+{
+    struct shared *s = shared;
 
     if (--s->n_users != 0)
         return;
     hf_buf_free(&s->bytes);
     hf_free(s);
+}
+
+int hf_shared_send(struct shared *s, struct hf_link *link, enum message type, struct hf_slice head)
+{
+    struct hf_slice parts[] = {head, hf_buf_slice(&s->bytes)};
+    int rc;
+
+    if (s->bytes.len <= COPIED_BYTES_MAX)
+        return hf_link_send(link, (uint8_t)type, false, parts, 2);
+    rc = hf_link_send_loan(link, (uint8_t)type, head, &(struct hf_link_loan){parts[1], hf_shared_release, s});
+    s->n_users += rc == 0;
+    return rc;
 }
 
 /* `shared` has the bytes, or is NULL. */
@@ -39,16 +52,12 @@ static void send_to(const struct hf_mesh *m, const struct contact *guest, struct
 
     if (guest->is_outdated)
         return;
-    if (hf_link_queued(guest->link) > QUEUED_BYTES_MAX) {
+    if (hf_link_queued(guest->link) > QUEUED_BYTES_MAX)
         rc = HF_E_BUSY;
-    } else if (shared == NULL || bytes.len <= COPIED_BYTES_MAX) {
+    else if (shared == NULL)
         rc = hf_link_send(guest->link, MESSAGE_PUBLISHED, false, &bytes, 1);
-    } else {
-        struct hf_link_loan loan = {bytes, release, shared};
-
-        rc = hf_link_send_loan(guest->link, MESSAGE_PUBLISHED, hf_slice(NULL, 0), &loan);
-        shared->n_users += rc == 0;
-    }
+    else
+        rc = hf_shared_send(shared, guest->link, MESSAGE_PUBLISHED, hf_slice(NULL, 0));
     if (rc != 0)
         hf_counter_add(m->relay.dropped, 1);
 }
@@ -56,14 +65,13 @@ static void send_to(const struct hf_mesh *m, const struct contact *guest, struct
 static void relay(struct hf_mesh *m, uint64_t term, const struct hf_feed_record *r)
 {
     struct relay *own = &m->relay;
-    struct shared *s = hf_calloc(1, sizeof *s);
+    struct shared *s = hf_shared_new();
 
     if (own->last.term != term) {
         own->last = (struct position){term, 0};
         hf_buf_free(&own->early);
         m->parts.env->timer_start(m->parts.env, &own->early_timer, EARLY_MS);
     }
-    s->n_users = 1;
     hf_buf_put_u64(&s->bytes, term);
     hf_buf_put_u64(&s->bytes, ++own->last.number);
     hf_buf_put_slice(&s->bytes, r->channel);
@@ -72,7 +80,7 @@ static void relay(struct hf_mesh *m, uint64_t term, const struct hf_feed_record 
         hf_buf_put_slice(&own->early, hf_buf_slice(&s->bytes));
     HF_LIST_EACH (struct contact, guest, &m->guests, in_owner)
         send_to(m, guest, hf_buf_slice(&s->bytes), s);
-    release(s);
+    hf_shared_release(s);
 }
 
 static void on_feed(void *data, struct hf_slice records)
@@ -141,6 +149,7 @@ void hf_relay_update(struct hf_mesh *m)
     struct relay *own = &m->relay;
     bool is_wanted = m->peers != NULL && hf_map_is_sharded(m->map);
 
+    hf_recent_feed_update(m);
     if (is_wanted == own->is_on)
         return;
     own->is_on = is_wanted;

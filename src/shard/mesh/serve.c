@@ -12,6 +12,8 @@
 #define VIEW_FRESH_MS 50u
 /* A healthy member sends a message once a second. */
 #define MEMBER_SILENT_MS 3000u
+/* An idle link between shards has a keepalive every 3 s. */
+#define GUEST_SILENT_MS 4000u
 /* Views keep their order only as urgent messages, which have this limit. */
 #define VIEW_BYTES_MAX (16u << 10)
 
@@ -122,6 +124,18 @@ void hf_guest_close(struct hf_mesh *m, struct contact *guest)
     hf_link_set_data(guest->link, NULL);
     hf_list_remove(&m->guests, &guest->in_owner);
     hf_free(guest);
+}
+
+bool hf_mesh_has_guest(const struct hf_mesh *m, uint64_t number)
+{
+    HF_LIST_EACH (const struct contact, guest, &m->guests, in_owner) {
+        const struct hf_hello *h = hf_link_hello(guest->link);
+
+        if (hf_node_number(h->shard, h->node_id) == number && !guest->is_outdated &&
+            hf_link_silence_ms(guest->link) < GUEST_SILENT_MS)
+            return true;
+    }
+    return false;
 }
 
 void hf_guests_check(struct hf_mesh *m)

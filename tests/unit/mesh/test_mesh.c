@@ -1,7 +1,9 @@
 /* test_mesh.c: a node of shard 0 and its links to shard 1, on virtual time. The test plays the other nodes. */
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/feed.h"
 #include "mesh/internal.h"
+#include "placement/step.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -15,7 +17,7 @@ struct hf_link {
     void *data;
     bool is_dialed, is_up, is_closed;
     uint64_t heard_ms;
-    uint32_t n_sent[MESSAGE_PUBLISHED + 1];
+    uint32_t n_sent[MESSAGE_FEED + 1];
 };
 
 struct hf_shard_dial {
@@ -36,6 +38,8 @@ static struct {
     struct hf_foreign_shard *shard;
     uint64_t awaited; /* the member that has unanswered commands */
     uint32_t n_commands, n_published;
+    uint32_t n_records, n_gaps;
+    struct hf_call_spec call; /* the last one */
 } w;
 
 /* ---- neighbors ----------------------------------------------------------------------------------- */
@@ -133,6 +137,23 @@ void hf_dispatcher_stop(struct hf_dispatcher *d UNUSED)
 }
 void hf_dispatcher_close(struct hf_dispatcher *d UNUSED)
 {
+}
+void hf_call_cancel(struct hf_call **slot)
+{
+    *slot = NULL;
+}
+struct hf_slice hf_settings_find(struct hf_slice settings UNUSED, const char *name UNUSED)
+{
+    return hf_slice_str("");
+}
+struct hf_lane *hf_lane_open(struct hf_dispatcher *d UNUSED)
+{
+    return NULL;
+}
+void *hf_lane_call(struct hf_lane *lane UNUSED, struct hf_call **slot UNUSED, const struct hf_call_spec *spec)
+{
+    w.call = *spec;
+    return NULL;
 }
 void hf_dispatcher_add_listener(struct hf_dispatcher *d UNUSED, struct hf_feed_listener *listener UNUSED)
 {
@@ -496,6 +517,86 @@ START_TEST(a_repeated_message_is_dropped)
 }
 END_TEST
 
+static void on_records(void *data UNUSED, struct hf_slice records)
+{
+    struct hf_reader in = hf_reader(records);
+    struct hf_feed_record r;
+    uint64_t index = 0;
+
+    while (hf_feed_next(&in, &index, &r))
+        w.n_records++;
+}
+
+static void on_confirmed(void *data UNUSED, uint32_t shard UNUSED, unsigned missed)
+{
+    w.n_gaps += missed != 0;
+}
+
+/* Answers a request with one record, followed by a truncated one. */
+static void feed(uint64_t member, uint64_t number)
+{
+    struct hf_buf bytes = {0};
+
+    hf_buf_put_u64(&bytes, number);
+    hf_buf_put_u64(&bytes, 100);
+    hf_buf_put_u8(&bytes, 0);
+    hf_buf_put_u8(&bytes, HF_FEED_REPORTERS);
+    hf_buf_put_u8(&bytes, HF_FEED_KEY);
+    receive(&w.dials[member].link, MESSAGE_FEED, &bytes);
+}
+
+static void follow(uint64_t leader)
+{
+    static const struct hf_follower follower = {NULL, on_records, on_confirmed};
+
+    report(leader, leader, 4);
+    hf_mesh_follow(w.mesh, &follower, HF_FEED_KEYS);
+    ck_assert(hf_mesh_awaits_feeds(w.mesh));
+    feed(leader, w.mesh->following.number);
+    ck_assert(!hf_mesh_awaits_feeds(w.mesh));
+    ck_assert_uint_eq(w.n_records, 1);
+}
+
+START_TEST(a_feed_continues_only_in_its_incarnation)
+{
+    static const uint8_t recovered[16] = {9, 9};
+
+    follow(2);
+    report(2, 2, 5);
+    hf_follow_update(w.mesh);
+    feed(2, w.mesh->following.number - 1); /* the new stream repeats these records */
+    feed(2, w.mesh->following.number);
+    ck_assert_uint_eq(w.n_records, 2);
+    ck_assert_uint_eq(w.n_gaps, 0);
+
+    hf_other_set_incarnation(w.mesh->others[1], recovered, 1);
+    report(2, 2, 6);
+    hf_follow_update(w.mesh);
+    feed(2, w.mesh->following.number);
+    ck_assert_uint_eq(w.n_gaps, 1);
+}
+END_TEST
+
+START_TEST(only_a_read_proves_that_a_feed_is_complete)
+{
+    struct hf_dispatch_req read = {0};
+
+    follow(2);
+    pass(1000);
+    hf_mesh_follow_tick(w.mesh);
+    feed(2, w.mesh->following.number); /* a deposed leader can send this */
+    ck_assert_uint_eq(hf_mesh_feed_lag_ms(w.mesh, 1), 1000);
+    pass(10);
+    hf_buf_put_u8(&read.reply.buf, HF_REPLY_NULL);
+    w.call.cb(w.call.data, &read);
+    hf_buf_free(&read.reply.buf);
+    feed(2, w.mesh->following.number - 1);
+    ck_assert_uint_eq(hf_mesh_feed_lag_ms(w.mesh, 1), 1010);
+    feed(2, w.mesh->following.number);
+    ck_assert_uint_eq(hf_mesh_feed_lag_ms(w.mesh, 1), 10);
+}
+END_TEST
+
 START_TEST(damaged_messages_are_harmless)
 {
     struct hf_link *link = &w.dials[1].link;
@@ -536,6 +637,8 @@ int main(void)
     tcase_add_test(t, only_the_current_incarnation_gets_commands);
     tcase_add_test(t, a_newer_map_is_requested_from_one_node_at_a_time);
     tcase_add_test(t, a_repeated_message_is_dropped);
+    tcase_add_test(t, a_feed_continues_only_in_its_incarnation);
+    tcase_add_test(t, only_a_read_proves_that_a_feed_is_complete);
     tcase_add_test(t, damaged_messages_are_harmless);
     suite_add_tcase(s, t);
     r = srunner_create(s);

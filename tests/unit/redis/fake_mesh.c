@@ -1,0 +1,60 @@
+/* fake_mesh.c: the mesh of a cluster with one shard. */
+#include "mesh/follow.h"
+
+const struct hf_map *hf_mesh_map(const struct hf_mesh *m)
+{
+    (void)m;
+    return NULL;
+}
+
+uint32_t hf_mesh_shard(const struct hf_mesh *m)
+{
+    (void)m;
+    return 0;
+}
+
+struct hf_dispatcher *hf_mesh_dispatcher(struct hf_mesh *m, uint32_t shard)
+{
+    (void)m, (void)shard;
+    return NULL;
+}
+
+void hf_mesh_follow(struct hf_mesh *m, const struct hf_follower *follower, unsigned wants)
+{
+    (void)m, (void)follower, (void)wants;
+}
+
+void hf_mesh_follow_tick(struct hf_mesh *m)
+{
+    (void)m;
+}
+
+bool hf_mesh_awaits_feeds(struct hf_mesh *m)
+{
+    (void)m;
+    return false;
+}
+
+uint64_t hf_mesh_feed_lag_ms(const struct hf_mesh *m, uint32_t shard)
+{
+    (void)m, (void)shard;
+    return 0;
+}
+
+bool hf_mesh_can_relay(const struct hf_mesh *m)
+{
+    (void)m;
+    return false;
+}
+
+bool hf_mesh_knows_leader(const struct hf_mesh *m, uint32_t shard)
+{
+    (void)m, (void)shard;
+    return false;
+}
+
+bool hf_mesh_has_guest(const struct hf_mesh *m, uint64_t number)
+{
+    (void)m, (void)number;
+    return false;
+}
