@@ -311,13 +311,15 @@ static const struct reporter *find_obsolete(const struct target *r, uint64_t nod
     return NULL;
 }
 
+/* Absences continue, so that the sessions of all nodes of a lost machine end together. */
 static void take_reporters(struct target *r, struct hf_slice bytes)
 {
+    struct reporter *old = r->reporters;
+    uint32_t n_old = is_own(r) ? r->n_reporters : 0;
     struct hf_reader in = hf_reader(bytes);
     bool has_own = false;
 
     r->n_reporters = (uint32_t)(bytes.len / (3 * sizeof(uint64_t)));
-    hf_free(r->reporters);
     r->reporters = hf_calloc(r->n_reporters + 1, sizeof *r->reporters);
     for (uint32_t i = 0; i < r->n_reporters; i++) {
         struct reporter *reporter = &r->reporters[i];
@@ -326,7 +328,11 @@ static void take_reporters(struct target *r, struct hf_slice bytes)
         reporter->session = hf_read_u64(&in);
         reporter->number = hf_read_u64(&in);
         has_own = has_own || (reporter->session == r->session && reporter->number == r->number);
+        for (uint32_t j = 0; j < n_old; j++)
+            if (old[j].session == reporter->session)
+                reporter->n_absent = old[j].n_absent;
     }
+    hf_free(old);
     if (r->number != 0 && !has_own)
         lose_session(r);
 }
