@@ -165,8 +165,8 @@ def test_publish_reaches_every_shard_once():
     large = os.urandom(1 << 20)
     for node, key in ((first, LOW), (second, HIGH)):
         conn = node.conn()
+        wait_for("the counts", lambda: conn.call("PUBSUB", "NUMSUB", "news") == [b"news", 3])
         assert conn.call("PUBLISH", "news", "plain") == 3
-        assert conn.call("PUBSUB", "NUMSUB", "news") == [b"news", 3]
         conn.call("PUBLISH", "news", large)
         conn.call("EVAL", "return redis.call('PUBLISH', 'news', 'script')", 1, key)
         error_of(conn, "EVAL", "redis.call('PUBLISH', 'news', 'undone'); error('no')", 1, key)

@@ -72,10 +72,17 @@ def test_nothing_is_relayed_without_listeners():
 
 
 def test_counts_cover_all_shards():
-    nodes = cluster().nodes
+    nodes, began = cluster().nodes, time.monotonic()
+
+    def allow_for_stall(subcommand, channel, n):
+        """A reply waits for another shard only until a request, possibly an earlier one, has taken a second."""
+        if time.monotonic() - began > 0.5:
+            wait_for("the reports", lambda: all(node.call("PUBSUB", subcommand, channel)[1] == n for node in nodes))
+
     with clients() as connect:
         conns = [connect(n, ("SUBSCRIBE", "room"), ("SUBSCRIBE", f"room{i}"), ("PSUBSCRIBE", "ro*"),
                          ("SSUBSCRIBE", "hall")) for i, n in enumerate(nodes)]
+        allow_for_stall("SHARDNUMSUB", "hall", 2)
         for node in nodes:
             assert node.call("PUBSUB", "NUMSUB", "room", "room1") == [b"room", 2, b"room1", 1]
             assert node.call("PUBSUB", "CHANNELS", "ro*") == [b"room", b"room0", b"room1"]
@@ -83,6 +90,7 @@ def test_counts_cover_all_shards():
             assert node.call("PUBSUB", "SHARDNUMSUB", "hall")[1] == 2
             assert connect(cluster_conn(node)).call("PUBSUB", "NUMSUB", "room")[1] == 1
         conns[1].call("UNSUBSCRIBE", "room")
+        allow_for_stall("NUMSUB", "room", 1)
         for node in nodes:
             assert node.call("PUBLISH", "room", 1) == 3 and node.call("SPUBLISH", "hall", 1) == 2
             assert node.call("EVAL", "return redis.call('PUBLISH', 'room', 1)", 1, HIGH) == 3
@@ -146,6 +154,8 @@ def test_healthy_shards_keep_caches_and_counts():
     nodes = cluster().nodes
     with clients() as connect:
         caches = [connect(node, tracking(), ("SUBSCRIBE", "calm"), ("GET", LOW), ("GET", HIGH)) for node in nodes]
+        for node in nodes:
+            wait_count(node, "calm", 2)
         until = time.monotonic() + 5  # the bound for a stale cache
         while time.monotonic() < until:
             assert [cache.call("PUBSUB", "NUMSUB", "calm") for cache in caches] == [[b"calm", 2]] * 2
