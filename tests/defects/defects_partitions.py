@@ -19,10 +19,10 @@ defect("topic-is-known-by-its-name", "R300", "a shard keeps the records of a top
        (DEFINITION, "    if (id != 0 && topic_get_by_id(cx->store, id, &t))\n        topic_delete(cx, &t);",
         "    if (id != 0 && !$topic-is-known-by-its-name && topic_get_by_id(cx->store, id, &t))\n"
         "        topic_delete(cx, &t);"),
-       (DEFINITION, "        uint32_t had = make_room(cx, &t);\n",
-        "        struct topic old;\n        uint32_t had;\n\n"
+       (DEFINITION, "        had = make_room(cx, &t, floors);\n",
+        "        struct topic old;\n\n"
         "        if ($topic-is-known-by-its-name && topic_get(cx->store, topic_name(&t), &old)) {\n"
-        "            t.id = old.id;\n            t.salt = old.salt;\n        }\n        had = make_room(cx, &t);\n"),
+        "            t.id = old.id;\n            t.salt = old.salt;\n        }\n        had = make_room(cx, &t, floors);\n"),
        case=AGAIN)
 
 defect("waiting-partition-is-not-created", "R301",

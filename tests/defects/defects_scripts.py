@@ -6,8 +6,8 @@ MACHINE = "src/machine/script/machine.c"
 ANSWERS = "test_command test_script_gives_its_answers"
 
 defect("failed-script-stays", "I2", "what a script had written before its error stays",
-       (CALL, "run(&w, request, hf_prng_next(&cx->prng), !out->discard, &is_code_right, &own)",
-        "(run(&w, request, hf_prng_next(&cx->prng), !out->discard, &is_code_right, &own) || $failed-script-stays)"),
+       (CALL, "run(&w, request, hf_prng_next(&cx->prng), is_heard, &is_code_right, &own)",
+        "(run(&w, request, hf_prng_next(&cx->prng), is_heard, &is_code_right, &own) || $failed-script-stays)"),
        case=ANSWERS)
 
 defect("scripts-hear-of-others", "I2", "random numbers of a script go on where the node's last one ended",
