@@ -7,7 +7,7 @@
 
 struct hf_delay {
     void *data;
-    /* Reports whether the reply of this WRITE is delayed. It is then the only command in flight in its lane. */
+    /* Reports whether the reply of this WRITE is delayed. Unless it is a renewal, it is alone in its lane. */
     bool (*concerns)(const struct hf_dispatch_req *req);
     /* Such a write was applied. The callee may change its reply and outcome. It must call hf_delay_end, after the
      * return and before hf_dispatcher_close. */

@@ -247,13 +247,21 @@ static enum hf_wait drop_waiting(struct hf_lane *lane)
     return WAIT_NOTHING;
 }
 
+/* Renewals may be in flight together, because nothing depends on their arrival in the other shards. */
+static uint64_t delayed_writer(const struct hf_dispatch_req *req)
+{
+    uint16_t op = req->command->op;
+
+    return op == HF_OP_LEASE_KEEPALIVE || op == HF_OP_SESSION_KEEPALIVE ? UINT64_MAX : req->seq + 1;
+}
+
 static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                 uint64_t term)
 {
     enum lane_kind kind = d->sql.write && req->turn.has_sql ? KIND_SQL : KIND_WRITE;
     bool is_copy = req->command->op >= HF_OP_FIRST_SQL && hf_sql_copied_database(req->command, &req->args).len != 0;
     /* No other write of the lane is in flight with a copy, which has many entries, or with a delayed reply. */
-    uint64_t writer = is_delayed(req)    ? req->seq + 1
+    uint64_t writer = is_delayed(req)    ? delayed_writer(req)
                       : kind == KIND_SQL ? hf_dispatch_sql_writer(req)
                       : is_copy          ? req->seq + 1
                                          : 0;
