@@ -202,6 +202,7 @@ void hf_state_set_commit_log_bytes(struct hf_state *st, uint64_t bytes); /* at m
 /* Sets the size above which a read with a multi-value reply fails, which bounds the memory for replies. The maximum and
  * default is 4 GiB. */
 void hf_state_set_reply_bytes(struct hf_state *st, uint64_t reply_bytes_max);
+uint64_t hf_state_reply_bytes(const struct hf_state *st);
 
 /* Sets hf_feed_wants for the entries and reads submitted from now on. */
 void hf_state_want_feed(struct hf_state *st, unsigned wants);

@@ -1095,6 +1095,11 @@ void hf_state_want_feed(struct hf_state *st, unsigned wants)
     atomic_store(&st->feed_wants, wants);
 }
 
+uint64_t hf_state_reply_bytes(const struct hf_state *st)
+{
+    return atomic_load(&st->reply_bytes_max);
+}
+
 void hf_state_set_reply_bytes(struct hf_state *st, uint64_t reply_bytes_max)
 {
     atomic_store(&st->reply_bytes_max, reply_bytes_max < REPLY_BYTES_MAX ? reply_bytes_max : REPLY_BYTES_MAX);

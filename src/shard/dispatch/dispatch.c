@@ -242,7 +242,7 @@ static void hand_out(struct hf_dispatcher *d)
             hf_dispatch_restore_pipeline(req);
         if (req->end == END_MISROUTED && hf_dispatch_pass_to_owner(req))
             continue;
-        if (!lane->is_remote)
+        if (!lane->is_remote && !req->is_part)
             hf_dispatch_meter_request(req);
         if (req->user)
             hf_rights_release(req->user);
@@ -254,7 +254,7 @@ static void hand_out(struct hf_dispatcher *d)
         }
         if (lane->is_closed) {
             hf_reply_free(&req->reply);
-            if (lane->release)
+            if (lane->release && !req->is_part)
                 lane->release(req);
             else
                 hf_free(req);
@@ -777,6 +777,11 @@ void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing)
     d->is_bypassing = is_bypassing;
     d->wakes_awaiting = true;
     hf_dispatcher_on_role(d);
+}
+
+const struct hf_state *hf_dispatcher_state(const struct hf_dispatcher *d)
+{
+    return d->state;
 }
 
 uint32_t hf_dispatcher_unready(const struct hf_dispatcher *d)

@@ -103,6 +103,8 @@ enum hf_told { HF_TOLD_CHANGED_COUNTS = 0, HF_TOLD_ALL_COUNTS = 1, HF_TOLD_USAGE
 bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice bytes);
 /* Lists the other members to which this node has a link, and returns their number. */
 uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint32_t n_max);
+/* Returns NULL for the dispatcher of another shard. */
+const struct hf_state *hf_dispatcher_state(const struct hf_dispatcher *d);
 /* Returns the number of this node's clients that wait for a key. */
 uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d);
 /* While node_id is not 0, writes that may grow the state fail with HF_OUTCOME_NO_SPACE, which names that node. */
@@ -137,6 +139,7 @@ struct hf_dispatch_req {
     enum hf_read_level level;           /* of a READ, or of a WRITE that runs as one */
     uint64_t bound_ms;                  /* with HF_READ_BOUNDED */
     bool is_for_cluster;                /* the client uses the cluster port (hf_node_status.is_for_cluster) */
+    bool is_part;                /* of another command, which is metered instead. A closed lane passes it to hf_free */
     struct hf_rights_user *user; /* held until cb, and NULL in it. NULL = the node itself, which may do everything */
     uint64_t rights_era;         /* hf_rights_era at which the command was found to be allowed; 0 = not checked */
     struct hf_buf *spare;        /* NULL, or an empty buffer whose memory the reply may take over */

@@ -76,6 +76,7 @@ static struct part *new_part(struct hf_route *route, uint32_t shard)
     part->route = route;
     part->shard = shard;
     part->req = (struct hf_dispatch_req){.cb = on_part,
+                                         .is_part = true,
                                          .command = whole->command,
                                          .args = {part->words, whole->args.n},
                                          .context.carrier.database = whole->context.carrier.database,

@@ -373,6 +373,12 @@ const struct hf_limit *hf_state_limit(const struct hf_state *st)
     return &none;
 }
 
+uint64_t hf_state_reply_bytes(const struct hf_state *st)
+{
+    (void)st;
+    return UINT32_MAX;
+}
+
 struct hf_slice hf_state_settings(const struct hf_state *st)
 {
     (void)st;
