@@ -82,7 +82,7 @@ LAYERS = {
         "proxy": "command peer resp",
         "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline sql",
         "mesh": "acl apply command consensus dispatch entry peer placement proxy resp",
-        "route": "acl batch command coord dispatch group mesh sql topic",
+        "route": "acl batch command common coord dispatch group mesh script sql topic",
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
                    "integrity export inspect defaults",
@@ -166,7 +166,8 @@ PUBLIC = {
     "archive": "point",
     "rdb": "file_write",
     "acl": "caller kafka passwords rights",
-    "coord": "edit",
+    "coord": "edit once",
+    "script": "cache",
     "types": "collection geohash trig",
     "stream": "rows",
     "topic": "compact definition errors events fence foreign lookup lost ops place sizes slots tier tier_ops",

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"
+#include "coord/once.h"
 #include "sim/model_private.h"
 #include "store/store.h"
 
@@ -305,6 +306,14 @@ static void run_keepalive(struct hf_model *m, struct model_thing *first, const c
     hf_reply_int(out, span->ttl_ms);
 }
 
+static void run_sessions_used(struct hf_model *m, struct hf_reader *in)
+{
+    while (hf_reader_left(in) != 0 && !in->failed) {
+        run_keepalive(m, m->sessions, "SESSIONEXPIRED", in, &(struct hf_reply){.discard = true});
+        (void)hf_read_slice(in);
+    }
+}
+
 static void run_end(struct hf_model *m, struct model_thing *first, struct hf_reader *in, struct hf_reply *out)
 {
     struct model_thing *t = live(m, first, hf_read_u64(in));
@@ -524,6 +533,9 @@ void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, stru
         break;
     case HF_OP_SESSION_KEEPALIVE:
         run_keepalive(m, m->sessions, "SESSIONEXPIRED", &in, out);
+        break;
+    case HF_OP_SESSIONS_USED:
+        run_sessions_used(m, &in);
         break;
     case HF_OP_SESSION_CLOSE:
         run_end(m, m->sessions, &in, out);

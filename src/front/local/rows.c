@@ -3,10 +3,12 @@
 
 #include "common/common.h"
 #include "coord/coord.h"
+#include "coord/once.h"
 #include "dump/dump.h"
 #include "group/group.h"
 #include "local/local.h"
 #include "placement/placement.h"
+#include "script/cache.h"
 #include "script/script.h"
 #include "sql/sql.h"
 #include "stream/rows.h"
@@ -78,13 +80,26 @@ void hf_commands_init(void)
         hf_commands_shard,
         NULL,
     };
-    static const struct hf_command *const internal[] = {
-        hf_commands_internal,       hf_commands_internal_txn,         hf_commands_internal_database,
-        hf_commands_internal_evict, hf_commands_internal_take,        hf_commands_internal_user,
-        hf_commands_internal_lease, hf_commands_internal_publish,     hf_topic_internal_commands,
-        hf_tier_internal_commands,  hf_commands_transaction_internal, hf_commands_group_internal,
-        hf_commands_sql_internal,   hf_commands_common_internal,      hf_commands_placement_internal,
-        hf_commands_fork_internal,  hf_commands_observe_internal,     NULL};
+    static const struct hf_command *const internal[] = {hf_commands_internal,
+                                                        hf_commands_internal_txn,
+                                                        hf_commands_internal_database,
+                                                        hf_commands_internal_evict,
+                                                        hf_commands_internal_take,
+                                                        hf_commands_internal_user,
+                                                        hf_commands_internal_lease,
+                                                        hf_commands_internal_publish,
+                                                        hf_topic_internal_commands,
+                                                        hf_tier_internal_commands,
+                                                        hf_commands_transaction_internal,
+                                                        hf_commands_group_internal,
+                                                        hf_commands_sql_internal,
+                                                        hf_commands_common_internal,
+                                                        hf_commands_placement_internal,
+                                                        hf_commands_fork_internal,
+                                                        hf_commands_observe_internal,
+                                                        hf_commands_internal_once,
+                                                        hf_commands_script_internal,
+                                                        NULL};
 
     hf_command_table_init(rows, internal);
 }

@@ -109,4 +109,7 @@ bool hf_common_refuses_command(struct hf_apply_ctx *cx, const struct hf_command 
 /* For a lease or session that is absent: refuses the command if this shard may not have received it yet. */
 bool hf_common_awaits(struct hf_apply_ctx *cx, uint64_t id, struct hf_reply *out);
 
+/* The name of the HF_FEED_BROKER record for emptying the cache of scripts. */
+#define HF_FEED_NAME_SCRIPTS hf_slice("S", 1)
+
 #endif

@@ -148,6 +148,7 @@ static void empty_cache(struct hf_apply_ctx *cx, struct hf_slice name)
     (void)name;
     hf_store_script_visit(cx->store, hf_slice("s", 1), list_cached, &names);
     hf_buf_put_slice(&names, CACHE_RING);
+    hf_feed_broker(cx->feed, HF_FEED_NAME_SCRIPTS);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0;)
         (void)hf_store_script_delete(cx->store, hf_read_slice(&in));
     hf_buf_free(&names);

@@ -8,7 +8,9 @@
  * consume its number, nor does one that is refused during apply (maxmemory in a script or a trigger).
  *
  * A write renews its session, but only if less than 7/8 of the time to live remains, which saves most writes that
- * work. With several shards it does not, because only shard 0 could. */
+ * work. With several shards only shard 0 can renew it, so the client's node reports the use (once.h). */
+#include "coord/once.h"
+
 #include "base/hash.h"
 #include "command/args.h"
 #include "command/carrier.h"
@@ -292,6 +294,44 @@ static void apply_keepalive(struct hf_apply_ctx *cx, struct hf_reader *in, struc
     coord_apply_keepalive(&sessions, cx, in, out);
 }
 
+static uint32_t count_uses(struct hf_reader *in)
+{
+    uint32_t n = 0;
+
+    for (; hf_reader_left(in) != 0 && !in->failed; n++) {
+        (void)hf_read_u64(in);
+        (void)hf_read_slice(in);
+    }
+    return n;
+}
+
+static int plan_used(struct hf_plan *plan, const struct hf_args *args)
+{
+    struct hf_reader in = hf_reader(args->at[1]);
+
+    if (count_uses(&in) == 0 || in.failed)
+        return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+    hf_buf_put(&plan->payload, args->at[1].ptr, args->at[1].len);
+    return 0;
+}
+
+static void apply_used(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_reply none = {.discard = true};
+    struct hf_reader uses = *in;
+    uint32_t n = count_uses(in);
+
+    if (!hf_reader_done(in) || hf_common_refuses(cx, false, out))
+        return;
+    hf_reply_array(out, n);
+    while (n-- != 0) {
+        uint64_t id = hf_read_u64(&uses);
+        bool is_refused = is_foreign(cx->store, hf_read_slice(&uses), "hf.once", id, &none);
+
+        hf_reply_int(out, is_refused ? 0 : restart(cx->store, id, cx->now_ms));
+    }
+}
+
 static void apply_close(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     coord_apply_end(&sessions, cx, in, out);
@@ -433,5 +473,16 @@ const struct hf_command hf_commands_once[] = {
                 .complexity = "O(1) and that of the command",
                 .args = "session:integer seq:integer [ACK lowest:integer] command:string..."},
     },
+    {.name = NULL},
+};
+
+const struct hf_command hf_commands_internal_once[] = {
+    {.name = HF_COMMAND_SESSIONS_USED,
+     .op = HF_OP_SESSIONS_USED,
+     .level = HF_LEVEL_RELAY,
+     .arity = 2,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .plan = plan_used,
+     .apply = apply_used},
     {.name = NULL},
 };

@@ -9,11 +9,13 @@
  * At most EVALUATED_MAX scripts of the latter kind are kept, and the oldest is evicted first: a program that embeds
  * values in the script text creates a new script with each call. */
 #include "command/args.h"
+#include "command/feed.h"
 #include "command/monitor.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "command/stored_map.h"
 #include "common/common.h"
+#include "script/cache.h"
 #include "script/call.h"
 #include "script/script.h"
 
@@ -392,20 +394,20 @@ static bool may_grow(const struct hf_args *args)
 
 static int plan_load(struct hf_plan *plan, const struct hf_args *args)
 {
-    struct hf_slice text;
+    struct hf_slice script = args->at[args->n - 1], text;
     unsigned flags;
 
-    if (!read_flags(args->at[2], &flags, &text, &plan->refusal))
+    if (!read_flags(script, &flags, &text, &plan->refusal))
         return -1;
-    if (args->at[2].len > SCRIPT_CODE_BYTES_MAX) {
+    if (script.len > SCRIPT_CODE_BYTES_MAX) {
         hf_reply_errorf(&plan->refusal, "ERR a script can have %u bytes", SCRIPT_CODE_BYTES_MAX);
         return -1;
     }
-    hf_plan_put_bytes(plan, args->at[2]);
+    hf_plan_put_bytes(plan, script);
     return 0;
 }
 
-static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+static void store_script(struct hf_apply_ctx *cx, struct hf_reader *in, bool is_loaded, struct hf_reply *out)
 {
     struct hf_slice script = hf_read_slice(in);
     char name[2 * SCRIPT_ID_BYTES + 1];
@@ -415,13 +417,13 @@ static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     unsigned flags;
 
     script_set_level(&code, cx->store);
-    if (!hf_reader_done(in) || hf_common_refuses(cx, true, out))
+    if (!hf_reader_done(in) || (is_loaded && hf_common_refuses(cx, true, out)))
         return;
     script_hash(script, id);
     if (!read_flags(script, &flags, &code.text, &problem) || !script_compile(&code, &problem)) {
         if (!out->discard)
             hf_buf_put(&out->buf, problem.buf.data, problem.buf.len);
-    } else if (!keep_script(cx, id, script, true)) {
+    } else if (!keep_script(cx, id, script, is_loaded)) {
         hf_reply_errorf(out, "ERR there is no room: scripts and functions can have %u bytes together",
                         HF_SCRIPTS_BYTES_MAX);
     } else {
@@ -433,17 +435,36 @@ static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     hf_reply_free(&problem);
 }
 
-/* With several shards, a script that only ran is not known everywhere, so a client must still load it. */
+static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    store_script(cx, in, true, out);
+}
+
+/* A shard below HF_LEVEL_RELAY cannot receive a script that only ran, so a client must still load it. */
+static bool is_cache_shared(struct hf_store *store)
+{
+    struct hf_map *map;
+    bool is_shared = hf_store_level(store) >= HF_LEVEL_RELAY;
+
+    if (!hf_stored_is_sharded(store))
+        return true;
+    map = hf_stored_map(store);
+    for (uint32_t i = 0; map != NULL && i < map->n_shards; i++)
+        is_shared &= map->shards[i].level >= HF_LEVEL_RELAY;
+    hf_free(map);
+    return is_shared;
+}
+
 static void read_exists(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     uint8_t id[SCRIPT_ID_BYTES];
     struct hf_slice script;
-    bool is_loaded;
+    bool is_loaded, is_shared = is_cache_shared(cx->store);
 
     hf_reply_array(out, args->n - 2);
     for (uint32_t i = 2; i < args->n; i++)
         hf_reply_int(out, read_id(args->at[i], id) && find_script(cx->store, id, &script, &is_loaded) &&
-                              (is_loaded || !hf_stored_is_sharded(cx->store)));
+                              (is_loaded || is_shared));
 }
 
 static int plan_flush(struct hf_plan *plan, const struct hf_args *args)
@@ -470,6 +491,7 @@ static void apply_flush(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     for (size_t at = 0; at < names.len; at += NAME_BYTES)
         (void)hf_store_script_delete(cx->store, hf_slice(names.data + at, NAME_BYTES));
     (void)hf_store_script_delete(cx->store, RING);
+    hf_feed_broker(cx->feed, HF_FEED_NAME_SCRIPTS);
     hf_buf_free(&names);
     hf_reply_ok(out);
 }
@@ -494,6 +516,45 @@ static void local_debug(struct hf_local_ctx *cx, const struct hf_args *args, str
     else
         hf_reply_error(out, "ERR there is no debugger for scripts here");
 }
+
+/* ---- copies between shards ------------------------------------------------------------------------- */
+
+bool hf_script_identify(struct hf_slice script, uint8_t id[HF_SCRIPT_ID_BYTES])
+{
+    if (script.len > SCRIPT_CODE_BYTES_MAX)
+        return false;
+    script_hash(script, id);
+    return true;
+}
+
+static void read_text(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    uint8_t id[SCRIPT_ID_BYTES];
+    struct hf_slice script;
+    bool is_loaded;
+
+    if (read_id(args->at[1], id) && find_script(cx->store, id, &script, &is_loaded))
+        hf_reply_bulk(out, script);
+    else
+        hf_reply_null(out);
+}
+
+static void apply_cache(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    store_script(cx, in, false, out);
+}
+
+const struct hf_command hf_commands_script_internal[] = {
+    {.name = HF_COMMAND_SCRIPT_TEXT, .arity = 2, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = read_text},
+    {.name = HF_COMMAND_SCRIPT_CACHE,
+     .op = HF_OP_SCRIPT_CACHE,
+     .level = HF_LEVEL_RELAY,
+     .arity = 2,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .plan = plan_load,
+     .apply = apply_cache},
+    {.name = NULL},
+};
 
 /* ---- rows ------------------------------------------------------------------------------------------ */
 

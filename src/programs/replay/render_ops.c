@@ -11,6 +11,7 @@
 #include "common/common.h"
 #include "config/config.h"
 #include "coord/edit.h"
+#include "coord/once.h"
 #include "group/ops.h"
 #include "pipeline/ddl.h"
 #include "pipeline/schema_events.h"
@@ -18,6 +19,7 @@
 #include "placement/fork.h"
 #include "placement/step.h"
 #include "rdb/rdb.h"
+#include "script/cache.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
 #include "topic/ops.h"
@@ -908,6 +910,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_ATOMIC] = ROW("$", 1, .flags = INTERNAL),
     [HF_OP_TXN] = ROW("$ IF %", 0, txn),
     [HF_OP_SESSION_OPEN] = ROW("$ i"),
+    [HF_OP_SESSIONS_USED] = ROW("$ +un", .flags = BOOKKEEPING),
     [HF_OP_SESSION_KEEPALIVE] = ROW("$ u", .flags = INTERNAL),
     [HF_OP_SESSION_CLOSE] = ROW("$ u"),
     [HF_OP_ONCE] = ROW("$ uu ACK?u _uu %", 0, inside),
@@ -1021,6 +1024,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_EVAL] = ROW("$ b #k *b", SCRIPT_ID_BYTES),
     [HF_OP_EVALSHA] = ROW("$ % #k *b", SCRIPT_ID_BYTES, script_id),
     [HF_OP_SCRIPT_LOAD] = ROW("$ b"),
+    [HF_OP_SCRIPT_CACHE] = ROW("$ b", .flags = BOOKKEEPING),
     [HF_OP_SCRIPT_FLUSH] = ROW("$"),
     [HF_OP_FCALL] = ROW("$ b #k *b"),
     [HF_OP_FUNCTION_LOAD] = ROW("$ @0&REPLACE b", 1),

@@ -7,9 +7,11 @@
 #include "command/ops.h"
 #include "common/common.h"
 #include "coord/edit.h"
+#include "coord/once.h"
 #include "local/local.h"
 #include "placement/fork.h"
 #include "placement/step.h"
+#include "script/cache.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
 #include "topic/ops.h"
@@ -385,6 +387,14 @@ static void render_shards(void)
     hf_buf_put_u8(&payload, HF_DROP_SQL);
     hf_buf_put_slice(&payload, hf_slice_str("acme"));
     expect(HF_OP_SHARD_DROP, hf_buf_slice(&payload), "!db3 _SHARD-DROP a; !_SHARD-DROP acme");
+
+    payload.len = 0;
+    hf_buf_put_slice(&payload, hf_slice_str("return"));
+    expect(HF_OP_SCRIPT_CACHE, hf_buf_slice(&payload), "!_SCRIPT-CACHE return");
+    payload.len = 0;
+    hf_buf_put_u64(&payload, 7);
+    hf_buf_put_slice(&payload, hf_slice_str("ada"));
+    expect(HF_OP_SESSIONS_USED, hf_buf_slice(&payload), "!_SESSIONS-USED 7 ada");
 
     payload.len = 0;
     hf_buf_put_u32(&payload, 2);
