@@ -67,5 +67,11 @@ def test_socket_io_on_ordinary_ports():
         subprocess.run(["node", "frameworks/socket_io.js", *ports], check=True, timeout=4 * PATIENCE, cwd=HERE)
 
 
+def test_scripts_of_ioredis_on_the_ordinary_port():
+    with Sharded(2, voters=1) as c:
+        subprocess.run(["node", "shards_scripts.js", str(c.nodes[0].port), c.key_in(0), c.key_in(1)], cwd=HERE,
+                       check=True, timeout=2 * PATIENCE)
+
+
 if __name__ == "__main__":
-    run_tests([test_split_and_moves, test_socket_io_on_ordinary_ports])
+    run_tests([test_split_and_moves, test_socket_io_on_ordinary_ports, test_scripts_of_ioredis_on_the_ordinary_port])

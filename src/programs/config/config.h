@@ -92,6 +92,7 @@ struct hf_config {
     char *sql_listen, *sql_begin;
     bool sql_tls;
     struct hf_sql_limits sql;
+    char *cross_slot; /* cluster-wide, and read from the state */
     /* eviction: cluster-wide, and read from the state */
     char *maxmemory_policy;
     uint64_t maxmemory, maxmemory_samples, lfu_log_factor, lfu_decay_min;

@@ -79,6 +79,8 @@ uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value,
             return HF_LEVEL_TOPICS;
         if (hf_slice_is(name, "kafka-spread-consumers"))
             return HF_LEVEL_DEFAULTS;
+        if (hf_slice_is(name, "cross-slot"))
+            return HF_LEVEL_RELAY;
         if (hf_slice_is(name, "sql-begin"))
             return HF_LEVEL_DEFERRED;
         if (name.len > 4 && hf_slice_is(hf_slice(name.ptr, 4), "sql-"))

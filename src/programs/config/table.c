@@ -278,6 +278,9 @@ const struct hf_setting hf_settings_table[] = {
      "default is 2500000"},
     {"script-memory", BYTES, AT(script_memory), "512mb", 16 * MB, GB, REPLICATED, NULL, NULL, NULL,
      "separate limit for each of a script's Lua memory, writes and reply. Requires feature level 5"},
+    {"cross-slot", CHOICE, AT(cross_slot), "refuse", 0, 0, REPLICATED, NULL, "refuse|parts", NULL,
+     "with several shards, whether MGET, MSET, DEL, UNLINK, EXISTS and TOUCH of several slots fail, or run in parts "
+     "that are not atomic together; see docs/use/shards.md. Requires feature level 7"},
     {"enable-debug-command", FLAG, AT(enable_debug_command), "no", 0, 0, FIXED, "enable-debug-command", NULL, NULL,
      "allows the DEBUG command, for tests"},
     {"maxmemory", BYTES, AT(maxmemory), "0", 0, INT64_MAX, REPLICATED, "maxmemory", NULL, "Eviction",

@@ -3,6 +3,9 @@
  *   route.c        which command goes to which lane, and when
  *   every.c        commands that run in every shard
  *   merge.c        their replies; lifetime.c has those about leases and sessions
+ *   parts.c        commands that are divided by slot
+ *   scripts.c      copies scripts to the shards that lack them
+ *   sessions.c     renews the sessions that HF.ONCE uses
  *   topics.c       commands whose slot depends on the definitions of topics
  *   definitions.c  the cache of those
  *   groups.c       the lags and resets of groups
@@ -36,6 +39,9 @@ struct hf_router {
     struct hf_counter **crossings; /* by the id of the command */
     const struct hf_command *scan, *list, *leases, *uncounted;
     const struct hf_command *fetch, *groups, *describe, *offsets, *reset;
+    const struct hf_command *mget, *exists, *touch;
+    struct known_scripts *scripts;  /* NULL until the first use */
+    struct used_sessions *sessions; /* likewise */
     struct definitions definitions;
     struct hf_list counts; /* topics.c */
     uint32_t n_counts;
@@ -69,6 +75,10 @@ struct hf_route {
     } owned;       /* the user whose hf_rights_user.changed is user_era has granted this lease */
     bool is_inner; /* of a group_job */
     bool was_full;
+    struct hf_list divisions;  /* of all commands whose parts have not ended */
+    struct division *dividing; /* the one whose command is still in the queue, or NULL */
+    uint32_t n_parts;          /* of all those, without a reply */
+    struct supply *supply;     /* of the scripts for `first`, or NULL */
     void (*on_ready)(void *data);
     void *ready_data;
     struct hf_task task;
@@ -77,6 +87,17 @@ struct hf_route {
 
 /* route.c */
 struct hf_lane *route_lane(struct hf_route *route, uint32_t shard);
+/* Opens a lane for hf_lane_call, which has no order with the route's commands. */
+struct hf_lane *route_open_side_lane(struct hf_route *route, uint32_t shard);
+/* Reports whether there are several shards, and this one has the feature level. */
+bool route_has_level(const struct hf_router *r, uint32_t shard, uint32_t level);
+/* Queues a command before route->first, with its position in the order and its time limit. */
+void route_prepend(struct hf_route *route, struct hf_dispatch_req *req);
+/* Removes route->first. It must later go to route_pass: to run, or with a result only to be delivered. */
+struct hf_dispatch_req *route_take_first(struct hf_route *route);
+void route_pass(struct hf_dispatch_req *req, struct hf_lane *lane, struct hf_lane_result *result);
+/* Schedules route_resume. */
+void route_wake(struct hf_route *route);
 /* Reports whether all lanes are empty. */
 bool route_is_idle(const struct hf_route *route);
 /* Starts what can start. The route may be closed afterwards. */
@@ -129,6 +150,31 @@ bool route_leases_need_check(struct hf_route *route, const struct hf_map *map);
 /* Like route_start_in_slot. Call it as long as the function above returns true. */
 bool route_leases_check(struct hf_route *route);
 void route_leases_free(struct hf_route *route);
+
+/* parts.c */
+/* Reports whether this command, which has HF_SLOT_SEVERAL, is divided instead of refused. */
+bool parts_apply(const struct hf_router *r, const struct hf_dispatch_req *req);
+/* Begins to divide route->first. Like parts_continue, it returns false if the route has to wait. */
+bool parts_start(struct hf_route *route, const struct hf_map *map);
+/* With route->dividing: reports whether its command is first again, and parts_continue must be called. */
+bool parts_are_due(const struct hf_route *route);
+bool parts_continue(struct hf_route *route);
+/* The route is closing: passes the commands that have left its queue to a lane that is about to be closed. */
+void parts_abandon(struct hf_route *route, struct hf_lane *lane);
+
+/* scripts.c */
+/* Keeps the text of each EVAL in the command. */
+void route_scripts_note(struct hf_router *r, const struct hf_dispatch_req *req);
+/* Reports whether route->first names a script that the shard may lack. */
+bool route_scripts_are_missing(struct hf_route *route, uint32_t shard);
+/* Like route_start_in_slot. Call it as long as the function above returns true. */
+bool route_scripts_supply(struct hf_route *route);
+void route_scripts_free(struct hf_route *route);
+void route_scripts_stop(struct hf_router *r);
+
+/* sessions.c. The command is HF.ONCE. */
+void route_sessions_note(struct hf_router *r, const struct hf_dispatch_req *req);
+void route_sessions_stop(struct hf_router *r);
 
 /* ranges.c: makes the result from the replies of `_partitions`. It borrows from them and from the empty `memory`. */
 struct hf_ranges ranges_read(const struct hf_slice *replies, uint32_t n_shards, struct hf_buf *memory);

@@ -89,6 +89,21 @@ struct hf_lane *route_lane(struct hf_route *route, uint32_t shard)
     return route->lanes[shard];
 }
 
+struct hf_lane *route_open_side_lane(struct hf_route *route, uint32_t shard)
+{
+    struct hf_lane *lane = open_lane(route, hf_mesh_dispatcher(route->router->parts.mesh, shard));
+
+    hf_lane_set_owner(lane, NULL);
+    return lane;
+}
+
+bool route_has_level(const struct hf_router *r, uint32_t shard, uint32_t level)
+{
+    const struct hf_map *map = hf_mesh_map(r->parts.mesh);
+
+    return hf_map_is_sharded(map) && shard < map->n_shards && map->shards[shard].level >= level;
+}
+
 /* Returns a lane other than `except` for which the test has this result, or NULL. */
 static struct hf_lane *find_lane(const struct hf_route *route, bool (*test)(const struct hf_lane *lane), bool result,
                                  const struct hf_lane *except)
@@ -122,6 +137,8 @@ static void forget_first(struct hf_route *route)
         groups_free(route);
     if (route->leases)
         route_leases_free(route);
+    if (route->supply)
+        route_scripts_free(route);
     route->lookup = NULL;
     route->is_verified = false;
 }
@@ -149,8 +166,15 @@ static void enqueue(struct hf_route *route, struct hf_dispatch_req *req)
     route->was_full |= ++route->n >= route->router->queue_max;
 }
 
-/* Passes the first command to a lane: to run, or with a result only to be delivered. */
-static void dequeue(struct hf_route *route, struct hf_lane *lane, struct hf_lane_result *result)
+void route_prepend(struct hf_route *route, struct hf_dispatch_req *req)
+{
+    req->routed = route->first->routed;
+    if (req->user)
+        hf_rights_hold(req->user);
+    enqueue(route, req);
+}
+
+struct hf_dispatch_req *route_take_first(struct hf_route *route)
 {
     struct hf_dispatch_req *req = route->first;
 
@@ -161,12 +185,30 @@ static void dequeue(struct hf_route *route, struct hf_lane *lane, struct hf_lane
     if (route->returned == req)
         route->returned = NULL;
     route->owner.wants_empty = --route->n != 0;
+    return req;
+}
+
+void route_pass(struct hf_dispatch_req *req, struct hf_lane *lane, struct hf_lane_result *result)
+{
     if (result)
         hf_lane_deliver(lane, req, result);
     else
         hf_lane_submit(lane, req);
     if (req->user)
         hf_rights_release(req->user);
+}
+
+static bool may_have_scripts(const struct hf_command *row)
+{
+    return row->doc.group == HF_GROUP_SCRIPTING || (row->flags & HF_CMD_WRAPS);
+}
+
+/* A client assumes that its script is cached even if the command has failed. */
+static void dequeue(struct hf_route *route, struct hf_lane *lane, struct hf_lane_result *result)
+{
+    if (may_have_scripts(route->first->command))
+        route_scripts_note(route->router, route->first);
+    route_pass(route_take_first(route), lane, result);
 }
 
 void route_deliver(struct hf_route *route, struct hf_lane_result *result)
@@ -219,6 +261,8 @@ static bool send_to(struct hf_route *route, uint32_t shard, bool is_fence)
         route->fence = NULL;
     if ((route->fence && route->fence != lane) || (is_fence && !are_lanes_empty(route, lane)))
         return false;
+    if (may_have_scripts(route->first->command) && route_scripts_are_missing(route, shard))
+        return route_scripts_supply(route);
     if (is_fence)
         route->fence = lane;
     dequeue(route, lane, NULL);
@@ -263,6 +307,8 @@ bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32
 {
     struct hf_dispatch_req *req = route->first;
 
+    if (slot == HF_SLOT_SEVERAL && parts_apply(route->router, req))
+        return parts_start(route, map);
     if (slot == HF_SLOT_SEVERAL) {
         end_first(route, HF_CAUSE_CROSS_SLOT, 0);
         return true;
@@ -303,6 +349,8 @@ static bool start_first(struct hf_route *route)
 {
     const struct hf_map *map = hf_mesh_map(route->router->parts.mesh);
 
+    if (route->dividing && parts_are_due(route))
+        return parts_continue(route);
     if (route->job)
         return groups_start(route);
     if (route->layout != layout_of(map)) {
@@ -345,12 +393,16 @@ static void on_timer(struct hf_timer *timer)
     route_resume(timer->data);
 }
 
-static void on_empty(struct hf_lane_owner *owner)
+void route_wake(struct hf_route *route)
 {
-    struct hf_route *route = HF_CONTAINER_OF(owner, struct hf_route, owner);
     struct hf_env *env = route->router->parts.env;
 
     env->post(env, &route->task);
+}
+
+static void on_empty(struct hf_lane_owner *owner)
+{
+    route_wake(HF_CONTAINER_OF(owner, struct hf_route, owner));
 }
 
 static void on_misrouted(struct hf_lane_owner *owner, struct hf_dispatch_req *req)
@@ -396,6 +448,8 @@ static void check_crossing(struct hf_router *r, const struct hf_dispatch_req *re
 {
     int32_t slot = hf_command_slot(req->command, &req->args);
 
+    if (slot == HF_SLOT_SEVERAL && parts_apply(r, req))
+        return;
     if (slot == HF_SLOT_SEVERAL)
         route_count_crossing(r, req);
     else if (slot == HF_SLOT_TOPICS && r->layout == 0)
@@ -428,20 +482,20 @@ struct hf_route *hf_route_open(struct hf_router *r)
 void hf_route_close(struct hf_route *route, void (*release)(struct hf_dispatch_req *req))
 {
     struct hf_env *env = route->router->parts.env;
-    /* While a command runs in every shard, the lanes have only its parts. */
-    void (*release_in_lanes)(struct hf_dispatch_req * req) = route->every ? NULL : release;
 
     env->unpost(env, &route->task);
     env->timer_stop(env, &route->timer);
-    hf_lane_close(route->own, release_in_lanes);
+    hf_lane_close(route->own, release);
     for (uint32_t i = 0; i < route->n_lanes; i++)
         if (route->lanes[i])
-            hf_lane_close(route->lanes[i], release_in_lanes);
-    if (route->first) { /* a closed lane gives back what a blocking command may have taken */
+            hf_lane_close(route->lanes[i], release);
+    /* A closed lane gives back what a blocking command may have taken. */
+    if (route->first || !hf_list_is_empty(&route->divisions)) {
         struct hf_lane *lane = hf_lane_open(route->router->parts.dispatcher);
 
+        parts_abandon(route, lane);
         while (route->first)
-            dequeue(route, lane, NULL);
+            route_pass(route_take_first(route), lane, NULL);
         hf_lane_close(lane, release);
     }
     every_free(route);
@@ -459,6 +513,8 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
         hf_lane_submit(route->own, req);
         return;
     }
+    if (req->command->op == HF_OP_ONCE)
+        route_sessions_note(route->router, req);
     if (req->user)
         hf_rights_hold(req->user);
     enqueue(route, req);
@@ -570,6 +626,9 @@ struct hf_router *hf_router_open(const struct hf_router_parts *parts)
     r->list = hf_command_find_full(hf_slice_str("sql.database|list"));
     r->leases = hf_command_find_full(hf_slice_str("hf.lease|list"));
     r->uncounted = hf_command_internal(hf_slice_str(HF_COMMAND_IN));
+    r->mget = hf_command_find(hf_slice_str("mget"));
+    r->exists = hf_command_find(hf_slice_str("exists"));
+    r->touch = hf_command_find(hf_slice_str("touch"));
     r->fetch = hf_command_find(hf_slice_str("hf.fetch"));
     r->groups = hf_command_find_full(hf_slice_str("hf.group|list"));
     r->describe = hf_command_find_full(hf_slice_str("hf.group|describe"));
@@ -588,6 +647,8 @@ void hf_router_stop(struct hf_router *r)
     r->is_stopped = true;
     hf_mesh_remove_listener(r->parts.mesh, &r->listener);
     topics_stop(r);
+    route_scripts_stop(r);
+    route_sessions_stop(r);
     definitions_close(r);
     if (r->returns)
         hf_route_close(r->returns, NULL);

@@ -38,6 +38,11 @@ struct hf_dispatcher *hf_mesh_dispatcher(struct hf_mesh *m, uint32_t shard)
     return shard == 0 ? d : m->foreign;
 }
 
+bool hf_mesh_reaches_leader(const struct hf_mesh *m, uint32_t shard)
+{
+    return shard == 0 || m->shard.leader != 0;
+}
+
 void hf_mesh_add_listener(struct hf_mesh *m, struct hf_mesh_listener *listener)
 {
     m->listener = listener;
