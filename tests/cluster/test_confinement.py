@@ -169,7 +169,8 @@ def test_only_the_owner_revokes_while_a_shard_is_down():
         shop = log_in(node, "shop")
         assert error_of(shop, "HF.LEASE", "REVOKE", foreign).startswith("NOLEADER")
         assert error_of(shop, "HF.LOCK", f"shop:{SLOT_0}", "LEASE", foreign).startswith("NOLEADER")
-        assert shop.call("HF.LEASE", "LIST") == [own] and shop.call("HF.LEASE", "REVOKE", own) == 1
+        assert shop.call("HF.LEASE", "LIST") == [own]
+        assert error_of(shop, "HF.LEASE", "REVOKE", own).startswith("UNKNOWN")
         assert node.call("HF.LEASE", "LIST") == [shared, foreign]
 
 

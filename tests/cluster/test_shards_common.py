@@ -2,15 +2,20 @@
 """The common state of several shards: users, settings, scripts, leases and sessions."""
 import contextlib
 import functools
+import json
 import os
 import time
 
-from harness import SUITE, Conn, ReplyError, run_tests, wait_for
-from kafka_clients import Login
-from replies import error_of, pipeline
+from harness import SUITE, Conn, ReplyError, at, run_tests, tool, wait_for
+from kafka_clients import ALTER, DELETE, TOPIC, Login, create, new
+from kafka_wire import Kafka
+from replies import as_map, error_of, pipeline
 from shards import Sharded, decoded
 
 LIBRARY = "#!lua name=lib\nredis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)"
+TIMED_OUT, INVALID_CONFIG = 7, 40
+SLOT_0 = "t10790"
+INSERT = "INSERT INTO hf_commands(words) VALUES (?)"
 STACK = SUITE.enter_context(contextlib.ExitStack())
 
 
@@ -192,6 +197,52 @@ def test_a_pause_holds_the_writes_of_every_shard(c):
         assert [c.call("EXISTS", "{%s}paused" % key) for key in c.keys] == [0, 0, 0]
         c.of[2].call("CLIENT", "UNPAUSE")
         assert all(conn.read() for conn in conns)
+
+
+@shared
+def test_a_topic_without_records_gets_a_tag(c):
+    def shards_of(topic):
+        return {as_map(row)["shard"] for row in c.call("HF.TOPIC", "OFFSETS", topic)}
+
+    for topic in ("fresh", "other", "used"):
+        c.call("HF.TOPIC", "CREATE", topic, "PARTITIONS", 4)
+        assert shards_of(topic) == {0, 1, 2}
+    c.call("HF.PRODUCE", "used", "PARTITION", c.shards_of("used", 4).index(2), "VALUE", 1)
+    change = ("HF.TOPIC", "ALTER", "fresh", "SET", "placement.tag", c.keys[1], "PARTITIONS", 5)
+    assert "inside a transaction" in error_of(c.of[0], "HF.ONCE", c.call("HF.SESSION", "OPEN"), 1, *change)
+    assert c.of[2].call(*change) == "OK"
+    assert shards_of("fresh") == {1}
+    for offset, node in enumerate(c.of):
+        assert node.call("HF.PRODUCE", "fresh", "PARTITION", 4, "VALUE", 1) == [4, offset]
+    tag = [("placement.tag", 0, c.keys[0])]
+    changes = [(TOPIC, "used", tag), (TOPIC, "fresh", [("retention.ms", 0, "-1")]), (TOPIC, "other", tag)]
+    assert [r[0] for r in Kafka(c.of[1].kafka_port).ask(ALTER, 1, changes, False)[1]] == [INVALID_CONFIG, 0, 0]
+    assert (shards_of("used"), shards_of("other")) == ({0, 1, 2}, {0})
+
+
+@shared
+def test_a_dead_shard_prevents_success_but_does_not_fill_the_log(c):
+    node, k, session = c.of[0], Kafka(c.of[1].kafka_port), c.call("HF.SESSION", "OPEN")
+    c.call("HF.TOPIC", "CREATE", "far", "SET", "placement.tag", c.keys[2])
+    c.call("SQL.DATABASE", "CREATE", SLOT_0)
+    c.of[2].kill()
+    for _ in range(2):
+        assert k.ask(DELETE, 1, ["far"], 1000)[1][0][1] == TIMED_OUT
+        assert error_of(node, "HF.SESSION", "CLOSE", session).startswith("UNKNOWN")
+        assert error_of(node, "FUNCTION", "DELETE", "lib").startswith("UNKNOWN")
+    row = json.dumps(["EVAL", "return redis.call('HF.TOPIC', 'DELETE', 'far')", "1", SLOT_0])
+    assert error_of(node, "SQL.EXEC", "DATABASE", SLOT_0, INSERT, row).startswith("UNKNOWN")
+    assert [create(k, new(name, settings=[("placement.tag", c.keys[1])])) for name in ("far", "near")] == \
+        [[TIMED_OUT], [0]]
+    code, _, errors = tool("topic", "create", "far", *at(node))
+    assert code != 0 and "shard 2 has not confirmed" in errors, errors
+    for i in range(72):
+        assert error_of(node, "FUNCTION", "LOAD", "REPLACE", f"{LIBRARY} --{i}{' ' * 1000000}").startswith("UNKNOWN")
+    wait_for("a short backlog", lambda: node.counter("common_backlog_bytes") < 2 << 20)
+    c.of[2].start().wait_ready()
+    wait_for("no lag", lambda: node.counter("common_lag_changes") == 0)
+    assert c.of[2].call("HF.PRODUCE", "far", "VALUE", 1) == [0, 0]
+    wait_for("the deletion", lambda: node.call("FUNCTION", "FLUSH"))
 
 
 @shared

@@ -19,6 +19,33 @@ defect("users-skip-a-shard", "R201", "a change of users is acknowledged although
         "        if (demand == DEMAND_STRICT && !$users-skip-a-shard)\n"),
        case="schedules test_r201_a_change_of_users_is_not_acknowledged_without_every_shard")
 
+defect("script-skips-a-shard", "R470", "a script succeeds although a shard lacks its change of a topic",
+       ("src/shard/dispatch/start.c", "req->awaited != 0 ||", "(req->awaited != 0 && !$script-skips-a-shard) ||"),
+       case="schedules test_r470_a_nested_change_waits_and_keeps_the_order_of_replies")
+
+defect("repetition-skips-a-shard", "R471", "a repeated change of a topic succeeds although a shard lacks the first",
+       ("src/machine/command/debts.c", "        if (position > hf_common",
+        "        if (!$repetition-skips-a-shard && position > hf_common"),
+       case="schedules test_r471_a_change_of_a_topic_waits_for_its_old_and_new_shards")
+
+defect("absent-shard-uses-lease", "R472", "a shard uses a lease whose revocation has not waited for it",
+       ("src/machine/common/absent.c", "    return shards != 0 &&", "    return !$absent-shard-uses-lease &&"),
+       case="test_common an_absent_shard_defers_only_newer_leases")
+
+defect("skipped-shard-lacks-outcomes", "R473 R474", "a skipped shard aborts a transaction that has committed",
+       ("src/machine/common/image.c", "    if (head.skipped >> shard & 1)",
+        "    if ((head.skipped >> shard & 1) && !$skipped-shard-lacks-outcomes)"),
+       case="test_common a_skipped_shard_receives_the_outcomes_of_its_transactions")
+
+defect("held-topic-accepts-records", "R475", "a record is appended to a partition that a new tag then moves",
+       ("src/machine/topic/hold.c", "    if (p->end != 0 ||", "    if ($held-topic-accepts-records || p->end != 0 ||"),
+       case="schedules test_r475_a_record_precedes_a_new_tag_or_is_refused")
+
+defect("tag-moves-enlisted-partition", "R476", "a new tag moves a partition that a transaction has added",
+       ("src/machine/topic/events.c", "        hold_end(cx);",
+        "        if (!$tag-moves-enlisted-partition) hold_end(cx);"),
+       case="schedules test_r476_a_transaction_keeps_its_partition_during_a_new_tag")
+
 CHILD_OF_0 = "schedules test_r204_a_child_of_shard_0_neither_ends_leases_nor_logs_changes"
 
 defect("inherited-lease-expires", "R202 R204", "a child of shard 0 ends the leases that it has inherited",

@@ -32,8 +32,8 @@ defect("waiting-partition-is-not-created", "R301",
        case=SPLIT)
 
 defect("tag-changes-with-shards", "R302", "a topic's tag can be changed although there are several shards",
-       ("src/machine/topic/admin.c", "hf_stored_is_sharded(s)) /* R302 */",
-        "hf_stored_is_sharded(s) && !$tag-changes-with-shards)"),
+       ("src/machine/topic/admin.c", "!hf_stored_is_sharded(s)) /* R302 */",
+        "!hf_stored_is_sharded(s) || $tag-changes-with-shards)"),
        case="schedules test_r302_a_tag_is_fixed_from_the_first_split_on")
 
 defect("waiting-partition-is-served", "R303", "a parent appends to a partition whose split is pending",

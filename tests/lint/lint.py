@@ -161,7 +161,7 @@ PUBLIC = {
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
-               "nest operation ops pause placed point redis resource rows shortage slot status stored_map "
+               "debts nest operation ops pause placed point redis resource rows shortage slot status stored_map "
                "subscription usage",
     "archive": "point",
     "rdb": "file_write",
@@ -170,11 +170,11 @@ PUBLIC = {
     "script": "cache",
     "types": "collection geohash trig",
     "stream": "rows",
-    "topic": "compact definition errors events fence foreign lookup lost ops place sizes slots tier tier_ops",
+    "topic": "compact definition errors events fence foreign lookup lost ops place retag sizes slots tier tier_ops",
     "group": "beat ops",
     "transaction": "ops shards",
     "sql": "ops triggers",
-    "common": "peek",
+    "common": "absent peek",
     "apply": "current halt limit outline point replay rewrite",
 
     "archiver": "metrics",

@@ -35,7 +35,8 @@ static void stay_stale_for(struct sim *s, uint64_t ms)
 static void create_again(struct sim *s, const char *tag)
 {
     ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC DELETE b"), "1");
-    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC CREATE b SET placement.tag %s", tag), "OK");
+    story_assert_begins(topics_ask(s, 0, "HF.TOPIC CREATE b SET placement.tag %s", tag),
+                        tag[0] == 'a' ? "UNKNOWN" : "OK");
     stay_stale_for(s, 200);
 }
 
@@ -95,7 +96,7 @@ START_TEST(test_r336_a_new_definition_waits_for_the_records_in_flight)
 
     while (hf_partition_of_key(hf_slice_str(key + 4), 2) != 1)
         key[4]++;
-    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC ALTER b PARTITIONS 2"), "OK");
+    story_assert_begins(topics_ask(s, 0, "HF.TOPIC ALTER b PARTITIONS 2"), "UNKNOWN");
     stay_stale_for(s, 10);
     story_hang(s, &s->nodes[0], "hf-journal", 150);
     send_records(s, key, 0, 1);
@@ -125,7 +126,7 @@ START_TEST(test_r336_records_wait_for_a_shard_that_lacks_the_definition)
     struct sim *s = topics_of_two(1, 0, 5 + (uint64_t)_i);
 
     story_cut_shards(s, 0, 1);
-    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC CREATE b SET placement.tag a"), "OK");
+    story_assert_begins(topics_ask(s, 0, "HF.TOPIC CREATE b SET placement.tag a"), "UNKNOWN");
     story_connect(s, 1, &s->nodes[0]);
     story_heal_links(s);
     for (unsigned i = 0; i < PIPELINE_MAX; i++) {

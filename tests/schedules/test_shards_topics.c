@@ -110,11 +110,11 @@ START_TEST(test_r300_a_topic_is_created_again_while_a_shard_is_down)
     fill(s, "a", 0);
     story_until(s, 200, count_files(child) == 3);
     story_crash(s, child);
-    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC DELETE a"), "1");
-    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC CREATE a PARTITIONS 8"), "OK");
-    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC DELETE a"), "1");
-    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC CREATE a SET retention.ms 1000000"), "OK");
-    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC ALTER a PARTITIONS 2"), "OK");
+    story_assert_begins(topics_ask(s, 0, "HF.TOPIC DELETE a"), "UNKNOWN");
+    story_assert_begins(topics_ask(s, 0, "HF.TOPIC CREATE a PARTITIONS 8"), "UNKNOWN");
+    story_assert_begins(topics_ask(s, 0, "HF.TOPIC DELETE a"), "UNKNOWN");
+    story_assert_begins(topics_ask(s, 0, "HF.TOPIC CREATE a SET retention.ms 1000000"), "UNKNOWN");
+    story_assert_begins(topics_ask(s, 0, "HF.TOPIC ALTER a PARTITIONS 2"), "UNKNOWN");
     (void)topics_ask(s, 0, "CLIENT PAUSE 100000 WRITE"); /* the child does not confirm it */
     story_start(s, child);
     story_until(s, 200, story_leader_of(s, 1) && agree(s, "_metadata ALL"));

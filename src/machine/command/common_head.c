@@ -12,6 +12,10 @@ void hf_common_head_encode(const struct hf_common_head *head, struct hf_buf *out
     hf_buf_put(out, HF_COMMON_HEAD_KEY.ptr, HF_COMMON_HEAD_KEY.len);
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
         hf_buf_put_u64(out, fields[i]);
+    if (head->skipped != 0) {
+        hf_buf_put_u64(out, head->skipped);
+        hf_buf_put_u64(out, head->skipped_from);
+    }
 }
 
 bool hf_common_head_decode(struct hf_slice bytes, struct hf_common_head *out)
@@ -26,6 +30,10 @@ bool hf_common_head_decode(struct hf_slice bytes, struct hf_common_head *out)
         return false;
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
         *fields[i] = hf_read_u64(&in);
+    if (hf_reader_left(&in) != 0) {
+        head.skipped = hf_read_u64(&in);
+        head.skipped_from = hf_read_u64(&in);
+    }
     if (hf_reader_done(&in))
         *out = head;
     return hf_reader_done(&in);

@@ -16,12 +16,19 @@ struct hf_common_head {
     uint64_t bytes;                      /* of all changes up to the position */
     uint64_t trimmed, trimmed_hash;      /* the last change that is not kept */
     uint64_t trimmed_bytes;              /* `bytes` at that position */
-    uint64_t confirmed, confirmed_bytes; /* in shard 0: a position that every shard has, and `bytes` there */
+    uint64_t confirmed, confirmed_bytes; /* in shard 0: a position that the shards have, and `bytes` there */
+    uint64_t skipped, skipped_from; /* except for these, as bits, which have this one. Stored only if there are any */
 };
 struct hf_common_head hf_common_head(struct hf_store *s);
 /* Also decodes the name of an HF_FEED_BROKER record, which reports each new head. Returns false for other bytes. */
 bool hf_common_head_decode(struct hf_slice bytes, struct hf_common_head *out);
 void hf_common_head_encode(const struct hf_common_head *head, struct hf_buf *out);
+
+/* In shard 0: returns a position that all of these shards have. */
+static inline uint64_t hf_common_position_of(const struct hf_common_head *head, uint64_t shards)
+{
+    return (head->skipped & shards) != 0 ? head->skipped_from : head->confirmed;
+}
 
 static inline bool hf_common_is_full(const struct hf_common_head *head)
 {

@@ -6,6 +6,7 @@
 #include "command/carrier.h"
 #include "command/pause.h"
 #include "command/stored_map.h"
+#include "common/absent.h"
 #include "topic/ops.h"
 
 #include <inttypes.h>
@@ -173,30 +174,58 @@ static void read_head(struct hf_read_ctx *cx, const struct hf_args *args, struct
 
 /* ---- confirming ---------------------------------------------------------------------------------- */
 
+/* position [shards] */
 static int plan_confirm(struct hf_plan *plan, const struct hf_args *args)
 {
     uint64_t position;
+    int64_t shards = 0;
 
-    if (!read_number(args, 1, &position))
+    if (!read_number(args, 1, &position) || (args->n == 3 && !hf_arg_int64(args, 2, &shards)))
         return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
     hf_buf_put_u64(&plan->payload, position);
+    if (args->n == 3)
+        hf_plan_put_int64(plan, shards);
     return 0;
+}
+
+static void confirm(struct hf_apply_ctx *cx, uint64_t position, uint64_t skipped, struct hf_reply *out)
+{
+    struct hf_common_head head = hf_common_head(cx->store);
+    struct common_stored stored;
+    uint64_t reached;
+
+    if (position < head.confirmed || position > head.position ||
+        (position == head.confirmed && skipped == head.skipped)) {
+        hf_reply_ok(out);
+        return;
+    }
+    common_set_skipped(cx->store, &head, skipped);
+    reached = skipped != 0 ? common_keep_skipped(cx->store, &head, position) : position;
+    if (reached == head.confirmed && reached != position)
+        hf_reply_error(out, "ERR a shard lacks the outcomes of too many transactions");
+    else
+        hf_reply_ok(out);
+    if (common_find(cx->store, &head, reached, &stored)) {
+        head.confirmed = reached;
+        head.confirmed_bytes = stored.bytes;
+        common_finish(cx->store, &head, reached, cx->feed);
+    }
 }
 
 static void apply_confirm(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    struct hf_common_head head = hf_common_head(cx->store);
     uint64_t position = hf_read_u64(in);
-    struct common_stored stored;
 
-    if (!hf_reader_done(in))
-        return;
-    if (position > head.confirmed && common_find(cx->store, &head, position, &stored)) {
-        head.confirmed = position;
-        head.confirmed_bytes = stored.bytes;
-        common_finish(cx->store, &head, position, cx->feed);
-    }
-    hf_reply_ok(out);
+    if (hf_reader_done(in))
+        confirm(cx, position, 0, out);
+}
+
+static void apply_skip(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    uint64_t position = hf_read_u64(in), skipped = hf_read_u64(in);
+
+    if (hf_reader_done(in))
+        confirm(cx, position, hf_stored_is_sharded(cx->store) ? skipped : 0, out);
 }
 
 #define WRITES(op_) .op = (op_), .level = HF_LEVEL_SHARDS, .arity = 2
@@ -217,6 +246,20 @@ const struct hf_command hf_commands_common_internal[] = {
      .flags = FLAGS,
      .plan = plan_confirm,
      .apply = apply_confirm},
+    {.name = HF_COMMAND_COMMON_SKIP,
+     .op = HF_OP_COMMON_SKIP,
+     .level = HF_LEVEL_ISOLATION,
+     .arity = 3,
+     .flags = FLAGS,
+     .plan = plan_confirm,
+     .apply = apply_skip},
+    {.name = HF_COMMAND_COMMON_ABSENT,
+     .op = HF_OP_COMMON_ABSENT,
+     .level = HF_LEVEL_ISOLATION,
+     .arity = 2,
+     .flags = FLAGS,
+     .plan = common_plan_absent,
+     .apply = common_apply_absent},
     {.name = HF_COMMAND_COMMON_REPLACE,
      WRITES(HF_OP_COMMON_REPLACE),
      .flags = FLAGS | HF_CMD_RIGHTS,
@@ -257,6 +300,7 @@ static bool op_adds(uint16_t op)
     case HF_OP_SESSION_KEEPALIVE:
     case OP_DELETE:
     case OP_DELETE_MANY:
+    case OP_RELEASE:
         return false;
     default:
         return op < HF_OP_FIRST_PLACEMENT; /* the map may always change */
@@ -276,7 +320,8 @@ bool hf_common_refuses_command(struct hf_apply_ctx *cx, const struct hf_command 
 /* An id is the revision of the entry of shard 0 that created it. */
 bool hf_common_awaits(struct hf_apply_ctx *cx, uint64_t id, struct hf_reply *out)
 {
-    if (hf_stored_shard(cx->store) == 0 || id >= HF_SESSION_OF_NODES || id >> 16 <= hf_common_head(cx->store).index)
+    if (hf_stored_shard(cx->store) == 0 || id >= HF_SESSION_OF_NODES ||
+        (id >> 16 <= hf_common_head(cx->store).index && !hf_absent_defers(cx->store, id)))
         return false;
     hf_reply_error(out, "TRYAGAIN nothing was executed: this shard has not received the lease or session yet");
     cx->is_refused = true;

@@ -31,11 +31,15 @@ enum {
     /* An image: u32 shard, u64 position, u64 running hash, u32 generation of shard 0, bytes change with all objects,
      * bytes history (history.c) */
     HF_OP_COMMON_REPLACE,
+    HF_OP_COMMON_SKIP = HF_OP_FIRST_COMMON + 8, /* u64 position, u64 bits of the shards that may lack it */
+    HF_OP_COMMON_ABSENT,                        /* u64 bits of shards (absent.h) */
 };
 /* Both take a batch. They apply the changes that the shard lacks, or none after a gap, and return its position. */
 #define HF_COMMAND_COMMON         "_common"
 #define HF_COMMAND_COMMON_RIGHTS  "_common-rights"
 #define HF_COMMAND_COMMON_CONFIRM "_common-confirm" /* position */
+/* `_common-skip position shards`: confirms a position, or a part of the way there, without these shards. */
+#define HF_COMMAND_COMMON_SKIP "_common-skip"
 /* READ, in any shard: `_common-read shard position` returns an array with the command and the batch that continue the
  * log of that shard after this position, and the position at the end of the batch. */
 #define HF_COMMAND_COMMON_READ "_common-read"
@@ -106,7 +110,7 @@ void hf_common_become_child(struct hf_apply_ctx *cx, uint32_t shard);
 /* hf_common_refuses for any outermost command. Those that can be nested must call that function. */
 bool hf_common_refuses_command(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_slice payload,
                                struct hf_reply *out);
-/* For a lease or session that is absent: refuses the command if this shard may not have received it yet. */
+/* For a lease or session that is absent or deferred: refuses the command if this shard may not have received it yet. */
 bool hf_common_awaits(struct hf_apply_ctx *cx, uint64_t id, struct hf_reply *out);
 
 /* The name of the HF_FEED_BROKER record for emptying the cache of scripts. */

@@ -548,6 +548,7 @@ void hf_common_become_child(struct hf_apply_ctx *cx, uint32_t shard)
         common_hold_grants(cx->store, true);
     hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_OWN_SHARD),
                          hf_slice(digits, hf_format_int64(digits, shard)));
+    common_forget_shards(cx->store);
     cx->are_settings_changed = true;
 }
 

@@ -39,13 +39,25 @@ static void drop_oldest(struct hf_buf *history)
     history->len = sizeof from + hf_reader_left(&in);
 }
 
+void common_history_add_log(struct hf_store *s, uint64_t from, struct hf_buf *history)
+{
+    struct hf_common_head head = hf_common_head(s);
+    struct common_stored stored;
+
+    for (uint64_t position = from + 1; common_find(s, &head, position, &stored); position++) {
+        struct hf_slice events = common_events_of(stored.change);
+
+        if (events.len != 0)
+            common_history_add(history, position, events);
+    }
+}
+
 void common_history_read(struct hf_store *s, struct hf_buf *history)
 {
     struct hf_common_head head = hf_common_head(s);
     uint64_t from =
         head.position - head.trimmed > HISTORY_CHANGES_MAX ? head.position - HISTORY_CHANGES_MAX : head.trimmed;
     unsigned before = hf_broker_enter(s);
-    struct common_stored stored;
     struct hf_row row;
 
     if (from == head.trimmed && hf_store_get(s, COMMON_HISTORY_KEY, &row))
@@ -53,12 +65,7 @@ void common_history_read(struct hf_store *s, struct hf_buf *history)
     else
         hf_buf_put_u64(history, from);
     hf_store_select(s, before);
-    for (uint64_t position = from + 1; common_find(s, &head, position, &stored); position++) {
-        struct hf_slice events = common_events_of(stored.change);
-
-        if (events.len != 0)
-            common_history_add(history, position, events);
-    }
+    common_history_add_log(s, from, history);
     drop_oldest(history);
 }
 

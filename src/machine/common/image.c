@@ -80,7 +80,10 @@ void common_reply_image(struct hf_store *s, uint32_t shard, struct hf_reply *out
     hf_buf_put_u32(&image, progress_of(s).generation);
     hf_buf_put_slice(&image, hf_buf_slice(&change));
     hf_buf_free(&change);
-    common_history_read(s, &history);
+    if (head.skipped >> shard & 1)
+        common_skipped_history(s, shard, &history);
+    else
+        common_history_read(s, &history);
     hf_buf_put_slice(&image, hf_buf_slice(&history));
     hf_buf_free(&history);
     hf_reply_array(out, 3);

@@ -6,6 +6,8 @@
  *   commands.c  reading, applying and confirming batches; refusals
  *   image.c     the whole common state in place of the log, after a recovery
  *   history.c   the recent events, which an image carries
+ *   skipped.c   the older events for shards that the log no longer waits for
+ *   absent.c    the shards that cannot use new leases
  *   point.c     `pause` and `resume` of a restore point
  *
  * A change is: u64 index of shard 0's entry, u8 1 if it needs the barrier, (u8 kind, bytes name, bytes value)... Each
@@ -70,11 +72,24 @@ void common_check_recovery(struct hf_apply_ctx *cx);
 /* Fills an empty buffer with the history of this shard. */
 void common_history_read(struct hf_store *s, struct hf_buf *history);
 void common_history_add(struct hf_buf *history, uint64_t position, struct hf_slice events);
+/* Appends the events of the stored changes after this position. */
+void common_history_add_log(struct hf_store *s, uint64_t from, struct hf_buf *history);
 void common_history_keep(struct hf_store *s, struct hf_slice history);
 bool common_history_is_valid(struct hf_slice history);
 /* These take the events after a position from a valid history. */
 void common_history_events(struct hf_slice history, uint64_t after, struct hf_buf *out);
 void common_history_apply(struct hf_apply_ctx *cx, struct hf_slice history, uint64_t after);
+
+/* skipped.c. The caller stores the head that these functions change. */
+void common_set_skipped(struct hf_store *s, struct hf_common_head *head, uint64_t shards);
+/* Keeps the events after head->confirmed for the skipped shards. Returns how far it has come towards `position`. */
+uint64_t common_keep_skipped(struct hf_store *s, const struct hf_common_head *head, uint64_t position);
+/* Like common_history_read, for the image of a skipped shard. */
+void common_skipped_history(struct hf_store *s, uint32_t shard, struct hf_buf *history);
+
+/* absent.c */
+int common_plan_absent(struct hf_plan *plan, const struct hf_args *args);
+void common_apply_absent(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 
 /* point.c */
 void common_read_point(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
@@ -89,6 +104,8 @@ uint64_t common_next_hash(uint64_t hash, struct hf_slice change);
 void common_append(struct hf_store *s, struct hf_common_head *head, struct hf_slice change);
 /* Removes old changes up to this position at most, and stores and reports the head. */
 void common_finish(struct hf_store *s, struct hf_common_head *head, uint64_t trim_max, struct hf_feed *feed);
+/* Deletes what shard 0 keeps about the progress of the others. */
+void common_forget_shards(struct hf_store *s);
 void common_drop(struct hf_store *s, struct hf_feed *feed);
 struct common_stored {
     uint64_t hash, bytes;   /* as in the head at its position */

@@ -1,4 +1,5 @@
 common_files = files(
+  'absent.c',
   'capture.c',
   'commands.c',
   'effects.c',
@@ -8,6 +9,7 @@ common_files = files(
   'peek.c',
   'point.c',
   'queue.c',
+  'skipped.c',
 )
 common_deps = [acl_dep, command_dep, topic_dep]
 common_lib = static_library('hf_common', common_files, include_directories: inc, dependencies: common_deps)

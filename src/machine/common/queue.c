@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/build_options.h"
 #include "base/hash.h"
+#include "command/debts.h"
 #include "command/feed.h"
 #include "common/invariants.h"
 #include "store/items.h"
@@ -114,11 +115,25 @@ void common_finish(struct hf_store *s, struct hf_common_head *head, uint64_t tri
     check_invariants(s);
 }
 
+void common_forget_shards(struct hf_store *s)
+{
+    unsigned before = select_broker(s);
+    struct hf_common_head head = hf_common_head(s);
+
+    (void)hf_store_del(s, HF_DEBTS_KEY);
+    if (head.skipped != 0) {
+        common_set_skipped(s, &head, 0);
+        common_finish(s, &head, head.trimmed, NULL);
+    }
+    hf_store_select(s, before);
+}
+
 void common_drop(struct hf_store *s, struct hf_feed *feed)
 {
     unsigned before = select_broker(s);
     struct hf_buf value = {0};
 
+    common_forget_shards(s);
     (void)hf_store_del(s, HF_COMMON_HEAD_KEY);
     (void)hf_store_del(s, QUEUE);
     (void)hf_store_del(s, COMMON_HISTORY_KEY);

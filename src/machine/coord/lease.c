@@ -9,6 +9,7 @@
 #include "command/rows.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
+#include "common/absent.h"
 #include "common/common.h"
 #include "coord/coord.h"
 #include "coord/lifetime.h"
@@ -83,6 +84,7 @@ static bool refuses(struct hf_apply_ctx *cx, uint64_t id, bool ends, struct hf_r
 static const struct coord_kind leases = {.err_ended = HF_ERR_LEASE_EXPIRED,
                                          .restart = restart,
                                          .end = hf_store_lease_end,
+                                         .unusable_in = hf_absent_shards,
                                          .list = list_leases,
                                          .list_command = "hf.lease|list",
                                          .is_listed = is_listed,
@@ -147,7 +149,7 @@ static void apply_attach(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     }
     if (!hf_reader_done(in))
         return;
-    if (!hf_store_lease_get(cx->store, id, &lease)) {
+    if (!hf_store_lease_get(cx->store, id, &lease) || hf_absent_defers(cx->store, id)) {
         if (!hf_common_awaits(cx, id, out))
             hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
         return;

@@ -2,6 +2,7 @@
 #include "coord/lifetime.h"
 
 #include "command/args.h"
+#include "command/debts.h"
 #include "common/common.h"
 #include "coord/coord.h"
 
@@ -40,6 +41,8 @@ void coord_apply_end(const struct coord_kind *kind, struct hf_apply_ctx *cx, str
     has_ended = kind->end(cx->store, id);
     if (has_ended)
         hf_owner_put(cx, id, hf_slice_str(""));
+    /* The shards use it without notifying shard 0. */
+    hf_debts_await(cx, kind->unusable_in != NULL ? ~kind->unusable_in(cx->store, id) : HF_DEBTS_EACH);
     hf_reply_int(out, has_ended);
 }
 

@@ -23,6 +23,8 @@ struct coord_kind {
     int64_t (*restart)(struct hf_store *s, uint64_t id, int64_t now_ms);
     /* Returns false if the object had already ended. */
     bool (*end)(struct hf_store *s, uint64_t id);
+    /* Returns the shards, as bits, that cannot use it. NULL = none. */
+    uint64_t (*unusable_in)(struct hf_store *s, uint64_t id);
     /* Passes the objects with ids >= from to coord_list_add, in ascending order, until it returns false. */
     void (*list)(struct hf_store *s, uint64_t from, struct coord_list *list);
     const char *list_command;

@@ -14,6 +14,7 @@
 #include "command/ops.h"
 #include "command/rows.h"
 #include "command/shortage.h"
+#include "common/absent.h"
 #include "common/common.h"
 #include "coord/coord.h"
 
@@ -71,7 +72,7 @@ static void apply_lock(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         in->failed = true;
     if (!hf_reader_done(in))
         return;
-    if (lease_id != 0 && !hf_store_lease_get(cx->store, lease_id, &lease)) {
+    if (lease_id != 0 && (!hf_store_lease_get(cx->store, lease_id, &lease) || hf_absent_defers(cx->store, lease_id))) {
         if (!hf_common_awaits(cx, lease_id, out))
             hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
         return;

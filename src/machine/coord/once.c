@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "command/args.h"
 #include "command/carrier.h"
+#include "command/debts.h"
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -205,12 +206,14 @@ static void apply_once(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
                         session.lowest_seq);
     } else if (hf_store_session_result(cx->store, once.session, once.seq, &kept)) {
         repeat_reply(&once, &kept, out);
+        hf_debts_repeat_once(cx, once.session, once.seq);
     } else if (!hf_store_session_has_room(cx->store, once.session)) {
         hf_reply_error(
             out,
             "ONCEFULL nothing was executed: there is no room for another reply; acknowledge earlier ones with ACK");
     } else {
         run_first(cx, &once, &command, out);
+        hf_debts_keep_once(cx, once.session, once.seq);
         in->failed = command.failed;
     }
 }

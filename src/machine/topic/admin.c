@@ -4,8 +4,11 @@
 
 #include "base/log.h"
 #include "command/common_head.h"
+#include "command/debts.h"
 #include "command/stored_map.h"
 #include "entry/entry.h"
+#include "topic/ops.h"
+#include "topic/retag.h"
 #include "topic/tier.h"
 
 /* These bound the time and the reply of one command. */
@@ -129,11 +132,13 @@ struct change {
     enum change_kind kind;
     bool only_validates;
     bool replaces; /* with CHANGE_CREATE */
+    bool is_held;  /* all shards have found the topic unused */
     struct hf_slice name, floors;
     int64_t partitions;
     struct hf_slice settings; /* as in the payload, without the count */
     /* Results. */
     uint32_t n_replaced; /* partitions */
+    uint64_t old_shards; /* of the partitions before the change */
     struct topic topic;
     struct hf_buf overrides;
     struct problem problem;
@@ -163,6 +168,7 @@ static bool prepare_new(struct hf_store *s, struct change *c)
 {
     bool exists = topic_require(s, c->name, &c->topic, &c->problem);
 
+    c->old_shards = exists ? topic_shards(s, &c->topic) : 0;
     if (exists && !c->replaces)
         return topic_fail(&c->problem, HF_KAFKA_TOPIC_ALREADY_EXISTS, "topic '%.*s' already exists", (int)c->name.len,
                           (const char *)c->name.ptr);
@@ -184,6 +190,7 @@ static bool prepare_old(struct hf_store *s, struct change *c)
 {
     if (!topic_require(s, c->name, &c->topic, &c->problem))
         return false;
+    c->old_shards = topic_shards(s, &c->topic);
     topic_get_overrides(s, &c->topic, &c->overrides);
     if (c->partitions == -1 && c->kind == CHANGE_ALTER)
         c->partitions = c->topic.n_partitions;
@@ -206,6 +213,21 @@ static bool check_partitions(struct hf_store *s, struct change *c)
     return true;
 }
 
+/* A tag cannot be reset, because Kafka's AlterConfigs resets all settings that it does not name. */
+static bool check_new_tag(struct hf_store *s, struct change *c)
+{
+    if (!hf_stored_is_sharded(s)) /* R302 */
+        return true;
+    if (c->topic.settings[TOPIC_TAG_SLOT] == TOPIC_NO_TAG || hf_store_level(s) < HF_LEVEL_ISOLATION ||
+        hold_count_shards(s) == 1)
+        return topic_fail(&c->problem, HF_KAFKA_INVALID_CONFIG,
+                          "%s cannot be changed or reset, because the cluster has several shards or is being split: "
+                          "create a new topic with the tag",
+                          HF_TOPIC_TAG_SETTING);
+    return hold_is_unused(s, &c->topic, &c->problem) &&
+           (c->is_held || c->only_validates || topic_fail(&c->problem, HF_KAFKA_INVALID_CONFIG, HF_RETAG_NEEDED));
+}
+
 static bool check_settings(struct hf_store *s, struct change *c)
 {
     bool was_tiered = c->kind != CHANGE_CREATE && c->topic.settings[TOPIC_IS_TIERED];
@@ -224,11 +246,8 @@ static bool check_settings(struct hf_store *s, struct change *c)
     }
     if (!settings_resolve(hf_buf_slice(&c->overrides), c->topic.settings, &c->problem))
         return false;
-    if (c->kind != CHANGE_CREATE && c->topic.settings[TOPIC_TAG_SLOT] != tag_slot && hf_stored_is_sharded(s)) /* R302 */
-        return topic_fail(&c->problem, HF_KAFKA_INVALID_CONFIG,
-                          "%s cannot be changed or reset, because the cluster has several shards or is being split: "
-                          "create a new topic with the tag",
-                          HF_TOPIC_TAG_SETTING);
+    if (c->kind != CHANGE_CREATE && c->topic.settings[TOPIC_TAG_SLOT] != tag_slot && !check_new_tag(s, c))
+        return false;
     if (!c->topic.settings[TOPIC_IS_TIERED] || was_tiered || hf_tier_state(s).has_tier)
         return true;
     if (hf_store_level(s) < HF_LEVEL_DEFAULTS)
@@ -243,13 +262,23 @@ static bool check_settings(struct hf_store *s, struct change *c)
     return true;
 }
 
+/* A client that repeats a change takes these errors for success. */
+static bool may_be_repeated(const struct change *c)
+{
+    return c->problem.error == HF_KAFKA_TOPIC_ALREADY_EXISTS ||
+           (c->problem.error == HF_KAFKA_INVALID_PARTITIONS && c->kind == CHANGE_GROW);
+}
+
 static bool make_change(struct hf_apply_ctx *cx, struct change *c)
 {
     uint32_t had;
 
     if (!(c->kind == CHANGE_CREATE ? prepare_new : prepare_old)(cx->store, c) || !check_partitions(cx->store, c) ||
-        !check_settings(cx->store, c))
+        !check_settings(cx->store, c)) {
+        if (!c->only_validates && may_be_repeated(c))
+            hf_debts_await_named(cx, c->name, 0);
         return false;
+    }
     c->problem = (struct problem){HF_KAFKA_NONE, ""};
     had = c->topic.n_partitions;
     c->topic.n_partitions = (uint32_t)c->partitions;
@@ -260,6 +289,7 @@ static bool make_change(struct hf_apply_ctx *cx, struct change *c)
         topic_replace(cx, &c->topic, hf_buf_slice(&c->overrides), c->floors);
     else
         topic_define(cx, &c->topic, hf_buf_slice(&c->overrides), had);
+    hf_debts_await_named(cx, c->name, c->old_shards | topic_shards(cx->store, &c->topic));
     return true;
 }
 
@@ -368,6 +398,97 @@ TOPIC_APPLY(topic_apply_alter_broker)
     hf_reply_end(out, mark, n);
 }
 
+/* ---- a new tag with several shards (retag.h) ----------------------------------------------------- */
+
+void hf_retag_list_changes(const struct hf_command *row, const struct hf_args *args, struct hf_buf *out)
+{
+    struct hf_plan plan = {0};
+    struct hf_reader in =
+        hf_reader(hf_command_plan(row, &plan, args) == 0 ? hf_buf_slice(&plan.payload) : hf_slice_str(""));
+
+    if (row->op == OP_ALTER_MANY)
+        (void)hf_read_u8(&in);
+    while (has_more(&in)) {
+        const uint8_t *start = in.p;
+
+        read_change(&in, &(struct change){0});
+        hf_buf_put_slice(out, hf_slice(start, (size_t)(in.p - start)));
+    }
+    hf_plan_free(&plan);
+}
+
+void hf_retag_reply(const struct hf_command *row, enum hf_kafka_error error, struct hf_slice message,
+                    struct hf_reply *out)
+{
+    struct problem problem;
+
+    topic_fail(&problem, error, "%.*s", (int)message.len, message.len != 0 ? (const char *)message.ptr : "");
+    if (row->op == OP_ALTER_MANY) {
+        hf_reply_array(out, 2);
+        hf_reply_int(out, error);
+        hf_reply_bulk_str(out, problem.text);
+    } else if (error == HF_KAFKA_NONE) {
+        hf_reply_ok(out);
+    } else if (error == HF_KAFKA_REQUEST_TIMED_OUT) {
+        hf_reply_error(out, problem.text);
+    } else {
+        topic_reply_problem(out, &problem);
+    }
+}
+
+/* [hold] change */
+TOPIC_PLAN(topic_plan_retag)
+{
+    struct hf_slice change = args->at[args->n - 1];
+    struct hf_reader in = hf_reader(change);
+
+    read_change(&in, &(struct change){0});
+    if (!hf_reader_done(&in))
+        return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+    if (args->n == 3)
+        hf_plan_put_bytes(plan, args->at[1]);
+    hf_buf_put(&plan->payload, change.ptr, change.len);
+    return 0;
+}
+
+TOPIC_APPLY(topic_apply_hold)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct change c = {.kind = CHANGE_ALTER, .only_validates = true};
+    struct topic old;
+    uint64_t shards = 0;
+
+    read_change(in, &c);
+    if (!in->failed && make_change(cx, &c) && hold_begin(cx, &c.topic, &c.problem) &&
+        topic_get(cx->store, c.name, &old) && old.settings[TOPIC_TAG_SLOT] != c.topic.settings[TOPIC_TAG_SLOT])
+        shards = c.old_shards; /* otherwise another client has given it the same tag meanwhile */
+    hf_debts_await(cx, shards);
+    hf_reply_array(out, 3);
+    hf_reply_int(out, c.problem.error);
+    hf_reply_bulk_str(out, c.problem.text);
+    hf_reply_int(out, (int64_t)shards);
+    hf_buf_free(&c.overrides);
+    hf_store_select(cx->store, before);
+}
+
+TOPIC_APPLY(topic_apply_retag)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct hf_slice hold = hf_read_slice(in);
+    struct change c = {.kind = CHANGE_ALTER, .is_held = true};
+
+    read_change(in, &c);
+    if (!in->failed && hold_has_lasted(cx->store, hold, &c.topic, &c.problem) && make_change(cx, &c)) {
+        topic_move(cx, &c.topic);
+        hold_end(cx);
+    }
+    hf_reply_array(out, 2);
+    hf_reply_int(out, c.problem.error);
+    hf_reply_bulk_str(out, c.problem.text);
+    hf_buf_free(&c.overrides);
+    hf_store_select(cx->store, before);
+}
+
 /* ---- creation by first use ----------------------------------------------------------------------- */
 
 static bool ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
@@ -429,11 +550,12 @@ TOPIC_APPLY(topic_apply_ensure)
 static bool delete_topic(struct hf_apply_ctx *cx, struct hf_slice name, struct problem *problem)
 {
     struct topic t;
+    bool exists = topic_require(cx->store, name, &t, problem);
 
-    if (!topic_require(cx->store, name, &t, problem))
-        return false;
-    topic_delete(cx, &t);
-    return true;
+    if (exists)
+        topic_delete(cx, &t);
+    hf_debts_await_named(cx, name, exists ? topic_shards(cx->store, &t) : 0);
+    return exists;
 }
 
 TOPIC_APPLY(topic_apply_delete)

@@ -100,7 +100,7 @@ TOPIC_APPLY(topic_apply_append)
         struct partition p;
 
         if (((t.id != 0 && hf_slice_eq(name, topic_name(&t))) || topic_require(cx->store, name, &t, &problem)) &&
-            partition_require(cx->store, &t, index, &p, &problem))
+            partition_require(cx->store, &t, index, &p, &problem) && !hold_refuses(cx->store, &t, &p, &problem))
             problem.error = append(cx, &t, &p, batch, is_keyed, &result);
         hf_reply_array(out, 4);
         hf_reply_int(out, problem.error);
@@ -303,6 +303,9 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
         cx->is_refused = true;
     } else if (!find_partition(cx, r, batch, &t, &p, &problem)) {
         topic_reply_problem(out, &problem);
+    } else if (hold_refuses(cx->store, &t, &p, &problem)) {
+        topic_reply_problem(out, &problem);
+        cx->is_refused = true;
     } else if (leaves_slot(cx, &t, &p)) {
         hf_reply_error(out, HF_ERR_CROSSSLOT);
     } else if (append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, &result) != HF_KAFKA_NONE) {

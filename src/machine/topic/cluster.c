@@ -239,11 +239,19 @@ static void count_setting(void *data, struct hf_slice name, struct hf_slice valu
     ++*(uint32_t *)data;
 }
 
+uint32_t cluster_count_settings(struct hf_store *s)
+{
+    uint32_t n = 0;
+
+    hf_store_setting_visit(s, count_setting, &n);
+    return n;
+}
+
 bool cluster_alter(struct hf_apply_ctx *cx, struct hf_slice changes, bool only_validates, struct problem *problem)
 {
     struct update updates[HF_DEFAULTS] = {0};
     struct stored_name name = {""};
-    uint32_t n = 0;
+    uint32_t n = cluster_count_settings(cx->store);
 
     for (struct hf_reader in = hf_reader(changes); has_more(&in);) {
         enum hf_setting_operation operation = (enum hf_setting_operation)hf_read_u8(&in);
@@ -252,7 +260,6 @@ bool cluster_alter(struct hf_apply_ctx *cx, struct hf_slice changes, bool only_v
         if (!add_update(cx->store, updates, operation, setting, hf_read_slice(&in), problem))
             return false;
     }
-    hf_store_setting_visit(cx->store, count_setting, &n);
     for (unsigned i = 0; i < HF_DEFAULTS; i++) {
         struct hf_default_text old;
 

@@ -36,6 +36,28 @@ static void create_partition(struct hf_apply_ctx *cx, const struct topic *t, uin
     partition_put(cx, &p);
 }
 
+/* After a change of the tag. Rows with records remain only in a recovered shard, and are left to its cleanup. */
+static void move_partitions(struct hf_apply_ctx *cx, const struct topic *t, struct hf_slice floors)
+{
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        struct partition p;
+        bool exists = partition_get(cx->store, t->id, i, &p);
+        bool is_foreign = partition_ownership(cx->store, t, i) == HF_FOREIGN;
+
+        if (!exists && !is_foreign) {
+            create_partition(cx, t, i, floors);
+        } else if (exists && is_foreign && p.end == 0 && hf_store_level(cx->store) >= HF_LEVEL_ISOLATION) {
+            partition_remove(cx, &p);
+            partition_report(cx, t, i);
+        }
+    }
+}
+
+void topic_move(struct hf_apply_ctx *cx, const struct topic *t)
+{
+    move_partitions(cx, t, hf_slice_str(""));
+}
+
 static void define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had,
                    struct hf_slice floors)
 {
@@ -173,7 +195,6 @@ static bool is_same_topic(const struct topic *a, const struct topic *b)
  * a tag. Returns the number of partitions that remain. */
 static uint32_t make_room(struct hf_apply_ctx *cx, const struct topic *t, struct hf_slice floors)
 {
-    struct partition p;
     struct topic old;
 
     if (topic_get(cx->store, topic_name(t), &old) && !is_same_topic(&old, t))
@@ -185,10 +206,8 @@ static uint32_t make_room(struct hf_apply_ctx *cx, const struct topic *t, struct
         return 0;
     }
     remove_partitions(cx, &old, t->n_partitions);
-    for (uint32_t i = 0; old.settings[TOPIC_TAG_SLOT] != t->settings[TOPIC_TAG_SLOT] && i < t->n_partitions; i++) {
-        if (partition_ownership(cx->store, t, i) != HF_FOREIGN && !partition_get(cx->store, t->id, i, &p))
-            create_partition(cx, t, i, floors);
-    }
+    if (old.settings[TOPIC_TAG_SLOT] != t->settings[TOPIC_TAG_SLOT])
+        move_partitions(cx, t, floors);
     return old.n_partitions;
 }
 

@@ -50,6 +50,9 @@ static bool run_in_partition(struct hf_apply_ctx *cx, const struct hf_broker_eve
 {
     enum hf_ownership ownership = hf_partition_ownership(cx->store, e->topic, e->partition);
 
+    if (e->kind == HF_BROKER_EVENT_ENLIST && hold_has_topic(cx->store, e->topic) &&
+        hf_stored_shard(cx->store) == 0) /* R476 */
+        hold_end(cx);
     if (ownership == HF_FOREIGN)
         return true;
     if (e->kind == HF_BROKER_EVENT_ENLIST)
@@ -89,21 +92,38 @@ void hf_broker_events_run(struct hf_apply_ctx *cx, struct hf_slice events)
         (void)hf_broker_event_run(cx, &e);
 }
 
-uint64_t hf_partition_shard_bit(struct hf_store *s, uint64_t topic, uint32_t partition)
+/* Returns false if the topic was deleted, or the cluster is not sharded. */
+static bool find_slot(struct hf_store *s, uint64_t topic, uint32_t partition, uint32_t *slot, struct hf_slice *map)
 {
     struct hf_placement placement;
-    struct hf_slice map;
     unsigned before;
-    uint64_t bit = 0;
     struct topic t;
+    bool exists;
 
     if (!hf_stored_is_sharded(s))
-        return 0;
+        return false;
     before = hf_broker_enter(s);
-    if (topic_get_by_id(s, topic, &t) && hf_store_setting_get(s, hf_slice_str(HF_SETTING_MAP), &map)) {
-        placement = topic_placement(&t);
-        bit = UINT64_C(1) << hf_map_decode_owner(map, hf_placement_slot(&placement, partition));
-    }
+    exists = topic_get_by_id(s, topic, &t);
     hf_store_select(s, before);
-    return bit;
+    if (!exists)
+        return false;
+    placement = topic_placement(&t);
+    *slot = hf_placement_slot(&placement, partition);
+    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_MAP), map);
+}
+
+uint64_t hf_partition_shard_bit(struct hf_store *s, uint64_t topic, uint32_t partition)
+{
+    struct hf_slice map;
+    uint32_t slot;
+
+    return find_slot(s, topic, partition, &slot, &map) ? UINT64_C(1) << hf_map_decode_owner(map, slot) : 0;
+}
+
+bool hf_partition_is_in(struct hf_store *s, uint64_t topic, uint32_t partition, uint32_t shard)
+{
+    struct hf_slice map;
+    uint32_t slot;
+
+    return find_slot(s, topic, partition, &slot, &map) && hf_map_decode_ownership(map, shard, slot) != HF_FOREIGN;
 }

@@ -40,5 +40,7 @@ void hf_broker_events_run(struct hf_apply_ctx *cx, struct hf_slice events);
 
 /* Returns the bit of the shard that owns a partition; or 0 if the topic was deleted, or the cluster is not sharded. */
 uint64_t hf_partition_shard_bit(struct hf_store *s, uint64_t topic, uint32_t partition);
+/* Reports whether this shard has the partition, which both sides of a pending split do. */
+bool hf_partition_is_in(struct hf_store *s, uint64_t topic, uint32_t partition, uint32_t shard);
 
 #endif

@@ -11,6 +11,7 @@ topic_files = files(
   'fetch.c',
   'fetched.c',
   'foreign.c',
+  'hold.c',
   'list_producers.c',
   'lookup.c',
   'lost.c',

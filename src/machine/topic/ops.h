@@ -29,6 +29,9 @@ enum topic_op {
     OP_RESTORE,         /* bytes topic, i64 partition, i64 offset, bytes batches, and only with GAP: u8 1 */
     OP_ALTER_BROKER,    /* as OP_ALTER_MANY, with a broker's id in place of the topic */
     OP_REPLACE,         /* u8 only-validate, change with bytes floors after its topic */
+    OP_HOLD,            /* change */
+    OP_RETAG,           /* bytes hold, change */
+    OP_RELEASE,         /* bytes hold */
 };
 
 enum produce_flags {

@@ -97,6 +97,19 @@ enum hf_ownership hf_partition_ownership(struct hf_store *s, uint64_t topic, uin
     return ownership;
 }
 
+uint64_t topic_shards(struct hf_store *s, const struct topic *t)
+{
+    struct hf_placement placement = topic_placement(t);
+    struct hf_slice map;
+    uint64_t shards = 0;
+
+    if (!hf_stored_is_sharded(s) || !hf_store_setting_get(s, hf_slice_str(HF_SETTING_MAP), &map))
+        return 0;
+    for (uint32_t i = 0; i < (placement.is_tagged ? 1 : t->n_partitions); i++)
+        shards |= UINT64_C(1) << hf_map_decode_owner(map, hf_placement_slot(&placement, i));
+    return shards;
+}
+
 static bool take_number(struct hf_slice *rest, int64_t *out)
 {
     const uint8_t *end = rest->len != 0 ? memchr(rest->ptr, '-', rest->len) : NULL;

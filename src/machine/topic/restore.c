@@ -179,7 +179,8 @@ TOPIC_APPLY(topic_apply_restore)
     if (!hf_reader_done(in))
         return;
     before = hf_broker_enter(cx->store);
-    if (topic_require(cx->store, name, &t, &problem) && partition_require(cx->store, &t, index, &p, &problem))
+    if (topic_require(cx->store, name, &t, &problem) && partition_require(cx->store, &t, index, &p, &problem) &&
+        !hold_refuses(cx->store, &t, &p, &problem))
         restore(cx, &t, &p, offset, batches, follows_gap, out);
     else
         topic_reply_problem(out, &problem);

@@ -73,6 +73,10 @@ static bool adds_partitions(const struct hf_args *args)
 #define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.3.0", complexity, args, summary)
 #define INTERNAL(name_, arity_, for_)                                                                                  \
     .name = (name_), .arity = (arity_), .stands_for = (for_), .doc.group = HF_GROUP_TOPIC
+#define RETAGS(name_, arity_, op_, plan_, apply_)                                                                      \
+    INTERNAL(name_, arity_, NULL), .op = (op_), .level = HF_LEVEL_ISOLATION,                                           \
+                                   .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_COMMON, .plan = (plan_),           \
+                                   .apply = (apply_)
 #define AUDITED .audit = {HF_AUDIT_TOPICS, 2, 1, 0, false}
 
 static const struct hf_command subcommands[] = {
@@ -221,6 +225,10 @@ const struct hf_command hf_topic_internal_commands[] = {
      WRITES(OP_ALTER_MANY, HF_CMD_COMMON, topic_plan_alter_many, topic_apply_alter_many)},
     {INTERNAL("_topic-delete", -1, "hf.topic|delete"),
      WRITES(OP_DELETE_MANY, HF_CMD_COMMON, plan_names, topic_apply_delete_many)},
+    {RETAGS("_topic-hold", 2, OP_HOLD, topic_plan_retag, topic_apply_hold)},
+    {RETAGS("_topic-retag", 3, OP_RETAG, topic_plan_retag, topic_apply_retag)},
+    {RETAGS("_topic-release", 2, OP_RELEASE, plan_names, topic_apply_release)},
+    {INTERNAL("_topic-unused", 2, NULL), READS(HF_CMD_NO_MULTI, topic_read_unused)},
     {INTERNAL("_topic-trim", -1, "hf.topic|trim"), WRITES(OP_TRIM_MANY, 0, plan_trim_many, topic_apply_trim_many)},
     {INTERNAL("_topic-retain", -6, NULL), WRITES(OP_RETAIN, HF_CMD_NO_MULTI, plan_retain, topic_apply_retain)},
     {INTERNAL("_topic-due", 3, NULL), READS(HF_CMD_NO_MULTI, topic_read_due)},

@@ -10,6 +10,8 @@
 #define ANY_TEXT  "9223372036854775807"
 #define TEXT_MAX  1000u
 #define INHERITED '*' /* precedes the name of a stored value that was not given */
+#define TAG_HELP                                                                                                       \
+    "A hash tag without its braces. All partitions have its slot, like the keys and the SQL database with that tag. "
 
 struct setting {
     const char *name;
@@ -82,8 +84,7 @@ static const struct setting settings[] = {
     {"min.insync.replicas", NO_EFFECT, HF_SETTING_INT, "1", 1, INT32_MAX, NULL,
      "No effect: a majority of the voters stores every record."},
     {HF_TOPIC_TAG_SETTING, TOPIC_TAG_SLOT, HF_SETTING_STRING, "", 0, 0, NULL,
-     "A hash tag without its braces. All partitions have its slot, like the keys and the SQL database with that tag. "
-     "It can be changed only while the cluster has one shard."},
+     TAG_HELP "With several shards, it can be set only until the first record."},
     {"preallocate", NO_EFFECT, HF_SETTING_BOOLEAN, "false", 0, 0, "false,true", "No effect."},
     {"remote.copy.lag.bytes", NO_EFFECT, HF_SETTING_LONG, "-1", -1, ANY, NULL,
      "No effect: a segment is copied when it is closed."},
@@ -145,6 +146,13 @@ static const struct setting earlier_settings[] = {
     {.name = "remote.log.delete.on.disable"},
 };
 
+/* Below HF_LEVEL_ISOLATION. Errors contain the help. */
+static const struct setting earlier_tag = {.name = HF_TOPIC_TAG_SETTING,
+                                           .index = TOPIC_TAG_SLOT,
+                                           .type = HF_SETTING_STRING,
+                                           .fallback = "",
+                                           .help = TAG_HELP "It can be changed only while the cluster has one shard."};
+
 static bool is_earlier(struct hf_store *store)
 {
     return hf_store_level(store) < HF_LEVEL_DEFAULTS;
@@ -161,8 +169,8 @@ static const struct setting *at_level(struct hf_store *store, const struct setti
 {
     bool is_old = is_earlier(store);
 
-    if (s->index == TOPIC_TAG_SLOT && hf_store_level(store) < HF_LEVEL_SHARDS)
-        return NULL;
+    if (s->index == TOPIC_TAG_SLOT && hf_store_level(store) < HF_LEVEL_ISOLATION)
+        return hf_store_level(store) < HF_LEVEL_SHARDS ? NULL : &earlier_tag;
     if (is_of_move(s) && hf_store_level(store) < HF_LEVEL_IMPORTS)
         return NULL;
     for (size_t i = 0; is_old && i < sizeof earlier_settings / sizeof earlier_settings[0]; i++)

@@ -135,6 +135,8 @@ void topic_remove(struct hf_apply_ctx *cx, const struct topic *t);
 
 /* Like topic_put, and creates the partitions from `had` on that this shard keeps. */
 void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had);
+/* Creates and removes the partitions of an unused topic according to its new tag. */
+void topic_move(struct hf_apply_ctx *cx, const struct topic *t);
 void topic_delete(struct hf_apply_ctx *cx, const struct topic *t);
 /* Defines a new topic, and deletes the one with its name, whose offsets it continues. */
 void topic_replace(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, struct hf_slice floors);
@@ -143,6 +145,8 @@ void topic_replace(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice ove
 
 struct hf_placement topic_placement(const struct topic *t);
 enum hf_ownership partition_ownership(struct hf_store *s, const struct topic *t, uint32_t index);
+/* The shards of its partitions, as bits; 0 if the cluster is not sharded. */
+uint64_t topic_shards(struct hf_store *s, const struct topic *t);
 /* Finds the partition of a text such as "7-0", with the id of its topic and its number. Further fields are ignored. */
 bool partition_parse_name(struct hf_store *s, struct hf_slice text, struct topic *t, uint32_t *index);
 
@@ -152,6 +156,7 @@ bool partition_parse_name(struct hf_store *s, struct hf_slice text, struct topic
 int64_t topic_block_bytes(struct hf_store *s, const struct topic *t);
 enum hf_setting_origin cluster_get(struct hf_store *s, const struct hf_default *d, struct hf_default_text *out);
 bool cluster_may_create(struct hf_store *s);
+uint32_t cluster_count_settings(struct hf_store *s);
 /* Makes all changes, which are (u8 hf_setting_operation, bytes name, bytes value)..., or none. */
 bool cluster_alter(struct hf_apply_ctx *cx, struct hf_slice changes, bool only_validates, struct problem *problem);
 /* Append one synonym of _topic-settings, and those of a cluster setting, whose number is returned. */
@@ -268,6 +273,20 @@ static inline int64_t batch_max_timestamp(const struct hf_batch *batch)
 {
     return batch_records(batch) == 0 ? -1 : batch->max_timestamp;
 }
+
+/* ---- hold.c -------------------------------------------------------------------------------------- */
+
+uint32_t hold_count_shards(struct hf_store *s); /* without a pending child */
+/* On success, the text of the result is the hold. */
+bool hold_begin(struct hf_apply_ctx *cx, const struct topic *t, struct problem *result);
+void hold_end(struct hf_apply_ctx *cx);
+bool hold_has_topic(struct hf_store *s, uint64_t id);
+/* Also gets its topic. */
+bool hold_has_lasted(struct hf_store *s, struct hf_slice hold, struct topic *t, struct problem *problem);
+/* Reports whether the partitions in this shard could be created again elsewhere without any loss. */
+bool hold_is_unused(struct hf_store *s, const struct topic *t, struct problem *problem);
+/* Call it before an append. */
+bool hold_refuses(struct hf_store *s, const struct topic *t, const struct partition *p, struct problem *problem);
 
 /* ---- seal.c -------------------------------------------------------------------------------------- */
 

@@ -1061,6 +1061,9 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [OP_COMPACT_END] = ROW("$ iiiiic", .flags = BOOKKEEPING),
     [OP_RESTORE] = ROW("$ tii ?b %", 0, restored_gap),
     [OP_REPLACE] = ROW("$ t @0=APPLY|CHECK b PARTITIONS?i %", 1, setting_changes),
+    [OP_HOLD] = ROW("$ %", 0, topic_change, .flags = BOOKKEEPING),
+    [OP_RETAG] = ROW("$ _b %", 0, topic_change),
+    [OP_RELEASE] = ROW("$ b", .flags = BOOKKEEPING),
     [OP_ALTER_BROKER] = ROW("%", 1, kafka_topics),
 
     [OP_TIER_ANNOUNCE] = ROW("$ +bc", .flags = BOOKKEEPING),
@@ -1098,6 +1101,8 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_COMMON] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_RIGHTS] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),
     [HF_OP_COMMON_CONFIRM] = ROW("$ u", .flags = INTERNAL),
+    [HF_OP_COMMON_SKIP] = ROW("$ u SHARDS u", .flags = INTERNAL),
+    [HF_OP_COMMON_ABSENT] = ROW("$ SHARDS u", .flags = INTERNAL),
     [HF_OP_COMMON_REPLACE] = ROW("$ SHARD w AT u _uwbb", .flags = INTERNAL),
     [HF_OP_POINT_PAUSE] = ROW("$ u u", .flags = INTERNAL),
     [HF_OP_POINT_RESUME] = ROW("$ u u", .flags = INTERNAL),

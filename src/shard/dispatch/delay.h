@@ -12,9 +12,15 @@ struct hf_delay {
     /* Such a write was applied. The callee may change its reply and outcome. It must call hf_delay_end, after the
      * return and before hf_dispatcher_close. */
     void (*begin)(void *data, struct hf_dispatch_req *req);
+    /* Returns the shards, as bits, for which the applied command with this revision must wait. They are collected in
+     * req->awaited, and delay its reply even if it was not alone in its lane. */
+    uint64_t (*debtors)(void *data, const struct hf_dispatch_req *req, uint64_t revision);
 };
 /* `delay` is borrowed until it is replaced; NULL = none. */
 void hf_dispatcher_set_delay(struct hf_dispatcher *d, const struct hf_delay *delay);
+/* Call it for each applied proposal of a write. */
+void hf_delay_note(struct hf_dispatch_req *req, const struct hf_propose_req *op);
+/* The replies of a lane keep their order. */
 void hf_delay_end(struct hf_dispatch_req *req);
 
 #endif

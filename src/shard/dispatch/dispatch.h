@@ -175,6 +175,7 @@ struct hf_dispatch_req {
     const struct hf_command *writer; /* the original row of a WRITE that runs as a READ (seems_to_read), or NULL */
     uint64_t needed_index, deadline_ms;
     uint64_t growing_bytes; /* limit.c */
+    uint64_t awaited;       /* delay.h */
     struct {
         struct hf_flow *flow;
         struct hf_cost *cost;

@@ -40,7 +40,7 @@
 #include "trace/trace.h"
 
 /* hf_dispatch_req.state */
-enum { REQ_WAITING = 1, REQ_STARTED, REQ_DONE };
+enum { REQ_WAITING = 1, REQ_STARTED, REQ_DELAYED, REQ_DONE };
 
 /* How a finished command is counted. REFUSED is for remote clients only: the command returns to its node. */
 enum end { END_RAN = 1, END_REJECTED, END_REFUSED, END_MISROUTED };
@@ -79,6 +79,7 @@ struct hf_lane {
     struct lane_list *list; /* `ready` or one of the waiting lists; NULL = none */
     uint64_t id, seq;
     struct req_list waiting;
+    struct req_list delayed;          /* applied writes from the first one with REQ_DELAYED on (delay.h) */
     struct hf_dispatch_req *returned; /* the last command that returned to `waiting`; a hint for the next */
     uint32_t n, n_in_flight;          /* n counts waiting, in flight, and finished but undelivered */
     uint64_t last_started_seq;

@@ -133,10 +133,37 @@ static inline bool is_delayed(const struct hf_dispatch_req *req)
     return delay != NULL && delay->concerns(req);
 }
 
+void hf_delay_note(struct hf_dispatch_req *req, const struct hf_propose_req *op)
+{
+    const struct hf_delay *delay = req->lane->d->delay;
+
+    if (delay != NULL)
+        req->awaited |= delay->debtors(delay->data, req, op->index << 16 | op->position);
+}
+
+static void begin_delay(struct hf_dispatch_req *req)
+{
+    const struct hf_delay *delay = req->lane->d->delay;
+
+    hf_dispatch_push(&req->lane->delayed, req);
+    req->state = REQ_DELAYED;
+    if (delay != NULL)
+        delay->begin(delay->data, req);
+    else
+        hf_delay_end(req);
+}
+
 void hf_delay_end(struct hf_dispatch_req *req)
 {
-    hf_dispatch_landed(req);
-    hf_dispatch_finish(req, END_RAN);
+    struct req_list *delayed = &req->lane->delayed;
+
+    req->state = REQ_STARTED;
+    req->awaited = 0;
+    while (delayed->first != NULL && delayed->first->state != REQ_DELAYED) {
+        req = hf_dispatch_pop(delayed);
+        hf_dispatch_landed(req);
+        hf_dispatch_finish(req, END_RAN);
+    }
 }
 
 void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index)
@@ -147,7 +174,8 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
 
     if (req->context.carrier.claim != 0 && fate == HF_FATE_APPLIED && hf_dispatch_is_stale(req))
         hf_dispatch_set_misrouted(req);
-    must_wait = fate == HF_FATE_APPLIED && req->outcome == HF_OUTCOME_REPLIED && is_delayed(req);
+    must_wait = fate == HF_FATE_APPLIED && req->outcome == HF_OUTCOME_REPLIED &&
+                (is_delayed(req) || req->awaited != 0 || req->lane->delayed.first != NULL);
     if (!must_wait)
         hf_dispatch_landed(req);
     d->growing.in_flight -= req->growing_bytes;
@@ -166,7 +194,7 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
         if (hf_dispatch_is_of_topics(req))
             hf_dispatch_call_hook(req);
         if (must_wait)
-            d->delay->begin(d->delay->data, req);
+            begin_delay(req);
         else
             hf_dispatch_finish(req, req->outcome == HF_OUTCOME_REPLIED ? END_RAN : END_REJECTED);
         break;
@@ -182,8 +210,10 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
 static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
 {
     (void)reply; /* it is in req->reply */
-    if (fate == HF_FATE_APPLIED)
+    if (fate == HF_FATE_APPLIED) {
         hf_dispatch_meter_time(op->data, op->apply_ns);
+        hf_delay_note(op->data, op);
+    }
     hf_dispatch_end_write(op->data, fate, op->index);
 }
 

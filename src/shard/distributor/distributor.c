@@ -8,12 +8,17 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
+#include "command/debts.h"
 #include "command/feed.h"
 #include "command/nest.h"
 #include "command/pause.h"
+#include "common/absent.h"
 #include "common/common.h"
 #include "dispatch/delay.h"
+#include "distributor/retagger.h"
 #include "topic/ops.h"
+#include "topic/retag.h"
 #include "transaction/ops.h"
 #include "transaction/shards.h"
 #include "value/read.h"
@@ -23,7 +28,11 @@
 
 #define RETRY_MS       50u
 #define FAULT_RETRY_MS 1000u /* after a shard has refused the log */
+#define CONFIRM_MS     10u
 #define CONFIRM_BYTES  (1u << 20)
+#define SKIP_BYTES     HF_COMMON_KEPT_BYTES
+#define ABSENT_MS      1000u  /* without progress */
+#define DEBT_MS        10000u /* a debt that no reply of this node has claimed by then is forgotten */
 #define UNKNOWN_END    UINT64_MAX
 
 /* How a reply waits for a shard that lacks its change. */
@@ -31,10 +40,12 @@ enum demand {
     DEMAND_NONE,
     DEMAND_NAMED,  /* only the shards that the reply names, as for DEMAND_STRICT */
     DEMAND_BRIEF,  /* a renewal, where a longer wait could cost the client its lease; or a new producer */
+    DEMAND_GRANT,  /* something new, which a shard cannot misuse; DEMAND_BRIEF for an unreachable shard */
     DEMAND_USUAL,  /* long enough for an election */
-    DEMAND_STRICT, /* users and settings: the reply becomes UNKNOWN */
+    DEMAND_STRICT, /* any shard could act on the old state: the reply becomes UNKNOWN */
 };
-static const uint64_t patience_ms[] = {[DEMAND_BRIEF] = 100, [DEMAND_USUAL] = 3000, [DEMAND_STRICT] = 5000};
+static const uint64_t patience_ms[] = {
+    [DEMAND_BRIEF] = 100, [DEMAND_GRANT] = 1000, [DEMAND_USUAL] = 3000, [DEMAND_STRICT] = 5000};
 
 struct target {
     struct hf_distributor *t;
@@ -58,8 +69,14 @@ struct delayed {
     struct hf_list_node in_list;
     struct hf_dispatch_req *req;
     enum demand demand;
-    uint64_t named; /* the bits of the shards that have a partition of the transaction */
+    uint64_t named; /* the bits of the shards for which the demand is DEMAND_STRICT */
     uint64_t end;   /* of the log when the command was applied */
+    uint64_t since_ms;
+};
+
+struct debt {
+    struct hf_list_node in_list;
+    struct hf_debt debt;
     uint64_t since_ms;
 };
 
@@ -83,7 +100,11 @@ struct hf_distributor {
     struct hf_slice head_word;
     struct hf_call *confirming;
     uint64_t confirm_ms;
+    uint64_t absent; /* the marked shards, as bits */
     struct hf_list delayed;
+    struct hf_list debts; /* from the feed, until the replies of their commands */
+    uint64_t last_debt;   /* the highest position of a named one */
+    struct retagger *retagger;
     struct target *targets[HF_SHARDS_MAX]; /* created on first use */
     struct hf_gauge *lag_gauge, *backlog_gauge;
 };
@@ -109,6 +130,66 @@ static bool is_due(struct hf_distributor *t, uint64_t at_ms)
     return false;
 }
 
+/* ---- debts --------------------------------------------------------------------------------------- */
+
+/* Returns a position that the shard is known to have. */
+static uint64_t position_of(const struct hf_distributor *t, uint32_t shard)
+{
+    const struct target *g = t->targets[shard];
+    uint64_t stored = hf_common_position_of(&t->head, UINT64_C(1) << shard);
+
+    return g != NULL && g->confirmed > stored ? g->confirmed : stored;
+}
+
+static void forget_debts(struct hf_distributor *t, uint64_t age_ms)
+{
+    HF_LIST_EACH_SAFE (struct debt, d, &t->debts, in_list) {
+        if (d->since_ms + age_ms > now_ms(t))
+            break;
+        hf_list_remove(&t->debts, &d->in_list);
+        hf_free(d);
+    }
+}
+
+static void note_debt(struct hf_distributor *t, const struct hf_debt *debt)
+{
+    struct debt *d = hf_calloc(1, sizeof *d);
+
+    if (t->led_term == 0)
+        forget_debts(t, DEBT_MS);
+    d->debt = *debt;
+    d->since_ms = now_ms(t);
+    hf_list_append(&t->debts, &d->in_list);
+    if (debt->is_named && debt->position > t->last_debt)
+        t->last_debt = debt->position;
+}
+
+static bool may_have_debts(void *data, const struct hf_command *row, const struct hf_args *args)
+{
+    (void)data;
+    (void)args;
+    return (row->flags & (HF_CMD_COMMON | HF_CMD_SQL)) || row->doc.group == HF_GROUP_SCRIPTING;
+}
+
+static uint64_t take_debtors(void *data, const struct hf_dispatch_req *req, uint64_t revision)
+{
+    struct hf_distributor *t = data;
+    uint64_t shards = 0;
+
+    if (t->is_stopped) /* it has no feed */
+        return hf_nested_find(req->command, &req->args, may_have_debts, NULL) ? HF_DEBTS_EACH : 0;
+    HF_LIST_EACH_SAFE (struct debt, d, &t->debts, in_list) {
+        if (d->debt.revision > revision)
+            break;
+        for (uint32_t shard = 1; d->debt.revision == revision && shard < t->n_shards; shard++)
+            if (position_of(t, shard) < d->debt.position)
+                shards |= d->debt.shards & UINT64_C(1) << shard;
+        hf_list_remove(&t->debts, &d->in_list);
+        hf_free(d);
+    }
+    return shards;
+}
+
 /* ---- the head ------------------------------------------------------------------------------------ */
 
 static void on_feed(void *data, struct hf_slice records)
@@ -116,6 +197,7 @@ static void on_feed(void *data, struct hf_slice records)
     struct hf_distributor *t = data;
     struct hf_reader in = hf_reader(records);
     struct hf_feed_record r;
+    struct hf_debt debt;
     uint64_t index = 0;
 
     while (t->is_source && hf_feed_next_except_keys(&in, &index, &r)) {
@@ -123,6 +205,8 @@ static void on_feed(void *data, struct hf_slice records)
             t->is_head_known = false;
         else if (r.kind == HF_FEED_BROKER && hf_common_head_decode(r.name, &t->head))
             t->is_head_known = true;
+        else if (r.kind == HF_FEED_BROKER && hf_debt_decode(r.name, &debt))
+            note_debt(t, &debt);
         else
             continue;
         schedule(t);
@@ -289,33 +373,93 @@ static void serve(struct hf_distributor *t, const struct hf_map *map, uint32_t s
         read_batch(g);
 }
 
-/* ---- trimming ------------------------------------------------------------------------------------ */
+/* ---- recording the progress ---------------------------------------------------------------------- */
 
 static void on_confirmed(void *data, struct hf_dispatch_req *req)
 {
     struct hf_distributor *t = data;
 
-    (void)req;
-    t->confirm_ms = now_ms(t) + RETRY_MS;
+    t->confirm_ms = now_ms(t) + (hf_value_error(hf_dispatch_reply(req)).len != 0 ? FAULT_RETRY_MS : CONFIRM_MS);
     schedule(t);
 }
 
-/* A pending child counts, because it needs the changes after its fork. */
+static bool isolates(const struct hf_distributor *t)
+{
+    return hf_state_level(t->state) >= HF_LEVEL_ISOLATION;
+}
+
+/* R473. A shard that is skipped needlessly loses nothing, and continues with the log while that has its position. */
+static bool is_skipped(const struct hf_distributor *t, const struct target *g)
+{
+    if ((t->head.skipped >> g->shard & 1) && g->confirmed < t->head.confirmed)
+        return true;
+    return g->confirmed <= t->head.confirmed && t->head.bytes - t->head.confirmed_bytes > SKIP_BYTES && isolates(t);
+}
+
+/* A pending child counts, because it needs the changes after its fork. A paid debt is recorded at once, because the
+ * next leader cannot ask a shard that has failed since. */
 static void confirm(struct hf_distributor *t, uint32_t n_listed)
 {
-    uint64_t position = t->head.position, backlog = t->head.bytes - t->head.confirmed_bytes;
-    struct hf_slice words[2] = {hf_slice_str(HF_COMMAND_COMMON_CONFIRM)};
+    uint64_t position = t->head.position, backlog = t->head.bytes - t->head.confirmed_bytes, skipped = 0, lag = 0;
+    struct hf_slice words[3];
+    char text[2][24];
+    bool is_wanted;
+
+    for (uint32_t shard = 1; shard < n_listed; shard++) {
+        if (is_skipped(t, t->targets[shard]))
+            skipped |= UINT64_C(1) << shard;
+        else if (t->targets[shard]->confirmed < position)
+            position = t->targets[shard]->confirmed;
+        if (position_of(t, shard) + lag < t->head.position)
+            lag = t->head.position - position_of(t, shard);
+    }
+    hf_gauge_set(t->lag_gauge, (int64_t)lag);
+    hf_gauge_set(t->backlog_gauge, (int64_t)backlog);
+    is_wanted = position > t->head.confirmed && (backlog >= CONFIRM_BYTES || t->last_debt > t->head.confirmed);
+    is_wanted = is_wanted || (position >= t->head.confirmed && skipped != t->head.skipped);
+    if (t->confirming != NULL || !is_wanted || !is_due(t, t->confirm_ms))
+        return;
+    if ((skipped & ~t->head.skipped) != 0)
+        HF_LOG_WARN("distributor", "a shard lacks too much of the common log, and will receive the whole common state",
+                    "shard=%d", __builtin_ctzll(skipped & ~t->head.skipped));
+    words[0] = hf_slice_str(skipped != 0 ? HF_COMMAND_COMMON_SKIP : HF_COMMAND_COMMON_CONFIRM);
+    words[1] = hf_slice(text[0], hf_format_int64(text[0], (int64_t)position));
+    words[2] = hf_slice(text[1], hf_format_int64(text[1], (int64_t)skipped));
+    hf_lane_call(hf_lane_open_as_leader(t->dispatcher, t->led_term), &t->confirming,
+                 &(struct hf_call_spec){.words = {words, skipped != 0 ? 3 : 2}, .cb = on_confirmed, .data = t});
+}
+
+static uint64_t absent_shards(const struct hf_distributor *t)
+{
+    for (struct hf_reader in = hf_reader(hf_state_settings(t->state)); hf_reader_left(&in) != 0;) {
+        struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
+
+        if (hf_slice_is(name, HF_SETTING_ABSENT))
+            return hf_absent_decode(value, UINT64_MAX);
+    }
+    return 0;
+}
+
+/* A new leader keeps a mark until the shard has replied. */
+static void mark_absent(struct hf_distributor *t)
+{
+    struct hf_slice words[2] = {hf_slice_str(HF_COMMAND_COMMON_ABSENT)};
+    uint64_t absent = 0;
     char text[24];
 
-    for (uint32_t shard = 1; shard < n_listed; shard++)
-        if (t->targets[shard]->confirmed < position)
-            position = t->targets[shard]->confirmed;
-    hf_gauge_set(t->lag_gauge,
-                 (int64_t)(t->head.position - (position > t->head.confirmed ? position : t->head.confirmed)));
-    hf_gauge_set(t->backlog_gauge, (int64_t)backlog);
-    if (t->confirming != NULL || position <= t->head.confirmed || backlog < CONFIRM_BYTES || !is_due(t, t->confirm_ms))
+    for (uint32_t shard = 1; shard < t->n_shards; shard++) {
+        const struct target *g = t->targets[shard];
+        bool is_marked = t->absent >> shard & 1;
+        /* A shard that is only slow should keep the use of new leases. */
+        uint64_t limit_ms =
+            is_marked || !hf_mesh_reaches_leader(t->mesh, shard) ? ABSENT_MS : patience_ms[DEMAND_STRICT];
+
+        if ((is_marked && g->confirmed == 0) || (g->owes_ms != 0 && is_due(t, g->owes_ms + limit_ms)))
+            absent |= UINT64_C(1) << shard;
+    }
+    if (absent == t->absent || t->confirming != NULL || !isolates(t) || !is_due(t, t->confirm_ms))
         return;
-    words[1] = hf_slice(text, hf_format_int64(text, (int64_t)position));
+    words[1] = hf_slice(text, hf_format_int64(text, (int64_t)absent));
     hf_lane_call(hf_lane_open_as_leader(t->dispatcher, t->led_term), &t->confirming,
                  &(struct hf_call_spec){.words = {words, 2}, .cb = on_confirmed, .data = t});
 }
@@ -335,6 +479,18 @@ static enum demand demand_of_row(const struct hf_command *row, const struct hf_a
     case HF_OP_TRANSACTION_INIT:
     case OP_PRODUCER_INIT:
         return DEMAND_BRIEF;
+    case HF_OP_LEASE_GRANT:
+    case HF_OP_SCRIPT_LOAD:
+    case HF_OP_SESSION_OPEN:
+    case OP_HOLD:
+    case OP_RELEASE:
+        return DEMAND_GRANT;
+    case HF_OP_FUNCTION_DELETE:
+    case HF_OP_FUNCTION_FLUSH:
+    case HF_OP_FUNCTION_LOAD:
+    case HF_OP_FUNCTION_RESTORE:
+    case HF_OP_SCRIPT_FLUSH:
+        return DEMAND_STRICT;
     case HF_OP_NODE_PASSWORD:
     case HF_OP_POINT_PAUSE:
     case HF_OP_VERIFIERS_ADD:
@@ -379,10 +535,22 @@ static void begin_delay(void *data, struct hf_dispatch_req *req)
     w->demand = demand_of(req);
     if (w->demand == DEMAND_NAMED || req->command->op == HF_OP_TRANSACTION_INIT)
         w->named = hf_transaction_take_shards(&req->reply);
+    if (w->demand == DEMAND_USUAL && req->command->op == HF_OP_ONCE && !isolates(t)) /* the state keeps no debts yet */
+        w->demand = DEMAND_STRICT;
+    w->named |= req->awaited;
     w->end = t->is_head_known ? t->head.position : UNKNOWN_END;
     w->since_ms = now_ms(t);
     hf_list_append(&t->delayed, &w->in_list);
     schedule(t);
+}
+
+/* A client that repeats a change takes some errors for success (R471). */
+static bool suggests_success(const struct hf_dispatch_req *req)
+{
+    struct hf_slice error = hf_value_error(hf_dispatch_reply(req));
+
+    return error.len == 0 || req->awaited != 0 ||
+           (hf_has_prefix_str(error, "ERR Library ") && !hf_has_prefix_str(error, "ERR Library name"));
 }
 
 /* `lacking` is a shard that must confirm the change and has not, or 0. */
@@ -390,7 +558,7 @@ static void end_delay(struct hf_distributor *t, struct delayed *w, uint32_t lack
 {
     struct hf_dispatch_req *req = w->req;
 
-    if (lacking != 0 && hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) != HF_REPLY_ERROR) {
+    if (lacking != 0 && suggests_success(req)) {
         req->outcome = HF_OUTCOME_UNKNOWN;
         req->reply.buf.len = 0;
         hf_reply_errorf(&req->reply,
@@ -400,7 +568,7 @@ static void end_delay(struct hf_distributor *t, struct delayed *w, uint32_t lack
     }
     hf_list_remove(&t->delayed, &w->in_list);
     hf_free(w);
-    hf_delay_end(req);
+    retagger_finish(t->retagger, req);
 }
 
 static void check_delay(struct hf_distributor *t, struct delayed *w)
@@ -416,6 +584,8 @@ static void check_delay(struct hf_distributor *t, struct delayed *w)
 
         if (g != NULL && g->confirmed >= w->end)
             continue;
+        if (demand == DEMAND_GRANT && !t->is_stopped && !hf_mesh_reaches_leader(t->mesh, shard))
+            demand = DEMAND_BRIEF;
         if (!t->is_stopped && !is_due(t, since_ms + patience_ms[demand]))
             return;
         if (demand == DEMAND_STRICT)
@@ -455,8 +625,10 @@ static void on_turn(struct hf_task *task)
     } else if (is_active(t)) {
         for (uint32_t shard = 1; shard < hf_map_n_listed(map); shard++)
             serve(t, map, shard);
-        if (t->led_term != 0)
+        if (t->led_term != 0) {
+            mark_absent(t);
             confirm(t, hf_map_n_listed(map));
+        }
     }
     check_delays(t);
     forget_from(t, is_active(t) ? hf_map_n_listed(map) : 0);
@@ -495,6 +667,8 @@ static void update_source(struct hf_distributor *t)
     t->n_shards = t->is_source ? hf_state_map(t->state)->n_shards : 1;
     t->is_head_known = t->is_head_known && t->is_source;
     hf_dispatcher_set_delay(t->dispatcher, t->is_source ? &t->delay : NULL);
+    t->absent = absent_shards(t);
+    retagger_update(t->retagger, t->is_source ? t->led_term : 0);
     if (t->is_source || was_source)
         schedule(t);
 }
@@ -502,7 +676,8 @@ static void update_source(struct hf_distributor *t)
 void hf_distributor_on_setting(void *data, struct hf_slice name, struct hf_slice value)
 {
     (void)value;
-    if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_RECOVERY))
+    if (hf_slice_is(name, HF_SETTING_MAP) || hf_slice_is(name, HF_SETTING_RECOVERY) ||
+        hf_slice_is(name, HF_SETTING_HOLD) || hf_slice_is(name, HF_SETTING_ABSENT))
         update_source(data);
 }
 
@@ -519,12 +694,11 @@ void hf_distributor_on_role(void *data, uint64_t led_term)
 uint64_t hf_distributor_lag(const struct hf_distributor *t, uint32_t shard)
 {
     const struct target *g = shard < HF_SHARDS_MAX ? t->targets[shard] : NULL;
-    uint64_t has = t->head.confirmed;
+    uint64_t has;
 
     if (g == NULL || !is_active(t))
         return 0;
-    if (g->position != UNKNOWN_END)
-        has = g->position;
+    has = g->position != UNKNOWN_END ? g->position : position_of(t, shard);
     return has < t->head.position ? t->head.position - has : 0;
 }
 
@@ -546,7 +720,8 @@ struct hf_distributor *hf_distributor_open(struct hf_env *env, struct hf_state *
     t->state = state;
     t->mesh = mesh;
     t->dispatcher = dispatcher;
-    t->delay = (struct hf_delay){t, concerns, begin_delay};
+    t->delay = (struct hf_delay){t, concerns, begin_delay, take_debtors};
+    t->retagger = retagger_open(env, state, mesh);
     t->feed = (struct hf_feed_listener){.data = t, .on_feed = on_feed};
     t->links = (struct hf_mesh_listener){.data = t, .cb = on_links};
     t->task = (struct hf_task){.data = t, .cb = on_turn};
@@ -572,6 +747,7 @@ void hf_distributor_stop(struct hf_distributor *t)
     hf_dispatcher_remove_listener(t->dispatcher, &t->feed);
     hf_mesh_remove_listener(t->mesh, &t->links);
     t->is_head_known = false; /* the state applies further entries while it closes */
+    retagger_stop(t->retagger);
     forget_from(t, 0);
     hf_call_cancel(&t->confirming);
 }
@@ -582,6 +758,8 @@ void hf_distributor_close(struct hf_distributor *t)
         return;
     hf_dispatcher_set_delay(t->dispatcher, NULL);
     check_delays(t);
+    retagger_close(t->retagger);
+    forget_debts(t, 0);
     for (uint32_t shard = 0; shard < HF_SHARDS_MAX; shard++)
         hf_free(t->targets[shard]);
     hf_free(t);

@@ -1,5 +1,6 @@
 distributor_files = files(
   'distributor.c',
+  'retagger.c',
 )
 distributor_deps = [common_dep, dispatch_dep, mesh_dep, transaction_dep]
 distributor_lib = static_library('hf_distributor', distributor_files, include_directories: inc,

@@ -166,6 +166,7 @@ static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate
         if (fate == HF_FATE_APPLIED) {
             reply = hf_apply_result_at(&b->apply.result, position);
             req->index = b->index;
+            req->position = position;
             req->apply_ns = b->apply.times_ns[position + 1] - b->apply.times_ns[position];
         }
         req->committed_ns = next ? 0 : b->committed_ns;

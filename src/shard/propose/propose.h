@@ -28,6 +28,7 @@ struct hf_propose_req { /* embedded in a structure of the caller */
     struct hf_buf *spare;  /* NULL, or an empty buffer whose memory `reply` may take over */
     struct hf_slice user;  /* recorded as the sender (entry/senders.h); borrowed only for hf_propose */
     uint64_t index;        /* out, with APPLIED: of the entry */
+    uint32_t position;     /* likewise: in the entry */
     size_t bytes;          /* out, from hf_propose on: in the entry */
     uint64_t apply_ns;     /* out, with APPLIED: its time on the state thread */
     uint64_t committed_ns; /* out: when its entry was committed (boot clock), for a tick or the last command; or 0 */

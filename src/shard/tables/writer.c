@@ -19,6 +19,7 @@
 #include "base/util.h"
 #include "command/carrier.h"
 #include "command/ops.h"
+#include "dispatch/delay.h"
 #include "dispatch/meter.h"
 #include "tables/migrations.h"
 #include "tables/nested.h"
@@ -313,6 +314,7 @@ static void on_proposed(struct hf_propose_req *proposal, enum hf_fate fate, stru
     s->n_proposed--;
     if (fate == HF_FATE_APPLIED) {
         hf_dispatch_meter_time(w->req, proposal->apply_ns);
+        hf_delay_note(w->req, proposal);
         on_applied(s, w, reply);
     } else if (fate == HF_FATE_REFUSED || may_repeat(w)) {
         if (fate != HF_FATE_REFUSED)

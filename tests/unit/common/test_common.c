@@ -1283,6 +1283,64 @@ START_TEST(a_full_log_lets_transactions_end)
 }
 END_TEST
 
+static void add_unseen(const struct writer *w)
+{
+    ck_assert_int_eq(error_in(run(0, "_txn-add %s %" PRId64 " 0 a 0", w->id, w->producer)), HF_KAFKA_NONE);
+}
+
+/* Each producer's later transactions, which shard 1 never sees, have the opposite outcome. */
+START_TEST(a_skipped_shard_receives_the_outcomes_of_its_transactions)
+{
+    struct writer committed, aborted, late;
+    struct hf_buf bytes = {0};
+
+    split_with_topics(1);
+    committed = open_transaction("committed");
+    aborted = open_transaction("aborted");
+    for (unsigned i = 0; i < 200; i++) {
+        ck_assert_int_eq(finish(&committed, i == 0), HF_KAFKA_NONE);
+        ck_assert_int_eq(finish(&aborted, i != 0), HF_KAFKA_NONE);
+        add_unseen(&committed);
+        add_unseen(&aborted);
+    }
+    late = new_writer("late");
+    add_unseen(&late);
+    while (hf_common_head(shards[0].store).trimmed_bytes < 1 << 20) {
+        ck_assert(grow_log());
+        ck_assert_str_eq(run(0, HF_COMMAND_COMMON_SKIP " %" PRIu64 " 2", position_of(0)), "OK");
+    }
+    ck_assert_str_eq(run(0, "ACL DELUSER u"), "1");
+    ck_assert_ptr_null(take_batch(1, position_of(1), &bytes));
+    take_image(0, 1, &bytes);
+    ck_assert_uint_lt(bytes.len, 4096);
+    ck_assert_int_eq(number(send_image(0, 1)), position_of(0));
+    ck_assert_uint_eq(digest_of(1), digest_of(0));
+    ck_assert_str_eq(outcomes(1), "aborted: 1");
+    ck_assert_int_eq(produce_to(1, "a", &late), HF_KAFKA_NONE);
+    ck_assert_str_eq(run(0, HF_COMMAND_COMMON_CONFIRM " %" PRIu64, position_of(0)), "OK");
+    ck_assert_uint_eq(hf_common_head(shards[0].store).skipped, 0);
+    hf_buf_free(&bytes);
+}
+END_TEST
+
+START_TEST(an_absent_shard_defers_only_newer_leases)
+{
+    int64_t older, newer;
+
+    split(0);
+    older = number(run(0, "HF.LEASE GRANT 5000"));
+    ck_assert_str_eq(run(0, "_common-absent 2"), "OK");
+    newer = number(run(0, "HF.LEASE GRANT 5000"));
+    (void)catch_up(1);
+    (void)number(run(1, "HF.LOCK {a}1 LEASE %" PRId64, older));
+    assert_reply(run(1, "HF.LOCK {a}2 LEASE %" PRId64, newer), "TRYAGAIN");
+    assert_reply(run(1, "HF.LEASE ATTACH %" PRId64 " {a}k", newer), "TRYAGAIN");
+    ck_assert_str_eq(run(0, "_common-absent 0"), "OK");
+    (void)catch_up(1);
+    (void)number(run(1, "HF.LOCK {a}2 LEASE %" PRId64, newer));
+}
+END_TEST
+
 /* A timeout is no write of a client, so the pause does not hold it. With _i, it follows `resume`. */
 START_TEST(a_restore_point_has_all_markers_of_a_timeout_or_none)
 {
@@ -1463,6 +1521,8 @@ int main(void)
     tcase_add_loop_test(t, a_recovered_shard_ends_its_transactions_like_the_others, 0, 3);
     tcase_add_loop_test(t, a_recovered_shard_0_ends_its_transactions_like_the_others, 0, 2);
     tcase_add_test(t, a_full_log_lets_transactions_end);
+    tcase_add_test(t, a_skipped_shard_receives_the_outcomes_of_its_transactions);
+    tcase_add_test(t, an_absent_shard_defers_only_newer_leases);
     tcase_add_loop_test(t, a_restore_point_has_all_markers_of_a_timeout_or_none, 0, 2);
     tcase_add_test(t, a_producer_that_has_expired_in_one_shard_continues_there);
     tcase_add_test(t, a_transaction_within_shard_0_adds_no_change);

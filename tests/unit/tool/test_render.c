@@ -240,6 +240,9 @@ static const char *const examples[][2] = {
     {"_restored-gap 9", "!_RESTORED-GAP 9"},
 
     /* Shards. */
+    {"_topic-release h", "!_TOPIC-RELEASE h"},
+    {"_common-absent 2", "!_COMMON-ABSENT SHARDS 2"},
+    {"_common-skip 9 2", "!_COMMON-SKIP 9 SHARDS 2"},
     {"_common-confirm 9", "!_COMMON-CONFIRM 9"},
     {"_point-pause 7 2", "!_POINT-PAUSE 7 2"},
     {"_point-resume 7 2", "!_POINT-RESUME 7 2"},
@@ -395,6 +398,14 @@ static void render_shards(void)
     hf_buf_put_u64(&payload, 7);
     hf_buf_put_slice(&payload, hf_slice_str("ada"));
     expect(HF_OP_SESSIONS_USED, hf_buf_slice(&payload), "!_SESSIONS-USED 7 ada");
+
+    payload.len = 0;
+    hf_buf_put_slice(&payload, hf_slice_str("")); /* the hold */
+    hf_buf_put_slice(&payload, hf_slice_str("a"));
+    hf_buf_put_u64(&payload, 2);
+    hf_buf_put_u32(&payload, 0);
+    expect(OP_HOLD, hf_slice(payload.data + 4, payload.len - 4), "!_TOPIC-HOLD a PARTITIONS 2");
+    expect(OP_RETAG, hf_buf_slice(&payload), "_TOPIC-RETAG a PARTITIONS 2");
 
     payload.len = 0;
     hf_buf_put_u32(&payload, 2);

@@ -1,0 +1,154 @@
+/* debts.c: see debts.h. HF_DEBTS_KEY is a hash with these items:
+ *
+ *   u16 hash of a name   (u64 shards, u64 position)..., in which a shard occurs once
+ *   "*"                  u64 revision of the last nested command that has waited, u64 its shards
+ *
+ * The hashes bound its size. Names with the same hash only wait for more shards than they need. */
+#include "command/debts.h"
+
+#include "base/hash.h"
+#include "command/common_head.h"
+#include "command/feed.h"
+#include "command/stored_map.h"
+#include "store/items.h"
+
+#define FEED_NAME hf_slice("L?", 2)
+#define LAST      hf_slice("*", 1)
+#define SHARD_0   UINT64_C(1)
+
+static bool is_source(struct hf_store *s)
+{
+    return hf_stored_is_sharded(s) && hf_stored_shard(s) == 0;
+}
+
+static bool keeps_debts(struct hf_store *s)
+{
+    return is_source(s) && hf_store_level(s) >= HF_LEVEL_ISOLATION;
+}
+
+/* The reader is valid until the next call on the store. */
+static struct hf_reader load(struct hf_store *s, struct hf_slice name)
+{
+    unsigned before = hf_store_selected(s);
+    struct hf_item item;
+
+    hf_store_select(s, HF_DATABASE_BROKER);
+    if (!hf_store_item_get(s, HF_DEBTS_KEY, name, &item))
+        item.value = hf_slice_str("");
+    hf_store_select(s, before);
+    return hf_reader(item.value);
+}
+
+static void save(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slice value)
+{
+    unsigned before = hf_store_selected(cx->store);
+
+    hf_store_select(cx->store, HF_DATABASE_BROKER);
+    hf_store_item_put(cx->store, HF_DEBTS_KEY, HF_TYPE_HASH, cx->revision,
+                      &(struct hf_item){.name = name, .value = value});
+    hf_store_select(cx->store, before);
+}
+
+static uint64_t awaited_so_far(struct hf_apply_ctx *cx)
+{
+    struct hf_reader in = load(cx->store, LAST);
+
+    return hf_read_u64(&in) == cx->revision ? hf_read_u64(&in) : 0;
+}
+
+static void report(struct hf_apply_ctx *cx, uint64_t shards, uint64_t position, bool is_named)
+{
+    struct hf_buf bytes = {0};
+
+    hf_buf_put(&bytes, FEED_NAME.ptr, FEED_NAME.len);
+    hf_buf_put_u64(&bytes, cx->revision);
+    hf_buf_put_u64(&bytes, shards);
+    hf_buf_put_u64(&bytes, position);
+    hf_buf_put_u8(&bytes, is_named);
+    hf_feed_broker(cx->feed, hf_buf_slice(&bytes));
+    if (cx->depth != 0 && keeps_debts(cx->store)) {
+        bytes.len = 0;
+        hf_buf_put_u64(&bytes, cx->revision);
+        hf_buf_put_u64(&bytes, shards | awaited_so_far(cx));
+        save(cx, LAST, hf_buf_slice(&bytes));
+    }
+    hf_buf_free(&bytes);
+}
+
+bool hf_debt_decode(struct hf_slice bytes, struct hf_debt *out)
+{
+    struct hf_reader in = hf_reader(bytes);
+
+    if (!hf_slice_eq(hf_read_bytes(&in, FEED_NAME.len), FEED_NAME))
+        return false;
+    out->revision = hf_read_u64(&in);
+    out->shards = hf_read_u64(&in);
+    out->position = hf_read_u64(&in);
+    out->is_named = hf_read_u8(&in) != 0;
+    return hf_reader_done(&in);
+}
+
+/* Below HF_LEVEL_ISOLATION it reads no row, because scripts of earlier releases do not count that work. */
+void hf_debts_await(struct hf_apply_ctx *cx, uint64_t shards)
+{
+    if (is_source(cx->store))
+        report(cx, shards, UINT64_MAX, false);
+}
+
+static void put_debt(struct hf_buf *debts, uint64_t shards, uint64_t position)
+{
+    if (shards == 0)
+        return;
+    hf_buf_put_u64(debts, shards);
+    hf_buf_put_u64(debts, position);
+}
+
+void hf_debts_await_named(struct hf_apply_ctx *cx, struct hf_slice name, uint64_t shards)
+{
+    struct hf_common_head head;
+    struct hf_buf debts = {0};
+    uint8_t hash[2];
+
+    if (!keeps_debts(cx->store)) {
+        hf_debts_await(cx, HF_DEBTS_EACH);
+        return;
+    }
+    shards &= ~SHARD_0;
+    head = hf_common_head(cx->store);
+    hf_store_u16(hash, (uint16_t)hf_hash64(name.ptr, name.len, 0));
+    for (struct hf_reader in = load(cx->store, hf_slice(hash, sizeof hash)); hf_reader_left(&in) != 0;) {
+        uint64_t earlier = hf_read_u64(&in), position = hf_read_u64(&in);
+
+        if (position > hf_common_position_of(&head, earlier))
+            put_debt(&debts, earlier & ~shards, position);
+    }
+    put_debt(&debts, shards, head.position + 1);
+    if (shards != 0)
+        save(cx, hf_slice(hash, sizeof hash), hf_buf_slice(&debts));
+    for (size_t at = 0; at < debts.len; at += 16)
+        report(cx, hf_load_u64(debts.data + at), hf_load_u64(debts.data + at + 8), true);
+    hf_buf_free(&debts);
+}
+
+static void await_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq, uint64_t shards)
+{
+    uint8_t name[16];
+
+    hf_store_u64(name, session);
+    hf_store_u64(name + 8, seq);
+    hf_debts_await_named(cx, hf_slice(name, sizeof name), shards);
+}
+
+void hf_debts_keep_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq)
+{
+    uint64_t shards = keeps_debts(cx->store) ? awaited_so_far(cx) : 0;
+
+    if (shards != 0)
+        await_once(cx, session, seq, shards);
+}
+
+void hf_debts_repeat_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq)
+{
+    if (keeps_debts(cx->store))
+        await_once(cx, session, seq, 0);
+}
