@@ -14,7 +14,7 @@
 #include "topic/errors.h"
 
 #define HF_SETTING_HOLD      "shard.held" /* common */
-#define HF_RETAG_NEEDED      "with several shards, placement.tag cannot be changed inside a transaction, a script or HF.ONCE"
+#define HF_RETAG_NEEDED      "with several shards, placement.tag cannot change inside a transaction, script or HF.ONCE"
 #define HF_RETAG_INTERRUPTED "nothing was executed: the change of the tag was interrupted"
 
 /* These are for any thread. */
