@@ -1,5 +1,4 @@
-/* test_common.c: the common log between the stores of three shards. A store that has not forked yet applies the entries
- * of its parent. */
+/* test_common.c: the common log between the stores of three shards. */
 #include "acl/acl.h"
 #include "apply/replay.h"
 #include "base/mem.h"
@@ -13,6 +12,7 @@
 #include "placement/step.h"
 #include "store/items.h"
 #include "store/scatter.h"
+#include "stores.h"
 #include "topic/lookup.h"
 #include "topic/place.h"
 #include "topic/topic.h"
@@ -25,147 +25,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define N_STORES  3u
-#define WORDS_MAX 24u
-#define LIBRARY   "#!lua\tname=lib%u\nredis.register_function('f%u',function()\treturn\t%u\tend)"
+#define LIBRARY "#!lua\tname=lib%u\nredis.register_function('f%u',function()\treturn\t%u\tend)"
 
-static struct shard {
-    struct hf_store *store;
-    char path[64];
-    uint32_t log; /* whose entries it applies */
-    int64_t now_ms;
-    uint64_t n_elections;
-} shards[N_STORES];
 static char dir[32];
 static struct hf_map *map;
-static struct hf_apply_result result;
-
-static void open_store(struct shard *s)
-{
-    char why[256];
-
-    ck_assert_msg(hf_store_open(&(struct hf_store_config){.path = s->path, .memory_max = 64 << 20}, NULL, &s->store,
-                                why, sizeof why) == 0,
-                  "%s", why);
-}
-
-static void reopen(uint32_t k)
-{
-    hf_store_close(shards[k].store);
-    open_store(&shards[k]);
-}
-
-/* ---- running commands ---------------------------------------------------------------------------- */
-
-static const struct hf_command *resolve(const struct hf_args *args)
-{
-    struct hf_reply none = {.discard = true};
-    const struct hf_command *row = hf_command_resolve_internal(args);
-
-    row = row ? row : hf_command_resolve(args, &none);
-    ck_assert_msg(row != NULL, "%.*s", (int)args->at[0].len, (const char *)args->at[0].ptr);
-    return row;
-}
-
-static void apply(uint32_t k, uint16_t op, struct hf_slice payload)
-{
-    struct hf_entry_writer w = {0};
-    struct hf_log_entry *e;
-    char why[256];
-
-    hf_entry_begin(&w);
-    ck_assert(hf_entry_add(&w, op, payload));
-    e = hf_entry_finish(&w, 1, shards[k].now_ms, 1);
-    e->index = hf_store_meta(shards[k].store)->applied_index + 1;
-    e->term = 1 + shards[k].n_elections;
-    for (uint32_t i = 0; i < N_STORES; i++)
-        if (shards[i].log == k)
-            ck_assert_msg(hf_apply_entry(shards[i].store, e, i == k ? &result : NULL, why, sizeof why) == 0, "%s", why);
-    hf_log_entry_unref(e);
-    hf_entry_writer_free(&w);
-}
-
-/* Returns the flat reply, which is valid until the next command. */
-static struct hf_slice run_args(uint32_t k, const struct hf_args *args)
-{
-    const struct hf_command *row = resolve(args);
-    struct hf_plan plan = {0};
-
-    result.replies.buf.len = 0;
-    if (row->flags & HF_CMD_READ)
-        row->read(&(struct hf_read_ctx){.store = shards[k].store}, args, &result.replies);
-    else if (hf_command_plan(row, &plan, args) == 0)
-        apply(k, plan.op, hf_buf_slice(&plan.payload));
-    else
-        hf_buf_put(&result.replies.buf, plan.refusal.buf.data, plan.refusal.buf.len);
-    hf_plan_free(&plan);
-    return hf_buf_slice(&result.replies.buf);
-}
-
-/* Shows the scalars of a reply, separated by spaces. */
-static const char *text_of(struct hf_slice flat)
-{
-    static char text[1024];
-    size_t n = 0;
-
-    text[0] = 0;
-    for (struct hf_reader in = hf_reader(flat); hf_reader_left(&in) != 0 && n < sizeof text - 300;) {
-        uint8_t tag = hf_read_u8(&in);
-
-        if (tag == HF_REPLY_INT) {
-            n += (size_t)sprintf(text + n, "%s%" PRId64, n ? " " : "", (int64_t)hf_read_u64(&in));
-        } else if (tag == HF_REPLY_NULL) {
-            n += (size_t)sprintf(text + n, "%snil", n ? " " : "");
-        } else if (tag <= HF_REPLY_BULK) {
-            struct hf_slice s = hf_read_slice(&in);
-
-            n += (size_t)sprintf(text + n, "%s%.*s", n ? " " : "", s.len < 250 ? (int)s.len : 250, (const char *)s.ptr);
-        } else {
-            (void)hf_read_u32(&in);
-        }
-    }
-    return text;
-}
-
-/* Words are separated by spaces. A tab is a space within a word. */
-__attribute__((format(printf, 2, 3))) static const char *run(uint32_t k, const char *format, ...)
-{
-    struct hf_slice words[WORDS_MAX];
-    char line[512], *rest = NULL;
-    uint32_t n = 0;
-    va_list ap;
-
-    va_start(ap, format);
-    vsnprintf(line, sizeof line, format, ap);
-    va_end(ap);
-    for (char *word = strtok_r(line, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
-        for (char *tab = word; (tab = strchr(tab, '\t')) != NULL;)
-            *tab = ' ';
-        words[n++] = hf_slice_str(word);
-    }
-    return text_of(run_args(k, &(struct hf_args){words, n}));
-}
-
-static int64_t number(const char *text)
-{
-    int64_t n;
-
-    ck_assert_msg(hf_parse_int64(hf_slice_str(text), &n), "%s", text);
-    return n;
-}
-
-#define assert_reply(reply, start) ck_assert_msg(strstr(reply, start) == text_seen(), "%s", text_seen())
-
-static const char *text_seen(void)
-{
-    return text_of(hf_buf_slice(&result.replies.buf));
-}
-
-static void pass_time(uint32_t k, int64_t ms)
-{
-    shards[k].now_ms += ms;
-    (void)run(k, "DEL nothing");
-}
 
 /* ---- the map, and sending ------------------------------------------------------------------------ */
 
