@@ -5,8 +5,8 @@ OWNER = "src/shard/dispatch/owner.c"
 ROUTE = "src/shard/route/route.c"
 
 defect("write-follows-split", "R230", "a write without a user is proposed while a split is in flight",
-       (OWNER, "    return hf_command_slot(req->command, &req->args) != HF_SLOT_NONE;",
-        "    return hf_command_slot(req->command, &req->args) != HF_SLOT_NONE && !$write-follows-split;"),
+       (OWNER, "req->lane->d->untagged) != HF_SLOT_NONE;",
+        "req->lane->d->untagged) != HF_SLOT_NONE && !$write-follows-split;"),
        case="unit_dispatch test_r230_a_write_does_not_follow_a_split_into_the_log")
 
 defect("answer-for-a-foreign-slot", "R230", "a read is answered although its slot has left",

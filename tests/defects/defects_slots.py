@@ -5,8 +5,8 @@ CALL = "src/machine/script/call.c"
 SCRIPT = "schedules test_r234_a_script_cannot_use_an_undeclared_key_that_has_left"
 
 defect("script-leaves-its-slot", "R234", "a script uses an undeclared key of another slot",
-       (CALL, "    return w->has_left_slot && hf_stored_is_sharded(w->store);",
-        "    return w->has_left_slot && hf_stored_is_sharded(w->store) && !$script-leaves-its-slot;"),
+       (CALL, "    return w->confinement.has_failed;",
+        "    return w->confinement.has_failed && !$script-leaves-its-slot;"),
        case=SCRIPT)
 
 defect("script-catches-crossslot", "R234", "a script that catches the error for another slot keeps its other effects",
@@ -14,8 +14,8 @@ defect("script-catches-crossslot", "R234", "a script that catches the error for 
        case=SCRIPT)
 
 defect("trigger-leaves-its-slot", "R234", "a trigger uses a key outside the slot of its database",
-       ("src/machine/sql/commands.c", "    return !b->has_left_slot ||",
-        "    return $trigger-leaves-its-slot || !b->has_left_slot ||"),
+       ("src/machine/sql/commands.c", "    return !b->confinement.has_failed;",
+        "    return $trigger-leaves-its-slot || !b->confinement.has_failed;"),
        case="schedules test_r234_a_trigger_cannot_use_a_key_that_has_left")
 
 defect("sql-commits-in-parent", "R230", "an SQL write that began before a split is proposed in the parent after it",

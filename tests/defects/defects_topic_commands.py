@@ -4,8 +4,8 @@ from defects import defect
 TOPICS = "src/shard/route/topics.c"
 
 defect("stale-claim-runs", "R335", "a command runs although it was routed by an outdated definition",
-       ("src/machine/command/slot.c", "    return claim != make_claim(hf_claim_slot(claim), digest);",
-        "    return claim != make_claim(hf_claim_slot(claim), digest) && !$stale-claim-runs;"),
+       ("src/machine/command/slot.c", "digest, hf_stored_untagged(s));",
+        "digest, hf_stored_untagged(s)) && !$stale-claim-runs;"),
        case="schedules test_r335_a_transaction_with_a_stale_definition_has_no_effect")
 
 defect("new-definition-at-once", "R336", "a route uses a new definition while its lanes have records",

@@ -127,7 +127,7 @@ LAYERS = {
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "defaults dialect entry group pipeline shell sql store topic uv",
         "database": "tool data import shell pipeline store",
-        "rebalance": "tool entry",
+        "rebalance": "tool entry command local pipeline",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data replay",
@@ -142,7 +142,7 @@ PUBLIC = {
     "value": "read reply",
     "placement": "fork step",
     "entry": "attempt senders",
-    "map": "invariants ownership recovery slots",
+    "map": "breakage invariants ownership recovery slots",
     "uv": "io uv_env",
     "tls": "pem",
     "batch": "empty gaps portable",
@@ -161,7 +161,7 @@ PUBLIC = {
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
-               "debts nest operation ops pause placed point redis resource rows shortage slot status stored_map "
+               "confine debts nest operation ops pause placed point redis resource rows shortage slot status stored_map "
                "subscription usage",
     "archive": "point",
     "rdb": "file_write",

@@ -188,7 +188,7 @@ void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
     bool is_write = (r->req.command->flags & HF_CMD_WRITE) != 0;
 
     if (!r->is_placed)
-        r->slot = s->may_split ? hf_command_slot(r->req.command, &r->req.args) : HF_SLOT_NONE;
+        r->slot = s->may_split ? hf_command_slot(r->req.command, &r->req.args, HF_UNTAGGED_SPREAD) : HF_SLOT_NONE;
     r->is_sharded = map && map->n_shards > 1;
     for (unsigned i = 0; i < s->n_shards; i++)
         r->delivered[i] = hf_model_index(s->shards[i]->model);
@@ -595,7 +595,7 @@ static bool read_key(void *data, struct hf_slice key)
 {
     struct walk *w = data;
 
-    if (!hf_sim_serves(w->shard, hf_key_slot(key), UINT64_MAX) || begins(key, "{T")) /* the keys of tenants */
+    if (!hf_sim_serves(w->shard, hf_hash_slot(key), UINT64_MAX) || begins(key, "{T")) /* the keys of tenants */
         return true;
     switch (hf_model_type(w->shard->model, key)) {
     case HF_TYPE_HASH:

@@ -282,7 +282,7 @@ static struct request *new_tagged_request(const struct sim *s, const char *text)
 void hf_sim_read_model(struct sim *s, const char *text, struct hf_reply *out)
 {
     struct request *r = new_tagged_request(s, text);
-    struct hf_model *model = hf_sim_owner(s, hf_key_slot(r->words[1]))->model;
+    struct hf_model *model = hf_sim_owner(s, hf_hash_slot(r->words[1]))->model;
 
     (void)hf_model_read(model, hf_model_index(model), &r->req.args, out);
     hf_sim_release_request(&r->req);

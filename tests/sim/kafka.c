@@ -8,7 +8,7 @@
 
 uint32_t hf_sim_partition_slot(const char *topic, uint32_t partition)
 {
-    uint32_t slot = hf_key_slot(hf_slice_str(topic));
+    uint32_t slot = hf_hash_slot(hf_slice_str(topic));
 
     for (unsigned bit = 0; bit < SLOT_BITS && topic[0] != '{'; bit++)
         slot += (partition >> bit & 1) << (SLOT_BITS - 1 - bit);

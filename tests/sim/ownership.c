@@ -226,7 +226,7 @@ static bool check_key(void *data, struct hf_slice key, const struct hf_row *row)
     struct node *n = data;
 
     (void)row;
-    if (!hf_sim_serves(n->shard, hf_key_slot(key), UINT64_MAX))
+    if (!hf_sim_serves(n->shard, hf_hash_slot(key), UINT64_MAX))
         hf_sim_complain(n->sim, "node %u of shard %u still has the key %.*s", n->number + 1, n->shard->id, (int)key.len,
                         (const char *)key.ptr);
     return true;
@@ -236,7 +236,7 @@ static bool check_database(void *data, struct hf_slice name, const struct hf_pag
 {
     struct node *n = data;
 
-    if (!hf_sim_serves(n->shard, hf_key_slot(name), UINT64_MAX) &&
+    if (!hf_sim_serves(n->shard, hf_hash_slot(name), UINT64_MAX) &&
         (!hf_pages_is_default(name) || info->state.n_pages != 0))
         hf_sim_complain(n->sim, "node %u of shard %u still has the SQL database %.*s", n->number + 1, n->shard->id,
                         (int)name.len, (const char *)name.ptr);
@@ -304,7 +304,7 @@ static void write_to(struct sim *s, struct client *c, const struct shard *sh)
         char text[32];
         int len = snprintf(text, sizeof text, "INCR {%u}w", tag);
 
-        if (!hf_sim_serves(sh, hf_key_slot(hf_slice(text, (size_t)len)), UINT64_MAX))
+        if (!hf_sim_serves(sh, hf_hash_slot(hf_slice(text, (size_t)len)), UINT64_MAX))
             continue;
         hf_sim_send(s, c, text, HF_READ_LINEARIZABLE, 0, on_written)->args[0] = sh->id;
         hf_sim_await(s, c);

@@ -105,7 +105,7 @@ void hf_sim_work_tenant(struct sim *s, struct client *c)
     if (below(s, 2) == 0) {
         hf_sim_add(&t, "_exec 0 2 INCR {%s}n 4 HF.PRODUCE %s VALUE %zu", name, name, order);
         hf_sim_add(&t, " 4 SQL.EXEC DATABASE %s INSERT\tINTO\to\tVALUES(%zu)", name, order);
-        r = hf_sim_send_to(s, c, hf_key_slot(hf_slice_str(name)), t.s, HF_READ_LINEARIZABLE, 0, on_exec);
+        r = hf_sim_send_to(s, c, hf_hash_slot(hf_slice_str(name)), t.s, HF_READ_LINEARIZABLE, 0, on_exec);
     } else {
         hf_sim_add(&t, "BEGIN|INSERT INTO o VALUES (%zu)|INSERT INTO hf_commands(words) VALUES ", order);
         hf_sim_add(&t, "(json_array('INCR', '{%s}n')), (json_array('HF.PRODUCE', '%s', 'VALUE', %zu))|COMMIT", name,
@@ -182,7 +182,7 @@ static void check_tenant(struct sim *s, struct client *c, unsigned tenant)
     hf_sim_send_sql(s, c, NULL, "SELECT n FROM o ORDER BY rowid", HF_READ_EVENTUAL, 0, on_rows)->args[0] =
         (uintptr_t)&rows;
     hf_sim_await(s, c);
-    hf_sim_send_to(s, c, hf_key_slot(hf_slice_str(names[tenant])), get.s, HF_READ_EVENTUAL, 0, on_counter)->args[0] =
+    hf_sim_send_to(s, c, hf_hash_slot(hf_slice_str(names[tenant])), get.s, HF_READ_EVENTUAL, 0, on_counter)->args[0] =
         rows.len / 8;
     hf_sim_await(s, c);
     hf_sim_abandon(c);
@@ -197,6 +197,6 @@ void hf_sim_check_tenants(struct sim *s, struct node *n)
 {
     for (unsigned i = 0; i < TENANTS; i++)
         if (s->topic.created >> (TOPIC_TENANT + i) & 1 &&
-            hf_sim_serves(n->shard, hf_key_slot(hf_slice_str(names[i])), UINT64_MAX) && hf_sim_connect(&s->visitor, n))
+            hf_sim_serves(n->shard, hf_hash_slot(hf_slice_str(names[i])), UINT64_MAX) && hf_sim_connect(&s->visitor, n))
             check_tenant(s, &s->visitor, i);
 }

@@ -3,6 +3,7 @@
 #include "base/stats.h"
 
 #include "base/assert.h"
+#include "base/examples.h"
 #include "base/mem.h"
 #include "base/series.h"
 
@@ -32,6 +33,7 @@ struct metric {
 struct hf_stats {
     pthread_mutex_t lock;
     struct metric *first, **last;
+    struct hf_examples *examples;
 };
 
 struct hf_stats *hf_stats_new(void)
@@ -40,6 +42,7 @@ struct hf_stats *hf_stats_new(void)
 
     pthread_mutex_init(&st->lock, NULL);
     st->last = &st->first;
+    st->examples = hf_examples_new();
     return st;
 }
 
@@ -56,8 +59,14 @@ void hf_stats_free(struct hf_stats *st)
         hf_free(m->labels);
         hf_free(m);
     }
+    hf_examples_free(st->examples);
     pthread_mutex_destroy(&st->lock);
     hf_free(st);
+}
+
+struct hf_examples *hf_stats_examples(struct hf_stats *st)
+{
+    return st->examples;
 }
 
 static struct metric *find_or_add(struct hf_stats *st, enum metric_kind kind, const char *name, const char *labels,
@@ -221,6 +230,7 @@ static void mark(_Atomic uint64_t *to, const _Atomic uint64_t *v)
 
 void hf_stats_mark(struct hf_stats *st)
 {
+    hf_examples_clear(st->examples);
     pthread_mutex_lock(&st->lock);
     for (struct metric *m = st->first; m != NULL; m = m->next) {
         switch (m->kind) {

@@ -18,6 +18,8 @@ static const char *broken_slots(const struct hf_map *m)
     uint32_t n_served[HF_SHARDS_MAX] = {0};
 
     REQUIRE(m->owners[0] == 0 && !hf_slots_have(&m->split.slots, 0));
+    if (m->untagged == HF_UNTAGGED_TOGETHER) /* R510 */
+        REQUIRE(m->owners[HF_DEFAULT_SLOT] == 0 && !hf_map_is_waiting(m, HF_DEFAULT_SLOT));
     REQUIRE(!m->split.is_pending || hf_slots_count(&m->split.slots) != 0);
     for (uint32_t slot = 0; slot < HF_KEY_SLOTS; slot++) {
         REQUIRE(m->owners[slot] < m->n_shards);

@@ -3,8 +3,8 @@
  *
  * The settings are lines of fields, each of which is separated by one space and may be empty:
  *
- *   shard.map   the version; a line with the slots of each shard (hf_slots_format); during a split, a last line with
- *               "split", the parent and the slots of the child
+ *   shard.map   the version, and "together" for HF_UNTAGGED_TOGETHER; a line with the slots of each shard
+ *               (hf_slots_format); during a split, a last line with "split", the parent and the slots of the child
  *   shard.N     incarnation, generation, level, 1 if it is cleaning or 0, preferred leader, machines, staged voters,
  *               staged nodes; and a line for each node with name, id, store id, 1 if it votes or 0, machine, zone,
  *               address
@@ -51,6 +51,7 @@ struct hf_map_shard {
 struct hf_map {
     uint64_t version;             /* from 1 */
     uint32_t n_shards;            /* their ids are 0 to n_shards - 1, and each has a slot; shard 0 has slot 0 */
+    enum hf_untagged untagged;    /* changes only while the map is not sharded */
     uint8_t owners[HF_KEY_SLOTS]; /* the parent remains the owner until a split has finished */
     struct {
         bool is_pending; /* the child is shards[n_shards], and nobody serves its slots */
@@ -70,6 +71,12 @@ struct hf_map *hf_map_finish_split(struct hf_map *m);
 static inline bool hf_map_is_sharded(const struct hf_map *m)
 {
     return m != NULL && (m->n_shards > 1 || m->split.is_pending);
+}
+
+/* m may be NULL. */
+static inline enum hf_untagged hf_map_untagged(const struct hf_map *m)
+{
+    return m != NULL ? m->untagged : HF_UNTAGGED_SPREAD;
 }
 
 /* Whether commands for this slot must wait for the end of a split. */
@@ -102,6 +109,7 @@ bool hf_map_encode(const struct hf_map *m, struct hf_buf *out);
 struct hf_map *hf_map_decode(struct hf_slice settings);
 /* Returns the slots of a shard, including those that wait, from the value of HF_SETTING_MAP alone. */
 bool hf_map_decode_slots(struct hf_slice value, uint32_t shard, struct hf_slots *out);
+enum hf_untagged hf_map_decode_untagged(struct hf_slice value);
 /* Returns the value of HF_SETTING_OWN_SHARD in such a list, or 0. */
 uint32_t hf_map_decode_own_shard(struct hf_slice settings);
 

@@ -18,18 +18,49 @@ static uint16_t crc16(struct hf_slice s)
     return crc;
 }
 
-uint32_t hf_key_slot(struct hf_slice key)
+/* Replaces the name with its hash tag, if it has one. */
+static inline bool take_tag(struct hf_slice *name)
 {
-    const uint8_t *open = key.len != 0 ? memchr(key.ptr, '{', key.len) : NULL;
+    const uint8_t *open = name->len != 0 ? memchr(name->ptr, '{', name->len) : NULL;
+    const uint8_t *close = open ? memchr(open, '}', name->len - (size_t)(open - name->ptr)) : NULL;
 
-    if (open != NULL) {
-        size_t left = key.len - (size_t)(open + 1 - key.ptr);
-        const uint8_t *close = left != 0 ? memchr(open + 1, '}', left) : NULL;
+    if (close == NULL || close == open + 1)
+        return false;
+    *name = hf_slice(open + 1, (size_t)(close - open - 1));
+    return true;
+}
 
-        if (close != NULL && close != open + 1)
-            key = hf_slice(open + 1, (size_t)(close - open - 1));
+bool hf_has_hash_tag(struct hf_slice name)
+{
+    return take_tag(&name);
+}
+
+uint32_t hf_key_slot(struct hf_slice key, enum hf_untagged untagged)
+{
+    if (!take_tag(&key) && untagged == HF_UNTAGGED_TOGETHER)
+        return 0;
+    return (uint32_t)hf_effective_slot((int32_t)(crc16(key) % HF_KEY_SLOTS), untagged);
+}
+
+uint32_t hf_hash_slot(struct hf_slice name)
+{
+    return hf_key_slot(name, HF_UNTAGGED_SPREAD);
+}
+
+const char *hf_untagged_name(enum hf_untagged untagged)
+{
+    return untagged == HF_UNTAGGED_TOGETHER ? "together" : "spread";
+}
+
+bool hf_untagged_parse(struct hf_slice text, enum hf_untagged *out)
+{
+    for (unsigned i = 0; i < HF_UNTAGGED_CHOICES; i++) {
+        if (hf_slice_is(text, hf_untagged_name((enum hf_untagged)i))) {
+            *out = (enum hf_untagged)i;
+            return true;
+        }
     }
-    return crc16(key) % HF_KEY_SLOTS;
+    return false;
 }
 
 uint32_t hf_slots_count(const struct hf_slots *s)

@@ -55,6 +55,8 @@ static void encode_owners(const struct hf_map *m, struct hf_buf *out)
     struct hf_slots slots;
 
     hf_buf_printf(out, "%" PRIu64, m->version);
+    if (m->untagged != HF_UNTAGGED_SPREAD)
+        hf_buf_printf(out, " %s", hf_untagged_name(m->untagged));
     for (uint32_t id = 0; id < m->n_shards; id++) {
         hf_map_slots_of(m, id, &slots);
         hf_buf_put_u8(out, '\n');
@@ -215,6 +217,7 @@ static bool decode_owners(struct hf_slice value, struct hf_map *m)
     bool ok = true;
 
     m->version = read_number(&line, INT64_MAX, &ok);
+    (void)hf_untagged_parse(map_next_field(&line, ' '), &m->untagged);
     memset(m->owners, UINT8_MAX, sizeof m->owners);
     while (ok && value.len != 0) {
         struct hf_slice rest = line = map_next_field(&value, '\n');
@@ -255,6 +258,16 @@ bool hf_map_decode_slots(struct hf_slice value, uint32_t shard, struct hf_slots 
     for (uint32_t line = 0; line <= shard && value.len != 0; line++)
         map_next_field(&value, '\n');
     return hf_slots_parse(map_next_field(&value, '\n'), out);
+}
+
+enum hf_untagged hf_map_decode_untagged(struct hf_slice value)
+{
+    struct hf_slice line = map_next_field(&value, '\n');
+    enum hf_untagged untagged = HF_UNTAGGED_SPREAD;
+
+    map_next_field(&line, ' ');
+    (void)hf_untagged_parse(map_next_field(&line, ' '), &untagged);
+    return untagged;
 }
 
 static bool ranges_have(struct hf_slice text, uint32_t slot)

@@ -3,6 +3,7 @@
 #include "group/group.h"
 #include "kafka/api.h"
 #include "kafka/rights.h"
+#include "map/breakage.h"
 #include "topic/topic.h"
 
 /* The members with which most requests begin. */
@@ -321,8 +322,13 @@ static void submit_add_group(struct hf_kafka_call *call)
 
     if (refuses_id(call, "_txn-add-group", request->id) || refuses_group(call, "_txn-add-group", request->group))
         return;
-    if (hf_group_slot(request->group) != 0)
+    if (hf_group_slot(request->group) != 0) {
+        const struct hf_rights_user *user = call->session->login.user;
+
         hf_counter_add(hf_cross_slot_counter(call->session->stats, "AddOffsetsToTxn"), 1);
+        hf_examples_note(hf_stats_examples(call->session->stats), "AddOffsetsToTxn", HF_BREAKS_ALWAYS,
+                         user ? hf_slice(user->name, user->name_len) : hf_slice_str(""), request->group);
+    }
     begin_command(call, "_txn-add-group", request->id, request->producer, request->epoch);
     hf_kafka_word(call, request->group);
     hf_kafka_submit(call, finish_single);

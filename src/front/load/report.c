@@ -173,7 +173,7 @@ static void replace_keys_with_slots(struct ranking *r)
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < r->n; i++)
-        r->rows[i].name = hf_slice(r->slots[i], hf_format_int64(r->slots[i], hf_key_slot(r->rows[i].name)));
+        r->rows[i].name = hf_slice(r->slots[i], hf_format_int64(r->slots[i], hf_hash_slot(r->rows[i].name)));
     qsort(r->rows, r->n, sizeof *r->rows, compare_names);
     for (uint32_t i = 0; i < r->n; i++) {
         if (n != 0 && hf_slice_eq(r->rows[n - 1].name, r->rows[i].name))

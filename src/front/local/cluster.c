@@ -313,7 +313,7 @@ static void local_myid(struct hf_local_ctx *cx, const struct hf_args *args, stru
 static void local_keyslot(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     (void)cx;
-    hf_reply_int(out, hf_key_slot(args->at[2]));
+    hf_reply_int(out, hf_hash_slot(args->at[2]));
 }
 
 /* ---- COUNTKEYSINSLOT ----------------------------------------------------------------------------- */
@@ -321,6 +321,7 @@ static void local_keyslot(struct hf_local_ctx *cx, const struct hf_args *args, s
 struct count {
     struct hf_read_ctx *cx;
     uint32_t slot;
+    enum hf_untagged untagged;
     int64_t n;
 };
 
@@ -330,14 +331,14 @@ static bool count_key(void *data, struct hf_slice key, const struct hf_row *row)
 
     if (hf_read_is_due(count->cx, row->expires_at_ms))
         return false;
-    count->n += hf_key_slot(key) == count->slot;
+    count->n += hf_key_slot(key, count->untagged) == count->slot;
     return true;
 }
 
 /* Nothing else needs slots, so none are kept: it looks at every key. */
 static void read_countkeysinslot(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct count count = {.cx = cx};
+    struct count count = {.cx = cx, .untagged = hf_stored_untagged(cx->store)};
     struct hf_slots own;
     int64_t slot;
 

@@ -10,9 +10,11 @@
 #include "types/types.h"
 
 #include "base/mem.h"
+#include "command/client.h"
 #include "command/local_ops.h"
 #include "command/operation.h"
 #include "command/status.h"
+#include "map/breakage.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -78,10 +80,22 @@ static void operate_config_set(struct hf_operation *op, const struct hf_operator
     hf_free(values);
 }
 
+/* A split would end an open watch, whose client may never send HF.WATCH again. */
+static bool record_watcher(void *data, struct hf_client *c)
+{
+    const struct hf_local_ctx *cx = data;
+
+    if (!c->is_cluster && c->n_subscriptions[HF_SUBSCRIPTION_KEY] + c->n_subscriptions[HF_SUBSCRIPTION_PREFIX] != 0)
+        hf_examples_note(hf_stats_examples(cx->ops->status(cx->ops->data)->stats), "hf.watch", HF_BREAKS_ALWAYS,
+                         c->user, hf_slice_str("an open connection"));
+    return true;
+}
+
 static void local_config_resetstat(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     (void)args;
     cx->ops->config_resetstat(cx->ops->data);
+    cx->ops->clients(cx->ops->data, record_watcher, cx);
     hf_reply_ok(out);
 }
 

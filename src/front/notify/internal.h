@@ -101,6 +101,7 @@ struct hf_notify_shards {
     bool is_sharded, is_splitting;
     uint32_t own;                  /* the shard of this node */
     uint32_t n_relaying;           /* the number of shards if is_sharded and all have HF_LEVEL_RELAY, or else 0 */
+    enum hf_untagged untagged;
     struct hf_slots owned, served; /* by this node's shard: with and without the slots that wait for a split */
 };
 
@@ -154,7 +155,7 @@ static inline const struct hf_node_status *hf_notify_status(const struct hf_noti
 /* After a split, a shard still deletes and expires the keys of the other side. That is no change for clients. */
 static inline bool hf_notify_covers(const struct hf_notify *nt, struct hf_slice key)
 {
-    return !nt->shards.is_sharded || hf_slots_have(&nt->shards.owned, hf_key_slot(key));
+    return !nt->shards.is_sharded || hf_slots_have(&nt->shards.owned, hf_key_slot(key, nt->shards.untagged));
 }
 
 static inline bool hf_notify_lacks_relay(const struct hf_notify *nt)

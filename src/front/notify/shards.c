@@ -34,7 +34,7 @@ const char *hf_notify_refusal(const struct hf_notify_conn *c, const struct hf_co
     if (subscribes && hf_command_has_keys(command)) {
         if (!c->client->is_cluster)
             return hf_notify_lacks_relay(c->nt) ? ERR_NO_RELAY("SSUBSCRIBE") : NULL;
-        return hf_command_slot(command, args) == HF_SLOT_SEVERAL ? HF_ERR_CROSSSLOT : NULL;
+        return hf_command_slot(command, args, c->nt->shards.untagged) == HF_SLOT_SEVERAL ? HF_ERR_CROSSSLOT : NULL;
     }
     if (c->client->is_cluster)
         return NULL;
@@ -162,6 +162,7 @@ void hf_notify_set_shards(struct hf_notify *nt, bool is_sharded, const struct hf
     s->n_relaying = is_sharded && hf_mesh_can_relay(nt->config.mesh) ? hf_mesh_map(nt->config.mesh)->n_shards : 0;
     if (!is_sharded && s->is_sharded) /* this node's state lacks the cancellation of the first split */
         s->n_relaying = before.n_relaying;
+    s->untagged = hf_map_untagged(map);
     find_slots(map, shard, &s->owned, &s->served);
     s->is_splitting = has_lost(&s->owned, &s->served);
     is_gap = has_lost(&before.served, &s->served);

@@ -44,6 +44,18 @@ static bool may_go(const struct hf_net_conn *c, const struct hf_command *command
     return (command->flags & HF_CMD_WRITE) != 0;
 }
 
+/* R512: clients do not know that untagged keys have slot 0, so those are forwarded, unless the connection depends on
+ * the feed of that slot. */
+static bool is_forwarded(const struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+{
+    const struct hf_cluster_view *cluster = c->net->cluster;
+
+    return cluster != NULL && c->client.is_cluster && cluster->map->untagged == HF_UNTAGGED_TOGETHER &&
+           hf_command_slot(command, args, HF_UNTAGGED_TOGETHER) == 0 &&
+           (cluster->shard == 0 ||
+            !((command->flags & HF_CMD_SUBSCRIBED) || (c->client.tracking.flags & HF_TRACKING_ON)));
+}
+
 /* Returns the slot of a command with keys if another shard owns it, or else a negative number. The child of a pending
  * split keeps its commands, because their clients come from nodes that know of its end. */
 static int32_t foreign_slot(const struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
@@ -55,7 +67,7 @@ static int32_t foreign_slot(const struct hf_net_conn *c, const struct hf_command
     if (cluster == NULL || !c->client.is_cluster || command->channels == HF_CHANNELS_LEFT ||
         !hf_command_next_key(command, args, &at))
         return HF_SLOT_NONE;
-    slot = hf_command_slot(command, args);
+    slot = hf_command_slot(command, args, cluster->map->untagged);
     if (slot < 0)
         return slot;
     if (cluster->shard >= cluster->map->n_shards && hf_map_is_waiting(cluster->map, (uint32_t)slot))
@@ -97,8 +109,8 @@ bool hf_net_is_sent_away(struct hf_net_conn *c, const struct hf_command *command
     uint32_t at = 0;
 
     if (slot != HF_SLOT_NONE) /* several slots are an error on any node */
-        return slot >= 0;
-    if (!may_go(c, command))
+        return slot >= 0 && !is_forwarded(c, command, args);
+    if (!may_go(c, command) || is_forwarded(c, command, args))
         return false;
     if (net->leader.is_stale ||
         (!net->leader.is_here && net->env->boot_ms(net->env) - net->leader.looked_ms >= AWAY_LOOK_MS))
@@ -118,7 +130,7 @@ void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, c
     else if (!hf_host_port_split(c->net->leader.address, &leader))
         hf_reply_error(out, HF_ERR_CLUSTER_DOWN);
     else if (hf_command_next_key(command, args, &at))
-        put_moved(hf_key_slot(args->at[at]), &leader, out);
+        put_moved(hf_hash_slot(args->at[at]), &leader, out);
 }
 
 /* ---- Sentinel ------------------------------------------------------------------------------------ */

@@ -25,6 +25,7 @@ struct hf_counter *hf_cross_slot_counter(struct hf_stats *st, const char *name)
 void hf_monitor_init(struct hf_monitor *m, struct hf_env *env, struct hf_stats *stats)
 {
     m->env = env;
+    m->examples = hf_stats_examples(stats);
     m->slow = hf_stats_counter(stats, HF_METRIC_SLOW_SCRIPTS, NULL, HF_METRIC_SLOW_SCRIPTS_HELP);
     m->ended = hf_stats_counter(stats, HF_METRIC_ENDED_SCRIPTS, NULL, HF_METRIC_ENDED_SCRIPTS_HELP);
     m->busy = hf_stats_gauge(stats, HF_METRIC_BUSY_SCRIPTS, NULL, HF_METRIC_BUSY_SCRIPTS_HELP);
@@ -48,6 +49,11 @@ void hf_monitor_count_crossing(enum hf_crossing what)
 {
     if (attached)
         hf_counter_add(attached->crossings[what], 1);
+}
+
+struct hf_examples *hf_monitor_examples(void)
+{
+    return attached ? attached->examples : NULL;
 }
 
 void hf_monitored_begin(struct hf_monitored *run, const char *name)

@@ -4,6 +4,7 @@
 #define HF_COMMAND_MONITOR_H
 
 #include "base/env.h"
+#include "base/examples.h"
 #include "base/stats.h"
 
 #include <stdatomic.h>
@@ -22,6 +23,7 @@ struct hf_monitor {
     struct hf_env *env;
     struct hf_counter *slow, *ended, *crossings[HF_CROSSINGS];
     struct hf_gauge *busy;
+    struct hf_examples *examples;
     _Atomic uint64_t interrupt_ns; /* boot clock */
     atomic_bool has_interrupted;
 };
@@ -32,8 +34,10 @@ void hf_monitor_attach(struct hf_monitor *m);
 /* Interrupts all scripts that are running after this delay or start later. Any thread. */
 void hf_monitor_interrupt(struct hf_monitor *m, uint64_t delay_ms);
 
-/* Counts a script, or a transaction with rows of hf_commands, that has used another slot than its own (slot.h). */
+/* Counts a script, or a transaction with rows of hf_commands, that has used another slot than its own (confine.h). */
 void hf_monitor_count_crossing(enum hf_crossing what);
+/* Returns the examples (map/breakage.h) of the node whose monitor is selected, or NULL. */
+struct hf_examples *hf_monitor_examples(void);
 
 /* One run of a script. The fields are private. */
 struct hf_monitored {

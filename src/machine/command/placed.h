@@ -45,11 +45,22 @@ struct hf_placed {
 
 /* Like hf_command_slot. choice.slot is that of an enclosing script or trigger. */
 struct hf_placed hf_command_place(const struct hf_command *cmd, const struct hf_args *args,
-                                  const struct hf_definitions *definitions, struct hf_choice choice);
+                                  const struct hf_definitions *definitions, struct hf_choice choice,
+                                  enum hf_untagged untagged);
+/* Appends, for people, the first key or other part of the command that has a slot, and the first with another one.
+ * `definitions` may be NULL. */
+void hf_command_explain_slot(const struct hf_command *cmd, const struct hf_args *args,
+                             const struct hf_definitions *definitions, enum hf_untagged untagged, struct hf_buf *out);
+/* Reports whether a script or a trigger, whose own slot may be HF_SLOT_NONE, leaves that slot with this command. */
+bool hf_command_leaves_slot(const struct hf_command *cmd, const struct hf_args *args,
+                            const struct hf_definitions *definitions, int32_t slot, enum hf_untagged untagged);
 /* Appends the names of the topics whose definitions it needs, with hf_buf_put_slice. They may repeat. */
 void hf_command_list_topics(const struct hf_command *cmd, const struct hf_args *args, struct hf_buf *names);
 /* Reports whether any part of the command has a slot for another reason than a topic or a group. */
 bool hf_command_has_key_slot(const struct hf_command *cmd, const struct hf_args *args);
+
+/* For the thread that has the store. */
+struct hf_definitions hf_stored_definitions(struct hf_store *s);
 
 /* Returns a slot or HF_SLOT_NONE. */
 int32_t hf_claim_slot(uint64_t claim);

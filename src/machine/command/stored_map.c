@@ -18,6 +18,27 @@ bool hf_stored_is_sharded(struct hf_store *s)
     return hf_store_setting_get(s, hf_slice_str(HF_SETTING_OWN_SHARD), &value);
 }
 
+enum hf_untagged hf_stored_untagged(struct hf_store *s)
+{
+    struct hf_slice value;
+
+    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_MAP), &value) ? hf_map_decode_untagged(value)
+                                                                         : HF_UNTAGGED_SPREAD;
+}
+
+bool hf_stored_has_shard_rules(struct hf_store *s, enum hf_untagged *untagged)
+{
+    enum hf_untagged unused;
+    struct hf_slice value;
+
+    if (!hf_stored_is_sharded(s))
+        return hf_store_setting_get(s, hf_slice_str(HF_SETTING_SHARD_RULES), &value) &&
+               hf_untagged_parse(value, untagged ? untagged : &unused);
+    if (untagged)
+        *untagged = hf_stored_untagged(s);
+    return true;
+}
+
 uint32_t hf_stored_shard(struct hf_store *s)
 {
     struct hf_slice value;

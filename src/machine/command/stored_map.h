@@ -9,11 +9,18 @@
  * spaces: that of the slots of both sides, or 0 after `cancel`; the parent; and the store ids of the child's nodes. */
 #define HF_SETTING_CLEANUP "shard.cleanup"
 
+#define HF_SETTING_SHARD_RULES "config.shard-rules"
+
 /* The name of the HF_FEED_BROKER record for a change of the map, by which any partition may have left or resumed. */
 #define HF_FEED_NAME_MAP hf_slice("t*", 2)
 
 /* hf_map_is_sharded, at the cost of looking up one setting. */
 bool hf_stored_is_sharded(struct hf_store *s);
+/* The choice in the map, also before the first split. */
+enum hf_untagged hf_stored_untagged(struct hf_store *s);
+/* Reports whether commands must follow the rules of several shards: there are several, or HF_SETTING_SHARD_RULES is
+ * set. If so, it sets *untagged, unless that is NULL. */
+bool hf_stored_has_shard_rules(struct hf_store *s, enum hf_untagged *untagged);
 /* The shard that has this state. */
 uint32_t hf_stored_shard(struct hf_store *s);
 /* Gets the slots of that shard, including those that wait for a split. Returns false if it is not sharded. */

@@ -218,12 +218,33 @@ static bool set_option(struct change *c, enum hf_placement_op op)
 
 /* ---- splits -------------------------------------------------------------------------------------- */
 
+static bool choose_untagged(struct change *c)
+{
+    enum hf_untagged untagged;
+
+    if (!hf_untagged_parse(c->step->text, &untagged))
+        return REFUSE(c->out, "ERR the choice for untagged keys is SPREAD or TOGETHER");
+    if (untagged == hf_map_untagged(c->map))
+        return true;
+    if (hf_map_is_sharded(c->map))
+        return REFUSE(c->out, "ERR the choice for untagged keys cannot change after the first split has begun");
+    if (c->map == NULL && c->step->entry.n_nodes == 0)
+        return REFUSE(c->out, "ERR the step lacks the nodes of shard 0");
+    if (c->map == NULL)
+        create_map(c, c->step->entry.n_nodes);
+    c->map->untagged = untagged;
+    return save(c);
+}
+
 static bool check_slots(const struct hf_map *m, uint32_t parent, const struct hf_slots *slots, struct hf_reply *err)
 {
     bool keeps_one = false;
 
     if (hf_slots_have(slots, 0))
         return REFUSE(err, "ERR slot 0 always belongs to shard 0");
+    if (hf_map_untagged(m) == HF_UNTAGGED_TOGETHER && hf_slots_have(slots, HF_DEFAULT_SLOT)) /* R510 */
+        return REFUSE(err, "ERR slot %u, that of the tag default, stays with the untagged keys in shard 0",
+                      HF_DEFAULT_SLOT);
     for (uint32_t slot = 0; slot < HF_KEY_SLOTS; slot++) {
         uint32_t owner = m ? m->owners[slot] : 0;
 
@@ -492,6 +513,8 @@ static bool change_map(struct change *c, enum hf_placement_op op)
         return assign(c);
     case HF_OP_SHARD_UNASSIGN:
         return unassign(c);
+    case HF_OP_SHARD_UNTAGGED:
+        return choose_untagged(c);
     case HF_OP_SHARD_SPLIT:
         return split(c);
     case HF_OP_SHARD_FINISH:

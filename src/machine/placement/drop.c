@@ -17,6 +17,7 @@
 
 struct owner {
     struct hf_slots slots;
+    enum hf_untagged untagged;
     bool is_first; /* shard 0 */
 };
 
@@ -24,6 +25,7 @@ struct owner {
 static bool find_owner(struct hf_store *s, struct owner *out)
 {
     out->is_first = hf_stored_shard(s) == 0;
+    out->untagged = hf_stored_untagged(s);
     return hf_stored_slots(s, &out->slots) && hf_slots_count(&out->slots) != 0;
 }
 
@@ -37,7 +39,7 @@ static bool is_foreign(const struct owner *owner, unsigned kind, struct hf_slice
         return true;
     if (kind == HF_DROP_SETTING)
         return !owner->is_first && hf_slice_eq(name, hf_slice_str(HF_SETTING_SHARD_LOCK));
-    return !hf_slots_have(&owner->slots, hf_key_slot(name));
+    return !hf_slots_have(&owner->slots, kind == HF_DROP_SQL ? hf_hash_slot(name) : hf_key_slot(name, owner->untagged));
 }
 
 /* ---- the search ---------------------------------------------------------------------------------- */

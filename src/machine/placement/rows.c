@@ -45,6 +45,17 @@ static const struct hf_command subcommands[] = {
             "node's shard. The first and the last cursor are empty. Keys are sampled, and their sizes scaled.")},
     {SUBCOMMAND("unassign", 3), AUDITED,
      DOC("One change of the map", "node:string", "Withdraws the assignment of a node that has not joined its shard.")},
+    {SUBCOMMAND("check", 2),
+     HF_DOC(
+         HF_GROUP_HOLDFAST, "0.5.0", "O(N) with N the number of different commands", "",
+         "Lists the commands that this node has seen with one shard, and that would fail with several. Each is a map "
+         "of command, count, last-time, the flags fails-spread, fails-together, divisible and warning, and examples "
+         "(users and keys). The list survives restarts, and CONFIG RESETSTAT clears it.")},
+    {SUBCOMMAND("untagged", 3), AUDITED,
+     HF_DOC(
+         HF_GROUP_HOLDFAST, "0.5.0", "One change of the map", "choice:string",
+         "Before the first split, chooses whether the keys without a hash tag will be SPREAD over the slots, or stay "
+         "TOGETHER in slot 0. Requires feature level 7.")},
     {SUBCOMMAND("split", -5), AUDITED,
      DOC("One change of the map", "parent:integer slots:string node:string...",
          "Begins to move slots, such as 8192-16383, to a new shard, and returns its id. Its nodes are learners of the "
@@ -99,6 +110,7 @@ static int plan_step(struct hf_plan *plan, const struct hf_args *args)
     }
 DEFINE_APPLY(assign, HF_OP_SHARD_ASSIGN)
 DEFINE_APPLY(unassign, HF_OP_SHARD_UNASSIGN)
+DEFINE_APPLY(untagged, HF_OP_SHARD_UNTAGGED)
 DEFINE_APPLY(split, HF_OP_SHARD_SPLIT)
 DEFINE_APPLY(finish, HF_OP_SHARD_FINISH)
 DEFINE_APPLY(cancel, HF_OP_SHARD_CANCEL)
@@ -139,6 +151,13 @@ static void read_survey(struct hf_read_ctx *cx, const struct hf_args *args, stru
 const struct hf_command hf_commands_placement_internal[] = {
     STEP(assign, HF_OP_SHARD_ASSIGN, CHANGES_MAP),
     STEP(unassign, HF_OP_SHARD_UNASSIGN, CHANGES_MAP),
+    {.name = "_shard-untagged",
+     .op = HF_OP_SHARD_UNTAGGED,
+     .level = HF_LEVEL_UNTAGGED,
+     .arity = 2,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | CHANGES_MAP,
+     .plan = plan_step,
+     .apply = apply_untagged},
     STEP(split, HF_OP_SHARD_SPLIT, CHANGES_MAP),
     STEP(finish, HF_OP_SHARD_FINISH, CHANGES_MAP),
     STEP(cancel, HF_OP_SHARD_CANCEL, CHANGES_MAP),

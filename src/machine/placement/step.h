@@ -29,6 +29,8 @@ enum hf_placement_op {
     HF_OP_SHARD_DROP,   /* (u8 database or enum hf_drop_kind, bytes name)... */
     /* shard; number: its generation; entry; text: for shard 0, the argument of hf_common_adopt. Returns 1 */
     HF_OP_SHARD_RECOVER,
+    /* text: the name of an enum hf_untagged. Without a map, the entry is shard 0 */
+    HF_OP_SHARD_UNTAGGED = HF_OP_FIRST_PLACEMENT + 17,
 };
 
 struct hf_map_step {

@@ -4,9 +4,8 @@
  * derived from its seed. They are planned here, because the leader cannot know them in advance. All inputs of planning
  * are the same on every node: the arguments, the database and the cluster's feature level. */
 #include "script/call.h"
+#include "command/confine.h"
 #include "command/shortage.h"
-#include "command/slot.h"
-#include "command/stored_map.h"
 
 #include "acl/caller.h"
 #include "base/assert.h"
@@ -55,8 +54,7 @@ struct world {
     struct hf_monitored monitored;
     struct hf_slice user_name;
     struct script_user *user; /* whose rights it has; NULL: all */
-    int32_t slot;             /* of its declared keys */
-    bool has_left_slot;
+    struct hf_confinement confinement;
     bool has_less_memory; /* than script-memory, because of apply-memory */
     uint64_t free_work;   /* of checking the slot, which earlier releases do not count */
 };
@@ -177,7 +175,7 @@ static void run_write(struct world *w, const struct hf_command *row, const struc
         return;
     }
     in = hf_reader(hf_buf_slice(&w->plan.payload));
-    w->apply->topic_slot = w->slot >= 0 ? (uint32_t)w->slot + 1 : 0;
+    w->apply->topic_slot = w->confinement.slot >= 0 ? (uint32_t)w->confinement.slot + 1 : 0;
     row->apply(w->apply, &in, out);
     w->apply->topic_slot = topic_slot;
     hf_apply_payload_end(&in, row->name);
@@ -208,14 +206,14 @@ static bool lacks_space(const struct script_call *call, const struct hf_command 
 /* With several shards, the first command for another slot fails, as do all later ones and the script (R234). */
 static bool has_failed_for_slot(const struct world *w)
 {
-    return w->has_left_slot && hf_stored_is_sharded(w->store);
+    return w->confinement.has_failed;
 }
 
 static bool may_use_slot(struct world *w, const struct hf_command *row, const struct hf_args *words)
 {
     uint64_t before = hf_store_work(w->store);
 
-    w->has_left_slot = w->has_left_slot || hf_command_leaves_slot(w->store, row, words, w->slot);
+    hf_confinement_check(&w->confinement, row, words);
     w->free_work += hf_store_work(w->store) - before;
     return !has_failed_for_slot(w);
 }
@@ -429,9 +427,6 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     size_t start = out->buf.len;
     bool is_answered;
 
-    w->slot = HF_SLOT_NONE;
-    for (uint32_t i = 0; i < r->n_keys && w->slot != HF_SLOT_SEVERAL; i++)
-        w->slot = hf_slot_join(w->slot, (int32_t)hf_key_slot(r->keys[i]));
     script_set_level(&code, w->store);
     set_limits(w, &call);
     hf_prng_seed(&w->prng, seed);
@@ -440,6 +435,8 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     w->is_read_only = r->is_read_only;
     w->user_name = w->apply ? w->apply->user : w->read->user;
     w->user = script_hold_user(w->store, w->user_name);
+    w->confinement = (struct hf_confinement){.store = w->store, .user = w->user_name, .is_heard = is_heard};
+    hf_confine_script(&w->confinement, r->keys, r->n_keys);
     hf_monitored_begin(&w->monitored, r->name);
     if (w->apply && w->apply->sql_rows.are_running)
         is_answered = run_as_row(w->apply, &call, out);
@@ -451,8 +448,6 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     }
     note_runaway(w, r, &call);
     hf_monitored_end(&w->monitored, call.steps, call.exceeded);
-    if (w->has_left_slot && w->slot != HF_SLOT_SEVERAL && is_heard) /* otherwise its command was counted */
-        hf_monitor_count_crossing(HF_CROSSING_SCRIPT);
     if (has_failed_for_slot(w)) { /* also if the script has caught the error */
         out->buf.len = start;
         hf_reply_error(out, ERR_SLOT);

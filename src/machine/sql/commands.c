@@ -6,13 +6,11 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/args.h"
+#include "command/confine.h"
 #include "command/feed.h"
 #include "command/limit.h"
-#include "command/monitor.h"
 #include "command/nest.h"
 #include "command/ops.h"
-#include "command/slot.h"
-#include "command/stored_map.h"
 #include "pipeline/schema_events.h"
 #include "store/meter.h"
 #include "store/settings.h"
@@ -147,7 +145,7 @@ struct batch {
     struct hf_acl_user *user; /* NULL: everything is allowed */
     struct hf_plan plan;
     struct hf_reply reply; /* of the last command */
-    bool has_left_slot;    /* of its database */
+    struct hf_confinement confinement;
 };
 
 static void find_user(struct batch *b)
@@ -164,11 +162,8 @@ static void find_user(struct batch *b)
 /* With several shards, the rows may use only the slot of their database (R234). */
 static bool may_use_slot(struct batch *b, const struct hf_command *row, const struct hf_args *words)
 {
-    struct hf_store *store = b->cx->store;
-
-    if (!b->has_left_slot)
-        b->has_left_slot = hf_command_leaves_slot(store, row, words, (int32_t)b->cx->topic_slot - 1);
-    return !b->has_left_slot || !hf_stored_is_sharded(store);
+    hf_confinement_check(&b->confinement, row, words);
+    return !b->confinement.has_failed;
 }
 
 static void apply_command(struct batch *b, const struct hf_args *words)
@@ -206,10 +201,13 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     struct hf_reader rows = hf_reader(commands);
     unsigned database = hf_store_selected(cx->store);
     struct hf_args words = {0};
+    struct hf_slice name = hf_store_pages_selected_name(cx->store);
     uint32_t topic_slot = cx->topic_slot;
     bool has_failed = false;
 
-    cx->topic_slot = (uint32_t)hf_sql_database_slot(hf_store_pages_selected_name(cx->store)) + 1;
+    b.confinement = (struct hf_confinement){.store = cx->store, .user = cx->user, .is_heard = !out->discard};
+    hf_confine_rows(&b.confinement, name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE));
+    cx->topic_slot = (uint32_t)b.confinement.slot + 1;
     cx->sql_rows.are_running = true;
     cx->sql_rows.are_silent = out->discard;
     find_user(&b);
@@ -230,8 +228,6 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     } else {
         hf_apply_keep(cx);
     }
-    if (b.has_left_slot && !out->discard)
-        hf_monitor_count_crossing(HF_CROSSING_TRIGGER);
     hf_store_select(cx->store, database);
     cx->topic_slot = topic_slot;
     cx->sql_rows.are_running = cx->sql_rows.are_silent = false;

@@ -361,7 +361,7 @@ static void apply_dismiss(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 
 int32_t hf_sql_database_slot(struct hf_slice name)
 {
-    return (int32_t)hf_key_slot(name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE));
+    return (int32_t)hf_hash_slot(name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE));
 }
 
 static int32_t slot_of_name(const struct hf_args *args)
@@ -463,7 +463,7 @@ static bool list_one(void *data, struct hf_slice name, const struct hf_pages_inf
     l->n_examined++;
     l->last.len = 0;
     hf_buf_put(&l->last, name.ptr, name.len);
-    if (!hf_glob_match(l->pattern, name, false) || (l->is_sharded && !hf_slots_have(&l->slots, hf_key_slot(name))))
+    if (!hf_glob_match(l->pattern, name, false) || (l->is_sharded && !hf_slots_have(&l->slots, hf_hash_slot(name))))
         return true;
     l->n++;
     reply_database(l->store, name, info, &l->items);

@@ -176,7 +176,7 @@ static bool list_one(void *data, struct hf_slice database, const struct hf_trigg
 {
     struct listing *l = data;
 
-    if (l->slots != NULL && !hf_slots_have(l->slots, hf_key_slot(database)))
+    if (l->slots != NULL && !hf_slots_have(l->slots, hf_hash_slot(database)))
         return true;
     hf_buf_put_slice(l->out, database);
     hf_buf_put_slice(l->out, hf_trigger_name_slice(&record->table));

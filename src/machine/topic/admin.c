@@ -517,7 +517,7 @@ static bool ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_vali
 bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
                   struct problem *problem)
 {
-    if (hf_stored_is_sharded(cx->store)) /* R300 */
+    if (hf_stored_has_shard_rules(cx->store, NULL)) /* R300 */
         return topic_require(cx->store, name, out, problem);
     return ensure(cx, name, only_validates, out, problem);
 }

@@ -3,8 +3,10 @@
 
 #include "base/mem.h"
 #include "command/feed.h"
+#include "command/monitor.h"
 #include "command/shortage.h"
 #include "command/stored_map.h"
+#include "map/breakage.h"
 #include "topic/ops.h"
 
 /* Whether apply can rely on the header. The records and the checksum are the front's to check. */
@@ -249,15 +251,15 @@ static int64_t choose_partition(const struct hf_apply_ctx *cx, const struct topi
 }
 
 /* Creates an absent topic only if the append will succeed, because a command that fails must change nothing. */
-static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, struct hf_slice bytes, struct topic *t,
-                           struct partition *p, struct problem *problem)
+static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, struct hf_slice bytes, bool is_heard,
+                           struct topic *t, struct partition *p, struct problem *problem)
 {
     enum hf_kafka_error error = HF_KAFKA_INVALID_RECORD;
     struct hf_batch batch;
     int64_t index;
 
     if (!topic_ensure(cx, r->topic, true, t, problem)) {
-        if (problem->error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION && hf_stored_is_sharded(cx->store))
+        if (problem->error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION && hf_stored_has_shard_rules(cx->store, NULL))
             topic_fail(problem, problem->error,
                        "topic '%.*s' does not exist, and with several shards HF.PRODUCE creates no topic: use "
                        "HF.TOPIC CREATE",
@@ -275,6 +277,9 @@ static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, str
     if (error != HF_KAFKA_NONE && t->id == 0)
         return topic_fail(problem, error, NEEDS_KEY);
     index = choose_partition(cx, t, r);
+    if (t->id == 0 && is_heard && hf_monitor_examples())
+        hf_examples_note(hf_monitor_examples(), "hf.produce that creates its topic",
+                         HF_BREAKS_ALWAYS | HF_BREAKS_PERHAPS, cx->user, r->topic);
     if (t->id == 0 && index < t->n_partitions && !topic_ensure(cx, r->topic, false, t, problem))
         return false;
     return partition_require(cx->store, t, index, p, problem);
@@ -288,6 +293,8 @@ static bool leaves_slot(const struct hf_apply_ctx *cx, const struct topic *t, co
     if (cx->topic_slot == 0 || !hf_stored_is_sharded(cx->store))
         return false;
     d = topic_definition(t);
+    if (d.is_tagged)
+        d.slot = (uint32_t)hf_effective_slot((int32_t)d.slot, hf_stored_untagged(cx->store));
     return hf_partition_slot(&d, p->index) != (int32_t)cx->topic_slot - 1;
 }
 
@@ -301,7 +308,7 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
     if (hf_shortage_stops_topic(hf_shortage_get(cx->store), r->topic)) {
         hf_reply_error(out, "NOSPACE " HF_TOPIC_SHORTAGE);
         cx->is_refused = true;
-    } else if (!find_partition(cx, r, batch, &t, &p, &problem)) {
+    } else if (!find_partition(cx, r, batch, !out->discard, &t, &p, &problem)) {
         topic_reply_problem(out, &problem);
     } else if (hold_refuses(cx->store, &t, &p, &problem)) {
         topic_reply_problem(out, &problem);

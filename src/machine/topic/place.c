@@ -23,7 +23,7 @@ struct hf_placement topic_placement(const struct topic *t)
 {
     bool is_tagged = t->settings[TOPIC_TAG_SLOT] != TOPIC_NO_TAG;
 
-    return (struct hf_placement){is_tagged ? (uint32_t)t->settings[TOPIC_TAG_SLOT] : hf_key_slot(topic_name(t)),
+    return (struct hf_placement){is_tagged ? (uint32_t)t->settings[TOPIC_TAG_SLOT] : hf_hash_slot(topic_name(t)),
                                  is_tagged, t->n_partitions};
 }
 

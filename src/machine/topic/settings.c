@@ -295,7 +295,7 @@ static bool is_printable(struct hf_slice text)
 
 static bool parse_tag(struct hf_slice text, int64_t *out)
 {
-    *out = text.len != 0 ? (int64_t)hf_key_slot(text) : TOPIC_NO_TAG;
+    *out = text.len != 0 ? (int64_t)hf_hash_slot(text) : TOPIC_NO_TAG;
     return text.len == 0 ||
            (is_printable(text) && memchr(text.ptr, '{', text.len) == NULL && memchr(text.ptr, '}', text.len) == NULL);
 }

@@ -226,7 +226,7 @@ static int plan_add_group(struct hf_plan *plan, const struct hf_args *args)
 /* R314: a commit publishes offsets in the same entry, so they must stay in shard 0. */
 static bool may_leave(struct hf_store *s, struct hf_slice group)
 {
-    return hf_group_slot(group) != 0 && hf_stored_is_sharded(s);
+    return hf_group_slot(group) != 0 && hf_stored_has_shard_rules(s, NULL);
 }
 
 static enum hf_kafka_error add_group(struct hf_apply_ctx *cx, struct hf_reader *in)

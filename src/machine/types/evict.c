@@ -24,6 +24,7 @@ static void apply_evict(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     bool is_wanted = bytes == limit.bytes && policy == limit.policy && !hf_store_is_expiry_held(cx->store);
     struct hf_slots slots;
     bool is_sharded = hf_stored_served_slots(cx->store, &slots);
+    enum hf_untagged untagged = hf_stored_untagged(cx->store);
     int64_t n = 0;
 
     while (hf_reader_left(in) != 0 && !in->failed) {
@@ -33,7 +34,7 @@ static void apply_evict(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         struct hf_row row;
 
         in->failed = in->failed || database >= HF_DATABASES_MAX;
-        if (in->failed || !is_wanted || (is_sharded && !hf_slots_have(&slots, hf_key_slot(key))))
+        if (in->failed || !is_wanted || (is_sharded && !hf_slots_have(&slots, hf_key_slot(key, untagged))))
             continue;
         hf_store_select(cx->store, database);
         if (hf_store_peek(cx->store, key, &row) && row.version == version && hf_row_is_evictable(&row)) {

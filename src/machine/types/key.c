@@ -236,11 +236,12 @@ struct walk {
     uint32_t n;
     bool is_sharded; /* after a split, the store has keys of other slots for a while */
     struct hf_slots slots;
+    enum hf_untagged untagged;
 };
 
 static bool is_foreign(const struct walk *w, struct hf_slice key)
 {
-    return w->is_sharded && !hf_slots_have(&w->slots, hf_key_slot(key));
+    return w->is_sharded && !hf_slots_have(&w->slots, hf_key_slot(key, w->untagged));
 }
 
 static bool visit_key(void *data, struct hf_slice key, const struct hf_row *row)
@@ -267,6 +268,7 @@ static void read_keys(struct hf_read_ctx *cx, const struct hf_args *args, struct
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
 
     w.is_sharded = hf_stored_slots(cx->store, &w.slots);
+    w.untagged = hf_stored_untagged(cx->store);
     hf_store_scan(cx->store, 0, UINT64_MAX, visit_key, &w);
     hf_reply_end(out, mark, w.n);
 }
@@ -308,6 +310,7 @@ static void read_scan(struct hf_read_ctx *cx, const struct hf_args *args, struct
     }
 
     w.is_sharded = hf_stored_slots(cx->store, &w.slots);
+    w.untagged = hf_stored_untagged(cx->store);
     mark = hf_reply_begin(&found, HF_REPLY_ARRAY);
     cursor = hf_store_scan(cx->store, cursor, (uint64_t)count, visit_key, &w);
     hf_reply_end(&found, mark, w.n);
@@ -339,6 +342,7 @@ static void read_randomkey(struct hf_read_ctx *cx, const struct hf_args *args, s
 
     (void)args;
     w.is_sharded = hf_stored_slots(cx->store, &w.slots);
+    w.untagged = hf_stored_untagged(cx->store);
     hf_prng_seed(&prng, cx->seed);
     do {
         if (n_draws == RANDOM_DRAWS_MAX)

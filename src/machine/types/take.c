@@ -8,7 +8,6 @@
 #include "command/args.h"
 #include "command/nest.h"
 #include "command/ops.h"
-#include "command/slot.h"
 #include "command/stored_map.h"
 #include "store/items.h"
 #include "types/collection.h"
@@ -152,21 +151,6 @@ static int plan_give_back(struct hf_plan *plan, const struct hf_args *args)
     return hf_plan_nested(plan, &words, ALLOWED, HF_COMMAND_GIVE_BACK);
 }
 
-/* A command with several slots began before the first split. Every shard has its result, and one owns the key. */
-static int32_t slot_of_give_back(const struct hf_args *args)
-{
-    struct hf_args words = inner_words(args);
-    struct hf_reply none = {.discard = true};
-    const struct hf_command *row;
-    int32_t slot;
-
-    if (words.n > 2 && hf_slice_is(words.at[0], HF_COMMAND_IN))
-        words = inner_words(&words);
-    row = hf_command_resolve(&words, &none);
-    slot = row != NULL && row->waits != NULL ? hf_command_slot(row, &words) : HF_SLOT_NONE;
-    return slot == HF_SLOT_SEVERAL ? HF_SLOT_ALL : slot;
-}
-
 /* Elements and members as the replies have them, the outermost first. */
 static void put_back_one(struct hf_apply_ctx *cx, struct hf_slice key, bool is_list, bool is_right,
                          struct hf_reader *in)
@@ -215,7 +199,7 @@ static void put_back(struct hf_apply_ctx *cx, uint16_t op, struct hf_slice paylo
         return; /* it is in another list, or pending with a consumer */
     (void)hf_read_bytes(&in, 6);
     key = hf_read_slice(&in);
-    if (hf_stored_slots(cx->store, &slots) && !hf_slots_have(&slots, hf_key_slot(key)))
+    if (hf_stored_slots(cx->store, &slots) && !hf_slots_have(&slots, hf_key_slot(key, hf_stored_untagged(cx->store))))
         return;
     if (hf_store_peek(cx->store, key, &row) && row.type != (is_list ? HF_TYPE_LIST : HF_TYPE_ZSET))
         return;
@@ -288,7 +272,6 @@ const struct hf_command hf_commands_internal_take[] = {
         .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
         .plan = plan_give_back,
         .apply = apply_give_back,
-        .slot = slot_of_give_back,
     },
     {.name = NULL},
 };

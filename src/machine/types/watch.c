@@ -16,6 +16,7 @@ struct listing {
     uint32_t n;
     bool is_sharded;
     struct hf_slots slots;
+    enum hf_untagged untagged;
 };
 
 static void put_key(struct listing *l, struct hf_slice key, const struct hf_row *row)
@@ -32,7 +33,7 @@ static bool visit_key(void *data, struct hf_slice key, const struct hf_row *row)
 
     if (hf_read_is_due(l->cx, row->expires_at_ms) || hf_read_is_too_long(l->cx, l->out, l->start))
         return false;
-    if (hf_has_prefix(key, l->prefix) && (!l->is_sharded || hf_slots_have(&l->slots, hf_key_slot(key))))
+    if (hf_has_prefix(key, l->prefix) && (!l->is_sharded || hf_slots_have(&l->slots, hf_key_slot(key, l->untagged))))
         put_key(l, key, row);
     return true;
 }
@@ -44,6 +45,7 @@ static void list(struct hf_read_ctx *cx, struct hf_slice name, bool is_prefix, s
     struct hf_row row;
 
     l.is_sharded = hf_stored_slots(cx->store, &l.slots);
+    l.untagged = hf_stored_untagged(cx->store);
     if (is_prefix)
         hf_store_scan(cx->store, 0, UINT64_MAX, visit_key, &l);
     else if (hf_read_peek(cx, name, &row))
@@ -86,7 +88,7 @@ static void visit_watch(const struct hf_args *args, const struct hf_inside *insi
 /* A prefix without a hash tag covers the node's shard. */
 static int32_t slot_of_watch(const struct hf_args *args)
 {
-    int32_t slot = hf_arg_is(args, 2, "PREFIX") ? hf_prefix_slot(args->at[1]) : (int32_t)hf_key_slot(args->at[1]);
+    int32_t slot = hf_arg_is(args, 2, "PREFIX") ? hf_prefix_slot(args->at[1]) : HF_SLOT_OF_KEYS;
 
     return slot == HF_SLOT_SEVERAL ? HF_SLOT_NONE : slot;
 }

@@ -95,6 +95,7 @@ struct hf_config {
     char *cross_slot; /* cluster-wide, and read from the state */
     /* eviction: cluster-wide, and read from the state */
     char *maxmemory_policy;
+    char *shard_rules;
     uint64_t maxmemory, maxmemory_samples, lfu_log_factor, lfu_decay_min;
     /* the archive */
     char *archive; /* cluster-wide, like the next line; the archiver reads them from the state */

@@ -268,6 +268,9 @@ const struct hf_setting hf_settings_table[] = {
      "growing. 0 = none"},
     {"auto-compact", FLAG, AT(auto_compact), "yes", 0, 0, CLUSTER, NULL, NULL, NULL,
      "whether the database shrinks automatically when more than half of its file is free; see also holdfast compact"},
+    {"shard-rules", CHOICE, AT(shard_rules), "off", 0, 0, REPLICATED, NULL, "off|spread|together", NULL,
+     "makes a cluster with one shard refuse what would fail after a split with this value of --untagged; see "
+     "docs/operate/first-split.md. Requires feature level 7"},
     {"apply-memory", BYTES, AT(apply_memory), "0", 0, 1024 * GB, REPLICATED, NULL, NULL, NULL,
      "memory for applying one request; a request that needs more has no effect. 0 = a third of the memory that the "
      "smallest member of the shard has beyond its state-memory. Requires feature level 7"},

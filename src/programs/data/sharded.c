@@ -50,6 +50,7 @@ int hf_sharded_check_slots(struct hf_store *s, const struct hf_slots *slots, cha
 
 struct page {
     struct hf_slots kept;
+    enum hf_untagged untagged;
     struct hf_buf keys;
 };
 
@@ -58,7 +59,7 @@ static bool note_foreign(void *data, struct hf_slice key, const struct hf_row *r
     struct page *page = data;
 
     (void)row;
-    if (!hf_slots_have(&page->kept, hf_key_slot(key)))
+    if (!hf_slots_have(&page->kept, hf_key_slot(key, page->untagged)))
         hf_buf_put_slice(&page->keys, key);
     return page->keys.len < PAGE_BYTES;
 }
@@ -98,6 +99,7 @@ int hf_sharded_trim(const char *database, const struct hf_slots *needed, const s
     if (rc != 0)
         return rc;
     rc = hf_sharded_check_slots(s, needed, why, why_size);
+    page.untagged = hf_stored_untagged(s);
     is_mixed = rc == 0 && hf_stored_slots(s, &page.kept) && hf_common_settled_shards(s) == 0;
     for (size_t i = 0; i < sizeof kept->bits; i++)
         page.kept.bits[i] &= kept->bits[i];

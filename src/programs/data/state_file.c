@@ -151,7 +151,7 @@ static struct hf_show *open_shard(const struct hf_state_input *in, const char *d
     struct hf_state_input own = *in;
 
     own.needs_tables =
-        in->needs_tables && (in->sql_database || hf_slots_have(slots, hf_key_slot(hf_slice_str(HF_PAGES_DEFAULT))));
+        in->needs_tables && (in->sql_database || hf_slots_have(slots, hf_hash_slot(hf_slice_str(HF_PAGES_DEFAULT))));
     return open_database(&own, database, false);
 }
 
@@ -189,7 +189,7 @@ static int open_archive(const struct opening *o)
 
     memset(&wanted, o->visit ? 0xFF : 0, sizeof wanted);
     if (located)
-        hf_slots_add(&wanted, hf_key_slot(hf_slice_str(located)));
+        hf_slots_add(&wanted, hf_hash_slot(hf_slice_str(located)));
     if (code == HF_TOOL_OK && o->needs_instant && source.shard == HF_SHARD_NONE)
         code = hf_cut_at_instant(&source, from, &cut);
     else if (code == HF_TOOL_OK)
@@ -239,13 +239,13 @@ static int open_backup_set(const struct opening *o)
                             set.dir, set.n_shards - 1);
     hf_tool_catch_signals();
     if (first == HF_SHARD_NONE && !o->visit && (is_ok = unpack_part(in, NULL, &set, 0, NULL)))
-        first = set.map->owners[hf_key_slot(hf_slice_str(in->located))];
+        first = set.map->owners[hf_hash_slot(hf_slice_str(in->located))];
     last = first == HF_SHARD_NONE ? set.n_shards - 1 : first;
     first = first == HF_SHARD_NONE ? 0 : first;
     for (uint32_t shard = first; is_ok && shard <= last; shard++)
         is_ok = unpack_part(in, o, &set, shard,
                             &(struct hf_state_part){.is_first = shard == first, .is_last = shard == last});
-    if (is_ok && in->located && set.map->owners[hf_key_slot(hf_slice_str(in->located))] != first)
+    if (is_ok && in->located && set.map->owners[hf_hash_slot(hf_slice_str(in->located))] != first)
         is_ok =
             hf_tool_fail(false, "the SQL database '%s' is not in shard %" PRIu32 "; omit --shard", in->located, first);
     hf_free(set.map);

@@ -130,7 +130,7 @@ static bool add_stored(void *data, struct hf_slice name, const struct hf_pages_i
     char text[HF_TOOL_SQL_DATABASE_SIZE];
 
     snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
-    if (hf_pages_name_is_valid(name) && hf_slots_have(l->slots, hf_key_slot(name)) &&
+    if (hf_pages_name_is_valid(name) && hf_slots_have(l->slots, hf_hash_slot(name)) &&
         hf_glob_match(W(l->pattern), name, false))
         add_row(data, &(struct hf_tool_sql_database){text, (uint64_t)info->state.n_pages * HF_PAGE_SIZE,
                                                      info->max_bytes, info->options, NULL});

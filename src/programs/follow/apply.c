@@ -372,7 +372,7 @@ bool follow_drain(struct follow_applier *a)
 
 static bool is_own_key(const struct follow_applier *a, const redisReply *key)
 {
-    uint32_t slot = hf_key_slot(hf_slice(key->str, key->len));
+    uint32_t slot = hf_hash_slot(hf_slice(key->str, key->len));
 
     return !a->is_shard || (a->slots[slot / 8] >> slot % 8 & 1) != 0;
 }

@@ -31,7 +31,7 @@ bool follow_shard_owns(const struct follow_shard *shard, struct hf_slice key)
         return true;
     hf_tool_print_quoted(&name, (const char *)key.ptr, key.len);
     hf_tool_error("the shard %s has received the key %.*s of slot %" PRIu32 "; " FOLLOW_RESHARDING_ADVICE,
-                  shard->source.name, (int)name.len, (const char *)name.data, hf_key_slot(key));
+                  shard->source.name, (int)name.len, (const char *)name.data, hf_hash_slot(key));
     hf_buf_free(&name);
     return false;
 }

@@ -81,7 +81,7 @@ bool hf_upstream_is_settled(const struct hf_upstream *source, const struct hf_up
 
 static inline bool hf_upstream_has_key(const struct hf_upstream_shard *shard, struct hf_slice key)
 {
-    uint32_t slot = hf_key_slot(key);
+    uint32_t slot = hf_hash_slot(key);
 
     return (shard->slots[slot / 8] >> slot % 8 & 1) != 0;
 }

@@ -297,7 +297,7 @@ static void put_count(struct hf_buf *line, bool is_requested, uint64_t n, const 
 
 void import_print_omissions(const struct import *im, const struct import_source *s)
 {
-    const struct import_shard *tables = import_shard_of(s, hf_key_slot(W(HF_PAGES_DEFAULT)));
+    const struct import_shard *tables = import_shard_of(s, hf_hash_slot(W(HF_PAGES_DEFAULT)));
     struct hf_store *store = s->store;
     uint64_t n_functions = count_listed(store, "FUNCTION"), n_users = 0, n_settings = 0, n_databases = 0;
     const struct import_plan *plan = im->plan;

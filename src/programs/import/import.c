@@ -287,6 +287,26 @@ static int open_moment(struct hf_tool *tool, struct request *r, const struct hf_
     return code;
 }
 
+/* Only a replayed state shows where the untagged keys are, so the first choice of shards may be wrong. */
+static int open_archive(struct import *im, struct request *r, struct import_source *source)
+{
+    struct import_source unopened = *source;
+    struct hf_slots spread, together;
+    int code;
+
+    import_wanted_slots(im, HF_UNTAGGED_SPREAD, &spread);
+    import_wanted_slots(im, HF_UNTAGGED_TOGETHER, &together);
+    for (size_t i = 0; r->from.shard && i < sizeof spread.bits; i++)
+        together.bits[i] = spread.bits[i] |= together.bits[i];
+    code = open_moment(im->tool, r, &spread, source);
+    if (code != HF_TOOL_OK || hf_stored_untagged(source->store) == HF_UNTAGGED_SPREAD ||
+        memcmp(&spread, &together, sizeof spread) == 0)
+        return code;
+    import_close(source, false);
+    *source = unopened;
+    return open_moment(im->tool, r, &together, source);
+}
+
 static bool open_database(struct request *r, struct import_source *source)
 {
     if (!import_open_database(&r->operand, r->kind, r->plan.is_quiet))
@@ -317,9 +337,10 @@ static int open_source(struct import *im, struct request *r, struct import_sourc
     hf_tool_catch_signals();
     if (is_sql_file(r))
         return r->kind == SOURCE_CSV || open_database(r, source) ? HF_TOOL_OK : HF_TOOL_FAILED;
-    import_wanted_slots(im, &wanted);
     if (r->kind == SOURCE_ARCHIVE)
-        return open_moment(tool, r, &wanted, source);
+        return open_archive(im, r, source);
+    import_wanted_slots(im, HF_UNTAGGED_SPREAD, &wanted);
+    hf_slots_add(&wanted, 0); /* its shard has the map, and may have all untagged keys */
     if (!hf_moment_parse_shard(&r->from, &only))
         return HF_TOOL_USAGE;
     if (!hf_backup_use_key_file(r->from.key_file))

@@ -210,7 +210,7 @@ bool import_open_cut(struct import_source *s, const struct hf_cut *cut, const st
 bool import_open_scratch(struct import_source *s, const struct hf_replay_options *options,
                          bool (*fill)(void *data, struct import_scratch *scratch), void *data);
 /* The slots in which the import may find what its plan selects. */
-void import_wanted_slots(const struct import *im, struct hf_slots *out);
+void import_wanted_slots(const struct import *im, enum hf_untagged untagged, struct hf_slots *out);
 /* Returns NULL if the source lacks the shard with this slot. */
 const struct import_shard *import_shard_of(const struct import_source *s, uint32_t slot);
 /* Finds the shard with a partition of the source's topic, and selects the broker's database there. Sets *id to that of

@@ -152,10 +152,11 @@ static bool ask_word_max(struct import *im)
     return true;
 }
 
-/* With several shards, RENAME requires both names to have the same slot. */
+/* With several shards, RENAME requires both names to have the same slot, wherever the untagged keys are. */
 static void choose_name(struct large *l, struct hf_slice key)
 {
-    uint32_t slot = hf_key_slot(key);
+    uint32_t slot = hf_hash_slot(key);
+    bool is_tagged = hf_has_hash_tag(key);
     uint8_t id[8];
     char hex[2 * sizeof id + 1];
 
@@ -164,9 +165,9 @@ static void choose_name(struct large *l, struct hf_slice key)
     do {
         hf_store_u64(id, hf_load_u64(id) + 1);
         hf_format_hex(hex, id, sizeof id);
-        snprintf(l->temporary, sizeof l->temporary, IMPORT_OWN_PREFIX "%s", hex);
+        snprintf(l->temporary, sizeof l->temporary, is_tagged ? IMPORT_OWN_PREFIX "{%s}" : IMPORT_OWN_PREFIX "%s", hex);
         l->name = W(l->temporary);
-    } while (hf_key_slot(l->name) != slot);
+    } while (hf_hash_slot(l->name) != slot);
 }
 
 static bool build(struct large *l, const struct import_key *key)

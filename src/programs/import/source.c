@@ -25,20 +25,17 @@
 /* ---- slots ----------------------------------------------------------------------------------------------- */
 
 /* A pattern has one slot if it is a name, or has a complete hash tag before its first special character. */
-static bool add_slot_of_pattern(struct hf_slots *slots, struct hf_slice pattern)
+static bool add_slot_of_pattern(struct hf_slots *slots, struct hf_slice pattern, enum hf_untagged untagged)
 {
-    const uint8_t *open, *close;
     size_t n = 0;
 
     while (n < pattern.len && !strchr("*?[\\", pattern.ptr[n]))
         n++;
-    open = n != 0 ? memchr(pattern.ptr, '{', n) : NULL;
-    close = open ? memchr(open, '}', n - (size_t)(open - pattern.ptr)) : NULL;
-    hf_slots_add(slots, hf_key_slot(hf_slice(pattern.ptr, n)));
-    return n == pattern.len || (close && close > open + 1);
+    hf_slots_add(slots, hf_key_slot(hf_slice(pattern.ptr, n), untagged));
+    return n == pattern.len || hf_has_hash_tag(hf_slice(pattern.ptr, n));
 }
 
-void import_wanted_slots(const struct import *im, struct hf_slots *out)
+void import_wanted_slots(const struct import *im, enum hf_untagged untagged, struct hf_slots *out)
 {
     const struct import_plan *p = im->plan;
     bool wants_all =
@@ -46,11 +43,11 @@ void import_wanted_slots(const struct import *im, struct hf_slots *out)
 
     *out = (struct hf_slots){0};
     for (struct hf_reader in = hf_reader(hf_buf_slice(&p->key_patterns)); !wants_all && hf_reader_left(&in) != 0;)
-        wants_all = !add_slot_of_pattern(out, hf_read_slice(&in));
+        wants_all = !add_slot_of_pattern(out, hf_read_slice(&in), untagged);
     if (p->has_functions || p->has_users || p->has_settings)
         hf_slots_add(out, 0);
     if (p->has_tables || p->table_patterns.len != 0)
-        hf_slots_add(out, hf_key_slot(W(import_source_database(im))));
+        hf_slots_add(out, hf_hash_slot(W(import_source_database(im))));
     if (wants_all)
         memset(out, 0xFF, sizeof *out);
 }

@@ -22,7 +22,7 @@ const char *import_source_database(const struct import *im)
 struct hf_store *import_find_database(struct import *im, const struct import_source *s)
 {
     const char *name = import_source_database(im);
-    const struct import_shard *shard = import_shard_of(s, hf_key_slot(W(name)));
+    const struct import_shard *shard = import_shard_of(s, hf_hash_slot(W(name)));
 
     if (shard && hf_store_pages_info(shard->store, W(name), &(struct hf_pages_info){0}))
         return shard->store;

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/crashpoint.h"
 #include "command/args.h"
+#include "command/stored_map.h"
 #include "dump/dump.h"
 #include "resp/resp.h"
 #include "store/items.h"
@@ -59,6 +60,7 @@ static bool is_sound(struct import *im, struct hf_store *store)
 struct page {
     const struct import_plan *plan;
     const struct hf_slots *slots;
+    enum hf_untagged untagged;
     struct hf_buf keys;
     uint64_t n_visited;
 };
@@ -71,7 +73,7 @@ static bool collect_key(void *data, struct hf_slice key, const struct hf_row *ro
     (void)row;
     page->n_visited++;
     if ((key.len < own.len || memcmp(key.ptr, own.ptr, own.len) != 0) &&
-        import_matches(&page->plan->key_patterns, key) && hf_slots_have(page->slots, hf_key_slot(key)))
+        import_matches(&page->plan->key_patterns, key) && hf_slots_have(page->slots, hf_key_slot(key, page->untagged)))
         hf_buf_put_slice(&page->keys, key);
     return page->keys.len < IMPORT_SEND_BYTES;
 }
@@ -120,7 +122,7 @@ static bool take_page(struct import *im, const struct import_shard *shard, uint6
 {
     struct hf_store *store = shard->store;
     struct import_position *at = &im->position;
-    struct page page = {.plan = im->plan, .slots = &shard->slots};
+    struct page page = {.plan = im->plan, .slots = &shard->slots, .untagged = hf_stored_untagged(store)};
     bool is_ok = true;
     uint64_t next;
 

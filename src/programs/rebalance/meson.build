@@ -9,6 +9,7 @@ sources = files(
   'rebalance.c',
   'run.c',
   'step.c',
+  'triggers.c',
 )
 rebalance_lib = static_library('hf_rebalance', sources, dependencies: tool_deps)
 tool_libs += [rebalance_lib]

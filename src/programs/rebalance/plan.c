@@ -273,7 +273,8 @@ static void split(struct layout *y, uint32_t parent, const struct hf_slots *slot
 /* Slot 0 cannot leave shard 0, so for that slot all others do. */
 static bool add_tenant(struct layout *y)
 {
-    uint32_t slot = y->goal->tenant_slot, owner = hf_listing_owner(y->listing, slot);
+    uint32_t slot = (uint32_t)hf_effective_slot((int32_t)y->goal->tenant_slot, y->goal->untagged);
+    uint32_t owner = hf_listing_owner(y->listing, slot);
     struct hf_slots slots = {0};
 
     y->tenant = owner;
@@ -318,6 +319,8 @@ static void read_shards(struct layout *y)
         if (k >= l->n_shards)
             continue;
         s->slots = l->shards[k].slots;
+        if (y->goal->untagged == HF_UNTAGGED_TOGETHER) /* R510: no split may take this slot */
+            s->slots.bits[HF_DEFAULT_SLOT / 8] &= (uint8_t) ~(1u << HF_DEFAULT_SLOT % 8);
         s->n_slots = hf_slots_count(&s->slots);
         s->bytes = s->copy_bytes = l->shards[k].bytes;
         s->pinned = l->shards[k].machines;

@@ -24,6 +24,7 @@ struct rebalance_goal {
     const char *without;         /* machines */
     const char *tenant_machines; /* unless it is empty, tenant_slot gets a shard that is pinned to them */
     uint32_t tenant_slot;
+    enum hf_untagged untagged;
     bool is_continued;        /* an earlier plan for this goal has been carried out */
     const char *leader_zones; /* the cluster's settings */
     uint64_t min_free_bytes;

@@ -13,13 +13,17 @@
     "      --without MACHINE       move all replicas off this machine, which may be running or lost. Repeat it or\n"   \
     "                              use commas for several\n"                                                           \
     "      --dry-run               print the plan, and change nothing\n"                                               \
-    "      --force                 make the first split although the nodes have received commands on several slots\n"  \
+    "      --untagged CHOICE       at the first split: spread the keys without a hash tag over the shards (the\n"      \
+    "                              default), or keep them together in one slot with the SQL database default.\n"       \
+    "                              Use together unless these keys need several shards\n"                               \
+    "      --force                 make the first split although commands or triggers would fail after it\n"           \
     "      --patience SECONDS      fail if a node or a shard is unavailable for this long (60), or if a copy or a\n"   \
     "                              cleanup makes no progress for ten times as long\n"                                  \
     "      --quiet                 do not show progress\n"
 
 #define RUN_OPTIONS(o, without)                                                                                        \
     {"--without", .needs = "the name of a machine", .take = take_machines, .data = (without)},                         \
+        {"--untagged", .needs = "spread or together", .take = take_untagged, .data = &(o)},                            \
         {"--dry-run", .flag = &(o).is_dry_run}, {"--force", .flag = &(o).is_forced},                                   \
         {"--patience", .number = &(o).patience_s, .low = 1, .high = 86400},                                            \
     {                                                                                                                  \
@@ -85,6 +89,15 @@ static bool take_machines(const struct hf_option *option, char *value)
     }
 }
 
+static bool take_untagged(const struct hf_option *option, char *value)
+{
+    struct rebalance_options *o = option->data;
+
+    o->has_untagged = true;
+    return hf_untagged_parse(W(value), &o->goal.untagged) ||
+           hf_tool_fail(false, "--untagged must be spread or together, not '%s'", value);
+}
+
 int hf_tool_rebalance(struct hf_tool *tool, int argc, char **argv)
 {
     char without[LIST_BYTES] = "";
@@ -141,12 +154,15 @@ static int run_find(struct hf_tool *tool, const char *name)
 {
     int code = HF_TOOL_OK;
     struct hf_listing *l = rebalance_list(tool, &code);
-    uint32_t slot = hf_key_slot(W(name)), k;
+    uint32_t slot, k;
     const struct hf_listed_node *leader;
     struct hf_buf out = {0};
 
     if (!l)
         return code;
+    slot = hf_key_slot(W(name), l->untagged);
+    if (l->untagged == HF_UNTAGGED_TOGETHER && !hf_has_hash_tag(W(name)))
+        hf_tool_error("note: this is the slot of a key without a tag; write a tag or an SQL database in braces");
     k = hf_listing_owner(l, slot);
     leader = hf_listing_find(l, l->shards[k].leader);
     if (tool->style == HF_TOOL_JSON) {
@@ -179,7 +195,7 @@ static int run_split(struct hf_tool *tool, struct rebalance_options *o, const ch
     if (n < REBALANCE_VOTERS_MIN || n > HF_SHARD_NODES_MAX)
         return hf_tool_fail(HF_TOOL_USAGE, "--to must name %u to %u different machines", REBALANCE_VOTERS_MIN,
                             HF_SHARD_NODES_MAX);
-    o->goal.tenant_slot = hf_key_slot(text);
+    o->goal.tenant_slot = hf_hash_slot(text);
     return rebalance_run(tool, o);
 }
 
@@ -205,7 +221,8 @@ int hf_tool_shard(struct hf_tool *tool, int argc, char **argv)
         o.patience_s = o.patience_s != 0 ? o.patience_s : REBALANCE_PATIENCE_S;
         return run_split(tool, &o, tag);
     }
-    if (tag || *machines || *without || o.is_dry_run || o.is_forced || o.is_quiet || o.patience_s != 0)
+    if (tag || *machines || *without || o.is_dry_run || o.is_forced || o.is_quiet || o.has_untagged ||
+        o.patience_s != 0)
         return hf_tool_fail(HF_TOOL_USAGE, "these options apply only to shard split (try holdfast shard --help)");
     if (strcmp(command, "list") == 0 && !words[1])
         return run_list(tool);

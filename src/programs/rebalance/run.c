@@ -423,9 +423,31 @@ static bool check_first_split(struct run *r)
     if (r->has_checked_first_split || r->listing->n_shards > 1 || r->plan.n_shards == 1)
         return true;
     r->has_checked_first_split = true;
-    if (!rebalance_may_split(r->tool, r->listing, r->options->is_forced))
+    if (!rebalance_may_split(r->tool, r->listing, r->goal.untagged, r->options->is_forced))
         r->code = HF_TOOL_FAILED;
     return r->code == HF_TOOL_OK;
+}
+
+static bool check_untagged(struct run *r)
+{
+    if (!r->options->has_untagged)
+        r->goal.untagged = r->listing->untagged;
+    if (r->goal.untagged == r->listing->untagged)
+        return true;
+    if (r->listing->n_shards > 1 || r->listing->is_splitting)
+        return FAIL(r, "the cluster was split with --untagged %s, which cannot be changed",
+                    hf_untagged_name(r->listing->untagged));
+    return r->goal.n_shards > 1 || *r->goal.tenant_machines ||
+           FAIL(r, "--untagged applies to the first split, which requires --shards");
+}
+
+static bool store_untagged(struct run *r)
+{
+    if (r->goal.untagged == r->listing->untagged)
+        return true;
+    if (!rebalance_choose_untagged(r->tool, r->goal.untagged))
+        r->code = HF_TOOL_FAILED;
+    return r->code == HF_TOOL_OK && look(r) && make_plan(r);
 }
 
 /* The lock is taken only for a plan that changes something, or to learn whether another run is still alive. */
@@ -433,7 +455,7 @@ static bool prepare(struct run *r)
 {
     const struct rebalance_options *o = r->options;
 
-    if (!look(r))
+    if (!look(r) || !check_untagged(r))
         return false;
     read_settings(r);
     if (*r->listing->operator_name && o->is_dry_run)
@@ -446,7 +468,7 @@ static bool prepare(struct run *r)
         if (!check_first_split(r))
             return false;
     }
-    return lock(r) && look(r) && make_plan(r);
+    return lock(r) && look(r) && check_untagged(r) && make_plan(r);
 }
 
 static void run_plans(struct run *r)
@@ -459,7 +481,7 @@ static void run_plans(struct run *r)
                  REBALANCE_ROUNDS_MAX);
             return;
         }
-        if (!check_first_split(r))
+        if (!check_first_split(r) || !store_untagged(r))
             return;
         for (uint32_t i = 0; i < r->plan.n_steps; i++) {
             print_step(r, i);

@@ -10,6 +10,7 @@
 struct rebalance_options {
     struct rebalance_goal goal; /* the cluster's settings are filled in by rebalance_run */
     bool is_dry_run, is_forced, is_quiet;
+    bool has_untagged;   /* goal.untagged was given. Otherwise the choice in the map applies */
     uint64_t patience_s; /* how long a step may be blocked */
 };
 
@@ -21,7 +22,9 @@ int rebalance_run(struct hf_tool *tool, const struct rebalance_options *options)
 struct hf_listing *rebalance_list(struct hf_tool *tool, int *code);
 
 /* Whether a cluster with one shard may be split. If not, it prints the reasons. See first.c. */
-bool rebalance_may_split(struct hf_tool *tool, const struct hf_listing *l, bool is_forced);
+bool rebalance_may_split(struct hf_tool *tool, const struct hf_listing *l, enum hf_untagged untagged, bool is_forced);
+/* Stores the choice in the map, or prints an error. */
+bool rebalance_choose_untagged(struct hf_tool *tool, enum hf_untagged untagged);
 
 /* Warns of each shard that cannot be measured. Free the result with hf_free. */
 struct rebalance_use *rebalance_measure(struct hf_tool *tool, const struct hf_listing *l);

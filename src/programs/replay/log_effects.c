@@ -18,7 +18,8 @@
 struct cause {
     struct log_printer *p;
     const struct hf_slots *slots; /* of the shard; NULL = all */
-    uint16_t op;                  /* 0 = none: the changes are those of expiry */
+    enum hf_untagged untagged;
+    uint16_t op; /* 0 = none: the changes are those of expiry */
     struct hf_slice payload;
     uint32_t n_parts;
     uint16_t shown_op; /* of the command in `text`; 0 = that is a transaction */
@@ -117,7 +118,8 @@ static void print_changes(struct cause *cause, struct log_place place, struct hf
 
         if (r.kind != HF_FEED_KEY || !(c->is_all || log_matches(&cause->p->filter.keys, c->key)))
             continue;
-        if (!c->is_all && cause->slots && !hf_slots_have(cause->slots, hf_key_slot(c->key))) /* left by a split */
+        if (!c->is_all && cause->slots &&
+            !hf_slots_have(cause->slots, hf_key_slot(c->key, cause->untagged))) /* left by a split */
             continue;
         if (c->has_expired)
             print_effect(cause, place, &r, "expired", true);
@@ -140,7 +142,8 @@ void log_print_effects(struct log_printer *p, const struct hf_replay_step *step)
         .index = e->index, .time_ms = hf_store_log_time_ms(step->store) + hf_store_wall_offset_ms(step->store)};
     struct hf_slots slots;
     bool has_slots = p->names_shard && step->feed.len != 0 && hf_stored_slots(step->store, &slots);
-    struct cause expiry = {.p = p, .slots = has_slots ? &slots : NULL}, cause = expiry;
+    enum hf_untagged untagged = has_slots ? hf_stored_untagged(step->store) : HF_UNTAGGED_SPREAD;
+    struct cause expiry = {.p = p, .slots = has_slots ? &slots : NULL, .untagged = untagged}, cause = expiry;
     struct hf_entry_reader reader;
     uint32_t n = step->result->n;
 

@@ -1130,6 +1130,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SHARD_RECOVER] = ROW("$ w u _bb", .flags = INTERNAL),
     [HF_OP_SHARD_PREFER] = ROW("$ w _u n _b", .flags = INTERNAL),
     [HF_OP_SHARD_PIN] = ROW("$ w _u n _b", .flags = INTERNAL),
+    [HF_OP_SHARD_UNTAGGED] = ROW("$ _wu n _b", .flags = INTERNAL),
     [HF_OP_SHARD_STAGE] = ROW("$ wun _b", .flags = INTERNAL),
     [HF_OP_SHARD_LOCK] = ROW("$ _w un _b", .flags = INTERNAL),
     [HF_OP_SHARD_UNLOCK] = ROW("$ _wu n _b", .flags = INTERNAL),

@@ -1,5 +1,6 @@
 server_files = files(
   'admission.c',
+  'breakage.c',
   'cgroup.c',
   'cores.c',
   'descriptors.c',

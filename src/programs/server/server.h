@@ -36,6 +36,7 @@ struct hf_server {
     struct hf_clients *clients;
     struct hf_net *net; /* NULL before it is opened and after it is closed */
     struct hf_server_shards *shards;
+    struct hf_server_breakage *breakage; /* NULL on an idle node */
     struct hf_rates *rates;
     struct hf_load *load;
     struct hf_kafka *kafka; /* likewise, and without a port for Kafka; it is closed before `net` */
@@ -69,6 +70,10 @@ int hf_server_prepare(struct hf_server *s);
 /* Opens all other parts. hf_server_close is needed even if it fails. */
 int hf_server_start(struct hf_server *s);
 uint64_t hf_server_random(void);
+
+/* breakage.c. Opening and closing wait for the disk. */
+void hf_server_breakage_open(struct hf_server *s);
+void hf_server_breakage_close(struct hf_server *s);
 
 /* ports.c. Errors come with `why`. */
 HF_MUST_CHECK int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size);

@@ -495,9 +495,11 @@ int hf_server_start(struct hf_server *s)
         hf_log_tell("holdfastd: %s", why);
         return rc == HF_E_INVALID || rc == HF_E_FOREIGN ? HF_EXIT_CONFIG : HF_EXIT_FAILED;
     }
-    if (hf_replica_is_idle(s->node))
+    if (hf_replica_is_idle(s->node)) {
         report_peer_port(s);
-    else
+    } else {
+        hf_server_breakage_open(s);
         begin_serving(s);
+    }
     return 0;
 }

@@ -200,6 +200,7 @@ void hf_server_close(struct hf_server *s)
     s->admin = NULL;
     hf_ui_close(s->ui);
     s->ui = NULL;
+    hf_server_breakage_close(s);
     /* After a stop that timed out clients may still be attached to the node: leave their memory to the kernel. */
     if (s->net || s->hrana) {
         HF_LOG_WARN("main", "exiting with clients still connected", "%s", "");

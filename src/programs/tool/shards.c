@@ -128,6 +128,7 @@ struct hf_listing *hf_listing_parse(const redisReply *reply)
         n_nodes += hf_tool_count(hf_tool_field(hf_tool_at(shards, i), "nodes"));
     l = hf_calloc(1, sizeof *l + n_nodes * sizeof l->nodes[0]);
     l->version = hf_tool_uint(reply, "version");
+    (void)hf_untagged_parse(hf_slice_str(hf_tool_text(reply, "untagged")), &l->untagged);
     READ_WORD(l->operator_name, reply, "operator");
     for (size_t i = 0; ok && i < hf_tool_count(shards); i++)
         ok = read_shard(l, hf_tool_at(shards, i));

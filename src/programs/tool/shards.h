@@ -38,6 +38,7 @@ struct hf_listed_shard {
 
 struct hf_listing {
     uint64_t version;
+    enum hf_untagged untagged;
     char operator_name[128]; /* the owner of the lock; "" = none */
     bool may_lack_idle;      /* the leader of shard 0 is new, and has not heard from all idle nodes yet */
     bool is_splitting;

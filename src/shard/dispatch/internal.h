@@ -37,6 +37,7 @@
 #include "dispatch/meter.h"
 #include "dispatch/space.h"
 #include "dispatch/turns.h"
+#include "map/slots.h"
 #include "trace/trace.h"
 
 /* hf_dispatch_req.state */
@@ -228,6 +229,7 @@ struct hf_dispatcher {
     /* owner.c */
     bool is_sharded; /* false without a replica */
     bool is_recovering;
+    enum hf_untagged untagged;
     void (*reroute)(void *data, struct hf_dispatch_req *req);
     void *reroute_data;
 

@@ -10,6 +10,7 @@
 void hf_dispatch_on_map(struct hf_dispatcher *d)
 {
     d->is_recovering = hf_recovery_find(hf_state_settings(d->state)).generation != 0;
+    d->untagged = hf_map_untagged(hf_state_map(d->state));
     d->is_sharded =
         hf_map_is_sharded(hf_state_map(d->state)) || hf_consensus_shard(d->consensus) != 0 || d->is_recovering;
     if (!d->is_sharded || hf_list_is_empty(&d->waiters))
@@ -35,7 +36,7 @@ static int32_t slot_of(const struct hf_dispatch_req *req)
 
     if (req->context.carrier.claim != 0)
         return hf_claim_slot(req->context.carrier.claim);
-    slot = hf_command_slot(req->command, &req->args);
+    slot = hf_command_slot(req->command, &req->args, req->lane->d->untagged);
     return slot == HF_SLOT_TOPICS && req->context.n_shards != 0 ? HF_SLOT_ALL : slot;
 }
 
@@ -82,7 +83,7 @@ bool hf_dispatch_is_foreign(const struct hf_dispatch_req *req)
 
 bool hf_dispatch_depends_on_map(const struct hf_dispatch_req *req)
 {
-    return hf_command_slot(req->command, &req->args) != HF_SLOT_NONE;
+    return hf_command_slot(req->command, &req->args, req->lane->d->untagged) != HF_SLOT_NONE;
 }
 
 bool hf_dispatch_may_map_change(struct hf_dispatcher *d)
@@ -113,7 +114,8 @@ bool hf_dispatch_refuse_first(struct hf_dispatch_req *req, bool leads)
     struct hf_lane *lane = req->lane;
     bool is_here = leads || is_about_node(req->command);
 
-    if (lane->d->is_sharded && is_here && hf_command_slot(req->command, &req->args) == HF_SLOT_ONE_SHARD) {
+    if (lane->d->is_sharded && is_here &&
+        hf_command_slot(req->command, &req->args, req->lane->d->untagged) == HF_SLOT_ONE_SHARD) {
         hf_dispatch_reject(req, HF_ERR_ONE_SHARD);
         return true;
     }

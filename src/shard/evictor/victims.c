@@ -33,6 +33,7 @@ struct pool {
     struct hf_buf candidates, keys;
     bool is_sharded;
     struct hf_slots slots; /* whose keys may be evicted then */
+    enum hf_untagged untagged;
 };
 
 static enum hf_sample_kind kind_of(enum hf_policy policy)
@@ -61,7 +62,7 @@ static void add_candidate(void *data, struct hf_slice key, const struct hf_row *
     struct pool *p = data;
     struct candidate c = {coldness_of(p, key, row), row->version, p->keys.len, key.len, hf_store_selected(p->s)};
 
-    if (p->keys.len > SAMPLE_BYTES_MAX || (p->is_sharded && !hf_slots_have(&p->slots, hf_key_slot(key))))
+    if (p->keys.len > SAMPLE_BYTES_MAX || (p->is_sharded && !hf_slots_have(&p->slots, hf_key_slot(key, p->untagged))))
         return;
     hf_buf_put(&p->candidates, &c, sizeof c);
     hf_buf_put(&p->keys, key.ptr, key.len);
@@ -118,6 +119,7 @@ void victims_choose(struct victims *v, struct hf_store *s)
         hf_sampler_free(&v->sampler);
     v->policy = limit.policy;
     p.is_sharded = hf_stored_served_slots(s, &p.slots);
+    p.untagged = hf_stored_untagged(s);
     excess = size - v->share + (slack < SLACK_BYTES_MAX ? slack : SLACK_BYTES_MAX);
     n = (excess / (size / (hf_store_meta(s)->keys + 1) + 1) + 1) * samples;
     /* After an empty sample, the search for the rare evictable keys should not take many steps. */

@@ -212,6 +212,11 @@ static bool may_write(struct hf_operator *o, const struct hf_slice *names, const
             hf_reply_error(reply, "ERR CONFIG SET failed - this node does not accept cluster settings");
             return false;
         }
+        if (hf_slice_is(names[i], "shard-rules") && !hf_slice_is(values[i], "off") &&
+            hf_map_is_sharded(hf_state_map(o->state))) {
+            hf_reply_error(reply, "ERR CONFIG SET failed - shard-rules applies only to a cluster with one shard");
+            return false;
+        }
         if (hf_state_level(o->state) < level && hf_dispatcher_unready(o->dispatcher) & HF_UNREADY_BEHIND) {
             hf_reply_error(reply, HF_ERR_LOADING);
             return false;

@@ -51,7 +51,7 @@ static bool on_database(void *data, struct hf_slice name, const struct hf_pages_
     memcpy(scan->last, db.name, sizeof db.name);
     if (--scan->n_left == 0) /* the next part begins with it */
         return false;
-    if (!hf_slots_have(&scan->sizes->slots, hf_key_slot(name)))
+    if (!hf_slots_have(&scan->sizes->slots, hf_hash_slot(name)))
         return true;
     add(&scan->sizes->found.largest, &db);
     if (quota_is_nearly_reached(db.bytes, db.max_bytes))

@@ -804,6 +804,7 @@ static void add_listeners(struct hf_replica *node)
 {
     const struct hf_replica_listener listeners[] = {
         {node->mesh, NULL, hf_mesh_on_setting, NULL},
+        {node->router, NULL, hf_router_on_setting, NULL},
         {node->distributor, hf_distributor_on_role, hf_distributor_on_setting, NULL},
         {node->healer, NULL, NULL, hf_healer_on_durable},
         {node->operator, hf_operator_on_role, hf_operator_on_setting, hf_operator_on_durable},

@@ -104,15 +104,24 @@ static struct hf_definition get(void *data, struct hf_slice name)
     return c->definition;
 }
 
-struct placement definitions_place(const struct hf_router *r, const struct hf_dispatch_req *req, uint64_t seed)
+struct placement definitions_place(const struct hf_router *r, const struct hf_dispatch_req *req, uint64_t seed,
+                                   enum hf_untagged untagged)
 {
     struct use use = {&r->definitions, {.is_known = true, .confirmed = UINT64_MAX}};
     struct hf_placed placed = hf_command_place(req->command, &req->args, &(struct hf_definitions){&use, get},
-                                               (struct hf_choice){HF_SLOT_NONE, seed});
+                                               (struct hf_choice){HF_SLOT_NONE, seed}, untagged);
 
     use.placement.slot = placed.slot;
     use.placement.claim = placed.claim;
     return use.placement;
+}
+
+void definitions_explain(const struct hf_router *r, const struct hf_dispatch_req *req, enum hf_untagged untagged,
+                         struct hf_buf *out)
+{
+    struct use use = {.all = &r->definitions};
+
+    hf_command_explain_slot(req->command, &req->args, &(struct hf_definitions){&use, get}, untagged, out);
 }
 
 static struct hf_definition doubt(void *data, struct hf_slice name)
@@ -127,7 +136,7 @@ static struct hf_definition doubt(void *data, struct hf_slice name)
 void definitions_doubt(struct hf_router *r, const struct hf_dispatch_req *req)
 {
     (void)hf_command_place(req->command, &req->args, &(struct hf_definitions){&r->definitions, doubt},
-                           (struct hf_choice){HF_SLOT_NONE, 0});
+                           (struct hf_choice){HF_SLOT_NONE, 0}, r->untagged);
 }
 
 /* ---- reading them -------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
  *   sessions.c     renews the sessions that HF.ONCE uses
  *   topics.c       commands whose slot depends on the definitions of topics
  *   definitions.c  the cache of those
+ *   breakage.c     with one shard, records the commands that would fail with several
  *   groups.c       the lags and resets of groups
  *   leases.c       permissions for leases, whose keys are in all shards
  *   collect.c      the node's own reads in several shards; ranges.c reads partitions */
@@ -32,6 +33,8 @@ struct hf_router {
     uint64_t timeout_ms;
     uint32_t queue_max;
     uint32_t layout; /* layout_of the map */
+    enum hf_untagged untagged;
+    struct hf_map *trial; /* of one shard, with the choice of shard-rules; NULL = off */
     struct hf_mesh_listener listener;
     struct hf_route *returns; /* for _give-back */
     bool is_stopped;
@@ -62,13 +65,15 @@ struct hf_route {
     uint32_t n;
     uint64_t seq;
     uint64_t retry_ms, retry_version; /* misrouted commands wait for this time, or for another version of the map */
-    struct every *every;              /* the progress of `first`; NULL = it has not begun */
-    struct group_job *job;            /* likewise */
-    struct lease_check *leases;       /* likewise */
-    struct lookup *lookup;            /* of the definitions for `first` */
-    bool is_verifying, is_verified;   /* they are being read, or were read, linearizably for it */
-    bool has_claims;                  /* the lanes may have commands with claims */
-    uint64_t epoch;                   /* of the definitions by which those were routed */
+    enum hf_untagged untagged;
+    struct hf_map *trial;           /* of one shard, with the choice of shard-rules; NULL = off */
+    struct every *every;            /* the progress of `first`; NULL = it has not begun */
+    struct group_job *job;          /* likewise */
+    struct lease_check *leases;     /* likewise */
+    struct lookup *lookup;          /* of the definitions for `first` */
+    bool is_verifying, is_verified; /* they are being read, or were read, linearizably for it */
+    bool has_claims;                /* the lanes may have commands with claims */
+    uint64_t epoch;                 /* of the definitions by which those were routed */
     uint64_t salt;
     struct {
         uint64_t lease, user_era;
@@ -115,9 +120,18 @@ void route_deliver(struct hf_route *route, struct hf_lane_result *result);
 bool topics_start(struct hf_route *route, const struct hf_map *map);
 /* Reports whether route->first, which has no claim, must wait because its script or trigger may produce. */
 bool topics_delay(struct hf_route *route);
-/* With one shard: counts a command with HF_SLOT_TOPICS if it would fail with several. */
+/* Reports whether a command with HF_SLOT_TOPICS can fail for its slots. */
+bool topics_may_cross(const struct hf_router *r, const struct hf_dispatch_req *req);
+/* With one shard: counts and records such a command if it would fail with several. */
 void topics_count(struct hf_router *r, const struct hf_dispatch_req *req);
 void topics_stop(struct hf_router *r);
+
+/* breakage.c. `slot` is that of the command under r->untagged. */
+void breakage_check(struct hf_router *r, const struct hf_dispatch_req *req, int32_t slot);
+/* `kind` has bits of enum hf_breaks. */
+void breakage_record(struct hf_router *r, const struct hf_dispatch_req *req, unsigned kind);
+/* Returns the error of a command that several shards refuse for another reason than its slots, or NULL. */
+const char *breakage_refusal(const struct hf_dispatch_req *req, int32_t slot);
 
 /* definitions.c */
 void definitions_open(struct hf_router *r);
@@ -129,7 +143,11 @@ struct placement {
     uint64_t claim;
     uint64_t confirmed; /* the shards that have received all of them, as bits */
 };
-struct placement definitions_place(const struct hf_router *r, const struct hf_dispatch_req *req, uint64_t seed);
+struct placement definitions_place(const struct hf_router *r, const struct hf_dispatch_req *req, uint64_t seed,
+                                   enum hf_untagged untagged);
+/* hf_command_explain_slot with the cached definitions. */
+void definitions_explain(const struct hf_router *r, const struct hf_dispatch_req *req, enum hf_untagged untagged,
+                         struct hf_buf *out);
 /* Makes the command's definitions unconfirmed. */
 void definitions_doubt(struct hf_router *r, const struct hf_dispatch_req *req);
 /* Reads the definitions for a command from a shard into the cache. is_current is false if the shard is unreachable or

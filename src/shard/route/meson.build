@@ -1,4 +1,5 @@
 route_files = files(
+  'breakage.c',
   'collect.c',
   'definitions.c',
   'every.c',

@@ -11,6 +11,7 @@
 #include "command/carrier.h"
 #include "command/ops.h"
 #include "command/slot.h"
+#include "command/stored_map.h"
 #include "dispatch/node.h"
 #include "route/internal.h"
 
@@ -22,10 +23,10 @@
 /* hf_route.layout after a misrouted command. */
 #define LAYOUT_UNKNOWN UINT32_MAX
 
-/* Shards never merge, so their number determines the owners of all slots. */
-static uint32_t layout_of(const struct hf_map *map)
+/* Shards never merge, so their number determines the owners of all slots. With 0, commands need no routing. */
+static uint32_t layout_of(const struct hf_router *r, const struct hf_map *map)
 {
-    return hf_map_is_sharded(map) ? map->n_shards : 0;
+    return hf_map_is_sharded(map) ? map->n_shards : r->trial ? 1 : 0;
 }
 
 static uint64_t version_of(const struct hf_map *map)
@@ -284,14 +285,14 @@ bool route_start_everywhere(struct hf_route *route, const struct hf_map *map)
 }
 
 /* A client of the cluster port follows a redirection, unless it would lose what the command may have taken. It sends
- * commands about the common state, topics and groups to any node. */
+ * commands about the common state, topics and groups to any node, and cannot find untagged keys in slot 0 (R512). */
 bool route_redirects(const struct hf_route *route, const struct hf_map *map, int32_t slot)
 {
     const struct hf_dispatch_req *req = route->first;
 
     return req->is_for_cluster && map->owners[slot] != hf_mesh_shard(route->router->parts.mesh) &&
-           (slot != 0 || hf_command_has_keys(req->command)) && !hf_dispatch_may_have_taken(req) &&
-           hf_command_has_key_slot(req->command, &req->args);
+           (slot != 0 || (hf_command_has_keys(req->command) && map->untagged == HF_UNTAGGED_SPREAD)) &&
+           !hf_dispatch_may_have_taken(req) && hf_command_has_key_slot(req->command, &req->args);
 }
 
 static uint32_t shard_without_slot(const struct hf_route *route, const struct hf_map *map)
@@ -332,7 +333,7 @@ bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32
 /* Returns false if the first command has to wait. */
 static bool start_sharded(struct hf_route *route, const struct hf_map *map)
 {
-    int32_t slot = hf_command_slot(route->first->command, &route->first->args);
+    int32_t slot = hf_command_slot(route->first->command, &route->first->args, map->untagged);
 
     if (route->every)
         return route_start_everywhere(route, map);
@@ -345,6 +346,26 @@ static bool start_sharded(struct hf_route *route, const struct hf_map *map)
     return groups_have_lags(route) ? groups_start(route) : route_start_in_slot(route, map, slot);
 }
 
+/* Only the commands that may fail for their slots are treated as with several shards. */
+static bool start_on_trial(struct hf_route *route)
+{
+    struct hf_dispatch_req *req = route->first;
+    const struct hf_map *map = route->router->trial;
+    int32_t slot = hf_command_slot(req->command, &req->args, map->untagged);
+    const char *refusal = breakage_refusal(req, slot);
+    struct hf_lane_result result = {.outcome = HF_OUTCOME_REPLIED};
+
+    if (slot == HF_SLOT_SEVERAL || (slot == HF_SLOT_TOPICS && topics_may_cross(route->router, req)))
+        return start_sharded(route, map);
+    if (refusal == NULL) {
+        req->context.carrier.claim = 0;
+        return send_to(route, hf_mesh_shard(route->router->parts.mesh), true);
+    }
+    hf_reply_error(&result.reply, refusal);
+    route_deliver(route, &result);
+    return true;
+}
+
 static bool start_first(struct hf_route *route)
 {
     const struct hf_map *map = hf_mesh_map(route->router->parts.mesh);
@@ -353,14 +374,16 @@ static bool start_first(struct hf_route *route)
         return parts_continue(route);
     if (route->job)
         return groups_start(route);
-    if (route->layout != layout_of(map)) {
+    if (route->layout != layout_of(route->router, map)) {
         if (!route_is_idle(route))
             return false;
         if (now_ms(route) < route->retry_ms && version_of(map) == route->retry_version)
             return route_stall(route);
-        route->layout = layout_of(map);
+        route->layout = layout_of(route->router, map);
     }
     route->retry_version = version_of(map);
+    if (route->layout != 0 && !hf_map_is_sharded(map))
+        return start_on_trial(route);
     if (route->layout != 0)
         return start_sharded(route, map);
     route->first->context.carrier.claim = 0;
@@ -446,19 +469,19 @@ void route_count_crossing(struct hf_router *r, const struct hf_dispatch_req *req
 /* With several shards, topics_start counts the commands with topics. */
 static void check_crossing(struct hf_router *r, const struct hf_dispatch_req *req)
 {
-    int32_t slot = hf_command_slot(req->command, &req->args);
+    int32_t slot = hf_command_slot(req->command, &req->args, r->untagged);
 
     if (slot == HF_SLOT_SEVERAL && parts_apply(r, req))
         return;
     if (slot == HF_SLOT_SEVERAL)
         route_count_crossing(r, req);
-    else if (slot == HF_SLOT_TOPICS && r->layout == 0)
-        topics_count(r, req);
+    if (r->layout == 0 || !hf_map_is_sharded(hf_mesh_map(r->parts.mesh)))
+        breakage_check(r, req, slot);
 }
 
 bool hf_router_refuses(struct hf_router *r, const struct hf_command *command, const struct hf_args *args)
 {
-    if (r->layout == 0 || hf_slot_join(hf_command_slot(command, args), HF_SLOT_NONE) != HF_SLOT_SEVERAL)
+    if (r->layout == 0 || hf_slot_join(hf_command_slot(command, args, r->untagged), HF_SLOT_NONE) != HF_SLOT_SEVERAL)
         return false;
     count_crossing(r, command);
     return true;
@@ -607,8 +630,26 @@ struct hf_lane *hf_route_own_lane(const struct hf_route *route)
 static void on_mesh(void *data)
 {
     struct hf_router *r = data;
+    const struct hf_map *map = hf_mesh_map(r->parts.mesh);
 
-    r->layout = layout_of(hf_mesh_map(r->parts.mesh));
+    r->layout = layout_of(r, map);
+    r->untagged = hf_map_untagged(hf_map_is_sharded(map) ? map : r->trial);
+}
+
+void hf_router_on_setting(void *data, struct hf_slice name, struct hf_slice value)
+{
+    struct hf_router *r = data;
+    enum hf_untagged untagged;
+
+    if (r->is_stopped || !hf_slice_is(name, HF_SETTING_SHARD_RULES))
+        return;
+    hf_free(r->trial);
+    r->trial = NULL;
+    if (hf_untagged_parse(value, &untagged)) {
+        r->trial = hf_map_new();
+        r->trial->untagged = untagged;
+    }
+    on_mesh(r);
 }
 
 struct hf_router *hf_router_open(const struct hf_router_parts *parts)
@@ -660,5 +701,6 @@ void hf_router_close(struct hf_router *r)
     if (r == NULL)
         return;
     hf_free(r->crossings);
+    hf_free(r->trial);
     hf_free(r);
 }

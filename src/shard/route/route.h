@@ -29,6 +29,8 @@ struct hf_router *hf_router_open(const struct hf_router_parts *parts);
 void hf_router_stop(struct hf_router *r);
 /* Call it after the dispatchers are closed. Accepts NULL. */
 void hf_router_close(struct hf_router *r);
+/* `data` is the router. */
+void hf_router_on_setting(void *data, struct hf_slice name, struct hf_slice value);
 /* For a command that a transaction queues: reports whether it fails with HF_ERR_CROSSSLOT, and then counts it. */
 bool hf_router_refuses(struct hf_router *r, const struct hf_command *command, const struct hf_args *args);
 

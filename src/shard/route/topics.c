@@ -8,6 +8,7 @@
 #include "command/args.h"
 #include "command/nest.h"
 #include "command/ops.h"
+#include "map/breakage.h"
 #include "route/internal.h"
 
 /* With one shard, a command is not counted if it has to wait for its definitions and exceeds one of these. */
@@ -65,7 +66,7 @@ bool topics_start(struct hf_route *route, const struct hf_map *map)
 
     if (route->lookup)
         return route_stall(route);
-    p = definitions_place(r, req, seed_of(route, req));
+    p = definitions_place(r, req, seed_of(route, req), map->untagged);
     if (!p.is_known)
         return look_up(route, own, HF_READ_EVENTUAL);
     if (p.slot == HF_SLOT_ALL)
@@ -120,11 +121,22 @@ struct count {
 /* Returns false if a definition is missing. */
 static bool count_if_crossing(struct hf_router *r, const struct hf_dispatch_req *req)
 {
-    struct placement p = definitions_place(r, req, 1);
+    unsigned kind = 0;
 
-    if (p.is_known && p.slot == HF_SLOT_SEVERAL)
+    for (unsigned u = 0; u < HF_UNTAGGED_CHOICES; u++) {
+        struct placement p = definitions_place(r, req, 1, (enum hf_untagged)u);
+
+        if (!p.is_known)
+            return false;
+        /* A command that fails regardless of its topics has been recorded already. */
+        if (p.slot == HF_SLOT_SEVERAL &&
+            hf_command_slot(req->command, &req->args, (enum hf_untagged)u) == HF_SLOT_TOPICS)
+            kind |= 1u << u;
+    }
+    if ((kind & HF_BREAKS_SPREAD) && r->layout == 0) /* otherwise topics_start does */
         route_count_crossing(r, req);
-    return p.is_known;
+    breakage_record(r, req, kind);
+    return true;
 }
 
 static void free_count(struct count *c)
@@ -132,6 +144,8 @@ static void free_count(struct count *c)
     hf_list_remove(&c->router->counts, &c->in_router);
     c->router->n_counts--;
     lookup_cancel(c->lookup);
+    if (c->req->user)
+        hf_rights_release(c->req->user);
     hf_free(c->req);
     hf_free(c);
 }
@@ -146,14 +160,17 @@ static void on_count(void *data, bool is_current)
     free_count(c);
 }
 
+/* Alone, only a fetch of several partitions can. */
+bool topics_may_cross(const struct hf_router *r, const struct hf_dispatch_req *req)
+{
+    return !req->command->placing || req->command == r->fetch;
+}
+
 void topics_count(struct hf_router *r, const struct hf_dispatch_req *req)
 {
     size_t bytes = 0;
     struct count *c;
 
-    /* Alone, only a fetch of several partitions can fail for its slots. */
-    if (req->command->placing && req->command != r->fetch)
-        return;
     if (r->is_stopped || count_if_crossing(r, req) || r->n_counts == COUNTS_MAX)
         return;
     for (uint32_t i = 0; i < req->args.n; i++)
@@ -164,6 +181,9 @@ void topics_count(struct hf_router *r, const struct hf_dispatch_req *req)
     c->router = r;
     c->req = hf_dispatch_new_request(req->command, &req->args, 0);
     c->req->counts_as = req->counts_as;
+    c->req->user = req->user;
+    if (req->user)
+        hf_rights_hold(req->user);
     c->lookup = lookup_begin(r, req, hf_mesh_shard(r->parts.mesh), HF_READ_EVENTUAL, on_count, c);
     hf_list_append(&r->counts, &c->in_router);
     r->n_counts++;

@@ -115,6 +115,7 @@ struct view {
     struct hf_cleanup cleanup;
     struct survey *surveys[HF_SHARDS_MAX]; /* NULL = no reply */
 };
+void check_reply(struct hf_splitter *s, struct hf_reply *out);
 void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply *out);
 
 /* ---- the leader's duties (duty.c, cleanup.c) ----------------------------------------------------- */

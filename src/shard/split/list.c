@@ -1,5 +1,6 @@
-/* list.c: the reply of HF.SHARD LIST. */
+/* list.c: the replies of HF.SHARD LIST and CHECK. */
 #include "base/mem.h"
+#include "map/breakage.h"
 #include "split/internal.h"
 
 #include <stdio.h>
@@ -216,7 +217,7 @@ void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply 
     if (first &&
         hf_shard_lock_parse(hf_settings_find(first->settings, HF_SETTING_SHARD_LOCK), &owner) <= first->time_ms)
         owner.len = 0;
-    hf_reply_map(out, 6);
+    hf_reply_map(out, 7);
     put_number(out, "version", map->version);
     put_optional(out, "operator", owner);
     put_split(map, out);
@@ -226,5 +227,32 @@ void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply 
         put_shard(s, view, map, id, out);
     put_idle_nodes(map, first ? first->idle : hf_slice(NULL, 0), out);
     put_number(out, "idle-complete", first && first->knows_all_idle);
+    put_text(out, "untagged", hf_untagged_name(map->untagged));
     hf_free(single);
+}
+
+void check_reply(struct hf_splitter *s, struct hf_reply *out)
+{
+    uint32_t n;
+    struct hf_example_row *rows = hf_examples_list(hf_stats_examples(s->parts.stats), &n);
+
+    hf_reply_array(out, n);
+    for (const struct hf_example_row *row = rows; row < rows + n; row++) {
+        hf_reply_map(out, 8);
+        put_text(out, "command", row->name);
+        put_number(out, "count", row->count);
+        put_number(out, "last-time", row->last_s);
+        put_number(out, "fails-spread", (row->kind & HF_BREAKS_SPREAD) != 0);
+        put_number(out, "fails-together", (row->kind & HF_BREAKS_TOGETHER) != 0);
+        put_number(out, "divisible", (row->kind & HF_BREAKS_UNLESS_DIVIDED) != 0);
+        put_number(out, "warning", (row->kind & HF_BREAKS_PERHAPS) != 0);
+        hf_reply_bulk_str(out, "examples");
+        hf_reply_array(out, row->n_users);
+        for (uint32_t i = 0; i < row->n_users; i++) {
+            hf_reply_map(out, 2);
+            put_text(out, "user", row->of[i].user);
+            put_text(out, "text", row->of[i].text);
+        }
+    }
+    hf_free(rows);
 }

@@ -282,16 +282,27 @@ static bool assign(struct request *r)
     return submit(r, HF_OP_SHARD_ASSIGN);
 }
 
-/* ---- STAGE --------------------------------------------------------------------------------------- */
+/* ---- STAGE and UNTAGGED -------------------------------------------------------------------------- */
 
-static bool stage(struct request *r)
+/* The step creates the map if there is none. */
+static bool submit_with_members(struct request *r, enum hf_placement_op op)
 {
     if (r->view.map == NULL) {
         if (!check_shard(r))
             return false;
         survey_to_entry(r->view.surveys[0], NULL, &r->view.cleanup, 0, &r->step.entry);
     }
-    return submit(r, HF_OP_SHARD_STAGE);
+    return submit(r, op);
+}
+
+static bool stage(struct request *r)
+{
+    return submit_with_members(r, HF_OP_SHARD_STAGE);
+}
+
+static bool choose_untagged(struct request *r)
+{
+    return submit_with_members(r, HF_OP_SHARD_UNTAGGED);
 }
 
 /* ---- SPLIT --------------------------------------------------------------------------------------- */
@@ -461,6 +472,12 @@ static bool start(struct request *r, const struct hf_args *args)
         return take_names(r, args, 2, 3) && take_shard(r, args, 3) && begin_surveys(r, assign);
     if (hf_arg_is(args, 1, "unassign"))
         return take_names(r, args, 2, 3) && submit(r, HF_OP_SHARD_UNASSIGN);
+    if (hf_arg_is(args, 1, "check")) {
+        check_reply(r->s, &r->op->reply);
+        return false;
+    }
+    if (hf_arg_is(args, 1, "untagged"))
+        return take_names(r, args, 2, 3) && begin_surveys(r, choose_untagged);
     if (hf_arg_is(args, 1, "split"))
         return start_split(r, args);
     if (hf_arg_is(args, 1, "stage"))

@@ -40,8 +40,9 @@ static struct hf_placed place(const char *line, uint64_t seed)
     row = hf_command_resolve_internal(&args);
     if (row == NULL)
         row = hf_command_resolve(&args, &(struct hf_reply){.discard = true});
-    ck_assert_msg(row != NULL && hf_command_slot(row, &args) == HF_SLOT_TOPICS, "%s", line);
-    return hf_command_place(row, &args, &(struct hf_definitions){NULL, get}, (struct hf_choice){NONE, seed});
+    ck_assert_msg(row != NULL && hf_command_slot(row, &args, HF_UNTAGGED_SPREAD) == HF_SLOT_TOPICS, "%s", line);
+    return hf_command_place(row, &args, &(struct hf_definitions){NULL, get}, (struct hf_choice){NONE, seed},
+                            HF_UNTAGGED_SPREAD);
 }
 
 static const struct {

@@ -405,7 +405,7 @@ START_TEST(test_a_client_of_the_cluster_port_is_redirected_after_the_split)
     ck_assert_int_eq(r->calls, 0);
     change(SPLIT);
     pass(20);
-    ck_assert_uint_eq(r->req.detail, hf_key_slot(hf_slice_str("a")));
+    ck_assert_uint_eq(r->req.detail, hf_hash_slot(hf_slice_str("a")));
     check_prefix(r, "MISROUTED");
     ck_assert_uint_eq(n_arrived, 0);
     close_shards();

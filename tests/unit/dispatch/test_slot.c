@@ -18,7 +18,7 @@ static int32_t slot_of_words(const struct hf_args *args)
     if (row == NULL)
         row = hf_command_resolve(args, &none);
     ck_assert_msg(row != NULL, "%.*s", (int)args->at[0].len, (const char *)args->at[0].ptr);
-    slot = hf_command_slot(row, args);
+    slot = hf_command_slot(row, args, HF_UNTAGGED_SPREAD);
     ck_assert(slot != SEVERAL || hf_command_may_cross_slots(row));
     return slot;
 }

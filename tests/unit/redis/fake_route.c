@@ -61,9 +61,9 @@ bool hf_route_is_token_known(const struct hf_route *route)
 }
 
 /* These tests have one shard, where no slot is computed. */
-int32_t hf_command_slot(const struct hf_command *cmd, const struct hf_args *args)
+int32_t hf_command_slot(const struct hf_command *cmd, const struct hf_args *args, enum hf_untagged untagged)
 {
-    (void)cmd, (void)args;
+    (void)cmd, (void)args, (void)untagged;
     return HF_SLOT_NONE;
 }
 

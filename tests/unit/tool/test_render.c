@@ -383,6 +383,7 @@ static void render_shards(void)
     hf_map_step_put(&payload, &(struct hf_map_step){.shard = 2, .number = 3, .text = hf_slice_str("a")});
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
         expect(steps[i].op, hf_buf_slice(&payload), steps[i].text);
+    expect(HF_OP_SHARD_UNTAGGED, hf_buf_slice(&payload), "!_SHARD-UNTAGGED a");
 
     payload.len = 0;
     hf_buf_put_u8(&payload, 3);
