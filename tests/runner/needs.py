@@ -57,7 +57,7 @@ NEEDS = {
     **{name: Need("clang libclang-rt-dev" if build.compiler else "") for name, build in BUILDS.items()},
     "tools": Need("redis-server redis-tools sqlite3 zstd curl kcat python3-redis python3-kafka"),
     "frameworks": Need("python3-rq python3-celery ruby-sidekiq php-cli php-redis php-illuminate-queue "
-                       "php-illuminate-redis"),
+                       "php-illuminate-redis python3-django-redis"),
     "compilers": Need("clang libclang-rt-dev g++"),
     "linters": npm("tests/lint", packages="clang-format clang-tidy cppcheck flake8 mypy mkdocs"),
     "man": Need("man-db zsh"),

@@ -1,0 +1,75 @@
+#!/usr/bin/env python3
+"""Frameworks with their default settings before, during and after a split that keeps the untagged keys together. It
+needs what test_frameworks.py does, and python3-rq and python3-django-redis.
+Run: HOLDFASTD=build/holdfastd tests/clients/test_frameworks_split.py [part of a test's name ...]"""
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+from harness import CLEAN, PATIENCE, run_tests, wait_for  # noqa: E402
+from replies import as_map  # noqa: E402
+from shards import Sharded  # noqa: E402
+
+
+@contextlib.contextmanager
+def running(command, nodes):
+    """Starts the program without any keys, and waits for its success at the end. Yields its process group."""
+    nodes[0].call("FLUSHALL")
+    with subprocess.Popen([*command, *(str(node.port) for node in nodes)], stdout=subprocess.PIPE, text=True,
+                          stderr=subprocess.STDOUT, cwd=os.path.join(HERE, "frameworks"), env=CLEAN,
+                          process_group=0) as process:
+        try:
+            yield process.pid
+            out = process.communicate(timeout=4 * PATIENCE)[0]
+            assert process.returncode == 0, out
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+
+
+def through_a_split(*command):
+    with Sharded(1, voters=1, room=1) as c:
+        parent, child = c.nodes[0], c.add_idle("a")
+        with running(command, [parent] * 3):
+            c.call("HF.SHARD", "UNTAGGED", "TOGETHER")
+            c.assign([child], 0)
+        rows = [as_map(row) for row in parent.call("HF.SHARD", "CHECK")]
+        assert rows and not any(row["fails-together"] for row in rows), rows
+        with running(command, [parent] * 3) as group:
+            wait_for("the first key", lambda: parent.call("DBSIZE"), every=0.005)
+            os.killpg(group, signal.SIGSTOP)  # so that it does not end before the split begins
+            c.retry("HF.SHARD", "SPLIT", 0, "8192-16383", child.name)
+            os.killpg(group, signal.SIGCONT)
+        c.settle_shards(2)
+        with running(command, [child, parent, child]):
+            pass
+        for node in c.nodes:  # a framework may hide an error
+            assert "errorstat_CROSSSLOT" not in node.info("errorstats")
+
+
+def test_bullmq():
+    through_a_split("node", "bullmq.js")
+
+
+def test_celery():
+    through_a_split("/usr/bin/python3", "celery_test.py")
+
+
+def test_rq():
+    through_a_split("/usr/bin/python3", "rq_test.py")
+
+
+def test_sidekiq():
+    through_a_split("/usr/bin/ruby", "sidekiq_test.rb")
+
+
+def test_django_redis():
+    through_a_split("/usr/bin/python3", "django_redis_test.py")
+
+
+if __name__ == "__main__":
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
