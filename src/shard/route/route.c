@@ -532,7 +532,7 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
     req->routed.deadline_ms = 0;
     if (hf_command_may_cross_slots(req->command))
         check_crossing(route->router, req);
-    if ((route->layout | route->router->layout) == 0) {
+    if ((route->layout | route->router->layout) == 0 && route->first == NULL) { /* parts outlast a canceled split */
         hf_lane_submit(route->own, req);
         return;
     }

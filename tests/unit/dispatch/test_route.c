@@ -7,6 +7,8 @@
 #include "dispatch/foreign.h"
 #include "route/route.h"
 
+#include <stdio.h>
+
 enum layout { WHOLE, PENDING, SPLIT };
 
 struct hf_mesh {
@@ -311,6 +313,41 @@ START_TEST(test_r231_a_newer_map_waits_for_the_commands_in_flight)
     check_done(first, "get a");
     check_done(second, "set a 1");
     close_shards();
+}
+END_TEST
+
+/* The MGET has more parts than its window, so it is still in the queue when the cluster has one shard again. */
+START_TEST(test_r540_parts_keep_their_place_after_a_canceled_split)
+{
+    struct hf_slice words[200] = {hf_slice_str("mget")};
+    struct hf_buf settings = {0};
+    struct request *first, *second;
+    char keys[200][12];
+    uint32_t n_reads;
+
+    for (uint32_t i = 0, n = 1; n < 200; i++) {
+        snprintf(keys[n], sizeof keys[n], "%u", i);
+        words[n] = hf_slice_str(keys[n]);
+        n += hf_key_slot(words[n]) >= HF_KEY_SLOTS / 2;
+    }
+    hf_buf_put_slice(&settings, hf_slice_str("config.cross-slot"));
+    hf_buf_put_slice(&settings, hf_slice_str("parts"));
+    open_shards(PENDING);
+    state.settings = hf_buf_slice(&settings);
+    first = new_request("mget a");
+    first->req.args = (struct hf_args){words, 200};
+    hf_route_submit(route, &first->req);
+    change(WHOLE);
+    test_env_pass(&te, 100);
+    n_reads = state.n_reads;
+    second = send_line("get a");
+    ck_assert_ptr_null(second->req.lane);
+    settle();
+    ck_assert_uint_gt(state.n_reads, n_reads + 1);
+    check_prefix(first, "");
+    check_done(second, "read");
+    close_shards();
+    hf_buf_free(&settings);
 }
 END_TEST
 
@@ -644,6 +681,7 @@ TCase *route_case(void)
     tcase_add_loop_test(tc, test_r230_a_read_is_checked_with_its_answer, 0, 2);
     tcase_add_test(tc, test_r231_a_lane_refuses_the_commands_after_a_misrouted_one);
     tcase_add_test(tc, test_r231_a_newer_map_waits_for_the_commands_in_flight);
+    tcase_add_test(tc, test_r540_parts_keep_their_place_after_a_canceled_split);
     tcase_add_test(tc, test_r231_refused_commands_are_resent_in_order_in_a_new_lane);
     tcase_add_test(tc, test_the_error_of_a_script_is_no_refusal);
     tcase_add_test(tc, test_a_slot_of_a_split_waits_as_for_a_leader);

@@ -381,8 +381,7 @@ uint64_t hf_state_reply_bytes(const struct hf_state *st)
 
 struct hf_slice hf_state_settings(const struct hf_state *st)
 {
-    (void)st;
-    return hf_slice(NULL, 0);
+    return st->settings;
 }
 
 const struct hf_map *hf_state_map(const struct hf_state *st)

@@ -68,6 +68,7 @@ void test_consensus_answer_index(struct hf_consensus *c, int rc, uint64_t index,
 /* Applying gives "index.position" as each command's reply. */
 struct hf_state {
     const struct hf_map *map;
+    struct hf_slice settings;
     uint32_t shard;
     struct hf_state_entry *entries, **entries_tail;
     struct hf_state_read *reads, **reads_tail;
