@@ -378,7 +378,9 @@ def test_clients_of_the_parent_follow_a_split():
 
         assert receive_fetch(polls) == [(NOT_LEADER, [])] and fetched(session)[1] == {1: (NOT_LEADER, -1, [])}
         assert metadata(parent, "b")[2] == {"b": (0, [1, 1])}
-        assert plain.produce("g", 1, batch([b"1"], *producer, 1))[0] == NOT_LEADER
+        idempotent = Kafka(parent.kafka_port)
+        for n in 1, 2:
+            send(idempotent, PRODUCE, 7, None, -1, 120000, [("g", [(1, batch([b"%d" % n], *producer, n))])])
         for n in range(20):
             send_both(plain, "b", n)
             send_both(silent, "c", n, acks=0)
@@ -389,9 +391,10 @@ def test_clients_of_the_parent_follow_a_split():
         for n in range(2):  # the second must not overtake the first
             send_both(hasty, "f", n, timeout_ms=1)
         assert results_of_both(hasty) == [(0, 0), (NOT_LEADER, -1)] and results_of_both(hasty) == [(NOT_LEADER, -1)] * 2
-        assert hasty.is_closed() and is_unanswered(plain, member)
+        assert hasty.is_closed() and is_unanswered(plain, member, idempotent)
 
         child.start()
+        assert [results_of_both(idempotent) for _ in range(2)] == [[(0, 1)], [(0, 2)]]
         assert [results_of_both(plain) for _ in range(20)] == [[(0, n), (0, n)] for n in range(20)]
         assert receive_commit(member) == 0
         with contextlib.suppress(ConnectionError):  # after 10 s, the node closes such a connection
@@ -402,10 +405,12 @@ def test_clients_of_the_parent_follow_a_split():
         assert values_of(child, "b", 1) == numbers and values_of(child, "f", 1) == []
         wait_for("the records of acks 0", lambda: values_of(parent, "c", 0) == values_of(child, "c", 1) == numbers)
         assert [committed(child, group, "b") for group in ("{a}", "{a}gone")] == [7, 1]
-        for n in range(2):  # the first is a repetition
+        for n in range(4):  # all but the last are repetitions
             assert Kafka(child.kafka_port).produce("g", 1, batch([b"%d" % n], *producer, n)) == (0, n)
 
         c.settle_shards(2)
+        wait_for("the producer to be sent to the child",
+                 lambda: idempotent.produce("g", 1, batch([b"3"], *producer, 3))[0] == NOT_LEADER)
         send_both(plain, "b", 20)
         assert results_of_both(plain) == [(0, 20), (0, 20)]
         fresh = Kafka(parent.kafka_port)

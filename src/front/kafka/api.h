@@ -247,7 +247,7 @@ uint32_t hf_kafka_own_shard(struct hf_kafka_call *call);
 const struct hf_map *hf_kafka_map(struct hf_kafka_call *call);
 /* Returns a shard that can read the common state now, preferably the node's own. */
 uint32_t hf_kafka_shard_with_leader(struct hf_kafka_call *call);
-/* Reports whether a split has been pending since the connection was opened. */
-bool hf_kafka_has_seen_split(struct hf_kafka_call *call);
+/* Reports whether a batch that this shard has refused is sent to the owner of its slot, instead of being returned. */
+bool hf_kafka_follows_split(struct hf_kafka_call *call, uint32_t slot, bool is_idempotent);
 
 #endif

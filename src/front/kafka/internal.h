@@ -53,6 +53,8 @@ struct hf_kafka_shards {
     uint32_t n_shards;
     bool is_splitting, is_parent; /* any shard has a pending split; this one has */
     uint64_t moved_ms;            /* when a split last began or ended */
+    struct hf_slots moving_slots; /* of the last split in which this shard was the parent or the child */
+    uint64_t moving_until_ms;     /* UINT64_MAX while that is pending */
     struct {
         uint64_t term, elected_ms; /* the first leader of a shard does not count as elected */
     } leaders[HF_SHARDS_MAX];

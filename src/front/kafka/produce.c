@@ -1,8 +1,9 @@
 /* produce.c: Produce. The client's node checks every batch before the log, because one malformed batch would stop all
  * consumers of its partition.
  *
- * A batch without a producer id cannot be repeated safely, so a split does not refuse it on a connection that was open
- * at the time (R328). It waits for the end of the split, and is then sent to the shard that owns its partition. */
+ * A split refuses no batch: one without a producer id cannot be repeated safely (R328), and some producers give up
+ * after a few attempts (R500). The batch waits for the end of the split, and is then sent to the shard of its
+ * partition. */
 #include "base/backoff.h"
 #include "batch/batch.h"
 #include "command/shortage.h"
@@ -277,7 +278,7 @@ static bool read_result(struct hf_kafka_call *call, struct result *r)
     else if (r->error == HF_KAFKA_STORAGE_ERROR)
         r->message = hf_slice_str("NOSPACE " HF_TOPIC_SHORTAGE);
     r->is_sent = false;
-    r->is_moving = r->error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER && !r->batch->has_producer;
+    r->is_moving = r->error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER;
     return r->is_moving;
 }
 
@@ -370,9 +371,10 @@ static void on_located(struct hf_kafka_call *call)
         for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++) {
             r->is_moving = r->is_moving && (uint32_t)r->partition < found.placement.n_partitions;
             r->slot = r->is_moving ? hf_placement_slot(&found.placement, (uint32_t)r->partition) : 0;
+            r->is_moving = r->is_moving && hf_kafka_follows_split(call, r->slot, r->batch->has_producer);
         }
     }
-    if (call->reply.failed || !hf_kafka_has_seen_split(call))
+    if (call->reply.failed)
         respond(call);
     else
         send_moving(call);

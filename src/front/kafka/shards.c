@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+/* After a split, all brokers name the new leader within this time, so a refusal costs a producer only one attempt. */
+#define SPREAD_MS 1000u
+
 static uint64_t now_ms(const struct hf_kafka *kafka)
 {
     return kafka->common.env->boot_ms(kafka->common.env);
@@ -74,11 +77,14 @@ uint32_t hf_kafka_shard_with_leader(struct hf_kafka_call *call)
     return own;
 }
 
-bool hf_kafka_has_seen_split(struct hf_kafka_call *call)
+bool hf_kafka_follows_split(struct hf_kafka_call *call, uint32_t slot, bool is_idempotent)
 {
-    const struct hf_kafka_conn *c = hf_kafka_flight_of(call)->conn;
+    const struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+    const struct hf_kafka_shards *s = &f->conn->kafka->shards;
 
-    return c->kafka->shards.is_splitting || c->stale.opened_ms <= c->kafka->shards.moved_ms;
+    if (hf_slots_have(&s->moving_slots, slot) && f->stale.received_ms <= s->moving_until_ms)
+        return true;
+    return !is_idempotent && (s->is_splitting || f->conn->stale.opened_ms <= s->moved_ms);
 }
 
 bool hf_kafka_may_be_removed(struct hf_kafka_call *call)
@@ -122,6 +128,12 @@ static void on_change(void *data)
     s->n_shards = n_shards;
     s->is_splitting = is_splitting;
     s->is_parent = is_splitting && map->split.parent == hf_mesh_shard(mesh);
+    if (is_splitting && (s->is_parent || hf_mesh_shard(mesh) == n_shards)) {
+        s->moving_slots = map->split.slots;
+        s->moving_until_ms = UINT64_MAX;
+    } else if (s->moving_until_ms == UINT64_MAX) {
+        s->moving_until_ms = now_ms(kafka) + SPREAD_MS;
+    }
     for (uint32_t shard = 0; shard < n_shards; shard++) {
         const struct hf_view *view = shard != hf_mesh_shard(mesh) ? hf_mesh_view(mesh, shard) : NULL;
 
