@@ -38,6 +38,7 @@ static void respond(struct hf_kafka_call *call)
 
     if (((const struct request *)call->request)->wants_operations)
         response->operations = hf_kafka_cluster_operations(call);
+    hf_kafka_withhold_partial(call, cluster);
     response->id = cluster->id;
     response->controller = cluster->controller;
     HF_KAFKA_MAKE(call, response->brokers, cluster->brokers.n, broker_schema);

@@ -123,6 +123,18 @@ struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call)
     return cluster;
 }
 
+void hf_kafka_withhold_partial(struct hf_kafka_call *call, const struct hf_kafka_cluster *cluster)
+{
+    bool lists_self = false, lists_other = false;
+
+    for (uint32_t i = 0; i < cluster->brokers.n; i++) {
+        lists_self |= cluster->brokers.at[i].id == cluster->self;
+        lists_other |= cluster->brokers.at[i].id != cluster->self;
+    }
+    if (!lists_self || (!lists_other && call->req.outcome == HF_OUTCOME_NO_LEADER))
+        call->is_silent = call->closes = true;
+}
+
 const struct hf_kafka_shard *hf_kafka_shard_of(const struct hf_kafka_cluster *cluster, uint32_t slot)
 {
     return &cluster->shards[cluster->n_shards > 1 ? cluster->map->owners[slot] : 0];

@@ -195,6 +195,7 @@ static void describe_cluster(struct hf_kafka_call *call)
     const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
     struct response *response = call->response;
 
+    hf_kafka_withhold_partial(call, cluster);
     response->cluster_id = cluster->id;
     response->controller = cluster->controller;
     HF_KAFKA_MAKE(call, response->brokers, cluster->brokers.n, broker_schema);
