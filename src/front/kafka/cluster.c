@@ -95,6 +95,26 @@ static void drop_former_brokers(struct hf_kafka_cluster *cluster)
     cluster->brokers.n = n;
 }
 
+static bool has_address(const struct hf_kafka_cluster *cluster, const char *address)
+{
+    for (const struct hf_kafka_broker *b = cluster->brokers.at; b < cluster->brokers.at + cluster->brokers.n; b++)
+        if (b->port == hf_address_port(address) && hf_slice_eq(b->host, hf_address_host(address)))
+            return true;
+    return false;
+}
+
+static void add_removed_voters(struct hf_kafka_call *call, struct hf_kafka_cluster *cluster)
+{
+    const struct hf_kafka_conn *c = hf_kafka_flight_of(call)->conn;
+    struct hf_kafka_members of = {0};
+
+    for (; of.shard < cluster->n_shards; of.shard++)
+        HF_LIST_EACH (struct hf_kafka_voter, v, &c->kafka->ports[c->listener].voters[of.shard], in_shard)
+            if (v->is_removed && cluster->brokers.n < cluster->n_shards * HF_KAFKA_MEMBERS_MAX &&
+                !has_address(cluster, v->member.address))
+                add_broker(call, cluster, &of, &v->member, v->member.address);
+}
+
 struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call)
 {
     static const struct hf_kafka_shard pending = {.leader = -1};
@@ -115,9 +135,11 @@ struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call)
         if (members.shard != shard)
             hf_kafka_members(c, shard, &members);
         add_shard(call, cluster, &members);
+        hf_kafka_voters_note(c->kafka, c->listener, &members);
     }
     if (cluster->n_shards > 1)
         drop_former_brokers(cluster);
+    add_removed_voters(call, cluster);
     cluster->controller = cluster->shards[0].leader;
     cluster->own = own < cluster->n_shards ? &cluster->shards[own] : &pending;
     return cluster;

@@ -85,6 +85,7 @@ static void on_check(struct hf_timer *timer)
     struct hf_kafka *kafka = timer->data;
     struct hf_kafka_followers *f = &kafka->followers;
 
+    hf_kafka_observe_members(kafka, hf_mesh_shard(kafka->config.mesh));
     f->is_healthy = check_health(kafka);
     f->n_failed_checks = f->is_healthy ? 0 : f->n_failed_checks + 1;
     hf_consensus_offer_reads(consensus_of(kafka), f->is_healthy);

@@ -82,7 +82,7 @@ int hf_kafka_listen(struct hf_kafka *kafka, enum hf_kafka_listener listener, con
     struct hf_port_config config = {
         .address = address, .is_tls = is_tls, .on_accept = on_accept, .data = &kafka->ports[listener]};
 
-    kafka->ports[listener] = (struct hf_kafka_port){kafka, listener};
+    kafka->ports[listener] = (struct hf_kafka_port){.kafka = kafka, .listener = listener};
     return hf_clients_listen(kafka->common.clients, &config);
 }
 
@@ -128,6 +128,7 @@ static void on_last_task(struct hf_task *task)
 
     kafka->common.env->timer_stop(kafka->common.env, &kafka->tick);
     hf_fetch_sessions_close(kafka->fetch_sessions);
+    hf_kafka_voters_free(kafka);
     hf_free(kafka);
     done(data);
 }

@@ -60,6 +60,14 @@ struct hf_kafka_shards {
     } leaders[HF_SHARDS_MAX];
 };
 
+/* See former.c. */
+struct hf_kafka_voter {
+    struct hf_list_node in_shard;
+    struct hf_kafka_member member;
+    uint64_t until_ms; /* UINT64_MAX while it is a connected voter */
+    bool is_removed;
+};
+
 struct hf_kafka {
     struct hf_kafka_config config;
     struct hf_kafka_session common; /* the members that all sessions share */
@@ -70,6 +78,7 @@ struct hf_kafka {
     struct hf_kafka_port {
         struct hf_kafka *kafka;
         enum hf_kafka_listener listener;
+        struct hf_list voters[HF_SHARDS_MAX];
     } ports[HF_KAFKA_LISTENERS];
     struct hf_list conns; /* newest first */
     uint32_t n_streams;   /* includes connections that are being closed */
@@ -226,11 +235,18 @@ void hf_kafka_followers_stop(struct hf_kafka *kafka);
 /* Counts an answered Fetch. */
 void hf_kafka_followers_conclude(struct hf_kafka_flight *flight);
 
+/* former.c */
+void hf_kafka_voters_note(struct hf_kafka *kafka, enum hf_kafka_listener listener,
+                          const struct hf_kafka_members *members);
+void hf_kafka_voters_free(struct hf_kafka *kafka);
+
 /* shards.c */
 void hf_kafka_shards_start(struct hf_kafka *kafka);
 void hf_kafka_shards_stop(struct hf_kafka *kafka);
 /* Lists the members of any shard, with their addresses for the listener of this connection. */
 void hf_kafka_members(const struct hf_kafka_conn *c, uint32_t shard, struct hf_kafka_members *out);
+/* Passes the members of a shard to hf_kafka_voters_note. */
+void hf_kafka_observe_members(struct hf_kafka *kafka, uint32_t shard);
 /* Reports whether this node forwards writes, and rebalance is about to remove a voter of its shard. */
 bool hf_kafka_may_be_removed(struct hf_kafka_call *call);
 /* Sets the fields that depend on the shard to which the command is about to be sent. */

@@ -15,6 +15,7 @@ kafka_files = files(
   'fetch.c',
   'fetch_session.c',
   'followers.c',
+  'former.c',
   'front.c',
   'group_admin.c',
   'group_consumers.c',

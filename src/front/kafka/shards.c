@@ -18,10 +18,11 @@ static const struct hf_kafka *front_of(struct hf_kafka_call *call)
 
 /* ---- members -------------------------------------------------------------------------------------- */
 
-static void list_foreign(const struct hf_kafka_conn *c, uint32_t shard, struct hf_kafka_members *out)
+static void list_foreign(const struct hf_kafka *kafka, enum hf_kafka_listener listener, uint32_t shard,
+                         struct hf_kafka_members *out)
 {
-    const struct hf_view *view = hf_mesh_view(c->kafka->config.mesh, shard);
-    bool is_recent = view->reporter != 0 || now_ms(c->kafka) - view->lost_ms < HF_VIEW_RECENT_MS;
+    const struct hf_view *view = hf_mesh_view(kafka->config.mesh, shard);
+    bool is_recent = view->reporter != 0 || now_ms(kafka) - view->lost_ms < HF_VIEW_RECENT_MS;
 
     out->leader = view->leader;
     for (out->n = 0; out->n < view->n_members; out->n++) {
@@ -33,22 +34,40 @@ static void list_foreign(const struct hf_kafka_conn *c, uint32_t shard, struct h
         to->is_connected = from->is_connected;
         to->is_recent = from->is_recent && is_recent;
         snprintf(to->zone, sizeof to->zone, "%s", from->zone);
-        snprintf(to->address, sizeof to->address, "%s", from->kafka_addresses[c->listener]);
+        snprintf(to->address, sizeof to->address, "%s", from->kafka_addresses[listener]);
     }
+}
+
+static void list_members(const struct hf_kafka *kafka, enum hf_kafka_listener listener, uint32_t shard,
+                         struct hf_kafka_members *out)
+{
+    const struct hf_kafka_config *config = &kafka->config;
+
+    *out = (struct hf_kafka_members){.shard = shard};
+    if (shard != hf_mesh_shard(config->mesh)) {
+        list_foreign(kafka, listener, shard, out);
+        return;
+    }
+    config->members(config->data, listener, out);
+    if (hf_map_is_sharded(hf_mesh_map(config->mesh)) && !hf_mesh_reaches_leader(config->mesh, shard))
+        out->leader = 0; /* a learner never forgets it, and answers Metadata through another shard */
 }
 
 void hf_kafka_members(const struct hf_kafka_conn *c, uint32_t shard, struct hf_kafka_members *out)
 {
-    const struct hf_kafka_config *config = &c->kafka->config;
+    list_members(c->kafka, c->listener, shard, out);
+}
 
-    *out = (struct hf_kafka_members){.shard = shard};
-    if (shard != hf_mesh_shard(config->mesh)) {
-        list_foreign(c, shard, out);
-        return;
+void hf_kafka_observe_members(struct hf_kafka *kafka, uint32_t shard)
+{
+    struct hf_kafka_members members;
+
+    for (enum hf_kafka_listener listener = 0; listener < HF_KAFKA_LISTENERS; listener++) {
+        if (kafka->ports[listener].kafka != NULL) {
+            list_members(kafka, listener, shard, &members);
+            hf_kafka_voters_note(kafka, listener, &members);
+        }
     }
-    config->members(config->data, c->listener, out);
-    if (hf_map_is_sharded(hf_mesh_map(config->mesh)) && !hf_mesh_reaches_leader(config->mesh, shard))
-        out->leader = 0; /* a learner never forgets it, and answers Metadata through another shard */
 }
 
 /* ---- for handlers --------------------------------------------------------------------------------- */
@@ -137,6 +156,8 @@ static void on_change(void *data)
     for (uint32_t shard = 0; shard < n_shards; shard++) {
         const struct hf_view *view = shard != hf_mesh_shard(mesh) ? hf_mesh_view(mesh, shard) : NULL;
 
+        if (view != NULL)
+            hf_kafka_observe_members(kafka, shard);
         if (view == NULL || view->leader == 0 || view->term == s->leaders[shard].term)
             continue;
         if (s->leaders[shard].term != 0)
