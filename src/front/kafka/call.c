@@ -179,7 +179,8 @@ enum hf_clearance hf_kafka_call_guard(struct hf_dispatch_req *req)
     f->stale.is_guarded = (f->call.api->flags & HF_KAFKA_GUARDED) != 0;
     f->stale.is_unanswered = f->call.is_silent;
     /* A removal would leave the outcome unknown, and the producer would repeat the records (R329). */
-    if ((f->call.api->flags & HF_KAFKA_PIPELINED) != 0 && !f->call.is_silent && hf_kafka_may_be_removed(&f->call))
+    if ((f->call.api->flags & HF_KAFKA_PIPELINED) != 0 && !f->call.is_silent &&
+        (hf_kafka_drain_redirects(&f->call) || hf_kafka_may_be_removed(&f->call)))
         hf_kafka_refuse_later_writes(&f->call);
     hf_kafka_shards_describe(f, req, &f->stale);
     clearance = hf_stale_judge(f->call.session->broker, &f->conn->stale, &f->stale);
@@ -531,6 +532,8 @@ static void start_if_logged_in(struct hf_kafka_call *call)
     else if (!call->session->login.has_entered && !(call->api->flags & HF_KAFKA_BEFORE_LOGIN) &&
              hf_login_enter(&call->session->login, NULL) != NULL)
         hang_up(hf_kafka_flight_of(call));
+    else if (hf_kafka_drain_refuses(call))
+        hf_kafka_fail(call, HF_KAFKA_NOT_COORDINATOR, "This broker is being removed.");
     else
         call->api->start(call);
 }

@@ -68,8 +68,9 @@ static bool check_health(struct hf_kafka *kafka)
     f->committed[1] = st.commit_index;
     if (st.leader_id != 0)
         f->last_leader = st.leader_id;
-    return has_applied && hears_leader(&st) && now_ms(kafka) >= f->behind_until_ms && !clients->is_held &&
-           clients->refusal == NULL && (hf_dispatcher_unready(parts->dispatcher) & ~(uint32_t)HF_UNREADY_DISK) == 0;
+    return has_applied && kafka->drain == HF_DRAIN_NONE && hears_leader(&st) && now_ms(kafka) >= f->behind_until_ms &&
+           !clients->is_held && clients->refusal == NULL &&
+           (hf_dispatcher_unready(parts->dispatcher) & ~(uint32_t)HF_UNREADY_DISK) == 0;
 }
 
 /* A command cannot be withdrawn from its lane, so its client has to connect again, here or at the leader. */

@@ -87,6 +87,8 @@ struct hf_kafka {
     struct hf_kafka_shards shards;
     uint64_t leaderless_since_ms; /* 0 = there was a leader at the last tick */
     uint64_t next_warning_ms;
+    enum hf_drain drain;
+    uint64_t redirected_until_ms;
     uint64_t noted_revision; /* the greatest of hf_kafka_note_revision */
     struct hf_task last_task;
     void (*done)(void *data); /* set by hf_kafka_close */
@@ -121,8 +123,9 @@ struct hf_kafka_conn {
     uint64_t received_at_tick;
     uint64_t active_ms; /* the last input or output */
     bool is_paused, is_closing, has_checked_certificate;
-    bool is_settled;   /* it is winding down, and all appends have been answered */
-    bool is_dismissed; /* stale.is_refused is set for another reason than a delay */
+    bool is_settled;     /* it is winding down, and all appends have been answered */
+    bool is_dismissed;   /* stale.is_refused is set for another reason than a delay */
+    bool expects_leader; /* it has used this node as a leader or coordinator, and has not been redirected since */
 };
 
 /* A call with what only the front needs. It is the message of the codec in both directions. */
@@ -234,6 +237,12 @@ void hf_kafka_followers_start(struct hf_kafka *kafka);
 void hf_kafka_followers_stop(struct hf_kafka *kafka);
 /* Counts an answered Fetch. */
 void hf_kafka_followers_conclude(struct hf_kafka_flight *flight);
+
+/* drain.c */
+/* Call before a handler starts. Returns true if the response must be NOT_COORDINATOR. */
+bool hf_kafka_drain_refuses(struct hf_kafka_call *call);
+/* Returns true if the caller must send the client to the leader. */
+bool hf_kafka_drain_redirects(struct hf_kafka_call *call);
 
 /* former.c */
 void hf_kafka_voters_note(struct hf_kafka *kafka, enum hf_kafka_listener listener,

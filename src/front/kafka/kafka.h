@@ -5,6 +5,7 @@
 
 #include "broker/broker.h"
 #include "client/client.h"
+#include "client/drain.h"
 #include "route/route.h"
 
 /* A larger request closes its connection. The first limit is Kafka's default of socket.request.max.bytes. */
@@ -57,6 +58,8 @@ HF_MUST_CHECK int hf_kafka_listen(struct hf_kafka *kafka, enum hf_kafka_listener
 struct hf_kafka_config *hf_kafka_config_live(struct hf_kafka *kafka);
 /* Like hf_net_admit. */
 void hf_kafka_admit_clients(struct hf_kafka *kafka);
+/* Like hf_net_drain. */
+bool hf_kafka_drain(struct hf_kafka *kafka, enum hf_drain phase);
 /* Returns the number of clients that wait for records and are not included in hf_dispatcher_blocked. */
 uint32_t hf_kafka_blocked(const struct hf_kafka *kafka);
 /* Like hf_local_ops.clients. */

@@ -10,6 +10,7 @@ kafka_files = files(
   'cluster.c',
   'conn.c',
   'decode.c',
+  'drain.c',
   'encode.c',
   'epochs.c',
   'fetch.c',

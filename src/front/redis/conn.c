@@ -165,7 +165,7 @@ static bool can_take(const struct hf_net_conn *c)
 {
     const struct hf_net_config *config = &c->net->config;
 
-    if (c->net->clients->config.is_held || c->sync != NULL || hf_login_is_throttled(&c->login) ||
+    if (c->net->clients->config.is_held || c->is_held || c->sync != NULL || hf_login_is_throttled(&c->login) ||
         (hf_login_is_needed(&c->login) && hf_net_conn_unread(c) > HF_NET_STRANGER_OUTPUT_BYTES))
         return false;
     if (c->head == NULL)
@@ -466,6 +466,8 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
     if (command == NULL)
         command = hf_command_resolve(args, &reply);
     is_sent_away = command != NULL && hf_net_is_sent_away(c, command, args);
+    if (net->drain != HF_DRAIN_NONE && command != NULL && hf_net_drain_holds(c, command, is_sent_away))
+        return false;
     if (command != NULL && c->head != NULL &&
         (must_wait_for_answers(c, command) || is_sent_away || hf_net_multi_must_wait(c, command, args)))
         return false;

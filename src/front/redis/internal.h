@@ -138,6 +138,7 @@ struct hf_net_conn {
     bool is_skipping, skips_line; /* the parser's state after the last block */
     bool is_input_ignored;        /* HF_NET_OUTPUT_IGNORE has been sent */
     bool is_urgent;               /* see hf_net_session_set_urgent */
+    bool is_redirected, is_held;  /* see drain.c */
     bool is_closing;
     bool is_dirty;
     uint64_t refused_ms;       /* when the command that is being skipped was refused */
@@ -196,6 +197,8 @@ struct hf_net {
     uint64_t foreign_logged_ms, foreign_logged; /* when other protocols were last logged, and `foreign` then */
     struct hf_error_stats error_words;
     bool have_rights_changed;
+    enum hf_drain drain;
+    uint64_t redirected_until_ms;
     struct hf_net_slowlog slowlog;
     struct hf_notify *notify;
     const struct hf_cluster_view *cluster; /* NULL unless there are several shards */
@@ -253,6 +256,10 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
                                       const struct hf_args *args, struct hf_reply *reply);
 /* Returns the connection's route, which is opened on first use. */
 struct hf_route *hf_net_conn_route(struct hf_net_conn *c);
+
+/* drain.c */
+/* Call for each command during a drain. Returns true if it must not start. */
+bool hf_net_drain_holds(struct hf_net_conn *c, const struct hf_command *command, bool is_sent_away);
 
 /* leader.c */
 void hf_net_leader_open(struct hf_net *net);

@@ -32,15 +32,17 @@ static void look(struct hf_net *net)
 /* ---- the cluster port ---------------------------------------------------------------------------- */
 
 /* What belongs to the connection stays: transactions and what is watched for them, news, fieldsets. So does a read that
- * need not be the latest. */
+ * need not be the latest. A node that is about to be removed redirects transactions and such reads too. */
 static bool may_go(const struct hf_net_conn *c, const struct hf_command *command)
 {
-    if (!c->client.is_cluster || c->txn != NULL || !hf_command_has_keys(command))
+    bool is_draining = c->net->drain != HF_DRAIN_NONE;
+
+    if (!c->client.is_cluster || (c->txn != NULL && !is_draining) || !hf_command_has_keys(command))
         return false;
     if (command->special != HF_SPECIAL_NONE)
         return command->special == HF_SPECIAL_WATCH;
     if ((command->flags & HF_CMD_READ) != 0)
-        return (command->flags & HF_CMD_NOGATE) == 0 && c->client.read_level == HF_READ_LINEARIZABLE;
+        return (command->flags & HF_CMD_NOGATE) == 0 && (c->client.read_level == HF_READ_LINEARIZABLE || is_draining);
     return (command->flags & HF_CMD_WRITE) != 0;
 }
 

@@ -8,6 +8,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "client/client.h"
+#include "client/drain.h"
 #include "command/command.h"
 #include "command/local_ops.h"
 #include "dispatch/dispatch.h"
@@ -50,6 +51,8 @@ void hf_net_want_events(struct hf_net *net, uint32_t classes);
 /* Call it after hf_clients_config.is_held or refusal has changed, or the node has learned whether clients need a
  * password. Connections of `default` must then log in again if one is needed. */
 void hf_net_admit(struct hf_net *net);
+/* Enters or continues a phase, and returns whether it has ended. */
+bool hf_net_drain(struct hf_net *net, enum hf_drain phase);
 /* The leader or its reachability may have changed. May be called from any callback on the loop. */
 void hf_net_leader_changed(struct hf_net *net);
 /* Sets what is known of the shards: `cluster` is borrowed until the next call, and is NULL unless there are several.

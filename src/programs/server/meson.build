@@ -4,6 +4,7 @@ server_files = files(
   'cgroup.c',
   'cores.c',
   'descriptors.c',
+  'drain.c',
   'history.c',
   'idle.c',
   'main.c',

@@ -187,6 +187,7 @@ int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size)
         return rc;
     }
     open_fronts(s);
+    hf_server_open_drain(s);
     rc = listen_for_clients(s, why, why_size);
     if (rc == 0 && *s->config.unixsocket)
         rc = listen_on_unixsocket(s, why, why_size);

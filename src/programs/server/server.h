@@ -5,6 +5,7 @@
  * ports.c      opens the client ports and the HTTP port
  * idle.c       the HTTP port of an idle node
  * shards.c     the other shards, for the Redis front and the metrics
+ * drain.c      sends the clients away before a removal
  * stop.c       signals, the orderly stop, and the restart
  * settings.c   applies settings that can change at run time
  * admission.c  holds clients back until the node knows whether they need a password
@@ -52,7 +53,9 @@ struct hf_server {
     struct hf_history *history;
     struct hf_stall *stall;
     struct hf_node_status *last_status; /* lent to a LOCAL command until the next one asks for it */
-    struct hf_timer stop_timer, name_timer, removed_timer, password_timer;
+    struct hf_timer stop_timer, name_timer, removed_timer, password_timer, drain_timer;
+    enum hf_drain drain;
+    uint64_t drain_began_ms;
     char client_address[HF_CONFIG_LISTEN_BYTES]; /* advertised to the other nodes */
     int64_t min_replicas;                        /* min-replicas-to-write */
     char min_replicas_warning[200];              /* as last logged; "" = a majority satisfies the setting */
@@ -80,6 +83,9 @@ HF_MUST_CHECK int hf_server_open_ports(struct hf_server *s, char *why, size_t wh
 
 /* idle.c. Replaces hf_server_open_ports on an idle node. */
 HF_MUST_CHECK int hf_server_open_idle(struct hf_server *s, char *why, size_t why_size);
+
+/* drain.c: after opening the fronts. */
+void hf_server_open_drain(struct hf_server *s);
 
 /* stop.c */
 HF_MUST_CHECK int hf_server_watch_signals(struct hf_server *s);

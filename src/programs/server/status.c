@@ -54,9 +54,11 @@ static void check_admission(const struct hf_server *s, struct hf_node_status *st
 
     if (s->is_stopping)
         st->problem = "the node is stopping";
+    else if (s->drain != HF_DRAIN_NONE)
+        st->problem = "the node is about to be removed";
     else if (is_closed && (st->unready & ~(uint32_t)HF_UNREADY_DISK) == 0)
         st->problem = "the node does not know the users and passwords of its cluster yet";
-    if (s->is_stopping || is_closed)
+    if (s->is_stopping || s->drain != HF_DRAIN_NONE || is_closed)
         st->unready |= HF_UNREADY_SERVICE;
 }
 

@@ -193,6 +193,7 @@ void hf_server_close(struct hf_server *s)
     }
     s->env->timer_stop(s->env, &s->name_timer);
     s->env->timer_stop(s->env, &s->password_timer);
+    s->env->timer_stop(s->env, &s->drain_timer);
     hf_history_close(s->history);
     s->history = NULL;
     hf_ui_stop(s->ui);

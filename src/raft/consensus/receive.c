@@ -392,6 +392,8 @@ void hf_consensus_dispatch(struct hf_consensus *c, uint64_t from, uint8_t type, 
     case HF_MSG_OPERATE:
     case HF_MSG_OPERATED:
     case HF_MSG_REMOVED:
+    case HF_MSG_DRAIN:
+    case HF_MSG_DRAINED:
     case HF_MSG_ASK_SILENCE:
     case HF_MSG_SILENCE:
         c->hooks->on_message(c, from, type, payload);

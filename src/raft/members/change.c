@@ -549,7 +549,9 @@ static void advance(struct hf_consensus *c)
             hf_consensus_transfer(c, 0, TRANSFER_TIMEOUT_MS, on_stepped_aside, c);
         return;
     }
-    if (!submit_edit(c, &edit, text, sizeof text))
+    op->awaits_member = edit.kind == EDIT_DROP && ask_guard(c, 0) == HF_MEMBERS_FREE &&
+                        is_possible(c, &edit, text, sizeof text) && hf_members_await_drain(c, edit.id);
+    if (!op->awaits_member && !submit_edit(c, &edit, text, sizeof text))
         finish(c, CODE_REFUSED, text, 0);
 }
 

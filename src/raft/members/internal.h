@@ -113,11 +113,13 @@ struct hf_operation_state {
     uint64_t index, term;           /* of the configuration entry that awaits its commit; 0 = none */
     uint64_t done_index, done_term; /* of the last one that was committed; 0 = none */
     int step;
-    bool awaits_member; /* continues when the learner has the newest configuration */
+    bool awaits_member; /* continues when the learner has the newest configuration, or the target is drained */
     bool is_forwarded;  /* requested by the member `from`, with the number `request` */
     uint64_t from, request;
     struct hf_member_request *own; /* otherwise requested on this node; NULL = started by the leader itself */
     uint64_t deadline_ms;
+    uint64_t drain_until_ms;
+    bool is_drained;
     char text[320];
 };
 
@@ -145,6 +147,9 @@ struct hf_membership {
     bool is_name_conflict_logged;
     enum hf_members_verdict (*guard)(void *data, uint64_t store_id);
     void *guard_data;
+    bool (*drain)(void *data);
+    void *drain_data;
+    struct hf_timer drain_timer;
 
     /* joining and leaving */
     struct hf_timer join_timer;
@@ -186,6 +191,12 @@ void hf_members_roster_free(struct hf_roster *r);
 /* HF_JOINED_YES: this shard handles the request to join. Otherwise sets the text and the addresses of the reply. */
 enum hf_joined_code hf_members_place_join(const struct hf_consensus *c, const char *name, const char *other,
                                           uint64_t store_id, struct hf_located *a);
+
+/* drain.c */
+/* Returns true while the operation must wait before it removes this member. */
+bool hf_members_await_drain(struct hf_consensus *c, uint64_t id);
+void hf_members_on_drain(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
+void hf_members_on_drained(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
 
 /* leave.c */
 bool hf_members_has_map(const struct hf_consensus *c);

@@ -15,6 +15,10 @@ static void on_message(struct hf_consensus *c, uint64_t from, uint8_t type, stru
         hf_members_on_ask_silence(c, from, payload);
     } else if (type == HF_MSG_SILENCE) {
         hf_members_on_silence(c, from, payload);
+    } else if (type == HF_MSG_DRAIN) {
+        hf_members_on_drain(c, from, payload);
+    } else if (type == HF_MSG_DRAINED) {
+        hf_members_on_drained(c, from, payload);
     } else {
         uint64_t index = hf_read_u64(&r);
 
@@ -170,6 +174,7 @@ void hf_members_close(struct hf_consensus *c)
     c->is_closing = true;
     hf_members_operate_close(c);
     hf_members_join_close(c);
+    c->env->timer_stop(c->env, &c->membership->drain_timer);
     c->env->timer_stop(c->env, &c->membership->damage.timer);
     c->env->timer_stop(c->env, &c->membership->spares.timer);
     hf_consensus_free(c); /* waits for the jobs that use `membership` */

@@ -1,0 +1,49 @@
+/* drain.c: sends the clients away before this node is removed. Those of the cluster port receive MOVED (leader.c).
+ * Others cannot be redirected, so their commands are held until the connection is closed: a command without a reply has
+ * then had no effect, and a client may send it again. */
+#include "redis/internal.h"
+
+static bool uses_data(const struct hf_net_conn *c, const struct hf_command *command)
+{
+    if (c->client.is_in_multi) /* a redirection has aborted the transaction */
+        return command->special == HF_SPECIAL_EXEC && !c->is_redirected;
+    return (command->flags & (HF_CMD_READ | HF_CMD_WRITE)) != 0 && (command->flags & HF_CMD_OPERATE) == 0;
+}
+
+bool hf_net_drain_holds(struct hf_net_conn *c, const struct hf_command *command, bool is_sent_away)
+{
+    struct hf_net *net = c->net;
+
+    if (is_sent_away) {
+        c->is_redirected = true;
+        net->redirected_until_ms = net->env->boot_ms(net->env) + HF_DRAIN_QUIET_MS;
+    } else if (command->special == HF_SPECIAL_MULTI) {
+        c->is_redirected = false;
+    }
+    c->is_held = net->drain == HF_DRAIN_FINISH && !is_sent_away && uses_data(c, command);
+    return c->is_held;
+}
+
+static bool has_ended_phase(const struct hf_net_conn *c)
+{
+    if (c->net->drain == HF_DRAIN_REDIRECT)
+        return !c->client.is_cluster || c->route == NULL || c->is_redirected;
+    return c->in_flight == 0 || (!c->needs_leader && c->session == NULL); /* an operator may wait for the removal */
+}
+
+bool hf_net_drain(struct hf_net *net, enum hf_drain phase)
+{
+    bool has_ended = phase != HF_DRAIN_REDIRECT || net->env->boot_ms(net->env) >= net->redirected_until_ms;
+
+    net->drain = phase;
+    HF_LIST_EACH (struct hf_net_conn, c, &net->conns, in_conns) {
+        if (phase == HF_DRAIN_NONE) {
+            c->is_held = c->is_redirected = false;
+            hf_net_conn_mark(c);
+        } else if (c->route != NULL && (phase == HF_DRAIN_FINISH || c->client.is_cluster)) {
+            (void)hf_route_unblock(c->route, HF_UNBLOCK_TIMEOUT);
+        }
+        has_ended &= has_ended_phase(c);
+    }
+    return has_ended;
+}
