@@ -194,8 +194,7 @@ def split(options: argparse.Namespace, rows: Table) -> None:
     write one key. Their pipelines are deep enough that a request is always sent when it is due."""
     with Sharded(1, room=6) as c:
         c.split(0, f"16-{SLOTS - 1}")
-        for machine in MACHINES[:3]:
-            c.add_idle(machine)
+        idle = [c.add_idle(machine) for machine in MACHINES[:3]]
         first, parent = c.leader_of(0)[0], c.leader_of(1)[0]
         fill(parent, options.keys)
         probes = {"a slot that moves": (parent, "a", 2), "a slot that stays": (parent, "b", 1),
@@ -205,12 +204,19 @@ def split(options: argparse.Namespace, rows: Table) -> None:
         loads.append(start_load(parent, "key:{key}", "-r", options.keys, "--rate", options.rate, *endless))
         began = time.monotonic()
         try:
-            rebalance(c, 3)
+            if options.skip_cleanup:
+                c.assign(idle, 1)
+                wait_for("the split", lambda: c.call("HF.SHARD", "SPLIT", 1, f"8192-{SLOTS - 1}",
+                                                     *(node.name for node in idle)), LONGEST_S, 0.5)
+                parent.call("SET", "a", 1)
+                time.sleep(1)  # for the writes that have queued
+            else:
+                rebalance(c, 3)
         finally:
             for load in loads:
                 load.send_signal(signal.SIGINT)
-        rows.add(f"Splitting {options.keys:,} keys under {options.rate:,} writes/s, with the cleanup",
-                 f"{time.monotonic() - began:.0f} s")
+        rows.add(f"Splitting {options.keys:,} keys under {options.rate:,} writes/s, "
+                 f"{'without' if options.skip_cleanup else 'with'} the cleanup", f"{time.monotonic() - began:.0f} s")
         figures = [result(load, may_fail=True) for load in loads]
         shards = c.listing()["shards"]
     for (name, (_, key, shard)), probe in zip(probes.items(), figures):
@@ -272,6 +278,7 @@ def run(argv: list[str]) -> dict[str, Table]:
     p.add_argument("--keys", type=int, default=1000000, help="of the shard that is split")
     p.add_argument("--stored-keys", type=int, default=400000, help="of the cluster that grows to 8 machines")
     p.add_argument("--rate", type=int, default=5000, help="writes a second during the split")
+    p.add_argument("--skip-cleanup", action="store_true", help="end the measurement when the new shard serves")
     options = p.parse_args(argv)
     blocks = rates(options) if "rates" in options.what else {}
     for name, measure in costs.items():

@@ -36,7 +36,6 @@
 #define PAGE_BYTES_MIN (4u << 20) /* ... unless that is very little */
 /* At the end: as long as that, if there is so little left that it should be enough. */
 #define END_COMMIT_MS    1000u
-#define END_HALTED_MS    100u /* clients wait for the restart after a fork, and replaying is faster than writing */
 #define END_COMMIT_BYTES (256ull << 20)
 #define END_STEP_ROWS    2048u
 #define END_REDO_BYTES   (128ull << 20) /* they wait for the disk in memory */
@@ -428,8 +427,10 @@ void commit_end(struct hf_state *st)
     complete_redo_file(st);
     deadline_ms = st->env->boot_ms(st->env);
     if (hf_store_changed_bytes(store) + hf_store_frozen_bytes(store) < END_COMMIT_BYTES)
-        deadline_ms += st->is_halted ? END_HALTED_MS : END_COMMIT_MS;
-    while (hf_store_error(store, NULL) == 0 && !hf_store_is_durable(store) && st->env->boot_ms(st->env) <= deadline_ms)
+        deadline_ms += END_COMMIT_MS;
+    /* Clients wait for the restart after a fork. Replaying is faster than a commit and the checkpoint after it. */
+    while (!st->is_halted && hf_store_error(store, NULL) == 0 && !hf_store_is_durable(store) &&
+           st->env->boot_ms(st->env) <= deadline_ms)
         hf_store_commit_some(store, END_STEP_ROWS);
     if (!hf_store_is_durable(store))
         HF_LOG_INFO("state", "stopping without a commit; the journal has the changes", "entries=%" PRIu64,

@@ -11,6 +11,8 @@
 
 /* Shorter write pauses are accumulated up to this length, because a refused submit is not retried sooner. */
 #define PAUSE_MIN_MS 10u
+/* An assigned learner retains no more than this: the start after its fork reads the whole journal. */
+#define ASSIGNED_BYTES (1u << 20)
 
 /* Returns the lowest index that some member still needs. On the leader that is the member's match index, because the
  * term of that entry is sent with the next one. Other nodes return the leader's report from the current term, or 0 if
@@ -55,8 +57,10 @@ static bool is_cut_due(const struct hf_consensus *c, uint64_t index)
 static uint64_t keep_from(const struct hf_consensus *c, uint64_t index)
 {
     uint64_t first = hf_journal_first_index(c->journal), from = index + 1, needed = hf_consensus_needed_from(c);
-    uint64_t limit = c->config.journal_max_bytes;
+    uint64_t limit = c->config.journal_max_bytes, retained = c->config.journal_retain_bytes;
 
+    if (c->identity.is_assigned && retained > ASSIGNED_BYTES)
+        retained = ASSIGNED_BYTES;
     if (c->archive_index != 0 && c->archive_index < needed)
         needed = c->archive_index;
     /* R17: the entries after a copy in transit are kept, up to an additional limit. This also keeps the entries for a
@@ -65,8 +69,8 @@ static uint64_t keep_from(const struct hf_consensus *c, uint64_t index)
         limit += c->config.journal_pin_bytes;
 
     /* Measured in disk space, not in record sizes: a batch of one small entry takes several times its size. */
-    if (hf_journal_first_within(c->journal, c->config.journal_retain_bytes) < from)
-        from = hf_journal_first_within(c->journal, c->config.journal_retain_bytes);
+    if (hf_journal_first_within(c->journal, retained) < from)
+        from = hf_journal_first_within(c->journal, retained);
     /* If the needed index is unknown (after a start, or with a new leader), keep as much as the limit allows: this node
      * may be the next leader of a member that lags. */
     if (needed < from) {
@@ -166,6 +170,17 @@ static bool is_worth_it(const struct hf_consensus *c, uint64_t index)
            hf_journal_bytes_after(c->journal, c->marker.index) - hf_journal_bytes_after(c->journal, index) >= step / 2;
 }
 
+/* Whether an assigned learner can release all segments that it does not retain. */
+static bool shortens_fork(const struct hf_consensus *c, uint64_t index)
+{
+    uint64_t first = hf_journal_first_index(c->journal), retained_from;
+
+    if (!c->identity.is_assigned || hf_journal_bytes_after(c->journal, first - 1) <= ASSIGNED_BYTES)
+        return false;
+    retained_from = hf_journal_first_within(c->journal, ASSIGNED_BYTES);
+    return retained_from > first && keep_from(c, index) >= retained_from;
+}
+
 /* Writes a marker if the state is durable beyond the last one, and the journal has grown enough, is full, or is due to
  * be cut. Fullness depends on the size of the files, which may contain few entries each. */
 void hf_consensus_compact(struct hf_consensus *c)
@@ -181,7 +196,7 @@ void hf_consensus_compact(struct hf_consensus *c)
         return;
     if (index <= c->marker.index || index > c->delivered_index || index >= hf_journal_next_index(c->journal))
         return;
-    if (!is_worth_it(c, index) && !hf_consensus_is_journal_full(c) && !is_cut_due(c, index))
+    if (!is_worth_it(c, index) && !hf_consensus_is_journal_full(c) && !is_cut_due(c, index) && !shortens_fork(c, index))
         return;
     c->is_marker_running = true;
     c->marker_next = c->marker_durable;

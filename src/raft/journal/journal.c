@@ -711,8 +711,12 @@ int hf_journal_get(struct hf_journal *j, uint64_t index, struct hf_log_entry **o
 
 /* ---- opening ------------------------------------------------------------------------------------- */
 
-/* Creates or recycles the next segment synchronously. */
-static int prepare_now(struct hf_journal *j, uint64_t id)
+/* Clients wait for the start after a fork, which leaves a tiny spare. One of this size replaces it, and lasts until the
+ * next segment has been prepared in the background. */
+#define BRIDGE_BYTES (1u << 20)
+
+/* Recycles the next segment synchronously, or creates it with at most bytes_max. */
+static int prepare_now(struct hf_journal *j, uint64_t id, uint64_t bytes_max)
 {
     struct hf_jprepare *p = &j->prepare;
 
@@ -720,6 +724,8 @@ static int prepare_now(struct hf_journal *j, uint64_t id)
     p->id = id;
     p->salt = hf_prng_next(&j->prng);
     hf_jspare_choose_sizes(j, 0);
+    if (j->recycle_bytes == 0 && p->bytes > bytes_max)
+        p->bytes = bytes_max;
     hf_jfiles_prepare(p);
     j->ballast_bytes = p->ballast_bytes;
     if (p->recycled_used)
@@ -764,7 +770,7 @@ static int create(struct hf_journal *j, const struct hf_jrecovery *r, const char
     if (rc == HF_OK && r->lowest_id != 0)
         rc = hf_jfiles_delete(j->fs, j->dir, r->lowest_id, 0, UINT64_MAX, NULL);
     if (rc == HF_OK)
-        rc = prepare_now(j, 1);
+        rc = prepare_now(j, 1, UINT64_MAX);
     if (rc == HF_OK)
         rc = write_start(j);
     if (rc == HF_OK)
@@ -799,6 +805,7 @@ static int settle_tail(struct hf_journal *j, const struct hf_jrecovery *r)
 
 static int resume(struct hf_journal *j, struct hf_jrecovery *r)
 {
+    bool has_tiny_spare = r->spare != NULL && !r->spare_is_bad && r->spare->capacity < BRIDGE_BYTES;
     uint64_t spare_id, began_ms;
     int rc;
 
@@ -834,7 +841,7 @@ static int resume(struct hf_journal *j, struct hf_jrecovery *r)
         rc = hf_jfiles_delete(j->fs, j->dir, spare_id, 0, UINT64_MAX, NULL);
     }
     if (rc == HF_OK && j->spare == NULL) {
-        rc = prepare_now(j, spare_id);
+        rc = prepare_now(j, spare_id, has_tiny_spare ? BRIDGE_BYTES : UINT64_MAX);
     } else if (rc == HF_OK) {
         char *path = hf_jfiles_segment_path(j->dir, spare_id);
 

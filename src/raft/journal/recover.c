@@ -117,6 +117,11 @@ static void add_id(void *data, const char *name)
 
 /* ---- the chain ----------------------------------------------------------------------------------- */
 
+static bool is_zero_from(const uint8_t *data, uint64_t size, uint64_t from)
+{
+    return from >= size || (data[from] == 0 && memcmp(data + from, data + from + 1, (size_t)(size - from - 1)) == 0);
+}
+
 /* Whether a valid batch header after `from` proves that the bytes at `from` were once synced. */
 static bool is_proven_damage(const struct head *h, const uint8_t *data, uint64_t size, uint64_t from)
 {
@@ -142,10 +147,7 @@ static bool has_remains(const struct head *h, const uint8_t *data, uint64_t size
 
     if (h->header.flags & HF_JSEG_RECYCLED)
         return hf_jbatch_decode(&b, data + from, (size_t)(size - from)) == HF_OK && belongs(&b, h, from);
-    for (uint64_t at = from; at < size; at++)
-        if (data[at] != 0)
-            return true;
-    return false;
+    return !is_zero_from(data, size, from);
 }
 
 static void cut_log(struct hf_jrecovery *r, uint64_t from_index)
@@ -281,7 +283,7 @@ static int walk_segment(struct walk *w, size_t i, size_t oldest)
         rc = refuse(w, h, end, "a batch that was synced (according to the next segment) cannot be read");
         goto spare;
     }
-    if (!is_followed) {
+    if (!is_followed && !is_zero_from(w->data, size, end)) {
         if (is_proven_damage(h, w->data, size, end)) {
             rc = refuse(w, h, end, "a batch that was synced (according to a later batch) cannot be read");
             goto spare;

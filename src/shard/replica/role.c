@@ -83,8 +83,8 @@ static void on_timer(struct hf_timer *timer)
     check_state(node);
     if (!halt && !hf_members_is_assigned(node->consensus))
         return;
-    hf_state_commit(node->state);
     if (!halt) {
+        hf_state_commit(node->state);
         node->env->timer_start(node->env, timer, COMMIT_MS);
         return;
     }
