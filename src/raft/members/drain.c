@@ -1,5 +1,7 @@
 /* drain.c: see drain.h. The leader repeats HF_MSG_DRAIN until the member returns its payload in HF_MSG_DRAINED. */
 #include "members/drain.h"
+
+#include "base/crashpoint.h"
 #include "members/internal.h"
 
 #define REPEAT_MS 50u
@@ -50,6 +52,7 @@ void hf_members_on_drained(struct hf_consensus *c, uint64_t from, struct hf_slic
 
     if (payload.len < 8 || !op->is_active || from != op->target || hf_load_u64(payload.ptr) != op->drain_until_ms)
         return;
+    hf_crash_point("member-drained");
     op->is_drained = true;
     c->env->post(c->env, &c->membership->request_task);
 }
