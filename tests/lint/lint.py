@@ -149,7 +149,7 @@ PUBLIC = {
 
     "peer": "shards",
     "consensus": "core zones",
-    "members": "idle",
+    "members": "drain idle",
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
@@ -186,7 +186,7 @@ PUBLIC = {
     "replica": "space",
 
     "local": "client route",
-    "client": "certificates rates",
+    "client": "certificates drain rates",
     "pipeline": "ddl schema_events summary",
     "redis": "net session",
     "http": "admin",
