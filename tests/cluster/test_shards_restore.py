@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Shards without a survivor: holdfast recover --shard, and founders that return with empty disks."""
+import datetime
 import os
 import re
 import shutil
@@ -163,6 +164,33 @@ def test_the_archive_restores_a_shard_and_continues():
         succeeds("export", store.url, "--history", history, "--rdb", os.path.join(c.dir, "dump.rdb"))
         with open(os.path.join(c.dir, "dump.rdb"), "rb") as f:
             assert sorted(re.findall(b"archived|later.", f.read())) == [b"archived", b"later0"]
+
+
+def test_a_shard_returns_to_a_moment():
+    with Directory() as store, Sharded(1, voters=1, room=1) as c:
+        def mark(text):
+            c.call("SET", "a", text)
+            served(c.nodes[-1], "HF.ARCHIVE", "SYNC")
+            moment = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds")
+            served(c.nodes[-1], "HF.ARCHIVE", "SYNC")
+            return moment
+
+        start_archive(c, store)
+        moments = {b"single": mark("single")}
+        c.split()
+        moments[b"split"] = mark("split")
+        other, node = c.nodes
+        c.call("SET", "b", "kept")
+        mark("last")
+        code, _, errors = recover(node, 1, store.url, other, "--join", f"127.0.0.1:{other.peer_port}")
+        assert code == 2 and "use --server" in errors, errors
+        for text, moment in moments.items():
+            lose(node)
+            code, _, errors = recover(node, 1, store.url, other, "--at", moment, "--dry-run", "--yes")
+            assert code == 0 and "loses its writes after" in errors and not os.path.exists(node.dir), errors
+            restore(node, 1, store.url, other, "--at", moment).start()
+            assert [served(node, "GET", tag) for tag in TAGS] == [b"kept", text]
+            c.settle_shards(2)
 
 
 def empty_first_node(machine):

@@ -24,6 +24,7 @@
 struct recovery {
     struct hf_restore_plan plan;
     struct hf_tool *tool;
+    const char *join; /* only to refuse it */
     uint32_t shard;
     bool dry_run, is_sure;
     struct hf_map *map; /* of the running cluster */
@@ -43,11 +44,11 @@ void hf_recover_shard_help(void)
            "      --dir DIR               the new data directory\n"
            "      --topics-dir DIR        directory for the records of topics, if the node has that setting\n"
            "      --name NAME             name of the node; it may be that of a lost one\n"
-           "      --peer-address H:P      address at which its peers will reach it\n" HF_FENCE_HELP
+           "      --peer-address H:P      address at which its peers will reach it\n"
            "      --dry-run               only report what would be done and lost\n"
            "      --yes                   confirm that all former members are stopped for good\n"
            "      --quiet                 do not show progress\n\n"
-           "The options of holdfast restore for archives, tiers and encryption apply too.\n\n%s",
+           "The options of holdfast restore for tokens, offsets, archives, tiers and encryption apply too.\n\n%s",
            hf_tool_options_help);
 }
 
@@ -423,6 +424,9 @@ static bool check_options(struct recovery *r)
     char host[HF_TOOL_SERVER_SIZE];
     int port;
 
+    if (r->join)
+        return hf_tool_fail(false, "use --server with the client address of a running node instead of --join; the "
+                                   "command then prints the --join for holdfastd");
     if (!from->shard || !from->archive || !plan->dir || !plan->name || !plan->address)
         return hf_tool_fail(false, "restoring a shard needs --shard, --from, --dir, --name and --peer-address");
     if (!hf_member_name_is_good(hf_slice_str(plan->name)))
@@ -465,6 +469,7 @@ int hf_recover_shard(struct hf_tool *tool, int argc, char **argv)
         {"--topics-dir", .text = &plan->topics_dir},
         {"--name", .text = &plan->name},
         {"--peer-address", .text = &plan->address},
+        {"--join", .text = &r.join},
         {"--dry-run", .flag = &r.dry_run},
         {"--yes", .flag = &r.is_sure},
         {"--quiet", .flag = &plan->in.from.is_quiet},
