@@ -58,7 +58,6 @@ struct hf_evictor {
     bool is_proposing, is_backing_off; /* the latter until the next tick */
     struct gate gate;                  /* its limit is this shard's share */
 
-    uint32_t shard;
     struct hf_shard_keys reported[HF_SHARDS_MAX];
     uint64_t fixed_share; /* share_without_eviction, or 0 if no other shard can make room */
     uint64_t split_share; /* the least share until the cleanup has ended; 0 = there is no split */
@@ -114,7 +113,7 @@ static void update_share(struct hf_evictor *e)
         others[k].is_fixed |= e->limit.policy == HF_POLICY_NOEVICTION;
         can_make_room |= others[k].bytes != 0 && !others[k].is_fixed;
     }
-    if (!has_foreign_keys(map, e->shard))
+    if (!has_foreign_keys(map, hf_state_shard(e->state)))
         e->split_share = 0;
     else if (e->split_share == 0 || hf_state_size(e->state).is_partial)
         e->split_share = size + size / SPLIT_PARTS + 1;
@@ -371,7 +370,7 @@ struct hf_shard_keys hf_evictor_own_keys(const struct hf_evictor *e)
 {
     const struct hf_map *map = hf_state_map(e->state);
 
-    if (e->limit.bytes == 0 || has_foreign_keys(map, e->shard))
+    if (e->limit.bytes == 0 || has_foreign_keys(map, hf_state_shard(e->state)))
         return (struct hf_shard_keys){0};
     return (struct hf_shard_keys){hf_state_size(e->state).bytes, e->futile.index != 0, (uint8_t)map->n_shards};
 }
@@ -418,7 +417,7 @@ void hf_evictor_on_change(struct hf_evictor *e)
 /* ---- opening and closing ------------------------------------------------------------------------- */
 
 struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, struct hf_proposer *proposer,
-                                   struct hf_dispatcher *dispatcher, uint32_t shard, uint64_t seed)
+                                   struct hf_dispatcher *dispatcher, uint64_t seed)
 {
     struct hf_evictor *e = hf_calloc(1, sizeof *e);
 
@@ -426,7 +425,6 @@ struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, s
     e->state = state;
     e->proposer = proposer;
     e->dispatcher = dispatcher;
-    e->shard = shard;
     e->task = (struct hf_task){.data = e, .cb = on_task};
     e->timer = (struct hf_timer){.data = e, .cb = on_tick};
     e->listener = (struct hf_feed_listener){.data = e, .on_feed = on_feed, .on_told = on_told};

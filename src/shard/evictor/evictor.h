@@ -15,7 +15,7 @@ struct hf_evictor;
 
 /* Borrows all arguments. */
 struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, struct hf_proposer *proposer,
-                                   struct hf_dispatcher *dispatcher, uint32_t shard, uint64_t seed);
+                                   struct hf_dispatcher *dispatcher, uint64_t seed);
 
 /* What the leaders of several shards exchange (quota/shards.c). */
 struct hf_shard_keys {
