@@ -1,7 +1,10 @@
 /* history.c: the recent events of the common log. An image carries them, because its values cannot replace them: the
  * receiver must end its open transactions as the other shards did (R316).
  *
- * A history is: u64 position after which it is complete, (u64 position, bytes events)... */
+ * A history is: u64 position after which it is complete, (u64 position, bytes events)...
+ *
+ * The image of a skipped shard has two. It applies the first, which has only its own events, and keeps the second,
+ * which other shards may need after a recovery of shard 0 (R474). A position without events begins the second. */
 #include "common/internal.h"
 
 #include "topic/events.h"
@@ -69,11 +72,33 @@ void common_history_read(struct hf_store *s, struct hf_buf *history)
     drop_oldest(history);
 }
 
+void common_history_add_second(struct hf_store *s, struct hf_buf *history)
+{
+    struct hf_buf second = {0};
+
+    common_history_read(s, &second);
+    common_history_add(history, hf_load_u64(second.data), hf_slice_str(""));
+    hf_buf_put(history, second.data + sizeof(uint64_t), second.len - sizeof(uint64_t));
+    hf_buf_free(&second);
+}
+
 void common_history_keep(struct hf_store *s, struct hf_slice history)
 {
     unsigned before = hf_broker_enter(s);
+    struct hf_reader in = hf_reader(history);
+    uint64_t position = hf_read_u64(&in);
+    struct hf_buf second = {0};
+    struct hf_slice events;
 
+    while (second.len == 0 && next_events(&in, &position, &events)) {
+        if (events.len == 0) {
+            hf_buf_put_u64(&second, position);
+            hf_buf_put(&second, in.p, hf_reader_left(&in));
+            history = hf_buf_slice(&second);
+        }
+    }
     hf_store_put(s, COMMON_HISTORY_KEY, &(struct hf_row){.type = HF_TYPE_STRING, .version = 1, .value = history});
+    hf_buf_free(&second);
     hf_store_select(s, before);
 }
 
@@ -95,7 +120,7 @@ void common_history_events(struct hf_slice history, uint64_t after, struct hf_bu
     uint64_t position = hf_read_u64(&in);
     struct hf_slice events;
 
-    while (next_events(&in, &position, &events))
+    while (next_events(&in, &position, &events) && events.len != 0)
         if (position > after)
             hf_buf_put(out, events.ptr, events.len);
 }

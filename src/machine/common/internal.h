@@ -74,6 +74,8 @@ void common_history_read(struct hf_store *s, struct hf_buf *history);
 void common_history_add(struct hf_buf *history, uint64_t position, struct hf_slice events);
 /* Appends the events of the stored changes after this position. */
 void common_history_add_log(struct hf_store *s, uint64_t from, struct hf_buf *history);
+/* Appends the history of this shard as the one that the receiver keeps. */
+void common_history_add_second(struct hf_store *s, struct hf_buf *history);
 void common_history_keep(struct hf_store *s, struct hf_slice history);
 bool common_history_is_valid(struct hf_slice history);
 /* These take the events after a position from a valid history. */

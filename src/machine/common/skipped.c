@@ -153,4 +153,5 @@ void common_skipped_history(struct hf_store *s, uint32_t shard, struct hf_buf *h
     hf_store_items_visit(s, KEY(shard), 0, UINT64_MAX, add_item, history);
     hf_store_select(s, before);
     common_history_add_log(s, confirmed, history);
+    common_history_add_second(s, history);
 }

@@ -1186,6 +1186,23 @@ START_TEST(a_skipped_shard_receives_the_outcomes_of_its_transactions)
 }
 END_TEST
 
+START_TEST(a_skipped_shard_has_the_decisions_for_a_recovered_shard_0)
+{
+    struct writer committed;
+
+    split_with_topics(0);
+    committed = open_transaction("committed");
+    shards[SURVIVOR].log = SURVIVOR;
+    ck_assert_int_eq(finish(&committed, true), HF_KAFKA_NONE);
+    ck_assert_str_eq(run(0, HF_COMMAND_COMMON_SKIP " %" PRIu64 " 2", position_of(0)), "OK");
+    ck_assert_int_eq(number(send_image(0, 1)), position_of(0));
+    ck_assert_str_eq(outcomes(1), "aborted:");
+    recover(0);
+    ck_assert_str_eq(outcomes(0), "aborted:");
+    assert_reply(run(0, "_group-offsets committed 1 0 a 0"), "a 0 0 7");
+}
+END_TEST
+
 START_TEST(an_absent_shard_defers_only_newer_leases)
 {
     int64_t older, newer;
@@ -1385,6 +1402,7 @@ int main(void)
     tcase_add_loop_test(t, a_recovered_shard_0_ends_its_transactions_like_the_others, 0, 2);
     tcase_add_test(t, a_full_log_lets_transactions_end);
     tcase_add_test(t, a_skipped_shard_receives_the_outcomes_of_its_transactions);
+    tcase_add_test(t, a_skipped_shard_has_the_decisions_for_a_recovered_shard_0);
     tcase_add_test(t, an_absent_shard_defers_only_newer_leases);
     tcase_add_loop_test(t, a_restore_point_has_all_markers_of_a_timeout_or_none, 0, 2);
     tcase_add_test(t, a_producer_that_has_expired_in_one_shard_continues_there);
