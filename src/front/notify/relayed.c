@@ -10,7 +10,7 @@ uint32_t hf_notify_owner(const struct hf_notify *nt, struct hf_slice key)
 {
     const struct hf_map *map = hf_mesh_map(nt->config.mesh);
 
-    return map->owners[hf_key_slot(key)];
+    return map->owners[hf_key_slot(key, hf_map_untagged(map))];
 }
 
 static bool may_match_prefix(struct hf_slice pattern, const char *prefix)

@@ -37,12 +37,13 @@ static const struct hf_command subcommands[] = {
     {SUBCOMMAND("assign", 4), AUDITED,
      DOC("One change of the map", "node:string shard:integer", "Makes an idle node a learner of a shard.")},
     {.name = "hf.shard|sizes",
-     .arity = 3,
+     .arity = 4,
      .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
      .read = placement_read_sizes,
-     HF_DOC(HF_GROUP_HOLDFAST, "0.5.0", "O(1) for each call", "cursor:string",
+     HF_DOC(HF_GROUP_HOLDFAST, "0.5.0", "O(1) for each call", "cursor:string untagged:string",
             "Returns the next cursor, and the slot and the bytes of further keys, SQL databases or partitions of the "
-            "node's shard. The first and the last cursor are empty. Keys are sampled, and their sizes scaled.")},
+            "node's shard. The first and the last cursor are empty. Keys are sampled, and their sizes scaled. "
+            "Their slots are those under the given choice for untagged keys: spread or together.")},
     {SUBCOMMAND("unassign", 3), AUDITED,
      DOC("One change of the map", "node:string", "Withdraws the assignment of a node that has not joined its shard.")},
     {SUBCOMMAND("check", 2),

@@ -13,6 +13,7 @@
 #define SAMPLE_KEYS_MAX 100000u /* of each numbered database */
 
 struct sizes {
+    enum hf_untagged untagged;
     unsigned kind;
     uint64_t position, n_sampled;
     struct hf_buf next_name;
@@ -24,7 +25,7 @@ static void add(void *data, uint32_t slot, uint64_t bytes)
 {
     struct sizes *z = data;
 
-    hf_reply_int(&z->pairs, slot);
+    hf_reply_int(&z->pairs, hf_effective_slot((int32_t)slot, z->untagged));
     hf_reply_int(&z->pairs, (int64_t)bytes);
     z->n++;
 }
@@ -50,7 +51,7 @@ static void add_keys(struct sizes *z, struct hf_store *s)
     for (struct hf_reader in = hf_reader(hf_buf_slice(&keys)); hf_reader_left(&in) != 0; z->n_sampled++) {
         struct hf_slice key = hf_read_slice(&in);
 
-        add(z, hf_key_slot(key), (uint64_t)((double)hf_store_key_size(s, key) * factor));
+        add(z, hf_key_slot(key, z->untagged), (uint64_t)((double)hf_store_key_size(s, key) * factor));
     }
     hf_store_select(s, selected);
     hf_buf_free(&keys);
@@ -65,7 +66,7 @@ static bool add_database(void *data, struct hf_slice name, const struct hf_pages
     if (z->n == STEP_ITEMS)
         hf_buf_put(&z->next_name, name.ptr, name.len);
     else
-        add(z, hf_key_slot(name), (uint64_t)info->state.n_pages * HF_PAGE_SIZE);
+        add(z, hf_hash_slot(name), (uint64_t)info->state.n_pages * HF_PAGE_SIZE);
     return z->next_name.len == 0;
 }
 
@@ -76,6 +77,10 @@ void placement_read_sizes(struct hf_read_ctx *cx, const struct hf_args *args, st
     struct hf_buf cursor = {0};
     struct sizes z = {0};
 
+    if (!hf_untagged_parse(args->at[3], &z.untagged)) {
+        hf_reply_error(out, "ERR the choice for untagged keys must be spread or together");
+        return;
+    }
     if (args->at[2].len != 0) {
         z.kind = hf_read_u8(&in);
         z.position = hf_read_u64(&in);

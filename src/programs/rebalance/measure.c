@@ -9,15 +9,16 @@
 #define RATE_MS 500
 
 /* Returns false with the reason in `why`. */
-static bool read_sizes(redisContext *link, const struct hf_slots *slots, struct rebalance_use *use,
-                       char why[HF_WHY_BYTES])
+static bool read_sizes(redisContext *link, const struct hf_slots *slots, enum hf_untagged untagged,
+                       struct rebalance_use *use, char why[HF_WHY_BYTES])
 {
     struct hf_slice cursor = W("");
     redisReply *reply = NULL;
     bool ok;
 
     do {
-        redisReply *next = redisCommand(link, "HF.SHARD SIZES %b", cursor.ptr, cursor.len);
+        redisReply *next =
+            redisCommand(link, "HF.SHARD SIZES %b %s", cursor.ptr, cursor.len, hf_untagged_name(untagged));
         const redisReply *pairs = hf_tool_at(next, 1);
 
         freeReplyObject(reply);
@@ -37,7 +38,8 @@ static bool read_sizes(redisContext *link, const struct hf_slots *slots, struct 
     return ok;
 }
 
-static void measure_shard(const struct hf_tool *tool, const struct hf_listing *l, uint32_t k, struct rebalance_use *use)
+static void measure_shard(const struct hf_tool *tool, const struct hf_listing *l, uint32_t k, enum hf_untagged untagged,
+                          struct rebalance_use *use)
 {
     const struct hf_listed_node *node = hf_listing_contact(l, k, NULL);
     const struct hf_slots *slots = &l->shards[k].slots;
@@ -45,7 +47,7 @@ static void measure_shard(const struct hf_tool *tool, const struct hf_listing *l
     char why[HF_WHY_BYTES] = "no voter is connected";
     redisContext *link = node ? hf_tool_connect_member(tool, node->address, why, sizeof why) : NULL;
 
-    if (!link || !read_sizes(link, slots, use, why)) {
+    if (!link || !read_sizes(link, slots, untagged, use, why)) {
         hf_tool_error("warning: the data of shard %" PRIu32 " is assumed to be spread evenly over its slots: %s", k,
                       why);
         for (uint32_t slot = 0; slot < HF_KEY_SLOTS; slot++)
@@ -73,7 +75,7 @@ static void measure_rates(struct hf_tool *tool, const struct hf_listing *before,
     hf_free(now);
 }
 
-struct rebalance_use *rebalance_measure(struct hf_tool *tool, const struct hf_listing *l)
+struct rebalance_use *rebalance_measure(struct hf_tool *tool, const struct hf_listing *l, enum hf_untagged untagged)
 {
     struct rebalance_use *use = hf_calloc(1, sizeof *use);
 
@@ -81,6 +83,6 @@ struct rebalance_use *rebalance_measure(struct hf_tool *tool, const struct hf_li
     if (l->n_shards > 1)
         measure_rates(tool, l, use);
     for (uint32_t k = 0; k < l->n_shards; k++)
-        measure_shard(tool, l, k, use);
+        measure_shard(tool, l, k, untagged, use);
     return use;
 }

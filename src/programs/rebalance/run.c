@@ -394,7 +394,7 @@ static bool plan_once(struct run *r)
     if (r->plan.n_shards == r->listing->n_shards || (r->goal.use && r->goal.use->n_shards == r->listing->n_shards))
         return ok;
     hf_free(r->goal.use);
-    r->goal.use = rebalance_measure(r->tool, r->listing);
+    r->goal.use = rebalance_measure(r->tool, r->listing, r->goal.untagged);
     rebalance_plan_free(&r->plan);
     return rebalance_plan(r->listing, &r->goal, &r->plan);
 }

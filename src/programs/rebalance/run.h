@@ -27,7 +27,7 @@ bool rebalance_may_split(struct hf_tool *tool, const struct hf_listing *l, enum 
 bool rebalance_choose_untagged(struct hf_tool *tool, enum hf_untagged untagged);
 
 /* Warns of each shard that cannot be measured. Free the result with hf_free. */
-struct rebalance_use *rebalance_measure(struct hf_tool *tool, const struct hf_listing *l);
+struct rebalance_use *rebalance_measure(struct hf_tool *tool, const struct hf_listing *l, enum hf_untagged untagged);
 
 /* Waits until every shard has a base in the archive, if there is one. After a change, it then requests a restore point.
  * Prints the reason and returns false if the archive fails for longer than the patience. */

@@ -25,7 +25,7 @@ static bool is_owned(const struct hf_mesh *m, const struct hf_feed_record *r)
 
     if (r->change.is_all || r->index <= m->feed.shrunk_index || !hf_map_is_sharded(map))
         return true;
-    slot = hf_key_slot(r->change.key);
+    slot = hf_key_slot(r->change.key, hf_map_untagged(map));
     return own < map->n_shards ? map->owners[slot] == own : hf_map_is_waiting(map, slot);
 }
 

@@ -271,13 +271,12 @@ bool parts_start(struct hf_route *route, const struct hf_map *map)
     struct hf_dispatch_req *req = route->first;
     struct division *v = hf_calloc(1, sizeof *v);
 
-    (void)map;
     v->route = route;
     v->whole = req;
     v->started_ns = env->boot_ns(env);
     v->keys = hf_calloc(req->args.n, sizeof *v->keys);
     for (uint32_t at = 0; hf_command_next_key(req->command, &req->args, &at);)
-        v->keys[v->n_keys++] = (struct key){hf_key_slot(req->args.at[at]), at};
+        v->keys[v->n_keys++] = (struct key){hf_key_slot(req->args.at[at], map->untagged), at};
     qsort(v->keys, v->n_keys, sizeof *v->keys, compare_keys);
     if (req->command == route->router->mget)
         v->values = hf_calloc(v->n_keys, sizeof *v->values);

@@ -471,9 +471,7 @@ static void check_crossing(struct hf_router *r, const struct hf_dispatch_req *re
 {
     int32_t slot = hf_command_slot(req->command, &req->args, r->untagged);
 
-    if (slot == HF_SLOT_SEVERAL && parts_apply(r, req))
-        return;
-    if (slot == HF_SLOT_SEVERAL)
+    if (slot == HF_SLOT_SEVERAL && !parts_apply(r, req))
         route_count_crossing(r, req);
     if (r->layout == 0 || !hf_map_is_sharded(hf_mesh_map(r->parts.mesh)))
         breakage_check(r, req, slot);
