@@ -140,9 +140,9 @@ INDEPENDENT = [{"raft", "storage"}]
 # Other folders may include <folder>/<folder>.h, and these headers:
 PUBLIC = {
     "value": "read reply",
-    "placement": "fork step",
+    "placement": "fork spares step",
     "entry": "attempt senders",
-    "map": "breakage invariants ownership recovery slots",
+    "map": "breakage invariants ownership recovery slots space",
     "uv": "io uv_env",
     "tls": "pem",
     "batch": "empty gaps portable",

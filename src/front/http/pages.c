@@ -181,6 +181,9 @@ void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const str
     case HF_HTTP_PAGE_READY_VOTER: /* an orchestrator stops the next node then, and a learner cannot replace a voter */
     case HF_HTTP_PAGE_READY_VOTER_OR_IDLE:
         is_ok = put_readiness(st, shared, is_voter(st->self_role) ? NULL : "the node is not a voter", &out->body);
+        hf_gauge_set(hf_stats_gauge(stats, "probe_requires_vote", NULL,
+                                    "1 if the last request for /readyz?voter would have failed on an idle node"),
+                     page == HF_HTTP_PAGE_READY_VOTER);
         /* Unless the cluster lists it, an idle node may be a voter that has lost its data. */
         is_ok = is_ok || (page == HF_HTTP_PAGE_READY_VOTER_OR_IDLE && strcmp(st->role, "idle") == 0 && st->is_serving);
         break;

@@ -5,6 +5,7 @@
 #include "command/stored_map.h"
 #include "common/common.h"
 #include "placement/internal.h"
+#include "placement/spares.h"
 #include "store/hold.h"
 #include "transaction/shards.h"
 
@@ -214,6 +215,61 @@ static bool set_option(struct change *c, enum hf_placement_op op)
     if (step->text.len != 0 && find_in(shard, step->text) == NULL)
         return REFUSE(c->out, "ERR shard %" PRIu32 " has no node called '%.*s'", step->shard, SHOWN(step->text));
     return set_text(c, shard->preferred, sizeof shard->preferred, false);
+}
+
+/* ---- spare machines ------------------------------------------------------------------------------ */
+
+static void count_setting(void *data, struct hf_slice name, struct hf_slice value)
+{
+    (void)name;
+    (void)value;
+    ++*(uint32_t *)data;
+}
+
+/* The same step may create the two settings of a map. */
+static bool check_room(struct change *c, const char *name, const struct hf_buf *value)
+{
+    uint32_t n = 2;
+
+    if (value->len != 0 && setting_of(c->cx->store, name).len == 0)
+        hf_store_setting_visit(c->cx->store, count_setting, &n);
+    return (n < HF_SETTINGS_MAX && value->len <= HF_SETTING_VALUE_MAX) ||
+           REFUSE(c->out, "ERR the cluster's settings have no room for more spares");
+}
+
+static bool set_spare(struct change *c)
+{
+    struct hf_buf list = {0};
+    bool ok;
+
+    hf_placement_edit_list(setting_of(c->cx->store, HF_SETTING_SPARES), c->step->text, c->step->number != 0, &list);
+    ok = check_room(c, HF_SETTING_SPARES, &list);
+    if (ok)
+        put_setting(c->cx, HF_SETTING_SPARES, hf_buf_slice(&list));
+    hf_buf_free(&list);
+    return ok;
+}
+
+/* R492 */
+static bool recruit(struct change *c)
+{
+    struct hf_slice old = setting_of(c->cx->store, HF_SETTING_RECRUITS);
+    const struct hf_map_step *step = c->step;
+    struct hf_buf all = {0};
+    bool ok;
+
+    if (hf_recruit_find(old, step->shard).store_id != step->number)
+        return REFUSE(c->out, "TRYAGAIN the replacement in shard %" PRIu32 " has changed", step->shard);
+    for (uint32_t id = 0; id < HF_SHARDS_MAX; id++) {
+        struct hf_recruit one = hf_recruit_find(id == step->shard ? step->text : old, id);
+
+        hf_recruit_put(&all, id, &one);
+    }
+    ok = check_room(c, HF_SETTING_RECRUITS, &all) && (step->text.len == 0 || assign(c));
+    if (ok)
+        put_setting(c->cx, HF_SETTING_RECRUITS, hf_buf_slice(&all));
+    hf_buf_free(&all);
+    return ok;
 }
 
 /* ---- splits -------------------------------------------------------------------------------------- */
@@ -532,6 +588,10 @@ static bool change_map(struct change *c, enum hf_placement_op op)
         return false;
     case HF_OP_SHARD_RECOVER:
         return recover(c);
+    case HF_OP_SHARD_SPARE:
+        return set_spare(c);
+    case HF_OP_SHARD_RECRUIT:
+        return recruit(c);
     case HF_OP_SHARD_DROP:
         break;
     }

@@ -4,6 +4,7 @@ placement_files = files(
   'fork.c',
   'rows.c',
   'sizes.c',
+  'spares.c',
   'step.c',
 )
 placement_deps = [common_dep, coord_dep, sql_dep, topic_dep, transaction_dep]

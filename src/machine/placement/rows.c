@@ -76,6 +76,11 @@ static const struct hf_command subcommands[] = {
          "holds it.")},
     {SUBCOMMAND("unlock", 3),
      DOC("O(1)", "owner:string", "Releases that lock. Returns 1, or 0 if this owner does not hold it.")},
+    {SUBCOMMAND("spare", -3), AUDITED,
+     HF_DOC(
+         HF_GROUP_HOLDFAST, "0.5.0", "One change of the common state", "machine:string [OFF]",
+         "Makes a machine a spare, or an ordinary one again. The idle nodes of a spare replace voters that have been "
+         "silent for spare-after.")},
     HF_ROW_HELP("hf.shard", HF_GROUP_HOLDFAST),
     {.name = NULL},
 };
@@ -122,6 +127,8 @@ DEFINE_APPLY(stage, HF_OP_SHARD_STAGE)
 DEFINE_APPLY(lock, HF_OP_SHARD_LOCK)
 DEFINE_APPLY(unlock, HF_OP_SHARD_UNLOCK)
 DEFINE_APPLY(recover, HF_OP_SHARD_RECOVER)
+DEFINE_APPLY(spare, HF_OP_SHARD_SPARE)
+DEFINE_APPLY(recruit, HF_OP_SHARD_RECRUIT)
 
 static void read_survey(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
@@ -141,8 +148,8 @@ static void read_survey(struct hf_read_ctx *cx, const struct hf_args *args, stru
 }
 
 #define WRITE(name_, op_, flags_)                                                                                      \
-    .name = "_shard-" #name_, .op = (op_), .level = HF_LEVEL_SHARDS, .arity = 2,                                       \
-    .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | (flags_)
+    .name = "_shard-" #name_, .op = (op_), .level = (op_) < HF_OP_SHARD_SPARE ? HF_LEVEL_SHARDS : HF_LEVEL_MACHINES,   \
+    .arity = 2, .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | (flags_)
 #define STEP(name_, op_, flags_)                                                                                       \
     {                                                                                                                  \
         WRITE(name_, op_, flags_), .plan = plan_step, .apply = apply_##name_                                           \
@@ -166,6 +173,8 @@ const struct hf_command hf_commands_placement_internal[] = {
     STEP(prefer, HF_OP_SHARD_PREFER, CHANGES_MAP),
     STEP(pin, HF_OP_SHARD_PIN, CHANGES_MAP),
     STEP(stage, HF_OP_SHARD_STAGE, CHANGES_MAP),
+    STEP(spare, HF_OP_SHARD_SPARE, CHANGES_MAP),
+    STEP(recruit, HF_OP_SHARD_RECRUIT, CHANGES_MAP),
     STEP(lock, HF_OP_SHARD_LOCK, 0),
     STEP(unlock, HF_OP_SHARD_UNLOCK, 0),
     STEP(recover, HF_OP_SHARD_RECOVER, HF_CMD_RIGHTS), /* a recovered shard 0 refuses HF_CMD_COMMON */

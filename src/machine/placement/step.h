@@ -31,6 +31,10 @@ enum hf_placement_op {
     HF_OP_SHARD_RECOVER,
     /* text: the name of an enum hf_untagged. Without a map, the entry is shard 0 */
     HF_OP_SHARD_UNTAGGED = HF_OP_FIRST_PLACEMENT + 17,
+    HF_OP_SHARD_SPARE = HF_OP_FIRST_PLACEMENT + 14, /* text: a machine; number: 1 if it is a spare, or 0 */
+    /* Like ASSIGN, and the text is that of hf_recruit_put. Without a text, it forgets the shard's recruit if that has
+     * `number` as its store id */
+    HF_OP_SHARD_RECRUIT,
 };
 
 struct hf_map_step {

@@ -1132,6 +1132,8 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SHARD_PIN] = ROW("$ w _u n _b", .flags = INTERNAL),
     [HF_OP_SHARD_UNTAGGED] = ROW("$ _wu n _b", .flags = INTERNAL),
     [HF_OP_SHARD_STAGE] = ROW("$ wun _b", .flags = INTERNAL),
+    [HF_OP_SHARD_SPARE] = ROW("$ _w un _b", .flags = INTERNAL),
+    [HF_OP_SHARD_RECRUIT] = ROW("$ w _ubb", .flags = INTERNAL),
     [HF_OP_SHARD_LOCK] = ROW("$ _w un _b", .flags = INTERNAL),
     [HF_OP_SHARD_UNLOCK] = ROW("$ _wu n _b", .flags = INTERNAL),
     [HF_OP_SHARD_DROP] = ROW("%", 0, foreign_data, HF_RENDER_BY_NODE | INTERNAL),

@@ -352,7 +352,11 @@ struct hf_consensus {
     void *transfer_data;
 
     struct hf_timer status_timer;
-    uint8_t disk;      /* enum hf_disk_flags of this node, as reported by the owner */
+    uint8_t disk; /* enum hf_disk_flags of this node, as reported by the owner */
+
+    uint64_t temporary[HF_MEMBERS_MAX]; /* see hf_members_set_temporary */
+    uint32_t n_temporary;
+
     bool is_disk_hung; /* a write has been running for longer than hf_consensus_hung_ms */
     char problem[256];
 

@@ -167,6 +167,17 @@ void hf_consensus_set_disk(struct hf_consensus *c, uint8_t flags)
 }
 
 /* R15: only recent reports count. A member that is silent is down, and its disk does not fill up. */
+/* R490 */
+static bool is_dispensable(const struct hf_consensus *c, const struct hf_other *o)
+{
+    const struct raft_server *s = c->is_raft_open ? hf_consensus_server(c, o->id) : NULL;
+
+    for (uint32_t i = 0; i < c->n_temporary; i++)
+        if (c->temporary[i] == o->member.store_id)
+            return s == NULL || s->role != RAFT_VOTER;
+    return false;
+}
+
 uint64_t hf_consensus_find_disk(const struct hf_consensus *c, enum hf_disk_flags flag)
 {
     uint64_t now = hf_consensus_now(c);
@@ -176,7 +187,7 @@ uint64_t hf_consensus_find_disk(const struct hf_consensus *c, enum hf_disk_flags
     for (uint32_t i = 0; i < c->n_others; i++) {
         const struct hf_other *o = &c->others[i];
 
-        if ((o->disk & flag) && now - o->wall_heard_ms <= 10ull * HF_STATUS_INTERVAL_MS)
+        if ((o->disk & flag) && !is_dispensable(c, o) && now - o->wall_heard_ms <= 10ull * HF_STATUS_INTERVAL_MS)
             return o->id;
     }
     return 0;

@@ -67,7 +67,8 @@ struct hf_spares {
         bool is_denied;
     } inquiries[HF_MEMBERS_MAX * 3];
     char warning[256];
-    const char *logged; /* the last reason that was logged */
+    const char *logged;      /* the last reason that was logged */
+    const char *explanation; /* see hf_members_explain_no_spare */
     struct hf_timer timer;
     struct hf_gauge *ready, *blocked;
     struct hf_counter *promotions;
@@ -223,8 +224,6 @@ void hf_members_operate_leaving(struct hf_consensus *c, uint64_t id);
 void hf_members_on_operate(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
 void hf_members_on_operated(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
 bool hf_members_is_reachable(const struct hf_consensus *c, uint64_t id);
-/* Whether this node is the leader and may begin a change now. */
-bool hf_members_may_change(const struct hf_consensus *c);
 /* Whether this learner could be promoted now. */
 bool hf_members_is_caught_up(struct hf_consensus *c, const struct raft_server *s);
 /* Begins HF_MEMBER_VACATE or HF_MEMBER_FILL. Returns false if the change is refused. */

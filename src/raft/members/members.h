@@ -39,6 +39,8 @@ struct hf_member_request {
     bool is_half_done; /* a former leader has carried out the removal of a REPLACE */
 };
 void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req);
+/* Whether this node is the leader and may begin a change now. */
+bool hf_members_may_change(const struct hf_consensus *c);
 
 /* The leader asks the guard before each change of the configuration, including its own (R213). It may be NULL. */
 enum hf_members_verdict {
@@ -60,6 +62,14 @@ uint64_t hf_members_change_index(const struct hf_consensus *c);
 void hf_members_set_spare_after(struct hf_consensus *c, uint64_t after_ms);
 /* On the leader: why a replacement that is due has not happened; otherwise "". */
 const char *hf_members_spare_warning(const struct hf_consensus *c);
+/* Sets the reason that this warning gives while no spare is ready: a static text, or NULL for the default. */
+void hf_members_explain_no_spare(struct hf_consensus *c, const char *why);
+/* On the leader: a member whose replacement is due although no spare is connected, or 0. */
+uint64_t hf_members_voter_without_spare(struct hf_consensus *c);
+/* On the leader: whether a spare is going to take the vote of this member, unless that returns. */
+bool hf_members_awaits_spare(const struct hf_consensus *c, uint64_t id);
+/* Names the learners that the owner removes if their disks are low, so that hf_consensus_find_disk ignores them. */
+void hf_members_set_temporary(struct hf_consensus *c, const uint64_t *store_ids, uint32_t n);
 
 /* Reports that the journal of this running node is damaged. The node rejoins when the other voters can do without it.
  */

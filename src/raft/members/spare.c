@@ -66,11 +66,29 @@ static unsigned voters_in_zone_of(const struct hf_consensus *c, uint64_t id)
     return n;
 }
 
-/* Lower is better: the voter itself, its zone, the zone with the fewest voters, and last a spare without a zone. */
+static bool is_beside_other_voter(const struct hf_consensus *c, uint64_t spare, uint64_t voter)
+{
+    char name[HF_MEMBER_NAME_BYTES + 1];
+    const char *machine = hf_members_machine_of(c, hf_consensus_member_name(hf_consensus_server(c, spare), name));
+
+    for (unsigned i = 0; *machine && i < c->raft.configuration.n; i++) {
+        const struct raft_server *s = &c->raft.configuration.servers[i];
+
+        if (s->role == RAFT_VOTER && s->id != voter &&
+            strcmp(machine, hf_members_machine_of(c, hf_consensus_member_name(s, name))) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Lower is better: the voter itself, its zone, the zone with the fewest voters, a spare without a zone, and last one on
+ * the machine of another voter. */
 static unsigned rank_of(const struct hf_consensus *c, uint64_t spare, uint64_t voter)
 {
     if (spare == voter)
         return 0;
+    if (is_beside_other_voter(c, spare, voter))
+        return 3 + HF_MEMBERS_MAX;
     if (share_zone(c, spare, voter))
         return 1;
     return 2 + (*hf_consensus_zone(c, spare) ? voters_in_zone_of(c, spare) : HF_MEMBERS_MAX);
@@ -319,6 +337,8 @@ static void report(struct hf_consensus *c, uint64_t voter, const char *why)
     int64_t ready = 0;
 
     sp->warning[0] = 0;
+    if (why == no_spare && sp->explanation)
+        why = sp->explanation;
     if (why)
         snprintf(sp->warning, sizeof sp->warning, "voter %s has not been replaced: %s",
                  hf_consensus_member_name(hf_consensus_server(c, voter), name), why);
@@ -404,6 +424,44 @@ void hf_members_spares_init(struct hf_consensus *c)
 void hf_members_set_spare_after(struct hf_consensus *c, uint64_t after_ms)
 {
     c->membership->spares.after_ms = after_ms;
+}
+
+void hf_members_explain_no_spare(struct hf_consensus *c, const char *why)
+{
+    c->membership->spares.explanation = why;
+}
+
+uint64_t hf_members_voter_without_spare(struct hf_consensus *c)
+{
+    uint64_t voter;
+
+    if (!hf_consensus_is_leader(c) || c->membership->spares.term != hf_consensus_term(c))
+        return 0;
+    voter = find_vacancy(c);
+    for (unsigned i = 0; i < c->raft.configuration.n; i++) {
+        const struct raft_server *s = &c->raft.configuration.servers[i];
+
+        if (is_usable_spare(c, s))
+            return 0;
+        if (voter == 0 && is_due(c, s))
+            voter = s->id;
+    }
+    return voter;
+}
+
+bool hf_members_awaits_spare(const struct hf_consensus *c, uint64_t id)
+{
+    const struct raft_server *s = hf_consensus_server(c, id);
+
+    return find_vacancy(c) != 0 ||
+           (s && s->role == RAFT_VOTER && c->membership->spares.after_ms != 0 && !hf_members_is_reachable(c, id));
+}
+
+void hf_members_set_temporary(struct hf_consensus *c, const uint64_t *store_ids, uint32_t n)
+{
+    HF_ASSERT(n <= HF_MEMBERS_MAX);
+    for (c->n_temporary = 0; c->n_temporary < n; c->n_temporary++)
+        c->temporary[c->n_temporary] = store_ids[c->n_temporary];
 }
 
 const char *hf_members_spare_warning(const struct hf_consensus *c)

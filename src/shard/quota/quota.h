@@ -37,6 +37,9 @@ struct hf_quota_disks {
 struct hf_quota *hf_quota_open(const struct hf_quota_parts *parts);
 void hf_quota_set_limits(struct hf_quota *q, struct hf_quota_limits limits);
 void hf_quota_set_disks(struct hf_quota *q, struct hf_quota_disks disks);
+/* The sizes in this node's shard, including what the store has not committed. Topics count without the tier. */
+uint64_t hf_quota_topics_bytes(const struct hf_quota *q);
+uint64_t hf_quota_tables_bytes(const struct hf_quota *q);
 /* led_term is 0 unless this node is the leader. */
 void hf_quota_on_role(void *data, uint64_t led_term);
 void hf_quota_on_setting(void *data, struct hf_slice name, struct hf_slice value);

@@ -63,12 +63,24 @@ static int64_t read_gauge(const struct hf_quota *q, const char *name, const char
     return hf_gauge_get(hf_stats_gauge(q->parts.stats, name, NULL, help));
 }
 
+uint64_t hf_quota_topics_bytes(const struct hf_quota *q)
+{
+    return q->topics.bytes;
+}
+
+uint64_t hf_quota_tables_bytes(const struct hf_quota *q)
+{
+    struct hf_pages_totals totals = table_sizes_totals(q);
+
+    return (totals.default_pages + totals.named_pages) * HF_PAGE_SIZE;
+}
+
 struct usage quota_gather(const struct hf_quota *q, const struct hf_rights_user *user, size_t n_max)
 {
     const struct hf_table *topics = &q->topics.table;
     const struct database_list *databases = &q->databases.known.largest;
     struct hf_pages_totals totals = table_sizes_totals(q);
-    int64_t tables_bytes = (int64_t)((totals.default_pages + totals.named_pages) * HF_PAGE_SIZE);
+    int64_t tables_bytes = (int64_t)hf_quota_tables_bytes(q);
     int64_t free_bytes = (int64_t)q->tables.known.free_bytes;
     struct usage u = {
         .kinds = {{hf_slice_str("keys"), (int64_t)hf_state_size(q->parts.state).bytes},

@@ -756,6 +756,13 @@ static bool is_compacting(void *data)
     return hf_compaction_is_running(((struct hf_replica *)data)->compaction);
 }
 
+static uint64_t copy_bytes(void *data)
+{
+    const struct hf_replica *node = data;
+
+    return hf_space_copy_bytes(node->space, node->state);
+}
+
 static void open_splitter(struct hf_replica *node)
 {
     struct hf_splitter_parts parts = {.env = node->env,
@@ -770,6 +777,7 @@ static void open_splitter(struct hf_replica *node)
                                       .data = node,
                                       .status = own_status,
                                       .free_bytes_min = free_bytes_min,
+                                      .copy_bytes = copy_bytes,
                                       .compact = start_compaction,
                                       .is_compacting = is_compacting};
 

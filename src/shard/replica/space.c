@@ -13,6 +13,8 @@
  * reserve for its next start and stops (R15). */
 #include "replica/space.h"
 
+#include "apply/limit.h"
+#include "apply/rewrite.h"
 #include "base/assert.h"
 #include "base/diskwait.h"
 #include "base/log.h"
@@ -488,6 +490,18 @@ uint64_t hf_space_min(const struct hf_space *space)
 const char *hf_space_problem(const struct hf_space *space)
 {
     return space ? space->problem : "";
+}
+
+/* The database file lacks the changes that are still in memory. */
+uint64_t hf_space_copy_bytes(const struct hf_space *space, struct hf_state *state)
+{
+    uint64_t file_bytes = hf_state_rewrite_status(state).file_bytes, bytes;
+
+    if (!space)
+        return 0;
+    bytes = hf_state_size(state).bytes + hf_quota_tables_bytes(space->quota);
+    return (bytes > file_bytes ? bytes : file_bytes) +
+           (space->n_samples == 1 ? hf_quota_topics_bytes(space->quota) : 0);
 }
 
 uint64_t hf_space_free_bytes(const struct hf_space *space)

@@ -67,6 +67,8 @@ uint64_t hf_space_min(const struct hf_space *space); /* 0 for NULL */
  * NULL. */
 #define HF_SPACE_PROBLEM_BYTES 192
 const char *hf_space_problem(const struct hf_space *space);
+/* What a copy of this state would take in the data directory of a node with the same settings; 0 for NULL. */
+uint64_t hf_space_copy_bytes(const struct hf_space *space, struct hf_state *state);
 /* The free bytes at the last sample; 0 before the first, or for NULL. */
 uint64_t hf_space_free_bytes(const struct hf_space *space);
 /* Whether this node's disk causes writes that grow the state to be refused. False for NULL. */

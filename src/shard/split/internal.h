@@ -6,6 +6,8 @@
  *   request.c  HF.SHARD: collects surveys, checks a step, and submits it
  *   list.c     the reply of HF.SHARD LIST
  *   duty.c     on a leader: reports, `finish`, `cancel`, and the removal of former learners
+ *   upkeep.c   on a leader: replaces lost voters from spare machines, and undoes an interrupted rebalance
+ *   recruit.c  chooses the idle node for a replacement
  *   cleanup.c  on a leader: deletes the data of other shards
  *   recovery.c on the leader of a recovered shard: puts it into the map */
 #ifndef HF_SPLIT_INTERNAL_H
@@ -14,8 +16,10 @@
 #include "base/backoff.h"
 #include "base/util.h"
 #include "common/common.h"
+#include "map/space.h"
 #include "members/idle.h"
 #include "members/members.h"
+#include "placement/spares.h"
 #include "placement/step.h"
 #include "split/split.h"
 #include "value/read.h"
@@ -45,6 +49,7 @@ enum member_flags {
     MEMBER_CONFIRMED = 1 << 4,
     MEMBER_DISK_LOW = 1 << 5,
     MEMBER_COMPACTED = 1 << 6,
+    MEMBER_MUST_VOTE = 1 << 7, /* its readiness probe would fail if it were idle */
     MEMBER_READY = MEMBER_CONNECTED | MEMBER_REPLIED | MEMBER_CAUGHT_UP | MEMBER_CONFIRMED,
 };
 
@@ -80,6 +85,8 @@ void survey_call(struct hf_lane *lane, unsigned flags, const struct hf_map_shard
 /* Returns false if the flat reply is not a survey. */
 bool survey_decode(struct hf_slice reply, struct survey *out);
 bool survey_next_idle(struct hf_reader *in, struct hf_idle_node *out);
+/* Appends the node to an entry that has room for it. */
+void survey_add_idle(struct hf_map_shard *entry, const struct hf_idle_node *idle);
 /* Describes the members as far as this node knows them, for a shard whose leader does not reply. */
 void survey_guess(struct hf_splitter *s, struct survey *out);
 const struct survey_member *survey_find(const struct survey *v, struct hf_slice name);
@@ -164,6 +171,43 @@ uint64_t cleanup_id(const struct hf_splitter *s);
 bool cleanup_delete(struct hf_splitter *s);
 void cleanup_reset(struct hf_splitter *s);
 
+/* ---- temporary learners (upkeep.c, recruit.c) ---------------------------------------------------- */
+
+struct upkeep {
+    struct hf_timer timer;
+    struct hf_call *call; /* a survey, or a change of the map */
+    struct survey own;
+    uint64_t index; /* that was applied before that survey */
+    struct hf_member_request change;
+    bool is_changing;
+    uint64_t absent_ms, abandoned_ms; /* when the recruit or the staged learners are removed; 0 = not due */
+    uint64_t offered;                 /* the last recruit for which the voter's machine was made a spare */
+    struct hf_gauge *spare_nodes;
+};
+void upkeep_open(struct hf_splitter *s);
+/* The role or a setting has changed. */
+void upkeep_wake(struct hf_splitter *s);
+void upkeep_reset(struct hf_splitter *s);
+
+struct recruit_search {
+    const struct hf_map *map;
+    uint32_t shard;
+    const struct hf_map_node *voter; /* in that map */
+    uint64_t bytes, free_bytes_min;
+    struct hf_slice idle, spares, recruits; /* of a survey of shard 0 */
+};
+/* Returns NULL and sets `out`, or returns the obstacle. */
+const char *recruit_choose(const struct recruit_search *h, struct hf_idle_node *out);
+
+/* Returns NULL if there is no such node. The entry may be NULL. */
+static inline const struct hf_map_node *split_find_store(const struct hf_map_shard *entry, uint64_t store_id)
+{
+    for (uint32_t i = 0; entry && i < entry->n_nodes; i++)
+        if (entry->nodes[i].store_id == store_id)
+            return &entry->nodes[i];
+    return NULL;
+}
+
 /* ---- after a recovery (recovery.c) --------------------------------------------------------------- */
 
 struct recovery {
@@ -200,6 +244,7 @@ struct hf_splitter {
     struct hf_list polls;
     uint64_t last_question;
     const struct hf_counter *writes, *reads;
+    const struct hf_gauge *must_vote; /* set by the HTTP port */
 
     struct question waiting; /* for a commit; its `from` is 0 if there is none */
     uint64_t durable_index, compacted_for;
@@ -208,6 +253,7 @@ struct hf_splitter {
     uint32_t n_goals;
 
     struct duty duty;
+    struct upkeep upkeep;
     struct cleanup cleanup;
     struct recovery recovery;
 };

@@ -70,7 +70,7 @@ static void put_node(struct hf_reply *out, const struct hf_map *map, uint32_t sh
     for (uint32_t i = 0; i < v->n_members; i++)
         if (v->members[i].node.id == node->id)
             m = &v->members[i];
-    hf_reply_map(out, 13);
+    hf_reply_map(out, 14);
     put_text(out, "name", node->name);
     put_number(out, "number", node->id != 0 ? hf_node_number(shard, node->id) : 0);
     put_text(out, "machine", node->machine);
@@ -89,6 +89,7 @@ static void put_node(struct hf_reply *out, const struct hf_map *map, uint32_t sh
     put_number(out, "free-bytes", (uint64_t)m->free_bytes);
     put_number(out, "copy-done", m->copy_done);
     put_number(out, "copy-bytes", m->copy_bytes);
+    put_number(out, "must-vote", (m->flags & MEMBER_MUST_VOTE) != 0);
 }
 
 static const char *state_of(const struct view *view, const struct hf_map *map, uint32_t id)
@@ -207,6 +208,15 @@ static void put_idle_nodes(const struct hf_map *map, struct hf_slice list, struc
     hf_reply_end(out, mark, n);
 }
 
+static void put_spares(struct hf_slice settings, struct hf_reply *out)
+{
+    struct hf_slice list = hf_settings_find(settings, HF_SETTING_SPARES);
+    char *text = hf_asprintf("%.*s", (int)list.len, list.len != 0 ? (const char *)list.ptr : "");
+
+    put_names(out, "spares", text);
+    hf_free(text);
+}
+
 void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply *out)
 {
     struct hf_map *single = view->map ? NULL : hf_map_new();
@@ -228,6 +238,7 @@ void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply 
     put_idle_nodes(map, first ? first->idle : hf_slice(NULL, 0), out);
     put_number(out, "idle-complete", first && first->knows_all_idle);
     put_text(out, "untagged", hf_untagged_name(map->untagged));
+    put_spares(first ? first->settings : hf_state_settings(s->parts.state), out);
     hf_free(single);
 }
 

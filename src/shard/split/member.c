@@ -58,6 +58,8 @@ static unsigned own_flags(const struct hf_splitter *s, const struct hf_node_stat
         flags |= MEMBER_CONFIRMED;
     if (status->unready & HF_UNREADY_DISK)
         flags |= MEMBER_DISK_LOW;
+    if (hf_gauge_get(s->must_vote) != 0)
+        flags |= MEMBER_MUST_VOTE;
     if (q->cleanup == s->compacted_for && !s->parts.is_compacting(s->parts.data))
         flags |= MEMBER_COMPACTED;
     return flags;

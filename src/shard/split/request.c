@@ -250,7 +250,6 @@ static bool assign(struct request *r)
     const struct survey *v = r->view.surveys[r->step.shard];
     const struct survey_member *member;
     const struct hf_map_node *known;
-    struct hf_map_node *node;
     struct hf_idle_node idle;
     uint32_t shard = r->step.shard;
     bool is_idle;
@@ -273,13 +272,34 @@ static bool assign(struct request *r)
         survey_to_entry(v, NULL, &r->view.cleanup, 0, entry);
     if (entry->n_nodes == HF_SHARD_NODES_MAX)
         return REFUSE(r, "ERR a shard has at most %u nodes", HF_SHARD_NODES_MAX);
-    node = &entry->nodes[entry->n_nodes++];
-    memcpy(node->name, idle.name, sizeof node->name);
-    memcpy(node->machine, idle.machine, sizeof node->machine);
-    memcpy(node->zone, idle.zone, sizeof node->zone);
-    memcpy(node->address, idle.address, sizeof node->address);
-    node->store_id = idle.store_id;
+    survey_add_idle(entry, &idle);
     return submit(r, HF_OP_SHARD_ASSIGN);
+}
+
+/* ---- SPARE --------------------------------------------------------------------------------------- */
+
+static bool spare(struct request *r)
+{
+    struct hf_slice machine = hf_buf_slice(&r->text);
+    const struct survey *v = r->view.surveys[0];
+    char name[HF_MAP_NAME_BYTES];
+    struct hf_idle_node idle;
+
+    if (!check_shard(r))
+        return false;
+    if (v->level < HF_LEVEL_MACHINES)
+        return REFUSE(r,
+                      "ERR spare machines require feature level %u, which the cluster reaches when every member runs "
+                      "this release and is connected",
+                      (unsigned)HF_LEVEL_MACHINES);
+    snprintf(name, sizeof name, "%.*s", SHOWN(machine));
+    if (hf_placement_lists(hf_settings_find(v->settings, HF_SETTING_SPARES), name))
+        return submit(r, HF_OP_SHARD_SPARE);
+    for (struct hf_reader in = hf_reader(v->idle); survey_next_idle(&in, &idle);)
+        if (strcmp(idle.machine, name) == 0)
+            return submit(r, HF_OP_SHARD_SPARE);
+    return REFUSE(r, "%s there is no idle node on a machine called %s; see HF.SHARD LIST",
+                  v->knows_all_idle ? "ERR" : "TRYAGAIN", name);
 }
 
 /* ---- STAGE and UNTAGGED -------------------------------------------------------------------------- */
@@ -446,6 +466,14 @@ static bool start_stage(struct request *r, const struct hf_args *args)
     return hf_mesh_map(r->s->parts.mesh) ? submit(r, HF_OP_SHARD_STAGE) : begin_surveys(r, stage);
 }
 
+static bool start_spare(struct request *r, const struct hf_args *args)
+{
+    if (args->n > 4 || (args->n == 4 && !hf_arg_is(args, 3, "off")))
+        return REFUSE(r, HF_ERR_SYNTAX);
+    r->step.number = args->n == 3;
+    return take_names(r, args, 2, 3) && begin_surveys(r, spare);
+}
+
 static bool start_lock(struct request *r, const struct hf_args *args, enum hf_placement_op op)
 {
     int64_t ttl_ms = 0;
@@ -470,6 +498,8 @@ static bool start(struct request *r, const struct hf_args *args)
     }
     if (hf_arg_is(args, 1, "assign"))
         return take_names(r, args, 2, 3) && take_shard(r, args, 3) && begin_surveys(r, assign);
+    if (hf_arg_is(args, 1, "spare"))
+        return start_spare(r, args);
     if (hf_arg_is(args, 1, "unassign"))
         return take_names(r, args, 2, 3) && submit(r, HF_OP_SHARD_UNASSIGN);
     if (hf_arg_is(args, 1, "check")) {

@@ -36,6 +36,8 @@ void hf_splitter_on_role(void *data, uint64_t led_term)
     s->term = led_term;
     duty_reset(s);
     duty_wake(s);
+    upkeep_reset(s);
+    upkeep_wake(s);
 }
 
 void hf_splitter_on_setting(void *data, struct hf_slice name, struct hf_slice value)
@@ -43,6 +45,8 @@ void hf_splitter_on_setting(void *data, struct hf_slice name, struct hf_slice va
     struct hf_splitter *s = data;
 
     (void)value;
+    if (hf_has_prefix_str(name, HF_SETTING_SHARD_PREFIX))
+        upkeep_wake(s);
     if (hf_slice_is(name, HF_SETTING_MAP) && !s->is_stopped) {
         const struct hf_map *map = hf_state_map(s->parts.state);
         uint32_t shard = hf_consensus_shard(s->parts.consensus);
@@ -108,6 +112,7 @@ struct hf_splitter *hf_splitter_open(const struct hf_splitter_parts *parts, stru
     hf_members_set_guard(parts->consensus, guard_members, s);
     survey_open(s);
     duty_open(s);
+    upkeep_open(s);
     cleanup_open(s);
     ops->shards = s;
     ops->shard = request_start;
@@ -122,6 +127,7 @@ void hf_splitter_stop(struct hf_splitter *s)
     s->term = 0;
     request_stop_all(s);
     duty_reset(s);
+    upkeep_reset(s);
     survey_stop(s);
     hf_dispatcher_remove_listener(s->parts.dispatcher, &s->listener);
 }

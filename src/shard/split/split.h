@@ -1,5 +1,6 @@
 /* split.h: runs HF.SHARD, and the duties that keep the map true and carry a split to its end: reports of members,
- * `finish` and `cancel`, and the cleanup. Without a map it has no timer and sends nothing. Loop thread only. */
+ * `finish` and `cancel`, and the cleanup. Without a map or spares it has no timer and sends nothing. Loop thread only.
+ */
 #ifndef HF_SPLIT_SPLIT_H
 #define HF_SPLIT_SPLIT_H
 
@@ -23,6 +24,7 @@ struct hf_splitter_parts {
     void *data;
     struct hf_node_status *(*status)(void *data); /* one hf_malloc block */
     uint64_t (*free_bytes_min)(void *data);       /* min-free-disk */
+    uint64_t (*copy_bytes)(void *data);           /* what a new replica would store in its data directory */
     void (*compact)(void *data);
     bool (*is_compacting)(void *data);
 };

@@ -3,7 +3,6 @@
  *
  * The argument is u8 survey_flags, followed by the u64 ids of the learners that must commit. Later releases may append
  * fields to the reply. */
-#include "apply/rewrite.h"
 #include "base/mem.h"
 #include "consensus/zones.h"
 #include "datadir/configuration.h"
@@ -146,6 +145,17 @@ const struct survey_member *survey_find(const struct survey *v, struct hf_slice 
     return NULL;
 }
 
+void survey_add_idle(struct hf_map_shard *entry, const struct hf_idle_node *idle)
+{
+    struct hf_map_node *node = &entry->nodes[entry->n_nodes++];
+
+    *node = (struct hf_map_node){.store_id = idle->store_id};
+    memcpy(node->name, idle->name, sizeof node->name);
+    memcpy(node->machine, idle->machine, sizeof node->machine);
+    memcpy(node->zone, idle->zone, sizeof node->zone);
+    memcpy(node->address, idle->address, sizeof node->address);
+}
+
 /* A member that has not replied keeps the machine that the map has for its name. */
 static void complete_node(struct hf_map_node *node, const struct hf_map_shard *old)
 {
@@ -271,7 +281,7 @@ static uint64_t describe_shard(struct poll *p, struct hf_reader *in)
     (void)hf_parse_hex(hf_slice_str(status.incarnation), v->incarnation);
     v->leader = status.node_id;
     v->level = hf_state_level(s->parts.state);
-    v->bytes = hf_state_rewrite_status(s->parts.state).file_bytes;
+    v->bytes = s->parts.copy_bytes(s->parts.data);
     v->writes = hf_counter_get(s->writes);
     v->reads = hf_counter_get(s->reads);
     v->free_bytes_min = s->parts.free_bytes_min(s->parts.data);
@@ -420,6 +430,8 @@ void survey_open(struct hf_splitter *s)
     hf_dispatcher_add_hook(s->parts.dispatcher, &s->hook);
     s->last_question = hf_prng_next(&s->prng); /* a member may still reply to the previous process */
     s->writes = hf_stats_counter(s->parts.stats, "propose_commands_total", NULL, "");
+    s->must_vote = hf_stats_gauge(s->parts.stats, "probe_requires_vote", NULL,
+                                  "1 if the last request for /readyz?voter would have failed on an idle node");
     s->reads = hf_stats_counter(s->parts.stats, "state_reads_total", NULL, "");
 }
 

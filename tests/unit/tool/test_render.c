@@ -377,6 +377,7 @@ static void render_shards(void)
         {HF_OP_SHARD_PREFER, "!_SHARD-PREFER 2 a"}, {HF_OP_SHARD_PIN, "!_SHARD-PIN 2 a"},
         {HF_OP_SHARD_STAGE, "!_SHARD-STAGE 2 3 a"}, {HF_OP_SHARD_LOCK, "!_SHARD-LOCK 3 a"},
         {HF_OP_SHARD_UNLOCK, "!_SHARD-UNLOCK a"},   {HF_OP_SHARD_RECOVER, "!_SHARD-RECOVER 2 3"},
+        {HF_OP_SHARD_SPARE, "!_SHARD-SPARE 3 a"},   {HF_OP_SHARD_RECRUIT, "!_SHARD-RECRUIT 2"},
     };
     struct hf_buf payload = {0};
 
