@@ -179,6 +179,14 @@ def test_a_cluster_grows_and_shrinks_under_load():
             assert acked <= int(c.call("GET", key)) <= load.attempted[key], key
 
 
+def check_undone(c):
+    """Also resumes the node that has made the split fail."""
+    shard, = c.listing()["shards"]
+    assert machines_of(shard) == list("abc") and not shard["staged"], shard
+    c.named("f").resume()
+    c.wait_idle(3)
+
+
 def test_a_tenant_gets_its_own_machines():
     with Machines(3, processes=1, room=3) as c:
         for _ in range(3):
@@ -200,12 +208,14 @@ def test_a_tenant_gets_its_own_machines():
             refuse(f":{first.pid}:", "rebalance", *s)
             err = first.communicate(timeout=4 * PATIENCE)[1]
             assert first.returncode == 1 and "no progress for 9 s" in err and " f " in err, err
-        assert "a rebalance was interrupted" in succeed("shard", "list", *s)
+        check_undone(c)
         with running(*command) as second:
-            c.named("f").resume()
             wait_for("the lock", lambda: c.listing()["operator"])
+            c.named("f").pause()
+            wait_for("an assignment", lambda: len(c.listing()["shards"][0]["nodes"]) > 3)
             second.send_signal(signal.SIGINT)
             assert second.wait(PATIENCE) == 1 and c.listing()["operator"] is None
+        check_undone(c)
         succeed(*command)
 
         ordinary, tenant = check_balanced(c, 2, "abcdef")["shards"]

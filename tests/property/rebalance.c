@@ -610,6 +610,39 @@ static void refusals(void)
     refuse("holdfast recover");
 }
 
+static void spare_machine(void)
+{
+    found(3, 0, 4, 3, 100 * GB);
+    snprintf(l->spares, sizeof l->spares, "m3");
+    set_goal(4, "");
+    refuse("member demote m3");
+    set_goal(2, "");
+    succeed(0);
+    CHECK(count_replicas("m3") == 0);
+    lose(2);
+    set_goal(0, "m2");
+    succeed(3);
+    CHECK(count_replicas("m3") == 2);
+}
+
+/* The other shards get their voters back, and nothing moves for the balance. */
+static void dead_shard(void)
+{
+    found(3, 0, 3, 3, 100 * GB);
+    set_goal(3, "");
+    succeed(0);
+    leave(named("m1-2"));
+    lose(2);
+    add_machine(3, 100 * GB);
+    add_machine(3, 100 * GB);
+    set_goal(4, "m2");
+    refuse("shard 2 has no leader");
+    set_goal(0, "m2");
+    w.interrupt_every = 3;
+    CHECK(!rebalance() && strstr(plan.why, "shard 2 has no leader"));
+    CHECK(w.n_copies == 2 && count_voters(0, true) == 3 && count_voters(1, true) == 3);
+}
+
 static void add_users_node(void)
 {
     struct hf_listed_node *n = &l->nodes[below(l->n_nodes)];
@@ -624,7 +657,7 @@ static void add_users_node(void)
     w.is_users[n - l->nodes] = true;
 }
 
-/* The tool is killed after a few commands, and then runs with another goal. */
+/* The tool is killed after a few commands, or undoes its step, and then runs with another goal. */
 static void abandon(void)
 {
     rebalance_plan_free(&plan);
@@ -633,6 +666,13 @@ static void abandon(void)
     if (rebalance_plan(l, &goal, &plan))
         for (uint32_t i = 0; i < plan.n_steps && carry_out(&plan.steps[i]);)
             i++;
+    if (l->is_splitting || !*l->shards[0].leader || below(2) != 0)
+        return;
+    w.interrupt_every = 0;
+    carry_out(&(struct rebalance_step){.kind = REBALANCE_UNDO});
+    for (struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
+        CHECK(n->role == HF_LISTED_IDLE || n->role == HF_LISTED_VOTER || w.is_users[n - l->nodes] ||
+              !*l->shards[n->shard].leader);
 }
 
 static void choose_goal(void)
@@ -767,6 +807,8 @@ int main(int argc, char **argv)
             order_of_emptying();
             refusals();
             largest_or_busiest();
+            spare_machine();
+            dead_shard();
             large_cluster();
         }
     }

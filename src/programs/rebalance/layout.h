@@ -13,6 +13,7 @@ struct machine {
     uint32_t leader_rank;          /* the position of its zone in leader-zones */
     uint32_t capacity;             /* its nodes that can be voters; 0 if it is being emptied */
     bool is_excluded, is_reserved; /* by --without; for a pinned shard */
+    uint32_t n_spare;              /* its nodes that are withheld from `capacity`, because it is a spare */
     int64_t free_bytes;            /* above min-free-disk, or INT64_MAX if that is unknown */
 };
 
@@ -23,7 +24,7 @@ enum hold {
     HOLD_STAGED_FOR_MOVE,
     HOLD_STAGED_FOR_SPLIT,
     HOLD_VOTER,
-    HOLD_FIRST_VOTER, /* node 0 */
+    HOLD_FIRST_VOTER, /* node 0; in a partial plan any voter, so that none moves for the balance */
 };
 
 /* The best split of a shard. */
@@ -72,18 +73,30 @@ static inline bool shard_is_on(const struct shard *s, uint32_t machine)
     return false;
 }
 
+/* Whether a partial plan leaves this shard as it is. It then has no target. k may be NONE. */
+static inline bool layout_is_frozen(const struct layout *y, uint32_t k)
+{
+    const struct hf_listing *l = y->listing;
+
+    return y->plan->is_partial && k < l->n_shards &&
+           (l->shards[k].state == HF_LISTED_UNREACHABLE || !*l->shards[k].leader ||
+            (l->is_splitting && k == l->parent));
+}
+
 /* The disk space that a new replica needs for a copy of this size. */
 static inline int64_t space_for(uint64_t bytes)
 {
-    return (int64_t)(bytes + bytes / 16 + REBALANCE_REPLICA_BYTES);
+    return (int64_t)hf_space_for_copy(bytes);
 }
 
 /* Sets plan->why and returns false. */
 bool layout_fail(struct layout *y, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Whether rebalance has added this node to its shard, and has not finished with it. */
 bool layout_is_staged(const struct hf_listing *l, const struct hf_listed_node *node);
-/* The order in which the nodes of a machine are filled: i for NAME-i, and otherwise 0. */
+/* The order in which the nodes of a machine are filled: i + 1 for NAME-i, and otherwise 0. */
 uint32_t layout_node_index(const struct hf_listed_node *node);
+/* Whether the node should not be idle while its machine has a replica. */
+bool layout_wants_vote(const struct hf_listed_node *node);
 
 /* The estimated size of these slots; never 0 for any. */
 double layout_weigh(const struct layout *y, const struct hf_slots *slots);

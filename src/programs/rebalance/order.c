@@ -87,7 +87,7 @@ static bool has_space(const struct order *o, const struct node *n, uint32_t sour
 static void join(struct order *o, struct node *n, uint32_t source, uint32_t k)
 {
     if (n->shard == NONE)
-        change_space(o, n->machine, -(int64_t)(o->bytes[source] + REBALANCE_REPLICA_BYTES));
+        change_space(o, n->machine, -(int64_t)(o->bytes[source] + HF_REPLICA_FIXED_BYTES));
     n->shard = n->kept_for = k;
     n->is_voter = true;
 }
@@ -103,7 +103,7 @@ static void make_move(struct order *o, const struct move *v)
     }
     if (v->from) {
         memcpy(step->from, v->from->listed->name, sizeof step->from);
-        change_space(o, v->from->machine, (int64_t)(o->bytes[v->shard] + REBALANCE_REPLICA_BYTES));
+        change_space(o, v->from->machine, (int64_t)(o->bytes[v->shard] + HF_REPLICA_FIXED_BYTES));
         v->from->is_voter = false;
         v->from->shard = v->from->listed->is_connected ? NONE : HF_SHARDS_MAX;
     }
@@ -126,7 +126,7 @@ static void keep_nodes(struct order *o)
     const struct layout *y = o->y;
 
     for (uint32_t k = 0; k < y->n_shards; k++) {
-        for (uint32_t i = 0; i < y->n_voters; i++) {
+        for (uint32_t i = 0; i < y->shards[k].n_target; i++) {
             struct node *best = NULL;
 
             for (struct node *n = o->nodes; n < o->end; n++)
@@ -142,7 +142,7 @@ static void keep_nodes(struct order *o)
 static void release_learners(struct order *o)
 {
     for (struct node *n = o->nodes; n < o->end; n++)
-        if (n->shard != NONE && !n->is_voter && n->kept_for == NONE &&
+        if (n->shard != NONE && !n->is_voter && !layout_is_frozen(o->y, n->shard) && n->kept_for == NONE &&
             (is_excluded(o, n) || layout_is_staged(o->y->listing, n->listed)))
             make_move(o, &(struct move){.shard = n->shard, .from = n});
 }
@@ -220,7 +220,7 @@ static void find_move(const struct order *o, uint32_t k, struct move *best)
         consider(o, (struct move){.shard = k, .from = choose_leaving(o, k, NULL)}, best);
         return;
     }
-    for (uint32_t i = 0; i < y->n_voters; i++) {
+    for (uint32_t i = 0; i < y->shards[k].n_target; i++) {
         struct node *to = node_for(o, k, y->shards[k].target[i]), *lost;
 
         if (!to || to->is_voter || !has_space(o, to, k))
@@ -305,7 +305,7 @@ static bool check_complete(struct order *o)
     for (uint32_t k = 0; k < y->n_shards && k <= o->n_shards; k++) {
         uint32_t source = k < o->n_shards ? k : y->shards[k].parent;
 
-        for (uint32_t i = 0; i < y->n_voters; i++) {
+        for (uint32_t i = 0; i < y->shards[k].n_target; i++) {
             uint32_t m = y->shards[k].target[i];
             const struct node *n = node_for(o, k, m);
 
@@ -321,6 +321,43 @@ static bool check_complete(struct order *o)
                                    y->machines[m].name, source, space_for(o->bytes[source]) / 1000000,
                                    (space_for(o->bytes[source]) - o->free_bytes[m]) / 1000000 + 1);
         }
+    }
+    return true;
+}
+
+/* Moves a replica to this idle node from another node of its machine. */
+static bool give_vote(struct order *o, struct node *to)
+{
+    for (struct node *n = o->nodes; n < o->end; n++) {
+        if (n->machine == to->machine && n->is_voter && n->kept_for != NONE && !layout_wants_vote(n->listed) &&
+            has_space(o, to, n->shard)) {
+            n->kept_for = NONE;
+            make_move(o, &(struct move){.shard = n->shard, .from = n, .to = to});
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An unready pod uses up the disruption budget, and thus prevents all drains and updates. */
+static bool keep_ready(struct order *o)
+{
+    struct layout *y = o->y;
+
+    for (struct node *n = o->nodes; n < o->end; n++) {
+        const struct hf_listed_node *listed = n->listed;
+
+        if (n->shard != NONE || !layout_wants_vote(listed) || give_vote(o, n) || !listed->must_vote ||
+            listed->role != HF_LISTED_VOTER)
+            continue;
+        if (!is_excluded(o, n))
+            return layout_fail(y,
+                               "node %s on %s would become idle, and fail its readiness probe /readyz?voter. Move its "
+                               "pod to another machine, add a shard, or probe /readyz?voter&idle",
+                               listed->name, listed->machine);
+        snprintf(y->plan->warning, sizeof y->plan->warning,
+                 "node %s fails its readiness probe while it is idle: stop it, or move its pod and rebalance again",
+                 listed->name);
     }
     return true;
 }
@@ -356,7 +393,8 @@ static bool add_steps(struct order *o)
         struct move best = {.urgency = of_split};
 
         for (uint32_t k = 0; k < o->n_shards; k++)
-            find_move(o, k, &best);
+            if (!layout_is_frozen(y, k))
+                find_move(o, k, &best);
         if (best.urgency == IMPOSSIBLE)
             break;
         if (best.urgency < of_split)
@@ -364,9 +402,10 @@ static bool add_steps(struct order *o)
         else if (!make_split(o))
             return false;
     }
-    if (!check_complete(o))
+    if (!check_complete(o) || !keep_ready(o))
         return false;
-    add_leaders(o);
+    if (!y->plan->is_partial)
+        add_leaders(o);
     return true;
 }
 

@@ -224,7 +224,7 @@ static uint32_t next_incomplete(const struct search *h)
     for (uint32_t k = 0; k < y->n_shards; k++) {
         int64_t urgency = h->weights[k] + (*y->shards[k].pinned ? TOTAL_WEIGHT : 0);
 
-        if (y->shards[k].n_target < y->n_voters && urgency > highest) {
+        if (y->shards[k].n_target < y->n_voters && !layout_is_frozen(y, k) && urgency > highest) {
             highest = urgency;
             best = k;
         }
@@ -255,7 +255,7 @@ static bool improve(struct search *h)
     int64_t lowest = 0;
 
     for (uint32_t k = 0; k < h->y->n_shards; k++) {
-        for (uint32_t i = 0; i < h->y->n_voters; i++) {
+        for (uint32_t i = 0; i < h->y->shards[k].n_target; i++) {
             uint32_t from = h->y->shards[k].target[i], to = NONE;
             int64_t change = try_move(h, k, from, &to);
 

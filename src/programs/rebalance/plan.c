@@ -42,7 +42,14 @@ uint32_t layout_node_index(const struct hf_listed_node *node)
 
     if (!dash || strcmp(node->name, node->machine) == 0 || !hf_parse_int64(hf_slice_str(dash + 1), &index))
         return 0;
-    return index < NONE ? (uint32_t)index : NONE;
+    return index < NONE ? (uint32_t)index + 1 : NONE;
+}
+
+/* An idle node does not report its probe. A founder without a name on a named machine is probably such a pod. */
+bool layout_wants_vote(const struct hf_listed_node *node)
+{
+    return (node->must_vote && layout_node_index(node) == 0) ||
+           (node->name[strspn(node->name, "0123456789")] == 0 && strcmp(node->name, node->machine) != 0);
 }
 
 /* ---- machines ------------------------------------------------------------------------------------------ */
@@ -76,7 +83,7 @@ static void add_node(struct layout *y, const struct hf_listed_node *node, struct
     int64_t free_bytes = node->free_bytes - (int64_t)y->goal->min_free_bytes;
     bool is_ours = node->role == HF_LISTED_IDLE || node->role == HF_LISTED_VOTER || layout_is_staged(y->listing, node);
 
-    m->capacity += is_ours && node->is_connected && !m->is_excluded;
+    m->capacity += is_ours && node->is_connected && !m->is_excluded && !layout_is_frozen(y, node->shard);
     if (node->free_bytes >= 0 && free_bytes < m->free_bytes)
         m->free_bytes = free_bytes;
 }
@@ -87,9 +94,24 @@ static void reserve_space(const struct hf_listing *l, const struct hf_listed_nod
     if (m->free_bytes == INT64_MAX)
         return;
     if (node->role == HF_LISTED_ASSIGNED)
-        m->free_bytes -= (int64_t)(l->shards[node->shard].bytes + REBALANCE_REPLICA_BYTES);
+        m->free_bytes -= (int64_t)(l->shards[node->shard].bytes + HF_REPLICA_FIXED_BYTES);
     else if (node->copy_bytes > node->copy_done)
         m->free_bytes -= (int64_t)(node->copy_bytes - node->copy_done);
+}
+
+/* A spare is an ordinary machine while it has a voter, or belongs to a tenant. */
+static bool is_withheld(const struct layout *y, uint32_t m)
+{
+    const struct hf_listing *l = y->listing;
+    const char *name = y->machines[m].name;
+    bool is = hf_names_have(l->spares, name) && !hf_names_have(y->goal->tenant_machines, name);
+
+    for (uint32_t k = 0; is && k < l->n_shards; k++)
+        is = !hf_names_have(l->shards[k].machines, name);
+    for (const struct hf_listed_node *n = l->nodes; is && n < l->nodes + l->n_nodes; n++)
+        is = y->machine_of[n - l->nodes] != m ||
+             !(n->role == HF_LISTED_VOTER || layout_is_staged(l, n) || layout_wants_vote(n));
+    return is;
 }
 
 static void read_machines(struct layout *y)
@@ -121,6 +143,10 @@ static void read_machines(struct layout *y)
             first++;
         y->machines[m].zone = first;
         y->machines[m].leader_rank = rank_of_zone(y->goal->leader_zones, zones[m]);
+        if (is_withheld(y, m)) {
+            y->machines[m].n_spare = y->machines[m].capacity;
+            y->machines[m].capacity = 0;
+        }
     }
     hf_free(zones);
 }
@@ -196,7 +222,7 @@ static bool check_cluster(struct layout *y)
     if (!check_levels(y))
         return false;
     for (uint32_t k = 0; k < y->listing->n_shards; k++) {
-        if (!check_shard(y, k)) {
+        if (!layout_is_frozen(y, k) && !check_shard(y, k)) {
             y->plan->may_be_transient = true;
             return false;
         }
@@ -347,10 +373,10 @@ static void read_holds(struct layout *y)
         uint32_t k = n->shard, m = y->machine_of[i];
         enum hold hold = HOLD_STAGED_FOR_MOVE;
 
-        if (!n->is_connected || (n->role != HF_LISTED_VOTER && !layout_is_staged(l, n)))
+        if (!n->is_connected || layout_is_frozen(y, k) || (n->role != HF_LISTED_VOTER && !layout_is_staged(l, n)))
             continue;
         if (n->role == HF_LISTED_VOTER) {
-            hold = layout_node_index(n) == 0 ? HOLD_FIRST_VOTER : HOLD_VOTER;
+            hold = layout_node_index(n) == 0 || y->plan->is_partial ? HOLD_FIRST_VOTER : HOLD_VOTER;
             if (strcmp(n->name, l->shards[k].preferred) == 0 ||
                 (y->shards[k].leader == NONE && strcmp(n->name, l->shards[k].leader) == 0))
                 y->shards[k].leader = m;
@@ -371,6 +397,7 @@ static void read_holds(struct layout *y)
 static bool plan_for(struct layout *y, uint32_t n_shards)
 {
     y->plan->n_steps = 0;
+    y->plan->warning[0] = 0;
     read_shards(y);
     if (*y->goal->tenant_machines && !add_tenant(y))
         return false;
@@ -379,13 +406,14 @@ static bool plan_for(struct layout *y, uint32_t n_shards)
             return false;
     y->plan->n_shards = y->n_shards;
     for (uint32_t k = 0; k < y->n_shards; k++)
-        if (!check_machines(y, k))
+        if (!layout_is_frozen(y, k) && !check_machines(y, k))
             return false;
     reserve_machines(y);
     read_holds(y);
     if (!layout_place(y))
         return false;
-    layout_choose_leaders(y);
+    if (!y->plan->is_partial)
+        layout_choose_leaders(y);
     return layout_order(y);
 }
 
@@ -422,6 +450,8 @@ static bool plan_steps(struct layout *y)
         return layout_fail(y, "the cluster already has %" PRIu32 " shards, and shards cannot be merged", n_now);
     if (!check_cluster(y))
         return false;
+    if (y->plan->is_partial)
+        return plan_for(y, n_now);
     /* The outcome of a split, and the sizes after it, are not known yet. */
     for (uint32_t k = 0; k < n_now; k++) {
         if (l->is_splitting ? k == l->parent : l->shards[k].state != HF_LISTED_SERVING) {
@@ -434,12 +464,69 @@ static bool plan_steps(struct layout *y)
     return plan_for(y, goal->n_shards);
 }
 
+static bool may_split(const struct hf_listing *l, const struct rebalance_goal *goal)
+{
+    return goal->n_shards > l->n_shards || *goal->tenant_machines;
+}
+
+/* Spares are used if the shards cannot get their voters otherwise, but not for a split. */
+static bool plan_with_spares(struct layout *y)
+{
+    char why[sizeof y->plan->why];
+    const char *spare = NULL;
+
+    if (plan_steps(y))
+        return true;
+    for (struct machine *m = y->machines; m < y->machines + y->n_machines; m++) {
+        spare = m->n_spare != 0 ? m->name : spare;
+        m->capacity += m->n_spare;
+    }
+    memcpy(why, y->plan->why, sizeof why);
+    if (!spare || !plan_steps(y))
+        return false;
+    if (may_split(y->listing, y->goal))
+        return layout_fail(y, "%.1800s. To use a spare machine instead, run holdfast member demote %s", why, spare);
+    return plan_for(y, y->listing->n_shards);
+}
+
+/* Returns the first shard without a leader, or NONE. */
+static uint32_t find_down(const struct hf_listing *l)
+{
+    for (uint32_t k = 0; k < l->n_shards; k++)
+        if (l->shards[k].state == HF_LISTED_UNREACHABLE || !*l->shards[k].leader)
+            return k;
+    return NONE;
+}
+
+/* Fails when nothing more can be done for the other shards. */
+static bool plan_around(struct layout *y, uint32_t down)
+{
+    char why[sizeof y->plan->why];
+    bool ok = plan_with_spares(y);
+    size_t len;
+
+    if (ok && y->plan->n_steps != 0) {
+        snprintf(y->plan->warning, sizeof y->plan->warning, "shard %" PRIu32 " has no leader, and is left as it is",
+                 down);
+        return true;
+    }
+    memcpy(why, y->plan->why, sizeof why);
+    y->plan->may_be_transient = true;
+    (void)check_shard(y, down);
+    len = strlen(y->plan->why);
+    snprintf(y->plan->why + len, sizeof why - len, ". %s%.1700s",
+             ok ? "The available shards have their voters" : "In addition, ", ok ? "" : why);
+    return false;
+}
+
 bool rebalance_plan(const struct hf_listing *l, const struct rebalance_goal *goal, struct rebalance_plan *out)
 {
     struct layout *y = hf_calloc(1, sizeof *y);
+    uint32_t down = find_down(l);
     bool ok;
 
     *out = (struct rebalance_plan){.n_voters = count_voters(l), .n_shards = l->n_shards};
+    out->is_partial = down != NONE && down != 0 && !may_split(l, goal);
     y->listing = l;
     y->goal = goal;
     y->plan = out;
@@ -447,7 +534,7 @@ bool rebalance_plan(const struct hf_listing *l, const struct rebalance_goal *goa
     read_machines(y);
     for (uint32_t k = 0; k < HF_SHARDS_MAX; k++)
         y->shards[k].holds = hf_calloc(y->n_machines + 1, 1);
-    ok = plan_steps(y);
+    ok = out->is_partial ? plan_around(y, down) : plan_with_spares(y);
     if (ok)
         out->why[0] = 0;
     else

@@ -2,14 +2,13 @@
 #ifndef HF_REBALANCE_PLAN_H
 #define HF_REBALANCE_PLAN_H
 
+#include "map/space.h"
 #include "tool/shards.h"
 
 #define REBALANCE_VOTERS_MIN 3u
 #define REBALANCE_WHY_BYTES  2048
 /* A completed plan can be followed by another, because sizes are estimates and splits release disk space. */
 #define REBALANCE_ROUNDS_MAX 8u
-/* The disk space that a new replica needs besides its copy and min-free-disk: the ballast and the journal. */
-#define REBALANCE_REPLICA_BYTES (128u << 20)
 
 /* The measurements by which splits are chosen. */
 struct rebalance_use {
@@ -38,6 +37,7 @@ enum rebalance_kind {
     REBALANCE_PIN,   /* to the machines `names` */
     REBALANCE_LEAD,  /* make `names` the leader and the preferred one. If it is empty, prefer none */
     REBALANCE_END,   /* clear what was staged. It is not part of a plan, and follows an empty one */
+    REBALANCE_UNDO,  /* remove the staged learners, and then do the same. It follows a failure */
 };
 
 struct rebalance_step {
@@ -53,6 +53,8 @@ struct rebalance_plan {
     struct rebalance_step *steps;
     char why[REBALANCE_WHY_BYTES];  /* if there is no plan */
     char note[REBALANCE_WHY_BYTES]; /* why the default number of shards is not reached, or "" */
+    char warning[256];              /* about the result of the steps, or "" */
+    bool is_partial;                /* a shard is down, and the steps only give the others their voters */
     bool may_be_transient;          /* the cause can be an election or a restart */
 };
 

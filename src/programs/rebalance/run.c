@@ -17,6 +17,7 @@
 #define RENEW_MS    1000u
 #define SETTLE_MS   10000u /* for an election, or for nodes that restart after an interrupted run */
 #define LINE_MS     5000u  /* between two reports of progress without a terminal */
+#define UNDO_S      10u    /* the patience after a failure; the cluster removes what is left */
 #define SPLITS_MAX  3u     /* attempts of one split */
 #define STALL_TIMES 10u    /* a step that shows no progress has this many times the patience */
 
@@ -30,6 +31,7 @@ struct run {
     uint64_t renewed_ms; /* 0 = it does not hold the lock */
     uint32_t n_done;     /* steps of all plans */
     bool has_checked_first_split, has_sent, is_terminal, has_line;
+    bool is_undoing;
     struct hf_buf json; /* the steps */
     int code;
 };
@@ -40,7 +42,8 @@ struct watch {
     char command[128];   /* the start of the last one that was sent */
     char cause[HF_WHY_BYTES];
     uint64_t changed_ms, blocked_ms, sent_ms, shown_ms;
-    uint32_t n_splits;
+    uint32_t n_splits, n_assigned;
+    uint32_t joined; /* a bit for each node of the step that has been in its shard */
 };
 
 static void clear_line(struct run *r)
@@ -55,7 +58,7 @@ static void clear_line(struct run *r)
 static bool rest(struct run *r)
 {
     (void)poll(NULL, 0, POLL_MS);
-    return !hf_tool_is_stopped() || FAIL(r, "interrupted");
+    return !hf_tool_is_stopped() || r->is_undoing || FAIL(r, "interrupted");
 }
 
 /* ---- the cluster --------------------------------------------------------------------------------------- */
@@ -308,7 +311,10 @@ static bool attempt(struct run *r, struct watch *w, struct rebalance_action *a)
     is_split = strncmp(command, "HF.SHARD SPLIT ", strlen("HF.SHARD SPLIT ")) == 0;
     if (is_split && w->n_splits == SPLITS_MAX)
         return FAIL(r, "the split was canceled %u times; the logs of its new nodes have the cause", SPLITS_MAX);
+    if (w->n_assigned > (SPLITS_MAX + 1) * r->plan.n_voters)
+        return FAIL(r, "the new nodes were removed repeatedly; the log of the shard's leader has the cause");
     reply = send_command(r, w, a);
+    w->n_assigned += strstr(command, "HF.SHARD ASSIGN ") == command && reply && reply->type == REDIS_REPLY_STATUS;
     w->sent_ms = hf_tool_now_ms();
     w->n_splits += is_split && reply && reply->type == REDIS_REPLY_INTEGER;
     /* The learners of a large shard may need minutes to commit their stores, so this has the limit of a copy. */
@@ -348,6 +354,33 @@ static bool observe(struct run *r, struct watch *w, const struct rebalance_actio
                 (const char *)text.ptr);
 }
 
+/* As a voter, a node with a low disk would stop the writes of its shard. The leader may have removed it already. */
+static bool check_disks(struct run *r, struct watch *w, const struct rebalance_step *step)
+{
+    const struct hf_listing *l = r->listing;
+    const char *list = step->names;
+    char name[HF_MAP_NAME_BYTES];
+
+    if (l->is_splitting || (step->kind != REBALANCE_MOVE && step->kind != REBALANCE_SPLIT))
+        return true;
+    for (uint32_t bit = 1; hf_names_next(&list, name); bit <<= 1) {
+        const struct hf_listed_node *n = hf_listing_find(l, name);
+        uint64_t needed = r->goal.min_free_bytes;
+
+        if (!n || n->role == HF_LISTED_VOTER)
+            continue;
+        if (n->role == HF_LISTED_IDLE)
+            needed += hf_space_for_copy(l->shards[step->shard].bytes);
+        else
+            w->joined |= bit;
+        if ((w->joined & bit) && n->free_bytes >= 0 && (uint64_t)n->free_bytes < needed)
+            return FAIL(
+                r, "the disk of %s has too little space for a copy of shard %" PRIu32 " in addition to min-free-disk",
+                name, step->shard);
+    }
+    return true;
+}
+
 /* Returns false if the run has failed, or needs a new plan. */
 static bool carry_out(struct run *r, const struct rebalance_step *step)
 {
@@ -359,7 +392,8 @@ static bool carry_out(struct run *r, const struct rebalance_step *step)
     for (;;) {
         rebalance_next(r->listing, step, r->plan.n_voters, &a);
         ok = a.verb == REBALANCE_DONE;
-        if (ok || a.verb == REBALANCE_REPLAN || (hf_tool_is_stopped() && !rest(r)) || !observe(r, &w, &a))
+        if (ok || a.verb == REBALANCE_REPLAN || (hf_tool_is_stopped() && !rest(r)) || !check_disks(r, &w, step) ||
+            !observe(r, &w, &a))
             break;
         if (!(a.verb == REBALANCE_WAIT || a.verb == REBALANCE_BLOCKED ? rest(r) : attempt(r, &w, &a)) || !renew(r) ||
             !look(r))
@@ -381,7 +415,8 @@ static bool is_settled(const struct hf_listing *l)
     if (l->is_splitting)
         return true;
     for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
-        if (!n->is_connected && n->role != HF_LISTED_VOTER && hf_names_have(l->shards[n->shard].staged, n->name))
+        if (!n->is_connected && n->role != HF_LISTED_VOTER && *l->shards[n->shard].leader &&
+            hf_names_have(l->shards[n->shard].staged, n->name))
             return false;
     return !l->may_lack_idle;
 }
@@ -402,13 +437,15 @@ static bool plan_once(struct run *r)
 static bool make_plan(struct run *r)
 {
     uint64_t began_ms = hf_tool_now_ms();
+    bool was_partial = r->plan.is_partial; /* then the wait for an election is over */
 
     for (;;) {
         bool is_late = hf_tool_now_ms() - began_ms >= SETTLE_MS, ok;
 
         rebalance_plan_free(&r->plan);
         ok = plan_once(r);
-        if (ok && (is_late || is_settled(r->listing)))
+        is_late = is_late || (was_partial && r->plan.is_partial && is_settled(r->listing));
+        if (ok && (is_late || (is_settled(r->listing) && !r->plan.is_partial)))
             return true;
         if (!ok &&
             (is_late || !(r->plan.may_be_transient || r->listing->may_lack_idle || hf_listing_has_staged(r->listing))))
@@ -491,10 +528,54 @@ static void run_plans(struct run *r)
             r->n_done++;
         }
         r->goal.is_continued = true;
+        if (r->code == HF_TOOL_OK && *r->plan.warning)
+            hf_tool_error("warning: %s", r->plan.warning);
         if (r->code != HF_TOOL_OK || !make_plan(r))
             return;
     }
     carry_out(r, &end);
+}
+
+static uint32_t count_connected(const struct hf_listing *l)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < l->n_nodes; i++)
+        n += l->nodes[i].is_connected;
+    return n;
+}
+
+/* Also waits for the removed nodes to restart, so that the next run finds them. */
+static bool remove_staged(struct run *r)
+{
+    static const struct rebalance_step step = {.kind = REBALANCE_UNDO};
+    uint32_t n_before = count_connected(r->listing);
+    uint64_t end_ms;
+
+    if (!carry_out(r, &step))
+        return false;
+    end_ms = hf_tool_now_ms() + LOCK_MS;
+    while (count_connected(r->listing) < n_before && hf_tool_now_ms() < end_ms && rest(r) && look(r))
+        continue;
+    return true;
+}
+
+/* Removes the learners of the step that has failed. The exit code remains that of the failure. */
+static void undo(struct run *r)
+{
+    const struct rebalance_options *options = r->options;
+    struct rebalance_options brief = *options;
+    int code = r->code;
+
+    brief.patience_s = UNDO_S;
+    r->tool->client.patience_ms = brief.patience_s * 1000;
+    r->options = &brief;
+    r->code = HF_TOOL_OK;
+    r->is_undoing = true;
+    if (!renew(r) || !look(r) || !remove_staged(r))
+        hf_tool_error("the last step could not be undone now; the cluster will remove its learners");
+    r->options = options;
+    r->code = code;
 }
 
 static void print_plan(struct run *r)
@@ -503,6 +584,8 @@ static void print_plan(struct run *r)
         print_step(r, i);
         put_json(&r->json, &r->plan.steps[i]);
     }
+    if (*r->plan.warning)
+        hf_tool_error("warning: %s", r->plan.warning);
     check_first_split(r);
 }
 
@@ -523,6 +606,8 @@ int rebalance_run(struct hf_tool *tool, const struct rebalance_options *options)
         else if (r.renewed_ms != 0)
             run_plans(&r);
     }
+    if (r.code != HF_TOOL_OK && r.renewed_ms != 0)
+        undo(&r);
     unlock(&r);
     if (r.code == HF_TOOL_OK && !options->is_dry_run && r.plan.n_shards > 1 &&
         !rebalance_await_bases(tool, r.plan.n_shards, r.has_sent, options->patience_s))

@@ -226,12 +226,39 @@ static bool end(const struct context *c)
     return true;
 }
 
+static bool undo_shard(const struct context *c)
+{
+    uint32_t n_voters = 0;
+
+    for (const struct hf_listed_node *n = c->l->nodes; n < c->l->nodes + c->l->n_nodes; n++) {
+        if (is_member(c, n) && layout_is_staged(c->l, n))
+            return n->role == HF_LISTED_ASSIGNED ? act(c, REBALANCE_SEND, "HF.SHARD UNASSIGN %s", n->name)
+                                                 : send_to_shard(c, "HF.MEMBER REMOVE", NULL, n);
+        n_voters += is_member(c, n) && n->role == HF_LISTED_VOTER;
+    }
+    /* Otherwise the next run needs the intended number. */
+    return n_voters != c->shard->staged_voters || act(c, REBALANCE_SEND, "HF.SHARD STAGE %" PRIu32, c->step->shard);
+}
+
+/* The cluster finishes or cancels a pending split itself. */
+static bool undo(const struct context *c)
+{
+    for (struct rebalance_step step = {0}; step.shard < c->l->n_shards; step.shard++) {
+        const struct hf_listed_shard *s = &c->l->shards[step.shard];
+
+        if (s->staged_voters != 0 && (s->state == HF_LISTED_SERVING || s->state == HF_LISTED_CLEANING) &&
+            !undo_shard(&(struct context){c->l, &step, s, c->n_voters, c->out}))
+            return false;
+    }
+    return true;
+}
+
 void rebalance_next(const struct hf_listing *l, const struct rebalance_step *step, uint32_t n_voters,
                     struct rebalance_action *out)
 {
     static bool (*const steps[])(const struct context *) = {
-        [REBALANCE_AWAIT] = await_split, [REBALANCE_MOVE] = move, [REBALANCE_SPLIT] = split,
-        [REBALANCE_PIN] = pin,           [REBALANCE_LEAD] = lead, [REBALANCE_END] = end};
+        [REBALANCE_AWAIT] = await_split, [REBALANCE_MOVE] = move, [REBALANCE_SPLIT] = split, [REBALANCE_PIN] = pin,
+        [REBALANCE_LEAD] = lead,         [REBALANCE_END] = end,   [REBALANCE_UNDO] = undo};
     const struct context c = {l, step, &l->shards[step->shard], n_voters, out};
 
     out->verb = REBALANCE_DONE;
@@ -274,6 +301,7 @@ void rebalance_describe(const struct rebalance_step *step, struct hf_buf *out)
             hf_buf_printf(out, "clear the preferred leader of shard %" PRIu32, step->shard);
         break;
     case REBALANCE_END:
+    case REBALANCE_UNDO:
         hf_buf_printf(out, "clear the staged nodes");
         break;
     }

@@ -1,6 +1,7 @@
 /* member.c: `holdfast member` and `holdfast transfer`, which list the members of the cluster and change them one at a
  * time. The server makes all decisions; this file sends the request and prints the reply. */
 #include "base/json.h"
+#include "base/mem.h"
 #include "tool/info.h"
 #include "tool/options.h"
 #include "tool/shards.h"
@@ -15,25 +16,27 @@
 
 static void print_help(void)
 {
-    printf("usage: holdfast member [options] COMMAND\n\n"
-           "  list                    list the members as the leader sees them. If it is unreachable, the\n"
-           "                          connected node answers, and MATCH and LAG (in log entries) are unknown\n"
-           "  add NAME HOST:PORT      reserve a member for a node that will join with this name and peer address.\n"
-           "                          `holdfastd --join` does this automatically\n"
-           "  promote NODE            make a learner a voter once it has caught up\n"
-           "  demote NODE             make a voter or a spare a plain learner\n"
-           "  spare NODE              make a member a spare: a learner that replaces a voter that has been silent\n"
-           "                          for the time in the setting spare-after\n"
-           "  remove NODE             remove a member; the node then stops\n"
-           "  replace OLD NEW         remove OLD and promote NEW, a learner that has caught up\n\n"
-           "NODE is a name or an id. Any member accepts the request. The leader performs one change at a time, and\n"
-           "rejects an unsafe one with a reason. Exit status: 0 success; 1 rejected (nothing changed, unless the\n"
-           "error begins with UNKNOWN); 2 invalid usage; 3 no server reached; 4 no reply (the change may have been\n"
-           "made: check the list).\n\n"
-           "With several shards, a name refers to a node of any shard. The list and ids refer to the shard of the\n"
-           "connected node.\n\n"
-           "%s",
-           hf_tool_options_help);
+    printf(
+        "usage: holdfast member [options] COMMAND\n\n"
+        "  list                    list the members as the leader sees them. If it is unreachable, the\n"
+        "                          connected node answers, and MATCH and LAG (in log entries) are unknown\n"
+        "  add NAME HOST:PORT      reserve a member for a node that will join with this name and peer address.\n"
+        "                          `holdfastd --join` does this automatically\n"
+        "  promote NODE            make a learner a voter once it has caught up\n"
+        "  demote NODE             make a voter or a spare a plain learner\n"
+        "  spare NODE              make a member a spare: a learner that replaces a voter that has been silent\n"
+        "                          for the time in the setting spare-after\n"
+        "  spare MACHINE           let the idle nodes of a machine replace such voters in any shard; demote ends that\n"
+        "  remove NODE             remove a member; the node then stops\n"
+        "  replace OLD NEW         remove OLD and promote NEW, a learner that has caught up\n\n"
+        "NODE is a name or an id. Any member accepts the request. The leader performs one change at a time, and\n"
+        "rejects an unsafe one with a reason. Exit status: 0 success; 1 rejected (nothing changed, unless the\n"
+        "error begins with UNKNOWN); 2 invalid usage; 3 no server reached; 4 no reply (the change may have been\n"
+        "made: check the list).\n\n"
+        "With several shards, a name refers to a node of any shard. The list and ids refer to the shard of the\n"
+        "connected node.\n\n"
+        "%s",
+        hf_tool_options_help);
 }
 
 static void print_transfer_help(void)
@@ -214,11 +217,30 @@ static int take_words(struct hf_tool *tool, int argc, char **argv, void (*help)(
     return n;
 }
 
+/* Whether `spare` or `demote` concerns a machine: the name is that of an idle node, or of a machine but no member. */
+static bool find_machine(struct hf_tool *tool, const char *name, char machine[HF_MAP_NAME_BYTES])
+{
+    struct hf_listing *l = name[strspn(name, "0123456789")] != 0 ? hf_listing_ask(tool->link) : NULL;
+    const struct hf_listed_node *node = l ? hf_listing_find(l, name) : NULL;
+    bool is_found = node ? node->role == HF_LISTED_IDLE : l && hf_names_have(l->spares, name);
+
+    for (uint32_t i = 0; l && !node && i < l->n_nodes; i++)
+        is_found = is_found || strcmp(l->nodes[i].machine, name) == 0;
+    snprintf(machine, HF_MAP_NAME_BYTES, "%s", node ? node->machine : name);
+    hf_free(l);
+    return is_found;
+}
+
 /* `node` is NULL if the command names no member. */
 static int run_change(struct hf_tool *tool, const char *node, int n, const char **command)
 {
+    bool is_spare = n == 3 && strcmp(command[1], "spare") == 0, is_demote = n == 3 && strcmp(command[1], "demote") == 0;
+    char machine[HF_MAP_NAME_BYTES];
+
     if (!hf_tool_connect_any(tool))
         return HF_TOOL_NO_SERVER;
+    if (node && (is_spare || is_demote) && find_machine(tool, node, machine))
+        return hf_tool_run(tool, is_spare ? 3 : 4, (const char *[]){"HF.SHARD", "SPARE", machine, "OFF"});
     return !node || hf_tool_move_to_shard_of(tool, node) ? hf_tool_run(tool, n, command) : HF_TOOL_FAILED;
 }
 

@@ -49,11 +49,11 @@ static void append_word(char *out, size_t size, struct hf_slice word)
 
 #define READ_WORD(out, map, name) append_word(out, sizeof(out), hf_tool_bytes(hf_tool_field(map, name)))
 
-static void read_names(char out[HF_LISTED_NAMES_BYTES], const redisReply *array)
+static void read_names(char *out, size_t size, const redisReply *array)
 {
     for (size_t i = 0; i < hf_tool_count(array); i++) {
-        append_word(out, HF_LISTED_NAMES_BYTES, hf_slice_str(i != 0 ? "," : ""));
-        append_word(out, HF_LISTED_NAMES_BYTES, hf_tool_bytes(hf_tool_at(array, i)));
+        append_word(out, size, hf_slice_str(i != 0 ? "," : ""));
+        append_word(out, size, hf_tool_bytes(hf_tool_at(array, i)));
     }
 }
 
@@ -67,6 +67,7 @@ static void read_node(struct hf_listing *l, const redisReply *row, uint32_t shar
                                      (shard != HF_SHARD_NONE ? hf_node_number(shard, 0) : 0),
                                .is_connected = shard == HF_SHARD_NONE || hf_tool_uint(row, "connected") != 0,
                                .is_ready = hf_tool_uint(row, "ready") != 0,
+                               .must_vote = hf_tool_uint(row, "must-vote") != 0,
                                .level = (uint32_t)hf_tool_uint(row, "level"),
                                .free_bytes = has_free_bytes ? (int64_t)bytes_of(row, "free-bytes") : -1,
                                .copy_done = bytes_of(row, "copy-done"),
@@ -97,8 +98,8 @@ static bool read_shard(struct hf_listing *l, const redisReply *row)
     s->state = index_of(states, HF_LISTED_UNREACHABLE, hf_tool_text(row, "state"), HF_LISTED_UNREACHABLE);
     READ_WORD(s->leader, row, "leader");
     READ_WORD(s->preferred, row, "preferred");
-    read_names(s->machines, hf_tool_field(row, "machines"));
-    read_names(s->staged, hf_tool_field(row, "staged"));
+    read_names(s->machines, sizeof s->machines, hf_tool_field(row, "machines"));
+    read_names(s->staged, sizeof s->staged, hf_tool_field(row, "staged"));
     s->staged_voters = (uint32_t)hf_tool_uint(row, "staged-voters");
     s->level = (uint32_t)hf_tool_uint(row, "level");
     s->keys = hf_tool_uint(row, "keys");
@@ -134,6 +135,7 @@ struct hf_listing *hf_listing_parse(const redisReply *reply)
         ok = read_shard(l, hf_tool_at(shards, i));
     for (size_t i = 0; i < hf_tool_count(idle); i++)
         read_node(l, hf_tool_at(idle, i), HF_SHARD_NONE);
+    read_names(l->spares, sizeof l->spares, hf_tool_field(reply, "spares"));
     l->may_lack_idle = hf_tool_uint(reply, "idle-complete") == 0;
     l->is_splitting = hf_tool_count(split) != 0;
     if (ok && l->is_splitting) {
@@ -290,8 +292,22 @@ static void print_notes(const struct hf_listing *l, uint32_t k)
             printf("%s is being added to shard %" PRIu32 "\n", n->name, k);
         for (const struct hf_listed_node *o = l->nodes; n->role == HF_LISTED_VOTER && o < n; o++)
             if (o->shard == k && o->role == HF_LISTED_VOTER && strcmp(o->machine, n->machine) == 0)
-                printf("warning: the voters %s and %s of shard %" PRIu32 " are on the same machine\n", o->name, n->name,
-                       k);
+                printf("warning: the voters %s and %s of shard %" PRIu32
+                       " are on the same machine; holdfast rebalance separates them\n",
+                       o->name, n->name, k);
+    }
+}
+
+static void print_spares(const struct hf_listing *l)
+{
+    char machine[HF_MAP_NAME_BYTES];
+
+    for (const char *list = l->spares; hf_names_next(&list, machine);) {
+        uint32_t n_idle = 0;
+
+        for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
+            n_idle += n->role == HF_LISTED_IDLE && strcmp(n->machine, machine) == 0;
+        printf("spare machine %s has %" PRIu32 " idle node%s\n", machine, n_idle, n_idle == 1 ? "" : "s");
     }
 }
 
@@ -306,6 +322,7 @@ void hf_shard_view_print(const struct hf_shard_view *v)
             hf_buf_printf(&text, "%s%s", text.len != 0 ? ", " : "", n->name);
     hf_buf_printf(&text, "%s", text.len != 0 ? "" : l->may_lack_idle ? "not known yet" : "none");
     printf("\nidle nodes: %.*s\n", (int)text.len, (const char *)text.data);
+    print_spares(l);
     for (uint32_t k = 0; k < l->n_shards; k++)
         print_notes(l, k);
     if (l->is_splitting) {
@@ -407,6 +424,8 @@ void hf_shard_view_put_cluster(const struct hf_shard_view *v, struct hf_buf *out
     }
     hf_buf_printf(out, ",\"idle\":");
     put_json_nodes(l, HF_SHARD_NONE, out);
+    hf_buf_printf(out, ",\"spares\":");
+    hf_names_put_json(l->spares, out);
 }
 
 /* ---- subcommands for one shard ------------------------------------------------------------------------- */

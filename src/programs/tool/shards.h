@@ -22,6 +22,7 @@ struct hf_listed_node {
     uint32_t shard; /* HF_SHARD_NONE if it is idle */
     uint64_t id;    /* among the members of its shard */
     bool is_connected, is_ready;
+    bool must_vote; /* its readiness probe would fail if it were idle */
     uint32_t level;
     int64_t free_bytes; /* -1 = unknown */
     uint64_t copy_done, copy_bytes;
@@ -45,6 +46,7 @@ struct hf_listing {
     uint32_t parent;      /* of that split, whose child is n_shards */
     struct hf_slots gift; /* the slots of the child */
     uint32_t n_shards, n_nodes;
+    char spares[HF_MAP_TEXT_BYTES_MAX + 1]; /* machines, separated by commas */
     struct hf_listed_shard shards[HF_SHARDS_MAX];
     struct hf_listed_node nodes[]; /* each name occurs once */
 };
