@@ -74,6 +74,15 @@ groups:
         annotations:
           summary: A silent voter has not been replaced with a spare
           description: "`holdfast status` shows the reason."
+      - alert: HoldfastVotersShareMachine
+        expr: |
+          count by (cluster, shard, machine) (
+            holdfast_shard_info{machine!=""} and on (cluster, instance) holdfast_raft_is_voter == 1) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} voters of shard {{ $labels.shard }} are on the machine {{ $labels.machine }}'
+          description: They would fail together. Run `holdfast rebalance`, or move a pod.
       - alert: HoldfastNodeDown
         expr: up{job="holdfast"} == 0
         for: 2m

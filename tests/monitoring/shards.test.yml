@@ -188,3 +188,22 @@ tests:
         eval_time: 14m
         exp_samples:
           - {labels: '{alertname="HoldfastSplitStalled", shard="0"}', value: 1}
+
+  - name: two voters of one shard on a machine; a learner or another shard there is harmless
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_shard_info{cluster="main", instance="a", shard="0", machine="m"}', values: 1x20}
+      - {series: 'holdfast_shard_info{cluster="main", instance="b", shard="0", machine="m"}', values: 1x20}
+      - {series: 'holdfast_shard_info{cluster="main", instance="c", shard="1", machine="m"}', values: 1x20}
+      - {series: 'holdfast_raft_is_voter{cluster="main", instance="a"}', values: 1x20}
+      - {series: 'holdfast_raft_is_voter{cluster="main", instance="b"}', values: 0x9 1x10}
+      - {series: 'holdfast_raft_is_voter{cluster="main", instance="c"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: HoldfastVotersShareMachine, eval_time: 14m, exp_alerts: []}
+      - alertname: HoldfastVotersShareMachine
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, shard: "0", machine: m}
+            exp_annotations:
+              summary: 2 voters of shard 0 are on the machine m
+              description: They would fail together. Run `holdfast rebalance`, or move a pod.
