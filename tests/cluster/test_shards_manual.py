@@ -30,6 +30,8 @@ def test_from_three_machines_to_four_and_back():
     try:
         shell.run(f"load() {{ {sys.executable} {os.path.abspath(__file__)} --load >load.log 2>&1 & loader=$!; "
                   "until [ -s load.log ]; do sleep 0.05; done; }")
+        # On a busy machine, a step lasts long enough to report its progress.
+        shell.run('holdfast() { [ "$1" != rebalance ] || set -- "$@" --quiet; command holdfast "$@"; }')
         Page("operate/shards.md", shell, is_exact=False).run("--rewrite" in sys.argv)
         assert (said := shell.run("kill $loader; wait $loader; cat load.log")).endswith("write is there"), said
         assert shell.run("grep -h 'Sanitizer\\|runtime error:\\| FATAL ' ?.log") == ""
