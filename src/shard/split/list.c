@@ -227,7 +227,7 @@ void list_reply(struct hf_splitter *s, const struct view *view, struct hf_reply 
     if (first &&
         hf_shard_lock_parse(hf_settings_find(first->settings, HF_SETTING_SHARD_LOCK), &owner) <= first->time_ms)
         owner.len = 0;
-    hf_reply_map(out, 7);
+    hf_reply_map(out, 8);
     put_number(out, "version", map->version);
     put_optional(out, "operator", owner);
     put_split(map, out);
