@@ -51,6 +51,26 @@ export async function shards_are_shown_from_the_first_idle_node_to_a_failure() {
     assert.equal(await cell(page, 'Shards', 1, 'Keys'), '1');
     assert.equal(await cell(page, 'Machines', 'a', 'Members'), 'a (shard 0), a-1 (shard 1)');
 
+    const view = page.locator('#view-shards');
+    const has_state = (text) => until(text, async () => (await cell(page, 'Shards', 0, 'State')).startsWith(text));
+
+    await cluster.add_voter_on_a();
+    await view.getByText('The voters a, a-2 of shard 0 share the machine a.').waitFor();
+    await cluster.run_in_shards(['CONFIG', 'SET', 'min-free-disk', '1024gb']);
+    await view.getByText(/The disk of node a(-2)? of shard 0 is nearly full/).waitFor();
+    await view.getByText('Node a-2 of shard 0: disk space is low').waitFor();
+    await has_state('refusing writes');
+    await view.getByRole('link', { name: 'Shard 0' }).click();
+    assert.equal(await row(page, 'Nodes of shard 0', 1).getByRole('link').getAttribute('href'), first);
+    await cluster.run_in_shards(['CONFIG', 'SET', 'min-free-disk', '1mb']);
+    await has_state('serving');
+    await cluster.run_in_shards(['CONFIG', 'SET', 'maxmemory', '150000']);
+    await view.getByText('The keys have reached maxmemory').waitFor();
+    await cluster.run_in_shards(['CONFIG', 'SET', 'maxmemory', '0']);
+    await cluster.run_in_shards(['CLIENT', 'PAUSE', '600000', 'WRITE']);
+    await has_state('paused');
+    await cluster.run_in_shards(['CLIENT', 'UNPAUSE']);
+
     await cluster.kill_first_shard();
     await link(page, 'Overview').click();
     await page.locator('#view-overview').getByText('Shard 0 is unreachable, so its slots').waitFor();

@@ -121,7 +121,7 @@ class Hands:
 
     def begin_shards(self):
         """Starts a second cluster, with one member and two idle nodes. Returns the address of its page."""
-        c = self.sharded = self.stack.enter_context(Sharded(1, voters=1, room=2))
+        c = self.sharded = self.stack.enter_context(Sharded(1, voters=1, room=3))
         c.add_idle("a")
         c.add_idle("d")
         wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 2)
@@ -142,6 +142,14 @@ class Hands:
 
     def lock_shards(self, owner):
         self.sharded.call("HF.SHARD", "LOCK", owner, 600000)
+
+    def run_in_shards(self, command):
+        self.sharded.named("a").call(*command)
+
+    def add_voter_on_a(self):
+        c = self.sharded
+        c.assign([c.add_idle("a")], 0)
+        c.retry("HF.MEMBER", "PROMOTE", "a-2")
 
     def kill_first_shard(self):
         self.sharded.named("a").kill()

@@ -38,6 +38,13 @@ export function reachable() {
 /* A command that a node answers about itself, for run(). */
 export const at = (id, ...command) => (id === cluster.here.id ? command : ['HF.NODE', id, ...command]);
 
+/* Returns the URL of the page of the node with this client address and INFO, or null. */
+export function page_of(address, told) {
+    const host = address?.slice(0, address.lastIndexOf(':'));
+
+    return host && Number(told?.http_port) ? `${location.protocol}//${host}:${Number(told.http_port)}/ui` : null;
+}
+
 /* INFO of a node: remembers its name, and where it has a page like this one. */
 export function learn(reply) {
     const told = info(reply);
@@ -45,11 +52,9 @@ export function learn(reply) {
 
     if (!id) return told;
     cluster.names.set(id, told.member_name || String(id));
-    const address = cluster.here?.peers.find((p) => p.id === id)?.client_address;
-    const host = address?.slice(0, address.lastIndexOf(':'));
+    const page = page_of(cluster.here?.peers.find((p) => p.id === id)?.client_address, told);
 
-    if (host && Number(told.http_port))
-        cluster.pages.set(id, `${location.protocol}//${host}:${Number(told.http_port)}/ui`);
+    if (page) cluster.pages.set(id, page);
     return told;
 }
 

@@ -10,7 +10,7 @@ const SHARD_IDS = 1e6;
 const PROBE_MS = 60e3;
 
 export const listing = {
-    now: null /* {operator, split, shards, idle, is_idle_complete, at_ms}, or null if it is not known */,
+    now: null /* {operator, split, shards, idle, spares, is_idle_complete, at_ms}, or null if it is not known */,
     errors: [] /* the reply, if it was an error */,
 };
 let probed_ms = -Infinity;
@@ -25,6 +25,7 @@ function node_of(reply) {
         name: node.name,
         machine: node.machine || node.name,
         zone: node.zone,
+        address: node.address,
         role: node.role,
         is_connected: number(node.connected) === 1,
         free_bytes: number(node['free-bytes']),
@@ -45,6 +46,7 @@ function shard_of(reply) {
         pinned: shard.machines,
         staged: shard.staged,
         is_staged: number(shard['staged-voters']) > 0,
+        level: number(shard.level),
         keys: number(shard.keys),
         databases: number(shard.databases),
         bytes: number(shard.bytes),
@@ -78,6 +80,7 @@ export async function list_shards() {
               split: all.split && fields(all.split),
               shards: all.shards.map((shard) => with_rates(shard_of(shard), at_ms)),
               idle: all.idle.map(node_of),
+              spares: all.spares ?? [],
               is_idle_complete: number(all['idle-complete']) === 1,
               at_ms,
           };
@@ -100,16 +103,38 @@ export function uses_shards() {
 
 export const is_down = (shard, node) => shard.is_reached && !node.is_connected && node.role !== 'assigned';
 
+const names_of = (nodes) => nodes.map((node) => node.name).join(', ');
+
+function shared_machines(shard) {
+    const voters = shard.nodes.filter((node) => node.role === 'voter');
+
+    return [...new Set(voters.map((node) => node.machine))]
+        .map((machine) => voters.filter((node) => node.machine === machine))
+        .filter((nodes) => nodes.length > 1)
+        .map((nodes) => [
+            'warn',
+            `The voters ${names_of(nodes)} of shard ${shard.id} share the machine ${nodes[0].machine}. ` +
+                'Run holdfast rebalance.',
+        ]);
+}
+
 /* Returns a list of [class, text]. It omits the members of the shard `except`. */
+export function problems_in_listing(shard, except = -1) {
+    const down = shard.nodes.filter((node) => shard.id !== except && is_down(shard, node));
+    const text = `Shard ${shard.id} is unreachable, so its slots are unavailable. Its nodes: ${names_of(shard.nodes)}.`;
+
+    return [
+        ...(shard.is_reached ? [] : [['bad', text]]),
+        ...down.map((node) => ['bad', `Node ${node.name} of shard ${shard.id} is down.`]),
+        ...shared_machines(shard),
+    ];
+}
+
+/* The same for all shards. */
 export function shard_problems(except = -1) {
     const shards = listing.now?.shards ?? [];
-    const found = [];
+    const found = shards.flatMap((shard) => problems_in_listing(shard, except));
 
-    for (const shard of shards) {
-        if (!shard.is_reached) found.push(['bad', `Shard ${shard.id} is unreachable, so its slots are unavailable.`]);
-        for (const node of shard.nodes.filter((each) => shard.id !== except && is_down(shard, each)))
-            found.push(['bad', `Node ${node.name} of shard ${shard.id} is down.`]);
-    }
     if (shards[0]?.is_reached && !listing.now.operator && shards.some((shard) => shard.is_staged))
         found.push(['warn', 'A rebalance was interrupted. Run holdfast rebalance again.']);
     return found;

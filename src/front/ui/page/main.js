@@ -89,7 +89,7 @@ function show_choice() {
         by_id('scope'),
         is_sharded() &&
             VIEWS_OF_SHARD.includes(view) &&
-            `This view covers the nodes of shard ${cluster.here.shard}. For another shard, open the page of one of its nodes.`,
+            `This view covers the nodes of shard ${cluster.here.shard}. The view Shards leads to the others.`,
     );
 }
 

@@ -4,20 +4,14 @@ import { at, cluster, learn, members, name_of, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
 import { History } from './history.js';
 import { is_sharded, list_shards, listing, shard_problems } from './listing.js';
+import { info_columns, leader_problems, node_problems } from './nodes.js';
 import { error_of, parts as parts_of } from './reply.js';
 import { run } from './server.js';
 import { lost_triggers, space_refusals, space_table } from './space.js';
 import { summary } from './summary.js';
-import { clock, count, duration, microseconds, moment, plural, rough, shown, size } from './text.js';
+import { clock, duration, microseconds, moment, rough, shown, size } from './text.js';
 import { refusals } from './refusal.js';
 
-/* docs/operate/monitoring.md gives the same limits for alerts. */
-const CLOCK_AHEAD_MAX_MS = 1000;
-/* What is measured over a network is not more exact. */
-const CLOCK_EXACT_MS = 50;
-const LAG_MAX = 10000;
-/* A resolved fault is listed for so long. The count of repairs remains in the table. */
-const RESOLVED_SHOWN_MS = 7 * 86400000;
 const CHART_WIDTH = 330,
     GAP = 24;
 
@@ -74,44 +68,13 @@ function problems() {
             found.push(...reported_fault(id).map((text) => ['bad', `${name}: ${text}`]));
             continue;
         }
-        if (told.raft_problem) found.push(['bad', `${name}: ${told.raft_problem}`]);
-        if (told.raft_warning) found.push(['warn', `${name}: ${told.raft_warning}`]);
-        if (told.archive_node_error) found.push(['warn', `${name} cannot use the archive: ${told.archive_node_error}`]);
-        const resolved = new Date(told.integrity_last_resolved_time * 1000);
-
-        if (Date.now() - resolved < RESOLVED_SHOWN_MS)
-            found.push(['warn', `${name}, resolved at ${resolved.toLocaleString()}: ${told.integrity_last_summary}`]);
-        if (Math.abs(told.clock_ahead_ms) > CLOCK_AHEAD_MAX_MS)
-            found.push(['warn', `${name}: its clock is ${clock_text(told)}.`]);
-        if (lag_of(told) > LAG_MAX)
-            found.push(['warn', `${name} is ${plural(lag_of(told), 'entry', 'entries')} behind.`]);
+        found.push(...node_problems(name, told, infos));
     }
-    const leading = leading_info();
-
     if (is_sharded()) found.push(...shard_problems(cluster.here.shard));
-    found.push(...space_refusals(space).map((text) => ['bad', text]));
+    found.push(...space_refusals(space).map(({ text }) => ['bad', text]));
     found.push(...lost_triggers(space).map((text) => ['warn', text]));
-    if (leading?.critical_zone)
-        found.push(['warn', `The loss of zone ${leading.critical_zone} would leave the voters without a majority.`]);
-    if (leading?.leader_zones_note)
-        found.push(['warn', `The leader is not in the first of leader-zones: ${leading.leader_zones_note}.`]);
-    if (archive_info()?.archive_warning) found.push(['warn', `Archive: ${archive_info().archive_warning}`]);
+    found.push(...leader_problems(leading_info()));
     return found;
-}
-
-/* Entries behind what the cluster is known to have committed. */
-function lag_of(told) {
-    const committed = Math.max(...[...infos.values()].map((i) => Number(i.raft_commit_index)));
-
-    return Math.max(0, committed - Number(told.raft_applied_index));
-}
-
-function clock_text(told) {
-    const ahead = Number(told.clock_ahead_ms);
-
-    return Math.abs(ahead) < CLOCK_EXACT_MS
-        ? 'in sync'
-        : `${duration(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
 }
 
 /* /status knows the roles too: of nodes that cannot be asked, and for users who may not. */
@@ -131,15 +94,7 @@ function role_of(id) {
 const zone_of = (id) =>
     infos.get(id)?.member_zone ?? parts_of(infos.get(cluster.here?.id)?.[`member${id}`] ?? '').zone;
 
-const of_info = (format) => (id) => (infos.has(id) ? format(infos.get(id)) : '–');
-
-function data_text(info) {
-    const repairs = Number(info.integrity_state_repairs) + Number(info.integrity_rejoins);
-
-    return `${info.integrity_status ?? '–'}${repairs ? `, ${plural(repairs, 'repair')}` : ''}`;
-}
-
-const COLUMNS = [
+const columns_of_nodes = () => [
     {
         title: 'Node',
         class: 'titled',
@@ -150,14 +105,7 @@ const COLUMNS = [
         ],
     },
     { title: 'Role', cell: role_of },
-    { title: 'Data', cell: of_info(data_text) },
-    { title: 'Lag (entries)', class: 'number', cell: of_info((i) => count(lag_of(i))) },
-    { title: 'Disk free', class: 'number', cell: of_info((i) => size(Number(i.disk_free_bytes))) },
-    { title: 'Journal', class: 'number', cell: of_info((i) => size(Number(i.journal_bytes))) },
-    { title: 'Clock', class: 'number', cell: of_info(clock_text) },
-    { title: 'Clients', class: 'number', cell: of_info((i) => count(Number(i.connected_clients))) },
-    { title: 'Memory', class: 'number', cell: of_info((i) => size(Number(i.used_memory_rss))) },
-    { title: 'Uptime', class: 'number', cell: of_info((i) => duration(i.uptime_in_seconds * 1000)) },
+    ...info_columns(infos),
 ];
 
 const archived_at = (ms) => (Number(ms) ? moment(Number(ms)) : 'none');
@@ -245,7 +193,7 @@ function show_all() {
     );
     show(
         parts.nodes,
-        table('Nodes', COLUMNS, members(), (id) => id, 'No node is known.'),
+        table('Nodes', columns_of_nodes(), members(), (id) => id, 'No node is known.'),
         refusals(errors),
     );
     const archive = archive_info();

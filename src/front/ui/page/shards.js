@@ -1,6 +1,9 @@
 /* The shards, what is moving between them, and the machines on which they run. */
+import { page_of } from './cluster.js';
 import { h, show, table } from './dom.js';
-import { is_down, list_shards, listing, shard_problems, uses_shards } from './listing.js';
+import { examine } from './health.js';
+import { is_down, list_shards, listing, problems_in_listing, shard_problems, uses_shards } from './listing.js';
+import { info_columns } from './nodes.js';
 import { refusals } from './refusal.js';
 import { count, plural, rough, shown, size } from './text.js';
 
@@ -9,6 +12,9 @@ const SLOTS_CHARS = 24;
 const OPERATOR_CHARS = 80;
 
 let parts;
+let health; /* the result of examine() */
+let chosen = null; /* the id of the shard whose nodes are shown, as text */
+let is_newly_chosen = false;
 
 const separated = (items) => items.flatMap((item, i) => [i > 0 && ', ', item]);
 const note = (text) => h('span', { class: 'note' }, text);
@@ -28,13 +34,44 @@ function member(shard, node, remark) {
     return h('span', { class: `role ${kind}` }, node.name, remarks.length > 0 && note(` (${remarks.join(', ')})`));
 }
 
+function state_of(shard) {
+    const { hindrance, problems } = health.reports[shard.id];
+    const n = problems.length + problems_in_listing(shard).length;
+
+    if (hindrance) return h('span', { class: 'bad' }, hindrance);
+    return h(
+        'span',
+        { class: (n > 0 || shard.state !== 'serving') && 'warn' },
+        n > 0 ? `${shard.state}, ${plural(n, 'problem')}` : shard.state,
+    );
+}
+
+function details(shard) {
+    const { infos } = health.reports[shard.id];
+    const nodes = new Map(shard.nodes.map((node) => [node.id || node.name, node]));
+    const linked = (node) => {
+        const href = page_of(node.address, infos.get(node.id));
+
+        return href ? h('a', { href }, node.name) : node.name;
+    };
+    const role = (node) => (is_down(shard, node) ? 'down' : node.name === shard.leader ? 'leader' : node.role);
+    const columns = [
+        { title: 'Node', class: 'titled', cell: (id) => linked(nodes.get(id)) },
+        { title: 'Machine', cell: (id) => nodes.get(id).machine },
+        { title: 'Role', cell: (id) => role(nodes.get(id)) },
+        ...info_columns(infos),
+    ];
+
+    return [
+        table(`Nodes of shard ${shard.id}`, columns, [...nodes.keys()], (id) => id, 'No node is known.'),
+        infos.size > 0 && h('p', { class: 'note' }, "Each node's page has the shard's history, slow log and members."),
+    ];
+}
+
 const SHARDS = [
-    { title: 'Shard', class: 'titled', cell: (s) => s.id },
+    { title: 'Shard', class: 'titled', cell: (s) => h('a', { href: `#/shards?shard=${s.id}` }, `Shard ${s.id}`) },
     { title: 'Slots', cell: (s) => h('span', { title: s.slots }, slots_text(s.slots)) },
-    {
-        title: 'State',
-        cell: (s) => h('span', { class: s.is_reached ? s.state !== 'serving' && 'warn' : 'bad' }, s.state),
-    },
+    { title: 'State', cell: state_of },
     { title: 'Keys', class: 'number', cell: if_reached((s) => count(s.keys)) },
     { title: 'Databases', class: 'number', cell: if_reached((s) => count(s.databases)) },
     { title: 'Size', class: 'number', cell: if_reached((s) => size(s.bytes)) },
@@ -81,7 +118,11 @@ const MACHINES = [
     {
         title: 'Machine',
         class: 'titled',
-        cell: (m) => [m.name, m.nodes[0].zone ? note(` in ${m.nodes[0].zone}`) : null],
+        cell: (m) => [
+            m.name,
+            m.nodes[0].zone ? note(` in ${m.nodes[0].zone}`) : null,
+            listing.now.spares.includes(m.name) && note(' (spare)'),
+        ],
     },
     {
         title: 'Members',
@@ -138,14 +179,22 @@ export const shards_view = {
     is_offered: uses_shards,
 
     build(section) {
-        parts = { news: h('div', null), shards: h('div', null), machines: h('div', null) };
-        section.append(parts.news, parts.shards, parts.machines);
+        parts = { news: h('div', null), shards: h('div', null), details: h('div', null), machines: h('div', null) };
+        section.append(parts.news, parts.shards, parts.details, parts.machines);
+    },
+
+    open(query) {
+        chosen = query.get('shard');
+        is_newly_chosen = true;
     },
 
     async refresh() {
         await list_shards();
         const { now, errors } = listing;
-        const news = now ? [...shard_problems(), ...progress(now).map((text) => [null, text])] : [];
+
+        health = now && (await examine(now.shards));
+        const shard = now?.shards.find(({ id }) => String(id) === chosen);
+        const news = now ? [...shard_problems(), ...health.problems, ...progress(now).map((text) => [null, text])] : [];
 
         show(
             parts.news,
@@ -158,5 +207,8 @@ export const shards_view = {
         );
         show(parts.shards, now && table('Shards', SHARDS, now.shards, (s) => s.id, ''), refusals(errors));
         show(parts.machines, now && table('Machines', MACHINES, machines_of(now), (m) => m.name, ''));
+        show(parts.details, shard && details(shard));
+        if (shard && is_newly_chosen) parts.details.scrollIntoView({ block: 'nearest' });
+        is_newly_chosen = false;
     },
 };

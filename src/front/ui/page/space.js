@@ -1,13 +1,26 @@
 /* What uses the space, for the overview. `reply` is that of HF.SPACE; an error shows nothing. */
 import { h, table } from './dom.js';
+import { listing } from './listing.js';
 import { fields, number, text_in } from './reply.js';
 import { shown, size } from './text.js';
 
 const KINDS = { keys: 'Keys', topics: 'Topics', tables: 'Tables', journal: 'Journal' };
 
-/* Each is a sentence with the cause and the remedy. */
-export const space_refusals = (reply) =>
-    (fields(reply).refusals ?? []).map(text_in).map((text) => `${text[0].toUpperCase()}${text.slice(1)}.`);
+const DISK = /^the disk of node (\d+)(?: of shard (\d+))?/;
+
+function refusal_of(reason) {
+    const [, id, shard = 0] = DISK.exec(reason) ?? [];
+    const node = listing.now?.shards[shard]?.nodes.find((each) => each.id === Number(id));
+    const text = node ? reason.replace(id, () => node.name) : reason;
+
+    return {
+        text: `${text[0].toUpperCase()}${text.slice(1)}.`,
+        concerns: (other) => (id ? other === Number(shard) : /^the (topics|tables) /.test(reason)),
+    };
+}
+
+/* Each has a sentence with the cause and the remedy, and reports whether it concerns a shard as a whole. */
+export const space_refusals = (reply) => (fields(reply).refusals ?? []).map(text_in).map(refusal_of);
 
 export function lost_triggers(reply) {
     const space = fields(reply);
