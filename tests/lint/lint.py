@@ -179,8 +179,8 @@ PUBLIC = {
 
     "archiver": "metrics",
     "broker": "stale",
-    "dispatch": "delay foreign meter node space",
-    "mesh": "follow view",
+    "dispatch": "delay foreign meter node outage space",
+    "mesh": "follow outage view",
     "route": "collect",
     "integrity": "compare heal scrub",
     "replica": "space",

@@ -129,6 +129,8 @@ START_TEST(test_r336_records_wait_for_a_shard_that_lacks_the_definition)
     story_assert_begins(topics_ask(s, 0, "HF.TOPIC CREATE b SET placement.tag a"), "UNKNOWN");
     story_connect(s, 1, &s->nodes[0]);
     story_heal_links(s);
+    while (!hf_mesh_reaches_leader(hf_replica_mesh(s->nodes[0].node), 1)) /* until then the shard is down */
+        ck_assert(story_step(s));
     for (unsigned i = 0; i < PIPELINE_MAX; i++) {
         send_records(s, "", i, 1);
         story_run(s, 5 * (uint64_t)_i);

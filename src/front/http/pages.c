@@ -153,6 +153,22 @@ static bool put_readiness(const struct hf_node_status *st, uint32_t ignored, con
     return is_ready;
 }
 
+/* The variant of each page for the argument any-shard; 0 = it has none. */
+static const enum hf_http_page any_shard[HF_HTTP_PAGES] = {
+    [HF_HTTP_PAGE_READY] = HF_HTTP_PAGE_ANY_SHARD,
+    [HF_HTTP_PAGE_READY_ANY_DISK] = HF_HTTP_PAGE_ANY_SHARD_ANY_DISK,
+    [HF_HTTP_PAGE_READY_VOTER] = HF_HTTP_PAGE_ANY_SHARD_VOTER,
+    [HF_HTTP_PAGE_READY_VOTER_OR_IDLE] = HF_HTTP_PAGE_ANY_SHARD_VOTER_OR_IDLE,
+};
+
+static enum hf_http_page without_any_shard(enum hf_http_page page)
+{
+    for (int plain = 0; page >= HF_HTTP_PAGE_ANY_SHARD && plain < HF_HTTP_PAGE_ANY_SHARD; plain++)
+        if (any_shard[plain] == page)
+            return (enum hf_http_page)plain;
+    return page;
+}
+
 void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const struct hf_node_status *st,
                        struct hf_admin_answer *out)
 {
@@ -161,6 +177,11 @@ void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const str
     uint64_t leader = hf_near_leader(st);
     bool leads = leader != 0 && leader == st->node_id && (st->unready & ~shared) == 0, is_ok = true;
 
+    if (page >= HF_HTTP_PAGE_ANY_SHARD && st->serves_only_others) {
+        hf_http_page_text(out, 200, "ready for other shards; the shard of this node has no leader");
+        return;
+    }
+    page = without_any_shard(page);
     out->type = TEXT_TYPE;
     switch (page) {
     case HF_HTTP_PAGE_METRICS:
@@ -192,6 +213,10 @@ void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const str
         is_ok =
             put_readiness(st, page == HF_HTTP_PAGE_READY ? 0 : HF_UNREADY_DISK | HF_UNREADY_STALLED, NULL, &out->body);
         break;
+    case HF_HTTP_PAGE_ANY_SHARD:
+    case HF_HTTP_PAGE_ANY_SHARD_ANY_DISK:
+    case HF_HTTP_PAGE_ANY_SHARD_VOTER:
+    case HF_HTTP_PAGE_ANY_SHARD_VOTER_OR_IDLE:
     case HF_HTTP_PAGES:
         HF_UNREACHABLE();
     }
@@ -244,8 +269,11 @@ enum hf_http_page hf_http_page_route(const struct hf_admin_request *r, struct hf
         out->headers = allow;
         return HF_HTTP_PAGES;
     }
-    if (strcmp(r->url, "/readyz") == 0)
-        return readiness_page(query);
+    if (strcmp(r->url, "/readyz") == 0) {
+        enum hf_http_page page = readiness_page(query);
+
+        return any_shard[page] != 0 && has_argument(query, "any-shard") ? any_shard[page] : page;
+    }
     if (strcmp(r->url, "/leader") == 0)
         return HF_HTTP_PAGE_LEADER;
     if (strcmp(r->url, "/metrics") == 0)

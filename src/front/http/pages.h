@@ -15,6 +15,11 @@ enum hf_http_page {
     HF_HTTP_PAGE_READY_LEADER,
     HF_HTTP_PAGE_READY_VOTER,
     HF_HTTP_PAGE_READY_VOTER_OR_IDLE,
+    /* The pages above with the argument any-shard. */
+    HF_HTTP_PAGE_ANY_SHARD,
+    HF_HTTP_PAGE_ANY_SHARD_ANY_DISK,
+    HF_HTTP_PAGE_ANY_SHARD_VOTER,
+    HF_HTTP_PAGE_ANY_SHARD_VOTER_OR_IDLE,
     HF_HTTP_PAGES
 };
 

@@ -6,6 +6,7 @@
 #include "command/metrics.h"
 #include "kafka/fetch_session.h"
 #include "kafka/scram_maker.h"
+#include "mesh/outage.h"
 
 #include <inttypes.h>
 
@@ -32,7 +33,8 @@ static void close_leaderless(struct hf_kafka *kafka, uint64_t now_ms)
     uint64_t limit_ms = kafka->config.no_leader_disconnect_ms;
     uint32_t n_closed = 0;
 
-    if (hf_consensus_leader(hf_broker_parts(kafka->common.broker)->consensus) != 0)
+    if (hf_consensus_leader(hf_broker_parts(kafka->common.broker)->consensus) != 0 ||
+        hf_mesh_serves_only_others(kafka->config.mesh))
         kafka->leaderless_since_ms = 0;
     else if (kafka->leaderless_since_ms == 0)
         kafka->leaderless_since_ms = now_ms;

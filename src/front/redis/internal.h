@@ -130,6 +130,7 @@ struct hf_net_conn {
     uint32_t watch_era;           /* incremented when the watched keys are discarded; never 0 */
     uint64_t active_ms;           /* last time bytes were received or sent */
     bool needs_leader;            /* its latest data command needed a leader */
+    bool uses_other_shards;       /* a command has been routed to one */
     bool is_stopped;              /* reading is paused by back-pressure */
     bool waits_for_empty;         /* the first command in `in` waits for all earlier replies */
     bool waits_for_exec;          /* an EXEC in flight has LOCAL commands, which must run before any later one */
@@ -207,10 +208,11 @@ struct hf_net {
         bool is_here;      /* this node serves the clients of the cluster port */
         char address[256]; /* otherwise they are redirected here; "" = no node is known */
         uint64_t looked_ms;
-        char told[256];    /* the leader's address as last announced to Sentinel clients; "" = none yet */
-        uint64_t lost_ms;  /* when this node lost its leader; 0 = it has one */
-        uint32_t n_closed; /* connections closed for that reason and not logged yet */
-        bool may_be_old;   /* a member runs a release below feature level 5 */
+        char told[256];       /* the leader's address as last announced to Sentinel clients; "" = none yet */
+        uint64_t lost_ms;     /* when this node lost its leader; 0 = it has one */
+        uint64_t isolated_ms; /* likewise, but 0 while the node serves only other shards */
+        uint32_t n_closed;    /* connections closed for that reason and not logged yet */
+        bool may_be_old;      /* a member runs a release below feature level 5 */
         struct hf_timer timer;
     } leader;
     struct hf_gauge *commands_per_second;
@@ -276,8 +278,8 @@ void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, c
 /* leaderless.c */
 /* A command of the client has been submitted. */
 void hf_net_leaderless_note(struct hf_net_conn *c, const struct hf_dispatch_req *req);
-/* A command of this client has ended with this outcome. */
-void hf_net_leaderless_error(struct hf_net_conn *c, enum hf_outcome outcome);
+/* A command of this client has ended. */
+void hf_net_leaderless_reply(struct hf_net_conn *c, const struct hf_dispatch_req *req);
 void hf_net_leaderless_tick(struct hf_net *net, uint64_t now_ms);
 
 /* monitor.c */

@@ -199,6 +199,10 @@ void hf_net_leader_look(struct hf_net *net)
         net->leader.lost_ms = 0;
     else if (net->leader.lost_ms == 0)
         net->leader.lost_ms = net->env->boot_ms(net->env);
+    if (leader != 0 || status->serves_only_others)
+        net->leader.isolated_ms = 0;
+    else if (net->leader.isolated_ms == 0)
+        net->leader.isolated_ms = net->env->boot_ms(net->env);
     if (address[0] == '\0' || strcmp(address, net->leader.told) == 0)
         return;
     if (net->leader.told[0] != '\0')

@@ -4,11 +4,15 @@
  * another node only when a connection ends; they do not recognize NOLEADER.
  *
  * A connection with commands in flight is closed after the first of them has failed and all pending replies are
- * sent. An idle or blocked connection is closed immediately. */
+ * sent. An idle or blocked connection is closed immediately.
+ *
+ * While the node serves only other shards, a connection is closed only if a command fails and it has never used another
+ * shard: the leader may be on the other side of a partition (R531). */
 #include "redis/internal.h"
 
 #include "base/log.h"
 #include "base/util.h"
+#include "local/route.h"
 
 #include <inttypes.h>
 
@@ -41,12 +45,27 @@ static void dismiss(struct hf_net_conn *c)
     c->net->leader.n_closed++;
 }
 
-void hf_net_leaderless_error(struct hf_net_conn *c, enum hf_outcome outcome)
+/* The cluster port serves only the shard of this node. */
+static bool is_useless(const struct hf_net_conn *c, uint64_t now_ms)
+{
+    uint64_t since_ms = c->client.is_cluster ? c->net->leader.lost_ms : c->net->leader.isolated_ms;
+
+    return since_ms != 0 && is_overdue(c->net, since_ms, now_ms);
+}
+
+void hf_net_leaderless_reply(struct hf_net_conn *c, const struct hf_dispatch_req *req)
 {
     struct hf_net *net = c->net;
+    uint64_t now_ms;
 
-    if ((outcome == HF_OUTCOME_NO_LEADER || outcome == HF_OUTCOME_UNKNOWN) && c->needs_leader &&
-        !c->client.close_after_reply && is_overdue(net, net->leader.lost_ms, net->env->boot_ms(net->env)))
+    if (net->cluster != NULL && !c->uses_other_shards)
+        c->uses_other_shards = hf_route_shard_of(c->route, req) != net->cluster->shard;
+    if ((req->outcome != HF_OUTCOME_NO_LEADER && req->outcome != HF_OUTCOME_UNKNOWN) || !c->needs_leader ||
+        c->client.close_after_reply)
+        return;
+    now_ms = net->env->boot_ms(net->env);
+    if (is_useless(c, now_ms) || (!c->uses_other_shards && is_overdue(net, net->leader.lost_ms, now_ms) &&
+                                  is_overdue(net, c->client.connected_ms, now_ms)))
         dismiss(c);
 }
 
@@ -61,7 +80,7 @@ static bool misses_messages(const struct hf_net_conn *c)
 static void look_at(struct hf_net_conn *c, uint64_t now_ms)
 {
     /* A client that has just connected again gets the whole time, so that it does not reconnect every second. */
-    if (c->client.close_after_reply || !is_overdue(c->net, c->client.connected_ms, now_ms))
+    if (c->client.close_after_reply || !is_useless(c, now_ms) || !is_overdue(c->net, c->client.connected_ms, now_ms))
         return;
     if (c->in_flight == 0) {
         if (c->needs_leader || misses_messages(c))

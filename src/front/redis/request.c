@@ -280,7 +280,7 @@ static void on_answer(struct hf_dispatch_req *req)
         note_error(c, hf_buf_slice(&req->reply.buf));
         hf_login_note_reply(&c->login, req->counts_as ? req->counts_as : req->command, hf_buf_slice(&req->reply.buf));
     }
-    hf_net_leaderless_error(c, req->outcome);
+    hf_net_leaderless_reply(c, req);
     if (request->is_muted || c->is_over_limit)
         hf_reply_free(&req->reply);
     if (hf_login_is_limited(&c->login))

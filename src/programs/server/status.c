@@ -58,8 +58,10 @@ static void check_admission(const struct hf_server *s, struct hf_node_status *st
         st->problem = "the node is about to be removed";
     else if (is_closed && (st->unready & ~(uint32_t)HF_UNREADY_DISK) == 0)
         st->problem = "the node does not know the users and passwords of its cluster yet";
-    if (s->is_stopping || s->drain != HF_DRAIN_NONE || is_closed)
+    if (s->is_stopping || s->drain != HF_DRAIN_NONE || is_closed) {
         st->unready |= HF_UNREADY_SERVICE;
+        st->serves_only_others = false;
+    }
 }
 
 struct hf_node_status *hf_server_status(void *data)

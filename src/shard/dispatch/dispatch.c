@@ -286,11 +286,33 @@ static void free_lane(struct hf_lane *lane)
     hf_free(lane);
 }
 
+/* Returns the time from which the shard is down, or UINT64_MAX. */
+static uint64_t down_ns(const struct hf_dispatcher *d)
+{
+    uint64_t lost_ns = d->foreign ? d->foreign->lost_ns : d->lost_ns;
+
+    return lost_ns != 0 ? lost_ns + d->config.no_leader_timeout_ms * 1000000 : UINT64_MAX;
+}
+
+bool hf_dispatcher_is_down(const struct hf_dispatcher *d)
+{
+    return down_ns(d) != UINT64_MAX && d->env->boot_ns(d->env) >= down_ns(d);
+}
+
+void hf_dispatcher_set_lost(struct hf_dispatcher *d, uint64_t lost_ns)
+{
+    if (d->lost_ns == lost_ns)
+        return;
+    d->lost_ns = lost_ns;
+    hf_dispatcher_on_role(d);
+}
+
 static uint64_t deadline_of(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
     uint64_t waited_ns = req->lane->turn.waited_ns;
+    uint64_t ns = (req->queued_ns > waited_ns ? req->queued_ns : waited_ns) + d->config.no_leader_timeout_ms * 1000000;
 
-    return (req->queued_ns > waited_ns ? req->queued_ns : waited_ns) + d->config.no_leader_timeout_ms * 1000000;
+    return req->lane->fails_fast && req->command != d->give_back && down_ns(d) < ns ? down_ns(d) : ns;
 }
 
 /* True: the first command waited too long for a leader. It is out of the queue before its error is written, so that
@@ -514,6 +536,12 @@ struct hf_lane *hf_lane_open_as_leader(struct hf_dispatcher *d, uint64_t term)
     struct hf_lane *lane = hf_lane_open(d);
 
     lane->leader_term = term;
+    return lane;
+}
+
+struct hf_lane *hf_lane_fail_fast(struct hf_lane *lane)
+{
+    lane->fails_fast = true;
     return lane;
 }
 

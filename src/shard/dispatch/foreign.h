@@ -12,6 +12,7 @@
 struct hf_foreign_shard {
     uint64_t leader, term; /* leader 0 = none known */
     uint32_t level;        /* feature level */
+    uint64_t lost_ns;      /* since when no leader has been reached (boot clock); 0 = one is, or none is expected */
     /* Returns the link to a member, which the proxy knows, or NULL. */
     struct hf_link *(*link)(struct hf_foreign_shard *shard, uint64_t member);
     /* A command is about to be sent, or to wait for a leader. */

@@ -35,6 +35,7 @@
 #include "dispatch/dispatch.h"
 #include "dispatch/foreign.h"
 #include "dispatch/meter.h"
+#include "dispatch/outage.h"
 #include "dispatch/space.h"
 #include "dispatch/turns.h"
 #include "map/slots.h"
@@ -91,6 +92,7 @@ struct hf_lane {
     uint64_t refused_term;           /* of a refused command; that leader's lane refuses later ones too */
     struct hf_dispatch_req *blocked; /* a blocking command in flight; it is the only one */
     bool is_full, is_closed;
+    bool fails_fast;      /* outage.h */
     bool has_sent_sql;    /* the last command that it has forwarded is SQL */
     bool has_run_sql;     /* on this node: hf_dispatch_sql.leave is due */
     bool is_paused;       /* its first waiting command is held by pause.c */
@@ -194,6 +196,7 @@ struct hf_dispatcher {
     uint64_t await_timer_ms, await_turn;
     uint64_t n_in_flight, next_lane_id;
     uint64_t deadline_ns; /* the earliest in wait_leader and wait_link; UINT64_MAX = none */
+    uint64_t lost_ns;     /* see hf_dispatcher_set_lost */
     uint64_t refused_term, refused_until_ms;
     struct destination *destinations;
     struct hf_timer former_timer;
@@ -374,7 +377,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
 /* Closes the stream to a former leader that does not answer. Called when the role, term or leader changes, and by a
  * timer. */
 void hf_dispatch_watch_former(struct hf_dispatcher *d);
-/* The presumed leader of this term has denied that it leads. It is not asked again for a short time. */
+/* The presumed leader of this term has denied that it leads. It is not asked again for a short time. That of a shard
+ * that is down is not asked either. */
 void hf_dispatch_note_refusal(struct hf_dispatcher *d, uint64_t term);
 bool hf_dispatch_is_refusing(const struct hf_dispatcher *d, uint64_t term);
 

@@ -408,7 +408,7 @@ void hf_dispatch_note_refusal(struct hf_dispatcher *d, uint64_t term)
 
 bool hf_dispatch_is_refusing(const struct hf_dispatcher *d, uint64_t term)
 {
-    return term == d->refused_term && d->env->boot_ms(d->env) < d->refused_until_ms;
+    return (term == d->refused_term && d->env->boot_ms(d->env) < d->refused_until_ms) || hf_dispatcher_is_down(d);
 }
 
 void hf_dispatch_watch_former(struct hf_dispatcher *d)

@@ -3,6 +3,7 @@
  *   mesh.c    the newest map, the listeners, and the events of links
  *   admit.c   which nodes may have a link (R220)
  *   reach.c   the links that this node dials, and the choice of each shard's leader (R221)
+ *   outage.c  shards without a leader (R530, R531)
  *   serve.c   the links that it accepts, and the view of its own shard
  *   relay.c   the messages of PUBLISH (R222)
  *   follow.c  requests the feeds of other shards; feed.c sends that of this one
@@ -36,7 +37,9 @@ enum message {
     MESSAGE_MAP,
     MESSAGE_PUBLISHED,
     MESSAGE_FOLLOW = 20,
-    MESSAGE_FEED
+    MESSAGE_FEED,
+    MESSAGE_CONSULT = 30,
+    MESSAGE_OPINION
 };
 
 #define FEED_HEADER_BYTES 17u /* of FOLLOW and FEED */
@@ -130,6 +133,9 @@ struct contact {
     bool is_silent;                 /* that PING is overdue */
 };
 
+/* What the leader of another shard reports about the leader of this node's. */
+enum opinion { OPINION_NONE, OPINION_REACHED, OPINION_LOST };
+
 /* Another shard. */
 struct other {
     struct hf_foreign_shard foreign;
@@ -138,6 +144,7 @@ struct other {
     struct hf_dispatcher *dispatcher; /* NULL until it is requested */
     uint8_t incarnation[16];          /* from the map, or from a node with a higher generation */
     uint32_t generation;
+    enum opinion opinion;
     struct hf_list contacts;
     struct hf_view view;   /* from the best contact; it remains when there is none */
     bool is_reached;       /* the leader has a link, claims to lead, and is not silent */
@@ -157,6 +164,10 @@ struct hf_mesh {
     struct stamp asked; /* of the map that was requested within ASK_MS */
     struct hf_timer ask_timer;
     struct other *others[HF_SHARDS_MAX]; /* NULL until it is needed */
+    struct {
+        uint64_t lost_ns; /* of this node's shard */
+        struct hf_timer timer;
+    } outage;
     struct hf_list guests;
     struct hf_buf view; /* as last sent */
     uint64_t viewed_ms;
@@ -186,6 +197,13 @@ void hf_mesh_accept(struct hf_mesh *m, const struct hf_hello *theirs);
 bool hf_mesh_is_current(const struct hf_mesh *m, const struct hf_hello *hello);
 /* Updates this node's hello after the map has changed. */
 void hf_mesh_introduce(struct hf_mesh *m);
+
+/* outage.c */
+/* Returns the next value of a shard's lost_ns. */
+uint64_t hf_outage_since(const struct hf_mesh *m, uint32_t shard, uint64_t lost_ns);
+/* The map, `peers` or the leader of this node's shard may have changed. */
+void hf_outage_update(struct hf_mesh *m);
+void hf_outage_on_message(struct hf_mesh *m, const struct contact *c, uint8_t type, struct hf_slice payload);
 
 /* reach.c */
 struct other *hf_mesh_other(struct hf_mesh *m, uint32_t shard);

@@ -102,6 +102,7 @@ static void follow_map(struct hf_mesh *m)
             hf_shard_dial_hurry(c->dial);
         hf_other_update(o);
     }
+    hf_outage_update(m);
     hf_guests_check(m);
     hf_relay_update(m);
     each_link(m, send_stamp);
@@ -247,6 +248,8 @@ static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf
         hf_proxy_on_message(m->parts.proxy, link, type, payload);
     else if (type == MESSAGE_STAMP)
         take_stamp(m, c, payload);
+    else if (type == MESSAGE_CONSULT || type == MESSAGE_OPINION)
+        hf_outage_on_message(m, c, type, payload);
     else if (type == MESSAGE_WANT)
         send_map(m, c);
     else if (type == MESSAGE_MAP)
@@ -296,6 +299,7 @@ void hf_mesh_stop(struct hf_mesh *m)
     if (m == NULL)
         return;
     m->peers = NULL;
+    hf_outage_update(m);
     for (uint32_t id = 0; id < HF_SHARDS_MAX; id++)
         if (m->others[id] != NULL)
             hf_other_stop(m->others[id]);

@@ -3,6 +3,7 @@ mesh_files = files(
   'feed.c',
   'follow.c',
   'mesh.c',
+  'outage.c',
   'reach.c',
   'relay.c',
   'serve.c',

@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "dispatch/outage.h"
 #include "mesh/internal.h"
 
 #include <inttypes.h>
@@ -22,6 +23,8 @@
  * count. */
 #define OVERDUE_MS     200u
 #define LATENCY_MS_MAX 400u
+/* Commands in flight are not given up after less silence, however short no-leader-timeout is. */
+#define ABANDON_MS_MIN 3000u
 
 static struct contact *find_contact(const struct other *o, uint64_t id)
 {
@@ -233,6 +236,7 @@ void hf_other_update(struct other *o)
     /* The view may be that of a member without a state yet. */
     f->level = o->view.level > HF_LEVEL_SHARDS ? o->view.level : HF_LEVEL_SHARDS;
     o->is_reached = is_reached;
+    f->lost_ns = hf_outage_since(o->m, o->id, f->lost_ns);
     adjust_contacts(o);
 }
 
@@ -250,6 +254,18 @@ static bool watch(struct contact *c, bool is_used)
     return c->pinged_ms != 0 && !c->is_silent;
 }
 
+/* Ends the commands that were sent before the shard was down. The link itself would last much longer. */
+static void abandon_silent(const struct other *o)
+{
+    HF_LIST_EACH (struct contact, c, &o->contacts, in_owner) {
+        if (c->is_silent && is_awaited(c) && hf_dispatcher_is_down(o->dispatcher) &&
+            hf_link_silence_ms(c->link) >= ABANDON_MS_MIN) {
+            hf_link_close(c->link);
+            return;
+        }
+    }
+}
+
 static void on_tick(struct hf_timer *timer)
 {
     struct other *o = timer->data;
@@ -260,6 +276,7 @@ static void on_tick(struct hf_timer *timer)
             goes_on = true;
     o->is_used = false;
     hf_other_update(o);
+    abandon_silent(o);
     if (goes_on)
         start_ticking(o);
 }

@@ -90,7 +90,10 @@ static void on_view_task(struct hf_task *task)
 
 void hf_mesh_on_change(struct hf_mesh *m)
 {
-    if (m != NULL && !hf_list_is_empty(&m->guests))
+    if (m == NULL)
+        return;
+    hf_outage_update(m);
+    if (!hf_list_is_empty(&m->guests))
         m->parts.env->post(m->parts.env, &m->view_task);
 }
 

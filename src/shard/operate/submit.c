@@ -1,4 +1,5 @@
 /* submit.c: the commands that the operator itself sends, in lanes of its own. */
+#include "dispatch/outage.h"
 #include "operate/internal.h"
 
 #include "base/assert.h"
@@ -63,11 +64,11 @@ void hf_operate_submit(struct hf_operator *o, struct hf_slice *words, uint32_t n
         call.command = hf_command_resolve(&call.words, &(struct hf_reply){.discard = true});
     HF_ASSERT(call.command != NULL);
     if (!is_for_other_shard(o, &call)) {
-        hf_lane_call(o->lane, NULL, &call);
+        hf_lane_call(o->is_serving ? hf_lane_fail_fast(o->lane) : o->lane, NULL, &call);
         return;
     }
     if (o->common_lane == NULL)
-        o->common_lane = hf_lane_open(hf_mesh_dispatcher(o->mesh, 0));
+        o->common_lane = hf_lane_fail_fast(hf_lane_open(hf_mesh_dispatcher(o->mesh, 0)));
     call.cb = on_common_reply;
     hf_lane_call(o->common_lane, NULL, &call);
 }

@@ -1,6 +1,8 @@
 /* status.c: collects the status of a node from its parts, and decides whether the node is ready. */
 #include "base/mem.h"
 #include "consensus/zones.h"
+#include "map/recovery.h"
+#include "mesh/outage.h"
 #include "replica/internal.h"
 #include "tables/tables.h"
 
@@ -119,6 +121,7 @@ static void fill_readiness(struct hf_replica *node, struct status_block *b)
                       hf_integrity_journal_fault(node->integrity)->kind != HF_FAULT_NONE;
 
     s->is_serving = s->leader_id != 0 && !*b->consensus.problem && !node->has_failed && !is_damaged;
+    s->serves_only_others = !node->has_failed && !is_damaged && hf_mesh_serves_only_others(node->mesh);
     s->unready = hf_progress_check(node->progress, lag, sizeof lag);
     if (why != NULL || is_damaged || b->consensus.awaits_vote)
         s->unready |= HF_UNREADY_SERVICE;
@@ -207,5 +210,7 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
     fill_readiness(node, b);
     snprintf(b->spares, sizeof b->spares, "%s", hf_members_spare_warning(node->consensus));
     s->warning = *b->spares ? b->spares : b->consensus.pace;
+    if (s->n_shards > 1 && hf_recovery_find(hf_state_settings(node->state)).generation != 0)
+        s->warning = "the shard was recovered, and serves no commands until it has reached the other shards";
     return s;
 }

@@ -79,7 +79,7 @@ struct hf_collection *hf_collect(struct hf_router *r, const struct hf_args *word
             continue;
         a->c = c;
         c->n_missing++;
-        hf_lane_call(hf_lane_open(i == own ? r->parts.dispatcher : hf_mesh_dispatcher(r->parts.mesh, i)), &a->call,
+        hf_lane_call(hf_lane_fail_fast(hf_lane_open(hf_mesh_dispatcher(r->parts.mesh, i))), &a->call,
                      &(struct hf_call_spec){.words = *words, .level = level, .cb = on_reply, .data = a});
     }
     r->parts.env->timer_start(r->parts.env, &c->timer, c->n_missing != 0 ? HF_COLLECT_MS : 0);

@@ -17,6 +17,7 @@
 
 #include "base/table.h"
 #include "command/placed.h"
+#include "dispatch/outage.h"
 #include "route/collect.h"
 
 #define ROUTE_RETRY_MS 20u
@@ -110,6 +111,10 @@ void route_resume(struct hf_route *route);
 void route_count_crossing(struct hf_router *r, const struct hf_dispatch_req *req);
 /* These concern route->first. The first three return true if it has left the route, and false if it waits. */
 bool route_stall(struct hf_route *route);
+/* Fails the first command and returns true if this shard is down. */
+bool route_fail_if_down(struct hf_route *route, uint32_t shard);
+/* For work that any shard can do: returns this node's shard, or another if that is down. */
+uint32_t route_any_shard(const struct hf_route *route);
 bool route_start_everywhere(struct hf_route *route, const struct hf_map *map);
 bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32_t slot);
 bool route_redirects(const struct hf_route *route, const struct hf_map *map, int32_t slot);

@@ -66,7 +66,7 @@ static void reroute(void *data, struct hf_dispatch_req *req)
 
 static struct hf_lane *open_lane(struct hf_route *route, struct hf_dispatcher *d)
 {
-    struct hf_lane *lane = hf_lane_open(d);
+    struct hf_lane *lane = hf_lane_fail_fast(hf_lane_open(d));
 
     hf_dispatcher_set_reroute(d, reroute, route->router);
     hf_lane_set_owner(lane, &route->owner);
@@ -247,6 +247,35 @@ bool route_stall(struct hf_route *route)
     return false;
 }
 
+static bool is_down(const struct hf_route *route, uint32_t shard)
+{
+    return hf_dispatcher_is_down(hf_mesh_dispatcher(route->router->parts.mesh, shard));
+}
+
+bool route_fail_if_down(struct hf_route *route, uint32_t shard)
+{
+    if (!is_down(route, shard))
+        return false;
+    end_first(route, HF_CAUSE_LEADER_TIMEOUT, 0);
+    return true;
+}
+
+uint32_t route_any_shard(const struct hf_route *route)
+{
+    uint32_t own = hf_mesh_shard(route->router->parts.mesh);
+
+    for (uint32_t shard = 0; shard < route->router->layout && is_down(route, own); shard++)
+        if (!is_down(route, shard))
+            return shard;
+    return own;
+}
+
+/* Only shard 0 can end a split. */
+static bool await_split(struct hf_route *route)
+{
+    return (!route->first->is_for_cluster && route_fail_if_down(route, 0)) || route_stall(route);
+}
+
 static bool blocks(const struct hf_dispatch_req *req)
 {
     struct hf_waits waits;
@@ -279,7 +308,7 @@ bool route_start_everywhere(struct hf_route *route, const struct hf_map *map)
         return true;
     }
     if (map->split.is_pending)
-        return route_stall(route);
+        return await_split(route);
     every_submit(route, map);
     return false;
 }
@@ -295,12 +324,22 @@ bool route_redirects(const struct hf_route *route, const struct hf_map *map, int
            !hf_dispatch_may_have_taken(req) && hf_command_has_key_slot(req->command, &req->args);
 }
 
+/* For a command without a slot: reports whether it means the same in every shard. */
+static bool runs_anywhere(const struct hf_command *command)
+{
+    if (command->flags & (HF_CMD_NOGATE | HF_CMD_OPERATE))
+        return false;
+    return command->op == HF_OP_PUBLISH || command->doc.group == HF_GROUP_SCRIPTING;
+}
+
 static uint32_t shard_without_slot(const struct hf_route *route, const struct hf_map *map)
 {
     const struct hf_dispatch_req *req = route->first;
     struct hf_slice node = req->command->special == HF_SPECIAL_NODE ? req->args.at[1] : hf_slice(NULL, 0);
     uint64_t shard = hf_node_take_shard(&node);
 
+    if (req->context.carrier.claim != 0 || (!req->is_for_cluster && runs_anywhere(req->command)))
+        return route_any_shard(route);
     return shard < map->n_shards ? (uint32_t)shard : hf_mesh_shard(route->router->parts.mesh);
 }
 
@@ -322,7 +361,7 @@ bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32
     if (slot < 0)
         return send_to(route, shard_without_slot(route, map), true);
     if (hf_map_is_waiting(map, (uint32_t)slot))
-        return route_stall(route);
+        return await_split(route);
     if (route_redirects(route, map, slot)) {
         end_first(route, HF_CAUSE_MISROUTED, (uint64_t)slot);
         return true;

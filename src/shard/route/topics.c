@@ -52,6 +52,8 @@ static bool look_up(struct hf_route *route, uint32_t shard, enum hf_read_level l
 {
     if (route->fence && !hf_lane_is_empty(route->fence))
         return false;
+    if (level == HF_READ_LINEARIZABLE && route_fail_if_down(route, shard))
+        return true;
     route->is_verifying = level == HF_READ_LINEARIZABLE;
     route->lookup = lookup_begin(route->router, route->first, shard, level, on_lookup, route);
     return route_stall(route);
@@ -75,13 +77,13 @@ bool topics_start(struct hf_route *route, const struct hf_map *map)
         return groups_start(route);
     /* An error must not be the result of a stale entry. */
     if ((p.slot < HF_SLOT_NONE || p.has_absent) && !route->is_verified)
-        return look_up(route, own, HF_READ_LINEARIZABLE);
+        return look_up(route, route_any_shard(route), HF_READ_LINEARIZABLE);
     if (p.slot == HF_SLOT_SEVERAL)
         route_count_crossing(r, req);
     if (p.slot < HF_SLOT_NONE ||
         (p.slot >= 0 && (hf_map_is_waiting(map, (uint32_t)p.slot) || route_redirects(route, map, p.slot))))
         return route_start_in_slot(route, map, p.slot); /* it is not sent */
-    shard = p.slot >= 0 ? map->owners[p.slot] : own;
+    shard = p.slot >= 0 ? map->owners[p.slot] : route_any_shard(route);
     if (!(p.confirmed >> shard & 1))
         return look_up(route, shard, HF_READ_LINEARIZABLE);
     if (route->epoch != r->definitions.epoch && route->has_claims && !route_is_idle(route))

@@ -4,6 +4,7 @@
 #include "command/args.h"
 #include "command/stored_map.h"
 #include "datadir/identity.h"
+#include "dispatch/outage.h"
 #include "split/internal.h"
 
 #include <inttypes.h>
@@ -103,8 +104,9 @@ static void ask(struct request *r, uint32_t shard, unsigned flags)
 
     a->r = r;
     a->was_sent = true;
-    survey_call(hf_lane_open(hf_mesh_dispatcher(r->s->parts.mesh, shard)), flags | (shard == 0 ? SURVEY_MAP : 0),
-                flags & SURVEY_COMMIT ? &r->step.entry : NULL, &a->call, on_survey, a);
+    survey_call(hf_lane_fail_fast(hf_lane_open(hf_mesh_dispatcher(r->s->parts.mesh, shard))),
+                flags | (shard == 0 ? SURVEY_MAP : 0), flags & SURVEY_COMMIT ? &r->step.entry : NULL, &a->call,
+                on_survey, a);
 }
 
 /* Asks the shards that the request concerns, as far as the map has them. Ends the surveys if none is in progress. */

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/feed.h"
+#include "dispatch/outage.h"
 #include "mesh/internal.h"
 #include "placement/step.h"
 
@@ -54,6 +55,11 @@ static void ignore_task(struct hf_env *env UNUSED, struct hf_task *task UNUSED)
 {
 }
 
+static uint64_t boot_ns(struct hf_env *env)
+{
+    return boot_ms(env) * 1000000;
+}
+
 static void timer_stop(struct hf_env *env UNUSED, struct hf_timer *timer)
 {
     if (timer->heap_pos != 0)
@@ -81,6 +87,13 @@ struct hf_peers *hf_consensus_peers(struct hf_consensus *c UNUSED)
 uint32_t hf_consensus_shard(const struct hf_consensus *c UNUSED)
 {
     return 0;
+}
+void hf_dispatcher_set_lost(struct hf_dispatcher *d UNUSED, uint64_t lost_ns UNUSED)
+{
+}
+bool hf_dispatcher_is_down(const struct hf_dispatcher *d UNUSED)
+{
+    return false;
 }
 bool hf_consensus_hears_leader(const struct hf_consensus *c UNUSED)
 {
@@ -339,6 +352,7 @@ static void setup(void)
 {
     memset(&w, 0, sizeof w);
     w.env = (struct hf_env){.boot_ms = boot_ms,
+                            .boot_ns = boot_ns,
                             .timer_start = timer_start,
                             .timer_stop = timer_stop,
                             .post = ignore_task,
@@ -386,8 +400,13 @@ START_TEST(one_idle_link_remains)
     ck_assert(w.shard->leader == 2 && !hf_mesh_reaches_leader(w.mesh, 1));
     report(2, 2, 4);
     ck_assert(hf_mesh_reaches_leader(w.mesh, 1) && n_dials() == 1);
-    pass(10000);
+    for (int i = 0; i < 4; i++) {
+        pass(3000);
+        w.dials[2].link.heard_ms = w.now_ms; /* a keepalive */
+    }
     ck_assert(n_dials() == 1 && w.dials[2].link.n_sent[MESSAGE_PING] == 0);
+    pass(7000);
+    ck_assert_msg(w.shard->lost_ns != 0, "a leader without keepalives is lost, even if nothing uses it");
 }
 END_TEST
 

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "command/operation.h"
 #include "consensus/zones.h"
+#include "dispatch/outage.h"
 #include "map/map.h"
 #include "members/members.h"
 #include "operate/operate.h"
@@ -134,6 +135,11 @@ struct hf_dispatcher *hf_mesh_dispatcher(struct hf_mesh *m, uint32_t shard)
     (void)m;
     ck_abort_msg("a single shard needs no dispatcher for shard %u", shard);
     return NULL;
+}
+
+struct hf_lane *hf_lane_fail_fast(struct hf_lane *lane)
+{
+    return lane;
 }
 
 bool hf_mesh_reaches_leader(const struct hf_mesh *m, uint32_t shard)

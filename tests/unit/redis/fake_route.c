@@ -35,6 +35,13 @@ void hf_route_set_ready_cb(struct hf_route *route, void (*on_ready)(void *data),
     hf_lane_set_ready_cb(LANE(route), on_ready, data);
 }
 
+uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatch_req *req)
+{
+    (void)route;
+    (void)req;
+    return 0;
+}
+
 bool hf_route_is_blocked(const struct hf_route *route)
 {
     return hf_lane_is_blocked(LANE(route));
