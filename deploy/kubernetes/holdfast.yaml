@@ -58,7 +58,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: holdfast}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: holdfast}
+      labels: {app.kubernetes.io/name: holdfast, holdfast/node: "true"}
     spec:
       enableServiceLinks: false # the HOLDFAST_* variables of services would be read as settings
       terminationGracePeriodSeconds: 30 # a node that stops hands leadership over first
@@ -121,7 +121,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe: # a voter in touch with a leader; also with low disk space, when clients need to delete keys
-            httpGet: {path: "/readyz?voter", port: http}
+            httpGet: {path: "/readyz?voter&any-shard", port: http}
             periodSeconds: 2
             timeoutSeconds: 3
           resources:

@@ -4,6 +4,8 @@ kind: Kustomization
 resources:
   - holdfast.yaml
   # - shards.yaml
+# patches:
+#   - path: all-pods.yaml
 # Where you have pushed the image to.
 images:
   - name: holdfast

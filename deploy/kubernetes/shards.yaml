@@ -1,6 +1,6 @@
 # The nodes for further shards, in addition to holdfast.yaml: see docs/operate/kubernetes.md. They are idle until
 # `holdfast rebalance` assigns them. An idle pod is ready but serves no clients, so the service `holdfast` does not
-# select these pods.
+# select these pods, except with all-pods.yaml.
 apiVersion: v1
 kind: Service
 metadata:
@@ -36,7 +36,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: holdfast-shards}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: holdfast-shards}
+      labels: {app.kubernetes.io/name: holdfast-shards, holdfast/node: "true"}
     spec:
       enableServiceLinks: false # the HOLDFAST_* variables of services would be read as settings
       terminationGracePeriodSeconds: 30 # a node that stops hands leadership over first
@@ -91,7 +91,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe: # an idle pod that was unready would use up the disruption budget
-            httpGet: {path: "/readyz?voter&idle", port: http}
+            httpGet: {path: "/readyz?voter&idle&any-shard", port: http}
             periodSeconds: 2
             timeoutSeconds: 3
           resources:

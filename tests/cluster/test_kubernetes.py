@@ -118,6 +118,13 @@ def test_idle_pods_are_ready_and_become_a_shard():
             assert shell.run(f"REDISCLI_AUTH=secret redis-cli -c -h 10.0.0.1 -p 7879 SET {key} 1").endswith("OK")
         for address in "10.0.0.1", "10.0.0.4":
             assert f"machine:host0.{'x' * 58}" in shell.run(f"holdfast cli --server {address}:7379 INFO shards").split()
+        pods.stop(1)
+        pods.stop(2)
+        ask = f"curl -s --noproxy '*' 'http://10.0.0.1:8379{probe()}'"
+        wait_for("the outage of shard 0", lambda: shell.run(ask).startswith("ready for other shards"))
+        assert shell.run("REDISCLI_AUTH=secret redis-cli --raw -h 10.0.0.1 -p 7379 GET a") == "1"
+        pods.stop(0)
+        pods.wait_ready(3, 4, 5, name="all-pods.yaml")
 
 
 def test_pods_with_new_volumes_join_again():
