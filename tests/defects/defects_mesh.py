@@ -15,3 +15,8 @@ defect("message-is-relayed-twice", "R222", "a node accepts a published message o
        ("src/shard/mesh/relay.c", "at.number <= from->heard.number",
         "at.number <= from->heard.number && !$message-is-relayed-twice"),
        case="test_mesh a_repeated_message_is_dropped")
+
+defect("dead-shard-is-awaited", "R530", "each command for a shard that is down waits for a leader",
+       ("src/shard/dispatch/dispatch.c", "    return lost_ns != 0 ?",
+        "    return !$dead-shard-is-awaited && lost_ns != 0 ?"),
+       case="schedules test_the_trouble_of_a_shard_delays_no_other")

@@ -92,6 +92,17 @@ START_TEST(test_a_view_of_a_member_without_a_state_does_not_lower_the_level)
 }
 END_TEST
 
+/* R530. The seeds select each of the five troubles for each shard. */
+START_TEST(test_the_trouble_of_a_shard_delays_no_other)
+{
+    struct sim *s = story_of_two(3, 0, 10 + (uint64_t)_i);
+
+    hf_sim_check_isolation(s);
+    ck_assert_msg(!s->is_broken, "%s", s->complaint);
+    story_drop(s);
+}
+END_TEST
+
 TCase *shard_cases(void)
 {
     TCase *tc = tcase_create("shards");
@@ -100,5 +111,6 @@ TCase *shard_cases(void)
     tcase_add_test(tc, test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_again);
     tcase_add_test(tc, test_the_child_of_a_child_has_the_common_state_of_shard_0);
     tcase_add_test(tc, test_a_view_of_a_member_without_a_state_does_not_lower_the_level);
+    tcase_add_loop_test(tc, test_the_trouble_of_a_shard_delays_no_other, 0, 10);
     return tc;
 }

@@ -564,6 +564,8 @@ bool hf_sim_run_seed(const struct hf_sim_spec *spec, struct hf_sim_outcome *out)
         serve_again(s);
     if (!hf_sim_is_over(s))
         hf_sim_settle(s);
+    if (!hf_sim_is_over(s))
+        hf_sim_check_isolation(s);
     out->end_ms = hf_sim_now_ms(s);
     s->is_telling = s->trace || spec->until_ms != 0;
     if (s->is_telling)

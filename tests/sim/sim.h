@@ -771,6 +771,10 @@ bool hf_sim_shards_settled(struct sim *s, char *why, size_t why_size);
 /* After settling: checks that each slot has an owner, that no node has data of other shards, and that all serve. */
 void hf_sim_check_ownership(struct sim *s);
 
+/* ---- isolation.c */
+/* After settling: checks that the trouble of one shard does not delay the others. */
+void hf_sim_check_isolation(struct sim *s);
+
 /* ---- operator.c */
 void hf_sim_operator_turn(struct sim *s);
 
