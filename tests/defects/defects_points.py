@@ -9,12 +9,13 @@ defect("point-holds-no-writes", "R250", "clients write between the pause and the
        case="schedules test_r250_a_write_waits_for_the_resume_of_its_shard")
 
 defect("point-outlasts-its-pause", "R250", "a shard keeps a restore point although its pause has expired",
-       (POINT, "&& (uint64_t)cx->now_ms < old.until_ms)\n        p.index",
-        "&& ((uint64_t)cx->now_ms < old.until_ms || $point-outlasts-its-pause))\n        p.index"),
+       (POINT, "(uint64_t)cx->now_ms < p->until_ms;",
+        "((uint64_t)cx->now_ms < p->until_ms || (p->until_ms != 0 && $point-outlasts-its-pause));"),
        case="schedules test_r250_a_point_is_void_in_a_shard_whose_pause_has_expired")
 
 defect("point-outlasts-its-term", "R250", "a shard keeps a restore point although its leader has changed in the pause",
-       (POINT, "old.term == p.term", "(old.term == p.term || $point-outlasts-its-term)"),
+       (POINT, "p->term == hf_store_meta(cx->store)->applied_term",
+        "(p->term == hf_store_meta(cx->store)->applied_term || $point-outlasts-its-term)"),
        case="test_common a_restore_point_needs_an_unbroken_pause")
 
 defect("resume-before-all-pause", "R250", "shard 0 logs resume although a shard has not applied the pause",
@@ -66,9 +67,10 @@ defect("sync-of-one-shard", "R351", "HF.ARCHIVE SYNC covers only shard 0 althoug
        ("src/shard/archiver/requests.c", "!r->is_flush && ", "!r->is_flush && !$sync-of-one-shard && "),
        case="schedules test_r351_a_sync_of_one_shard_fails_after_the_first_split")
 
-defect("point-refuses-point", "R352", "a restore point of the archive makes that of a backup fail",
-       (PAUSE, "row->op == HF_OP_POINT_PAUSE", "(row->op == HF_OP_POINT_PAUSE && !$point-refuses-point)"),
-       case="schedules test_r352_a_backup_waits_for_a_point_of_the_archive")
+defect("point-refuses-point", "R352", "one restore point makes another fail",
+       (POINT, "(p.id == id && p.until_ms == 0)",
+        "(p.id == id ? p.until_ms == 0 : p.until_ms && $point-refuses-point)"),
+       case="schedules test_r561_two_points_at_once_both_succeed")
 
 defect("backup-voids-point", "R352", "the restore point of a backup replaces the index of the archive's point",
        (POINT, "p.index : old.archive_index", "p.index : $backup-voids-point ? 0 : old.archive_index"),

@@ -85,7 +85,7 @@ LAYERS = {
         "route": "acl batch command common coord dispatch group mesh script sql topic",
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
-                   "integrity export inspect defaults",
+                   "integrity export inspect defaults distributor",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction route",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
@@ -178,6 +178,7 @@ PUBLIC = {
     "apply": "current halt limit outline point replay rewrite",
 
     "archiver": "metrics",
+    "distributor": "holder",
     "broker": "stale",
     "dispatch": "delay foreign meter node outage space",
     "mesh": "follow outage view",

@@ -328,17 +328,17 @@ START_TEST(test_r352_a_backup_waits_for_a_point_of_the_archive)
 {
     struct sim *s = begin_two(1, 0, "60000", 35200);
     struct topics_answer synced;
-    uint64_t paused_index;
+    uint64_t index;
 
-    run_into_point(s, &synced, false);
+    run_into_point(s, &synced, true);
     story_hang(s, &s->nodes[1], "hf-state", 200);
-    paused_index = applied_index(&s->nodes[0]);
+    index = point_of(&s->nodes[0]).index;
     ck_assert_str_eq(topics_ask(s, 0, "HF.BACKUP POINT MAKE 17"), "OK");
     for (unsigned i = 0; i < 2; i++)
         ck_assert(point_of(&s->nodes[i]).id == 17 && point_of(&s->nodes[i]).index != 0);
     topics_await(s, &synced, WAIT_MS);
-    ck_assert_uint_le(last_point(s).shards[0].index, paused_index + 2);
-    ck_assert_uint_gt(last_point(s).shards[0].index, paused_index);
+    ck_assert_uint_eq(last_point(s).shards[0].index, index);
+    ck_assert_uint_eq(point_of(&s->nodes[0]).archive_index, index);
     story_end(s);
 }
 END_TEST

@@ -2,7 +2,7 @@
  * its effect in another shard. A point that is valid in both must not have the effect alone.
  *
  * Node i is shard i. Shard 1 has {d}, and shard 2 has {a}. */
-#include "shards.h"
+#include "producers.h"
 #include "suites.h"
 
 #include "apply/internal.h"
@@ -87,25 +87,88 @@ START_TEST(test_r250_a_point_is_void_in_a_shard_whose_pause_has_expired)
 }
 END_TEST
 
-/* Shard 1 would apply `pause` and `resume` together, after the effect. */
+/* Below level 7, `resume` follows this reply. Shard 1 would apply both together, after an effect. */
 START_TEST(test_r250_resume_waits_for_the_pause_of_every_shard)
 {
     struct sim *s = story_of_two(1, 0, 2);
-    struct story_answer made;
+    struct topics_answer paused;
 
     s->has_no_model = true;
     story_connect(s, MAKER, &s->nodes[0]);
-    story_send(s, MAKER, MAKE, &made);
-    while (!has_paused(s, &s->nodes[0]))
-        ck_assert(story_step(s) && !made.is_done);
     story_cut_shards(s, 0, 1);
-    story_run(s, 50);
-    ck_assert_str_eq(story_ask_at(s, &s->nodes[0], "INCR {b}cause"), "1");
-    ck_assert_str_eq(story_ask_at(s, &s->nodes[1], "INCR {d}effect"), "1");
-    ck_assert(!has_paused(s, &s->nodes[1]));
+    topics_send(s, MAKER, &paused, HF_COMMAND_POINT_PAUSE " 17 2");
+    story_run(s, 500);
+    ck_assert(has_paused(s, &s->nodes[0]) && !paused.is_done);
     story_heal_links(s);
-    story_await(s, &made, WAIT_MS);
-    ck_assert_uint_eq(point_of(&s->nodes[0]).index, 0);
+    topics_await(s, &paused, WAIT_MS);
+    story_end(s);
+}
+END_TEST
+
+/* Either shard is busy for longer than a first hold lasts, or shard 1 has a slow disk. The other shard's client is
+ * connected to the slow node in that last case. */
+START_TEST(test_r560_no_shard_waits_for_a_slower_one)
+{
+    struct sim *s = story_of_two(1, 0, 560);
+    struct node *slow = &s->nodes[_i != 0], *fast = &s->nodes[_i == 0];
+    struct story_answer made;
+    uint64_t early_index = 0, began_ms = hf_sim_now_ms(s);
+
+    s->has_no_model = true;
+    story_connect(s, 0, _i == 2 ? slow : fast);
+    story_connect(s, MAKER, fast);
+    if (_i == 2)
+        story_slow(slow, 400);
+    else
+        story_hang(s, slow, "hf-state", 2500);
+    story_send(s, MAKER, MAKE, &made);
+    while (!made.is_done) {
+        uint64_t sent_ms = hf_sim_now_ms(s);
+
+        ck_assert_str_eq(story_ask(s, 0, _i == 0 ? "SET {d}k v" : "SET {b}k v"), "OK");
+        ck_assert_uint_lt(hf_sim_now_ms(s) - sent_ms, 150);
+        if (sent_ms < began_ms + 200)
+            early_index = hf_state_applied_index(hf_replica_state(fast->node));
+        story_run(s, 10);
+    }
+    ck_assert_str_eq(made.text, "OK");
+    ck_assert_uint_gt(point_of(fast).index, early_index);
+    ck_assert_uint_ne(point_of(slow).index, 0);
+    story_slow(slow, 0);
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_r561_two_points_at_once_both_succeed)
+{
+    struct sim *s = story_of_two(1, 0, 561);
+    struct story_answer made[2];
+
+    s->has_no_model = true;
+    for (unsigned i = 0; i < 2; i++)
+        story_connect(s, i, &s->nodes[i]);
+    story_send(s, 0, MAKE, &made[0]);
+    story_send(s, 1, MAKE "0", &made[1]);
+    for (unsigned i = 0; i < 2; i++) {
+        story_await(s, &made[i], WAIT_MS);
+        ck_assert_str_eq(made[i].text, "OK");
+    }
+    ck_assert_uint_eq(point_of(&s->nodes[0]).id, point_of(&s->nodes[1]).id);
+    ck_assert(point_of(&s->nodes[0]).index != 0 && point_of(&s->nodes[1]).index != 0);
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_r562_a_partial_point_is_void_after_its_hold_has_expired)
+{
+    struct sim *s = story_of_two(1, 0, 562);
+
+    s->has_no_model = true;
+    story_connect(s, 0, &s->nodes[1]);
+    ck_assert_str_eq(topics_ask(s, 0, HF_COMMAND_POINT_HOLD " 17 2 1000"), "1");
+    ck_assert_str_eq(story_ask(s, 0, "INCR {d}effect"), "1");
+    story_assert_begins(topics_ask(s, 0, HF_COMMAND_POINT_RELEASE " 17 2 1"), "TRYAGAIN");
+    ck_assert_uint_eq(point_of(&s->nodes[1]).index, 0);
     story_end(s);
 }
 END_TEST
@@ -139,5 +202,8 @@ TCase *point_cases(void)
     tcase_add_test(tc, test_r250_a_point_is_void_in_a_shard_whose_pause_has_expired);
     tcase_add_test(tc, test_r250_resume_waits_for_the_pause_of_every_shard);
     tcase_add_test(tc, test_r250_no_point_is_made_during_a_split);
+    tcase_add_loop_test(tc, test_r560_no_shard_waits_for_a_slower_one, 0, 3);
+    tcase_add_test(tc, test_r561_two_points_at_once_both_succeed);
+    tcase_add_test(tc, test_r562_a_partial_point_is_void_after_its_hold_has_expired);
     return tc;
 }

@@ -4,6 +4,7 @@
 #include "command/args.h"
 #include "local/client.h"
 #include "local/rows.h"
+#include "map/map.h"
 
 #include "base/util.h"
 #include "command/local_ops.h"
@@ -260,6 +261,19 @@ static void operate_backup_end(struct hf_operation *op, const struct hf_operator
         ops->backup_end(ops->data, op, id);
 }
 
+/* Returns the bits of the shards after WITHOUT, or 0 if the clause is absent or invalid. */
+static uint64_t take_omitted(const struct hf_args *args)
+{
+    uint64_t shard, shards = 0;
+
+    for (uint32_t i = 5; i < args->n; i++) {
+        if (!hf_arg_is(args, 4, "without") || !take_number(args, i, &shard) || shard >= HF_SHARDS_MAX)
+            return 0;
+        shards |= UINT64_C(1) << shard;
+    }
+    return shards;
+}
+
 static void operate_backup_point(struct hf_operation *op, const struct hf_operator_ops *ops, const struct hf_args *args)
 {
     static const char *const steps[] = {"prepare", "make", "start", "cancel"};
@@ -267,16 +281,16 @@ static void operate_backup_point(struct hf_operation *op, const struct hf_operat
     enum hf_backup_records records = args->n == 6 && hf_arg_is(args, 2, "start") && hf_arg_is(args, 4, "records")
                                          ? hf_backup_records_parse(args->at[5])
                                          : HF_BACKUP_UNSPECIFIED;
-    uint64_t id;
+    uint64_t id, without = hf_arg_is(args, 2, "prepare") || hf_arg_is(args, 2, "make") ? take_omitted(args) : 0;
 
     while (what != HF_BACKUP_POINT_CANCEL && !hf_arg_is(args, 2, steps[what]))
         what++;
-    if (!hf_arg_is(args, 2, steps[what]) || (args->n != 4 && records == HF_BACKUP_UNSPECIFIED))
+    if (!hf_arg_is(args, 2, steps[what]) || (args->n != 4 && records == HF_BACKUP_UNSPECIFIED && without == 0))
         refuse(op, "ERR syntax error: HF.BACKUP POINT PREPARE|MAKE|CANCEL id, or START id [RECORDS NONE|LOCAL|ALL]");
     else if (!take_number(args, 3, &id) || id == 0)
         refuse(op, "ERR the id of a restore point must be an integer greater than 0");
     else
-        ops->backup_point(ops->data, op, what, id, records);
+        ops->backup_point(ops->data, op, what, id, records, without);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
@@ -431,10 +445,12 @@ static const struct hf_command backup_subcommands[] = {
                 .summary = "Copies several shards at one instant, the restore point. Choose a random id, and send "
                            "PREPARE to one member of each shard. Then send MAKE to any node, which briefly pauses all "
                            "writes, and START to those members. START replies like HF.BACKUP START. After TRYAGAIN, "
-                           "send them CANCEL, and begin again with another id.",
+                           "send them CANCEL, and begin again with another id. For a partial backup, add WITHOUT and "
+                           "the omitted shards to PREPARE and MAKE.",
                 .since = "0.4.0",
                 .complexity = "START is O(N) with N the size of the state",
-                .args = "(PREPARE | MAKE | START | CANCEL) id:integer [RECORDS (NONE | LOCAL | ALL)]"},
+                .args = "(PREPARE | MAKE | START | CANCEL) id:integer [RECORDS (NONE | LOCAL | ALL)] [WITHOUT "
+                        "shard:integer...]"},
     },
     HF_ROW_HELP("hf.backup", HF_GROUP_HOLDFAST),
     {.name = NULL},

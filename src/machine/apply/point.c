@@ -17,7 +17,7 @@ void point_check(struct state_job *j)
         return;
     j->is_at_point = true;
     j->point_index = 0;
-    if (p.index != hf_store_meta(store)->applied_index || hf_common_settled_shards(store) == 0)
+    if (p.index != hf_store_meta(store)->applied_index || hf_common_shards_if_clean(store) == 0)
         return;
     hf_store_rest(store);
     if (state_freeze(j))

@@ -64,9 +64,9 @@ struct hf_operator_ops {
     void (*backup_start_rdb)(void *data, struct hf_operation *op, bool only_functions);
     void (*backup_read)(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
     void (*backup_end)(void *data, struct hf_operation *op, uint64_t id);
-    /* HF.BACKUP POINT. Its START returns the same map, and the others OK. */
+    /* HF.BACKUP POINT. Its START returns the same map, and the others OK. `without` has bits of shards. */
     void (*backup_point)(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id,
-                         enum hf_backup_records records);
+                         enum hf_backup_records records, uint64_t without);
     /* HF.CHECK START returns the number of the check. STATUS returns a map. */
     void (*check_start)(void *data, struct hf_operation *op);
     void (*check_status)(void *data, struct hf_operation *op);

@@ -233,6 +233,8 @@ static void apply_skip(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 #define POINT(op_)                                                                                                     \
     .op = (op_), .level = HF_LEVEL_SHARDS, .arity = 3, .flags = FLAGS | HF_CMD_COMMON | HF_CMD_RIGHTS,                 \
     .plan = common_plan_point
+#define OWN_POINT(op_)                                                                                                 \
+    .op = (op_), .level = HF_LEVEL_ISOLATION, .arity = 4, .flags = FLAGS | HF_CMD_RIGHTS, .plan = common_plan_point
 
 const struct hf_command hf_commands_common_internal[] = {
     {.name = HF_COMMAND_COMMON, WRITES(HF_OP_COMMON), .flags = FLAGS, .plan = plan_batch, .apply = apply_batch},
@@ -267,6 +269,8 @@ const struct hf_command hf_commands_common_internal[] = {
      .apply = common_apply_replace},
     {.name = HF_COMMAND_POINT_PAUSE, POINT(HF_OP_POINT_PAUSE), .apply = common_apply_pause},
     {.name = HF_COMMAND_POINT_RESUME, POINT(HF_OP_POINT_RESUME), .apply = common_apply_resume},
+    {.name = HF_COMMAND_POINT_HOLD, OWN_POINT(HF_OP_POINT_HOLD), .apply = common_apply_hold},
+    {.name = HF_COMMAND_POINT_RELEASE, OWN_POINT(HF_OP_POINT_RELEASE), .apply = common_apply_release},
     /* A hook of the dispatcher can delay the reply only of a command of this group. */
     {.name = HF_COMMAND_ARCHIVE_CALL,
      .arity = 2,

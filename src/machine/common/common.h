@@ -33,6 +33,8 @@ enum {
     HF_OP_COMMON_REPLACE,
     HF_OP_COMMON_SKIP = HF_OP_FIRST_COMMON + 8, /* u64 position, u64 bits of the shards that may lack it */
     HF_OP_COMMON_ABSENT,                        /* u64 bits of shards (absent.h) */
+    HF_OP_POINT_HOLD,    /* u64 id, u64 number of shards, u64 milliseconds */
+    HF_OP_POINT_RELEASE, /* u64 id, u64 number of shards, u64 1 = keep the point */
 };
 /* Both take a batch. They apply the changes that the shard lacks, or none after a gap, and return its position. */
 #define HF_COMMAND_COMMON         "_common"
@@ -61,6 +63,8 @@ bool hf_common_is_setting(struct hf_slice name);
 struct hf_point hf_common_point(struct hf_store *s);
 /* Returns the number of shards, or 0 without a map and during a split or its cleanup. */
 uint32_t hf_common_settled_shards(struct hf_store *s);
+/* Likewise, but only the cleanup of this shard counts, because a partial backup may omit the others. */
+uint32_t hf_common_shards_if_clean(struct hf_store *s);
 
 /* ---- recoveries (map/recovery.h) ----------------------------------------------------------------- */
 

@@ -98,6 +98,8 @@ void common_read_point(struct hf_read_ctx *cx, const struct hf_args *args, struc
 int common_plan_point(struct hf_plan *plan, const struct hf_args *args);
 void common_apply_pause(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 void common_apply_resume(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+void common_apply_hold(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+void common_apply_release(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 /* Call it with each new value of HF_SETTING_POINT. */
 void common_follow_point(struct hf_apply_ctx *cx, struct hf_slice value);
 

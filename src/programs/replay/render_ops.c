@@ -1106,6 +1106,8 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_COMMON_REPLACE] = ROW("$ SHARD w AT u _uwbb", .flags = INTERNAL),
     [HF_OP_POINT_PAUSE] = ROW("$ u u", .flags = INTERNAL),
     [HF_OP_POINT_RESUME] = ROW("$ u u", .flags = INTERNAL),
+    [HF_OP_POINT_HOLD] = ROW("$ u u u", .flags = INTERNAL),
+    [HF_OP_POINT_RELEASE] = ROW("$ u u u", .flags = INTERNAL),
 
     [HF_OP_SQL] = ROW("%", 0, sql_commit),
     [HF_OP_SQL_AROUND] = ROW("_bcuuuu %", 0, sql_around),

@@ -2,7 +2,7 @@
  * HF.ARCHIVE SYNC and BASE:
  *
  *   asking    polls all shards. The round ends here if none has an entry after the last point, or one is not ready
- *   pausing   logs `pause`, whose reply waits for all shards
+ *   pausing   holds the writes of all shards (distributor/holder.h), or logs `pause`
  *   resuming  logs `resume`
  *   flushing  polls again. Each shard writes its log, and reports the index of its `resume`
  *   storing   writes the point, once every history can restore it (R346)
@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/point.h"
+#include "distributor/holder.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -24,7 +25,7 @@
 #define POLL_MS    12000u /* longer than a shard waits for its upload */
 #define RETRY_MS   1000u  /* between rounds while something is pending, unless the interval is shorter */
 #define HURRY_MS   100u   /* likewise, while a client waits */
-#define STALLED_MS 500u   /* a shard that lags this much in the common log would void the point */
+#define STALLED_MS 500u   /* a shard that lags this much in the common log would void a `pause` */
 /* A void point can have delayed all writes by a second, so the pause before the next one doubles. */
 #define VOID_MS_MIN 1000u
 #define VOID_MS_MAX 30000u
@@ -74,6 +75,7 @@ struct points {
     bool has_news;    /* for the other shards */
     uint64_t id, paused_ns;
     struct hf_call *logging;
+    struct hf_holder *holder;
 
     /* the poll */
     enum call_kind kind;
@@ -538,18 +540,17 @@ static void log_step(struct points *p, enum step step, hf_call_cb *cb)
 }
 
 /* Returns false after ending the round. */
-static bool check_step(struct points *p, const struct hf_dispatch_req *req)
+static bool check_step(struct points *p, struct hf_slice error, bool has_paused)
 {
-    struct hf_slice error = hf_value_error(hf_dispatch_reply(req));
-
     if (error.len == 0 && (p->step == PAUSING || !p->is_obsolete))
         return true;
+    hf_holder_cancel(p->holder);
     if (p->is_obsolete) {
         end_round(p);
         schedule(p, 0);
         return false;
     }
-    if (p->step == RESUMING || req->outcome != HF_OUTCOME_REPLIED)
+    if (has_paused)
         note_void(p);
     concludef(p, "the last one has failed: %.*s", (int)error.len, (const char *)error.ptr);
     return false;
@@ -560,17 +561,14 @@ static void on_resumed(void *data, struct hf_dispatch_req *req)
     struct points *p = data;
 
     hf_histogram_record(p->pause_time, (p->env->boot_ns(p->env) - p->paused_ns) / 1000);
-    if (check_step(p, req))
+    if (check_step(p, hf_value_error(hf_dispatch_reply(req)), true))
         poll_shards(p, FLUSHING, CALL_FLUSH);
 }
 
-static void on_paused(void *data, struct hf_dispatch_req *req)
+static void resume_writes(struct points *p)
 {
-    struct points *p = data;
     struct point *c = &p->m.candidate;
 
-    if (!check_step(p, req))
-        return;
     memset(c, 0, sizeof *c);
     c->stored.time_ms = c->complete_ms = archiver_now_ms(p->a);
     c->stored.log_ms = hf_propose_clock_ms(p->a->parts.proposer);
@@ -583,18 +581,43 @@ static void on_paused(void *data, struct hf_dispatch_req *req)
     log_step(p, RESUMING, on_resumed);
 }
 
+static void on_paused(void *data, struct hf_dispatch_req *req)
+{
+    if (check_step(data, hf_value_error(hf_dispatch_reply(req)), req->outcome != HF_OUTCOME_REPLIED))
+        resume_writes(data);
+}
+
+static void on_held(void *data, struct hf_slice error)
+{
+    if (check_step(data, error, true))
+        resume_writes(data);
+}
+
+/* A failed point may leave no entry in shard 0, so an index would not be a new id. */
+static uint64_t next_id(const struct points *p)
+{
+    int64_t id = -hf_propose_clock_ms(p->a->parts.proposer);
+
+    return id < (int64_t)p->id ? (uint64_t)id : p->id - 1;
+}
+
 static void pause_writes(struct points *p)
 {
-    for (uint32_t id = 1; id < p->n_polled; id++) {
+    struct hf_hold hold = {.id = next_id(p), .n_shards = p->n_polled, .cb = on_held, .data = p};
+    bool is_holding = hf_holder_begin(p->holder, &hold);
+
+    for (uint32_t id = 1; id < p->n_polled && !is_holding; id++) {
         if (hf_distributor_stalled_ms(p->a->parts.distributor, id) >= STALLED_MS) {
             concludef(p, "shard %" PRIu32 " lags in the common log", id);
             return;
         }
     }
-    p->id = 0 - p->reports[0].applied_index;
+    p->id = hold.id;
     p->m.pause_due_ms = p->began_ms + p->a->policy.interval_ms;
     p->paused_ns = p->env->boot_ns(p->env);
-    log_step(p, PAUSING, on_paused);
+    p->step = PAUSING;
+    if (!is_holding)
+        log_step(p, PAUSING, on_paused);
 }
 
 /* ---- rounds ---------------------------------------------------------------------------------------- */
@@ -745,6 +768,8 @@ uint64_t archiver_points_last_index(const struct hf_archiver *a)
 
 static void cancel_round(struct points *p)
 {
+    if (p->step == PAUSING || p->step == RESUMING)
+        hf_holder_cancel(p->holder);
     hf_call_cancel(&p->logging);
     for (uint32_t shard = 0; shard < p->n_polled; shard++)
         hf_call_cancel(&p->calls[shard]);
@@ -818,6 +843,7 @@ struct points *archiver_points_open(struct hf_archiver *a)
     p->env = a->parts.env;
     p->timer = (struct hf_timer){.data = p, .cb = on_timer};
     p->links = (struct hf_mesh_listener){.data = p, .cb = on_links};
+    p->holder = hf_holder_open(p->env, a->parts.state, a->parts.mesh);
     p->pause_time = hf_stats_histogram(
         stats, "archive_point_pause_seconds", NULL,
         "On the leader of shard 0: time from the start of a restore point until all shards have resumed writes");
@@ -831,6 +857,8 @@ struct points *archiver_points_open(struct hf_archiver *a)
 void archiver_points_stop(struct points *p)
 {
     archiver_points_review(p);
+    hf_holder_close(p->holder);
+    p->holder = NULL;
     hf_mesh_remove_listener(p->a->parts.mesh, &p->links);
 }
 

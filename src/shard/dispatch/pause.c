@@ -90,12 +90,38 @@ static bool waits_for_point(const struct hf_command *row)
            ((row->op >= HF_OP_FIRST_TOPIC && row->op < HF_OP_FIRST_SQL) || row->op == HF_OP_POINT_PAUSE);
 }
 
+static struct hf_slice find_setting(const struct hf_dispatcher *d, const char *wanted)
+{
+    struct hf_reader in = hf_reader(hf_state_settings(d->state));
+
+    while (!in.failed && hf_reader_left(&in) != 0) {
+        struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
+
+        if (hf_slice_is(name, wanted))
+            return value;
+    }
+    return hf_slice(NULL, 0);
+}
+
+/* A hold waits only for a point with a lower id, so two points never wait for each other (R561). */
+static bool follows_other_point(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
+{
+    int64_t id;
+
+    if (req->command->op != HF_OP_POINT_HOLD || !hf_parse_int64(req->args.at[1], &id))
+        return false;
+    return (int64_t)hf_point_parse(find_setting(d, HF_SETTING_OWN_POINT)).id < id;
+}
+
 bool hf_dispatch_is_paused(struct hf_dispatch_req *req)
 {
     struct hf_dispatcher *d = req->lane->d->home;
 
-    return hf_dispatcher_is_paused(d) &&
-           (is_affected(req, d->pause.is_all) || (waits_for_point(req->command) && lasts(d, d->point_until_ms)));
+    if (hf_dispatch_has_client_pause(d) && is_affected(req, d->pause.is_all))
+        return true;
+    if (req->lane->d != d || !lasts(d, d->point_until_ms)) /* a point holds only the writes of this shard (R560) */
+        return false;
+    return is_affected(req, false) || waits_for_point(req->command) || follows_other_point(d, req);
 }
 
 enum hf_wait hf_dispatch_hold(struct hf_lane *lane, struct hf_dispatch_req *req)
@@ -144,23 +170,14 @@ static void on_timer(struct hf_timer *timer)
 /* The later end counts. */
 static struct hf_pause both_pauses(struct hf_dispatcher *d)
 {
-    struct hf_reader in = hf_reader(hf_state_settings(d->state));
-    struct hf_pause pause = {0};
-    int64_t point_ms = 0;
+    struct hf_pause pause = hf_pause_parse(find_setting(d, HF_SETTING_PAUSE));
+    int64_t point_ms = (int64_t)hf_point_parse(find_setting(d, HF_SETTING_OWN_POINT)).until_ms;
 
-    while (!in.failed && hf_reader_left(&in) != 0) {
-        struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
-
-        if (hf_slice_is(name, HF_SETTING_PAUSE))
-            pause = hf_pause_parse(value);
-        else if (hf_slice_is(name, HF_SETTING_OWN_POINT))
-            point_ms = (int64_t)hf_point_parse(value).until_ms;
-    }
     d->client_until_ms = pause.until_ms;
     d->point_until_ms = point_ms;
     if (pause.until_ms >= point_ms)
         return pause;
-    return (struct hf_pause){point_ms, pause.is_all && pause.until_ms > point_ms - HF_POINT_PAUSE_MS};
+    return (struct hf_pause){point_ms, pause.is_all};
 }
 
 void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, struct hf_slice value)

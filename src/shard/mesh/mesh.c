@@ -2,7 +2,6 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "command/point.h"
 #include "mesh/internal.h"
 
 #include <inttypes.h>
@@ -128,9 +127,6 @@ void hf_mesh_on_setting(void *data, struct hf_slice name, struct hf_slice value)
     (void)value;
     if (hf_slice_is(name, HF_SETTING_OWN_SHARD))
         hf_mesh_announce(m);
-    for (uint32_t i = 0; hf_slice_is(name, HF_SETTING_OWN_POINT) && i < HF_SHARDS_MAX; i++)
-        if (m->others[i] != NULL && m->others[i]->dispatcher != NULL) /* its paused lanes are otherwise polled */
-            hf_dispatcher_on_role(m->others[i]->dispatcher);
     if (!hf_slice_is(name, HF_SETTING_MAP))
         return;
     if (own != NULL && !is_newer(stamp_of(m->map), stamp_of(own))) {

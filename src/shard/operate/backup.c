@@ -73,6 +73,7 @@ struct backup {
     int64_t last_fault_ms; /* the end of the last fault before START */
     int64_t purge_ms;      /* log time: what had expired by then is deleted first */
     bool has_old_leader;
+    bool is_partial; /* it does not count as the last backup */
     enum hf_backup_records records;
     uint64_t read_index; /* what was committed when START came is at or before it; 0 = STALE */
     uint64_t point;      /* the id of a restore point, or 0 */
@@ -464,6 +465,7 @@ void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, 
     if (!b)
         return;
     b->step = AT_POINT;
+    b->is_partial = point == o->point.partial_id;
     o->env->timer_start(o->env, &o->backup_wait_timer, 0);
 }
 
@@ -558,7 +560,7 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     } else if (!refuse_if_faulty(b, &op->reply)) {
         hf_reply_bulk(&op->reply, bytes);
         hf_counter_add(o->backup_bytes, bytes.len);
-        if (!b->rdb && read->offset + bytes.len == total_bytes(b)) {
+        if (!b->rdb && !b->is_partial && read->offset + bytes.len == total_bytes(b)) {
             hf_gauge_set(o->backup_last, o->env->wall_ms(o->env) / 1000);
             if (o->config.dir)
                 hf_saved_set(&o->backup_record, hf_gauge_get(o->backup_last));

@@ -68,11 +68,13 @@ struct hf_operator {
         int64_t purge_ms;
         struct hf_timer timer;
         uint64_t held_id, held_index; /* the last point that a copy has held */
+        uint64_t partial_id;          /* the last point that omits shards */
     } point;
     struct {
         struct hf_operation *op; /* NULL = this node makes no point */
         uint64_t id;
         uint32_t n_shards;
+        struct hf_holder *holder; /* created on first use */
     } making;
 
     struct hf_dispatcher *dispatcher;
@@ -176,7 +178,7 @@ void hf_operate_users_close(struct hf_operator *o); /* after the lane */
 
 /* point.c */
 void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id,
-                             enum hf_backup_records records);
+                             enum hf_backup_records records, uint64_t without);
 /* Gets the index of a point in this shard. HF_E_AGAIN: it is not applied yet. HF_E_NOENT: it is void or unknown. */
 int hf_operate_point_index(const struct hf_operator *o, uint64_t id, uint64_t *index);
 void hf_operate_point_close(struct hf_operator *o);

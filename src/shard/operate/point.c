@@ -5,6 +5,7 @@
 #include "apply/point.h"
 #include "apply/rewrite.h"
 #include "command/point.h"
+#include "distributor/holder.h"
 #include "map/map.h"
 
 #include <inttypes.h>
@@ -72,13 +73,15 @@ static void on_timer(struct hf_timer *timer)
     }
 }
 
-static void prepare(struct hf_operator *o, struct hf_operation *op, uint64_t id)
+static void prepare(struct hf_operator *o, struct hf_operation *op, uint64_t id, bool is_partial)
 {
     if (o->point.id != 0) {
         hf_operation_fail(op, "TRYAGAIN this node is prepared for the restore point of another backup");
         return;
     }
     o->point.id = id;
+    if (is_partial)
+        o->point.partial_id = id;
     o->point.op = op;
     o->point.step = HF_POINT_NONE;
     o->point.since_ms = now_ms(o);
@@ -106,13 +109,11 @@ static void submit(struct hf_operator *o, const char *name, hf_operate_cb *cb)
     hf_operate_submit(o, words, 3, cb, o);
 }
 
-/* A pause that is not followed by `resume` expires. */
-static void on_done(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
+static void finish(void *data, struct hf_slice error)
 {
     struct hf_operator *o = data;
     struct hf_operation *op = o->making.op;
 
-    (void)req;
     o->making.op = NULL;
     if (op == NULL)
         return;
@@ -124,25 +125,44 @@ static void on_done(void *data, const struct hf_dispatch_req *req, struct hf_sli
     hf_operation_done(op);
 }
 
-/* The reply is UNKNOWN unless every shard has applied the pause. */
-static void on_paused(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
+static void on_resumed(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
+{
+    struct hf_operator *o = data;
+
+    (void)req;
+    if (error.len != 0 && o->making.op != NULL)
+        hf_holder_cancel(o->making.holder);
+    finish(o, error);
+}
+
+static void on_held(void *data, struct hf_slice error)
 {
     struct hf_operator *o = data;
 
     if (error.len != 0 || o->making.op == NULL)
-        on_done(o, req, error);
+        finish(o, error);
     else
-        submit(o, HF_COMMAND_POINT_RESUME, on_done);
+        submit(o, HF_COMMAND_POINT_RESUME, on_resumed);
 }
 
-static void make(struct hf_operator *o, struct hf_operation *op, uint64_t id, uint32_t n_shards)
+/* The reply is UNKNOWN unless every shard has applied the pause, which expires if no `resume` follows. */
+static void on_paused(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
+    (void)req;
+    on_held(data, error);
+}
+
+static void make(struct hf_operator *o, struct hf_operation *op, uint64_t id, uint32_t n_shards, uint64_t without)
+{
+    struct hf_hold hold = {id, n_shards, without, without != 0 ? finish : on_held, o};
+
     if (o->making.op != NULL || o->lane == NULL) {
         hf_operation_fail(op, "TRYAGAIN this node is starting, or is making another restore point");
         return;
     }
     for (uint32_t shard = 0; shard < n_shards; shard++) {
-        if (shard != hf_consensus_shard(o->consensus) && !hf_mesh_reaches_leader(o->mesh, shard)) {
+        if (!(without >> shard & 1) && shard != hf_consensus_shard(o->consensus) &&
+            !hf_mesh_reaches_leader(o->mesh, shard)) {
             hf_reply_errorf(&op->reply, "TRYAGAIN shard %" PRIu32 " is unreachable", shard);
             hf_operation_done(op);
             return;
@@ -151,21 +171,30 @@ static void make(struct hf_operator *o, struct hf_operation *op, uint64_t id, ui
     o->making.op = op;
     o->making.id = id;
     o->making.n_shards = n_shards;
-    submit(o, HF_COMMAND_POINT_PAUSE, on_paused);
+    if (o->making.holder == NULL)
+        o->making.holder = hf_holder_open(o->env, o->state, o->mesh);
+    if (hf_holder_begin(o->making.holder, &hold))
+        return;
+    if (without == 0)
+        submit(o, HF_COMMAND_POINT_PAUSE, on_paused);
+    else
+        finish(o, hf_slice_str("a partial backup requires feature level 7 in all of its shards"));
 }
 
 void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id,
-                             enum hf_backup_records records)
+                             enum hf_backup_records records, uint64_t without)
 {
     struct hf_operator *o = data;
     const struct hf_map *map = hf_state_map(o->state);
 
     if (map == NULL || map->n_shards < 2) {
         hf_operation_fail(op, "ERR a cluster with one shard needs no restore point; use HF.BACKUP START");
+    } else if (without >= UINT64_MAX >> (64 - map->n_shards)) {
+        hf_operation_fail(op, "ERR WITHOUT takes existing shards, and not all of them");
     } else if (what == HF_BACKUP_POINT_PREPARE) {
-        prepare(o, op, id);
+        prepare(o, op, id, without != 0);
     } else if (what == HF_BACKUP_POINT_MAKE) {
-        make(o, op, id, map->n_shards);
+        make(o, op, id, map->n_shards, without);
     } else if (what == HF_BACKUP_POINT_START) {
         hf_operate_backup_start_at(o, op, id, records);
     } else {
@@ -178,7 +207,8 @@ void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup
 
 void hf_operate_point_close(struct hf_operator *o)
 {
-    on_done(o, NULL, hf_slice_str("this node is shutting down"));
+    hf_holder_close(o->making.holder);
+    finish(o, hf_slice_str("this node is shutting down"));
     if (o->point.id != 0) /* the state is closed already */
         forget(o);
 }

@@ -102,9 +102,10 @@ static void answer_read(void *data, struct hf_operation *op, uint64_t id, uint64
 }
 
 static void answer_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id,
-                         enum hf_backup_records records)
+                         enum hf_backup_records records, uint64_t without)
 {
     (void)data;
+    (void)without;
     hf_reply_errorf(&op->reply, "ERR POINT %d %" PRIu64 "%s%s", (int)what, id,
                     records != HF_BACKUP_UNSPECIFIED ? " " : "",
                     records != HF_BACKUP_UNSPECIFIED ? hf_backup_records_name(records) : "");

@@ -246,6 +246,8 @@ static const char *const examples[][2] = {
     {"_common-confirm 9", "!_COMMON-CONFIRM 9"},
     {"_point-pause 7 2", "!_POINT-PAUSE 7 2"},
     {"_point-resume 7 2", "!_POINT-RESUME 7 2"},
+    {"_point-hold 7 2 1000", "!_POINT-HOLD 7 2 1000"},
+    {"_point-release 7 2 1", "!_POINT-RELEASE 7 2 1"},
 };
 
 static void render_examples(void)
