@@ -7,13 +7,12 @@ import json
 import os
 import pathlib
 import re
-import select
 import shutil
 import sqlite3
 import threading
 import time
 
-from harness import SUITE, Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import SUITE, Cluster, at, run_tests, tool, wait_for
 from replies import error_of, pipeline
 from shards import Machines, Sharded
 
@@ -243,6 +242,8 @@ def test_files_that_do_not_belong_together_are_refused():
                                ("shard-1.zst", f"{first}/shard-0.zst", "another shard"),
                                ("shard-1.zst", None, "shard-1.zst"), ("manifest", None, "incomplete"),
                                ("manifest", manifest[:-1], "damaged"), ("manifest", b"\xff" * 500, "damaged"),
+                               ("manifest", manifest + b"partial, without shards 0,1\n", "damaged"),
+                               ("manifest", manifest + b"partial, without shards 2\n", "damaged"),
                                ("manifest", manifest.replace(b"shards 2", b"shards 3"), "number of shards")]:
         shutil.copytree(first, mixed, dirs_exist_ok=True)
         os.remove(f"{mixed}/{name}")
@@ -257,26 +258,16 @@ def test_files_that_do_not_belong_together_are_refused():
     fails("not empty", "restore", first, "--dir", mixed)
 
 
-def test_a_point_is_void_after_its_pause_has_expired():
+def test_a_node_keeps_only_the_point_for_which_it_is_prepared():
     c = two_shards()
-    first, second, key = c.nodes[0], c.nodes[1], c.key_in(0)
+    first = c.nodes[0]
     assert "not kept" in error_of(first.conn(), "HF.BACKUP", "POINT", "START", 16)
     assert first.call("HF.BACKUP", "POINT", "PREPARE", 17) == "OK"
     assert "another backup" in error_of(first.conn(), "HF.BACKUP", "POINT", "PREPARE", 18)
-    maker, waited = first.conn(), 0
-    second.pause()
-    try:
-        maker.send("HF.BACKUP", "POINT", "MAKE", 17)
-        while waited < 0.5 and not select.select([maker.sock], [], [], 0.01)[0]:
-            start = time.monotonic()
-            first.call("SET", key, 1)
-            waited = time.monotonic() - start
-    finally:
-        second.resume()
-    reply = maker.read()
-    assert waited >= 0.5 or "is unreachable" in str(reply), "no write waited for the end of the pause"
-    if isinstance(reply, ReplyError):
-        first.call("HF.BACKUP", "POINT", "CANCEL", 17)
+    for shards in [], [2], [0, 1], [64], [-1], ["x"]:
+        assert error_of(first.conn(), "HF.BACKUP", "POINT", "MAKE", 17, "WITHOUT", *shards).startswith("ERR")
+    first.call("HF.BACKUP", "POINT", "CANCEL", 17)
+    assert first.call("HF.BACKUP", "POINT", "MAKE", 17) == "OK"
     assert "not kept" in error_of(first.conn(), "HF.BACKUP", "POINT", "START", 17)
 
 
@@ -288,6 +279,55 @@ def test_a_backup_needs_all_shards():
     assert not os.path.exists(path)
     assert "shard 1 is unreachable" in error_of(c.nodes[0].conn(), "HF.BACKUP", "POINT", "MAKE", 19)
     c.nodes[1].start().wait_ready()
+
+
+def check_partial_backup(c, dead):
+    shards = [shard for shard in range(3) if shard != dead]
+    node, keys = c.nodes[shards[0]], [c.counters[shard] for shard in shards]
+    path, out, stop = os.path.join(c.dir, f"without{dead}"), os.path.join(c.dir, f"out{dead}"), threading.Event()
+    pipeline(node.conn(), *(("SET", key, 1) for key in keys))
+    c.nodes[dead].kill()
+    fails("--partial", "backup", "--out", path, *at(node))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(count_in_turn, node, keys, stop)
+        try:
+            result = json.loads(succeeds("backup", "--partial", "--out", path, "--json", *at(node)))
+        finally:
+            stop.set()
+        writer.result()
+    assert result["partial"] and result["missing_shards"] == [dead]
+    first, second = (saved_number(f"{path}/shard-{shard}.zst", key) for shard, key in zip(shards, keys))
+    assert 1 <= second <= first <= second + 1, (first, second)
+    assert [c.nodes[shard].counter("backup_last_seconds") for shard in shards] == [0, 0]
+    c.nodes[dead].start().wait_ready()
+    c.settle_shards(3)
+    mark = f"partial backup, without shard {dead}"
+    for words in [("backup", "verify", path), ("restore", path, "--dir", out), ("export", path, "--rdb", out),
+                  ("import", path, *at(node)), ("import", path, "--shard", dead, *at(node))]:
+        fails(mark, *words)
+    assert not os.path.exists(out) and mark in succeeds("backup", "verify", "--partial", path)
+    assert json.loads(succeeds("export", path, "--shard", shards[1], "--rdb", out, "--json"))["keys"] == 1
+    node.call("DEL", keys[1])
+    succeeds("import", path, "--shard", shards[1], *at(node))
+    assert int(node.call("GET", keys[1])) == second
+
+
+def test_a_partial_backup_is_one_instant_and_never_counts_as_whole():
+    with Sharded(3, voters=1) as c:
+        c.counters, whole = [c.key_in(shard) for shard in range(3)], os.path.join(c.dir, "whole")
+        for dead in 1, 0:
+            check_partial_backup(c, dead)
+        assert not json.loads(succeeds("backup", "--partial", "--out", whole, "--json", *at(c.nodes[0])))["partial"]
+        assert "is sound" in succeeds("backup", "verify", whole) and c.nodes[2].counter("backup_last_seconds") > 0
+        lost, saved = c.nodes[2], os.path.join(c.dir, "without0")
+        lost.call("DEL", c.counters[2])
+        lost.kill()
+        shutil.rmtree(lost.dir)
+        succeeds("recover", "--shard", 2, "--from", saved, "--dir", lost.dir, "--name", lost.name, "--yes",
+                 "--peer-address", f"127.0.0.1:{lost.peer_port}", *at(c.nodes[0]))
+        lost.start().wait_ready()
+        assert int(wait_for("its slots", lambda: lost.call("GET", c.counters[2]))) == saved_number(
+            f"{saved}/shard-2.zst", c.counters[2])
 
 
 def test_one_shard_with_a_map_is_restored_and_recovered():

@@ -23,7 +23,7 @@
 static void print_help(void)
 {
     printf("usage: holdfast backup --out FILE [options]\n"
-           "       holdfast backup verify FILE [--key-file FILE] [--tmp DIR] [--quiet] [--json]\n\n"
+           "       holdfast backup verify FILE [--key-file FILE] [--partial] [--tmp DIR] [--quiet] [--json]\n\n"
            "Writes the state of the cluster at one log index to FILE while the nodes keep serving. The backup\n"
            "contains every previously acknowledged write and no deleted data. The data is verified first; if a\n"
            "member's is damaged, the next member is used. FILE is a zstd-compressed SQLite database:\n"
@@ -37,6 +37,8 @@ static void print_help(void)
            "                              written to $TMPDIR or /var/tmp, unless --tmp is given\n"
            "      --node HOST:PORT        back up this node; default: a follower, or the leader if none is\n"
            "                              available\n"
+           "      --partial               omit the shards that are unreachable, and mark the backup as partial if\n"
+           "                              there are any. With verify: accept such a backup\n"
            "      --records WHICH         records of topics to include: local, those on the node's disk (default);\n"
            "                              all, also those that are only in the tier; or none, so that restored\n"
            "                              partitions have only their newest records\n"
@@ -304,8 +306,6 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
     size_t n;
     int rc;
 
-    if (hf_backup_set_is_one(path))
-        return hf_backup_set_verify(tool, path, tmp, is_quiet);
     if (tmp)
         snprintf(database, sizeof database, "%s/%s.%ld.verify", tmp, slash ? slash + 1 : path, (long)getpid());
     else
@@ -373,6 +373,7 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         {"--tmp", .text = &plan.save.tmp},
         {"--level", .number = &level, .low = 1, .high = LEVEL_MAX},
         {"--force", .flag = &plan.save.replace},
+        {"--partial", .flag = &plan.save.may_be_partial},
         {"--raw", .flag = &plan.save.is_raw_allowed},
         {"--stale", .flag = &plan.is_stale},
         {"--quiet", .flag = &plan.save.is_quiet},
@@ -386,7 +387,8 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         return HF_TOOL_FAILED;
     plan.save.tmp = hf_backup_tmp(plan.save.tmp);
     if (words[1] && strcmp(words[0], "verify") == 0 && !plan.save.path && !plan.node)
-        return run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet);
+        return hf_backup_set_is_one(words[1]) ? hf_backup_set_verify(tool, words[1], &plan.save)
+                                              : run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet);
     if (words[0] || !plan.save.path) {
         fprintf(stderr, "usage: holdfast backup --out FILE | holdfast backup verify FILE (see --help)\n");
         return HF_TOOL_USAGE;

@@ -11,6 +11,7 @@ struct hf_backup_target {
     int level;       /* of compression */
     bool replace, is_quiet;
     bool is_raw_allowed; /* skip the local rewrite */
+    bool may_be_partial; /* omit the unreachable shards */
     bool is_database;    /* write only the database, as it is, to the new file `path` */
 };
 

@@ -18,7 +18,8 @@
 
 #define MANIFEST_HEAD      "holdfast backup of shards, format 1\npoint "
 #define MANIFEST_SHARDS    "\nshards "
-#define MANIFEST_BYTES_MAX 128u
+#define MANIFEST_MISSING   "\npartial, without shards "
+#define MANIFEST_BYTES_MAX (128u + HF_SET_LIST_BYTES)
 
 /* ---- the manifest ---------------------------------------------------------------------------------------- */
 
@@ -43,10 +44,32 @@ void hf_backup_set_delete(const char *dir)
     (void)rmdir(dir);
 }
 
+const char *hf_backup_set_list_missing(const struct hf_backup_set *set, char separator, char out[HF_SET_LIST_BYTES])
+{
+    size_t n = 0;
+
+    for (uint32_t shard = 0; shard < set->n_shards && shard < HF_SHARDS_MAX; shard++)
+        if (hf_backup_set_lacks(set, shard))
+            n += (size_t)snprintf(out + n, HF_SET_LIST_BYTES - n, "%" PRIu32 "%c", shard, separator);
+    out[n != 0 ? n - 1 : 0] = 0;
+    return out;
+}
+
+void hf_backup_set_put_json(const struct hf_backup_set *set, struct hf_buf *out)
+{
+    char list[HF_SET_LIST_BYTES];
+
+    hf_buf_printf(out, ",\"partial\":%s,\"missing_shards\":[%s]", set->missing != 0 ? "true" : "false",
+                  hf_backup_set_list_missing(set, ',', list));
+}
+
 static size_t format_manifest(const struct hf_backup_set *set, char out[MANIFEST_BYTES_MAX])
 {
-    return (size_t)snprintf(out, MANIFEST_BYTES_MAX, MANIFEST_HEAD "%" PRIu64 MANIFEST_SHARDS "%" PRIu32 "\n",
-                            set->point, set->n_shards);
+    char list[HF_SET_LIST_BYTES];
+
+    return (size_t)snprintf(out, MANIFEST_BYTES_MAX, MANIFEST_HEAD "%" PRIu64 MANIFEST_SHARDS "%" PRIu32 "%s%s\n",
+                            set->point, set->n_shards, set->missing != 0 ? MANIFEST_MISSING : "",
+                            hf_backup_set_list_missing(set, ',', list));
 }
 
 static bool sync_path(const char *dir, const char *name)
@@ -79,7 +102,22 @@ bool hf_backup_set_write_manifest(const struct hf_backup_set *set)
     return is_ok;
 }
 
-bool hf_backup_set_open(const char *dir, struct hf_backup_set *out)
+/* The caller detects invalid text by formatting the result. */
+static uint64_t parse_missing(char *text)
+{
+    char *at = strstr(text, MANIFEST_MISSING);
+    uint64_t missing = 0;
+
+    if (!at)
+        return 0;
+    at += strlen(MANIFEST_MISSING);
+    do
+        missing |= UINT64_C(1) << (strtoul(at, &at, 10) % HF_SHARDS_MAX);
+    while (*at++ == ',');
+    return missing;
+}
+
+static bool read_manifest(const char *dir, struct hf_backup_set *out)
 {
     char *path = hf_asprintf(HF_SET_MANIFEST, dir), text[MANIFEST_BYTES_MAX + 1] = "", again[MANIFEST_BYTES_MAX];
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -88,12 +126,13 @@ bool hf_backup_set_open(const char *dir, struct hf_backup_set *out)
     bool is_ok = false;
 
     *out = (struct hf_backup_set){.dir = dir, .point = strtoull(text + strlen(MANIFEST_HEAD), NULL, 10)};
+    out->missing = parse_missing(text);
     if (shards)
         out->n_shards = (uint32_t)strtoul(shards + strlen(MANIFEST_SHARDS), NULL, 10);
     if (n < 0)
         hf_tool_error("cannot read %s: %s; the backup may be incomplete", path, strerror_r(errno, again, sizeof again));
     else if (format_manifest(out, again) != (size_t)n || strcmp(again, text) != 0 || out->n_shards < 2 ||
-             out->n_shards > HF_SHARDS_MAX)
+             out->n_shards > HF_SHARDS_MAX || (uint32_t)__builtin_popcountll(out->missing) >= out->n_shards)
         hf_tool_error("%s is damaged, or was written by a newer release", path);
     else
         is_ok = true;
@@ -101,6 +140,28 @@ bool hf_backup_set_open(const char *dir, struct hf_backup_set *out)
         close(fd);
     hf_free(path);
     return is_ok;
+}
+
+static bool refuse_partial(const struct hf_backup_set *set, const char *advice)
+{
+    char list[HF_SET_LIST_BYTES];
+
+    return hf_tool_fail(false, "%s is a partial backup, without shard %s; %s", set->dir,
+                        hf_backup_set_list_missing(set, ',', list), advice);
+}
+
+bool hf_backup_set_open_for(const char *dir, uint32_t shard, struct hf_backup_set *out)
+{
+    if (!read_manifest(dir, out))
+        return false;
+    if (shard == HF_SHARD_NONE ? out->missing == 0 : !hf_backup_set_lacks(out, shard))
+        return true;
+    return refuse_partial(out, "holdfast recover, import, export and sql read one of its shards with --shard N");
+}
+
+bool hf_backup_set_open(const char *dir, struct hf_backup_set *out)
+{
+    return hf_backup_set_open_for(dir, HF_SHARD_NONE, out);
 }
 
 /* ---- the files ------------------------------------------------------------------------------------------- */
@@ -143,7 +204,8 @@ static const char *find_mismatch(struct hf_backup_set *set, uint32_t shard, stru
         set->common_position = head.position;
         set->common_hash = head.hash;
     }
-    if (head.position != set->common_position || head.hash != set->common_hash)
+    /* A partial point does not pass through the common log. */
+    if (set->missing == 0 && (head.position != set->common_position || head.hash != set->common_hash))
         return "has other users, settings or leases than the other shards";
     return has_its_slots(set, shard, s) ? NULL : "leaves a slot without exactly one owner";
 }
@@ -178,28 +240,35 @@ bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char 
     return is_ok;
 }
 
-int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const char *tmp, bool is_quiet)
+int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const struct hf_backup_target *options)
 {
-    char *database = hf_asprintf("%s/shard.%ld.verify", tmp ? tmp : dir, (long)getpid());
+    char *database = hf_asprintf("%s/shard.%ld.verify", options->tmp ? options->tmp : dir, (long)getpid());
     struct hf_backup_info info = {0};
     struct hf_backup_set set;
     struct hf_buf out = {0};
-    bool is_sound = hf_backup_set_open(dir, &set);
+    char list[HF_SET_LIST_BYTES];
+    bool is_sound = read_manifest(dir, &set);
 
+    if (is_sound && set.missing != 0 && !options->may_be_partial)
+        is_sound = refuse_partial(&set, "--partial verifies the shards that it has");
     hf_tool_catch_signals();
     for (uint32_t shard = 0; is_sound && shard < set.n_shards; shard++) {
-        is_sound = hf_backup_set_unpack(&set, shard, database, NULL, &info, is_quiet);
+        is_sound = hf_backup_set_lacks(&set, shard) ||
+                   hf_backup_set_unpack(&set, shard, database, NULL, &info, options->is_quiet);
         hf_tool_remove_database(database);
     }
     if (tool->style == HF_TOOL_JSON) {
         hf_buf_printf(&out, "{");
         hf_json_member(&out, "directory", dir, HF_JSON_TOOL);
+        hf_backup_set_put_json(&set, &out);
         hf_buf_printf(&out, ",\"sound\":%s,\"shards\":%" PRIu32 "}\n", is_sound ? "true" : "false", set.n_shards);
     } else if (is_sound) {
         hf_buf_printf(&out,
-                      "%s is sound.\n  made        %s by holdfast %s, from cluster %s\n  shards      %" PRIu32
+                      "%s is %s%s.\n  made        %s by holdfast %s, from cluster %s\n  shards      %" PRIu32
                       ", at one restore point\n",
-                      dir, info.created_at, info.version, info.cluster_id, set.n_shards);
+                      dir, set.missing != 0 ? "a sound partial backup, without shard " : "sound",
+                      hf_backup_set_list_missing(&set, ',', list), info.created_at, info.version, info.cluster_id,
+                      set.n_shards - (uint32_t)__builtin_popcountll(set.missing));
     }
     if (out.len != 0)
         fwrite(out.data, 1, out.len, stdout);

@@ -4,6 +4,7 @@
  *   holdfast backup of shards, format 1
  *   point ID
  *   shards N
+ *   partial, without shards 0,2     only if it lacks some; earlier releases refuse this line
  *
  * The files must have this point in their states, so the manifest needs no checksum. */
 #ifndef HF_DATA_BACKUP_SET_H
@@ -21,10 +22,22 @@ struct hf_backup_set {
     const char *dir; /* NULL for the states of a point in an archive, */
     uint64_t point;  /* which take its id from the first one */
     uint32_t n_shards;
+    uint64_t missing; /* the bits of the shards that a partial backup lacks */
     /* Of the first file that was unpacked. */
     struct hf_map *map; /* the caller frees it */
     uint64_t common_position, common_hash;
 };
+
+static inline bool hf_backup_set_lacks(const struct hf_backup_set *set, uint32_t shard)
+{
+    return shard < HF_SHARDS_MAX && (set->missing >> shard & 1);
+}
+
+#define HF_SET_LIST_BYTES (3 * HF_SHARDS_MAX)
+/* Writes the missing shards with this separator, and returns `out`. */
+const char *hf_backup_set_list_missing(const struct hf_backup_set *set, char separator, char out[HF_SET_LIST_BYTES]);
+/* Appends the JSON members "partial" and "missing_shards", each after a comma. */
+void hf_backup_set_put_json(const struct hf_backup_set *set, struct hf_buf *out);
 
 /* Whether the path is a directory with such a backup, complete or not. */
 bool hf_backup_set_is_one(const char *dir);
@@ -35,7 +48,10 @@ void hf_backup_set_delete(const char *dir);
 
 /* Makes the files' names durable, and then writes the manifest. */
 bool hf_backup_set_write_manifest(const struct hf_backup_set *set);
+/* Refuses a partial backup. */
 bool hf_backup_set_open(const char *dir, struct hf_backup_set *out);
+/* Accepts a partial backup if it has this shard. HF_SHARD_NONE = all are needed. */
+bool hf_backup_set_open_for(const char *dir, uint32_t shard, struct hf_backup_set *out);
 /* Unpacks a shard to the new file `database`, and its segments to `topics_dir` unless that is NULL. Verifies it by
  * itself and against the first one. The caller deletes the files, also after an error. */
 bool hf_backup_set_unpack(struct hf_backup_set *set, uint32_t shard, const char *database, const char *topics_dir,
@@ -45,7 +61,7 @@ bool hf_backup_set_admit(struct hf_backup_set *set, uint32_t shard, const char *
 
 /* The subcommands return the exit code. */
 
-int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const char *tmp, bool is_quiet);
+int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const struct hf_backup_target *options);
 
 /* backup_shards.c. Both need a connection. */
 bool hf_backup_is_sharded(struct hf_tool *tool);

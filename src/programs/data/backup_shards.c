@@ -16,14 +16,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ATTEMPTS_MAX 5u
-#define RETRY_MS     1000 /* the pause of a failed attempt has ended by then */
-#define PREPARE_S    75   /* longer than a node takes to give up */
+#define ATTEMPTS_MAX  5u
+#define BUSY_ATTEMPTS 2u   /* afterwards, a shard that seems busy counts as unreachable */
+#define RETRY_MS      1000 /* the pause of a failed attempt has ended by then */
+#define PREPARE_S     75   /* longer than a node takes to give up */
 
 struct attempt;
 
 struct part {
     struct attempt *attempt;
+    uint32_t shard;
     const char *node;
     redisContext *link; /* for PREPARE and CANCEL */
     char *path;
@@ -42,6 +44,7 @@ struct attempt {
     enum hf_backup_records records;
     bool prints_result;
     atomic_bool has_failed;
+    uint32_t n_parts;
     struct part parts[HF_SHARDS_MAX];
 };
 
@@ -72,24 +75,67 @@ static const char *choose_member(const struct hf_listing *l, uint32_t shard, uns
     return n != 0 ? found[turn % n] : NULL;
 }
 
+/* A shard that is busy with long commands is listed as unreachable, although its members have a leader. */
+static const char *find_busy_member(const struct hf_tool *tool, const struct hf_listing *l, uint32_t shard)
+{
+    char why[HF_WHY_BYTES];
+
+    for (const struct hf_listed_node *m = l->nodes; m < l->nodes + l->n_nodes; m++) {
+        redisContext *link =
+            m->shard == shard && *m->address ? hf_tool_connect_member(tool, m->address, why, sizeof why) : NULL;
+        redisReply *info = link ? redisCommand(link, "INFO raft") : NULL;
+        bool has_leader = info && info->type == REDIS_REPLY_STRING && hf_info_number(info, "raft_leader_id") != 0;
+
+        freeReplyObject(info);
+        redisFree(link);
+        if (has_leader)
+            return m->address;
+    }
+    return NULL;
+}
+
 static bool choose_members(struct attempt *a, const struct hf_listing *l, unsigned turn)
 {
     for (uint32_t shard = 0; shard < l->n_shards; shard++) {
-        a->parts[shard].node = choose_member(l, shard, turn);
-        if (l->shards[shard].state == HF_LISTED_UNREACHABLE || !a->parts[shard].node)
-            return hf_tool_fail(false, "shard %" PRIu32 " is unreachable, and a backup needs all shards", shard);
-        if (l->shards[shard].state != HF_LISTED_SERVING)
+        enum hf_listed_state state = l->shards[shard].state;
+        const char *node = state == HF_LISTED_SERVING ? choose_member(l, shard, turn) : NULL;
+
+        if (state == HF_LISTED_SPLITTING || state == HF_LISTED_CLEANING)
             return hf_tool_fail(
                 false, "shard %" PRIu32 " is being split or is cleaning up; repeat the backup afterwards", shard);
+        if (!node && turn < BUSY_ATTEMPTS)
+            node = find_busy_member(a->tool, l, shard);
+        if (node)
+            a->parts[a->n_parts++] = (struct part){.attempt = a, .shard = shard, .node = node};
+        else if (a->target->may_be_partial)
+            a->set.missing |= UINT64_C(1) << shard;
+        else
+            return hf_tool_fail(
+                false, "shard %" PRIu32 " is unreachable; holdfast backup --partial saves the other shards", shard);
     }
+    return a->n_parts != 0 || hf_tool_fail(false, "all shards are unreachable");
+}
+
+static bool check_levels(const struct attempt *a, const struct hf_listing *l)
+{
+    for (const struct part *p = a->parts; p < a->parts + a->n_parts && a->set.missing != 0; p++)
+        if (l->shards[p->shard].level < HF_LEVEL_ISOLATION)
+            return hf_tool_fail(false,
+                                "a partial backup requires feature level %u; upgrade the members of shard %" PRIu32,
+                                (unsigned)HF_LEVEL_ISOLATION, p->shard);
     return true;
 }
 
 static void send_step(const struct part *p, const char *step)
 {
+    const struct hf_backup_set *set = &p->attempt->set;
+    bool omits = set->missing != 0 && strcmp(step, "CANCEL") != 0;
+    char list[HF_SET_LIST_BYTES], command[80 + HF_SET_LIST_BYTES];
     int is_written = 0;
 
-    if (redisAppendCommand(p->link, "HF.BACKUP POINT %s %" PRIu64, step, p->attempt->set.point) == REDIS_OK)
+    snprintf(command, sizeof command, "HF.BACKUP POINT %s %" PRIu64 "%s%s", step, set->point, omits ? " WITHOUT " : "",
+             omits ? hf_backup_set_list_missing(set, ' ', list) : "");
+    if (redisAppendCommand(p->link, command) == REDIS_OK)
         while (!is_written && redisBufferWrite(p->link, &is_written) == REDIS_OK)
             continue;
 }
@@ -117,7 +163,7 @@ static enum hf_backup_outcome worse(enum hf_backup_outcome a, enum hf_backup_out
 
 static enum hf_backup_outcome make_point(struct attempt *a)
 {
-    struct part *end = a->parts + a->set.n_shards;
+    struct part *end = a->parts + a->n_parts;
     enum hf_backup_outcome outcome = HF_BACKUP_SAVED;
 
     for (struct part *p = a->parts; p < end; p++) {
@@ -161,7 +207,7 @@ static void *fetch_part(void *data)
 
 static enum hf_backup_outcome fetch_parts(struct attempt *a)
 {
-    struct part *end = a->parts + a->set.n_shards;
+    struct part *end = a->parts + a->n_parts;
     enum hf_backup_outcome outcome = HF_BACKUP_SAVED;
 
     for (struct part *p = a->parts; p < end; p++) {
@@ -175,7 +221,7 @@ static enum hf_backup_outcome fetch_parts(struct attempt *a)
         if (p->has_thread)
             pthread_join(p->thread, NULL);
         if (p->outcome > HF_BACKUP_SAVED)
-            hf_tool_error("shard %d: %s", (int)(p - a->parts), p->why);
+            hf_tool_error("shard %" PRIu32 ": %s", p->shard, p->why);
         outcome = worse(outcome, p->outcome);
     }
     return outcome;
@@ -185,14 +231,18 @@ static void print_result(const struct attempt *a)
 {
     bool is_json = a->tool->style == HF_TOOL_JSON;
     struct hf_buf out = {0};
-    char size[32];
+    char size[32], list[HF_SET_LIST_BYTES];
 
+    if (a->set.missing != 0)
+        hf_tool_error("warning: %s is a partial backup, without shard %s", a->set.dir,
+                      hf_backup_set_list_missing(&a->set, ',', list));
     if (is_json) {
         hf_buf_printf(&out, "{");
         hf_json_member(&out, "directory", a->set.dir, HF_JSON_TOOL);
+        hf_backup_set_put_json(&a->set, &out);
         hf_buf_printf(&out, ",\"shards\":[");
     }
-    for (const struct part *p = a->parts; p < a->parts + a->set.n_shards; p++) {
+    for (const struct part *p = a->parts; p < a->parts + a->n_parts; p++) {
         if (is_json) {
             hf_buf_printf(&out, "%s{", p == a->parts ? "" : ",");
             hf_json_member(&out, "file", p->path, HF_JSON_TOOL);
@@ -211,13 +261,11 @@ static void print_result(const struct attempt *a)
 
 static enum hf_backup_outcome take(struct attempt *a)
 {
-    struct part *end = a->parts + a->set.n_shards;
+    struct part *end = a->parts + a->n_parts;
     enum hf_backup_outcome outcome;
 
-    for (struct part *p = a->parts; p < end; p++) {
-        p->attempt = a;
-        p->path = hf_asprintf(HF_SET_FILE, a->set.dir, (unsigned)(p - a->parts));
-    }
+    for (struct part *p = a->parts; p < end; p++)
+        p->path = hf_asprintf(HF_SET_FILE, a->set.dir, p->shard);
     outcome = make_point(a);
     if (outcome == HF_BACKUP_SAVED)
         outcome = hf_tool_is_stopped() ? HF_BACKUP_FAILED : fetch_parts(a);
@@ -254,9 +302,10 @@ static enum hf_backup_outcome try_once(struct hf_tool *tool, const struct hf_bac
         hf_tool_error("cannot list the shards; a backup needs the permission for HF.SHARD LIST");
     } else if (getrandom(&a->set.point, sizeof a->set.point, 0) != (ssize_t)sizeof a->set.point) {
         hf_tool_error("cannot get random bytes");
-    } else if (choose_members(a, l, turn)) {
+    } else {
         a->set = (struct hf_backup_set){.dir = target->path, .point = a->set.point >> 1 | 1, .n_shards = l->n_shards};
-        outcome = take(a);
+        if (choose_members(a, l, turn) && check_levels(a, l))
+            outcome = take(a);
     }
     hf_free(a);
     hf_free(l);

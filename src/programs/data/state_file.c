@@ -230,7 +230,7 @@ static int open_backup_set(const struct opening *o)
 
     if (!hf_moment_parse_shard(&in->from, &first))
         return HF_TOOL_USAGE;
-    if (!hf_backup_set_open(in->from.archive, &set))
+    if (!hf_backup_set_open_for(in->from.archive, first, &set))
         return HF_TOOL_FAILED;
     if (first == HF_SHARD_NONE ? !o->visit && !in->located : first >= set.n_shards)
         return hf_tool_fail(HF_TOOL_USAGE,

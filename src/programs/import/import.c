@@ -352,7 +352,7 @@ static int open_source(struct import *im, struct request *r, struct import_sourc
                             &r->plan))
         return HF_TOOL_FAILED;
     if (hf_stored_is_sharded(source->store))
-        hf_tool_error("this is the backup of shard %" PRIu32 " only; its directory has all shards",
+        hf_tool_error("this is the backup of shard %" PRIu32 " only; each shard has its own file",
                       hf_stored_shard(source->store));
     return HF_TOOL_OK;
 }

@@ -200,7 +200,7 @@ bool import_open_backup_set(struct import_source *s, const char *dir, const char
 {
     char *beside = hf_asprintf("%s/shards", dir);
     struct hf_backup_set set;
-    bool is_ok = hf_backup_set_open(dir, &set) && claim_folder(s, beside, hf_backup_tmp(tmp));
+    bool is_ok = hf_backup_set_open_for(dir, only, &set) && claim_folder(s, beside, hf_backup_tmp(tmp));
 
     if (is_ok && only != HF_SHARD_NONE && only >= set.n_shards)
         is_ok = hf_tool_fail(false, "%s has the shards 0 to %" PRIu32, dir, set.n_shards - 1);
