@@ -122,8 +122,8 @@ enum hf_level {
     HF_LEVEL_GAPS = 7,         /* the size of the gap in offsets is a choice; a replaced topic reuses no offset */
     HF_LEVEL_COMMITS = 7,      /* HF.GROUP COMMIT for a member of a group */
     HF_LEVEL_ISOLATION = 7,    /* the common log, restore points and maxmemory do not depend on each single shard */
-    HF_LEVEL_MACHINES = 7,     /* spare machines; a shard can be restored alone; a node announces that it leaves */
-    HF_LEVEL_UNTAGGED = 7,     /* keys without a tag can share slot 0; the state records what a split would break */
+    HF_LEVEL_MACHINES = 7,     /* spare machines; a node announces that it leaves */
+    HF_LEVEL_UNTAGGED = 7,     /* keys without a tag can share slot 0; shard-rules */
     HF_LEVEL_RELAY = 7,        /* events, subscribers, scripts and the use of sessions reach other shards */
     HF_LEVEL_MAX = 7           /* what this release supports */
 };

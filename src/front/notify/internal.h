@@ -99,8 +99,8 @@ enum hf_notify_need {
 
 struct hf_notify_shards {
     bool is_sharded, is_splitting;
-    uint32_t own;                  /* the shard of this node */
-    uint32_t n_relaying;           /* the number of shards if is_sharded and all have HF_LEVEL_RELAY, or else 0 */
+    uint32_t own;        /* the shard of this node */
+    uint32_t n_relaying; /* the number of shards if is_sharded and all have HF_LEVEL_RELAY, or else 0 */
     enum hf_untagged untagged;
     struct hf_slots owned, served; /* by this node's shard: with and without the slots that wait for a split */
 };

@@ -328,7 +328,7 @@ START_TEST(test_r540_parts_keep_their_place_after_a_canceled_split)
     for (uint32_t i = 0, n = 1; n < 200; i++) {
         snprintf(keys[n], sizeof keys[n], "%u", i);
         words[n] = hf_slice_str(keys[n]);
-        n += hf_key_slot(words[n]) >= HF_KEY_SLOTS / 2;
+        n += hf_hash_slot(words[n]) >= HF_KEY_SLOTS / 2;
     }
     hf_buf_put_slice(&settings, hf_slice_str("config.cross-slot"));
     hf_buf_put_slice(&settings, hf_slice_str("parts"));

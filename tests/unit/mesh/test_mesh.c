@@ -18,7 +18,7 @@ struct hf_link {
     void *data;
     bool is_dialed, is_up, is_closed;
     uint64_t heard_ms;
-    uint32_t n_sent[MESSAGE_FEED + 1];
+    uint32_t n_sent[MESSAGE_OPINION + 1];
 };
 
 struct hf_shard_dial {
