@@ -27,7 +27,7 @@ static struct {
     const struct hf_command *at[ROWS_MAX];  /* by id */
     const struct hf_command *all[ROWS_MAX]; /* top-level rows, NULL at the end */
     const struct hf_command *by_op[HF_OP_LIMIT];
-    struct hf_command internal[128]; /* rows without an id; ended by a row without a name */
+    struct hf_command internal[192]; /* rows without an id; ended by a row without a name */
     struct hf_command variants[24];  /* of hf_command_reader and hf_command_local; ended likewise */
     uint16_t hash[HASH_BUCKETS];     /* 1 + position in all; 0 = free */
     uint16_t n_ids, n_all;
