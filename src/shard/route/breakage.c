@@ -31,16 +31,6 @@ void breakage_record(struct hf_router *r, const struct hf_dispatch_req *req, uns
     hf_buf_free(&text);
 }
 
-static bool is_divisible(const struct hf_dispatch_req *req)
-{
-    static const char *const names[] = {"mget", "del", "mset", "exists", "unlink", "touch"};
-
-    for (size_t i = 0; !req->is_for_cluster && req->command->keys.last == -1 && i < sizeof names / sizeof *names; i++)
-        if (strcmp(req->command->name, names[i]) == 0)
-            return true;
-    return false;
-}
-
 /* A shortcut for commands such as MGET, which can have many keys. */
 static bool has_only_untagged_keys(const struct hf_command *cmd, const struct hf_args *args)
 {
@@ -70,5 +60,5 @@ void breakage_check(struct hf_router *r, const struct hf_dispatch_req *req, int3
     if (slot == HF_SLOT_TOPICS || other_slot == HF_SLOT_TOPICS)
         topics_count(r, req);
     if (kind != 0)
-        breakage_record(r, req, kind | (is_divisible(req) ? HF_BREAKS_UNLESS_DIVIDED : 0));
+        breakage_record(r, req, kind | (parts_can_divide(r, req) ? HF_BREAKS_UNLESS_DIVIDED : 0));
 }

@@ -66,15 +66,13 @@ struct hf_route {
     uint32_t n;
     uint64_t seq;
     uint64_t retry_ms, retry_version; /* misrouted commands wait for this time, or for another version of the map */
-    enum hf_untagged untagged;
-    struct hf_map *trial;           /* of one shard, with the choice of shard-rules; NULL = off */
-    struct every *every;            /* the progress of `first`; NULL = it has not begun */
-    struct group_job *job;          /* likewise */
-    struct lease_check *leases;     /* likewise */
-    struct lookup *lookup;          /* of the definitions for `first` */
-    bool is_verifying, is_verified; /* they are being read, or were read, linearizably for it */
-    bool has_claims;                /* the lanes may have commands with claims */
-    uint64_t epoch;                 /* of the definitions by which those were routed */
+    struct every *every;              /* the progress of `first`; NULL = it has not begun */
+    struct group_job *job;            /* likewise */
+    struct lease_check *leases;       /* likewise */
+    struct lookup *lookup;            /* of the definitions for `first` */
+    bool is_verifying, is_verified;   /* they are being read, or were read, linearizably for it */
+    bool has_claims;                  /* the lanes may have commands with claims */
+    uint64_t epoch;                   /* of the definitions by which those were routed */
     uint64_t salt;
     struct {
         uint64_t lease, user_era;
@@ -177,6 +175,8 @@ void route_leases_free(struct hf_route *route);
 /* parts.c */
 /* Reports whether this command, which has HF_SLOT_SEVERAL, is divided instead of refused. */
 bool parts_apply(const struct hf_router *r, const struct hf_dispatch_req *req);
+/* The same, regardless of the setting. */
+bool parts_can_divide(const struct hf_router *r, const struct hf_dispatch_req *req);
 /* Begins to divide route->first. Like parts_continue, it returns false if the route has to wait. */
 bool parts_start(struct hf_route *route, const struct hf_map *map);
 /* With route->dividing: reports whether its command is first again, and parts_continue must be called. */

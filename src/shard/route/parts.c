@@ -58,13 +58,18 @@ static bool is_enabled(const struct hf_router *r)
     return false;
 }
 
-bool parts_apply(const struct hf_router *r, const struct hf_dispatch_req *req)
+bool parts_can_divide(const struct hf_router *r, const struct hf_dispatch_req *req)
 {
     const struct hf_command *row = req->command;
 
     return (row == r->mget || row == r->exists || row == r->touch || row->op == HF_OP_MSET || row->op == HF_OP_DEL ||
             row->op == HF_OP_UNLINK) &&
-           !req->is_for_cluster && is_enabled(r);
+           !req->is_for_cluster;
+}
+
+bool parts_apply(const struct hf_router *r, const struct hf_dispatch_req *req)
+{
+    return parts_can_divide(r, req) && is_enabled(r);
 }
 
 static bool has_failed(const struct division *v)
