@@ -456,7 +456,7 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
     }
     if ((req->command->flags & HF_CMD_WRITE) && index != 0)
         index--; /* EXEC, EVAL: later commands of the same entry may have changed what it has read */
-    if (req->index == 0 && nt->shards.n_relaying != 0 && req->level == HF_READ_LINEARIZABLE)
+    if (req->index == 0 && req->level == HF_READ_LINEARIZABLE)
         index = reading->own_index; /* the reply was combined from several parts */
     while (hf_reader_left(&in) != 0) {
         struct hf_slice key = hf_read_slice(&in);
