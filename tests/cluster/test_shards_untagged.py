@@ -10,6 +10,8 @@ import os
 from harness import SUITE, Cluster, Conn, at, run_tests, tool, wait_for
 from replies import as_map, error_of, pipeline
 from shards import Machines, Sharded, parse_slots, slot_of
+from test_shards_relay import EVENTS, SETS, clients, invalidation, tracking
+from test_shards_restore import backup, lose, restore, served
 
 KEYS = [f"user:{i}" for i in range(20)]
 FAR = next(key for key in KEYS if slot_of(key) >= 8192)
@@ -48,6 +50,15 @@ def recorded(node, choice):
         if row[f"fails-{choice}"]:
             found.setdefault(row["command"], []).extend((e[1].decode(), e[3].decode()) for e in row["examples"])
     return found
+
+
+def measured_slots(node, choice):
+    cursor, slots = b"", set()
+    while True:
+        cursor, pairs = node.call("HF.SHARD", "SIZES", cursor, choice)
+        slots.update(pairs[::2])
+        if not cursor:
+            return slots
 
 
 def prepare(node):
@@ -91,6 +102,41 @@ def test_one_shard_enforces_the_rules_of_several():
         node.call("CONFIG", "SET", "shard-rules", "off")
         for words in commands:
             node.call(*words)
+
+
+def test_one_shard_divides_commands_under_the_rules():
+    with Cluster(1) as c, contextlib.closing(c.node(1).conn()) as conn:
+        conn.call("CONFIG", "SET", "cross-slot", "parts")
+        session = conn.call("HF.SESSION", "OPEN")
+        for number, choice in enumerate(("spread", "together"), 1):
+            conn.call("CONFIG", "SET", "shard-rules", choice)
+            assert pipeline(conn, ("MSET", "a", 1, TAGGED, 2), ("MGET", TAGGED, "b", "a"), ("DEL", "a", TAGGED),
+                            ("GET", "a")) == ["OK", [b"2", None, b"1"], 2, None]
+            assert error_of(conn, "MSETNX", "a", 1, TAGGED, 2).startswith("CROSSSLOT")
+            assert conn.call("HF.ONCE", session, number, "INCR", "n") == number
+            assert conn.call("EVALSHA", conn.call("SCRIPT", "LOAD", "return 1"), 1, TAGGED) == 1
+            with clients() as connect:
+                connect(c.node(1), ("SSUBSCRIBE", "a", TAGGED))
+                cache = connect(c.node(1), tracking(), ("MGET", "a", TAGGED))
+                conn.call("SET", TAGGED, 1)
+                assert cache.read() == invalidation(TAGGED)
+        assert {row["command"]: row["divisible"] for row in map(as_map, conn.call("HF.SHARD", "CHECK"))} == {
+            "mset": 1, "mget": 1, "del": 1, "msetnx": 0}
+
+
+def test_the_record_survives_a_restart_with_processes():
+    c = Machines(1, processes=2)
+    machine = c.machines[0]
+    with c:
+        machine.stop()
+        extra, machine.extra = machine.extra, ["--name", machine.name]
+        machine.start(wait=False).wait_ready()
+        for command in "mget", "del":  # the first restart adds the setting
+            machine.call(command, "x", "y")
+            machine.stop()
+            machine.extra = extra
+            machine.start().wait_ready()
+        assert recorded(machine, "spread") == dict.fromkeys(("mget", "del"), [("default", "key x and key y")])
 
 
 def test_the_record_is_bounded_and_survives_a_crash():
@@ -166,11 +212,31 @@ def test_the_tool_reports_what_fails_under_the_chosen_option():
         c.same_digests()
 
 
+def test_rebalance_keeps_untagged_keys_together_and_accepts_divided_commands():
+    with Machines(3, processes=2) as c:
+        node = c.named("a")
+        split = ("rebalance", "--shards", 2, "--untagged", "together", *at(node))
+        c.wait_idle(3)
+        prepare(node)
+        node.call("CONFIG", "SET", "cross-slot", "parts")
+        node.call("MSET", *(word for key in (*KEYS, TAGGED) for word in (key, "old")))
+        node.call("CONFIG", "SET", "cross-slot", "refuse")
+        assert "Run CONFIG SET cross-slot parts" in refusal(*split)
+        node.call("CONFIG", "SET", "cross-slot", "parts")
+        assert {slot_of(FAR), slot_of("default")} <= measured_slots(node, "spread")
+        assert measured_slots(node, "together") & {0, slot_of(FAR), slot_of("default")} == {0}
+        assert "spread or together" in error_of(node, "HF.SHARD", "SIZES", "", "apart")
+        code, out, errors = tool(*split)
+        assert code == 0 and "spread evenly" not in errors, (out, errors)
+        assert [shard["keys"] for shard in c.listing()["shards"]] == [len(KEYS), 1]
+        assert c.named("b-1").call("MGET", *KEYS, TAGGED) == [b"old"] * (len(KEYS) + 1)
+
+
 # ---- two shards
 
 @functools.cache
 def together():
-    c = SUITE.enter_context(Sharded(1, voters=1, room=1))
+    c = SUITE.enter_context(Sharded(1, voters=1, room=1, extra=EVENTS))
     c.archive = os.path.join(c.dir, "archive")
     os.mkdir(c.archive)
     c.call("CONFIG", "SET", "archive-interval", 200, "archive", c.archive)
@@ -218,6 +284,22 @@ def test_the_cluster_port_forwards_untagged_keys():
     assert error_of(second, "GET", FAR).startswith("MOVED 0 ")
 
 
+def test_events_and_tracking_follow_untagged_keys_and_parts():
+    c = together()
+    c.call("CONFIG", "SET", "cross-slot", "parts")
+    for node in c.nodes:
+        with clients() as connect:
+            events = connect(node, ("SUBSCRIBE", SETS))
+            single = connect(node, tracking(), ("GET", FAR), ("GET", TAGGED))
+            divided = connect(node, tracking(), ("MGET", FAR, TAGGED, KEYS[-1]))
+            for key in FAR, TAGGED:
+                node.call("SET", key, "old")
+                assert events.read()[2] == key.encode()
+                assert single.read() == divided.read() == invalidation(key)
+            assert all(conn.call("PING") == "PONG" for conn in (events, single, divided))
+    c.call("CONFIG", "SET", "cross-slot", "refuse")
+
+
 def test_a_deleted_key_is_put_back_from_the_archive():
     c = together()
     s = at(c.nodes[1])
@@ -230,20 +312,20 @@ def test_a_deleted_key_is_put_back_from_the_archive():
 
 def test_backups_and_recoveries_keep_the_choice():
     c = together()
-    s, backup, large = at(c.nodes[1]), f"{c.dir}/backup", ("large", TAGGED + "large")
+    s, path, large = at(c.nodes[1]), f"{c.dir}/backup", ("large", TAGGED + "large")
     for key in large:  # such a value is imported under a temporary name
         c.call("SET", key, os.urandom(1100_000))
     n_keys = c.call("DBSIZE")
-    succeeds("backup", "--out", backup, *s)
-    assert json.loads(succeeds("export", backup, "--rdb", f"{c.dir}/all.rdb", "--json"))["keys"] == n_keys
+    succeeds("backup", "--out", path, *s)
+    assert json.loads(succeeds("export", path, "--rdb", f"{c.dir}/all.rdb", "--json"))["keys"] == n_keys
     c.nodes[1].call("FLUSHDB")
-    succeeds("import", backup, "--match", FAR, *s)
+    succeeds("import", path, "--match", FAR, *s)
     assert c.call("KEYS", "*") == [FAR.encode()]
-    succeeds("import", backup, "--match", "*", *s)
+    succeeds("import", path, "--match", "*", *s)
     assert c.call("DBSIZE") == n_keys
     new = Machines(1, processes=2)
     machine = new.machines[0]
-    succeeds("restore", backup, "--dir", machine.dir, "--name", machine.name, "--peer-address",
+    succeeds("restore", path, "--dir", machine.dir, "--name", machine.name, "--peer-address",
              f"127.0.0.1:{machine.peer_port}")
     with new:
         new.settle_shards(2)
@@ -254,6 +336,24 @@ def test_backups_and_recoveries_keep_the_choice():
     wait_for("shard 0 to serve", lambda: c.nodes[1].call("GET", FAR))
     c.settle_shards(2)
     check_data(c.nodes[1])
+
+
+def test_one_shard_is_restored_with_the_choice():
+    with Sharded(1, voters=1, room=1) as c:
+        c.call("SQL.DATABASE", "CREATE", TENANT)
+        c.call("SQL.EXEC", "DATABASE", TENANT, "CREATE TABLE t AS SELECT 7")
+        c.call("MSET", *(word for key in (*KEYS, TAGGED) for word in (key, "old")))
+        before_choice = backup(c, "single")
+        c.call("HF.SHARD", "UNTAGGED", "TOGETHER")
+        c.split()
+        for source in backup(c, "both"), before_choice:
+            for shard, node in enumerate(c.nodes):
+                lose(node)
+                restore(node, shard, source, c.nodes[1 - shard]).start()
+                assert [served(node, "GET", key) for key in (FAR, TAGGED)] == [b"old"] * 2
+                c.settle_shards(2)
+                assert [row["keys"] for row in c.listing()["shards"]] == [len(KEYS), 1]
+                check_data(node)
 
 
 if __name__ == "__main__":
