@@ -3,10 +3,12 @@
 
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_planned.py [part of a test's name ...]"""
 import concurrent.futures
+import contextlib
 import os
 import threading
 
 from harness import Cluster, Conn, ReplyError, need_crash_points, run_tests, wait_for
+from hrana_wire import Stream, execute
 from kafka_clients import CLUSTER, Producer, create, new
 from kafka_wire import LAYOUTS, METADATA, Kafka, batch
 from shards import Sharded
@@ -71,6 +73,38 @@ def test_a_leader_that_is_removed_leaves_no_write_in_doubt():
         c.forget(old)
         k = Kafka(other.kafka_port)
         wait_for("the broker to disappear", lambda: old.number not in k.metadata("t")[0], every=0.3)
+
+
+def test_waiting_clients_and_an_sql_transaction_end_before_the_removal():
+    with Cluster(extra=["--sql-idle-timeout", "60000"]).with_cluster_ports().with_sql() as c:
+        old, other = c.followers()[0], c.leader()
+        plain, reader = old.conn(), Conn(old.cluster_port)
+        old.call("SQL.EXEC", "CREATE TABLE t (n)")
+        plain.call("HIMPORT", "PREPARE", "fields", "f")
+        reader.call("READONLY")
+        assert reader.call("GET", "k") is None
+        plain.send("BLPOP", "q", 0)
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        wait_for("the clients to block", lambda: old.info("clients")["blocked_clients"] == "2")
+        first, second, operator = Stream(old), Stream(old), other.conn()
+        first.call(execute("BEGIN IMMEDIATE"), execute("INSERT INTO t VALUES (1)"))
+        second.send(execute("INSERT INTO t VALUES (2)"))
+        operator.send("HF.MEMBER", "REMOVE", old.number)
+
+        assert reader.read() is None
+        reader.send("GET", "k")
+        assert str(reader.read()).startswith("MOVED")
+        assert plain.read() is None  # no further command starts
+        plain.send("HIMPORT", "SET", "h", "fields", 1)
+        first.sql("COMMIT")
+        second.receive()
+        assert not isinstance(operator.read(), ReplyError)
+        with contextlib.suppress(ConnectionError):
+            raise AssertionError(plain.read())
+        old.wait_end()
+        c.forget(old)
+        assert Stream(other).sql("SELECT n FROM t") == [["1"], ["2"]] and other.call("EXISTS", "h") == 0
+        assert other.call("RPUSH", "q", "job") == other.call("LLEN", "q") == 1
 
 
 def test_a_node_serves_again_if_it_is_not_removed():

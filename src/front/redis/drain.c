@@ -3,11 +3,31 @@
  * then had no effect, and a client may send it again. */
 #include "redis/internal.h"
 
+#include "pipeline/pipeline.h"
+#include "sql/sql.h"
+
+static bool is_sql_run(const struct hf_command *command)
+{
+    return (command->flags & HF_CMD_SQL) != 0 && strcmp(command->name, HF_COMMAND_SQL_RUN) == 0;
+}
+
+void hf_net_drain_note_sql(struct hf_net_conn *c, const struct hf_dispatch_req *req)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct hf_sql_stream stream;
+
+    if (is_sql_run(req->counts_as != NULL ? req->counts_as : req->command))
+        c->has_sql_writer = hf_read_u8(&in) == HF_REPLY_BULK && hf_results_stream(hf_read_slice(&in), &stream) &&
+                            stream.transaction == HF_SQL_OPEN_WRITE;
+}
+
 static bool uses_data(const struct hf_net_conn *c, const struct hf_command *command)
 {
     if (c->client.is_in_multi) /* a redirection has aborted the transaction */
         return command->special == HF_SPECIAL_EXEC && !c->is_redirected;
-    return (command->flags & (HF_CMD_READ | HF_CMD_WRITE)) != 0 && (command->flags & HF_CMD_OPERATE) == 0;
+    if (c->has_sql_writer && is_sql_run(command)) /* writes in flight may wait for the end of its transaction */
+        return false;
+    return (command->flags & (HF_CMD_READ | HF_CMD_WRITE)) != 0 || command->special == HF_SPECIAL_IMPORT;
 }
 
 bool hf_net_drain_holds(struct hf_net_conn *c, const struct hf_command *command, bool is_sent_away)
@@ -28,7 +48,12 @@ static bool has_ended_phase(const struct hf_net_conn *c)
 {
     if (c->net->drain == HF_DRAIN_REDIRECT)
         return !c->client.is_cluster || c->route == NULL || c->is_redirected;
-    return c->in_flight == 0 || (!c->needs_leader && c->session == NULL); /* an operator may wait for the removal */
+    /* Other commands may wait for the removal itself. */
+    for (const struct hf_net_request *r = c->head; r != NULL; r = r->next)
+        if (!r->is_done && (r->req.command->flags & (HF_CMD_READ | HF_CMD_WRITE)) != 0 &&
+            (r->req.command->flags & HF_CMD_NOGATE) == 0)
+            return false;
+    return !c->has_sql_writer;
 }
 
 bool hf_net_drain(struct hf_net *net, enum hf_drain phase)

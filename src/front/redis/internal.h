@@ -140,6 +140,7 @@ struct hf_net_conn {
     bool is_input_ignored;        /* HF_NET_OUTPUT_IGNORE has been sent */
     bool is_urgent;               /* see hf_net_session_set_urgent */
     bool is_redirected, is_held;  /* see drain.c */
+    bool has_sql_writer;          /* its last SQL.RUN has left a write transaction open */
     bool is_closing;
     bool is_dirty;
     uint64_t refused_ms;       /* when the command that is being skipped was refused */
@@ -260,6 +261,8 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
 struct hf_route *hf_net_conn_route(struct hf_net_conn *c);
 
 /* drain.c */
+/* Call for the reply to each command with HF_CMD_SQL. */
+void hf_net_drain_note_sql(struct hf_net_conn *c, const struct hf_dispatch_req *req);
 /* Call for each command during a drain. Returns true if it must not start. */
 bool hf_net_drain_holds(struct hf_net_conn *c, const struct hf_command *command, bool is_sent_away);
 

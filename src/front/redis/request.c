@@ -259,6 +259,8 @@ static void on_answer(struct hf_dispatch_req *req)
         audit_request(request, hf_buf_slice(&req->reply.buf));
     if (req->command->op == HF_OP_FUNCTION_DELETE && c->client.is_cluster && c->net->cluster != NULL)
         accept_absent_library(&req->reply);
+    if (req->command->flags & HF_CMD_SQL)
+        hf_net_drain_note_sql(c, req);
     if (req->command->op == HF_OP_ACL_SETUSER)
         await_verifiers(request, &c->net->clients->config);
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
