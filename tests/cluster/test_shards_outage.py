@@ -7,7 +7,7 @@ import time
 
 from harness import PATIENCE, ReplyError, run_tests, wait_for
 from hrana_wire import Stream, refusal
-from kafka_wire import METADATA, Kafka
+from kafka_wire import METADATA, Kafka, batch
 from relay import Relays
 from shards import Sharded, shard_list
 
@@ -57,11 +57,19 @@ def check_a_cut_off_node(c, relays):
 
 
 def check_a_frozen_shard(c):
-    conn = c.first[0].conn()
+    conn, tenant, kafka = c.first[0].conn(), c.first[0].conn(), Kafka(c.first[0].kafka_port)
+    lease = conn.call("HF.LEASE", "GRANT", 3600000)
+    wait_for("the user", lambda: conn.call("ACL", "SETUSER", "shop", "on", "nopass", "~shop:*", "+@all"))
+    tenant.call("AUTH", "shop", "any")
     for node in c.second:
         node.pause()
     assert outcome(conn, "SET", c.keys[1], "v") in ("UNKNOWN", "NOLEADER")
     assert_refused_at_once(conn, ("SET", c.keys[1], "v"), ("HF.PRODUCE", "t1", "VALUE", "v"))
+    assert_refused_at_once(tenant, ("HF.LEASE", "REVOKE", lease))
+
+    def produce():
+        assert kafka.produce("t1", 0, batch([b"v"]))[0] != 0
+    assert_no_wait("Produce", produce)
     for node in c.second:
         node.resume()
     wait_for("the shard to serve", lambda: conn.call("GET", c.keys[1]))
@@ -84,6 +92,10 @@ def check_the_loss_of_shard_0(c):
                                ("HF.LEASE", "GRANT", 1000), ("HF.PRODUCE", "t0", "VALUE", "v"),
                                ("SQL.EXEC", "CREATE TABLE t(a)"), ("ACL", "SETUSER", "u"),
                                ("CONFIG", "SET", "maxmemory", "1gb"))
+        tenant = node.conn()
+        tenant.call("AUTH", "shop", "any")
+        tenant.call("GET", "shop:{%s}" % healthy)
+        assert_refused_at_once(tenant, ("HF.LEASE", "LIST"))
         assert_no_wait("HF.SHARD LIST", lambda: shard_list(node))
     assert_no_wait("a request of libSQL", lambda: refusal(Stream(survivor).sql, "SELECT 1"))
 

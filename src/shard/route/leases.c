@@ -246,6 +246,11 @@ bool route_leases_check(struct hf_route *route)
         return true;
     }
     if (c->step == ASK_AGAIN) {
+        uint32_t n_needed = c->count != 0 ? 1 : route->router->layout; /* LIST needs only shard 0 */
+
+        for (uint32_t shard = 0; shard < n_needed; shard++)
+            if (route_fail_if_down(route, shard))
+                return true;
         c->step = ASK_SHARDS;
         return route_stall(route);
     }
