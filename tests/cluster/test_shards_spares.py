@@ -4,6 +4,7 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_shards_spares.py [part of a te
 import os
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from harness import PATIENCE, at, only_in_full, run_tests, tool, wait_for  # noqa: E402
@@ -158,6 +159,9 @@ def test_the_cluster_undoes_the_step_of_a_killed_tool():
             c.named("c-1").pause()
             wait_for("an assignment", lambda: len(c.listing()["shards"][0]["nodes"]) > 3)
         c.named("c-1").resume()
+        time.sleep(35)  # a running tool is silent for this long if its node hangs
+        assert len(c.listing()["shards"][0]["nodes"]) > 3
+        wait_for("the removal", lambda: len(c.listing()["shards"][0]["nodes"]) == 3, 120 + 3 * PATIENCE, 1)
         await_voters(c, "abc")
         await_idle(c, "a-1", "b-1", "c-1")
         wait_for("the stage to be cleared", lambda: not c.listing()["shards"][0]["staged"])

@@ -13,9 +13,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define ROUND_MS     1000u
-#define ABSENT_MS    30000u /* after which another node is recruited */
-#define ABANDONED_MS 20000u /* without the lock. A tool that is restarted sooner can use its copies */
+#define ROUND_MS  1000u
+#define ABSENT_MS 30000u /* after which another node is recruited */
+/* Without the lock. A running tool does not renew it while it waits for a reply, by default for up to 30 s each. */
+#define ABANDONED_MS 120000u
 
 static uint32_t own_shard(const struct hf_splitter *s)
 {
@@ -306,13 +307,15 @@ static void on_timer(struct hf_timer *timer)
 {
     struct hf_splitter *s = timer->data;
     struct upkeep *u = &s->upkeep;
+    const struct hf_map *map = hf_state_map(s->parts.state);
     bool is_replacing = own_recruit(s).store_id != 0 || lost_voter(s) != 0;
 
     upkeep_wake(s);
     count_spare_nodes(s);
     if (!is_replacing)
         explain(s, NULL);
-    if (!has_stage(s))
+    /* During a split, no round observes the lock. */
+    if (!has_stage(s) || (map && map->split.is_pending && map->split.parent == own_shard(s)))
         u->abandoned_ms = 0;
     if (u->call != NULL || !(is_replacing || has_stage(s)))
         return;
