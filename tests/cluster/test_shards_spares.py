@@ -150,6 +150,27 @@ def test_the_size_includes_records_and_what_is_still_in_memory():
         assert c.listing()["shards"][0]["bytes"] >= 8 * MIB
 
 
+def test_a_node_needs_room_for_the_records_in_its_topics_dir():
+    with Sharded(1, voters=1, extra=("--min-free-disk", "32mb"), room=1) as c:
+        c.call("HF.TOPIC", "CREATE", "t")
+        for _ in range(12):
+            c.call("HF.PRODUCE", "t", "VALUE", os.urandom(MIB // 2))
+        disk = c.named("a").dir + "-disk"
+        problem = small_disk(disk, 100)
+        assert problem is None, problem
+        try:
+            fill(disk, 35 * MIB)
+            c.add_idle("d", ["--topics-dir", disk + "/topics"])
+            await_idle(c, "d")
+            assign = "cli", *at(c.named("a")), "HF.SHARD", "ASSIGN", "d", 0
+            assert "the topics-dir of d has too little space" in str(said := tool(*assign)), said
+            os.remove(disk + "/filler")
+            wait_for("the assignment", lambda: tool(*assign)[1] == "OK\n", every=0.5)
+            c.named("d").kill()
+        finally:
+            subprocess.run(["umount", "-l", disk], check=True)
+
+
 def test_the_cluster_undoes_the_step_of_a_killed_tool():
     only_in_full()
     with Machines(3, processes=2) as c:

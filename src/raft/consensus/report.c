@@ -166,7 +166,6 @@ void hf_consensus_set_disk(struct hf_consensus *c, uint8_t flags)
     hf_consensus_send_status(c); /* immediately: a disk can fill up within one interval */
 }
 
-/* R15: only recent reports count. A member that is silent is down, and its disk does not fill up. */
 /* R490 */
 static bool is_dispensable(const struct hf_consensus *c, const struct hf_other *o)
 {
@@ -178,6 +177,7 @@ static bool is_dispensable(const struct hf_consensus *c, const struct hf_other *
     return false;
 }
 
+/* R15: only recent reports count. A member that is silent is down, and its disk does not fill up. */
 uint64_t hf_consensus_find_disk(const struct hf_consensus *c, enum hf_disk_flags flag)
 {
     uint64_t now = hf_consensus_now(c);

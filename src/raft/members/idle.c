@@ -27,7 +27,7 @@ struct hf_idle {
     struct hf_env *env;
     struct hf_idle_events events;
     struct hf_repair_policy repair;
-    char *dir;
+    char *dir, *topics_dir;
     struct hf_file *lock;
     struct hf_identity identity;
     struct hf_locate question;
@@ -53,6 +53,7 @@ struct hf_idle {
         struct hf_identity identity;
         bool is_running, saves, is_repair;
         int64_t wall_ms, free_bytes;
+        uint64_t topics_free_bytes;
         int rc;
     } work;
     uint64_t sampled_ms;
@@ -93,12 +94,27 @@ static int64_t sample(const struct hf_idle *idle)
     return idle->env->fs->free_bytes(idle->env->fs, idle->dir, &bytes) == 0 && bytes <= INT64_MAX ? (int64_t)bytes : -1;
 }
 
+/* The directory may not exist before the node joins a shard. */
+static uint64_t sample_topics(const struct hf_idle *idle)
+{
+    struct hf_fs *fs = idle->env->fs;
+    char *path = hf_strdup(idle->topics_dir), *slash;
+    uint64_t bytes = 0;
+    int rc;
+
+    while ((rc = fs->free_bytes(fs, path, &bytes)) == HF_E_NOENT && (slash = strrchr(path, '/')) != NULL)
+        *slash = 0;
+    hf_free(path);
+    return rc == 0 ? bytes + (bytes == 0) : 0;
+}
+
 static void run_work(struct hf_job *job)
 {
     struct hf_idle *idle = job->data;
     struct hf_fs *fs = idle->env->fs;
 
     idle->work.free_bytes = sample(idle);
+    idle->work.topics_free_bytes = sample_topics(idle);
     idle->work.rc = 0;
     if (idle->work.is_repair) {
         struct hf_repairs repairs;
@@ -124,6 +140,7 @@ static void on_work_done(struct hf_job *job)
 
     idle->work.is_running = false;
     idle->question.node.free_bytes = idle->work.free_bytes;
+    idle->question.node.topics_free_bytes = idle->work.topics_free_bytes;
     if (idle->is_closing)
         return;
     if (idle->work.rc != 0) {
@@ -560,6 +577,7 @@ static int describe(struct hf_idle *idle, const struct hf_consensus_config *conf
     idle->question.shard = id->shard;
     idle->question.former_store_id = id->former_store_id;
     *self = (struct hf_idle_node){.store_id = id->store_id, .level = HF_LEVEL_MAX, .free_bytes = sample(idle)};
+    self->topics_free_bytes = sample_topics(idle);
     memcpy(self->name, id->name, sizeof self->name);
     memcpy(self->machine, config->machine[0] ? config->machine : id->name, sizeof self->machine);
     memcpy(self->zone, config->zone, sizeof self->zone);
@@ -584,6 +602,7 @@ int hf_idle_open(struct hf_env *env, const struct hf_idle_config *config, const 
     idle->events = *events;
     idle->repair = config->repair;
     idle->dir = hf_strdup(config->consensus->dir);
+    idle->topics_dir = hf_strdup(config->topics_dir ? config->topics_dir : idle->dir);
     idle->worker.name = HF_THREAD_FILES;
     idle->timer = (struct hf_timer){.data = idle, .cb = on_timer};
     hf_prng_seed(&prng, ~config->consensus->seed);
@@ -617,6 +636,7 @@ void hf_idle_close(struct hf_idle *idle)
     if (idle->lock)
         idle->env->fs->close(idle->env->fs, idle->lock);
     hf_free(idle->dir);
+    hf_free(idle->topics_dir);
     hf_free(idle);
 }
 

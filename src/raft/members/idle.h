@@ -15,6 +15,8 @@ struct hf_idle_node {
     uint64_t store_id;
     uint32_t level;     /* the highest feature level of its release */
     int64_t free_bytes; /* of its disk; -1 = unknown */
+
+    uint64_t topics_free_bytes; /* of the disk for its records; 0 = unknown. A survey has it in `idle_topics` */
 };
 
 /* ---- an idle node ------------------------------------------------------------------------------------- */
@@ -25,6 +27,8 @@ struct hf_idle_config {
     const struct hf_consensus_config *consensus;
     struct hf_repair_policy repair;
     uint16_t fork_op; /* of the command that converts the state in a fork; its payload is the child's id as a u32 */
+
+    const char *topics_dir; /* NULL unless it is separate */
 };
 
 /* As in struct hf_consensus_events. The node restarts when a shard has admitted it. */

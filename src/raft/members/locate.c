@@ -73,6 +73,8 @@ void hf_locate_put(struct hf_buf *out, const struct hf_locate *q)
     hf_buf_put_slice(out, hf_slice_str(q->node.machine));
     hf_buf_put_slice(out, hf_slice_str(q->node.zone));
     hf_buf_put_slice(out, hf_slice_str(q->node.address));
+    if (q->node.topics_free_bytes != 0)
+        hf_buf_put_u64(out, q->node.topics_free_bytes);
 }
 
 static bool take_word(struct hf_reader *in, char *out, size_t size)
@@ -85,6 +87,7 @@ bool hf_locate_decode(struct hf_slice bytes, struct hf_locate *out)
 {
     struct hf_reader in = hf_reader(bytes);
     struct hf_idle_node *node = &out->node;
+    bool ok;
 
     *out = (struct hf_locate){.is_member = hf_read_u8(&in) != 0};
     out->shard = hf_read_u32(&in);
@@ -93,9 +96,11 @@ bool hf_locate_decode(struct hf_slice bytes, struct hf_locate *out)
     node->store_id = hf_read_u64(&in);
     node->level = hf_read_u32(&in);
     node->free_bytes = (int64_t)hf_read_u64(&in);
-    return take_word(&in, node->name, sizeof node->name) && take_word(&in, node->machine, sizeof node->machine) &&
-           take_word(&in, node->zone, sizeof node->zone) && take_word(&in, node->address, sizeof node->address) &&
-           out->shard < HF_SHARDS_MAX && node->free_bytes >= -1;
+    ok = take_word(&in, node->name, sizeof node->name) && take_word(&in, node->machine, sizeof node->machine) &&
+         take_word(&in, node->zone, sizeof node->zone) && take_word(&in, node->address, sizeof node->address) &&
+         out->shard < HF_SHARDS_MAX && node->free_bytes >= -1;
+    node->topics_free_bytes = hf_read_u64(&in); /* optional */
+    return ok;
 }
 
 void hf_located_put(struct hf_buf *out, const struct hf_located *a)

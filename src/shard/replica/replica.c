@@ -756,10 +756,11 @@ static bool is_compacting(void *data)
     return hf_compaction_is_running(((struct hf_replica *)data)->compaction);
 }
 
-static uint64_t copy_bytes(void *data)
+static uint64_t copy_bytes(void *data, uint64_t *topics_bytes)
 {
     const struct hf_replica *node = data;
 
+    *topics_bytes = hf_quota_topics_bytes(node->quota);
     return hf_space_copy_bytes(node->space, node->state);
 }
 

@@ -55,7 +55,8 @@ static int delete_records(struct hf_replica *node, char *why, size_t why_size)
 
 int hf_role_open(struct hf_replica *node, char *why, size_t why_size)
 {
-    struct hf_idle_config config = {&node->config.consensus, node->config.repair, HF_OP_FORK};
+    struct hf_idle_config config = {&node->config.consensus, node->config.repair, HF_OP_FORK,
+                                    node->config.state.records_dir};
     struct hf_idle_events events = {node, on_restart, on_failed};
     struct hf_shard_role *role = &node->role;
     int rc = hf_idle_open(node->env, &config, &events, node->stats, &role->idle, &role->has_forked, why, why_size);

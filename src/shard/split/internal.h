@@ -75,6 +75,10 @@ struct survey {
     struct hf_slice settings;
     bool knows_all_idle;
     struct hf_slice idle; /* see survey_next_idle */
+
+    /* Release 0.4.0 omits these. */
+    uint64_t topics_bytes;       /* of the local records. `bytes` lacks them if topics-dir is separate */
+    struct hf_slice idle_topics; /* with SURVEY_MAP: (u64 store_id, u64 topics_free_bytes)... */
 };
 
 void survey_open(struct hf_splitter *s);
@@ -85,6 +89,8 @@ void survey_call(struct hf_lane *lane, unsigned flags, const struct hf_map_shard
 /* Returns false if the flat reply is not a survey. */
 bool survey_decode(struct hf_slice reply, struct survey *out);
 bool survey_next_idle(struct hf_reader *in, struct hf_idle_node *out);
+/* Whether the idle node's disk for records has this much space, or has not been reported. */
+bool survey_fits_topics(struct hf_slice idle_topics, const struct hf_idle_node *idle, uint64_t bytes);
 /* Appends the node to an entry that has room for it. */
 void survey_add_idle(struct hf_map_shard *entry, const struct hf_idle_node *idle);
 /* Describes the members as far as this node knows them, for a shard whose leader does not reply. */
@@ -195,6 +201,8 @@ struct recruit_search {
     const struct hf_map_node *voter; /* in that map */
     uint64_t bytes, free_bytes_min;
     struct hf_slice idle, spares, recruits; /* of a survey of shard 0 */
+    struct hf_slice idle_topics;
+    uint64_t topics_bytes;
 };
 /* Returns NULL and sets `out`, or returns the obstacle. */
 const char *recruit_choose(const struct recruit_search *h, struct hf_idle_node *out);

@@ -66,7 +66,8 @@ const char *recruit_choose(const struct recruit_search *h, struct hf_idle_node *
             !is_permitted(h, idle.machine) || has_voter(h, idle.machine) ||
             hf_map_find_node(h->map, hf_slice_str(idle.name), &shard))
             continue;
-        if (has_space(h, others, &idle)) {
+        if (has_space(h, others, &idle) &&
+            survey_fits_topics(h->idle_topics, &idle, h->topics_bytes + h->free_bytes_min)) {
             best = rank_of(h, idle.zone);
             *out = idle;
         } else {

@@ -242,6 +242,11 @@ static bool check_idle(struct request *r, const struct hf_idle_node *idle, const
                       "ERR the disk of %s has %" PRId64 " bytes free, but the copy of shard %" PRIu32 " needs %" PRIu64
                       " in addition to min-free-disk (%" PRIu64 ")",
                       idle->name, idle->free_bytes, r->step.shard, v->bytes, v->free_bytes_min);
+    if (!survey_fits_topics(r->view.surveys[0]->idle_topics, idle, v->topics_bytes + v->free_bytes_min))
+        return REFUSE(r,
+                      "ERR the topics-dir of %s has too little space: the records of shard %" PRIu32 " need %" PRIu64
+                      " bytes in addition to min-free-disk (%" PRIu64 ")",
+                      idle->name, r->step.shard, v->topics_bytes, v->free_bytes_min);
     return true;
 }
 

@@ -24,7 +24,8 @@ struct hf_splitter_parts {
     void *data;
     struct hf_node_status *(*status)(void *data); /* one hf_malloc block */
     uint64_t (*free_bytes_min)(void *data);       /* min-free-disk */
-    uint64_t (*copy_bytes)(void *data);           /* what a new replica would store in its data directory */
+    /* Returns what a new replica would store in its data directory, and sets the size of its records. */
+    uint64_t (*copy_bytes)(void *data, uint64_t *topics_bytes);
     void (*compact)(void *data);
     bool (*is_compacting)(void *data);
 };

@@ -76,6 +76,17 @@ bool survey_next_idle(struct hf_reader *in, struct hf_idle_node *out)
     return !in->failed;
 }
 
+bool survey_fits_topics(struct hf_slice idle_topics, const struct hf_idle_node *idle, uint64_t bytes)
+{
+    for (struct hf_reader in = hf_reader(idle_topics); !in.failed;) {
+        uint64_t store_id = hf_read_u64(&in), free_bytes = hf_read_u64(&in);
+
+        if (store_id == idle->store_id && free_bytes != 0)
+            return free_bytes >= bytes;
+    }
+    return true;
+}
+
 static void encode(const struct survey *v, struct hf_reply *reply)
 {
     const uint64_t numbers[] = {v->leader,         v->id_max,           v->keys,  v->databases,
@@ -93,6 +104,8 @@ static void encode(const struct survey *v, struct hf_reply *reply)
     hf_buf_put_slice(&out, v->settings);
     hf_buf_put_u8(&out, v->knows_all_idle);
     hf_buf_put_slice(&out, v->idle);
+    hf_buf_put_u64(&out, v->topics_bytes);
+    hf_buf_put_slice(&out, v->idle_topics);
     hf_reply_bulk(reply, hf_buf_slice(&out));
     hf_buf_free(&out);
 }
@@ -119,7 +132,11 @@ bool survey_decode(struct hf_slice reply, struct survey *out)
     out->settings = hf_read_slice(&in);
     out->knows_all_idle = hf_read_u8(&in) != 0;
     out->idle = hf_read_slice(&in);
-    return !in.failed;
+    if (in.failed)
+        return false;
+    out->topics_bytes = hf_read_u64(&in);
+    out->idle_topics = hf_read_slice(&in);
+    return true;
 }
 
 /* ---- using a survey ------------------------------------------------------------------------------ */
@@ -281,7 +298,7 @@ static uint64_t describe_shard(struct poll *p, struct hf_reader *in)
     (void)hf_parse_hex(hf_slice_str(status.incarnation), v->incarnation);
     v->leader = status.node_id;
     v->level = hf_state_level(s->parts.state);
-    v->bytes = s->parts.copy_bytes(s->parts.data);
+    v->bytes = s->parts.copy_bytes(s->parts.data, &v->topics_bytes);
     v->writes = hf_counter_get(s->writes);
     v->reads = hf_counter_get(s->reads);
     v->free_bytes_min = s->parts.free_bytes_min(s->parts.data);
@@ -310,14 +327,18 @@ static void put_settings_of_map(const struct hf_splitter *s, struct hf_buf *out)
 static void end_poll(struct poll *p)
 {
     struct hf_splitter *s = p->s;
-    struct hf_buf settings = {0}, idle = {0};
+    struct hf_buf settings = {0}, idle = {0}, topics = {0};
 
     if ((p->flags & SURVEY_MAP) && !s->is_stopped) {
         const struct hf_idle_node *node;
 
         put_settings_of_map(s, &settings);
-        for (uint32_t i = 0; (node = hf_members_idle_at(s->parts.consensus, i)) != NULL; i++)
+        for (uint32_t i = 0; (node = hf_members_idle_at(s->parts.consensus, i)) != NULL; i++) {
             put_idle(&idle, node);
+            hf_buf_put_u64(&topics, node->store_id);
+            hf_buf_put_u64(&topics, node->topics_free_bytes);
+        }
+        p->survey.idle_topics = hf_buf_slice(&topics);
         p->survey.settings = hf_buf_slice(&settings);
         p->survey.idle = hf_buf_slice(&idle);
         p->survey.knows_all_idle = hf_members_knows_all_idle(s->parts.consensus);
@@ -332,6 +353,7 @@ static void end_poll(struct poll *p)
     hf_list_remove(&s->polls, &p->in_polls);
     hf_buf_free(&settings);
     hf_buf_free(&idle);
+    hf_buf_free(&topics);
     hf_free(p);
 }
 

@@ -141,6 +141,8 @@ static const char *recruit(struct hf_splitter *s, const struct survey *first, co
                                .bytes = v->bytes,
                                .free_bytes_min = v->free_bytes_min,
                                .idle = first->idle,
+                               .idle_topics = first->idle_topics,
+                               .topics_bytes = v->topics_bytes,
                                .spares = hf_settings_find(first->settings, HF_SETTING_SPARES),
                                .recruits = hf_settings_find(first->settings, HF_SETTING_RECRUITS)};
     struct hf_idle_node idle;
