@@ -152,6 +152,7 @@ END_TEST
 START_TEST(test_r470_a_nested_change_waits_and_keeps_the_order_of_replies)
 {
     static const char *const script = "EVAL return(redis.call('HF.TOPIC','DELETE','t')) 1 " SLOT_0;
+    static const char *const undone = "EVAL return(redis.call('HF.TOPIC','CREATE','t')) 1 " SLOT_0;
     struct sim *s = topics_of_two(1, 0, 6);
     unsigned long long session = id_of(topics_ask(s, 0, "HF.SESSION OPEN 600000"));
 
@@ -165,7 +166,13 @@ START_TEST(test_r470_a_nested_change_waits_and_keeps_the_order_of_replies)
     assert_unknown(s, "HF.TXN THEN 1 3 HF.TOPIC DELETE t");
     assert_unknown(s, "HF.ONCE %llu 1 %s", session, script);
     assert_unknown(s, "HF.ONCE %llu 1 %s", session, script);
+    assert_unknown(s, "HF.TOPIC CREATE t");
+    assert_unknown(s, "%s", undone);
+    assert_unknown(s, "HF.TXN THEN 2 1 HF.ATOMIC 3 HF.TOPIC CREATE t");
+    assert_unknown(s, "HF.ONCE %llu 2 %s", session, undone);
+    assert_unknown(s, "HF.ONCE %llu 2 %s", session, undone);
     heal(s);
+    ck_assert_ptr_nonnull(strstr(topics_ask(s, 0, "%s", undone), "TOPICEXISTS"));
     ck_assert_str_eq(topics_ask(s, 0, "HF.ONCE %llu 1 %s", session, script), "0");
     story_end(s);
 }

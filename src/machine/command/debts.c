@@ -1,7 +1,8 @@
 /* debts.c: see debts.h. HF_DEBTS_KEY is a hash with these items:
  *
  *   u16 hash of a name   (u64 shards, u64 position)..., in which a shard occurs once
- *   "*"                  u64 revision of the last nested command that has waited, u64 its shards
+ *   "*"                  u64 revision of the last command that has waited, u64 its shards
+ *   "r"                  u64 first position after the last recovery, which every name awaits
  *
  * The hashes bound its size. Names with the same hash only wait for more shards than they need. */
 #include "command/debts.h"
@@ -14,6 +15,7 @@
 
 #define FEED_NAME hf_slice("L?", 2)
 #define LAST      hf_slice("*", 1)
+#define RECOVERY  hf_slice("r", 1)
 #define SHARD_0   UINT64_C(1)
 
 static bool is_source(struct hf_store *s)
@@ -49,10 +51,13 @@ static void save(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slice 
     hf_store_select(cx->store, before);
 }
 
-static uint64_t awaited_so_far(struct hf_apply_ctx *cx)
+uint64_t hf_debts_so_far(struct hf_apply_ctx *cx)
 {
-    struct hf_reader in = load(cx->store, LAST);
+    struct hf_reader in;
 
+    if (!keeps_debts(cx->store))
+        return 0;
+    in = load(cx->store, LAST);
     return hf_read_u64(&in) == cx->revision ? hf_read_u64(&in) : 0;
 }
 
@@ -66,10 +71,10 @@ static void report(struct hf_apply_ctx *cx, uint64_t shards, uint64_t position, 
     hf_buf_put_u64(&bytes, position);
     hf_buf_put_u8(&bytes, is_named);
     hf_feed_broker(cx->feed, hf_buf_slice(&bytes));
-    if (cx->depth != 0 && keeps_debts(cx->store)) {
+    if (keeps_debts(cx->store)) {
         bytes.len = 0;
         hf_buf_put_u64(&bytes, cx->revision);
-        hf_buf_put_u64(&bytes, shards | awaited_so_far(cx));
+        hf_buf_put_u64(&bytes, shards | hf_debts_so_far(cx));
         save(cx, LAST, hf_buf_slice(&bytes));
     }
     hf_buf_free(&bytes);
@@ -103,6 +108,25 @@ static void put_debt(struct hf_buf *debts, uint64_t shards, uint64_t position)
     hf_buf_put_u64(debts, position);
 }
 
+void hf_debts_recover(struct hf_apply_ctx *cx)
+{
+    uint8_t position[8];
+
+    if (!keeps_debts(cx->store))
+        return;
+    hf_store_u64(position, hf_common_head(cx->store).position + 1);
+    save(cx, RECOVERY, hf_slice(position, sizeof position));
+}
+
+static void await_recovery(struct hf_apply_ctx *cx, const struct hf_common_head *head)
+{
+    struct hf_reader in = load(cx->store, RECOVERY);
+    uint64_t position = hf_read_u64(&in);
+
+    if (position > hf_common_position_of(head, HF_DEBTS_EACH))
+        report(cx, position > head->confirmed ? HF_DEBTS_EACH : head->skipped, position, true);
+}
+
 void hf_debts_await_named(struct hf_apply_ctx *cx, struct hf_slice name, uint64_t shards)
 {
     struct hf_common_head head;
@@ -115,6 +139,7 @@ void hf_debts_await_named(struct hf_apply_ctx *cx, struct hf_slice name, uint64_
     }
     shards &= ~SHARD_0;
     head = hf_common_head(cx->store);
+    await_recovery(cx, &head);
     hf_store_u16(hash, (uint16_t)hf_hash64(name.ptr, name.len, 0));
     for (struct hf_reader in = load(cx->store, hf_slice(hash, sizeof hash)); hf_reader_left(&in) != 0;) {
         uint64_t earlier = hf_read_u64(&in), position = hf_read_u64(&in);
@@ -141,7 +166,7 @@ static void await_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq, 
 
 void hf_debts_keep_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq)
 {
-    uint64_t shards = keeps_debts(cx->store) ? awaited_so_far(cx) : 0;
+    uint64_t shards = hf_debts_so_far(cx);
 
     if (shards != 0)
         await_once(cx, session, seq, shards);

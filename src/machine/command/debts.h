@@ -16,6 +16,10 @@ void hf_debts_await_named(struct hf_apply_ctx *cx, struct hf_slice name, uint64_
 /* After HF.ONCE has run its command, and when it repeats the reply: the repetition waits for the same shards. */
 void hf_debts_keep_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq);
 void hf_debts_repeat_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq);
+/* Returns the shards that the nested commands of this command have awaited. */
+uint64_t hf_debts_so_far(struct hf_apply_ctx *cx);
+/* Call it when a recovery has restarted the log: every name awaits each shard until that confirms a later position. */
+void hf_debts_recover(struct hf_apply_ctx *cx);
 
 struct hf_debt {
     uint64_t revision; /* of the command */

@@ -1,6 +1,7 @@
 /* savepoint.c: undoes nested commands. See nest.h. */
 #include "command/nest.h"
 
+#include "command/debts.h"
 #include "command/feed.h"
 #include "command/ops.h"
 
@@ -15,6 +16,8 @@ struct hf_savepoint hf_apply_save(struct hf_apply_ctx *cx)
 
 void hf_apply_undo(struct hf_apply_ctx *cx, const struct hf_savepoint *saved)
 {
+    uint64_t awaited = hf_debts_so_far(cx);
+
     hf_store_undo(cx->store);
     cx->given_revision = saved->given_revision;
     cx->copied_bytes = saved->copied_bytes;
@@ -22,6 +25,8 @@ void hf_apply_undo(struct hf_apply_ctx *cx, const struct hf_savepoint *saved)
         cx->feed->records.len = saved->feed_len;
         cx->feed->begun = saved->feed_begun;
     }
+    if (awaited != 0) /* the error may contain TOPICEXISTS (R471) */
+        hf_debts_await(cx, awaited);
 }
 
 void hf_apply_keep(struct hf_apply_ctx *cx)

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "command/args.h"
+#include "command/debts.h"
 #include "command/feed.h"
 #include "command/stored_map.h"
 #include "topic/events.h"
@@ -226,6 +227,7 @@ static void restart_source(struct hf_apply_ctx *cx, uint64_t position, const str
     hf_broker_event_encode(&(struct hf_broker_event){.kind = HF_BROKER_EVENT_ABORT_ALL}, abort_all);
     common_history_add(&history, position, hf_slice(abort_all, sizeof abort_all));
     restart_log(cx, position, index, index, hf_buf_slice(&history));
+    hf_debts_recover(cx);
     hf_buf_free(&history);
 }
 

@@ -403,6 +403,7 @@ static void confirm(struct hf_distributor *t, uint32_t n_listed)
     uint64_t position = t->head.position, backlog = t->head.bytes - t->head.confirmed_bytes, skipped = 0, lag = 0;
     struct hf_slice words[3];
     char text[2][24];
+    bool is_recovered = t->head.confirmed != 0 && t->head.confirmed_bytes == 0; /* see hf_debts_recover */
     bool is_wanted;
 
     for (uint32_t shard = 1; shard < n_listed; shard++) {
@@ -415,7 +416,8 @@ static void confirm(struct hf_distributor *t, uint32_t n_listed)
     }
     hf_gauge_set(t->lag_gauge, (int64_t)lag);
     hf_gauge_set(t->backlog_gauge, (int64_t)backlog);
-    is_wanted = position > t->head.confirmed && (backlog >= CONFIRM_BYTES || t->last_debt > t->head.confirmed);
+    is_wanted =
+        position > t->head.confirmed && (backlog >= CONFIRM_BYTES || t->last_debt > t->head.confirmed || is_recovered);
     is_wanted = is_wanted || (position >= t->head.confirmed && skipped != t->head.skipped);
     if (t->confirming != NULL || !is_wanted || !is_due(t, t->confirm_ms))
         return;
@@ -559,12 +561,14 @@ static void end_delay(struct hf_distributor *t, struct delayed *w, uint32_t lack
     struct hf_dispatch_req *req = w->req;
 
     if (lacking != 0 && suggests_success(req)) {
+        bool has_failed = hf_value_error(hf_dispatch_reply(req)).len != 0;
+
         req->outcome = HF_OUTCOME_UNKNOWN;
         req->reply.buf.len = 0;
         hf_reply_errorf(&req->reply,
-                        "UNKNOWN outcome: the change was made, but shard %" PRIu32
+                        "UNKNOWN outcome: %s, but shard %" PRIu32
                         " has not confirmed it; it takes effect there when the shard is reachable",
-                        lacking);
+                        has_failed ? "a change may have been made" : "the change was made", lacking);
     }
     hf_list_remove(&t->delayed, &w->in_list);
     hf_free(w);

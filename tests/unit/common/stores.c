@@ -1,6 +1,9 @@
 /* stores.c: see stores.h. */
 #include "stores.h"
 
+#include "command/debts.h"
+#include "command/feed.h"
+
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -67,6 +70,32 @@ struct hf_slice run_args(uint32_t k, const struct hf_args *args)
         hf_buf_put(&result.replies.buf, plan.refusal.buf.data, plan.refusal.buf.len);
     hf_plan_free(&plan);
     return hf_buf_slice(&result.replies.buf);
+}
+
+bool waits_for(uint32_t shard, const struct hf_args *args)
+{
+    struct hf_store *s = shards[0].store;
+    struct hf_common_head head = hf_common_head(s);
+    uint64_t index = hf_store_meta(s)->applied_index + 1, bit = UINT64_C(1) << shard;
+    struct hf_feed feed = {0};
+    struct hf_plan plan = {0};
+    struct hf_feed_record r;
+    struct hf_debt debt;
+    struct hf_reader in;
+    bool waits = false;
+
+    ck_assert_int_eq(hf_command_plan(resolve(args), &plan, args), 0);
+    in = hf_reader(hf_buf_slice(&plan.payload));
+    hf_store_begin(s, index, 1, shards[0].now_ms);
+    resolve(args)->apply(&(struct hf_apply_ctx){.store = s, .feed = &feed, .revision = index << 16}, &in,
+                         &result.replies);
+    hf_store_end(s, hf_slice_str("entry"));
+    for (in = hf_reader(hf_buf_slice(&feed.records)); hf_feed_next(&in, &index, &r);)
+        if (r.kind == HF_FEED_BROKER && hf_debt_decode(r.name, &debt) && (debt.shards & bit) != 0)
+            waits = waits || debt.position > hf_common_position_of(&head, bit);
+    hf_buf_free(&feed.records);
+    hf_plan_free(&plan);
+    return waits;
 }
 
 const char *text_of(struct hf_slice flat)

@@ -4,7 +4,7 @@
 #define HF_TEST_COMMON_STORES_H
 
 #include "apply/replay.h"
-#include "command/command.h"
+#include "command/common_head.h"
 
 #include <check.h>
 
@@ -26,6 +26,8 @@ void reopen(uint32_t k);
 void apply(uint32_t k, uint16_t op, struct hf_slice payload);
 /* Returns the flat reply, which is valid until the next command. */
 struct hf_slice run_args(uint32_t k, const struct hf_args *args);
+/* Applies a write without effect in shard 0, and reports whether its reply needs a confirmation from this shard. */
+bool waits_for(uint32_t shard, const struct hf_args *args);
 /* Shows the scalars of a reply, separated by spaces. */
 const char *text_of(struct hf_slice flat);
 /* Words are separated by spaces. A tab is a space within a word. */

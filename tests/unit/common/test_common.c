@@ -1022,6 +1022,29 @@ static void recover(uint32_t k)
     ck_assert_str_eq(register_shard(k, 9, 1), "1");
 }
 
+START_TEST(a_repetition_after_a_recovery_waits_for_unconfirmed_shards)
+{
+    struct hf_slice words[] = {hf_slice_str("HF.TOPIC"), hf_slice_str(_i ? "CREATE" : "DELETE"), hf_slice_str("t")};
+    struct hf_args repeated = {words, 3};
+
+    (void)run(0, "_level %u", HF_LEVEL_ISOLATION);
+    split_with_survivor();
+    ck_assert_str_eq(run(0, "HF.TOPIC CREATE t PARTITIONS 9"), "OK");
+    (void)catch_up(1);
+    ck_assert_str_eq(run(0, "HF.TOPIC DELETE t"), "1");
+    if (_i)
+        ck_assert_str_eq(run(0, "HF.TOPIC CREATE t"), "OK");
+    recover(0);
+    ck_assert(waits_for(1, &repeated));
+    (void)number(run(0, "HF.LEASE GRANT 5000"));
+    ck_assert_str_eq(run(0, HF_COMMAND_COMMON_SKIP " %" PRIu64 " 2", position_of(0)), "OK");
+    ck_assert(waits_for(1, &repeated));
+    ck_assert_int_eq(number(send_image(0, 1)), position_of(0));
+    ck_assert_str_eq(run(0, HF_COMMAND_COMMON_CONFIRM " %" PRIu64, position_of(0)), "OK");
+    ck_assert(!waits_for(1, &repeated));
+}
+END_TEST
+
 START_TEST(a_restore_aborts_every_open_transaction_in_every_shard)
 {
     struct writer done, open, idempotent;
@@ -1397,6 +1420,7 @@ int main(void)
     tcase_add_loop_test(t, a_recovered_shard_0_continues_the_most_advanced_history, 0, 6);
     tcase_add_loop_test(t, a_recovered_shard_waits_for_a_map_with_its_incarnation, 0, 2);
     tcase_add_test(t, damaged_images_are_refused_or_harmless);
+    tcase_add_loop_test(t, a_repetition_after_a_recovery_waits_for_unconfirmed_shards, 0, 2);
     tcase_add_test(t, a_restore_aborts_every_open_transaction_in_every_shard);
     tcase_add_loop_test(t, a_recovered_shard_ends_its_transactions_like_the_others, 0, 3);
     tcase_add_loop_test(t, a_recovered_shard_0_ends_its_transactions_like_the_others, 0, 2);
