@@ -31,10 +31,10 @@ enum {
     /* An image: u32 shard, u64 position, u64 running hash, u32 generation of shard 0, bytes change with all objects,
      * bytes history (history.c) */
     HF_OP_COMMON_REPLACE,
-    HF_OP_COMMON_SKIP = HF_OP_FIRST_COMMON + 8, /* u64 position, u64 bits of the shards that may lack it */
-    HF_OP_COMMON_ABSENT,                        /* u64 bits of shards (absent.h) */
-    HF_OP_POINT_HOLD,                           /* u64 id, u64 number of shards, u64 milliseconds */
-    HF_OP_POINT_RELEASE,                        /* u64 id, u64 number of shards, u64 1 = keep the point */
+    HF_OP_POINT_HOLD,    /* u64 id, u64 number of shards, u64 milliseconds */
+    HF_OP_POINT_RELEASE, /* u64 id, u64 number of shards, u64 1 = keep the point */
+    HF_OP_COMMON_SKIP,   /* u64 position, u64 bits of the shards that may lack it */
+    HF_OP_COMMON_ABSENT, /* u64 bits of shards (absent.h) */
 };
 /* Both take a batch. They apply the changes that the shard lacks, or none after a gap, and return its position. */
 #define HF_COMMAND_COMMON         "_common"

@@ -142,6 +142,19 @@ struct hf_lane *hf_lane_fail_fast(struct hf_lane *lane)
     return lane;
 }
 
+uint32_t hf_mesh_shard(const struct hf_mesh *m)
+{
+    (void)m;
+    return 0;
+}
+
+const struct hf_view *hf_mesh_view(struct hf_mesh *m, uint32_t shard)
+{
+    (void)m;
+    (void)shard;
+    return NULL;
+}
+
 bool hf_mesh_reaches_leader(const struct hf_mesh *m, uint32_t shard)
 {
     (void)m;
