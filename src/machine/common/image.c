@@ -142,6 +142,7 @@ void common_apply_replace(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
             restart_log(cx, image.position, image.hash, hf_load_u64(image.change.ptr), image.history);
             common_check_recovery(cx);
         }
+        common_void_point(cx); /* R563 */
         hf_reply_int(out, (int64_t)hf_common_head(cx->store).position);
     }
 }

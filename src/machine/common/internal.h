@@ -102,6 +102,8 @@ void common_apply_hold(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 void common_apply_release(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 /* Call it with each new value of HF_SETTING_POINT. */
 void common_follow_point(struct hf_apply_ctx *cx, struct hf_slice value);
+/* Makes a point void if this entry has completed it. */
+void common_void_point(struct hf_apply_ctx *cx);
 
 /* queue.c. The caller stores the head that these functions change. */
 uint64_t common_next_hash(uint64_t hash, struct hf_slice change);

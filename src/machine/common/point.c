@@ -65,6 +65,18 @@ void common_follow_point(struct hf_apply_ctx *cx, struct hf_slice value)
     put_point(cx, &p);
 }
 
+void common_void_point(struct hf_apply_ctx *cx)
+{
+    struct hf_point p = hf_common_point(cx->store);
+
+    if (p.index != cx->revision >> 16 || hf_store_level(cx->store) < HF_LEVEL_ISOLATION)
+        return;
+    p.index = 0;
+    if (p.archive_id == p.id)
+        p.archive_index = 0;
+    put_point(cx, &p);
+}
+
 /* During a cleanup, two shards still have the data of one slot. `settled` has the bits of those that must not. */
 static uint32_t count_shards(struct hf_store *s, uint64_t settled)
 {

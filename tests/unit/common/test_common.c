@@ -742,6 +742,23 @@ static const char *send_image(uint32_t from, uint32_t to)
     return reply;
 }
 
+START_TEST(an_image_completes_no_restore_point)
+{
+    struct hf_point p;
+
+    split(0);
+    for (uint32_t k = 0; k < 2; k++) {
+        (void)run(k, "_level %u", HF_LEVEL_ISOLATION);
+        ck_assert_str_eq(run(k, HF_COMMAND_POINT_HOLD " -17 2 1000"), "1");
+    }
+    ck_assert_str_eq(run(0, HF_COMMAND_POINT_RESUME " -17 2"), "OK");
+    ck_assert_str_eq(run(0, "ACL SETUSER later"), "OK");
+    ck_assert_uint_eq(number(send_image(0, 1)), position_of(0));
+    p = hf_common_point(shards[1].store);
+    ck_assert(p.until_ms == 0 && p.index == 0 && p.archive_index == 0);
+}
+END_TEST
+
 /* Submits the step of a recovered shard. That of shard 0 has the image of shard 1. */
 static const char *register_shard(uint32_t k, uint8_t incarnation, uint32_t generation)
 {
@@ -1410,6 +1427,7 @@ int main(void)
     tcase_add_test(t, a_lease_or_session_on_its_way_is_retryable);
     tcase_add_test(t, the_barrier_is_for_the_map_users_and_pauses);
     tcase_add_loop_test(t, a_restore_point_needs_an_unbroken_pause, 0, 3);
+    tcase_add_test(t, an_image_completes_no_restore_point);
     tcase_add_test(t, no_change_shares_the_entry_of_a_restore_point);
     tcase_add_test(t, a_restore_point_excludes_splits_and_other_points);
     tcase_add_test(t, scripts_that_only_ran_stay_in_their_shard);
