@@ -139,6 +139,23 @@ START_TEST(test_r560_no_shard_waits_for_a_slower_one)
 }
 END_TEST
 
+START_TEST(test_r560_a_lease_survives_a_long_hold)
+{
+    struct sim *s = story_of_two(1, 0, 560);
+    char renewal[64];
+
+    s->has_no_model = true;
+    story_connect(s, 0, &s->nodes[0]);
+    snprintf(renewal, sizeof renewal, "HF.LEASE KEEPALIVE %.20s", story_ask(s, 0, "HF.LEASE GRANT 2000"));
+    ck_assert_str_eq(topics_ask(s, 0, HF_COMMAND_POINT_HOLD " 17 2 4000"), "1");
+    for (unsigned i = 0; i < 5; i++) {
+        ck_assert_str_eq(story_ask(s, 0, renewal), "2000");
+        story_run(s, 1000);
+    }
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_r561_two_points_at_once_both_succeed)
 {
     struct sim *s = story_of_two(1, 0, 561);
@@ -203,6 +220,7 @@ TCase *point_cases(void)
     tcase_add_test(tc, test_r250_resume_waits_for_the_pause_of_every_shard);
     tcase_add_test(tc, test_r250_no_point_is_made_during_a_split);
     tcase_add_loop_test(tc, test_r560_no_shard_waits_for_a_slower_one, 0, 3);
+    tcase_add_test(tc, test_r560_a_lease_survives_a_long_hold);
     tcase_add_test(tc, test_r561_two_points_at_once_both_succeed);
     tcase_add_test(tc, test_r562_a_partial_point_is_void_after_its_hold_has_expired);
     return tc;

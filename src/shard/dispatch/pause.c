@@ -121,6 +121,9 @@ bool hf_dispatch_is_paused(struct hf_dispatch_req *req)
         return true;
     if (req->lane->d != d || !lasts(d, d->point_until_ms)) /* a point holds only the writes of this shard (R560) */
         return false;
+    /* A long hold would let them expire. The common log orders a renewal and `resume` equally in all shards. */
+    if (req->command->op == HF_OP_LEASE_KEEPALIVE || req->command->op == HF_OP_SESSION_KEEPALIVE)
+        return false;
     return is_affected(req, false) || waits_for_point(req->command) || follows_other_point(d, req);
 }
 
