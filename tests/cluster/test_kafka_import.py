@@ -369,7 +369,8 @@ def test_every_step_notices_an_open_transaction():
     with running(*args, "--follow", "--json") as follower:
         assert text in move(*args, "--verify", "--timeout", 4000, code=1)
         follower.expect(text)
-        assert "caught up" not in follower.text() and '"lag":2' in follower.text()
+        follower.expect('"lag":2')
+        assert "caught up" not in follower.text()
     with running(*args) as copy:
         copy.expect("waiting for open transactions")
         later = Transaction(source, "n2", "n.t", b"not awaited")
@@ -416,6 +417,7 @@ def test_a_move_in_stages_to_a_cluster_that_cannot_record_it():
     c = Cluster(3).with_kafka()
     c.node(3).binary = old_server(6)
     with c:
+        c.prevent_elections()
         args = (address(source), c.node(1))
         with following(*args, "--topic", "p.*", "--replace") as follower:
             assert "cannot record the move below feature level 7" in follower.text()

@@ -84,6 +84,7 @@ def test_each_event_has_one_row():
         writer = Stream(node)
         writer.sql("BEGIN IMMEDIATE")
         produce(10)
+        wait_for("the member's transaction", lambda: cluster.leader().counter("sql_write_queue") >= 1)
         assert Kafka(node.kafka_port).ask(LEAVE, 0, "shipping", members()[0]) == (0,)
         start()
         wait_for("the successor", members)

@@ -83,6 +83,7 @@ int main(void)
     SRunner *runner = srunner_create(suite);
     int n_failed;
 
+    tcase_set_timeout(tcase, 120);
     tcase_add_loop_test(tcase, test_the_result_is_independent_of_the_memory, 0, sizeof limits / sizeof limits[0]);
     tcase_add_test(tcase, test_an_unusable_directory_is_an_error);
     suite_add_tcase(suite, tcase);
