@@ -110,7 +110,8 @@ static void update_share(struct hf_evictor *e)
     for (uint32_t k = 0; k < map->n_shards && hf_state_level(e->state) >= HF_LEVEL_ISOLATION; k++) {
         if (e->reported[k].n_shards >= map->n_shards)
             others[k] = e->reported[k];
-        others[k].is_fixed |= e->limit.policy == HF_POLICY_NOEVICTION;
+        others[k].is_fixed =
+            e->limit.policy == HF_POLICY_NOEVICTION || (others[k].is_fixed && others[k].policy == e->limit.policy);
         can_make_room |= others[k].bytes != 0 && !others[k].is_fixed;
     }
     if (!has_foreign_keys(map, hf_state_shard(e->state)))
@@ -372,14 +373,16 @@ struct hf_shard_keys hf_evictor_own_keys(const struct hf_evictor *e)
 
     if (e->limit.bytes == 0 || has_foreign_keys(map, hf_state_shard(e->state)))
         return (struct hf_shard_keys){0};
-    return (struct hf_shard_keys){hf_state_size(e->state).bytes, e->futile.index != 0, (uint8_t)map->n_shards};
+    return (struct hf_shard_keys){hf_state_size(e->state).bytes, e->futile.index != 0, (uint8_t)e->limit.policy,
+                                  (uint8_t)map->n_shards};
 }
 
 void hf_evictor_set_keys(struct hf_evictor *e, uint32_t shard, struct hf_shard_keys keys)
 {
     struct hf_shard_keys *old = &e->reported[shard];
 
-    if (e->is_stopped || (old->bytes == keys.bytes && old->is_fixed == keys.is_fixed && old->n_shards == keys.n_shards))
+    if (e->is_stopped || (old->bytes == keys.bytes && old->is_fixed == keys.is_fixed && old->policy == keys.policy &&
+                          old->n_shards == keys.n_shards))
         return;
     *old = keys;
     update_share(e);

@@ -21,6 +21,7 @@ struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, s
 struct hf_shard_keys {
     uint64_t bytes;
     bool is_fixed;    /* the shard cannot evict */
+    uint8_t policy;   /* under which it cannot */
     uint8_t n_shards; /* in its map; a size from before a split may include the keys of the child */
 };
 struct hf_shard_keys hf_evictor_own_keys(const struct hf_evictor *e);

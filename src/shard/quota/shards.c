@@ -6,7 +6,7 @@
  * report = u32 shard, u64 term, u64 version, u64 bytes of all topics, u64 SQL pages, (bytes topic, u64 its bytes)...
  *
  * The keys are listed under a name that no topic can have, so release 0.4.0 ignores them:
- * '/', u8 is_fixed, u8 n_shards. */
+ * '/', u8 is_fixed, u8 policy, u8 n_shards. */
 #include "apply/limit.h"
 #include "command/usage.h"
 #include "evictor/evictor.h"
@@ -58,7 +58,7 @@ static void put_sizes(const struct hf_quota *q, const struct hf_map *map, struct
 
     hf_buf_put_u64(to, q->limits.topics_bytes != 0 ? q->topics.bytes : 0);
     hf_buf_put_u64(to, counts_pages ? totals.default_pages + totals.named_pages : 0);
-    hf_buf_put_slice(to, hf_slice((uint8_t[]){'/', keys.is_fixed, keys.n_shards}, 3));
+    hf_buf_put_slice(to, hf_slice((uint8_t[]){'/', keys.is_fixed, keys.policy, keys.n_shards}, 4));
     hf_buf_put_u64(to, keys.bytes);
     if (q->limits.topic_bytes == 0)
         return;
@@ -142,8 +142,8 @@ static void add_up(struct hf_quota *q)
 
             if (t != NULL)
                 t->elsewhere_bytes += bytes;
-            else if (name.len == 3 && name.ptr[0] == '/')
-                keys = (struct hf_shard_keys){bytes, name.ptr[1] != 0, name.ptr[2]};
+            else if (name.len == 4 && name.ptr[0] == '/')
+                keys = (struct hf_shard_keys){bytes, name.ptr[1] != 0, name.ptr[2], name.ptr[3]};
         }
         hf_evictor_set_keys(q->parts.evictor, k, keys);
     }
