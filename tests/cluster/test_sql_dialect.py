@@ -377,11 +377,13 @@ def test_release_0_3_0_lacks_the_supplied_functions():
                  "CREATE VIEW c AS SELECT DISTINCT regexp, CASE regexp WHEN 1 THEN regexp ELSE regexp END FROM b")
         lead(c, old)
         sql(old, "CREATE TABLE d(x); CREATE INDEX e ON d(strftime('%F', x)); INSERT INTO d VALUES ('2026-01-01')")
+        sql(old, "CREATE INDEX f ON d(unixepoch(x, 'subsec'))")
         assert old.stop() == 0
         old.binary = HOLDFASTD
         old.start()
         c.settle(c.nodes)
         sql(old, SCHEMA)
+        assert rows(new, "SELECT rowid FROM d INDEXED BY f WHERE unixepoch(x, 'subsec') = 1767225600") == [[1]]
         assert rows(new, "SELECT rowid FROM d WHERE strftime('%F', x) = '2026-01-01'") == [[1]]  # the index had NULL
         sql(new, "DELETE FROM d WHERE rowid = 1")
 
