@@ -1,6 +1,7 @@
 /* examples.c: see examples.h. */
 #include "base/examples.h"
 
+#include "base/err.h"
 #include "base/mem.h"
 
 #include <pthread.h>
@@ -11,6 +12,8 @@ struct hf_examples {
     uint32_t n;
     enum hf_examples_change change;
     uint64_t now_s;
+    int erasure;
+    bool is_erasure_encoded;
 };
 
 struct hf_examples *hf_examples_new(void)
@@ -140,8 +143,12 @@ enum hf_examples_change hf_examples_tick(struct hf_examples *e, uint64_t now_s)
 void hf_examples_encode(struct hf_examples *e, struct hf_buf *out)
 {
     uint32_t n;
-    struct hf_example_row *rows = hf_examples_list(e, &n);
+    struct hf_example_row *rows;
 
+    pthread_mutex_lock(&e->lock);
+    e->is_erasure_encoded = true;
+    pthread_mutex_unlock(&e->lock);
+    rows = hf_examples_list(e, &n);
     for (const struct hf_example_row *row = rows; row < rows + n; row++) {
         hf_buf_put_slice(out, hf_slice_str(row->name));
         hf_buf_put_u32(out, row->kind);
@@ -181,4 +188,35 @@ void hf_examples_decode(struct hf_examples *e, struct hf_slice bytes)
     while (read_row(&in, &stored) && (row = row_of(e, stored.name, stored.kind)) != NULL)
         *row = stored;
     pthread_mutex_unlock(&e->lock);
+}
+
+void hf_examples_on_saved(struct hf_examples *e, int err)
+{
+    pthread_mutex_lock(&e->lock);
+    if (e->is_erasure_encoded && e->erasure == HF_E_AGAIN)
+        e->erasure = err;
+    pthread_mutex_unlock(&e->lock);
+}
+
+void hf_examples_erase(struct hf_examples *e)
+{
+    pthread_mutex_lock(&e->lock);
+    for (uint32_t i = 0; i < e->n; i++)
+        e->rows[i].n_users = 0;
+    if (e->rows != NULL && e->now_s != 0) { /* the file may also have rows that were just cleared */
+        e->change = HF_EXAMPLES_CHANGED;
+        e->erasure = HF_E_AGAIN;
+        e->is_erasure_encoded = false;
+    }
+    pthread_mutex_unlock(&e->lock);
+}
+
+int hf_examples_erasure(struct hf_examples *e)
+{
+    int erasure;
+
+    pthread_mutex_lock(&e->lock);
+    erasure = e->erasure;
+    pthread_mutex_unlock(&e->lock);
+    return erasure;
 }

@@ -43,5 +43,12 @@ enum hf_examples_change hf_examples_tick(struct hf_examples *e, uint64_t now_s);
 /* The encoding of a row is at most twice as large as the row. Decoding adds the rows up to the first malformed one. */
 void hf_examples_encode(struct hf_examples *e, struct hf_buf *out);
 void hf_examples_decode(struct hf_examples *e, struct hf_slice bytes);
+/* Reports the result of writing the last encoding. */
+void hf_examples_on_saved(struct hf_examples *e, int err);
+
+/* Deletes the users and texts, and keeps the counts. */
+void hf_examples_erase(struct hf_examples *e);
+/* Returns HF_E_AGAIN until that has been saved, and then 0 or the error. Without ticks, nothing is saved. */
+int hf_examples_erasure(struct hf_examples *e);
 
 #endif

@@ -39,6 +39,7 @@ static void on_written(struct hf_job *job)
     struct hf_server_breakage *b = job->data;
 
     b->is_writing = false;
+    hf_examples_on_saved(b->examples, b->rc);
     if (b->rc == 0)
         return;
     HF_LOG_WARN("server", "cannot update a file", "file=\"%s\" error=\"%s\"", b->path, hf_strerror(b->rc));

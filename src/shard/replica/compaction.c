@@ -7,7 +7,7 @@
  *   journal   the journal moves to a new segment and is cut before it once the archive has those entries,
  *             which also commits the state
  *   (the steps of the rewrite)
- *   copies    backups and transfers of the old file end */
+ *   copies    backups and transfers of the old file end, and the example keys of the file split-check are erased */
 #include "replica/compaction.h"
 
 #include "base/backoff.h"
@@ -267,6 +267,7 @@ static void go_on(struct hf_compaction *c)
 {
     struct hf_state *state = c->parts.state;
     struct hf_rewrite_status rewrite = hf_state_rewrite_status(state);
+    int erasure = hf_examples_erasure(c->parts.examples);
 
     switch (c->step) {
     case IDLE:
@@ -288,14 +289,16 @@ static void go_on(struct hf_compaction *c)
         erase_journal(c);
         break;
     case REWRITING:
-        if (!rewrite.is_requested && rewrite.err != 0)
+        if (!rewrite.is_requested && rewrite.err != 0) {
             end(c, rewrite.why);
-        else if (!rewrite.is_requested)
+        } else if (!rewrite.is_requested) {
+            hf_examples_erase(c->parts.examples);
             go_to(c, COPIES);
+        }
         break;
     case COPIES:
-        if (!hf_snapshots_has_old_copies(c->parts.snapshots))
-            end(c, NULL);
+        if (!hf_snapshots_has_old_copies(c->parts.snapshots) && erasure != HF_E_AGAIN)
+            end(c, erasure != 0 ? "cannot write the file split-check; the log has the cause" : NULL);
         break;
     }
 }

@@ -6,6 +6,7 @@
 
 #include "apply/rewrite.h"
 #include "archiver/archiver.h"
+#include "base/examples.h"
 #include "command/operation.h"
 #include "dispatch/dispatch.h"
 #include "integrity/scrub.h"
@@ -25,6 +26,7 @@ struct hf_compaction_parts {
     struct hf_scrub *scrub;
     struct hf_archiver *archiver;
     struct hf_space *space;
+    struct hf_examples *examples;
 };
 
 /* Enables the rewrite, and adds HF.COMPACT to ops. */

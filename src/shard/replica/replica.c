@@ -575,7 +575,8 @@ static void open_compaction(struct hf_replica *node)
                                         .integrity = node->integrity,
                                         .scrub = node->scrub,
                                         .archiver = node->archiver,
-                                        .space = node->space};
+                                        .space = node->space,
+                                        .examples = hf_stats_examples(node->stats)};
 
     hf_state_set_rewrite_policy(node->state, &node->config.rewrite);
     node->compaction = hf_compaction_open(node->env, &parts, &node->operator_ops);
