@@ -62,7 +62,7 @@ static bool put_offset(struct group *g, const struct hf_group_offset *offset, st
 static int plan_commit(struct hf_plan *plan, const struct hf_args *args)
 {
     struct hf_slice metadata = hf_slice(NULL, 0);
-    const struct hf_slice *member = NULL;
+    uint32_t member = 0; /* its position */
     int64_t partition, offset, expected = -1, generation = -1;
     bool compares = false, knows_members = hf_plan_is_at(plan, HF_LEVEL_COMMITS);
 
@@ -78,7 +78,7 @@ static int plan_commit(struct hf_plan *plan, const struct hf_args *args)
         else if (hf_arg_is(args, i, "IFEQ"))
             is_in_range = compares = arg_in(args, i + 1, -1, INT64_MAX, &expected);
         else if (knows_members && hf_arg_is(args, i, "MEMBER"))
-            member = &args->at[i + 1];
+            member = i + 1;
         else if (knows_members && hf_arg_is(args, i, "GENERATION"))
             is_in_range = arg_in(args, i + 1, 0, INT32_MAX, &generation);
         else
@@ -86,9 +86,9 @@ static int plan_commit(struct hf_plan *plan, const struct hf_args *args)
         if (!is_in_range)
             return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
     }
-    if (member == NULL && generation >= 0)
+    if (member == 0 && generation >= 0)
         return hf_plan_refuse(plan, "ERR GENERATION requires MEMBER");
-    if (member != NULL && (member->len == 0 || member->len > HF_GROUP_NAME_MAX)) {
+    if (member != 0 && (args->at[member].len == 0 || args->at[member].len > HF_GROUP_NAME_MAX)) {
         hf_reply_errorf(&plan->refusal, "ERR the id of a member must have 1 to %u bytes", HF_GROUP_NAME_MAX);
         return HF_E_INVALID;
     }
@@ -103,9 +103,9 @@ static int plan_commit(struct hf_plan *plan, const struct hf_args *args)
     hf_plan_put_int64(plan, compares);
     hf_plan_put_int64(plan, expected);
     hf_plan_put_bytes(plan, metadata);
-    if (member != NULL) {
+    if (member != 0) {
         hf_plan_needs(plan, HF_LEVEL_COMMITS);
-        hf_plan_put_bytes(plan, *member);
+        hf_plan_put_bytes(plan, args->at[member]);
         hf_plan_put_int64(plan, generation);
     }
     return 0;

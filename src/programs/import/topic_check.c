@@ -133,7 +133,7 @@ redisReply *import_try_replace(const struct import_topic *t)
 {
     redisReply *reply = t->im->lacks_level ? NULL : import_define_topic(t, "CHECK", W(""));
 
-    if (hf_tool_is_error(reply, NULL) &&
+    if (reply != NULL && hf_tool_is_error(reply, NULL) &&
         (strstr(reply->str, "unknown subcommand") != NULL || strstr(reply->str, "feature level") != NULL))
         t->im->lacks_level = true;
     else if (!hf_tool_is_error(reply, "NOPERM"))

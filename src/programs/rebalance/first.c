@@ -109,7 +109,8 @@ static bool ask_node(const struct hf_tool *tool, const struct hf_listed_node *no
     redisReply *reply = link ? redisCommand(link, "HF.SHARD CHECK") : NULL;
     bool ok;
 
-    if (hf_tool_is_error(reply, "ERR") || hf_tool_is_error(reply, "NOPERM")) { /* a node or a user of release 0.4 */
+    /* A node or a user of release 0.4. */
+    if (reply != NULL && (hf_tool_is_error(reply, "ERR") || hf_tool_is_error(reply, "NOPERM"))) {
         hf_tool_error("warning: %s reports only the commands since its start: %s", node->name, reply->str);
         freeReplyObject(reply);
         reply = redisCommand(link, "INFO shards");
