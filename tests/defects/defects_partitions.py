@@ -22,7 +22,8 @@ defect("topic-is-known-by-its-name", "R300", "a shard keeps the records of a top
        (DEFINITION, "        had = make_room(cx, &t, floors);\n",
         "        struct topic old;\n\n"
         "        if ($topic-is-known-by-its-name && topic_get(cx->store, topic_name(&t), &old)) {\n"
-        "            t.id = old.id;\n            t.salt = old.salt;\n        }\n        had = make_room(cx, &t, floors);\n"),
+        "            t.id = old.id;\n            t.salt = old.salt;\n        }\n"
+        "        had = make_room(cx, &t, floors);\n"),
        case=AGAIN)
 
 defect("waiting-partition-is-not-created", "R301",

@@ -161,8 +161,8 @@ PUBLIC = {
     "inspect": "blocks dump_db pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
-               "confine debts nest operation ops pause placed point redis resource rows shortage slot status stored_map "
-               "subscription usage",
+               "confine debts nest operation ops pause placed point redis resource rows shortage slot status "
+               "stored_map subscription usage",
     "archive": "point",
     "rdb": "file_write",
     "acl": "caller kafka passwords rights",
