@@ -478,9 +478,10 @@ static void count_absences(struct target *r)
 void hf_notify_reports_tick(struct hf_notify *nt)
 {
     HF_LIST_EACH (struct target, r, &nt->reports.targets, in_targets) {
-        if (is_own(r))
+        if (is_own(r) && r->n_reporters != 0)
             count_absences(r);
-        else if (!r->is_busy && (nt->topics.n_here != 0 || !hf_mesh_knows_leader(nt->config.mesh, r->shard)))
+        else if (!is_own(r) && !r->is_busy &&
+                 (nt->topics.n_here != 0 || !hf_mesh_knows_leader(nt->config.mesh, r->shard)))
             r->are_reporters_known = false; /* no feed reports the end of that session, or a recovery */
     }
     run(nt);
