@@ -214,6 +214,7 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         first, second, third = *c.nodes, c.add_idle("a")
         change_release(second, HOLDFASTD)
         wait_levels(c, old, NEW_LEVEL)
+        assert second.call("HF.SESSION", "CLOSE", second.call("HF.SESSION", "OPEN")) == 1
         subscriber = second.conn()
         subscriber.call("SUBSCRIBE", "news")
         if old < LEVEL_OF_RELAY:
