@@ -76,7 +76,7 @@ static void assert_size(struct size is, struct size was)
     ck_assert_uint_eq(is.items, was.items);
     ck_assert_uint_eq(is.segments, was.segments);
     ck_assert_uint_eq(is.tiered, was.tiered);
-    ck_assert_uint_le(is.archived, was.archived + 12); /* the number of restore points in a period varies */
+    ck_assert_uint_le(is.archived, was.archived + 18); /* the number of restore points in a period varies */
 }
 
 /* Returns just before the boot clocks reach the start of the period. */

@@ -5,6 +5,7 @@
 
 #include "apply/limit.h"
 #include "command/hidden.h"
+#include "replica/space.h"
 
 #include <stdlib.h>
 
@@ -240,6 +241,12 @@ static void add_keys(struct sim *s, const char *prefix)
         ck_assert_str_eq(story_askf(s, 0, "SETRANGE %s%03u 944 x", prefix, i), "945");
 }
 
+/* The server does this at each start. */
+static void exchange_sizes(struct node *n)
+{
+    hf_space_set_limits(hf_replica_space(n->node), 0, 0, (struct hf_quota_limits){0});
+}
+
 /* Each side's keys fit into half of maxmemory, and those of both do not. */
 START_TEST(test_r214_no_key_is_evicted_for_the_data_of_the_other_side)
 {
@@ -251,7 +258,10 @@ START_TEST(test_r214_no_key_is_evicted_for_the_data_of_the_other_side)
     ck_assert_str_eq(story_askf(s, 0, HF_COMMAND_SETTING " config.maxmemory %u", 40 * KEY_BYTES), "OK");
     add_keys(s, "{a}k");
     add_keys(s, "{b}k");
-    story_split(s, 0, STORY_UPPER, 1, 1, STORY_COMPLETE);
+    exchange_sizes(&s->nodes[0]);
+    story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
+    exchange_sizes(&s->nodes[1]);
+    story_continue(s, STORY_COMPLETE);
     for (unsigned i = 0; i < 2 * N_KEYS; i++)
         ck_assert_str_eq(story_askf(s, 0, "EXISTS {%c}k%03u", "ab"[i % 2], i / 2), "1");
     add_keys(s, "{a}m");

@@ -4,6 +4,7 @@
 #include "topics.h"
 
 #include "broker/stale.h"
+#include "dispatch/internal.h"
 
 #define LATE 1u
 
@@ -243,6 +244,7 @@ START_TEST(test_r327_a_commit_for_another_shard_is_guarded)
     struct node *at = story_leader_of(s, 0), *owner = story_leader_of(s, 1);
 
     ck_assert_str_eq(topics_ask_at(s, at, "HF.TOPIC CREATE t"), "OK");
+    hf_mesh_dispatcher(hf_replica_mesh(at->node), 1)->config.no_leader_timeout_ms = 60000; /* R530 */
     story_cut_shards(s, 0, 1);
     story_run(s, 30000); /* the link is closed, so the command waits in its lane */
     accept_for_shard_1(s, at);

@@ -39,7 +39,7 @@ export function node_problems(name, told, infos) {
     if (told.archive_node_error) found.push(['warn', `${name} cannot use the archive: ${told.archive_node_error}`]);
     const resolved = new Date(told.integrity_last_resolved_time * 1000);
 
-    if (Date.now() - resolved < RESOLVED_SHOWN_MS)
+    if (Date.now() - resolved.getTime() < RESOLVED_SHOWN_MS)
         found.push(['warn', `${name}, resolved at ${resolved.toLocaleString()}: ${told.integrity_last_summary}`]);
     if (Math.abs(told.clock_ahead_ms) > CLOCK_AHEAD_MAX_MS)
         found.push(['warn', `${name}: its clock is ${clock_text(told)}.`]);
