@@ -106,3 +106,9 @@ def points(prefix):
                     found.append(name)
     assert found, prefix
     return sorted(set(found))
+
+
+def lead(c, node):
+    if c.leader() is not node:
+        c.leader().call("HF.TRANSFER", node.number)
+    wait_for("the new leader", lambda: c.leader() is node)

@@ -5,7 +5,6 @@ restart does not read the state.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_disk.py [part of a test's name ...]
 HF_TEST_STATE_MIB=4096 makes the state of the restart test so large (default 64)."""
 import contextlib
-import ctypes
 import glob
 import os
 import re
@@ -17,6 +16,7 @@ import time
 
 from clusters import MIB, SHIM, ShimCluster
 from harness import HOLDFASTD, PATIENCE, Cluster, Conn, Load, ReplyError, at, only_in_full, run_tests, tool, wait_for
+from small_disks import fill, small_disk
 
 STATE_MIB = int(os.environ.get("HF_TEST_STATE_MIB", "64"))
 EXIT_FAILED = 70
@@ -367,52 +367,6 @@ def test_space_runs_out_and_comes_back():
         wait_for("the reserve to go", lambda: not os.path.exists(ballast))
         load.stop().verify()
         c.same_digest()
-
-
-def small_disk(directory, mib):
-    """A file system of its own for the directory, in a mount namespace of this process. None, or why there is none."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    CLONE_NEWNS = 0x20000
-    if os.geteuid() != 0:
-        return "only root can mount"
-    if libc.unshare(CLONE_NEWNS) != 0:
-        return f"no mount namespace: {os.strerror(ctypes.get_errno())}"
-    os.makedirs(directory, exist_ok=True)
-    image = directory + ".img"
-    with open(image, "wb") as f:
-        f.truncate(mib * MIB)
-    said = ""
-    for command in (["mount", "--make-rprivate", "/"], ["mkfs.ext4", "-q", "-m", "0", image],
-                    ["mount", "-o", "loop", image, directory]):
-        try:
-            p = subprocess.run(command, capture_output=True, text=True, check=False)
-        except FileNotFoundError:
-            return f"there is no {command[0]}"
-        said += p.stderr
-        if p.returncode != 0:
-            p = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m,mode=755", "tmpfs", directory],
-                               capture_output=True, text=True, check=False)
-            return None if p.returncode == 0 else f"cannot mount: {said}{p.stderr}"
-    return None
-
-
-def fill(directory, leave=0):
-    """Every byte of the disk but `leave`."""
-    st = os.statvfs(directory)
-    path = os.path.join(directory, "filler")
-    with open(path, "ab") as f:
-        try:
-            os.posix_fallocate(f.fileno(), 0, max(1, st.f_bavail * st.f_frsize - leave))
-        except OSError:
-            pass
-        if leave == 0:
-            try:
-                while True:
-                    f.write(b"\0" * 65536)
-                    f.flush()
-            except OSError:
-                pass
-    return path
 
 
 def test_a_disk_that_is_really_full():

@@ -8,12 +8,10 @@ import subprocess
 
 import certificates
 import hrana_wire
-from harness import SUITE, Conn, ReplyError, run_tests, wait_for
+from harness import SUITE, Conn, run_tests, wait_for
+from replies import error_of
+from shard_clients import EVENTS, HIGH, LOW, cluster_conn, eventually_set, leader_of, read_to_end
 from shards import Sharded, slot_of
-
-LOW, HIGH = "b", "a"  # names in the lower and the upper half of the slots
-assert slot_of(LOW) < 8192 <= slot_of(HIGH)
-EVENTS = ["--notify-keyspace-events", "KEA"]
 
 
 @functools.cache
@@ -23,32 +21,8 @@ def small():
     return c, leader_of(c, 0), leader_of(c, 1)
 
 
-def leader_of(c, shard):
-    return c.leader(c.members_of(shard))
-
-
-def cluster_conn(node):
-    return Conn(node.cluster_port)
-
-
-def error_of(conn, *args):
-    conn.send(*args)
-    reply = conn.read()
-    assert isinstance(reply, ReplyError), (args, reply)
-    return str(reply)
-
-
 def moved(key, node):
     return f"MOVED {slot_of(key)} 127.0.0.1:{node.cluster_port}"
-
-
-def read_to_end(conn):
-    """The messages that arrive before the server closes the connection."""
-    messages = []
-    with contextlib.suppress(ConnectionError):
-        while True:
-            messages.append(conn.read())
-    return messages
 
 
 def masters(node):
@@ -230,16 +204,6 @@ def test_split_is_a_gap():
         assert events.read()[2] == LOW.encode(), "the cleanup is no deletion for clients"
         second.call("PUBLISH", "news", "from the child")
         assert plain.read()[2] == b"from the child"
-
-
-def eventually_set(node, key, value):
-    def attempt():
-        try:
-            return node.call("SET", key, value)
-        except ReplyError as e:
-            assert str(e).startswith(("UNKNOWN", "NOLEADER")), e
-            return None
-    wait_for("a write to another shard", attempt)
 
 
 def test_failover_of_another_shard():

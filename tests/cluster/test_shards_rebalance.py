@@ -2,39 +2,16 @@
 """holdfast rebalance, holdfast shard, and holdfast status with several shards, on real nodes.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_shards_rebalance.py [part of a test's name ...]"""
 import collections
-import contextlib
 import json
 import os
 import re
 import signal
-import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, Load, at, free_ports, run_tests, tool, wait_for  # noqa: E402
+from harness import PATIENCE, Cluster, Load, at, free_ports, run_tests, tool, wait_for  # noqa: E402
 from shards import Machines, slot_of  # noqa: E402
-
-
-def succeed(*args):
-    code, out, err = tool(*args)
-    assert code == 0, (args, code, out, err)
-    return out
-
-
-def refuse(cause, *args):
-    code, out, err = tool(*args)
-    assert code == 1 and cause in err, (args, code, out, err)
-    return err
-
-
-@contextlib.contextmanager
-def running(*args):
-    with subprocess.Popen([HOLDFAST, *map(str, args)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                          stdin=subprocess.DEVNULL, env=CLEAN) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+from tool_runs import refuse, running, succeed  # noqa: E402
 
 
 def machines_of(shard):

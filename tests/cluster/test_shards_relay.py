@@ -6,10 +6,11 @@ import functools
 import time
 
 from harness import SUITE, Conn, run_tests, wait_for
+from replies import error_of
+from shard_clients import (EVENTS, HIGH, LOW, SETS, clients, cluster_conn, eventually_set, invalidation, leader_of,
+                           read_to_end, tracking)
 from shards import Sharded
-from test_shards_mesh import EVENTS, HIGH, LOW, cluster_conn, error_of, eventually_set, leader_of, read_to_end
 
-SETS = "__keyevent@0__:set"
 EVERYTHING = [b"invalidate", None]
 
 
@@ -19,33 +20,12 @@ def cluster():
 
 
 @contextlib.contextmanager
-def clients():
-    """Yields a function that opens a RESP3 connection, or takes one, and runs commands on it."""
-    def connect(to, *commands):
-        conn = stack.enter_context(contextlib.closing(to if isinstance(to, Conn) else to.conn()))
-        for command in (("HELLO", 3), *commands):
-            conn.call(*command)
-        return conn
-
-    with contextlib.ExitStack() as stack:
-        yield connect
-
-
-@contextlib.contextmanager
 def frozen(node):
     node.pause()
     try:
         yield
     finally:
         node.resume()
-
-
-def tracking(*options):
-    return "CLIENT", "TRACKING", "ON", *options
-
-
-def invalidation(key):
-    return [b"invalidate", [key.encode()]]
 
 
 def wait_count(node, channel, n):

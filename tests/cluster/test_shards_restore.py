@@ -10,44 +10,13 @@ from archives import Directory, start_archive
 from harness import at, run_tests, tool, wait_for
 from kafka_clients import Producer
 from replies import as_map, error_of
+from shard_restores import backup, lose, recover, restore, served
 from shards import Machines, Sharded
 from tiers import QUICK, objects_in, status, value
+from tool_runs import succeed
 
 # After one split, shard 0 has the tag `b`, and shard 1 the tag `a`.
 TAGS = "ba"
-
-
-def succeeds(*args):
-    code, out, errors = tool(*args)
-    assert code == 0, (args, code, out, errors)
-    return out
-
-
-def served(node, *words):
-    return wait_for(f"a reply to {words}", lambda: [node.call(*words)])[0]
-
-
-def lose(*nodes):
-    for node in nodes:
-        node.kill()
-        shutil.rmtree(node.dir)
-
-
-def recover(node, shard, source, through, *options):
-    return tool("recover", "--shard", shard, "--from", source, "--dir", node.dir, "--name", node.name,
-                "--peer-address", f"127.0.0.1:{node.peer_port}", *at(through), *options)
-
-
-def restore(node, *args):
-    result = recover(node, *args, "--yes")
-    assert result[0] == 0, result
-    return node
-
-
-def backup(c, name):
-    path = os.path.join(c.dir, name)
-    succeeds("backup", "--out", path, *at(c.nodes[0]))
-    return path
 
 
 def records(node, topic):
@@ -77,7 +46,7 @@ def test_backups_and_empty_shards_reuse_no_token_or_offset():
         for tag in TAGS:
             c.call("SET", tag, "set")
         both = backup(c, "both")
-        assert "shard 1 loses all writes after" in succeeds("restore", both, "--dir", os.path.join(c.dir, "full"))
+        assert "shard 1 loses all writes after" in succeed("restore", both, "--dir", os.path.join(c.dir, "full"))
         c.call("ACL", "DELUSER", "revoked")
         for tag in TAGS:
             c.call("HF.TOPIC", "CREATE", f"late-{tag}", "SET", "placement.tag", tag)
@@ -147,7 +116,7 @@ def test_the_archive_restores_a_shard_and_continues():
             lose(node)
             other.call("SET", TAGS[1 - shard], f"later{shard}")
             wait_for("the write to be archived", lambda: f"later{shard}" in tool("log", store.url)[1])
-            out = succeeds("restore", store.url, "--dir", os.path.join(c.dir, f"full{shard}"))
+            out = succeed("restore", store.url, "--dir", os.path.join(c.dir, f"full{shard}"))
             assert re.search(rf"shard {1 - shard} loses \d+ archived", out) and "recover --shard" in out, out
             if shard == 0:  # a second cluster writes the newest history
                 other.stop()
@@ -161,7 +130,7 @@ def test_the_archive_restores_a_shard_and_continues():
             c.settle_shards(2)
         served(node, "HF.ARCHIVE", "SYNC")
         history = as_map(node.call("HF.ARCHIVE", "STATUS"))["history"]
-        succeeds("export", store.url, "--history", history, "--rdb", os.path.join(c.dir, "dump.rdb"))
+        succeed("export", store.url, "--history", history, "--rdb", os.path.join(c.dir, "dump.rdb"))
         with open(os.path.join(c.dir, "dump.rdb"), "rb") as f:
             assert sorted(re.findall(b"archived|later.", f.read())) == [b"archived", b"later0"]
 
@@ -221,7 +190,7 @@ def test_empty_founders_stop_and_return_to_their_cluster():
             machine.start()
         assert [served(a, "GET", tag) for tag in TAGS] == [b"old", b"new"]
         c.wait_idle(2)
-        succeeds("rebalance", *at(a))
+        succeed("rebalance", *at(a))
         assert [row["role"] for row in c.listing()["shards"][0]["nodes"]] == ["voter"] * 3
 
 
@@ -250,8 +219,8 @@ def test_old_nodes_stop_only_a_second_cluster():
         first.start("--cluster-id", "other").wait_log("belongs to another cluster")
         assert served(first, "SET", "a", "other") == "OK"
         lose(first)
-        succeeds("restore", single, "--dir", first.dir, "--name", "a", "--cluster-id", "same", "--peer-address",
-                 f"127.0.0.1:{first.peer_port}")
+        succeed("restore", single, "--dir", first.dir, "--name", "a", "--cluster-id", "same", "--peer-address",
+                f"127.0.0.1:{first.peer_port}")
         os.truncate(first.log, 0)
         first.start().wait_log("another incarnation of shard 0")
         assert served(first, "SET", "a", "restored") == "OK"
@@ -260,7 +229,7 @@ def test_old_nodes_stop_only_a_second_cluster():
             node.kill()
             c.forget(node)
         c.split()
-        succeeds("recover", "--dir", old[0].dir, "--yes")
+        succeed("recover", "--dir", old[0].dir, "--yes")
         os.truncate(old[0].log, 0)
         old[0].start().wait_log("another incarnation of shard 0")
         assert served(first, "GET", "a") == b"restored"

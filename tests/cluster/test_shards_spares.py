@@ -7,10 +7,11 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+from clusters import MIB  # noqa: E402
 from harness import PATIENCE, at, only_in_full, run_tests, tool, wait_for  # noqa: E402
 from shards import Machines, Sharded  # noqa: E402
-from test_disk import MIB, fill, small_disk  # noqa: E402
-from test_shards_rebalance import refuse, running, succeed  # noqa: E402
+from small_disks import fill, small_disk  # noqa: E402
+from tool_runs import refuse, running, succeed  # noqa: E402
 
 SHORT_JOURNAL = ("--journal-segment-bytes", "256kb", "--journal-retain-bytes", "64kb",
                  "--snapshot-journal-bytes", "64kb")

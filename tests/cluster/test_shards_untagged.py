@@ -9,9 +9,9 @@ import os
 
 from harness import SUITE, Cluster, Conn, at, run_tests, tool, wait_for
 from replies import as_map, error_of, pipeline
+from shard_clients import EVENTS, SETS, clients, invalidation, tracking
+from shard_restores import backup, lose, restore, served
 from shards import Machines, Sharded, parse_slots, slot_of
-from test_shards_relay import EVENTS, SETS, clients, invalidation, tracking
-from test_shards_restore import backup, lose, restore, served
 
 KEYS = [f"user:{i}" for i in range(20)]
 FAR = next(key for key in KEYS if slot_of(key) >= 8192)

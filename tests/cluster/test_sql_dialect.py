@@ -12,19 +12,12 @@ import os
 import random
 from contextlib import closing
 
-from harness import HOLDFASTD, Cluster, ReplyError, Skip, at, run_tests, shared, tool, wait_for
+from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, shared, tool, wait_for
+from newer_sqlite import newer_environment, newer_library
+from operations import lead
 from releases import old_server
 from replies import error_of, pipeline, rows
-
-
-def newer_library():
-    if not os.environ.get("NEWER_SQLITE"):
-        raise Skip("NEWER_SQLITE is not set")
-    return os.environ["NEWER_SQLITE"]
-
-
-def newer_environment():
-    return {"LD_LIBRARY_PATH": os.path.dirname(newer_library())}
+from tool_runs import sql
 
 
 class Reference:
@@ -52,12 +45,6 @@ def value(conn, expression, *args):
 
 def release(node):
     return int(value(node, "sqlite_version()").split(b".")[1])
-
-
-def lead(c, node):
-    if c.leader() is not node:
-        c.leader().call("HF.TRANSFER", node.number)
-    wait_for("the new leader", lambda: c.leader() is node)
 
 
 # ---- results ---------------------------------------------------------------------------------------------------------
@@ -171,12 +158,6 @@ CREATE TABLE log(line);
 CREATE TRIGGER logs AFTER INSERT ON t BEGIN INSERT INTO log VALUES (timediff(new.due, new.day)); END;
 CREATE VIEW labels AS SELECT string_agg(label, ' ') AS text FROM t;
 """
-
-
-def sql(node, text, *options):
-    code, out, err = tool("sql", *at(node), *options, text)
-    assert code == 0, err
-    return out
 
 
 def test_functions_work_in_schemas_and_in_the_tool():

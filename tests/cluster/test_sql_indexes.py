@@ -12,10 +12,12 @@ from archives import Directory, start_archive, wait_archived
 from clusters import ShimCluster
 from harness import HOLDFASTD, Cluster, Node, at, run_tests, tool, wait_for
 from hrana_wire import Stream, execute
+from newer_sqlite import newer_environment
+from operations import lead
 from releases import level, old_server
 from replies import checked_pipeline, error_of, login, rows
 from shards import Sharded
-from test_sql_dialect import lead, newer_environment, sql
+from tool_runs import sql
 
 # The text of this number is 0.3 with the SQLite of Debian 12 or 13, and has 17 digits with a current one.
 ODD = "(0.1 + 0.2)"
