@@ -201,8 +201,10 @@ def test_a_node_that_cannot_fork_joins_the_child_later():
         a = c.node(1)
         nodes = [c.add(m, ["--machine", m], through=[a], start=False).start(env=crash_at("fork-halted")) for m in "bcd"]
         a.call("SET", "a", "in the child")
+        c.assign(nodes, 0)
+        nodes[2].wait_log("the database is rewritten")  # until then, it can rebuild its state from its journal
         with writing(a, "{b}counter"):  # the learners receive entries after the split
-            c.begin_split(nodes=nodes)
+            c.retry("HF.SHARD", "SPLIT", 0, "8192-16383", *(node.name for node in nodes))
             for node in nodes:
                 crashes(node, "fork-halted")
         a.call("SET", "b", "after the split")
