@@ -195,7 +195,8 @@ def test_split_is_a_gap():
         assert cache.read() == [b"invalidate", None] and error_of(cache, "GET", HIGH) == moved(HIGH, second)
         assert read_to_end(watcher) == []
         assert channels.read() == [b"sunsubscribe", HIGH.encode(), 1]
-        assert str(popper.read()) == moved(HIGH, second)
+        popped = popper.read()
+        assert str(popped) == moved(HIGH, second), popped
         for node, key in ((first, LOW), (second, HIGH)):
             conn = cluster_conn(node)
             assert error_of(conn, "HF.WATCH", "", "PREFIX", "FROM", token).startswith("NOHISTORY")

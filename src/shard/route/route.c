@@ -363,6 +363,9 @@ bool route_start_in_slot(struct hf_route *route, const struct hf_map *map, int32
     if (hf_map_is_waiting(map, (uint32_t)slot))
         return await_split(route);
     if (route_redirects(route, map, slot)) {
+        /* A split can finish before this node has linked to the child, and thus knows its address for MOVED. */
+        if (!hf_mesh_reaches_leader(route->router->parts.mesh, map->owners[slot]) && !is_down(route, map->owners[slot]))
+            return route_stall(route);
         end_first(route, HF_CAUSE_MISROUTED, (uint64_t)slot);
         return true;
     }

@@ -434,13 +434,18 @@ END_TEST
 START_TEST(test_a_client_of_the_cluster_port_is_redirected_after_the_split)
 {
     struct request *r = new_request("set a 1");
+    uint64_t leader;
 
     open_shards(PENDING);
     r->req.is_for_cluster = true;
     hf_route_submit(route, &r->req);
     pass(30500);
-    ck_assert_int_eq(r->calls, 0);
+    leader = mesh.shard.leader;
+    mesh.shard.leader = 0; /* its address is not known yet */
     change(SPLIT);
+    pass(20);
+    ck_assert_int_eq(r->calls, 0);
+    mesh.shard.leader = leader;
     pass(20);
     ck_assert_uint_eq(r->req.detail, hf_hash_slot(hf_slice_str("a")));
     check_prefix(r, "MISROUTED");
