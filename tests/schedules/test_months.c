@@ -1,4 +1,4 @@
-/* test_months.c: 168 days of two shards with a tier and an archive. Everything expires on time, and leaves nothing.
+/* test_months.c: 177 days of two shards with a tier and an archive. Everything expires on time, and leaves nothing.
  *
  * The nodes run for some seconds of each period, and are suspended in between. Their boot clocks pass every multiple of
  * 2^28 ms while they serve, including the limits of 32 bits at 24.9 and 49.7 days. */
@@ -76,7 +76,7 @@ static void assert_size(struct size is, struct size was)
     ck_assert_uint_eq(is.items, was.items);
     ck_assert_uint_eq(is.segments, was.segments);
     ck_assert_uint_eq(is.tiered, was.tiered);
-    ck_assert_uint_le(is.archived, was.archived + 18); /* the number of restore points in a period varies */
+    ck_assert_uint_le(is.archived, was.archived + 12); /* the number of restore points in a period varies */
 }
 
 /* Returns just before the boot clocks reach the start of the period. */
@@ -158,7 +158,8 @@ START_TEST(test_the_state_keeps_its_size_for_months_and_then_empties)
                      "OK");
     story_run(s, WAKING_MS);
     empty = size_of(s);
-    for (unsigned period = 1; period <= BUSY_PERIODS + FULL_PERIODS; period++) {
+    /* The last expiry causes a restore point, whose bases and logs stay for another week. */
+    for (unsigned period = 1; period <= BUSY_PERIODS + FULL_PERIODS + WEEK_PERIODS; period++) {
         sleep_until(s, period);
         if (period == FULL_PERIODS)
             full = size_of(s);
