@@ -13,8 +13,9 @@ struct hf_rights;
 struct hf_rights_user {
     struct hf_table_link link;
     struct hf_rights *all;
-    struct hf_acl_user *acl; /* NULL: deleted; nothing is allowed */
-    uint64_t changed;        /* the era of its last change */
+    struct hf_acl_user *acl;         /* NULL: deleted; nothing is allowed */
+    uint64_t changed;                /* the era of its last change */
+    struct hf_rights_tenant *tenant; /* acl/tenants.h; NULL = a user of the root */
     struct hf_acl_rates rates;
     struct hf_throttle *throttle; /* allocated by the fronts (client/throttle.c), and freed with the user */
     uint32_t n_holders;

@@ -22,6 +22,7 @@ struct hf_carrier {
     bool wants_reads;     /* CLIENT TRACKING: the reply is wrapped with the keys that scripts read. Feature level 5 */
     bool is_full;         /* scripts run as if above maxmemory. Only the leader sets it. Feature level 5 */
     bool is_passive;      /* of a READ: CLIENT NO-TOUCH. Never in the log. Feature level 5 */
+    uint64_t realm;       /* of a tenant (store/realms.h); 0 = the root. Feature level 7 */
     /* Only with several shards. */
     uint64_t claim;         /* the slot and the definitions of topics by which it was routed (placed.h); 0 = none */
     struct hf_slice topics; /* only in the log: the names of those topics */
@@ -31,11 +32,11 @@ struct hf_carrier {
 static inline bool hf_carrier_is_needed(const struct hf_carrier *c)
 {
     return c->database != 0 || c->origin != 0 || c->user.len != 0 || c->wants_reads || c->is_full || c->is_passive ||
-           c->claim != 0;
+           c->claim != 0 || c->realm != 0;
 }
 
 /* The carrier as an argument. Its length is at most HF_CARRIER_BYTES plus that of the user, and is returned. */
-#define HF_CARRIER_BYTES 42u
+#define HF_CARRIER_BYTES 72u
 size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out);
 bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out);
 /* The carrier in the log. */

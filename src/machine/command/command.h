@@ -36,6 +36,7 @@ struct hf_plan {
     uint32_t depth;          /* private: nesting depth */
     uint32_t scripts_hash;   /* of an SQL result: hf_sql_hash_scripts */
     uint8_t database;        /* the database in which the command runs */
+    uint64_t realm;          /* and its realm (store/realms.h); 0 = the root */
 };
 void hf_plan_free(struct hf_plan *p);
 /* Reports whether this plan or a nested one holds too much memory to be kept for the next command. */
@@ -172,6 +173,8 @@ enum hf_command_flags {
     HF_CMD_COMMON = 1 << 21,      /* uses the common state, so it has slot 0; a WRITE waits until the shards have it */
     HF_CMD_EVERY_SHARD = 1 << 22, /* concerns all slots, so an ordinary port runs it in every shard */
     HF_CMD_ONE_SHARD = 1 << 23,   /* is refused */
+
+    HF_CMD_TENANT = 1 << 24, /* may run in the realm of a tenant, where all other commands are refused */
 };
 
 /* Commands that concern the connection rather than the state. The Redis front end (dispatch for WAIT) handles them. */

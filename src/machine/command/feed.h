@@ -30,6 +30,7 @@ struct hf_feed {
     uint64_t index;  /* of the entry being applied */
     uint64_t begun;  /* index of the last entry that has a record */
     uint64_t origin; /* of the command being applied (hf_carrier), 0 = unknown */
+    uint64_t realm;  /* likewise; 0 = the root */
     struct hf_buf records;
     struct hf_buf users; /* changed users: name and new text, encoded by hf_buf_put_slice */
 };
@@ -37,6 +38,7 @@ struct hf_feed {
 struct hf_feed_record {
     enum hf_feed_kind kind;
     uint64_t index;
+    uint64_t realm;          /* KEY, MESSAGE, BROKER, APPEND: store/realms.h; 0 = the root */
     struct hf_change change; /* KEY */
     uint16_t op;             /* KEY: the command's op (ops.h), 0 = none */
     uint8_t detail[2];       /* KEY: the first bytes of the command's payload */

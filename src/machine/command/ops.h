@@ -190,7 +190,9 @@ enum hf_op {
     /* Level 6, likewise. */
     HF_OP_FIRST_COMMON = 245,
     HF_OP_FIRST_PLACEMENT = 255,
-    HF_OP_LIMIT = 275,
+    /* Level 7. */
+    HF_OP_FIRST_TENANT = 275,
+    HF_OP_LIMIT = 320,
 };
 
 /* Flags and enums in the payloads above. */

@@ -15,7 +15,7 @@
 
 #include <stdio.h>
 
-#define ROWS_MAX       512
+#define ROWS_MAX       576
 #define HASH_BUCKETS   1024 /* power of two, at least twice the top-level rows */
 #define NAME_BYTES_MAX 32
 
@@ -27,7 +27,7 @@ static struct {
     const struct hf_command *at[ROWS_MAX];  /* by id */
     const struct hf_command *all[ROWS_MAX]; /* top-level rows, NULL at the end */
     const struct hf_command *by_op[HF_OP_LIMIT];
-    struct hf_command internal[192]; /* rows without an id; ended by a row without a name */
+    struct hf_command internal[256]; /* rows without an id; ended by a row without a name */
     struct hf_command variants[24];  /* of hf_command_reader and hf_command_local; ended likewise */
     uint16_t hash[HASH_BUCKETS];     /* 1 + position in all; 0 = free */
     uint16_t n_ids, n_all;

@@ -315,6 +315,7 @@ struct hf_call_spec {
     const struct hf_command *command; /* NULL = the internal command that the first word names */
     struct hf_args words;             /* copied */
     enum hf_read_level level;
+    uint64_t realm; /* in which it runs; 0 = that of the lane */
     hf_call_cb *cb;
     void *data;
     size_t data_size; /* unless 0, the call has a copy of *data, which it passes to cb instead */

@@ -148,6 +148,7 @@ bool hf_store_is_cold(struct hf_store *s);
 /* A change of a key, for blocked clients and subscribers. */
 struct hf_change {
     struct hf_slice key;
+    uint64_t realm;             /* realms.h; 0 = the root */
     unsigned database;          /* number */
     bool is_all;                /* all keys of the database were deleted or replaced; `key` is not set */
     enum hf_type before, after; /* HF_TYPE_NONE = absent */

@@ -450,7 +450,7 @@ START_TEST(nothing_of_an_unreadable_payload_is_shown)
 
     /* The words of a nested read are shown as they are, so one with a password must not exist. */
     ck_assert(!plan_line("_exec 0 5 acl dryrun ann auth secret", &plan));
-    expect(HF_OP_LIMIT, hf_slice_str("secret"), "(unknown) OP 275");
+    expect(HF_OP_LIMIT, hf_slice_str("secret"), "(unknown) OP 320");
     ck_assert(plan_line("acl setuser ann >secret", &plan));
     for (size_t n = 0; n < plan.payload.len; n++)
         expect(plan.op, hf_slice(plan.payload.data, n), "(malformed) OP 152");
