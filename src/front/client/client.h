@@ -172,7 +172,12 @@ struct hf_login {
     void (*on_admitted)(struct hf_login *l); /* set by the front; see hf_login_admit */
     void (*on_excess)(struct hf_login *l);   /* set by the front: it sends HF_CLIENTS_FULL, and closes soon */
     bool has_entered;                        /* hf_login_enter need not be called */
+    /* Set by a front that serves tenants, before hf_login_open; without it, their users cannot log in. Each function
+     * that logs in or resets can change client->realm, and the front then ends whatever the connection has in the old
+     * realm. The callback reports that the realm was dropped or replaced. It must only schedule the closing. */
+    void (*on_realm_end)(struct hf_login *l);
     /* private */
+    struct hf_list_node in_tenant;
     bool is_counted; /* in user->n_connections */
     bool is_reserved, is_on_trial;
     struct hf_list_node in_trial;
@@ -265,7 +270,7 @@ enum hf_traffic {
 /* A front need not call the functions below while this is false. */
 static inline bool hf_login_is_limited(const struct hf_login *l)
 {
-    return l->user != NULL && (l->user->rates.requests | l->user->rates.bytes) != 0 && l->client->authenticated;
+    return l->user != NULL && l->user->is_limited && l->client->authenticated;
 }
 /* Counts a request and returns true, or returns false if it has to wait. In that case on_admitted is called later, and
  * the front presents the same request again. The callback must only schedule that. */

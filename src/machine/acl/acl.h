@@ -60,6 +60,7 @@ bool hf_acl_file_read(struct hf_slice text, struct hf_buf *users, struct hf_buf 
 struct hf_acl_user *hf_acl_default_among(struct hf_slice users);
 
 struct hf_acl_rates hf_acl_user_rates(const struct hf_acl_user *u);
+struct hf_slice hf_acl_user_tenant(const struct hf_acl_user *u); /* of the rule tenant=NAME; empty = none */
 bool hf_acl_user_is_on(const struct hf_acl_user *u);
 bool hf_acl_user_needs_password(const struct hf_acl_user *u); /* false: nopass */
 /* Checks a password in constant time. Returns false for a user that is off. */

@@ -103,6 +103,7 @@ static void give(struct hf_rights_user *u, struct hf_acl_user *acl, uint64_t era
     u->may_all = acl != NULL && hf_acl_user_may_all(acl);
     u->is_administrator = acl != NULL && is_administrator(acl);
     u->rates = acl != NULL ? hf_acl_user_rates(acl) : (struct hf_acl_rates){0};
+    u->is_limited = (u->rates.requests | u->rates.bytes) != 0;
     u->changed = era;
     u->has_broad_pattern = describe_broad_pattern(u, text, sizeof text);
     if (u->has_broad_pattern)

@@ -5,6 +5,7 @@
 #define HF_ACL_RIGHTS_H
 
 #include "acl/passwords.h"
+#include "base/list.h"
 #include "base/table.h"
 
 struct hf_rights;
@@ -16,11 +17,14 @@ struct hf_rights_user {
     struct hf_acl_user *acl;         /* NULL: deleted; nothing is allowed */
     uint64_t changed;                /* the era of its last change */
     struct hf_rights_tenant *tenant; /* acl/tenants.h; NULL = a user of the root */
+    struct hf_list_node in_tenant;
     struct hf_acl_rates rates;
     struct hf_throttle *throttle; /* allocated by the fronts (client/throttle.c), and freed with the user */
     uint32_t n_holders;
     uint32_t n_connections; /* counted by the fronts (client/admission.c) */
-    bool may_all, has_broad_pattern;
+    bool may_all;           /* within its realm */
+    bool is_limited;        /* it or its tenant has a rate limit */
+    bool has_broad_pattern;
     bool is_administrator; /* may use the connections beyond maxclients */
     uint32_t name_len;
     uint8_t name[];

@@ -42,6 +42,8 @@ struct hf_client {
     char *name, *lib_name, *lib_ver; /* hf_malloc'ed or NULL */
     int protocol;                    /* 2 or 3 */
     struct hf_slice user;            /* name of the current user */
+    uint64_t realm;                  /* of its tenant (store/realms.h); 0 = the root */
+    struct hf_rights_tenant *tenant; /* acl/tenants.h; held by its login. NULL = the root */
     bool authenticated;
     struct hf_slice certificate_name; /* CN of its certificate, arbitrary bytes; "" = none */
     bool is_certificate_login;        /* the certificate authenticates it as that user, if one exists */
