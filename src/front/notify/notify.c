@@ -40,6 +40,8 @@ static void on_feed(void *data, struct hf_slice records)
     uint64_t index = 0;
 
     while (!nt->is_closing && hf_feed_next(&in, &index, &r)) {
+        if (r.realm != 0)
+            continue;
         if (r.kind == HF_FEED_KEY && !r.change.is_all && !hf_notify_covers(nt, r.change.key))
             continue;
         if (nt->tracking.n_clients != 0 && (r.kind == HF_FEED_KEY || r.kind == HF_FEED_GAP))

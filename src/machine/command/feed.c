@@ -13,6 +13,9 @@ enum {
     FLAG_LEASE = 32
 };
 
+/* A flag in the byte of the kind: the realm follows that byte. Only nodes that ask for a realm receive its records. */
+#define IN_REALM 0x80u
+
 /* Offsets in a KEY record, after its kind. The origin and the lease follow the key if their flags are set. */
 enum {
     AT_OP = 0,
@@ -37,6 +40,15 @@ static void begin(struct hf_feed *f, enum hf_feed_kind kind)
     hf_buf_put_u8(&f->records, (uint8_t)kind);
 }
 
+static void begin_in(struct hf_feed *f, enum hf_feed_kind kind, uint64_t realm)
+{
+    begin(f, kind);
+    if (realm == 0)
+        return;
+    f->records.data[f->records.len - 1] |= IN_REALM;
+    hf_buf_put_u64(&f->records, realm);
+}
+
 struct writing {
     struct hf_feed *f;
     uint16_t op;
@@ -58,7 +70,7 @@ static void put_change(void *data, const struct hf_change *c)
 
     if (!(w->f->wants & HF_FEED_KEYS) && !may_be_waited_for(c))
         return;
-    begin(w->f, HF_FEED_KEY);
+    begin_in(w->f, HF_FEED_KEY, c->realm);
     p = hf_buf_append(to, AT_KEY);
     hf_store_u16(p + AT_OP, w->op);
     memcpy(p + AT_DETAIL, w->detail, sizeof w->detail);
@@ -131,7 +143,7 @@ void hf_feed_message(struct hf_feed *f, struct hf_slice channel, struct hf_slice
 {
     if (!f || !(f->wants & HF_FEED_MESSAGES) || (!is_shard && hf_is_sentinel_channel(channel)))
         return;
-    begin(f, HF_FEED_MESSAGE);
+    begin_in(f, HF_FEED_MESSAGE, f->realm);
     hf_buf_put_u8(&f->records, is_shard);
     hf_buf_put_slice(&f->records, channel);
     hf_buf_put_slice(&f->records, message);
@@ -152,7 +164,7 @@ void hf_feed_broker(struct hf_feed *f, struct hf_slice name)
 {
     if (!f)
         return;
-    begin(f, HF_FEED_BROKER);
+    begin_in(f, HF_FEED_BROKER, f->realm);
     hf_buf_put_slice(&f->records, name);
 }
 
@@ -160,7 +172,7 @@ void hf_feed_append(struct hf_feed *f, uint32_t records, uint32_t bytes)
 {
     if (!f)
         return;
-    begin(f, HF_FEED_APPEND);
+    begin_in(f, HF_FEED_APPEND, f->realm);
     hf_buf_put_u32(&f->records, records);
     hf_buf_put_u32(&f->records, bytes);
 }
@@ -188,6 +200,7 @@ static bool read_change(struct hf_reader *in, struct hf_feed_record *out)
     c->has_expired = (flags & FLAG_EXPIRED) != 0;
     c->is_expiry_changed = (flags & FLAG_EXPIRY_CHANGED) != 0;
     c->has_expiry = (flags & FLAG_HAS_EXPIRY) != 0;
+    c->realm = out->realm;
     c->database = p[AT_DATABASE];
     c->before = (enum hf_type)p[AT_BEFORE];
     c->after = (enum hf_type)p[AT_AFTER];
@@ -202,7 +215,10 @@ static bool read_change(struct hf_reader *in, struct hf_feed_record *out)
 bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *out)
 {
     while (hf_reader_left(in) != 0 && !in->failed) {
-        out->kind = (enum hf_feed_kind)hf_read_u8(in);
+        uint8_t first = hf_read_u8(in);
+
+        out->kind = (enum hf_feed_kind)(first & ~IN_REALM);
+        out->realm = first & IN_REALM ? hf_read_u64(in) : 0;
         out->index = *index;
         switch (out->kind) {
         case HF_FEED_ENTRY:
@@ -230,18 +246,27 @@ bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *
     return false;
 }
 
+static const uint8_t *skip_change(const uint8_t *p)
+{
+    size_t n_numbers = ((p[AT_FLAGS] & FLAG_HAS_ORIGIN) != 0) + ((p[AT_FLAGS] & FLAG_LEASE) != 0);
+
+    return p + AT_KEY + hf_load_u32(p + AT_KEY_LEN) + n_numbers * sizeof(uint64_t);
+}
+
 bool hf_feed_next_except_keys(struct hf_reader *in, uint64_t *index, struct hf_feed_record *out)
 {
     const uint8_t *p = in->p;
 
-    while (p != in->end && (*p == HF_FEED_KEY || *p == HF_FEED_ENTRY)) {
-        if (*p++ == HF_FEED_ENTRY) {
-            *index = hf_load_u64(p);
-            p += sizeof *index;
+    while (p != in->end) {
+        if (*p == HF_FEED_KEY) {
+            p = skip_change(p + 1);
+        } else if (*p == HF_FEED_ENTRY) {
+            *index = hf_load_u64(p + 1);
+            p += 1 + sizeof *index;
+        } else if (*p == (HF_FEED_KEY | IN_REALM)) {
+            p = skip_change(p + 1 + sizeof out->realm);
         } else {
-            size_t n_numbers = ((p[AT_FLAGS] & FLAG_HAS_ORIGIN) != 0) + ((p[AT_FLAGS] & FLAG_LEASE) != 0);
-
-            p += AT_KEY + hf_load_u32(p + AT_KEY_LEN) + n_numbers * sizeof(uint64_t);
+            break;
         }
     }
     in->p = p;

@@ -13,10 +13,20 @@
 /* In place of a database, for the names of partitions, groups and transactions. */
 #define TOPIC_LINES UINT8_MAX
 
+/* In a pattern of call_all. */
+#define ANY_REALM    UINT64_MAX
+#define ANY_DATABASE UINT32_MAX
+
+/* The scope of a name (R605). */
+struct scope {
+    uint64_t realm;
+    uint32_t database;
+};
+
 struct line {
     struct hf_table_link link;
     struct hf_list spots;
-    unsigned database;
+    struct scope scope;
     enum hf_resource_kind kind;
     size_t name_len;
     uint8_t name[];
@@ -27,33 +37,36 @@ static struct hf_slice name_of(const struct line *line)
     return hf_slice(line->name, line->name_len);
 }
 
-static uint32_t hash_of(unsigned database, struct hf_resource r)
+static uint32_t hash_of(struct scope scope, struct hf_resource r)
 {
-    return hf_crc32c(database * HF_RESOURCE_KINDS + r.kind + 1, r.name.ptr, r.name.len);
+    uint32_t number = (uint32_t)scope.realm * (TOPIC_LINES + 1) + scope.database;
+
+    return hf_crc32c(number * HF_RESOURCE_KINDS + r.kind + 1, r.name.ptr, r.name.len);
 }
 
-static struct line *find_line(const struct hf_dispatcher *d, unsigned database, struct hf_resource r)
+static struct line *find_line(const struct hf_dispatcher *d, struct scope scope, struct hf_resource r)
 {
-    struct line *line = hf_table_find(&d->lines.table, hash_of(database, r));
+    struct line *line = hf_table_find(&d->lines.table, hash_of(scope, r));
 
-    while (line && (line->database != database || line->kind != r.kind || !hf_slice_eq(name_of(line), r.name)))
+    while (line && (line->scope.realm != scope.realm || line->scope.database != scope.database ||
+                    line->kind != r.kind || !hf_slice_eq(name_of(line), r.name)))
         line = hf_table_find_next(&line->link);
     return line;
 }
 
-static struct line *open_line(struct hf_dispatcher *d, unsigned database, struct hf_resource r)
+static struct line *open_line(struct hf_dispatcher *d, struct scope scope, struct hf_resource r)
 {
-    struct line *line = find_line(d, database, r);
+    struct line *line = find_line(d, scope, r);
 
     if (line != NULL)
         return line;
     line = hf_calloc(1, sizeof *line + r.name.len);
-    line->database = database;
+    line->scope = scope;
     line->kind = r.kind;
     line->name_len = r.name.len;
     if (r.name.len != 0)
         memcpy(line->name, r.name.ptr, r.name.len);
-    hf_table_add(&d->lines.table, &line->link, hash_of(database, r));
+    hf_table_add(&d->lines.table, &line->link, hash_of(scope, r));
     return line;
 }
 
@@ -88,7 +101,8 @@ static void add_spot(struct hf_waiter *w, unsigned database, struct hf_slice nam
     struct spot *spot = &w->spots[w->n_spots++];
 
     spot->waiter = w;
-    spot->line = open_line(w->d, database, (struct hf_resource){HF_RESOURCE_KEY, name});
+    spot->line = open_line(w->d, (struct scope){w->req->context.carrier.realm, database},
+                           (struct hf_resource){HF_RESOURCE_KEY, name});
     get_behind(w, spot->line);
 }
 
@@ -259,23 +273,26 @@ struct spot *hf_waiter_find_earlier(const struct hf_waiter *w, uint64_t key)
 }
 
 /* A call can end a waiter and with it any of its lines, so the lines are listed by name first. */
-static void call_all(struct hf_dispatcher *d, bool is_everywhere, unsigned database)
+static void call_all(struct hf_dispatcher *d, struct scope pattern)
 {
     struct hf_buf names = {0};
     struct hf_reader in;
 
     for (const struct line *line = hf_table_first(&d->lines.table); line;
          line = hf_table_next(&d->lines.table, &line->link)) {
-        if (!is_everywhere && line->database != database)
+        if ((pattern.realm != ANY_REALM && line->scope.realm != pattern.realm) ||
+            (pattern.database != ANY_DATABASE && line->scope.database != pattern.database))
             continue;
-        hf_buf_put_u8(&names, (uint8_t)line->database);
+        hf_buf_put_u64(&names, line->scope.realm);
+        hf_buf_put_u8(&names, (uint8_t)line->scope.database);
         hf_buf_put_u8(&names, (uint8_t)line->kind);
         hf_buf_put_slice(&names, name_of(line));
     }
     for (in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0;) {
-        unsigned line_database = hf_read_u8(&in);
+        uint64_t realm = hf_read_u64(&in);
+        struct scope scope = {realm, hf_read_u8(&in)};
         enum hf_resource_kind kind = (enum hf_resource_kind)hf_read_u8(&in);
-        struct line *line = find_line(d, line_database, (struct hf_resource){kind, hf_read_slice(&in)});
+        struct line *line = find_line(d, scope, (struct hf_resource){kind, hf_read_slice(&in)});
 
         if (line)
             call_line(line, 1, NULL);
@@ -297,19 +314,20 @@ void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
         if (hf_list_is_empty(&d->waiters))
             continue;
         if (r.kind == HF_FEED_BROKER && hf_slice_eq(r.name, HF_FEED_NAME_MAP)) { /* R308 */
-            call_all(d, false, TOPIC_LINES);
+            call_all(d, (struct scope){ANY_REALM, TOPIC_LINES});
         } else if (r.kind == HF_FEED_BROKER) {
-            line = find_line(d, TOPIC_LINES, (struct hf_resource){HF_RESOURCE_KEY, r.name});
+            line = find_line(d, (struct scope){r.realm, TOPIC_LINES}, (struct hf_resource){HF_RESOURCE_KEY, r.name});
             if (line)
                 call_line(line, UINT64_MAX, NULL);
         } else if (r.kind == HF_FEED_GAP)
-            call_all(d, true, 0);
+            call_all(d, (struct scope){ANY_REALM, ANY_DATABASE});
         else if (r.kind == HF_FEED_KEY && r.change.is_all)
-            call_all(d, false, r.change.database);
+            call_all(d, (struct scope){r.realm, r.change.database});
         /* What one of a group reads is for nobody else: those that wait would wake each other for ever. */
         if (r.kind != HF_FEED_KEY || r.change.is_all || r.op == HF_OP_XREADGROUP)
             continue;
-        line = find_line(d, r.change.database, (struct hf_resource){HF_RESOURCE_KEY, r.change.key});
+        line = find_line(d, (struct scope){r.realm, r.change.database},
+                         (struct hf_resource){HF_RESOURCE_KEY, r.change.key});
         if (line)
             call_line(line, r.change.items, &r.change);
     }

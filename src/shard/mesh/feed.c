@@ -39,7 +39,7 @@ static void select_records(const struct hf_mesh *m, const struct contact *guest,
     uint64_t index = 0;
 
     for (const uint8_t *from = in.p; hf_feed_next(&in, &index, &r); from = in.p) {
-        if (r.index <= guest->feed.after)
+        if (r.index <= guest->feed.after || r.realm != 0)
             continue;
         if (r.kind == HF_FEED_KEY ? (wants & HF_FEED_KEYS) && is_owned(m, &r)
                                   : r.kind == HF_FEED_MESSAGE && r.is_shard && (wants & HF_FEED_MESSAGES))

@@ -94,7 +94,7 @@ static void on_feed(void *data, struct hf_slice records)
     if (hf_consensus_role(c) != HF_ROLE_LEADER || (first_index = hf_consensus_own_term_index(c)) == 0)
         return;
     while (hf_feed_next_except_keys(&in, &index, &r))
-        if (r.kind == HF_FEED_MESSAGE && !r.is_shard && r.index >= first_index)
+        if (r.realm == 0 && r.kind == HF_FEED_MESSAGE && !r.is_shard && r.index >= first_index)
             relay(m, hf_consensus_term(c), &r);
 }
 
