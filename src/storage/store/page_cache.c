@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "disk/writer.h"
 #include "store/page_set.h"
+#include "store/realm_pages.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -461,7 +462,7 @@ int hf_pages_read(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *
 
 struct lookup {
     struct snapshot *snap;
-    bool may_wait;
+    bool may_wait, visits_realms;
     bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info);
     void *data;
 };
@@ -486,13 +487,13 @@ static bool visit_named(void *data, const struct page_database *db)
     const struct lookup *lookup = data;
     struct hf_pages_info info = page_database_info(db);
 
+    if (!lookup->visits_realms && hf_realm_of_database(page_name_slice(&db->name)) != 0)
+        return false;
     return db->source.len != 0 || lookup->cb(lookup->data, page_name_slice(&db->name), &info);
 }
 
-int hf_pages_visit_named(struct hf_pages *p, struct hf_slice from,
-                         bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info), void *data)
+static int visit_catalog(struct hf_pages *p, struct hf_slice from, struct lookup lookup)
 {
-    struct lookup lookup = {.may_wait = true, .cb = cb, .data = data};
     struct catalog c = {.read = read_catalog, .data = &lookup};
     int err;
 
@@ -507,12 +508,26 @@ int hf_pages_visit_named(struct hf_pages *p, struct hf_slice from,
     return err;
 }
 
-static int open_named(struct hf_pages *p, struct hf_slice name, bool may_wait, struct hf_pages_snapshot **out)
+int hf_pages_visit_named(struct hf_pages *p, struct hf_slice from,
+                         bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info), void *data)
+{
+    return visit_catalog(p, from, (struct lookup){.may_wait = true, .cb = cb, .data = data});
+}
+
+int hf_pages_visit_with_realms(struct hf_pages *p, struct hf_slice from,
+                               bool (*cb)(void *data, struct hf_slice name, const struct hf_pages_info *info),
+                               void *data)
+{
+    return visit_catalog(p, from, (struct lookup){.may_wait = true, .visits_realms = true, .cb = cb, .data = data});
+}
+
+static int try_open(struct hf_pages *p, struct hf_slice name, bool may_wait, bool may_be_absent,
+                    struct hf_pages_snapshot **out)
 {
     struct lookup lookup = {.may_wait = may_wait};
     struct catalog c = {.read = read_catalog, .data = &lookup};
     struct snapshot *snap = lookup.snap = begin_snapshot(p, &c.head);
-    struct page_database db = {0};
+    struct page_database db = {.file = HF_PAGES_NO_FILE};
     bool is_found = snap && page_catalog_get(&c, name, &db) && db.source.len == 0;
     int err;
 
@@ -520,10 +535,12 @@ static int open_named(struct hf_pages *p, struct hf_slice name, bool may_wait, s
         return HF_E_CANCELED;
     pthread_mutex_lock(&p->mutex);
     err = error_of(snap, &c);
-    if (err == 0 && !is_found)
+    if (err == 0 && !is_found && !may_be_absent)
         err = HF_E_NOENT;
     if (err == 0) {
         show(snap, db.file, &db.runs[RUN_FILE]);
+        if (hf_realm_of_database(name) != 0)
+            snap->shown.other_pages = 0;
         snap->shown.max_bytes = db.max_bytes;
         snap->shown.options = db.options;
         pass_kept(p, snap, snap);
@@ -535,7 +552,8 @@ static int open_named(struct hf_pages *p, struct hf_slice name, bool may_wait, s
     return err;
 }
 
-int hf_pages_open(struct hf_pages *p, struct hf_slice name, bool may_wait, struct hf_pages_snapshot **out)
+static int open_database(struct hf_pages *p, struct hf_slice name, bool may_wait, bool may_be_absent,
+                         struct hf_pages_snapshot **out)
 {
     int err = HF_E_LIMIT;
 
@@ -544,8 +562,20 @@ int hf_pages_open(struct hf_pages *p, struct hf_slice name, bool may_wait, struc
         return (*out = hf_pages_snapshot(p)) != NULL ? 0 : HF_E_CANCELED;
     /* A large change of any database can end the snapshot during the lookup. */
     for (unsigned i = 0; i < LOOKUPS_MAX && err == HF_E_LIMIT; i++)
-        err = open_named(p, name, may_wait, out);
+        err = try_open(p, name, may_wait, may_be_absent, out);
     return err;
+}
+
+int hf_pages_open(struct hf_pages *p, struct hf_slice name, bool may_wait, struct hf_pages_snapshot **out)
+{
+    return open_database(p, name, may_wait, false, out);
+}
+
+int hf_pages_open_realm(struct hf_pages *p, uint64_t realm, bool may_wait, struct hf_pages_snapshot **out)
+{
+    struct hf_realm_database buffer;
+
+    return open_database(p, realm != 0 ? hf_realm_database(realm, &buffer) : hf_slice_str(""), may_wait, true, out);
 }
 
 const char *hf_pages_strerror(int err)

@@ -2,6 +2,7 @@
 #include "store/page_catalog.h"
 
 #include "base/assert.h"
+#include "store/realm_pages.h"
 
 #include <string.h>
 
@@ -25,6 +26,32 @@ struct page_name page_name_of(struct hf_slice name)
     if (name.len != 0)
         memcpy(out.bytes, name.ptr, name.len);
     return out;
+}
+
+static const char digits[] = "0123456789abcdef";
+
+struct hf_slice hf_realm_database(uint64_t realm, struct hf_realm_database *buffer)
+{
+    *buffer = (struct hf_realm_database){HF_REALM_DATABASE_MARK};
+    for (size_t i = sizeof buffer->name - 2; i > 0; i--, realm >>= 4)
+        buffer->name[i] = digits[realm & 15];
+    return hf_slice(buffer->name, sizeof buffer->name - 1);
+}
+
+uint64_t hf_realm_of_database(struct hf_slice name)
+{
+    uint64_t realm = 0;
+
+    if (name.len != sizeof(struct hf_realm_database) - 1 || name.ptr[0] != HF_REALM_DATABASE_MARK[0])
+        return 0;
+    for (size_t i = 1; i < name.len; i++) {
+        const char *digit = memchr(digits, name.ptr[i], sizeof digits - 1);
+
+        if (digit == NULL)
+            return 0;
+        realm = realm << 4 | (uint64_t)(digit - digits);
+    }
+    return realm;
 }
 
 struct page_database page_database_default(const struct page_head *head)
@@ -360,7 +387,7 @@ void page_catalog_find_busy(struct catalog *c, const struct hf_slice *source, st
 /* sign: 1 or -1 */
 static void count(struct catalog_head *head, const struct page_database *db, uint64_t sign)
 {
-    if (!db)
+    if (!db || hf_realm_of_database(page_name_slice(&db->name)) != 0)
         return;
     if (db->source.len != 0)
         head->n_copies += (uint32_t)sign;

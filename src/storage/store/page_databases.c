@@ -3,6 +3,7 @@
 #include "store/internal.h"
 
 #include "base/mem.h"
+#include "store/realm_pages.h"
 
 #include <string.h>
 
@@ -242,6 +243,8 @@ static bool visit_named(void *data, const struct page_database *db)
     struct hf_pages_info info = page_database_info(db);
     struct visit *v = data;
 
+    if (hf_realm_of_database(page_name_slice(&db->name)) != 0)
+        return false;
     if (v->is_initial_due && hf_slice_cmp(page_name_slice(&db->name), hf_slice_str(HF_PAGES_DEFAULT)) > 0)
         visit_initial(v);
     if (!v->is_over && db->source.len == 0)
@@ -267,15 +270,16 @@ void hf_store_pages_visit(struct hf_store *s, struct hf_slice from,
 static int begin_database(struct hf_store *s, struct hf_slice name, uint64_t max_bytes, struct page_database *out)
 {
     const struct catalog_head *head = &s->settings.page_head.catalog;
+    bool is_of_realm = hf_realm_of_database(name) != 0;
     struct page_database old;
 
-    HF_ASSERT(hf_pages_name_is_valid(name));
+    HF_ASSERT(is_of_realm || hf_pages_name_is_valid(name));
     if (find_any(s, name, &old)) {
         if (old.source.len == 0)
             return HF_E_EXISTS;
         save(s, &old, NULL);
     }
-    if (head->n_databases + head->n_copies >= HF_PAGES_DATABASES_MAX)
+    if (!is_of_realm && head->n_databases + head->n_copies >= HF_PAGES_DATABASES_MAX)
         return HF_E_LIMIT;
     *out = (struct page_database){.name = page_name_of(name), .file = pages_new_file(s), .max_bytes = max_bytes};
     return out->file != 0 ? 0 : HF_E_LIMIT;
@@ -307,6 +311,13 @@ bool hf_store_pages_drop(struct hf_store *s, struct hf_slice name)
     if (s->settings.page_head.catalog.n_copies != 0)
         visit_busy(s, &name, abandon, NULL);
     return true;
+}
+
+void hf_store_realm_drop_pages(struct hf_store *s, uint64_t realm)
+{
+    struct hf_realm_database buffer;
+
+    (void)hf_store_pages_drop(s, hf_realm_database(realm, &buffer));
 }
 
 bool hf_store_pages_set_limit(struct hf_store *s, struct hf_slice name, uint64_t max_bytes)
