@@ -1,0 +1,68 @@
+"""Creates tenants, and connects as their users."""
+import itertools
+
+from harness import ReplyError, wait_for
+from shards import slot_of
+
+
+def password_of(name):
+    return f"secret-of-{name}"
+
+
+def create(node, name, *limits):
+    """Returns the id of the realm."""
+    return node.call("HF.TENANT", "CREATE", name, password_of(name), *limits)
+
+
+def login(node, name, protocol=2):
+    """Returns a connection as the user of a tenant, once the node knows that user."""
+    conn = node.conn()
+    wait_for(f"the user {name}", lambda: conn.call("ACL", "GETUSER", name))
+    conn.call("HELLO", protocol, "AUTH", name, password_of(name))
+    return conn
+
+
+def fields_of(row):
+    words = [word.decode() if isinstance(word, bytes) else word for word in row]
+    return dict(zip(words[::2], words[1::2]))
+
+
+def info(node, name):
+    row = node.call("HF.TENANT", "INFO", name)
+    return row and fields_of(row)
+
+
+def listing(node, *options):
+    return [fields_of(row) for row in node.call("HF.TENANT", "LIST", *options)]
+
+
+def staged(node, name):
+    """Returns the id of a new hidden realm, and a connection that is bound to it."""
+    conn = node.conn()
+    realm = conn.call("HF.TENANT", "STAGE", name)
+    conn.call("HF.TENANT", "USE", name, "REALM", realm)
+    return realm, conn
+
+
+def switch(node, name, realm, conn):
+    """Makes the result of `staged` live."""
+    receipt, old = conn.call("HF.TENANT", "COMPLETE"), info(node, name)["realm"]
+    node.call("HF.TENANT", "SWITCH", name, old, realm, receipt, *([] if old else [password_of(name)]))
+
+
+def name_with_slot(slots, prefix="t"):
+    return next(name for name in (f"{prefix}{i}" for i in itertools.count()) if slot_of(name) in slots)
+
+
+def name_in(cluster, shard, prefix="t"):
+    """Returns a name for a tenant in this shard."""
+    return name_with_slot(cluster.listing()["shards"][shard]["slots"], prefix)
+
+
+def error_of(target, *args):
+    """Returns the text of the error with which a node or connection must reply."""
+    try:
+        reply = target.call(*args)
+    except ReplyError as e:
+        return str(e)
+    raise AssertionError(f"{args} returned {reply!r}")
