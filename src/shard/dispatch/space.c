@@ -24,7 +24,7 @@ const struct hf_sql_room *hf_dispatcher_sql_room(const struct hf_dispatcher *d)
 
 bool hf_dispatch_may_see_all(const struct hf_dispatch_req *req)
 {
-    return req->user == NULL || req->user->may_all;
+    return req->context.carrier.realm == 0 && (req->user == NULL || req->user->may_all);
 }
 
 void hf_dispatch_refuse_for_disk(struct hf_dispatch_req *req)

@@ -10,6 +10,7 @@
 /* How far the SQL database may grow, and the error of a statement that needs more. */
 struct hf_sql_room {
     uint32_t pages_max;                   /* 0 = no limit */
+    bool lacks_disk;                      /* the reason is not sql-max-bytes, so it also applies to tenants */
     char text[2][HF_SQL_ROOM_TEXT_BYTES]; /* by hf_dispatch_may_see_all */
 };
 

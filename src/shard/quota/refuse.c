@@ -80,13 +80,14 @@ void quota_put_reason(const struct hf_quota *q, enum reason reason, struct hf_sl
 
 static void refuse(const struct hf_quota *q, struct hf_dispatch_req *req, enum reason reason, struct hf_slice topic)
 {
+    bool is_root = req->context.carrier.realm == 0;
     struct hf_buf text = {0};
 
     quota_put_reason(q, reason, topic, &text);
     req->outcome = HF_OUTCOME_NO_SPACE;
     req->reply.buf.len = 0;
-    hf_reply_errorf(&req->reply, "NOSPACE %.*s. The command was not executed. %s", (int)text.len,
-                    (const char *)text.data, q->usage[hf_dispatch_may_see_all(req)]);
+    hf_reply_errorf(&req->reply, "NOSPACE %.*s. The command was not executed.%s%s", (int)text.len,
+                    (const char *)text.data, is_root ? " " : "", is_root ? q->usage[hf_dispatch_may_see_all(req)] : "");
     hf_buf_free(&text);
 }
 
@@ -105,6 +106,7 @@ void quota_update_sql_room(struct hf_quota *q)
     n_pages -= n_pages < q->shards.n_pages ? n_pages : q->shards.n_pages;
     if (reason != REASON_TABLES || (q->limits.sql_bytes != 0 && n_pages == 0))
         n_pages = HF_SQL_NO_ROOM;
+    room->lacks_disk = reason != REASON_TABLES;
     room->pages_max = n_pages < UINT32_MAX ? (uint32_t)n_pages : 0;
     quota_put_reason(q, reason, hf_slice_str(""), &text);
     for (int i = 0; i < 2; i++)
@@ -116,6 +118,7 @@ void quota_update_sql_room(struct hf_quota *q)
 
 struct check {
     const struct hf_quota *q;
+    uint64_t realm;
     struct hf_shortage applied;
     bool are_sizes_old; /* a trim may have made room */
     bool must_wait;
@@ -210,7 +213,7 @@ static bool lacks_room_in_tables(struct check *c, const struct hf_command *row, 
 
     if (c->q->disks.tables != 0)
         return fail(c, REASON_TABLES_RESERVE);
-    if (pages_max == 0 || (row->op == HF_OP_SQL_CREATE && source.len == 0))
+    if (pages_max == 0 || c->realm != 0 || (row->op == HF_OP_SQL_CREATE && source.len == 0))
         return false;
     return (source.len != 0 ? pages_after_copy(c->q, source) : pages_after_import(c->q, args)) > pages_max &&
            fail(c, REASON_TABLES);
@@ -241,7 +244,7 @@ static bool lacks_room(void *data, const struct hf_command *row, const struct hf
 enum hf_space_verdict quota_check(void *data, struct hf_dispatch_req *req, uint64_t started_ns)
 {
     struct hf_quota *q = data;
-    struct check c = {.q = q};
+    struct check c = {.q = q, .realm = req->context.carrier.realm};
 
     /* A shortage that an earlier leader or a backup has left is cleared before apply can refuse this write. */
     if (q->applied.len != 0 && q->topics.current_ns == 0)

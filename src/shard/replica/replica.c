@@ -537,6 +537,7 @@ static void open_tables(struct hf_replica *node)
                                     .state = node->state,
                                     .proposer = node->proposer,
                                     .dispatcher = node->dispatcher,
+                                    .rights = node->rights,
                                     .stats = node->stats,
                                     .temp_dir = node->dir,
                                     .node_id = node->config.consensus.node_id,

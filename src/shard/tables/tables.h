@@ -4,6 +4,7 @@
  *   writers.c     the leader's writers, one for each database in use, and their threads
  *   writer.c      the queue of writes to one database, and their way through the log
  *   database.c    whether that database exists, and is still the same
+ *   realm.c       the creation and the size limit of a tenant's database; probe.c reads the state of its realm
  *   open.c        transactions that stay open between requests
  *   ahead.c       the new pages of large transactions
  *   write_job.c   the work of the threads hf-sql
@@ -29,6 +30,7 @@ struct hf_tables_parts {
     struct hf_state *state;
     struct hf_proposer *proposer;
     struct hf_dispatcher *dispatcher;
+    struct hf_rights *rights; /* may be NULL */
     struct hf_stats *stats;
     const char *temp_dir;
     uint64_t node_id;
