@@ -1,6 +1,7 @@
 /* check.c: permission checks for commands and subscriptions. A selector allows a command only if it allows all of the
  * command's keys and channels. The user needs one such selector. */
 #include "acl/internal.h"
+#include "acl/tenants.h"
 
 #include "base/assert.h"
 #include "base/util.h"
@@ -244,14 +245,19 @@ struct inner {
 static enum hf_acl_verdict check(const struct hf_acl_user *u, const struct hf_command *command,
                                  const struct hf_args *args, uint32_t depth, struct hf_acl_refusal *refusal);
 
-static bool check_inner(void *data, const struct hf_args *words)
+static const struct hf_command *resolve_inner(const struct hf_args *words)
 {
-    struct inner *in = data;
     struct hf_reply none = {.discard = true};
     const struct hf_command *row = words->n != 0 ? hf_command_resolve_internal(words) : NULL;
 
-    if (row == NULL && words->n != 0)
-        row = hf_command_resolve(words, &none);
+    return row == NULL && words->n != 0 ? hf_command_resolve(words, &none) : row;
+}
+
+static bool check_inner(void *data, const struct hf_args *words)
+{
+    struct inner *in = data;
+    const struct hf_command *row = resolve_inner(words);
+
     if (row != NULL) /* else plan refuses it */
         in->verdict = check(in->u, row, words, in->depth + 1, in->refusal);
     return in->verdict == HF_ACL_ALLOWED;
@@ -310,6 +316,56 @@ void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refus
     }
 }
 
+/* ---- commands in a realm ------------------------------------------------------------------------- */
+
+struct in_realm {
+    bool is_bound;
+    uint32_t depth;
+    const struct hf_command *refused;
+};
+
+/* Imports, exports and similar commands run in a realm only for an operator. */
+static bool is_for_operators(const struct hf_command *row)
+{
+    return (row->flags & HF_CMD_ADMIN) && (row->doc.group == HF_GROUP_SQL || row->doc.group == HF_GROUP_HOLDFAST);
+}
+
+static bool check_inner_in_realm(void *data, const struct hf_args *words);
+
+static bool check_in_realm(struct in_realm *in, const struct hf_command *row, const struct hf_args *args)
+{
+    if (!(row->flags & HF_CMD_TENANT) || (in->is_bound && is_for_operators(row)) || in->depth > DEPTH_MAX) {
+        in->refused = row;
+    } else if (row->visit != NULL && !is_stand_in(row)) {
+        in->depth++;
+        row->visit(args, &(struct hf_inside){.data = in, .on_command = check_inner_in_realm});
+        in->depth--;
+    }
+    return in->refused == NULL;
+}
+
+static bool check_inner_in_realm(void *data, const struct hf_args *words)
+{
+    const struct hf_command *row = resolve_inner(words);
+
+    return row == NULL || check_in_realm(data, row, words);
+}
+
+bool acl_suits_realm(const struct hf_command *command, const struct hf_args *args, bool is_bound,
+                     struct hf_acl_refusal *refusal)
+{
+    struct in_realm in = {.is_bound = is_bound};
+
+    if (!check_in_realm(&in, command, args) && refusal != NULL)
+        *refusal = (struct hf_acl_refusal){HF_ACL_COMMAND, in.refused, hf_slice_str(in.refused->name)};
+    return in.refused == NULL;
+}
+
+bool hf_tenants_allow(const struct hf_command *command, const struct hf_args *args, struct hf_acl_refusal *refusal)
+{
+    return acl_suits_realm(command, args, false, refusal);
+}
+
 /* ---- keys that a command does not name ----------------------------------------------------------- */
 
 bool hf_acl_reaches_all(const struct hf_acl_user *u, const struct hf_command *command, const char *prefix)
@@ -329,6 +385,8 @@ enum hf_acl_verdict hf_acl_check_request(const struct hf_acl_user *u, const stru
     enum hf_acl_verdict verdict = check(u, command, args, 0, refusal);
     bool is_topic = command->doc.group == HF_GROUP_TOPIC;
 
+    if (u->tenant != NULL && !acl_suits_realm(command, args, true, refusal))
+        return HF_ACL_COMMAND;
     if (verdict != HF_ACL_ALLOWED || (command->categories & both) != both || command->id == UINT16_MAX ||
         (is_topic ? command->visit != NULL : command->doc.group != HF_GROUP_HOLDFAST) ||
         hf_acl_reaches_all(u, command, is_topic ? "topic:" : ""))

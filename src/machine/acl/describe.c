@@ -67,6 +67,8 @@ void hf_acl_user_describe(const struct hf_acl_user *u, struct hf_buf *out)
     put_str(out, u->skips_sanitizing ? "skip-sanitize-payload " : "sanitize-payload ");
     put_list(out, &u->passwords, "#");
     put_str(out, u->passwords.n != 0 ? " " : "");
+    if (u->tenant != NULL)
+        hf_buf_printf(out, ACL_TENANT_RULE "%s ", u->tenant);
     if (u->rates.requests != 0)
         hf_buf_printf(out, "request-rate=%" PRIu64 " ", u->rates.requests);
     if (u->rates.bytes != 0)
@@ -116,7 +118,7 @@ void hf_acl_user_show(const struct hf_acl_user *u, struct hf_reply *out)
 
     acl_put_kafka_rules(u, &kafka);
     hf_reply_map(out, 6u + (u->rates.requests != 0) + (u->rates.bytes != 0) + (u->rates.connections != 0) +
-                          (kafka.len != 0));
+                          (kafka.len != 0) + (u->tenant != NULL));
     hf_reply_bulk_str(out, "flags");
     hf_reply_set(out, 2u + u->is_without_password);
     hf_reply_bulk_str(out, u->is_on ? "on" : "off");
@@ -133,6 +135,10 @@ void hf_acl_user_show(const struct hf_acl_user *u, struct hf_reply *out)
     for (uint32_t i = 1; i < u->n; i++) {
         hf_reply_map(out, 3);
         reply_selector(out, &u->selectors[i]);
+    }
+    if (u->tenant != NULL) {
+        hf_reply_bulk_str(out, "tenant");
+        hf_reply_bulk_str(out, u->tenant);
     }
     reply_rate(out, "request-rate", u->rates.requests);
     reply_rate(out, "byte-rate", u->rates.bytes);

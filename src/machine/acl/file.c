@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "store/users.h"
 
 #include <stdlib.h>
 
@@ -85,8 +86,8 @@ static int compare(const void *a, const void *b)
 
 static bool put_all(struct file *f, struct hf_buf *users, struct hf_buf *error)
 {
-    if (f->n > HF_USERS_MAX) {
-        hf_buf_printf(error, "line %u: the limit is %u users", f->at[HF_USERS_MAX].line, HF_USERS_MAX);
+    if (f->n > HF_MANY_USERS_MAX) {
+        hf_buf_printf(error, "line %u: the limit is %u users", f->at[HF_MANY_USERS_MAX].line, HF_MANY_USERS_MAX);
         return false;
     }
     if (f->n != 0)
@@ -99,7 +100,7 @@ static bool put_all(struct file *f, struct hf_buf *users, struct hf_buf *error)
         }
         hf_buf_put_slice(users, f->at[i].name);
         hf_buf_put_slice(users, hf_buf_slice(&f->at[i].text));
-        if (users->len > HF_USERS_BYTES_MAX)
+        if (users->len > HF_MANY_USERS_BYTES_MAX)
             return refuse(error, f->at[i].line, "the total length of all rules exceeds the limit", hf_slice(NULL, 0));
     }
     return true;

@@ -3,6 +3,7 @@
  *   words.c     validates a rule word and converts it to its plain form
  *   user.c      users, and the effect of plain words on them
  *   rates.c     the rules that limit rates
+ *   binding.c   the rule that binds a user to a tenant
  *   rules.c     compiles rules into a set of commands
  *   describe.c  formats users as text
  *   check.c     permission checks
@@ -73,6 +74,7 @@ struct acl_selector {
 
 struct hf_acl_user {
     bool is_on, is_without_password, skips_sanitizing;
+    char *tenant; /* owned; NULL = none */
     struct hf_acl_rates rates;
     struct acl_list passwords;
     struct hf_buf credentials[HF_SCRAM_HASHES]; /* their rules; empty = none */
@@ -80,7 +82,8 @@ struct hf_acl_user {
     const char *quota_name;                     /* of kafka-quota, one of hf_acl_quota_names; or NULL */
     struct acl_selector *selectors;             /* the root selector, then those written in parentheses */
     uint32_t n;
-    uint32_t n_borrowers; /* holders of hf_rights_hold_sql; each frees the user once more */
+    uint32_t n_borrowers;          /* holders of hf_rights_hold_sql; each frees the user once more */
+    _Atomic uint64_t replaced_era; /* see rights_sql.c; 0 = these rules are current */
 };
 
 enum acl_problem {
@@ -99,6 +102,7 @@ enum acl_problem {
     ACL_RATE_IN_SELECTOR,
     ACL_BAD_KAFKA_ACL,
     ACL_BAD_CREDENTIAL,
+    ACL_BAD_TENANT,
 };
 const char *acl_problem_text(enum acl_problem problem);
 
@@ -117,6 +121,12 @@ bool acl_is_rate(struct hf_slice word);
 enum acl_problem acl_rate_plain(struct hf_slice word, struct hf_buf *out);
 enum acl_problem acl_rate_apply(struct hf_acl_rates *rates, struct hf_slice word);
 
+/* binding.c. Likewise. */
+#define ACL_TENANT_RULE "tenant="
+bool acl_is_tenant_rule(struct hf_slice word);
+enum acl_problem acl_tenant_plain(struct hf_slice word, struct hf_buf *out);
+enum acl_problem acl_tenant_apply(struct hf_acl_user *u, struct hf_slice word);
+
 /* passwords.c. Only the first HF_PASSWORDS_REVOKED_CHARS characters of a hash are read. */
 struct hf_passwords;
 bool acl_is_registered(const struct hf_passwords *p, const char *hash);
@@ -124,7 +134,10 @@ uint32_t acl_find_revoked(const struct hf_passwords *p, const char *hash); /* p-
 /* Reports whether a plain word removes all passwords. */
 bool acl_is_password_reset(struct hf_slice word);
 
-/* check.c. See hf_rights_may_write_some. */
+/* check.c. See hf_tenants_allow. is_bound: the user belongs to the tenant, and has not entered it by HF.TENANT USE. */
+bool acl_suits_realm(const struct hf_command *command, const struct hf_args *args, bool is_bound,
+                     struct hf_acl_refusal *refusal);
+/* See hf_rights_may_write_some. */
 bool acl_may_write_some(const struct hf_acl_user *u, const struct hf_command *command, const char *prefix);
 /* Returns a key pattern, such as "t*", that grants access to some tables, topics or groups although it does not begin
  * with their prefix, and sets *prefix. Returns NULL if there is none. */

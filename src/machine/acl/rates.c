@@ -63,6 +63,8 @@ struct hf_acl_rates hf_acl_user_rates(const struct hf_acl_user *u)
 
 static uint32_t raise_level(uint32_t level, struct hf_slice word)
 {
+    if (level == HF_LEVEL_TENANTS || acl_is_tenant_rule(word))
+        return HF_LEVEL_TENANTS;
     if (has_prefix(word, connections_rule))
         return HF_LEVEL_NEIGHBOURS;
     return level == 0 && acl_is_rate(word) ? HF_LEVEL_RATES : level;

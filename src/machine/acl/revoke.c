@@ -1,5 +1,6 @@
 /* revoke.c: the state changes by which ACL SETUSER, ACL LOAD and the registration of a requirepass revoke passwords.
  * See passwords.h. */
+#include "acl/binding.h"
 #include "acl/internal.h"
 #include "acl/passwords.h"
 #include "command/feed.h"
@@ -137,17 +138,15 @@ static void put_own_words(const struct hf_passwords *p, const struct hf_acl_user
     }
 }
 
-static bool store_user(struct hf_apply_ctx *cx, struct hf_slice name, const struct hf_acl_user *u)
+static bool store_user(struct hf_apply_ctx *cx, struct hf_slice name, const struct hf_acl_user *u, struct hf_buf *error)
 {
     struct hf_buf text = {0};
-    bool has_room;
+    bool is_done;
 
     hf_acl_user_describe(u, &text);
-    has_room = hf_store_user_put(cx->store, name, hf_buf_slice(&text));
-    if (has_room)
-        hf_feed_user(cx->feed, name, hf_buf_slice(&text));
+    is_done = hf_binding_put_user(cx, name, hf_buf_slice(&text), error);
     hf_buf_free(&text);
-    return has_room;
+    return is_done;
 }
 
 /* After a reset, a password that the same command adds again belongs to the user and no longer to its setting. */
@@ -176,7 +175,7 @@ static bool change_default(struct hf_apply_ctx *cx, struct hf_slice name, struct
                       p.nodes[0].id);
         is_done = false;
     }
-    is_done = is_done && store_user(cx, name, u);
+    is_done = is_done && store_user(cx, name, u, error);
     if (is_done) {
         revoke_own(&p, before, u);
         for (uint32_t i = 0; i < p.n_nodes; i++)
@@ -207,7 +206,7 @@ bool hf_passwords_change_user(struct hf_apply_ctx *cx, struct hf_slice name, str
     if (revokes && hf_slice_eq(name, hf_slice_str("default")))
         is_done = change_default(cx, name, u, plain, r, error);
     else
-        is_done = hf_acl_user_change_plain(u, plain, error) && store_user(cx, name, u);
+        is_done = hf_acl_user_change_plain(u, plain, error) && store_user(cx, name, u, error);
     if (is_done && revokes)
         put_index(cx, HF_PASSWORDS_CHANGED);
     return is_done;

@@ -1,41 +1,17 @@
 /* rights.c: the loop thread's table of users. */
 #include "acl/rights.h"
 
-#include "acl/internal.h"
+#include "acl/rights_internal.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"
+#include "store/users.h"
 
 #include <stdio.h>
 
-#define LISTENERS_MAX 4u
-#define SHOWN_MAX     40u /* bytes of a name or a pattern in a warning */
-
-/* The users who may change the schema of some tables, at one era. Immutable, and shared with other threads. */
-struct owners {
-    uint32_t n_holders, n;
-    struct hf_acl_user *at[];
-};
-
-struct hf_rights {
-    struct hf_table users; /* by name */
-    uint32_t n_told;       /* users that the state has told of */
-    uint64_t era;
-    struct {
-        void (*cb)(void *data);
-        void *data;
-    } listeners[LISTENERS_MAX];
-    uint32_t n_listeners;
-    bool (*are_outdated)(void *data, uint64_t index);
-    void *supplier;
-    bool is_default_told;
-    struct hf_rights_passwords passwords;
-    struct owners *owners; /* NULL: not collected since the last change */
-    uint64_t warning_era;
-    char warning[256];
-};
+#define SHOWN_MAX 40u /* bytes of a name or a pattern in a warning */
 
 static const char default_name[] = "default";
 
@@ -93,30 +69,48 @@ static bool is_administrator(const struct hf_acl_user *acl)
     return false;
 }
 
+void acl_update_is_limited(struct hf_rights_user *u)
+{
+    const struct hf_acl_rates *shared = u->tenant != NULL ? &u->tenant->limits.rates : &u->rates;
+
+    u->is_limited = (u->rates.requests | u->rates.bytes | shared->requests | shared->bytes) != 0;
+}
+
+static bool precedes(const struct hf_rights_user *a, const struct hf_rights_user *b)
+{
+    return hf_slice_cmp(hf_rights_name(a), hf_rights_name(b)) < 0;
+}
+
+static void update_broad_pattern(struct hf_rights_user *u)
+{
+    struct hf_rights *r = u->all;
+    char text[sizeof r->warning];
+
+    r->n_broad -= u->has_broad_pattern;
+    u->has_broad_pattern = describe_broad_pattern(u, text, sizeof text);
+    r->n_broad += u->has_broad_pattern;
+    if (!u->has_broad_pattern) {
+        r->first_broad = r->first_broad == u ? NULL : r->first_broad;
+        return;
+    }
+    HF_LOG_WARN("acl", "a key pattern also grants access to SQL tables or topics", "reason=\"%s\"", text);
+    if (r->n_broad == 1 || (r->first_broad != NULL && precedes(u, r->first_broad)))
+        r->first_broad = u;
+}
+
 /* Takes over `acl`. */
 static void give(struct hf_rights_user *u, struct hf_acl_user *acl, uint64_t era)
 {
-    char text[sizeof u->all->warning];
-
+    acl_owners_remove(u);
     hf_acl_user_free(u->acl);
     u->acl = acl;
     u->may_all = acl != NULL && hf_acl_user_may_all(acl);
-    u->is_administrator = acl != NULL && is_administrator(acl);
+    u->is_administrator = acl != NULL && u->tenant == NULL && is_administrator(acl);
     u->rates = acl != NULL ? hf_acl_user_rates(acl) : (struct hf_acl_rates){0};
-    u->is_limited = (u->rates.requests | u->rates.bytes) != 0;
     u->changed = era;
-    u->has_broad_pattern = describe_broad_pattern(u, text, sizeof text);
-    if (u->has_broad_pattern)
-        HF_LOG_WARN("acl", "a key pattern also grants access to SQL tables or topics", "reason=\"%s\"", text);
-}
-
-static void release_owners(struct owners *owners)
-{
-    if (owners == NULL || --owners->n_holders > 0)
-        return;
-    for (uint32_t i = 0; i < owners->n; i++)
-        hf_acl_user_free(owners->at[i]);
-    hf_free(owners);
+    acl_update_is_limited(u);
+    update_broad_pattern(u);
+    acl_owners_add(u);
 }
 
 void hf_rights_release(struct hf_rights_user *u)
@@ -125,6 +119,7 @@ void hf_rights_release(struct hf_rights_user *u)
     if (--u->n_holders > 0)
         return;
     hf_acl_user_free(u->acl);
+    hf_tenants_release(u->tenant);
     hf_free(u->throttle);
     hf_free(u);
 }
@@ -132,6 +127,8 @@ void hf_rights_release(struct hf_rights_user *u)
 static void drop(struct hf_rights *r, struct hf_rights_user *u)
 {
     hf_table_remove(&r->users, &u->link);
+    if (u->tenant != NULL)
+        hf_list_remove(&u->tenant->users, &u->in_tenant);
     give(u, NULL, r->era);
     hf_rights_release(u);
 }
@@ -153,31 +150,64 @@ void hf_rights_close(struct hf_rights *r)
         next = hf_table_next(&r->users, &u->link);
         drop(r, u);
     }
-    release_owners(r->owners);
+    r->n_listeners = 0;
+    acl_tenants_drop_older(r, UINT64_MAX);
+    for (struct hf_rights_tenant *t = hf_table_first(&r->tenants); t; t = hf_table_next(&r->tenants, &t->link))
+        t->all = NULL;
+    acl_owners_release(r->owners);
+    hf_table_free(&r->realms);
+    hf_table_free(&r->tenants);
     hf_table_free(&r->users);
     hf_free(r);
 }
 
-void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text)
+/* `u` is the user that has this name, or NULL. If its tenant differs, it was deleted in entries that a copy of the
+ * state has replaced. */
+static void define(struct hf_rights *r, struct hf_rights_user *u, struct hf_slice name, struct hf_slice text)
+{
+    struct hf_acl_user *acl = hf_acl_user_parse(text);
+    struct hf_slice tenant = hf_acl_user_tenant(acl);
+
+    if (u != NULL && !hf_slice_eq(hf_acl_user_tenant(u->acl), tenant)) {
+        drop(r, u);
+        u = NULL;
+    }
+    if (u == NULL)
+        u = add(r, name);
+    if (tenant.len != 0 && u->tenant == NULL) {
+        u->tenant = hf_tenants_hold(r, tenant);
+        hf_list_append(&u->tenant->users, &u->in_tenant);
+    }
+    give(u, acl, r->era);
+}
+
+static void set_user(struct hf_rights *r, struct hf_slice name, struct hf_slice text)
 {
     struct hf_rights_user *u = hf_rights_find(r, name);
-    bool is_default = hf_slice_eq(name, hf_slice_str(default_name));
-    bool was_told = is_default ? r->is_default_told : u != NULL;
+    bool is_default = hf_slice_eq(name, hf_slice_str(default_name)), existed = u != NULL;
+    bool was_told = is_default ? r->is_default_told : existed;
 
     r->era++;
-    release_owners(r->owners);
-    r->owners = NULL;
     if (is_default)
         r->is_default_told = text.len != 0;
     if (text.len != 0)
-        give(u ? u : add(r, name), hf_acl_user_parse(text), r->era);
+        define(r, u, name, text);
     else if (is_default)
         give(u, hf_acl_user_default(), r->era);
     else if (u)
         drop(r, u);
     r->n_told += (uint32_t)(text.len != 0) - (uint32_t)was_told;
-    for (uint32_t i = 0; i < r->n_listeners; i++)
-        r->listeners[i].cb(r->listeners[i].data);
+    for (uint32_t i = 0; i < r->n_listeners && existed; i++) /* nothing refers to a new user */
+        if (r->listeners[i].on_user != NULL)
+            r->listeners[i].on_user(r->listeners[i].data);
+}
+
+void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text)
+{
+    if (!hf_store_is_tenant_name(name))
+        set_user(r, name, text);
+    else if (hf_tenant_is_name(hf_slice(name.ptr + 1, name.len - 1)))
+        acl_tenants_set(r, hf_slice(name.ptr + 1, name.len - 1), text);
 }
 
 static bool is_told(const struct hf_rights *r, const struct hf_rights_user *u)
@@ -189,6 +219,7 @@ void hf_rights_list(const struct hf_rights *r, struct hf_buf *out)
 {
     struct hf_buf text = {0};
 
+    acl_tenants_list(r, out);
     for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link)) {
         if (!is_told(r, u))
             continue;
@@ -215,6 +246,7 @@ void hf_rights_replace(struct hf_rights *r, struct hf_slice list)
         if (u->changed <= era && is_told(r, u))
             hf_rights_set(r, hf_rights_name(u), hf_slice("", 0));
     }
+    acl_tenants_drop_older(r, era);
 }
 
 bool hf_rights_are_outdated(const struct hf_rights *r, uint64_t index)
@@ -238,23 +270,25 @@ bool hf_rights_has_users(const struct hf_rights *r)
     return r->n_told != 0;
 }
 
-const char *hf_rights_warning(struct hf_rights *r)
+static const struct hf_rights_user *find_first_broad(const struct hf_rights *r)
 {
     const struct hf_rights_user *first = NULL;
-    uint32_t n = 0;
+
+    for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link))
+        if (u->has_broad_pattern && (first == NULL || precedes(u, first)))
+            first = u;
+    return first;
+}
+
+const char *hf_rights_warning(struct hf_rights *r)
+{
+    uint32_t n = r->n_broad;
     size_t len;
 
-    if (r->warning_era == r->era)
-        return r->warning;
-    r->warning_era = r->era;
-    r->warning[0] = '\0';
-    for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link)) {
-        n += u->has_broad_pattern;
-        if (u->has_broad_pattern && (first == NULL || hf_slice_cmp(hf_rights_name(u), hf_rights_name(first)) < 0))
-            first = u;
-    }
-    if (first == NULL || !describe_broad_pattern(first, r->warning, sizeof r->warning))
-        return r->warning;
+    if (n != 0 && r->first_broad == NULL)
+        r->first_broad = find_first_broad(r);
+    if (r->first_broad == NULL || !describe_broad_pattern(r->first_broad, r->warning, sizeof r->warning))
+        return "";
     len = strlen(r->warning);
     if (n > 1)
         len += (size_t)snprintf(r->warning + len, sizeof r->warning - len, " (the log lists %u such users)", n);
@@ -262,11 +296,15 @@ const char *hf_rights_warning(struct hf_rights *r)
     return r->warning;
 }
 
+void acl_listen(struct hf_rights *r, struct acl_listener listener)
+{
+    HF_ASSERT(r->n_listeners < ACL_LISTENERS_MAX);
+    r->listeners[r->n_listeners++] = listener;
+}
+
 void hf_rights_on_change(struct hf_rights *r, void (*cb)(void *data), void *data)
 {
-    HF_ASSERT(r->n_listeners < LISTENERS_MAX);
-    r->listeners[r->n_listeners].cb = cb;
-    r->listeners[r->n_listeners++].data = data;
+    acl_listen(r, (struct acl_listener){.on_user = cb, .data = data});
 }
 
 void hf_rights_remove_callback(struct hf_rights *r, const void *data)
@@ -298,6 +336,12 @@ static void describe(const struct hf_rights *r, const struct hf_rights_user *u, 
     hf_acl_user_free(shown);
 }
 
+/* ACL LOAD keeps such a user although the file lacks it. */
+static bool is_named_after_tenant(const struct hf_rights_user *u)
+{
+    return u->tenant != NULL && hf_slice_eq(hf_rights_name(u), hf_tenants_name(u->tenant));
+}
+
 bool hf_rights_differ(struct hf_rights *r, struct hf_slice users)
 {
     struct hf_reader in = hf_reader(users);
@@ -305,12 +349,15 @@ bool hf_rights_differ(struct hf_rights *r, struct hf_slice users)
     bool differ = false, has_default = false;
     uint32_t n = 0;
 
-    for (; hf_reader_left(&in) != 0 && !differ; n++) {
+    for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link))
+        n += is_named_after_tenant(u);
+    while (hf_reader_left(&in) != 0 && !differ) {
         const struct hf_rights_user *u = hf_rights_find(r, hf_read_slice(&in));
 
         differ = u == NULL;
         if (differ)
             break;
+        n += !is_named_after_tenant(u);
         has_default = has_default || hf_rights_is_default(u);
         theirs.len = 0;
         hf_acl_user_describe(u->acl, &theirs);
@@ -373,6 +420,8 @@ bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *co
 {
     struct hf_acl_refusal unused;
 
+    if (u->tenant != NULL && !acl_suits_realm(command, args, true, refusal))
+        return false;
     if (u->may_all || (u->acl != NULL && command->flags & HF_CMD_ANY_USER))
         return true;
     if (u->acl == NULL) {
@@ -387,74 +436,4 @@ bool hf_rights_may_write_some(const struct hf_rights_user *u, const struct hf_co
 {
     return u == NULL || u->may_all ||
            (u->acl != NULL && command != NULL && acl_may_write_some(u->acl, command, prefix));
-}
-
-/* hf_sql_rights.user */
-struct sql_user {
-    struct hf_acl_user *acl; /* NULL: it was deleted */
-    struct hf_slice database;
-    char name[];
-};
-
-static bool allows_table(const struct hf_sql_rights *rights, const char *table, enum hf_sql_access access)
-{
-    const struct sql_user *user = rights->user;
-
-    return hf_acl_may_use_table(user->acl, user->database, table, access);
-}
-
-static bool is_claimed(const struct hf_sql_rights *rights, const char *name, const char *table)
-{
-    const struct owners *owners = rights->others;
-    struct hf_slice database = ((const struct sql_user *)rights->user)->database;
-
-    for (uint32_t i = 0; i < owners->n; i++)
-        if (hf_acl_may_use_table(owners->at[i], database, name, HF_SQL_ACCESS_SCHEMA) &&
-            !hf_acl_may_use_table(owners->at[i], database, table, HF_SQL_ACCESS_SCHEMA))
-            return true;
-    return false;
-}
-
-static struct owners *hold_owners(struct hf_rights *r)
-{
-    if (r->owners == NULL) {
-        const struct hf_command *exec = hf_command_find(hf_slice_str("sql.exec"));
-
-        r->owners = hf_calloc(1, sizeof *r->owners + r->users.n * sizeof(struct hf_acl_user *));
-        r->owners->n_holders = 1;
-        for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link)) {
-            if (!hf_rights_may_write_some(u, exec, "schema:") && !hf_rights_may_write_some(u, exec, "{"))
-                continue;
-            u->acl->n_borrowers++;
-            r->owners->at[r->owners->n++] = u->acl;
-        }
-    }
-    r->owners->n_holders++;
-    return r->owners;
-}
-
-struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u, struct hf_slice database)
-{
-    struct sql_user *user;
-
-    if (u == NULL || u->may_all)
-        return (struct hf_sql_rights){0};
-    user = hf_malloc(sizeof *user + database.len);
-    user->acl = u->acl;
-    user->database = hf_slice(memcpy(user->name, database.ptr, database.len), database.len);
-    if (u->acl == NULL)
-        return (struct hf_sql_rights){.allows = allows_table, .user = user, .id = UINT64_MAX};
-    u->acl->n_borrowers++;
-    return (struct hf_sql_rights){allows_table, user, u->changed, is_claimed, hold_owners(u->all)};
-}
-
-void hf_rights_release_sql(struct hf_sql_rights *rights)
-{
-    struct sql_user *user = rights->user;
-
-    if (user != NULL)
-        hf_acl_user_free(user->acl);
-    hf_free(user);
-    release_owners(rights->others);
-    *rights = (struct hf_sql_rights){0};
 }

@@ -16,10 +16,11 @@ struct hf_rights_tenant {
     struct hf_list users;         /* private */
     struct hf_list logins;        /* maintained by the fronts (client/realm.c) */
     struct hf_throttle *throttle; /* as in hf_rights_user */
+    struct acl_owners *owners;    /* private */
+    uint64_t changed;             /* the era of its last change */
     uint32_t n_holders, n_connections;
     uint16_t slot;
-    bool exists;    /* the state has its record */
-    bool is_listed; /* private */
+    bool exists; /* the state has its record */
     uint8_t name_len;
     uint8_t name[];
 };

@@ -48,7 +48,7 @@ static void clear(struct hf_acl_user *u)
     while (u->n != 0)
         free_selector(&u->selectors[--u->n]);
     hf_free(u->selectors);
-    *u = (struct hf_acl_user){0};
+    *u = (struct hf_acl_user){.tenant = u->tenant}; /* R595 */
 }
 
 void hf_acl_user_free(struct hf_acl_user *u)
@@ -60,6 +60,7 @@ void hf_acl_user_free(struct hf_acl_user *u)
         return;
     }
     clear(u);
+    hf_free(u->tenant);
     hf_free(u);
 }
 
@@ -196,6 +197,8 @@ enum acl_problem acl_user_apply(struct hf_acl_user *u, struct hf_slice plain)
             u->quota_name = NULL;
         return acl_rate_apply(&u->rates, plain);
     }
+    if (acl_is_tenant_rule(plain))
+        return acl_tenant_apply(u, plain);
     if (acl_is_kafka_rule(plain))
         return acl_kafka_apply(u, plain);
     if (plain.ptr[0] != '(')

@@ -45,6 +45,8 @@ const char *acl_problem_text(enum acl_problem problem)
         return "A rate applies to the whole user, so it cannot be part of a selector";
     case ACL_BAD_KAFKA_ACL:
         return "A Kafka ACL has a resource and operations that apply to it, as in kafka:topic:orders=read,describe";
+    case ACL_BAD_TENANT:
+        return "This is not a valid name for a tenant";
     case ACL_BAD_CREDENTIAL:
         return "A SCRAM credential has the form ITERATIONS:SALT:KEYS, as ACL LIST shows it";
     }
@@ -293,6 +295,8 @@ enum acl_problem acl_word_plain(struct hf_slice word, struct hf_buf *out)
         return plain_password(word, out);
     if (acl_is_rate(word))
         return acl_rate_plain(word, out);
+    if (acl_is_tenant_rule(word))
+        return acl_tenant_plain(word, out);
     if (acl_is_kafka_rule(word))
         return acl_kafka_plain(word, out);
     if (word.len > 1 && word.ptr[0] == '(' && word.ptr[word.len - 1] == ')')

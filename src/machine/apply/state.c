@@ -21,6 +21,7 @@
 #include "map/invariants.h"
 #include "store/pages.h"
 #include "store/runs.h"
+#include "store/users.h"
 #include "trace/trace.h"
 
 #include <inttypes.h>
@@ -233,10 +234,10 @@ static void tell_swapped_users(struct state_job *j, const struct hf_buf *before)
         struct hf_slice name = hf_read_slice(&in);
 
         (void)hf_read_slice(&in);
-        if (!hf_store_user_get(j->st->store, name, &text))
+        if (!hf_store_account_get(j->st->store, name, &text))
             put_user(&j->feed.users, name, hf_slice("", 0));
     }
-    hf_store_user_visit(j->st->store, put_user, &j->feed.users);
+    hf_store_account_visit(j->st->store, put_user, &j->feed.users);
 }
 
 /* What the old database still had in memory is worth nothing: the log goes on behind the new one. So nothing that it
@@ -250,7 +251,7 @@ static void run_swap(struct state_job *j)
     long_reads_leave(st);
     j->has_all_users = st->is_blank;
     if (!st->is_blank)
-        hf_store_user_visit(st->store, put_user, &users);
+        hf_store_account_visit(st->store, put_user, &users);
     st->is_blank = false;
     j->old_writer = hf_store_abandon_at_work(st->store);
     st->store = NULL;
@@ -342,7 +343,7 @@ static void run_in_turn(struct state_job *j)
         break;
     case JOB_REPORT:
         hf_settings_list(st->store, &j->settings, &j->level);
-        hf_store_user_visit(st->store, put_user, &j->feed.users);
+        hf_store_account_visit(st->store, put_user, &j->feed.users);
         j->has_settings = j->has_all_users = true;
         break;
     }
@@ -1067,7 +1068,7 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     decode_map(st);
     limit = hf_limit_of(st->store);
     report_size(st, hf_store_size(st->store), &limit);
-    hf_store_user_visit(st->store, put_user, &st->users);
+    hf_store_account_visit(st->store, put_user, &st->users);
     if (!st->is_blank)
         clean_records(st);
     env->post(env, &st->task);

@@ -10,6 +10,7 @@
 #include "command/feed.h"
 #include "command/pause.h"
 #include "command/stored_map.h"
+#include "store/users.h"
 #include "topic/definition.h"
 #include "topic/events.h"
 
@@ -203,7 +204,7 @@ static void read_user(struct hf_store *s, struct hf_slice name, struct hf_buf *o
     struct hf_slice text;
     struct hf_row row;
 
-    if (!hf_store_user_get(s, name, &text))
+    if (!hf_store_account_get(s, name, &text))
         return;
     hf_buf_put_slice(out, text);
     hf_store_select(s, HF_DATABASE_BROKER);
@@ -580,7 +581,7 @@ void common_put_state(struct hf_store *s, uint64_t index, struct hf_buf *change)
 
     hf_store_setting_visit(s, note_setting, &notes);
     hf_store_script_visit(s, NONE, note_script, &notes);
-    hf_store_user_visit(s, note_user, &notes);
+    hf_store_account_visit(s, note_user, &notes);
     hf_store_lease_visit(s, 0, list_lease, &ids);
     leases_end = ids.len;
     hf_store_session_visit(s, 0, list_session, &ids);
@@ -674,7 +675,7 @@ uint64_t hf_common_digest(struct hf_store *s, uint64_t *position)
     *position = head.position;
     hf_store_setting_visit(s, mix_setting, &hash);
     hf_store_script_visit(s, NONE, mix_script, &hash);
-    hf_store_user_visit(s, list_user, &names);
+    hf_store_account_visit(s, list_user, &names);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0; value.len = 0) {
         struct hf_slice name = hf_read_slice(&in);
 

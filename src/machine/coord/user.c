@@ -3,20 +3,24 @@
  * plain form.
  *
  * The user `default` always exists. It has no stored text until it is first changed. */
+#include "acl/binding.h"
 #include "acl/passwords.h"
 #include "command/args.h"
-#include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "coord/users.h"
 #include "coord/verifier.h"
 
 #include "base/assert.h"
+#include "base/mem.h"
 #include "base/util.h"
 #include "command/hidden.h"
 #include "command/local_ops.h"
 #include "command/operation.h"
+#include "store/users.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 
 _Static_assert(HF_ACL_NAME_MAX == HF_USER_NAME_MAX && HF_ACL_USERS_MAX == HF_USERS_MAX, "the store has the same room");
@@ -75,6 +79,15 @@ static struct hf_acl_user *stored_user(struct hf_store *s, struct hf_slice name)
     return is_default(name) ? hf_acl_user_default() : hf_acl_user_new();
 }
 
+/* An empty error means that the cluster has no room. */
+static void refuse_change(struct hf_store *s, const struct hf_buf *error, struct hf_reply *out)
+{
+    if (error->len == 0)
+        hf_reply_errorf(out, ERR_ROOM, hf_store_users_limit(s).n, hf_store_users_limit(s).bytes);
+    else
+        hf_reply_errorf(out, "ERR %.*s", (int)error->len, (const char *)error->data);
+}
+
 static void apply_setuser(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_slice name = hf_read_slice(in), plain = hf_read_slice(in);
@@ -88,13 +101,19 @@ static void apply_setuser(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     u = stored_user(cx->store, name);
     if (hf_passwords_change_user(cx, name, u, plain, &error))
         hf_reply_ok(out);
-    else if (error.len == 0)
-        hf_reply_errorf(out, ERR_ROOM, HF_USERS_MAX, HF_USERS_BYTES_MAX);
     else
-        hf_reply_errorf(out, "ERR %.*s", (int)error.len, (const char *)error.data);
+        refuse_change(cx->store, &error, out);
     hf_verifiers_prune(cx, name);
     hf_acl_user_free(u);
     hf_buf_free(&error);
+}
+
+static bool delete_user(struct hf_apply_ctx *cx, struct hf_slice name)
+{
+    if (!hf_binding_delete_user(cx, name))
+        return false;
+    hf_verifiers_prune(cx, name);
+    return true;
 }
 
 static int plan_deluser(struct hf_plan *plan, const struct hf_args *args)
@@ -111,19 +130,49 @@ static int plan_deluser(struct hf_plan *plan, const struct hf_args *args)
 static void apply_deluser(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     int64_t n_deleted = 0;
-    struct hf_slice text;
 
     for (uint32_t n = hf_read_u32(in); n > 0 && !in->failed; n--) {
         struct hf_slice name = hf_read_slice(in);
 
-        if (in->failed || is_default(name) || !hf_store_user_get(cx->store, name, &text))
-            continue;
-        (void)hf_store_user_put(cx->store, name, hf_slice("", 0));
-        hf_feed_user(cx->feed, name, hf_slice("", 0));
-        hf_verifiers_prune(cx, name);
-        n_deleted++;
+        n_deleted += !in->failed && !is_default(name) && delete_user(cx, name);
     }
     hf_reply_int(out, n_deleted);
+}
+
+/* ---- the users of a tenant ----------------------------------------------------------------------- */
+
+bool hf_users_create_for_tenant(struct hf_apply_ctx *cx, struct hf_slice tenant, struct hf_slice hash,
+                                struct hf_reply *out)
+{
+    struct hf_buf text = {0}, error = {0};
+    struct hf_slice known;
+    bool is_done = false;
+
+    hf_buf_printf(&text, "on sanitize-payload #%.*s tenant=%.*s ~* &* +@all", (int)hash.len, (const char *)hash.ptr,
+                  (int)tenant.len, (const char *)tenant.ptr);
+    if (hf_store_user_get(cx->store, tenant, &known))
+        hf_buf_printf(&error, "user '%.*s' already exists", (int)tenant.len, (const char *)tenant.ptr);
+    else
+        is_done = hf_binding_put_user(cx, tenant, hf_buf_slice(&text), &error);
+    if (!is_done)
+        refuse_change(cx->store, &error, out);
+    hf_buf_free(&text);
+    hf_buf_free(&error);
+    return is_done;
+}
+
+void hf_users_drop_tenant(struct hf_apply_ctx *cx, struct hf_slice tenant)
+{
+    struct hf_tenant_record record;
+    struct hf_buf names = {0};
+
+    if (!hf_tenant_record_get(cx->store, tenant, &record))
+        return;
+    hf_buf_put(&names, record.users.ptr, record.users.len);
+    hf_tenant_record_delete(cx, tenant);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0 && !in.failed;)
+        (void)delete_user(cx, hf_read_slice(&in));
+    hf_buf_free(&names);
 }
 
 /* ---- all at once --------------------------------------------------------------------------------- */
@@ -152,8 +201,10 @@ static int plan_users(struct hf_plan *plan, const struct hf_args *args)
 
     if (!is_list_of_users(args->at[2], &n, &bytes))
         return hf_plan_refuse(plan, "ERR the list of users is malformed");
-    if (n > HF_USERS_MAX || bytes > HF_USERS_BYTES_MAX) {
-        hf_reply_errorf(&plan->refusal, ERR_ROOM, HF_USERS_MAX, HF_USERS_BYTES_MAX);
+    if (n > HF_USERS_MAX || bytes > HF_USERS_BYTES_MAX)
+        hf_plan_needs(plan, HF_LEVEL_TENANTS);
+    if (n > HF_MANY_USERS_MAX || bytes > HF_MANY_USERS_BYTES_MAX) {
+        hf_reply_errorf(&plan->refusal, ERR_ROOM, HF_MANY_USERS_MAX, HF_MANY_USERS_BYTES_MAX);
         return -1;
     }
     for (struct hf_reader in = hf_reader(args->at[2]); hf_reader_left(&in) != 0;) {
@@ -170,40 +221,88 @@ static int plan_users(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
-static void put_name(void *data, struct hf_slice name, struct hf_slice text)
-{
-    (void)text;
-    hf_buf_put_slice(data, name);
-}
+/* Compares the users of the state with the list that replaces them. */
+struct replacement {
+    struct hf_reader list;
+    struct hf_slice next; /* the last name that was read from it */
+    bool has_next, has_users;
+    struct hf_buf gone; /* names */
+    uint32_t n;         /* of the resulting users */
+    uint64_t bytes;
+    struct hf_slice *tenants; /* one for each of them that has a tenant */
+    uint32_t n_bound, cap;
+};
 
-static void change_user(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_slice text)
+static void count_bound(struct replacement *r, struct hf_slice tenant)
 {
-    struct hf_slice known;
-
-    if (hf_store_user_get(cx->store, name, &known) && hf_slice_eq(known, text))
+    if (tenant.len == 0)
         return;
-    (void)hf_store_user_put(cx->store, name, text);
-    hf_feed_user(cx->feed, name, text);
-    hf_verifiers_prune(cx, name);
+    if (r->n_bound == r->cap) {
+        r->cap = 2 * r->cap + 16;
+        r->tenants = hf_realloc(r->tenants, r->cap * sizeof *r->tenants);
+    }
+    r->tenants[r->n_bound++] = tenant;
 }
 
-/* First those that go, so that there is room. */
-static void remove_others(struct hf_apply_ctx *cx, struct hf_slice users, const struct hf_buf *names)
+/* The user that was created with a tenant stays, because nobody has written it in a file. */
+static void compare_user(void *data, struct hf_slice name, struct hf_slice text)
 {
-    struct hf_reader old = hf_reader(hf_buf_slice(names)), new = hf_reader(users);
-    struct hf_slice next = {0};
-    bool has_next = false;
+    struct replacement *r = data;
 
-    while (hf_reader_left(&old) != 0) {
-        struct hf_slice name = hf_read_slice(&old);
+    r->has_users = true;
+    while ((!r->has_next || hf_slice_cmp(r->next, name) < 0) && hf_reader_left(&r->list) != 0) {
+        r->next = hf_read_slice(&r->list);
+        (void)hf_read_slice(&r->list);
+        r->has_next = true;
+    }
+    if (r->has_next && hf_slice_eq(r->next, name))
+        return;
+    if (name.len == 0 || !hf_slice_eq(hf_binding_tenant(text), name)) {
+        hf_buf_put_slice(&r->gone, name);
+        return;
+    }
+    r->n++;
+    r->bytes += 1 + name.len + text.len;
+    count_bound(r, name);
+}
 
-        while ((!has_next || hf_slice_cmp(next, name) < 0) && hf_reader_left(&new) != 0) {
-            next = hf_read_slice(&new);
-            (void)hf_read_slice(&new);
-            has_next = true;
-        }
-        if (!has_next || !hf_slice_eq(next, name))
-            change_user(cx, name, hf_slice("", 0));
+static int compare_names(const void *a, const void *b)
+{
+    return hf_slice_cmp(*(const struct hf_slice *)a, *(const struct hf_slice *)b);
+}
+
+static bool is_acceptable(struct hf_store *s, struct hf_slice users, struct replacement *r, struct hf_buf *error)
+{
+    for (struct hf_reader in = hf_reader(users); hf_reader_left(&in) != 0;) {
+        struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in);
+
+        if (!hf_binding_check(s, name, text, error))
+            return false;
+        count_bound(r, hf_binding_tenant(text));
+    }
+    if (r->n_bound != 0)
+        qsort(r->tenants, r->n_bound, sizeof *r->tenants, compare_names);
+    for (uint32_t i = 0, first = 0; i < r->n_bound; i++) {
+        if (!hf_slice_eq(r->tenants[i], r->tenants[first]))
+            first = i;
+        if (!hf_binding_has_room(r->tenants[i], i - first + 1, error))
+            return false;
+    }
+    return r->n <= hf_store_users_limit(s).n && r->bytes <= hf_store_users_limit(s).bytes;
+}
+
+/* Deletes first, so that there is room. */
+static void replace_users(struct hf_apply_ctx *cx, struct hf_slice gone, struct hf_slice users, struct hf_buf *error)
+{
+    for (struct hf_reader in = hf_reader(gone); hf_reader_left(&in) != 0;)
+        (void)delete_user(cx, hf_read_slice(&in));
+    for (struct hf_reader in = hf_reader(users); hf_reader_left(&in) != 0;) {
+        struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in), known;
+
+        if (hf_store_user_get(cx->store, name, &known) && hf_slice_eq(known, text))
+            continue;
+        (void)hf_binding_put_user(cx, name, text, error);
+        hf_verifiers_prune(cx, name);
     }
 }
 
@@ -227,27 +326,24 @@ static void apply_users(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
 {
     bool is_first = hf_read_u8(in) != 0;
     struct hf_slice users = hf_read_bytes(in, hf_reader_left(in));
-    struct hf_reader each = hf_reader(users);
-    struct hf_buf names = {0};
-    uint32_t n;
-    uint64_t bytes;
+    struct replacement r = {.list = hf_reader(users)};
+    struct hf_buf error = {0};
 
-    in->failed = in->failed || !is_list_of_users(users, &n, &bytes);
-    if (!hf_reader_done(in) || (!is_first && !replace_passwords(cx, users, out)))
+    in->failed = in->failed || !is_list_of_users(users, &r.n, &r.bytes);
+    if (!hf_reader_done(in))
         return;
-    hf_store_user_visit(cx->store, put_name, &names);
-    if (!is_first || names.len == 0) {
-        remove_others(cx, users, &names);
-        while (hf_reader_left(&each) != 0) {
-            struct hf_slice name = hf_read_slice(&each);
-
-            change_user(cx, name, hf_read_slice(&each));
-        }
-        hf_reply_int(out, 1);
-    } else {
+    hf_store_user_visit(cx->store, compare_user, &r);
+    if (is_first && r.has_users) {
         hf_reply_int(out, 0);
+    } else if (!is_acceptable(cx->store, users, &r, &error)) {
+        refuse_change(cx->store, &error, out);
+    } else if (is_first || replace_passwords(cx, users, out)) {
+        replace_users(cx, hf_buf_slice(&r.gone), users, &error);
+        hf_reply_int(out, 1);
     }
-    hf_buf_free(&names);
+    hf_buf_free(&error);
+    hf_buf_free(&r.gone);
+    hf_free(r.tenants);
 }
 
 /* ---- the requirepass of a node ------------------------------------------------------------------- */
@@ -635,7 +731,7 @@ static const struct hf_command acl_subcommands[] = {
      .audit = {.kind = HF_AUDIT_USERS},
      DOC("6.0.0", "O(N) with N the number of users", "",
          "Replaces all users on all nodes with those in this node's ACL file. Nothing changes if the file has an "
-         "error.")},
+         "error. The user that is named after its tenant is never deleted.")},
     {.name = "acl|save",
      .arity = 2,
      .flags = HF_CMD_OPERATE | HF_CMD_ADMIN,
@@ -643,18 +739,18 @@ static const struct hf_command acl_subcommands[] = {
      DOC("6.0.0", "O(N) with N the number of users", "", "Writes all users to this node's ACL file.")},
     {.name = "acl|whoami",
      .arity = 2,
-     .flags = ANSWER,
+     .flags = ANSWER | HF_CMD_TENANT,
      .local = local_whoami,
      DOC("6.0.0", "O(1)", "", "Returns the name of the connection's user.")},
     {.name = "acl|cat",
      .arity = -2,
-     .flags = ANSWER,
+     .flags = ANSWER | HF_CMD_TENANT,
      .local = local_cat,
      DOC("6.0.0", "O(N) with N the number of commands", "[category:string]",
          "Returns the command categories, or the commands in one category.")},
     {.name = "acl|genpass",
      .arity = -2,
-     .flags = ANSWER,
+     .flags = ANSWER | HF_CMD_TENANT,
      .local = local_genpass,
      DOC("6.0.0", "O(1)", "[bits:integer]", "Returns a random password with the given number of bits (default 256).")},
     {.name = "acl|log",

@@ -8,7 +8,7 @@
  * that of its password (hf_acl_hash). Returns false, with the error in `out`, if the user exists or has no room. */
 bool hf_users_create_for_tenant(struct hf_apply_ctx *cx, struct hf_slice tenant, struct hf_slice hash,
                                 struct hf_reply *out);
-/* Deletes the users of a tenant, and then its record. */
+/* Deletes the record and the users of a tenant. */
 void hf_users_drop_tenant(struct hf_apply_ctx *cx, struct hf_slice tenant);
 
 #endif

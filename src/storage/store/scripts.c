@@ -5,14 +5,27 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "store/users.h"
 
 #include <string.h>
 
+#define BLOCK_SCRIPTS 256u
+
 struct script {
     uint64_t digest[2];
+    struct hf_list_node in_changed;
     uint32_t name_len, text_len;
-    bool is_changed; /* since the last freeze */
     uint8_t bytes[]; /* name and text */
+};
+
+/* A part of the sorted table, so that an insertion moves few pointers. It is never empty. */
+struct script_block {
+    uint32_t n;
+    struct script *at[BLOCK_SCRIPTS];
+};
+
+struct position {
+    uint32_t block, i;
 };
 
 static struct hf_slice name_of(const struct script *e)
@@ -32,20 +45,27 @@ static bool is_user(struct hf_slice name)
 
 static struct script_room *room_of(struct scripts *t, struct hf_slice name)
 {
-    return is_user(name) ? &t->users_room : &t->room;
+    if (!is_user(name))
+        return &t->room;
+    return hf_store_is_tenant_name(hf_slice(name.ptr + 1, name.len - 1)) ? &t->tenants_room : &t->users_room;
 }
 
-/* `old` is the script that has this name, or NULL. */
-static bool has_room(struct scripts *t, const struct script *old, struct hf_slice name, struct hf_slice text)
+/* `old` is the script that has this name, or NULL. The users' limits also bound the bytes of the tenants' records. */
+static bool has_room(struct scripts *t, struct hf_users_room users, const struct script *old, struct hf_slice name,
+                     struct hf_slice text)
 {
-    struct script_room taken = *room_of(t, name);
+    const struct script_room *room = room_of(t, name);
+    struct script_room taken = *room, limit = {HF_SCRIPTS_MAX, HF_SCRIPTS_BYTES_MAX};
 
+    if (room == &t->users_room)
+        limit = (struct script_room){users.n, users.bytes};
+    else if (room == &t->tenants_room)
+        limit = (struct script_room){HF_TENANTS_MAX, UINT64_MAX};
     if (old) {
         taken.n--;
         taken.bytes -= old->name_len + old->text_len;
     }
-    return taken.n < (is_user(name) ? HF_USERS_MAX : HF_SCRIPTS_MAX) && name.len - 1 < HF_SCRIPT_NAME_MAX &&
-           taken.bytes + name.len + text.len <= (is_user(name) ? HF_USERS_BYTES_MAX : HF_SCRIPTS_BYTES_MAX);
+    return taken.n < limit.n && name.len - 1 < HF_SCRIPT_NAME_MAX && taken.bytes + name.len + text.len <= limit.bytes;
 }
 
 static struct script *make(struct hf_slice name, struct hf_slice text)
@@ -68,23 +88,37 @@ static struct script *make(struct hf_slice name, struct hf_slice text)
     return e;
 }
 
-/* Returns the index of the name, or its insertion point. */
-static uint32_t find(const struct scripts *t, struct hf_slice name, bool *is_there)
+/* Returns the script of this name, or NULL. *at is its position, or its insertion point. */
+static struct script *find(const struct scripts *t, struct hf_slice name, struct position *at)
 {
-    uint32_t from = 0, to = t->n;
+    const struct script_block *b;
 
-    *is_there = false;
-    while (from < to && !*is_there) {
-        uint32_t middle = (from + to) / 2;
-        int order = hf_slice_cmp(name_of(t->at[middle]), name);
+    *at = (struct position){0};
+    if (t->n_blocks == 0)
+        return NULL;
+    for (uint32_t to = t->n_blocks; to - at->block > 1;) {
+        uint32_t middle = (at->block + to) / 2;
 
-        if (order < 0)
-            from = middle + 1;
+        if (hf_slice_cmp(name_of(t->blocks[middle]->at[0]), name) <= 0)
+            at->block = middle;
         else
             to = middle;
-        *is_there = order == 0;
     }
-    return to;
+    b = t->blocks[at->block];
+    for (uint32_t to = b->n; at->i < to;) {
+        uint32_t middle = (at->i + to) / 2;
+        int order = hf_slice_cmp(name_of(b->at[middle]), name);
+
+        if (order == 0) {
+            at->i = middle;
+            return b->at[middle];
+        }
+        if (order < 0)
+            at->i = middle + 1;
+        else
+            to = middle;
+    }
+    return NULL;
 }
 
 static void count_in(struct settings *all, const struct script *e)
@@ -107,35 +141,64 @@ static void count_out(struct settings *all, const struct script *e)
     all->digest[1] -= e->digest[1];
 }
 
-static void insert_at(struct settings *all, uint32_t i, struct script *e)
+static struct script_block *add_block(struct scripts *t, uint32_t i)
+{
+    t->blocks = hf_realloc(t->blocks, (t->n_blocks + 1) * sizeof t->blocks[0]);
+    memmove(&t->blocks[i + 1], &t->blocks[i], (t->n_blocks - i) * sizeof t->blocks[0]);
+    t->n_blocks++;
+    t->blocks[i] = hf_calloc(1, sizeof(struct script_block));
+    return t->blocks[i];
+}
+
+static void insert_at(struct settings *all, struct position at, struct script *e)
 {
     struct scripts *t = &all->scripts;
+    struct script_block *b = t->n_blocks != 0 ? t->blocks[at.block] : add_block(t, 0);
 
-    if (t->n == t->cap) {
-        t->cap = t->cap ? 2 * t->cap : 16;
-        t->at = hf_realloc(t->at, t->cap * sizeof t->at[0]);
+    memmove(&b->at[at.i + 1], &b->at[at.i], (b->n - at.i) * sizeof b->at[0]);
+    b->at[at.i] = e;
+    if (++b->n == BLOCK_SCRIPTS) {
+        struct script_block *upper = add_block(t, at.block + 1);
+
+        upper->n = b->n = BLOCK_SCRIPTS / 2;
+        memcpy(upper->at, &b->at[b->n], upper->n * sizeof b->at[0]);
     }
-    memmove(&t->at[i + 1], &t->at[i], (t->n - i) * sizeof t->at[0]);
-    t->at[i] = e;
-    t->n++;
     count_in(all, e);
 }
 
-static void remove_at(struct settings *all, uint32_t i)
+static void discard(struct settings *all, struct script *e)
+{
+    count_out(all, e);
+    if (hf_list_holds(&all->scripts.changed, &e->in_changed))
+        hf_list_remove(&all->scripts.changed, &e->in_changed);
+    hf_free(e);
+}
+
+static void remove_at(struct settings *all, struct position at)
 {
     struct scripts *t = &all->scripts;
+    struct script_block *b = t->blocks[at.block];
 
-    count_out(all, t->at[i]);
-    hf_free(t->at[i]);
-    t->n--;
-    memmove(&t->at[i], &t->at[i + 1], (t->n - i) * sizeof t->at[0]);
+    discard(all, b->at[at.i]);
+    b->n--;
+    memmove(&b->at[at.i], &b->at[at.i + 1], (b->n - at.i) * sizeof b->at[0]);
+    if (b->n != 0)
+        return;
+    hf_free(b);
+    t->n_blocks--;
+    memmove(&t->blocks[at.block], &t->blocks[at.block + 1], (t->n_blocks - at.block) * sizeof t->blocks[0]);
 }
 
 void scripts_free(struct scripts *t)
 {
-    while (t->n != 0)
-        hf_free(t->at[--t->n]);
-    hf_free(t->at);
+    while (t->n_blocks != 0) {
+        struct script_block *b = t->blocks[--t->n_blocks];
+
+        while (b->n != 0)
+            hf_free(b->at[--b->n]);
+        hf_free(b);
+    }
+    hf_free(t->blocks);
     hf_buf_free(&t->removed);
     *t = (struct scripts){0};
 }
@@ -156,13 +219,13 @@ int scripts_load(const struct refusal *r, struct settings *out)
         const void *name_ptr = sqlite3_column_blob(st, 0), *text_ptr = sqlite3_column_blob(st, 1);
         struct hf_slice name = hf_slice(name_ptr, (size_t)sqlite3_column_bytes(st, 0));
         struct hf_slice text = hf_slice(text_ptr, (size_t)sqlite3_column_bytes(st, 1));
-        bool is_known = true;
-        uint32_t i = find(&out->scripts, name, &is_known);
+        struct hf_users_room users = {HF_MANY_USERS_MAX, HF_MANY_USERS_BYTES_MAX};
+        struct position at;
 
-        if (is_known || !has_room(&out->scripts, NULL, name, text))
+        if (find(&out->scripts, name, &at) != NULL || !has_room(&out->scripts, users, NULL, name, text))
             err = disk_refuse(r, HF_E_CORRUPT, "table scripts has an invalid row");
         else
-            insert_at(out, i, make(name, text));
+            insert_at(out, at, make(name, text));
     }
     if (err == 0 && rc != SQLITE_DONE)
         err = disk_refuse_sqlite(r, rc, "cannot read table scripts");
@@ -174,20 +237,13 @@ void scripts_freeze(struct hf_store *s)
 {
     struct scripts *t = &s->settings.scripts;
     struct hf_reader removed = hf_reader(hf_buf_slice(&t->removed));
+    const struct script *e;
 
-    if (!t->is_changed)
-        return;
     while (hf_reader_left(&removed) != 0)
         steps_put(&s->table_steps, STMT_SCRIPT_DELETE, "b", hf_read_slice(&removed));
     t->removed.len = 0;
-    for (uint32_t i = 0; i < t->n; i++) {
-        struct script *e = t->at[i];
-
-        if (e->is_changed)
-            steps_put(&s->table_steps, STMT_SCRIPT_PUT, "bb", name_of(e), text_of(e));
-        e->is_changed = false;
-    }
-    t->is_changed = false;
+    while ((e = HF_LIST_POP(struct script, &t->changed, in_changed)) != NULL)
+        steps_put(&s->table_steps, STMT_SCRIPT_PUT, "bb", name_of(e), text_of(e));
 }
 
 /* ---- the interface ------------------------------------------------------------------------------- */
@@ -195,7 +251,6 @@ void scripts_freeze(struct hf_store *s)
 static void begin_change(struct hf_store *s)
 {
     HF_ASSERT(s->in_entry);
-    s->settings.scripts.is_changed = true;
     s->digest[0] -= s->settings.digest[0];
     s->digest[1] -= s->settings.digest[1];
 }
@@ -215,72 +270,92 @@ static void report(struct hf_store *s, struct hf_slice name, const struct script
         s->watch->on_script(s->watch->data, name, old ? text_of(old) : hf_slice("", 0), text);
 }
 
-bool hf_store_script_put(struct hf_store *s, struct hf_slice name, struct hf_slice text)
+bool scripts_put(struct hf_store *s, struct hf_slice name, struct hf_slice text)
 {
     struct scripts *t = &s->settings.scripts;
-    struct script *e;
-    bool is_there;
-    uint32_t i;
+    struct position at;
+    struct script *e, *old = find(t, name, &at);
 
     if (s->err != 0)
         return true;
-    i = find(t, name, &is_there);
-    if (!has_room(t, is_there ? t->at[i] : NULL, name, text))
+    if (!has_room(t, hf_store_users_limit(s), old, name, text))
         return false;
-    report(s, name, is_there ? t->at[i] : NULL, text);
+    report(s, name, old, text);
     meter_save_script(s, name);
     begin_change(s);
     e = make(name, text);
-    e->is_changed = true;
-    if (is_there) {
-        count_out(&s->settings, t->at[i]);
-        hf_free(t->at[i]);
-        t->at[i] = e;
+    hf_list_append(&t->changed, &e->in_changed);
+    if (old != NULL) {
+        discard(&s->settings, old);
+        t->blocks[at.block]->at[at.i] = e;
         count_in(&s->settings, e);
     } else {
-        insert_at(&s->settings, i, e);
+        insert_at(&s->settings, at, e);
     }
     end_change(s);
     return true;
 }
 
-bool hf_store_script_delete(struct hf_store *s, struct hf_slice name)
+bool scripts_delete(struct hf_store *s, struct hf_slice name)
 {
-    bool is_there;
-    uint32_t i = find(&s->settings.scripts, name, &is_there);
+    struct position at;
+    const struct script *old = find(&s->settings.scripts, name, &at);
 
-    report(s, name, is_there ? s->settings.scripts.at[i] : NULL, hf_slice("", 0));
-    if (!is_there || s->err != 0)
+    report(s, name, old, hf_slice("", 0));
+    if (old == NULL || s->err != 0)
         return false;
     meter_save_script(s, name);
     begin_change(s);
     hf_buf_put_slice(&s->settings.scripts.removed, name);
-    remove_at(&s->settings, i);
+    remove_at(&s->settings, at);
     end_change(s);
     return true;
 }
 
+bool scripts_get(struct hf_store *s, struct hf_slice name, struct hf_slice *text)
+{
+    struct position at;
+    const struct script *e = find(&s->settings.scripts, name, &at);
+
+    if (e != NULL)
+        *text = text_of(e);
+    return e != NULL && s->err == 0;
+}
+
+void scripts_visit(struct hf_store *s, struct hf_slice prefix, struct hf_slice from,
+                   bool (*cb)(void *data, struct hf_slice name, struct hf_slice text), void *data)
+{
+    const struct scripts *t = &s->settings.scripts;
+    struct position at;
+
+    for ((void)find(t, from, &at); at.block < t->n_blocks; at.block++, at.i = 0) {
+        for (; at.i < t->blocks[at.block]->n; at.i++) {
+            const struct script *e = t->blocks[at.block]->at[at.i];
+
+            if (s->err != 0 || e->name_len < prefix.len || memcmp(e->bytes, prefix.ptr, prefix.len) != 0 ||
+                !cb(data, name_of(e), text_of(e)))
+                return;
+        }
+    }
+}
+
+bool hf_store_script_put(struct hf_store *s, struct hf_slice name, struct hf_slice text)
+{
+    return scripts_put(s, name, text);
+}
+
+bool hf_store_script_delete(struct hf_store *s, struct hf_slice name)
+{
+    return scripts_delete(s, name);
+}
+
 bool hf_store_script_get(struct hf_store *s, struct hf_slice name, struct hf_slice *text)
 {
-    bool is_there;
-    uint32_t i = find(&s->settings.scripts, name, &is_there);
-
-    if (is_there)
-        *text = text_of(s->settings.scripts.at[i]);
-    return is_there && s->err == 0;
+    return scripts_get(s, name, text);
 }
 
 void hf_store_script_visit(struct hf_store *s, struct hf_slice prefix,
                            bool (*cb)(void *data, struct hf_slice name, struct hf_slice text), void *data)
 {
-    const struct scripts *t = &s->settings.scripts;
-    bool is_there;
-
-    for (uint32_t i = find(t, prefix, &is_there); i < t->n && s->err == 0; i++) {
-        struct hf_slice name = name_of(t->at[i]);
-
-        if (name.len < prefix.len || memcmp(name.ptr, prefix.ptr, prefix.len) != 0 ||
-            !cb(data, name, text_of(t->at[i])))
-            return;
-    }
+    scripts_visit(s, prefix, prefix, cb, data);
 }

@@ -26,13 +26,12 @@ struct script_room {
 };
 
 /* Scripts and users; see scripts.c. Their terms of the digest are like those of settings, with STORE_SCRIPT_SEED. */
-struct script;
 struct scripts {
-    struct script **at; /* in byte order of the names */
-    uint32_t n, cap;
-    struct script_room room, users_room; /* used by scripts, and by users */
-    struct hf_buf removed;               /* names deleted since the last freeze */
-    bool is_changed;                     /* since the last freeze */
+    struct script_block **blocks; /* in byte order of the names */
+    uint32_t n_blocks;
+    struct script_room room, users_room, tenants_room;
+    struct hf_buf removed;  /* names deleted since the last freeze */
+    struct hf_list changed; /* scripts changed since then */
 };
 
 /* See subscribers.c. */
@@ -88,6 +87,12 @@ void settings_put(struct hf_store *s, struct hf_slice name, struct hf_slice valu
 int scripts_load(const struct refusal *r, struct settings *out);
 void scripts_free(struct scripts *t);
 void scripts_freeze(struct hf_store *s);
+/* As hf_store_script_*, but always for the root. The visit begins at `from`, which must have the prefix. */
+bool scripts_put(struct hf_store *s, struct hf_slice name, struct hf_slice text);
+bool scripts_delete(struct hf_store *s, struct hf_slice name);
+bool scripts_get(struct hf_store *s, struct hf_slice name, struct hf_slice *text);
+void scripts_visit(struct hf_store *s, struct hf_slice prefix, struct hf_slice from,
+                   bool (*cb)(void *data, struct hf_slice name, struct hf_slice text), void *data);
 
 /* subscribers.c: loaded and freed with the settings. */
 int subscribers_load(const struct refusal *r, struct settings *out);
