@@ -135,6 +135,7 @@ static void put_head(struct hf_line *l, const struct hf_audit_event *e)
 {
     begin(l, names[e->kind]);
     put_member(l, "user", e->client.user, NAME_BYTES);
+    put_member(l, "tenant", e->client.tenant, NAME_BYTES);
     put_member(l, "certificate", e->client.certificate, CERTIFICATE_BYTES);
     if (e->client.address != NULL && e->client.address[0] != '\0')
         hf_line_put_member(l, "client", e->client.address);

@@ -48,6 +48,7 @@ struct hf_audit_client {
     const char *address;         /* host:port */
     struct hf_slice user;        /* for a failed login, the name that was tried */
     struct hf_slice certificate; /* the name in the certificate */
+    struct hf_slice tenant;      /* empty = the root */
 };
 
 struct hf_audit_event {

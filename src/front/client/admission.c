@@ -1,5 +1,5 @@
-/* admission.c: the limits on the number of connections: maxclients, the reserve beyond it, and a user's
- * max-connections.
+/* admission.c: the limits on the number of connections: maxclients, the reserve beyond it, and the
+ * max-connections of users and tenants.
  *
  * The user of a new connection is unknown, so one that exceeds maxclients is accepted on trial. If the reserve is full,
  * it displaces the oldest one on trial; silent clients therefore cannot keep an administrator out. */
@@ -99,16 +99,38 @@ static bool may_use_reserve(struct hf_login *l, const struct hf_command *command
 }
 
 /* Kafka's protocol has no error for this, so only the log can explain it. */
-static const char *refuse_user(struct hf_login *l)
+static const char *refuse_user(struct hf_login *l, bool is_tenant)
 {
     uint64_t now_ms = l->clients->env->boot_ms(l->clients->env);
 
     if (now_ms >= l->clients->next_warning_ms) {
         l->clients->next_warning_ms = now_ms + WARNING_MS;
-        HF_LOG_WARN("net", "client closed: its user has reached max-connections", "user=%.*s addr=%s",
-                    (int)l->user->name_len, (const char *)l->user->name, l->client->addr);
+        HF_LOG_WARN("net",
+                    is_tenant ? "client closed: its tenant has reached max-connections"
+                              : "client closed: its user has reached max-connections",
+                    "user=%.*s addr=%s", (int)l->user->name_len, (const char *)l->user->name, l->client->addr);
     }
-    return refuse(l, HF_CLIENTS_FULL " for this user (max-connections)");
+    return refuse(l, is_tenant ? HF_CLIENTS_FULL " for this tenant (max-connections)"
+                               : HF_CLIENTS_FULL " for this user (max-connections)");
+}
+
+static const char *count_for_user(struct hf_login *l)
+{
+    struct hf_rights_user *user = l->user;
+    struct hf_rights_tenant *t = user->tenant;
+
+    if (!l->is_counted) {
+        if (user->rates.connections != 0 && user->n_connections >= user->rates.connections)
+            return refuse_user(l, false);
+        if (t != NULL && t->limits.rates.connections != 0 && t->n_connections >= t->limits.rates.connections)
+            return refuse_user(l, true);
+        user->n_connections++;
+        if (t != NULL)
+            t->n_connections++;
+    }
+    l->is_counted = true;
+    l->has_entered = !l->is_reserved;
+    return NULL;
 }
 
 const char *hf_login_enter(struct hf_login *l, const struct hf_command *command)
@@ -122,19 +144,14 @@ const char *hf_login_enter(struct hf_login *l, const struct hf_command *command)
     leave_reserve(l);
     if (l->is_reserved && (command == NULL || !may_use_reserve(l, command)))
         return refuse(l, HF_CLIENTS_FULL);
-    if (hf_login_is_needed(l))
-        return NULL;
-    if (!l->is_counted && user->rates.connections != 0 && user->n_connections >= user->rates.connections)
-        return refuse_user(l);
-    user->n_connections += !l->is_counted;
-    l->is_counted = true;
-    l->has_entered = !l->is_reserved;
-    return NULL;
+    return hf_login_is_needed(l) ? NULL : count_for_user(l);
 }
 
 void hf_login_uncount(struct hf_login *l)
 {
     if (l->is_counted)
         l->user->n_connections--;
+    if (l->is_counted && l->user->tenant != NULL)
+        l->user->tenant->n_connections--;
     l->is_counted = l->has_entered = false;
 }

@@ -28,6 +28,8 @@ struct hf_audit_client hf_login_audit_client(const struct hf_login *l)
     return (struct hf_audit_client){.id = l->client->id,
                                     .address = l->client->addr,
                                     .certificate = l->client->certificate_name,
+                                    .tenant =
+                                        l->client->tenant ? hf_tenants_name(l->client->tenant) : hf_slice(NULL, 0),
                                     .user = l->client->authenticated ? l->client->user : hf_slice(NULL, 0)};
 }
 

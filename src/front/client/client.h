@@ -176,7 +176,11 @@ struct hf_login {
      * that logs in or resets can change client->realm, and the front then ends whatever the connection has in the old
      * realm. The callback reports that the realm was dropped or replaced. It must only schedule the closing. */
     void (*on_realm_end)(struct hf_login *l);
+    void (*on_realm_change)(struct hf_login *l); /* optional; called after client->realm has changed */
+    bool is_for_operators;                       /* set by the front: only HF.TENANT USE enters a realm */
+    const char *denial; /* the error for the last login, if it has failed although the password was right */
     /* private */
+    const char *certificate_denial; /* the same for the user of its certificate; no command is admitted */
     struct hf_list_node in_tenant;
     bool is_counted; /* in user->n_connections */
     bool is_reserved, is_on_trial;
@@ -217,6 +221,12 @@ bool hf_login_with_password(struct hf_login *l, struct hf_slice name, struct hf_
 /* The same after a challenge, in which the client has proved that it knows the password with this hash (hf_acl_hash).
  * An empty hash means that it has failed to. */
 bool hf_login_with_proof(struct hf_login *l, struct hf_slice name, struct hf_slice hash);
+/* HF.TENANT USE. name.ptr NULL = the root; realm 0 = the live one. Returns NULL, or a static error. */
+const char *hf_login_use(struct hf_login *l, struct hf_slice name, uint64_t realm);
+/* Reports whether a login could change client->realm, so that it must wait for earlier replies (R596). */
+bool hf_login_may_change_realm(const struct hf_login *l);
+/* Returns the number of this node's connections in the same realm, which must not be the root. */
+uint32_t hf_login_count_realm(const struct hf_login *l);
 /* With must_have_password: reports whether the client is logged in as a user that has none. */
 bool hf_login_lacks_password(const struct hf_login *l);
 

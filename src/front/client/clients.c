@@ -157,6 +157,7 @@ void hf_login_leave(struct hf_login *l)
     hf_login_stop_waiting(l);
     hf_login_uncount(l);
     client_end_trial(l);
+    client_unlist(l);
     hf_login_audit_connection(l, HF_AUDIT_DISCONNECT);
     hf_gauge_set(l->clients->connected, --l->clients->n_connected);
 }
@@ -164,6 +165,8 @@ void hf_login_leave(struct hf_login *l)
 void hf_login_free(struct hf_login *l)
 {
     hf_login_uncount(l);
+    client_unlist(l);
+    hf_tenants_release(l->client->tenant);
     if (l->user)
         hf_rights_release(l->user);
     hf_free(l->client->name);
@@ -194,6 +197,8 @@ struct hf_clients *hf_clients_open(struct hf_env *env, const struct hf_clients_c
                                         "Connections with a request that is waiting because of its user's rate limit");
     clients->throttle_us = hf_stats_histogram(stats, "throttle_delay_seconds", NULL,
                                               "Delay of the requests that exceeded their user's rate limit");
+    if (config->rights != NULL)
+        hf_tenants_on_change(config->rights, client_on_tenant, NULL);
     return clients;
 }
 

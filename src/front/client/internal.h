@@ -5,7 +5,8 @@
  * account.c       the limit on the memory of all connections
  * secure.c        TLS of the ports
  * login.c         users, passwords and permission checks
- * throttle.c      the rate limits of users
+ * realm.c         the tenant of a connection
+ * throttle.c      the rate limits of users and tenants
  * rates.c         shares these limits between the nodes of several shards (rates.h)
  * refused.c       ACL LOG
  * audit.c         the audit log's lines about clients
@@ -13,6 +14,7 @@
 #ifndef HF_CLIENT_INTERNAL_H
 #define HF_CLIENT_INTERNAL_H
 
+#include "acl/tenants.h"
 #include "client/client.h"
 #include "uv/io.h"
 
@@ -29,6 +31,13 @@ bool client_make_reserve(struct hf_clients *clients);
 void client_count_open(struct hf_login *l);
 void client_check_trial(struct hf_login *l, uint64_t now_ms);
 void client_end_trial(struct hf_login *l);
+
+/* realm.c. The first returns the error if this connection cannot enter the user's realm now, else NULL. */
+const char *client_realm_denial(const struct hf_login *l, const struct hf_rights_user *user);
+void client_bind(struct hf_login *l, struct hf_rights_tenant *tenant, uint64_t realm);
+/* Ends the calls of on_realm_end. */
+void client_unlist(struct hf_login *l);
+void client_on_tenant(void *data, struct hf_rights_tenant *t, uint64_t old_realm);
 
 /* throttle.c. Withdraws the request that is waiting, if there is one. */
 void hf_login_stop_waiting(struct hf_login *l);

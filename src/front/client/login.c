@@ -46,6 +46,8 @@ static void become(struct hf_login *l, struct hf_rights_user *user)
     hf_login_stop_waiting(l); /* the queue belongs to the former user */
     if (user != before)
         hf_login_uncount(l);
+    client_bind(l, user->tenant, user->tenant != NULL ? user->tenant->realm : 0);
+    l->certificate_denial = NULL;
     l->user = hf_rights_hold(user);
     l->client->user = hf_rights_name(user);
     l->rights_seen = user->changed;
@@ -60,6 +62,9 @@ static void login_by_certificate(struct hf_login *l)
 
     user = hf_rights_find(l->clients->config.rights, l->client->certificate_name);
     if (user == NULL || !hf_acl_user_is_on(user->acl))
+        return;
+    l->certificate_denial = client_realm_denial(l, user);
+    if (l->certificate_denial != NULL)
         return;
     become(l, user);
     l->client->authenticated = true;
@@ -84,6 +89,10 @@ bool hf_login_readmit(struct hf_login *l)
 {
     if (l->user != NULL && !hf_rights_is_default(l->user))
         return false;
+    if (l->client->realm != 0) { /* the client must not continue in the root */
+        l->client->killed = l->client->killed || (l->is_implicit && hf_clients_need_login(l->clients));
+        return false;
+    }
     hf_login_reset(l);
     l->has_asked = false;
     return true;
@@ -134,7 +143,10 @@ static bool end_attempt(struct hf_login *l, struct hf_slice name, struct hf_righ
 {
     const struct hf_clients *clients = l->clients;
 
-    if (user)
+    l->denial = user != NULL ? client_realm_denial(l, user) : NULL;
+    if (l->denial != NULL)
+        is_in = false;
+    else if (user)
         become(l, user);
     l->is_certificate_open = l->is_certificate_open && !is_in;
     l->client->authenticated = l->client->authenticated || is_in;
@@ -228,11 +240,11 @@ static bool depends_on_news(struct hf_login *l, const struct hf_command *command
         return is_login(command, args);
     if (!l->client->authenticated)
         return false;
-    if (hf_rights_needs_level(l->clients->config.rights, command, args))
+    if (hf_rights_needs_level(l->clients->config.rights, command, args) || hf_tenants_is_use(command))
         return true;
     if (l->user->may_all)
         return false;
-    l->allowed = hf_rights_allow(l->user, command, args, NULL) ? args : NULL;
+    l->allowed = hf_tenants_allow_user(l->user, l->client->realm, command, args, NULL) ? args : NULL;
     return l->allowed == NULL;
 }
 
@@ -327,6 +339,8 @@ const char *hf_login_refusal(const struct hf_login *l, const struct hf_command *
     if (clients->revocation_index != 0 && is_login(command, args) &&
         hf_rights_passwords(clients->config.rights)->state.changed_index < clients->revocation_index)
         return "LOADING This node has not caught up with a change of passwords; log in later or at another node";
+    if (l->certificate_denial != NULL && !(command->flags & HF_CMD_NO_AUTH))
+        return l->certificate_denial;
     return NULL;
 }
 
@@ -342,7 +356,8 @@ bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, cons
         hf_reply_error(reply, HF_ERR_REVOCATION_LEVEL);
         return false;
     }
-    if (l->user == NULL || l->user->may_all || l->allowed == args || hf_rights_allow(l->user, command, args, &refusal))
+    if (l->user == NULL || (l->user->may_all && l->client->realm == 0) || l->allowed == args ||
+        hf_tenants_allow_user(l->user, l->client->realm, command, args, &refusal))
         return true;
     hf_acl_refuse(hf_rights_name(l->user), &refusal, reply);
     hf_login_note_refusal(l, &refusal);

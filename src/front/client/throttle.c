@@ -1,13 +1,16 @@
-/* throttle.c: enforces the rate limits of users on this node. See client.h.
+/* throttle.c: enforces the rate limits of users and tenants on this node. See client.h.
  *
  * Each limit is a token bucket that holds one second of its rate. A request may start while the buckets have room for
  * one request and one byte, whatever its size. A large request or reply therefore leaves a debt, for which later
  * requests wait. Connections wait in a queue with one request each, so they take turns. A request is counted only when
- * it starts, so one that is withdrawn leaves no debt. */
+ * it starts, so one that is withdrawn leaves no debt.
+ *
+ * A request of a tenant's user passes the queue of the user, and then that of the tenant. */
 #include "client/internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "store/users.h"
 
 /* Credit is in thousandths of a request or byte, so that each millisecond adds `rate`. */
 #define UNIT     1000
@@ -25,7 +28,8 @@ struct bucket {
 
 struct hf_throttle_queue {
     struct hf_clients *clients;
-    struct hf_rights_user *user;
+    struct hf_rights_user *user; /* either this is NULL, or the next */
+    struct hf_rights_tenant *tenant;
     bool counts_bytes;
     struct bucket requests, bytes;
     uint64_t filled_ms;
@@ -69,9 +73,10 @@ static uint64_t ms_until_room(const struct bucket *b)
 static void refill(struct hf_throttle_queue *q)
 {
     uint64_t now_ms = q->clients->env->boot_ms(q->clients->env);
+    const struct hf_acl_rates *rates = q->user != NULL ? &q->user->rates : &q->tenant->limits.rates;
 
-    fill(&q->requests, (int64_t)q->user->rates.requests, now_ms - q->filled_ms);
-    fill(&q->bytes, q->counts_bytes ? (int64_t)q->user->rates.bytes : 0, now_ms - q->filled_ms);
+    fill(&q->requests, (int64_t)rates->requests, now_ms - q->filled_ms);
+    fill(&q->bytes, q->counts_bytes ? (int64_t)rates->bytes : 0, now_ms - q->filled_ms);
     q->filled_ms = now_ms;
 }
 
@@ -88,13 +93,16 @@ static void count(struct hf_throttle_queue *q, uint64_t requests, uint64_t bytes
 
     take(&q->requests, requests);
     take(&q->bytes, bytes);
-    if (clients->sharing.on_usage == NULL)
+    if (clients->sharing.on_usage == NULL || (q->requests.rate | q->bytes.rate) == 0)
         return;
     q->requests.unreported += requests;
     q->bytes.unreported += bytes;
     if (hf_list_holds(&clients->sharing.unreported, &q->in_unreported))
         return;
-    (void)hf_rights_hold(q->user);
+    if (q->user != NULL)
+        (void)hf_rights_hold(q->user);
+    else
+        q->tenant->n_holders++;
     hf_list_append(&clients->sharing.unreported, &q->in_unreported);
     clients->sharing.on_usage(clients->sharing.data);
 }
@@ -112,6 +120,8 @@ void hf_login_stop_waiting(struct hf_login *l)
         q->clients->env->timer_stop(q->clients->env, &q->timer);
 }
 
+static bool pass_tenant(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes);
+
 /* Afterwards the queue is empty, or the buckets have no room. */
 static void admit_waiting(struct hf_throttle_queue *q)
 {
@@ -121,6 +131,8 @@ static void admit_waiting(struct hf_throttle_queue *q)
         count(q, 1, l->wait.bytes);
         hf_histogram_record(q->clients->throttle_us, (q->filled_ms - l->wait.since_ms) * 1000);
         hf_login_stop_waiting(l);
+        if (q->user != NULL && !pass_tenant(l, q->counts_bytes ? HF_TRAFFIC_DATA : HF_TRAFFIC_CONTROL, l->wait.bytes))
+            continue;
         l->wait.is_over = true;
         l->on_admitted(l);
     }
@@ -155,19 +167,23 @@ static void start_waiting(struct hf_login *l, struct hf_throttle_queue *q, uint6
     if (q->filled_ms < q->next_log_ms)
         return;
     q->next_log_ms = q->filled_ms + LOG_MS;
-    HF_LOG_INFO("acl", "requests are delayed, because their user exceeds a rate limit", "user=%.*s rule=%s addr=%s",
-                (int)q->user->name_len, (const char *)q->user->name,
+    HF_LOG_INFO("acl",
+                q->user != NULL ? "requests are delayed, because their user exceeds a rate limit"
+                                : "requests are delayed, because their tenant exceeds a rate limit",
+                "user=%.*s rule=%s addr=%s", (int)l->user->name_len, (const char *)l->user->name,
                 ms_until_room(&q->bytes) != 0 ? "byte-rate" : "request-rate", l->client->addr);
 }
 
-static struct hf_throttle_queue *queue_of(struct hf_clients *clients, struct hf_rights_user *user, bool is_data)
+static struct hf_throttle_queue *queue_of(struct hf_clients *clients, struct hf_rights_user *user,
+                                          struct hf_rights_tenant *tenant, bool is_data)
 {
-    struct hf_throttle *t = user->throttle;
+    struct hf_throttle **at = user != NULL ? &user->throttle : &tenant->throttle, *t = *at;
     struct hf_throttle_queue *q;
 
     if (t == NULL) {
-        t = user->throttle = hf_malloc(sizeof *t);
-        t->data = t->control = (struct hf_throttle_queue){.clients = clients, .user = user, .timer.cb = on_timer};
+        t = *at = hf_malloc(sizeof *t);
+        t->data = t->control =
+            (struct hf_throttle_queue){.clients = clients, .user = user, .tenant = tenant, .timer.cb = on_timer};
         t->data.counts_bytes = true;
         t->data.timer.data = &t->data;
         t->control.timer.data = &t->control;
@@ -179,22 +195,18 @@ static struct hf_throttle_queue *queue_of(struct hf_clients *clients, struct hf_
 
 static struct hf_throttle_queue *refilled_queue(struct hf_login *l, enum hf_traffic traffic)
 {
-    return queue_of(l->clients, l->user, traffic != HF_TRAFFIC_CONTROL);
+    return queue_of(l->clients, l->user, NULL, traffic != HF_TRAFFIC_CONTROL);
+}
+
+static struct hf_throttle_queue *tenants_queue(struct hf_login *l, enum hf_traffic traffic)
+{
+    return queue_of(l->clients, NULL, l->user->tenant, traffic != HF_TRAFFIC_CONTROL);
 }
 
 /* ---- requests ------------------------------------------------------------------------------------- */
 
-bool hf_login_admit(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes)
+static bool pass(struct hf_login *l, struct hf_throttle_queue *q, enum hf_traffic traffic, uint64_t bytes)
 {
-    struct hf_throttle_queue *q;
-
-    if (hf_login_is_throttled(l))
-        return false;
-    if (l->wait.is_over || traffic == HF_TRAFFIC_FREE) {
-        l->wait.is_over = false;
-        return true;
-    }
-    q = refilled_queue(l, traffic);
     admit_waiting(q);
     if (delay_ms(q) != 0 && traffic != HF_TRAFFIC_URGENT) {
         start_waiting(l, q, bytes);
@@ -204,32 +216,67 @@ bool hf_login_admit(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes)
     return true;
 }
 
+static bool pass_tenant(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes)
+{
+    return l->user->tenant == NULL || pass(l, tenants_queue(l, traffic), traffic, bytes);
+}
+
+bool hf_login_admit(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes)
+{
+    if (hf_login_is_throttled(l))
+        return false;
+    if (l->wait.is_over || traffic == HF_TRAFFIC_FREE) {
+        l->wait.is_over = false;
+        return true;
+    }
+    return pass(l, refilled_queue(l, traffic), traffic, bytes) && pass_tenant(l, traffic, bytes);
+}
+
 void hf_login_count_reply(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes)
 {
-    if (traffic != HF_TRAFFIC_FREE)
-        count(refilled_queue(l, traffic), 0, bytes);
+    if (traffic == HF_TRAFFIC_FREE)
+        return;
+    count(refilled_queue(l, traffic), 0, bytes);
+    if (l->user->tenant != NULL)
+        count(tenants_queue(l, traffic), 0, bytes);
 }
 
 uint64_t hf_login_throttle_ms(struct hf_login *l, enum hf_traffic traffic)
 {
-    return traffic == HF_TRAFFIC_FREE ? 0 : delay_ms(refilled_queue(l, traffic));
+    uint64_t own_ms, shared_ms;
+
+    if (traffic == HF_TRAFFIC_FREE)
+        return 0;
+    own_ms = delay_ms(refilled_queue(l, traffic));
+    shared_ms = l->user->tenant != NULL ? delay_ms(tenants_queue(l, traffic)) : 0;
+    return own_ms > shared_ms ? own_ms : shared_ms;
 }
 
 /* ---- several shards ------------------------------------------------------------------------------- */
 
 static void put_queue(struct hf_buf *to, const struct hf_throttle_queue *q)
 {
-    hf_buf_put_slice(to, hf_rights_name(q->user));
+    if (q->user != NULL) {
+        hf_buf_put_slice(to, hf_rights_name(q->user));
+    } else {
+        hf_buf_put_u32(to, 1u + q->tenant->name_len);
+        hf_buf_put_u8(to, HF_TENANT_MARK);
+        hf_buf_put(to, q->tenant->name, q->tenant->name_len);
+    }
     hf_buf_put_u8(to, q->counts_bytes);
 }
 
-/* Returns NULL if this node does not know the user. */
+/* Returns NULL if this node does not know the user or tenant. */
 static struct hf_throttle_queue *read_queue(struct hf_clients *clients, struct hf_reader *in)
 {
-    struct hf_rights_user *user = hf_rights_find(clients->config.rights, hf_read_slice(in));
+    struct hf_slice name = hf_read_slice(in);
+    struct hf_rights_user *user = hf_rights_find(clients->config.rights, name);
+    struct hf_rights_tenant *tenant = NULL;
     bool is_data = hf_read_u8(in) != 0;
 
-    return user != NULL ? queue_of(clients, user, is_data) : NULL;
+    if (hf_store_is_tenant_name(name))
+        tenant = hf_tenants_find(clients->config.rights, hf_slice(name.ptr + 1, name.len - 1));
+    return user != NULL || tenant != NULL ? queue_of(clients, user, tenant, is_data) : NULL;
 }
 
 void hf_throttle_collect(struct hf_clients *clients, struct hf_buf *usage)
@@ -243,7 +290,10 @@ void hf_throttle_collect(struct hf_clients *clients, struct hf_buf *usage)
             hf_buf_put_u64(usage, q->bytes.unreported);
         }
         q->requests.unreported = q->bytes.unreported = 0;
-        hf_rights_release(q->user);
+        if (q->user != NULL)
+            hf_rights_release(q->user);
+        else
+            hf_tenants_release(q->tenant);
     }
 }
 

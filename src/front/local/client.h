@@ -8,6 +8,10 @@
 
 struct hf_args;
 
+/* INFO in a realm runs as this read in the tenant's shard. The names of the sections follow one word about the client's
+ * node: u64 uptime in ms, u32 version of SQLite, u32 connections, u64 their limit, u32 length and the cluster's id. */
+#define HF_COMMAND_REALM_INFO "_realm-info"
+
 /* CLIENT TRACKING and related subcommands (tracking.c). */
 void hf_local_tracking(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_local_trackinginfo(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);

@@ -179,7 +179,7 @@ static void local_hello(struct hf_local_ctx *cx, const struct hf_args *args, str
     } else {
         hf_reply_bulk_str(out, client->is_cluster ? "cluster" : "standalone");
         hf_reply_bulk_str(out, "role");
-        hf_reply_bulk_str(out, hf_node_is_leader(status) ? "master" : "replica");
+        hf_reply_bulk_str(out, hf_node_is_leader(status) || client->realm != 0 ? "master" : "replica");
     }
     hf_reply_bulk_str(out, "modules");
     hf_reply_array(out, 0);
@@ -238,7 +238,7 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "ping",
         .arity = -1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_SUBSCRIBED,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_SUBSCRIBED | HF_CMD_TENANT,
         .local = local_ping,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Returns PONG, or the message.",
@@ -249,7 +249,7 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "echo",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_echo,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Returns the message.",
@@ -260,7 +260,8 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "hello",
         .arity = -1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION |
+                 HF_CMD_TENANT,
         .local = local_hello,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Selects the protocol version, and optionally authenticates and names the connection.",
@@ -271,7 +272,7 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "auth",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_OWN_CONNECTION,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_OWN_CONNECTION | HF_CMD_TENANT,
         .local = local_auth,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Authenticates the connection.",
@@ -282,7 +283,7 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "select",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_select,
         .special = HF_SPECIAL_SELECT,
         .doc = {.group = HF_GROUP_CONNECTION,
@@ -294,8 +295,8 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "quit",
         .arity = -1,
-        .flags =
-            HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_SUBSCRIBED | HF_CMD_OWN_CONNECTION,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_SUBSCRIBED |
+                 HF_CMD_OWN_CONNECTION | HF_CMD_TENANT,
         .local = local_quit,
         .special = HF_SPECIAL_QUIT,
         .doc = {.group = HF_GROUP_CONNECTION,
@@ -308,7 +309,7 @@ const struct hf_command hf_commands_connection[] = {
         .name = "reset",
         .arity = 1,
         .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_SUBSCRIBED |
-                 HF_CMD_OWN_CONNECTION,
+                 HF_CMD_OWN_CONNECTION | HF_CMD_TENANT,
         .local = local_reset,
         .special = HF_SPECIAL_RESET,
         .doc = {.group = HF_GROUP_CONNECTION,
@@ -332,7 +333,7 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "waitaof",
         .arity = 4,
-        .flags = HF_CMD_LOCAL | HF_CMD_FRAMING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FRAMING | HF_CMD_TENANT,
         .local = local_waitaof,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns immediately 1 for the leader, and the number of followers that have every "

@@ -1,4 +1,5 @@
 /* connection_client.c: CLIENT and its subcommands, which list, name and close the connections of this node. */
+#include "acl/tenants.h"
 #include "command/args.h"
 #include "local/client.h"
 #include "local/rows.h"
@@ -55,7 +56,7 @@ void hf_client_describe(struct hf_buf *b, const struct hf_client *c, uint64_t no
                   "id=%" PRIu64 " addr=%s laddr=%s fd=%d name=%s age=%" PRIu64 " idle=%" PRIu64
                   " flags=%s db=%u sub=%u psub=%u ssub=%u multi=%" PRId64 " watch=%" PRIu32 " qbuf=%" PRIu64
                   " qbuf-free=0 argv-mem=0 multi-mem=%" PRIu64 " rbs=0 rbp=0 obl=0 oll=%d omem=%" PRIu64
-                  " tot-mem=%" PRIu64 " events=r cmd=%s user=%.*s redir=%" PRId64 " resp=%d lib-name=%s lib-ver=%s\n",
+                  " tot-mem=%" PRIu64 " events=r cmd=%s user=%.*s redir=%" PRId64 " resp=%d lib-name=%s lib-ver=%s",
                   c->id, c->addr, c->laddr, c->fd, text_or_empty(c->name), age_ms / 1000, idle_ms / 1000, flags,
                   c->database, n_subscriptions[HF_SUBSCRIPTION_CHANNEL], n_subscriptions[HF_SUBSCRIPTION_PATTERN],
                   n_subscriptions[HF_SUBSCRIPTION_SHARD], c->is_in_multi ? (int64_t)c->n_queued : -1, c->n_watched,
@@ -63,6 +64,22 @@ void hf_client_describe(struct hf_buf *b, const struct hf_client *c, uint64_t no
                   c->query_bytes + c->output_bytes + c->multi_bytes + (uint64_t)sizeof(*c),
                   c->last_command != NULL ? c->last_command : "NULL", (int)c->user.len, (const char *)c->user.ptr,
                   hf_tracking_redirect(c), c->protocol, text_or_empty(c->lib_name), text_or_empty(c->lib_ver));
+    if (c->tenant != NULL)
+        hf_buf_printf(b, " tenant=%.*s", (int)c->tenant->name_len, (const char *)c->tenant->name);
+    hf_buf_put_u8(b, '\n');
+}
+
+/* A tenant sees neither the root nor the operators who have entered its realm. */
+static bool is_visible(const struct hf_client *self, const struct hf_client *c)
+{
+    const struct hf_rights_user *user;
+
+    if (self->realm == 0 || c == self)
+        return true;
+    if (c->realm != self->realm)
+        return false;
+    user = hf_rights_find(self->tenant->all, c->user);
+    return user != NULL && user->tenant == self->tenant;
 }
 
 static void local_id(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -153,6 +170,7 @@ static bool is_of_type(const struct hf_client *c, enum client_type type)
 /* ---- CLIENT LIST --------------------------------------------------------------------------------- */
 
 struct list_request {
+    const struct hf_client *self;
     struct hf_buf *text;
     const struct hf_args *args; /* ids from args->at[3] on, when has_ids */
     bool has_ids;
@@ -170,7 +188,7 @@ static bool list_client(void *arg, struct hf_client *c)
 
         is_wanted = hf_arg_int64(list->args, i, &id) && (uint64_t)id == c->id;
     }
-    if (is_wanted && is_of_type(c, list->type))
+    if (is_wanted && is_visible(list->self, c) && is_of_type(c, list->type))
         hf_client_describe(list->text, c, list->now_ms);
     return true;
 }
@@ -178,7 +196,7 @@ static bool list_client(void *arg, struct hf_client *c)
 static void local_list(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct hf_buf text = {0};
-    struct list_request list = {.text = &text, .args = args, .now_ms = cx->client->last_command_ms};
+    struct list_request list = {.self = cx->client, .text = &text, .args = args, .now_ms = cx->client->last_command_ms};
 
     if (args->n == 4 && hf_arg_is(args, 2, "TYPE")) {
         list.type = parse_type(args->at[3]);
@@ -232,7 +250,7 @@ static bool kill_client(void *arg, struct hf_client *c)
         return true;
     if (kill->has_max_age && age_ms / 1000 < (uint64_t)kill->max_age_s)
         return true;
-    if (!is_of_type(c, kill->type) || c->killed)
+    if (!is_of_type(c, kill->type) || c->killed || !is_visible(kill->self, c))
         return true;
     if (c == kill->self) {
         if (kill->skip_self)
@@ -279,7 +297,7 @@ static bool parse_kill(struct hf_local_ctx *cx, struct kill_request *kill, const
         } else if (hf_arg_is(args, i, "LADDR")) {
             kill->laddr = value;
         } else if (hf_arg_is(args, i, "USER")) {
-            if (!cx->ops->has_user(cx->ops->data, *value)) {
+            if (cx->client->realm == 0 && !cx->ops->has_user(cx->ops->data, *value)) {
                 hf_reply_errorf(out, "ERR No such user '%.*s'", (int)(value->len < 128 ? value->len : 128),
                                 (const char *)value->ptr);
                 return false;
@@ -301,6 +319,28 @@ static bool parse_kill(struct hf_local_ctx *cx, struct kill_request *kill, const
     return false;
 }
 
+struct search {
+    const struct hf_client *self;
+    uint64_t id;
+    bool is_found;
+};
+
+static bool search_client(void *arg, struct hf_client *c)
+{
+    struct search *s = arg;
+
+    s->is_found = s->is_found || (c->id == s->id && is_visible(s->self, c));
+    return !s->is_found;
+}
+
+static bool can_see(const struct hf_local_ctx *cx, uint64_t id)
+{
+    struct search s = {cx->client, id, false};
+
+    cx->ops->clients(cx->ops->data, search_client, &s);
+    return s.is_found || cx->client->realm == 0;
+}
+
 /* CLIENT UNBLOCK client-id [TIMEOUT|ERROR] */
 static void local_unblock(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
@@ -314,7 +354,8 @@ static void local_unblock(struct hf_local_ctx *cx, const struct hf_args *args, s
     else if (!hf_arg_int64(args, 2, &id))
         hf_reply_error(out, HF_ERR_NOT_INTEGER);
     else
-        hf_reply_int(out, id > 0 && cx->ops->unblock(cx->ops->data, (uint64_t)id, is_error != 0));
+        hf_reply_int(out, id > 0 && can_see(cx, (uint64_t)id) &&
+                              cx->ops->unblock(cx->ops->data, (uint64_t)id, is_error != 0));
 }
 
 static void local_kill(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -383,7 +424,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|id",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_TENANT,
         .local = local_id,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Returns the id of this connection.",
@@ -394,7 +435,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|getname",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_TENANT,
         .local = local_getname,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Returns the name of this connection.",
@@ -405,7 +446,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|setname",
         .arity = 3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_TENANT,
         .local = local_setname,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Sets the name of this connection; an empty name removes it.",
@@ -416,7 +457,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|setinfo",
         .arity = 4,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_TENANT,
         .local = local_setinfo,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Sets the name or version of the client library.",
@@ -427,7 +468,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|info",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_info,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Describes this connection.",
@@ -438,7 +479,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|list",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE | HF_CMD_TENANT,
         .local = local_list,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Describes the connections of this node.",
@@ -449,7 +490,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|kill",
         .arity = -3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_TENANT,
         .local = local_kill,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Closes connections of this node.",
@@ -462,7 +503,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|unblock",
         .arity = -3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_unblock,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Unblocks a client, as if its timeout had expired or with an error.",
@@ -503,7 +544,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|no-evict",
         .arity = 3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_TENANT,
         .local = local_no_evict,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Sets a flag that CLIENT LIST shows; it has no other effect.",
@@ -514,7 +555,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|no-touch",
         .arity = 3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_TENANT,
         .local = local_no_touch,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary =
@@ -526,7 +567,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|tracking",
         .arity = -3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = hf_local_tracking,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Turns invalidation messages for client-side caching on or off.",
@@ -538,7 +579,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|trackinginfo",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = hf_local_trackinginfo,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Returns the tracking settings of this connection.",
@@ -549,7 +590,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|caching",
         .arity = 3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = hf_local_caching,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Sets whether the keys of the next command are tracked (OPTIN, OPTOUT).",
@@ -560,7 +601,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|getredir",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = hf_local_getredir,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Returns the id of the client to which invalidations are redirected.",
@@ -571,7 +612,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|reply",
         .arity = 3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION | HF_CMD_TENANT,
         .local = local_reply,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Switches replies to this connection on or off, or skips the next one.",

@@ -107,7 +107,7 @@ const struct hf_command hf_commands_consistency[] = {
     {
         .name = "readonly",
         .arity = 1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_readonly,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Sets the read level of this connection to session.",
@@ -118,7 +118,7 @@ const struct hf_command hf_commands_consistency[] = {
     {
         .name = "readwrite",
         .arity = 1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_readwrite,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Sets the read level of this connection to linearizable, which is the default.",
@@ -130,7 +130,7 @@ const struct hf_command hf_commands_consistency[] = {
         .name = "hf.consistency",
         .categories = HF_CATEGORY_CONNECTION,
         .arity = -1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_consistency,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Sets the read level of this connection, or returns it.",
@@ -141,7 +141,7 @@ const struct hf_command hf_commands_consistency[] = {
     {
         .name = "hf.read",
         .arity = -3,
-        .flags = HF_CMD_READ | HF_CMD_NO_MULTI,
+        .flags = HF_CMD_READ | HF_CMD_NO_MULTI | HF_CMD_TENANT,
         .special = HF_SPECIAL_READ,
         .visit = visit_read,
         .doc = {.group = HF_GROUP_HOLDFAST,
@@ -155,7 +155,7 @@ const struct hf_command hf_commands_consistency[] = {
         .name = "hf.token",
         .categories = HF_CATEGORY_CONNECTION,
         .arity = -1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_FRAMING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_TENANT,
         .local = local_token,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns the log position that the replies on this connection reflect, for HF.WAIT on "
@@ -168,7 +168,7 @@ const struct hf_command hf_commands_consistency[] = {
         .name = "hf.wait",
         .categories = HF_CATEGORY_CONNECTION,
         .arity = -2,
-        .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_NO_MULTI | HF_CMD_LOADING | HF_CMD_OWN_CONNECTION,
+        .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_NO_MULTI | HF_CMD_LOADING | HF_CMD_OWN_CONNECTION | HF_CMD_TENANT,
         .read = read_wait,
         .special = HF_SPECIAL_WAIT,
         .doc = {.group = HF_GROUP_HOLDFAST,

@@ -152,7 +152,7 @@ static const struct hf_command subcommands[] = {
     {
         .name = "himport|prepare",
         .arity = -4,
-        .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI,
+        .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI | HF_CMD_TENANT,
         .local = local_prepare,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Defines a fieldset, a list of field names for HIMPORT SET on this connection.",
@@ -163,6 +163,7 @@ static const struct hf_command subcommands[] = {
     {
         .name = "himport|set",
         .arity = -5,
+        .flags = HF_CMD_TENANT,
         .keys = HF_KEY_AT_2,
         .special = HF_SPECIAL_IMPORT,
         .doc = {.group = HF_GROUP_HASH,
@@ -174,7 +175,7 @@ static const struct hf_command subcommands[] = {
     {
         .name = "himport|discard",
         .arity = 3,
-        .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI,
+        .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI | HF_CMD_TENANT,
         .local = local_discard,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Deletes a fieldset of this connection. Returns 1, or 0 if it does not exist.",
@@ -185,7 +186,7 @@ static const struct hf_command subcommands[] = {
     {
         .name = "himport|discardall",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI,
+        .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI | HF_CMD_TENANT,
         .local = local_discardall,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Deletes all fieldsets of this connection and returns their number.",

@@ -598,7 +598,7 @@ const struct hf_command hf_subcommands_command[] = {
     {
         .name = "command|count",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_count,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the number of commands.",
@@ -609,7 +609,7 @@ const struct hf_command hf_subcommands_command[] = {
     {
         .name = "command|info",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_info,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Describes the named commands, or all commands.",
@@ -620,7 +620,7 @@ const struct hf_command hf_subcommands_command[] = {
     {
         .name = "command|docs",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_docs,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the documentation of the named commands, or of all commands.",
@@ -631,7 +631,7 @@ const struct hf_command hf_subcommands_command[] = {
     {
         .name = "command|list",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_list,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the names of all commands, or of those that match a filter.",
@@ -642,7 +642,7 @@ const struct hf_command hf_subcommands_command[] = {
     {
         .name = "command|getkeys",
         .arity = -3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_getkeys,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Extracts the key names from a complete command.",
@@ -653,7 +653,7 @@ const struct hf_command hf_subcommands_command[] = {
     {
         .name = "command|getkeysandflags",
         .arity = -3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = local_getkeysandflags,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Extracts the key names and their access flags from a complete command.",

@@ -29,5 +29,6 @@ void hf_local_command(struct hf_local_ctx *cx, const struct hf_args *args, struc
 /* INFO and MEMORY STATS (info.c). */
 void hf_read_memory_stats(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
+void hf_read_realm_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 
 #endif

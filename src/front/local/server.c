@@ -1,7 +1,9 @@
 /* server.c: commands about the node and the cluster. LOCAL rows query the node through hf_local_ops on the loop
  * thread; READ|NOGATE rows need the store and run on this node's state thread. INFO is in info.c, COMMAND in
  * introspect.c. */
+#include "acl/tenants.h"
 #include "command/args.h"
+#include "command/limit.h"
 #include "local/client.h"
 #include "local/rows.h"
 #include "store/items.h"
@@ -24,6 +26,7 @@
 /* ---- CONFIG -------------------------------------------------------------------------------------- */
 
 struct config_list {
+    const struct hf_client *client;
     struct hf_reply *out;
     char **names; /* told already: several patterns may match one name */
     uint32_t n, cap;
@@ -46,13 +49,39 @@ static void tell_config(void *arg, const char *name, const char *value)
     hf_reply_bulk_str(list->out, value);
 }
 
+/* A tenant sees its own limits, and the settings that describe the behavior of its commands. */
+static void tell_tenant(void *arg, const char *name, const char *value)
+{
+    static const char *const shared[] = {
+        "appendfsync",        "appendonly", "cluster-enabled", "databases", "max-args", "client-query-buffer-limit",
+        "proto-max-bulk-len", "save",       "tcp-keepalive",   "timeout",   NULL};
+    const struct config_list *list = arg;
+    const struct hf_tenant_limits *limits = &list->client->tenant->limits;
+    char text[24];
+
+    if (strcmp(name, "maxmemory") == 0) {
+        snprintf(text, sizeof text, "%" PRIu64, limits->max_bytes);
+        tell_config(arg, name, text);
+    } else if (strcmp(name, "maxmemory-policy") == 0) {
+        tell_config(arg, name, hf_policy_names[limits->eviction]);
+    } else if (strcmp(name, "notify-keyspace-events") == 0) {
+        tell_config(arg, name, limits->events);
+    } else if (strcmp(name, "maxclients") == 0) {
+        snprintf(text, sizeof text, "%" PRIu64, limits->rates.connections);
+        tell_config(arg, name, limits->rates.connections != 0 ? text : value);
+    }
+    for (const char *const *at = shared; *at != NULL; at++)
+        if (strcmp(name, *at) == 0)
+            tell_config(arg, name, value);
+}
+
 static void local_config_get(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct config_list list = {.out = out};
+    struct config_list list = {.client = cx->client, .out = out};
     size_t mark = hf_reply_begin(out, HF_REPLY_MAP);
 
     for (uint32_t i = 2; i < args->n; i++)
-        cx->ops->config_get(cx->ops->data, args->at[i], tell_config, &list);
+        cx->ops->config_get(cx->ops->data, args->at[i], cx->client->realm != 0 ? tell_tenant : tell_config, &list);
     hf_reply_end(out, mark, list.n);
     for (uint32_t i = 0; i < list.n; i++)
         hf_free(list.names[i]);
@@ -85,7 +114,8 @@ static bool record_watcher(void *data, struct hf_client *c)
 {
     const struct hf_local_ctx *cx = data;
 
-    if (!c->is_cluster && c->n_subscriptions[HF_SUBSCRIPTION_KEY] + c->n_subscriptions[HF_SUBSCRIPTION_PREFIX] != 0)
+    if (!c->is_cluster && c->realm == 0 &&
+        c->n_subscriptions[HF_SUBSCRIPTION_KEY] + c->n_subscriptions[HF_SUBSCRIPTION_PREFIX] != 0)
         hf_examples_note(hf_stats_examples(cx->ops->status(cx->ops->data)->stats), "hf.watch", HF_BREAKS_ALWAYS,
                          c->user, hf_slice_str("an open connection"));
     return true;
@@ -134,6 +164,13 @@ static void local_role(struct hf_local_ctx *cx, const struct hf_args *args, stru
     char text[24];
 
     (void)args;
+    if (cx->client->realm != 0) { /* a tenant does not see the members */
+        hf_reply_array(out, 3);
+        hf_reply_bulk_str(out, "master");
+        hf_reply_int(out, 0);
+        hf_reply_array(out, 0);
+        return;
+    }
     if (!hf_node_is_leader(status)) {
         bool is_known = hf_host_port_split(status->leader_client_address, &at);
 
@@ -384,7 +421,7 @@ static const struct hf_command config_subcommands[] = {
     {
         .name = "config|get",
         .arity = -3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_FRAMING | HF_CMD_OF_NODE,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_FRAMING | HF_CMD_OF_NODE | HF_CMD_TENANT,
         .local = local_config_get,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the settings whose names match the patterns.",
@@ -473,7 +510,7 @@ static const struct hf_command memory_subcommands[] = {
     {
         .name = "memory|usage",
         .arity = -3,
-        .flags = HF_CMD_READ,
+        .flags = HF_CMD_READ | HF_CMD_TENANT,
         .keys = HF_KEY_AT_2,
         .read = read_memory_usage,
         .doc = {.group = HF_GROUP_SERVER,
@@ -501,7 +538,7 @@ static const struct hf_command module_subcommands[] = {
     {
         .name = "module|list",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_TENANT,
         .local = local_empty_array,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns an empty list: there are no modules.",
@@ -593,7 +630,7 @@ const struct hf_command hf_commands_server[] = {
     {
         .name = "info",
         .arity = -1,
-        .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_LOADING,
+        .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_LOADING | HF_CMD_TENANT,
         .read = hf_read_info,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Describes this node: server, clients, memory, replication, raft and more.",
@@ -615,7 +652,7 @@ const struct hf_command hf_commands_server[] = {
     {
         .name = "time",
         .arity = 1,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_OF_NODE,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_OF_NODE | HF_CMD_TENANT,
         .local = local_time,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the Unix time in seconds and microseconds. If this node's clock is off by more "
@@ -638,7 +675,7 @@ const struct hf_command hf_commands_server[] = {
     {
         .name = "command",
         .arity = -1,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT,
         .local = hf_local_command,
         .subcommands = hf_subcommands_command,
         .doc = {.group = HF_GROUP_SERVER,
@@ -650,7 +687,7 @@ const struct hf_command hf_commands_server[] = {
     {
         .name = "role",
         .arity = 1,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_OF_NODE,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_OF_NODE | HF_CMD_TENANT,
         .local = local_role,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the role of this node, and its followers or its leader.",
@@ -661,7 +698,7 @@ const struct hf_command hf_commands_server[] = {
     {
         .name = "wait",
         .arity = 3,
-        .flags = HF_CMD_LOCAL | HF_CMD_FRAMING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FRAMING | HF_CMD_TENANT,
         .local = local_wait,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns immediately the number of followers that have every acknowledged write. A majority "
@@ -740,7 +777,7 @@ const struct hf_command hf_commands_server[] = {
     {
         .name = "lolwut",
         .arity = -1,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_TENANT,
         .local = local_lolwut,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the name and version of the server.",

@@ -120,11 +120,12 @@ static const struct hf_resp_limits *limits_of(const struct hf_net_conn *c)
 #define CONTROL_BYTES_MAX 4096u
 
 /* An operator can always log in and lift a limit. */
-static enum hf_traffic traffic_of(const struct hf_command *command)
+static enum hf_traffic traffic_of(const struct hf_net_conn *c, const struct hf_command *command)
 {
     if (command == NULL)
         return HF_TRAFFIC_DATA;
-    if (command->flags & (HF_CMD_NO_AUTH | HF_CMD_ADMIN | HF_CMD_OPERATE))
+    if (command->flags & HF_CMD_NO_AUTH ||
+        (command->flags & (HF_CMD_ADMIN | HF_CMD_OPERATE) && c->login.user->tenant == NULL))
         return HF_TRAFFIC_FREE;
     if (command->op == HF_OP_LOCK || command->op == HF_OP_UNLOCK || command->op == HF_OP_LEASE_KEEPALIVE ||
         command->op == HF_OP_SESSION_KEEPALIVE ||
@@ -135,7 +136,7 @@ static enum hf_traffic traffic_of(const struct hf_command *command)
 
 static bool is_within_rates(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
-    enum hf_traffic traffic = traffic_of(command);
+    enum hf_traffic traffic = traffic_of(c, command);
     uint64_t bytes = 0;
 
     for (uint32_t i = 0; i < args->n; i++)
@@ -156,7 +157,7 @@ static void on_admitted(struct hf_login *l)
 
 void hf_net_conn_count_reply(struct hf_net_conn *c, const struct hf_command *command, const struct hf_reply *reply)
 {
-    hf_login_count_reply(&c->login, traffic_of(command), reply->buf.len);
+    hf_login_count_reply(&c->login, traffic_of(c, command), reply->buf.len);
 }
 
 /* ---- commands ------------------------------------------------------------------------------------ */
@@ -196,6 +197,12 @@ static bool take_mute(struct hf_client *client)
 /* After a command that may log the client in. */
 static enum hf_outcome check_login(struct hf_net_conn *c, struct hf_reply *reply)
 {
+    if (c->login.denial != NULL) { /* the client's next commands must not run in its former realm */
+        hf_reply_free(reply);
+        hf_reply_error(reply, c->login.denial);
+        c->client.close_after_reply = true;
+        return HF_OUTCOME_DENIED;
+    }
     if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR)
         return HF_OUTCOME_NEEDS_LOGIN;
     if (!hf_login_lacks_password(&c->login))
@@ -251,8 +258,8 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
         c->client.wants_tokens = false;
         c->client.database = 0;
         hf_client_drop_fieldsets(&c->client);
-        hf_login_reset(&c->login);
         hf_net_multi_forget(c);
+        hf_login_reset(&c->login);
         hf_notify_reset(&c->notify);
     }
     if (!c->is_closing && (c->client.is_monitor || net->monitors != NULL))
@@ -408,6 +415,8 @@ static void run(struct hf_net_conn *c, const struct hf_command *command, const s
         run_local(c, command, args);
     else if (command == c->net->sync)
         run_sync(c);
+    else if (command == c->net->info && c->client.realm != 0)
+        hf_net_request_submit(c, hf_net_login_info(c, args), take_mute(&c->client));
     else
         submit(c, command, args, c->client.read_level, c->client.bound_ms);
 }
@@ -447,6 +456,8 @@ static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_c
 {
     if ((command->flags & HF_CMD_LOCAL) != 0 && command->channels != HF_CHANNELS_NONE)
         return c->in_flight != 0;
+    if ((command->flags & HF_CMD_NO_AUTH) != 0 && hf_login_may_change_realm(&c->login))
+        return true;
     return (command->flags & HF_CMD_FRAMING) != 0 || command == c->net->sync || c->notify.awaited.is_held;
 }
 
@@ -707,7 +718,7 @@ bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args)
         return false;
     c->active_ms = net->env->boot_ms(net->env);
     if (c->notify.tracker != NULL)
-        hf_notify_tracking_wake(net->notify, c->active_ms);
+        hf_notify_tracking_wake(c->notify.nt, c->active_ms);
     if (!can_take(c)) {
         set_stopped(c, true);
         return false;
@@ -739,7 +750,7 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
     count_input(c, c->in->received);
     hf_net_taken_look(c);
     if (c->notify.tracker != NULL && !is_ending(c))
-        hf_notify_tracking_wake(c->net->notify, c->active_ms);
+        hf_notify_tracking_wake(c->notify.nt, c->active_ms);
     take_commands(c);
 }
 
@@ -1004,7 +1015,8 @@ static void on_close(struct hf_stream *s, int rc)
 static const struct hf_stream_events conn_events = {
     .on_message = on_message, .on_drain = on_drain, .on_close = on_close, .on_end = on_end};
 
-struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, struct hf_net_session *session)
+struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, struct hf_net_session *session,
+                                       bool has_realms)
 {
     struct hf_net_conn *c = hf_calloc(1, sizeof *c);
 
@@ -1016,7 +1028,9 @@ struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, 
     c->watch_era = 1;
     c->login.on_admitted = on_admitted;
     c->login.on_excess = hf_net_login_on_excess;
+    c->login.on_realm_end = has_realms ? hf_net_login_on_realm_end : NULL;
     hf_login_open(&c->login, net->clients, &c->client, s);
+    c->login.on_realm_change = hf_net_login_on_realm_change;
     if (session != NULL) {
         s->events = &conn_events;
         s->data = c;

@@ -23,6 +23,7 @@
 #ifndef HF_REDIS_INTERNAL_H
 #define HF_REDIS_INTERNAL_H
 
+#include "acl/tenants.h"
 #include "command/local_ops.h"
 #include "command/metrics.h"
 #include "notify/notify.h"
@@ -186,7 +187,7 @@ struct hf_net {
     uint32_t n_free_requests;
     struct hf_command_stats *command_stats;   /* by command id, looked up at first use */
     const struct hf_command *exec, *versions; /* the rows that EXEC and WATCH become */
-    const struct hf_command *sync;
+    const struct hf_command *sync, *info;
     struct hf_net_sync *syncs; /* also those whose client has left */
     bool is_closing;
     void (*done)(void *data);
@@ -224,8 +225,9 @@ struct hf_command_stats *hf_net_command_stats(struct hf_net *net, const struct h
 void hf_net_stream_gone(struct hf_net *net);
 
 /* conn.c */
-/* `session` is NULL for a client that speaks RESP. */
-struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, struct hf_net_session *session);
+/* `session` is NULL for a client that speaks RESP. Without has_realms, it stays in the root. */
+struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, struct hf_net_session *session,
+                                       bool has_realms);
 /* Runs a command of a session. Returns false if it must be presented again when reading is resumed. */
 bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args);
 /* For sessions. The codec counts the output of other connections, and hf_net_conn_update_totals fetches that count. */
@@ -295,6 +297,8 @@ void hf_net_monitor_report(struct hf_net_conn *c, unsigned database, const struc
 /* Returns the position from which the words of AUTH, HELLO or a command with nested ones may contain a password, or
  * args->n. */
 uint32_t hf_net_first_secret(const struct hf_command *command, const struct hf_args *args);
+/* Returns the position of the password in HF.TENANT CREATE or SWITCH; at least n if there is none. */
+uint32_t hf_net_tenant_password(const struct hf_slice *words, uint32_t n);
 
 /* oversize.c */
 /* Called for each error reply. Logs it if it is a refusal for size. */
@@ -357,7 +361,7 @@ void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat);
 static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 {
     return c->head != NULL && c->head->is_done && !c->head->is_finishing && c->head->verifiers == NULL &&
-           (c->head->awaited_change == 0 || hf_notify_is_confirmed(c->net->notify, c->head->awaited_change));
+           (c->head->awaited_change == 0 || hf_notify_is_confirmed(c->notify.nt, c->head->awaited_change));
 }
 /* Moves the replies that can be sent to c->out, up to the limit of one part; with is_all, without that limit. */
 void hf_net_requests_encode(struct hf_net_conn *c, bool is_all);
@@ -372,6 +376,12 @@ void hf_net_login_ask_leader(struct hf_net_conn *c);
 /* Calls hf_login_enter. If that refuses the connection, replaces the reply with the error and returns true. */
 bool hf_net_login_is_excess(struct hf_net_conn *c, const struct hf_command *command, struct hf_reply *reply);
 void hf_net_login_on_excess(struct hf_login *l);
+void hf_net_login_on_realm_change(struct hf_login *l);
+void hf_net_login_on_realm_end(struct hf_login *l);
+/* Returns the request that INFO becomes in a realm. */
+struct hf_net_request *hf_net_login_info(struct hf_net_conn *c, const struct hf_args *args);
+/* Appends the client's address for MONITOR and the slow log. In a realm, "TENANT@" precedes it. */
+void hf_net_login_put_address(const struct hf_net_conn *c, struct hf_buf *out);
 /* Closes the connections that a change of users no longer allows. */
 void hf_net_login_look(struct hf_net *net);
 

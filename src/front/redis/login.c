@@ -1,8 +1,11 @@
-/* login.c: the part of logins that is specific to the Redis front: submitting the news query (client/client.h), and
- * closing the connections that exceed a limit, or that a change of users or passwords no longer allows. */
+/* login.c: the part of logins that is specific to the Redis front: submitting the news query (client/client.h), realms,
+ * and closing the connections that exceed a limit, or that a change of users or passwords no longer allows. */
 #include "redis/internal.h"
 
 #include "base/log.h"
+#include "base/mem.h"
+#include "base/util.h"
+#include "local/client.h"
 
 #include <inttypes.h>
 
@@ -46,6 +49,60 @@ void hf_net_login_on_excess(struct hf_login *l)
     hf_reply_free(&reply);
 }
 
+/* R596. Only a late login by a certificate can find commands in flight. */
+void hf_net_login_on_realm_change(struct hf_login *l)
+{
+    struct hf_net_conn *c = HF_CONTAINER_OF(l, struct hf_net_conn, login);
+
+    if (c->head != NULL) {
+        c->client.killed = true;
+        hf_net_conn_mark(c);
+    } else {
+        hf_net_requests_drop(c); /* closes the route, and with it an SQL transaction */
+    }
+    c->client.database = 0;
+    c->client.is_monitor = c->has_sql_writer = false;
+    hf_net_monitor_update(c);
+    hf_client_drop_fieldsets(&c->client);
+    hf_net_multi_forget(c);
+    hf_notify_reset(&c->notify);
+}
+
+void hf_net_login_on_realm_end(struct hf_login *l)
+{
+    hf_net_conn_mark(HF_CONTAINER_OF(l, struct hf_net_conn, login));
+}
+
+struct hf_net_request *hf_net_login_info(struct hf_net_conn *c, const struct hf_args *args)
+{
+    const struct hf_node_status *status = c->net->ops.status(c->net->ops.data);
+    uint64_t limit = c->client.tenant->limits.rates.connections;
+    struct hf_args words = {hf_malloc((args->n + 1) * sizeof *args->at), args->n + 1};
+    struct hf_net_request *request;
+    struct hf_buf facts = {0};
+
+    hf_buf_put_u64(&facts, status->uptime_ms);
+    hf_buf_put_u32(&facts, status->sqlite_version);
+    hf_buf_put_u32(&facts, hf_login_count_realm(&c->login));
+    hf_buf_put_u64(&facts, limit != 0 ? hf_min_u64(limit, status->maxclients) : status->maxclients);
+    hf_buf_put_slice(&facts, hf_slice_str(status->cluster_id));
+    memcpy(words.at + 1, args->at, args->n * sizeof *args->at);
+    words.at[0] = hf_slice_str(HF_COMMAND_REALM_INFO);
+    words.at[1] = hf_buf_slice(&facts);
+    request = hf_net_request_copy(c, hf_command_internal(words.at[0]), &words);
+    request->req.level = HF_READ_SESSION;
+    hf_buf_free(&facts);
+    hf_free(words.at);
+    return request;
+}
+
+void hf_net_login_put_address(const struct hf_net_conn *c, struct hf_buf *out)
+{
+    if (c->client.tenant != NULL)
+        hf_buf_printf(out, "%.*s@", (int)c->client.tenant->name_len, (const char *)c->client.tenant->name);
+    hf_buf_put(out, c->client.addr, strlen(c->client.addr));
+}
+
 void hf_net_admit(struct hf_net *net)
 {
     HF_LIST_EACH (struct hf_net_conn, c, &net->conns, in_conns) {
@@ -63,8 +120,8 @@ void hf_net_login_look(struct hf_net *net)
         const struct hf_rights_user *user = c->login.user;
 
         if (!hf_login_has_changed(&c->login) || user->may_all ||
-            (user->acl != NULL && hf_notify_may_listen(&c->notify, user->acl) &&
-             (!c->client.is_monitor || hf_net_monitor_is_allowed(c))))
+            (user->acl != NULL && (user->tenant == c->client.tenant || hf_tenants_may_use(user)) &&
+             hf_notify_may_listen(&c->notify, user->acl) && (!c->client.is_monitor || hf_net_monitor_is_allowed(c))))
             continue;
         HF_LOG_INFO("net", "client closed: its user was deleted, or may no longer use its channels or MONITOR",
                     "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);

@@ -13,6 +13,15 @@
  * limit. */
 #define LINE_BYTES_MAX (1u << 20)
 
+uint32_t hf_net_tenant_password(const struct hf_slice *words, uint32_t n)
+{
+    if (n < 2 || !hf_slice_is(words[0], "hf.tenant"))
+        return n;
+    if (hf_slice_is(words[1], "create"))
+        return 3;
+    return hf_slice_is(words[1], "switch") ? 6 : n;
+}
+
 uint32_t hf_net_first_secret(const struct hf_command *command, const struct hf_args *args)
 {
     /* Nested commands are found by their words, because the outer command may be malformed. */
@@ -25,7 +34,7 @@ uint32_t hf_net_first_secret(const struct hf_command *command, const struct hf_a
         if (hf_slice_is(word, "auth") || hf_slice_is(word, "auth2"))
             return i + 1;
         if ((hf_slice_is(word, "config") && hf_slice_is(next, "set")) ||
-            (hf_slice_is(word, "acl") && hf_slice_is(next, "setuser")))
+            (hf_slice_is(word, "acl") && hf_slice_is(next, "setuser")) || hf_slice_is(word, "hf.tenant"))
             return i + 2;
     }
     return args->n;
@@ -58,13 +67,14 @@ static void put_line(struct hf_buf *line, const struct hf_net_conn *c, unsigned 
 {
     uint64_t us = c->net->ops.wall_us(c->net->ops.data);
     uint32_t first_secret = hf_net_first_secret(command, args), i;
-    const char *address = c->client.addr;
 
     hf_buf_printf(line, "%" PRIu64 ".%06" PRIu64 " [%u ", us / 1000000, us % 1000000, database);
     if (hf_client_is_unix(&c->client))
-        hf_buf_printf(line, "unix:%.*s]", (int)(strrchr(address, ':') - address), address);
-    else
-        hf_buf_printf(line, "%s]", address);
+        hf_buf_printf(line, "unix:");
+    hf_net_login_put_address(c, line);
+    if (hf_client_is_unix(&c->client))
+        line->len -= strlen(strrchr(c->client.addr, ':'));
+    hf_buf_put_u8(line, ']');
     for (i = 0; i < args->n && line->len < LINE_BYTES_MAX; i++)
         put_word(line, i < first_secret ? args->at[i] : hf_slice_str("(redacted)"));
     if (i < args->n)

@@ -274,7 +274,7 @@ bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command,
     if (!may_queue(txn, command, args, reply)) {
         hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
         abort_open(c);
-    } else if (hf_router_refuses(c->net->router, command, args)) {
+    } else if (c->client.realm == 0 && hf_router_refuses(c->net->router, command, args)) {
         hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
         hf_reply_error(reply, HF_ERR_CROSSSLOT);
         abort_open(c);

@@ -81,6 +81,12 @@ static bool local_login(void *data, struct hf_client *client, struct hf_slice us
     return hf_login_with_password(&HF_CONTAINER_OF(client, struct hf_net_conn, client)->login, user, password);
 }
 
+static const char *local_use_tenant(void *data, struct hf_client *client, struct hf_slice name, uint64_t realm)
+{
+    (void)data;
+    return hf_login_use(&HF_CONTAINER_OF(client, struct hf_net_conn, client)->login, name, realm);
+}
+
 static bool local_has_user(void *data, struct hf_slice name)
 {
     return hf_clients_has_user(net_of(data)->clients, name);
@@ -234,6 +240,7 @@ static const struct hf_local_ops forwarding_ops = {
     .auth = local_auth,
     .auth_required = local_auth_required,
     .login = local_login,
+    .use_tenant = local_use_tenant,
     .has_user = local_has_user,
     .shutdown = local_shutdown,
     .replicas_in_sync = local_replicas_in_sync,
@@ -369,17 +376,17 @@ static void on_tick(struct hf_timer *timer)
 
 static void on_accept(void *data, struct hf_stream *s)
 {
-    (void)hf_net_conn_accept(data, s, NULL);
+    (void)hf_net_conn_accept(data, s, NULL, true);
 }
 
 static void on_accept_cluster(void *data, struct hf_stream *s)
 {
-    hf_net_conn_accept(data, s, NULL)->client.is_cluster = true;
+    hf_net_conn_accept(data, s, NULL, false)->client.is_cluster = true;
 }
 
 static void on_accept_sentinel(void *data, struct hf_stream *s)
 {
-    hf_net_conn_accept(data, s, NULL)->client.is_sentinel = true;
+    hf_net_conn_accept(data, s, NULL, false)->client.is_sentinel = true;
 }
 
 int hf_net_listen(struct hf_net *net, enum hf_net_port port, const char *address, bool is_tls)
@@ -443,6 +450,7 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
     net->exec = hf_command_internal(hf_slice_str(HF_COMMAND_EXEC));
     net->versions = hf_command_internal(hf_slice_str(HF_COMMAND_VERSIONS));
     net->sync = hf_command_find(hf_slice_str("sync"));
+    net->info = hf_command_find(hf_slice_str("info"));
     register_metrics(net);
     net->notify = hf_notify_open(&(struct hf_notify_config){.env = env,
                                                             .dispatcher = dispatcher,

@@ -217,12 +217,30 @@ static void on_verifiers(void *data, bool is_stored)
     hf_net_conn_mark(c);
 }
 
-static void await_verifiers(struct hf_net_request *request, const struct hf_clients_config *config)
+static void await_verifiers(struct hf_net_request *request, const struct hf_args *setuser)
 {
+    const struct hf_clients_config *config = &request->conn->net->clients->config;
+
     if (config->make_verifiers != NULL && hf_reply_first_tag(hf_buf_slice(&request->req.reply.buf)) != HF_REPLY_ERROR)
-        request->verifiers = config->make_verifiers(config->verifiers_data, &request->req.args);
+        request->verifiers = config->make_verifiers(config->verifiers_data, setuser);
     if (request->verifiers != NULL)
         *request->verifiers = (struct hf_verifiers_wait){on_verifiers, request};
+}
+
+static void await_tenants_verifiers(struct hf_net_request *request, const struct hf_args *args)
+{
+    uint32_t at = hf_net_tenant_password(args->at, args->n);
+    struct hf_slice setuser[4] = {0};
+    struct hf_buf rule = {0};
+
+    if (at >= args->n)
+        return;
+    hf_buf_put_u8(&rule, '>');
+    hf_buf_put(&rule, args->at[at].ptr, args->at[at].len);
+    setuser[2] = args->at[2];
+    setuser[3] = hf_buf_slice(&rule);
+    await_verifiers(request, &(struct hf_args){setuser, 4});
+    hf_buf_free(&rule);
 }
 
 /* Cluster clients send FUNCTION DELETE to every shard, and fail unless all succeed. The first one has deleted the
@@ -262,7 +280,9 @@ static void on_answer(struct hf_dispatch_req *req)
     if (req->command->flags & HF_CMD_SQL)
         hf_net_drain_note_sql(c, req);
     if (req->command->op == HF_OP_ACL_SETUSER)
-        await_verifiers(request, &c->net->clients->config);
+        await_verifiers(request, &words);
+    else if (req->command->op >= HF_OP_FIRST_TENANT)
+        await_tenants_verifiers(request, &words);
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
         hf_notify_count_receivers(c->net->notify, &words, &req->reply);
     else if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
@@ -393,6 +413,9 @@ void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request
     append(c, request);
     c->in_flight++;
     c->in_flight_bytes += request->in_flight_bytes;
+    /* The news query and HF.WAIT concern this node's log, which may not have the realm. */
+    if (c->client.realm != 0 && !request->is_own && request->req.command->special != HF_SPECIAL_WAIT)
+        request->req.context.carrier.realm = c->client.realm;
     if (!request->is_own)
         hf_net_leaderless_note(c, &request->req);
     hf_notify_reports_flush(c->net->notify);

@@ -102,7 +102,8 @@ struct hf_net_session *hf_net_session_open(struct hf_net *net, const struct hf_n
                                  .events = events,
                                  .data = data,
                                  .task = {.data = s, .cb = on_task}};
-    s->conn = hf_net_conn_accept(net, &s->stream, s);
+    s->conn = hf_net_conn_accept(net, &s->stream, s, true);
+    s->conn->login.is_for_operators = !config->serves_tenants;
     s->conn->client.lib_name = hf_strdup(config->program);
     s->conn->login.must_have_password = config->must_have_password;
     s->is_consumed_at_once = config->is_consumed_at_once;
@@ -200,7 +201,12 @@ bool hf_net_session_may_try(const struct hf_net_session *s, const struct hf_args
                (may_write_in(user, row, args, "table:") || may_write_in(user, row, args, "schema:"));
     if (strcmp(row->name, "hf.topic|create") == 0)
         return hf_rights_may_write_some(user, row, "topic:");
-    return hf_rights_allow(user, row, args, NULL);
+    return hf_tenants_allow_user(user, s->conn->client.realm, row, args, NULL);
+}
+
+const struct hf_client *hf_net_session_client(const struct hf_net_session *s)
+{
+    return &s->conn->client;
 }
 
 bool hf_net_session_needs_login(const struct hf_net_session *s)

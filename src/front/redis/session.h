@@ -11,6 +11,7 @@
 
 #include <stdbool.h>
 
+struct hf_client;
 struct hf_net;
 struct hf_net_session;
 struct hf_tls_certificate;
@@ -20,6 +21,7 @@ struct hf_net_session_config {
     const char *address, *own_address; /* host:port of the client, and of the port to which it has connected */
     const char *program;               /* lib-name in CLIENT LIST */
     bool must_have_password;           /* users without a password may not log in */
+    bool serves_tenants;               /* their users may log in */
     bool is_consumed_at_once;          /* the owner limits its replies itself, without hf_net_session_consumed */
     const struct hf_tls_certificate *certificate; /* that the client has presented; may be NULL */
 };
@@ -53,6 +55,7 @@ void hf_net_session_set_urgent(struct hf_net_session *s, bool is_urgent);
 /* As HF.CONSISTENCY and HF.TOKEN, but without a command. */
 void hf_net_session_set_level(struct hf_net_session *s, enum hf_read_level level, uint64_t bound_ms);
 uint64_t hf_net_session_token(const struct hf_net_session *s);
+const struct hf_client *hf_net_session_client(const struct hf_net_session *s);
 bool hf_net_session_needs_login(const struct hf_net_session *s);
 /* Reports whether the user has the permissions for a command, without running it or logging a refusal. For SQL.EXEC and
  * HF.TOPIC CREATE, any table or topic that the user may write to suffices. */

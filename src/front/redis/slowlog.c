@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/local_ops.h"
+#include "local/client.h"
 
 #include <strings.h>
 
@@ -71,6 +72,8 @@ static bool is_secret(const struct hf_command *command, const struct hf_args *wo
 
     if ((i >= 2 && hf_slice_is(words->at[0], "acl")) || (command != NULL && i >= hf_net_first_secret(command, &before)))
         return true;
+    if (i >= hf_net_tenant_password(words->at, words->n))
+        return true;
     return i >= 3 && i % 2 == 1 && words->at[0].len == 6 && has_word(words->at[0], "config") &&
            (has_word(words->at[i - 1], "pass") || has_word(words->at[i - 1], "auth"));
 }
@@ -109,7 +112,7 @@ static void add_entry(struct hf_net_conn *c, const struct hf_args *words, uint64
         put_word(&text, command, words, i);
         end[i] = text.len;
     }
-    hf_buf_put(&text, c->client.addr, strlen(c->client.addr));
+    hf_net_login_put_address(c, &text);
     end[n] = text.len;
     if (c->client.name != NULL)
         hf_buf_put(&text, c->client.name, strlen(c->client.name));
@@ -135,6 +138,8 @@ static void add_entry(struct hf_net_conn *c, const struct hf_args *words, uint64
 void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us)
 {
     const struct hf_net_slowlog *log = &c->net->slowlog;
+    static struct hf_slice info_name = {(const uint8_t *)"info", 4};
+    static const struct hf_args info = {&info_name, 1};
     struct hf_args statements = {0};
 
     if (log->slower_than_us < 0 || duration_us < (uint64_t)log->slower_than_us || log->n_max == 0)
@@ -142,6 +147,8 @@ void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uin
     /* The web interface polls with HF.NODE. Its round trips to distant nodes would displace all other entries. */
     if (words->n != 0 && hf_slice_is(words->at[0], "hf.node"))
         return;
+    if (words->n != 0 && hf_slice_is(words->at[0], HF_COMMAND_REALM_INFO))
+        words = &info;
     add_entry(c, hf_net_show_statements(words, &statements) ? &statements : words, duration_us);
     hf_free(statements.at);
 }

@@ -1,6 +1,7 @@
 /* tenant_record.c: see tenant_record.h. Little-endian:
  *
- *   u64 realm, request rate, byte rate, connections and size; u8 eviction; u32 length and the users; the rest */
+ *   u64 realm, request rate, byte rate, connections and size; u8 eviction
+ *   u32 length and the events; u32 length and the users; the rest */
 #include "acl/tenant_record.h"
 
 #include "command/feed.h"
@@ -26,6 +27,7 @@ void hf_tenant_record_encode(const struct hf_tenant_record *record, struct hf_bu
     hf_buf_put_u64(out, record->limits.rates.connections);
     hf_buf_put_u64(out, record->limits.max_bytes);
     hf_buf_put_u8(out, record->limits.eviction);
+    hf_buf_put_slice(out, hf_slice_str(record->limits.events));
     hf_buf_put_slice(out, record->users);
     hf_buf_put(out, record->rest.ptr, record->rest.len);
 }
@@ -33,6 +35,7 @@ void hf_tenant_record_encode(const struct hf_tenant_record *record, struct hf_bu
 bool hf_tenant_record_decode(struct hf_slice text, struct hf_tenant_record *out)
 {
     struct hf_reader in = hf_reader(text);
+    struct hf_slice events;
 
     out->realm = hf_read_u64(&in);
     out->limits.rates.requests = hf_read_u64(&in);
@@ -40,6 +43,11 @@ bool hf_tenant_record_decode(struct hf_slice text, struct hf_tenant_record *out)
     out->limits.rates.connections = hf_read_u64(&in);
     out->limits.max_bytes = hf_read_u64(&in);
     out->limits.eviction = hf_read_u8(&in);
+    events = hf_read_slice(&in);
+    if (in.failed || events.len >= sizeof out->limits.events)
+        return false;
+    memset(out->limits.events, 0, sizeof out->limits.events);
+    memcpy(out->limits.events, events.ptr, events.len);
     out->users = hf_read_slice(&in);
     out->rest = hf_read_bytes(&in, hf_reader_left(&in));
     return !in.failed && out->limits.rates.requests <= HF_ACL_RATE_MAX && out->limits.rates.bytes <= HF_ACL_RATE_MAX;

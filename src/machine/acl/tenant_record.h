@@ -13,6 +13,7 @@ struct hf_tenant_limits {
     struct hf_acl_rates rates; /* of all its users together */
     uint64_t max_bytes;        /* 0 = no limit */
     uint8_t eviction;          /* the position of a maxmemory-policy; 0 = noeviction */
+    char events[16];           /* notify-keyspace-events */
 };
 
 struct hf_tenant_record {

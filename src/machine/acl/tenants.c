@@ -92,6 +92,39 @@ void hf_tenants_on_change(struct hf_rights *r, hf_tenants_cb *cb, void *data)
     acl_listen(r, (struct acl_listener){.on_tenant = cb, .data = data});
 }
 
+bool hf_tenants_may_use(const struct hf_rights_user *u)
+{
+    bool may = u->may_all;
+
+    for (uint32_t i = 0; !may && u->acl != NULL && i < u->acl->n; i++)
+        may = acl_may_run_named(&u->acl->selectors[i], HF_COMMAND_TENANT_USE);
+    return may;
+}
+
+/* Another node identifies the user by its name, which may have been given to a user of another tenant since. The state
+ * refuses a realm that belongs to no tenant any more, with a clearer error. */
+static bool may_be_in(const struct hf_rights_user *u, uint64_t realm, const struct hf_command *command)
+{
+    if (u->tenant == NULL)
+        return realm == 0 || hf_tenants_may_use(u);
+    if (realm == 0)
+        return command->special == HF_SPECIAL_WAIT;
+    return realm == u->tenant->realm || hf_tenants_of_realm(u->all, realm) == NULL;
+}
+
+bool hf_tenants_allow_user(const struct hf_rights_user *u, uint64_t realm, const struct hf_command *command,
+                           const struct hf_args *args, struct hf_acl_refusal *refusal)
+{
+    if (!may_be_in(u, realm, command)) {
+        if (refusal != NULL)
+            *refusal = (struct hf_acl_refusal){HF_ACL_COMMAND, command, hf_slice_str(command->name)};
+        return false;
+    }
+    if (realm != 0 && u->tenant == NULL && !hf_tenants_is_use(command) && !hf_tenants_allow(command, args, refusal))
+        return false;
+    return hf_rights_allow(u, command, args, refusal);
+}
+
 void acl_tenants_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text)
 {
     struct hf_rights_tenant *t = hf_tenants_hold(r, name);

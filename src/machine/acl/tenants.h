@@ -49,5 +49,16 @@ void hf_tenants_on_change(struct hf_rights *r, hf_tenants_cb *cb, void *data);
 /* Reports whether the command, and each that is nested in it, has HF_CMD_TENANT. If not, fills in `refusal` unless it
  * is NULL. Any thread. */
 bool hf_tenants_allow(const struct hf_command *command, const struct hf_args *args, struct hf_acl_refusal *refusal);
+/* hf_rights_allow for a command in this realm, which may be the root. It also checks that the user may be there. */
+bool hf_tenants_allow_user(const struct hf_rights_user *u, uint64_t realm, const struct hf_command *command,
+                           const struct hf_args *args, struct hf_acl_refusal *refusal);
+/* Reports whether a user of the root may run HF.TENANT USE. */
+bool hf_tenants_may_use(const struct hf_rights_user *u);
+
+#define HF_COMMAND_TENANT_USE "hf.tenant|use"
+static inline bool hf_tenants_is_use(const struct hf_command *command)
+{
+    return (command->flags & HF_CMD_FRAMING) && strcmp(command->name, HF_COMMAND_TENANT_USE) == 0;
+}
 
 #endif

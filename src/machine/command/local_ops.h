@@ -76,6 +76,8 @@ struct hf_local_ops {
     bool (*auth_required)(void *data);
     /* Authenticates the client as this user. Returns false if the user or password is wrong. */
     bool (*login)(void *data, struct hf_client *client, struct hf_slice user, struct hf_slice password);
+    /* HF.TENANT USE. name.ptr NULL = the root; realm 0 = the live one. Returns NULL, or a static error. */
+    const char *(*use_tenant)(void *data, struct hf_client *client, struct hf_slice name, uint64_t realm);
     bool (*has_user)(void *data, struct hf_slice name);
     /* Stops this node in an orderly way (SHUTDOWN), transferring leadership first. */
     void (*shutdown)(void *data);

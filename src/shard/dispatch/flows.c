@@ -1,4 +1,5 @@
 /* flows.c: the users that share this node, and their flows; see turns.h. */
+#include "acl/tenants.h"
 #include "base/mem.h"
 #include "dispatch/internal.h"
 
@@ -25,9 +26,15 @@ void hf_flows_unbind(struct hf_lane *lane)
         hf_flows_release(lane->turn.sharer);
 }
 
+/* The users of a tenant have one share together. */
+static uint64_t sharer_of(const struct hf_rights_user *user)
+{
+    return user->tenant ? ~hf_dispatch_hash(hf_tenants_name(user->tenant)) : hf_dispatch_hash(hf_rights_name(user));
+}
+
 void hf_flows_bind(struct hf_lane *lane, struct hf_rights_user *user)
 {
-    uint64_t hash = user ? hf_dispatch_hash(hf_rights_name(user)) : 0;
+    uint64_t hash = user ? sharer_of(user) : 0;
     struct sharer *s = hf_table_find(&lane->d->turns.sharers, hash);
 
     if (s == NULL) {

@@ -13,6 +13,8 @@
  * until it has applied that index. */
 #include "dispatch/internal.h"
 
+#include "acl/tenants.h"
+
 #include <string.h>
 
 static void on_change(void *data)
@@ -59,7 +61,7 @@ bool hf_dispatch_is_refused(struct hf_dispatch_req *req)
     if (req->rights_era == era)
         return false;
     refusal = (struct hf_acl_refusal){HF_ACL_COMMAND, req->command, hf_slice_str(req->command->name)};
-    if (req->user && hf_rights_allow(req->user, req->command, &req->args, &refusal)) {
+    if (req->user && hf_tenants_allow_user(req->user, req->context.carrier.realm, req->command, &req->args, &refusal)) {
         req->rights_era = era;
         return false;
     }

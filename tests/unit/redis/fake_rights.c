@@ -1,5 +1,5 @@
 /* fake_rights.c: stubs of the permission checks. Only test_rates.c has a user, which may do everything. */
-#include "acl/rights.h"
+#include "acl/tenants.h"
 
 #include "base/assert.h"
 #include "command/client.h"
@@ -145,4 +145,67 @@ bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *c
     (void)command;
     (void)args;
     return false;
+}
+
+void hf_tenants_release(struct hf_rights_tenant *t)
+{
+    (void)t;
+}
+
+struct hf_rights_tenant *hf_tenants_find(const struct hf_rights *r, struct hf_slice name)
+{
+    (void)r;
+    (void)name;
+    HF_UNREACHABLE();
+}
+
+struct hf_rights_tenant *hf_tenants_of_realm(const struct hf_rights *r, uint64_t realm)
+{
+    (void)r;
+    (void)realm;
+    HF_UNREACHABLE();
+}
+
+struct hf_rights_tenant *hf_tenants_hold(struct hf_rights *r, struct hf_slice name)
+{
+    (void)r;
+    (void)name;
+    HF_UNREACHABLE();
+}
+
+uint32_t hf_tenants_count(const struct hf_rights *r)
+{
+    (void)r;
+    HF_UNREACHABLE();
+}
+
+void hf_tenants_on_change(struct hf_rights *r, hf_tenants_cb *cb, void *data)
+{
+    (void)r;
+    (void)cb;
+    (void)data;
+    HF_UNREACHABLE();
+}
+
+bool hf_tenant_is_name(struct hf_slice name)
+{
+    (void)name;
+    HF_UNREACHABLE();
+}
+
+bool hf_tenants_may_use(const struct hf_rights_user *u)
+{
+    (void)u;
+    HF_UNREACHABLE();
+}
+
+bool hf_tenants_allow_user(const struct hf_rights_user *u, uint64_t realm, const struct hf_command *command,
+                           const struct hf_args *args, struct hf_acl_refusal *refusal)
+{
+    (void)u;
+    (void)realm;
+    (void)command;
+    (void)args;
+    (void)refusal;
+    HF_UNREACHABLE();
 }

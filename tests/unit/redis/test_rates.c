@@ -11,7 +11,7 @@ static struct fake *open_limited(uint64_t requests, uint64_t bytes)
 {
     struct fake *f = fake_new();
 
-    user = (struct hf_rights_user){.may_all = true, .rates = {requests, bytes}};
+    user = (struct hf_rights_user){.may_all = true, .is_limited = true, .rates = {requests, bytes}};
     f->config.idle_timeout_ms = 30000;
     fake_open(f);
     return f;
@@ -151,6 +151,7 @@ START_TEST(test_rate_that_changes_releases_waiting_requests)
     serve(f, 1000);
     ck_assert_uint_eq(count_ok(c), 1);
     user.rates = (struct hf_acl_rates){_i == 0 ? 0 : HF_ACL_RATE_MAX, _i == 0 ? 0 : HF_ACL_RATE_MAX, 0};
+    user.is_limited = _i != 0;
     serve(f, 100);
     ck_assert_uint_eq(count_ok(c), 50);
     f->now_ms += 1ull << 40;
