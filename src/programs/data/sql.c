@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "shell/shell.h"
 #include "tool/sql_database.h"
+#include "tool/tenants.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -169,6 +170,8 @@ int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
     if (n == 0 || (n == 1 && is_statement(words[0]))) {
         p.mode = mode_of(tool->style, p.is_terminal && !p.is_raw);
         code = query_cluster(tool, &p, &in, level, words[0]);
+    } else if (hf_tool_refuses_tenant(tool, "a FILE or an ARCHIVE")) {
+        code = HF_TOOL_USAGE;
     } else if (level) {
         hf_tool_error("--level applies to the cluster, not to a FILE or an ARCHIVE");
         code = HF_TOOL_USAGE;

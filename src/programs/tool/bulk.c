@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "resp/resp.h"
 #include "tool/cli.h"
+#include "tool/tenants.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -90,8 +91,12 @@ static bool move(struct stream *s, size_t left, uint64_t timeout_ms)
 
 static void put_command(struct stream *s, const struct hf_slice *words, uint32_t n)
 {
-    if (n > 0)
+    if (n > 0 && hf_tool_would_leave_tenant(s->tool, words[0], n)) {
+        hf_tool_error(HF_TOOL_LEAVES_TENANT);
+        s->n_errors++;
+    } else if (n > 0) {
         hf_resp_encode_request(&s->out, words, n);
+    }
 }
 
 /* Commands in the protocol, among them lines as it allows them. 0 = all was sent, -1 = the connection broke, 1 = the

@@ -8,6 +8,7 @@
 #include "command/command.h"
 #include "local/local.h"
 #include "tool/options.h"
+#include "tool/tenants.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -127,6 +128,8 @@ static int run_command(struct hf_cli *cli, const struct hf_cli_words *w)
 
     if (hf_cli_word_is(w, 0, "hello") && hf_cli_word_is(w, 1, "3"))
         return hf_tool_fail(HF_TOOL_USAGE, "this tool supports only RESP2");
+    if (hf_tool_would_leave_tenant(tool, hf_slice(w->at[0], w->len[0]), w->n))
+        return hf_tool_fail(HF_TOOL_USAGE, HF_TOOL_LEAVES_TENANT);
     if (!tool->link && !hf_tool_connect_any(tool))
         return HF_TOOL_NO_SERVER;
     if (tool->link_server == tool->neighbour && is_for_one_node(w))

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "tool/info.h"
+#include "tool/tenants.h"
 
 #include <holdfast/errors.h>
 #include <inttypes.h>
@@ -182,7 +183,8 @@ static bool set_up(struct hf_tool *tool, bool probes)
 
     c->selected = 0;
     if (tool->link && (!probes || hf_tool_is_alive(tool, tool->link) || no_answer(tool)) &&
-        (!c->checks_cluster || (check_cluster(tool) && learn_members(tool))) && (!c->prepare || c->prepare(c->data))) {
+        (!c->checks_cluster || (check_cluster(tool) && learn_members(tool))) &&
+        hf_tool_bind_tenant(tool, tool->link, c->why, sizeof c->why) && (!c->prepare || c->prepare(c->data))) {
         hf_tool_allow_long_replies(tool, c->long_reply_s);
         return c->has_connected = true;
     }
@@ -193,16 +195,17 @@ static bool set_up(struct hf_tool *tool, bool probes)
 static bool try_servers(struct hf_tool *tool, bool is_reconnect)
 {
     struct hf_tool_client *c = &tool->client;
-    uint32_t n = count_servers(tool), first = is_reconnect ? c->current + 1 : 0;
+    uint32_t n = count_servers(tool), first = is_reconnect ? c->current + !c->keeps_server : 0;
     /* If there is a choice, a node that is paused or hangs must not receive the command. */
     bool has_choice = n > 1 || tool->is_default;
 
+    c->keeps_server = false;
     hf_tool_disconnect(tool);
     for (uint32_t i = 0; i < n && !is_interrupted(tool); i++) {
         c->current = (first + i) % n;
         tool->link_server = tool->servers[c->current];
-        tool->link = hf_tool_connect(tool, tool->link_server, has_choice ? hf_tool_probe_ms(tool) : tool->timeout_ms,
-                                     c->why, sizeof c->why);
+        tool->link = hf_tool_connect_root(
+            tool, tool->link_server, has_choice ? hf_tool_probe_ms(tool) : tool->timeout_ms, c->why, sizeof c->why);
         if (set_up(tool, has_choice || is_reconnect))
             return true;
         if (!is_reconnect)

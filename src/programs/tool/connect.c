@@ -2,6 +2,7 @@
 #include "base/address.h"
 #include "base/mem.h"
 #include "tool/secure.h"
+#include "tool/tenants.h"
 #include "tool/tools.h"
 
 #include <linux/tcp.h>
@@ -157,8 +158,8 @@ static bool log_in(const struct hf_tool *tool, redisContext *link, const char *s
     return ok;
 }
 
-redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
-                              size_t why_size)
+redisContext *hf_tool_connect_root(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
+                                   size_t why_size)
 {
     char host[HF_TOOL_SERVER_SIZE], reason[512];
     struct timeval limit = timeval_of(timeout_ms < CONNECT_TIMEOUT_MS ? timeout_ms : CONNECT_TIMEOUT_MS);
@@ -191,6 +192,17 @@ redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, ui
         return NULL;
     }
     return link;
+}
+
+redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
+                              size_t why_size)
+{
+    redisContext *link = hf_tool_connect_root(tool, server, timeout_ms, why, why_size);
+
+    if (!link || hf_tool_bind_tenant(tool, link, why, why_size))
+        return link;
+    redisFree(link);
+    return NULL;
 }
 
 /* Whether a connection without TLS has ended before its first reply. This is all that Redis and release 0.2.0 show of

@@ -1,6 +1,7 @@
 /* holdfast.c: the entry point of the command-line tool, which finds and calls the subcommand. See tools.h. */
 #include "tool/options.h"
 #include "tool/secure.h"
+#include "tool/tenants.h"
 #include "tool/tools.h"
 
 #include <fcntl.h>
@@ -10,40 +11,46 @@
 #include <string.h>
 #include <unistd.h>
 
+enum scope {
+    LOCAL,  /* asks no server and takes none of the common options */
+    ROOT,   /* refuses --tenant */
+    TENANT, /* each of its forms honors --tenant, or calls hf_tool_refuses_tenant */
+};
+
 static const struct {
     const char *name, *summary;
     int (*run)(struct hf_tool *tool, int argc, char **argv);
-    bool is_local; /* asks no server and takes none of the common options */
+    enum scope scope;
 } subcommands[] = {
-    {"dev", "run a local cluster for experiments: holdfast dev up", hf_tool_dev, true},
-    {"setup", "prepare settings, certificates and scripts for a cluster on several machines", hf_tool_setup, true},
-    {"cli", "start an interactive shell, or run one command: holdfast cli SET a b", hf_tool_cli, false},
-    {"status", "show each node's role, term, lag, journal, transfers and problems", hf_tool_status, false},
-    {"top", "show the busiest users, SQL databases, topics and keys", hf_tool_top, false},
-    {"topic", "list, describe, create, alter, trim or delete topics", hf_tool_topic, false},
-    {"produce", "append the lines of standard input to a topic", hf_tool_produce, false},
-    {"consume", "print the records of a topic, or follow it", hf_tool_consume, false},
-    {"group", "show consumer groups and their lag, or reset their offsets", hf_tool_group, false},
-    {"bench", "measure throughput and latency", hf_tool_bench, false},
-    {"member", "list, add, remove, promote, demote or replace members, or mark spares", hf_tool_member, false},
-    {"transfer", "transfer leadership", hf_tool_transfer, false},
-    {"rebalance", "split shards, move replicas and spread leaders over the machines", hf_tool_rebalance, false},
-    {"shard", "list the shards, find that of a key, or give a tenant its own", hf_tool_shard, false},
-    {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, false},
-    {"archive", "list, verify or monitor the continuous backup", hf_tool_archive, false},
-    {"log", "print the writes in the archive as commands: holdfast log --key PATTERN", hf_tool_log, false},
-    {"compact", "reclaim disk space and erase deleted data, one member at a time", hf_tool_compact, false},
-    {"check", "verify all data on the disk of every member", hf_tool_check, false},
-    {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, true},
-    {"import", "load a running Redis, its files, a backup or an archive moment", hf_tool_import, false},
-    {"sql", "start an SQL shell on the cluster, or query a backup, an archive or a stopped node", hf_tool_sql, false},
-    {"database", "list, create, copy, limit, drop or migrate SQL databases", hf_tool_database, false},
-    {"export", "write the keys to an RDB file for Redis, or to a plain SQLite database", hf_tool_export, false},
-    {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, false},
-    {"recover", "make a node serve again after the loss of a majority, or restore one shard", hf_tool_recover, false},
-    {"repair", "wipe a stopped, damaged node so that it fetches the state from its peers", hf_tool_repair, true},
+    {"dev", "run a local cluster for experiments: holdfast dev up", hf_tool_dev, LOCAL},
+    {"setup", "prepare settings, certificates and scripts for a cluster on several machines", hf_tool_setup, LOCAL},
+    {"cli", "start an interactive shell, or run one command: holdfast cli SET a b", hf_tool_cli, TENANT},
+    {"status", "show each node's role, term, lag, journal, transfers and problems", hf_tool_status, ROOT},
+    {"top", "show the busiest users, SQL databases, topics and keys", hf_tool_top, ROOT},
+    {"topic", "list, describe, create, alter, trim or delete topics", hf_tool_topic, TENANT},
+    {"produce", "append the lines of standard input to a topic", hf_tool_produce, TENANT},
+    {"consume", "print the records of a topic, or follow it", hf_tool_consume, TENANT},
+    {"group", "show consumer groups and their lag, or reset their offsets", hf_tool_group, TENANT},
+    {"bench", "measure throughput and latency", hf_tool_bench, ROOT},
+    {"member", "list, add, remove, promote, demote or replace members, or mark spares", hf_tool_member, ROOT},
+    {"transfer", "transfer leadership", hf_tool_transfer, ROOT},
+    {"rebalance", "split shards, move replicas and spread leaders over the machines", hf_tool_rebalance, ROOT},
+    {"shard", "list the shards, find that of a key, or give a tenant its own", hf_tool_shard, ROOT},
+    {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, ROOT},
+    {"archive", "list, verify or monitor the continuous backup", hf_tool_archive, ROOT},
+    {"log", "print the writes in the archive as commands: holdfast log --key PATTERN", hf_tool_log, ROOT},
+    {"compact", "reclaim disk space and erase deleted data, one member at a time", hf_tool_compact, ROOT},
+    {"check", "verify all data on the disk of every member", hf_tool_check, ROOT},
+    {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, LOCAL},
+    {"import", "load a running Redis, its files, a backup or an archive moment", hf_tool_import, ROOT},
+    {"sql", "start an SQL shell on the cluster, or query a backup, an archive or a stopped node", hf_tool_sql, TENANT},
+    {"database", "list, create, copy, limit, drop or migrate SQL databases", hf_tool_database, ROOT},
+    {"export", "write the keys to an RDB file for Redis, or to a plain SQLite database", hf_tool_export, ROOT},
+    {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, ROOT},
+    {"recover", "make a node serve again after the loss of a majority, or restore one shard", hf_tool_recover, ROOT},
+    {"repair", "wipe a stopped, damaged node so that it fetches the state from its peers", hf_tool_repair, LOCAL},
     {"certificates", "create a certificate authority and certificates for nodes and clients", hf_tool_certificates,
-     true},
+     LOCAL},
 };
 #define N_SUBCOMMANDS (sizeof subcommands / sizeof subcommands[0])
 
@@ -113,10 +120,13 @@ int main(int argc, char **argv)
     }
     for (size_t k = 0; k < N_SUBCOMMANDS; k++) {
         if (strcmp(name, subcommands[k].name) == 0) {
-            if (subcommands[k].is_local && i > 2)
+            if (subcommands[k].scope == LOCAL && i > 2)
                 return hf_tool_fail(HF_TOOL_USAGE,
                                     "%s does not connect to a server, so '%s' does not apply (try holdfast %s --help)",
                                     name, argv[1], name);
+            tool.root_only = subcommands[k].scope == TENANT ? NULL : name;
+            if (tool.root_only && hf_tool_refuses_tenant(&tool, name))
+                return HF_TOOL_USAGE;
             code = subcommands[k].run(&tool, argc - i + 1, argv + i - 1);
             hf_tool_disconnect(&tool);
             hf_secure_finish();

@@ -28,6 +28,7 @@ sources = files(
   'sql_database.c',
   'status.c',
   'targets.c',
+  'tenants.c',
   'terminal.c',
   'times.c',
   'top.c',

@@ -1,6 +1,7 @@
 /* neighbour.c: failover for a local `holdfast dev` cluster. If no server is given, the tool connects to the first node.
  * If that node is down, it uses a node on one of the following ports, but only if that node lists the first one as a
  * member. A command therefore never reaches an unintended cluster. */
+#include "tool/tenants.h"
 #include "tool/tools.h"
 
 #include <stdio.h>
@@ -37,7 +38,7 @@ static redisContext *search(const struct hf_tool *tool, char server[HF_TOOL_SERV
         bool is_meant;
 
         snprintf(server, HF_TOOL_SERVER_SIZE, "%s:%d", HF_TOOL_HOST_DEFAULT, port);
-        link = hf_tool_connect(tool, server, LOOK_TIMEOUT_MS, why, sizeof why);
+        link = hf_tool_connect_root(tool, server, LOOK_TIMEOUT_MS, why, sizeof why);
         if (!link)
             continue;
         list = redisCommand(link, "HF.MEMBER LIST");

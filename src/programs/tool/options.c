@@ -5,6 +5,7 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/util.h"
+#include "tool/tenants.h"
 
 #include <getopt.h>
 #include <inttypes.h>
@@ -26,6 +27,7 @@ const char hf_tool_options_help[] =
     "  -a, --password TEXT         password for AUTH (or HOLDFAST_PASSWORD, REDISCLI_AUTH)\n"
     "      --user NAME, --askpass  user name for AUTH; prompt for the password\n"
     "  -u redis://USER:PASSWORD@HOST:PORT   all of the above as a URI; rediss:// uses TLS\n"
+    "      --tenant NAME           as an administrator, work in this tenant; for the subcommands that access data\n"
     "      --tls                   connect with TLS (or HOLDFAST_TLS=yes)\n"
     "      --cacert FILE           trusted CA certificates (or HOLDFAST_CACERT); default: those of the system\n"
     "      --cert FILE, --key FILE client certificate and key (or HOLDFAST_CERT, HOLDFAST_KEY)\n"
@@ -185,6 +187,13 @@ static bool take_servers(const struct hf_option *option, char *list)
     return add_servers(option->data, list, option->name);
 }
 
+static bool take_tenant(const struct hf_option *option, char *name) // NOLINT(readability-non-const-parameter)
+{
+    const struct hf_tool *tool = option->data;
+
+    return !(tool->root_only && hf_tool_refuses_tenant(tool, tool->root_only)) && hf_tool_check_tenant(name);
+}
+
 static bool take_tls(const struct hf_option *option, char *none)
 {
     (void)none;
@@ -235,6 +244,7 @@ static void add_common_options(struct syntax *s, struct hf_tool *tool)
         {"--password", .text = &tool->password},
         {"--pass", .text = &tool->password},
         {"--user", .text = &tool->user},
+        {"--tenant", .needs = "the name of a tenant", .text = &tool->tenant, .take = take_tenant, .data = tool},
         {"--askpass", .flag = &tool->is_asking_password},
         {.name = "--no-auth-warning"}, /* there is no warning */
         {"--tls", .flag = &tool->is_secure, .take = take_tls, .data = tool},

@@ -71,6 +71,7 @@ struct hf_tool_client {
     uint32_t n_learned;               /* members that follow the given servers in `servers` */
     uint32_t current;                 /* the index of the server that was tried last */
     bool has_connected;
+    bool keeps_server;     /* the next connection tries the current server first */
     uint32_t long_reply_s; /* see hf_tool_allow_long_replies */
 };
 
@@ -89,6 +90,9 @@ struct hf_tool {
     enum hf_tool_style style;
     uint64_t timeout_ms; /* for one reply; the default is HF_TOOL_TIMEOUT_MS */
     bool is_timeout_given;
+    const char *tenant;                  /* --tenant, to which every connection is bound; NULL = the root */
+    uint64_t realm;                      /* a staged realm of that tenant; 0 = the live one */
+    const char *root_only;               /* the subcommand, if it refuses --tenant */
     const char *sql_database;            /* --sql-database; NULL = not given */
     redisContext *link;                  /* NULL = not connected */
     const char *link_server;             /* the address of `link`; stays valid */
@@ -101,6 +105,7 @@ int hf_tool_cli(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_status(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_top(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_database(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_tenant(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_topic(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_produce(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_consume(struct hf_tool *tool, int argc, char **argv);
@@ -143,7 +148,8 @@ bool hf_tool_split_server(const char *server, char *host, size_t host_size, int 
 
 /* Loads the TLS settings from the environment. */
 void hf_tool_secure_defaults(struct hf_tool *tool);
-/* Connects to one server, and sends AUTH if there is a password. On failure, returns NULL and fills `why`. */
+/* Connects to one server, sends AUTH if there is a password, and binds the connection to tool->tenant. On failure,
+ * returns NULL and fills `why`. */
 redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
                               size_t why_size);
 /* Connects to the first of tool->servers that answers or, if no server was given, to a neighbour. On failure, prints
