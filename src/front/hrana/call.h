@@ -28,6 +28,7 @@ struct hf_hrana_call {
     enum hf_http_progress progress; /* HF_HTTP_MORE asks the codec for the body */
     bool is_unparsed;
     bool is_health_check; /* its response is valid only if the node is ready */
+    bool is_for_tenants;  /* its endpoint may run in a realm */
     enum hf_read_level level;
     uint64_t bound_ms, token;
     struct hf_hrana_exchange exchange;
@@ -58,6 +59,8 @@ static inline bool hf_hrana_call_is_large(const struct hf_hrana_call *call)
 
 /* Examines a complete request: gives it a response, sets is_unparsed or dump, or parses it. See route.c. */
 void hf_hrana_call_route(struct hf_hrana_call *call);
+/* Appends a line for each endpoint: the method, the path, and "public" (no login and no data), "tenant" or "root". */
+void hf_hrana_list_routes(struct hf_buf *out);
 /* Converts the body to call->exchange, or gives the request a response. */
 void hf_hrana_call_parse(struct hf_hrana_call *call);
 

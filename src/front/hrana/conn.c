@@ -199,9 +199,14 @@ static void run_job(struct hf_job *job)
     c->work(c->call);
 }
 
+/* After the login, all users of a tenant count as one. */
 static uint64_t user_of(const struct hf_hrana_conn *c)
 {
-    return hf_hash64(c->identity.data, c->identity.len, 0);
+    const struct hf_hrana_session *s = c->taken != NULL ? c->taken : c->own;
+    uint64_t realm =
+        s != NULL && hf_hrana_session_has_identity(s, hf_buf_slice(&c->identity)) ? hf_net_session_realm(s->net) : 0;
+
+    return hf_hash64(c->identity.data, realm != 0 ? 0 : c->identity.len, realm);
 }
 
 static void submit_next(struct hf_hrana *h)
@@ -211,7 +216,7 @@ static void submit_next(struct hf_hrana *h)
     if (c == NULL || h->job_count == WORKER_JOBS_MAX)
         return;
     hf_fair_remove(&h->jobs, &c->in_jobs);
-    hf_fair_end_turn(&h->jobs, user_of(c));
+    hf_fair_end_turn(&h->jobs, c->job_user);
     h->job_count++;
     hf_worker_submit(env_of(c), &h->worker, &c->job);
 }
@@ -235,7 +240,8 @@ void hf_hrana_conn_work(struct hf_hrana_conn *c, void (*work)(struct hf_hrana_ca
     c->has_job = true;
     c->work = work;
     c->job = (struct hf_job){.data = c, .run = run_job, .done = on_job_done};
-    hf_fair_append(&c->front->jobs, user_of(c), &c->in_jobs);
+    c->job_user = user_of(c);
+    hf_fair_append(&c->front->jobs, c->job_user, &c->in_jobs);
     submit_next(c->front);
 }
 

@@ -93,6 +93,7 @@ struct hf_hrana_conn {
     struct hf_buf scratch;
     struct hf_job job;
     struct hf_fair_node in_jobs;
+    uint64_t job_user; /* whose turn it takes */
     void (*work)(struct hf_hrana_call *call);
 };
 

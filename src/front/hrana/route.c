@@ -12,20 +12,33 @@ static const struct endpoint {
     const char *segments[2];
     enum endpoint_kind kind;
     enum hf_hrana_form form;
+    bool is_for_tenants; /* otherwise their users are refused after the login */
 } endpoints[] = {
-    {2, {"v2", "pipeline"}, SQL, HF_HRANA_PIPELINE},
-    {2, {"v3", "pipeline"}, SQL, HF_HRANA_PIPELINE},
-    {2, {"v3", "cursor"}, SQL, HF_HRANA_CURSOR},
-    {2, {"v1", "execute"}, SQL, HF_HRANA_V1_EXECUTE},
-    {2, {"v1", "batch"}, SQL, HF_HRANA_V1_BATCH},
+    {2, {"v2", "pipeline"}, SQL, HF_HRANA_PIPELINE, .is_for_tenants = true},
+    {2, {"v3", "pipeline"}, SQL, HF_HRANA_PIPELINE, .is_for_tenants = true},
+    {2, {"v3", "cursor"}, SQL, HF_HRANA_CURSOR, .is_for_tenants = true},
+    {2, {"v1", "execute"}, SQL, HF_HRANA_V1_EXECUTE, .is_for_tenants = true},
+    {2, {"v1", "batch"}, SQL, HF_HRANA_V1_BATCH, .is_for_tenants = true},
     {1, {"v1"}, .kind = PROBE},
     {1, {"v2"}, .kind = PROBE},
     {1, {"v3"}, .kind = PROBE},
     {1, {"health"}, .kind = HEALTH},
     {1, {"version"}, .kind = VERSION},
-    {1, {"dump"}, .kind = DUMP},
-    {0, {NULL}, SQL, HF_HRANA_STATEMENTS},
+    {1, {"dump"}, .kind = DUMP, .is_for_tenants = true},
+    {0, {NULL}, SQL, HF_HRANA_STATEMENTS, .is_for_tenants = true},
 };
+
+void hf_hrana_list_routes(struct hf_buf *out)
+{
+    for (const struct endpoint *e = endpoints; e < endpoints + sizeof endpoints / sizeof endpoints[0]; e++) {
+        bool is_public = e->kind == PROBE || e->kind == HEALTH || e->kind == VERSION;
+
+        hf_buf_printf(out, "%s /", e->kind == SQL ? "POST" : "GET");
+        for (uint32_t i = 0; i < e->length; i++)
+            hf_buf_printf(out, "%s%s", i != 0 ? "/" : "", e->segments[i]);
+        hf_buf_printf(out, " %s\n", is_public ? "public" : e->is_for_tenants ? "tenant" : "root");
+    }
+}
 
 static void refuse(struct hf_hrana_call *call, unsigned status, const char *code, const char *message)
 {
@@ -122,6 +135,7 @@ void hf_hrana_call_route(struct hf_hrana_call *call)
         return;
     }
     call->exchange.form = e->form;
+    call->is_for_tenants = e->is_for_tenants;
     call->is_health_check = e->kind == HEALTH;
     if (!hf_slice_eq(database, hf_slice_str("default")))
         hf_buf_put(&call->exchange.database, database.ptr, database.len);

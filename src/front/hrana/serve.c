@@ -89,6 +89,8 @@ static void run(struct hf_hrana_conn *c)
 {
     if (session_of(c) == NULL)
         refuse_closed(c);
+    else if (!c->call->is_for_tenants && hf_net_session_realm(session_of(c)->net) != 0)
+        hf_hrana_conn_refuse(c, 403, "NOPERM", "a tenant cannot use this endpoint");
     else if (c->call->dump != NULL)
         hf_hrana_download_begin(c);
     else

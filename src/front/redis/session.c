@@ -169,6 +169,11 @@ void hf_net_session_set_level(struct hf_net_session *s, enum hf_read_level level
     s->conn->client.bound_ms = bound_ms;
 }
 
+uint64_t hf_net_session_realm(const struct hf_net_session *s)
+{
+    return s->conn->client.realm;
+}
+
 uint64_t hf_net_session_token(const struct hf_net_session *s)
 {
     return s->conn->route != NULL ? hf_route_token(s->conn->route) : 0;

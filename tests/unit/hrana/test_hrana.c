@@ -1,10 +1,12 @@
 /* test_hrana.c: the parsers of HTTP and JSON, batons, and the conversion of requests. */
 #include "base/json.h"
+#include "hrana/call.h"
 #include "hrana/exchange.h"
 #include "hrana/scan.h"
 #include "http/http.h"
 
 #include <check.h>
+#include <stdio.h>
 
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
 #define POST         "POST /v2/pipeline HTTP/1.1\r\n"
@@ -269,6 +271,21 @@ START_TEST(statements_beyond_the_limit_of_a_response_become_errors)
 }
 END_TEST
 
+/* The tests of tenants try each route of that file. */
+START_TEST(the_golden_file_lists_all_routes)
+{
+    FILE *file = fopen(HF_GOLDEN_DIR "/routes.txt", "r");
+    char golden[1024] = "";
+
+    ck_assert_ptr_nonnull(file);
+    ck_assert_uint_gt(fread(golden, 1, sizeof golden - 1, file), 0);
+    fclose(file);
+    hf_hrana_list_routes(&text);
+    hf_buf_put_u8(&text, 0);
+    ck_assert_str_eq((const char *)text.data, golden);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("hrana");
@@ -286,6 +303,7 @@ int main(void)
     tcase_add_test(c, a_baton_keeps_stored_texts_and_detects_damage);
     tcase_add_test(c, long_strings_are_printed_in_pieces);
     tcase_add_test(c, statements_beyond_the_limit_of_a_response_become_errors);
+    tcase_add_test(c, the_golden_file_lists_all_routes);
     suite_add_tcase(suite, c);
     srunner_run_all(runner, CK_NORMAL);
     failed = srunner_ntests_failed(runner);
