@@ -47,6 +47,7 @@ static void print_help(void)
            "      --from SOURCE           copy this database\n"
            "      --tmp DIR               directory for unpacking a backup or replaying an archive\n"
            "      --yes                   drop without asking\n"
+           "      --tenants               PATTERN selects tenants, in migrate, notices and dismiss\n"
            "      --dry-run               list the migrations that each database lacks, and change nothing\n"
            "      --record-only           record the migrations as applied, without running them\n"
            "      --require-triggers      undo a migration that rebuilds a table without its triggers\n"
@@ -245,19 +246,19 @@ static int run_migrate(struct call *c)
 
 static int run_notices(struct call *c)
 {
-    return database_notices(c->tool, c->operands[1] ? c->operands[1] : "*");
+    return database_notices(c->tool, c->migrate.selects_tenants, c->operands[1] ? c->operands[1] : "*");
 }
 
 static int run_dismiss(struct call *c)
 {
-    return database_dismiss(c->tool, c->operands[1], c->operands[2]);
+    return database_dismiss(c->tool, c->migrate.selects_tenants, c->operands[1], c->operands[2]);
 }
 
 /* ---- the command line ------------------------------------------------------------------------------------ */
 
 #define PROPERTIES "[--max-bytes SIZE] [--commands run|discard] [--recursive-triggers on|off]"
 
-enum { PROPERTY = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16 }; /* groups of options */
+enum { PROPERTY = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16, TENANTS = 32 }; /* groups of options */
 
 static const struct command {
     const char *name, *usage;
@@ -271,10 +272,10 @@ static const struct command {
      PROPERTY | COPY | STATE, 0, run_create},
     {"alter", "NAME " PROPERTIES, 1, 1, true, PROPERTY, PROPERTY, run_change},
     {"drop", "NAME [--yes]", 1, 1, true, CONFIRMATION, 0, run_drop},
-    {"migrate", "PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--require-triggers] [--jobs N]", 2, INT32_MAX,
-     false, MIGRATION, 0, run_migrate},
-    {"notices", "[PATTERN]", 0, 1, false, 0, 0, run_notices},
-    {"dismiss", "PATTERN [TRIGGER]", 1, 2, false, 0, 0, run_dismiss},
+    {"migrate", "[--tenants] PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--require-triggers] [--jobs N]", 2,
+     INT32_MAX, false, MIGRATION | TENANTS, 0, run_migrate},
+    {"notices", "[--tenants] [PATTERN]", 0, 1, false, TENANTS, 0, run_notices},
+    {"dismiss", "[--tenants] PATTERN [TRIGGER]", 1, 2, false, TENANTS, 0, run_dismiss},
 };
 
 static int run(struct call *c)
@@ -282,11 +283,14 @@ static int run(struct call *c)
     unsigned given =
         (c->max_bytes || c->copy.switches.on || c->copy.switches.off ? PROPERTY : 0) | (c->copy.source ? COPY : 0) |
         (needs_stored_state(c) ? STATE : 0) | (c->is_confirmed ? CONFIRMATION : 0) |
+        (c->migrate.selects_tenants ? TENANTS : 0) |
         (c->migrate.is_dry || c->migrate.only_records || c->migrate.requires_triggers || c->migrate.jobs != 0
              ? MIGRATION
              : 0);
     int n = 0;
 
+    if (c->migrate.selects_tenants && c->tool->tenant)
+        return hf_tool_fail(HF_TOOL_USAGE, "--tenant and --tenants cannot be combined");
     while (c->operands[0] && c->operands[n + 1])
         n++;
     for (const struct command *k = commands; c->operands[0] && k < commands + sizeof commands / sizeof *k; k++) {
@@ -343,6 +347,7 @@ int hf_tool_database(struct hf_tool *tool, int argc, char **argv)
          .data = &(struct choice){&c.copy.switches, HF_PAGES_RECURSIVE_TRIGGERS, "on", "off"}},
         {"--tmp", .text = &c.copy.replay.tmp},
         {"--yes", .flag = &c.is_confirmed},
+        {"--tenants", .flag = &c.migrate.selects_tenants},
         {"--dry-run", .flag = &c.migrate.is_dry},
         {"--record-only", .flag = &c.migrate.only_records},
         {"--require-triggers", .flag = &c.migrate.requires_triggers},

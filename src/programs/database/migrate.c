@@ -9,6 +9,7 @@
 #include "pipeline/pipeline.h"
 #include "tool/lost_triggers.h"
 #include "tool/sql_database.h"
+#include "tool/tenants.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -41,7 +42,7 @@ struct job {
     struct hf_tool tool;
     struct hf_tool_request request;
     /* Of the current database. */
-    const char *database;
+    const char *database; /* or its tenant */
     enum result result;
     bool *is_recorded;               /* for each migration */
     const struct migration *current; /* that the error concerns, or NULL */
@@ -72,7 +73,8 @@ static bool send_pipeline(struct job *j, const struct hf_buf *pipeline, struct h
     const redisReply *reply;
     bool is_uncertain;
 
-    hf_tool_add_sql(&j->request, j->database, WORDS(W("SQL.RUN"), hf_buf_slice(pipeline)));
+    hf_tool_add_sql(&j->request, j->run->options->selects_tenants ? NULL : j->database,
+                    WORDS(W("SQL.RUN"), hf_buf_slice(pipeline)));
     j->is_unavailable = hf_tool_send(&j->tool, &j->request, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED;
     is_uncertain = j->current && j->request.is_uncertain[0];
     reply = j->request.replies[0];
@@ -207,12 +209,33 @@ static bool apply(struct job *j, size_t i)
     return true;
 }
 
+static bool enter_tenant(struct job *j)
+{
+    enum hf_tool_entry entry = hf_tool_enter_tenant(&j->tool, j->database);
+
+    j->current = NULL;
+    j->is_unavailable = entry == HF_TOOL_ENTRY_UNANSWERED;
+    return entry == HF_TOOL_ENTERED ||
+           fail(j, entry == HF_TOOL_NO_TENANT && j->run->is_listed ? DROPPED : FAILED, j->tool.client.why);
+}
+
+/* A drop closes the connection, which must not stop the other tenants as an outage does. */
+static void notice_drop(struct job *j)
+{
+    if (j->run->is_listed && hf_tool_enter_tenant(&j->tool, j->database) == HF_TOOL_NO_TENANT) {
+        j->result = DROPPED;
+        j->is_unavailable = false;
+    }
+}
+
 static void migrate_database(struct job *j)
 {
     bool is_ok;
 
     j->result = CURRENT;
     j->error.len = j->lost.len = j->line = 0;
+    if (j->run->options->selects_tenants && !enter_tenant(j))
+        return;
     is_ok = read_records(j);
     for (size_t i = 0; i < j->run->migrations.n && is_ok; i++) {
         if (j->is_recorded[i])
@@ -222,6 +245,8 @@ static void migrate_database(struct job *j)
         else
             is_ok = hf_tool_is_stopped() ? fail(j, STOPPED, "") : apply(j, i);
     }
+    if (j->run->options->selects_tenants && j->result >= FAILED)
+        notice_drop(j);
 }
 
 /* ---- reports, under the lock ----------------------------------------------------------------------------- */
@@ -355,8 +380,8 @@ static void print_summary(struct run *run)
         printf("\"pending\":[%s],\"failures\":[%s]}\n", (char *)run->pending.data, (char *)run->failures.data);
         return;
     }
-    printf("%" PRIu64 " database%s: %" PRIu64 " %s, %" PRIu64 " up to date", run->n_databases,
-           run->n_databases == 1 ? "" : "s", n[MIGRATED],
+    printf("%" PRIu64 " %s%s: %" PRIu64 " %s, %" PRIu64 " up to date", run->n_databases,
+           o->selects_tenants ? "tenant" : "database", run->n_databases == 1 ? "" : "s", n[MIGRATED],
            o->is_dry         ? "to migrate"
            : o->only_records ? "recorded"
                              : "migrated",
@@ -427,13 +452,29 @@ static void add_database(void *data, const struct hf_tool_sql_database *database
     run->n_databases++;
 }
 
+static void add_tenant(void *data, const char *name, const redisReply *map)
+{
+    (void)map;
+    add_database(data, &(struct hf_tool_sql_database){.name = name});
+}
+
+static int find_tenants(struct run *run, struct hf_tool *tool, const char *pattern)
+{
+    int code = hf_tool_list_tenants(tool, pattern, true, add_tenant, run);
+
+    if (code != HF_TOOL_OK || run->n_databases != 0)
+        return code;
+    return hf_tool_fail(HF_TOOL_FAILED, "no tenant matches '%s'", pattern);
+}
+
 /* A plain name is not looked up, so that a user who may not list the databases can migrate one. */
 static int find_databases(struct run *run, struct hf_tool *tool, const char *pattern)
 {
     int code;
 
     run->is_listed = strpbrk(pattern, "*?[\\") != NULL;
-    if (!run->is_listed && !hf_tool_check_sql_database(pattern))
+    if (!run->is_listed &&
+        !(run->options->selects_tenants ? hf_tool_check_tenant(pattern) : hf_tool_check_sql_database(pattern)))
         return HF_TOOL_USAGE;
     if (!hf_tool_open(tool))
         return HF_TOOL_NO_SERVER;
@@ -441,6 +482,8 @@ static int find_databases(struct run *run, struct hf_tool *tool, const char *pat
         add_database(run, &(struct hf_tool_sql_database){.name = pattern});
         return HF_TOOL_OK;
     }
+    if (run->options->selects_tenants)
+        return find_tenants(run, tool, pattern);
     code = hf_tool_list_sql_databases(tool, pattern, add_database, run);
     if (code != HF_TOOL_OK)
         return hf_tool_fail(code, "cannot list the databases: %s", tool->client.why);
@@ -453,7 +496,7 @@ static int migrate_all(struct run *run, const struct hf_tool *tool)
     hf_tool_catch_signals();
     hf_tool_progress_begin(&run->progress, "migrating", run->n_databases, false,
                            run->options->is_quiet || run->options->is_dry);
-    run->progress.unit = "databases";
+    run->progress.unit = run->options->selects_tenants ? "tenants" : "databases";
     run_jobs(run, tool);
     hf_tool_progress_end(&run->progress);
     if (run->n_done < run->n_databases)

@@ -8,7 +8,8 @@
 #define MIGRATE_JOBS_MAX     64
 
 struct migrate_options {
-    uint64_t jobs; /* databases that are migrated concurrently */
+    uint64_t jobs;        /* databases that are migrated concurrently */
+    bool selects_tenants; /* the pattern matches their names */
     bool is_dry, only_records, requires_triggers, is_quiet;
 };
 

@@ -60,6 +60,7 @@ void database_warn_of_commands(struct hf_tool *tool, const char *copy, const cha
 
 struct notices {
     struct hf_tool *tool;
+    bool selects_tenants;
     uint64_t n;
     struct hf_buf text;
     /* for dismissing */
@@ -72,7 +73,8 @@ struct notices {
 
 static int visit(struct notices *all, const char *pattern, hf_tool_sql_database_cb cb)
 {
-    int code = hf_tool_list_sql_databases(all->tool, pattern, cb, all);
+    int code = all->selects_tenants ? hf_tool_list_tenant_databases(all->tool, pattern, cb, all)
+                                    : hf_tool_list_sql_databases(all->tool, pattern, cb, all);
 
     if (code != HF_TOOL_OK && *all->tool->client.why)
         hf_tool_error("%s", all->tool->client.why);
@@ -82,26 +84,27 @@ static int visit(struct notices *all, const char *pattern, hf_tool_sql_database_
 static void add_notices(void *data, const struct hf_tool_sql_database *database)
 {
     struct notices *all = data;
+    const char *name = all->selects_tenants ? all->tool->tenant : database->name;
 
     for (size_t i = 0; i < hf_tool_count(database->lost_triggers); i++, all->n++) {
         const redisReply *pair = hf_tool_at(database->lost_triggers, i);
-        const struct hf_lost_trigger lost = {W(database->name), hf_tool_bytes(hf_tool_at(pair, 0)),
+        const struct hf_lost_trigger lost = {W(name), hf_tool_bytes(hf_tool_at(pair, 0)),
                                              hf_tool_bytes(hf_tool_at(pair, 1))};
 
         if (all->tool->style == HF_TOOL_JSON) {
             hf_buf_put(&all->text, ",", all->n != 0);
             hf_lost_trigger_put_json(&all->text, &lost);
         } else {
-            hf_buf_printf(&all->text, "%s: ", database->name);
+            hf_buf_printf(&all->text, "%s: ", name);
             hf_lost_trigger_describe(&all->text, &lost);
             hf_buf_put_u8(&all->text, '\n');
         }
     }
 }
 
-int database_notices(struct hf_tool *tool, const char *pattern)
+int database_notices(struct hf_tool *tool, bool selects_tenants, const char *pattern)
 {
-    struct notices all = {.tool = tool};
+    struct notices all = {.tool = tool, .selects_tenants = selects_tenants};
     int code = visit(&all, pattern, add_notices);
 
     hf_buf_put_u8(&all.text, 0);
@@ -139,13 +142,16 @@ static void dismiss(void *data, const struct hf_tool_sql_database *database)
     if (all->code != HF_TOOL_OK || (all->is_listed && database->lost_triggers == NULL))
         return;
     hf_tool_add(&all->request, words, all->trigger ? 4 : 3);
-    if (++all->n_pending == DISMISS_BATCH)
+    if (++all->n_pending == DISMISS_BATCH || all->selects_tenants)
         send_pending(all);
 }
 
-int database_dismiss(struct hf_tool *tool, const char *pattern, const char *trigger)
+int database_dismiss(struct hf_tool *tool, bool selects_tenants, const char *pattern, const char *trigger)
 {
-    struct notices all = {.tool = tool, .trigger = trigger, .is_listed = strpbrk(pattern, "*?[\\") != NULL};
+    struct notices all = {.tool = tool,
+                          .trigger = trigger,
+                          .selects_tenants = selects_tenants,
+                          .is_listed = selects_tenants || strpbrk(pattern, "*?[\\") != NULL};
     int code = HF_TOOL_OK;
 
     if (!hf_tool_open(tool))

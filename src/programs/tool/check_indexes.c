@@ -48,6 +48,8 @@ static void report(struct index_check *c, const char *database, const char *tabl
         c->lacks_permission = true;
     } else if (c->tool->style == HF_TOOL_JSON && out == c->faults) {
         hf_buf_printf(out, "%s{", out->len != 0 ? "," : "");
+        if (c->tool->tenant)
+            hf_json_member(out, "tenant", c->tool->tenant, HF_JSON_TOOL);
         hf_json_member(out, "database", database, HF_JSON_TOOL);
         hf_json_member(out, "table", table, HF_JSON_TOOL);
         hf_json_member(out, "result", result, HF_JSON_TOOL);
@@ -55,7 +57,10 @@ static void report(struct index_check *c, const char *database, const char *tabl
         hf_buf_put_u8(out, '}');
     } else {
         hf_buf_printf(out, "indexes");
-        put_printable(out, " of the database ", database);
+        if (c->tool->tenant)
+            put_printable(out, " of the tenant ", c->tool->tenant);
+        else
+            put_printable(out, " of the database ", database);
         put_printable(out, ", table ", table);
         put_printable(out, ": ", out == c->faults ? result : "not checked");
         put_printable(out, ": ", detail);
@@ -129,6 +134,21 @@ static void check_database(void *data, const struct hf_tool_sql_database *databa
     hf_tool_request_free(&listing);
 }
 
+/* An older cluster, or a user who may not list tenants, must not cause an error. */
+static void check_tenants(struct index_check *c)
+{
+    struct hf_tool_request r = {0};
+
+    hf_tool_add(&r, WORDS(W("HF.TENANT"), W("LIST"), W("COUNT"), W("1"), W("BRIEF")));
+    if (hf_tool_send(c->tool, &r, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED ||
+        (hf_tool_count(r.replies[0]) != 0 &&
+         hf_tool_list_tenant_databases(c->tool, "*", check_database, c) != HF_TOOL_OK))
+        report(c, "", "", "failed", c->tool->client.why);
+    else if (hf_tool_is_error(r.replies[0], NULL) && !is_absent(r.replies[0]->str))
+        report(c, "", "", "failed", r.replies[0]->str);
+    hf_tool_request_free(&r);
+}
+
 void hf_tool_check_indexes(struct hf_tool *tool, bool is_quiet, struct hf_buf *faults)
 {
     struct index_check c = {.tool = tool, .faults = faults};
@@ -140,6 +160,8 @@ void hf_tool_check_indexes(struct hf_tool *tool, bool is_quiet, struct hf_buf *f
             check_database(&c, &(struct hf_tool_sql_database){.name = "default", .bytes = 1});
         else
             report(&c, "", "", "failed", tool->client.why);
+    } else if (!tool->tenant) {
+        check_tenants(&c);
     }
     if (!is_quiet && c.clock.is_terminal)
         fprintf(stderr, "\033[K");

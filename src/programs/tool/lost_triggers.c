@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/line.h"
+#include "base/util.h"
 
 #include <inttypes.h>
 
@@ -40,6 +41,7 @@ void hf_lost_triggers_print(const redisReply *space)
 {
     const redisReply *first = space != NULL ? hf_tool_field(space, "first-lost-triggers") : NULL;
     size_t n = hf_tool_count(first);
+    bool has_tenant = false;
 
     if (n == 0)
         return;
@@ -47,6 +49,7 @@ void hf_lost_triggers_print(const redisReply *space)
         struct hf_lost_trigger lost = lost_at(first, i);
         struct hf_buf text = {0};
 
+        has_tenant |= hf_has_prefix_str(lost.database, "tenant:");
         hf_lost_trigger_describe(&text, &lost);
         printf("warning: SQL database %.*s: %.*s\n", (int)lost.database.len, (const char *)lost.database.ptr,
                (int)text.len, (const char *)text.data);
@@ -55,7 +58,8 @@ void hf_lost_triggers_print(const redisReply *space)
     if (hf_tool_uint(space, "lost-triggers") > n)
         printf("warning: at least %" PRIu64 " triggers were lost; `holdfast database notices` lists them\n",
                hf_tool_uint(space, "lost-triggers"));
-    printf("note: create each lost trigger again, or run `holdfast database dismiss`\n");
+    printf("note: create each lost trigger again, or run `holdfast database dismiss`%s\n",
+           has_tenant ? ", for tenants with --tenants" : "");
 }
 
 void hf_lost_triggers_put_json(struct hf_buf *out, const redisReply *space)

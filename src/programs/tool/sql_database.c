@@ -2,6 +2,7 @@
 #include "tool/sql_database.h"
 
 #include "store/pages.h"
+#include "tool/tenants.h"
 
 #include <string.h>
 
@@ -100,6 +101,53 @@ int hf_tool_list_sql_databases(struct hf_tool *tool, const char *pattern, hf_too
             code = r.exit == HF_TOOL_NO_SERVER ? HF_TOOL_NO_SERVER : HF_TOOL_FAILED;
     } while (code == HF_TOOL_OK && *after);
     hf_tool_request_free(&r);
+    return code;
+}
+
+enum hf_tool_entry hf_tool_enter_tenant(struct hf_tool *tool, const char *name)
+{
+    enum hf_tool_entry result = HF_TOOL_ENTERED;
+    struct hf_tool_request r = {0};
+
+    tool->tenant = NULL; /* a new connection must not depend on the previous tenant */
+    hf_tool_add(&r, WORDS(W("HF.TENANT"), W("USE"), W(name)));
+    if (hf_tool_send(tool, &r, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED) {
+        result = HF_TOOL_ENTRY_UNANSWERED;
+    } else if (hf_tool_is_error(r.replies[0], NULL)) {
+        result = hf_tool_is_error(r.replies[0], "ERR no such tenant") ? HF_TOOL_NO_TENANT : HF_TOOL_ENTRY_REFUSED;
+        snprintf(tool->client.why, sizeof tool->client.why, "%s", hf_tool_tenant_error(r.replies[0]));
+    }
+    if (result == HF_TOOL_ENTERED)
+        tool->tenant = name;
+    else
+        hf_tool_use_tenant(tool, NULL, 0);
+    hf_tool_request_free(&r);
+    return result;
+}
+
+static void add_name(void *data, const char *name, const redisReply *map)
+{
+    (void)map;
+    hf_buf_put(data, name, strlen(name) + 1);
+}
+
+int hf_tool_list_tenant_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data)
+{
+    struct hf_buf names = {0};
+    int code = hf_tool_list_tenants(tool, pattern, true, add_name, &names);
+
+    tool->client.why[0] = 0;
+    for (size_t at = 0; at < names.len && code == HF_TOOL_OK; at += strlen((const char *)names.data + at) + 1) {
+        enum hf_tool_entry entry = hf_tool_enter_tenant(tool, (const char *)names.data + at);
+
+        if (entry == HF_TOOL_ENTERED)
+            code = hf_tool_list_sql_databases(tool, HF_PAGES_DEFAULT, cb, data);
+        else if (entry != HF_TOOL_NO_TENANT)
+            code = HF_TOOL_FAILED;
+    }
+    if (tool->tenant)
+        hf_tool_use_tenant(tool, NULL, 0);
+    hf_buf_free(&names);
     return code;
 }
 

@@ -34,6 +34,13 @@ typedef void (*hf_tool_sql_database_cb)(void *data, const struct hf_tool_sql_dat
 /* Visits the databases that match a glob, in the order of their names. The callback may use the tool. Returns the exit
  * code; tool->client.why then has the cause, unless hf_tool_open has printed it. */
 int hf_tool_list_sql_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data);
+/* Binds the tool to a tenant, whose name it borrows, without a new connection. After a failure, the tool is in the
+ * root, and tool->client.why has the cause. */
+enum hf_tool_entry { HF_TOOL_ENTERED, HF_TOOL_NO_TENANT, HF_TOOL_ENTRY_REFUSED, HF_TOOL_ENTRY_UNANSWERED };
+enum hf_tool_entry hf_tool_enter_tenant(struct hf_tool *tool, const char *name);
+/* Like hf_tool_list_sql_databases, for the database of each tenant that matches. The tool is bound to that tenant
+ * during the callback. */
+int hf_tool_list_tenant_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data);
 /* Returns false, without a message, if the database is absent or the user may not list it. */
 bool hf_tool_get_sql_options(struct hf_tool *tool, const char *database, unsigned *options);
 /* Writes the up to 4 words of SQL.DATABASE that turn these options on and off, and returns their number. */
