@@ -37,7 +37,8 @@ struct scripts {
 /* See subscribers.c. */
 struct subscribers {
     struct hf_table table;
-    struct hf_list rows[HF_SUBSCRIBER_KINDS]; /* newest first */
+    struct hf_list rows[HF_SUBSCRIBER_KINDS]; /* of the root; newest first */
+    struct hf_table realms;                   /* such lists of the other realms */
 };
 
 struct settings {
