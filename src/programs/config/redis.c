@@ -131,26 +131,6 @@ static bool read_save(const char *value, char *out, size_t cap)
 }
 
 /* In Redis' order; all that "A" stands for are written so. */
-bool hf_events_read(const char *value, char *out, size_t cap)
-{
-    static const char all[] = "g$lshzxetd", order[] = "g$lshzxetdnKEm";
-    size_t used = 0;
-    bool has_all = true;
-
-    if (value[strspn(value, "Ag$lshzxeKEtmdn")] || cap < sizeof order)
-        return false;
-    for (const char *c = all; *c; c++)
-        has_all = has_all && strchr(value, *c);
-    has_all = has_all || strchr(value, 'A');
-    if (has_all)
-        out[used++] = 'A';
-    for (const char *c = order; *c; c++)
-        if (strchr(value, *c) && !(has_all && (strchr(all, *c) || *c == 'n')))
-            out[used++] = *c;
-    out[used] = 0;
-    return true;
-}
-
 bool hf_redis_check(const struct hf_redis_parameter *p, const char *value, char *out, size_t cap, char *err,
                     size_t err_size)
 {

@@ -157,10 +157,6 @@ bool hf_redis_check(const struct hf_redis_parameter *p, const char *value, char 
 bool hf_limits_merge(const struct hf_setting *s, const char *present, const char *value,
                      struct hf_output_limit kinds[HF_CLIENT_KINDS], char *out, size_t cap, char *err, size_t err_size);
 
-/* Writes the event classes in Redis' canonical form, or returns false for an unknown letter. cap must be at least
- * HF_EVENTS_BYTES. */
-#define HF_EVENTS_BYTES 16
-bool hf_events_read(const char *value, char *out, size_t cap);
 /* Returns Redis' name for one of our log levels. */
 const char *hf_redis_level(const char *level);
 

@@ -1,5 +1,6 @@
 /* value.c: validates, assigns and prints the value of one setting in struct hf_config. */
 #include "base/address.h"
+#include "base/event_letters.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "config/table.h"

@@ -8,4 +8,10 @@
  * lane. */
 struct hf_lane *hf_lane_bind(struct hf_lane *lane, uint64_t realm);
 
+/* Returns the realm of the client whose OPERATE command this is. */
+static inline uint64_t hf_operation_realm(const struct hf_operation *op)
+{
+    return ((const struct hf_dispatch_req *)op->data)->context.carrier.realm;
+}
+
 #endif
