@@ -52,6 +52,11 @@ static bool is_full(const struct contact *guest)
     return hf_link_queued(guest->link) > QUEUED_BYTES_MAX;
 }
 
+static bool has_realms(const struct contact *guest)
+{
+    return guest->realms.is_started && guest->realms.table.n != 0;
+}
+
 /* Brings the guest up to date, unless its link refuses the message. */
 static void send_records(const struct hf_mesh *m, struct contact *guest, struct shared *records, bool is_gap)
 {
@@ -60,26 +65,48 @@ static void send_records(const struct hf_mesh *m, struct contact *guest, struct 
 
     hf_store_u64(head, guest->feed.number);
     hf_store_u64(head + 8, until);
-    head[16] = is_gap;
+    head[16] = (uint8_t)((is_gap ? FEED_GAP : 0) | (has_realms(guest) ? FEED_HAS_REALMS : 0));
     if (hf_shared_send(records, guest->link, MESSAGE_FEED, hf_slice(head, sizeof head)) != 0)
         return;
     guest->feed.after = until;
+    if (has_realms(guest))
+        hf_guest_realms_on_sent(&guest->realms);
     hf_counter_add(m->feed.sent_bytes, records->bytes.len);
+}
+
+/* Sends what the guest lacks of these n parts of the feed. Without is_due, an empty message is omitted. */
+static void send_parts(const struct hf_mesh *m, struct contact *guest, const struct hf_slice *parts, size_t n,
+                       bool is_gap, bool is_due)
+{
+    struct shared *message = hf_shared_new();
+    struct hf_buf *out = &message->bytes;
+    size_t empty_bytes = 0;
+
+    if (has_realms(guest)) {
+        hf_buf_put_u32(out, 0);
+        hf_guest_realms_begin(m, guest, is_gap ? m->feed.index : guest->feed.after, out);
+        for (size_t i = 0; i < n; i++)
+            hf_guest_realms_select(guest, parts[i], out);
+        hf_store_u32(out->data, (uint32_t)(out->len - sizeof(uint32_t)));
+        empty_bytes = sizeof(uint32_t) + sizeof(uint64_t);
+    }
+    for (size_t i = 0; i < n && guest->feed.wants != 0; i++)
+        select_records(m, guest, parts[i], out);
+    if (out->len != empty_bytes || is_due)
+        send_records(m, guest, message, is_gap);
+    else
+        guest->feed.after = m->feed.index;
+    hf_shared_release(message);
 }
 
 static void catch_up(const struct hf_mesh *m, struct contact *guest)
 {
     const struct recent_feed *f = &m->feed;
     bool is_gap = guest->feed.after < f->halves[0].after;
-    struct shared *records;
+    struct hf_slice halves[] = {hf_buf_slice(&f->halves[0].records), hf_buf_slice(&f->halves[1].records)};
 
-    if (guest->feed.wants == 0 || is_full(guest))
-        return;
-    records = hf_shared_new();
-    for (size_t i = 0; i < 2 && !is_gap && guest->feed.after < f->index; i++)
-        select_records(m, guest, hf_buf_slice(&f->halves[i].records), &records->bytes);
-    send_records(m, guest, records, is_gap);
-    hf_shared_release(records);
+    if ((guest->feed.wants != 0 || has_realms(guest)) && !is_full(guest))
+        send_parts(m, guest, halves, !is_gap && guest->feed.after < f->index ? 2 : 0, is_gap, true);
 }
 
 static void restart(struct recent_feed *f, uint64_t index)
@@ -122,10 +149,14 @@ static void distribute(struct hf_mesh *m, struct hf_slice records, uint64_t befo
     HF_LIST_EACH (struct contact, guest, &m->guests, in_owner) {
         struct shared **s = &selected[guest->feed.wants];
 
-        if (guest->feed.wants == 0 || guest->feed.after >= m->feed.index)
+        if ((guest->feed.wants == 0 && !has_realms(guest)) || guest->feed.after >= m->feed.index)
             continue;
         if (guest->feed.after != before || is_full(guest)) {
             catch_up(m, guest);
+            continue;
+        }
+        if (has_realms(guest)) {
+            send_parts(m, guest, &records, 1, false, is_due);
             continue;
         }
         if (*s == NULL) {
@@ -169,6 +200,7 @@ void hf_guest_on_follow(struct hf_mesh *m, struct contact *guest, struct hf_slic
     }
     guest->feed.number = number;
     guest->feed.wants = wants;
+    guest->realms.is_started = true;
     if (after == AFTER_NOW)
         guest->feed.after = f->index;
     else if (after == AFTER_FORK)
@@ -220,6 +252,8 @@ void hf_recent_feed_update(struct hf_mesh *m)
     f->is_on = is_wanted;
     if (is_wanted)
         note_split(m);
+    HF_LIST_EACH (struct contact, guest, &m->guests, in_owner)
+        hf_guest_realms_on_map(&guest->realms);
 }
 
 void hf_recent_feed_init(struct hf_mesh *m)

@@ -12,7 +12,28 @@ static uint32_t count_shards(const struct hf_mesh *m)
 /* Returns NULL unless the feed of this shard is wanted. */
 static struct other *followed(const struct hf_mesh *m, uint32_t shard)
 {
-    return shard < m->following.n_shards && shard != hf_mesh_shard(m) ? m->others[shard] : NULL;
+    struct other *o = shard != hf_mesh_shard(m) ? m->others[shard] : NULL;
+
+    return o != NULL && (shard < m->following.n_shards || !hf_list_is_empty(&o->realms)) ? o : NULL;
+}
+
+static uint32_t count_candidates(const struct hf_mesh *m)
+{
+    return m->following.realms.n != 0 ? HF_SHARDS_MAX : m->following.n_shards;
+}
+
+void hf_follow_prepare(struct other *o, uint64_t after)
+{
+    if (followed(o->m, o->id) != NULL)
+        return;
+    o->stream = (struct stream){.after = after, .sure_ms = hf_mesh_now(o->m)};
+    memcpy(o->stream.incarnation, o->incarnation, sizeof o->incarnation);
+}
+
+void hf_follow_release(struct other *o)
+{
+    if (o->m->following.wants == 0 && hf_list_is_empty(&o->realms))
+        hf_call_cancel(&o->stream.probe);
 }
 
 static struct contact *leader_of(const struct other *o)
@@ -29,8 +50,14 @@ static bool has_stream(const struct other *o, const struct contact *leader)
            o->stream.term == o->foreign.term;
 }
 
-/* Begins a stream at the leader, or continues the one that it has. Returns the number of the request. */
-static uint64_t request(struct other *o)
+struct contact *hf_follow_sender(const struct other *o)
+{
+    struct contact *leader = leader_of(o);
+
+    return has_stream(o, leader) ? leader : NULL;
+}
+
+uint64_t hf_follow_request(struct other *o)
 {
     struct contact *leader = leader_of(o);
     struct stream *s = &o->stream;
@@ -43,6 +70,8 @@ static uint64_t request(struct other *o)
         if (s->after != AFTER_NOW && memcmp(s->incarnation, o->incarnation, sizeof s->incarnation) != 0) {
             s->after = AFTER_NOW; /* a recovered shard uses indexes again */
             s->missed = o->m->following.wants;
+            HF_LIST_EACH (struct hf_realm_feed, f, &o->realms, in_owner)
+                f->has_missed = true;
         }
         memcpy(s->incarnation, o->incarnation, sizeof s->incarnation);
         leader->stream = s->first = number;
@@ -50,6 +79,7 @@ static uint64_t request(struct other *o)
         s->proof = 0;
         after = s->after;
         hf_call_cancel(&s->probe);
+        hf_realms_introduce(o, leader);
     }
     hf_store_u64(bytes, number);
     hf_store_u64(bytes + 8, after);
@@ -64,7 +94,7 @@ static void on_probe(void *data, struct hf_dispatch_req *req)
     struct other *o = data;
 
     if (hf_reply_first_tag(hf_dispatch_reply(req)) != HF_REPLY_ERROR && has_stream(o, leader_of(o)))
-        o->stream.proof = request(o);
+        o->stream.proof = hf_follow_request(o);
 }
 
 static void probe(struct other *o)
@@ -78,14 +108,14 @@ static void probe(struct other *o)
 
 void hf_mesh_follow_tick(struct hf_mesh *m)
 {
-    for (uint32_t id = 0; id < m->following.n_shards; id++) {
+    for (uint32_t id = 0; id < count_candidates(m); id++) {
         struct other *o = followed(m, id);
 
         if (o == NULL)
             continue;
         o->foreign.on_use(&o->foreign);
         if (o->stream.proof != 0 || !has_stream(o, leader_of(o))) /* a full link drops the reply */
-            (void)request(o);
+            (void)hf_follow_request(o);
         else if (o->stream.probe == NULL)
             probe(o);
     }
@@ -106,21 +136,23 @@ static void add_streams(struct hf_mesh *m, uint64_t after)
         if (f->n_shards == hf_mesh_shard(m))
             continue;
         o = hf_mesh_other(m, f->n_shards);
-        o->stream = (struct stream){.after = after, .confirmed = f->wants, .sure_ms = sure_ms};
-        memcpy(o->stream.incarnation, o->incarnation, sizeof o->incarnation);
+        hf_follow_prepare(o, after);
+        o->stream.confirmed = f->wants;
+        if (sure_ms < o->stream.sure_ms)
+            o->stream.sure_ms = sure_ms;
     }
 }
 
 void hf_follow_update(struct hf_mesh *m)
 {
-    if (m->following.wants == 0)
-        return;
-    add_streams(m, AFTER_FORK);
-    for (uint32_t id = 0; id < m->following.n_shards; id++) {
+    if (m->following.wants != 0)
+        add_streams(m, AFTER_FORK);
+    hf_realms_update(m);
+    for (uint32_t id = 0; id < count_candidates(m); id++) {
         struct other *o = followed(m, id);
 
         if (o != NULL && !has_stream(o, leader_of(o)))
-            (void)request(o);
+            (void)hf_follow_request(o);
     }
 }
 
@@ -145,9 +177,8 @@ void hf_mesh_follow(struct hf_mesh *m, const struct hf_follower *follower, unsig
             continue;
         o->stream.confirmed &= wants;
         o->stream.missed &= wants;
-        (void)request(o);
-        if (wants == 0)
-            hf_call_cancel(&o->stream.probe);
+        (void)hf_follow_request(o);
+        hf_follow_release(o);
     }
     if (wants == 0)
         f->n_shards = 0;
@@ -159,7 +190,9 @@ void hf_follow_receive(struct other *from, struct hf_slice payload)
     struct stream *s = &from->stream;
     struct hf_reader in = hf_reader(payload);
     uint64_t number = hf_read_u64(&in), until = hf_read_u64(&in);
-    bool is_gap = hf_read_u8(&in) != 0;
+    uint8_t flags = hf_read_u8(&in);
+    struct hf_slice realms = flags & FEED_HAS_REALMS ? hf_read_slice(&in) : hf_slice(NULL, 0);
+    bool is_gap = (flags & FEED_GAP) != 0;
 
     if (in.failed || followed(from->m, from->id) == NULL || s->first == 0 || number < s->first)
         return;
@@ -177,6 +210,8 @@ void hf_follow_receive(struct other *from, struct hf_slice payload)
         s->missed = 0;
         f->follower->on_confirmed(f->follower->data, from->id, missed);
     }
+    if (!hf_list_is_empty(&from->realms))
+        hf_realms_receive(from, realms, is_gap);
     if (f->wants != 0 && hf_reader_left(&in) != 0)
         f->follower->on_records(f->follower->data, hf_read_bytes(&in, hf_reader_left(&in)));
 }

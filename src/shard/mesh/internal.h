@@ -7,6 +7,7 @@
  *   serve.c   the links that it accepts, and the view of its own shard
  *   relay.c   the messages of PUBLISH (R222)
  *   follow.c  requests the feeds of other shards; feed.c sends that of this one
+ *   realm_follow.c, realm_feed.c  the same for the realms of tenants
  *
  * A link carries the proxy's messages (type 1), with commands from the dialer only, and these:
  *
@@ -17,7 +18,10 @@
  *   PUBLISHED  from the listener (relay.c)
  *   FOLLOW  from the dialer: u64 number of the request, u64 index after which it wants the feed, u8 hf_feed_wants
  *   FEED    its reply, and the later records: u64 number of the last request, u64 index up to which the feed has been
- *           sent, u8 1 after a gap, and records (command/feed.c)
+ *           sent, u8 feed_flags, and the root's records (command/feed.c). With FEED_HAS_REALMS, a slice precedes them:
+ *           u64 index in the middle of the recent feed, and items of u8 realm_item, u64 realm, u64 number, slice
+ *   REALMS  from the dialer, before FOLLOW: items of u64 realm, u64 number of the request, u8 hf_feed_wants and
+ *           realm_flags. An empty one removes all realms
  *
  * Unknown types are ignored, so a later release can add optional ones. */
 #ifndef HF_MESH_INTERNAL_H
@@ -25,6 +29,7 @@
 
 #include "dispatch/foreign.h"
 #include "mesh/follow.h"
+#include "mesh/realms.h"
 #include "peer/shards.h"
 
 enum message {
@@ -38,8 +43,19 @@ enum message {
     MESSAGE_PUBLISHED,
     MESSAGE_FOLLOW = 20,
     MESSAGE_FEED,
+    MESSAGE_REALMS,
     MESSAGE_CONSULT = 30,
     MESSAGE_OPINION
+};
+
+enum feed_flags { FEED_GAP = 1, FEED_HAS_REALMS = 2 };
+enum realm_flags { REALM_PAST = 1 << 6, REALM_REMOVED = 1 << 7 };
+enum realm_item {
+    ITEM_SERVED = 1, /* confirms the request with that number */
+    ITEM_UNSERVED,   /* likewise; the slice is realm_status.heir */
+    ITEM_RECORD,     /* the number is its index */
+    ITEM_PAST,       /* the changes after that index follow as ITEM_PAST_RECORD */
+    ITEM_PAST_RECORD
 };
 
 #define FEED_HEADER_BYTES 17u /* of FOLLOW and FEED */
@@ -99,11 +115,25 @@ struct following {
     uint32_t n_shards;          /* those below it have a stream */
     uint64_t number;            /* of the last request */
     uint64_t raised, raised_ms; /* the first request that had all of `wants` */
+    struct hf_table realms;     /* struct hf_realm_feed, including those of this node's shard */
+};
+
+struct guest_realms {
+    struct hf_table table;
+    struct hf_list due;
+    bool is_started; /* FOLLOW has arrived */
+};
+
+/* By the map in this node's state. */
+struct realm_status {
+    bool is_served;
+    const uint8_t *heir; /* the incarnation of the pending child that will receive the realm, or NULL */
 };
 
 /* The feed of another shard. */
 struct stream {
-    uint64_t after; /* it has arrived up to this index of that incarnation */
+    uint64_t after;  /* it has arrived up to this index of that incarnation */
+    uint64_t middle; /* of the recent feed there; only with realms */
     uint8_t incarnation[16];
     uint64_t first, term;       /* the first request to the current leader, or 0; its term */
     unsigned confirmed, missed; /* parts of `wants` */
@@ -121,8 +151,10 @@ struct contact {
     struct {
         unsigned wants;
         uint64_t number, after;
-    } feed; /* accepted: its last FOLLOW, and the index that it has reached */
+    } feed;                     /* accepted: its last FOLLOW, and the index that it has reached */
+    struct guest_realms realms; /* accepted */
     /* dialed */
+    bool has_realms; /* it may have received some */
     uint64_t stream; /* stream.first, if that was sent on this link */
     struct other *other;
     struct hf_shard_dial *dial;
@@ -152,6 +184,7 @@ struct other {
     bool is_wanted;        /* it is in use or has dialed this node, so it is dialed even as a pending child */
     struct position heard; /* the last published message */
     struct stream stream;
+    struct hf_list realms; /* the feeds that it owns */
     struct hf_timer timer;
 };
 
@@ -220,6 +253,30 @@ void hf_contact_on_message(struct contact *c, uint8_t type, struct hf_slice payl
 /* Call it after the map or a leader has changed. */
 void hf_follow_update(struct hf_mesh *m);
 void hf_follow_receive(struct other *from, struct hf_slice payload);
+/* Begins a stream at the leader, or continues the one that it has. Returns the number of the request. */
+uint64_t hf_follow_request(struct other *o);
+/* Returns the leader if it has the current stream, or else NULL. */
+struct contact *hf_follow_sender(const struct other *o);
+/* Call them before adding to o->realms, and after removing. A stream that is not in use will begin at `after`. */
+void hf_follow_prepare(struct other *o, uint64_t after);
+void hf_follow_release(struct other *o);
+
+/* realm_follow.c */
+/* Moves feeds to their new owners. */
+void hf_realms_update(struct hf_mesh *m);
+/* Sends all realms of a new stream. */
+void hf_realms_introduce(const struct other *o, struct contact *leader);
+void hf_realms_receive(struct other *from, struct hf_slice section, bool is_gap);
+
+/* realm_feed.c */
+struct realm_status hf_realm_status(const struct hf_mesh *m, uint64_t realm);
+void hf_guest_realms_change(struct guest_realms *all, struct hf_slice payload);
+void hf_guest_realms_on_map(struct guest_realms *all);
+/* Begins a section whose records follow this index, appends those, and notes that the link has accepted it. */
+void hf_guest_realms_begin(const struct hf_mesh *m, const struct contact *guest, uint64_t after, struct hf_buf *out);
+void hf_guest_realms_select(const struct contact *guest, struct hf_slice records, struct hf_buf *out);
+void hf_guest_realms_on_sent(struct guest_realms *all);
+void hf_guest_realms_free(struct guest_realms *all);
 
 /* feed.c */
 void hf_recent_feed_init(struct hf_mesh *m);

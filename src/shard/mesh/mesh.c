@@ -256,6 +256,8 @@ static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf
         hf_follow_receive(c->other, payload);
     else if (type == MESSAGE_FOLLOW && c->other == NULL)
         hf_guest_on_follow(m, c, payload);
+    else if (type == MESSAGE_REALMS && c->other == NULL)
+        hf_guest_realms_change(&c->realms, payload);
     else if (c->other != NULL)
         hf_contact_on_message(c, type, payload);
     else if (type == MESSAGE_PING)

@@ -5,6 +5,8 @@ mesh_files = files(
   'mesh.c',
   'outage.c',
   'reach.c',
+  'realm_feed.c',
+  'realm_follow.c',
   'relay.c',
   'serve.c',
   'view.c',

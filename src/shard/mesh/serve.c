@@ -126,6 +126,7 @@ void hf_guest_close(struct hf_mesh *m, struct contact *guest)
 {
     hf_link_set_data(guest->link, NULL);
     hf_list_remove(&m->guests, &guest->in_owner);
+    hf_guest_realms_free(&guest->realms);
     hf_free(guest);
 }
 

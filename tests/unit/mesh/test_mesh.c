@@ -616,6 +616,129 @@ START_TEST(only_a_read_proves_that_a_feed_is_complete)
 }
 END_TEST
 
+/* ---- realms -------------------------------------------------------------------------------------- */
+
+#define REALM (HF_KEY_SLOTS + 7u)
+
+static void on_realm_record(struct hf_realm_feed *f, const struct hf_feed_record *r)
+{
+    ck_assert_uint_eq(r->realm, f->realm);
+    w.n_records++;
+}
+static void on_realm_past(struct hf_realm_feed *f UNUSED, uint64_t after UNUSED)
+{
+}
+static void on_realm_event(struct hf_realm_feed *f UNUSED)
+{
+}
+static void on_realm_gap(struct hf_realm_feed *f UNUSED)
+{
+    w.n_gaps++;
+}
+
+/* A FEED with the realm's status and one message. `heir` is the first byte of an incarnation, or 0. */
+static struct hf_buf encode_realm_feed(uint64_t confirmed, uint8_t heir)
+{
+    struct hf_feed feed = {.wants = HF_FEED_MESSAGES, .index = 100, .realm = REALM};
+    struct hf_buf bytes = {0}, section = {0};
+    uint8_t incarnation[16] = {heir};
+
+    hf_feed_message(&feed, hf_slice_str("channel"), hf_slice_str("text"), false);
+    hf_buf_put_u64(&section, 1);
+    hf_buf_put_u8(&section, heir != 0 ? ITEM_UNSERVED : ITEM_SERVED);
+    hf_buf_put_u64(&section, REALM);
+    hf_buf_put_u64(&section, confirmed);
+    hf_buf_put_slice(&section, hf_slice(incarnation, heir != 0 ? sizeof incarnation : 0));
+    hf_buf_put_u8(&section, ITEM_RECORD);
+    hf_buf_put_u64(&section, REALM);
+    hf_buf_put_u64(&section, feed.index);
+    hf_buf_put_slice(&section, hf_buf_slice(&feed.records));
+    hf_buf_put_u64(&bytes, w.mesh->following.number);
+    hf_buf_put_u64(&bytes, feed.index);
+    hf_buf_put_u8(&bytes, FEED_HAS_REALMS);
+    hf_buf_put_slice(&bytes, hf_buf_slice(&section));
+    hf_buf_free(&section);
+    hf_buf_free(&feed.records);
+    return bytes;
+}
+
+static void feed_realm(uint64_t confirmed, uint8_t heir)
+{
+    struct hf_buf bytes = encode_realm_feed(confirmed, heir);
+
+    receive(&w.dials[2].link, MESSAGE_FEED, &bytes);
+}
+
+static void follow_realm(struct hf_realm_feed *f)
+{
+    static const struct hf_realm_feed_events events = {on_realm_record, on_realm_past,  on_realm_record, on_realm_event,
+                                                       on_realm_event,  on_realm_event, on_realm_gap};
+
+    report(2, 2, 4);
+    hf_realm_feed_open(w.mesh, f, REALM, &events);
+    hf_realm_feed_want(f, HF_FEED_MESSAGES);
+    feed_realm(0, 0);
+    ck_assert(hf_realm_feed_is_awaited(f));
+    feed_realm(f->raised, 0);
+    ck_assert(!hf_realm_feed_is_awaited(f));
+    ck_assert_uint_eq(w.n_records, 2);
+}
+
+/* R608: the feed has reached no split, a canceled one, or the one that finishes. */
+START_TEST(a_realm_continues_only_from_its_fork)
+{
+    struct hf_realm_feed f;
+
+    follow_realm(&f);
+    feed_realm(0, (uint8_t)_i);
+    hf_mesh_other(w.mesh, 2)->incarnation[0] = 2;
+    w.mesh->map->owners[7] = 2;
+    hf_follow_update(w.mesh);
+    ck_assert_uint_eq(f.shard, 2);
+    ck_assert_uint_eq(w.n_gaps, _i != 2);
+    feed_realm(0, 0);
+    ck_assert_uint_eq(w.n_records, 3);
+    hf_realm_feed_close(&f);
+}
+END_TEST
+
+START_TEST(a_recovery_is_a_gap_for_a_realm)
+{
+    static const uint8_t recovered[16] = {9, 9};
+    struct hf_realm_feed f;
+
+    follow_realm(&f);
+    hf_other_set_incarnation(w.mesh->others[1], recovered, 1);
+    report(2, 2, 6);
+    hf_follow_update(w.mesh);
+    feed_realm(0, 0);
+    feed_realm(0, 0);
+    ck_assert_uint_eq(w.n_gaps, 1);
+    hf_realm_feed_close(&f);
+}
+END_TEST
+
+START_TEST(damaged_messages_of_realms_are_harmless)
+{
+    struct guest_realms guest = {0};
+    struct hf_realm_feed f;
+    struct hf_prng prng;
+
+    hf_prng_seed(&prng, 72);
+    follow_realm(&f);
+    for (unsigned i = 0; i < 5000; i++) {
+        struct hf_buf bytes = encode_realm_feed(i, i % 2);
+        size_t at = hf_prng_below(&prng, bytes.len);
+
+        bytes.data[at] = (uint8_t)hf_prng_next(&prng);
+        hf_guest_realms_change(&guest, hf_slice(bytes.data, hf_prng_below(&prng, bytes.len)));
+        receive(&w.dials[2].link, MESSAGE_FEED, &bytes);
+    }
+    hf_guest_realms_free(&guest);
+    hf_realm_feed_close(&f);
+}
+END_TEST
+
 START_TEST(damaged_messages_are_harmless)
 {
     struct hf_link *link = &w.dials[1].link;
@@ -657,6 +780,9 @@ int main(void)
     tcase_add_test(t, a_newer_map_is_requested_from_one_node_at_a_time);
     tcase_add_test(t, a_repeated_message_is_dropped);
     tcase_add_test(t, a_feed_continues_only_in_its_incarnation);
+    tcase_add_loop_test(t, a_realm_continues_only_from_its_fork, 0, 3);
+    tcase_add_test(t, a_recovery_is_a_gap_for_a_realm);
+    tcase_add_test(t, damaged_messages_of_realms_are_harmless);
     tcase_add_test(t, only_a_read_proves_that_a_feed_is_complete);
     tcase_add_test(t, damaged_messages_are_harmless);
     suite_add_tcase(s, t);

@@ -1,0 +1,145 @@
+/* realm_feed.c: the realms that each guest follows, and their section in the messages of feed.c. */
+#include "base/mem.h"
+#include "command/realm.h"
+#include "mesh/internal.h"
+
+struct guest_realm {
+    struct hf_table_link link;
+    struct hf_list_node in_due;
+    uint64_t realm, number;
+    unsigned wants;
+    bool is_due; /* the next message has its status */
+};
+
+struct realm_status hf_realm_status(const struct hf_mesh *m, uint64_t realm)
+{
+    const struct hf_map *map = hf_state_map(m->parts.state);
+    uint32_t slot = hf_realm_slot(realm);
+
+    if (!hf_map_is_sharded(map))
+        return (struct realm_status){true, NULL};
+    if (map->owners[slot] != hf_mesh_shard(m))
+        return (struct realm_status){false, NULL};
+    if (hf_map_is_waiting(map, slot))
+        return (struct realm_status){false, map->shards[map->n_shards].incarnation};
+    return (struct realm_status){true, NULL};
+}
+
+static struct guest_realm *find(const struct guest_realms *all, uint64_t realm)
+{
+    return hf_table_find(&all->table, hf_realm_feed_hash(realm));
+}
+
+static void set_due(struct guest_realms *all, struct guest_realm *g, bool is_due)
+{
+    if (is_due && !g->is_due)
+        hf_list_append(&all->due, &g->in_due);
+    else if (!is_due && g->is_due)
+        hf_list_remove(&all->due, &g->in_due);
+    g->is_due = is_due;
+}
+
+void hf_guest_realms_free(struct guest_realms *all)
+{
+    for (struct guest_realm *g = hf_table_first(&all->table), *next; g != NULL; g = next) {
+        next = hf_table_next(&all->table, &g->link);
+        hf_free(g);
+    }
+    hf_table_free(&all->table);
+    *all = (struct guest_realms){0};
+}
+
+void hf_guest_realms_change(struct guest_realms *all, struct hf_slice payload)
+{
+    struct hf_reader in = hf_reader(payload);
+
+    if (payload.len == 0)
+        hf_guest_realms_free(all);
+    while (hf_reader_left(&in) != 0) {
+        uint64_t realm = hf_read_u64(&in), number = hf_read_u64(&in);
+        unsigned wants = hf_read_u8(&in);
+        struct guest_realm *g = find(all, realm);
+
+        if (in.failed || realm == 0)
+            return;
+        if (g == NULL) {
+            g = hf_calloc(1, sizeof *g);
+            g->realm = realm;
+            hf_table_add(&all->table, &g->link, hf_realm_feed_hash(realm));
+        }
+        g->number = number;
+        g->wants = wants;
+        set_due(all, g, !(wants & REALM_REMOVED));
+        if (wants & REALM_REMOVED) {
+            hf_table_remove(&all->table, &g->link);
+            hf_free(g);
+        }
+    }
+}
+
+void hf_guest_realms_on_map(struct guest_realms *all)
+{
+    for (struct guest_realm *g = hf_table_first(&all->table); g != NULL; g = hf_table_next(&all->table, &g->link))
+        set_due(all, g, true);
+}
+
+void hf_guest_realms_on_sent(struct guest_realms *all)
+{
+    HF_LIST_EACH_SAFE (struct guest_realm, g, &all->due, in_due) {
+        g->wants &= ~(unsigned)REALM_PAST;
+        set_due(all, g, false);
+    }
+}
+
+static void put_item(struct hf_buf *out, enum realm_item kind, uint64_t realm, uint64_t number, struct hf_slice bytes)
+{
+    hf_buf_put_u8(out, (uint8_t)kind);
+    hf_buf_put_u64(out, realm);
+    hf_buf_put_u64(out, number);
+    hf_buf_put_slice(out, bytes);
+}
+
+/* Appends the wanted records after this index, or with is_past the key changes up to it. */
+static void put_records(const struct guest_realms *all, struct hf_slice records, uint64_t after, bool is_past,
+                        struct hf_buf *out)
+{
+    struct hf_reader in = hf_reader(records);
+    struct hf_feed_record r;
+    uint64_t index = 0;
+
+    for (const uint8_t *from = in.p; hf_feed_next(&in, &index, &r); from = in.p) {
+        const struct guest_realm *g = r.realm != 0 && (r.index <= after) == is_past ? find(all, r.realm) : NULL;
+        unsigned needed = r.kind == HF_FEED_MESSAGE && !is_past ? HF_FEED_MESSAGES : 0;
+
+        if (r.kind == HF_FEED_KEY)
+            needed = is_past ? REALM_PAST : HF_FEED_KEYS;
+        if (g != NULL && (g->wants & needed))
+            put_item(out, is_past ? ITEM_PAST_RECORD : ITEM_RECORD, r.realm, r.index,
+                     hf_slice(from, (size_t)(in.p - from)));
+    }
+}
+
+void hf_guest_realms_select(const struct contact *guest, struct hf_slice records, struct hf_buf *out)
+{
+    put_records(&guest->realms, records, guest->feed.after, false, out);
+}
+
+void hf_guest_realms_begin(const struct hf_mesh *m, const struct contact *guest, uint64_t after, struct hf_buf *out)
+{
+    const struct recent_feed *f = &m->feed;
+    bool has_past = f->halves[0].after <= after && after <= f->index, wants_past = false;
+
+    hf_buf_put_u64(out, f->halves[1].after);
+    HF_LIST_EACH (const struct guest_realm, g, &guest->realms.due, in_due) {
+        struct realm_status status = hf_realm_status(m, g->realm);
+
+        put_item(out, status.is_served ? ITEM_SERVED : ITEM_UNSERVED, g->realm, g->number,
+                 hf_slice(status.heir, status.heir != NULL ? sizeof m->map->shards[0].incarnation : 0));
+        if (!(g->wants & REALM_PAST))
+            continue;
+        put_item(out, ITEM_PAST, g->realm, has_past ? f->halves[0].after : after, hf_slice(NULL, 0));
+        wants_past = true;
+    }
+    for (size_t i = 0; i < 2 && wants_past && has_past; i++)
+        put_records(&guest->realms, hf_buf_slice(&f->halves[i].records), after, true, out);
+}
