@@ -8,6 +8,7 @@
 #include "command/stored_map.h"
 #include "group/ops.h"
 #include "topic/fence.h"
+#include "topic/realm.h"
 #include "topic/slots.h"
 #include "topic/topic.h"
 
@@ -53,7 +54,10 @@ static bool put_offset(struct group *g, const struct hf_group_offset *offset, st
     enum hf_kafka_error error = group_offset_put(g, offset);
 
     if (error == HF_KAFKA_POLICY_VIOLATION)
-        hf_reply_errorf(out, "ERR the cluster has reached the limit of %u groups", HF_GROUPS_MAX);
+        hf_reply_errorf(out, "ERR the %s has reached the limit of %u groups", hf_broker_holder(g->store),
+                        hf_broker_count_max(g->store, HF_GROUPS_MAX, HF_COUNT_GROUPS));
+    else if (error == HF_KAFKA_STORAGE_ERROR)
+        hf_reply_error(out, "NOSPACE " HF_TENANT_FULL);
     else if (error != HF_KAFKA_NONE)
         hf_reply_error(out, ERR_NO_TOPIC);
     return error == HF_KAFKA_NONE;
@@ -572,7 +576,7 @@ static const struct hf_command subcommands[] = {
         .op = HF_OP_HF_GROUP_COMMIT,
         .level = HF_LEVEL_TOPICS,
         .arity = -6,
-        .flags = HF_CMD_WRITE | HF_CMD_FAST,
+        .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_TENANT,
         .plan = plan_commit,
         .apply = apply_commit,
         .visit = group_visit_commit,
@@ -589,7 +593,7 @@ static const struct hf_command subcommands[] = {
         .name = "hf.group|offset",
         .level = HF_LEVEL_TOPICS,
         .arity = 5,
-        .flags = HF_CMD_READ | HF_CMD_FAST,
+        .flags = HF_CMD_READ | HF_CMD_FAST | HF_CMD_TENANT,
         .read = read_offset,
         .visit = visit_reader,
         .slot = group_slot_of_subcommand,
@@ -600,7 +604,7 @@ static const struct hf_command subcommands[] = {
         .name = "hf.group|offsets",
         .level = HF_LEVEL_TOPICS,
         .arity = -3,
-        .flags = HF_CMD_READ,
+        .flags = HF_CMD_READ | HF_CMD_TENANT,
         .read = read_offsets,
         .visit = visit_reader,
         .slot = group_slot_of_subcommand,
@@ -612,7 +616,7 @@ static const struct hf_command subcommands[] = {
         .name = "hf.group|list",
         .level = HF_LEVEL_TOPICS,
         .arity = -2,
-        .flags = HF_CMD_READ | HF_CMD_EVERY_SHARD,
+        .flags = HF_CMD_READ | HF_CMD_EVERY_SHARD | HF_CMD_TENANT,
         .read = read_list,
         .visit = visit_list,
         GROUP_DOC("O(N log N) with N the number of groups and offsets", "[prefix:string]",
@@ -622,7 +626,7 @@ static const struct hf_command subcommands[] = {
         .name = "hf.group|describe",
         .level = HF_LEVEL_TOPICS,
         .arity = 3,
-        .flags = HF_CMD_READ,
+        .flags = HF_CMD_READ | HF_CMD_TENANT,
         .read = read_describe,
         .visit = visit_reader,
         .slot = group_slot_of_subcommand,
@@ -635,7 +639,7 @@ static const struct hf_command subcommands[] = {
         .weigh = hf_weigh_copy,
         .level = HF_LEVEL_TOPICS,
         .arity = -5,
-        .flags = HF_CMD_WRITE,
+        .flags = HF_CMD_WRITE | HF_CMD_TENANT,
         .plan = plan_reset,
         .apply = apply_reset,
         .placing = &placing_reset,
@@ -653,7 +657,7 @@ static const struct hf_command subcommands[] = {
         .op = HF_OP_HF_GROUP_DELETE,
         .level = HF_LEVEL_TOPICS,
         .arity = -3,
-        .flags = HF_CMD_WRITE,
+        .flags = HF_CMD_WRITE | HF_CMD_TENANT,
         .plan = plan_delete,
         .apply = apply_delete,
         .categories = HF_CATEGORY_DANGEROUS,

@@ -3,6 +3,7 @@
 
 #include "group/rebalance.h"
 #include "group/subscription.h"
+#include "topic/realm.h"
 #include "topic/topic.h"
 
 #define NONE hf_slice(NULL, 0)
@@ -303,7 +304,7 @@ static size_t subscribed_bytes(const struct group *g, struct hf_slice id)
 
 bool consumer_fits(const struct group *g, struct hf_slice id, size_t bytes)
 {
-    return g->bytes - subscribed_bytes(g, id) + bytes <= HF_GROUP_BYTES_MAX;
+    return g->bytes - subscribed_bytes(g, id) + bytes <= HF_GROUP_BYTES_MAX && !hf_broker_realm_is_overfull(g->store);
 }
 
 static void put_subscription(struct group *g, struct hf_slice id, struct hf_slice subscription, struct hf_slice pattern)

@@ -3,6 +3,7 @@
 
 #include "group/consumer.h"
 #include "group/rebalance.h"
+#include "topic/realm.h"
 
 static void reply_wait(const struct group *g, struct hf_reply *out)
 {
@@ -115,7 +116,8 @@ static enum hf_kafka_error check_protocols(const struct group *g, const struct j
 
     if (g->n_members != 0 && (!hf_slice_eq(j->type, group_text(&g->type)) || !group_accepts(g, id, j->protocols)))
         return HF_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (g->bytes - group_extra_get(g, GROUP_PROTOCOLS, id).len + j->protocols.len > HF_GROUP_BYTES_MAX)
+    if (g->bytes - group_extra_get(g, GROUP_PROTOCOLS, id).len + j->protocols.len > HF_GROUP_BYTES_MAX ||
+        hf_broker_realm_is_overfull(g->store))
         return HF_KAFKA_GROUP_MAX_SIZE_REACHED;
     return HF_KAFKA_NONE;
 }
@@ -384,7 +386,7 @@ void group_apply_sync(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     error = group_find_sender(&g, &sender, &m);
     if (error == HF_KAFKA_NONE && (differs(type, &g.type) || differs(protocol, &g.protocol)))
         error = HF_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (error == HF_KAFKA_NONE && assignments.len > HF_GROUP_BYTES_MAX)
+    if (error == HF_KAFKA_NONE && (assignments.len > HF_GROUP_BYTES_MAX || hf_broker_realm_is_overfull(g.store)))
         error = HF_KAFKA_MESSAGE_TOO_LARGE;
     if (error == HF_KAFKA_NONE) {
         m.synced = g.generation;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "group/rebalance.h"
 #include "topic/fence.h"
+#include "topic/realm.h"
 #include "topic/topic.h"
 
 #define NAME_SUFFIX_BYTES 5u
@@ -84,6 +85,8 @@ static enum hf_kafka_error prepare(struct group *g, const struct hf_group_offset
                                g->cx->now_ms};
     if (c->topic_id == 0)
         return HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (hf_broker_realm_is_overfull(g->store))
+        return HF_KAFKA_STORAGE_ERROR;
     return offset->metadata.len > HF_GROUP_OFFSET_METADATA_MAX ? HF_KAFKA_OFFSET_METADATA_TOO_LARGE : group_create(g);
 }
 

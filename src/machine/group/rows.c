@@ -224,7 +224,7 @@ static int32_t slot_of_alter(const struct hf_args *args)
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define ROW(name_, arity_, flags_)                                                                                     \
-    .name = (name_), .arity = (arity_), .flags = (flags_) | HF_CMD_NO_MULTI, .level = HF_LEVEL_TOPICS,                 \
+    .name = (name_), .arity = (arity_), .flags = (flags_) | HF_CMD_NO_MULTI | HF_CMD_TENANT, .level = HF_LEVEL_TOPICS, \
     .doc.group = HF_GROUP_TOPIC
 #define WRITES(name_, arity_, op_, plan_, apply_)                                                                      \
     ROW(name_, arity_, HF_CMD_WRITE), .op = (op_), .plan = (plan_), .apply = (apply_)
@@ -233,8 +233,8 @@ static int32_t slot_of_alter(const struct hf_args *args)
 #define OF_MEMBER .visit = visit_member, .slot = slot_of_first, .stands_for = "hf.group|commit"
 
 #define OF_CONSUMERS(name_, arity_, flags_)                                                                            \
-    .name = (name_), .arity = (arity_), .flags = (flags_) | HF_CMD_NO_MULTI, .level = HF_LEVEL_ASSIGNORS,              \
-    .doc.group = HF_GROUP_TOPIC
+    .name = (name_), .arity = (arity_), .flags = (flags_) | HF_CMD_NO_MULTI | HF_CMD_TENANT,                           \
+    .level = HF_LEVEL_ASSIGNORS, .doc.group = HF_GROUP_TOPIC
 
 const struct hf_command hf_commands_group_internal[] = {
     {WRITES("_group-join", -10, HF_OP_GROUP_JOIN, plan_join, group_apply_join), OF_MEMBER},
@@ -254,7 +254,7 @@ const struct hf_command hf_commands_group_internal[] = {
      .slot = slot_of_all, .stands_for = "hf.group|delete", .audit = {HF_AUDIT_TOPICS, 1, 0, 0, false}},
     {.name = "_group-delete-offsets",
      .arity = -2,
-     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_TENANT,
      .level = HF_LEVEL_KAFKA_ADMIN,
      .doc.group = HF_GROUP_TOPIC,
      .op = HF_OP_GROUP_DELETE_OFFSETS,
@@ -277,7 +277,7 @@ const struct hf_command hf_commands_group_internal[] = {
      .apply = group_apply_alter, .visit = visit_alter, .slot = slot_of_alter, .stands_for = "config|set"},
     {.name = "_group-reset",
      .arity = -5,
-     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_TENANT,
      .level = HF_LEVEL_SHARDS,
      .doc.group = HF_GROUP_TOPIC,
      .op = HF_OP_GROUP_RESET_WITHIN,

@@ -3,6 +3,7 @@
 #include "group/handlers.h"
 
 #include "group/consumer.h"
+#include "topic/realm.h"
 #include "topic/topic.h"
 
 static struct group_timing own_timing(const struct group *g)
@@ -101,7 +102,9 @@ static void alter(const struct group *g, struct group_timing wanted, bool only_v
     } else if (sets && all.interval_ms >= all.session_ms) {
         reply_result(out, HF_KAFKA_INVALID_CONFIG,
                      HF_GROUP_SETTING_SESSION " must be greater than " HF_GROUP_SETTING_INTERVAL ".");
-    } else if (sets && is_new && hf_store_items(g->store, GROUP_KEY_SETTINGS) >= HF_GROUPS_MAX) {
+    } else if (sets && is_new &&
+               hf_store_items(g->store, GROUP_KEY_SETTINGS) >=
+                   hf_broker_count_max(g->store, HF_GROUPS_MAX, HF_COUNT_GROUPS)) {
         reply_result(out, HF_KAFKA_POLICY_VIOLATION, "The cluster has the maximum number of groups with settings.");
     } else {
         if (!only_validates)

@@ -6,6 +6,7 @@
 #include "command/feed.h"
 #include "command/stored_map.h"
 #include "topic/place.h"
+#include "topic/realm.h"
 
 #include <stdlib.h>
 
@@ -112,6 +113,8 @@ void group_open_to_read(struct group *g, struct hf_store *store, struct hf_slice
 
 void group_open(struct group *g, struct hf_apply_ctx *cx, struct hf_slice name)
 {
+    if (hf_store_entered(cx->store) != 0)
+        hf_broker_realm_catch_up(cx);
     group_open_to_read(g, cx->store, name);
     g->cx = cx;
 }
@@ -188,7 +191,7 @@ enum hf_kafka_error group_create(struct group *g)
         return HF_KAFKA_NONE;
     if (!group_name_is_valid(g->name))
         return HF_KAFKA_INVALID_GROUP_ID;
-    if (hf_store_items(g->store, GROUP_KEY_TICKS) >= HF_GROUPS_MAX)
+    if (hf_store_items(g->store, GROUP_KEY_TICKS) >= hf_broker_count_max(g->store, HF_GROUPS_MAX, HF_COUNT_GROUPS))
         return HF_KAFKA_POLICY_VIOLATION;
     g->exists = g->is_changed = g->has_news = true;
     g->active_ms = g->cx->now_ms;
@@ -293,7 +296,7 @@ bool group_has_room(const struct group *g)
     struct group_text key;
 
     return hf_store_items(g->store, group_key(g, "mm", &key)) < HF_GROUP_MEMBERS_MAX &&
-           count_all_members(g) < HF_GROUPS_MEMBERS_MAX;
+           count_all_members(g) < hf_broker_limit(g->store, HF_GROUPS_MEMBERS_MAX, HF_TENANT_MEMBERS_MAX);
 }
 
 bool group_member_get(const struct group *g, struct hf_slice id, struct group_member *m)

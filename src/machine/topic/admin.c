@@ -8,6 +8,7 @@
 #include "command/stored_map.h"
 #include "entry/entry.h"
 #include "topic/ops.h"
+#include "topic/realm.h"
 #include "topic/retag.h"
 #include "topic/tier.h"
 
@@ -200,6 +201,7 @@ static bool prepare_old(struct hf_store *s, struct change *c)
 static bool check_partitions(struct hf_store *s, struct change *c)
 {
     uint32_t have = c->topic.n_partitions;
+    uint32_t n_max = hf_broker_count_max(s, HF_PARTITIONS_MAX, HF_COUNT_PARTITIONS);
 
     if (have != 0 && c->partitions < have + (c->kind == CHANGE_GROW))
         return topic_fail(&c->problem, HF_KAFKA_INVALID_PARTITIONS,
@@ -207,9 +209,13 @@ static bool check_partitions(struct hf_store *s, struct change *c)
     if (c->partitions < 1 || c->partitions > HF_TOPIC_PARTITIONS_MAX)
         return topic_fail(&c->problem, HF_KAFKA_INVALID_PARTITIONS, "a topic must have 1 to %u partitions",
                           HF_TOPIC_PARTITIONS_MAX);
-    if (catalog_get(s).n_partitions + c->partitions - have - c->n_replaced > HF_PARTITIONS_MAX)
-        return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION, "a cluster can have at most %u partitions",
-                          HF_PARTITIONS_MAX);
+    if (hf_store_entered(s) != 0 && c->partitions <= have + c->n_replaced) /* its limits may have been lowered */
+        return true;
+    if (catalog_get(s).n_partitions + c->partitions - have - c->n_replaced > n_max)
+        return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION, "a %s can have at most %u partitions",
+                          hf_broker_holder(s), n_max);
+    if (hf_broker_realm_is_full(s))
+        return topic_fail(&c->problem, HF_KAFKA_STORAGE_ERROR, HF_TENANT_FULL);
     return true;
 }
 
@@ -300,7 +306,7 @@ static void change_one(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     read_change(in, c);
     if (in->failed || hf_common_refuses(cx, true, out))
         return;
-    before = hf_broker_enter(cx->store);
+    before = hf_broker_enter_to_write(cx);
     if (make_change(cx, c))
         hf_reply_ok(out);
     else
@@ -325,7 +331,7 @@ static void reply_created(struct hf_store *s, const struct change *c, bool is_do
 
 static void change_many(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, enum change_kind kind)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     struct change c = {.kind = kind, .only_validates = hf_read_u8(in) != 0};
     uint32_t n = 0;
@@ -453,7 +459,7 @@ TOPIC_PLAN(topic_plan_retag)
 
 TOPIC_APPLY(topic_apply_hold)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     struct change c = {.kind = CHANGE_ALTER, .only_validates = true};
     struct topic old;
     uint64_t shards = 0;
@@ -473,7 +479,7 @@ TOPIC_APPLY(topic_apply_hold)
 
 TOPIC_APPLY(topic_apply_retag)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     struct hf_slice hold = hf_read_slice(in);
     struct change c = {.kind = CHANGE_ALTER, .is_held = true};
 
@@ -524,7 +530,7 @@ bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_valid
 
 TOPIC_APPLY(topic_apply_ensure)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     uint32_t n = 0;
     size_t mark;
 
@@ -566,14 +572,14 @@ TOPIC_APPLY(topic_apply_delete)
 
     if (hf_common_refuses(cx, false, out))
         return;
-    before = hf_broker_enter(cx->store);
+    before = hf_broker_enter_to_write(cx);
     hf_reply_int(out, delete_topic(cx, name, &problem));
     hf_store_select(cx->store, before);
 }
 
 TOPIC_APPLY(topic_apply_delete_many)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     uint32_t n = 0;
 

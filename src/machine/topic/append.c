@@ -8,6 +8,7 @@
 #include "command/stored_map.h"
 #include "map/breakage.h"
 #include "topic/ops.h"
+#include "topic/realm.h"
 
 /* Whether apply can rely on the header. The records and the checksum are the front's to check. */
 static bool parse_batch(struct hf_slice bytes, struct hf_batch *batch)
@@ -47,8 +48,21 @@ static enum hf_kafka_error check_batch(const struct hf_apply_ctx *cx, const stru
     return is_timely(cx, t, batch) ? HF_KAFKA_NONE : HF_KAFKA_INVALID_TIMESTAMP;
 }
 
+/* Returns an error if the topic may not grow. The topics that the leader names are those of the root. */
+static const char *find_shortage(struct hf_store *s, struct hf_slice topic)
+{
+    struct hf_shortage shortage;
+
+    if (hf_broker_realm_is_full(s))
+        return "NOSPACE " HF_TENANT_FULL;
+    shortage = hf_shortage_get(s);
+    if (hf_store_entered(s) != 0)
+        shortage.topics = hf_slice_str("");
+    return hf_shortage_stops_topic(shortage, topic) ? "NOSPACE " HF_TOPIC_SHORTAGE : NULL;
+}
+
 static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p,
-                                  struct hf_slice bytes, bool is_keyed, struct appended *out)
+                                  struct hf_slice bytes, bool is_keyed, bool has_space, struct appended *out)
 {
     enum hf_kafka_error error;
     struct hf_batch batch;
@@ -57,7 +71,7 @@ static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t
     if (!parse_batch(bytes, &batch))
         return HF_KAFKA_INVALID_RECORD;
     error = check_batch(cx, t, &batch, is_keyed);
-    if (error == HF_KAFKA_NONE && hf_shortage_stops_topic(hf_shortage_get(cx->store), topic_name(t)))
+    if (error == HF_KAFKA_NONE && !has_space)
         error = HF_KAFKA_STORAGE_ERROR;
     else if (error == HF_KAFKA_NONE && batch.producer_id >= 0)
         error = transaction_check(cx->store, p, &batch);
@@ -87,7 +101,7 @@ static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t
 
 TOPIC_APPLY(topic_apply_append)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     struct topic t = {0};
     uint32_t n = 0;
@@ -103,7 +117,7 @@ TOPIC_APPLY(topic_apply_append)
 
         if (((t.id != 0 && hf_slice_eq(name, topic_name(&t))) || topic_require(cx->store, name, &t, &problem)) &&
             partition_require(cx->store, &t, index, &p, &problem) && !hold_refuses(cx->store, &t, &p, &problem))
-            problem.error = append(cx, &t, &p, batch, is_keyed, &result);
+            problem.error = append(cx, &t, &p, batch, is_keyed, find_shortage(cx->store, name) == NULL, &result);
         hf_reply_array(out, 4);
         hf_reply_int(out, problem.error);
         hf_reply_int(out, result.offset);
@@ -277,7 +291,7 @@ static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, str
     if (error != HF_KAFKA_NONE && t->id == 0)
         return topic_fail(problem, error, NEEDS_KEY);
     index = choose_partition(cx, t, r);
-    if (t->id == 0 && is_heard && hf_monitor_examples())
+    if (t->id == 0 && is_heard && hf_store_entered(cx->store) == 0 && hf_monitor_examples())
         hf_examples_note(hf_monitor_examples(), "hf.produce that creates its topic",
                          HF_BREAKS_ALWAYS | HF_BREAKS_PERHAPS, cx->user, r->topic);
     if (t->id == 0 && index < t->n_partitions && !topic_ensure(cx, r->topic, false, t, problem))
@@ -300,13 +314,14 @@ static bool leaves_slot(const struct hf_apply_ctx *cx, const struct topic *t, co
 
 static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_slice batch, struct hf_reply *out)
 {
+    const char *shortage = find_shortage(cx->store, r->topic);
     struct problem problem;
     struct appended result;
     struct partition p = {0};
     struct topic t;
 
-    if (hf_shortage_stops_topic(hf_shortage_get(cx->store), r->topic)) {
-        hf_reply_error(out, "NOSPACE " HF_TOPIC_SHORTAGE);
+    if (shortage != NULL) {
+        hf_reply_error(out, shortage);
         cx->is_refused = true;
     } else if (!find_partition(cx, r, batch, !out->discard, &t, &p, &problem)) {
         topic_reply_problem(out, &problem);
@@ -315,7 +330,7 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
         cx->is_refused = true;
     } else if (leaves_slot(cx, &t, &p)) {
         hf_reply_error(out, HF_ERR_CROSSSLOT);
-    } else if (append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, &result) != HF_KAFKA_NONE) {
+    } else if (append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, true, &result) != HF_KAFKA_NONE) {
         hf_reply_error(out, "ERR " NEEDS_KEY);
     } else {
         hf_reply_array(out, 2);
@@ -326,7 +341,7 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
 
 TOPIC_APPLY(topic_apply_produce)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     struct hf_buf batch = {0};
     struct produce r;
 

@@ -2,8 +2,16 @@
  * log. See definition.h. */
 #include "topic/definition.h"
 
+#include "store/realms.h"
 #include "store/watch.h"
 #include "topic/handlers.h"
+
+/* R625 */
+static void report(struct hf_store *s, uint64_t id)
+{
+    if (hf_store_entered(s) == 0)
+        hf_store_report_topic(s, id);
+}
 
 static void count_partitions(struct hf_apply_ctx *cx, uint32_t had, uint32_t has)
 {
@@ -62,13 +70,13 @@ static void define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice ove
                    struct hf_slice floors)
 {
     if (t->id == 0)
-        hf_store_report_topic(cx->store, 0);
+        report(cx->store, 0);
     topic_put(cx, t, overrides);
     for (uint32_t i = had; i < t->n_partitions; i++)
         if (partition_ownership(cx->store, t, i) != HF_FOREIGN) /* R301 */
             create_partition(cx, t, i, floors);
     count_partitions(cx, had, t->n_partitions);
-    hf_store_report_topic(cx->store, t->id);
+    report(cx->store, t->id);
 }
 
 void topic_define(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides, uint32_t had)
@@ -86,7 +94,7 @@ void topic_delete(struct hf_apply_ctx *cx, const struct topic *t)
     remove_partitions(cx, t, 0);
     topic_remove(cx, t);
     count_partitions(cx, t->n_partitions, 0);
-    hf_store_report_topic(cx->store, t->id);
+    report(cx->store, t->id);
 }
 
 /* R450: appends the given floors, raised to the next offsets of the topic that `t` replaces. */

@@ -2,6 +2,7 @@
 #include "topic/events.h"
 
 #include "command/stored_map.h"
+#include "store/realms.h"
 #include "store/watch.h"
 #include "topic/state.h"
 
@@ -77,6 +78,7 @@ bool hf_broker_event_run(struct hf_apply_ctx *cx, const struct hf_broker_event *
     else if (e->kind != HF_BROKER_EVENT_DECISION)
         is_common = run_in_partition(cx, e);
     hf_store_select(cx->store, before);
+    is_common = is_common && hf_store_entered(cx->store) == 0; /* R625 */
     if (is_common) {
         hf_broker_event_encode(e, bytes);
         hf_store_report_event(cx->store, hf_slice(bytes, sizeof bytes));

@@ -3,7 +3,11 @@
 
 #include "batch/gaps.h"
 #include "command/common_head.h"
+#include "store/realms.h"
 #include "topic/state.h"
+
+/* The lost state may have had restores of a tenant, each of which has advanced its offsets by one step. */
+#define REALM_STRIDE 32
 
 static int64_t own_next_offset(const struct partition *p)
 {
@@ -13,14 +17,16 @@ static int64_t own_next_offset(const struct partition *p)
 /* The last topic that may have had records in the lost state. */
 static uint64_t last_fenced_id(struct hf_store *s, const struct catalog *c)
 {
+    if (hf_store_entered(s) != 0)
+        return c->restored_id == UINT64_MAX ? UINT64_MAX : c->last_id;
     return hf_common_recovery(s).generation != 0 ? UINT64_MAX : c->last_id;
 }
 
-static int64_t greatest_end(struct hf_store *s)
+int64_t hf_topic_reach(struct hf_store *s)
 {
     struct topic t = {0};
     struct partition p;
-    int64_t end = 0;
+    int64_t end = catalog_get(s).offset_floor;
 
     while (topic_next(s, t.id + 1, &t))
         for (uint32_t i = 0; i < t.n_partitions; i++)
@@ -29,19 +35,36 @@ static int64_t greatest_end(struct hf_store *s)
     return end;
 }
 
+static int64_t steps_taken(int64_t reach)
+{
+    return (reach + HF_OFFSET_STEP / 2) / HF_OFFSET_STEP;
+}
+
 void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps)
 {
     struct catalog c = catalog_get(cx->store);
 
     c.restored_ms = cx->now_ms + 1; /* the entry has the time of the restored state */
     if (n_steps > 0) {
-        int64_t end = greatest_end(cx->store);
-        int64_t n_taken = ((end > c.offset_floor ? end : c.offset_floor) + HF_OFFSET_STEP / 2) / HF_OFFSET_STEP;
+        int64_t stride = hf_store_entered(cx->store) != 0 ? REALM_STRIDE : 1;
+        int64_t n_min = steps_taken(hf_topic_reach(cx->store)) + stride;
 
         c.restored_id = last_fenced_id(cx->store, &c);
         c.gap = 0;
-        c.offset_floor = (n_steps > n_taken ? n_steps : n_taken + 1) * HF_OFFSET_STEP;
+        c.offset_floor = (n_steps * stride > n_min ? n_steps * stride : n_min) * HF_OFFSET_STEP;
     }
+    catalog_put(cx, &c);
+}
+
+void hf_topic_fence_above(struct hf_apply_ctx *cx, int64_t reach)
+{
+    struct catalog c = catalog_get(cx->store);
+    int64_t own = hf_topic_reach(cx->store);
+
+    c.restored_ms = cx->now_ms + 1;
+    c.restored_id = UINT64_MAX;
+    c.gap = 0;
+    c.offset_floor = (steps_taken(own > reach ? own : reach) + 1) * HF_OFFSET_STEP;
     catalog_put(cx, &c);
 }
 

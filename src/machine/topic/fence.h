@@ -16,6 +16,10 @@
 /* The next batch of every topic that exists gets an offset of at least n_steps * HF_OFFSET_STEP; with 0
  * there is no new gap. */
 void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps);
+/* Returns the greatest next offset of any partition, or the offset floor if that is greater. */
+int64_t hf_topic_reach(struct hf_store *s);
+/* The next batch of every topic, and of every later one, follows a gap that contains `reach`. */
+void hf_topic_fence_above(struct hf_apply_ctx *cx, int64_t reach);
 /* After hf_topic_fence without steps: the next batch of each partition skips 1 to HF_OFFSET_STEP further offsets. */
 void hf_topic_leave_gap(struct hf_apply_ctx *cx, int64_t n_offsets);
 /* When a recovered shard has caught up with the common log: extends the fence to the topics and producers that it has

@@ -4,6 +4,7 @@
  * and the revision of the command that began it. */
 #include "base/mem.h"
 #include "command/stored_map.h"
+#include "store/realms.h"
 #include "topic/handlers.h"
 #include "topic/retag.h"
 
@@ -38,7 +39,8 @@ bool hold_has_topic(struct hf_store *s, uint64_t id)
     struct topic t;
     uint32_t index;
 
-    return hf_store_setting_get(s, SETTING, &value) && partition_parse_name(s, value, &t, &index) && t.id == id;
+    return hf_store_setting_get(s, SETTING, &value) && hf_store_entered(s) == 0 &&
+           partition_parse_name(s, value, &t, &index) && t.id == id;
 }
 
 bool hold_refuses(struct hf_store *s, const struct topic *t, const struct partition *p, struct problem *problem)

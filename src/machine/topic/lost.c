@@ -1,12 +1,14 @@
 /* lost.c: see lost.h. */
 #include "topic/lost.h"
 
+#include "command/realm.h"
 #include "topic/state.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define REST_BYTES 40u /* for the end of a list that is too long */
+#define REST_BYTES       40u /* for the end of a list that is too long */
+#define SHORT_NAME_BYTES 180 /* of a topic, which leaves room for the name of its tenant */
 
 /* Consecutive lost segments of a partition. */
 struct loss {
@@ -50,12 +52,11 @@ static bool find_loss(struct hf_store *s, struct hf_slice ids, int64_t from, str
     return l->last >= 0;
 }
 
-static void visit_losses(struct hf_store *s, struct hf_slice ids, void (*visit)(void *data, struct loss *l), void *data)
+static void visit_realm(struct hf_store *s, struct hf_slice ids, void (*visit)(void *data, struct loss *l), void *data)
 {
-    unsigned before = hf_broker_enter(s);
     struct loss l = {0};
 
-    while (ids.len != 0 && topic_next(s, l.topic.id + 1, &l.topic)) {
+    while (topic_next(s, l.topic.id + 1, &l.topic)) {
         for (uint32_t i = 0; i < l.topic.n_partitions; i++) {
             if (!partition_get(s, l.topic.id, i, &l.partition))
                 continue;
@@ -63,12 +64,28 @@ static void visit_losses(struct hf_store *s, struct hf_slice ids, void (*visit)(
                 visit(data, &l);
         }
     }
+}
+
+/* `visit` runs in the realm of the loss. */
+static void visit_losses(struct hf_store *s, struct hf_slice ids, void (*visit)(void *data, struct loss *l), void *data)
+{
+    uint64_t outer = hf_store_entered(s), realm = 0;
+    unsigned before = hf_broker_enter(s);
+
+    for (bool is_done = ids.len == 0; !is_done; is_done = realm == 0) {
+        (void)hf_store_enter(s, realm);
+        if (realm == 0 || hf_store_realm_size(s, realm).charged[HF_CHARGE_RECORDS] != 0)
+            visit_realm(s, ids, visit, data);
+        realm = hf_store_realm_next(s, HF_REALMS_BROKER, realm);
+    }
     hf_store_select(s, before);
+    (void)hf_store_enter(s, outer);
 }
 
 /* ---- describing ---------------------------------------------------------------------------------- */
 
 struct text {
+    struct hf_store *store;
     char *out;
     size_t size, n;
     uint64_t n_omitted;
@@ -77,12 +94,16 @@ struct text {
 static void add_range(void *data, struct loss *l)
 {
     struct text *t = data;
+    uint64_t realm = hf_store_entered(t->store);
+    int name_len = realm != 0 && l->topic.name_len > SHORT_NAME_BYTES ? SHORT_NAME_BYTES : l->topic.name_len;
+    struct hf_realm_note note;
     char range[HF_LOST_TEXT_MIN];
-    size_t n =
-        (size_t)snprintf(range, sizeof range, "%soffsets %" PRId64 " to %" PRId64 " of topic %.*s, partition %" PRIu32,
-                         t->n != 0 ? ", and " : "", l->first, l->last, (int)l->topic.name_len,
-                         (const char *)l->topic.name, l->partition.index);
+    size_t n = (size_t)snprintf(
+        range, sizeof range, "%soffsets %" PRId64 " to %" PRId64 " of topic %.*s, partition %" PRIu32,
+        t->n != 0 ? ", and " : "", l->first, l->last, name_len, (const char *)l->topic.name, l->partition.index);
 
+    if (realm != 0 && hf_realm_note(t->store, realm, &note) != HF_REALM_ABSENT)
+        n += (size_t)snprintf(range + n, sizeof range - n, ", of tenant %.*s", SHOWN(note.tenant));
     if (t->n_omitted != 0 || t->n + n + REST_BYTES > t->size) {
         t->n_omitted++;
         return;
@@ -93,7 +114,7 @@ static void add_range(void *data, struct loss *l)
 
 void hf_lost_describe(struct hf_store *s, struct hf_slice ids, char *out, size_t size)
 {
-    struct text t = {.out = out, .size = size};
+    struct text t = {.store = s, .out = out, .size = size};
 
     *out = 0;
     visit_losses(s, ids, add_range, &t);

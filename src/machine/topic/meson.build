@@ -18,6 +18,7 @@ topic_files = files(
   'partition.c',
   'place.c',
   'producer.c',
+  'realm.c',
   'restore.c',
   'retention.c',
   'rows.c',

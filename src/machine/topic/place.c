@@ -3,6 +3,7 @@
 
 #include "command/stored_map.h"
 #include "map/recovery.h"
+#include "store/realms.h"
 #include "topic/state.h"
 
 #define SLOT_BITS 14u
@@ -57,7 +58,7 @@ static bool is_accepted(struct hf_store *s, uint32_t shard)
     return hf_store_setting_get(s, hf_slice(name, n), &value) && memchr(value.ptr, '\n', value.len) != NULL;
 }
 
-enum hf_ownership hf_slot_ownership(struct hf_store *s, uint32_t slot)
+static enum hf_ownership ownership_in_root(struct hf_store *s, uint32_t slot)
 {
     enum hf_ownership ownership = HF_OWNED;
     struct hf_slice map;
@@ -72,10 +73,28 @@ enum hf_ownership hf_slot_ownership(struct hf_store *s, uint32_t slot)
     return ownership == HF_OWNED && is_recovering(s) ? HF_WAITING : ownership; /* R260 */
 }
 
+/* All data of a realm has the realm's slot. */
+enum hf_ownership hf_slot_ownership(struct hf_store *s, uint32_t slot)
+{
+    enum hf_ownership ownership;
+    struct hf_realm realm;
+
+    if (hf_store_entered(s) == 0)
+        return ownership_in_root(s, slot);
+    if (!hf_store_realm_get(s, hf_store_entered(s), &realm) || realm.state == HF_REALM_DEAD)
+        return HF_FOREIGN;
+    (void)hf_store_enter(s, 0);
+    ownership = ownership_in_root(s, realm.slot);
+    (void)hf_store_enter(s, realm.id);
+    return ownership;
+}
+
 enum hf_ownership partition_ownership(struct hf_store *s, const struct topic *t, uint32_t index)
 {
     struct hf_placement placement;
 
+    if (hf_store_entered(s) != 0)
+        return hf_slot_ownership(s, 0);
     if (!hf_stored_is_sharded(s))
         return is_recovering(s) ? HF_WAITING : HF_OWNED;
     placement = topic_placement(t);

@@ -9,13 +9,14 @@
 #include "command/feed.h"
 #include "command/stored_map.h"
 #include "topic/events.h"
+#include "topic/realm.h"
 
-#define BY_USE_KEY  hf_slice_str("P") /* a stream. Place: used_ms. Name: i64 id */
-#define SELF        hf_slice_str("!")
-#define RECENT      5u      /* the most requests that an idempotent client has in flight */
-#define USE_STEP_MS 3600000 /* the precision of used_ms */
-#define MAY_SKIP    0x8000u /* stored with an epoch, which is never negative */
-#define STATES_MAX  (2 * (uint64_t)HF_PARTITIONS_MAX)
+#define BY_USE_KEY    hf_slice_str("P") /* a stream. Place: used_ms. Name: i64 id */
+#define SELF          hf_slice_str("!")
+#define RECENT        5u      /* the most requests that an idempotent client has in flight */
+#define USE_STEP_MS   3600000 /* the precision of used_ms */
+#define MAY_SKIP      0x8000u /* stored with an epoch, which is never negative */
+#define STATES_MAX(s) (2 * (uint64_t)hf_broker_count_max(s, HF_PARTITIONS_MAX, HF_COUNT_PARTITIONS))
 /* In a sharded cluster, an id is the index of its entry in shard 0 followed by this many random bits. */
 #define ID_RANDOM_BITS       8u
 #define ID_INDEXES_AHEAD_MAX (UINT64_C(1) << 32)
@@ -112,7 +113,8 @@ static void touch(struct hf_apply_ctx *cx, struct producer *p, bool is_new)
 
     if (!is_new)
         unlist(cx, p);
-    else if (n >= HF_PRODUCERS_MAX && producer_at(cx->store, 0, &oldest, &oldest_ms))
+    else if (n >= hf_broker_limit(cx->store, HF_PRODUCERS_MAX, HF_TENANT_PRODUCERS_MAX) &&
+             producer_at(cx->store, 0, &oldest, &oldest_ms))
         expire(cx, oldest, oldest_ms);
     p->used_ms = cx->now_ms;
     hf_store_stream_add(cx->store, BY_USE_KEY, cx->revision, (uint64_t)p->used_ms, id_of(p));
@@ -324,7 +326,7 @@ enum hf_kafka_error producer_admit(struct hf_apply_ctx *cx, const struct topic *
 
     if (is_new || cx->now_ms - producer.used_ms >= USE_STEP_MS)
         touch(cx, &producer, is_new);
-    if (!has_state && hf_store_items(cx->store, key_of(&producer)) > STATES_MAX)
+    if (!has_state && hf_store_items(cx->store, key_of(&producer)) > STATES_MAX(cx->store))
         forget_deleted_topics(cx, &producer);
     if (q.topic != t->id || q.epoch != batch->producer_epoch)
         q = (struct sequences){.topic = t->id, .epoch = batch->producer_epoch};
@@ -394,7 +396,7 @@ void producer_list_states(struct hf_store *s, int64_t id, struct hf_buf *to)
 
 TOPIC_APPLY(topic_apply_producer_init)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
 
     (void)in;
     hf_reply_int(out, hf_producer_new(cx));
@@ -403,7 +405,7 @@ TOPIC_APPLY(topic_apply_producer_init)
 
 TOPIC_APPLY(topic_apply_producer_expire)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
 
     while (has_more(in)) {
         int64_t id = hf_payload_int64(in);

@@ -3,6 +3,7 @@
 #include "topic/handlers.h"
 
 #include "topic/fence.h"
+#include "topic/realm.h"
 
 #include <inttypes.h>
 
@@ -178,9 +179,11 @@ TOPIC_APPLY(topic_apply_restore)
         in->failed = true;
     if (!hf_reader_done(in))
         return;
-    before = hf_broker_enter(cx->store);
-    if (topic_require(cx->store, name, &t, &problem) && partition_require(cx->store, &t, index, &p, &problem) &&
-        !hold_refuses(cx->store, &t, &p, &problem))
+    before = hf_broker_enter_to_write(cx);
+    if (batches.len != 0 && hf_broker_realm_is_full(cx->store))
+        hf_reply_error(out, "NOSPACE " HF_TENANT_FULL);
+    else if (topic_require(cx->store, name, &t, &problem) && partition_require(cx->store, &t, index, &p, &problem) &&
+             !hold_refuses(cx->store, &t, &p, &problem))
         restore(cx, &t, &p, offset, batches, follows_gap, out);
     else
         topic_reply_problem(out, &problem);

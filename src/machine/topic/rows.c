@@ -68,8 +68,9 @@ static bool adds_partitions(const struct hf_args *args)
 }
 
 #define WRITES(op_, flags_, plan_, apply_)                                                                             \
-    .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | (flags_), .plan = (plan_), .apply = (apply_)
-#define READS(flags_, read_)           .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ | (flags_), .read = (read_)
+    .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | HF_CMD_TENANT | (flags_), .plan = (plan_),          \
+    .apply = (apply_)
+#define READS(flags_, read_)           .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ | HF_CMD_TENANT | (flags_), .read = (read_)
 #define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.3.0", complexity, args, summary)
 #define INTERNAL(name_, arity_, for_)                                                                                  \
     .name = (name_), .arity = (arity_), .stands_for = (for_), .doc.group = HF_GROUP_TOPIC
@@ -129,7 +130,7 @@ static const struct hf_command subcommands[] = {
      .arity = -5,
      .op = OP_REPLACE,
      .level = HF_LEVEL_GAPS,
-     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_COMMON | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_COMMON | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_TENANT,
      .plan = topic_plan_replace,
      .apply = topic_apply_replace,
      .visit = visit_replace,
@@ -228,7 +229,8 @@ const struct hf_command hf_topic_internal_commands[] = {
     {RETAGS("_topic-hold", 2, OP_HOLD, topic_plan_retag, topic_apply_hold)},
     {RETAGS("_topic-retag", 3, OP_RETAG, topic_plan_retag, topic_apply_retag)},
     {RETAGS("_topic-release", 2, OP_RELEASE, plan_names, topic_apply_release)},
-    {INTERNAL("_topic-unused", 2, NULL), READS(HF_CMD_NO_MULTI, topic_read_unused)},
+    {INTERNAL("_topic-unused", 2, NULL), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ | HF_CMD_NO_MULTI,
+     .read = topic_read_unused},
     {INTERNAL("_topic-trim", -1, "hf.topic|trim"), WRITES(OP_TRIM_MANY, 0, plan_trim_many, topic_apply_trim_many)},
     {INTERNAL("_topic-retain", -6, NULL), WRITES(OP_RETAIN, HF_CMD_NO_MULTI, plan_retain, topic_apply_retain)},
     {INTERNAL("_topic-due", 3, NULL), READS(HF_CMD_NO_MULTI, topic_read_due)},

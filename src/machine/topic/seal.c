@@ -5,8 +5,11 @@
 #include "topic/state.h"
 
 #include "base/mem.h"
+#include "store/realms.h"
 
-#define FULL_KEY hf_slice_str("p!") /* a list of u64 topic, u32 partition; empty between entries */
+/* A list in the root, empty between entries: u64 topic, u32 partition, and the u64 realm unless it is the root. */
+#define FULL_KEY   hf_slice_str("p!")
+#define FULL_BYTES 12u
 
 /* Between half a block and a whole one. Under an even load, all partitions would otherwise seal at the same time, and
  * apply would pause until their blocks are written. */
@@ -19,13 +22,17 @@ static int64_t full_bytes(struct hf_store *s, const struct topic *t, const struc
 
 static void note_full(struct hf_apply_ctx *cx, struct partition *p)
 {
+    uint64_t realm = hf_store_enter(cx->store, 0);
     struct catalog c = catalog_get(cx->store);
-    uint8_t item[12];
+    uint8_t item[FULL_BYTES + sizeof realm];
 
     hf_store_u64(item, p->topic);
     hf_store_u32(item + 8, p->index);
-    hf_store_list_insert(cx->store, FULL_KEY, cx->revision, c.n_full++, hf_slice(item, sizeof item));
+    hf_store_u64(item + FULL_BYTES, realm);
+    hf_store_list_insert(cx->store, FULL_KEY, cx->revision, c.n_full++,
+                         hf_slice(item, realm != 0 ? sizeof item : FULL_BYTES));
     catalog_put(cx, &c);
+    (void)hf_store_enter(cx->store, realm);
     p->is_full = true;
 }
 
@@ -78,6 +85,7 @@ void segment_add_block(struct hf_apply_ctx *cx, const struct partition *p, struc
     }
     b.at = hf_segment_append(cx->store, cx->records, cx->revision, g->id, bytes);
     block_add(cx, p, &b);
+    hf_store_realm_charge(cx->store, hf_store_entered(cx->store), HF_CHARGE_RECORDS, b.at.length);
     g->last = b.last;
     g->last_ms = last_ms;
     g->file_bytes += b.at.length;
@@ -162,21 +170,35 @@ void partition_roll(struct hf_apply_ctx *cx, const struct topic *t, struct parti
     p->opened_ms = 0;
 }
 
+/* `t` is the previous topic of this realm, or has id 0. */
+static void seal_partition(struct hf_apply_ctx *cx, uint64_t id, uint32_t index, struct topic *t)
+{
+    struct partition p;
+
+    if (!partition_get(cx->store, id, index, &p) || (t->id != id && !topic_get_by_id(cx->store, id, t)))
+        return;
+    seal(cx, t, &p);
+    p.is_full = false;
+    partition_put(cx, &p);
+}
+
 static void seal_full(struct hf_apply_ctx *cx, struct catalog *c)
 {
     struct topic t = {0};
     struct hf_item item;
+    uint64_t previous = 0;
 
     for (uint32_t i = 0; i < c->n_full && hf_store_item_at(cx->store, FULL_KEY, i, &item); i++) {
         uint64_t id = hf_load_u64(item.value.ptr);
-        struct partition p;
+        uint32_t index = hf_load_u32(item.value.ptr + 8);
+        uint64_t realm = item.value.len > FULL_BYTES ? hf_load_u64(item.value.ptr + FULL_BYTES) : 0;
 
-        if (!partition_get(cx->store, id, hf_load_u32(item.value.ptr + 8), &p) ||
-            (t.id != id && !topic_get_by_id(cx->store, id, &t)))
-            continue;
-        seal(cx, &t, &p);
-        p.is_full = false;
-        partition_put(cx, &p);
+        if (realm != previous)
+            t.id = 0;
+        previous = realm;
+        (void)hf_store_enter(cx->store, realm);
+        seal_partition(cx, id, index, &t);
+        (void)hf_store_enter(cx->store, 0);
     }
     hf_store_del(cx->store, FULL_KEY);
     c->n_full = 0;

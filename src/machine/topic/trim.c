@@ -2,6 +2,7 @@
 #include "topic/handlers.h"
 
 #include "records/remote.h"
+#include "store/realms.h"
 
 static bool add_block_bytes(void *data, const struct hf_item *item)
 {
@@ -15,12 +16,17 @@ static bool add_tail_bytes(void *data, const struct hf_item *item)
     return true;
 }
 
+static void refund(struct hf_store *s, int64_t block_bytes)
+{
+    hf_store_realm_charge(s, hf_store_entered(s), HF_CHARGE_RECORDS, -block_bytes);
+}
+
 /* Only the blocks of the last segment are visited, so the time does not depend on the number of blocks. */
 void partition_cut_blocks(struct hf_apply_ctx *cx, struct partition *p, int64_t from, int64_t until)
 {
     struct hf_slice blocks = PART(p, PART_BLOCKS), segments = PART(p, PART_SEGMENTS);
     uint64_t rank = part_rank(cx->store, segments, from);
-    int64_t rest = from;
+    int64_t rest = from, bytes_before = p->bytes;
     struct segment g;
 
     for (; segment_at(cx->store, p, rank, &g); rank++) {
@@ -44,6 +50,7 @@ void partition_cut_blocks(struct hf_apply_ctx *cx, struct partition *p, int64_t 
     }
     part_cut(cx, segments, from, until);
     part_cut(cx, blocks, from, until);
+    refund(cx->store, bytes_before - p->bytes);
 }
 
 void partition_find_oldest(struct hf_store *s, struct partition *p)
@@ -88,6 +95,7 @@ void partition_remove(struct hf_apply_ctx *cx, struct partition *p)
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         hf_store_del(cx->store, PART(p, parts[i]));
     hf_store_del(cx->store, PART(p, PART_ROW));
+    refund(cx->store, p->bytes - p->tail_bytes);
 }
 
 /* R305 */
@@ -99,9 +107,8 @@ void partition_disown(struct hf_apply_ctx *cx, const struct partition *p, uint64
         hf_segment_make_local(cx->store, cx->revision, g.id);
 }
 
-void hf_topic_drop_blocks(struct hf_apply_ctx *cx)
+static void drop_blocks(struct hf_apply_ctx *cx)
 {
-    unsigned before = hf_broker_enter(cx->store);
     struct topic t = {0};
 
     while (topic_next(cx->store, t.id + 1, &t)) {
@@ -116,6 +123,18 @@ void hf_topic_drop_blocks(struct hf_apply_ctx *cx)
             partition_put(cx, &p);
         }
     }
+}
+
+void hf_topic_drop_blocks(struct hf_apply_ctx *cx)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    uint64_t realm = 0;
+
+    do {
+        drop_blocks(cx);
+        realm = hf_store_realm_next(cx->store, HF_REALMS_BROKER, realm);
+        (void)hf_store_enter(cx->store, realm);
+    } while (realm != 0);
     hf_store_select(cx->store, before);
 }
 

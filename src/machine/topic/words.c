@@ -121,6 +121,7 @@ void topic_reply_problem(struct hf_reply *out, const struct problem *p)
                          : p->error == HF_KAFKA_TOPIC_ALREADY_EXISTS     ? "TOPICEXISTS"
                          : p->error == HF_KAFKA_OFFSET_OUT_OF_RANGE      ? "OUTOFRANGE"
                          : p->error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER   ? "TRYAGAIN"
+                         : p->error == HF_KAFKA_STORAGE_ERROR            ? "NOSPACE"
                                                                          : "ERR";
 
     hf_reply_errorf(out, "%s %s", prefix, p->text);

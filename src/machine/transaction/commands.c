@@ -4,6 +4,7 @@
 #include "command/stored_map.h"
 #include "group/group.h"
 #include "topic/fence.h"
+#include "topic/realm.h"
 #include "topic/topic.h"
 #include "transaction/ops.h"
 #include "transaction/state.h"
@@ -137,7 +138,7 @@ static enum hf_kafka_error init(struct hf_apply_ctx *cx, struct hf_reader *in, s
 
 static void apply_init(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     struct hf_transaction t;
     enum hf_kafka_error error;
     uint64_t shards;
@@ -190,7 +191,7 @@ static enum hf_kafka_error check_partitions(struct hf_store *s, struct hf_reader
 
 static void apply_add(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     uint32_t n = check_payload(*in, &add_form);
     struct hf_transaction t;
     enum hf_kafka_error error = load_for_sender(cx, in, &t);
@@ -239,7 +240,7 @@ static enum hf_kafka_error add_group(struct hf_apply_ctx *cx, struct hf_reader *
         return error;
     if (group.len == 0 || group.len > HF_GROUP_NAME_MAX || may_leave(cx->store, group))
         return HF_KAFKA_INVALID_GROUP_ID;
-    if (t.n_groups == HF_TRANSACTION_GROUPS_MAX)
+    if (t.n_groups == HF_TRANSACTION_GROUPS_MAX || hf_broker_realm_is_overfull(cx->store))
         return HF_KAFKA_POLICY_VIOLATION;
     hf_transaction_add_group(cx, &t, group);
     hf_transaction_save(cx, &t);
@@ -248,7 +249,7 @@ static enum hf_kafka_error add_group(struct hf_apply_ctx *cx, struct hf_reader *
 
 static void apply_add_group(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
 
     check_payload(*in, &add_group_form);
     begin_reply(cx, out, 1);
@@ -289,7 +290,7 @@ static enum hf_kafka_error begin_offsets(struct hf_apply_ctx *cx, struct hf_read
 
 static void apply_offsets(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     uint32_t n = check_payload(*in, &offsets_form);
     struct hf_group_sender sender;
     struct hf_transaction t;
@@ -348,7 +349,7 @@ static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in, ui
 
 static void apply_end(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     uint64_t shards = 0;
 
     check_payload(*in, &end_form);
@@ -371,7 +372,7 @@ static int plan_expire(struct hf_plan *plan, const struct hf_args *args)
 
 static void apply_expire(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
 
     check_payload(*in, &expire_form);
     if (!refuses_to_end(cx, in, out))
@@ -390,8 +391,9 @@ static int plan_restored(struct hf_plan *plan, const struct hf_args *args)
  * log, so a transaction that is open in one of them is aborted by shard 0 too. */
 static void apply_restored(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     bool is_recovered = hf_common_recovery(cx->store).generation != 0; /* R316, R317 */
+    int16_t n_steps;
 
     check_payload(*in, &restored_form);
     if (!is_recovered && hf_stored_shard(cx->store) == 0)
@@ -399,7 +401,9 @@ static void apply_restored(struct hf_apply_ctx *cx, struct hf_reader *in, struct
     else if (!is_recovered)
         (void)hf_broker_event_run(cx, &(struct hf_broker_event){.kind = HF_BROKER_EVENT_ABORT_ALL});
     hf_group_expel_all(cx);
-    hf_topic_fence(cx, (int16_t)hf_payload_int64(in));
+    n_steps = (int16_t)hf_payload_int64(in);
+    hf_topic_fence(cx, n_steps);
+    hf_broker_note_restore(cx, n_steps, 0);
     hf_reply_ok(out);
     hf_store_select(cx->store, before);
 }
@@ -411,7 +415,7 @@ static int plan_gap(struct hf_plan *plan, const struct hf_args *args)
 
 static void apply_gap(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    unsigned before = hf_broker_enter(cx->store);
+    unsigned before = hf_broker_enter_to_write(cx);
     int64_t n_offsets;
 
     check_payload(*in, &gap_form);
@@ -420,9 +424,28 @@ static void apply_gap(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
         hf_reply_error(out, HF_ERR_NOT_INTEGER);
     } else {
         hf_topic_leave_gap(cx, n_offsets);
+        hf_broker_note_restore(cx, 0, n_offsets);
         hf_reply_ok(out);
     }
     hf_store_select(cx->store, before);
+}
+
+static int plan_realm_restored(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &(struct form){"", ""});
+}
+
+static void end_clients(struct hf_apply_ctx *cx)
+{
+    hf_transaction_forget_all(cx);
+    hf_group_expel_all(cx);
+}
+
+static void apply_realm_restored(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    (void)in;
+    hf_broker_realm_apply_restores(cx, end_clients);
+    hf_reply_ok(out);
 }
 
 /* ---- rights -------------------------------------------------------------------------------------- */
@@ -476,19 +499,23 @@ static int32_t slot_zero(const struct hf_args *args)
 #define OF_CLIENT(visit_, stands_for_)                                                                                 \
     .level = HF_LEVEL_TOPICS, .slot = slot_zero, .visit = (visit_), .stands_for = (stands_for_)
 #define READS(name_, arity_, handler)                                                                                  \
-    ROW(name_, arity_, HF_CMD_READ), .level = HF_LEVEL_TOPICS, .read = hf_transaction_read_##handler
+    ROW(name_, arity_, HF_CMD_READ | HF_CMD_TENANT), .level = HF_LEVEL_TOPICS, .read = hf_transaction_read_##handler
 
 /* HF_CMD_COMMON refuses a command while the common log is full. Offsets stay in shard 0, and add nothing to it. */
 const struct hf_command hf_commands_transaction_internal[] = {
-    {WRITES("_txn-init", HF_OP_TRANSACTION_INIT, 5, HF_CMD_COMMON, init), OF_CLIENT(visit_id, "hf.produce")},
-    {WRITES("_txn-add", HF_OP_TRANSACTION_ADD, -4, HF_CMD_COMMON, add), OF_CLIENT(visit_add, "hf.produce")},
-    {WRITES("_txn-add-group", HF_OP_TRANSACTION_ADD_GROUP, 5, 0, add_group),
+    {WRITES("_txn-init", HF_OP_TRANSACTION_INIT, 5, HF_CMD_COMMON | HF_CMD_TENANT, init),
+     OF_CLIENT(visit_id, "hf.produce")},
+    {WRITES("_txn-add", HF_OP_TRANSACTION_ADD, -4, HF_CMD_COMMON | HF_CMD_TENANT, add),
+     OF_CLIENT(visit_add, "hf.produce")},
+    {WRITES("_txn-add-group", HF_OP_TRANSACTION_ADD_GROUP, 5, HF_CMD_TENANT, add_group),
      OF_CLIENT(visit_add_group, "hf.group|commit")},
-    {WRITES("_txn-offsets", HF_OP_TRANSACTION_OFFSETS, -9, 0, offsets), OF_CLIENT(visit_offsets, "hf.group|commit")},
-    {WRITES("_txn-end", HF_OP_TRANSACTION_END, 6, 0, end), OF_CLIENT(visit_id, "hf.produce")},
-    {WRITES("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, 0, expire), OF_CLIENT(visit_id, NULL)},
+    {WRITES("_txn-offsets", HF_OP_TRANSACTION_OFFSETS, -9, HF_CMD_TENANT, offsets),
+     OF_CLIENT(visit_offsets, "hf.group|commit")},
+    {WRITES("_txn-end", HF_OP_TRANSACTION_END, 6, HF_CMD_TENANT, end), OF_CLIENT(visit_id, "hf.produce")},
+    {WRITES("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, HF_CMD_TENANT, expire), OF_CLIENT(visit_id, NULL)},
     {WRITES("_restored", HF_OP_RESTORED, 2, 0, restored), .level = HF_LEVEL_RESTORES},
     {WRITES("_restored-gap", HF_OP_RESTORED_GAP, 2, 0, gap), .level = HF_LEVEL_GAPS},
+    {WRITES("_realm-restored", HF_OP_REALM_RESTORED, 1, HF_CMD_TENANT, realm_restored), .level = HF_LEVEL_TENANTS},
     {READS("_txn-describe", -1, describe), .slot = slot_zero},
     {READS("_txn-list", 3, list), .slot = slot_zero},
     {READS("_txn-due", 3, due)},

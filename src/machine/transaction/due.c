@@ -2,6 +2,8 @@
 #include "command/args.h"
 #include "command/stored_map.h"
 #include "store/items.h"
+#include "topic/place.h"
+#include "topic/realm.h"
 #include "topic/topic.h"
 #include "transaction/state.h"
 
@@ -27,6 +29,12 @@ static int64_t add_due(struct hf_store *s, struct hf_slice set, int64_t now_ms, 
     return rank > 0 ? 0 : -1;
 }
 
+/* The other side of a split has the rows too, until the cleanup. */
+static bool coordinates(struct hf_store *s)
+{
+    return hf_store_entered(s) != 0 ? hf_slot_ownership(s, 0) == HF_OWNED : hf_stored_shard(s) == 0;
+}
+
 void hf_transaction_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct hf_reply commands = {0};
@@ -39,7 +47,12 @@ void hf_transaction_read_due(struct hf_read_ctx *cx, const struct hf_args *args,
         return;
     }
     before = hf_broker_enter(cx->store);
-    if (hf_stored_shard(cx->store) == 0) { /* its child has the rows until the cleanup */
+    if (coordinates(cx->store) && hf_broker_realm_is_behind(cx->store)) {
+        hf_reply_array(&commands, 1);
+        hf_reply_bulk_str(&commands, "_realm-restored");
+        n = 1;
+        open_ms = 0;
+    } else if (coordinates(cx->store)) {
         open_ms = add_due(cx->store, HF_TRANSACTIONS_OPEN, now_ms, &commands, &n);
         idle_ms = add_due(cx->store, HF_TRANSACTIONS_IDLE, now_ms, &commands, &n);
     }

@@ -5,6 +5,7 @@
 #include "command/feed.h"
 #include "group/group.h"
 #include "store/items.h"
+#include "topic/realm.h"
 #include "topic/topic.h"
 
 #define KEY_ROW     "xr"
@@ -117,7 +118,7 @@ bool hf_transaction_make_room(struct hf_apply_ctx *cx)
     uint64_t n = hf_store_items(cx->store, HF_TRANSACTIONS_OPEN) + hf_store_items(cx->store, HF_TRANSACTIONS_IDLE);
     struct hf_item oldest;
 
-    if (n < HF_TRANSACTIONAL_IDS_MAX)
+    if (n < hf_broker_limit(cx->store, HF_TRANSACTIONAL_IDS_MAX, HF_TENANT_TRANSACTIONAL_IDS_MAX))
         return true;
     if (!hf_store_item_at(cx->store, HF_TRANSACTIONS_IDLE, 0, &oldest))
         return false;

@@ -23,6 +23,7 @@
 #include "sql/ops.h"
 #include "sql/sql.h"
 #include "topic/ops.h"
+#include "topic/realm.h"
 #include "topic/tier_ops.h"
 #include "topic/topic.h"
 #include "transaction/ops.h"
@@ -1096,6 +1097,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TRANSACTION_EXPIRE] = ROW("$ b", .flags = BOOKKEEPING),
     [HF_OP_RESTORED] = ROW("$ i", .flags = BOOKKEEPING),
     [HF_OP_RESTORED_GAP] = ROW("$ i", .flags = BOOKKEEPING),
+    [HF_OP_REALM_RESTORED] = ROW("$", .flags = BOOKKEEPING),
     [HF_OP_FORK] = ROW("$ w", .flags = BOOKKEEPING),
 
     [HF_OP_COMMON] = ROW("$ SHARD w AFTER u _u +s", .flags = INTERNAL),

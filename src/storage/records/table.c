@@ -1,4 +1,5 @@
-/* table.c: the segment table and the list of abandoned objects, two streams in the broker's database.
+/* table.c: the segment table and the list of abandoned objects, two streams in the broker's database of the root.
+ * They cover the segments of all realms.
  *
  *   key  place      name
  *   f    0          u64 the next id
@@ -11,6 +12,7 @@
 
 #include "base/mem.h"
 #include "store/items.h"
+#include "store/realms.h"
 
 #include <stdio.h>
 
@@ -21,12 +23,23 @@ enum { TAG_SEGMENT = 0, TAG_BLOCK = 1 };
 #define BLOCK_PREFIX_BYTES 9u
 #define BLOCK_NAME_BYTES   29u
 
-static unsigned enter(struct hf_store *s)
+struct selection {
+    uint64_t realm;
+    unsigned database;
+};
+
+static struct selection enter(struct hf_store *s)
 {
-    unsigned before = hf_store_selected(s);
+    struct selection before = {hf_store_enter(s, 0), hf_store_selected(s)};
 
     hf_store_select(s, HF_DATABASE_BROKER);
     return before;
+}
+
+static void leave(struct hf_store *s, struct selection before)
+{
+    hf_store_select(s, before.database);
+    (void)hf_store_enter(s, before.realm);
 }
 
 static uint64_t rank_of(struct hf_store *s, uint64_t segment, bool is_after)
@@ -107,11 +120,11 @@ static uint64_t next_id(struct hf_store *s)
 
 bool hf_segment_next(struct hf_store *s, uint64_t from, struct hf_segment *out)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     uint64_t rank;
     bool is_found = find_from(s, from, out, &rank);
 
-    hf_store_select(s, before);
+    leave(s, before);
     return is_found;
 }
 
@@ -144,11 +157,11 @@ uint32_t hf_segment_blocks(struct hf_store *s, uint64_t segment, uint64_t positi
     uint8_t prefix[BLOCK_PREFIX_BYTES];
     struct hf_bound bound = {.place = segment, .name = hf_slice(prefix, sizeof prefix), .has_name = true};
     struct listing l = {.segment = segment, .blocks = out};
-    unsigned before = enter(s);
+    struct selection before = enter(s);
 
     put_block_prefix(prefix, position);
     hf_store_items_walk(s, TABLE, hf_store_items_before(s, TABLE, &bound), n_max, false, list_block, &l);
-    hf_store_select(s, before);
+    leave(s, before);
     return l.n;
 }
 
@@ -168,7 +181,7 @@ void hf_records_changes_free(struct hf_records_changes *changes)
 uint64_t hf_segment_create(struct hf_store *s, uint64_t version)
 {
     static const uint8_t local[] = {TAG_SEGMENT, HF_SEGMENT_LOCAL};
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     uint64_t id = next_id(s);
     uint8_t next[8];
 
@@ -178,7 +191,7 @@ uint64_t hf_segment_create(struct hf_store *s, uint64_t version)
     else
         hf_store_stream_set(s, TABLE, version, 0, 0, hf_slice(next, sizeof next));
     hf_store_stream_add(s, TABLE, version, id, hf_slice(local, sizeof local));
-    hf_store_select(s, before);
+    leave(s, before);
     return id;
 }
 
@@ -196,7 +209,7 @@ struct hf_block hf_segment_append(struct hf_store *s, struct hf_records_changes 
                                   uint64_t segment, struct hf_buf *bytes)
 {
     struct hf_block block = {.segment = segment, .length = (uint32_t)bytes->len};
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     uint8_t name[BLOCK_NAME_BYTES];
     struct hf_segment found;
     uint64_t rank;
@@ -214,7 +227,7 @@ struct hf_block hf_segment_append(struct hf_store *s, struct hf_records_changes 
         hf_store_fail(s, HF_E_CORRUPT, "a partition refers to a segment that the segment table lacks");
     }
     hf_buf_free(bytes);
-    hf_store_select(s, before);
+    leave(s, before);
     return block;
 }
 
@@ -226,7 +239,7 @@ static void abandon_object(struct hf_store *s, uint64_t version, const struct hf
 
 void hf_segment_drop(struct hf_store *s, struct hf_records_changes *changes, uint64_t version, uint64_t segment)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     struct hf_segment found;
     uint64_t rank;
 
@@ -236,14 +249,14 @@ void hf_segment_drop(struct hf_store *s, struct hf_records_changes *changes, uin
         if (changes)
             hf_buf_put_u64(&changes->released, segment);
     }
-    hf_store_select(s, before);
+    leave(s, before);
 }
 
 /* An id that the state has not assigned yet belongs to a later state: the journal or a copy will use the file. */
 void hf_records_judge(struct hf_store *s, struct hf_records_changes *changes)
 {
     struct hf_reader in = hf_reader(hf_buf_slice(&changes->released));
-    unsigned before;
+    struct selection before;
     uint64_t end;
 
     if (changes->released.len == 0)
@@ -265,7 +278,7 @@ void hf_records_judge(struct hf_store *s, struct hf_records_changes *changes)
         changes->dropped.len = changes->remote_only.len = 0;
     changes->index = hf_store_meta(s)->applied_index;
     changes->released.len = 0;
-    hf_store_select(s, before);
+    leave(s, before);
 }
 
 /* ---- the tier ------------------------------------------------------------------------------------ */
@@ -281,7 +294,7 @@ static void set_segment(struct hf_store *s, uint64_t version, uint64_t rank, con
 
 void hf_segment_name_object(struct hf_store *s, uint64_t version, uint64_t segment, const char *object)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     struct hf_segment found;
     uint64_t rank;
 
@@ -291,13 +304,13 @@ void hf_segment_name_object(struct hf_store *s, uint64_t version, uint64_t segme
         copy_name(found.object, hf_slice_str(object));
         set_segment(s, version, rank, &found);
     }
-    hf_store_select(s, before);
+    leave(s, before);
 }
 
 void hf_segment_advance(struct hf_store *s, struct hf_records_changes *changes, uint64_t version, uint64_t segment,
                         enum hf_segment_place place)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     struct hf_segment found;
     uint64_t rank;
 
@@ -307,47 +320,47 @@ void hf_segment_advance(struct hf_store *s, struct hf_records_changes *changes, 
         if (changes && place == HF_SEGMENT_REMOTE)
             hf_buf_put_u64(&changes->released, segment);
     }
-    hf_store_select(s, before);
+    leave(s, before);
 }
 
 void hf_segment_make_local(struct hf_store *s, uint64_t version, uint64_t segment)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     struct hf_segment found;
     uint64_t rank;
 
     if (find(s, segment, &found, &rank) && found.place != HF_SEGMENT_LOCAL)
         set_segment(s, version, rank, &(struct hf_segment){.id = segment});
-    hf_store_select(s, before);
+    leave(s, before);
 }
 
 bool hf_segment_last_block(struct hf_store *s, uint64_t segment, struct hf_block *out)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     struct hf_segment found;
     uint64_t rank;
     bool is_found =
         find(s, segment, &found, &rank) && item_at(s, rank + found.n_blocks, &found, out) == HF_SEGMENT_ITEM_BLOCK;
 
-    hf_store_select(s, before);
+    leave(s, before);
     return is_found;
 }
 
 uint64_t hf_abandoned_count(struct hf_store *s)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     uint64_t n = hf_store_items(s, ABANDONED);
 
-    hf_store_select(s, before);
+    leave(s, before);
     return n;
 }
 
 void hf_abandoned_clear(struct hf_store *s)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
 
     (void)hf_store_del(s, ABANDONED);
-    hf_store_select(s, before);
+    leave(s, before);
 }
 
 static uint64_t rank_of_abandoned(struct hf_store *s, const struct hf_abandoned_object *object, bool is_after)
@@ -362,7 +375,7 @@ static uint64_t rank_of_abandoned(struct hf_store *s, const struct hf_abandoned_
 
 bool hf_abandoned_next(struct hf_store *s, const struct hf_abandoned_object *after, struct hf_abandoned_object *out)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     struct hf_item item;
     bool is_found = hf_store_item_at(s, ABANDONED, after ? rank_of_abandoned(s, after, true) : 0, &item);
 
@@ -370,16 +383,16 @@ bool hf_abandoned_next(struct hf_store *s, const struct hf_abandoned_object *aft
         out->since_ms = (int64_t)item.position;
         copy_name(out->name, item.name);
     }
-    hf_store_select(s, before);
+    leave(s, before);
     return is_found;
 }
 
 void hf_abandoned_remove(struct hf_store *s, uint64_t version, const struct hf_abandoned_object *object)
 {
-    unsigned before = enter(s);
+    struct selection before = enter(s);
     uint64_t rank = rank_of_abandoned(s, object, false);
 
     if (rank_of_abandoned(s, object, true) > rank)
         hf_store_stream_cut(s, ABANDONED, version, rank, 1);
-    hf_store_select(s, before);
+    leave(s, before);
 }

@@ -238,6 +238,7 @@ static const char *const examples[][2] = {
     {"_txn-expire t", "!_TXN-EXPIRE t"},
     {"_restored 1", "!_RESTORED 1"},
     {"_restored-gap 9", "!_RESTORED-GAP 9"},
+    {"_realm-restored", "!_REALM-RESTORED"},
 
     /* Shards. */
     {"_topic-release h", "!_TOPIC-RELEASE h"},

@@ -1,0 +1,236 @@
+/* realm.c: see realm.h. */
+#include "topic/realm.h"
+
+#include "command/args.h"
+#include "command/feed.h"
+#include "topic/fence.h"
+#include "topic/state.h"
+
+/* In the root, from the first write of any realm on: (i64 log time, i64 steps, i64 offsets)... */
+#define RESTORES_KEY  hf_slice_str("r!")
+#define RESTORE_BYTES 24u
+/* In a realm: the u64 number of those that it has applied, or that precede its first row. */
+#define APPLIED_KEY hf_slice_str("r=")
+
+#define RELEASED_MAX 256u /* segments and partitions in one step */
+
+/* ---- limits -------------------------------------------------------------------------------------- */
+
+static uint64_t max_bytes(struct hf_store *s)
+{
+    struct hf_realm_note note;
+
+    (void)hf_realm_note(s, hf_store_entered(s), &note);
+    return note.max_bytes;
+}
+
+uint32_t hf_broker_count_max(struct hf_store *s, uint32_t of_root, enum hf_realm_count count)
+{
+    struct hf_realm_note note;
+
+    if (hf_store_entered(s) == 0)
+        return of_root;
+    (void)hf_realm_note(s, hf_store_entered(s), &note);
+    return note.counts[count] < of_root ? note.counts[count] : of_root;
+}
+
+bool hf_broker_realm_is_full(struct hf_store *s)
+{
+    uint64_t realm = hf_store_entered(s), limit = realm != 0 ? max_bytes(s) : 0;
+
+    return limit != 0 && hf_store_realm_size(s, realm).bytes >= limit;
+}
+
+bool hf_broker_realm_is_overfull(struct hf_store *s)
+{
+    uint64_t realm = hf_store_entered(s), bytes = realm != 0 ? hf_store_realm_size(s, realm).broker_bytes : 0;
+
+    return bytes > HF_TENANT_BROKER_EXCESS_BYTES && max_bytes(s) != 0 &&
+           bytes - HF_TENANT_BROKER_EXCESS_BYTES > max_bytes(s);
+}
+
+/* ---- restores of the cluster --------------------------------------------------------------------- */
+
+static void put_string(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_slice value)
+{
+    hf_store_put(cx->store, key, &(struct hf_row){.type = HF_TYPE_STRING, .version = cx->revision, .value = value});
+}
+
+/* Returns their number, or -1 without the row. Appends them to `to` unless that is NULL. */
+static int64_t load_restores(struct hf_store *s, struct hf_buf *to)
+{
+    uint64_t realm = hf_store_enter(s, 0);
+    struct hf_row row;
+    int64_t n = hf_store_get(s, RESTORES_KEY, &row) ? (int64_t)(row.value.len / RESTORE_BYTES) : -1;
+
+    if (n > 0 && to != NULL)
+        hf_buf_put(to, row.value.ptr, row.value.len);
+    (void)hf_store_enter(s, realm);
+    return n;
+}
+
+static int64_t count_applied(struct hf_store *s)
+{
+    struct hf_row row;
+
+    return hf_store_get(s, APPLIED_KEY, &row) ? (int64_t)hf_load_u64(row.value.ptr) : 0;
+}
+
+static bool has_rows(struct hf_store *s)
+{
+    return hf_store_realm_size(s, hf_store_entered(s)).broker_rows != 0;
+}
+
+/* Each write in a realm reads the one row, and each entry the other. Absent rows would not be cached. */
+static void create_root_rows(struct hf_apply_ctx *cx)
+{
+    uint64_t realm = hf_store_enter(cx->store, 0);
+    struct catalog c = catalog_get(cx->store);
+
+    put_string(cx, RESTORES_KEY, hf_slice_str(""));
+    catalog_put(cx, &c);
+    (void)hf_store_enter(cx->store, realm);
+}
+
+void hf_broker_note_restore(struct hf_apply_ctx *cx, int64_t n_steps, int64_t n_offsets)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct hf_buf restores = {0};
+
+    if (load_restores(cx->store, &restores) >= 0) {
+        hf_buf_put_u64(&restores, (uint64_t)cx->now_ms);
+        hf_buf_put_u64(&restores, (uint64_t)n_steps);
+        hf_buf_put_u64(&restores, (uint64_t)n_offsets);
+        put_string(cx, RESTORES_KEY, hf_buf_slice(&restores));
+    }
+    hf_buf_free(&restores);
+    hf_store_select(cx->store, before);
+}
+
+bool hf_broker_realm_is_behind(struct hf_store *s)
+{
+    unsigned before = hf_broker_enter(s);
+    int64_t n = hf_store_entered(s) != 0 ? load_restores(s, NULL) : 0;
+    bool is_behind = n > 0 && has_rows(s) && count_applied(s) < n;
+
+    hf_store_select(s, before);
+    return is_behind;
+}
+
+/* The fence needs the time of the restore, by which it recognizes the producers that precede it. */
+static void leave_gap(struct hf_apply_ctx *cx, const uint8_t restore[RESTORE_BYTES])
+{
+    int64_t now_ms = cx->now_ms, n_offsets = (int64_t)hf_load_u64(restore + 16);
+
+    cx->now_ms = (int64_t)hf_load_u64(restore);
+    if (n_offsets != 0)
+        hf_topic_leave_gap(cx, n_offsets);
+    else
+        hf_topic_fence(cx, (int64_t)hf_load_u64(restore + 8));
+    cx->now_ms = now_ms;
+}
+
+void hf_broker_realm_apply_restores(struct hf_apply_ctx *cx, void (*end_clients)(struct hf_apply_ctx *cx))
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct hf_buf restores = {0};
+    int64_t n = hf_store_entered(cx->store) != 0 ? load_restores(cx->store, &restores) : 0;
+    int64_t n_applied = count_applied(cx->store);
+
+    if (n_applied < n) {
+        bool is_affected = has_rows(cx->store);
+        uint8_t value[8];
+
+        hf_store_u64(value, (uint64_t)n);
+        put_string(cx, APPLIED_KEY, hf_slice(value, sizeof value)); /* first, because end_clients writes too */
+        if (is_affected)
+            end_clients(cx);
+        for (size_t at = (size_t)n_applied * RESTORE_BYTES; is_affected && at < restores.len; at += RESTORE_BYTES)
+            leave_gap(cx, restores.data + at);
+    }
+    hf_buf_free(&restores);
+    hf_store_select(cx->store, before);
+}
+
+/* Groups and transactions depend on this folder, so they are reached through the table of ops. */
+void hf_broker_realm_catch_up(struct hf_apply_ctx *cx)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    int64_t n = load_restores(cx->store, NULL);
+
+    if (n < 0) {
+        create_root_rows(cx);
+    } else if (n > 0 && count_applied(cx->store) < n) {
+        struct hf_reader in = hf_reader(hf_slice_str(""));
+
+        hf_command_by_op(HF_OP_REALM_RESTORED)->apply(cx, &in, &(struct hf_reply){.discard = true});
+    }
+    hf_store_select(cx->store, before);
+}
+
+/* ---- the end of a realm -------------------------------------------------------------------------- */
+
+/* Returns the previous realm. */
+static uint64_t enter(struct hf_apply_ctx *cx, uint64_t realm)
+{
+    if (cx->feed != NULL)
+        cx->feed->realm = realm;
+    return hf_store_enter(cx->store, realm);
+}
+
+void hf_broker_realm_switch(struct hf_apply_ctx *cx, uint64_t old, uint64_t realm)
+{
+    uint64_t outer = enter(cx, old);
+    unsigned before = hf_broker_enter(cx->store);
+    struct catalog c = catalog_get(cx->store);
+
+    if (old != 0 && (c.last_id != 0 || c.offset_floor != 0)) {
+        int64_t reach;
+
+        hf_broker_realm_catch_up(cx);
+        reach = hf_topic_reach(cx->store);
+        (void)enter(cx, realm);
+        hf_broker_realm_catch_up(cx);
+        hf_topic_fence_above(cx, reach);
+    }
+    hf_store_select(cx->store, before);
+    (void)enter(cx, outer);
+}
+
+/* Returns false if the step has ended before the last segment. */
+static bool release_topic(struct hf_apply_ctx *cx, const struct topic *t, bool keeps_objects, uint32_t *n_left)
+{
+    struct partition p;
+    struct segment g;
+
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        if (!partition_get(cx->store, t->id, i, &p))
+            continue;
+        for (; p.bytes != p.tail_bytes && segment_at(cx->store, &p, 0, &g); --*n_left) {
+            if (*n_left == 0)
+                return false;
+            if (keeps_objects)
+                partition_disown(cx, &p, 1);
+            partition_cut_blocks(cx, &p, 0, g.last + 1);
+            partition_put(cx, &p);
+        }
+    }
+    *n_left -= t->n_partitions < *n_left ? t->n_partitions : *n_left;
+    return true;
+}
+
+bool hf_broker_realm_release(struct hf_apply_ctx *cx, uint64_t realm, bool keeps_objects)
+{
+    uint64_t outer = enter(cx, realm);
+    unsigned before = hf_broker_enter(cx->store);
+    uint32_t n_left = RELEASED_MAX;
+    struct topic t;
+    bool has_topic;
+
+    HF_ASSERT(realm != 0);
+    while ((has_topic = topic_next(cx->store, 1, &t)) && n_left != 0 && release_topic(cx, &t, keeps_objects, &n_left))
+        topic_remove(cx, &t);
+    hf_store_select(cx->store, before);
+    (void)enter(cx, outer);
+    return !has_topic;
+}
