@@ -277,6 +277,9 @@ static void check_rights(struct hf_kafka_call *call, const struct admin_plan *pl
     } else if (plan->resource != ADMIN_BROKER) {
         if (!hf_kafka_may(call, plan->command, "topic:", result->name, access))
             admin_refuse(result, HF_KAFKA_TOPIC_AUTHORIZATION_FAILED, "The user has no permission for this topic.");
+    } else if (call->session->realm != 0) {
+        admin_refuse(result, HF_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                     "A tenant has no access to the settings of brokers.");
     } else if (!hf_kafka_may_run(call, plan->permission)) {
         admin_refuse(result, HF_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
                      plan->only_reads ? "The user has no permission for CONFIG GET."

@@ -67,7 +67,7 @@ static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice mess
 }
 
 const struct hf_kafka_api hf_kafka_admin_cluster_apis[] = {
-    {"DescribeCluster", 60, 0, 0, 0, &request_schema, &response_schema, HF_KAFKA_REPEATABLE,
+    {"DescribeCluster", 60, 0, 0, 0, &request_schema, &response_schema, HF_KAFKA_REPEATABLE | HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS(REQUEST_TIMED_OUT, REQUEST_TIMED_OUT, STORAGE_ERROR, CLUSTER), start, fail},
     {0},
 };

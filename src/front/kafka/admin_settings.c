@@ -246,11 +246,11 @@ static void fail_alter(struct hf_kafka_call *call, int16_t error, struct hf_slic
 }
 
 const struct hf_kafka_api hf_kafka_admin_settings_apis[] = {
-    {"DescribeConfigs", 32, 0, 4, 4, &describe_request_schema, &describe_response_schema, HF_KAFKA_REPEATABLE,
-     HF_KAFKA_ERRORS_OF_ADMIN, start_describe, fail_describe},
-    {"AlterConfigs", 33, 0, 2, 2, &replace_request_schema, &alter_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
-     start_replace, fail_alter},
-    {"IncrementalAlterConfigs", 44, 0, 1, 1, &alter_request_schema, &alter_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
-     start_alter, fail_alter},
+    {"DescribeConfigs", 32, 0, 4, 4, &describe_request_schema, &describe_response_schema,
+     HF_KAFKA_REPEATABLE | HF_KAFKA_TENANT, HF_KAFKA_ERRORS_OF_ADMIN, start_describe, fail_describe},
+    {"AlterConfigs", 33, 0, 2, 2, &replace_request_schema, &alter_response_schema, HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_ADMIN, start_replace, fail_alter},
+    {"IncrementalAlterConfigs", 44, 0, 1, 1, &alter_request_schema, &alter_response_schema, HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_ADMIN, start_alter, fail_alter},
     {0},
 };

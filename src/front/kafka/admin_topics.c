@@ -107,7 +107,7 @@ static void read_new(struct hf_kafka_call *call, const struct admin_target *want
     result->n_partitions = (int32_t)hf_kafka_read_int(call);
     admin_read_settings(call, result);
     if (response->n_voters == 0)
-        response->n_voters = (int16_t)hf_kafka_cluster(call)->own->voters.n;
+        response->n_voters = (int16_t)hf_kafka_cluster(call)->home->voters.n;
     if (result->error == HF_KAFKA_NONE)
         result->n_replicas = response->n_voters;
 }
@@ -239,13 +239,13 @@ static void start_trim(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_admin_topics_apis[] = {
-    {"CreateTopics", 19, 0, 7, 5, &create_request_schema, &create_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
-     start_create, admin_fail},
-    {"DeleteTopics", 20, 0, 6, 4, &delete_request_schema, &delete_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
-     start_delete, admin_fail},
-    {"DeleteRecords", 21, 0, 2, 2, &trim_request_schema, &trim_response_schema, 0, HF_KAFKA_ERRORS_OF_PARTITIONS,
-     start_trim, admin_fail},
-    {"CreatePartitions", 37, 0, 3, 2, &grow_request_schema, &grow_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
-     start_grow, admin_fail},
+    {"CreateTopics", 19, 0, 7, 5, &create_request_schema, &create_response_schema, HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_ADMIN, start_create, admin_fail},
+    {"DeleteTopics", 20, 0, 6, 4, &delete_request_schema, &delete_response_schema, HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_ADMIN, start_delete, admin_fail},
+    {"DeleteRecords", 21, 0, 2, 2, &trim_request_schema, &trim_response_schema, HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_PARTITIONS, start_trim, admin_fail},
+    {"CreatePartitions", 37, 0, 3, 2, &grow_request_schema, &grow_response_schema, HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_ADMIN, start_grow, admin_fail},
     {0},
 };

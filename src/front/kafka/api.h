@@ -45,6 +45,7 @@ enum hf_kafka_api_flags {
     HF_KAFKA_PIPELINED = 1 << 1,
     HF_KAFKA_REPEATABLE = 1 << 2, /* its commands are idempotent, and are submitted again after HF_OUTCOME_UNKNOWN */
     HF_KAFKA_GUARDED = 1 << 3,    /* hf_stale_request.is_guarded */
+    HF_KAFKA_TENANT = 1 << 4,     /* tenants may use it; other APIs return CLUSTER_AUTHORIZATION_FAILED to them */
 };
 
 /* The errors of an API for commands without a result. HF_OUTCOME_TOO_LARGE is always 10. */
@@ -94,6 +95,7 @@ struct hf_kafka_session {
     struct hf_broker *broker;
     struct hf_client client;
     struct hf_login login;
+    uint64_t realm; /* in which all its commands run; 0 = the root */
     /* Owned by sasl.c. Both pointers are initially NULL; `sasl` is freed with hf_free. */
     struct hf_kafka_sasl *sasl;
     /* While this is set, a frame is a bare token for this step, in call->body, and has no `api` and `request`. */
@@ -179,7 +181,7 @@ void hf_kafka_submit(struct hf_kafka_call *call, hf_kafka_step *next);
 /* The same without a check of permissions, for a handler that has checked them or will filter the reply. */
 void hf_kafka_submit_unchecked(struct hf_kafka_call *call, hf_kafka_step *next);
 /* Not a step. The next command, which must have no slot, runs in this shard instead of the node's own. It does not wait
- * for the commands of other calls. */
+ * for the commands of other calls. It has no effect for a tenant. */
 void hf_kafka_choose_shard(struct hf_kafka_call *call, uint32_t shard);
 /* Runs `next` when this node knows the users well enough to allow or refuse this command (hf_login_must_wait), which
  * may be before this function returns. Fails the call if it cannot. hf_kafka_submit includes this. */
@@ -221,9 +223,11 @@ struct hf_kafka_shard {
 struct hf_kafka_cluster {
     struct hf_slice id;
     int32_t self;
-    int32_t controller; /* the leader of shard 0 */
+    int32_t controller; /* the leader of hf_kafka_controller_shard */
     HF_KAFKA_ARRAY_OF(struct hf_kafka_broker) brokers;
-    const struct hf_kafka_shard *own; /* has no leader and no voters in the child of a pending split */
+    const struct hf_kafka_shard *own;  /* has no leader and no voters in the child of a pending split */
+    const struct hf_kafka_shard *home; /* the same, or the shard of a tenant */
+    bool is_of_tenant;
     struct hf_kafka_shard *shards;
     uint32_t n_shards;
     const struct hf_map *map; /* for hf_kafka_shard_of */
@@ -233,7 +237,8 @@ struct hf_kafka_cluster {
 struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call);
 /* Closes the connection without a response if this node cannot list the brokers yet (R501). */
 void hf_kafka_withhold_partial(struct hf_kafka_call *call, const struct hf_kafka_cluster *cluster);
-/* Only in the step that has called hf_kafka_cluster. The parent of a pending split still has the child's slots. */
+/* Only in the step that has called hf_kafka_cluster. The parent of a pending split still has the child's slots.
+ * A tenant's shard has all slots for it. */
 const struct hf_kafka_shard *hf_kafka_shard_of(const struct hf_kafka_cluster *cluster, uint32_t slot);
 
 /* A topic in the reply of _metadata. With an error, it has no partitions. */
@@ -251,5 +256,18 @@ const struct hf_map *hf_kafka_map(struct hf_kafka_call *call);
 uint32_t hf_kafka_shard_with_leader(struct hf_kafka_call *call);
 /* Reports whether a batch that this shard has refused is sent to the owner of its slot, instead of being returned. */
 bool hf_kafka_follows_split(struct hf_kafka_call *call, uint32_t slot, bool is_idempotent);
+
+/* ---- tenants -------------------------------------------------------------------------------------- */
+
+/* Binds the connection to the realm of its login, at the first call. Returns false if the login has another by now. */
+bool hf_kafka_bind(struct hf_kafka_call *call);
+/* Returns the tenant's slot, or in the root this one. */
+uint32_t hf_kafka_slot_for(const struct hf_kafka_call *call, uint32_t slot);
+/* Returns the shard that defines the client's topics and coordinates its transactions: 0, or that of its tenant. */
+uint32_t hf_kafka_controller_shard(struct hf_kafka_call *call);
+/* Reports whether the client is a tenant of another shard. Its commands are forwarded unless the handler refuses. */
+bool hf_kafka_is_elsewhere(struct hf_kafka_call *call);
+/* Like hf_kafka_follows_split, for the slot of a tenant. Returns false in the root. */
+bool hf_kafka_follows_tenant(struct hf_kafka_call *call, bool is_idempotent);
 
 #endif

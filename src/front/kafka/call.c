@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/budget.h"
+#include "command/realm.h"
 #include "load/load.h"
 
 #include <inttypes.h>
@@ -137,6 +138,10 @@ static void fail_for(struct hf_kafka_flight *f, enum hf_outcome outcome, struct 
 
     call->req.outcome = outcome;
     call->closes = call->closes || (outcome == HF_OUTCOME_NO_LEADER && lacks_leader(call));
+    if (outcome == HF_OUTCOME_REPLIED && hf_slice_is(message, HF_ERR_REALM_DEAD)) {
+        call->closes = true; /* a new connection reaches the restored tenant */
+        outcome = f->n_repeats != 0 ? HF_OUTCOME_UNKNOWN : HF_OUTCOME_OVERLOADED;
+    }
     if (outcome == HF_OUTCOME_REPLIED && is_transient(message))
         outcome = f->n_repeats != 0 ? HF_OUTCOME_UNKNOWN : HF_OUTCOME_OVERLOADED;
     if (outcome == HF_OUTCOME_REPLIED && hf_has_prefix_str(message, HF_ERR_BUDGET))
@@ -183,6 +188,8 @@ enum hf_clearance hf_kafka_call_guard(struct hf_dispatch_req *req)
         (hf_kafka_drain_redirects(&f->call) || hf_kafka_may_be_removed(&f->call)))
         hf_kafka_refuse_later_writes(&f->call);
     hf_kafka_shards_describe(f, req, &f->stale);
+    if (f->needs_own_log && f->stale.is_foreign) /* R629 */
+        hf_kafka_refuse_later_writes(&f->call);
     clearance = hf_stale_judge(f->call.session->broker, &f->conn->stale, &f->stale);
     f->is_stale = clearance == HF_CLEARANCE_NEVER;
     return clearance;
@@ -205,8 +212,9 @@ void hf_kafka_refuse_later_writes(struct hf_kafka_call *call)
 
 uint64_t hf_kafka_seen_revision(struct hf_kafka_call *call)
 {
-    const struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
 
+    f->needs_own_log = !f->conn->has_noted || f->conn->seen_revision < f->stale.revision;
     return f->conn->seen_revision > f->stale.revision ? f->conn->seen_revision : f->stale.revision;
 }
 
@@ -215,7 +223,8 @@ void hf_kafka_note_revision(struct hf_kafka_call *call, uint64_t revision)
     struct hf_kafka_conn *c = hf_kafka_flight_of(call)->conn;
 
     c->seen_revision = revision;
-    if (revision > c->kafka->noted_revision)
+    c->has_noted = true;
+    if (revision > c->kafka->noted_revision && !hf_kafka_flight_of(call)->stale.is_foreign)
         c->kafka->noted_revision = revision;
 }
 
@@ -258,6 +267,8 @@ static void try_admission(struct hf_kafka_flight *f)
     refusal = hf_login_refusal(login, f->candidate, &f->candidate_args, false);
     if (refusal != NULL)
         fail_for(f, HF_OUTCOME_NO_LEADER, hf_slice_str(refusal));
+    else if (f->conn->is_bound && f->call.session->realm != f->call.session->client.realm)
+        hang_up(f);
     else
         f->admitted(&f->call);
 }
@@ -421,7 +432,7 @@ void hf_kafka_submit_unchecked(struct hf_kafka_call *call, hf_kafka_step *next)
 void hf_kafka_choose_shard(struct hf_kafka_call *call, uint32_t shard)
 {
     hf_kafka_flight_of(call)->shard = shard;
-    hf_kafka_flight_of(call)->has_shard = true;
+    hf_kafka_flight_of(call)->has_shard = call->session->realm == 0;
 }
 
 /* ---- the worker ----------------------------------------------------------------------------------- */
@@ -525,13 +536,21 @@ void hf_kafka_wait(struct hf_kafka_call *call, uint64_t ms, hf_kafka_step *next)
 
 /* ---- life ----------------------------------------------------------------------------------------- */
 
+static bool may_enter(struct hf_kafka_call *call)
+{
+    struct hf_login *login = &call->session->login;
+
+    return (login->has_entered || hf_login_enter(login, NULL) == NULL) && hf_kafka_bind(call);
+}
+
 static void start_if_logged_in(struct hf_kafka_call *call)
 {
     if (lacks_login(call))
         refuse(hf_kafka_flight_of(call), "it has not authenticated with SASL", call->api->key, call->version);
-    else if (!call->session->login.has_entered && !(call->api->flags & HF_KAFKA_BEFORE_LOGIN) &&
-             hf_login_enter(&call->session->login, NULL) != NULL)
+    else if (!(call->api->flags & HF_KAFKA_BEFORE_LOGIN) && !may_enter(call))
         hang_up(hf_kafka_flight_of(call));
+    else if (call->session->realm != 0 && !(call->api->flags & HF_KAFKA_TENANT))
+        hf_kafka_fail(call, HF_KAFKA_CLUSTER_AUTHORIZATION_FAILED, "A tenant cannot use this API.");
     else if (hf_kafka_drain_refuses(call))
         hf_kafka_fail(call, HF_KAFKA_NOT_COORDINATOR, "This broker is being removed.");
     else

@@ -140,8 +140,10 @@ struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call)
     if (cluster->n_shards > 1)
         drop_former_brokers(cluster);
     add_removed_voters(call, cluster);
-    cluster->controller = cluster->shards[0].leader;
+    cluster->controller = cluster->shards[hf_kafka_controller_shard(call)].leader;
     cluster->own = own < cluster->n_shards ? &cluster->shards[own] : &pending;
+    cluster->is_of_tenant = call->session->realm != 0;
+    cluster->home = cluster->is_of_tenant ? &cluster->shards[hf_kafka_controller_shard(call)] : cluster->own;
     return cluster;
 }
 
@@ -159,6 +161,8 @@ void hf_kafka_withhold_partial(struct hf_kafka_call *call, const struct hf_kafka
 
 const struct hf_kafka_shard *hf_kafka_shard_of(const struct hf_kafka_cluster *cluster, uint32_t slot)
 {
+    if (cluster->is_of_tenant)
+        return cluster->home;
     return &cluster->shards[cluster->n_shards > 1 ? cluster->map->owners[slot] : 0];
 }
 
@@ -179,6 +183,6 @@ void hf_kafka_read_topic(struct hf_kafka_call *call, struct hf_kafka_topic *out)
         call->reply.failed = true;
         return;
     }
-    out->placement.slot = (uint32_t)slot;
+    out->placement.slot = hf_kafka_slot_for(call, (uint32_t)slot);
     out->placement.n_partitions = (uint32_t)n_partitions;
 }

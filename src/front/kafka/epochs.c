@@ -110,7 +110,7 @@ static void start(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_epochs_apis[] = {
-    {"OffsetForLeaderEpoch", 23, 0, 4, 4, &request_schema, &response_schema, 0,
+    {"OffsetForLeaderEpoch", 23, 0, 4, 4, &request_schema, &response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS(NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, TOPIC), start, fail},
     {0},
 };

@@ -7,6 +7,7 @@
  *   3. If that has too few records, the call waits for a change or for its deadline, and repeats step 2.
  *
  * If a command was forwarded, the feed may lag or be absent. The request then reads all partitions. */
+#include "acl/tenants.h"
 #include "batch/empty.h"
 #include "kafka/fetch_session.h"
 #include "kafka/followers.h"
@@ -194,12 +195,15 @@ static void read_result(struct hf_kafka_call *call, struct result *r, int64_t of
     }
 }
 
-/* A response larger than one second of the user's byte-rate would cause a long pause. */
+/* A response larger than one second of the user's or tenant's byte-rate would cause a long pause. */
 static int64_t within_rate(const struct hf_kafka_call *call, int64_t bytes)
 {
     const struct hf_rights_user *user = call->session->login.user;
     int64_t rate = user != NULL ? (int64_t)user->rates.bytes : 0;
+    int64_t shared = user != NULL && user->tenant != NULL ? (int64_t)user->tenant->limits.rates.bytes : 0;
 
+    if (shared != 0 && shared < bytes)
+        bytes = shared;
     return rate != 0 && rate < bytes ? rate : bytes;
 }
 
@@ -659,6 +663,16 @@ static bool redirect(struct hf_kafka_call *call, int32_t route)
     return true;
 }
 
+static void refuse_foreign(struct hf_kafka_call *call)
+{
+    struct response *response = begin_response(call);
+
+    EACH_OPEN (response, t, r) {
+        r->error = HF_KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    respond(call);
+}
+
 static void start(struct hf_kafka_call *call)
 {
     const struct request *request = call->request;
@@ -668,12 +682,14 @@ static void start(struct hf_kafka_call *call)
     if (call->version >= 11 && request->replica < 0)
         route = hf_kafka_route(call, request->rack);
     if (is_incremental(request)) {
-        start_incremental(call, named, route == HF_KAFKA_ROUTE_HERE);
+        start_incremental(call, named, route == HF_KAFKA_ROUTE_HERE && !hf_kafka_is_elsewhere(call));
         return;
     }
     if (named != NULL)
         hf_fetch_session_close(named);
-    if (route == HF_KAFKA_ROUTE_HERE || !redirect(call, route))
+    if (hf_kafka_is_elsewhere(call))
+        refuse_foreign(call);
+    else if (route == HF_KAFKA_ROUTE_HERE || !redirect(call, route))
         start_full(call);
 }
 
@@ -700,7 +716,7 @@ static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice mess
 
 /* Consumers retry after NOT_LEADER_OR_FOLLOWER, but Java's takes REQUEST_TIMED_OUT for a fatal error. */
 const struct hf_kafka_api hf_kafka_fetch_apis[] = {
-    {"Fetch", 1, 4, 12, 12, &request_schema, &response_schema, 0,
+    {"Fetch", 1, 4, 12, 12, &request_schema, &response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS(NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, TOPIC), start, fail},
     {0},
 };

@@ -20,6 +20,7 @@
 struct hf_fetch_watch {
     struct hf_table_link link;
     struct hf_list partitions;
+    uint64_t realm;
     int32_t index;
     uint32_t topic_len;
     uint8_t topic[];
@@ -92,17 +93,18 @@ static bool make_room(struct hf_fetch_sessions *all, bool is_hidden, uint64_t by
 
 /* ---- partitions ----------------------------------------------------------------------------------- */
 
-static uint64_t hash_of(const struct hf_fetch_sessions *all, struct hf_slice topic, int32_t index)
+static uint64_t hash_of(const struct hf_fetch_sessions *all, uint64_t realm, struct hf_slice topic, int32_t index)
 {
-    return hf_hash64(topic.ptr, topic.len, all->kafka->config.seed + (uint32_t)index);
+    return hf_hash64(topic.ptr, topic.len, all->kafka->config.seed + realm * HF_TOPIC_PARTITIONS_MAX + (uint32_t)index);
 }
 
-static struct hf_fetch_watch *find_watch(const struct hf_fetch_sessions *all, struct hf_slice topic, int32_t index,
-                                         uint64_t hash)
+static struct hf_fetch_watch *find_watch(const struct hf_fetch_sessions *all, uint64_t realm, struct hf_slice topic,
+                                         int32_t index, uint64_t hash)
 {
     struct hf_fetch_watch *w = hf_table_find(&all->watches, hash);
 
-    while (w != NULL && (w->index != index || !hf_slice_eq(hf_slice(w->topic, w->topic_len), topic)))
+    while (w != NULL &&
+           (w->index != index || w->realm != realm || !hf_slice_eq(hf_slice(w->topic, w->topic_len), topic)))
         w = hf_table_find_next(&w->link);
     return w;
 }
@@ -135,12 +137,13 @@ static void set_pending(struct hf_fetch_partition *p, bool is_pending)
 static struct hf_fetch_partition *add_partition(struct hf_fetch_session *s, struct hf_slice topic, int32_t index,
                                                 uint64_t hash)
 {
-    struct hf_fetch_watch *w = find_watch(s->all, topic, index, hash);
+    struct hf_fetch_watch *w = find_watch(s->all, s->conn->session.realm, topic, index, hash);
     struct hf_fetch_partition *p = hf_malloc(sizeof *p);
     int64_t before = bucket_bytes(s);
 
     if (w == NULL) {
         w = hf_calloc(1, sizeof *w + topic.len);
+        w->realm = s->conn->session.realm;
         w->index = index;
         w->topic_len = (uint32_t)topic.len;
         memcpy(w->topic, topic.ptr, topic.len);
@@ -188,7 +191,7 @@ struct hf_fetch_partition *hf_fetch_session_put(struct hf_fetch_session *s, stru
 
     if (!may_be_name(topic))
         return NULL;
-    hash = hash_of(s->all, topic, index);
+    hash = hash_of(s->all, s->conn->session.realm, topic, index);
     p = find_partition(s, topic, index, hash);
     if (p == NULL) {
         if (s->partitions.n == HF_PARTITIONS_MAX || !make_room(s->all, s->id == 0, hf_fetch_partition_bytes(topic)))
@@ -205,7 +208,8 @@ struct hf_fetch_partition *hf_fetch_session_put(struct hf_fetch_session *s, stru
 void hf_fetch_session_forget(struct hf_fetch_session *s, struct hf_slice topic, int32_t index)
 {
     struct hf_fetch_partition *p =
-        may_be_name(topic) ? find_partition(s, topic, index, hash_of(s->all, topic, index)) : NULL;
+        may_be_name(topic) ? find_partition(s, topic, index, hash_of(s->all, s->conn->session.realm, topic, index))
+                           : NULL;
 
     if (p != NULL)
         remove_partition(p);
@@ -259,7 +263,7 @@ static void on_feed(void *data, struct hf_slice records)
             for (w = hf_table_first(&all->watches); w != NULL; w = hf_table_next(&all->watches, &w->link))
                 note_changes(w);
         } else if (r.kind == HF_FEED_BROKER && hf_partition_of_feed_name(r.name, &topic, &index)) {
-            w = find_watch(all, topic, (int32_t)index, hash_of(all, topic, (int32_t)index));
+            w = find_watch(all, r.realm, topic, (int32_t)index, hash_of(all, r.realm, topic, (int32_t)index));
             if (w != NULL)
                 note_changes(w);
         }
@@ -290,7 +294,8 @@ bool hf_fetch_session_is_current(const struct hf_fetch_session *s)
     const struct hf_state *state = hf_broker_parts(s->call->session->broker)->state;
     uint64_t index = s->call->req.index;
 
-    return index != 0 && !hf_state_is_suspended(state) && hf_state_applied_index(state) >= index;
+    return index != 0 && !hf_kafka_is_elsewhere(s->call) && !hf_state_is_suspended(state) &&
+           hf_state_applied_index(state) >= index;
 }
 
 /* ---- reads ---------------------------------------------------------------------------------------- */

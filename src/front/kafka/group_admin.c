@@ -347,7 +347,7 @@ static void start_consumers(struct hf_kafka_call *call)
 {
     const struct hf_local_ops *node = call->session->node;
 
-    if (hf_kafka_cluster(call)->own->leader < 0)
+    if (hf_kafka_cluster(call)->home->leader < 0)
         hf_kafka_fail(call, HF_KAFKA_COORDINATOR_NOT_AVAILABLE, "");
     else if (node->status(node->data)->level < hf_command_internal(hf_slice_str("_group-consumers"))->level)
         hf_kafka_fail(call, HF_KAFKA_GROUP_ID_NOT_FOUND, "");
@@ -404,9 +404,9 @@ static void start_list(struct hf_kafka_call *call)
 
     if (request->states.n > LIST_FILTERS_MAX || request->kinds.n > LIST_FILTERS_MAX) {
         hf_kafka_fail(call, HF_KAFKA_INVALID_REQUEST, "");
-    } else if (cluster->own->leader < 0) {
+    } else if (cluster->home->leader < 0) {
         hf_kafka_fail(call, HF_KAFKA_COORDINATOR_NOT_AVAILABLE, "");
-    } else if (cluster->own->leader != cluster->self) {
+    } else if (cluster->home->leader != cluster->self) {
         hf_kafka_respond(call);
     } else {
         hf_kafka_word_str(call, "_group-list");
@@ -416,8 +416,8 @@ static void start_list(struct hf_kafka_call *call)
 
 #define API(name, key, version_max, first_flexible, handler, fail)                                                     \
     {                                                                                                                  \
-        name, key, 0, version_max, first_flexible, &handler##_request_schema, &handler##_response_schema, 0,           \
-            HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_##handler, fail                                               \
+        name, key, 0, version_max, first_flexible, &handler##_request_schema, &handler##_response_schema,              \
+            HF_KAFKA_TENANT, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_##handler, fail                              \
     }
 
 const struct hf_kafka_api hf_kafka_group_admin_apis[] = {

@@ -238,7 +238,7 @@ static void start(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_group_consumer_apis[] = {
-    {"ConsumerGroupHeartbeat", 68, 0, 1, 0, &request_schema, &response_schema, 0, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP),
-     start, fail},
+    {"ConsumerGroupHeartbeat", 68, 0, 1, 0, &request_schema, &response_schema, HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start, fail},
     {0},
 };

@@ -382,9 +382,9 @@ static void start_fetch(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_group_offset_apis[] = {
-    {"OffsetCommit", 8, 1, 9, 8, &commit_request_schema, &commit_response_schema, HF_KAFKA_REPEATABLE,
+    {"OffsetCommit", 8, 1, 9, 8, &commit_request_schema, &commit_response_schema, HF_KAFKA_REPEATABLE | HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_commit, fail_commit},
-    {"OffsetFetch", 9, 1, 9, 6, &fetch_request_schema, &fetch_response_schema, 0, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP),
-     start_fetch, fail_fetch},
+    {"OffsetFetch", 9, 1, 9, 6, &fetch_request_schema, &fetch_response_schema, HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_fetch, fail_fetch},
     {0},
 };

@@ -5,6 +5,7 @@
  * conn.c    one connection: the order of calls, back-pressure, timeouts
  * call.c    one call: the ends of its steps
  * shards.c  the members and the changes of other shards
+ * tenant.c  the realm and the shard of a tenant
  * rates.c   the rate limits of users, and throttle_time_ms
  * words.c   the words of a command and the values of its reply
  * table.c   the list of APIs, and ApiVersions */
@@ -123,6 +124,8 @@ struct hf_kafka_conn {
     uint64_t received_at_tick;
     uint64_t active_ms; /* the last input or output */
     bool is_paused, is_closing, has_checked_certificate;
+    bool is_bound;       /* session.realm is set */
+    bool has_noted;      /* seen_revision is that of a response */
     bool is_settled;     /* it is winding down, and all appends have been answered */
     bool is_dismissed;   /* stale.is_refused is set for another reason than a delay */
     bool expects_leader; /* it has used this node as a leader or coordinator, and has not been redirected since */
@@ -161,6 +164,7 @@ struct hf_kafka_flight {
     struct hf_table named; /* for hf_kafka_is_repeated */
     struct hf_slice token;
     bool has_token, has_failed, is_of_node, is_stale, has_shard;
+    bool needs_own_log; /* its command has a revision that only the log of this shard is known to have */
     /* Not a call: a large frame of this size has begun. The connection returns the notice to allow such frames. */
     bool is_notice;
     uint32_t size;

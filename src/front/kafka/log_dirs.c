@@ -141,8 +141,8 @@ static void on_sizes(struct hf_kafka_call *call)
 
 static bool is_voter(const struct hf_kafka_cluster *cluster)
 {
-    for (uint32_t i = 0; i < cluster->own->voters.n; i++)
-        if (cluster->own->voters.at[i] == cluster->self)
+    for (uint32_t i = 0; i < cluster->home->voters.n; i++)
+        if (cluster->home->voters.at[i] == cluster->self)
             return true;
     return false;
 }
@@ -251,7 +251,7 @@ static void start_alter(struct hf_kafka_call *call)
 const struct hf_kafka_api hf_kafka_log_dirs_apis[] = {
     {"AlterReplicaLogDirs", 34, 0, 2, 2, &alter_request_schema, &alter_response_schema, 0, ERRORS, start_alter,
      answer_moves},
-    {"DescribeLogDirs", 35, 0, 4, 2, &describe_request_schema, &describe_response_schema, 0, ERRORS, start_describe,
-     fail_describe},
+    {"DescribeLogDirs", 35, 0, 4, 2, &describe_request_schema, &describe_response_schema, HF_KAFKA_TENANT, ERRORS,
+     start_describe, fail_describe},
     {0},
 };

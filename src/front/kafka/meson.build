@@ -36,6 +36,7 @@ kafka_files = files(
   'scram_maker.c',
   'shards.c',
   'table.c',
+  'tenant.c',
   'tokens.c',
   'transaction.c',
   'transaction_admin.c',

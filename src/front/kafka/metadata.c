@@ -407,9 +407,9 @@ static void start_find(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_metadata_apis[] = {
-    {"Metadata", 3, 0, 12, 9, &request_schema, &response_schema, 0,
+    {"Metadata", 3, 0, 12, 9, &request_schema, &response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS(LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, STORAGE_ERROR, TOPIC), start_metadata, fail_metadata},
-    {"FindCoordinator", 10, 0, 4, 3, &find_request_schema, &find_response_schema, 0,
+    {"FindCoordinator", 10, 0, 4, 3, &find_request_schema, &find_response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_find, fail_find},
     {0},
 };

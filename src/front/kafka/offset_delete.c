@@ -87,7 +87,7 @@ static void start(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_offset_delete_apis[] = {
-    {"OffsetDelete", 47, 0, 0, HF_KAFKA_NEVER_FLEXIBLE, &request_schema, &response_schema, 0,
+    {"OffsetDelete", 47, 0, 0, HF_KAFKA_NEVER_FLEXIBLE, &request_schema, &response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start, fail},
     {0},
 };

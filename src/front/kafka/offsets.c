@@ -166,7 +166,7 @@ static void start(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_offsets_apis[] = {
-    {"ListOffsets", 2, 0, 7, 6, &request_schema, &response_schema, 0,
+    {"ListOffsets", 2, 0, 7, 6, &request_schema, &response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS(NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, TOPIC), start, fail},
     {0},
 };

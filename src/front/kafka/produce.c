@@ -9,6 +9,7 @@
 #include "command/shortage.h"
 #include "kafka/results.h"
 #include "kafka/rights.h"
+#include "topic/realm.h"
 
 #define LOOP_BYTES_MAX          (256u << 10) /* a larger request is checked on the worker */
 #define REQUEST_PLAIN_BYTES_MAX (1u << 30)   /* all batches of a request, after decompression */
@@ -276,7 +277,8 @@ static bool read_result(struct hf_kafka_call *call, struct result *r)
     if (lacks_keys(r))
         r->message = hf_slice_str("Every record of a compacted topic needs a key.");
     else if (r->error == HF_KAFKA_STORAGE_ERROR)
-        r->message = hf_slice_str("NOSPACE " HF_TOPIC_SHORTAGE);
+        r->message = hf_slice_str(call->session->realm != 0 ? "NOSPACE a disk is nearly full, or " HF_TENANT_FULL
+                                                            : "NOSPACE " HF_TOPIC_SHORTAGE);
     r->is_sent = false;
     r->is_moving = r->error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER;
     return r->is_moving;
@@ -434,7 +436,11 @@ static void submit(struct hf_kafka_call *call)
 
     hf_kafka_word_str(call, "_produce");
     EACH_OPEN (response, t, r) {
-        add_to_command(call, t, r);
+        if (call->session->realm != 0 && hf_kafka_is_elsewhere(call) &&
+            !hf_kafka_follows_tenant(call, r->batch->has_producer))
+            refuse(r, HF_KAFKA_NOT_LEADER_OR_FOLLOWER, NULL);
+        else
+            add_to_command(call, t, r);
     }
     if (call->req.args.n > 1) {
         hf_kafka_submit(call, finish);
@@ -546,7 +552,7 @@ static void start(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_produce_apis[] = {
-    {"Produce", 0, 0, 11, 9, &request_schema, &response_schema, HF_KAFKA_PIPELINED, HF_KAFKA_ERRORS_OF_PARTITIONS,
-     start, fail},
+    {"Produce", 0, 0, 11, 9, &request_schema, &response_schema, HF_KAFKA_PIPELINED | HF_KAFKA_TENANT,
+     HF_KAFKA_ERRORS_OF_PARTITIONS, start, fail},
     {0},
 };

@@ -220,9 +220,9 @@ static void start_elect(struct hf_kafka_call *call)
 const struct hf_kafka_api hf_kafka_replicas_apis[] = {
     {"ElectLeaders", 43, 0, 2, 2, &elect_request_schema, &elect_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN,
      start_elect, fail_partitions},
-    {"AlterPartitionReassignments", 45, 0, 0, 0, &alter_request_schema, &alter_response_schema, 0,
+    {"AlterPartitionReassignments", 45, 0, 0, 0, &alter_request_schema, &alter_response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS_OF_ADMIN, start_alter, fail_partitions},
-    {"ListPartitionReassignments", 46, 0, 0, 0, &list_request_schema, &list_response_schema, 0,
+    {"ListPartitionReassignments", 46, 0, 0, 0, &list_request_schema, &list_response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS_OF_ADMIN, hf_kafka_respond, fail_list},
     {0},
 };

@@ -57,6 +57,8 @@ bool hf_kafka_may_run(struct hf_kafka_call *call, const char *command)
     struct hf_slice name = hf_slice_str(command);
     struct hf_reply ignored = {.discard = true};
 
+    if (call->session->realm != 0) /* these commands concern the cluster */
+        return false;
     if (!may_all(&call->session->login) && hf_acl_allows_call(call->session->login.user->acl, call->api->name))
         return true;
     return hf_login_may_run(&call->session->login, hf_command_find_full(name), &(struct hf_args){&name, 1}, &ignored);
@@ -137,6 +139,8 @@ static bool holds(const struct hf_kafka_call *call, const char *command)
     const struct hf_login *login = &call->session->login;
     struct hf_slice name = hf_slice_str(command);
 
+    if (call->session->realm != 0 && !(hf_command_internal(name)->flags & HF_CMD_TENANT))
+        return false;
     return may_all(login) || hf_rights_allow(login->user, hf_command_internal(name), &(struct hf_args){&name, 1}, NULL);
 }
 

@@ -79,6 +79,10 @@ static void conclude(struct hf_kafka_call *call, bool is_in, struct hf_slice tok
 
     session->sasl->state = IS_DONE;
     session->on_token = NULL;
+    if (is_in && !hf_kafka_bind(call)) {
+        refuse(call, "Authentication failed: the connection has already been used outside this user's tenant.");
+        return;
+    }
     /* Clients do not retry a failed login, so a connection above max-connections is closed after the response. */
     if (is_in && hf_login_enter(&session->login, NULL) != NULL)
         call->closes = true;
@@ -287,8 +291,8 @@ static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice mess
 
 const struct hf_kafka_api hf_kafka_sasl_apis[] = {
     {"SaslHandshake", 17, 0, 1, HF_KAFKA_NEVER_FLEXIBLE, &handshake_request_schema, &handshake_response_schema,
-     HF_KAFKA_BEFORE_LOGIN, HF_KAFKA_ERRORS_OF_ADMIN, start_handshake, fail},
-    {"SaslAuthenticate", 36, 0, 2, 2, &request_schema, &response_schema, HF_KAFKA_BEFORE_LOGIN,
+     HF_KAFKA_BEFORE_LOGIN | HF_KAFKA_TENANT, HF_KAFKA_ERRORS_OF_ADMIN, start_handshake, fail},
+    {"SaslAuthenticate", 36, 0, 2, 2, &request_schema, &response_schema, HF_KAFKA_BEFORE_LOGIN | HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS_OF_ADMIN, on_token, fail},
     {0},
 };

@@ -130,7 +130,8 @@ void hf_kafka_shards_describe(const struct hf_kafka_flight *f, const struct hf_d
 
     out->is_foreign = shard != hf_mesh_shard(kafka->config.mesh);
     out->elected_ms = out->is_foreign ? kafka->shards.leaders[shard].elected_ms : 0;
-    out->moved_ms = f->has_shard || req->command->slot != NULL ? kafka->shards.moved_ms : 0;
+    out->moved_ms =
+        f->has_shard || f->call.session->realm != 0 || req->command->slot != NULL ? kafka->shards.moved_ms : 0;
 }
 
 static void on_change(void *data)

@@ -136,7 +136,7 @@ static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice mess
 }
 
 const struct hf_kafka_api hf_kafka_table_apis[] = {
-    {"ApiVersions", HF_KAFKA_KEY_API_VERSIONS, 0, 3, 3, &request_schema, &response_schema, HF_KAFKA_BEFORE_LOGIN,
-     HF_KAFKA_ERRORS_OF_ADMIN, start, fail},
+    {"ApiVersions", HF_KAFKA_KEY_API_VERSIONS, 0, 3, 3, &request_schema, &response_schema,
+     HF_KAFKA_BEFORE_LOGIN | HF_KAFKA_TENANT, HF_KAFKA_ERRORS_OF_ADMIN, start, fail},
     {0},
 };

@@ -126,10 +126,10 @@ static bool check_topics(struct hf_kafka_call *call, const char *command, unsign
 }
 
 /* These three end the step if they return true. The requests are not forwarded to shard 0, because they need revisions
- * of its log (R326). */
+ * of its log (R326). Those of a tenant follow it through a split (R629). */
 static bool refuses_elsewhere(struct hf_kafka_call *call)
 {
-    if (hf_kafka_own_shard(call) == 0)
+    if (hf_kafka_own_shard(call) == hf_kafka_controller_shard(call) || hf_kafka_follows_tenant(call, true))
         return false;
     hf_kafka_fail(call, HF_KAFKA_NOT_COORDINATOR, "");
     return true;
@@ -322,7 +322,7 @@ static void submit_add_group(struct hf_kafka_call *call)
 
     if (refuses_id(call, "_txn-add-group", request->id) || refuses_group(call, "_txn-add-group", request->group))
         return;
-    if (hf_group_slot(request->group) != 0) {
+    if (call->session->realm == 0 && hf_group_slot(request->group) != 0) {
         const struct hf_rights_user *user = call->session->login.user;
 
         hf_counter_add(hf_cross_slot_counter(call->session->stats, "AddOffsetsToTxn"), 1);
@@ -448,7 +448,7 @@ static void start_offsets(struct hf_kafka_call *call)
 {
     const struct offsets_request *request = call->request;
 
-    if (hf_kafka_own_shard(call) != 0 && hf_group_slot(request->group) != 0)
+    if (hf_kafka_own_shard(call) != 0 && call->session->realm == 0 && hf_group_slot(request->group) != 0)
         hf_kafka_fail(call, HF_KAFKA_INVALID_GROUP_ID, "");
     else if (!refuses_elsewhere(call))
         hf_kafka_refresh_rights(call, submit_offsets);
@@ -479,8 +479,8 @@ static void start_end(struct hf_kafka_call *call)
     {                                                                                                                  \
         .name = (name_), .key = (key_), .version_max = (version_max_), .first_flexible = (first_flexible_),            \
         .request = &handler##_request_schema, .response = &result##_response_schema,                                   \
-        .flags = HF_KAFKA_REPEATABLE | (flags_), .errors = HF_KAFKA_ERRORS_OF_COORDINATOR(TRANSACTIONAL_ID),           \
-        .start = start_##handler, .fail = (fail_)                                                                      \
+        .flags = HF_KAFKA_TENANT | HF_KAFKA_REPEATABLE | (flags_),                                                     \
+        .errors = HF_KAFKA_ERRORS_OF_COORDINATOR(TRANSACTIONAL_ID), .start = start_##handler, .fail = (fail_)          \
     }
 
 const struct hf_kafka_api hf_kafka_transaction_apis[] = {

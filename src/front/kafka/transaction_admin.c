@@ -212,7 +212,7 @@ static void fail_list(struct hf_kafka_call *call, int16_t error, struct hf_slice
 static void start_list(struct hf_kafka_call *call)
 {
     const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
-    bool is_coordinator_shard = hf_kafka_own_shard(call) == 0;
+    bool is_coordinator_shard = hf_kafka_own_shard(call) == hf_kafka_controller_shard(call);
     struct list_request *request = call->request;
     struct response *response = call->response;
 
@@ -237,10 +237,10 @@ static void start_list(struct hf_kafka_call *call)
 }
 
 const struct hf_kafka_api hf_kafka_transaction_admin_apis[] = {
-    {"DescribeTransactions", 65, 0, 0, 0, &describe_request_schema, &describe_response_schema, 0,
+    {"DescribeTransactions", 65, 0, 0, 0, &describe_request_schema, &describe_response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS_OF_COORDINATOR(TRANSACTIONAL_ID), start_describe, fail_describe},
     /* Java's client repeats this request only after COORDINATOR_LOAD_IN_PROGRESS. */
-    {"ListTransactions", 66, 0, 1, 0, &list_request_schema, &list_response_schema, 0,
+    {"ListTransactions", 66, 0, 1, 0, &list_request_schema, &list_response_schema, HF_KAFKA_TENANT,
      HF_KAFKA_ERRORS(COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_LOAD_IN_PROGRESS,
                      TRANSACTIONAL_ID),
      start_list, fail_list},
