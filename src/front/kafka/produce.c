@@ -9,7 +9,6 @@
 #include "command/shortage.h"
 #include "kafka/results.h"
 #include "kafka/rights.h"
-#include "topic/realm.h"
 
 #define LOOP_BYTES_MAX          (256u << 10) /* a larger request is checked on the worker */
 #define REQUEST_PLAIN_BYTES_MAX (1u << 30)   /* all batches of a request, after decompression */
@@ -277,8 +276,10 @@ static bool read_result(struct hf_kafka_call *call, struct result *r)
     if (lacks_keys(r))
         r->message = hf_slice_str("Every record of a compacted topic needs a key.");
     else if (r->error == HF_KAFKA_STORAGE_ERROR)
-        r->message = hf_slice_str(call->session->realm != 0 ? "NOSPACE a disk is nearly full, or " HF_TENANT_FULL
-                                                            : "NOSPACE " HF_TOPIC_SHORTAGE);
+        r->message =
+            hf_slice_str(call->session->realm != 0
+                             ? "NOSPACE the tenant or the topic has reached its size limit, or a disk is nearly full"
+                             : "NOSPACE " HF_TOPIC_SHORTAGE);
     r->is_sent = false;
     r->is_moving = r->error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER;
     return r->is_moving;

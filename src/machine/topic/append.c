@@ -48,16 +48,25 @@ static enum hf_kafka_error check_batch(const struct hf_apply_ctx *cx, const stru
     return is_timely(cx, t, batch) ? HF_KAFKA_NONE : HF_KAFKA_INVALID_TIMESTAMP;
 }
 
-/* Returns an error if the topic may not grow. The topics that the leader names are those of the root. */
+/* Returns an error if the topic may not grow. The leader names that of a tenant as REALM/TOPIC. */
 static const char *find_shortage(struct hf_store *s, struct hf_slice topic)
 {
+    uint64_t realm = hf_store_entered(s);
+    char name[24 + HF_TOPIC_NAME_MAX];
     struct hf_shortage shortage;
 
-    if (hf_broker_realm_is_full(s))
+    if (realm != 0 && hf_broker_realm_is_full(s))
         return "NOSPACE " HF_TENANT_FULL;
     shortage = hf_shortage_get(s);
-    if (hf_store_entered(s) != 0)
-        shortage.topics = hf_slice_str("");
+    if (realm != 0 && shortage.topics.len != 0 && hf_topic_name_is_valid(topic)) {
+        size_t n = hf_format_int64(name, (int64_t)realm);
+
+        name[n++] = '/';
+        memcpy(name + n, topic.ptr, topic.len);
+        topic = hf_slice(name, n + topic.len);
+    } else if (realm != 0) {
+        shortage.topics.len = 0;
+    }
     return hf_shortage_stops_topic(shortage, topic) ? "NOSPACE " HF_TOPIC_SHORTAGE : NULL;
 }
 

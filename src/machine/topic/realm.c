@@ -223,6 +223,7 @@ bool hf_broker_realm_release(struct hf_apply_ctx *cx, uint64_t realm, bool keeps
 {
     uint64_t outer = enter(cx, realm);
     unsigned before = hf_broker_enter(cx->store);
+    uint64_t n_abandoned = hf_abandoned_count(cx->store);
     uint32_t n_left = RELEASED_MAX;
     struct topic t;
     bool has_topic;
@@ -232,5 +233,7 @@ bool hf_broker_realm_release(struct hf_apply_ctx *cx, uint64_t realm, bool keeps
         topic_remove(cx, &t);
     hf_store_select(cx->store, before);
     (void)enter(cx, outer);
+    if (hf_abandoned_count(cx->store) != n_abandoned) /* wakes the duty that deletes them */
+        hf_feed_broker(cx->feed, hf_slice_str("o!"));
     return !has_topic;
 }

@@ -5,6 +5,7 @@
 #include "command/feed.h"
 #include "command/rows.h"
 #include "command/stored_map.h"
+#include "store/realms.h"
 #include "topic/handlers.h"
 #include "topic/tier_ops.h"
 
@@ -22,6 +23,7 @@ static void copy_text(char *to, size_t cap, struct hf_slice text)
 
 struct hf_tier_state hf_tier_state(struct hf_store *s)
 {
+    uint64_t realm = hf_store_enter(s, 0);
     unsigned before = hf_broker_enter(s);
     struct hf_tier_state state = {0};
     struct hf_row row;
@@ -34,6 +36,7 @@ struct hf_tier_state hf_tier_state(struct hf_store *s)
             copy_text(state.ancestors, sizeof state.ancestors, row.value);
     }
     hf_store_select(s, before);
+    (void)hf_store_enter(s, realm);
     return state;
 }
 
@@ -121,6 +124,8 @@ static bool may_name(struct hf_store *s, const char *object)
     uint32_t index;
     bool is_owned;
 
+    if (hf_store_entered(s) != 0)
+        return hf_slot_ownership(s, 0) == HF_OWNED;
     if (!hf_stored_is_sharded(s))
         return true;
     before = hf_broker_enter(s);
@@ -322,8 +327,9 @@ PLAN(plan_uploaded, 1, "ibi")
 PLAN(plan_release, 1, "ibii")
 PLAN(plan_adopt, 2, "b")
 
-#define WRITES(op_, plan_, apply_)                                                                                     \
-    .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI, .plan = (plan_), .apply = (apply_)
+#define WRITES(op_, flags_, plan_, apply_)                                                                             \
+    .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | (flags_), .plan = (plan_),        \
+    .apply = (apply_)
 #define READS(read_)                   .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ, .read = (read_)
 #define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.3.0", complexity, args, summary)
 #define INTERNAL(name_, arity_)        .name = (name_), .arity = (arity_), .doc.group = HF_GROUP_TOPIC
@@ -372,10 +378,10 @@ const struct hf_command hf_tier_commands[] = {
 };
 
 const struct hf_command hf_tier_internal_commands[] = {
-    {INTERNAL("_tier-announce", 3), WRITES(OP_TIER_ANNOUNCE, plan_announce, apply_announce)},
-    {INTERNAL("_tier-name", -3), WRITES(OP_TIER_NAME, plan_pairs, apply_name)},
-    {INTERNAL("_tier-uploaded", -4), WRITES(OP_TIER_UPLOADED, plan_uploaded, apply_uploaded)},
-    {INTERNAL("_tier-release", -5), WRITES(OP_TIER_RELEASE, plan_release, apply_release)},
-    {INTERNAL("_tier-forget", -3), WRITES(OP_TIER_FORGET, plan_pairs, apply_forget)},
+    {INTERNAL("_tier-announce", 3), WRITES(OP_TIER_ANNOUNCE, 0, plan_announce, apply_announce)},
+    {INTERNAL("_tier-name", -3), WRITES(OP_TIER_NAME, HF_CMD_TENANT, plan_pairs, apply_name)},
+    {INTERNAL("_tier-uploaded", -4), WRITES(OP_TIER_UPLOADED, HF_CMD_TENANT, plan_uploaded, apply_uploaded)},
+    {INTERNAL("_tier-release", -5), WRITES(OP_TIER_RELEASE, HF_CMD_TENANT, plan_release, apply_release)},
+    {INTERNAL("_tier-forget", -3), WRITES(OP_TIER_FORGET, 0, plan_pairs, apply_forget)},
     {.name = NULL},
 };
