@@ -224,6 +224,25 @@ START_TEST(every_version_of_every_api_has_the_fields_that_kafka_defines)
 }
 END_TEST
 
+START_TEST(the_apis_for_tenants_are_listed)
+{
+    FILE *file = fopen(HF_GOLDEN_DIR "/tenant.txt", "r");
+    char line[256], wanted[256];
+
+    ck_assert(file != NULL && fgets(line, sizeof line, file) != NULL && line[0] == '#');
+    for (int16_t key = 0; key <= HF_KAFKA_KEY_MAX; key++) {
+        const struct hf_kafka_api *api = hf_kafka_api_find(key);
+
+        if (api == NULL)
+            continue;
+        snprintf(wanted, sizeof wanted, "%s %d %s\n", api->name, key, api->flags & HF_KAFKA_TENANT ? "yes" : "no");
+        ck_assert_pstr_eq(fgets(line, sizeof line, file), wanted);
+    }
+    ck_assert_ptr_null(fgets(line, sizeof line, file));
+    fclose(file);
+}
+END_TEST
+
 START_TEST(session_numbers_wrap)
 {
     ck_assert_int_eq(hf_fetch_session_next(0), 1);
@@ -248,6 +267,7 @@ int main(void)
     tcase_add_test(t, the_elements_of_all_arrays_share_one_limit);
     tcase_add_loop_test(t, a_long_string_is_truncated_and_long_bytes_are_not, 0, 3);
     tcase_add_test(t, every_version_of_every_api_has_the_fields_that_kafka_defines);
+    tcase_add_test(t, the_apis_for_tenants_are_listed);
     tcase_add_test(t, session_numbers_wrap);
     suite_add_tcase(s, t);
     r = srunner_create(s);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "local/local.h"
+#include "store/realms.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -97,6 +98,7 @@ void entry_begin(void)
 void entry_end(void)
 {
     hf_store_select(fx.store, 0);
+    (void)hf_store_enter(fx.store, 0);
     hf_topic_end_entry(&fx.cx);
     hf_store_end(fx.store, hf_slice_str("entry"));
 }
@@ -122,11 +124,19 @@ static void run_write(const struct hf_command *row, const struct hf_args *words)
 
         entry_begin();
         hf_store_select(fx.store, 0);
+        (void)hf_store_enter(fx.store, fx.realm);
         hf_command_by_op(plan.op)->apply(&fx.cx, &in, &fx.reply);
         ck_assert(hf_reader_done(&in) && hf_store_selected(fx.store) == 0);
         entry_end();
     }
     hf_plan_free(&plan);
+}
+
+static void run_read(const struct hf_command *row, const struct hf_args *words)
+{
+    (void)hf_store_enter(fx.store, fx.realm);
+    row->read(&(struct hf_read_ctx){.store = fx.store, .may_wait = fx.may_wait}, words, &fx.reply);
+    (void)hf_store_enter(fx.store, 0);
 }
 
 struct hf_slice run_words(const struct hf_args *words)
@@ -138,7 +148,7 @@ struct hf_slice run_words(const struct hf_args *words)
     if (row != NULL && (row->flags & HF_CMD_WRITE))
         run_write(row, words);
     else if (row != NULL)
-        row->read(&(struct hf_read_ctx){.store = fx.store, .may_wait = fx.may_wait}, words, &fx.reply);
+        run_read(row, words);
     ck_assert(hf_reply_is_valid(hf_buf_slice(&fx.reply.buf)) && hf_store_selected(fx.store) == 0);
     return hf_buf_slice(&fx.reply.buf);
 }

@@ -16,6 +16,7 @@
 extern struct fixture {
     struct hf_store *store;
     int64_t now_ms;
+    uint64_t realm; /* in which commands run */
     bool may_wait;
     struct hf_apply_ctx cx;
     struct hf_feed feed; /* of the last entry */

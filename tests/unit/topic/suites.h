@@ -7,6 +7,7 @@
 void add_admin_tests(TCase *tc);
 void add_append_tests(TCase *tc);
 void add_fetch_tests(TCase *tc);
+void add_realm_tests(TCase *tc);
 void add_restore_tests(TCase *tc);
 void add_retention_tests(TCase *tc);
 

@@ -60,6 +60,7 @@ int main(void)
     add_admin_tests(fixture_case(s, "admin"));
     add_append_tests(fixture_case(s, "append"));
     add_fetch_tests(fixture_case(s, "fetch"));
+    add_realm_tests(fixture_case(s, "realms"));
     add_restore_tests(fixture_case(s, "restore"));
     add_retention_tests(fixture_case(s, "retention"));
     return fixture_run_suite(s);
