@@ -3,6 +3,7 @@
 
 #include "command/args.h"
 #include "command/feed.h"
+#include "records/remote.h"
 #include "topic/fence.h"
 #include "topic/state.h"
 
