@@ -44,7 +44,7 @@ layers = {
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
   'storage': ['disk', 'store', 'records', 'dialect', 'inspect', 'engine'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'topic', 'common', 'coord', 'group', 'transaction', 'script',
-    'sql', 'placement', 'export', 'apply'],
+    'sql', 'placement', 'tenant', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'replica'],
   'front': ['local', 'client', 'load', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],

@@ -2,7 +2,7 @@
 import itertools
 
 from harness import ReplyError, wait_for
-from shards import slot_of
+from shards import parse_slots, slot_of
 
 
 def password_of(name):
@@ -56,7 +56,7 @@ def name_with_slot(slots, prefix="t"):
 
 def name_in(cluster, shard, prefix="t"):
     """Returns a name for a tenant in this shard."""
-    return name_with_slot(cluster.listing()["shards"][shard]["slots"], prefix)
+    return name_with_slot(set(parse_slots(cluster.listing()["shards"][shard]["slots"])), prefix)
 
 
 def error_of(target, *args):

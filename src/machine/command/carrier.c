@@ -17,6 +17,11 @@
 /* The word has the claim above these flags. In the log, an origin of 0 precedes the claim, its topics and the origin.
  */
 #define CLAIM_SHIFT 7u
+/* A realm precedes the rest of the carrier. In the word, it is a u64 after this byte. In the log, it has the form of a
+ * carrier whose origin has the highest bit. */
+#define REALM_LETTER '@'
+#define REALM_BYTES  9u
+#define REALM_BIT    (UINT64_C(1) << 63)
 
 /* The part up to the next slash, which leaves `rest`; false: there is none. */
 static bool take_part(struct hf_slice *rest, struct hf_slice *part)
@@ -31,7 +36,7 @@ static bool take_part(struct hf_slice *rest, struct hf_slice *part)
     return slash != NULL;
 }
 
-bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
+static bool parse_rest(struct hf_slice word, struct hf_carrier *out)
 {
     struct hf_slice part;
     int64_t database, origin = 0;
@@ -57,6 +62,23 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     return true;
 }
 
+bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
+{
+    uint64_t realm;
+
+    if (word.len < REALM_BYTES || word.ptr[0] != REALM_LETTER)
+        return parse_rest(word, out);
+    realm = hf_load_u64(word.ptr + 1);
+    if (realm == 0 || (realm & REALM_BIT))
+        return false;
+    if (word.len == REALM_BYTES)
+        *out = (struct hf_carrier){0};
+    else if (!parse_rest(hf_slice(word.ptr + REALM_BYTES, word.len - REALM_BYTES), out))
+        return false;
+    out->realm = realm;
+    return true;
+}
+
 static unsigned number_of(const struct hf_carrier *carrier)
 {
     return carrier->database | (carrier->wants_reads ? WANTS_READS : 0) | (carrier->is_full ? IS_FULL : 0);
@@ -65,8 +87,16 @@ static unsigned number_of(const struct hf_carrier *carrier)
 size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out)
 {
     uint64_t number = number_of(carrier) | (carrier->is_passive ? IS_PASSIVE : 0) | carrier->claim << CLAIM_SHIFT;
-    size_t n = hf_format_int64((char *)out, (int64_t)number);
+    size_t n = 0;
 
+    if (carrier->realm != 0) {
+        out[0] = REALM_LETTER;
+        hf_store_u64(out + 1, carrier->realm);
+        n = REALM_BYTES;
+        if ((number | carrier->origin | carrier->user.len) == 0)
+            return n;
+    }
+    n += hf_format_int64((char *)out + n, (int64_t)number);
     if (carrier->origin != 0 || carrier->user.len != 0) {
         out[n++] = '/';
         n += hf_format_int64((char *)out + n, (int64_t)carrier->origin);
@@ -82,6 +112,10 @@ void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier)
 {
     bool has_origin = carrier->origin != 0 || carrier->claim != 0;
 
+    if (carrier->realm != 0) {
+        hf_buf_put_u8(to, HAS_ORIGIN);
+        hf_buf_put_u64(to, REALM_BIT | carrier->realm);
+    }
     hf_buf_put_u8(
         to, (uint8_t)(number_of(carrier) | (has_origin ? HAS_ORIGIN : 0) | (carrier->user.len != 0 ? HAS_USER : 0)));
     if (carrier->claim != 0) {
@@ -95,10 +129,20 @@ void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier)
         hf_buf_put_slice(to, carrier->user);
 }
 
+static uint64_t read_realm(struct hf_reader *in)
+{
+    if (hf_reader_left(in) < REALM_BYTES || in->p[0] != HAS_ORIGIN || !(hf_load_u64(in->p + 1) & REALM_BIT))
+        return 0;
+    (void)hf_read_u8(in);
+    return hf_read_u64(in) & ~REALM_BIT;
+}
+
 struct hf_carrier hf_carrier_read(struct hf_reader *in)
 {
+    uint64_t realm = read_realm(in);
     unsigned first = hf_read_u8(in);
     struct hf_carrier carrier = {.database = (uint8_t)(first % HF_DATABASES_MAX),
+                                 .realm = realm,
                                  .is_full = (first & IS_FULL) != 0,
                                  .wants_reads = (first & WANTS_READS) != 0};
 

@@ -4,6 +4,7 @@
 #include "command/placed.h"
 #include "command/stored_map.h"
 #include "map/breakage.h"
+#include "store/realms.h"
 
 #define ORIGIN_BYTES_MAX 64u /* in an example */
 
@@ -14,6 +15,8 @@ static void begin(struct hf_confinement *c, enum hf_crossing what, struct hf_sli
     c->is_enforced = hf_stored_has_shard_rules(c->store, &c->untagged);
     c->is_sharded = c->is_enforced && hf_stored_is_sharded(c->store);
     c->watched = c->is_sharded ? 1u << c->untagged : HF_BREAKS_ALWAYS;
+    if (hf_store_entered(c->store) != 0)
+        c->watched = 0;
 }
 
 void hf_confine_script(struct hf_confinement *c, const struct hf_slice *keys, uint32_t n_keys)

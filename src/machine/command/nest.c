@@ -7,6 +7,7 @@
 #include "command/budget.h"
 #include "command/feed.h"
 #include "command/ops.h"
+#include "command/realm.h"
 #include "command/shortage.h"
 
 /* ---- planning ------------------------------------------------------------------------------------ */
@@ -26,6 +27,18 @@ static bool is_allowed(const struct hf_command *row, uint32_t allow)
     return (row->flags & HF_CMD_WRITE) != 0;
 }
 
+static const struct hf_command *resolve_request(const struct hf_args *words, struct hf_reply *err)
+{
+    const struct hf_command *row = hf_command_resolve_internal(words);
+
+    if (row == NULL)
+        row = hf_command_resolve(words, err);
+    if (row == NULL || ((row->flags & HF_CMD_TENANT) && (row->flags & (HF_CMD_WRITE | HF_CMD_READ))))
+        return row;
+    hf_realm_refuse_row(row, err);
+    return NULL;
+}
+
 const struct hf_command *hf_nested_resolve(const struct hf_args *words, uint32_t allow, const char *outer,
                                            struct hf_reply *err)
 {
@@ -35,6 +48,8 @@ const struct hf_command *hf_nested_resolve(const struct hf_args *words, uint32_t
         hf_reply_errorf(err, "ERR a command is missing inside '%s'", outer);
         return NULL;
     }
+    if (allow & HF_NEST_REQUEST)
+        return resolve_request(words, err);
     row = allow & (HF_NEST_IN | HF_NEST_INTERNAL) ? hf_command_resolve_internal(words) : NULL;
     if (row != NULL && (allow & (row->op == HF_OP_IN ? HF_NEST_IN : HF_NEST_INTERNAL)) &&
         (row->flags & (allow & HF_NEST_WRAPPERS ? HF_CMD_WRAPS : HF_CMD_READ)))
@@ -100,11 +115,17 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
 
     if (row == NULL)
         return -1;
+    if (plan->realm != 0 && !(row->flags & HF_CMD_TENANT)) {
+        hf_realm_refuse_row(row, &plan->refusal);
+        return -1;
+    }
     if (plan->depth >= HF_NEST_DEPTH_MAX) {
         hf_reply_errorf(&plan->refusal, "ERR commands are nested more than %u levels deep", HF_NEST_DEPTH_MAX);
         return -1;
     }
     if ((row->flags & HF_CMD_READ) && !(row->flags & HF_CMD_SQL)) {
+        if ((allow & HF_NEST_REQUEST) && hf_nested_resolve(words, HF_NEST_READS, outer, &plan->refusal) == NULL)
+            return -1;
         hf_plan_needs(plan, row->level);
         put_read(plan, words);
         return check_size(plan);
@@ -113,6 +134,7 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
         plan->inner = hf_calloc(1, sizeof *plan->inner);
     plan->inner->depth = plan->depth + (row->op != HF_OP_ONCE); /* its carrier does not count */
     plan->inner->database = plan->database;
+    plan->inner->realm = plan->realm;
     plan->inner->level_max = plan->level_max;
     lend_memory(plan, words);
     if (hf_command_plan(row, plan->inner, words) != 0) {
@@ -231,6 +253,8 @@ static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         row = hf_command_resolve(&words, &none);
     if (row == NULL || row->read == NULL || !is_allowed(row, HF_NEST_READS))
         in->failed = true;
+    else if (hf_realm_forbids(cx->store, row))
+        hf_realm_refuse_row(row, out);
     else if (!out->discard)
         hf_apply_metered_read(cx, row, &read, &words, out);
     /* On all nodes alike, so that a transaction with HF.ONCE can not take the memory of every one of them. */
@@ -276,7 +300,10 @@ void hf_apply_nested(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
         break;
     default:
         row = hf_command_by_op(op);
-        if (is_allowed_op(op, row)) {
+        if (row != NULL && hf_realm_forbids(cx->store, row)) {
+            (void)hf_read_bytes(&inner, payload.len);
+            hf_realm_refuse_row(row, out);
+        } else if (is_allowed_op(op, row)) {
             cx->is_irreversible |= hf_op_is_irreversible(op);
             hf_apply_request(cx, row, &inner, out);
             hf_feed_changes(cx->feed, cx->store, op, payload);

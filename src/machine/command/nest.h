@@ -21,6 +21,7 @@ enum hf_nest_allow {
     HF_NEST_IN = 1 << 3,        /* `_in`; only where a client cannot supply the first word */
     HF_NEST_INTERNAL = 1 << 4,  /* `_exec` and `_versions`; likewise */
     HF_NEST_OUTERMOST = 1 << 5, /* HF.ONCE, SQL.RUN and HF.TOPIC RESTORE; only in the `_in` of a whole request */
+    HF_NEST_REQUEST = 1 << 6,   /* any WRITE or READ; only in the `_in` that enters a realm */
 };
 
 #define HF_NEST_DEPTH_MAX 4u

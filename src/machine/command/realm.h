@@ -43,9 +43,14 @@ const char *hf_realm_refusal(struct hf_store *s, uint64_t realm, bool writes);
 /* Enters a realm from the root for a write, in the store and in the feed. If the realm is not usable, it returns false
  * with the error in `out`. With realm 0, it does nothing. */
 bool hf_realm_enter(struct hf_apply_ctx *cx, uint64_t realm, struct hf_reply *out);
+/* The same for a realm other than 0. Without `writes`, it also enters one that waits for its switch. */
+bool hf_realm_enter_for(struct hf_apply_ctx *cx, uint64_t realm, bool writes, struct hf_reply *out);
 /* Returns to the root. */
 void hf_realm_leave(struct hf_apply_ctx *cx);
 
+/* Gives HF_CMD_TENANT to the rows of these arrays, which hf_command_table_init has received, and to their subcommands.
+ * NULL ends the list. */
+void hf_command_table_allow_tenants(const struct hf_command *const *sources);
 /* Appends the error for a command without HF_CMD_TENANT. Any thread. */
 void hf_realm_refuse_row(const struct hf_command *row, struct hf_reply *out);
 /* Reports whether a realm is entered in which this command must not run (R582). */

@@ -4,6 +4,7 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/placed.h"
+#include "command/realm.h"
 #include "command/stored_map.h"
 
 #include <string.h>
@@ -169,7 +170,10 @@ static int32_t slot_of_give_back(const struct hf_args *args, enum hf_untagged un
     struct hf_reply none = {.discard = true};
     const struct hf_command *row = hf_command_resolve(&words, &none);
     int32_t slot = row != NULL && row->waits != NULL ? hf_command_slot(row, &words, untagged) : HF_SLOT_NONE;
+    struct hf_carrier carrier;
 
+    if (skipped == 4 && hf_carrier_parse(args->at[3], &carrier) && carrier.realm != 0)
+        return (int32_t)hf_realm_slot(carrier.realm);
     return slot == HF_SLOT_SEVERAL ? HF_SLOT_ALL : slot;
 }
 

@@ -5,25 +5,31 @@
 #include "base/util.h"
 #include "command/feed.h"
 #include "map/invariants.h"
+#include "store/realms.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 _Static_assert(HF_MAP_TEXT_BYTES_MAX <= HF_SETTING_VALUE_MAX, "a part of the map is a setting");
 
+/* R583: a realm does not see the map. */
+static inline bool get_setting(struct hf_store *s, const char *name, struct hf_slice *value)
+{
+    return hf_store_setting_get(s, hf_slice_str(name), value) && hf_store_entered(s) == 0;
+}
+
 bool hf_stored_is_sharded(struct hf_store *s)
 {
     struct hf_slice value;
 
-    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_OWN_SHARD), &value);
+    return get_setting(s, HF_SETTING_OWN_SHARD, &value);
 }
 
 enum hf_untagged hf_stored_untagged(struct hf_store *s)
 {
     struct hf_slice value;
 
-    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_MAP), &value) ? hf_map_decode_untagged(value)
-                                                                         : HF_UNTAGGED_SPREAD;
+    return get_setting(s, HF_SETTING_MAP, &value) ? hf_map_decode_untagged(value) : HF_UNTAGGED_SPREAD;
 }
 
 bool hf_stored_has_shard_rules(struct hf_store *s, enum hf_untagged *untagged)
@@ -32,7 +38,7 @@ bool hf_stored_has_shard_rules(struct hf_store *s, enum hf_untagged *untagged)
     struct hf_slice value;
 
     if (!hf_stored_is_sharded(s))
-        return hf_store_setting_get(s, hf_slice_str(HF_SETTING_SHARD_RULES), &value) &&
+        return get_setting(s, HF_SETTING_SHARD_RULES, &value) &&
                hf_untagged_parse(value, untagged ? untagged : &unused);
     if (untagged)
         *untagged = hf_stored_untagged(s);
@@ -44,7 +50,7 @@ uint32_t hf_stored_shard(struct hf_store *s)
     struct hf_slice value;
     int64_t id;
 
-    if (!hf_store_setting_get(s, hf_slice_str(HF_SETTING_OWN_SHARD), &value) || !hf_parse_int64(value, &id))
+    if (!get_setting(s, HF_SETTING_OWN_SHARD, &value) || !hf_parse_int64(value, &id))
         return 0;
     return id >= 0 && id < HF_SHARDS_MAX ? (uint32_t)id : 0;
 }
@@ -54,7 +60,7 @@ bool hf_stored_slots(struct hf_store *s, struct hf_slots *out)
     uint32_t shard = hf_stored_shard(s);
     struct hf_slice value;
 
-    if (!hf_stored_is_sharded(s) || !hf_store_setting_get(s, hf_slice_str(HF_SETTING_MAP), &value))
+    if (!hf_stored_is_sharded(s) || !get_setting(s, HF_SETTING_MAP, &value))
         return false;
     if (!hf_map_decode_slots(value, shard, out)) /* a child owns nothing until its split has finished */
         *out = (struct hf_slots){0};
@@ -81,7 +87,7 @@ static uint32_t slots_before_split(struct hf_store *s)
     struct hf_slice value;
     struct hf_map *m;
 
-    if (!hf_store_setting_get(s, hf_slice_str(HF_SETTING_CLEANUP), &value))
+    if (!get_setting(s, HF_SETTING_CLEANUP, &value))
         return 0;
     for (size_t i = 0; i < value.len && value.ptr[i] != ' '; i++)
         n = 10 * n + (uint32_t)(value.ptr[i] - '0');
@@ -116,6 +122,8 @@ struct hf_map *hf_stored_map(struct hf_store *s)
     struct hf_buf settings = {0};
     struct hf_map *m;
 
+    if (hf_store_entered(s) != 0)
+        return NULL;
     hf_store_setting_visit(s, put_setting, &settings);
     m = hf_map_decode(hf_buf_slice(&settings));
     hf_buf_free(&settings);

@@ -12,6 +12,7 @@
 #include "command/metrics.h"
 #include "command/operation.h"
 #include "command/ops.h"
+#include "command/realm.h"
 
 #include <stdio.h>
 
@@ -21,7 +22,7 @@
 
 /* Set once by hf_command_table_init, constant afterwards. */
 static struct {
-    bool is_ready;
+    bool is_ready, allows_tenants;
     struct hf_command rows[ROWS_MAX];       /* by id; the arrays of subcommands follow the top-level rows */
     struct hf_command subrows[ROWS_MAX];    /* arrays of subcommands, each ended by a row without a name */
     const struct hf_command *at[ROWS_MAX];  /* by id */
@@ -154,6 +155,7 @@ void hf_command_table_init(const struct hf_command *const *sources, const struct
             struct hf_command *row = &table.internal[n_internal++];
 
             HF_ASSERT(n_internal < sizeof(table.internal) / sizeof(table.internal[0]));
+            HF_ASSERT(source->name[0] == '_');
             *row = *source;
             row->id = UINT16_MAX;
             command_derive_access(row);
@@ -161,6 +163,32 @@ void hf_command_table_init(const struct hf_command *const *sources, const struct
         }
     }
     table.is_ready = true;
+}
+
+static void allow_tenants(struct hf_command *rows, const struct hf_command *source)
+{
+    for (; rows->name != NULL; rows++) {
+        if (rows->name != source->name)
+            continue;
+        rows->flags |= HF_CMD_TENANT;
+        for (const struct hf_command *sub = rows->subcommands; sub != NULL && sub->name != NULL; sub++)
+            table.subrows[sub - table.subrows].flags |= HF_CMD_TENANT;
+    }
+}
+
+void hf_command_table_allow_tenants(const struct hf_command *const *sources)
+{
+    if (table.allows_tenants)
+        return;
+    table.allows_tenants = true;
+    for (; *sources != NULL; sources++) {
+        for (const struct hf_command *source = *sources; source->name != NULL; source++) {
+            allow_tenants(table.rows, source);
+            allow_tenants(table.internal, source);
+        }
+    }
+    for (struct hf_command *variant = table.variants; variant->name != NULL; variant++)
+        variant->flags |= table.at[variant->id]->flags & HF_CMD_TENANT;
 }
 
 const struct hf_command *hf_command_find(struct hf_slice name)
@@ -345,8 +373,10 @@ uint32_t hf_command_raised_level(uint16_t op, struct hf_slice payload)
 const struct hf_command *hf_command_internal(struct hf_slice name)
 {
     HF_ASSERT(table.is_ready);
+    if (name.len < 2 || name.ptr[0] != '_')
+        return NULL;
     for (const struct hf_command *row = table.internal; row->name != NULL; row++)
-        if (hf_slice_eq(name, hf_slice_str(row->name)))
+        if (name.ptr[1] == (uint8_t)row->name[1] && hf_slice_eq(name, hf_slice_str(row->name)))
             return row;
     return NULL;
 }

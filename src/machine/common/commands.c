@@ -6,6 +6,7 @@
 #include "command/carrier.h"
 #include "command/pause.h"
 #include "command/stored_map.h"
+#include "command/tenant_ops.h"
 #include "common/absent.h"
 #include "topic/ops.h"
 
@@ -302,12 +303,13 @@ static bool op_adds(uint16_t op)
     case HF_OP_SCRIPT_FLUSH:
     case HF_OP_SESSION_CLOSE:
     case HF_OP_SESSION_KEEPALIVE:
+    case HF_OP_TENANT_DROP:
     case OP_DELETE:
     case OP_DELETE_MANY:
     case OP_RELEASE:
         return false;
     default:
-        return op < HF_OP_FIRST_PLACEMENT; /* the map may always change */
+        return op < HF_OP_FIRST_PLACEMENT || op >= HF_OP_FIRST_TENANT; /* the map may always change */
     }
 }
 

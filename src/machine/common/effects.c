@@ -10,6 +10,7 @@
 #include "command/feed.h"
 #include "command/pause.h"
 #include "command/stored_map.h"
+#include "common/realms.h"
 #include "store/users.h"
 #include "topic/definition.h"
 #include "topic/events.h"
@@ -481,8 +482,12 @@ static bool is_removed_last(struct hf_store *s, const struct effect *e)
 bool common_apply(struct hf_apply_ctx *cx, struct hf_slice change, uint64_t index)
 {
     bool has_room = true, has_scripts = false;
+    struct hf_buf tenants = {0};
     struct effect e;
 
+    for (struct hf_reader in = effects_of(change); next_effect(&in, &e);)
+        if (e.kind == COMMON_USER && hf_store_is_tenant_name(e.name))
+            hf_realms_note(cx->store, hf_slice(e.name.ptr + 1, e.name.len - 1), &tenants);
     for (struct hf_reader in = effects_of(change); next_effect(&in, &e);)
         if ((e.value.len == 0 || kinds[e.kind].is_replaced) && !is_removed_last(cx->store, &e))
             kinds[e.kind].remove(cx, e.name);
@@ -494,6 +499,7 @@ bool common_apply(struct hf_apply_ctx *cx, struct hf_slice change, uint64_t inde
     for (struct hf_reader in = effects_of(change); next_effect(&in, &e);)
         if (is_removed_last(cx->store, &e))
             kinds[e.kind].remove(cx, e.name);
+    hf_realms_follow(cx, &tenants);
     if (has_scripts)
         hf_command_learn(cx->store);
     if (has_room) /* otherwise they would be applied twice */

@@ -9,6 +9,7 @@ common_files = files(
   'peek.c',
   'point.c',
   'queue.c',
+  'realms.c',
   'skipped.c',
 )
 common_deps = [acl_dep, command_dep, topic_dep]

@@ -3,16 +3,21 @@
  * The selected database belongs to the connection, so a command is wrapped in an internal command that names it: `_in`
  * for writes, `_in-read` for reads. Commands in database 0 are not wrapped unless the client tracks keys. In that case
  * `_in` identifies the origin of the changes, and both wrappers can return the keys that scripts read. With
- * several shards, they also check the claim of a command with topics (command/placed.h). */
+ * several shards, they also check the claim of a command with topics (command/placed.h).
+ *
+ * Every request of a tenant is wrapped too. The outermost wrapper enters the realm, and no inner one can leave it. */
 #include "command/args.h"
+#include "command/budget.h"
 #include "command/carrier.h"
 #include "command/feed.h"
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/placed.h"
+#include "command/realm.h"
 #include "command/rows.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
+#include "command/tenant_ops.h"
 #include "store/items.h"
 #include "store/size.h"
 #include "types/types.h"
@@ -30,6 +35,8 @@ static bool take_database(const struct hf_args *args, uint32_t i, uint8_t *datab
 /* ---- _in, _in-read ------------------------------------------------------------------------------- */
 
 #define ALLOWED (HF_NEST_READS | HF_NEST_WRAPPERS | HF_NEST_INTERNAL)
+
+#define ERR_IN_REALM "NOPERM a command cannot leave the realm of its tenant"
 
 static struct hf_args inner_words(const struct hf_args *args)
 {
@@ -62,10 +69,18 @@ static int plan_in(struct hf_plan *plan, const struct hf_args *args)
     struct hf_args words = inner_words(args);
     struct hf_carrier carrier;
     uint8_t before = plan->database;
+    uint32_t allow = plan->depth == 0 ? ALLOWED | HF_NEST_OUTERMOST : ALLOWED;
     int rc;
 
     if (!hf_carrier_parse(args->at[1], &carrier))
         return hf_plan_refuse(plan, HF_ERR_DATABASE);
+    if (carrier.realm != 0) {
+        if (plan->realm != 0)
+            return hf_plan_refuse(plan, ERR_IN_REALM);
+        hf_plan_needs(plan, HF_LEVEL_TENANTS);
+        plan->realm = carrier.realm;
+        allow |= plan->depth == 0 ? HF_NEST_REQUEST : 0;
+    }
     if (carrier.wants_reads)
         hf_plan_needs(plan, HF_LEVEL_CORRECTIONS);
     if (carrier.is_full)
@@ -75,8 +90,10 @@ static int plan_in(struct hf_plan *plan, const struct hf_args *args)
     else
         hf_carrier_put(&plan->payload, &carrier);
     plan->database = carrier.database;
-    rc = hf_plan_nested(plan, &words, plan->depth == 0 ? ALLOWED | HF_NEST_OUTERMOST : ALLOWED, "select");
-    if (hf_arg_is(&words, 0, "hf.once"))
+    rc = hf_plan_nested(plan, &words, allow, "select");
+    if (carrier.realm != 0)
+        plan->realm = 0;
+    else if (hf_arg_is(&words, 0, "hf.once"))
         hf_plan_needs(plan, HF_LEVEL_ATOMIC);
     plan->database = before;
     return rc;
@@ -97,19 +114,35 @@ static bool is_outermost(const struct hf_command *row)
                            (row->placing && (row->flags & HF_CMD_NO_MULTI)));
 }
 
-static void apply_carried(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+static void apply_carried(struct hf_apply_ctx *cx, bool enters, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_reader rest = *in, inner;
     const struct hf_command *row = hf_command_by_op(hf_read_u16(&rest));
+    bool is_request = enters && row != NULL && row->apply != NULL;
+    struct hf_slice payload;
 
-    if (cx->depth != 0 || !is_outermost(row)) {
+    if (cx->depth != 0 || !(is_request || is_outermost(row)) || hf_realm_forbids(cx->store, row)) {
         hf_apply_nested(cx, in, out);
         return;
     }
-    inner = hf_reader(hf_read_slice(&rest));
-    row->apply(cx, &inner, out);
+    payload = hf_read_slice(&rest);
+    inner = hf_reader(payload);
+    if (is_request) {
+        hf_apply_request(cx, row, &inner, out);
+        hf_feed_changes(cx->feed, cx->store, row->op, payload);
+    } else {
+        row->apply(cx, &inner, out);
+    }
     *in = rest;
     in->failed = in->failed || !hf_reader_done(&inner);
+}
+
+static bool enter(struct hf_apply_ctx *cx, uint64_t realm, struct hf_reader command, struct hf_reply *out)
+{
+    if (hf_store_entered(cx->store) == 0)
+        return hf_realm_enter_for(cx, realm, hf_read_u16(&command) != HF_OP_TENANT_COMPLETE, out);
+    hf_reply_error(out, ERR_IN_REALM);
+    return false;
 }
 
 static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
@@ -126,6 +159,10 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
         hf_reply_error(out, HF_ERR_STALE_CLAIM);
         return;
     }
+    if (carrier.realm != 0 && !enter(cx, carrier.realm, *in, out)) {
+        hf_skip_nested(in);
+        return;
+    }
     if (carrier.claim != 0)
         cx->topic_slot = (uint32_t)(hf_claim_slot(carrier.claim) + 1);
     if (carrier.user.len != 0)
@@ -139,7 +176,7 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
     }
     if (carrier.is_full)
         hf_store_set_full(cx->store, true);
-    apply_carried(cx, in, out);
+    apply_carried(cx, carrier.realm != 0, in, out);
     if (carrier.is_full)
         hf_store_set_full(cx->store, false);
     if (cx->reads == &reads)
@@ -150,6 +187,8 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
     cx->user = user;
     if (carrier.claim != 0)
         cx->topic_slot = 0;
+    if (carrier.realm != 0)
+        hf_realm_leave(cx);
     hf_store_select(cx->store, before);
 }
 
@@ -171,6 +210,25 @@ static const struct hf_command *resolve_claimed(struct hf_store *s, uint64_t cla
     return row && row->placing ? row : hf_nested_resolve(words, HF_NEST_READS | HF_NEST_INTERNAL, "select", out);
 }
 
+static const struct hf_command *resolve_read(struct hf_store *s, const struct hf_carrier *carrier,
+                                             const struct hf_args *words, struct hf_reply *out)
+{
+    const struct hf_command *row;
+    const char *error;
+
+    if (carrier->realm == 0 && carrier->claim != 0)
+        return resolve_claimed(s, carrier->claim, words, out);
+    if (carrier->realm == 0)
+        return hf_nested_resolve(words, HF_NEST_READS | HF_NEST_INTERNAL, "select", out);
+    row = hf_nested_resolve(words, HF_NEST_REQUEST, "select", out);
+    /* A command about the node also runs in other shards, where the realm appears empty. */
+    error = row == NULL || (row->flags & HF_CMD_NOGATE) ? NULL : hf_realm_refusal(s, carrier->realm, false);
+    if (error == NULL)
+        return row;
+    hf_reply_error(out, error);
+    return NULL;
+}
+
 static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct hf_args words = inner_words(args);
@@ -183,14 +241,15 @@ static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct h
         hf_reply_error(out, HF_ERR_DATABASE);
         return;
     }
-    row = carrier.claim != 0 ? resolve_claimed(cx->store, carrier.claim, &words, out)
-                             : hf_nested_resolve(&words, HF_NEST_READS | HF_NEST_INTERNAL, "select", out);
+    row = resolve_read(cx->store, &carrier, &words, out);
     if (row == NULL)
         return;
     if (row->read == NULL || row->read == read_in) {
         hf_reply_errorf(out, "ERR '%s' does not read", row->name);
         return;
     }
+    if (carrier.realm != 0)
+        (void)hf_store_enter(cx->store, carrier.realm);
     hf_store_select(cx->store, carrier.database);
     if (carrier.user.len != 0)
         cx->user = carrier.user;
@@ -203,8 +262,11 @@ static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct h
     cx->reads = NULL;
     if (carrier.wants_reads)
         hf_reads_end(&reads, out);
-    if (cx->store) /* else whoever took it back has seen to that (hf_read_has_all) */
-        hf_store_select(cx->store, before);
+    if (cx->store == NULL) /* its new user has reset the context (hf_read_has_all) */
+        return;
+    if (carrier.realm != 0)
+        (void)hf_store_enter(cx->store, 0);
+    hf_store_select(cx->store, before);
 }
 
 /* ---- MOVE ---------------------------------------------------------------------------------------- */
@@ -330,7 +392,7 @@ const struct hf_command hf_commands_internal_database[] = {
         .op = HF_OP_IN,
         .level = HF_LEVEL_COLLECTIONS,
         .arity = -3,
-        .flags = HF_CMD_WRITE | HF_CMD_WRAPS,
+        .flags = HF_CMD_WRITE | HF_CMD_WRAPS | HF_CMD_TENANT,
         .plan = plan_in,
         .apply = apply_in,
         .visit = visit_in,

@@ -15,6 +15,7 @@
 
 #include "base/util.h"
 #include "command/carrier.h"
+#include "command/realm.h"
 
 #define ALLOWED (HF_NEST_IN | HF_NEST_WRAPPERS)
 
@@ -115,17 +116,19 @@ static void read_look(struct hf_read_ctx *cx, const struct hf_args *args, struct
     struct hf_args words = {.at = args->at + 1, .n = args->n - 1};
     unsigned before = hf_store_selected(cx->store);
     const struct hf_command *row;
-    struct hf_carrier carrier;
+    struct hf_carrier carrier = {0};
 
     if (words.n > 2 && (hf_slice_is(words.at[0], HF_COMMAND_IN) || hf_slice_is(words.at[0], HF_COMMAND_IN_READ)) &&
         hf_carrier_parse(words.at[1], &carrier)) {
         hf_store_select(cx->store, carrier.database);
         words = (struct hf_args){.at = words.at + 2, .n = words.n - 2};
     }
-    row = hf_command_find(words.at[0]);
+    row = hf_realm_refusal(cx->store, carrier.realm, false) == NULL ? hf_command_find(words.at[0]) : NULL;
+    (void)hf_store_enter(cx->store, carrier.realm);
     hf_reply_int(out, row == NULL || row->find_ready == NULL ? HF_READY_ANYWAY : row->find_ready(cx, &words));
     if (cx->ready_in_ms != 0) /* only the local dispatcher reads this reply */
         hf_reply_int(out, cx->ready_in_ms);
+    (void)hf_store_enter(cx->store, 0);
     hf_store_select(cx->store, before);
 }
 
@@ -218,25 +221,28 @@ static void apply_give_back(struct hf_apply_ctx *cx, struct hf_reader *in, struc
     uint16_t op = hf_read_u16(in);
     struct hf_slice payload = hf_read_slice(in);
     struct hf_session_result kept;
+    struct hf_carrier carrier = {0};
     struct hf_buf reply = {0};
 
     if (op == HF_OP_IN) {
         struct hf_reader inner = hf_reader(payload);
-        unsigned database = hf_carrier_read(&inner).database;
 
+        carrier = hf_carrier_read(&inner);
         op = hf_read_u16(&inner);
         payload = hf_read_slice(&inner);
         in->failed = in->failed || inner.failed;
         if (!in->failed)
-            hf_store_select(cx->store, database);
+            hf_store_select(cx->store, carrier.database);
     }
     if (!hf_reader_done(in))
         return;
     if (hf_store_session_result(cx->store, session, seq, &kept)) {
         hf_buf_put(&reply, kept.reply.ptr, kept.reply.len);
         hf_store_session_forget(cx->store, session, seq);
-        if (!kept.is_dropped)
+        if (!kept.is_dropped && hf_realm_enter(cx, carrier.realm, &(struct hf_reply){.discard = true})) {
             put_back(cx, op, payload, hf_buf_slice(&reply));
+            hf_realm_leave(cx);
+        }
         hf_buf_free(&reply);
     }
     hf_store_select(cx->store, before);

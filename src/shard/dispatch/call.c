@@ -56,6 +56,7 @@ void *hf_lane_call(struct hf_lane *lane, struct hf_call **slot, const struct hf_
     c->cb = spec->cb;
     req->data = spec->data_size != 0 ? memcpy(c->data, spec->data, spec->data_size) : spec->data;
     req->cb = on_reply;
+    req->context.carrier.realm = spec->realm;
     req->level = spec->level;
     if (slot != NULL) {
         HF_ASSERT(*slot == NULL);

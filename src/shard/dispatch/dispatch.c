@@ -13,6 +13,7 @@
 #include "command/metrics.h"
 #include "command/status.h"
 #include "dispatch/internal.h"
+#include "dispatch/realm.h"
 
 #include <inttypes.h>
 
@@ -594,6 +595,8 @@ static void enter_lane(struct hf_lane *lane, struct hf_dispatch_req *req)
     req->index = 0;
     req->missing_level = 0;
     req->lane = lane;
+    if (lane->realm != 0)
+        req->context.carrier.realm = lane->realm;
     hook = hf_dispatch_hook(req);
     req->is_for_leader = hook && hook->is_for_leader;
     req->seq = ++lane->seq;
@@ -649,6 +652,12 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
         lane->is_full = true;
     /* In a list of those that wait it stays there: the commands before this one decide. */
     make_ready(lane);
+}
+
+struct hf_lane *hf_lane_bind(struct hf_lane *lane, uint64_t realm)
+{
+    lane->realm = realm;
+    return lane;
 }
 
 bool hf_lane_is_full(const struct hf_lane *lane)

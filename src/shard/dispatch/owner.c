@@ -3,7 +3,9 @@
  *
  * A command whose slot is foreign or waits for a split is MISROUTED. It does not wait here, where it would delay the
  * other commands of its node. Its lane then refuses the later commands too, so that none overtakes it (R231). */
+#include "acl/tenants.h"
 #include "command/placed.h"
+#include "command/realm.h"
 #include "dispatch/wait.h"
 #include "map/recovery.h"
 
@@ -34,6 +36,8 @@ static int32_t slot_of(const struct hf_dispatch_req *req)
 {
     int32_t slot;
 
+    if (req->context.carrier.realm != 0)
+        return (int32_t)hf_realm_slot(req->context.carrier.realm);
     if (req->context.carrier.claim != 0)
         return hf_claim_slot(req->context.carrier.claim);
     slot = hf_command_slot(req->command, &req->args, req->lane->d->untagged);
@@ -46,6 +50,19 @@ bool hf_dispatch_is_stale(const struct hf_dispatch_req *req)
 
     return req->context.carrier.claim != 0 && hf_read_u8(&in) == HF_REPLY_ERROR &&
            hf_slice_is(hf_read_slice(&in), HF_ERR_STALE_CLAIM);
+}
+
+/* R584: the client's node may have received CREATE or SWITCH before this shard. If the realm is dead instead, that node
+ * is about to close the connection. Users of the root may name a hidden realm, so the state checks theirs. */
+static bool lacks_realm(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
+{
+    const struct hf_rights_user *user = req->user;
+
+    if (d->config.rights == NULL || hf_tenants_of_realm(d->config.rights, req->context.carrier.realm) != NULL)
+        return false;
+    if (req->context.user.len != 0)
+        user = hf_rights_find(d->config.rights, req->context.user);
+    return req->lane->is_remote && (user == NULL || user->tenant != NULL);
 }
 
 static bool serves(const struct hf_dispatcher *d, const struct hf_dispatch_req *req, int32_t slot)
@@ -65,6 +82,8 @@ static bool serves(const struct hf_dispatcher *d, const struct hf_dispatch_req *
         return false;
     if (map->shards[own].n_nodes == 0) /* R270: shard 0 has not accepted this restored copy */
         return false;
+    if (own != 0 && req->context.carrier.realm != 0 && lacks_realm(d, req))
+        return false;
     if (slot == HF_SLOT_ALL)
         return req->context.n_shards == map->n_shards && !(map->split.is_pending && map->split.parent == own);
     if (slot < 0) /* the router refuses several slots, because it knows what an earlier attempt may have done */
@@ -83,7 +102,8 @@ bool hf_dispatch_is_foreign(const struct hf_dispatch_req *req)
 
 bool hf_dispatch_depends_on_map(const struct hf_dispatch_req *req)
 {
-    return hf_command_slot(req->command, &req->args, req->lane->d->untagged) != HF_SLOT_NONE;
+    return req->context.carrier.realm != 0 ||
+           hf_command_slot(req->command, &req->args, req->lane->d->untagged) != HF_SLOT_NONE;
 }
 
 bool hf_dispatch_may_map_change(struct hf_dispatcher *d)
@@ -114,7 +134,7 @@ bool hf_dispatch_refuse_first(struct hf_dispatch_req *req, bool leads)
     struct hf_lane *lane = req->lane;
     bool is_here = leads || is_about_node(req->command);
 
-    if (lane->d->is_sharded && is_here &&
+    if (lane->d->is_sharded && is_here && req->context.carrier.realm == 0 &&
         hf_command_slot(req->command, &req->args, req->lane->d->untagged) == HF_SLOT_ONE_SHARD) {
         hf_dispatch_reject(req, HF_ERR_ONE_SHARD);
         return true;

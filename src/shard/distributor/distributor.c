@@ -13,6 +13,7 @@
 #include "command/feed.h"
 #include "command/nest.h"
 #include "command/pause.h"
+#include "command/tenant_ops.h"
 #include "common/absent.h"
 #include "common/common.h"
 #include "dispatch/delay.h"
@@ -176,6 +177,8 @@ static uint64_t take_debtors(void *data, const struct hf_dispatch_req *req, uint
     struct hf_distributor *t = data;
     uint64_t shards = 0;
 
+    if (req->context.carrier.realm != 0)
+        return 0;
     if (t->is_stopped) /* it has no feed */
         return hf_nested_find(req->command, &req->args, may_have_debts, NULL) ? HF_DEBTS_EACH : 0;
     HF_LIST_EACH_SAFE (struct debt, d, &t->debts, in_list) {
@@ -495,6 +498,8 @@ static enum demand demand_of_row(const struct hf_command *row, const struct hf_a
         return DEMAND_STRICT;
     case HF_OP_NODE_PASSWORD:
     case HF_OP_POINT_PAUSE:
+    case HF_OP_TENANT_DROP:
+    case HF_OP_TENANT_SWITCH:
     case HF_OP_VERIFIERS_ADD:
     case OP_ALTER_BROKER:
         return DEMAND_STRICT;
@@ -518,7 +523,8 @@ static enum demand demand_of(const struct hf_dispatch_req *req)
 {
     enum demand demand = DEMAND_NONE;
 
-    (void)hf_nested_find(req->command, &req->args, raise_demand, &demand);
+    if (req->context.carrier.realm == 0)
+        (void)hf_nested_find(req->command, &req->args, raise_demand, &demand);
     return demand;
 }
 

@@ -5,6 +5,7 @@
 #include "command/args.h"
 #include "route/internal.h"
 #include "sql/sql.h"
+#include "tenant/tenant.h"
 #include "value/read.h"
 
 #include <stdlib.h>
@@ -188,7 +189,8 @@ static void merge_descriptions(struct hf_reader *in, uint32_t n, struct hf_reply
     hf_reply_set_int(out, hf_value_field(hf_buf_slice(&out->buf), "bytes"), (int64_t)bytes);
 }
 
-static void merge_groups(struct hf_reader *in, uint32_t n_replies, struct hf_reply *out)
+/* Returns the first n_max maps in the order of their names. */
+static void merge_by_name(struct hf_reader *in, uint32_t n_replies, uint32_t n_max, struct hf_reply *out)
 {
     struct hf_buf all = {0};
     struct listed *items;
@@ -206,6 +208,7 @@ static void merge_groups(struct hf_reader *in, uint32_t n_replies, struct hf_rep
     n = all.len / sizeof *items;
     if (n != 0)
         qsort(items, n, sizeof *items, compare_listed);
+    n = n < n_max ? n : n_max;
     hf_reply_array(out, (uint32_t)n);
     for (size_t i = 0; i < n; i++)
         hf_buf_put(&out->buf, items[i].value.ptr, items[i].value.len);
@@ -255,7 +258,9 @@ void merge_replies(struct hf_router *r, const struct hf_dispatch_req *req, struc
     if (req->command == r->list)
         merge_lists(&in, n, hf_sql_list_count(&req->args), out);
     else if (req->command == r->groups)
-        merge_groups(&in, n, out);
+        merge_by_name(&in, n, UINT32_MAX, out);
+    else if (strcmp(req->command->name, "hf.tenant|list") == 0)
+        merge_by_name(&in, n, hf_tenant_list_count(&req->args), out);
     else if (req->command->placing && hf_reply_first_tag(replies) == HF_REPLY_MAP)
         merge_descriptions(&in, n, out);
     else if (req->command->placing)

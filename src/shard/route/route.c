@@ -10,10 +10,13 @@
 #include "base/mem.h"
 #include "command/carrier.h"
 #include "command/ops.h"
+#include "command/realm.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
 #include "dispatch/node.h"
+#include "dispatch/realm.h"
 #include "route/internal.h"
+#include "route/realm.h"
 
 /* Clients of the cluster port do not retry NOLEADER, so they wait longer by the time after which a split is canceled.
  * TRYAGAIN would not do: some do not retry that either, and a retry changes the order of a pipeline. */
@@ -66,7 +69,7 @@ static void reroute(void *data, struct hf_dispatch_req *req)
 
 static struct hf_lane *open_lane(struct hf_route *route, struct hf_dispatcher *d)
 {
-    struct hf_lane *lane = hf_lane_fail_fast(hf_lane_open(d));
+    struct hf_lane *lane = hf_lane_bind(hf_lane_fail_fast(hf_lane_open(d)), route->realm);
 
     hf_dispatcher_set_reroute(d, reroute, route->router);
     hf_lane_set_owner(lane, &route->owner);
@@ -199,15 +202,17 @@ void route_pass(struct hf_dispatch_req *req, struct hf_lane *lane, struct hf_lan
         hf_rights_release(req->user);
 }
 
-static bool may_have_scripts(const struct hf_command *row)
+/* Those of a tenant stay in its realm. */
+static bool may_have_scripts(const struct hf_dispatch_req *req)
 {
-    return row->doc.group == HF_GROUP_SCRIPTING || (row->flags & HF_CMD_WRAPS);
+    return (req->command->doc.group == HF_GROUP_SCRIPTING || (req->command->flags & HF_CMD_WRAPS)) &&
+           req->context.carrier.realm == 0;
 }
 
 /* A client assumes that its script is cached even if the command has failed. */
 static void dequeue(struct hf_route *route, struct hf_lane *lane, struct hf_lane_result *result)
 {
-    if (may_have_scripts(route->first->command))
+    if (may_have_scripts(route->first))
         route_scripts_note(route->router, route->first);
     route_pass(route_take_first(route), lane, result);
 }
@@ -291,7 +296,7 @@ static bool send_to(struct hf_route *route, uint32_t shard, bool is_fence)
         route->fence = NULL;
     if ((route->fence && route->fence != lane) || (is_fence && !are_lanes_empty(route, lane)))
         return false;
-    if (may_have_scripts(route->first->command) && route_scripts_are_missing(route, shard))
+    if (may_have_scripts(route->first) && route_scripts_are_missing(route, shard))
         return route_scripts_supply(route);
     if (is_fence)
         route->fence = lane;
@@ -388,6 +393,15 @@ static bool start_sharded(struct hf_route *route, const struct hf_map *map)
     return groups_have_lags(route) ? groups_start(route) : route_start_in_slot(route, map, slot);
 }
 
+static bool start_in_realm(struct hf_route *route, const struct hf_map *map)
+{
+    uint32_t slot = hf_realm_slot(route->first->context.carrier.realm);
+
+    if (!hf_map_is_sharded(map) || (route->first->command->flags & (HF_CMD_NOGATE | HF_CMD_OPERATE)))
+        return send_to(route, hf_mesh_shard(route->router->parts.mesh), true);
+    return hf_map_is_waiting(map, slot) ? await_split(route) : send_to(route, map->owners[slot], blocks(route->first));
+}
+
 /* Only the commands that may fail for their slots are treated as with several shards. */
 static bool start_on_trial(struct hf_route *route)
 {
@@ -424,6 +438,8 @@ static bool start_first(struct hf_route *route)
         route->layout = layout_of(route->router, map);
     }
     route->retry_version = version_of(map);
+    if (route->layout != 0 && route->first->context.carrier.realm != 0)
+        return start_in_realm(route, map);
     if (route->layout != 0 && !hf_map_is_sharded(map))
         return start_on_trial(route);
     if (route->layout != 0)
@@ -570,13 +586,15 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
 {
     req->routed.seq = ++route->seq;
     req->routed.deadline_ms = 0;
-    if (hf_command_may_cross_slots(req->command))
+    if (hf_command_may_cross_slots(req->command) && (route->realm | req->context.carrier.realm) == 0)
         check_crossing(route->router, req);
     if ((route->layout | route->router->layout) == 0 && route->first == NULL) { /* parts outlast a canceled split */
         hf_lane_submit(route->own, req);
         return;
     }
-    if (req->command->op == HF_OP_ONCE)
+    if (route->realm != 0)
+        req->context.carrier.realm = route->realm;
+    if (req->command->op == HF_OP_ONCE && req->context.carrier.realm == 0)
         route_sessions_note(route->router, req);
     if (req->user)
         hf_rights_hold(req->user);
@@ -590,6 +608,20 @@ void hf_route_submit_to(struct hf_route *route, uint32_t shard, struct hf_dispat
     req->routed.seq = ++route->seq;
     req->routed.deadline_ms = 0;
     hf_lane_submit(route_lane(route, shard), req);
+}
+
+void hf_route_bind(struct hf_route *route, uint64_t realm)
+{
+    route->realm = realm;
+    (void)hf_lane_bind(route->own, realm);
+    for (uint32_t i = 0; i < route->n_lanes; i++)
+        if (route->lanes[i])
+            (void)hf_lane_bind(route->lanes[i], realm);
+}
+
+uint64_t hf_route_realm(const struct hf_route *route)
+{
+    return route->realm;
 }
 
 void hf_route_set_guard(struct hf_route *route, enum hf_clearance (*guard)(struct hf_dispatch_req *req))

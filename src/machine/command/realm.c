@@ -1,0 +1,120 @@
+/* realm.c: see realm.h.
+ *
+ * note = u8 flags, u8 eviction, u64 max_bytes, u32 for each count, i64 written_ms, the tenant's name */
+#include "command/realm.h"
+
+#include "command/common_head.h"
+#include "command/feed.h"
+#include "command/stored_map.h"
+
+#define IS_COMPLETE 1u
+#define IS_FOREIGN  2u
+
+#define WRITTEN_PRECISION_MS 60000
+
+enum hf_realm_state hf_realm_note(struct hf_store *s, uint64_t realm, struct hf_realm_note *out)
+{
+    struct hf_realm head;
+    struct hf_reader in;
+    unsigned flags;
+
+    *out = (struct hf_realm_note){0};
+    if (realm == 0 || !hf_store_realm_get(s, realm, &head))
+        return HF_REALM_ABSENT;
+    in = hf_reader(head.record);
+    flags = hf_read_u8(&in);
+    out->is_complete = (flags & IS_COMPLETE) != 0;
+    out->is_foreign = (flags & IS_FOREIGN) != 0;
+    out->eviction = hf_read_u8(&in);
+    out->max_bytes = hf_read_u64(&in);
+    for (unsigned i = 0; i < HF_COUNTS; i++)
+        out->counts[i] = hf_read_u32(&in);
+    out->written_ms = (int64_t)hf_read_u64(&in);
+    out->tenant = hf_read_bytes(&in, hf_reader_left(&in));
+    return head.state;
+}
+
+void hf_realm_put(struct hf_store *s, uint64_t realm, enum hf_realm_state state, const struct hf_realm_note *note)
+{
+    struct hf_buf bytes = {0};
+
+    hf_buf_put_u8(&bytes, (uint8_t)((note->is_complete ? IS_COMPLETE : 0) | (note->is_foreign ? IS_FOREIGN : 0)));
+    hf_buf_put_u8(&bytes, note->eviction);
+    hf_buf_put_u64(&bytes, note->max_bytes);
+    for (unsigned i = 0; i < HF_COUNTS; i++)
+        hf_buf_put_u32(&bytes, note->counts[i]);
+    hf_buf_put_u64(&bytes, (uint64_t)note->written_ms);
+    hf_buf_put(&bytes, note->tenant.ptr, note->tenant.len);
+    hf_store_realm_put(
+        s, &(struct hf_realm){
+               .id = realm, .slot = (uint16_t)hf_realm_slot(realm), .state = state, .record = hf_buf_slice(&bytes)});
+    hf_buf_free(&bytes);
+}
+
+static const char *check(struct hf_store *s, uint64_t realm, bool writes, struct hf_realm *head)
+{
+    bool is_complete;
+
+    if (!hf_store_realm_get(s, realm, head))
+        return hf_stored_shard(s) != 0 && realm >> 16 > hf_common_head(s).index ? HF_ERR_REALM_PENDING
+                                                                                : HF_ERR_REALM_DEAD;
+    is_complete = head->record.len != 0 && (head->record.ptr[0] & IS_COMPLETE);
+    if (head->state == HF_REALM_LIVE)
+        return is_complete ? NULL : HF_ERR_REALM_INCOMPLETE; /* R585 */
+    if (head->state == HF_REALM_HIDDEN)
+        return is_complete && writes ? HF_ERR_REALM_SEALED : NULL;
+    return HF_ERR_REALM_DEAD; /* R581 */
+}
+
+const char *hf_realm_refusal(struct hf_store *s, uint64_t realm, bool writes)
+{
+    struct hf_realm head;
+
+    return realm != 0 ? check(s, realm, writes, &head) : NULL;
+}
+
+static void note_write(struct hf_apply_ctx *cx, uint64_t realm)
+{
+    struct hf_realm_note note;
+
+    (void)hf_realm_note(cx->store, realm, &note);
+    if (cx->now_ms - note.written_ms < WRITTEN_PRECISION_MS)
+        return;
+    note.written_ms = cx->now_ms;
+    hf_realm_put(cx->store, realm, HF_REALM_HIDDEN, &note);
+}
+
+bool hf_realm_enter_for(struct hf_apply_ctx *cx, uint64_t realm, bool writes, struct hf_reply *out)
+{
+    struct hf_realm head;
+    const char *error = check(cx->store, realm, writes, &head);
+
+    if (error != NULL) {
+        hf_reply_error(out, error);
+        cx->is_refused = true;
+        return false;
+    }
+    if (head.state == HF_REALM_HIDDEN)
+        note_write(cx, realm);
+    (void)hf_store_enter(cx->store, realm);
+    if (cx->feed)
+        cx->feed->realm = realm;
+    return true;
+}
+
+bool hf_realm_enter(struct hf_apply_ctx *cx, uint64_t realm, struct hf_reply *out)
+{
+    return realm == 0 || hf_realm_enter_for(cx, realm, true, out);
+}
+
+void hf_realm_leave(struct hf_apply_ctx *cx)
+{
+    (void)hf_store_enter(cx->store, 0);
+    if (cx->feed)
+        cx->feed->realm = 0;
+}
+
+void hf_realm_refuse_row(const struct hf_command *row, struct hf_reply *out)
+{
+    hf_reply_errorf(out, "NOPERM a tenant cannot run the '%s' command", row->name);
+}

@@ -1,0 +1,116 @@
+/* delete.c: deletes dead realms and flushed keys in bounded steps, which the leader proposes (shard/reaper). */
+#include "base/mem.h"
+#include "command/stored_map.h"
+#include "tenant/internal.h"
+
+#define STEP_ROWS       256u
+#define STEP_REALMS     8u
+#define STEP_VISITS_MAX 1024u /* including realms that wait */
+
+/* Releases a part of what a dead realm has outside its rows. Returns true if nothing is left. */
+static bool release_some(struct hf_apply_ctx *cx, uint64_t realm, bool is_foreign)
+{
+    (void)cx;
+    (void)realm;
+    (void)is_foreign;
+    return true;
+}
+
+static struct hf_map *map_of(struct hf_store *s)
+{
+    return hf_stored_is_sharded(s) ? hf_stored_map(s) : NULL;
+}
+
+/* R586. A pending child owns nothing yet. */
+static bool waits(struct hf_store *s, const struct hf_map *map, uint64_t realm)
+{
+    return map != NULL && (hf_map_is_waiting(map, hf_realm_slot(realm)) || hf_stored_shard(s) >= map->n_shards);
+}
+
+static bool is_elsewhere(struct hf_store *s, const struct hf_map *map, uint64_t realm)
+{
+    return map != NULL && map->owners[hf_realm_slot(realm)] != hf_stored_shard(s);
+}
+
+/* Returns true if the realm has no more garbage. */
+static bool delete_some(struct hf_apply_ctx *cx, const struct hf_map *map, uint64_t realm)
+{
+    struct hf_realm_note note;
+
+    if (hf_realm_note(cx->store, realm, &note) == HF_REALM_DEAD &&
+        !release_some(cx, realm, note.is_foreign || is_elsewhere(cx->store, map, realm)))
+        return false;
+    return hf_store_realm_delete_some(cx->store, realm, STEP_ROWS);
+}
+
+int tenant_plan_delete(struct hf_plan *plan, const struct hf_args *args)
+{
+    int64_t after;
+
+    if (!hf_arg_int64(args, 1, &after) || after < 0)
+        return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+    hf_plan_put_int64(plan, after);
+    return 0;
+}
+
+/* Realms take turns, so that a large one does not delay the others. */
+void tenant_apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    uint64_t realm = hf_read_u64(in);
+    struct hf_map *map;
+
+    if (!hf_reader_done(in))
+        return;
+    map = map_of(cx->store);
+    if (hf_store_realm_next(cx->store, HF_REALMS_GARBAGE, realm) == 0)
+        realm = 0;
+    for (unsigned n = 0, n_visits = 0; n < STEP_REALMS && n_visits < STEP_VISITS_MAX; n_visits++) {
+        realm = hf_store_realm_next(cx->store, HF_REALMS_GARBAGE, realm);
+        if (realm == 0)
+            break;
+        if (!waits(cx->store, map, realm))
+            n += delete_some(cx, map, realm) ? 1 : STEP_REALMS;
+    }
+    hf_free(map);
+    hf_reply_int(out, (int64_t)realm);
+}
+
+static bool can_delete(struct hf_store *s, const struct hf_map *map)
+{
+    uint64_t realm = 0;
+
+    for (unsigned n = 0; n < STEP_VISITS_MAX && (realm = hf_store_realm_next(s, HF_REALMS_GARBAGE, realm)) != 0; n++)
+        if (!waits(s, map, realm))
+            return true;
+    return false;
+}
+
+static uint64_t find_abandoned(struct hf_store *s, const struct hf_map *map, int64_t now_ms, struct hf_realm_note *note)
+{
+    uint64_t realm = 0;
+
+    for (unsigned n = 0; n < STEP_VISITS_MAX && (realm = hf_store_realm_next(s, HF_REALMS_HIDDEN, realm)) != 0; n++)
+        if (!waits(s, map, realm) && !is_elsewhere(s, map, realm) && hf_realm_note(s, realm, note) == HF_REALM_HIDDEN &&
+            now_ms - note->written_ms >= HF_STAGED_IDLE_MS)
+            return realm;
+    return 0;
+}
+
+void tenant_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct hf_store *s = cx->store;
+    uint64_t n_garbage = hf_store_realm_count(s, HF_REALMS_GARBAGE),
+             n_hidden = hf_store_realm_count(s, HF_REALMS_HIDDEN), realm;
+    struct hf_map *map = n_garbage + n_hidden != 0 ? map_of(s) : NULL;
+    struct hf_realm_note note = {0};
+
+    (void)args;
+    hf_reply_array(out, 5);
+    hf_reply_int(out, (int64_t)n_garbage);
+    hf_reply_int(out, can_delete(s, map));
+    hf_reply_int(out, (int64_t)n_hidden);
+    realm = find_abandoned(s, map, cx->clock_ms != 0 ? cx->clock_ms : hf_store_log_time_ms(s), &note);
+    hf_reply_bulk(out, realm != 0 ? note.tenant : hf_slice_str(""));
+    hf_reply_int(out, (int64_t)realm);
+    hf_free(map);
+}

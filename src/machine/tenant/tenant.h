@@ -1,0 +1,27 @@
+/* tenant.h: HF.TENANT, and the deletion of realms. A tenant is a record in the common state (acl/tenant_record.h), and
+ * its data is a realm in one shard (command/realm.h). */
+#ifndef HF_TENANT_TENANT_H
+#define HF_TENANT_TENANT_H
+
+#include "command/command.h"
+#include "command/tenant_ops.h"
+
+extern const struct hf_command hf_commands_tenant[];
+extern const struct hf_command hf_commands_tenant_internal[];
+
+/* In lower case; NULL ends the list. The positions are stored. */
+extern const char *const hf_tenant_limit_names[];
+
+/* Returns the size of the page that HF.TENANT LIST requests. */
+uint32_t hf_tenant_list_count(const struct hf_args *args);
+
+/* `_realms-delete after` deletes a part of the garbage of the realms whose ids follow, and returns the id after which
+ * to continue, or 0 at the end of the list. */
+#define HF_COMMAND_REALMS_DELETE "_realms-delete"
+/* READ: `_realms-due` returns an array: the number of realms with garbage, 1 if any of it can be deleted now, the
+ * number of hidden realms, and then the tenant and the id of one that was abandoned, or "" and 0. */
+#define HF_COMMAND_REALMS_DUE "_realms-due"
+
+#define HF_STAGED_IDLE_MS INT64_C(3600000) /* without a write, a hidden realm counts as abandoned */
+
+#endif
