@@ -46,7 +46,7 @@ layers = {
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'topic', 'common', 'coord', 'group', 'transaction', 'script',
     'sql', 'placement', 'tenant', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
-    'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'replica'],
+    'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'reaper', 'replica'],
   'front': ['local', 'client', 'load', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'programs': ['config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
                'rebalance', 'dev', 'setup', 'docgen'],

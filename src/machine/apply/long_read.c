@@ -18,6 +18,7 @@
 #include "apply/internal.h"
 
 #include "base/assert.h"
+#include "store/realms.h"
 
 #include <string.h>
 
@@ -41,7 +42,7 @@ struct run {
     bool is_long, has_left; /* the store */
 };
 
-/* In its turn. The read may leave in the midst of a command for another database. */
+/* In its turn. The read may leave in the midst of a command for another database or realm. */
 static void leave_store(struct run *r)
 {
     if (r->has_left)
@@ -49,6 +50,7 @@ static void leave_store(struct run *r)
     r->has_left = true;
     r->req->index = hf_store_meta(r->st->store)->applied_index;
     hf_store_end_pauses(r->st->store, &r->pauses);
+    (void)hf_store_enter(r->st->store, 0);
     hf_store_select(r->st->store, 0);
     if (r->is_long)
         r->st->longs.is_inside = false;

@@ -19,6 +19,9 @@ static inline uint32_t hf_realm_slot(uint64_t realm)
 #define HF_ERR_REALM_SEALED     "TRYAGAIN nothing was executed: the realm is complete, and waits for HF.TENANT SWITCH"
 #define HF_ERR_REALM_INCOMPLETE "ERR nothing was executed: a recovery has lost the tenant's import; restore it again"
 
+/* The name of the HF_FEED_BROKER record for new garbage, or a new hidden realm. */
+#define HF_FEED_NAME_REALMS hf_slice("#", 1)
+
 /* The numbers are stored. */
 enum hf_realm_count { HF_COUNT_PARTITIONS, HF_COUNT_GROUPS, HF_COUNT_LEASES, HF_COUNT_SESSIONS, HF_COUNTS };
 #define HF_REALM_COUNT_DEFAULT 1000u

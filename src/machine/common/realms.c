@@ -4,6 +4,7 @@
 #include "common/realms.h"
 
 #include "base/mem.h"
+#include "command/feed.h"
 #include "command/stored_map.h"
 
 /* ---- records ------------------------------------------------------------------------------------- */
@@ -83,6 +84,7 @@ bool hf_realms_end(struct hf_apply_ctx *cx, uint64_t realm, bool is_foreign)
     (void)hf_realm_note(cx->store, realm, &note);
     note.is_foreign = is_foreign;
     hf_realm_put(cx->store, realm, HF_REALM_DEAD, &note);
+    hf_feed_broker(cx->feed, HF_FEED_NAME_REALMS);
     return true;
 }
 
@@ -108,6 +110,8 @@ static bool put_realm(struct hf_apply_ctx *cx, struct hf_slice name, const struc
         note.is_complete = state == HF_REALM_LIVE && !t->is_imported;
         note.written_ms = cx->now_ms;
     }
+    if (state == HF_REALM_HIDDEN)
+        hf_feed_broker(cx->feed, HF_FEED_NAME_REALMS);
     note.tenant = name;
     note.max_bytes = t->record.limits.max_bytes;
     note.eviction = t->record.limits.eviction;

@@ -2,6 +2,7 @@
  * earlier state, so every node checks again that it is foreign. */
 #include "command/args.h"
 #include "command/stored_map.h"
+#include "common/realms.h"
 #include "group/group.h"
 #include "placement/internal.h"
 #include "store/pages.h"
@@ -10,6 +11,7 @@
 
 /* Of one part of the search. Each takes a few milliseconds. */
 #define KEYS_MAX          1024u
+#define REALMS_MAX        128u
 #define DATABASES_MAX     128u
 #define PAYLOAD_BYTES_MAX (256u << 10) /* exceeded by the last key */
 
@@ -37,6 +39,8 @@ static bool is_foreign(const struct owner *owner, unsigned kind, struct hf_slice
                hf_group_row_is_foreign(name, &owner->slots);
     if (kind == HF_DROP_PARTITION) /* topic/foreign.h checks these */
         return true;
+    if (kind == HF_DROP_REALM)
+        return !hf_slots_have(&owner->slots, hf_realm_slot(hf_load_u64(name.ptr)));
     if (kind == HF_DROP_SETTING)
         return !owner->is_first && hf_slice_eq(name, hf_slice_str(HF_SETTING_SHARD_LOCK));
     return !hf_slots_have(&owner->slots, kind == HF_DROP_SQL ? hf_hash_slot(name) : hf_key_slot(name, owner->untagged));
@@ -113,6 +117,20 @@ static bool search_partitions(struct visit *v, struct hf_store *s)
     return v->search->cursor != 0;
 }
 
+static bool search_realms(struct visit *v, struct hf_store *s)
+{
+    uint8_t name[8];
+
+    for (unsigned n = 0; n < REALMS_MAX; n++) {
+        v->search->cursor = hf_store_realm_next(s, HF_REALMS_ALL, v->search->cursor);
+        if (v->search->cursor == 0)
+            return false;
+        hf_store_u64(name, v->search->cursor);
+        note(v, hf_slice(name, sizeof name));
+    }
+    return true;
+}
+
 void hf_drop_search_some(struct hf_drop_search *search, struct hf_store *s, struct hf_buf *out)
 {
     struct visit v = {.search = search, .out = out};
@@ -131,6 +149,8 @@ void hf_drop_search_some(struct hf_drop_search *search, struct hf_store *s, stru
         has_more = search_databases(&v, s);
     else if (search->kind == HF_DROP_PARTITION)
         has_more = search_partitions(&v, s);
+    else if (search->kind == HF_DROP_REALM)
+        has_more = search_realms(&v, s);
     else if (hf_store_setting_get(s, hf_slice_str(HF_SETTING_SHARD_LOCK), &value))
         note(&v, hf_slice_str(HF_SETTING_SHARD_LOCK));
     if (!has_more && search->kind < HF_DROP_END)
@@ -145,7 +165,8 @@ static bool read_item(struct hf_reader *in, unsigned *kind, struct hf_slice *nam
         return false;
     *kind = hf_read_u8(in);
     *name = hf_read_slice(in);
-    in->failed = in->failed || *kind >= HF_DROP_END || (*kind == HF_DROP_SQL && !hf_pages_name_is_valid(*name));
+    in->failed = in->failed || *kind >= HF_DROP_END || (*kind == HF_DROP_SQL && !hf_pages_name_is_valid(*name)) ||
+                 (*kind == HF_DROP_REALM && name->len != sizeof(uint64_t));
     return !in->failed;
 }
 
@@ -156,7 +177,8 @@ int placement_plan_drop(struct hf_plan *plan, const struct hf_args *args)
     unsigned kind;
 
     while (read_item(&in, &kind, &name))
-        continue;
+        if (kind == HF_DROP_REALM)
+            hf_plan_needs(plan, HF_LEVEL_TENANTS);
     if (in.failed)
         return hf_plan_refuse(plan, HF_ERR_SYNTAX);
     hf_buf_put(&plan->payload, args->at[1].ptr, args->at[1].len);
@@ -170,6 +192,8 @@ static bool drop(struct hf_apply_ctx *cx, const struct owner *owner, unsigned ki
                                          : hf_store_pages_drop(cx->store, name);
     if (kind == HF_DROP_PARTITION)
         return hf_foreign_partition_drop(cx, name);
+    if (kind == HF_DROP_REALM) /* shard/reaper deletes its rows, and the compaction waits for that */
+        return hf_realms_end(cx, hf_load_u64(name.ptr), true);
     if (kind == HF_DROP_SETTING) {
         hf_store_setting_put(cx->store, name, hf_slice_str(""));
         cx->are_settings_changed = true;

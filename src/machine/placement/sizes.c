@@ -4,6 +4,7 @@
 #include "command/args.h"
 #include "placement/internal.h"
 #include "store/pages.h"
+#include "store/realms.h"
 #include "store/scatter.h"
 #include "store/size.h"
 #include "topic/place.h"
@@ -70,6 +71,16 @@ static bool add_database(void *data, struct hf_slice name, const struct hf_pages
     return z->next_name.len == 0;
 }
 
+static void add_realms(struct sizes *z, struct hf_store *s)
+{
+    while (z->n < STEP_ITEMS && (z->position = hf_store_realm_next(s, HF_REALMS_ALL, z->position)) != 0) {
+        struct hf_realm realm;
+        bool is_alive = hf_store_realm_get(s, z->position, &realm) && realm.state != HF_REALM_DEAD;
+
+        add(z, realm.slot, is_alive ? HF_SIZE_PER_KEY + hf_store_realm_size(s, z->position).bytes : 0);
+    }
+}
+
 void placement_read_sizes(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct hf_reader in = hf_reader(args->at[2]);
@@ -97,6 +108,8 @@ void placement_read_sizes(struct hf_read_ctx *cx, const struct hf_args *args, st
         hf_store_pages_visit(cx->store, name, add_database, &z);
     else if (z.kind == HF_DROP_PARTITION)
         z.position = hf_partition_sizes(cx->store, z.position, add, &z);
+    else if (z.kind == HF_DROP_REALM)
+        add_realms(&z, cx->store);
     z.kind += z.position == 0 && z.next_name.len == 0;
     hf_buf_put_u8(&cursor, (uint8_t)z.kind);
     hf_buf_put_u64(&cursor, z.position);

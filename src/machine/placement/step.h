@@ -83,7 +83,14 @@ struct hf_cleanup {
 struct hf_cleanup hf_cleanup_parse(struct hf_slice value);
 bool hf_cleanup_removes(const struct hf_cleanup *c, uint32_t shard, uint64_t store_id);
 
-enum hf_drop_kind { HF_DROP_BROKER = HF_DATABASE_BROKER, HF_DROP_SQL, HF_DROP_PARTITION, HF_DROP_SETTING, HF_DROP_END };
+enum hf_drop_kind {
+    HF_DROP_BROKER = HF_DATABASE_BROKER,
+    HF_DROP_SQL,
+    HF_DROP_PARTITION,
+    HF_DROP_SETTING,
+    HF_DROP_REALM, /* named by its id as u64. Feature level 7 */
+    HF_DROP_END
+};
 
 /* A search for the data that does not belong to the shard. Zeroed, it is at the start. */
 struct hf_drop_search {

@@ -17,4 +17,7 @@ extern const struct hf_command hf_commands_script_internal[];
 /* Computes the SHA-1 of a script. Returns false if it is too long to be cached. Any thread. */
 bool hf_script_identify(struct hf_slice script, uint8_t id[HF_SCRIPT_ID_BYTES]);
 
+/* hf_command.seems_to_read of EVALSHA or FCALL, for a realm. Any thread. */
+bool hf_script_seems_to_read(uint64_t realm, const struct hf_command *row, const struct hf_args *args);
+
 #endif

@@ -164,6 +164,7 @@ static void run_write(struct world *w, const struct hf_command *row, const struc
     struct hf_reader in;
 
     w->plan.database = (uint8_t)hf_store_selected(w->store);
+    w->plan.realm = hf_store_entered(w->store);
     w->plan.level_max = w->level;
     if (hf_command_plan(row, &w->plan, words) != 0) {
         hf_buf_put(&out->buf, w->plan.refusal.buf.data, w->plan.refusal.buf.len);
@@ -229,6 +230,8 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
         hf_reply_error(out, "ERR SQL is not allowed from script; use MULTI or HF.TXN, or the table hf_commands");
     } else if (!is_allowed(row) || (row->local && w->level < row->level)) { /* PUBSUB was LOCAL below its level */
         hf_reply_error(out, "ERR This Redis command is not allowed from script");
+    } else if (hf_realm_forbids(w->store, row)) {
+        hf_realm_refuse_row(row, out);
     } else if (row->level > w->level) {
         hf_reply_errorf(out, "ERR '%s' needs feature level %u, and this cluster has %u", row->name, row->level,
                         w->level);
@@ -270,7 +273,7 @@ static bool may_run(struct script_call *call, const struct hf_command *row, cons
     const struct world *w = call->data;
     struct hf_reply refusal = {.discard = true};
 
-    return script_may_call(w->user, w->user_name, row, words, &refusal);
+    return !hf_realm_forbids(w->store, row) && script_may_call(w->user, w->user_name, row, words, &refusal);
 }
 
 static bool may_go_on(struct script_call *call)
@@ -317,6 +320,7 @@ void script_set_level(struct script_code *code, struct hf_store *store)
 {
     uint32_t level = hf_store_level(store);
 
+    code->realm = hf_store_entered(store);
     code->is_legacy = level < HF_LEVEL_LONG_SCRIPTS;
     code->counts_collector = level >= HF_LEVEL_COLLECTOR;
 }
@@ -344,6 +348,10 @@ static void set_limits(struct world *w, struct script_call *call)
     call->steps_max =
         find_number(w->store, "config.script-steps", is_legacy ? SCRIPT_LEGACY_STEPS : SCRIPT_STEPS_DEFAULT);
     call->memory_max = is_legacy ? SCRIPT_LEGACY_MEMORY : find_memory(w->store);
+    if (call->code->realm != 0) {
+        call->steps_max = hf_min_u64(call->steps_max, SCRIPT_TENANT_STEPS);
+        call->memory_max = hf_min_u64(call->memory_max, SCRIPT_TENANT_MEMORY);
+    }
     w->has_less_memory = budget_bytes != 0 && budget_bytes < call->memory_max;
     if (w->has_less_memory)
         call->memory_max = budget_bytes > SCRIPT_MEMORY_MIN ? budget_bytes : SCRIPT_MEMORY_MIN;
@@ -355,9 +363,9 @@ static bool has_exceeded(const struct script_call *call, const char *limit)
     return call->exceeded != NULL && strcmp(call->exceeded, limit) == 0;
 }
 
-static uint64_t hash_name(const struct script_request *r)
+static uint64_t hash_name(const struct hf_store *s, const struct script_request *r)
 {
-    return hf_hash64(r->name, strlen(r->name), 0);
+    return hf_hash64(r->name, strlen(r->name), hf_store_entered(s));
 }
 
 static void note_runaway(struct world *w, const struct script_request *r, const struct script_call *call)
@@ -366,7 +374,7 @@ static void note_runaway(struct world *w, const struct script_request *r, const 
         return;
     w->apply->runaway.steps += call->steps_max;
     w->apply->runaway.revision = w->apply->revision;
-    w->apply->runaway.name_hash = hash_name(r);
+    w->apply->runaway.name_hash = hash_name(w->store, r);
 }
 
 /* The leader admits few calls of a slow script at a time, but it cannot foresee that a fast one begins to loop, and it
@@ -374,11 +382,12 @@ static void note_runaway(struct world *w, const struct script_request *r, const 
 static bool follows_runaway(const struct hf_apply_ctx *cx, const struct script_request *r)
 {
     return cx->runaway.steps >= RUNAWAY_STEPS_MAX &&
-           (cx->runaway.revision == cx->revision || cx->runaway.name_hash == hash_name(r));
+           (cx->runaway.revision == cx->revision || cx->runaway.name_hash == hash_name(cx->store, r));
 }
 
-/* Like script_run, with the steps that the request's earlier rows of hf_commands have left (R464). */
-static bool run_as_row(struct hf_apply_ctx *cx, struct script_call *call, struct hf_reply *out)
+/* Like script_run, with the steps that the request's earlier scripts have left: in rows of hf_commands (R464), and in a
+ * realm. */
+static bool run_with_rest(struct hf_apply_ctx *cx, struct script_call *call, struct hf_reply *out)
 {
     uint64_t steps_max = call->steps_max, used = cx->sql_rows.revision == cx->revision ? cx->sql_rows.steps : 0;
     size_t start = out->buf.len;
@@ -397,10 +406,8 @@ static bool run_as_row(struct hf_apply_ctx *cx, struct script_call *call, struct
     call->exceeded = "script-steps";
     call->steps = steps_max + 1; /* the request counts as one script that did not finish */
     out->buf.len = start;
-    hf_reply_errorf(out,
-                    "ERR the scripts of this request together take more than the %" PRIu64
-                    " steps that the setting script-steps allows",
-                    steps_max);
+    hf_reply_errorf(out, "ERR the scripts of this request together take more than the %" PRIu64 " steps that %s",
+                    steps_max, call->code->realm != 0 ? "a tenant may use" : "the setting script-steps allows");
     return false;
 }
 
@@ -438,8 +445,8 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     w->confinement = (struct hf_confinement){.store = w->store, .user = w->user_name, .is_heard = is_heard};
     hf_confine_script(&w->confinement, r->keys, r->n_keys);
     hf_monitored_begin(&w->monitored, r->name);
-    if (w->apply && w->apply->sql_rows.are_running)
-        is_answered = run_as_row(w->apply, &call, out);
+    if (w->apply && (w->apply->sql_rows.are_running || code.realm != 0))
+        is_answered = run_with_rest(w->apply, &call, out);
     else
         is_answered = script_run(&call, w->is_in_entry, out);
     if (w->has_less_memory && has_exceeded(&call, "script-memory")) {

@@ -4,6 +4,7 @@
 
 #include "command/command.h"
 #include "command/local_ops.h"
+#include "command/realm.h"
 #include "script/machine.h"
 
 #define SCRIPT_ID_BYTES 20u
@@ -28,7 +29,7 @@ void script_read(struct hf_read_ctx *cx, const struct script_request *request, s
 
 /* Returns the value of script_code.is_legacy at this position in the log. */
 bool script_is_legacy(struct hf_store *store);
-/* Sets the fields that depend on the cluster's feature level. */
+/* Sets the fields that depend on the cluster's feature level, and the realm. */
 void script_set_level(struct script_code *code, struct hf_store *store);
 
 /* Splits off the words after "#!" on the first line, if any. *text is the rest, which Lua reads; it includes the line
@@ -46,8 +47,8 @@ struct hf_slice *script_read_words(struct hf_reader *in, uint32_t *n);
 
 /* readers.c: reports whether a script ('s' and its SHA-1) or function ('f' and its name) is read-only. The result may
  * be stale, so the read handler must check again. Any thread. */
-bool script_is_reader(char kind, struct hf_slice name);
-void script_note_reader(char kind, struct hf_slice name, bool is_reader);
+bool script_is_reader(uint64_t realm, char kind, struct hf_slice name);
+void script_note_reader(uint64_t realm, char kind, struct hf_slice name, bool is_reader);
 
 /* rights.c: returns the user of this name ("" = `default`) from the state, valid until it is dropped. NULL represents a
  * user with all rights. */

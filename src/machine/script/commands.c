@@ -200,7 +200,7 @@ static bool run_script(struct hf_apply_ctx *cx, struct hf_read_ctx *read, struct
         return false;
     }
     if (flags & SCRIPT_NO_WRITES)
-        script_note_reader('s', r->code.id, true);
+        script_note_reader(hf_store_entered(cx->store), 's', r->code.id, true);
     return script_apply(cx, r, out);
 }
 
@@ -359,7 +359,7 @@ static bool note_reader(void *data, struct hf_slice name, struct hf_slice text)
 {
     (void)data;
     if (text.len >= BEFORE_BYTES && says_no_writes(hf_slice(text.ptr + BEFORE_BYTES, text.len - BEFORE_BYTES)))
-        script_note_reader('s', hf_slice(name.ptr + 1, name.len - 1), true);
+        script_note_reader(0, 's', hf_slice(name.ptr + 1, name.len - 1), true);
     return true;
 }
 
@@ -372,7 +372,7 @@ static bool seems_to_read(const struct hf_args *args)
 {
     uint8_t id[SCRIPT_ID_BYTES];
 
-    return read_id(args->at[1], id) && script_is_reader('s', hf_slice(id, sizeof id));
+    return read_id(args->at[1], id) && script_is_reader(0, 's', hf_slice(id, sizeof id));
 }
 
 static bool only_reads(const struct hf_args *args)
@@ -428,7 +428,7 @@ static void store_script(struct hf_apply_ctx *cx, struct hf_reader *in, bool is_
                         HF_SCRIPTS_BYTES_MAX);
     } else {
         if (flags & SCRIPT_NO_WRITES)
-            script_note_reader('s', code.id, true);
+            script_note_reader(code.realm, 's', code.id, true);
         hf_format_hex(name, id, SCRIPT_ID_BYTES);
         hf_reply_bulk_str(out, name);
     }
@@ -502,7 +502,8 @@ void script_kill(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_
     struct hf_stats *stats = cx->ops->status(cx->ops->data)->stats;
 
     (void)args;
-    if (stats && hf_gauge_get(hf_stats_gauge(stats, HF_METRIC_BUSY_SCRIPTS, NULL, HF_METRIC_BUSY_SCRIPTS_HELP)) != 0)
+    if (stats && cx->client->realm == 0 &&
+        hf_gauge_get(hf_stats_gauge(stats, HF_METRIC_BUSY_SCRIPTS, NULL, HF_METRIC_BUSY_SCRIPTS_HELP)) != 0)
         hf_reply_error(out, "UNKILLABLE A running script cannot be killed. It ends at the limit of script-steps.");
     else
         hf_reply_error(out, "NOTBUSY No scripts in execution right now.");

@@ -287,7 +287,7 @@ static bool put_library(struct hf_store *store, struct hf_slice name, const stru
         struct function f = next_function(&in);
 
         has_room = hf_store_script_put(store, make_name(stored, 'f', f.name), name);
-        script_note_reader('f', f.name, (f.flags & SCRIPT_NO_WRITES) != 0);
+        script_note_reader(hf_store_entered(store), 'f', f.name, (f.flags & SCRIPT_NO_WRITES) != 0);
     }
     hf_buf_free(&text);
     return has_room;
@@ -492,7 +492,7 @@ static void call(struct hf_store *store, struct hf_apply_ctx *cx, struct hf_read
     r->has_flags = true;
     r->allows_oom = (f.flags & SCRIPT_ALLOW_OOM) != 0;
     if (cx)
-        script_note_reader('f', name, (f.flags & SCRIPT_NO_WRITES) != 0);
+        script_note_reader(hf_store_entered(store), 'f', name, (f.flags & SCRIPT_NO_WRITES) != 0);
     memcpy(text, f.name.ptr, f.name.len);
     text[f.name.len] = 0;
     hf_buf_put(&code, library.code.ptr, library.code.len); /* a read may pause, and others change it */
@@ -533,7 +533,7 @@ static void read_fcall(struct hf_read_ctx *cx, const struct hf_args *args, struc
         call(cx->store, NULL, cx, &r, args->at[1], out);
         return;
     }
-    script_note_reader('f', args->at[1], false);
+    script_note_reader(hf_store_entered(cx->store), 'f', args->at[1], false);
     cx->needs_write = true;
 }
 
@@ -545,7 +545,7 @@ static bool note_readers(void *data, struct hf_slice name, struct hf_slice text)
     while (hf_reader_left(&in) != 0) {
         struct function f = next_function(&in);
 
-        script_note_reader('f', f.name, (f.flags & SCRIPT_NO_WRITES) != 0);
+        script_note_reader(0, 'f', f.name, (f.flags & SCRIPT_NO_WRITES) != 0);
     }
     return true;
 }
@@ -557,7 +557,7 @@ static void learn(struct hf_store *store)
 
 static bool seems_to_read(const struct hf_args *args)
 {
-    return script_is_reader('f', args->at[1]);
+    return script_is_reader(0, 'f', args->at[1]);
 }
 
 static void read_fcall_ro(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)

@@ -45,6 +45,7 @@
 #define SCRIPT_IMAGES_BYTES_MAX (32u << 20) /* their total size, unless there is only one */
 
 struct compiled {
+    uint64_t realm;
     uint8_t id[20];
     bool is_there, is_legacy, counts_collector;
     uint64_t used; /* greater = more recently used */

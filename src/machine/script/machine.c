@@ -356,8 +356,8 @@ static struct compiled *find_compiled(struct machine *m, const struct script_cod
     struct compiled *unused = &m->compiled[0];
 
     for (struct compiled *c = m->compiled; c < m->compiled + SCRIPT_IMAGES_MAX; c++) {
-        if (c->is_there && c->is_legacy == code->is_legacy && c->counts_collector == code->counts_collector &&
-            memcmp(c->id, code->id.ptr, sizeof c->id) == 0)
+        if (c->is_there && c->realm == code->realm && c->is_legacy == code->is_legacy &&
+            c->counts_collector == code->counts_collector && memcmp(c->id, code->id.ptr, sizeof c->id) == 0)
             return c;
         if (unused->is_there && (!c->is_there || c->used < unused->used))
             unused = c;
@@ -399,6 +399,7 @@ static const struct script_image *get_compiled(struct machine *m, const struct s
         if (!compile(m, code, out))
             return NULL;
         keep_compiled(m, c, code->id.ptr);
+        c->realm = code->realm;
     }
     c->used = ++m->n_runs;
     m->sandbox = &m->sandboxes[code->is_legacy];

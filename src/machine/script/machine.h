@@ -15,6 +15,9 @@
  * replicated semantics. */
 #define SCRIPT_STEPS_DEFAULT  500000000u
 #define SCRIPT_MEMORY_DEFAULT (512u << 20)
+/* In a realm, these limit the settings. The scripts of one request share the steps. */
+#define SCRIPT_TENANT_STEPS  50000000u
+#define SCRIPT_TENANT_MEMORY (64u << 20)
 /* The limits below HF_LEVEL_LONG_SCRIPTS. */
 #define SCRIPT_LEGACY_STEPS       2500000u
 #define SCRIPT_LEGACY_MEMORY      (128u << 20)
@@ -28,6 +31,7 @@
 struct script_code {
     struct hf_slice id;   /* unique: the SHA-1 of the text */
     struct hf_slice text; /* without the #! line, but with its line break */
+    uint64_t realm;       /* tenants share no compiled code, whose speed would reveal what another has run */
     bool is_library;
     bool is_legacy;        /* the cluster is below level 5: Lua and its libraries behave as in release 0.2.0 */
     bool counts_collector; /* the cluster has HF_LEVEL_COLLECTOR */

@@ -1,6 +1,8 @@
 /* delete.c: deletes dead realms and flushed keys in bounded steps, which the leader proposes (shard/reaper). */
 #include "base/mem.h"
+#include "command/common_head.h"
 #include "command/stored_map.h"
+#include "store/realm_pages.h"
 #include "tenant/internal.h"
 
 #define STEP_ROWS       256u
@@ -10,8 +12,7 @@
 /* Releases a part of what a dead realm has outside its rows. Returns true if nothing is left. */
 static bool release_some(struct hf_apply_ctx *cx, uint64_t realm, bool is_foreign)
 {
-    (void)cx;
-    (void)realm;
+    hf_store_realm_drop_pages(cx->store, realm);
     (void)is_foreign;
     return true;
 }
@@ -21,10 +22,11 @@ static struct hf_map *map_of(struct hf_store *s)
     return hf_stored_is_sharded(s) ? hf_stored_map(s) : NULL;
 }
 
-/* R586. A pending child owns nothing yet. */
+/* R586. A pending child owns nothing yet, and the map of a recovered shard may be outdated. */
 static bool waits(struct hf_store *s, const struct hf_map *map, uint64_t realm)
 {
-    return map != NULL && (hf_map_is_waiting(map, hf_realm_slot(realm)) || hf_stored_shard(s) >= map->n_shards);
+    return map != NULL && (hf_map_is_waiting(map, hf_realm_slot(realm)) || hf_stored_shard(s) >= map->n_shards ||
+                           hf_common_recovery(s).generation != 0);
 }
 
 static bool is_elsewhere(struct hf_store *s, const struct hf_map *map, uint64_t realm)
@@ -96,21 +98,16 @@ static uint64_t find_abandoned(struct hf_store *s, const struct hf_map *map, int
     return 0;
 }
 
-void tenant_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+struct hf_realms_due hf_realms_due(struct hf_store *s, int64_t now_ms)
 {
-    struct hf_store *s = cx->store;
-    uint64_t n_garbage = hf_store_realm_count(s, HF_REALMS_GARBAGE),
-             n_hidden = hf_store_realm_count(s, HF_REALMS_HIDDEN), realm;
-    struct hf_map *map = n_garbage + n_hidden != 0 ? map_of(s) : NULL;
-    struct hf_realm_note note = {0};
+    struct hf_realms_due due = {.has_hidden = hf_store_realm_count(s, HF_REALMS_HIDDEN) != 0};
+    struct hf_map *map = map_of(s);
+    struct hf_realm_note note;
 
-    (void)args;
-    hf_reply_array(out, 5);
-    hf_reply_int(out, (int64_t)n_garbage);
-    hf_reply_int(out, can_delete(s, map));
-    hf_reply_int(out, (int64_t)n_hidden);
-    realm = find_abandoned(s, map, cx->clock_ms != 0 ? cx->clock_ms : hf_store_log_time_ms(s), &note);
-    hf_reply_bulk(out, realm != 0 ? note.tenant : hf_slice_str(""));
-    hf_reply_int(out, (int64_t)realm);
+    due.can_delete = can_delete(s, map);
+    due.abandoned = find_abandoned(s, map, now_ms, &note);
+    if (due.abandoned != 0)
+        memcpy(due.tenant, note.tenant.ptr, hf_min_u64(note.tenant.len, HF_TENANT_NAME_MAX));
     hf_free(map);
+    return due;
 }

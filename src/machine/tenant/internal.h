@@ -38,6 +38,5 @@ void tenant_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct
 /* delete.c */
 int tenant_plan_delete(struct hf_plan *plan, const struct hf_args *args);
 void tenant_apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
-void tenant_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 
 #endif

@@ -75,6 +75,5 @@ const struct hf_command hf_commands_tenant[] = {
 
 const struct hf_command hf_commands_tenant_internal[] = {
     {.name = HF_COMMAND_REALMS_DELETE, .arity = 2, WRITES(delete, HF_OP_REALMS_DELETE, 0)},
-    {.name = HF_COMMAND_REALMS_DUE, .arity = 1, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = tenant_read_due},
     {.name = NULL},
 };

@@ -3,6 +3,7 @@
 #ifndef HF_TENANT_TENANT_H
 #define HF_TENANT_TENANT_H
 
+#include "acl/tenant_record.h"
 #include "command/command.h"
 #include "command/tenant_ops.h"
 
@@ -18,10 +19,15 @@ uint32_t hf_tenant_list_count(const struct hf_args *args);
 /* `_realms-delete after` deletes a part of the garbage of the realms whose ids follow, and returns the id after which
  * to continue, or 0 at the end of the list. */
 #define HF_COMMAND_REALMS_DELETE "_realms-delete"
-/* READ: `_realms-due` returns an array: the number of realms with garbage, 1 if any of it can be deleted now, the
- * number of hidden realms, and then the tenant and the id of one that was abandoned, or "" and 0. */
-#define HF_COMMAND_REALMS_DUE "_realms-due"
 
 #define HF_STAGED_IDLE_MS INT64_C(3600000) /* without a write, a hidden realm counts as abandoned */
+
+struct hf_realms_due {
+    bool can_delete, has_hidden;
+    uint64_t abandoned;                  /* one such realm, or 0 */
+    char tenant[HF_TENANT_NAME_MAX + 1]; /* of that realm */
+};
+/* On the thread that has the store; now_ms is a log time. */
+struct hf_realms_due hf_realms_due(struct hf_store *s, int64_t now_ms);
 
 #endif

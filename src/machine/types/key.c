@@ -13,6 +13,8 @@
 #include "base/assert.h"
 #include "base/util.h"
 #include "command/carrier.h"
+#include "command/feed.h"
+#include "command/realm.h"
 #include "store/hold.h"
 
 #include <stdio.h>
@@ -556,9 +558,17 @@ static int plan_flush(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
+/* The leader deletes the flushed keys of a realm. */
+static void report_garbage(struct hf_apply_ctx *cx)
+{
+    if (hf_store_entered(cx->store) != 0)
+        hf_feed_broker(cx->feed, HF_FEED_NAME_REALMS);
+}
+
 static void apply_flushall(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     hf_apply_payload_end(in, "flushall");
+    report_garbage(cx);
     hf_store_clear(cx->store);
     hf_reply_ok(out);
 }
@@ -566,6 +576,7 @@ static void apply_flushall(struct hf_apply_ctx *cx, struct hf_reader *in, struct
 static void apply_flushdb(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     hf_apply_payload_end(in, "flushdb");
+    report_garbage(cx);
     if (hf_store_clear_selected(cx->store))
         hf_reply_ok(out);
     else

@@ -38,7 +38,7 @@ static bool add_growth(void *data, const struct hf_command *row, const struct hf
 
 enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
-    bool is_limited = d->admit != NULL && hf_state_limit(d->state)->bytes != 0;
+    bool is_limited = d->admit != NULL && req->context.carrier.realm == 0 && hf_state_limit(d->state)->bytes != 0;
     enum hf_growth growth = is_limited ? hf_command_growth(req->command, &req->args) : HF_GROWTH_NONE;
 
     req->growing_bytes = 0;

@@ -43,6 +43,7 @@
 #include "command/status.h"
 #include "dispatch/wait.h"
 #include "pipeline/pipeline.h"
+#include "script/cache.h"
 #include "sql/sql.h"
 
 /* How long a question for a read index may take before it is asked again. */
@@ -413,9 +414,16 @@ uint64_t hf_lane_query_ms(const struct hf_lane *lane)
 
 /* ---- commands that seem to read only ------------------------------------------------------------------ */
 
+static bool seems_to_read(const struct hf_dispatch_req *req)
+{
+    if (req->context.carrier.realm != 0 && req->command->doc.group == HF_GROUP_SCRIPTING)
+        return hf_script_seems_to_read(req->context.carrier.realm, req->command, &req->args);
+    return req->command->seems_to_read(&req->args);
+}
+
 void hf_dispatch_try_to_read(struct hf_dispatch_req *req)
 {
-    if (!req->command->seems_to_read || !(req->command->seems_to_read(&req->args) || hf_dispatch_defers_sql(req)))
+    if (!req->command->seems_to_read || !(seems_to_read(req) || hf_dispatch_defers_sql(req)))
         return;
     req->writer = req->command;
     req->command = hf_command_reader(req->writer);

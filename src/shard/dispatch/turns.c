@@ -82,7 +82,8 @@ static bool never_waits(const struct hf_dispatch_req *req)
     const struct hf_command *row = req->command;
 
     return row->flags & HF_CMD_RIGHTS || row->op == HF_OP_SETTING || row->op == HF_OP_SUBSCRIBERS ||
-           (row->op >= HF_OP_FIRST_COMMON && (row->op < HF_OP_FIRST_PLACEMENT || req->lane->leader_term == 0));
+           (row->op >= HF_OP_FIRST_COMMON && row->op < HF_OP_FIRST_TENANT &&
+            (row->op < HF_OP_FIRST_PLACEMENT || req->lane->leader_term == 0));
 }
 
 static bool is_first_run(const struct hf_dispatch_req *req, const struct hf_cost *c)

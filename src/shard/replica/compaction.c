@@ -2,7 +2,7 @@
  * rewrite needs it:
  *
  *   syncing   an entry without effect is committed and applied here, so the state has every earlier deletion
- *   expiring  log entries delete the rows of expired and flushed keys
+ *   expiring  log entries delete the rows of expired and flushed keys, and of dead realms
  *   deleting  the databases that a repair has set aside are deleted
  *   journal   the journal moves to a new segment and is cut before it once the archive has those entries,
  *             which also commits the state
@@ -17,6 +17,7 @@
 #include "base/worker.h"
 #include "command/hidden.h"
 #include "command/operation.h"
+#include "store/realms.h"
 #include "value/read.h"
 
 #include <inttypes.h>
@@ -51,6 +52,11 @@ struct hf_compaction {
     struct sync *sync; /* the latest request, until it is answered */
     uint64_t sync_index;
     unsigned n_syncs_failed;
+
+    /* expiring */
+    struct hf_state_read read;
+    uint64_t read_for,
+        reaped_for; /* the requests for which realms are being checked, and have had no garbage; 0 = none */
 
     /* deleting */
     struct hf_worker worker;
@@ -125,6 +131,36 @@ static void send_sync(struct hf_compaction *c)
 static bool is_synced(const struct hf_compaction *c)
 {
     return !c->sync && hf_state_applied_index(c->parts.state) >= c->sync_index;
+}
+
+/* ---- realms ---------------------------------------------------------------------------------------- */
+
+static void read_garbage(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    (void)args;
+    hf_reply_int(out, (int64_t)hf_store_realm_count(cx->store, HF_REALMS_GARBAGE));
+}
+
+static void on_garbage(struct hf_state_read *read)
+{
+    struct hf_compaction *c = read->data;
+
+    if (!read->is_failed && hf_value_int(hf_buf_slice(&read->reply.buf)) == 0)
+        c->reaped_for = c->read_for;
+    c->read_for = 0;
+    hf_reply_free(&read->reply);
+}
+
+static bool are_realms_reaped(struct hf_compaction *c)
+{
+    static const struct hf_command row = {.name = "_garbage", .flags = HF_CMD_READ, .read = read_garbage};
+
+    if (c->reaped_for != c->requested && c->read_for == 0) {
+        c->read_for = c->requested;
+        c->read = (struct hf_state_read){.data = c, .cb = on_garbage, .command = &row, .is_bounded = true};
+        hf_state_read(c->parts.state, &c->read);
+    }
+    return c->reaped_for == c->requested;
 }
 
 /* ---- files that were set aside --------------------------------------------------------------------- */
@@ -278,7 +314,7 @@ static void go_on(struct hf_compaction *c)
             go_to(c, EXPIRING);
         break;
     case EXPIRING:
-        if (!hf_state_has_dead_rows(state, c->purge_ms) && !c->is_deleting)
+        if (are_realms_reaped(c) && !hf_state_has_dead_rows(state, c->purge_ms) && !c->is_deleting)
             begin_deleting(c);
         break;
     case DELETING:

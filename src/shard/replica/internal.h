@@ -9,6 +9,7 @@
 #include "evictor/evictor.h"
 #include "integrity/compare.h"
 #include "integrity/heal.h"
+#include "reaper/reaper.h"
 #include "replica/compaction.h"
 #include "replica/progress.h"
 #include "replica/replica.h"
@@ -48,6 +49,7 @@ struct hf_replica {
     struct hf_compactor *compactor;
     struct hf_evictor *evictor;
     struct hf_quota *quota;
+    struct hf_reaper *reaper;
     struct hf_tier *tier;
     struct hf_tables *tables;
     struct hf_archiver *archiver;

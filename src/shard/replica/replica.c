@@ -802,6 +802,8 @@ static void open_services(struct hf_replica *node)
     node->quota =
         hf_quota_open(&(struct hf_quota_parts){node->env, node->state, node->proposer, node->dispatcher, node->mesh,
                                                node->router, node->evictor, node->stats, node->config.dispatch.seed});
+    node->reaper =
+        hf_reaper_open(&(struct hf_reaper_parts){node->env, node->state, node->proposer, node->dispatcher, node->mesh});
     node->tier = hf_tier_open(node->broker, &node->config.tier);
     open_tables(node);
     open_archiver(node);
@@ -823,6 +825,7 @@ static void add_listeners(struct hf_replica *node)
         {node->archiver, hf_archiver_on_role, hf_archiver_on_setting, hf_archiver_on_durable},
         {node->evictor, hf_evictor_on_role, hf_evictor_on_setting, NULL},
         {node->tables, hf_tables_on_role, hf_tables_on_setting, NULL},
+        {node->reaper, hf_reaper_on_role, hf_reaper_on_setting, NULL},
         {node->quota, hf_quota_on_role, hf_quota_on_setting, NULL},
         {node->splitter, hf_splitter_on_role, hf_splitter_on_setting, hf_splitter_on_durable},
     };
@@ -972,6 +975,7 @@ void hf_replica_close(struct hf_replica *node)
     hf_distributor_stop(node->distributor);
     hf_broker_stop(node->broker);
     hf_evictor_stop(node->evictor);
+    hf_reaper_stop(node->reaper);
     hf_quota_stop(node->quota);
     hf_tables_stop(node->tables);
     hf_tier_stop(node->tier);
@@ -1000,6 +1004,7 @@ void hf_replica_close(struct hf_replica *node)
     hf_splitter_close(node->splitter);
     hf_tables_close(node->tables);
     hf_evictor_close(node->evictor);
+    hf_reaper_close(node->reaper);
     hf_quota_close(node->quota);
     hf_compactor_close(node->compactor);
     hf_broker_close(node->broker);

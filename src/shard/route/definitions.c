@@ -63,7 +63,7 @@ static void on_feed(void *data, struct hf_slice records)
 
         if (record.kind == HF_FEED_GAP)
             forget_all(all);
-        else if (record.kind == HF_FEED_BROKER && record.name.len > 2 && record.name.ptr[0] == 't')
+        else if (record.kind == HF_FEED_BROKER && record.realm == 0 && record.name.len > 2 && record.name.ptr[0] == 't')
             c = find(all, hf_slice(record.name.ptr + 2, record.name.len - 2));
         if (c)
             forget(all, c);

@@ -123,7 +123,7 @@ static void on_feed(void *data, struct hf_slice records)
 
     while (all->table.n != 0 && hf_feed_next_except_keys(&in, &index, &record))
         if (record.kind == HF_FEED_GAP ||
-            (record.kind == HF_FEED_BROKER && hf_slice_eq(record.name, HF_FEED_NAME_SCRIPTS)))
+            (record.kind == HF_FEED_BROKER && record.realm == 0 && hf_slice_eq(record.name, HF_FEED_NAME_SCRIPTS)))
             shrink(all, 0);
 }
 
