@@ -72,6 +72,7 @@ LAYERS = {
         "script": "acl common types command store resp rdb entry",
         "sql": "acl types command pipeline store",
         "placement": "acl command common coord group sql store topic transaction entry",
+        "tenant": "acl command common coord sql store topic",
         "export": "command dump rdb script store stream",
         "apply": "command common placement records sql store topic entry trace",
     },
@@ -80,9 +81,9 @@ LAYERS = {
         "integrity": "acl apply consensus datadir entry peer snapshot inspect records store",
         "propose": "consensus command entry apply resp trace",
         "proxy": "command peer resp",
-        "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline sql",
+        "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline script sql",
         "mesh": "acl apply command consensus dispatch entry peer placement proxy resp",
-        "route": "acl batch command common coord dispatch group mesh script sql topic",
+        "route": "acl batch command common coord dispatch group mesh script sql tenant topic",
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
                    "integrity export inspect defaults distributor",
@@ -95,13 +96,14 @@ LAYERS = {
         "quota": "acl apply command dispatch engine entry evictor propose sql store topic mesh route",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
+        "reaper": "apply command dispatch mesh tenant",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp "
                    "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh "
-                   "placement route",
+                   "placement reaper route",
     },
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
-                 "entry",
+                 "tenant entry",
         "client": "acl audit command local pipeline sql tls uv mesh",
         "load": "command dispatch sql",
         "notify": "acl command local dispatch mesh",
@@ -119,7 +121,7 @@ LAYERS = {
                   "members notify object records redis replica script store supervisor trace ui uv",
         "tool": "command config local resp store tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
-                  "records acl coord pipeline placement script sql store topic transaction types uv",
+                  "records acl coord pipeline placement script sql store tenant topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
                 "common dialect placement script store topic transaction shell uv",
@@ -162,11 +164,11 @@ PUBLIC = {
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
                "confine debts nest operation ops pause placed point redis resource rows shortage slot status "
-               "stored_map subscription usage",
+               "realm stored_map tenant_ops subscription usage",
     "archive": "point",
     "rdb": "file_write",
     "acl": "caller kafka passwords rights",
-    "coord": "edit once",
+    "coord": "edit once users",
     "script": "cache",
     "types": "collection geohash trig",
     "stream": "rows",
@@ -174,15 +176,15 @@ PUBLIC = {
     "group": "beat ops",
     "transaction": "ops shards",
     "sql": "ops triggers",
-    "common": "absent peek",
+    "common": "absent peek realms",
     "apply": "current halt limit outline point replay rewrite",
 
     "archiver": "metrics",
     "distributor": "holder",
     "broker": "stale",
-    "dispatch": "delay foreign meter node outage space",
+    "dispatch": "delay foreign meter node outage realm space",
     "mesh": "follow outage view",
-    "route": "collect",
+    "route": "collect realm",
     "integrity": "compare heal scrub",
     "replica": "space",
 

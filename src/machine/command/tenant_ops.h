@@ -1,6 +1,6 @@
 /* tenant_ops.h: the ops of HF.TENANT, in the notation of ops.h. Feature level 7.
  *
- * limits = (u8 position in hf_tenant_limit_names, u64 value)... */
+ * limits = (u8 position in tenant/limits.c, u64 value)... */
 #ifndef HF_COMMAND_TENANT_OPS_H
 #define HF_COMMAND_TENANT_OPS_H
 

@@ -10,7 +10,8 @@
 enum { MAX_BYTES, EVICTION, MAX_CONNECTIONS, REQUEST_RATE, BYTE_RATE, FIRST_COUNT };
 _Static_assert(FIRST_COUNT + HF_COUNTS == TENANT_LIMITS, "each limit has a position");
 
-const char *const hf_tenant_limit_names[] = {
+/* The positions are stored. */
+static const char *const limit_names[] = {
     "max-bytes",      "eviction",   "max-connections", "request-rate", "byte-rate",
     "max-partitions", "max-groups", "max-leases",      "max-sessions", NULL};
 
@@ -60,7 +61,7 @@ static int refuse_value(struct hf_plan *plan, unsigned limit)
     if (limit == EVICTION)
         return hf_plan_refuse(plan,
                               "ERR eviction must be a value of maxmemory-policy, such as noeviction or allkeys-lru");
-    hf_reply_errorf(&plan->refusal, "ERR %s must be between %" PRIu64 " and %" PRIu64, hf_tenant_limit_names[limit],
+    hf_reply_errorf(&plan->refusal, "ERR %s must be between %" PRIu64 " and %" PRIu64, limit_names[limit],
                     lowest(limit), highest(limit));
     return -1;
 }
@@ -70,7 +71,7 @@ int tenant_plan_limits(struct hf_plan *plan, const struct hf_args *args, uint32_
     unsigned seen = 0;
 
     for (uint32_t i = first; i < args->n; i += 2) {
-        unsigned limit = position_of(args->at[i], hf_tenant_limit_names);
+        unsigned limit = position_of(args->at[i], limit_names);
         uint64_t value;
 
         if (limit == TENANT_LIMITS || i + 1 == args->n || (seen >> limit & 1))
@@ -85,6 +86,18 @@ int tenant_plan_limits(struct hf_plan *plan, const struct hf_args *args, uint32_
     return 0;
 }
 
+struct hf_tenant_limit hf_tenant_limit_read(struct hf_reader *in)
+{
+    unsigned limit = hf_read_u8(in);
+    uint64_t value = hf_read_u64(in);
+
+    if (limit < TENANT_LIMITS && value <= highest(limit))
+        return (struct hf_tenant_limit){limit, limit_names[limit], value,
+                                        limit == EVICTION ? hf_policy_names[value] : NULL};
+    in->failed = true;
+    return (struct hf_tenant_limit){.name = ""};
+}
+
 void tenant_read_limits(struct hf_reader *in, struct hf_tenant *t)
 {
     struct hf_tenant_limits *l = &t->record.limits;
@@ -92,17 +105,14 @@ void tenant_read_limits(struct hf_reader *in, struct hf_tenant *t)
                                            &l->rates.bytes};
 
     while (!in->failed && hf_reader_left(in) != 0) {
-        unsigned limit = hf_read_u8(in);
-        uint64_t value = hf_read_u64(in);
+        struct hf_tenant_limit limit = hf_tenant_limit_read(in);
 
-        if (limit >= TENANT_LIMITS || value > highest(limit))
-            in->failed = true;
-        else if (limit >= FIRST_COUNT)
-            t->counts[limit - FIRST_COUNT] = (uint32_t)value;
-        else if (limit == EVICTION)
-            l->eviction = (uint8_t)value;
+        if (limit.position >= FIRST_COUNT)
+            t->counts[limit.position - FIRST_COUNT] = (uint32_t)limit.value;
+        else if (limit.position == EVICTION)
+            l->eviction = (uint8_t)limit.value;
         else
-            *fields[limit] = value;
+            *fields[limit.position] = limit.value;
     }
 }
 
@@ -112,7 +122,7 @@ void tenant_show_limits(const struct hf_tenant *t, struct hf_reply *out)
     const uint64_t values[FIRST_COUNT] = {l->max_bytes, 0, l->rates.connections, l->rates.requests, l->rates.bytes};
 
     for (unsigned limit = 0; limit < TENANT_LIMITS; limit++) {
-        hf_reply_bulk_str(out, hf_tenant_limit_names[limit]);
+        hf_reply_bulk_str(out, limit_names[limit]);
         if (limit == EVICTION)
             hf_reply_bulk_str(out, hf_policy_names[l->eviction <= highest(limit) ? l->eviction : 0]);
         else

@@ -10,8 +10,14 @@
 extern const struct hf_command hf_commands_tenant[];
 extern const struct hf_command hf_commands_tenant_internal[];
 
-/* In lower case; NULL ends the list. The positions are stored. */
-extern const char *const hf_tenant_limit_names[];
+/* One of the limits in a payload. */
+struct hf_tenant_limit {
+    unsigned position;
+    const char *name;
+    uint64_t value;
+    const char *word; /* the value, unless it is a number */
+};
+struct hf_tenant_limit hf_tenant_limit_read(struct hf_reader *in);
 
 /* Returns the size of the page that HF.TENANT LIST requests. */
 uint32_t hf_tenant_list_count(const struct hf_args *args);
