@@ -10,9 +10,9 @@
 #include "local/local.h"
 #include "placement/placement.h"
 #include "placement/step.h"
+#include "steps.h"
 #include "store/items.h"
 #include "store/scatter.h"
-#include "stores.h"
 #include "topic/lookup.h"
 #include "topic/place.h"
 #include "topic/topic.h"
@@ -26,154 +26,6 @@
 #include <unistd.h>
 
 #define LIBRARY "#!lua\tname=lib%u\nredis.register_function('f%u',function()\treturn\t%u\tend)"
-
-static char dir[32];
-static struct hf_map *map;
-
-/* ---- the map, and sending ------------------------------------------------------------------------ */
-
-static void change_state(uint32_t k, uint32_t child)
-{
-    struct hf_store *s = shards[k].store;
-    struct hf_apply_ctx cx = {.store = s};
-    struct hf_common_capture capture;
-    struct hf_map *copy = hf_map_copy(map);
-
-    hf_common_begin_entry(&capture, s);
-    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, 1, 0);
-    if (child != 0)
-        hf_common_become_child(&cx, child);
-    else
-        ck_assert(hf_stored_map_put(&cx, copy));
-    hf_common_end_entry(&capture, s, cx.are_settings_changed, NULL);
-    hf_store_end(s, hf_slice_str("entry"));
-    hf_free(copy);
-}
-
-static void put_map(void)
-{
-    for (uint32_t i = 0; i < N_STORES; i++)
-        if (shards[i].log == 0)
-            change_state(i, 0);
-    map->version++;
-}
-
-static uint64_t position_of(uint32_t k)
-{
-    return hf_common_head(shards[k].store).position;
-}
-
-/* Gets the batch after this position, and returns the name of its command, or NULL. */
-static const char *take_batch(uint32_t k, uint64_t position, struct hf_buf *batch)
-{
-    struct hf_reader in;
-    bool has_rights;
-
-    (void)run(0, HF_COMMAND_COMMON_READ " %u %" PRIu64, k, position);
-    in = hf_reader(hf_buf_slice(&result.replies.buf));
-    if (hf_read_u8(&in) != HF_REPLY_ARRAY)
-        return NULL;
-    (void)hf_read_bytes(&in, 5);
-    has_rights = hf_slice_is(hf_read_slice(&in), HF_COMMAND_COMMON_RIGHTS);
-    (void)hf_read_u8(&in);
-    batch->len = 0;
-    hf_buf_put(batch, in.p + 4, hf_load_u32(in.p));
-    return has_rights ? HF_COMMAND_COMMON_RIGHTS : HF_COMMAND_COMMON;
-}
-
-static const char *run_with(uint32_t k, const char *command, const struct hf_buf *argument)
-{
-    struct hf_slice words[] = {hf_slice_str(command), hf_buf_slice(argument)};
-
-    return text_of(run_args(k, &(struct hf_args){words, 2}));
-}
-
-static const char *give_batch(uint32_t k, const struct hf_buf *batch)
-{
-    return run_with(k, HF_COMMAND_COMMON, batch);
-}
-
-/* Returns the name of the command of the last batch. */
-static const char *catch_up(uint32_t k)
-{
-    struct hf_buf batch = {0};
-    const char *name = "";
-
-    while (position_of(k) < position_of(0)) {
-        uint64_t before = position_of(k);
-
-        name = take_batch(k, before, &batch);
-        ck_assert_ptr_nonnull(name);
-        ck_assert_int_gt(number(give_batch(k, &batch)), before);
-    }
-    hf_buf_free(&batch);
-    return name;
-}
-
-static uint64_t digest_of(uint32_t k)
-{
-    uint64_t position;
-
-    return hf_common_digest(shards[k].store, &position);
-}
-
-static void begin_split(uint32_t parent)
-{
-    uint32_t child = map->n_shards;
-
-    map->split.is_pending = true;
-    map->split.parent = parent;
-    map->shards[child].incarnation[15] = (uint8_t)(child - 1); /* they must differ */
-    ck_assert(hf_slots_parse(hf_slice_str(child == 1 ? "8192-16383" : "12288-16383"), &map->split.slots));
-    put_map();
-    if (parent != 0)
-        (void)catch_up(parent);
-    for (uint32_t i = child; i < N_STORES; i++)
-        shards[i].log = child;
-    for (uint32_t i = child; i < N_STORES; i++)
-        change_state(i, child);
-    shards[child].now_ms = shards[parent].now_ms;
-}
-
-static void split(uint32_t parent)
-{
-    begin_split(parent);
-    map = hf_map_finish_split(map);
-    put_map();
-    (void)catch_up(map->n_shards - 1);
-}
-
-static void setup(void)
-{
-    hf_commands_init();
-    strcpy(dir, "/tmp/hf-common-XXXXXX");
-    ck_assert_ptr_nonnull(mkdtemp(dir));
-    for (uint32_t i = 0; i < N_STORES; i++) {
-        shards[i] = (struct shard){.now_ms = 1000000};
-        snprintf(shards[i].path, sizeof shards[i].path, "%s/%u.db", dir, i);
-        open_store(&shards[i]);
-    }
-    map = hf_map_new();
-    (void)run(0, "_level %u", HF_LEVEL_SHARDS);
-}
-
-static void teardown(void)
-{
-    for (uint32_t i = 0; i < N_STORES; i++) {
-        hf_store_abandon(shards[i].store);
-        for (const char *const *suffix = (const char *const[]){"", "-wal", "-shm", NULL}; *suffix; suffix++) {
-            char path[300];
-
-            snprintf(path, sizeof path, "%s/%u.db%s", dir, i, *suffix);
-            (void)unlink(path);
-        }
-    }
-    (void)rmdir(dir);
-    hf_free(map);
-    hf_apply_result_free(&result);
-}
-
-/* ---- tests --------------------------------------------------------------------------------------- */
 
 static void add_verifier(uint32_t user)
 {
@@ -681,67 +533,6 @@ END_TEST
 
 /* ---- recoveries ---------------------------------------------------------------------------------- */
 
-#define SURVIVOR 2u
-
-/* Splits shard 0, of which the last store remains a member. */
-static void split_with_survivor(void)
-{
-    map->split.is_pending = true;
-    ck_assert(hf_slots_parse(hf_slice_str("8192-16383"), &map->split.slots));
-    put_map();
-    shards[1].log = 1;
-    change_state(1, 1);
-    map = hf_map_finish_split(map);
-    put_map();
-    (void)catch_up(1);
-}
-
-/* As `holdfast recover` does. The incarnation begins with this byte. */
-static void mark(uint32_t k, uint8_t incarnation)
-{
-    struct hf_store *s = shards[k].store;
-    const uint8_t bytes[16] = {incarnation};
-
-    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, 1, 0);
-    ck_assert(hf_common_begin_recovery(s, bytes, 0));
-    hf_store_end(s, hf_slice_str("mark"));
-}
-
-/* The survivor takes the place of store k. */
-static void swap_survivor(uint32_t k)
-{
-    struct shard lost = shards[k];
-
-    shards[k] = shards[SURVIVOR];
-    shards[SURVIVOR] = lost;
-    shards[k].log = k;
-    shards[SURVIVOR].log = SURVIVOR;
-}
-
-static void take_image(uint32_t from, uint32_t to, struct hf_buf *image)
-{
-    struct hf_reader in;
-
-    (void)run(from, HF_COMMAND_COMMON_IMAGE " %u", to);
-    in = hf_reader(hf_buf_slice(&result.replies.buf));
-    (void)hf_read_bytes(&in, 6);
-    ck_assert(hf_slice_is(hf_read_slice(&in), HF_COMMAND_COMMON_REPLACE));
-    (void)hf_read_u8(&in);
-    image->len = 0;
-    hf_buf_put(image, in.p + 4, hf_load_u32(in.p));
-}
-
-static const char *send_image(uint32_t from, uint32_t to)
-{
-    struct hf_buf image = {0};
-    const char *reply;
-
-    take_image(from, to, &image);
-    reply = run_with(to, HF_COMMAND_COMMON_REPLACE, &image);
-    hf_buf_free(&image);
-    return reply;
-}
-
 START_TEST(an_image_completes_no_restore_point)
 {
     struct hf_point p;
@@ -758,30 +549,6 @@ START_TEST(an_image_completes_no_restore_point)
     ck_assert(p.until_ms == 0 && p.index == 0 && p.archive_index == 0);
 }
 END_TEST
-
-/* Submits the step of a recovered shard. That of shard 0 has the image of shard 1. */
-static const char *register_shard(uint32_t k, uint8_t incarnation, uint32_t generation)
-{
-    struct hf_map_step step = {.shard = k, .number = generation, .entry = map->shards[k]};
-    struct hf_buf image = {0}, payload = {0};
-    const char *reply;
-
-    step.entry.incarnation[0] = incarnation;
-    if (k == 0)
-        take_image(1, 0, &image);
-    step.text = hf_buf_slice(&image);
-    hf_map_step_put(&payload, &step);
-    reply = run_with(0, "_shard-recover", &payload);
-    hf_buf_free(&image);
-    hf_buf_free(&payload);
-    return reply;
-}
-
-static void skip_indexes(uint64_t beyond)
-{
-    while (hf_store_meta(shards[0].store)->applied_index <= beyond)
-        pass_time(0, 0);
-}
 
 /* _i selects whether the survivor is behind shard 1, ahead of it, or has changes that were never committed. */
 START_TEST(a_recovered_shard_0_continues_the_most_advanced_history)
@@ -1024,19 +791,6 @@ static const char *outcomes(uint32_t k)
     for (size_t at = 0; at < f.aborted.len; at += 16)
         snprintf(text + strlen(text), sizeof text - strlen(text), " %" PRIu64, hf_load_u64(f.aborted.ptr + at + 8));
     return text;
-}
-
-static void recover(uint32_t k)
-{
-    uint64_t lost = hf_store_meta(shards[k].store)->applied_index;
-
-    swap_survivor(k);
-    shards[k].now_ms = shards[SURVIVOR].now_ms;
-    if (k == 0)
-        skip_indexes(lost);
-    mark(k, 9);
-    ck_assert_str_eq(run(k, "_restored 1"), "OK");
-    ck_assert_str_eq(register_shard(k, 9, 1), "1");
 }
 
 START_TEST(a_repetition_after_a_recovery_waits_for_unconfirmed_shards)
@@ -1315,21 +1069,6 @@ START_TEST(a_transaction_within_shard_0_adds_no_change)
     ck_assert_uint_eq(position_of(0), position);
 }
 END_TEST
-
-static void clean_up(uint32_t k)
-{
-    struct hf_drop_search search = {0};
-    struct hf_buf payload = {0};
-
-    while (search.kind != HF_DROP_END) {
-        payload.len = 0;
-        hf_drop_search_some(&search, shards[k].store, &payload);
-        if (payload.len != 0)
-            apply(k, HF_OP_SHARD_DROP, hf_buf_slice(&payload));
-    }
-    hf_buf_free(&search.name);
-    hf_buf_free(&payload);
-}
 
 static bool count_row(void *data, struct hf_slice key, const struct hf_row *row)
 {

@@ -1,0 +1,344 @@
+/* test_tenants.c: the realms of tenants in the stores of three shards. */
+#include "command/carrier.h"
+#include "command/realm.h"
+#include "steps.h"
+#include "tenant/tenant.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* After the first split, the tenant "b" is in shard 0, and "a" is in shard 1. */
+
+/* Runs the words of `line`, in which "@" is the carrier of the realm, and "%" the header of a blocking command. */
+static const char *run_words(uint32_t k, uint64_t realm, const char *line)
+{
+    struct hf_slice words[WORDS_MAX];
+    uint8_t carrier[HF_CARRIER_BYTES];
+    struct hf_buf header = {0};
+    uint32_t n = 0;
+
+    hf_wait_header_put(&header, &(struct hf_wait_header){.session = HF_SESSION_OF_NODES, .seq = 1});
+    for (; *line != 0; n++) {
+        words[n] = hf_slice(line, strcspn(line, " "));
+        line += words[n].len + (line[words[n].len] != 0);
+        if (hf_slice_is(words[n], "@"))
+            words[n] = hf_slice(carrier, hf_carrier_print(&(struct hf_carrier){.realm = realm}, carrier));
+        else if (hf_slice_is(words[n], "%"))
+            words[n] = hf_buf_slice(&header);
+    }
+    (void)run_args(k, &(struct hf_args){words, n});
+    hf_buf_free(&header);
+    ck_assert_uint_eq(hf_store_entered(shards[k].store), 0);
+    return text_seen();
+}
+
+#define write_in(k, realm, line) run_words(k, realm, "_in @ " line)
+#define read_in(k, realm, line)  run_words(k, realm, "_in-read @ " line)
+
+static uint64_t create(const char *name)
+{
+    return (uint64_t)number(run(0, "HF.TENANT CREATE %s password", name));
+}
+
+static uint64_t stage(const char *name)
+{
+    return (uint64_t)number(run(0, "HF.TENANT STAGE %s", name));
+}
+
+static int64_t complete(uint32_t k, uint64_t realm)
+{
+    return number(write_in(k, realm, "HF.TENANT COMPLETE"));
+}
+
+static const char *switch_to(const char *name, uint64_t old, uint64_t realm, int64_t receipt)
+{
+    return run(0, "HF.TENANT SWITCH %s %" PRIu64 " %" PRIu64 " %" PRId64 " %s", name, old, realm, receipt,
+               old == 0 ? "password" : "");
+}
+
+static enum hf_realm_state state_of(uint32_t k, uint64_t realm)
+{
+    struct hf_realm_note note;
+
+    return hf_realm_note(shards[k].store, realm, &note);
+}
+
+static struct hf_realms_due due(uint32_t k)
+{
+    return hf_realms_due(shards[k].store, shards[k].now_ms);
+}
+
+/* Returns the number of steps. */
+static unsigned reap(uint32_t k)
+{
+    unsigned n = 0;
+
+    for (int64_t cursor = 0; due(k).can_delete; n++)
+        cursor = number(run(k, HF_COMMAND_REALMS_DELETE " %" PRId64, cursor));
+    return n;
+}
+
+static void setup_level(void)
+{
+    setup();
+    (void)run(0, "_level %u", HF_LEVEL_TENANTS);
+}
+
+/* R581. _i selects a drop or a restore, and whether the old realm is deleted already. */
+START_TEST(a_delayed_command_does_not_reach_the_next_realm)
+{
+    uint64_t old = create("a"), realm;
+
+    ck_assert_str_eq(write_in(0, old, "RPUSH q job"), "1");
+    ck_assert_str_eq(run_words(0, old, "_wait % _in @ BLPOP q 0"), "q job");
+    ck_assert_str_eq(run_words(0, old, "_give-back % _in @ BLPOP q 0"), "OK");
+    ck_assert_str_eq(run_words(0, old, "_look _in @ BLPOP q 0"), "1");
+    ck_assert_str_eq(run_words(0, old, "_wait % _in @ BLPOP q 0"), "q job");
+    if (_i & 1) {
+        realm = stage("a");
+        ck_assert_str_eq(switch_to("a", old, realm, complete(0, realm)), "OK");
+    } else {
+        ck_assert_str_eq(run(0, "HF.TENANT DROP a"), "1");
+        realm = create("a");
+    }
+    if (_i & 2)
+        (void)reap(0);
+    ck_assert_int_eq(state_of(0, old), _i & 2 ? HF_REALM_ABSENT : HF_REALM_DEAD);
+    ck_assert_str_eq(write_in(0, old, "SET k late"), HF_ERR_REALM_DEAD);
+    ck_assert_str_eq(read_in(0, old, "GET k"), HF_ERR_REALM_DEAD);
+    ck_assert_int_eq(number(run_words(0, old, "_look _in @ BLPOP q 0")), HF_READY_ANYWAY);
+    ck_assert_str_eq(run_words(0, old, "_give-back % _in @ BLPOP q 0"), "OK");
+    ck_assert_uint_eq(hf_store_realm_size(shards[0].store, old).keys, 0);
+    ck_assert_str_eq(read_in(0, realm, "DBSIZE"), "0");
+    ck_assert_str_eq(run(0, "DBSIZE"), "0");
+}
+END_TEST
+
+/* R582 */
+START_TEST(no_command_leaves_a_realm)
+{
+    uint64_t realm = create("a");
+    struct hf_buf payload = {0};
+
+    ck_assert_str_eq(write_in(0, realm, "_exec 0 5 _in 3 SET k v 4 _in 3 GET k"), "OK v");
+    ck_assert_str_eq(run(0, "_in-read 3 GET k"), "nil");
+    assert_reply(write_in(0, realm, "_exec 0 5 _in @ SET k v"), "NOPERM");
+    assert_reply(write_in(0, realm, "_setting config.x y"), "NOPERM");
+    assert_reply(write_in(0, realm, "HF.TENANT DROP a"), "NOPERM");
+    assert_reply(read_in(0, realm, "ACL USERS"), "NOPERM");
+    assert_reply(read_in(0, realm, "_in-read 0 GET k"), "NOPERM");
+
+    hf_carrier_put(&payload, &(struct hf_carrier){.realm = realm});
+    hf_buf_put_u16(&payload, HF_OP_ACL_DELUSER);
+    hf_buf_put_slice(&payload, hf_slice("\1\0\0\0\1\0\0\0a", 9));
+    apply(0, HF_OP_IN, hf_buf_slice(&payload));
+    assert_reply(text_seen(), "NOPERM");
+    hf_buf_free(&payload);
+}
+END_TEST
+
+/* R580 */
+START_TEST(ids_differ_within_one_entry)
+{
+    struct hf_store *s = shards[0].store;
+    struct hf_apply_ctx cx = {.store = s, .revision = (hf_store_meta(s)->applied_index + 1) << 16};
+    int64_t last = 0;
+
+    hf_store_begin(s, cx.revision >> 16, 1, 0);
+    for (unsigned i = 0; i < 40; i++, cx.revision++) {
+        struct hf_reader in = hf_reader(hf_slice("\1\0\0\0a", 5));
+
+        result.replies.buf.len = 0;
+        hf_command_by_op(HF_OP_TENANT_STAGE)->apply(&cx, &in, &result.replies);
+        ck_assert_int_gt(number(text_seen()), last);
+        last = number(text_seen());
+        ck_assert_uint_eq(hf_realm_slot((uint64_t)last), hf_hash_slot(hf_slice_str("a")));
+    }
+    hf_store_end(s, hf_slice_str("entry"));
+    shards[1].log = shards[2].log = 1;
+    ck_assert_uint_gt(create("a"), last);
+}
+END_TEST
+
+/* _i selects the log or an image. */
+START_TEST(only_the_owner_has_a_realm)
+{
+    uint64_t old = create("a"), realm, near;
+
+    split(0);
+    ck_assert_str_eq(run(0, "HF.TENANT DROP a"), "1");
+    realm = create("a");
+    near = create("b");
+    ck_assert_str_eq(write_in(1, realm, "SET k v"), HF_ERR_REALM_PENDING);
+    (void)(_i ? send_image(0, 1) : catch_up(1));
+    ck_assert_uint_eq(digest_of(0), digest_of(1));
+    ck_assert_str_eq(write_in(1, realm, "SET k v"), "OK");
+    ck_assert_int_eq(state_of(1, old), HF_REALM_DEAD);
+    ck_assert_int_eq(state_of(0, realm), HF_REALM_ABSENT);
+    ck_assert_int_eq(state_of(1, near), HF_REALM_ABSENT);
+}
+END_TEST
+
+/* R585. With _i, the survivor has missed the whole import. */
+START_TEST(a_recovered_shard_refuses_half_an_import)
+{
+    uint64_t old = create("a"), realm, next;
+
+    split(0);
+    realm = stage("a");
+    shards[SURVIVOR].log = _i ? SURVIVOR : 1;
+    (void)catch_up(1);
+    ck_assert_str_eq(write_in(1, realm, "SET first v"), "OK");
+    shards[SURVIVOR].log = SURVIVOR;
+    ck_assert_str_eq(write_in(1, realm, "SET second v"), "OK");
+    ck_assert_str_eq(switch_to("a", old, realm, complete(1, realm)), "OK");
+    ck_assert_str_eq(write_in(1, realm, "SET early v"), HF_ERR_REALM_SEALED);
+    recover(1);
+    (void)(_i ? send_image(0, 1) : catch_up(1));
+    ck_assert_str_eq(read_in(1, realm, "GET first"), HF_ERR_REALM_INCOMPLETE);
+    ck_assert_str_eq(write_in(1, realm, "HF.TENANT COMPLETE"), HF_ERR_REALM_INCOMPLETE);
+    ck_assert_ptr_nonnull(strstr(run(1, "HF.TENANT INFO a"), "state incomplete"));
+
+    next = stage("a");
+    (void)catch_up(1);
+    ck_assert_str_eq(switch_to("a", realm, next, complete(1, next)), "OK");
+    (void)catch_up(1);
+    ck_assert_str_eq(write_in(1, next, "SET k v"), "OK");
+}
+END_TEST
+
+/* R586. _i selects DROP and CREATE or SWITCH, and whether the split is canceled. */
+START_TEST(both_sides_of_a_split_follow_a_tenant)
+{
+    uint64_t old = create("a"), realm = stage("a"), near = create("b");
+    int64_t receipt = complete(0, realm);
+    uint32_t owner = _i & 2 ? 0 : 1;
+
+    begin_split(0);
+    if (_i & 1) {
+        ck_assert_str_eq(switch_to("a", old, realm, receipt), "OK");
+    } else {
+        ck_assert_str_eq(run(0, "HF.TENANT DROP a"), "1");
+        realm = create("a");
+    }
+    (void)catch_up(1);
+    for (uint32_t k = 0; k < 2; k++) {
+        ck_assert(!due(k).can_delete);
+        (void)run(k, HF_COMMAND_REALMS_DELETE " 0");
+        clean_up(k);
+        ck_assert_int_eq(state_of(k, old), HF_REALM_DEAD);
+        ck_assert_int_eq(state_of(k, realm), HF_REALM_LIVE);
+    }
+    if (owner == 1)
+        map = hf_map_finish_split(map);
+    else
+        memset(&map->split, 0, sizeof map->split);
+    put_map();
+    for (uint32_t k = 0; k <= owner; k++) {
+        (void)catch_up(k);
+        clean_up(k);
+        (void)reap(k);
+        ck_assert_uint_eq(hf_store_realm_count(shards[k].store, HF_REALMS_ALL), 2 - owner);
+    }
+    ck_assert_str_eq(write_in(owner, realm, "SET k v"), "OK");
+    ck_assert_str_eq(write_in(0, near, "SET k v"), "OK");
+}
+END_TEST
+
+/* R587 */
+START_TEST(a_hidden_realm_is_abandoned_an_hour_after_its_last_write)
+{
+    uint64_t realm = stage("a");
+    int64_t receipt;
+
+    pass_time(0, HF_STAGED_IDLE_MS - 1);
+    ck_assert(due(0).has_hidden && due(0).abandoned == 0);
+    receipt = complete(0, realm);
+    pass_time(0, HF_STAGED_IDLE_MS - 1);
+    ck_assert_uint_eq(due(0).abandoned, 0);
+    pass_time(0, 1);
+    ck_assert_uint_eq(due(0).abandoned, realm);
+    if (_i)
+        ck_assert_str_eq(switch_to("a", 0, realm, receipt), "OK");
+    ck_assert_int_eq(number(run(0, "HF.TENANT DROP a REALM %" PRIu64, realm)), !_i);
+    assert_reply(switch_to("a", 0, realm, receipt), _i ? "OK" : "ERR no such tenant");
+    ck_assert_int_eq(state_of(0, realm), _i ? HF_REALM_LIVE : HF_REALM_DEAD);
+}
+END_TEST
+
+START_TEST(deletion_takes_bounded_steps)
+{
+    uint64_t realm = create("a");
+
+    (void)write_in(0, realm, "EVAL for\ti=1,3000\tdo\tredis.call('SET',i,i)end 0");
+    ck_assert_str_eq(_i ? write_in(0, realm, "FLUSHALL") : run(0, "HF.TENANT DROP a"), _i ? "OK" : "1");
+    ck_assert_uint_ge(reap(0), 6);
+    ck_assert_uint_eq(hf_store_realm_count(shards[0].store, HF_REALMS_ALL), _i);
+    ck_assert(hf_store_digest_is_right(shards[0].store));
+}
+END_TEST
+
+static void assert_same(const struct hf_carrier *a, const struct hf_carrier *b)
+{
+    ck_assert(a->realm == b->realm && a->origin == b->origin && a->database == b->database &&
+              hf_slice_eq(a->user, b->user));
+}
+
+START_TEST(carriers_survive_both_encodings_and_damage)
+{
+    struct hf_buf log = {0};
+    struct hf_prng p;
+
+    hf_prng_seed(&p, 1);
+    for (unsigned i = 0; i < 4000; i++, log.len = 0) {
+        struct hf_carrier c = {.database = i & 1 ? 15 : 0, .user = hf_slice_str(i & 2 ? "a/b" : "")}, back;
+        uint8_t word[HF_CARRIER_BYTES + 3];
+        struct hf_reader in;
+        size_t n;
+
+        c.origin = i & 4 ? hf_prng_next(&p) >> 1 : 0;
+        c.realm = i & 8 ? hf_prng_next(&p) >> 1 : 0;
+        n = hf_carrier_print(&c, word);
+        ck_assert(hf_carrier_parse(hf_slice(word, n), &back));
+        assert_same(&c, &back);
+        hf_carrier_put(&log, &c);
+        in = hf_reader(hf_buf_slice(&log));
+        back = hf_carrier_read(&in);
+        ck_assert(hf_reader_done(&in));
+        assert_same(&c, &back);
+
+        word[hf_prng_below(&p, n)] = (uint8_t)i;
+        ck_assert(!hf_carrier_parse(hf_slice(word, hf_prng_below(&p, n + 1)), &back) || back.realm <= INT64_MAX);
+        in = hf_reader(hf_slice(log.data, hf_prng_below(&p, log.len)));
+        (void)hf_carrier_read(&in);
+        ck_assert(in.failed);
+    }
+    hf_buf_free(&log);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("tenants");
+    TCase *t = tcase_create("tenants");
+    SRunner *r;
+    int failed;
+
+    tcase_add_checked_fixture(t, setup_level, teardown);
+    tcase_add_loop_test(t, a_delayed_command_does_not_reach_the_next_realm, 0, 4);
+    tcase_add_test(t, no_command_leaves_a_realm);
+    tcase_add_test(t, ids_differ_within_one_entry);
+    tcase_add_loop_test(t, only_the_owner_has_a_realm, 0, 2);
+    tcase_add_loop_test(t, a_recovered_shard_refuses_half_an_import, 0, 2);
+    tcase_add_loop_test(t, both_sides_of_a_split_follow_a_tenant, 0, 4);
+    tcase_add_loop_test(t, a_hidden_realm_is_abandoned_an_hour_after_its_last_write, 0, 2);
+    tcase_add_loop_test(t, deletion_takes_bounded_steps, 0, 2);
+    tcase_add_test(t, carriers_survive_both_encodings_and_damage);
+    suite_add_tcase(s, t);
+    r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
