@@ -1,6 +1,6 @@
-/* scram_maker.c: see scram_maker.h. For each ACL SETUSER that has succeeded, it reads the user's salt, computes the
- * verifiers on the broker's worker, and adds them. It does so for one command at a time, so that thousands of new users
- * do not hold up the checks of record batches. */
+/* scram_maker.c: see scram_maker.h. For each new tenant and successful ACL SETUSER, it reads the user's salt, computes
+ * the verifiers on the broker's worker, and adds them. It does so for one command at a time, so that thousands of new
+ * users do not hold up the checks of record batches. */
 #include "kafka/scram_maker.h"
 
 #include "base/mem.h"
@@ -135,18 +135,30 @@ static void begin(struct order *o)
     submit(o, HF_COMMAND_VERIFIERS, 2, on_salt);
 }
 
+static void list_passwords(const struct hf_args *args, struct hf_buf *out)
+{
+    if (hf_slice_is(args->at[0], "hf.tenant")) {
+        uint32_t at = hf_slice_is(args->at[1], "create") ? 3 : 6;
+
+        if (at < args->n)
+            hf_buf_put_slice(out, args->at[at]);
+        return;
+    }
+    for (uint32_t i = args->n - 1, n = 0; i >= 3 && n < HF_VERIFIERS_MAX; i--) {
+        if (args->at[i].len != 0 && args->at[i].ptr[0] == '>') {
+            hf_buf_put_slice(out, hf_slice(args->at[i].ptr + 1, args->at[i].len - 1));
+            n++;
+        }
+    }
+}
+
 static struct hf_verifiers_wait *make_verifiers(void *data, const struct hf_args *args)
 {
     struct hf_scram_maker *maker = data;
     struct hf_buf passwords = {0};
     struct order *o;
 
-    for (uint32_t i = args->n - 1, n = 0; i >= 3 && n < HF_VERIFIERS_MAX; i--) {
-        if (args->at[i].len != 0 && args->at[i].ptr[0] == '>') {
-            hf_buf_put_slice(&passwords, hf_slice(args->at[i].ptr + 1, args->at[i].len - 1));
-            n++;
-        }
-    }
+    list_passwords(args, &passwords);
     if (passwords.len == 0)
         return NULL;
     o = hf_malloc(sizeof *o);

@@ -13,6 +13,8 @@
 #include "command/metrics.h"
 #include "command/ops.h"
 #include "command/slot.h"
+#include "command/tenant_ops.h"
+#include "value/read.h"
 
 /* A reply in a buffer of at most this size is copied if it can join the previous one, and the buffer is reused. */
 #define SPARE_BYTES_MAX 512u
@@ -217,11 +219,22 @@ static void on_verifiers(void *data, bool is_stored)
     hf_net_conn_mark(c);
 }
 
+/* A repeated HF.TENANT CREATE adds the verifiers that an interrupted one has omitted. They are stored only if the user
+ * has that password. */
+static bool may_have_set_password(const struct hf_dispatch_req *req)
+{
+    struct hf_slice error = hf_value_error(hf_dispatch_reply(req));
+
+    if (req->command->op == HF_OP_TENANT_CREATE)
+        return error.len == 0 || hf_has_prefix_str(error, "ERR tenant '");
+    return error.len == 0 && (req->command->op == HF_OP_ACL_SETUSER || req->command->op == HF_OP_TENANT_SWITCH);
+}
+
 static void await_verifiers(struct hf_net_request *request, const struct hf_args *setuser)
 {
     const struct hf_clients_config *config = &request->conn->net->clients->config;
 
-    if (config->make_verifiers != NULL && hf_reply_first_tag(hf_buf_slice(&request->req.reply.buf)) != HF_REPLY_ERROR)
+    if (config->make_verifiers != NULL && may_have_set_password(&request->req))
         request->verifiers = config->make_verifiers(config->verifiers_data, setuser);
     if (request->verifiers != NULL)
         *request->verifiers = (struct hf_verifiers_wait){on_verifiers, request};
@@ -279,7 +292,7 @@ static void on_answer(struct hf_dispatch_req *req)
         accept_absent_library(&req->reply);
     if (req->command->flags & HF_CMD_SQL)
         hf_net_drain_note_sql(c, req);
-    if (req->command->op == HF_OP_ACL_SETUSER)
+    if (req->command->flags & HF_CMD_ADMIN)
         await_verifiers(request, &words);
     else if (req->command->op >= HF_OP_FIRST_TENANT)
         await_tenants_verifiers(request, &words);

@@ -9,6 +9,7 @@
 
 #define IS_COMPLETE 1u
 #define IS_FOREIGN  2u
+#define IS_SPOILED  4u
 
 #define WRITTEN_PRECISION_MS 60000
 
@@ -25,6 +26,7 @@ enum hf_realm_state hf_realm_note(struct hf_store *s, uint64_t realm, struct hf_
     flags = hf_read_u8(&in);
     out->is_complete = (flags & IS_COMPLETE) != 0;
     out->is_foreign = (flags & IS_FOREIGN) != 0;
+    out->is_spoiled = (flags & IS_SPOILED) != 0;
     out->eviction = hf_read_u8(&in);
     out->max_bytes = hf_read_u64(&in);
     for (unsigned i = 0; i < HF_COUNTS; i++)
@@ -38,7 +40,8 @@ void hf_realm_put(struct hf_store *s, uint64_t realm, enum hf_realm_state state,
 {
     struct hf_buf bytes = {0};
 
-    hf_buf_put_u8(&bytes, (uint8_t)((note->is_complete ? IS_COMPLETE : 0) | (note->is_foreign ? IS_FOREIGN : 0)));
+    hf_buf_put_u8(&bytes, (uint8_t)((note->is_complete ? IS_COMPLETE : 0) | (note->is_foreign ? IS_FOREIGN : 0) |
+                                    (note->is_spoiled ? IS_SPOILED : 0)));
     hf_buf_put_u8(&bytes, note->eviction);
     hf_buf_put_u64(&bytes, note->max_bytes);
     for (unsigned i = 0; i < HF_COUNTS; i++)
@@ -51,19 +54,32 @@ void hf_realm_put(struct hf_store *s, uint64_t realm, enum hf_realm_state state,
     hf_buf_free(&bytes);
 }
 
+void hf_realm_spoil_imports(struct hf_store *s)
+{
+    struct hf_realm_note note;
+
+    for (uint64_t realm = 0; (realm = hf_store_realm_next(s, HF_REALMS_HIDDEN, realm)) != 0;) {
+        (void)hf_realm_note(s, realm, &note);
+        note.is_spoiled = !note.is_complete;
+        hf_realm_put(s, realm, HF_REALM_HIDDEN, &note);
+    }
+}
+
 static const char *check(struct hf_store *s, uint64_t realm, bool writes, struct hf_realm *head)
 {
-    bool is_complete;
+    unsigned flags;
 
     if (!hf_store_realm_get(s, realm, head))
         return hf_stored_shard(s) != 0 && realm >> 16 > hf_common_head(s).index ? HF_ERR_REALM_PENDING
                                                                                 : HF_ERR_REALM_DEAD;
-    is_complete = head->record.len != 0 && (head->record.ptr[0] & IS_COMPLETE);
+    flags = head->record.len != 0 ? head->record.ptr[0] : 0;
     if (head->state == HF_REALM_LIVE)
-        return is_complete ? NULL : HF_ERR_REALM_INCOMPLETE; /* R585 */
-    if (head->state == HF_REALM_HIDDEN)
-        return is_complete && writes ? HF_ERR_REALM_SEALED : NULL;
-    return HF_ERR_REALM_DEAD; /* R581 */
+        return flags & IS_COMPLETE ? NULL : HF_ERR_REALM_INCOMPLETE; /* R585 */
+    if (head->state != HF_REALM_HIDDEN)
+        return HF_ERR_REALM_DEAD; /* R581 */
+    if (flags & IS_SPOILED)
+        return HF_ERR_REALM_INCOMPLETE;
+    return (flags & IS_COMPLETE) && writes ? HF_ERR_REALM_SEALED : NULL;
 }
 
 const char *hf_realm_refusal(struct hf_store *s, uint64_t realm, bool writes)

@@ -29,6 +29,7 @@ enum hf_realm_count { HF_COUNT_PARTITIONS, HF_COUNT_GROUPS, HF_COUNT_LEASES, HF_
 /* The contents of hf_realm.record. The limits are a copy of the tenant's. */
 struct hf_realm_note {
     bool is_complete;   /* it needs no import, or that has ended */
+    bool is_spoiled;    /* its import may have lost writes, so it cannot be completed */
     bool is_foreign;    /* of a dead realm: another shard continues it, and needs its objects in the tier */
     uint8_t eviction;   /* enum hf_policy */
     uint64_t max_bytes; /* 0 = no limit */
@@ -39,6 +40,8 @@ struct hf_realm_note {
 /* Returns the state of the realm. *out is zero if it is absent. */
 enum hf_realm_state hf_realm_note(struct hf_store *s, uint64_t realm, struct hf_realm_note *out);
 void hf_realm_put(struct hf_store *s, uint64_t realm, enum hf_realm_state state, const struct hf_realm_note *note);
+/* After a restore or a recovery: spoils the imports that are in progress (R585). */
+void hf_realm_spoil_imports(struct hf_store *s);
 
 /* Returns the error for a command in this realm, or NULL if it may run. */
 const char *hf_realm_refusal(struct hf_store *s, uint64_t realm, bool writes);

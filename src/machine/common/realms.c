@@ -4,8 +4,10 @@
 #include "common/realms.h"
 
 #include "base/mem.h"
+#include "command/common_head.h"
 #include "command/feed.h"
 #include "command/stored_map.h"
+#include "topic/realm.h"
 
 /* ---- records ------------------------------------------------------------------------------------- */
 
@@ -50,12 +52,11 @@ bool hf_tenant_put(struct hf_apply_ctx *cx, struct hf_slice name, const struct h
 
 /* ---- what other features do when a realm changes -------------------------------------------------- */
 
-/* The complete realm `new` has become live. `old` is about to die; it is 0 if this shard has none. */
+/* The imported realm `new` has become live. `old` is about to die; it is 0 if this shard has none. */
 static void on_switch(struct hf_apply_ctx *cx, uint64_t old, uint64_t new)
 {
-    (void)cx;
-    (void)old;
-    (void)new;
+    if (old != 0)
+        hf_broker_realm_switch(cx, old, new);
 }
 
 /* The realm is about to die. Longer work belongs in tenant/delete.c. */
@@ -108,6 +109,7 @@ static bool put_realm(struct hf_apply_ctx *cx, struct hf_slice name, const struc
         return false;
     if (before == HF_REALM_ABSENT) {
         note.is_complete = state == HF_REALM_LIVE && !t->is_imported;
+        note.is_spoiled = state == HF_REALM_HIDDEN && hf_common_recovery(cx->store).generation != 0; /* R585 */
         note.written_ms = cx->now_ms;
     }
     if (state == HF_REALM_HIDDEN)
@@ -117,7 +119,7 @@ static bool put_realm(struct hf_apply_ctx *cx, struct hf_slice name, const struc
     note.eviction = t->record.limits.eviction;
     memcpy(note.counts, t->counts, sizeof note.counts);
     hf_realm_put(cx->store, realm, state, &note);
-    return before == HF_REALM_HIDDEN && state == HF_REALM_LIVE && note.is_complete;
+    return before != HF_REALM_LIVE && state == HF_REALM_LIVE && t->is_imported;
 }
 
 static void follow(struct hf_apply_ctx *cx, const struct hf_map *map, struct hf_reader *noted)

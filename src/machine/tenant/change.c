@@ -128,6 +128,8 @@ static void create(struct change *c, struct hf_reader *in)
 {
     struct hf_slice hash = hf_read_slice(in);
 
+    if (c->tenant.record.realm == 0) /* it keeps nothing of an unfinished import */
+        c->tenant = hf_tenant_of(&(struct hf_tenant_record){.users = c->tenant.record.users, .rest = hf_slice_str("")});
     tenant_read_limits(in, &c->tenant);
     in->failed = in->failed || !hf_acl_is_hash(hash);
     if (in->failed)
@@ -136,7 +138,6 @@ static void create(struct change *c, struct hf_reader *in)
         refuse(c, "tenant", " already exists");
     } else if (!refuses_user(c)) {
         c->tenant.record.realm = new_realm(c);
-        c->tenant.staged = 0;
         if (store_with_user(c, hash))
             hf_reply_int(c->out, (int64_t)c->tenant.record.realm);
     }

@@ -4,6 +4,7 @@
 #include "command/stored_map.h"
 #include "store/realm_pages.h"
 #include "tenant/internal.h"
+#include "topic/realm.h"
 
 #define STEP_ROWS       256u
 #define STEP_REALMS     8u
@@ -13,8 +14,7 @@
 static bool release_some(struct hf_apply_ctx *cx, uint64_t realm, bool is_foreign)
 {
     hf_store_realm_drop_pages(cx->store, realm);
-    (void)is_foreign;
-    return true;
+    return hf_broker_realm_release(cx, realm, is_foreign);
 }
 
 static struct hf_map *map_of(struct hf_store *s)

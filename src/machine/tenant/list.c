@@ -56,7 +56,7 @@ int32_t tenant_slot_of_list(const struct hf_args *args)
 
 int32_t tenant_slot_of_info(const struct hf_args *args)
 {
-    return (int32_t)hf_hash_slot(args->at[2]);
+    return args->n == 3 ? (int32_t)hf_hash_slot(args->at[2]) : 0;
 }
 
 static uint32_t shard_of(const struct page *p, struct hf_slice name)
@@ -146,8 +146,11 @@ void tenant_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
 
 void tenant_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct page p = {.map = hf_stored_map(cx->store)};
+    struct page p = {.map = hf_stored_map(cx->store), .is_brief = hf_arg_is(args, 3, "BRIEF")};
 
-    show(cx->store, &p, args->at[2], out);
+    if (args->n != 3u + p.is_brief)
+        hf_reply_error(out, HF_ERR_SYNTAX);
+    else
+        show(cx->store, &p, args->at[2], out);
     hf_free(p.map);
 }

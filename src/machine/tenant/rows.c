@@ -39,11 +39,11 @@ static const struct hf_command subcommands[] = {
          "Returns tenants in the order of their names, 100 by default. BRIEF omits the sizes, and needs only shard "
          "0.")},
     {.name = "hf.tenant|info",
-     .arity = 3,
+     .arity = -3,
      .flags = READS,
      .read = tenant_read_info,
      .slot = tenant_slot_of_info,
-     DOC("O(1)", "name:string", "Returns the shard, the limits and the size of a tenant, or null.")},
+     DOC("O(1)", "name:string [BRIEF]", "Returns the shard, the limits and the size of a tenant, or null.")},
     {.name = "hf.tenant|stage",
      .arity = 3,
      CHANGES(stage, HF_OP_TENANT_STAGE, HF_CMD_DENYOOM),

@@ -22,6 +22,7 @@
 #include "script/cache.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
+#include "tenant/tenant.h"
 #include "topic/ops.h"
 #include "topic/realm.h"
 #include "topic/tier_ops.h"
@@ -497,6 +498,19 @@ static void victims(struct hf_renderer *r)
         r->command.database = hf_read_u8(&r->in);
         render_layout(r, "$ _u k");
         render_emit(r);
+    }
+}
+
+static void tenant_limits(struct hf_renderer *r)
+{
+    while (!r->in.failed && hf_reader_left(&r->in) != 0) {
+        struct hf_tenant_limit limit = hf_tenant_limit_read(&r->in);
+
+        render_word(r, hf_slice_str(limit.name), HF_RENDER_PLAIN);
+        if (limit.word != NULL)
+            render_word(r, hf_slice_str(limit.word), HF_RENDER_PLAIN);
+        else
+            render_int(r, (int64_t)limit.value);
     }
 }
 
@@ -1141,4 +1155,12 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SHARD_LOCK] = ROW("$ _w un _b", .flags = INTERNAL),
     [HF_OP_SHARD_UNLOCK] = ROW("$ _wu n _b", .flags = INTERNAL),
     [HF_OP_SHARD_DROP] = ROW("%", 0, foreign_data, HF_RENDER_BY_NODE | INTERNAL),
+
+    [HF_OP_TENANT_CREATE] = ROW("$ ns %", 0, tenant_limits),
+    [HF_OP_TENANT_LIMIT] = ROW("$ n %", 0, tenant_limits),
+    [HF_OP_TENANT_DROP] = ROW("$ n REALM?u"),
+    [HF_OP_TENANT_STAGE] = ROW("$ n"),
+    [HF_OP_TENANT_COMPLETE] = ROW("$"),
+    [HF_OP_TENANT_SWITCH] = ROW("$ nuu _s"),
+    [HF_OP_REALMS_DELETE] = ROW("$ _u", .flags = BOOKKEEPING),
 };
