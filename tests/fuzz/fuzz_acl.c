@@ -1,7 +1,8 @@
-/* fuzz_acl.c: ACL files. The users parsed from a file must be unchanged after they are written and parsed again. */
+/* fuzz_acl.c: ACL files. The users parsed from a file must be unchanged after they are written and parsed again. The
+ * input is also decoded as the record of a tenant. */
 #include "fuzz.h"
 
-#include "acl/acl.h"
+#include "acl/binding.h"
 #include "base/assert.h"
 #include "local/local.h"
 
@@ -13,6 +14,7 @@ static void check_user(struct hf_slice name, struct hf_slice text, struct hf_buf
 
     hf_acl_user_describe(u, &second);
     HF_ASSERT(hf_slice_eq(text, hf_buf_slice(&second)));
+    HF_ASSERT(hf_slice_eq(hf_binding_tenant(text), hf_acl_user_tenant(u)));
     hf_buf_put(file, "user ", 5);
     hf_buf_put(file, name.ptr, name.len);
     hf_buf_put(file, " ", 1);
@@ -27,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct hf_buf users = {0}, again = {0}, file = {0}, error = {0};
     struct hf_reader in;
 
+    (void)hf_tenant_record_decode(hf_slice(data, size), &(struct hf_tenant_record){0});
     hf_commands_init();
     if (hf_acl_file_read(hf_slice(data, size), &users, &error)) {
         in = hf_reader(hf_buf_slice(&users));

@@ -6,5 +6,6 @@
 
 TCase *case_golden(void);
 TCase *case_inside(void);
+TCase *case_rights(void);
 
 #endif

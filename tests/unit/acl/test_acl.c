@@ -270,6 +270,7 @@ int main(void)
     suite_add_tcase(suite, tc);
     suite_add_tcase(suite, case_inside());
     suite_add_tcase(suite, case_golden());
+    suite_add_tcase(suite, case_rights());
     runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     failed = srunner_ntests_failed(runner);

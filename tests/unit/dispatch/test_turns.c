@@ -2,6 +2,7 @@
  * bandwidth, and applies them at a fixed time for each command. */
 #include "fixture.h"
 
+#include "acl/tenants.h"
 #include "base/mem.h"
 #include "command/ops.h"
 
@@ -50,6 +51,7 @@ static struct request *send_as(struct hf_lane *lane, const char *user, const cha
         r->words[r->req.args.n - 1] = hf_slice(value, bytes);
     r->req.user = hf_rights_find(begin_rights, hf_slice_str(user));
     ck_assert_ptr_nonnull(r->req.user);
+    r->req.context.carrier.realm = r->req.user->tenant != NULL ? r->req.user->tenant->realm : 0;
     hf_lane_submit(lane, &r->req);
     return r;
 }
@@ -280,6 +282,58 @@ START_TEST(test_busy_users_get_equal_shares_regardless_of_their_connections)
 }
 END_TEST
 
+static void add_to_tenant(const char *user)
+{
+    struct hf_buf text = {0};
+
+    hf_tenant_record_encode(&(struct hf_tenant_record){.realm = 1u << 14}, &text);
+    hf_rights_set(begin_rights, hf_slice_str(" acme"), hf_buf_slice(&text));
+    hf_rights_set(begin_rights, hf_slice_str(user), hf_slice_str("on nopass tenant=acme ~* &* +@all"));
+    hf_buf_free(&text);
+}
+
+START_TEST(test_the_users_of_a_tenant_have_one_share)
+{
+    static const char *const users[] = {"a", "b", "c", "d"};
+    struct client load = loads[0], *others;
+    uint64_t n, n_others = 0;
+
+    begin_model(2);
+    others = add_clients(20, load);
+    for (unsigned i = 0; i < 4; i++) {
+        add_to_tenant(load.user = users[i]);
+        add_clients(20, load);
+    }
+    run_ms(1000);
+    n = run_ms(1000);
+    for (unsigned i = 0; i < 20; i++)
+        n_others += others[i].n;
+    ck_assert_uint_ge(n_others * 100, n * 40);
+    ck_assert_uint_le(n_others * 100, n * 60);
+    end_model();
+}
+END_TEST
+
+START_TEST(test_r598_only_the_first_command_for_a_new_user_needs_no_barrier)
+{
+    static const char *const lines[] = {"acl setuser a on", "hf.tenant create b pw", "acl setuser a off",
+                                        "acl setuser b off", "acl setuser busy off"};
+    struct hf_lane *lane;
+
+    lead(0);
+    lane = hf_lane_open(d);
+    for (int i = 0; i < 3; i++) {
+        send_as(lane, "default", lines[i < 2 ? i : 2 + _i], 0);
+        test_env_pass(&te, 5);
+        ck_assert_int_eq(hf_dispatcher_has_unapplied_change(d), i == 2);
+    }
+    hf_lane_close(lane, release);
+    settle();
+    ck_assert(!hf_dispatcher_has_unapplied_change(d));
+    end();
+}
+END_TEST
+
 /* ---- slow commands ------------------------------------------------------------------------------------ */
 
 static struct request *calls[N_BUSY];
@@ -333,6 +387,30 @@ START_TEST(test_r380_waiting_calls_end_with_their_permission)
     for (unsigned i = 3; i < N_BUSY; i++)
         ck_assert_int_eq(calls[i]->req.outcome, HF_OUTCOME_DENIED);
     close_calls(lane);
+    end();
+}
+END_TEST
+
+START_TEST(test_r380_waiting_calls_end_with_their_tenant)
+{
+    struct hf_rights_user *user;
+    struct hf_lane *lane;
+    uint32_t n;
+
+    lead(0);
+    add_to_tenant("busy");
+    user = hf_rights_hold(hf_rights_find(begin_rights, hf_slice_str("busy")));
+    lane = send_calls("eval loop 0", 0);
+    n = count_in_log(HF_OP_IN);
+    ck_assert(n != 0 && n < 10);
+    hf_rights_set(begin_rights, hf_slice_str(" acme"), hf_slice_str(""));
+    hf_rights_set(begin_rights, hf_slice_str("busy"), hf_slice_str("on nopass ~* &* +@all"));
+    settle();
+    ck_assert_uint_eq(count_in_log(HF_OP_IN), n);
+    for (unsigned i = n; i < N_BUSY; i++)
+        ck_assert_int_eq(calls[i]->req.outcome, HF_OUTCOME_DENIED);
+    close_calls(lane);
+    hf_rights_release(user);
     end();
 }
 END_TEST
@@ -576,6 +654,9 @@ TCase *turns_case(void)
     tcase_add_loop_test(tc, test_busy_users_get_equal_shares_regardless_of_their_connections, 0, 3);
     tcase_add_test(tc, test_r380_waiting_calls_end_with_their_client);
     tcase_add_test(tc, test_r380_waiting_calls_end_with_their_permission);
+    tcase_add_test(tc, test_r380_waiting_calls_end_with_their_tenant);
+    tcase_add_test(tc, test_the_users_of_a_tenant_have_one_share);
+    tcase_add_loop_test(tc, test_r598_only_the_first_command_for_a_new_user_needs_no_barrier, 0, 3);
     tcase_add_test(tc, test_the_wait_for_a_turn_does_not_count_towards_noleader);
     tcase_add_test(tc, test_other_writes_of_the_same_user_pass_slow_calls);
     tcase_add_test(tc, test_a_script_that_has_become_slow_is_held_while_it_runs);
