@@ -10,6 +10,7 @@
 #include "command/limit.h"
 #include "command/metrics.h"
 #include "command/monitor.h"
+#include "command/realm.h"
 #include "command/slot.h"
 #include "command/status.h"
 #include "command/stored_map.h"
@@ -625,7 +626,7 @@ void hf_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_
 {
     struct info info = {.cx = cx, .st = cx->status};
 
-    if (info.st == NULL || info.st->stats == NULL) {
+    if (info.st == NULL || info.st->stats == NULL || hf_store_entered(cx->store) != 0) {
         hf_reply_error(out, "ERR INFO is not available here");
         return;
     }
@@ -649,6 +650,94 @@ void hf_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_
         else
             sections[s].put(&info);
     }
+    hf_reply_verbatim(out, hf_buf_slice(&info.text));
+    hf_buf_free(&info.text);
+}
+
+/* ---- INFO of a tenant ---------------------------------------------------------------------------- */
+
+/* Appends the title if the arguments of HF_COMMAND_REALM_INFO select the section. */
+static bool begin_section(struct info *info, const struct hf_args *args, const char *title)
+{
+    bool is_wanted = args->n == 2;
+
+    for (uint32_t i = 2; i < args->n; i++)
+        is_wanted = is_wanted || hf_arg_is(args, i, title) || is_all(args->at[i]) || hf_arg_is(args, i, "default");
+    if (is_wanted)
+        hf_buf_printf(&info->text, "%s# %s\r\n", info->text.len != 0 ? "\r\n" : "", title);
+    return is_wanted;
+}
+
+static void put_realm_node(struct info *info, const struct hf_args *args)
+{
+    struct hf_reader in = hf_reader(args->at[1]);
+    uint64_t uptime_ms = hf_read_u64(&in);
+    uint32_t sqlite_version = hf_read_u32(&in), n_clients = hf_read_u32(&in);
+    uint64_t clients_max = hf_read_u64(&in);
+    struct hf_slice cluster = hf_read_slice(&in);
+    struct hf_realm_note note;
+
+    if (begin_section(info, args, "Server")) {
+        (void)hf_realm_note(info->cx->store, hf_store_entered(info->cx->store), &note);
+        put_text(info, "redis_version", HF_REDIS_VERSION);
+        put_text(info, "holdfast_version", HF_VERSION);
+        put_text(info, "sqlite_version", hf_sqlite_version_format(sqlite_version).text);
+        put_text(info, "redis_mode", "standalone");
+        hf_buf_printf(&info->text, "tenant:%.*s\r\n", (int)note.tenant.len, (const char *)note.tenant.ptr);
+        put(info, "arch_bits", 8 * sizeof(void *));
+        put(info, "uptime_in_seconds", uptime_ms / 1000);
+        put(info, "uptime_in_days", uptime_ms / 86400000);
+    }
+    if (begin_section(info, args, "Clients")) {
+        put(info, "connected_clients", n_clients);
+        put(info, "maxclients", clients_max);
+    }
+    if (begin_section(info, args, "Raft"))
+        hf_buf_printf(&info->text, "raft_cluster_id:%.*s\r\n", (int)cluster.len, (const char *)cluster.ptr);
+    if (begin_section(info, args, "Members"))
+        put(info, "feature_level", hf_store_level(info->cx->store));
+}
+
+/* No peak is recorded, but dashboards require the field. */
+static void put_realm_memory(struct info *info)
+{
+    struct hf_store *s = info->cx->store;
+    struct hf_realm_size size = hf_store_realm_size(s, hf_store_entered(s));
+    struct hf_realm_note note;
+
+    (void)hf_realm_note(s, hf_store_entered(s), &note);
+    put(info, "used_memory", size.bytes);
+    put_human(info, "used_memory_human", size.bytes);
+    put(info, "used_memory_peak", size.bytes);
+    put_human(info, "used_memory_peak_human", size.bytes);
+    put(info, "used_memory_dataset", size.key_bytes);
+    put(info, "used_memory_sql", size.charged[HF_CHARGE_PAGES]);
+    put(info, "used_memory_topics", size.charged[HF_CHARGE_RECORDS] + size.broker_bytes);
+    put(info, "used_memory_scripts", size.script_bytes);
+    put(info, "maxmemory", note.max_bytes);
+    put_human(info, "maxmemory_human", note.max_bytes);
+    put_text(info, "maxmemory_policy", hf_policy_names[note.eviction]);
+}
+
+void hf_read_realm_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct info info = {.cx = cx};
+
+    put_realm_node(&info, args);
+    if (begin_section(&info, args, "Memory"))
+        put_realm_memory(&info);
+    if (begin_section(&info, args, "Persistence")) {
+        put(&info, "loading", 0);
+        put(&info, "aof_enabled", 1);
+    }
+    if (begin_section(&info, args, "Replication")) {
+        put_text(&info, "role", "master");
+        put(&info, "connected_slaves", 0);
+    }
+    if (begin_section(&info, args, "Cluster"))
+        put(&info, "cluster_enabled", 0);
+    if (begin_section(&info, args, "Keyspace"))
+        put_keyspace(&info);
     hf_reply_verbatim(out, hf_buf_slice(&info.text));
     hf_buf_free(&info.text);
 }

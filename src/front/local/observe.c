@@ -4,6 +4,7 @@
 #include "command/args.h"
 #include "command/local_ops.h"
 #include "command/usage.h"
+#include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"
 #include "sql/triggers.h"
@@ -241,6 +242,11 @@ static void read_for_hook(struct hf_read_ctx *cx, const struct hf_args *args, st
 
 /* The group lets them have a hook. */
 const struct hf_command hf_commands_observe_internal[] = {
+    {.name = HF_COMMAND_REALM_INFO,
+     .arity = -2,
+     .flags = HF_CMD_READ | HF_CMD_NO_MULTI | HF_CMD_TENANT,
+     .stands_for = "info",
+     .read = hf_read_realm_info},
     {.name = HF_COMMAND_RATES, .arity = 2, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
     {.name = HF_COMMAND_SIZES, .arity = 2, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
     {.name = HF_COMMAND_USAGE, .arity = 1, .flags = HF_CMD_READ, .read = read_usage, .doc.group = HF_GROUP_TOPIC},

@@ -1,5 +1,6 @@
 /* rows.c: the rows of HF.TENANT. */
 #include "command/rows.h"
+#include "command/local_ops.h"
 
 #include "tenant/internal.h"
 
@@ -15,10 +16,24 @@
     "requests:integer] [BYTE-RATE rate:string] [MAX-PARTITIONS partitions:integer] [MAX-GROUPS groups:integer] "       \
     "[MAX-LEASES leases:integer] [MAX-SESSIONS sessions:integer]"
 
+static void local_use(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    const char *error = HF_ERR_SYNTAX;
+    int64_t realm = 0;
+
+    if (args->n <= 3 || (args->n == 5 && hf_arg_is(args, 3, "REALM") && hf_arg_int64(args, 4, &realm) && realm > 0))
+        error = cx->ops->use_tenant(cx->ops->data, cx->client, args->n > 2 ? args->at[2] : (struct hf_slice){0},
+                                    (uint64_t)realm);
+    if (error != NULL)
+        hf_reply_error(out, error);
+    else
+        hf_reply_ok(out);
+}
+
 static const struct hf_command subcommands[] = {
     {.name = "hf.tenant|create",
      .arity = -4,
-     CHANGES(create, HF_OP_TENANT_CREATE, HF_CMD_DENYOOM),
+     CHANGES(create, HF_OP_TENANT_CREATE, HF_CMD_DENYOOM | HF_CMD_RIGHTS),
      DOC("O(log N) with N the number of users", "name:string password:string " LIMITS,
          "Creates a tenant, and a user with the same name. Returns the id of its realm.")},
     {.name = "hf.tenant|limit",
@@ -61,6 +76,14 @@ static const struct hf_command subcommands[] = {
      DOC("O(1)", "name:string old:integer new:integer receipt:integer [password:string]",
          "Replaces the live realm of a tenant with the staged one. With 0 as the old realm, it creates the tenant's "
          "user.")},
+    {.name = "hf.tenant|use",
+     .arity = -2,
+     .flags = HF_CMD_LOCAL | HF_CMD_ADMIN | HF_CMD_FRAMING | HF_CMD_NO_MULTI,
+     .local = local_use,
+     .audit = {.kind = HF_AUDIT_LOGIN, .first = 2, .n = 1},
+     DOC("O(1)", "[name:string [REALM id:integer]]",
+         "Runs this connection's further commands in a tenant, or in its staged realm. Without a name, it returns to "
+         "the root.")},
     HF_ROW_HELP("hf.tenant", HF_GROUP_HOLDFAST),
     {.name = NULL},
 };

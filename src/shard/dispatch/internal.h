@@ -226,7 +226,12 @@ struct hf_dispatcher {
         uint64_t unsure_term; /* in this term a change of users had an unknown outcome */
         struct hf_propose_req tick;
         bool is_ticking;
-        uint32_t n_changes; /* HF_CMD_RIGHTS commands in flight */
+        uint32_t n_changes; /* HF_CMD_RIGHTS commands in flight, except for the following */
+        uint32_t n_creations;
+        struct creation {
+            const struct hf_dispatch_req *req;
+            uint64_t name_hash;
+        } creations[128]; /* of users */
         bool have_changed;
     } rights;
 
@@ -517,8 +522,8 @@ bool hf_dispatch_is_refused(struct hf_dispatch_req *req);
  * then. */
 bool hf_dispatch_is_barred(struct hf_dispatcher *d);
 /* An HF_CMD_RIGHTS command has been proposed; it has ended. */
-void hf_dispatch_begin_change(struct hf_dispatcher *d);
-void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate);
+void hf_dispatch_begin_change(struct hf_dispatcher *d, const struct hf_dispatch_req *req);
+void hf_dispatch_end_change(struct hf_dispatcher *d, const struct hf_dispatch_req *req, enum hf_fate fate);
 /* Returns the sender of a write, for hf_senders_add. Below HF_LEVEL_ARCHIVE it is unknown. */
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req);
 /* Sets the user of a request for another node. */

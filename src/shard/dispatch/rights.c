@@ -14,6 +14,7 @@
 #include "dispatch/internal.h"
 
 #include "acl/tenants.h"
+#include "command/tenant_ops.h"
 
 #include <string.h>
 
@@ -115,14 +116,45 @@ bool hf_dispatcher_has_unapplied_change(struct hf_dispatcher *d)
     return hf_dispatch_is_barred(d);
 }
 
-void hf_dispatch_begin_change(struct hf_dispatcher *d)
+/* R598: a new user has no write in flight. A second command for the same name may already revoke something. */
+static bool begin_creation(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
-    d->rights.n_changes++;
+    uint64_t hash;
+
+    if ((req->command->op != HF_OP_ACL_SETUSER && req->command->op != HF_OP_TENANT_CREATE) ||
+        d->rights.n_creations == sizeof d->rights.creations / sizeof d->rights.creations[0] ||
+        d->config.rights == NULL || hf_rights_find(d->config.rights, req->args.at[2]) != NULL)
+        return false;
+    hash = hf_dispatch_hash(req->args.at[2]);
+    for (uint32_t i = 0; i < d->rights.n_creations; i++)
+        if (d->rights.creations[i].name_hash == hash)
+            return false;
+    d->rights.creations[d->rights.n_creations++] = (struct creation){req, hash};
+    return true;
 }
 
-void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate)
+static bool end_creation(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
-    d->rights.n_changes--;
+    for (uint32_t i = 0; i < d->rights.n_creations; i++) {
+        if (d->rights.creations[i].req == req) {
+            d->rights.n_creations--;
+            d->rights.creations[i] = d->rights.creations[d->rights.n_creations];
+            return true;
+        }
+    }
+    return false;
+}
+
+void hf_dispatch_begin_change(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
+{
+    if (!begin_creation(d, req))
+        d->rights.n_changes++;
+}
+
+void hf_dispatch_end_change(struct hf_dispatcher *d, const struct hf_dispatch_req *req, enum hf_fate fate)
+{
+    if (!end_creation(d, req))
+        d->rights.n_changes--;
     if (fate == HF_FATE_UNKNOWN && !d->is_stopped) { /* it may be applied yet. After a stop, consensus is closed */
         d->rights.term = 0;
         d->rights.unsure_term = hf_consensus_term(d->consensus);

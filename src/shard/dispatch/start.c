@@ -182,7 +182,7 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
     d->growing.ended += req->growing_bytes;
     hf_dispatcher_wake_growing(d);
     if (req->command->flags & HF_CMD_RIGHTS)
-        hf_dispatch_end_change(d, fate);
+        hf_dispatch_end_change(d, req, fate);
     switch (fate) {
     case HF_FATE_APPLIED:
         if (req->outcome == HF_OUTCOME_MISROUTED) { /* also by hf_dispatch_fail_sql */
@@ -359,7 +359,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         d->growing.in_flight += req->growing_bytes;
         hf_dispatch_take_off(lane, req, KIND_WRITE, writer, term);
         if (req->command->flags & HF_CMD_RIGHTS)
-            hf_dispatch_begin_change(d);
+            hf_dispatch_begin_change(d, req);
         return WAIT_NOTHING;
     }
     if (rc == HF_E_BUSY)
