@@ -19,6 +19,8 @@ from harness import CLEAN, Cluster, PATIENCE, run_tests, wait_for  # noqa: E402
 from hrana_wire import ENDLESS, Stream, refusal  # noqa: E402
 from relay import Relay  # noqa: E402
 from releases import level  # noqa: E402
+from shards import SLOTS, Sharded  # noqa: E402
+from tenants import create, info, name_with_slot, password_of  # noqa: E402
 
 FOLDER = os.path.join(HERE, "sql")
 # With these variables Prisma neither downloads an engine nor reports its use.
@@ -52,6 +54,31 @@ def test_the_stock_clients_through_a_killed_leader():
         killed.start()
         c.settle()
         c.same_digest()
+
+
+def test_drizzle_in_two_tenants_through_a_split():
+    with Sharded(1, 1, room=1).with_sql() as c:
+        node = c.settle()
+        names = name_with_slot(range(SLOTS // 2)), name_with_slot(range(SLOTS // 2, SLOTS))
+        for name in names:
+            create(node, name)
+        learner = c.add_idle("a")
+        c.assign([learner], 0)
+        words = [f"http://127.0.0.1:{node.sql_port}", *(f"{name}:{password_of(name)}" for name in names)]
+        with subprocess.Popen(["node", "realms.js", *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                              cwd=FOLDER, env=CLEAN) as program:
+            try:
+                assert select.select([program.stdout], [], [], PATIENCE * 4)[0]
+                assert program.stdout.readline() == "READY\n"
+                c.retry("HF.SHARD", "SPLIT", 0, f"{SLOTS // 2}-{SLOTS - 1}", learner.name)
+                c.settle_shards(2)
+                summary = program.communicate(timeout=PATIENCE * 4)[0]
+                assert program.returncode == 0, summary
+            finally:
+                program.kill()
+        print("     " + summary.strip())
+        assert [info(node, name)["shard"] for name in names] == [0, 1]
+        assert node.call("SQL.QUERY", "SELECT * FROM sqlite_schema")[3] == []
 
 
 def test_prisma_and_kysely_with_deferred_transactions():

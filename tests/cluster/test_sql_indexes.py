@@ -8,6 +8,7 @@ import sqlite3
 import struct
 from contextlib import closing
 
+import tenants
 from archives import Directory, start_archive, wait_archived
 from clusters import ShimCluster
 from harness import HOLDFASTD, Cluster, Node, at, run_tests, tool, wait_for
@@ -168,6 +169,24 @@ def test_duplicates_are_kept_reported_and_deletable():
             assert int(out) == 3 - rowid
         wait_for("the end of the reports", lambda: metric(node, "index_faults") == 0)
         assert check(node) == []
+
+
+def test_duplicates_of_a_tenant_are_reported_with_its_name():
+    c = Cluster(1)
+    c.nodes[0].env = newer_environment()
+    with c:
+        node = c.settle()
+        tenants.create(node, "acme")
+        sql(node, f"CREATE TABLE e(x); CREATE UNIQUE INDEX i ON e(x || ''); INSERT INTO e VALUES (0.3), ({ODD})",
+            "--tenant", "acme")
+        restart(node, False)
+        code, out, err = tool("check", *at(node))
+        assert code == 1 and "indexes of the tenant acme, table e: damaged" in out + err, (out, err)
+        node.wait_log("tenant=acme fault=")
+        restart(node, False)
+        wait_for("the scan after the election", lambda: metric(node, "index_faults") == 1)
+        node.call("HF.TENANT", "DROP", "acme")
+        wait_for("the end of the fault", lambda: metric(node, "index_faults") == 0)
 
 
 def test_stored_values_are_kept_and_their_indexes_stay_right():

@@ -116,6 +116,17 @@ def test_read_only_transactions_are_divided_equally():
             stream.sql("COMMIT")
 
 
+def test_the_users_of_a_tenant_have_one_share():
+    with Cluster(1, PATIENT).with_sql() as c:
+        node = c.settle()
+        write_all(node, [("HF.TENANT", "CREATE", name, "pw") for name in ("busy", "quiet")])
+        node.call("ACL", "SETUSER", "second", "tenant=busy", "on", ">pw", "~*", "+@all")
+        busy = [begin(node, "busy", READ_ONLY) for _ in range(TRANSACTIONS_MAX)]
+        assert refusal(begin, node, "second", READ_ONLY)[1] == "OVERLOADED"
+        begin(node, "quiet", READ_ONLY)
+        assert refusal(busy[-1].sql, "SELECT 1") == (200, "TRANSACTION_TIMEOUT")
+
+
 def test_large_responses_of_several_users_arrive_whole():
     def select(user):
         return Stream(node, f"{user}:pw").sql(numbers(30) + f"SELECT printf('%100000s', '{user}') FROM c")

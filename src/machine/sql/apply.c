@@ -5,6 +5,7 @@
 #include "command/budget.h"
 #include "command/feed.h"
 #include "command/nest.h"
+#include "command/realm.h"
 #include "pipeline/schema_events.h"
 #include "sql/ops.h"
 #include "sql/triggers.h"
@@ -66,7 +67,7 @@ static void put_database(struct hf_plan *plan, const struct hf_sql_database *dat
 {
     if (database == NULL || hf_pages_is_default(database->name))
         return;
-    plan->level = HF_LEVEL_DATABASES;
+    plan->level = hf_realm_of_database(database->name) != 0 ? HF_LEVEL_TENANTS : HF_LEVEL_DATABASES;
     hf_buf_put_slice(&plan->payload, database->name);
     hf_buf_put_u32(&plan->payload, database->file);
 }
@@ -205,12 +206,18 @@ static bool is_current(const struct hf_apply_ctx *cx, struct hf_pages_sum sum)
     return hf_pages_sum_eq(hf_store_pages_state(cx->store).sum, sum);
 }
 
-/* Returns false if the database was dropped or replaced. In either case, the caller must select `default` afterwards.
- */
+/* Returns false if the database was dropped or replaced, or its realm is not usable. In any case, the caller must
+ * select `default` afterwards. */
 static bool select_database(const struct hf_apply_ctx *cx, struct hf_sql_database database)
 {
-    return database.name.len == 0 || (hf_store_pages_select(cx->store, database.name) &&
-                                      hf_store_pages_selected(cx->store).file == database.file);
+    uint64_t realm;
+
+    if (database.name.len == 0)
+        return true;
+    realm = hf_realm_of_database(database.name);
+    if (realm != 0 && hf_realm_refusal(cx->store, realm, true) != NULL) /* R615 */
+        return false;
+    return hf_store_pages_select(cx->store, database.name) && hf_store_pages_selected(cx->store).file == database.file;
 }
 
 static void select_default(const struct hf_apply_ctx *cx)
@@ -242,6 +249,20 @@ static bool commit(struct hf_apply_ctx *cx, const struct hf_pages_change *change
     return true;
 }
 
+static bool commit_in_realm(struct hf_apply_ctx *cx, const struct hf_sql_commit *c, struct hf_reader *in,
+                            struct hf_reply *error)
+{
+    uint64_t realm = hf_realm_of_database(c->sender.database.name);
+    bool is_committed;
+
+    if (!hf_realm_enter(cx, realm, error))
+        return false;
+    is_committed = commit(cx, &c->change, c->commands, in, error);
+    if (realm != 0)
+        hf_realm_leave(cx);
+    return is_committed;
+}
+
 static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_reply error = {.discard = out->discard};
@@ -258,7 +279,7 @@ static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     set_sender(cx, &c.sender);
     if (!select_database(cx, c.sender.database) || !hf_store_pages_match(cx->store, &c.change)) {
         hf_reply_int(out, HF_SQL_MISSED);
-    } else if (commit(cx, &c.change, c.commands, in, &error)) {
+    } else if (commit_in_realm(cx, &c, in, &error)) {
         hf_reply_int(out, HF_SQL_APPLIED);
     } else {
         hf_reply_array(out, 2);
@@ -289,7 +310,8 @@ static void apply_ahead(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     select_default(cx);
 }
 
-/* It does not count towards HF_NEST_DEPTH_MAX, which the command inside may have reached. */
+/* It does not count towards HF_NEST_DEPTH_MAX, which the command inside may have reached. For a tenant, that command is
+ * `_in`, which enters the realm. */
 static void apply_around(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_sql_sender sender = read_sender(in);
@@ -395,8 +417,8 @@ static void weigh_results(struct hf_weight *w, struct hf_reader *in)
 /* The error of an atomic transaction names the client's command. */
 #define RESULTS(name_, op_, level_, for_)                                                                              \
     {                                                                                                                  \
-        .name = (name_), .op = (op_), .level = (level_), .arity = 1, .stands_for = (for_), .apply = apply_results,     \
-        .weigh = weigh_results                                                                                         \
+        .name = (name_), .op = (op_), .level = (level_), .arity = 1, .flags = HF_CMD_TENANT, .stands_for = (for_),     \
+        .apply = apply_results, .weigh = weigh_results                                                                 \
     }
 
 /* They have no plan, so that no node accepts them as words. */
@@ -412,5 +434,11 @@ const struct hf_command hf_commands_sql_internal[] = {
      .arity = 1,
      .flags = HF_CMD_NO_MULTI,
      .apply = sql_apply_copy},
+    {.name = "_sql-realm",
+     .op = HF_OP_SQL_REALM,
+     .level = HF_LEVEL_TENANTS,
+     .arity = 1,
+     .flags = HF_CMD_NO_MULTI,
+     .apply = sql_apply_realm},
     {.name = NULL},
 };

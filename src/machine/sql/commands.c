@@ -11,6 +11,7 @@
 #include "command/limit.h"
 #include "command/nest.h"
 #include "command/ops.h"
+#include "command/realm.h"
 #include "pipeline/schema_events.h"
 #include "store/meter.h"
 #include "store/settings.h"
@@ -179,6 +180,8 @@ static void apply_command(struct batch *b, const struct hf_args *words)
         hf_buf_move(&b->reply.buf, &b->plan.refusal.buf);
     } else if (lacks_level(row, &b->plan, b->plan.level_max, &b->reply)) {
         return;
+    } else if (hf_realm_forbids(store, row)) {
+        hf_realm_refuse_row(row, &b->reply);
     } else if (b->user != NULL && hf_acl_check(b->user, row, words, &refusal) != HF_ACL_ALLOWED) {
         hf_acl_refuse(b->user_name, &refusal, &b->reply);
     } else if (!may_use_slot(b, row, words)) {
@@ -195,7 +198,7 @@ static void apply_command(struct batch *b, const struct hf_args *words)
 
 bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struct hf_reader *in, struct hf_reply *out)
 {
-    struct batch b = {.cx = cx, .plan.level_max = hf_store_level(cx->store)};
+    struct batch b = {.cx = cx, .plan = {.level_max = hf_store_level(cx->store), .realm = hf_store_entered(cx->store)}};
     struct hf_savepoint saved;
     struct hf_prng prng = cx->prng;
     struct hf_reader rows = hf_reader(commands);
@@ -206,8 +209,10 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     bool has_failed = false;
 
     b.confinement = (struct hf_confinement){.store = cx->store, .user = cx->user, .is_heard = !out->discard};
-    hf_confine_rows(&b.confinement, name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE));
-    cx->topic_slot = (uint32_t)b.confinement.slot + 1;
+    if (hf_store_entered(cx->store) == 0) { /* all keys of a realm are in one shard */
+        hf_confine_rows(&b.confinement, name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE));
+        cx->topic_slot = (uint32_t)b.confinement.slot + 1;
+    }
     cx->sql_rows.are_running = true;
     cx->sql_rows.are_silent = out->discard;
     find_user(&b);

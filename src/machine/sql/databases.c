@@ -8,6 +8,7 @@
 #include "command/stored_map.h"
 #include "sql/ops.h"
 #include "sql/triggers.h"
+#include "store/realms.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -324,8 +325,9 @@ static void apply_alter(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     struct hf_slice name = read_name(in);
     uint64_t max_bytes = hf_read_u64(in);
     struct hf_pages_switches switches = read_switches(in);
+    struct hf_realm_database buffer;
 
-    if (hf_reader_done(in))
+    if (hf_reader_done(in) && sql_prepare_name(cx->store, &name, &buffer, out))
         reply_change((max_bytes == KEPT_LIMIT || hf_store_pages_set_limit(cx->store, name, max_bytes)) &&
                          hf_store_pages_set_options(cx->store, name, switches),
                      name, out);
@@ -347,8 +349,9 @@ static void apply_dismiss(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     struct hf_slice name = read_name(in);
     bool has_trigger = hf_reader_left(in) != 0;
     struct hf_slice trigger = has_trigger ? hf_read_slice(in) : hf_slice(NULL, 0);
+    struct hf_realm_database buffer;
 
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || !sql_prepare_name(cx->store, &name, &buffer, out))
         return;
     if (hf_store_pages_select(cx->store, name))
         hf_reply_int(out, hf_sql_triggers_dismiss(cx->store, has_trigger ? &trigger : NULL));
@@ -418,7 +421,9 @@ static void reply_database(struct hf_store *s, struct hf_slice name, const struc
                            struct hf_reply *out)
 {
     struct hf_buf lost = {0};
-    uint32_t n_lost = hf_sql_triggers_list(s, &name, &lost), n_fields = n_lost != 0 ? 4 : 3;
+    struct hf_realm_database buffer;
+    struct hf_slice stored = hf_store_entered(s) != 0 ? hf_realm_database(hf_store_entered(s), &buffer) : name;
+    uint32_t n_lost = hf_sql_triggers_list(s, &stored, &lost), n_fields = n_lost != 0 ? 4 : 3;
 
     for (size_t i = 0; i < N_OPTIONS; i++)
         n_fields += (info->options & options[i].bit) != 0;
@@ -470,6 +475,20 @@ static bool list_one(void *data, struct hf_slice name, const struct hf_pages_inf
     return true;
 }
 
+static void list_from(struct listing *l, struct hf_slice from)
+{
+    uint64_t realm = hf_store_entered(l->store);
+    struct hf_realm_database buffer;
+    struct hf_pages_info info = {0};
+
+    if (realm == 0) {
+        hf_store_pages_visit(l->store, from, list_one, l);
+    } else if (hf_slice_cmp(from, hf_slice_str(HF_PAGES_DEFAULT)) <= 0) {
+        (void)hf_store_pages_info(l->store, hf_realm_database(realm, &buffer), &info);
+        (void)list_one(l, hf_slice_str(HF_PAGES_DEFAULT), &info);
+    }
+}
+
 uint64_t hf_sql_list_count(const struct hf_args *args)
 {
     uint32_t at = find_option(args, 2, "COUNT");
@@ -494,7 +513,7 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
         l.is_sharded = hf_stored_slots(cx->store, &l.slots);
         l.prefix = prefix_of(l.pattern);
         l.after = after != 0 ? args->at[after] : hf_slice_str("");
-        hf_store_pages_visit(cx->store, hf_slice_cmp(l.after, l.prefix) > 0 ? l.after : l.prefix, list_one, &l);
+        list_from(&l, hf_slice_cmp(l.after, l.prefix) > 0 ? l.after : l.prefix);
         hf_reply_array(out, 2);
         if (l.has_more)
             hf_reply_bulk(out, hf_buf_slice(&l.last));
@@ -524,7 +543,8 @@ static const struct hf_command subcommands[] = {
          "name:string [FROM source:string] [MAXBYTES bytes:string] " SWITCHES,
          "Creates an empty SQL database, or a consistent copy of another one. MAXBYTES limits its size. A copy "
          "inherits the other options unless they are given.")},
-    {WRITE("alter", HF_OP_SQL_ALTER, -5, 0, plan_alter, apply_alter), .visit = visit_name, .slot = slot_of_name,
+    {WRITE("alter", HF_OP_SQL_ALTER, -5, HF_CMD_TENANT, plan_alter, apply_alter), .visit = visit_name,
+     .slot = slot_of_name,
      DOC("O(log N) with N the number of databases", "name:string [MAXBYTES bytes:string] " SWITCHES,
          "Changes the size limit of an SQL database (0 removes it), whether the rows of its hf_commands run, or its "
          "default for PRAGMA recursive_triggers.")},
@@ -534,7 +554,7 @@ static const struct hf_command subcommands[] = {
      .op = HF_OP_SQL_DISMISS,
      .level = HF_LEVEL_TRIGGERS,
      .arity = -3,
-     .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
+     .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_TENANT,
      .plan = plan_dismiss,
      .apply = apply_dismiss,
      .audit = {.kind = HF_AUDIT_SCHEMA, .first = 2},
@@ -545,7 +565,7 @@ static const struct hf_command subcommands[] = {
     {.name = "sql.database|list",
      .level = HF_LEVEL_DATABASES,
      .arity = -2,
-     .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_EVERY_SHARD,
+     .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_EVERY_SHARD | HF_CMD_TENANT,
      .read = read_list,
      .visit = visit_list,
      DOC("O(N) with N the number of names examined, at most 10,000",

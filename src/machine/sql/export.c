@@ -4,6 +4,7 @@
 
 #include "command/args.h"
 #include "command/rows.h"
+#include "store/realms.h"
 
 static struct hf_slice database_of(const struct hf_args *args)
 {
@@ -48,9 +49,7 @@ static void read_export(struct hf_read_ctx *cx, const struct hf_args *args, stru
         hf_reply_error(out, "ERR value is not an integer or out of range");
         return;
     }
-    err = hf_pages_name_is_valid(database_of(args))
-              ? hf_pages_open(hf_store_pages(cx->store), database_of(args), true, &snapshot)
-              : HF_E_NOENT;
+    err = hf_sql_open(hf_store_pages(cx->store), hf_store_entered(cx->store), database_of(args), &snapshot);
     if (err == HF_E_NOENT)
         hf_sql_reply_no_database(out, database_of(args));
     else if (err != 0)
@@ -74,7 +73,7 @@ const struct hf_command hf_commands_sql_export[] = {
     {.name = "sql.export",
      .level = HF_LEVEL_DATABASES,
      .arity = -2,
-     .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
+     .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_TENANT,
      .read = read_export,
      .visit = visit_tables,
      .slot = slot_of_database,

@@ -5,6 +5,7 @@
 #include "command/args.h"
 #include "command/rows.h"
 #include "sql/ops.h"
+#include "store/realms.h"
 
 #include <string.h>
 
@@ -76,8 +77,9 @@ static int plan_common(struct hf_plan *plan, const struct hf_args *args, uint64_
 static bool select_database(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_slice name = hf_reader_left(in) != 0 ? hf_read_slice(in) : hf_slice(NULL, 0);
+    struct hf_realm_database buffer;
 
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || !sql_prepare_name(cx->store, &name, &buffer, out))
         return false;
     if (hf_store_pages_select(cx->store, name))
         return true;
@@ -85,11 +87,20 @@ static bool select_database(struct hf_apply_ctx *cx, struct hf_reader *in, struc
     return false;
 }
 
-static bool exceeds_limit(const struct hf_store *s, uint64_t n_pages)
+static bool exceeds_limit(struct hf_store *s, uint64_t n_pages)
 {
     uint64_t max_bytes = hf_store_pages_selected(s).max_bytes;
+    struct hf_sql_allowance limit = {max_bytes, max_bytes};
 
-    return max_bytes != 0 && n_pages > max_bytes / HF_PAGE_SIZE;
+    if (hf_store_entered(s) != 0)
+        limit = hf_sql_allowance_of(s, hf_store_entered(s));
+    return limit.max_bytes != 0 && n_pages > limit.page_bytes / HF_PAGE_SIZE;
+}
+
+static void reply_full(const struct hf_store *s, struct hf_reply *out)
+{
+    hf_reply_error(out,
+                   hf_store_entered(s) != 0 ? "NOSPACE the import would exceed the max-bytes of the tenant" : ERR_FULL);
 }
 
 static int plan_pages(struct hf_plan *plan, const struct hf_args *args)
@@ -122,7 +133,7 @@ static void apply_pages(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         hf_reply_error(out, ERR_EXISTS);
     else if (!is_repeated && part.pages.len != 0 &&
              exceeds_limit(cx->store, part.first + part.pages.len / HF_PAGE_BYTES - 1))
-        hf_reply_error(out, ERR_FULL);
+        reply_full(cx->store, out);
     else if (is_repeated || hf_store_pages_put_ahead(cx->store, &part) || part.pages.len == 0)
         hf_reply_ok(out);
     else
@@ -162,7 +173,7 @@ static void apply_finish(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     if (!is_repeated && !replaces && has_schema(cx->store))
         hf_reply_error(out, ERR_EXISTS);
     else if (!is_repeated && exceeds_limit(cx->store, expected.n_pages))
-        hf_reply_error(out, ERR_FULL);
+        reply_full(cx->store, out);
     else if (is_repeated || hf_store_pages_switch(cx->store, id, expected))
         hf_reply_ok(out);
     else if (hf_store_pages_received(cx->store, id) == expected.n_pages)
@@ -184,8 +195,8 @@ static int32_t slot_of_database(const struct hf_args *args)
 
 #define WRITE(name_, op_, flags_, plan_, apply_)                                                                       \
     .name = "sql.import|" name_, .op = (op_), .level = HF_LEVEL_SQL, .arity = -5,                                      \
-    .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | (flags_), .plan = (plan_), .apply = (apply_),             \
-    .visit = visit_tables, .slot = slot_of_database
+    .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_TENANT | (flags_), .plan = (plan_),                \
+    .apply = (apply_), .visit = visit_tables, .slot = slot_of_database
 #define DOC(...) HF_DOC(HF_GROUP_SQL, "0.3.0", __VA_ARGS__)
 
 static const struct hf_command subcommands[] = {

@@ -2,6 +2,7 @@
 #ifndef HF_SQL_INTERNAL_H
 #define HF_SQL_INTERNAL_H
 
+#include "sql/realm.h"
 #include "sql/sql.h"
 
 /* commands.c. Runs all rows of hf_commands as cx->user, or none. Returns false with the error in `out` if one failed.
@@ -12,6 +13,13 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
 /* Visits the keys that permit this access to all tables of the database. */
 void sql_visit_all_tables(const struct hf_inside *inside, struct hf_slice name, unsigned access);
 void sql_apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+
+/* realm.c */
+/* For a write in a realm: replaces `default` or an empty name with the internal one, and creates that database if
+ * necessary. Returns false with the error in `out`. In the root, it does nothing. */
+bool sql_prepare_name(struct hf_store *s, struct hf_slice *name, struct hf_realm_database *buffer,
+                      struct hf_reply *out);
+void sql_apply_realm(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 
 /* request.c */
 bool sql_seems_to_read(const struct hf_args *args);

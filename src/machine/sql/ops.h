@@ -4,7 +4,8 @@
  *   change     sum before, sum after, u32 pages after, u64 id of the pages sent ahead, bytes differences
  *   commands   bytes: any schema events (pipeline/schema_events.h), and for each row of hf_commands, (bytes word)*
  *   sender     bytes user, u8 is above maxmemory
- *   database   nothing for `default`; otherwise bytes name, u32 file. It needs HF_LEVEL_DATABASES
+ *   database   nothing for `default`; otherwise bytes name, u32 file. It needs HF_LEVEL_DATABASES, or
+ *              HF_LEVEL_TENANTS for the name of a realm's database (realm.h)
  *   creation   bytes name, bytes source (may be empty), u64 limit
  *   switches   nothing, or u8 on and u8 off (store/pages.h), which need HF_LEVEL_TRIGGERS
  *   summary    bytes: the statements, for `holdfast log` (pipeline/summary.h); empty if only free pages change */
@@ -27,6 +28,7 @@ enum hf_sql_op {
     HF_OP_SQL_IMPORT_PAGES = HF_OP_FIRST_SQL + 10, /* u8 replaces, u64 id, u32 first page, bytes pages, [bytes name] */
     HF_OP_SQL_IMPORT_FINISH,                       /* u8 replaces, u64 id, u32 pages, bytes sum, [bytes name] */
     HF_OP_SQL_DISMISS = HF_OP_FIRST_SQL + 12,      /* bytes name, [bytes trigger]; level 7 */
+    HF_OP_SQL_REALM = HF_OP_FIRST_TENANT + 18,     /* u64 realm: creates its database; level 7 */
 };
 
 #endif

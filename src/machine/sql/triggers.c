@@ -6,10 +6,12 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/realm.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
 #include "pipeline/schema_events.h"
 #include "store/lost_triggers.h"
+#include "store/realm_pages.h"
 
 #include <string.h>
 
@@ -109,14 +111,18 @@ static const char *loggable(const struct hf_trigger_name *name, char out[HF_TRIG
     return out;
 }
 
-static void log_loss(struct hf_slice database, const struct hf_trigger_record *record)
+static void log_loss(struct hf_store *s, struct hf_slice database, const struct hf_trigger_record *record)
 {
     struct hf_slice name = database.len != 0 ? database : hf_slice_str(HF_PAGES_DEFAULT);
     char table[HF_TRIGGER_NAME_MAX + 1], trigger[HF_TRIGGER_NAME_MAX + 1];
+    uint64_t realm = hf_realm_of_database(database);
+    struct hf_realm_note note;
 
-    HF_LOG_WARN("sql", "a table was rebuilt without its trigger", "database=%.*s table=\"%s\" trigger=\"%s\"",
-                (int)name.len, (const char *)name.ptr, loggable(&record->table, table),
-                loggable(&record->trigger, trigger));
+    if (realm != 0 && hf_realm_note(s, realm, &note) != HF_REALM_ABSENT)
+        name = note.tenant;
+    HF_LOG_WARN("sql", "a table was rebuilt without its trigger", "%s=%.*s table=\"%s\" trigger=\"%s\"",
+                realm != 0 ? "tenant" : "database", (int)name.len, (const char *)name.ptr,
+                loggable(&record->table, table), loggable(&record->trigger, trigger));
 }
 
 bool hf_sql_triggers_apply(struct hf_apply_ctx *cx, struct hf_slice events)
@@ -142,7 +148,7 @@ bool hf_sql_triggers_apply(struct hf_apply_ctx *cx, struct hf_slice events)
             continue;
         hf_store_triggers_put(cx->store, database, &after.at[i], true);
         if (after.at[i].is_lost)
-            log_loss(database, &after.at[i]);
+            log_loss(cx->store, database, &after.at[i]);
     }
     hf_free(before.at);
     hf_free(after.at);
@@ -167,18 +173,37 @@ uint32_t hf_sql_triggers_dismiss(struct hf_store *s, const struct hf_slice *trig
 }
 
 struct listing {
+    struct hf_store *store;
     struct hf_buf *out;
     uint32_t n;
     const struct hf_slots *slots; /* NULL = all. After a split, the store has databases of other slots for a while */
 };
 
+/* Returns false if no tenant has the realm. */
+static bool put_tenant(struct listing *l, uint64_t realm)
+{
+    struct hf_realm_note note;
+    struct hf_buf name = {0};
+
+    if (hf_realm_note(l->store, realm, &note) != HF_REALM_LIVE)
+        return false;
+    hf_buf_printf(&name, "tenant:%.*s", (int)note.tenant.len, (const char *)note.tenant.ptr);
+    hf_buf_put_slice(l->out, hf_buf_slice(&name));
+    hf_buf_free(&name);
+    return true;
+}
+
 static bool list_one(void *data, struct hf_slice database, const struct hf_trigger_record *record)
 {
     struct listing *l = data;
+    uint64_t realm = hf_realm_of_database(database);
 
-    if (l->slots != NULL && !hf_slots_have(l->slots, hf_hash_slot(database)))
+    if (l->slots != NULL && !hf_slots_have(l->slots, realm != 0 ? hf_realm_slot(realm) : hf_hash_slot(database)))
         return true;
-    hf_buf_put_slice(l->out, database);
+    if (realm == 0)
+        hf_buf_put_slice(l->out, database);
+    else if (!put_tenant(l, realm))
+        return true;
     hf_buf_put_slice(l->out, hf_trigger_name_slice(&record->table));
     hf_buf_put_slice(l->out, hf_trigger_name_slice(&record->trigger));
     return ++l->n < HF_SQL_NOTICES_LISTED_MAX;
@@ -187,7 +212,8 @@ static bool list_one(void *data, struct hf_slice database, const struct hf_trigg
 uint32_t hf_sql_triggers_list(struct hf_store *s, const struct hf_slice *database, struct hf_buf *out)
 {
     struct hf_slots slots;
-    struct listing l = {.out = out, .slots = database == NULL && hf_stored_slots(s, &slots) ? &slots : NULL};
+    struct listing l = {
+        .store = s, .out = out, .slots = database == NULL && hf_stored_slots(s, &slots) ? &slots : NULL};
 
     hf_store_triggers_visit(s, database, true, list_one, &l);
     return l.n;

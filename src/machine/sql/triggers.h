@@ -12,7 +12,7 @@ uint32_t hf_sql_triggers_dismiss(struct hf_store *s, const struct hf_slice *trig
 
 #define HF_SQL_NOTICES_LISTED_MAX 1000u
 /* Appends (bytes database, bytes table, bytes trigger) for the first notices of a database, or with NULL of this shard.
- * Returns their number. */
+ * That of a tenant is named "tenant:NAME". Returns their number. */
 uint32_t hf_sql_triggers_list(struct hf_store *s, const struct hf_slice *database, struct hf_buf *out);
 
 #endif

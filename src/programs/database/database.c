@@ -9,6 +9,7 @@
 #include "store/pages.h"
 #include "tool/shards.h"
 #include "tool/sql_database.h"
+#include "tool/tenants.h"
 
 #include <inttypes.h>
 
@@ -162,6 +163,8 @@ static int run_list(struct call *c)
     struct listing l = {.pattern = c->operands[1] ? c->operands[1] : "*", .width = strlen("NAME")};
     int code;
 
+    if (c->operands[2] && hf_tool_refuses_tenant(c->tool, "the databases of a file"))
+        return HF_TOOL_USAGE;
     if (!c->operands[2] && needs_stored_state(c))
         return hf_tool_fail(HF_TOOL_USAGE, "these options need a backup or an archive after the pattern");
     code = c->operands[2] ? list_stored(c, &l) : hf_tool_list_sql_databases(c->tool, l.pattern, add_row, &l);
@@ -202,6 +205,8 @@ static int create(struct call *c)
 {
     bool is_stored = c->operands[2] || hf_moment_is_given(&c->copy.from), has_shards = false;
 
+    if (hf_tool_refuses_tenant(c->tool, "database create"))
+        return HF_TOOL_USAGE;
     if (is_stored && !c->copy.source)
         return hf_tool_fail(HF_TOOL_USAGE, "--from must name the database to copy");
     if (!is_stored && needs_stored_state(c))
@@ -231,6 +236,8 @@ static int run_create(struct call *c)
 
 static int run_drop(struct call *c)
 {
+    if (hf_tool_refuses_tenant(c->tool, "database drop"))
+        return HF_TOOL_USAGE;
     if (!c->is_confirmed &&
         !hf_tool_confirm("All tables of the database will be deleted. Type its name:", c->operands[1]))
         return HF_TOOL_USAGE;

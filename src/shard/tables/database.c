@@ -23,6 +23,8 @@ bool hf_database_admit(struct hf_sql_writer *s, struct hf_write *w, const struct
 {
     if (hf_pages_is_default(s->database))
         return true;
+    if (s->realm.id != 0) /* no other database ever has its name */
+        w->file_max = UINT32_MAX;
     if (snapshot->file > w->file_max) {
         hf_reply_errorf(&w->req->reply,
                         "NODATABASE the request was not executed: the SQL database '%.*s' was dropped or replaced "
@@ -71,6 +73,10 @@ static void report_absence(struct hf_sql_writer *s, uint64_t n_arrived)
 
     if (s->open.lane != NULL || HF_LIST_FIRST(struct hf_write, &s->writes, in_writes) != s->waiting) {
         hf_sql_writer_break(s);
+        return;
+    }
+    if (s->realm.id != 0) {
+        hf_writer_realm_create(s);
         return;
     }
     while (s->waiting != NULL && s->waiting->number <= n_arrived && s->waiting->number <= absence->n_confirmed) {

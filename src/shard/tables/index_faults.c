@@ -1,5 +1,6 @@
 /* index_faults.c: reports what the leader's writers have found in computed indexes, and the duplicates that the
  * records of databases without a writer show. */
+#include "acl/tenants.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "dialect/computed.h"
@@ -54,10 +55,22 @@ static struct index_fault *find(const struct hf_sql_writers *all, struct hf_slic
     return f;
 }
 
+/* Returns the field of the log that identifies the database. The caller frees it. */
+static char *field_of(const struct hf_sql_writers *all, struct hf_slice database)
+{
+    uint64_t realm = hf_realm_of_database(database);
+    const struct hf_rights_tenant *tenant =
+        realm != 0 && all->parts.rights != NULL ? hf_tenants_of_realm(all->parts.rights, realm) : NULL;
+    struct hf_slice name = tenant != NULL ? hf_tenants_name(tenant) : database;
+
+    return hf_asprintf("%s=%.*s", tenant != NULL ? "tenant" : "database", (int)name.len, (const char *)name.ptr);
+}
+
 static struct index_fault *add(struct hf_sql_writers *all, struct hf_slice database, uint64_t epoch, char *text)
 {
     struct hf_index_faults *faults = &all->index_faults;
     struct index_fault *f = hf_calloc(1, sizeof *f + database.len);
+    char *field = field_of(all, database);
 
     f->epoch = epoch;
     f->len = database.len;
@@ -69,7 +82,8 @@ static struct index_fault *add(struct hf_sql_writers *all, struct hf_slice datab
     for (char *c = text; *c != '\0'; c++) /* it contains names that users have chosen */
         if ((unsigned char)*c < ' ' || *c == '"' || *c == '\\')
             *c = '?';
-    HF_LOG_WARN("sql", "an index needs attention", "database=%.*s fault=\"%s\"", (int)f->len, f->database, text);
+    HF_LOG_WARN("sql", "an index needs attention", "%s fault=\"%s\"", field, text);
+    hf_free(field);
     return f;
 }
 
@@ -84,6 +98,7 @@ struct record_scan {
     struct hf_sql_writers *all;
     struct hf_pages *pages;
     uint64_t term;
+    bool has_names; /* those of the faults, instead of the next ones in the catalog */
     char from[HF_PAGES_NAME_MAX + 1], next[HF_PAGES_NAME_MAX + 1];
     size_t n;
     struct scanned_record records[SCAN_DATABASES];
@@ -103,8 +118,7 @@ static void run_scan(struct hf_job *job)
     struct record_scan *scan = job->data;
     uint8_t page[HF_PAGE_BYTES];
 
-    (void)add_name(scan, hf_slice_str(HF_PAGES_DEFAULT), NULL);
-    if (hf_pages_visit_named(scan->pages, hf_slice_str(scan->from), add_name, scan) != 0)
+    if (!scan->has_names && hf_pages_visit_with_realms(scan->pages, hf_slice_str(scan->from), add_name, scan) != 0)
         return;
     for (struct scanned_record *r = scan->records; r < scan->records + scan->n; r++) {
         struct hf_pages_snapshot *snapshot = NULL;
@@ -135,14 +149,26 @@ static void on_scanned(struct hf_job *job)
         else if (f != NULL && f->is_scanned && r->is_read && !r->has_duplicates)
             forget(all, f);
     }
-    /* A large catalog is read again only to clear faults, so idle databases cause no lasting work. */
-    if (scan->term == all->term &&
-        (scan->from[0] == '\0' || scan->next[0] != '\0' || all->index_faults.by_name.n != 0)) {
+    /* Of a large catalog, only the databases with faults are read again, so idle ones cause no lasting work. */
+    if (scan->term == all->term) {
+        all->index_faults.has_scanned_all |= scan->from[0] != '\0' && scan->next[0] == '\0';
         memcpy(all->index_faults.scan_from, scan->next, sizeof scan->next);
         all->parts.env->timer_start(all->parts.env, &all->index_faults.scan_timer,
                                     scan->next[0] != '\0' ? SCAN_STEP_MS : SCAN_PAUSE_MS);
     }
     hf_free(scan);
+}
+
+/* With more faults than fit, it takes a random part. */
+static void add_faults(struct record_scan *scan)
+{
+    const struct hf_table *faults = &scan->all->index_faults.by_name;
+    uint64_t n_left = faults->n;
+
+    scan->has_names = true;
+    for (struct index_fault *f = hf_table_first(faults); f != NULL && n_left != 0; f = hf_table_next(faults, &f->link))
+        if (hf_prng_next(&scan->all->prng) % n_left-- < SCAN_DATABASES - scan->n)
+            (void)add_name(scan, hf_slice(f->database, f->len), NULL);
 }
 
 static void start_scan(struct hf_timer *timer)
@@ -151,7 +177,7 @@ static void start_scan(struct hf_timer *timer)
     struct hf_pages_totals totals = hf_pages_totals(hf_state_pages(all->parts.state));
     struct record_scan *scan;
 
-    if (totals.default_pages + totals.named_pages == 0) {
+    if (totals.default_pages == 0 && totals.version == 0) {
         all->parts.env->timer_start(all->parts.env, timer, SCAN_PAUSE_MS);
         return;
     }
@@ -161,6 +187,9 @@ static void start_scan(struct hf_timer *timer)
     scan->pages = hf_state_pages(all->parts.state);
     scan->term = all->term;
     memcpy(scan->from, all->index_faults.scan_from, sizeof scan->from);
+    (void)add_name(scan, hf_slice_str(HF_PAGES_DEFAULT), NULL);
+    if (all->index_faults.has_scanned_all)
+        add_faults(scan);
     hf_worker_submit(all->parts.env, &all->closer, &scan->job);
 }
 
@@ -174,9 +203,12 @@ void hf_index_faults_update(const struct hf_sql_writer *s)
         return;
     hf_counter_add(faults->verified_total, report.n_verified);
     hf_counter_add(faults->rebuilt_total, report.n_rebuilt);
-    if (report.n_verified != 0 && report.n_rebuilt != 0)
-        HF_LOG_INFO("sql", "indexes were rebuilt for the SQLite of this node", "database=%.*s tables=%u",
-                    (int)s->database.len, s->name, report.n_rebuilt);
+    if (report.n_verified != 0 && report.n_rebuilt != 0) {
+        char *field = field_of(s->all, s->database);
+
+        HF_LOG_INFO("sql", "indexes were rebuilt for the SQLite of this node", "%s tables=%u", field, report.n_rebuilt);
+        hf_free(field);
+    }
     f = find(s->all, s->database);
     if (f != NULL && (report.fault[0] == '\0' || f->is_scanned || f->epoch != s->epoch)) {
         forget(s->all, f);
@@ -198,6 +230,7 @@ void hf_index_faults_clear(struct hf_sql_writers *all)
     all->parts.env->timer_stop(all->parts.env, &all->index_faults.timer);
     all->parts.env->timer_stop(all->parts.env, &all->index_faults.scan_timer);
     all->index_faults.scan_from[0] = '\0';
+    all->index_faults.has_scanned_all = false;
     if (all->term != 0)
         all->parts.env->timer_start(all->parts.env, &all->index_faults.scan_timer, SCAN_STEP_MS);
 }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/hidden.h"
+#include "store/realm_pages.h"
 
 #include <inttypes.h>
 
@@ -28,7 +29,7 @@ static int64_t key_of(const struct hf_rights_user *user, struct hf_slice databas
 
 static bool may_migrate(const struct hf_rights_user *user, struct hf_slice database)
 {
-    char *prefix = hf_pages_is_default(database)
+    char *prefix = hf_pages_is_default(database) || hf_realm_of_database(database) != 0
                        ? hf_strdup("schema:")
                        : hf_asprintf("{%.*s}:schema:", (int)database.len, (const char *)database.ptr);
     bool may = hf_rights_may_write_some(user, hf_command_find(hf_slice_str("sql.exec")), prefix);

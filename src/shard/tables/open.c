@@ -50,7 +50,7 @@ static bool defer(struct hf_sql_writer *s)
     renew_snapshot(s);
     if (open->snapshot == NULL ||
         !hf_readers_adopt(s->all->readers, &(struct hf_deferral){open->lane, open->user, open->id, open->turn,
-                                                                 s->database, s->job.engine, open->snapshot}))
+                                                                 s->realm.id, s->shown, s->job.engine, open->snapshot}))
         return false;
     hf_counter_add(s->all->deferrals_total, 1);
     hf_open_end(s);

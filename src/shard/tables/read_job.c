@@ -1,6 +1,7 @@
 /* read_job.c: runs queries on a reader's thread. See read_job.h. */
 #include "tables/read_job.h"
 
+#include "sql/realm.h"
 #include "sql/sql.h"
 
 /* After this much time or output a job returns, so that its replies are delivered and other lanes get their turn. */
@@ -179,8 +180,7 @@ static void run_queries(struct hf_read_job *job)
 static int open_database(struct hf_read_job *job)
 {
     struct hf_pages_snapshot *snapshot = NULL;
-    int rc =
-        hf_pages_name_is_valid(job->database) ? hf_pages_open(job->pages, job->database, true, &snapshot) : HF_E_NOENT;
+    int rc = hf_sql_open(job->pages, job->realm, job->database, &snapshot);
 
     if (rc == HF_E_NOENT) /* for the index of the reply */
         snapshot = hf_pages_snapshot(job->pages);
@@ -188,14 +188,16 @@ static int open_database(struct hf_read_job *job)
         hf_pages_release(job->snapshot);
         job->snapshot = snapshot;
     }
-    if (rc == 0 && job->continued != NULL && job->continued->file != job->snapshot->file)
+    if (rc == 0 && job->continued != NULL && job->continued->file != job->snapshot->file &&
+        job->continued->file != HF_PAGES_NO_FILE)
         job->continued = NULL; /* its database was dropped, so the engine reports the stream as aborted */
     return note_error(job, rc);
 }
 
 void hf_read_job_run(struct hf_read_job *job)
 {
-    int rc = hf_slice_eq(job->database, hf_slice_str(HF_SQL_DEFAULT_DATABASE)) ? 0 : open_database(job);
+    int rc =
+        job->realm == 0 && hf_slice_eq(job->database, hf_slice_str(HF_SQL_DEFAULT_DATABASE)) ? 0 : open_database(job);
 
     if (job->continued != NULL && job->is_unread) {
         job->continued = job->snapshot;

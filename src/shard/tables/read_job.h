@@ -41,6 +41,7 @@ struct hf_read_job {
     struct hf_env *env;
     struct hf_engine *engine;
     struct hf_pages *pages;
+    uint64_t realm;
     struct hf_slice database;           /* in the first query */
     struct hf_pages_snapshot *snapshot; /* of `default`; the job replaces it with a later one of its database */
     struct hf_sql_limits limits;

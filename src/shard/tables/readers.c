@@ -31,6 +31,7 @@
 #include "sql/sql.h"
 #include "tables/closer.h"
 #include "tables/migrations.h"
+#include "tables/probe.h"
 #include "tables/read_job.h"
 #include "tables/versions.h"
 
@@ -48,9 +49,12 @@
 /* With more open transactions, their connections keep no caches between requests. */
 #define CACHING_TRANSACTIONS_MAX 4u
 #define EXPIRED_MAX              256u
+#define USABLE_REALMS            4093u /* that are remembered; a prime */
 #define TIMER_MS                 50u
 /* A request that runs this much longer than sql-statement-timeout is overdue. */
 #define OVERDUE_MS 5000u
+
+#define ERR_LOADING "LOADING the SQL tables of this node are not available now"
 
 enum query_tier { TIER_SHORT, TIER_MEDIUM, TIER_LONG, N_TIERS };
 
@@ -74,7 +78,7 @@ struct spare {
 struct transaction {
     struct transaction *next;
     uint64_t id, turn, began_ms, used_ms;
-    uint64_t user;
+    uint64_t user, realm;
     struct hf_buf user_name, database;
     struct hf_engine *engine;
     struct hf_pages_snapshot *snapshot;
@@ -125,6 +129,10 @@ struct hf_readers {
     } expired[EXPIRED_MAX]; /* the most recent ones, so that their clients learn the reason */
     uint32_t n_expired;
     struct hf_state_read barrier;
+    struct hf_realm_probe probe;
+    struct reader *probed;          /* whose job it is for, or NULL */
+    bool is_probed_live;            /* a tenant had its realm when the probe began */
+    uint64_t usable[USABLE_REALMS]; /* these need no further probe while their tenants have them */
     bool is_in_state, has_state_failed, is_stopped;
     struct hf_task task;
     struct hf_timer timer;
@@ -170,7 +178,7 @@ uint64_t hf_tables_user_of(const struct hf_dispatch_req *req)
 {
     struct hf_slice name = req->user ? hf_rights_name(req->user) : hf_slice_str("default");
 
-    return hf_hash64(name.ptr, name.len, 0);
+    return hf_tables_realm_of(req) != 0 ? hf_hash64("", 0, hf_tables_realm_of(req)) : hf_hash64(name.ptr, name.len, 0);
 }
 
 bool hf_tables_may_check(const struct hf_dispatch_req *req)
@@ -179,7 +187,7 @@ bool hf_tables_may_check(const struct hf_dispatch_req *req)
     const struct hf_command *check;
 
     if (req->user == NULL || req->user->may_all)
-        return true;
+        return req->user == NULL || req->user->tenant == NULL;
     check = hf_command_find_full(hf_slice_str("hf.check|start"));
     return check != NULL && hf_rights_allow(req->user, check, &(struct hf_args){.at = words, .n = 2}, NULL);
 }
@@ -225,6 +233,11 @@ static bool trim(struct hf_readers *r, struct line *line)
 static struct hf_slice database_of(const struct hf_dispatch_req *req)
 {
     return hf_sql_database_name(&req->args);
+}
+
+static bool uses_database(const struct hf_dispatch_req *req, uint64_t realm, struct hf_slice database)
+{
+    return hf_tables_realm_of(req) == realm && hf_slice_eq(database_of(req), database);
 }
 
 static struct transaction *find_deferred(const struct hf_readers *r, const struct hf_dispatch_req *req,
@@ -283,9 +296,9 @@ static uint64_t engine_monotonic_ms(void *data)
     return env->boot_ms(env);
 }
 
-static uint32_t key_of(struct hf_slice database)
+static uint32_t key_of(uint64_t realm, struct hf_slice database)
 {
-    return hf_crc32c(0, database.ptr, database.len);
+    return hf_crc32c((uint32_t)(realm ^ realm >> 32), database.ptr, database.len);
 }
 
 static struct hf_engine *take_spare(struct hf_readers *r, size_t i)
@@ -348,7 +361,7 @@ static struct transaction *find_transaction(const struct hf_readers *r, const st
         if (t->id == stream->id && t->turn == stream->turn && !t->is_running &&
             (t->is_deferred || t->is_adopted ? t->lane == req->lane
                                              : hf_slice_eq(hf_buf_slice(&t->user_name), user_of(req))) &&
-            hf_slice_eq(hf_buf_slice(&t->database), database_of(req)))
+            uses_database(req, t->realm, hf_buf_slice(&t->database)))
             return t;
     }
     return NULL;
@@ -430,7 +443,7 @@ static void end_transaction(struct hf_readers *r, struct transaction *t)
     *at = t->next;
     hf_tally_add(&r->open, t->user, -1);
     hf_gauge_set(r->transactions_gauge, (int64_t)r->open.total);
-    put_back(r, t->engine, key_of(hf_buf_slice(&t->database)));
+    put_back(r, t->engine, key_of(t->realm, hf_buf_slice(&t->database)));
     hf_pages_release(t->snapshot);
     hf_buf_free(&t->user_name);
     hf_buf_free(&t->database);
@@ -520,6 +533,57 @@ static void wait_for_state(struct hf_readers *r)
     hf_state_read(r->config.state, &r->barrier);
 }
 
+/* Other jobs may be waiting to use the probe. */
+static void on_probed(void *data)
+{
+    struct hf_readers *r = data;
+
+    if (r->is_stopped)
+        return;
+    finish_job(r->probed);
+    finish_held(r);
+}
+
+static void refuse_job(struct hf_read_job *work, const struct hf_realm_probe *probe)
+{
+    work->opener = NULL;
+    for (struct hf_query *q = work->queries; q < work->queries + work->n; q++) {
+        q->end = HF_QUERY_UNREADABLE; /* the leader may know the realm */
+        q->pragma = HF_ENGINE_NO_PRAGMA;
+        q->reply.buf.len = 0;
+        hf_buf_put(&q->reply.buf, probe->error.buf.data, probe->error.buf.len);
+        if (probe->is_failed)
+            hf_reply_error(&q->reply, ERR_LOADING);
+    }
+}
+
+/* Results count only if their realm is still usable after the snapshot (R616). Returns false while that is unknown. */
+static bool confirm_realm(struct reader *reader)
+{
+    struct hf_readers *r = reader->r;
+    uint64_t *usable = &r->usable[reader->work.realm % USABLE_REALMS];
+    bool is_live;
+
+    if (r->is_stopped)
+        return true;
+    is_live = hf_tables_live_tenant(reader->queries[0].req) != NULL;
+    if (r->probed != reader && is_live && *usable == reader->work.realm)
+        return true;
+    if (r->probed == NULL) {
+        r->probed = reader;
+        r->is_probed_live = is_live;
+        hf_realm_probe_start(&r->probe, r->config.state, reader->work.realm, false, on_probed, r);
+    }
+    if (r->probed != reader || r->probe.is_running)
+        return false;
+    r->probed = NULL;
+    if (r->probe.is_failed || r->probe.error.buf.len != 0)
+        refuse_job(&reader->work, &r->probe);
+    else if (r->is_probed_live)
+        *usable = reader->work.realm;
+    return true;
+}
+
 /* ---- the end of a job --------------------------------------------------------------------------------- */
 
 static bool have_rights_changed(const struct hf_query *q)
@@ -535,11 +599,13 @@ static bool have_rights_changed(const struct hf_query *q)
 static bool changes_migration(const struct reader *reader, const struct hf_query *q)
 {
     const struct hf_readers_config *config = &reader->r->config;
+    struct hf_slice database = database_of(q->req);
+    struct hf_realm_database buffer;
     uint64_t term;
 
     return q->pragma != HF_ENGINE_NO_PRAGMA && q->pragma != HF_ENGINE_PRAGMA_USED && q != reader->work.opener &&
-           reader->transaction == NULL &&
-           hf_migration_changes(config->state, q->req->user, database_of(q->req), q->pragma,
+           reader->transaction == NULL && hf_sql_stored_name(reader->work.realm, &database, &buffer) &&
+           hf_migration_changes(config->state, q->req->user, database, q->pragma,
                                 hf_propose_cluster_clock(config->proposer, &term));
 }
 
@@ -558,6 +624,7 @@ static bool admit_opener(struct reader *reader, const struct hf_query *q)
     }
     if (reader->transaction == NULL)
         reader->transaction = add_transaction(r, q->user, reader->work.id, database_of(q->req), reader->work.engine);
+    reader->transaction->realm = reader->work.realm;
     reader->transaction->lane = q->req->lane;
     reader->transaction->user_name.len = 0;
     hf_buf_put(&reader->transaction->user_name, user.ptr, user.len);
@@ -646,8 +713,7 @@ static void finish_job(struct reader *reader)
 {
     struct hf_read_job *work = &reader->work;
     struct hf_readers *r = reader->r;
-    bool stays_open = work->opener != NULL && hf_dispatch_wants_sql_read(work->opener->req);
-    bool runs_again = work->queries[0].end == HF_QUERY_STOPPED && hf_dispatch_wants_sql_read(work->queries[0].req);
+    bool stays_open, runs_again;
 
     /* A snapshot can be newer than what the state has reported, which includes changes of permissions. */
     reader->is_held =
@@ -656,6 +722,11 @@ static void finish_job(struct reader *reader)
         wait_for_state(r);
         return;
     }
+    reader->is_held = work->realm != 0 && !confirm_realm(reader);
+    if (reader->is_held)
+        return;
+    stays_open = work->opener != NULL && hf_dispatch_wants_sql_read(work->opener->req);
+    runs_again = work->queries[0].end == HF_QUERY_STOPPED && hf_dispatch_wants_sql_read(work->queries[0].req);
     if (work->has_found_damage && !r->is_stopped)
         hf_state_check(r->config.state);
     if (reader->transaction != NULL)
@@ -754,7 +825,7 @@ static bool check_ready(struct hf_readers *r, struct hf_fair_queue *queue, struc
         return false;
     }
     hf_fair_remove(queue, &line->in_queue);
-    hf_reply_error(&line->first->reply, "LOADING the SQL tables of this node are not available now");
+    hf_reply_error(&line->first->reply, ERR_LOADING);
     end_first(r, line, HF_SQL_READ_UNREADABLE);
     enqueue(r, line, TIER_SHORT);
     return false;
@@ -777,9 +848,11 @@ static void fill_job(struct reader *reader, struct hf_fair_queue *queue)
         if (!check_ready(reader->r, queue, line, work->snapshot))
             continue;
         is_alone = !may_share_job(req);
-        if (work->n == 0)
+        if (work->n == 0) {
+            work->realm = hf_tables_realm_of(req);
             work->database = database_of(req);
-        if (!hf_slice_eq(database_of(req), work->database) || (is_alone && work->n != 0)) {
+        }
+        if (!uses_database(req, work->realm, work->database) || (is_alone && work->n != 0)) {
             n_passed++;
             continue;
         }
@@ -790,7 +863,7 @@ static void fill_job(struct reader *reader, struct hf_fair_queue *queue)
             add_query(reader, line, req);
             req = req->next;
         } while (req != NULL && work->n < end && req->needed_index <= work->snapshot->index && may_share_job(req) &&
-                 hf_slice_eq(database_of(req), work->database));
+                 uses_database(req, work->realm, work->database));
     }
 }
 
@@ -865,13 +938,13 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
     }
     if (work->n == 1)
         continue_transaction(reader);
-    reader->database = key_of(work->database);
+    reader->database = key_of(work->realm, work->database);
     if (work->engine == NULL)
         work->engine = take_engine(r, reader->database);
     reader->surplus = r->n_spare > SPARE_ENGINES_MAX ? take_spare(r, 0) : NULL;
     reader->is_busy = true;
-    reader->is_ahead =
-        work->snapshot->index > hf_state_applied_index(r->config.state) || !hf_pages_is_default(work->database);
+    reader->is_ahead = work->snapshot->index > hf_state_applied_index(r->config.state) || work->realm != 0 ||
+                       !hf_pages_is_default(work->database);
     reader->started_ms = now_ms(r);
     reader->number = ++r->n_jobs;
     reader->is_overdue = false;
@@ -1098,7 +1171,8 @@ bool hf_readers_adopt(struct hf_readers *r, const struct hf_deferral *deferral)
     if (r->is_stopped || !make_room(r, deferral->user))
         return false;
     t = add_transaction(r, deferral->user, deferral->id, deferral->database,
-                        take_engine(r, key_of(deferral->database)));
+                        take_engine(r, key_of(deferral->realm, deferral->database)));
+    t->realm = deferral->realm;
     t->turn = deferral->turn;
     t->lane = deferral->lane;
     t->used_ms = now_ms(r);
@@ -1175,6 +1249,7 @@ void hf_readers_close(struct hf_readers *r)
     for (enum query_tier tier = TIER_SHORT; tier < N_TIERS; tier++)
         hf_fair_free(&r->queues[tier]);
     hf_table_free(&r->lines);
+    hf_reply_free(&r->probe.error);
     hf_free(r->spare);
     hf_free(r);
 }

@@ -26,7 +26,7 @@ struct hf_readers_config {
     uint64_t seed; /* different at each start */
 };
 
-/* The number by which the shares of SQL's resources know the request's user. */
+/* The number by which the shares of SQL's resources know the request's user. All users of a tenant have one. */
 uint64_t hf_tables_user_of(const struct hf_dispatch_req *req);
 /* Reports whether its user may run HF.CHECK START. */
 bool hf_tables_may_check(const struct hf_dispatch_req *req);
@@ -44,7 +44,7 @@ bool hf_readers_has_deferred(const struct hf_readers *r, const struct hf_lane *l
 /* An idle transaction of a writer. */
 struct hf_deferral {
     const struct hf_lane *lane;
-    uint64_t user, id, turn;
+    uint64_t user, id, turn, realm;
     struct hf_slice database;
     const struct hf_engine *engine;     /* in which it is open and deferrable */
     struct hf_pages_snapshot *snapshot; /* has the pages that it has read */

@@ -1,6 +1,7 @@
 /* write_job.c: the thread hf-sql. */
 #include "tables/write_job.h"
 
+#include "base/util.h"
 #include "pipeline/summary.h"
 #include "tables/nested.h"
 
@@ -199,7 +200,8 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
         result->is_refused = true;
         return;
     }
-    if (request->sender.database.name.len != 0 && pipeline.file != request->sender.database.file)
+    if (request->sender.database.name.len != 0 && pipeline.file != request->sender.database.file &&
+        pipeline.file != HF_PAGES_NO_FILE)
         pipeline.reads.len = 0; /* a deferred transaction does not continue in a new database (R166) */
     bytes->len = 0;
     (void)hf_engine_run(job->engine, &pipeline, caller, bytes);
@@ -240,23 +242,40 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
     plan_change(job);
 }
 
-/* Applies the database's own limit, and what the other databases leave of sql-max-bytes. Returns true if the own limit
- * is the lower one. A deletion may exceed it only so far, because its triggers can insert any amount of data. */
+/* Applies the database's own limit or that of its tenant, and what the other databases leave of sql-max-bytes. Returns
+ * true if the own limit is the lower one. A deletion may exceed it only so far, because its triggers can insert any
+ * amount of data. */
 static bool limit_size(const struct hf_write_job *job, struct hf_engine_caller *caller)
 {
     const struct hf_pages_snapshot *snapshot = job->snapshot;
-    uint64_t total = job->room.pages_max, own = snapshot->max_bytes / HF_PAGE_SIZE;
+    struct hf_sql_allowance limit = job->allowance.max_bytes != 0
+                                        ? job->allowance
+                                        : (struct hf_sql_allowance){snapshot->max_bytes, snapshot->max_bytes};
+    uint64_t total = job->room.pages_max, own = limit.page_bytes / HF_PAGE_SIZE;
 
     if (total != 0)
         caller->pages_max = total > snapshot->other_pages ? (uint32_t)(total - snapshot->other_pages) : HF_SQL_NO_ROOM;
-    if (snapshot->max_bytes == 0 || own >= UINT32_MAX / 4)
+    if (limit.max_bytes == 0 || own >= UINT32_MAX / 4)
         return false;
-    caller->pages_cap = (uint32_t)(2 * own + DELETION_PAGES);
+    caller->pages_cap = (uint32_t)hf_min_u64(2 * (limit.max_bytes / HF_PAGE_SIZE) + DELETION_PAGES, UINT32_MAX);
     own = own != 0 ? own : HF_SQL_NO_ROOM;
     if (job->is_disk_full || (total != 0 && caller->pages_max < own))
         return false;
     caller->pages_max = (uint32_t)own;
     return true;
+}
+
+static void describe_limit(const struct hf_write_job *job, struct hf_engine_caller *caller, char *text, size_t size)
+{
+    if (job->allowance.max_bytes != 0) {
+        caller->no_space_code = "NOSPACE";
+        snprintf(text, size, HF_SQL_TENANT_IS_FULL);
+        return;
+    }
+    snprintf(text, size,
+             "the database cannot grow beyond its MAXBYTES (%" PRIu64 "): delete rows or drop a table, or have the "
+             "limit raised",
+             job->snapshot->max_bytes);
 }
 
 static bool put_command(void *data, const struct hf_slice *words, size_t n, struct hf_buf *out, struct hf_buf *error)
@@ -282,7 +301,7 @@ void hf_write_job_run(struct hf_write_job *job)
     uint64_t turn_end_ns = start_ns + HF_WRITE_TURN_MS * 1000000;
     struct hf_buf results = {0};
     bool goes_on = true;
-    char own_limit[160] = "";
+    char own_limit[192] = "";
 
     if (job->term != job->verified_term || (job->resets && job->applied < job->verified_change)) { /* R431 */
         hf_engine_forget_indexes(job->engine);
@@ -301,10 +320,7 @@ void hf_write_job_run(struct hf_write_job *job)
     caller.has_trigger_level = job->level >= HF_LEVEL_TRIGGERS;
     caller.has_recursive_triggers = job->snapshot && (job->snapshot->options & HF_PAGES_RECURSIVE_TRIGGERS);
     if (job->snapshot && limit_size(job, &caller))
-        snprintf(own_limit, sizeof own_limit,
-                 "the database cannot grow beyond its MAXBYTES (%" PRIu64 "): delete rows or drop a table, or have the "
-                 "limit raised",
-                 job->snapshot->max_bytes);
+        describe_limit(job, &caller, own_limit, sizeof own_limit);
     for (uint32_t i = 0; i < job->n && goes_on && !atomic_load(&job->is_canceled); i++) {
         struct hf_write_request *request = job->running = job->requests[i];
         struct hf_write_result *result = &request->result;

@@ -6,6 +6,7 @@
 #include "base/env.h"
 #include "dispatch/space.h"
 #include "engine/engine.h"
+#include "sql/realm.h"
 #include "sql/sql.h"
 
 #include <stdatomic.h>
@@ -76,9 +77,10 @@ struct hf_write_job {
     bool resets;       /* first drop the overlay */
     bool is_disk_full; /* hf_engine_caller.is_disk_full */
     struct hf_sql_room room;
-    bool shrinks;                     /* finally free the caches */
-    bool is_cautious;                 /* a conditional plan is a barrier */
-    struct hf_dialect_members voters; /* hf_engine_caller.voters */
+    struct hf_sql_allowance allowance; /* of a tenant's database */
+    bool shrinks;                      /* finally free the caches */
+    bool is_cautious;                  /* a conditional plan is a barrier */
+    struct hf_dialect_members voters;  /* hf_engine_caller.voters */
     uint64_t term;
     uint32_t level;                     /* the feature level of the cluster */
     bool has_vacuum;                    /* a request is vacuuming, in this job or in the queue */

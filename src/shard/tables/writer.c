@@ -42,6 +42,8 @@
 /* The thread counts as hung if it makes no progress for sql-statement-timeout and this time. */
 #define HUNG_MS 5000u
 
+#define NO_DISK "a disk of the cluster is nearly full, so the database cannot grow"
+
 static struct hf_write *write_of(struct hf_write_request *request)
 {
     return HF_CONTAINER_OF(request, struct hf_write, request);
@@ -607,7 +609,7 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     request->turn = request->continues ? s->open.turn + 1 : 1;
     request->timeout = hf_open_timeout(s, &w->stream);
     request->ahead_id = hf_prng_next(&s->all->prng) | 1;
-    request->rights = hf_rights_hold_sql(w->req->user, s->database);
+    request->rights = hf_rights_hold_sql(w->req->user, s->shown);
     request->may_stay_open = hf_sql_writer_may_stay_open(s, request->user);
     request->may_check = hf_tables_may_check(w->req);
     request->may_see_all = hf_dispatch_may_see_all(w->req);
@@ -619,9 +621,20 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     s->waiting = next_write(w);
 }
 
+/* sql-max-bytes concerns only the root, and the texts describe the root's data. */
+static const struct hf_sql_room *room_of(const struct hf_sql_writer *s)
+{
+    static const struct hf_sql_room none = {.pages_max = HF_SQL_NO_ROOM, .text = {NO_DISK, NO_DISK}};
+    const struct hf_sql_room *room = hf_dispatcher_sql_room(s->all->parts.dispatcher);
+
+    if (s->realm.id == 0 || room == NULL)
+        return room;
+    return room->lacks_disk ? &none : NULL;
+}
+
 static void copy_room(const struct hf_sql_writer *s, struct hf_write_job *job)
 {
-    const struct hf_sql_room *room = hf_dispatcher_sql_room(s->all->parts.dispatcher);
+    const struct hf_sql_room *room = room_of(s);
 
     job->is_disk_full = hf_dispatcher_is_disk_full(s->all->parts.dispatcher);
     if (room != NULL)
@@ -632,7 +645,7 @@ static void copy_room(const struct hf_sql_writer *s, struct hf_write_job *job)
 
 static bool has_lost_room(const struct hf_sql_writer *s)
 {
-    const struct hf_sql_room *room = hf_dispatcher_sql_room(s->all->parts.dispatcher);
+    const struct hf_sql_room *room = room_of(s);
 
     return (!s->job.is_disk_full && hf_dispatcher_is_disk_full(s->all->parts.dispatcher)) ||
            (room != NULL && room->pages_max == HF_SQL_NO_ROOM && s->job.room.pages_max != HF_SQL_NO_ROOM);
@@ -641,7 +654,7 @@ static bool has_lost_room(const struct hf_sql_writer *s)
 static void start_job(struct hf_sql_writer *s)
 {
     struct hf_write_job *job = &s->job;
-    uint64_t now_ms = hf_sql_writer_now_ms(s), n_arrived = 0;
+    uint64_t now_ms = hf_sql_writer_now_ms(s), n_arrived = 0, n_admitted = UINT64_MAX;
     int64_t offset_ms;
     bool runs;
 
@@ -652,7 +665,7 @@ static void start_job(struct hf_sql_writer *s)
     runs = may_run(s);
     if (!runs && (!s->needs_tidying || s->open.lane != NULL || first_write(s) != s->waiting))
         return;
-    if (!prepare_thread(s))
+    if ((runs && s->realm.id != 0 && !hf_writer_realm_admit(s, &n_admitted)) || !prepare_thread(s))
         return;
     job->snapshot = s->all->term != 0 ? hf_database_open(s, &n_arrived) : NULL;
     if (s->is_busy || s->is_broken)
@@ -666,6 +679,8 @@ static void start_job(struct hf_sql_writer *s)
     if (job->snapshot == NULL && !s->needs_tidying)
         return;
     job->n = s->n_collected = 0;
+    n_arrived = hf_min_u64(n_arrived, n_admitted);
+    s->realm.n_probed = 0;
     while (runs && job->snapshot && s->waiting && s->waiting->number <= n_arrived && may_join(job, s->waiting))
         if (hf_database_admit(s, s->waiting, job->snapshot))
             add_request(s, s->waiting);
@@ -700,7 +715,7 @@ static void poll_or_rest(struct hf_sql_writer *s)
     uint64_t poll_ms = has_work && !lacks_thread ? POLL_MS : SLOW_POLL_MS;
 
     if (!has_work && !lacks_thread && s->open.lane == NULL && !s->is_broken && !s->is_recording &&
-        !s->absence.is_ticking) {
+        !s->absence.is_ticking && !s->realm.probe.is_running) {
         hf_sql_writer_rest(s);
     } else if (!hf_timer_is_active(&s->timer) || poll_ms < s->poll_ms) {
         s->poll_ms = poll_ms;

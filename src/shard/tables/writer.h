@@ -6,6 +6,7 @@
 #include "base/shares.h"
 #include "base/table.h"
 #include "base/worker.h"
+#include "tables/probe.h"
 #include "tables/readers.h"
 #include "tables/tables.h"
 #include "tables/versions.h"
@@ -79,11 +80,20 @@ struct hf_database_lookup {
     struct hf_pages_snapshot *snapshot;
 };
 
-/* The confirmation that this node is still the leader, before it reports that a database does not exist. */
+/* The confirmation that this node is still the leader, before it reports that a database does not exist. In a realm,
+ * the tick creates the database instead. */
 struct hf_absence {
     struct hf_propose_req tick;
     bool is_ticking;
     uint64_t n_arrived, n_confirmed; /* the writes that precede the tick; that precede an applied one */
+};
+
+/* Of a tenant's database. */
+struct hf_writer_realm {
+    uint64_t id; /* 0 = the root */
+    struct hf_realm_probe probe;
+    uint64_t n_probed;       /* the writes that precede the probe; 0 after a job has used it */
+    struct hf_reply refusal; /* of the database's creation */
 };
 
 /* The databases in which this leader has found a fault of an index. */
@@ -91,6 +101,7 @@ struct hf_index_faults {
     struct hf_table by_name;
     struct hf_timer timer, scan_timer;
     char scan_from[HF_PAGES_NAME_MAX + 1]; /* the next database whose record is read */
+    bool has_scanned_all;                  /* a catalog of several steps, in this term */
     struct hf_counter *verified_total, *rebuilt_total;
     struct hf_gauge *gauge;
 };
@@ -141,7 +152,9 @@ struct hf_sql_writers {
 struct hf_sql_writer {
     struct hf_table_link link;
     struct hf_sql_writers *all;
-    struct hf_slice database; /* its name */
+    struct hf_slice database; /* its name in the store */
+    struct hf_slice shown;    /* its name for clients and their permissions */
+    struct hf_writer_realm realm;
     struct hf_list_node in_all;
     struct hf_fair_node in_thread_queue;
     bool is_idle;
@@ -253,6 +266,12 @@ void hf_database_forget(struct hf_sql_writer *s);
 bool hf_database_admit(struct hf_sql_writer *s, struct hf_write *w, const struct hf_pages_snapshot *snapshot);
 /* Ends the job or the open transaction if its database has been dropped. */
 void hf_database_watch(struct hf_sql_writer *s, uint64_t now_ms);
+
+/* realm.c */
+/* Reports whether the waiting writes may run now, and may lower the number of the last one. It may end writes. */
+bool hf_writer_realm_admit(struct hf_sql_writer *s, uint64_t *n_arrived);
+/* The database does not exist, and all writes are waiting. */
+void hf_writer_realm_create(struct hf_sql_writer *s);
 
 /* open.c */
 /* Reports whether this new write is the next request of the open transaction, and so passes the queue. */

@@ -183,6 +183,8 @@ static void free_writer(struct hf_sql_writer *s)
     hf_tally_add(&all->kept, s->last_user, -(int64_t)s->kept_bytes);
     hf_database_forget(s);
     hf_ahead_reset(s);
+    hf_reply_free(&s->realm.probe.error);
+    hf_reply_free(&s->realm.refusal);
     hf_free(s);
 }
 
@@ -241,6 +243,8 @@ static struct hf_sql_writer *writer_of(struct hf_sql_writers *all, struct hf_sli
     s = hf_calloc(1, sizeof *s + database.len);
     s->all = all;
     s->database = hf_slice(memcpy(s->name, database.ptr, database.len), database.len);
+    s->realm.id = hf_realm_of_database(database);
+    s->shown = s->realm.id != 0 ? hf_slice_str(HF_PAGES_DEFAULT) : s->database;
     hf_sql_writer_init(s);
     hf_table_add(&all->by_name, &s->link, hf_crc32c(0, database.ptr, database.len));
     hf_list_append(&all->active, &s->in_all);
@@ -251,6 +255,7 @@ static struct hf_sql_writer *writer_of(struct hf_sql_writers *all, struct hf_sli
 
 void hf_sql_writers_write(struct hf_sql_writers *all, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term)
 {
+    struct hf_realm_database buffer;
     struct hf_slice database;
 
     if (all->is_stopped) {
@@ -259,7 +264,7 @@ void hf_sql_writers_write(struct hf_sql_writers *all, struct hf_dispatch_req *re
         hf_reply_errorf(&req->reply, "%sERR the request was not executed: a transaction can use only one SQL database",
                         req->command->op == HF_OP_EXEC ? "EXECABORT Transaction discarded because of: " : "");
         hf_dispatch_fail_sql(req, HF_CAUSE_NONE);
-    } else if (!hf_pages_name_is_valid(database)) {
+    } else if (!hf_sql_stored_name(hf_tables_realm_of(req), &database, &buffer)) {
         hf_sql_reply_no_database(&req->reply, database);
         hf_dispatch_fail_sql(req, HF_CAUSE_NONE);
     } else {

@@ -118,6 +118,8 @@ static void fail_as_sqlite(struct run *r, int rc)
         fail(r, extended, sqlite3_errmsg(e->db));
     else
         fail(r, rc, sqlite3_errstr(rc));
+    if (e->caller.no_space_code != NULL && e->vfs.message != NULL && e->vfs.message == e->caller.no_space)
+        r->code = e->caller.no_space_code;
 }
 
 /* ---- results ----------------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "store/realm_pages.h"
+#include "store/realms.h"
 
 #include <string.h>
 
@@ -135,6 +136,16 @@ static void schedule_expiry(struct catalog_head *head, const struct page_databas
     }
 }
 
+static void charge_realm(struct hf_store *s, const struct page_database *old, const struct page_database *db)
+{
+    int64_t n_added =
+        old ? (int64_t)(db ? db->runs[RUN_FILE].n : 0) - old->runs[RUN_FILE].n : 0; /* a new one is empty */
+    uint64_t realm = old ? hf_realm_of_database(page_name_slice(&old->name)) : 0;
+
+    if (realm != 0 && n_added != 0)
+        hf_store_realm_charge(s, realm, HF_CHARGE_PAGES, n_added * HF_PAGE_SIZE);
+}
+
 /* Creates (old = NULL), changes or deletes (db = NULL) a database. */
 static void save(struct hf_store *s, const struct page_database *old, const struct page_database *db)
 {
@@ -162,6 +173,7 @@ static void save(struct hf_store *s, const struct page_database *old, const stru
     close_catalog(s, &c);
     head.catalog = c.head;
     pages_set_head(s, &head);
+    charge_realm(s, old, db);
 }
 
 /* ---- the selected database ----------------------------------------------------------------------- */
