@@ -90,7 +90,7 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_NODES_BELOW] = "DELETE FROM nodes WHERE id IN (SELECT id FROM nodes WHERE id < ?1 ORDER BY id LIMIT ?2)",
     [STMT_DUE_PUT] = "INSERT OR REPLACE INTO due (due_at, key, database) VALUES (?1, ?2, ?3)",
     [STMT_DUE_DELETE] = "DELETE FROM due WHERE due_at = ?1 AND key = ?2 AND database = ?3",
-    [STMT_DUE_CLEAR] = "DELETE FROM due",
+    [STMT_DUE_CLEAR] = "DELETE FROM due WHERE database != 16",
     [STMT_DROPPED_GET] = "SELECT id, nodes FROM dropped WHERE id <= ?1 ORDER BY id LIMIT 1",
     [STMT_DROPPED_PUT] = "INSERT OR REPLACE INTO dropped (id, nodes) VALUES (?1, ?2)",
     [STMT_DROPPED_DELETE] = "DELETE FROM dropped WHERE id = ?1",

@@ -157,6 +157,21 @@ static inline bool row_is_brokers(const struct row *r)
 {
     return r->is_node ? hf_load_u64(row_key(r).ptr) >= BROKER_FIRST_NODE : hash_database(r->hash) == HF_DATABASE_BROKER;
 }
+/* The rows of realms (store/realms.h) share the broker's place. Their keys begin with REALM_MARK, u64 realm and u32
+ * keyspace. Table `databases` has their number in one more row. */
+#define REALM_MARK         0xffu
+#define REALM_PREFIX_BYTES 13u
+#define SUMS_OF_REALMS     PLACES_MAX
+#define SUMS_MAX           (SUMS_OF_REALMS + 1)
+static inline bool key_is_in_realm(unsigned place, struct hf_slice key)
+{
+    return place == HF_DATABASE_BROKER && key.len >= REALM_PREFIX_BYTES && key.ptr[0] == REALM_MARK;
+}
+/* Not for tree nodes. */
+static inline bool row_is_in_realm(const struct row *r)
+{
+    return key_is_in_realm(hash_database(r->hash), row_key(r));
+}
 /* Scan position: 1 .. 2^bits - 1; 0 becomes 1. */
 static inline uint64_t hash_group(uint64_t hash, unsigned bits)
 {

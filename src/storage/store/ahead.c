@@ -16,6 +16,12 @@
 #define FAR_ROWS   32u /* with more rows between two keys, stepping almost never finds the next */
 #define COLD_TURNS 16u /* after a page cache miss, further misses are expected for this many turns */
 
+struct expected {
+    struct hf_slice name;
+    uint64_t realm;
+    uint32_t keyspace;
+};
+
 /* The position of the statement: there is no row from `from` up to `rowid`. */
 struct place {
     struct hf_store *s;
@@ -61,9 +67,27 @@ void ahead_free(struct hf_store *s)
 
 /* ---- reading --------------------------------------------------------------------------------------- */
 
+static struct hf_slice stored_key(struct hf_store *s, const struct expected *e)
+{
+    struct hf_buf *key = &s->realms.keys[0];
+
+    if (e->realm == 0)
+        return e->name;
+    (void)realms_key(&s->realms, key, e->name);
+    realm_prefix(key->data, e->realm, e->keyspace);
+    return hf_buf_slice(key);
+}
+
 void hf_store_expect(struct hf_store *s, unsigned database, struct hf_slice key)
 {
+    hf_store_expect_in(s, s->realms.entered, database, key);
+}
+
+void hf_store_expect_in(struct hf_store *s, uint64_t realm, unsigned database, struct hf_slice key)
+{
     struct ahead *a = &s->ahead;
+    struct expected e = {.name = key, .realm = realm};
+    unsigned place = HF_DATABASE_BROKER;
 
     if (s->err != 0 || s->meta.applied_index == 0) /* the first entry sets the seed of the hash */
         return;
@@ -74,8 +98,12 @@ void hf_store_expect(struct hf_store *s, unsigned database, struct hf_slice key)
         a->keys = hf_realloc(a->keys, a->cap * sizeof a->keys[0]);
         a->refs = hf_realloc(a->refs, a->cap * sizeof a->refs[0]);
     }
-    a->refs[a->n] = (struct row_ref){.hash = key_hash(s->key_seed, s->places.of[database], key), .at = a->n};
-    a->keys[a->n++] = key;
+    if (realm != 0)
+        e.keyspace = realms_load(s, realm)->now.keyspaces[database];
+    else
+        place = s->places.of[database];
+    a->refs[a->n] = (struct row_ref){.hash = key_hash(s->key_seed, place, stored_key(s, &e)), .at = a->n};
+    a->keys[a->n++] = e;
 }
 
 bool hf_store_is_cold(struct hf_store *s)
@@ -136,7 +164,7 @@ static void go_to(struct place *p, int64_t rowid)
 static void keep(struct hf_store *s, struct row *r)
 {
     hf_counter_add(s->stats.misses, 1);
-    cache_insert(&s->cache, r);
+    cache_insert(store_cache_of(s, r), r);
     store_make_room(s, r);
 }
 
@@ -205,15 +233,16 @@ void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
         a->absent_bits++;
     a->absent = hf_calloc(1ull << a->absent_bits, sizeof a->absent[0]);
     sort_refs(a->refs, n);
-    place.steps_max = s->durable_meta.keys / n <= FAR_ROWS ? STEPS_MAX : 0;
+    place.steps_max = (s->durable_meta.keys + s->databases[SUMS_OF_REALMS].keys) / n <= FAR_ROWS ? STEPS_MAX : 0;
     for (uint32_t i = 0; i < n && s->err == 0; i++) {
         uint64_t hash = a->refs[i].hash;
-        struct hf_slice key = a->keys[a->refs[i].at];
+        struct hf_slice key = stored_key(s, &a->keys[a->refs[i].at]);
         int64_t first = store_first_rowid(s, hash);
 
         if (is_ending && atomic_load_explicit(is_ending, memory_order_relaxed))
             break;
-        if (cache_find(&s->cache, hash, key) || filter_is_absent(s, hash) || take_from_run(&place, hash, key, first))
+        if (cache_find(store_cache_at(s, hash_database(hash)), hash, key) || filter_is_absent(s, hash) ||
+            take_from_run(&place, hash, key, first))
             continue;
         go_to(&place, first);
         if (place.is_lost)

@@ -19,25 +19,26 @@ static unsigned number_of(const struct hf_store *s, unsigned place)
 /* The number of recent records searched for the same key. A command alternates between only a few keys. */
 #define LOOKED_AT 4u
 
-static struct noted *find(const struct changes *c, unsigned place, struct hf_slice key)
+static struct noted *find(const struct changes *c, uint64_t realm, unsigned place, struct hf_slice key)
 {
     for (uint32_t i = c->n; i != 0 && i + LOOKED_AT > c->n; i--) {
         struct noted *change = &c->at[i - 1];
 
-        if (!change->is_all && !change->is_void && change->place == place &&
+        if (!change->is_all && !change->is_void && change->place == place && change->realm == realm &&
             hf_slice_eq(hf_slice(c->keys.data + change->key_at, change->key_len), key))
             return change;
     }
     return NULL;
 }
 
-static struct noted *append(struct changes *c, unsigned place, struct hf_slice key)
+static struct noted *append(struct changes *c, uint64_t realm, unsigned place, struct hf_slice key)
 {
     if (c->n == c->cap) {
         c->cap = c->cap ? 2 * c->cap : 16;
         c->at = hf_realloc(c->at, c->cap * sizeof c->at[0]);
     }
-    c->at[c->n] = (struct noted){.key_at = c->keys.len, .key_len = (uint32_t)key.len, .place = (uint8_t)place};
+    c->at[c->n] =
+        (struct noted){.realm = realm, .key_at = c->keys.len, .key_len = (uint32_t)key.len, .place = (uint8_t)place};
     hf_buf_put(&c->keys, key.ptr, key.len);
     return &c->at[c->n++];
 }
@@ -52,24 +53,24 @@ static uint64_t items_of(const struct row *r)
     return sum.count;
 }
 
-void changes_note(struct hf_store *s, const struct row *r, bool is_gone)
+void changes_note(struct hf_store *s, const struct row *r, unsigned place, struct hf_slice name, bool is_gone)
 {
     struct changes *c = &s->changes;
-    unsigned place = hash_database(r->hash);
+    uint64_t realm = s->realms.entered;
     struct noted *change;
 
     if (c->is_paused)
         return;
-    change = find(c, place, row_key(r));
+    change = find(c, realm, place, name);
     if (change && change != &c->at[c->n - 1]) {
         struct noted before = *change;
 
         change->is_void = true;
-        change = append(c, place, row_key(r));
+        change = append(c, realm, place, name);
         before.key_at = change->key_at;
         *change = before;
     } else if (!change) {
-        change = append(c, place, row_key(r));
+        change = append(c, realm, place, name);
         if (is_gone) {
             bool was_live = store_is_live(s, row_expires(r));
 
@@ -90,7 +91,7 @@ void changes_note_all(struct hf_store *s, unsigned database)
 
     if (!c->is_on || c->is_paused)
         return;
-    append(c, database, hf_slice(NULL, 0))->is_all = true;
+    append(c, s->realms.entered, database, hf_slice(NULL, 0))->is_all = true;
 }
 
 void hf_store_note_changes(struct hf_store *s, bool is_on)
@@ -123,16 +124,18 @@ void hf_store_take_changes(struct hf_store *s, void (*cb)(void *data, const stru
 
         if (from->is_void)
             continue;
-        change = (struct hf_change){.key = hf_slice(c->keys.data + from->key_at, from->key_len),
-                                    .database = from->is_all ? from->place : number_of(s, from->place),
-                                    .is_all = from->is_all,
-                                    .before = (enum hf_type)from->before,
-                                    .after = (enum hf_type)from->after,
-                                    .has_expired = from->has_expired,
-                                    .is_expiry_changed = from->expired_before != from->expires_after,
-                                    .has_expiry = from->expires_after != 0,
-                                    .items_before = from->items_before,
-                                    .items = from->items};
+        change =
+            (struct hf_change){.key = hf_slice(c->keys.data + from->key_at, from->key_len),
+                               .realm = from->realm,
+                               .database = from->is_all || from->realm != 0 ? from->place : number_of(s, from->place),
+                               .is_all = from->is_all,
+                               .before = (enum hf_type)from->before,
+                               .after = (enum hf_type)from->after,
+                               .has_expired = from->has_expired,
+                               .is_expiry_changed = from->expired_before != from->expires_after,
+                               .has_expiry = from->expires_after != 0,
+                               .items_before = from->items_before,
+                               .items = from->items};
         if (from->has_expired && from->expired_before < 0)
             change.ended_lease = (uint64_t)-from->expired_before;
 

@@ -75,6 +75,8 @@ uint64_t databases_keys_at(const struct hf_store *s, unsigned place, uint64_t *e
 
     if (place != 0)
         all = s->databases[place];
+    if (place == HF_DATABASE_BROKER)
+        all = (struct database){.keys = all.keys - s->databases[SUMS_OF_REALMS].keys};
     for (unsigned i = 1; place == 0 && i < HF_DATABASES_MAX; i++) {
         all.keys -= s->databases[i].keys;
         all.expiring -= s->databases[i].expiring;
@@ -110,18 +112,21 @@ static void swap_places(struct hf_store *s, unsigned a, unsigned b)
 
 /* Reads of a database that is being emptied use a place without keys. databases_end ensures that one exists while any
  * database is being emptied. */
-static void take_place(struct hf_store *s)
+void databases_take_place(struct hf_store *s)
 {
-    unsigned number = is_emptying(s, s->number) ? find_unused(s, s->number) : s->number;
-
-    s->selected = store_place_of(s, number);
+    if (s->realms.entered != 0) {
+        s->selected = HF_DATABASE_BROKER;
+        realm_prefix(s->realms.prefix, s->realms.entered, realms_head(&s->realms)->keyspaces[s->number]);
+        return;
+    }
+    s->selected = store_place_of(s, is_emptying(s, s->number) ? find_unused(s, s->number) : s->number);
 }
 
 static void changed(struct hf_store *s)
 {
     s->emptied_upto = 0;
     write_setting(s);
-    take_place(s);
+    databases_take_place(s);
 }
 
 /* ---- emptying -------------------------------------------------------------------------------------- */
@@ -209,9 +214,9 @@ void hf_store_select(struct hf_store *s, unsigned database)
 {
     HF_ASSERT(database < PLACES_MAX);
     s->number = database;
-    if (s->in_entry && s->err == 0)
+    if (s->in_entry && s->err == 0 && s->realms.entered == 0)
         make_usable(s, database);
-    take_place(s);
+    databases_take_place(s);
 }
 
 unsigned hf_store_selected(const struct hf_store *s)
@@ -222,6 +227,13 @@ unsigned hf_store_selected(const struct hf_store *s)
 uint64_t hf_store_count_in(const struct hf_store *s, unsigned database, uint64_t *expiring)
 {
     HF_ASSERT(database < PLACES_MAX);
+    if (s->realms.entered != 0) {
+        const struct keyspace_sums *sums = &realms_head(&s->realms)->sums[database];
+
+        if (expiring)
+            *expiring = sums->expiring;
+        return sums->keys;
+    }
     if (!is_emptying(s, database))
         return databases_keys_at(s, store_place_of(s, database), expiring);
     if (expiring)
@@ -231,6 +243,8 @@ uint64_t hf_store_count_in(const struct hf_store *s, unsigned database, uint64_t
 
 uint64_t hf_store_count(const struct hf_store *s)
 {
+    if (s->realms.entered != 0)
+        return hf_store_count_in(s, s->number, NULL);
     return databases_keys_at(s, s->selected, NULL);
 }
 
@@ -238,7 +252,7 @@ uint64_t hf_store_count_expiring(const struct hf_store *s)
 {
     uint64_t n;
 
-    databases_keys_at(s, s->selected, &n);
+    (void)hf_store_count_in(s, s->number, &n);
     return n;
 }
 
@@ -248,9 +262,13 @@ void hf_store_swap_databases(struct hf_store *s, unsigned a, unsigned b)
         return;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(a < HF_DATABASES_MAX && b < HF_DATABASES_MAX);
-    swap_places(s, a, b);
     changes_note_all(s, a);
     changes_note_all(s, b);
+    if (s->realms.entered != 0) {
+        keyspaces_swap(s, a, b);
+        return;
+    }
+    swap_places(s, a, b);
     if (is_emptying(s, a) != is_emptying(s, b))
         s->places.emptying = (uint16_t)(s->places.emptying ^ (1u << a | 1u << b));
     make_usable(s, 0);
@@ -265,6 +283,10 @@ bool hf_store_clear_selected(struct hf_store *s)
     if (s->err != 0)
         return true;
     HF_ASSERT(s->in_entry && s->number != HF_DATABASE_BROKER);
+    if (s->realms.entered != 0) {
+        keyspaces_flush(s, s->number, s->number + 1);
+        return true;
+    }
     keys = hf_store_count(s);
     for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
         others += i != s->number ? hf_store_count_in(s, i, NULL) : 0;

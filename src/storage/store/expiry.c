@@ -21,8 +21,10 @@ static uint64_t hash_in(const struct hf_store *s, unsigned database, struct hf_s
 
 static bool is_covered(struct hf_store *s, unsigned database, struct hf_slice key)
 {
-    const struct cell *cell = cache_find(&s->cache, hash_in(s, database, key), key);
+    const struct cell *cell = cache_find(store_cache_at(s, database), hash_in(s, database, key), key);
 
+    if (s->hides_below && database != HF_DATABASE_BROKER)
+        return true;
     return cell && !row_is_clean(cell->row);
 }
 
@@ -47,7 +49,7 @@ static void forget_ahead(struct due_index *x)
 /* Reads the rows after the cursor that the cache does not cover. `what` is log time, or the negated lease id. */
 static void read_ahead(struct hf_store *s, struct due_index *x, int64_t what)
 {
-    sqlite3_stmt *st = store_stmt(s, x->rows);
+    sqlite3_stmt *st = store_stmt_at(s, x->rows, HF_DATABASE_BROKER);
     struct hf_buf covered = {0}; /* the last covered key before the first uncovered one */
     int64_t covered_at = 0;
 
@@ -60,7 +62,7 @@ static void read_ahead(struct hf_store *s, struct due_index *x, int64_t what)
     while (x->n < DUE_AHEAD && store_step(s, x->rows)) {
         int64_t place = sqlite3_column_int64(st, 0), at = sqlite3_column_int64(st, 1);
         struct hf_slice key = hf_slice(sqlite3_column_blob(st, 2), (size_t)sqlite3_column_bytes(st, 2));
-        unsigned database = x->rows == STMT_ITEMS_DUE ? (unsigned)place % HF_DATABASES_MAX : rowid_database(place);
+        unsigned database = x->rows == STMT_ITEMS_DUE ? (unsigned)place % PLACES_MAX : rowid_database(place);
 
         if (!is_covered(s, database, key)) {
             x->ahead[x->n++] = (struct due){at, database, x->keys.len, key.len};
@@ -109,7 +111,7 @@ static const struct due *first_stored_by_now(struct hf_store *s, struct due_inde
         return d;
     }
     x->due_ms = 0;
-    st = store_stmt(s, x->next);
+    st = store_stmt_at(s, x->next, HF_DATABASE_BROKER);
     if (!st)
         return NULL;
     sqlite3_bind_int64(st, 1, now);
@@ -149,13 +151,14 @@ void expiry_settling(struct hf_store *s)
 
 static void reset(struct due_index *x)
 {
-    x->due_ms = 0;
     go_on_from(x, 0, hf_slice(NULL, 0));
     forget_ahead(x);
 }
 
 void expiry_reset(struct hf_store *s)
 {
+    if (!store_has_realms(s))
+        s->due_keys.due_ms = s->due_items.due_ms = 0;
     reset(&s->due_keys);
     reset(&s->due_items);
     s->due_lease = 0;
@@ -210,11 +213,34 @@ bool hf_store_is_overdue(const struct hf_store *s, int64_t expires_at_ms)
 
 /* ---- due rows ------------------------------------------------------------------------------------ */
 
+/* Returns the row that comes first in two heaps with this order, or NULL. */
+static struct row *first_of(const struct hf_heap *a, const struct hf_heap *b, int64_t (*time_of)(const struct row *r))
+{
+    struct row *x = hf_heap_first(a), *y = hf_heap_first(b);
+
+    if (!x || !y)
+        return x ? x : y;
+    return row_compare_place(time_of(x), row_key(x), hash_database(x->hash), time_of(y), row_key(y),
+                             hash_database(y->hash)) < 0
+               ? x
+               : y;
+}
+
+static struct row *first_changed_key(const struct hf_store *s)
+{
+    return first_of(&s->cache.due, &s->broker.due, row_expires);
+}
+
+static struct row *first_changed_items(const struct hf_store *s)
+{
+    return first_of(&s->cache.items, &s->broker.items, row_due);
+}
+
 int64_t hf_store_next_due_ms(struct hf_store *s)
 {
     const struct grants *grants[] = {&s->leases.t, &s->sessions.t};
-    int64_t keys[] = {s->due_keys.due_ms, s->cache.due.n ? row_expires(s->cache.due.at[1]) : 0, s->due_items.due_ms,
-                      s->cache.items.n ? row_due(s->cache.items.at[1]) : 0};
+    const struct row *key = first_changed_key(s), *items = first_changed_items(s);
+    int64_t keys[] = {s->due_keys.due_ms, key ? row_expires(key) : 0, s->due_items.due_ms, items ? row_due(items) : 0};
     int64_t due = 0;
 
     if (s->err != 0)
@@ -239,11 +265,28 @@ int64_t hf_store_next_due_ms(struct hf_store *s)
     return due;
 }
 
-static void delete_row(struct hf_store *s, struct cell *cell)
+static uint64_t enter_realm_of(struct hf_store *s, const struct row *r)
 {
-    store_subtract(s, cell->row);
-    dropped_add(s, cell->row);
-    cache_erase(&s->cache, cell);
+    return hf_store_enter(s, row_is_in_realm(r) ? realm_of_key(row_key(r)) : 0);
+}
+
+static void delete_row(struct hf_store *s, const struct row *r)
+{
+    uint64_t previous = enter_realm_of(s, r);
+
+    store_subtract(s, r);
+    dropped_add(s, r);
+    store_erase(s, cache_cell_of(store_cache_of(s, r), r));
+    (void)hf_store_enter(s, previous);
+}
+
+static bool delete_item(struct hf_store *s, struct row *root)
+{
+    uint64_t previous = enter_realm_of(s, root);
+    bool is_removed = items_remove_due(s, root);
+
+    (void)hf_store_enter(s, previous);
+    return is_removed;
 }
 
 /* Whether the changed row expires before the stored one. They are never the same row. */
@@ -254,32 +297,29 @@ static bool is_first(const struct row *changed, int64_t at, const struct due_ind
 }
 
 /* Loads the row that an index entry refers to. Returns NULL if the store is poisoned. */
-static struct cell *fetch_stored(struct hf_store *s, const struct due_index *x, const struct due *d)
+static struct row *fetch_stored(struct hf_store *s, const struct due_index *x, const struct due *d)
 {
     struct hf_slice key = key_of(x, d);
     struct cell *cell = store_fetch_for_write(s, hash_in(s, d->database, key), key);
 
     if (!cell)
         store_damaged(s, "an index refers to a missing key");
-    return cell;
+    return cell ? cell->row : NULL;
 }
 
-/* Deletes the first key of the heap or the index, if there is one. */
-static bool delete_first(struct hf_store *s, const struct hf_heap *heap, const struct due_index *x,
+/* Deletes the earlier of the first changed key and the first stored one, if it is due. */
+static bool delete_first(struct hf_store *s, const struct row *changed, const struct due_index *x,
                          const struct due *stored)
 {
-    struct row *changed = heap->n != 0 && row_expires(heap->at[1]) <= s->meta.log_time_ms ? heap->at[1] : NULL;
-    struct cell *cell;
+    const struct row *r = changed && row_expires(changed) <= s->meta.log_time_ms ? changed : NULL;
 
-    if (s->err != 0 || (!changed && !stored))
+    if (s->err != 0 || (!r && !stored))
         return false;
-    if (is_first(changed, changed ? row_expires(changed) : 0, x, stored))
-        cell = cache_cell_of(&s->cache, changed);
-    else
-        cell = fetch_stored(s, x, stored);
-    if (!cell)
+    if (!is_first(r, r ? row_expires(r) : 0, x, stored))
+        r = fetch_stored(s, x, stored);
+    if (!r)
         return false;
-    delete_row(s, cell);
+    delete_row(s, r);
     return true;
 }
 
@@ -290,7 +330,7 @@ static unsigned expire_keys(struct hf_store *s, unsigned n_max)
 
     if (hf_store_is_expiry_held(s))
         return 0;
-    while (n < n_max && delete_first(s, &s->cache.due, &s->due_keys, first_stored_by_now(s, &s->due_keys)))
+    while (n < n_max && delete_first(s, first_changed_key(s), &s->due_keys, first_stored_by_now(s, &s->due_keys)))
         n++;
     hf_counter_add(s->stats.expired, n);
     return n;
@@ -307,7 +347,8 @@ static unsigned expire_lease(struct hf_store *s, struct lease *l, unsigned n_max
         s->due_lease = l->g.id;
     }
     while (n < n_max && l->n_keys != 0 &&
-           delete_first(s, &l->rows, x, l->n_keys > l->rows.n ? first_stored(s, x, -(int64_t)l->g.id) : NULL))
+           delete_first(s, hf_heap_first(&l->rows), x,
+                        l->n_keys > l->rows.n ? first_stored(s, x, -(int64_t)l->g.id) : NULL))
         n++;
     hf_counter_add(s->stats.expired, n);
     if (s->err == 0 && n < n_max && l->n_keys != 0)
@@ -329,23 +370,21 @@ static unsigned expire_items(struct hf_store *s, unsigned n_max)
         return 0;
     for (n = 0; n < n_max; n++) {
         const struct due *stored = first_stored_by_now(s, x);
-        const struct hf_heap *heap = &s->cache.items;
-        struct row *root = heap->n != 0 && row_due(heap->at[1]) <= s->meta.log_time_ms ? heap->at[1] : NULL;
+        struct row *changed = first_changed_items(s);
+        struct row *root = changed && row_due(changed) <= s->meta.log_time_ms ? changed : NULL;
 
         if (s->err != 0 || (!root && !stored))
             break;
         if (!is_first(root, root ? row_due(root) : 0, x, stored)) {
-            const struct cell *cell = fetch_stored(s, x, stored);
-
-            if (!cell)
+            root = fetch_stored(s, x, stored);
+            if (!root)
                 break;
-            root = cell->row;
             if (row_due(root) != stored->at) {
                 store_damaged(s, "table due refers to a collection without due items");
                 break;
             }
         }
-        if (!items_remove_due(s, root))
+        if (!delete_item(s, root))
             break;
     }
     return n;
@@ -416,6 +455,16 @@ static int compare_rows(const void *a, const void *b)
     return row_compare_place(0, row_key(x), hash_database(x->hash), 0, row_key(y), hash_database(y->hash));
 }
 
+/* Returns the number of calls. */
+static uint32_t show_key(const struct hf_store *s, unsigned place, struct hf_slice key,
+                         void (*cb)(void *data, struct hf_slice key), void *data)
+{
+    if (!realms_show_key(s, place, &key))
+        return 0;
+    cb(data, key);
+    return 1;
+}
+
 void hf_store_lease_keys(struct hf_store *s, uint64_t id, uint32_t n_max, void (*cb)(void *data, struct hf_slice key),
                          void *data)
 {
@@ -445,15 +494,14 @@ void hf_store_lease_keys(struct hf_store *s, uint64_t id, uint32_t n_max, void (
             continue;
         for (; next < n && i < n_max &&
                row_compare_place(0, row_key(changed[next]), hash_database(changed[next]->hash), 0, key, database) < 0;
-             i++)
-            cb(data, row_key(changed[next++]));
+             next++)
+            i += show_key(s, hash_database(changed[next]->hash), row_key(changed[next]), cb, data);
         if (i < n_max)
-            cb(data, key);
-        i++;
+            i += show_key(s, database, key, cb, data);
     }
     if (st)
         store_done(s, STMT_DUE_LEASE);
-    for (; next < n && i < n_max; i++)
-        cb(data, row_key(changed[next++]));
+    for (; next < n && i < n_max; next++)
+        i += show_key(s, hash_database(changed[next]->hash), row_key(changed[next]), cb, data);
     hf_free(changed);
 }

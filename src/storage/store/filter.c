@@ -4,7 +4,7 @@
  * The filter is built incrementally: each lookup of an absent key adds the next few rows in rowid order, and the filter
  * answers for the range covered so far. Rows that the writer inserts are added when their generation is settled; until
  * then they are in the cache. Deleted rows cannot be removed. When a filter is full a new one is started, and the old
- * one answers for the range that the new one does not cover yet. The broker's rows are not in it. */
+ * one answers for the range that the new one does not cover yet. */
 #include "disk/warm.h"
 #include "store/internal.h"
 
@@ -32,7 +32,7 @@ static void add(struct bloom *b, int64_t rowid)
 {
     uint64_t bits, *word;
 
-    if (!b->words || rowid_database(rowid) == HF_DATABASE_BROKER)
+    if (!b->words)
         return;
     word = word_of(b, rowid, &bits);
     b->n_rows += (*word & bits) != bits;
@@ -75,7 +75,7 @@ bool filter_is_absent(const struct hf_store *s, uint64_t hash)
     uint64_t bits;
     const uint64_t *word;
 
-    if (!has_passed(b, rowid) || hash_database(hash) == HF_DATABASE_BROKER)
+    if (!has_passed(b, rowid))
         return false;
     word = word_of(b, rowid, &bits);
     return (*word & bits) != bits;
@@ -99,7 +99,8 @@ void filter_note_settled(struct hf_store *s, const struct row *r)
 /* Starts a filter for twice the rows, within its share of the memory. Returns false for too few or too many rows. */
 static bool begin(struct hf_store *s)
 {
-    uint64_t n_rows = s->durable_meta.keys, bytes_max = s->memory_max / MEMORY_SHARE;
+    uint64_t n_rows = s->durable_meta.keys + s->databases[HF_DATABASE_BROKER].keys,
+             bytes_max = s->memory_max / MEMORY_SHARE;
     uint64_t n_words = (2 * n_rows < bytes_max ? 2 * n_rows : bytes_max) / sizeof(uint64_t) + 1;
     struct filter *f = &s->filter;
 

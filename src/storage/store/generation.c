@@ -49,7 +49,7 @@ struct hf_writer *hf_store_writer(struct hf_store *s)
 
 static void freeze_databases(struct hf_store *s)
 {
-    for (unsigned i = 1; i < PLACES_MAX; i++) {
+    for (unsigned i = 1; i < SUMS_MAX; i++) {
         struct database *d = &s->databases[i];
         uint8_t digest[16];
 

@@ -11,7 +11,7 @@ int row_compare_place(int64_t at_a, struct hf_slice key_a, unsigned database_a, 
     if (order == 0)
         order = hf_slice_cmp(key_a, key_b);
     if (order == 0)
-        order = (int)((database_a - 1) & (HF_DATABASES_MAX - 1)) - (int)((database_b - 1) & (HF_DATABASES_MAX - 1));
+        order = (int)((database_a - 1) & HASH_PLACE_MASK) - (int)((database_b - 1) & HASH_PLACE_MASK);
     return order;
 }
 

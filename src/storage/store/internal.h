@@ -14,6 +14,7 @@
  *   redo.c         writing redo files; restore.c reads them at a start
  *   settings.c     replicated settings; also offset.c, scripts.c, users.c and subscribers.c
  *   databases.c    the places of the numbered databases
+ *   realms.c       realms; also realm_format.c, realm_keyspaces.c and realm_scripts.c
  *   size.c         the size of keys and values
  *   grants.c       the common part of leases.c and sessions.c
  *   changes.c      the record of changed keys; watch.c reports changes of the small tables
@@ -53,6 +54,7 @@
 #include "store/meter.h"
 #include "store/page_state.h"
 #include "store/pause.h"
+#include "store/realm_state.h"
 #include "store/settings.h"
 #include "store/store.h"
 #include "store/subscribers.h"
@@ -110,7 +112,7 @@ struct before {
 
 /* The keys to prefetch, and the result of the last prefetch. */
 struct ahead {
-    struct hf_slice *keys;
+    struct expected *keys;
     struct row_ref *refs; /* by hash */
     uint32_t n, cap;
     int64_t *absent;      /* scan positions without a stored row; open addressing, at most half full */
@@ -133,9 +135,10 @@ struct filter {
 };
 
 struct noted {
+    uint64_t realm;
     size_t key_at; /* in changes.keys */
     uint32_t key_len;
-    uint8_t place; /* with is_all: the database number */
+    uint8_t place; /* with is_all or a realm: the database number */
     uint8_t before, after;
     bool is_all, has_expired;
     bool is_void; /* superseded by a later record */
@@ -208,7 +211,7 @@ struct hf_store {
     struct places places;
     uint64_t emptied_upto;   /* scan position */
     struct row_cache cache;  /* of the numbered databases; FLUSHALL replaces it */
-    struct row_cache broker; /* of HF_DATABASE_BROKER */
+    struct row_cache broker; /* of HF_DATABASE_BROKER and of all realms */
     struct page_state pages;
     struct before before;         /* the innermost savepoint */
     uint32_t n_savepoints;        /* since the store was opened */
@@ -237,7 +240,7 @@ struct hf_store {
     struct hf_buf broker_steps;  /* the same for the broker's trees; only undo discards them */
     struct hf_buf table_steps;   /* for the other small tables; never discarded */
     bool is_cleared;             /* FLUSHALL has deleted all older rows */
-    bool hides_below;            /* all stored keys are obsolete, but the writer has not deleted them yet */
+    bool hides_below;            /* the root's stored keys are obsolete, but are not deleted yet */
     uint64_t nodes_made;
     struct redo redo;
 
@@ -259,7 +262,8 @@ struct hf_store {
     uint64_t expiries_set; /* by this entry */
     uint64_t digest[2];    /* of keys and settings; meta.digest adds leases, sessions and the broker's rows */
     uint64_t keys_expiring;
-    struct database databases[PLACES_MAX];
+    struct database databases[SUMS_MAX];
+    struct realms realms;
 
     struct due_index due_keys, due_items, due_lease_keys;
     uint64_t due_lease; /* the lease that due_lease_keys refers to; 0 = none */
@@ -307,7 +311,27 @@ static inline uint64_t store_cached_rows(const struct hf_store *s)
     return s->cache.keys.n + s->cache.nodes.n + s->broker.keys.n + s->broker.nodes.n;
 }
 
-/* The hash of a key in the selected database. */
+static inline bool store_has_realms(const struct hf_store *s)
+{
+    return s->databases[SUMS_OF_REALMS].keys != 0;
+}
+/* The keys of the root, and all rows of realms. */
+static inline uint64_t store_all_keys(const struct hf_store *s)
+{
+    return s->meta.keys + s->databases[SUMS_OF_REALMS].keys;
+}
+/* Returns the stored key for a caller's key in the selected database (R570). It is valid until the next call. */
+static inline struct hf_slice store_key(struct hf_store *s, struct hf_slice name)
+{
+    return s->realms.prefix[0] == 0 ? name : realms_key(&s->realms, &s->realms.keys[0], name);
+}
+/* The same with a second buffer. */
+static inline struct hf_slice store_other_key(struct hf_store *s, struct hf_slice name)
+{
+    return s->realms.prefix[0] == 0 ? name : realms_key(&s->realms, &s->realms.keys[1], name);
+}
+
+/* The hash of a stored key in the selected database. */
 uint64_t hf_store_hash_key(const struct hf_store *s, struct hf_slice key);
 /* Number of bits of a scan position. */
 static inline unsigned store_group_bits(const struct hf_store *s, unsigned database)
@@ -329,6 +353,8 @@ void store_poison(struct hf_store *s, int sqlite_rc, const char *doing);
 void store_damaged(struct hf_store *s, const char *what);
 /* Returns NULL if the store is poisoned or hides_below applies; the caller then treats the table as empty. */
 sqlite3_stmt *store_stmt(struct hf_store *s, enum stmt which);
+/* The same for a statement that reads another place than the selected one. */
+sqlite3_stmt *store_stmt_at(struct hf_store *s, enum stmt which, unsigned place);
 bool store_step(struct hf_store *s, enum stmt which);
 void store_done(struct hf_store *s, enum stmt which);
 /* Loads a detached row. Returns NULL if the key is absent or the store is poisoned. */
@@ -376,8 +402,8 @@ bool store_settle_runs(struct hf_store *s, struct generation *gen, uint64_t n_ma
 
 /* ---- changes.c ------------------------------------------------------------------------------------------ */
 
-/* Records that the row is about to leave the state, or has entered it. */
-void changes_note(struct hf_store *s, const struct row *r, bool is_gone);
+/* Records that the row is about to leave the state, or has entered it. `place` is as in struct noted. */
+void changes_note(struct hf_store *s, const struct row *r, unsigned place, struct hf_slice name, bool is_gone);
 /* Records that all keys of the database were deleted or replaced. */
 void changes_note_all(struct hf_store *s, unsigned database);
 /* Discards all records except the first n. */
@@ -427,6 +453,8 @@ int store_read_tables(const struct refusal *r, struct hf_store *s);
 
 /* The number of keys in a place. expiring may be NULL. */
 uint64_t databases_keys_at(const struct hf_store *s, unsigned place, uint64_t *expiring);
+/* Derives the place, and in a realm the prefix, from the selected number. */
+void databases_take_place(struct hf_store *s);
 /* Called for each entry: deletes some keys of a flushed database. */
 void databases_empty_some(struct hf_store *s);
 /* Called at the end of each entry. */
@@ -441,6 +469,8 @@ uint64_t store_scan_present(struct hf_store *s, uint64_t cursor, uint64_t count,
 
 /* ---- size.c --------------------------------------------------------------------------------------------- */
 
+/* Of a collection or a long string, only the first SUM_BYTES of the value are read; of a string, only its length. */
+uint64_t size_of(enum hf_type type, uint64_t key_len, struct hf_slice value);
 uint64_t size_of_row(const struct row *r);
 /* A row of a numbered database enters (sign 1) or leaves (sign -1) the state. */
 void size_count(struct hf_store *s, const struct row *r, uint64_t sign);
@@ -460,6 +490,9 @@ void dropped_erase_node(struct hf_store *s, struct cell *cell);
 /* From now on, all existing tree nodes may be in the database. */
 void dropped_forget_new(struct hf_store *s);
 
+/* Subtracts the key's row (`old`, which may be NULL) from the state. The caller must add the returned row. */
+struct row *items_replace_row(struct hf_store *s, uint64_t hash, struct hf_slice key, struct cell *old,
+                              enum hf_type type, uint64_t version, int64_t expires, struct hf_slice value);
 /* Replaces the key's value (`old`, which may be NULL) with an empty collection. It enters the state with
  * items_finish. */
 struct row *items_make_root(struct hf_store *s, uint64_t hash, struct hf_slice key, struct cell *old, enum hf_type type,
@@ -469,7 +502,7 @@ void items_finish(struct hf_store *s, struct row *root, uint64_t version);
 
 /* long.c: whether hf_store_put must store this value in chunks; long_put does so. */
 bool long_is_due(struct hf_store *s, enum hf_type type, uint64_t len);
-void long_put(struct hf_store *s, struct hf_slice key, const struct hf_row *row);
+void long_put(struct hf_store *s, struct hf_slice name, const struct hf_row *row);
 /* Returns the whole string as one row, borrowed like s->loaded, or NULL if the store is poisoned. */
 struct row *long_whole(struct hf_store *s, struct row *root);
 
@@ -480,7 +513,7 @@ bool items_remove_due(struct hf_store *s, struct row *root);
 void expiry_settling(struct hf_store *s);
 /* The row becomes clean, so from now on its expiry is found through the database's indexes. */
 void expiry_note_settled(struct hf_store *s, const struct row *r);
-void expiry_reset(struct hf_store *s); /* the database is empty */
+void expiry_reset(struct hf_store *s); /* the root has no keys */
 void expiry_init(struct hf_store *s, int64_t keys_due_ms, int64_t items_due_ms);
 void expiry_free(struct hf_store *s);
 
@@ -596,8 +629,28 @@ void store_add(struct hf_store *s, const struct row *r);
 /* Returns the cell of the key's row, even an expired one, and loads it if necessary. Returns NULL if the key is
  * absent. A string may be ROW_BARE. */
 struct cell *store_fetch_for_write(struct hf_store *s, uint64_t hash, struct hf_slice key);
-/* For reading only: a large string may be returned in s->loaded. */
+/* Returns a cell for an absent key of the selected place, which the caller must set. */
+static inline struct cell *store_create(struct hf_store *s, uint64_t hash, struct hf_slice key, size_t value_len)
+{
+    struct cell *cell = cache_find(store_cache(s), hash, key); /* a tombstone has the rowid */
+
+    if (key_is_in_realm(s->selected, key))
+        realms_note_key(s, key, true);
+    return cell ? cell : cache_insert(store_cache(s), row_new(hash, key, (uint32_t)value_len));
+}
+/* Deletes a key that is subtracted. */
+static inline void store_erase(struct hf_store *s, struct cell *cell)
+{
+    if (row_is_in_realm(cell->row))
+        realms_note_key(s, row_key(cell->row), false);
+    cache_erase(store_cache_at(s, hash_database(cell->hash)), cell);
+}
+/* For reading only, and for a caller's key: a large string may be returned in s->loaded. */
 struct row *store_fetch(struct hf_store *s, struct hf_slice key);
+static inline bool store_may_see_lease(const struct hf_store *s, uint64_t id)
+{
+    return ((id & HF_LEASE_IN_REALM) != 0) == (s->realms.entered != 0);
+}
 /* Outside savepoints: frees the old caches at once if FLUSHALL leaves them faster than the owner frees them. */
 #define OLD_SLACK_BYTES (16u << 20)
 static inline void store_limit_old_caches(struct hf_store *s)

@@ -240,23 +240,20 @@ void items_finish(struct hf_store *s, struct row *root, uint64_t version)
         return;
     sum_read(row_value(root).ptr, &sum);
     if (sum.count == 0)
-        cache_erase(store_cache(s), cache_cell_of(store_cache(s), root));
+        store_erase(s, cache_cell_of(store_cache(s), root));
     else
         store_add(s, cache_set(store_cache(s), cache_cell_of(store_cache(s), root), version, row_expires(root),
                                row_type(root), NULL));
 }
 
-/* Subtracts the key's row (`old`, which may be NULL) from the state. The caller must add the returned row. */
-static struct row *replace_row(struct hf_store *s, uint64_t hash, struct hf_slice key, struct cell *old,
-                               enum hf_type type, uint64_t version, int64_t expires, struct hf_slice value)
+struct row *items_replace_row(struct hf_store *s, uint64_t hash, struct hf_slice key, struct cell *old,
+                              enum hf_type type, uint64_t version, int64_t expires, struct hf_slice value)
 {
     if (old) {
         store_subtract(s, old->row);
         dropped_add(s, old->row);
     } else {
-        old = cache_find(store_cache(s), hash, key); /* a tombstone has the rowid */
-        if (!old)
-            old = cache_insert(store_cache(s), row_new(hash, key, (uint32_t)value.len));
+        old = store_create(s, hash, key, value.len);
     }
     s->has_absent = false;
     return cache_set(store_cache(s), old, version, expires, type, &value);
@@ -277,14 +274,15 @@ struct row *items_make_root(struct hf_store *s, uint64_t hash, struct hf_slice k
         hf_store_u16(empty + n, 1);
         n += SCORES_TAIL;
     }
-    return replace_row(s, hash, key, old, type, version, expires, hf_slice(empty, n));
+    return items_replace_row(s, hash, key, old, type, version, expires, hf_slice(empty, n));
 }
 
 /* Returns the root of a collection that is about to change, or of a new one, or NULL if the store is poisoned. The root
  * is subtracted from the state until items_finish. */
-static struct row *open_root(struct hf_store *s, struct hf_slice key, enum hf_type type, uint64_t version,
+static struct row *open_root(struct hf_store *s, struct hf_slice name, enum hf_type type, uint64_t version,
                              uint64_t item_bytes)
 {
+    struct hf_slice key = store_key(s, name);
     uint64_t hash = hf_store_hash_key(s, key);
     struct cell *cell;
 
@@ -390,6 +388,7 @@ bool hf_store_item_del(struct hf_store *s, struct hf_slice key, uint64_t version
     if (!store_may_change(s, 0))
         return false;
     HF_ASSERT(s->in_entry);
+    key = store_key(s, key);
     cell = store_fetch_for_write(s, hf_store_hash_key(s, key), key);
     if (!cell || !is_collection(s, cell->row) || !tree_find(s, cell->row, tree_position(s, name), name, &p) ||
         !item_is_live(s, &p.item)) {
@@ -524,9 +523,21 @@ void hf_store_rename(struct hf_store *s, struct hf_slice from, struct hf_slice t
     hf_store_move(s, from, s->number, to, version);
 }
 
+/* Replaces a caller's key in any database with the stored key, and returns its hash. */
+static uint64_t find_target(struct hf_store *s, unsigned database, struct hf_slice *key)
+{
+    struct realms *t = &s->realms;
+
+    if (t->entered == 0)
+        return key_hash(s->key_seed, store_place_of(s, database), *key);
+    *key = store_other_key(s, *key);
+    realm_prefix(t->keys[1].data, t->entered, realms_head(t)->keyspaces[database]);
+    return hf_store_hash_key(s, *key);
+}
+
 void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, struct hf_slice to, uint64_t version)
 {
-    uint64_t hash = key_hash(s->key_seed, store_place_of(s, database), to);
+    uint64_t hash = find_target(s, database, &to);
     struct cell *cell, *old;
     const struct row *whole, *moved;
     struct hf_buf value = {0};
@@ -542,6 +553,7 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
     if (s->err != 0)
         return;
     HF_ASSERT(!old || !store_is_live(s, row_expires(old->row)));
+    from = store_key(s, from);
     cell = store_fetch_for_write(s, hf_store_hash_key(s, from), from);
     if (s->err != 0)
         return;
@@ -555,9 +567,9 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
     if (meter_is_on(s))
         meter_count_row(&s->meter, cell->row, METERED_DELETION);
     store_subtract(s, cell->row);
-    cache_erase(store_cache(s), cell);
+    store_erase(s, cell);
     old = old ? cache_find(store_cache(s), hash, to) : NULL; /* cells have moved */
-    moved = replace_row(s, hash, to, old, type, version, expires, hf_buf_slice(&value));
+    moved = items_replace_row(s, hash, to, old, type, version, expires, hf_buf_slice(&value));
     store_add(s, moved);
     meter_forget_tree(&s->meter, hash);
     if (meter_is_on(s))

@@ -113,6 +113,8 @@ void leases_forget_keys(struct leases *t)
     HF_LIST_EACH (struct grant, g, &t->t.all, in_all) {
         struct lease *l = (struct lease *)g;
 
+        if (g->id & HF_LEASE_IN_REALM)
+            continue;
         l->rows.n = 0;
         if (l->n_keys == 0)
             continue;
@@ -233,7 +235,7 @@ void leases_check(const struct hf_store *s)
         sum[0] += g->digest[0];
         sum[1] += g->digest[1];
     }
-    HF_ASSERT(n_keys <= s->keys_expiring);
+    HF_ASSERT(n_keys <= s->keys_expiring + s->databases[HF_DATABASE_BROKER].expiring);
     HF_ASSERT(sum[0] == t->digest[0] && sum[1] == t->digest[1]);
 }
 
@@ -290,7 +292,7 @@ bool hf_store_lease_get(struct hf_store *s, uint64_t id, struct hf_lease *out)
 {
     const struct grant *g = grants_find(&s->leases.t, id);
 
-    if (s->err != 0 || !g || g->is_ended)
+    if (s->err != 0 || !g || g->is_ended || !store_may_see_lease(s, id))
         return false;
     *out = show(g);
     return true;
@@ -341,16 +343,18 @@ static bool test_stored(struct hf_store *s, uint64_t id, struct hf_buf *from, hf
     sqlite3_bind_int64(st, 1, -(int64_t)id);
     bind_slice(st, 3, hf_buf_slice(from));
     while (passes && prefix_len == SIZE_MAX && store_step(s, STMT_DUE_LEASE)) {
-        const void *name = sqlite3_column_blob(st, 2);
-        struct hf_slice key = hf_slice(name, (size_t)sqlite3_column_bytes(st, 2));
+        unsigned database = rowid_database(sqlite3_column_int64(st, 0));
+        struct hf_slice key = column_slice(st, 2), name = key;
 
-        if (!test(data, key, &prefix_len)) {
-            unsigned database = rowid_database(sqlite3_column_int64(st, 0));
-            const struct cell *cell = cache_find(&s->cache, key_hash(s->key_seed, database, key), key);
+        if (!realms_show_key(s, database, &name) || (s->hides_below && database != HF_DATABASE_BROKER))
+            continue;
+        if (!test(data, name, &prefix_len)) {
+            const struct cell *cell =
+                cache_find(store_cache_at(s, database), key_hash(s->key_seed, database, key), key);
 
             passes = cell && !row_is_clean(cell->row); /* the stored row is outdated */
         } else if (prefix_len != SIZE_MAX) {
-            skip_prefix(hf_slice(key.ptr, prefix_len), &next);
+            skip_prefix(hf_slice(key.ptr, key.len - name.len + prefix_len), &next);
         }
     }
     store_done(s, STMT_DUE_LEASE);
@@ -370,8 +374,12 @@ enum hf_lease_keys hf_store_lease_test(struct hf_store *s, uint64_t id, hf_key_t
     if (s->err != 0 || !l || l->g.is_ended || l->n_keys == 0)
         return HF_LEASE_EMPTY;
     store_worked(s, WORK_VISIT * l->n_keys);
-    for (uint32_t i = 1; passes && i <= l->rows.n; i++)
-        passes = test(data, row_key(l->rows.at[i]), &unused);
+    for (uint32_t i = 1; passes && i <= l->rows.n; i++) {
+        const struct row *r = l->rows.at[i];
+        struct hf_slice key = row_key(r);
+
+        passes = !realms_show_key(s, hash_database(r->hash), &key) || test(data, key, &unused);
+    }
     for (bool has_more = l->n_keys > l->rows.n; passes && has_more; has_more = from.len != 0)
         passes = test_stored(s, id, &from, test, data);
     hf_buf_free(&from);

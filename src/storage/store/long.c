@@ -145,10 +145,17 @@ struct hf_slice hf_store_read_string(struct hf_store *s, const struct hf_string 
 /* The key that is being written. Its row may be evicted after each item, so it is looked up again. */
 struct target {
     uint64_t hash;
-    struct hf_slice key;
+    struct hf_slice name, key; /* the caller's key, and the stored one */
     uint64_t version;
     struct hf_buf chunk;
 };
+
+static struct target target_of(struct hf_store *s, struct hf_slice name, uint64_t version)
+{
+    struct hf_slice key = store_other_key(s, name);
+
+    return (struct target){.hash = hf_store_hash_key(s, key), .name = name, .key = key, .version = version};
+}
 
 bool long_is_due(struct hf_store *s, enum hf_type type, uint64_t len)
 {
@@ -254,10 +261,10 @@ static int64_t expires_of(const struct hf_row *row)
     return row->lease ? -(int64_t)row->lease : row->expires_at_ms;
 }
 
-void long_put(struct hf_store *s, struct hf_slice key, const struct hf_row *row)
+void long_put(struct hf_store *s, struct hf_slice name, const struct hf_row *row)
 {
-    struct target t = {.hash = hf_store_hash_key(s, key), .key = key, .version = row->version};
-    struct cell *old = store_fetch_for_write(s, t.hash, key);
+    struct target t = target_of(s, name, row->version);
+    struct cell *old = store_fetch_for_write(s, t.hash, t.key);
 
     if (s->err == 0)
         make_string(s, &t, old, expires_of(row), row->value.len);
@@ -293,13 +300,13 @@ static void extend_row(struct hf_store *s, struct target *t, struct cell *cell, 
     if (bytes.len != 0)
         memcpy(value->data + at, bytes.ptr, bytes.len);
     old->value = hf_buf_slice(value);
-    hf_store_put(s, t->key, old);
+    hf_store_put(s, t->name, old);
 }
 
 void hf_store_write_string(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t at,
                            struct hf_slice bytes)
 {
-    struct target t = {.hash = hf_store_hash_key(s, key), .key = key, .version = version};
+    struct target t = target_of(s, key, version);
     struct hf_row old = {.type = HF_TYPE_STRING, .version = version};
     struct hf_buf value = {0};
     struct cell *cell;
@@ -308,7 +315,7 @@ void hf_store_write_string(struct hf_store *s, struct hf_slice key, uint64_t ver
         return;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(at <= HF_ITEM_BYTES_MAX && bytes.len <= HF_ITEM_BYTES_MAX - at);
-    cell = store_fetch_for_write(s, t.hash, key);
+    cell = store_fetch_for_write(s, t.hash, t.key);
     if (s->err != 0)
         return;
     if (!cell || !store_judge(s, row_expires(cell->row), &old)) {
@@ -356,7 +363,7 @@ static void copy_chunks(struct hf_store *s, struct hf_slice from, struct target 
 
 void hf_store_copy_string(struct hf_store *s, struct hf_slice from, struct hf_slice to, uint64_t version)
 {
-    struct target t = {.hash = hf_store_hash_key(s, to), .key = to, .version = version};
+    struct target t = target_of(s, to, version);
     struct hf_string string;
     struct hf_buf value = {0};
     struct hf_row row;
@@ -365,7 +372,7 @@ void hf_store_copy_string(struct hf_store *s, struct hf_slice from, struct hf_sl
         return;
     HF_ASSERT(s->in_entry && row.type == HF_TYPE_STRING);
     if (row_type(string.row) == HF_TYPE_LONG) {
-        struct cell *old = store_fetch_for_write(s, t.hash, to);
+        struct cell *old = store_fetch_for_write(s, t.hash, t.key);
 
         if (s->err == 0)
             make_string(s, &t, old, expires_of(&row), string.len);

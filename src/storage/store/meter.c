@@ -173,7 +173,7 @@ bool hf_store_fits(struct hf_store *s, uint64_t bytes)
     struct hf_meter *m = &s->meter.now;
 
     /* The broker's code expects the rows that it has just written, so its commands are stopped after their end. */
-    if (m->limit_bytes != 0 && m->bytes + bytes > m->limit_bytes && s->err == 0 && s->selected != HF_DATABASE_BROKER) {
+    if (m->limit_bytes != 0 && m->bytes + bytes > m->limit_bytes && s->err == 0 && s->number != HF_DATABASE_BROKER) {
         m->is_exceeded = true;
         s->err = METER_ERROR;
     }
@@ -194,7 +194,7 @@ void meter_save_script(struct hf_store *s, struct hf_slice name)
 
     if (!meter_is_on(s) || !s->cache.undo.is_open || s->err != 0)
         return;
-    hf_buf_put_u8(to, hf_store_script_get(s, name, &text));
+    hf_buf_put_u8(to, scripts_get(s, name, &text));
     hf_buf_put_slice(to, name);
     hf_buf_put_slice(to, text);
     hf_buf_put_u64(to, start);
@@ -212,9 +212,9 @@ static void put_back_scripts(struct hf_store *s)
         struct hf_slice name = hf_read_slice(&in);
 
         if (was_there)
-            (void)hf_store_script_put(s, name, hf_read_slice(&in));
+            (void)scripts_put(s, name, hf_read_slice(&in));
         else
-            (void)hf_store_script_delete(s, name);
+            (void)scripts_delete(s, name);
         end = start;
     }
 }

@@ -63,7 +63,7 @@ static int read_databases(const struct refusal *r, struct hf_store *s)
         int64_t id = sqlite3_column_int64(st, 0);
         uint8_t digest[16];
 
-        if (id <= 0 || id >= PLACES_MAX || !disk_column_hash(st, 3, digest)) {
+        if (id <= 0 || id >= SUMS_MAX || !disk_column_hash(st, 3, digest)) {
             err = disk_refuse(r, HF_E_CORRUPT, "table databases has an invalid row");
             break;
         }
@@ -188,6 +188,7 @@ static void release(struct hf_store *s)
     filter_free(&s->filter);
     changes_free(&s->changes);
     meter_free(&s->meter);
+    realms_free(&s->realms);
     row_free(s->loaded);
     hf_buf_free(&s->dropped_steps);
     hf_buf_free(&s->broker_steps);

@@ -23,6 +23,7 @@ struct note {
     size_t key_at;
     uint32_t key_len;
     unsigned database;
+    uint64_t realm;
 };
 
 struct hf_notes {
@@ -31,6 +32,7 @@ struct hf_notes {
     struct hf_buf keys;
     uint64_t index;    /* any entry after this one invalidates the read; 0 = the notes suffice */
     struct scan *scan; /* the scan in progress */
+    uint64_t realm;    /* that was entered at the pause */
 };
 
 /* ---- keys that were looked up ---------------------------------------------------------------------- */
@@ -66,7 +68,8 @@ void pauses_note(struct hf_store *s, uint64_t hash, struct hf_slice key, uint64_
                           .due_ms = due_ms,
                           .key_at = t->keys.len,
                           .key_len = (uint32_t)key.len,
-                          .database = s->number};
+                          .database = s->number,
+                          .realm = s->realms.entered};
     hf_buf_put(&t->keys, key.ptr, key.len);
 }
 
@@ -97,6 +100,7 @@ static bool still_holds(struct hf_store *s, const struct hf_notes *t)
         const struct note *note = &t->at[i];
         struct hf_row row;
 
+        (void)hf_store_enter(s, note->realm);
         hf_store_select(s, note->database);
         if (!hf_store_peek(s, hf_slice(t->keys.data + note->key_at, note->key_len), &row))
             row.version = 0;
@@ -116,7 +120,8 @@ struct touched {
 
 struct scan {
     unsigned place;
-    uint64_t next; /* all earlier positions have been visited */
+    uint8_t prefix[REALM_PREFIX_BYTES]; /* as in struct realms */
+    uint64_t next;                      /* all earlier positions have been visited */
     int64_t time_ms;
     uint64_t n_ended; /* the count of ended leases at the start */
     bool is_lost;     /* more has changed than can be recorded */
@@ -166,6 +171,7 @@ struct scan *scan_begin(struct hf_store *s, uint64_t next)
         return NULL;
     scan = hf_calloc(1, sizeof *scan);
     scan->place = s->selected;
+    memcpy(scan->prefix, s->realms.prefix, sizeof scan->prefix);
     scan->next = next;
     scan->time_ms = s->meta.log_time_ms;
     scan->n_ended = s->leases.t.n_ends;
@@ -201,24 +207,36 @@ bool scan_is_live(const struct scan *scan, const struct hf_row *row)
     return scan && row->lease == 0 && row->expires_at_ms > scan->time_ms;
 }
 
+/* Whether the scan has yet to reach this row. If so, sets the key that it would show. */
+static bool is_ahead(const struct hf_store *s, const struct scan *scan, const struct row *r, struct hf_slice *key)
+{
+    *key = row_key(r);
+    if (hash_database(r->hash) != scan->place)
+        return false;
+    if (!row_is_in_realm(r))
+        return scan->prefix[0] == 0 && hash_group(r->hash, store_group_bits(s, scan->place)) >= scan->next;
+    *key = name_of_key(*key);
+    return memcmp(row_key(r).ptr, scan->prefix, sizeof scan->prefix) == 0 && keyspace_position(s, *key) >= scan->next;
+}
+
 void scan_touch(struct hf_store *s, const struct row *r, bool was_there)
 {
     struct scan *scan = s->scan;
     struct touched *t;
+    struct hf_slice key;
     uint32_t *cell;
 
-    if (scan->is_lost || hash_database(r->hash) != scan->place ||
-        hash_group(r->hash, store_group_bits(s, scan->place)) < scan->next)
+    if (scan->is_lost || !is_ahead(s, scan, r, &key))
         return;
     if (scan->n == scan->cap)
         grow(scan);
-    cell = find_cell(scan, r->hash, row_key(r));
+    cell = find_cell(scan, r->hash, key);
     if (*cell != 0)
         return;
     t = &scan->at[scan->n++];
     *cell = scan->n;
-    *t = (struct touched){.hash = r->hash, .key_at = scan->keys.len, .key_len = row_key_len(r)};
-    hf_buf_put(&scan->keys, row_key(r).ptr, t->key_len);
+    *t = (struct touched){.hash = r->hash, .key_at = scan->keys.len, .key_len = (uint32_t)key.len};
+    hf_buf_put(&scan->keys, key.ptr, t->key_len);
     if (was_there && (store_judge(s, row_expires(r), &t->row) || scan_is_live(scan, &t->row))) {
         t->row.type = type_shown(row_type(r));
         t->row.version = row_version(r);
@@ -228,7 +246,7 @@ void scan_touch(struct hf_store *s, const struct row *r, bool was_there)
 
 void scan_lose(struct hf_store *s)
 {
-    if (s->scan)
+    if (s->scan && s->scan->prefix[0] == 0)
         s->scan->is_lost = true;
 }
 
@@ -279,6 +297,7 @@ void hf_store_pause(struct hf_store *s, struct hf_pauses *p)
     p->database = s->number;
     s->pauses = NULL;
     s->scan = p->notes->scan;
+    p->notes->realm = hf_store_enter(s, 0);
     hf_store_select(s, 0);
     hf_store_rest(s);
 }
@@ -288,8 +307,11 @@ bool hf_store_resume(struct hf_store *s, struct hf_pauses *p)
     struct scan *scan = p->notes->scan;
     bool holds = still_holds(s, p->notes);
 
+    (void)hf_store_enter(s, p->notes->realm);
     hf_store_select(s, p->database);
     if (scan && (scan->is_lost || s->selected != scan->place || s->leases.t.n_ends != scan->n_ended))
+        holds = false;
+    if (scan && scan->prefix[0] != 0 && memcmp(scan->prefix, s->realms.prefix, sizeof scan->prefix) != 0)
         holds = false;
     s->scan = NULL;
     s->pauses = p;

@@ -46,9 +46,16 @@ void store_damaged(struct hf_store *s, const char *what)
 
 /* ---- statements ---------------------------------------------------------------------------------- */
 
-static bool reads_broker(const struct hf_store *s, enum stmt which)
+/* Whether the statement reads rows that FLUSHALL spares. The expiry indexes mix both kinds, so their readers must skip
+ * the root's rows (R572). */
+static bool survives_clear(const struct hf_store *s, enum stmt which, unsigned place)
 {
-    return s->selected == HF_DATABASE_BROKER &&
+    if (which == STMT_PAGE)
+        return true;
+    if (which == STMT_DUE || which == STMT_NEXT_DUE || which == STMT_ITEMS_DUE || which == STMT_ITEMS_NEXT ||
+        which == STMT_DUE_LEASE)
+        return place == HF_DATABASE_BROKER && store_has_realms(s);
+    return place == HF_DATABASE_BROKER &&
            (which == STMT_GET || which == STMT_PEEK || which == STMT_SCAN || which == STMT_NODE);
 }
 
@@ -62,7 +69,12 @@ static enum stmt with_runs(const struct hf_store *s, enum stmt which)
 
 sqlite3_stmt *store_stmt(struct hf_store *s, enum stmt which)
 {
-    if (s->err != 0 || (s->hides_below && which != STMT_PAGE && !reads_broker(s, which)))
+    return store_stmt_at(s, which, s->selected);
+}
+
+sqlite3_stmt *store_stmt_at(struct hf_store *s, enum stmt which, unsigned place)
+{
+    if (s->err != 0 || (s->hides_below && !survives_clear(s, which, place)))
         return NULL;
     if (!s->is_reading) {
         store_step(s, STMT_READ);
@@ -80,6 +92,10 @@ void hf_store_rest(struct hf_store *s)
     s->loaded = NULL;
     if (!s->in_entry)
         pages_rest(s);
+    if (s->realms.is_used && !s->in_entry) {
+        realms_rest(&s->realms);
+        store_make_room(s, NULL); /* for the heads that were loaded */
+    }
     store_update_gauges(s);
 }
 
@@ -130,7 +146,7 @@ struct row *store_row_from_run(const struct run_row *from, uint64_t hash)
 
 struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
 {
-    sqlite3_stmt *st = store_stmt(s, STMT_GET);
+    sqlite3_stmt *st = store_stmt_at(s, STMT_GET, hash_database(hash));
     int64_t first = store_first_rowid(s, hash);
     struct run_row in_run;
     struct row *r = NULL;
@@ -156,12 +172,8 @@ struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
 
 struct row *store_load_whole(struct hf_store *s, const struct row *r)
 {
-    unsigned selected = s->selected;
-    struct row *whole;
+    struct row *whole = store_load(s, r->hash, row_key(r));
 
-    s->selected = hash_database(r->hash);
-    whole = store_load(s, r->hash, row_key(r));
-    s->selected = selected;
     if (whole && row_type(whole) == row_type(r)) {
         memcpy(whole->canon, r->canon, CANON_HEADER);
         return whole;
@@ -209,6 +221,9 @@ void store_make_room(struct hf_store *s, const struct row *keep)
         if (!cache_evict_one(c, keep, false) && ++n_vain > cells_of(c) / 16) /* only `keep` is left */
             break;
     }
+    while (store_has_realms(s) && cache_is_crowded(&s->broker, bytes_max - hf_min_u64(s->cache.bytes, bytes_max / 2)) &&
+           cache_evict_one(&s->broker, keep, true))
+        continue;
     bytes_max -= broker_bytes(s) < bytes_max / 2 ? broker_bytes(s) : bytes_max / 2;
     while (cache_is_crowded(&s->cache, bytes_max) && cache_evict_one(&s->cache, keep, true))
         continue;

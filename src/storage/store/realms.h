@@ -20,6 +20,11 @@ uint64_t hf_store_entered(const struct hf_store *s);
 /* Like hf_store_expect, for a key of any realm. */
 void hf_store_expect_in(struct hf_store *s, uint64_t realm, unsigned database, struct hf_slice key);
 
+/* The id of a lease has this bit if its keys are in a realm. The root's hf_store_clear spares these (R572).
+ * hf_store_lease_get finds only such leases in a realm, and only the others in the root. The store does not record
+ * which realm owns a lease. */
+#define HF_LEASE_IN_REALM (UINT64_C(1) << 61)
+
 /* These numbers are stored. */
 enum hf_realm_state { HF_REALM_ABSENT = 0, HF_REALM_HIDDEN = 1, HF_REALM_LIVE = 2, HF_REALM_DEAD = 3 };
 
@@ -72,9 +77,9 @@ void hf_store_realm_charge(struct hf_store *s, uint64_t id, enum hf_realm_charge
 
 /* ---- deletion ------------------------------------------------------------------------------------ */
 
-/* Deletes about n_max flushed keys, and records no change. Of a dead realm it then deletes all other rows, and finally
- * the realm, so release first what these refer to (segments, SQL pages). Returns true if the realm is no longer in
- * HF_REALMS_GARBAGE. */
+/* Deletes about n_max flushed keys, and records no change. A dead realm appears empty from the first call on, and is
+ * absent after the last, so release first what its rows refer to (segments, SQL pages). Returns true if the realm is no
+ * longer in HF_REALMS_GARBAGE. */
 bool hf_store_realm_delete_some(struct hf_store *s, uint64_t id, uint32_t n_max);
 
 #endif

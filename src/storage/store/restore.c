@@ -230,10 +230,8 @@ static bool run_steps(struct hf_store *s)
 }
 
 /* Returns false if a row refers to a lease that does not exist. */
-static bool fill_heaps(struct hf_store *s)
+static bool fill_heaps(const struct hf_store *s, struct row_cache *c)
 {
-    struct row_cache *c = &s->cache;
-
     for (uint32_t i = 0; i < c->changed.n; i++) {
         struct row *r = c->changed.at[i].row;
 
@@ -295,7 +293,7 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
     connection_reset(&s->writer->c);
     if (err == HF_E_VERSION)
         return err;
-    if (err != 0 || redo_tables_sum(s) != t.tables_sum || !fill_heaps(s))
+    if (err != 0 || redo_tables_sum(s) != t.tables_sum || !fill_heaps(s, &s->cache) || !fill_heaps(s, &s->broker))
         return go_back(&refusal, s, "their settings, leases or sessions are not those that were saved");
     s->next_node = next_node;
     s->next_broker_node = next_broker_node;

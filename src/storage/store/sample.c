@@ -1,7 +1,8 @@
 /* sample.c: see sample.h. Rows are stored in the order of their hashes, so a range of hashes is a random sample that is
  * read sequentially, and the same range in every database gives each its share. Successive samples are adjacent, which
  * examines all keys equally often. If few keys have an expiry, or only the soonest are wanted, the samples come from
- * the expiry index and from the heap of changed rows instead. */
+ * the expiry index and from the heap of changed rows instead. These mix all realms, so a realm always uses ranges of
+ * its directories, and its soonest keys are a random sample, as in Redis. */
 #include "store/sample.h"
 
 #include "store/internal.h"
@@ -155,13 +156,19 @@ bool hf_store_sample(struct hf_store *s, struct hf_sampler *sampler, enum hf_sam
                      hf_sample_cb cb, void *data)
 {
     struct sample x = {.s = s, .at = sampler, .kind = kind, .n_wanted = n, .cb = cb, .data = data};
-    uint64_t n_candidates = kind == HF_SAMPLE_ANY ? s->meta.keys : s->keys_expiring;
+    struct hf_realm_size n_all = {.keys = s->meta.keys, .expiring = s->keys_expiring};
+    uint64_t n_candidates;
     unsigned selected = hf_store_selected(s);
     bool is_exhausted;
 
+    if (s->realms.entered != 0)
+        n_all = hf_store_realm_size(s, s->realms.entered);
+    n_candidates = kind == HF_SAMPLE_ANY ? n_all.keys : n_all.expiring;
     if (n_candidates == 0)
         return false;
-    if (kind == HF_SAMPLE_SOONEST || n_candidates < s->meta.keys / SPARSE_RATIO) {
+    if (s->realms.entered != 0) {
+        sample_hashes(&x, n_candidates + n_all.keys / SPARSE_RATIO);
+    } else if (kind == HF_SAMPLE_SOONEST || n_candidates < s->meta.keys / SPARSE_RATIO) {
         sample_stored(&x);
         sample_changed(&x);
     } else {

@@ -341,21 +341,24 @@ void scripts_visit(struct hf_store *s, struct hf_slice prefix, struct hf_slice f
 
 bool hf_store_script_put(struct hf_store *s, struct hf_slice name, struct hf_slice text)
 {
-    return scripts_put(s, name, text);
+    return s->realms.entered != 0 ? realm_script_put(s, name, text) : scripts_put(s, name, text);
 }
 
 bool hf_store_script_delete(struct hf_store *s, struct hf_slice name)
 {
-    return scripts_delete(s, name);
+    return s->realms.entered != 0 ? realm_script_delete(s, name) : scripts_delete(s, name);
 }
 
 bool hf_store_script_get(struct hf_store *s, struct hf_slice name, struct hf_slice *text)
 {
-    return scripts_get(s, name, text);
+    return s->realms.entered != 0 ? realm_script_get(s, name, text) : scripts_get(s, name, text);
 }
 
 void hf_store_script_visit(struct hf_store *s, struct hf_slice prefix,
                            bool (*cb)(void *data, struct hf_slice name, struct hf_slice text), void *data)
 {
-    scripts_visit(s, prefix, prefix, cb, data);
+    if (s->realms.entered != 0)
+        realm_script_visit(s, prefix, cb, data);
+    else
+        scripts_visit(s, prefix, prefix, cb, data);
 }

@@ -9,8 +9,7 @@
 #define LEVEL_OF_SIZES 5 /* an earlier release would change keys without updating the sums */
 #define FIRST_POSITION 1u
 
-/* Of a collection or a long string, only the first SUM_BYTES of the value are read; of a string, only its length. */
-static uint64_t size_of(enum hf_type type, uint64_t key_len, struct hf_slice value)
+uint64_t size_of(enum hf_type type, uint64_t key_len, struct hf_slice value)
 {
     struct item_sum sum = {.bytes = value.len};
 
@@ -45,6 +44,11 @@ struct hf_size hf_store_size(const struct hf_store *s)
 {
     struct hf_size all = {0};
 
+    if (s->realms.entered != 0) {
+        for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
+            all.bytes += realms_head(&s->realms)->sums[i].bytes;
+        return all;
+    }
     for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
         const struct place_size *size = &s->databases[s->places.of[i]].size;
 
@@ -60,7 +64,7 @@ uint64_t hf_store_key_size(struct hf_store *s, struct hf_slice key)
 {
     const struct row *r = store_may_read(s) ? store_fetch(s, key) : NULL;
 
-    return r && store_is_live(s, row_expires(r)) ? size_of_row(r) : 0;
+    return r && store_is_live(s, row_expires(r)) ? size_of_row(r) - (row_key_len(r) - key.len) : 0;
 }
 
 void hf_store_set_full(struct hf_store *s, bool is_full)

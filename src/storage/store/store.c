@@ -76,10 +76,13 @@ static void count(struct hf_store *s, const struct row *r, uint64_t sign)
     else
         row_digest(r, digest);
     if (database == HF_DATABASE_BROKER) {
-        HF_ASSERT(expiring == 0 && row_due(r) == 0);
+        if (row_is_in_realm(r))
+            realms_count(s, r, sign);
+        else
+            HF_ASSERT(expiring == 0 && row_due(r) == 0);
     } else {
         if (s->changes.is_on)
-            changes_note(s, r, sign != 1);
+            changes_note(s, r, database, row_key(r), sign != 1);
         if (s->usage)
             usage_note_change(s, r, sign != 1);
         for (unsigned i = 0; i < 2; i++)
@@ -206,6 +209,11 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
     databases_end(s);
     pages_end_entry(s, s->meta.applied_index + 1);
     store_limit_old_caches(s);
+    if (s->realms.is_used) {
+        HF_ASSERT(s->realms.entered == 0);
+        realms_write_back(s);
+        realms_rest(&s->realms);
+    }
     h = hf_hash128(entry_bytes.ptr, entry_bytes.len);
     memcpy(both, s->meta.history, 16);
     hf_store_u64(both + 16, h.low64);
@@ -314,8 +322,9 @@ static struct row *fetch(struct hf_store *s, uint64_t hash, struct hf_slice key)
 
 struct row *store_fetch(struct hf_store *s, struct hf_slice key)
 {
-    uint64_t hash = hf_store_hash_key(s, key);
-    struct row *r = fetch(s, hash, key);
+    struct hf_slice stored = store_key(s, key);
+    uint64_t hash = hf_store_hash_key(s, stored);
+    struct row *r = fetch(s, hash, stored);
 
     if (store_has_notes(s))
         pauses_note_row(s, hash, key, r);
@@ -379,8 +388,10 @@ static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct 
 
 bool hf_store_peek(struct hf_store *s, struct hf_slice key, struct hf_row *row)
 {
-    uint64_t hash = hf_store_hash_key(s, key);
-    bool is_found = store_may_read(s) && peek(s, hash, key, row);
+    bool may_read = store_may_read(s);
+    struct hf_slice stored = store_key(s, key);
+    uint64_t hash = hf_store_hash_key(s, stored);
+    bool is_found = may_read && peek(s, hash, stored, row);
 
     store_worked(s, WORK_FIND);
     if (store_has_notes(s))
@@ -390,7 +401,8 @@ bool hf_store_peek(struct hf_store *s, struct hf_slice key, struct hf_row *row)
 
 void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *row)
 {
-    uint64_t hash = hf_store_hash_key(s, key);
+    struct hf_slice stored = store_key(s, key);
+    uint64_t hash = hf_store_hash_key(s, stored);
     struct cell *cell;
 
     store_worked(s, WORK_CHANGE + row->value.len / WORK_BYTES);
@@ -399,13 +411,13 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
     HF_ASSERT(s->in_entry);
     HF_ASSERT(row->type != HF_TYPE_NONE && !type_has_items(row->type));
     HF_ASSERT(row->expires_at_ms >= 0);
-    HF_ASSERT(row->lease == 0 || leases_is_live(&s->leases, row->lease));
+    HF_ASSERT(row->lease == 0 || (leases_is_live(&s->leases, row->lease) && store_may_see_lease(s, row->lease)));
     s->expiries_set += row->expires_at_ms != 0 || row->lease != 0;
     if (long_is_due(s, row->type, row->value.len)) {
         long_put(s, key, row);
         return;
     }
-    cell = store_fetch_for_write(s, hash, key);
+    cell = store_fetch_for_write(s, hash, stored);
     if (s->err != 0)
         return;
     s->has_absent = false;
@@ -413,9 +425,7 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
         store_subtract(s, cell->row);
         dropped_add(s, cell->row);
     } else {
-        cell = cache_find(store_cache(s), hash, key); /* a tombstone has the rowid */
-        if (!cell)
-            cell = cache_insert(store_cache(s), row_new(hash, key, (uint32_t)row->value.len));
+        cell = store_create(s, hash, stored, row->value.len);
     }
     store_add(s, cache_set(store_cache(s), cell, row->version, row->lease ? -(int64_t)row->lease : row->expires_at_ms,
                            row->type, &row->value));
@@ -428,7 +438,7 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
 static bool should_strip(const struct hf_store *s, const struct row *r)
 {
     return r->value_len > RUN_ROW_MAX && row_is_clean(r) && !type_has_items(row_type(r)) &&
-           s->cache.changed_bytes + s->cache.frozen_bytes + r->size > s->memory_max / 4;
+           store_changed_row_bytes(s) + s->cache.frozen_bytes + s->broker.frozen_bytes + r->size > s->memory_max / 4;
 }
 
 /* `expires` is encoded as in row_expires. */
@@ -440,6 +450,7 @@ static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int
     if (!store_may_change(s, 0))
         return;
     HF_ASSERT(s->in_entry);
+    key = store_key(s, key);
     cell = store_fetch_for_write(s, hf_store_hash_key(s, key), key);
     if (s->err != 0)
         return;
@@ -464,7 +475,7 @@ void hf_store_touch(struct hf_store *s, struct hf_slice key, uint64_t version, i
 
 void hf_store_attach(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t lease)
 {
-    HF_ASSERT(s->err != 0 || leases_is_live(&s->leases, lease));
+    HF_ASSERT(s->err != 0 || (leases_is_live(&s->leases, lease) && store_may_see_lease(s, lease)));
     touch(s, key, version, -(int64_t)lease);
 }
 
@@ -477,6 +488,7 @@ bool hf_store_del(struct hf_store *s, struct hf_slice key)
     if (s->err != 0)
         return false;
     HF_ASSERT(s->in_entry);
+    key = store_key(s, key);
     cell = store_fetch_for_write(s, hf_store_hash_key(s, key), key);
     if (!cell)
         return false;
@@ -485,7 +497,7 @@ bool hf_store_del(struct hf_store *s, struct hf_slice key)
     was_live = store_is_live(s, row_expires(cell->row));
     store_subtract(s, cell->row);
     dropped_add(s, cell->row);
-    cache_erase(store_cache(s), cell);
+    store_erase(s, cell);
     store_make_room(s, NULL);
     return was_live;
 }
@@ -498,6 +510,10 @@ void hf_store_clear(struct hf_store *s)
     if (s->err != 0)
         return;
     HF_ASSERT(s->in_entry);
+    if (s->realms.entered != 0) {
+        keyspaces_flush(s, 0, HF_DATABASES_MAX);
+        return;
+    }
     s->meter.now.bytes += METERED_CLEAR_BYTES;
     meter_forget_keys(&s->meter); /* their rows stay in memory */
     scan_lose(s);

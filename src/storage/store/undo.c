@@ -58,7 +58,8 @@ void undo_save_all(struct hf_store *s, struct row_cache *cleared)
     b->steps = s->dropped_steps;
     s->dropped_steps = (struct hf_buf){0};
     HF_LIST_EACH (const struct grant, g, &s->leases.t.all, in_all)
-        save_lease(g, &b->leases);
+        if (!(g->id & HF_LEASE_IN_REALM))
+            save_lease(g, &b->leases);
     memcpy(b->digest, s->digest, sizeof b->digest);
     memcpy(b->settings_digest, s->settings.digest, sizeof b->settings_digest);
     b->keys = s->meta.keys;
@@ -124,6 +125,8 @@ void hf_store_save(struct hf_store *s)
     if (s->err != 0 && s->err != METER_ERROR)
         return;
     HF_ASSERT(s->in_entry);
+    if (s->realms.is_used)
+        realms_write_back(s);
     /* A row that already has the new mark would not be copied. The upper half is left for nested savepoints. */
     if (!u->is_open && s->n_savepoints > UINT32_MAX / 2) {
         clear_marks(&s->cache.keys);
@@ -221,6 +224,8 @@ static void put_back_cleared(struct hf_store *s)
     s->due_keys.due_ms = b->keys_due_ms;
     s->due_items.due_ms = b->items_due_ms;
     HF_LIST_EACH (struct grant, g, &s->leases.t.all, in_all) {
+        if (g->id & HF_LEASE_IN_REALM)
+            continue;
         ((struct lease *)g)->rows.n = 0;
         ((struct lease *)g)->n_keys = 0;
     }
@@ -300,7 +305,7 @@ void hf_store_undo(struct hf_store *s)
     if (s->err == 0) {
         HF_ASSERT(u->is_open);
         u->is_open = s->broker.undo.is_open = false;
-        s->changes.is_paused = true;
+        s->changes.is_paused = s->realms.is_undoing = true;
         pages_undo(s);
         put_back_leases(s);
         if (s->before.flushed.rows)
@@ -316,7 +321,9 @@ void hf_store_undo(struct hf_store *s)
         s->nodes_made = s->before.nodes_made;
         s->has_absent = false;
         databases_put_back(s, &s->before.places);
-        s->changes.is_paused = false;
+        s->changes.is_paused = s->realms.is_undoing = false;
+        if (s->realms.is_used)
+            realms_undone(s);
         changes_forget(&s->changes, s->before.n_changes);
     }
     meter_enforce(s);

@@ -143,7 +143,7 @@ static struct slot refresh(struct hf_store *s, uint32_t tag)
     uint32_t now = now_of(u);
     struct slot at;
 
-    if (u->n_buckets < BUCKETS_MAX && (uint64_t)u->n_buckets * KEYS_PER_BUCKET < s->meta.keys)
+    if (u->n_buckets < BUCKETS_MAX && (uint64_t)u->n_buckets * KEYS_PER_BUCKET < store_all_keys(s))
         add_bucket(u);
     at = find(u, tag);
     if (at.i < SLOTS) {
@@ -231,9 +231,9 @@ void hf_store_note_read(struct hf_store *s, struct hf_slice key)
     uint32_t tag;
     struct slot at;
 
-    if (u == NULL || s->selected == HF_DATABASE_BROKER)
+    if (u == NULL || s->number == HF_DATABASE_BROKER)
         return;
-    tag = tag_of(hf_store_hash_key(s, key));
+    tag = tag_of(hf_store_hash_key(s, store_key(s, key)));
     at = refresh(s, tag);
     count_use(u, at);
     if (at.bucket->unreported >> at.i & 1 || u->unreported.len == UNREPORTED_MAX * sizeof tag)
@@ -246,11 +246,13 @@ void hf_store_note_read(struct hf_store *s, struct hf_slice key)
 struct hf_use hf_store_use_of(const struct hf_store *s, struct hf_slice key)
 {
     const struct hf_usage *u = s->usage;
+    struct hf_buf stored = {0};
     struct slot at;
 
     if (u == NULL)
         return (struct hf_use){0};
-    at = find(u, tag_of(hf_store_hash_key(s, key)));
+    at = find(u, tag_of(hf_store_hash_key(s, s->realms.entered != 0 ? realms_key(&s->realms, &stored, key) : key)));
+    hf_buf_free(&stored);
     if (at.i == SLOTS)
         return (struct hf_use){.idle_ms = u->env->boot_ms(u->env) - u->created_ms};
     return use_at(u, at, now_of(u));

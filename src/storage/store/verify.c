@@ -3,6 +3,7 @@
 #include "store/verify.h"
 #include "store/grants.h"
 #include "store/page_state.h"
+#include "store/realm_format.h"
 #include "store/settings.h"
 #include "store/tree_check.h"
 
@@ -81,9 +82,10 @@ struct verify {
     void *data;
     uint64_t total;
     bool is_canceled;
-    struct database databases[PLACES_MAX]; /* element 0 has the totals */
+    struct database databases[SUMS_MAX]; /* element 0 has the totals */
     struct tree_check trees;
     struct page_sums pages;
+    uint64_t realm_sum;  /* see realm_check_row */
     uint64_t expiry_sum; /* of (rowid, expires_at, key) of expiring rows; the indexes must have the same sum */
 };
 
@@ -140,6 +142,11 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
 
     if (type_has_items(type) && !trees_add_row(&v->trees, database, type, key, value))
         return false;
+    if (key_is_in_realm(database, key)) {
+        v->databases[SUMS_OF_REALMS].keys++;
+        if (!realm_check_row(&v->realm_sum, type, expires_at_ms != 0, key, value))
+            return false;
+    }
     value.len = type_digest_len(type, value.len);
     canon->len = 0;
     p = hf_buf_reserve(canon, CANON_HEADER + key.len + value.len);
@@ -275,7 +282,7 @@ static int check_databases(struct verify *v)
         int64_t id = sqlite3_column_int64(st, 0);
         const uint8_t *digest = sqlite3_column_blob(st, 3);
 
-        is_right = id > 0 && id < PLACES_MAX && sqlite3_column_bytes(st, 3) == 16;
+        is_right = id > 0 && id < SUMS_MAX && sqlite3_column_bytes(st, 3) == 16;
         if (!is_right)
             break;
         v->databases[id].keys -= (uint64_t)sqlite3_column_int64(st, 1);
@@ -287,7 +294,7 @@ static int check_databases(struct verify *v)
     if (is_right && rc != SQLITE_OK && rc != SQLITE_DONE)
         return disk_refuse_sqlite(v->r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
                                   "cannot read table databases");
-    for (unsigned i = 1; i < PLACES_MAX; i++) {
+    for (unsigned i = 1; i < SUMS_MAX; i++) {
         const struct database *d = &v->databases[i];
         is_right = is_right && (d->keys | d->expiring | d->digest[0] | d->digest[1]) == 0;
     }
@@ -307,10 +314,13 @@ static int check_sums(struct verify *v, const struct file_state *f)
     for (unsigned i = 0; i < 2; i++)
         hf_store_u64(digest + i * 8, v->databases[0].digest[i] + f->settings.digest[i] + leases[i] + sessions[i]);
     if (v->databases[0].keys - v->databases[HF_DATABASE_BROKER].keys != f->facts.meta.keys ||
-        v->databases[0].expiring != f->facts.keys_expiring)
+        v->databases[0].expiring - v->databases[HF_DATABASE_BROKER].expiring != f->facts.keys_expiring)
         return disk_refuse(v->r, HF_E_CORRUPT, "damaged: the number of rows does not match table meta");
     if (memcmp(digest, f->facts.meta.digest, sizeof digest) != 0)
         return disk_refuse(v->r, HF_E_CORRUPT, "damaged: the digest of the rows does not match table meta");
+    if (v->realm_sum != 0)
+        return disk_refuse(v->r, HF_E_CORRUPT,
+                           "damaged: the keys of a tenant do not match its head or its directories");
     err = check_databases(v);
     if (err == 0)
         err = pages_check_sums(v->r, &v->pages);
@@ -393,10 +403,11 @@ struct hf_store_digest {
     _Atomic unsigned next_share, done_shares;
     struct {
         _Atomic uint64_t digest[2], keys, expiring;
-    } databases[PLACES_MAX];                 /* as in struct verify */
+    } databases[SUMS_MAX];                   /* as in struct verify */
     _Atomic uint64_t rows;                   /* for progress, as they are read */
     _Atomic uint64_t nodes, node_check, due; /* struct tree_sums */
     _Atomic uint64_t page_sum[2], n_pages;   /* struct page_sums */
+    _Atomic uint64_t realm_sum;
 };
 
 struct hf_store_digest *hf_store_digest_new(const char *path, const char *vfs,
@@ -502,7 +513,7 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
             err = canceled(&v);
         if (err != 0)
             break;
-        for (unsigned i = 0; i < PLACES_MAX; i++) {
+        for (unsigned i = 0; i < SUMS_MAX; i++) {
             atomic_fetch_add(&d->databases[i].digest[0], v.databases[i].digest[0]);
             atomic_fetch_add(&d->databases[i].digest[1], v.databases[i].digest[1]);
             atomic_fetch_add(&d->databases[i].keys, v.databases[i].keys);
@@ -514,6 +525,7 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
         atomic_fetch_add(&d->page_sum[0], v.pages.sum.half[0]);
         atomic_fetch_add(&d->page_sum[1], v.pages.sum.half[1]);
         atomic_fetch_add(&d->n_pages, v.pages.n);
+        atomic_fetch_add(&d->realm_sum, v.realm_sum);
         atomic_fetch_add(&d->done_shares, 1);
     }
     if (err != 0)
@@ -532,7 +544,7 @@ int hf_store_digest_check(struct hf_store_digest *d, struct hf_store_info *info,
     int err;
 
     HF_ASSERT(atomic_load(&d->done_shares) == SHARES);
-    for (unsigned i = 0; i < PLACES_MAX; i++)
+    for (unsigned i = 0; i < SUMS_MAX; i++)
         v.databases[i] = (struct database){
             .keys = atomic_load(&d->databases[i].keys),
             .expiring = atomic_load(&d->databases[i].expiring),
@@ -544,6 +556,7 @@ int hf_store_digest_check(struct hf_store_digest *d, struct hf_store_info *info,
     if (err == 0)
         err = trees_start(&r, state.facts.key_seed, &v.trees);
     v.trees.sums = (struct tree_sums){atomic_load(&d->nodes), atomic_load(&d->node_check), atomic_load(&d->due)};
+    v.realm_sum = atomic_load(&d->realm_sum);
     v.pages = (struct page_sums){{{d->page_sum[0], d->page_sum[1]}}, d->n_pages};
     if (err == 0)
         err = check_sums(&v, &state);

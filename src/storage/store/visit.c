@@ -1,7 +1,8 @@
 /* visit.c: scans, random keys, and the full digest.
  *
  * The scan order is (position, key), where the position is the upper 43 bits of the key's hash. It depends only on the
- * key, so a cursor, which is the next position to visit, stays valid indefinitely and on every node. */
+ * key, so a cursor, which is the next position to visit, stays valid indefinitely and on every node. In a realm, the
+ * order is that of the keyspace's directory. */
 #include "store/internal.h"
 #include "store/scatter.h"
 #include "store/tree_check.h"
@@ -17,6 +18,7 @@
 
 #define GATHER_ROWS_MIN 32u
 #define GATHER_ROWS_MAX 256u /* rows are gathered without a pause */
+#define SKIPPED_A_VISIT 16u
 
 /* Rows of a range of positions, gathered from the database and the cache so that they can be visited in order. */
 struct found {
@@ -72,7 +74,8 @@ static void add_changed(void *range, const struct row *r)
     struct range *g = range;
     uint64_t position = hash_group(r->hash, store_group_bits(g->s, g->s->selected));
 
-    if (r->present && hash_database(r->hash) == g->s->selected && position >= g->from && position < g->to)
+    if (r->present && hash_database(r->hash) == g->s->selected && !row_is_in_realm(r) && position >= g->from &&
+        position < g->to)
         add_found(g, position, row_key(r), type_shown(row_type(r)), row_version(r), row_expires(r));
 }
 
@@ -86,13 +89,11 @@ static bool is_covered(struct hf_store *s, struct hf_slice key)
     return cell && !row_is_clean(cell->row);
 }
 
-static void gather(struct hf_store *s, struct range *g)
+static void gather_in_root(struct hf_store *s, struct range *g)
 {
     unsigned shift = 64u - store_group_bits(s, s->selected);
     sqlite3_stmt *st = store_stmt(s, STMT_SCAN);
 
-    g->n = 0;
-    g->keys.len = 0;
     if (st) {
         sqlite3_bind_int64(st, 1, rowid_at(s->selected, g->from, 0));
         sqlite3_bind_int64(st, 2, rowid_at(s->selected, g->to - 1, STORE_ORDINAL_MAX));
@@ -103,12 +104,38 @@ static void gather(struct hf_store *s, struct range *g)
 
         if (s->selected != 0)
             position &= (1ull << OTHER_GROUP_BITS) - 1;
-        if (!is_covered(s, key))
+        if (!key_is_in_realm(s->selected, key) && !is_covered(s, key))
             add_found(g, position, key, type_shown((enum hf_type)(sqlite3_column_int(st, 1) & (int)TYPE_MASK)),
                       (uint64_t)sqlite3_column_int64(st, 2), sqlite3_column_int64(st, 3));
     }
     /* Position 1 has the hashes of position 0, too. */
     cache_visit_changed(store_cache(s), g->from <= 1 ? 0 : g->from << shift, (g->to << shift) - 1, add_changed, g);
+}
+
+/* Gathers only the names. Each row needs a lookup, which visit_position makes. */
+static void gather_in_realm(struct hf_store *s, struct range *g)
+{
+    struct hf_buf names = {0};
+    struct hf_reader in;
+
+    keyspace_list(s, s->number, g->from, g->to, &names);
+    in = hf_reader(hf_buf_slice(&names));
+    while (hf_reader_left(&in) != 0) {
+        struct hf_slice name = hf_read_slice(&in);
+
+        add_found(g, keyspace_position(s, name), name, HF_TYPE_NONE, 0, 0);
+    }
+    hf_buf_free(&names);
+}
+
+static void gather(struct hf_store *s, struct range *g)
+{
+    g->n = 0;
+    g->keys.len = 0;
+    if (s->realms.entered != 0)
+        gather_in_realm(s, g);
+    else
+        gather_in_root(s, g);
     if (g->n > 1)
         qsort_r(g->rows, g->n, sizeof g->rows[0], compare_found, g);
 }
@@ -123,9 +150,11 @@ static uint64_t visit_position(struct hf_store *s, struct range *g, uint32_t i, 
     for (; i < end && *go_on; i++) {
         struct found *r = &g->rows[i];
 
+        if (s->realms.entered != 0)
+            keyspace_peek(s, found_key(g, r), &r->row);
         if (!store_judge(s, r->row.expires_at_ms, &r->row) && !g->has_dead && !scan_is_live(g->scan, &r->row))
             continue;
-        if (g->scan && scan_has_touched(g->scan, hf_store_hash_key(s, found_key(g, r)), found_key(g, r)))
+        if (g->scan && scan_has_touched(g->scan, hf_store_hash_key(s, store_key(s, found_key(g, r))), found_key(g, r)))
             continue;
         store_worked(s, WORK_VISIT_KEY);
         *go_on = cb(data, found_key(g, r), &r->row);
@@ -135,10 +164,18 @@ static uint64_t visit_position(struct hf_store *s, struct range *g, uint32_t i, 
     return position + 1;
 }
 
+/* The root's broker shares its positions with the rows of all realms. Skipping one costs much less than a visit. */
+static uint64_t rows_to_scan(const struct hf_store *s)
+{
+    bool skips_realms = s->selected == HF_DATABASE_BROKER && s->realms.entered == 0;
+
+    return hf_store_count(s) + (skips_realms ? s->databases[SUMS_OF_REALMS].keys / SKIPPED_A_VISIT : 0);
+}
+
 /* Returns the width of a range of positions that has about `count` rows. */
 static uint64_t width_for(const struct hf_store *s, uint64_t count)
 {
-    uint64_t positions = 1ull << store_group_bits(s, s->selected), keys = hf_store_count(s), rows = count;
+    uint64_t positions = 1ull << store_group_bits(s, s->selected), keys = rows_to_scan(s), rows = count;
 
     if (rows > GATHER_ROWS_MAX)
         rows = GATHER_ROWS_MAX;
@@ -208,7 +245,7 @@ uint64_t hf_store_scan_scattered(struct hf_store *s, uint64_t cursor, uint64_t c
 
     if (bits > store_group_bits(s, s->selected)) /* no scan has returned this cursor */
         return 0;
-    while (cursor == 0 && positions >> bits > 1 && hf_store_count(s) >> bits > count)
+    while (cursor == 0 && positions >> bits > 1 && rows_to_scan(s) >> bits > count)
         bits++;
     width = positions >> bits;
     first = at & ~(width - 1);
@@ -342,7 +379,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
     struct refusal refusal = {s->path, s->c.db, true, s->err_text, sizeof s->err_text};
     struct settings settings = {0};
     uint64_t sum[2], digest[2], leases[2] = {0}, sessions[2] = {0}, keys = 0, expiring = 0;
-    uint64_t sizes[PLACES_MAX] = {0};
+    uint64_t sizes[PLACES_MAX] = {0}, realms = 0;
     struct tree_check trees;
     struct page_sums pages = {0};
     int64_t next = INT64_MIN;
@@ -382,7 +419,9 @@ bool hf_store_digest_is_right(struct hf_store *s)
         sum[1] += digest[1];
         keys += !row_is_brokers(r);
         sizes[hash_database(r->hash)] += size_of_row(r);
-        expiring += row_expires(r) != 0;
+        expiring += row_expires(r) != 0 && !row_is_brokers(r);
+        if (row_is_in_realm(r) && !realm_check_row(&realms, row_type(r), row_expires(r) != 0, key, row_value(r)))
+            is_right = false;
         is_right = is_right && (!type_has_items(row_type(r)) ||
                                 trees_add_row(&trees, hash_database(r->hash), row_type(r), key, row_value(r)));
         row_free(r);
@@ -397,7 +436,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
     for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
         if (s->databases[i].size.unmeasured == 0 && s->databases[i].size.bytes != sizes[i])
             return false;
-    return s->err == 0 && keys == s->meta.keys && expiring == s->keys_expiring;
+    return s->err == 0 && keys == s->meta.keys && expiring == s->keys_expiring && realms == 0;
 }
 
 int hf_store_check(struct hf_store *s, char *why, size_t why_size)

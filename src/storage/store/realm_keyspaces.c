@@ -1,0 +1,193 @@
+/* realm_keyspaces.c: lists, flushes and deletes the keyspaces of a realm. Their rows are scattered among those of all
+ * realms, so they are found through their directories. A flush gives the database a new keyspace, and the old one
+ * remains as garbage. */
+#include "store/internal.h"
+
+#define METERED_FLUSH_BYTES 64u
+#define LISTED_BYTES_MAX    (4u << 20) /* of the names that one step deletes */
+
+/* ---- directories --------------------------------------------------------------------------------- */
+
+/* A scan position is the upper part of the position in the directory. */
+static unsigned position_shift(const struct hf_store *s)
+{
+    return s->position_mask == POSITION_LAST ? POSITION_BITS - OTHER_GROUP_BITS : 0; /* tests use fewer bits */
+}
+
+uint64_t keyspace_position(const struct hf_store *s, struct hf_slice name)
+{
+    return tree_position(s, name) >> position_shift(s);
+}
+
+struct listing {
+    uint64_t from, to; /* positions in the directory */
+    uint64_t n_left, bytes_max;
+    struct hf_buf *names;
+};
+
+static bool add_name(void *data, const struct hf_item *item)
+{
+    struct listing *l = data;
+
+    if (item->position >= l->to)
+        return false;
+    hf_buf_put_slice(l->names, item->name);
+    return --l->n_left != 0 && l->names->len < l->bytes_max;
+}
+
+static void list(struct hf_store *s, uint32_t keyspace, struct listing *l)
+{
+    uint8_t bytes[OWN_NAME_BYTES];
+    struct aside before;
+
+    realms_write_back(s);
+    before = aside_begin(s, s->realms.entered, KEYSPACE_OWN);
+    (void)hf_store_items_visit(s, own_name(bytes, OWN_DIRECTORY, keyspace), l->from, UINT64_MAX, add_name, l);
+    aside_end(s, &before);
+}
+
+void keyspace_list(struct hf_store *s, unsigned database, uint64_t from, uint64_t to, struct hf_buf *names)
+{
+    struct listing l = {from << position_shift(s), to << position_shift(s), UINT64_MAX, UINT64_MAX, names};
+
+    list(s, realms_head(&s->realms)->keyspaces[database], &l);
+}
+
+void keyspace_peek(struct hf_store *s, struct hf_slice name, struct hf_row *row)
+{
+    struct aside before = aside_begin(s, s->realms.entered, realms_head(&s->realms)->keyspaces[s->number]);
+
+    *row = (struct hf_row){0};
+    (void)hf_store_peek(s, name, row);
+    if (row->type == HF_TYPE_NONE)
+        store_damaged(s, "the directory of a realm has a missing key");
+    if (row->lease != 0)
+        row->expires_at_ms = -(int64_t)row->lease;
+    aside_end(s, &before);
+}
+
+/* ---- flushing ------------------------------------------------------------------------------------ */
+
+/* The counter may wrap, so it skips the keyspaces that are in use. */
+static uint32_t new_keyspace(struct hf_store *s, struct realm_head *h, struct hf_slice flushed)
+{
+    uint8_t name[sizeof(uint32_t)];
+    struct hf_item item;
+    uint32_t keyspace;
+
+    do {
+        keyspace = h->next_keyspace++;
+        hf_store_u32(name, keyspace);
+    } while (keyspace == KEYSPACE_OWN || realm_head_database(h, keyspace) != REALM_DATABASES ||
+             hf_store_item_get(s, flushed, hf_slice(name, sizeof name), &item));
+    return keyspace;
+}
+
+static void flush(struct hf_store *s, unsigned database)
+{
+    struct realm_head *h = realms_change(s);
+    struct keyspace_sums *sums = &h->sums[database], *garbage = &h->sums[REALM_DATABASES];
+    struct aside before = aside_begin(s, h->id, KEYSPACE_OWN);
+    uint8_t bytes[OWN_NAME_BYTES], name[sizeof(uint32_t)];
+    struct hf_slice flushed = own_name(bytes, OWN_FLUSHED, 0);
+
+    hf_store_u32(name, h->keyspaces[database]);
+    (void)hf_store_item_put(s, flushed, HF_TYPE_SET, 0, &(struct hf_item){.name = hf_slice(name, sizeof name)});
+    h->keyspaces[database] = new_keyspace(s, h, flushed);
+    h->n_flushed++;
+    garbage->keys += sums->keys;
+    garbage->expiring += sums->expiring;
+    garbage->bytes += sums->bytes;
+    *sums = (struct keyspace_sums){0};
+    aside_end(s, &before);
+}
+
+void keyspaces_flush(struct hf_store *s, unsigned first, unsigned end)
+{
+    for (unsigned i = first; i < end; i++) {
+        if (realms_head(&s->realms)->sums[i].keys == 0)
+            continue;
+        store_worked(s, WORK_CHANGE_ITEM);
+        s->meter.now.bytes += METERED_FLUSH_BYTES;
+        changes_note_all(s, i);
+        flush(s, i);
+    }
+    databases_take_place(s);
+}
+
+void keyspaces_swap(struct hf_store *s, unsigned a, unsigned b)
+{
+    struct realm_head *h = realms_change(s);
+    struct keyspace_sums sums = h->sums[a];
+    uint32_t keyspace = h->keyspaces[a];
+
+    h->keyspaces[a] = h->keyspaces[b];
+    h->sums[a] = h->sums[b];
+    h->keyspaces[b] = keyspace;
+    h->sums[b] = sums;
+    databases_take_place(s);
+}
+
+/* ---- deleting ------------------------------------------------------------------------------------ */
+
+/* Deletes the first keys, within the limits of the listing, which it reduces. */
+static void delete_keys(struct hf_store *s, uint32_t keyspace, struct listing *l)
+{
+    struct aside before = aside_begin(s, s->realms.entered, keyspace);
+    struct hf_reader in;
+
+    l->names->len = 0;
+    list(s, keyspace, l);
+    l->bytes_max -= hf_min_u64(l->bytes_max, l->names->len);
+    in = hf_reader(hf_buf_slice(l->names));
+    while (hf_reader_left(&in) != 0)
+        (void)hf_store_del(s, hf_read_slice(&in));
+    aside_end(s, &before);
+}
+
+/* The same for the first flushed keyspace, which counts as one more key when it has no others. */
+static void delete_flushed(struct hf_store *s, struct listing *l)
+{
+    struct aside before = aside_begin(s, s->realms.entered, KEYSPACE_OWN);
+    uint8_t bytes[OWN_NAME_BYTES], name[sizeof(uint32_t)];
+    struct hf_slice flushed = own_name(bytes, OWN_FLUSHED, 0);
+    struct hf_item item;
+
+    if (!hf_store_item_at(s, flushed, 0, &item) || item.name.len != sizeof name) {
+        store_damaged(s, "a flushed keyspace of a realm is missing");
+    } else {
+        memcpy(name, item.name.ptr, sizeof name);
+        delete_keys(s, hf_load_u32(name), l);
+        if (l->n_left != 0 && l->bytes_max != 0) {
+            (void)hf_store_item_del(s, flushed, 0, hf_slice(name, sizeof name));
+            realms_change(s)->n_flushed--;
+            l->n_left--;
+        }
+    }
+    aside_end(s, &before);
+}
+
+bool hf_store_realm_delete_some(struct hf_store *s, uint64_t id, uint32_t n_max)
+{
+    struct hf_buf names = {0};
+    struct listing l = {.to = UINT64_MAX, .n_left = n_max, .bytes_max = LISTED_BYTES_MAX, .names = &names};
+    const struct realm_head *h;
+    uint64_t previous;
+    bool is_done;
+
+    if (id == 0 || s->err != 0)
+        return true;
+    previous = hf_store_enter(s, id);
+    h = realms_head(&s->realms);
+    for (unsigned i = 0; h->state == HF_REALM_DEAD && i < REALM_DATABASES; i++)
+        if (h->sums[i].keys != 0)
+            flush(s, i);
+    while (h->n_flushed != 0 && l.n_left != 0 && l.bytes_max != 0 && s->err == 0)
+        delete_flushed(s, &l);
+    is_done = h->n_flushed == 0;
+    if (is_done && h->state == HF_REALM_DEAD)
+        realm_head_init(realms_change(s), id);
+    hf_buf_free(&names);
+    (void)hf_store_enter(s, previous);
+    return is_done;
+}
