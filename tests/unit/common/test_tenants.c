@@ -208,6 +208,23 @@ START_TEST(a_recovered_shard_refuses_half_an_import)
 }
 END_TEST
 
+/* R585. With _i, the survivor has missed STAGE too. */
+START_TEST(an_import_cannot_continue_after_a_recovery)
+{
+    uint64_t realm;
+
+    split(0);
+    realm = stage("a");
+    shards[SURVIVOR].log = _i ? SURVIVOR : 1;
+    (void)catch_up(1);
+    shards[SURVIVOR].log = SURVIVOR;
+    ck_assert_str_eq(write_in(1, realm, "SET lost v"), "OK");
+    recover(1);
+    (void)catch_up(1);
+    ck_assert_str_eq(write_in(1, realm, "HF.TENANT COMPLETE"), HF_ERR_REALM_INCOMPLETE);
+}
+END_TEST
+
 /* R586. _i selects DROP and CREATE or SWITCH, and whether the split is canceled. */
 START_TEST(both_sides_of_a_split_follow_a_tenant)
 {
@@ -331,6 +348,7 @@ int main(void)
     tcase_add_test(t, ids_differ_within_one_entry);
     tcase_add_loop_test(t, only_the_owner_has_a_realm, 0, 2);
     tcase_add_loop_test(t, a_recovered_shard_refuses_half_an_import, 0, 2);
+    tcase_add_loop_test(t, an_import_cannot_continue_after_a_recovery, 0, 2);
     tcase_add_loop_test(t, both_sides_of_a_split_follow_a_tenant, 0, 4);
     tcase_add_loop_test(t, a_hidden_realm_is_abandoned_an_hour_after_its_last_write, 0, 2);
     tcase_add_loop_test(t, deletion_takes_bounded_steps, 0, 2);
