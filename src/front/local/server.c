@@ -432,7 +432,7 @@ static const struct hf_command config_subcommands[] = {
     {
         .name = "config|set",
         .arity = -4,
-        .flags = HF_CMD_OPERATE | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .flags = HF_CMD_OPERATE | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_TENANT,
         .operate = operate_config_set,
         .audit = {.kind = HF_AUDIT_SETTINGS, .first = 2, .step = 2},
         .doc = {.group = HF_GROUP_SERVER,

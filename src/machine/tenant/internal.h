@@ -35,6 +35,10 @@ int32_t tenant_slot_of_info(const struct hf_args *args);
 void tenant_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void tenant_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 
+/* events.c */
+int tenant_plan_events(struct hf_plan *plan, const struct hf_args *args);
+void tenant_apply_events(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+
 /* delete.c */
 int tenant_plan_delete(struct hf_plan *plan, const struct hf_args *args);
 void tenant_apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);

@@ -1,6 +1,7 @@
 tenant_files = files(
   'change.c',
   'delete.c',
+  'events.c',
   'limits.c',
   'list.c',
   'rows.c',

@@ -2,6 +2,7 @@
 #include "command/rows.h"
 #include "command/local_ops.h"
 
+#include "command/tenant_events.h"
 #include "tenant/internal.h"
 
 #define DOC(...) HF_DOC(HF_GROUP_HOLDFAST, "0.5.0", __VA_ARGS__)
@@ -97,6 +98,7 @@ const struct hf_command hf_commands_tenant[] = {
 };
 
 const struct hf_command hf_commands_tenant_internal[] = {
+    {.name = HF_COMMAND_TENANT_EVENTS, .arity = 4, WRITES(events, HF_OP_TENANT_EVENTS, HF_CMD_COMMON)},
     {.name = HF_COMMAND_REALMS_DELETE, .arity = 2, WRITES(delete, HF_OP_REALMS_DELETE, 0)},
     {.name = NULL},
 };

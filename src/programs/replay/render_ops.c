@@ -8,6 +8,7 @@
 #include "command/carrier.h"
 #include "command/follow.h"
 #include "command/pause.h"
+#include "command/tenant_events.h"
 #include "common/common.h"
 #include "config/config.h"
 #include "coord/edit.h"
@@ -1163,5 +1164,6 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TENANT_STAGE] = ROW("$ n"),
     [HF_OP_TENANT_COMPLETE] = ROW("$"),
     [HF_OP_TENANT_SWITCH] = ROW("$ nuu _s"),
+    [HF_OP_TENANT_EVENTS] = ROW("$ nun"),
     [HF_OP_REALMS_DELETE] = ROW("$ _u", .flags = BOOKKEEPING),
 };

@@ -9,11 +9,15 @@
  *             at most for APPLY_WAIT_MS
  *
  * Nothing is rolled back. A change that fails after a part has taken effect returns UNKNOWN and reports that part. */
+#include "acl/tenants.h"
+#include "base/event_letters.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/hidden.h"
 #include "command/operation.h"
 #include "command/status.h"
+#include "command/tenant_events.h"
+#include "dispatch/realm.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>
@@ -27,11 +31,14 @@
 #define ERR_REVOKED                                                                                                    \
     "UNKNOWN outcome: requirepass is set, but the password is revoked; repeat this when there is a leader"
 #define ERR_NO_SETTING "ERR settings of this node cannot be changed while it runs"
+/* Concurrent changes of one tenant on this node. They share a lane with those of operators. */
+#define TENANT_CHANGES_MAX 32u
 
 struct change {
     struct change *next;
     struct hf_operator *o;
     struct hf_operation *op;
+    uint64_t realm;         /* unless 0, the only pair is the setting of this tenant */
     char **names, **values; /* of the cluster */
     uint32_t n, n_written;
     uint32_t n_local;       /* pairs of this node, 0 before they are kept */
@@ -91,8 +98,17 @@ struct hf_slice hf_operate_known_value(struct hf_operator *o, const char *name)
     return hf_slice_str(k ? k->value : "");
 }
 
+static const struct hf_rights_tenant *find_tenant(const struct hf_operator *o, uint64_t realm)
+{
+    return realm != 0 && o->config.rights ? hf_tenants_of_realm(o->config.rights, realm) : NULL;
+}
+
 static bool is_applied(const struct change *c)
 {
+    const struct hf_rights_tenant *tenant = find_tenant(c->o, c->realm);
+
+    if (c->realm != 0)
+        return tenant == NULL || strcmp(tenant->limits.events, c->values[0]) == 0;
     for (uint32_t i = 0; i < c->n; i++) {
         if (!hf_slice_eq(hf_operate_known_value(c->o, c->names[i]), hf_slice_str(c->values[i])))
             return false;
@@ -148,6 +164,22 @@ static void write_next(struct change *c)
     snprintf(name, sizeof name, HF_SETTING_CONFIG "%s", c->names[c->n_written]);
     words[1] = hf_slice_str(name);
     hf_operate_submit(c->o, words, 3, on_written, c);
+}
+
+static void write_for_tenant(struct change *c)
+{
+    char realm[24], letters[HF_EVENTS_BYTES];
+    struct hf_slice words[] = {
+        hf_slice_str(HF_COMMAND_TENANT_EVENTS), hf_tenants_name(find_tenant(c->o, c->realm)), {0}, {0}};
+
+    snprintf(realm, sizeof realm, "%" PRIu64, c->realm);
+    words[2] = hf_slice_str(realm);
+    if (hf_events_read(c->values[0], letters, sizeof letters)) {
+        hf_free(c->values[0]);
+        c->values[0] = hf_strdup(letters);
+    }
+    words[3] = hf_slice_str(c->values[0]);
+    hf_operate_submit(c->o, words, 4, on_written, c);
 }
 
 static void on_written(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
@@ -293,6 +325,7 @@ static void set_pairs(struct hf_operator *o, struct hf_operation *op, const stru
 
     c->o = o;
     c->op = op;
+    c->realm = hf_operation_realm(op);
     c->next = o->changes;
     o->changes = c;
     c->n_pairs = n;
@@ -311,23 +344,43 @@ static void set_pairs(struct hf_operator *o, struct hf_operation *op, const stru
             c->local[n + c->n_keeping++] = values[i];
         }
     }
-    if (*archive && o->config.probe_archive)
+    if (c->realm != 0)
+        write_for_tenant(c);
+    else if (*archive && o->config.probe_archive)
         o->config.probe_archive(o->config.probe_data, archive, on_probed, c);
     else
         on_probed(c, NULL);
+}
+
+static const char *find_refusal(const struct hf_operator *o, uint64_t realm, const struct hf_slice *names, uint32_t n)
+{
+    uint32_t n_changes = 0;
+
+    if (o->settings == NULL)
+        return ERR_NO_SETTING;
+    if (realm == 0)
+        return NULL;
+    if (n != 1 || !hf_slice_is(names[0], "notify-keyspace-events"))
+        return "NOPERM a tenant can set only notify-keyspace-events";
+    if (find_tenant(o, realm) == NULL)
+        return "ERR CONFIG SET failed - this realm is not the live one of a tenant";
+    for (const struct change *c = o->changes; c; c = c->next)
+        n_changes += c->realm == realm;
+    return n_changes >= TENANT_CHANGES_MAX ? "TRYAGAIN this tenant has too many CONFIG SET commands in progress" : NULL;
 }
 
 void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const struct hf_slice *given_names,
                                  const struct hf_slice *given_values, uint32_t n)
 {
     struct hf_operator *o = data;
+    const char *refusal = find_refusal(o, hf_operation_realm(op), given_names, n);
     struct hf_slice *names, *values;
     struct hf_default_text *texts;
     bool *is_cluster, is_valid = true;
     char err[512] = "";
 
-    if (o->settings == NULL) {
-        hf_operation_fail(op, ERR_NO_SETTING);
+    if (refusal != NULL) {
+        hf_operation_fail(op, refusal);
         return;
     }
     is_cluster = hf_calloc((size_t)n + 1, sizeof *is_cluster);

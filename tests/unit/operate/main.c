@@ -448,6 +448,7 @@ static const struct hf_settings_ops awaiting = {.data = sets,
 /* ---- the whole ----------------------------------------------------------------------------------------- */
 
 struct request {
+    struct hf_dispatch_req req; /* first, for hf_operation_realm */
     struct hf_operation op;
     int calls;
     char text[400];
