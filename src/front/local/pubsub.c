@@ -1,5 +1,7 @@
 /* pubsub.c: the subscribe and unsubscribe commands, PUBSUB and HF.UNWATCH. The subscriptions themselves are kept by
  * notify/subscribe.c. */
+#include "local/pubsub.h"
+
 #include "command/args.h"
 #include "command/rows.h"
 #include "local/rows.h"
@@ -36,7 +38,7 @@ static void subscribe(struct hf_local_ctx *cx, const struct hf_args *args, struc
 {
     for (uint32_t i = 1; i < args->n; i++) {
         if (!cx->ops->subscribe(cx->ops->data, cx->client, kind, args->at[i])) {
-            hf_reply_errorf(out, HF_ERR_SUBSCRIPTIONS, HF_SUBSCRIPTIONS_MAX, HF_SUBSCRIPTIONS_BYTES_MAX);
+            hf_reply_too_many_subscriptions(out, cx->client);
             return;
         }
         answer(cx, kind, false, &args->at[i], out);
@@ -233,10 +235,11 @@ static void local_pubsub(struct hf_local_ctx *cx, const struct hf_args *args, st
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define ROW(name_, arity_, flags_, local_)                                                                             \
-    .name = (name_), .arity = (arity_), .flags = HF_CMD_LOCAL | HF_CMD_LOADING | (flags_), .local = (local_)
+    .name = (name_), .arity = (arity_), .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_TENANT | (flags_),             \
+    .local = (local_)
 #define PUBSUB(name_, arity_)                                                                                          \
-    .name = (name_), .arity = (arity_), .flags = HF_CMD_READ | HF_CMD_LOADING, .level = HF_LEVEL_SUBSCRIBERS,          \
-    .read = read_pubsub, .local = local_pubsub
+    .name = (name_), .arity = (arity_), .flags = HF_CMD_READ | HF_CMD_LOADING | HF_CMD_TENANT,                         \
+    .level = HF_LEVEL_SUBSCRIBERS, .read = read_pubsub, .local = local_pubsub
 #define LISTENS (HF_CMD_FRAMING | HF_CMD_SUBSCRIBED | HF_CMD_OWN_CONNECTION)
 #define DOC(since_, complexity_, args_, summary_)                                                                      \
     .doc = {.group = HF_GROUP_PUBSUB,                                                                                  \

@@ -23,7 +23,7 @@ int64_t hf_tracking_redirect(const struct hf_client *c)
 /* ---- options ------------------------------------------------------------------------------------- */
 
 struct lookup {
-    uint64_t id;
+    uint64_t id, realm;
     bool is_found;
 };
 
@@ -31,14 +31,14 @@ static bool look_for(void *arg, struct hf_client *c)
 {
     struct lookup *l = arg;
 
-    l->is_found = c->id == l->id && c->protocol != 0; /* 0: not a Redis client */
+    l->is_found = c->id == l->id && c->realm == l->realm && c->protocol != 0; /* 0: not a Redis client */
     return !l->is_found;
 }
 
 /* 0, or the error. */
 static const char *parse_redirect(struct hf_local_ctx *cx, const struct hf_args *args, uint32_t i, uint64_t *redirect)
 {
-    struct lookup l = {0};
+    struct lookup l = {.realm = cx->client->realm};
     int64_t id;
 
     if (*redirect != 0)

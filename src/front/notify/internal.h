@@ -9,6 +9,7 @@
  * backlog.c    recent key changes, from which a watch can resume
  * shards.c     the effects of several shards, and of a split
  * relayed.c    the feeds of other shards
+ * realms.c     the instances for tenants
  * tracking.h   CLIENT TRACKING and its files */
 #ifndef HF_NOTIFY_INTERNAL_H
 #define HF_NOTIFY_INTERNAL_H
@@ -16,11 +17,14 @@
 #include "base/table.h"
 #include "command/feed.h"
 #include "mesh/follow.h"
+#include "mesh/realms.h"
 #include "notify/notify.h"
 #include "notify/tracking.h"
 
 /* Other nodes in the census; more than a cluster can have members. */
 #define HF_NOTIFY_NODES_MAX 20u
+/* The memory for the changes of an entry that is kept for the next one. */
+#define HF_NOTIFY_CHANGES_KEPT_BYTES (256u << 10)
 
 /* One connection's subscription to one topic. */
 struct hf_notify_subscription {
@@ -41,6 +45,7 @@ struct hf_notify_message {
 /* A channel, pattern, shard channel, watched key or watched prefix with subscribers on this node or another. */
 struct hf_notify_topic {
     struct hf_table_link link;
+    struct hf_notify *nt;
     struct hf_list_node in_patterns;
     struct hf_notify_topic *next_unsent;
     struct hf_notify_topic *next_changed;
@@ -81,11 +86,11 @@ struct hf_notify_reports {
     struct hf_prng prng;
     struct hf_task task;
     struct hf_timer timer;
-    bool has_news;              /* subscriptions have changed in this loop turn */
-    uint64_t change, confirmed; /* subscription changes are numbered: the latest, and the latest released */
-    struct hf_list waiting;     /* connections with held replies */
-    struct hf_list targets;     /* the shards that receive reports; this node's is the first */
-    uint32_t n_shards;          /* all below this are among them */
+    bool has_news;          /* subscriptions have changed in this loop turn */
+    uint64_t change;        /* the number of the latest subscription change */
+    struct hf_list holding; /* realms with held replies */
+    struct hf_list targets; /* the shards that receive reports; this node's is the first */
+    uint32_t n_shards;      /* all below this are among them */
 };
 
 /* What a subscription or a tracker needs from other shards. */
@@ -105,9 +110,31 @@ struct hf_notify_shards {
     struct hf_slots owned, served; /* by this node's shard: with and without the slots that wait for a split */
 };
 
+struct hf_notify_realms {
+    struct hf_table table;
+    struct hf_list list, touched;     /* the latter have changes or invalidations to send */
+    struct hf_notify_backlog backlog; /* of all realms of this shard. Each change begins with u64 realm */
+    struct hf_buf changes;            /* those of the entry with this index, until it ends */
+    uint64_t index;
+    size_t tracked_bytes;
+};
+
+struct hf_notify_realm {
+    struct hf_table_link link;
+    struct hf_list_node in_realms, in_touched, in_holding;
+    struct hf_realm_feed feed;
+    uint32_t watched_ticks; /* until its changes are no longer kept */
+    uint64_t reminded;      /* the middle of the owner's recent feed at the last tick */
+    bool has_past;          /* `backlog` continues the recent feed of another shard */
+    bool is_touched;
+};
+
+/* The notifications of the root, or of one realm. Only the root uses the members from `realms` on, and a realm's are
+ * zero, so it behaves as in a cluster with one shard. */
 struct hf_notify {
+    struct hf_notify *root;
+    struct hf_notify_realm realm; /* zero in the root */
     struct hf_notify_config config;
-    struct hf_feed_listener listener;
     struct hf_list conns; /* in the order of attachment */
     bool is_ready;        /* the node has applied the entries that its log had at the start */
     bool is_closing;
@@ -115,6 +142,7 @@ struct hf_notify {
         struct hf_table table;
         struct hf_list patterns; /* newest first */
         struct hf_notify_topic *unsent;
+        size_t name_bytes;
         uint64_t n_here;                                /* subscriptions on this node */
         struct hf_gauge *gauges[HF_SUBSCRIPTION_KINDS]; /* topics with subscribers on this node; NULL = not counted */
     } topics;
@@ -131,20 +159,47 @@ struct hf_notify {
         struct hf_notify_topic *changed; /* the topics that they affect */
     } watch;
     struct hf_notify_tracking tracking;
-    struct hf_notify_reports reports;
-    struct hf_notify_node nodes[HF_NOTIFY_NODES_MAX];
-    struct hf_timer census_timer;
-    struct hf_notify_shards shards;
+    struct {
+        uint64_t confirmed; /* the latest subscription change that is released */
+        struct hf_list conns;
+    } held; /* replies */
     struct {
         struct hf_follower follower;
         uint64_t n_needs[HF_NEEDS]; /* on the ordinary port */
         bool is_delivering;         /* the current records are those of another shard */
     } relayed;
+    struct hf_notify_realms realms;
+    struct hf_feed_listener listener;
+    struct hf_notify_reports reports;
+    struct hf_notify_node nodes[HF_NOTIFY_NODES_MAX];
+    struct hf_timer census_timer;
+    struct hf_notify_shards shards;
 };
+
+/* Reports whether this is a realm that another shard owns. */
+static inline bool hf_notify_is_relayed(const struct hf_notify *nt)
+{
+    return nt != nt->root && nt->realm.feed.shard != nt->root->shards.own;
+}
+
+static inline bool hf_notify_has_watches(const struct hf_notify_conn *c)
+{
+    return c->client->n_subscriptions[HF_SUBSCRIPTION_KEY] + c->client->n_subscriptions[HF_SUBSCRIPTION_PREFIX] != 0;
+}
+
+/* Appends a change in the format of backlog.c. */
+static inline void hf_notify_change_put(struct hf_buf *to, const struct hf_change *change)
+{
+    hf_buf_put_u8(to, (uint8_t)change->database);
+    hf_buf_put_u8(to, (uint8_t)change->after);
+    hf_buf_put_u8(to, change->is_all);
+    hf_buf_put_slice(to, change->key);
+}
 
 static inline void hf_notify_push(struct hf_notify_conn *c, struct hf_slice flat)
 {
-    c->nt->config.front->push(c, flat);
+    if (c->client->realm == c->nt->realm.feed.realm) /* otherwise it is leaving, and has deferred invalidations */
+        c->nt->config.front->push(c, flat);
 }
 
 static inline const struct hf_node_status *hf_notify_status(const struct hf_notify *nt)
@@ -168,6 +223,23 @@ static inline bool hf_notify_is_ordinary(const struct hf_notify_conn *c)
     return !c->client->is_cluster && !c->client->is_sentinel;
 }
 
+/* realms.c */
+/* Moves the connection to the instance of its realm, and returns that. */
+struct hf_notify *hf_notify_join(struct hf_notify_conn *c);
+/* Processes a realm's record of this node's feed. Flush after the last record of a batch. */
+void hf_notify_realms_note(struct hf_notify *root, const struct hf_feed_record *r);
+void hf_notify_realms_flush(struct hf_notify *root);
+/* This node's feed is complete only after this index. */
+void hf_notify_realms_restart(struct hf_notify *root, uint64_t index);
+/* Includes the realm in the next flush. It ignores the root. */
+void hf_notify_realm_touch(struct hf_notify *nt);
+/* Requests what the realm's clients need from its owner. */
+void hf_notify_realm_update(struct hf_notify *nt);
+void hf_notify_realm_prepare_watch(struct hf_notify_conn *c);
+void hf_notify_realms_tick(struct hf_notify *root);
+void hf_notify_realms_stop(struct hf_notify *root);
+void hf_notify_realms_free(struct hf_notify *root);
+
 /* relayed.c */
 void hf_notify_relayed_open(struct hf_notify *nt);
 /* Requests what the current clients and settings need from other shards. */
@@ -185,6 +257,12 @@ void hf_notify_disconnect(struct hf_notify_conn *c);
 const char *hf_notify_watch_refusal(const struct hf_notify_conn *c, const struct hf_args *words);
 
 /* notify.c */
+/* Reports whether messages of this node's feed are delivered. */
+bool hf_notify_is_ready(struct hf_notify *nt);
+/* Ends everything that the connection has in its instance, and attaches it to another. */
+void hf_notify_move(struct hf_notify_conn *c, struct hf_notify *to);
+/* Frees what the root and a realm have in common, including nt. */
+void hf_notify_free_tables(struct hf_notify *nt);
 /* Requests the feed records that the current subscriptions, trackers and settings need. Returns the log index after
  * which the feed contains all of them. */
 uint64_t hf_notify_want_feed(struct hf_notify *nt);
@@ -215,6 +293,8 @@ void hf_notify_reports_free(struct hf_notify *nt);
 void hf_notify_reports_note(struct hf_notify_conn *c, struct hf_notify_topic *t);
 /* Holds the connection's next replies until the reports are applied and the other shards relay their feeds. */
 void hf_notify_reports_hold(struct hf_notify_conn *c);
+/* The realm has a new owner. */
+void hf_notify_reports_move(struct hf_notify *nt);
 /* The shards or their feeds have changed. */
 void hf_notify_reports_wake(struct hf_notify *nt);
 /* Removes the connection from the list of those with held replies. */
@@ -243,6 +323,8 @@ void hf_notify_watch_topic_opened(struct hf_notify *nt, const struct hf_notify_t
 void hf_notify_watch_topic_freed(struct hf_notify *nt, const struct hf_notify_topic *t);
 /* Sends an empty message to watches whose keys have not changed for long, so that they can resume at a later index. */
 void hf_notify_watch_tick(struct hf_notify *nt);
+/* The same for the watches whose last index is below `middle`. */
+void hf_notify_watch_remind(struct hf_notify *nt, uint64_t middle, uint64_t index);
 
 /* backlog.c */
 /* Empties the backlog, which is then complete after this index. */

@@ -25,7 +25,7 @@ static void close_listeners(struct hf_notify *nt)
 
 /* The messages of entries that a node replays after a start have been delivered before. Once it knows a leader, no
  * other problem may suppress a message, because its subscribers would not learn of the gap. */
-static bool is_ready(struct hf_notify *nt)
+bool hf_notify_is_ready(struct hf_notify *nt)
 {
     nt->is_ready = nt->is_ready || hf_notify_status(nt)->leader_id != 0;
     return nt->is_ready;
@@ -34,14 +34,17 @@ static bool is_ready(struct hf_notify *nt)
 static void on_feed(void *data, struct hf_slice records)
 {
     struct hf_notify *nt = data;
-    bool is_heard = nt->topics.n_here != 0 && is_ready(nt);
+    bool is_heard = nt->topics.n_here != 0 && hf_notify_is_ready(nt), has_realms = false;
     struct hf_reader in = hf_reader(records);
     struct hf_feed_record r;
     uint64_t index = 0;
 
     while (!nt->is_closing && hf_feed_next(&in, &index, &r)) {
-        if (r.realm != 0)
+        if (r.realm != 0) {
+            hf_notify_realms_note(nt, &r);
+            has_realms = true;
             continue;
+        }
         if (r.kind == HF_FEED_KEY && !r.change.is_all && !hf_notify_covers(nt, r.change.key))
             continue;
         if (nt->tracking.n_clients != 0 && (r.kind == HF_FEED_KEY || r.kind == HF_FEED_GAP))
@@ -60,6 +63,7 @@ static void on_feed(void *data, struct hf_slice records)
         case HF_FEED_GAP:
             hf_notify_backlog_restart(&nt->backlog, r.index);
             close_listeners(nt);
+            hf_notify_realms_restart(nt, r.index);
             hf_notify_reports_refresh(nt);
             break;
         case HF_FEED_REPORTERS:
@@ -71,18 +75,26 @@ static void on_feed(void *data, struct hf_slice records)
             break;
         }
     }
+    if (has_realms)
+        hf_notify_realms_flush(nt);
     hf_notify_watch_flush(nt);
     if (nt->tracking.n_clients != 0)
         hf_notify_tracking_end_feed(nt, index);
 }
 
-uint64_t hf_notify_want_feed(struct hf_notify *nt)
+static unsigned wants_of(const struct hf_notify *nt)
 {
     bool is_heard = nt->topics.n_here != 0, wants_events = is_heard && nt->config.events != 0;
     bool wants_keys = nt->backlog.bytes_max != 0 || wants_events || nt->tracking.n_clients != 0;
-    unsigned wants = (wants_keys ? HF_FEED_KEYS : 0) | (is_heard ? HF_FEED_MESSAGES : 0);
 
-    return hf_dispatcher_set_wants(nt->config.dispatcher, &nt->listener, wants);
+    if (nt->realms.table.n != 0)
+        return HF_FEED_KEYS | HF_FEED_MESSAGES;
+    return (wants_keys ? HF_FEED_KEYS : 0) | (is_heard ? HF_FEED_MESSAGES : 0);
+}
+
+uint64_t hf_notify_want_feed(struct hf_notify *nt)
+{
+    return hf_dispatcher_set_wants(nt->config.dispatcher, &nt->root->listener, wants_of(nt->root));
 }
 
 void hf_notify_set_events(struct hf_notify *nt, uint32_t classes)
@@ -96,6 +108,7 @@ struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
 {
     struct hf_notify *nt = hf_calloc(1, sizeof *nt);
 
+    nt->root = nt;
     nt->config = *config;
     nt->shards.own = hf_mesh_shard(config->mesh);
     hf_notify_relayed_open(nt);
@@ -109,12 +122,14 @@ struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
     nt->backlog.bytes_max = config->backlog_bytes;
     if (config->backlog_bytes != 0)
         hf_notify_backlog_restart(&nt->backlog, hf_notify_want_feed(nt));
+    hf_notify_realms_restart(nt, nt->backlog.after);
     return nt;
 }
 
 void hf_notify_stop(struct hf_notify *nt)
 {
     nt->is_closing = true;
+    hf_notify_realms_stop(nt);
     hf_notify_relayed_update(nt);
 }
 
@@ -123,6 +138,12 @@ void hf_notify_free(struct hf_notify *nt)
     hf_dispatcher_remove_listener(nt->config.dispatcher, &nt->listener);
     nt->config.env->timer_stop(nt->config.env, &nt->census_timer);
     hf_notify_reports_free(nt);
+    hf_notify_realms_free(nt);
+    hf_notify_free_tables(nt);
+}
+
+void hf_notify_free_tables(struct hf_notify *nt)
+{
     hf_notify_topics_free(nt);
     hf_notify_tracking_free(nt);
     hf_notify_backlog_free(&nt->backlog);
@@ -138,6 +159,7 @@ void hf_notify_tick(struct hf_notify *nt)
     hf_notify_reports_tick(nt);
     hf_notify_watch_tick(nt);
     hf_notify_tracking_tick(nt);
+    hf_notify_realms_tick(nt);
 }
 
 void hf_notify_attach(struct hf_notify *nt, struct hf_notify_conn *c, struct hf_client *client)
@@ -151,12 +173,25 @@ void hf_notify_reset(struct hf_notify_conn *c)
 {
     hf_notify_unsubscribe_all(c);
     hf_notify_tracking_stop(c);
+    if (c->nt->realm.feed.realm != c->client->realm)
+        hf_notify_move(c, c->nt->root);
+}
+
+void hf_notify_move(struct hf_notify_conn *c, struct hf_notify *to)
+{
+    if (c->is_closing)
+        return;
+    hf_notify_detach(c);
+    c->is_closing = false;
+    c->awaited.change = 0;
+    hf_notify_attach(to, c, c->client);
 }
 
 void hf_notify_detach(struct hf_notify_conn *c)
 {
     c->is_closing = true;
-    hf_notify_reset(c);
+    hf_notify_unsubscribe_all(c);
+    hf_notify_tracking_stop(c);
     hf_notify_reports_leave(c);
     hf_notify_tracking_leave(c);
     hf_list_remove(&c->nt->conns, &c->in_conns);

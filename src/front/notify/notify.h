@@ -16,7 +16,7 @@
 struct hf_notify;
 struct hf_notify_reading;
 
-/* Embedded in each connection of the front, which may read the members up to `awaited`. */
+/* Embedded in each connection of the front, which may read the members up to `nt`. */
 struct hf_notify_conn {
     uint32_t n_subscriptions;
     struct hf_notify_tracker *tracker; /* NULL: never had tracking on, and was never the target of a redirection */
@@ -25,7 +25,7 @@ struct hf_notify_conn {
         bool is_held;    /* it has held replies, and is in the list of such connections */
         struct hf_list_node in_waiting;
     } awaited;
-    struct hf_notify *nt;
+    struct hf_notify *nt; /* that of its realm, for hf_notify_is_confirmed and hf_notify_tracking_wake */
     struct hf_client *client;
     struct hf_list subscriptions; /* newest first */
     size_t subscription_bytes;    /* total length of their names */
@@ -67,7 +67,7 @@ void hf_notify_tick(struct hf_notify *nt);
 
 /* `c` must be zeroed. */
 void hf_notify_attach(struct hf_notify *nt, struct hf_notify_conn *c, struct hf_client *client);
-/* Ends all subscriptions and turns tracking off, as RESET does. */
+/* Ends all subscriptions and turns tracking off, as RESET does. Also call it after client->realm has changed. */
 void hf_notify_reset(struct hf_notify_conn *c);
 void hf_notify_detach(struct hf_notify_conn *c);
 
@@ -75,9 +75,9 @@ void hf_notify_detach(struct hf_notify_conn *c);
 
 /* Sets the map and the shard of this node's state; map may be NULL. is_sharded is by the newest map that is known. */
 void hf_notify_set_shards(struct hf_notify *nt, bool is_sharded, const struct hf_map *map, uint32_t shard);
-/* Returns the error for a command whose notifications this connection cannot have, or NULL. */
-const char *hf_notify_refusal(const struct hf_notify_conn *c, const struct hf_command *command,
-                              const struct hf_args *args);
+/* Returns the error for a command whose notifications this connection cannot have, or NULL. For HF.WATCH in a
+ * realm it requests the recent changes, so call it before the command is submitted. */
+const char *hf_notify_refusal(struct hf_notify_conn *c, const struct hf_command *command, const struct hf_args *args);
 
 /* ---- Pub/Sub and keyspace events ----------------------------------------------------------------- */
 
@@ -92,7 +92,7 @@ void hf_notify_channels_visit(struct hf_notify *nt, bool is_own, enum hf_subscri
 
 /* Reports whether these rules allow all subscriptions of the connection. */
 bool hf_notify_may_listen(const struct hf_notify_conn *c, const struct hf_acl_user *acl);
-/* Reports whether the connection has a subscription of this name, or a pattern that matches it. */
+/* Reports whether a connection of the root has a subscription of this name, or a pattern that matches it. */
 bool hf_notify_is_subscribed(const struct hf_notify_conn *c, struct hf_slice channel);
 /* Sends a message to the subscribers on this node only. */
 void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard);

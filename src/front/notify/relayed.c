@@ -53,7 +53,10 @@ void hf_notify_relayed_count(struct hf_notify_conn *c, const struct hf_notify_to
     if (!hf_notify_is_ordinary(c))
         return;
     *n = is_added ? *n + 1 : *n - 1;
-    hf_notify_relayed_update(c->nt);
+    if (c->nt != c->nt->root)
+        hf_notify_realm_update(c->nt);
+    else
+        hf_notify_relayed_update(c->nt);
 }
 
 static void on_records(void *data, struct hf_slice records)
@@ -65,6 +68,8 @@ static void on_records(void *data, struct hf_slice records)
 
     nt->relayed.is_delivering = true;
     while (hf_feed_next(&in, &index, &r) && !in.failed) {
+        if (r.realm != 0)
+            continue;
         if (r.kind == HF_FEED_MESSAGE)
             hf_notify_deliver(nt, r.channel, r.message, true);
         if (r.kind == HF_FEED_KEY && nt->tracking.n_clients != 0)

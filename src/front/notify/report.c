@@ -10,7 +10,9 @@
  * reply is released anyway, because Sentinel clients subscribe precisely when there is no leader.
  *
  * From HF_LEVEL_RELAY on, the node has a session in every shard, so each state has the counts of the whole cluster
- * (R524). The sessions are independent, and a reply waits only briefly for those of other shards. */
+ * (R524). The sessions are independent, and a reply waits only briefly for those of other shards.
+ *
+ * The root makes the reports of all realms. Only the owner of a realm receives its counts, and delays its replies. */
 #include "notify/internal.h"
 
 #include "local/client.h"
@@ -21,6 +23,7 @@
 #include "command/hidden.h"
 #include "command/status.h"
 #include "command/subscription.h"
+#include "store/subscribers.h"
 #include "value/read.h"
 
 #define REPORT_BYTES (256u << 10) /* a report ends with the first topic beyond this */
@@ -69,7 +72,7 @@ static hf_call_cb on_answer;
 static void schedule(struct hf_notify *nt)
 {
     if (!nt->is_closing)
-        nt->config.env->post(nt->config.env, &nt->reports.task);
+        nt->config.env->post(nt->config.env, &nt->root->reports.task);
 }
 
 static bool is_own(const struct target *r)
@@ -91,6 +94,7 @@ static uint64_t reporter_id(const struct hf_notify *nt, const struct hf_node_sta
 
 bool hf_notify_reports_are_on(struct hf_notify *nt)
 {
+    nt = nt->root;
     if (!nt->reports.is_on && hf_notify_status(nt)->level >= HF_LEVEL_SUBSCRIBERS) {
         nt->reports.is_on = true;
         schedule(nt);
@@ -103,7 +107,7 @@ const struct hf_command *hf_notify_subscribers_row(struct hf_notify_conn *c, con
 {
     struct hf_notify *nt = c->nt;
 
-    if (command->local == NULL || !(command->flags & HF_CMD_READ))
+    if (command->local == NULL || !(command->flags & HF_CMD_READ) || c->client->realm != 0)
         return command;
     if (c->client->is_cluster || !hf_notify_reports_are_on(nt) || hf_near_leader(hf_notify_status(nt)) == 0)
         return hf_command_local(command);
@@ -114,39 +118,46 @@ const struct hf_command *hf_notify_subscribers_row(struct hf_notify_conn *c, con
 
 bool hf_notify_is_confirmed(const struct hf_notify *nt, uint64_t change)
 {
-    return change <= nt->reports.confirmed;
+    return change <= nt->held.confirmed;
 }
 
 static void hold_replies(struct hf_notify_conn *c)
 {
-    struct hf_notify_reports *r = &c->nt->reports;
+    struct hf_notify_reports *r = &c->nt->root->reports;
 
     c->awaited.change = r->change;
+    if (c->nt != c->nt->root && hf_list_is_empty(&c->nt->held.conns))
+        hf_list_append(&r->holding, &c->nt->realm.in_holding);
     if (!c->awaited.is_held)
-        hf_list_prepend(&r->waiting, &c->awaited.in_waiting);
+        hf_list_prepend(&c->nt->held.conns, &c->awaited.in_waiting);
     c->awaited.is_held = true;
 }
 
 void hf_notify_reports_hold(struct hf_notify_conn *c)
 {
-    c->nt->reports.change++;
+    c->nt->root->reports.change++;
     hold_replies(c);
     schedule(c->nt);
 }
 
 void hf_notify_reports_leave(struct hf_notify_conn *c)
 {
-    if (c->awaited.is_held)
-        hf_list_remove(&c->nt->reports.waiting, &c->awaited.in_waiting);
+    struct hf_notify *nt = c->nt;
+
+    if (!c->awaited.is_held)
+        return;
+    hf_list_remove(&nt->held.conns, &c->awaited.in_waiting);
+    if (nt != nt->root && hf_list_is_empty(&nt->held.conns))
+        hf_list_remove(&nt->root->reports.holding, &nt->realm.in_holding);
     c->awaited.is_held = false;
 }
 
-static void release_replies(struct hf_notify_reports *r, uint64_t change)
+static void release_replies(struct hf_notify *nt, uint64_t change)
 {
-    if (change <= r->confirmed)
+    if (change <= nt->held.confirmed)
         return;
-    r->confirmed = change;
-    HF_LIST_EACH_SAFE (struct hf_notify_conn, c, &r->waiting, awaited.in_waiting) {
+    nt->held.confirmed = change;
+    HF_LIST_EACH_SAFE (struct hf_notify_conn, c, &nt->held.conns, awaited.in_waiting) {
         if (c->awaited.change <= change)
             hf_notify_reports_leave(c);
         c->nt->config.front->wake(c);
@@ -178,10 +189,15 @@ static void dequeue(struct target *r, struct hf_notify_topic *t)
     t->reported.queued &= ~bit_of(r);
 }
 
+static uint32_t count_for(const struct target *r, const struct hf_notify_topic *t)
+{
+    return t->nt == r->nt || t->nt->realm.feed.shard == r->shard ? t->n_counted : 0;
+}
+
 /* A topic that came and went between two reports leaves the queue, which therefore cannot grow without a leader. */
 static void update_queue(struct target *r, struct hf_notify_topic *t)
 {
-    bool is_needed = t->n_counted != 0 || (t->reported.stored & bit_of(r));
+    bool is_needed = count_for(r, t) != 0 || (t->reported.stored & bit_of(r));
     bool is_queued = (t->reported.queued & bit_of(r)) != 0;
 
     if (is_needed && !is_queued)
@@ -192,14 +208,15 @@ static void update_queue(struct target *r, struct hf_notify_topic *t)
 
 void hf_notify_reports_note(struct hf_notify_conn *c, struct hf_notify_topic *t)
 {
-    struct hf_notify *nt = c->nt;
+    struct hf_notify *nt = c->nt->root;
 
     nt->reports.change++;
     nt->reports.has_news = true;
     HF_LIST_EACH (struct target, r, &nt->reports.targets, in_targets)
         update_queue(r, t);
     /* No client can publish in a Sentinel channel, so its count is not worth a wait for a leader that may be dead. */
-    if (!c->is_closing && !hf_is_sentinel_channel(hf_notify_topic_name(t)) && hf_notify_reports_are_on(nt))
+    if (!c->is_closing && (c->nt != nt || !hf_is_sentinel_channel(hf_notify_topic_name(t))) &&
+        hf_notify_reports_are_on(nt))
         hold_replies(c);
     schedule(nt);
 }
@@ -212,7 +229,7 @@ static void requeue(void *data, struct hf_notify_topic *t)
         return;
     t->reported.stored &= ~bit_of(r);
     update_queue(r, t);
-    hf_notify_topic_release(r->nt, t);
+    hf_notify_topic_release(t->nt, t);
 }
 
 /* The state has none of this node's counts, or not the expected ones. */
@@ -221,6 +238,23 @@ static void lose_session(struct target *r)
     r->number = 0;
     r->are_reporters_known = false;
     hf_notify_topics_visit(r->nt, requeue, r);
+    HF_LIST_EACH (struct hf_notify, nt, &r->nt->realms.list, realm.in_realms)
+        hf_notify_topics_visit(nt, requeue, r);
+}
+
+static void move_topic(void *data, struct hf_notify_topic *t)
+{
+    const struct hf_notify *root = data;
+
+    HF_LIST_EACH (struct target, r, &root->reports.targets, in_targets)
+        update_queue(r, t);
+    hf_notify_topic_release(t->nt, t);
+}
+
+void hf_notify_reports_move(struct hf_notify *nt)
+{
+    hf_notify_topics_visit(nt, move_topic, nt->root);
+    schedule(nt);
 }
 
 static void add_target(struct hf_notify *nt, uint32_t shard)
@@ -268,6 +302,19 @@ static void put_header(struct hf_buf *to, uint64_t node, uint64_t session, uint6
     hf_buf_put_u64(to, number);
 }
 
+static void put_count(struct target *r, const struct hf_notify_topic *t)
+{
+    if (t->nt == r->nt) {
+        hf_notify_topic_put(&r->report, t);
+        return;
+    }
+    hf_buf_put_u8(&r->report, (uint8_t)(HF_SUBSCRIBER_KINDS + t->kind));
+    hf_buf_put_u32(&r->report, count_for(r, t));
+    hf_buf_put_u32(&r->report, (uint32_t)sizeof(uint64_t) + t->len);
+    hf_buf_put_u64(&r->report, t->nt->realm.feed.realm);
+    hf_buf_put(&r->report, t->name, t->len);
+}
+
 static void make_report(struct target *r, uint64_t node)
 {
     const struct queued *q;
@@ -280,10 +327,10 @@ static void make_report(struct target *r, uint64_t node)
     while ((q = HF_LIST_FIRST(struct queued, &r->queue, in_queue)) != NULL && r->report.len < REPORT_BYTES) {
         struct hf_notify_topic *t = q->topic;
 
-        hf_notify_topic_put(&r->report, t);
-        t->reported.stored = (t->reported.stored & ~bit_of(r)) | (t->n_counted != 0 ? bit_of(r) : 0);
+        put_count(r, t);
+        t->reported.stored = (t->reported.stored & ~bit_of(r)) | (count_for(r, t) != 0 ? bit_of(r) : 0);
         dequeue(r, t);
-        hf_notify_topic_release(r->nt, t);
+        hf_notify_topic_release(t->nt, t);
     }
     r->report_change = q ? q->change - 1 : r->nt->reports.change;
 }
@@ -395,6 +442,18 @@ static bool run_target(struct target *r, bool can_send, uint64_t node)
     return has_changes;
 }
 
+static void release_realm(struct hf_notify *nt)
+{
+    uint64_t confirmed = nt->root->reports.change;
+
+    if (hf_realm_feed_is_awaited(&nt->realm.feed)) /* R607 */
+        return;
+    HF_LIST_EACH (const struct target, r, &nt->root->reports.targets, in_targets)
+        if (r->shard == nt->realm.feed.shard)
+            confirmed = r->confirmed;
+    release_replies(nt, confirmed);
+}
+
 static void run(struct hf_notify *nt)
 {
     struct hf_notify_reports *all = &nt->reports;
@@ -406,7 +465,7 @@ static void run(struct hf_notify *nt)
     if (nt->is_closing)
         return;
     all->has_news = false;
-    goes_on = all->confirmed != all->change && hf_mesh_awaits_feeds(nt->config.mesh);
+    goes_on = nt->held.confirmed != all->change && hf_mesh_awaits_feeds(nt->config.mesh);
     confirmed = goes_on ? 0 : all->change;
     HF_LIST_EACH (struct target, r, &all->targets, in_targets) {
         bool can_send = is_on && (is_own(r) ? has_leader : hf_mesh_knows_leader(nt->config.mesh, r->shard));
@@ -416,8 +475,10 @@ static void run(struct hf_notify *nt)
         if (r->confirmed < confirmed)
             confirmed = r->confirmed;
     }
-    release_replies(all, confirmed);
-    if (goes_on && !hf_timer_is_active(&all->timer))
+    release_replies(nt, confirmed);
+    HF_LIST_EACH_SAFE (struct hf_notify, holding, &all->holding, realm.in_holding)
+        release_realm(holding);
+    if ((goes_on || !hf_list_is_empty(&all->holding)) && !hf_timer_is_active(&all->timer))
         nt->config.env->timer_start(nt->config.env, &all->timer, POLL_MS);
 }
 
@@ -481,7 +542,8 @@ void hf_notify_reports_tick(struct hf_notify *nt)
         if (is_own(r) && r->n_reporters != 0)
             count_absences(r);
         else if (!is_own(r) && !r->is_busy &&
-                 (nt->topics.n_here != 0 || !hf_mesh_knows_leader(nt->config.mesh, r->shard)))
+                 (nt->topics.n_here != 0 || (nt->realms.table.n != 0 && r->number != 0) ||
+                  !hf_mesh_knows_leader(nt->config.mesh, r->shard)))
             r->are_reporters_known = false; /* no feed reports the end of that session, or a recovery */
     }
     run(nt);

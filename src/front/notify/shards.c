@@ -24,12 +24,13 @@ bool hf_notify_is_for_keyspace(struct hf_slice name, bool is_pattern)
                            hf_has_prefix_str(name, "__key*") || hf_has_prefix_str(name, "__key?")));
 }
 
-const char *hf_notify_refusal(const struct hf_notify_conn *c, const struct hf_command *command,
-                              const struct hf_args *args)
+const char *hf_notify_refusal(struct hf_notify_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     bool subscribes = command->channels == HF_CHANNELS_ALL || command->channels == HF_CHANNELS_PATTERNS;
 
-    if (!c->nt->shards.is_sharded)
+    if (c->client->realm != 0 && command->special == HF_SPECIAL_LISTEN)
+        hf_notify_realm_prepare_watch(c);
+    if (!c->nt->shards.is_sharded || c->client->realm != 0)
         return NULL;
     if (subscribes && hf_command_has_keys(command)) {
         if (!c->client->is_cluster)
@@ -54,6 +55,9 @@ const char *hf_notify_watch_refusal(const struct hf_notify_conn *c, const struct
 {
     const struct hf_notify_shards *s = &c->nt->shards;
 
+    if (c->nt != c->nt->root && c->nt->root->backlog.bytes_max != 0 &&
+        (!c->nt->realm.feed.is_served || (hf_notify_is_relayed(c->nt) && !c->nt->realm.has_past)))
+        return "TRYAGAIN the shard of this tenant is changing; the watch has not begun";
     if (!s->is_sharded)
         return NULL;
     if (!c->client->is_cluster)
@@ -77,11 +81,6 @@ static bool needs_whole_feed(const struct hf_notify_conn *c)
     return (c->client->tracking.flags & HF_TRACKING_ON) != 0;
 }
 
-static bool has_watches(const struct hf_notify_conn *c)
-{
-    return c->client->n_subscriptions[HF_SUBSCRIPTION_KEY] + c->client->n_subscriptions[HF_SUBSCRIPTION_PREFIX] != 0;
-}
-
 /* Closing the connection is the only notice that all clients understand. Its subscriptions end first, so that it
  * receives no index from after the split. */
 void hf_notify_disconnect(struct hf_notify_conn *c)
@@ -94,8 +93,8 @@ void hf_notify_disconnect(struct hf_notify_conn *c)
 static bool is_affected(const struct hf_notify_conn *c, bool is_gap)
 {
     if (!hf_notify_is_ordinary(c))
-        return is_gap && has_watches(c);
-    return hf_notify_lacks_relay(c->nt) ? needs_whole_feed(c) : has_watches(c);
+        return is_gap && hf_notify_has_watches(c);
+    return hf_notify_lacks_relay(c->nt) ? needs_whole_feed(c) : hf_notify_has_watches(c);
 }
 
 static void close_affected(struct hf_notify *nt, bool is_gap)

@@ -33,6 +33,8 @@ struct hf_notify_topic *hf_notify_topic_open(struct hf_notify *nt, enum hf_subsc
     if (t != NULL)
         return t;
     t = hf_calloc(1, sizeof *t + name.len);
+    t->nt = nt;
+    nt->topics.name_bytes += name.len;
     t->kind = kind;
     t->len = (uint32_t)name.len;
     if (name.len != 0)
@@ -58,6 +60,7 @@ void hf_notify_topic_release(struct hf_notify *nt, struct hf_notify_topic *t)
     if (t->n != 0 || t->is_unsent || t->reported.queued != 0 || count_all(t) != 0)
         return;
     hf_notify_watch_topic_freed(nt, t);
+    nt->topics.name_bytes -= t->len;
     hf_table_remove(&nt->topics.table, &t->link);
     if (t->kind == HF_SUBSCRIPTION_PATTERN)
         hf_list_remove(&nt->topics.patterns, &t->in_patterns);
@@ -104,11 +107,19 @@ static void count_change(struct hf_notify_conn *c, struct hf_notify_topic *t, bo
     hf_notify_relayed_count(c, t, is_added);
     if (hf_subscription_is_told(t->kind) && !c->client->is_sentinel) {
         t->n_counted = is_added ? t->n_counted + 1 : t->n_counted - 1;
-        hf_notify_census_note(c->nt, t);
+        if (c->nt == c->nt->root)
+            hf_notify_census_note(c->nt, t);
         hf_notify_reports_note(c, t);
-    } else {
-        hf_notify_topic_release(c->nt, t);
     }
+    if (!is_added)
+        hf_notify_topic_release(c->nt, t);
+}
+
+/* All clients of a tenant on a node have as many distinct names as one client may, because counts are replicated. */
+static bool is_realm_full(const struct hf_notify *nt)
+{
+    return nt != nt->root &&
+           (nt->topics.table.n > HF_SUBSCRIPTIONS_MAX || nt->topics.name_bytes > HF_SUBSCRIPTIONS_BYTES_MAX);
 }
 
 struct hf_notify_subscription *hf_notify_subscription_open(struct hf_notify_conn *c, enum hf_subscription kind,
@@ -118,7 +129,8 @@ struct hf_notify_subscription *hf_notify_subscription_open(struct hf_notify_conn
     struct hf_notify_topic *t = hf_notify_topic_open(nt, kind, name);
     struct hf_notify_subscription *s;
 
-    if (c->n_subscriptions >= HF_SUBSCRIPTIONS_MAX || c->subscription_bytes + name.len > HF_SUBSCRIPTIONS_BYTES_MAX) {
+    if (c->n_subscriptions >= HF_SUBSCRIPTIONS_MAX || c->subscription_bytes + name.len > HF_SUBSCRIPTIONS_BYTES_MAX ||
+        is_realm_full(nt)) {
         hf_notify_topic_release(nt, t);
         return NULL;
     }
@@ -141,6 +153,7 @@ struct hf_notify_subscription *hf_notify_subscription_open(struct hf_notify_conn
 
 bool hf_notify_subscribe(struct hf_notify_conn *c, enum hf_subscription kind, struct hf_slice name)
 {
+    (void)hf_notify_join(c);
     return find_subscription(c, kind, name) != NULL || hf_notify_subscription_open(c, kind, name) != NULL;
 }
 
@@ -194,6 +207,8 @@ bool hf_notify_may_listen(const struct hf_notify_conn *c, const struct hf_acl_us
 
 bool hf_notify_is_subscribed(const struct hf_notify_conn *c, struct hf_slice channel)
 {
+    if (c->client->realm != 0)
+        return false;
     HF_LIST_EACH (const struct hf_notify_subscription, s, &c->subscriptions, in_conn) {
         struct hf_slice name = hf_notify_topic_name(s->topic);
 

@@ -24,6 +24,11 @@
 #include "command/status.h"
 
 #define CHANGED_PLACES 65536u
+#define REALM_PLACES   1024u
+/* Keys of a realm that a tick examines. */
+#define REALM_SWEPT 256u
+/* Realms share the queries of the log position that are at most this old. */
+#define QUERY_SHARED_MS 500u
 /* Keys that one insertion may evict after the limit was lowered; the tick evicts the rest. */
 #define DROPPED_EACH 16u
 #define SWEPT_EACH   64u
@@ -36,14 +41,18 @@ struct hf_notify_reading {
     uint64_t own_index, foreign_number; /* the changes that had arrived when the command was submitted */
 };
 
-static void show(const struct hf_notify *nt)
+static void show(struct hf_notify *nt)
 {
-    const struct hf_notify_tracking *tr = &nt->tracking;
+    struct hf_notify_tracking *tr = &nt->tracking;
+    struct hf_notify_shown now = {tr->n_clients, tr->keys.n_keys, tr->keys.n_holders, tr->broadcast.n, tr->keys.bytes};
 
-    hf_gauge_set(tr->clients_gauge, tr->n_clients);
-    hf_gauge_set(tr->keys_gauge, (int64_t)tr->keys.n_keys);
-    hf_gauge_set(tr->holders_gauge, (int64_t)tr->keys.n_holders);
-    hf_gauge_set(tr->prefixes_gauge, tr->broadcast.n);
+    hf_gauge_add(tr->clients_gauge, (int64_t)(now.clients - tr->shown.clients));
+    hf_gauge_add(tr->keys_gauge, (int64_t)(now.keys - tr->shown.keys));
+    hf_gauge_add(tr->holders_gauge, (int64_t)(now.holders - tr->shown.holders));
+    hf_gauge_add(tr->prefixes_gauge, (int64_t)(now.prefixes - tr->shown.prefixes));
+    if (nt != nt->root)
+        nt->root->realms.tracked_bytes += now.bytes - tr->shown.bytes;
+    tr->shown = now;
 }
 
 static const char channel[] = "__redis__:invalidate";
@@ -163,6 +172,7 @@ static void invalidate_everything(struct hf_notify *nt)
 
 static void put_news(struct hf_notify *nt, struct hf_slice key, uint32_t n)
 {
+    hf_notify_realm_touch(nt);
     hf_buf_put_slice(&nt->tracking.news, key);
     hf_buf_put_u32(&nt->tracking.news, n);
 }
@@ -212,6 +222,8 @@ void hf_notify_tracking_flush(struct hf_notify *nt)
 {
     if (nt->tracking.news.len != 0)
         send_all(nt);
+    if (!hf_list_is_empty(&nt->realms.touched))
+        hf_notify_realms_flush(nt);
 }
 
 /* ---- what changes ------------------------------------------------------------------------------------ */
@@ -257,7 +269,7 @@ static void forget_everything(struct hf_notify *nt)
 
 static struct hf_notify_changed *changed_at(const struct hf_notify *nt, struct hf_slice key)
 {
-    return &nt->tracking.changed[hf_notify_tracked_hash(&nt->tracking.keys, key) % CHANGED_PLACES];
+    return &nt->tracking.changed[hf_notify_tracked_hash(&nt->tracking.keys, key) & (nt->tracking.n_places - 1)];
 }
 
 /* Invalidates everything that was read before this index. */
@@ -415,8 +427,14 @@ void hf_notify_reading_free(struct hf_notify_reading *r)
     hf_free(r);
 }
 
-static bool is_full(const struct hf_notify_tracking *tr)
+static bool is_full(const struct hf_notify *nt)
 {
+    const struct hf_notify_tracking *tr = &nt->tracking;
+
+    if (nt != nt->root)
+        return tr->keys.bytes > (nt->root->realms.tracked_bytes > HF_NOTIFY_TRACKED_BYTES_MAX
+                                     ? HF_NOTIFY_REALM_TRACKED_BYTES_MIN
+                                     : HF_NOTIFY_REALM_TRACKED_BYTES_MAX);
     return tr->keys.bytes + tr->keys.table.cap * sizeof(struct hf_table_link *) > HF_NOTIFY_TRACKED_BYTES_MAX;
 }
 
@@ -428,13 +446,20 @@ static void drop_some(struct hf_notify *nt, uint32_t n_max)
     for (uint32_t i = 0; i < n_max && tr->keys.table.n != 0; i++) {
         bool has_old = tr->keys.table.n != tr->keys.n_keys;
 
-        if (!is_full(tr) && (tr->keys_max == 0 || tr->keys.n_keys <= tr->keys_max))
+        if (!is_full(nt) && (tr->keys_max == 0 || tr->keys.n_keys <= tr->keys_max))
             break;
-        if (has_old && is_full(tr))
+        if (has_old && is_full(nt))
             hf_notify_tracked_sweep(&tr->keys, SWEPT_EACH);
         else
             invalidate(nt, hf_notify_tracked_any(&tr->keys), UINT64_MAX, 0);
     }
+}
+
+static uint32_t shard_of(const struct hf_notify *nt, struct hf_slice key)
+{
+    if (nt != nt->root)
+        return nt->realm.feed.shard;
+    return nt->shards.n_relaying > 1 ? hf_notify_owner(nt, key) : nt->shards.own;
 }
 
 void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notify_reading *reading,
@@ -464,12 +489,12 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
         bool is_ignored =
             changed->index == index + 1 && changed->origin != 0 && changed->origin == hf_notify_tracker_ignored(t);
         bool is_old = index < nt->tracking.complete_after || (changed->index > index && !is_ignored);
-        uint32_t shard = nt->shards.n_relaying > 1 ? hf_notify_owner(nt, key) : nt->shards.own;
+        uint32_t shard = shard_of(nt, key);
 
-        if (shard != nt->shards.own) /* with an index, it was read here and has moved since */
+        if (shard != nt->root->shards.own) /* with an index, it was read here and has moved since */
             is_old = req->index != 0 || hf_notify_foreign_is_old(t, key, shard, reading->foreign_number);
         if (is_broadcast(t) ? is_old && hf_notify_broadcast_reaches(t, key)
-                            : is_old || key.len > HF_NOTIFY_TRACKED_KEY_BYTES_MAX || is_full(&nt->tracking)) {
+                            : is_old || key.len > HF_NOTIFY_TRACKED_KEY_BYTES_MAX || is_full(nt)) {
             put_news(nt, key, 1);
             put_receiver(nt, use(t));
             drop_some(nt, DROPPED_EACH);
@@ -532,6 +557,19 @@ static void release_deferred(struct hf_notify *nt, uint64_t age_ms)
             hf_notify_own_release(c->tracker, age_ms);
 }
 
+static void query(struct hf_notify *root, uint64_t now_ms)
+{
+    struct hf_notify_tracking *tr = &root->tracking;
+
+    tr->queried_ms = now_ms;
+    if (tr->reached_index != 0 && hf_notify_status(root)->applied_index >= tr->reached_index) {
+        tr->proven_ms = tr->asked_ms;
+        tr->reached_index = 0;
+    }
+    if (!tr->is_asking && tr->reached_index == 0)
+        ask(root, now_ms);
+}
+
 /* Bounds the time for which clients rely on their caches (HF_NOTIFY_TRACKING_BEHIND_MS), whatever stops the feed: a
  * network partition or a stalled disk. */
 static void look_if_behind(struct hf_notify *nt, uint64_t now_ms)
@@ -539,10 +577,12 @@ static void look_if_behind(struct hf_notify *nt, uint64_t now_ms)
     struct hf_notify_tracking *tr = &nt->tracking;
 
     tr->looked_ms = now_ms;
-    if (tr->reached_index != 0 && hf_notify_status(nt)->applied_index >= tr->reached_index) {
-        tr->sure_ms = tr->asked_ms > tr->sure_ms ? tr->asked_ms : tr->sure_ms;
-        tr->reached_index = 0;
-    }
+    if (hf_notify_is_relayed(nt))
+        tr->sure_ms = now_ms;
+    else if (nt == nt->root || now_ms >= nt->root->tracking.queried_ms + QUERY_SHARED_MS)
+        query(nt->root, now_ms);
+    if (nt->root->tracking.proven_ms > tr->sure_ms)
+        tr->sure_ms = nt->root->tracking.proven_ms;
     if (now_ms - tr->sure_ms >= HF_NOTIFY_TRACKING_BEHIND_MS) {
         tr->sure_ms = now_ms;
         forget_everything(nt);
@@ -550,8 +590,6 @@ static void look_if_behind(struct hf_notify *nt, uint64_t now_ms)
     }
     if (hf_notify_foreign_check_lag(nt, now_ms))
         release_deferred(nt, 0);
-    if (!tr->is_asking && tr->reached_index == 0)
-        ask(nt, now_ms);
 }
 
 /* ---- who tracks ---------------------------------------------------------------------------------------- */
@@ -570,7 +608,7 @@ static void redirect(struct hf_notify_tracker *t, struct hf_notify_tracker *to)
     }
 }
 
-static struct hf_notify_conn *find_client(const struct hf_notify *nt, uint64_t id)
+static struct hf_notify_conn *find_attached(const struct hf_notify *nt, uint64_t id)
 {
     HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
         if (c->client->id == id)
@@ -578,10 +616,20 @@ static struct hf_notify_conn *find_client(const struct hf_notify *nt, uint64_t i
     return NULL;
 }
 
+/* Finds a client of this realm, which need not have listened yet. */
+static struct hf_notify_conn *find_client(const struct hf_notify *nt, uint64_t id)
+{
+    struct hf_notify_conn *c = find_attached(nt, id);
+
+    if (c == NULL)
+        c = find_attached(nt->root, id);
+    return c != NULL && hf_notify_join(c) == nt ? c : NULL;
+}
+
 static void begin(struct hf_notify *nt)
 {
     nt->tracking.foreign.gap_number = ++nt->tracking.foreign.number;
-    nt->tracking.changed = hf_calloc(CHANGED_PLACES, sizeof *nt->tracking.changed);
+    nt->tracking.changed = hf_calloc(nt->tracking.n_places, sizeof *nt->tracking.changed);
     nt->tracking.complete_after = nt->tracking.fed_index = hf_notify_want_feed(nt);
     nt->tracking.sure_ms = nt->tracking.looked_ms = nt->config.env->boot_ms(nt->config.env);
     hf_notify_tracking_configure(nt);
@@ -594,7 +642,8 @@ static void end(struct hf_notify *nt)
     nt->tracking.changed = NULL;
     hf_free(nt->tracking.foreign.places);
     nt->tracking.foreign = (struct hf_notify_foreign){.number = nt->tracking.foreign.number};
-    stop_asking(nt);
+    if (nt->realms.table.n == 0)
+        stop_asking(nt);
     (void)hf_notify_want_feed(nt);
 }
 
@@ -616,7 +665,7 @@ void hf_notify_tracking_stop(struct hf_notify_conn *c)
 
 void hf_notify_track(struct hf_notify_conn *c, const struct hf_tracking *how, const struct hf_args *prefixes)
 {
-    struct hf_notify *nt = c->nt;
+    struct hf_notify *nt = hf_notify_join(c);
     struct hf_notify_tracker *t = tracker_of(c);
     struct hf_notify_conn *to;
 
@@ -628,7 +677,8 @@ void hf_notify_track(struct hf_notify_conn *c, const struct hf_tracking *how, co
         begin(nt);
     if (!hf_notify_tracker_is_on(t))
         hf_notify_relayed_count(c, NULL, true);
-    if (hf_notify_is_ordinary(c) && hf_mesh_awaits_feeds(nt->config.mesh))
+    if (nt != nt->root ? hf_realm_feed_is_awaited(&nt->realm.feed)
+                       : hf_notify_is_ordinary(c) && hf_mesh_awaits_feeds(nt->config.mesh))
         hf_notify_reports_hold(c);
     c->client->tracking = *how;
     hf_notify_own_open(t);
@@ -672,6 +722,7 @@ void hf_notify_tracking_open(struct hf_notify *nt)
 {
     struct hf_notify_tracking *tr = &nt->tracking;
 
+    tr->n_places = nt == nt->root ? CHANGED_PLACES : REALM_PLACES;
     hf_prng_seed(&tr->prng, nt->config.seed);
     tr->keys.seed = hf_prng_next(&tr->prng);
     tr->exec = hf_command_internal(hf_slice_str(HF_COMMAND_EXEC));
@@ -689,6 +740,9 @@ void hf_notify_tracking_free(struct hf_notify *nt)
     send_news(nt); /* releases the references */
     hf_notify_tracked_free(&nt->tracking.keys);
     hf_table_free(&nt->tracking.by_origin);
+    stop_asking(nt);
+    if (nt != nt->root)
+        show(nt);
 }
 
 /* ---- once a second --------------------------------------------------------------------------------------- */
@@ -705,10 +759,13 @@ static void take_setting(void *data, const char *name, const char *value)
 
 void hf_notify_tracking_configure(struct hf_notify *nt)
 {
-    if (nt->tracking.n_clients == 0)
+    if (nt->tracking.n_clients == 0 && nt->realms.table.n == 0)
         return;
-    nt->config.ops->config_get(nt->config.ops->data, hf_slice_str("tracking-table-max-keys"), take_setting,
-                               &nt->tracking);
+    if (nt != nt->root)
+        nt->tracking.keys_max = nt->root->tracking.keys_max;
+    else
+        nt->config.ops->config_get(nt->config.ops->data, hf_slice_str("tracking-table-max-keys"), take_setting,
+                                   &nt->tracking);
     drop_some(nt, DROPPED_EACH);
 }
 
@@ -729,7 +786,7 @@ void hf_notify_tracking_tick(struct hf_notify *nt)
 {
     struct hf_notify_tracking *tr = &nt->tracking;
 
-    hf_notify_tracked_sweep(&tr->keys, HF_NOTIFY_TRACKED_SWEPT);
+    hf_notify_tracked_sweep(&tr->keys, nt == nt->root ? HF_NOTIFY_TRACKED_SWEPT : REALM_SWEPT);
     if (tr->n_clients != 0) {
         hf_notify_tracking_configure(nt);
         drop_some(nt, HF_NOTIFY_TRACKED_SWEPT);

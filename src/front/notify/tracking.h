@@ -15,6 +15,9 @@
 
 /* Memory limit of the key table, regardless of tracking-table-max-keys; one key may exceed it. */
 #define HF_NOTIFY_TRACKED_BYTES_MAX (256u << 20)
+/* The limit of one realm. All realms together have that of the root again, above which each keeps the minimum. */
+#define HF_NOTIFY_REALM_TRACKED_BYTES_MAX (32u << 20)
+#define HF_NOTIFY_REALM_TRACKED_BYTES_MIN (128u << 10)
 /* A longer key is not tracked: it is invalidated as soon as it is read. */
 #define HF_NOTIFY_TRACKED_KEY_BYTES_MAX (64u << 10)
 /* With more keys in one reply, or more changes in one batch of the feed, the whole cache is invalidated instead. */
@@ -157,17 +160,23 @@ struct hf_notify_tracking {
     struct hf_notify_foreign foreign;
     uint64_t fed_index;                /* of the last change in this node's own feed */
     uint64_t keys_max;                 /* tracking-table-max-keys; 0 = no limit */
+    uint32_t n_places;                 /* of `changed` and foreign.places; a power of 2 */
     struct hf_notify_changed *changed; /* indexed by hash */
     uint64_t complete_after;           /* `changed` covers all changes after this index */
     uint32_t n_changes;                /* in the current batch of the feed */
     struct hf_buf news;                /* queued invalidations: each key is followed by its receivers */
-    struct hf_lane *lane;              /* for queries of the leader's log position */
+    struct hf_lane *lane; /* for queries of the leader's log position, which the root makes for all realms */
     bool is_asking;
     uint64_t asked_ms;      /* when the last successful query was sent */
     uint64_t reached_index; /* its result, until this node has applied that index; else 0 */
+    uint64_t proven_ms;     /* asked_ms of the last query whose result this node has applied */
+    uint64_t queried_ms;    /* when the query was last attended to */
     uint64_t sure_ms;       /* all changes before this time have been invalidated */
     uint64_t looked_ms;     /* when that was last checked */
     struct hf_gauge *clients_gauge, *keys_gauge, *holders_gauge, *prefixes_gauge;
+    struct hf_notify_shown {
+        uint64_t clients, keys, holders, prefixes, bytes;
+    } shown; /* its part of the gauges, and of realms.tracked_bytes */
 };
 
 void hf_notify_tracker_release(struct hf_notify_tracker *t);

@@ -6,8 +6,6 @@
 
 #include "base/mem.h"
 
-#define PLACES 65536u
-
 /* The latest changes of the keys that share a hash bucket. */
 struct hf_notify_foreign_place {
     uint64_t number, origin;
@@ -17,8 +15,8 @@ struct hf_notify_foreign_place {
 static struct hf_notify_foreign_place *place_of(struct hf_notify_tracking *tr, struct hf_slice key)
 {
     if (tr->foreign.places == NULL)
-        tr->foreign.places = hf_calloc(PLACES, sizeof *tr->foreign.places);
-    return &tr->foreign.places[hf_notify_tracked_hash(&tr->keys, key) % PLACES];
+        tr->foreign.places = hf_calloc(tr->n_places, sizeof *tr->foreign.places);
+    return &tr->foreign.places[hf_notify_tracked_hash(&tr->keys, key) & (tr->n_places - 1)];
 }
 
 /* The keys stay in the table, because it also has those of the cluster port. */
@@ -83,6 +81,9 @@ bool hf_notify_foreign_check_lag(struct hf_notify *nt, uint64_t now_ms)
     for (uint32_t shard = 0; shard < nt->shards.n_relaying; shard++)
         if (hf_mesh_feed_lag_ms(nt->config.mesh, shard) >= HF_NOTIFY_TRACKING_BEHIND_MS)
             f->lagging |= UINT64_C(1) << shard;
+    if (hf_notify_is_relayed(nt) &&
+        hf_mesh_feed_lag_ms(nt->config.mesh, nt->realm.feed.shard) >= HF_NOTIFY_TRACKING_BEHIND_MS)
+        f->lagging = UINT64_C(1) << nt->realm.feed.shard;
     if (f->lagging & ~before)
         hf_notify_foreign_gap(nt);
     else if (f->lagging != 0 && now_ms - f->emptied_ms >= HF_NOTIFY_TRACKING_BEHIND_MS)

@@ -9,10 +9,9 @@
 
 #include "base/mem.h"
 #include "command/subscription.h"
+#include "local/pubsub.h"
 
 #include <inttypes.h>
-
-#define CHANGES_KEPT_BYTES (256u << 10) /* of memory, between entries */
 
 /* ---- topics -------------------------------------------------------------------------------------- */
 
@@ -122,7 +121,13 @@ static bool is_about(const struct hf_notify_topic *t, const struct changed *c)
 
 /* ---- what has happened before ---------------------------------------------------------------------- */
 
+static const struct hf_notify_backlog *backlog_of(const struct hf_notify *nt)
+{
+    return nt == nt->root || hf_notify_is_relayed(nt) ? &nt->backlog : &nt->root->realms.backlog;
+}
+
 struct catching_up {
+    uint64_t realm; /* 0 unless the backlog has several */
     struct hf_notify_subscription *to;
     struct hf_notify_message message;
 };
@@ -135,9 +140,10 @@ static void send_past(void *data, uint64_t index, struct hf_slice changes)
     u->message.n = 0;
     u->message.push.buf.len = 0;
     while (hf_reader_left(&in) != 0) {
+        uint64_t realm = u->realm != 0 ? hf_read_u64(&in) : 0;
         struct changed c = read_changed(&in);
 
-        if (!is_about(u->to->topic, &c))
+        if (realm != u->realm || !is_about(u->to->topic, &c))
             continue;
         if (u->message.n == 0)
             begin(&u->message, u->to->topic, index);
@@ -151,9 +157,10 @@ static void send_past(void *data, uint64_t index, struct hf_slice changes)
 
 void hf_notify_watch_begin(struct hf_notify_subscription *s)
 {
-    struct catching_up u = {.to = s};
+    const struct hf_notify *nt = s->conn->nt;
+    struct catching_up u = {.realm = hf_notify_is_relayed(nt) ? 0 : nt->realm.feed.realm, .to = s};
 
-    hf_notify_backlog_visit(&s->conn->nt->backlog, s->after, send_past, &u);
+    hf_notify_backlog_visit(backlog_of(nt), s->after, send_past, &u);
     hf_reply_free(&u.message.push);
 }
 
@@ -230,10 +237,11 @@ void hf_notify_watch_flush(struct hf_notify *nt)
 {
     if (nt->watch.changes.len == 0)
         return;
-    hf_notify_backlog_add(&nt->backlog, nt->watch.index, hf_buf_slice(&nt->watch.changes));
+    if (nt == nt->root || nt->realm.has_past)
+        hf_notify_backlog_add(&nt->backlog, nt->watch.index, hf_buf_slice(&nt->watch.changes));
     if (nt->watch.n_topics != 0)
         send_all(nt);
-    if (nt->watch.changes.cap > CHANGES_KEPT_BYTES)
+    if (nt->watch.changes.cap > HF_NOTIFY_CHANGES_KEPT_BYTES)
         hf_buf_free(&nt->watch.changes);
     nt->watch.changes.len = 0;
     nt->watch.last_change = 0;
@@ -249,10 +257,7 @@ void hf_notify_watch_note(struct hf_notify *nt, const struct hf_feed_record *r)
     nt->watch.index = r->index;
     before = nt->watch.last_change;
     at = to->len;
-    hf_buf_put_u8(to, (uint8_t)r->change.database);
-    hf_buf_put_u8(to, (uint8_t)r->change.after);
-    hf_buf_put_u8(to, r->change.is_all);
-    hf_buf_put_slice(to, r->change.key);
+    hf_notify_change_put(to, &r->change);
     /* Consecutive changes of one key, such as increments of a counter, count as one. */
     if (at != 0 && hf_slice_eq(hf_slice(to->data + before, at - before), hf_slice(to->data + at, to->len - at)))
         to->len = at;
@@ -263,8 +268,7 @@ void hf_notify_watch_note(struct hf_notify *nt, const struct hf_feed_record *r)
 /* ---- those that hear nothing for long ---------------------------------------------------------------- */
 
 struct reminding {
-    struct hf_notify *nt;
-    uint64_t middle;
+    uint64_t middle, index;
 };
 
 static void remind(void *data, struct hf_notify_topic *t)
@@ -274,19 +278,22 @@ static void remind(void *data, struct hf_notify_topic *t)
 
     if (hf_subscription_is_told(t->kind))
         return;
-    begin(&message, t, r->nt->watch.index);
+    begin(&message, t, r->index);
     HF_LIST_EACH (struct hf_notify_subscription, s, &t->subscriptions, in_topic)
         if (s->after < r->middle)
-            send(&message, s, r->nt->watch.index);
+            send(&message, s, r->index);
     hf_reply_free(&message.push);
+}
+
+void hf_notify_watch_remind(struct hf_notify *nt, uint64_t middle, uint64_t index)
+{
+    hf_notify_topics_visit(nt, remind, &(struct reminding){middle, index});
 }
 
 void hf_notify_watch_tick(struct hf_notify *nt)
 {
-    struct reminding r = {nt, hf_notify_backlog_middle(&nt->backlog)};
-
     if (nt->backlog.has_dropped && nt->watch.n_topics != 0)
-        hf_notify_topics_visit(nt, remind, &r);
+        hf_notify_watch_remind(nt, hf_notify_backlog_middle(&nt->backlog), nt->watch.index);
     nt->backlog.has_dropped = false;
 }
 
@@ -322,14 +329,14 @@ static struct hf_notify_subscription *open_watch(struct hf_notify_conn *c, const
 struct hf_notify_subscription *hf_notify_watch_open(struct hf_notify_conn *c, const struct hf_args *words,
                                                     struct hf_reply *reply)
 {
-    struct hf_notify *nt = c->nt;
+    const struct hf_notify *nt = hf_notify_join(c);
     const char *refusal = hf_notify_watch_refusal(c, words);
     struct hf_notify_subscription *s = NULL;
     uint64_t from;
 
     if (!read_index(hf_buf_slice(&reply->buf), &from))
         return NULL;
-    if (refusal == NULL && nt->backlog.bytes_max != 0 && from >= nt->backlog.after)
+    if (refusal == NULL && nt->root->backlog.bytes_max != 0 && from >= backlog_of(nt)->after)
         s = open_watch(c, words);
     if (s != NULL) {
         s->after = from;
@@ -338,14 +345,14 @@ struct hf_notify_subscription *hf_notify_watch_open(struct hf_notify_conn *c, co
     reply->buf.len = 0;
     if (refusal != NULL)
         hf_reply_error(reply, refusal);
-    else if (nt->backlog.bytes_max == 0)
+    else if (nt->root->backlog.bytes_max == 0)
         hf_reply_error(reply, "ERR this node does not watch keys: its setting watch-history is 0");
-    else if (from < nt->backlog.after)
+    else if (from < backlog_of(nt)->after)
         hf_reply_errorf(reply,
                         "NOHISTORY this node no longer has the changes before index %" PRIu64
                         ": try another node, or read the keys again (HF.WATCH with LIST)",
-                        nt->backlog.after);
+                        backlog_of(nt)->after);
     else
-        hf_reply_errorf(reply, HF_ERR_SUBSCRIPTIONS, HF_SUBSCRIPTIONS_MAX, HF_SUBSCRIPTIONS_BYTES_MAX);
+        hf_reply_too_many_subscriptions(reply, c->client);
     return NULL;
 }

@@ -32,7 +32,7 @@ static bool read_count(struct hf_reader *in, struct hf_subscribers *row)
     row->kind = hf_read_u8(in);
     row->count = hf_read_u32(in);
     row->name = hf_read_slice(in);
-    in->failed = in->failed || row->kind >= KIND_SESSION;
+    in->failed = in->failed || row->kind % HF_SUBSCRIBER_KINDS == KIND_SESSION || !hf_subscribers_are_valid(row);
     return !in->failed;
 }
 
@@ -43,7 +43,8 @@ static int plan_report(struct hf_plan *plan, const struct hf_args *args)
 
     (void)hf_read_bytes(&in, REPORT_HEADER_BYTES);
     while (hf_reader_left(&in) != 0 && read_count(&in, &row))
-        continue;
+        if (row.kind >= HF_SUBSCRIBER_KINDS)
+            plan->level = HF_LEVEL_TENANTS;
     if (!hf_reader_done(&in))
         return hf_plan_refuse(plan, HF_ERR_SYNTAX);
     hf_buf_put(&plan->payload, args->at[1].ptr, args->at[1].len);
@@ -201,8 +202,9 @@ static void apply_spublish(struct hf_apply_ctx *cx, struct hf_reader *in, struct
 }
 
 #define ROW(name_, op_, apply_)                                                                                        \
-    .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = 3, .flags = HF_CMD_WRITE | HF_CMD_FAST,      \
-    .channels = HF_CHANNELS_ONE, .special = HF_SPECIAL_PUBLISH, .plan = plan_publish, .apply = (apply_)
+    .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = 3,                                           \
+    .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_TENANT, .channels = HF_CHANNELS_ONE, .special = HF_SPECIAL_PUBLISH,   \
+    .plan = plan_publish, .apply = (apply_)
 #define DOC(...) HF_DOC(HF_GROUP_PUBSUB, __VA_ARGS__)
 
 const struct hf_command hf_commands_publish[] = {

@@ -97,7 +97,8 @@ const struct hf_command hf_commands_watch[] = {
     {
         .name = "hf.watch",
         .arity = -2,
-        .flags = HF_CMD_READ | HF_CMD_SLOW_READ | HF_CMD_FRAMING | HF_CMD_SUBSCRIBED | HF_CMD_OWN_CONNECTION,
+        .flags =
+            HF_CMD_READ | HF_CMD_SLOW_READ | HF_CMD_FRAMING | HF_CMD_SUBSCRIBED | HF_CMD_OWN_CONNECTION | HF_CMD_TENANT,
         .keys = HF_ONE_KEY,
         .special = HF_SPECIAL_LISTEN,
         .read = read_watch,

@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "store/realms.h"
 
 #include <string.h>
 
@@ -20,6 +21,55 @@ struct subscriber_row {
     uint8_t kind;
     uint8_t name[];
 };
+
+/* The rows of one kind in one realm other than the root. */
+struct subscriber_group {
+    struct hf_table_link link;
+    struct hf_list rows;
+    uint64_t realm;
+    unsigned kind;
+};
+
+static struct subscriber_group *find_group(const struct subscribers *t, uint64_t realm, unsigned kind)
+{
+    struct subscriber_group *g = hf_table_find(&t->realms, hf_hash64(&realm, sizeof realm, kind));
+
+    while (g && (g->realm != realm || g->kind != kind))
+        g = hf_table_find_next(&g->link);
+    return g;
+}
+
+static struct subscriber_group *open_group(struct subscribers *t, const struct subscriber_row *r)
+{
+    uint64_t realm = hf_load_u64(r->name);
+    struct subscriber_group *g = find_group(t, realm, r->kind);
+
+    if (g)
+        return g;
+    g = hf_malloc(sizeof *g);
+    *g = (struct subscriber_group){.realm = realm, .kind = r->kind};
+    hf_table_add(&t->realms, &g->link, hf_hash64(&realm, sizeof realm, r->kind));
+    return g;
+}
+
+static void free_row(struct subscribers *t, struct subscriber_row *r)
+{
+    struct subscriber_group *g = r->kind >= HF_SUBSCRIBER_KINDS ? open_group(t, r) : NULL;
+
+    hf_table_remove(&t->table, &r->link);
+    hf_list_remove(g ? &g->rows : &t->rows[r->kind], &r->in_kind);
+    hf_free(r);
+    if (g && hf_list_is_empty(&g->rows)) {
+        hf_table_remove(&t->realms, &g->link);
+        hf_free(g);
+    }
+}
+
+bool hf_subscribers_are_valid(const struct hf_subscribers *row)
+{
+    return row->kind < HF_SUBSCRIBER_KINDS ||
+           (row->kind < 2 * HF_SUBSCRIBER_KINDS && row->name.len >= sizeof(uint64_t));
+}
 
 static uint64_t hash_of(struct hf_slice name)
 {
@@ -68,7 +118,7 @@ static struct subscriber_row *insert(struct settings *all, uint64_t hash, const 
         .node = row->node, .count = row->count, .len = (uint32_t)row->name.len, .kind = (uint8_t)row->kind};
     if (r->len != 0)
         memcpy(r->name, row->name.ptr, r->len);
-    hf_list_prepend(&t->rows[row->kind], &r->in_kind);
+    hf_list_prepend(row->kind < HF_SUBSCRIBER_KINDS ? &t->rows[row->kind] : &open_group(t, r)->rows, &r->in_kind);
     hf_table_add(&t->table, &r->link, hash);
     add_to_digest(all->digest, r, 1);
     return r;
@@ -76,20 +126,18 @@ static struct subscriber_row *insert(struct settings *all, uint64_t hash, const 
 
 static void remove_row(struct hf_store *s, struct subscriber_row *r)
 {
-    struct subscribers *t = &s->settings.subscribers;
-
-    hf_table_remove(&t->table, &r->link);
-    hf_list_remove(&t->rows[r->kind], &r->in_kind);
     add_to_digest(s->settings.digest, r, UINT64_MAX);
     add_to_digest(s->digest, r, UINT64_MAX);
-    hf_free(r);
+    free_row(&s->settings.subscribers, r);
 }
 
 void subscribers_free(struct subscribers *t)
 {
-    for (unsigned kind = 0; kind < HF_SUBSCRIBER_KINDS; kind++)
-        HF_LIST_EACH_SAFE (struct subscriber_row, r, &t->rows[kind], in_kind)
-            hf_free(r);
+    for (struct subscriber_row *r = hf_table_first(&t->table), *next; r; r = next) {
+        next = hf_table_next(&t->table, &r->link);
+        free_row(t, r);
+    }
+    hf_table_free(&t->realms);
     hf_table_free(&t->table);
     *t = (struct subscribers){0};
 }
@@ -114,7 +162,7 @@ int subscribers_load(const struct refusal *r, struct settings *out)
                                      .name = hf_slice(name, (size_t)sqlite3_column_bytes(st, 2)),
                                      .count = (uint64_t)sqlite3_column_int64(st, 3)};
 
-        if (row.kind >= HF_SUBSCRIBER_KINDS || row.count == 0)
+        if (!hf_subscribers_are_valid(&row) || row.count == 0)
             err = disk_refuse(r, HF_E_CORRUPT, "table subscribers has an invalid row");
         else
             (void)insert(out, hash_of(row.name), &row);
@@ -136,7 +184,7 @@ void hf_store_subscribers_put(struct hf_store *s, const struct hf_subscribers *r
         return;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
-    HF_ASSERT(row->kind < HF_SUBSCRIBER_KINDS);
+    HF_ASSERT(hf_subscribers_are_valid(row));
     old = find(&s->settings.subscribers, hash, row);
     if ((old ? old->count : 0) == row->count)
         return;
@@ -157,10 +205,11 @@ void hf_store_subscribers_drop(struct hf_store *s, uint64_t node)
         return;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
-    for (unsigned kind = 0; kind < HF_SUBSCRIBER_KINDS; kind++)
-        HF_LIST_EACH_SAFE (struct subscriber_row, r, &s->settings.subscribers.rows[kind], in_kind)
-            if (r->node == node)
-                remove_row(s, r);
+    for (struct subscriber_row *r = hf_table_first(&s->settings.subscribers.table), *next; r; r = next) {
+        next = hf_table_next(&s->settings.subscribers.table, &r->link);
+        if (r->node == node)
+            remove_row(s, r);
+    }
     steps_put(&s->table_steps, STMT_SUBSCRIBERS_DROP, "i", (int64_t)node);
 }
 
@@ -179,13 +228,21 @@ uint64_t hf_store_subscribers_count(struct hf_store *s, unsigned kind, struct hf
 {
     const struct subscribers *t = begin_read(s);
     uint64_t hash, count = 0;
+    struct hf_buf stored = {0};
 
     if (!t)
         return 0;
+    if (hf_store_entered(s) != 0) {
+        hf_buf_put_u64(&stored, hf_store_entered(s));
+        hf_buf_put(&stored, name.ptr, name.len);
+        name = hf_buf_slice(&stored);
+        kind += HF_SUBSCRIBER_KINDS;
+    }
     hash = hash_of(name);
     for (const struct subscriber_row *r = hf_table_find(&t->table, hash); r; r = hf_table_find_next(&r->link))
         if (has_name(r, kind, name))
             count += r->count;
+    hf_buf_free(&stored);
     return count;
 }
 
@@ -193,12 +250,15 @@ void hf_store_subscribers_visit(struct hf_store *s, unsigned kind,
                                 void (*cb)(void *data, const struct hf_subscribers *row), void *data)
 {
     const struct subscribers *t = begin_read(s);
+    uint64_t realm = hf_store_entered(s);
+    const struct subscriber_group *g = t && realm != 0 ? find_group(t, realm, HF_SUBSCRIBER_KINDS + kind) : NULL;
+    size_t skipped = g ? sizeof realm : 0;
 
     HF_ASSERT(kind < HF_SUBSCRIBER_KINDS);
-    if (!t)
+    if (!t || (realm != 0 && !g))
         return;
-    HF_LIST_EACH (const struct subscriber_row, r, &t->rows[kind], in_kind) {
+    HF_LIST_EACH (const struct subscriber_row, r, g ? &g->rows : &t->rows[kind], in_kind) {
         store_worked(s, WORK_VISIT_KEY + r->len / WORK_BYTES);
-        cb(data, &(struct hf_subscribers){r->node, kind, name_of(r), r->count});
+        cb(data, &(struct hf_subscribers){r->node, kind, hf_slice(r->name + skipped, r->len - skipped), r->count});
     }
 }

@@ -1,5 +1,40 @@
 /* fake_mesh.c: the mesh of a cluster with one shard. */
 #include "mesh/follow.h"
+#include "mesh/realms.h"
+
+void hf_realm_feed_open(struct hf_mesh *m, struct hf_realm_feed *f, uint64_t realm,
+                        const struct hf_realm_feed_events *events)
+{
+    *f = (struct hf_realm_feed){.realm = realm, .is_served = true, .m = m, .events = events};
+}
+
+void hf_realm_feed_close(struct hf_realm_feed *f)
+{
+    (void)f;
+}
+
+void hf_realm_feed_want(struct hf_realm_feed *f, unsigned wants)
+{
+    f->wants = wants;
+}
+
+void hf_realm_feed_ask_past(struct hf_realm_feed *f)
+{
+    (void)f;
+}
+
+bool hf_realm_feed_is_awaited(struct hf_realm_feed *f)
+{
+    (void)f;
+    return false;
+}
+
+uint64_t hf_realm_feed_position(const struct hf_realm_feed *f, uint64_t *middle)
+{
+    (void)f;
+    *middle = 0;
+    return 0;
+}
 
 const struct hf_map *hf_mesh_map(const struct hf_mesh *m)
 {
