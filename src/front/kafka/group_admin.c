@@ -3,6 +3,7 @@
 
 #include "group/group.h"
 #include "kafka/rights.h"
+#include "kafka/visible.h"
 
 #include <strings.h>
 
@@ -396,6 +397,20 @@ static void finish_list(struct hf_kafka_call *call)
     hf_kafka_respond(call);
 }
 
+static void list_visible(struct hf_kafka_call *call)
+{
+    struct hf_args names;
+
+    if (hf_kafka_find_visible(call, HF_NAMES_GROUPS, &names) && names.n == 0) {
+        hf_kafka_respond(call);
+        return;
+    }
+    hf_kafka_word_str(call, "_group-list");
+    for (uint32_t i = 0; i < names.n; i++)
+        hf_kafka_word(call, names.at[i]);
+    hf_kafka_submit_unchecked(call, finish_list);
+}
+
 /* Clients add up the lists of all brokers, so only the coordinator of each shard has any groups. */
 static void start_list(struct hf_kafka_call *call)
 {
@@ -408,7 +423,7 @@ static void start_list(struct hf_kafka_call *call)
         hf_kafka_fail(call, HF_KAFKA_COORDINATOR_NOT_AVAILABLE, "");
     } else if (cluster->home->leader != cluster->self) {
         hf_kafka_respond(call);
-    } else {
+    } else if (!hf_kafka_await_visible(call, HF_NAMES_GROUPS, list_visible)) {
         hf_kafka_word_str(call, "_group-list");
         hf_kafka_submit_unchecked(call, finish_list);
     }

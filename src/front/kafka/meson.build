@@ -44,6 +44,7 @@ kafka_files = files(
   'user_credentials.c',
   'user_quotas.c',
   'users.c',
+  'visible.c',
   'wire.c',
   'words.c',
 )

@@ -7,6 +7,7 @@
 
 #include "group/group.h"
 #include "kafka/rights.h"
+#include "kafka/visible.h"
 #include "topic/topic.h"
 
 #include <stdlib.h>
@@ -286,9 +287,22 @@ static void on_listed(struct hf_kafka_call *call)
         struct topic *t = &response->topics.at[response->topics.n];
 
         read_topic(call, t);
-        response->topics.n += hf_kafka_sees(call, "_metadata", "topic:", t->name);
+        response->topics.n += t->error == HF_KAFKA_NONE && hf_kafka_sees(call, "_metadata", "topic:", t->name);
     }
     respond(call);
+}
+
+static void list_visible(struct hf_kafka_call *call)
+{
+    struct hf_args names;
+    bool is_narrow = hf_kafka_find_visible(call, HF_NAMES_TOPICS, &names);
+
+    hf_kafka_word_str(call, "_metadata");
+    hf_kafka_word_str(call, is_narrow ? "NAMES" : "ALL");
+    for (uint32_t i = 0; i < names.n; i++)
+        hf_kafka_word(call, names.at[i]);
+    hf_kafka_choose_shard(call, hf_kafka_shard_with_leader(call));
+    hf_kafka_submit(call, on_listed);
 }
 
 static void start_metadata(struct hf_kafka_call *call)
@@ -297,6 +311,8 @@ static void start_metadata(struct hf_kafka_call *call)
     bool by_id = is_by_id(call->request);
 
     list_wanted(call);
+    if (wants_all(call) && hf_kafka_await_visible(call, HF_NAMES_TOPICS, list_visible))
+        return;
     hf_kafka_word_str(call, "_metadata");
     hf_kafka_word_str(call, wants_all(call) ? "ALL" : by_id ? "UUIDS" : "NAMES");
     for (const struct topic *t = response->topics.at; t < response->topics.at + response->topics.n; t++)

@@ -8,6 +8,7 @@
 #include "command/feed.h"
 #include "command/stored_map.h"
 #include "topic/realm.h"
+#include "topic/visit.h"
 
 /* ---- records ------------------------------------------------------------------------------------- */
 
@@ -57,13 +58,13 @@ static void on_switch(struct hf_apply_ctx *cx, uint64_t old, uint64_t new)
 {
     if (old != 0)
         hf_broker_realm_switch(cx, old, new);
+    hf_visit_report_realm(cx, new);
 }
 
 /* The realm is about to die. Longer work belongs in tenant/delete.c. */
 static void on_death(struct hf_apply_ctx *cx, uint64_t realm)
 {
-    (void)cx;
-    (void)realm;
+    hf_visit_report_realm(cx, realm);
 }
 
 /* ---- following the records ----------------------------------------------------------------------- */

@@ -6,10 +6,9 @@
 #include "group/consumer.h"
 #include "group/rebalance.h"
 #include "group/subscription.h"
+#include "group/visit.h"
 #include "topic/place.h"
 #include "topic/topic.h"
-
-#define LAGS_WORK_SOFT 500u /* groups and offsets in one reply */
 
 /* As in Kafka, only a stable group has a protocol, metadata and assignments to show. */
 static void describe(const struct group *g, struct hf_reply *out)
@@ -108,64 +107,58 @@ void group_read_consumers(struct hf_read_ctx *cx, const struct hf_args *args, st
     }
 }
 
+static void reply_listed(const struct group *g, struct hf_reply *out)
+{
+    hf_reply_array(out, g->is_consumer ? 4 : 3);
+    hf_reply_bulk(out, g->name);
+    hf_reply_bulk_str(out, group_state_name(g));
+    hf_reply_bulk(out, group_text(&g->type));
+    if (g->is_consumer)
+        hf_reply_bulk(out, GROUP_TYPE_CONSUMER);
+}
+
 void group_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    size_t start = out->buf.len, n;
+    size_t start = out->buf.len, n = args->n - 1, mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     struct hf_buf bytes = {0};
-    struct hf_slice *names = group_all_names(cx->store, &bytes, &n);
+    struct hf_slice *all = n == 0 ? group_all_names(cx->store, &bytes, &n) : NULL;
+    uint32_t n_listed = 0;
     struct group g;
 
-    (void)args;
-    hf_reply_array(out, (uint32_t)n);
     for (size_t i = 0; i < n && !hf_read_is_too_long(cx, out, start); i++) {
-        group_open_to_read(&g, cx->store, names[i]);
-        hf_reply_array(out, g.is_consumer ? 4 : 3);
-        hf_reply_bulk(out, g.name);
-        hf_reply_bulk_str(out, group_state_name(&g));
-        hf_reply_bulk(out, group_text(&g.type));
-        if (g.is_consumer)
-            hf_reply_bulk(out, GROUP_TYPE_CONSUMER);
+        group_open_to_read(&g, cx->store, all != NULL ? all[i] : args->at[1 + i]);
+        if (g.exists && (all != NULL || group_ownership(cx->store, g.name) != HF_FOREIGN)) {
+            reply_listed(&g, out);
+            n_listed++;
+        }
         group_close(&g);
     }
-    hf_free(names);
+    hf_reply_end(out, mark, n_listed);
+    hf_free(all);
     hf_buf_free(&bytes);
 }
 
-void group_read_lags(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+_Static_assert(HF_GROUP_NAME_MAX <= HF_SUBJECT_NAME_MAX, "a group is a subject");
+
+static bool list_group(void *data, const struct hf_item *item)
 {
-    uint64_t cursor = (uint64_t)group_word_int(args, 1), work = 0;
-    unsigned outer = hf_broker_enter(cx->store);
-    struct hf_buf names = {0};
-    struct hf_slots own;
-    bool is_sharded = hf_stored_slots(cx->store, &own);
-    struct group g;
-    uint32_t n = 0;
-    size_t mark;
+    struct hf_visit *v = data;
 
-    hf_reply_array(out, 2);
-    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    do {
-        names.len = 0;
-        cursor = hf_store_items_visit(cx->store, GROUP_KEY_TICKS, cursor, 1, group_collect_name, &names);
-        for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0; work++) {
-            struct hf_slice name = hf_read_slice(&in);
+    v->add(v, (struct hf_subject){.kind = HF_SUBJECT_GROUP, .name = item->name}, v->now_ms);
+    return true;
+}
 
-            if (is_sharded && !hf_slots_have(&own, hf_group_slot(name)))
-                continue;
-            n++;
-            group_open_to_read(&g, cx->store, name);
-            hf_reply_array(out, 3);
-            hf_reply_bulk(out, g.name);
-            hf_reply_int(out, g.n_members);
-            group_reply_lag_or_commits(&g, out);
-            work += group_offsets_count(&g);
-            group_close(&g);
-        }
-    } while (cursor != 0 && work < LAGS_WORK_SOFT);
-    hf_reply_end(out, mark, n);
-    hf_reply_int(out, (int64_t)cursor);
-    hf_buf_free(&names);
-    hf_store_select(cx->store, outer);
+uint64_t hf_group_list(struct hf_visit *v, uint64_t cursor)
+{
+    return hf_store_items_visit(v->store, GROUP_KEY_TICKS, cursor, HF_VISIT_LISTED, list_group, v);
+}
+
+void hf_group_visit_name(struct hf_visit *v)
+{
+    struct hf_item item;
+
+    if (hf_store_item_get(v->store, GROUP_KEY_TICKS, v->subject.name, &item))
+        hf_reply_ok(v->out);
 }
 
 void group_apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)

@@ -24,25 +24,21 @@
  *         In the order of the words; with all = 1, every offset of the group, sorted by topic and partition.
  *   READ  _group-describe group...
  *           -> [[error, state, type, protocol, [[member, instance, client, host, metadata, assignment]...]]...]
- *   READ  _group-list                                             -> [[group, state, type]...], sorted by name
+ *   READ  _group-list [group...]                                  -> [[group, state, type]...], sorted by name
+ *         With names, which release 0.4.0 does not accept, it lists those that exist, in their order.
  *         A group of the consumer protocol has a fourth element, "consumer", and _group-describe reports it as Dead.
  *   WRITE _group-delete group...                                  -> [error...]
  *   WRITE _group-delete-offsets group (topic partition)...        -> [error, error...]
  *         The error of the group is followed by one for each partition, if it is 0.
  *
- * For the leader:
+ * For the leader, whose visits are in visit.h:
  *
- *   READ  _group-due now-ms cursor
- *         The duty (broker/broker.h) that returns _group-tick commands.
  *   WRITE _group-tick retention-ms group...                       -> OK
  *         Ends rebalances that have timed out, and deletes offsets and groups that have expired.
  *   READ  _group-sessions since
  *           -> [since, more, [[group, generation, [[member, stamp, session-ms]...]]...]]
  *         The groups that changed after `since`, which is 0 or the result of the previous call. Members that are
  *         waiting for a response are omitted. With more = 1, call it again.
- *   READ  _group-lags cursor                                      -> [[[group, members, lag]...], cursor]
- *         If a partition is in another shard, [[topic, partition, offset]...] takes the place of the lag.
- *         A part of all groups, so that writes do not wait for long. The first and the last cursor are 0.
  *   WRITE _group-expel group generation (member stamp)...         -> the number of members removed
  *         Skips a member whose stamp has changed, which it does with every sign of life in the log.
  *

@@ -76,7 +76,6 @@ const char *group_commit_obstacle(const struct group *g, const struct hf_group_s
 /* Like group_lag_of, and its sum, but return -1 if they would need a partition that this shard does not serve. */
 int64_t group_served_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
 int64_t group_served_lag(const struct group *g);
-void group_reply_lag_or_commits(const struct group *g, struct hf_reply *out);
 group_read_fn group_read_commits;
 
 /* ---- client.c ------------------------------------------------------------------------------------ */
@@ -94,7 +93,7 @@ group_apply_fn group_apply_delete_offsets;
 /* ---- admin.c ------------------------------------------------------------------------------------- */
 
 group_apply_fn group_apply_delete;
-group_read_fn group_read_describe, group_read_consumers, group_read_list, group_read_lags;
+group_read_fn group_read_describe, group_read_consumers, group_read_list;
 
 /* ---- settings.c ---------------------------------------------------------------------------------- */
 
@@ -104,6 +103,6 @@ group_read_fn group_read_settings;
 /* ---- timeouts.c ---------------------------------------------------------------------------------- */
 
 group_apply_fn group_apply_tick, group_apply_expel;
-group_read_fn group_read_due, group_read_sessions;
+group_read_fn group_read_sessions;
 
 #endif

@@ -5,6 +5,7 @@
  *         The list of a group that this shard does not serve is null. */
 #include "command/stored_map.h"
 #include "group/handlers.h"
+#include "group/visit.h"
 #include "topic/place.h"
 
 int64_t group_served_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end)
@@ -40,6 +41,7 @@ int64_t group_served_lag(const struct group *g)
 struct listing {
     struct hf_reply *out;
     uint32_t n;
+    uint64_t last_topic;
 };
 
 static bool reply_commit(void *data, const struct group_commit *commit)
@@ -56,21 +58,52 @@ static bool reply_commit(void *data, const struct group_commit *commit)
 
 static void reply_commits(const struct group *g, struct hf_reply *out)
 {
-    struct listing l = {out, 0};
+    struct listing l = {.out = out};
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
 
     group_offsets_visit(g, reply_commit, &l);
     hf_reply_end(out, mark, l.n);
 }
 
-void group_reply_lag_or_commits(const struct group *g, struct hf_reply *out)
+static bool reply_topic(void *data, const struct group_commit *commit)
 {
-    int64_t lag = group_served_lag(g);
+    struct listing *l = data;
 
+    if (commit->topic_id != l->last_topic) {
+        hf_reply_bulk(l->out, commit->at.topic);
+        l->last_topic = commit->topic_id;
+        l->n++;
+    }
+    return true;
+}
+
+static void reply_lag(const struct group *g, struct hf_reply *out)
+{
+    struct listing topics = {.out = out};
+    int64_t lag = group_served_lag(g);
+    size_t mark;
+
+    hf_reply_int(out, g->n_members);
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    group_offsets_visit(g, reply_topic, &topics);
+    hf_reply_end(out, mark, topics.n);
     if (lag >= 0)
         hf_reply_int(out, lag);
     else
         reply_commits(g, out);
+}
+
+void hf_group_visit_lag(struct hf_visit *v)
+{
+    struct group g;
+
+    if (v->subject.kind != HF_SUBJECT_GROUP || group_ownership(v->store, v->subject.name) == HF_FOREIGN)
+        return;
+    group_open_to_read(&g, v->store, v->subject.name);
+    if (g.exists)
+        reply_lag(&g, v->out);
+    v->work += 2 * (uint32_t)group_offsets_count(&g);
+    group_close(&g);
 }
 
 void group_read_commits(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)

@@ -64,6 +64,7 @@ static bool put(struct group *g, struct hf_slice key, const struct group_commit 
     item.value = hf_buf_slice(&value);
     is_new = hf_store_item_put(g->store, key, HF_TYPE_HASH, g->cx->revision, &item);
     hf_buf_free(&value);
+    g->has_commit = true;
     if (g->state == GROUP_EMPTY) {
         g->active_ms = g->cx->now_ms;
         g->is_changed = true;
@@ -123,6 +124,7 @@ enum hf_kafka_error group_offset_delete(struct group *g, struct hf_slice topic, 
         return HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (is_subscribed)
         return HF_KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
+    g->has_deletion = true;
     hf_store_item_del(g->store, group_key(g, "co", &key), g->cx->revision, item_name(topic, (int32_t)partition, &name));
     return HF_KAFKA_NONE;
 }
@@ -213,6 +215,7 @@ uint32_t group_offsets_prune(struct group *g, struct hf_slice topic)
         if (is_live && !hf_slice_eq(c.at.topic, topic))
             continue;
         hf_store_item_del(g->store, group_text(&key), g->cx->revision, item_name(c.at.topic, c.at.partition, &name));
+        g->has_deletion = true;
         n += is_live;
     }
     commits_free(&all);

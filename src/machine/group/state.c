@@ -124,7 +124,7 @@ static void put_string(const struct group *g, struct hf_slice key, struct hf_sli
     hf_store_put(g->store, key, &(struct hf_row){.type = HF_TYPE_STRING, .version = g->cx->revision, .value = value});
 }
 
-static int64_t next_tick_ms(const struct group *g)
+int64_t group_next_tick_ms(const struct group *g)
 {
     if (g->is_consumer) {
         int64_t ms = g->deadline_ms != 0 && g->deadline_ms < g->sweep_ms ? g->deadline_ms : g->sweep_ms;
@@ -164,7 +164,7 @@ static void save(const struct group *g)
     }
     put_string(g, group_key(g, "gr", &key), hf_buf_slice(&value));
     hf_buf_free(&value);
-    hf_store_score_put(g->store, GROUP_KEY_TICKS, g->cx->revision, g->name, (double)next_tick_ms(g));
+    hf_store_score_put(g->store, GROUP_KEY_TICKS, g->cx->revision, g->name, (double)group_next_tick_ms(g));
 }
 
 void group_close(struct group *g)
@@ -177,6 +177,10 @@ void group_close(struct group *g)
         hf_store_score_put(g->store, GROUP_KEY_CHANGES, g->cx->revision, g->name, (double)(g->cx->revision >> 16));
     if (g->has_news)
         hf_feed_broker(g->cx->feed, group_key(g, "g", &name));
+    else if (g->has_activity || g->has_deletion || (g->is_changed && !g->has_commit))
+        hf_feed_broker(g->cx->feed, group_key(g, "m", &name));
+    else if (g->has_commit)
+        hf_feed_broker(g->cx->feed, group_key(g, "c", &name));
     hf_store_select(g->store, g->outer_database);
 }
 
@@ -214,6 +218,7 @@ enum hf_kafka_error group_delete(struct group *g)
     hf_store_item_del(g->store, GROUP_KEY_TICKS, g->cx->revision, g->name);
     hf_store_item_del(g->store, GROUP_KEY_CHANGES, g->cx->revision, g->name);
     g->exists = false;
+    g->has_deletion = true;
     return HF_KAFKA_NONE;
 }
 

@@ -22,7 +22,7 @@
 #define GROUP_KEY_CHANGES  hf_slice_str("gc")
 #define GROUP_KEY_SETTINGS hf_slice_str("gs")
 
-/* Every group is checked this often for offsets that have expired or whose topic is gone. */
+/* A group is checked at most this often for offsets that have expired or whose topic is gone. */
 #define GROUP_SWEEP_MS 3600000
 
 struct group_text {
@@ -72,9 +72,10 @@ struct group {
     struct hf_slice name;
     unsigned outer_database;
     bool exists;
-    bool is_changed;   /* group_close stores it */
-    bool has_news;     /* group_close wakes the requests that wait for it, and the leader's duty */
-    bool has_activity; /* group_close lists it in GROUP_KEY_CHANGES */
+    bool is_changed;               /* group_close stores it */
+    bool has_news;                 /* group_close wakes the requests that wait for it, and the leader's duty */
+    bool has_activity;             /* group_close lists it in GROUP_KEY_CHANGES */
+    bool has_commit, has_deletion; /* of an offset, or the latter of the group; group_close reports them */
 };
 
 struct group_member {
@@ -104,6 +105,7 @@ enum hf_kafka_error group_create(struct group *g);
 enum hf_kafka_error group_delete(struct group *g);
 /* Builds the key of this kind in `key`. */
 struct hf_slice group_key(const struct group *g, const char *kind, struct group_text *key);
+int64_t group_next_tick_ms(const struct group *g);
 const char *group_state_name(const struct group *g);
 /* Generations and epochs wrap, so they have no order. */
 static inline int32_t group_epoch_after(int32_t epoch)

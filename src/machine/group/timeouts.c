@@ -2,10 +2,10 @@
 #include "group/handlers.h"
 
 #include "group/rebalance.h"
+#include "group/visit.h"
 #include "topic/topic.h"
 
-#define TICK_GROUPS_MAX     64u        /* in one command */
-#define TICK_OFFSETS_SOFT   2000u      /* of those groups */
+#define TICKS_A_STEP        64u
 #define SESSIONS_BYTES_SOFT (1u << 20) /* of one reply */
 
 /* ---- deadlines and expiry ------------------------------------------------------------------------ */
@@ -15,52 +15,60 @@ static int64_t retention_ms(struct hf_store *s)
     return hf_topic_cluster_number(s, HF_DEFAULT_OFFSETS_RETENTION);
 }
 
-/* Appends the names of as many due groups as fit into one command. Returns the time until the next round, or -1. */
-static int64_t find_due(struct hf_store *s, int64_t now_ms, struct hf_reply *names, uint32_t *n)
+static bool count_commit(void *data, const struct group_commit *commit)
 {
-    uint64_t n_offsets = 0;
-    struct group_text name;
-    struct hf_item item;
-    struct group g;
-
-    for (uint64_t rank = 0;
-         *n < TICK_GROUPS_MAX && n_offsets < TICK_OFFSETS_SOFT && hf_store_item_at(s, GROUP_KEY_TICKS, rank, &item);
-         rank++) {
-        int64_t left_ms = (int64_t)hf_item_score(&item) - now_ms;
-
-        if (left_ms > 0)
-            return *n != 0 ? 0 : left_ms;
-        group_text_set(&name, item.name);
-        if (group_ownership(s, group_text(&name)) != HF_OWNED) /* the end of a split begins a round (R308) */
-            continue;
-        group_open_to_read(&g, s, group_text(&name));
-        n_offsets += group_offsets_count(&g);
-        hf_reply_bulk(names, g.name);
-        group_close(&g);
-        ++*n;
-    }
-    return *n != 0 ? 0 : -1;
+    (void)commit;
+    ++*(uint64_t *)data;
+    return true;
 }
 
-void group_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+/* Returns the time from which `sweep` would delete something, unless the group or a topic changes. A group is not swept
+ * before that, so a quiet one causes no entries (R638). */
+static int64_t useful_sweep_ms(struct hf_visit *v, const struct group *g)
 {
-    unsigned outer = hf_broker_enter(cx->store);
-    struct hf_reply names = {0};
-    uint32_t n = 0;
-    int64_t again_ms = find_due(cx->store, group_word_int(args, 1), &names, &n);
+    uint64_t n_offsets = group_offsets_count(g), n_current = 0;
+    int64_t retention = retention_ms(g->store);
+    struct group_text key;
 
-    hf_reply_array(out, 3);
-    hf_reply_int(out, again_ms);
-    hf_reply_bulk_str(out, "");
-    hf_reply_array(out, n != 0);
-    if (n != 0) {
-        hf_reply_array(out, n + 2);
-        hf_reply_bulk_str(out, "_group-tick");
-        hf_reply_int(out, retention_ms(cx->store));
-        hf_buf_put(&out->buf, names.buf.data, names.buf.len);
-    }
-    hf_reply_free(&names);
-    hf_store_select(cx->store, outer);
+    group_offsets_visit(g, count_commit, &n_current);
+    v->work += (uint32_t)n_offsets;
+    if (n_current != n_offsets)
+        return 0;
+    if (hf_store_items(g->store, group_key(g, "mm", &key)) != 0 || (n_offsets != 0 && retention == 0))
+        return HF_VISIT_NEVER;
+    if (n_offsets == 0)
+        return g->active_ms + (retention != 0 && retention < GROUP_SWEEP_MS ? retention : GROUP_SWEEP_MS);
+    return hf_expiry_from_now(g->active_ms, retention > g->retention_ms ? retention : g->retention_ms);
+}
+
+static void check_group(struct hf_visit *v, struct group *g)
+{
+    if (g->sweep_ms <= v->now_ms)
+        g->sweep_ms = useful_sweep_ms(v, g);
+    if (!hf_visit_is_due(v, group_next_tick_ms(g), 0))
+        return;
+    hf_reply_array(v->out, 3);
+    hf_reply_bulk_str(v->out, "_group-tick");
+    hf_reply_int(v->out, retention_ms(v->store));
+    hf_reply_bulk(v->out, g->name);
+    hf_visit_again(v, v->now_ms);
+    v->work += HF_VISIT_STEP_WORK / TICKS_A_STEP;
+}
+
+void hf_group_visit_timeouts(struct hf_visit *v)
+{
+    struct group g;
+
+    /* Any group may have offsets in a topic that was deleted or replaced. */
+    if (v->subject.kind == HF_SUBJECT_TOPIC && hf_store_items(v->store, GROUP_KEY_TICKS) != 0)
+        v->add(v, (struct hf_subject){.kind = HF_SUBJECT_EVERYTHING}, v->now_ms + GROUP_SWEEP_MS);
+    /* The end of a split begins a scan (R308). */
+    if (v->subject.kind != HF_SUBJECT_GROUP || group_ownership(v->store, v->subject.name) != HF_OWNED)
+        return;
+    group_open_to_read(&g, v->store, v->subject.name);
+    if (g.exists)
+        check_group(v, &g);
+    group_close(&g);
 }
 
 /* A retention of 0 keeps offsets for ever. A group stays while a member is about to join it. */

@@ -5,15 +5,15 @@
 #include "topic/compact.h"
 
 #include "topic/handlers.h"
+#include "topic/visit.h"
 
-#define PARTITIONS_A_ROUND 2048u
-#define STEP_BYTES         (1 << 20)
-#define STEP_BLOCKS        1024u
+#define STEP_BYTES  (1 << 20)
+#define STEP_BLOCKS 1024u
 
-/* ---- _compact-due -------------------------------------------------------------------------------- */
+/* ---- visits -------------------------------------------------------------------------------------- */
 
 struct survey {
-    struct sweep *sweep;
+    struct hf_visit *visit;
     int64_t stable, clean_end, lag_ms;
     int64_t until; /* results */
     int64_t clean_bytes, dirty_bytes;
@@ -28,14 +28,14 @@ static bool survey_segment(void *data, const struct hf_item *item)
         v->clean_bytes += g.bytes;
         return true;
     }
-    if (!g.is_closed || g.last >= v->stable || !sweep_is_due(v->sweep, g.last_ms, v->lag_ms))
+    if (!g.is_closed || g.last >= v->stable || !hf_visit_is_due(v->visit, g.last_ms, v->lag_ms))
         return false;
     v->dirty_bytes += g.bytes;
     v->until = g.last + 1;
     return true;
 }
 
-static bool is_dirty(struct sweep *sweep, const struct topic *t, const struct partition *p, const struct survey *v)
+static bool is_dirty(struct hf_visit *visit, const struct topic *t, const struct partition *p, const struct survey *v)
 {
     struct block b;
 
@@ -44,26 +44,26 @@ static bool is_dirty(struct sweep *sweep, const struct topic *t, const struct pa
     if ((double)v->dirty_bytes * RATIO_ONE >=
         (double)(v->clean_bytes + v->dirty_bytes) * (double)t->settings[TOPIC_DIRTY_RATIO])
         return true;
-    return block_at(sweep->store, p, part_rank(sweep->store, PART(p, PART_BLOCKS), p->clean_end), &b) &&
-           sweep_is_due(sweep, b.first_ms, t->settings[TOPIC_COMPACTION_LAG_MAX_MS]);
+    return block_at(visit->store, p, part_rank(visit->store, PART(p, PART_BLOCKS), p->clean_end), &b) &&
+           hf_visit_is_due(visit, b.first_ms, t->settings[TOPIC_COMPACTION_LAG_MAX_MS]);
 }
 
 /* A pass for tombstones alone covers nothing new. Otherwise it would leave new ones and cause the next pass, regardless
  * of min.cleanable.dirty.ratio. */
-static bool make_plan(struct sweep *sweep, const struct topic *t, const struct partition *p,
+static bool make_plan(struct hf_visit *visit, const struct topic *t, const struct partition *p,
                       struct hf_compact_plan *out)
 {
-    struct survey v = {.sweep = sweep,
+    struct survey v = {.visit = visit,
                        .stable = partition_stable(p),
                        .clean_end = p->clean_end,
                        .lag_ms = t->settings[TOPIC_COMPACTION_LAG_MIN_MS]};
-    bool has_expired = p->horizon != 0 && sweep_is_due(sweep, p->horizon_ms, t->settings[TOPIC_TOMBSTONE_MS]);
+    bool has_expired = p->horizon != 0 && hf_visit_is_due(visit, p->horizon_ms, t->settings[TOPIC_TOMBSTONE_MS]);
     int64_t retention_ms = t->settings[TOPIC_CLEANUP] & CLEANUP_DELETE ? t->settings[TOPIC_RETENTION_MS] : -1;
 
     if (p->bytes == p->tail_bytes)
         return false;
-    hf_store_items_walk(sweep->store, PART(p, PART_SEGMENTS), 0, UINT64_MAX, false, survey_segment, &v);
-    if (!is_dirty(sweep, t, p, &v)) {
+    hf_store_items_walk(visit->store, PART(p, PART_SEGMENTS), 0, UINT64_MAX, false, survey_segment, &v);
+    if (!is_dirty(visit, t, p, &v)) {
         if (!has_expired)
             return false;
         v.until = p->clean_end;
@@ -75,7 +75,7 @@ static bool make_plan(struct sweep *sweep, const struct topic *t, const struct p
                                     .clean_end = p->clean_end,
                                     .until = v.until,
                                     .horizon = has_expired ? p->horizon : 0,
-                                    .block_bytes = topic_block_bytes(sweep->store, t),
+                                    .block_bytes = topic_block_bytes(visit->store, t),
                                     .block_ms = retention_ms < 0 ? INT64_MAX : retention_ms / 10};
     return true;
 }
@@ -85,22 +85,19 @@ static bool is_compacted(const struct topic *t)
     return (t->settings[TOPIC_CLEANUP] & CLEANUP_COMPACT) != 0;
 }
 
-TOPIC_READ(topic_read_compact_due)
+void hf_topic_visit_compaction(struct hf_visit *v)
 {
-    unsigned before = hf_broker_enter(cx->store);
-    struct hf_compact_plan plan = {0};
+    struct hf_compact_plan plan;
     struct partition p;
-    struct sweep sweep;
-    bool has_plan = false;
+    struct topic t;
 
-    sweep_begin(&sweep, cx->store, word_int(args, 1), args->at[2], PARTITIONS_A_ROUND);
-    while (!has_plan && sweep_next(&sweep, is_compacted, &p))
-        has_plan = make_plan(&sweep, &sweep.topic, &p, &plan);
-    hf_reply_array(out, 3);
-    hf_reply_int(out, sweep.due_ms == INT64_MAX ? -1 : sweep.due_ms);
-    sweep_reply_cursor(&sweep, out);
-    hf_reply_bulk(out, hf_slice(&plan, has_plan ? sizeof plan : 0));
-    hf_store_select(cx->store, before);
+    if (!visit_partition(v, is_compacted, &t, &p))
+        return;
+    topic_extend_retention(v->store, &t);
+    if (!make_plan(v, &t, &p, &plan))
+        return;
+    hf_reply_bulk(v->out, hf_slice(&plan, sizeof plan));
+    v->work += HF_VISIT_STEP_WORK;
 }
 
 /* ---- _compact-blocks ----------------------------------------------------------------------------- */
@@ -279,6 +276,7 @@ static bool replace(struct hf_apply_ctx *cx, struct hf_reader *in)
             insert_block(cx, &t, &p, &b);
     partition_find_oldest(cx->store, &p);
     partition_put(cx, &p);
+    partition_report(cx, &t, p.index);
     return true;
 }
 

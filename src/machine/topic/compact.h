@@ -2,17 +2,15 @@
  * later ones with the same key have replaced. The leader reads the blocks and decides what remains; apply only replaces
  * blocks, and only those that the leader has read. The notation is that of topic.h.
  *
- * READ. The replies contain structures as they are in memory, because they never leave the node.
- *   _compact-due now-ms cursor
- *       [due-ms, cursor, plan]
- *       Continues a sweep of all partitions up to the next one that needs a pass. `plan` is a struct hf_compact_plan,
- * or empty. The cursor is empty at the start and at the end of a sweep. At the end, due-ms is the log time at which a
- * partition will need a pass, or -1. _compact-blocks topic-id partition from until [flags, blocks, aborted] Lists the
- * blocks for one step, from the one that contains `from`. They are a part of one segment, or belong to several small
- * ones. `blocks` is an array of struct hf_compact_block, and `aborted` one of struct hf_aborted. WRITE. Both return 1,
- * or 0 if they have done nothing because the state is not what the leader has seen. _compact-step topic-id revision
- * partition from old new Replaces consecutive blocks, of which the first contains `from` and is the first of its
- * segment. `old` has their references (hf_block_put). `new` is (i64 first-ms, i64 last-ms, bytes batches)...
+ * READ. The reply contains structures as they are in memory, because it never leaves the node.
+ *   _compact-blocks topic-id partition from until
+ *       [flags, blocks, aborted]
+ *       Lists the blocks for one step, from the one that contains `from`. They are a part of one segment, or belong to
+ *       several small ones. `blocks` is an array of struct hf_compact_block, and `aborted` one of struct hf_aborted.
+ * WRITE. Both return 1, or 0 if they have done nothing because the state is not what the leader has seen.
+ *   _compact-step topic-id revision partition from old new
+ *       Replaces consecutive blocks, of which the first contains `from` and is the first of its segment. `old` has
+ *       their references (hf_block_put). `new` is (i64 first-ms, i64 last-ms, bytes batches)...
  *   _compact-end topic-id partition clean-end until horizon has-tombstones
  *       Records that all steps of a pass have succeeded. The numbers are those of the plan; `until` may be lower. */
 #ifndef HF_TOPIC_COMPACT_H

@@ -110,11 +110,9 @@ TOPIC_PLAN(topic_plan_restore);
 TOPIC_APPLY(topic_apply_restore);
 
 /* retention.c */
-TOPIC_READ(topic_read_due);
 TOPIC_APPLY(topic_apply_retain);
 
 /* compact.c */
-TOPIC_READ(topic_read_compact_due);
 TOPIC_READ(topic_read_compact_blocks);
 TOPIC_APPLY(topic_apply_compact_step);
 TOPIC_APPLY(topic_apply_compact_end);

@@ -27,11 +27,11 @@ topic_files = files(
   'settings.c',
   'sizes.c',
   'slots.c',
-  'sweep.c',
   'tier.c',
   'tier_plan.c',
   'transactional.c',
   'trim.c',
+  'visit.c',
   'words.c',
 )
 topic_deps = [acl_dep, batch_dep, command_dep, defaults_dep, records_dep]

@@ -233,8 +233,6 @@ const struct hf_command hf_topic_internal_commands[] = {
      .read = topic_read_unused},
     {INTERNAL("_topic-trim", -1, "hf.topic|trim"), WRITES(OP_TRIM_MANY, 0, plan_trim_many, topic_apply_trim_many)},
     {INTERNAL("_topic-retain", -6, NULL), WRITES(OP_RETAIN, HF_CMD_NO_MULTI, plan_retain, topic_apply_retain)},
-    {INTERNAL("_topic-due", 3, NULL), READS(HF_CMD_NO_MULTI, topic_read_due)},
-    {INTERNAL("_compact-due", 3, NULL), READS(HF_CMD_NO_MULTI, topic_read_compact_due)},
     {INTERNAL("_compact-blocks", 5, NULL), READS(HF_CMD_NO_MULTI, topic_read_compact_blocks)},
     {INTERNAL("_compact-step", 7, NULL),
      WRITES(OP_COMPACT_STEP, HF_CMD_NO_MULTI | HF_CMD_DENYOOM, plan_compact_step, topic_apply_compact_step)},

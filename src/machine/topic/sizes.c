@@ -1,10 +1,6 @@
-/* sizes.c: sums the partitions of topics, without the segments that are only in the tier. See sizes.h. */
-#include "topic/sizes.h"
-
+/* sizes.c: sums the partitions of topics, without the segments that are only in the tier. */
 #include "topic/handlers.h"
-#include "topic/tier.h"
-
-#define ROWS_A_STEP 1024u /* a step ends with the topic that reaches this number */
+#include "topic/visit.h"
 
 static bool is_remote(struct hf_store *s, const struct segment *g)
 {
@@ -29,27 +25,20 @@ static int64_t local_bytes(struct hf_store *s, const struct partition *p, uint64
     return bytes;
 }
 
-uint64_t hf_topic_measure(struct hf_store *s, uint64_t from, struct hf_buf *out)
+void hf_topic_visit_size(struct hf_visit *v)
 {
-    bool has_had_tier = *hf_tier_state(s).owner != '\0', has_more = true;
-    unsigned before = hf_broker_enter(s);
     uint64_t n_rows = 0;
+    struct partition p;
+    int64_t bytes = 0;
     struct topic t;
 
-    while (n_rows < ROWS_A_STEP && (has_more = topic_next(s, from, &t))) {
-        struct partition p;
-        int64_t bytes = 0;
-
-        for (uint32_t i = 0; i < t.n_partitions; i++)
-            if (partition_ownership(s, &t, i) != HF_FOREIGN && partition_get(s, t.id, i, &p))
-                bytes += has_had_tier ? local_bytes(s, &p, &n_rows) : p.bytes;
-        n_rows += 1 + t.n_partitions;
-        hf_buf_put_slice(out, topic_name(&t));
-        hf_buf_put_u64(out, (uint64_t)bytes);
-        from = t.id + 1;
-    }
-    hf_store_select(s, before);
-    return has_more ? from : 0;
+    if (!topic_get(v->store, v->subject.name, &t))
+        return;
+    for (uint32_t i = 0; i < t.n_partitions; i++)
+        if (partition_ownership(v->store, &t, i) != HF_FOREIGN && partition_get(v->store, t.id, i, &p))
+            bytes += local_bytes(v->store, &p, &n_rows);
+    v->work += t.n_partitions + (uint32_t)n_rows;
+    hf_reply_int(v->out, bytes);
 }
 
 TOPIC_READ(topic_read_sizes)

@@ -351,27 +351,15 @@ void transaction_list_aborted(struct hf_store *s, const struct partition *p, int
 void transaction_list_ranges(struct hf_store *s, const struct partition *p, int64_t from, int64_t until,
                              struct hf_buf *to);
 
-/* ---- sweep.c ------------------------------------------------------------------------------------- */
+/* ---- visit.c ------------------------------------------------------------------------------------- */
 
-struct sweep {
-    struct hf_store *store;
-    int64_t now_ms;
-    int64_t due_ms;     /* the earliest future time that sweep_is_due has seen in this sweep; INT64_MAX = none */
-    struct topic topic; /* of the last partition */
-    int64_t retention_ms, retention_bytes; /* the cluster's defaults */
-    bool is_done;
-    uint32_t n_left; /* in this read */
-    uint64_t id;     /* with `index`, the next partition */
-    uint32_t index;
-};
-/* Begins a sweep, or continues the one of a cursor. */
-void sweep_begin(struct sweep *sweep, struct hf_store *s, int64_t now_ms, struct hf_slice cursor, uint32_t n_max);
-/* Gets the next partition of a topic that `wants`, which may be NULL, accepts. Returns false at the end of the sweep or
- * of this read. */
-bool sweep_next(struct sweep *sweep, bool (*wants)(const struct topic *t), struct partition *out);
-/* Reports whether this duration has passed. Neither number may be negative. */
-bool sweep_is_due(struct sweep *sweep, int64_t since_ms, int64_t duration_ms);
-/* Appends the cursor, which is empty at the end of the sweep. */
-void sweep_reply_cursor(const struct sweep *sweep, struct hf_reply *out);
+/* Gets the subject if it is an owned partition. For a topic, it adds the partitions and returns false. It skips the
+ * topics that `wants` rejects, unless that is NULL. */
+struct hf_visit;
+bool visit_partition(struct hf_visit *v, bool (*wants)(const struct topic *t), struct topic *t, struct partition *p);
+/* settings_extend_retention with the cluster's current defaults. */
+void topic_extend_retention(struct hf_store *s, struct topic *t);
+/* Reports a change of its size on disk that changes no partition. */
+void topic_report_size(struct hf_apply_ctx *cx, const struct topic *t);
 
 #endif

@@ -208,8 +208,10 @@ static TOPIC_APPLY(apply_release)
         uint64_t id = hf_read_u64(in), revision = hf_read_u64(in);
         struct topic t;
 
-        if (is_current && topic_get_by_id(cx->store, id, &t) && t.revision == revision)
+        if (is_current && topic_get_by_id(cx->store, id, &t) && t.revision == revision) {
             hf_segment_advance(cx->store, cx->records, cx->revision, file.id, HF_SEGMENT_REMOTE);
+            topic_report_size(cx, &t);
+        }
     }
     hf_store_select(cx->store, before);
     hf_reply_ok(out);

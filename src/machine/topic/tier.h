@@ -46,27 +46,23 @@ bool hf_tier_has_written(const struct hf_tier_state *state, const char *owner, c
 /* Whether the cluster with this incarnation may rely on the object, and delete it. */
 bool hf_tier_owns(const struct hf_tier_state *state, const char *owner, const char *object);
 
-/* The position of a scan of all partitions. Zero it to begin one. */
-struct hf_tier_cursor {
-    uint64_t topic;
-    uint32_t partition;
-};
-
 struct hf_tier_segment {
-    uint64_t topic, revision;
+    uint64_t realm, topic, revision;
     uint32_t partition;
     struct hf_segment segment;
 };
 
-/* The work that one step of a scan has found. The segments of a partition are in order. */
+/* The work that one step of an agenda has found. The segments of a partition are in order. */
 struct hf_tier_plan {
+    char owner[HF_TIER_OWNER_BYTES];
+    struct hf_tier_state state;
+    uint32_t uploads_max; /* from 1 to HF_TIER_UPLOADS_MAX */
+    /* Results. */
     struct hf_tier_segment uploads[HF_TIER_UPLOADS_MAX], releases[HF_TIER_RELEASES_MAX];
     uint32_t n_uploads, n_releases;
-    int64_t due_ms;             /* when these partitions need another scan, unless they change; INT64_MAX = never */
-    struct hf_tier_cursor next; /* all zero if the scan is complete */
 };
-/* Does a bounded amount of work. uploads_max is from 1 to HF_TIER_UPLOADS_MAX. The policy is not replicated. */
-void hf_tier_plan(struct hf_store *s, const char *owner, int64_t now_ms, struct hf_tier_cursor from,
-                  uint32_t uploads_max, struct hf_tier_plan *out);
+/* A visit (visit.h) that adds to the plan, and ends the step when that is full. */
+struct hf_visit;
+void hf_tier_visit(struct hf_visit *v, struct hf_tier_plan *plan);
 
 #endif

@@ -6,15 +6,11 @@
 #include "topic/tier.h"
 
 #include "topic/state.h"
-
-#define STEPS_A_PLAN 2048u /* topics and partitions */
+#include "topic/visit.h"
 
 struct planner {
     struct hf_store *store;
-    const char *owner;
-    struct hf_tier_state state;
-    int64_t now_ms;
-    uint32_t uploads_max;
+    struct hf_visit *visit;
     struct hf_tier_plan *plan;
     struct topic topic;
     struct partition partition;
@@ -23,7 +19,8 @@ struct planner {
 /* An object of another owner does not count as an upload, even after adoption: that owner may have deleted it. */
 static enum hf_segment_place place_of(const struct planner *p, const struct hf_segment *file)
 {
-    bool is_foreign = file->place == HF_SEGMENT_UPLOADED && !hf_tier_has_written(&p->state, p->owner, file->object);
+    bool is_foreign =
+        file->place == HF_SEGMENT_UPLOADED && !hf_tier_has_written(&p->plan->state, p->plan->owner, file->object);
 
     return is_foreign ? HF_SEGMENT_LOCAL : file->place;
 }
@@ -51,14 +48,11 @@ static uint64_t find_first_before(const struct planner *p, uint64_t low, uint64_
 
 static struct hf_tier_segment describe(const struct planner *p, const struct hf_segment *file)
 {
-    return (struct hf_tier_segment){
-        .topic = p->topic.id, .revision = p->topic.revision, .partition = p->partition.index, .segment = *file};
-}
-
-static void note_due(struct planner *p, int64_t due_ms)
-{
-    if (due_ms < p->plan->due_ms)
-        p->plan->due_ms = due_ms;
+    return (struct hf_tier_segment){.realm = p->visit->subject.realm,
+                                    .topic = p->topic.id,
+                                    .revision = p->topic.revision,
+                                    .partition = p->partition.index,
+                                    .segment = *file};
 }
 
 static int64_t local_limit(const struct planner *p, enum topic_setting local, enum topic_setting total)
@@ -102,10 +96,10 @@ static bool plan_releases(struct planner *p, uint64_t *rank, uint64_t n)
     struct segment g;
 
     for (; get_closed(p, *rank, &g, &file) && place_of(p, &file) >= HF_SEGMENT_UPLOADED; ++*rank) {
-        int64_t due_ms = *rank < retained ? p->now_ms : ms < 0 ? INT64_MAX : hf_expiry_from_now(g.last_ms, ms);
+        int64_t due_ms = *rank < retained ? p->visit->now_ms : ms < 0 ? INT64_MAX : hf_expiry_from_now(g.last_ms, ms);
 
-        note_due(p, due_ms);
-        if (due_ms > p->now_ms || p->plan->n_releases == HF_TIER_RELEASES_MAX)
+        hf_visit_again(p->visit, due_ms > p->visit->now_ms ? due_ms : p->visit->now_ms);
+        if (due_ms > p->visit->now_ms || p->plan->n_releases == HF_TIER_RELEASES_MAX)
             return true;
         p->plan->releases[p->plan->n_releases++] = describe(p, &file);
     }
@@ -123,43 +117,30 @@ static void plan_partition(struct planner *p)
         return;
     if (plan_releases(p, &rank, n))
         rank = find_first_before(p, rank, n, HF_SEGMENT_UPLOADED);
-    for (; p->plan->n_uploads < p->uploads_max && get_closed(p, rank, &g, &file) &&
+    for (; p->plan->n_uploads < p->plan->uploads_max && get_closed(p, rank, &g, &file) &&
            place_of(p, &file) < HF_SEGMENT_UPLOADED;
          rank++) {
         p->plan->uploads[p->plan->n_uploads++] = describe(p, &file);
-        note_due(p, p->now_ms);
+        hf_visit_again(p->visit, p->visit->now_ms);
     }
 }
 
-/* The next step begins at the next partition even if this one has more work, so that a backlog starves no other. */
-static struct hf_tier_cursor scan(struct planner *p, struct hf_tier_cursor at)
+static bool is_tiered(const struct topic *t)
 {
-    for (uint32_t steps = 0; topic_next(p->store, at.topic, &p->topic); at = (struct hf_tier_cursor){at.topic + 1, 0}) {
-        if (p->topic.id != at.topic)
-            at = (struct hf_tier_cursor){p->topic.id, 0};
-        if (++steps > STEPS_A_PLAN)
-            return at;
-        for (; p->topic.settings[TOPIC_IS_TIERED] && at.partition < p->topic.n_partitions; at.partition++) {
-            if (++steps > STEPS_A_PLAN || p->plan->n_uploads == p->uploads_max ||
-                p->plan->n_releases == HF_TIER_RELEASES_MAX)
-                return at;
-            if (partition_get_owned(p->store, &p->topic, at.partition, &p->partition) &&
-                p->partition.bytes != p->partition.tail_bytes)
-                plan_partition(p);
-        }
-    }
-    return (struct hf_tier_cursor){0};
+    return t->settings[TOPIC_IS_TIERED] != 0;
 }
 
-void hf_tier_plan(struct hf_store *s, const char *owner, int64_t now_ms, struct hf_tier_cursor from,
-                  uint32_t uploads_max, struct hf_tier_plan *out)
+/* A partition with more work is due again now, which is after those that are waiting, so a backlog starves no other. */
+void hf_tier_visit(struct hf_visit *v, struct hf_tier_plan *plan)
 {
-    struct planner p = {.store = s, .owner = owner, .now_ms = now_ms, .uploads_max = uploads_max, .plan = out};
-    unsigned before = hf_broker_enter(s);
+    struct planner p = {.store = v->store, .visit = v, .plan = plan};
 
-    p.state = hf_tier_state(s);
-    out->n_uploads = out->n_releases = 0;
-    out->due_ms = INT64_MAX;
-    out->next = scan(&p, from);
-    hf_store_select(s, before);
+    if (!visit_partition(v, is_tiered, &p.topic, &p.partition) || p.partition.bytes == p.partition.tail_bytes)
+        return;
+    for (const struct hf_tier_segment *g = plan->uploads; g < plan->uploads + plan->n_uploads; g++)
+        if (g->realm == v->subject.realm && g->topic == p.topic.id && g->partition == p.partition.index)
+            return; /* a step can visit a subject twice */
+    plan_partition(&p);
+    if (plan->n_uploads == plan->uploads_max || plan->n_releases == HF_TIER_RELEASES_MAX)
+        v->work += HF_VISIT_STEP_WORK;
 }

@@ -45,7 +45,7 @@
  *   _offsets is-committed (topic partition time)*                          time: ms since 1970, or HF_TIME_*
  *       Both return an array with one value for each partition, which hf_fetched_read decodes.
  *
- * `_topic-due` is the leader's duty (broker/broker.h) for retention, segment.ms and the expiry of producers.
+ * visit.h has the leader's search for retention, segment.ms and the expiry of producers.
  * compact.h has the commands for compaction.
  *
  * The `read` handlers of HF.FETCH and HF.TOPIC SEEK return what _fetch and _offsets return, or an error. shard/broker

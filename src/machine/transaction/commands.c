@@ -518,6 +518,5 @@ const struct hf_command hf_commands_transaction_internal[] = {
     {WRITES("_realm-restored", HF_OP_REALM_RESTORED, 1, HF_CMD_TENANT, realm_restored), .level = HF_LEVEL_TENANTS},
     {READS("_txn-describe", -1, describe), .slot = slot_zero},
     {READS("_txn-list", 3, list), .slot = slot_zero},
-    {READS("_txn-due", 3, due)},
     {0},
 };

@@ -78,9 +78,8 @@ void hf_transaction_forget_all(struct hf_apply_ctx *cx);
 /* Appends the element with the bits of shards (transaction.h), unless there is none. */
 void hf_transaction_reply_shards(struct hf_reply *out, uint64_t shards);
 
-/* The handlers of _txn-describe, _txn-list and _txn-due. */
+/* The handlers of _txn-describe and _txn-list. */
 void hf_transaction_read_describe(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_transaction_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
-void hf_transaction_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 
 #endif

@@ -30,7 +30,6 @@
  *         An error is not followed by the other values. The states have Kafka's names.
  *   READ  _txn-list only-open duration-ms                         -> [[id, producer, state]...]
  *         Unless duration-ms is negative, only transactions that have been open for that long.
- *   READ  _txn-due now-ms cursor                                  the leader's duty (broker/broker.h)
  *
  * Shards. The coordinator is in shard 0. _txn-init, _txn-add and _txn-end append a string to their array if partitions
  * of a sharded cluster are concerned. It has a bit for each shard that must confirm the end of the common log, and
@@ -55,5 +54,9 @@
 #define HF_TRANSACTION_GROUPS_MAX       1000u   /* likewise */
 
 extern const struct hf_command hf_commands_transaction_internal[];
+
+/* Visits a realm (topic/visit.h), and returns the commands that are due, each as an ARRAY. */
+struct hf_visit;
+void hf_transaction_visit(struct hf_visit *v);
 
 #endif

@@ -14,6 +14,7 @@ struct hf_broker *hf_broker_open(const struct hf_broker_parts *parts)
     hf_dues_open(b);
     hf_fillers_open(b);
     hf_broker_metrics_open(b);
+    b->lags = hf_lags_open(b);
     b->heartbeats = hf_heartbeats_open(b);
     return b;
 }
@@ -24,6 +25,8 @@ void hf_broker_stop(struct hf_broker *b)
         return;
     b->is_stopped = true;
     hf_duties_stop(b);
+    for (unsigned i = 0; i < HF_NAMES_KINDS; i++)
+        hf_names_stop(b->names[i]);
     hf_stale_stop(b);
     hf_dispatcher_remove_listener(b->parts.dispatcher, &b->metrics.listener);
     hf_worker_close(&b->worker);
@@ -34,7 +37,10 @@ void hf_broker_close(struct hf_broker *b)
     if (!b)
         return;
     hf_heartbeats_close(b->heartbeats);
-    hf_dues_close(b);
+    hf_duties_close(b);
+    for (unsigned i = 0; i < HF_NAMES_KINDS; i++)
+        hf_names_close(b->names[i]);
+    hf_free(b->lags);
     hf_free(b->stale);
     hf_free(b);
 }

@@ -30,6 +30,7 @@
 
 struct hf_broker;
 struct hf_router;
+struct hf_subject;
 
 /* All are borrowed. */
 struct hf_broker_parts {
@@ -45,11 +46,12 @@ struct hf_broker_parts {
 struct hf_broker *hf_broker_open(const struct hf_broker_parts *parts);
 /* Ends the duties and finishes the jobs. Call it after hf_dispatcher_stop, and before the parts are closed. */
 void hf_broker_stop(struct hf_broker *b);
-/* Call it after hf_dispatcher_close. Both accept NULL. */
+/* Call it after hf_state_close and hf_dispatcher_close. Both accept NULL. */
 void hf_broker_close(struct hf_broker *b);
 const struct hf_broker_parts *hf_broker_parts(const struct hf_broker *b);
 /* Reports the term that this node leads with a usable state, or 0. */
 void hf_broker_on_role(void *data, uint64_t led_term);
+void hf_broker_on_setting(void *data, struct hf_slice name, struct hf_slice value);
 
 /* Runs a job that only computes, such as the check of a compressed batch, on the thread "hf-batches". Jobs finish in
  * order, at the latest in hf_broker_stop; none may be submitted after that. */
@@ -66,11 +68,17 @@ struct hf_duty {
     void *data;
     const char *kinds;  /* first bytes of the names (hf_feed_broker) that concern it, such as "tp" */
     uint64_t settle_ms; /* limits the rate of the rounds that changes cause */
+    /* Unless NULL, the duty has an agenda (agenda.h) on the log clock, which is cleared before on_lead. The changes of
+     * its kinds are noted there. It scans after an election, and after a change of the map or of a default retention.
+     */
+    const struct hf_agenda_type *type;
+    void (*widen)(struct hf_subject *changed); /* replaces it by the subject to visit; may be NULL */
     /* Begins a round, which the owner ends with hf_duty_done, possibly from inside this call. */
     void (*run)(struct hf_duty *duty);
     /* Reports that this node now leads this term; or with 0 that it has ceased to, or is stopping. A round in progress
      * continues, but its commands fail. May be NULL. */
     void (*on_lead)(struct hf_duty *duty, uint64_t term);
+    struct hf_agenda *agenda; /* out; valid until hf_broker_close */
     /* private */
     struct hf_duty_state *state;
 };
@@ -82,22 +90,17 @@ void hf_duty_done(struct hf_duty *duty, uint64_t again_ms);
 void hf_duty_wake(struct hf_duty *duty, uint64_t within_ms);
 /* Returns the leader's log clock. */
 int64_t hf_duty_now_ms(const struct hf_duty *duty);
+/* Begins a step of the agenda, as part of the current round. */
+void hf_duty_step(struct hf_duty *duty);
+/* Returns the time until the agenda needs another step, for hf_duty_done. */
+uint64_t hf_duty_next_step_ms(const struct hf_duty *duty);
 
 /* Unless the outcome is REPLIED, the reply is an error. It is valid during the call. */
 typedef void hf_duty_cb(void *data, enum hf_outcome outcome, struct hf_slice reply);
-/* Runs an internal command, whose words are copied, as part of the current round. The commands of a duty run in order.
+/* Runs a copy of an internal command in a realm, as part of the current round. The commands of a duty run in order.
  * A WRITE is proposed only in the term in which the round began, and is never forwarded. A READ sees this node's state
  * without the gate. cb, which may be NULL, is called once, after this function has returned and at the latest in
  * hf_broker_stop. Once that has begun, this function and hf_duty_done do nothing. */
-void hf_duty_call(struct hf_duty *duty, const struct hf_args *words, hf_duty_cb *cb, void *data);
-
-/* Most duties need no code here. For each of the internal READ rows `_topic-due`, `_group-due` and `_txn-due`, the
- * leader runs
- *
- *     NAME now_ms cursor   ->   ARRAY [INT again_ms, BULK cursor, ARRAY of commands, each an ARRAY of BULK or INT]
- *
- * and then the commands, which are internal WRITEs. now_ms is the log clock. The cursor is that of the previous reply,
- * and empty after an election. again_ms is the time until the next round, or -1 for none until the feed reports a name
- * that begins with t or p (topics), g (groups) or x (transactions). A row must bound its work and use the cursor. */
+void hf_duty_call(struct hf_duty *duty, uint64_t realm, const struct hf_args *words, hf_duty_cb *cb, void *data);
 
 #endif

@@ -1,10 +1,13 @@
 /* internal.h: the broker's state, private to this folder.
  *
  *   broker.c     opening and closing, and the thread "hf-batches"
+ *   agenda.c     the subjects that need a visit
  *   duty.c       rounds of the leader's duties, and their commands
- *   due.c        the duties that a `_*-due` row defines
+ *   due.c        the duties whose visits return commands
  *   heartbeat.c  the sessions of the members of groups
- *   metrics.c    counters, and the lag of groups
+ *   metrics.c    counters
+ *   lags.c       the lag of groups
+ *   names.c      the names of topics and groups, in order
  *   stale.c      writes that their client may have abandoned
  *   fill.c       reads the blocks that a reply refers to
  *   replies.c    makes the final replies of fetches and searches from their batches */
@@ -13,7 +16,9 @@
 
 #include "base/worker.h"
 #include "batch/batch.h"
+#include "broker/agenda.h"
 #include "broker/broker.h"
+#include "broker/names.h"
 #include "topic/topic.h"
 
 #define HF_DUES    3u
@@ -21,11 +26,8 @@
 
 struct hf_due {
     struct hf_duty duty;
-    const char *name;
-    struct hf_buf cursor;
-    bool is_new_term;  /* the cursor is of an earlier one */
-    uint64_t again_ms; /* that the current round has requested */
-    uint32_t n_commands;
+    uint32_t n_parts; /* of this round that have not ended: the step and its commands */
+    bool has_failed;
 };
 
 struct hf_filler {
@@ -37,11 +39,6 @@ struct hf_filler {
 struct hf_broker_metrics {
     struct hf_counter *appended_records, *appended_bytes, *fetched_records, *fetched_bytes;
     struct hf_feed_listener listener;
-    struct hf_duty duty;
-    uint64_t began_ms;    /* of its round */
-    struct hf_buf groups; /* the rows of _group-lags so far */
-    uint32_t n_groups;
-    struct hf_ranges_query *query; /* for the partitions of other shards */
 };
 
 struct hf_broker {
@@ -49,7 +46,9 @@ struct hf_broker {
     bool is_stopped;
     struct hf_worker worker;
     struct hf_heartbeats *heartbeats;
-    struct hf_stale *stale; /* NULL before hf_stale_watch */
+    struct hf_lags *lags;
+    struct hf_names *names[HF_NAMES_KINDS]; /* NULL before their first use */
+    struct hf_stale *stale;                 /* NULL before hf_stale_watch */
     /* duty.c */
     uint64_t term; /* that this node leads; 0 = none */
     struct hf_duty_state *duties;
@@ -63,10 +62,13 @@ struct hf_broker {
 
 void hf_duties_open(struct hf_broker *b);
 void hf_duties_stop(struct hf_broker *b);
+void hf_duties_close(struct hf_broker *b);
 void hf_dues_open(struct hf_broker *b);
-void hf_dues_close(struct hf_broker *b);
+struct hf_lags *hf_lags_open(struct hf_broker *b); /* for hf_free */
 void hf_fillers_open(struct hf_broker *b);
 void hf_broker_metrics_open(struct hf_broker *b);
+void hf_names_stop(struct hf_names *names);
+void hf_names_close(struct hf_names *names);
 void hf_stale_on_role(struct hf_broker *b);
 void hf_stale_stop(struct hf_broker *b);
 

@@ -1,10 +1,13 @@
 broker_files = files(
+  'agenda.c',
   'broker.c',
   'due.c',
   'duty.c',
   'fill.c',
   'heartbeat.c',
+  'lags.c',
   'metrics.c',
+  'names.c',
   'replies.c',
   'stale.c',
 )

@@ -1,12 +1,15 @@
-/* compactor.c: see compactor.h. A round is one sweep of all partitions, with a pass over each that needs one. Exactly
- * one command, read or job is in progress during a round. */
+/* compactor.c: see compactor.h. A round is one step of the agenda, and the pass that it has found. Exactly one
+ * command, read or job is in progress during a round. */
 #include "compactor/compactor.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "base/worker.h"
+#include "broker/agenda.h"
 #include "compactor/pass.h"
+#include "topic/topic.h"
+#include "value/read.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,10 +26,8 @@ struct hf_compactor {
     struct hf_worker worker; /* decodes, so that fetches do not wait for that */
     struct hf_counter *passes, *old_bytes, *new_bytes;
     uint64_t term, round_term;
-    uint64_t paused_until_ms; /* on the boot clock */
-    struct hf_buf cursor;
-    int64_t due_ms;    /* of the sweep, in log time; -1 = never */
-    uint64_t again_ms; /* what the passes of this round require */
+    struct hf_subject subject; /* of the pass */
+    uint8_t topic[HF_TOPIC_NAME_MAX];
     struct hf_compact_plan plan;
     struct pass *pass;
     struct hf_records_read read;
@@ -34,78 +35,46 @@ struct hf_compactor {
 };
 
 static void continue_pass(struct hf_compactor *c);
-static void on_due(void *data, enum hf_outcome outcome, struct hf_slice reply);
 
 /* ---- rounds -------------------------------------------------------------------------------------- */
 
-static void recheck_within(struct hf_compactor *c, uint64_t ms)
-{
-    c->again_ms = ms < c->again_ms ? ms : c->again_ms;
-}
-
-static void ask_what_is_due(struct hf_compactor *c)
-{
-    char now[24];
-    struct hf_slice words[] = {hf_slice_str("_compact-due"),
-                               hf_slice(now, hf_format_int64(now, hf_duty_now_ms(&c->duty))), hf_buf_slice(&c->cursor)};
-
-    hf_duty_call(&c->duty, &(struct hf_args){words, 3}, on_due, c);
-}
-
-static void continue_round(struct hf_compactor *c)
-{
-    int64_t left_ms = c->due_ms - hf_duty_now_ms(&c->duty);
-
-    if (c->cursor.len != 0 && c->term == c->round_term) {
-        ask_what_is_due(c);
-        return;
-    }
-    if (c->due_ms >= 0)
-        recheck_within(c, left_ms > RECHECK_MS ? (uint64_t)left_ms : RECHECK_MS);
-    hf_duty_done(&c->duty, c->again_ms);
-}
-
-static void on_due(void *data, enum hf_outcome outcome, struct hf_slice reply)
+/* The value of a partition in the agenda is the end of its pause. */
+static void on_visited(void *data, const struct hf_subject *subject, struct hf_slice result)
 {
     struct hf_compactor *c = data;
-    struct hf_reader in = hf_reader(reply);
-    struct hf_slice cursor, plan;
+    int64_t paused_until_ms = (int64_t)hf_agenda_get(c->duty.agenda, subject).number;
+    struct hf_slice plan = hf_value_bulk(result);
 
-    in.failed = outcome != HF_OUTCOME_REPLIED || hf_read_u8(&in) != HF_REPLY_ARRAY || hf_read_u32(&in) != 3 ||
-                hf_read_u8(&in) != HF_REPLY_INT;
-    c->due_ms = (int64_t)hf_read_u64(&in);
-    in.failed |= hf_read_u8(&in) != HF_REPLY_BULK;
-    cursor = hf_read_slice(&in);
-    in.failed |= hf_read_u8(&in) != HF_REPLY_BULK;
-    plan = hf_read_slice(&in);
-    if (in.failed) {
-        hf_duty_done(&c->duty, SETTLE_MS);
+    if (paused_until_ms > hf_duty_now_ms(&c->duty)) {
+        hf_agenda_note(c->duty.agenda, subject, paused_until_ms);
         return;
     }
-    c->cursor.len = 0;
-    hf_buf_put(&c->cursor, cursor.ptr, cursor.len);
-    if (plan.len != sizeof c->plan) {
-        continue_round(c);
+    if (paused_until_ms != 0)
+        hf_agenda_set(c->duty.agenda, subject, (union hf_agenda_value){0});
+    if (plan.len != sizeof c->plan)
         return;
-    }
+    c->subject = *subject;
+    c->subject.name.ptr = memcpy(c->topic, subject->name.ptr, subject->name.len);
     memcpy(&c->plan, plan.ptr, sizeof c->plan);
     c->pass = pass_new(&c->plan, PASS_KEYS_MAX, c->env->boot_ns(c->env));
-    continue_pass(c);
+}
+
+static void on_stepped(void *data, bool is_valid)
+{
+    struct hf_compactor *c = data;
+
+    if (c->pass != NULL)
+        continue_pass(c);
+    else
+        hf_duty_done(&c->duty, is_valid ? hf_duty_next_step_ms(&c->duty) : SETTLE_MS);
 }
 
 static void run(struct hf_duty *duty)
 {
     struct hf_compactor *c = duty->data;
-    uint64_t now = c->env->boot_ms(c->env);
 
-    if (now < c->paused_until_ms) {
-        hf_duty_done(duty, c->paused_until_ms - now);
-        return;
-    }
     c->round_term = c->term;
-    c->again_ms = HF_DUTY_IDLE;
-    c->cursor.len = 0;
-    ask_what_is_due(c);
+    hf_duty_step(duty);
 }
 
 static void on_lead(struct hf_duty *duty, uint64_t term)
@@ -119,20 +88,21 @@ static void on_lead(struct hf_duty *duty, uint64_t term)
 static void end_pass(struct hf_compactor *c, const char *problem)
 {
     struct pass_result result = pass_result(c->pass);
+    int64_t now_ms = hf_duty_now_ms(&c->duty);
 
     hf_counter_add(c->passes, result.outcome == PASS_DONE);
     hf_counter_add(c->old_bytes, result.old_bytes);
     hf_counter_add(c->new_bytes, result.new_bytes);
     if (problem != NULL && c->term == c->round_term) {
         HF_LOG_WARN("compactor", "cannot compact a partition",
-                    "topic_id=%" PRId64 " partition=%" PRId64 " error=\"%s\"", c->plan.topic, c->plan.partition,
-                    problem);
-        c->paused_until_ms = c->env->boot_ms(c->env) + PAUSE_MS;
+                    "realm=%" PRIu64 " topic_id=%" PRId64 " partition=%" PRId64 " error=\"%s\"", c->subject.realm,
+                    c->plan.topic, c->plan.partition, problem);
+        hf_agenda_set(c->duty.agenda, &c->subject, (union hf_agenda_value){.number = (uint64_t)now_ms + PAUSE_MS});
     }
     pass_free(c->pass);
     c->pass = NULL;
-    recheck_within(c, result.outcome == PASS_DONE ? RECHECK_MS : SETTLE_MS);
-    continue_round(c);
+    hf_agenda_note(c->duty.agenda, &c->subject, now_ms + (result.outcome == PASS_DONE ? RECHECK_MS : SETTLE_MS));
+    hf_duty_done(&c->duty, hf_duty_next_step_ms(&c->duty));
 }
 
 static void work(struct hf_job *job)
@@ -186,7 +156,7 @@ static void continue_pass(struct hf_compactor *c)
     struct hf_args command = pass_command(c->pass);
 
     if (command.n != 0 && c->term == c->round_term)
-        hf_duty_call(&c->duty, &command, on_reply, c);
+        hf_duty_call(&c->duty, c->subject.realm, &command, on_reply, c);
     else
         end_pass(c, pass_result(c->pass).outcome == PASS_MALFORMED ? "a batch is malformed" : NULL);
 }
@@ -195,10 +165,16 @@ static void continue_pass(struct hf_compactor *c)
 
 struct hf_compactor *hf_compactor_open(struct hf_broker *broker)
 {
+    static const struct hf_agenda_type type = {.name = "compaction",
+                                               .list = hf_topic_list,
+                                               .visit = hf_topic_visit_compaction,
+                                               .on_visited = on_visited,
+                                               .on_stepped = on_stepped};
     const struct hf_broker_parts *parts = hf_broker_parts(broker);
     struct hf_compactor *c = hf_calloc(1, sizeof *c);
 
-    c->duty = (struct hf_duty){.data = c, .kinds = "tp", .settle_ms = SETTLE_MS, .run = run, .on_lead = on_lead};
+    c->duty = (struct hf_duty){
+        .data = c, .kinds = "tp", .settle_ms = SETTLE_MS, .type = &type, .run = run, .on_lead = on_lead};
     c->job = (struct hf_job){.data = c, .run = work, .done = on_worked};
     c->env = parts->env;
     c->worker.name = "hf-cleaner";
@@ -220,6 +196,5 @@ void hf_compactor_close(struct hf_compactor *c)
     hf_worker_close(&c->worker);
     if (c->pass != NULL)
         pass_free(c->pass);
-    hf_buf_free(&c->cursor);
     hf_free(c);
 }

@@ -76,7 +76,7 @@ static void put_refusals(const struct hf_quota *q, const struct usage *u, struct
         put_refusal(to, ITEM_NONE, hf_slice_str(""), &text);
     }
     for (const struct hf_sample *topic = u->topics.at; topic < u->topics.at + u->topics.n; topic++) {
-        if (!quota_is_topic_full(q, topic_sizes_find(&q->topics, topic->label)))
+        if (!quota_is_topic_full(q, topic_sizes_find(&q->topics, 0, topic->label)))
             continue;
         quota_put_reason(q, REASON_TOPIC, topic->label, &text);
         put_refusal(to, ITEM_TOPIC, topic->label, &text);

@@ -6,43 +6,45 @@
  *   command.c  HF.SPACE
  *   topics.c   keeps the size of each topic
  *   tables.c   measures the tables periodically
- *   databases.c  likewise the named SQL databases
+ *   databases.c  keeps the largest and the full named SQL databases
  *   shards.c   exchanges the sizes with the leaders of the other shards */
 #ifndef HF_QUOTA_INTERNAL_H
 #define HF_QUOTA_INTERNAL_H
 
+#include "base/heap.h"
 #include "base/list.h"
 #include "base/series.h"
-#include "base/table.h"
 #include "base/worker.h"
+#include "broker/agenda.h"
 #include "dispatch/space.h"
 #include "engine/btree.h"
 #include "quota/quota.h"
 
 struct sized_topic {
-    struct hf_table_link link;
+    struct sized_topic *next_shared;
     uint64_t bytes;
     uint64_t elsewhere_bytes;  /* in other shards; only the leader knows them */
-    uint64_t sweep;            /* the last one that knew of the topic */
     uint64_t measured_index;   /* `bytes` includes all appends up to this log index */
     uint64_t appended_index;   /* of the last append in the feed */
     uint64_t step, step_bytes; /* what the feed has added since that step began */
-    struct hf_slice name;
+    struct hf_slice name;      /* as in HF_SETTING_SHORTAGE */
+    uint32_t position;
+    bool is_tenants;
     uint8_t name_bytes[];
 };
 
 struct topic_sizes {
-    struct hf_table table;
-    uint64_t seed;
+    struct hf_agenda *agenda;   /* has the topics as values; its clock is `round` */
+    struct hf_heap by_size[2];  /* of the root, and of tenants */
+    struct sized_topic *shared; /* those with elsewhere_bytes */
     uint64_t bytes;
+    uint64_t n_added; /* topics of the root so far */
     struct hf_feed_listener listener;
-    struct hf_state_read read;
-    uint64_t cursor; /* belongs to the state thread during a step */
-    uint64_t sweep, step;
-    bool is_sweeping;
-    uint64_t index;      /* applied when the current or last sweep began */
-    uint64_t began_ns;   /* of that sweep */
-    uint64_t sweep_ms;   /* the duration of the last complete sweep */
+    int64_t round;
+    uint64_t step;
+    bool is_in_round;
+    uint64_t began_ns;   /* of the current or last round */
+    uint64_t round_ms;   /* the duration of the last complete round */
     uint64_t current_ns; /* when it began; 0 = there was none */
     uint64_t changed_ns; /* of the last change that was not an append */
 };
@@ -84,6 +86,8 @@ struct database_sizes {
     struct hf_pages *pages; /* NULL between jobs */
     struct hf_slots slots;  /* of this shard; other databases are about to be deleted */
     struct database_lists found;
+    bool is_current; /* `known` lacks only what hf_pages_take_resized reports */
+    uint64_t n_visits;
     int err;
 };
 
@@ -98,11 +102,11 @@ struct shard_sizes {
     uint64_t topics_bytes, n_pages; /* of all other shards */
     struct other_shard others[HF_SHARDS_MAX];
     bool is_in_use, has_news;
-    size_t n_topics; /* that this node had when it last added up the reports */
+    uint64_t n_added; /* of the topics, when this node last added up the reports */
     struct hf_buf report;
     uint64_t version;
-    uint64_t index, swept_ns; /* at which the report was last checked */
-    bool has_fixed_keys;      /* then */
+    uint64_t index, measured_ns; /* at which the report was last checked */
+    bool has_fixed_keys;         /* then */
     uint64_t due_ms;
     struct hf_command_hook hook;
 };
@@ -155,7 +159,7 @@ struct hf_quota {
     struct hf_plan plan;
 };
 
-/* quota.c: updates everything that depends on the sizes, the limits and the disks, in O(number of topics). */
+/* quota.c: updates everything that depends on the sizes, the limits and the disks. */
 void quota_review(struct hf_quota *q);
 
 /* refuse.c */
@@ -184,9 +188,16 @@ void space_command_stop(struct hf_quota *q);
 
 /* topics.c */
 void topic_sizes_start(struct hf_quota *q);
-/* Begins a sweep if one is due. */
+/* Begins a round if one is due. */
 void topic_sizes_refresh(struct hf_quota *q);
-struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, struct hf_slice name);
+/* Makes the next round measure all topics. */
+void topic_sizes_doubt(struct hf_quota *q);
+struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, uint64_t realm, struct hf_slice name);
+/* Visits the topics of the root or of all tenants. If cb returns false, smaller ones may be skipped. */
+void topic_sizes_walk(const struct topic_sizes *sizes, bool of_tenants,
+                      bool (*cb)(void *data, const struct sized_topic *t), void *data);
+/* Includes the partitions in other shards. */
+uint64_t topic_sizes_largest(const struct topic_sizes *sizes);
 void topic_sizes_free(struct topic_sizes *sizes);
 
 /* tables.c: begins a measurement if one is due. */

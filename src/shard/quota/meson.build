@@ -1,4 +1,4 @@
-quota_deps = [apply_dep, dispatch_dep, engine_dep, evictor_dep, propose_dep, route_dep, topic_dep]
+quota_deps = [apply_dep, broker_dep, dispatch_dep, engine_dep, evictor_dep, propose_dep, route_dep, topic_dep]
 quota_lib = static_library('hf_quota', files(
     'command.c', 'databases.c', 'quota.c', 'refuse.c', 'report.c', 'shards.c', 'tables.c', 'topics.c'),
   include_directories: inc, dependencies: quota_deps)

@@ -4,6 +4,8 @@
 #include "command/shortage.h"
 #include "quota/internal.h"
 
+#include <stdlib.h>
+
 #define TICK_MS   100u
 #define REVIEW_MS 1000u
 /* Of the setting, without the flags. Further topics at their limit are refused only before the log. */
@@ -11,15 +13,54 @@
 
 /* ---- the leader's decision ----------------------------------------------------------------------- */
 
+struct full_topics {
+    const struct hf_quota *q;
+    struct hf_buf names; /* of struct hf_slice */
+};
+
+static bool add_if_full(void *data, const struct sized_topic *t)
+{
+    struct full_topics *full = data;
+
+    if (t->bytes < full->q->limits.topic_bytes)
+        return false;
+    hf_buf_put(&full->names, &t->name, sizeof t->name);
+    return true;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return hf_slice_cmp(*(const struct hf_slice *)b, *(const struct hf_slice *)a);
+}
+
+/* The names are sorted, so that the setting changes only with their set. Most of the root's precede the tenants'. */
+static void put_full_topics(const struct hf_quota *q, struct hf_buf *to)
+{
+    struct full_topics full = {.q = q};
+    struct hf_slice *names;
+    size_t n;
+
+    topic_sizes_walk(&q->topics, false, add_if_full, &full);
+    topic_sizes_walk(&q->topics, true, add_if_full, &full);
+    for (const struct sized_topic *t = q->topics.shared; t != NULL; t = t->next_shared)
+        if (t->bytes < q->limits.topic_bytes && quota_is_topic_full(q, t))
+            hf_buf_put(&full.names, &t->name, sizeof t->name);
+    names = (void *)full.names.data;
+    n = full.names.len / sizeof *names;
+    if (n > 1)
+        qsort(names, n, sizeof *names, compare_names);
+    for (size_t i = 0; i < n && to->len + 1 + names[i].len <= NAMES_BYTES_MAX; i++)
+        hf_buf_printf(to, " %.*s", (int)names[i].len, (const char *)names[i].ptr);
+    hf_buf_free(&full.names);
+}
+
 static void put_shortage(const struct hf_quota *q, struct hf_buf *to)
 {
-    const struct hf_table *topics = &q->topics.table;
     struct hf_buf names = {0};
     unsigned flags = 0;
 
-    for (const struct sized_topic *t = hf_table_first(topics); t != NULL; t = hf_table_next(topics, &t->link))
-        if (quota_is_topic_full(q, t) && names.len + 1 + t->name.len <= NAMES_BYTES_MAX)
-            hf_buf_printf(&names, " %.*s", (int)t->name.len, (const char *)t->name.ptr);
+    if (q->limits.topic_bytes != 0)
+        put_full_topics(q, &names);
     if (q->disks.low != 0)
         flags |= HF_SHORTAGE_LOW;
     if (q->disks.critical != 0)
@@ -110,6 +151,8 @@ void hf_quota_on_setting(void *data, struct hf_slice name, struct hf_slice value
 {
     struct hf_quota *q = data;
 
+    if (q->is_active && hf_slice_is(name, HF_SETTING_OWN_SHARD))
+        topic_sizes_doubt(q);
     if (!hf_slice_is(name, HF_SETTING_SHORTAGE))
         return;
     q->applied.len = 0;
@@ -156,7 +199,6 @@ struct hf_quota *hf_quota_open(const struct hf_quota_parts *parts)
 
     q->parts = *parts;
     q->timer = (struct hf_timer){.data = q, .cb = on_timer, .is_lax = true};
-    q->topics.seed = parts->seed;
     q->tables.worker.name = "hf-sizes";
     return q;
 }

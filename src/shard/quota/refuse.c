@@ -134,7 +134,7 @@ static bool fail(struct check *c, enum reason reason)
 
 static bool is_full(const struct check *c, struct hf_slice name)
 {
-    return quota_is_topic_full(c->q, topic_sizes_find(&c->q->topics, name));
+    return quota_is_topic_full(c->q, topic_sizes_find(&c->q->topics, c->realm, name));
 }
 
 /* Apply refuses the partitions of full topics one by one, so a request that also has others must reach it. */
@@ -148,7 +148,7 @@ static bool lacks_room_for_batches(struct check *c, const struct hf_args *args)
             continue;
         }
         c->topic = args->at[i];
-        if (!hf_shortage_stops_topic(c->applied, c->topic))
+        if (!hf_shortage_stops_topic(c->applied, topic_sizes_find(&c->q->topics, c->realm, c->topic)->name))
             return true;
     }
     return c->topic.len != 0 && (!has_other || c->are_sizes_old);

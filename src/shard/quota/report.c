@@ -45,17 +45,37 @@ static bool precedes(struct hf_sample a, struct hf_sample b)
     return a.value != b.value ? a.value > b.value : hf_slice_cmp(a.label, b.label) < 0;
 }
 
+static bool is_outranked(const struct ranking *r, struct hf_sample sample)
+{
+    return r->n == r->n_max && (r->n == 0 || !precedes(sample, r->at[r->n - 1]));
+}
+
 void quota_rank(struct ranking *r, struct hf_sample sample, const struct hf_rights_user *user, enum item item)
 {
     size_t i;
 
-    if ((r->n == r->n_max && (r->n == 0 || !precedes(sample, r->at[r->n - 1]))) ||
-        !quota_may_see(user, item, sample.label))
+    if (is_outranked(r, sample) || !quota_may_see(user, item, sample.label))
         return;
     r->n += r->n < r->n_max;
     for (i = r->n - 1; i > 0 && precedes(sample, r->at[i - 1]); i--)
         r->at[i] = r->at[i - 1];
     r->at[i] = sample;
+}
+
+struct topic_ranking {
+    struct ranking *ranking;
+    const struct hf_rights_user *user;
+};
+
+static bool rank_topic(void *data, const struct sized_topic *t)
+{
+    const struct topic_ranking *r = data;
+    struct hf_sample sample = {t->name, (int64_t)t->bytes};
+
+    if (is_outranked(r->ranking, sample))
+        return false;
+    quota_rank(r->ranking, sample, r->user, ITEM_TOPIC);
+    return true;
 }
 
 static int64_t read_gauge(const struct hf_quota *q, const char *name, const char *help)
@@ -77,7 +97,6 @@ uint64_t hf_quota_tables_bytes(const struct hf_quota *q)
 
 struct usage quota_gather(const struct hf_quota *q, const struct hf_rights_user *user, size_t n_max)
 {
-    const struct hf_table *topics = &q->topics.table;
     const struct database_list *databases = &q->databases.known.largest;
     struct hf_pages_totals totals = table_sizes_totals(q);
     int64_t tables_bytes = (int64_t)hf_quota_tables_bytes(q);
@@ -95,11 +114,8 @@ struct usage quota_gather(const struct hf_quota *q, const struct hf_rights_user 
         .databases = {.at = hf_calloc(n_max + 1, sizeof *u.databases.at), .n_max = n_max},
     };
 
-    for (const struct sized_topic *t = hf_table_first(topics); t != NULL; t = hf_table_next(topics, &t->link)) {
-        quota_rank(&u.topics, (struct hf_sample){t->name, (int64_t)t->bytes}, user, ITEM_TOPIC);
-        if (t->bytes + t->elsewhere_bytes > u.largest_topic_bytes)
-            u.largest_topic_bytes = t->bytes + t->elsewhere_bytes;
-    }
+    u.largest_topic_bytes = topic_sizes_largest(&q->topics);
+    topic_sizes_walk(&q->topics, false, rank_topic, &(struct topic_ranking){&u.topics, user});
     for (size_t i = 0; i < q->tables.known.n; i++)
         quota_rank(&u.tables, q->tables.known.tables[i], user, ITEM_TABLE);
     if (totals.n_named == 0)

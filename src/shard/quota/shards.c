@@ -47,9 +47,24 @@ static const struct hf_map *map_to_report_to(const struct hf_quota *q)
 
 /* ---- this shard's report ------------------------------------------------------------------------- */
 
+struct listing {
+    uint64_t floor;
+    struct hf_buf *to;
+};
+
+static bool put_topic(void *data, const struct sized_topic *t)
+{
+    const struct listing *l = data;
+
+    if (t->bytes <= l->floor)
+        return false;
+    hf_buf_put_slice(l->to, t->name);
+    hf_buf_put_u64(l->to, t->bytes);
+    return true;
+}
+
 static void put_sizes(const struct hf_quota *q, const struct hf_map *map, struct hf_buf *to)
 {
-    const struct hf_table *topics = &q->topics.table;
     struct hf_pages_totals totals = table_sizes_totals(q);
     struct hf_shard_keys keys = hf_evictor_own_keys(q->parts.evictor);
     uint64_t floor = q->limits.topic_bytes / FLOOR_DIVISOR / map->n_shards;
@@ -60,14 +75,8 @@ static void put_sizes(const struct hf_quota *q, const struct hf_map *map, struct
     hf_buf_put_u64(to, counts_pages ? totals.default_pages + totals.named_pages : 0);
     hf_buf_put_slice(to, hf_slice((uint8_t[]){'/', keys.is_fixed, keys.policy, keys.n_shards}, 4));
     hf_buf_put_u64(to, keys.bytes);
-    if (q->limits.topic_bytes == 0)
-        return;
-    for (const struct sized_topic *t = hf_table_first(topics); t != NULL; t = hf_table_next(topics, &t->link)) {
-        if (t->bytes <= floor)
-            continue;
-        hf_buf_put_slice(to, t->name);
-        hf_buf_put_u64(to, t->bytes);
-    }
+    if (q->limits.topic_bytes != 0)
+        topic_sizes_walk(&q->topics, false, put_topic, &(struct listing){floor, to});
 }
 
 static struct hf_slice sizes_of(const struct hf_buf *report)
@@ -82,11 +91,11 @@ static void update_report(struct hf_quota *q, const struct hf_map *map)
     bool has_fixed_keys = hf_evictor_own_keys(q->parts.evictor).is_fixed;
     struct hf_buf report = {0};
 
-    if (index == s->index && q->topics.current_ns == s->swept_ns && has_fixed_keys == s->has_fixed_keys)
+    if (index == s->index && q->topics.current_ns == s->measured_ns && has_fixed_keys == s->has_fixed_keys)
         return;
     s->index = index;
     s->has_fixed_keys = has_fixed_keys;
-    s->swept_ns = q->topics.current_ns;
+    s->measured_ns = q->topics.current_ns;
     hf_buf_put_u32(&report, own_shard(q));
     hf_buf_put_u64(&report, q->term);
     hf_buf_put_u64(&report, s->version + 1);
@@ -120,15 +129,23 @@ static void take_report(struct hf_quota *q, struct hf_slice report)
     q->shards.has_news = true;
 }
 
+static void add_elsewhere(struct topic_sizes *sizes, struct sized_topic *t, uint64_t bytes)
+{
+    if (t->elsewhere_bytes == 0 && bytes != 0) {
+        t->next_shared = sizes->shared;
+        sizes->shared = t;
+    }
+    t->elsewhere_bytes += hf_min_u64(bytes, INT64_MAX - t->elsewhere_bytes);
+}
+
 static void add_up(struct hf_quota *q)
 {
     struct shard_sizes *s = &q->shards;
-    const struct hf_table *topics = &q->topics.table;
 
     s->has_news = false;
     s->topics_bytes = s->n_pages = 0;
-    for (struct sized_topic *t = hf_table_first(topics); t != NULL; t = hf_table_next(topics, &t->link))
-        t->elsewhere_bytes = 0;
+    for (; q->topics.shared != NULL; q->topics.shared = q->topics.shared->next_shared)
+        q->topics.shared->elsewhere_bytes = 0;
     for (uint32_t k = 0; k < HF_SHARDS_MAX; k++) {
         struct hf_reader in = hf_reader(sizes_of(&s->others[k].report));
         struct hf_shard_keys keys = {0};
@@ -137,11 +154,11 @@ static void add_up(struct hf_quota *q)
         s->n_pages += hf_read_u64(&in);
         while (!in.failed && hf_reader_left(&in) != 0) {
             struct hf_slice name = hf_read_slice(&in);
-            struct sized_topic *t = topic_sizes_find(&q->topics, name);
+            struct sized_topic *t = topic_sizes_find(&q->topics, 0, name);
             uint64_t bytes = hf_read_u64(&in);
 
             if (t != NULL)
-                t->elsewhere_bytes += bytes;
+                add_elsewhere(&q->topics, t, bytes);
             else if (name.len == 4 && name.ptr[0] == '/')
                 keys = (struct hf_shard_keys){bytes, name.ptr[1] != 0, name.ptr[2], name.ptr[3]};
         }
@@ -197,10 +214,10 @@ void shard_sizes_refresh(struct hf_quota *q)
         return;
     }
     s->is_in_use = true;
-    /* A sweep may have found a topic that the reports have already. */
-    if (s->has_news || q->topics.table.n != s->n_topics)
+    /* A round may have found a topic that the reports have already. */
+    if (s->has_news || q->topics.n_added != s->n_added)
         add_up(q);
-    s->n_topics = q->topics.table.n;
+    s->n_added = q->topics.n_added;
     if (now_ms < s->due_ms || q->topics.current_ns == 0)
         return;
     update_report(q, map);

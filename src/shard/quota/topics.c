@@ -1,43 +1,91 @@
 /* topics.c: keeps the size of each topic. Appends count as soon as the feed reports them, which is before their clients
- * have a reply. Everything else, such as retention and the tier, is found by sweeps, which read all partitions in
- * bounded steps. */
-#include "base/assert.h"
-#include "base/hash.h"
+ * have a reply. After any other change, such as a trim, the next round measures the topic again. */
 #include "base/mem.h"
 #include "command/feed.h"
 #include "quota/internal.h"
-#include "topic/sizes.h"
-#include "topic/topic.h"
+#include "value/read.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 #define NS_PER_MS 1000000u
 
-/* A sweep begins `share` times the duration of the previous one after that one began, within these bounds. */
+/* A round begins `share` times the duration of the previous one after that one began, within these bounds. */
 static const struct pace {
     uint64_t min_ms, max_ms, share;
 } with_limits = {50, 2000, 20}, without_limits = {1000, 10000, 100};
 
-struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, struct hf_slice name)
-{
-    struct sized_topic *t = hf_table_find(&sizes->table, hf_hash64(name.ptr, name.len, sizes->seed));
+static const struct hf_subject everything = {.kind = HF_SUBJECT_EVERYTHING};
 
-    while (t != NULL && !hf_slice_eq(t->name, name))
-        t = hf_table_find_next(&t->link);
+static bool is_larger(const void *left, const void *right)
+{
+    const struct sized_topic *a = left, *b = right;
+
+    return a->bytes != b->bytes ? a->bytes > b->bytes : hf_slice_cmp(a->name, b->name) < 0;
+}
+
+static const struct hf_heap_order by_size = {is_larger, offsetof(struct sized_topic, position)};
+
+struct sized_topic *topic_sizes_find(const struct topic_sizes *sizes, uint64_t realm, struct hf_slice name)
+{
+    return hf_agenda_get(sizes->agenda, &(struct hf_subject){.realm = realm, .kind = HF_SUBJECT_TOPIC, .name = name})
+        .ptr;
+}
+
+void topic_sizes_walk(const struct topic_sizes *sizes, bool of_tenants,
+                      bool (*cb)(void *data, const struct sized_topic *t), void *data)
+{
+    const struct hf_heap *heap = &sizes->by_size[of_tenants];
+    uint64_t i = 1;
+
+    do {
+        while (i <= heap->n && cb(data, heap->at[i]))
+            i *= 2;
+        while (i % 2 != 0) /* up to the next left child, whose sibling follows */
+            i /= 2;
+    } while (i++ != 0);
+}
+
+uint64_t topic_sizes_largest(const struct topic_sizes *sizes)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < 2; i++) {
+        const struct sized_topic *t = hf_heap_first(&sizes->by_size[i]);
+
+        if (t != NULL && t->bytes > bytes)
+            bytes = t->bytes;
+    }
+    for (const struct sized_topic *t = sizes->shared; t != NULL; t = t->next_shared)
+        if (t->bytes + t->elsewhere_bytes > bytes)
+            bytes = t->bytes + t->elsewhere_bytes;
+    return bytes;
+}
+
+static struct sized_topic *add(struct topic_sizes *sizes, const struct hf_subject *topic)
+{
+    char realm[24] = "";
+    size_t n = topic->realm != 0 ? (size_t)snprintf(realm, sizeof realm, "%" PRIu64 "/", topic->realm) : 0;
+    struct sized_topic *t = hf_calloc(1, sizeof *t + n + topic->name.len);
+
+    t->name = hf_slice(memcpy(t->name_bytes, realm, n), n + topic->name.len);
+    memcpy(t->name_bytes + n, topic->name.ptr, topic->name.len);
+    t->is_tenants = topic->realm != 0;
+    sizes->n_added += !t->is_tenants;
+    hf_heap_insert(&sizes->by_size[t->is_tenants], &by_size, t);
+    hf_agenda_set(sizes->agenda, topic, (union hf_agenda_value){.ptr = t});
     return t;
 }
 
-static struct sized_topic *touch(struct topic_sizes *sizes, struct hf_slice name)
+static struct sized_topic *touch(struct topic_sizes *sizes, const struct hf_subject *topic)
 {
-    struct sized_topic *t = topic_sizes_find(sizes, name);
+    struct sized_topic *t = hf_agenda_get(sizes->agenda, topic).ptr;
 
-    if (t == NULL) {
-        t = hf_calloc(1, sizeof *t + name.len);
-        t->name = hf_slice(memcpy(t->name_bytes, name.ptr, name.len), name.len);
-        hf_table_add(&sizes->table, &t->link, hf_hash64(name.ptr, name.len, sizes->seed));
-    }
+    if (t == NULL)
+        t = add(sizes, topic);
     if (t->step != sizes->step)
         t->step_bytes = 0;
     t->step = sizes->step;
-    t->sweep = sizes->sweep;
     return t;
 }
 
@@ -45,14 +93,38 @@ static void resize(struct topic_sizes *sizes, struct sized_topic *t, uint64_t by
 {
     sizes->bytes += bytes - t->bytes;
     t->bytes = bytes;
+    hf_heap_update(&sizes->by_size[t->is_tenants], &by_size, t);
+}
+
+static void forget(struct topic_sizes *sizes, const struct hf_subject *topic, struct sized_topic *t)
+{
+    if (t->elsewhere_bytes != 0) {
+        struct sized_topic **at = &sizes->shared;
+
+        while (*at != t)
+            at = &(*at)->next_shared;
+        *at = t->next_shared;
+    }
+    sizes->bytes -= t->bytes;
+    hf_heap_remove(&sizes->by_size[t->is_tenants], &by_size, t);
+    hf_agenda_set(sizes->agenda, topic, (union hf_agenda_value){0});
+    hf_free(t);
 }
 
 /* ---- the feed ------------------------------------------------------------------------------------ */
 
-/* Returns whether the append has reached a limit. */
-static bool add_append(struct hf_quota *q, struct hf_slice name, uint64_t index, uint32_t bytes)
+static void note_change(struct hf_quota *q, const struct hf_subject *subject)
 {
-    struct sized_topic *t = touch(&q->topics, name);
+    if (subject->kind != HF_SUBJECT_TOPIC && subject->kind != HF_SUBJECT_EVERYTHING)
+        return;
+    hf_agenda_note(q->topics.agenda, subject, q->topics.round + 1);
+    q->topics.changed_ns = q->parts.env->boot_ns(q->parts.env);
+}
+
+/* Returns whether the append has reached a limit. */
+static bool add_append(struct hf_quota *q, const struct hf_subject *topic, uint64_t index, uint32_t bytes)
+{
+    struct sized_topic *t = touch(&q->topics, topic);
     bool was_full = quota_is_topic_full(q, t), were_full = quota_are_topics_full(q);
 
     if (index <= t->measured_index)
@@ -68,131 +140,120 @@ static void on_feed(void *data, struct hf_slice records)
 {
     struct hf_quota *q = data;
     struct hf_reader in = hf_reader(records);
-    uint64_t index = 0, n_changes = 0, n_appends = 0;
+    struct hf_subject changed = {0};
     bool has_reached_limit = false;
-    struct hf_slice name = {0};
     struct hf_feed_record r;
-    uint32_t partition;
+    uint64_t index = 0;
 
     while (hf_feed_next_except_keys(&in, &index, &r)) {
-        if (r.kind == HF_FEED_APPEND && name.len != 0) {
-            has_reached_limit |= add_append(q, name, index, r.append.bytes);
-            n_appends++;
-        } else if (r.kind == HF_FEED_BROKER) {
-            n_changes += hf_partition_of_feed_name(r.name, &name, &partition) || (r.name.len && r.name.ptr[0] == 't');
-        } else if (r.kind == HF_FEED_GAP) {
-            n_changes++;
+        if (r.kind == HF_FEED_APPEND && changed.kind == HF_SUBJECT_TOPIC) {
+            has_reached_limit |= add_append(q, &changed, index, r.append.bytes);
+            changed.kind = HF_SUBJECT_REALM;
+        } else if (r.kind == HF_FEED_BROKER || r.kind == HF_FEED_GAP) {
+            note_change(q, &changed);
+            changed = r.kind == HF_FEED_GAP ? everything : hf_subject_of_feed(r.realm, r.name);
+            hf_subject_widen_to_topic(&changed);
         }
     }
-    if (n_changes > n_appends)
-        q->topics.changed_ns = q->parts.env->boot_ns(q->parts.env);
+    note_change(q, &changed);
     if (has_reached_limit)
         quota_review(q);
 }
 
-/* ---- sweeps -------------------------------------------------------------------------------------- */
-
-static void run_step(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+void topic_sizes_doubt(struct hf_quota *q)
 {
-    const struct hf_state_read *read = HF_CONTAINER_OF(args, struct hf_state_read, args);
-    struct topic_sizes *sizes = &((struct hf_quota *)read->data)->topics;
-    struct hf_buf rows = {0};
-
-    sizes->cursor = hf_topic_measure(cx->store, sizes->cursor, &rows);
-    hf_reply_bulk(out, hf_buf_slice(&rows));
-    hf_buf_free(&rows);
+    note_change(q, &everything);
 }
 
-static void take_rows(struct topic_sizes *sizes, struct hf_slice reply, uint64_t index)
+/* ---- rounds -------------------------------------------------------------------------------------- */
+
+static void on_visited(void *data, const struct hf_subject *subject, struct hf_slice result)
 {
-    struct hf_reader in = hf_reader(reply);
+    struct topic_sizes *sizes = &((struct hf_quota *)data)->topics;
+    uint64_t index = hf_agenda_index(sizes->agenda), bytes = result.len != 0 ? (uint64_t)hf_value_int(result) : 0;
+    struct sized_topic *t;
 
-    (void)hf_read_u8(&in);
-    for (in = hf_reader(hf_read_slice(&in)); hf_reader_left(&in) != 0;) {
-        struct sized_topic *t = touch(sizes, hf_read_slice(&in));
-
-        /* The feed of later entries may have come first. An append can then count twice, until the next sweep. */
-        resize(sizes, t, hf_read_u64(&in) + (t->appended_index > index ? t->step_bytes : 0));
-        t->measured_index = index;
+    if (subject->kind != HF_SUBJECT_TOPIC)
+        return;
+    t = touch(sizes, subject);
+    t->measured_index = index;
+    if (t->appended_index > index) {
+        /* The feed of later entries has come first. An append can then count twice, until the next round. */
+        resize(sizes, t, bytes + t->step_bytes);
+        hf_agenda_note(sizes->agenda, subject, sizes->round + 1);
+    } else if (result.len == 0 || (bytes == 0 && t->is_tenants)) {
+        forget(sizes, subject, t);
+    } else {
+        resize(sizes, t, bytes);
     }
 }
 
-static void remove_deleted(struct topic_sizes *sizes)
+static bool has_work(const struct topic_sizes *sizes, int64_t round)
 {
-    for (struct sized_topic *t = hf_table_first(&sizes->table), *next; t != NULL; t = next) {
-        next = hf_table_next(&sizes->table, &t->link);
-        if (t->sweep == sizes->sweep)
-            continue;
-        resize(sizes, t, 0);
-        hf_table_remove(&sizes->table, &t->link);
-        hf_free(t);
-    }
+    return hf_agenda_is_scanning(sizes->agenda) || hf_agenda_next_ms(sizes->agenda) <= round;
 }
 
-static void start_step(struct hf_quota *q);
-
-static void on_stepped(struct hf_state_read *read)
+static void start_step(struct topic_sizes *sizes)
 {
-    struct hf_quota *q = read->data;
+    sizes->step++;
+    hf_agenda_step(sizes->agenda, sizes->round);
+}
+
+static void on_stepped(void *data, bool is_valid)
+{
+    struct hf_quota *q = data;
     struct topic_sizes *sizes = &q->topics;
-    bool is_valid = !q->is_stopped && !read->is_failed && !hf_state_is_suspended(q->parts.state);
 
-    if (is_valid)
-        take_rows(sizes, hf_buf_slice(&read->reply.buf), read->index);
-    hf_reply_free(&read->reply);
-    if (is_valid && sizes->cursor != 0) {
-        start_step(q);
-        return;
+    if (!is_valid || q->is_stopped) {
+        sizes->is_in_round = false;
+    } else if (has_work(sizes, sizes->round)) {
+        start_step(sizes);
+    } else {
+        sizes->is_in_round = false;
+        sizes->round_ms = (q->parts.env->boot_ns(q->parts.env) - sizes->began_ns) / NS_PER_MS;
+        sizes->current_ns = sizes->began_ns;
+        quota_review(q);
+        hf_dispatcher_wake_growing(q->parts.dispatcher);
     }
-    sizes->is_sweeping = false;
-    if (!is_valid)
-        return;
-    remove_deleted(sizes);
-    sizes->sweep_ms = (q->parts.env->boot_ns(q->parts.env) - sizes->began_ns) / NS_PER_MS;
-    sizes->current_ns = sizes->began_ns;
-    quota_review(q);
-    hf_dispatcher_wake_growing(q->parts.dispatcher);
-}
-
-static void start_step(struct hf_quota *q)
-{
-    static const struct hf_command row = {.name = "_topic-sizes", .flags = HF_CMD_READ, .read = run_step};
-
-    q->topics.step++;
-    q->topics.read = (struct hf_state_read){.data = q, .cb = on_stepped, .command = &row, .is_bounded = true};
-    hf_state_read(q->parts.state, &q->topics.read);
 }
 
 void topic_sizes_refresh(struct hf_quota *q)
 {
     struct topic_sizes *sizes = &q->topics;
     const struct pace *pace = q->limits.topic_bytes || q->limits.topics_bytes ? &with_limits : &without_limits;
-    uint64_t now_ns = q->parts.env->boot_ns(q->parts.env), index = hf_state_applied_index(q->parts.state);
-    uint64_t pause_ms = pace->share * sizes->sweep_ms;
+    uint64_t now_ns = q->parts.env->boot_ns(q->parts.env), pause_ms = pace->share * sizes->round_ms;
 
     pause_ms = pause_ms < pace->min_ms ? pace->min_ms : pause_ms < pace->max_ms ? pause_ms : pace->max_ms;
-    if (sizes->is_sweeping || hf_state_is_suspended(q->parts.state) ||
+    if (sizes->is_in_round || hf_state_is_suspended(q->parts.state) ||
         (sizes->began_ns != 0 && now_ns < sizes->began_ns + pause_ms * NS_PER_MS))
         return;
-    if (sizes->changed_ns < sizes->current_ns && (sizes->table.n == 0 || index == sizes->index))
+    if (sizes->changed_ns < sizes->current_ns && !has_work(sizes, sizes->round + 1))
         return;
-    sizes->is_sweeping = true;
-    sizes->sweep++;
-    sizes->cursor = 0;
-    sizes->index = index;
+    sizes->is_in_round = true;
+    sizes->round++;
     sizes->began_ns = now_ns;
-    start_step(q);
+    start_step(sizes);
 }
 
 void topic_sizes_start(struct hf_quota *q)
 {
+    static const struct hf_agenda_type type = {.name = "sizes",
+                                               .realms = HF_AGENDA_LIVE_AND_HIDDEN,
+                                               .list = hf_topic_list,
+                                               .visit = hf_topic_visit_size,
+                                               .on_visited = on_visited,
+                                               .on_stepped = on_stepped,
+                                               .free_value = hf_free};
+
+    q->topics.agenda = hf_agenda_open(&type, q, q->parts.state, q->parts.stats, q->parts.seed);
+    hf_agenda_scan(q->topics.agenda);
     q->topics.listener = (struct hf_feed_listener){.data = q, .on_feed = on_feed};
     hf_dispatcher_add_listener(q->parts.dispatcher, &q->topics.listener);
 }
 
 void topic_sizes_free(struct topic_sizes *sizes)
 {
-    sizes->sweep++;
-    remove_deleted(sizes);
-    hf_table_free(&sizes->table);
+    hf_agenda_close(sizes->agenda);
+    hf_heap_free(&sizes->by_size[0]);
+    hf_heap_free(&sizes->by_size[1]);
 }

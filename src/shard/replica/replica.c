@@ -821,7 +821,7 @@ static void add_listeners(struct hf_replica *node)
         {node->distributor, hf_distributor_on_role, hf_distributor_on_setting, NULL},
         {node->healer, NULL, NULL, hf_healer_on_durable},
         {node->operator, hf_operator_on_role, hf_operator_on_setting, hf_operator_on_durable},
-        {node->broker, hf_broker_on_role, NULL, NULL},
+        {node->broker, hf_broker_on_role, hf_broker_on_setting, NULL},
         {node->archiver, hf_archiver_on_role, hf_archiver_on_setting, hf_archiver_on_durable},
         {node->evictor, hf_evictor_on_role, hf_evictor_on_setting, NULL},
         {node->tables, hf_tables_on_role, hf_tables_on_setting, NULL},

@@ -83,7 +83,7 @@ uint64_t tier_pause_left(const struct hf_tier *t, const struct backoff *b);
 void tier_put_text(struct hf_buf *words, const char *text);
 void tier_put_number(struct hf_buf *words, uint64_t number);
 /* Like hf_duty_call, and frees the words. */
-void tier_call(struct hf_duty *duty, struct hf_buf *words, hf_duty_cb *cb, void *data);
+void tier_call(struct hf_duty *duty, uint64_t realm, struct hf_buf *words, hf_duty_cb *cb, void *data);
 static inline bool tier_is_ok(enum hf_outcome outcome, struct hf_slice reply)
 {
     return outcome == HF_OUTCOME_REPLIED && hf_reply_first_tag(reply) == HF_REPLY_STATUS;

@@ -90,7 +90,7 @@ static void forget(struct sweeper *w)
         return;
     }
     w->backoff = (struct backoff){0};
-    tier_call(&w->duty, &words, on_forgotten, w);
+    tier_call(&w->duty, 0, &words, on_forgotten, w);
 }
 
 static void delete_object(struct hf_job *job)

@@ -63,13 +63,13 @@ void tier_put_number(struct hf_buf *words, uint64_t number)
     hf_buf_put_slice(words, hf_slice(text, hf_format_int64(text, (int64_t)number)));
 }
 
-void tier_call(struct hf_duty *duty, struct hf_buf *words, hf_duty_cb *cb, void *data)
+void tier_call(struct hf_duty *duty, uint64_t realm, struct hf_buf *words, hf_duty_cb *cb, void *data)
 {
     struct hf_args args = {.at = hf_calloc(words->len / 4, sizeof *args.at)};
 
     for (struct hf_reader in = hf_reader(hf_buf_slice(words)); hf_reader_left(&in) != 0;)
         args.at[args.n++] = hf_read_slice(&in);
-    hf_duty_call(duty, &args, cb, data);
+    hf_duty_call(duty, realm, &args, cb, data);
     hf_free(args.at);
     hf_buf_free(words);
 }

@@ -1,4 +1,4 @@
-/* upload.c: the leader's duty for segments. A round takes one step of a scan of all partitions, and then:
+/* upload.c: the leader's duty for segments. A round takes one step of the agenda, and then:
  *
  *   1. logs the names of the new objects, so that none is written that the state does not know
  *   2. uploads the segments, and reads them back against the hashes of their blocks
@@ -10,13 +10,13 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/agenda.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #define SETTLE_MS         1000u
 #define ANNOUNCE_RETRY_MS 100u /* topics cannot use the tier until then */
-#define RESCAN_MS         5000 /* a change during a scan of several rounds may concern a partition that is done */
 
 struct upload {
     struct transfer transfer;
@@ -38,15 +38,8 @@ struct uploader {
     uint64_t term;
     atomic_bool is_canceled; /* the term of the round is over */
     struct backoff backoff;
-    /* The scan. */
-    struct hf_tier_cursor cursor;
-    int64_t due_ms;
     /* The round. */
     struct look look;
-    char owner[HF_TIER_OWNER_BYTES];
-    int64_t now_ms;
-    uint32_t uploads_max;
-    struct hf_tier_state state;
     struct hf_tier_plan plan;
     struct hf_records_sync sync;
     struct upload uploads[HF_TIER_UPLOADS_MAX];
@@ -100,24 +93,10 @@ static void run_upload(struct hf_job *job)
 
 static void end_round(struct uploader *u, bool has_failed)
 {
-    uint64_t again_ms = 0;
-
-    if (atomic_load(&u->is_canceled)) { /* the next term begins its own scan */
+    if (atomic_load(&u->is_canceled)) /* the next term begins its own scan */
         hf_duty_done(&u->duty, 0);
-        return;
-    }
-    if (u->plan.due_ms < u->due_ms)
-        u->due_ms = u->plan.due_ms;
-    if (u->cursor.topic != 0 && u->now_ms + RESCAN_MS < u->due_ms)
-        u->due_ms = u->now_ms + RESCAN_MS;
-    u->cursor = u->plan.next;
-    if (u->cursor.topic == 0) {
-        again_ms = u->due_ms == INT64_MAX  ? HF_DUTY_IDLE
-                   : u->due_ms > u->now_ms ? (uint64_t)(u->due_ms - u->now_ms)
-                                           : 0;
-        u->due_ms = INT64_MAX;
-    }
-    hf_duty_done(&u->duty, has_failed ? tier_back_off(u->tier, &u->backoff) : again_ms);
+    else
+        hf_duty_done(&u->duty, has_failed ? tier_back_off(u->tier, &u->backoff) : hf_duty_next_step_ms(&u->duty));
 }
 
 static void on_logged(void *data, enum hf_outcome outcome, struct hf_slice reply)
@@ -135,7 +114,7 @@ static void log_uploads(struct uploader *u)
         const struct hf_tier_segment *g = &u->plan.uploads[i];
 
         if (u->uploads[i].transfer.err != 0 ||
-            (failed && failed->topic == g->topic && failed->partition == g->partition)) {
+            (failed && failed->realm == g->realm && failed->topic == g->topic && failed->partition == g->partition)) {
             failed = g;
             continue;
         }
@@ -150,7 +129,7 @@ static void log_uploads(struct uploader *u)
         return;
     }
     u->backoff = (struct backoff){0};
-    tier_call(&u->duty, &words, on_logged, u);
+    tier_call(&u->duty, 0, &words, on_logged, u);
 }
 
 static void free_blocks(struct upload *up)
@@ -246,11 +225,11 @@ static void check_suspect(struct uploader *u)
     hf_records_read(u->tier->records, &u->check);
 }
 
+/* There is a command for each run of segments of one realm. list_blocks skips those whose command has failed. */
 static void name_objects(struct uploader *u)
 {
     struct hf_buf words = {0};
 
-    tier_put_text(&words, "_tier-name");
     for (uint32_t i = 0; i < u->plan.n_uploads; i++) {
         const struct hf_tier_segment *g = &u->plan.uploads[i];
         struct upload *up = &u->uploads[i];
@@ -259,14 +238,19 @@ static void name_objects(struct uploader *u)
                                            .call.is_canceled = &u->is_canceled,
                                            .err = HF_E_CANCELED},
                               .uploader = u};
-        snprintf(up->object, sizeof up->object, "%s/%" PRIu64 "-%" PRIu32 "-%" PRIu64 "-%" PRIu64 ".seg", u->owner,
+        snprintf(up->object, sizeof up->object, "%s/%" PRIu64 "-%" PRIu32 "-%" PRIu64 "-%" PRIu64 ".seg", u->plan.owner,
                  g->topic, g->partition, g->segment.id, u->term);
+        if (words.len == 0)
+            tier_put_text(&words, "_tier-name");
         tier_put_number(&words, g->segment.id);
         tier_put_text(&words, up->object);
         if (u->suspect.segment == g->segment.id)
             check_suspect(u);
+        if (i + 1 == u->plan.n_uploads)
+            tier_call(&u->duty, g->realm, &words, on_named, u);
+        else if (g[1].realm != g->realm)
+            tier_call(&u->duty, g->realm, &words, NULL, NULL);
     }
-    tier_call(&u->duty, &words, on_named, u);
 }
 
 /* ---- the beginning of a round -------------------------------------------------------------------- */
@@ -275,14 +259,20 @@ static void release(struct uploader *u, hf_duty_cb *cb)
 {
     struct hf_buf words = {0};
 
-    tier_put_text(&words, "_tier-release");
-    for (const struct hf_tier_segment *g = u->plan.releases; g < u->plan.releases + u->plan.n_releases; g++) {
+    for (uint32_t i = 0; i < u->plan.n_releases; i++) {
+        const struct hf_tier_segment *g = &u->plan.releases[i];
+
+        if (words.len == 0)
+            tier_put_text(&words, "_tier-release");
         tier_put_number(&words, g->segment.id);
         tier_put_text(&words, g->segment.object);
         tier_put_number(&words, g->topic);
         tier_put_number(&words, g->revision);
+        if (i + 1 == u->plan.n_releases)
+            tier_call(&u->duty, g->realm, &words, cb, u);
+        else if (g[1].realm != g->realm)
+            tier_call(&u->duty, g->realm, &words, NULL, NULL);
     }
-    tier_call(&u->duty, &words, cb, u);
 }
 
 static void on_announced(void *data, enum hf_outcome outcome, struct hf_slice reply)
@@ -294,7 +284,7 @@ static bool must_announce(const struct uploader *u)
 {
     bool has_tier = u->tier->config.objects != NULL;
 
-    return u->state.has_tier != has_tier || (has_tier && strcmp(u->state.owner, u->owner) != 0);
+    return u->plan.state.has_tier != has_tier || (has_tier && strcmp(u->plan.state.owner, u->plan.owner) != 0);
 }
 
 static void announce(struct uploader *u)
@@ -306,18 +296,14 @@ static void announce(struct uploader *u)
                     "the cluster has a tier, but this node has no tier-url: nothing is uploaded while it is the leader",
                     "term=%" PRIu64, u->term);
     tier_put_text(&words, "_tier-announce");
-    tier_put_text(&words, u->owner);
+    tier_put_text(&words, u->plan.owner);
     tier_put_number(&words, u->tier->config.objects != NULL);
-    tier_call(&u->duty, &words, on_announced, u);
+    tier_call(&u->duty, 0, &words, on_announced, u);
 }
 
-static void make_plan(void *data, struct hf_store *s)
+static void visit(struct hf_visit *v)
 {
-    struct uploader *u = data;
-
-    u->state = hf_tier_state(s);
-    if (u->tier->config.objects)
-        hf_tier_plan(s, u->owner, u->now_ms, u->cursor, u->uploads_max, &u->plan);
+    hf_tier_visit(v, &((struct uploader *)v->data)->plan);
 }
 
 static void on_plan(void *data, bool is_valid)
@@ -326,10 +312,6 @@ static void on_plan(void *data, bool is_valid)
 
     if (!is_valid || atomic_load(&u->is_canceled)) {
         hf_duty_done(&u->duty, SETTLE_MS);
-    } else if (must_announce(u)) {
-        announce(u);
-    } else if (!u->tier->config.objects) {
-        hf_duty_done(&u->duty, HF_DUTY_IDLE);
     } else if (u->plan.n_uploads != 0) {
         if (u->plan.n_releases != 0)
             release(u, NULL);
@@ -341,25 +323,41 @@ static void on_plan(void *data, bool is_valid)
     }
 }
 
+static void read_state(void *data, struct hf_store *s)
+{
+    ((struct uploader *)data)->plan.state = hf_tier_state(s);
+}
+
+static void on_state(void *data, bool is_valid)
+{
+    struct uploader *u = data;
+
+    if (!is_valid || atomic_load(&u->is_canceled))
+        hf_duty_done(&u->duty, SETTLE_MS);
+    else if (must_announce(u))
+        announce(u);
+    else if (!u->tier->config.objects)
+        hf_duty_done(&u->duty, HF_DUTY_IDLE);
+    else
+        hf_duty_step(&u->duty);
+}
+
 static void run_round(struct hf_duty *duty)
 {
     struct uploader *u = duty->data;
     uint64_t pause_ms;
 
-    if (atomic_exchange(&u->is_canceled, false)) {
-        u->cursor = (struct hf_tier_cursor){0};
-        u->due_ms = INT64_MAX;
+    if (atomic_exchange(&u->is_canceled, false))
         u->backoff = (struct backoff){0};
-    }
     pause_ms = tier_pause_left(u->tier, &u->backoff);
     if (pause_ms != 0) {
         hf_duty_done(duty, pause_ms);
         return;
     }
-    tier_owner(u->tier, u->owner);
-    u->now_ms = hf_duty_now_ms(duty);
-    u->uploads_max = u->backoff.base.pause_ms != 0 ? 1 : HF_TIER_UPLOADS_MAX;
-    u->look = (struct look){.data = u, .run = make_plan, .done = on_plan};
+    tier_owner(u->tier, u->plan.owner);
+    u->plan.n_uploads = u->plan.n_releases = 0;
+    u->plan.uploads_max = u->backoff.base.pause_ms != 0 ? 1 : HF_TIER_UPLOADS_MAX;
+    u->look = (struct look){.data = u, .run = read_state, .done = on_state};
     tier_look(u->tier, &u->look);
 }
 
@@ -373,6 +371,8 @@ static void on_lead(struct hf_duty *duty, uint64_t term)
 
 struct uploader *tier_uploader_open(struct hf_tier *t)
 {
+    static const struct hf_agenda_type type = {
+        .name = "tier", .list = hf_topic_list, .visit = visit, .on_stepped = on_plan};
     struct uploader *u = hf_calloc(1, sizeof *u);
 
     u->tier = t;
@@ -381,6 +381,7 @@ struct uploader *tier_uploader_open(struct hf_tier *t)
     u->duty = (struct hf_duty){.data = u,
                                .kinds = t->config.objects ? "tpo" : "o",
                                .settle_ms = SETTLE_MS,
+                               .type = t->config.objects ? &type : NULL,
                                .run = run_round,
                                .on_lead = on_lead};
     u->uploaded_bytes =

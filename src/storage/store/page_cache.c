@@ -243,6 +243,7 @@ void pages_publish(struct hf_pages *p, const struct page_head *head, uint64_t in
 
     p->head = *head;
     p->index = index;
+    p->published_bytes = p->resized.len;
     if (is_switched)
         note_oldest_file(p);
     while (p->n_kept * sizeof(struct page) > p->memory_max / PAGES_KEPT_SHARE) {
@@ -619,6 +620,7 @@ void hf_pages_unref(struct hf_pages *p)
     HF_ASSERT(p->n_allocated == 0 && !p->path);
     pthread_mutex_destroy(&p->mutex);
     pthread_rwlock_destroy(&p->disk);
+    hf_buf_free(&p->resized);
     hf_free(p);
 }
 

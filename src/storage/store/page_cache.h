@@ -60,6 +60,10 @@ struct hf_pages {
     struct page_reader *idle;
     struct hf_counter *misses, *expired; /* of the current store */
     char damage[512];
+    /* page_sizes.c */
+    struct hf_buf resized;
+    size_t published_bytes; /* of `resized`; the rest belongs to the current entry */
+    uint32_t n_cleared_seen;
 
     pthread_rwlock_t disk; /* shared while a thread reads the database; protects the following */
     char *path, *vfs;
@@ -70,6 +74,9 @@ static inline struct page *page_list_first(const struct page_list *list)
 {
     return HF_LIST_FIRST(struct page, &list->pages, in_list);
 }
+
+/* Call it without the mutex when a named database is created (old = NULL), changed or deleted (db = NULL). */
+void pages_note_size(struct hf_pages *p, const struct page_database *old, const struct page_database *db);
 
 void page_list_append(struct page_list *list, struct page *page);
 void page_list_remove(struct page_list *list, struct page *page);

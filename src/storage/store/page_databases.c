@@ -167,6 +167,7 @@ static void save(struct hf_store *s, const struct page_database *old, const stru
         memcpy(head.runs, db->runs, sizeof head.runs);
     } else {
         page_catalog_put(&c, old, db);
+        pages_note_size(s->pages.shared, old, db);
         if (db)
             schedule_expiry(&c.head, db);
     }

@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 #include "compactor/pass.h"
+#include "unit/topic/visits.h"
+#include "value/read.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,15 +17,11 @@ static int64_t due_ms; /* of the last scan */
 static struct pass *begin_pass(uint32_t keys_max)
 {
     struct hf_compact_plan plan;
-    struct hf_reader in;
     struct hf_slice bytes;
 
-    run("_compact-due %" PRId64 " ''", fx.now_ms);
-    in = hf_reader(hf_buf_slice(&fx.reply.buf));
-    (void)hf_read_bytes(&in, 6);
-    due_ms = (int64_t)hf_read_u64(&in);
-    for (int i = 0; i < 2; i++)
-        bytes = (hf_read_u8(&in), hf_read_slice(&in));
+    fx.reply.buf.len = 0;
+    due_ms = visit_all(fx.store, fx.now_ms, hf_topic_list, hf_topic_visit_compaction, &fx.reply);
+    bytes = hf_value_bulk(hf_buf_slice(&fx.reply.buf));
     if (bytes.len == 0)
         return NULL;
     memcpy(&plan, bytes.ptr, sizeof plan);

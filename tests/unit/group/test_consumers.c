@@ -4,7 +4,9 @@
 
 #include "group/beat.h"
 #include "group/state.h"
+#include "group/visit.h"
 #include "topic/topic.h"
+#include "unit/topic/visits.h"
 
 #include <check.h>
 #include <stdarg.h>
@@ -85,9 +87,13 @@ static void create(char name, int n_partitions)
 /* Advances the clock and does what the leader's duty would. */
 static void pass(int64_t ms)
 {
+    struct hf_reply ticks = {0};
+
     h.clock_ms += ms;
-    if (strstr(ask("_group-due %lld ''", (long long)h.clock_ms), "_group-tick"))
+    (void)visit_all(h.store, h.clock_ms, hf_group_list, hf_group_visit_timeouts, &ticks);
+    if (ticks.buf.len != 0)
         IS("OK", ask("_group-tick %lld g", HF_GROUP_RETENTION_MS_DEFAULT));
+    hf_reply_free(&ticks);
 }
 
 /* ---- heartbeats ---------------------------------------------------------------------------------- */

@@ -3,6 +3,9 @@
 #include "../command/harness.h"
 
 #include "base/mem.h"
+#include "group/visit.h"
+#include "unit/topic/visits.h"
+#include "value/read.h"
 
 #include <check.h>
 #include <stdarg.h>
@@ -84,17 +87,22 @@ __attribute__((format(printf, 1, 2))) static const char *ask(const char *format,
 #define ASK(wanted, ...) ck_assert_str_eq(ask(__VA_ARGS__), wanted)
 #define HAS(part, ...)   ck_assert_msg(strstr(ask(__VA_ARGS__), part), "%s", (const char *)text.data)
 
-/* Advances the clock and does what the leader's duty would. */
-static void pass(int64_t ms)
+/* Advances the clock and does what the leader's duty would. Returns the time until its next visit, or -1. */
+static int64_t pass(int64_t ms)
 {
-    h.clock_ms += ms;
-    if (strstr(ask("_group-due %lld ''", (long long)h.clock_ms), "_group-tick")) {
-        char *command = hf_strdup(strstr((const char *)text.data, "_group-tick"));
+    struct hf_reply ticks = {0};
+    int64_t now_ms = h.clock_ms += ms;
+    int64_t due_ms = visit_all(h.store, now_ms, hf_group_list, hf_group_visit_timeouts, &ticks);
 
-        *strchr(command, ']') = 0;
-        ASK("OK", "%s", command);
-        hf_free(command);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&ticks.buf)); hf_take_array(&in) == 3;) {
+        struct hf_slice command = hf_take_bulk(&in);
+        long long retention_ms = hf_take_int(&in);
+        struct hf_slice name = hf_take_bulk(&in);
+
+        ASK("OK", "%.*s %lld %.*s", (int)command.len, command.ptr, retention_ms, (int)name.len, name.ptr);
     }
+    hf_reply_free(&ticks);
+    return due_ms < 0 ? -1 : due_ms - now_ms;
 }
 
 static void setup(void)
@@ -227,7 +235,7 @@ START_TEST(test_invalid_requests_create_nothing)
     ASK("[3 3 12]", "_group-commit g '' '' -1 -1 none 0 1 -1 '' t 2 1 -1 '' t 0 1 -1 %04097d", 0);
     ASK("[]", "_group-list");
     ASK("[[0 Dead '' '' []]]", "_group-describe g");
-    ASK("[-1 '' []]", "_group-due 0 ''");
+    ck_assert_int_eq(pass(0), -1);
 }
 END_TEST
 
@@ -391,24 +399,40 @@ START_TEST(test_resets_stay_within_the_partition)
 }
 END_TEST
 
-/* The deadlines of groups change between the parts. */
-START_TEST(test_lags_come_in_parts_with_each_group_once)
+START_TEST(test_r638_a_quiet_group_needs_no_tick_until_it_expires)
 {
-    long long cursor = 0;
+    form("''", "''");
+    ASK("OK", "HF.GROUP COMMIT redis t 0 1");
+    ck_assert_int_eq(pass(2 * HOUR_MS), -1);
+    ASK("[0]", "_group-commit idle '' '' -1 -1 t 0 1 -1 ''");
+    ck_assert_int_eq(pass(2 * HOUR_MS), 166 * HOUR_MS);
+}
+END_TEST
+
+static void count_listed(struct hf_visit *v, struct hf_subject group, int64_t due_ms)
+{
+    int64_t number;
+
+    (void)due_ms;
+    ck_assert(hf_parse_int64(group.name, &number));
+    ((int *)v->data)[number]++;
+}
+
+/* The deadlines of groups change between the parts. */
+START_TEST(test_a_scan_lists_each_group_once)
+{
     int n_parts = 0, seen[300] = {0};
+    uint64_t cursor = 0;
 
-    ask("HF.PRODUCE t PARTITION 1 VALUE v");
     for (int i = 0; i < 300; i++)
-        ASK("[0 0]", "HF.GROUP RESET g%d t FIRST", i);
+        ASK("[0 0]", "HF.GROUP RESET %d t FIRST", i);
     do {
-        const char *reply = ask("_group-lags %lld", cursor);
+        unsigned before = hf_broker_enter(h.store);
 
-        cursor = strtoll(strrchr(reply, ' '), NULL, 10);
-        for (char *at = strchr(reply, 'g'); at; at = strchr(at, 'g')) {
-            seen[strtol(at + 1, &at, 10)]++;
-            ck_assert_mem_eq(at, " 0 1]", 5);
-        }
-        pass(HOUR_MS);
+        cursor = hf_group_list(&(struct hf_visit){.store = h.store, .data = seen, .add = count_listed}, cursor);
+        hf_store_select(h.store, before);
+        h.clock_ms += HOUR_MS;
+        ASK("OK", "_group-tick 0 1 10 100");
         n_parts++;
     } while (cursor != 0);
     ck_assert_int_gt(n_parts, 1);
@@ -459,7 +483,8 @@ int main(void)
     tcase_add_test(tc, test_offsets_do_not_apply_to_a_new_topic_of_the_same_name);
     tcase_add_test(tc, test_offsets_expire_a_week_after_the_last_use);
     tcase_add_test(tc, test_resets_stay_within_the_partition);
-    tcase_add_test(tc, test_lags_come_in_parts_with_each_group_once);
+    tcase_add_test(tc, test_a_scan_lists_each_group_once);
+    tcase_add_test(tc, test_r638_a_quiet_group_needs_no_tick_until_it_expires);
     tcase_add_test(tc, test_a_commit_is_atomic_with_keys);
     suite_add_tcase(suite, tc);
     srunner_run_all(runner, CK_NORMAL);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "local/local.h"
 #include "store/realms.h"
+#include "unit/topic/visits.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -399,28 +400,17 @@ static void run_listed(struct hf_reader *in)
 
 int64_t run_duty(void)
 {
-    struct hf_slice cursor = hf_slice_str("");
-    struct hf_buf reply = {0};
-    int64_t again_ms;
-    uint32_t n, n_rounds = 0;
-    char now[24];
+    struct hf_reply commands = {0};
+    uint32_t n_rounds = 0;
+    int64_t due_ms;
 
     do {
-        struct hf_slice words[] = {hf_slice_str("_topic-due"), hf_slice(now, hf_format_int64(now, fx.now_ms)), cursor};
-        struct hf_slice flat = run_words(&(struct hf_args){words, 3});
-        struct hf_reader in;
-
         ck_assert_uint_lt(n_rounds++, 100);
-        reply.len = 0;
-        hf_buf_put(&reply, flat.ptr, flat.len);
-        in = hf_reader(hf_buf_slice(&reply));
-        (void)hf_read_bytes(&in, 6);
-        again_ms = (int64_t)hf_read_u64(&in);
-        cursor = (hf_read_u8(&in), hf_read_slice(&in));
-        n = (hf_read_u8(&in), hf_read_u32(&in));
-        for (uint32_t i = 0; i < n; i++)
+        commands.buf.len = 0;
+        due_ms = visit_all(fx.store, fx.now_ms, hf_topic_list, hf_topic_visit_retention, &commands);
+        for (struct hf_reader in = hf_reader(hf_buf_slice(&commands.buf)); hf_reader_left(&in) != 0;)
             run_listed(&in);
-    } while (n != 0 || cursor.len != 0);
-    hf_buf_free(&reply);
-    return again_ms;
+    } while (commands.buf.len != 0);
+    hf_reply_free(&commands);
+    return due_ms < 0 ? -1 : due_ms - fx.now_ms;
 }

@@ -71,7 +71,7 @@ struct hf_fetched fetched(uint32_t i, struct hf_buf *batches);
  * aborted records as Java's client does. Otherwise markers appear as "offset:commit" and "offset:abort". */
 const char *records(int64_t offset, bool is_committed);
 unsigned count_segments(void);
-/* Runs rounds of _topic-due and their commands until none is left. Returns the time to the next round. */
+/* Runs the visits for retention and their commands until none is left. Returns the time to the next round. */
 int64_t run_duty(void);
 
 #endif

@@ -84,10 +84,12 @@ START_TEST(test_a_late_trim_does_nothing)
 {
     expect("OK", "HF.TOPIC CREATE t SET retention.ms 0");
     append("a");
-    expect_part("[[_topic-retain 1 1 0 1 0]]", "_topic-due %lld ''", EPOCH_MS);
-    expect("OK", "HF.TOPIC ALTER t SET retention.ms -1");
     expect("OK", "_topic-retain 1 1 0 1 0");
-    ck_assert_str_eq(records(0, false), "0:a");
+    expect("1", "HF.TOPIC TRIM t 0 0");
+    append("b");
+    expect("OK", "HF.TOPIC ALTER t SET retention.ms -1");
+    expect("OK", "_topic-retain 1 1 0 2 0");
+    ck_assert_str_eq(records(1, false), "1:b");
     expect("1", "HF.TOPIC DELETE t");
     expect("[0 0]", "HF.PRODUCE t VALUE b");
     expect("OK", "_topic-retain 1 1 0 1 0");
