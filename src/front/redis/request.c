@@ -227,33 +227,18 @@ static bool may_have_set_password(const struct hf_dispatch_req *req)
 
     if (req->command->op == HF_OP_TENANT_CREATE)
         return error.len == 0 || hf_has_prefix_str(error, "ERR tenant '");
-    return error.len == 0 && (req->command->op == HF_OP_ACL_SETUSER || req->command->op == HF_OP_TENANT_SWITCH);
+    return error.len == 0 && (req->command->op == HF_OP_ACL_SETUSER || req->command->op == HF_OP_TENANT_CREATE ||
+                              req->command->op == HF_OP_TENANT_SWITCH || req->command->op == HF_OP_TENANT_SWITCH);
 }
 
-static void await_verifiers(struct hf_net_request *request, const struct hf_args *setuser)
+static void await_verifiers(struct hf_net_request *request, const struct hf_args *args)
 {
     const struct hf_clients_config *config = &request->conn->net->clients->config;
 
     if (config->make_verifiers != NULL && may_have_set_password(&request->req))
-        request->verifiers = config->make_verifiers(config->verifiers_data, setuser);
+        request->verifiers = config->make_verifiers(config->verifiers_data, args);
     if (request->verifiers != NULL)
         *request->verifiers = (struct hf_verifiers_wait){on_verifiers, request};
-}
-
-static void await_tenants_verifiers(struct hf_net_request *request, const struct hf_args *args)
-{
-    uint32_t at = hf_net_tenant_password(args->at, args->n);
-    struct hf_slice setuser[4] = {0};
-    struct hf_buf rule = {0};
-
-    if (at >= args->n)
-        return;
-    hf_buf_put_u8(&rule, '>');
-    hf_buf_put(&rule, args->at[at].ptr, args->at[at].len);
-    setuser[2] = args->at[2];
-    setuser[3] = hf_buf_slice(&rule);
-    await_verifiers(request, &(struct hf_args){setuser, 4});
-    hf_buf_free(&rule);
 }
 
 /* Cluster clients send FUNCTION DELETE to every shard, and fail unless all succeed. The first one has deleted the
@@ -294,8 +279,6 @@ static void on_answer(struct hf_dispatch_req *req)
         hf_net_drain_note_sql(c, req);
     if (req->command->flags & HF_CMD_ADMIN)
         await_verifiers(request, &words);
-    else if (req->command->op >= HF_OP_FIRST_TENANT)
-        await_tenants_verifiers(request, &words);
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
         hf_notify_count_receivers(c->net->notify, &words, &req->reply);
     else if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)

@@ -13,6 +13,7 @@
 #include "command/operation.h"
 #include "command/ops.h"
 #include "command/realm.h"
+#include "command/rows.h"
 
 #include <stdio.h>
 
@@ -187,6 +188,9 @@ void hf_command_table_allow_tenants(const struct hf_command *const *sources)
             allow_tenants(table.internal, source);
         }
     }
+    for (size_t i = 0; i < sizeof table.subrows / sizeof table.subrows[0]; i++)
+        if (table.subrows[i].local == hf_local_help)
+            table.subrows[i].flags |= HF_CMD_TENANT;
     for (struct hf_command *variant = table.variants; variant->name != NULL; variant++)
         variant->flags |= table.at[variant->id]->flags & HF_CMD_TENANT;
 }

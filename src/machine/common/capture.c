@@ -3,9 +3,11 @@
  */
 #include "common/internal.h"
 
+#include "acl/tenant_record.h"
 #include "base/mem.h"
 #include "command/carrier.h"
 #include "command/stored_map.h"
+#include "store/users.h"
 
 #include <stdlib.h>
 
@@ -33,9 +35,20 @@ static void on_script(void *data, struct hf_slice name, struct hf_slice before, 
         common_note(&c->notes, kind, kind == COMMON_SCRIPT ? name : hf_slice_str(""));
 }
 
-static void on_user(void *data, struct hf_slice name)
+static uint64_t realm_in(struct hf_slice text)
 {
-    common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);
+    struct hf_tenant_record record;
+
+    return hf_tenant_record_decode(text, &record) ? record.realm : 0;
+}
+
+static void on_user(void *data, struct hf_slice name, struct hf_slice before, struct hf_slice after)
+{
+    struct hf_common_capture *c = data;
+
+    if (before.len != 0 && (!hf_store_is_tenant_name(name) || realm_in(before) != realm_in(after)))
+        c->revokes = true;
+    common_note(&c->notes, COMMON_USER, name);
 }
 
 static void on_lease(void *data, uint64_t id, bool is_renewal)
@@ -101,6 +114,18 @@ void common_put_change(struct hf_store *s, uint64_t index, struct hf_slice notes
     hf_free(at);
 }
 
+/* R598 */
+static bool only_creates_users(const struct hf_common_capture *c)
+{
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&c->notes)); hf_reader_left(&in) != 0;) {
+        struct hf_slice note = hf_read_slice(&in);
+
+        if (note.ptr[0] == COMMON_SETTING && common_is_about_rights(hf_slice(note.ptr + 1, note.len - 1)))
+            return false;
+    }
+    return !c->revokes;
+}
+
 static void append_change(struct hf_common_capture *c, struct hf_store *s, struct hf_feed *feed)
 {
     struct hf_common_head head = hf_common_head(s);
@@ -112,6 +137,8 @@ static void append_change(struct hf_common_capture *c, struct hf_store *s, struc
     if (c->notes.len + c->events.len == 0)
         return;
     common_put_change(s, hf_store_meta(s)->applied_index + 1, hf_buf_slice(&c->notes), &change);
+    if (hf_store_level(s) >= HF_LEVEL_TENANTS && only_creates_users(c))
+        change.data[COMMON_CHANGE_HEAD_BYTES - 1] = 0;
     if (c->events.len != 0) {
         hf_buf_put_u8(&change, COMMON_EVENTS);
         hf_buf_put_slice(&change, hf_slice_str(""));

@@ -97,6 +97,7 @@ void hf_common_end_recovery(struct hf_apply_ctx *cx);
 /* Collects the names of what an entry changes. All fields but is_sharded are private. */
 struct hf_common_capture {
     bool is_sharded; /* at the beginning of the entry */
+    bool revokes;    /* it has changed an existing user, or ended a realm */
     struct hf_store_watch watch;
     struct hf_buf notes, renewals, events;
 };

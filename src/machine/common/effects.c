@@ -28,7 +28,7 @@ static void put_text(struct hf_buf *out, struct hf_slice text)
 
 /* ---- settings ------------------------------------------------------------------------------------ */
 
-static bool is_about_rights(struct hf_slice name)
+bool common_is_about_rights(struct hf_slice name)
 {
     return hf_has_prefix_str(name, HF_SETTING_SHARD_PREFIX) || hf_has_prefix_str(name, "passwords.") ||
            hf_slice_is(name, HF_SETTING_PAUSE);
@@ -36,7 +36,8 @@ static bool is_about_rights(struct hf_slice name)
 
 bool hf_common_is_setting(struct hf_slice name)
 {
-    return (is_about_rights(name) || hf_has_prefix_str(name, "config.") || hf_has_prefix_str(name, "startup.")) &&
+    return (common_is_about_rights(name) || hf_has_prefix_str(name, "config.") ||
+            hf_has_prefix_str(name, "startup.")) &&
            !hf_slice_is(name, HF_SETTING_OWN_SHARD) && !hf_slice_is(name, "shard.split");
 }
 
@@ -420,7 +421,7 @@ void common_put_effect(struct hf_store *s, enum common_kind kind, struct hf_slic
 {
     size_t mark;
 
-    if (kind == COMMON_USER || (kind == COMMON_SETTING && is_about_rights(name)))
+    if (kind == COMMON_USER || (kind == COMMON_SETTING && common_is_about_rights(name)))
         change->data[COMMON_CHANGE_HEAD_BYTES - 1] = 1;
     hf_buf_put_u8(change, (uint8_t)kind);
     hf_buf_put_slice(change, name);

@@ -56,6 +56,8 @@ bool common_replace_state(struct hf_apply_ctx *cx, struct hf_slice change);
 bool common_has_room_for(struct hf_store *s, struct hf_slice setting);
 /* Holds all leases and sessions of clients (HF_HELD_MS), or releases and renews them. */
 void common_hold_grants(struct hf_store *s, bool holds);
+/* Reports whether a change of this setting needs the barrier. */
+bool common_is_about_rights(struct hf_slice name);
 
 /* image.c */
 void common_read_progress(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);

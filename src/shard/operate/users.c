@@ -10,7 +10,7 @@
 #include "command/hidden.h"
 #include "command/operation.h"
 
-#define FILE_BYTES_MAX (128u << 20)
+#define FILE_BYTES_MAX (512u << 20)
 #define TRY_AGAIN_MS   50u
 #define LEVEL_LOOK_MS  1000u /* all members must know what users are */
 #define ERR_CLOSING    "UNKNOWN outcome: this node is shutting down before the operation on the ACL file has finished"

@@ -264,10 +264,14 @@ static void end_change(struct hf_store *s)
 /* `old` is the script that has this name, or NULL. */
 static void report(struct hf_store *s, struct hf_slice name, const struct script *old, struct hf_slice text)
 {
+    struct hf_slice before = old ? text_of(old) : hf_slice("", 0);
+
+    if (s->watch == NULL)
+        return;
     if (is_user(name))
-        hf_store_report_user(s, hf_slice(name.ptr + 1, name.len - 1));
-    else if (s->watch)
-        s->watch->on_script(s->watch->data, name, old ? text_of(old) : hf_slice("", 0), text);
+        s->watch->on_user(s->watch->data, hf_slice(name.ptr + 1, name.len - 1), before, text);
+    else
+        s->watch->on_script(s->watch->data, name, before, text);
 }
 
 bool scripts_put(struct hf_store *s, struct hf_slice name, struct hf_slice text)

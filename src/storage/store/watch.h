@@ -11,7 +11,8 @@ struct hf_store_watch {
     void (*on_setting)(void *data, struct hf_slice name);
     /* An empty text means absent. Deleting an absent script is reported too. */
     void (*on_script)(void *data, struct hf_slice name, struct hf_slice before, struct hf_slice after);
-    void (*on_user)(void *data, struct hf_slice name);
+    /* Likewise. Both texts are empty for hf_store_report_user. */
+    void (*on_user)(void *data, struct hf_slice name, struct hf_slice before, struct hf_slice after);
     void (*on_lease)(void *data, uint64_t id, bool is_renewal); /* it has begun, was renewed, or has ended */
     void (*on_session)(void *data, uint64_t id);                /* it has begun or ended */
     void (*on_topic)(void *data, uint64_t id);                  /* its definition (topic/definition.h) */

@@ -313,6 +313,17 @@ START_TEST(the_barrier_is_for_the_map_users_and_pauses)
     assert_reply(run(1, "_setting config.a 2"), "ERR nothing was executed: only shard 0");
     assert_reply(run(1, "ACL DELUSER u1"), "ERR nothing was executed: only shard 0");
     ck_assert_str_eq(run(1, "_setting zones z"), "OK");
+
+    /* R598 */
+    for (unsigned k = 0; k < 2; k++)
+        (void)run(k, "_level %u", HF_LEVEL_TENANTS);
+    (void)run(0, "ACL SETUSER u2 >p0");
+    add_verifier(2);
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON);
+    (void)run(0, "ACL SETUSER u2 -get");
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON_RIGHTS);
+    (void)run(0, "CLIENT UNPAUSE");
+    ck_assert_str_eq(catch_up(1), HF_COMMAND_COMMON_RIGHTS);
 }
 END_TEST
 
