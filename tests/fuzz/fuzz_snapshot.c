@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "inspect/extract.h"
 #include "peer/peer.h"
 #include "sim/world.h"
 #include "snapshot/internal.h"
@@ -94,6 +95,13 @@ int hf_store_hold_open(const char *path, const char *vfs, struct hf_store_hold *
 const struct hf_store_info *hf_store_hold_info(const struct hf_store_hold *h)
 {
     return &h->info;
+}
+
+int hf_store_hold_extract(struct hf_store_hold *h, const char *path, const struct hf_extract_spec *part,
+                          struct hf_throttle *t, char *why, size_t why_size)
+{
+    (void)part;
+    return hf_store_hold_prepare(h, path, (struct hf_copy_wants){0}, t, &(bool){false}, why, why_size);
 }
 
 int hf_store_hold_prepare(struct hf_store_hold *h, const char *clean_path, struct hf_copy_wants wants,

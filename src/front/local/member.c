@@ -219,7 +219,9 @@ static void operate_backup_start(struct hf_operation *op, const struct hf_operat
                                          ? hf_backup_records_parse(args->at[i + 1])
                                          : HF_BACKUP_UNSPECIFIED;
 
-    if (args->n != i && records == HF_BACKUP_UNSPECIFIED)
+    if (args->n == 4 && hf_arg_is(args, 2, "tenant"))
+        ops->backup_start_tenant(ops->data, op, args->at[3]);
+    else if (args->n != i && records == HF_BACKUP_UNSPECIFIED)
         refuse(op, "ERR syntax error: HF.BACKUP START [STALE] [RECORDS NONE|LOCAL|ALL]");
     else
         ops->backup_start(ops->data, op, is_stale, records);
@@ -397,7 +399,7 @@ static const struct hf_command backup_subcommands[] = {
         .arity = -2,
         .flags = OPERATE,
         .operate = operate_backup_start,
-        .audit = {.kind = HF_AUDIT_BACKUP},
+        .audit = {.kind = HF_AUDIT_BACKUP, .first = 2},
         .doc =
             {.group = HF_GROUP_HOLDFAST,
              .summary =
@@ -408,10 +410,11 @@ static const struct hf_command backup_subcommands[] = {
                  "data, unless the disk is too full for that (live-only 0). If topics have segment files, RECORDS is "
                  "required, and the map also has records, record-bytes and remote-segments. The selected blocks follow "
                  "the database: "
-                 "none, those on the node's disk, or also those in the tier.",
+                 "none, those on the node's disk, or also those in the tier. With TENANT, which excludes the other "
+                 "options, the copy has only that tenant's data, with all records; the node must belong to its shard.",
              .since = "0.1.0",
              .complexity = "O(N) with N the size of the state",
-             .args = "[STALE] [RECORDS (NONE | LOCAL | ALL)]"},
+             .args = "[STALE] [RECORDS (NONE | LOCAL | ALL)] [TENANT name]"},
     },
     {
         .name = "hf.backup|read",

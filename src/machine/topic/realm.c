@@ -238,3 +238,20 @@ bool hf_broker_realm_release(struct hf_apply_ctx *cx, uint64_t realm, bool keeps
         hf_feed_broker(cx->feed, hf_slice_str("o!"));
     return !has_topic;
 }
+
+static bool put_id(void *data, const struct hf_item *item)
+{
+    hf_buf_put_u64(data, segment_decode(item).id);
+    return true;
+}
+
+void hf_broker_list_segments(struct hf_store *s, struct hf_buf *ids)
+{
+    unsigned before = hf_broker_enter(s);
+    struct topic t = {0};
+
+    while (topic_next(s, t.id + 1, &t))
+        for (struct partition p = {.topic = t.id}; p.index < t.n_partitions; p.index++)
+            hf_store_items_walk(s, PART(&p, PART_SEGMENTS), 0, UINT64_MAX, false, put_id, ids);
+    hf_store_select(s, before);
+}

@@ -10,6 +10,9 @@
 #include "command/realm.h"
 #include "topic/topic.h"
 
+/* Appends the u64 id of each segment of the entered realm. */
+void hf_broker_list_segments(struct hf_store *s, struct hf_buf *ids);
+
 /* ---- limits, which are part of the replicated semantics ------------------------------------------ */
 
 #define HF_TENANT_MEMBERS_MAX           10000u /* of all groups together */

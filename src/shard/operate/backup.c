@@ -8,15 +8,18 @@
  * The copy is verified and contains live rows only (snapshot.h). Expired or flushed keys remain as rows until log
  * entries delete them, so START waits a limited time for that.
  *
- * For SYNC, the copy is then converted to an RDB file, and READ returns chunks of that.
+ * For SYNC, the copy is then converted to an RDB file, and READ returns chunks of that. With TENANT, the copy has only
+ * the live data of that tenant.
  *
  * A backup that is not read for backup_idle_ms is closed, so that a client that has gone or forgot END does not fill
  * the disk. Backup ids start at the wall clock's milliseconds, so that they differ from those of an earlier process. */
+#include "acl/tenant_record.h"
 #include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/operation.h"
+#include "export/tenant.h"
 #include "map/map.h"
 #include "operate/internal.h"
 
@@ -78,6 +81,7 @@ struct backup {
     uint64_t read_index; /* what was committed when START came is at or before it; 0 = STALE */
     uint64_t point;      /* the id of a restore point, or 0 */
     struct hf_snapshot_request request;
+    struct hf_extract_spec tenant;     /* of request.part */
     struct hf_snapshot_reader *reader; /* from CONVERTING on */
     struct rdb_file *rdb;              /* likewise, with is_rdb */
     bool is_rdb, only_functions;
@@ -226,9 +230,22 @@ static void convert(struct backup *b)
 /* A split may have begun since START. */
 static const char *refusal_of(const struct backup *b, const struct hf_snapshot_reader *reader)
 {
+    if (b->request.part != NULL)
+        return NULL;
     if (b->point != 0)
         return hf_snapshot_reader_info(reader)->index == b->request.at_least ? NULL : void_text;
     return hf_map_is_sharded(hf_state_map(b->o->state)) ? sharded_text : NULL;
+}
+
+static const char *error_prefix(const struct backup *b, int rc)
+{
+    if (rc == HF_E_NOSPC)
+        return "NOSPACE";
+    if (rc == HF_E_CORRUPT)
+        return "ERR the data of this node is damaged; take the backup from another member:";
+    if (b->request.part != NULL)
+        return rc == HF_E_AGAIN ? "TRYAGAIN" : "ERR";
+    return "ERR cannot make a copy of the state:";
 }
 
 static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_snapshot_reader *reader, const char *why)
@@ -254,13 +271,8 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     }
     b->op = NULL;
     if (rc != 0) {
+        hf_reply_errorf(&op->reply, "%s %s", error_prefix(b, rc), why);
         free_backup(b);
-        hf_reply_errorf(&op->reply, "%s %s",
-                        rc == HF_E_NOSPC ? "NOSPACE"
-                        : rc == HF_E_CORRUPT
-                            ? "ERR the data of this node is damaged; take the backup from another member:"
-                            : "ERR cannot make a copy of the state:",
-                        why);
         hf_operation_done(op);
         return;
     }
@@ -363,8 +375,8 @@ static void on_wait_timer(struct hf_timer *timer)
         }
         if (b->step == AT_POINT) {
             await_point(b);
-        } else if (b->step == PURGING &&
-                   (!hf_state_has_dead_rows(o->state, b->purge_ms) || now_ms - b->started_ms >= DEAD_ROWS_WAIT_MS)) {
+        } else if (b->step == PURGING && (b->request.part != NULL || !hf_state_has_dead_rows(o->state, b->purge_ms) ||
+                                          now_ms - b->started_ms >= DEAD_ROWS_WAIT_MS)) {
             b->request.at_least = hf_state_applied_index(o->state);
             go_on(o, b);
         } else if (b->step == CATCHING_UP && is_late) {
@@ -402,19 +414,19 @@ static void on_read_index(struct hf_read_index *question, int rc)
 
 /* Returns NULL if the operation has failed. */
 static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op, enum hf_backup_records records,
-                                 uint64_t point)
+                                 uint64_t point, bool is_tenant)
 {
     struct backup *b;
 
-    if (point == 0 && hf_map_is_sharded(hf_state_map(o->state))) {
+    if (point == 0 && !is_tenant && hf_map_is_sharded(hf_state_map(o->state))) {
         hf_operation_fail(op, sharded_text);
         return NULL;
     }
     if (o->n_backups >= o->config.backups_max) {
         hf_reply_errorf(&op->reply,
-                        "ERR %" PRIu32
+                        "%s %" PRIu32
                         " backups are open on this node, which is the limit: wait until one ends, or use another node",
-                        o->n_backups);
+                        is_tenant ? "TRYAGAIN" : "ERR", o->n_backups);
         hf_operation_done(op);
         return NULL;
     }
@@ -447,7 +459,7 @@ static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op,
 void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records)
 {
     struct hf_operator *o = data;
-    struct backup *b = new_backup(o, op, records, 0);
+    struct backup *b = new_backup(o, op, records, 0, false);
 
     if (b && is_stale) {
         b->request.at_least = hf_state_applied_index(o->state);
@@ -460,7 +472,7 @@ void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale,
 void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, uint64_t point,
                                 enum hf_backup_records records)
 {
-    struct backup *b = new_backup(o, op, records, point);
+    struct backup *b = new_backup(o, op, records, point, false);
 
     if (!b)
         return;
@@ -471,12 +483,30 @@ void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, 
 
 void hf_operate_backup_start_rdb(void *data, struct hf_operation *op, bool only_functions)
 {
-    struct backup *b = new_backup(data, op, HF_BACKUP_NO_RECORDS, 0);
+    struct backup *b = new_backup(data, op, HF_BACKUP_NO_RECORDS, 0, false);
 
     if (!b)
         return;
     b->is_rdb = true;
     b->only_functions = only_functions;
+    ask_leader(b);
+}
+
+void hf_operate_backup_start_tenant(void *data, struct hf_operation *op, struct hf_slice name)
+{
+    struct backup *b;
+
+    if (!hf_tenant_is_name(name)) {
+        hf_operation_fail(op, "ERR invalid tenant name");
+        return;
+    }
+    b = new_backup(data, op, HF_BACKUP_ALL_RECORDS, 0, true);
+    if (!b)
+        return;
+    b->is_partial = true;
+    b->tenant.fill = hf_export_tenant;
+    memcpy(b->tenant.name, name.ptr, name.len);
+    b->request.part = &b->tenant;
     ask_leader(b);
 }
 

@@ -220,6 +220,7 @@ int hf_operator_open(struct hf_env *env, const struct hf_operator_config *config
                                       .member = operate_member,
                                       .backup_start = hf_operate_backup_start,
                                       .backup_start_rdb = hf_operate_backup_start_rdb,
+                                      .backup_start_tenant = hf_operate_backup_start_tenant,
                                       .backup_point = hf_operate_backup_point,
                                       .backup_read = hf_operate_backup_read,
                                       .backup_end = hf_operate_backup_end,

@@ -30,6 +30,7 @@
 #include "base/util.h"
 #include "base/worker.h"
 #include "inspect/blocks.h"
+#include "inspect/extract.h"
 #include "inspect/scrub.h"
 #include "snapshot/fill.h"
 #include "snapshot/snapshot.h"
@@ -81,16 +82,18 @@ struct copy {
     struct hf_snapshots *s;
     uint64_t number;
     char *path, *live;
-    bool is_making;             /* a job is taking the hold on the live database */
-    bool is_ready;              /* can be read */
-    bool is_held;               /* ready, and reads go to the live database's main file */
-    bool is_settling;           /* held, and jobs are moving it to its own file */
-    bool is_removed;            /* a job is deleting it */
-    bool is_suspect;            /* unreadable, or a target found it damaged; not given out again */
-    struct hf_copy_wants wants; /* options for the job that prepares it */
-    bool is_prepared;           /* that job was started */
-    bool is_clean;              /* its result: `hold` reads a rewritten file, not the live database */
-    bool has_blocks;            /* of a copy for a backup; set by the job that takes the hold */
+    bool is_making;              /* a job is taking the hold on the live database */
+    bool is_ready;               /* can be read */
+    bool is_held;                /* ready, and reads go to the live database's main file */
+    bool is_settling;            /* held, and jobs are moving it to its own file */
+    bool is_removed;             /* a job is deleting it */
+    bool is_suspect;             /* unreadable, or a target found it damaged; not given out again */
+    struct hf_copy_wants wants;  /* options for the job that prepares it */
+    bool is_prepared;            /* that job was started */
+    bool is_clean;               /* its result: `hold` reads a rewritten file, not the live database */
+    bool has_blocks;             /* of a copy for a backup; set by the job that takes the hold */
+    struct hf_extract_spec part; /* with `fill`: it has only this part, and serves only the first request */
+    bool is_spent;               /* it has served that request */
     struct hf_records_hold files;
     struct hf_throttle throttle;
     uint32_t users;

@@ -10,7 +10,9 @@
  *
  * The segment files that a copy names are kept for as long as it exists.
  *
- * All readers share a copy. It is reused while it is recent enough, and deleted after it has been unused for
+ * A copy of a part, such as a tenant, is built from the hold for one request (R647).
+ *
+ * All readers share any other copy. It is reused while it is recent enough, and deleted after it has been unused for
  * keep_ms. */
 #include "snapshot/internal.h"
 
@@ -73,18 +75,16 @@ static void see_wal(struct copy *c)
                           memory_order_relaxed);
 }
 
-static void make_run(struct hf_job *job)
+static bool is_part(const struct copy *c)
 {
-    struct copy *c = job->data;
-    const struct hf_store_info *from;
+    return c->part.fill != NULL;
+}
+
+static void describe_hold(struct copy *c)
+{
+    const struct hf_store_info *from = hf_store_hold_info(c->hold);
     struct hf_snapshot_info info = {0};
 
-    c->rc = hf_store_hold_open(c->live, c->s->config.vfs, &c->hold, c->why, sizeof(c->why));
-    if (c->rc != 0) {
-        c->hold = NULL;
-        return;
-    }
-    from = hf_store_hold_info(c->hold);
     info.index = from->meta.applied_index;
     info.term = from->meta.applied_term;
     info.configuration_index = from->meta.configuration_index;
@@ -106,6 +106,25 @@ static void make_run(struct hf_job *job)
         hf_block_list_free(&list);
     }
     c->wal_bytes_before = hf_store_hold_wal_bytes(c->hold);
+}
+
+static void make_run(struct hf_job *job)
+{
+    struct copy *c = job->data;
+
+    c->rc = hf_store_hold_open(c->live, c->s->config.vfs, &c->hold, c->why, sizeof(c->why));
+    if (c->rc == 0)
+        describe_hold(c);
+}
+
+static void extract_run(struct hf_job *job)
+{
+    struct copy *c = job->data;
+
+    c->rc = hf_store_hold_extract(c->hold, c->path, &c->part, &c->throttle, c->why, sizeof(c->why));
+    c->is_clean = c->rc == 0;
+    if (c->rc == 0)
+        describe_hold(c);
 }
 
 static void prepare_run(struct hf_job *job)
@@ -176,6 +195,22 @@ static void refuse_all(struct hf_snapshots *s, int rc, const char *why)
     }
 }
 
+/* The other requests are not affected. A verification shows whether damage is in the live database. */
+static void fail_part(struct copy *c)
+{
+    struct hf_snapshots *s = c->s;
+    struct hf_snapshot_request *req = s->requests;
+    char why[sizeof(c->why)];
+    int rc = c->rc;
+
+    snprintf(why, sizeof(why), "%s", c->why);
+    remove_copy(c);
+    s->is_doubted |= rc == HF_E_CORRUPT;
+    s->requests = req->impl;
+    req->impl = NULL;
+    req->cb(req, rc, NULL, why);
+}
+
 static void fail_copy(struct copy *c)
 {
     struct hf_snapshots *s = c->s;
@@ -202,6 +237,8 @@ static void copy_ready(struct copy *c)
     if (c->wants.is_verified)
         s->is_doubted = false;
     c->ready_ms = c->idle_ms = now;
+    if (is_part(c))
+        return;
     /* If it is too old for somebody, the next one must wait for the store's next commit. */
     s->copy_not_before_ms = now + HF_COPY_RETRY_MS;
     hf_counter_add(s->stats.copies, 1);
@@ -230,7 +267,7 @@ static void start_preparing(struct copy *c)
     c->throttle.fs = s->env->fs;
     c->throttle.dir = s->config.dir;
     c->throttle.free_bytes_min = s->free_bytes_min;
-    c->job = (struct hf_job){.data = c, .run = prepare_run, .done = make_done};
+    c->job = (struct hf_job){.data = c, .run = is_part(c) ? extract_run : prepare_run, .done = make_done};
     hf_worker_submit(s->env, &s->syncer, &c->job);
 }
 
@@ -239,7 +276,7 @@ static void go_on_making(struct copy *c)
 {
     c->has_result = false;
     if (c->rc != 0 && c->rc != HF_E_CANCELED && is_of_live_file(c)) {
-        fail_copy(c);
+        (is_part(c) ? fail_part : fail_copy)(c);
     } else if (c->rc != 0 || !is_wanted(c->s)) {
         HF_LOG_INFO(HF_COPY_LOG, "copy canceled", "from=%s", c->live);
         remove_copy(c);
@@ -260,7 +297,9 @@ static void start_copy(struct hf_snapshots *s, const char *live)
     c->live = hf_strdup(live);
     hf_hasher_start(&c->hash, 0);
     c->is_making = true;
-    c->wants.is_clean = s->requests != NULL;
+    if (s->requests != NULL && s->requests->part != NULL && !s->is_doubted && !hf_source_wants_copy(s))
+        c->part = *s->requests->part;
+    c->wants.is_clean = is_part(c) || (s->requests != NULL && s->requests->part == NULL);
     c->wants.is_verified = s->is_doubted;
     c->started_ms = hf_snapshots_now(s);
     c->next = s->copies;
@@ -548,7 +587,7 @@ uint64_t hf_snapshots_free_min(const struct hf_snapshots *s)
 
 static bool is_usable(const struct copy *c)
 {
-    return c->is_ready && !c->is_suspect && is_of_live_file(c);
+    return c->is_ready && !c->is_suspect && !c->is_spent && is_of_live_file(c);
 }
 
 struct copy *hf_copies_acquire(struct hf_snapshots *s, uint64_t at_least)
@@ -556,7 +595,7 @@ struct copy *hf_copies_acquire(struct hf_snapshots *s, uint64_t at_least)
     struct copy *best = NULL;
 
     for (struct copy *c = s->copies; c != NULL; c = c->next) {
-        if (is_usable(c) && c->held.info.index >= at_least &&
+        if (is_usable(c) && !is_part(c) && c->held.info.index >= at_least &&
             (best == NULL || c->held.info.index > best->held.info.index))
             best = c;
     }
@@ -581,20 +620,20 @@ static void delete_unused(struct hf_snapshots *s)
     for (struct copy *c = s->copies; c != NULL; c = c->next) {
         if (!c->is_ready || c->users != 0 || c->is_settling)
             continue;
-        if (is_usable(c) && now - c->idle_ms < s->config.keep_ms && s->n_copies < HF_COPY_FILES_MAX)
+        if (is_usable(c) && !is_part(c) && now - c->idle_ms < s->config.keep_ms && s->n_copies < HF_COPY_FILES_MAX)
             hf_snapshots_poke_in(s, s->config.keep_ms - (now - c->idle_ms));
         else
             remove_copy(c);
     }
 }
 
-static struct copy *recent_copy(struct hf_snapshots *s, uint64_t at_least)
+static struct copy *recent_copy(struct hf_snapshots *s, const struct hf_snapshot_request *req)
 {
     uint64_t now = hf_snapshots_now(s);
 
     for (struct copy *c = s->copies; c != NULL; c = c->next) {
-        if (is_usable(c) && c->wants.is_clean && now - c->ready_ms <= s->config.keep_ms &&
-            c->held.info.index >= at_least)
+        if (is_usable(c) && c->wants.is_clean && is_part(c) == (req->part != NULL) &&
+            now - c->ready_ms <= s->config.keep_ms && c->held.info.index >= req->at_least)
             return c;
     }
     return NULL;
@@ -603,7 +642,7 @@ static struct copy *recent_copy(struct hf_snapshots *s, uint64_t at_least)
 /* Readers for those that asked for one. */
 static void serve_requests(struct hf_snapshots *s)
 {
-    struct copy *c = s->requests != NULL ? recent_copy(s, s->requests->at_least) : NULL;
+    struct copy *c = s->requests != NULL ? recent_copy(s, s->requests) : NULL;
 
     while (c != NULL && s->requests != NULL) {
         struct hf_snapshot_request *req = s->requests;
@@ -614,6 +653,7 @@ static void serve_requests(struct hf_snapshots *s)
         r->s = s;
         r->copy = c;
         c->users++;
+        c->is_spent = is_part(c);
         hf_held_info_set(&r->held, &c->held.info);
         r->next = s->readers;
         s->readers = r;
@@ -622,7 +662,7 @@ static void serve_requests(struct hf_snapshots *s)
             hf_reader_count_blocks(r, req);
         else
             req->cb(req, 0, r, NULL);
-        c = s->requests != NULL ? recent_copy(s, s->requests->at_least) : NULL;
+        c = s->requests != NULL ? recent_copy(s, s->requests) : NULL;
     }
 }
 
@@ -700,7 +740,7 @@ void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req)
 bool hf_snapshots_has_held(const struct hf_snapshots *s, uint64_t index)
 {
     for (const struct copy *c = s->copies; c != NULL; c = c->next) {
-        if (c->is_prepared && !c->is_removed && c->wants.is_clean && c->held.info.index == index)
+        if (!is_part(c) && c->is_prepared && !c->is_removed && c->wants.is_clean && c->held.info.index == index)
             return true;
     }
     return false;

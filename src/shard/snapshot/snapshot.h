@@ -119,12 +119,14 @@ uint64_t hf_snapshots_free_min(const struct hf_snapshots *s);
 /* Requests a verified local copy for a backup. cb is called once, with 0 and a reader, or with an error and `why`. */
 struct hf_snapshot_reader;
 struct hf_block_list;
+struct hf_extract_spec;
 enum hf_backup_blocks { HF_BLOCKS_NONE = 0, HF_BLOCKS_LOCAL, HF_BLOCKS_ALL /* also from the tier */ };
 struct hf_snapshot_request {
     void *data;
     void (*cb)(struct hf_snapshot_request *req, int rc, struct hf_snapshot_reader *reader, const char *why);
     uint64_t at_least; /* minimum index of the copy; the live database must have committed it */
     enum hf_backup_blocks blocks;
+    const struct hf_extract_spec *part; /* a private copy of only this part (inspect/extract.h); NULL = all */
     /* Receives each page of the requested blocks (inspect/blocks.h) before cb. May be NULL. */
     void (*on_blocks)(struct hf_snapshot_request *req, const struct hf_block_list *page);
     void *impl; /* private */

@@ -91,6 +91,13 @@ static void answer_start(void *data, struct hf_operation *op, bool is_stale, enu
     hf_operation_done(op);
 }
 
+static void answer_start_tenant(void *data, struct hf_operation *op, struct hf_slice name)
+{
+    (void)data;
+    hf_reply_bulk(&op->reply, name);
+    hf_operation_done(op);
+}
+
 static void answer_read(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n)
 {
     char text[100];
@@ -271,6 +278,7 @@ void harness_open(struct harness *h)
         .data = h,
         .member = answer_member,
         .backup_start = answer_start,
+        .backup_start_tenant = answer_start_tenant,
         .backup_read = answer_read,
         .backup_end = answer_end,
         .backup_point = answer_point,

@@ -4,12 +4,14 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "inspect/extract.h"
 
 #include <stdio.h>
 
 struct fake_store fake_store;
 
 struct hf_store_hold {
+    bool is_released;
     unsigned node;
     struct hf_buf image;
     struct hf_store_info info;
@@ -138,6 +140,18 @@ int hf_store_hold_prepare(struct hf_store_hold *h, const char *clean_path, struc
     return HF_E_CORRUPT;
 }
 
+/* The size of a part is the length of its name. */
+int hf_store_hold_extract(struct hf_store_hold *h, const char *path, const struct hf_extract_spec *part,
+                          struct hf_throttle *t, char *why, size_t why_size)
+{
+    (void)path;
+    (void)t;
+    fake_store.held[h->node]--;
+    h->is_released = true;
+    h->info.file_bytes = strlen(part->name);
+    return part->fill(&(struct hf_extraction){.why = why, .why_size = why_size}, part->name);
+}
+
 int hf_store_hold_read(struct hf_store_hold *h, uint64_t offset, void *buf, size_t n)
 {
     struct fake_live *live = &fake_store.live[h->node];
@@ -165,7 +179,7 @@ void hf_store_hold_close(struct hf_store_hold *h)
     if (h == NULL)
         return;
     fake_store.holds_open--;
-    fake_store.held[h->node]--;
+    fake_store.held[h->node] -= !h->is_released;
     hf_store_info_free(&h->info);
     hf_buf_free(&h->image);
     hf_free(h);

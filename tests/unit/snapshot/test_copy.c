@@ -566,6 +566,42 @@ START_TEST(test_backup_does_not_share_an_unverified_copy)
 }
 END_TEST
 
+static int fill_unless_absent(struct hf_extraction *x, const char *name)
+{
+    (void)x;
+    return strcmp(name, "absent") == 0 ? HF_E_NOENT : 0;
+}
+
+/* R647 */
+START_TEST(test_a_part_serves_only_its_request)
+{
+    static const struct hf_extract_spec parts[] = {
+        {fill_unless_absent, "absent"}, {fill_unless_absent, "a"}, {fill_unless_absent, "bb"}};
+    struct node *a = start(0), *b = start(1);
+    struct asked asked[3], whole;
+
+    for (unsigned i = 0; i < 3; i++) {
+        asked[i] = (struct asked){.req = {.data = &asked[i], .cb = on_reader, .part = &parts[i]}};
+        hf_snapshots_copy(a->s, &asked[i].req);
+    }
+    ask(a, &whole);
+    while (asked[1].answers == 0 || hf_copies_making(a->s) == NULL)
+        hf_sim_world_step(world, hf_sim_world_now_ms(world) + 1000);
+    send_to(a, b, 1);
+    ck_assert(run_until(10 * SECONDS, is_delivered));
+    assert_received(b, &fake_store.live[0]);
+    assert_reads_all(a, whole.reader);
+    ck_assert_int_eq(asked[0].rc, HF_E_NOENT);
+    for (unsigned i = 1; i < 3; i++) {
+        ck_assert_uint_eq(hf_snapshot_reader_info(asked[i].reader)->bytes, i);
+        hf_snapshot_reader_close(asked[i].reader);
+    }
+    run(100);
+    ck_assert_uint_eq(a->s->n_copies, 1);
+    hf_snapshot_reader_close(whole.reader);
+}
+END_TEST
+
 /* Closing at any moment: nothing leaks, nothing is called, no file stays. */
 START_TEST(test_close_at_any_moment)
 {
@@ -672,6 +708,7 @@ Suite *copy_suite(void)
     tcase_add_test(t, test_damaged_copy_is_given_to_nobody_else);
     tcase_add_test(t, test_refused_copy_makes_the_source_verify_itself);
     tcase_add_test(t, test_backup_does_not_share_an_unverified_copy);
+    tcase_add_test(t, test_a_part_serves_only_its_request);
     tcase_add_test(t, test_close_at_any_moment);
     tcase_add_test(t, test_left_overs_are_removed_and_nothing_else);
     tcase_add_test(t, test_left_over_that_cannot_be_removed_stops_the_start);

@@ -1,0 +1,218 @@
+/* tenant.c: see tenant.h. Rows are copied item by item, with their versions. */
+#include "export/tenant.h"
+
+#include "acl/tenant_record.h"
+#include "command/realm.h"
+#include "records/records.h"
+#include "store/items.h"
+#include "store/long.h"
+#include "store/realm_pages.h"
+#include "topic/place.h"
+#include "topic/realm.h"
+
+#include <stdio.h>
+
+#define SCAN_KEYS    1024u
+#define SCAN_BYTES   (1u << 20)
+#define PIECE_BYTES  (1u << 20) /* of a string */
+#define PAGES_SERIES 1u
+
+/* ---- keys ------------------------------------------------------------------------------------------------ */
+
+struct key {
+    struct hf_extraction *x;
+    struct hf_slice name;
+    struct hf_row row;
+    uint64_t n_items;
+};
+
+static bool copy_item(void *data, const struct hf_item *item)
+{
+    struct key *k = data;
+    struct hf_store *to = k->x->to;
+
+    if (k->row.type == HF_TYPE_LIST)
+        hf_store_list_insert(to, k->name, k->row.version, k->n_items, item->value);
+    else if (k->row.type == HF_TYPE_ZSET)
+        (void)hf_store_score_put(to, k->name, k->row.version, item->name, hf_item_score(item));
+    else if (k->row.type == HF_TYPE_STREAM)
+        hf_store_stream_add(to, k->name, k->row.version, item->position, item->name);
+    else
+        (void)hf_store_item_put(to, k->name, k->row.type, k->row.version, item);
+    k->n_items++;
+    return hf_extraction_step(k->x);
+}
+
+static void copy_collection(struct key *k)
+{
+    struct hf_extraction *x = k->x;
+
+    if (k->row.type == HF_TYPE_HASH || k->row.type == HF_TYPE_SET)
+        (void)hf_store_items_visit(x->from, k->name, 0, UINT64_MAX, copy_item, k);
+    else
+        hf_store_items_walk(x->from, k->name, 0, UINT64_MAX, false, copy_item, k);
+    if (k->n_items != 0 && k->row.expires_at_ms != 0)
+        hf_store_touch(x->to, k->name, k->row.version, k->row.expires_at_ms);
+}
+
+static void copy_string(struct key *k, const struct hf_string *string)
+{
+    struct hf_extraction *x = k->x;
+
+    k->row.value = hf_store_read_start(x->from, string, PIECE_BYTES);
+    hf_store_put(x->to, k->name, &k->row);
+    for (uint64_t at = PIECE_BYTES; at < string->len && hf_extraction_step(x); at += PIECE_BYTES)
+        hf_store_write_string(x->to, k->name, k->row.version, at,
+                              hf_store_read_string(x->from, string, at, hf_min_u64(string->len - at, PIECE_BYTES)));
+}
+
+static void copy_key(struct hf_extraction *x, struct hf_slice name)
+{
+    struct key k = {.x = x, .name = name};
+    struct hf_string string;
+
+    if (!hf_store_find_string(x->from, name, &k.row, &string) || k.row.type == HF_TYPE_LOCK || k.row.lease != 0)
+        return;
+    if (k.row.type == HF_TYPE_STRING)
+        copy_string(&k, &string);
+    else
+        copy_collection(&k);
+}
+
+static bool collect_name(void *data, struct hf_slice name, const struct hf_row *row)
+{
+    struct hf_buf *names = data;
+
+    (void)row;
+    hf_buf_put_slice(names, name);
+    return names->len < SCAN_BYTES;
+}
+
+static void copy_database(struct hf_extraction *x, unsigned database)
+{
+    struct hf_buf names = {0};
+    uint64_t cursor = 0;
+
+    hf_store_select(x->from, database);
+    hf_store_select(x->to, database);
+    do {
+        names.len = 0;
+        cursor = hf_store_scan(x->from, cursor, SCAN_KEYS, collect_name, &names);
+        for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0 && hf_extraction_step(x);)
+            copy_key(x, hf_read_slice(&in));
+        hf_store_rest(x->from);
+    } while (cursor != 0 && hf_extraction_step(x));
+    hf_buf_free(&names);
+}
+
+static bool copy_script(void *data, struct hf_slice name, struct hf_slice text)
+{
+    struct hf_extraction *x = data;
+
+    if (!hf_store_script_put(x->to, name, text))
+        hf_store_fail(x->to, HF_E_LIMIT, "the tenant has more scripts than an export can contain");
+    return hf_extraction_step(x);
+}
+
+/* ---- data outside the realm's rows ----------------------------------------------------------------------- */
+
+/* The rows of partitions refer to segments by id, so the ids stay. Place 0 of the table has the next id. */
+static void copy_segment(struct hf_extraction *x, uint64_t id)
+{
+    struct key k = {.x = x, .name = hf_slice_str(HF_SEGMENT_TABLE_KEY), .row = {.type = HF_TYPE_STREAM, .version = 1}};
+    uint64_t first = hf_store_items_before(x->from, k.name, &(struct hf_bound){.place = id});
+    uint64_t end = hf_store_items_before(x->from, k.name, &(struct hf_bound){.place = id, .is_after = true});
+
+    if (first < end)
+        hf_store_items_walk(x->from, k.name, first, end - first, false, copy_item, &k);
+}
+
+static void copy_segments(struct hf_extraction *x, uint64_t realm)
+{
+    struct hf_buf ids = {0};
+
+    (void)hf_store_enter(x->from, realm);
+    hf_broker_list_segments(x->from, &ids);
+    (void)hf_store_enter(x->from, 0);
+    hf_store_select(x->from, HF_DATABASE_BROKER);
+    hf_store_select(x->to, HF_DATABASE_BROKER);
+    if (ids.len != 0)
+        copy_segment(x, 0);
+    for (size_t at = 0; at < ids.len && hf_extraction_step(x); at += sizeof(uint64_t))
+        copy_segment(x, hf_load_u64(ids.data + at));
+    hf_buf_free(&ids);
+}
+
+static int copy_snapshot(struct hf_extraction *x, struct hf_pages_snapshot *snapshot)
+{
+    uint8_t page[HF_PAGE_BYTES];
+    struct hf_pages_ahead part = {.id = PAGES_SERIES, .is_new_file = true, .pages = hf_slice(page, sizeof page)};
+
+    for (part.first = 1; part.first <= snapshot->state.n_pages && hf_extraction_step(x); part.first++) {
+        int err = hf_pages_read(snapshot, part.first, page);
+
+        if (err != 0)
+            return err;
+        (void)hf_store_pages_put_ahead(x->to, &part); /* the switch fails without it */
+    }
+    if (!hf_extraction_step(x))
+        return 0;
+    if (snapshot->state.n_pages != 0 && !hf_store_pages_switch(x->to, PAGES_SERIES, snapshot->state))
+        return HF_E_CORRUPT;
+    (void)hf_store_pages_set_options(x->to, hf_slice_str(HF_PAGES_DEFAULT),
+                                     (struct hf_pages_switches){.on = (uint8_t)snapshot->options});
+    return 0;
+}
+
+static int copy_pages(struct hf_extraction *x, uint64_t realm)
+{
+    struct hf_pages_snapshot *snapshot = NULL;
+    int err = hf_pages_open_realm(hf_store_pages(x->from), realm, true, &snapshot);
+
+    if (err == 0)
+        err = copy_snapshot(x, snapshot);
+    if (err != 0)
+        snprintf(x->why, x->why_size, "cannot read the SQL database: %s", hf_pages_strerror(err));
+    hf_pages_release(snapshot);
+    return err;
+}
+
+/* ---- the tenant ------------------------------------------------------------------------------------------ */
+
+/* R646: after a split, the parent keeps an outdated realm until its cleanup. */
+static int find_realm(struct hf_extraction *x, const char *name, uint64_t *realm)
+{
+    struct hf_tenant_record record;
+
+    if (hf_slot_ownership(x->from, hf_hash_slot(hf_slice_str(name))) != HF_OWNED) {
+        snprintf(x->why, x->why_size, "the shard of this node does not serve the tenant '%s'", name);
+        return HF_E_AGAIN;
+    }
+    if (!hf_tenant_record_get(x->from, hf_slice_str(name), &record) || record.realm == 0) {
+        snprintf(x->why, x->why_size, "no such tenant '%s'", name);
+        return HF_E_NOENT;
+    }
+    if (hf_realm_refusal(x->from, record.realm, false) != NULL) {
+        snprintf(x->why, x->why_size, "the data of the tenant '%s' is incomplete; restore it", name);
+        return HF_E_NOENT;
+    }
+    *realm = record.realm;
+    return 0;
+}
+
+int hf_export_tenant(struct hf_extraction *x, const char *name)
+{
+    uint64_t realm = 0;
+    int err = find_realm(x, name, &realm);
+
+    if (err != 0)
+        return err;
+    (void)hf_store_enter(x->from, realm);
+    for (unsigned database = 0; database <= HF_DATABASE_BROKER; database++)
+        copy_database(x, database);
+    hf_store_script_visit(x->from, hf_slice_str(""), copy_script, x);
+    (void)hf_store_enter(x->from, 0);
+    copy_segments(x, realm);
+    hf_store_select(x->to, 0);
+    return hf_extraction_step(x) ? copy_pages(x, realm) : 0;
+}

@@ -1,0 +1,18 @@
+/* tenant.h: the export of a tenant. It is an ordinary state whose root has the tenant's keys, scripts, topics, groups
+ * and SQL database. Locks, keys with a lease, leases, sessions and users are omitted. */
+#ifndef HF_EXPORT_TENANT_H
+#define HF_EXPORT_TENANT_H
+
+#include "inspect/extract.h"
+
+/* The `fill` of a struct hf_extract_spec. Returns HF_E_NOENT without a usable tenant of this name, and HF_E_AGAIN if
+ * the state does not serve its slot. */
+int hf_export_tenant(struct hf_extraction *x, const char *name);
+
+/* Only an export has no configuration; a cluster that is restored from it gets one. */
+static inline bool hf_export_is_of_tenant(const struct hf_store *s)
+{
+    return hf_store_meta(s)->configuration.len == 0;
+}
+
+#endif
