@@ -48,8 +48,8 @@ layers = {
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'reaper', 'replica'],
   'front': ['local', 'client', 'load', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
-  'programs': ['config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'topics', 'bench',
-               'rebalance', 'dev', 'setup', 'docgen'],
+  'programs': ['config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'tenants', 'topics',
+    'bench', 'rebalance', 'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
   'src/programs')

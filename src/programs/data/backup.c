@@ -7,8 +7,10 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "data/backup_tenant.h"
 #include "store/store.h"
 #include "tool/options.h"
+#include "tool/tenants.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -240,6 +242,19 @@ static int run_backup(struct hf_tool *tool, const struct plan *plan)
     return outcome == HF_BACKUP_SAVED ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 
+static int fetch_tenant(struct hf_tool *tool, const struct hf_backup_target *target)
+{
+    const char *name = tool->tenant;
+    struct hf_backup_info info;
+    uint64_t file_bytes;
+    int code;
+
+    hf_tool_use_tenant(tool, NULL, 0);
+    code = hf_backup_tenant(tool, name, target, &info, &file_bytes);
+    hf_tool_use_tenant(tool, name, 0);
+    return code;
+}
+
 int hf_backup_fetch_database(struct hf_tool *tool, const char *node, bool is_stale, const char *path, bool is_quiet)
 {
     struct plan plan = {.node = node,
@@ -249,7 +264,9 @@ int hf_backup_fetch_database(struct hf_tool *tool, const char *node, bool is_sta
 
     if (node)
         hf_tool_change_server(tool, node);
-    return hf_tool_default_server(tool) ? run_backup(tool, &plan) : HF_TOOL_USAGE;
+    if (!hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    return tool->tenant ? fetch_tenant(tool, &plan.save) : run_backup(tool, &plan);
 }
 
 /* ---- verify ------------------------------------------------------------------------------------------------ */

@@ -48,7 +48,7 @@ static redisReply *expect(struct hf_backup_source *b, redisReply *reply, int typ
 {
     if (reply && reply->type == type)
         return reply;
-    snprintf(why, why_size, "cannot back up %s: %s", b->node,
+    snprintf(why, why_size, "cannot %s %s: %s", b->tenant ? "export from" : "back up", b->node,
              !reply                             ? hf_tool_trouble(b->node_tool.link)
              : reply->type == REDIS_REPLY_ERROR ? reply->str
                                                 : "unexpected reply");
@@ -133,6 +133,20 @@ static redisReply *ask_for_point(struct hf_backup_source *b, char *why, size_t w
     return ask(b, REDIS_REPLY_ARRAY, why, why_size, command);
 }
 
+/* A member's address may lead to another cluster with a tenant of the same name. */
+static redisReply *ask_for_tenant(struct hf_backup_source *b, char *why, size_t why_size)
+{
+    redisReply *reply;
+
+    if (*b->tool->client.cluster && strcmp(b->tool->client.cluster, b->node_tool.client.cluster) != 0) {
+        snprintf(why, why_size, "%s is not a node of the same cluster", b->node);
+        return NULL;
+    }
+    reply = redisCommand(b->node_tool.link, "HF.BACKUP START TENANT %s", b->tenant);
+    b->is_transient = hf_tool_classify(&b->node_tool, reply) != HF_TOOL_ANSWERED;
+    return expect(b, reply, REDIS_REPLY_ARRAY, why, why_size);
+}
+
 bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, char *why, size_t why_size)
 {
     uint64_t timeout_ms = b->tool->is_timeout_given ? b->tool->timeout_ms : START_MS;
@@ -153,7 +167,10 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
         info->node_id = read_number(reply, "raft_node_id");
     }
     freeReplyObject(reply);
-    reply = b->point != 0 ? ask_for_point(b, why, why_size) : ask_for_copy(b, why, why_size);
+    if (b->tenant)
+        reply = ask_for_tenant(b, why, why_size);
+    else
+        reply = b->point != 0 ? ask_for_point(b, why, why_size) : ask_for_copy(b, why, why_size);
     if (!reply) {
         hf_tool_disconnect(&b->node_tool);
         return false;

@@ -6,15 +6,17 @@
 
 #define HF_BACKUP_IN_FLIGHT_MAX 4u
 
-/* The caller sets the first five members and zeroes the others. */
+/* The caller sets the first six members and zeroes the others. */
 struct hf_backup_source {
     struct hf_tool *tool;
     const char *node; /* HOST:PORT */
     bool is_stale;    /* accept the node's current state without confirmation from a leader */
     enum hf_backup_records records;
-    uint64_t point; /* the restore point for which the node is prepared; 0 = none */
+    uint64_t point;     /* the restore point for which the node is prepared; 0 = none */
+    const char *tenant; /* copy only its data; NULL = all */
     /* Set by hf_backup_start: the node has verified the copy, and it contains live data only. */
     bool is_clean;
+    bool is_transient; /* after it has failed for a tenant: another attempt may succeed */
     /* private */
     struct hf_tool node_tool; /* a client of that node only */
     uint64_t id, bytes, asked, done;

@@ -56,7 +56,7 @@ static enum hf_backup_outcome fetch(struct saving *s, uint64_t database_bytes, u
     struct hf_tool_progress progress;
     bool is_read;
 
-    hf_tool_progress_begin(&progress, s->target->is_database ? "fetching" : "backing up",
+    hf_tool_progress_begin(&progress, s->target->is_database || s->source->tenant ? "fetching" : "backing up",
                            s->source->done + database_bytes + record_bytes, true, s->target->is_quiet);
     is_read = hf_backup_fetch(s->source, database_bytes, &sink, &progress, s->why, s->why_size) &&
               hf_backup_fetch(s->source, record_bytes, &sink, &progress, s->why, s->why_size);

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "store/pages.h"
 #include "tool/sql_database.h"
+#include "tool/tenants.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -282,7 +283,7 @@ static int export_state(struct hf_tool *tool, struct plan *plan, uint64_t *index
         code = hf_moment_check(&plan->in.from);
         return code == HF_TOOL_OK ? write_output(tool, plan, NULL, index, bytes) : code;
     }
-    if (plan->format == FORMAT_RDB && !plan->in.from.archive && !plan->node && !plan->is_stale) {
+    if (plan->format == FORMAT_RDB && !plan->in.from.archive && !tool->tenant && !plan->node && !plan->is_stale) {
         if (!hf_tool_default_server(tool))
             return HF_TOOL_USAGE;
         tool->is_asking_password = false;
@@ -371,6 +372,9 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
 
     if (!hf_options_parse(tool, options, argc, argv, print_help, &plan.in.from.archive, 1, &code))
         return code;
+    if ((plan.in.from.archive || plan.node || plan.is_stale) &&
+        hf_tool_refuses_tenant(tool, "a FILE, an ARCHIVE, --node or --stale"))
+        return HF_TOOL_USAGE;
     plan.database = tool->sql_database;
     problem = complete_plan(&plan, rdb, sqlite, target);
     if (problem) {

@@ -5,6 +5,7 @@ sources = files(
   'backup_save.c',
   'backup_set.c',
   'backup_shards.c',
+  'backup_tenant.c',
   'discard.c',
   'export.c',
   'export_rdb.c',

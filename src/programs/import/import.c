@@ -9,11 +9,14 @@
 #include "import/files.h"
 #include "import/live.h"
 #include "import/operand.h"
+#include "import/request.h"
+#include "import/tenant.h"
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
 #include "tool/shards.h"
 #include "tool/sql_database.h"
+#include "tool/tenants.h"
 #include "tool/times.h"
 #include "topic/topic.h"
 
@@ -82,20 +85,7 @@ static void print_help(void)
 
 /* ---- the command line ------------------------------------------------------------------------------------ */
 
-struct request {
-    struct import_plan plan;
-    struct hf_moment_options from;
-    struct hf_replay_options replay;
-    struct import_live live;
-    struct import_files files;
-    struct import_operand operand;
-    enum source_kind kind;
-    const char *existing;
-    bool keeps, has_sql_database;
-    char again[HF_TIME_SIZE + 16]; /* the option that selects the same moment, or "" */
-};
-
-static bool take_pattern(const struct hf_option *option, char *value) // NOLINT(readability-non-const-parameter)
+bool hf_import_take_pattern(const struct hf_option *option, char *value) // NOLINT(readability-non-const-parameter)
 {
     hf_buf_put_slice(option->data, hf_slice_str(value));
     return true;
@@ -238,7 +228,7 @@ static int load(struct import *im, const struct import_source *source)
 {
     const struct import_plan *plan = im->plan;
     const uint64_t *counts = im->counts;
-    bool is_cluster = source->store && !source->is_scratch;
+    bool is_cluster = source->store && !source->is_scratch && !im->tool->tenant;
 
     if (source->store && im->tool->sql_database && !import_find_database(im, source))
         return im->exit;
@@ -316,7 +306,7 @@ static bool open_database(struct request *r, struct import_source *source)
     return true;
 }
 
-static int open_source(struct import *im, struct request *r, struct import_source *source)
+int import_open_source(struct import *im, struct request *r, struct import_source *source)
 {
     struct hf_tool *tool = im->tool;
     struct hf_slots wanted;
@@ -351,7 +341,7 @@ static int open_source(struct import *im, struct request *r, struct import_sourc
     if (!import_open_backup(source, r->operand.input.path ? r->operand.input.path : r->from.archive, r->replay.tmp,
                             &r->plan))
         return HF_TOOL_FAILED;
-    if (hf_stored_is_sharded(source->store))
+    if (!r->plan.tenant && hf_stored_is_sharded(source->store))
         hf_tool_error("this is the backup of shard %" PRIu32 " only; each shard has its own file",
                       hf_stored_shard(source->store));
     return HF_TOOL_OK;
@@ -371,7 +361,7 @@ static int transfer(struct import *im, struct request *r, struct import_source *
         return import_sqlite_file(im, r->operand.database, r->operand.input.name, r->replay.tmp);
     if (r->files.n_commands == 0)
         return load(im, source);
-    if (!hf_tool_has_shards(im->tool))
+    if (!im->tool->tenant && !hf_tool_has_shards(im->tool))
         return import_aof(im, &r->files, r->from.archive);
     return import_open_aof(im, &r->files, &r->replay, source) ? load(im, source) : HF_TOOL_FAILED;
 }
@@ -380,7 +370,7 @@ static int run(struct hf_tool *tool, struct request *r)
 {
     struct import im = {.tool = tool, .plan = &r->plan, .refused = UINT64_MAX};
     struct import_source source = {0};
-    int code = open_source(&im, r, &source);
+    int code = tool->tenant ? import_open_for_tenant(&im, r, &source) : import_open_source(&im, r, &source);
 
     hf_tool_catch_signals();
     if (code == HF_TOOL_OK)
@@ -404,6 +394,8 @@ static int run_live(struct hf_tool *tool, struct request *r)
                             p->group_topic_patterns.len != 0 || tool->sql_database ||
                             import_has_operand_options(&r->operand);
 
+    if (hf_tool_refuses_tenant(tool, "the import from a running server"))
+        return HF_TOOL_USAGE;
     r->live.follow.folder = r->replay.tmp;
     r->live.follow.restarts = p->restarts;
     r->live.follow.is_quiet = p->is_quiet;
@@ -414,6 +406,9 @@ static int run_stored(struct hf_tool *tool, struct request *r)
 {
     const char *error;
 
+    if ((r->plan.has_users || r->plan.has_settings || hf_tool_is_named_database(tool->sql_database)) &&
+        hf_tool_refuses_tenant(tool, "--users, --settings and --sql-database"))
+        return HF_TOOL_USAGE;
     r->has_sql_database = tool->sql_database != NULL;
     r->operand.input.tmp = r->replay.tmp;
     if (!import_identify(&r->operand, r->from.archive, &r->plan, &r->kind))
@@ -451,20 +446,20 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
     struct import_plan *p = &r.plan;
     const struct hf_option options[] = {
         {"--keys", .flag = &p->has_keys},
-        {"--match", .needs = "a pattern", .take = take_pattern, .data = &p->key_patterns},
+        {"--match", .needs = "a pattern", .take = hf_import_take_pattern, .data = &p->key_patterns},
         {"--database", .number = &p->database, .high = INT32_MAX},
         {"--functions", .flag = &p->has_functions},
         {"--users", .flag = &p->has_users},
         {"--settings", .flag = &p->has_settings},
         {"--tables", .flag = &p->has_tables},
-        {"--topic", .needs = "a pattern", .take = take_pattern, .data = &p->topic_patterns},
+        {"--topic", .needs = "a pattern", .take = hf_import_take_pattern, .data = &p->topic_patterns},
         {"--topic-prefix", .text = &p->topic_prefix},
-        {"--table", .needs = "a pattern", .take = take_pattern, .data = &p->table_patterns},
+        {"--table", .needs = "a pattern", .take = hf_import_take_pattern, .data = &p->table_patterns},
         {"--table-prefix", .text = &p->table_prefix},
-        {"--group", .needs = "a pattern", .take = take_pattern, .data = &p->group_patterns},
-        {"--group-topic", .needs = "a pattern", .take = take_pattern, .data = &p->group_topic_patterns},
-        {"--exclude-topic", .needs = "a pattern", .take = take_pattern, .data = &r.live.excluded_topics},
-        {"--exclude-group", .needs = "a pattern", .take = take_pattern, .data = &r.live.excluded_groups},
+        {"--group", .needs = "a pattern", .take = hf_import_take_pattern, .data = &p->group_patterns},
+        {"--group-topic", .needs = "a pattern", .take = hf_import_take_pattern, .data = &p->group_topic_patterns},
+        {"--exclude-topic", .needs = "a pattern", .take = hf_import_take_pattern, .data = &r.live.excluded_topics},
+        {"--exclude-group", .needs = "a pattern", .take = hf_import_take_pattern, .data = &r.live.excluded_groups},
         {"--existing", .needs = "keep, replace or fail", .text = &r.existing},
         {"--keep", .flag = &r.keeps},
         {"--dry-run", .flag = &p->is_dry},

@@ -12,6 +12,7 @@
 #include "rdb/rdb.h"
 #include "replay/cut.h"
 #include "store/pages.h"
+#include "store/realm_pages.h"
 #include "store/store.h"
 #include "tool/client.h"
 
@@ -43,6 +44,8 @@ struct import_plan {
     bool has_keys, has_functions, has_users, has_settings, has_tables;
     bool is_dry, is_quiet, restarts;
     const struct hf_import_copy *copy; /* or NULL */
+    const char *tenant;                /* only its shard of the source is needed; or NULL */
+    bool is_staged, may_lack_topics;   /* see tenant.h */
 };
 
 enum import_pass {
@@ -88,6 +91,8 @@ struct import {
     int exit; /* HF_TOOL_OK while the import continues */
     uint64_t counts[IMPORT_COUNTS];
     uint64_t n_listed;
+    uint64_t sql_bytes;          /* of a whole database */
+    const char *source_database; /* its name in a state, if the target is a tenant; or NULL */
 
     /* link.c */
     struct follow_applier *applier; /* if set, it gets the commands, and there are no replies */
@@ -197,6 +202,7 @@ struct import_source {
     /* private */
     char *folder;
     int folder_fd;
+    struct hf_realm_database realm_database;
 };
 
 /* These print an error and return false on failure; import_close is needed in either case. */
@@ -209,6 +215,11 @@ bool import_open_cut(struct import_source *s, const struct hf_cut *cut, const st
 /* Opens the state that `fill` builds, which returns false after printing an error. */
 bool import_open_scratch(struct import_source *s, const struct hf_replay_options *options,
                          bool (*fill)(void *data, struct import_scratch *scratch), void *data);
+/* Opens an export of the tenant's current state. Returns the exit code. */
+int import_open_current(struct import_source *s, struct hf_tool *tool, const char *tenant, const char *tmp,
+                        const struct import_plan *plan);
+/* Closes the other shards, and lets this one provide all slots. */
+void import_keep_shard(struct import_source *s, const struct import_shard *kept);
 /* The slots in which the import may find what its plan selects. */
 void import_wanted_slots(const struct import *im, enum hf_untagged untagged, struct hf_slots *out);
 /* Returns NULL if the source lacks the shard with this slot. */

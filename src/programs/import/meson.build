@@ -27,6 +27,7 @@ sources = files(
   'table_schema.c',
   'table_sql.c',
   'tables.c',
+  'tenant.c',
   'topic.c',
   'topic_check.c',
   'topic_ends.c',

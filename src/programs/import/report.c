@@ -117,8 +117,10 @@ bool import_settle(struct import *im, enum import_count kind, struct hf_slice na
 
 void import_fail(struct import *im, enum import_count kind, struct hf_slice name, const char *why)
 {
-    if (im->pass == IMPORT_CHECKING)
+    if (im->pass == IMPORT_CHECKING || (im->plan && im->plan->is_staged && im->exit != HF_TOOL_OK))
         return;
+    if (im->plan && im->plan->is_staged)
+        im->exit = HF_TOOL_FAILED;
     im->counts[IMPORT_FAILED]++;
     warn(im, "not imported", kind, name, why);
 }

@@ -3,11 +3,13 @@
 
 #include "base/mem.h"
 #include "data/backup_set.h"
+#include "data/backup_tenant.h"
 #include "data/segments.h"
 #include "data/sharded.h"
 #include "group/group.h"
 #include "inspect/blocks.h"
 #include "replay/replay.h"
+#include "store/realms.h"
 #include "topic/place.h"
 #include "topic/topic.h"
 #include "uv/uv_env.h"
@@ -42,6 +44,10 @@ void import_wanted_slots(const struct import *im, enum hf_untagged untagged, str
         p->topic_patterns.len != 0 || p->group_patterns.len != 0 || (p->has_keys && p->key_patterns.len == 0);
 
     *out = (struct hf_slots){0};
+    if (p->tenant) {
+        hf_slots_add(out, hf_hash_slot(W(p->tenant)));
+        return;
+    }
     for (struct hf_reader in = hf_reader(hf_buf_slice(&p->key_patterns)); !wants_all && hf_reader_left(&in) != 0;)
         wants_all = !add_slot_of_pattern(out, hf_read_slice(&in), untagged);
     if (p->has_functions || p->has_users || p->has_settings)
@@ -179,19 +185,41 @@ static struct import_shard *add_unpacked(struct import_source *s)
     return shard;
 }
 
-bool import_open_backup(struct import_source *s, const char *path, const char *tmp, const struct import_plan *plan)
+static bool unpack(struct import_source *s, const char *path, const struct import_plan *plan)
 {
-    struct import_shard *shard;
+    struct import_shard *shard = add_unpacked(s);
     struct hf_backup_info info;
     char why[HF_WHY_BYTES];
 
-    if (!claim_folder(s, path, hf_backup_tmp(tmp)))
-        return false;
-    shard = add_unpacked(s);
     if (hf_segments_unpack(path, shard->database, &s->fs, plan->topic_patterns.len != 0 ? shard->segments : NULL, &info,
                            plan->is_quiet, why, sizeof why) == 0)
         return open_store(s, shard, shard->database);
     return hf_tool_fail(false, "%s; nothing was imported", why);
+}
+
+bool import_open_backup(struct import_source *s, const char *path, const char *tmp, const struct import_plan *plan)
+{
+    return claim_folder(s, path, hf_backup_tmp(tmp)) && unpack(s, path, plan);
+}
+
+int import_open_current(struct import_source *s, struct hf_tool *tool, const char *tenant, const char *tmp,
+                        const struct import_plan *plan)
+{
+    struct hf_backup_target target = {.level = 1, .replace = true, .is_quiet = plan->is_quiet};
+    struct hf_backup_info info;
+    uint64_t file_bytes;
+    char *path;
+    int code;
+
+    if (!claim_folder(s, "holdfast-tenant", hf_tool_tmp_dir(tmp)))
+        return HF_TOOL_FAILED;
+    target.path = path = hf_asprintf("%s/export.zst", s->folder);
+    code = hf_backup_tenant(tool, tenant, &target, &info, &file_bytes);
+    if (code == HF_TOOL_OK && !unpack(s, path, plan))
+        code = HF_TOOL_FAILED;
+    (void)unlink(path);
+    hf_free(path);
+    return code;
 }
 
 /* The first file is always opened, because it has the map. */
@@ -273,23 +301,42 @@ bool import_open_cut(struct import_source *s, const struct hf_cut *cut, const st
     return true;
 }
 
+static void close_shard(struct import_source *s, struct import_shard *shard, bool will_resume)
+{
+    if (shard->store) {
+        (void)hf_store_enter(shard->store, 0);
+        hf_store_close(shard->store);
+    }
+    if (shard->stats)
+        hf_stats_free(shard->stats);
+    if (shard->replay)
+        hf_replay_end(shard->replay, will_resume);
+    if (shard->database)
+        delete_files(s, shard);
+    hf_free(shard->replay);
+    hf_free(shard->database);
+    hf_free(shard->segments);
+}
+
+void import_keep_shard(struct import_source *s, const struct import_shard *kept)
+{
+    struct import_shard only = *kept;
+
+    for (struct import_shard *shard = s->shards; shard < s->shards + s->n_shards; shard++)
+        if (shard != kept)
+            close_shard(s, shard, false);
+    memset(&only.slots, 0xFF, sizeof only.slots);
+    s->shards[0] = only;
+    s->n_shards = 1;
+    s->store = only.store;
+}
+
 void import_close(struct import_source *s, bool will_resume)
 {
     if (s->tables)
         hf_pages_db_close(s->tables);
-    for (struct import_shard *shard = s->shards; shard && shard < s->shards + s->n_shards; shard++) {
-        if (shard->store)
-            hf_store_close(shard->store);
-        if (shard->stats)
-            hf_stats_free(shard->stats);
-        if (shard->replay)
-            hf_replay_end(shard->replay, will_resume);
-        if (shard->database)
-            delete_files(s, shard);
-        hf_free(shard->replay);
-        hf_free(shard->database);
-        hf_free(shard->segments);
-    }
+    for (struct import_shard *shard = s->shards; shard && shard < s->shards + s->n_shards; shard++)
+        close_shard(s, shard, will_resume);
     if (s->folder) {
         (void)rmdir(s->folder);
         close(s->folder_fd);

@@ -16,6 +16,8 @@ const char *import_source_database(const struct import *im)
 {
     const char *name = im->plan->copy ? im->plan->copy->source : im->tool->sql_database;
 
+    if (im->source_database)
+        return im->source_database;
     return name ? name : HF_PAGES_DEFAULT;
 }
 
@@ -26,7 +28,8 @@ struct hf_store *import_find_database(struct import *im, const struct import_sou
 
     if (shard && hf_store_pages_info(shard->store, W(name), &(struct hf_pages_info){0}))
         return shard->store;
-    hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "the source has no SQL database '%s'%s; nothing was imported", name,
+    hf_tool_fail_once(&im->exit, HF_TOOL_FAILED, "the source has no SQL database '%s'%s; nothing was imported",
+                      hf_realm_of_database(W(name)) != 0 ? HF_PAGES_DEFAULT : name,
                       shard ? "" : ", which belongs to another shard");
     return NULL;
 }
@@ -65,7 +68,7 @@ static int change(struct import *im, const char *subcommand, uint64_t max_bytes,
 /* An existing database keeps its options, so that an import cannot make a rehearsal run its commands. */
 static int import_into_existing(struct import *im, struct hf_pages_snapshot *snapshot)
 {
-    const char *name = import_source_database(im);
+    const char *name = im->tool->tenant ? HF_PAGES_DEFAULT : import_source_database(im);
     int code = import_snapshot(im, snapshot);
     struct hf_slice words[4];
     unsigned own;
@@ -106,7 +109,7 @@ int import_tables(struct import *im, const struct import_source *s)
 {
     struct hf_store *store = import_find_database(im, s);
     struct hf_pages *pages = store ? hf_store_pages(store) : NULL;
-    uint64_t n_others = im->tool->sql_database || !store ? 0 : hf_pages_totals(pages).n_named;
+    uint64_t n_others = im->tool->sql_database || im->source_database || !store ? 0 : hf_pages_totals(pages).n_named;
     struct hf_pages_snapshot *snapshot = NULL;
     int code;
 

@@ -280,11 +280,14 @@ static int run(struct transfer *t)
     t->id = t->id >> 1 | 1;
     if (!im->plan->is_dry && !(send_pages(t) && finish(t))) {
         abandon(t);
-        hf_tool_error("%s", t->is_in_doubt ? "the import may have completed; query the tables to find out"
-                                           : "the cluster's tables are unchanged");
+        if (!im->plan->is_staged)
+            hf_tool_error("%s", t->is_in_doubt ? "the import may have completed; query the tables to find out"
+                                               : "the cluster's tables are unchanged");
         return t->is_in_doubt ? HF_TOOL_NO_ANSWER : im->exit;
     }
-    print_result(t);
+    im->sql_bytes = (uint64_t)t->state.n_pages * HF_PAGE_SIZE;
+    if (!im->plan->is_staged)
+        print_result(t);
     if (!im->plan->is_dry)
         check_schema(im);
     return im->exit == HF_TOOL_FAILED ? HF_TOOL_FAILED : HF_TOOL_OK;

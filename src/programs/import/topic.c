@@ -528,6 +528,8 @@ static void copy_topic(struct copy *c, bool was_interrupted)
         hf_tool_progress_end(&c->progress);
         if (is_copied && (c->has_offsets || copy_offsets(c)))
             open_topic(c);
+        else if (plan->is_staged)
+            import_fail(c->im, IMPORT_TOPICS, c->to, "it is incomplete");
         else
             hf_tool_error("topic %.*s is incomplete and rejects records", (int)to.len, (const char *)to.data);
     }
@@ -541,7 +543,7 @@ bool import_topics(struct import *im, const struct import_source *s)
     struct hf_reader patterns = hf_reader(hf_buf_slice(&im->plan->topic_patterns));
     redisReply *names;
     struct copy c = {.im = im, .source = s};
-    bool was_interrupted = im->is_resumed, has_match = at->cursor != 0;
+    bool was_interrupted = im->is_resumed, has_match = at->cursor != 0 || im->plan->may_lack_topics;
 
     if (im->plan->topic_patterns.len == 0)
         return true;

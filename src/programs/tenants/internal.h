@@ -1,0 +1,86 @@
+/* internal.h: declarations shared by the files of `holdfast tenant`. A function that returns an int returns the exit
+ * code, and has printed any error. A valid name needs no escapes in any output. */
+#ifndef HF_TENANTS_INTERNAL_H
+#define HF_TENANTS_INTERNAL_H
+
+#include "import/tenant.h"
+#include "tool/tenants.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum tenant_limit {
+    LIMIT_BYTES,
+    LIMIT_CONNECTIONS,
+    LIMIT_REQUEST_RATE,
+    LIMIT_BYTE_RATE,
+    LIMIT_PARTITIONS,
+    LIMIT_GROUPS,
+    LIMIT_LEASES,
+    LIMIT_SESSIONS,
+    LIMITS
+};
+/* Their names in the arguments and replies of HF.TENANT. */
+extern const char *const tenant_limit_names[LIMITS];
+
+struct tenant_limits {
+    uint64_t values[LIMITS];
+    bool is_given[LIMITS];
+    const char *eviction; /* NULL = not given */
+};
+
+#define TENANT_PASSWORD_BYTES 16u /* of a generated password, which has twice as many digits */
+
+struct tenant_call {
+    struct hf_tool *tool;
+    const char *name; /* for `list`: the pattern, or NULL */
+    const char *password, *out;
+    bool is_confirmed, replaces_file;
+    struct tenant_limits limits;
+    struct hf_import_tenant import;
+    char generated[2 * TENANT_PASSWORD_BYTES + 1];
+};
+
+/* ---- change.c -------------------------------------------------------------------------------------------- */
+
+/* Sends the only pending command until it is answered, and frees the request. An integer reply is stored in *result,
+ * which may be NULL. */
+int tenant_send(struct hf_tool *tool, struct hf_tool_request *r, uint64_t *result);
+int tenant_ask(struct hf_tool *tool, uint64_t *result, const struct hf_slice *words, size_t n);
+
+struct tenant_state {
+    uint64_t realm, staged; /* 0 = none */
+};
+/* The first asks only shard 0, and the second only the shard of the tenant. */
+int tenant_look_up(struct hf_tool *tool, const char *name, struct tenant_state *out);
+int tenant_measure(struct hf_tool *tool, const char *name, uint64_t *bytes);
+size_t tenant_count_limits(const struct tenant_limits *limits);
+int tenant_set_limits(const struct tenant_call *c);
+
+int tenant_create_empty(struct tenant_call *c);
+int tenant_limit(struct tenant_call *c);
+int tenant_drop(struct tenant_call *c);
+
+/* ---- list.c ---------------------------------------------------------------------------------------------- */
+
+int tenant_list(struct tenant_call *c);
+
+/* ---- login.c --------------------------------------------------------------------------------------------- */
+
+/* Generates c->password unless it is set. */
+int tenant_choose_password(struct tenant_call *c);
+bool tenant_accepts_password(const struct tenant_call *c);
+/* Appends the addresses and the login: lines, or members of a JSON object. Warns if a client needs no login. */
+void tenant_put_login(const struct tenant_call *c, struct hf_buf *out);
+/* For a creation with an unknown outcome: reports a generated password, which would otherwise be lost. */
+void tenant_report_password(const struct tenant_call *c);
+/* Gets a setting of the connected node, or "" if it cannot be read. */
+void tenant_get_setting(struct hf_tool *tool, const char *name, char out[HF_TOOL_SERVER_SIZE]);
+
+/* ---- replace.c ------------------------------------------------------------------------------------------- */
+
+int tenant_copy(struct tenant_call *c);
+int tenant_import(struct tenant_call *c);
+int tenant_restore(struct tenant_call *c);
+
+#endif

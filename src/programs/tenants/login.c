@@ -1,0 +1,175 @@
+/* login.c: the password of a new tenant, and the addresses at which its clients connect. See internal.h. */
+#include "tenants/internal.h"
+
+#include "base/address.h"
+#include "base/json.h"
+#include "base/util.h"
+
+#include <ctype.h>
+#include <sys/random.h>
+
+int tenant_choose_password(struct tenant_call *c)
+{
+    uint8_t bytes[TENANT_PASSWORD_BYTES];
+
+    if (c->password)
+        return HF_TOOL_OK;
+    if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
+        return hf_tool_fail(HF_TOOL_FAILED, "cannot get random bytes");
+    hf_format_hex(c->generated, bytes, sizeof bytes);
+    c->password = c->generated;
+    return HF_TOOL_OK;
+}
+
+void tenant_report_password(const struct tenant_call *c)
+{
+    if (*c->generated)
+        hf_tool_error("if so, its password is %s", c->generated);
+}
+
+/* Opens another connection to the same node. */
+static redisContext *connect_as(const struct hf_tool *tool, const char *user, const char *password)
+{
+    struct hf_tool other;
+
+    hf_tool_copy(&other, tool);
+    other.user = user;
+    other.password = password;
+    other.local.has_password = false;
+    return hf_tool_connect(&other, tool->link_server, hf_tool_probe_ms(tool), other.client.why,
+                           sizeof other.client.why);
+}
+
+bool tenant_accepts_password(const struct tenant_call *c)
+{
+    redisContext *link = connect_as(c->tool, c->name, c->password);
+    bool is_accepted = link != NULL;
+
+    redisFree(link);
+    return is_accepted;
+}
+
+static void warn_of_open_root(const struct hf_tool *tool)
+{
+    redisContext *link = connect_as(tool, NULL, NULL);
+    redisReply *user = link ? redisCommand(link, "ACL WHOAMI") : NULL;
+
+    if (hf_slice_eq(hf_tool_bytes(user), W("default")) || hf_tool_is_error(user, "NOPERM User default"))
+        hf_tool_error("warning: the user `default` has no password, so a client without a login is in the root; set "
+                      "one with CONFIG SET cluster-requirepass");
+    freeReplyObject(user);
+    redisFree(link);
+}
+
+/* ---- addresses ------------------------------------------------------------------------------------------- */
+
+/* The result only completes a message, so it does not wait for a failover. */
+void tenant_get_setting(struct hf_tool *tool, const char *name, char out[HF_TOOL_SERVER_SIZE])
+{
+    struct hf_tool_request r = {0};
+
+    hf_tool_add(&r, WORDS(W("CONFIG"), W("GET"), W(name)));
+    (void)hf_tool_send(tool, &r, HF_TOOL_NEVER);
+    snprintf(out, HF_TOOL_SERVER_SIZE, "%s", r.replies[0] ? hf_tool_text(r.replies[0], name) : "");
+    hf_tool_request_free(&r);
+}
+
+struct endpoint {
+    char address[HF_TOOL_SERVER_SIZE]; /* "" = none */
+    bool is_secure;
+};
+
+/* The arguments name settings. A port on all interfaces gets the host of `known`. */
+static void find_endpoint(struct hf_tool *tool, const char *listen, const char *advertise, const char *tls,
+                          const char *known, struct endpoint *out)
+{
+    char text[HF_TOOL_SERVER_SIZE] = "";
+
+    if (tls)
+        tenant_get_setting(tool, tls, text);
+    *out = (struct endpoint){.is_secure = strcmp(text, "yes") == 0};
+    tenant_get_setting(tool, listen, text);
+    text[strcspn(text, " ,")] = 0;
+    if (hf_address_port(text) <= 0)
+        return;
+    if (advertise)
+        tenant_get_setting(tool, advertise, out->address);
+    if (!*out->address)
+        hf_address_with_port(out->address, sizeof out->address, hf_address_is_any(text) ? known : text,
+                             (unsigned)hf_address_port(text));
+}
+
+static void put_redis_url(const struct tenant_call *c, const struct endpoint *redis, struct hf_buf *out)
+{
+    hf_buf_printf(out, "%s://%s:", redis->is_secure ? "rediss" : "redis", c->name);
+    for (const char *p = c->password; *p; p++)
+        hf_buf_printf(out, ((uint8_t)*p < 0x80 && isalnum((uint8_t)*p)) || strchr("-._~", *p) ? "%c" : "%%%02X",
+                      (uint8_t)*p);
+    hf_buf_printf(out, "@%s", redis->address);
+}
+
+struct login {
+    struct endpoint redis, kafka, sql;
+    struct hf_buf redis_url, sql_url, token;
+    const char *protocol;
+};
+
+static void put_json(const struct tenant_call *c, const struct login *l, struct hf_buf *out)
+{
+    hf_json_member(out, "user", c->name, HF_JSON_TOOL);
+    hf_json_member(out, "password", c->password, HF_JSON_TOOL);
+    hf_buf_printf(out, ",\"redis\":{\"url\":");
+    hf_json_string(out, hf_buf_slice(&l->redis_url), HF_JSON_TOOL);
+    hf_json_member(out, "address", l->redis.address, HF_JSON_TOOL);
+    hf_buf_printf(out, "},\"kafka\":%s", *l->kafka.address ? "{" : "null");
+    if (*l->kafka.address) {
+        hf_json_member(out, "bootstrap_servers", l->kafka.address, HF_JSON_TOOL);
+        hf_buf_printf(out, ",\"security_protocol\":\"%s\",\"sasl_mechanism\":\"PLAIN\"}", l->protocol);
+    }
+    hf_buf_printf(out, ",\"sql\":%s", *l->sql.address ? "{\"url\":" : "null");
+    if (*l->sql.address) {
+        hf_json_string(out, hf_buf_slice(&l->sql_url), HF_JSON_TOOL);
+        hf_buf_printf(out, ",\"token\":");
+        hf_json_string(out, hf_buf_slice(&l->token), HF_JSON_TOOL);
+        hf_buf_printf(out, "}");
+    }
+}
+
+static void put_lines(const struct tenant_call *c, const struct login *l, struct hf_buf *out)
+{
+    hf_buf_printf(out, "  User      %s\n  Password  %s\n  Redis     ", c->name, c->password);
+    hf_tool_put_printable(out, hf_buf_slice(&l->redis_url));
+    hf_buf_printf(out, "\n  Kafka     ");
+    hf_tool_put_printable(out, W(*l->kafka.address ? l->kafka.address : "this node reports no kafka-listen"));
+    if (*l->kafka.address)
+        hf_buf_printf(out, ", with %s, the mechanism PLAIN, and this user and password", l->protocol);
+    hf_buf_printf(out, "\n  SQL       ");
+    hf_tool_put_printable(out, *l->sql.address ? hf_buf_slice(&l->sql_url) : W("this node reports no sql-listen"));
+    if (*l->sql.address)
+        hf_buf_printf(out, ", with the token %s:%s", c->name, c->password);
+    hf_buf_printf(out, "\nEvery node accepts this login. The password cannot be shown again.\n");
+}
+
+void tenant_put_login(const struct tenant_call *c, struct hf_buf *out)
+{
+    struct hf_tool *tool = c->tool;
+    const char *known = tool->link_server[0] == '/' ? HF_TOOL_SERVER_DEFAULT : tool->link_server;
+    struct login l = {0};
+
+    find_endpoint(tool, "listen", "advertise", NULL, known, &l.redis);
+    if (!*l.redis.address || (tool->is_secure && known == tool->link_server)) { /* TLS may have its own port */
+        snprintf(l.redis.address, sizeof l.redis.address, "%s", known);
+        l.redis.is_secure = tool->is_secure;
+    }
+    find_endpoint(tool, "kafka-listen", "kafka-advertise", "kafka-tls", l.redis.address, &l.kafka);
+    find_endpoint(tool, "sql-listen", NULL, "sql-tls", l.redis.address, &l.sql);
+    put_redis_url(c, &l.redis, &l.redis_url);
+    hf_buf_printf(&l.sql_url, "%s://%s", l.sql.is_secure ? "https" : "http", l.sql.address);
+    hf_buf_printf(&l.token, "%s:%s", c->name, c->password);
+    l.protocol = l.kafka.is_secure ? "SASL_SSL" : "SASL_PLAINTEXT";
+    (tool->style == HF_TOOL_JSON ? put_json : put_lines)(c, &l, out);
+    hf_buf_free(&l.redis_url);
+    hf_buf_free(&l.sql_url);
+    hf_buf_free(&l.token);
+    warn_of_open_root(tool);
+}

@@ -1,0 +1,493 @@
+#!/usr/bin/env python3
+"""`holdfast tenant` and the option --tenant."""
+import concurrent.futures
+import contextlib
+import datetime
+import glob
+import json
+import os
+import pathlib
+import signal
+import sqlite3
+import subprocess
+import threading
+import time
+
+import releases
+import tiers
+from archives import Directory, start_archive
+from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, at, is_paused, need_crash_points, only_in_full, run_tests,
+                     tool, wait_for)
+from hrana_wire import Stream, execute
+from relay import Relay
+from shards import Sharded, slot_of
+from tenants import create, error_of, info, login, name_in, password_of
+from tool_runs import refuse, succeed
+
+LATER_MS = 4102444800000
+LIBRARY = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"
+SCHEMA = ("CREATE TABLE orders(id INTEGER PRIMARY KEY, item)",
+          "CREATE TRIGGER announce AFTER INSERT ON orders BEGIN INSERT INTO hf_commands(words) VALUES "
+          "(json_array('INCR', 'count')), (json_array('HF.PRODUCE', 'orders', 'VALUE', new.item)); END")
+READS = {"string": ("GET",), "hash": ("HGETALL",), "list": ("LRANGE", 0, -1), "set": ("SMEMBERS",),
+         "zset": ("ZRANGE", 0, -1, "WITHSCORES"), "stream": ("XRANGE", "-", "+")}
+
+
+def run(node, *args):
+    return json.loads(succeed("tenant", *args, *at(node), "--json"))
+
+
+def fails(cause, node, *args):
+    return refuse(cause, "tenant", *args, *at(node))
+
+
+def inside(node, name):
+    conn = node.conn()
+    conn.call("HF.TENANT", "USE", name)
+    return conn
+
+
+def order(conn, item="item"):
+    conn.call("SQL.EXEC", f"INSERT INTO orders(item) VALUES ('{item}')")
+
+
+def open_shop(conn, item="item"):
+    """Each order changes a table, a key and a topic in one transaction."""
+    conn.call("HF.TOPIC", "CREATE", "orders")
+    for statement in SCHEMA:
+        conn.call("SQL.EXEC", statement)
+    order(conn, item)
+    return conn
+
+
+def shop(node, name, item="item"):
+    create(node, name)
+    return open_shop(login(node, name), item)
+
+
+def records(conn, topic):
+    return conn.call("HF.FETCH", topic, 0, "FIRST", "COUNT", 10000)[0][2]
+
+
+def count_orders(conn):
+    n = int(conn.call("GET", "count"))
+    assert conn.call("SQL.QUERY", "SELECT count(*) FROM orders")[3] == [[n]]
+    assert len(records(conn, "orders")) == n
+    return n
+
+
+def keys_of(conn):
+    found = {}
+    for database in reversed(range(16)):
+        conn.call("SELECT", database)
+        for key in conn.call("KEYS", "*"):
+            command, *args = READS[conn.call("TYPE", key)]
+            expiry = round(conn.call("PEXPIRETIME", key), -4)
+            found[database, key] = conn.call(command, key, *args), expiry
+    return found
+
+
+def now():
+    """A time that separates the earlier writes from the later ones."""
+    ms = time.time_ns() // 1000000 + 20
+    wait_for("the clock", lambda: time.time_ns() // 1000000 > ms + 20)
+    return datetime.datetime.fromtimestamp(ms / 1000, datetime.timezone.utc).isoformat(timespec="milliseconds")
+
+
+@contextlib.contextmanager
+def paused_at(point, *args):
+    """Yields a function that lets the tool continue after some signals, and returns its exit code and errors."""
+    with subprocess.Popen([HOLDFAST, *map(str, args)], env={**CLEAN, "HOLDFAST_PAUSE_AT": point}, text=True,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
+        def finish(*signals):
+            for number in (*signals, signal.SIGCONT):
+                process.send_signal(number)
+            errors = process.communicate(timeout=4 * PATIENCE)[1]
+            return process.returncode, errors
+        try:
+            wait_for(point, lambda: process.poll() is not None or is_paused(process))
+            assert process.poll() is None, process.stderr.read()
+            yield finish
+        finally:
+            process.kill()
+
+
+def test_create_limit_list_and_drop():
+    with Cluster(1).with_kafka().with_sql() as c:
+        node = c.leader()
+        code, out, errors = tool("tenant", "create", "acme", "--password", "p@ss/1", *at(node))
+        assert code == 0 and "`default` has no password" in errors, errors
+        for text in (f"redis://acme:p%40ss%2F1@127.0.0.1:{node.port}", f":{node.kafka_port}", f":{node.sql_port}"):
+            assert text in out, out
+        made = run(node, "create", "big", "--max-bytes", "1mb")
+        assert len(made["password"]) == 32 and made["kafka"]["bootstrap_servers"] == c.bootstrap()
+        assert made["sql"]["url"] == f"http://127.0.0.1:{node.sql_port}"
+        succeed("cli", "-u", made["redis"]["url"], "SET", "k", "v")
+        assert Stream(node, made["sql"]["token"]).fetch("/v2/pipeline", {"requests": [execute("SELECT 1")]})[0] == 200
+
+        run(node, "limit", "big", "--eviction", "allkeys-lru", "--request-rate", 500, "--byte-rate", "2mb")
+        big, acme = run(node, "list")
+        assert (big["keys"], big["max-bytes"], big["byte-rate"], acme["name"]) == (1, 1 << 20, 2 << 20, "acme")
+        _, line = succeed("tenant", "list", "b*", *at(node)).splitlines()
+        assert line.split()[:2] == ["big", "0"] and "eviction=allkeys-lru  request-rate=500" in line, line
+
+        node.call("ACL", "SETUSER", "ann")
+        for options in ((), ("--from", "big")):
+            fails("user 'ann' already exists", node, "create", "ann", *options)
+            fails("tenant 'acme' already exists", node, "create", "acme", *options)
+        for args in (("limit", "no", "--max-bytes", 1), ("drop", "no", "--yes"), ("create", "x", "--from", "no"),
+                     ("export", "no", "--out", f"{c.dir}/no")):
+            fails("no such tenant 'no'", node, *args)
+        fails("no archive", node, "restore", "big", "--at", "1s ago", "--yes")
+        for args in (("create", "a b"), ("create", "default"), ("create", "x", "--at", "now"), ("limit", "big"),
+                     ("create", "x", "--password", ""), ("restore", "big", "--yes"), ("export", "big"), ("drop", "big"),
+                     ("restore", "big", "--at", "now"), ("import", "big", "file"), ("list", "--max-bytes", 1), ()):
+            assert tool("tenant", *args, *at(node))[0] == 2, args
+        out = succeed("tenant", "drop", "big", "--yes", *at(node))
+        assert "no archive" in out and "holdfast compact" in out
+        assert [row["name"] for row in run(node, "list")] == ["acme"]
+
+        conn = node.conn()
+        conn.call("CONFIG", "SET", "requirepass", "root")
+        assert tool("tenant", "create", "safe", "-a", "root", "--password", "own", *at(node))[::2] == (0, "")
+        assert len(run(node, "list", "--password", "root")) == 2
+        conn.call("CONFIG", "SET", "requirepass", "")
+
+
+def test_the_option_never_reaches_the_root():
+    with Cluster(1) as c:
+        node = c.leader()
+        conn, option = shop(node, "acme"), ("--tenant", "acme", *at(node))
+        node.call("SET", "of-the-root", 1)
+        succeed("sql", *option, "INSERT INTO orders(item) VALUES ('second')")
+        assert succeed(*option, "cli", "GET", "count") == "2\n" and "orders" in succeed("topic", "list", *option)
+        for mode in ((), ("--pipe",)):
+            subprocess.run([HOLDFAST, "cli", *option, *mode], input=b"RESET\nINCR n\n", env=CLEAN, capture_output=True,
+                           check=False, timeout=PATIENCE)
+        assert conn.call("GET", "n") == b"2"
+        succeed("export", *option, "--rdb", f"{c.dir}/dump.rdb")
+        succeed("backup", *at(node), "--out", f"{c.dir}/backup")
+        for source in ("dump.rdb", "backup"):
+            conn.call("FLUSHALL")
+            succeed("import", *option, f"{c.dir}/{source}")
+            assert sorted(conn.call("KEYS", "*")) == [b"count", b"n"]
+        conn.call("SQL.EXEC", "DELETE FROM orders")
+        succeed("import", *option, f"{c.dir}/backup", "--table", "orders")
+        assert count_orders(conn) == 2
+
+        create(node, "later")
+        refuse("no tenant 'later'", "import", "--tenant", "later", *at(node), f"{c.dir}/backup")
+        code, _, errors = tool("cli", "--tenant", "absent", *at(node), "FLUSHALL")
+        assert code == 3 and "cannot use the tenant absent" in errors, errors
+        for args in (("backup", "--out", f"{c.dir}/b"), ("bench",), ("compact",), ("tenant", "list"),
+                     ("import", "--follow", f"redis://127.0.0.1:{node.port}"),
+                     ("import", f"{c.dir}/backup", "--users")):
+            for words in ((*option, *args), (*args, *option)):
+                code, _, errors = tool(*words)
+                assert code == 2 and "--tenant does not apply" in errors, (words, errors)
+        assert node.call("KEYS", "*") == [b"of-the-root"]
+
+
+def add_every_type(conn):
+    for command in (("SET", "long", os.urandom(600000) * 2, "PXAT", LATER_MS), ("SET", b"\xff\0", ""),
+                    ("HSET", "hash", "a", 1, "b", 2), ("HPEXPIREAT", "hash", LATER_MS, "FIELDS", 1, "a"),
+                    ("RPUSH", "list", *range(9000)), ("PEXPIREAT", "list", LATER_MS), ("SADD", "set", "x"),
+                    ("SELECT", 15), ("ZADD", "zset", -1.5, "a", "inf", "b"), ("SELECT", 0),
+                    ("XADD", "stream", "1-1", "f", "v"), ("XGROUP", "CREATE", "stream", "g", 0),
+                    ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">"), ("FUNCTION", "LOAD", LIBRARY),
+                    ("HF.GROUP", "COMMIT", "readers", "orders", 0, 1)):
+        conn.call(*command)
+
+
+def test_an_export_has_all_of_one_tenant_and_nothing_else():
+    """R645, R647"""
+    with Directory() as tier, Cluster(1, extra=[*tiers.QUICK, "--tier-url", f"file://{tier.scratch}"]) as c:
+        node, path = c.leader(), f"{c.dir}/export"
+        node.call("CONFIG", "SET", "topic-block-bytes", 4000)
+        node.call("ACL", "SETUSER", "FOREIGN-user", "on", ">password")
+        for other in (open_shop(node.conn(), "FOREIGN" * 999), shop(node, "FOREIGN-tenant", "FOREIGN" * 999)):
+            other.call("SET", "FOREIGN", "FOREIGN")
+            other.call("SCRIPT", "LOAD", "return 'FOREIGN'")
+        conn = shop(node, "acme")
+        add_every_type(conn)
+        inside(node, "acme").call("SQL.DATABASE", "ALTER", "default", "RECURSIVETRIGGERS", "ON")
+        wait_for("the tier", lambda: tiers.status(node)["configured"])
+        conn.call("HF.TOPIC", "CREATE", "t", "SET", "segment.bytes", 16000, "SET", "remote.storage.enable", "true",
+                  "SET", "local.retention.bytes", 1)
+        for offset in range(11):
+            conn.call("HF.PRODUCE", "t", "VALUE", tiers.value(offset))
+        wait_for("a segment only in the tier", lambda: tiers.objects_in(tier.scratch) and 3 not in tiers.files_of(node))
+
+        succeed("backup", *at(node), "--out", f"{c.dir}/before")
+        run(node, "export", "acme", "--out", path)
+        succeed("backup", *at(node), "--out", f"{c.dir}/after")
+        assert succeed("sql", f"{c.dir}/after", "SELECT value FROM strings WHERE key = 'FOREIGN'") == "FOREIGN\n"
+        fails("exists", node, "export", "acme", "--out", path)
+        database = subprocess.run(["zstd", "-dc", path], capture_output=True, check=True).stdout
+        for text in ("FOREIGN", "tenant=", "topic-block-bytes", "127.0.0.1"):
+            assert text.encode() not in database, text
+        verified = json.loads(succeed("backup", "verify", path, "--json"))
+        assert 20000 < verified["record_bytes"] < 24000 and not verified["cluster_id"], verified
+        assert succeed("sql", path, "SELECT item, value FROM orders, strings WHERE key = 'count'") == "item|1\n"
+        succeed("restore", path, "--dir", f"{c.dir}/own", "--peer-address", "127.0.0.1:1")
+
+        assert run(node, "import", "twin", path)["records"] == 12
+        twin = inside(node, "twin")
+        assert keys_of(twin) == keys_of(conn) and twin.call("HPEXPIRETIME", "hash", "FIELDS", 1, "a")[0] > 0
+        for command in (("FCALL", "seven", 0), ("XPENDING", "stream", "g"), ("HF.GROUP", "OFFSETS", "readers"),
+                        ("SQL.QUERY", "PRAGMA recursive_triggers")):
+            assert twin.call(*command) == conn.call(*command), command
+        tiers.check(twin, 0, 11)
+        order(twin)
+        assert (count_orders(twin), count_orders(conn), count_orders(node)) == (2, 1, 1)
+        assert records(twin, "orders")[-1][0] == 1
+        assert not glob.glob(f"{node.dir}/copy-*.db-*")
+
+
+def test_copies_under_load_have_one_instant():
+    with Cluster(1, extra=["--commit-interval", "10"]) as c, concurrent.futures.ThreadPoolExecutor() as pool:
+        node, done = c.leader(), threading.Event()
+        node.call("CONFIG", "SET", "topic-block-bytes", 4000)
+        conn = shop(node, "acme")
+        shop(node, "quiet")
+
+        def write():
+            for _ in range(9000):
+                if not done.is_set():
+                    order(conn)
+
+        def copy(i, source):
+            before = int(inside(node, source).call("GET", "count"))
+            run(node, "create", f"copy{i}", "--from", source, "--tmp", c.dir)
+            assert before <= count_orders(inside(node, f"copy{i}")) <= int(inside(node, source).call("GET", "count"))
+        writer = pool.submit(write)
+        try:
+            list(pool.map(copy, range(5), ["acme", "quiet", "acme", "acme", "quiet"]))
+        finally:
+            done.set()
+        writer.result()
+        wait_for("the copies to be deleted", lambda: not glob.glob(f"{node.dir}/copy-*"))
+        assert not glob.glob(f"{c.dir}/holdfast-*")
+
+
+def test_a_failed_import_changes_nothing():
+    """R649"""
+    with Cluster(1) as c:
+        node, path = c.leader(), pathlib.Path(c.dir, "export")
+        conn = shop(node, "acme")
+        conn.call("MSET", *(word for i in range(100) for word in (i, os.urandom(2000))))
+        run(node, "export", "acme", "--out", path)
+        order(conn)
+        before, good = info(node, "acme")["realm"], path.read_bytes()
+        for damaged in (good[:2], good[:50000], good[:-1], good[:50000] + bytes([good[50000] ^ 1]) + good[50001:]):
+            path.write_bytes(damaged)
+            fails("acme is unchanged", node, "import", "acme", path, "--yes")
+            fails("new was not created", node, "import", "new", path)
+        path.write_bytes(good)
+        fails("no such topic", node, "import", "acme", path, "--yes", "--keys", "--topic", "absent")
+        assert len(fails("max-bytes", node, "create", "new", "--from", "acme", "--max-bytes", "50kb").splitlines()) < 6
+        node.call("CONFIG", "SET", "min-free-disk", "1024gb")
+        wait_for("the shortage", lambda: "NOSPACE" in tool("cli", *at(node), "SET", "k", 1)[1])
+        fails("NOSPACE", node, "import", "acme", path, "--yes")
+        assert [(row["realm"], row["staged"]) for row in run(node, "list")] == [(before, 0)]
+        assert count_orders(conn) == 2 and node.call("ACL", "GETUSER", "new") is None
+
+
+def test_moving_in():
+    """R648"""
+    with Cluster(1) as c:
+        node, path = c.leader(), f"{c.dir}/backup"
+        node.call("MSET", "{acme}:a", 1, "{other}:a", 2)
+        node.call("SQL.DATABASE", "CREATE", "acme")
+        node.call("SQL.EXEC", "DATABASE", "acme", "CREATE TABLE t AS SELECT 5 AS x")
+        for topic in ("acme-t", "other-t"):
+            node.call("HF.TOPIC", "CREATE", topic, "SET", "placement.tag", "acme")
+            node.call("HF.PRODUCE", topic, "VALUE", "v")
+        succeed("backup", *at(node), "--out", path)
+        assert run(node, "import", "all", path)["keys"] == 2
+        create(node, "acme")
+        shop(node, "shop")
+        succeed("backup", *at(node), "--out", path, "--force")
+        run(node, "import", "acme", path, "--match", "{acme}*", "--sql-database", "acme", "--topic", "acme-*")
+        conn = login(node, "acme")
+        assert conn.call("KEYS", "*") == [b"{acme}:a"] and conn.call("HF.TOPIC", "LIST") == [b"acme-t"]
+        assert conn.call("SQL.QUERY", "SELECT x FROM t")[3] == [[5]]
+        assert conn.call("HF.PRODUCE", "acme-t", "VALUE", "w") == [0, 1]
+
+        for args in (("mistyped", path), ("shop", path, "--keys", "--yes")):
+            code, _, errors = tool("tenant", "import", *args, *at(node))
+            assert code == 2 and "--from-root" in errors, errors
+        run(node, "import", "shop", path, "--yes")
+        run(node, "import", "second", path, "--from", "shop")
+        assert count_orders(login(node, "shop")) == count_orders(inside(node, "second")) == 1
+        assert run(node, "import", "third", path, "--from-root")["topics"] == 2
+
+        with contextlib.closing(sqlite3.connect(f"{c.dir}/plain.db")) as db:
+            db.execute("CREATE TABLE t AS SELECT 6 AS x")
+        run(node, "import", "acme", f"{c.dir}/plain.db", "--yes")
+        assert login(node, "acme").call("SQL.QUERY", "SELECT x FROM t")[3] == [[6]]
+        succeed("export", path, "--rdb", f"{c.dir}/dump.rdb")
+        assert run(node, "import", "rdb", f"{c.dir}/dump.rdb")["keys"] == 2
+        pathlib.Path(c.dir, "log.aof").write_bytes(conn.encode("INCR", "n") * 3)
+        run(node, "import", "aof", f"{c.dir}/log.aof")
+        assert inside(node, "aof").call("GET", "n") == b"3"
+
+
+def test_an_interrupted_copy_is_repeated():
+    """R649"""
+    need_crash_points()
+    with Cluster(1) as c:
+        node = c.leader()
+        shop(node, "acme")
+        copy = ("tenant", "create", "copy", "--from", "acme", "--tmp", c.dir, *at(node))
+        with paused_at("import-keys", *copy) as finish:
+            assert finish(signal.SIGINT)[0] == 1 and info(node, "copy") is None
+        for point in ("tenant-staged", "import-pages", "import-records", "tenant-complete"):
+            assert tool(*copy, "--max-connections", 9, env={"HOLDFAST_CRASH_AT": point})[0] == -signal.SIGKILL
+            assert info(node, "copy")["realm"] == 0 and node.call("ACL", "GETUSER", "copy") is None
+        with paused_at("tenant-complete", *copy, "--password", "late") as finish:
+            succeed(*copy, "--password", password_of("copy"))
+            assert finish()[0] == 1
+        assert count_orders(login(node, "copy")) == 1 and info(node, "copy")["max-connections"] == 0
+        assert not glob.glob(f"{c.dir}/holdfast-*")
+
+
+class LosingRelay(Relay):
+    """Loses the first reply to each of the subcommands in `words`."""
+    words, is_losing = [], False
+
+    def forward(self, conn, is_reply, data):
+        if is_reply and self.is_losing and data:
+            self.is_losing = False
+            return b""
+        if self.words and b"HF.TENANT" in data and self.words[0] in data:
+            self.words, self.is_losing = self.words[1:], True
+        return data
+
+
+def test_lost_replies():
+    """R650"""
+    with Cluster(1) as c, LosingRelay(c.leader().port) as relay:
+        node, user = c.leader(), ("--user", "relayed", "-a", "p")
+        node.call("ACL", "SETUSER", "relayed", "on", ">p", "~*", "+@all", "-hf.member")
+        relay.words = [b"CREATE", b"STAGE", b"COMPLETE", b"SWITCH", b"DROP"]
+        succeed("cli", "-u", run(relay, "create", "acme", *user)["redis"]["url"], "SET", "k", "v")
+        copy = run(relay, "create", "b", "--from", "acme", *user)
+        assert succeed("cli", "-u", copy["redis"]["url"], "GET", "k") == "v\n"
+        run(relay, "drop", "acme", "--yes", *user)
+        assert not relay.words and [row["name"] for row in run(node, "list")] == ["b"]
+        relay.words = [b"CREATE"]
+        assert tool("tenant", "create", "b", *user, *at(relay))[:2] == (4, "")
+
+
+def test_failover_during_a_copy():
+    need_crash_points()
+    with Cluster(3) as c:
+        leader = c.leader()
+        shop(leader, "acme")
+        with paused_at("import-pages", "tenant", "create", "copy", "--from", "acme", *at(leader)) as finish:
+            leader.kill()
+            code, errors = finish()
+            assert code == 0, errors
+        node = c.leader()
+        assert count_orders(inside(node, "copy")) == 1
+        assert node.call("DBSIZE") == 0 and node.call("HF.TOPIC", "LIST") == []
+        run(node, "export", "copy", "--out", f"{c.dir}/export")
+
+
+def test_restores_across_a_split_a_restore_and_a_drop():
+    """R646"""
+    with Directory() as store, Sharded(1, voters=1, extra=store.node_options, room=1) as c:
+        node, options = c.leader(), ("--yes", "--tmp", store.scratch)
+        start_archive(c, store)
+        too_early = now()
+        conn, neighbor = shop(node, "acme"), shop(node, "neighbor")
+        node.call("HF.TENANT", "LIMIT", "acme", "MAX-BYTES", 9000000, "MAX-GROUPS", 5)
+        node.call("MSET", "{acme}", 1, "other", 2)
+        moments = {1: now()}
+        c.split(slots=f"{slot_of('acme')}-{slot_of('acme')}")
+        order(conn)
+        order(neighbor)
+        moments[2] = now()
+        assert error_of(node, "HF.BACKUP", "START", "TENANT", "acme").startswith("TRYAGAIN")
+        near = name_in(c, 0)
+        run(node, "create", near, "--from", "acme")
+        assert count_orders(inside(node, near)) == 2
+        assert {row["name"]: row["shard"] for row in run(node, "list")} == {"acme": 1, "neighbor": 0, near: 0}
+        succeed("backup", *at(node), "--out", f"{c.dir}/shards")
+
+        fails("no tenant 'acme' at that moment", node, "restore", "acme", "--at", too_early, *options)
+        end = 1
+        for n, moment in moments.items():
+            assert "password" not in run(node, "restore", "acme", "--at", moment, *options)
+            conn = login(node, "acme")
+            order(conn)
+            assert count_orders(conn) == n + 1 and records(conn, "orders")[-1][0] > end
+            end = records(conn, "orders")[-1][0]
+        last = now()
+        dropped = run(node, "drop", "acme", "--yes")
+        assert last < dropped["restorable_until"] < dropped["archived_until"]
+        run(node, "create", "past", "--from", "acme", "--at", moments[1], *options[1:])
+        run(node, "import", "saved", f"{c.dir}/shards", "--from", "acme")
+        assert run(node, "import", "rooted", f"{c.dir}/shards", "--keys")["keys"] == 2
+        conn = node.conn()
+        conn.call("AUTH", "acme", run(node, "restore", "acme", "--at", last, *options)["password"])
+        assert [count_orders(x) for x in (inside(node, "past"), inside(node, "saved"), conn, neighbor)] == [1, 2, 3, 2]
+        assert (info(node, "acme")["max-bytes"], info(node, "acme")["max-groups"]) == (9000000, 5)
+
+
+def test_a_dead_shard():
+    only_in_full()
+    with Sharded(2, voters=1) as c:
+        node, near, far = c.leader_of(0), name_in(c, 0), name_in(c, 1)
+        shop(node, near)
+        shop(node, far)
+        c.leader_of(1).kill()
+        assert {row["name"] for row in run(node, "list")} == {near, far}
+        fails("unreachable", node, "export", far, "--out", f"{c.dir}/export", "--timeout", 3000)
+        copy = name_in(c, 0, "copy")
+        run(node, "create", copy, "--from", near)
+        assert count_orders(inside(node, copy)) == 1
+        run(node, "create", name_in(c, 0, "new"))
+        run(node, "drop", far, "--yes")
+
+
+def test_an_older_member():
+    only_in_full()
+    c = Cluster(2)
+    c.nodes[1].binary = releases.old_server(6)
+    with c:
+        succeed("backup", *at(c.nodes[0]), "--out", f"{c.dir}/backup")
+        for node in c.nodes:
+            fails("upgrade", node, "create", "acme")
+            fails("upgrade", node, "import", "acme", f"{c.dir}/backup")
+            assert tool("cli", "--tenant", "acme", *at(node), "SET", "k", 1)[0] == 3
+        assert c.nodes[0].call("ACL", "USERS") == [b"default"] and c.nodes[0].call("DBSIZE") == 0
+
+
+def test_a_large_tenant():
+    """The export commits several generations, also within one collection."""
+    only_in_full()
+    with Cluster(1) as c:
+        node = c.leader()
+        conn = shop(node, "acme")
+        conn.call("SQL.EXEC", "CREATE TABLE blobs(b)")
+        for i in range(100):
+            conn.call("MSET", *(word for k in range(3000) for word in (f"key:{i}:{k}", "v" * 30)))
+            conn.call("SQL.EXEC", "INSERT INTO blobs VALUES (randomblob(500000))")
+            conn.call("HF.PRODUCE", "large", "VALUE", os.urandom(500000))
+            conn.call("RPUSH", "list", *[os.urandom(2000)] * 100)
+        copied = run(node, "create", "copy", "--from", "acme", "--tmp", c.dir)
+        assert (copied["keys"], copied["records"]) == (300002, 101)
+        copy = inside(node, "copy")
+        for command in (("DBSIZE",), ("LRANGE", "list", 0, -1), ("HF.FETCH", "large", 0, 99),
+                        ("SQL.QUERY", "SELECT substr(b, -8) FROM blobs")):
+            assert copy.call(*command) == conn.call(*command), command
+
+
+if __name__ == "__main__":
+    run_tests([test_create_limit_list_and_drop, test_the_option_never_reaches_the_root,
+               test_an_export_has_all_of_one_tenant_and_nothing_else, test_copies_under_load_have_one_instant,
+               test_a_failed_import_changes_nothing, test_moving_in, test_an_interrupted_copy_is_repeated,
+               test_lost_replies, test_failover_during_a_copy, test_restores_across_a_split_a_restore_and_a_drop,
+               test_a_dead_shard, test_an_older_member, test_a_large_tenant])
