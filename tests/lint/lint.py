@@ -73,7 +73,7 @@ LAYERS = {
         "sql": "acl types command pipeline store",
         "placement": "acl command common coord group sql store topic transaction entry",
         "tenant": "acl command common coord sql store topic",
-        "export": "command dump rdb script store stream",
+        "export": "acl command dump inspect rdb records script store stream topic",
         "apply": "command common placement records sql store topic entry trace",
     },
     "shard": {
@@ -119,7 +119,7 @@ LAYERS = {
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
                   "members notify object records redis replica script store supervisor trace ui uv",
-        "tool": "command config local resp store tls uv",
+        "tool": "acl command config local resp store tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
                   "records acl coord pipeline placement script sql store tenant topic transaction types uv",
         "shell": "tool inspect pipeline",
@@ -127,7 +127,8 @@ LAYERS = {
                 "common dialect placement script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
-                  "defaults dialect entry group pipeline shell sql store topic uv",
+                  "acl defaults dialect entry export group pipeline shell sql store topic uv",
+        "tenants": "tool data import acl command store",
         "database": "tool data import shell pipeline store",
         "rebalance": "tool entry command local pipeline",
         "topics": "tool batch",
@@ -156,23 +157,25 @@ PUBLIC = {
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "hold items lease_keys long meter page_set pages pause redo rewrite runs sample scatter settings size "
-             "lost_triggers subscribers usage verify watch",
+             "lost_triggers realm_pages realms subscribers usage verify watch",
     "records": "owner remote",
     "dialect": "computed dialect",
     "engine": "btree schema",
-    "inspect": "blocks dump_db pages_db scrub sqlite_file show",
+    "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
                "confine debts nest operation ops pause placed point redis resource rows shortage slot status "
                "realm stored_map tenant_ops subscription usage",
     "archive": "point",
     "rdb": "file_write",
-    "acl": "caller kafka passwords rights",
+    "acl": "caller kafka passwords rights tenant_record tenants",
     "coord": "edit once users",
     "script": "cache",
+    "export": "tenant",
     "types": "collection geohash trig",
     "stream": "rows",
-    "topic": "compact definition errors events fence foreign lookup lost ops place retag sizes slots tier tier_ops",
+    "topic": "compact definition errors events fence foreign lookup lost ops place realm retag sizes slots tier "
+             "tier_ops",
     "group": "beat ops",
     "transaction": "ops shards",
     "sql": "ops triggers",
@@ -196,12 +199,12 @@ PUBLIC = {
 
     "config": "keep lines processes",
     "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop "
-            "times tools",
+            "tenants times tools",
     "follow": "apply compare cut source",
     "replay": "applier cut moment stopped",
     "shell": "csv_import load print session split",
-    "data": "backup_file backup_set export_sqlite fence offline segments sharded state_file",
-    "import": "copy",
+    "data": "backup_file backup_set backup_tenant export_sqlite fence offline segments sharded state_file",
+    "import": "copy tenant",
 }
 # Each library is known to these folders or layers only.
 LIBRARIES = {
