@@ -11,8 +11,8 @@ defect("sessions-start-before-the-election", "R92", "a new leader expels the mem
        case="schedules test_a_new_leader_starts_all_sessions_anew")
 
 defect("sessions-outlive-the-term", "R92", "a node that leads again continues the sessions of its earlier term",
-       (HEARTBEAT, "    h->term = term;\n    forget_all(h);\n",
-        "    h->term = term;\n    if (!$sessions-outlive-the-term)\n        forget_all(h);\n"),
+       (HEARTBEAT, "    (void)term;\n    forget_all(duty->data);\n",
+        "    (void)term;\n    if (!$sessions-outlive-the-term)\n        forget_all(duty->data);\n"),
        case="schedules test_a_leader_that_returns_has_forgotten_its_sessions")
 
 defect("stall-counts-against-members", "R92", "after a stall, the leader expels members with unread heartbeats",

@@ -93,7 +93,7 @@ LAYERS = {
         "archiver": "apply archive cipher command consensus dispatch distributor entry inspect integrity mesh object "
                     "propose snapshot topic",
         "evictor": "apply command dispatch store",
-        "quota": "acl apply command dispatch engine entry evictor propose sql store topic mesh route",
+        "quota": "acl apply broker command dispatch engine entry evictor propose sql store topic mesh route",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
         "reaper": "apply command dispatch mesh tenant",
@@ -156,8 +156,8 @@ PUBLIC = {
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
-    "store": "hold items lease_keys long meter page_set pages pause redo rewrite runs sample scatter settings size "
-             "lost_triggers realm_pages realms subscribers usage verify watch",
+    "store": "hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_pages realms redo "
+             "rewrite runs sample scatter settings size subscribers usage verify watch",
     "records": "owner remote",
     "dialect": "computed dialect",
     "engine": "btree schema",
@@ -168,15 +168,15 @@ PUBLIC = {
                "realm stored_map tenant_ops subscription usage",
     "archive": "point",
     "rdb": "file_write",
-    "acl": "caller kafka passwords rights tenant_record tenants",
+    "acl": "caller kafka passwords reach rights tenant_record tenants",
     "coord": "edit once users",
     "script": "cache",
     "export": "tenant",
     "types": "collection geohash trig",
     "stream": "rows",
-    "topic": "compact definition errors events fence foreign lookup lost ops place realm retag sizes slots tier "
-             "tier_ops",
-    "group": "beat ops",
+    "topic": "compact definition errors events fence foreign lookup lost ops place realm retag slots tier tier_ops "
+             "visit",
+    "group": "beat ops visit",
     "transaction": "ops shards",
     "sql": "ops triggers",
     "common": "absent peek realms",
@@ -184,7 +184,7 @@ PUBLIC = {
 
     "archiver": "metrics",
     "distributor": "holder",
-    "broker": "stale",
+    "broker": "agenda names stale",
     "dispatch": "delay foreign meter node outage realm space",
     "mesh": "follow outage view",
     "route": "collect realm",
