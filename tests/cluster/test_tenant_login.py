@@ -124,7 +124,7 @@ def test_use_needs_its_permission_and_keeps_the_rules_of_the_user():
 
 def test_r597_a_login_works_at_once_and_ends_with_its_realm():
     with Sharded(2, voters=2).with_kafka() as c:
-        first = c.leader_of(0)
+        first = c.leader_of(0)[0]
         for i, node in enumerate(c.nodes):
             name = name_in(c, i % 2, f"n{i}-")
             create(first, name)
@@ -177,8 +177,9 @@ def test_each_http_route_is_classified():
 
 
 def test_local_commands_show_only_the_tenant():
-    with Audited(1, extra=["--slowlog-log-slower-than", "0"]) as c:
+    with Audited(1) as c:
         node = c.nodes[0]
+        node.call("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 10000)
         create(node, "a", "MAX-BYTES", "1mb", "EVICTION", "allkeys-lru"), create(node, "b")
         a, second, b, monitor = login(node, "a"), login(node, "a"), login(node, "b"), node.conn()
         node.call("MSET", "x", 1, "y", 2)
@@ -234,17 +235,22 @@ def test_users_and_protocols_share_the_limits():
 
 def test_the_limit_on_users():
     only_in_full()
-    with Cluster(1) as c:
-        node = c.nodes[0]
+    c = Cluster(1)
+    node, file = c.nodes[0], pathlib.Path(c.dir, "users.acl")
+    file.touch()
+    node.extra += ["--aclfile", str(file)]
+    with c:
         conn = node.conn()
         for first in range(0, 250000, 1000):
             lines = [f"ACL SETUSER u{i * 7919 % 250000} on >pw +ping" for i in range(first, first + 1000)]
             assert set(pipeline(conn, *lines)) == {"OK"}
         assert "250000 users" in error_of(conn, "ACL", "SETUSER", "more")
         assert "250000 users" in error_of(conn, "HF.TENANT", "CREATE", "more", "pw") and info(node, "more") is None
+        conn.call("ACL", "DELUSER", "u0")  # the file also has `default`
+        conn.call("ACL", "SAVE"), conn.call("ACL", "LOAD")
         node.stop()
         names = node.start().wait_ready().call("ACL", "USERS")
-        assert names == sorted(set(names)) and len(names) == 250001 and as_user(node, "u249999").call("PING")
+        assert names == sorted(set(names)) and len(names) == 250000 and as_user(node, "u249999").call("PING")
 
 
 if __name__ == "__main__":
