@@ -1,6 +1,7 @@
 /* catalog.c: imports function libraries, scripts, cluster settings and users. See internal.h. */
 #include "import/internal.h"
 
+#include "acl/binding.h"
 #include "base/log.h"
 #include "base/util.h"
 #include "config/config.h"
@@ -227,6 +228,10 @@ static void take_user(void *data, struct hf_slice name, struct hf_slice rules)
 
     if (hf_slice_eq(name, W("default"))) {
         import_leave_out(im, IMPORT_USERS, name, "replacing it would revoke the passwords of the nodes");
+        return;
+    }
+    if (hf_binding_tenant(rules).len != 0) {
+        import_leave_out(im, IMPORT_USERS, name, "it belongs to a tenant");
         return;
     }
     if (!is_wanted(im, IMPORT_USERS, name, WORDS(W("ACL"), W("GETUSER"), name)))
