@@ -325,6 +325,6 @@ def test_the_example_of_the_manual():
 if __name__ == "__main__":
     run_tests([test_the_stock_clients_through_a_killed_leader, test_prisma_and_kysely_with_deferred_transactions,
                test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it,
-               test_drizzle_kit_changes_columns_with_alter_column,
+               test_drizzle_kit_changes_columns_with_alter_column, test_drizzle_in_two_tenants_through_a_split,
                test_the_rust_core_through_each_kind_of_failure,
                test_each_driver_reaches_a_named_database_with_a_password, test_the_example_of_the_manual])

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """The SQL database of a tenant: commands, the libSQL port, limits, imports, migrations and a split.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_tenant_sql.py [part of a test's name ...]"""
+import concurrent.futures
 import json
 import pathlib
 
 import replies
 from clusters import ShimCluster
 from harness import Cluster, at, only_in_full, run_tests, tool, wait_for
-from hrana_wire import CLOSE, Stream, execute, refusal
+from hrana_wire import CLOSE, ENDLESS, Stream, execute, refusal
 from replies import as_map, error_of, outcome, pipeline, rows, write_all
 from shards import SLOTS, Sharded
 from tenants import create, info, login, name_with_slot, password_of, staged, switch
@@ -225,6 +226,20 @@ def test_the_tool_migrates_tenants_and_reports_their_lost_triggers():
         assert holdfast(node, "database", "notices", "--tenants") == ""
 
 
+def test_a_migration_continues_after_its_tenant_is_dropped():
+    with concurrent.futures.ThreadPoolExecutor() as pool, Cluster(1) as c:
+        node = c.settle()
+        for name, query in ("a", ENDLESS), ("b", ENDLESS), ("c", "SELECT 1"):
+            run(tenant(node, name), f"CREATE VIEW source AS {query}")
+        file = pathlib.Path(c.dir, "1.sql")
+        file.write_text("CREATE TABLE t AS SELECT * FROM source;")
+        out = pool.submit(holdfast, node, "database", "migrate", "--jobs", "1", "--tenants", "*", file)
+        wait_for("the first migration", lambda: node.counter("sql_write_queue") == 1)
+        write_all(node, [("HF.TENANT", "DROP", name) for name in "ba"])
+        assert out.result() == "3 tenants: 1 migrated, 0 up to date, 2 dropped meanwhile\n"
+        wait_for("the end of its statement", lambda: node.counter("sql_write_queue") == 0)
+
+
 def test_thousands_of_tenants_are_migrated_on_few_connections():
     only_in_full()
     with Cluster(1) as c:
@@ -246,7 +261,7 @@ def test_a_database_moves_with_its_tenant():
             check_writes(conn, name)
             run(conn, "CREATE TABLE u(v)", "CREATE TRIGGER lost AFTER INSERT ON u BEGIN SELECT 1; END", "DROP TABLE u",
                 "CREATE TABLE u(v)")
-        child = c.leader_of(c.split())
+        child = c.members_of(c.split())[0]
         for name, conn in conns.items():
             for n, each in enumerate((conn, login(child, name)), 5):
                 each.call("SQL.EXEC", "INSERT INTO t VALUES (?)", name)

@@ -88,15 +88,14 @@ START_TEST(test_r616_a_query_does_not_take_a_deleted_realm_for_an_empty_one)
     ck_assert(!has_database(l, realm));
     ck_assert_str_eq(sql_ask(s, 0, "CREATE TABLE t(k)"), "OK");
     ck_assert_str_eq(sql_ask(s, 1, "BEGIN|INSERT INTO t VALUES (1)"), "OK");
-    story_hang(s, follower, "hf-sql-read", 20000);
+    story_hang(s, follower, "hf-sql-read", 5000);
     sql_send(s, 0, "SELECT count(*) FROM sqlite_master", &a);
     story_run(s, 20);
     ck_assert_str_eq(story_ask(s, ADMIN, "HF.TENANT DROP acme"), "1");
     ck_assert_str_eq(sql_ask(s, 1, "COMMIT"), HF_ERR_REALM_DEAD);
     story_until(s, 100, !has_database(follower, realm));
     ck_assert(!a.is_done);
-    story_hang(s, follower, "hf-sql-read", 0);
-    story_await(s, &a, 30000);
+    story_await(s, &a, 6000);
     ck_assert_str_eq(a.text, HF_ERR_REALM_DEAD);
     story_end(s);
 }

@@ -408,6 +408,12 @@ static void attempt(struct attempt *a, bool may_move)
         hf_tool_disconnect(tool);
 }
 
+/* No server has accepted a new connection, and waiting would not change that. */
+static bool has_lost_tenant(const struct hf_tool *tool)
+{
+    return tool->tenant && !tool->link && strstr(tool->client.why, "ERR no such tenant") != NULL;
+}
+
 enum hf_tool_outcome hf_tool_send(struct hf_tool *tool, struct hf_tool_request *r, unsigned repeat)
 {
     bool may_move = (repeat & HF_TOOL_SAME_CONNECTION) == 0, is_uncertain = false;
@@ -428,7 +434,7 @@ enum hf_tool_outcome hf_tool_send(struct hf_tool *tool, struct hf_tool_request *
         if (a.n_answered != 0)
             outage = (struct hf_tool_outage){0};
         may_try = n_left != 0 && (repeat & (a.is_lost ? HF_TOOL_IF_UNCERTAIN : HF_TOOL_IF_NOT_EXECUTED)) != 0 &&
-                  (may_move || tool->link) && hf_tool_pause(tool, &outage);
+                  (may_move || tool->link) && !has_lost_tenant(tool) && hf_tool_pause(tool, &outage);
     }
     hf_tool_discard(r);
     for (size_t i = 0; i < r->n_replies; i++)

@@ -45,7 +45,7 @@ static const struct {
     {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, LOCAL},
     {"import", "load a running Redis, its files, a backup or an archive moment", hf_tool_import, TENANT},
     {"sql", "start an SQL shell on the cluster, or query a backup, an archive or a stopped node", hf_tool_sql, TENANT},
-    {"database", "list, create, copy, limit, drop or migrate SQL databases", hf_tool_database, ROOT},
+    {"database", "list, create, copy, limit, drop or migrate SQL databases", hf_tool_database, TENANT},
     {"export", "write the keys to an RDB file for Redis, or to a plain SQLite database", hf_tool_export, TENANT},
     {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, ROOT},
     {"recover", "make a node serve again after the loss of a majority, or restore one shard", hf_tool_recover, ROOT},
