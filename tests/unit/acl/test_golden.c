@@ -10,6 +10,7 @@
 #include "command/command.h"
 
 #include "base/mem.h"
+#include "command/hidden.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,10 +73,43 @@ START_TEST(test_rights_of_commands_stay_the_same)
 }
 END_TEST
 
+static void put_mark(struct hf_buf *out, const struct hf_command *row)
+{
+    if (row->flags & HF_CMD_TENANT)
+        hf_buf_printf(out, "%s\n", row->name);
+}
+
+/* tenant.txt lists the rows with HF_CMD_TENANT, so that none gets it unnoticed. HF_REWRITE=1 writes the file. */
+START_TEST(test_commands_of_tenants_are_listed)
+{
+    struct hf_buf golden = {0}, marked = {0};
+    size_t at = 0;
+
+    for (uint16_t id = 0; id < hf_command_count(); id++)
+        put_mark(&marked, hf_command_at(id));
+    /* The internal rows are one array, which begins with this one. */
+    for (const struct hf_command *row = hf_command_internal(hf_slice_str(HF_COMMAND_SETTING)); row->name; row++)
+        put_mark(&marked, row);
+    hf_buf_put_u8(&marked, 0);
+    if (getenv("HF_REWRITE") != NULL) {
+        FILE *f = fopen(HF_GOLDEN_DIR "/tenant.txt", "w");
+
+        ck_assert(f != NULL && fputs((const char *)marked.data, f) >= 0 && fclose(f) == 0);
+    }
+    read_file(HF_GOLDEN_DIR "/tenant.txt", &golden);
+    while (golden.data[at] != 0 && golden.data[at] == marked.data[at])
+        at++;
+    ck_assert_msg(golden.data[at] == marked.data[at], "tenant.txt differs at: %.60s", (const char *)marked.data + at);
+    hf_buf_free(&golden);
+    hf_buf_free(&marked);
+}
+END_TEST
+
 TCase *case_golden(void)
 {
     TCase *tc = tcase_create("golden");
 
     tcase_add_test(tc, test_rights_of_commands_stay_the_same);
+    tcase_add_test(tc, test_commands_of_tenants_are_listed);
     return tc;
 }
