@@ -6,7 +6,6 @@
 
 #include "base/mem.h"
 #include "base/util.h"
-#include "command/tenant_ops.h"
 
 #include <inttypes.h>
 
@@ -25,8 +24,6 @@ uint32_t hf_net_tenant_password(const struct hf_slice *words, uint32_t n)
 
 uint32_t hf_net_first_secret(const struct hf_command *command, const struct hf_args *args)
 {
-    if (command->op == HF_OP_TENANT_CREATE || command->op == HF_OP_TENANT_SWITCH)
-        return args->n < 3 ? args->n : 3;
     /* Nested commands are found by their words, because the outer command may be malformed. */
     if (!(command->flags & (HF_CMD_NO_AUTH | HF_CMD_WRAPS)) && command->special != HF_SPECIAL_READ &&
         command->special != HF_SPECIAL_NODE)

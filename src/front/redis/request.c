@@ -207,7 +207,7 @@ static void on_verifiers(void *data, bool is_stored)
     struct hf_net_conn *c = request->conn;
 
     request->verifiers = NULL;
-    if (!is_stored && request->req.reply.buf.len != 0) {
+    if (!is_stored && request->req.reply.buf.len != 0 && hf_value_error(hf_dispatch_reply(&request->req)).len == 0) {
         c->held_bytes -= held_bytes_of(request);
         hf_reply_free(&request->req.reply);
         request->req.outcome = HF_OUTCOME_UNKNOWN;

@@ -1,6 +1,7 @@
 /* commands.c: the internal commands of transactions. */
 #include "command/args.h"
 #include "command/common_head.h"
+#include "command/realm.h"
 #include "command/stored_map.h"
 #include "group/group.h"
 #include "topic/fence.h"
@@ -401,6 +402,7 @@ static void apply_restored(struct hf_apply_ctx *cx, struct hf_reader *in, struct
     else if (!is_recovered)
         (void)hf_broker_event_run(cx, &(struct hf_broker_event){.kind = HF_BROKER_EVENT_ABORT_ALL});
     hf_group_expel_all(cx);
+    hf_realm_spoil_imports(cx->store);
     n_steps = (int16_t)hf_payload_int64(in);
     hf_topic_fence(cx, n_steps);
     hf_broker_note_restore(cx, n_steps, 0);

@@ -504,7 +504,7 @@ static void victims(struct hf_renderer *r)
 
 static void tenant_limits(struct hf_renderer *r)
 {
-    while (!r->in.failed && hf_reader_left(&r->in) != 0) {
+    while (has_more(r)) {
         struct hf_tenant_limit limit = hf_tenant_limit_read(&r->in);
 
         render_word(r, hf_slice_str(limit.name), HF_RENDER_PLAIN);
@@ -521,7 +521,7 @@ static void foreign_data(struct hf_renderer *r)
         unsigned kind = hf_read_u8(&r->in);
 
         r->command.database = kind < HF_DATABASES_MAX ? kind : 0;
-        render_layout(r, kind < HF_DATABASES_MAX ? "$ k" : "$ n");
+        render_layout(r, kind < HF_DATABASES_MAX ? "$ k" : kind == HF_DROP_REALM ? "$ REALM _w u" : "$ n");
         render_emit(r);
     }
 }

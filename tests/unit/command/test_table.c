@@ -383,7 +383,7 @@ START_TEST(test_arguments_make_a_write_row_a_read_row)
     ck_assert_ptr_eq(row, hf_command_find(words[0]));
     reader = hf_command_resolve(&(struct hf_args){words, 2}, &err);
     ck_assert_ptr_ne(reader, row);
-    ck_assert_uint_eq(reader->flags, HF_CMD_READ);
+    ck_assert_uint_eq(reader->flags, HF_CMD_READ | HF_CMD_TENANT);
     ck_assert_uint_eq(reader->id, row->id);
     ck_assert_str_eq(reader->name, row->name);
     ck_assert_ptr_null(reader->plan);
