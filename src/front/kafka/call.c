@@ -370,6 +370,7 @@ static void submit_admitted(struct hf_kafka_call *call)
                                     .counts_as = req->counts_as,
                                     .level = req->level,
                                     .bound_ms = req->bound_ms,
+                                    .context.carrier.realm = session->realm,
                                     .user = f->is_of_node ? NULL : session->login.user};
     if (req->user != NULL)
         req->rights_era = hf_rights_era(session->clients->config.rights);

@@ -2,7 +2,6 @@
  * groups and transactions. */
 #include "command/realm.h"
 #include "kafka/internal.h"
-#include "route/realm.h"
 
 /* R628: fetch sessions, producers' errors and seen revisions belong to the connection, so its realm is permanent. */
 bool hf_kafka_bind(struct hf_kafka_call *call)
@@ -12,7 +11,6 @@ bool hf_kafka_bind(struct hf_kafka_call *call)
     if (!c->is_bound) {
         c->is_bound = true;
         c->session.realm = c->session.client.realm;
-        hf_route_bind(c->route, c->session.realm);
     }
     return c->session.realm == c->session.client.realm;
 }
