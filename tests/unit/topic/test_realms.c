@@ -1,4 +1,5 @@
 /* test_realms.c: topics in realms, where no duty of a leader intervenes. */
+#include "base/mem.h"
 #include "suites.h"
 #include "topic/lost.h"
 #include "topic/realm.h"
