@@ -381,6 +381,8 @@ size_t hf_notify_tracking_note(struct hf_notify_conn *c, struct hf_notify_readin
         else
             add_key(open_reading(reading), words->at[i]);
     }
+    if (has_reads && c->client->realm != 0) /* a script without declared keys can run in another shard */
+        (void)open_reading(reading);
     if (*reading) {
         (*reading)->own_index = c->nt->tracking.fed_index;
         (*reading)->foreign_number = c->nt->tracking.foreign.number;
