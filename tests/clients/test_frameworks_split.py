@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Frameworks with their default settings before, during and after a split that keeps the untagged keys together. It
-needs what test_frameworks.py does, and python3-rq and python3-django-redis.
+"""Frameworks with their default settings before, during and after a split that keeps the untagged keys together, or
+that moves a tenant. It needs what test_frameworks.py does, and python3-rq and python3-django-redis.
 Run: HOLDFASTD=build/holdfastd tests/clients/test_frameworks_split.py [part of a test's name ...]"""
 import contextlib
 import os
@@ -13,14 +13,16 @@ sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 from harness import CLEAN, PATIENCE, run_tests, wait_for  # noqa: E402
 from replies import as_map  # noqa: E402
 from shards import Sharded  # noqa: E402
+from tenants import create, login, name_with_slot, password_of  # noqa: E402
 
 
 @contextlib.contextmanager
-def running(command, nodes):
+def running(command, nodes, tenant=None):
     """Starts the program without any keys, and waits for its success at the end. Yields its process group."""
-    nodes[0].call("FLUSHALL")
+    (login(nodes[0], tenant) if tenant else nodes[0]).call("FLUSHALL")
+    env = {**CLEAN, "LOGIN": f"{tenant}:{password_of(tenant)}@"} if tenant else CLEAN
     with subprocess.Popen([*command, *(str(node.port) for node in nodes)], stdout=subprocess.PIPE, text=True,
-                          stderr=subprocess.STDOUT, cwd=os.path.join(HERE, "frameworks"), env=CLEAN,
+                          stderr=subprocess.STDOUT, cwd=os.path.join(HERE, "frameworks"), env=env,
                           process_group=0) as process:
         try:
             yield process.pid
@@ -51,6 +53,28 @@ def through_a_split(*command):
             assert "errorstat_CROSSSLOT" not in node.info("errorstats")
 
 
+def in_two_tenants(*command, started=("DBSIZE",)):
+    """Both use the same names at the same time, and each program checks that exactly its own jobs run."""
+    with Sharded(1, voters=1, room=1) as c:
+        parent, child = c.nodes[0], c.add_idle("a")
+        stays, moves = name_with_slot(range(8192)), name_with_slot(range(8192, 16384))
+        for name in stays, moves:
+            create(parent, name)
+        c.assign([child], 0)
+        conn = login(parent, moves)
+        with running(command, [parent] * 3, stays), running(command, [parent] * 3, moves) as group:
+            wait_for("a worker", lambda: conn.call(*started), every=0.005)
+            os.killpg(group, signal.SIGSTOP)
+            c.retry("HF.SHARD", "SPLIT", 0, "8192-16383", child.name)
+            os.killpg(group, signal.SIGCONT)
+        c.settle_shards(2)
+        with running(command, [child, parent, child], stays), running(command, [parent, child, parent], moves):
+            pass
+        assert parent.call("DBSIZE") == 0
+        for node in c.nodes:
+            assert not {"errorstat_CROSSSLOT", "errorstat_NOPERM"} & set(node.info("errorstats"))
+
+
 def test_bullmq():
     through_a_split("node", "bullmq.js")
 
@@ -69,6 +93,22 @@ def test_sidekiq():
 
 def test_django_redis():
     through_a_split("/usr/bin/python3", "django_redis_test.py")
+
+
+def test_bullmq_in_tenants():
+    in_two_tenants("node", "bullmq.js")
+
+
+def test_celery_in_tenants():
+    in_two_tenants("/usr/bin/python3", "celery_test.py", started=("KEYS", "celery-task-meta-*"))
+
+
+def test_rq_in_tenants():
+    in_two_tenants("/usr/bin/python3", "rq_test.py", started=("KEYS", "rq:worker:*"))
+
+
+def test_sidekiq_in_tenants():
+    in_two_tenants("/usr/bin/ruby", "sidekiq_test.rb", started=("EXISTS", "processes"))
 
 
 if __name__ == "__main__":

@@ -1,13 +1,14 @@
-// BullMQ with producers and workers at all nodes. Usage: node bullmq.js PORT...
+// BullMQ with producers and workers at all nodes. Usage: [LOGIN=user:password@] node bullmq.js PORT...
 'use strict';
 const assert = require('node:assert');
 const { FlowProducer, Queue, QueueEvents, Worker } = require('bullmq');
 const { until } = require('../wait.js');
 const ports = process.argv.slice(2).map(Number);
+const [username, password] = process.env.LOGIN?.split(/[:@]/) ?? [];
 
 const open = []; // to be closed at the end, the last one first
 const keep = (what) => { open.push(what); return what; };
-const at = (i) => ({ connection: { port: ports[i % ports.length], host: '127.0.0.1' } });
+const at = (i) => ({ connection: { port: ports[i % ports.length], host: '127.0.0.1', username, password } });
 const queue = (name, i = 0) => keep(new Queue(name, at(i)));
 const worker = (name, i, run, options) => keep(new Worker(name, run, { ...at(i), ...options }));
 

@@ -28,7 +28,7 @@ def check(nodes, notes):
 
 
 def main():
-    urls = [f"redis://127.0.0.1:{port}" for port in sys.argv[1:]]
+    urls = [f"redis://{os.environ.get('LOGIN', '')}127.0.0.1:{port}" for port in sys.argv[1:]]
     with tempfile.TemporaryDirectory(prefix="holdfast-celery-") as folder:
         notes, log = os.path.join(folder, "notes"), os.path.join(folder, "log")
         workers = []

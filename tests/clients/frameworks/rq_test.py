@@ -1,4 +1,5 @@
 """RQ with two queues, a dependency and a failure, and a worker at each node in turn. Usage: rq_test.py PORT..."""
+import os
 import sys
 
 from redis import Redis
@@ -6,7 +7,7 @@ from rq import Queue, Worker
 
 
 def main():
-    nodes = [Redis(host="127.0.0.1", port=int(port)) for port in sys.argv[1:]]
+    nodes = [Redis.from_url(f"redis://{os.environ.get('LOGIN', '')}127.0.0.1:{port}") for port in sys.argv[1:]]
     for i, node in enumerate(nodes):
         queues = [Queue(name, connection=node) for name in ("high", "low")]
         jobs = [queues[n % 2].enqueue("operator.mul", n, 2) for n in range(6)]

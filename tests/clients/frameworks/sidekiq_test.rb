@@ -4,7 +4,7 @@ require 'sidekiq/api'
 require 'tmpdir'
 
 Redis.sadd_returns_boolean = false # it warns otherwise
-URLS = ARGV.map { |port| "redis://127.0.0.1:#{port}" }
+URLS = ARGV.map { |port| "redis://#{ENV['LOGIN']}127.0.0.1:#{port}" }
 
 def wait_for(what)
   deadline = Time.now + 60
