@@ -106,7 +106,7 @@ LAYERS = {
                  "tenant entry",
         "client": "acl audit command local pipeline sql tls uv mesh",
         "load": "command dispatch sql",
-        "notify": "acl command local dispatch mesh",
+        "notify": "acl command local dispatch mesh store",
         "redis": "acl audit client resp command local dispatch load mesh notify pipeline route sql tls",
         "kafka": "acl audit batch broker client command consensus coord dispatch group load local mesh route topic "
                  "transaction",
@@ -165,7 +165,7 @@ PUBLIC = {
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
                "confine debts nest operation ops pause placed point redis resource rows shortage slot status "
-               "realm stored_map tenant_ops subscription usage",
+               "realm stored_map tenant_events tenant_ops subscription usage",
     "archive": "point",
     "rdb": "file_write",
     "acl": "caller kafka passwords reach rights tenant_record tenants",
@@ -186,12 +186,12 @@ PUBLIC = {
     "distributor": "holder",
     "broker": "agenda names stale",
     "dispatch": "delay foreign meter node outage realm space",
-    "mesh": "follow outage view",
+    "mesh": "follow outage realms view",
     "route": "collect realm",
     "integrity": "compare heal scrub",
     "replica": "space",
 
-    "local": "client route",
+    "local": "client pubsub route",
     "client": "certificates drain rates",
     "pipeline": "ddl schema_events summary",
     "redis": "net session",
