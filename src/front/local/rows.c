@@ -61,8 +61,9 @@ void hf_commands_init(void)
         hf_commands_sql_internal,    hf_commands_common_internal,      hf_commands_placement_internal,
         hf_commands_fork_internal,   hf_commands_observe_internal,     hf_commands_internal_once,
         hf_commands_script_internal, hf_commands_tenant_internal,      NULL};
-    /* These use only keys and scripts. Other rows for tenants have HF_CMD_TENANT themselves. */
+    /* These use only keys, channels and scripts. Other rows for tenants have HF_CMD_TENANT themselves. */
     static const struct hf_command *const for_tenants[] = {
+        hf_commands_pubsub,
         hf_commands_key,
         hf_commands_database,
         hf_commands_string,
