@@ -158,11 +158,12 @@ static inline bool row_is_brokers(const struct row *r)
     return r->is_node ? hf_load_u64(row_key(r).ptr) >= BROKER_FIRST_NODE : hash_database(r->hash) == HF_DATABASE_BROKER;
 }
 /* The rows of realms (store/realms.h) share the broker's place. Their keys begin with REALM_MARK, u64 realm and u32
- * keyspace. Table `databases` has their number in one more row. */
+ * keyspace. Table `databases` has two more rows, with their number and with that of the rows of their brokers. */
 #define REALM_MARK         0xffu
 #define REALM_PREFIX_BYTES 13u
 #define SUMS_OF_REALMS     PLACES_MAX
-#define SUMS_MAX           (SUMS_OF_REALMS + 1)
+#define SUMS_OF_BROKERS    (PLACES_MAX + 1)
+#define SUMS_MAX           (PLACES_MAX + 2)
 static inline bool key_is_in_realm(unsigned place, struct hf_slice key)
 {
     return place == HF_DATABASE_BROKER && key.len >= REALM_PREFIX_BYTES && key.ptr[0] == REALM_MARK;

@@ -19,7 +19,8 @@ void run_generation_free(struct run_generation *g)
 
 static bool is_suitable(const struct row *r)
 {
-    return r->present && !r->is_node && !r->needs_table && !row_needs_table(r) && !row_is_brokers(r);
+    return r->present && !r->is_node && !r->needs_table && !row_needs_table(r) &&
+           (!row_is_brokers(r) || row_is_in_realm(r));
 }
 
 /* Ids start again at 1 when all runs are merged. The upper half is left for the entries RUN_IN_TABLE until then. */
@@ -49,6 +50,8 @@ static uint64_t entries_to_merge(const struct generation *gen)
     return g->n_rows != 0 ? excess : hf_min_u64(excess + gen->rows.n, g->limits.merged_max);
 }
 
+static void merge_between(struct hf_writer *w, int64_t first, int64_t last);
+
 void writer_plan_runs(struct hf_writer *w)
 {
     static const struct run_index none;
@@ -63,6 +66,7 @@ void writer_plan_runs(struct hf_writer *w)
                                  .cursor_end = x->cursor,
                                  .last_id = x->n_runs != 0 ? x->runs[x->n_runs - 1].id : 0};
     if (w->gen.is_cleared && w->runs.n_runs != 0) {
+        merge_between(w, rowid_at(HF_DATABASE_BROKER, 0, 0), -1); /* FLUSHALL spares realms (R573) */
         connection_step(&w->c, STMT_RUNS_CLEAR);
         connection_step(&w->c, STMT_BLOCKS_CLEAR);
     }
@@ -98,20 +102,23 @@ static void merge_row(struct hf_writer *w, int64_t rowid, uint64_t block)
     }
 }
 
+static void merge_between(struct hf_writer *w, int64_t first, int64_t last)
+{
+    uint64_t block;
+
+    for (int64_t rowid = first; w->c.err == 0 && (block = runs_next(&w->runs, &rowid, last)) != 0; rowid++) {
+        merge_row(w, rowid, block);
+        hf_counter_add(w->stats.rows_merged, 1);
+    }
+}
+
 bool writer_merge_runs(struct hf_writer *w, uint64_t n_max)
 {
     struct run_generation *g = &w->gen.runs;
 
     for (uint64_t start = g->n_merged; g->cursor != g->cursor_end && g->n_merged - start < n_max; g->cursor++) {
-        uint64_t block;
-        int64_t rowid;
-
         g->cursor = runs_next_bucket(g->before, g->cursor, g->cursor_end);
-        rowid = run_bucket_first(g->cursor);
-        for (; w->c.err == 0 && (block = runs_next(g->before, &rowid, run_bucket_last(g->cursor))) != 0; rowid++) {
-            merge_row(w, rowid, block);
-            hf_counter_add(w->stats.rows_merged, 1);
-        }
+        merge_between(w, run_bucket_first(g->cursor), run_bucket_last(g->cursor));
         g->n_merged += g->before->buckets[g->cursor % RUN_BUCKETS].n_entries;
         w->n_writes++; /* shows progress */
     }

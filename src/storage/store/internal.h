@@ -396,6 +396,8 @@ void redo_freeze(struct hf_store *s);
 int store_load_runs(const struct refusal *r, struct hf_store *s);
 /* After the rewrite, whose file has no runs. */
 void store_forget_runs(struct hf_store *s);
+/* Like runs_get, within the read transaction. */
+bool store_get_from_runs(struct hf_store *s, int64_t *first, struct hf_slice key, struct run_row *out);
 struct run_limits store_run_limits(const struct hf_store *s);
 /* Adds about n_max entries to the index, before any row is settled. Returns true when it has all. */
 bool store_settle_runs(struct hf_store *s, struct generation *gen, uint64_t n_max);

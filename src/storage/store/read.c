@@ -59,10 +59,11 @@ static bool survives_clear(const struct hf_store *s, enum stmt which, unsigned p
            (which == STMT_GET || which == STMT_PEEK || which == STMT_SCAN || which == STMT_NODE);
 }
 
-/* The view is slower than the table, so it is used only while there are runs. */
+/* The view is slower than the table, so it is used only while there are runs. The root's broker has no rows in them. */
 static enum stmt with_runs(const struct hf_store *s, enum stmt which)
 {
-    if (which < STMT_SCAN || which > STMT_FILTER || s->writer->runs.n_entries == 0)
+    if (which < STMT_SCAN || which > STMT_FILTER || s->writer->runs.n_entries == 0 ||
+        (which == STMT_SCAN && s->selected == HF_DATABASE_BROKER))
         return which;
     return (enum stmt)(which - STMT_SCAN + STMT_VIEW_SCAN);
 }
@@ -153,7 +154,7 @@ struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
 
     if (!st)
         return NULL;
-    if (runs_get(&s->writer->runs, &s->c, STMT_BLOCK, &first, key, &in_run)) {
+    if (store_get_from_runs(s, &first, key, &in_run)) {
         r = store_row_from_run(&in_run, hash);
         store_done(s, STMT_BLOCK);
         return r;

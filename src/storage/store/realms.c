@@ -220,6 +220,10 @@ void realms_count(struct hf_store *s, const struct row *r, uint64_t sign)
 
     s->databases[SUMS_OF_REALMS].keys += sign;
     s->databases[SUMS_OF_REALMS].is_changed = true;
+    if (keyspace == HF_DATABASE_BROKER) {
+        s->databases[SUMS_OF_BROKERS].keys += sign;
+        s->databases[SUMS_OF_BROKERS].is_changed = true;
+    }
     if (keyspace == KEYSPACE_OWN || s->realms.is_undoing)
         return;
     h = realms_change(s);

@@ -30,13 +30,13 @@ bool hf_store_is_run_due(const struct hf_store *s)
 static uint64_t entries_max(const struct hf_store *s)
 {
     const struct store_runs *r = &s->runs;
-    uint64_t n = hf_min_u64(s->meta.keys / 2, s->memory_max / MEMORY_AN_ENTRY), pages = s->writer->database_pages;
+    uint64_t n = hf_min_u64(store_all_keys(s) / 2, s->memory_max / MEMORY_AN_ENTRY), pages = s->writer->database_pages;
     uint64_t reusable = (uint64_t)hf_gauge_get(s->stats.reusable_bytes) / STORE_PAGE_BYTES;
     uint64_t other_pages = pages - hf_min_u64(pages, r->n_pages + reusable);
     uint64_t pages_max =
         hf_min_u64(other_pages / 2, (r->spare_bytes / STORE_PAGE_BYTES + r->n_pages + reusable) / DISK_SHARE);
 
-    if (r->spare_bytes == 0 || s->meta.keys < r->keys_min)
+    if (r->spare_bytes == 0 || store_all_keys(s) < r->keys_min)
         return 0;
     return r->n_pages != 0 ? hf_min_u64(n, pages_max * r->n_entries / r->n_pages) : n;
 }
@@ -76,6 +76,25 @@ void store_forget_runs(struct hf_store *s)
 {
     runs_free(&s->writer->runs);
     measure(s);
+}
+
+/* The commit of a FLUSHALL merges the rows of realms and deletes all runs, but the index has them until it is settled
+ * (R573). */
+static bool are_runs_cleared(struct hf_store *s)
+{
+    int64_t index = 0;
+    int rc = disk_query_int(s->c.db, "SELECT applied_index FROM meta", &index);
+
+    if (rc != SQLITE_OK)
+        store_poison(s, rc, "cannot read table meta");
+    return s->writer->gen.is_cleared && (uint64_t)index != s->durable_meta.applied_index;
+}
+
+bool store_get_from_runs(struct hf_store *s, int64_t *first, struct hf_slice key, struct run_row *out)
+{
+    if (s->hides_below && (runs_find(&s->writer->runs, *first) == 0 || are_runs_cleared(s)))
+        return false;
+    return runs_get(&s->writer->runs, &s->c, STMT_BLOCK, first, key, out);
 }
 
 bool store_settle_runs(struct hf_store *s, struct generation *gen, uint64_t n_max)

@@ -364,7 +364,7 @@ static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct 
     st = store_stmt(s, STMT_PEEK);
     if (!st)
         return false;
-    if (runs_get(&s->writer->runs, &s->c, STMT_BLOCK, &first, key, &in_run)) {
+    if (store_get_from_runs(s, &first, key, &in_run)) {
         row->type = type_shown((enum hf_type)(in_run.type & TYPE_MASK));
         row->version = in_run.version;
         store_done(s, STMT_BLOCK);

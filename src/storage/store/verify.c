@@ -32,6 +32,7 @@ void hf_store_info_free(struct hf_store_info *info)
 struct file_state {
     struct facts facts;
     struct settings settings;
+    uint64_t n_rows; /* of table `keys` */
 };
 
 static void free_state(struct file_state *f)
@@ -40,9 +41,26 @@ static void free_state(struct file_state *f)
     settings_free(&f->settings);
 }
 
+/* Returns SQLite's result code. Files of early releases lack table `databases`. */
+static int count_rows(sqlite3 *db, struct file_state *f, struct hf_store_info *info)
+{
+    int64_t is_there = 0, n[SUMS_MAX] = {0};
+    int rc = disk_query_int(db, "SELECT count(*) FROM sqlite_schema WHERE name = 'databases'", &is_there);
+
+    for (unsigned i = HF_DATABASE_BROKER; rc == SQLITE_OK && is_there && i < SUMS_MAX; i++) {
+        char *sql = hf_asprintf("SELECT key_count FROM databases WHERE id = %u", i);
+
+        rc = disk_query_int(db, sql, &n[i]);
+        hf_free(sql);
+    }
+    f->n_rows = f->facts.meta.keys + (uint64_t)n[HF_DATABASE_BROKER];
+    info->broker_rows = (uint64_t)n[HF_DATABASE_BROKER] - (uint64_t)n[SUMS_OF_REALMS] + (uint64_t)n[SUMS_OF_BROKERS];
+    return (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc;
+}
+
 static int read_state(const struct refusal *r, struct file_state *f, struct hf_store_info *info)
 {
-    int64_t pages = 0, page_bytes = 0, broker_rows = 0;
+    int64_t pages = 0, page_bytes = 0;
     int rc, err = disk_read_facts(r, &f->facts);
 
     if (err == 0)
@@ -55,10 +73,9 @@ static int read_state(const struct refusal *r, struct file_state *f, struct hf_s
     if (rc == SQLITE_OK)
         rc = disk_query_int(r->db, "PRAGMA page_size", &page_bytes);
     if (rc == SQLITE_OK)
-        rc = disk_query_int(r->db, "SELECT count(*) FROM keys WHERE " SQL_IS_BROKER_ROW, &broker_rows);
+        rc = count_rows(r->db, f, info);
     if (rc != SQLITE_OK)
         return disk_refuse_sqlite(r, rc, "cannot read the state database");
-    info->broker_rows = (uint64_t)broker_rows;
     info->file_bytes = (uint64_t)pages * (uint64_t)page_bytes;
     disk_copy_meta(&info->meta, &info->configuration, &f->facts.meta);
     return 0;
@@ -144,6 +161,7 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
         return false;
     if (key_is_in_realm(database, key)) {
         v->databases[SUMS_OF_REALMS].keys++;
+        v->databases[SUMS_OF_BROKERS].keys += keyspace_of_key(key) == HF_DATABASE_BROKER;
         if (!realm_check_row(&v->realm_sum, type, expires_at_ms != 0, key, value))
             return false;
     }
@@ -370,7 +388,7 @@ int hf_store_verify(const char *path, const char *vfs, struct hf_store_info *inf
     err = disk_open_closed(&r, vfs);
     if (err == 0)
         err = read_state(&r, &state, info);
-    v.total = info->meta.keys + info->broker_rows;
+    v.total = state.n_rows;
     if (err == 0)
         err = check_structure(&v);
     if (err == 0)
@@ -498,8 +516,7 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
     if (err == 0)
         err = find_other_places(&r, keys, &has_others);
     while (err == 0 && (share = atomic_fetch_add(&d->next_share, 1)) < SHARES) {
-        struct verify v = {
-            .r = &r, .keys = keys, .progress = tell, .data = &w, .total = info.meta.keys + info.broker_rows};
+        struct verify v = {.r = &r, .keys = keys, .progress = tell, .data = &w, .total = state.n_rows};
 
         w.told = 0;
         err = trees_start(&r, state.facts.key_seed, &v.trees);
