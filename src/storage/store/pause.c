@@ -33,6 +33,7 @@ struct hf_notes {
     uint64_t index;    /* any entry after this one invalidates the read; 0 = the notes suffice */
     struct scan *scan; /* the scan in progress */
     uint64_t realm;    /* that was entered at the pause */
+    enum hf_realm_state state;
 };
 
 /* ---- keys that were looked up ---------------------------------------------------------------------- */
@@ -297,6 +298,7 @@ void hf_store_pause(struct hf_store *s, struct hf_pauses *p)
     p->database = s->number;
     s->pauses = NULL;
     s->scan = p->notes->scan;
+    p->notes->state = realms_head(&s->realms)->state;
     p->notes->realm = hf_store_enter(s, 0);
     hf_store_select(s, 0);
     hf_store_rest(s);
@@ -312,6 +314,8 @@ bool hf_store_resume(struct hf_store *s, struct hf_pauses *p)
     if (scan && (scan->is_lost || s->selected != scan->place || s->leases.t.n_ends != scan->n_ended))
         holds = false;
     if (scan && scan->prefix[0] != 0 && memcmp(scan->prefix, s->realms.prefix, sizeof scan->prefix) != 0)
+        holds = false;
+    if (p->notes->realm != 0 && realms_head(&s->realms)->state != p->notes->state)
         holds = false;
     s->scan = NULL;
     s->pauses = p;

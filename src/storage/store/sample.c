@@ -150,6 +150,12 @@ static void sample_changed(struct sample *x)
     x->at->n_changed = i >= heap->n || (x->kind == HF_SAMPLE_SOONEST && x->n_found != n_before) ? 0 : i;
 }
 
+/* Whether a sample of the index may end before it reaches a key of the root. */
+static bool is_index_shared(const struct hf_store *s)
+{
+    return s->databases[HF_DATABASE_BROKER].expiring > OBSOLETE_ROWS;
+}
+
 /* ---- interface ----------------------------------------------------------------------------------- */
 
 bool hf_store_sample(struct hf_store *s, struct hf_sampler *sampler, enum hf_sample_kind kind, uint32_t n,
@@ -168,7 +174,7 @@ bool hf_store_sample(struct hf_store *s, struct hf_sampler *sampler, enum hf_sam
         return false;
     if (s->realms.entered != 0) {
         sample_hashes(&x, n_candidates + n_all.keys / SPARSE_RATIO);
-    } else if (kind == HF_SAMPLE_SOONEST || n_candidates < s->meta.keys / SPARSE_RATIO) {
+    } else if ((kind == HF_SAMPLE_SOONEST && !is_index_shared(s)) || n_candidates < s->meta.keys / SPARSE_RATIO) {
         sample_stored(&x);
         sample_changed(&x);
     } else {

@@ -1,0 +1,477 @@
+/* test_realms.c: realms in single cases. test_realm_model.c has the random ones. */
+#include "fixture.h"
+
+#include "inspect/show.h"
+#include "store/internal.h"
+#include "store/lease_keys.h"
+#include "store/sample.h"
+#include "store/scatter.h"
+#include "store/size.h"
+
+#include <stdio.h>
+
+#define S(text) hf_slice_str(text)
+
+enum { ROOT, ONE = 256, TWO = 513 };
+
+static struct hf_store *s;
+static struct hf_buf seen;
+
+static void enter(uint64_t realm)
+{
+    (void)hf_store_enter(s, realm);
+}
+
+static void begin_in(uint64_t realm, int64_t now_ms)
+{
+    enter(ROOT);
+    begin(s, now_ms);
+    enter(realm);
+}
+
+static void finish(void)
+{
+    enter(ROOT);
+    hf_store_select(s, 0);
+    end(s);
+}
+
+static void fill(uint64_t realm, unsigned n, const char *value, int64_t expires_at_ms)
+{
+    char key[16];
+
+    begin_in(realm, 1);
+    for (unsigned i = 0; i < n; i++) {
+        snprintf(key, sizeof key, "%u", i);
+        put(s, key, value, expires_at_ms);
+    }
+    finish();
+}
+
+static void set_up(void)
+{
+    make_dir();
+    s = open_store();
+    begin(s, 1);
+    hf_store_realm_put(s, &(struct hf_realm){TWO, 2, HF_REALM_HIDDEN, S("two")});
+    hf_store_realm_put(s, &(struct hf_realm){ONE, 1, HF_REALM_LIVE, S("one")});
+    end(s);
+}
+
+static void close_store(void)
+{
+    hf_store_close(s);
+    s = NULL;
+}
+
+static void tear_down(void)
+{
+    if (s) {
+        close_store();
+        verify_file(0);
+    }
+    hf_buf_free(&seen);
+    remove_dir();
+}
+
+static void see(void *data, struct hf_slice text)
+{
+    (void)data;
+    hf_buf_printf(&seen, "%.*s ", (int)text.len, (const char *)text.ptr);
+}
+
+static void expect_seen(const char *text)
+{
+    hf_buf_put_u8(&seen, 0);
+    ck_assert_str_eq((const char *)seen.data, text);
+    seen.len = 0;
+}
+
+static void see_change(void *data, const struct hf_change *change)
+{
+    hf_buf_printf(&seen, "%u/%u/", (unsigned)change->realm, change->database);
+    see(data, change->is_all ? S("*") : change->key);
+}
+
+static bool count_key(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    (void)key;
+    (void)row;
+    ++*(uint64_t *)data;
+    return true;
+}
+
+START_TEST(lists_follow_the_heads_and_deleted_realms_leave_no_row)
+{
+    struct hf_realm realm;
+    unsigned n_steps = 1;
+
+    fill(ONE, 100, "v", 0);
+    begin_in(ONE, 1);
+    hf_store_select(s, HF_DATABASE_BROKER);
+    put(s, "topic", "v", 0);
+    ck_assert(hf_store_script_put(s, S("s1"), S("return")));
+    ck_assert_uint_eq(hf_store_realm_next(s, HF_REALMS_ALL, 0), ONE);
+    ck_assert_uint_eq(hf_store_realm_next(s, HF_REALMS_ALL, ONE), TWO);
+    ck_assert_uint_eq(hf_store_realm_next(s, HF_REALMS_HIDDEN, 0), TWO);
+    ck_assert_uint_eq(hf_store_realm_next(s, HF_REALMS_BROKER, 0), ONE);
+    ck_assert_uint_eq(hf_store_realm_next(s, HF_REALMS_GARBAGE, 0), 0);
+    hf_store_realm_put(s, &(struct hf_realm){ONE, 1, HF_REALM_DEAD, S("dead")});
+    hf_store_realm_put(s, &(struct hf_realm){TWO, 2, HF_REALM_DEAD, S("")});
+    finish();
+    close_store();
+    s = open_store();
+    ck_assert(hf_store_realm_get(s, ONE, &realm) && realm.slot == 1 && hf_slice_eq(realm.record, S("dead")));
+    ck_assert_uint_eq(hf_store_realm_count(s, HF_REALMS_GARBAGE), 2);
+    begin(s, 1);
+    while (!hf_store_realm_delete_some(s, ONE, 10))
+        n_steps++;
+    ck_assert_uint_eq(n_steps, 11);
+    ck_assert(hf_store_realm_delete_some(s, TWO, 10) && !hf_store_realm_get(s, ONE, &realm));
+    end(s);
+    free_all(s);
+    ck_assert_int_eq(query(s, "SELECT (SELECT count(*) FROM keys) + (SELECT count(*) FROM nodes)"), 0);
+}
+END_TEST
+
+/* R572 */
+START_TEST(stored_keys_expire_after_a_flushall_of_the_root)
+{
+    struct hf_lease lease = {HF_LEASE_IN_REALM | 9, 50, 50};
+
+    fill(ROOT, 5, "v", 40);
+    fill(ONE, 5, "v", 50);
+    begin_in(ONE, 1);
+    ck_assert(hf_store_lease_put(s, &lease));
+    hf_store_attach(s, S("0"), 1, lease.id);
+    (void)hf_store_item_put(s, S("h"), HF_TYPE_HASH, 1, &(struct hf_item){.name = S("f"), .expires_at_ms = 50});
+    finish();
+    free_all(s);
+    begin(s, 2);
+    ck_assert(!hf_store_lease_get(s, lease.id, &lease));
+    hf_store_clear(s);
+    end(s);
+    if (_i == 1)
+        free_all(s);
+    begin(s, 50);
+    ck_assert_uint_eq(hf_store_expire(s, 100), 6);
+    end(s);
+    ck_assert_uint_eq(hf_store_realm_size(s, ONE).bytes, 0);
+}
+END_TEST
+
+/* R573 */
+START_TEST(rows_in_runs_survive_a_flushall_of_the_root)
+{
+    fill(ONE, 3000, "old", 0);
+    free_all(s);
+    allow_runs(s);
+    fill(ONE, 500, "new", 0);
+    close_store();
+    s = open_store();
+    ck_assert_uint_ge(s->writer->runs.n_entries, 500);
+    begin(s, 1);
+    hf_store_clear(s);
+    end(s);
+    ck_assert(hf_store_freeze(s));
+    enter(ONE);
+    for (char key[] = "1"; key[0] <= '3'; key[0]++) { /* before the commit, after it, and when it is settled */
+        struct hf_row row;
+
+        ck_assert(hf_store_get(s, S(key), &row) && hf_slice_eq(row.value, S("new")));
+        hf_store_rest(s);
+        ck_assert(hf_store_settle(s, UINT64_MAX) || hf_store_settle(s, UINT64_MAX));
+        while (s->writer->phase != PHASE_IDLE)
+            ck_assert(hf_writer_work(s->writer, 1000) != HF_WRITE_FAILED);
+    }
+}
+END_TEST
+
+/* R574 */
+START_TEST(a_flushed_key_expires_unnoticed)
+{
+    const uint64_t bytes = HF_SIZE_PER_KEY + 2;
+
+    hf_store_note_changes(s, true);
+    begin_in(ONE, 1);
+    hf_store_select(s, 3);
+    put(s, "k", "a", 10);
+    hf_store_clear(s);
+    hf_store_take_changes(s, see_change, NULL);
+    put(s, "k", "b", 20);
+    ck_assert(hf_store_size(s).bytes == bytes && hf_store_key_size(s, S("k")) == bytes);
+    finish();
+    hf_store_take_changes(s, see_change, NULL);
+    expect_seen("256/3/k 256/3/* 256/3/k ");
+    ck_assert_uint_eq(hf_store_realm_size(s, ONE).garbage_bytes, bytes);
+    for (int64_t now_ms = 10; now_ms <= 20; now_ms += 10) {
+        begin(s, now_ms);
+        ck_assert_uint_eq(hf_store_expire(s, 100), 1);
+        end(s);
+        hf_store_take_changes(s, see_change, NULL);
+        expect_seen(now_ms == 10 ? "" : "256/3/k ");
+        ck_assert_uint_eq(hf_store_realm_size(s, ONE).bytes, now_ms == 10 ? bytes : 0);
+        ck_assert_uint_eq(hf_store_realm_size(s, ONE).garbage_bytes, 0);
+    }
+}
+END_TEST
+
+START_TEST(a_wrapped_counter_skips_the_keyspaces_in_use)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        fill(ONE, 1, "v", 0);
+        begin_in(ONE, 1);
+        realms_change(s)->next_keyspace = UINT32_MAX;
+        hf_store_clear(s);
+        ck_assert_uint_eq(realms_head(&s->realms)->keyspaces[0], REALM_DATABASES + i);
+        finish();
+    }
+}
+END_TEST
+
+/* R575 */
+START_TEST(a_scan_reads_only_its_own_rows)
+{
+    uint64_t n = 0, n_lookups;
+
+    fill(TWO, 5000, "v", 0);
+    fill(ONE, 50, "v", 0);
+    enter(ONE);
+    n_lookups = hf_counter_get(s->stats.hits) + hf_counter_get(s->stats.misses);
+    ck_assert_uint_eq(hf_store_scan(s, 0, 100, count_key, &n), 0);
+    ck_assert_uint_eq(hf_counter_get(s->stats.hits) + hf_counter_get(s->stats.misses) - n_lookups, 51);
+    ck_assert_int_eq(sqlite3_stmt_status(s->c.stmt[STMT_SCAN], SQLITE_STMTSTATUS_RUN, 0), 0);
+    enter(ROOT);
+    hf_store_select(s, HF_DATABASE_BROKER);
+    ck_assert_uint_eq(hf_store_count(s), 0);
+    ck_assert_uint_ne(hf_store_scan_scattered(s, 0, 100, count_key, &n), 0); /* each step is bounded */
+    ck_assert_uint_eq(n, 50);
+}
+END_TEST
+
+static enum { REPLACE_KEYS, FLUSH_OTHERS, FLUSH_OWN, KILL, NOTHING } at_pause;
+
+static bool interfere(struct hf_pauses *p)
+{
+    hf_store_pause(s, p);
+    ck_assert_uint_eq(hf_store_entered(s), ROOT);
+    begin_in(at_pause == FLUSH_OTHERS ? ROOT : ONE, 1);
+    if (at_pause == REPLACE_KEYS) {
+        ck_assert(hf_store_del(s, S("1")) && hf_store_del(s, S("2")));
+        put(s, "new", "v", 0);
+    } else if (at_pause == KILL) {
+        hf_store_realm_put(s, &(struct hf_realm){.id = ONE, .state = HF_REALM_DEAD});
+    } else if (at_pause != NOTHING) {
+        hf_store_clear(s);
+    }
+    finish();
+    fill(TWO, 3, "v", 0);
+    at_pause = NOTHING;
+    return hf_store_resume(s, p);
+}
+
+START_TEST(a_paused_scan_depends_only_on_its_realm)
+{
+    struct hf_pauses pauses = {.may_go_on = interfere};
+    uint64_t n = 0;
+
+    fill(ONE, 600, "v", 0);
+    enter(ONE);
+    at_pause = (unsigned)_i;
+    hf_store_begin_pauses(s, &pauses, true);
+    (void)hf_store_scan(s, 0, UINT64_MAX, count_key, &n);
+    ck_assert(_i >= FLUSH_OWN ? pauses.is_over : n == 600 && has(s, "7") && has(s, "8") && !pauses.is_over);
+    hf_store_end_pauses(s, &pauses);
+    ck_assert_uint_eq(hf_store_entered(s), ONE);
+}
+END_TEST
+
+static bool see_script(void *data, struct hf_slice name, struct hf_slice text)
+{
+    see(data, name);
+    see(data, text);
+    return true;
+}
+
+START_TEST(scripts_are_private_and_survive_a_flush)
+{
+    struct hf_slice text, other;
+
+    begin(s, 1);
+    ck_assert(hf_store_script_put(s, S("la"), S("root")));
+    enter(ONE);
+    ck_assert(!hf_store_script_get(s, S("la"), &text) && !hf_store_script_delete(s, S("la")));
+    ck_assert(hf_store_script_put(s, S("lc"), S("3")) && hf_store_script_put(s, S("la"), S("1")));
+    ck_assert(hf_store_script_put(s, S("lb"), S("2")) && hf_store_script_put(s, S("f"), S("4")));
+    ck_assert(hf_store_script_get(s, S("la"), &text) && hf_store_script_get(s, S("lb"), &other));
+    ck_assert(!hf_store_script_put(s, S("ld"), hf_slice("", HF_SCRIPTS_BYTES_MAX)));
+    hf_store_clear(s);
+    hf_store_script_visit(s, S("l"), see_script, NULL);
+    ck_assert(hf_store_script_delete(s, S("lb")) && hf_slice_eq(text, S("1")));
+    enter(TWO);
+    hf_store_script_visit(s, S("l"), see_script, NULL);
+    finish();
+    hf_store_script_visit(s, S("l"), see_script, NULL);
+    expect_seen("la 1 lb 2 lc 3 la root ");
+}
+END_TEST
+
+static void see_sample(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    (void)row;
+    see(data, key);
+}
+
+START_TEST(samples_stay_in_their_realm)
+{
+    fill(TWO, 9000, "v", 50);
+    fill(ONE, 1, "v", 60);
+    fill(ROOT, 1, "v", 60);
+    free_all(s);
+    for (unsigned i = 0; i < 6; i++) {
+        struct hf_sampler sampler = {0};
+
+        enter(i % 2 ? ROOT : ONE);
+        ck_assert(hf_store_sample(s, &sampler, (enum hf_sample_kind)(i / 2), 5, see_sample, NULL));
+        expect_seen("0 ");
+        hf_sampler_free(&sampler);
+    }
+}
+END_TEST
+
+static bool is_kept(void *data, struct hf_slice key, size_t *prefix_len)
+{
+    (void)data;
+    if (hf_slice_eq(key, S("kept")))
+        *prefix_len = 1;
+    return hf_slice_eq(key, S("kept"));
+}
+
+START_TEST(a_lease_shows_no_prefix_and_no_flushed_key)
+{
+    struct hf_row row = {.type = HF_TYPE_STRING, .lease = HF_LEASE_IN_REALM | 9};
+
+    begin_in(ONE, 1);
+    ck_assert(hf_store_lease_put(s, &(struct hf_lease){row.lease, 50, 50}));
+    hf_store_put(s, S("flushed"), &row);
+    ck_assert(hf_store_lease_test(s, row.lease, is_kept, NULL) == HF_LEASE_FAILS);
+    hf_store_clear(s);
+    hf_store_put(s, S("kept"), &row);
+    finish();
+    if (_i == 1)
+        free_all(s);
+    hf_store_lease_keys(s, row.lease, 9, see, NULL);
+    enter(TWO);
+    hf_store_lease_keys(s, row.lease, 9, see, NULL);
+    enter(ONE);
+    hf_store_lease_keys(s, row.lease, 1, see, NULL);
+    expect_seen("kept ");
+    ck_assert(hf_store_lease_test(s, row.lease, is_kept, NULL) == HF_LEASE_PASSES);
+}
+END_TEST
+
+START_TEST(large_keys_are_metered_and_deleted_in_small_steps)
+{
+    struct hf_buf key = {0};
+
+    put_pattern(&key, 1, 3u << 20);
+    begin_in(ONE, 1);
+    for (unsigned i = 0; i < 5; i++, key.len--) {
+        if (i == 3) {
+            hf_store_save(s);
+            (void)hf_store_swap_meter(s, (struct hf_meter){.limit_bytes = 4 * key.len});
+        }
+        hf_store_put(s, hf_buf_slice(&key), &(struct hf_row){.type = HF_TYPE_STRING});
+    }
+    hf_store_undo(s);
+    ck_assert(hf_store_swap_meter(s, (struct hf_meter){0}).is_exceeded);
+    hf_store_clear(s);
+    ck_assert(!hf_store_realm_delete_some(s, ONE, 256));
+    ck_assert_uint_eq(hf_store_realm_size(s, ONE).garbage_keys, 1);
+    finish();
+    ck_assert_uint_eq(s->realms.pending.cap + s->realms.keys[0].cap, 0);
+    hf_buf_free(&key);
+}
+END_TEST
+
+/* The digest is right in each case. */
+START_TEST(verification_finds_a_wrong_head_directory_or_list)
+{
+    begin_in(ONE, 1);
+    put(s, "k", "v", 0);
+    if (_i == 0)
+        realms_change(s)->sums[0].bytes++;
+    else if (_i == 1)
+        s->realms.pending.data[s->realms.pending.len - 1]++;
+    else
+        realms_load(s, ONE)->lists |= 1u << HF_REALMS_HIDDEN;
+    finish();
+    close_store();
+    verify_file(HF_E_CORRUPT);
+}
+END_TEST
+
+static bool skip_names(void *data, unsigned n, const char *const *names)
+{
+    (void)data;
+    return n != 0 && names;
+}
+
+static bool see_row(void *data, unsigned n, const struct hf_show_value *values)
+{
+    see(data, values[n - 1].text);
+    return true;
+}
+
+static bool skip_end(void *data)
+{
+    return !data;
+}
+
+START_TEST(a_closed_file_shows_the_root_unless_a_realm_is_entered)
+{
+    struct hf_show_rows to = {NULL, skip_names, see_row, skip_end};
+    struct hf_show *show;
+    uint64_t n = 0;
+    char why[256];
+
+    fill(ONE, 9, "v", 0);
+    fill(ROOT, 1, "v", 0);
+    close_store();
+    ck_assert_int_eq(hf_show_open(path_of("a.db"), 1, &show, why, sizeof why), 0);
+    ck_assert_int_eq(hf_show_run(show, "SELECT key FROM keys; SELECT key FROM sets", &to, why, sizeof why), 0);
+    expect_seen("0 ");
+    hf_show_close(show);
+    ck_assert_int_eq(hf_show_open_store(path_of("a.db"), 1, &show, why, sizeof why), 0);
+    (void)hf_store_scan(hf_show_store(show), 0, 100, count_key, &n);
+    ck_assert_uint_eq(n, 1);
+    (void)hf_store_enter(hf_show_store(show), ONE);
+    (void)hf_store_scan(hf_show_store(show), 0, 100, count_key, &n);
+    ck_assert_uint_eq(n, 10);
+    hf_show_close(show);
+}
+END_TEST
+
+Suite *suite_realms(void)
+{
+    Suite *suite = suite_create("realms");
+    TCase *tc = tcase_create("realms");
+
+    tcase_add_checked_fixture(tc, set_up, tear_down);
+    tcase_set_timeout(tc, 120);
+    tcase_add_test(tc, lists_follow_the_heads_and_deleted_realms_leave_no_row);
+    tcase_add_loop_test(tc, stored_keys_expire_after_a_flushall_of_the_root, 0, 2);
+    tcase_add_test(tc, rows_in_runs_survive_a_flushall_of_the_root);
+    tcase_add_test(tc, a_flushed_key_expires_unnoticed);
+    tcase_add_test(tc, a_wrapped_counter_skips_the_keyspaces_in_use);
+    tcase_add_test(tc, a_scan_reads_only_its_own_rows);
+    tcase_add_loop_test(tc, a_paused_scan_depends_only_on_its_realm, 0, NOTHING);
+    tcase_add_test(tc, scripts_are_private_and_survive_a_flush);
+    tcase_add_test(tc, samples_stay_in_their_realm);
+    tcase_add_loop_test(tc, a_lease_shows_no_prefix_and_no_flushed_key, 0, 2);
+    tcase_add_test(tc, large_keys_are_metered_and_deleted_in_small_steps);
+    tcase_add_loop_test(tc, verification_finds_a_wrong_head_directory_or_list, 0, 3);
+    tcase_add_test(tc, a_closed_file_shows_the_root_unless_a_realm_is_entered);
+    suite_add_tcase(suite, tc);
+    return suite;
+}
