@@ -70,7 +70,9 @@ static bool adds_partitions(const struct hf_args *args)
 #define WRITES(op_, flags_, plan_, apply_)                                                                             \
     .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | HF_CMD_TENANT | (flags_), .plan = (plan_),          \
     .apply = (apply_)
-#define READS(flags_, read_)           .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ | HF_CMD_TENANT | (flags_), .read = (read_)
+
+#define READS(flags_, read_) .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ | HF_CMD_TENANT | (flags_), .read = (read_)
+
 #define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.3.0", complexity, args, summary)
 #define INTERNAL(name_, arity_, for_)                                                                                  \
     .name = (name_), .arity = (arity_), .stands_for = (for_), .doc.group = HF_GROUP_TOPIC

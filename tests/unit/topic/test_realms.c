@@ -111,14 +111,14 @@ END_TEST
 START_TEST(groups_cannot_exceed_the_size_limit_without_end)
 {
     struct hf_row row = {.type = HF_TYPE_STRING, .value.len = HF_TENANT_BROKER_EXCESS_BYTES};
-    uint8_t *filler = hf_calloc(1, row.value.len);
+    uint8_t *filler = hf_malloc(row.value.len);
 
     use_new_realm(1, 1);
     expect("[0 0]", "HF.PRODUCE t VALUE overshoots");
     expect_part("NOSPACE", "HF.PRODUCE t VALUE refused");
     expect("OK", "HF.GROUP COMMIT g t 0 1");
     entry_begin();
-    row.value.ptr = filler;
+    row.value.ptr = memset(filler, 'x', row.value.len);
     (void)hf_store_enter(fx.store, 1);
     hf_store_put(fx.store, hf_slice_str("filler"), &row);
     entry_end();
