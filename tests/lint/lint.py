@@ -178,7 +178,7 @@ PUBLIC = {
              "visit",
     "group": "beat ops visit",
     "transaction": "ops shards",
-    "sql": "ops triggers",
+    "sql": "ops realm triggers",
     "common": "absent peek realms",
     "apply": "current halt limit outline point replay rewrite",
 
