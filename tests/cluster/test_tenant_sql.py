@@ -16,6 +16,7 @@ from tenants import create, info, login, name_with_slot, password_of, staged, sw
 ROUTES = pathlib.Path(__file__).parent.parent / "golden" / "hrana" / "routes.txt"
 TRIGGER = """CREATE TRIGGER capture AFTER INSERT ON t BEGIN
     INSERT INTO hf_commands(words) VALUES (json_array('RPUSH', 'seen', new.v)),
+        (json_array('HF.PRODUCE', 'changes', 'VALUE', new.v)),
         (json_array('EVAL', 'return redis.call("INCR", "{any}count")', 0)); END"""
 GROW = "INSERT INTO t VALUES (zeroblob(100000))"
 
@@ -58,6 +59,7 @@ def check_writes(conn, name):
 def check_data(conn, name, n=4):
     assert values(conn) == [name] * n
     assert conn.call("LRANGE", "seen", 0, -1) == [name.encode()] * n and int(conn.call("GET", "{any}count")) == n
+    assert str(conn.call("HF.FETCH", "changes", 0, "FIRST")).count(repr(name.encode())) == n
 
 
 def test_commands_and_triggers_stay_in_their_realm():
