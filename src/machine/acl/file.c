@@ -86,7 +86,7 @@ static int compare(const void *a, const void *b)
 
 static bool put_all(struct file *f, struct hf_buf *users, struct hf_buf *error)
 {
-    if (f->n > HF_MANY_USERS_MAX) {
+    if (f->n > HF_MANY_USERS_MAX + 1) { /* ACL SAVE also writes a `default` that is not stored */
         hf_buf_printf(error, "line %u: the limit is %u users", f->at[HF_MANY_USERS_MAX].line, HF_MANY_USERS_MAX);
         return false;
     }

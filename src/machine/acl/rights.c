@@ -327,11 +327,15 @@ bool hf_rights_is_default(const struct hf_rights_user *u)
 static void describe(const struct hf_rights *r, const struct hf_rights_user *u, struct hf_slice text,
                      struct hf_buf *out)
 {
-    struct hf_acl_user *shown = hf_acl_user_parse(text);
+    struct hf_acl_user *shown;
 
-    if (hf_rights_is_default(u))
-        hf_passwords_add_to(&r->passwords.state, shown);
     out->len = 0;
+    if (!hf_rights_is_default(u)) {
+        hf_buf_put(out, text.ptr, text.len);
+        return;
+    }
+    shown = hf_acl_user_parse(text);
+    hf_passwords_add_to(&r->passwords.state, shown);
     hf_acl_user_describe(shown, out);
     hf_acl_user_free(shown);
 }

@@ -4,6 +4,50 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
+#include <pthread.h>
+
+#define SET_WORDS (ACL_COMMANDS_MAX / 64)
+
+/* Derived from the command table once, because a node compiles the rules of all users when it starts. */
+static struct {
+    uint64_t all[SET_WORDS], of_category[HF_CATEGORIES][SET_WORDS];
+    struct alias {
+        uint16_t id, origin; /* stands_for */
+    } aliases[ACL_COMMANDS_MAX];
+    uint32_t n_aliases;
+} sets;
+
+static void add_to(uint64_t *set, uint16_t id)
+{
+    set[id / 64] |= UINT64_C(1) << (id % 64);
+}
+
+static bool is_in(const uint64_t *set, uint16_t id)
+{
+    return set[id / 64] >> (id % 64) & 1;
+}
+
+/* A container that is in a category takes its subcommands with it. */
+static void derive_sets(void)
+{
+    HF_ASSERT(hf_command_count() <= ACL_COMMANDS_MAX);
+    for (uint16_t id = 0; id < hf_command_count(); id++) {
+        const struct hf_command *row = hf_command_at(id);
+
+        add_to(sets.all, id);
+        if (row->stands_for != NULL)
+            sets.aliases[sets.n_aliases++] =
+                (struct alias){id, hf_command_find_full(hf_slice_str(row->stands_for))->id};
+        for (unsigned i = 0; i < HF_CATEGORIES; i++) {
+            if (!(row->categories >> i & 1))
+                continue;
+            add_to(sets.of_category[i], id);
+            for (const struct hf_command *sub = row->subcommands; sub != NULL && sub->name != NULL; sub++)
+                add_to(sets.of_category[i], sub->id);
+        }
+    }
+}
+
 static void set_bit(struct acl_selector *s, uint16_t id, bool is_allowed)
 {
     uint64_t bit = UINT64_C(1) << (id % 64);
@@ -30,15 +74,18 @@ static void change_with_subcommands(struct acl_selector *s, const struct hf_comm
         change(s, sub, is_allowed);
 }
 
-/* A container that is in a category takes its subcommands with it. */
 static void change_category(struct acl_selector *s, uint32_t category, bool is_allowed)
 {
-    for (uint16_t id = 0; id < hf_command_count() && category != 0; id++) {
-        const struct hf_command *row = hf_command_at(id);
+    const uint64_t *set;
 
-        if (row->categories & category)
-            change_with_subcommands(s, row, is_allowed);
-    }
+    if (category == 0)
+        return;
+    set = sets.of_category[__builtin_ctz(category)];
+    for (unsigned i = 0; i < SET_WORDS; i++)
+        s->commands[i] = is_allowed ? s->commands[i] | set[i] : s->commands[i] & ~set[i];
+    for (uint32_t i = s->n_firsts; i-- > 0;)
+        if (is_in(set, s->firsts[i].id))
+            s->firsts[i] = s->firsts[--s->n_firsts];
 }
 
 static void add_first(struct acl_selector *s, const struct hf_command *row, struct hf_slice arg)
@@ -69,24 +116,20 @@ static void apply_rule(struct acl_selector *s, struct hf_slice rule)
         add_first(s, row, hf_slice(bar + 1, (size_t)(name.ptr + name.len - bar) - 1));
 }
 
-static bool has_bit(const struct acl_selector *s, uint16_t id)
-{
-    return s->commands[id / 64] >> (id % 64) & 1;
-}
-
 void acl_selector_compile(struct acl_selector *s)
 {
-    HF_ASSERT(hf_command_count() <= ACL_COMMANDS_MAX);
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    if (hf_command_count() != 0) /* a program that only changes the texts of users needs no table */
+        pthread_once(&once, derive_sets);
     memset(s->commands, s->begins_with_all ? 0xff : 0, sizeof s->commands);
     s->n_firsts = 0;
     for (uint32_t i = 0; i < s->rules.n; i++)
         apply_rule(s, acl_slice(&s->rules.at[i]));
+    for (uint32_t i = 0; i < sets.n_aliases; i++)
+        if (is_in(s->commands, sets.aliases[i].origin))
+            add_to(s->commands, sets.aliases[i].id);
     s->has_all_commands = true;
-    for (uint16_t id = 0; id < hf_command_count(); id++) {
-        const char *origin = hf_command_at(id)->stands_for;
-
-        if (origin != NULL && has_bit(s, hf_command_find_full(hf_slice_str(origin))->id))
-            set_bit(s, id, true);
-        s->has_all_commands = s->has_all_commands && has_bit(s, id);
-    }
+    for (unsigned i = 0; i < SET_WORDS; i++)
+        s->has_all_commands = s->has_all_commands && (sets.all[i] & ~s->commands[i]) == 0;
 }

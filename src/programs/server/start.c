@@ -28,7 +28,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ACL_FILE_BYTES_MAX (128u << 20)
+#define ACL_FILE_BYTES_MAX (512u << 20)
 /* How often a joining node checks whether it has an id. */
 #define NAME_POLL_MS 100u
 
