@@ -120,8 +120,7 @@ void acl_selector_compile(struct acl_selector *s)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-    if (hf_command_count() != 0) /* a program that only changes the texts of users needs no table */
-        pthread_once(&once, derive_sets);
+    pthread_once(&once, derive_sets);
     memset(s->commands, s->begins_with_all ? 0xff : 0, sizeof s->commands);
     s->n_firsts = 0;
     for (uint32_t i = 0; i < s->rules.n; i++)

@@ -673,7 +673,7 @@ START_TEST(test_random_reads)
         due_until = 0;
         state.on_read = answer_due;
         state.level = HF_LEVEL_MAX;
-        script_note_reader('f', hf_slice_str("some"), true);
+        script_note_reader(0, 'f', hf_slice_str("some"), true);
         lanes[0] = lane;
         for (int i = 1; i < LANES; i++)
             lanes[i] = hf_lane_open(d);
@@ -789,7 +789,7 @@ START_TEST(test_random_reads_of_a_leader)
         due_until = 0;
         state.on_read = answer_due;
         state.level = HF_LEVEL_MAX;
-        script_note_reader('f', hf_slice_str("some"), true);
+        script_note_reader(0, 'f', hf_slice_str("some"), true);
         lanes[0] = lane;
         for (int i = 1; i < LANES; i++)
             lanes[i] = hf_lane_open(d);
@@ -869,8 +869,8 @@ static void begin_with_functions(enum hf_role r, uint64_t leader)
     begin_at(r, leader);
     state.level = HF_LEVEL_MAX;
     state.on_read = answer_fcall;
-    script_note_reader('f', hf_slice_str("reader"), true);
-    script_note_reader('f', hf_slice_str("writer"), true);
+    script_note_reader(0, 'f', hf_slice_str("reader"), true);
+    script_note_reader(0, 'f', hf_slice_str("writer"), true);
 }
 
 START_TEST(test_function_that_reads)
