@@ -137,6 +137,9 @@ def test_compact_erases_a_dropped_tenant_and_no_file_has_its_password():
         succeeds("compact", *at(node))
         assert not files_with(node.dir, "classified")
         assert login(node, "kept").call("GET", "k") == b"v"
+        writer = node.conn()
+        checked_pipeline(writer, [("ACL", "SETUSER", "w", "on", "nopass", "~*", "+@read", "+@write"), ("AUTH", "w", 1)])
+        assert all(error_of(writer, "HF.TENANT", word, "kept").startswith("NOPERM") for word in ("DROP", "INFO"))
 
 
 def test_a_full_disk_refuses_new_tenants_and_deletes_old_ones():

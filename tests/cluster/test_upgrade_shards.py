@@ -18,6 +18,7 @@ from tenant_data import OPTIONS, Tenant
 
 LEVEL_OF_SHARDS = 6
 LEVEL_OF_RELAY = 7
+LEVEL_OF_TENANTS = 7
 
 
 def run(program, *args):
@@ -232,6 +233,8 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         change_release(first, HOLDFASTD)
         work()
         assert [level(node) for node in c.nodes] == [old, NEW_LEVEL, old]
+        for node in (first, second) if old < LEVEL_OF_TENANTS else ():
+            assert "needs feature level 7" in error_of(node, "HF.TENANT", "CREATE", "early", "password")
         backup = os.path.join(c.dir, "backup")
         run(HOLDFAST, "backup", "--out", backup, *at(third))
         content.check_restored(3, backup)

@@ -54,7 +54,7 @@ static void expect_read(struct window *w, const struct hf_state_read *req)
 {
     const struct hf_command *row = req->command;
     struct hf_args args = req->args;
-    struct hf_carrier carrier = {0};
+    struct hf_carrier carrier = {.realm = req->realm};
     uint32_t at = 0;
 
     if (req->phase != HF_READ_NEW)

@@ -68,6 +68,7 @@ struct hf_state_read {
     void (*cb)(struct hf_state_read *req);
     const struct hf_command *command;
     struct hf_args args;
+    uint64_t realm;                      /* it runs there if that is usable (command/realm.h); 0 = the root */
     int64_t clock_ms;                    /* the leader's current log clock; 0 = use log time only (R4) */
     int64_t shown_clock_ms;              /* if clock_ms is 0: this node's estimate of the clock, for reporting remaining
                                           * time; 0 = none */

@@ -18,7 +18,7 @@
 #include "apply/internal.h"
 
 #include "base/assert.h"
-#include "store/realms.h"
+#include "command/realm.h"
 
 #include <string.h>
 
@@ -56,6 +56,17 @@ static void leave_store(struct run *r)
         r->st->longs.is_inside = false;
 }
 
+static bool enter_realm(struct hf_store *s, struct hf_state_read *req)
+{
+    const char *error = hf_realm_refusal(s, req->realm, false);
+
+    if (error != NULL)
+        hf_reply_error(&req->reply, error);
+    else
+        (void)hf_store_enter(s, req->realm);
+    return error == NULL;
+}
+
 /* False: it was told to end. */
 static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
 {
@@ -74,7 +85,8 @@ static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
         cx.shown_clock_ms = req->shown_clock_ms ? req->shown_clock_ms : state_guess_clock_ms(st, now_ms);
     hf_buf_take_spare(&req->reply.buf, req->spare);
     hf_store_begin_pauses(st->store, &r->pauses, has_notes);
-    req->command->read(&cx, &req->args, &req->reply);
+    if (req->realm == 0 || enter_realm(st->store, req))
+        req->command->read(&cx, &req->args, &req->reply);
     if (r->pauses.is_over || r->turn.is_over || atomic_load(&st->monitor.has_interrupted)) {
         hf_reply_free(&req->reply);
         return false;

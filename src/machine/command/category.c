@@ -90,6 +90,9 @@ uint32_t command_categories(const struct hf_command *row)
 
     if (redis != NULL)
         return of_words(redis->categories);
+    /* Neither +@read nor +@write may grant the administration of tenants. */
+    if ((row->flags & HF_CMD_ADMIN) && hf_has_prefix_str(hf_slice_str(row->name), "hf.tenant|"))
+        return HF_CATEGORY_ADMIN | HF_CATEGORY_DANGEROUS | HF_CATEGORY_SLOW;
     /* SQL.IMPORT stores unchecked pages, so +@write must not grant it. */
     if ((row->flags & HF_CMD_WRITE) && !(row->doc.group == HF_GROUP_SQL && (row->flags & HF_CMD_ADMIN)))
         categories |= HF_CATEGORY_WRITE;

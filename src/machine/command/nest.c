@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "command/args.h"
 #include "command/budget.h"
+#include "command/carrier.h"
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/realm.h"
@@ -152,6 +153,31 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
     hf_buf_put_u32(&plan->payload, (uint32_t)plan->inner->payload.len);
     hf_buf_move(&plan->payload, &plan->inner->payload);
     return check_size(plan);
+}
+
+int hf_realm_plan(uint64_t realm, const struct hf_command *row, struct hf_plan *plan, const struct hf_args *args)
+{
+    struct hf_buf *payload = &plan->payload;
+    uint8_t head[HF_CARRIER_BYTES];
+    size_t inner_len, head_len;
+    int rc;
+
+    plan->realm = realm;
+    rc = hf_command_plan(row, plan, args);
+    plan->realm = 0;
+    if (rc != 0)
+        return rc;
+    inner_len = payload->len;
+    hf_carrier_put(payload, &(struct hf_carrier){.realm = realm});
+    hf_buf_put_u16(payload, plan->op);
+    hf_buf_put_u32(payload, (uint32_t)inner_len);
+    head_len = payload->len - inner_len;
+    memcpy(head, payload->data + inner_len, head_len);
+    memmove(payload->data + head_len, payload->data, inner_len);
+    memcpy(payload->data, head, head_len);
+    plan->op = HF_OP_IN;
+    hf_plan_needs(plan, HF_LEVEL_TENANTS);
+    return 0;
 }
 
 struct search {

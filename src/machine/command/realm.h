@@ -54,6 +54,10 @@ bool hf_realm_enter_for(struct hf_apply_ctx *cx, uint64_t realm, bool writes, st
 /* Returns to the root. */
 void hf_realm_leave(struct hf_apply_ctx *cx);
 
+/* Like hf_command_plan for a command inside an `_in` that names only this realm. The command has HF_CMD_TENANT, and
+ * contains no other. Any thread. */
+int hf_realm_plan(uint64_t realm, const struct hf_command *row, struct hf_plan *plan, const struct hf_args *args);
+
 /* Gives HF_CMD_TENANT to the rows of these arrays, which hf_command_table_init has received, and to their subcommands.
  * NULL ends the list. */
 void hf_command_table_allow_tenants(const struct hf_command *const *sources);

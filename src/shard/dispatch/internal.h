@@ -419,6 +419,8 @@ void hf_dispatch_leave_sql(struct hf_lane *lane);
 void hf_dispatch_wrap_init(struct hf_dispatcher *d);
 /* Returns the row that the state machine runs for this command, and its arguments. */
 const struct hf_command *hf_dispatch_wrap(struct hf_dispatch_req *req, struct hf_args *out);
+/* Sets the command, the arguments and the realm of the read. */
+void hf_dispatch_wrap_read(struct hf_dispatch_req *req, struct hf_state_read *read);
 /* Returns the arguments of _wait or _give-back with their encoded header, or of _look with header NULL. */
 struct hf_args hf_dispatch_wrap_wait(struct hf_dispatch_req *req, const struct hf_command *wrapper,
                                      const struct hf_buf *header);

@@ -140,7 +140,7 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     read->cb = on_read;
     read->lane = req->lane;
     read->spare = req->spare;
-    read->command = hf_dispatch_wrap(req, &read->args);
+    hf_dispatch_wrap_read(req, read);
     read->may_wait = req->waiter && !(req->waiter->is_over && hf_dispatch_is_of_topics(req));
     read->clock_ms = req->clock_ms;
     if (req->clock_ms == 0)

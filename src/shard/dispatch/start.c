@@ -219,6 +219,18 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
 
 /* ---- feature levels ------------------------------------------------------------------------------------ */
 
+/* The lowest level that this node knows of any member, or in shard 0 of any other shard; 0 = unknown. */
+static uint32_t lowest_known_level(const struct hf_dispatcher *d)
+{
+    const struct hf_map *map = hf_consensus_shard(d->consensus) == 0 ? hf_state_map(d->state) : NULL;
+    uint32_t level = hf_consensus_members_level(d->consensus);
+
+    for (uint32_t i = 1; map != NULL && i < map->n_shards; i++)
+        if (map->shards[i].level < level)
+            level = map->shards[i].level;
+    return level;
+}
+
 /* Refused when a member is known to be of an older release; else the level is about to rise: all members of a new
  * cluster have to be heard of first. The client's node counts the time, but one of an older release forwards
  * options that it does not know, so the leader must refuse those. */
@@ -226,6 +238,8 @@ static enum hf_wait wait_for_level(struct hf_dispatcher *d, struct hf_dispatch_r
 {
     uint32_t level = leads ? hf_consensus_members_level(d->consensus) : 0;
 
+    if (req->command->op >= HF_OP_FIRST_TENANT && !d->foreign)
+        level = lowest_known_level(d);
     req->missing_level = d->plan.level;
     if (!leads && hf_dispatcher_unready(d) & HF_UNREADY_COPY) /* the level arrives with the copy, which takes long */
         return fail_first(req, HF_CAUSE_LOADING, 0);

@@ -2,6 +2,7 @@
  * context, so a command that needs one is planned or read inside _in, _in-read, _wait, _look or _give-back. */
 #include "acl/caller.h"
 #include "base/mem.h"
+#include "command/realm.h"
 #include "dispatch/internal.h"
 
 /* req->wrapped has the name and header of a blocking command's wrapper, the name and carrier of _in, the client's
@@ -69,6 +70,27 @@ const struct hf_command *hf_dispatch_wrap(struct hf_dispatch_req *req, struct hf
     return in;
 }
 
+/* Most commands of tenants need only the realm. They take a short cut with the same result, which has no words. */
+static bool needs_only_realm(const struct hf_dispatch_req *req)
+{
+    struct hf_carrier rest = req->context.carrier;
+
+    rest.realm = 0;
+    return req->context.carrier.realm != 0 && !hf_carrier_is_needed(&rest) && !may_need_caller(req) &&
+           (req->command->flags & (HF_CMD_TENANT | HF_CMD_WRAPS | HF_CMD_NOGATE | HF_CMD_SQL)) == HF_CMD_TENANT;
+}
+
+void hf_dispatch_wrap_read(struct hf_dispatch_req *req, struct hf_state_read *read)
+{
+    if (needs_only_realm(req)) {
+        read->command = req->command;
+        read->args = req->args;
+        read->realm = req->context.carrier.realm;
+    } else {
+        read->command = hf_dispatch_wrap(req, &read->args);
+    }
+}
+
 struct hf_args hf_dispatch_wrap_wait(struct hf_dispatch_req *req, const struct hf_command *wrapper,
                                      const struct hf_buf *header)
 {
@@ -91,6 +113,8 @@ int hf_dispatch_plan(struct hf_dispatch_req *req)
 
     if (!may_need_caller(req) && !hf_carrier_is_needed(&req->context.carrier))
         return hf_command_plan(req->command, &req->lane->d->plan, &req->args);
+    if (needs_only_realm(req) && req->turn.bytes <= HF_BUF_LARGE_BYTES)
+        return hf_realm_plan(req->context.carrier.realm, req->command, &req->lane->d->plan, &req->args);
     command = hf_dispatch_wrap(req, &args);
     return hf_command_plan(command, &req->lane->d->plan, &args);
 }

@@ -218,6 +218,13 @@ bool hf_command_next_key(const struct hf_command *cmd, const struct hf_args *arg
     return false;
 }
 
+const struct hf_command *hf_command_resolve(const struct hf_args *args, struct hf_reply *err)
+{
+    (void)args;
+    (void)err;
+    return NULL;
+}
+
 void put_payload(struct hf_buf *out, const char *key, const char *value, int64_t expiry)
 {
     hf_buf_put_slice(out, hf_slice_str(key));
