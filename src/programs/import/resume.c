@@ -4,8 +4,9 @@
 
 #include <inttypes.h>
 
-#define SAVE_EVERY_MS 1000u
-#define LIVES_S       "86400"
+#define POSITION_FORMAT 2 /* an earlier release would misread the cursor */
+#define SAVE_EVERY_MS   1000u
+#define LIVES_S         "86400"
 
 static void choose_name(struct import *im, const struct import_source *s)
 {
@@ -13,6 +14,7 @@ static void choose_name(struct import *im, const struct import_source *s)
     const struct import_plan *p = im->plan;
     struct hf_buf all = {0};
 
+    hf_buf_put_u8(&all, POSITION_FORMAT);
     hf_buf_printf(&all, "%d %" PRIu64 " %" PRIu64 " %d %d %d %d %d %s ", IMPORT_COUNTS, meta->applied_index,
                   p->database, (int)p->existing, p->has_keys, p->has_functions, p->has_users, p->has_settings,
                   p->topic_prefix);

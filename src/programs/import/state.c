@@ -9,6 +9,7 @@
 #include "dump/dump.h"
 #include "resp/resp.h"
 #include "store/items.h"
+#include "store/scatter.h"
 
 #include <inttypes.h>
 
@@ -127,7 +128,8 @@ static bool take_page(struct import *im, const struct import_shard *shard, uint6
     uint64_t next;
 
     hf_store_select(store, (unsigned)(at->stage % HF_DATABASES_MAX));
-    next = hf_store_scan(store, at->cursor, IMPORT_BATCH_KEYS - 10, collect_key, &page); /* it may visit a few more */
+    /* It may visit a few more keys. */
+    next = hf_store_scan_scattered(store, at->cursor, IMPORT_BATCH_KEYS - 10, collect_key, &page);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&page.keys)); is_ok && hf_reader_left(&in) != 0;)
         is_ok = take_key(im, store, hf_read_slice(&in));
     hf_buf_free(&page.keys);
