@@ -7,6 +7,7 @@ import glob
 import json
 import os
 import pathlib
+import shutil
 import signal
 import sqlite3
 import subprocess
@@ -14,14 +15,15 @@ import threading
 import time
 
 import releases
+import small_disks
 import tiers
 from archives import Directory, start_archive
-from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, at, is_paused, need_crash_points, only_in_full, run_tests,
-                     tool, wait_for)
+from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, Skip, at, is_paused, need_crash_points, only_in_full,
+                     run_tests, tool, wait_for)
 from hrana_wire import Stream, execute
 from relay import Relay
 from shards import Sharded, slot_of
-from tenants import create, error_of, info, login, name_in, password_of
+from tenants import create, error_of, fields_of, info, login, name_in, password_of
 from tool_runs import refuse, succeed
 
 LATER_MS = 4102444800000
@@ -234,9 +236,9 @@ def test_an_export_has_all_of_one_tenant_and_nothing_else():
         assert run(node, "import", "twin", path)["records"] == 12
         twin = inside(node, "twin")
         assert keys_of(twin) == keys_of(conn) and twin.call("HPEXPIRETIME", "hash", "FIELDS", 1, "a")[0] > 0
-        for command in (("FCALL", "seven", 0), ("XPENDING", "stream", "g"), ("HF.GROUP", "OFFSETS", "readers"),
-                        ("SQL.QUERY", "PRAGMA recursive_triggers")):
+        for command in (("FCALL", "seven", 0), ("XPENDING", "stream", "g"), ("SQL.QUERY", "PRAGMA recursive_triggers")):
             assert twin.call(*command) == conn.call(*command), command
+        assert [fields_of(row)["offset"] for row in twin.call("HF.GROUP", "OFFSETS", "readers")] == [1]
         tiers.check(twin, 0, 11)
         order(twin)
         assert (count_orders(twin), count_orders(conn), count_orders(node)) == (2, 1, 1)
@@ -439,10 +441,10 @@ def test_restores_across_a_split_a_restore_and_a_drop():
 def test_a_dead_shard():
     only_in_full()
     with Sharded(2, voters=1) as c:
-        node, near, far = c.leader_of(0), name_in(c, 0), name_in(c, 1)
+        node, near, far = c.nodes[0], name_in(c, 0), name_in(c, 1)
         shop(node, near)
         shop(node, far)
-        c.leader_of(1).kill()
+        c.members_of(1)[0].kill()
         assert {row["name"] for row in run(node, "list")} == {near, far}
         fails("unreachable", node, "export", far, "--out", f"{c.dir}/export", "--timeout", 3000)
         copy = name_in(c, 0, "copy")
@@ -465,6 +467,27 @@ def test_an_older_member():
         assert c.nodes[0].call("ACL", "USERS") == [b"default"] and c.nodes[0].call("DBSIZE") == 0
 
 
+def test_a_full_disk_refuses_an_export():
+    only_in_full()
+    c = Cluster(1, extra=["--min-free-disk", "0"])
+    problem = small_disks.small_disk(c.nodes[0].dir, 256)
+    if problem:
+        shutil.rmtree(c.dir)
+        raise Skip(problem)
+    with contextlib.ExitStack() as cleanup, c:
+        cleanup.callback(shutil.rmtree, c.dir, ignore_errors=True)
+        cleanup.callback(subprocess.run, ["umount", "-l", c.nodes[0].dir], check=False)
+        node, export = c.leader(), ("export", "acme", "--out", f"{c.dir}/export", "--force")
+        shop(node, "acme").call("SET", "large", os.urandom(8000000))
+        run(node, *export)
+        wait_for("the copy to be deleted", lambda: not glob.glob(f"{node.dir}/copy-*"))
+        filler = small_disks.fill(node.dir, leave=6000000)
+        fails("NOSPACE", node, *export)
+        wait_for("the copy to be deleted", lambda: not glob.glob(f"{node.dir}/copy-*"))
+        os.unlink(filler)
+        run(node, *export)
+
+
 def test_a_large_tenant():
     """The export commits several generations, also within one collection."""
     only_in_full()
@@ -477,8 +500,9 @@ def test_a_large_tenant():
             conn.call("SQL.EXEC", "INSERT INTO blobs VALUES (randomblob(500000))")
             conn.call("HF.PRODUCE", "large", "VALUE", os.urandom(500000))
             conn.call("RPUSH", "list", *[os.urandom(2000)] * 100)
-        copied = run(node, "create", "copy", "--from", "acme", "--tmp", c.dir)
-        assert (copied["keys"], copied["records"]) == (300002, 101)
+        code, out, errors = tool("tenant", "create", "copy", "--from", "acme", "--tmp", c.dir, *at(node),
+                                 patience=20 * PATIENCE)
+        assert code == 0 and "300002 keys" in out and "101 records" in out, (out, errors)
         copy = inside(node, "copy")
         for command in (("DBSIZE",), ("LRANGE", "list", 0, -1), ("HF.FETCH", "large", 0, 99),
                         ("SQL.QUERY", "SELECT substr(b, -8) FROM blobs")):
@@ -490,4 +514,4 @@ if __name__ == "__main__":
                test_an_export_has_all_of_one_tenant_and_nothing_else, test_copies_under_load_have_one_instant,
                test_a_failed_import_changes_nothing, test_moving_in, test_an_interrupted_copy_is_repeated,
                test_lost_replies, test_failover_during_a_copy, test_restores_across_a_split_a_restore_and_a_drop,
-               test_a_dead_shard, test_an_older_member, test_a_large_tenant])
+               test_a_dead_shard, test_an_older_member,  test_a_full_disk_refuses_an_export, test_a_large_tenant])

@@ -25,6 +25,7 @@
 #define RECONNECTS_MAX 20u     /* attempts in a row without progress */
 #define COPY_KEPT_MS   60000u  /* by a node that receives no request for it */
 #define KEEP_OPEN_MS   10000u
+#define REPORT_MS      3000
 
 /* ---- requesting a copy ------------------------------------------------------------------------------------ */
 
@@ -133,8 +134,35 @@ static redisReply *ask_for_point(struct hf_backup_source *b, char *why, size_t w
     return ask(b, REDIS_REPLY_ARRAY, why, why_size, command);
 }
 
+/* The node does not report its progress, so this shows the elapsed time. */
+static redisReply *await_tenant(struct hf_backup_source *b, uint64_t timeout_ms)
+{
+    redisContext *link = b->node_tool.link;
+    uint64_t began_ms = hf_tool_now_ms();
+    void *reply = NULL;
+    int is_written = 0;
+
+    if (redisAppendCommand(link, "HF.BACKUP START TENANT %s", b->tenant) != REDIS_OK)
+        return NULL;
+    while (!is_written)
+        if (redisBufferWrite(link, &is_written) != REDIS_OK)
+            return NULL;
+    while (poll(&(struct pollfd){.fd = link->fd, .events = POLLIN}, 1, REPORT_MS) <= 0) {
+        uint64_t waited_ms = hf_tool_now_ms() - began_ms;
+
+        if (hf_tool_is_stopped() || waited_ms >= timeout_ms) {
+            snprintf(link->errstr, sizeof link->errstr, "%s",
+                     hf_tool_is_stopped() ? "stopped" : "timed out; see --timeout");
+            return NULL;
+        }
+        if (!b->is_quiet)
+            fprintf(stderr, "collecting the data of %s on %s: %" PRIu64 " s\n", b->tenant, b->node, waited_ms / 1000);
+    }
+    return redisGetReply(link, &reply) == REDIS_OK ? reply : NULL;
+}
+
 /* A member's address may lead to another cluster with a tenant of the same name. */
-static redisReply *ask_for_tenant(struct hf_backup_source *b, char *why, size_t why_size)
+static redisReply *ask_for_tenant(struct hf_backup_source *b, uint64_t timeout_ms, char *why, size_t why_size)
 {
     redisReply *reply;
 
@@ -142,7 +170,7 @@ static redisReply *ask_for_tenant(struct hf_backup_source *b, char *why, size_t 
         snprintf(why, why_size, "%s is not a node of the same cluster", b->node);
         return NULL;
     }
-    reply = redisCommand(b->node_tool.link, "HF.BACKUP START TENANT %s", b->tenant);
+    reply = await_tenant(b, timeout_ms);
     b->is_transient = hf_tool_classify(&b->node_tool, reply) != HF_TOOL_ANSWERED;
     return expect(b, reply, REDIS_REPLY_ARRAY, why, why_size);
 }
@@ -168,7 +196,7 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
     }
     freeReplyObject(reply);
     if (b->tenant)
-        reply = ask_for_tenant(b, why, why_size);
+        reply = ask_for_tenant(b, timeout_ms, why, why_size);
     else
         reply = b->point != 0 ? ask_for_point(b, why, why_size) : ask_for_copy(b, why, why_size);
     if (!reply) {

@@ -6,7 +6,7 @@
 
 #define HF_BACKUP_IN_FLIGHT_MAX 4u
 
-/* The caller sets the first six members and zeroes the others. */
+/* The caller sets the first seven members and zeroes the others. */
 struct hf_backup_source {
     struct hf_tool *tool;
     const char *node; /* HOST:PORT */
@@ -14,6 +14,7 @@ struct hf_backup_source {
     enum hf_backup_records records;
     uint64_t point;     /* the restore point for which the node is prepared; 0 = none */
     const char *tenant; /* copy only its data; NULL = all */
+    bool is_quiet;      /* do not report the wait for that copy */
     /* Set by hf_backup_start: the node has verified the copy, and it contains live data only. */
     bool is_clean;
     bool is_transient; /* after it has failed for a tenant: another attempt may succeed */

@@ -14,18 +14,15 @@ struct fetch {
     struct hf_backup_info *info;
     uint64_t file_bytes;
     bool is_transient; /* a failure of this round may pass */
-    bool is_reported;  /* the progress */
     char why[HF_WHY_BYTES / 2];
 };
 
 static enum hf_backup_outcome fetch_from(struct fetch *f, const char *node)
 {
-    struct hf_backup_source source = {.tool = f->tool, .node = node, .tenant = f->name};
+    struct hf_backup_source source = {
+        .tool = f->tool, .node = node, .tenant = f->name, .is_quiet = f->target->is_quiet};
     enum hf_backup_outcome outcome;
 
-    if (!f->target->is_quiet && !f->is_reported)
-        fprintf(stderr, "collecting the data of the tenant %s\n", f->name);
-    f->is_reported = true;
     *f->info = (struct hf_backup_info){0};
     if (!hf_backup_start(&source, f->info, f->why, sizeof f->why)) {
         f->is_transient |= source.is_transient;
