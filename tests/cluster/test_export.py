@@ -137,18 +137,19 @@ def test_losses_are_named_and_a_target_avoids_them():
             ["XADD", "wide", "1-1", "n" * 16378, "v" * 16378, "f", "w" * 2097146],
             ["HF.SESSION", "OPEN", 600_000], ["HF.TOPIC", "CREATE", "orders"], ["SCRIPT", "LOAD", "return 1"],
             ["SQL.EXEC", "CREATE TABLE t(x)"],
-            ["ACL", "SETUSER", "ada", "on", ">secret"], ["HSET", "h", "a", 1, "b", 2, "c", 3],
+            ["HF.TENANT", "CREATE", "ada", "secret"], ["HSET", "h", "a", 1, "b", 2, "c", 3],
             ["HPEXPIREAT", "h", LATER, "FIELDS", 1, "a"], ["HPEXPIREAT", "h", LATER + 60_000, "FIELDS", 1, "c"],
             *(["XADD", "s", "IDMP", who, i, "*", "f", "v"] for who, i in ("p1", "p2", "q1")),
             ["XGROUP", "CREATE", "s", "g", 0], ["XREADGROUP", "GROUP", "g", "x", "STREAMS", "s", ">"]])
         first = node.call("XRANGE", "s", "-", "+")[0][0]
         node.call("XNACK", "s", "g", "FAIL", "IDS", 1, first)
+        run_all(node.conn(), [["AUTH", "ada", "secret"], ["SET", "private", "v"], ["RESET"]])
 
         result, err = export(*at(node), "--rdb", path)
         assert set(result["losses"].values()) == {1} and result["keys"] == 4, result
         for text in ('1 lock ("lock\\x1b")', '1 topic ("orders")', '1 user ("ada")', 'expiring fields ("h")'):
             assert text in err, err
-        assert "1 SQL database" in err, err
+        assert "1 SQL database" in err and "1 tenant: omitted" in err, err
         with loaded("redis7", path) as server:
             assert 0 < server.call("PTTL", "leased") <= 600_000 and server.call("HLEN", "h") == 3
             assert server.call("XPENDING", "s", "g")[3] == [[b"released", b"1"], [b"x", b"2"]]

@@ -7,6 +7,7 @@
 #include "store/items.h"
 #include "store/long.h"
 #include "store/pages.h"
+#include "store/realms.h"
 
 #define WRITE_BYTES     (256u << 10)
 #define WRITE_STEPS_MAX 65536u /* between two calls of `write`, through which the caller cancels */
@@ -230,12 +231,23 @@ static bool note_script(void *data, struct hf_slice sha, struct hf_slice source)
     return true;
 }
 
+static uint64_t count_tenants(struct hf_store *s)
+{
+    struct hf_realm realm;
+    uint64_t n = 0;
+
+    for (uint64_t id = 0; (id = hf_store_realm_next(s, HF_REALMS_ALL, id)) != 0;)
+        n += hf_store_realm_get(s, id, &realm) && realm.state == HF_REALM_LIVE;
+    return n;
+}
+
 static void note_losses(struct export_run *run)
 {
     struct hf_export *e = run->e;
 
     e->losses[HF_LOSS_TABLES].n +=
         (hf_store_pages_state(run->store).n_pages != 0) + hf_pages_totals(hf_store_pages(run->store)).n_named;
+    e->losses[HF_LOSS_TENANTS].n += count_tenants(run->store);
     if (e->follows_shard) /* the others are common to all shards */
         return;
     e->losses[HF_LOSS_LEASES].n = hf_store_lease_count(run->store);
