@@ -34,3 +34,8 @@ void hf_store_subscribers_visit(struct hf_store *s, unsigned kind,
     (void)cb;
     (void)data;
 }
+
+bool hf_subscribers_are_valid(const struct hf_subscribers *row)
+{
+    return row->kind < HF_SUBSCRIBER_KINDS;
+}
