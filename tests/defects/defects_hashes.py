@@ -17,11 +17,11 @@ defect("due-field-is-dead-at-once", "R4", "a read takes a due field of a hash fo
        case="schedules test_r04_a_key_that_was_seen_dead_stays_dead")
 
 defect("rename-forgets-due-fields", "", "nobody removes the fields that expire in a hash that was renamed",
-       (ITEMS, "    store_subtract(s, cell->row);\n    cache_erase(store_cache(s), cell);\n    old = old ? cache_find(",
+       (ITEMS, "    store_subtract(s, cell->row);\n    store_erase(s, cell);\n    old = old ? cache_find(",
         "    if ($rename-forgets-due-fields && type_has_items(type)) {\n        struct item_sum sum;\n\n"
         "        sum_read(value.data, &sum);\n        sum.due = 0;\n        sum_write(value.data, &sum);\n    }\n"
         "    store_subtract(s, cell->row);\n    if ($renamed-tree-is-freed)\n        dropped_add(s, cell->row);\n"
-        "    cache_erase(store_cache(s), cell);\n    old = old ? cache_find("),
+        "    store_erase(s, cell);\n    old = old ? cache_find("),
        case=MODEL)
 
 defect("renamed-tree-is-freed", "", "renaming a hash frees the nodes of its tree, which the new key still needs",
