@@ -24,9 +24,9 @@ defect("cleanup-keeps-keys", "R210", "the cleanup ends although keys of other sh
 
 defect("user-is-not-copied", "R201", "the common log omits changes of users",
        ("src/machine/common/capture.c",
-        "    common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n",
+        "    common_note(&c->notes, COMMON_USER, name);\n",
         "    if (!$user-is-not-copied)\n"
-        "        common_note(&((struct hf_common_capture *)data)->notes, COMMON_USER, name);\n"),
+        "        common_note(&c->notes, COMMON_USER, name);\n"),
        case=INHERITS)
 
 defect("view-lowers-the-level", "R221", "a node takes another shard's feature level from a member without a state",

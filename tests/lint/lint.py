@@ -103,8 +103,8 @@ LAYERS = {
     },
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
-                 "tenant entry",
-        "client": "acl audit command local pipeline sql tls uv mesh",
+                 "acl tenant entry",
+        "client": "acl audit command local pipeline sql store tls uv mesh",
         "load": "command dispatch sql",
         "notify": "acl command local dispatch mesh store",
         "redis": "acl audit client resp command local dispatch load mesh notify pipeline route sql tls",
@@ -157,7 +157,7 @@ PUBLIC = {
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_pages realms redo "
-             "rewrite runs sample scatter settings size subscribers usage verify watch",
+             "rewrite runs sample scatter settings size subscribers usage users verify watch",
     "records": "owner remote",
     "dialect": "computed dialect",
     "engine": "btree schema",
@@ -168,7 +168,7 @@ PUBLIC = {
                "realm stored_map tenant_events tenant_ops subscription usage",
     "archive": "point",
     "rdb": "file_write",
-    "acl": "caller kafka passwords reach rights tenant_record tenants",
+    "acl": "binding caller kafka passwords reach rights tenant_record tenants",
     "coord": "edit once users",
     "script": "cache",
     "export": "tenant",
