@@ -53,7 +53,8 @@ def check_writes(conn, name):
              ("SELECT", 0), ("EXEC",))
     conn.call("SQL.EXEC", "DATABASE", "default", *insert[1:])
     conn.call("HF.TXN", "THEN", 1, 3, *insert)
-    conn.call(*insert)
+    once = "HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, *insert
+    assert conn.call(*once) == conn.call(*once)
 
 
 def check_data(conn, name, n=4):

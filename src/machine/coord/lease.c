@@ -13,6 +13,7 @@
 #include "common/common.h"
 #include "coord/coord.h"
 #include "coord/lifetime.h"
+#include "store/realm_grants.h"
 
 /* ---- grant, keep, end, list ---------------------------------------------------------------------- */
 
@@ -33,7 +34,8 @@ static void apply_grant(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
 
     if (lease.ttl_ms < HF_LEASE_TTL_MS_MIN || lease.ttl_ms > HF_LEASE_TTL_MS_MAX)
         in->failed = true;
-    if (!hf_reader_done(in) || hf_common_refuses(cx, true, out))
+    if (!hf_reader_done(in) || hf_common_refuses(cx, true, out) ||
+        coord_tenant_has_all(cx->store, HF_COUNT_LEASES, hf_store_lease_count(cx->store), out))
         return;
     if (!hf_apply_give_revision(cx)) {
         hf_reply_error(out, HF_ERR_REVISION_GIVEN);
@@ -41,7 +43,10 @@ static void apply_grant(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     }
     lease.expires_at_ms = hf_expiry_from_now(cx->now_ms, lease.ttl_ms);
     if (!hf_store_lease_put(cx->store, &lease)) {
-        hf_reply_errorf(out, "ERR there are %u leases: revoke some, or wait until some expire", HF_LEASES_MAX);
+        if (hf_store_entered(cx->store) != 0)
+            hf_reply_errorf(out, COORD_ERR_TENANTS_FULL, HF_REALMS_GRANTS_MAX, "leases");
+        else
+            hf_reply_errorf(out, "ERR there are %u leases: revoke some, or wait until some expire", HF_LEASES_MAX);
         return;
     }
     hf_owner_put(cx, lease.id, cx->user.len != 0 ? cx->user : hf_slice_str("default"));
@@ -161,7 +166,7 @@ static void apply_attach(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         return;
     }
     for (uint32_t i = 0; i < n; i++)
-        n_attached += attach(cx, id, hf_read_slice(&keys));
+        n_attached += attach(cx, hf_store_grant_id(cx->store, id), hf_read_slice(&keys));
     hf_reply_int(out, n_attached);
 }
 

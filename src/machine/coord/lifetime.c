@@ -6,6 +6,17 @@
 #include "common/common.h"
 #include "coord/coord.h"
 
+bool coord_tenant_has_all(struct hf_store *s, enum hf_realm_count count, uint32_t n, struct hf_reply *out)
+{
+    struct hf_realm_note note;
+
+    if (hf_realm_note(s, hf_store_entered(s), &note) == HF_REALM_ABSENT || n < note.counts[count])
+        return false;
+    hf_reply_errorf(out, "ERR the tenant has reached its limit of %u %s some, or wait until some expire",
+                    note.counts[count], count == HF_COUNT_LEASES ? "leases: revoke" : "sessions: close");
+    return true;
+}
+
 int coord_plan_id(struct hf_plan *plan, const struct hf_args *args)
 {
     uint64_t id;

@@ -4,6 +4,7 @@
 #define HF_COORD_LIFETIME_H
 
 #include "acl/caller.h"
+#include "command/realm.h"
 
 struct coord_lifetime {
     uint64_t id;
@@ -32,6 +33,11 @@ struct coord_kind {
     /* Checks the user's permission to renew or to end the object. Returns true after writing an error. */
     bool (*refuses)(struct hf_apply_ctx *cx, uint64_t id, bool ends, struct hf_reply *out);
 };
+
+/* Checks the limit of the entered realm, which has n leases or sessions. Returns true after writing an error. */
+bool coord_tenant_has_all(struct hf_store *s, enum hf_realm_count count, uint32_t n, struct hf_reply *out);
+/* With a number and "leases" or "sessions". */
+#define COORD_ERR_TENANTS_FULL "ERR the tenants of this shard have %u %s: wait until some expire"
 
 /* Plans a subcommand whose first argument is an id. */
 int coord_plan_id(struct hf_plan *plan, const struct hf_args *args);

@@ -17,6 +17,7 @@
 #include "common/absent.h"
 #include "common/common.h"
 #include "coord/coord.h"
+#include "store/realm_grants.h"
 
 #include <inttypes.h>
 
@@ -63,7 +64,7 @@ static void apply_lock(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     struct hf_slice owner = hf_read_slice(in);
     int64_t ttl_ms = hf_payload_int64(in);
     uint64_t lease_id = hf_read_u64(in);
-    struct hf_row row = {.type = HF_TYPE_LOCK, .version = cx->revision, .lease = lease_id, .value = owner};
+    struct hf_row row = {.type = HF_TYPE_LOCK, .version = cx->revision, .value = owner};
     struct hf_row old;
     struct hf_lease lease;
 
@@ -99,6 +100,8 @@ static void apply_lock(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     }
     if (lease_id == 0)
         row.expires_at_ms = hf_expiry_from_now(cx->now_ms, ttl_ms);
+    else
+        row.lease = hf_store_grant_id(cx->store, lease_id);
     hf_store_put(cx->store, key, &row);
     hf_reply_int(out, (int64_t)row.version);
 }

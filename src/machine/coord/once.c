@@ -22,6 +22,7 @@
 #include "common/common.h"
 #include "coord/coord.h"
 #include "coord/lifetime.h"
+#include "store/realm_grants.h"
 
 #include <inttypes.h>
 
@@ -240,15 +241,21 @@ static void apply_open(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 {
     struct hf_session session = {.id = cx->revision, .ttl_ms = hf_payload_int64(in)};
     uint32_t n_max = hf_stored_is_sharded(cx->store) ? HF_COMMON_SESSIONS_MAX : HF_SESSIONS_MAX;
+    uint32_t n = hf_store_session_count(cx->store);
+    bool is_tenant = hf_store_entered(cx->store) != 0;
 
     if (session.ttl_ms < HF_SESSION_TTL_MS_MIN || session.ttl_ms > HF_SESSION_TTL_MS_MAX)
         in->failed = true;
-    if (!hf_reader_done(in) || (cx->user.len != 0 && hf_common_refuses(cx, true, out)))
+    if (!hf_reader_done(in) || (cx->user.len != 0 && hf_common_refuses(cx, true, out)) ||
+        coord_tenant_has_all(cx->store, HF_COUNT_SESSIONS, n, out))
         return;
     session.expires_at_ms = hf_expiry_from_now(cx->now_ms, session.ttl_ms);
     session.lowest_seq = 1;
-    if (hf_store_session_count(cx->store) >= n_max || !hf_store_session_put(cx->store, &session)) {
-        hf_reply_errorf(out, "ERR there are %u sessions: close some, or wait until some expire", n_max);
+    if ((!is_tenant && n >= n_max) || !hf_store_session_put(cx->store, &session)) {
+        if (is_tenant)
+            hf_reply_errorf(out, COORD_ERR_TENANTS_FULL, HF_REALMS_GRANTS_MAX, "sessions");
+        else
+            hf_reply_errorf(out, "ERR there are %u sessions: close some, or wait until some expire", n_max);
         return;
     }
     hf_owner_put(cx, session.id, cx->user);

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "command/common_head.h"
 #include "command/stored_map.h"
+#include "store/realm_grants.h"
 #include "store/realm_pages.h"
 #include "tenant/internal.h"
 #include "topic/realm.h"
@@ -10,11 +11,24 @@
 #define STEP_REALMS     8u
 #define STEP_VISITS_MAX 1024u /* including realms that wait */
 
+/* The keys are flushed first, so that the end of their leases causes no events. */
+static bool end_grants(struct hf_store *s, uint64_t realm)
+{
+    bool is_done;
+
+    if (hf_store_realm_size(s, realm).keys != 0)
+        (void)hf_store_realm_delete_some(s, realm, 0);
+    (void)hf_store_enter(s, realm);
+    is_done = hf_store_leases_end_some(s, STEP_ROWS) && hf_store_sessions_close_some(s, STEP_ROWS);
+    (void)hf_store_enter(s, 0);
+    return is_done;
+}
+
 /* Releases a part of what a dead realm has outside its rows. Returns true if nothing is left. */
 static bool release_some(struct hf_apply_ctx *cx, uint64_t realm, bool is_foreign)
 {
     hf_store_realm_drop_pages(cx->store, realm);
-    return hf_broker_realm_release(cx, realm, is_foreign);
+    return hf_broker_realm_release(cx, realm, is_foreign) && end_grants(cx->store, realm);
 }
 
 static struct hf_map *map_of(struct hf_store *s)

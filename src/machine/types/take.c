@@ -10,6 +10,7 @@
 #include "command/ops.h"
 #include "command/stored_map.h"
 #include "store/items.h"
+#include "store/realm_grants.h"
 #include "types/collection.h"
 #include "types/types.h"
 
@@ -72,11 +73,28 @@ static bool is_worth_keeping(struct hf_slice flat)
     return tag != HF_REPLY_NULL && tag != HF_REPLY_NULL_ARRAY && tag != HF_REPLY_ERROR;
 }
 
+static uint64_t realm_of(struct hf_reader command)
+{
+    if (hf_read_u16(&command) != HF_OP_IN)
+        return 0;
+    command = hf_reader(hf_read_slice(&command));
+    return hf_carrier_read(&command).realm;
+}
+
+static void keep(struct hf_store *s, uint64_t realm, uint64_t session, uint64_t seq, struct hf_slice reply)
+{
+    if (realm != 0)
+        hf_store_session_keep_for(s, realm, session, seq, reply);
+    else if (hf_store_session_has_room(s, session))
+        hf_store_session_keep(s, session, &(struct hf_session_result){.seq = seq, .reply = reply});
+}
+
 static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     uint64_t session = hf_read_u64(in), seq = hf_read_u64(in);
     struct hf_slice known = hf_read_slice(in);
     struct hf_reader command = *in;
+    uint64_t realm = realm_of(command);
     struct hf_session_result kept;
     struct hf_reply taken = {0}; /* also where nobody waits for it: whether it is kept depends on it */
     bool has_session;
@@ -99,10 +117,8 @@ static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     }
     hf_apply_nested(cx, &command, &taken);
     in->failed = command.failed;
-    if (!in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)) &&
-        hf_store_session_has_room(cx->store, session))
-        hf_store_session_keep(cx->store, session,
-                              &(struct hf_session_result){.seq = seq, .reply = hf_buf_slice(&taken.buf)});
+    if (!in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)))
+        keep(cx->store, realm, session, seq, hf_buf_slice(&taken.buf));
     if (!out->discard)
         hf_buf_put(&out->buf, taken.buf.data, taken.buf.len);
     hf_reply_free(&taken);

@@ -468,13 +468,13 @@ static uint32_t show_key(const struct hf_store *s, unsigned place, struct hf_sli
 void hf_store_lease_keys(struct hf_store *s, uint64_t id, uint32_t n_max, void (*cb)(void *data, struct hf_slice key),
                          void *data)
 {
-    const struct grant *g = grants_find(&s->leases.t, id);
+    const struct grant *g = grants_find_own(s, &s->leases.t, id);
     const struct hf_heap *heap = g ? &((const struct lease *)g)->rows : NULL;
     struct row **changed;
     uint32_t n, next = 0, i = 0;
     sqlite3_stmt *st;
 
-    if (s->err != 0 || !g || g->is_ended)
+    if (!g)
         return;
     n = heap->n;
     changed = hf_malloc((n + 1) * sizeof(struct row *));
@@ -483,7 +483,7 @@ void hf_store_lease_keys(struct hf_store *s, uint64_t id, uint32_t n_max, void (
     qsort(changed, n, sizeof changed[0], compare_rows);
     st = store_stmt(s, STMT_DUE_LEASE);
     if (st) {
-        sqlite3_bind_int64(st, 1, -(int64_t)id);
+        sqlite3_bind_int64(st, 1, -(int64_t)g->id);
         bind_slice(st, 3, hf_slice(NULL, 0));
     }
     while (st && i < n_max && store_step(s, STMT_DUE_LEASE)) {

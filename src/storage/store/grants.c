@@ -38,14 +38,93 @@ struct grant *grants_find(const struct grants *t, uint64_t id)
     return hf_table_find(&t->table, hash_id(id));
 }
 
-struct grant *grants_from(const struct grants *t, uint64_t from)
+struct grant *grants_find_own(const struct hf_store *s, const struct grants *t, uint64_t id)
 {
-    struct grant *g = grants_find(t, from);
+    struct grant *g = s->err == 0 ? grants_find(t, hf_store_grant_id(s, id)) : NULL;
+
+    return g && !g->is_ended && g->owner->realm == s->realms.entered ? g : NULL;
+}
+
+struct grant *grants_from(const struct hf_store *s, const struct grants *t, uint64_t from)
+{
+    struct grant *g = grants_find_own(s, t, from);
 
     if (!g)
-        for (g = HF_LIST_FIRST(struct grant, &t->all, in_all); g && g->id < from; g = grant_next(g))
-            ;
+        g = HF_LIST_FIRST(struct grant, &grants_owner(t, s->realms.entered)->all, in_all);
+    while (g && grant_shown_id(g) < from)
+        g = grant_next(g);
     return g;
+}
+
+/* ---- owners -------------------------------------------------------------------------------------- */
+
+const struct grant_owner *grants_owner(const struct grants *t, uint64_t realm)
+{
+    static const struct grant_owner empty;
+    const struct grant_owner *owner = realm != 0 ? hf_table_find(&t->owners, hash_id(realm)) : &t->root;
+
+    return owner ? owner : &empty;
+}
+
+struct grant_owner *grants_hold_owner(struct grants *t, uint64_t realm)
+{
+    struct grant_owner *owner = realm != 0 ? hf_table_find(&t->owners, hash_id(realm)) : &t->root;
+
+    if (!owner) {
+        owner = hf_calloc(1, sizeof *owner);
+        owner->realm = realm;
+        hf_table_add(&t->owners, &owner->link, hash_id(realm));
+    }
+    return owner;
+}
+
+void grants_release_owner(struct grants *t, struct grant_owner *owner)
+{
+    if (owner == &t->root || owner->n != 0 || owner->result_bytes != 0)
+        return;
+    hf_table_remove(&t->owners, &owner->link);
+    hf_free(owner);
+}
+
+bool grants_have_room(const struct grants *t, uint64_t realm, uint32_t root_max)
+{
+    return realm != 0 ? t->n - t->root.n < HF_REALMS_GRANTS_MAX : t->root.n < root_max;
+}
+
+static size_t end_counter(uint64_t realm)
+{
+    return realm != 0 ? 1 + realm % (GRANT_END_COUNTERS - 1) : 0;
+}
+
+uint64_t grants_ends(const struct grants *t, uint64_t realm)
+{
+    return t->n_ends[end_counter(realm)];
+}
+
+/* The sessions of nodes have a higher bit, and random ones below it. */
+static bool is_in_realm(uint64_t id)
+{
+    return id / HF_LEASE_IN_REALM == 1;
+}
+
+bool grants_count_row(uint32_t n[2], uint64_t id, uint64_t realm, uint32_t root_max)
+{
+    if (id == 0 || id > INT64_MAX)
+        return false;
+    return realm != 0 ? is_in_realm(id) && ++n[1] <= HF_REALMS_GRANTS_MAX : ++n[0] <= root_max;
+}
+
+void grants_freeze_owners(const struct grants *t, struct hf_buf *steps, enum stmt put, enum stmt erase)
+{
+    for (uint32_t i = 0; i < t->n_removed; i++)
+        if (is_in_realm(t->removed[i]))
+            steps_put(steps, erase, "i", -(int64_t)t->removed[i]);
+    for (uint32_t i = 0; i < t->dirty.n; i++) {
+        const struct grant *g = t->dirty.at[i];
+
+        if (g->owner->realm != 0 && !g->is_stored)
+            steps_put(steps, put, "iiii", -(int64_t)g->id, (int64_t)g->owner->realm, INT64_C(0), INT64_C(0));
+    }
 }
 
 /* ---- changes ------------------------------------------------------------------------------------- */
@@ -62,9 +141,10 @@ void grants_mark(struct grants *t, struct grant *g)
     g->dirty_pos = t->dirty.n;
 }
 
-void grants_insert(struct grants *t, struct grant *g)
+void grants_insert(struct grants *t, struct grant *g, uint64_t realm)
 {
-    struct grant *before = HF_LIST_LAST(struct grant, &t->all, in_all);
+    struct grant_owner *owner = grants_hold_owner(t, realm);
+    struct grant *before = HF_LIST_LAST(struct grant, &owner->all, in_all);
 
     HF_ASSERT(g->id != 0);
     HF_ASSERT(g->id <= INT64_MAX);
@@ -72,7 +152,10 @@ void grants_insert(struct grants *t, struct grant *g)
     hf_table_add(&t->table, &g->link, hash_id(g->id));
     while (before && before->id > g->id)
         before = HF_LIST_PREV(struct grant, before, in_all);
-    hf_list_insert_after(&t->all, before ? &before->in_all : NULL, &g->in_all);
+    hf_list_insert_after(&owner->all, before ? &before->in_all : NULL, &g->in_all);
+    g->owner = owner;
+    owner->n++;
+    owner->n_live++;
     t->n++;
     hf_heap_insert(&t->due, &by_expiry, g);
     grants_mark(t, g);
@@ -101,7 +184,8 @@ void grants_end(struct grants *t, struct grant *g)
 {
     HF_ASSERT(!g->is_ended);
     hf_heap_remove(&t->due, &by_expiry, g);
-    t->n_ends++;
+    t->n_ends[end_counter(g->owner->realm)]++;
+    g->owner->n_live--;
     g->is_ended = true;
     hf_heap_insert(&t->ended, &by_id, g);
 }
@@ -111,6 +195,7 @@ void grants_revive(struct grants *t, struct grant *g, int64_t ttl_ms, int64_t ex
     HF_ASSERT(g->is_ended);
     hf_heap_remove(&t->ended, &by_id, g);
     g->is_ended = false;
+    g->owner->n_live++;
     g->ttl_ms = ttl_ms;
     g->expires_at_ms = expires_at_ms;
     hf_heap_insert(&t->due, &by_expiry, g);
@@ -152,7 +237,10 @@ void grants_remove(struct grants *t, struct grant *g)
     dirty_remove(t, g);
     hf_heap_remove(g->is_ended ? &t->ended : &t->due, g->is_ended ? &by_id : &by_expiry, g);
     hf_table_remove(&t->table, &g->link);
-    hf_list_remove(&t->all, &g->in_all);
+    hf_list_remove(&g->owner->all, &g->in_all);
+    g->owner->n--;
+    g->owner->n_live -= !g->is_ended;
+    grants_release_owner(t, g->owner);
     t->n--;
 }
 
@@ -168,6 +256,11 @@ void grants_written(struct grants *t)
 
 void grants_free(struct grants *t)
 {
+    for (struct grant_owner *owner = hf_table_first(&t->owners), *next; owner; owner = next) {
+        next = hf_table_next(&t->owners, &owner->link);
+        hf_free(owner);
+    }
+    hf_table_free(&t->owners);
     hf_table_free(&t->table);
     hf_heap_free(&t->due);
     hf_heap_free(&t->ended);
@@ -180,9 +273,9 @@ void grants_free(struct grants *t)
 
 void grants_check(const struct grants *t, int64_t now_ms)
 {
-    uint32_t n = 0, n_ended = 0, n_dirty = 0;
+    uint32_t n = 0, n_ended = 0, n_dirty = 0, n_live = t->root.n_live;
 
-    HF_LIST_EACH (const struct grant, g, &t->all, in_all) {
+    for (const struct grant *g = grants_next(t, NULL); g; g = grants_next(t, g)) {
         n++;
         n_ended += g->is_ended;
         n_dirty += g->dirty_pos != 0;
@@ -193,6 +286,9 @@ void grants_check(const struct grants *t, int64_t now_ms)
         HF_ASSERT(g->dirty_pos == 0 || t->dirty.at[g->dirty_pos - 1] == g);
         HF_ASSERT(g->dirty_pos != 0 || g->is_stored);
     }
+    for (const struct grant_owner *o = hf_table_first(&t->owners); o; o = hf_table_next(&t->owners, &o->link))
+        n_live += o->n_live;
+    HF_ASSERT(n_live == t->due.n);
     HF_ASSERT(n == t->n);
     HF_ASSERT(n_ended == t->ended.n);
     HF_ASSERT(n - n_ended == t->due.n);

@@ -106,7 +106,7 @@ struct before {
     uint64_t next_dropped, nodes_made;
     struct page_head page_head;
     struct places places;
-    struct hf_buf granted; /* id, ttl and expiry of leases before each change; expiry 0 = not live */
+    struct hf_buf granted; /* id, ttl, expiry and realm of leases before each change; expiry 0 = not live */
     struct flushed flushed;
 };
 

@@ -14,6 +14,11 @@ static struct lease *find(const struct leases *t, uint64_t id)
     return (struct lease *)grants_find(&t->t, id);
 }
 
+static struct lease *find_own(const struct hf_store *s, uint64_t id)
+{
+    return (struct lease *)grants_find_own(s, &s->leases.t, id);
+}
+
 static void compute_digest(struct leases *t, struct lease *l)
 {
     uint8_t canon[24];
@@ -22,11 +27,12 @@ static void compute_digest(struct leases *t, struct lease *l)
     hf_store_u64(canon, l->g.id);
     hf_store_u64(canon + 8, (uint64_t)l->g.ttl_ms);
     hf_store_u64(canon + 16, (uint64_t)l->g.expires_at_ms);
-    h = hf_hash128_seeded(canon, sizeof canon, STORE_LEASE_SEED);
+    h = hf_hash128_seeded(canon, sizeof canon, STORE_LEASE_SEED + l->g.owner->realm);
     grants_set_digest(&t->t, &l->g, h.low64, h.high64);
 }
 
-static struct lease *insert(struct leases *t, uint64_t id, int64_t ttl_ms, int64_t expires_at_ms, uint64_t n_keys)
+static struct lease *insert(struct leases *t, uint64_t realm, uint64_t id, int64_t ttl_ms, int64_t expires_at_ms,
+                            uint64_t n_keys)
 {
     struct lease *l = hf_calloc(1, sizeof *l);
 
@@ -34,7 +40,7 @@ static struct lease *insert(struct leases *t, uint64_t id, int64_t ttl_ms, int64
     l->g.ttl_ms = ttl_ms;
     l->g.expires_at_ms = expires_at_ms;
     l->n_keys = n_keys;
-    grants_insert(&t->t, &l->g);
+    grants_insert(&t->t, &l->g, realm);
     compute_digest(t, l);
     return l;
 }
@@ -47,8 +53,10 @@ static void lease_free(struct lease *l)
 
 void leases_free(struct leases *t)
 {
-    HF_LIST_EACH_SAFE (struct grant, g, &t->t.all, in_all)
+    for (struct grant *g = grants_next(&t->t, NULL), *next; g; g = next) {
+        next = grants_next(&t->t, g);
         lease_free((struct lease *)g);
+    }
     grants_free(&t->t);
 }
 
@@ -62,12 +70,12 @@ void lease_remove(struct hf_store *s, struct lease *l)
     lease_free(l);
 }
 
-struct lease *lease_put_back(struct leases *t, uint64_t id, int64_t ttl_ms, int64_t expires_at_ms)
+struct lease *lease_put_back(struct leases *t, uint64_t realm, uint64_t id, int64_t ttl_ms, int64_t expires_at_ms)
 {
     struct lease *l = find(t, id);
 
     if (!l)
-        return insert(t, id, ttl_ms, expires_at_ms, 0);
+        return insert(t, realm, id, ttl_ms, expires_at_ms, 0);
     if (l->g.is_ended)
         grants_revive(&t->t, &l->g, ttl_ms, expires_at_ms);
     else
@@ -110,11 +118,9 @@ void leases_count(struct hf_store *s, int64_t expires_at_ms, bool is_new)
 
 void leases_forget_keys(struct leases *t)
 {
-    HF_LIST_EACH (struct grant, g, &t->t.all, in_all) {
+    HF_LIST_EACH (struct grant, g, &t->t.root.all, in_all) {
         struct lease *l = (struct lease *)g;
 
-        if (g->id & HF_LEASE_IN_REALM)
-            continue;
         l->rows.n = 0;
         if (l->n_keys == 0)
             continue;
@@ -125,7 +131,7 @@ void leases_forget_keys(struct leases *t)
 
 static void report(const struct hf_store *s, uint64_t id, bool is_renewal)
 {
-    if (s->watch)
+    if (s->watch && !(id & HF_LEASE_IN_REALM))
         s->watch->on_lease(s->watch->data, id, is_renewal);
 }
 
@@ -144,7 +150,7 @@ int leases_load(const struct refusal *r, struct leases *out, uint64_t sum[2])
     struct leases one = {0};
     sqlite3_stmt *st = NULL;
     int64_t is_there = 0;
-    uint64_t n = 0;
+    uint32_t n[2] = {0};
     int err = 0, rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'leases'", &is_there);
 
     sum[0] = sum[1] = 0;
@@ -153,17 +159,17 @@ int leases_load(const struct refusal *r, struct leases *out, uint64_t sum[2])
     if (rc == SQLITE_OK && !is_there)
         return 0;
     if (rc == SQLITE_OK)
-        rc = sqlite3_prepare_v2(r->db, "SELECT id, ttl_ms, expires_at, key_count FROM leases ORDER BY id", -1, &st,
-                                NULL);
+        rc = sqlite3_prepare_v2(r->db, GRANTS_SQL("leases", "key_count"), -1, &st, NULL);
     if (rc != SQLITE_OK)
         return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table leases");
     while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         int64_t id = sqlite3_column_int64(st, 0), n_keys = sqlite3_column_int64(st, 3);
+        uint64_t realm = (uint64_t)sqlite3_column_int64(st, 4);
 
-        if (id <= 0 || n_keys < 0 || ++n > HF_LEASES_MAX) {
+        if (n_keys < 0 || !grants_count_row(n, (uint64_t)id, realm, HF_LEASES_MAX)) {
             err = disk_refuse(r, HF_E_CORRUPT, "table leases has an invalid row");
         } else {
-            struct lease *l = insert(out ? out : &one, (uint64_t)id, sqlite3_column_int64(st, 1),
+            struct lease *l = insert(out ? out : &one, realm, (uint64_t)id, sqlite3_column_int64(st, 1),
                                      sqlite3_column_int64(st, 2), (uint64_t)n_keys);
 
             sum[0] += l->g.digest[0];
@@ -214,6 +220,7 @@ void leases_freeze(struct hf_store *s)
         steps_put(&s->table_steps, STMT_LEASE_PUT, "iiii", (int64_t)l->g.id, l->g.ttl_ms, l->g.expires_at_ms,
                   (int64_t)l->n_keys);
     }
+    grants_freeze_owners(t, &s->table_steps, STMT_LEASE_PUT, STMT_LEASE_DELETE);
     grants_written(t);
 }
 
@@ -223,7 +230,7 @@ void leases_check(const struct hf_store *s)
     uint64_t sum[2] = {0}, n_keys = 0;
 
     grants_check(t, s->meta.log_time_ms);
-    HF_LIST_EACH (struct grant, g, &t->all, in_all) {
+    for (const struct grant *g = grants_next(t, NULL); g; g = grants_next(t, g)) {
         const struct lease *l = (const struct lease *)g;
 
         HF_ASSERT(l->rows.n <= l->n_keys);
@@ -243,22 +250,23 @@ void leases_check(const struct hf_store *s)
 
 bool hf_store_lease_put(struct hf_store *s, const struct hf_lease *lease)
 {
-    struct lease *l = find(&s->leases, lease->id);
+    uint64_t id = hf_store_grant_id(s, lease->id), realm = s->realms.entered;
+    struct lease *l = find(&s->leases, id);
 
     if (s->err != 0)
         return false;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(lease->expires_at_ms >= 0);
-    if (!l && s->leases.t.n >= HF_LEASES_MAX)
+    if (l ? l->g.owner->realm != realm : !grants_have_room(&s->leases.t, realm, HF_LEASES_MAX))
         return false;
-    undo_save_lease(s, lease->id);
-    report(s, lease->id, l != NULL);
+    undo_save_lease(s, id);
+    report(s, id, l != NULL);
     s->expiries_set++;
     if (l) {
         grants_renew(&s->leases.t, &l->g, lease->ttl_ms, lease->expires_at_ms);
         compute_digest(&s->leases, l);
     } else {
-        insert(&s->leases, lease->id, lease->ttl_ms, lease->expires_at_ms, 0);
+        insert(&s->leases, realm, id, lease->ttl_ms, lease->expires_at_ms, 0);
     }
     leases_advance(s, s->meta.log_time_ms);
     return true;
@@ -266,13 +274,13 @@ bool hf_store_lease_put(struct hf_store *s, const struct hf_lease *lease)
 
 bool hf_store_lease_end(struct hf_store *s, uint64_t id)
 {
-    struct lease *l = find(&s->leases, id);
+    struct lease *l = find_own(s, id);
 
-    if (s->err != 0 || !l || l->g.is_ended)
+    if (!l)
         return false;
     HF_ASSERT(s->in_entry);
-    undo_save_lease(s, id);
-    report(s, id, false);
+    undo_save_lease(s, l->g.id);
+    report(s, l->g.id, false);
     if (l->n_keys == 0) {
         lease_remove(s, l);
         return true;
@@ -283,16 +291,25 @@ bool hf_store_lease_end(struct hf_store *s, uint64_t id)
     return true;
 }
 
+bool hf_store_leases_end_some(struct hf_store *s, uint32_t n_max)
+{
+    for (const struct grant *g = grants_from(s, &s->leases.t, 0), *next; g && n_max != 0; g = next) {
+        next = grant_next(g);
+        n_max -= hf_store_lease_end(s, grant_shown_id(g));
+    }
+    return hf_store_lease_count(s) == 0;
+}
+
 static struct hf_lease show(const struct grant *g)
 {
-    return (struct hf_lease){.id = g->id, .ttl_ms = g->ttl_ms, .expires_at_ms = g->expires_at_ms};
+    return (struct hf_lease){.id = grant_shown_id(g), .ttl_ms = g->ttl_ms, .expires_at_ms = g->expires_at_ms};
 }
 
 bool hf_store_lease_get(struct hf_store *s, uint64_t id, struct hf_lease *out)
 {
-    const struct grant *g = grants_find(&s->leases.t, id);
+    const struct grant *g = grants_find_own(s, &s->leases.t, id);
 
-    if (s->err != 0 || !g || g->is_ended || !store_may_see_lease(s, id))
+    if (!g)
         return false;
     *out = show(g);
     return true;
@@ -303,7 +320,7 @@ void hf_store_lease_visit(struct hf_store *s, uint64_t from, bool (*cb)(void *da
 {
     bool go_on = s->err == 0;
 
-    for (const struct grant *g = grants_from(&s->leases.t, from); g && go_on; g = grant_next(g))
+    for (const struct grant *g = grants_from(s, &s->leases.t, from); g && go_on; g = grant_next(g))
         if (!g->is_ended) {
             struct hf_lease lease = show(g);
             go_on = cb(data, &lease);
@@ -312,7 +329,7 @@ void hf_store_lease_visit(struct hf_store *s, uint64_t from, bool (*cb)(void *da
 
 uint32_t hf_store_lease_count(const struct hf_store *s)
 {
-    return s->leases.t.due.n;
+    return grants_owner(&s->leases.t, s->realms.entered)->n_live;
 }
 
 /* ---- testing the keys ---------------------------------------------------------------------------- */
@@ -365,13 +382,13 @@ static bool test_stored(struct hf_store *s, uint64_t id, struct hf_buf *from, hf
 
 enum hf_lease_keys hf_store_lease_test(struct hf_store *s, uint64_t id, hf_key_test *test, void *data)
 {
-    const struct lease *l = find(&s->leases, id);
+    const struct lease *l = find_own(s, id);
     struct hf_buf from = {0};
     bool passes = true;
     size_t unused;
 
     store_worked(s, WORK_VISIT_KEY);
-    if (s->err != 0 || !l || l->g.is_ended || l->n_keys == 0)
+    if (!l || l->n_keys == 0)
         return HF_LEASE_EMPTY;
     store_worked(s, WORK_VISIT * l->n_keys);
     for (uint32_t i = 1; passes && i <= l->rows.n; i++) {
@@ -381,7 +398,7 @@ enum hf_lease_keys hf_store_lease_test(struct hf_store *s, uint64_t id, hf_key_t
         passes = !realms_show_key(s, hash_database(r->hash), &key) || test(data, key, &unused);
     }
     for (bool has_more = l->n_keys > l->rows.n; passes && has_more; has_more = from.len != 0)
-        passes = test_stored(s, id, &from, test, data);
+        passes = test_stored(s, l->g.id, &from, test, data);
     hf_buf_free(&from);
     return passes ? HF_LEASE_PASSES : HF_LEASE_FAILS;
 }

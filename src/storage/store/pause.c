@@ -175,7 +175,7 @@ struct scan *scan_begin(struct hf_store *s, uint64_t next)
     memcpy(scan->prefix, s->realms.prefix, sizeof scan->prefix);
     scan->next = next;
     scan->time_ms = s->meta.log_time_ms;
-    scan->n_ended = s->leases.t.n_ends;
+    scan->n_ended = grants_ends(&s->leases.t, s->realms.entered);
     s->pauses->notes->scan = scan;
     return scan;
 }
@@ -311,7 +311,8 @@ bool hf_store_resume(struct hf_store *s, struct hf_pauses *p)
 
     (void)hf_store_enter(s, p->notes->realm);
     hf_store_select(s, p->database);
-    if (scan && (scan->is_lost || s->selected != scan->place || s->leases.t.n_ends != scan->n_ended))
+    if (scan &&
+        (scan->is_lost || s->selected != scan->place || grants_ends(&s->leases.t, s->realms.entered) != scan->n_ended))
         holds = false;
     if (scan && scan->prefix[0] != 0 && memcmp(scan->prefix, s->realms.prefix, sizeof scan->prefix) != 0)
         holds = false;

@@ -2,7 +2,7 @@
  *
  * A realm has its own 16 numbered databases, its own HF_DATABASE_BROKER and its own scripts. While it is entered, all
  * functions on keys, items and scripts see only those, including hf_store_clear, hf_store_size and hf_store_sample.
- * Realm 0 is the root, which sees no row of another realm. Settings, users, subscribers, leases, sessions and SQL pages
+ * Realm 0 is the root, which sees no row of another realm. Settings, users, subscribers and SQL pages
  * belong to the whole store, and hf_store_expire and hf_store_take_changes cover all realms.
  *
  * Everything here is replicated, is part of the digest, and is covered by savepoints. Changes are allowed only between
@@ -20,9 +20,8 @@ uint64_t hf_store_entered(const struct hf_store *s);
 /* Like hf_store_expect, for a key of any realm. */
 void hf_store_expect_in(struct hf_store *s, uint64_t realm, unsigned database, struct hf_slice key);
 
-/* The id of a lease has this bit if its keys are in a realm. The root's hf_store_clear spares these (R572).
- * hf_store_lease_get finds only such leases in a realm, and only the others in the root. The store does not record
- * which realm owns a lease. */
+/* The stored id of a realm's lease or session has this bit (realm_grants.h). The root's hf_store_clear spares these
+ * leases (R572). */
 #define HF_LEASE_IN_REALM (UINT64_C(1) << 61)
 
 /* These numbers are stored. */

@@ -2,7 +2,8 @@
  * in memory and is found by (session, seq). Changes go to the writer at the next freeze.
  *
  * The limits are part of the replicated semantics and count only live sessions. Ended sessions normally wait for
- * hf_store_expire, but are removed at once if the total memory would otherwise exceed the limits. */
+ * hf_store_expire, but are removed at once if the total memory would otherwise exceed the limits. The limits of realms
+ * also count ended sessions. */
 #include "store/internal.h"
 
 #include "base/hash.h"
@@ -11,6 +12,8 @@
 #include <string.h>
 
 #define CELLS_MIN 4u
+/* A result with this hash[1] is a guest: it belongs to the realm in hash[0], although its session is in the root. */
+#define GUEST_MARK UINT64_MAX
 
 static struct session *find(const struct sessions *t, uint64_t id)
 {
@@ -19,9 +22,7 @@ static struct session *find(const struct sessions *t, uint64_t id)
 
 static struct session *find_live(const struct hf_store *s, uint64_t id)
 {
-    struct session *session = s->err == 0 ? find(&s->sessions, id) : NULL;
-
-    return session && !session->g.is_ended ? session : NULL;
+    return (struct session *)grants_find_own(s, &s->sessions.t, id);
 }
 
 static void compute_digest(struct sessions *t, struct session *session)
@@ -33,7 +34,7 @@ static void compute_digest(struct sessions *t, struct session *session)
     hf_store_u64(canon + 8, (uint64_t)session->g.ttl_ms);
     hf_store_u64(canon + 16, (uint64_t)session->g.expires_at_ms);
     hf_store_u64(canon + 24, session->lowest_seq);
-    h = hf_hash128_seeded(canon, sizeof canon, STORE_SESSION_SEED);
+    h = hf_hash128_seeded(canon, sizeof canon, STORE_SESSION_SEED + session->g.owner->realm);
     grants_set_digest(&t->t, &session->g, h.low64, h.high64);
 }
 
@@ -86,6 +87,59 @@ static uint64_t cost(const struct result *r)
     return r->reply_len + HF_SESSION_RESULT_OVERHEAD;
 }
 
+/* Only the sessions of nodes, which have the highest ids, have guests. */
+static bool is_guest(const struct result *r)
+{
+    return r->hash[1] == GUEST_MARK && r->hash[0] != 0 && r->session->g.id >= 2 * HF_LEASE_IN_REALM;
+}
+
+static uint64_t realm_of(const struct result *r)
+{
+    return is_guest(r) ? r->hash[0] : r->session->g.owner->realm;
+}
+
+static uint32_t count_own(const struct session *session)
+{
+    return session->n_results - session->n_guests;
+}
+
+static void count_result(struct sessions *t, struct result *r, bool is_new)
+{
+    uint64_t bytes = is_new ? cost(r) : 0 - cost(r);
+    struct grant_owner *owner;
+
+    if (realm_of(r) == 0) {
+        r->session->bytes += bytes;
+        t->bytes += bytes;
+        t->live_bytes += r->session->g.is_ended ? 0 : bytes;
+        return;
+    }
+    owner = grants_hold_owner(&t->t, realm_of(r));
+    owner->result_bytes += bytes;
+    t->realms_bytes += bytes;
+    if (is_guest(r) && is_new) {
+        r->session->n_guests++;
+        hf_list_append(&owner->guests, &r->in_guests);
+    } else if (is_guest(r)) {
+        r->session->n_guests--;
+        hf_list_remove(&owner->guests, &r->in_guests);
+    }
+    grants_release_owner(&t->t, owner);
+}
+
+/* For one more result of any size. */
+static bool has_room(const struct sessions *t, uint64_t realm)
+{
+    const uint64_t most = HF_SESSION_RESULT_BYTES_MAX + HF_SESSION_RESULT_OVERHEAD;
+    uint64_t bytes;
+
+    if (realm == 0)
+        return t->live_bytes + most <= HF_SESSIONS_RESULT_BYTES_MAX;
+    bytes = grants_owner(&t->t, realm)->result_bytes;
+    return bytes + most <= HF_REALM_RESULT_BYTES_MAX &&
+           t->realms_bytes + most <= HF_REALMS_RESULT_BYTES_MAX / (bytes < HF_REALM_RESULT_BYTES_MIN ? 1 : 2);
+}
+
 static void unlink_unsaved(struct sessions *t, struct result *r)
 {
     hf_list_remove(&t->unsaved, &r->in_unsaved);
@@ -96,10 +150,7 @@ static void unlink_unsaved(struct sessions *t, struct result *r)
 static void forget_result(struct sessions *t, struct session *session, struct result *r)
 {
     session->n_results--;
-    session->bytes -= cost(r);
-    t->bytes -= cost(r);
-    if (!session->g.is_ended)
-        t->live_bytes -= cost(r);
+    count_result(t, r, false);
     t->t.digest[0] -= r->digest[0];
     t->t.digest[1] -= r->digest[1];
     if (r->is_stored)
@@ -195,10 +246,7 @@ static void add_result(struct sessions *t, struct session *session, const struct
     resize_table(session, session->n_results + 1);
     place_result(session, r);
     session->n_results++;
-    session->bytes += cost(r);
-    t->bytes += cost(r);
-    if (!session->g.is_ended)
-        t->live_bytes += cost(r);
+    count_result(t, r, true);
     if (is_stored) {
         session->has_stored = true;
         return;
@@ -209,48 +257,51 @@ static void add_result(struct sessions *t, struct session *session, const struct
 
 /* ---- sessions ------------------------------------------------------------------------------------ */
 
-static struct session *insert(struct sessions *t, const struct hf_session *from)
+static struct session *insert(struct sessions *t, uint64_t realm, const struct hf_session *from)
 {
     struct session *session = hf_calloc(1, sizeof *session);
 
-    session->g.id = from->id;
+    session->g.id = realm != 0 ? from->id | HF_LEASE_IN_REALM : from->id;
     session->g.ttl_ms = from->ttl_ms;
     session->g.expires_at_ms = from->expires_at_ms;
     session->lowest_seq = from->lowest_seq;
-    grants_insert(&t->t, &session->g);
+    grants_insert(&t->t, &session->g, realm);
     compute_digest(t, session);
     return session;
 }
 
-static void session_free(struct sessions *t, struct session *session)
+static void free_results(struct sessions *t, struct session *session)
 {
     for (uint32_t i = 0; session->n_results != 0 && i <= session->mask; i++)
         if (session->cells[i])
             forget_result(t, session, session->cells[i]);
     hf_free(session->cells);
-    hf_free(session);
 }
 
 void session_remove(struct sessions *t, struct session *session)
 {
     if (session->has_stored)
         session->g.is_stored = true;
+    free_results(t, session);
     grants_remove(&t->t, &session->g);
-    session_free(t, session);
+    hf_free(session);
 }
 
 void sessions_free(struct sessions *t)
 {
-    HF_LIST_EACH_SAFE (struct grant, g, &t->t.all, in_all)
-        session_free(t, (struct session *)g);
+    for (struct grant *g = grants_next(&t->t, NULL), *next; g; g = next) {
+        next = grants_next(&t->t, g);
+        free_results(t, (struct session *)g);
+        hf_free(g);
+    }
     grants_free(&t->t);
     memset(t, 0, sizeof *t);
 }
 
-static void report(const struct hf_store *s, uint64_t id)
+static void report(const struct hf_store *s, const struct grant *g)
 {
-    if (s->watch)
-        s->watch->on_session(s->watch->data, id);
+    if (s->watch && g->owner->realm == 0)
+        s->watch->on_session(s->watch->data, g->id);
 }
 
 void sessions_advance(struct hf_store *s, int64_t now_ms)
@@ -259,7 +310,7 @@ void sessions_advance(struct hf_store *s, int64_t now_ms)
 
     while ((g = grants_end_due(&s->sessions.t, now_ms))) {
         s->sessions.live_bytes -= ((struct session *)g)->bytes;
-        report(s, g->id);
+        report(s, g);
     }
 }
 
@@ -273,9 +324,8 @@ static int refuse_read(const struct refusal *r, int rc, const char *table)
 static int load_sessions(const struct refusal *r, struct sessions *out, struct sessions *one, uint64_t sum[2])
 {
     sqlite3_stmt *st = NULL;
-    uint64_t n = 0;
-    int err = 0, rc = sqlite3_prepare_v2(r->db, "SELECT id, ttl_ms, expires_at, lowest_seq FROM sessions ORDER BY id",
-                                         -1, &st, NULL);
+    uint32_t n[2] = {0};
+    int err = 0, rc = sqlite3_prepare_v2(r->db, GRANTS_SQL("sessions", "lowest_seq"), -1, &st, NULL);
 
     if (rc != SQLITE_OK)
         return refuse_read(r, rc, "cannot read table sessions");
@@ -284,11 +334,12 @@ static int load_sessions(const struct refusal *r, struct sessions *out, struct s
                                      .ttl_ms = sqlite3_column_int64(st, 1),
                                      .expires_at_ms = sqlite3_column_int64(st, 2),
                                      .lowest_seq = (uint64_t)sqlite3_column_int64(st, 3)};
+        uint64_t realm = (uint64_t)sqlite3_column_int64(st, 4);
 
-        if (session.id == 0 || session.id > INT64_MAX || ++n > HF_SESSIONS_MAX) {
+        if (!grants_count_row(n, session.id, realm, HF_SESSIONS_MAX)) {
             err = disk_refuse(r, HF_E_CORRUPT, "table sessions has an invalid row");
         } else {
-            const struct session *in = insert(out ? out : one, &session);
+            const struct session *in = insert(out ? out : one, realm, &session);
 
             sum[0] += in->g.digest[0];
             sum[1] += in->g.digest[1];
@@ -310,7 +361,7 @@ static int load_results(const struct refusal *r, struct sessions *out, struct se
     uint64_t bytes = 0;
     int err = 0, rc = sqlite3_prepare_v2(r->db,
                                          "SELECT session, seq, hash, reply, lowest_seq FROM results "
-                                         "LEFT JOIN sessions ON id = session ORDER BY session, seq",
+                                         "LEFT JOIN sessions ON id = session AND id > 0 ORDER BY session, seq",
                                          -1, &st, NULL);
 
     if (rc != SQLITE_OK)
@@ -327,8 +378,7 @@ static int load_results(const struct refusal *r, struct sessions *out, struct se
         bytes += result.reply.len + HF_SESSION_RESULT_OVERHEAD;
         if (sqlite3_column_type(st, 4) == SQLITE_NULL || result.seq < (uint64_t)sqlite3_column_int64(st, 4) ||
             sqlite3_column_bytes(st, 2) != 16 || result.reply.len > HF_SESSION_RESULT_BYTES_MAX ||
-            bytes > HF_SESSIONS_RESULT_BYTES_MAX ||
-            (session && session->g.id == id && session->n_results == HF_SESSION_RESULTS_MAX)) {
+            bytes > HF_SESSIONS_RESULT_BYTES_MAX + HF_REALMS_RESULT_BYTES_MAX) {
             err = disk_refuse(r, HF_E_CORRUPT, "table results has an invalid row");
             break;
         }
@@ -338,13 +388,15 @@ static int load_results(const struct refusal *r, struct sessions *out, struct se
             sum[0] += one->t.digest[0];
             sum[1] += one->t.digest[1];
             sessions_free(one);
-            session = out ? find(out, id) : insert(one, &known);
+            session = out ? find(out, id) : insert(one, 0, &known);
             if (!out)
                 grants_set_digest(&one->t, &session->g, 0, 0); /* the sessions' terms are already in the sum */
         }
         result.hash[0] = hf_load_u64(hash);
         result.hash[1] = hf_load_u64(hash + 8);
         add_result(out ? out : one, session, &result, true);
+        if (count_own(session) > HF_SESSION_RESULTS_MAX || (out && out->bytes > HF_SESSIONS_RESULT_BYTES_MAX))
+            err = disk_refuse(r, HF_E_CORRUPT, "table results has an invalid row");
     }
     if (err == 0 && rc != SQLITE_DONE)
         err = refuse_read(r, rc, "cannot read table results");
@@ -426,16 +478,17 @@ void sessions_freeze(struct hf_store *s)
     }
     while (!hf_list_is_empty(&s->sessions.unsaved))
         freeze_result(s, HF_LIST_FIRST(struct result, &s->sessions.unsaved, in_unsaved));
+    grants_freeze_owners(t, &s->table_steps, STMT_SESSION_PUT, STMT_SESSION_DELETE);
     grants_written(t);
 }
 
 void sessions_check(const struct hf_store *s)
 {
     const struct sessions *t = &s->sessions;
-    uint64_t sum[2] = {0}, bytes = 0, live_bytes = 0, unsaved_bytes = 0, n_unsaved = 0, n_listed = 0;
+    uint64_t sum[2] = {0}, bytes = 0, live_bytes = 0, unsaved_bytes = 0, n_unsaved = 0, n_listed = 0, all_bytes = 0;
 
     grants_check(&t->t, s->meta.log_time_ms);
-    HF_LIST_EACH (struct grant, g, &t->t.all, in_all) {
+    for (const struct grant *g = grants_next(&t->t, NULL); g; g = grants_next(&t->t, g)) {
         const struct session *session = (const struct session *)g;
         uint64_t own = 0, n = 0;
 
@@ -445,7 +498,8 @@ void sessions_check(const struct hf_store *s)
             if (!r)
                 continue;
             n++;
-            own += cost(r);
+            own += realm_of(r) == 0 ? cost(r) : 0;
+            all_bytes += cost(r);
             n_unsaved += !r->is_stored;
             sum[0] += r->digest[0];
             sum[1] += r->digest[1];
@@ -455,7 +509,7 @@ void sessions_check(const struct hf_store *s)
             HF_ASSERT(!r->is_stored || session->has_stored);
         }
         HF_ASSERT(n == session->n_results);
-        HF_ASSERT(n <= HF_SESSION_RESULTS_MAX);
+        HF_ASSERT(count_own(session) <= HF_SESSION_RESULTS_MAX);
         HF_ASSERT(own == session->bytes);
         HF_ASSERT(!session->has_stored_behind || g->dirty_pos != 0);
         bytes += own;
@@ -473,7 +527,8 @@ void sessions_check(const struct hf_store *s)
     HF_ASSERT(bytes == t->bytes);
     HF_ASSERT(live_bytes == t->live_bytes);
     HF_ASSERT(bytes <= HF_SESSIONS_RESULT_BYTES_MAX);
-    HF_ASSERT(t->t.n <= HF_SESSIONS_MAX);
+    HF_ASSERT(all_bytes == bytes + t->realms_bytes);
+    HF_ASSERT(t->t.root.n <= HF_SESSIONS_MAX);
     HF_ASSERT(sum[0] == t->t.digest[0] && sum[1] == t->t.digest[1]);
 }
 
@@ -482,9 +537,10 @@ void sessions_check(const struct hf_store *s)
 bool hf_store_session_put(struct hf_store *s, const struct hf_session *session)
 {
     struct sessions *t = &s->sessions;
-    struct session *in = find(t, session->id);
+    struct session *in = find(t, hf_store_grant_id(s, session->id));
+    uint64_t realm = s->realms.entered;
 
-    if (s->err != 0)
+    if (s->err != 0 || (in && in->g.owner->realm != realm))
         return false;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
@@ -498,12 +554,11 @@ bool hf_store_session_put(struct hf_store *s, const struct hf_session *session)
         in->lowest_seq = session->lowest_seq;
         compute_digest(t, in);
     } else {
-        if (t->t.n >= HF_SESSIONS_MAX && t->t.ended.n != 0)
+        while (!grants_have_room(&t->t, realm, HF_SESSIONS_MAX) && t->t.ended.n != 0)
             session_remove(t, (struct session *)grants_first_ended(&t->t));
-        if (t->t.n >= HF_SESSIONS_MAX)
+        if (!grants_have_room(&t->t, realm, HF_SESSIONS_MAX))
             return false;
-        insert(t, session);
-        report(s, session->id);
+        report(s, &insert(t, realm, session)->g);
     }
     if (session->expires_at_ms <= s->meta.log_time_ms)
         sessions_advance(s, s->meta.log_time_ms);
@@ -518,18 +573,18 @@ bool hf_store_session_close(struct hf_store *s, uint64_t id)
         return false;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
+    report(s, &session->g);
     session_remove(&s->sessions, session);
-    report(s, id);
     return true;
 }
 
 static struct hf_session show(const struct session *session)
 {
-    return (struct hf_session){.id = session->g.id,
+    return (struct hf_session){.id = grant_shown_id(&session->g),
                                .ttl_ms = session->g.ttl_ms,
                                .expires_at_ms = session->g.expires_at_ms,
                                .lowest_seq = session->lowest_seq,
-                               .n_results = session->n_results};
+                               .n_results = count_own(session)};
 }
 
 bool hf_store_session_get(struct hf_store *s, uint64_t id, struct hf_session *out)
@@ -546,7 +601,7 @@ void hf_store_session_visit(struct hf_store *s, uint64_t from, bool (*cb)(void *
 {
     bool go_on = s->err == 0;
 
-    for (const struct grant *g = grants_from(&s->sessions.t, from); g && go_on; g = grant_next(g))
+    for (const struct grant *g = grants_from(s, &s->sessions.t, from); g && go_on; g = grant_next(g))
         if (!g->is_ended) {
             struct hf_session session = show((const struct session *)g);
             go_on = cb(data, &session);
@@ -557,9 +612,7 @@ bool hf_store_session_has_room(struct hf_store *s, uint64_t id)
 {
     const struct session *session = find_live(s, id);
 
-    return session && session->n_results < HF_SESSION_RESULTS_MAX &&
-           s->sessions.live_bytes + HF_SESSION_RESULT_BYTES_MAX + HF_SESSION_RESULT_OVERHEAD <=
-               HF_SESSIONS_RESULT_BYTES_MAX;
+    return session && count_own(session) < HF_SESSION_RESULTS_MAX && has_room(&s->sessions, s->realms.entered);
 }
 
 void hf_store_session_keep(struct hf_store *s, uint64_t id, const struct hf_session_result *result)
@@ -580,25 +633,57 @@ void hf_store_session_keep(struct hf_store *s, uint64_t id, const struct hf_sess
         session_remove(t, (struct session *)grants_first_ended(&t->t));
 }
 
-void hf_store_session_forget(struct hf_store *s, uint64_t id, uint64_t seq)
+void hf_store_session_keep_for(struct hf_store *s, uint64_t realm, uint64_t id, uint64_t seq, struct hf_slice reply)
 {
     struct session *session = find_live(s, id);
-    struct result *r = session ? find_result(session, seq) : NULL;
 
-    if (!r)
+    if (!session || seq < session->lowest_seq || !has_room(&s->sessions, realm))
         return;
+    HF_ASSERT(s->in_entry);
+    HF_ASSERT(!s->cache.undo.is_open);
+    HF_ASSERT(!find_result(session, seq));
+    add_result(&s->sessions, session,
+               &(struct hf_session_result){.seq = seq, .hash = {realm, GUEST_MARK}, .reply = reply}, false);
+}
+
+static void delete_result(struct hf_store *s, struct result *r)
+{
+    struct session *session = r->session;
+
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
     if (r->is_stored) {
         bool has_behind = session->has_stored_behind;
 
-        delete_results(s, id, (int64_t)seq, (int64_t)seq);
+        delete_results(s, session->g.id, (int64_t)r->seq, (int64_t)r->seq);
         remove_result(&s->sessions, session, r);
         session->has_stored_behind = has_behind; /* a step already deletes this result */
     } else {
         remove_result(&s->sessions, session, r);
     }
     resize_table(session, session->n_results);
+}
+
+void hf_store_session_forget(struct hf_store *s, uint64_t id, uint64_t seq)
+{
+    struct session *session = find_live(s, id);
+    struct result *r = session ? find_result(session, seq) : NULL;
+
+    if (r)
+        delete_result(s, r);
+}
+
+bool hf_store_sessions_close_some(struct hf_store *s, uint32_t n_max)
+{
+    struct sessions *t = &s->sessions;
+    struct result *r;
+    struct grant *g;
+
+    while ((r = HF_LIST_FIRST(struct result, &grants_owner(&t->t, s->realms.entered)->guests, in_guests)))
+        delete_result(s, r);
+    for (; (g = grants_from(s, &t->t, 0)) && n_max != 0; n_max--)
+        session_remove(t, (struct session *)g);
+    return g == NULL;
 }
 
 bool hf_store_session_result(struct hf_store *s, uint64_t id, uint64_t seq, struct hf_session_result *out)
@@ -617,5 +702,5 @@ bool hf_store_session_result(struct hf_store *s, uint64_t id, uint64_t seq, stru
 
 uint32_t hf_store_session_count(const struct hf_store *s)
 {
-    return s->sessions.t.due.n;
+    return grants_owner(&s->sessions.t, s->realms.entered)->n_live;
 }

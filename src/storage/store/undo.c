@@ -57,9 +57,8 @@ void undo_save_all(struct hf_store *s, struct row_cache *cleared)
     b->hides_below = s->hides_below;
     b->steps = s->dropped_steps;
     s->dropped_steps = (struct hf_buf){0};
-    HF_LIST_EACH (const struct grant, g, &s->leases.t.all, in_all)
-        if (!(g->id & HF_LEASE_IN_REALM))
-            save_lease(g, &b->leases);
+    HF_LIST_EACH (const struct grant, g, &s->leases.t.root.all, in_all)
+        save_lease(g, &b->leases);
     memcpy(b->digest, s->digest, sizeof b->digest);
     memcpy(b->settings_digest, s->settings.digest, sizeof b->settings_digest);
     b->keys = s->meta.keys;
@@ -80,6 +79,7 @@ void undo_save_lease(struct hf_store *s, uint64_t id)
     hf_buf_put_u64(to, id);
     hf_buf_put_u64(to, g ? (uint64_t)g->ttl_ms : 0);
     hf_buf_put_u64(to, g ? (uint64_t)g->expires_at_ms : 0);
+    hf_buf_put_u64(to, s->realms.entered);
 }
 
 static void free_rows(struct undo *u)
@@ -223,9 +223,7 @@ static void put_back_cleared(struct hf_store *s)
     s->hides_below = b->hides_below;
     s->due_keys.due_ms = b->keys_due_ms;
     s->due_items.due_ms = b->items_due_ms;
-    HF_LIST_EACH (struct grant, g, &s->leases.t.all, in_all) {
-        if (g->id & HF_LEASE_IN_REALM)
-            continue;
+    HF_LIST_EACH (struct grant, g, &s->leases.t.root.all, in_all) {
         ((struct lease *)g)->rows.n = 0;
         ((struct lease *)g)->n_keys = 0;
     }
@@ -237,7 +235,7 @@ static void put_back_cleared(struct hf_store *s)
     heaps_refill_leases(&s->cache);
 }
 
-#define GRANTED_BYTES 24u
+#define GRANTED_BYTES 32u
 
 /* Reverts changes of leases, newest first. Leases that existed are restored before their keys are; the others are
  * removed once they have no keys. */
@@ -251,7 +249,7 @@ static void put_back_leases(struct hf_store *s)
         struct lease *l = (struct lease *)grants_find(&s->leases.t, hf_load_u64(p));
 
         if (expires_at_ms != 0)
-            l = lease_put_back(&s->leases, hf_load_u64(p), ttl_ms, expires_at_ms);
+            l = lease_put_back(&s->leases, hf_load_u64(p + 24), hf_load_u64(p), ttl_ms, expires_at_ms);
         if (l)
             l->is_undone = expires_at_ms == 0;
     }

@@ -1,5 +1,6 @@
 /* fake_realms.c: store/realms.h and store/realm_pages.h for the model of a store, which has only the root. */
 #include "base/assert.h"
+#include "store/realm_grants.h"
 #include "store/realm_pages.h"
 #include "store/realms.h"
 #include "store/settings.h"
@@ -54,6 +55,23 @@ void hf_store_realm_charge(struct hf_store *s, uint64_t id, enum hf_realm_charge
 bool hf_store_realm_delete_some(struct hf_store *s, uint64_t id, uint32_t n_max)
 {
     (void)s, (void)id, (void)n_max;
+    return true;
+}
+
+void hf_store_session_keep_for(struct hf_store *s, uint64_t realm, uint64_t id, uint64_t seq, struct hf_slice reply)
+{
+    (void)s, (void)realm, (void)id, (void)seq, (void)reply;
+}
+
+bool hf_store_leases_end_some(struct hf_store *s, uint32_t n_max)
+{
+    (void)s, (void)n_max;
+    return true;
+}
+
+bool hf_store_sessions_close_some(struct hf_store *s, uint32_t n_max)
+{
+    (void)s, (void)n_max;
     return true;
 }
 

@@ -2,6 +2,7 @@
 #include "command/carrier.h"
 #include "command/realm.h"
 #include "steps.h"
+#include "store/realm_grants.h"
 #include "tenant/tenant.h"
 
 #include <inttypes.h>
@@ -296,6 +297,122 @@ START_TEST(deletion_takes_bounded_steps)
 }
 END_TEST
 
+/* Runs a command in which "#" is this number. */
+static const char *write_with(uint32_t k, uint64_t realm, const char *line, int64_t n)
+{
+    char text[128];
+
+    snprintf(text, sizeof text, "_in @ %.*s%" PRId64 "%s", (int)strcspn(line, "#"), line, n, strchr(line, '#') + 1);
+    return run_words(k, realm, text);
+}
+
+static uint32_t count_grants(uint32_t k, uint64_t realm)
+{
+    struct hf_store *s = shards[k].store;
+    uint32_t n;
+
+    (void)hf_store_enter(s, realm);
+    n = hf_store_lease_count(s) + hf_store_session_count(s);
+    (void)hf_store_enter(s, 0);
+    return n;
+}
+
+static int64_t grant_all(uint32_t k, uint64_t realm)
+{
+    int64_t lease = number(write_in(k, realm, "HF.LEASE GRANT 5000"));
+
+    (void)number(write_with(k, realm, "HF.ONCE # 1 INCR n", number(write_in(k, realm, "HF.SESSION OPEN 5000"))));
+    (void)number(write_with(k, realm, "HF.LOCK lock LEASE #", lease));
+    return lease;
+}
+
+/* R655 */
+START_TEST(grants_move_with_their_realm_and_expire_there)
+{
+    uint64_t far = create("a"), near = create("b"), position;
+
+    (void)grant_all(0, far);
+    split(0);
+    position = position_of(0);
+    (void)grant_all(0, near);
+    ck_assert_uint_eq(position_of(0), position);
+    clean_up(0);
+    (void)reap(0);
+    (void)send_image(0, 1);
+    reopen(1);
+    ck_assert(digest_of(0) == digest_of(1) && hf_store_digest_is_right(shards[1].store));
+    ck_assert(count_grants(0, far) == 0 && count_grants(1, near) == 0 && count_grants(1, 0) == 0);
+    ck_assert_uint_eq(count_grants(1, far), 2);
+    pass_time(1, 5000);
+    ck_assert(count_grants(1, far) == 0 && count_grants(0, near) == 2);
+    ck_assert_str_eq(read_in(1, far, "EXISTS lock"), "0");
+}
+END_TEST
+
+/* R655 */
+START_TEST(a_lease_may_have_the_id_of_one_of_the_root)
+{
+    uint64_t realm = create("a");
+    int64_t lease;
+
+    split(0);
+    while (hf_store_meta(shards[0].store)->applied_index != hf_store_meta(shards[1].store)->applied_index)
+        pass_time(hf_store_meta(shards[0].store)->applied_index > hf_store_meta(shards[1].store)->applied_index, 1);
+    lease = grant_all(1, realm);
+    ck_assert_int_eq(number(run(0, "HF.LEASE GRANT 9000")), lease);
+    (void)catch_up(1);
+    ck_assert_uint_eq(count_grants(1, 0), 1);
+    ck_assert_str_eq(run(0, "HF.LEASE REVOKE %" PRId64, lease), "1");
+    (void)catch_up(1);
+    ck_assert_str_eq(write_with(1, realm, "HF.LEASE KEEPALIVE #", lease), "5000");
+    ck_assert_str_eq(read_in(1, realm, "EXISTS lock"), "1");
+}
+END_TEST
+
+START_TEST(grants_survive_an_undo_and_end_with_their_realm)
+{
+    uint64_t realm = create("a");
+    int64_t empty = number(write_in(0, realm, "HF.LEASE GRANT 5000"));
+    struct hf_session_result kept;
+
+    reopen(0);
+    assert_reply(write_with(0, realm, "EVAL redis.call('HF.LEASE','REVOKE',#)error('x') 0", empty), "ERR");
+    (void)grant_all(0, realm);
+    (void)write_in(0, realm, "RPUSH q job");
+    (void)run_words(0, realm, "_wait % _in @ BLPOP q 0");
+    reopen(0);
+    ck_assert(count_grants(0, realm) == 3 && hf_store_session_result(shards[0].store, HF_SESSION_OF_NODES, 1, &kept));
+    (void)run(0, "HF.TENANT DROP a");
+    (void)reap(0);
+    pass_time(0, 1);
+    reopen(0);
+    ck_assert(count_grants(0, realm) == 0 && !hf_store_session_result(shards[0].store, HF_SESSION_OF_NODES, 1, &kept));
+    ck_assert(hf_store_digest_is_right(shards[0].store));
+}
+END_TEST
+
+/* R656 */
+START_TEST(the_pops_of_a_tenant_use_only_its_own_room)
+{
+    static const uint8_t reply[2048];
+    uint64_t realm = create("a"), other = create("b");
+    int64_t session = number(write_in(0, realm, "HF.SESSION OPEN"));
+    struct hf_store *s = shards[0].store;
+
+    (void)run_words(0, realm, "_wait % _in @ BLPOP q 0");
+    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, hf_store_meta(s)->applied_term, 0);
+    for (uint64_t seq = 1; seq < HF_REALM_RESULT_BYTES_MAX / sizeof reply; seq++)
+        hf_store_session_keep_for(s, realm, HF_SESSION_OF_NODES, seq, hf_slice(reply, sizeof reply));
+    hf_store_end(s, hf_slice_str(""));
+    for (uint32_t k = 1; k < N_STORES; k++)
+        shards[k].log = k;
+    reopen(0);
+    ck_assert(hf_store_session_has_room(shards[0].store, HF_SESSION_OF_NODES));
+    assert_reply(write_with(0, realm, "HF.ONCE # 1 INCR n", session), "ONCEFULL");
+    (void)grant_all(0, other);
+}
+END_TEST
+
 static void assert_same(const struct hf_carrier *a, const struct hf_carrier *b)
 {
     ck_assert(a->realm == b->realm && a->origin == b->origin && a->database == b->database &&
@@ -352,6 +469,10 @@ int main(void)
     tcase_add_loop_test(t, both_sides_of_a_split_follow_a_tenant, 0, 4);
     tcase_add_loop_test(t, a_hidden_realm_is_abandoned_an_hour_after_its_last_write, 0, 2);
     tcase_add_loop_test(t, deletion_takes_bounded_steps, 0, 2);
+    tcase_add_test(t, grants_move_with_their_realm_and_expire_there);
+    tcase_add_test(t, a_lease_may_have_the_id_of_one_of_the_root);
+    tcase_add_test(t, grants_survive_an_undo_and_end_with_their_realm);
+    tcase_add_test(t, the_pops_of_a_tenant_use_only_its_own_room);
     tcase_add_test(t, carriers_survive_both_encodings_and_damage);
     suite_add_tcase(s, t);
     r = srunner_create(s);

@@ -141,11 +141,11 @@ static void put_string(struct turn *t, struct realm *r, unsigned d, unsigned k)
     if (kind == 1)
         row.expires_at_ms = t->now_ms + 1 + draw(t, 40 * ENTRY_MS);
     if (kind == 2 && r->lease.expires_at_ms <= t->now_ms) {
-        r->lease = (struct hf_lease){t->version | (r->id != 0 ? HF_LEASE_IN_REALM : 0), 1, t->now_ms + 40 * ENTRY_MS};
+        r->lease = (struct hf_lease){t->version, 1, t->now_ms + 40 * ENTRY_MS};
         ck_assert(hf_store_lease_put(t->s, &r->lease));
     }
     if (kind == 2) {
-        row.lease = r->lease.id;
+        row.lease = hf_store_grant_id(t->s, r->lease.id);
         row.expires_at_ms = r->lease.expires_at_ms;
     }
     put_pattern(&value, t->version, len);

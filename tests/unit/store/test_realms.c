@@ -137,13 +137,13 @@ END_TEST
 /* R572 */
 START_TEST(stored_keys_expire_after_a_flushall_of_the_root)
 {
-    struct hf_lease lease = {HF_LEASE_IN_REALM | 9, 50, 50};
+    struct hf_lease lease = {9, 50, 50};
 
     fill(ROOT, 5, "v", 40);
     fill(ONE, 5, "v", 50);
     begin_in(ONE, 1);
     ck_assert(hf_store_lease_put(s, &lease));
-    hf_store_attach(s, S("0"), 1, lease.id);
+    hf_store_attach(s, S("0"), 1, hf_store_grant_id(s, lease.id));
     (void)hf_store_item_put(s, S("h"), HF_TYPE_HASH, 1, &(struct hf_item){.name = S("f"), .expires_at_ms = 50});
     finish();
     free_all(s);
@@ -352,21 +352,21 @@ START_TEST(a_lease_shows_no_prefix_and_no_flushed_key)
     struct hf_row row = {.type = HF_TYPE_STRING, .lease = HF_LEASE_IN_REALM | 9};
 
     begin_in(ONE, 1);
-    ck_assert(hf_store_lease_put(s, &(struct hf_lease){row.lease, 50, 50}));
+    ck_assert(hf_store_lease_put(s, &(struct hf_lease){9, 50, 50}));
     hf_store_put(s, S("flushed"), &row);
-    ck_assert(hf_store_lease_test(s, row.lease, is_kept, NULL) == HF_LEASE_FAILS);
+    ck_assert(hf_store_lease_test(s, 9, is_kept, NULL) == HF_LEASE_FAILS);
     hf_store_clear(s);
     hf_store_put(s, S("kept"), &row);
     finish();
     if (_i == 1)
         free_all(s);
-    hf_store_lease_keys(s, row.lease, 9, see, NULL);
+    hf_store_lease_keys(s, 9, 9, see, NULL);
     enter(TWO);
-    hf_store_lease_keys(s, row.lease, 9, see, NULL);
+    hf_store_lease_keys(s, 9, 9, see, NULL);
     enter(ONE);
-    hf_store_lease_keys(s, row.lease, 1, see, NULL);
+    hf_store_lease_keys(s, 9, 1, see, NULL);
     expect_seen("kept ");
-    ck_assert(hf_store_lease_test(s, row.lease, is_kept, NULL) == HF_LEASE_PASSES);
+    ck_assert(hf_store_lease_test(s, 9, is_kept, NULL) == HF_LEASE_PASSES);
 }
 END_TEST
 
