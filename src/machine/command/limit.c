@@ -1,7 +1,8 @@
-/* limit.c: reads maxmemory and its policy from the settings. */
+/* limit.c: reads maxmemory and its policy from the settings. In a realm, its tenant's take their place. */
 #include "command/limit.h"
 
 #include "base/util.h"
+#include "command/realm.h"
 #include "command/stored_map.h"
 
 #include <stdio.h>
@@ -44,7 +45,15 @@ struct hf_limit hf_limit_of(struct hf_store *s)
                              .samples = (uint32_t)number_of(s, "config.maxmemory-samples", 5),
                              .lfu_log_factor = (uint32_t)number_of(s, "config.lfu-log-factor", 10),
                              .lfu_decay_min = (uint32_t)number_of(s, "config.lfu-decay-time", 1)};
+    struct hf_realm_note note;
     struct hf_slice policy;
+
+    if (hf_store_entered(s) != 0) {
+        (void)hf_realm_note(s, hf_store_entered(s), &note);
+        limit.bytes = note.max_bytes;
+        limit.policy = (enum hf_policy)note.eviction;
+        return limit;
+    }
 
     if (!hf_store_setting_get(s, hf_slice_str("config.maxmemory-policy"), &policy))
         return limit;

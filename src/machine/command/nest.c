@@ -8,7 +8,7 @@
 #include "command/carrier.h"
 #include "command/feed.h"
 #include "command/ops.h"
-#include "command/realm.h"
+#include "command/realm_limit.h"
 #include "command/shortage.h"
 
 /* ---- planning ------------------------------------------------------------------------------------ */
@@ -330,8 +330,12 @@ void hf_apply_nested(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
             (void)hf_read_bytes(&inner, payload.len);
             hf_realm_refuse_row(row, out);
         } else if (is_allowed_op(op, row)) {
-            cx->is_irreversible |= hf_op_is_irreversible(op);
-            hf_apply_request(cx, row, &inner, out);
+            cx->is_irreversible |=
+                hf_op_is_irreversible(op) && !(hf_realm_is_full(cx->store) && hf_planned_needs_data(row, inner));
+            if (hf_realm_is_full(cx->store))
+                hf_realm_apply_full(cx, row, &inner, out);
+            else
+                hf_apply_request(cx, row, &inner, out);
             hf_feed_changes(cx->feed, cx->store, op, payload);
         } else
             inner.failed = true;

@@ -6,12 +6,14 @@
 #include "command/common_head.h"
 #include "command/feed.h"
 #include "command/stored_map.h"
+#include "store/size.h"
 
 #define IS_COMPLETE 1u
 #define IS_FOREIGN  2u
 #define IS_SPOILED  4u
 
 #define WRITTEN_PRECISION_MS 60000
+#define AT_MAX_BYTES         2u
 
 enum hf_realm_state hf_realm_note(struct hf_store *s, uint64_t realm, struct hf_realm_note *out)
 {
@@ -100,6 +102,14 @@ static void note_write(struct hf_apply_ctx *cx, uint64_t realm)
     hf_realm_put(cx->store, realm, HF_REALM_HIDDEN, &note);
 }
 
+static bool is_full(struct hf_store *s, const struct hf_realm *head)
+{
+    uint64_t max_bytes =
+        head->record.len >= AT_MAX_BYTES + sizeof max_bytes ? hf_load_u64(head->record.ptr + AT_MAX_BYTES) : 0;
+
+    return max_bytes != 0 && hf_store_realm_size(s, head->id).bytes >= max_bytes;
+}
+
 bool hf_realm_enter_for(struct hf_apply_ctx *cx, uint64_t realm, bool writes, struct hf_reply *out)
 {
     struct hf_realm head;
@@ -110,6 +120,7 @@ bool hf_realm_enter_for(struct hf_apply_ctx *cx, uint64_t realm, bool writes, st
         cx->is_refused = true;
         return false;
     }
+    hf_store_set_full(cx->store, is_full(cx->store, &head));
     if (head.state == HF_REALM_HIDDEN)
         note_write(cx, realm);
     (void)hf_store_enter(cx->store, realm);
@@ -126,6 +137,7 @@ bool hf_realm_enter(struct hf_apply_ctx *cx, uint64_t realm, struct hf_reply *ou
 void hf_realm_leave(struct hf_apply_ctx *cx)
 {
     (void)hf_store_enter(cx->store, 0);
+    hf_store_set_full(cx->store, false);
     if (cx->feed)
         cx->feed->realm = 0;
 }

@@ -3,6 +3,7 @@
 
 #include "command/args.h"
 #include "command/ops.h"
+#include "command/realm_limit.h"
 
 #define RENEWAL_BYTES_MAX 256u
 
@@ -27,11 +28,19 @@ static bool is_renewal(const struct hf_args *args)
     return must_exist && expires && args->at[2].len <= RENEWAL_BYTES_MAX;
 }
 
-enum hf_need hf_row_need(const struct hf_command *row, const struct hf_args *args)
+static bool is_planned_renewal(struct hf_reader in)
 {
-    if (row->may_grow != NULL ? !row->may_grow(args) : !(row->flags & HF_CMD_DENYOOM))
-        return HF_NEED_NONE;
-    switch (row->op) {
+    unsigned flags = hf_read_u16(&in);
+
+    (void)hf_read_slice(&in);
+    return (flags & (HF_SET_XX | HF_SET_IFEQ | HF_SET_IFDEQ)) && (flags & (HF_SET_RELATIVE | HF_SET_ABSOLUTE)) &&
+           hf_read_slice(&in).len <= RENEWAL_BYTES_MAX;
+}
+
+/* Of an op that may grow the state. */
+static enum hf_need need_of(uint16_t op)
+{
+    switch (op) {
     case HF_OP_XREADGROUP:
     case HF_OP_LMOVE:
     case HF_OP_LMOVEM:
@@ -51,11 +60,22 @@ enum hf_need hf_row_need(const struct hf_command *row, const struct hf_args *arg
     case HF_OP_EVALSHA:
     case HF_OP_FCALL:
         return HF_NEED_SCRIPT;
-    case HF_OP_SET:
-        return is_renewal(args) ? HF_NEED_NONE : HF_NEED_DATA;
     default:
         return HF_NEED_DATA;
     }
+}
+
+enum hf_need hf_row_need(const struct hf_command *row, const struct hf_args *args)
+{
+    if (row->may_grow != NULL ? !row->may_grow(args) : !(row->flags & HF_CMD_DENYOOM))
+        return HF_NEED_NONE;
+    return row->op == HF_OP_SET && is_renewal(args) ? HF_NEED_NONE : need_of(row->op);
+}
+
+bool hf_planned_needs_data(const struct hf_command *row, struct hf_reader payload)
+{
+    return (row->flags & HF_CMD_DENYOOM) && need_of(row->op) == HF_NEED_DATA &&
+           !(row->op == HF_OP_SET && is_planned_renewal(payload));
 }
 
 struct hf_shortage hf_shortage_parse(struct hf_slice value)

@@ -5,6 +5,7 @@
  * are the same on every node: the arguments, the database and the cluster's feature level. */
 #include "script/call.h"
 #include "command/confine.h"
+#include "command/realm_limit.h"
 #include "command/shortage.h"
 
 #include "acl/caller.h"
@@ -219,6 +220,12 @@ static bool may_use_slot(struct world *w, const struct hf_command *row, const st
     return !has_failed_for_slot(w);
 }
 
+static bool adds_keys(const struct world *w, const struct hf_command *row, const struct hf_args *words)
+{
+    return hf_row_growth(row) != HF_GROWTH_NONE &&
+           (hf_store_entered(w->store) == 0 || hf_row_need(row, words) == HF_NEED_DATA);
+}
+
 static void run_any(struct script_call *call, const struct hf_args *words, struct hf_reply *out)
 {
     struct world *w = call->data;
@@ -243,8 +250,8 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
         run_read(w, row, words, out);
     } else if (w->is_read_only || !w->apply) {
         hf_reply_error(out, ERR_READ_ONLY);
-    } else if (w->is_full && !call->has_written && hf_row_growth(row) != HF_GROWTH_NONE) {
-        hf_reply_error(out, HF_ERR_OOM);
+    } else if (w->is_full && !call->has_written && adds_keys(w, row, words)) {
+        hf_reply_error(out, hf_store_entered(w->store) != 0 ? HF_ERR_REALM_FULL : HF_ERR_OOM);
         w->apply->is_refused = true;
     } else if (lacks_space(call, row, words)) {
         hf_reply_error(out, HF_ERR_SHORTAGE);
@@ -481,7 +488,7 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
     }
     w.shortage = request->allows_oom ? 0 : hf_shortage_get(cx->store).flags;
     w.is_full = hf_store_is_full(cx->store) && !request->allows_oom && !request->is_read_only;
-    if (w.is_full && request->has_flags) {
+    if (w.is_full && request->has_flags && hf_store_entered(cx->store) == 0) {
         hf_reply_error(out, HF_ERR_OOM);
         cx->is_refused = true;
         return false;

@@ -11,7 +11,7 @@
 #include "command/limit.h"
 #include "command/nest.h"
 #include "command/ops.h"
-#include "command/realm.h"
+#include "command/realm_limit.h"
 #include "pipeline/schema_events.h"
 #include "store/meter.h"
 #include "store/settings.h"
@@ -186,6 +186,9 @@ static void apply_command(struct batch *b, const struct hf_args *words)
         hf_acl_refuse(b->user_name, &refusal, &b->reply);
     } else if (!may_use_slot(b, row, words)) {
         hf_reply_error(&b->reply, "CROSSSLOT the command does not use the slot of the SQL database");
+    } else if (hf_realm_is_full(store)) {
+        hf_realm_apply_full(b->cx, row, &in, &b->reply);
+        hf_feed_changes(b->cx->feed, store, b->plan.op, payload);
     } else if (hf_store_is_full(store) && hf_row_growth(row) == HF_GROWTH_DIRECT) {
         hf_reply_error(&b->reply, HF_ERR_OOM);
         b->cx->is_refused = true;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "command/feed.h"
 #include "command/monitor.h"
+#include "command/realm_limit.h"
 #include "command/shortage.h"
 #include "command/stored_map.h"
 #include "map/breakage.h"
@@ -55,7 +56,7 @@ static const char *find_shortage(struct hf_store *s, struct hf_slice topic)
     char name[24 + HF_TOPIC_NAME_MAX];
     struct hf_shortage shortage;
 
-    if (realm != 0 && hf_broker_realm_is_full(s))
+    if (realm != 0 && hf_realm_is_full(s))
         return "NOSPACE " HF_TENANT_FULL;
     shortage = hf_shortage_get(s);
     if (realm != 0 && shortage.topics.len != 0 && hf_topic_name_is_valid(topic)) {

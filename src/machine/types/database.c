@@ -13,7 +13,7 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/placed.h"
-#include "command/realm.h"
+#include "command/realm_limit.h"
 #include "command/rows.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
@@ -128,7 +128,10 @@ static void apply_carried(struct hf_apply_ctx *cx, bool enters, struct hf_reader
     payload = hf_read_slice(&rest);
     inner = hf_reader(payload);
     if (is_request) {
-        hf_apply_request(cx, row, &inner, out);
+        if (hf_realm_is_full(cx->store))
+            hf_realm_apply_full(cx, row, &inner, out);
+        else
+            hf_apply_request(cx, row, &inner, out);
         hf_feed_changes(cx->feed, cx->store, row->op, payload);
     } else {
         row->apply(cx, &inner, out);

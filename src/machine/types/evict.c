@@ -7,6 +7,7 @@
 #include "command/rows.h"
 #include "command/stored_map.h"
 #include "store/hold.h"
+#include "store/realms.h"
 #include "store/sample.h"
 #include "types/types.h"
 
@@ -21,7 +22,8 @@ static void apply_evict(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     struct hf_limit limit = hf_limit_of(cx->store);
     uint64_t bytes = hf_read_u64(in);
     unsigned policy = hf_read_u8(in), selected = hf_store_selected(cx->store);
-    bool is_wanted = bytes == limit.bytes && policy == limit.policy && !hf_store_is_expiry_held(cx->store);
+    bool is_wanted = bytes == limit.bytes && policy == limit.policy &&
+                     (hf_store_entered(cx->store) != 0 || !hf_store_is_expiry_held(cx->store));
     struct hf_slots slots;
     bool is_sharded = hf_stored_served_slots(cx->store, &slots);
     enum hf_untagged untagged = hf_stored_untagged(cx->store);
@@ -52,7 +54,7 @@ const struct hf_command hf_commands_internal_evict[] = {
         .op = HF_OP_EVICT,
         .level = HF_LEVEL_EVICTION,
         .arity = 2,
-        .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+        .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_TENANT,
         .plan = plan_evict,
         .apply = apply_evict,
         HF_EVENT(EVICTED, "evicted"),

@@ -471,8 +471,10 @@ static void on_run(struct hf_task *task)
             wake(d, &d->wait_apply, WAIT_APPLY, true);
         }
         if (all || d->wakes_size) {
-            d->wakes_size = false;
-            wake(d, &d->wait_size, WAIT_SIZE, all);
+            bool each = all || d->has_waiting_tenants;
+
+            d->wakes_size = d->has_waiting_tenants = false;
+            wake(d, &d->wait_size, WAIT_SIZE, each);
         }
         while ((lane = first_lane(&d->ready)) != NULL)
             move_lane(d, lane);

@@ -268,6 +268,8 @@ struct hf_dispatcher {
     enum hf_fullness (*admit)(void *data, struct hf_growing growing);
     void *admit_data;
     struct hf_growing growing;
+    const struct hf_growth_guard *growth_guard;
+    bool has_waiting_tenants; /* wait_size may have lanes that wait for different limits */
     bool wakes_size;
 
     struct hf_dispatch_req *operating; /* its `operate` is running and has not replied yet */
@@ -461,6 +463,13 @@ enum hf_admission {
     ADMIT_LATER,
     ADMIT_NEVER, /* its reply is set */
 };
+void hf_dispatch_count_growth(struct hf_dispatcher *d, const struct hf_dispatch_req *req, bool has_ended);
+/* An admitted write has started, or has ended. */
+static inline void hf_dispatch_note_growth(struct hf_dispatcher *d, const struct hf_dispatch_req *req, bool has_ended)
+{
+    if (req->growing_bytes != 0)
+        hf_dispatch_count_growth(d, req, has_ended);
+}
 /* Sets req->growing_bytes. */
 enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_req *req);
 

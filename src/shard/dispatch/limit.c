@@ -1,15 +1,30 @@
 /* limit.c: the leader enforces maxmemory before it proposes a write that may add data to keys. This file finds those
- * writes and estimates their growth; shard/evictor decides. */
+ * writes and estimates their growth; shard/evictor decides. The same holds for the max-bytes of a tenant, whose writes
+ * only wait here. */
 #include "apply/limit.h"
+#include "acl/tenants.h"
 #include "command/hidden.h"
 #include "command/nest.h"
+#include "command/ops.h"
+#include "command/shortage.h"
+#include "dispatch/growth.h"
 #include "dispatch/internal.h"
+
+/* If the arguments of a tenant's write do not bound its growth, the estimate includes one of this many parts of the
+ * limit. */
+#define UNKNOWN_PARTS     32u
+#define UNKNOWN_BYTES_MAX (256u << 10)
 
 void hf_dispatcher_set_admission(struct hf_dispatcher *d,
                                  enum hf_fullness (*admit)(void *data, struct hf_growing growing), void *data)
 {
     d->admit = admit;
     d->admit_data = data;
+}
+
+void hf_dispatcher_set_growth_guard(struct hf_dispatcher *d, const struct hf_growth_guard *guard)
+{
+    d->growth_guard = guard;
 }
 
 void hf_dispatcher_wake_growing(struct hf_dispatcher *d)
@@ -36,6 +51,70 @@ static bool add_growth(void *data, const struct hf_command *row, const struct hf
     return false;
 }
 
+void hf_dispatch_count_growth(struct hf_dispatcher *d, const struct hf_dispatch_req *req, bool has_ended)
+{
+    if (req->context.carrier.realm != 0) {
+        if (d->growth_guard != NULL)
+            d->growth_guard->count(d->growth_guard->data, req->context.carrier.realm, req->growing_bytes, has_ended);
+    } else if (has_ended) {
+        d->growing.in_flight -= req->growing_bytes;
+        d->growing.ended += req->growing_bytes;
+    } else {
+        d->growing.in_flight += req->growing_bytes;
+    }
+}
+
+struct estimate {
+    uint64_t bytes, unknown_bytes;
+};
+
+/* A script may add data whatever its flags are. */
+static bool may_grow_tenant(void *data, const struct hf_command *row, const struct hf_args *args)
+{
+    (void)data;
+    return hf_row_growth(row) == HF_GROWTH_BY_SCRIPT || hf_row_need(row, args) == HF_NEED_DATA;
+}
+
+static bool is_bounded_by_arguments(const struct hf_command *row)
+{
+    return (row->flags & HF_CMD_FAST) || row->op == HF_OP_SET || row->op == HF_OP_SETEX || row->op == HF_OP_PSETEX ||
+           row->op == HF_OP_MSET;
+}
+
+static bool add_tenant_growth(void *data, const struct hf_command *row, const struct hf_args *args)
+{
+    struct estimate *e = data;
+
+    if (!may_grow_tenant(NULL, row, args))
+        return false;
+    if (!is_bounded_by_arguments(row))
+        e->bytes += e->unknown_bytes;
+    for (uint32_t i = 0; i < args->n; i++)
+        e->bytes += args->at[i].len + HF_SIZE_PER_KEY / 2;
+    return false;
+}
+
+static __attribute__((noinline)) enum hf_admission admit_tenant(struct hf_dispatcher *d, struct hf_dispatch_req *req)
+{
+    const struct hf_growth_guard *guard = d->growth_guard;
+    const struct hf_rights_tenant *t = guard ? hf_tenants_of_realm(d->config.rights, req->context.carrier.realm) : NULL;
+    struct estimate e = {0};
+    bool evicts;
+
+    if (t == NULL || t->limits.max_bytes == 0 || !hf_nested_find(req->command, &req->args, may_grow_tenant, NULL))
+        return ADMIT;
+    evicts = t->limits.eviction != HF_POLICY_NOEVICTION;
+    if (!guard->admit(guard->data, t->realm, evicts)) {
+        d->has_waiting_tenants = true;
+        return ADMIT_LATER;
+    }
+    e.unknown_bytes = hf_min_u64(t->limits.max_bytes / UNKNOWN_PARTS, UNKNOWN_BYTES_MAX);
+    if (evicts)
+        (void)hf_nested_find(req->command, &req->args, add_tenant_growth, &e);
+    req->growing_bytes = e.bytes;
+    return ADMIT;
+}
+
 enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
     bool is_limited = d->admit != NULL && req->context.carrier.realm == 0 && hf_state_limit(d->state)->bytes != 0;
@@ -43,7 +122,7 @@ enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_
 
     req->growing_bytes = 0;
     if (growth == HF_GROWTH_NONE)
-        return ADMIT;
+        return req->context.carrier.realm != 0 ? admit_tenant(d, req) : ADMIT;
     switch (d->admit(d->admit_data, d->growing)) {
     case HF_FULLNESS_ROOM:
         (void)hf_nested_find(req->command, &req->args, add_growth, &req->growing_bytes);

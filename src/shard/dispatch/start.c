@@ -178,8 +178,7 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
                 (is_delayed(req) || req->awaited != 0 || req->lane->delayed.first != NULL);
     if (!must_wait)
         hf_dispatch_landed(req);
-    d->growing.in_flight -= req->growing_bytes;
-    d->growing.ended += req->growing_bytes;
+    hf_dispatch_note_growth(d, req, true);
     hf_dispatcher_wake_growing(d);
     if (req->command->flags & HF_CMD_RIGHTS)
         hf_dispatch_end_change(d, req, fate);
@@ -355,7 +354,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         return WAIT_NOTHING;
     }
     if (kind == KIND_SQL) {
-        d->growing.in_flight += req->growing_bytes;
+        hf_dispatch_note_growth(d, req, false);
         hf_dispatch_take_off(lane, req, KIND_SQL, writer, term);
         lane->has_run_sql = true;
         d->sql.write(d->sql.data, req, &d->plan, term);
@@ -370,7 +369,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     req->op.propose.spare = req->spare;
     rc = hf_turns_propose(req, &req->op.propose, &d->plan);
     if (rc == 0) {
-        d->growing.in_flight += req->growing_bytes;
+        hf_dispatch_note_growth(d, req, false);
         hf_dispatch_take_off(lane, req, KIND_WRITE, writer, term);
         if (req->command->flags & HF_CMD_RIGHTS)
             hf_dispatch_begin_change(d, req);

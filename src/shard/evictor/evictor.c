@@ -10,6 +10,7 @@
 #include "command/hidden.h"
 #include "evictor/gate.h"
 #include "evictor/share.h"
+#include "evictor/tenants.h"
 #include "evictor/victims.h"
 #include "map/map.h"
 #include "store/usage.h"
@@ -25,7 +26,7 @@
 struct step {
     struct hf_state_read read;
     struct hf_usage *usage;
-    enum hf_policy policy;
+    bool tracks_usage;
     struct hf_usage_rules rules;
     struct hf_buf received, report;
     uint64_t term; /* victims are chosen for the leader of this term; 0 = none are wanted */
@@ -45,6 +46,9 @@ struct hf_evictor {
     struct hf_limit limit;
     uint64_t term; /* that this node leads; 0 = none */
     bool is_stopped;
+
+    struct tenant_evictor *tenants;
+    bool is_usage_shared; /* a tenant has needed the table of uses since the start */
 
     struct step step;
     bool is_stepping;
@@ -148,7 +152,7 @@ static void follow_limit(struct hf_evictor *e)
     if (!is_other && now->lfu_log_factor == e->limit.lfu_log_factor && now->lfu_decay_min == e->limit.lfu_decay_min)
         return;
     e->limit = *now;
-    e->needs_step = e->step.usage != NULL || policy_needs_usage(now->policy);
+    e->needs_step = e->step.usage != NULL || e->is_usage_shared || policy_needs_usage(now->policy);
     if (is_other)
         start_over(e);
     schedule(e);
@@ -243,8 +247,8 @@ static void run_step(struct hf_read_ctx *cx, const struct hf_args *args, struct 
     struct step *s = HF_CONTAINER_OF(args, struct step, read.args);
 
     (void)out;
-    hf_store_track_usage(cx->store, policy_needs_usage(s->policy) ? s->usage : NULL, &s->rules);
-    if (policy_needs_usage(s->policy)) {
+    hf_store_track_usage(cx->store, s->tracks_usage ? s->usage : NULL, &s->rules);
+    if (s->tracks_usage) {
         hf_store_merge_usage(cx->store, hf_buf_slice(&s->received));
         hf_store_take_usage(cx->store, &s->report);
     }
@@ -276,7 +280,7 @@ static void on_stepped(struct hf_state_read *read)
         e->needs_step = e->is_backing_off = true;
         return;
     }
-    if (!policy_needs_usage(s->policy)) {
+    if (!s->tracks_usage) {
         hf_usage_free(s->usage);
         s->usage = NULL;
     }
@@ -297,10 +301,11 @@ static void start_step(struct hf_evictor *e, bool wants_victims)
     struct step *s = &e->step;
     struct hf_buf empty = {.data = s->received.data, .cap = s->received.cap};
 
-    if (s->usage == NULL && policy_needs_usage(e->limit.policy))
+    s->tracks_usage = e->is_usage_shared || policy_needs_usage(e->limit.policy);
+    if (s->usage == NULL && s->tracks_usage)
         s->usage = hf_usage_new(e->env, hf_prng_next(&e->prng));
-    s->policy = e->limit.policy;
-    s->rules = (struct hf_usage_rules){hf_policy_is_lfu(s->policy), e->limit.lfu_log_factor, e->limit.lfu_decay_min};
+    s->rules =
+        (struct hf_usage_rules){hf_policy_is_lfu(e->limit.policy), e->limit.lfu_log_factor, e->limit.lfu_decay_min};
     s->received = e->inbox;
     e->inbox = empty;
     s->report.len = 0;
@@ -367,6 +372,16 @@ static void on_feed(void *data, struct hf_slice records)
     }
 }
 
+static void on_usage_needed(void *data)
+{
+    struct hf_evictor *e = data;
+
+    if (e->is_usage_shared)
+        return;
+    e->is_usage_shared = e->needs_step = true;
+    schedule(e);
+}
+
 struct hf_shard_keys hf_evictor_own_keys(const struct hf_evictor *e)
 {
     const struct hf_map *map = hf_state_map(e->state);
@@ -395,14 +410,18 @@ void hf_evictor_on_role(void *data, uint64_t led_term)
     if (e->is_stopped || e->term == led_term)
         return;
     e->term = led_term;
+    tenant_evictor_on_role(e->tenants, led_term);
     start_over(e);
 }
 
 void hf_evictor_on_setting(void *data, struct hf_slice name, struct hf_slice value)
 {
-    (void)name;
+    struct hf_evictor *e = data;
+
     (void)value;
-    hf_evictor_on_change(data);
+    if (e != NULL)
+        tenant_evictor_on_setting(e->tenants, name);
+    hf_evictor_on_change(e);
 }
 
 void hf_evictor_on_change(struct hf_evictor *e)
@@ -420,7 +439,7 @@ void hf_evictor_on_change(struct hf_evictor *e)
 /* ---- opening and closing ------------------------------------------------------------------------- */
 
 struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, struct hf_proposer *proposer,
-                                   struct hf_dispatcher *dispatcher, uint64_t seed)
+                                   struct hf_dispatcher *dispatcher, struct hf_rights *rights, uint64_t seed)
 {
     struct hf_evictor *e = hf_calloc(1, sizeof *e);
 
@@ -436,6 +455,8 @@ struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, s
     hf_dispatcher_add_listener(dispatcher, &e->listener);
     hf_dispatcher_set_admission(dispatcher, admit, e);
     follow_limit(e);
+    e->tenants = tenant_evictor_open(
+        &(struct tenant_evictor_parts){env, state, proposer, dispatcher, rights, on_usage_needed, e}, seed);
     return e;
 }
 
@@ -444,6 +465,7 @@ void hf_evictor_stop(struct hf_evictor *e)
     if (e == NULL)
         return;
     e->is_stopped = true;
+    tenant_evictor_stop(e->tenants);
     e->env->unpost(e->env, &e->task);
     e->env->timer_stop(e->env, &e->timer);
     hf_dispatcher_remove_listener(e->dispatcher, &e->listener);
@@ -454,6 +476,7 @@ void hf_evictor_close(struct hf_evictor *e)
 {
     if (e == NULL)
         return;
+    tenant_evictor_close(e->tenants);
     hf_usage_free(e->step.usage);
     hf_buf_free(&e->step.received);
     hf_buf_free(&e->step.report);

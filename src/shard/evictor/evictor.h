@@ -5,7 +5,8 @@
  *   evictor.c   the steps on the state thread, the proposals, and the reports
  *   victims.c   the choice of keys
  *   share.c     the part of maxmemory that one of several shards may use
- *   gate.c      the admission of writes */
+ *   gate.c      the admission of writes
+ *   tenants.c   the same duties for the max-bytes of tenants */
 #ifndef HF_EVICTOR_EVICTOR_H
 #define HF_EVICTOR_EVICTOR_H
 
@@ -15,7 +16,7 @@ struct hf_evictor;
 
 /* Borrows all arguments. */
 struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, struct hf_proposer *proposer,
-                                   struct hf_dispatcher *dispatcher, uint64_t seed);
+                                   struct hf_dispatcher *dispatcher, struct hf_rights *rights, uint64_t seed);
 
 /* What the leaders of several shards exchange (quota/shards.c). */
 struct hf_shard_keys {

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "command/stored_map.h"
 #include "store/hold.h"
+#include "store/realms.h"
 #include "store/size.h"
 #include "store/usage.h"
 
@@ -100,6 +101,19 @@ static void take_coldest(struct pool *p, const struct hf_limit *limit, uint32_t 
     hf_store_select(p->s, 0);
 }
 
+static uint64_t count_keys(struct hf_store *s)
+{
+    return hf_store_entered(s) != 0 ? hf_store_realm_size(s, hf_store_entered(s)).keys : hf_store_meta(s)->keys;
+}
+
+/* The sampler of a realm is short-lived, so it must not always begin with the same keys. */
+static void restart_sampler(struct victims *v, const struct hf_store *s)
+{
+    hf_sampler_free(&v->sampler);
+    if (hf_store_entered(s) != 0)
+        v->sampler.hash = hf_prng_next(&v->prng);
+}
+
 void victims_choose(struct victims *v, struct hf_store *s)
 {
     struct hf_limit limit = hf_limit_of(s);
@@ -112,16 +126,17 @@ void victims_choose(struct victims *v, struct hf_store *s)
     v->is_exhausted = false;
     if (limit.bytes == 0 || limit.policy == HF_POLICY_NOEVICTION || size <= v->share)
         return;
-    v->is_exhausted = hf_store_is_expiry_held(s); /* later commands of a followed source may need any key */
+    /* Later commands of a followed source may need any key of the root. */
+    v->is_exhausted = hf_store_entered(s) == 0 && hf_store_is_expiry_held(s);
     if (v->is_exhausted)
         return;
     if (v->policy != limit.policy)
-        hf_sampler_free(&v->sampler);
+        restart_sampler(v, s);
     v->policy = limit.policy;
     p.is_sharded = hf_stored_served_slots(s, &p.slots);
     p.untagged = hf_stored_untagged(s);
     excess = size - v->share + (slack < SLACK_BYTES_MAX ? slack : SLACK_BYTES_MAX);
-    n = (excess / (size / (hf_store_meta(s)->keys + 1) + 1) + 1) * samples;
+    n = (excess / (size / (count_keys(s) + 1) + 1) + 1) * samples;
     /* After an empty sample, the search for the rare evictable keys should not take many steps. */
     n = n > SAMPLE_KEYS_MAX || v->was_empty ? SAMPLE_KEYS_MAX : n < SAMPLE_KEYS_MIN ? SAMPLE_KEYS_MIN : n;
     v->is_exhausted = !hf_store_sample(s, &v->sampler, kind_of(limit.policy), (uint32_t)n, add_candidate, &p);

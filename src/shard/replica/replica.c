@@ -797,8 +797,8 @@ static void open_services(struct hf_replica *node)
     node->broker = hf_broker_open(&(struct hf_broker_parts){node->env, node->consensus, node->state, node->proposer,
                                                             node->dispatcher, node->stats, node->router});
     node->compactor = hf_compactor_open(node->broker);
-    node->evictor =
-        hf_evictor_open(node->env, node->state, node->proposer, node->dispatcher, node->config.dispatch.seed);
+    node->evictor = hf_evictor_open(node->env, node->state, node->proposer, node->dispatcher, node->rights,
+                                    node->config.dispatch.seed);
     node->quota =
         hf_quota_open(&(struct hf_quota_parts){node->env, node->state, node->proposer, node->dispatcher, node->mesh,
                                                node->router, node->evictor, node->stats, node->config.dispatch.seed});

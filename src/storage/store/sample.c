@@ -59,7 +59,7 @@ static void sample_hashes(struct sample *x, uint64_t n_candidates)
     uint64_t left = width < HASHES / EFFORT ? width * EFFORT : HASHES;
 
     while (left != 0 && x->n_found < x->n_wanted) {
-        uint64_t from = x->at->hash, step = width / 4 + 1;
+        uint64_t from = x->at->hash % HASHES, step = width / 4 + 1;
 
         step = step < left ? step : left;
         step = step < HASHES - from ? step : HASHES - from;
