@@ -92,7 +92,7 @@ LAYERS = {
         "tier": "apply broker command consensus dispatch object records topic",
         "archiver": "apply archive cipher command consensus dispatch distributor entry inspect integrity mesh object "
                     "propose snapshot topic",
-        "evictor": "apply command dispatch store",
+        "evictor": "acl apply command dispatch store",
         "quota": "acl apply broker command dispatch engine entry evictor propose sql store topic mesh route",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
