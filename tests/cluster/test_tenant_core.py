@@ -275,7 +275,7 @@ def test_a_split_by_tag_gives_a_tenant_its_own_machine():
         for machine in "def":
             c.add_idle(machine)
         wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 3)
-        succeeds("shard", "split", "--tag", "acme", "--to", "d,e,f", "--yes", *at(node))
+        succeeds("shard", "split", "--tag", "acme", "--to", "d,e,f", *at(node))
         assert info(node, "acme")["shard"] == 1 and conn.call("GET", "a") == b"acme"
 
 
