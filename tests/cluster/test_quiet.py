@@ -3,7 +3,7 @@
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_quiet.py [part of a test's name ...]"""
 import functools
 
-from harness import SUITE, Cluster, run_tests, wait_for
+from harness import PATIENCE, SUITE, Cluster, run_tests, wait_for
 from kafka_clients import Login
 from replies import as_map
 
@@ -63,6 +63,21 @@ def test_r635_changes_cause_no_visits_of_quiet_data():
     wait_for("the sizes", lambda: next(iter(series(node, "space_topic_bytes"))) == "t1"
              and "d599" not in series(node, "space_sql_database_bytes"), every=0.1)
     assert sum(visits(node).values()) - sum(before.values()) < N / 4, (before, visits(node))
+
+
+def test_another_database_takes_the_place_of_one_of_the_largest():
+    node, names = crowded(), [f"a{i:04}".encode() for i in range(1001)]
+    conn = node.conn()
+
+    def largest():
+        return [name for name, _ in as_map(conn.call("HF.SPACE", 1000))["largest-sql-databases"]]
+
+    conn.raw(b"".join(conn.encode("SQL.DATABASE", "CREATE", name) for name in names))
+    for _ in names:
+        conn.read()
+    wait_for("the new databases", lambda: largest() == names[:-1], every=0.2)
+    conn.call("SQL.DATABASE", "DROP", names[0])
+    wait_for("the next database", lambda: largest() == names[1:], patience=2 * PATIENCE, every=0.2)
 
 
 def test_r639_lists_have_exactly_what_the_permissions_match():

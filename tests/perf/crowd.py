@@ -18,6 +18,7 @@ import sys
 import time
 from typing import Any, Callable
 
+from measure import wait_written
 from quota import busy_s
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
@@ -77,6 +78,7 @@ def restart(node: Any, *extra: str) -> None:
     node.stop()
     node.start(*extra)
     node.wait_ready(600)
+    wait_written(node.cluster)
     wait_for_scans(node)
 
 
@@ -121,21 +123,27 @@ def measure_use(node: Any, kind: str, n: int, seconds: int) -> dict[str, float]:
 
 def measure_crowd(kind: str, n: int, seconds: int) -> dict[str, float]:
     from harness import Cluster
-    with Cluster(1).with_kafka() as c:
+    with Cluster(1) as c:
         node, numbers = c.leader(), itertools.count()
         memory, began = node.rss(), time.monotonic()
         fill(node, kind, n)
         found = {"time to load, s": time.monotonic() - began}
+        wait_written(c)
         restart(node)
         found["idle, % of a core"] = percent_of_core(node, seconds, lambda: None)
         found["memory for each, with caches, bytes"] = (node.rss() - memory) / n
         found["files of the node"] = sum(len(files) for _, _, files in os.walk(node.dir))
-        if kind != "empty":
-            found |= measure_use(node, kind, n, seconds)
         conn = node.conn()
         found["a write, ms"], found["creating a tenant, ms"], found["creating a user, and the next query, ms"] = (
             median_ms(lambda: conn.call("INCR", "n"), lambda: conn.call(*user("tenants", f"new-{next(numbers)}")),
                       lambda: (conn.call(*user("tags", f"new-{next(numbers)}")), conn.call("SQL.QUERY", "SELECT 1"))))
+        node.add_kafka()  # from now on, the node computes SCRAM verifiers for each new password
+        restart(node)
+        conn = node.conn()
+        found["creating a tenant with Kafka's port, ms"], = median_ms(
+            lambda: conn.call(*user("tenants", f"new-{next(numbers)}")))
+        if kind != "empty":
+            found |= measure_use(node, kind, n, seconds)
         return found
 
 
