@@ -448,7 +448,8 @@ def test_a_dead_shard():
         assert {row["name"] for row in run(node, "list")} == {near, far}
         fails("unreachable", node, "export", far, "--out", f"{c.dir}/export", "--timeout", 3000)
         copy = name_in(c, 0, "copy")
-        run(node, "create", copy, "--from", near)
+        code, _, errors = tool("tenant", "create", copy, "--from", near, "--max-bytes", "1mb", *at(node))
+        assert code == 0 and "shard 1 has not confirmed" in errors, errors
         assert count_orders(inside(node, copy)) == 1
         run(node, "create", name_in(c, 0, "new"))
         run(node, "drop", far, "--yes")

@@ -24,24 +24,33 @@ static int judge(const struct hf_tool *tool, const struct hf_tool_request *r)
     return code;
 }
 
-int tenant_send(struct hf_tool *tool, struct hf_tool_request *r, uint64_t *result)
+/* While any shard is down, a repetition of a change would return the same UNKNOWN. */
+static bool is_made_in_shard_0(const struct hf_tool *tool)
 {
-    int code;
-
-    (void)hf_tool_send(tool, r, HF_TOOL_ALWAYS);
-    code = judge(tool, r);
-    if (code == HF_TOOL_OK && result)
-        *result = (uint64_t)r->replies[0]->integer;
-    hf_tool_request_free(r);
-    return code;
+    return strstr(tool->client.why, "the change was made") && hf_tool_fail(true, "warning: %s", tool->client.why);
 }
 
 int tenant_ask(struct hf_tool *tool, uint64_t *result, const struct hf_slice *words, size_t n)
 {
+    struct hf_tool_outage outage = {0};
     struct hf_tool_request r = {0};
+    bool is_uncertain = false, is_made = false;
+    int code;
 
-    hf_tool_add(&r, words, n);
-    return tenant_send(tool, &r, result);
+    do {
+        hf_tool_add(&r, words, n);
+        if (hf_tool_send(tool, &r, HF_TOOL_IF_NOT_EXECUTED) != HF_TOOL_MAYBE_EXECUTED)
+            break;
+        is_uncertain = true;
+        is_made = !result && is_made_in_shard_0(tool);
+    } while (!is_made && hf_tool_pause(tool, &outage));
+    code = is_made ? HF_TOOL_OK : judge(tool, &r);
+    if (code != HF_TOOL_OK && is_uncertain)
+        code = HF_TOOL_NO_ANSWER;
+    else if (result && r.replies[0])
+        *result = (uint64_t)r.replies[0]->integer;
+    hf_tool_request_free(&r);
+    return code;
 }
 
 static int get_info(struct hf_tool *tool, const char *name, bool is_brief, struct hf_tool_request *r)
@@ -88,30 +97,32 @@ size_t tenant_count_limits(const struct tenant_limits *limits)
     return n;
 }
 
-static void add_with_limits(struct hf_tool_request *r, const struct tenant_limits *limits, const struct hf_slice *words,
-                            size_t n)
+struct words {
+    size_t n;
+    struct hf_slice at[4 + 2 * (LIMITS + 1)];
+    char numbers[LIMITS][24];
+};
+
+static void add_limits(struct words *w, const struct tenant_limits *limits)
 {
-    hf_tool_begin(r, n + 2 * tenant_count_limits(limits));
-    for (size_t i = 0; i < n; i++)
-        hf_tool_put_word(&r->bytes, words[i]);
     for (int i = 0; i < LIMITS; i++) {
         if (limits->is_given[i]) {
-            hf_tool_put_word(&r->bytes, W(tenant_limit_names[i]));
-            hf_tool_put_word(&r->bytes, NUMBER(limits->values[i]));
+            w->at[w->n++] = W(tenant_limit_names[i]);
+            w->at[w->n++] = hf_tool_number(w->numbers[i], (int64_t)limits->values[i]);
         }
     }
     if (limits->eviction) {
-        hf_tool_put_word(&r->bytes, W("eviction"));
-        hf_tool_put_word(&r->bytes, W(limits->eviction));
+        w->at[w->n++] = W("eviction");
+        w->at[w->n++] = W(limits->eviction);
     }
 }
 
 int tenant_set_limits(const struct tenant_call *c)
 {
-    struct hf_tool_request r = {0};
+    struct words w = {.n = 3, .at = {W("HF.TENANT"), W("LIMIT"), W(c->name)}};
 
-    add_with_limits(&r, &c->limits, WORDS(W("HF.TENANT"), W("LIMIT"), W(c->name)));
-    return tenant_send(c->tool, &r, NULL);
+    add_limits(&w, &c->limits);
+    return tenant_ask(c->tool, NULL, w.at, w.n);
 }
 
 int tenant_limit(struct tenant_call *c)
@@ -129,9 +140,11 @@ int tenant_limit(struct tenant_call *c)
 static int send_create(const struct tenant_call *c)
 {
     struct hf_tool_request r = {0};
+    struct words w = {.n = 4, .at = {W("HF.TENANT"), W("CREATE"), W(c->name), W(c->password)}};
     int code = HF_TOOL_OK;
 
-    add_with_limits(&r, &c->limits, WORDS(W("HF.TENANT"), W("CREATE"), W(c->name), W(c->password)));
+    add_limits(&w, &c->limits);
+    hf_tool_add(&r, w.at, w.n);
     (void)hf_tool_send(c->tool, &r, HF_TOOL_ALWAYS);
     if (!r.is_uncertain[0] || !hf_tool_is_error(r.replies[0], "ERR tenant") || !tenant_accepts_password(c))
         code = judge(c->tool, &r);

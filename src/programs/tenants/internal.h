@@ -43,9 +43,8 @@ struct tenant_call {
 
 /* ---- change.c -------------------------------------------------------------------------------------------- */
 
-/* Sends the only pending command until it is answered, and frees the request. An integer reply is stored in *result,
+/* Sends a command until it is answered. An integer reply is stored in *result,
  * which may be NULL. */
-int tenant_send(struct hf_tool *tool, struct hf_tool_request *r, uint64_t *result);
 int tenant_ask(struct hf_tool *tool, uint64_t *result, const struct hf_slice *words, size_t n);
 
 struct tenant_state {

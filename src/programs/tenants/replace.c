@@ -45,10 +45,10 @@ static void take_limits(struct tenant_limits *to, const struct hf_tenant_limits 
     to->eviction = limits->eviction <= HF_POLICY_VOLATILE_TTL ? hf_policy_names[limits->eviction] : NULL;
 }
 
-/* Sets *n_discarded to 0 if the realm is no longer staged. */
-static int discard(const struct tenant_call *c, uint64_t realm, uint64_t *n_discarded)
+/* Does nothing if the realm is no longer staged. */
+static int discard(const struct tenant_call *c, uint64_t realm)
 {
-    return tenant_ask(c->tool, n_discarded, WORDS(W("HF.TENANT"), W("DROP"), W(c->name), W("REALM"), NUMBER(realm)));
+    return tenant_ask(c->tool, NULL, WORDS(W("HF.TENANT"), W("DROP"), W(c->name), W("REALM"), NUMBER(realm)));
 }
 
 /* Opening the source may have taken long, so the tenant is looked up again. An interrupted creation has left a record,
@@ -65,7 +65,7 @@ static int stage(void *data, const struct hf_tenant_limits *limits, const struct
     if (code == HF_TOOL_OK && now.realm != r->before.realm)
         return hf_tool_fail(HF_TOOL_FAILED, "another client has created, restored or dropped the tenant meanwhile");
     if (code == HF_TOOL_OK && now.realm == 0 && now.staged != 0)
-        code = discard(c, now.staged, NULL);
+        code = discard(c, now.staged);
     if (code == HF_TOOL_OK)
         code = tenant_ask(c->tool, &r->realm, WORDS(W("HF.TENANT"), W("STAGE"), W(c->name)));
     if (code != HF_TOOL_OK)
@@ -81,15 +81,11 @@ static int stage(void *data, const struct hf_tenant_limits *limits, const struct
     return code;
 }
 
-/* Returns whether the realm has certainly not become live. */
-static bool give_up(const struct replacement *r)
+static void give_up(const struct replacement *r)
 {
-    uint64_t n = 0;
-
     r->c->tool->client.patience_ms = DISCARD_PATIENCE_MS;
-    if (discard(r->c, r->realm, &n) != HF_TOOL_OK)
+    if (discard(r->c, r->realm) != HF_TOOL_OK)
         hf_tool_error("the cluster deletes an unfinished import after an hour, or when the command is repeated");
-    return n != 0;
 }
 
 static int switch_realm(const struct replacement *r, uint64_t receipt)
@@ -108,8 +104,7 @@ static int switch_realm(const struct replacement *r, uint64_t receipt)
     hf_crash_point("tenant-complete");
     if (tenant_ask(c->tool, NULL, words, is_new ? 7 : 6) == HF_TOOL_OK)
         return HF_TOOL_OK;
-    if (give_up(r))
-        return HF_TOOL_FAILED;
+    give_up(r); /* a delayed switch then fails */
     if (tenant_look_up(c->tool, c->name, &now) == HF_TOOL_OK && now.staged != r->realm)
         return now.realm == r->realm ? HF_TOOL_OK : HF_TOOL_FAILED;
     hf_tool_error(
@@ -166,7 +161,7 @@ static int replace(struct replacement *r)
     if (code == HF_TOOL_OK)
         code = switch_realm(r, receipt);
     else if (r->realm != 0)
-        (void)give_up(r);
+        give_up(r);
     if (code == HF_TOOL_OK)
         print_result(r);
     else if (code != HF_TOOL_NO_ANSWER)
