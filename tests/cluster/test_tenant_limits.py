@@ -119,7 +119,7 @@ def test_a_full_tenant_cannot_grow_but_can_delete_and_renew():
                       ("HF.TXN", "THEN", 2, 2, "DEL", "q", 2, "INCR", "k"), (*trigger, '["INCR", "k"]'),
                       ("FUNCTION", "LOAD", LIBRARY.format("more"))):
             assert "OOM" in error_of(conn, *words), words
-        for words in ("INCR", "k"), ("FUNCTION", "LOAD", LIBRARY.format("more")), ("SQL.EXEC", trigger[1], '["INCR", "k"]'):
+        for words in ("INCR", "k"), ("FUNCTION", "LOAD", LIBRARY.format("more")), (*trigger, '["INCR", "k"]'):
             assert "OOM" in str(pipeline(conn, ("MULTI",), ("DEL", "q"), words, ("EXEC",))[-1])
             assert conn.call("LLEN", "q") == 3 and conn.call("GET", "k") == b"1"
         assert node.call("SET", "k", "root") == "OK" and conn.call("LMOVE", "q", "taken", "LEFT", "LEFT") == b"1"
@@ -147,8 +147,8 @@ def test_each_policy_evicts_only_the_tenants_keys():
         root.call("CONFIG", "SET", "maxmemory", LIMIT, "maxmemory-policy", "allkeys-random")
         fill(other, 200)
         fill(root, 50)
-        for policy in ("allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random",
-                       "volatile-ttl"):
+        for policy in ("allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu",
+                       "volatile-random", "volatile-ttl"):
             conn = tenant(node, policy, "MAX-BYTES", LIMIT, "EVICTION", policy)
             fill(conn, 20, "lasting")
             fill(conn, 250, "k", "EX", 9999)

@@ -117,8 +117,8 @@ defect("ended-lease-kept-alive", "R4", "a lease that has ended is kept alive",
 
 defect("taken-is-not-kept", "R44", "the state does not keep what was taken for a client that waits",
        ("src/machine/types/take.c",
-        "    if (!in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)) &&\n",
-        "    if (!$taken-is-not-kept && !in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)) &&\n"),
+        "    if (!in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)))\n",
+        "    if (!$taken-is-not-kept && !in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)))\n"),
        case="schedules test_r44_what_was_taken_reaches_its_client_through_the_next_leader",
        jepsen="--workload wait --faults kill,partition")
 

@@ -156,8 +156,8 @@ PUBLIC = {
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
-    "store": "hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_pages realms redo "
-             "rewrite runs sample scatter settings size subscribers usage users verify watch",
+    "store": "hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_grants realm_pages "
+             "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch",
     "records": "owner remote",
     "dialect": "computed dialect",
     "engine": "btree schema",
@@ -165,7 +165,7 @@ PUBLIC = {
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
                "confine debts nest operation ops pause placed point redis resource rows shortage slot status "
-               "realm stored_map tenant_events tenant_ops subscription usage",
+               "realm realm_limit stored_map tenant_events tenant_ops subscription usage",
     "archive": "point",
     "rdb": "file_write",
     "acl": "binding caller kafka passwords reach rights tenant_record tenants",
@@ -185,7 +185,7 @@ PUBLIC = {
     "archiver": "metrics",
     "distributor": "holder",
     "broker": "agenda names stale",
-    "dispatch": "delay foreign meter node outage realm space",
+    "dispatch": "delay foreign growth meter node outage realm space",
     "mesh": "follow outage realms view",
     "route": "collect realm",
     "integrity": "compare heal scrub",
