@@ -22,6 +22,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"
+#include "command/realm.h"
 #include "command/slot.h"
 #include "sim/sim.h"
 
@@ -236,6 +237,8 @@ static enum answer judge_error(struct sim *s, struct request *r, struct hf_slice
     struct hf_reader in = hf_reader(flat);
     struct hf_slice text;
 
+    if (r->realm != 0 && hf_sim_is_error(flat, HF_ERR_REALM_DEAD)) /* work_realm.c checks it */
+        return ANSWER_NONE;
     if (!is_modeled(s, r) && r->req.outcome == HF_OUTCOME_REPLIED && r->req.index != 0)
         return ANSWER_GIVEN;
     hf_read_u8(&in);
@@ -597,6 +600,8 @@ static bool read_key(void *data, struct hf_slice key)
 
     if (!hf_sim_serves(w->shard, hf_hash_slot(key), UINT64_MAX) || begins(key, "{T")) /* the keys of tenants */
         return true;
+    if (begins(key, REALM_ORDERS))
+        return true;
     switch (hf_model_type(w->shard->model, key)) {
     case HF_TYPE_HASH:
         read_hash(w, key);
@@ -687,6 +692,8 @@ static void count_logged(void *data, const struct hf_model_command *c)
     if (c->op == HF_OP_TAKE || c->op == HF_OP_GIVE_BACK) /* as often as it takes: work_wait.c looks at the outcome */
         return;
     if (!p && w->s->works >> WORK_TENANT & 1 && c->op == HF_OP_EXEC)
+        return;
+    if (!p && s->realms && (c->op == HF_OP_EXEC || c->op == HF_OP_FLUSHALL))
         return;
     if (p)
         p->logged++;

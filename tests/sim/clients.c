@@ -2,6 +2,7 @@
  * counters, versioned values and expiring values. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/realm.h"
 #include "command/slot.h"
 #include "dispatch/internal.h"
 #include "sim/sim.h"
@@ -14,6 +15,10 @@
 
 void hf_sim_release_request(struct hf_dispatch_req *req)
 {
+    struct request *r = (struct request *)(void *)req;
+
+    if (r->held)
+        hf_rights_release(r->held);
     hf_reply_free(&req->reply);
     hf_free(req);
 }
@@ -296,6 +301,15 @@ static struct hf_rights_user *user_of(struct sim *s, const struct client *c)
     return hf_rights_find(rights, hf_slice_str(c->user ? c->user : "default"));
 }
 
+static void put_in_realm(struct sim *s, const struct client *c, struct request *r)
+{
+    hf_sim_trace(s, "client %u is in realm %" PRIu64 " as %s", c->number, c->realm, c->user ? c->user : "default");
+    r->req.context.carrier.realm = r->realm = c->realm;
+    r->is_placed = true;
+    r->slot = (int32_t)hf_realm_slot(c->realm);
+    r->held = c->user ? hf_rights_hold(r->req.user) : NULL;
+}
+
 static struct request *submit(struct sim *s, struct client *c, struct request *r, const char *text,
                               enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done)
 {
@@ -310,12 +324,16 @@ static struct request *submit(struct sim *s, struct client *c, struct request *r
     r->req.level = level;
     r->req.bound_ms = bound_ms;
     r->req.user = user_of(s, c);
+    r->invoked = s->clock;
+    if (c->realm != 0)
+        put_in_realm(s, c, r);
     c->busy[c->n_busy++] = r;
     hf_sim_trace(s, "client %u at %u: %s%s", c->number, c->at + 1, text,
                  r->req.command->flags & HF_CMD_READ ? names[level] : "");
     hf_sim_audit_sent(s, c, r);
     /* One client uses the cluster port, except for scans, which would cover only one shard there. */
-    r->req.is_for_cluster = s->faults & FAULT_SHARDS && c->number == CLIENTS - 1 && r->slot != HF_SLOT_ALL;
+    r->req.is_for_cluster =
+        s->faults & FAULT_SHARDS && c->number == CLIENTS - 1 && r->slot != HF_SLOT_ALL && c->realm == 0;
     if (c->route)
         hf_route_submit(c->route, &r->req);
     else
@@ -535,9 +553,10 @@ static void work_register(struct sim *s, struct client *c)
 
 const char *hf_sim_work_name(enum work w)
 {
-    static const char *const names[WORKS] = {
-        "register", "reads",  "once",   "bank",  "list", "lock",  "hash",   "string", "queue",     "set",    "zset",
-        "wait",     "stream", "script", "topic", "sql",  "group", "rights", "scan",   "retention", "tenant", "kafka"};
+    static const char *const names[WORKS] = {"register", "reads",     "once",   "bank",  "list",  "lock",
+                                             "hash",     "string",    "queue",  "set",   "zset",  "wait",
+                                             "stream",   "script",    "topic",  "sql",   "group", "rights",
+                                             "scan",     "retention", "tenant", "kafka", "realm"};
 
     return names[w];
 }
@@ -555,11 +574,14 @@ static void work(struct sim *s, struct client *c)
         [WORK_TOPIC] = hf_sim_work_topic,         [WORK_SQL] = hf_sim_work_sql,
         [WORK_RIGHTS] = hf_sim_work_rights,       [WORK_SCAN] = hf_sim_work_scan,
         [WORK_RETENTION] = hf_sim_work_retention, [WORK_TENANT] = hf_sim_work_tenant,
+        [WORK_REALM] = hf_sim_work_realm,
     };
+    /* Workloads that a seed cannot choose do not change its draws. */
+    unsigned n = s->works >> WORK_REALM ? WORKS : s->works >> (WORK_GROUP + 1) ? WORK_REALM : WORK_GROUP;
     unsigned which;
 
     do {
-        which = (unsigned)hf_prng_below(&s->prng, s->works >> (WORK_GROUP + 1) ? WORKS : WORK_GROUP);
+        which = (unsigned)hf_prng_below(&s->prng, n);
     } while (!((s->works & ~WORKS_APART) >> which & 1));
     if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) /* other clients wait for it */
         which = WORK_SQL;

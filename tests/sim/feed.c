@@ -10,9 +10,9 @@
 static uint32_t sum_of(uint32_t sum, const struct hf_feed_record *r)
 {
     const struct hf_change *c = &r->change;
-    const uint64_t numbers[] = {r->kind,      r->op,        c->database,     (uint64_t)c->is_all, c->before,
-                                c->after,     c->items,     c->items_before, c->has_expired,      c->has_expiry,
-                                r->detail[0], r->detail[1], r->is_shard,     c->is_expiry_changed};
+    const uint64_t numbers[] = {r->kind,      r->op,        c->database,     (uint64_t)c->is_all,  c->before,
+                                c->after,     c->items,     c->items_before, c->has_expired,       c->has_expiry,
+                                r->detail[0], r->detail[1], r->is_shard,     c->is_expiry_changed, r->realm};
 
     sum = hf_crc32c(sum, numbers, sizeof numbers);
     sum = hf_crc32c(sum, c->key.ptr, c->key.len);

@@ -142,7 +142,7 @@ static void choose_works(struct sim *s)
         s->works |= 1u << WORK_READS;
     if (hf_prng_below(&s->prng, 5) == 0)
         s->works |= 1u << WORK_GROUP;
-    for (unsigned w = WORK_GROUP + 1; w < WORKS && s->may_split; w++)
+    for (unsigned w = WORK_GROUP + 1; w < WORK_REALM && s->may_split; w++)
         if (hf_prng_below(&s->prng, w == WORK_KAFKA ? 2 : 3) == 0)
             s->works |= 1u << w;
     if (s->seed % SEEDS_PER_BROKER == 0)
@@ -360,6 +360,7 @@ void hf_sim_settle(struct sim *s)
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node)
             hf_sim_check_sql(s, &s->nodes[i]);
+    hf_sim_check_realms(s);
 }
 
 static void check_histories(struct sim *s)
@@ -439,6 +440,7 @@ void hf_sim_free(struct sim *s)
     hf_sim_topic_free(s);
     hf_sim_group_free(s);
     hf_sim_kafka_free(s);
+    hf_sim_realms_free(s);
     hf_buf_free(&s->archive.writes);
     hf_buf_free(&s->sql.fates);
     hf_sim_logs_watch(NULL);
@@ -530,7 +532,10 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "requests delayed",
                                         "orders of tenants",
                                         "objects in the tier",
-                                        "restore points"};
+                                        "restore points",
+                                        "tenants created",
+                                        "restored",
+                                        "dropped"};
 
     _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
     for (unsigned i = 0; i < TALLIES; i++)

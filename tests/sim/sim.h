@@ -118,6 +118,9 @@ enum hf_sim_tally {
     TALLY_ORDER,   /* of a tenant */
     TALLY_OBJECT,  /* in the tier at the end */
     TALLY_POINT,   /* in the archive at the end */
+    TALLY_CREATED, /* a tenant */
+    TALLY_RESTORED,
+    TALLY_DROPPED,
     TALLIES
 };
 
@@ -338,6 +341,7 @@ enum work {
     WORK_RETENTION,
     WORK_TENANT,
     WORK_KAFKA,
+    WORK_REALM, /* only with --works */
     WORKS
 };
 #define WORKS_APART (1u << WORK_GROUP | 1u << WORK_KAFKA) /* these have clients of their own */
@@ -426,6 +430,7 @@ struct client {
     struct sim *sim;
     unsigned number, at;    /* at: the node that it is connected to */
     const char *user;       /* the ACL user; NULL = `default` */
+    uint64_t realm;         /* of its next request */
     struct hf_route *route; /* if the cluster may split */
     struct hf_lane *lane;   /* to the node's own shard; NULL = not connected */
     struct request *busy[PIPELINE_MAX];
@@ -462,6 +467,9 @@ struct request {
     /* The sender's callback, called once. The reply is empty unless the answer is GIVEN. */
     hf_sim_done_cb *done;
     uint64_t started_ms;
+    uint64_t invoked; /* sim.clock at that time */
+    uint64_t realm;
+    struct hf_rights_user *held; /* the user of a tenant, which may be dropped meanwhile */
     struct {
         uint32_t key, op; /* in the key's history */
     } touched[TOUCHED_MAX];
@@ -529,6 +537,7 @@ struct sim {
     struct hf_sim_group *group; /* NULL unless the consumers are working */
     struct client producers[KAFKA_CLIENTS];
     struct hf_sim_kafka *kafka;       /* NULL without their workload */
+    struct hf_sim_realms *realms;     /* likewise */
     struct shard *shards[SHARDS_MAX]; /* in the order of their forks */
     unsigned n_shards;
     bool may_split;               /* the nodes have names and machines, and clients use routes */
@@ -896,6 +905,11 @@ void hf_sim_kafka_turn(struct sim *s);
 /* After healing: runs until every producer has succeeded, and then stops them. */
 void hf_sim_kafka_settle(struct sim *s);
 void hf_sim_kafka_free(struct sim *s);
+#define REALM_ORDERS "{default}o" /* a key that SQL changes, which the model does not follow */
+void hf_sim_work_realm(struct sim *s, struct client *c);
+/* After settling: reads the data of all tenants, drops them, and checks that nothing remains. */
+void hf_sim_check_realms(struct sim *s);
+void hf_sim_realms_free(struct sim *s);
 void hf_sim_work_sql(struct sim *s, struct client *c);
 /* Sends statements that are separated by '|' as one SQL.RUN in c->sql.database. Each runs if the one before it has
  * succeeded. A NULL stream is a new one that ends with the request. */
@@ -903,6 +917,8 @@ struct request *hf_sim_send_sql(struct sim *s, struct client *c, const struct hf
                                 enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done);
 /* Parses its reply. Returns false if that is an error. */
 bool hf_sim_sql_results(struct hf_slice reply, struct hf_results *results);
+/* Returns false unless all its steps have succeeded. */
+bool hf_sim_sql_last_step(struct hf_slice reply, struct hf_step_result *step);
 /* After settling: checks the node's tables against the replies. */
 void hf_sim_check_sql(struct sim *s, struct node *n);
 /* feed.c: registers the listener on a node that has just started. */

@@ -58,6 +58,16 @@ bool hf_sim_sql_results(struct hf_slice reply, struct hf_results *results)
     return hf_read_u8(&in) == HF_REPLY_BULK && hf_results_parse(hf_read_slice(&in), results) == NULL;
 }
 
+bool hf_sim_sql_last_step(struct hf_slice reply, struct hf_step_result *step)
+{
+    struct hf_results results;
+    bool is_ok = hf_sim_sql_results(reply, &results);
+
+    while (is_ok && hf_result_next(&results.steps, step))
+        is_ok = step->status == HF_STEP_OK;
+    return is_ok;
+}
+
 static unsigned below(struct sim *s, unsigned n)
 {
     return (unsigned)hf_prng_below(&s->prng, n);

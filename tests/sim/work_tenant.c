@@ -18,17 +18,6 @@ static unsigned below(struct sim *s, unsigned n)
     return (unsigned)hf_prng_below(&s->prng, n);
 }
 
-/* Returns false unless all steps have succeeded. */
-static bool read_last_step(struct hf_slice reply, struct hf_step_result *step)
-{
-    struct hf_results results;
-    bool is_ok = hf_sim_sql_results(reply, &results);
-
-    while (is_ok && hf_result_next(&results.steps, step))
-        is_ok = step->status == HF_STEP_OK;
-    return is_ok;
-}
-
 static void on_database(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
     if (answer == ANSWER_GIVEN && (hf_reply_first_tag(reply) != HF_REPLY_ERROR || hf_sim_is_error(reply, "EXISTS")))
@@ -39,7 +28,7 @@ static void on_table(struct sim *s, struct request *r, enum answer answer, struc
 {
     struct hf_step_result step;
 
-    if (answer == ANSWER_GIVEN && read_last_step(reply, &step))
+    if (answer == ANSWER_GIVEN && hf_sim_sql_last_step(reply, &step))
         s->tenants[r->args[0]].has_table = true;
 }
 
@@ -76,7 +65,7 @@ static void on_sql(struct sim *s, struct request *r, enum answer answer, struct 
 {
     struct hf_step_result step;
 
-    note_order(s, r, answer, answer == ANSWER_GIVEN && read_last_step(reply, &step));
+    note_order(s, r, answer, answer == ANSWER_GIVEN && hf_sim_sql_last_step(reply, &step));
 }
 
 static void on_exec(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
@@ -141,7 +130,7 @@ static void on_rows(struct sim *s, struct request *r, enum answer answer, struct
 {
     struct hf_step_result step = {0};
 
-    if (answer != ANSWER_GIVEN || !read_last_step(reply, &step))
+    if (answer != ANSWER_GIVEN || !hf_sim_sql_last_step(reply, &step))
         hf_sim_complain(s, "node %u does not answer a query of its tenant", r->client->at + 1);
     for (uint64_t i = 0; i < step.row_count; i++)
         hf_buf_put_u64((void *)(uintptr_t)r->args[0], (uint64_t)hf_sql_value_read(&step.rows).integer);
