@@ -144,6 +144,8 @@ bool hj_check(const struct hj_history *h, struct hj_verdict *v)
         hj_check_broker(h, v);
     else if (strcmp(w, "copy") == 0)
         hj_check_copy(h, v);
+    else if (strcmp(w, "tenants") == 0)
+        hj_check_tenants(h, v);
     else
         return false;
     if (v->result == HJ_UNDECIDED)

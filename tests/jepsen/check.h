@@ -145,6 +145,12 @@ void hj_check_broker(const struct hj_history *h, struct hj_verdict *v);
  * implies all that were acknowledged before it was sent, in any partition ("not one instant"). */
 void hj_check_copy(const struct hj_history *h, struct hj_verdict *v);
 
+/* Tenants. The key, the table and the topic of a realm have one sequence of orders ("orders differ"), which includes
+ * all that were acknowledged or read earlier, or before the state that it restores ("lost order"). It has none of
+ * another tenant or of a dropped one with its name ("foreign order"), and none that was refused ("aborted read"). A
+ * realm executes nothing after its successor has replied ("dead realm"). */
+void hj_check_tenants(const struct hj_history *h, struct hj_verdict *v);
+
 /* Availability, over any workload. */
 struct hj_availability {
     uint64_t ok, fail, info;

@@ -71,6 +71,9 @@ static bool normalise(const struct hj_history *h, uint32_t i, int64_t first_pipe
     case HJ_FETCH:
     case HJ_EMIT:
     case HJ_AUDIT:
+    case HJ_ORDER:
+    case HJ_ORDERS:
+    case HJ_REPLACE:
     case HJ_FN_COUNT:
         break;
     }

@@ -52,6 +52,9 @@ const struct hj_function hj_functions[HJ_FN_COUNT] = {
     [HJ_FETCH] = {"fetch", 2, 1, true, true},
     [HJ_EMIT] = {"emit", 1, 2, false, false},
     [HJ_AUDIT] = {"audit", 1, 2, true, true},
+    [HJ_ORDER] = {"order", 3, 1, false, false},
+    [HJ_ORDERS] = {"orders", 2, 0, true, true},
+    [HJ_REPLACE] = {"replace", 3, 1, false, false},
 };
 
 #define GROW(array, n, cap)                                                                                            \

@@ -72,6 +72,9 @@ enum hj_fn {
     HJ_FETCH,     /* offset is-final, r:TOPIC:VALUES => end; nil for a marker or an aborted record */
     HJ_EMIT,      /* value                    => offset count: appends a record and increments a key, atomically */
     HJ_AUDIT,     /* is-final, r:INPUT:VALUES r:OUTPUT:VALUES => committed offset, number of records before it */
+    HJ_ORDER,     /* life realm value         => the number of orders afterwards; the key is the tenant */
+    HJ_ORDERS,    /* life realm, r:SOURCE:VALUES: all orders in the tenant's key, table or topic */
+    HJ_REPLACE,   /* life realm length        => new realm: restores a state with at least so many orders */
     HJ_FN_COUNT
 };
 

@@ -48,6 +48,7 @@ static const char help[] =
     "      broker        Kafka's producers, transactions and consumers; records together with keys\n"
     "      copy          Kafka's transactions copy one topic to another; each record must be copied once\n"
     "      sql, ledger   transactions on rows, and transfers between rows, keys and records\n"
+    "      tenants       tenants are restored, dropped and created again; their keys, rows and records must agree\n"
     "      news          messages and key changes arrive in order\n"
     "      set, counter, unique, ttl\n"
     "                    a growing set; a sum; unique numbers; values that expire\n"
@@ -246,7 +247,9 @@ static int check_options(struct hj_options *o)
     if (o->cluster && o->faults >> HJ_F_MEMBER)
         return usage("faults of members, disks and network quality cannot be used with --cluster", "");
     if (o->cluster && o->workloads == (1u << HJ_W_COUNT) - 1)
-        o->workloads &= ~HJ_WITH_KAFKA;
+        o->workloads &= ~(HJ_WITH_KAFKA | 1u << HJ_W_TENANTS);
+    if (o->cluster && o->workloads >> HJ_W_TENANTS & 1)
+        return usage("the workload tenants drops tenants, and cannot be used with --cluster", "");
     if (o->cluster && o->workloads & HJ_WITH_KAFKA)
         return usage("the workloads broker and copy change settings, and cannot be used with --cluster", "");
     if (o->use_relay && (o->faults >> HJ_F_MEMBER & 1))

@@ -29,7 +29,7 @@ VALID, INVALID, UNDECIDED, WRONG_USE, BROKEN = 0, 1, 2, 64, 70
 TURNS = 4
 WORKLOADS = ("register", "append", "bank", "session", "bounded", "once", "lock", "stream", "queue", "set", "counter",
              "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker", "sql", "ledger",
-             "copy")
+             "copy", "tenants")
 FAULTS = ("kill", "pause", "partition", "clock", "member", "disk", "net", "damage")
 # Shards, the voters of each, and the other faults.
 SHARDED = ((5, 3, "none"), (2, 5, "all"), (4, 3, "all"), *((3, 3, fault) for fault in FAULTS))
@@ -66,6 +66,8 @@ SHORT = [
     # One split, one move and a restore. The verdict is undecided unless each step has had its kills.
     ("shards", VALID, r"1 splits, 1 moves.* cleanup 1, move 1(.|\n)*from the archive: 2 shards(.|\n)*copies restored",
      "--workload all --shards 2 --restore archive --rate 300 --quiet 0 --time 0.1 --seed 1"),
+    ("tenants", VALID, "[1-9][0-9]* restored; .* [1-9][0-9]* with restored orders",
+     "--workload tenants --shards 2 --faults kill,pause,partition --clients 6 --rate 200 --time 15 --seed 1"),
     ("backup", VALID, r"from a backup: 1 shard(.|\n)*copies restored",
      "--workload copy,ledger --restore backup --time 1 --seed 1"),
     # All that was asked for happens, also in a short time.

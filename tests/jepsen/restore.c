@@ -9,7 +9,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <time.h>
 
 #define ARCHIVE_PAUSE_MS 400  /* between two points */
@@ -45,13 +44,8 @@ static bool run_tool(struct hj_points *p, const char *const *argv)
 {
     int64_t until = hj_now() + TOOL_MS * HJ_MS;
     struct hj_tool tool = {.pid = hj_tool_spawn(p->cluster, LOG_NAME, argv)};
-    int status = -1;
 
-    while (tool.pid && !p->is_over && hj_now() < until && hj_sleep_until(hj_now() + 10 * HJ_MS))
-        if (waitpid(tool.pid, &status, WNOHANG) == tool.pid)
-            tool.pid = 0;
-    hj_tool_kill(&tool);
-    return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+    return hj_tool_await(&tool, until, &p->is_over);
 }
 
 /* ---- making points ---- */

@@ -17,7 +17,8 @@
  *     kafka.c     connections that use Kafka's protocol; with kafka_ops.c
  *     load.c      client threads and their rate
  *     workload.c  the clients' requests; with work_read.c, work_txn.c, work_lock.c, work_log.c,
- *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c, work_broker.c, work_copy.c
+ *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c, work_broker.c, work_copy.c,
+ *                 work_tenants.c
  *     report.c    the HTML page and the JSON; see report.h */
 #ifndef HF_JEPSEN_RUN_H
 #define HF_JEPSEN_RUN_H
@@ -61,6 +62,7 @@ enum hj_workload {
     HJ_W_SQL,
     HJ_W_LEDGER,
     HJ_W_COPY,
+    HJ_W_TENANTS,
     HJ_W_COUNT,
 };
 #define HJ_WITH_KAFKA (1u << HJ_W_BROKER | 1u << HJ_W_COPY)
@@ -393,6 +395,11 @@ struct hj_worker {
         unsigned partition;
         int64_t next; /* the offset that the group has committed */
     } copier;
+    struct hj_login {
+        unsigned tenant;
+        unsigned connections; /* the client's count at the login; 0 = it has failed */
+        int64_t life, realm;
+    } login;
     char name[64];
     int64_t subscription; /* news: 0 = it publishes */
     unsigned slot, connections /* stream, news: the client's count when its process or subscription began */;

@@ -218,6 +218,17 @@ bool hj_tool_has_lock(const struct hj_tool *t, const struct hj_listing *l)
     return t->pid && colon && strtol(colon + 1, NULL, 10) == t->pid;
 }
 
+bool hj_tool_await(struct hj_tool *t, int64_t until, const atomic_bool *is_over)
+{
+    int status = -1;
+
+    while (t->pid && !*is_over && hj_now() < until && hj_sleep_until(hj_now() + 10 * HJ_MS))
+        if (waitpid(t->pid, &status, WNOHANG) == t->pid)
+            t->pid = 0;
+    hj_tool_kill(t);
+    return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
 void hj_tool_kill(struct hj_tool *t)
 {
     if (!t->pid)

@@ -36,6 +36,8 @@ void hj_tool_start(struct hj_cluster *c, struct hj_tool *t, unsigned first, cons
 /* Detects its exit, and returns true once if that was successful. A crash is recorded as a trouble. */
 bool hj_tool_has_succeeded(struct hj_cluster *c, struct hj_tool *t);
 bool hj_tool_has_lock(const struct hj_tool *t, const struct hj_listing *l);
+/* Returns true if it has succeeded. It is killed at that time, or once the flag is set. */
+bool hj_tool_await(struct hj_tool *t, int64_t until, const atomic_bool *is_over);
 void hj_tool_kill(struct hj_tool *t);
 /* Starts a program, and appends its arguments and its output to this log of the run. Returns its id, or 0. */
 pid_t hj_tool_spawn(const struct hj_cluster *c, const char *log, const char *const *argv);

@@ -10,8 +10,9 @@
 #include <string.h>
 
 const char *const hj_workload_names[HJ_W_COUNT] = {
-    "register", "append", "bank", "session", "bounded", "once",  "lock", "stream", "queue",  "set", "counter", "unique",
-    "ttl",      "list",   "zset", "wait",    "group",   "topic", "news", "cache",  "broker", "sql", "ledger",  "copy"};
+    "register", "append",  "bank",   "session", "bounded", "once", "lock",   "stream", "queue",
+    "set",      "counter", "unique", "ttl",     "list",    "zset", "wait",   "group",  "topic",
+    "news",     "cache",   "broker", "sql",     "ledger",  "copy", "tenants"};
 
 struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options *o, struct hj_recorder *recorder)
 {
@@ -188,7 +189,8 @@ const char *hj_level_words(const struct hj_options *o, const char *otherwise, ch
 
 bool hj_workload_prepare(enum hj_workload w, struct hj_shared *s, struct hj_client *c)
 {
-    (void)s;
+    if (w == HJ_W_TENANTS)
+        return hj_prepare_tenants(s, c);
     if (w == HJ_W_BROKER)
         return hj_prepare_broker(c);
     if (w == HJ_W_COPY)
@@ -267,6 +269,9 @@ void hj_workload_step(enum hj_workload w, struct hj_shared *s, struct hj_client 
     case HJ_W_COPY:
         hj_step_copy(s, c, worker);
         break;
+    case HJ_W_TENANTS:
+        hj_step_tenants(s, c, worker);
+        break;
     case HJ_W_COUNT:
         HF_UNREACHABLE();
     }
@@ -312,6 +317,8 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
         return hj_last_broker(s, c, key);
     case HJ_W_COPY:
         return hj_last_copy(s, c, key);
+    case HJ_W_TENANTS:
+        return hj_last_orders(s, c, key);
     case HJ_W_BANK:
         hj_read_bank(c);
         break;

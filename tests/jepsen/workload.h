@@ -13,6 +13,7 @@
  *     work_broker.c topics, through Kafka's protocol
  *     work_copy.c  exactly-once copying between topics
  *     work_sql.c   list-append and transfers with SQL tables
+ *     work_tenants.c tenants that are restored, dropped and created again
  *
  * Values are unique within a workload, so a reply identifies the write that it reflects. Keys are retired after a
  * number of operations, so that the history of each key stays short. */
@@ -124,12 +125,15 @@ void hj_step_ledger(struct hj_shared *s, struct hj_client *c);
 void hj_read_ledger(struct hj_shared *s, struct hj_client *c);
 bool hj_prepare_copy(struct hj_client *c);
 void hj_step_copy(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
+bool hj_prepare_tenants(struct hj_shared *s, struct hj_client *c);
+void hj_step_tenants(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
 /* The final reads of a key. They return false if they must be retried. */
 bool hj_last_poll(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_drain(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_items(struct hj_client *c, const char *key);
 bool hj_last_elements(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_broker(struct hj_shared *s, struct hj_client *c, const char *key);
+bool hj_last_orders(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_copy(struct hj_shared *s, struct hj_client *c, const char *key);
 
 #endif
