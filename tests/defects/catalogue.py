@@ -44,6 +44,7 @@ import defects_splits  # noqa: F401
 import defects_points  # noqa: F401
 import defects_coordinator  # noqa: F401
 import defects_partitions  # noqa: F401
+import defects_tenants  # noqa: F401
 
 for path in sorted(pathlib.Path(__file__).parent.glob("defects_sql_*.py")):
     importlib.import_module(path.stem)
