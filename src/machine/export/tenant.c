@@ -179,15 +179,10 @@ static int copy_pages(struct hf_extraction *x, uint64_t realm)
 
 /* ---- the tenant ------------------------------------------------------------------------------------------ */
 
-/* R646: after a split, the parent keeps an outdated realm until its cleanup. */
 static int find_realm(struct hf_extraction *x, const char *name, uint64_t *realm)
 {
     struct hf_tenant_record record;
 
-    if (hf_slot_ownership(x->from, hf_hash_slot(hf_slice_str(name))) != HF_OWNED) {
-        snprintf(x->why, x->why_size, "the shard of this node does not serve the tenant '%s'", name);
-        return HF_E_AGAIN;
-    }
     if (!hf_tenant_record_get(x->from, hf_slice_str(name), &record) || record.realm == 0) {
         snprintf(x->why, x->why_size, "no such tenant '%s'", name);
         return HF_E_NOENT;
@@ -200,7 +195,7 @@ static int find_realm(struct hf_extraction *x, const char *name, uint64_t *realm
     return 0;
 }
 
-int hf_export_tenant(struct hf_extraction *x, const char *name)
+int hf_export_past_tenant(struct hf_extraction *x, const char *name)
 {
     uint64_t realm = 0;
     int err = find_realm(x, name, &realm);
@@ -215,4 +210,14 @@ int hf_export_tenant(struct hf_extraction *x, const char *name)
     copy_segments(x, realm);
     hf_store_select(x->to, 0);
     return hf_extraction_step(x) ? copy_pages(x, realm) : 0;
+}
+
+/* R646: after a split, the parent keeps an outdated realm until its cleanup. */
+int hf_export_tenant(struct hf_extraction *x, const char *name)
+{
+    if (hf_slot_ownership(x->from, hf_hash_slot(hf_slice_str(name))) != HF_OWNED) {
+        snprintf(x->why, x->why_size, "the shard of this node does not serve the tenant '%s'", name);
+        return HF_E_AGAIN;
+    }
+    return hf_export_past_tenant(x, name);
 }

@@ -8,6 +8,8 @@
 /* The `fill` of a struct hf_extract_spec. Returns HF_E_NOENT without a usable tenant of this name, and HF_E_AGAIN if
  * the state does not serve its slot. */
 int hf_export_tenant(struct hf_extraction *x, const char *name);
+/* The same for a backup or a moment, in which the slot may wait for a split. The caller has checked the shard. */
+int hf_export_past_tenant(struct hf_extraction *x, const char *name);
 
 /* Only an export has no configuration; a cluster that is restored from it gets one. */
 static inline bool hf_export_is_of_tenant(const struct hf_store *s)

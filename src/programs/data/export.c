@@ -278,7 +278,8 @@ static int export_state(struct hf_tool *tool, struct plan *plan, uint64_t *index
     struct hf_show *show = NULL;
     int code;
 
-    if (plan->format == FORMAT_RDB && operand && (hf_backup_set_is_one(operand) || hf_source_is_archive(operand))) {
+    if (plan->format == FORMAT_RDB && operand && !tool->tenant &&
+        (hf_backup_set_is_one(operand) || hf_source_is_archive(operand))) {
         plan->shards = &plan->in;
         code = hf_moment_check(&plan->in.from);
         return code == HF_TOOL_OK ? write_output(tool, plan, NULL, index, bytes) : code;
@@ -372,8 +373,7 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
 
     if (!hf_options_parse(tool, options, argc, argv, print_help, &plan.in.from.archive, 1, &code))
         return code;
-    if ((plan.in.from.archive || plan.node || plan.is_stale) &&
-        hf_tool_refuses_tenant(tool, "a FILE, an ARCHIVE, --node or --stale"))
+    if ((plan.node || plan.is_stale) && hf_tool_refuses_tenant(tool, "--node or --stale"))
         return HF_TOOL_USAGE;
     plan.database = tool->sql_database;
     problem = complete_plan(&plan, rdb, sqlite, target);
@@ -381,5 +381,7 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
         fprintf(stderr, "%s\n", problem);
         return HF_TOOL_USAGE;
     }
+    if (tool->tenant && plan.in.from.archive)
+        plan.in.located = plan.in.tenant = tool->tenant;
     return run(tool, &plan);
 }

@@ -122,6 +122,8 @@ static void print_content_json(const struct content *c, struct hf_buf *out)
                       c->other.users);
     if (c->other.named_databases != 0)
         hf_buf_printf(out, ",\"named_sql_databases\":%" PRIu64, c->other.named_databases);
+    if (c->other.tenants != 0)
+        hf_buf_printf(out, ",\"tenants\":%u", c->other.tenants);
     hf_buf_put_u8(out, '}');
 }
 
@@ -256,6 +258,9 @@ static void print_content(const struct content *c, const struct hf_segments_summ
         printf("  scripts      %u, including function libraries\n", c->other.scripts);
     if (c->other.users != 0)
         printf("  users        %u\n", c->other.users);
+    if (c->other.tenants != 0)
+        printf("  tenants      %u in the cluster; the keys, tables and scripts above are those of the root\n",
+               c->other.tenants);
     if (c->state.broker_rows != 0)
         printf("  topics       %" PRIu64 " rows of topics, groups and producers\n", c->state.broker_rows);
     if (records->n_segments != 0)

@@ -6,7 +6,6 @@
 #include "base/text.h"
 #include "shell/shell.h"
 #include "tool/sql_database.h"
-#include "tool/tenants.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -47,7 +46,8 @@ static void print_help(void)
            "  locks(key, owner, token, expires_at)\n\n"
            "Each table has an additional last column with the database number of the key. Times are milliseconds\n"
            "since 1970; NULL means never. Expired data is not shown. A query with key = '...' stays fast in a\n"
-           "large file. The physical tables of the file are main.keys, main.meta and others.\n\n"
+           "large file. The physical tables of the file are main.keys, main.meta and others. With --tenant, all\n"
+           "tables show that tenant instead of the root, without its locks and its keys that have a lease.\n\n"
            "      --sql-database NAME     use this SQL database instead of `default`\n"
            "      --table                 print aligned columns (default for the cluster on a terminal)\n"
            "      --list                  separate values with | (default otherwise)\n"
@@ -170,15 +170,15 @@ int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
     if (n == 0 || (n == 1 && is_statement(words[0]))) {
         p.mode = mode_of(tool->style, p.is_terminal && !p.is_raw);
         code = query_cluster(tool, &p, &in, level, words[0]);
-    } else if (hf_tool_refuses_tenant(tool, "a FILE or an ARCHIVE")) {
-        code = HF_TOOL_USAGE;
     } else if (level) {
         hf_tool_error("--level applies to the cluster, not to a FILE or an ARCHIVE");
         code = HF_TOOL_USAGE;
     } else {
         p.mode = mode_of(tool->style, false);
         in.from.archive = words[0];
-        in.located = in.sql_database = tool->sql_database;
+        in.sql_database = tool->sql_database;
+        in.tenant = tool->tenant;
+        in.located = in.tenant ? in.tenant : in.sql_database;
         code = query_file(&p, &in, words[1]);
     }
     hf_printer_free(&p);

@@ -6,7 +6,9 @@
 #include "command/stored_map.h"
 #include "data/backup_set.h"
 #include "data/sharded.h"
+#include "export/tenant.h"
 #include "store/pages.h"
+#include "tool/stop.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -44,7 +46,7 @@ static bool read_beginning(const char *path, uint8_t out[4])
 }
 
 /* is_alone: the user may not know that the file is one of several shards. */
-static struct hf_show *open_database(const struct hf_state_input *in, const char *path, bool is_alone)
+static struct hf_show *open_root(const struct hf_state_input *in, const char *path, bool is_alone)
 {
     struct hf_show *show = NULL;
     char why[1024] = "";
@@ -63,6 +65,70 @@ static struct hf_show *open_database(const struct hf_state_input *in, const char
     }
     if (rc != 0)
         hf_tool_error("only the keys can be queried, because the SQL tables cannot be read: %s", why);
+    return show;
+}
+
+static bool extract_tenant(struct hf_show *whole, const char *name, const char *path)
+{
+    struct hf_extract_spec part = {.fill = hf_export_past_tenant};
+    struct hf_store *store = hf_show_store(whole);
+    struct hf_slots slots;
+    char why[HF_WHY_BYTES];
+
+    hf_sharded_slots(store, &slots);
+    if (!hf_slots_have(&slots, hf_hash_slot(hf_slice_str(name))))
+        return hf_tool_fail(false, "the tenant '%s' is not in shard %" PRIu32, name, hf_stored_shard(store));
+    snprintf(part.name, sizeof part.name, "%s", name);
+    if (hf_store_extract(store, path, &part, hf_tool_stop_flag(), why, sizeof why) != 0 ||
+        hf_show_check_unchanged(whole, why, sizeof why) != 0)
+        return hf_tool_fail(false, "%s", hf_tool_is_stopped() ? "stopped" : why);
+    hf_tool_remove_auxiliary_files(path);
+    return true;
+}
+
+/* R677: queries can read the physical tables, so they get a file that has only this tenant. */
+static struct hf_show *open_tenant(const struct hf_state_input *in, struct hf_show *whole)
+{
+    char *dir = hf_asprintf("%s/holdfast-tenant-XXXXXX", hf_tool_tmp_dir(in->replay.tmp)), reason[128];
+    struct hf_show *show = NULL;
+
+    hf_tool_catch_signals();
+    if (mkdtemp(dir)) {
+        char *path = hf_asprintf("%s/state.db", dir);
+
+        if (extract_tenant(whole, in->tenant, path))
+            show = open_root(in, path, false);
+        hf_tool_remove_database(path); /* SQLite has it open */
+        (void)rmdir(dir);
+        hf_free(path);
+    } else {
+        hf_tool_error("cannot create %s: %s", dir, strerror_r(errno, reason, sizeof reason));
+    }
+    hf_free(dir);
+    return show;
+}
+
+static void warn_if_unclosed(const struct hf_state_input *in, const char *path, const struct hf_show *show)
+{
+    if (show && hf_show_is_unclosed(show) && (!in->from.is_quiet || in->needs_store))
+        hf_tool_error("the node of %s did not stop cleanly: this is its state at index %" PRIu64
+                      "; later changes are in its journal only",
+                      path, hf_show_info(show)->meta.applied_index);
+}
+
+static struct hf_show *open_database(const struct hf_state_input *in, const char *path, bool is_alone)
+{
+    struct hf_show *whole, *show;
+
+    if (!in->tenant)
+        return open_root(in, path, is_alone);
+    whole = open_root(&(struct hf_state_input){.needs_store = true}, path, false);
+    if (!whole)
+        return NULL;
+    if (path == in->from.archive)
+        warn_if_unclosed(in, path, whole);
+    show = hf_export_is_of_tenant(hf_show_store(whole)) ? open_root(in, path, false) : open_tenant(in, whole);
+    hf_show_close(whole);
     return show;
 }
 
@@ -115,10 +181,7 @@ static struct hf_show *open_file(const struct hf_state_input *in)
         return hf_tool_fail(NULL, "%s is compressed, but was not written by `holdfast backup`: unpack it with zstd -d",
                             path);
     show = open_database(in, path, true);
-    if (show && hf_show_is_unclosed(show) && (!in->from.is_quiet || in->needs_store))
-        hf_tool_error("the node of %s did not stop cleanly: this is its state at index %" PRIu64
-                      "; later changes are in its journal only",
-                      path, hf_show_info(show)->meta.applied_index);
+    warn_if_unclosed(in, path, show);
     return show;
 }
 
@@ -150,8 +213,8 @@ static struct hf_show *open_shard(const struct hf_state_input *in, const char *d
 {
     struct hf_state_input own = *in;
 
-    own.needs_tables =
-        in->needs_tables && (in->sql_database || hf_slots_have(slots, hf_hash_slot(hf_slice_str(HF_PAGES_DEFAULT))));
+    own.needs_tables = in->needs_tables && (in->sql_database || in->tenant ||
+                                            hf_slots_have(slots, hf_hash_slot(hf_slice_str(HF_PAGES_DEFAULT))));
     return open_database(&own, database, false);
 }
 

@@ -13,7 +13,8 @@ struct hf_state_input {
     bool needs_store;                /* open it with hf_show_open_store */
     bool needs_tables;               /* attach an SQL database, */
     const char *sql_database;        /* which must then be readable, or else `default` if possible */
-    const char *located; /* with several shards: the SQL database whose shard is read; NULL = that of --shard */
+    const char *located; /* with several shards: the SQL database or tenant whose shard is read; NULL = --shard */
+    const char *tenant;  /* open its export (export/tenant.h) instead of the state */
 };
 
 /* clang-format off */

@@ -35,7 +35,7 @@ static bool has_room(const struct hf_extraction *x, uint64_t bytes)
     const struct hf_throttle *t = x->throttle;
     uint64_t room;
 
-    return t->fs->free_bytes(t->fs, t->dir, &room) != 0 || x->bytes + bytes <= room / SMALL_PART_SHARE ||
+    return t == NULL || t->fs->free_bytes(t->fs, t->dir, &room) != 0 || x->bytes + bytes <= room / SMALL_PART_SHARE ||
            2 * bytes + t->free_bytes_min <= room;
 }
 
@@ -55,7 +55,7 @@ static void commit_entry(struct hf_extraction *x)
 
 bool hf_extraction_step(struct hf_extraction *x)
 {
-    if (x->err == 0 && atomic_load(&x->throttle->is_canceled))
+    if (x->err == 0 && atomic_load(x->is_canceled))
         x->err = HF_E_CANCELED;
     if (take_error(x, x->from) == 0 && take_error(x, x->to) == 0 && hf_store_changed_bytes(x->to) >= GENERATION_BYTES) {
         unsigned database = hf_store_selected(x->to);
@@ -92,6 +92,31 @@ static int fill(struct hf_extraction *x, const struct hf_extract_spec *part)
     return x->err != 0 ? x->err : err;
 }
 
+static int write_file(struct hf_extraction *x, const char *path, const struct hf_extract_spec *part)
+{
+    const char *vfs = x->throttle != NULL ? x->throttle->vfs : NULL;
+    const struct hf_store_config config = {.path = path, .vfs = vfs, .memory_max = MEMORY_BYTES};
+    int err = hf_store_open(&config, NULL, &x->to, x->why, x->why_size);
+
+    if (err == 0)
+        err = fill(x, part);
+    if (err != 0) {
+        hf_store_abandon(x->to);
+        return err;
+    }
+    hf_store_close(x->to);
+    return hf_store_rebase(path, vfs, hf_slice_str(""), hf_store_meta(x->from)->applied_index, x->why, x->why_size);
+}
+
+int hf_store_extract(struct hf_store *from, const char *path, const struct hf_extract_spec *part,
+                     const atomic_bool *is_canceled, char *why, size_t why_size)
+{
+    *why = '\0';
+    return write_file(
+        &(struct hf_extraction){.from = from, .why = why, .why_size = why_size, .is_canceled = is_canceled}, path,
+        part);
+}
+
 /* The main file is the held state, and an immutable connection ignores the WAL. Write access is for the temporary
  * tables of store_open_closed. */
 static int open_held(struct hf_store_hold *h, struct hf_extraction *x)
@@ -125,21 +150,12 @@ static void remove_auxiliary_files(struct hf_fs *fs, const char *path)
 int hf_store_hold_extract(struct hf_store_hold *h, const char *path, const struct hf_extract_spec *part,
                           struct hf_throttle *t, char *why, size_t why_size)
 {
-    const struct hf_store_config config = {.path = path, .vfs = t->vfs, .memory_max = MEMORY_BYTES};
-    struct hf_extraction x = {.why = why, .why_size = why_size, .throttle = t};
+    struct hf_extraction x = {.why = why, .why_size = why_size, .throttle = t, .is_canceled = &t->is_canceled};
     int err = open_held(h, &x);
 
     if (err == 0)
-        err = hf_store_open(&config, NULL, &x.to, why, why_size);
-    if (err == 0)
-        err = fill(&x, part);
-    if (err == 0)
-        hf_store_close(x.to);
-    else
-        hf_store_abandon(x.to);
+        err = write_file(&x, path, part);
     hf_store_abandon(x.from);
-    if (err == 0)
-        err = hf_store_rebase(path, t->vfs, hf_slice_str(""), hf_store_hold_info(h)->meta.applied_index, why, why_size);
     remove_auxiliary_files(t->fs, path);
     if (err == 0)
         err = hold_switch_to_file(h, path, why, why_size);

@@ -11,7 +11,8 @@ struct hf_extraction {
     char *why;
     size_t why_size;
     /* private */
-    struct hf_throttle *throttle;
+    const struct hf_throttle *throttle;
+    const atomic_bool *is_canceled;
     uint64_t bytes; /* committed so far */
     int err;
 };
@@ -30,5 +31,8 @@ struct hf_extract_spec {
  * It has the index and the term of the held state, and no configuration. */
 HF_MUST_CHECK int hf_store_hold_extract(struct hf_store_hold *h, const char *path, const struct hf_extract_spec *part,
                                         struct hf_throttle *t, char *why, size_t why_size);
+/* The same for a tool that has opened a closed file. The new file is closed, and the caller deletes it in any case. */
+HF_MUST_CHECK int hf_store_extract(struct hf_store *from, const char *path, const struct hf_extract_spec *part,
+                                   const atomic_bool *is_canceled, char *why, size_t why_size);
 
 #endif

@@ -335,7 +335,8 @@ static int read_content(const struct refusal *r, struct hf_store_content *out)
                                                   settings.page_head.catalog.database_pages,
                                      .named_databases = settings.page_head.catalog.n_databases,
                                      .scripts = settings.scripts.room.n,
-                                     .users = settings.scripts.users_room.n};
+                                     .users = settings.scripts.users_room.n,
+                                     .tenants = settings.scripts.tenants_room.n};
     if (!hf_parse_int64(settings_find(&settings, hf_slice_str(HF_SETTING_OFFSET)), &out->wall_offset_ms))
         out->wall_offset_ms = 0;
     if (map.len != 0 && map.len < sizeof out->map)

@@ -50,7 +50,7 @@ typedef bool hf_store_progress_cb(void *data, uint64_t done, uint64_t total);
 /* What users have stored besides keys and topics. */
 struct hf_store_content {
     uint64_t sql_pages, named_databases; /* the pages are those of all SQL databases */
-    uint32_t scripts, users;             /* the scripts include function libraries */
+    uint32_t scripts, users, tenants;    /* the scripts include function libraries */
     bool is_blank;                       /* with HF_E_CORRUPT: the file is an SQLite database without tables */
     /* The settings that a reader of the journal needs. */
     int64_t wall_offset_ms;
