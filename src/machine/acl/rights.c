@@ -156,6 +156,7 @@ void hf_rights_close(struct hf_rights *r)
         t->all = NULL;
     acl_owners_release(r->owners);
     hf_table_free(&r->realms);
+    acl_staged_free(r);
     hf_table_free(&r->tenants);
     hf_table_free(&r->users);
     hf_free(r);

@@ -1,4 +1,4 @@
-/* rights_internal.h: struct hf_rights, which rights.c, rights_sql.c and tenants.c share. */
+/* rights_internal.h: struct hf_rights, which rights.c, rights_sql.c, sender.c and tenants.c share. */
 #ifndef HF_ACL_RIGHTS_INTERNAL_H
 #define HF_ACL_RIGHTS_INTERNAL_H
 
@@ -16,6 +16,7 @@ struct acl_listener {
 struct hf_rights {
     struct hf_table users, tenants; /* by name */
     struct hf_table realms;         /* the tenants that have a live one */
+    struct hf_table staged;         /* sender.c */
     uint32_t n_told;                /* users that the state has reported */
     uint32_t n_tenants;             /* that exist */
     uint64_t era;
@@ -29,6 +30,7 @@ struct hf_rights {
     uint32_t n_broad;                         /* users with has_broad_pattern */
     const struct hf_rights_user *first_broad; /* by name; NULL = unknown */
     char warning[256];
+    uint8_t sender[UINT8_MAX];
 };
 
 /* rights.c */
@@ -39,6 +41,10 @@ void acl_update_is_limited(struct hf_rights_user *u);
 void acl_owners_remove(const struct hf_rights_user *u);
 void acl_owners_add(const struct hf_rights_user *u);
 void acl_owners_release(struct acl_owners *owners); /* NULL is allowed */
+
+/* sender.c. The staged realm is the first field of a record's `rest`; 0 = none. */
+void acl_staged_set(struct hf_rights *r, const struct hf_rights_tenant *t, uint64_t realm);
+void acl_staged_free(struct hf_rights *r);
 
 /* tenants.c. An empty text drops the tenant. */
 void acl_tenants_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text);

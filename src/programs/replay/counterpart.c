@@ -19,15 +19,18 @@ struct command {
     struct hf_slice payload;
 };
 
-/* Sets c->op and c->database to those of the command inside a carrier. */
+/* Sets c->op and c->database to those of the command inside a carrier. A tenant's command has no counterpart and is
+ * none, so it gets op 0 (R676). */
 static void unwrap(struct command *c)
 {
     struct hf_reader in = hf_reader(c->payload);
 
     c->database = 0;
     if (c->op == HF_OP_IN) {
-        c->database = hf_carrier_read(&in).database;
-        c->op = hf_read_u16(&in);
+        struct hf_carrier carrier = hf_carrier_read(&in);
+
+        c->database = carrier.database;
+        c->op = carrier.realm == 0 ? hf_read_u16(&in) : 0;
     }
 }
 

@@ -69,7 +69,7 @@ static void print_help(void)
            "       holdfast log --dir DIR [options]\n"
            "       holdfast log DIR/discarded-INDEX [options]\n\n"
            "Prints the writes in an archive, oldest first, one command on each line:\n\n"
-           "  POSITION TIME USER DATABASE COMMAND\n\n"
+           "  POSITION TIME USER [TENANT/]DATABASE COMMAND\n\n"
            "ARCHIVE is a directory or an s3:// URL; the default is the cluster's archive. `holdfast import` and\n"
            "`holdfast restore` accept a position after --before. With several shards, it merges their writes by\n"
            "time, and each position begins with its shard. Passwords are never printed.\n\n"
@@ -81,6 +81,8 @@ static void print_help(void)
            "      --command NAMES         commands with one of these names: del,unlink or \"acl setuser\" or \"z*\" or "
            "sql\n"
            "      --by PATTERN            commands that a matching user sent\n"
+           "      --tenant NAME           commands in this tenant, and those that create, limit, restore or drop it\n"
+           "      --root                  commands that are not in a tenant\n"
            "      --since TIME            from this time on: 2026-03-01T14:30, 14:30, \"10m ago\"\n"
            "      --until TIME            up to this time\n"
            "      --from POSITION         from this position or index on\n"
@@ -159,6 +161,14 @@ static bool check_user(const struct log *log, bool is_given)
     if (is_given && is_offline)
         hf_tool_error("--user logs in to a cluster; --by selects the commands of a user");
     return !(is_given && is_offline);
+}
+
+/* The option is only a filter: the tenant need not exist any more, and the cluster is asked in the root. */
+static bool take_tenant(struct hf_tool *tool, struct log_filter *f)
+{
+    f->tenant = tool->tenant;
+    tool->tenant = NULL;
+    return !(f->tenant && f->is_root_only) || hf_tool_fail(false, "--tenant and --root cannot be combined");
 }
 
 /* *shard remains HF_SHARD_NONE unless the position names one. */
@@ -740,6 +750,7 @@ int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
         {"--sql-database", .needs = "a pattern", .take = take_pattern, .data = &f->sql_databases},
         {"--command", .needs = "the name of a command", .take = take_names, .data = &f->commands},
         {"--by", .needs = "the name of a user", .take = take_pattern, .data = &f->users},
+        {"--root", .flag = &f->is_root_only},
         {"--since", .needs = "a time", .text = &log.since},
         {"--until", .needs = "a time", .text = &log.until},
         {"--from", .needs = "an index or a position", .text = &log.from},
@@ -761,7 +772,7 @@ int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
     hf_commands_init();
     if (hf_options_parse(tool, options, argc, argv, print_help, &log.options.archive, 1, &code) &&
         check_user(&log, tool->user != login) && check_names(&f->commands) && read_bounds(&log) &&
-        (log.options.archive || log.dir || hf_tool_default_server(tool))) {
+        take_tenant(tool, f) && (log.options.archive || log.dir || hf_tool_default_server(tool))) {
         log.printer.is_json = tool->style == HF_TOOL_JSON;
         hf_tool_catch_signals();
         if (log.dir || (log.options.archive && hf_stopped_is_at(log.options.archive)))

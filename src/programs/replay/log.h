@@ -18,7 +18,8 @@ struct log_filter {
     uint64_t first_index, last_index;
     uint32_t first_command, last_command; /* in those two entries, from 1; 0 = all */
     int64_t since_ms, until_ms;
-    bool shows_all;
+    const char *tenant; /* NULL = all, and the root */
+    bool shows_all, is_root_only;
 };
 
 struct log_printer {
@@ -50,6 +51,8 @@ struct log_place {
     uint32_t command; /* from 1; 0 = the entry itself */
     int64_t time_ms;
     struct hf_slice user; /* empty = unknown */
+    uint64_t realm;
+    struct hf_slice tenant; /* of the realm, or the one that a command of the root changes; empty = none or unknown */
 };
 
 void log_print_entry(struct log_printer *p, const struct hf_log_entry *e, int64_t time_ms);

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "command/ops.h"
+#include "command/realm.h"
 #include "command/stored_map.h"
 #include "entry/senders.h"
 #include "replay/replay.h"
@@ -17,6 +18,7 @@
 /* The command whose changes are being printed. It is rendered only if one of them is selected. */
 struct cause {
     struct log_printer *p;
+    struct hf_store *store;
     const struct hf_slots *slots; /* of the shard; NULL = all */
     enum hf_untagged untagged;
     uint16_t op; /* 0 = none: the changes are those of expiry */
@@ -105,6 +107,26 @@ static void print_effect(struct cause *cause, struct log_place place, const stru
     log_end_line(p);
 }
 
+/* Whether a split has left the key in this shard. */
+static bool is_foreign(const struct cause *cause, const struct hf_feed_record *r)
+{
+    if (r->change.is_all || cause->slots == NULL)
+        return false;
+    return !hf_slots_have(cause->slots,
+                          r->realm != 0 ? hf_realm_slot(r->realm) : hf_key_slot(r->change.key, cause->untagged));
+}
+
+/* Returns false for the expiry of a key whose realm is dead, because the tenant had lost that key before. */
+static bool find_tenant(const struct cause *cause, const struct hf_feed_record *r, struct log_place *place)
+{
+    struct hf_realm_note note = {0};
+    bool is_dead = r->realm != 0 && hf_realm_note(cause->store, r->realm, &note) == HF_REALM_DEAD;
+
+    place->realm = r->realm;
+    place->tenant = note.tenant;
+    return !is_dead || cause->op != 0;
+}
+
 static void print_changes(struct cause *cause, struct log_place place, struct hf_slice feed, size_t from, size_t to)
 {
     struct hf_feed_record r;
@@ -118,8 +140,7 @@ static void print_changes(struct cause *cause, struct log_place place, struct hf
 
         if (r.kind != HF_FEED_KEY || !(c->is_all || log_matches(&cause->p->filter.keys, c->key)))
             continue;
-        if (!c->is_all && cause->slots &&
-            !hf_slots_have(cause->slots, hf_key_slot(c->key, cause->untagged))) /* left by a split */
+        if (is_foreign(cause, &r) || !find_tenant(cause, &r, &place))
             continue;
         if (c->has_expired)
             print_effect(cause, place, &r, "expired", true);
@@ -143,7 +164,8 @@ void log_print_effects(struct log_printer *p, const struct hf_replay_step *step)
     struct hf_slots slots;
     bool has_slots = p->names_shard && step->feed.len != 0 && hf_stored_slots(step->store, &slots);
     enum hf_untagged untagged = has_slots ? hf_stored_untagged(step->store) : HF_UNTAGGED_SPREAD;
-    struct cause expiry = {.p = p, .slots = has_slots ? &slots : NULL, .untagged = untagged}, cause = expiry;
+    struct cause expiry = {.p = p, .store = step->store, .slots = has_slots ? &slots : NULL, .untagged = untagged},
+                 cause = expiry;
     struct hf_entry_reader reader;
     uint32_t n = step->result->n;
 

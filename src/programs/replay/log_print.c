@@ -1,9 +1,13 @@
 /* log_print.c: selects the commands of an entry, and prints each as a line of text or JSON. */
 #include "replay/log.h"
 
+#include "acl/sender.h"
+#include "acl/tenant_record.h"
 #include "base/json.h"
 #include "base/util.h"
+#include "command/realm.h"
 #include "entry/senders.h"
+#include "tenant/tenant.h"
 #include "tool/times.h"
 
 #include <errno.h>
@@ -37,12 +41,24 @@ bool log_matches(const struct hf_buf *patterns, struct hf_slice text)
 
 struct hf_slice log_user(struct hf_slice sender, unsigned flags)
 {
-    return sender.len != 0 || sender.ptr == NULL || (flags & HF_RENDER_BY_NODE) ? sender : hf_slice_str("default");
+    struct hf_slice user = hf_sender_user(sender);
+
+    return user.len != 0 || user.ptr == NULL || (flags & HF_RENDER_BY_NODE) ? user : hf_slice_str("default");
+}
+
+/* A realm without a name may belong to any tenant of its slot. */
+static bool selects_tenant(const struct log_filter *f, const struct log_place *place)
+{
+    if (f->tenant == NULL)
+        return !f->is_root_only || place->realm == 0;
+    if (place->tenant.len != 0)
+        return hf_slice_eq(place->tenant, hf_slice_str(f->tenant));
+    return place->realm != 0 && hf_realm_slot(place->realm) == hf_hash_slot(hf_slice_str(f->tenant));
 }
 
 bool log_selects_place(const struct log_filter *f, const struct log_place *place)
 {
-    return place->time_ms >= f->since_ms && place->time_ms <= f->until_ms &&
+    return place->time_ms >= f->since_ms && place->time_ms <= f->until_ms && selects_tenant(f, place) &&
            !(place->index == f->first_index && place->command < f->first_command) &&
            !(place->index == f->last_index && f->last_command != 0 && place->command > f->last_command) &&
            (f->users.len == 0 || (place->user.len != 0 && log_matches(&f->users, place->user)));
@@ -70,6 +86,8 @@ static bool is_selected_word(const struct log_filter *f, const struct hf_rendere
 
 static bool selects_keys(const struct log_filter *f, const struct hf_rendered *c)
 {
+    if (f->tenant != NULL && (c->op == HF_OP_TENANT_DROP || c->op == HF_OP_TENANT_SWITCH)) /* all its data ends */
+        return true;
     if (f->keys.len != 0 ? c->flags & HF_RENDER_ALL_KEYS : f->topics.len == 0 && f->sql_databases.len == 0)
         return true;
     if (c->sql_database.len != 0 && matches_any(&f->sql_databases, c->sql_database, false))
@@ -98,6 +116,17 @@ static bool selects_command(struct log_printer *p, const struct hf_rendered *c)
 
 /* ---- lines --------------------------------------------------------------------------------------- */
 
+/* A valid name needs no quotes. */
+static void put_tenant(struct hf_buf *out, const char *before, const struct log_place *place, const char *after)
+{
+    if (place->realm == 0)
+        return;
+    if (hf_tenant_is_name(place->tenant))
+        hf_buf_printf(out, "%s%.*s%s", before, (int)place->tenant.len, (const char *)place->tenant.ptr, after);
+    else
+        hf_buf_printf(out, "%s@%" PRIu64 "%s", before, place->realm, after);
+}
+
 void log_begin_line(struct log_printer *p, const struct log_place *place, unsigned database)
 {
     struct hf_buf *out = &p->line;
@@ -114,7 +143,9 @@ void log_begin_line(struct log_printer *p, const struct log_place *place, unsign
     if (!p->is_json) {
         hf_buf_printf(out, " %s ", hf_time_format(place->time_ms, time));
         hf_render_quote(out, place->user.len != 0 ? place->user : hf_slice_str("-"), NAME_BYTES_MAX);
-        hf_buf_printf(out, " db%u ", database);
+        hf_buf_put_u8(out, ' ');
+        put_tenant(out, "", place, "/");
+        hf_buf_printf(out, "db%u ", database);
         return;
     }
     hf_buf_printf(out, "\",\"index\":%" PRIu64 ",\"time\":\"%s\",\"user\":", place->index,
@@ -123,6 +154,7 @@ void log_begin_line(struct log_printer *p, const struct log_place *place, unsign
         hf_json_bytes(out, place->user, HF_JSON_LEGACY_LATIN1);
     else
         hf_buf_printf(out, "null");
+    put_tenant(out, ",\"tenant\":\"", place, "\"");
     hf_buf_printf(out, ",\"db\":%u", database);
     if (p->names_shard)
         hf_buf_printf(out, ",\"shard\":%" PRIu32, p->shard);
@@ -189,7 +221,18 @@ static void put_json(struct hf_buf *out, const struct hf_rendered *c)
     }
 }
 
-/* Nothing is known about an unreadable command, so it may concern any key. */
+static struct hf_slice tenant_of(const struct visit *v, const struct hf_rendered *c)
+{
+    struct hf_reader in = hf_reader(c->payload);
+
+    if (c->realm != 0)
+        return hf_sender_tenant(v->sender, c->realm);
+    if ((c->flags & HF_RENDER_UNREADABLE) && v->p->filter.tenant != NULL)
+        return hf_slice_str(v->p->filter.tenant);
+    return c->flags & HF_RENDER_ON_TENANT ? hf_read_slice(&in) : hf_slice_str("");
+}
+
+/* Nothing is known about an unreadable command, so it may concern any key and any tenant. */
 static void print_command(void *data, const struct hf_rendered *c)
 {
     struct visit *v = data;
@@ -197,6 +240,8 @@ static void print_command(void *data, const struct hf_rendered *c)
     const struct log_filter *f = &p->filter;
 
     v->place.user = log_user(v->sender, c->flags);
+    v->place.realm = c->realm;
+    v->place.tenant = tenant_of(v, c);
     if (!log_selects_place(f, &v->place))
         return;
     if (c->flags & HF_RENDER_UNREADABLE)

@@ -7,6 +7,7 @@
 #include "base/util.h"
 #include "datadir/configuration.h"
 #include "datadir/identity.h"
+#include "store/realm_pages.h"
 #include "types/collection.h"
 
 #include <ctype.h>
@@ -209,6 +210,15 @@ void render_enter(struct hf_renderer *r)
 
 /* ---- layouts ------------------------------------------------------------------------------------- */
 
+/* A tenant knows its SQL database as `default`. */
+static struct hf_slice shown_name(const struct hf_renderer *r, struct hf_slice name)
+{
+    bool is_own =
+        r->command.realm != 0 && r->command.sql_database.len != 0 && hf_realm_of_database(name) == r->command.realm;
+
+    return is_own ? hf_slice_str(HF_PAGES_DEFAULT) : name;
+}
+
 static void add_field(struct hf_renderer *r, struct hf_reader *in, uint8_t type)
 {
     size_t start = r->text.len;
@@ -225,7 +235,7 @@ static void add_field(struct hf_renderer *r, struct hf_reader *in, uint8_t type)
         render_word(r, hf_read_slice(in), HF_RENDER_VALUE);
         break;
     case 'n':
-        render_word(r, hf_read_slice(in), HF_RENDER_PLAIN);
+        render_word(r, shown_name(r, hf_read_slice(in)), HF_RENDER_PLAIN);
         break;
     case 's':
         render_word(r, hf_slice_str(hf_read_slice(in).len != 0 ? HF_RENDER_REDACTED : ""), HF_RENDER_PLAIN);
@@ -394,10 +404,14 @@ static void render_command(struct hf_renderer *r, uint16_t op, struct hf_slice p
 {
     const struct render_row *row = hf_render_knows(op) && r->depth <= HF_NEST_DEPTH_MAX ? &render_rows[op] : NULL;
     unsigned database = r->command.database, n_via = r->command.n_via;
+    uint64_t realm = r->command.realm;
 
     r->command.op = op;
     r->command.payload = payload;
     r->command.sql_database = render_sql_database(r);
+    if (realm == 0)
+        r->command.realm = hf_realm_of_database(r->command.sql_database);
+    r->command.sql_database = shown_name(r, r->command.sql_database);
     r->in = hf_reader(payload);
     r->head = hf_reader_take(&r->in, row ? row->head : 0);
     if (row && !r->in.failed) {
@@ -411,6 +425,7 @@ static void render_command(struct hf_renderer *r, uint16_t op, struct hf_slice p
     else
         emit_unreadable(r);
     r->command.database = database;
+    r->command.realm = realm;
     r->command.n_via = n_via;
     r->command.sql_database = hf_slice(NULL, 0);
 }

@@ -15,6 +15,7 @@ enum hf_render_flags {
     HF_RENDER_BY_NODE = 1 << 1,    /* a node submits it, so the user is unknown */
     HF_RENDER_ALL_KEYS = 1 << 2,   /* it affects keys that it does not name */
     HF_RENDER_UNREADABLE = 1 << 3, /* the op is unknown or its payload is malformed */
+    HF_RENDER_ON_TENANT = 1 << 4,  /* its payload begins with the name of the tenant that it changes */
 };
 
 /* One command. A transaction, and a Kafka request with several records or topics, produce one for each part. */
@@ -22,6 +23,7 @@ struct hf_rendered {
     struct hf_args words;
     const uint8_t *kinds; /* enum hf_render_kind, for each word */
     unsigned flags, database;
+    uint64_t realm;               /* 0 = the root */
     struct hf_slice sql_database; /* that it changes, which may be "default"; empty for other commands */
     uint16_t op;
     struct hf_slice payload;

@@ -388,12 +388,13 @@ static void inside(struct hf_renderer *r)
 /* The carrier of HF.ONCE does not count towards the depth. */
 static void carried(struct hf_renderer *r)
 {
-    struct hf_reader ahead;
-    bool is_once;
+    struct hf_carrier carrier = hf_carrier_read(&r->in);
+    struct hf_reader ahead = r->in;
+    bool is_once = r->depth == 1 && hf_read_u16(&ahead) == HF_OP_ONCE;
 
-    r->command.database = hf_carrier_read(&r->in).database;
-    ahead = r->in;
-    is_once = r->depth == 1 && hf_read_u16(&ahead) == HF_OP_ONCE;
+    r->command.database = carrier.database;
+    if (carrier.realm != 0)
+        r->command.realm = carrier.realm;
     r->depth -= is_once;
     render_nested(r);
     r->depth += is_once;
@@ -1158,12 +1159,12 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SHARD_UNLOCK] = ROW("$ _wu n _b", .flags = INTERNAL),
     [HF_OP_SHARD_DROP] = ROW("%", 0, foreign_data, HF_RENDER_BY_NODE | INTERNAL),
 
-    [HF_OP_TENANT_CREATE] = ROW("$ ns %", 0, tenant_limits),
-    [HF_OP_TENANT_LIMIT] = ROW("$ n %", 0, tenant_limits),
-    [HF_OP_TENANT_DROP] = ROW("$ n REALM?u"),
-    [HF_OP_TENANT_STAGE] = ROW("$ n"),
+    [HF_OP_TENANT_CREATE] = ROW("$ ns %", 0, tenant_limits, HF_RENDER_ON_TENANT),
+    [HF_OP_TENANT_LIMIT] = ROW("$ n %", 0, tenant_limits, HF_RENDER_ON_TENANT),
+    [HF_OP_TENANT_DROP] = ROW("$ n REALM?u", .flags = HF_RENDER_ON_TENANT),
+    [HF_OP_TENANT_STAGE] = ROW("$ n", .flags = HF_RENDER_ON_TENANT),
     [HF_OP_TENANT_COMPLETE] = ROW("$"),
-    [HF_OP_TENANT_SWITCH] = ROW("$ nuu _s"),
-    [HF_OP_TENANT_EVENTS] = ROW("$ nun"),
+    [HF_OP_TENANT_SWITCH] = ROW("$ nuu _s", .flags = HF_RENDER_ON_TENANT),
+    [HF_OP_TENANT_EVENTS] = ROW("$ nun", .flags = HF_RENDER_ON_TENANT),
     [HF_OP_REALMS_DELETE] = ROW("$ _u", .flags = BOOKKEEPING),
 };

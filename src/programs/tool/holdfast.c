@@ -39,7 +39,7 @@ static const struct {
     {"shard", "list the shards, find that of a key, or give a tenant its own", hf_tool_shard, ROOT},
     {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, ROOT},
     {"archive", "list, verify or monitor the continuous backup", hf_tool_archive, ROOT},
-    {"log", "print the writes in the archive as commands: holdfast log --key PATTERN", hf_tool_log, ROOT},
+    {"log", "print the writes in the archive as commands: holdfast log --key PATTERN", hf_tool_log, TENANT},
     {"compact", "reclaim disk space and erase deleted data, one member at a time", hf_tool_compact, ROOT},
     {"check", "verify all data on the disk of every member", hf_tool_check, ROOT},
     {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, LOCAL},

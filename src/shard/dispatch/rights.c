@@ -13,6 +13,7 @@
  * until it has applied that index. */
 #include "dispatch/internal.h"
 
+#include "acl/sender.h"
 #include "acl/tenants.h"
 #include "command/tenant_ops.h"
 
@@ -169,6 +170,8 @@ struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req)
 {
     if (hf_state_level(req->lane->d->state) < HF_LEVEL_ARCHIVE)
         return hf_slice(NULL, 0);
+    if (req->context.carrier.realm != 0 && req->lane->d->config.rights != NULL)
+        return hf_sender_in_realm(req->lane->d->config.rights, req->user, req->context.carrier.realm);
     return req->user && !hf_rights_is_default(req->user) ? hf_rights_name(req->user) : hf_slice_str("");
 }
 
