@@ -167,6 +167,10 @@ def test_the_option_never_reaches_the_root():
             subprocess.run([HOLDFAST, "cli", *option, *mode], input=b"RESET\nINCR n\n", env=CLEAN, capture_output=True,
                            check=False, timeout=PATIENCE)
         assert conn.call("GET", "n") == b"2"
+        conn.call("HF.TOPIC", "CREATE", "lines")
+        subprocess.run([HOLDFAST, "produce", "lines", *option], input=b"line\n", env=CLEAN, capture_output=True,
+                       check=True, timeout=PATIENCE)
+        assert succeed("consume", "lines", *option) == "line\n"
         succeed("export", *option, "--rdb", f"{c.dir}/dump.rdb")
         succeed("backup", *at(node), "--out", f"{c.dir}/backup")
         for source in ("dump.rdb", "backup"):
@@ -206,12 +210,16 @@ def test_an_export_has_all_of_one_tenant_and_nothing_else():
     with Directory() as tier, Cluster(1, extra=[*tiers.QUICK, "--tier-url", f"file://{tier.scratch}"]) as c:
         node, path = c.leader(), f"{c.dir}/export"
         node.call("CONFIG", "SET", "topic-block-bytes", 4000)
-        node.call("ACL", "SETUSER", "FOREIGN-user", "on", ">password")
+        node.call("ACL", "SETUSER", "FOREIGN-user", "on", ">password", "~*", "+@all")
         for other in (open_shop(node.conn(), "FOREIGN" * 999), shop(node, "FOREIGN-tenant", "FOREIGN" * 999)):
             other.call("SET", "FOREIGN", "FOREIGN")
             other.call("SCRIPT", "LOAD", "return 'FOREIGN'")
         conn = shop(node, "acme")
         add_every_type(conn)
+        operator = node.conn()
+        for command in (("AUTH", "FOREIGN-user", "password"), ("HF.TENANT", "USE", "acme"),
+                        ("HF.LEASE", "GRANT", 600000), ("HF.SESSION", "OPEN", 600000)):
+            operator.call(*command)
         inside(node, "acme").call("SQL.DATABASE", "ALTER", "default", "RECURSIVETRIGGERS", "ON")
         wait_for("the tier", lambda: tiers.status(node)["configured"])
         conn.call("HF.TOPIC", "CREATE", "t", "SET", "segment.bytes", 16000, "SET", "remote.storage.enable", "true",
@@ -288,6 +296,10 @@ def test_a_failed_import_changes_nothing():
         path.write_bytes(good)
         fails("no such topic", node, "import", "acme", path, "--yes", "--keys", "--topic", "absent")
         assert len(fails("max-bytes", node, "create", "new", "--from", "acme", "--max-bytes", "50kb").splitlines()) < 6
+        create(node, "small", "MAX-BYTES", 50000, "EVICTION", "allkeys-lru")
+        assert fails("OOM", node, "import", "small", path, "--keys").count("OOM") == 1
+        assert (info(node, "small")["keys"], info(node, "small")["staged"]) == (0, 0)
+        node.call("HF.TENANT", "DROP", "small")
         node.call("CONFIG", "SET", "min-free-disk", "1024gb")
         wait_for("the shortage", lambda: "NOSPACE" in tool("cli", *at(node), "SET", "k", 1)[1])
         fails("NOSPACE", node, "import", "acme", path, "--yes")
