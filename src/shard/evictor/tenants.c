@@ -20,7 +20,7 @@
 #define FREE_PARTS   10u   /* eviction keeps one of this many parts of the limit free */
 #define RETRY_MS     20u   /* between two steps while garbage is deleted, and after a failure */
 #define LINGER_MS    1000u /* an account ends after this time without a write */
-#define READS_MAX    16u   /* the backlog waits while this many steps are in progress */
+#define READS_MAX    16u   /* the backlog waits while this many of its steps are in progress */
 #define SEARCH_PARTS 5u    /* futile searches for victims take at most one of this many parts of the time */
 
 /* Belongs to the state thread while it runs. */
@@ -48,7 +48,7 @@ struct account {
     uint64_t started, ended, measuring, measured;
     uint64_t search_ns;      /* spent on the current search */
     uint64_t next_search_ns; /* after a futile one */
-    bool is_reading;
+    bool is_reading, is_from_backlog;
     bool is_outdated; /* the result of the running step */
     bool is_open;     /* the last step is valid, and has found no reason to stop all growth */
     bool is_futile, is_used;
@@ -62,7 +62,7 @@ struct tenant_evictor {
     uint64_t term; /* that this node leads; 0 = none */
     struct hf_table accounts;
     struct hf_buf backlog; /* realms that need a step, each a u64 */
-    uint32_t n_reading;
+    uint32_t n_reading;    /* for the backlog */
     struct hf_propose_req tick;
     bool is_ticking, is_stopped;
 };
@@ -136,8 +136,14 @@ static struct account *review(struct tenant_evictor *e, uint64_t realm)
 static void continue_backlog(struct tenant_evictor *e)
 {
     while (e->backlog.len != 0 && e->n_reading < READS_MAX) {
+        struct account *a;
+
         e->backlog.len -= sizeof(uint64_t);
-        (void)review(e, hf_load_u64(e->backlog.data + e->backlog.len));
+        a = review(e, hf_load_u64(e->backlog.data + e->backlog.len));
+        if (a->is_reading && !a->is_from_backlog) {
+            a->is_from_backlog = true;
+            e->n_reading++;
+        }
     }
     if (e->backlog.len == 0)
         hf_buf_free(&e->backlog);
@@ -258,7 +264,8 @@ static void on_stepped(struct hf_state_read *read)
 
     hf_reply_free(&read->reply);
     a->is_reading = false;
-    e->n_reading--;
+    e->n_reading -= a->is_from_backlog;
+    a->is_from_backlog = false;
     if (e->is_stopped)
         return;
     if (e->term != 0 && a->step.is_behind)
@@ -292,7 +299,6 @@ static void start_step(struct account *a)
     a->is_reading = true;
     a->is_outdated = false;
     a->measuring = a->ended;
-    e->n_reading++;
     a->step.term = e->term;
     a->step.may_search = e->parts.env->boot_ns(e->parts.env) >= a->next_search_ns;
     a->step.read =
