@@ -34,6 +34,8 @@ bool hf_caller_sees_topic(struct hf_caller *c, struct hf_slice topic);
 
 /* ---- owners -------------------------------------------------------------------------------------- */
 
+#define HF_OWNERS_KEY hf_slice("U", 1) /* in HF_DATABASE_BROKER */
+
 /* Returns the user that has created this live lease or session, or "" if none is recorded. Borrowed until the next call
  * on the store. */
 struct hf_slice hf_owner_get(struct hf_store *s, uint64_t id);

@@ -1,6 +1,7 @@
 /* tenant.c: see tenant.h. Rows are copied item by item, with their versions. */
 #include "export/tenant.h"
 
+#include "acl/caller.h"
 #include "acl/tenant_record.h"
 #include "command/realm.h"
 #include "records/records.h"
@@ -71,6 +72,8 @@ static void copy_key(struct hf_extraction *x, struct hf_slice name)
     struct key k = {.x = x, .name = name};
     struct hf_string string;
 
+    if (hf_store_selected(x->from) == HF_DATABASE_BROKER && hf_slice_eq(name, HF_OWNERS_KEY)) /* it names users */
+        return;
     if (!hf_store_find_string(x->from, name, &k.row, &string) || k.row.type == HF_TYPE_LOCK || k.row.lease != 0)
         return;
     if (k.row.type == HF_TYPE_STRING)
