@@ -5,6 +5,7 @@
 #include "acl/tenants.h"
 #include "base/mem.h"
 #include "command/ops.h"
+#include "pipeline/pipeline.h"
 
 #define US_NS   UINT64_C(1000)
 #define MS_NS   UINT64_C(1000000)
@@ -570,11 +571,32 @@ static int propose_result(struct hf_dispatch_req *req)
     return propose_commands(req, sizeof value, 0);
 }
 
+static bool never_defers(void *data)
+{
+    (void)data;
+    return false;
+}
+
+static bool has_no_deferred(void *data, const struct hf_lane *lane, uint64_t id)
+{
+    (void)data, (void)lane, (void)id;
+    return false;
+}
+
+static void ignore_request(void *data, struct hf_dispatch_req *req)
+{
+    (void)data, (void)req;
+}
+
 static void begin_sql(void)
 {
     begin_model(2);
     n_statements = 0;
-    hf_dispatcher_set_sql(d, &(struct hf_dispatch_sql){.write = take_statement, .leave = ignore_lane});
+    hf_dispatcher_set_sql(d, &(struct hf_dispatch_sql){.write = take_statement,
+                                                       .defers = never_defers,
+                                                       .has_deferred = has_no_deferred,
+                                                       .forward = ignore_request,
+                                                       .leave = ignore_lane});
 }
 
 START_TEST(test_sql_is_charged_with_what_it_adds_to_the_log)
@@ -612,6 +634,77 @@ START_TEST(test_r382_only_proposed_sql_occupies_the_window)
     close_calls(lane);
     while (n < N_BUSY)
         hf_dispatch_end_sql(statements[n++], HF_FATE_REFUSED, 0);
+    end_model();
+}
+END_TEST
+
+static void send_insert(struct hf_lane *lane, const struct hf_sql_stream *stream, struct hf_buf *pipeline)
+{
+    struct request *r = new_request("sql.run pipeline");
+
+    hf_pipeline_begin(pipeline, 0, stream);
+    hf_step_put(pipeline, &(struct hf_step){.kind = HF_STEP_EXECUTE, .sql = hf_slice_str("INSERT INTO t VALUES (1)")});
+    r->words[1] = hf_buf_slice(pipeline);
+    r->req.user = hf_rights_find(begin_rights, hf_slice_str("busy"));
+    hf_lane_submit(lane, &r->req);
+    test_env_turn(&te);
+}
+
+/* The user's own results fill the window. */
+START_TEST(test_r382_only_the_holder_of_the_writer_needs_no_turn)
+{
+    struct hf_sql_stream stream = {.transaction = _i == 1 ? HF_SQL_OPEN_WRITE : HF_SQL_AUTOCOMMIT};
+    struct hf_lane *lane, *second;
+    struct hf_buf pipeline = {0};
+    unsigned n = 0;
+
+    begin_sql();
+    lane = hf_lane_open(d);
+    second = hf_lane_open(d);
+    for (unsigned i = 0; i < 10; i++)
+        send_as(lane, "busy", "sql.exec insert", 0);
+    test_env_turn(&te);
+    while (propose_result(statements[n]) == 0)
+        n++;
+    send_insert(second, &stream, &pipeline);
+    ck_assert_uint_eq(n_statements, 10 + (unsigned)_i);
+    hf_lane_close(second, release);
+    hf_lane_close(lane, release);
+    while (n < n_statements)
+        hf_dispatch_end_sql(statements[n++], HF_FATE_REFUSED, 0);
+    end_model();
+    hf_buf_free(&pipeline);
+}
+END_TEST
+
+static void find_nothing(struct hf_state *st, struct hf_state_read *read)
+{
+    (void)st;
+    hf_reply_int(&read->reply, 0);
+}
+
+/* Their keys together are larger than the window. */
+START_TEST(test_r382_blocked_pops_do_not_occupy_the_window)
+{
+    struct hf_lane *lanes[N_BUSY];
+
+    begin_model(60);
+    state.on_read = find_nothing;
+    for (unsigned i = 0; i < N_BUSY; i++) {
+        struct request *r = new_request("blpop q 0");
+
+        r->words[1] = hf_slice(value, 30000 + i);
+        r->req.user = hf_rights_find(begin_rights, hf_slice_str("busy"));
+        lanes[i] = hf_lane_open(d);
+        hf_lane_submit(lanes[i], &r->req);
+    }
+    settle();
+    add_clients(N_BUSY, loads[0]);
+    run_ms(1000);
+    ck_assert_uint_ge(run_ms(2000), 400 * 95 / 100);
+    ck_assert_uint_eq(hf_dispatcher_blocked(d), N_BUSY);
+    for (unsigned i = 0; i < N_BUSY; i++)
+        hf_lane_close(lanes[i], release);
     end_model();
 }
 END_TEST
@@ -665,6 +758,8 @@ TCase *turns_case(void)
     tcase_add_test(tc, test_slow_reads_of_one_user_do_not_fill_the_queue_of_the_state);
     tcase_add_test(tc, test_sql_is_charged_with_what_it_adds_to_the_log);
     tcase_add_test(tc, test_r382_only_proposed_sql_occupies_the_window);
+    tcase_add_loop_test(tc, test_r382_only_the_holder_of_the_writer_needs_no_turn, 0, 2);
+    tcase_add_test(tc, test_r382_blocked_pops_do_not_occupy_the_window);
     tcase_add_loop_test(tc, test_r465_few_results_with_new_scripts_are_proposed, 0, 2);
     return tc;
 }
