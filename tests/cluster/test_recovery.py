@@ -21,6 +21,7 @@ from node_files import (contents, damage_current, damage_identity, damage_segmen
 from operations import (SMALL, cut_journals, dies, fill, finish, points, refuses_to_start, role, wait_back,
                         wait_caught_up, wait_role)
 from replies import done
+from tenant_sample import Sample
 
 MANUAL = ["--auto-repair", "no"]
 
@@ -90,6 +91,7 @@ def damage_state(node):
 
 def test_damaged_and_wiped_nodes_are_repaired_from_their_peers():
     with Cluster(3, extra=SMALL + MANUAL) as c, Load(c.nodes, rate=200) as load:
+        sample = Sample(c.leader(), "acme")
         fill(c.leader(), 20, 100000)
         for damage in (damage_segment, damage_state, damage_vote, damage_current, damage_identity, None):
             node = c.followers()[0]
@@ -125,6 +127,7 @@ def test_damaged_and_wiped_nodes_are_repaired_from_their_peers():
             node.start()
             row = wait_back(c, node, everything)
             assert len(c.leader().member_rows()) == 3
+            sample.check_writable(node)
             load.wait(50)
             with load.held():
                 c.same_digest()
@@ -163,6 +166,7 @@ def test_backup_is_restored_into_a_new_cluster():
                 stop.wait(0.05)
         sampler = threading.Thread(target=sample, daemon=True)
         sampler.start()
+        tenant = Sample(c.leader(), "acme")
         fill(c.leader(), 300, 20000)
         load.wait(200)
         path = os.path.join(c.dir, "backup.hf")
@@ -236,6 +240,8 @@ def test_backup_is_restored_into_a_new_cluster():
             finish(fresh, more)
         for node in fresh.nodes:
             ledger.verify_past(node, moment)
+        first.kill()  # the others have the tenant only from a copy of the state
+        tenant.check_writable(fresh.leader())
 
 
 # ---- lost quorum --------------------------------------------------------------------------------------------
@@ -243,6 +249,7 @@ def test_backup_is_restored_into_a_new_cluster():
 def test_lost_quorum_is_recovered_from_a_survivor():
     with Cluster(3, extra=SMALL, room=1) as c:
         load = Load(c.nodes, rate=400).start()
+        sample = Sample(c.leader(), "acme")
         load.wait(500)
         ledger = load.stop()
         c.same_digest()
@@ -268,6 +275,7 @@ def test_lost_quorum_is_recovered_from_a_survivor():
         assert code == 0, (code, out, err)
         survivor.start().wait_ready()
         ledger.verify(survivor)
+        sample.check_writable(survivor)
         assert list(survivor.members()) == [survivor.name]
         with Load([survivor], rate=200) as more:
             more.wait(100)
@@ -290,6 +298,7 @@ def test_lost_quorum_is_recovered_from_a_survivor():
             more.wait(100)
             finish(c, more)
         ledger.verify(*c.nodes)
+        sample.check(back)
 
 
 # ---- death at every step ------------------------------------------------------------------------------------

@@ -15,6 +15,8 @@ import time
 from harness import SUITE, Cluster, at, run_tests, tool, wait_for
 from replies import error_of, pipeline
 from shards import Machines, Sharded
+from tenant_sample import Sample
+from tenants import name_in
 
 
 def succeeds(*args):
@@ -134,6 +136,7 @@ def backups():
     c, stop, made = two_shards(), threading.Event(), []
     c.counters = [c.key_in(shard, "counter") for shard in (0, 1)]
     c.lease, c.leased = c.call("HF.LEASE", "GRANT", 600000), c.key_in(1, "leased")
+    c.samples = [Sample(c.nodes[0], name_in(c, shard)) for shard in (0, 1)]
     c.call("SET", c.leased, 1)
     c.call("HF.LEASE", "ATTACH", c.lease, c.leased)
     c.call("ACL", "SETUSER", "saved", "on", ">p", "~*", "+@all")
@@ -191,6 +194,8 @@ def test_a_backup_is_restored_on_one_machine():
         c.call("HF.LEASE", "REVOKE", old.lease)
         wait_for("the leased key to be deleted", lambda: c.call("GET", old.leased) is None)
         c.split(parent=1)
+        for sample in old.samples:
+            sample.check_writable(c.nodes[2])
         succeeds("backup", "--out", os.path.join(c.dir, "again"), *at(c.nodes[2]))
         succeeds("backup", "verify", os.path.join(c.dir, "again"))
 
@@ -315,11 +320,16 @@ def check_partial_backup(c, dead):
 def test_a_partial_backup_is_one_instant_and_never_counts_as_whole():
     with Sharded(3, voters=1) as c:
         c.counters, whole = [c.key_in(shard) for shard in range(3)], os.path.join(c.dir, "whole")
+        sample, untouched = (Sample(c.nodes[0], name_in(c, 2, prefix)) for prefix in "tu")
         for dead in 1, 0:
             check_partial_backup(c, dead)
         assert not json.loads(succeeds("backup", "--partial", "--out", whole, "--json", *at(c.nodes[0])))["partial"]
         assert "is sound" in succeeds("backup", "verify", whole) and c.nodes[2].counter("backup_last_seconds") > 0
         lost, saved = c.nodes[2], os.path.join(c.dir, "without0")
+        assert succeeds("sql", saved, "--shard", 2, "--tenant", sample.name, "--tmp", c.dir,
+                        "SELECT count(*) FROM steps") == "2\n"
+        succeeds("tenant", "import", sample.name, saved, "--shard", 2, "--yes", *at(c.nodes[0]))
+        sample.check(lost)
         lost.call("DEL", c.counters[2])
         lost.kill()
         shutil.rmtree(lost.dir)
@@ -328,6 +338,7 @@ def test_a_partial_backup_is_one_instant_and_never_counts_as_whole():
         lost.start().wait_ready()
         assert int(wait_for("its slots", lambda: lost.call("GET", c.counters[2]))) == saved_number(
             f"{saved}/shard-2.zst", c.counters[2])
+        untouched.check_writable(lost)
 
 
 def test_one_shard_with_a_map_is_restored_and_recovered():

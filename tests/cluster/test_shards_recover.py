@@ -8,6 +8,8 @@ from kafka_wire import Kafka, batch
 from node_files import flip
 from replies import error_of, pipeline
 from shards import Sharded
+from tenant_sample import Sample
+from tenants import name_in
 
 QUICK = ["--no-leader-timeout", "1000"]
 N_KEYS = 60
@@ -162,6 +164,7 @@ def check_and_repair(c):
 
 def test_two_of_three_machines_are_lost():
     with Sharded(2, extra=QUICK, room=2) as c:
+        samples = [Sample(c.nodes[0], name_in(c, shard)) for shard in range(2)]
         check_and_repair(c)
         keys = [c.key_in(shard) for shard in range(2)]
         for key in keys:
@@ -205,6 +208,8 @@ def test_two_of_three_machines_are_lost():
         for node in survivors:
             node.kill()
         assert [served(c.named("b"), "GET", key) for key in keys] == [b"kept"] * 2
+        for sample in samples:
+            sample.check_writable(c.named("b"))
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ from kafka_clients import Producer
 from replies import as_map, error_of
 from shard_restores import backup, lose, recover, restore, served
 from shards import Machines, Sharded
+from tenant_sample import Sample
 from tiers import QUICK, objects_in, status, value
 from tool_runs import succeed
 
@@ -38,6 +39,7 @@ def test_backups_and_empty_shards_reuse_no_token_or_offset():
             wait_for("an upload", lambda: as_map(c.call("HF.TIER", "SEGMENTS", tag, 0)[0])["state"] == "remote")
         c.call("HF.TOPIC", "CREATE", "t", "SET", "placement.tag", "a")
         c.call("ACL", "SETUSER", "revoked")
+        samples = [Sample(first, tag) for tag in TAGS]
         producer = Producer(first, "open")
         assert producer.init() == 0 and producer.add(("t", [0])) == [0] and producer.produce(b"aborted") == 0
         single, objects = backup(c, "single"), set(objects_in(tier))
@@ -55,7 +57,9 @@ def test_backups_and_empty_shards_reuse_no_token_or_offset():
         assert "the shards 0 to 1" in recover(c.nodes[1], 2, both, first, "--yes")[2]
 
         def issue(tag, lock):
-            return [c.call("HF.LOCK", f"{{{tag}}}{lock}", 1),
+            with samples[TAGS.index(tag)].connect(first) as conn:
+                in_tenant = conn.call("HF.LOCK", lock, 1), conn.call("HF.PRODUCE", "late", "VALUE", "x")[1]
+            return [c.call("HF.LOCK", f"{{{tag}}}{lock}", 1), *in_tenant,
                     *(c.call("HF.PRODUCE", topic, "VALUE", "x")[1] for topic in (tag, f"late-{tag}"))]
 
         for i, (shard, source, kept) in enumerate([(1, both, b"set"), (1, "empty", None), (1, single, b"single"),
@@ -67,10 +71,13 @@ def test_backups_and_empty_shards_reuse_no_token_or_offset():
             restore(node, shard, source, other).start()
             assert served(node, "GET", tag) == kept
             c.settle_shards(2)
-            assert int(node.call("GET", TAGS[1 - shard])) == i and node.call("ACL", "USERS") == [b"default"]
+            assert int(node.call("GET", TAGS[1 - shard])) == i
+            assert sorted(node.call("ACL", "USERS")) == [b"a", b"b", b"default"]
+            (samples[shard].check if kept else samples[shard].check_empty)(other)
             assert node.call("HF.LEASE", "KEEPALIVE", lease) == 600000
             assert records(node, tag)[:1] == ([value(0)] if kept else [])
-            assert all(new > old for new, old in zip(issue(tag, f"after{i}"), before))
+            after = issue(tag, f"after{i}")
+            assert all(new > old for new, old in zip(after, before)), (i, before, after)
             offset = c.call("HF.PRODUCE", "t", "VALUE", "stable")[1]
             assert c.call("HF.FETCH", "t", 0, offset)[0][2] and b"aborted" not in records(node, "t")
         assert objects <= set(objects_in(tier))
@@ -108,10 +115,12 @@ def test_several_shards_return_at_new_and_former_addresses():
 def test_the_archive_restores_a_shard_and_continues():
     with Directory() as store, Sharded(1, voters=1, room=1) as c:
         start_archive(c, store)
+        samples = [Sample(c.nodes[0], tag) for tag in TAGS]
         c.split()
         for shard in 1, 0:
             node, other = c.nodes[shard], c.nodes[1 - shard]
             c.call("SET", TAGS[shard], "archived")
+            samples[shard].step(other)
             served(node, "HF.ARCHIVE", "SYNC")
             lose(node)
             other.call("SET", TAGS[1 - shard], f"later{shard}")
@@ -128,6 +137,7 @@ def test_the_archive_restores_a_shard_and_continues():
             restore(node, shard, store.url, other).start()
             assert served(node, "GET", TAGS[shard]) == b"archived"
             c.settle_shards(2)
+            samples[shard].check_writable(other)
         served(node, "HF.ARCHIVE", "SYNC")
         history = as_map(node.call("HF.ARCHIVE", "STATUS"))["history"]
         succeed("export", store.url, "--history", history, "--rdb", os.path.join(c.dir, "dump.rdb"))

@@ -15,6 +15,9 @@ from releases import NEW_LEVEL, RELEASES, for_each_release, level, old_server, o
 from replies import error_of
 from shards import Machines, Sharded, format_slots, parse_slots, slot_of
 from tenant_data import OPTIONS, Tenant
+from tenant_sample import Sample
+from tenants import name_in
+from tool_runs import refuse
 
 LEVEL_OF_SHARDS = 6
 LEVEL_OF_RELAY = 7
@@ -84,9 +87,13 @@ class Content:
     """A tenant in each shard, and common state."""
 
     def __init__(self, c):
-        self.steps = 0
+        self.steps, self.samples = 0, []
         self.tenants = [Tenant(c.key_in(shard["id"], "tenant"), c.members_of(shard["id"])[0])
                         for shard in c.listing()["shards"]]
+
+    def add_realms(self, c):
+        """Requires LEVEL_OF_TENANTS."""
+        self.samples = [Sample(c.nodes[0], name_in(c, shard["id"], "realm")) for shard in c.listing()["shards"]]
 
     def homes(self, c):
         """[(tenant, the members of its shard)]"""
@@ -102,6 +109,8 @@ class Content:
                   f"#!lua name=steps\nredis.register_function('steps', function() return {self.steps} end)")
         for tenant, members in self.homes(c):
             tenant.step(node, members[self.steps % len(members)])
+        for sample in self.samples:
+            sample.step(node)
 
     def check(self, *nodes):
         for node in nodes:
@@ -110,6 +119,8 @@ class Content:
                 for tenant in self.tenants:
                     assert conn.call("FCALL", "steps", 1, tenant.name) == self.steps
                     tenant.check(node)
+            for sample in self.samples:
+                sample.check(node)
 
     def make_runs(self, c):
         for tenant, members in self.homes(c):
@@ -175,9 +186,12 @@ def rolling_upgrade_under_load(old):
 
         for machine in c.machines:
             wait_levels(c, old, old)
+            if old < LEVEL_OF_TENANTS:
+                refuse("upgrade", "tenant", "create", "early", *at(first))
             change_release(machine, HOLDFASTD)
         wait_levels(c, NEW_LEVEL, NEW_LEVEL)
         wait_linked(c)
+        content.add_realms(c)
         content.step(c, third.nodes[1])
         for load in loads:
             ledger = load.stop()
@@ -216,6 +230,8 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         change_release(second, HOLDFASTD)
         wait_levels(c, old, NEW_LEVEL)
         assert second.call("HF.SESSION", "CLOSE", second.call("HF.SESSION", "OPEN")) == 1
+        if old < LEVEL_OF_TENANTS:
+            refuse("upgrade", "tenant", "create", name_in(c, 1), *at(second))
         subscriber = second.conn()
         subscriber.call("SUBSCRIBE", "news")
         if old < LEVEL_OF_RELAY:
@@ -235,6 +251,7 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         assert [level(node) for node in c.nodes] == [old, NEW_LEVEL, old]
         for node in (first, second) if old < LEVEL_OF_TENANTS else ():
             assert "needs feature level 7" in error_of(node, "HF.TENANT", "CREATE", "early", "password")
+            refuse("upgrade", "tenant", "create", name_in(c, 1), *at(node))
         backup = os.path.join(c.dir, "backup")
         run(HOLDFAST, "backup", "--out", backup, *at(third))
         content.check_restored(3, backup)
@@ -245,6 +262,8 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         wait_levels(c, *[NEW_LEVEL] * 3)
         wait_for("all shards to count", lambda: all(n.call("PUBSUB", "NUMSUB", "news")[1] == 1 for n in c.nodes))
         assert second.call("CLIENT", "TRACKING", "ON") == "OK"
+        run(HOLDFAST, "tenant", "create", "early", *at(second))
+        content.add_realms(c)
         c.binary = HOLDFASTD
         tenant = content.tenants[1]
         c.split(parent=1, slots=format_slots([slot_of(tenant.name)]))
