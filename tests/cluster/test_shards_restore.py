@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Shards without a survivor: holdfast recover --shard, and founders that return with empty disks."""
+import copy
 import datetime
 import os
 import re
@@ -13,6 +14,7 @@ from replies import as_map, error_of
 from shard_restores import backup, lose, recover, restore, served
 from shards import Machines, Sharded
 from tenant_sample import Sample
+from tenants import name_in
 from tiers import QUICK, objects_in, status, value
 from tool_runs import succeed
 
@@ -81,6 +83,24 @@ def test_backups_and_empty_shards_reuse_no_token_or_offset():
             offset = c.call("HF.PRODUCE", "t", "VALUE", "stable")[1]
             assert c.call("HF.FETCH", "t", 0, offset)[0][2] and b"aborted" not in records(node, "t")
         assert objects <= set(objects_in(tier))
+
+
+def test_tenants_return_to_an_empty_shard_above_their_lost_offsets():
+    """R678"""
+    with Sharded(2, voters=1) as c:
+        other, node = c.nodes
+        samples = [Sample(other, name_in(c, 1, prefix)) for prefix in ("replaced", "merged")]
+        saved = backup(c, "saved")
+        lost = max(copy.copy(sample).step(other) for sample in samples)
+        lose(node)
+        restore(node, 1, "empty", other).start()
+        samples[0].check_empty(other)
+        succeed("tenant", "import", samples[0].name, saved, "--yes", *at(other))
+        succeed("import", "--tenant", samples[1].name, saved, "--keys", "--tables", "--topic", "*", *at(other))
+        for sample in samples:
+            assert sample.step(other) > lost
+            sample.check(other)
+        assert Sample(other, name_in(c, 1, "later")).step(other) == lost
 
 
 def test_several_shards_return_at_new_and_former_addresses():

@@ -308,7 +308,30 @@ def data_backups_and_archives_open(old):
         in_archive.check_restored(2, archive)
 
 
+def a_cluster_without_tenants_has_the_same_rows(old):
+    def rows_of(binary):
+        c = Sharded(1, voters=1, room=1)
+        c.binary = c.nodes[0].binary = binary
+        with c:
+            for words in [("SET", "flushed", 1), ("FLUSHALL",), ("SET", "a", 1, "EX", 9999), ("SADD", "b", 1),
+                          ("HF.LOCK", "lock", 600000), ("HF.PRODUCE", "t", "VALUE", 1), ("ACL", "SETUSER", "user"),
+                          ("HF.GROUP", "COMMIT", "g", "t", 0, 1), ("SQL.EXEC", "CREATE TABLE t(a)"),
+                          ("SCRIPT", "LOAD", "return 1")]:
+                c.call(*words)
+            c.split()
+            saved = os.path.join(c.dir, "backup")
+            run(binary[:-1], "backup", "--out", saved, *at(c.nodes[0]))
+            query = ("SELECT hex(key), type FROM main.keys; SELECT hex(name) FROM main.scripts; "
+                     "SELECT name FROM main.sqlite_schema; SELECT name FROM main.settings")
+            return {(shard, row) for shard in (0, 1)
+                    for row in run(HOLDFAST, "sql", saved, "--shard", shard, query).splitlines()}
+
+    added = rows_of(HOLDFASTD) - rows_of(old_server(old))
+    assert not added, added
+
+
 if __name__ == "__main__":
     with_shards = [known for known in RELEASES if known >= LEVEL_OF_SHARDS]
-    tests = rolling_upgrade_under_load, each_shard_raises_its_level_and_shard_0_is_last, data_backups_and_archives_open
+    tests = (rolling_upgrade_under_load, each_shard_raises_its_level_and_shard_0_is_last,
+             data_backups_and_archives_open, a_cluster_without_tenants_has_the_same_rows)
     run_tests([each for test in tests for each in for_each_release(test, with_shards)])

@@ -107,6 +107,7 @@ void hf_topic_end_recovery(struct hf_apply_ctx *cx)
         c.restored_id = c.restored_id < c.last_id ? c.restored_id : c.last_id;
         c.gap_id = c.gap_id < c.last_id ? c.gap_id : c.last_id;
         catalog_put(cx, &c);
+        realms_end_recovery(cx, &c);
     }
     hf_store_select(cx->store, before);
 }

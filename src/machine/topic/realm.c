@@ -10,6 +10,8 @@
 /* In the root, from the first write of any realm on: (i64 log time, i64 steps, i64 offsets)... */
 #define RESTORES_KEY  hf_slice_str("r!")
 #define RESTORE_BYTES 24u
+/* In the root: the u64 id of the last realm that existed at the end of a recovery of the shard. */
+#define RECOVERED_KEY hf_slice_str("r<")
 /* In a realm: the u64 number of those that it has applied, or that precede its first row. */
 #define APPLIED_KEY hf_slice_str("r=")
 
@@ -108,6 +110,51 @@ void hf_broker_note_restore(struct hf_apply_ctx *cx, int64_t n_steps, int64_t n_
     hf_store_select(cx->store, before);
 }
 
+/* Returns 0 if there is none. */
+static uint64_t find_last_realm(struct hf_store *s)
+{
+    uint64_t last = hf_store_realm_next(s, HF_REALMS_ALL, 0);
+
+    for (uint64_t high = INT64_MAX; last != 0 && last < high;) {
+        uint64_t middle = last + (high - last) / 2, next = hf_store_realm_next(s, HF_REALMS_ALL, middle);
+
+        if (next != 0)
+            last = next;
+        else
+            high = middle;
+    }
+    return last;
+}
+
+/* R678 */
+void realms_end_recovery(struct hf_apply_ctx *cx, const struct catalog *root)
+{
+    uint64_t last = find_last_realm(cx->store);
+    uint8_t value[8];
+
+    if (last == 0)
+        return;
+    hf_store_u64(value, last);
+    put_string(cx, RECOVERED_KEY, hf_slice(value, sizeof value));
+    if (load_restores(cx->store, NULL) >= 0)
+        return;
+    create_root_rows(cx); /* no realm of the source had written, so only the root has noted the recovery */
+    hf_broker_note_restore(cx, root->offset_floor / HF_OFFSET_STEP, 0);
+    if (root->gap != 0)
+        hf_broker_note_restore(cx, 0, root->gap);
+}
+
+/* Whether a recovery may have lost whole topics of the entered realm. */
+static bool is_recovered(struct hf_store *s)
+{
+    uint64_t realm = hf_store_enter(s, 0);
+    struct hf_row row;
+    bool is = hf_store_get(s, RECOVERED_KEY, &row) && realm <= hf_load_u64(row.value.ptr);
+
+    (void)hf_store_enter(s, realm);
+    return is;
+}
+
 bool hf_broker_realm_is_behind(struct hf_store *s)
 {
     unsigned before = hf_broker_enter(s);
@@ -122,12 +169,19 @@ bool hf_broker_realm_is_behind(struct hf_store *s)
 static void leave_gap(struct hf_apply_ctx *cx, const uint8_t restore[RESTORE_BYTES])
 {
     int64_t now_ms = cx->now_ms, n_offsets = (int64_t)hf_load_u64(restore + 16);
+    int64_t n_steps = (int64_t)hf_load_u64(restore + 8);
 
+    if ((n_steps != 0 || n_offsets != 0) && is_recovered(cx->store)) {
+        struct catalog c = catalog_get(cx->store);
+
+        c.restored_id = UINT64_MAX;
+        catalog_put(cx, &c);
+    }
     cx->now_ms = (int64_t)hf_load_u64(restore);
     if (n_offsets != 0)
         hf_topic_leave_gap(cx, n_offsets);
     else
-        hf_topic_fence(cx, (int64_t)hf_load_u64(restore + 8));
+        hf_topic_fence(cx, n_steps);
     cx->now_ms = now_ms;
 }
 
@@ -139,7 +193,7 @@ void hf_broker_realm_apply_restores(struct hf_apply_ctx *cx, void (*end_clients)
     int64_t n_applied = count_applied(cx->store);
 
     if (n_applied < n) {
-        bool is_affected = has_rows(cx->store);
+        bool is_affected = has_rows(cx->store) || is_recovered(cx->store);
         uint8_t value[8];
 
         hf_store_u64(value, (uint64_t)n);
@@ -185,7 +239,7 @@ void hf_broker_realm_switch(struct hf_apply_ctx *cx, uint64_t old, uint64_t real
     unsigned before = hf_broker_enter(cx->store);
     struct catalog c = catalog_get(cx->store);
 
-    if (old != 0 && (c.last_id != 0 || c.offset_floor != 0)) {
+    if (old != 0 && (c.last_id != 0 || c.offset_floor != 0 || is_recovered(cx->store))) {
         int64_t reach;
 
         hf_broker_realm_catch_up(cx);

@@ -317,6 +317,8 @@ void partition_disown(struct hf_apply_ctx *cx, const struct partition *p, uint64
 
 /* The offset of the next batch: the end, unless that batch is the first after a restore. */
 int64_t fence_next_offset(struct hf_store *s, const struct partition *p);
+/* realm.c: extends the fence of a recovered shard, whose root has this catalog, to all topics of its realms. */
+void realms_end_recovery(struct hf_apply_ctx *cx, const struct catalog *root);
 /* Sets the floor of a partition that is being created, and that may have existed in the state that a restore lost. */
 void fence_new_partition(struct hf_store *s, struct partition *p);
 /* Records that the offsets from this one to the partition's end are skipped. */
