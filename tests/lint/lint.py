@@ -168,7 +168,7 @@ PUBLIC = {
                "realm realm_limit stored_map tenant_events tenant_ops subscription usage",
     "archive": "point",
     "rdb": "file_write",
-    "acl": "binding caller kafka passwords reach rights tenant_record tenants",
+    "acl": "binding caller kafka passwords reach rights sender tenant_record tenants",
     "coord": "edit once users",
     "script": "cache",
     "export": "tenant",
