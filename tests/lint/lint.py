@@ -105,20 +105,20 @@ LAYERS = {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
                  "acl tenant entry",
         "client": "acl audit command local pipeline sql store tls uv mesh",
-        "load": "command dispatch sql",
+        "load": "command dispatch sql acl",
         "notify": "acl command local dispatch mesh store",
         "redis": "acl audit client resp command local dispatch load mesh notify pipeline route sql tls",
         "kafka": "acl audit batch broker client command consensus coord dispatch group load local mesh route topic "
                  "transaction",
         "http": "audit command local tls uv",
-        "ui": "client command http redis uv",
+        "ui": "client command http redis uv acl",
         "hrana": "acl client command http pipeline redis tls",
     },
     "programs": {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
-                  "members notify object records redis replica script store supervisor trace ui uv",
+                  "members notify object records redis replica script store supervisor trace ui uv acl load tenant",
         "tool": "acl command config local resp store tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
                   "records acl coord pipeline placement script sql store tenant topic transaction types uv",
@@ -157,7 +157,7 @@ PUBLIC = {
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_grants realm_pages "
-             "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch",
+             "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote",
     "dialect": "computed dialect",
     "engine": "btree schema",
@@ -172,6 +172,7 @@ PUBLIC = {
     "coord": "edit once users",
     "script": "cache",
     "export": "tenant",
+    "tenant": "census",
     "types": "collection geohash trig",
     "stream": "rows",
     "topic": "compact definition errors events fence foreign lookup lost ops place realm retag slots tier tier_ops "
@@ -198,8 +199,8 @@ PUBLIC = {
     "http": "admin",
 
     "config": "keep lines processes",
-    "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop "
-            "tenants times tools",
+    "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop tenants "
+            "times tools top",
     "follow": "apply compare cut source",
     "replay": "applier cut moment stopped",
     "shell": "csv_import load print session split",

@@ -338,8 +338,8 @@ static void on_reply(struct hf_dispatch_req *req)
         hf_dispatch_format_error(req);
     audit(&f->call, hf_buf_slice(&req->reply.buf), req->entry, req->term);
     if (f->is_of_node)
-        hf_load_count(f->conn->kafka->config.load, f->call.session->login.user, req->command, &req->args,
-                      req->reply.buf.len, 0);
+        hf_load_count(f->conn->kafka->config.load, f->call.session->login.user, f->call.session->realm, req->command,
+                      &req->args, req->reply.buf.len, 0);
     flat = keep_reply(f);
     if (req->outcome == HF_OUTCOME_REPLIED && hf_reply_first_tag(flat) != HF_REPLY_ERROR) {
         f->call.reply = hf_reader(flat);

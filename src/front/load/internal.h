@@ -7,13 +7,14 @@
 #ifndef HF_LOAD_INTERNAL_H
 #define HF_LOAD_INTERNAL_H
 
+#include "acl/tenants.h"
 #include "base/util.h"
 #include "load/load.h"
 
 #define LOAD_ROWS           256u /* of a table */
 #define LOAD_NAME_BYTES_MAX 512u /* longer names are not counted */
 
-enum load_kind { LOAD_USERS, LOAD_DATABASES, LOAD_TOPICS, LOAD_KEYS, LOAD_KINDS };
+enum load_kind { LOAD_USERS, LOAD_DATABASES, LOAD_TOPICS, LOAD_KEYS, LOAD_TENANTS, LOAD_KINDS };
 
 struct load_sums {
     double of[HF_QUANTITIES];
@@ -22,7 +23,8 @@ struct load_sums {
 
 struct load_row {
     struct hf_slice name;
-    unsigned database; /* of a key */
+    struct hf_slice tenant; /* of a SQL database, topic or key; empty in the root */
+    unsigned database;      /* of a key */
     struct load_sums sums;
 };
 
@@ -32,6 +34,7 @@ struct load_table {
     double bounds[LOAD_ROWS][HF_QUANTITIES]; /* the sums of all names that have had the row */
     struct load_row rows[LOAD_ROWS];
     uint8_t names[LOAD_ROWS][LOAD_NAME_BYTES_MAX];
+    uint8_t tenants[LOAD_ROWS][HF_TENANT_NAME_MAX];
 };
 
 struct load_period {
@@ -61,7 +64,7 @@ void load_share(struct hf_load *load, const struct hf_metered *what, struct load
 
 /* table.c */
 void load_sums_add(struct load_sums *to, const struct load_sums *from);
-/* Copies the name. */
+/* Copies the names. */
 void load_table_add(struct load_table *t, uint64_t seed, const struct load_row *row);
 void load_table_clear(struct load_table *t);
 /* Lists the names of two tables that have the same seed, and returns their number. The rows borrow the names. */

@@ -47,14 +47,15 @@ static void on_sample(struct hf_load_meter *meter, const struct hf_metered *what
     load_share(load, what, sums);
 }
 
-void hf_load_count(struct hf_load *load, const struct hf_rights_user *user, const struct hf_command *command,
-                   const struct hf_args *args, size_t reply_bytes, uint64_t ns)
+void hf_load_count(struct hf_load *load, const struct hf_rights_user *user, uint64_t realm,
+                   const struct hf_command *command, const struct hf_args *args, size_t reply_bytes, uint64_t ns)
 {
     uint64_t bytes = hf_meter_bytes(args) + reply_bytes;
 
     if (user != NULL && hf_meter_take(&load->meter, 1, bytes, ns))
         on_sample(&load->meter,
-                  &(struct hf_metered){.amounts = {1, bytes, ns}, .user = user, .command = command, .args = args});
+                  &(struct hf_metered){
+                      .amounts = {1, bytes, ns}, .user = user, .realm = realm, .command = command, .args = args});
 }
 
 static void begin_period(struct hf_load *load, uint64_t now_ms)

@@ -24,10 +24,9 @@ static const struct {
         const char *name, *help;
     } metrics[HF_QUANTITIES];
 } kinds[LOAD_KINDS] = {
-    {"users", METRICS("user", "users")},
-    {"databases", METRICS("database", "SQL databases")},
-    {"topics", METRICS("topic", "topics")},
-    {"keys", METRICS("slot", "slots of busy keys")},
+    {"users", METRICS("user", "users")},       {"databases", METRICS("database", "SQL databases")},
+    {"topics", METRICS("topic", "topics")},    {"keys", METRICS("slot", "slots of busy keys")},
+    {"tenants", METRICS("tenant", "tenants")},
 };
 
 struct ranking {
@@ -75,6 +74,17 @@ static uint32_t rank_by(struct ranking *r, int quantity, uint32_t n_max)
     return n < n_max ? n : n_max;
 }
 
+uint32_t hf_load_busiest_tenants(const struct hf_load *load, struct hf_slice *names, uint32_t n_max)
+{
+    struct ranking *r = list_rows(load, LOAD_TENANTS);
+    uint32_t n = rank_by(r, HF_QUANTITY_NS, n_max);
+
+    for (uint32_t i = 0; i < n; i++)
+        names[i] = r->rows[r->order[i].row].name;
+    hf_free(r);
+    return n;
+}
+
 /* ---- replies ------------------------------------------------------------------------------------- */
 
 static void reply_int(struct hf_reply *out, const char *name, int64_t value)
@@ -98,6 +108,14 @@ static void reply_requests(struct hf_reply *out, const struct load_sums *sums, d
     reply_rate(out, "writes", sums->writes / seconds, decimals);
 }
 
+static void reply_tenant(struct hf_reply *out, const struct load_row *row)
+{
+    if (row->tenant.len == 0)
+        return;
+    hf_reply_bulk_str(out, "tenant");
+    hf_reply_bulk(out, row->tenant);
+}
+
 static void reply_kind(const struct hf_load *load, int kind, uint32_t n_max, struct hf_reply *out)
 {
     struct ranking *r = list_rows(load, kind);
@@ -116,7 +134,7 @@ static void reply_kind(const struct hf_load *load, int kind, uint32_t n_max, str
     for (uint32_t i = 0; i < n; i++) {
         const struct load_row *row = &r->rows[chosen[i]];
 
-        hf_reply_map(out, kind == LOAD_KEYS ? 6 : 5);
+        hf_reply_map(out, 5u + (kind == LOAD_KEYS) + (row->tenant.len != 0));
         hf_reply_bulk_str(out, "name");
         hf_reply_bulk(out, row->name);
         if (kind == LOAD_KEYS)
@@ -124,6 +142,7 @@ static void reply_kind(const struct hf_load *load, int kind, uint32_t n_max, str
         reply_requests(out, &row->sums, r->seconds, 3);
         reply_rate(out, "bytes", row->sums.of[HF_QUANTITY_BYTES] / r->seconds, 1);
         reply_rate(out, "busy", row->sums.of[HF_QUANTITY_NS] / 1e9 / r->seconds, 6);
+        reply_tenant(out, row);
     }
     hf_free(r);
 }
@@ -149,11 +168,12 @@ void hf_load_reply_hot_keys(const struct hf_load *load, uint32_t n_max, struct h
     for (uint32_t i = 0; i < n; i++) {
         const struct load_row *row = &r->rows[r->order[i].row];
 
-        hf_reply_map(out, 4);
+        hf_reply_map(out, 4u + (row->tenant.len != 0));
         hf_reply_bulk_str(out, "key");
         hf_reply_bulk(out, row->name);
         reply_int(out, "database", row->database);
         reply_requests(out, &row->sums, r->seconds, 1);
+        reply_tenant(out, row);
     }
     hf_free(r);
 }
@@ -172,8 +192,12 @@ static void replace_keys_with_slots(struct ranking *r)
 {
     uint32_t n = 0;
 
-    for (uint32_t i = 0; i < r->n; i++)
-        r->rows[i].name = hf_slice(r->slots[i], hf_format_int64(r->slots[i], hf_hash_slot(r->rows[i].name)));
+    for (uint32_t i = 0; i < r->n; i++) {
+        struct load_row *row = &r->rows[i];
+        uint32_t slot = hf_hash_slot(row->tenant.len != 0 ? row->tenant : row->name);
+
+        row->name = hf_slice(r->slots[i], hf_format_int64(r->slots[i], slot));
+    }
     qsort(r->rows, r->n, sizeof *r->rows, compare_names);
     for (uint32_t i = 0; i < r->n; i++) {
         if (n != 0 && hf_slice_eq(r->rows[n - 1].name, r->rows[i].name))
@@ -184,6 +208,17 @@ static void replace_keys_with_slots(struct ranking *r)
     r->n = n;
 }
 
+/* R671 */
+static void keep_root(struct ranking *r)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < r->n; i++)
+        if (r->rows[i].tenant.len == 0)
+            r->rows[n++] = r->rows[i];
+    r->n = n;
+}
+
 void hf_load_measure(const struct hf_load *load, struct hf_stats *stats)
 {
     for (int kind = 0; kind < LOAD_KINDS; kind++) {
@@ -191,6 +226,8 @@ void hf_load_measure(const struct hf_load *load, struct hf_stats *stats)
 
         if (kind == LOAD_KEYS)
             replace_keys_with_slots(r);
+        else
+            keep_root(r);
         for (int q = 0; q < HF_QUANTITIES; q++) {
             double scale = 60 / r->seconds / (q == HF_QUANTITY_NS ? 1000 : 1);
             uint32_t n = rank_by(r, q, SERIES_MAX);

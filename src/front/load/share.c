@@ -1,5 +1,6 @@
-/* share.c: adds a sample to its user, and to the SQL database, topics and keys of its command. Each of those counts the
- * request. The commands of a transaction share its bytes and time by their sizes, and the keys of a command equally. */
+/* share.c: adds a sample to its user and tenant, and to the SQL database, topics and keys of its command. Each of those
+ * counts the request. The commands of a transaction share its bytes and time by their sizes, and the keys of a command
+ * equally. */
 #include "load/internal.h"
 
 #include "base/mem.h"
@@ -17,6 +18,7 @@
 /* Something that is being divided into parts. */
 struct whole {
     struct hf_load *load;
+    struct hf_slice tenant;
     struct load_sums sums;
     unsigned database, depth;
     uint64_t size; /* of all parts, in any unit */
@@ -25,7 +27,7 @@ struct whole {
 
 static void add(const struct whole *w, enum load_kind kind, struct hf_slice name, bool is_write)
 {
-    struct load_row row = {name, kind == LOAD_KEYS ? w->database : 0, w->sums};
+    struct load_row row = {name, w->tenant, kind == LOAD_KEYS ? w->database : 0, w->sums};
 
     row.sums.writes = is_write ? row.sums.of[HF_QUANTITY_REQUESTS] : 0;
     load_table_add(&w->load->now->tables[kind], w->load->seed, &row);
@@ -48,7 +50,7 @@ static bool take_part(struct whole *w, uint64_t size, struct whole *part)
             return false;
         weight = 1 / (share * PARTS_EXACT);
     }
-    *part = (struct whole){.load = w->load, .database = w->database, .depth = w->depth + 1};
+    *part = (struct whole){.load = w->load, .tenant = w->tenant, .database = w->database, .depth = w->depth + 1};
     for (int q = 0; q < HF_QUANTITIES; q++)
         part->sums.of[q] = w->sums.of[q] * weight * (q == HF_QUANTITY_REQUESTS ? 1 : share);
     return true;
@@ -128,13 +130,14 @@ static void share_command(struct whole w, const struct hf_command *row, const st
 }
 
 /* The rows run in database 0. Their user and SQL database have been charged with the whole entry. */
-static void share_rows(struct hf_load *load, struct hf_slice rows, struct load_sums sums)
+static void share_rows(struct whole w, struct hf_slice rows)
 {
-    struct whole w = {.load = load, .sums = sums, .size = rows.len};
     struct hf_reader in = hf_reader(rows);
     struct hf_args words = {0};
 
-    w.sums.of[HF_QUANTITY_REQUESTS] = sums.of[HF_QUANTITY_BYTES] / (double)rows.len;
+    w.database = 0;
+    w.size = rows.len;
+    w.sums.of[HF_QUANTITY_REQUESTS] = w.sums.of[HF_QUANTITY_BYTES] / (double)rows.len;
     while (hf_sql_next_command(&in, &words))
         (void)share_nested(&w, &words);
     hf_free(words.at);
@@ -146,12 +149,20 @@ void load_share(struct hf_load *load, const struct hf_metered *what, struct load
     bool is_write = writes(what->command, what->args);
     struct hf_slice database;
 
-    if (what->rows.len != 0) {
-        share_rows(load, what->rows, sums);
-        return;
+    if (what->rows.len == 0)
+        add(&w, LOAD_USERS, hf_rights_name(what->user), is_write);
+    if (what->realm != 0) {
+        const struct hf_rights_tenant *tenant = hf_tenants_of_realm(what->user->all, what->realm);
+
+        if (tenant == NULL) /* R670: the realm is hidden or dead */
+            return;
+        if (what->rows.len == 0)
+            add(&w, LOAD_TENANTS, hf_tenants_name(tenant), is_write);
+        w.tenant = hf_tenants_name(tenant);
     }
-    add(&w, LOAD_USERS, hf_rights_name(what->user), is_write);
-    if (what->command == load->produce || what->command == load->fetch)
+    if (what->rows.len != 0)
+        share_rows(w, what->rows);
+    else if (what->command == load->produce || what->command == load->fetch)
         share_partitions(w, what, is_write);
     else if (!what->is_sql)
         share_command(w, what->command, what->args);

@@ -54,6 +54,8 @@ void load_table_add(struct load_table *t, uint64_t seed, const struct load_row *
 
     if (row->name.len == 0 || row->name.len > LOAD_NAME_BYTES_MAX)
         return;
+    if (row->tenant.len != 0)
+        seed = hf_hash64(row->tenant.ptr, row->tenant.len, seed);
     hash = hf_hash64(row->name.ptr, row->name.len, seed + row->database) | 1;
     i = find(t, hash);
     if (i == LOAD_ROWS) {
@@ -61,6 +63,8 @@ void load_table_add(struct load_table *t, uint64_t seed, const struct load_row *
         memcpy(t->names[i], row->name.ptr, row->name.len);
         t->hashes[i] = hash;
         t->rows[i] = (struct load_row){.name = hf_slice(t->names[i], row->name.len), .database = row->database};
+        if (row->tenant.len != 0)
+            t->rows[i].tenant = hf_slice(memcpy(t->tenants[i], row->tenant.ptr, row->tenant.len), row->tenant.len);
     }
     load_sums_add(&t->rows[i].sums, &row->sums);
     for (int q = 0; q < HF_QUANTITIES; q++) {

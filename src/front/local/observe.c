@@ -209,8 +209,9 @@ const struct hf_command hf_commands_observe[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
         .local = local_top,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Returns this node's busiest users, SQL databases, topics and keys of the last minute, with "
-                           "their estimated reads, writes, bytes and seconds of run time (busy) per second. Each list "
+                .summary = "Returns this node's busiest tenants, users, SQL databases, topics and keys "
+                           "of the last minute, with their estimated reads, writes, bytes "
+                           "and seconds of run time (busy) per second. Each list "
                            "has the first count names (default 10, at most 100) by requests, by bytes and by run time. "
                            "NODES lists the nodes of all shards instead, beginning with this one.",
                 .since = "0.5.0",

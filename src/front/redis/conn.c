@@ -244,7 +244,7 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
         outcome = hf_net_login_is_excess(c, command, reply) ? HF_OUTCOME_OVERLOADED : check_login(c, reply);
     duration_us = (net->env->boot_ns(net->env) - started_ns) / 1000;
     hf_histogram_record(stats->duration_us, duration_us);
-    hf_load_count(net->config.load, c->login.user, command, args, reply->buf.len, duration_us * 1000);
+    hf_load_count(net->config.load, c->login.user, c->client.realm, command, args, reply->buf.len, duration_us * 1000);
     if (!(command->flags & HF_CMD_NO_AUTH)) /* which have passwords */
         hf_net_slowlog_note(c, args, duration_us);
     hf_counter_add(stats->calls, 1);

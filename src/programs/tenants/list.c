@@ -6,14 +6,14 @@
 #include "base/mem.h"
 #include "command/realm.h"
 #include "tool/shards.h"
+#include "tool/top.h"
 
 #include <stdlib.h>
 
-#define LOAD_FIELD "load-us" /* microseconds of work in each second */
-
 struct line {
     char name[HF_TENANT_NAME_MAX + 1];
-    uint64_t load_us, bytes;
+    double share; /* of the load */
+    uint64_t bytes;
     size_t start, end; /* in `text` */
 };
 
@@ -21,9 +21,10 @@ struct listing {
     bool is_json;
     int width; /* of the names */
     struct hf_buf lines, text;
+    struct hf_tenant_loads *loads; /* NULL = unknown */
 };
 
-static void put_object(struct hf_buf *out, const redisReply *map)
+static void put_object(struct hf_buf *out, const redisReply *map, const struct hf_tenant_load *load)
 {
     for (size_t i = 0; i + 1 < map->elements; i += 2) {
         hf_buf_put_u8(out, i == 0 ? '{' : ',');
@@ -32,6 +33,9 @@ static void put_object(struct hf_buf *out, const redisReply *map)
         hf_tool_print_reply(out, map->element[i + 1], HF_TOOL_JSON);
         out->len--; /* its newline */
     }
+    if (load != NULL)
+        hf_buf_printf(out, ",\"load-us\":%.0f,\"load-requests\":%.3f,\"load-bytes\":%.1f", load->busy_us,
+                      load->requests, load->bytes);
     hf_buf_put_u8(out, '}');
 }
 
@@ -61,15 +65,19 @@ static void put_unless_usual(struct hf_buf *out, const redisReply *map, const ch
     }
 }
 
-static void put_columns(struct hf_buf *out, const redisReply *map)
+static void put_columns(struct hf_buf *out, const redisReply *map, const struct hf_tenant_load *load)
 {
-    char load[32] = "-", keys[24] = "-";
+    char busy[32] = "-", requests[32] = "-", keys[24] = "-";
 
-    if (has_number(map, LOAD_FIELD))
-        snprintf(load, sizeof load, "%.1f%%", (double)hf_tool_uint(map, LOAD_FIELD) / 1e4);
+    if (load != NULL) {
+        snprintf(busy, sizeof busy, "%.1f%%", load->busy_us / 1e4);
+        snprintf(requests, sizeof requests, "%.1f", load->requests);
+    }
     if (has_number(map, "keys"))
         snprintf(keys, sizeof keys, "%" PRIu64, hf_tool_uint(map, "keys"));
-    hf_buf_printf(out, "  %5" PRIu64 "  %6s  %10s", hf_tool_uint(map, "shard"), load, keys);
+    hf_buf_printf(out, "  %5" PRIu64 "  %6s  %10s", hf_tool_uint(map, "shard"), busy, requests);
+    put_size(out, load != NULL, load != NULL ? (uint64_t)load->bytes : 0);
+    hf_buf_printf(out, "  %10s", keys);
     put_size(out, has_number(map, "bytes"), hf_tool_uint(map, "bytes"));
     put_size(out, hf_tool_uint(map, "max-bytes") != 0, hf_tool_uint(map, "max-bytes"));
     put_unless_usual(out, map, "eviction", "noeviction");
@@ -87,11 +95,11 @@ static void put_columns(struct hf_buf *out, const redisReply *map)
 static void add_line(void *data, const char *name, const redisReply *map)
 {
     struct listing *l = data;
-    struct line line = {
-        .load_us = hf_tool_uint(map, LOAD_FIELD), .bytes = hf_tool_uint(map, "bytes"), .start = l->text.len};
+    struct hf_tenant_load load = hf_tenant_loads_find(l->loads, name);
+    struct line line = {.share = load.share, .bytes = hf_tool_uint(map, "bytes"), .start = l->text.len};
     int len = snprintf(line.name, sizeof line.name, "%s", name);
 
-    (l->is_json ? put_object : put_columns)(&l->text, map);
+    (l->is_json ? put_object : put_columns)(&l->text, map, l->loads != NULL ? &load : NULL);
     line.end = l->text.len;
     hf_buf_put(&l->lines, &line, sizeof line);
     l->width = len > l->width ? len : l->width;
@@ -101,8 +109,8 @@ static int compare_lines(const void *left, const void *right)
 {
     const struct line *a = left, *b = right;
 
-    if (a->load_us != b->load_us)
-        return a->load_us > b->load_us ? -1 : 1;
+    if (a->share > b->share || a->share < b->share)
+        return a->share > b->share ? -1 : 1;
     if (a->bytes != b->bytes)
         return a->bytes > b->bytes ? -1 : 1;
     return strcmp(a->name, b->name);
@@ -118,8 +126,8 @@ static void print_listing(const struct listing *l)
     if (l->is_json)
         printf("[");
     else
-        printf("%-*s  %5s  %6s  %10s  %9s  %9s  %s\n", l->width, "NAME", "SHARD", "LOAD", "KEYS", "SIZE", "MAX-BYTES",
-               "OTHER");
+        printf("%-*s  %5s  %6s  %10s  %9s  %10s  %9s  %9s  %s\n", l->width, "NAME", "SHARD", "LOAD", "REQUESTS/S",
+               "BYTES/S", "KEYS", "SIZE", "MAX-BYTES", "OTHER");
     for (size_t i = 0; i < n; i++) {
         const char *text = (const char *)l->text.data + lines[i].start;
         int len = (int)(lines[i].end - lines[i].start);
@@ -140,7 +148,7 @@ static bool lacks_shard(struct hf_tool *tool)
 
     for (uint32_t i = 0; shards && i < shards->n_shards; i++)
         if (shards->shards[i].state == HF_LISTED_UNREACHABLE)
-            lacks = hf_tool_fail(true, "warning: shard %" PRIu32 " is unreachable, so sizes and loads are omitted", i);
+            lacks = hf_tool_fail(true, "warning: shard %" PRIu32 " is unreachable, so sizes are omitted", i);
     hf_free(shards);
     return lacks;
 }
@@ -148,13 +156,17 @@ static bool lacks_shard(struct hf_tool *tool)
 int tenant_list(struct tenant_call *c)
 {
     struct listing l = {.is_json = c->tool->style == HF_TOOL_JSON, .width = (int)strlen("NAME")};
+    bool is_brief;
     int code;
 
     if (!hf_tool_open(c->tool))
         return HF_TOOL_NO_SERVER;
-    code = hf_tool_list_tenants(c->tool, c->name ? c->name : "*", lacks_shard(c->tool), add_line, &l);
+    is_brief = lacks_shard(c->tool);
+    l.loads = hf_tenant_loads_ask(c->tool);
+    code = hf_tool_list_tenants(c->tool, c->name ? c->name : "*", is_brief, add_line, &l);
     if (code == HF_TOOL_OK)
         print_listing(&l);
+    hf_tenant_loads_free(l.loads);
     hf_buf_free(&l.lines);
     hf_buf_free(&l.text);
     return code;

@@ -1,4 +1,6 @@
 /* top.c: `holdfast top`: adds up HF.TOP of all nodes. It connects to each one, so it needs no leader. */
+#include "tool/top.h"
+
 #include "base/json.h"
 #include "base/mem.h"
 #include "tool/targets.h"
@@ -11,15 +13,15 @@
 #define REQUEST       "HF.TOP 100" /* a name can be among the first of the cluster without being so on any node */
 #define TOO_OLD       "its release does not measure the load; upgrade it"
 
-enum { USERS, DATABASES, TOPICS, KEYS, KINDS };
+enum { TENANTS, USERS, DATABASES, TOPICS, KEYS, KINDS };
 enum { REQUESTS, BYTES, BUSY, QUANTITIES };
 
-static const char *const fields[KINDS] = {"users", "databases", "topics", "keys"};
-static const char *const titles[KINDS] = {"USER", "SQL DATABASE", "TOPIC", "DB  KEY"};
+static const char *const fields[KINDS] = {"tenants", "users", "databases", "topics", "keys"};
+static const char *const titles[KINDS] = {"TENANT", "USER", "SQL DATABASE", "TOPIC", "DB  KEY"};
 static const char *const quantities[QUANTITIES] = {"requests", "bytes", "busy"};
 
 struct row {
-    struct hf_slice name; /* in a reply */
+    struct hf_slice name, tenant; /* in a reply */
     uint64_t database;
     double of[QUANTITIES], writes, rank;
 };
@@ -34,8 +36,8 @@ struct top {
 static void print_help(void)
 {
     printf("usage: holdfast top [--sort requests|bytes|busy] [--count N] [options]\n\n"
-           "Shows the busiest users, SQL databases, topics and keys of all nodes and shards in the last 30 to 60\n"
-           "seconds. The rates are estimates. BUSY is the run time of the requests; 100%% is one thread.\n\n"
+           "Shows the busiest tenants, users, SQL databases, topics and keys of all nodes and shards in the last\n"
+           "30 to 60 seconds. The rates are estimates. BUSY is the run time of the requests; 100%% is one thread.\n\n"
            "      --sort QUANTITY         the default is a row's greatest share of requests, bytes or run time\n"
            "      --count N               rows of each table, up to %u (default %u)\n"
            "%s\n"
@@ -69,18 +71,16 @@ static void add_node(struct hf_targets *nodes, const char *name, const char *add
 }
 
 /* Returns the exit code. */
-static int list_nodes(struct hf_tool *tool, struct hf_targets *nodes)
+static int list_nodes(struct hf_tool *tool, struct hf_targets *nodes, const char *error_prefix)
 {
     struct hf_target first = {0};
     redisReply *list;
 
-    if (!hf_tool_connect_any(tool))
-        return HF_TOOL_NO_SERVER;
     first.link = tool->link;
     list = hf_target_ask(&first, "HF.TOP NODES", REDIS_REPLY_ARRAY, TOO_OLD ", or connect to another node");
     tool->link = first.link;
     if (list == NULL)
-        return hf_tool_fail(HF_TOOL_FAILED, "%s: %s", tool->link_server, first.detail);
+        return hf_tool_fail(HF_TOOL_FAILED, "%s%s: %s", error_prefix, tool->link_server, first.detail);
     nodes->at = hf_calloc(list->elements + 1, sizeof *nodes->at);
     for (size_t i = 0; i < list->elements; i++)
         add_node(nodes, hf_tool_text(list->element[i], "name"),
@@ -91,6 +91,8 @@ static int list_nodes(struct hf_tool *tool, struct hf_targets *nodes)
 
 static void ask_nodes(struct hf_tool *tool, struct top *top)
 {
+    uint64_t timeout_ms = tool->timeout_ms;
+
     if (!tool->is_timeout_given)
         tool->timeout_ms = hf_tool_probe_ms(tool);
     top->replies = hf_calloc(top->nodes.n + 1, sizeof *top->replies);
@@ -105,6 +107,15 @@ static void ask_nodes(struct hf_tool *tool, struct top *top)
         if (hf_tool_uint(top->replies[i], "seconds") > top->seconds)
             top->seconds = hf_tool_uint(top->replies[i], "seconds");
     }
+    tool->timeout_ms = timeout_ms;
+}
+
+static void free_top(struct top *top)
+{
+    for (size_t i = 0; i < top->nodes.n; i++)
+        freeReplyObject(top->replies[i]);
+    hf_free(top->replies);
+    hf_free(top->nodes.at);
 }
 
 /* ---- adding up ----------------------------------------------------------------------------------- */
@@ -120,6 +131,8 @@ static int by_name(const void *left, const void *right)
 {
     const struct row *a = left, *b = right;
 
+    if (!hf_slice_eq(a->tenant, b->tenant))
+        return hf_slice_cmp(a->tenant, b->tenant);
     return a->database != b->database ? (a->database < b->database ? -1 : 1) : hf_slice_cmp(a->name, b->name);
 }
 
@@ -145,6 +158,7 @@ static struct row *read_rows(const struct top *top, int kind, size_t *n)
             double writes = rate_of(r, "writes");
 
             rows[(*n)++] = (struct row){.name = hf_tool_bytes(hf_tool_field(r, "name")),
+                                        .tenant = hf_slice_str(hf_tool_text(r, "tenant")),
                                         .database = hf_tool_uint(r, "database"),
                                         .of = {rate_of(r, "reads") + writes, rate_of(r, "bytes"), rate_of(r, "busy")},
                                         .writes = writes};
@@ -164,7 +178,7 @@ static size_t rank_rows(const struct top *top, struct row *rows, size_t n_all)
         struct row row = rows[i];
 
         if (n == 0 || by_name(&rows[n - 1], &row) != 0)
-            rows[n++] = (struct row){.name = row.name, .database = row.database};
+            rows[n++] = (struct row){.name = row.name, .tenant = row.tenant, .database = row.database};
         rows[n - 1].writes += row.writes;
         for (int q = 0; q < QUANTITIES; q++) {
             rows[n - 1].of[q] += row.of[q];
@@ -187,6 +201,10 @@ static void put_json(struct hf_buf *out, int kind, const struct row *rows, size_
     for (const struct row *r = rows; r < rows + n; r++) {
         hf_buf_printf(out, "%s{\"name\":", r != rows ? "," : "");
         hf_json_bytes(out, r->name, HF_JSON_HEX_IF_BINARY);
+        if (r->tenant.len != 0) {
+            hf_buf_printf(out, ",\"tenant\":");
+            hf_json_string(out, r->tenant, HF_JSON_TOOL);
+        }
         if (kind == KEYS)
             hf_buf_printf(out, ",\"database\":%" PRIu64, r->database);
         hf_buf_printf(out, ",\"reads\":%.3f,\"writes\":%.3f,\"bytes\":%.1f,\"busy\":%.6f}", r->of[REQUESTS] - r->writes,
@@ -195,16 +213,33 @@ static void put_json(struct hf_buf *out, int kind, const struct row *rows, size_
     hf_buf_put_u8(out, ']');
 }
 
+/* A table has this column only if a row needs it. */
+static void put_tenant(struct hf_buf *out, struct hf_slice name, size_t width)
+{
+    if (width == 0)
+        return;
+    hf_tool_put_printable(out, name);
+    hf_buf_printf(out, "%*s", (int)((width > strlen("TENANT") ? width : strlen("TENANT")) + 2 - name.len), "");
+}
+
 static void put_table(struct hf_buf *out, int kind, const struct row *rows, size_t n)
 {
-    if (n != 0)
-        hf_buf_printf(out, "\n%10s %10s %10s %7s  %s\n", "READS/S", "WRITES/S", "BYTES/S", "BUSY", titles[kind]);
+    size_t width = 0;
+
+    if (n == 0)
+        return;
+    for (const struct row *r = rows; r < rows + n; r++)
+        width = r->tenant.len > width ? r->tenant.len : width;
+    hf_buf_printf(out, "\n%10s %10s %10s %7s  ", "READS/S", "WRITES/S", "BYTES/S", "BUSY");
+    put_tenant(out, hf_slice_str("TENANT"), width);
+    hf_buf_printf(out, "%s\n", titles[kind]);
     for (const struct row *r = rows; r < rows + n; r++) {
         char bytes[32];
 
         hf_tool_format_bytes(bytes, sizeof bytes, (uint64_t)r->of[BYTES]);
         hf_buf_printf(out, "%10.2f %10.2f %10s %6.1f%%  ", r->of[REQUESTS] - r->writes, r->writes, bytes,
                       100 * r->of[BUSY]);
+        put_tenant(out, r->tenant.len != 0 ? r->tenant : hf_slice_str("-"), width);
         if (kind == KEYS)
             hf_buf_printf(out, "%2" PRIu64 "  ", r->database);
         hf_tool_put_printable(out, r->name);
@@ -266,15 +301,67 @@ int hf_tool_top(struct hf_tool *tool, int argc, char **argv)
 
     if (!hf_options_parse(tool, options, argc, argv, print_help, NULL, 0, &code))
         return code;
-    code = hf_tool_default_server(tool) ? list_nodes(tool, &top.nodes) : HF_TOOL_USAGE;
+    if (!hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    code = hf_tool_connect_any(tool) ? list_nodes(tool, &top.nodes, "") : HF_TOOL_NO_SERVER;
     if (code != HF_TOOL_OK)
         return code;
     ask_nodes(tool, &top);
     print_top(&top, tool->style == HF_TOOL_JSON);
     code = hf_targets_are_ok(&top.nodes) ? HF_TOOL_OK : HF_TOOL_FAILED;
-    for (size_t i = 0; i < top.nodes.n; i++)
-        freeReplyObject(top.replies[i]);
-    hf_free(top.replies);
-    hf_free(top.nodes.at);
+    free_top(&top);
     return code;
+}
+
+/* ---- for `holdfast tenant list` ------------------------------------------------------------------ */
+
+struct hf_tenant_loads {
+    struct top top;
+    struct row *rows; /* by name */
+    size_t n;
+};
+
+struct hf_tenant_loads *hf_tenant_loads_ask(struct hf_tool *tool)
+{
+    struct top top = {.count = UINT64_MAX, .order = QUANTITIES};
+    struct hf_tenant_loads *loads;
+    bool has_reply = false;
+
+    if (tool->link == NULL || list_nodes(tool, &top.nodes, "warning: the load is omitted: ") != HF_TOOL_OK)
+        return NULL;
+    ask_nodes(tool, &top);
+    for (size_t i = 0; i < top.nodes.n; i++) {
+        has_reply |= top.replies[i] != NULL;
+        if (top.replies[i] == NULL)
+            hf_tool_error("warning: the load of node %s is omitted: %s", top.nodes.at[i].name, top.nodes.at[i].detail);
+    }
+    if (!has_reply) {
+        free_top(&top);
+        return NULL;
+    }
+    loads = hf_malloc(sizeof *loads);
+    loads->top = top;
+    loads->rows = read_rows(&top, TENANTS, &loads->n);
+    loads->n = rank_rows(&top, loads->rows, loads->n);
+    qsort(loads->rows, loads->n, sizeof *loads->rows, by_name);
+    return loads;
+}
+
+struct hf_tenant_load hf_tenant_loads_find(const struct hf_tenant_loads *loads, const char *name)
+{
+    struct row key = {.name = hf_slice_str(name), .tenant = hf_slice_str("")};
+    const struct row *r = loads != NULL ? bsearch(&key, loads->rows, loads->n, sizeof key, by_name) : NULL;
+
+    if (r == NULL)
+        return (struct hf_tenant_load){0};
+    return (struct hf_tenant_load){r->of[REQUESTS], r->of[BYTES], 1e6 * r->of[BUSY], r->rank};
+}
+
+void hf_tenant_loads_free(struct hf_tenant_loads *loads)
+{
+    if (loads == NULL)
+        return;
+    free_top(&loads->top);
+    hf_free(loads->rows);
+    hf_free(loads);
 }

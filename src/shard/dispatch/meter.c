@@ -22,6 +22,7 @@ static void sample(const struct hf_dispatch_req *req, struct hf_metered *what)
     what->user = req->user;
     what->command = req->command;
     what->args = &req->args;
+    what->realm = req->context.carrier.realm;
     what->database = req->context.carrier.database;
     meter->on_sample(meter, what);
 }

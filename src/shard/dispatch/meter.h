@@ -15,6 +15,7 @@ struct hf_metered {
     const struct hf_rights_user *user;
     const struct hf_command *command;
     const struct hf_args *args;
+    uint64_t realm;
     unsigned database;
     struct hf_slice reply;
     bool is_sql;          /* the amounts are the work of the command's statements */

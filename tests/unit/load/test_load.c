@@ -34,7 +34,7 @@ static void tear_down(void)
 
 static void run(struct hf_slice *words, uint32_t n, size_t reply_bytes, uint64_t ns)
 {
-    hf_load_count(load, hf_rights_find(rights, hf_slice_str("default")), hf_command_find(words[0]),
+    hf_load_count(load, hf_rights_find(rights, hf_slice_str("default")), 0, hf_command_find(words[0]),
                   &(struct hf_args){words, n}, reply_bytes, ns);
 }
 

@@ -1,10 +1,10 @@
 /* fake_load.c: the load is not measured. */
 #include "load/load.h"
 
-void hf_load_count(struct hf_load *load, const struct hf_rights_user *user, const struct hf_command *command,
-                   const struct hf_args *args, size_t reply_bytes, uint64_t ns)
+void hf_load_count(struct hf_load *load, const struct hf_rights_user *user, uint64_t realm,
+                   const struct hf_command *command, const struct hf_args *args, size_t reply_bytes, uint64_t ns)
 {
-    (void)load, (void)user, (void)command, (void)args, (void)reply_bytes, (void)ns;
+    (void)load, (void)user, (void)realm, (void)command, (void)args, (void)reply_bytes, (void)ns;
 }
 
 void hf_load_tick(struct hf_load *load)
