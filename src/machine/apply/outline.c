@@ -6,6 +6,8 @@
 #include "command/ops.h"
 #include "entry/senders.h"
 #include "sql/ops.h"
+#include "sql/sql.h"
+#include "store/realm_pages.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -84,6 +86,15 @@ static void add_command(struct names *names, uint16_t op, struct hf_slice payloa
     }
 }
 
+static uint64_t realm_of(uint16_t op, struct hf_slice payload)
+{
+    struct hf_reader in = hf_reader(payload);
+
+    if (op == HF_OP_SQL || op == HF_OP_SQL_AROUND || op == HF_OP_SQL_AHEAD)
+        return hf_realm_of_database(hf_sql_planned_database(op, payload).name);
+    return op == HF_OP_IN ? hf_carrier_read(&in).realm : 0;
+}
+
 static void put_names(const struct names *names, struct hf_buf *out)
 {
     for (uint32_t i = 0; i < names->n; i++) {
@@ -122,16 +133,19 @@ void hf_outline_entry(const struct hf_log_entry *e, uint32_t command, struct hf_
     uint16_t op;
 
     out->n_commands = 0;
+    out->realm = 0;
     if (e->type == HF_ENTRY_COMMAND && hf_entry_decode(&reader, bytes) == 0) {
         struct hf_senders_reader senders = hf_senders_reader(bytes);
 
         out->n_commands = reader.header.count;
         for (uint32_t i = 0; hf_entry_next(&reader, &op, &payload); i++) {
             struct hf_slice sender = hf_senders_at(&senders, i);
+            uint64_t realm = realm_of(op, payload);
 
             if (command != 0 && command != i + 1)
                 continue;
             user = names.n_visits == 0 || (user.ptr && hf_slice_eq(user, sender)) ? sender : (struct hf_slice){0};
+            out->realm = names.n_visits == 0 || realm == out->realm ? realm : 0;
             add_command(&names, op, payload, 0);
         }
     }

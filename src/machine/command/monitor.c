@@ -2,6 +2,7 @@
 #include "command/monitor.h"
 
 #include "base/log.h"
+#include "command/realm.h"
 #include "command/slot.h"
 
 #include <inttypes.h>
@@ -56,11 +57,28 @@ struct hf_examples *hf_monitor_examples(void)
     return attached ? attached->examples : NULL;
 }
 
-void hf_monitored_begin(struct hf_monitored *run, const char *name)
+void hf_monitored_begin(struct hf_monitored *run, struct hf_store *store, const char *name)
 {
     struct hf_monitor *m = attached;
 
-    *run = (struct hf_monitored){.monitor = m, .name = name, .start_ns = m ? m->env->boot_ns(m->env) : 0};
+    *run =
+        (struct hf_monitored){.monitor = m, .store = store, .name = name, .start_ns = m ? m->env->boot_ns(m->env) : 0};
+}
+
+struct field {
+    char text[80];
+};
+
+/* Empty in the root. The head of the entered realm is decoded already, so this does not affect the script. */
+static struct field tenant_of(const struct hf_monitored *run)
+{
+    uint64_t realm = hf_store_entered(run->store);
+    struct hf_realm_note note;
+    struct field f = {0};
+
+    if (realm != 0 && hf_realm_note(run->store, realm, &note) != HF_REALM_ABSENT)
+        snprintf(f.text, sizeof f.text, " tenant=%.*s", (int)note.tenant.len, (const char *)note.tenant.ptr);
+    return f;
 }
 
 bool hf_monitored_poll(struct hf_monitored *run)
@@ -78,7 +96,8 @@ bool hf_monitored_poll(struct hf_monitored *run)
     }
     if (ms >= ANNOUNCE_MS && !run->is_announced) {
         run->is_announced = true;
-        HF_LOG_WARN("script", "a script is still running", "script=%s ms=%" PRIu64, run->name, ms);
+        HF_LOG_WARN("script", "a script is still running", "script=%s ms=%" PRIu64 "%s", run->name, ms,
+                    tenant_of(run).text);
     }
     if (now_ns < atomic_load_explicit(&m->interrupt_ns, memory_order_relaxed))
         return true;
@@ -101,8 +120,10 @@ void hf_monitored_end(struct hf_monitored *run, uint64_t steps, const char *limi
     if (limit) {
         hf_counter_add(m->ended, 1);
         HF_LOG_WARN("script", "a script exceeded a limit and was ended",
-                    "script=%s limit=%s ms=%" PRIu64 " steps=%" PRIu64, run->name, limit, ms, steps);
+                    "script=%s limit=%s ms=%" PRIu64 " steps=%" PRIu64 "%s", run->name, limit, ms, steps,
+                    tenant_of(run).text);
     } else if (ms >= SLOW_MS) {
-        HF_LOG_INFO("script", "a script was slow", "script=%s ms=%" PRIu64 " steps=%" PRIu64, run->name, ms, steps);
+        HF_LOG_INFO("script", "a script was slow", "script=%s ms=%" PRIu64 " steps=%" PRIu64 "%s", run->name, ms, steps,
+                    tenant_of(run).text);
     }
 }

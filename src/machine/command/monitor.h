@@ -42,12 +42,13 @@ struct hf_examples *hf_monitor_examples(void);
 /* One run of a script. The fields are private. */
 struct hf_monitored {
     struct hf_monitor *monitor;
+    struct hf_store *store;
     const char *name; /* borrowed until hf_monitored_end */
     uint64_t start_ns;
     bool is_slow, is_announced;
 };
 
-void hf_monitored_begin(struct hf_monitored *run, const char *name);
+void hf_monitored_begin(struct hf_monitored *run, struct hf_store *store, const char *name);
 /* Must be called regularly during the run. Returns false if the script must stop. */
 bool hf_monitored_poll(struct hf_monitored *run);
 /* limit: the name of the setting that the script exceeded, or NULL. */

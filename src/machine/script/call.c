@@ -451,7 +451,7 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     w->user = script_hold_user(w->store, w->user_name);
     w->confinement = (struct hf_confinement){.store = w->store, .user = w->user_name, .is_heard = is_heard};
     hf_confine_script(&w->confinement, r->keys, r->n_keys);
-    hf_monitored_begin(&w->monitored, r->name);
+    hf_monitored_begin(&w->monitored, w->store, r->name);
     if (w->apply && (w->apply->sql_rows.are_running || code.realm != 0))
         is_answered = run_with_rest(w->apply, &call, out);
     else

@@ -2,6 +2,7 @@
  * in a replay, and the next start reports it. */
 #include "server/stall.h"
 
+#include "acl/tenants.h"
 #include "apply/current.h"
 #include "apply/outline.h"
 #include "base/log.h"
@@ -24,14 +25,18 @@ struct suspect {
     uint64_t index; /* 0 = none */
     uint32_t command;
     struct hf_outline outline;
+    char tenant[HF_TENANT_NAME_MAX + 1]; /* empty = none, or unknown */
 };
 
-#define SUSPECT_FORMAT    "index=%" PRIu64 " command=%" PRIu32 " of=%" PRIu32 " commands=%s user=%s"
-#define SUSPECT_FIELDS(p) (p)->index, (p)->command, (p)->outline.n_commands, (p)->outline.commands, (p)->outline.user
+#define SUSPECT_FORMAT "index=%" PRIu64 " command=%" PRIu32 " of=%" PRIu32 " commands=%s user=%s%s%s"
+#define SUSPECT_FIELDS(p)                                                                                              \
+    (p)->index, (p)->command, (p)->outline.n_commands, (p)->outline.commands, (p)->outline.user,                       \
+        *(p)->tenant ? " tenant=" : "", (p)->tenant
 
 struct hf_stall {
     struct hf_env *env;
     struct hf_state *state;
+    struct hf_rights *rights; /* NULL before the start */
     char *path;
     struct hf_attempt found, *mapped;
     struct suspect fatal, slow;
@@ -40,11 +45,19 @@ struct hf_stall {
     struct hf_gauge *seconds, *ends;
 };
 
-static void describe(struct suspect *out, const struct hf_log_entry *e, uint32_t command)
+static void find_tenant(const struct hf_stall *s, struct suspect *p)
+{
+    const struct hf_rights_tenant *t = s->rights ? hf_tenants_of_realm(s->rights, p->outline.realm) : NULL;
+
+    snprintf(p->tenant, sizeof p->tenant, "%.*s", t ? t->name_len : 0, t ? (const char *)t->name : "");
+}
+
+static void describe(const struct hf_stall *s, struct suspect *out, const struct hf_log_entry *e, uint32_t command)
 {
     out->index = e->index;
     out->command = command;
     hf_outline_entry(e, command, &out->outline);
+    find_tenant(s, out);
 }
 
 /* ---- earlier starts ------------------------------------------------------------------------------- */
@@ -54,7 +67,7 @@ static int find_fatal(void *data, struct hf_log_entry *e)
     struct hf_stall *s = data;
 
     if (e->index == s->found.fatal_position >> 16)
-        describe(&s->fatal, e, (uint16_t)s->found.fatal_position);
+        describe(s, &s->fatal, e, (uint16_t)s->found.fatal_position);
     return 0;
 }
 
@@ -101,7 +114,7 @@ static void look(struct hf_stall *s)
     if (!e || s->elapsed_ms < SLOW_MS) {
         s->slow.index = s->elapsed_ms = 0;
     } else if (e->index != s->slow.index || s->elapsed_ms - s->logged_ms >= REPEAT_MS) {
-        describe(&s->slow, e, command);
+        describe(s, &s->slow, e, command);
         s->logged_ms = s->elapsed_ms;
         HF_LOG_WARN("apply", "an entry is still being applied, and all other commands wait for it",
                     SUSPECT_FORMAT " ms=%" PRIu64, SUSPECT_FIELDS(&s->slow), s->elapsed_ms);
@@ -119,7 +132,7 @@ static void on_timer(struct hf_timer *timer)
     const struct hf_log_entry *e = hf_state_current(s->state, &command, &elapsed_ms);
 
     if (e && e->index == s->slow.index && command != s->slow.command)
-        describe(&s->slow, e, command);
+        describe(s, &s->slow, e, command);
     look(s);
     s->env->timer_start(s->env, timer, WATCH_MS);
 }
@@ -129,6 +142,8 @@ void hf_stall_start(struct hf_stall *s, struct hf_replica *node, struct hf_stats
     uint64_t last_index = hf_consensus_last_index(hf_replica_consensus(node));
 
     s->state = hf_replica_state(node);
+    s->rights = hf_replica_rights(node);
+    find_tenant(s, &s->fatal);
     s->seconds = hf_stats_gauge(stats, "stalled_seconds", NULL,
                                 "Time for which this node has been applying one entry; 0 below three seconds");
     s->ends = hf_stats_gauge(stats, "stalled_starts", NULL,
