@@ -329,6 +329,13 @@ groups:
         annotations:
           summary: More than 90% of {{ $labels.setting }} is used
           description: Writes are refused at the limit. Run holdfast status, and delete data or raise the limit.
+      - alert: HoldfastTenantSizeLimit
+        expr: max by (cluster, tenant) (holdfast_tenant_near_limit) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Tenant {{ $labels.tenant }} is at or near its size limit
+          description: Its writes are refused at the limit. Delete its data, or run holdfast tenant limit.
       - alert: HoldfastDiskSlow
         expr: histogram_quantile(0.99, rate(holdfast_journal_sync_us_bucket[5m])) > 250000
         for: 10m

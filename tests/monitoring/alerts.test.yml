@@ -464,3 +464,18 @@ tests:
             exp_annotations:
               summary: Node c cannot use the archive
               description: Archiving stops if it becomes the leader. Check its credentials, key file and mounts.
+
+  - name: one tenant stays near its limit, and another only briefly
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_tenant_near_limit{cluster="main", instance="a", tenant="acme"}', values: 1x10}
+      - {series: 'holdfast_tenant_near_limit{cluster="main", instance="b", tenant="acme"}', values: 1x10}
+      - {series: 'holdfast_tenant_near_limit{cluster="main", instance="a", tenant="brief"}', values: 0x7 1x2}
+    alert_rule_test:
+      - alertname: HoldfastTenantSizeLimit
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, tenant: acme}
+            exp_annotations:
+              summary: Tenant acme is at or near its size limit
+              description: Its writes are refused at the limit. Delete its data, or run holdfast tenant limit.

@@ -18,6 +18,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import certificates  # noqa: E402
 from harness import Cluster, ReplyError, Skip, at, free_ports, run_tests, tool, wait_for  # noqa: E402
 from shards import Sharded  # noqa: E402
+from tenants import create, login  # noqa: E402
 
 FILES = os.path.join(HERE, "..", "..", "deploy", "monitoring")
 
@@ -136,7 +137,11 @@ def test_every_panel_shows_something():
     """Prometheus itself watches a cluster that works."""
     program("prometheus")
     with Cluster(3) as c, watching(c) as ask:
+        create(c.leader(), "shop", "MAX-BYTES", "1gb")
+        tenant = login(c.leader(), "shop")
+
         def work():
+            tenant.call("SET", "k", "v")
             for node in c.nodes:
                 node.call("SET", "k", "v")
                 node.call("GET", "k")

@@ -11,6 +11,7 @@ sys.path.insert(0, str(TOP / "tests/cluster"))
 import certificates  # noqa: E402
 from harness import Cluster, free_ports, run_tests, wait_for  # noqa: E402
 from kafka_wire import Kafka  # noqa: E402
+from tenants import create, login  # noqa: E402
 
 PAGE = TOP / "docs/reference/metrics.md"
 INTRODUCTION = """# Metrics
@@ -57,6 +58,8 @@ def use_every_feature(c):
     leader.call("HF.GROUP", "COMMIT", "readers", "events", 0, 0)
     leader.call("SQL.EXEC", "CREATE TABLE t(a)")
     leader.call("SQL.DATABASE", "CREATE", "acme")
+    create(leader, "shop")
+    tenant = login(leader, "shop")
     Kafka(leader.kafka_port).metadata("events")
     wait_for("a base", lambda: leader.info("archive")["archive_newest_index"] != "0")
     leader.call("SET", "k", "v")
@@ -64,10 +67,11 @@ def use_every_feature(c):
     os.rename(f"{c.dir}/archive", f"{c.dir}/unmounted")
     leader.call("SET", "k", "w")
     for series in ("archive_log_objects_total ", "archive_errors_total{", "consumer_group_lag{", "space_table_bytes{",
-                   "space_sql_database_bytes{"):
+                   "space_sql_database_bytes{", "tenant_bytes{"):
         wait_for(series, lambda: any(f"\nholdfast_{series}" in node.http("/metrics")[1] for node in c.nodes))
 
     def is_sampled():
+        tenant.call("SET", "k", "v")
         for command in ("SET", "k", "w"), ("SQL.QUERY", "SELECT 1"), ("HF.PRODUCE", "events", "VALUE", "v"):
             leader.call(*command)
         return all(labels for name, (_, labels, _) in exported([leader]).items() if name.startswith("holdfast_top_"))

@@ -215,6 +215,12 @@ static void put_persistence(struct info *info)
     hf_stats_values(st->stats, "backup_", put_metric, info);
 }
 
+static void put_unless_zero(void *data, const char *name, int64_t value)
+{
+    if (value != 0)
+        put_metric(data, name, value);
+}
+
 static void put_stats(struct info *info)
 {
     struct hf_gauge *ops = hf_stats_gauge(info->st->stats, HF_METRIC_OPS, NULL, "Commands read in the last second");
@@ -241,6 +247,7 @@ static void put_stats(struct info *info)
     put(info, "scripts_slow", counter(info, HF_METRIC_SLOW_SCRIPTS, HF_METRIC_SLOW_SCRIPTS_HELP));
     put(info, "scripts_ended", counter(info, HF_METRIC_ENDED_SCRIPTS, HF_METRIC_ENDED_SCRIPTS_HELP));
     put(info, "total_error_replies", counter(info, HF_METRIC_ERRORS, "Error replies to clients"));
+    hf_stats_values(info->st->stats, "tenants", put_unless_zero, info);
 }
 
 static void put_replication(struct info *info)

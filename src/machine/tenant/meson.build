@@ -1,4 +1,5 @@
 tenant_files = files(
+  'census.c',
   'change.c',
   'delete.c',
   'events.c',

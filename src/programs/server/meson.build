@@ -17,4 +17,5 @@ server_files = files(
   'start.c',
   'status.c',
   'stop.c',
+  'tenant_metrics.c',
 )

@@ -3,6 +3,7 @@
 
 #include "base/address.h"
 #include "server/history.h"
+#include "server/tenant_metrics.h"
 #include "uv/io.h"
 
 #include <stdio.h>
@@ -51,6 +52,7 @@ static void open_fronts(struct hf_server *s)
     s->clients = hf_clients_open(s->env, &clients, &s->ops, s->stats);
     s->load = net.load = hf_load_open(s->env, hf_server_random());
     hf_dispatcher_set_meter(hf_replica_dispatcher(s->node), hf_load_meter(s->load));
+    s->tenant_metrics = hf_tenant_metrics_open(s);
     s->net = hf_net_open(s->env, &net, s->clients, hf_replica_dispatcher(s->node), hf_replica_router(s->node), &s->ops,
                          s->stats);
     hf_server_open_shards(s);

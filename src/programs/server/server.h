@@ -51,6 +51,7 @@ struct hf_server {
     struct hf_keys *archive_keys; /* NULL = none */
     struct hf_ui *ui;
     struct hf_history *history;
+    struct hf_tenant_metrics *tenant_metrics;
     struct hf_stall *stall;
     struct hf_node_status *last_status; /* lent to a LOCAL command until the next one asks for it */
     struct hf_timer stop_timer, name_timer, removed_timer, password_timer, drain_timer;

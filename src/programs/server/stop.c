@@ -12,6 +12,7 @@
 #include "config/keep.h"
 #include "server/history.h"
 #include "server/stall.h"
+#include "server/tenant_metrics.h"
 #include "trace/trace.h"
 #include "uv/io.h"
 
@@ -213,10 +214,12 @@ void hf_server_close(struct hf_server *s)
     }
     hf_keeper_close(s->keeper); /* first: the node's operator waits for it */
     hf_rates_stop(s->rates);
+    hf_tenant_metrics_stop(s->tenant_metrics);
     hf_replica_close(s->node);
     s->node = NULL;
     hf_stall_close(s->stall);
     hf_rates_close(s->rates);
+    hf_tenant_metrics_close(s->tenant_metrics);
     hf_load_close(s->load);
     hf_clients_close(s->clients);
     hf_io_close(s->io);

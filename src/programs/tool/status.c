@@ -635,29 +635,63 @@ static void print_last_fault(const struct node *node)
            node->last_summary, node->n_repairs);
 }
 
-static uint64_t sql_number(const struct survey *s, const char *name)
+static uint64_t info_number(const struct survey *s, const char *name)
 {
     return s->info ? hf_info_number(s->info, name) : 0;
 }
 
 static void print_sql(const struct survey *s)
 {
-    uint64_t bytes = sql_number(s, "sql_database_bytes"), n_writes = sql_number(s, "sql_write_queue");
+    uint64_t bytes = info_number(s, "sql_database_bytes"), n_writes = info_number(s, "sql_write_queue");
     char size[24];
 
     if (bytes == 0)
         return;
     hf_tool_format_bytes(size, sizeof size, bytes);
     printf("SQL tables: %s", size);
-    if (sql_number(s, "sql_write_transactions") != 0)
+    if (info_number(s, "sql_write_transactions") != 0)
         printf("; an open transaction holds the writer");
     if (n_writes != 0)
         printf("; writes in progress or waiting: %" PRIu64, n_writes);
     printf("\n");
-    if (sql_number(s, "sql_index_faults") != 0)
+    if (info_number(s, "sql_index_faults") != 0)
         printf("warning: SQL databases with duplicates in a unique index, or with an unusable index: %" PRIu64
                "; holdfast check names them\n",
-               sql_number(s, "sql_index_faults"));
+               info_number(s, "sql_index_faults"));
+}
+
+static void print_tenants(const struct survey *s)
+{
+    uint64_t n = info_number(s, "tenants"), n_here = info_number(s, "tenants_in_shard");
+    char size[24], garbage[24];
+
+    if (n == 0)
+        return;
+    hf_tool_format_bytes(size, sizeof size, info_number(s, "tenants_bytes"));
+    hf_tool_format_bytes(garbage, sizeof garbage, info_number(s, "tenants_garbage_bytes"));
+    printf("tenants: %" PRIu64, n_here);
+    if (n_here < n)
+        printf(" of %" PRIu64, n);
+    printf(", with %s", size);
+    if (info_number(s, "tenants_garbage_bytes") != 0)
+        printf("; %s more are being deleted", garbage);
+    printf("\n");
+    if (info_number(s, "tenants_near_limit") != 0)
+        printf("warning: tenants at or near their size limit: %" PRIu64 "; holdfast tenant list shows the sizes\n",
+               info_number(s, "tenants_near_limit"));
+}
+
+static void put_tenants(struct hf_buf *out, const struct survey *s)
+{
+    static const char *const fields[] = {"tenants_in_shard",     "tenants_keys",          "tenants_bytes",
+                                         "tenants_staged_bytes", "tenants_garbage_bytes", "tenants_near_limit"};
+
+    if (info_number(s, "tenants") == 0)
+        return;
+    hf_buf_printf(out, ",\"tenants\":{\"count\":%" PRIu64, info_number(s, "tenants"));
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+        hf_buf_printf(out, ",\"%s\":%" PRIu64, fields[i] + strlen("tenants_"), info_number(s, fields[i]));
+    hf_buf_put_u8(out, '}');
 }
 
 /* The reply of the leader, or else of the first node that has one. */
@@ -736,6 +770,7 @@ static void print_table(const struct survey *s)
             printf("warning: node %" PRIu64 ": %s\n", s->nodes[i].id, s->nodes[i].warning);
     print_zones(s);
     print_sql(s);
+    print_tenants(s);
     hf_space_print_summary(space_of(s));
     hf_lost_triggers_print(space_of(s));
     hf_follow_print_summary(s->info);
@@ -811,7 +846,7 @@ static void put_json(struct hf_buf *out, const struct survey *s)
     bool is_first = true;
 
     hf_buf_printf(out, "\"leader_id\":%" PRIu64, s->leader ? s->leader->id : 0);
-    hf_buf_printf(out, ",\"sql_index_faults\":%" PRIu64, sql_number(s, "sql_index_faults"));
+    hf_buf_printf(out, ",\"sql_index_faults\":%" PRIu64, info_number(s, "sql_index_faults"));
     hf_json_member(out, "critical_zone", zones.critical, HF_JSON_TOOL);
     hf_json_member(out, "leader_zones", zones.preferred, HF_JSON_TOOL);
     hf_json_member(out, "leader_zones_note", zones.note, HF_JSON_TOOL);
@@ -859,12 +894,13 @@ static void put_json(struct hf_buf *out, const struct survey *s)
     hf_buf_printf(out,
                   "],\"sql\":{\"database_bytes\":%" PRIu64 ",\"write_queue\":%" PRIu64
                   ",\"write_transactions\":%" PRIu64 "},\"following\":",
-                  sql_number(s, "sql_database_bytes"), sql_number(s, "sql_write_queue"),
-                  sql_number(s, "sql_write_transactions"));
+                  info_number(s, "sql_database_bytes"), info_number(s, "sql_write_queue"),
+                  info_number(s, "sql_write_transactions"));
     hf_follow_print_json(out, s->info);
     hf_buf_printf(out, ",\"space\":");
     hf_space_print_json(out, space_of(s));
     hf_lost_triggers_put_json(out, space_of(s));
+    put_tenants(out, s);
     hf_buf_printf(out, ",\"archive\":%s", s->info ? "" : "null");
     if (s->info)
         hf_archive_print_json(out, s->info);

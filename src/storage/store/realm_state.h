@@ -24,6 +24,8 @@ struct realms {
     struct hf_buf encoded;
     struct hf_table scripts; /* borrowed texts, all of one realm */
     uint64_t scripts_realm;
+    bool is_watched;
+    struct hf_table changed; /* bare links whose hash is an id; see realm_changes.h */
 };
 
 static inline const struct realm_head *realms_head(const struct realms *t)

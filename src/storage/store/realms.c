@@ -5,6 +5,9 @@
  * before a directory or list is read, and at the end of the entry (R571). An undo thus only has to discard them. */
 #include "store/internal.h"
 
+#include "base/mem.h"
+#include "store/realm_changes.h"
+
 #include <string.h>
 
 #define KEPT_BUFFER_BYTES  (256u << 10)
@@ -129,6 +132,34 @@ static void write_pending(struct hf_store *s)
     aside_end(s, &before);
 }
 
+/* ---- changed realms ------------------------------------------------------------------------------ */
+
+static void note_changed(struct realms *t, uint64_t id)
+{
+    if (t->is_watched && hf_table_find(&t->changed, id) == NULL)
+        hf_table_add(&t->changed, hf_malloc(sizeof(struct hf_table_link)), id);
+}
+
+static void take_changed(struct realms *t, struct hf_buf *ids)
+{
+    for (struct hf_table_link *link = hf_table_first(&t->changed), *next; link != NULL; link = next) {
+        next = hf_table_next(&t->changed, link);
+        if (ids != NULL)
+            hf_buf_put_u64(ids, link->hash);
+        hf_free(link);
+    }
+    hf_table_free(&t->changed);
+}
+
+bool hf_store_take_changed_realms(struct hf_store *s, struct hf_buf *ids)
+{
+    bool was_watched = s->realms.is_watched;
+
+    s->realms.is_watched = true;
+    take_changed(&s->realms, ids);
+    return was_watched;
+}
+
 /* ---- heads --------------------------------------------------------------------------------------- */
 
 struct head_row {
@@ -184,6 +215,7 @@ static void write_head(struct hf_store *s, struct cached_head *h)
                                        hf_buf_slice(value)));
     }
     queue_lists(&s->realms, h);
+    note_changed(&s->realms, h->now.id);
     h->is_changed = false;
     aside_end(s, &before);
 }
@@ -258,21 +290,27 @@ void realms_undone(struct hf_store *s)
     (void)hf_store_enter(s, t->entered);
 }
 
-void realms_rest(struct realms *t)
-{
-    if (t->pending.cap + t->keys[0].cap + t->keys[1].cap > KEPT_BUFFER_BYTES)
-        realms_free(t);
-    else
-        realm_scripts_forget(t);
-}
-
-void realms_free(struct realms *t)
+static void free_buffers(struct realms *t)
 {
     hf_buf_free(&t->pending);
     hf_buf_free(&t->keys[0]);
     hf_buf_free(&t->keys[1]);
     hf_buf_free(&t->encoded);
     realm_scripts_forget(t);
+}
+
+void realms_rest(struct realms *t)
+{
+    if (t->pending.cap + t->keys[0].cap + t->keys[1].cap > KEPT_BUFFER_BYTES)
+        free_buffers(t);
+    else
+        realm_scripts_forget(t);
+}
+
+void realms_free(struct realms *t)
+{
+    free_buffers(t);
+    take_changed(t, NULL);
 }
 
 /* ---- the interface ------------------------------------------------------------------------------- */
