@@ -3,6 +3,7 @@
 #include "fuzz.h"
 
 #include "base/assert.h"
+#include "base/mem.h"
 #include "ui/json.h"
 #include "ui/reply.h"
 #include "value/value.h"
@@ -23,12 +24,14 @@ static void keep_last_word(void *data, const struct hf_args *words)
 static void read_as_request(struct hf_slice body)
 {
     struct hf_json_login login;
+    struct hf_json_tenant tenant = {0};
     struct hf_buf last = {0};
 
     if (hf_json_read_login(body, &login) == NULL)
         hf_json_free_login(&login);
-    if (hf_json_read_commands(body, COMMANDS_MAX, keep_last_word, &last) != NULL)
+    if (hf_json_read_commands(body, COMMANDS_MAX, &tenant, keep_last_word, &last) != NULL)
         HF_ASSERT(last.len == 0);
+    hf_free(tenant.name);
     hf_buf_free(&last);
 }
 
@@ -40,7 +43,8 @@ static void send_there_and_back(struct hf_slice bytes)
     hf_buf_printf(&body, "{\"commands\":[[");
     hf_json_put_bytes(&body, bytes);
     hf_buf_printf(&body, "]]}");
-    wrong = hf_json_read_commands(hf_buf_slice(&body), COMMANDS_MAX, keep_last_word, &back);
+    wrong =
+        hf_json_read_commands(hf_buf_slice(&body), COMMANDS_MAX, &(struct hf_json_tenant){0}, keep_last_word, &back);
     HF_ASSERT(wrong == NULL && hf_slice_eq(hf_buf_slice(&back), bytes));
     hf_buf_free(&body);
     hf_buf_free(&back);

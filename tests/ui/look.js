@@ -6,6 +6,7 @@ const WIDE = 'w'.repeat(240);
 const VIEWS = [
     'overview',
     'shards',
+    'tenants',
     'load',
     'activity',
     'members',

@@ -13,12 +13,13 @@ import * as shards from './shards.js';
 import * as space from './space.js';
 import * as sql from './sql.js';
 import * as summary from './summary.js';
+import * as tenants from './tenants.js';
 import * as topics from './topics.js';
 
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [summary, look, keys, edit, topics, sql, space, archive, rights, failover, faults, copies, shards];
+    : [summary, look, keys, edit, topics, sql, tenants, space, archive, rights, failover, faults, copies, shards];
 const tests = suites.flatMap((suite) => Object.entries(suite));
 let passed = 0,
     failed = 0;

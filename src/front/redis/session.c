@@ -193,20 +193,24 @@ static bool may_write_in(const struct hf_rights_user *user, const struct hf_comm
     return hf_rights_may_write_some(user, row, prefix);
 }
 
-bool hf_net_session_may_try(const struct hf_net_session *s, const struct hf_args *args)
+bool hf_net_session_may_try(const struct hf_net_session *s, struct hf_slice tenant, const struct hf_args *args)
 {
     const struct hf_rights_user *user = s->conn->login.user;
     struct hf_reply none = {.discard = true};
     const struct hf_command *row = hf_command_resolve(args, &none);
+    const struct hf_rights_tenant *t;
 
     if (row == NULL || user == NULL)
         return row != NULL;
+    t = tenant.len != 0 ? hf_tenants_find(user->all, tenant) : NULL;
+    if (tenant.ptr != NULL && (t == NULL || t->realm == 0 || !hf_tenants_may_use(user)))
+        return false;
     if (strcmp(row->name, "sql.exec") == 0)
         return hf_rights_allow(user, row, args, NULL) &&
                (may_write_in(user, row, args, "table:") || may_write_in(user, row, args, "schema:"));
     if (strcmp(row->name, "hf.topic|create") == 0)
         return hf_rights_may_write_some(user, row, "topic:");
-    return hf_tenants_allow_user(user, s->conn->client.realm, row, args, NULL);
+    return hf_tenants_allow_user(user, t != NULL ? t->realm : 0, row, args, NULL);
 }
 
 const struct hf_client *hf_net_session_client(const struct hf_net_session *s)

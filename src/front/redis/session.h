@@ -60,8 +60,8 @@ const struct hf_client *hf_net_session_client(const struct hf_net_session *s);
 uint64_t hf_net_session_realm(const struct hf_net_session *s);
 bool hf_net_session_needs_login(const struct hf_net_session *s);
 /* Reports whether the user has the permissions for a command, without running it or logging a refusal. For SQL.EXEC and
- * HF.TOPIC CREATE, any table or topic that the user may write to suffices. */
-bool hf_net_session_may_try(const struct hf_net_session *s, const struct hf_args *args);
+ * HF.TOPIC CREATE, any table or topic that the user may write to suffices. tenant.ptr is NULL for the root. */
+bool hf_net_session_may_try(const struct hf_net_session *s, struct hf_slice tenant, const struct hf_args *args);
 
 /* The HTTP status for a login that has returned an error. */
 static inline unsigned hf_net_session_login_status(enum hf_outcome outcome)

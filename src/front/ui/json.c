@@ -177,7 +177,17 @@ static void visit_command(const json_t *command, void (*cb)(void *data, const st
     hf_free(at);
 }
 
-const char *hf_json_read_commands(struct hf_slice body, uint32_t commands_max,
+static bool read_tenant(const json_t *name, struct hf_json_tenant *out)
+{
+    if (name != NULL && !json_is_string(name)) {
+        snprintf(why, sizeof why, "tenant must be a string");
+        return false;
+    }
+    out->name = name != NULL ? copy_text(name, &out->len) : NULL;
+    return true;
+}
+
+const char *hf_json_read_commands(struct hf_slice body, uint32_t commands_max, struct hf_json_tenant *tenant,
                                   void (*cb)(void *data, const struct hf_args *words), void *data)
 {
     json_t *root = read_object(body), *commands;
@@ -194,6 +204,7 @@ const char *hf_json_read_commands(struct hf_slice body, uint32_t commands_max,
         if (!is_right)
             snprintf(why, sizeof why, "command %zu must be an array of words: strings, or {\"base64\":\"...\"}", i + 1);
     }
+    is_right = is_right && read_tenant(json_object_get(root, "tenant"), tenant);
     for (size_t i = 0; is_right && i < json_array_size(commands); i++)
         visit_command(json_array_get(commands, i), cb, data);
     json_decref(root);

@@ -23,10 +23,16 @@ struct hf_json_login {
 const char *hf_json_read_login(struct hf_slice body, struct hf_json_login *out);
 void hf_json_free_login(struct hf_json_login *login); /* wipes the password */
 
+/* The optional member "tenant" of a request. The caller zeroes it first, and frees the name. */
+struct hf_json_tenant {
+    char *name; /* any text; NULL = the root */
+    size_t len;
+};
+
 /* Parses {"commands":[["GET","k"],...]} and lends the words of each command to cb. Returns NULL, or an error text as
  * above; in that case cb has not been called. */
 struct hf_args;
-const char *hf_json_read_commands(struct hf_slice body, uint32_t commands_max,
+const char *hf_json_read_commands(struct hf_slice body, uint32_t commands_max, struct hf_json_tenant *tenant,
                                   void (*cb)(void *data, const struct hf_args *words), void *data);
 
 #endif

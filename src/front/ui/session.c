@@ -2,17 +2,24 @@
  *
  * A reply belongs to the oldest unanswered command, which then becomes a job of the worker. Jobs complete in order, so
  * the last job of a run finds all its replies written, and the job that ends the session comes after all others. A
- * reply counts as unread until it is converted, which applies the connection's back-pressure and output limits. */
+ * reply counts as unread until it is converted, which applies the connection's back-pressure and output limits.
+ *
+ * Each run begins with a hidden HF.TENANT USE, which is sent only if the connection is in another tenant. Whatever its
+ * result, a command is sent only while the connection is in the tenant of its run (R673). */
 #include "ui/session.h"
 
+#include "acl/tenants.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/client.h"
 #include "command/command.h"
 #include "ui/json.h"
 #include "ui/reply.h"
+#include "value/read.h"
 
 static const char lost[] = "UNKNOWN outcome: the connection ended before the reply arrived; the command may have been "
                            "executed; check before retrying";
+static const char elsewhere[] = "ERR nothing was executed: the tenant cannot change inside a transaction; run DISCARD";
 
 struct hf_ui_command {
     struct hf_ui_command *next; /* in the session; before that, in the run */
@@ -24,6 +31,7 @@ struct hf_ui_command {
     size_t reply_bytes;
     size_t json_bytes;      /* of its run, up to and including this reply */
     bool is_first, is_last; /* of its run */
+    bool is_use;            /* the hidden one */
     uint32_t n_words;
     struct hf_slice words[]; /* followed by their bytes */
 };
@@ -70,6 +78,22 @@ void hf_ui_run_add(struct hf_ui_run *run, const struct hf_args *words, const cha
     run->last = c;
 }
 
+static struct hf_slice tenant_of(const struct hf_ui_run *run)
+{
+    return hf_slice(run->tenant.name, run->tenant.len);
+}
+
+static void prepend_use(struct hf_ui_run *run)
+{
+    struct hf_slice words[] = {hf_slice_str("HF.TENANT"), hf_slice_str("USE"), tenant_of(run)};
+    struct hf_ui_command *c = hf_malloc(sizeof *c + sizeof words);
+
+    *c = (struct hf_ui_command){
+        .next = run->first, .run = run, .is_first = true, .is_use = true, .n_words = run->tenant.name ? 3 : 2};
+    memcpy(c->words, words, sizeof words);
+    run->first = c;
+}
+
 void hf_ui_run_free(struct hf_ui_run *run)
 {
     for (struct hf_ui_command *c = run->first, *next; c != NULL; c = next) {
@@ -77,6 +101,8 @@ void hf_ui_run_free(struct hf_ui_run *run)
         hf_free(c);
     }
     hf_buf_free(&run->replies);
+    hf_buf_free(&run->use_error);
+    hf_free(run->tenant.name);
     hf_free(run);
 }
 
@@ -100,7 +126,16 @@ static void convert(struct hf_job *job)
     struct hf_ui_run *run = c->run;
 
     run->is_error = c->error != NULL || hf_reply_first_tag(hf_buf_slice(&c->reply)) == HF_REPLY_ERROR;
-    if (c->error != NULL)
+    if (c->is_use) {
+        if (run->is_error)
+            run->use_error = c->reply;
+        else
+            hf_buf_free(&c->reply);
+        return;
+    }
+    if (c->error == elsewhere && run->use_error.len != 0)
+        hf_json_put_error(&run->replies, hf_value_error(hf_buf_slice(&run->use_error)));
+    else if (c->error != NULL)
         hf_json_put_error(&run->replies, hf_slice_str(c->error));
     else if (!hf_ui_put_reply(&run->replies, hf_buf_slice(&c->reply)))
         hf_json_put_error(&run->replies, hf_slice_str(too_long_error(c)));
@@ -151,14 +186,32 @@ static void on_reply(void *data, struct hf_buf flat, enum hf_outcome outcome)
 
 /* ---- the connection ------------------------------------------------------------------------------ */
 
+static bool may_send(const struct hf_ui_session *s, const struct hf_ui_command *c)
+{
+    const struct hf_client *client = hf_net_session_client(s->conn);
+    struct hf_slice wanted = tenant_of(c->run);
+    bool is_there = client->tenant != NULL ? hf_slice_eq(hf_tenants_name(client->tenant), wanted) : wanted.ptr == NULL;
+
+    if (c->is_use)
+        return !is_there && !client->is_in_multi;
+    return is_there || (client->is_in_multi && hf_slice_is(c->words[0], "discard"));
+}
+
 static void send_commands(void *data)
 {
     struct hf_ui_session *s = data;
     struct hf_ui_command *c;
 
-    while ((c = s->unsent) != NULL &&
-           (c->error != NULL || hf_net_session_run(s->conn, &(struct hf_args){c->words, c->n_words})))
-        s->unsent = c->next;
+    for (; (c = s->unsent) != NULL; s->unsent = c->next) {
+        if (c->error != NULL)
+            continue;
+        if (!may_send(s, c)) {
+            c->error = elsewhere;
+            convert_answered(s);
+        } else if (!hf_net_session_run(s->conn, &(struct hf_args){c->words, c->n_words})) {
+            return;
+        }
+    }
 }
 
 void hf_ui_session_run(struct hf_ui_session *s, struct hf_ui_run *run)
@@ -169,6 +222,7 @@ void hf_ui_session_run(struct hf_ui_session *s, struct hf_ui_run *run)
         hf_ui_run_free(run);
         return;
     }
+    prepend_use(run);
     run->last->is_last = true;
     *(s->unanswered != NULL ? &s->last->next : &s->unanswered) = run->first;
     if (s->unsent == NULL)
@@ -183,7 +237,7 @@ void hf_ui_session_check(struct hf_ui_session *s, struct hf_ui_run *run)
 {
     HF_ASSERT(s->conn != NULL);
     for (struct hf_ui_command *c = run->first; c != NULL; c = c->next) {
-        bool may = hf_net_session_may_try(s->conn, &(struct hf_args){c->words, c->n_words});
+        bool may = hf_net_session_may_try(s->conn, tenant_of(run), &(struct hf_args){c->words, c->n_words});
 
         hf_buf_printf(&run->replies, "%s%s", may ? "true" : "false", c->next != NULL ? "," : "");
     }

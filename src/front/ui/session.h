@@ -6,6 +6,7 @@
 #include "base/env.h"
 #include "http/admin.h"
 #include "redis/session.h"
+#include "ui/json.h"
 
 struct hf_ui_session;
 
@@ -14,11 +15,13 @@ struct hf_ui_run {
     /* Called when `replies` is complete. May close the session. */
     void (*done)(struct hf_ui_session *s, struct hf_ui_run *run);
     struct hf_admin_request *request;
-    struct hf_buf replies;   /* JSON, separated by commas; appended to what the caller has put there */
-    bool is_error;           /* the last reply is an error */
-    enum hf_outcome outcome; /* of the first command, if the connection has answered it */
+    struct hf_json_tenant tenant; /* in which the commands run; owned by the run */
+    struct hf_buf replies;        /* JSON, separated by commas; appended to what the caller has put there */
+    bool is_error;                /* the last reply is an error */
+    enum hf_outcome outcome;      /* of the first command, if the connection has answered it */
     /* private */
     struct hf_ui_command *first, *last;
+    struct hf_buf use_error; /* a flat reply; belongs to the worker */
 };
 
 /* `worker` converts the replies. `ended` is the last callback, and never comes from inside a call. Returns NULL if the

@@ -4,6 +4,7 @@
  * The worker thread hf-ui parses commands and converts replies, because either can take many milliseconds. */
 #include "ui/ui.h"
 
+#include "acl/tenants.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -319,6 +320,8 @@ static const char *refusal_of(const struct hf_args *words)
     if (command->flags & HF_CMD_OWN_CONNECTION)
         return "ERR this command needs a connection of its own, which this page does not have: use redis-cli, or log "
                "out to change the user";
+    if (hf_tenants_is_use(command))
+        return "ERR this page selects the tenant itself: open one in the view Tenants";
     if (command->waits != NULL && command->waits(words, &waits))
         return "ERR this command can block, which this page does not support: use redis-cli";
     return NULL;
@@ -359,7 +362,7 @@ static struct login *require_login(struct hf_ui *ui, struct hf_admin_request *r)
 static void parse_commands(struct hf_job *job)
 {
     struct parsing *p = job->data;
-    const char *wrong = hf_json_read_commands(p->request->body, HF_UI_COMMANDS_MAX, on_words, p->run);
+    const char *wrong = hf_json_read_commands(p->request->body, HF_UI_COMMANDS_MAX, &p->run->tenant, on_words, p->run);
 
     if (wrong != NULL)
         hf_json_put_error(&p->error, hf_slice_str(wrong));

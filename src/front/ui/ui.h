@@ -7,6 +7,9 @@
  *   POST /ui/check       the same, but runs nothing: {"replies":[true]} if the user has the permissions
  *   POST /ui/logout
  *
+ * The commands run in the root, or with "tenant":"NAME" in that tenant. If the user cannot enter it, each command
+ * returns the error of HF.TENANT USE.
+ *
  * An error is {"error":"..."} with status 400, 401 (login needed), 403 (not allowed from there), 413, 429 (too many
  * wrong passwords) or 503. The functions below are for the loop thread. */
 #ifndef HF_UI_UI_H

@@ -189,7 +189,7 @@ START_TEST(test_commands_have_any_bytes)
     static const char wanted[] = "<SET><k\0\xc3\xa4><\xff\0>;<PING>;<ECHO><>;<ECHO><>;";
     struct hf_buf out = {0};
 
-    ck_assert_ptr_null(hf_json_read_commands(hf_slice_str(body), 4, show_words, &out));
+    ck_assert_ptr_null(hf_json_read_commands(hf_slice_str(body), 4, &(struct hf_json_tenant){0}, show_words, &out));
     ck_assert_uint_eq(out.len, sizeof wanted - 1);
     ck_assert_mem_eq(out.data, wanted, out.len);
     hf_buf_free(&out);
@@ -220,7 +220,9 @@ START_TEST(test_wrong_commands_are_refused_whole)
     struct hf_buf out = {0};
 
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
-        ck_assert_msg(hf_json_read_commands(hf_slice_str(wrong[i]), 2, show_words, &out) != NULL, "%s", wrong[i]);
+        ck_assert_msg(hf_json_read_commands(hf_slice_str(wrong[i]), 2, &(struct hf_json_tenant){0}, show_words, &out) !=
+                          NULL,
+                      "%s", wrong[i]);
     ck_assert_uint_eq(out.len, 0);
 }
 END_TEST
@@ -232,7 +234,7 @@ START_TEST(test_deep_nesting_is_refused)
 
     for (int i = 0; i < 100000; i++)
         hf_buf_printf(&body, "[");
-    ck_assert_ptr_nonnull(hf_json_read_commands(hf_buf_slice(&body), 2, show_words, &out));
+    ck_assert_ptr_nonnull(hf_json_read_commands(hf_buf_slice(&body), 2, &(struct hf_json_tenant){0}, show_words, &out));
     hf_buf_free(&body);
 }
 END_TEST

@@ -2,7 +2,7 @@
 import { completions, docs_of, load_docs } from './docs.js';
 import { h, show } from './dom.js';
 import { error_of } from './reply.js';
-import { run, who } from './server.js';
+import { run, tenant, who } from './server.js';
 import { bytes_of, duration, shown, size } from './text.js';
 import { split, written } from './words.js';
 
@@ -37,7 +37,9 @@ function remember(line) {
 }
 
 function show_prompt() {
-    parts.prompt.textContent = `${who() ?? ''} db${database}${is_in_transaction ? ' (in a transaction)' : ''}>`;
+    const user = `${who() ?? ''}${tenant === null ? '' : `@${tenant}`}`;
+
+    parts.prompt.textContent = `${user} db${database}${is_in_transaction ? ' (in a transaction)' : ''}>`;
 }
 
 function show_hint() {

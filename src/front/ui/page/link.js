@@ -23,8 +23,16 @@ export function address_of_key(database, key, query = new URLSearchParams()) {
     return `#/keys?${full}`;
 }
 
-export const link_to_key = (database, key, query) =>
-    h('a', { class: 'key', href: address_of_key(database, key, query) }, shown(key, { chars: 120, is_name: true }));
+/* Returns the address of a view, such as "#/keys", in another tenant. */
+export const in_tenant = (tenant, view) => `?${new URLSearchParams({ tenant })}${view}`;
+
+/* Without a tenant, the key is in the current one. */
+export function link_to_key(database, key, query, tenant) {
+    const address = address_of_key(database, key, query);
+    const href = tenant ? in_tenant(tenant, address) : address;
+
+    return h('a', { class: 'key', href }, shown(key, { chars: 120, is_name: true }));
+}
 
 /* Ways to change what a view shows: commands that the console has ready, for the user to complete and run. It omits
  * those that the user may not run. changes: [name, lines, example]. The permissions are checked for the example, or else

@@ -1,15 +1,12 @@
-/* The busiest users, SQL databases, topics and keys: the sum of HF.TOP of the nodes of all shards. */
-import { at, cluster } from './cluster.js';
+/* The busiest tenants, users, SQL databases, topics and keys: the sum of HF.TOP of the nodes of all shards. */
 import { h, show, table } from './dom.js';
 import { link_to_key } from './link.js';
 import { refusals } from './refusal.js';
-import { error_of, fields, number } from './reply.js';
-import { run } from './server.js';
+import { number } from './reply.js';
 import { plural, rough, shown, size } from './text.js';
+import { ask_nodes, busiest, reports_of } from './top.js';
 
 const SHOWN = 10;
-/* A name can be among the first of the cluster without being so on any node. */
-const TOP = ['HF.TOP', 50];
 const ORDERS = {
     'Greatest share': ['requests', 'bytes', 'busy'],
     Requests: ['requests'],
@@ -24,7 +21,9 @@ const RATES = [
     { title: 'Bytes/s', class: 'number', cell: (row) => size(Math.round(row.bytes)) },
     { title: 'Busy', class: 'number', cell: (row) => `${(100 * row.busy).toFixed(1)}%` },
 ];
+const TENANT = { title: 'Tenant', cell: (row) => row.tenant ?? '–' };
 const KINDS = [
+    { field: 'tenants', caption: 'Tenants', columns: [named('Tenant')] },
     { field: 'users', caption: 'Users', columns: [named('User')] },
     { field: 'databases', caption: 'SQL databases', columns: [named('Database')] },
     { field: 'topics', caption: 'Topics', columns: [named('Topic')] },
@@ -32,7 +31,7 @@ const KINDS = [
         field: 'keys',
         caption: 'Keys',
         columns: [
-            { title: 'Key', class: 'wide', cell: (row) => link_to_key(row.database, row.name) },
+            { title: 'Key', class: 'wide', cell: (row) => link_to_key(row.database, row.name, undefined, row.tenant) },
             { title: 'Database', class: 'number', cell: (row) => row.database },
         ],
     },
@@ -41,47 +40,17 @@ const KINDS = [
 let parts;
 let answers = []; /* [{name, reply, problem}] */
 
-function problem_of(reply) {
-    const error = error_of(reply);
+function table_of({ field, caption, columns }, reports) {
+    const rows = busiest(reports, field, ORDERS[parts.order.value]).slice(0, SHOWN);
+    const all = [...columns, ...(rows.some((row) => row.tenant) ? [TENANT] : []), ...RATES];
 
-    return /unknown command|can run only/.test(error ?? '') ? 'it or its leader runs an older release' : error;
-}
-
-async function ask_shard(shard, nodes) {
-    const asked = nodes.filter((node) => number(node.reachable));
-    const id_of = (node) => (shard === (cluster.here.shard ?? 0) ? number(node.id) : `${shard}/${number(node.id)}`);
-    const replies = asked.length > 0 ? await run(asked.map((node) => at(id_of(node), ...TOP))) : [];
-
-    return nodes.map((node) => {
-        const reply = replies[asked.indexOf(node)];
-
-        return { name: node.name, reply, problem: reply ? problem_of(reply) : 'this node cannot reach it' };
-    });
-}
-
-function busiest(reports, field, quantities) {
-    const sums = new Map();
-
-    for (const row of reports.flatMap((report) => report[field].map(fields))) {
-        const database = number(row.database ?? 0);
-        const id = JSON.stringify([database, row.name]);
-        const sum = sums.get(id) ?? { id, name: row.name, database, reads: 0, writes: 0, bytes: 0, busy: 0 };
-
-        for (const rate of ['reads', 'writes', 'bytes', 'busy']) sum[rate] += number(row[rate]);
-        sums.set(id, { ...sum, requests: sum.reads + sum.writes });
-    }
-    const rows = [...sums.values()];
-    const totals = quantities.map((quantity) => rows.reduce((total, row) => total + row[quantity], 0));
-    const share = (row) => Math.max(...quantities.map((quantity, i) => row[quantity] / (totals[i] || 1)));
-
-    return rows.sort((a, b) => share(b) - share(a)).slice(0, SHOWN);
+    return (field !== 'tenants' || rows.length > 0) && table(caption, all, rows, (row) => row.id, 'No requests.');
 }
 
 function draw() {
-    const reports = answers.filter(({ problem }) => !problem).map(({ reply }) => fields(reply));
+    const reports = reports_of(answers);
     const missing = answers.filter(({ problem }) => problem);
     const seconds = Math.max(0, ...reports.map((report) => number(report.seconds)));
-    const rows_of = (kind) => busiest(reports, kind.field, ORDERS[parts.order.value]);
 
     show(
         parts.tables,
@@ -93,7 +62,7 @@ function draw() {
                 `Estimates for ${reports.length} of ${plural(answers.length, 'node')} and the last `,
                 `${plural(seconds, 'second')}. Busy is the run time of the requests; 100% is one thread.`,
             ),
-            KINDS.map((k) => table(k.caption, [...k.columns, ...RATES], rows_of(k), (row) => row.id, 'No requests.')),
+            KINDS.map((kind) => table_of(kind, reports)),
         ],
     );
 }
@@ -115,15 +84,8 @@ export const load = {
     },
 
     async refresh() {
-        const [list] = await run([['HF.TOP', 'NODES']]);
-        const listed = error_of(list) ? [] : list.map(fields);
-        /* During a split, both shards can list a node. */
-        const nodes = listed.filter((node) => node === listed.find(({ name }) => name === node.name));
-        const members_of = (shard) => nodes.filter((node) => number(node.shard) === shard);
-        const fresh = [];
+        const { list, fresh } = await ask_nodes();
 
-        for (const shard of new Set(nodes.map((node) => number(node.shard))))
-            fresh.push(...(await ask_shard(shard, members_of(shard))));
         answers = fresh;
         show(parts.refusal, refusals([list]));
         draw();

@@ -9,13 +9,16 @@ import { is_sharded, probe_shards } from './listing.js';
 import { load } from './load.js';
 import { members_view } from './members.js';
 import { overview } from './overview.js';
-import { is_new, log_in, log_out, who } from './server.js';
+import { is_new, log_in, log_out, tenant, who } from './server.js';
 import { shards_view } from './shards.js';
 import { sql } from './sql.js';
-import { clock, duration } from './text.js';
+import { tenants } from './tenants.js';
+import { clock, duration, shown } from './text.js';
 import { topics } from './topics.js';
 
-const VIEWS = [overview, shards_view, load, activity, members_view, keys, topics, sql, console_view];
+const VIEWS_OF_DATA = [keys, topics, sql, console_view];
+const VIEWS =
+    tenant === null ? [overview, shards_view, tenants, load, activity, members_view, ...VIEWS_OF_DATA] : VIEWS_OF_DATA;
 /* These describe the nodes of one shard. */
 const VIEWS_OF_SHARD = [overview, activity, members_view];
 /* How soon to look again while something is wrong. */
@@ -93,6 +96,15 @@ function show_choice() {
     );
 }
 
+function show_tenant() {
+    by_id('tenant').hidden = false;
+    show(
+        by_id('tenant'),
+        h('span', null, 'Tenant ', h('strong', null, shown(tenant, { chars: 64, is_name: true }))),
+        h('a', { href: '/ui#/tenants' }, 'All tenants'),
+    );
+}
+
 /* ---- who is logged in -------------------------------------------------------------------------------------------- */
 
 function show_login() {
@@ -149,7 +161,7 @@ async function ask() {
     if (who() === null || cluster.is_away) return;
     try {
         await view.refresh();
-        await probe_shards();
+        if (tenant === null) await probe_shards();
     } catch (failure) {
         if (!failure.why) throw failure;
         if (failure.why === 'login') login_error = failure.message;
@@ -180,7 +192,7 @@ async function ask_now() {
 
 function open_view() {
     const [name, query] = location.hash.replace(/^#\/?/, '').split('?');
-    const next = VIEWS.find((v) => v.name === name) ?? overview;
+    const next = VIEWS.find((v) => v.name === name) ?? VIEWS[0];
     const has_changed = next !== view;
 
     if (!sections.has(next)) {
@@ -195,7 +207,7 @@ function open_view() {
         next.build(section);
     }
     for (const [each, section] of sections) section.hidden = each !== next;
-    document.title = `${next.title} – Holdfast`;
+    document.title = [next.title, tenant, 'Holdfast'].filter(Boolean).join(' – ');
     if (has_changed && view !== null && who() !== null) {
         scrollTo(0, 0);
         sections.get(next).querySelector('h1').focus({ preventScroll: true });
@@ -207,6 +219,7 @@ function open_view() {
 }
 
 async function start() {
+    if (tenant !== null) show_tenant();
     by_id('login').addEventListener('submit', enter);
     by_id('skip').addEventListener('click', (event) => {
         event.preventDefault(); /* the address names the view */

@@ -7,6 +7,10 @@ const PATIENCE_MS = 20000;
 /* The page shows nothing while it waits for a logout. */
 const LOGOUT_MS = 3000;
 
+/* The tenant in which all commands run, or null for the root. It precedes the # in the address, so the links of the
+ * views keep it, and a change loads the page again without the former data (R674). */
+export const tenant = new URLSearchParams(location.search).get('tenant');
+
 /* why: "away": the node does not respond; "login": it does not know who asks (any more); "later": the cluster cannot
  * answer just now; "refused": anything else. */
 export class Failure extends Error {
@@ -115,7 +119,7 @@ function keep_connections() {
  * "page", "console" or "sql". patience_ms 0: as long as it takes. */
 export async function run(commands, { connection = 'page', patience_ms = PATIENCE_MS, path = 'run' } = {}) {
     const told = { commands: commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg))) };
-    const ask_node = () => post(path, told, login.tokens[connection], patience_ms);
+    const ask_node = () => post(path, tenant === null ? told : { ...told, tenant }, login.tokens[connection], patience_ms);
     let { status: code, body } = login ? await ask_node() : { status: 401 };
 
     if (code === 401 && login?.is_open) {

@@ -4,7 +4,7 @@ import { h, show, table } from './dom.js';
 import { put_text, take_text } from './link.js';
 import { refusals } from './refusal.js';
 import { cut_of, error_of, fields, is_text, number, text_in } from './reply.js';
-import { permitted, read, run } from './server.js';
+import { permitted, read, run, tenant } from './server.js';
 import { count, duration, escaped, plural, shown, size } from './text.js';
 
 const STORED = 'holdfast-sql';
@@ -88,7 +88,7 @@ function build_selector() {
     });
     return h(
         'form',
-        { class: 'bar', onsubmit: on_database },
+        { class: 'bar', onsubmit: on_database, hidden: tenant !== null },
         h('label', null, 'Database', parts.database),
         parts.suggestions,
     );

@@ -1,0 +1,145 @@
+#!/usr/bin/env python3
+"""What operators see of tenants: their load, metrics and log lines, and their data through the web interface.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_tenant_metrics.py [part of a test's name ...]"""
+import concurrent.futures
+import json
+import re
+
+from browser import Page, code_of
+from harness import Cluster, at, run_tests, tool, wait_for
+from shards import Sharded
+from tenants import create, error_of, info, listing, login, name_in, staged
+
+LARGE = "v" * 100000
+
+
+def run(node, *args):
+    code, out, errors = tool(*args, *at(node))
+    assert code == 0, (out, errors)
+    return json.loads(out) if "--json" in args else out
+
+
+def series(node, name):
+    found = re.findall(rf'(?m)^holdfast_{name}{{tenant="(.*)"}} (\d+)', node.http("/metrics")[1])
+    assert len(dict(found)) == len(found), found
+    return {tenant: int(value) for tenant, value in found}
+
+
+def wait_for_gauges(node, **wanted):
+    wait_for(str(wanted), lambda: all(node.counter(f"tenants_{name}") == value for name, value in wanted.items()))
+
+
+def test_load_is_attributed_to_the_tenant_in_any_shard():
+    """R670, R671."""
+    with Sharded(2, voters=1) as c:
+        node, owner = c.named("a"), c.named("a-1")
+        far, idle = name_in(c, 1), name_in(c, 0, "a")
+        create(node, far)
+        create(node, idle)
+        conn = login(node, far)
+        conn.call("SQL.EXEC", "CREATE TABLE t(a)")
+        _, hidden = staged(node, idle)
+
+        def sampled():
+            hidden.call("SET", "imported", LARGE)
+            node.call("SET", "k", LARGE)
+            conn.call("SET", "k", LARGE)
+            conn.call("HF.PRODUCE", "private", "VALUE", LARGE)
+            conn.call("SQL.EXEC", "INSERT INTO hf_commands(words) VALUES (json_array('SET', 'row', ?))", LARGE)
+            top = run(node, "top", "--json")
+            busy = [row for kind in ("databases", "topics", "tenants") for row in top[kind] if row["busy"]]
+            return len(busy) >= 3 and len(top["keys"]) >= 3 and top
+        top = wait_for("samples", sampled)
+        for kind, names in (("keys", {(None, "k"), (far, "k"), (far, "row")}), ("topics", {(far, "private")}),
+                            ("databases", {(far, "default")}), ("tenants", {(None, far)})):
+            assert {(row.get("tenant"), row["name"]) for row in top[kind]} == names, top
+        assert re.search(rf"(?m)% +{far} +private$", run(node, "top"))
+        first, second = run(node, "tenant", "list", "--json")
+        assert first["name"] == far and first["load-us"] > 0 and first["load-requests"] > 0 == second["load-bytes"]
+        assert series(owner, "top_tenant_busy_us")[far] > 0 and '"private"' not in node.http("/metrics")[1]
+        wait_for("the shard", lambda: series(owner, "tenant_shard") == {far: 1})
+        wait_for_gauges(node, in_shard=1, staged_bytes=info(node, idle)["staged-bytes"])
+        assert run(node, "status").count("tenants: 1 of 2, with") == 2
+
+
+def test_series_are_bounded_and_idle_tenants_are_not_read():
+    """R672."""
+    with Cluster(1) as c:
+        node = c.leader()
+        assert "tenant" not in run(node, "status") and "tenants" not in node.info("stats")
+        conn = node.conn()
+        for i in range(150):
+            create(conn, f"t{i}", "MAX-BYTES", "1gb")
+            conn.call("HF.TENANT", "USE", f"t{i}")
+            conn.call("SET", "k", "v" * 100 * i)
+            conn.call("HF.TENANT", "USE")
+        limit = info(node, "t9")["bytes"] + 1
+        conn.call("HF.TENANT", "LIMIT", "t9", "MAX-BYTES", limit)
+        total = sum(row["bytes"] for row in listing(node, "COUNT", 1000))
+        wait_for_gauges(node, in_shard=150, keys=150, bytes=total, near_limit=1)
+        node.stop()
+        node.start().wait_ready()
+        wait_for_gauges(node, in_shard=150, keys=150, bytes=total, near_limit=1)
+        assert set(series(node, "tenant_bytes")) == {"t9", *(f"t{i}" for i in range(130, 150))}
+        assert series(node, "tenant_near_limit")["t9"] == 1 and series(node, "tenant_max_bytes")["t9"] == limit
+        assert "near their size limit: 1" in run(node, "status")
+        assert run(node, "status", "--json")["tenants"]["bytes"] == total
+
+        before, busy = node.counter("tenant_measurements_total"), login(node, "t1")
+        assert b"tenants" not in busy.call("INFO", "everything")
+        wait_for("the busiest", lambda: busy.call("EVAL_RO", "return 1", 0) and "t1" in series(node, "tenant_bytes"))
+        assert run(node, "tenant", "list", "--json")[0]["name"] == "t1"
+        node.call("HF.TENANT", "DROP", "t149")
+        wait_for_gauges(node, in_shard=149, garbage_bytes=0)
+        assert {"t129", "t149"} & set(series(node, "tenant_bytes")) == {"t129"}
+        assert node.counter("tenant_measurements_total") - before < 5
+
+
+def test_the_log_names_the_tenant_of_a_script():
+    with Cluster(1) as c:
+        node = c.leader()
+        create(node, "acme")
+        node.call("CONFIG", "SET", "script-steps", 100000)
+        assert error_of(login(node, "acme"), "EVAL", "while true do end", 0)
+        wait_for("the line", lambda: re.search("exceeded a limit.* tenant=acme", node.log_text()))
+
+
+def run_in(page, tenant, *lines, path="/ui/run"):
+    body = {"commands": [line.split() for line in lines], **({} if tenant is None else {"tenant": tenant})}
+    return page.post(path, body)["replies"]
+
+
+def test_each_request_of_the_page_has_its_own_tenant():
+    """R673."""
+    with Cluster(1) as c:
+        node = c.leader()
+        page, names = Page(node).login(), [None, "a", "b"]
+        for name in names[1:]:
+            create(node, name)
+        with concurrent.futures.ThreadPoolExecutor(6) as pool:
+            list(pool.map(lambda name: run_in(page, name, f"INCR {name}", f"INCR {name}"), names * 20))
+        for name in names:
+            assert run_in(page, name, "KEYS *", f"GET {name}") == [[str(name)], "40"]
+        for name in "missing", "", "a\0":
+            assert run_in(page, name, "FLUSHALL", "FLUSHALL") == [{"error": "ERR no such tenant"}] * 2
+            assert run_in(page, name, "GET k", path="/ui/check") == [False]
+        assert code_of(page.post, "/ui/run", {"tenant": None, "commands": [["FLUSHALL"]]}) == 400
+        assert run_in(page, "a", "HF.TENANT USE", "RESET", "KEYS *")[2] == ["a"]
+        assert [run_in(page, name, "ACL LIST", path="/ui/check") for name in (None, "a")] == [[True], [False]]
+        run_in(page, "a", "MULTI", "FLUSHALL")
+        refused, _ = run_in(page, "b", "EXEC", "DISCARD")
+        assert "DISCARD" in refused["error"] and run_in(page, "b", "DBSIZE") == [1] == run_in(page, "a", "DBSIZE")
+
+        node.call("ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all", "-hf.tenant|use")
+        ann = Page(node).login("ann", "pw")
+        assert run_in(ann, "a", "FLUSHALL")[0]["error"].startswith("NOPERM") and ann.one("DBSIZE") == 1
+        node.call("ACL", "SETUSER", "ann", "+hf.tenant|use")
+        assert run_in(ann, "a", "KEYS *") == [["a"]]
+        node.call("ACL", "SETUSER", "ann", "-hf.tenant|use")
+        assert code_of(run_in, ann, "a", "FLUSHALL") == 401
+        node.call("HF.TENANT", "DROP", "a")
+        assert code_of(run_in, page, "a", "FLUSHALL") == 401 and node.call("DBSIZE") == 1
+
+
+if __name__ == "__main__":
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
