@@ -1,10 +1,9 @@
-/* owner.c: records the users that have created leases and sessions; see caller.h. */
+/* owner.c: records the users that have created leases and sessions; see caller.h. HF_OWNERS_KEY is a hash from u64 ids
+ * to names. Ids are revisions, so a lease and a session never share one. */
 #include "acl/caller.h"
 
 #include "base/hash.h"
 #include "store/items.h"
-
-/* HF_OWNERS_KEY is a hash from u64 ids to names. Ids are revisions, so a lease and a session never share one. */
 
 /* An expiry leaves its record behind. Each new record examines this many others, so the hash stops growing when about a
  * third of it is outdated. */
