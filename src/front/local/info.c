@@ -633,7 +633,7 @@ void hf_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_
 {
     struct info info = {.cx = cx, .st = cx->status};
 
-    if (info.st == NULL || info.st->stats == NULL || hf_store_entered(cx->store) != 0) {
+    if (info.st == NULL || info.st->stats == NULL || (cx->store != NULL && hf_store_entered(cx->store) != 0)) {
         hf_reply_error(out, "ERR INFO is not available here");
         return;
     }
