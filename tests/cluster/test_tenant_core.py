@@ -106,9 +106,24 @@ def test_a_read_only_function_of_one_tenant_does_not_affect_another():
             conns.append(login(node, name))
             conns[-1].call("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function{function_name='f', "
                            f"callback=function() return 1 end, flags={{{flags}}}}}")
+        node.call("FUNCTION", "RESTORE", conns[0].call("FUNCTION", "DUMP"))
+        assert "already exists" in error_of(conns[1], "FUNCTION", "RESTORE", conns[1].call("FUNCTION", "DUMP"))
         node.call("CLIENT", "PAUSE", 600000, "WRITE")
-        assert conns[0].call("FCALL", "f", 0) == 1
+        assert conns[0].call("FCALL", "f", 0) == node.call("FCALL", "f", 0) == 1
         node.call("CLIENT", "UNPAUSE")
+
+
+def test_loading_a_library_reads_each_stored_function_once():
+    library = "#!lua name={0}\nfor i = 1, 200 do redis.register_function('{0}' .. i, function() end) end"
+    with Cluster(1) as c:
+        node = c.settle()
+        create(node, "one")
+        conn = login(node, "one")
+        conn.call("FUNCTION", "LOAD", library.format("a"))
+        conn.call("FUNCTION", "LOAD", library.format("b"))
+        conn.call("FUNCTION", "LOAD", "REPLACE", library.format("b"))
+        assert error_of(conn, "FUNCTION", "LOAD", library.format("A")) == "ERR Function A1 already exists"
+        assert 0 < node.counter("store_cache_hits_total") < 200 * 200
 
 
 def test_compact_erases_a_dropped_tenant_and_no_file_has_its_password():

@@ -98,24 +98,25 @@ static bool is_name(struct hf_slice name)
 
 struct spelling {
     char wanted[SCRIPT_NAME_MAX + 1];
-    struct hf_slice ignored_library, found;
+    struct hf_slice found;
 };
 
 static bool match_spelling(void *data, struct hf_slice name, struct hf_slice library)
 {
     struct spelling *s = data;
 
+    (void)library;
     name = hf_slice(name.ptr + 1, name.len - 1);
-    if (hf_slice_is(name, s->wanted) && !hf_slice_eq(library, s->ignored_library))
+    if (hf_slice_is(name, s->wanted))
         s->found = name;
     return s->found.len == 0;
 }
 
 /* The name of a stored function that equals this one in any case, or an empty slice. Below level 5 names were
  * case-sensitive, so there may be several: the result is the first in byte order. */
-static struct hf_slice find_spelling(struct hf_store *store, struct hf_slice name, struct hf_slice ignored_library)
+static struct hf_slice find_spelling(struct hf_store *store, struct hf_slice name)
 {
-    struct spelling s = {.ignored_library = ignored_library};
+    struct spelling s = {0};
 
     if (name.len <= SCRIPT_NAME_MAX && is_name(name)) {
         memcpy(s.wanted, name.ptr, name.len);
@@ -148,7 +149,7 @@ static bool find_function(struct hf_store *store, struct hf_slice name, struct l
         return true;
     if (script_is_legacy(store))
         return false;
-    name = find_spelling(store, name, hf_slice("", 0));
+    name = find_spelling(store, name);
     return name.len != 0 && find_exactly(store, name, library, out);
 }
 
@@ -248,28 +249,55 @@ static bool has_name(struct hf_slice functions, struct hf_slice name)
     return false;
 }
 
+struct others {
+    struct hf_slice ignored_library;
+    struct hf_buf names;
+};
+
+static bool add_other(void *data, struct hf_slice name, struct hf_slice library)
+{
+    struct others *o = data;
+
+    if (!hf_slice_eq(library, o->ignored_library))
+        hf_buf_put_slice(&o->names, hf_slice(name.ptr + 1, name.len - 1));
+    return true;
+}
+
+static bool is_taken(const struct others *o, struct hf_slice name, bool is_legacy)
+{
+    char wanted[SCRIPT_NAME_MAX + 1] = {0};
+
+    memcpy(wanted, name.ptr, name.len);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&o->names)); hf_reader_left(&in) != 0;) {
+        struct hf_slice other = hf_read_slice(&in);
+
+        if (is_legacy ? hf_slice_eq(other, name) : hf_slice_is(other, wanted))
+            return true;
+    }
+    return false;
+}
+
 /* Whether their names differ from each other and from those in other libraries. */
 static bool are_free(struct hf_store *store, struct hf_slice library, const struct found *found, struct hf_reply *err)
 {
     struct hf_reader in = hf_reader(hf_buf_slice(&found->functions));
-    bool is_legacy = script_is_legacy(store);
-    uint8_t stored[NAME_BYTES];
-    struct hf_slice owner;
+    struct others others = {.ignored_library = library};
+    bool is_legacy = script_is_legacy(store), is_free = true;
 
-    while (hf_reader_left(&in) != 0) {
+    hf_store_script_visit(store, hf_slice("f", 1), add_other, &others); /* in a realm, each needs a lookup */
+    while (is_free && hf_reader_left(&in) != 0) {
         struct hf_slice name = next_function(&in).name;
 
         if (!is_legacy && has_name(hf_slice(in.p, hf_reader_left(&in)), name)) {
             hf_reply_error(err, "ERR Error registering functions: ERR Function already exists in the library");
-            return false;
-        }
-        if (is_legacy ? hf_store_script_get(store, make_name(stored, 'f', name), &owner) && !hf_slice_eq(owner, library)
-                      : find_spelling(store, name, library).len != 0) {
+            is_free = false;
+        } else if (is_taken(&others, name, is_legacy)) {
             hf_reply_errorf(err, "ERR Function %.*s already exists", (int)name.len, (const char *)name.ptr);
-            return false;
+            is_free = false;
         }
     }
-    return true;
+    hf_buf_free(&others.names);
+    return is_free;
 }
 
 static bool put_library(struct hf_store *store, struct hf_slice name, const struct found *found, struct hf_slice code)
@@ -537,22 +565,21 @@ static void read_fcall(struct hf_read_ctx *cx, const struct hf_args *args, struc
     cx->needs_write = true;
 }
 
-static bool note_readers(void *data, struct hf_slice name, struct hf_slice text)
+static bool note_readers(void *store, struct hf_slice name, struct hf_slice text)
 {
     struct hf_reader in = hf_reader(read_library(name, text).functions);
 
-    (void)data;
     while (hf_reader_left(&in) != 0) {
         struct function f = next_function(&in);
 
-        script_note_reader(0, 'f', f.name, (f.flags & SCRIPT_NO_WRITES) != 0);
+        script_note_reader(hf_store_entered(store), 'f', f.name, (f.flags & SCRIPT_NO_WRITES) != 0);
     }
     return true;
 }
 
 static void learn(struct hf_store *store)
 {
-    hf_store_script_visit(store, hf_slice("l", 1), note_readers, NULL);
+    hf_store_script_visit(store, hf_slice("l", 1), note_readers, store);
 }
 
 static bool seems_to_read(const struct hf_args *args)
