@@ -83,11 +83,14 @@ void store_forget_runs(struct hf_store *s)
 static bool are_runs_cleared(struct hf_store *s)
 {
     int64_t index = 0;
-    int rc = disk_query_int(s->c.db, "SELECT applied_index FROM meta", &index);
+    int rc;
 
+    if (!s->writer->gen.is_cleared)
+        return false;
+    rc = disk_query_int(s->c.db, "SELECT applied_index FROM meta", &index);
     if (rc != SQLITE_OK)
         store_poison(s, rc, "cannot read table meta");
-    return s->writer->gen.is_cleared && (uint64_t)index != s->durable_meta.applied_index;
+    return (uint64_t)index != s->durable_meta.applied_index;
 }
 
 bool store_get_from_runs(struct hf_store *s, int64_t *first, struct hf_slice key, struct run_row *out)

@@ -10,6 +10,7 @@
 #define SPARSE_RATIO  16u   /* the index is used if less than one in this many keys has an expiry */
 #define EFFORT        4u    /* a sample examines at most about this many candidates for each wanted key */
 #define OBSOLETE_ROWS 8192u /* of the index, which a sample skips in addition */
+#define LOOKUPS_MAX   8192u /* of a sample in a realm, whose rows are scattered */
 
 enum { STORED, CHANGED };
 
@@ -53,10 +54,10 @@ static void sample_range(struct sample *x, uint64_t from, uint64_t to)
     }
 }
 
-static void sample_hashes(struct sample *x, uint64_t n_candidates)
+static void sample_hashes(struct sample *x, uint64_t n_candidates, uint64_t hashes_max)
 {
     uint64_t width = n_candidates > x->n_wanted ? HASHES / n_candidates * x->n_wanted + 1 : HASHES;
-    uint64_t left = width < HASHES / EFFORT ? width * EFFORT : HASHES;
+    uint64_t left = width < hashes_max / EFFORT ? width * EFFORT : hashes_max;
 
     while (left != 0 && x->n_found < x->n_wanted) {
         uint64_t from = x->at->hash % HASHES, step = width / 4 + 1;
@@ -94,7 +95,8 @@ static void resume_at(struct hf_sampler *at, int64_t due_ms, struct hf_slice key
 }
 
 /* Evicted rows stay in the index until the next commit. A sample of the soonest keys therefore resumes at the first
- * evictable row of the previous one, and returns to the start only after a commit. */
+ * evictable row of the previous one, and returns to the start only after a commit. It does not return
+ * while it skips the keys of realms, because frequent commits would then prevent it from passing them. */
 static void sample_stored(struct sample *x)
 {
     struct hf_store *s = x->s;
@@ -104,7 +106,7 @@ static void sample_stored(struct sample *x)
     uint64_t left = (uint64_t)x->n_wanted * EFFORT + OBSOLETE_ROWS;
     bool has_more = false;
 
-    if (x->kind == HF_SAMPLE_SOONEST && at->durable_index != hf_store_durable_index(s))
+    if (x->kind == HF_SAMPLE_SOONEST && at->durable_index != hf_store_durable_index(s) && !at->is_skipping)
         resume_at(at, 0, hf_slice(NULL, 0));
     at->durable_index = hf_store_durable_index(s);
     hf_buf_put(&from, at->due_key.data, at->due_key.len);
@@ -125,6 +127,7 @@ static void sample_stored(struct sample *x)
         if (!cell || row_is_clean(cell->row))
             offer_at(x, place, key);
     }
+    at->is_skipping = has_more && x->n_found == 0 && s->databases[HF_DATABASE_BROKER].expiring != 0;
     if (has_more) {
         store_done(s, STMT_DUE);
     } else if (x->kind != HF_SAMPLE_SOONEST || x->n_found == 0) {
@@ -173,12 +176,12 @@ bool hf_store_sample(struct hf_store *s, struct hf_sampler *sampler, enum hf_sam
     if (n_candidates == 0)
         return false;
     if (s->realms.entered != 0) {
-        sample_hashes(&x, n_candidates + n_all.keys / SPARSE_RATIO);
+        sample_hashes(&x, n_candidates + n_all.keys / SPARSE_RATIO, HASHES / (n_all.keys / LOOKUPS_MAX + 1));
     } else if ((kind == HF_SAMPLE_SOONEST && !is_index_shared(s)) || n_candidates < s->meta.keys / SPARSE_RATIO) {
         sample_stored(&x);
         sample_changed(&x);
     } else {
-        sample_hashes(&x, n_candidates);
+        sample_hashes(&x, n_candidates, HASHES);
     }
     hf_store_select(s, selected);
     /* The first end may have been reached from the middle. */

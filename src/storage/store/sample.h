@@ -25,6 +25,7 @@ struct hf_sampler {
     uint64_t durable_index; /* at which the index had no evictable key before that */
     uint32_t n_changed;     /* in the heap of changed rows */
     uint32_t n_ends[2];     /* of the stored and the changed rows, reached since the last evictable key */
+    bool is_skipping;       /* the last sample of the index found nothing, and realms have expiring keys */
 };
 /* Leaves a zeroed sampler. */
 void hf_sampler_free(struct hf_sampler *sampler);

@@ -339,6 +339,40 @@ START_TEST(samples_stay_in_their_realm)
 }
 END_TEST
 
+START_TEST(a_sample_of_rare_keys_makes_a_bounded_number_of_lookups)
+{
+    struct hf_sampler sampler = {0};
+
+    fill(ONE, 12000, "v", 0);
+    fill(ONE, 1, "v", 60);
+    enter(ONE);
+    for (unsigned i = 0; i < 2; i++) {
+        uint64_t n_hits = hf_counter_get(s->stats.hits);
+
+        ck_assert(hf_store_sample(s, &sampler, HF_SAMPLE_VOLATILE, 8192, see_sample, NULL));
+        ck_assert_uint_lt(hf_counter_get(s->stats.hits) - n_hits, 8192);
+    }
+    expect_seen("0 ");
+    hf_sampler_free(&sampler);
+}
+END_TEST
+
+START_TEST(samples_of_the_root_pass_the_keys_of_realms_despite_commits)
+{
+    struct hf_sampler sampler = {0};
+
+    fill(TWO, 9000, "v", 50);
+    fill(ROOT, 100, "v", 0);
+    for (unsigned i = 0; i < 2; i++) {
+        fill(ROOT, 1, "v", 60);
+        free_all(s);
+        ck_assert(hf_store_sample(s, &sampler, HF_SAMPLE_SOONEST, 5, see_sample, NULL));
+    }
+    expect_seen("0 ");
+    hf_sampler_free(&sampler);
+}
+END_TEST
+
 static bool is_kept(void *data, struct hf_slice key, size_t *prefix_len)
 {
     (void)data;
@@ -468,6 +502,8 @@ Suite *suite_realms(void)
     tcase_add_loop_test(tc, a_paused_scan_depends_only_on_its_realm, 0, NOTHING);
     tcase_add_test(tc, scripts_are_private_and_survive_a_flush);
     tcase_add_test(tc, samples_stay_in_their_realm);
+    tcase_add_test(tc, a_sample_of_rare_keys_makes_a_bounded_number_of_lookups);
+    tcase_add_test(tc, samples_of_the_root_pass_the_keys_of_realms_despite_commits);
     tcase_add_loop_test(tc, a_lease_shows_no_prefix_and_no_flushed_key, 0, 2);
     tcase_add_test(tc, large_keys_are_metered_and_deleted_in_small_steps);
     tcase_add_loop_test(tc, verification_finds_a_wrong_head_directory_or_list, 0, 3);
