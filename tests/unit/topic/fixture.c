@@ -2,8 +2,8 @@
 #include "fixture.h"
 
 #include "base/mem.h"
+#include "command/realm.h"
 #include "local/local.h"
-#include "store/realms.h"
 #include "unit/topic/visits.h"
 
 #include <inttypes.h>
@@ -99,7 +99,7 @@ void entry_begin(void)
 void entry_end(void)
 {
     hf_store_select(fx.store, 0);
-    (void)hf_store_enter(fx.store, 0);
+    hf_realm_leave(&fx.cx);
     hf_topic_end_entry(&fx.cx);
     hf_store_end(fx.store, hf_slice_str("entry"));
 }
@@ -125,7 +125,7 @@ static void run_write(const struct hf_command *row, const struct hf_args *words)
 
         entry_begin();
         hf_store_select(fx.store, 0);
-        (void)hf_store_enter(fx.store, fx.realm);
+        ck_assert(hf_realm_enter(&fx.cx, fx.realm, &fx.reply));
         hf_command_by_op(plan.op)->apply(&fx.cx, &in, &fx.reply);
         ck_assert(hf_reader_done(&in) && hf_store_selected(fx.store) == 0);
         entry_end();
