@@ -524,19 +524,23 @@ static void put_abort(const struct machine *m, struct hf_reply *out)
 {
     const struct script_call *call = m->call;
     const char *undone = undo_remark(call);
+    bool is_tenant = call->code->realm != 0;
+    const char *steps_limit =
+        is_tenant && call->steps_max == SCRIPT_TENANT_STEPS ? "a tenant may use" : "the setting script-steps allows";
+    const char *memory_limit = is_tenant && call->memory_max == SCRIPT_TENANT_MEMORY
+                                   ? ", the limit for a tenant"
+                                   : ", the limit of the setting script-memory";
 
     switch (m->over) {
     case OVER_STEPS:
-        hf_reply_errorf(out,
-                        "ERR the script was ended: it takes more than the %llu steps that the setting script-steps "
-                        "allows%s script: %s",
-                        (unsigned long long)call->steps_max, undone, call->name);
+        hf_reply_errorf(out, "ERR the script was ended: it takes more than the %llu steps that %s%s script: %s",
+                        (unsigned long long)call->steps_max, steps_limit, undone, call->name);
         return;
     case OVER_MEMORY:
     case OVER_WRITES:
         hf_reply_errorf(out, "ERR the script was ended: %s more than %llu bytes of memory%s%s script: %s",
                         m->over == OVER_WRITES ? "its writes take" : "it takes", (unsigned long long)call->memory_max,
-                        m->sandbox->is_legacy ? "" : ", the limit of the setting script-memory", undone, call->name);
+                        m->sandbox->is_legacy ? "" : memory_limit, undone, call->name);
         return;
     case OVER_CANCELED:
         hf_reply_error(out, "ERR the script was ended");
