@@ -15,6 +15,7 @@ import threading
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+import in_tenant  # noqa: E402
 from harness import CLEAN, Cluster, PATIENCE, run_tests, wait_for  # noqa: E402
 from hrana_wire import ENDLESS, Stream, refusal  # noqa: E402
 from relay import Relay  # noqa: E402
@@ -119,8 +120,9 @@ class Native:
     """A connection of libSQL's Rust core, for use in `with`. See native.js."""
 
     def __init__(self, url):
-        self.program = subprocess.Popen(["node", "native.js", url], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        text=True, bufsize=1, cwd=FOLDER, env=CLEAN)
+        token = [f"{in_tenant.NAME}:{in_tenant.PASSWORD}"] if in_tenant.NAME else []  # an empty one means `default`
+        self.program = subprocess.Popen(["node", "native.js", url, *token], stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE, text=True, bufsize=1, cwd=FOLDER, env=CLEAN)
 
     def __enter__(self):
         return self

@@ -21,6 +21,8 @@ import urllib.error
 import urllib.request
 from http.client import HTTPException
 
+import in_tenant
+
 HOLDFASTD = os.environ.get("HOLDFASTD", "build/holdfastd")
 
 
@@ -45,6 +47,8 @@ CLEAN = {k: v for k, v in os.environ.items() if not k.startswith(("HOLDFAST", "A
 # The number of I/O threads, which otherwise follows the number of cores. Older releases ignore the variable.
 if os.environ.get("HF_TEST_IO_THREADS"):
     CLEAN["HOLDFAST_IO_THREADS"] = os.environ["HF_TEST_IO_THREADS"]
+if in_tenant.NAME:
+    CLEAN["HOLDFAST_LOGIN_AS"] = in_tenant.NAME
 # Sanitized builds on a small machine are slow; deadlines are for hangs, not for speed.
 PATIENCE = float(os.environ.get("HF_TEST_PATIENCE", "30"))
 # A process checks for leaks, and writes its coverage counters, only when it exits. Otherwise, killing it is quicker.
@@ -237,7 +241,7 @@ class Remote:
         with contextlib.closing(self.conn()) as c:
             if password is not None:
                 c.call("AUTH", password)
-            return c.call(*args)
+            return in_tenant.call(c, *args) if in_tenant.NAME else c.call(*args)
 
     def info(self, section="raft", password=None):
         text = self.call("INFO", section, password=password).decode()
@@ -422,6 +426,7 @@ class Node(Remote):
 
 def tool(*args, patience=PATIENCE * 4, env=None):
     """The program holdfast: (exit code, output, errors)."""
+    args = [*args, *in_tenant.options_of_tool(args)]
     p = subprocess.run([HOLDFAST, *map(str, args)], capture_output=True, text=True, timeout=patience,
                        stdin=subprocess.DEVNULL, env={**CLEAN, **(env or {})})
     return p.returncode, p.stdout, p.stderr
@@ -468,14 +473,26 @@ class Cluster:
                 node.start()
             if self.nodes:
                 self.settle(self.nodes, self.password)
+            if in_tenant.NAME:
+                self.add_tenant()
         except BaseException:
             self.__exit__(*sys.exc_info())  # Python does not call it after a failure in here
             raise
         return self
 
+    def add_tenant(self):
+        """The orderly stop writes the user to each database, so a node knows it from the first moment of any start."""
+        need_crash_points()
+        self.nodes[0].call("HF.TENANT", "CREATE", in_tenant.NAME, in_tenant.PASSWORD)
+        self.settle()
+        assert not self.stop_cleanly()
+        self.settle([node.start() for node in self.nodes])
+
     def __exit__(self, kind, value, trace):
         everyone = self.nodes + self.former
         try:
+            if in_tenant.NAME and kind is None:
+                in_tenant.check_empty_root(self.leader().conn())
             problems = self.stop_cleanly() if STOPS_NODES and kind is None else []
         finally:
             self.kill_all()
@@ -812,6 +829,9 @@ def run_tests(tests, programs=(HOLDFASTD, HOLDFAST)):
             continue
         began = time.monotonic()
         try:
+            for part, subject in in_tenant.ONLY_IN_THE_ROOT.items():
+                if in_tenant.NAME and part in test.__name__:
+                    raise Skip(f"it needs {subject}")
             try:
                 test()
             finally:

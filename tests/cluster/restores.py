@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 
 from archives import wait_archived
+import in_tenant
 from harness import CLEAN, HOLDFASTD, at, tool
 
 
@@ -25,7 +26,8 @@ def go_back(c, prepare):
 def backup(c):
     """The tool is that of the node's release."""
     node, path = c.nodes[0], os.path.join(tempfile.mkdtemp(dir=c.dir), "backup.zst")
-    subprocess.run([node.binary[:-1], "backup", *at(node), "--out", path], check=True, capture_output=True, env=CLEAN)
+    words = [node.binary[:-1], "backup", *at(node), "--out", path]
+    subprocess.run(words + in_tenant.options_of_tool(words), check=True, capture_output=True, env=CLEAN)
     return go_back(c, lambda _: ("restore", path))
 
 

@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 
+import in_tenant
 from harness import PATIENCE, Cluster, Node, ReplyError, agreed_leader, free_ports, same_digest, wait_for
 
 SLOTS = 16384
@@ -45,6 +46,7 @@ def decoded(value):
 def shard_list(server, password=None):
     """HF.SHARD LIST as nested dictionaries."""
     conn = server.conn()
+    password = in_tenant.OPERATOR[1] if in_tenant.NAME else password
     try:
         conn.call("HELLO", 3, *(("AUTH", "default", password) if password else ()))
         return decoded(conn.call("HF.SHARD", "LIST"))

@@ -5,6 +5,7 @@ import os
 import random
 import shutil
 
+import in_tenant
 from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from lua_cases import CASES
 from lua_scripts import answer, random_script
@@ -139,6 +140,8 @@ def test_what_only_reads_leaves_the_log_alone():
         node.kill()
         node.start().wait_ready()
         clients = [node.conn() for node in c.nodes]
+        if in_tenant.NAME:  # a start does not visit realms, so the node learns this from the first call
+            assert node.call("EVALSHA", sha, 1, "n") == node.call("FCALL", "f", 1, "n")
         c.same_digest()
         before = c.leader().info()["raft_last_index"]
         assert node.call("EVALSHA", sha, 1, "n") == node.call("FCALL", "f", 1, "n") == b"0"

@@ -10,9 +10,12 @@
  * Commands in flight when the rights change are checked again by dispatch/rights.c. */
 #include "client/internal.h"
 
+#include "base/build_options.h"
 #include "base/util.h"
 #include "command/hidden.h"
 #include "command/status.h"
+
+#include <stdlib.h>
 
 #define NEWS_WAIT_MS 2000u
 
@@ -73,13 +76,26 @@ static void login_by_certificate(struct hf_login *l)
         hf_login_audit_attempt(l, l->client->user, true, true);
 }
 
+/* In a build for tests, HOLDFAST_LOGIN_AS names a user who replaces `default` while that needs no password. */
+static struct hf_rights_user *first_user(const struct hf_login *l)
+{
+#if HF_CRASH_POINTS
+    const char *name = l->is_implicit ? getenv("HOLDFAST_LOGIN_AS") : NULL;
+    struct hf_rights_user *user = name != NULL ? hf_rights_find(l->clients->config.rights, hf_slice_str(name)) : NULL;
+
+    if (user != NULL && client_realm_denial(l, user) == NULL)
+        return user;
+#endif
+    return default_user(l->clients);
+}
+
 void hf_login_reset(struct hf_login *l)
 {
     l->client->user = hf_slice_str("default");
     l->client->authenticated = l->is_implicit = !hf_clients_need_login(l->clients);
     if (l->clients->config.rights == NULL)
         return;
-    become(l, default_user(l->clients));
+    become(l, first_user(l));
     l->is_certificate_open = l->client->is_certificate_login;
     if (l->is_certificate_open && !l->clients->config.is_held) /* until then, some users may be unknown */
         login_by_certificate(l);

@@ -6,8 +6,10 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/carrier.h"
 #include "command/local_ops.h"
 #include "command/operation.h"
+#include "command/realm.h"
 #include "command/status.h"
 
 #include <check.h>
@@ -244,7 +246,13 @@ static void answer_ok(void *data, struct hf_operation *op)
 
 void harness_open(struct harness *h)
 {
+    harness_open_in(h, 0);
+}
+
+void harness_open_in(struct harness *h, uint64_t realm)
+{
     memset(h, 0, sizeof(*h));
+    h->realm = realm;
     hf_commands_init();
     strcpy(h->dir, "/tmp/hf-command-XXXXXX"); /* fits; and gcc 14 sees ghosts in snprintf here */
     ck_assert_ptr_nonnull(mkdtemp(h->dir));
@@ -415,8 +423,17 @@ void harness_close(struct harness *h)
 
 /* ---- entries ------------------------------------------------------------------------------------- */
 
+static void create_realm(struct hf_store *s, uint64_t realm)
+{
+    struct hf_realm_note note = {.is_complete = true, .tenant = hf_slice_str("golden")};
+
+    for (unsigned i = 0; i < HF_COUNTS; i++)
+        note.counts[i] = HF_REALM_COUNT_DEFAULT;
+    hf_realm_put(s, realm, HF_REALM_LIVE, &note);
+}
+
 /* out: the last reply. Returns a sum over all of them. */
-static uint32_t apply_entry(struct hf_store *s, const struct hf_log_entry *e, struct hf_reply *out)
+static uint32_t apply_entry(struct hf_store *s, uint64_t realm, const struct hf_log_entry *e, struct hf_reply *out)
 {
     uint32_t sum = 0;
     struct hf_slice bytes = hf_slice(e->data, e->len);
@@ -429,6 +446,8 @@ static uint32_t apply_entry(struct hf_store *s, const struct hf_log_entry *e, st
     hf_store_begin(s, e->index, 1, r.header.stamp_ms);
     if (r.header.has_offset)
         hf_store_set_wall_offset(s, r.header.offset_ms);
+    if (realm != 0 && e->index == 1) /* without an entry of its own, so that revisions are those of the root */
+        create_realm(s, realm);
     hf_store_expire(s, 20);
     for (uint32_t position = 0; hf_entry_next(&r, &op, &payload); position++) {
         const struct hf_command *cmd = hf_command_by_op(op);
@@ -458,7 +477,7 @@ static void append_entry(struct harness *h, struct hf_entry_writer *w, struct hf
     h->log = hf_realloc(h->log, (h->n_log + 1) * sizeof(h->log[0]));
     h->reply_sums = hf_realloc(h->reply_sums, (h->n_log + 1) * sizeof(h->reply_sums[0]));
     hf_entry_writer_free(w);
-    h->reply_sums[h->n_log] = apply_entry(h->store, e, out);
+    h->reply_sums[h->n_log] = apply_entry(h->store, h->realm, e, out);
     h->log[h->n_log++] = e;
 }
 
@@ -479,7 +498,7 @@ static void check_replay(struct harness *h, bool is_discarding, uint64_t cache_b
     struct hf_reply out = {.discard = is_discarding};
 
     for (size_t i = 0; i < h->n_log; i++) {
-        uint32_t sum = apply_entry(again, h->log[i], &out);
+        uint32_t sum = apply_entry(again, h->realm, h->log[i], &out);
 
         /* A node that answers nobody applies the same; one that answers gives the same bytes. */
         ck_assert_uint_eq(sum, is_discarding ? 0 : h->reply_sums[i]);
@@ -542,21 +561,10 @@ static void run_operate(struct harness *h, const struct hf_command *cmd, const s
     hf_reply_free(&op.reply);
 }
 
-struct hf_slice harness_run(struct harness *h, const struct hf_args *args)
+static struct hf_slice run_row(struct harness *h, const struct hf_command *cmd, const struct hf_args *args)
 {
     struct hf_reply *out = reply_of(h);
-    const struct hf_command *cmd;
 
-    out->buf.len = 0;
-    cmd = hf_command_resolve(args, out);
-    if (cmd == NULL && args->at[0].ptr[0] == '_') {
-        cmd = hf_command_internal(args->at[0]);
-        if (cmd != NULL && (cmd->arity < 0 ? args->n < (uint32_t)-cmd->arity : args->n != (uint32_t)cmd->arity))
-            cmd = NULL;
-        out->buf.len = cmd != NULL ? 0 : out->buf.len;
-    }
-    if (harness_multi(h, cmd, args, out))
-        return hf_buf_slice(&out->buf);
     if (cmd->flags & HF_CMD_WRITE) {
         struct hf_entry_writer w = {0};
         bool is_added;
@@ -581,6 +589,52 @@ struct hf_slice harness_run(struct harness *h, const struct hf_args *args)
         ck_assert(out->buf.len == 0 || hf_reply_is_valid(hf_buf_slice(&out->buf)));
     }
     return hf_buf_slice(&out->buf);
+}
+
+static bool needs_realm(const struct harness *h, const struct hf_command *cmd)
+{
+    if (strcmp(cmd->name, HF_COMMAND_IN_READ) == 0)
+        return h->realm != 0;
+    return h->realm != 0 && (cmd->flags & (HF_CMD_READ | HF_CMD_WRITE)) &&
+           (cmd->flags & (HF_CMD_TENANT | HF_CMD_NOGATE)) == HF_CMD_TENANT;
+}
+
+/* Does what the dispatcher does for a tenant's connection. A script's own carrier is kept. */
+static struct hf_slice run_in_realm(struct harness *h, const struct hf_command *cmd, const struct hf_args *args)
+{
+    struct hf_carrier carrier = {0};
+    bool has_carrier =
+        strncmp(cmd->name, HF_COMMAND_IN, strlen(HF_COMMAND_IN)) == 0 && hf_carrier_parse(args->at[1], &carrier);
+    struct harness_words words = {0};
+    uint8_t text[HF_CARRIER_BYTES + 256];
+    struct hf_slice reply;
+
+    carrier.realm = h->realm;
+    harness_push(&words, hf_slice_str(cmd->flags & HF_CMD_READ ? HF_COMMAND_IN_READ : HF_COMMAND_IN));
+    harness_push(&words, hf_slice(text, hf_carrier_print(&carrier, text)));
+    for (uint32_t i = has_carrier ? 2 : 0; i < args->n; i++)
+        harness_push(&words, args->at[i]);
+    reply = run_row(h, hf_command_internal(words.at[0]), &(struct hf_args){words.at, words.n});
+    harness_clear(&words);
+    return reply;
+}
+
+struct hf_slice harness_run(struct harness *h, const struct hf_args *args)
+{
+    struct hf_reply *out = reply_of(h);
+    const struct hf_command *cmd;
+
+    out->buf.len = 0;
+    cmd = hf_command_resolve(args, out);
+    if (cmd == NULL && args->at[0].ptr[0] == '_') {
+        cmd = hf_command_internal(args->at[0]);
+        if (cmd != NULL && (cmd->arity < 0 ? args->n < (uint32_t)-cmd->arity : args->n != (uint32_t)cmd->arity))
+            cmd = NULL;
+        out->buf.len = cmd != NULL ? 0 : out->buf.len;
+    }
+    if (harness_multi(h, cmd, args, out))
+        return hf_buf_slice(&out->buf);
+    return needs_realm(h, cmd) ? run_in_realm(h, cmd, args) : run_row(h, cmd, args);
 }
 
 /* ---- words --------------------------------------------------------------------------------------- */

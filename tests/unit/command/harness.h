@@ -24,6 +24,7 @@ struct harness {
     int64_t clock_ms;  /* the leader's clock; log time follows it at each entry */
     int64_t offset_ms; /* wall clock minus clock_ms; entries carry it while it is not 0 */
     uint64_t seed;
+    uint64_t realm; /* in which the commands that tenants may use run; 0 = the root */
     struct hf_log_entry **log;
     size_t n_log;
     uint32_t *reply_sums; /* of each entry */
@@ -44,6 +45,8 @@ struct harness {
 };
 
 void harness_open(struct harness *h);
+/* The same with the realm of a tenant. Administration still runs in the root. */
+void harness_open_in(struct harness *h, uint64_t realm);
 void harness_close(struct harness *h);
 /* Run a command as client 0, or as a node if clients cannot send it. The flat reply (empty = none) is valid until the
  * next call. */

@@ -10,8 +10,10 @@
  *   @follower   the node is a follower from here on
  *   @alone      the other nodes do not respond, and there is no leader
  *   @quiet      omit the next reply, which is long or differs between the stores; it must not be an error
+ *   @root       the next reply differs in a tenant; there the command runs in the root, and its reply is ignored
  *
- * After each script its log is applied to a second store, which must reach the same state. */
+ * After each script its log is applied to a second store, which must reach the same state. With HF_TEST_TENANT,
+ * the scripts run in the realm of a tenant. */
 #include "local/local.h"
 #include "suites.h"
 
@@ -36,6 +38,16 @@ static const char *const scripts[] = {
 #endif
 };
 #define N_SCRIPTS (sizeof(scripts) / sizeof(scripts[0]))
+
+static uint64_t realm_of(const char *script)
+{
+    static const char *const administration[] = {"cluster", "follow", "server", "tenant"};
+
+    for (size_t i = 0; i < sizeof administration / sizeof administration[0]; i++)
+        if (strcmp(script, administration[i]) == 0)
+            return 0;
+    return getenv("HF_TEST_TENANT") != NULL ? 65537 : 0;
+}
 
 static char *read_text(const char *path)
 {
@@ -100,13 +112,13 @@ static void put_answer(struct hf_buf *trace, const char *text)
 }
 
 /* The script with the answers that were really given. */
-static void run_script(const char *script, struct hf_buf *trace)
+static void run_script(const char *script, uint64_t realm, struct hf_buf *trace)
 {
     struct harness h;
     struct hf_buf text = {0};
-    bool in_answer = false, is_quiet = false;
+    bool in_answer = false, is_quiet = false, is_ignored = false;
 
-    harness_open(&h);
+    harness_open_in(&h, realm);
     for (const char *p = script; *p != '\0';) {
         size_t n = strcspn(p, "\n");
         char *line = hf_malloc(n + 1);
@@ -119,18 +131,24 @@ static void run_script(const char *script, struct hf_buf *trace)
             in_answer = line[0] == '>';
             if (strcmp(line, "@quiet") == 0)
                 is_quiet = true;
+            else if (strcmp(line, "@root") == 0)
+                h.realm = 0;
             else if (line[0] == '@')
                 run_directive(&h, line);
             if (line[0] == '>') {
                 harness_run_line(&h, line + 1, &text);
-                if (!is_quiet)
-                    put_answer(trace, (char *)text.data);
-                else
+                is_ignored = h.realm != realm;
+                h.realm = realm;
+                if (is_quiet)
                     ck_assert_msg(strncmp((char *)text.data, "(error)", 7) != 0, "%s: %s", line, (char *)text.data);
+                else if (!is_ignored)
+                    put_answer(trace, (char *)text.data);
                 is_quiet = false;
             }
         } else {
             ck_assert_msg(in_answer, "an answer to nothing: %s", line);
+            if (is_ignored)
+                hf_buf_printf(trace, "%s\n", line);
         }
         hf_free(line);
     }
@@ -172,7 +190,7 @@ START_TEST(test_script_gives_its_answers)
 
     script_path(path, sizeof(path), scripts[_i]);
     script = read_text(path);
-    run_script(script, &trace);
+    run_script(script, realm_of(scripts[_i]), &trace);
     if (is_rewriting) {
         write_text(path, (char *)trace.data);
         hf_free(script);
