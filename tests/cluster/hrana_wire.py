@@ -31,7 +31,9 @@ class Stream:
                           None if body is None else json.dumps(body).encode(), self.headers)
         response = self.http.getresponse()
         data = response.read()
-        return response.status, json.loads(data) if response.getheader("Content-Type") == "application/json" else data
+        is_json = response.getheader("Content-Type") == "application/json"
+        is_cursor = response.status == 200 and path.endswith("/cursor")  # a document on each line
+        return response.status, json.loads(data) if is_json and not is_cursor else data
 
     def send(self, *requests):
         body = json.dumps({"baton": self.baton, "requests": requests})
