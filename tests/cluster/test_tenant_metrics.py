@@ -3,10 +3,11 @@
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_tenant_metrics.py [part of a test's name ...]"""
 import concurrent.futures
 import json
+import pathlib
 import re
 
 from browser import Page, code_of
-from harness import Cluster, at, run_tests, tool, wait_for
+from harness import Cluster, at, need_crash_points, run_tests, tool, wait_for
 from shards import Sharded
 from tenants import create, error_of, info, listing, login, name_in, staged
 
@@ -102,6 +103,22 @@ def test_the_log_names_the_tenant_of_a_script():
         node.call("CONFIG", "SET", "script-steps", 100000)
         assert error_of(login(node, "acme"), "EVAL", "while true do end", 0)
         wait_for("the line", lambda: re.search("exceeded a limit.* tenant=acme", node.log_text()))
+
+
+def test_the_log_names_the_tenant_of_a_stalled_entry():
+    need_crash_points()
+    c = Cluster(1)
+    node, hold = c.nodes[0], pathlib.Path(c.dir, "apply-marked")
+    node.env.update(HOLDFAST_MARKED_APPLY="poison", HOLDFAST_HOLD_DIR=c.dir)
+    with c:
+        create(node, "acme")
+        conn = node.conn()
+        conn.call("HF.TENANT", "USE", "acme")
+        hold.touch()
+        conn.send("SET", "k", "poison")
+        node.wait_log(" tenant=acme ms=")
+        hold.unlink()
+        assert conn.read() == "OK"
 
 
 def run_in(page, tenant, *lines, path="/ui/run"):
