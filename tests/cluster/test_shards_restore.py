@@ -96,7 +96,7 @@ def test_tenants_return_to_an_empty_shard_above_their_lost_offsets():
         restore(node, 1, "empty", other).start()
         samples[0].check_empty(other)
         succeed("tenant", "import", samples[0].name, saved, "--yes", *at(other))
-        succeed("import", "--tenant", samples[1].name, saved, "--keys", "--tables", "--topic", "*", *at(other))
+        succeed("import", "--tenant", samples[1].name, saved, "--keys", "--table", "*", "--topic", "*", *at(other))
         for sample in samples:
             assert sample.step(other) > lost
             sample.check(other)

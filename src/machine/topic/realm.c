@@ -2,6 +2,7 @@
 #include "topic/realm.h"
 
 #include "command/args.h"
+#include "command/common_head.h"
 #include "command/feed.h"
 #include "records/remote.h"
 #include "topic/fence.h"
@@ -136,7 +137,7 @@ void realms_end_recovery(struct hf_apply_ctx *cx, const struct catalog *root)
         return;
     hf_store_u64(value, last);
     put_string(cx, RECOVERED_KEY, hf_slice(value, sizeof value));
-    if (load_restores(cx->store, NULL) >= 0)
+    if (load_restores(cx->store, NULL) > 0)
         return;
     create_root_rows(cx); /* no realm of the source had written, so only the root has noted the recovery */
     hf_broker_note_restore(cx, root->offset_floor / HF_OFFSET_STEP, 0);
@@ -149,7 +150,8 @@ static bool is_recovered(struct hf_store *s)
 {
     uint64_t realm = hf_store_enter(s, 0);
     struct hf_row row;
-    bool is = hf_store_get(s, RECOVERED_KEY, &row) && realm <= hf_load_u64(row.value.ptr);
+    bool is = hf_common_recovery(s).generation != 0 ||
+              (hf_store_get(s, RECOVERED_KEY, &row) && realm <= hf_load_u64(row.value.ptr));
 
     (void)hf_store_enter(s, realm);
     return is;
@@ -174,6 +176,7 @@ static void leave_gap(struct hf_apply_ctx *cx, const uint8_t restore[RESTORE_BYT
     if ((n_steps != 0 || n_offsets != 0) && is_recovered(cx->store)) {
         struct catalog c = catalog_get(cx->store);
 
+        c.restored_ms = (int64_t)hf_load_u64(restore) + 1; /* without it, the id is not stored */
         c.restored_id = UINT64_MAX;
         catalog_put(cx, &c);
     }
