@@ -3,6 +3,7 @@
 #include "topic/handlers.h"
 
 #include "topic/fence.h"
+#include "topic/realm.h"
 
 #define COUNT_DEFAULT 100
 #define LOADED_MAX    (2 * (int64_t)HF_FETCH_BYTES_MAX)
@@ -142,10 +143,12 @@ static void fetch_partition(struct fetch *f, const struct partition *p, int64_t 
         swap_totals(f);
 }
 
-/* A position in the gap that the next batch will leave is valid: it is from before a restore. */
+/* A position in the gap that the next batch will leave is valid: it is from before a restore. A realm that has
+ * not applied the restore yet does not know the end of that gap. */
 static bool is_in_range(struct hf_store *s, const struct partition *p, int64_t offset)
 {
-    return offset >= p->first && (offset <= p->end || offset <= fence_next_offset(s, p));
+    return offset >= p->first &&
+           (offset <= p->end || offset <= fence_next_offset(s, p) || hf_broker_realm_is_behind(s));
 }
 
 static void reply_name(struct hf_reply *out, struct hf_buf *scratch, struct hf_slice topic, int64_t index)
