@@ -5,6 +5,7 @@
 #include "base/words.h"
 #include "batch/batch.h"
 #include "command/ops.h"
+#include "command/tenant_events.h"
 #include "common/common.h"
 #include "coord/edit.h"
 #include "coord/once.h"
@@ -14,7 +15,9 @@
 #include "script/cache.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
+#include "tenant/tenant.h"
 #include "topic/ops.h"
+#include "topic/realm.h"
 
 #include <check.h>
 #include <glob.h>
@@ -428,6 +431,31 @@ static void render_shards(void)
     hf_buf_free(&payload);
 }
 
+static void render_realms(void)
+{
+    struct hf_buf payload = {0};
+
+    expect(HF_OP_TENANT_COMPLETE, hf_slice_str(""), "HF.TENANT COMPLETE");
+    expect(HF_OP_REALM_RESTORED, hf_slice_str(""), "!_REALM-RESTORED");
+    hf_buf_put_u64(&payload, 7);
+    expect(HF_OP_SQL_REALM, hf_buf_slice(&payload), "!_SQL-REALM 7");
+    expect(HF_OP_REALMS_DELETE, hf_buf_slice(&payload), "!_REALMS-DELETE");
+
+    payload.len = 0;
+    hf_buf_put_slice(&payload, hf_slice_str("acme"));
+    hf_buf_put_u64(&payload, 7);
+    hf_buf_put_slice(&payload, hf_slice_str("KEA"));
+    expect(HF_OP_TENANT_EVENTS, hf_buf_slice(&payload), "_TENANT-EVENTS acme 7 KEA");
+
+    payload.len = 0;
+    hf_buf_put_slice(&payload, hf_slice_str("acme"));
+    hf_buf_put_u64(&payload, 0);
+    hf_buf_put_u64(&payload, 7);
+    hf_buf_put_slice(&payload, hf_slice_str(HASH));
+    expect(HF_OP_TENANT_SWITCH, hf_buf_slice(&payload), "HF.TENANT SWITCH acme 0 7");
+    hf_buf_free(&payload);
+}
+
 START_TEST(every_op_is_rendered)
 {
     round_trip_golden();
@@ -435,6 +463,7 @@ START_TEST(every_op_is_rendered)
     render_binary_payloads();
     render_sql();
     render_shards();
+    render_realms();
     for (unsigned i = 1; i < HF_OP_LIMIT; i++) {
         uint16_t op = (uint16_t)i;
         const struct hf_command *row = hf_command_by_op(op);

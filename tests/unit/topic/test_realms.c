@@ -37,7 +37,7 @@ START_TEST(the_first_write_applies_all_restores_once)
     expect("OK", "_restored-gap 20");
 
     fx.realm = 1;
-    expect_part("[]", "HF.FETCH t 0 50");
+    expect_part("[\\x00\\x00", "HF.FETCH t 0 50"); /* no error */
     expect("[0 121]", "HF.PRODUCE t VALUE a");
     expect("[]", "_txn-list 0 -1");
     expect("OK", "_realm-restored");
