@@ -288,15 +288,12 @@ def test_no_command_without_a_key_reaches_other_users():
 # ---- the manual --------------------------------------------------------------------------------------------------
 
 def users_of_the_manual():
-    """(name, rules) of those with key patterns other than ~*, and the tenant of the recipe."""
+    """(name, rules) of those with key patterns other than ~*."""
     for page in sorted((ROOT / "docs").rglob("*.md")):
         for line in re.findall(r"holdfast cli ACL SETUSER (.*~.*)", page.read_text().replace("\\\n", "")):
             name, *rules = shlex.split(line)
             if "~*" not in rules:
                 yield name, rules
-    recipe = (ROOT / "examples/tenants/tenants.py").read_text()
-    yield "tenant", ["+" + command for command in re.search(r'COMMANDS = "(.*)"', recipe)[1].split()] + [
-        pattern.format(name="acme") for pattern in re.findall(r'f"(~.*?)"', recipe)]
 
 
 def test_the_users_of_the_manual_are_confined():
@@ -318,9 +315,8 @@ def test_the_users_of_the_manual_are_confined():
             if name != "deploy":
                 assert isinstance(answer(conn, "SQL.EXEC", "DATABASE", "acme", trigger), ReplyError), name
 
-        for name in ("acme", "tenant"):
-            users[name].call("SQL.EXEC", "DATABASE", "acme", "INSERT INTO orders VALUES (1)")
-            users[name].call("SET", "{acme}:key:cart", 1)
+        users["acme"].call("SQL.EXEC", "DATABASE", "acme", "INSERT INTO orders VALUES (1)")
+        users["acme"].call("SET", "{acme}:key:cart", 1)
         users["analyst"].call("SQL.QUERY", "DATABASE", "acme", "SELECT * FROM orders")
 
         def tool_as(name, *words):

@@ -54,6 +54,12 @@ def test_examples_for_databases_in_the_tool():
     check("operate/cli-databases.md", before=up, rewrite="--rewrite" in sys.argv)
 
 
+def test_examples_for_tenants():
+    up = "deploy/cluster up; until holdfast status | grep 'feature level [7-9]'; do sleep 0.05; done"
+    check("use/tenants.md", before=up, rewrite="--rewrite" in sys.argv)
+    check("operate/tenants.md", before=up, rewrite="--rewrite" in sys.argv)
+
+
 def test_examples_with_redis():
     if shutil.which("redis-server") is None:
         raise Skip("no redis-server here")
@@ -109,7 +115,7 @@ def unknown_names(text, commands):
             usage = help_of(HOLDFAST, "bench", "topic")
         if word and subcommand == "archive":
             usage += help_of(HOLDFAST, "archive", word[1]) or ""
-        if word and subcommand in ("archive", "backup", "database", "dev", "group", "member", "topic"):
+        if word and subcommand in ("archive", "backup", "database", "dev", "group", "member", "tenant", "topic"):
             # The help has each word at the start of a line, in a usage line, or after another one, as in "; resume N".
             if not re.search(rf"(?m)(^  |holdfast {subcommand} ){word[1]}(\s|$)|; +{word[1]} N\b", usage):
                 yield f"holdfast {subcommand} {word[1]}"

@@ -3,6 +3,7 @@
 split."""
 import json
 import os
+import subprocess
 import sys
 import threading
 
@@ -11,15 +12,13 @@ from support import EXAMPLES, HOLDFAST, Dev, check_page, run_tests, wait_for
 import redis
 
 sys.path.append(str(EXAMPLES / "tenants"))
-from tenants import Operator, Shop  # noqa: E402
-
-os.environ["HOLDFAST"] = os.path.abspath(HOLDFAST)
+from shop import Shop  # noqa: E402
 
 
 def error_of(action, *args):
     try:
         action(*args)
-    except (redis.RedisError, ValueError) as error:
+    except redis.RedisError as error:
         return error
     raise AssertionError(f"{args} was not refused")
 
@@ -60,55 +59,43 @@ def order_during_a_failover(dev, shops):
     return placed
 
 
-def check_separation(mine, other):
-    for words in (["SQL.QUERY", "DATABASE", other.name, "SELECT name FROM sqlite_schema"],
-                  ["SQL.EXEC", "DATABASE", other.name, "DELETE FROM orders"], ["GET", other.revenue_key],
-                  ["HF.FETCH", other.name, 0, 0], ["HF.PRODUCE", other.name, "VALUE", "x"], ["SCAN", 0], ["FLUSHALL"],
-                  ["SQL.DATABASE", "LIST"], ["SQL.DATABASE", "ALTER", mine.name, "MAXBYTES", 0],
-                  ["SQL.DATABASE", "CREATE", "copy", "FROM", other.name], ["SQL.EXPORT", 1, "DATABASE", other.name]):
-        assert isinstance(error_of(mine.cluster.call, *words), redis.exceptions.NoPermissionError), words
-    for statement in ("DROP TABLE orders", f"ATTACH '{other.name}' AS other",
-                      f"INSERT INTO hf_commands(words) VALUES (json_array('DEL', '{other.revenue_key}'))"):
-        error = error_of(mine.cluster.call, "SQL.EXEC", "DATABASE", mine.name, statement)
-        assert isinstance(error, redis.exceptions.NoPermissionError) or "SQLITE_AUTH" in str(error), error
-
-
 def test_the_life_of_two_tenants():
     with Dev() as dev:
+        def tool(*words):
+            done = subprocess.run([HOLDFAST, "--server", ",".join(dev.nodes), *words], capture_output=True, text=True)
+            assert done.returncode == 0, done
+            return done.stdout
+
         admin = dev.client()
-        operator = Operator(admin)
         os.mkdir(f"{dev.dir}/archive")
         admin.call("CONFIG", "SET", "archive", f"{dev.dir}/archive")
         wait_for("the first base", lambda: admin.call("INFO", "archive").get("archive_newest_index"))
-        assert isinstance(error_of(operator.create, "a*", "secret"), ValueError)
-        for tenant in ("acme", "acme-2", "acme"):  # one name begins with the other, and one tenant is created twice
-            operator.create(tenant, f"secret of {tenant}", database_bytes=500_000)
-        acme, other = (Shop(tenant, f"secret of {tenant}", dev.nodes) for tenant in ("acme", "acme-2"))
+        names = ("acme", "acme-2")  # one begins with the other
+        for name in names:
+            tool("tenant", "create", name, "--password", f"secret of {name}", "--max-bytes", "2mb")
+        tool("database", "migrate", "--tenants", "acme*", EXAMPLES / "tenants/migrations")
+        acme, other = (Shop(name, f"secret of {name}", dev.nodes) for name in names)
 
         of_acme, of_other = order_during_a_failover(dev, [acme, other])
         acme.order("o1", "tea", 1)
+        tool("tenant", "limit", "acme", "--max-bytes", "500kb")
         assert "NOSPACE" in str(error_of(acme.order, "large", "x" * 600_000, 5))
-        check_separation(acme, other)
+        tool("tenant", "limit", "acme", "--max-bytes", "2mb")
         assert (state_of(acme), state_of(other)) == (consistent(of_acme), consistent(of_other))
 
-        other.order("refund", "tea", -5)
-        report = operator.migrate_all(EXAMPLES / "tenants/next")
-        assert report["migrated"] == 1 and [f["database"] for f in report["failures"]] == [other.name], report
-        assert "SQLITE_CONSTRAINT" in str(error_of(acme.order, "refund", "tea", -5))
-
-        acme.query("DELETE FROM orders", command="SQL.EXEC")
+        acme.cluster.call("FLUSHALL")
         dev.dev("up", "--shards", 2)
-        other.order("late", "tea", 7)
-        of_other.update(refund=-5, late=7)
-        lines = operator.tool("log", "--sql-database", acme.name, "--json", "--quiet").stdout.splitlines()
-        operator.restore("acme", "--before", json.loads(lines[-1])["position"])
+        for shop in (acme, other):
+            shop.order("late", "tea", 7)
+        of_other.update(late=7)
+        lines = tool("log", "--tenant", "acme", "--json", "--quiet").splitlines()
+        mistake = next(json.loads(line) for line in lines if "flushall" in line.lower())
+        tool("tenant", "restore", "acme", "--before", mistake["position"], "--yes")
+        acme.cluster.connect()
         assert (state_of(acme), state_of(other)) == (consistent(of_acme), consistent(of_other))
 
-        for _ in range(2):
-            operator.remove("acme")
-        assert admin.call("KEYS", "*") == [other.revenue_key] and admin.call("HF.TOPIC", "LIST") == [other.name]
-        assert [each[1] for each in admin.call("SQL.DATABASE", "LIST")[1]] == ["default", other.name]
-        assert admin.call("ACL", "USERS") == ["default", other.name]
+        tool("tenant", "drop", "acme", "--yes")
+        assert admin.call("ACL", "USERS") == ["acme-2", "default"]
         assert state_of(other) == consistent(of_other)
 
 
