@@ -67,6 +67,12 @@ struct hf_budget hf_budget_of(struct hf_store *s);
  * reply is an error, and cx->is_refused is set. */
 void hf_apply_request(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in,
                       struct hf_reply *out);
+/* The context of a READ that is nested in a write: one with is_in_entry, and without is_in_script. */
+struct hf_nested_read {
+    struct hf_read_ctx cx;
+    struct hf_apply_ctx *request;
+    bool is_heard; /* its reply is used on this node */
+};
 /* Calls row->read within an entry. It changes nothing and may run on one node only, so it has a meter of its own, and
  * exceeding that only replaces its reply. */
 void hf_apply_metered_read(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_read_ctx *read,

@@ -252,11 +252,13 @@ void hf_reply_left_out(const struct hf_apply_ctx *cx, struct hf_reply *out)
 
 static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    struct hf_read_ctx read = {.store = cx->store,
-                               .seed = hf_prng_next(&cx->prng),
-                               .bytes_max = HF_NEST_REPLY_BYTES_MAX,
-                               .is_in_entry = true,
-                               .reads = cx->reads};
+    struct hf_nested_read read = {.cx = {.store = cx->store,
+                                         .seed = hf_prng_next(&cx->prng),
+                                         .bytes_max = HF_NEST_REPLY_BYTES_MAX,
+                                         .is_in_entry = true,
+                                         .reads = cx->reads},
+                                  .request = cx,
+                                  .is_heard = !out->discard};
     struct hf_reply none = {0};
     struct hf_args words = {.n = hf_read_u32(in)};
     const struct hf_command *row = NULL;
@@ -266,7 +268,7 @@ static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     /* Below this level, read-only scripts ran here with the rights of `default`, and HF.ONCE has stored their replies.
      */
     if (hf_store_level(cx->store) >= HF_LEVEL_CORRECTIONS)
-        read.user = cx->user;
+        read.cx.user = cx->user;
     /* Each word has at least its length. */
     if (in->failed || words.n == 0 || words.n > hf_reader_left(in) / 4) {
         in->failed = true;
@@ -282,9 +284,11 @@ static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     else if (hf_realm_forbids(cx->store, row))
         hf_realm_refuse_row(row, out);
     else if (!out->discard)
-        hf_apply_metered_read(cx, row, &read, &words, out);
+        hf_apply_metered_read(cx, row, &read.cx, &words, out);
+    else if (row->doc.group == HF_GROUP_SCRIPTING && hf_store_entered(cx->store) != 0) /* R588 */
+        hf_apply_metered_read(cx, row, &read.cx, &words, &none);
     /* On all nodes alike, so that a transaction with HF.ONCE can not take the memory of every one of them. */
-    if (read.is_too_long) {
+    if (read.cx.is_too_long) {
         out->buf.len = start;
         hf_reply_left_out(cx, out);
     }

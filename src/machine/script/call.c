@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/args.h"
+#include "command/budget.h"
 #include "command/carrier.h"
 #include "command/feed.h"
 #include "command/limit.h"
@@ -44,6 +45,7 @@ struct world {
     struct hf_store *store;
     struct hf_apply_ctx *apply; /* NULL: a read */
     struct hf_read_ctx *read;
+    struct hf_apply_ctx *sharing; /* the request whose scripts share their steps, or NULL */
     struct hf_prng prng;
     struct hf_plan plan;
     uint32_t level;
@@ -407,7 +409,7 @@ static bool run_with_rest(struct hf_apply_ctx *cx, struct script_call *call, str
         call->steps_max = steps_max;
         cx->sql_rows.revision = cx->revision;
         cx->sql_rows.steps = used + call->start_steps + call->steps;
-        if (!has_exceeded(call, "script-steps"))
+        if (!has_exceeded(call, "script-steps") || (used == 0 && !cx->sql_rows.are_running))
             return is_answered;
     }
     call->exceeded = "script-steps";
@@ -452,8 +454,8 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     w->confinement = (struct hf_confinement){.store = w->store, .user = w->user_name, .is_heard = is_heard};
     hf_confine_script(&w->confinement, r->keys, r->n_keys);
     hf_monitored_begin(&w->monitored, w->store, r->name);
-    if (w->apply && (w->apply->sql_rows.are_running || code.realm != 0))
-        is_answered = run_with_rest(w->apply, &call, out);
+    if (w->sharing)
+        is_answered = run_with_rest(w->sharing, &call, out);
     else
         is_answered = script_run(&call, w->is_in_entry, out);
     if (w->has_less_memory && has_exceeded(&call, "script-memory")) {
@@ -493,6 +495,8 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
         cx->is_refused = true;
         return false;
     }
+    if (cx->sql_rows.are_running || hf_store_entered(cx->store) != 0)
+        w.sharing = cx;
     saved = hf_apply_save(cx);
     if (run(&w, request, hf_prng_next(&cx->prng), is_heard, &is_code_right, &own) && hf_store_fits(cx->store, 0)) {
         hf_apply_keep(cx);
@@ -508,9 +512,16 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
 void script_read(struct hf_read_ctx *cx, const struct script_request *request, struct hf_reply *out)
 {
     struct world w = {.store = cx->store, .read = cx, .is_read_only = true};
-    bool is_code_right;
+    bool is_heard = true, is_code_right;
 
-    (void)run(&w, request, cx->seed, true, &is_code_right, out);
+    if (cx->is_in_entry && hf_store_entered(cx->store) != 0) { /* R588 */
+        const struct hf_nested_read *nested = HF_CONTAINER_OF(cx, struct hf_nested_read, cx);
+
+        HF_ASSERT(!cx->is_in_script);
+        w.sharing = nested->request;
+        is_heard = nested->is_heard;
+    }
+    (void)run(&w, request, cx->seed, is_heard, &is_code_right, out);
 }
 
 /* ---- words ----------------------------------------------------------------------------------------- */

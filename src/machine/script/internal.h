@@ -45,10 +45,10 @@
 #define SCRIPT_IMAGES_BYTES_MAX (32u << 20) /* their total size, unless there is only one */
 
 struct compiled {
-    uint64_t realm;
     uint8_t id[20];
-    bool is_there, is_legacy, counts_collector;
-    uint64_t used; /* greater = more recently used */
+    bool is_there, is_legacy, counts_collector, is_library, is_of_tenants;
+    struct hf_buf text; /* only with is_of_tenants */
+    uint64_t used;      /* greater = more recently used */
     struct script_image image;
 };
 

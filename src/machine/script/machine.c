@@ -345,9 +345,20 @@ static bool compile(struct machine *m, const struct script_code *code, struct hf
 
 static void forget(struct machine *m, struct compiled *c)
 {
-    m->compiled_bytes -= c->image.len;
+    m->compiled_bytes -= c->image.len + c->text.len;
+    hf_buf_free(&c->text);
     script_image_free(&c->image);
     c->is_there = false;
+}
+
+/* Tenants share compiled code, because many run the same libraries. They do not trust each other, and SHA-1 has
+ * collisions, so the text is compared too. */
+static bool is_compiled(const struct compiled *c, const struct script_code *code)
+{
+    if (!c->is_there || memcmp(c->id, code->id.ptr, sizeof c->id) != 0 || c->is_legacy != code->is_legacy ||
+        c->counts_collector != code->counts_collector || c->is_of_tenants != (code->realm != 0))
+        return false;
+    return !c->is_of_tenants || (c->is_library == code->is_library && hf_slice_eq(hf_buf_slice(&c->text), code->text));
 }
 
 /* The place of this code, which may be there already, or one that was free or unused for longest. */
@@ -356,8 +367,7 @@ static struct compiled *find_compiled(struct machine *m, const struct script_cod
     struct compiled *unused = &m->compiled[0];
 
     for (struct compiled *c = m->compiled; c < m->compiled + SCRIPT_IMAGES_MAX; c++) {
-        if (c->is_there && c->realm == code->realm && c->is_legacy == code->is_legacy &&
-            c->counts_collector == code->counts_collector && memcmp(c->id, code->id.ptr, sizeof c->id) == 0)
+        if (is_compiled(c, code))
             return c;
         if (unused->is_there && (!c->is_there || c->used < unused->used))
             unused = c;
@@ -367,15 +377,19 @@ static struct compiled *find_compiled(struct machine *m, const struct script_cod
     return unused;
 }
 
-static void keep_compiled(struct machine *m, struct compiled *c, const uint8_t *id)
+static void keep_compiled(struct machine *m, struct compiled *c, const struct script_code *code)
 {
     script_image_save(m->heap, &c->image);
-    memcpy(c->id, id, sizeof c->id);
+    memcpy(c->id, code->id.ptr, sizeof c->id);
+    c->is_library = code->is_library;
+    c->is_of_tenants = code->realm != 0;
+    if (c->is_of_tenants)
+        hf_buf_put(&c->text, code->text.ptr, code->text.len);
     c->is_there = true;
     c->is_legacy = m->sandbox->is_legacy;
     c->counts_collector = m->counts_collector;
     c->used = ++m->n_runs;
-    m->compiled_bytes += c->image.len;
+    m->compiled_bytes += c->image.len + c->text.len;
     while (m->compiled_bytes > SCRIPT_IMAGES_BYTES_MAX) {
         struct compiled *oldest = c;
 
@@ -398,8 +412,7 @@ static const struct script_image *get_compiled(struct machine *m, const struct s
     if (!c->is_there) {
         if (!compile(m, code, out))
             return NULL;
-        keep_compiled(m, c, code->id.ptr);
-        c->realm = code->realm;
+        keep_compiled(m, c, code);
     }
     c->used = ++m->n_runs;
     m->sandbox = &m->sandboxes[code->is_legacy];

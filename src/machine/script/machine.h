@@ -31,7 +31,7 @@
 struct script_code {
     struct hf_slice id;   /* unique: the SHA-1 of the text */
     struct hf_slice text; /* without the #! line, but with its line break */
-    uint64_t realm;       /* tenants share no compiled code, whose speed would reveal what another has run */
+    uint64_t realm;       /* in which it runs */
     bool is_library;
     bool is_legacy;        /* the cluster is below level 5: Lua and its libraries behave as in release 0.2.0 */
     bool counts_collector; /* the cluster has HF_LEVEL_COLLECTOR */
