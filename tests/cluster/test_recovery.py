@@ -22,6 +22,7 @@ from operations import (SMALL, cut_journals, dies, fill, finish, points, refuses
                         wait_caught_up, wait_role)
 from replies import done
 from tenant_sample import Sample
+from tenants import create as create_tenant
 
 MANUAL = ["--auto-repair", "no"]
 
@@ -177,6 +178,7 @@ def test_backup_is_restored_into_a_new_cluster():
         load.wait(200)
         second = os.path.join(c.dir, "second.hf")
         told = backup(follower, second, "--node", f"127.0.0.1:{follower.port}")
+        lost_realm = create_tenant(c.leader(), "late")
         load.wait(300)
         stop.set()
         sampler.join()
@@ -242,6 +244,7 @@ def test_backup_is_restored_into_a_new_cluster():
             ledger.verify_past(node, moment)
         first.kill()  # the others have the tenant only from a copy of the state
         tenant.check_writable(fresh.leader())
+        assert create_tenant(fresh.leader(), "late") > lost_realm, "R580"
 
 
 # ---- lost quorum --------------------------------------------------------------------------------------------

@@ -227,8 +227,7 @@ static bool may_have_set_password(const struct hf_dispatch_req *req)
 
     if (req->command->op == HF_OP_TENANT_CREATE)
         return error.len == 0 || hf_has_prefix_str(error, "ERR tenant '");
-    return error.len == 0 && (req->command->op == HF_OP_ACL_SETUSER || req->command->op == HF_OP_TENANT_CREATE ||
-                              req->command->op == HF_OP_TENANT_SWITCH || req->command->op == HF_OP_TENANT_SWITCH);
+    return error.len == 0 && (req->command->op == HF_OP_ACL_SETUSER || req->command->op == HF_OP_TENANT_SWITCH);
 }
 
 static void await_verifiers(struct hf_net_request *request, const struct hf_args *args)
