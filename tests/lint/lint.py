@@ -97,7 +97,7 @@ LAYERS = {
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
         "reaper": "apply command dispatch mesh tenant",
-        "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp "
+        "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp tenant "
                    "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh "
                    "placement reaper route",
     },
@@ -157,6 +157,7 @@ PUBLIC = {
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_grants realm_pages "
+             "realm_garbage "
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote",
     "dialect": "computed dialect",

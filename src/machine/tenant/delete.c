@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "command/common_head.h"
 #include "command/stored_map.h"
+#include "store/realm_garbage.h"
 #include "store/realm_grants.h"
 #include "store/realm_pages.h"
 #include "tenant/internal.h"
@@ -89,6 +90,22 @@ void tenant_apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     }
     hf_free(map);
     hf_reply_int(out, (int64_t)realm);
+}
+
+bool hf_realms_are_reaped(struct hf_store *s, int64_t until_ms, uint64_t *cursor)
+{
+    for (unsigned n = 0; n < STEP_VISITS_MAX; n++) {
+        uint64_t realm = hf_store_realm_next(s, HF_REALMS_GARBAGE, *cursor);
+        struct hf_realm_note note;
+
+        if (realm == 0)
+            return true;
+        if ((hf_realm_note(s, realm, &note) == HF_REALM_DEAD && note.written_ms <= until_ms) ||
+            hf_store_realm_flushed_ms(s, realm) <= until_ms)
+            break;
+        *cursor = realm;
+    }
+    return false;
 }
 
 static bool can_delete(struct hf_store *s, const struct hf_map *map)

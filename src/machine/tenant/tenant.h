@@ -35,5 +35,8 @@ struct hf_realms_due {
 };
 /* On the thread that has the store; now_ms is a log time. */
 struct hf_realms_due hf_realms_due(struct hf_store *s, int64_t now_ms);
+/* Reports whether all that was flushed or dropped until this log time is deleted. A call checks a part of the realms,
+ * and advances *cursor, which is 0 at first. Later garbage does not count, because there may always be some. */
+bool hf_realms_are_reaped(struct hf_store *s, int64_t until_ms, uint64_t *cursor);
 
 #endif

@@ -17,7 +17,7 @@
 #include "base/worker.h"
 #include "command/hidden.h"
 #include "command/operation.h"
-#include "store/realms.h"
+#include "tenant/tenant.h"
 #include "value/read.h"
 
 #include <inttypes.h>
@@ -32,6 +32,13 @@
 #define ASIDE_PREFIX     "damaged-"
 
 enum step { IDLE, SYNCING, EXPIRING, DELETING, JOURNAL, REWRITING, COPIES };
+
+struct reaping {
+    struct hf_state_read read;
+    uint64_t request, cursor;
+    int64_t until_ms;
+    bool is_done;
+};
 
 struct hf_compaction {
     struct hf_env *env;
@@ -54,9 +61,8 @@ struct hf_compaction {
     unsigned n_syncs_failed;
 
     /* expiring */
-    struct hf_state_read read;
-    uint64_t read_for,
-        reaped_for; /* the requests for which realms are being checked, and have had no garbage; 0 = none */
+    struct reaping reaping; /* belongs to the state thread while is_reading */
+    bool is_reading;
 
     /* deleting */
     struct hf_worker worker;
@@ -137,30 +143,37 @@ static bool is_synced(const struct hf_compaction *c)
 
 static void read_garbage(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    (void)args;
-    hf_reply_int(out, (int64_t)hf_store_realm_count(cx->store, HF_REALMS_GARBAGE));
+    struct reaping *r = HF_CONTAINER_OF(args, struct reaping, read.args);
+
+    (void)out;
+    r->is_done = hf_realms_are_reaped(cx->store, r->until_ms, &r->cursor);
 }
 
 static void on_garbage(struct hf_state_read *read)
 {
     struct hf_compaction *c = read->data;
 
-    if (!read->is_failed && hf_value_int(hf_buf_slice(&read->reply.buf)) == 0)
-        c->reaped_for = c->read_for;
-    c->read_for = 0;
+    if (read->is_failed)
+        c->reaping.request = 0;
+    c->is_reading = false;
     hf_reply_free(&read->reply);
 }
 
 static bool are_realms_reaped(struct hf_compaction *c)
 {
     static const struct hf_command row = {.name = "_garbage", .flags = HF_CMD_READ, .read = read_garbage};
+    struct reaping *r = &c->reaping;
 
-    if (c->reaped_for != c->requested && c->read_for == 0) {
-        c->read_for = c->requested;
-        c->read = (struct hf_state_read){.data = c, .cb = on_garbage, .command = &row, .is_bounded = true};
-        hf_state_read(c->parts.state, &c->read);
-    }
-    return c->reaped_for == c->requested;
+    if (c->is_reading)
+        return false;
+    if (r->request != c->requested)
+        *r = (struct reaping){.request = c->requested, .until_ms = c->purge_ms};
+    if (r->is_done)
+        return true;
+    c->is_reading = true;
+    r->read = (struct hf_state_read){.data = c, .cb = on_garbage, .command = &row, .is_bounded = true};
+    hf_state_read(c->parts.state, &r->read);
+    return false;
 }
 
 /* ---- files that were set aside --------------------------------------------------------------------- */

@@ -141,6 +141,7 @@ static bool check_head(uint64_t *sum, uint64_t realm, struct hf_slice value)
 static bool check_own(uint64_t *sum, uint64_t realm, enum hf_type type, struct hf_slice name, struct hf_slice value)
 {
     struct item_sum items;
+    enum hf_type set_type;
     enum own_row letter;
 
     if (name.len != OWN_NAME_BYTES)
@@ -148,7 +149,8 @@ static bool check_own(uint64_t *sum, uint64_t realm, enum hf_type type, struct h
     letter = (enum own_row)name.ptr[0];
     if (letter == OWN_HEAD)
         return type == HF_TYPE_STRING && check_head(sum, realm, value);
-    if (type != (letter == OWN_LIST ? HF_TYPE_STREAM : HF_TYPE_SET) || value.len < SUM_BYTES)
+    set_type = letter == OWN_FLUSHED ? HF_TYPE_ZSET : HF_TYPE_SET;
+    if (type != (letter == OWN_LIST ? HF_TYPE_STREAM : set_type) || value.len < SUM_BYTES)
         return false;
     sum_read(value.ptr, &items);
     *sum -= (letter == OWN_FLUSHED ? items.count : items.hash[0]) * factor(realm, letter, hf_load_u32(name.ptr + 1));

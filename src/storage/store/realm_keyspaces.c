@@ -2,6 +2,7 @@
  * realms, so they are found through their directories. A flush gives the database a new keyspace, and the old one
  * remains as garbage. */
 #include "store/internal.h"
+#include "store/realm_garbage.h"
 
 #define METERED_FLUSH_BYTES 64u
 #define LISTED_BYTES_MAX    (4u << 20) /* of the names that one step deletes */
@@ -92,7 +93,7 @@ static void flush(struct hf_store *s, unsigned database)
     struct hf_slice flushed = own_name(bytes, OWN_FLUSHED, 0);
 
     hf_store_u32(name, h->keyspaces[database]);
-    (void)hf_store_item_put(s, flushed, HF_TYPE_SET, 0, &(struct hf_item){.name = hf_slice(name, sizeof name)});
+    (void)hf_store_score_put(s, flushed, 0, hf_slice(name, sizeof name), (double)hf_store_log_time_ms(s));
     h->keyspaces[database] = new_keyspace(s, h, flushed);
     h->n_flushed++;
     garbage->keys += sums->keys;
@@ -145,7 +146,7 @@ static void delete_keys(struct hf_store *s, uint32_t keyspace, struct listing *l
     aside_end(s, &before);
 }
 
-/* The same for the first flushed keyspace, which counts as one more key when it has no others. */
+/* The same for the oldest flushed keyspace, which counts as one more key when it has no others. */
 static void delete_flushed(struct hf_store *s, struct listing *l)
 {
     struct aside before = aside_begin(s, s->realms.entered, KEYSPACE_OWN);
@@ -165,6 +166,19 @@ static void delete_flushed(struct hf_store *s, struct listing *l)
         }
     }
     aside_end(s, &before);
+}
+
+int64_t hf_store_realm_flushed_ms(struct hf_store *s, uint64_t id)
+{
+    struct aside before = aside_begin(s, id, KEYSPACE_OWN);
+    uint8_t bytes[OWN_NAME_BYTES];
+    int64_t flushed_ms = INT64_MAX;
+    struct hf_item item;
+
+    if (hf_store_item_at(s, own_name(bytes, OWN_FLUSHED, 0), 0, &item))
+        flushed_ms = (int64_t)hf_item_score(&item);
+    aside_end(s, &before);
+    return flushed_ms;
 }
 
 bool hf_store_realm_delete_some(struct hf_store *s, uint64_t id, uint32_t n_max)

@@ -297,6 +297,27 @@ START_TEST(deletion_takes_bounded_steps)
 }
 END_TEST
 
+/* R589. _i selects whether the old garbage is a dead realm. */
+START_TEST(later_garbage_does_not_delay_a_compaction)
+{
+    uint64_t old = create("a"), busy = _i ? create("b") : old, cursor = 0;
+    int64_t until_ms;
+    unsigned n = 0;
+
+    (void)write_in(0, old, "EVAL for\ti=1,1000\tdo\tredis.call('SET',i,i)end 0");
+    ck_assert_str_eq(_i ? run(0, "HF.TENANT DROP a") : write_in(0, old, "FLUSHALL"), _i ? "1" : "OK");
+    until_ms = hf_store_log_time_ms(shards[0].store);
+    for (; n < 20 && !hf_realms_are_reaped(shards[0].store, until_ms, &cursor); n++) {
+        shards[0].now_ms++;
+        (void)write_in(0, busy, "EVAL for\ti=1,600\tdo\tredis.call('SET',i,i)end 0");
+        (void)write_in(0, busy, "FLUSHALL");
+        (void)run(0, HF_COMMAND_REALMS_DELETE " 0");
+    }
+    ck_assert_uint_eq(n, 4);
+    ck_assert(due(0).can_delete);
+}
+END_TEST
+
 /* Runs a command in which "#" is this number. */
 static const char *write_with(uint32_t k, uint64_t realm, const char *line, int64_t n)
 {
@@ -469,6 +490,7 @@ int main(void)
     tcase_add_loop_test(t, both_sides_of_a_split_follow_a_tenant, 0, 4);
     tcase_add_loop_test(t, a_hidden_realm_is_abandoned_an_hour_after_its_last_write, 0, 2);
     tcase_add_loop_test(t, deletion_takes_bounded_steps, 0, 2);
+    tcase_add_loop_test(t, later_garbage_does_not_delay_a_compaction, 0, 2);
     tcase_add_test(t, grants_move_with_their_realm_and_expire_there);
     tcase_add_test(t, a_lease_may_have_the_id_of_one_of_the_root);
     tcase_add_test(t, grants_survive_an_undo_and_end_with_their_realm);
