@@ -2,13 +2,14 @@
 #include "topic/handlers.h"
 
 #include "acl/caller.h"
+#include "acl/reach.h"
 #include "base/mem.h"
 #include "batch/gaps.h"
 #include "command/stored_map.h"
 
 #include <stdlib.h>
 
-/* The names of all topics, in byte order. */
+/* Names of topics, in byte order. */
 struct names {
     struct hf_buf bytes;
     struct hf_slice *at;
@@ -29,18 +30,24 @@ static int compare_names(const void *a, const void *b)
     return hf_slice_cmp(*(const struct hf_slice *)a, *(const struct hf_slice *)b);
 }
 
-static struct names list_names(struct hf_store *s)
+static struct names sort_names(struct names names)
 {
-    struct names names = {0};
     struct hf_reader in;
 
-    catalog_walk(s, add_name, &names);
     names.at = hf_calloc(names.n + 1, sizeof *names.at);
     in = hf_reader(hf_buf_slice(&names.bytes));
     for (uint32_t i = 0; i < names.n; i++)
         names.at[i] = hf_read_slice(&in);
     qsort(names.at, names.n, sizeof *names.at, compare_names);
     return names;
+}
+
+static struct names list_names(struct hf_store *s)
+{
+    struct names names = {0};
+
+    catalog_walk(s, add_name, &names);
+    return sort_names(names);
 }
 
 static void free_names(struct names *names)
@@ -165,17 +172,44 @@ TOPIC_READ(topic_read_settings)
 
 /* ---- HF.TOPIC ------------------------------------------------------------------------------------ */
 
+struct search {
+    struct hf_store *store;
+    struct names names;
+};
+
+static bool add_literal(void *data, struct hf_slice name, bool is_prefix)
+{
+    struct search *search = data;
+    struct topic t;
+
+    if (!is_prefix && topic_get(search->store, name, &t))
+        (void)add_name(&search->names, &(struct hf_item){.name = name});
+    return !is_prefix;
+}
+
+/* Returns at least the topics that the caller may see. A name may repeat. */
+static struct names list_candidates(struct hf_caller *caller)
+{
+    struct search search = {.store = caller->store};
+
+    if (hf_caller_is_confined(caller) && caller->rules != NULL &&
+        hf_acl_reach(caller->rules, "topic:", add_literal, &search))
+        return sort_names(search.names);
+    free_names(&search.names);
+    return list_names(caller->store);
+}
+
 TOPIC_READ(topic_read_list)
 {
     unsigned before = hf_broker_enter(cx->store);
-    struct names names = list_names(cx->store);
     struct hf_caller caller = hf_caller_open(cx->store, cx->user, "hf.topic|list");
+    struct names names = list_candidates(&caller);
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     uint32_t n = 0;
 
     (void)args;
     for (uint32_t i = 0; i < names.n; i++) {
-        if (hf_caller_sees_topic(&caller, names.at[i])) {
+        if ((i == 0 || !hf_slice_eq(names.at[i - 1], names.at[i])) && hf_caller_sees_topic(&caller, names.at[i])) {
             hf_reply_bulk(out, names.at[i]);
             n++;
         }
