@@ -6,6 +6,7 @@ import functools
 from harness import PATIENCE, SUITE, Cluster, run_tests, wait_for
 from kafka_clients import Login
 from replies import as_map
+from shards import Sharded
 
 N = 600  # more than one step of a scan
 LIST_GROUPS = 16
@@ -89,10 +90,13 @@ def test_r639_lists_have_exactly_what_the_permissions_match():
         kafka = Login(node, "PLAIN").enter("u", "pw")
         topics, groups = list(kafka.metadata()[2]), [group for group, _ in kafka.ask(LIST_GROUPS, 0)[1]]
         assert [name[1:] for name in topics] == [name[1:] for name in groups]
+        conn = node.conn()
+        conn.call("AUTH", "u", "pw")
+        assert [name.decode() for name in conn.call("HF.TOPIC", "LIST")] == topics
         return " ".join(name[1:] for name in topics)
 
     assert listed() == ""
-    assert listed("@7", "@10", "@absent", "@/") == "10 7"
+    assert listed("@7", "@10", "@absent", "@/", "@" * 2000) == "10 7"
     assert "names" not in visits(node)
     assert listed("@5?1", "@511") == "501 511 521 531 541 551 561 571 581 591"
     wait_for("the names", lambda: visits(node)["names"] > 2 * N - 2)
@@ -119,6 +123,28 @@ def test_r636_a_lower_default_retention_reaches_a_quiet_topic():
     assert first_offset(node, "inherits") == 0
     node.call("CONFIG", "SET", "topic-retention-ms", 1)
     wait_for("retention", lambda: first_offset(node, "inherits") == 1, every=0.1)
+
+
+def test_a_group_is_visited_only_if_its_topic_changes_in_another_shard():
+    with Sharded(2, voters=1) as c:
+        home, other = c.named("a"), c.named("a-1")
+        groups = [f"{{{c.key_in(0)}}}{i}" for i in range(50)]
+        for topic in "quiet", "busy":
+            c.call("HF.TOPIC", "CREATE", topic, "SET", "placement.tag", c.key_in(1))
+        for group in groups:
+            home.call("HF.GROUP", "COMMIT", group, "busy" if group == groups[0] else "quiet", 0, 0)
+
+        def visits_for_an_append():
+            before, (_, offset) = visits(home)["lags"], other.call("HF.PRODUCE", "busy", "VALUE", "v")
+            wait_for("the lag", lambda: series(home, "consumer_group_lag").get(groups[0]) == offset + 1,
+                     2 * PATIENCE, every=0.2)
+            return visits(home)["lags"] - before
+
+        wait_for("an append that causes few visits", lambda: visits_for_an_append() < 10, 6 * PATIENCE)
+        other.call("HF.PRODUCE", "quiet", "VALUE", "v")
+        other.kill()  # before it has reported the change
+        other.start()
+        wait_for("the lag", lambda: series(home, "consumer_group_lag")[groups[1]] == 1, 2 * PATIENCE, every=0.2)
 
 
 if __name__ == "__main__":

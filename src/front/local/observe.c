@@ -250,6 +250,12 @@ const struct hf_command hf_commands_observe_internal[] = {
      .read = hf_read_realm_info},
     {.name = HF_COMMAND_RATES, .arity = 2, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
     {.name = HF_COMMAND_SIZES, .arity = 2, .flags = HF_CMD_READ, .read = read_for_hook, .doc.group = HF_GROUP_TOPIC},
+    {.name = HF_COMMAND_TOPIC_CHANGES,
+     .level = HF_LEVEL_TENANTS,
+     .arity = 2,
+     .flags = HF_CMD_READ,
+     .read = read_for_hook,
+     .doc.group = HF_GROUP_TOPIC},
     {.name = HF_COMMAND_USAGE, .arity = 1, .flags = HF_CMD_READ, .read = read_usage, .doc.group = HF_GROUP_TOPIC},
     {.name = NULL},
 };

@@ -3,8 +3,9 @@
 #ifndef HF_COMMAND_USAGE_H
 #define HF_COMMAND_USAGE_H
 
-#define HF_COMMAND_RATES "_rates" /* client/rates.c */
-#define HF_COMMAND_SIZES "_sizes" /* quota/shards.c */
-#define HF_COMMAND_USAGE "_usage" /* quota/command.c */
+#define HF_COMMAND_RATES         "_rates"         /* client/rates.c */
+#define HF_COMMAND_SIZES         "_sizes"         /* quota/shards.c */
+#define HF_COMMAND_TOPIC_CHANGES "_topic-changes" /* broker/recent.c */
+#define HF_COMMAND_USAGE         "_usage"         /* quota/command.c */
 
 #endif

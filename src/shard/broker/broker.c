@@ -40,7 +40,7 @@ void hf_broker_close(struct hf_broker *b)
     hf_duties_close(b);
     for (unsigned i = 0; i < HF_NAMES_KINDS; i++)
         hf_names_close(b->names[i]);
-    hf_free(b->lags);
+    hf_lags_close(b->lags);
     hf_free(b->stale);
     hf_free(b);
 }

@@ -7,6 +7,7 @@
  *   heartbeat.c  the sessions of the members of groups
  *   metrics.c    counters
  *   lags.c       the lag of groups
+ *   recent.c     the topics that have changed in other shards
  *   names.c      the names of topics and groups, in order
  *   stale.c      writes that their client may have abandoned
  *   fill.c       reads the blocks that a reply refers to
@@ -64,7 +65,8 @@ void hf_duties_open(struct hf_broker *b);
 void hf_duties_stop(struct hf_broker *b);
 void hf_duties_close(struct hf_broker *b);
 void hf_dues_open(struct hf_broker *b);
-struct hf_lags *hf_lags_open(struct hf_broker *b); /* for hf_free */
+struct hf_lags *hf_lags_open(struct hf_broker *b);
+void hf_lags_close(struct hf_lags *l);
 void hf_fillers_open(struct hf_broker *b);
 void hf_broker_metrics_open(struct hf_broker *b);
 void hf_names_stop(struct hf_names *names);

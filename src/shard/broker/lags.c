@@ -1,10 +1,11 @@
 /* lags.c: the leader's duty that reports the lag of the root's consumer groups. A group is measured again when it or
- * one of its topics has changed. The feed lacks the partitions of other shards, so groups that read any are polled. */
+ * one of its topics has changed. It is polled while it reads a shard that does not report its changes (recent.h). */
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/series.h"
 #include "broker/internal.h"
+#include "broker/recent.h"
 #include "group/visit.h"
 #include "route/collect.h"
 #include "value/read.h"
@@ -25,15 +26,16 @@ struct group {
     struct hf_slice name; /* after the readings */
     int64_t members, lag;
     uint32_t position, n_readings;
-    bool is_polled;
+    bool is_remote; /* it reads a partition of another shard */
     struct reading readings[];
 };
 
 struct hf_lags {
     struct hf_duty duty;
     const struct hf_broker_parts *parts;
+    struct hf_recent *recent;
     struct hf_heap groups;
-    uint64_t n_polled;
+    uint64_t n_remote;
     bool is_changed; /* since the last report */
     int64_t reported_ms;
     struct hf_buf remote; /* of this round: (bytes group, bytes its offsets)... */
@@ -85,7 +87,7 @@ static void free_group(struct hf_lags *l, struct group *g)
         if (r->topic != NULL)
             hf_list_remove(r->topic, &r->in_topic);
     hf_heap_remove(&l->groups, &by_lag, g);
-    l->n_polled -= g->is_polled;
+    l->n_remote -= g->is_remote;
     hf_free(g);
 }
 
@@ -103,7 +105,7 @@ static void add_reading(struct hf_lags *l, struct group *g, struct hf_slice topi
     hf_list_append(r->topic, &r->in_topic);
 }
 
-/* A polled group keeps `lag` until the other shards have replied. */
+/* A remote group keeps `lag` until the other shards have replied. */
 static struct group *read_group(struct hf_lags *l, struct hf_slice name, struct hf_reader in, int64_t lag)
 {
     int64_t members = hf_take_int(&in);
@@ -116,10 +118,10 @@ static struct group *read_group(struct hf_lags *l, struct hf_slice name, struct 
     while (g->n_readings < n)
         add_reading(l, g, hf_take_bulk(&in));
     rest = hf_take_value(&in);
-    g->is_polled = hf_reply_first_tag(rest) != HF_REPLY_INT;
-    g->lag = g->is_polled ? lag : hf_value_int(rest);
-    if (g->is_polled) {
-        l->n_polled++;
+    g->is_remote = hf_reply_first_tag(rest) != HF_REPLY_INT;
+    g->lag = g->is_remote ? lag : hf_value_int(rest);
+    if (g->is_remote) {
+        l->n_remote++;
         hf_buf_put_slice(&l->remote, name);
         hf_buf_put_slice(&l->remote, rest);
     }
@@ -128,39 +130,56 @@ static struct group *read_group(struct hf_lags *l, struct hf_slice name, struct 
 }
 
 /* The visits of the groups make the list again. */
-static void note_readers(struct hf_lags *l, struct hf_list *readings)
+static void note_readers(struct hf_lags *l, const struct hf_subject *topic)
 {
+    struct hf_list *readings = hf_agenda_get(l->duty.agenda, topic).ptr;
+
+    if (readings == NULL)
+        return;
     HF_LIST_EACH (struct reading, r, readings, in_topic) {
         hf_agenda_note(l->duty.agenda, &(struct hf_subject){.kind = HF_SUBJECT_GROUP, .name = r->group->name},
                        hf_duty_now_ms(&l->duty));
         r->topic = NULL;
     }
     hf_free(readings);
+    hf_agenda_set(l->duty.agenda, topic, (union hf_agenda_value){0});
+}
+
+static void on_remote_change(void *data, struct hf_slice topic)
+{
+    struct hf_lags *l = data;
+
+    if (topic.len != 0)
+        note_readers(l, &(struct hf_subject){.kind = HF_SUBJECT_TOPIC, .name = topic});
+    else
+        hf_agenda_scan(l->duty.agenda);
+    hf_duty_wake(&l->duty, hf_duty_next_step_ms(&l->duty));
 }
 
 static void on_visited(void *data, const struct hf_subject *subject, struct hf_slice result)
 {
     struct hf_lags *l = data;
-    union hf_agenda_value old = hf_agenda_get(l->duty.agenda, subject), value = {0};
 
     if (subject->kind == HF_SUBJECT_GROUP) {
-        struct group *g = old.ptr;
+        struct group *g = hf_agenda_get(l->duty.agenda, subject).ptr;
+        union hf_agenda_value value = {0};
 
         if (result.len != 0)
             value.ptr = read_group(l, subject->name, hf_reader(result), g != NULL ? g->lag : 0);
         if (g != NULL)
             free_group(l, g);
         l->is_changed = true;
-    } else if (old.ptr != NULL) {
-        note_readers(l, old.ptr);
+        hf_agenda_set(l->duty.agenda, subject, value);
+    } else if (subject->kind == HF_SUBJECT_TOPIC) {
+        note_readers(l, subject);
+        hf_recent_record(l->recent, subject->name);
     }
-    hf_agenda_set(l->duty.agenda, subject, value);
 }
 
 /* ---- rounds -------------------------------------------------------------------------------------- */
 
 /* The partitions of unreachable shards do not count. */
-static int64_t sum_lags(struct hf_reader in, const struct hf_ranges *ranges)
+static int64_t sum_lags(const struct hf_lags *l, struct hf_reader in, const struct hf_ranges *ranges, bool *must_poll)
 {
     int64_t lag = 0;
 
@@ -169,6 +188,7 @@ static int64_t sum_lags(struct hf_reader in, const struct hf_ranges *ranges)
         const struct hf_range *range = hf_ranges_find(ranges, topic, hf_take_int(&in));
         int64_t offset = hf_take_int(&in);
 
+        *must_poll |= range == NULL || !hf_recent_covers(l->recent, range->shard);
         if (range != NULL && __builtin_add_overflow(lag, hf_range_lag(range, offset), &lag))
             lag = INT64_MAX;
     }
@@ -204,16 +224,18 @@ static void on_ranges(void *data, const struct hf_ranges *ranges)
 {
     struct hf_lags *l = data;
     int64_t due_ms =
-        hf_duty_now_ms(&l->duty) + (int64_t)hf_min_u64(INTERVAL_MS + l->n_polled * POLL_MS_PER_GROUP, POLL_MS_MAX);
+        hf_duty_now_ms(&l->duty) + (int64_t)hf_min_u64(INTERVAL_MS + l->n_remote * POLL_MS_PER_GROUP, POLL_MS_MAX);
 
     l->query = NULL;
     for (struct hf_reader in = hf_reader(hf_buf_slice(&l->remote)); hf_reader_left(&in) != 0;) {
         struct hf_subject subject = {.kind = HF_SUBJECT_GROUP, .name = hf_read_slice(&in)};
         struct group *g = hf_agenda_get(l->duty.agenda, &subject).ptr;
+        bool must_poll = false;
 
-        g->lag = sum_lags(hf_reader(hf_read_slice(&in)), ranges);
+        g->lag = sum_lags(l, hf_reader(hf_read_slice(&in)), ranges, &must_poll);
         hf_heap_update(&l->groups, &by_lag, g);
-        hf_agenda_note(l->duty.agenda, &subject, due_ms - due_ms % INTERVAL_MS); /* together with the others */
+        if (must_poll)
+            hf_agenda_note(l->duty.agenda, &subject, due_ms - due_ms % INTERVAL_MS); /* together with the others */
     }
     end_round(l);
 }
@@ -227,6 +249,7 @@ static void on_stepped(void *data, bool is_valid)
         (void)hf_read_slice(&in);
         list_topics(hf_reader(hf_read_slice(&in)), &topics);
     }
+    hf_recent_follow(l->recent, l->n_remote != 0 && hf_state_level(l->parts->state) >= HF_LEVEL_TENANTS);
     if (!is_valid)
         hf_duty_done(&l->duty, INTERVAL_MS);
     else if (topics.len == 0)
@@ -245,7 +268,7 @@ static void on_lead(struct hf_duty *duty, uint64_t term)
     (void)term;
     hf_heap_free(&l->groups);
     hf_buf_free(&l->remote);
-    l->n_polled = 0;
+    l->n_remote = 0;
     report(l);
     if (l->query == NULL)
         return;
@@ -266,6 +289,7 @@ struct hf_lags *hf_lags_open(struct hf_broker *b)
     struct hf_lags *l = hf_calloc(1, sizeof *l);
 
     l->parts = &b->parts;
+    l->recent = hf_recent_open(b, on_remote_change, l);
     l->duty = (struct hf_duty){.data = l,
                                .kinds = "gmctp",
                                .settle_ms = INTERVAL_MS,
@@ -276,4 +300,10 @@ struct hf_lags *hf_lags_open(struct hf_broker *b)
     report(l);
     hf_broker_add_duty(b, &l->duty);
     return l;
+}
+
+void hf_lags_close(struct hf_lags *l)
+{
+    hf_free(l->recent);
+    hf_free(l);
 }

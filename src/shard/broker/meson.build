@@ -8,6 +8,7 @@ broker_files = files(
   'lags.c',
   'metrics.c',
   'names.c',
+  'recent.c',
   'replies.c',
   'stale.c',
 )
