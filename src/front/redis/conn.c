@@ -461,6 +461,14 @@ static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_c
     return (command->flags & HF_CMD_FRAMING) != 0 || command == c->net->sync || c->notify.awaited.is_held;
 }
 
+/* A tenant's CLUSTER fails with the usual error, by whose text clients recognize a standalone server (R681). */
+static bool needs_permission(const struct hf_net_conn *c, const struct hf_command *command)
+{
+    if ((command->flags & (HF_CMD_NO_AUTH | HF_CMD_CLUSTER)) == 0)
+        return true;
+    return (command->flags & HF_CMD_NO_AUTH) == 0 && (c->client.realm == 0 || c->client.is_cluster);
+}
+
 /* `command` is NULL if it has not been resolved. Returns false if it must wait for all earlier replies, or for its
  * user's rate limit. */
 static bool run_command(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
@@ -522,7 +530,7 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
         answer_as(c, &reply, HF_OUTCOME_NEEDS_LOGIN);
     } else if (c->client.is_sentinel && hf_sentinel_port_answers(&net->ops, command, args, &reply)) {
         answer(c, &reply);
-    } else if ((command->flags & HF_CMD_NO_AUTH) == 0 && !hf_login_may_run(&c->login, command, args, &reply)) {
+    } else if (needs_permission(c, command) && !hf_login_may_run(&c->login, command, args, &reply)) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_net_multi_refused(c, command, &reply);
         answer_as(c, &reply, HF_OUTCOME_DENIED);
