@@ -818,6 +818,7 @@ def run_tests(tests, programs=(HOLDFASTD, HOLDFAST)):
     for program in programs:
         if not os.access(program, os.X_OK):
             sys.exit(f"{program} does not exist: build it, or set HOLDFASTD to the path of the server")
+    tests = [test for test in tests if in_tenant.can_run(test.__name__)]
     chosen = [a for a in sys.argv[1:] if not a.startswith("--")]
     passed = failed = skipped = 0
     for part in chosen or [""]:
@@ -829,9 +830,6 @@ def run_tests(tests, programs=(HOLDFASTD, HOLDFAST)):
             continue
         began = time.monotonic()
         try:
-            for part, subject in in_tenant.ONLY_IN_THE_ROOT.items():
-                if in_tenant.NAME and part in test.__name__:
-                    raise Skip(f"it needs {subject}")
             try:
                 test()
             finally:

@@ -12,7 +12,7 @@ OPERATOR = ("default", "any")  # this user has no password
 ADMINISTRATION = {"ACL", "CLIENT", "CONFIG", "HF.MEMBER", "HF.SHARD", "HF.TENANT", "HF.TRANSFER", "INFO",
                   "SQL.DATABASE"}
 
-# The tests that are skipped, by a part of their name, and what they use that a tenant does not have.
+# The tests that are omitted, by a part of their name, and what they use that a tenant does not have.
 ONLY_IN_THE_ROOT = {
     "clients_that_follow_the_leader": "the cluster port",
     "before_the_sentinels": "Sentinel",
@@ -22,6 +22,10 @@ ONLY_IN_THE_ROOT = {
     "reaches_a_named_database": "named databases",
     "drizzle_in_two_tenants": "the administration of tenants",
 }
+
+
+def can_run(test):
+    return not NAME or not any(part in test for part in ONLY_IN_THE_ROOT)
 
 
 def call(conn, *words):
