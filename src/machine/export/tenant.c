@@ -72,7 +72,8 @@ static void copy_key(struct hf_extraction *x, struct hf_slice name)
     struct key k = {.x = x, .name = name};
     struct hf_string string;
 
-    if (hf_store_selected(x->from) == HF_DATABASE_BROKER && hf_slice_eq(name, HF_OWNERS_KEY)) /* it names users */
+    if (hf_store_selected(x->from) == HF_DATABASE_BROKER &&
+        (hf_slice_eq(name, HF_OWNERS_KEY) || hf_slice_eq(name, HF_REALM_MIGRATIONS_KEY))) /* they name users */
         return;
     if (!hf_store_find_string(x->from, name, &k.row, &string) || k.row.type == HF_TYPE_LOCK || k.row.lease != 0)
         return;

@@ -17,6 +17,9 @@ struct hf_slice hf_realm_database(uint64_t realm, struct hf_realm_database *buff
 /* Returns the realm with this database, or 0 for any other name. Any thread. */
 uint64_t hf_realm_of_database(struct hf_slice name);
 
+/* In the realm's HF_DATABASE_BROKER: the users who have sent PRAGMA foreign_keys = OFF (tables/migrations.h). */
+#define HF_REALM_MIGRATIONS_KEY hf_slice_str("#migrations")
+
 /* Deletes the database, if the realm has one, in O(log n). State thread. */
 void hf_store_realm_drop_pages(struct hf_store *s, uint64_t realm);
 
