@@ -105,7 +105,9 @@ static void alter(const struct group *g, struct group_timing wanted, bool only_v
     } else if (sets && is_new &&
                hf_store_items(g->store, GROUP_KEY_SETTINGS) >=
                    hf_broker_count_max(g->store, HF_GROUPS_MAX, HF_COUNT_GROUPS)) {
-        reply_result(out, HF_KAFKA_POLICY_VIOLATION, "The cluster has the maximum number of groups with settings.");
+        reply_result(out, HF_KAFKA_POLICY_VIOLATION,
+                     hf_store_entered(g->store) != 0 ? "The tenant has the maximum number of groups with settings."
+                                                     : "The cluster has the maximum number of groups with settings.");
     } else {
         if (!only_validates)
             store_timing(g, own);
