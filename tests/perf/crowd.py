@@ -6,8 +6,7 @@
   empty     tenants without data: the time to create one, and its memory and files
   keys      SET, GET and new keys in a tenant and in the root, in turns
 
-Each size has a new node, which is restarted after it has been filled. Creating a table costs more than all other data
-of a tenant together, so only --tables tenants have one, and they receive the orders."""
+Each size has a new node, which is restarted after it has been filled."""
 import argparse
 import concurrent.futures
 import itertools
@@ -45,22 +44,20 @@ def user(kind: str, name: str) -> tuple[Any, ...]:
             f"~group:{{{name}}}*")
 
 
-def creation(kind: str, name: str, has_table: bool) -> Commands:
+def creation(kind: str, name: str) -> Commands:
     data: Commands = [("SET", f"{{{name}}}:revenue", 0), ("HF.PRODUCE", name, "VALUE", "first"),
                       ("HF.GROUP", "COMMIT", f"{{{name}}}billing", name, 0, 0)]
-    if has_table:
-        data.append(("SQL.EXEC", "DATABASE", name, SCHEMA) if kind == "tags" else ("SQL.EXEC", SCHEMA))
     if kind == "tags":
-        return [("SQL.DATABASE", "CREATE", name), ("HF.TOPIC", "CREATE", name, "SET", "placement.tag", name), *data]
-    return [("HF.TENANT", "USE", name), *data] if kind == "tenants" else []
+        return [("SQL.DATABASE", "CREATE", name), ("HF.TOPIC", "CREATE", name, "SET", "placement.tag", name), *data,
+                ("SQL.EXEC", "DATABASE", name, SCHEMA)]
+    return [("HF.TENANT", "USE", name), *data, ("SQL.EXEC", SCHEMA)] if kind == "tenants" else []
 
 
-def fill(node: Any, kind: str, n: int, with_table: set[str]) -> None:
+def fill(node: Any, kind: str, n: int) -> None:
     def load(names: list[str]) -> None:
         own = node.conn(600)
         for at in range(0, len(names), LOADED_TOGETHER):
-            pipeline(own, [words for name in names[at:at + LOADED_TOGETHER]
-                           for words in creation(kind, name, name in with_table)])
+            pipeline(own, [words for name in names[at:at + LOADED_TOGETHER] for words in creation(kind, name)])
         own.close()
 
     conn, everyone = node.conn(600), [f"shop-{i}" for i in range(n)]
@@ -111,11 +108,11 @@ def order(node: Any, kind: str, name: str) -> None:
     conn.close()
 
 
-def measure_use(node: Any, kind: str, shops: list[str], seconds: int) -> dict[str, float]:
+def measure_use(node: Any, kind: str, n: int, seconds: int) -> dict[str, float]:
     from kafka_clients import Login
     numbers, kafka = itertools.count(), Login(node, "PLAIN").enter("shop-0", PASSWORD)
     found = {"five orders a second, % of a core":
-             percent_of_core(node, seconds, lambda: order(node, kind, shops[next(numbers) * 7919 % len(shops)]))}
+             percent_of_core(node, seconds, lambda: order(node, kind, f"shop-{next(numbers) * 7919 % n}"))}
     assert len(kafka.metadata()[2]) == len(kafka.ask(LIST_GROUPS, 0)[1]) == 1
     wait_for_scans(node)
     found["Metadata for all topics, ms"], found["ListGroups, ms"] = median_ms(kafka.metadata,
@@ -124,13 +121,12 @@ def measure_use(node: Any, kind: str, shops: list[str], seconds: int) -> dict[st
     return found | {"idle with `state-memory 128mb`, % of a core": percent_of_core(node, seconds, lambda: None)}
 
 
-def measure_crowd(kind: str, n: int, tables: int, seconds: int) -> dict[str, float]:
+def measure_crowd(kind: str, n: int, seconds: int) -> dict[str, float]:
     from harness import Cluster
-    shops = [f"shop-{i}" for i in range(0, n, max(1, n // tables))]
     with Cluster(1) as c:
         node, numbers = c.leader(), itertools.count()
         memory, began = node.rss(), time.monotonic()
-        fill(node, kind, n, set(shops))
+        fill(node, kind, n)
         found = {"time to load, s": time.monotonic() - began}
         wait_written(c)
         restart(node)
@@ -147,7 +143,7 @@ def measure_crowd(kind: str, n: int, tables: int, seconds: int) -> dict[str, flo
         found["creating a tenant with Kafka's port, ms"], = median_ms(
             lambda: conn.call(*user("tenants", f"new-{next(numbers)}")))
         if kind != "empty":
-            found |= measure_use(node, kind, shops, seconds)
+            found |= measure_use(node, kind, n, seconds)
         return found
 
 
@@ -187,7 +183,6 @@ def main() -> None:
     parser.add_argument("--build", default="build", help="the directory with the programs")
     parser.add_argument("--parts", nargs="+", choices=parts, default=parts)
     parser.add_argument("--sizes", nargs="+", type=int, default=[1000, 100000], help="numbers of tenants")
-    parser.add_argument("--tables", type=int, default=1000, help="tenants that have a SQL table")
     parser.add_argument("--seconds", type=int, default=20, help="for each share of a core")
     parser.add_argument("--keys", type=int, default=200000, help="half of them are in the tenant")
     parser.add_argument("--requests", type=int, default=300000, help="in each turn")
@@ -199,7 +194,7 @@ def main() -> None:
         if part == "keys":
             measure_keys(options.keys, options.requests, options.turns)
             continue
-        columns = [measure_crowd(part, n, options.tables, options.seconds) for n in options.sizes]
+        columns = [measure_crowd(part, n, options.seconds) for n in options.sizes]
         print(f"\n| {part} |", *(f"{n:,} |" for n in options.sizes), "\n" + "| --- " * (1 + len(columns)) + "|")
         for name in columns[0]:
             print(f"| {name} |", *(f"{round(column[name], 2):,g} |" for column in columns), flush=True)
