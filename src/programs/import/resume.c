@@ -4,7 +4,9 @@
 
 #include <inttypes.h>
 
-#define POSITION_FORMAT 2 /* an earlier release would misread the cursor */
+/* The last byte of the value. Release 0.4.0 would misread the cursor, and ignores a value of this length. Its own
+ * values lack the byte, and their cursors are those of a scattered scan with one part. */
+#define POSITION_FORMAT 2
 #define SAVE_EVERY_MS   1000u
 #define LIVES_S         "86400"
 
@@ -14,7 +16,6 @@ static void choose_name(struct import *im, const struct import_source *s)
     const struct import_plan *p = im->plan;
     struct hf_buf all = {0};
 
-    hf_buf_put_u8(&all, POSITION_FORMAT);
     hf_buf_printf(&all, "%d %" PRIu64 " %" PRIu64 " %d %d %d %d %d %s ", IMPORT_COUNTS, meta->applied_index,
                   p->database, (int)p->existing, p->has_keys, p->has_functions, p->has_users, p->has_settings,
                   p->topic_prefix);
@@ -48,6 +49,7 @@ static redisReply *call(struct import *im, const struct hf_slice *words, size_t 
 
 bool import_load_position(struct import *im, const struct import_source *s)
 {
+    const size_t len = sizeof im->position + sizeof im->counts;
     struct hf_reader in;
     redisReply *reply;
 
@@ -56,7 +58,8 @@ bool import_load_position(struct import *im, const struct import_source *s)
     if (!reply)
         return false;
     in = hf_reader(hf_tool_bytes(reply));
-    if (reply->type == REDIS_REPLY_STRING && reply->len == sizeof im->position + sizeof im->counts) {
+    if (reply->type == REDIS_REPLY_STRING &&
+        (reply->len == len || (reply->len == len + 1 && reply->str[len] == POSITION_FORMAT))) {
         im->saved_ms = hf_tool_now_ms() - SAVE_EVERY_MS;
         im->is_resumed = !im->plan->restarts && !im->plan->is_dry;
     }
@@ -83,6 +86,7 @@ bool import_save_position(struct import *im, bool is_urgent)
     hf_buf_put_u64(&value, im->position.cursor);
     for (int i = 0; i < IMPORT_COUNTS; i++)
         hf_buf_put_u64(&value, im->counts[i]);
+    hf_buf_put_u8(&value, POSITION_FORMAT);
     freeReplyObject(call(im, WORDS(W("SET"), W(im->marker), hf_buf_slice(&value), W("EX"), W(LIVES_S))));
     hf_buf_free(&value);
     im->saved_ms = hf_tool_now_ms();
