@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/crashpoint.h"
+#include "base/util.h"
 #include "command/args.h"
 #include "command/stored_map.h"
 #include "dump/dump.h"
@@ -58,6 +59,9 @@ static bool is_sound(struct import *im, struct hf_store *store)
 
 /* ---- keys ------------------------------------------------------------------------------------------------ */
 
+#define HEX_4  "[0-9a-f][0-9a-f][0-9a-f][0-9a-f]"
+#define HEX_16 HEX_4 HEX_4 HEX_4 HEX_4
+
 struct page {
     const struct import_plan *plan;
     const struct hf_slots *slots;
@@ -66,15 +70,27 @@ struct page {
     uint64_t n_visited;
 };
 
+/* Reports whether the name has a form that resume.c, topic_ends.c or large.c uses. */
+static bool is_of_an_import(struct hf_slice key)
+{
+    static const char *const forms[] = {IMPORT_OWN_PREFIX "at:" HEX_16, IMPORT_OWN_PREFIX "ends:*",
+                                        IMPORT_OWN_PREFIX HEX_16, IMPORT_OWN_PREFIX "{" HEX_16 "}"};
+
+    for (size_t i = 0; i < sizeof forms / sizeof forms[0] && hf_has_prefix_str(key, IMPORT_OWN_PREFIX); i++)
+        if (hf_glob_match(W(forms[i]), key, false))
+            return true;
+    return false;
+}
+
+/* The import of a staged realm keeps no position in keys, so it can take all of them. */
 static bool collect_key(void *data, struct hf_slice key, const struct hf_row *row)
 {
-    struct hf_slice own = W(IMPORT_OWN_PREFIX);
     struct page *page = data;
 
     (void)row;
     page->n_visited++;
-    if ((key.len < own.len || memcmp(key.ptr, own.ptr, own.len) != 0) &&
-        import_matches(&page->plan->key_patterns, key) && hf_slots_have(page->slots, hf_key_slot(key, page->untagged)))
+    if ((page->plan->is_staged || !is_of_an_import(key)) && import_matches(&page->plan->key_patterns, key) &&
+        hf_slots_have(page->slots, hf_key_slot(key, page->untagged)))
         hf_buf_put_slice(&page->keys, key);
     return page->keys.len < IMPORT_SEND_BYTES;
 }

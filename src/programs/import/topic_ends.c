@@ -58,7 +58,8 @@ static redisReply *call(struct import *im, const char *command, struct hf_slice 
 
 bool import_load_ends(struct import *im, struct hf_slice topic, struct hf_buf *ends)
 {
-    redisReply *reply = call(im, "GET", topic, W(""));
+    /* In a staged realm, such a key is imported data. */
+    redisReply *reply = im->plan->is_staged ? NULL : call(im, "GET", topic, W(""));
 
     ends->len = 0;
     if (reply != NULL && reply->type == REDIS_REPLY_STRING && reply->len % sizeof(uint64_t) == 0)
