@@ -5,6 +5,8 @@
 #include "disk/vfs.h"
 #include "inspect/hold.h"
 #include "store/pages.h"
+#include "store/settings.h"
+#include "store/users.h"
 #include "store/verify.h"
 
 #include <stdio.h>
@@ -117,9 +119,24 @@ int hf_store_extract(struct hf_store *from, const char *path, const struct hf_ex
         part);
 }
 
+/* A store loads all users and tenants (store/users.c). This view takes the place of their table, and has only the
+ * record of this tenant among them. */
+static int hide_accounts(sqlite3 *db, const char *tenant)
+{
+    char *sql = sqlite3_mprintf("PRAGMA temp_store = MEMORY; CREATE TEMP VIEW scripts AS "
+                                "SELECT name, text FROM main.scripts WHERE name < x'%02x' UNION ALL "
+                                "SELECT name, text FROM main.scripts WHERE name = CAST('%c%c%q' AS BLOB) UNION ALL "
+                                "SELECT name, text FROM main.scripts WHERE name >= x'%02x'",
+                                STORE_USER_LETTER, STORE_USER_LETTER, HF_TENANT_MARK, tenant, STORE_USER_LETTER + 1);
+    int rc = sql != NULL ? sqlite3_exec(db, sql, NULL, NULL, NULL) : SQLITE_NOMEM;
+
+    sqlite3_free(sql);
+    return rc;
+}
+
 /* The main file is the held state, and an immutable connection ignores the WAL. Write access is for the temporary
  * tables of store_open_closed. */
-static int open_held(struct hf_store_hold *h, struct hf_extraction *x)
+static int open_held(struct hf_store_hold *h, const char *tenant, struct hf_extraction *x)
 {
     int flags =
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
@@ -128,6 +145,8 @@ static int open_held(struct hf_store_hold *h, struct hf_extraction *x)
     int err, rc = vfs_connect(uri, &r.db, flags, x->throttle->vfs);
 
     hf_free(uri);
+    if (rc == SQLITE_OK)
+        rc = hide_accounts(r.db, tenant);
     if (rc == SQLITE_OK)
         return store_open_closed(&r, &x->from);
     err = disk_refuse_sqlite(&r, rc, "cannot open the state database");
@@ -151,7 +170,7 @@ int hf_store_hold_extract(struct hf_store_hold *h, const char *path, const struc
                           struct hf_throttle *t, char *why, size_t why_size)
 {
     struct hf_extraction x = {.why = why, .why_size = why_size, .throttle = t, .is_canceled = &t->is_canceled};
-    int err = open_held(h, &x);
+    int err = open_held(h, part->name, &x);
 
     if (err == 0)
         err = write_file(&x, path, part);
