@@ -18,12 +18,13 @@ import releases
 import small_disks
 import tiers
 from archives import Directory, start_archive
-from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, Skip, at, is_paused, need_crash_points, only_in_full,
-                     run_tests, tool, wait_for)
+from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, Skip, at, is_paused, need_crash_points,
+                     only_in_full, run_tests, tool, wait_for)
 from hrana_wire import Stream, execute
+from kafka_clients import MECHANISMS, Login
 from relay import Relay
 from shards import Sharded, slot_of
-from tenants import create, error_of, fields_of, info, login, name_in, password_of
+from tenants import create, error_of, fields_of, info, login, name_in, name_with_slot, password_of
 from tool_runs import refuse, succeed
 
 LATER_MS = 4102444800000
@@ -126,6 +127,13 @@ def test_create_limit_list_and_drop():
         assert made["sql"]["url"] == f"http://127.0.0.1:{node.sql_port}"
         succeed("cli", "-u", made["redis"]["url"], "SET", "k", "v")
         assert Stream(node, made["sql"]["token"]).fetch("/v2/pipeline", {"requests": [execute("SELECT 1")]})[0] == 200
+        for printed in (made, run(node, "create", "copy", "--from", "big")):
+            for mechanism in {printed["kafka"]["sasl_mechanism"], *MECHANISMS}:
+                Login(node, mechanism).enter(printed["user"], printed["password"]).close()
+        fails("ACL SETUSER copy resetpass", node, "create", "copy")
+        node.call("ACL", "SETUSER", "copy", "resetpass", ">" + password_of("copy"))
+        assert login(node, "copy").call("GET", "k") == b"v"
+        node.call("HF.TENANT", "DROP", "copy")
 
         run(node, "limit", "big", "--eviction", "allkeys-lru", "--request-rate", 500, "--byte-rate", "2mb")
         big, acme = run(node, "list")
@@ -171,12 +179,13 @@ def test_the_option_never_reaches_the_root():
         subprocess.run([HOLDFAST, "produce", "lines", *option], input=b"line\n", env=CLEAN, capture_output=True,
                        check=True, timeout=PATIENCE)
         assert succeed("consume", "lines", *option) == "line\n"
+        conn.call("SET", "holdfast:import:mine", 1)
         succeed("export", *option, "--rdb", f"{c.dir}/dump.rdb")
         succeed("backup", *at(node), "--out", f"{c.dir}/backup")
         for source in ("dump.rdb", "backup"):
             conn.call("FLUSHALL")
             succeed("import", *option, f"{c.dir}/{source}")
-            assert sorted(conn.call("KEYS", "*")) == [b"count", b"n"]
+            assert sorted(conn.call("KEYS", "*")) == [b"count", b"holdfast:import:mine", b"n"]
         conn.call("SQL.EXEC", "DELETE FROM orders")
         succeed("import", *option, f"{c.dir}/backup", "--table", "orders")
         assert count_orders(conn) == 2
@@ -201,6 +210,7 @@ def add_every_type(conn):
                     ("SELECT", 15), ("ZADD", "zset", -1.5, "a", "inf", "b"), ("SELECT", 0),
                     ("XADD", "stream", "1-1", "f", "v"), ("XGROUP", "CREATE", "stream", "g", 0),
                     ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">"), ("FUNCTION", "LOAD", LIBRARY),
+                    ("MSET", "holdfast:import:mine", 1, "holdfast:import:ends:orders", "8 bytes!"),
                     ("HF.GROUP", "COMMIT", "readers", "orders", 0, 1)):
         conn.call(*command)
 
@@ -366,6 +376,87 @@ def test_an_interrupted_copy_is_repeated():
         assert not glob.glob(f"{c.dir}/holdfast-*")
 
 
+def test_the_later_of_two_imports_wins():
+    """R653"""
+    need_crash_points()
+    with Cluster(1) as c:
+        node = c.leader()
+        conn = shop(node, "acme")
+        run(node, "export", "acme", "--out", f"{c.dir}/first")
+        order(conn)
+        run(node, "export", "acme", "--out", f"{c.dir}/second")
+        command = ("tenant", "import", "acme", "--yes", *at(node))
+        for point in ("import-keys", "tenant-complete"):
+            order(login(node, "acme"))
+            with paused_at(point, *command, f"{c.dir}/first") as first, \
+                    paused_at("import-keys", *command, f"{c.dir}/second") as second:
+                code, errors = first()
+                assert code == 1 and "another client" in errors and "unavailable" not in errors, errors
+                assert count_orders(login(node, "acme")) == 3
+                code, errors = second()
+                assert code == 0 and "unfinished import" in errors, errors
+            assert count_orders(login(node, "acme")) == 2 and node.call("DBSIZE") == 0
+        assert "already exists" in error_of(node, "HF.TENANT", "STAGE", "acme", "MAX-BYTES", 1)
+        assert (info(node, "acme")["max-bytes"], info(node, "acme")["staged"]) == (0, 0)
+
+
+def test_a_full_tenant_is_restored():
+    """R652"""
+    with Directory() as store, Cluster(1, extra=store.node_options) as c:
+        node = c.leader()
+        start_archive(c, store)
+        conn = shop(node, "acme")
+        run(node, "limit", "acme", "--max-bytes", 100000)
+        conn.call("MSET", *(word for i in range(100) for word in (i, os.urandom(6000))))
+        restore = ("restore", "acme", "--at", now(), "--yes", "--tmp", store.scratch)
+        for is_dropped in (False, True):
+            if is_dropped:
+                run(node, "drop", "acme", "--yes")
+            assert run(node, *restore)["keys"] == 101
+            conn = inside(node, "acme")
+            assert count_orders(conn) == 1 and error_of(conn, "SET", "k", 1).startswith("OOM")
+        run(node, "limit", "acme", "--max-bytes", 90000)
+        fails("max-bytes", node, *restore)
+
+
+def test_no_offset_is_used_twice():
+    """R626, R651"""
+    with Cluster(1) as c, concurrent.futures.ThreadPoolExecutor() as pool:
+        node, path, offsets, done = c.leader(), f"{c.dir}/export", [0], threading.Event()
+        shop(node, "acme")
+        run(node, "export", "acme", "--out", path)
+
+        def produce(conn, topic):
+            with contextlib.suppress(OSError, EOFError, ReplyError):  # the switch closes the connection
+                while not done.is_set():
+                    offsets.append(conn.call("HF.PRODUCE", topic, "VALUE", "lost")[1])
+
+        def check():
+            conn = inside(node, "acme")
+            new = [conn.call("HF.PRODUCE", topic, "VALUE", "new")[1] for topic in ("orders", "later")]
+            assert min(new) > max(offsets) and len(records(conn, "orders")) == 2
+            assert [record[3] for record in conn.call("HF.FETCH", "orders", 0, max(offsets) + 1)[0][2]] == [b"new"]
+            offsets.extend(new)
+        producers = [pool.submit(produce, login(node, "acme"), topic) for topic in ("orders", "later")]
+        try:
+            wait_for("the producers", lambda: len(offsets) > 10)
+            run(node, "import", "acme", path, "--yes")
+        finally:
+            done.set()
+        for producer in producers:
+            producer.result()
+        check()
+        for is_created_first in (False, False, True):
+            run(node, "drop", "acme", "--yes")
+            if is_created_first:
+                create(node, "acme")
+            run(node, "import", "acme", path, "--yes")
+            check()
+        neighbor = name_with_slot({slot_of("acme")})
+        run(node, "import", neighbor, path)
+        assert inside(node, neighbor).call("HF.PRODUCE", "orders", "VALUE", "v")[1] == 1
+
+
 class LosingRelay(Relay):
     """Loses the first reply to each of the subcommands in `words`."""
     words, is_losing = [], False
@@ -448,6 +539,8 @@ def test_restores_across_a_split_a_restore_and_a_drop():
         conn.call("AUTH", "acme", run(node, "restore", "acme", "--at", last, *options)["password"])
         assert [count_orders(x) for x in (inside(node, "past"), inside(node, "saved"), conn, neighbor)] == [1, 2, 3, 2]
         assert (info(node, "acme")["max-bytes"], info(node, "acme")["max-groups"]) == (9000000, 5)
+        order(conn)
+        assert records(conn, "orders")[-1][0] > end + 1
 
 
 def test_a_dead_shard():
@@ -526,5 +619,6 @@ if __name__ == "__main__":
     run_tests([test_create_limit_list_and_drop, test_the_option_never_reaches_the_root,
                test_an_export_has_all_of_one_tenant_and_nothing_else, test_copies_under_load_have_one_instant,
                test_a_failed_import_changes_nothing, test_moving_in, test_an_interrupted_copy_is_repeated,
+               test_the_later_of_two_imports_wins, test_a_full_tenant_is_restored, test_no_offset_is_used_twice,
                test_lost_replies, test_failover_during_a_copy, test_restores_across_a_split_a_restore_and_a_drop,
-               test_a_dead_shard, test_an_older_member,  test_a_full_disk_refuses_an_export, test_a_large_tenant])
+               test_a_dead_shard, test_an_older_member, test_a_full_disk_refuses_an_export, test_a_large_tenant])

@@ -1,6 +1,6 @@
 /* realms.c: see realms.h.
  *
- * rest = u64 staged realm, u8 is_imported, u32 for each count */
+ * rest = u64 staged realm, u8 flags, u32 for each count */
 #include "common/realms.h"
 
 #include "base/mem.h"
@@ -10,15 +10,21 @@
 #include "topic/realm.h"
 #include "topic/visit.h"
 
+#define IS_IMPORTED         1u
+#define IS_STAGED_UNLIMITED 2u
+
 /* ---- records ------------------------------------------------------------------------------------- */
 
 struct hf_tenant hf_tenant_of(const struct hf_tenant_record *record)
 {
     struct hf_reader in = hf_reader(record->rest);
     struct hf_tenant t = {.record = *record};
+    unsigned flags;
 
     t.staged = hf_read_u64(&in);
-    t.is_imported = hf_read_u8(&in) != 0;
+    flags = hf_read_u8(&in);
+    t.is_imported = (flags & IS_IMPORTED) != 0;
+    t.is_staged_unlimited = (flags & IS_STAGED_UNLIMITED) != 0;
     for (unsigned i = 0; i < HF_COUNTS; i++)
         t.counts[i] = record->rest.len != 0 ? hf_read_u32(&in) : HF_REALM_COUNT_DEFAULT;
     return t;
@@ -42,7 +48,8 @@ bool hf_tenant_put(struct hf_apply_ctx *cx, struct hf_slice name, const struct h
     bool has_room;
 
     hf_buf_put_u64(&rest, t->staged);
-    hf_buf_put_u8(&rest, t->is_imported);
+    hf_buf_put_u8(&rest,
+                  (uint8_t)((t->is_imported ? IS_IMPORTED : 0) | (t->is_staged_unlimited ? IS_STAGED_UNLIMITED : 0)));
     for (unsigned i = 0; i < HF_COUNTS; i++)
         hf_buf_put_u32(&rest, t->counts[i]);
     record.rest = hf_buf_slice(&rest);
@@ -56,8 +63,7 @@ bool hf_tenant_put(struct hf_apply_ctx *cx, struct hf_slice name, const struct h
 /* The imported realm `new` has become live. `old` is about to die; it is 0 if this shard has none. */
 static void on_switch(struct hf_apply_ctx *cx, uint64_t old, uint64_t new)
 {
-    if (old != 0)
-        hf_broker_realm_switch(cx, old, new);
+    hf_broker_realm_switch(cx, old, new);
     hf_visit_report_realm(cx, new);
 }
 
@@ -117,7 +123,7 @@ static bool put_realm(struct hf_apply_ctx *cx, struct hf_slice name, const struc
     if (state == HF_REALM_HIDDEN)
         hf_feed_broker(cx->feed, HF_FEED_NAME_REALMS);
     note.tenant = name;
-    note.max_bytes = t->record.limits.max_bytes;
+    note.max_bytes = state == HF_REALM_HIDDEN && t->is_staged_unlimited ? 0 : t->record.limits.max_bytes;
     note.eviction = t->record.limits.eviction;
     memcpy(note.counts, t->counts, sizeof note.counts);
     hf_realm_put(cx->store, realm, state, &note);
@@ -136,6 +142,8 @@ static void follow(struct hf_apply_ctx *cx, const struct hf_map *map, struct hf_
         if (put_realm(cx, name, &t, HF_REALM_LIVE))
             on_switch(cx, is_alive(cx->store, live) ? live : 0, t.record.realm);
     }
+    if (live != t.record.realm && !t.is_imported && is_kept && is_alive(cx->store, live))
+        hf_broker_realm_drop(cx, live);
     if (live != t.record.realm && live != t.staged)
         (void)hf_realms_end(cx, live, !is_kept);
     if (staged != t.record.realm && staged != t.staged)

@@ -9,8 +9,9 @@
 /* A record with its `rest` decoded. */
 struct hf_tenant {
     struct hf_tenant_record record;
-    uint64_t staged;  /* its hidden realm; 0 = none */
-    bool is_imported; /* its live realm was staged before */
+    uint64_t staged;          /* its hidden realm; 0 = none */
+    bool is_imported;         /* its live realm was staged before */
+    bool is_staged_unlimited; /* max-bytes does not apply to the hidden realm */
     uint32_t counts[HF_COUNTS];
 };
 struct hf_tenant hf_tenant_of(const struct hf_tenant_record *record);

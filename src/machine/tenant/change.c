@@ -124,13 +124,19 @@ int tenant_plan_create(struct hf_plan *plan, const struct hf_args *args)
     return plan_name(plan, args) != 0 || plan_password(plan, args->at[3]) != 0 ? -1 : tenant_plan_limits(plan, args, 4);
 }
 
+/* A new tenant keeps nothing of an unfinished import. */
+static void read_first_limits(struct change *c, struct hf_reader *in)
+{
+    if (c->tenant.record.realm == 0)
+        c->tenant = hf_tenant_of(&(struct hf_tenant_record){.users = c->tenant.record.users, .rest = hf_slice_str("")});
+    tenant_read_limits(in, &c->tenant);
+}
+
 static void create(struct change *c, struct hf_reader *in)
 {
     struct hf_slice hash = hf_read_slice(in);
 
-    if (c->tenant.record.realm == 0) /* it keeps nothing of an unfinished import */
-        c->tenant = hf_tenant_of(&(struct hf_tenant_record){.users = c->tenant.record.users, .rest = hf_slice_str("")});
-    tenant_read_limits(in, &c->tenant);
+    read_first_limits(c, in);
     in->failed = in->failed || !hf_acl_is_hash(hash);
     if (in->failed)
         return;
@@ -204,13 +210,28 @@ void tenant_apply_drop(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 
 int tenant_plan_stage(struct hf_plan *plan, const struct hf_args *args)
 {
-    return plan_name(plan, args);
+    bool is_oversized = args->n > 3 && hf_arg_is(args, 3, "OVERSIZE");
+
+    if (plan_name(plan, args) != 0)
+        return -1;
+    if (args->n > 3)
+        hf_buf_put_u8(&plan->payload, is_oversized);
+    return tenant_plan_limits(plan, args, is_oversized ? 4 : 3);
 }
 
 static void stage(struct change *c, struct hf_reader *in)
 {
+    bool is_oversized = hf_reader_left(in) != 0 && hf_read_u8(in) != 0;
+    bool has_limits = hf_reader_left(in) != 0;
+
+    read_first_limits(c, in);
     if (!hf_reader_done(in) || (c->tenant.record.realm == 0 && refuses_user(c)))
         return;
+    if (has_limits && c->tenant.record.realm != 0) { /* R653 */
+        refuse(c, "tenant", " already exists");
+        return;
+    }
+    c->tenant.is_staged_unlimited = is_oversized;
     c->tenant.staged = new_realm(c);
     if (store(c))
         hf_reply_int(c->out, (int64_t)c->tenant.staged);

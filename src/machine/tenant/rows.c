@@ -61,11 +61,12 @@ static const struct hf_command subcommands[] = {
      .slot = tenant_slot_of_info,
      DOC("O(1)", "name:string [BRIEF]", "Returns the shard, the limits and the size of a tenant, or null.")},
     {.name = "hf.tenant|stage",
-     .arity = 3,
+     .arity = -3,
      CHANGES(stage, HF_OP_TENANT_STAGE, HF_CMD_DENYOOM),
-     DOC("O(1)", "name:string",
+     DOC("O(1)", "name:string [OVERSIZE] " LIMITS,
          "Creates a hidden realm for a new or existing tenant, and returns its id. It replaces an earlier one, and is "
-         "deleted after an hour without writes.")},
+         "deleted after an hour without writes. With OVERSIZE, it may exceed max-bytes. Only a new tenant takes "
+         "limits.")},
     {.name = "hf.tenant|complete",
      .arity = 2,
      WRITES(complete, HF_OP_TENANT_COMPLETE, HF_CMD_ADMIN | HF_CMD_TENANT),

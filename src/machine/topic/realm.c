@@ -1,6 +1,7 @@
 /* realm.c: see realm.h. */
 #include "topic/realm.h"
 
+#include "base/hash.h"
 #include "command/args.h"
 #include "command/common_head.h"
 #include "command/feed.h"
@@ -16,6 +17,8 @@
 /* In a realm: the u64 number of those that it has applied, or that precede its first row. */
 #define APPLIED_KEY hf_slice_str("r=")
 
+#define DROPPED_MAX  64u /* names in one slot */
+#define NO_REACH     (-1)
 #define RELEASED_MAX 256u /* segments and partitions in one step */
 
 /* ---- limits -------------------------------------------------------------------------------------- */
@@ -236,17 +239,77 @@ static uint64_t enter(struct hf_apply_ctx *cx, uint64_t realm)
     return hf_store_enter(cx->store, realm);
 }
 
+/* Enters the realm. Returns NO_REACH if it has never had a topic. */
+static int64_t measure_reach(struct hf_apply_ctx *cx, uint64_t realm)
+{
+    struct catalog c;
+
+    (void)enter(cx, realm);
+    c = catalog_get(cx->store);
+    if (realm == 0 || (c.last_id == 0 && c.offset_floor == 0 && !is_recovered(cx->store)))
+        return NO_REACH;
+    hf_broker_realm_catch_up(cx);
+    return hf_topic_reach(cx->store);
+}
+
+/* R651: a row of the root for each slot has (u64 hash of a name, i64 reach) for its dropped tenants. In a full row, the
+ * last entry serves all further names, which can only enlarge their gaps. */
+struct dropped {
+    uint8_t key[2 + sizeof(uint32_t)];
+    uint8_t entries[DROPPED_MAX][2 * sizeof(uint64_t)];
+    size_t n, at; /* `at` is the entry of the tenant */
+};
+
+/* Enters the root. Returns the greater of `reach` and the recorded one, and puts it in d. */
+static int64_t merge_dropped(struct hf_apply_ctx *cx, uint64_t realm, int64_t reach, struct dropped *d)
+{
+    struct hf_realm_note note;
+    struct hf_row row;
+    uint64_t hash;
+
+    (void)enter(cx, 0);
+    (void)hf_realm_note(cx->store, realm, &note);
+    hash = hf_hash64(note.tenant.ptr, note.tenant.len, 0);
+    *d = (struct dropped){.key = {'r', '-'}};
+    hf_store_u32(d->key + 2, hf_realm_slot(realm));
+    if (hf_store_get(cx->store, hf_slice(d->key, sizeof d->key), &row)) {
+        d->n = hf_min_u64(row.value.len / sizeof d->entries[0], DROPPED_MAX);
+        memcpy(d->entries, row.value.ptr, d->n * sizeof d->entries[0]);
+    }
+    while (d->at < d->n && d->at < DROPPED_MAX - 1 && hf_load_u64(d->entries[d->at]) != hash)
+        d->at++;
+    if (d->at == d->n)
+        d->n++;
+    else if ((int64_t)hf_load_u64(d->entries[d->at] + sizeof hash) > reach)
+        reach = (int64_t)hf_load_u64(d->entries[d->at] + sizeof hash);
+    hf_store_u64(d->entries[d->at], hash);
+    hf_store_u64(d->entries[d->at] + sizeof hash, (uint64_t)reach);
+    return reach;
+}
+
+void hf_broker_realm_drop(struct hf_apply_ctx *cx, uint64_t realm)
+{
+    uint64_t outer = hf_store_entered(cx->store);
+    unsigned before = hf_broker_enter(cx->store);
+    int64_t reach = measure_reach(cx, realm);
+    struct dropped d;
+
+    if (reach != NO_REACH) {
+        (void)merge_dropped(cx, realm, reach, &d);
+        put_string(cx, hf_slice(d.key, sizeof d.key), hf_slice(d.entries, d.n * sizeof d.entries[0]));
+    }
+    hf_store_select(cx->store, before);
+    (void)enter(cx, outer);
+}
+
 void hf_broker_realm_switch(struct hf_apply_ctx *cx, uint64_t old, uint64_t realm)
 {
-    uint64_t outer = enter(cx, old);
+    uint64_t outer = hf_store_entered(cx->store);
     unsigned before = hf_broker_enter(cx->store);
-    struct catalog c = catalog_get(cx->store);
+    struct dropped d;
+    int64_t reach = merge_dropped(cx, realm, measure_reach(cx, old), &d);
 
-    if (old != 0 && (c.last_id != 0 || c.offset_floor != 0 || is_recovered(cx->store))) {
-        int64_t reach;
-
-        hf_broker_realm_catch_up(cx);
-        reach = hf_topic_reach(cx->store);
+    if (reach != NO_REACH) {
         (void)enter(cx, realm);
         hf_broker_realm_catch_up(cx);
         hf_topic_fence_above(cx, reach);

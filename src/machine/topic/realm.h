@@ -63,9 +63,11 @@ static inline unsigned hf_broker_enter_to_write(struct hf_apply_ctx *cx)
 
 /* ---- the end of a realm; these may be called in any realm ---------------------------------------- */
 
-/* When `realm` replaces `old`: all its later batches, also in later topics, get offsets above those of both (R626). It
- * does nothing if the tenant has never had a topic. */
+/* When `realm` replaces `old`: all its later batches, also in later topics, get offsets above those of both (R626).
+ * `old` may be 0. Dropped tenants of the same name count too. It does nothing if none of them has had a topic. */
 void hf_broker_realm_switch(struct hf_apply_ctx *cx, uint64_t old, uint64_t realm);
+/* When a live realm ends without a successor: records how far its offsets have reached (R651). */
+void hf_broker_realm_drop(struct hf_apply_ctx *cx, uint64_t realm);
 /* Drops a bounded number of the segments of a dead or foreign realm. Returns true if none is left, so that its rows may
  * be deleted. With keeps_objects, those in the tier are left to the realm's shard (R305). */
 bool hf_broker_realm_release(struct hf_apply_ctx *cx, uint64_t realm, bool keeps_objects);

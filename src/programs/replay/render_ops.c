@@ -516,6 +516,13 @@ static void tenant_limits(struct hf_renderer *r)
     }
 }
 
+static void tenant_stage(struct hf_renderer *r)
+{
+    if (has_more(r) && hf_read_u8(&r->in) != 0)
+        render_layout(r, "OVERSIZE");
+    tenant_limits(r);
+}
+
 static void foreign_data(struct hf_renderer *r)
 {
     while (has_more(r)) {
@@ -1162,7 +1169,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TENANT_CREATE] = ROW("$ ns %", 0, tenant_limits, HF_RENDER_ON_TENANT),
     [HF_OP_TENANT_LIMIT] = ROW("$ n %", 0, tenant_limits, HF_RENDER_ON_TENANT),
     [HF_OP_TENANT_DROP] = ROW("$ n REALM?u", .flags = HF_RENDER_ON_TENANT),
-    [HF_OP_TENANT_STAGE] = ROW("$ n", .flags = HF_RENDER_ON_TENANT),
+    [HF_OP_TENANT_STAGE] = ROW("$ n %", 0, tenant_stage, HF_RENDER_ON_TENANT),
     [HF_OP_TENANT_COMPLETE] = ROW("$"),
     [HF_OP_TENANT_SWITCH] = ROW("$ nuu _s", .flags = HF_RENDER_ON_TENANT),
     [HF_OP_TENANT_EVENTS] = ROW("$ nun", .flags = HF_RENDER_ON_TENANT),

@@ -71,7 +71,8 @@ int tenant_look_up(struct hf_tool *tool, const char *name, struct tenant_state *
 
     *out = (struct tenant_state){0};
     if (r.replies[0])
-        *out = (struct tenant_state){hf_tool_uint(r.replies[0], "realm"), hf_tool_uint(r.replies[0], "staged")};
+        *out = (struct tenant_state){hf_tool_uint(r.replies[0], "realm"), hf_tool_uint(r.replies[0], "staged"),
+                                     hf_tool_uint(r.replies[0], "max-bytes")};
     hf_tool_request_free(&r);
     return code;
 }
@@ -117,7 +118,15 @@ static void add_limits(struct words *w, const struct tenant_limits *limits)
     }
 }
 
-int tenant_set_limits(const struct tenant_call *c)
+int tenant_stage(const struct tenant_call *c, bool is_oversized, uint64_t *realm)
+{
+    struct words w = {.n = is_oversized ? 4 : 3, .at = {W("HF.TENANT"), W("STAGE"), W(c->name), W("OVERSIZE")}};
+
+    add_limits(&w, &c->limits);
+    return tenant_ask(c->tool, realm, w.at, w.n);
+}
+
+static int set_limits(const struct tenant_call *c)
 {
     struct words w = {.n = 3, .at = {W("HF.TENANT"), W("LIMIT"), W(c->name)}};
 
@@ -127,7 +136,7 @@ int tenant_set_limits(const struct tenant_call *c)
 
 int tenant_limit(struct tenant_call *c)
 {
-    int code = tenant_set_limits(c);
+    int code = set_limits(c);
 
     if (code == HF_TOOL_OK)
         printf(c->tool->style == HF_TOOL_JSON ? "\"OK\"\n" : "OK\n");
@@ -151,6 +160,9 @@ static int send_create(const struct tenant_call *c)
     if (code != HF_TOOL_OK && r.is_uncertain[0]) {
         code = hf_tool_fail(HF_TOOL_NO_ANSWER, "this command may have created the tenant");
         tenant_report_password(c);
+    } else if (code != HF_TOOL_OK && hf_tool_is_error(r.replies[0], "ERR tenant")) {
+        hf_tool_error("if its password is lost, set another with: holdfast cli ACL SETUSER %s resetpass '>PASSWORD'",
+                      c->name);
     }
     hf_tool_request_free(&r);
     return code;

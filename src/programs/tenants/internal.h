@@ -43,18 +43,18 @@ struct tenant_call {
 
 /* ---- change.c -------------------------------------------------------------------------------------------- */
 
-/* Sends a command until it is answered. An integer reply is stored in *result,
- * which may be NULL. */
+/* Sends a command until it is answered. An integer reply is stored in *result, which may be NULL. */
 int tenant_ask(struct hf_tool *tool, uint64_t *result, const struct hf_slice *words, size_t n);
 
 struct tenant_state {
-    uint64_t realm, staged; /* 0 = none */
+    uint64_t realm, staged, max_bytes; /* 0 = none */
 };
 /* The first asks only shard 0, and the second only the shard of the tenant. */
 int tenant_look_up(struct hf_tool *tool, const char *name, struct tenant_state *out);
 int tenant_measure(struct hf_tool *tool, const char *name, uint64_t *bytes);
 size_t tenant_count_limits(const struct tenant_limits *limits);
-int tenant_set_limits(const struct tenant_call *c);
+/* Creates a hidden realm, and gives c->limits to a new tenant. */
+int tenant_stage(const struct tenant_call *c, bool is_oversized, uint64_t *realm);
 
 int tenant_create_empty(struct tenant_call *c);
 int tenant_limit(struct tenant_call *c);

@@ -12,7 +12,8 @@
 struct replacement {
     struct tenant_call *c;
     const char *verb;
-    bool revives; /* an absent tenant gets the limits that it had in the source */
+    bool revives;      /* an absent tenant gets the limits that it had in the source */
+    bool is_overtaken; /* the live realm has changed while the source was opened */
     struct tenant_state before;
     uint64_t realm; /* the staged one; 0 = none yet */
 };
@@ -45,14 +46,14 @@ static void take_limits(struct tenant_limits *to, const struct hf_tenant_limits 
     to->eviction = limits->eviction <= HF_POLICY_VOLATILE_TTL ? hf_policy_names[limits->eviction] : NULL;
 }
 
-/* Does nothing if the realm is no longer staged. */
-static int discard(const struct tenant_call *c, uint64_t realm)
+/* R652: the source is a past state of this tenant, which a limit no higher than the present one has admitted. */
+static bool was_admitted(const struct tenant_call *c, const struct hf_tenant_limits *past, uint64_t max_bytes)
 {
-    return tenant_ask(c->tool, NULL, WORDS(W("HF.TENANT"), W("DROP"), W(c->name), W("REALM"), NUMBER(realm)));
+    return past && past->max_bytes != 0 && past->max_bytes <= max_bytes &&
+           (!c->import.other || strcmp(c->import.other, c->name) == 0);
 }
 
-/* Opening the source may have taken long, so the tenant is looked up again. An interrupted creation has left a record,
- * whose limits must not apply. */
+/* Opening the source may have taken long, so the tenant is looked up again. */
 static int stage(void *data, const struct hf_tenant_limits *limits, const struct hf_realm_note *note)
 {
     struct replacement *r = data;
@@ -62,30 +63,49 @@ static int stage(void *data, const struct hf_tenant_limits *limits, const struct
 
     hf_tool_use_tenant(c->tool, NULL, 0);
     code = tenant_look_up(c->tool, c->name, &now);
-    if (code == HF_TOOL_OK && now.realm != r->before.realm)
-        return hf_tool_fail(HF_TOOL_FAILED, "another client has created, restored or dropped the tenant meanwhile");
-    if (code == HF_TOOL_OK && now.realm == 0 && now.staged != 0)
-        code = discard(c, now.staged);
+    r->is_overtaken = code == HF_TOOL_OK && now.realm != r->before.realm;
+    if (r->is_overtaken)
+        return HF_TOOL_FAILED;
+    if (now.staged != 0)
+        hf_tool_error("discarding an unfinished import of the tenant; if that is still running, it will fail");
+    if (r->revives && now.realm == 0 && limits)
+        take_limits(&c->limits, limits, note);
+    if (now.realm == 0)
+        now.max_bytes = c->limits.values[LIMIT_BYTES];
     if (code == HF_TOOL_OK)
-        code = tenant_ask(c->tool, &r->realm, WORDS(W("HF.TENANT"), W("STAGE"), W(c->name)));
+        code = tenant_stage(c, was_admitted(c, limits, now.max_bytes), &r->realm);
     if (code != HF_TOOL_OK)
         return code;
     if (r->realm == 0)
         return hf_tool_fail(HF_TOOL_FAILED, "the reply to HF.TENANT STAGE is malformed");
-    if (r->revives && now.realm == 0 && limits)
-        take_limits(&c->limits, limits, note);
-    if (tenant_count_limits(&c->limits) != 0)
-        code = tenant_set_limits(c);
     hf_tool_use_tenant(c->tool, c->name, r->realm);
     hf_crash_point("tenant-staged");
     return code;
 }
 
+/* Changes nothing if the realm is no longer staged. */
 static void give_up(const struct replacement *r)
 {
-    r->c->tool->client.patience_ms = DISCARD_PATIENCE_MS;
-    if (discard(r->c, r->realm) != HF_TOOL_OK)
+    const struct tenant_call *c = r->c;
+
+    c->tool->client.patience_ms = DISCARD_PATIENCE_MS;
+    if (tenant_ask(c->tool, NULL, WORDS(W("HF.TENANT"), W("DROP"), W(c->name), W("REALM"), NUMBER(r->realm))) !=
+        HF_TOOL_OK)
         hf_tool_error("the cluster deletes an unfinished import after an hour, or when the command is repeated");
+}
+
+static void report_failure(const struct replacement *r)
+{
+    const struct tenant_call *c = r->c;
+    struct tenant_state now;
+
+    if (r->is_overtaken || (r->realm != 0 && tenant_look_up(c->tool, c->name, &now) == HF_TOOL_OK &&
+                            (now.realm != r->before.realm || (now.staged != 0 && now.staged != r->realm))))
+        hf_tool_error("another client has created, imported, restored or dropped the tenant %s meanwhile; this command "
+                      "has changed nothing",
+                      c->name);
+    else
+        hf_tool_error("the tenant %s %s", c->name, r->before.realm != 0 ? "is unchanged" : "was not created");
 }
 
 static int switch_realm(const struct replacement *r, uint64_t receipt)
@@ -100,18 +120,32 @@ static int switch_realm(const struct replacement *r, uint64_t receipt)
                                      NUMBER(receipt),
                                      W(is_new ? c->password : "")};
     struct tenant_state now;
+    int code;
 
     hf_crash_point("tenant-complete");
-    if (tenant_ask(c->tool, NULL, words, is_new ? 7 : 6) == HF_TOOL_OK)
+    code = tenant_ask(c->tool, NULL, words, is_new ? 7 : 6);
+    if (code == HF_TOOL_OK)
         return HF_TOOL_OK;
     give_up(r); /* a delayed switch then fails */
-    if (tenant_look_up(c->tool, c->name, &now) == HF_TOOL_OK && now.staged != r->realm)
-        return now.realm == r->realm ? HF_TOOL_OK : HF_TOOL_FAILED;
+    if (tenant_look_up(c->tool, c->name, &now) == HF_TOOL_OK && now.staged != r->realm) {
+        if (now.realm == r->realm)
+            return HF_TOOL_OK;
+        if (code != HF_TOOL_NO_ANSWER || now.realm == r->before.realm)
+            return HF_TOOL_FAILED;
+        return hf_tool_fail(
+            HF_TOOL_NO_ANSWER,
+            "the tenant may have had the new data, but another client has replaced or dropped it since");
+    }
     hf_tool_error(
         "the tenant may have the new data: see whether `holdfast tenant list --json` shows the realm %" PRIu64,
         r->realm);
     tenant_report_password(c);
     return HF_TOOL_NO_ANSWER;
+}
+
+static const char *plural(uint64_t n)
+{
+    return n == 1 ? "" : "s";
 }
 
 static void print_result(const struct replacement *r)
@@ -123,7 +157,7 @@ static void print_result(const struct replacement *r)
 
     hf_tool_format_bytes(size, sizeof size, t->sql_bytes);
     if (t->n_rows != 0)
-        snprintf(size, sizeof size, "%" PRIu64 " rows", t->n_rows);
+        snprintf(size, sizeof size, "%" PRIu64 " row%s", t->n_rows, plural(t->n_rows));
     if (is_json)
         hf_buf_printf(&out,
                       "{\"name\":\"%s\",\"keys\":%" PRIu64 ",\"function_libraries\":%" PRIu64 ",\"sql_bytes\":%" PRIu64
@@ -131,9 +165,10 @@ static void print_result(const struct replacement *r)
                       t->name, t->n_keys, t->n_libraries, t->sql_bytes, t->n_rows, t->n_topics, t->n_records,
                       t->n_offsets);
     else
-        hf_buf_printf(&out,
-                      "%s the tenant %s: %" PRIu64 " keys, %s of tables, %" PRIu64 " records in %" PRIu64 " topics.\n",
-                      r->verb, t->name, t->n_keys, size, t->n_records, t->n_topics);
+        hf_buf_printf(
+            &out, "%s the tenant %s: %" PRIu64 " key%s, %s of tables, %" PRIu64 " record%s in %" PRIu64 " topic%s.\n",
+            r->verb, t->name, t->n_keys, plural(t->n_keys), size, t->n_records, plural(t->n_records), t->n_topics,
+            plural(t->n_topics));
     if (r->before.realm == 0)
         tenant_put_login(r->c, &out);
     printf("%.*s%s", (int)out.len, (const char *)out.data, is_json ? "}\n" : "");
@@ -165,7 +200,7 @@ static int replace(struct replacement *r)
     if (code == HF_TOOL_OK)
         print_result(r);
     else if (code != HF_TOOL_NO_ANSWER)
-        hf_tool_error("the tenant %s %s", c->name, r->before.realm != 0 ? "is unchanged" : "was not created");
+        report_failure(r);
     return code;
 }
 
