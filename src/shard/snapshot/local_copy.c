@@ -627,13 +627,18 @@ static void delete_unused(struct hf_snapshots *s)
     }
 }
 
+static bool has_contents(const struct copy *c, const struct hf_extract_spec *part)
+{
+    return part == NULL ? !is_part(c) : c->part.fill == part->fill && strcmp(c->part.name, part->name) == 0;
+}
+
 static struct copy *recent_copy(struct hf_snapshots *s, const struct hf_snapshot_request *req)
 {
     uint64_t now = hf_snapshots_now(s);
 
     for (struct copy *c = s->copies; c != NULL; c = c->next) {
-        if (is_usable(c) && c->wants.is_clean && is_part(c) == (req->part != NULL) &&
-            now - c->ready_ms <= s->config.keep_ms && c->held.info.index >= req->at_least)
+        if (is_usable(c) && c->wants.is_clean && has_contents(c, req->part) && now - c->ready_ms <= s->config.keep_ms &&
+            c->held.info.index >= req->at_least)
             return c;
     }
     return NULL;
