@@ -24,7 +24,7 @@ from hrana_wire import Stream, execute
 from kafka_clients import MECHANISMS, Login
 from relay import Relay
 from shards import Sharded, slot_of
-from tenants import create, error_of, fields_of, info, login, name_in, name_with_slot, password_of
+from tenants import create, error_of, fields_of, info, login, name_in, name_with_slot, password_of, staged, switch
 from tool_runs import refuse, succeed
 
 LATER_MS = 4102444800000
@@ -457,6 +457,23 @@ def test_no_offset_is_used_twice():
         assert inside(node, neighbor).call("HF.PRODUCE", "orders", "VALUE", "v")[1] == 1
 
 
+def test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap():
+    """R651"""
+    only_in_full()
+    with Cluster(1) as c:
+        node, step = c.leader(), 10 ** 12
+        names = [name_with_slot({0}, f"t{i}-") for i in range(66)]
+        for name, offset in zip(names, [1] * 64 + [2 ** 61, 1]):
+            create(node, name)
+            conn = inside(node, name)
+            conn.call("HF.TOPIC", "CREATE", "t")
+            conn.call("HF.TOPIC", "RESTORE", "t", 0, offset)
+            node.call("HF.TENANT", "DROP", name)
+        for name, offset in ((names[62], step), (names[65], 4097 * step)):
+            switch(node, name, *staged(node, name))
+            assert inside(node, name).call("HF.PRODUCE", "t", "VALUE", "v")[1] == offset
+
+
 class LosingRelay(Relay):
     """Loses the first reply to each of the subcommands in `words`."""
     words, is_losing = [], False
@@ -620,5 +637,6 @@ if __name__ == "__main__":
                test_an_export_has_all_of_one_tenant_and_nothing_else, test_copies_under_load_have_one_instant,
                test_a_failed_import_changes_nothing, test_moving_in, test_an_interrupted_copy_is_repeated,
                test_the_later_of_two_imports_wins, test_a_full_tenant_is_restored, test_no_offset_is_used_twice,
+               test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap,
                test_lost_replies, test_failover_during_a_copy, test_restores_across_a_split_a_restore_and_a_drop,
                test_a_dead_shard, test_an_older_member, test_a_full_disk_refuses_an_export, test_a_large_tenant])

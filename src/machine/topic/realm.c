@@ -17,9 +17,11 @@
 /* In a realm: the u64 number of those that it has applied, or that precede its first row. */
 #define APPLIED_KEY hf_slice_str("r=")
 
-#define DROPPED_MAX  64u /* names in one slot */
-#define NO_REACH     (-1)
-#define RELEASED_MAX 256u /* segments and partitions in one step */
+/* A tenant can choose its offsets, and must not raise those of others beyond the precision of a double. */
+#define SHARED_REACH_MAX (4096 * HF_OFFSET_STEP)
+#define DROPPED_MAX      64u /* names in one slot */
+#define NO_REACH         (-1)
+#define RELEASED_MAX     256u /* segments and partitions in one step */
 
 /* ---- limits -------------------------------------------------------------------------------------- */
 
@@ -253,7 +255,7 @@ static int64_t measure_reach(struct hf_apply_ctx *cx, uint64_t realm)
 }
 
 /* R651: a row of the root for each slot has (u64 hash of a name, i64 reach) for its dropped tenants. In a full row, the
- * last entry serves all further names, which can only enlarge their gaps. */
+ * last entry serves all further names. */
 struct dropped {
     uint8_t key[2 + sizeof(uint32_t)];
     uint8_t entries[DROPPED_MAX][2 * sizeof(uint64_t)];
@@ -283,7 +285,8 @@ static int64_t merge_dropped(struct hf_apply_ctx *cx, uint64_t realm, int64_t re
     else if ((int64_t)hf_load_u64(d->entries[d->at] + sizeof hash) > reach)
         reach = (int64_t)hf_load_u64(d->entries[d->at] + sizeof hash);
     hf_store_u64(d->entries[d->at], hash);
-    hf_store_u64(d->entries[d->at] + sizeof hash, (uint64_t)reach);
+    hf_store_u64(d->entries[d->at] + sizeof hash,
+                 (uint64_t)(d->at == DROPPED_MAX - 1 && reach > SHARED_REACH_MAX ? SHARED_REACH_MAX : reach));
     return reach;
 }
 
