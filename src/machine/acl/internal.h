@@ -82,6 +82,7 @@ struct hf_acl_user {
     const char *quota_name;                     /* of kafka-quota, one of hf_acl_quota_names; or NULL */
     struct acl_selector *selectors;             /* the root selector, then those written in parentheses */
     uint32_t n;
+    uint64_t text_hash[2];         /* of the text from which rights.c has parsed it */
     uint32_t n_borrowers;          /* holders of hf_rights_hold_sql; each frees the user once more */
     _Atomic uint64_t replaced_era; /* see rights_sql.c; 0 = these rules are current */
 };

@@ -3,6 +3,7 @@
 
 #include "acl/rights_internal.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -163,12 +164,21 @@ void hf_rights_close(struct hf_rights *r)
 }
 
 /* `u` is the user that has this name, or NULL. If its tenant differs, it was deleted in entries that a copy of the
- * state has replaced. */
+ * state has replaced. Such a copy reports all users, so an unchanged one is not parsed again. */
 static void define(struct hf_rights *r, struct hf_rights_user *u, struct hf_slice name, struct hf_slice text)
 {
-    struct hf_acl_user *acl = hf_acl_user_parse(text);
-    struct hf_slice tenant = hf_acl_user_tenant(acl);
+    struct hf_hash128 hash = hf_hash128(text.ptr, text.len);
+    struct hf_acl_user *acl;
+    struct hf_slice tenant;
 
+    if (u != NULL && u->acl->text_hash[0] == hash.low64 && u->acl->text_hash[1] == hash.high64) {
+        u->changed = r->era;
+        return;
+    }
+    acl = hf_acl_user_parse(text);
+    acl->text_hash[0] = hash.low64;
+    acl->text_hash[1] = hash.high64;
+    tenant = hf_acl_user_tenant(acl);
     if (u != NULL && !hf_slice_eq(hf_acl_user_tenant(u->acl), tenant)) {
         drop(r, u);
         u = NULL;

@@ -54,6 +54,25 @@ START_TEST(test_r595_a_copy_of_the_state_does_not_move_a_user)
 }
 END_TEST
 
+START_TEST(test_a_copy_of_the_state_parses_only_changed_users)
+{
+    struct hf_rights *r = hf_rights_open();
+    const struct hf_acl_user *parsed;
+    struct hf_buf list = {0};
+
+    set(r, "same", "on +ping");
+    set(r, "changed", "on +ping");
+    hf_rights_list(r, &list);
+    hf_rights_replace(r, hf_buf_slice(&list));
+    parsed = find(r, "same")->acl;
+    set(r, "changed", "on +echo");
+    hf_rights_replace(r, hf_buf_slice(&list));
+    ck_assert(find(r, "same")->acl == parsed && may_ping(find(r, "changed"), 0));
+    hf_buf_free(&list);
+    hf_rights_close(r);
+}
+END_TEST
+
 START_TEST(test_sql_rights_have_the_owners_of_one_instant_and_realm)
 {
     struct hf_rights *r = hf_rights_open();
@@ -78,6 +97,7 @@ TCase *case_rights(void)
     TCase *tc = tcase_create("rights");
 
     tcase_add_test(tc, test_r595_a_copy_of_the_state_does_not_move_a_user);
+    tcase_add_test(tc, test_a_copy_of_the_state_parses_only_changed_users);
     tcase_add_test(tc, test_sql_rights_have_the_owners_of_one_instant_and_realm);
     return tc;
 }
