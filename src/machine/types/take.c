@@ -109,8 +109,8 @@ static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         if (kept.is_dropped)
             hf_reply_errorf(out,
                             "UNKNOWN outcome: this command removed an element before the leader changed, but the reply "
-                            "was longer than %u bytes and was not kept",
-                            HF_SESSION_RESULT_BYTES_MAX);
+                            "was longer than %u bytes%s and was not kept",
+                            HF_SESSION_RESULT_BYTES_MAX, realm != 0 ? " or the tenant's room for replies," : "");
         else if (!out->discard)
             hf_buf_put(&out->buf, kept.reply.ptr, kept.reply.len);
         return;

@@ -128,7 +128,7 @@ static void count_result(struct sessions *t, struct result *r, bool is_new)
 }
 
 /* For one more result of any size. */
-static bool has_room(const struct sessions *t, uint64_t realm)
+static bool has_room(const struct sessions *t, uint64_t realm, uint64_t realm_max)
 {
     const uint64_t most = HF_SESSION_RESULT_BYTES_MAX + HF_SESSION_RESULT_OVERHEAD;
     uint64_t bytes;
@@ -136,8 +136,14 @@ static bool has_room(const struct sessions *t, uint64_t realm)
     if (realm == 0)
         return t->live_bytes + most <= HF_SESSIONS_RESULT_BYTES_MAX;
     bytes = grants_owner(&t->t, realm)->result_bytes;
-    return bytes + most <= HF_REALM_RESULT_BYTES_MAX &&
+    return bytes + most <= realm_max &&
            t->realms_bytes + most <= HF_REALMS_RESULT_BYTES_MAX / (bytes < HF_REALM_RESULT_BYTES_MIN ? 1 : 2);
+}
+
+static bool has_room_without_reply(const struct sessions *t, uint64_t realm)
+{
+    return grants_owner(&t->t, realm)->result_bytes < 3 * HF_REALM_RESULT_BYTES_MAX &&
+           t->realms_bytes + HF_SESSION_RESULT_OVERHEAD <= HF_REALMS_RESULT_BYTES_MAX;
 }
 
 static void unlink_unsaved(struct sessions *t, struct result *r)
@@ -612,7 +618,8 @@ bool hf_store_session_has_room(struct hf_store *s, uint64_t id)
 {
     const struct session *session = find_live(s, id);
 
-    return session && count_own(session) < HF_SESSION_RESULTS_MAX && has_room(&s->sessions, s->realms.entered);
+    return session && count_own(session) < HF_SESSION_RESULTS_MAX &&
+           has_room(&s->sessions, s->realms.entered, HF_REALM_RESULT_BYTES_MAX);
 }
 
 void hf_store_session_keep(struct hf_store *s, uint64_t id, const struct hf_session_result *result)
@@ -636,14 +643,15 @@ void hf_store_session_keep(struct hf_store *s, uint64_t id, const struct hf_sess
 void hf_store_session_keep_for(struct hf_store *s, uint64_t realm, uint64_t id, uint64_t seq, struct hf_slice reply)
 {
     struct session *session = find_live(s, id);
+    struct hf_session_result result = {.seq = seq, .hash = {realm, GUEST_MARK}, .reply = reply};
 
-    if (!session || seq < session->lowest_seq || !has_room(&s->sessions, realm))
+    if (!session || seq < session->lowest_seq || !has_room_without_reply(&s->sessions, realm))
         return;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
     HF_ASSERT(!find_result(session, seq));
-    add_result(&s->sessions, session,
-               &(struct hf_session_result){.seq = seq, .hash = {realm, GUEST_MARK}, .reply = reply}, false);
+    result.is_dropped = !has_room(&s->sessions, realm, 2 * HF_REALM_RESULT_BYTES_MAX);
+    add_result(&s->sessions, session, &result, false);
 }
 
 static void delete_result(struct hf_store *s, struct result *r)

@@ -434,6 +434,49 @@ START_TEST(the_pops_of_a_tenant_use_only_its_own_room)
 }
 END_TEST
 
+/* Returns the number of large results that a new session of this realm accepts. */
+static uint64_t fill_results(struct hf_store *s, uint64_t realm, uint64_t id)
+{
+    static const uint8_t reply[HF_SESSION_RESULT_BYTES_MAX];
+    struct hf_session_result large = {.reply = hf_slice(reply, sizeof reply)};
+
+    (void)hf_store_enter(s, realm);
+    ck_assert(hf_store_session_put(s, &(struct hf_session){.id = id, .ttl_ms = 1, .expires_at_ms = INT64_MAX}));
+    while (hf_store_session_has_room(s, id)) {
+        large.seq++;
+        hf_store_session_keep(s, id, &large);
+    }
+    (void)hf_store_enter(s, 0);
+    return large.seq;
+}
+
+/* R656. In the second case, other tenants have also used half of the shard's room. */
+START_TEST(a_repeated_pop_takes_one_element_although_sessions_are_full)
+{
+    const unsigned n_others = _i == 0 ? 0 : HF_REALMS_RESULT_BYTES_MAX / 2 / HF_REALM_RESULT_BYTES_MAX + 1;
+    uint64_t realm = create("a"), others[64], n;
+    struct hf_store *s = shards[0].store;
+    char name[16];
+
+    for (unsigned i = 0; i < n_others; i++) {
+        snprintf(name, sizeof name, "t%u", i);
+        others[i] = create(name);
+    }
+    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, hf_store_meta(s)->applied_term, 0);
+    n = fill_results(s, realm, 1);
+    for (unsigned i = 0; i < n_others; i++)
+        n = fill_results(s, others[i], 2 + i);
+    hf_store_end(s, hf_slice_str(""));
+    ck_assert_uint_eq(n, _i == 0 ? 255 : HF_REALM_RESULT_BYTES_MIN / HF_SESSION_RESULT_BYTES_MAX);
+    for (uint32_t k = 1; k < N_STORES; k++)
+        shards[k].log = k;
+    (void)write_in(0, realm, "RPUSH q first second");
+    (void)run_words(0, realm, "_wait % _in @ BLPOP q 0");
+    ck_assert_ptr_nonnull(strstr(run_words(0, realm, "_wait % _in @ BLPOP q 0"), _i == 0 ? "first" : "UNKNOWN"));
+    ck_assert_str_eq(read_in(0, realm, "LLEN q"), "1");
+}
+END_TEST
+
 static void assert_same(const struct hf_carrier *a, const struct hf_carrier *b)
 {
     ck_assert(a->realm == b->realm && a->origin == b->origin && a->database == b->database &&
@@ -495,6 +538,7 @@ int main(void)
     tcase_add_test(t, a_lease_may_have_the_id_of_one_of_the_root);
     tcase_add_test(t, grants_survive_an_undo_and_end_with_their_realm);
     tcase_add_test(t, the_pops_of_a_tenant_use_only_its_own_room);
+    tcase_add_loop_test(t, a_repeated_pop_takes_one_element_although_sessions_are_full, 0, 2);
     tcase_add_test(t, carriers_survive_both_encodings_and_damage);
     suite_add_tcase(s, t);
     r = srunner_create(s);
