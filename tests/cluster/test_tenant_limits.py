@@ -140,6 +140,18 @@ def test_a_full_tenant_cannot_grow_but_can_delete_and_renew():
         assert error_of(importer, "SET", "k", 1).startswith("OOM") and importer.call("DBSIZE") == 1
 
 
+def test_cached_scripts_cannot_grow_a_full_tenant_without_end():
+    with Cluster(1) as c:
+        node = c.settle()
+        conn = tenant(node, "a", "MAX-BYTES", LIMIT)
+        conn.call("SET", "large", "v" * LIMIT)
+        scripts = [f"return {i} --" + "x" * 4 * LIMIT for i in range(5)]
+        sha = conn.call("SCRIPT", "LOAD", scripts[0])
+        assert [conn.call("EVAL", script, 0) for script in scripts] == list(range(5))
+        assert error_of(conn, "SCRIPT", "LOAD", scripts[-1]).startswith("OOM")
+        assert conn.call("SCRIPT", "LOAD", scripts[0]) == sha and info(node, "a")["bytes"] < LIMIT + (1 << 20)
+
+
 def test_each_policy_evicts_only_the_tenants_keys():
     with Cluster(1) as c:
         node = c.settle()

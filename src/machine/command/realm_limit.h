@@ -14,6 +14,9 @@
  * by these bytes. */
 #define HF_REALM_EXCESS_PARTS 8u
 #define HF_REALM_EXCESS_BYTES (256u << 10)
+/* A full realm caches a new script only while all its scripts have at most these bytes. Workers need some to empty it.
+ */
+#define HF_REALM_FULL_SCRIPT_BYTES (1u << 20)
 
 static inline bool hf_realm_is_full(const struct hf_store *s)
 {

@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/local_ops.h"
+#include "command/realm_limit.h"
 #include "command/status.h"
 
 #define NAME_BYTES    (1 + SCRIPT_ID_BYTES)
@@ -85,6 +86,12 @@ static bool put_in_ring(struct hf_apply_ctx *cx, const uint8_t *id)
     return has_room;
 }
 
+static bool exceeds_realm(struct hf_store *store, struct hf_slice script)
+{
+    return hf_realm_is_full(store) &&
+           hf_store_realm_size(store, hf_store_entered(store)).script_bytes + script.len > HF_REALM_FULL_SCRIPT_BYTES;
+}
+
 /* False: there is no room. */
 static bool keep_script(struct hf_apply_ctx *cx, const uint8_t *id, struct hf_slice script, bool is_loaded)
 {
@@ -95,7 +102,7 @@ static bool keep_script(struct hf_apply_ctx *cx, const uint8_t *id, struct hf_sl
 
     if (find_script(cx->store, id, &known, &was_loaded) && (was_loaded || !is_loaded))
         return true;
-    if (!is_loaded && !put_in_ring(cx, id))
+    if (exceeds_realm(cx->store, script) || (!is_loaded && !put_in_ring(cx, id)))
         return false;
     hf_buf_put_u8(&text, is_loaded);
     hf_buf_put(&text, script.ptr, script.len);
@@ -407,6 +414,17 @@ static int plan_load(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
+static void refuse_script(struct hf_apply_ctx *cx, struct hf_slice script, struct hf_reply *out)
+{
+    if (exceeds_realm(cx->store, script)) {
+        hf_reply_error(out, HF_ERR_REALM_FULL);
+        cx->is_refused = true;
+    } else {
+        hf_reply_errorf(out, "ERR there is no room: scripts and functions can have %u bytes together",
+                        HF_SCRIPTS_BYTES_MAX);
+    }
+}
+
 static void store_script(struct hf_apply_ctx *cx, struct hf_reader *in, bool is_loaded, struct hf_reply *out)
 {
     struct hf_slice script = hf_read_slice(in);
@@ -424,8 +442,7 @@ static void store_script(struct hf_apply_ctx *cx, struct hf_reader *in, bool is_
         if (!out->discard)
             hf_buf_put(&out->buf, problem.buf.data, problem.buf.len);
     } else if (!keep_script(cx, id, script, is_loaded)) {
-        hf_reply_errorf(out, "ERR there is no room: scripts and functions can have %u bytes together",
-                        HF_SCRIPTS_BYTES_MAX);
+        refuse_script(cx, script, out);
     } else {
         if (flags & SCRIPT_NO_WRITES)
             script_note_reader(code.realm, 's', code.id, true);
