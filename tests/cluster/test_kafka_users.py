@@ -316,5 +316,25 @@ def test_below_level_6_users_are_described_but_not_changed():
             assert "needs feature level 6" in str(e)
 
 
+def test_edits_keep_a_user_in_its_tenant():
+    with Cluster(1).with_kafka() as c:
+        node = c.settle()
+        admin, right = Kafka(node.kafka_port), acl("ann", TOPIC, "*", ALL)
+        node.call("HF.TOPIC", "CREATE", "orders")
+        node.call("HF.TENANT", "CREATE", "acme", "pw")
+        node.call("ACL", "SETUSER", "ann", "on", "tenant=acme")
+        assert grant(admin, right, acl("ann", CLUSTER, "kafka-cluster", SEE)) == [0, 0]
+        assert grant(admin, acl(" acme", TOPIC, "*", ALL)) == [INVALID]
+        assert alter_scram(admin, credential("ann", 1, "pw")) == {"ann": 0}
+        assert alter_quotas(admin, "ann", request_rate=1000) == 0
+        k = Login(node, SHA_256).enter("ann", "pw")
+        assert not k.metadata()[2] and create(k, new("orders")) == [0]
+        assert listed(k, acls_of(None)) == alter_quotas(k, "ann", request_rate=None) == DENIED
+        assert grant(k, right) == [DENIED] and alter_scram(k, credential("bob", 1, "pw")) == {"bob": DENIED}
+        assert revoke(admin, acls_of(None))[right] == 0 and b"acme" in node.call("ACL", "GETUSER", "ann")
+        node.call("HF.TENANT", "DROP", "acme")
+        assert node.call("ACL", "USERS") == [b"default"] and credentials(admin) == {}
+
+
 if __name__ == "__main__":
     run_tests([f for name, f in list(globals().items()) if name.startswith("test_")], programs=(HOLDFASTD,))

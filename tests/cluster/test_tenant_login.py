@@ -192,6 +192,9 @@ def test_local_commands_show_only_the_tenant():
         assert int(got["used_memory"]) == info(node, "a")["bytes"] and list(fields(a, "keyspace")) == ["db0"]
         settings = login(node, "a", 3).call("CONFIG", "GET", "*")
         assert settings[b"maxmemory"] == b"1048576" and settings[b"databases"] == b"16" and b"dir" not in settings
+        for words in (("CONFIG", "GET", *["*"] * 127), ("CONFIG", "GET", "x" * 4096), ("COMMAND", "DOCS", *["x"] * 127),
+                      ("CLIENT", "LIST", "ID", *range(1, 127))):
+            assert "can have 128 words" in error_of(a, *words) and node.call(*words) is not None
 
         ids = [conn.call("CLIENT", "ID") for conn in (second, b)]
         second.send("BLPOP", "l", 0), b.send("BLPOP", "l", 0)
@@ -231,6 +234,30 @@ def test_users_and_protocols_share_the_limits():
         assert pipeline(node.conn(), "HF.TENANT USE a", "EXISTS m n") == ["OK", 0]
         node.call("HF.TENANT", "LIMIT", "a", "BYTE-RATE", 0)
         assert (app.read(), own.read(), row.result()) == (1, 1, [["1"]])
+
+
+def test_the_rates_cover_requests_and_all_shards():
+    with Sharded(2, voters=1) as c:
+        first = c.nodes[0]
+        for i, (spender, other) in enumerate((c.nodes, c.nodes[::-1])):
+            create(first, f"t{i}", "BYTE-RATE", 1000)
+            conn, sent = login(other, f"t{i}"), []
+            login(spender, f"t{i}").call("ECHO", "x" * 1000000)
+
+            def is_throttled(conn=conn, node=other, sent=sent):
+                sent.append(conn.send("GET", "k"))  # far below the rate
+                return node.counter("throttled_clients") == 1
+
+            wait_for("the debt to reach the other shard", is_throttled, every=0.1)
+            first.call("HF.TENANT", "LIMIT", f"t{i}", "BYTE-RATE", 0)
+            assert [conn.read() for _ in sent] == [None] * len(sent)
+
+        create(first, "slow", "REQUEST-RATE", 1)
+        conn = login(first, "slow")
+        conn.raw(Conn.encode("CONFIG", "GET", "none") * 1000)  # which is free in the root
+        wait_for("a throttled client", lambda: first.counter("throttled_clients") == 1)
+        first.call("HF.TENANT", "DROP", "slow")
+        wait_for("the end of its wait", lambda: first.counter("throttled_clients") == 0)
 
 
 def test_the_limit_on_users():

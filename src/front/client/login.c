@@ -17,7 +17,9 @@
 
 #include <stdlib.h>
 
-#define NEWS_WAIT_MS 2000u
+#define NEWS_WAIT_MS      2000u
+#define INQUIRY_WORDS_MAX 128u
+#define INQUIRY_BYTES_MAX 4096u
 
 #define ERR_UNCONFIRMED                                                                                                \
     "NOLEADER No leader has reported to this node whether clients need a password; the command was not executed"
@@ -362,6 +364,20 @@ const char *hf_login_refusal(const struct hf_login *l, const struct hf_command *
 
 /* ---- permissions ---------------------------------------------------------------------------------- */
 
+/* CONFIG GET, CLIENT LIST and COMMAND visit a table for each argument, on the thread that serves all tenants. */
+static bool is_long_inquiry(const struct hf_command *command, const struct hf_args *args)
+{
+    size_t bytes = 0;
+
+    if (!(command->flags & HF_CMD_LOCAL) ||
+        !((command->flags & HF_CMD_ADMIN) || command->doc.group == HF_GROUP_SERVER) ||
+        hf_has_prefix_str(hf_slice_str(command->name), "command|getkeys"))
+        return false;
+    for (uint32_t i = 0; i < args->n; i++)
+        bytes += args->at[i].len;
+    return args->n > INQUIRY_WORDS_MAX || bytes > INQUIRY_BYTES_MAX;
+}
+
 bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
                       struct hf_reply *reply)
 {
@@ -370,6 +386,11 @@ bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, cons
     if (l->user != NULL && hf_rights_needs_level(l->clients->config.rights, command, args) &&
         hf_rights_allow(l->user, command, args, NULL)) {
         hf_reply_error(reply, HF_ERR_REVOCATION_LEVEL);
+        return false;
+    }
+    if (l->client->realm != 0 && is_long_inquiry(command, args)) {
+        hf_reply_errorf(reply, "ERR in a tenant, '%s' can have %u words and %u bytes", command->name, INQUIRY_WORDS_MAX,
+                        INQUIRY_BYTES_MAX);
         return false;
     }
     if (l->user == NULL || (l->user->may_all && l->client->realm == 0) || l->allowed == args ||
