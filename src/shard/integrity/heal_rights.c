@@ -13,6 +13,8 @@
 #include "entry/entry.h"
 
 #define ANSWER_MS 1000u
+/* A list of users occupies the lender's loop thread, so the next request waits 1 ms for this many of its bytes. */
+#define BYTES_PER_MS 8192u
 
 static bool is_list(struct hf_slice list)
 {
@@ -70,7 +72,7 @@ static bool is_borrower(const struct hf_healer *h)
 
 static void borrow(struct hf_healer *h, const struct hf_heal_rights *m)
 {
-    h->loan.due_ms = 0;
+    h->loan.due_ms = hf_heal_now(h) + m->users.len / BYTES_PER_MS;
     if (m->index < hf_state_reported_index(h->parts.state) || (!m->has_users && m->version != h->loan.version))
         return;
     if (m->version != h->loan.version)
