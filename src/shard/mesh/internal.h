@@ -55,7 +55,8 @@ enum realm_item {
     ITEM_UNSERVED,   /* likewise; the slice is realm_status.heir */
     ITEM_RECORD,     /* the number is its index */
     ITEM_PAST,       /* the changes after that index follow as ITEM_PAST_RECORD */
-    ITEM_PAST_RECORD
+    ITEM_PAST_RECORD,
+    ITEM_GAP /* the rest of the section omits the realm's records (R610) */
 };
 
 #define FEED_HEADER_BYTES 17u /* of FOLLOW and FEED */
@@ -121,7 +122,9 @@ struct following {
 struct guest_realms {
     struct hf_table table;
     struct hf_list due;
-    bool is_started; /* FOLLOW has arrived */
+    bool is_started;        /* FOLLOW has arrived */
+    uint64_t section, calm; /* numbers: of the current section, and of the last that began without congestion */
+    size_t queued;          /* bytes on the link before the current section */
 };
 
 /* By the map in this node's state. */
@@ -273,7 +276,7 @@ struct realm_status hf_realm_status(const struct hf_mesh *m, uint64_t realm);
 void hf_guest_realms_change(struct guest_realms *all, struct hf_slice payload);
 void hf_guest_realms_on_map(struct guest_realms *all);
 /* Begins a section whose records follow this index, appends those, and notes that the link has accepted it. */
-void hf_guest_realms_begin(const struct hf_mesh *m, const struct contact *guest, uint64_t after, struct hf_buf *out);
+void hf_guest_realms_begin(const struct hf_mesh *m, struct contact *guest, uint64_t after, struct hf_buf *out);
 void hf_guest_realms_select(const struct contact *guest, struct hf_slice records, struct hf_buf *out);
 void hf_guest_realms_on_sent(struct guest_realms *all);
 void hf_guest_realms_free(struct guest_realms *all);

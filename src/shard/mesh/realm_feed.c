@@ -3,10 +3,16 @@
 #include "command/realm.h"
 #include "mesh/internal.h"
 
+/* While a link has more than the first amount queued, each realm may add only the second. */
+#define CONGESTED_BYTES  (QUEUED_BYTES_MAX / 2)
+#define EXCESS_BYTES_MAX (1u << 20)
+
 struct guest_realm {
     struct hf_table_link link;
     struct hf_list_node in_due;
     uint64_t realm, number;
+    uint64_t calm, excess;                   /* the bytes of its records in the congestion after that section */
+    uint64_t omitted_section, omitted_index; /* of the last record that was not sent */
     unsigned wants;
     bool is_due; /* the next message has its status */
 };
@@ -99,36 +105,65 @@ static void put_item(struct hf_buf *out, enum realm_item kind, uint64_t realm, u
     hf_buf_put_slice(out, bytes);
 }
 
-/* Appends the wanted records after this index, or with is_past the key changes up to it. */
-static void put_records(const struct guest_realms *all, struct hf_slice records, uint64_t after, bool is_past,
-                        struct hf_buf *out)
+/* R610 */
+static void put_record(const struct guest_realms *all, struct guest_realm *g, uint64_t index, struct hf_slice bytes,
+                       struct hf_buf *out)
+{
+    if (g->calm != all->calm)
+        g->excess = 0;
+    g->calm = all->calm;
+    if (all->queued + out->len > CONGESTED_BYTES)
+        g->excess += bytes.len;
+    if (g->excess <= EXCESS_BYTES_MAX) {
+        put_item(out, ITEM_RECORD, g->realm, index, bytes);
+        return;
+    }
+    if (g->omitted_section != all->section)
+        put_item(out, ITEM_GAP, g->realm, 0, hf_slice(NULL, 0));
+    g->omitted_section = all->section;
+    g->omitted_index = index;
+}
+
+void hf_guest_realms_select(const struct contact *guest, struct hf_slice records, struct hf_buf *out)
 {
     struct hf_reader in = hf_reader(records);
     struct hf_feed_record r;
     uint64_t index = 0;
 
     for (const uint8_t *from = in.p; hf_feed_next(&in, &index, &r); from = in.p) {
-        const struct guest_realm *g = r.realm != 0 && (r.index <= after) == is_past ? find(all, r.realm) : NULL;
-        unsigned needed = r.kind == HF_FEED_MESSAGE && !is_past ? HF_FEED_MESSAGES : 0;
+        struct guest_realm *g = r.realm != 0 && r.index > guest->feed.after ? find(&guest->realms, r.realm) : NULL;
+        unsigned needed = r.kind == HF_FEED_MESSAGE ? HF_FEED_MESSAGES : 0;
 
-        if (r.kind == HF_FEED_KEY)
-            needed = is_past ? REALM_PAST : HF_FEED_KEYS;
-        if (g != NULL && (g->wants & needed))
-            put_item(out, is_past ? ITEM_PAST_RECORD : ITEM_RECORD, r.realm, r.index,
-                     hf_slice(from, (size_t)(in.p - from)));
+        if (g != NULL && (g->wants & (r.kind == HF_FEED_KEY ? HF_FEED_KEYS : needed)))
+            put_record(&guest->realms, g, r.index, hf_slice(from, (size_t)(in.p - from)), out);
     }
 }
 
-void hf_guest_realms_select(const struct contact *guest, struct hf_slice records, struct hf_buf *out)
+/* Appends the requested key changes up to this index. Those before a gap would congest the link again. */
+static void put_past(const struct guest_realms *all, struct hf_slice records, uint64_t until, struct hf_buf *out)
 {
-    put_records(&guest->realms, records, guest->feed.after, false, out);
+    struct hf_reader in = hf_reader(records);
+    struct hf_feed_record r;
+    uint64_t index = 0;
+
+    for (const uint8_t *from = in.p; hf_feed_next(&in, &index, &r) && r.index <= until; from = in.p) {
+        const struct guest_realm *g = r.realm != 0 && r.kind == HF_FEED_KEY ? find(all, r.realm) : NULL;
+
+        if (g != NULL && (g->wants & REALM_PAST) && r.index > g->omitted_index)
+            put_item(out, ITEM_PAST_RECORD, r.realm, r.index, hf_slice(from, (size_t)(in.p - from)));
+    }
 }
 
-void hf_guest_realms_begin(const struct hf_mesh *m, const struct contact *guest, uint64_t after, struct hf_buf *out)
+void hf_guest_realms_begin(const struct hf_mesh *m, struct contact *guest, uint64_t after, struct hf_buf *out)
 {
     const struct recent_feed *f = &m->feed;
     bool has_past = f->halves[0].after <= after && after <= f->index, wants_past = false;
+    uint64_t oldest = has_past ? f->halves[0].after : after;
 
+    guest->realms.section++;
+    guest->realms.queued = hf_link_queued(guest->link);
+    if (guest->realms.queued <= CONGESTED_BYTES)
+        guest->realms.calm = guest->realms.section;
     hf_buf_put_u64(out, f->halves[1].after);
     HF_LIST_EACH (const struct guest_realm, g, &guest->realms.due, in_due) {
         struct realm_status status = hf_realm_status(m, g->realm);
@@ -137,9 +172,9 @@ void hf_guest_realms_begin(const struct hf_mesh *m, const struct contact *guest,
                  hf_slice(status.heir, status.heir != NULL ? sizeof m->map->shards[0].incarnation : 0));
         if (!(g->wants & REALM_PAST))
             continue;
-        put_item(out, ITEM_PAST, g->realm, has_past ? f->halves[0].after : after, hf_slice(NULL, 0));
+        put_item(out, ITEM_PAST, g->realm, g->omitted_index > oldest ? g->omitted_index : oldest, hf_slice(NULL, 0));
         wants_past = true;
     }
     for (size_t i = 0; i < 2 && wants_past && has_past; i++)
-        put_records(&guest->realms, hf_buf_slice(&f->halves[i].records), after, true, out);
+        put_past(&guest->realms, hf_buf_slice(&f->halves[i].records), after, out);
 }

@@ -228,6 +228,8 @@ static void take_item(struct hf_realm_feed *f, uint8_t kind, uint64_t number, st
 {
     if (kind == ITEM_SERVED || kind == ITEM_UNSERVED) {
         take_status(f, kind == ITEM_SERVED, number, bytes);
+    } else if (kind == ITEM_GAP) {
+        f->events->on_gap(f);
     } else if (kind == ITEM_PAST) {
         f->wants_past = false;
         f->events->on_past(f, number);

@@ -18,6 +18,7 @@ struct hf_link {
     void *data;
     bool is_dialed, is_up, is_closed;
     uint64_t heard_ms;
+    size_t queued;
     uint32_t n_sent[MESSAGE_OPINION + 1];
 };
 
@@ -244,9 +245,9 @@ bool hf_link_certifies(const struct hf_link *link UNUSED, const char *name UNUSE
 {
     return true;
 }
-size_t hf_link_queued(const struct hf_link *link UNUSED)
+size_t hf_link_queued(const struct hf_link *link)
 {
-    return 0;
+    return link->queued;
 }
 void *hf_link_data(const struct hf_link *link)
 {
@@ -718,6 +719,54 @@ START_TEST(a_recovery_is_a_gap_for_a_realm)
 }
 END_TEST
 
+/* Returns the size of a section in which a realm has n messages of 64 KiB, and passes it to the follower. */
+static size_t relay_messages(struct contact *guest, uint64_t realm, unsigned n)
+{
+    static const uint8_t text[64 << 10] = {0};
+    struct hf_feed feed = {.wants = HF_FEED_MESSAGES, .index = 100, .realm = realm};
+    struct hf_buf section = {0};
+    size_t size;
+
+    for (unsigned i = 0; i < n; i++)
+        hf_feed_message(&feed, hf_slice_str("channel"), hf_slice(text, sizeof text), false);
+    hf_guest_realms_begin(w.mesh, guest, 0, &section);
+    hf_guest_realms_select(guest, hf_buf_slice(&feed.records), &section);
+    hf_realms_receive(w.mesh->others[1], hf_buf_slice(&section), false);
+    size = section.len;
+    hf_buf_free(&section);
+    hf_buf_free(&feed.records);
+    return size;
+}
+
+/* R610 */
+START_TEST(a_flood_is_a_gap_only_for_its_realm)
+{
+    struct contact guest = {.link = &w.dials[1].link};
+    struct hf_buf list = {0};
+    struct hf_realm_feed f;
+
+    follow_realm(&f);
+    for (uint64_t realm = REALM; realm <= REALM + 1; realm++) {
+        hf_buf_put_u64(&list, realm);
+        hf_buf_put_u64(&list, 0);
+        hf_buf_put_u8(&list, HF_FEED_MESSAGES);
+    }
+    hf_guest_realms_change(&guest.realms, hf_buf_slice(&list));
+    hf_guest_realms_on_sent(&guest.realms);
+    guest.link->queued = QUEUED_BYTES_MAX - (2 << 20);
+    ck_assert_uint_lt(relay_messages(&guest, REALM, 40), 2 << 20);
+    ck_assert_uint_lt(relay_messages(&guest, REALM, 40), 100);
+    ck_assert_uint_gt(relay_messages(&guest, REALM + 1, 8), 8 << 16);
+    ck_assert_uint_eq(w.n_gaps, 2);
+    guest.link->queued = 0;
+    ck_assert_uint_gt(relay_messages(&guest, REALM, 40), 40 << 16);
+    ck_assert_uint_eq(w.n_gaps, 2);
+    hf_guest_realms_free(&guest.realms);
+    hf_realm_feed_close(&f);
+    hf_buf_free(&list);
+}
+END_TEST
+
 START_TEST(damaged_messages_of_realms_are_harmless)
 {
     struct guest_realms guest = {0};
@@ -782,6 +831,7 @@ int main(void)
     tcase_add_test(t, a_feed_continues_only_in_its_incarnation);
     tcase_add_loop_test(t, a_realm_continues_only_from_its_fork, 0, 3);
     tcase_add_test(t, a_recovery_is_a_gap_for_a_realm);
+    tcase_add_test(t, a_flood_is_a_gap_only_for_its_realm);
     tcase_add_test(t, damaged_messages_of_realms_are_harmless);
     tcase_add_test(t, only_a_read_proves_that_a_feed_is_complete);
     tcase_add_test(t, damaged_messages_are_harmless);
