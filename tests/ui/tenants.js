@@ -91,6 +91,26 @@ export function a_tenant_is_browsed_apart_from_the_root() {
     });
 }
 
+export function an_idle_console_keeps_its_database_in_a_tenant() {
+    return with_tenants(['idle'], async () => {
+        await cluster.run(['HF.TENANT', 'USE', 'idle'], ['SELECT', 3], ['SET', 'k', 'third']);
+        const page = await browser.open(`${url_of(1)}?tenant=idle#/console`);
+        let n_pings = 0;
+
+        await enter(page, 'SELECT 3', 'OK');
+        page.on('response', (response) => (n_pings += Number(/"PING"/.test(response.request().postData()))));
+        await page.evaluate(() => {
+            const { now } = Date;
+
+            Date.now = () => now() + 3600e3;
+        });
+        await link(page, 'Keys').click();
+        await until('the pings of both idle connections', () => n_pings >= 2);
+        await link(page, 'Console').click();
+        await enter(page, 'GET k', 'third');
+    });
+}
+
 export async function an_unknown_tenant_is_not_the_root() {
     for (const tenant of [MARKUP, '']) {
         const page = await browser.open(`${url_of(1)}?${new URLSearchParams({ tenant })}`);

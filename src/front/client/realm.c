@@ -1,5 +1,5 @@
 /* realm.c: the realm of a connection. A login or HF.TENANT USE sets it, and nothing else changes it: if the tenant is
- * dropped or gets another realm, the connection is closed (R597). */
+ * dropped or gets another realm, the connection is closed (R597). For the web interface, the front decides that. */
 #include "client/internal.h"
 
 #include "base/log.h"
@@ -100,9 +100,9 @@ void client_on_tenant(void *data, struct hf_rights_tenant *t, uint64_t old_realm
     HF_LIST_EACH_SAFE (struct hf_login, l, &t->logins, in_tenant) {
         if (l->client->realm != old_realm)
             continue;
-        n++;
-        l->client->killed = true;
+        l->client->killed |= !l->is_for_operators;
         l->on_realm_end(l);
+        n += l->client->killed;
     }
     if (n != 0)
         HF_LOG_INFO("net", "clients closed: their tenant was dropped or restored", "tenant=%.*s clients=%" PRIu32,

@@ -70,7 +70,22 @@ void hf_net_login_on_realm_change(struct hf_login *l)
 
 void hf_net_login_on_realm_end(struct hf_login *l)
 {
-    hf_net_conn_mark(HF_CONTAINER_OF(l, struct hf_net_conn, login));
+    struct hf_net_conn *c = HF_CONTAINER_OF(l, struct hf_net_conn, login);
+
+    c->net->have_rights_changed |= l->is_for_operators; /* for leave_dead_realm */
+    hf_net_conn_mark(c);
+}
+
+/* Each request of the web interface names its tenant (R673), so a connection without state keeps its login. */
+static void leave_dead_realm(struct hf_net_conn *c)
+{
+    bool has_state = c->head != NULL || c->txn != NULL || c->client.database != 0 || c->has_sql_writer;
+
+    if (c->client.tenant == NULL || c->client.tenant->realm == c->client.realm)
+        return;
+    if (has_state || hf_login_use(&c->login, hf_slice(NULL, 0), 0) != NULL)
+        c->client.killed = true;
+    hf_net_conn_mark(c);
 }
 
 struct hf_net_request *hf_net_login_info(struct hf_net_conn *c, const struct hf_args *args)
@@ -119,6 +134,8 @@ void hf_net_login_look(struct hf_net *net)
     HF_LIST_EACH (struct hf_net_conn, c, &net->conns, in_conns) {
         const struct hf_rights_user *user = c->login.user;
 
+        if (c->login.is_for_operators)
+            leave_dead_realm(c);
         if (!hf_login_has_changed(&c->login) || user->may_all ||
             (user->acl != NULL && (user->tenant == c->client.tenant || hf_tenants_may_use(user)) &&
              hf_notify_may_listen(&c->notify, user->acl) && (!c->client.is_monitor || hf_net_monitor_is_allowed(c))))

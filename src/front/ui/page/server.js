@@ -104,6 +104,9 @@ export async function log_out() {
     await Promise.all(Object.values(tokens).map((token) => post('logout', {}, token, LOGOUT_MS)));
 }
 
+/* A request without the tenant would move its connection to the root, which ends SELECT and WATCH. */
+const request_of = (commands) => (tenant === null ? { commands } : { commands, tenant });
+
 const used_ms = { console: Date.now(), sql: Date.now() };
 
 /* Keeps the connections of the console and the query box open while other views are in use. */
@@ -111,15 +114,15 @@ function keep_connections() {
     for (const [connection, ms] of Object.entries(used_ms)) {
         if (Date.now() - ms <= IDLE_MS) continue;
         used_ms[connection] = Date.now();
-        post('run', { commands: [['PING']] }, login.tokens[connection]).catch(() => {}); /* then it ends */
+        post('run', request_of([['PING']]), login.tokens[connection]).catch(() => {}); /* then it ends */
     }
 }
 
 /* Runs commands, each an array of texts and numbers, in order; src/front/ui/reply.h describes the replies. connection:
  * "page", "console" or "sql". patience_ms 0: as long as it takes. */
 export async function run(commands, { connection = 'page', patience_ms = PATIENCE_MS, path = 'run' } = {}) {
-    const told = { commands: commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg))) };
-    const ask_node = () => post(path, tenant === null ? told : { ...told, tenant }, login.tokens[connection], patience_ms);
+    const told = request_of(commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg))));
+    const ask_node = () => post(path, told, login.tokens[connection], patience_ms);
     let { status: code, body } = login ? await ask_node() : { status: 401 };
 
     if (code === 401 && login?.is_open) {
