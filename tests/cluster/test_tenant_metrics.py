@@ -116,7 +116,7 @@ def test_the_log_names_the_tenant_of_a_stalled_entry():
         conn.call("HF.TENANT", "USE", "acme")
         hold.touch()
         conn.send("SET", "k", "poison")
-        node.wait_log(" tenant=acme ms=")
+        node.wait_log(" user=default tenant=acme ms=")
         hold.unlink()
         assert conn.read() == "OK"
 
@@ -154,8 +154,12 @@ def test_each_request_of_the_page_has_its_own_tenant():
         assert run_in(ann, "a", "KEYS *") == [["a"]]
         node.call("ACL", "SETUSER", "ann", "-hf.tenant|use")
         assert code_of(run_in, ann, "a", "FLUSHALL") == 401
+        with_state = {line: Page(node).login() for line in ("SELECT 1", "MULTI", "WATCH k")}
+        for line, other in with_state.items():
+            assert run_in(other, "a", line) == [run_in(page, "a", "SELECT 0")[0]]
         node.call("HF.TENANT", "DROP", "a")
-        assert code_of(run_in, page, "a", "FLUSHALL") == 401 and node.call("DBSIZE") == 1
+        assert [code_of(run_in, other, "a", "FLUSHALL") for other in with_state.values()] == [401] * 3
+        assert run_in(page, "a", "FLUSHALL") == [{"error": "ERR no such tenant"}] and page.one("DBSIZE") == 1
 
 
 if __name__ == "__main__":

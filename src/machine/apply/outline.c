@@ -106,11 +106,12 @@ static void put_names(const struct names *names, struct hf_buf *out)
         hf_buf_printf(out, ",...");
 }
 
+/* In a realm, a space and the tenant can follow the name (R675). */
 static void put_user(struct hf_slice user, struct hf_buf *out)
 {
-    if (user.ptr && user.len == 0)
+    if (user.ptr && (user.len == 0 || user.ptr[0] == ' '))
         user = hf_slice_str("default");
-    for (size_t i = 0; user.ptr && i < user.len; i++) {
+    for (size_t i = 0; user.ptr && i < user.len && user.ptr[i] != ' '; i++) {
         uint8_t c = user.ptr[i];
 
         hf_buf_printf(out, c > ' ' && c <= '~' && !strchr("\"\\%", c) ? "%c" : "%%%02X", c);

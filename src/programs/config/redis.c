@@ -130,7 +130,6 @@ static bool read_save(const char *value, char *out, size_t cap)
     return low == 1 && (*value == 0 || value[strlen(value) - 1] != ' ');
 }
 
-/* In Redis' order; all that "A" stands for are written so. */
 bool hf_redis_check(const struct hf_redis_parameter *p, const char *value, char *out, size_t cap, char *err,
                     size_t err_size)
 {
