@@ -103,6 +103,19 @@ def test_tenants_return_to_an_empty_shard_above_their_lost_offsets():
         assert Sample(other, name_in(c, 1, "later")).step(other) == lost
 
 
+def test_offset_gap_covers_the_lost_topics_of_a_tenant():
+    """R678"""
+    with Sharded(2, voters=1) as c:
+        other, node = c.nodes
+        sample = Sample(other, name_in(c, 1))
+        saved = backup(c, "saved")
+        lose(node)
+        restore(node, 1, saved, other, "--offset-gap", 100).start()
+        assert sample.step(other) == 102
+        with sample.connect(other) as conn:
+            assert conn.call("HF.PRODUCE", "lost", "VALUE", 1) == [0, 100]
+
+
 def test_several_shards_return_at_new_and_former_addresses():
     with Sharded(2, voters=1, room=3) as c:
         first, intact = c.nodes

@@ -6,7 +6,8 @@ import functools
 import itertools
 import select
 
-from harness import SUITE, Conn, run_tests, wait_for
+from harness import SUITE, Cluster, Conn, only_in_full, run_tests, wait_for
+from operations import SMALL, fill
 from shard_clients import SETS, clients, invalidation, leader_of, read_to_end, tracking
 from shards import Sharded
 from tenants import create, error_of, login, name_with_slot, password_of
@@ -196,6 +197,29 @@ def test_watch(connect, a, b):
 
 
 @on_each_node
+def test_quiet_watch_outlasts_the_changes_of_a_neighbor(connect, a, b):
+    watcher, writer = connect(a), connect(b)
+    index = watcher.call("HF.WATCH", "quiet")
+    for _ in range(150):
+        writer.call("SET", "k" * 60000, 1)
+    _, _, reminded, changes = watcher.read()
+    assert reminded > index and changes == []
+    connect(a, ("SET", "quiet", 1))
+    assert wait_for("the change", lambda: changed(watcher)) == [b"quiet"]
+
+
+def test_limit_of_tracked_keys():
+    node, a, b = cluster().nodes[1], new_tenant(cluster()), new_tenant(cluster())
+    with logins() as connect:
+        others, target = [connect(node, name, tracking(), ("GET", "a")) for name in (b, None)], connect(node, a)
+        reader = connect(node, a, tracking("REDIRECT", target.call("CLIENT", "ID")))
+        for i in range(520):
+            assert i != 500 or are_silent(target)
+            reader.call("GET", str(i).ljust(65000))
+        assert target.read()[0] == b"invalidate" and are_silent(*others)
+
+
+@on_each_node
 def test_another_login_ends_listening(connect, a, b):
     """R606."""
     as_b = "AUTH", b, password_of(b)
@@ -260,6 +284,25 @@ def test_gap_closes_listeners():
         assert all(message[3] == [] for message in read_to_end(lost[1]))
         watcher = connect(first, a, ("HF.WATCH", "a"))
         assert writer.call("SET", "a", 1) and changed(watcher) == [b"a"]
+
+
+def test_new_leader_and_installed_copy():
+    """Only the root receives Sentinel's events. A copy of the state is a gap."""
+    only_in_full()
+    with Cluster(3, extra=SMALL) as c, logins() as connect:
+        a, (node, successor) = new_tenant(c.leader()), c.followers()
+        root, subscriber = (connect(node, name, ("PSUBSCRIBE", "*")) for name in (None, a))
+        c.leader().call("HF.TRANSFER", successor.number)
+        assert root.read()[0] == b"pmessage" and are_silent(subscriber)
+        watcher = connect(node, a)
+        index = watcher.call("HF.WATCH", "a")
+        with frozen(node):
+            fill(successor, 400, 100000)  # more than the link holds
+            last = int(successor.info()["raft_last_index"])
+            wait_for("a shorter journal",
+                     lambda: (fill(successor, 50, 20000), int(successor.info()["raft_first_index"]))[1] > last)
+        assert read_to_end(subscriber) == read_to_end(watcher) == []
+        assert error_of(connect(node.wait_ready(), a), "HF.WATCH", "a", "FROM", index).startswith("NOHISTORY")
 
 
 def test_splits_and_failovers():
