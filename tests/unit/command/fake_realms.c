@@ -1,5 +1,6 @@
 /* fake_realms.c: store/realms.h and store/realm_pages.h for the model of a store, which has only the root. */
 #include "base/assert.h"
+#include "store/realm_garbage.h"
 #include "store/realm_grants.h"
 #include "store/realm_pages.h"
 #include "store/realms.h"
@@ -56,6 +57,12 @@ bool hf_store_realm_delete_some(struct hf_store *s, uint64_t id, uint32_t n_max)
 {
     (void)s, (void)id, (void)n_max;
     return true;
+}
+
+int64_t hf_store_realm_flushed_ms(struct hf_store *s, uint64_t id)
+{
+    (void)s, (void)id;
+    return 0;
 }
 
 void hf_store_session_keep_for(struct hf_store *s, uint64_t realm, uint64_t id, uint64_t seq, struct hf_slice reply)
