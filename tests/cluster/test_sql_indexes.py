@@ -16,7 +16,7 @@ from hrana_wire import Stream, execute
 from newer_sqlite import newer_environment
 from operations import lead
 from releases import level, old_server
-from replies import checked_pipeline, error_of, login, rows
+from replies import checked_pipeline, error_of, login, rows, write_all
 from shards import Sharded
 from tool_runs import sql
 
@@ -183,6 +183,7 @@ def test_duplicates_of_a_tenant_are_reported_with_its_name():
         code, out, err = tool("check", *at(node))
         assert code == 1 and "indexes of the tenant acme, table e: damaged" in out + err, (out, err)
         node.wait_log("tenant=acme fault=")
+        write_all(node, (("SQL.DATABASE", "CREATE", f"d{i}") for i in range(300)))  # more than one step of the scan
         restart(node, False)
         wait_for("the scan after the election", lambda: metric(node, "index_faults") == 1)
         node.call("HF.TENANT", "DROP", "acme")
