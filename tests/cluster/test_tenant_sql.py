@@ -107,6 +107,55 @@ def test_commands_and_triggers_stay_in_their_realm():
         c.same_digest()
 
 
+def test_each_tenant_remembers_its_own_pragmas():
+    """R617"""
+    def keeps_referring_rows(conn):
+        run(conn, "CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p ON DELETE CASCADE)",
+            "INSERT INTO p VALUES (1)", "INSERT INTO c VALUES (1)", "DROP TABLE p")
+        left = rows(conn, "SELECT * FROM c")
+        run(conn, "DROP TABLE c")
+        return left == [[1]]
+
+    with Cluster(1) as c:
+        node = c.settle()
+        conns = [node.conn(), tenant(node, "a"), tenant(node, "limited", "MAX-BYTES", "1mb")]
+        off = "PRAGMA foreign_keys = OFF"
+        for conn in conns:
+            assert not keeps_referring_rows(conn)
+            run(conn, off)
+        others = [f"t{i}" for i in range(170)]
+        write_all(node, (("HF.TENANT", "CREATE", name, "password") for name in others))
+        admin = node.conn()
+        for name in others:
+            admin.call("HF.TENANT", "USE", name)
+            run(admin, off)
+        for conn in conns:
+            assert keeps_referring_rows(conn)
+            run(conn, "PRAGMA foreign_keys = ON")
+            assert not keeps_referring_rows(conn)
+
+
+def test_a_drop_or_restore_ends_open_transactions():
+    with Cluster(1).with_sql() as c:
+        node = c.settle()
+        for name, end in (("a", lambda: node.call("HF.TENANT", "DROP", "a")),
+                          ("b", lambda: switch(node, "b", *staged(node, "b")))):
+            run(tenant(node, name), "CREATE TABLE t(v)")
+            reader, writer = stream(node, name), stream(node, name)
+            reader.call(execute("BEGIN TRANSACTION READONLY"), execute("SELECT * FROM t"))
+            writer.call(execute("BEGIN"), execute("INSERT INTO t VALUES (1)"))
+            end()
+            conn = login(node, name) if info(node, name) else tenant(node, name)
+            for old, sql in (reader, "SELECT * FROM t"), (writer, "COMMIT"):
+                assert refusal(stream(node, name, baton=old.baton).sql, sql)[1] == "TRANSACTION_ABORTED"
+                try:
+                    assert refusal(old.sql, sql)
+                except ConnectionError:
+                    pass
+            run(conn, "CREATE TABLE t(v)")
+            assert values(conn) == []
+
+
 def test_the_libsql_port_needs_only_the_login():
     with Cluster(2, ["--sql-begin", "deferred"]).with_sql() as c:
         c.settle()

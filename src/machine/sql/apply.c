@@ -440,5 +440,11 @@ const struct hf_command hf_commands_sql_internal[] = {
      .arity = 1,
      .flags = HF_CMD_NO_MULTI,
      .apply = sql_apply_realm},
+    {.name = "_sql-migrations",
+     .op = HF_OP_SQL_MIGRATIONS,
+     .level = HF_LEVEL_TENANTS,
+     .arity = 1,
+     .flags = HF_CMD_NO_MULTI,
+     .apply = sql_apply_migrations},
     {.name = NULL},
 };

@@ -20,6 +20,7 @@ void sql_apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_rep
 bool sql_prepare_name(struct hf_store *s, struct hf_slice *name, struct hf_realm_database *buffer,
                       struct hf_reply *out);
 void sql_apply_realm(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+void sql_apply_migrations(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 
 /* request.c */
 bool sql_seems_to_read(const struct hf_args *args);

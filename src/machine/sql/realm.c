@@ -73,3 +73,39 @@ void sql_apply_realm(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
         hf_reply_ok(out);
     hf_realm_leave(cx);
 }
+
+void hf_sql_plan_migrations(struct hf_plan *plan, uint64_t realm, struct hf_slice records)
+{
+    hf_sql_plan_realm(plan, realm);
+    plan->op = HF_OP_SQL_MIGRATIONS;
+    hf_buf_put_slice(&plan->payload, records);
+}
+
+void sql_apply_migrations(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    uint64_t realm = hf_read_u64(in);
+    struct hf_row row = {.type = HF_TYPE_STRING, .version = cx->revision, .value = hf_read_slice(in)};
+    unsigned database = hf_store_selected(cx->store);
+
+    in->failed = in->failed || realm == 0 || row.value.len > HF_SETTING_VALUE_MAX;
+    if (!hf_reader_done(in) || !hf_realm_enter(cx, realm, out))
+        return;
+    hf_store_select(cx->store, HF_DATABASE_BROKER);
+    hf_store_put(cx->store, HF_REALM_MIGRATIONS_KEY, &row);
+    hf_store_select(cx->store, database);
+    hf_realm_leave(cx);
+    hf_reply_ok(out);
+}
+
+void hf_sql_get_migrations(struct hf_store *s, uint64_t realm, struct hf_buf *out)
+{
+    uint64_t outer = hf_store_enter(s, realm);
+    unsigned database = hf_store_selected(s);
+    struct hf_row row;
+
+    hf_store_select(s, HF_DATABASE_BROKER);
+    if (hf_store_realm_size(s, realm).broker_rows != 0 && hf_store_get(s, HF_REALM_MIGRATIONS_KEY, &row))
+        hf_buf_put(out, row.value.ptr, row.value.len);
+    hf_store_select(s, database);
+    (void)hf_store_enter(s, outer);
+}

@@ -18,6 +18,11 @@ HF_MUST_CHECK int hf_sql_open(struct hf_pages *p, uint64_t realm, struct hf_slic
 /* Plans the creation of the realm's database. The reply is OK, also if it exists, or an error for the client. */
 void hf_sql_plan_realm(struct hf_plan *plan, uint64_t realm);
 
+/* Plans the replacement of the realm's remembered pragmas, which have at most HF_SETTING_VALUE_MAX bytes. */
+void hf_sql_plan_migrations(struct hf_plan *plan, uint64_t realm, struct hf_slice records);
+/* Appends them to `out`. State thread. */
+void hf_sql_get_migrations(struct hf_store *s, uint64_t realm, struct hf_buf *out);
+
 struct hf_sql_allowance {
     uint64_t max_bytes;  /* of the tenant; 0 = no limit */
     uint64_t page_bytes; /* what its other data leaves of that */

@@ -1143,6 +1143,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SQL_CREATE] = ROW("$ n FROM?n MAXBYTES?u %", 0, sql_switches),
     [HF_OP_SQL_COPY] = ROW("$ n FROM n _uuw", .flags = INTERNAL),
     [HF_OP_SQL_REALM] = ROW("$ u", .flags = INTERNAL),
+    [HF_OP_SQL_MIGRATIONS] = ROW("$ u _b", .flags = INTERNAL),
     [HF_OP_SQL_DROP] = ROW("$ n"),
     [HF_OP_SQL_ALTER] = ROW("$ n MAXBYTES?i %", 0, sql_switches),
     [HF_OP_SQL_DISMISS] = ROW("$ n +n"),

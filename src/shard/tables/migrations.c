@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/hidden.h"
-#include "store/realm_pages.h"
+#include "sql/realm.h"
 
 #include <inttypes.h>
 
@@ -38,9 +38,11 @@ static bool may_migrate(const struct hf_rights_user *user, struct hf_slice datab
     return may;
 }
 
-static struct hf_slice records_of(const struct hf_state *state)
+static struct hf_slice records_of(struct hf_migrations m)
 {
-    for (struct hf_reader in = hf_reader(hf_state_settings(state)); !in.failed && hf_reader_left(&in) != 0;) {
+    if (hf_realm_of_database(m.database) != 0) /* R617 */
+        return m.of_realm;
+    for (struct hf_reader in = hf_reader(hf_state_settings(m.state)); !in.failed && hf_reader_left(&in) != 0;) {
         struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
 
         if (hf_slice_is(name, SETTING))
@@ -63,26 +65,25 @@ static bool take_number(struct hf_slice *text, char separator, int64_t *out)
 /* Skips those that have expired. */
 static bool next_record(struct hf_slice *text, int64_t now_ms, struct record *r)
 {
-    while (take_number(text, ' ', &r->user) && take_number(text, ' ', &r->since_ms) &&
+    while (text->len != 0 && take_number(text, ' ', &r->user) && take_number(text, ' ', &r->since_ms) &&
            take_number(text, '\n', &r->is_in_force))
         if (r->since_ms > now_ms - HF_MIGRATION_MS)
             return true;
     return false;
 }
 
-static bool find_record(const struct hf_state *state, const struct hf_rights_user *user, struct hf_slice database,
-                        int64_t now_ms, struct record *r)
+static bool find_record(struct hf_migrations m, const struct hf_rights_user *user, int64_t now_ms, struct record *r)
 {
-    for (struct hf_slice text = records_of(state); next_record(&text, now_ms, r);)
-        if (r->user == key_of(user, database))
+    for (struct hf_slice text = records_of(m); next_record(&text, now_ms, r);)
+        if (r->user == key_of(user, m.database))
             return true;
     return false;
 }
 
 /* Reports whether a line that has not expired may have been displaced. */
-static bool is_full(const struct hf_state *state, int64_t now_ms)
+static bool is_full(struct hf_migrations m, int64_t now_ms)
 {
-    struct hf_slice all = records_of(state), text = all;
+    struct hf_slice all = records_of(m), text = all;
     struct record r;
 
     while (next_record(&text, now_ms, &r))
@@ -91,28 +92,27 @@ static bool is_full(const struct hf_state *state, int64_t now_ms)
     return false;
 }
 
-enum hf_engine_migration hf_migration_of(const struct hf_state *state, const struct hf_rights_user *user,
-                                         struct hf_slice database, int64_t now_ms)
+enum hf_engine_migration hf_migration_of(struct hf_migrations m, const struct hf_rights_user *user, int64_t now_ms)
 {
     struct record r;
 
-    if (hf_state_level(state) < HF_LEVEL_PRAGMAS) /* no pragma is recorded */
+    if (hf_state_level(m.state) < HF_LEVEL_PRAGMAS) /* no pragma is recorded */
         return HF_ENGINE_MAY_MIGRATE;
-    if (!find_record(state, user, database, now_ms, &r))
-        return is_full(state, now_ms) ? HF_ENGINE_MAY_MIGRATE : HF_ENGINE_NO_MIGRATION;
+    if (!find_record(m, user, now_ms, &r))
+        return is_full(m, now_ms) ? HF_ENGINE_MAY_MIGRATE : HF_ENGINE_NO_MIGRATION;
     return r.is_in_force ? HF_ENGINE_MIGRATES : HF_ENGINE_MAY_MIGRATE;
 }
 
-bool hf_migration_changes(const struct hf_state *state, const struct hf_rights_user *user, struct hf_slice database,
-                          enum hf_engine_pragma pragma, int64_t now_ms)
+bool hf_migration_changes(struct hf_migrations m, const struct hf_rights_user *user, enum hf_engine_pragma pragma,
+                          int64_t now_ms)
 {
     struct record r;
 
-    if (pragma == HF_ENGINE_NO_PRAGMA || hf_state_level(state) < HF_LEVEL_PRAGMAS || !may_migrate(user, database))
+    if (pragma == HF_ENGINE_NO_PRAGMA || hf_state_level(m.state) < HF_LEVEL_PRAGMAS || !may_migrate(user, m.database))
         return false;
     if (pragma == HF_ENGINE_PRAGMA_OFF)
         return true;
-    if (!find_record(state, user, database, now_ms, &r))
+    if (!find_record(m, user, now_ms, &r))
         return pragma == HF_ENGINE_PRAGMA_USED;
     return pragma == HF_ENGINE_PRAGMA_ON ? r.is_in_force != 0 : !r.is_in_force && r.since_ms < now_ms - RENEW_MS;
 }
@@ -122,21 +122,24 @@ static void put_record(struct hf_buf *text, struct record r)
     hf_buf_printf(text, "%" PRId64 " %" PRId64 " %d\n", r.user, r.since_ms, r.is_in_force != 0);
 }
 
-void hf_migration_plan(struct hf_plan *plan, const struct hf_state *state, const struct hf_rights_user *user,
-                       struct hf_slice database, enum hf_engine_pragma pragma, int64_t now_ms)
+void hf_migration_plan(struct hf_plan *plan, struct hf_buf *records, struct hf_migrations m,
+                       const struct hf_rights_user *user, enum hf_engine_pragma pragma, int64_t now_ms)
 {
     struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), hf_slice_str(SETTING), {0}};
-    struct hf_slice others = records_of(state);
-    struct hf_buf text = {0};
+    struct hf_slice others = records_of(m);
+    uint64_t realm = hf_realm_of_database(m.database);
     struct record r;
     int rc;
 
-    put_record(&text, (struct record){key_of(user, database), now_ms, pragma == HF_ENGINE_PRAGMA_OFF});
-    while (text.len + LINE_BYTES_MAX <= HF_SETTING_VALUE_MAX && next_record(&others, now_ms, &r))
-        if (r.user != key_of(user, database))
-            put_record(&text, r);
-    words[2] = hf_buf_slice(&text);
+    put_record(records, (struct record){key_of(user, m.database), now_ms, pragma == HF_ENGINE_PRAGMA_OFF});
+    while (records->len + LINE_BYTES_MAX <= HF_SETTING_VALUE_MAX && next_record(&others, now_ms, &r))
+        if (r.user != key_of(user, m.database))
+            put_record(records, r);
+    if (realm != 0) {
+        hf_sql_plan_migrations(plan, realm, hf_buf_slice(records));
+        return;
+    }
+    words[2] = hf_buf_slice(records);
     rc = hf_command_plan(hf_command_internal(words[0]), plan, &(struct hf_args){words, 3});
     HF_ASSERT(rc == 0);
-    hf_buf_free(&text);
 }

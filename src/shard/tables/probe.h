@@ -1,5 +1,5 @@
-/* probe.h: asks the state thread whether a realm is usable, and how large its SQL database may be. Snapshots of pages
- * show neither. Loop thread only. */
+/* probe.h: asks the state thread whether a realm is usable, how large its SQL database may be, and which pragmas it
+ * remembers. Snapshots of pages show none of this. Loop thread only. */
 #ifndef HF_TABLES_PROBE_H
 #define HF_TABLES_PROBE_H
 
@@ -11,8 +11,9 @@ struct hf_realm_probe {
     bool is_running;
     /* the result */
     bool is_failed;        /* the state has not answered */
-    struct hf_reply error; /* for the client; empty if the realm is usable. The owner frees the last one */
+    struct hf_reply error; /* for the client; empty if the realm is usable */
     struct hf_sql_allowance allowance;
+    struct hf_buf migrations; /* the records of migrations.h */
     /* private */
     struct hf_state_read read;
     struct hf_slice word;
@@ -24,6 +25,8 @@ struct hf_realm_probe {
 /* Calls cb after the entries that are queued now. */
 void hf_realm_probe_start(struct hf_realm_probe *p, struct hf_state *state, uint64_t realm, bool writes,
                           void (*cb)(void *data), void *data);
+/* Frees the last result. */
+void hf_realm_probe_free(struct hf_realm_probe *p);
 
 /* Returns the tenant that has the request's realm at hf_state_applied_index, or NULL. After a recovery, even that realm
  * may be unusable. */

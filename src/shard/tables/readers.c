@@ -557,6 +557,15 @@ static void refuse_job(struct hf_read_job *work, const struct hf_realm_probe *pr
     }
 }
 
+/* Such a job needs the remembered pragmas of its realm, which a probe reads. */
+static bool has_pragma(const struct hf_read_job *work)
+{
+    for (uint32_t i = 0; i < work->n; i++)
+        if (work->queries[i].pragma != HF_ENGINE_NO_PRAGMA)
+            return true;
+    return false;
+}
+
 /* Results count only if their realm is still usable after the snapshot (R616). Returns false while that is unknown. */
 static bool confirm_realm(struct reader *reader)
 {
@@ -567,7 +576,7 @@ static bool confirm_realm(struct reader *reader)
     if (r->is_stopped)
         return true;
     is_live = hf_tables_live_tenant(reader->queries[0].req) != NULL;
-    if (r->probed != reader && is_live && *usable == reader->work.realm)
+    if (r->probed != reader && is_live && *usable == reader->work.realm && !has_pragma(&reader->work))
         return true;
     if (r->probed == NULL) {
         r->probed = reader;
@@ -605,8 +614,9 @@ static bool changes_migration(const struct reader *reader, const struct hf_query
 
     return q->pragma != HF_ENGINE_NO_PRAGMA && q->pragma != HF_ENGINE_PRAGMA_USED && q != reader->work.opener &&
            reader->transaction == NULL && hf_sql_stored_name(reader->work.realm, &database, &buffer) &&
-           hf_migration_changes(config->state, q->req->user, database, q->pragma,
-                                hf_propose_cluster_clock(config->proposer, &term));
+           hf_migration_changes(
+               (struct hf_migrations){config->state, database, hf_buf_slice(&reader->r->probe.migrations)},
+               q->req->user, q->pragma, hf_propose_cluster_clock(config->proposer, &term));
 }
 
 /* Returns false if it has ended the request instead, because this node has too many transactions. */
@@ -1249,7 +1259,7 @@ void hf_readers_close(struct hf_readers *r)
     for (enum query_tier tier = TIER_SHORT; tier < N_TIERS; tier++)
         hf_fair_free(&r->queues[tier]);
     hf_table_free(&r->lines);
-    hf_reply_free(&r->probe.error);
+    hf_realm_probe_free(&r->probe);
     hf_free(r->spare);
     hf_free(r);
 }

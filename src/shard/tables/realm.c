@@ -33,9 +33,10 @@ bool hf_writer_realm_admit(struct hf_sql_writer *s, uint64_t *n_arrived)
     struct hf_writer_realm *realm = &s->realm;
 
     s->job.allowance = (struct hf_sql_allowance){0};
-    if (realm->probe.is_running)
+    if (realm->probe.is_running || s->is_recording)
         return false;
-    if (tenant != NULL && tenant->limits.max_bytes == 0 && s->job.engine != NULL && !s->needs_reset)
+    if (tenant != NULL && tenant->limits.max_bytes == 0 && s->job.engine != NULL && !s->needs_reset &&
+        realm->migrations_term == s->all->term)
         return true;
     if (s->waiting->number > realm->n_probed) {
         realm->n_probed = s->n_arrived;
@@ -47,6 +48,9 @@ bool hf_writer_realm_admit(struct hf_sql_writer *s, uint64_t *n_arrived)
         return false;
     }
     s->job.allowance = realm->probe.allowance;
+    realm->migrations.len = 0;
+    hf_buf_put(&realm->migrations, realm->probe.migrations.data, realm->probe.migrations.len);
+    realm->migrations_term = s->all->term;
     *n_arrived = realm->n_probed;
     return true;
 }

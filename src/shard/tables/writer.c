@@ -406,10 +406,20 @@ static void on_recorded(struct hf_propose_req *recording, enum hf_fate fate, str
     struct hf_sql_writer *s = recording->data;
 
     (void)reply;
-    s->is_recording = s->all->is_recording = false;
+    s->is_recording = false;
+    if (s->realm.id == 0)
+        s->all->is_recording = false;
+    s->realm.n_probed = s->realm.migrations_term = 0; /* the next job needs a later probe */
     if (fate != HF_FATE_APPLIED)
         s->recorded_id = 0;
+    if (fate != HF_FATE_APPLIED && s->realm.id != 0) /* its copy of the records is wrong */
+        hf_sql_writer_break(s);
     hf_sql_writers_wake(s->all);
+}
+
+static struct hf_migrations migrations_of(const struct hf_sql_writer *s)
+{
+    return (struct hf_migrations){s->all->parts.state, s->database, hf_buf_slice(&s->realm.migrations)};
 }
 
 /* Returns false until the state has the write's PRAGMA foreign_keys. */
@@ -417,20 +427,26 @@ static bool record_pragma(struct hf_sql_writer *s, const struct hf_write *w)
 {
     enum hf_engine_pragma pragma = w->request.result.pragma;
     struct hf_plan plan = {0};
+    struct hf_buf records = {0};
     int64_t now_ms;
 
     if (pragma == HF_ENGINE_NO_PRAGMA || s->is_recording)
         return !s->is_recording;
     now_ms = hf_propose_clock_ms(s->all->parts.proposer);
-    if (s->recorded_id == w->request.ahead_id ||
-        !hf_migration_changes(s->all->parts.state, w->req->user, s->database, pragma, now_ms))
+    if (s->recorded_id == w->request.ahead_id || !hf_migration_changes(migrations_of(s), w->req->user, pragma, now_ms))
         return true;
-    if (s->all->is_recording)
+    if (s->all->is_recording && s->realm.id == 0) /* the databases of the root share one setting */
         return false;
-    hf_migration_plan(&plan, s->all->parts.state, w->req->user, s->database, pragma, now_ms);
+    hf_migration_plan(&plan, &records, migrations_of(s), w->req->user, pragma, now_ms);
     s->recording = (struct hf_propose_req){.data = s, .cb = on_recorded};
-    s->is_recording = s->all->is_recording = hf_propose(s->all->parts.proposer, &s->recording, &plan) == 0;
+    s->is_recording = hf_propose(s->all->parts.proposer, &s->recording, &plan) == 0;
+    s->all->is_recording |= s->is_recording && s->realm.id == 0;
     s->recorded_id = s->is_recording ? w->request.ahead_id : 0;
+    if (s->is_recording && s->realm.id != 0) {
+        hf_buf_free(&s->realm.migrations);
+        hf_buf_move(&s->realm.migrations, &records);
+    }
+    hf_buf_free(&records);
     hf_plan_free(&plan);
     return false;
 }
@@ -613,8 +629,7 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     request->may_stay_open = hf_sql_writer_may_stay_open(s, request->user);
     request->may_check = hf_tables_may_check(w->req);
     request->may_see_all = hf_dispatch_may_see_all(w->req);
-    request->migration =
-        hf_migration_of(s->all->parts.state, w->req->user, s->database, hf_propose_clock_ms(s->all->parts.proposer));
+    request->migration = hf_migration_of(migrations_of(s), w->req->user, hf_propose_clock_ms(s->all->parts.proposer));
     w->user_era = user_era(w);
     w->stage = HF_WRITE_RUNNING;
     s->job.requests[s->job.n++] = request;

@@ -92,8 +92,10 @@ struct hf_absence {
 struct hf_writer_realm {
     uint64_t id; /* 0 = the root */
     struct hf_realm_probe probe;
-    uint64_t n_probed;       /* the writes that precede the probe; 0 after a job has used it */
-    struct hf_reply refusal; /* of the database's creation */
+    uint64_t n_probed;        /* the writes that precede the probe; 0 after a job has used it */
+    struct hf_reply refusal;  /* of the database's creation */
+    struct hf_buf migrations; /* its remembered pragmas, including a change that is in the log */
+    uint64_t migrations_term; /* in which only this writer has changed them since they were read; 0 = none */
 };
 
 /* The databases in which this leader has found a fault of an index. */

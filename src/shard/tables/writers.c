@@ -183,7 +183,8 @@ static void free_writer(struct hf_sql_writer *s)
     hf_tally_add(&all->kept, s->last_user, -(int64_t)s->kept_bytes);
     hf_database_forget(s);
     hf_ahead_reset(s);
-    hf_reply_free(&s->realm.probe.error);
+    hf_realm_probe_free(&s->realm.probe);
+    hf_buf_free(&s->realm.migrations);
     hf_reply_free(&s->realm.refusal);
     hf_free(s);
 }

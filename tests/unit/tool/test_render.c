@@ -440,6 +440,8 @@ static void render_realms(void)
     hf_buf_put_u64(&payload, 7);
     expect(HF_OP_SQL_REALM, hf_buf_slice(&payload), "!_SQL-REALM 7");
     expect(HF_OP_REALMS_DELETE, hf_buf_slice(&payload), "!_REALMS-DELETE");
+    hf_buf_put_slice(&payload, hf_slice_str("1 2 1\n"));
+    expect(HF_OP_SQL_MIGRATIONS, hf_buf_slice(&payload), "!_SQL-MIGRATIONS 7");
 
     payload.len = 0;
     hf_buf_put_slice(&payload, hf_slice_str("acme"));
