@@ -8,6 +8,7 @@
 #include "records/remote.h"
 #include "topic/fence.h"
 #include "topic/state.h"
+#include "topic/visit.h"
 
 /* In the root, from the first write of any realm on: (i64 log time, i64 steps, i64 offsets)... */
 #define RESTORES_KEY  hf_slice_str("r!")
@@ -111,6 +112,7 @@ void hf_broker_note_restore(struct hf_apply_ctx *cx, int64_t n_steps, int64_t n_
         hf_buf_put_u64(&restores, (uint64_t)n_steps);
         hf_buf_put_u64(&restores, (uint64_t)n_offsets);
         put_string(cx, RESTORES_KEY, hf_buf_slice(&restores));
+        hf_visit_report_realm(cx, 0); /* the leader may have visited the realms before this entry */
     }
     hf_buf_free(&restores);
     hf_store_select(cx->store, before);
