@@ -28,6 +28,11 @@ static bool is_covered(struct hf_store *s, unsigned database, struct hf_slice ke
     return cell && !row_is_clean(cell->row);
 }
 
+static bool is_skipped(const struct due_index *x, unsigned database)
+{
+    return x->skips_root && database != HF_DATABASE_BROKER;
+}
+
 static struct hf_slice key_of(const struct due_index *x, const struct due *d)
 {
     return hf_slice(x->keys.data + d->key_at, d->key_len);
@@ -64,7 +69,7 @@ static void read_ahead(struct hf_store *s, struct due_index *x, int64_t what)
         struct hf_slice key = hf_slice(sqlite3_column_blob(st, 2), (size_t)sqlite3_column_bytes(st, 2));
         unsigned database = x->rows == STMT_ITEMS_DUE ? (unsigned)place % PLACES_MAX : rowid_database(place);
 
-        if (!is_covered(s, database, key)) {
+        if (!is_skipped(x, database) && !is_covered(s, database, key)) {
             x->ahead[x->n++] = (struct due){at, database, x->keys.len, key.len};
             hf_buf_put(&x->keys, key.ptr, key.len);
         } else if (x->n == 0) {
@@ -122,8 +127,10 @@ static const struct due *first_stored_by_now(struct hf_store *s, struct due_inde
     return NULL;
 }
 
-static void note(struct due_index *x, int64_t at)
+static void note(struct due_index *x, const struct row *r, int64_t at)
 {
+    if (is_skipped(x, hash_database(r->hash)))
+        return;
     if (x->due_ms == 0 || at < x->due_ms)
         x->due_ms = at;
     if (at <= x->from_at)
@@ -135,11 +142,11 @@ void expiry_note_settled(struct hf_store *s, const struct row *r)
     if (!r->present || r->is_node)
         return;
     if (row_expires(r) > 0)
-        note(&s->due_keys, row_expires(r));
+        note(&s->due_keys, r, row_expires(r));
     else if (row_expires(r) < 0 && (uint64_t)-row_expires(r) == s->due_lease)
         s->due_lease = 0;
     if (row_due(r) != 0)
-        note(&s->due_items, row_due(r));
+        note(&s->due_items, r, row_due(r));
 }
 
 void expiry_settling(struct hf_store *s)
@@ -196,6 +203,22 @@ bool hf_store_is_expiry_held(struct hf_store *s)
     return settings_find(&s->settings, hf_slice_str(HF_SETTING_HOLD)).len != 0;
 }
 
+/* Adapts the index to the start or end of a hold. Returns false if no row can expire. */
+static bool observe_hold(struct hf_store *s, struct due_index *x)
+{
+    bool is_held = hf_store_is_expiry_held(s);
+
+    if (is_held && !store_has_realms(s))
+        return false;
+    if (x->skips_root != is_held) {
+        x->skips_root = is_held;
+        reset(x);
+        if (!is_held)
+            x->due_ms = 1;
+    }
+    return true;
+}
+
 void hf_store_set_following(struct hf_store *s, bool is_following)
 {
     s->is_following = is_following;
@@ -228,11 +251,15 @@ static struct row *first_of(const struct hf_heap *a, const struct hf_heap *b, in
 
 static struct row *first_changed_key(const struct hf_store *s)
 {
+    if (s->due_keys.skips_root)
+        return hf_heap_first(&s->broker.due);
     return first_of(&s->cache.due, &s->broker.due, row_expires);
 }
 
 static struct row *first_changed_items(const struct hf_store *s)
 {
+    if (s->due_items.skips_root)
+        return hf_heap_first(&s->broker.items);
     return first_of(&s->cache.items, &s->broker.items, row_due);
 }
 
@@ -250,7 +277,9 @@ int64_t hf_store_next_due_ms(struct hf_store *s)
     for (unsigned i = 0; i < 4; i++)
         if (due == 0 || (keys[i] != 0 && keys[i] < due))
             due = keys[i];
-    if (due != 0 && hf_store_is_expiry_held(s))
+    if ((s->due_keys.skips_root || s->due_items.skips_root) && !hf_store_is_expiry_held(s))
+        due = 1; /* the hold has just ended */
+    else if (due != 0 && !store_has_realms(s) && hf_store_is_expiry_held(s))
         due = 0;
     for (unsigned i = 0; i < 2; i++) {
         const struct grants *t = grants[i];
@@ -328,7 +357,7 @@ static unsigned expire_keys(struct hf_store *s, unsigned n_max)
 {
     unsigned n = 0;
 
-    if (hf_store_is_expiry_held(s))
+    if (!observe_hold(s, &s->due_keys))
         return 0;
     while (n < n_max && delete_first(s, first_changed_key(s), &s->due_keys, first_stored_by_now(s, &s->due_keys)))
         n++;
@@ -366,7 +395,7 @@ static unsigned expire_items(struct hf_store *s, unsigned n_max)
     struct due_index *x = &s->due_items;
     unsigned n;
 
-    if (hf_store_is_expiry_held(s))
+    if (!observe_hold(s, x))
         return 0;
     for (n = 0; n < n_max; n++) {
         const struct due *stored = first_stored_by_now(s, x);

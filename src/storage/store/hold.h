@@ -2,7 +2,7 @@
  *
  * Only the source knows whether a key has really expired, because it may have extended the key in a command that is
  * still in transit. As on a Redis replica, an overdue key or item is therefore invisible to clients, but it is not
- * deleted, and the commands of the source still see it. Leases, their keys, and sessions are not affected. */
+ * deleted, and the commands of the source still see it. Realms, leases, their keys, and sessions are not affected. */
 #ifndef HF_STORE_HOLD_H
 #define HF_STORE_HOLD_H
 

@@ -83,6 +83,7 @@ struct due_index {
     struct due ahead[DUE_AHEAD];
     unsigned n, used;
     struct hf_buf keys;
+    bool skips_root; /* during a hold, due_ms and the cursor apply only to the rows of realms */
 };
 
 /* Everything that the first FLUSHALL after a savepoint discards. */

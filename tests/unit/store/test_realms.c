@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "inspect/show.h"
+#include "store/hold.h"
 #include "store/internal.h"
 #include "store/lease_keys.h"
 #include "store/sample.h"
@@ -157,6 +158,61 @@ START_TEST(stored_keys_expire_after_a_flushall_of_the_root)
     ck_assert_uint_eq(hf_store_expire(s, 100), 6);
     end(s);
     ck_assert_uint_eq(hf_store_realm_size(s, ONE).bytes, 0);
+}
+END_TEST
+
+static void put_expiring_item(uint64_t realm, int64_t at_ms)
+{
+    begin_in(realm, 1);
+    (void)hf_store_item_put(s, S("h"), HF_TYPE_HASH, 1, &(struct hf_item){.name = S("f"), .expires_at_ms = at_ms});
+    finish();
+}
+
+static unsigned expire_at(int64_t now_ms)
+{
+    int64_t due = hf_store_next_due_ms(s);
+    unsigned n;
+
+    ck_assert(due != 0 && due <= now_ms);
+    begin(s, now_ms);
+    n = hf_store_expire(s, 1000);
+    end(s);
+    return n;
+}
+
+/* The bits of _i select when the rows are committed, and whether the store is reopened. */
+START_TEST(a_hold_on_expiry_applies_only_to_the_root)
+{
+    fill(ROOT, 300, "v", 40);
+    put_expiring_item(ROOT, 40);
+    fill(ONE, 5, "v", 50);
+    put_expiring_item(ONE, 50);
+    fill(TWO, 3, "v", 60);
+    begin(s, 1);
+    hf_store_hold_expiry(s, true);
+    enter(ONE);
+    ck_assert(hf_store_lease_put(s, &(struct hf_lease){9, 50, 50}));
+    hf_store_attach(s, S("0"), 1, hf_store_grant_id(s, 9));
+    ck_assert(
+        hf_store_session_put(s, &(struct hf_session){.id = 9, .ttl_ms = 50, .expires_at_ms = 50, .lowest_seq = 1}));
+    finish();
+    if (_i & 1)
+        free_all(s);
+    ck_assert_uint_eq(expire_at(50), 7);
+    ck_assert_uint_eq(hf_store_realm_size(s, ONE).keys, 0);
+    if (_i & 6)
+        free_all(s);
+    if (_i & 4) {
+        close_store();
+        s = open_store();
+    }
+    ck_assert_uint_eq(expire_at(60), 3);
+    ck_assert_int_eq(hf_store_next_due_ms(s), 0);
+    begin(s, 61);
+    hf_store_hold_expiry(s, false);
+    end(s);
+    ck_assert_uint_eq(expire_at(62), 301);
+    ck_assert_int_eq(hf_store_next_due_ms(s), 0);
 }
 END_TEST
 
@@ -495,6 +551,7 @@ Suite *suite_realms(void)
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, lists_follow_the_heads_and_deleted_realms_leave_no_row);
     tcase_add_loop_test(tc, stored_keys_expire_after_a_flushall_of_the_root, 0, 2);
+    tcase_add_loop_test(tc, a_hold_on_expiry_applies_only_to_the_root, 0, 5);
     tcase_add_test(tc, rows_in_runs_survive_a_flushall_of_the_root);
     tcase_add_test(tc, a_flushed_key_expires_unnoticed);
     tcase_add_test(tc, a_wrapped_counter_skips_the_keyspaces_in_use);
