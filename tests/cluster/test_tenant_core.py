@@ -128,17 +128,28 @@ def test_a_read_only_function_of_one_tenant_does_not_affect_another():
         node.call("CLIENT", "UNPAUSE")
 
 
-def test_loading_a_library_reads_each_stored_function_once():
-    library = "#!lua name={0}\nfor i = 1, 200 do redis.register_function('{0}' .. i, function() end) end"
+def test_the_lookups_for_a_script_do_not_depend_on_the_number_of_others():
+    n = 2000
+    library = "#!lua name={0}\nredis.register_function('{0}', function() return 1 end)"
     with Cluster(1) as c:
         node = c.settle()
         create(node, "one")
         conn = login(node, "one")
-        conn.call("FUNCTION", "LOAD", library.format("a"))
-        conn.call("FUNCTION", "LOAD", library.format("b"))
-        conn.call("FUNCTION", "LOAD", "REPLACE", library.format("b"))
-        assert error_of(conn, "FUNCTION", "LOAD", library.format("A")) == "ERR Function A1 already exists"
-        assert 0 < node.counter("store_cache_hits_total") < 200 * 200
+        checked_pipeline(conn, [("FUNCTION", "LOAD", library.format(f"Fn{i}")) for i in range(n)])
+        dump = conn.call("FUNCTION", "DUMP")
+        assert "already exists" in error_of(conn, "FUNCTION", "RESTORE", dump)
+        for policy in "FLUSH", "REPLACE":
+            conn.call("FUNCTION", "RESTORE", dump, policy)
+        assert len(conn.call("FUNCTION", "LIST")) == n
+        assert error_of(conn, "FUNCTION", "LOAD", library.format("fN1")) == "ERR Function fN1 already exists"
+        checked_pipeline(conn, [("FCALL", f"FN{i}", 0) for i in range(n)])
+        checked_pipeline(conn, [("EVAL", f"return {i}", 0) for i in range(n)])
+        conn.call("FUNCTION", "DELETE", "Fn1")
+        conn.call("FUNCTION", "LOAD", library.format("fN1"))
+        conn.call("SCRIPT", "FLUSH")
+        conn.call("FUNCTION", "FLUSH")
+        assert error_of(conn, "FCALL", "Fn2", 0) == "ERR Function not found"
+        assert 0 < node.counter("store_cache_hits_total") < 300 * n
 
 
 def test_compact_erases_a_dropped_tenant_and_no_file_has_its_password():

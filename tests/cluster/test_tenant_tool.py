@@ -28,7 +28,7 @@ from tenants import create, error_of, fields_of, info, login, name_in, name_with
 from tool_runs import refuse, succeed
 
 LATER_MS = 4102444800000
-LIBRARY = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"
+LIBRARY = "#!lua name=lib\nredis.register_function('Seven', function() return 7 end)"
 SCHEMA = ("CREATE TABLE orders(id INTEGER PRIMARY KEY, item)",
           "CREATE TRIGGER announce AFTER INSERT ON orders BEGIN INSERT INTO hf_commands(words) VALUES "
           "(json_array('INCR', 'count')), (json_array('HF.PRODUCE', 'orders', 'VALUE', new.item)); END")
@@ -246,6 +246,7 @@ def test_an_export_has_all_of_one_tenant_and_nothing_else():
         database = subprocess.run(["zstd", "-dc", path], capture_output=True, check=True).stdout
         for text in ("FOREIGN", "tenant=", "topic-block-bytes", "127.0.0.1"):
             assert text.encode() not in database, text
+        assert b"fSeven" in database and b"fseven" not in database  # the root keeps the spelling of a function
         verified = json.loads(succeed("backup", "verify", path, "--json"))
         assert 20000 < verified["record_bytes"] < 24000 and not verified["cluster_id"], verified
         assert succeed("sql", path, "SELECT item, value FROM orders, strings WHERE key = 'count'") == "item|1\n"

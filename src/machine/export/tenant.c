@@ -5,6 +5,7 @@
 #include "acl/tenant_record.h"
 #include "command/realm.h"
 #include "records/records.h"
+#include "script/script.h"
 #include "store/items.h"
 #include "store/long.h"
 #include "store/realm_pages.h"
@@ -113,7 +114,7 @@ static bool copy_script(void *data, struct hf_slice name, struct hf_slice text)
 {
     struct hf_extraction *x = data;
 
-    if (!hf_store_script_put(x->to, name, text))
+    if (!hf_script_copy_row(x->to, name, text))
         hf_store_fail(x->to, HF_E_LIMIT, "the tenant has more scripts than an export can contain");
     return hf_extraction_step(x);
 }

@@ -5,6 +5,8 @@
  *                                            0)*, then the library
  *   name  'f' and a function's name    text  the name of its library
  *
+ * In a realm, the name after 'f' is in lower case, because a search of all rows for another spelling is slow there.
+ *
  * Each call starts from the freshly loaded library, so its variables do not persist between calls. */
 #include "command/args.h"
 #include "command/ops.h"
@@ -44,6 +46,22 @@ static struct hf_slice make_name(uint8_t to[NAME_BYTES], char kind, struct hf_sl
     to[0] = (uint8_t)kind;
     memcpy(to + 1, name.ptr, len);
     return hf_slice(to, 1 + len);
+}
+
+static bool folds_names(const struct hf_store *store)
+{
+    return hf_store_entered(store) != 0;
+}
+
+static struct hf_slice function_row(const struct hf_store *store, uint8_t to[NAME_BYTES], struct hf_slice name)
+{
+    struct hf_slice row = make_name(to, 'f', name);
+
+    if (folds_names(store))
+        for (size_t i = 1; i < row.len; i++)
+            if (to[i] >= 'A' && to[i] <= 'Z')
+                to[i] += 'a' - 'A';
+    return row;
 }
 
 static struct function next_function(struct hf_reader *in)
@@ -125,19 +143,19 @@ static struct hf_slice find_spelling(struct hf_store *store, struct hf_slice nam
     return s.found;
 }
 
-static bool find_exactly(struct hf_store *store, struct hf_slice name, struct library *library, struct function *out)
+static bool find_by_row(struct hf_store *store, struct hf_slice name, struct library *library, struct function *out)
 {
-    uint8_t stored[NAME_BYTES];
-    struct hf_slice in_library;
+    uint8_t stored[NAME_BYTES], other[NAME_BYTES];
+    struct hf_slice row = function_row(store, stored, name), in_library;
     struct hf_reader in;
 
-    if (name.len > SCRIPT_NAME_MAX || !hf_store_script_get(store, make_name(stored, 'f', name), &in_library) ||
+    if (name.len > SCRIPT_NAME_MAX || !hf_store_script_get(store, row, &in_library) ||
         !find_library(store, in_library, library))
         return false;
     in = hf_reader(library->functions);
     while (hf_reader_left(&in) != 0) {
         *out = next_function(&in);
-        if (hf_slice_eq(out->name, name))
+        if (out->name.len == name.len && hf_slice_eq(function_row(store, other, out->name), row))
             return true;
     }
     return false;
@@ -145,12 +163,12 @@ static bool find_exactly(struct hf_store *store, struct hf_slice name, struct li
 
 static bool find_function(struct hf_store *store, struct hf_slice name, struct library *library, struct function *out)
 {
-    if (find_exactly(store, name, library, out))
+    if (find_by_row(store, name, library, out))
         return true;
-    if (script_is_legacy(store))
+    if (folds_names(store) || script_is_legacy(store))
         return false;
     name = find_spelling(store, name);
-    return name.len != 0 && find_exactly(store, name, library, out);
+    return name.len != 0 && find_by_row(store, name, library, out);
 }
 
 /* ---- loading --------------------------------------------------------------------------------------- */
@@ -231,7 +249,8 @@ static void delete_library(struct hf_store *store, const struct library *l)
     while (hf_reader_left(&in) != 0) {
         struct hf_slice name = hf_read_slice(&in);
 
-        (void)hf_store_script_delete(store, make_name(stored, hf_reader_left(&in) != 0 ? 'f' : 'l', name));
+        (void)hf_store_script_delete(store, hf_reader_left(&in) != 0 ? function_row(store, stored, name)
+                                                                     : make_name(stored, 'l', name));
     }
     hf_buf_free(&names);
 }
@@ -263,10 +282,15 @@ static bool add_other(void *data, struct hf_slice name, struct hf_slice library)
     return true;
 }
 
-static bool is_taken(const struct others *o, struct hf_slice name, bool is_legacy)
+static bool is_taken(struct hf_store *store, const struct others *o, struct hf_slice name, bool is_legacy)
 {
     char wanted[SCRIPT_NAME_MAX + 1] = {0};
+    uint8_t stored[NAME_BYTES];
+    struct hf_slice library;
 
+    if (folds_names(store))
+        return hf_store_script_get(store, function_row(store, stored, name), &library) &&
+               !hf_slice_eq(library, o->ignored_library);
     memcpy(wanted, name.ptr, name.len);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&o->names)); hf_reader_left(&in) != 0;) {
         struct hf_slice other = hf_read_slice(&in);
@@ -284,14 +308,15 @@ static bool are_free(struct hf_store *store, struct hf_slice library, const stru
     struct others others = {.ignored_library = library};
     bool is_legacy = script_is_legacy(store), is_free = true;
 
-    hf_store_script_visit(store, hf_slice("f", 1), add_other, &others); /* in a realm, each needs a lookup */
+    if (!folds_names(store))
+        hf_store_script_visit(store, hf_slice("f", 1), add_other, &others);
     while (is_free && hf_reader_left(&in) != 0) {
         struct hf_slice name = next_function(&in).name;
 
         if (!is_legacy && has_name(hf_slice(in.p, hf_reader_left(&in)), name)) {
             hf_reply_error(err, "ERR Error registering functions: ERR Function already exists in the library");
             is_free = false;
-        } else if (is_taken(&others, name, is_legacy)) {
+        } else if (is_taken(store, &others, name, is_legacy)) {
             hf_reply_errorf(err, "ERR Function %.*s already exists", (int)name.len, (const char *)name.ptr);
             is_free = false;
         }
@@ -314,11 +339,27 @@ static bool put_library(struct hf_store *store, struct hf_slice name, const stru
     while (has_room && hf_reader_left(&in) != 0) {
         struct function f = next_function(&in);
 
-        has_room = hf_store_script_put(store, make_name(stored, 'f', f.name), name);
+        has_room = hf_store_script_put(store, function_row(store, stored, f.name), name);
         script_note_reader(hf_store_entered(store), 'f', f.name, (f.flags & SCRIPT_NO_WRITES) != 0);
     }
     hf_buf_free(&text);
     return has_room;
+}
+
+bool hf_script_copy_row(struct hf_store *to, struct hf_slice name, struct hf_slice text)
+{
+    uint8_t stored[NAME_BYTES];
+    struct library library;
+
+    if (name.ptr[0] == 'f')
+        return true;
+    if (name.ptr[0] == 'l') {
+        library = read_library(name, text);
+        for (struct hf_reader in = hf_reader(library.functions); hf_reader_left(&in) != 0;)
+            if (!hf_store_script_put(to, function_row(to, stored, next_function(&in).name), library.name))
+                return false;
+    }
+    return hf_store_script_put(to, name, text);
 }
 
 /* Loads one library. False with the error in err, and the state as it was. */
