@@ -184,6 +184,15 @@ def test_the_tools_for_whole_states_refuse_the_option():
         assert code == 2 and "--tenant" in errors, (words, code, errors)
 
 
+def test_the_status_is_refused_with_the_login_of_a_tenant():
+    c, node = archived()
+    name = name_in(c, 0, "status")
+    create(node, name)
+    for words in ["status"], ["archive", "status"]:
+        code, _, errors = tool(*words, "--user", name, "-a", password_of(name), *at(node))
+        assert code != 0 and "belongs to a tenant" in errors, (words, code, errors)
+
+
 def test_the_entries_of_a_stopped_node_are_read_and_discarded():
     with Cluster(1, extra=["--commit-interval", "60000"]) as c:
         node = c.nodes[0]

@@ -272,13 +272,12 @@ int hf_archive_status_command(struct hf_tool *tool, int argc, char **argv)
         return HF_TOOL_USAGE;
     if (!hf_tool_connect_any(tool))
         return HF_TOOL_NO_SERVER;
-    info = redisCommand(tool->link, "INFO archive");
+    info = redisCommand(tool->link, "INFO server archive");
     if (!info) {
         hf_tool_error("no answer from %s: %s", tool->link_server, hf_tool_trouble(tool->link));
         code = HF_TOOL_NO_SERVER;
-    } else if (info->type != REDIS_REPLY_STRING) {
-        hf_tool_error("%s: %s", tool->link_server,
-                      info->type == REDIS_REPLY_ERROR ? info->str : "this server is not holdfastd");
+    } else if (info->type != REDIS_REPLY_STRING || hf_info_is_of_tenant(info)) {
+        hf_tool_error("%s: %s", tool->link_server, hf_info_problem(info));
         code = HF_TOOL_FAILED;
     } else {
         code = print_status(tool, info);

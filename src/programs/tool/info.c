@@ -30,3 +30,16 @@ void hf_info_text(const redisReply *info, const char *name, char *out, size_t ca
 
     snprintf(out, cap, "%.*s", (int)s.len, (const char *)s.ptr);
 }
+
+bool hf_info_is_of_tenant(const redisReply *info)
+{
+    return info->type == REDIS_REPLY_STRING && hf_info_field(info, "tenant").len != 0;
+}
+
+const char *hf_info_problem(const redisReply *info)
+{
+    if (info->type == REDIS_REPLY_ERROR)
+        return info->str;
+    return hf_info_is_of_tenant(info) ? "the user belongs to a tenant; log in as an administrator"
+                                      : "this server is not holdfastd";
+}

@@ -295,8 +295,7 @@ static redisReply *ask(const struct hf_tool *tool, struct survey *s, struct node
         hf_tool_error("no answer from %s: %s", node->address, hf_tool_trouble(link));
         snprintf(node->state, sizeof node->state, "no answer");
     } else if (info->type != REDIS_REPLY_STRING || hf_info_field(info, "raft_state").len == 0) {
-        hf_tool_error("%s: %s", node->address,
-                      info->type == REDIS_REPLY_ERROR ? info->str : "this server is not holdfastd");
+        hf_tool_error("%s: %s", node->address, hf_info_problem(info));
         snprintf(node->state, sizeof node->state, "error");
         freeReplyObject(info);
         info = NULL;
