@@ -4,6 +4,7 @@ the settings of the developers, installs that under another root and looks at wh
 installs that build instead, which needs --prefix=/usr and --libdir=lib. Usage: test_install.py [--build=FOLDER]
 [NAME ...]. Closes with `N passed, N failed`."""
 import atexit
+import json
 import os
 import re
 import select
@@ -93,6 +94,16 @@ def test_everything_is_installed():
     version = run(here.path("bin", "holdfast"), "--version").split()[1]
     with open(os.path.join(TOP, "debian", "changelog"), encoding="utf-8") as f:
         assert re.match(rf"holdfast \({re.escape(version)}\b", f.readline()), "the Debian package has another version"
+
+
+def test_only_builds_for_tests_have_their_switches():
+    """The switches exist only with the option crash_points, which is off by default."""
+    options = json.loads(run("meson", "introspect", "--buildoptions", BUILD)) if BUILD else []
+    is_for_tests = any(option["name"] == "crash_points" and option["value"] for option in options)
+    with open(installation().path("bin", "holdfastd"), "rb") as f:
+        server = f.read()
+    for name in b"HOLDFAST_CRASH_AT", b"HOLDFAST_LOGIN_AS":
+        assert (name in server) == is_for_tests, name
 
 
 def test_parts_can_be_left_out():
