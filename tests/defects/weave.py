@@ -204,7 +204,8 @@ def faults_of_catalogue():
 def missing_cases(files):
     """Scripted cases that are named and not there."""
     text = "\n".join(body.decode(errors="replace") for path, body in files.items()
-                     if path.startswith("tests/") and path.endswith((".c", ".py")))
+                     if path.startswith("tests/") and not path.startswith("tests/defects/")
+                     and path.endswith((".c", ".py")))
     known = set(re.findall(r"\w+", text))
     for d in DEFECTS:
         for case in d.case.split(","):
