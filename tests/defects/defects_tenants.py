@@ -1,4 +1,4 @@
-"""Defects of tenants, which `sim --works realm --with shards` detects."""
+"""Defects of tenants."""
 from defects import defect
 
 REALMS = "src/machine/common/realms.c"
