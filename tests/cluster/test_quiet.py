@@ -61,7 +61,7 @@ def test_r635_changes_cause_no_visits_of_quiet_data():
     wait_for("retention", lambda: first_offset(node, "brief") == 1, every=0.1)
     wait_for("the lags", lambda: [series(node, "consumer_group_lag").get(f"g{i}") for i in range(5)]
              == [1, 2, 0, None, 0], every=0.2)
-    wait_for("the sizes", lambda: next(iter(series(node, "space_topic_bytes"))) == "t1"
+    wait_for("the sizes", lambda: next(iter(series(node, "space_topic_bytes")), None) == "t1"
              and "d599" not in series(node, "space_sql_database_bytes"), every=0.1)
     assert sum(visits(node).values()) - sum(before.values()) < N / 4, (before, visits(node))
 
@@ -99,7 +99,7 @@ def test_r639_lists_have_exactly_what_the_permissions_match():
     assert listed("@7", "@10", "@absent", "@/", "@" * 2000) == "10 7"
     assert "names" not in visits(node)
     assert listed("@5?1", "@511") == "501 511 521 531 541 551 561 571 581 591"
-    wait_for("the names", lambda: visits(node)["names"] > 2 * N - 2)
+    wait_for("the names", lambda: visits(node).get("names", 0) > 2 * N - 2)
     assert listed("@5[12]1", "@511", "@\\77") == "511 521 77"
     assert listed("*599") == "599"
     for _ in range(3):
@@ -144,7 +144,7 @@ def test_a_group_is_visited_only_if_its_topic_changes_in_another_shard():
         other.call("HF.PRODUCE", "quiet", "VALUE", "v")
         other.kill()  # before it has reported the change
         other.start()
-        wait_for("the lag", lambda: series(home, "consumer_group_lag")[groups[1]] == 1, 2 * PATIENCE, every=0.2)
+        wait_for("the lag", lambda: series(home, "consumer_group_lag").get(groups[1]) == 1, 2 * PATIENCE, every=0.2)
 
 
 if __name__ == "__main__":

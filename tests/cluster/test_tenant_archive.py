@@ -115,7 +115,8 @@ def test_each_mistake_is_undone_in_one_tenant():
     assert conn.call("SQL.QUERY", "SELECT count(*) FROM old_steps")[3] == [[c.far.steps]]
     assert conn.call("HF.FETCH", "old.steps", 0, 0)[0][2][0][3] == c.far.record(0)
 
-    c.store.tool("import", *at(node), *before, "--keys", "--functions", "--topic", "*", "--table", "*")
+    errors = c.store.tool("import", *at(node), *before, "--keys", "--functions", "--topic", "*", "--table", "*")[2]
+    assert "the source has no such topic" in errors and "the source has no such table" in errors, errors
     assert node.call("KEYS", "step*") == node.call("HF.TOPIC", "LIST") == node.call("FUNCTION", "LIST") == []
     assert node.call("SQL.QUERY", "SELECT name FROM sqlite_schema")[3] == []
     c.near.check(node)

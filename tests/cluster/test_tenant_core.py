@@ -100,7 +100,7 @@ def test_a_long_read_stays_in_its_realm_and_scripts_have_less_room():
 def test_read_only_scripts_share_the_steps_of_a_transaction_on_every_node():
     """R588"""
     with Cluster(3) as c:
-        node = c.settle()
+        node = c.prevent_elections().leader()
         node.call("CONFIG", "SET", "script-steps", 5000000)
         create(node, "acme")
         conn, loop = login(node, "acme"), "for i = 1, 3e6 do end "

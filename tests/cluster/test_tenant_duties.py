@@ -74,7 +74,8 @@ def test_r637_retention_begins_when_a_hidden_realm_becomes_live():
     fill(hidden, {"retention.ms": 1})
     witness = fill(new_tenant(node, "witness"), {"retention.ms": 1})
     wait_for("retention", lambda: offsets(witness) == [], every=0.1)
-    assert offsets(hidden) == [0] and topic_bytes(node) > 0
+    wait_for("the size of the hidden topic", lambda: topic_bytes(node) > 0)
+    assert offsets(hidden) == [0]
     tenants.switch(node, "staged", realm, hidden)
     live = tenants.login(node, "staged")
     wait_for("retention", lambda: offsets(live) == [], every=0.1)

@@ -121,9 +121,9 @@ def test_messages_and_counts(connect, a, b):
     extra = connect(a, ("SUBSCRIBE", "extra"), ("PSUBSCRIBE", "e*"))
     for name, conn in listeners.items():
         writer, text = connect(name), str(name).encode()
+        wait_for("the root's earlier clients to end", lambda: name or writer.call("PUBSUB", "NUMSUB", "a")[1] == 1)
         assert writer.call("PUBSUB", "CHANNELS") == [b"a"] + [b"extra"] * (name == a)
         assert writer.call("PUBSUB", "NUMPAT") == 1 + (name == a)
-        wait_for("the root's earlier clients to end", lambda: name or writer.call("PUBSUB", "NUMSUB", "a")[1] == 1)
         assert writer.call("EVAL", "return redis.call('PUBLISH', 'a', ARGV[1])", 0, text) == 2
         assert [conn.read(), conn.read()] == [[b"message", b"a", text], [b"pmessage", b"a*", b"a", text]]
         assert writer.call("SPUBLISH", "a", text) == 1 and conn.read() == [b"smessage", b"a", text]

@@ -158,8 +158,7 @@ def test_a_drop_or_restore_ends_open_transactions():
 
 def test_the_libsql_port_needs_only_the_login():
     with Cluster(2, ["--sql-begin", "deferred"]).with_sql() as c:
-        c.settle()
-        node = c.followers()[0]
+        node = c.prevent_elections().followers()[0]
         run(node, "CREATE TABLE t AS SELECT 'of-root' AS v")
         node.call("SQL.DATABASE", "CREATE", "named")
         for name in "a", "b":

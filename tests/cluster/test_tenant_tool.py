@@ -18,6 +18,7 @@ import releases
 import small_disks
 import tiers
 from archives import Directory, start_archive
+from clusters import ShimCluster
 from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, Skip, at, is_paused, need_crash_points,
                      only_in_full, run_tests, tool, wait_for)
 from hrana_wire import Stream, execute
@@ -293,7 +294,7 @@ def test_copies_under_load_have_one_instant():
 
 def test_a_failed_import_changes_nothing():
     """R649"""
-    with Cluster(1) as c:
+    with ShimCluster(1, ["--min-free-disk", "64mb"]) as c:
         node, path = c.leader(), pathlib.Path(c.dir, "export")
         conn = shop(node, "acme")
         conn.call("MSET", *(word for i in range(100) for word in (i, os.urandom(2000))))
@@ -311,7 +312,7 @@ def test_a_failed_import_changes_nothing():
         assert fails("OOM", node, "import", "small", path, "--keys").count("OOM") == 1
         assert (info(node, "small")["keys"], info(node, "small")["staged"]) == (0, 0)
         node.call("HF.TENANT", "DROP", "small")
-        node.call("CONFIG", "SET", "min-free-disk", "1024gb")
+        node.rules(f"free * {20 << 20}")
         wait_for("the shortage", lambda: "NOSPACE" in tool("cli", *at(node), "SET", "k", 1)[1])
         fails("NOSPACE", node, "import", "acme", path, "--yes")
         assert [(row["realm"], row["staged"]) for row in run(node, "list")] == [(before, 0)]

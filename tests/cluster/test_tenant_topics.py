@@ -30,7 +30,7 @@ PATIENT = ["--no-leader-timeout", "60000", "--no-leader-disconnect", "0"]
 
 @functools.cache
 def three_nodes():
-    return SUITE.enter_context(Cluster().with_kafka())
+    return SUITE.enter_context(Cluster().with_kafka()).prevent_elections()
 
 
 def kafka(node, name):
