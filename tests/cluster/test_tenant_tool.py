@@ -465,15 +465,17 @@ def test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap():
     with Cluster(1) as c:
         node, step = c.leader(), 10 ** 12
         names = [name_with_slot({0}, f"t{i}-") for i in range(66)]
-        for name, offset in zip(names, [1] * 64 + [2 ** 61, 1]):
+        for name, offset in zip(names, [1] * 64 + [10 ** 6 * step, 4096 * step]):
             create(node, name)
             conn = inside(node, name)
             conn.call("HF.TOPIC", "CREATE", "t")
             conn.call("HF.TOPIC", "RESTORE", "t", 0, offset)
             node.call("HF.TENANT", "DROP", name)
-        for name, offset in ((names[62], step), (names[65], 4097 * step)):
+        for name, offset in ((names[62], 1), (names[63], 4097), (names[63], 4098), (names[64], 10 ** 6 + 1),
+                             (names[65], 4097)):
             switch(node, name, *staged(node, name))
-            assert inside(node, name).call("HF.PRODUCE", "t", "VALUE", "v")[1] == offset
+            assert inside(node, name).call("HF.PRODUCE", "t", "VALUE", "v")[1] == offset * step, offset
+            node.call("HF.TENANT", "DROP", name)
 
 
 class LosingRelay(Relay):

@@ -257,9 +257,9 @@ static int64_t measure_reach(struct hf_apply_ctx *cx, uint64_t realm)
 }
 
 /* R651: a row of the root for each slot has (u64 hash of a name, i64 reach) for its dropped tenants. In a full row, the
- * last entry serves all further names. */
+ * last entry serves all further names, but one with a reach above SHARED_REACH_MAX gets a row of its own. */
 struct dropped {
-    uint8_t key[2 + sizeof(uint32_t)];
+    uint8_t key[2 + sizeof(uint32_t)], own_key[2 + sizeof(uint64_t)];
     uint8_t entries[DROPPED_MAX][2 * sizeof(uint64_t)];
     size_t n, at; /* `at` is the entry of the tenant */
 };
@@ -274,7 +274,8 @@ static int64_t merge_dropped(struct hf_apply_ctx *cx, uint64_t realm, int64_t re
     (void)enter(cx, 0);
     (void)hf_realm_note(cx->store, realm, &note);
     hash = hf_hash64(note.tenant.ptr, note.tenant.len, 0);
-    *d = (struct dropped){.key = {'r', '-'}};
+    *d = (struct dropped){.key = {'r', '-'}, .own_key = {'r', '-'}};
+    hf_store_u64(d->own_key + 2, hash);
     hf_store_u32(d->key + 2, hf_realm_slot(realm));
     if (hf_store_get(cx->store, hf_slice(d->key, sizeof d->key), &row)) {
         d->n = hf_min_u64(row.value.len / sizeof d->entries[0], DROPPED_MAX);
@@ -286,9 +287,11 @@ static int64_t merge_dropped(struct hf_apply_ctx *cx, uint64_t realm, int64_t re
         d->n++;
     else if ((int64_t)hf_load_u64(d->entries[d->at] + sizeof hash) > reach)
         reach = (int64_t)hf_load_u64(d->entries[d->at] + sizeof hash);
+    if (hf_store_get(cx->store, hf_slice(d->own_key, sizeof d->own_key), &row) &&
+        (int64_t)hf_load_u64(row.value.ptr) > reach)
+        reach = (int64_t)hf_load_u64(row.value.ptr);
     hf_store_u64(d->entries[d->at], hash);
-    hf_store_u64(d->entries[d->at] + sizeof hash,
-                 (uint64_t)(d->at == DROPPED_MAX - 1 && reach > SHARED_REACH_MAX ? SHARED_REACH_MAX : reach));
+    hf_store_u64(d->entries[d->at] + sizeof hash, (uint64_t)reach);
     return reach;
 }
 
@@ -300,8 +303,12 @@ void hf_broker_realm_drop(struct hf_apply_ctx *cx, uint64_t realm)
     struct dropped d;
 
     if (reach != NO_REACH) {
-        (void)merge_dropped(cx, realm, reach, &d);
-        put_string(cx, hf_slice(d.key, sizeof d.key), hf_slice(d.entries, d.n * sizeof d.entries[0]));
+        reach = merge_dropped(cx, realm, reach, &d);
+        if (d.at == DROPPED_MAX - 1 && reach > SHARED_REACH_MAX)
+            put_string(cx, hf_slice(d.own_key, sizeof d.own_key),
+                       hf_slice(d.entries[d.at] + sizeof(uint64_t), sizeof reach));
+        else
+            put_string(cx, hf_slice(d.key, sizeof d.key), hf_slice(d.entries, d.n * sizeof d.entries[0]));
     }
     hf_store_select(cx->store, before);
     (void)enter(cx, outer);
