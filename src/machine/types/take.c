@@ -105,6 +105,10 @@ static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         return;
     }
     has_session = open_session(cx, session, known);
+    if (!has_session && realm != 0) { /* R656 */
+        hf_reply_error(out, "ERR nothing was executed: the cluster has too many sessions to record a blocking command");
+        return;
+    }
     if (has_session && hf_store_session_result(cx->store, session, seq, &kept)) {
         if (kept.is_dropped)
             hf_reply_errorf(out,

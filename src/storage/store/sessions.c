@@ -140,12 +140,6 @@ static bool has_room(const struct sessions *t, uint64_t realm, uint64_t realm_ma
            t->realms_bytes + most <= HF_REALMS_RESULT_BYTES_MAX / (bytes < HF_REALM_RESULT_BYTES_MIN ? 1 : 2);
 }
 
-static bool has_room_without_reply(const struct sessions *t, uint64_t realm)
-{
-    return grants_owner(&t->t, realm)->result_bytes < 3 * HF_REALM_RESULT_BYTES_MAX &&
-           t->realms_bytes + HF_SESSION_RESULT_OVERHEAD <= HF_REALMS_RESULT_BYTES_MAX;
-}
-
 static void unlink_unsaved(struct sessions *t, struct result *r)
 {
     hf_list_remove(&t->unsaved, &r->in_unsaved);
@@ -640,12 +634,14 @@ void hf_store_session_keep(struct hf_store *s, uint64_t id, const struct hf_sess
         session_remove(t, (struct session *)grants_first_ended(&t->t));
 }
 
+/* R656: a result without its reply is always stored. Nodes acknowledge their results with later commands, so the
+ * number of their clients bounds these. */
 void hf_store_session_keep_for(struct hf_store *s, uint64_t realm, uint64_t id, uint64_t seq, struct hf_slice reply)
 {
     struct session *session = find_live(s, id);
     struct hf_session_result result = {.seq = seq, .hash = {realm, GUEST_MARK}, .reply = reply};
 
-    if (!session || seq < session->lowest_seq || !has_room_without_reply(&s->sessions, realm))
+    if (!session || seq < session->lowest_seq)
         return;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);

@@ -477,6 +477,30 @@ START_TEST(a_repeated_pop_takes_one_element_although_sessions_are_full)
 }
 END_TEST
 
+/* R656. In the first case, the tenant has no room for results. In the second, the node gets no session. */
+START_TEST(no_pop_of_a_tenant_is_unrecorded)
+{
+    struct hf_session session = {.id = HF_SESSION_OF_NODES + 1, .ttl_ms = 1, .expires_at_ms = INT64_MAX};
+    const uint64_t n_results = _i == 0 ? 2 * HF_REALM_RESULT_BYTES_MAX / HF_SESSION_RESULT_OVERHEAD : 0;
+    static const uint8_t reply[2048];
+    uint64_t realm = create("a");
+    struct hf_store *s = shards[0].store;
+
+    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, hf_store_meta(s)->applied_term, 0);
+    while (hf_store_session_put(s, &session) && _i == 1)
+        session.id++;
+    for (uint64_t seq = 1; seq <= n_results; seq++)
+        hf_store_session_keep_for(s, realm, session.id, seq, hf_slice(reply, sizeof reply));
+    hf_store_end(s, hf_slice_str(""));
+    for (uint32_t k = 1; k < N_STORES; k++)
+        shards[k].log = k;
+    (void)write_in(0, realm, "RPUSH q first second");
+    (void)run_words(0, realm, "_wait % _in @ BLPOP q 0");
+    ck_assert_ptr_nonnull(strstr(run_words(0, realm, "_wait % _in @ BLPOP q 0"), _i == 0 ? "UNKNOWN" : "nothing was"));
+    ck_assert_str_eq(read_in(0, realm, "LLEN q"), _i == 0 ? "1" : "2");
+}
+END_TEST
+
 static void assert_same(const struct hf_carrier *a, const struct hf_carrier *b)
 {
     ck_assert(a->realm == b->realm && a->origin == b->origin && a->database == b->database &&
@@ -539,6 +563,7 @@ int main(void)
     tcase_add_test(t, grants_survive_an_undo_and_end_with_their_realm);
     tcase_add_test(t, the_pops_of_a_tenant_use_only_its_own_room);
     tcase_add_loop_test(t, a_repeated_pop_takes_one_element_although_sessions_are_full, 0, 2);
+    tcase_add_loop_test(t, no_pop_of_a_tenant_is_unrecorded, 0, 2);
     tcase_add_test(t, carriers_survive_both_encodings_and_damage);
     suite_add_tcase(s, t);
     r = srunner_create(s);
