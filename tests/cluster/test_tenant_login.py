@@ -161,7 +161,11 @@ def test_other_ports_and_administration_are_refused():
                      "HF.NODE 1 INFO", "HF.TENANT LIST", "HF.MEMBER LIST", "SENTINEL MASTERS", "MEMORY STATS",
                      "HF.READ eventual ACL USERS"):
             assert error_of(conn, *line.split()).startswith("NOPERM"), line
-        assert error_of(conn, "HF.READ", "eventual", "INFO", "nowait") and conn.call("INFO", "nowait") == b""
+        admin = Conn(node.port)
+        assert b"raft_state:" in admin.call("INFO", "nowait") and admin.call("HF.TENANT", "USE", "alice") == "OK"
+        for inside in conn, admin:
+            assert error_of(inside, "HF.READ", "eventual", "INFO", "nowait") and inside.call("INFO", "nowait") == b""
+            assert "raft_state" not in repr(pipeline(inside, "MULTI", "INFO nowait", "EXEC"))
         assert all(isinstance(reply, ReplyError) for reply in pipeline(conn, "MULTI", "SLOWLOG LEN", "EXEC")[1:])
 
 
