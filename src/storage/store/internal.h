@@ -170,6 +170,8 @@ struct redo {
     bool is_base_told;                                /* a piece records that the base is committed */
     size_t dropped_saved, broker_saved, tables_saved; /* bytes at the start of the store's steps that are in the file */
     uint64_t bytes_more;                              /* extra size allowed for the next piece */
+    uint64_t bytes_since_point;
+    bool is_outpaced; /* rows change again faster than they are saved, so no point would be reached */
 };
 
 /* See runs.c. The index belongs to the writer, which may outlive the store. */

@@ -24,7 +24,7 @@ static inline uint64_t hf_store_grant_id(const struct hf_store *s, uint64_t id)
 
 /* In the root: stores the reply to a blocking command of a realm in the session of a node, where it counts only
  * towards the limits of that realm (R656). Such a command cannot be refused, so it may use HF_REALM_RESULT_BYTES_MAX
- * twice. A third time holds results without their replies. */
+ * twice. Further results are stored without their replies. */
 void hf_store_session_keep_for(struct hf_store *s, uint64_t realm, uint64_t id, uint64_t seq, struct hf_slice reply);
 
 /* End at most n_max leases or sessions of the entered realm, and return true if none is left. The second also deletes

@@ -11,6 +11,7 @@
 #define LAST_FACTOR     8u
 #define ENTRY_FACTOR    4u  /* a small row is up to this many times as large as the command that wrote it */
 #define MORE_SHARE      32u /* of the memory, for the largest piece */
+#define OUTPACED_FACTOR 2u  /* the pieces since the last point may be this many times as large as all changed rows */
 
 /* ---- shared with restore.c ----------------------------------------------------------------------- */
 
@@ -83,7 +84,8 @@ void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted)
     r->base_index = r->point_index = s->meta.applied_index;
     r->link = link;
     r->checksum = redo_seed(s);
-    r->is_base_told = false;
+    r->is_base_told = r->is_outpaced = false;
+    r->bytes_since_point = 0;
     r->dropped_saved = s->dropped_steps.len;
     r->broker_saved = s->broker_steps.len;
     r->tables_saved = s->table_steps.len;
@@ -143,7 +145,7 @@ bool hf_store_redo_is_due(const struct hf_store *s)
         return false;
     if (has_news_of_base(s) || s->cache.removed.len + s->broker.removed.len >= piece_bytes(s))
         return true;
-    return n > s->redo.rows_min / PIECES_IN_FIRST && bytes <= n * ROW_BYTES_MAX;
+    return !s->redo.is_outpaced && n > s->redo.rows_min / PIECES_IN_FIRST && bytes <= n * ROW_BYTES_MAX;
 }
 
 bool hf_store_redo_is_behind(const struct hf_store *s)
@@ -244,6 +246,8 @@ void hf_store_redo_piece(struct hf_store *s, bool is_last, struct hf_redo_piece 
         put_rest(b, s);
         out->point_index = r->point_index;
     }
+    r->bytes_since_point = flags & REDO_IS_POINT ? 0 : r->bytes_since_point + b->len;
+    r->is_outpaced = r->bytes_since_point > store_changed_row_bytes(s) * OUTPACED_FACTOR;
     b->data[REDO_HEADER_BYTES] = flags;
     r->checksum = redo_checksum(r->checksum, hf_slice(b->data + REDO_HEADER_BYTES, b->len - REDO_HEADER_BYTES));
     hf_store_u32(b->data, (uint32_t)(b->len - REDO_HEADER_BYTES));

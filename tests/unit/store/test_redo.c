@@ -357,6 +357,37 @@ START_TEST(test_a_piece_keeps_up_with_many_entries)
 }
 END_TEST
 
+static void write_many_keys(struct hf_store *s)
+{
+    char key[16];
+
+    begin(s, 1);
+    for (unsigned i = 0; i < 20; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        put(s, key, "v", 0);
+    }
+    end(s);
+}
+
+START_TEST(test_pieces_that_reach_no_point_end)
+{
+    struct redo_disk d = {0};
+    struct hf_store *s = reopen(&d, NULL, 0, 0);
+
+    for (unsigned i = 0; i < 200; i++) {
+        write_many_keys(s);
+        redo_disk_save(&d, s);
+    }
+    ck_assert_uint_lt(d.written, 3 * hf_store_changed_bytes(s));
+    redo_disk_complete(&d, s);
+    write_many_keys(s);
+    ck_assert(hf_store_redo_is_due(s));
+    s = reopen(&d, s, 0, 201);
+    ck_assert_uint_eq(index_of(s), 200);
+    finish(&d, s);
+}
+END_TEST
+
 Suite *suite_redo(void)
 {
     Suite *suite = suite_create("redo");
@@ -376,6 +407,7 @@ Suite *suite_redo(void)
     tcase_add_test(tc, test_tables_that_differ_from_the_saved_ones_are_not_restored);
     tcase_add_test(tc, test_few_rows_and_large_ones_are_left_to_the_journal);
     tcase_add_test(tc, test_a_piece_keeps_up_with_many_entries);
+    tcase_add_test(tc, test_pieces_that_reach_no_point_end);
     suite_add_tcase(suite, tc);
     return suite;
 }
