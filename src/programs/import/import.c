@@ -63,6 +63,7 @@ static void print_help(void)
         "      --existing POLICY       for whatever exists: keep (default), replace (default for files of Redis and\n"
         "                              for --group), or fail before anything is written\n"
         "      --keep                  the same as --existing keep\n"
+        "      --tenant NAME           import into this tenant; from a backup or an archive, its own earlier data\n"
         "      --dry-run               list what would change, and write nothing\n"
         "      --restart               start over instead of resuming an interrupted import\n"
         "      --tmp DIR               directory for the unpacked backup (default: next to it), the replay, or the\n"
