@@ -5,9 +5,10 @@
 
 static bool visit_pattern(struct hf_slice pattern, struct hf_slice kind, hf_acl_reach_cb *cb, void *data)
 {
+    static const char special[] = {'*', '?', '[', '\\'};
     struct hf_slice literal = hf_slice(pattern.ptr, 0);
 
-    while (literal.len < pattern.len && memchr("*?[\\", pattern.ptr[literal.len], 4) == NULL)
+    while (literal.len < pattern.len && memchr(special, pattern.ptr[literal.len], sizeof special) == NULL)
         literal.len++;
     if (hf_has_prefix(kind, literal))
         return literal.len == pattern.len;

@@ -31,7 +31,7 @@ struct hf_subject hf_subject_of_feed(uint64_t realm, struct hf_slice name)
     } else if (hf_has_prefix_str(name, "t:")) {
         subject.kind = HF_SUBJECT_TOPIC;
         subject.name = hf_slice(name.ptr + 2, name.len - 2);
-    } else if (name.len > 1 && memchr("sgmc", name.ptr[0], 4) != NULL) {
+    } else if (name.len > 1 && name.ptr[0] != 0 && strchr("sgmc", name.ptr[0]) != NULL) {
         subject.kind = name.ptr[0] == 's' ? HF_SUBJECT_TOPIC : HF_SUBJECT_GROUP;
         subject.name = hf_slice(name.ptr + 1, name.len - 1);
     }

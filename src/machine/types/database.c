@@ -121,7 +121,7 @@ static void apply_carried(struct hf_apply_ctx *cx, bool enters, struct hf_reader
     bool is_request = enters && row != NULL && row->apply != NULL;
     struct hf_slice payload;
 
-    if (cx->depth != 0 || !(is_request || is_outermost(row)) || hf_realm_forbids(cx->store, row)) {
+    if (cx->depth != 0 || row == NULL || !(is_request || is_outermost(row)) || hf_realm_forbids(cx->store, row)) {
         hf_apply_nested(cx, in, out);
         return;
     }

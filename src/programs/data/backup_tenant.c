@@ -50,7 +50,7 @@ static enum hf_backup_outcome try_members(struct fetch *f, const struct hf_listi
     f->is_transient = l->shards[shard].state != HF_LISTED_SERVING;
     snprintf(f->why, sizeof f->why, "shard %u is unreachable", (unsigned)shard);
     for (uint32_t i = 0; i < 2 * l->n_nodes && outcome == HF_BACKUP_SOURCE_FAILED && !hf_tool_is_stopped(); i++) {
-        const struct hf_listed_node *m = &l->nodes[i % l->n_nodes];
+        const struct hf_listed_node *m = &l->nodes[i < l->n_nodes ? i : i - l->n_nodes];
         bool is_leader = strcmp(m->name, l->shards[shard].leader) == 0;
 
         if (m->shard != shard || !m->is_connected || !*m->address || is_leader != (i >= l->n_nodes) ||
