@@ -18,7 +18,7 @@ import sys
 import time
 from typing import Any, Callable
 
-from measure import wait_written
+from measure import dirty_bytes
 from quota import busy_s
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
@@ -67,6 +67,12 @@ def fill(node: Any, kind: str, n: int) -> None:
         list(pool.map(load, (everyone[i::LOADERS] for i in range(LOADERS))))
 
 
+def wait_committed(node: Any) -> None:
+    """The WAL may stay large: a checkpoint that a scrub has prevented follows only the next commit."""
+    while dirty_bytes(node) != 0:
+        time.sleep(1)
+
+
 def wait_for_scans(node: Any) -> None:
     before = None
     while before != (now := [line for line in node.http("/metrics")[1].splitlines() if "duty_visits" in line]):
@@ -78,7 +84,7 @@ def restart(node: Any, *extra: str) -> None:
     node.stop()
     node.start(*extra)
     node.wait_ready(600)
-    wait_written(node.cluster)
+    wait_committed(node)
     wait_for_scans(node)
 
 
@@ -128,7 +134,7 @@ def measure_crowd(kind: str, n: int, seconds: int) -> dict[str, float]:
         memory, began = node.rss(), time.monotonic()
         fill(node, kind, n)
         found = {"time to load, s": time.monotonic() - began}
-        wait_written(c)
+        wait_committed(node)
         restart(node)
         found["idle, % of a core"] = percent_of_core(node, seconds, lambda: None)
         found["memory for each, with caches, bytes"] = (node.rss() - memory) / n
