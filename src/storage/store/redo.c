@@ -13,6 +13,8 @@
 #define MORE_SHARE      32u /* of the memory, for the largest piece */
 #define OUTPACED_FACTOR 2u  /* the pieces since the last point may be this many times as large as all changed rows */
 
+#define OUTPACED_SLACK_BYTES (256u << 10)
+
 /* ---- shared with restore.c ----------------------------------------------------------------------- */
 
 uint64_t redo_checksum(uint64_t seed, struct hf_slice body)
@@ -247,7 +249,7 @@ void hf_store_redo_piece(struct hf_store *s, bool is_last, struct hf_redo_piece 
         out->point_index = r->point_index;
     }
     r->bytes_since_point = flags & REDO_IS_POINT ? 0 : r->bytes_since_point + b->len;
-    r->is_outpaced = r->bytes_since_point > store_changed_row_bytes(s) * OUTPACED_FACTOR;
+    r->is_outpaced = r->bytes_since_point > store_changed_row_bytes(s) * OUTPACED_FACTOR + OUTPACED_SLACK_BYTES;
     b->data[REDO_HEADER_BYTES] = flags;
     r->checksum = redo_checksum(r->checksum, hf_slice(b->data + REDO_HEADER_BYTES, b->len - REDO_HEADER_BYTES));
     hf_store_u32(b->data, (uint32_t)(b->len - REDO_HEADER_BYTES));

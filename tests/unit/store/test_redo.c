@@ -374,16 +374,16 @@ START_TEST(test_pieces_that_reach_no_point_end)
     struct redo_disk d = {0};
     struct hf_store *s = reopen(&d, NULL, 0, 0);
 
-    for (unsigned i = 0; i < 200; i++) {
+    for (unsigned i = 0; i < 2000; i++) {
         write_many_keys(s);
         redo_disk_save(&d, s);
     }
-    ck_assert_uint_lt(d.written, 3 * hf_store_changed_bytes(s));
+    ck_assert_uint_lt(d.written, 300u << 10);
     redo_disk_complete(&d, s);
     write_many_keys(s);
     ck_assert(hf_store_redo_is_due(s));
-    s = reopen(&d, s, 0, 201);
-    ck_assert_uint_eq(index_of(s), 200);
+    s = reopen(&d, s, 0, 2001);
+    ck_assert_uint_eq(index_of(s), 2000);
     finish(&d, s);
 }
 END_TEST
