@@ -682,7 +682,7 @@ static void count_logged(void *data, const struct hf_model_command *c)
     struct sim *s = w->s;
     struct promise *p = promise_of(s->audit, c->sum);
 
-    if (c->op >= HF_OP_FIRST_COMMON)
+    if (c->op >= HF_OP_FIRST_COMMON && c->op < HF_OP_FIRST_TENANT)
         w->changed = c->index;
     if (p && !may_run(w->shard, p->slot, c->index - (w->changed != c->index))) {
         put_spaces(p);
