@@ -126,6 +126,7 @@ enum hf_level {
     HF_LEVEL_UNTAGGED = 7,     /* keys without a tag can share slot 0; shard-rules */
     HF_LEVEL_RELAY = 7,        /* events, subscribers, scripts and the use of sessions reach other shards */
     HF_LEVEL_TENANTS = 7,      /* tenants and their realms; more than 10,000 users */
+    HF_LEVEL_PAGES = 7,        /* SQL.PAGES: programs that run SQLite themselves read and commit pages */
     HF_LEVEL_MAX = 7           /* what this release supports */
 };
 
