@@ -1,0 +1,138 @@
+/* wire.h: the library's client: the requests of SQL.PAGES as typed calls. It knows nothing of SQLite.
+ *
+ * A `struct hf_wire` belongs to one open database, and one thread uses it at a time. It borrows a socket from the
+ * process's pool while it has a snapshot or the lock, and a background thread renews both. Calls block, repeat a
+ * request on other nodes where that is safe, and give up after the timeout. Results point into the handle, and are
+ * valid until its next call. After fork(), a handle works in the child, but has lost its lock. */
+#ifndef HF_EXTENSION_WIRE_H
+#define HF_EXTENSION_WIRE_H
+
+#include "base/buf.h"
+
+#define HF_WIRE_PAGE_BYTES    4000u /* HF_PAGE_BYTES */
+#define HF_WIRE_VERSION_BYTES 24u
+#define HF_WIRE_WHY_BYTES     640u
+
+/* Every result except the first two means that the request had no effect. */
+enum hf_wire_result {
+    HF_WIRE_OK,
+    HF_WIRE_UNKNOWN,     /* only from hf_wire_commit: the transaction may have been committed */
+    HF_WIRE_BUSY,        /* only from hf_wire_lock: the wait has ended */
+    HF_WIRE_LOST,        /* the snapshot or the lock is gone; a new transaction can succeed */
+    HF_WIRE_UNAVAILABLE, /* no node is reachable, or no leader has answered in time */
+    HF_WIRE_DENIED,      /* the password or the permissions */
+    HF_WIRE_NO_DATABASE,
+    HF_WIRE_MISCONFIGURED, /* a variable, a parameter, TLS, or a cluster without SQL.PAGES */
+    HF_WIRE_FULL,          /* a disk or a size limit */
+    HF_WIRE_REFUSED,       /* any other error of the server, or a malformed reply */
+    HF_WIRE_NO_MEMORY,
+};
+
+/* u32 file, u32 pages, and the sum. */
+struct hf_wire_version {
+    uint8_t bytes[HF_WIRE_VERSION_BYTES];
+};
+
+static inline uint32_t hf_wire_version_file(const struct hf_wire_version *v)
+{
+    return hf_load_u32(v->bytes);
+}
+
+static inline uint32_t hf_wire_version_pages(const struct hf_wire_version *v)
+{
+    return hf_load_u32(v->bytes + 4);
+}
+
+static inline bool hf_wire_version_eq(const struct hf_wire_version *a, const struct hf_wire_version *b)
+{
+    return memcmp(a->bytes, b->bytes, sizeof a->bytes) == 0;
+}
+
+struct hf_wire_page {
+    uint32_t number;
+    const uint8_t *bytes; /* HF_WIRE_PAGE_BYTES */
+};
+
+/* A version, and how it differs from the one in the request. */
+struct hf_wire_snapshot {
+    struct hf_wire_version version;
+    bool knows_changes; /* otherwise any page may differ */
+    const uint32_t *changed;
+    size_t n_changed;
+    const struct hf_wire_page *pages; /* some pages of `version` */
+    size_t n_pages;
+};
+
+struct hf_wire;
+
+/* ---- handles ------------------------------------------------------------------------------------------- */
+
+/* Returns the value of a parameter of the database's URI, or NULL. */
+typedef const char *hf_wire_parameter_fn(void *data, const char *name);
+
+/* Reads the variables and the parameters, and sends nothing. `parameter` may be NULL. On failure, fills `why`. */
+enum hf_wire_result hf_wire_open(const char *database, hf_wire_parameter_fn *parameter, void *data,
+                                 struct hf_wire **out, char why[HF_WIRE_WHY_BYTES]);
+/* Releases the lock and the snapshot. Accepts NULL. */
+void hf_wire_close(struct hf_wire *w);
+/* Equal only for handles with the same cluster, user, password and tenant, and never reused in a process. Cached pages
+ * belong to this number and the database's name. */
+uint64_t hf_wire_login(const struct hf_wire *w);
+/* The message of the last failure. It contains no secret. */
+const char *hf_wire_why(const struct hf_wire *w);
+
+/* ---- reading ------------------------------------------------------------------------------------------- */
+
+/* Begins a snapshot. `known` is the version of the caller's cache, or NULL. While a turn is kept (see hf_wire_lock),
+ * it sends nothing if `known` is the version of that request or of its reply. */
+enum hf_wire_result hf_wire_begin(struct hf_wire *w, const struct hf_wire_version *known, struct hf_wire_snapshot *out);
+
+struct hf_wire_range {
+    uint32_t first, count;
+};
+
+/* Reads pages of exactly `version`. *pages has one element for each requested page, in order. Returns HF_WIRE_LOST if
+ * no node has the version any more. */
+enum hf_wire_result hf_wire_read(struct hf_wire *w, const struct hf_wire_version *version,
+                                 const struct hf_wire_range *ranges, size_t n_ranges,
+                                 const struct hf_wire_page **pages);
+/* Ends the snapshot, and releases the lock, but not a kept turn. It does not wait. */
+void hf_wire_end(struct hf_wire *w);
+
+/* ---- writing ------------------------------------------------------------------------------------------- */
+
+/* Waits for the database's writer. If *is_current, the handle has the lock. Otherwise `newer` describes the current
+ * version, the snapshot remains, and the turn is kept for some milliseconds: hf_wire_end, hf_wire_begin and
+ * hf_wire_lock then obtain the lock without waiting. An unused turn is returned automatically. */
+enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version *version, uint32_t wait_ms,
+                                 bool *is_current, struct hf_wire_snapshot *newer);
+/* Releases the lock, if the handle has it, and discards the parts. It does not wait. */
+void hf_wire_unlock(struct hf_wire *w);
+/* Sends a part of a large transaction. A failure releases the lock. */
+enum hf_wire_result hf_wire_write(struct hf_wire *w, struct hf_slice differences);
+
+struct hf_wire_commit {
+    struct hf_wire_version before;
+    uint32_t n_pages; /* afterwards */
+    struct hf_slice differences, commands;
+};
+
+struct hf_wire_committed {
+    struct hf_wire_version version;
+    bool is_exact;
+};
+
+/* Commits the parts and `commit` exactly once, and releases the lock in any case. After a success, the handle's
+ * snapshot is out->version. */
+enum hf_wire_result hf_wire_commit(struct hf_wire *w, const struct hf_wire_commit *commit,
+                                   struct hf_wire_committed *out);
+
+/* ---- other requests ------------------------------------------------------------------------------------ */
+
+struct hf_answer; /* see answer.h */
+
+/* Sends `SQL.PAGES subcommand database arguments...`, which must be safe to repeat. */
+enum hf_wire_result hf_wire_ask(struct hf_wire *w, const char *subcommand, const struct hf_slice *arguments, size_t n,
+                                const struct hf_answer **reply);
+
+#endif
