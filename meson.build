@@ -48,7 +48,7 @@ layers = {
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'reaper', 'replica'],
   'front': ['local', 'client', 'load', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
-  'programs': ['config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'tenants', 'topics',
+  'programs': ['extension', 'config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'tenants', 'topics',
     'bench', 'rebalance', 'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
@@ -63,7 +63,12 @@ holdfastd_exe = executable('holdfastd', server_files, supervisor_files, include_
   dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, kafka_dep, admin_dep, ui_dep, tls_dep, uv_dep,
     hrana_dep, local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tool_main, install: true, link_with: tool_libs, dependencies: tool_deps)
-install_headers('include/holdfast/errors.h', subdir: 'holdfast')
+# SQLite keeps pointers into the extension, so it is never unloaded.
+extension_so = shared_library('holdfast-sqlite', extension_preload, link_whole: extension_lib, install: true,
+  link_args: ['-Wl,-z,nodelete', '-Wl,-Bsymbolic', '-Wl,--gc-sections', '-Wl,--version-script=' + extension_exports],
+  link_depends: extension_exports, kwargs: extension_options)
+static_library('holdfast-sqlite', extension_object, install: true)
+install_headers('include/holdfast/errors.h', 'include/holdfast/sqlite.h', subdir: 'holdfast')
 # The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.
 if get_option('jepsen') or get_option('tests')
   subdir('tests/jepsen')

@@ -115,6 +115,7 @@ LAYERS = {
         "hrana": "acl client command http pipeline redis tls",
     },
     "programs": {
+        "extension": "",
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
@@ -129,7 +130,7 @@ LAYERS = {
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "acl defaults dialect entry export group pipeline shell sql store topic uv",
         "tenants": "tool data import acl command store",
-        "database": "tool data import shell pipeline store",
+        "database": "extension tool data import shell pipeline store",
         "rebalance": "tool entry command local pipeline",
         "topics": "tool batch",
         "bench": "tool batch",
@@ -199,6 +200,7 @@ PUBLIC = {
     "redis": "net session",
     "http": "admin",
 
+    "extension": "link",
     "config": "keep lines processes",
     "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop tenants "
             "times tools top",
@@ -217,7 +219,8 @@ LIBRARIES = {
     "lualib.h": "script",
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
-    "sqlite3.h": "storage",
+    "sqlite3.h": "storage extension",
+    "sqlite3ext.h": "extension",
     "pcre2.h": "dialect",
     "xxhash.h": "base",
     "zstd.h": "archive batch data tool",
@@ -226,7 +229,7 @@ LIBRARIES = {
     "snappy-c.h": "batch",
     "jansson.h": "data topics ui trace object",
     "curl/curl.h": "libcurl",
-    "openssl/ssl.h": "tls tool setup bench",
+    "openssl/ssl.h": "tls tool setup bench extension",
     "hiredis/hiredis.h": "programs",
     "histedit.h": "tool",
 }
@@ -237,13 +240,13 @@ BANNED = {
     "atoi atol atoll atof": "hides errors and overflow; see hf_parse_int64",
     "rand srand random srandom drand48": "randomness comes from the entry or from hf_env",
     "setlocale localeconv system popen": "must not happen in a server",
-    "malloc calloc realloc": "hf_malloc and its kin",
     "assert": "HF_ASSERT stays on in release",
 }
 # Functions that only these folders or layers call: the world reaches all other code through hf_env and hf_fs.
 CONFINED = {
     "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": "base uv programs",
-    "sleep usleep nanosleep exec": "server",
+    "sleep usleep nanosleep exec": "server extension",
+    "malloc calloc realloc": "extension",  # hf_malloc, which all other code calls, ends the process if it fails
     "fork": "server dev supervisor",  # the relay of holdfast dev add --delay
     "posix_spawn execlp": "programs",  # holdfast dev starts the nodes of a cluster on one machine
     "printf puts putchar": "programs",
@@ -685,7 +688,7 @@ BAD_FILES = [
     ("includes", "src/raft/store/bad.c", "\n", "no row in the table"),
     ("calls", "src/front/redis/bad.c", "int x = atoi (p);\n", "atoi: hides errors"),
     ("calls", "src/machine/apply/bad.c", "t = time(NULL);\n", "time: is called in"),
-    ("calls", "src/storage/store/bad.c", "x = y ? malloc(9) : 0;\n", "malloc: hf_malloc"),
+    ("calls", "src/storage/store/bad.c", "x = y ? malloc(9) : 0;\n", "malloc: is called in"),
     ("text", "docs/bad.md", "one\nTO" + "DO two\n", "docs/bad.md:2: unfinished"),
     ("text", "deploy/bad", "cd /home/me/holdfast\n", "a path of one machine"),
     ("text", "src/front/redis/bad.c", "int x; \n", "blanks at the end"),

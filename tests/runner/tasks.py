@@ -14,7 +14,7 @@ from table import NO_BUILD, TOP
 
 CORES = len(os.sched_getaffinity(0))
 # What suites on real processes run. The libraries are small.
-SERVERS = ["holdfastd", "holdfast"]
+SERVERS = ["holdfastd", "holdfast", "libholdfast-sqlite.so", "libholdfast-sqlite.a"]
 SHIMS = ["tests/jepsen/libholdfast_clock.so", "tests/jepsen/libholdfast_disk.so", "tests/jepsen/libholdfast_undo.so",
          "tests/cluster/libdisk_shim.so", "tests/soak/libheap_shim.so", "tests/clients/hiredis_test"]
 MAN_PAGES = ["holdfast.1", "holdfastd.8", "holdfast.conf.5", "holdfast-jepsen.1"]

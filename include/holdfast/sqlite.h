@@ -1,0 +1,41 @@
+/* sqlite.h: the SQLite extension, for programs that link it. Programs that preload or load it need no header.
+ *
+ *     cc program.c -l:libholdfast-sqlite.a -lsqlite3
+ *
+ * SQLite must be version 3.39 or later, and must not be compiled with SQLITE_OMIT_LOAD_EXTENSION. */
+#ifndef HOLDFAST_SQLITE_H
+#define HOLDFAST_SQLITE_H
+
+#include <sqlite3.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The entry point, for sqlite3_load_extension and sqlite3_auto_extension. Connections that are opened afterwards can
+ * use links and `file:NAME?vfs=holdfast`. Further calls are harmless. */
+int sqlite3_holdfastsqlite_init(sqlite3 *db, char **error, const sqlite3_api_routines *api);
+
+/* Adds the extension to the program's SQLite, and returns a result code of SQLite. Call it after sqlite3_config and
+ * before opening a Holdfast database, and again after sqlite3_shutdown. It does not connect to the cluster. */
+static inline int holdfast_sqlite_register(void)
+{
+    void (*entry)(void) = (void (*)(void))sqlite3_holdfastsqlite_init;
+    sqlite3 *db = 0;
+    int rc = sqlite3_initialize();
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_auto_extension(entry);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_open(":memory:", &db);
+    sqlite3_close(db);
+    if (rc != SQLITE_OK)
+        sqlite3_cancel_auto_extension(entry);
+    return rc;
+}
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,17 @@
+/* host.h: one copy of SQLite in the process. A process can have several, so the library is linked with none, and calls
+ * each through its own table of functions. */
+#ifndef HF_EXTENSION_HOST_H
+#define HF_EXTENSION_HOST_H
+
+#define SQLITE_CORE 1 /* omits the macros that call through a global pointer */
+#include <sqlite3ext.h>
+
+#define HOST_VERSION_MIN 3039000
+
+/* It is never changed or freed, so any thread may use it. */
+struct host {
+    const sqlite3_api_routines *api;
+    sqlite3_vfs *local; /* the default VFS before the extension was added */
+};
+
+#endif

@@ -1,0 +1,21 @@
+# The SQLite extension. It runs in other programs, so it is linked with the C library only.
+sources = files(
+  'bytes.c',
+)
+extension_options = {
+  'include_directories': inc,
+  'implicit_include_directories': false,
+  'gnu_symbol_visibility': 'hidden',
+  'dependencies': [sqlite_dep.partial_dependency(compile_args: true, includes: true), threads_dep, dependency('dl')],
+}
+extension_lib = static_library('hf_extension', sources, pic: true, override_options: ['b_lto=false'],
+  c_args: ['-fno-lto', '-ffunction-sections', '-fdata-sections'], kwargs: extension_options)
+extension_preload = files()
+extension_exports = meson.current_source_dir() / 'exports.map'
+
+# The static library has one object, whose only global symbol is the entry point.
+extension_joined = custom_target(input: extension_lib, output: 'joined.o',
+  command: [cc.cmd_array(), '-r', '-nostdlib', '-o', '@OUTPUT@', '-Wl,--whole-archive', '@INPUT@'])
+objcopy = run_command(cc.cmd_array(), '-print-prog-name=objcopy', check: true).stdout().strip()
+extension_object = custom_target(input: extension_joined, output: 'holdfast-sqlite.o',
+  command: [objcopy, '--localize-hidden', '@INPUT@', '@OUTPUT@'])
