@@ -11,13 +11,14 @@
 
 #define HF_WIRE_PAGE_BYTES    4000u /* HF_PAGE_BYTES */
 #define HF_WIRE_VERSION_BYTES 24u
+#define HF_WIRE_READ_PAGES    256u /* the most for one hf_wire_read */
 #define HF_WIRE_WHY_BYTES     640u
 
 /* Every result except the first two means that the request had no effect. */
 enum hf_wire_result {
     HF_WIRE_OK,
     HF_WIRE_UNKNOWN,     /* only from hf_wire_commit: the transaction may have been committed */
-    HF_WIRE_BUSY,        /* only from hf_wire_lock: the wait has ended */
+    HF_WIRE_BUSY,        /* the wait for the writer has ended */
     HF_WIRE_LOST,        /* the snapshot or the lock is gone; a new transaction can succeed */
     HF_WIRE_UNAVAILABLE, /* no node is reachable, or no leader has answered in time */
     HF_WIRE_DENIED,      /* the password or the permissions */
@@ -83,30 +84,41 @@ const char *hf_wire_why(const struct hf_wire *w);
 
 /* ---- reading ------------------------------------------------------------------------------------------- */
 
-/* Begins a snapshot. `known` is the version of the caller's cache, or NULL. While a turn is kept (see hf_wire_lock),
- * it sends nothing if `known` is the version of that request or of its reply. */
+/* Begins a snapshot. `known` is the version of the caller's cache, or NULL. */
 enum hf_wire_result hf_wire_begin(struct hf_wire *w, const struct hf_wire_version *known, struct hf_wire_snapshot *out);
+/* The same, but linearizable at any read level. */
+enum hf_wire_result hf_wire_begin_latest(struct hf_wire *w, const struct hf_wire_version *known,
+                                         struct hf_wire_snapshot *out);
+bool hf_wire_is_linearizable(const struct hf_wire *w);
 
 struct hf_wire_range {
     uint32_t first, count;
 };
 
 /* Reads pages of exactly `version`. *pages has one element for each requested page, in order. Returns HF_WIRE_LOST if
- * no node has the version any more. */
+ * no node has the version any more. Without ranges, it only makes the node retain the version. */
 enum hf_wire_result hf_wire_read(struct hf_wire *w, const struct hf_wire_version *version,
                                  const struct hf_wire_range *ranges, size_t n_ranges,
                                  const struct hf_wire_page **pages);
-/* Ends the snapshot, and releases the lock, but not a kept turn. It does not wait. */
+/* Ends the snapshot, and releases the lock, but not a kept turn. */
 void hf_wire_end(struct hf_wire *w);
 
 /* ---- writing ------------------------------------------------------------------------------------------- */
 
-/* Waits for the database's writer. If *is_current, the handle has the lock. Otherwise `newer` describes the current
- * version, the snapshot remains, and the turn is kept for some milliseconds: hf_wire_end, hf_wire_begin and
- * hf_wire_lock then obtain the lock without waiting. An unused turn is returned automatically. */
+/* Called repeatedly while another connection has the writer, and the handle keeps its place in the queue. Returns the
+ * microseconds until the next call, or 0 to give up. It may sleep. */
+typedef uint32_t hf_wire_patience_fn(void *data);
+void hf_wire_set_patience(struct hf_wire *w, hf_wire_patience_fn *patience, void *data);
+
+/* Waits for the database's writer: for wait_ms, and then while the handle has patience. If *is_current, the handle has
+ * the lock. Otherwise `newer` describes the current version, and the snapshot remains. A handle with a function for its
+ * patience then keeps its turn for some milliseconds, also after hf_wire_end. */
 enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version *version, uint32_t wait_ms,
                                  bool *is_current, struct hf_wire_snapshot *newer);
-/* Releases the lock, if the handle has it, and discards the parts. It does not wait. */
+/* Takes the lock in the same way, and begins a snapshot of the version that is current then. */
+enum hf_wire_result hf_wire_begin_locked(struct hf_wire *w, const struct hf_wire_version *known,
+                                         struct hf_wire_snapshot *out);
+/* Releases the lock, if the handle has it, and discards the parts. */
 void hf_wire_unlock(struct hf_wire *w);
 /* Sends a part of a large transaction. A failure releases the lock. */
 enum hf_wire_result hf_wire_write(struct hf_wire *w, struct hf_slice differences);
