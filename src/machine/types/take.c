@@ -19,6 +19,8 @@
 #include "command/realm.h"
 
 #define ALLOWED (HF_NEST_IN | HF_NEST_WRAPPERS)
+/* No tenant has this id. Its room is for the results of the root that do not fit into their session (R656). */
+#define OVERFLOW_REALM UINT64_MAX
 
 static struct hf_args inner_words(const struct hf_args *args)
 {
@@ -87,6 +89,8 @@ static void keep(struct hf_store *s, uint64_t realm, uint64_t session, uint64_t 
         hf_store_session_keep_for(s, realm, session, seq, reply);
     else if (hf_store_session_has_room(s, session))
         hf_store_session_keep(s, session, &(struct hf_session_result){.seq = seq, .reply = reply});
+    else if (hf_store_level(s) >= HF_LEVEL_TENANTS)
+        hf_store_session_keep_for(s, OVERFLOW_REALM, session, seq, reply);
 }
 
 static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
@@ -105,7 +109,7 @@ static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         return;
     }
     has_session = open_session(cx, session, known);
-    if (!has_session && realm != 0) { /* R656 */
+    if (!has_session && hf_store_level(cx->store) >= HF_LEVEL_TENANTS) { /* R656 */
         hf_reply_error(out, "ERR nothing was executed: the cluster has too many sessions to record a blocking command");
         return;
     }
@@ -113,8 +117,8 @@ static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         if (kept.is_dropped)
             hf_reply_errorf(out,
                             "UNKNOWN outcome: this command removed an element before the leader changed, but the reply "
-                            "was longer than %u bytes%s and was not kept",
-                            HF_SESSION_RESULT_BYTES_MAX, realm != 0 ? " or the tenant's room for replies," : "");
+                            "was longer than %u bytes or the room for replies, and was not kept",
+                            HF_SESSION_RESULT_BYTES_MAX);
         else if (!out->discard)
             hf_buf_put(&out->buf, kept.reply.ptr, kept.reply.len);
         return;

@@ -501,6 +501,26 @@ START_TEST(no_pop_of_a_tenant_is_unrecorded)
 }
 END_TEST
 
+/* R656. In the first case, the sessions have no room for results. In the second, the node gets no session. */
+START_TEST(no_pop_of_the_root_is_unrecorded)
+{
+    struct hf_session session = {.id = 1, .ttl_ms = 1, .expires_at_ms = INT64_MAX};
+    struct hf_store *s = shards[0].store;
+
+    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, hf_store_meta(s)->applied_term, 0);
+    while (_i == 0 ? fill_results(s, 0, session.id) != 0 : hf_store_session_put(s, &session))
+        session.id++;
+    hf_store_end(s, hf_slice_str(""));
+    for (uint32_t k = 1; k < N_STORES; k++)
+        shards[k].log = k;
+    (void)run_words(0, 0, "RPUSH q first second");
+    (void)run_words(0, 0, "_wait % BLPOP q 0");
+    reopen(0);
+    ck_assert_ptr_nonnull(strstr(run_words(0, 0, "_wait % BLPOP q 0"), _i == 0 ? "first" : "nothing was"));
+    ck_assert_str_eq(run_words(0, 0, "RPUSH q third"), _i == 0 ? "2" : "3");
+}
+END_TEST
+
 static void assert_same(const struct hf_carrier *a, const struct hf_carrier *b)
 {
     ck_assert(a->realm == b->realm && a->origin == b->origin && a->database == b->database &&
@@ -564,6 +584,7 @@ int main(void)
     tcase_add_test(t, the_pops_of_a_tenant_use_only_its_own_room);
     tcase_add_loop_test(t, a_repeated_pop_takes_one_element_although_sessions_are_full, 0, 2);
     tcase_add_loop_test(t, no_pop_of_a_tenant_is_unrecorded, 0, 2);
+    tcase_add_loop_test(t, no_pop_of_the_root_is_unrecorded, 0, 2);
     tcase_add_test(t, carriers_survive_both_encodings_and_damage);
     suite_add_tcase(s, t);
     r = srunner_create(s);
