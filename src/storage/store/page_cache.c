@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "disk/writer.h"
+#include "store/page_recorder.h"
 #include "store/page_set.h"
 #include "store/realm_pages.h"
 
@@ -461,6 +462,13 @@ int hf_pages_read(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *
     return 0;
 }
 
+int hf_pages_read_cached(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *out)
+{
+    if (number != 0 && number <= snapshot->state.n_pages)
+        return read_page((const struct snapshot *)snapshot, number, false, out);
+    return hf_pages_read(snapshot, number, out);
+}
+
 struct lookup {
     struct snapshot *snap;
     bool may_wait, visits_realms;
@@ -599,6 +607,7 @@ struct hf_pages *hf_pages_new(void)
 
     p->n_refs = 1;
     p->pinned_index = UINT64_MAX;
+    p->history = page_history_new();
     pthread_mutex_init(&p->mutex, NULL);
     pthread_rwlockattr_init(&attributes);
     pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
@@ -621,6 +630,7 @@ void hf_pages_unref(struct hf_pages *p)
     pthread_mutex_destroy(&p->mutex);
     pthread_rwlock_destroy(&p->disk);
     hf_buf_free(&p->resized);
+    page_history_free(p->history);
     hf_free(p);
 }
 
@@ -669,4 +679,5 @@ void pages_clear(struct hf_pages *p)
             hf_free(page);
     }
     hf_table_free(&table);
+    page_history_clear(p->history);
 }

@@ -48,6 +48,7 @@ struct hf_pages {
     _Atomic uint32_t n_clean;      /* clean.n */
     _Atomic uint32_t oldest_file;  /* of `default`: that of its oldest snapshot, or else the current one */
     _Atomic uint64_t pinned_index; /* that of the oldest outdated snapshot, or UINT64_MAX */
+    struct page_history *history;  /* page_recorder.h; it has a mutex of its own */
 
     pthread_mutex_t mutex; /* protects the following, the links and status of pages, and snapshots */
     struct hf_table table;

@@ -5,6 +5,7 @@
  * settings, because it shares their rules: it is always in memory, and FLUSHALL spares it. */
 #include "disk/warm.h"
 #include "store/internal.h"
+#include "store/page_recorder.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
@@ -277,6 +278,8 @@ static void store_notes(struct hf_store *s, uint64_t index)
         steps_put(&s->table_steps, STMT_PAGE_PUT, "iib", (int64_t)page_id(PAGE_FILE_NOTES, t->notes[i].file),
                   (int64_t)index, hf_slice(first, sizeof first));
         t->has_garbage = true;
+        if (t->notes[i].first == 0)
+            page_history_forget(t->shared->history, t->notes[i].file);
     }
     t->n_notes = 0;
 }
@@ -334,13 +337,15 @@ static void resize(struct hf_store *s, uint32_t file, uint32_t from, uint32_t to
     }
 }
 
-static void patch_page(struct hf_store *s, uint64_t id, struct hf_slice runs, struct hf_pages_sum *sum)
+static void patch_page(struct hf_store *s, uint64_t id, struct hf_slice runs, bool is_watched, struct hf_pages_sum *sum)
 {
     struct page *page = own(s, id, sum);
     struct hf_reader in = hf_reader(runs);
 
     if (!page)
         return;
+    if (is_watched)
+        page_history_note(s->pages.shared->history, (uint32_t)id, runs, page->bytes);
     while (hf_reader_left(&in) != 0) {
         size_t offset = hf_read_u16(&in);
         struct hf_slice run = hf_read_bytes(&in, hf_read_u16(&in));
@@ -358,6 +363,7 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
     uint32_t n_pages = change->after.n_pages, n_before = file->n, first_step = s->pages.n_steps, number;
     struct hf_reader in = hf_reader(change->diffs);
     struct hf_pages_sum sum = sum_of(file);
+    bool is_watched = page_history_begin(s->pages.shared->history, (struct hf_pages_version){db.file, {file->n, sum}});
     struct hf_slice runs;
 
     if (s->err != 0 || !hf_store_pages_match(s, change))
@@ -375,7 +381,7 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
     while (store_may_change(s, 0) && hf_pages_diff_next(&in, &number, &runs)) {
         in.failed = number > n_pages;
         if (!in.failed)
-            patch_page(s, page_id(db.file, number), runs, &sum);
+            patch_page(s, page_id(db.file, number), runs, is_watched, &sum);
     }
     if (in.failed)
         hf_store_fail(s, HF_E_INVALID, "a log entry has malformed changes of SQL pages");
@@ -387,6 +393,8 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
         s->pages.steps[i].was_free = true;
     if (n_pages == file->n && change->diffs.len == 0 && change->ahead_id == 0)
         return true;
+    if (is_watched)
+        page_history_end(s->pages.shared->history, change->after);
     *tail = (struct page_run){0};
     *file = (struct page_run){.n = n_pages, .sum = {sum.half[0], sum.half[1]}, .id = file->id};
     pages_update(s, &db);
