@@ -47,12 +47,20 @@ static bool visit_key(const struct hf_inside *inside, const char *before, struct
     return inside->on_key == NULL || inside->on_key(inside->data, hf_slice_str(key), is_prefix, access);
 }
 
-void sql_visit_all_tables(const struct hf_inside *inside, struct hf_slice name, unsigned access)
+bool sql_visit_all_tables(const struct hf_inside *inside, struct hf_slice name, unsigned access)
 {
     if (hf_pages_is_default(name))
-        (void)visit_key(inside, "table:", hf_slice_str(""), "", true, access);
-    else if (visit_key(inside, "{", name, "}:database", false, access))
-        (void)visit_key(inside, "{", name, "}:table:", true, access);
+        return visit_key(inside, "table:", hf_slice_str(""), "", true, access);
+    return visit_key(inside, "{", name, "}:database", false, access) &&
+           visit_key(inside, "{", name, "}:table:", true, access);
+}
+
+void sql_visit_schema(const struct hf_inside *inside, struct hf_slice name)
+{
+    if (hf_pages_is_default(name))
+        (void)visit_key(inside, "schema:", hf_slice_str(""), "", true, HF_ACCESS_WRITE);
+    else
+        (void)visit_key(inside, "{", name, "}:schema:", true, HF_ACCESS_WRITE);
 }
 
 /* The key is outside of `{NAME}:*`, so that a tenant cannot raise its own limit. */

@@ -10,8 +10,10 @@
 bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struct hf_reader *in, struct hf_reply *out);
 
 /* databases.c */
-/* Visits the keys that permit this access to all tables of the database. */
-void sql_visit_all_tables(const struct hf_inside *inside, struct hf_slice name, unsigned access);
+/* Visits the keys that permit this access to all tables of the database. Returns false if the visit has ended. */
+bool sql_visit_all_tables(const struct hf_inside *inside, struct hf_slice name, unsigned access);
+/* The same for changing all of its schema. */
+void sql_visit_schema(const struct hf_inside *inside, struct hf_slice name);
 void sql_apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 
 /* realm.c */

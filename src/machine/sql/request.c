@@ -5,6 +5,7 @@
 #include "command/args.h"
 #include "command/nest.h"
 #include "pipeline/pipeline.h"
+#include "sql/pages.h"
 #include "types/collection.h"
 
 #include <ctype.h>
@@ -20,7 +21,7 @@ bool hf_sql_names_database(const struct hf_args *args)
 
 struct hf_slice hf_sql_database_name(const struct hf_args *args)
 {
-    return hf_sql_names_database(args) ? args->at[2] : hf_slice_str(HF_SQL_DEFAULT_DATABASE);
+    return hf_sql_is_pages(args) || hf_sql_names_database(args) ? args->at[2] : hf_slice_str(HF_SQL_DEFAULT_DATABASE);
 }
 
 struct hf_slice hf_sql_run_pipeline(const struct hf_args *args)
