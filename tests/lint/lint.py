@@ -70,7 +70,7 @@ LAYERS = {
         "group": "acl batch topic types command store entry",
         "transaction": "acl batch group topic command store entry",
         "script": "acl common types command store resp rdb entry",
-        "sql": "acl types command pipeline store",
+        "sql": "acl types command coord pipeline store",
         "placement": "acl command common coord group sql store topic transaction entry",
         "tenant": "acl command common coord sql store topic",
         "export": "acl command dump inspect rdb records script store stream topic",
@@ -181,7 +181,7 @@ PUBLIC = {
              "visit",
     "group": "beat ops visit",
     "transaction": "ops shards",
-    "sql": "ops realm triggers",
+    "sql": "once ops realm triggers",
     "common": "absent peek realms",
     "apply": "current halt limit outline point replay rewrite",
 
