@@ -3,12 +3,33 @@
  * then had no effect, and a client may send it again. */
 #include "redis/internal.h"
 
+#include "base/util.h"
 #include "pipeline/pipeline.h"
+#include "sql/pages.h"
 #include "sql/sql.h"
 
 static bool is_sql_run(const struct hf_command *command)
 {
     return (command->flags & HF_CMD_SQL) != 0 && strcmp(command->name, HF_COMMAND_SQL_RUN) == 0;
+}
+
+static bool is_sql_pages(const struct hf_command *command)
+{
+    return hf_has_prefix_str(hf_slice_str(command->name), "sql.pages|");
+}
+
+/* Reports whether the client has the lock after this write of SQL.PAGES. */
+static bool leaves_lock(const struct hf_dispatch_req *req)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct hf_sql_pages_request request;
+
+    if (hf_read_u8(&in) == HF_REPLY_ERROR || hf_sql_pages_parse(&req->args, &request) != NULL)
+        return false;
+    if (request.kind != HF_SQL_PAGES_LOCK)
+        return request.kind == HF_SQL_PAGES_WRITE;
+    (void)hf_read_u32(&in);
+    return request.keep_ms != 0 || (hf_read_u8(&in) == HF_REPLY_INT && hf_read_u64(&in) != 0);
 }
 
 void hf_net_drain_note_sql(struct hf_net_conn *c, const struct hf_dispatch_req *req)
@@ -19,13 +40,16 @@ void hf_net_drain_note_sql(struct hf_net_conn *c, const struct hf_dispatch_req *
     if (is_sql_run(req->counts_as != NULL ? req->counts_as : req->command))
         c->has_sql_writer = hf_read_u8(&in) == HF_REPLY_BULK && hf_results_stream(hf_read_slice(&in), &stream) &&
                             stream.transaction == HF_SQL_OPEN_WRITE;
+    else if ((req->command->flags & HF_CMD_WRITE) && hf_sql_is_pages(&req->args))
+        c->has_sql_writer = leaves_lock(req);
 }
 
 static bool uses_data(const struct hf_net_conn *c, const struct hf_command *command)
 {
     if (c->client.is_in_multi) /* a redirection has aborted the transaction */
         return command->special == HF_SPECIAL_EXEC && !c->is_redirected;
-    if (c->has_sql_writer && is_sql_run(command)) /* writes in flight may wait for the end of its transaction */
+    /* Writes in flight may wait for the end of its transaction. */
+    if (c->has_sql_writer && (is_sql_run(command) || is_sql_pages(command)))
         return false;
     return (command->flags & (HF_CMD_READ | HF_CMD_WRITE)) != 0 || command->special == HF_SPECIAL_IMPORT;
 }

@@ -64,7 +64,7 @@ static uint32_t find_nested(uint16_t op, struct hf_reader *in)
 
 static const char *name_of(uint16_t op, const struct hf_command *row)
 {
-    if (op == HF_OP_SQL || op == HF_OP_SQL_RESULTS || op == HF_OP_SQL_QUERY_RESULTS)
+    if (op == HF_OP_SQL || op == HF_OP_SQL_ONCE || op == HF_OP_SQL_RESULTS || op == HF_OP_SQL_QUERY_RESULTS)
         return "sql";
     return op == HF_OP_EXEC ? "multi" : row->name;
 }
@@ -90,7 +90,7 @@ static uint64_t realm_of(uint16_t op, struct hf_slice payload)
 {
     struct hf_reader in = hf_reader(payload);
 
-    if (op == HF_OP_SQL || op == HF_OP_SQL_AROUND || op == HF_OP_SQL_AHEAD)
+    if (op == HF_OP_SQL || op == HF_OP_SQL_ONCE || op == HF_OP_SQL_AROUND || op == HF_OP_SQL_AHEAD)
         return hf_realm_of_database(hf_sql_planned_database(op, payload).name);
     return op == HF_OP_IN ? hf_carrier_read(&in).realm : 0;
 }

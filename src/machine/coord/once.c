@@ -42,14 +42,8 @@ static bool is_foreign(struct hf_store *s, struct hf_slice user, const char *com
 
 /* ---- HF.ONCE: the leader's part ------------------------------------------------------------------ */
 
-struct once {
-    uint64_t session, seq;
-    uint64_t lowest;  /* ACK, 0 = none */
-    uint64_t hash[2]; /* of the words of the command */
-};
-
 /* NULL, or what is wrong with the words before the command. */
-static const char *parse_once(const struct hf_args *args, struct once *once, struct hf_args *command)
+static const char *parse_once(const struct hf_args *args, struct hf_once *once, struct hf_args *command)
 {
     uint32_t n = 3;
 
@@ -91,7 +85,7 @@ static void hash_words(const struct hf_args *words, uint64_t hash[2])
 
 static int plan_once(struct hf_plan *plan, const struct hf_args *args)
 {
-    struct once once;
+    struct hf_once once;
     struct hf_args command;
     const char *problem = parse_once(args, &once, &command);
 
@@ -108,7 +102,7 @@ static int plan_once(struct hf_plan *plan, const struct hf_args *args)
 
 static void visit_once(const struct hf_args *args, const struct hf_inside *inside)
 {
-    struct once once;
+    struct hf_once once;
     struct hf_args command;
 
     if (parse_once(args, &once, &command) == NULL && inside->on_command)
@@ -136,7 +130,7 @@ static void renew(struct hf_apply_ctx *cx, struct hf_session *session, uint64_t 
         (void)hf_store_session_put(cx->store, session);
 }
 
-static void repeat_reply(const struct once *once, const struct hf_session_result *kept, struct hf_reply *out)
+static void repeat_reply(const struct hf_once *once, const struct hf_session_result *kept, struct hf_reply *out)
 {
     if (kept->hash[0] != once->hash[0] || kept->hash[1] != once->hash[1])
         hf_reply_errorf(
@@ -152,7 +146,7 @@ static void repeat_reply(const struct once *once, const struct hf_session_result
 }
 
 /* The reply is kept on every node, so also where nobody waits for it. */
-static void run_first(struct hf_apply_ctx *cx, const struct once *once, struct hf_reader *in, struct hf_reply *out)
+static void run_first(struct hf_apply_ctx *cx, const struct hf_once *once, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_reply own = {0};
     struct hf_reply *reply = out->discard ? &own : out;
@@ -172,11 +166,41 @@ static void run_first(struct hf_apply_ctx *cx, const struct once *once, struct h
     hf_reply_free(&own);
 }
 
-static void apply_once(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+bool hf_once_is_first(struct hf_apply_ctx *cx, const struct hf_once *once, struct hf_slice user, struct hf_reply *out)
 {
-    struct once once;
     struct hf_session_result kept;
     struct hf_session session;
+
+    if (!hf_store_session_get(cx->store, once->session, &session)) {
+        if (!hf_common_awaits(cx, once->session, out))
+            hf_reply_error(out,
+                           ERR_NO_SESSION ": nothing was executed now; the outcome of earlier attempts is unknown");
+        return false;
+    }
+    if (is_foreign(cx->store, user, "hf.once", once->session, out))
+        return false;
+    renew(cx, &session, once->lowest);
+    if (once->seq < session.lowest_seq) {
+        hf_reply_errorf(out,
+                        "ONCEGONE nothing was executed: the replies below number %" PRIu64
+                        " of this session were acknowledged and deleted",
+                        session.lowest_seq);
+    } else if (hf_store_session_result(cx->store, once->session, once->seq, &kept)) {
+        repeat_reply(once, &kept, out);
+        hf_debts_repeat_once(cx, once->session, once->seq);
+    } else if (!hf_store_session_has_room(cx->store, once->session)) {
+        hf_reply_error(
+            out,
+            "ONCEFULL nothing was executed: there is no room for another reply; acknowledge earlier ones with ACK");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static void apply_once(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_once once;
     struct hf_reader command;
 
     once.session = hf_read_u64(in);
@@ -188,35 +212,11 @@ static void apply_once(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     hf_skip_nested(in);
     if (once.seq == 0 || once.lowest > once.seq)
         in->failed = true;
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || !hf_once_is_first(cx, &once, cx->user, out))
         return;
-
-    if (!hf_store_session_get(cx->store, once.session, &session)) {
-        if (!hf_common_awaits(cx, once.session, out))
-            hf_reply_error(out,
-                           ERR_NO_SESSION ": nothing was executed now; the outcome of earlier attempts is unknown");
-        return;
-    }
-    if (is_foreign(cx->store, cx->user, "hf.once", once.session, out))
-        return;
-    renew(cx, &session, once.lowest);
-    if (once.seq < session.lowest_seq) {
-        hf_reply_errorf(out,
-                        "ONCEGONE nothing was executed: the replies below number %" PRIu64
-                        " of this session were acknowledged and deleted",
-                        session.lowest_seq);
-    } else if (hf_store_session_result(cx->store, once.session, once.seq, &kept)) {
-        repeat_reply(&once, &kept, out);
-        hf_debts_repeat_once(cx, once.session, once.seq);
-    } else if (!hf_store_session_has_room(cx->store, once.session)) {
-        hf_reply_error(
-            out,
-            "ONCEFULL nothing was executed: there is no room for another reply; acknowledge earlier ones with ACK");
-    } else {
-        run_first(cx, &once, &command, out);
-        hf_debts_keep_once(cx, once.session, once.seq);
-        in->failed = command.failed;
-    }
+    run_first(cx, &once, &command, out);
+    hf_debts_keep_once(cx, once.session, once.seq);
+    in->failed = command.failed;
 }
 
 /* ---- HF.SESSION ---------------------------------------------------------------------------------- */

@@ -83,6 +83,19 @@ struct hf_sql_database hf_sql_read_database(struct hf_reader *in)
     return database;
 }
 
+struct hf_sql_commit sql_read_commit(struct hf_reader *in)
+{
+    struct hf_sql_commit c;
+
+    c.summary = hf_read_slice(in);
+    c.sender = read_sender(in);
+    c.change = hf_sql_read_change(in);
+    c.change.fills_free_pages = c.summary.len == 0;
+    c.commands = hf_read_slice(in);
+    c.sender.database = hf_sql_read_database(in);
+    return c;
+}
+
 static struct hf_buf *begin_plan(struct hf_plan *plan, uint16_t op)
 {
     plan->op = op;
@@ -140,7 +153,9 @@ struct hf_slice hf_sql_planned_diffs(uint16_t op, struct hf_slice payload)
 {
     struct hf_reader in = hf_reader(payload);
 
-    if (op != HF_OP_SQL)
+    if (op == HF_OP_SQL_ONCE)
+        (void)hf_read_bytes(&in, HF_SQL_ONCE_BYTES);
+    else if (op != HF_OP_SQL)
         return hf_slice(NULL, 0);
     (void)hf_read_slice(&in);
     (void)read_sender(&in);
@@ -157,6 +172,9 @@ struct hf_sql_database hf_sql_planned_database(uint16_t op, struct hf_slice payl
         (void)read_sender(&in);
         (void)hf_sql_read_change(&in);
         break;
+    case HF_OP_SQL_ONCE:
+        (void)hf_read_bytes(&in, HF_SQL_ONCE_BYTES);
+        return sql_read_commit(&in).sender.database;
     case HF_OP_SQL_AROUND:
         (void)read_sender(&in);
         (void)hf_read_bytes(&in, 2 * sizeof(struct hf_pages_sum) + sizeof(uint16_t));
@@ -266,14 +284,8 @@ static bool commit_in_realm(struct hf_apply_ctx *cx, const struct hf_sql_commit 
 static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_reply error = {.discard = out->discard};
-    struct hf_sql_commit c;
+    struct hf_sql_commit c = sql_read_commit(in);
 
-    c.summary = hf_read_slice(in);
-    c.sender = read_sender(in);
-    c.change = hf_sql_read_change(in);
-    c.change.fills_free_pages = c.summary.len == 0;
-    c.commands = hf_read_slice(in);
-    c.sender.database = hf_sql_read_database(in);
     if (!hf_reader_done(in))
         return;
     set_sender(cx, &c.sender);
@@ -390,6 +402,13 @@ static void weigh_commit(struct hf_weight *w, struct hf_reader *in)
     w->is_exempt = !has_summary && !w->is_open;
 }
 
+static void weigh_once(struct hf_weight *w, struct hf_reader *in)
+{
+    (void)hf_read_bytes(in, HF_SQL_ONCE_BYTES);
+    weigh_commit(w, in);
+    w->is_carrier = true;
+}
+
 static void weigh_around(struct hf_weight *w, struct hf_reader *in)
 {
     (void)read_sender(in);
@@ -446,5 +465,18 @@ const struct hf_command hf_commands_sql_internal[] = {
      .arity = 1,
      .flags = HF_CMD_NO_MULTI,
      .apply = sql_apply_migrations},
+    {.name = "_sql-once",
+     .op = HF_OP_SQL_ONCE,
+     .level = HF_LEVEL_PAGES,
+     .arity = 1,
+     .flags = HF_CMD_NO_MULTI,
+     .apply = sql_apply_once,
+     .weigh = weigh_once},
+    {.name = "_sql-refusal",
+     .op = HF_OP_SQL_REFUSAL,
+     .level = HF_LEVEL_PAGES,
+     .arity = 1,
+     .flags = HF_CMD_NO_MULTI,
+     .apply = sql_apply_refusal},
     {.name = NULL},
 };

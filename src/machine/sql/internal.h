@@ -5,6 +5,9 @@
 #include "sql/realm.h"
 #include "sql/sql.h"
 
+/* apply.c. Reads the payload of HF_OP_SQL. */
+struct hf_sql_commit sql_read_commit(struct hf_reader *in);
+
 /* commands.c. Runs all rows of hf_commands as cx->user, or none. Returns false with the error in `out` if one failed.
  * Malformed rows mark `in` as failed. */
 bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struct hf_reader *in, struct hf_reply *out);
@@ -15,6 +18,10 @@ bool sql_visit_all_tables(const struct hf_inside *inside, struct hf_slice name, 
 /* The same for changing all of its schema. */
 void sql_visit_schema(const struct hf_inside *inside, struct hf_slice name);
 void sql_apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+
+/* once.c */
+void sql_apply_once(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+void sql_apply_refusal(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 
 /* realm.c */
 /* For a write in a realm: replaces `default` or an empty name with the internal one, and creates that database if

@@ -8,6 +8,7 @@
  *              HF_LEVEL_TENANTS for the name of a realm's database (realm.h)
  *   creation   bytes name, bytes source (may be empty), u64 limit
  *   switches   nothing, or u8 on and u8 off (store/pages.h), which need HF_LEVEL_TRIGGERS
+ *   ticket     u64 session, u64 seq, u16 seq minus the lowest unacknowledged one (65535 = unchanged), u64 hash
  *   summary    bytes: the statements, for `holdfast log` (pipeline/summary.h); empty if only free pages change */
 #ifndef HF_SQL_OPS_H
 #define HF_SQL_OPS_H
@@ -28,8 +29,12 @@ enum hf_sql_op {
     HF_OP_SQL_IMPORT_PAGES = HF_OP_FIRST_SQL + 10, /* u8 replaces, u64 id, u32 first page, bytes pages, [bytes name] */
     HF_OP_SQL_IMPORT_FINISH,                       /* u8 replaces, u64 id, u32 pages, bytes sum, [bytes name] */
     HF_OP_SQL_DISMISS = HF_OP_FIRST_SQL + 12,      /* bytes name, [bytes trigger]; level 7 */
+    HF_OP_SQL_ONCE,                                /* ticket, u8 is exact, the payload of HF_OP_SQL; level 7 */
+    HF_OP_SQL_REFUSAL,                             /* ticket, bytes user, u64 realm, bytes cause; level 7 */
     HF_OP_SQL_REALM = HF_OP_FIRST_TENANT + 18,     /* u64 realm: creates its database; level 7 */
     HF_OP_SQL_MIGRATIONS,                          /* u64 realm, bytes: the value of HF_REALM_MIGRATIONS_KEY; level 7 */
 };
+
+#define HF_SQL_ONCE_BYTES 27u /* before the payload of HF_OP_SQL */
 
 #endif

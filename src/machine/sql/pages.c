@@ -114,7 +114,9 @@ const char *hf_sql_pages_parse(const struct hf_args *args, struct hf_sql_pages_r
         out->diffs = args->at[3];
         break;
     case HF_SQL_PAGES_COMMIT:
-        return parse_commit(args, out) ? NULL : ERR_INTEGER;
+        if (!parse_commit(args, out))
+            return ERR_INTEGER;
+        return out->ack <= out->seq ? NULL : "ERR the acknowledged number is above the sequence number";
     case HF_SQL_PAGES_END:
     case HF_SQL_PAGES_UNLOCK:
     case HF_SQL_PAGES_OTHER:

@@ -44,7 +44,8 @@ static void note_part(void *data, const struct hf_rendered *c)
         log_put_words(cause->p, text, c, CAUSE_WORDS_MAX);
         for (unsigned i = 0; i < c->n_via; i++)
             hf_buf_printf(text, "%s%.*s", i == 0 ? " via " : ", ", (int)c->via[i].len, (const char *)c->via[i].data);
-    } else if (cause->n_parts == 2 && cause->shown_op != HF_OP_TXN && cause->op != HF_OP_SQL) {
+    } else if (cause->n_parts == 2 && cause->shown_op != HF_OP_TXN && cause->op != HF_OP_SQL &&
+               cause->op != HF_OP_SQL_ONCE) {
         /* The feed has the op of a change, but not which part of the transaction had that op. */
         cause->shown_op = 0;
         text->len = 0;

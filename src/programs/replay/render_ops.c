@@ -725,7 +725,7 @@ struct hf_slice render_sql_database(const struct hf_renderer *r)
     uint16_t op = r->command.op;
     struct hf_slice name;
 
-    if (op < HF_OP_SQL || op >= HF_OP_FIRST_COMMON)
+    if (op < HF_OP_SQL || op >= HF_OP_FIRST_COMMON || op == HF_OP_SQL_REFUSAL)
         return hf_slice(NULL, 0);
     name = op == HF_OP_SQL_RESULTS || op == HF_OP_SQL_QUERY_RESULTS
                ? r->around
@@ -1135,6 +1135,8 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_POINT_RELEASE] = ROW("$ u u u", .flags = INTERNAL),
 
     [HF_OP_SQL] = ROW("%", 0, sql_commit),
+    [HF_OP_SQL_ONCE] = ROW("_uuccuc %", 0, sql_commit),
+    [HF_OP_SQL_REFUSAL] = ROW("$ uu _ccubub", .flags = INTERNAL),
     [HF_OP_SQL_AROUND] = ROW("_bcuuuu %", 0, sql_around),
     [HF_OP_SQL_RESULTS] = ROW("%", 0, sql_results),
     [HF_OP_SQL_QUERY_RESULTS] = ROW("%", 0, sql_results),

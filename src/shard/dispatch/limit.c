@@ -9,6 +9,7 @@
 #include "command/shortage.h"
 #include "dispatch/growth.h"
 #include "dispatch/internal.h"
+#include "sql/pages.h"
 
 /* If the arguments of a tenant's write do not bound its growth, the estimate includes one of this many parts of the
  * limit. */
@@ -94,6 +95,15 @@ static bool add_tenant_growth(void *data, const struct hf_command *row, const st
     return false;
 }
 
+/* A waiting LOCK must not use up the room that the holder's commit needs (R703). */
+static bool changes_only_pages(const struct hf_dispatch_req *req)
+{
+    struct hf_sql_pages_request request;
+
+    return (req->command->flags & HF_CMD_SQL) && hf_sql_is_pages(&req->args) &&
+           hf_sql_pages_parse(&req->args, &request) == NULL && request.commands.len == 0;
+}
+
 static __attribute__((noinline)) enum hf_admission admit_tenant(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
     const struct hf_growth_guard *guard = d->growth_guard;
@@ -102,6 +112,8 @@ static __attribute__((noinline)) enum hf_admission admit_tenant(struct hf_dispat
     bool evicts;
 
     if (t == NULL || t->limits.max_bytes == 0 || !hf_nested_find(req->command, &req->args, may_grow_tenant, NULL))
+        return ADMIT;
+    if (changes_only_pages(req) && hf_sql_pages_kind_of(&req->args) != HF_SQL_PAGES_COMMIT)
         return ADMIT;
     evicts = t->limits.eviction != HF_POLICY_NOEVICTION;
     if (!guard->admit(guard->data, t->realm, evicts)) {
@@ -123,6 +135,8 @@ enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_
     req->growing_bytes = 0;
     if (growth == HF_GROWTH_NONE)
         return req->context.carrier.realm != 0 ? admit_tenant(d, req) : ADMIT;
+    if (changes_only_pages(req))
+        return ADMIT;
     switch (d->admit(d->admit_data, d->growing)) {
     case HF_FULLNESS_ROOM:
         (void)hf_nested_find(req->command, &req->args, add_growth, &req->growing_bytes);

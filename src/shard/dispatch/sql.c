@@ -6,6 +6,7 @@
 #include "command/nest.h"
 #include "dispatch/internal.h"
 #include "pipeline/pipeline.h"
+#include "sql/pages.h"
 
 void hf_dispatcher_set_sql(struct hf_dispatcher *d, const struct hf_dispatch_sql *sql)
 {
@@ -26,10 +27,17 @@ bool hf_dispatch_has_sql(const struct hf_dispatch_req *req)
     return hf_nested_find(req->command, &req->args, is_sql, NULL);
 }
 
+static bool is_pages(const struct hf_dispatch_req *req)
+{
+    return (req->command->flags & HF_CMD_SQL) && hf_sql_is_pages(&req->args);
+}
+
 uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req)
 {
     struct hf_slice name;
 
+    if (is_pages(req)) /* it is alone in flight, because it depends on the result of the previous one */
+        return req->seq + 1;
     (void)hf_sql_find_database(req->command, &req->args, &name);
     return hf_dispatch_hash(hf_slice(name.ptr, hf_min_u64(name.len, UINT8_MAX + 1)));
 }
@@ -111,8 +119,18 @@ static struct hf_sql_stream stream_of(const struct hf_dispatch_req *req)
     return hf_sql_stream_read(&in);
 }
 
+/* Only LOCK with a wait certainly begins a transaction. */
+static bool may_hold_lock(const struct hf_args *args)
+{
+    struct hf_sql_pages_request request;
+
+    return hf_sql_pages_parse(args, &request) == NULL && request.wait_ms == 0;
+}
+
 bool hf_dispatch_holds_writer(const struct hf_dispatch_req *req)
 {
+    if (is_pages(req))
+        return may_hold_lock(&req->args);
     return is_run_as_write(req) && !req->needs_writer && stream_of(req).transaction == HF_SQL_OPEN_WRITE;
 }
 

@@ -594,7 +594,7 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
     }
     if (route->realm != 0)
         req->context.carrier.realm = route->realm;
-    if (req->command->op == HF_OP_ONCE && req->context.carrier.realm == 0)
+    if ((req->command->op == HF_OP_ONCE || (req->command->flags & HF_CMD_SQL)) && req->context.carrier.realm == 0)
         route_sessions_note(route->router, req);
     if (req->user)
         hf_rights_hold(req->user);

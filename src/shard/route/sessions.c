@@ -1,12 +1,13 @@
 /* sessions.c: with several shards, only shard 0 can renew a session. The client's node therefore reports the sessions
- * that HF.ONCE uses, in batches for which no client waits (R543). As with one shard, a session is renewed at most once
- * in an eighth of its time to live. */
+ * that HF.ONCE and SQL.PAGES use, in batches for which no client waits (R543). As with one shard, a session is renewed
+ * at most once in an eighth of its time to live. */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/args.h"
 #include "coord/once.h"
 #include "route/internal.h"
+#include "sql/pages.h"
 #include "value/read.h"
 
 #define RECENT_MAX        HF_SESSIONS_MAX /* a collision only causes another renewal */
@@ -75,21 +76,38 @@ static void send_batch(struct hf_timer *timer)
                  &(struct hf_call_spec){.words = {words, 2}, .cb = on_reply, .data = u});
 }
 
+static bool find_session(const struct hf_dispatch_req *req, uint64_t *session, struct hf_slice *user)
+{
+    struct hf_sql_pages_request request;
+
+    *user = req->context.carrier.user;
+    if (req->command->op == HF_OP_ONCE)
+        return hf_arg_id(&req->args, 1, session);
+    if (!(req->command->flags & HF_CMD_WRITE) || !hf_sql_is_pages(&req->args) ||
+        hf_sql_pages_parse(&req->args, &request) != NULL)
+        return false;
+    if (req->user != NULL)
+        *user = hf_rights_name(req->user);
+    *session = request.session;
+    return request.kind == HF_SQL_PAGES_COMMIT;
+}
+
 void route_sessions_note(struct hf_router *r, const struct hf_dispatch_req *req)
 {
     struct hf_env *env = r->parts.env;
     struct used_sessions *u = r->sessions;
     uint64_t session, hash;
     struct recent *recent;
+    struct hf_slice user;
 
-    if (!route_has_level(r, 0, HF_LEVEL_RELAY) || !hf_arg_id(&req->args, 1, &session))
+    if (!find_session(req, &session, &user) || !route_has_level(r, 0, HF_LEVEL_RELAY))
         return;
     if (u == NULL) {
         u = r->sessions = hf_calloc(1, sizeof *u);
         u->router = r;
         u->timer = (struct hf_timer){.data = u, .cb = send_batch};
     }
-    hash = hash_of(session, req->context.carrier.user);
+    hash = hash_of(session, user);
     recent = &u->recent[hash % RECENT_MAX];
     if ((recent->hash == hash && env->boot_ms(env) < recent->due_ms) || u->pending.len >= PENDING_BYTES_MAX)
         return;
@@ -97,7 +115,7 @@ void route_sessions_note(struct hf_router *r, const struct hf_dispatch_req *req)
     if (u->pending.len == 0)
         env->timer_start(env, &u->timer, 0);
     hf_buf_put_u64(&u->pending, session);
-    hf_buf_put_slice(&u->pending, req->context.carrier.user);
+    hf_buf_put_slice(&u->pending, user);
 }
 
 void route_sessions_stop(struct hf_router *r)

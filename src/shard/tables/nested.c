@@ -91,6 +91,10 @@ void nested_meter_rows(const struct hf_dispatch_req *req, uint16_t op, struct hf
     struct hf_reader in = hf_reader(payload);
     struct shape shape = {0};
 
+    if (op == HF_OP_SQL_ONCE) {
+        (void)hf_read_bytes(&in, HF_SQL_ONCE_BYTES);
+        op = HF_OP_SQL;
+    }
     if (op == HF_OP_SQL || op == HF_OP_SQL_RESULTS)
         (void)hf_read_slice(&in); /* the summary */
     if (op == HF_OP_SQL || op == HF_OP_SQL_AROUND) {

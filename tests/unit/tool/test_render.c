@@ -13,6 +13,7 @@
 #include "placement/fork.h"
 #include "placement/step.h"
 #include "script/cache.h"
+#include "sql/once.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
 #include "tenant/tenant.h"
@@ -326,6 +327,11 @@ static void render_sql(void)
     commit.commands = hf_buf_slice(&commands);
     hf_sql_plan_commit(&plan, &commit);
     expect(plan.op, hf_buf_slice(&plan.payload), "SQL \"DROP TABLE t\" PAGES 1; [hf_commands] set k v");
+    hf_sql_plan_once(&plan, &(struct hf_sql_ticket){.session = 7, .seq = 2}, true);
+    expect(plan.op, hf_buf_slice(&plan.payload), "SQL \"DROP TABLE t\" PAGES 1; [hf_commands] set k v");
+    hf_sql_plan_refusal(&plan, &(struct hf_sql_ticket){.session = 7, .seq = 2}, hf_slice_str(""), 0,
+                        hf_slice_str("OOM"));
+    expect(plan.op, hf_buf_slice(&plan.payload), "!_SQL-REFUSAL 7 2");
 
     hf_buf_put_slice(&results, commit.summary);
     hf_sql_put_result(&results, &commit.change, commit.commands, hf_slice_str("reply"));
