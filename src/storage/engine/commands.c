@@ -44,9 +44,10 @@ static struct commands *commands_of(sqlite3_vtab *vtab)
 static int on_connect(sqlite3 *db, void *data, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
 {
     struct table *t;
-    int rc = sqlite3_declare_vtab(db, DECLARATION);
+    /* A client's schema could declare a second table of this module, which would share the rows. */
+    int rc = sqlite3_stricmp(argv[2], COMMANDS_TABLE) == 0 ? sqlite3_declare_vtab(db, DECLARATION) : SQLITE_ERROR;
 
-    (void)argc, (void)argv, (void)error;
+    (void)argc, (void)error;
     if (rc == SQLITE_OK) /* allows it in triggers; the rights of the statement's user apply to each command */
         rc = sqlite3_vtab_config(db, SQLITE_VTAB_INNOCUOUS);
     if (rc != SQLITE_OK)
@@ -166,30 +167,39 @@ static int put_array(struct table *t, sqlite3_value *array, struct hf_buf *words
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-static int add_row(struct table *t, struct hf_slice encoded, size_t n)
+/* Takes the words of one row from `in`. */
+static int put_row(struct commands *c, struct hf_reader *in, size_t n, struct hf_buf *error)
 {
-    struct commands *c = t->commands;
     struct hf_slice *words = hf_malloc((n + 1) * sizeof *words);
-    struct hf_reader in = hf_reader(encoded);
-    struct hf_buf error = {0};
     size_t start = c->rows.len;
     int rc = SQLITE_OK;
 
     for (size_t i = 0; i < n; i++)
-        words[i] = hf_read_slice(&in);
-    if (!c->caller->command(c->caller->data, words, n, &c->rows, &error)) {
-        rc = fail(t, SQLITE_ERROR, hf_buf_slice(&error));
+        words[i] = hf_read_slice(in);
+    if (in->failed || !c->caller->command(c->caller->data, words, n, &c->rows, error)) {
+        rc = SQLITE_ERROR;
     } else if (c->n_committed + c->n_rows >= COMMANDS_MAX || c->committed.len + c->rows.len > COMMANDS_BYTES_MAX) {
-        hf_buf_printf(&error, "a transaction may have at most %u commands and %u bytes of them; split the work",
+        hf_buf_printf(error, "a transaction may have at most %u commands and %u bytes of them; split the work",
                       COMMANDS_MAX, COMMANDS_BYTES_MAX);
-        rc = fail(t, SQLITE_TOOBIG, hf_buf_slice(&error));
+        rc = SQLITE_TOOBIG;
     }
     if (rc == SQLITE_OK)
         c->n_rows++;
     else
         c->rows.len = start;
-    hf_buf_free(&error);
     hf_free(words);
+    return rc;
+}
+
+static int add_row(struct table *t, struct hf_slice encoded, size_t n)
+{
+    struct hf_reader in = hf_reader(encoded);
+    struct hf_buf error = {0};
+    int rc = put_row(t->commands, &in, n, &error);
+
+    if (rc != SQLITE_OK)
+        (void)fail(t, rc, hf_buf_slice(&error));
+    hf_buf_free(&error);
     return rc;
 }
 
@@ -346,6 +356,28 @@ int commands_add_events(struct commands *c, struct hf_slice events, bool is_in_t
     if (c->has_joined || !is_in_transaction)
         hf_buf_put(is_in_transaction ? &c->events : &c->committed_events, events.ptr, events.len);
     return rc == SQLITE_ERROR ? SQLITE_OK : rc;
+}
+
+int commands_add_rows(struct commands *c, struct hf_slice rows, struct hf_buf *error)
+{
+    struct hf_reader in = hf_reader(rows);
+    int rc = SQLITE_OK;
+
+    forget_rows(c);
+    while (rc == SQLITE_OK && hf_reader_left(&in) != 0) {
+        uint32_t n = hf_read_u32(&in);
+
+        in.failed |= n == 0 || n > WORDS_MAX + N_ARGS || c->caller->command == NULL;
+        rc = in.failed ? SQLITE_ERROR : put_row(c, &in, n, error);
+    }
+    if (in.failed)
+        hf_buf_printf(error, "the rows are malformed");
+    if (rc == SQLITE_OK) {
+        hf_buf_move(&c->committed, &c->rows);
+        c->n_committed += c->n_rows;
+    }
+    forget_rows(c);
+    return rc;
 }
 
 size_t commands_event_bytes(const struct commands *c)

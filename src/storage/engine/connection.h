@@ -4,6 +4,7 @@
 
 #include "engine/indexes.h"
 #include "engine/memory.h"
+#include "engine/patch_internal.h"
 #include "engine/reads.h"
 #include "engine/statement.h"
 #include "engine/vfs.h"
@@ -32,6 +33,7 @@ struct hf_engine {
     struct reads reads;
     uint64_t library; /* hf_computed_library */
     struct indexes indexes;
+    struct patch patch;
 
     /* The connection; db is NULL while there is none. */
     sqlite3 *db;
@@ -51,6 +53,7 @@ struct hf_engine {
     bool is_timed;      /* a user's statement is being compiled or run */
     sqlite3_stmt *stmt; /* if it is being run */
     uint64_t deadline_ms;
+    uint64_t work_began_ms;       /* the first poll of the engine's own work outside a statement; 0 = none yet */
     uint64_t polled_ms;           /* during a wait for memory */
     uint64_t excused_ms;          /* of the run's waits for memory, which have extended its deadlines */
     int64_t total_changes_before; /* of the connection, at the start of the statement */
@@ -76,6 +79,12 @@ bool connection_is_stuck(const struct hf_engine *e);
 int connection_touch_schema(struct hf_engine *e);
 /* Whether the current statement must end; sets e->interruption. */
 bool connection_must_stop(struct hf_engine *e);
+/* Likewise for the engine's own work, such as loading the schema, which malformed pages can make endless (R711). */
+bool connection_must_end_work(struct hf_engine *e);
+/* Either of these, as the callback of preempt_run. */
+bool connection_is_overdue(void *engine);
+/* The name of a primary result code, such as "SQLITE_FULL". */
+const char *connection_code_name(int rc);
 
 /* foreign_keys.c. If the statement drops a table during a migration, turns foreign keys off until foreign_keys_resume,
  * and returns true. */

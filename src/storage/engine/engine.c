@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "engine/commands.h"
 #include "engine/connection.h"
-#include "engine/guard.h"
+#include "engine/guard_internal.h"
 #include "engine/preempt.h"
 #include "engine/schema.h"
 #include "engine/triggers.h"
@@ -14,6 +14,9 @@
 
 #define PROGRESS_INSTRUCTIONS 1000
 #define KEPT_BUFFER_BYTES_MAX (1u << 20)
+/* The engine's own work lasts beyond a request, so it is not canceled before this time, which it has in addition to
+ * that of a statement. */
+#define WORK_GRACE_MS 1000u
 
 /* With secure_delete, which is on in Debian's build, DROP TABLE would put all of the table's pages into the log. */
 #define SETTINGS        "PRAGMA secure_delete=OFF; PRAGMA temp_store=FILE; PRAGMA threads=0;"
@@ -36,14 +39,40 @@ bool connection_must_stop(struct hf_engine *e)
     return e->interruption != NOT_INTERRUPTED;
 }
 
+bool connection_must_end_work(struct hf_engine *e)
+{
+    uint64_t now_ms = e->config.monotonic_ms != NULL ? e->config.monotonic_ms(e->config.data) : 0;
+
+    if (e->work_began_ms == 0)
+        e->work_began_ms = now_ms;
+    if (now_ms - e->work_began_ms < WORK_GRACE_MS)
+        return false;
+    if (!connection_must_stop(e) && now_ms - e->work_began_ms - WORK_GRACE_MS >= e->caller.limits.statement_ms)
+        e->interruption = INTERRUPTED_BY_TIME;
+    return e->interruption != NOT_INTERRUPTED;
+}
+
+bool connection_is_overdue(void *engine)
+{
+    struct hf_engine *e = engine;
+
+    if (e->has_begun_commit || !(e->is_timed ? connection_must_stop(e) : connection_must_end_work(e)))
+        return false;
+    connection_interrupt(e);
+    return true;
+}
+
 static int on_progress(void *data)
 {
     struct hf_engine *e = data;
 
+    if (!e->is_timed)
+        return connection_must_end_work(e);
+    e->work_began_ms = 0;
     /* SQLite also calls this after a statement has finished, and would then report a committed one as interrupted. */
     if (e->stmt != NULL && !sqlite3_stmt_busy(e->stmt))
         return 0;
-    return e->is_timed && connection_must_stop(e);
+    return connection_must_stop(e);
 }
 
 void connection_interrupt(struct hf_engine *e)
@@ -84,7 +113,7 @@ static bool on_memory_wait(void *data)
 
     if (e->config.monotonic_ms != NULL)
         excuse_wait(e);
-    must_stop = connection_must_stop(e);
+    must_stop = e->is_timed ? connection_must_stop(e) : connection_must_end_work(e);
     preempt_resume(preemption);
     return must_stop;
 }
@@ -93,7 +122,7 @@ static void on_file_access(void *data)
 {
     struct hf_engine *e = data;
 
-    if (on_progress(e))
+    if (e->is_timed && on_progress(e))
         connection_interrupt(e);
 }
 
@@ -195,6 +224,35 @@ static int open_connection(struct hf_engine *e)
     return SQLITE_OK;
 }
 
+struct parsing {
+    sqlite3 *db;
+    int rc;
+};
+
+static void parse_schema(void *data)
+{
+    struct parsing *p = data;
+
+    p->rc = sqlite3_exec(p->db, "SELECT 1 FROM sqlite_master LIMIT 0", NULL, NULL, NULL);
+}
+
+/* This also reads sqlite_stat1, which a client can define with any expression. A low sql-memory must not make an
+ * existing schema unusable. */
+static int parse_within_limits(struct hf_engine *e)
+{
+    uint64_t limit = e->caller.limits.memory_bytes, least = HF_SQL_LIMITS_DEFAULT.memory_bytes;
+    struct parsing parsing = {e->db, SQLITE_INTERRUPT};
+    struct hf_guard_memory memory;
+
+    e->has_begun_commit = false;
+    guard_memory_begin(&memory, limit > least ? limit : least);
+    if (!preempt_run(parse_schema, &parsing, connection_is_overdue, e))
+        connection_abandon(e);
+    (void)hf_guard_suspend();
+    e->work_began_ms = 0;
+    return parsing.rc;
+}
+
 /* SQLite notices a changed schema only when a statement runs, which is too late for one that is only described. Some of
  * the settings need the schema. */
 static int load_schema(struct hf_engine *e)
@@ -209,7 +267,7 @@ static int load_schema(struct hf_engine *e)
         cookie = hf_load_u32(first + SCHEMA_COOKIE_OFFSET);
     if (has_cookie && e->has_schema && cookie == e->schema_cookie)
         return SQLITE_OK;
-    rc = sqlite3_exec(e->db, "SELECT 1 FROM sqlite_master LIMIT 0", NULL, NULL, NULL);
+    rc = parse_within_limits(e);
     if (rc == SQLITE_OK && !e->has_schema)
         rc = sqlite3_exec(e->db, e->config.is_writer ? WRITER_SETTINGS : READER_SETTINGS, NULL, NULL, NULL);
     e->has_schema = rc == SQLITE_OK;
@@ -223,6 +281,7 @@ int connection_enter(struct hf_engine *e)
     int rc = SQLITE_OK;
 
     e->overlay.is_readable = true;
+    e->work_began_ms = 0;
     temp_begin(&e->space, &e->caller.limits, e->caller.user);
     e->space.adds_no_page = e->config.is_writer;
     if (e->db == NULL)
@@ -361,6 +420,8 @@ void hf_engine_reset(struct hf_engine *e)
     connection_end(e);
     commands_drop(e->commands);
     overlay_rewind(&e->overlay, 0);
+    hf_buf_free(&e->patch.schema_pages);
+    e->patch = (struct patch){0};
     if (e->vacuum_change != 0)
         hf_engine_end_vacuum(e);
     if (e->indexes.is_spoiled)
@@ -375,15 +436,19 @@ void hf_engine_reset(struct hf_engine *e)
 
 bool hf_engine_in_transaction(const struct hf_engine *e)
 {
-    return e->db != NULL && !sqlite3_get_autocommit(e->db);
+    return (e->db != NULL && !sqlite3_get_autocommit(e->db)) || e->patch.n_parts != 0;
 }
 
 void hf_engine_rollback(struct hf_engine *e)
 {
     if (!hf_engine_in_transaction(e))
         return;
-    if (sqlite3_exec(e->db, "ROLLBACK", NULL, NULL, NULL) != SQLITE_OK && hf_engine_in_transaction(e))
+    e->work_began_ms = 0;
+    if (e->patch.n_parts != 0)
+        overlay_rollback(&e->overlay);
+    else if (sqlite3_exec(e->db, "ROLLBACK", NULL, NULL, NULL) != SQLITE_OK && hf_engine_in_transaction(e))
         connection_end(e);
+    e->patch.n_parts = 0;
     e->is_read_transaction = false;
 }
 
@@ -399,6 +464,7 @@ static int append_schema(struct hf_engine *e)
     struct heap *former = heap_use(&e->heap);
     int rc = e->db == NULL ? connection_enter(e) : SQLITE_OK;
 
+    e->work_began_ms = 0;
     if (rc == SQLITE_OK)
         rc = hf_schema_append(e->db, hf_buf_slice(&e->committed_summary.bytes), &e->taken_schemas);
     (void)heap_use(former);
@@ -424,6 +490,8 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
     hf_summary_clear(&e->taken_summary);
     hf_summary_move(&e->taken_summary, &e->committed_summary);
     out->summary = hf_buf_slice(&e->taken_summary.bytes);
+    if (e->patch.is_untaken)
+        patch_take(e, out);
     if (out->changes_schema) {
         e->last_schema_change = out->number;
         e->schema_bytes = 0;
@@ -460,6 +528,7 @@ void hf_engine_rewind(struct hf_engine *e, uint64_t mark)
         connection_end(e);
     commands_drop(e->commands);
     hf_summary_clear(&e->committed_summary);
+    e->patch.is_untaken = false;
     e->vfs.is_cache_stale = true;
     overlay_rewind(&e->overlay, mark);
 }

@@ -9,6 +9,10 @@
 enum { INDEX_INTERIOR = 2, TABLE_INTERIOR = 5, INDEX_LEAF = 10, TABLE_LEAF = 13 };
 /* Offsets in the header of a page. */
 enum { FREE_BLOCK_AT = 1, CELL_COUNT_AT = 3, CONTENT_AT = 5, FRAGMENTS_AT = 7, LEAF_HEADER_BYTES = 8 };
+/* The types of columns in a record. */
+enum { INTEGER_MAX = 6, ZERO = 8, FIRST_STRING = 12 };
+
+static const uint8_t widths[INTEGER_MAX + 1] = {0, 1, 2, 3, 4, 6, 8};
 
 static size_t load_offset(const uint8_t *at)
 {
@@ -27,6 +31,24 @@ static uint64_t read_varint(struct hf_reader *r)
             return value;
     }
     return value << 8 | hf_read_u8(r);
+}
+
+const char *header_fault(const uint8_t *header)
+{
+    enum { PAGE_SIZE_AT = 16, VERSIONS_AT = 18, RESERVE_AT = 20, FRACTIONS_AT = 21, SCHEMA_FORMAT_AT = 44 };
+    enum { VACUUM_ROOT_AT = 52, ENCODING_AT = 56, INCREMENTAL_AT = 64 };
+    static const uint8_t fractions[] = {64, 32, 32};
+
+    if (memcmp(header, "SQLite format 3", PAGE_SIZE_AT) != 0 ||
+        memcmp(header + FRACTIONS_AT, fractions, sizeof fractions) != 0 || load_number(header + SCHEMA_FORMAT_AT) > 4)
+        return "page 1 does not have the header of a SQLite database";
+    if (load_offset(header + PAGE_SIZE_AT) != HF_PAGE_SIZE || header[RESERVE_AT] != HF_PAGE_RESERVE)
+        return "the page size must be 4096, with 96 reserved bytes";
+    if (header[VERSIONS_AT] != 1 || header[VERSIONS_AT + 1] != 1)
+        return "WAL mode is not supported";
+    if (load_number(header + VACUUM_ROOT_AT) != 0 || load_number(header + INCREMENTAL_AT) != 0)
+        return "auto_vacuum is not supported";
+    return load_number(header + ENCODING_AT) > 1 ? "the encoding must be UTF-8" : NULL;
 }
 
 static size_t end_of_pointers(const struct btree_page *p)
@@ -77,7 +99,7 @@ bool btree_cell(const struct btree_page *p, uint32_t i, struct btree_cell *out)
     if (!is_interior || !p->is_table)
         payload = read_varint(&r);
     if (p->is_table)
-        (void)read_varint(&r);
+        out->rowid = read_varint(&r);
     out->payload_at = HF_PAGE_BYTES - hf_reader_left(&r);
     out->local_bytes = local_bytes_of(payload, p->is_table);
     out->overflow_bytes = (uint32_t)(payload - out->local_bytes);
@@ -114,8 +136,6 @@ bool btree_copy_used(const struct btree_page *p, uint8_t *out)
 /* A record begins with the size of its header and the type of each column. Three texts precede rootpage. */
 bool btree_schema_row(const struct btree_page *p, const struct btree_cell *cell, struct schema_row *out)
 {
-    enum { INTEGER_MAX = 6, ZERO = 8, FIRST_STRING = 12 };
-    static const uint8_t widths[INTEGER_MAX + 1] = {0, 1, 2, 3, 4, 6, 8};
     struct hf_reader r = hf_reader(hf_slice(p->bytes + cell->payload_at, cell->local_bytes));
     uint64_t type, payload = cell->local_bytes + cell->overflow_bytes;
 
@@ -130,4 +150,33 @@ bool btree_schema_row(const struct btree_page *p, const struct btree_cell *cell,
     type = read_varint(&r);
     out->root_bytes = type <= INTEGER_MAX ? widths[type] : 0;
     return !r.failed && (type <= INTEGER_MAX || type == ZERO) && out->root_at + out->root_bytes <= payload;
+}
+
+static struct hf_slice read_text(struct hf_reader *types, struct hf_reader *values)
+{
+    uint64_t type = read_varint(types);
+    struct hf_slice text = hf_read_bytes(values, type > FIRST_STRING ? (size_t)(type - FIRST_STRING) / 2 : 0);
+
+    if ((type != 0 && (type < FIRST_STRING || type % 2 == 0)) ||
+        (text.len != 0 && memchr(text.ptr, 0, text.len) != NULL))
+        values->failed = true;
+    return text;
+}
+
+bool schema_record_parse(struct hf_slice payload, struct schema_record *out)
+{
+    struct hf_reader start = hf_reader(payload), values = start;
+    struct hf_reader types = hf_reader(hf_read_bytes(&values, (size_t)read_varint(&start)));
+    uint64_t type, root = 0;
+
+    (void)read_varint(&types);
+    out->type = read_text(&types, &values);
+    out->name = read_text(&types, &values);
+    out->table = read_text(&types, &values);
+    type = read_varint(&types);
+    for (unsigned i = 0; type <= INTEGER_MAX && i < widths[type]; i++)
+        root = root << 8 | hf_read_u8(&values);
+    out->root = (uint32_t)root;
+    out->sql = read_text(&types, &values);
+    return !types.failed && !values.failed && (type <= INTEGER_MAX || type == ZERO) && root <= UINT32_MAX;
 }

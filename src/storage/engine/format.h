@@ -48,6 +48,7 @@ struct btree_cell {
     size_t child_at, payload_at, overflow_at;
     size_t local_bytes;      /* of the payload, in this page */
     uint32_t overflow_bytes; /* the rest */
+    uint64_t rowid;          /* in a table */
 };
 
 /* Offsets in the payload of a row of sqlite_schema. */
@@ -57,11 +58,21 @@ struct schema_row {
     size_t root_bytes; /* of rootpage; 0 if the object has no pages */
 };
 
+/* The columns of such a row. The texts have no zero byte, and NULL is empty. */
+struct schema_record {
+    struct hf_slice type, name, table, sql;
+    uint32_t root;
+};
+
+/* Returns NULL if page 1 describes the only format that the engine supports, or else a message. */
+const char *header_fault(const uint8_t *header);
+
 /* These functions return false if the page is malformed. */
 bool btree_open(struct btree_page *p, uint32_t number, const uint8_t *bytes);
 bool btree_cell(const struct btree_page *p, uint32_t i, struct btree_cell *out);
 /* Copies the page, with zeros in place of its unused bytes. */
 bool btree_copy_used(const struct btree_page *p, uint8_t *out);
 bool btree_schema_row(const struct btree_page *p, const struct btree_cell *cell, struct schema_row *out);
+bool schema_record_parse(struct hf_slice payload, struct schema_record *out);
 
 #endif

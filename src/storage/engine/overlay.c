@@ -153,8 +153,8 @@ static int read_from(struct overlay *o, const struct layer *l, uint32_t number, 
     for (; l != NULL; l = l->below) {
         const struct page *p = hf_table_find(&l->pages, number);
 
-        if (p != NULL) {
-            *page = p->bytes;
+        if (p != NULL || number > l->state.n_pages) { /* the layer may have cut the page off */
+            *page = p != NULL ? p->bytes : zeros;
             return 0;
         }
         if (is_in_file(l, number)) {
@@ -318,7 +318,7 @@ int overlay_read_ahead(struct overlay *o, uint64_t change, uint32_t first, uint3
         const uint8_t *page = zeros;
 
         /* SQLite does not write every new page, and the source is not available here. */
-        while (owner != NULL && !contains(owner, first + i))
+        while (owner != NULL && first + i <= owner->state.n_pages && !contains(owner, first + i))
             owner = owner->below;
         if (owner != NULL) {
             int err = read_from(o, owner, first + i, o->scratch[0], &page);
@@ -391,6 +391,12 @@ void overlay_truncate(struct overlay *o, uint32_t n_pages)
     for (uint64_t number = (uint64_t)n_pages + 1; number / 8 < l->bits.len; number++)
         page_set_remove(&l->bits, number);
     l->state.n_pages = n_pages;
+}
+
+void overlay_extend(struct overlay *o, uint32_t n_pages)
+{
+    if (n_pages > o->open->state.n_pages)
+        o->open->state.n_pages = n_pages;
 }
 
 void overlay_commit(struct overlay *o)
@@ -613,7 +619,8 @@ int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs, s
         for (struct page *p = hf_table_first(&l->pages); p != NULL; p = hf_table_next(&l->pages, &p->link))
             p->change = o->number;
     }
-    top->is_sealed = top->file != NULL || top->below != c.base || change->n_ahead > 0 || change->n_reused > 0;
+    top->is_sealed = top->file != NULL || top->below != c.base || change->n_ahead > 0 || change->n_reused > 0 ||
+                     top->state.n_pages < change->n_pages_before;
     if (!top->is_sealed && c.base != NULL && !c.base->is_sealed)
         merge_top(o);
     if (o->open != NULL)

@@ -47,8 +47,10 @@ uint32_t overlay_size(const struct overlay *o);
 /* Sets *page to HF_PAGE_BYTES that are valid until the next call. They may be at `buffer`, which has that size. */
 HF_MUST_CHECK int overlay_read(struct overlay *o, uint32_t number, uint8_t *buffer, const uint8_t **page);
 HF_MUST_CHECK int overlay_write(struct overlay *o, uint32_t number, const uint8_t *page);
-/* After a transaction that ends below overlay_committed_size, none may begin until it has left the overlay. */
+/* A transaction that ends below overlay_committed_size must be taken before another one begins. */
 void overlay_truncate(struct overlay *o, uint32_t n_pages);
+/* The current transaction must have written. Pages that it has not written keep their content, or are zeros. */
+void overlay_extend(struct overlay *o, uint32_t n_pages);
 void overlay_commit(struct overlay *o);
 void overlay_rollback(struct overlay *o);
 

@@ -127,7 +127,7 @@ static uint32_t walk_overflow(struct walk *w, uint32_t first)
     uint8_t pages[2][HF_PAGE_BYTES];
     uint32_t number = first, previous = 0;
 
-    for (unsigned i = 0; number != 0 && overlay_is_written(w->o, number) && visit_page(w, number, pages[i]); i = !i) {
+    for (unsigned i = 0; number > 1 && overlay_is_written(w->o, number) && visit_page(w, number, pages[i]); i = !i) {
         uint32_t to = place(w, number, pages[i]);
 
         if (previous == 0)
@@ -240,11 +240,14 @@ int relocate(struct relocation *r, size_t bytes_min)
     uint32_t n_committed = overlay_committed_size(w.o);
     uint8_t first[HF_PAGE_BYTES];
 
-    if (read_page(&w, 1, first) && expect(&w, load_number(first + SIZE_OFFSET) <= w.n_pages)) {
+    if (read_page(&w, 1, first) && expect(&w, load_number(first + SIZE_OFFSET) - 1 < w.n_pages)) {
         /* After ROLLBACK TO, SQLite cuts off unused pages only at the end of the commit. */
         w.n_pages = load_number(first + SIZE_OFFSET);
         overlay_truncate(w.o, w.n_pages > n_committed ? w.n_pages : n_committed);
         w.err = overlay_list_free(w.o, &w.free_pages, &w.free_pages);
+        while (w.n_pages < n_committed) /* these are unused now, but not spare */
+            if (++w.n_pages != LOCK_PAGE)
+                page_set_add(&w.free_pages, w.n_pages);
         walk_schema(&w, 1, 0);
         write_free_list(&w, first);
         store_number(first + SIZE_OFFSET, w.n_pages);

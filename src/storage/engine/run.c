@@ -34,7 +34,7 @@ struct run {
 
 /* ---- errors ------------------------------------------------------------------------------------------ */
 
-static const char *name_of(int rc)
+const char *connection_code_name(int rc)
 {
 #define NAME(code) [code] = #code
     static const char *const names[] = {
@@ -63,7 +63,7 @@ static int refuse(struct run *r, const char *code, const char *message)
 
 static int fail(struct run *r, int rc, const char *message)
 {
-    refuse(r, name_of(rc), message);
+    refuse(r, connection_code_name(rc), message);
     r->extended_code = (uint32_t)rc;
     return rc;
 }
@@ -377,7 +377,7 @@ static int execute(struct run *r, struct statement *s)
     if (rc != SQLITE_OK)
         return rc;
     if (writes && !hf_dialect_check_statement(s->stmt, s->text, &e->caller.voters, &r->message)) {
-        r->code = name_of(SQLITE_ERROR);
+        r->code = connection_code_name(SQLITE_ERROR);
         r->extended_code = SQLITE_ERROR;
         return SQLITE_ERROR;
     }
@@ -422,26 +422,20 @@ static void compile_and_execute(void *data)
 {
     struct attempt *a = data;
     struct statement *s = a->s;
+    struct hf_engine *e = a->r->e;
 
+    hf_guard_begin(e->guard, &e->caller.rights, &e->caller.limits); /* it may connect virtual tables */
+    e->is_timed = true;
+    e->heap.budget = &e->budget;
     s->text = s->sql;
     a->rc = compile(a->r, s);
     if (a->rc == SQLITE_OK)
-        a->rc = hf_guard_check(a->r->e->guard, s->stmt);
+        a->rc = hf_guard_check(e->guard, s->stmt);
     if (a->rc != SQLITE_OK)
         return;
     s->flags = (sqlite3_stmt_readonly(s->stmt) ? HF_RESULT_READONLY : 0) |
                (sqlite3_stmt_isexplain(s->stmt) ? HF_RESULT_EXPLAIN : 0);
     a->rc = s->step->kind == HF_STEP_DESCRIBE ? describe(a->r, s) : execute(a->r, s);
-}
-
-static bool is_overdue(void *data)
-{
-    struct hf_engine *e = data;
-
-    if (e->has_begun_commit || !connection_must_stop(e))
-        return false;
-    connection_interrupt(e);
-    return true;
 }
 
 static void end_statement(struct run *r, const struct statement *s, int rc)
@@ -492,12 +486,10 @@ static void run_guarded(struct run *r, struct statement *s)
         e->deadline_ms = NO_DEADLINE;
     else if (e->config.monotonic_ms != NULL)
         e->deadline_ms = e->config.monotonic_ms(e->config.data) + e->caller.limits.statement_ms;
-    hf_guard_begin(e->guard, &e->caller.rights, &e->caller.limits);
-    e->is_timed = true;
     e->has_called_interrupt = e->has_begun_commit = false;
-    e->heap.budget = &e->budget;
-    has_returned = preempt_run(compile_and_execute, &attempt, is_overdue, e);
+    has_returned = preempt_run(compile_and_execute, &attempt, connection_is_overdue, e);
     e->is_timed = false;
+    e->work_began_ms = 0;
     e->heap.budget = NULL;
     if (has_returned) {
         end_statement(r, s, attempt.rc);
@@ -823,6 +815,15 @@ static enum hf_engine_status finish(struct run *r)
     return is_stopped ? HF_ENGINE_STOPPED : HF_ENGINE_DONE;
 }
 
+/* No other node can read malformed pages either, so they are no reason to ask the leader or to change it. */
+static bool may_be_newer_syntax(sqlite3 *db)
+{
+    const char *message = sqlite3_errmsg(db);
+
+    return sqlite3_strglob("malformed database schema (*) - *", message) == 0 &&
+           sqlite3_strglob("* - invalid rootpage", message) != 0 && sqlite3_strglob("* - orphan index", message) != 0;
+}
+
 enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipeline *pipeline,
                                     const struct hf_engine_caller *caller, struct hf_buf *results)
 {
@@ -849,10 +850,10 @@ enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipelin
     reads_begin_run(e);
     e->vfs.message = NULL;
     rc = connection_enter(e);
-    e->is_unreadable = rc == SQLITE_CORRUPT && e->vfs.message == NULL;
+    e->is_unreadable = rc == SQLITE_CORRUPT && e->vfs.message == NULL && may_be_newer_syntax(e->db);
     if (rc != SQLITE_OK)
         fail_as_sqlite(&r, rc);
-    if (rc == SQLITE_OK || e->config.is_writer || e->vfs.message != NULL) {
+    if (!e->is_unreadable || e->config.is_writer) {
         hf_results_begin(results);
         if (rc == SQLITE_OK && r.is_aborted && transaction != HF_SQL_ABORTED && pipeline->reads.len != 0)
             resume(&r, pipeline->reads);

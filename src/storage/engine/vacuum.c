@@ -18,6 +18,10 @@
  * updated. */
 #define STEP_OWED (STEP_CHANGES / 4)
 #define OWED_MAX  (32 * STEP_OWED) /* bounds the time for which others wait */
+/* Pages with several parents can make a step or the scan endless. A well-formed database stays far below these reads of
+ * one step for each of its pages, and above these pages for each step of the scan. */
+#define READS_A_PAGE_MAX 32u
+#define SCAN_PAGES_MIN   32u
 
 enum kind { UNSEEN, SCHEMA, TREE, OVERFLOW, TRUNK, LEAF };
 enum { KIND_MASK = 7, SCANNED = 8, WRITTEN = 16 };
@@ -27,7 +31,8 @@ struct step {
     struct overlay *o;
     uint32_t n_pages, n_free;
     uint32_t n_kept; /* unused pages after n_pages that a later step cuts off */
-    uint32_t n_read, n_cut;
+    uint32_t n_cut;
+    uint64_t n_read, reads_max;
     bool has_moved_root;
     int err; /* the first; from then on, pages read as zeros and are not written */
 };
@@ -86,6 +91,7 @@ void vacuum_note_write(struct vacuum *v, uint32_t number)
         return;
     cover(v, number);
     v->n_owed += (v->marks.data[number] & WRITTEN) == 0 && v->n_owed < OWED_MAX;
+    v->n_scans -= v->n_scans != 0;
     v->marks.data[number] |= WRITTEN;
     for (; v->marks.data[number] & SCANNED; number = parent_of(v, number))
         v->marks.data[number] &= (uint8_t)~SCANNED;
@@ -110,7 +116,7 @@ static bool read_page(struct step *s, uint32_t number, uint8_t *out)
 {
     const uint8_t *page = out;
 
-    if (expect(s, number != 0 && number <= s->n_pages))
+    if (expect(s, number != 0 && number <= s->n_pages && s->n_read < s->reads_max))
         s->err = overlay_read(s->o, number, out, &page);
     if (s->err != 0)
         memset(out, 0, HF_PAGE_BYTES);
@@ -293,11 +299,13 @@ static void scan_free_list(struct step *s, uint32_t number)
 {
     struct vacuum *v = s->v;
     uint8_t trunk[HF_PAGE_BYTES];
+    uint32_t n_leaves = 0;
 
     for (uint32_t parent = 1; number != 0 && adopt(s, parent, number) && !is_scanned(v, number, TRUNK);) {
         for (uint32_t i = read_trunk(s, number, trunk); i-- > 0 && adopt(s, number, load_number(leaf_at(trunk, i)));) {
             uint32_t leaf = load_number(leaf_at(trunk, i));
 
+            expect(s, ++n_leaves < s->n_pages);
             set_scanned(v, leaf, LEAF);
             v->lowest_leaf = leaf < v->lowest_leaf ? leaf : v->lowest_leaf;
         }
@@ -475,6 +483,7 @@ static bool run_step(struct step *s)
     uint32_t n_stored = s->n_pages, n_used;
     bool is_complete;
 
+    s->reads_max = (uint64_t)STEP_READS * 2 + (uint64_t)n_stored * READS_A_PAGE_MAX;
     read_page(s, 1, first);
     n_used = load_number(first + SIZE_OFFSET);
     if (n_used == 0 || load_number(first + SIZE_VERSION_OFFSET) != load_number(first + CHANGE_COUNTER_OFFSET))
@@ -490,6 +499,8 @@ static bool run_step(struct step *s)
     cover(s->v, n_stored);
     scan_free_list(s, load_number(first + FREE_TRUNK_OFFSET));
     is_complete = is_scanned(s->v, 1, SCHEMA) || scan_tree(s, 1, SCHEMA, 0);
+    s->v->n_scans = is_complete ? 0 : s->v->n_scans + (s->n_cut == 0);
+    expect(s, s->v->n_scans <= n_stored / SCAN_PAGES_MIN + 2);
     while (is_complete && has_free_pages(s) && !is_spent(s))
         cut_last_page(s);
     if (s->o->open != NULL || s->n_cut != 0)

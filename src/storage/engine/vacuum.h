@@ -10,6 +10,7 @@ struct vacuum {
     struct hf_buf parents, marks; /* 5 bytes for each page */
     uint32_t lowest_leaf;         /* no leaf of the free list has a lower number */
     uint32_t n_owed;              /* pages that others have written, and for which no step has made up yet */
+    uint32_t n_scans;             /* steps that have not completed the scan, less one for each write of others */
 };
 
 /* Call it if the database has changed in a way that vacuum_note_write has not seen, or if a step was lost. */

@@ -47,7 +47,13 @@ static int fail_for_space(struct vfs *v, const char *message)
     return rc;
 }
 
-static int fail_with(struct vfs *v, int rc, int err)
+int vfs_refuse_growth(struct vfs *v)
+{
+    return fail_for_space(v, v->caller->no_space != NULL ? v->caller->no_space
+                                                         : "the disk is nearly full, so the database cannot grow");
+}
+
+int vfs_fail_with(struct vfs *v, int rc, int err)
 {
     if (v->overlay->source_err != 0) {
         bool is_transient = err == HF_E_LIMIT || err == HF_E_CANCELED;
@@ -134,7 +140,7 @@ static int database_read(sqlite3_file *file, void *out, int amount, sqlite3_int6
     poll_sometimes(v);
     err = overlay_read(v->overlay, (uint32_t)number, is_whole ? out : v->overlay->scratch[0], &page);
     if (err != 0)
-        return fail_with(v, SQLITE_IOERR_READ, err);
+        return vfs_fail_with(v, SQLITE_IOERR_READ, err);
     if (page != out)
         memcpy(out, page + start, is_whole ? HF_PAGE_BYTES : n);
     if (offset == 0 && n >= FILE_HEADER_BYTES)
@@ -164,8 +170,7 @@ static int database_write(sqlite3_file *file, const void *page, int amount, sqli
         (number == 1 && ((const uint8_t *)page)[RESERVE_OFFSET] != HF_PAGE_RESERVE))
         return SQLITE_IOERR_WRITE;
     if (!may_have_page(v, number))
-        return fail_for_space(v, v->caller->no_space != NULL ? v->caller->no_space
-                                                             : "the disk is nearly full, so the database cannot grow");
+        return vfs_refuse_growth(v);
     if (number > overlay_size(v->overlay))
         v->overlay->space->adds_no_page = false;
     poll_sometimes(v);
@@ -175,7 +180,7 @@ static int database_write(sqlite3_file *file, const void *page, int amount, sqli
         hf_computed_store(v->overlay->scratch[0], v->record);
     }
     err = overlay_write(v->overlay, number, page);
-    return err != 0 ? fail_with(v, SQLITE_IOERR_WRITE, err) : SQLITE_OK;
+    return err != 0 ? vfs_fail_with(v, SQLITE_IOERR_WRITE, err) : SQLITE_OK;
 }
 
 static int database_truncate(sqlite3_file *file, sqlite3_int64 size)
@@ -227,7 +232,7 @@ static bool can_afford_move(const struct vfs *v, const struct relocation *r, str
 }
 
 /* This is the last moment at which a commit can fail: all its pages are written. */
-static int prepare_commit(struct vfs *v)
+int vfs_prepare_commit(struct vfs *v)
 {
     const struct hf_engine_caller *caller = v->caller;
     struct relocation r = {v->overlay, v->vacuum, .pages_max = caller->pages_max != 0 ? caller->pages_max : UINT32_MAX};
@@ -252,7 +257,7 @@ static int prepare_commit(struct vfs *v)
     if (err == 0 && may_move && changes.bytes > limit && (err = move_pages(v, &r, 1)) == 0)
         err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
     if (err != 0)
-        return fail_with(v, SQLITE_IOERR_FSYNC, err);
+        return vfs_fail_with(v, SQLITE_IOERR_FSYNC, err);
     if (changes.bytes <= limit)
         return SQLITE_OK;
     if (limit < caller->limits.transaction_bytes)
@@ -270,7 +275,7 @@ static int database_control(sqlite3_file *file, int op, void *argument)
 
     (void)argument;
     if (op == SQLITE_FCNTL_SYNC)
-        return v->is_committing ? prepare_commit(v) : SQLITE_OK;
+        return v->is_committing ? vfs_prepare_commit(v) : SQLITE_OK;
     if (op != SQLITE_FCNTL_COMMIT_PHASETWO)
         return SQLITE_NOTFOUND;
     overlay_commit(v->overlay);
@@ -316,7 +321,7 @@ static int temporary_read(sqlite3_file *file, void *out, int amount, sqlite3_int
 
     poll_sometimes(f->vfs);
     if (err != 0)
-        return fail_with(f->vfs, SQLITE_IOERR_READ, err);
+        return vfs_fail_with(f->vfs, SQLITE_IOERR_READ, err);
     if (got == (size_t)amount)
         return SQLITE_OK;
     memset((uint8_t *)out + got, 0, (size_t)amount - got);
@@ -328,7 +333,7 @@ static int temporary_write(sqlite3_file *file, const void *bytes, int amount, sq
     struct file *f = (struct file *)file;
     int err = temp_write(f->vfs->overlay->space, &f->temp, (uint64_t)offset, bytes, (size_t)amount);
 
-    return err != 0 ? fail_with(f->vfs, SQLITE_IOERR_WRITE, err) : SQLITE_OK;
+    return err != 0 ? vfs_fail_with(f->vfs, SQLITE_IOERR_WRITE, err) : SQLITE_OK;
 }
 
 static int temporary_truncate(sqlite3_file *file, sqlite3_int64 size)
@@ -336,7 +341,7 @@ static int temporary_truncate(sqlite3_file *file, sqlite3_int64 size)
     struct file *f = (struct file *)file;
     int err = temp_truncate(f->vfs->overlay->space, &f->temp, (uint64_t)size);
 
-    return err != 0 ? fail_with(f->vfs, SQLITE_IOERR_TRUNCATE, err) : SQLITE_OK;
+    return err != 0 ? vfs_fail_with(f->vfs, SQLITE_IOERR_TRUNCATE, err) : SQLITE_OK;
 }
 
 static int temporary_size(sqlite3_file *file, sqlite3_int64 *out)

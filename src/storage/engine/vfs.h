@@ -44,4 +44,11 @@ void vfs_unregister(struct vfs *v);
 /* Closes the files of a connection that will not be called again, and drops its transaction. */
 void vfs_abandon(struct vfs *v);
 
+/* Also for transactions that do not come from the connection. They return SQLite's code, and record its cause. */
+int vfs_refuse_growth(struct vfs *v);
+/* `err` is from the overlay or a temporary file, and `rc` the result unless space is lacking. */
+int vfs_fail_with(struct vfs *v, int rc, int err);
+/* Checks the size of a transaction that has written all its pages, and moves pages if necessary. */
+int vfs_prepare_commit(struct vfs *v);
+
 #endif

@@ -1,0 +1,37 @@
+/* patch_internal.h: declarations shared by the parts of patch.h.
+ *
+ *   patch.c         the pages, the header and the size
+ *   patch_schema.c  the checks of a changed schema */
+#ifndef HF_ENGINE_PATCH_INTERNAL_H
+#define HF_ENGINE_PATCH_INTERNAL_H
+
+#include "engine/patch.h"
+
+/* In the engine. */
+struct patch {
+    uint32_t n_parts; /* of the open transaction; 0 if there is none */
+    bool is_untaken;  /* one has committed */
+    /* The u32 numbers of the pages of the schema in the state with this sum; empty if they are not known. */
+    struct hf_buf schema_pages;
+    struct hf_pages_sum schema_sum;
+};
+
+/* One call. */
+struct patching {
+    struct hf_engine *e;
+    struct hf_patch_result *result;
+    bool changes_cookie;
+    bool may_change_schema; /* judging by page 1 */
+};
+
+/* These set the result and return false. `err` is from the overlay. */
+__attribute__((format(printf, 3, 4))) bool patch_refuse(struct patching *p, int rc, const char *format, ...);
+bool patch_fail(struct patching *p, int err);
+bool patch_fail_as_vfs(struct patching *p);
+
+/* Call it after the transaction has committed in the overlay. It adds the summary and the events of a new schema. */
+bool patch_check_schema(struct patching *p);
+/* Completes the change of a commit. */
+void patch_take(struct hf_engine *e, struct hf_engine_change *change);
+
+#endif
