@@ -8,6 +8,14 @@
 
 #include <sqlite3.h>
 
+/* Extended result codes. Only UNKNOWN means that a failed transaction may have been committed. ABORTED means that it
+ * had no effect, and that a retry can succeed. `PRAGMA holdfast_error` returns the message. */
+#define HOLDFAST_SQLITE_UNKNOWN SQLITE_IOERR_COMMIT_ATOMIC
+#define HOLDFAST_SQLITE_ABORTED SQLITE_IOERR_ROLLBACK_ATOMIC
+
+/* The busy timeout of a new connection to a Holdfast database. */
+#define HOLDFAST_SQLITE_BUSY_TIMEOUT_MS 5000
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -29,8 +37,7 @@ static inline int holdfast_sqlite_register(void)
     if (rc == SQLITE_OK)
         rc = sqlite3_open(":memory:", &db);
     sqlite3_close(db);
-    if (rc != SQLITE_OK)
-        sqlite3_cancel_auto_extension(entry);
+    sqlite3_cancel_auto_extension(entry);
     return rc;
 }
 

@@ -1,0 +1,67 @@
+/* entry.c: the entry point, and the automatic extension that prepares each connection. See holdfast/sqlite.h. */
+#include "extension/commands.h"
+#include "extension/file.h"
+#include "extension/link.h"
+#include "extension/report.h"
+#include "extension/router.h"
+#include "extension/uri.h"
+
+#include <holdfast/sqlite.h>
+
+/* Returns the path of the main database if it is a local file, and otherwise NULL. */
+static const char *local_path(const struct host *host, sqlite3 *db)
+{
+    const char *path = host->api->db_filename(db, "main");
+
+    return path != NULL && *path != '\0' && file_of(host, db, "main") == NULL ? path : NULL;
+}
+
+static int on_connection(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    const struct host *host = router_host(api);
+    sqlite3_vfs *vfs = NULL;
+
+    if (file_of(host, db, "main") != NULL) {
+        api->busy_timeout(db, HOLDFAST_SQLITE_BUSY_TIMEOUT_MS);
+        return commands_attached(host, db);
+    }
+    api->file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
+    if (vfs == NULL || strcmp(vfs->zName, URI_VFS) != 0 || local_path(host, db) == NULL)
+        return SQLITE_OK;
+    *error = api->mprintf("the VFS holdfast needs the URI file:NAME?vfs=holdfast for a name with a dot");
+    return SQLITE_CANTOPEN;
+}
+
+/* A connection keeps the file that it has opened. */
+static int check_loader(const struct host *host, sqlite3 *db, char **error)
+{
+    const char *path = db != NULL ? local_path(host, db) : NULL;
+    char name[HF_LINK_NAME_SIZE];
+    const char *problem = "this connection was opened before the extension was loaded; load it in a connection to "
+                          ":memory:, and then open the database";
+
+    if (path != NULL && hf_link_read(path, name))
+        report(host, SQLITE_NOTADB, "%s: %s", path, problem);
+    if (path == NULL || uri_find(path) == NULL)
+        return SQLITE_OK;
+    *error = host->api->mprintf("%s", problem); /* it would write to a local file with the name of the URI */
+    return SQLITE_CANTOPEN;
+}
+
+__attribute__((visibility("default"))) int sqlite3_holdfastsqlite_init(sqlite3 *db, char **error,
+                                                                       const sqlite3_api_routines *api)
+{
+    int rc;
+
+    if (api == NULL) /* SQLITE_OMIT_LOAD_EXTENSION */
+        return SQLITE_MISUSE;
+    if (api->libversion_number() < HOST_VERSION_MIN) {
+        *error = api->mprintf("Holdfast needs SQLite 3.39 or later, and this program has %s", api->libversion());
+        return SQLITE_ERROR;
+    }
+    rc = router_install(api);
+    if (rc != SQLITE_OK || router_host(api) == NULL)
+        return rc;
+    rc = api->auto_extension((void (*)(void))on_connection);
+    return rc == SQLITE_OK ? check_loader(router_host(api), db, error) : rc;
+}

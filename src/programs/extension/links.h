@@ -1,0 +1,20 @@
+/* links.h: decides which links this process follows, and remembers where it has seen one. Thread-safe. */
+#ifndef HF_EXTENSION_LINKS_H
+#define HF_EXTENSION_LINKS_H
+
+#include "extension/link.h"
+
+enum link_state {
+    LINK_NONE,
+    LINK_VALID,
+    LINK_OUTSIDE, /* of the directories of HOLDFAST_LINKS */
+    LINK_LOST,    /* the path had a link, and has none now */
+    LINK_NO_MEMORY,
+};
+
+/* Notes the existing links. */
+void links_start(void);
+/* `path` is absolute and has no symbolic links. Fills `name` for LINK_VALID. */
+enum link_state links_find(const char *path, char name[HF_LINK_NAME_SIZE]);
+
+#endif

@@ -1,0 +1,13 @@
+/* router.h: the library's two VFSs in each copy of SQLite. `holdfast` opens a database by its name. `holdfast-links` is
+ * the default, and follows links. Both pass all other files to the former default. Thread-safe. */
+#ifndef HF_EXTENSION_ROUTER_H
+#define HF_EXTENSION_ROUTER_H
+
+#include "extension/host.h"
+
+/* Registers them, unless this or another instance of the library has done so. Returns SQLite's result code. */
+int router_install(const sqlite3_api_routines *api);
+/* Returns NULL unless this instance has registered them. */
+const struct host *router_host(const sqlite3_api_routines *api);
+
+#endif
