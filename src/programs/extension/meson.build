@@ -1,6 +1,17 @@
 # The SQLite extension. It runs in other programs, so it is linked with the C library only.
 sources = files(
   'bytes.c',
+  'cache.c',
+  'commit.c',
+  'draft.c',
+  'file.c',
+  'journal.c',
+  'locks.c',
+  'pragmas.c',
+  'prefetch.c',
+  'report.c',
+  'snapshot.c',
+  'spill.c',
 )
 extension_options = {
   'include_directories': inc,

@@ -1,0 +1,120 @@
+/* file_state.h: an open database, for the files that implement file.h.
+ *
+ *   file.c       SQLite's methods, and the errors
+ *   locks.c      SQLite's locks as a snapshot and the writer; the busy handler
+ *   snapshot.c   the pages and the counters that SQLite sees
+ *   commit.c     the checks and the differences of a commit
+ *   pragmas.c    the pragmas that the library answers
+ *   journal.c    the rollback journal */
+#ifndef HF_EXTENSION_FILE_STATE_H
+#define HF_EXTENSION_FILE_STATE_H
+
+#include "extension/draft.h"
+#include "extension/file.h"
+#include "extension/prefetch.h"
+#include "extension/report.h"
+
+/* The codes of holdfast/sqlite.h. */
+#define FILE_UNKNOWN SQLITE_IOERR_COMMIT_ATOMIC
+#define FILE_ABORTED SQLITE_IOERR_ROLLBACK_ATOMIC
+
+#define FILE_SPILL_FAILURE "the transaction had no effect: its temporary file is unusable (%s); see SQLITE_TMPDIR"
+
+/* The argument of SQLITE_FCNTL_BUSYHANDLER. */
+struct busy_handler {
+    int (*call)(void *argument);
+    void *argument;
+};
+
+enum write_stage {
+    WRITE_NONE,
+    WRITE_OPEN,
+    WRITE_REFUSED,   /* in phase one; SQLite is rolling back */
+    WRITE_COMMITTED, /* in phase one */
+};
+
+struct file {
+    const struct host *host;
+    sqlite3 **db; /* where SQLite keeps the connection that is using the file */
+    struct busy_handler busy;
+    struct hf_wire *wire;
+    struct cache *cache;
+    bool is_read_only;
+
+    int lock;        /* SQLite's level */
+    bool has_writer; /* possibly before SQLite asks for it */
+    pid_t writer_pid;
+    bool expects_retry;
+    const sqlite3_stmt *retried; /* only compared; NULL for the backup API */
+
+    struct cache_view view;         /* remains after the transaction */
+    bool is_outdated;               /* SQLite's cache may not be that of `view` */
+    bool is_schema_outdated;        /* the same for its schema */
+    uint32_t counter, cookie;       /* as SQLite sees them */
+    uint32_t n_pages;               /* with the draft */
+    uint8_t first_page[PAGE_BYTES]; /* of `view`, as stored */
+    struct prefetch prefetch;
+
+    enum write_stage stage;
+    struct draft draft;
+    struct bytes commands;
+    bool is_schema_writable, was_schema_writable; /* the pragma: now, and at some time in this transaction */
+
+    const char *journal_mode, *locking_mode; /* accepted without effect, or NULL */
+    struct {
+        uint64_t snapshots, locks, commits, fetches, pages_fetched, pages_read, bytes_sent;
+    } stats;
+    char error[REPORT_BYTES];
+    char database[];
+};
+
+/* ---- file.c -------------------------------------------------------------------------------------------- */
+
+/* These record and report a message, and return the code. */
+int file_fail(struct file *f, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* During a write, the code is SQLITE_FULL or an extended SQLITE_IOERR. `otherwise` is the default. */
+int file_fail_request(struct file *f, enum hf_wire_result result, int otherwise);
+/* For a result of the draft, which may be SQLITE_OK. */
+int file_check_draft(struct file *f, int rc);
+/* The name of the file in its connection, or NULL. */
+const char *file_schema(const struct file *f);
+
+/* The methods that the journal shares. */
+int file_ignore(sqlite3_file *handle, int argument);
+int file_is_reserved(sqlite3_file *handle, int *out);
+int file_sector_size(sqlite3_file *handle);
+int file_characteristics(sqlite3_file *handle);
+
+/* ---- locks.c ------------------------------------------------------------------------------------------- */
+
+int locks_raise(struct file *f, int level);
+int locks_lower(struct file *f, int level);
+/* Releases the writer, and discards what has not been committed. */
+void locks_end_write(struct file *f);
+
+/* ---- snapshot.c ---------------------------------------------------------------------------------------- */
+
+/* Asks the cluster for a snapshot, with or without the writer. */
+enum hf_wire_result snapshot_request(struct file *f, bool with_writer, struct cache_view *out);
+/* Makes it the version that SQLite sees. */
+int snapshot_enter(struct file *f, const struct cache_view *view);
+/* Copies PAGE_BYTES of the snapshot. Without one, page 1 is that of an empty database. */
+int snapshot_read(struct file *f, uint32_t number, uint8_t *out);
+/* The size that SQLite sees without a draft. */
+uint32_t snapshot_pages(const struct file *f);
+
+/* ---- commit.c ------------------------------------------------------------------------------------------ */
+
+int commit_phase_one(struct file *f, bool has_super_journal);
+int commit_phase_two(struct file *f);
+/* Whether the draft has the page 1 of a commit, as opposed to that of a rollback. */
+bool commit_is_drafted(struct file *f);
+
+/* ---- pragmas.c ----------------------------------------------------------------------------------------- */
+
+/* SQLITE_FCNTL_PRAGMA. */
+int pragmas_answer(struct file *f, char **arguments);
+/* Fails if the file has inherited exclusive locking from a local main database. */
+int pragmas_check_inherited(struct file *f);
+
+#endif

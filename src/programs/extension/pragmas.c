@@ -1,0 +1,114 @@
+/* pragmas.c: the library's own pragmas, and those that it accepts without effect (R720). SQLite names the column of an
+ * answered pragma after its value, so all that are harmless are left to SQLite. */
+#include "extension/file_state.h"
+
+enum { RESULT, NAME, VALUE };
+
+/* Drivers do not expect a column without a name, so there is always a value. */
+static int answer(const struct file *f, char **arguments, const char *text)
+{
+    arguments[RESULT] = f->host->api->mprintf("%s", text);
+    return arguments[RESULT] != NULL ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+static int show_error(struct file *f, char **arguments)
+{
+    return answer(f, arguments, f->error);
+}
+
+static int show_stats(struct file *f, char **arguments)
+{
+    arguments[RESULT] = f->host->api->mprintf(
+        "{\"snapshots\":%llu,\"locks\":%llu,\"commits\":%llu,\"fetches\":%llu,\"pages_fetched\":%llu,"
+        "\"pages_read\":%llu,\"bytes_sent\":%llu,\"cache_bytes\":%llu}",
+        f->stats.snapshots, f->stats.locks, f->stats.commits, f->stats.fetches, f->stats.pages_fetched,
+        f->stats.pages_read, f->stats.bytes_sent, (uint64_t)cache_size() * PAGE_STRIDE);
+    return arguments[RESULT] != NULL ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+/* SQLite accepts any prefix of a mode, and takes other values for a query. */
+static int journal_mode(struct file *f, char **arguments)
+{
+    static const struct {
+        const char *name;
+        bool is_harmless;
+    } modes[] = {{"delete", true}, {"persist", true}, {"truncate", true},
+                 {"memory", true}, {"off", false},    {"wal", false}};
+    const char *value = arguments[VALUE];
+
+    for (size_t i = 0; value != NULL && i < sizeof modes / sizeof *modes; i++) {
+        if (f->host->api->strnicmp(value, modes[i].name, (int)strlen(value)) == 0) {
+            f->journal_mode = modes[i].is_harmless ? NULL : modes[i].name;
+            break;
+        }
+    }
+    return f->journal_mode != NULL ? answer(f, arguments, f->journal_mode) : SQLITE_NOTFOUND;
+}
+
+static int locking_mode(struct file *f, char **arguments)
+{
+    if (f->host->api->stricmp(arguments[VALUE], "exclusive") == 0)
+        f->locking_mode = "exclusive";
+    else if (f->host->api->stricmp(arguments[VALUE], "normal") == 0)
+        f->locking_mode = NULL;
+    return f->locking_mode != NULL ? answer(f, arguments, f->locking_mode) : SQLITE_NOTFOUND;
+}
+
+/* The setting would make the next VACUUM fail. These pragmas return no column, which an answer cannot imitate, so
+ * SQLite's copy of the value becomes 0. That keeps the page size, and turns auto_vacuum off. */
+static int keep_layout(struct file *f, char **arguments)
+{
+    (void)f;
+    if (arguments[VALUE] != NULL && arguments[VALUE][0] != '\0')
+        memcpy(arguments[VALUE], "0", 2);
+    return SQLITE_NOTFOUND;
+}
+
+static int writable_schema(struct file *f, char **arguments)
+{
+    static const char *const off[] = {"0", "off", "no", "false", "reset"};
+
+    if (arguments[VALUE] == NULL)
+        return SQLITE_NOTFOUND;
+    f->is_schema_writable = true;
+    for (size_t i = 0; i < sizeof off / sizeof *off; i++)
+        f->is_schema_writable &= f->host->api->stricmp(arguments[VALUE], off[i]) != 0;
+    f->was_schema_writable |= f->is_schema_writable;
+    return SQLITE_NOTFOUND;
+}
+
+int pragmas_answer(struct file *f, char **arguments)
+{
+    static const struct {
+        const char *name;
+        int (*run)(struct file *f, char **arguments);
+    } pragmas[] = {
+        {"holdfast_error", show_error},       {"holdfast_stats", show_stats}, {"journal_mode", journal_mode},
+        {"locking_mode", locking_mode},       {"page_size", keep_layout},     {"auto_vacuum", keep_layout},
+        {"writable_schema", writable_schema},
+    };
+
+    for (size_t i = 0; i < sizeof pragmas / sizeof *pragmas; i++)
+        if (f->host->api->stricmp(arguments[NAME], pragmas[i].name) == 0)
+            return pragmas[i].run(f, arguments);
+    return SQLITE_NOTFOUND;
+}
+
+/* A pragma without a schema affects all files, but only the main one sees it. SQLite would then keep its first
+ * snapshot for ever. */
+int pragmas_check_inherited(struct file *f)
+{
+    const sqlite3_api_routines *api = f->host->api;
+    sqlite3_stmt *s = NULL;
+    bool is_exclusive;
+
+    if (api->db_name(*f->db, 2) == NULL || file_of(f->host, *f->db, "main") != NULL)
+        return SQLITE_OK;
+    is_exclusive = api->prepare_v2(*f->db, "PRAGMA locking_mode", -1, &s, NULL) == SQLITE_OK &&
+                   api->step(s) == SQLITE_ROW && api->stricmp((const char *)api->column_text(s, 0), "exclusive") == 0;
+    api->finalize(s);
+    if (!is_exclusive)
+        return SQLITE_OK;
+    return file_fail(f, SQLITE_IOERR_LOCK,
+                     "locking_mode=EXCLUSIVE was inherited from a local database; use PRAGMA main.locking_mode");
+}
