@@ -35,19 +35,13 @@ int file_fail(struct file *f, int code, const char *format, ...)
 
 static int code_of(enum hf_wire_result result, int otherwise)
 {
-    switch (result) {
-    case HF_WIRE_LOST:
-    case HF_WIRE_UNAVAILABLE:
+    if (result == HF_WIRE_LOST || result == HF_WIRE_UNAVAILABLE)
         return FILE_ABORTED;
-    case HF_WIRE_DENIED:
+    if (result == HF_WIRE_DENIED)
         return SQLITE_IOERR_AUTH;
-    case HF_WIRE_FULL:
+    if (result == HF_WIRE_FULL)
         return SQLITE_FULL;
-    case HF_WIRE_NO_MEMORY:
-        return SQLITE_IOERR_NOMEM;
-    default:
-        return otherwise;
-    }
+    return result == HF_WIRE_NO_MEMORY ? SQLITE_IOERR_NOMEM : otherwise;
 }
 
 /* After SQLITE_IOERR, SQLite rolls back by itself, which some drivers do not notice. Only a write requires that. */

@@ -5,6 +5,8 @@
  * keeps its turn, and is known to write when SQLite tries again (R721). */
 #include "extension/file_state.h"
 
+#include "extension/commands.h"
+
 #include <strings.h>
 #include <time.h>
 #include <unistd.h>
@@ -132,6 +134,8 @@ static int lock_shared(struct file *f)
     enum hf_wire_result result;
     int rc = f->expects_retry ? SQLITE_OK : pragmas_check_inherited(f); /* which restarts the busy timeout */
 
+    if (rc == SQLITE_OK && f->view.epoch == 0)
+        rc = commands_attached(f->host, *f->db);
     if (rc != SQLITE_OK)
         return rc;
     result = request_view(f, &view);
