@@ -58,6 +58,12 @@ NEEDS = {
     "tools": Need("redis-server redis-tools sqlite3 zstd curl kcat python3-redis python3-kafka"),
     "frameworks": Need("python3-rq python3-celery ruby-sidekiq php-cli php-redis php-illuminate-queue "
                        "php-illuminate-redis python3-django-redis"),
+    "django": Need("python3-django"),
+    "django-recipe": Need("python3-django-redis python3-celery gunicorn"),
+    "sqlite-drivers": Need("python3-alembic ruby-activerecord ruby-railties ruby-sqlite3 rake php-cli php-sqlite3 "
+                           "php-laravel-framework default-jdk-headless libxerial-sqlite-jdbc-java golang-go "
+                           "golang-github-mattn-go-sqlite3-dev"),
+    "better-sqlite3": Need("nodejs npm g++ make", "get_better_sqlite3", 60, 55),
     "compilers": Need("clang libclang-rt-dev g++"),
     "linters": npm("tests/lint", packages="clang-format clang-tidy cppcheck flake8 mypy mkdocs"),
     "man": Need("man-db zsh"),

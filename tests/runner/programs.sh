@@ -30,3 +30,11 @@ from_npm() { # FOLDER [OPTION ...]
     cd "$1" || return
     [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --no-audit --no-fund --silent "${@:2}"
 }
+
+# It is compiled with the headers of the installed Node.js, because its installer would download a binary from GitHub.
+get_better_sqlite3() {
+    from_npm tests/clients/extension/node --ignore-scripts || return
+    cd node_modules/better-sqlite3 || return
+    [ -e build/Release/better_sqlite3.node ] ||
+        CFLAGS=-O0 CXXFLAGS=-O0 npm run build-release -- --nodedir="$(node -p 'path.resolve(process.execPath, "../..")')"
+}
