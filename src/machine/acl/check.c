@@ -127,15 +127,32 @@ static bool check_odd_key(void *data, struct hf_slice key, bool is_prefix, unsig
     return !o->is_refused;
 }
 
+/* SQL.PAGES also needs the command for statements of its kind, so that rules such as `+@all -@write` deny it (R694).
+ * Returns the row that the selector lacks, or NULL. */
+static const struct hf_command *find_missing_sql(const struct acl_selector *s, const struct hf_command *command)
+{
+    const char *name = command->flags & HF_CMD_WRITE ? "sql.exec" : "sql.query";
+
+    if (!(command->categories & HF_CATEGORY_DANGEROUS) || acl_may_run_named(s, name) ||
+        acl_may_run_named(s, "sql.exec"))
+        return NULL;
+    return hf_command_find(hf_slice_str(name));
+}
+
 /* *at: the argument that is refused, 0 = `object` is. */
 static enum hf_acl_verdict check_selector(const struct acl_selector *s, const struct hf_command *command,
                                           const struct hf_args *args, uint32_t *at, struct hf_slice *object)
 {
     struct odd_keys odd = {.s = s};
+    const struct hf_command *missing;
 
     *at = 0;
     if (!may_run(s, command, args)) {
         *object = hf_slice_str(command->name);
+        return HF_ACL_COMMAND;
+    }
+    if ((command->flags & HF_CMD_SQL) && (missing = find_missing_sql(s, command)) != NULL) {
+        *object = hf_slice_str(missing->name);
         return HF_ACL_COMMAND;
     }
     if (command->channels != HF_CHANNELS_NONE)
@@ -172,6 +189,8 @@ static enum hf_acl_verdict check_outer(const struct hf_acl_user *u, const struct
         *refusal = (struct hf_acl_refusal){verdict, command, at != 0 ? args->at[at] : object};
         worst_at = at;
     }
+    if (refusal->what == HF_ACL_COMMAND && (command->flags & HF_CMD_SQL))
+        refusal->command = hf_command_find_full(refusal->object);
     return refusal->what;
 }
 
