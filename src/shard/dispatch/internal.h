@@ -133,6 +133,8 @@ struct hf_lane {
     struct req_list held;            /* later reads that have run already, and run again after it */
     uint32_t n_in_state;             /* reads on the state thread */
     bool reads_sql;                  /* the reads in flight are SQL queries, which other reads could overtake */
+    bool reads_pages;                /* the last of them is SQL.PAGES, which runs alone */
+    uint64_t gated_seq;              /* of an SQL.PAGES that has failed without the gate */
     uint64_t query_ms;               /* when the first of them started, or the last one ended (boot clock) */
     bool has_ticked;                 /* log time has advanced; those reads must return to `held` first */
 };

@@ -33,6 +33,9 @@
  * together with other reads of their lane, which would see a different state. The requests of a deferred transaction
  * are such queries until one needs the writer.
  *
+ * SQL.PAGES is alone in its lane. Its READ names a version, so it needs no gate. If this node lacks that version, the
+ * request runs again after the gate, and then on the leader (R693).
+ *
  * A linearizable read that finds a key due by the leader's clock but not by log time must wait for log time to advance
  * (R4). The leader proposes a tick for it; a follower waits for the tick that the leader proposes on its own. The read
  * then runs again, as do the later reads of its lane that ran meanwhile and would otherwise show an older state. No
@@ -44,6 +47,7 @@
 #include "dispatch/wait.h"
 #include "pipeline/pipeline.h"
 #include "script/cache.h"
+#include "sql/pages.h"
 #include "sql/sql.h"
 
 /* How long a question for a read index may take before it is asked again. */
@@ -340,6 +344,14 @@ static const struct hf_command *query_as_write(const struct hf_command *query)
     return &row;
 }
 
+static void repeat_after_gate(struct hf_dispatch_req *req)
+{
+    req->lane->gated_seq = req->seq;
+    hf_reply_free(&req->reply);
+    hf_dispatch_landed(req);
+    hf_dispatch_put_back(req);
+}
+
 void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end end)
 {
     struct hf_lane *lane = req->lane;
@@ -352,6 +364,10 @@ void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end 
         req->index = 0;
         hf_dispatch_landed(req);
         hf_dispatch_fail(req, HF_CAUSE_STOPPING);
+        return;
+    }
+    if (end == HF_SQL_READ_UNREADABLE && lane->reads_pages && lane->kind == KIND_LOCAL) {
+        repeat_after_gate(req);
         return;
     }
     if (end == HF_SQL_READ_NEEDS_WRITER && req->writer == NULL) {
@@ -402,6 +418,21 @@ static bool has_snapshot(const struct hf_dispatch_req *req)
 
     return hf_dispatch_continues_sql_read(req, &pipeline) && !(pipeline.stream.turn & HF_SQL_TURN_UNREAD) &&
            !hf_sql_may_leave_transaction(hf_sql_run_pipeline(&req->args));
+}
+
+/* Returns false if the request must wait for the commands in flight. */
+static bool choose_sql_level(struct hf_lane *lane, const struct hf_dispatch_req *req, enum hf_read_level *level)
+{
+    bool is_pages = hf_sql_is_pages(&req->args);
+
+    if (lane->n_in_flight != 0 && (is_pages || lane->reads_pages))
+        return false;
+    lane->reads_pages = is_pages;
+    if (is_pages && lane->gated_seq == req->seq)
+        *level = HF_READ_LINEARIZABLE;
+    else if (is_pages ? hf_sql_pages_kind_of(&req->args) != HF_SQL_PAGES_BEGIN : has_snapshot(req))
+        *level = HF_READ_EVENTUAL;
+    return true;
 }
 
 uint64_t hf_lane_query_ms(const struct hf_lane *lane)
@@ -789,8 +820,8 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
     } else if (lane->reads_sql != is_sql(d, req) && lane->kind != KIND_FORWARDED) {
         return WAIT_LANE;
     }
-    if (is_sql(d, req) && has_snapshot(req))
-        level = HF_READ_EVENTUAL;
+    if (is_sql(d, req) && !choose_sql_level(lane, req, &level))
+        return WAIT_LANE;
     if (req->command->special == HF_SPECIAL_WAIT)
         return start_wait(d, lane, req);
     if (req->command->special == HF_SPECIAL_NODE)

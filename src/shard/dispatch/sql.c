@@ -44,7 +44,7 @@ uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req)
 
 uint32_t hf_dispatch_sql_level(const struct hf_dispatch_req *req)
 {
-    return hf_sql_names_database(&req->args) ? HF_LEVEL_DATABASES : HF_LEVEL_SQL;
+    return hf_sql_names_database(&req->args) ? HF_LEVEL_DATABASES : req->command->level;
 }
 
 enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows)

@@ -3,6 +3,8 @@
 #include "base/mem.h"
 #include "command/budget.h"
 #include "command/point.h"
+#include "sql/pages.h"
+#include "tables/page_readers.h"
 #include "tables/readers.h"
 #include "tables/versions.h"
 #include "tables/writer.h"
@@ -13,6 +15,7 @@ struct hf_tables {
     struct hf_versions *versions;
     struct hf_sql_writers *writers;
     struct hf_readers *readers;
+    struct hf_page_readers *page_readers;
 };
 
 static void on_write(void *data, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term)
@@ -22,7 +25,12 @@ static void on_write(void *data, struct hf_dispatch_req *req, struct hf_plan *pl
 
 static void on_read(void *data, struct hf_dispatch_req *req)
 {
-    hf_readers_read(((struct hf_tables *)data)->readers, req);
+    struct hf_tables *t = data;
+
+    if (hf_sql_is_pages(&req->args))
+        hf_page_readers_read(t->page_readers, req);
+    else
+        hf_readers_read(t->readers, req);
 }
 
 static void on_leave(void *data, const struct hf_lane *lane)
@@ -31,6 +39,7 @@ static void on_leave(void *data, const struct hf_lane *lane)
 
     hf_sql_writers_leave(t->writers, lane);
     hf_readers_leave(t->readers, lane);
+    hf_page_readers_leave(t->page_readers, lane);
 }
 
 static bool defers(void *data)
@@ -70,6 +79,7 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
                                                              .temp_dir = parts->temp_dir,
                                                              .node_id = parts->node_id,
                                                              .seed = ~parts->seed});
+    t->page_readers = hf_page_readers_open(parts, &t->limits);
     t->writers = hf_sql_writers_open(parts, &t->limits, t->versions, t->readers);
     hf_dispatcher_set_sql(parts->dispatcher,
                           &(struct hf_dispatch_sql){t, on_write, on_read, defers, has_deferred, on_forward, on_leave});
@@ -126,6 +136,7 @@ void hf_tables_stop(struct hf_tables *t)
         return;
     hf_sql_writers_stop(t->writers);
     hf_readers_stop(t->readers);
+    hf_page_readers_stop(t->page_readers);
     hf_versions_stop(t->versions);
 }
 
@@ -135,6 +146,7 @@ void hf_tables_close(struct hf_tables *t)
         return;
     hf_sql_writers_close(t->writers);
     hf_readers_close(t->readers);
+    hf_page_readers_close(t->page_readers);
     hf_versions_close(t->versions);
     hf_free(t);
 }

@@ -13,7 +13,8 @@
  *   versions.c    the check of a new schema by the member with the oldest SQLite
  *   index_faults.c  the report of duplicates, and of indexes that cannot be rebuilt
  *   readers.c     requests that only read, on any node
- *   read_job.c    the work of their threads */
+ *   read_job.c    the work of their threads
+ *   page_readers.c  the snapshots and reads of SQL.PAGES, on any node; page_job.c builds their replies */
 #ifndef HF_TABLES_TABLES_H
 #define HF_TABLES_TABLES_H
 
