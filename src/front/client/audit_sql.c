@@ -4,7 +4,9 @@
 
 #include "pipeline/ddl.h"
 #include "pipeline/pipeline.h"
+#include "sql/pages.h"
 #include "sql/sql.h"
+#include "value/read.h"
 
 #include <stdio.h>
 
@@ -69,6 +71,20 @@ static void audit_step(struct hf_audit_event e, const struct hf_step *step, stru
             audit_change(e, &ddl);
 }
 
+/* The reply of SQL.PAGES COMMIT reports whether the schema has changed. Without a result, it may have. */
+static void audit_pages(struct hf_audit_event e, const struct hf_command *command, struct hf_slice answer)
+{
+    struct hf_reader in = hf_reader(answer);
+
+    (void)hf_take_array(&in);
+    (void)hf_take_bulk(&in);
+    (void)hf_take_int(&in);
+    e.kind = command->audit.kind;
+    e.reason = "pages";
+    if (hf_take_count(&in, 1) != 0 || hf_slice_is(e.error, HF_SQL_UNKNOWN))
+        hf_audit_write(&e);
+}
+
 void client_audit_sql(const struct hf_audit_event *event, const struct hf_command *command, const struct hf_args *args,
                       struct hf_slice answer)
 {
@@ -87,6 +103,10 @@ void client_audit_sql(const struct hf_audit_event *event, const struct hf_comman
     e.command = command->name;
     if (!hf_slice_eq(hf_sql_database_name(args), hf_slice_str(HF_SQL_DEFAULT_DATABASE)))
         e.database = hf_sql_database_name(args);
+    if (hf_sql_is_pages(args)) {
+        audit_pages(e, command, answer);
+        return;
+    }
     if (tag == HF_REPLY_ERROR && text.len > e.error.len)
         text = hf_slice(text.ptr + e.error.len + 1, text.len - e.error.len - 1);
     if (hf_sql_request(args, &scratch, &request, &none) && hf_pipeline_parse(request, &pipeline) == NULL) {

@@ -118,6 +118,8 @@ static const struct hf_resp_limits *limits_of(const struct hf_net_conn *c)
 
 /* A longer command is data, whatever its name. */
 #define CONTROL_BYTES_MAX 4096u
+/* How far the holder of a lock of SQL.PAGES may get ahead of its rate. */
+#define LOCK_CREDIT_MS 10000u
 
 /* An operator can always log in and lift a limit. */
 static enum hf_traffic traffic_of(const struct hf_net_conn *c, const struct hf_command *command)
@@ -134,6 +136,13 @@ static enum hf_traffic traffic_of(const struct hf_net_conn *c, const struct hf_c
     return HF_TRAFFIC_DATA;
 }
 
+/* Other writers would wait too, and the delay could end the lock. */
+static bool is_under_lock(struct hf_net_conn *c, const struct hf_args *args)
+{
+    return c->has_sql_writer && hf_slice_is(args->at[0], "sql.pages") &&
+           hf_login_throttle_ms(&c->login, HF_TRAFFIC_DATA) < LOCK_CREDIT_MS;
+}
+
 static bool is_within_rates(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     enum hf_traffic traffic = traffic_of(c, command);
@@ -143,7 +152,7 @@ static bool is_within_rates(struct hf_net_conn *c, const struct hf_command *comm
         bytes += args->at[i].len;
     if (traffic == HF_TRAFFIC_CONTROL && bytes > CONTROL_BYTES_MAX)
         traffic = HF_TRAFFIC_DATA;
-    return hf_login_admit(&c->login, c->is_urgent ? HF_TRAFFIC_URGENT : traffic, bytes);
+    return hf_login_admit(&c->login, c->is_urgent || is_under_lock(c, args) ? HF_TRAFFIC_URGENT : traffic, bytes);
 }
 
 static void on_admitted(struct hf_login *l)

@@ -236,7 +236,7 @@ static const struct hf_command subcommands[] = {
     {WRITE("unlock", 3), DOC("O(1)", "database:string", "Releases the writer, and discards the written parts.")},
     {WRITE("write", 4), DOC("O(N) with N the number of pages", "database:string differences:string",
                             "Sends a part of a large transaction.")},
-    {WRITE("commit", 11),
+    {WRITE("commit", 11), .audit = {.kind = HF_AUDIT_SCHEMA},
      DOC("O(N) with N the number of pages",
          "database:string version:string numpages:integer numparts:integer differences:string commands:string "
          "session:integer sequence:integer ack:integer",
