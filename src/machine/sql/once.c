@@ -35,7 +35,7 @@ static struct hf_once read_ticket(struct hf_reader *in)
     return once;
 }
 
-void hf_sql_plan_once(struct hf_plan *plan, const struct hf_sql_ticket *ticket, bool is_exact)
+void hf_sql_plan_once(struct hf_plan *plan, const struct hf_sql_ticket *ticket, unsigned flags)
 {
     struct hf_buf *out = &plan->payload;
     uint8_t head[HF_SQL_ONCE_BYTES];
@@ -44,7 +44,7 @@ void hf_sql_plan_once(struct hf_plan *plan, const struct hf_sql_ticket *ticket, 
     plan->op = HF_OP_SQL_ONCE;
     plan->level = HF_LEVEL_PAGES;
     put_ticket(out, ticket);
-    hf_buf_put_u8(out, is_exact);
+    hf_buf_put_u8(out, (uint8_t)flags);
     memcpy(head, out->data + len, sizeof head);
     memmove(out->data + sizeof head, out->data, len);
     memcpy(out->data, head, sizeof head);
@@ -116,7 +116,7 @@ static void put_fate(struct hf_reply *out, struct hf_slice reply, enum hf_sql_fa
 static void commit(struct hf_apply_ctx *cx, const struct hf_once *once, const struct hf_sql_commit *c,
                    struct hf_reader *in, struct hf_reply *out)
 {
-    bool is_exact = hf_read_u8(in) != 0;
+    unsigned flags = hf_read_u8(in);
     struct hf_reply reply = {0};
     struct hf_slice error;
     enum hf_sql_fate fate;
@@ -130,9 +130,10 @@ static void commit(struct hf_apply_ctx *cx, const struct hf_once *once, const st
     fate = in->failed ? HF_SQL_MISSED : hf_sql_fate_of(hf_buf_slice(&reply.buf), &error);
     if (fate == HF_SQL_APPLIED) {
         reply.buf.len = 0;
-        hf_reply_array(&reply, 2);
+        hf_reply_array(&reply, 3);
         hf_sql_pages_put_version((struct hf_pages_version){file, c->change.after}, &reply);
-        hf_reply_int(&reply, is_exact);
+        hf_reply_int(&reply, (flags & HF_SQL_IS_EXACT) != 0);
+        hf_reply_int(&reply, (flags & HF_SQL_CHANGES_SCHEMA) != 0);
         keep(cx, once, hf_realm_of_database(c->sender.database.name), &reply);
         put_fate(out, hf_buf_slice(&reply.buf), fate);
     } else if (fate == HF_SQL_DIVERTED) {

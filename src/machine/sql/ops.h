@@ -29,7 +29,7 @@ enum hf_sql_op {
     HF_OP_SQL_IMPORT_PAGES = HF_OP_FIRST_SQL + 10, /* u8 replaces, u64 id, u32 first page, bytes pages, [bytes name] */
     HF_OP_SQL_IMPORT_FINISH,                       /* u8 replaces, u64 id, u32 pages, bytes sum, [bytes name] */
     HF_OP_SQL_DISMISS = HF_OP_FIRST_SQL + 12,      /* bytes name, [bytes trigger]; level 7 */
-    HF_OP_SQL_ONCE,                                /* ticket, u8 is exact, the payload of HF_OP_SQL; level 7 */
+    HF_OP_SQL_ONCE,                                /* ticket, u8 flags, the payload of HF_OP_SQL; level 7 */
     HF_OP_SQL_REFUSAL,                             /* ticket, bytes user, u64 realm, bytes cause; level 7 */
     HF_OP_SQL_REALM = HF_OP_FIRST_TENANT + 18,     /* u64 realm: creates its database; level 7 */
     HF_OP_SQL_MIGRATIONS,                          /* u64 realm, bytes: the value of HF_REALM_MIGRATIONS_KEY; level 7 */

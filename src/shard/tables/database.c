@@ -66,10 +66,21 @@ static void on_tick(struct hf_propose_req *tick, enum hf_fate fate, struct hf_sl
     hf_sql_writer_wake(s);
 }
 
+void hf_database_confirm(struct hf_sql_writer *s)
+{
+    struct hf_absence *absence = &s->absence;
+
+    if (absence->is_ticking)
+        return;
+    absence->tick = (struct hf_propose_req){.data = s, .cb = on_tick};
+    absence->n_arrived = s->n_arrived;
+    absence->is_ticking = hf_propose_tick(s->all->parts.proposer, &absence->tick) == 0;
+}
+
 /* A leader that has been deposed may not know of the database, so it answers only after a later entry (R125). */
 static void report_absence(struct hf_sql_writer *s, uint64_t n_arrived)
 {
-    struct hf_absence *absence = &s->absence;
+    const struct hf_absence *absence = &s->absence;
 
     if (s->open.lane != NULL || HF_LIST_FIRST(struct hf_write, &s->writes, in_writes) != s->waiting) {
         hf_sql_writer_break(s);
@@ -83,11 +94,8 @@ static void report_absence(struct hf_sql_writer *s, uint64_t n_arrived)
         hf_sql_reply_no_database(&s->waiting->req->reply, s->database);
         hf_sql_writer_reject(s, s->waiting);
     }
-    if (s->waiting == NULL || absence->is_ticking)
-        return;
-    absence->tick = (struct hf_propose_req){.data = s, .cb = on_tick};
-    absence->n_arrived = s->n_arrived;
-    absence->is_ticking = hf_propose_tick(s->all->parts.proposer, &absence->tick) == 0;
+    if (s->waiting != NULL)
+        hf_database_confirm(s);
 }
 
 /* ---- reading the catalog ------------------------------------------------------------------------------ */

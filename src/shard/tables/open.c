@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-static void set_open(struct hf_sql_writer *s, struct hf_open_transaction open)
+void hf_open_set(struct hf_sql_writer *s, struct hf_open_transaction open)
 {
     hf_tally_add(&s->all->open, open.user, open.lane != NULL);
     hf_tally_add(&s->all->open, s->open.user, -(s->open.lane != NULL));
@@ -22,8 +22,10 @@ void hf_open_end(struct hf_sql_writer *s)
 {
     if (s->open.lane == NULL)
         return;
-    set_open(s, (struct hf_open_transaction){0});
-    s->needs_tidying = true;
+    s->needs_tidying |= !s->open.is_lock || s->open.has_parts;
+    hf_open_set(s, (struct hf_open_transaction){0});
+    if (s->waiting != NULL) /* another user may overtake it, and open the next transaction */
+        s->waiting->request.continues = false;
     hf_sql_writer_wake(s);
 }
 
@@ -64,6 +66,8 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
     /* The limit protects other writers. Without them, a dump of any size can be loaded. */
     bool is_too_old = s->waiting != NULL && now_ms - open->began_ms >= s->all->limits->transaction_ms;
 
+    if (open->keep_ms != 0 && (has_idled || (s->waiting != NULL && now_ms - open->began_ms >= open->keep_ms)))
+        hf_open_end(s);
     if (!open->is_idle || ((has_idled || is_too_old || open->is_read_only || s->all->limits->defers) && defer(s)) ||
         (!has_idled && !is_too_old))
         return;
@@ -91,7 +95,8 @@ bool hf_open_admit(struct hf_sql_writer *s, const struct hf_write *w)
     const struct hf_rights_user *user = w->req->user;
     struct hf_open_transaction *open = &s->open;
 
-    if (open->lane != w->req->lane || w->stream.transaction != HF_SQL_OPEN_WRITE || w->stream.id != open->id)
+    if (open->lane != w->req->lane || open->is_lock || w->stream.transaction != HF_SQL_OPEN_WRITE ||
+        w->stream.id != open->id)
         return false;
     if (!open->is_deferrable) /* otherwise it would move to the readers without this request */
         hf_open_check_time(s, w->queued_ms);
@@ -113,19 +118,23 @@ void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w)
 
     if (!result->stays_open && !w->request.continues)
         return;
-    set_open(s, (struct hf_open_transaction){0});
+    if (w->request.pages != NULL) {
+        hf_lock_on_ran(s, w);
+        return;
+    }
+    hf_open_set(s, (struct hf_open_transaction){0});
     if (result->stays_open && (w->is_abandoned || was_ended))
         s->needs_tidying = true;
     else if (result->stays_open)
-        set_open(s, (struct hf_open_transaction){.lane = w->req->lane,
-                                                 .user = w->request.user,
-                                                 .id = w->request.id,
-                                                 .turn = w->request.turn,
-                                                 .user_era = w->user_era,
-                                                 .began_ms = began_ms,
-                                                 .sum = result->sum,
-                                                 .is_read_only = result->is_read_only,
-                                                 .is_deferrable = result->is_deferrable});
+        hf_open_set(s, (struct hf_open_transaction){.lane = w->req->lane,
+                                                    .user = w->request.user,
+                                                    .id = w->request.id,
+                                                    .turn = w->request.turn,
+                                                    .user_era = w->user_era,
+                                                    .began_ms = began_ms,
+                                                    .sum = result->sum,
+                                                    .is_read_only = result->is_read_only,
+                                                    .is_deferrable = result->is_deferrable});
 }
 
 void hf_open_on_answered(struct hf_sql_writer *s, const struct hf_write *w)

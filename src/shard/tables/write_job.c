@@ -2,6 +2,7 @@
 #include "tables/write_job.h"
 
 #include "base/util.h"
+#include "engine/patch.h"
 #include "pipeline/summary.h"
 #include "tables/nested.h"
 
@@ -9,6 +10,10 @@
 #include <stdio.h>
 
 #define DELETION_PAGES 4096u /* besides twice MAXBYTES */
+
+#define ERR_TOO_MANY_OPEN                                                                                              \
+    "OVERLOADED the request was not executed and its transaction was rolled back: too many transactions are open in "  \
+    "other SQL databases, or they use too much of sql-total-memory"
 
 static int read_page(void *data, uint32_t number, uint8_t *out)
 {
@@ -169,6 +174,7 @@ static void plan_change(struct hf_write_job *job)
     result->is_conditional = change.commands.len != 0;
     result->grows = change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
     result->n_ahead = change.n_reused + change.n_ahead;
+    result->changes_schema = change.changes_schema;
     result->n_reused = change.n_reused;
     result->first_ahead = change.n_pages_before + 1;
     result->is_barrier |= result->n_ahead != 0;
@@ -220,9 +226,7 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
         hf_reply_error(&result->reply, "SQLITE_ERROR the request was not executed: it contains VACUUM, so it must not "
                                        "leave a transaction open");
     else if (result->stays_open && !request->may_stay_open)
-        hf_reply_error(&result->reply,
-                       "OVERLOADED the request was not executed and its transaction was rolled back: too many "
-                       "transactions are open in other SQL databases, or they use too much of sql-total-memory");
+        hf_reply_error(&result->reply, ERR_TOO_MANY_OPEN);
     else if (result->stays_open && (fault = hf_results_parse(hf_buf_slice(bytes), &results)) != NULL)
         hf_reply_errorf(&result->reply, "SQLITE_INTERNAL the request was not executed: %s", fault);
     if (result->reply.buf.len != 0) {
@@ -240,6 +244,59 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
     hf_sql_reply(request->command, hf_buf_slice(bytes), job->limits.reply_bytes, &result->reply);
     (void)verify_indexes(job, caller); /* the request may have repaired a fault */
     plan_change(job);
+}
+
+static void refuse_pages(struct hf_write_result *result, const struct hf_patch_result *patch)
+{
+    hf_reply_error(&result->reply, patch->is_stale ? HF_ERR_LOCK_LOST : patch->error);
+    result->is_refused = true;
+}
+
+static void write_pages(struct hf_write_job *job, const struct hf_engine_caller *caller)
+{
+    const struct hf_sql_pages_request *args = &job->running->pages->args;
+    struct hf_write_result *result = &job->running->result;
+    struct hf_patch_result patch = {0};
+
+    if (!job->running->may_stay_open) {
+        hf_reply_error(&result->reply, ERR_TOO_MANY_OPEN);
+        result->is_refused = true;
+    } else if (hf_engine_patch(job->engine, caller, args->version.state, args->diffs, &patch)) {
+        hf_reply_ok(&result->reply);
+        result->stays_open = result->is_private = true;
+    } else {
+        refuse_pages(result, &patch);
+    }
+}
+
+static void commit_pages(struct hf_write_job *job, const struct hf_engine_caller *caller)
+{
+    const struct hf_page_write *p = job->running->pages;
+    struct hf_write_result *result = &job->running->result;
+    struct hf_patch_commit commit = {.base = p->args.version.state,
+                                     .n_pages = p->args.n_pages,
+                                     .n_parts = p->args.n_parts,
+                                     .diffs = p->args.diffs,
+                                     .commands = p->args.commands};
+    struct hf_patch_result patch = {0};
+
+    if (!hf_engine_commit_patch(job->engine, caller, &commit, &patch)) {
+        refuse_pages(result, &patch);
+        return;
+    }
+    result->needs_vacuum = result->has_other_statements = patch.needs_vacuum;
+    plan_change(job);
+    if (result->error == 0)
+        hf_sql_plan_once(&result->plan, &p->ticket,
+                         (patch.is_exact ? HF_SQL_IS_EXACT : 0) | (result->changes_schema ? HF_SQL_CHANGES_SCHEMA : 0));
+}
+
+static void run_pages(struct hf_write_job *job, const struct hf_engine_caller *caller)
+{
+    if (job->running->pages->args.kind == HF_SQL_PAGES_WRITE)
+        write_pages(job, caller);
+    else
+        commit_pages(job, caller);
 }
 
 /* Applies the database's own limit or that of its tenant, and what the other databases leave of sql-max-bytes. Returns
@@ -285,6 +342,11 @@ static bool put_command(void *data, const struct hf_slice *words, size_t n, stru
     return hf_sql_put_command(job->level, words, n, out, error);
 }
 
+static bool continues_in_engine(const struct hf_write_request *request)
+{
+    return request->continues && (request->pages == NULL || !request->pages->is_first);
+}
+
 void hf_write_job_run(struct hf_write_job *job)
 {
     struct hf_engine_caller caller = {.limits = job->limits,
@@ -309,7 +371,7 @@ void hf_write_job_run(struct hf_write_job *job)
     }
     if (job->resets)
         hf_engine_reset(job->engine);
-    else if (job->n == 0 || !job->requests[0]->continues)
+    else if (job->n == 0 || !continues_in_engine(job->requests[0]))
         hf_engine_rollback(job->engine);
     if (!job->has_vacuum)
         hf_engine_end_vacuum(job->engine);
@@ -336,6 +398,8 @@ void hf_write_job_run(struct hf_write_job *job)
                                                      : NULL;
         if (request->is_vacuuming)
             run_vacuum_step(job);
+        else if (request->pages != NULL)
+            run_pages(job, &caller);
         else if (verify_indexes(job, &caller))
             postpone(job);
         else if (request->is_nested)
@@ -343,7 +407,8 @@ void hf_write_job_run(struct hf_write_job *job)
         else
             run_pipeline(job, &caller, &results);
         hf_engine_take_schemas(job->engine, &result->schemas);
-        result->is_unreadable = !request->is_vacuuming && hf_engine_is_unreadable(job->engine);
+        result->is_unreadable =
+            !request->is_vacuuming && hf_engine_is_unreadable(job->engine) && request->pages == NULL;
         end_ns = job->env->boot_ns(job->env);
         result->duration_ns = end_ns - start_ns;
         start_ns = end_ns;

@@ -6,6 +6,8 @@
 #include "base/env.h"
 #include "dispatch/space.h"
 #include "engine/engine.h"
+#include "sql/once.h"
+#include "sql/pages.h"
 #include "sql/realm.h"
 #include "sql/sql.h"
 
@@ -31,8 +33,9 @@ struct hf_write_result {
     bool is_deferrable;    /* that transaction can move to the readers */
     bool is_read_only;     /* it does so at once */
     bool is_postponed;     /* the plan only has verified indexes; the request runs after it is applied */
-    bool has_conflict;     /* hf_engine_has_conflict */
-    uint64_t number;       /* of the engine's last change; 0 = it has made none */
+    bool changes_schema;
+    bool has_conflict;               /* hf_engine_has_conflict */
+    uint64_t number;                 /* of the engine's last change; 0 = it has made none */
     struct hf_pages_sum before, sum; /* of the engine's pages before and afterwards */
     uint32_t n_ahead;                /* the pages to send before the plan */
     uint32_t n_reused, first_ahead;  /* of these, free pages come first, and then new ones from this number */
@@ -45,6 +48,16 @@ struct hf_write_result {
     uint64_t duration_ns;
 };
 
+#define HF_ERR_LOCK_LOST                                                                                               \
+    "LOCKLOST the transaction has lost its lock on the database, for example in a failover or at a time limit"
+
+/* A write of SQL.PAGES. */
+struct hf_page_write {
+    struct hf_sql_pages_request args; /* in the request's payload. WRITE has the version of its lock */
+    struct hf_sql_ticket ticket;      /* of COMMIT */
+    bool is_first;                    /* the engine has no earlier part of its transaction */
+};
+
 /* One request. It borrows nothing from its client, who may be answered while it runs. */
 struct hf_write_request {
     const struct hf_command *command;
@@ -54,6 +67,7 @@ struct hf_write_request {
     bool is_nested;              /* the statements are inside another command */
     struct hf_slice pipeline;    /* otherwise: in the payload */
     struct hf_sql_demand demand; /* likewise */
+    struct hf_page_write *pages; /* NULL unless it is SQL.PAGES, which has no pipeline */
     struct hf_sql_rights rights;
     uint64_t user; /* hf_tables_user_of */
     enum hf_engine_migration migration;
@@ -68,6 +82,12 @@ struct hf_write_request {
     atomic_bool is_canceled; /* its remaining statements fail */
     struct hf_write_result result;
 };
+
+/* Returns NULL for statements, and for the steps of VACUUM that follow a commit. */
+static inline const struct hf_page_write *hf_page_write_of(const struct hf_write_request *request)
+{
+    return request->pages != NULL && !request->is_vacuuming ? request->pages : NULL;
+}
 
 struct hf_write_job {
     struct hf_env *env;

@@ -116,6 +116,10 @@ static void discard(struct hf_sql_writer *s, struct hf_write *w)
     take_out(s, w);
     s->n_vacuuming -= w->request.is_vacuuming;
     s->needs_tidying |= w->request.is_vacuuming;
+    if (w->request.pages != NULL) {
+        s->n_page_writes--;
+        hf_free(w->request.pages);
+    }
     hf_reply_free(&w->reply);
     hf_buf_free(&w->request.payload);
     hf_free(w);
@@ -141,8 +145,7 @@ static void pass_turn(struct hf_sql_writer *s)
 
 /* ---- the end of a write ------------------------------------------------------------------------------- */
 
-/* The reply is set. */
-static void answer(struct hf_sql_writer *s, struct hf_write *w, uint64_t index)
+void hf_sql_writer_answer(struct hf_sql_writer *s, struct hf_write *w, uint64_t index)
 {
     hf_open_on_answered(s, w);
     hf_dispatch_end_sql(w->req, HF_FATE_APPLIED, index);
@@ -160,8 +163,12 @@ static void end_partly_applied(struct hf_write *w)
 {
     hf_reply_free(&w->req->reply);
     w->req->outcome = HF_OUTCOME_UNKNOWN;
-    hf_reply_error(&w->req->reply, "UNKNOWN the other statements of the request were run, but their results are lost "
-                                   "because VACUUM did not finish; send VACUUM alone to continue");
+    if (w->request.pages != NULL)
+        hf_reply_error(&w->req->reply, "UNKNOWN the release of unused pages did not finish; repeat the commit");
+    else
+        hf_reply_error(&w->req->reply,
+                       "UNKNOWN the other statements of the request were run, but their results are lost "
+                       "because VACUUM did not finish; send VACUUM alone to continue");
     hf_dispatch_fail_sql(w->req, HF_CAUSE_NONE);
 }
 
@@ -169,6 +176,8 @@ static void reject(struct hf_sql_writer *s, struct hf_write *w, enum hf_cause ca
 {
     if (w->is_partly_applied)
         end_partly_applied(w);
+    else if (w->request.pages != NULL)
+        hf_lock_fail(s, w, cause);
     else
         hf_dispatch_fail_sql(w->req, cause);
     discard(s, w);
@@ -229,6 +238,7 @@ static void rewind_writes(struct hf_sql_writer *s)
             hf_counter_add(s->all->reruns_total, 1);
         drop_result(s, w);
         w->stage = HF_WRITE_WAITING;
+        w->request.continues = false;
     }
     s->waiting = s->unproposed = first_write(s);
     hf_ahead_reset(s);
@@ -264,6 +274,22 @@ static void requeue(struct hf_sql_writer *s, struct hf_write *w)
     insert(s, w, is_lagging ? s->waiting : NULL);
 }
 
+/* For SQL.PAGES COMMIT. Returns false if it has ended the write. */
+static bool take_commit_reply(struct hf_sql_writer *s, struct hf_write *w, struct hf_slice reply)
+{
+    struct hf_slice inner;
+    enum hf_sql_fate fate = hf_sql_fate_of(reply, &inner);
+
+    hf_buf_put(&w->request.result.reply.buf, inner.ptr, inner.len);
+    if (hf_sql_once_has_failed(reply)) {
+        take_reply(w);
+        reject(s, w, HF_CAUSE_NONE);
+        return false;
+    }
+    hf_lock_count_commit(s->all, inner, fate == HF_SQL_APPLIED);
+    return true;
+}
+
 static void on_applied(struct hf_sql_writer *s, struct hf_write *w, struct hf_slice reply)
 {
     const struct hf_write_result *result = &w->request.result;
@@ -281,6 +307,8 @@ static void on_applied(struct hf_sql_writer *s, struct hf_write *w, struct hf_sl
         s->applied = result->number;
         s->sum = result->sum;
     }
+    if (hf_page_write_of(&w->request) != NULL && !take_commit_reply(s, w, reply))
+        return;
     if (fate == HF_SQL_APPLIED && result->is_postponed) {
         atomic_store(&w->request.is_canceled, false);
         w->queued_ms = hf_sql_writer_now_ms(s);
@@ -298,7 +326,7 @@ static void on_applied(struct hf_sql_writer *s, struct hf_write *w, struct hf_sl
         hf_buf_move(&w->req->reply.buf, &w->reply.buf);
     else
         take_reply(w);
-    answer(s, w, w->proposal.index);
+    hf_sql_writer_answer(s, w, w->proposal.index);
 }
 
 /* Reports whether the proposal has no effects that the client could see twice. */
@@ -461,7 +489,7 @@ static bool propose(struct hf_sql_writer *s, struct hf_write *w)
         return false;
     if (result->is_private) {
         take_reply(w);
-        answer(s, w, 0);
+        hf_sql_writer_answer(s, w, 0);
         return true;
     }
     w->proposal = (struct hf_propose_req){.data = w, .cb = on_proposed};
@@ -530,6 +558,14 @@ static void run_job(struct hf_job *job)
     hf_write_job_run(&((struct hf_sql_writer *)job->data)->job);
 }
 
+void hf_sql_writer_note_user(struct hf_sql_writer *s)
+{
+    hf_tally_add(&s->all->kept, s->job.last_user, (int64_t)s->job.kept_bytes);
+    hf_tally_add(&s->all->kept, s->last_user, -(int64_t)s->kept_bytes);
+    s->last_user = s->job.last_user;
+    s->kept_bytes = s->job.kept_bytes;
+}
+
 static void on_job_done(struct hf_job *job)
 {
     struct hf_sql_writer *s = job->data;
@@ -547,10 +583,7 @@ static void on_job_done(struct hf_job *job)
     hf_index_faults_update(s);
     hf_pages_release(s->job.snapshot);
     s->job.snapshot = NULL;
-    hf_tally_add(&s->all->kept, s->job.last_user, (int64_t)s->job.kept_bytes);
-    hf_tally_add(&s->all->kept, s->last_user, -(int64_t)s->kept_bytes);
-    s->last_user = s->job.last_user;
-    s->kept_bytes = s->job.kept_bytes;
+    hf_sql_writer_note_user(s);
     s->is_busy = false;
     hf_sql_writer_return_thread(s);
     hf_sql_writer_wake(s);
@@ -599,21 +632,26 @@ static bool fits(struct hf_sql_writer *s, const struct hf_pages_snapshot *snapsh
     return false;
 }
 
+/* Such a request waits until all earlier ones have ended, and has a job of its own. */
+static bool runs_alone(const struct hf_write_request *request)
+{
+    return request->is_vacuuming || request->pages != NULL;
+}
+
 static bool may_run(struct hf_sql_writer *s)
 {
     if (s->waiting == NULL || (s->open.lane != NULL && !s->waiting->request.continues))
         return false;
     if (first_write(s) != s->waiting)
-        return !s->has_barrier && !s->waiting->request.is_vacuuming && s->held_bytes < HF_WRITE_HELD_BYTES &&
+        return !s->has_barrier && !runs_alone(&s->waiting->request) && s->held_bytes < HF_WRITE_HELD_BYTES &&
                s->all->held_bytes < ALL_HELD_BYTES && s->job.overlay_bytes < HF_WRITE_HELD_BYTES;
     s->has_barrier = false;
     return hf_sql_writers_settle(s->all);
 }
 
-/* A step of VACUUM has a job of its own. */
 static bool may_join(const struct hf_write_job *job, const struct hf_write *w)
 {
-    return job->n == 0 || (job->n < HF_WRITE_JOB_MAX && !job->requests[0]->is_vacuuming && !w->request.is_vacuuming);
+    return job->n == 0 || (job->n < HF_WRITE_JOB_MAX && !runs_alone(job->requests[0]) && !runs_alone(&w->request));
 }
 
 static void add_request(struct hf_sql_writer *s, struct hf_write *w)
@@ -634,6 +672,28 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     w->stage = HF_WRITE_RUNNING;
     s->job.requests[s->job.n++] = request;
     s->waiting = next_write(w);
+}
+
+/* Adds the waiting writes up to this number. Returns false if no job is needed. */
+static bool fill_job(struct hf_sql_writer *s, uint64_t n_arrived)
+{
+    struct hf_write_job *job = &s->job;
+
+    while (s->waiting && s->waiting->number <= n_arrived && may_join(job, s->waiting)) {
+        uint32_t n_writes = s->n_writes;
+
+        if (hf_page_write_of(&s->waiting->request) == NULL) {
+            if (hf_database_admit(s, s->waiting, job->snapshot))
+                add_request(s, s->waiting);
+        } else if (first_write(s) == s->waiting && hf_lock_take_turn(s, s->waiting, job->snapshot)) {
+            add_request(s, s->waiting);
+        } else {
+            if (s->n_writes != n_writes && s->open.lane == NULL)
+                hf_sql_writer_wake(s);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* sql-max-bytes concerns only the root, and the texts describe the root's data. */
@@ -694,11 +754,12 @@ static void start_job(struct hf_sql_writer *s)
     if (job->snapshot == NULL && !s->needs_tidying)
         return;
     job->n = s->n_collected = 0;
-    n_arrived = hf_min_u64(n_arrived, n_admitted);
+    if (runs && job->snapshot && !fill_job(s, hf_min_u64(n_arrived, n_admitted))) {
+        hf_pages_release(job->snapshot);
+        job->snapshot = NULL;
+        return;
+    }
     s->realm.n_probed = 0;
-    while (runs && job->snapshot && s->waiting && s->waiting->number <= n_arrived && may_join(job, s->waiting))
-        if (hf_database_admit(s, s->waiting, job->snapshot))
-            add_request(s, s->waiting);
     if (job->engine == NULL)
         job->engine = new_engine(s->all);
     (void)hf_state_wall_offset(s->all->parts.state, &offset_ms);
@@ -814,6 +875,7 @@ static void on_timer(struct hf_timer *timer)
         watch_thread(s, now_ms);
     hf_database_watch(s, now_ms);
     hf_open_check_time(s, now_ms);
+    hf_lock_expire_waiting(s, now_ms);
     expire_waiting(s, now_ms);
     on_step(&s->step_task);
 }
@@ -859,11 +921,16 @@ void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, s
     plan->payload = (struct hf_buf){0};
     read_payload(w);
     w->request.sender.user = hf_slice(memcpy(w->user, user.ptr, user.len), user.len);
-    w->request.continues = term == s->all->term && hf_open_admit(s, w);
+    if (!w->request.is_nested && hf_sql_is_pages(&req->args))
+        w->request.continues = hf_lock_admit(s, w);
+    else
+        w->request.continues = term == s->all->term && hf_open_admit(s, w);
     insert(s, w, w->request.continues ? s->waiting : NULL);
+    hf_sql_writer_wake(s);
+    if (w->request.pages != NULL && hf_lock_answer_at_once(s, w))
+        return;
     if (s->all->queued_bytes > QUEUE_BYTES_MAX && s->n_writes > 1 && !w->request.continues)
         reject(s, w, HF_CAUSE_LEADER_BUSY);
-    hf_sql_writer_wake(s);
 }
 
 void hf_sql_writer_leave(struct hf_sql_writer *s, const struct hf_lane *lane)

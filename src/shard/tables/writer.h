@@ -51,10 +51,13 @@ struct hf_open_transaction {
     uint64_t id, turn, user, user_era;
     uint64_t began_ms, idle_since_ms;
     struct hf_pages_sum sum;            /* of the pages on which it runs */
-    struct hf_pages_snapshot *snapshot; /* of those, if it is idle and deferrable; may be NULL */
+    struct hf_pages_snapshot *snapshot; /* of those, if it is a lock, or idle and deferrable; may be NULL */
     bool is_deferrable;                 /* it has only read, so it can release the writer */
     bool is_read_only;                  /* it does so at once */
     bool is_idle;                       /* none of its requests is unanswered */
+    bool is_lock;                       /* of SQL.PAGES */
+    bool has_parts;                     /* the engine has pages of that lock */
+    uint64_t keep_ms; /* not 0: the lock was stale, and others wait only this long for its next request */
 };
 
 /* The pages of the first unproposed write that are being sent ahead. */
@@ -80,8 +83,8 @@ struct hf_database_lookup {
     struct hf_pages_snapshot *snapshot;
 };
 
-/* The confirmation that this node is still the leader, before it reports that a database does not exist. In a realm,
- * the tick creates the database instead. */
+/* The confirmation that this node is still the leader, before it reports that a database does not exist or has
+ * another version. In a realm, the tick also serves to create the database. */
 struct hf_absence {
     struct hf_propose_req tick;
     bool is_ticking;
@@ -106,6 +109,14 @@ struct hf_index_faults {
     bool has_scanned_all;                  /* a catalog of several steps, in this term */
     struct hf_counter *verified_total, *rebuilt_total;
     struct hf_gauge *gauge;
+};
+
+/* What the writers share for SQL.PAGES. */
+struct hf_page_locks {
+    struct hf_list refusals; /* that are not proposed yet */
+    struct hf_timer refusal_timer;
+    struct hf_counter *current_total, *stale_total, *busy_total, *committed_total, *repeated_total, *refused_total;
+    struct hf_histogram *wait_us;
 };
 
 /* What the writers share. */
@@ -144,6 +155,7 @@ struct hf_sql_writers {
     } expired[HF_EXPIRED_MAX]; /* the last transactions that a time limit has ended */
     unsigned n_expired;
     struct hf_index_faults index_faults;
+    struct hf_page_locks locks;
 
     struct hf_counter *writes_total, *reruns_total, *timeouts_total, *ahead_total, *conflicts_total, *deferrals_total;
     struct hf_gauge *queue_gauge, *open_gauge;
@@ -180,7 +192,7 @@ struct hf_sql_writer {
     /* All writes, in the order of execution: proposed or missed, then ran, running and waiting. */
     struct hf_list writes;
     struct hf_write *unproposed, *waiting; /* the first that has not got further */
-    uint32_t n_writes, n_proposed, n_vacuuming;
+    uint32_t n_writes, n_proposed, n_vacuuming, n_page_writes;
     uint64_t n_arrived;
     uint64_t held_bytes; /* of their results */
 
@@ -247,6 +259,10 @@ void hf_sql_writer_wake(struct hf_sql_writer *s);
 void hf_sql_writer_break(struct hf_sql_writer *s);
 /* Gives a job to s->thread. Its callback must clear is_busy. */
 void hf_sql_writer_submit(struct hf_sql_writer *s, struct hf_job *job);
+/* Takes over last_user and kept_bytes from the job. */
+void hf_sql_writer_note_user(struct hf_sql_writer *s);
+/* Ends a write that has succeeded. Its reply is set, and `index` is that of its entry, or 0. */
+void hf_sql_writer_answer(struct hf_sql_writer *s, struct hf_write *w, uint64_t index);
 /* Ends a write that has not run. Its reply is set. */
 void hf_sql_writer_reject(struct hf_sql_writer *s, struct hf_write *w);
 /* Ends a write that is not proposed with an error of the pages or of a temporary file. */
@@ -266,6 +282,8 @@ struct hf_pages_snapshot *hf_database_open(struct hf_sql_writer *s, uint64_t *n_
 void hf_database_forget(struct hf_sql_writer *s);
 /* Binds a waiting write to the snapshot's database, or ends it and returns false. */
 bool hf_database_admit(struct hf_sql_writer *s, struct hf_write *w, const struct hf_pages_snapshot *snapshot);
+/* Asks for a tick that raises absence.n_confirmed, and wakes the writer. */
+void hf_database_confirm(struct hf_sql_writer *s);
 /* Ends the job or the open transaction if its database has been dropped. */
 void hf_database_watch(struct hf_sql_writer *s, uint64_t now_ms);
 
@@ -276,6 +294,7 @@ bool hf_writer_realm_admit(struct hf_sql_writer *s, uint64_t *n_arrived);
 void hf_writer_realm_create(struct hf_sql_writer *s);
 
 /* open.c */
+void hf_open_set(struct hf_sql_writer *s, struct hf_open_transaction open);
 /* Reports whether this new write is the next request of the open transaction, and so passes the queue. */
 bool hf_open_admit(struct hf_sql_writer *s, const struct hf_write *w);
 /* The write has run; it has been answered. */
@@ -286,6 +305,26 @@ void hf_open_end(struct hf_sql_writer *s);
 /* Returns the message for a transaction that a time limit has ended recently, or NULL. */
 const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream);
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms);
+
+/* lock.c, for the writes of SQL.PAGES */
+void hf_locks_init(struct hf_sql_writers *all);
+/* Like hf_open_admit. It also sets request.pages. */
+bool hf_lock_admit(struct hf_sql_writer *s, struct hf_write *w);
+/* Ends a new write and returns true, unless it has to wait in the queue. */
+bool hf_lock_answer_at_once(struct hf_sql_writer *s, struct hf_write *w);
+/* The write is the first one. Returns true if it needs a job; otherwise it may have ended. */
+bool hf_lock_take_turn(struct hf_sql_writer *s, struct hf_write *w, struct hf_pages_snapshot *snapshot);
+void hf_lock_expire_waiting(struct hf_sql_writer *s, uint64_t now_ms);
+void hf_lock_on_ran(struct hf_sql_writer *s, const struct hf_write *w);
+/* Like hf_dispatch_fail_sql. It also ends the lock. */
+void hf_lock_fail(struct hf_sql_writer *s, const struct hf_write *w, enum hf_cause cause);
+void hf_lock_count_commit(struct hf_sql_writers *all, struct hf_slice reply, bool is_applied);
+
+/* refusal.c */
+/* Like hf_dispatch_fail_sql for a COMMIT, but the client is answered later. It keeps nothing of the write. */
+void hf_refusal_start(const struct hf_write *w, enum hf_cause cause);
+/* The callback of refusal_timer. It returns the refusals of other terms to their lanes. */
+void hf_refusals_advance(struct hf_timer *timer);
 
 /* index_faults.c */
 void hf_index_faults_init(struct hf_sql_writers *all);

@@ -328,6 +328,7 @@ struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, 
         hf_stats_gauge(stats, "sql_write_transactions", NULL, "Open transactions that hold the writer of a database");
     all->run_us = hf_stats_histogram(stats, "sql_write_us", NULL, "Time for which one SQL request uses the writer");
     hf_index_faults_init(all);
+    hf_locks_init(all);
     return all;
 }
 
@@ -338,6 +339,7 @@ void hf_sql_writers_stop(struct hf_sql_writers *all)
     all->is_stopped = true;
     all->term = 0;
     hf_index_faults_clear(all);
+    hf_refusals_advance(&all->locks.refusal_timer);
     env->timer_stop(env, &all->idle_timer);
     free_idle(all);
     while (all->thread_queue.users.n != 0)
