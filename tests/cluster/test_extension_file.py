@@ -1,0 +1,549 @@
+#!/usr/bin/env python3
+"""The SQLite extension's database file: locks, pragmas, counters, errors, the cache and read-ahead (R720 to R729).
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_extension_file.py [part of a test's name ...]"""
+import contextlib
+import functools
+import itertools
+import json
+import os
+import sqlite3
+import tempfile
+
+from extension import Program, uri
+from harness import Cluster, only_in_full, run_tests, shared, wait_for
+from relay import Relay, Relays
+
+ABORTED, UNKNOWN = "SQLITE_IOERR_ROLLBACK_ATOMIC", "SQLITE_IOERR_COMMIT_ATOMIC"
+TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n, pad)"
+# The C interface, for what Python's module lacks.
+C_API = """
+import ctypes
+lib, handle = ctypes.CDLL("libsqlite3.so.0"), ctypes.c_void_p()
+def run(sql):
+    return lib.sqlite3_exec(handle, sql.encode(), None, None, None)
+"""
+numbers = itertools.count()
+
+
+def fill(rows, pad=900):
+    return (f"INSERT INTO t(n, pad) WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT {rows}) "
+            f"SELECT 0, randomblob({pad}) FROM c")
+
+
+def stats(db):
+    return json.loads(db.value("PRAGMA holdfast_stats"))
+
+
+def failure(db, sql):
+    return db.error(sql).sqlite_errorname
+
+
+def raised(program, source):
+    try:
+        program.run(source)
+    except sqlite3.Error as e:
+        return e.sqlite_errorname
+    raise AssertionError(f"{source} succeeded")
+
+
+class Scene(contextlib.ExitStack):
+    """A new database with the table t and one row, and a program whose connection db1 has it open."""
+
+    def __init__(self, node):
+        super().__init__()
+        self.node, self.name = node, f"file{next(numbers)}"
+        self.dir = self.enter_context(tempfile.TemporaryDirectory())
+        self.create(TABLE, "INSERT INTO t(n) VALUES (0)")
+        self.p = self.program()
+
+    def create(self, *statements):
+        self.node.call("SQL.DATABASE", "CREATE", self.name)
+        for sql in statements:
+            self.write(sql)
+
+    def replace(self, *statements):
+        self.node.call("SQL.DATABASE", "DROP", self.name)
+        self.create(*statements)
+
+    def write(self, sql):
+        self.node.call("SQL.EXEC", "DATABASE", self.name, sql)
+
+    def value(self, sql):
+        return self.node.call("SQL.QUERY", "DATABASE", self.name, sql)[3][0][0]
+
+    def program(self, where=None, **variables):
+        return self.enter_context(Program(where or self.node, cwd=self.dir, **variables))
+
+    def connect(self, program=None, **options):
+        return (program or self.p).connect(uri(self.name), **options)
+
+
+def scene(test):
+    @functools.wraps(test)
+    def run():
+        with shared(1) as c, Scene(c.node(1)) as s:
+            test(s, s.connect())
+            assert s.value("PRAGMA integrity_check") == b"ok"
+            s.node.call("SQL.DATABASE", "DROP", s.name)
+    return run
+
+
+class Tap(Relay):
+    """Records the requests. Once it has passed on `last`, the server is unreachable."""
+
+    def __init__(self, node):
+        super().__init__(node.port)
+        self.sent, self.last = b"", None
+
+    def forward(self, conn, is_reply, data):
+        if self.refuses:
+            return b""
+        if not is_reply:
+            self.sent += data
+            self.refuses = self.last is not None and self.last in data
+        return data
+
+    def count(self, word):
+        return self.sent.count(b"\r\n%s\r\n" % word.encode())
+
+
+# ---- pragmas and parameters ----
+
+
+@scene
+def test_pragmas_of_frameworks_have_no_effect(s, db):
+    assert db.value("PRAGMA locking_mode = EXCLUSIVE") == db.value("PRAGMA main.locking_mode") == "exclusive"
+    for pragma in ("synchronous = OFF", "page_size = 8192", "auto_vacuum = FULL", "encoding = 'UTF-16'",
+                   "cache_size = 5"):
+        assert db.execute(f"PRAGMA {pragma}") == []
+    assert db.value("PRAGMA mmap_size = 1000000") == 0
+    for i, mode in enumerate(("wal", "off", "memory", "persist", "truncate", "delete"), 1):
+        assert db.value(f"PRAGMA journal_mode = {mode.upper()}") == db.value("PRAGMA journal_mode") == mode
+        db.script(f"BEGIN; {fill(100)}; ROLLBACK; BEGIN; UPDATE t SET n = n + 1; SAVEPOINT a; {fill(100)};"
+                  "UPDATE t SET n = -1; ROLLBACK TO a; COMMIT")
+        assert s.value("SELECT sum(n) FROM t") == 2 * i - 1
+        s.write("UPDATE t SET n = n + 1")
+        assert db.execute("SELECT n FROM t") == [(2 * i,)]
+    assert db.value("PRAGMA journal_mode = o") == "off"
+    assert db.value("PRAGMA wal_checkpoint(TRUNCATE)") == 0
+    db.execute("VACUUM")
+    assert [db.value(f"PRAGMA {name}") for name in ("page_size", "auto_vacuum", "encoding")] == [4096, 0, "UTF-8"]
+    assert os.listdir(s.dir) == [] and s.p.stderr() == ""
+
+
+@scene
+def test_pragmas_that_an_attached_database_inherits(s, _):
+    attach = f"ATTACH '{uri(s.name)}' AS h"
+    db = s.p.connect(":memory:")
+    db.execute("PRAGMA locking_mode = EXCLUSIVE")
+    db.error(attach)
+    assert "locking_mode=EXCLUSIVE was inherited" in s.p.stderr()
+    db.script(f"PRAGMA locking_mode = NORMAL; {attach}; PRAGMA journal_mode = WAL; UPDATE t SET n = 1")
+    db.execute("PRAGMA locking_mode = EXCLUSIVE")
+    assert failure(db, "SELECT n FROM t") == "SQLITE_IOERR_LOCK"
+    db.script("PRAGMA locking_mode = NORMAL; PRAGMA journal_mode = OFF")
+    assert failure(db, "UPDATE t SET n = 2") == "SQLITE_IOERR_WRITE"
+    assert db.value("SELECT n FROM t") == s.value("SELECT n FROM t") == 1
+    db.script("PRAGMA journal_mode = DELETE; BEGIN; UPDATE t SET n = 3; PRAGMA locking_mode = EXCLUSIVE; COMMIT")
+    s.write("UPDATE t SET n = n + 1")
+    db.error("PRAGMA journal_mode = WAL")
+    db.error("UPDATE t SET n = 5")
+    assert s.value("SELECT n FROM t") == 4
+
+
+@scene
+def test_parameters_of_the_uri(s, db):
+    for name in ("nolock", "immutable"):
+        assert raised(s.p, f"sqlite3.connect('{uri(s.name)}&{name}=1', uri=True)") == "SQLITE_CANTOPEN"
+    assert "use mode=ro" in s.p.stderr()
+    reader = s.p.connect(uri(s.name, mode="ro"))
+    assert failure(reader, "UPDATE t SET n = 1") == "SQLITE_READONLY"
+    a, b = (s.p.connect(uri(s.name, cache="shared")) for _ in range(2))
+    a.script("BEGIN; SELECT n FROM t")
+    db.execute("UPDATE t SET n = 1")
+    b.execute("UPDATE t SET n = n + 1")
+    assert [each.value("SELECT n FROM t") for each in (a, b, reader)] == [0, 2, 2]
+    p = s.program(HOLDFAST_CACHE_MB="1gb")
+    assert raised(p, f"sqlite3.connect('{uri(s.name)}', uri=True)") == "SQLITE_CANTOPEN"
+    assert "HOLDFAST_CACHE_MB must be" in p.stderr()
+
+
+# ---- locks ----
+
+
+@scene
+def test_a_cursor_stays_open_across_commits(s, db):
+    s.write(fill(2999))
+    s.p.run("""
+        cursor = db1.execute("SELECT id, n FROM t")
+        for _ in range(100):
+            db1.execute("UPDATE t SET n = 1 WHERE id = ?", (cursor.fetchone()[0] + 200,))""")
+    assert s.value("SELECT sum(n) FROM t") == 100
+    s.write("UPDATE t SET n = 7 WHERE id > 2900")
+    assert failure(db, "UPDATE t SET n = 2") == "SQLITE_BUSY_SNAPSHOT"
+    assert s.p.run("sum(n for _, n in cursor)") == 100
+    assert db.value("SELECT sum(n) FROM t") == 800
+
+
+@scene
+def test_a_transaction_that_has_read_can_be_stale(s, db):
+    other = s.connect(timeout=0)
+    db.script("BEGIN; SELECT n FROM t")
+    other.execute("UPDATE t SET n = 1")
+    assert failure(db, "UPDATE t SET n = n + 10") == "SQLITE_BUSY_SNAPSHOT"
+    assert "BEGIN IMMEDIATE" in db.value("PRAGMA holdfast_error")
+    other.execute("UPDATE t SET n = 2")  # no turn was kept
+    assert db.value("SELECT n FROM t") == 0
+    db.execute("ROLLBACK")
+    db.script("BEGIN; SELECT n FROM t; UPDATE t SET n = n + 10; COMMIT")
+    assert s.value("SELECT n FROM t") == 12 and s.p.stderr() == ""
+
+
+@scene
+def test_writers_never_fail_because_of_each_other(s, _):
+    """A comment or a temporary table hides the write, so that SQLite has to retry."""
+    step = "UPDATE t SET n = n + 1"
+    scripts = [step, f"/**/ {step}", f"BEGIN IMMEDIATE; SELECT n FROM t; {step}; COMMIT", f"BEGIN; {step}; COMMIT",
+               f"CREATE TEMP TABLE IF NOT EXISTS x(a); BEGIN EXCLUSIVE; {step}; COMMIT"]
+    dbs = [s.connect(s.program()) for _ in scripts]
+    for db, script in zip(dbs, scripts):
+        db.program.send("for _ in range(40): db1.executescript(script)", script=script)
+    for _ in range(40):
+        s.write(step)
+    for db in dbs:
+        db.read()
+        assert stats(db)["locks"] <= 40  # no second retry
+    assert s.value("SELECT n FROM t") == 240
+
+
+@scene
+def test_the_busy_timeout_ends_the_wait(s, db):
+    db.execute("BEGIN IMMEDIATE")
+    others = [s.connect(timeout=timeout) for timeout in (0, 0.03)]
+    for other in others:
+        for sql in ("BEGIN IMMEDIATE", "UPDATE t SET n = 1", "CREATE TABLE u(a)"):
+            assert failure(other, sql) == "SQLITE_BUSY"
+        other.script("CREATE TEMP TABLE x(a); INSERT INTO x SELECT n FROM t; VACUUM INTO ''")
+    db.execute("ROLLBACK")
+    db.execute("UPDATE t SET n = 1")
+    db.script("BEGIN IMMEDIATE; ROLLBACK")
+    others[0].execute("UPDATE t SET n = n + 1")
+    assert s.value("SELECT n FROM t") == 2
+
+
+@scene
+def test_a_custom_busy_handler_runs_during_the_wait(s, db):
+    """As in Ruby, the holder of the writer continues only inside the handler."""
+    s.p.run(C_API)
+    s.p.run("""
+        @ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_int)
+        def handler(_, count):
+            counts.append(count)
+            if count == 5:
+                db1.execute("COMMIT")
+            return count != limit
+        assert lib.sqlite3_open_v2(path.encode(), ctypes.byref(handle), 0x42, None) == 0
+        lib.sqlite3_busy_handler(handle, handler, None)""", path=uri(s.name))
+    for sql in ("UPDATE t SET n = n + 1", "/**/ UPDATE t SET n = n + 1"):
+        db.script("BEGIN; UPDATE t SET n = n + 1")
+        assert s.p.run("run(sql), counts", sql=sql, counts=[], limit=3) == (5, [0, 1, 2, 3])
+        assert s.p.run("run(sql)", limit=-1) == 0
+    assert s.value("SELECT n FROM t") == 4
+
+
+# ---- errors ----
+
+
+@scene
+def test_a_refused_commit_leaves_nothing(s, db):
+    s.node.call("SET", "text", "x")
+    refused = "INSERT INTO hf_commands(words) VALUES (json_array('INCR', 'text'))"
+    assert db.value("PRAGMA holdfast_error") == ""
+    db.script(f"BEGIN; UPDATE t SET n = 1; CREATE TABLE u(mine); {refused}")
+    assert failure(db, "COMMIT") == "SQLITE_IOERR_WRITE"
+    assert "no transaction is active" in str(db.error("COMMIT"))
+    assert db.value("SELECT n FROM t") == 0
+    message = db.value("PRAGMA holdfast_error")
+    assert "had no effect" in message and "not an integer" in message and message in s.p.stderr()
+    s.write("CREATE TABLE u(theirs)")
+    assert db.execute("SELECT theirs FROM u") == []
+
+    db.execute(fill(20))
+    s.p.run("cursor = db1.execute('SELECT n FROM t')")
+    db.script(f"BEGIN; UPDATE t SET n = 1; {refused}")
+    db.error("COMMIT")
+    raised(s.p, "cursor.fetchall()")
+    assert db.value("SELECT sum(n) FROM t") == 0
+
+    s.node.call("SQL.DATABASE", "ALTER", s.name, "MAXBYTES", "100kb")
+    for rows in (200, 2000):
+        assert failure(db, fill(rows)) == "SQLITE_FULL"
+    db.execute("UPDATE t SET n = 1")
+    assert db.value("SELECT sum(n) FROM t") == s.value("SELECT sum(n) FROM t") == 21
+
+
+@scene
+def test_messages_reach_the_log_of_sqlite(s, _):
+    p = s.program(HOLDFAST_QUIET=1)
+    p.run(C_API)
+    p.run("""
+        log = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_int, ctypes.c_char_p)(lambda *a: lines.append(a[1:]))
+        assert lib.sqlite3_shutdown() == lib.sqlite3_config(16, log, None) == 0""", lines=[])
+    assert raised(p, f"sqlite3.connect('{uri('absent')}', uri=True)") == "SQLITE_CANTOPEN"
+    assert any(code == 14 and b"database absent" in line for code, line in p.run("lines")) and p.stderr() == ""
+
+
+@scene
+def test_an_unknown_outcome_has_its_own_code(s, _):
+    tap = s.enter_context(Tap(s.node))
+    db = s.program(tap).connect(uri(s.name, timeout="1"))
+    tap.last = b"COMMIT"
+    assert failure(db, "UPDATE t SET n = 1") == UNKNOWN
+    assert "may have been committed" in db.value("PRAGMA holdfast_error")
+    assert failure(db, "UPDATE t SET n = 2") == ABORTED
+    assert "had no effect" in db.value("PRAGMA holdfast_error")
+    tap.last, tap.refuses = None, False
+    db.execute("UPDATE t SET n = n + 10")
+    assert db.value("SELECT n FROM t") == s.value("SELECT n FROM t") in (10, 11)
+
+
+# ---- counters ----
+
+
+@scene
+def test_another_database_with_equal_counters(s, db):
+    for column in "abc":
+        s.replace(f"CREATE TABLE t({column}, {column}2 DEFAULT '{column}')", f"INSERT INTO t({column}) VALUES (0)")
+        assert s.p.run("db1.execute('SELECT * FROM t').description[0][0]") == column
+        assert db.execute("SELECT * FROM t") == [(0, column)]
+    stored = s.connect().value("PRAGMA schema_version")
+    assert db.value("PRAGMA schema_version") != stored
+    db.script("UPDATE t SET c = 1; CREATE TABLE u(a)")
+    assert s.connect(s.program()).value("PRAGMA schema_version") == stored + 1
+
+
+@scene
+def test_a_foreign_commit_keeps_the_schema_and_the_cache(s, db):
+    s.write(fill(400))
+    s.p.run("db1.set_authorizer(lambda *a: compiled.append(a) or 0)", compiled=[])
+    versions, other = {db.value("PRAGMA data_version")}, s.connect(s.program())
+    db.execute("UPDATE t SET n = 1 WHERE id = 1")
+    assert db.value("SELECT sum(n) FROM t") == 1 and db.value("PRAGMA data_version") in versions
+    before = stats(db)
+    for n, write in enumerate([s.write, other.execute] * 3, 2):
+        write(f"UPDATE t SET n = {n} WHERE id = 1")
+        s.p.run("compiled.clear()")
+        assert db.value("SELECT sum(n) FROM t") == n and s.p.run("compiled") == []
+        versions.add(db.value("PRAGMA data_version"))
+    assert len(versions) == 7 and stats(db)["pages_fetched"] - before["pages_fetched"] <= 12
+
+
+@scene
+def test_a_direct_change_of_the_schema_reaches_others(s, db):
+    other = s.connect(s.program())
+    other.execute("SELECT * FROM t")
+    db.script("PRAGMA writable_schema = 1; DELETE FROM sqlite_master; PRAGMA writable_schema = 0")
+    assert "no such table" in str(other.error("SELECT * FROM t"))
+    db.script(f"VACUUM; {TABLE}")
+
+
+# ---- the format ----
+
+
+@scene
+def test_an_empty_database(s, db):
+    s.replace()
+    fresh = s.connect()
+    fresh.script("PRAGMA encoding = 'UTF-16'; PRAGMA page_size = 512; PRAGMA auto_vacuum = 1")
+    assert db.value("PRAGMA integrity_check") == "ok" and db.value("PRAGMA page_count") == 1
+    fresh.script(f"BEGIN IMMEDIATE; COMMIT; BEGIN; {TABLE}; ROLLBACK; {TABLE}; INSERT INTO t(n) VALUES ('é')")
+    assert db.value("SELECT n FROM t") == s.value("SELECT n FROM t").decode() == "é"
+
+
+@scene
+def test_vacuum_and_backups(s, db):
+    db.script(f"{fill(600)}; DELETE FROM t WHERE id % 3")
+    before = db.value("PRAGMA page_count")
+    db.script("VACUUM; VACUUM INTO 'into.db'")
+    assert db.value("PRAGMA page_count") < before
+    s.p.run("db1.backup(sqlite3.connect('copy.db'), pages=7)")
+    for name in ("into.db", "copy.db"):
+        db.execute("DROP TABLE t")
+        s.p.run("sqlite3.connect(name).backup(db1, pages=7)", name=name)
+        assert s.value("SELECT count(*) FROM t") == 200
+    for name, setup in (("a.db", ""), ("b.db", "PRAGMA page_size = 1024"), ("c.db", "PRAGMA page_size = 16384"),
+                        ("d.db", "PRAGMA encoding = 'UTF-16'"), ("into.db", "PRAGMA journal_mode = WAL"),
+                        ("copy.db", "PRAGMA auto_vacuum = 1; VACUUM")):
+        source = s.p.connect(name)
+        source.script(f"PRAGMA synchronous = OFF; {setup}; CREATE TABLE other(a)")
+        assert raised(s.p, f"{source.name}.backup(db1)").startswith("SQLITE_IOERR"), setup
+        assert "had no effect" in db.value("PRAGMA holdfast_error")
+        assert db.execute("SELECT name FROM sqlite_master") == [("t",)]
+        assert db.value("PRAGMA integrity_check") == "ok"
+
+
+@scene
+def test_a_transaction_writes_to_one_file(s, db):
+    s.node.call("SET", "text", "x")
+    command = "INSERT INTO hf_commands(words) VALUES (json_array('INCR', '%s'))"
+    local = s.p.connect("local.db")
+    local.script(f"CREATE TABLE l(n); INSERT INTO l VALUES (0); ATTACH '{uri(s.name)}' AS h")
+    db.execute("ATTACH 'local.db' AS l")
+    # SQLite uses a super-journal only with the first setting.
+    for each, synchronous in itertools.product((db, local), ("FULL", "OFF")):
+        each.execute(f"PRAGMA synchronous = {synchronous}")
+        for script in ("BEGIN; UPDATE l SET n = 9; UPDATE t SET n = 9", f"BEGIN; UPDATE l SET n = 9; {command % 'k'}",
+                       f"BEGIN IMMEDIATE; UPDATE t SET n = 9; {command % 'text'}",
+                       f"BEGIN IMMEDIATE; {command % 'text'}")[:4 if each is db else 1]:
+            each.script(script)
+            assert failure(each, "COMMIT") == "SQLITE_IOERR_WRITE", script
+            assert each.execute("SELECT t.n, l.n FROM t, l") == [(0, 0)]
+        each.script("BEGIN IMMEDIATE; UPDATE t SET n = 1 + (SELECT n FROM l); CREATE TEMP TABLE x(a); COMMIT")
+        assert s.value("SELECT n FROM t") == 1
+        each.script("DROP TABLE x; UPDATE t SET n = 0; BEGIN IMMEDIATE; REPLACE INTO l(rowid, n) VALUES (1, 0); COMMIT")
+    assert s.node.call("GET", "k") is None and os.listdir(s.dir) == ["local.db"]
+    db.script(f"DETACH l; ATTACH '{uri()}' AS d; BEGIN; CREATE TABLE d.u(a); UPDATE t SET n = 9")
+    assert failure(db, "COMMIT") == "SQLITE_IOERR_WRITE" and "another attached" in db.value("PRAGMA holdfast_error")
+
+
+@scene
+def test_a_large_transaction_spills_and_survives_fork(s, db):
+    """The child's rollback must not write into the temporary files of its parent."""
+    db.execute(fill(6000))
+    db.script("BEGIN; UPDATE t SET n = 1; SAVEPOINT a; DELETE FROM t WHERE id % 2; ROLLBACK TO a")
+    s.p.run("""
+        def in_child(sql):
+            if os.fork() == 0:
+                try:
+                    os._exit(db1.execute(sql) is None)
+                finally:
+                    os._exit(1)
+            return os.wait()[1] == 0""")
+    assert not s.p.run("in_child('COMMIT')")
+    s.p.run("in_child('ROLLBACK')")
+    assert s.value("SELECT sum(n) FROM t") == 0
+    db.execute("COMMIT")
+    assert s.value("SELECT sum(n) FROM t") == 6001
+    db.script("BEGIN; DELETE FROM t; ROLLBACK; BEGIN; UPDATE t SET n = 100 WHERE id = 1")
+    assert not s.p.run("in_child('COMMIT')") and "before fork()" in s.p.stderr()
+    db.execute("ROLLBACK")
+    assert s.p.run("in_child('UPDATE t SET n = n + 1 WHERE id = 1')")
+    assert db.value("SELECT sum(n) FROM t") == 6002
+
+
+# ---- the cache ----
+
+
+@scene
+def test_requests_of_a_warm_process(s, _):
+    tap = s.enter_context(Tap(s.node))
+    p = s.program(tap)
+    first = s.connect(p)
+    first.execute("UPDATE t SET n = 1")
+    first.close()
+    tap.sent, sockets = b"", tap.n_accepted
+    db = s.connect(p)
+    db.script("PRAGMA foreign_keys = ON; PRAGMA journal_mode = WAL")
+    assert db.value("SELECT n FROM t") == 1
+    assert (tap.count("BEGIN"), stats(db)["fetches"], tap.n_accepted) == (2, 0, sockets)
+    db.script("BEGIN;" + "SELECT n FROM t;" * 20 + "COMMIT")
+    assert tap.count("BEGIN") == 3
+    db.script("UPDATE t SET n = 2; UPDATE t SET n = 2")
+    assert tap.count("COMMIT") == 1 and stats(db)["locks"] == 0 and stats(db)["bytes_sent"] < 100
+
+
+@scene
+def test_threads_at_different_versions_share_the_cache(s, db):
+    s.write(fill(199))
+    db.execute("BEGIN")
+    db.execute("SELECT n FROM t WHERE id = 1")
+    programs = s.p, s.program()
+    for p in programs:
+        p.send("""
+            import concurrent.futures, random
+            def work(seed):
+                db, rng = sqlite3.connect(path, uri=True, isolation_level=None, timeout=60), random.Random(seed)
+                for _ in range(40):
+                    db.execute("UPDATE t SET n = n + iif(id = ?1, 1, -1) WHERE id IN (?1, ?2)",
+                               rng.sample(range(1, 201), 2))
+                    assert db.execute("SELECT sum(n) FROM t").fetchone() == (0,)
+            list(concurrent.futures.ThreadPoolExecutor(3).map(work, range(3)))""", path=uri(s.name))
+    for p in programs:
+        p.read()
+    assert db.value("SELECT sum(abs(n)) FROM t") == 0
+    assert s.connect().value("SELECT sum(abs(n)) FROM t") == s.value("SELECT sum(abs(n)) FROM t") > 0
+
+
+@scene
+def test_scans_read_ahead(s, _):
+    """The pages of the table and the index alternate, and those of the index are in random order."""
+    for sql in ("CREATE INDEX i ON t(pad)", fill(25000, 200), "CREATE TABLE b AS SELECT randomblob(3000000) x"):
+        s.write(sql)
+    for sql in ("SELECT sum(n) FROM t", "SELECT n FROM t WHERE n ORDER BY id DESC",
+                "SELECT count(pad) FROM t INDEXED BY i", "SELECT length(hex(x)) FROM b"):
+        db = s.connect(s.program(HOLDFAST_CACHE_MB=4))
+        db.execute(sql)
+        seen = stats(db)
+        assert seen["fetches"] * (5 if "INDEXED" in sql else 25) < seen["pages_read"], (sql, seen)
+        assert seen["pages_fetched"] < 1.2 * seen["pages_read"] and seen["cache_bytes"] <= 4 << 20, (sql, seen)
+    for i in range(50):
+        db.execute("SELECT n FROM t WHERE id = ?", i * 7919 % 25000)
+    assert stats(db)["pages_fetched"] - seen["pages_fetched"] < 70
+
+
+@scene
+def test_a_commit_whose_pages_the_leader_moves(s, db):
+    only_in_full()
+    db.execute(fill(50000))
+    s.p.run("cursor = db1.execute('SELECT n FROM t')")
+    db.execute("UPDATE t SET n = 1, pad = randomblob(900)")
+    assert raised(s.p, "cursor.fetchall()") == ABORTED
+    db.script("DELETE FROM t WHERE id % 10 = 0; VACUUM")
+    assert db.value("SELECT sum(n) FROM t") == 45001 and db.value("PRAGMA integrity_check") == "ok"
+
+
+# ---- several nodes ----
+
+
+def test_a_stale_reader_sees_the_writes_of_its_process():
+    c = Cluster(3)
+    with Relays(c) as relays, c, Scene(c.prevent_elections().leader()) as s:
+        behind = c.followers()[0]
+        c.settle()
+        tap = s.enter_context(Tap(s.node))
+        p = s.program(tap)
+        reader = p.connect(uri(s.name, consistency="stale"))
+        relays.stalled.add((s.node.number, behind.number))
+        s.connect(p).execute("UPDATE t SET n = 1")
+        tap.to_port, tap.sent = behind.port, b""
+        tap.cut()
+        reader.send("SELECT n FROM t")
+        wait_for("a linearizable snapshot", lambda: b"linearizable" in tap.sent.lower() or p.has_reply())
+        relays.heal()
+        assert reader.read() == [(1,)]
+
+
+def test_a_snapshot_continues_elsewhere_or_fails():
+    with Cluster(3) as c, Scene(c.prevent_elections().leader()) as s:
+        first, second = c.followers()
+        s.write(fill(400))
+        tap = s.enter_context(Tap(first))
+        db = s.connect(s.program(tap))
+        db.script("UPDATE t SET n = 1 WHERE id = 1; BEGIN; SELECT n FROM t WHERE id = 1")
+        s.write("UPDATE t SET n = 5")
+        c.settle()
+        tap.to_port = second.port
+        first.kill()
+        assert db.value("SELECT sum(n) FROM t WHERE id < 20") == 1
+        first.start()
+        s.replace(TABLE, fill(401))
+        c.settle()
+        tap.to_port = first.port
+        tap.cut()
+        assert failure(db, "SELECT sum(n) FROM t") == "SQLITE_ABORT"
+        db.execute("ROLLBACK")
+        assert db.value("SELECT sum(n) FROM t") == 0
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])
