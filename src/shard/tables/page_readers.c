@@ -26,7 +26,8 @@
 
 #define ERR_LOADING "LOADING the SQL tables of this node are not available now"
 #define ERR_GONE                                                                                                       \
-    "SNAPSHOTGONE the database has changed, and the version that this transaction reads is no longer available"
+    "SNAPSHOTGONE the database has changed, and the version that this transaction reads is no longer available; see "  \
+    "sql-idle-timeout, sql-transaction-timeout and state-memory"
 
 /* The view that a lane keeps between requests. */
 struct kept_view {

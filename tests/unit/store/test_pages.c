@@ -8,6 +8,7 @@
 #include "sim/disk.h"
 #include "sim/vfs.h"
 #include "store/internal.h"
+#include "store/page_history.h"
 #include "store/rewrite.h"
 
 #include <stdio.h>
@@ -278,6 +279,157 @@ START_TEST(test_random_changes_match_the_model)
                      runs[RUN_FILE].n + runs[RUN_TAIL].n + runs[RUN_NEW_FILE].n);
     hf_store_close(s);
     verify_file(0);
+}
+END_TEST
+
+/* ---- recent changes ------------------------------------------------------------------------------ */
+
+struct past {
+    struct hf_pages_version version;
+    struct file file;
+};
+
+static void check_changed(const struct hf_pages_snapshot *now, const struct file *file, const struct past *past)
+{
+    struct hf_buf numbers = {0};
+    bool is_known = hf_pages_changed_since(now, past->version, &numbers);
+    struct hf_reader in = hf_reader(hf_buf_slice(&numbers));
+    uint32_t next = hf_read_u32(&in);
+
+    ck_assert(is_known == (past->version.file == now->file));
+    for (uint32_t i = 0; is_known && i < file->n && i < past->file.n; i++) {
+        if (next == i + 1)
+            next = hf_read_u32(&in);
+        else
+            ck_assert_uint_eq(file->marks[i], past->file.marks[i]);
+    }
+    ck_assert_uint_eq(next, 0);
+    hf_buf_free(&numbers);
+}
+
+/* Returns the number of changed pages that were reconstructed. */
+static unsigned check_rewind(struct hf_pages_snapshot *now, const struct file *file, const struct past *past)
+{
+    struct hf_pages_rewind *r = hf_pages_rewind_new(now, past->version);
+    uint8_t page[HF_PAGE_BYTES];
+    unsigned n = 0;
+
+    for (uint32_t i = 0; r != NULL && i < past->file.n; i++) {
+        ck_assert_int_eq(hf_pages_read(now, i + 1, page), 0);
+        if (!hf_pages_rewind(r, i + 1, page))
+            continue;
+        ck_assert(memcmp(page, content(past->file.marks[i]), sizeof page) == 0);
+        n += file->marks[i] != past->file.marks[i];
+    }
+    hf_pages_rewind_free(r);
+    return n;
+}
+
+/* R690. The snapshot is examined while later changes are recorded, of which some were undone. */
+START_TEST(test_recent_changes_match_the_model)
+{
+    struct hf_store *s = open_store();
+    struct past pasts[16] = {0};
+    struct world w = {0};
+    unsigned n_rewound = 0;
+    struct hf_prng p;
+
+    hf_prng_seed(&p, (uint64_t)_i);
+    for (unsigned i = 0; i < 600; i++) {
+        struct hf_pages_snapshot *now = snapshot_of(s);
+        const struct past *past = &pasts[hf_prng_below(&p, 16)];
+        struct file file = w.file;
+
+        hf_pages_watch(now);
+        pasts[i % 16] = (struct past){hf_pages_version_of(now), file};
+        begin(s, 1);
+        for (uint64_t n = hf_prng_below(&p, 4); n != 0; n--)
+            run_undoable(&w, s, &p, true);
+        if (w.tail_id == 0 && hf_prng_below(&p, 8) == 0) { /* a version recurs */
+            ck_assert(change_file(s, &w.file, &past->file, 0));
+            w.file = past->file;
+        }
+        end(s);
+        hf_store_rest(s);
+        if (hf_store_pages_selected(s).file == now->file) {
+            check_changed(now, &file, past);
+            n_rewound += check_rewind(now, &file, past);
+        }
+        hf_pages_release(now);
+    }
+    ck_assert_uint_gt(n_rewound, 500);
+    hf_store_close(s);
+}
+END_TEST
+
+/* Fills the only page of the selected database with each of n further marks. Returns the version before. */
+static struct hf_pages_version overwrite(struct hf_store *s, uint32_t n)
+{
+    static uint32_t mark;
+    struct hf_pages_info info = hf_store_pages_selected(s);
+    uint8_t before[HF_PAGE_BYTES] = {0}, after[HF_PAGE_BYTES];
+    struct hf_buf diffs = {0};
+
+    for (; n != 0; n--, diffs.len = 0) {
+        struct hf_pages_change change = {.before = hf_store_pages_state(s).sum,
+                                         .after = {1, hf_store_pages_state(s).sum}};
+
+        (void)hf_store_page_get(s, 1, before);
+        memset(after, (uint8_t)++mark, sizeof after);
+        hf_store_u32(after, mark);
+        hf_pages_diff(&diffs, &change.after.sum, 1, before, after);
+        change.diffs = hf_buf_slice(&diffs);
+        ck_assert(hf_store_pages_patch(s, &change));
+    }
+    hf_buf_free(&diffs);
+    return (struct hf_pages_version){info.file, info.state};
+}
+
+static void expect_history(struct hf_store *s, struct hf_pages_version version, bool has_numbers, bool has_bytes)
+{
+    struct hf_pages_snapshot *now = snapshot_of(s);
+    struct hf_pages_rewind *r = hf_pages_rewind_new(now, version);
+    struct hf_pages_sum sum = {0};
+    struct hf_buf numbers = {0};
+    uint8_t page[HF_PAGE_BYTES];
+
+    ck_assert(hf_pages_changed_since(now, version, &numbers) == has_numbers);
+    ck_assert_uint_eq(numbers.len, has_numbers ? 4 : 0);
+    ck_assert_int_eq(hf_pages_read(now, 1, page), 0);
+    ck_assert((r != NULL && hf_pages_rewind(r, 1, page)) == has_bytes);
+    hf_pages_sum_change(&sum, 1, NULL, page);
+    ck_assert(!has_bytes || hf_pages_sum_eq(sum, version.state.sum));
+    hf_buf_free(&numbers);
+    hf_pages_rewind_free(r);
+    hf_pages_release(now);
+}
+
+START_TEST(test_recent_changes_are_bounded_and_databases_have_shares)
+{
+    struct hf_store *s = open_store();
+    struct hf_pages_version oldest, older, recent;
+    char name[16];
+
+    begin(s, 1);
+    (void)overwrite(s, 2);
+    ck_assert_uint_eq(hf_pages_history_bytes(hf_store_pages(s)), 0);
+    hf_store_pages_watch(s);
+    oldest = overwrite(s, HF_HISTORY_CHANGES_MAX);
+    older = overwrite(s, HF_HISTORY_REPLACED_MAX / HF_PAGE_BYTES);
+    recent = overwrite(s, 10);
+    for (unsigned i = 0; i < 48; i++) {
+        snprintf(name, sizeof name, "busy%u", i);
+        ck_assert_int_eq(hf_store_pages_create(s, hf_slice_str(name), 0), 0);
+        ck_assert(hf_store_pages_select(s, hf_slice_str(name)));
+        hf_store_pages_watch(s);
+        (void)overwrite(s, 250);
+        ck_assert_uint_le(hf_pages_history_bytes(hf_store_pages(s)), HF_HISTORY_BYTES_MAX);
+    }
+    end(s);
+    expect_history(s, oldest, false, false);
+    expect_history(s, older, true, false);
+    expect_history(s, recent, true, true);
+    hf_store_close(s);
 }
 END_TEST
 
@@ -1220,6 +1372,8 @@ Suite *suite_pages(void)
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_add_loop_test(seeded, test_random_changes_match_the_model, 0, 2);
     tcase_add_loop_test(seeded, test_random_changes_of_several_databases_match_the_model, 0, 2);
+    tcase_add_loop_test(tc, test_recent_changes_match_the_model, 0, 3);
+    tcase_add_test(tc, test_recent_changes_are_bounded_and_databases_have_shares);
     tcase_add_test(tc, test_differences_have_only_the_changed_bytes);
     tcase_add_loop_test(tc, test_a_change_of_other_pages_does_nothing_and_a_wrong_one_poisons, 0, 4);
     tcase_add_test(tc, test_a_series_must_be_consecutive_and_expires);
