@@ -6,13 +6,6 @@
 
 #include <sqlite3.h>
 
-#define N_ARGS 16
-#define DECLARATION                                                                                                    \
-    "CREATE TABLE x(words, arg1 HIDDEN, arg2 HIDDEN, arg3 HIDDEN, arg4 HIDDEN, arg5 HIDDEN, arg6 HIDDEN, "             \
-    "arg7 HIDDEN, arg8 HIDDEN, arg9 HIDDEN, arg10 HIDDEN, arg11 HIDDEN, arg12 HIDDEN, arg13 HIDDEN, arg14 HIDDEN, "    \
-    "arg15 HIDDEN, arg16 HIDDEN)"
-#define WORDS_MAX (1u << 20)
-
 struct mark {
     size_t len, events_len;
     uint32_t n;
@@ -45,7 +38,8 @@ static int on_connect(sqlite3 *db, void *data, int argc, const char *const *argv
 {
     struct table *t;
     /* A client's schema could declare a second table of this module, which would share the rows. */
-    int rc = sqlite3_stricmp(argv[2], COMMANDS_TABLE) == 0 ? sqlite3_declare_vtab(db, DECLARATION) : SQLITE_ERROR;
+    int rc =
+        sqlite3_stricmp(argv[2], COMMANDS_TABLE) == 0 ? sqlite3_declare_vtab(db, COMMANDS_DECLARATION) : SQLITE_ERROR;
 
     (void)argc, (void)error;
     if (rc == SQLITE_OK) /* allows it in triggers; the rights of the statement's user apply to each command */
@@ -130,35 +124,25 @@ static int put_word(struct hf_buf *words, sqlite3_value *value)
     return SQLITE_OK;
 }
 
-/* Older versions of SQLite end a JSON string at an escaped zero byte. */
-static bool has_zero_byte(const char *json)
-{
-    for (json = strchr(json, '\\'); json != NULL && json[1] != '\0'; json = strchr(json + 2, '\\'))
-        if (strncmp(json + 1, "u0000", 5) == 0)
-            return true;
-    return false;
-}
-
 static int put_array(struct table *t, sqlite3_value *array, struct hf_buf *words, size_t *n)
 {
     sqlite3 *db = t->commands->db;
     const char *json = sqlite3_value_type(array) == SQLITE_TEXT ? (const char *)sqlite3_value_text(array) : NULL;
+    const char *problem = hf_sql_words_problem(json);
     int rc = SQLITE_OK;
 
-    if (json == NULL || json[strspn(json, " \t\r\n")] != '[')
-        return fail_str(t, SQLITE_ERROR, "words must be a JSON array, such as json_array('SET', 'key', 'value')");
-    if (has_zero_byte(json))
-        return fail_str(t, SQLITE_ERROR, "a word with a zero byte must be passed in a column from arg1 to arg16");
+    if (problem != NULL)
+        return fail_str(t, SQLITE_ERROR, problem);
     if (t->split == NULL)
-        rc = sqlite3_prepare_v3(db, "SELECT value FROM json_each(?)", -1, SQLITE_PREPARE_PERSISTENT, &t->split, NULL);
+        rc = sqlite3_prepare_v3(db, COMMANDS_SPLIT, -1, SQLITE_PREPARE_PERSISTENT, &t->split, NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_bind_text(t->split, 1, json, -1, SQLITE_STATIC);
-    while (rc == SQLITE_OK && *n <= WORDS_MAX && (rc = sqlite3_step(t->split)) == SQLITE_ROW) {
+    while (rc == SQLITE_OK && *n <= COMMANDS_WORDS_MAX && (rc = sqlite3_step(t->split)) == SQLITE_ROW) {
         rc = put_word(words, sqlite3_column_value(t->split, 0));
         ++*n;
     }
-    if (*n > WORDS_MAX)
-        rc = fail_str(t, SQLITE_TOOBIG, "a command has more than 1048576 words");
+    if (*n > COMMANDS_WORDS_MAX)
+        rc = fail_str(t, SQLITE_TOOBIG, COMMANDS_TOO_MANY_WORDS);
     else if (rc != SQLITE_DONE)
         rc = fail_str(t, rc, rc == SQLITE_NOMEM || rc == SQLITE_TOOBIG ? sqlite3_errstr(rc) : sqlite3_errmsg(db));
     sqlite3_reset(t->split);
@@ -179,8 +163,7 @@ static int put_row(struct commands *c, struct hf_reader *in, size_t n, struct hf
     if (in->failed || !c->caller->command(c->caller->data, words, n, &c->rows, error)) {
         rc = SQLITE_ERROR;
     } else if (c->n_committed + c->n_rows >= COMMANDS_MAX || c->committed.len + c->rows.len > COMMANDS_BYTES_MAX) {
-        hf_buf_printf(error, "a transaction may have at most %u commands and %u bytes of them; split the work",
-                      COMMANDS_MAX, COMMANDS_BYTES_MAX);
+        hf_buf_printf(error, COMMANDS_TOO_MANY, COMMANDS_MAX, COMMANDS_BYTES_MAX);
         rc = SQLITE_TOOBIG;
     }
     if (rc == SQLITE_OK)
@@ -214,7 +197,7 @@ static int on_update(sqlite3_vtab *vtab, int argc, sqlite3_value **argv, sqlite3
     int rc;
 
     *rowid = sqlite3_last_insert_rowid(t->commands->db);
-    if (argc != 3 + N_ARGS || caller->command == NULL)
+    if (argc != 3 + COMMANDS_ARGS || caller->command == NULL)
         return fail_str(t, SQLITE_READONLY, "commands cannot be run here");
     while (argc > 3 && sqlite3_value_type(argv[argc - 1]) == SQLITE_NULL)
         argc--;
@@ -367,7 +350,7 @@ int commands_add_rows(struct commands *c, struct hf_slice rows, struct hf_buf *e
     while (rc == SQLITE_OK && hf_reader_left(&in) != 0) {
         uint32_t n = hf_read_u32(&in);
 
-        in.failed |= n == 0 || n > WORDS_MAX + N_ARGS || c->caller->command == NULL;
+        in.failed |= n == 0 || n > COMMANDS_WORDS_MAX + COMMANDS_ARGS || c->caller->command == NULL;
         rc = in.failed ? SQLITE_ERROR : put_row(c, &in, n, error);
     }
     if (in.failed)

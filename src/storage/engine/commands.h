@@ -1,17 +1,12 @@
 /* commands.h: the virtual table hf_commands. Each inserted row is a command on keys, streams or topics that is applied
- * together with the transaction. The rows follow savepoints and failed statements like those of any table.
- *
- * The column `words` is a JSON array. The hidden columns arg1 to arg16 are further words, and may be blobs. */
+ * together with the transaction. The rows follow savepoints and failed statements like those of any table. */
 #ifndef HF_ENGINE_COMMANDS_H
 #define HF_ENGINE_COMMANDS_H
 
+#include "base/sql_commands.h"
 #include "engine/engine.h"
 
-#define COMMANDS_TABLE "hf_commands"
-/* Limits of one change. The state thread of every node runs its commands without a pause. */
-#define COMMANDS_MAX             100000u
-#define COMMANDS_BYTES_MAX       (128u << 20)
-#define COMMANDS_EVENT_BYTES_MAX (8u << 20)
+#define COMMANDS_EVENT_BYTES_MAX (8u << 20) /* of one change */
 
 struct sqlite3;
 struct commands;
