@@ -8,7 +8,7 @@ _holdfast_subcommands() { "$1" --help 2>/dev/null | sed -n '/^$/,/^$/s/^  \([a-z
 _holdfast() {
     local program=$1 word=$2 before=$3 i subcommand='' known
     case $before in
-        --*file | --config | --check | --cacert | --cert | --key | --out | --dir | --tmp)
+        --*file | --config | --check | --cacert | --cert | --key | --out | --dir | --tmp | --links)
             compopt -o default
             return
             ;;
@@ -21,6 +21,10 @@ _holdfast() {
                 break
             fi
         done
+        if [ "$subcommand" = exec ] && [[ $before == -- || ($before == exec && $word != -*) ]]; then
+            COMPREPLY=($(compgen -c -- "$word"))
+            return
+        fi
         if [ -z "$subcommand" ] && [ "${word#-}" = "$word" ]; then
             COMPREPLY=($(compgen -W "$known" -- "$word"))
             return

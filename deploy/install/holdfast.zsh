@@ -12,6 +12,10 @@ if [[ ${program:t} == holdfast ]]; then
             break
         fi
     done
+    if [[ $subcommand == exec && $words[CURRENT-1] == (--|exec) && $words[CURRENT] != -* ]]; then
+        _command_names -e
+        return
+    fi
     if [[ -z $subcommand && $words[CURRENT] != -* ]]; then
         _describe -t commands subcommand subcommands
         return

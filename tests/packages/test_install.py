@@ -20,7 +20,8 @@ from harness import CLEAN, Skip, run_tests  # noqa: E402
 BUILD = next((word.removeprefix("--build=") for word in sys.argv if word.startswith("--build=")), None)
 # What each option brings, below the prefix.
 PARTS = {
-    None: ["bin/holdfast", "bin/holdfastd", "include/holdfast/errors.h"],
+    None: ["bin/holdfast", "bin/holdfastd", "include/holdfast/errors.h", "include/holdfast/sqlite.h",
+           "lib/libholdfast-sqlite.a", "lib/libholdfast-sqlite.so"],
     "jepsen": ["bin/holdfast-jepsen", "lib/holdfast/libholdfast_clock.so", "lib/holdfast/libholdfast_disk.so",
                "lib/holdfast/libholdfast_undo.so"],
     "systemd": ["lib/systemd/system/holdfast.service", "lib/sysusers.d/holdfast.conf"],
@@ -116,6 +117,13 @@ def test_parts_can_be_left_out():
     run("meson", "configure", "build", *(f"-D{option}=true" for option in options), cwd=here.source)
 
 
+def test_exec_finds_the_extension():
+    """Also in a tree that is not at its prefix."""
+    here = installation()
+    found = run(here.path("bin/holdfast"), "exec", "--no-check", "printenv", "LD_PRELOAD")
+    assert found.strip() == os.path.realpath(here.path("lib/libholdfast-sqlite.so")), found
+
+
 def test_service():
     """The unit starts the program that was installed, as the user that sysusers.d makes."""
     here = installation()
@@ -193,6 +201,7 @@ def test_completion_in_zsh():
     here = installation()
     assert complete_in_zsh(here, "holdfast sta") == "holdfast status"
     assert complete_in_zsh(here, "holdfast --json backup --sta") == "holdfast --json backup --stale"
+    assert complete_in_zsh(here, "holdfast exec -- printen") == "holdfast exec -- printenv"
     assert complete_in_zsh(here, "holdfastd --peer-li") == "holdfastd --peer-listen"
 
 
@@ -203,6 +212,8 @@ def test_completion():
     assert complete(here, "holdfast", "sta")[:-1] == ["status"]
     assert "--stale" in complete(here, "holdfast", "backup", "--st")
     assert "--stale" not in complete(here, "holdfast", "status", "--st")
+    assert "--links" in complete(here, "holdfast", "exec", "--l")
+    assert "printenv" in complete(here, "holdfast", "exec", "--", "printen")
     assert "--peer-listen" in complete(here, "holdfastd", "--peer-l")
     assert "--workload" in complete(here, "holdfast-jepsen", "--w")
     assert "<-o default>" in complete(here, "holdfast", "backup", "--out", "")

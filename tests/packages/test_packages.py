@@ -115,7 +115,7 @@ class Release:
                 os.makedirs(os.path.join(ready, "srv", version))
                 for path in paths:
                     shutil.copy(path, os.path.join(ready, "srv", version))
-            inside(ready, f"apt-get install -q -y --download-only /srv/{self.version}/*.deb")
+            inside(ready, f"apt-get install -q -y --download-only /srv/{self.version}/*.deb sqlite3")
             roots = []
             for _ in range(n):
                 root = stack.enter_context(layer(plain))
@@ -132,7 +132,7 @@ class Release:
 def test_builds(release):
     """dpkg-buildpackage makes the packages, and lintian has nothing to say about them."""
     files = release.build()
-    assert len(files[release.version]) == 2, files
+    assert len(files[release.version]) == 4, files
     assert not release.complaints.strip(), release.complaints
 
 
@@ -210,6 +210,25 @@ def test_fault_harness(release):
         m.run(f"apt install /srv/{release.version}/*.deb")
         verdict = m.run("cd /tmp; holdfast-jepsen --time 5 --rate 100 --faults kill,clock,disk --relay", 200)
         assert re.search(r"\bvalid\b", verdict.splitlines()[-1]), verdict
+
+
+def test_machine_of_an_application(release):
+    """The extension and the tool work without the server. Their packages and the server's can share a machine."""
+    with release.machines(2) as (node, app):
+        node.run("printf 'listen 0.0.0.0:7379\\nadvertise 10.0.0.1:7379\\nrequirepass secret\\n' >/etc/holdfast.conf")
+        release.install(node)
+        for m in node, app:
+            m.run(f"set -e; cd /srv/{release.version}; " + page("An application's machine")[0])
+        node.run("systemctl is-active holdfast && until holdfast database create shop; do sleep 0.1; done", 30)
+        app.run("! command -v holdfastd && ! id holdfast && test -e /usr/include/holdfast/sqlite.h")
+        app.run("apt-get install -y sqlite3")
+        login = "set -e; cd /tmp; export HOLDFAST_SERVER=10.0.0.1:7379 HOLDFAST_PASSWORD=secret HOLDFAST_LINKS=/tmp;"
+        app.run(f"{login} holdfast database link shop shop.db; "
+                "holdfast exec sqlite3 shop.db 'CREATE TABLE t AS SELECT 7'")
+        rows = app.run(f"{login} sqlite3 :memory: '.load libholdfast-sqlite' '.open shop.db' 'SELECT * FROM t'")
+        assert rows.strip() == "7", rows
+        release.install(app)
+        app.wait_for_write("beside")
 
 
 class Cluster:
