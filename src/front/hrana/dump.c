@@ -22,6 +22,7 @@
 #define PAGE_ROWS_MAX   16384u
 #define PAGE_GROWTH_MAX 8u
 #define COLUMNS_MAX     2000u /* of a query */
+#define ROWS_A_PAGE_MAX 1000u /* of the database file; a row takes at least 6 bytes */
 
 /* In the order of the dump, except that virtual tables are among the tables. */
 enum object_kind { VIRTUAL_TABLE, TABLE, SEQUENCES, STATISTICS, INDEX_OR_VIEW, TRIGGER };
@@ -57,7 +58,8 @@ struct dump {
     dump_stage *next;
     struct hf_buf *out;
     bool has_output, has_virtual_table;
-    struct hf_buf sql; /* of the next step */
+    uint64_t rows_left; /* a malformed table can return its rows without end */
+    struct hf_buf sql;  /* of the next step */
 
     struct hf_buf schema;     /* the first reply */
     struct hf_reader objects; /* those that remain */
@@ -201,6 +203,12 @@ static void on_page(struct dump *d)
     d->page = next_result(&d->steps);
     d->row = 0;
     d->next = print_row;
+    if (d->page.row_count <= d->rows_left) {
+        d->rows_left -= d->page.row_count;
+        return;
+    }
+    put(&d->base.error, "SQLITE_CORRUPT the database is malformed: a table repeats its rows");
+    d->next = close_stream;
 }
 
 /* A table whose key cannot be selected is read with OFFSET, which is slow. */
@@ -471,12 +479,15 @@ static void print_beginning(struct dump *d)
 /* Checks the permission for each table, so that a refusal precedes the output. */
 static void on_schema(struct dump *d)
 {
+    struct hf_step_result size;
     struct object o;
 
     d->schema = d->reply;
     d->reply = (struct hf_buf){0};
     (void)next_result(&d->steps);
     d->objects = next_result(&d->steps).rows;
+    size = next_result(&d->steps);
+    d->rows_left = (uint64_t)hf_sql_value_read(&size.rows).integer * ROWS_A_PAGE_MAX;
     d->pragmas = d->steps;
     for (struct hf_reader objects = d->objects; next_object(&objects, &o);) {
         if (o.kind != TABLE)
@@ -496,6 +507,7 @@ struct hf_hrana_dump *hf_hrana_dump_new(void)
 
     add_statement(d, "BEGIN TRANSACTION READONLY", hf_slice(NULL, 0), "");
     add_statement(d, list_objects, hf_slice(NULL, 0), "");
+    add_statement(d, "PRAGMA page_count", hf_slice(NULL, 0), "");
     for (size_t i = 0; i < sizeof pragmas / sizeof pragmas[0]; i++)
         add_statement(d, "PRAGMA ", hf_slice_str(pragmas[i]), "");
     ask(d, on_schema);

@@ -7,9 +7,10 @@
 
 #include <stdlib.h>
 
-#define LEAVES_IN_ALL 8192u /* sampled, unless there are very many trees */
-#define LEAVES_MIN    4u    /* of one tree */
-#define LEAVES_MAX    1024u
+#define LEAVES_IN_ALL   8192u /* sampled, unless there are very many trees */
+#define LEAVES_MIN      4u    /* of one tree */
+#define LEAVES_MAX      1024u
+#define NAMES_BYTES_MAX (16u << 20) /* a malformed schema can repeat its rows */
 
 struct walk {
     const struct hf_btree_source *source;
@@ -75,7 +76,7 @@ static void add_root(struct walk *w, const struct btree_page *p, uint32_t i)
     struct schema_row row;
     uint32_t root = 0;
 
-    if (!btree_cell(p, i, &cell) || !btree_schema_row(p, &cell, &row) ||
+    if (w->roots.len > NAMES_BYTES_MAX || !btree_cell(p, i, &cell) || !btree_schema_row(p, &cell, &row) ||
         row.root_at + row.root_bytes > cell.local_bytes)
         return;
     for (size_t k = 0; k < row.root_bytes; k++)
@@ -94,7 +95,7 @@ static void find_roots(struct walk *w, uint32_t number, uint32_t depth, uint64_t
 
     if (depth == BTREE_DEPTH_MAX || !read_page(w, number, bytes, &p) || !p.is_table)
         return;
-    if (depth == 0)
+    if (depth == 0 && load_number(bytes + FREE_COUNT_OFFSET) < w->source->n_pages)
         *free_bytes = (uint64_t)load_number(bytes + FREE_COUNT_OFFSET) * HF_PAGE_SIZE;
     for (uint32_t i = 0; p.last_child_at != 0 && i <= p.n_cells; i++)
         find_roots(w, child_at(&p, i), depth + 1, free_bytes);

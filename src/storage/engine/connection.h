@@ -83,6 +83,8 @@ bool connection_must_stop(struct hf_engine *e);
 bool connection_must_end_work(struct hf_engine *e);
 /* Either of these, as the callback of preempt_run. */
 bool connection_is_overdue(void *engine);
+/* For work that reads the whole database: far more than a well-formed one needs. */
+uint64_t connection_scan_deadline(const struct hf_engine *e);
 /* The name of a primary result code, such as "SQLITE_FULL". */
 const char *connection_code_name(int rc);
 

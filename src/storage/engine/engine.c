@@ -6,6 +6,7 @@
 #include "engine/commands.h"
 #include "engine/connection.h"
 #include "engine/guard_internal.h"
+#include "engine/objects.h"
 #include "engine/preempt.h"
 #include "engine/schema.h"
 #include "engine/triggers.h"
@@ -17,6 +18,9 @@
 /* The engine's own work lasts beyond a request, so it is not canceled before this time, which it has in addition to
  * that of a statement. */
 #define WORK_GRACE_MS 1000u
+/* A check or rebuild of indexes has this time in addition to that of a statement. */
+#define SCAN_MS        60000u
+#define SCAN_MS_A_PAGE 20u
 
 /* With secure_delete, which is on in Debian's build, DROP TABLE would put all of the table's pages into the log. */
 #define SETTINGS        "PRAGMA secure_delete=OFF; PRAGMA temp_store=FILE; PRAGMA threads=0;"
@@ -50,6 +54,13 @@ bool connection_must_end_work(struct hf_engine *e)
     if (!connection_must_stop(e) && now_ms - e->work_began_ms - WORK_GRACE_MS >= e->caller.limits.statement_ms)
         e->interruption = INTERRUPTED_BY_TIME;
     return e->interruption != NOT_INTERRUPTED;
+}
+
+uint64_t connection_scan_deadline(const struct hf_engine *e)
+{
+    uint64_t now_ms = e->config.monotonic_ms != NULL ? e->config.monotonic_ms(e->config.data) : 0;
+
+    return now_ms + e->caller.limits.statement_ms + SCAN_MS + (uint64_t)overlay_size(&e->overlay) * SCAN_MS_A_PAGE;
 }
 
 bool connection_is_overdue(void *engine)
@@ -244,6 +255,11 @@ static int parse_within_limits(struct hf_engine *e)
     struct parsing parsing = {e->db, SQLITE_INTERRUPT};
     struct hf_guard_memory memory;
 
+    if (objects_are_malformed(&e->overlay)) {
+        e->vfs.message = "the schema of the database is malformed; restore, replace or drop the database";
+        e->vfs.lacks_space = false;
+        return e->vfs.error = SQLITE_CORRUPT;
+    }
     e->has_begun_commit = false;
     guard_memory_begin(&memory, limit > least ? limit : least);
     if (!preempt_run(parse_schema, &parsing, connection_is_overdue, e))

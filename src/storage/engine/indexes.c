@@ -9,6 +9,7 @@
 
 #include "engine/connection.h"
 #include "engine/guard.h"
+#include "engine/preempt.h"
 #include "store/page_set.h"
 
 #include <stdio.h>
@@ -78,8 +79,8 @@ static int ensure_connection(struct hf_engine *e)
     return e->db == NULL ? connection_enter(e) : SQLITE_OK;
 }
 
-/* The work has the memory of a statement, but no time limit. */
-static void begin_work(struct hf_engine *e)
+/* The work has the memory of a statement, but more time. */
+static void begin_work(struct hf_engine *e, uint64_t deadline_ms)
 {
     static const struct hf_sql_rights all;
 
@@ -87,7 +88,8 @@ static void begin_work(struct hf_engine *e)
     hf_guard_trust(e->guard);
     e->vfs.message = NULL;
     e->interruption = NOT_INTERRUPTED;
-    e->deadline_ms = NO_DEADLINE;
+    e->deadline_ms = deadline_ms;
+    e->has_begun_commit = false;
     e->is_timed = true;
     e->heap.budget = &e->budget;
 }
@@ -95,11 +97,14 @@ static void begin_work(struct hf_engine *e)
 static void end_work(struct hf_engine *e, const struct computed_table *t, int rc)
 {
     struct indexes *x = &e->indexes;
-    const char *cause;
+    const char *cause = NULL;
 
     e->is_timed = false;
     e->heap.budget = NULL;
-    (void)hf_guard_end(e->guard, rc, &cause);
+    if (e->db != NULL)
+        (void)hf_guard_end(e->guard, rc, &cause);
+    if (e->db == NULL || e->interruption == INTERRUPTED_BY_TIME)
+        cause = "it takes too long; the database may be malformed";
     budget_end_statement(&e->budget, UINT64_MAX);
     if (cause == NULL)
         cause = e->vfs.message != NULL ? e->vfs.message : sqlite3_errmsg(e->db);
@@ -112,14 +117,48 @@ static void end_work(struct hf_engine *e, const struct computed_table *t, int rc
         snprintf(x->report.fault, sizeof x->report.fault,
                  "rows of the table %.100s have become equal in a unique index; delete or change them", t->name);
     x->flags |= (t->has_duplicates ? HF_COMPUTED_DUPLICATES : 0u) | (t->has_outdated ? HF_COMPUTED_OUTDATED : 0u);
-    if (rc != SQLITE_OK || e->vfs.has_relocated)
+    if (rc != SQLITE_OK || e->vfs.has_relocated || connection_is_stuck(e))
         connection_end(e);
+}
+
+struct work {
+    struct hf_engine *e;
+    struct computed_table *t;
+    bool compares, finds_outdated;
+    int rc;
+};
+
+static void examine(void *data)
+{
+    struct work *w = data;
+    int rc = w->compares ? reindex_verify(w->e, w->t) : SQLITE_OK;
+
+    w->e->has_begun_commit = false;
+    if (rc == SQLITE_OK && w->finds_outdated)
+        reindex_find_outdated(w->e, w->t);
+    w->rc = rc;
+}
+
+/* A client can declare an index without ever computing it, so one expression can take any time. */
+static int run_work(struct work w, uint64_t deadline_ms)
+{
+    begin_work(w.e, deadline_ms);
+    w.rc = SQLITE_INTERRUPT;
+    if (!preempt_run(examine, &w, connection_is_overdue, w.e))
+        connection_abandon(w.e);
+    if (w.rc != SQLITE_OK && w.finds_outdated) {
+        w.t->has_outdated = w.t->outdated_sql.len != 0;
+        hf_buf_free(&w.t->outdated_rows);
+    }
+    end_work(w.e, w.t, w.rc);
+    return w.rc;
 }
 
 static void survey(struct hf_engine *e, bool compares)
 {
     struct indexes *x = &e->indexes;
     int rc = list(e, 0, false);
+    uint64_t deadline_ms = connection_scan_deadline(e);
 
     x->is_verified = x->has_failed = x->may_be_solved = false;
     x->flags = 0;
@@ -127,13 +166,7 @@ static void survey(struct hf_engine *e, bool compares)
     x->report.fault[0] = '\0';
     choose_record(e);
     for (struct computed_table *t = x->tables; t != NULL && rc == SQLITE_OK; t = t->next) {
-        begin_work(e);
-        rc = compares ? reindex_verify(e, t) : SQLITE_OK;
-        if (rc == SQLITE_OK)
-            reindex_find_outdated(e, t);
-        else
-            t->has_outdated = t->outdated_sql.len != 0;
-        end_work(e, t, rc);
+        rc = run_work((struct work){e, t, .compares = compares, .finds_outdated = true}, deadline_ms);
         x->report.n_verified += compares && t->indexes.len != 0;
         x->has_failed |= rc != SQLITE_OK;
         if (rc != SQLITE_OK)
@@ -338,9 +371,7 @@ static int verify_suspects(struct hf_engine *e)
         t->is_suspect = false;
         if (!is_suspect || t->roots.len == 0 || page_set_has(&x->barred, hf_load_u32(t->roots.data)))
             continue;
-        begin_work(e);
-        rc = reindex_verify(e, t);
-        end_work(e, t, rc);
+        rc = run_work((struct work){e, t, .compares = true}, connection_scan_deadline(e));
         if (rc == SQLITE_OK)
             rc = ensure_connection(e);
         x->may_be_solved = true;

@@ -16,6 +16,7 @@ struct walk {
     struct hf_buf *numbers; /* may be NULL */
     struct hf_buf *rows;    /* (u64 rowid, bytes payload)*; may be NULL */
     size_t n_rows;
+    int64_t last_rowid;
     int err; /* the first */
 };
 
@@ -61,7 +62,8 @@ static void walk_row(struct walk *w, const struct btree_page *p, const struct bt
         hf_buf_put_u64(w->rows, cell->rowid);
         hf_buf_put_u32(w->rows, (uint32_t)cell->local_bytes + left);
     }
-    w->n_rows++;
+    (void)expect(w, w->n_rows++ == 0 || (int64_t)cell->rowid > w->last_rowid);
+    w->last_rowid = (int64_t)cell->rowid;
     keep(w, p->bytes + cell->payload_at, cell->local_bytes);
     for (; left != 0 && visit(w, number, page); number = load_number(page)) {
         uint32_t n = left < OVERFLOW_BYTES ? left : OVERFLOW_BYTES;
@@ -105,6 +107,15 @@ int objects_list_pages(struct overlay *o, struct hf_buf *numbers)
     numbers->len = 0;
     walk_schema(&w);
     return w.err;
+}
+
+bool objects_are_malformed(struct overlay *o)
+{
+    struct walk w = {.o = o};
+
+    walk_schema(&w);
+    o->source_err = 0;
+    return w.err == HF_E_INVALID;
 }
 
 /* ---- rows -------------------------------------------------------------------------------------------- */

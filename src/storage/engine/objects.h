@@ -26,6 +26,9 @@ struct objects {
 
 /* Replaces `numbers` with the u32 numbers of the pages that hold the schema of the base. */
 HF_MUST_CHECK int objects_list_pages(struct overlay *o, struct hf_buf *numbers);
+/* Reports whether the current tree of the schema is malformed, for example because it repeats pages or rows. An error
+ * of the source does not count. */
+bool objects_are_malformed(struct overlay *o);
 /* Reads the schema of the base or of the current state. Returns HF_E_LIMIT if it is too large. After an error, *out is
  * empty. */
 HF_MUST_CHECK int objects_read(struct overlay *o, bool is_base, struct objects *out);

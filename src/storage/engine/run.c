@@ -311,6 +311,12 @@ static int put_check_row(struct run *r, const struct statement *s)
     return rc == SQLITE_OK && matches ? put_row(r, s->stmt) : rc;
 }
 
+/* The check would go on to read the rows of that tree, which may be endless. */
+static bool reports_malformed_tree(sqlite3_stmt *check)
+{
+    return hf_has_prefix_str(text_or_empty((const char *)sqlite3_column_text(check, 0)), "*** in database");
+}
+
 static int step_to_end(struct run *r, struct statement *s)
 {
     bool has_columns = s->step->kind == HF_STEP_EXECUTE, has_rows = has_columns && !s->step->omits_rows;
@@ -325,7 +331,7 @@ static int step_to_end(struct run *r, struct statement *s)
             s->n_rows++;
         }
         if (put == SQLITE_OK)
-            rc = sqlite3_step(s->stmt);
+            rc = s->checked_table.len != 0 && reports_malformed_tree(s->stmt) ? SQLITE_DONE : sqlite3_step(s->stmt);
     }
     if (put != SQLITE_OK && (s->flags & HF_RESULT_READONLY) == 0) {
         if (rc == SQLITE_DONE) { /* it has taken effect, so it must succeed, without its columns */
@@ -483,7 +489,7 @@ static void run_guarded(struct run *r, struct statement *s)
     e->vfs.message = NULL;
     find_checked_table(s);
     if (s->checked_table.len != 0 && e->caller.may_check)
-        e->deadline_ms = NO_DEADLINE;
+        e->deadline_ms = connection_scan_deadline(e);
     else if (e->config.monotonic_ms != NULL)
         e->deadline_ms = e->config.monotonic_ms(e->config.data) + e->caller.limits.statement_ms;
     e->has_called_interrupt = e->has_begun_commit = false;

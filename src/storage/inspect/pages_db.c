@@ -28,6 +28,8 @@ static void connect_to(struct hf_pages_db *db, const char *uri, const char *firs
     if (db->status == SQLITE_OK)
         db->status = sqlite3_busy_timeout(db->db, BUSY_MS);
     if (db->status == SQLITE_OK)
+        db->status = sqlite3_exec(db->db, "PRAGMA cell_size_check = ON", NULL, NULL, NULL);
+    if (db->status == SQLITE_OK)
         db->status = sqlite3_exec(db->db, first_sql, NULL, NULL, NULL);
 }
 

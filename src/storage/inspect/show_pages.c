@@ -6,11 +6,20 @@
 
 #include <stdio.h>
 
+/* ATTACH reads the schema and the statistics, which are endless in some malformed databases. */
+#define ATTACH_INSTRUCTIONS_MAX 50000000
+
 struct show_pages {
     struct pages_vfs vfs;
     struct hf_show *source; /* the same file: the VFS cannot query the connection that calls it */
     struct hf_pages_snapshot *snapshot;
 };
+
+static int interrupt(void *data)
+{
+    (void)data;
+    return 1;
+}
 
 static int attach(struct hf_show *s, struct show_pages *p, char *why, size_t why_size)
 {
@@ -20,7 +29,9 @@ static int attach(struct hf_show *s, struct show_pages *p, char *why, size_t why
     pages_vfs_register(&p->vfs, p->snapshot);
     sql = hf_asprintf("ATTACH '%s' AS tables", p->vfs.uri);
     show_restrict(s, false);
+    sqlite3_progress_handler(s->db, ATTACH_INSTRUCTIONS_MAX, interrupt, NULL);
     rc = sqlite3_exec(s->db, sql, NULL, NULL, NULL);
+    sqlite3_progress_handler(s->db, 0, NULL, NULL);
     hf_free(sql);
     rc = rc == SQLITE_OK ? 0 : show_fail(s, rc, why, why_size);
     show_restrict(s, true);

@@ -77,9 +77,11 @@ void add_alter_tests(Suite *suite);
 void add_budget_tests(Suite *suite);
 void add_command_tests(Suite *suite);
 void add_interrupt_tests(Suite *suite);
-/* They must be the last, because preemption cannot be disabled. */
+/* These two must be the last, because preemption cannot be disabled. */
+void add_malformed_tests(Suite *suite);
 void add_preemption_tests(Suite *suite);
 void add_large_tests(Suite *suite);
+void add_patch_tests(Suite *suite);
 void add_random_tests(Suite *suite);
 void add_reads_tests(Suite *suite);
 void add_temp_tests(Suite *suite);

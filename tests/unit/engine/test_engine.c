@@ -487,10 +487,12 @@ int main(void)
     add_command_tests(suite);
     add_interrupt_tests(suite);
     add_large_tests(suite);
+    add_patch_tests(suite);
     add_random_tests(suite);
     add_reads_tests(suite);
     add_temp_tests(suite);
     add_vacuum_tests(suite);
+    add_malformed_tests(suite);
     add_preemption_tests(suite);
     srunner_run_all(runner, CK_NORMAL);
     failed = srunner_ntests_failed(runner);
