@@ -7,8 +7,9 @@
 
 struct hf_growth_guard {
     void *data;
-    /* The write waits for hf_dispatcher_wake_growing unless this returns true. */
-    bool (*admit)(void *data, uint64_t realm, bool evicts);
+    /* The write waits for hf_dispatcher_wake_growing unless this returns true. With goes_first, the estimates of the
+     * writes in flight do not count. */
+    bool (*admit)(void *data, uint64_t realm, bool evicts, bool goes_first);
     /* In a realm that evicts: an admitted write with this estimate has started, or has ended. */
     void (*count)(void *data, uint64_t realm, uint64_t bytes, bool has_ended);
 };

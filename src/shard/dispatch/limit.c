@@ -95,13 +95,17 @@ static bool add_tenant_growth(void *data, const struct hf_command *row, const st
     return false;
 }
 
-/* A waiting LOCK must not use up the room that the holder's commit needs (R703). */
-static bool changes_only_pages(const struct hf_dispatch_req *req)
+/* Of SQL.PAGES, only COMMIT adds data. It disregards the writes in flight, which may wait for its lock (R703). */
+static bool is_pages(const struct hf_dispatch_req *req)
+{
+    return (req->command->flags & HF_CMD_SQL) && hf_sql_is_pages(&req->args);
+}
+
+static bool has_commands(const struct hf_dispatch_req *req)
 {
     struct hf_sql_pages_request request;
 
-    return (req->command->flags & HF_CMD_SQL) && hf_sql_is_pages(&req->args) &&
-           hf_sql_pages_parse(&req->args, &request) == NULL && request.commands.len == 0;
+    return hf_sql_pages_parse(&req->args, &request) == NULL && request.commands.len != 0;
 }
 
 static __attribute__((noinline)) enum hf_admission admit_tenant(struct hf_dispatcher *d, struct hf_dispatch_req *req)
@@ -113,10 +117,10 @@ static __attribute__((noinline)) enum hf_admission admit_tenant(struct hf_dispat
 
     if (t == NULL || t->limits.max_bytes == 0 || !hf_nested_find(req->command, &req->args, may_grow_tenant, NULL))
         return ADMIT;
-    if (changes_only_pages(req) && hf_sql_pages_kind_of(&req->args) != HF_SQL_PAGES_COMMIT)
+    if (is_pages(req) && hf_sql_pages_kind_of(&req->args) != HF_SQL_PAGES_COMMIT)
         return ADMIT;
     evicts = t->limits.eviction != HF_POLICY_NOEVICTION;
-    if (!guard->admit(guard->data, t->realm, evicts)) {
+    if (!guard->admit(guard->data, t->realm, evicts, is_pages(req))) {
         d->has_waiting_tenants = true;
         return ADMIT_LATER;
     }
@@ -131,13 +135,18 @@ enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_
 {
     bool is_limited = d->admit != NULL && req->context.carrier.realm == 0 && hf_state_limit(d->state)->bytes != 0;
     enum hf_growth growth = is_limited ? hf_command_growth(req->command, &req->args) : HF_GROWTH_NONE;
+    struct hf_growing growing;
 
     req->growing_bytes = 0;
     if (growth == HF_GROWTH_NONE)
         return req->context.carrier.realm != 0 ? admit_tenant(d, req) : ADMIT;
-    if (changes_only_pages(req))
-        return ADMIT;
-    switch (d->admit(d->admit_data, d->growing)) {
+    growing = d->growing;
+    if (is_pages(req)) {
+        if (!has_commands(req))
+            return ADMIT;
+        growing.in_flight = 0;
+    }
+    switch (d->admit(d->admit_data, growing)) {
     case HF_FULLNESS_ROOM:
         (void)hf_nested_find(req->command, &req->args, add_growth, &req->growing_bytes);
         return ADMIT;

@@ -308,7 +308,7 @@ static void start_step(struct account *a)
 
 /* ---- writes -------------------------------------------------------------------------------------- */
 
-static bool admit(void *data, uint64_t realm, bool evicts)
+static bool admit(void *data, uint64_t realm, bool evicts, bool goes_first)
 {
     struct account *a = find(data, realm);
 
@@ -319,7 +319,8 @@ static bool admit(void *data, uint64_t realm, bool evicts)
     a->is_used = evicts;
     if (!a->is_open || !evicts || (a->is_futile && a->bytes > a->gate.limit))
         return a->is_open;
-    return gate_has_room(&a->gate, a->bytes, (struct hf_growing){a->started - a->measured, a->measured});
+    return gate_has_room(&a->gate, a->bytes,
+                         (struct hf_growing){goes_first ? 0 : a->started - a->measured, a->measured});
 }
 
 static void count(void *data, uint64_t realm, uint64_t bytes, bool has_ended)
