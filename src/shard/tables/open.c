@@ -84,9 +84,13 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
 
 const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream)
 {
-    for (unsigned i = 0; i < HF_EXPIRED_MAX && stream->transaction == HF_SQL_OPEN_WRITE; i++)
+    /* The newest first, because the id of a lock can recur. */
+    for (unsigned age = 1; age <= HF_EXPIRED_MAX && stream->transaction == HF_SQL_OPEN_WRITE; age++) {
+        unsigned i = (s->all->n_expired - age) % HF_EXPIRED_MAX;
+
         if (s->all->expired[i].id == stream->id)
             return s->all->expired[i].message;
+    }
     return NULL;
 }
 
