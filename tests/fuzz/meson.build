@@ -34,6 +34,7 @@ fuzz_targets = {
   'kafka': {'deps': [kafka_dep]},
   'peer': {'deps': [peer_dep, sim_world_dep]},
   'listing': {'deps': [object_dep]},
+  'patch': {'deps': [engine_dep]},
   'pattern': {'deps': [group_dep]},
   'pipeline': {'deps': [pipeline_dep]},
   'proxy': {'deps': [propose_doubles_dep, proxy_dep, resp_dep, apply_dep, consensus_dep]},
