@@ -115,12 +115,13 @@ LAYERS = {
         "hrana": "acl client command http pipeline redis tls",
     },
     "programs": {
-        "extension": "",
+        "reach": "",
+        "extension": "reach",
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
                   "members notify object records redis replica script store supervisor trace ui uv acl load tenant",
-        "tool": "acl command config local resp store tls uv",
+        "tool": "acl command config local reach resp store tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
                   "records acl coord pipeline placement script sql store tenant topic transaction types uv",
         "shell": "tool inspect pipeline",
@@ -246,7 +247,7 @@ BANNED = {
 CONFINED = {
     "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": "base uv programs",
     "sleep usleep nanosleep exec": "server extension",
-    "malloc calloc realloc": "extension",  # hf_malloc, which all other code calls, ends the process if it fails
+    "malloc calloc realloc": "extension reach",  # hf_malloc, which other code calls, ends the process if it fails
     "fork": "server dev supervisor",  # the relay of holdfast dev add --delay
     "posix_spawn execlp": "programs",  # holdfast dev starts the nodes of a cluster on one machine
     "printf puts putchar": "programs",

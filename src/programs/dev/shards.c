@@ -62,7 +62,8 @@ bool hf_dev_split(const struct hf_dev *d, uint32_t leader)
 
     if (password && *password)
         setenv("HOLDFAST_PASSWORD", password, 1);
-    unsetenv("HOLDFAST_TLS"); /* it may be meant for another cluster */
+    unsetenv("HOLDFAST_TLS"); /* these may be meant for another cluster */
+    unsetenv("HOLDFAST_USER");
     snprintf(server, sizeof server, "127.0.0.1:%u", hf_dev_port(d, leader, HF_DEV_CLIENT));
     snprintf(shards, sizeof shards, "%u", d->shards);
     printf("rebalancing for %u shards\n", d->shards);

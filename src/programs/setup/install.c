@@ -13,7 +13,7 @@ static const char head[] =
     "set -eu\n"
     "[ \"$(id -u)\" = 0 ] || exec sudo sh \"$0\" \"$@\"\n"
     "cd \"$(dirname \"$0\")\"\n"
-    "unset HOLDFAST_PASSWORD REDISCLI_AUTH HOLDFAST_CACERT HOLDFAST_CERT HOLDFAST_KEY\n"
+    "unset HOLDFAST_USER HOLDFAST_SNI HOLDFAST_PASSWORD REDISCLI_AUTH HOLDFAST_CACERT HOLDFAST_CERT HOLDFAST_KEY\n"
     "settings=" HF_SERVICE_SETTINGS " certificates=" HF_SERVICE_CERTIFICATES " data=" HF_SERVICE_DATA "\n";
 
 static const char functions[] =

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "reach/reach.h"
 #include "tool/info.h"
 #include "tool/tenants.h"
 
@@ -11,9 +12,7 @@
 #include <inttypes.h>
 #include <poll.h>
 
-#define PAUSE_FIRST_MS 50u
-#define PAUSE_MAX_MS   500u
-#define NOTICE_MS      1000u /* a shorter outage is not reported */
+#define NOTICE_MS 1000u /* a shorter outage is not reported */
 
 #define SET_WHY(tool, ...) ((void)snprintf((tool)->client.why, sizeof((tool)->client.why), __VA_ARGS__))
 
@@ -26,13 +25,9 @@ struct hf_slice hf_tool_number(char text[24], int64_t n)
 
 void hf_tool_put_length(struct hf_buf *out, char kind, size_t n)
 {
-    char *at = (char *)hf_buf_reserve(out, 32);
-    size_t len = 1 + hf_format_int64(at + 1, (int64_t)n);
+    char *at = (char *)hf_buf_reserve(out, HF_REACH_LENGTH_BYTES);
 
-    at[0] = kind;
-    at[len] = '\r';
-    at[len + 1] = '\n';
-    out->len += len + 2;
+    out->len += hf_reach_put_length(at, kind, n);
 }
 
 void hf_tool_put_word(struct hf_buf *out, struct hf_slice word)
@@ -131,13 +126,13 @@ static bool check_cluster(struct hf_tool *tool)
     if (info->type == REDIS_REPLY_STRING)
         hf_info_text(info, "raft_cluster_id", id, sizeof id);
     if (hf_tool_is_error(info, NULL) &&
-        (*known || strstr(info->str, HF_TOOL_NEEDS_TLS) || strstr(info->str, HF_TOOL_IS_FULL)))
+        (*known || strstr(info->str, HF_REACH_NEEDS_TLS) || strstr(info->str, HF_REACH_IS_FULL)))
         SET_WHY(tool, "%s: %s", tool->link_server, info->str);
     else if (*known && strcmp(id, known) != 0)
         SET_WHY(tool, "%s is not a node of the same cluster", tool->link_server);
     else
         is_usable = true;
-    if (is_usable && id[strspn(id, "0")] != 0)
+    if (is_usable && hf_reach_is_cluster_id(id))
         memcpy(known, id, sizeof id);
     freeReplyObject(info);
     return is_usable;
@@ -156,11 +151,9 @@ static bool learn_members(struct hf_tool *tool)
         return no_answer(tool);
     for (size_t i = 0; i < hf_tool_count(list); i++) {
         const char *address = hf_tool_text(list->element[i], "client-address");
-        uint32_t k = 0, n = count_servers(tool);
+        uint32_t n = count_servers(tool);
 
-        while (k < n && strcmp(tool->servers[k], address) != 0)
-            k++;
-        if (*address && k == n && n < HF_TOOL_SERVERS_MAX) {
+        if (*address && hf_reach_find_server(tool->servers, n, address) == n && n < HF_TOOL_SERVERS_MAX) {
             snprintf(tool->servers[n], HF_TOOL_SERVER_SIZE, "%s", address);
             tool->client.n_learned++;
         }
@@ -283,20 +276,14 @@ void hf_tool_notice_close(struct hf_tool *tool)
 
 enum hf_tool_outcome hf_tool_classify(struct hf_tool *tool, const redisReply *reply)
 {
-    static const char *const transient[] = {HOLDFAST_UNKNOWN, HOLDFAST_NOLEADER, HOLDFAST_OVERLOADED, "LOADING",
-                                            "TRYAGAIN"};
-
     if (!reply) {
         no_answer(tool);
         return HF_TOOL_MAYBE_EXECUTED;
     }
-    for (size_t i = 0; i < sizeof transient / sizeof transient[0]; i++) {
-        if (hf_tool_is_error(reply, transient[i])) {
-            SET_WHY(tool, "%s: %s", tool->link_server, reply->str);
-            return holdfast_may_have_happened(reply->str) ? HF_TOOL_MAYBE_EXECUTED : HF_TOOL_NOT_EXECUTED;
-        }
-    }
-    return HF_TOOL_ANSWERED;
+    if (!hf_tool_is_error(reply, NULL) || !hf_reach_is_transient(reply->str))
+        return HF_TOOL_ANSWERED;
+    SET_WHY(tool, "%s: %s", tool->link_server, reply->str);
+    return holdfast_may_have_happened(reply->str) ? HF_TOOL_MAYBE_EXECUTED : HF_TOOL_NOT_EXECUTED;
 }
 
 bool hf_tool_pause(struct hf_tool *tool, struct hf_tool_outage *outage)
@@ -313,7 +300,7 @@ bool hf_tool_pause(struct hf_tool *tool, struct hf_tool_outage *outage)
         hf_tool_error("the cluster is unavailable (%s); trying again", c->why);
         outage->is_reported = true;
     }
-    (void)poll(NULL, 0, (int)hf_backoff_next(&outage->backoff, PAUSE_FIRST_MS, PAUSE_MAX_MS));
+    (void)poll(NULL, 0, (int)hf_reach_pause_ms(&outage->backoff));
     return true;
 }
 

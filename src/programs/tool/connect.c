@@ -1,6 +1,6 @@
 /* connect.c: opens connections according to the options, and runs commands on them. See tools.h. */
 #include "base/address.h"
-#include "base/mem.h"
+#include "reach/reach.h"
 #include "tool/secure.h"
 #include "tool/tenants.h"
 #include "tool/tools.h"
@@ -8,14 +8,9 @@
 #include <linux/tcp.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 
-/* A failing server must not delay the search for a working one. */
-#define CONNECT_TIMEOUT_MS 2000u
-/* Enough for the second name server when the first is dead. */
-#define NAME_TIMEOUT_S 6
 /* A node answers PING immediately unless it is paused or hangs. */
 #define ALIVE_TIMEOUT_MS 3000u
 
@@ -28,57 +23,13 @@ static struct timeval timeval_of(uint64_t ms)
     return (struct timeval){.tv_sec = (time_t)(ms / 1000), .tv_usec = (suseconds_t)(ms % 1000 * 1000)};
 }
 
-/* Resolves a name within NAME_TIMEOUT_S. The C library would wait half a minute for the name of a dead node, which
- * delays the use of the others. Returns 0 or an error for gai_strerror. */
-static int look_up(const char *host, struct addrinfo **found)
-{
-    static const struct addrinfo number = {.ai_family = AF_UNSPEC,
-                                           .ai_socktype = SOCK_STREAM,
-                                           .ai_flags = AI_NUMERICHOST},
-                                 any = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    const struct timespec limit = {.tv_sec = NAME_TIMEOUT_S};
-    struct gaicb *ask;
-    int rc;
-
-    if (getaddrinfo(host, NULL, &number, found) == 0)
-        return 0;
-    ask = hf_calloc(1, sizeof *ask);
-    ask->ar_name = hf_strdup(host);
-    ask->ar_request = &any;
-    rc = getaddrinfo_a(GAI_NOWAIT, &ask, 1, NULL);
-    while (rc == 0 && gai_suspend((const struct gaicb *const *)&ask, 1, &limit) == EAI_INTR)
-        continue;
-    while (rc == 0 && gai_cancel(ask) == EAI_NOTCANCELED) {
-        if (gai_error(ask) == EAI_INPROGRESS)
-            return EAI_AGAIN; /* the request is not freed, because the C library still uses it */
-        sched_yield();        /* the result is ready shortly before the C library releases the request */
-    }
-    if (rc == 0)
-        rc = gai_error(ask);
-    *found = ask->ar_result;
-    hf_free((void *)(uintptr_t)ask->ar_name);
-    hf_free(ask);
-    return rc;
-}
-
-/* A long SQL statement and a dead machine are both silent. The kernel detects the latter in about half a minute. */
-static void keep_alive(int fd)
-{
-    const int on = 1, interval_s = 5, probes = 6;
-
-    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof interval_s);
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
-}
-
 /* Tries every address of the name, each with the whole time limit; hiredis tries only one address family, and stops
  * at the first refusal. On failure, returns NULL and fills `why`. */
 static redisContext *connect_to_any(const char *host, int port, struct timeval limit, char *why, size_t why_size)
 {
     struct addrinfo *found = NULL;
     redisContext *link = NULL;
-    int rc = look_up(host, &found);
+    int rc = hf_reach_look_up(host, HF_REACH_NAME_MS, &found);
 
     snprintf(why, why_size, "%s", rc != 0 ? gai_strerror(rc) : "out of memory");
     for (const struct addrinfo *ai = found; rc == 0 && ai != NULL && link == NULL; ai = ai->ai_next) {
@@ -96,7 +47,7 @@ static redisContext *connect_to_any(const char *host, int port, struct timeval l
     if (found != NULL)
         freeaddrinfo(found);
     if (link != NULL)
-        keep_alive(link->fd);
+        hf_reach_keep_alive(link->fd);
     return link;
 }
 
@@ -139,7 +90,7 @@ static bool log_in(const struct hf_tool *tool, redisContext *link, const char *s
     }
     if (reply->type != REDIS_REPLY_ERROR) {
         ok = true;
-    } else if (has_error(reply, "without any password configured")) {
+    } else if (has_error(reply, HF_REACH_NO_PASSWORD)) {
         /* A password is introduced node by node, so a node without one is accepted, as in redis-cli. */
         warn_of_password(server, "has no password yet");
         ok = true;
@@ -147,9 +98,9 @@ static bool log_in(const struct hf_tool *tool, redisContext *link, const char *s
         /* The user did not ask to log in, and may do so in the shell. */
         warn_of_password(server, "refuses the password of " HF_SERVICE_SETTINGS);
         ok = true;
-    } else if (has_error(reply, HF_TOOL_NEEDS_TLS)) {
+    } else if (has_error(reply, HF_REACH_NEEDS_TLS)) {
         snprintf(why, why_size, "%s: " NEEDS_TLS, server);
-    } else if (has_error(reply, HF_TOOL_IS_FULL)) {
+    } else if (has_error(reply, HF_REACH_IS_FULL)) {
         snprintf(why, why_size, "%s refuses the connection: %s", server, reply->str);
     } else {
         snprintf(why, why_size, "%s refuses the password: %s", server, reply->str);
@@ -162,7 +113,7 @@ redisContext *hf_tool_connect_root(const struct hf_tool *tool, const char *serve
                                    size_t why_size)
 {
     char host[HF_TOOL_SERVER_SIZE], reason[512];
-    struct timeval limit = timeval_of(timeout_ms < CONNECT_TIMEOUT_MS ? timeout_ms : CONNECT_TIMEOUT_MS);
+    struct timeval limit = timeval_of(timeout_ms < HF_REACH_CONNECT_MS ? timeout_ms : HF_REACH_CONNECT_MS);
     bool is_unix = server[0] == '/';
     int port;
     redisContext *link;
@@ -239,8 +190,8 @@ bool hf_tool_is_alive(const struct hf_tool *tool, redisContext *link)
     reply = redisCommand(link, "PING");
     if (!reply)
         return false;
-    needs_tls = has_error(reply, HF_TOOL_NEEDS_TLS);
-    is_full = has_error(reply, HF_TOOL_IS_FULL); /* any other error is a sign of life */
+    needs_tls = has_error(reply, HF_REACH_NEEDS_TLS);
+    is_full = has_error(reply, HF_REACH_IS_FULL); /* any other error is a sign of life */
     if (is_full)
         snprintf(link->errstr, sizeof link->errstr, "%s", reply->str);
     freeReplyObject(reply);

@@ -84,15 +84,13 @@ static void open_standard_streams(void)
 int main(int argc, char **argv)
 {
     static char help_option[] = "--help";
-    struct hf_tool tool = {.timeout_ms = HF_TOOL_TIMEOUT_MS, .password = getenv("HOLDFAST_PASSWORD")};
+    struct hf_tool tool = {.timeout_ms = HF_TOOL_TIMEOUT_MS};
     const char *name = NULL;
     int i = 1, code = HF_TOOL_USAGE;
 
     open_standard_streams();
     signal(SIGPIPE, SIG_IGN);
     hf_tool_secure_defaults(&tool);
-    if (!tool.password)
-        tool.password = getenv("REDISCLI_AUTH");
     for (; i < argc && !name; i++) {
         i = hf_options_read(&tool, NULL, argc, argv, i);
         if (i < 0)

@@ -37,7 +37,7 @@ sources = files(
 hiredis_tool_dep = dependency('hiredis')
 edit_dep = dependency('libedit')
 # What every folder of the tool may use. Each adds its library to tool_libs.
-tool_deps = [base_dep, pipeline_dep, rdb_dep, export_dep, uv_dep, local_dep, inspect_dep, datadir_dep, hiredis_tool_dep,
+tool_deps = [base_dep, reach_dep, pipeline_dep, rdb_dep, export_dep, uv_dep, local_dep, inspect_dep, datadir_dep, hiredis_tool_dep,
   edit_dep, zstd_dep, jansson_dep, config_dep, tls_dep, records_dep, batch_dep, apply_dep, archive_dep, object_dep,
   threads_dep]
 tool_main = files('holdfast.c')

@@ -5,6 +5,7 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/util.h"
+#include "reach/reach.h"
 #include "tool/tenants.h"
 
 #include <getopt.h>
@@ -25,13 +26,13 @@ const char hf_tool_options_help[] =
     "      --server /PATH          the same for a node's Unix socket, which never uses TLS\n"
     "  -h HOST, -p PORT            the same for one node; either may be omitted\n"
     "  -a, --password TEXT         password for AUTH (or HOLDFAST_PASSWORD, REDISCLI_AUTH)\n"
-    "      --user NAME, --askpass  user name for AUTH; prompt for the password\n"
+    "      --user NAME, --askpass  user name for AUTH (or HOLDFAST_USER); prompt for the password\n"
     "  -u redis://USER:PASSWORD@HOST:PORT   all of the above as a URI; rediss:// uses TLS\n"
     "      --tenant NAME           as an administrator, work in this tenant; for the subcommands that access data\n"
     "      --tls                   connect with TLS (or HOLDFAST_TLS=yes)\n"
     "      --cacert FILE           trusted CA certificates (or HOLDFAST_CACERT); default: those of the system\n"
     "      --cert FILE, --key FILE client certificate and key (or HOLDFAST_CERT, HOLDFAST_KEY)\n"
-    "      --sni NAME              name to expect in the server's certificate; default: the host\n"
+    "      --sni NAME              name in the server's certificate (or HOLDFAST_SNI); default: the host\n"
     "      --insecure              do not verify the server's certificate\n"
     "      --timeout MS            maximum wait for a reply (30000)\n"
     "      --json                  print JSON\n"
@@ -39,43 +40,15 @@ const char hf_tool_options_help[] =
 
 bool hf_tool_split_server(const char *server, char *host, size_t host_size, int *port)
 {
-    struct hf_slice name = hf_address_host(server);
-
-    *port = hf_address_port(server);
-    return *port > 0 && name.len > 0 && snprintf(host, host_size, "%.*s", (int)name.len, name.ptr) < (int)host_size;
+    return hf_reach_split_server(server, host, host_size, port);
 }
 
-static bool is_server(const char *server)
-{
-    char host[HF_TOOL_SERVER_SIZE];
-    int port;
-
-    return server[0] == '/' || hf_tool_split_server(server, host, sizeof host, &port);
-}
-
-/* Adds the servers of a list with commas or blanks between them. False: said on stderr what is wrong with `origin`. */
 static bool add_servers(struct hf_tool *tool, const char *list, const char *origin)
 {
-    static const char separators[] = ", \t\r\n";
-    uint32_t n_before = tool->n_servers;
+    char why[HF_WHY_BYTES];
 
-    for (const char *p = list + strspn(list, separators); *p; p += strspn(p, separators)) {
-        size_t n = strcspn(p, separators);
-        char *server;
-
-        if (tool->n_servers == HF_TOOL_SERVERS_MAX)
-            return hf_tool_fail(false, "at most %d servers can be specified", HF_TOOL_SERVERS_MAX);
-        server = tool->servers[tool->n_servers];
-        if (n < HF_TOOL_SERVER_SIZE)
-            snprintf(server, HF_TOOL_SERVER_SIZE, "%.*s", (int)n, p);
-        if (n >= HF_TOOL_SERVER_SIZE || !is_server(server))
-            return hf_tool_fail(false, "%s must be HOST:PORT, not '%.*s'", origin, (int)n, p);
-        tool->n_servers++;
-        p += n;
-    }
-    if (tool->n_servers == n_before)
-        hf_tool_error("%s must be HOST:PORT, not '%s'", origin, list);
-    return tool->n_servers > n_before;
+    return hf_reach_add_servers(tool->servers, &tool->n_servers, list, origin, why, sizeof why) ||
+           hf_tool_fail(false, "%s", why);
 }
 
 static bool is_port(const char *text)
@@ -168,7 +141,7 @@ static bool take_host(const struct hf_option *option, char *host)
 {
     if (host[0] == '-' || !host[0])
         hf_tool_error("-h needs %s", option->needs);
-    else if (is_server(host) && !strchr(strchr(host, ':') + 1, ':'))
+    else if (hf_reach_is_server(host) && !strchr(strchr(host, ':') + 1, ':'))
         hf_tool_error("-h takes only a host, not '%s': specify the port with -p", host);
     else
         return true;
@@ -253,7 +226,8 @@ static void add_common_options(struct syntax *s, struct hf_tool *tool)
         {"--key", .text = &tool->key_file},
         {"--sni", .text = &tool->sni},
         {"--insecure", .flag = &tool->is_insecure},
-        {"--timeout", .number = &tool->timeout_ms, .low = 1, .high = 86400000, .flag = &tool->is_timeout_given},
+        {"--timeout", .number = &tool->timeout_ms, .low = 1, .high = HF_REACH_TIMEOUT_MS_MAX,
+         .flag = &tool->is_timeout_given},
         {"--json", .style = HF_TOOL_JSON},
         {0},
     };
@@ -346,18 +320,21 @@ bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int a
 
 void hf_tool_secure_defaults(struct hf_tool *tool)
 {
-    const char *tls = getenv("HOLDFAST_TLS");
+    struct hf_reach_variables v = hf_reach_read_variables();
 
-    tool->is_secure = tls && (strcmp(tls, "yes") == 0 || strcmp(tls, "1") == 0);
-    tool->is_tls_given = tls && *tls;
-    tool->ca_file = getenv("HOLDFAST_CACERT");
-    tool->cert_file = getenv("HOLDFAST_CERT");
-    tool->key_file = getenv("HOLDFAST_KEY");
+    tool->user = v.user;
+    tool->password = v.password;
+    tool->is_secure = hf_reach_is_yes(v.tls);
+    tool->is_tls_given = v.tls != NULL;
+    tool->ca_file = v.ca_file;
+    tool->cert_file = v.cert_file;
+    tool->key_file = v.key_file;
+    tool->sni = v.sni;
 }
 
 bool hf_tool_default_server(struct hf_tool *tool)
 {
-    const char *list = getenv("HOLDFAST_SERVER");
+    const char *list = hf_reach_read_variables().servers;
 
     if (tool->is_asking_password)
         tool->password = getpass("Password: ");
@@ -375,7 +352,7 @@ bool hf_tool_default_server(struct hf_tool *tool)
     }
     if (tool->n_servers > 0)
         return true;
-    if (list && *list)
+    if (list)
         return add_servers(tool, list, "HOLDFAST_SERVER");
     snprintf(tool->servers[tool->n_servers++], HF_TOOL_SERVER_SIZE, "%s", HF_TOOL_SERVER_DEFAULT);
     tool->is_default = true;
