@@ -8,6 +8,7 @@
 #include "dump/dump.h"
 #include "group/group.h"
 #include "local/local.h"
+#include "local/sql_nodes.h"
 #include "placement/placement.h"
 #include "script/cache.h"
 #include "script/script.h"
@@ -116,6 +117,7 @@ void hf_commands_init(void)
         hf_commands_once,         NULL,
     };
 
+    hf_sql_pages_on_nodes(hf_local_sql_nodes);
     hf_command_table_init(rows, internal);
     hf_command_table_allow_tenants(for_tenants);
 }

@@ -215,6 +215,18 @@ static int32_t slot_of_database(const struct hf_args *args)
     return hf_sql_database_slot(args->at[2]);
 }
 
+static void (*on_nodes)(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
+
+void hf_sql_pages_on_nodes(void (*cb)(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out))
+{
+    on_nodes = cb;
+}
+
+static void local_nodes(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    on_nodes(cx, args, out);
+}
+
 #define ROW(name_, arity_, flags_)                                                                                     \
     .name = "sql.pages|" name_, .level = HF_LEVEL_PAGES, .arity = (arity_), .slot = slot_of_database,                  \
     .flags = HF_CMD_SQL | HF_CMD_NO_MULTI | HF_CMD_TENANT | (flags_)
@@ -241,6 +253,13 @@ static const struct hf_command subcommands[] = {
          "database:string version:string numpages:integer numparts:integer differences:string commands:string "
          "session:integer sequence:integer ack:integer",
          "Commits changed pages and commands exactly once, and releases the writer.")},
+    {.name = "sql.pages|nodes",
+     .categories = HF_CATEGORY_DANGEROUS,
+     .arity = 3,
+     .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI | HF_CMD_TENANT,
+     .local = local_nodes,
+     DOC("O(N) with N the number of members", "database:string",
+         "Returns the ID of the cluster, and the addresses of the database's leader and replicas.")},
     HF_ROW_HELP("sql.pages", HF_GROUP_SQL),
     {.name = NULL},
 };

@@ -61,4 +61,8 @@ void hf_sql_pages_put_version(struct hf_pages_version version, struct hf_reply *
 bool hf_sql_pages_reply_version(struct hf_pages_snapshot *snapshot, const struct hf_pages_version *since,
                                 struct hf_reply *out);
 
+struct hf_local_ctx;
+/* Sets the handler of NODES, which needs what only a front knows. Call it before any command runs. */
+void hf_sql_pages_on_nodes(void (*cb)(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out));
+
 #endif
