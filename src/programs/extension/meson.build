@@ -1,18 +1,32 @@
 # The SQLite extension. It runs in other programs, so it is linked with the C library only.
 sources = files(
+  'answer.c',
   'bytes.c',
   'cache.c',
+  'channel.c',
+  'client.c',
+  'cluster.c',
   'commit.c',
+  'decode.c',
+  'dial.c',
   'draft.c',
   'file.c',
   'journal.c',
   'locks.c',
+  'login.c',
+  'pool.c',
   'pragmas.c',
   'prefetch.c',
   'report.c',
+  'request.c',
+  'secure.c',
+  'session.c',
+  'settings.c',
   'snapshot.c',
   'spill.c',
+  'wire.c',
 )
+sources += reach_files + base_plain_files
 extension_options = {
   'include_directories': inc,
   'implicit_include_directories': false,

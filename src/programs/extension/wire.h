@@ -143,8 +143,8 @@ enum hf_wire_result hf_wire_commit(struct hf_wire *w, const struct hf_wire_commi
 
 struct hf_answer; /* see answer.h */
 
-/* Sends `SQL.PAGES subcommand database arguments...`, which must be safe to repeat. */
-enum hf_wire_result hf_wire_ask(struct hf_wire *w, const char *subcommand, const struct hf_slice *arguments, size_t n,
-                                const struct hf_answer **reply);
+/* Sends `SQL.QUERY DATABASE database arguments...`. The handle keeps its snapshot and its lock. */
+enum hf_wire_result hf_wire_query(struct hf_wire *w, const struct hf_slice *arguments, size_t n,
+                                  const struct hf_answer **reply);
 
 #endif
