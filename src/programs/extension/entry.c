@@ -19,16 +19,14 @@ static const char *local_path(const struct host *host, sqlite3 *db)
 static int on_connection(sqlite3 *db, char **error, const sqlite3_api_routines *api)
 {
     const struct host *host = router_host(api);
-    sqlite3_vfs *vfs = NULL;
 
     if (file_of(host, db, "main") != NULL) {
         api->busy_timeout(db, HOLDFAST_SQLITE_BUSY_TIMEOUT_MS);
         return commands_attached(host, db);
     }
-    api->file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
-    if (vfs == NULL || strcmp(vfs->zName, URI_VFS) != 0 || local_path(host, db) == NULL)
+    if (router_check_local(host, db) == SQLITE_OK)
         return SQLITE_OK;
-    *error = api->mprintf("the VFS holdfast needs the URI file:NAME?vfs=holdfast for a name with a dot");
+    *error = api->mprintf("the VFS holdfast opens no local database; the URI must be file:NAME?vfs=holdfast");
     return SQLITE_CANTOPEN;
 }
 

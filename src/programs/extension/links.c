@@ -2,16 +2,21 @@
 #include "extension/links.h"
 
 #include "extension/bytes.h"
+#include "extension/report.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 /* The value of HOLDFAST_LINKS from which `directories` comes. A program may set it after it has loaded SQLite. */
 static char *setting;
 /* Sets of absolute paths. A zero byte precedes and follows each. */
-static struct bytes directories, known, targets;
+static struct bytes directories, known;
+static struct bytes targets; /* of symbolic links in the directories */
+static struct bytes opened;
 
 static bool has_path(const struct bytes *set, const char *path)
 {
@@ -193,10 +198,28 @@ enum link_state links_find(const char *path, char name[HF_LINK_NAME_SIZE])
         state = is_trusted(path) ? LINK_VALID : LINK_OUTSIDE;
     else
         state = has_path(&known, path) ? LINK_LOST : LINK_NONE; /* R733 */
-    if (state == LINK_VALID)
+    if (state == LINK_VALID) {
         add_path(&known, path);
+        add_path(&opened, path);
+    }
     if (!is_complete())
         state = LINK_NO_MEMORY;
     unlock();
     return state;
+}
+
+/* The next process cannot know that the path had a link. */
+__attribute__((destructor)) static void report_lost_links(void)
+{
+    struct stat st;
+
+    if (pthread_mutex_trylock(&mutex) != 0)
+        return;
+    for (const char *path = next_path(&opened, NULL); path != NULL; path = next_path(&opened, path))
+        if (stat(path, &st) == 0 ? st.st_size == 0 : errno == ENOENT)
+            report(NULL, SQLITE_WARNING,
+                   "the link %s was deleted or emptied, which does not change its database. Restore it with `holdfast "
+                   "database link`, or the next run will create a local database",
+                   path);
+    unlock();
 }

@@ -37,7 +37,8 @@ int report(const struct host *host, int code, const char *format, ...)
     for (; line[len] != '\0'; len++)
         if ((unsigned char)line[len] < ' ')
             line[len] = ' ';
-    host->api->log(code, "%s", line);
+    if (host != NULL)
+        host->api->log(code, "%s", line);
     line[len++] = '\n';
     if ((code & 0xff) != SQLITE_BUSY && (quiet == NULL || strcmp(quiet, "1") != 0))
         print(line, len);

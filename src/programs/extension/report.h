@@ -7,7 +7,7 @@
 
 #define REPORT_BYTES 1024
 
-/* Returns `code`. SQLITE_BUSY is an ordinary result, and is not printed. */
+/* Returns `code`. SQLITE_BUSY is an ordinary result, and is not printed. `host` may be NULL. */
 int report(const struct host *host, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 #endif

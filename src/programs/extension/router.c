@@ -12,6 +12,7 @@
 #include "extension/report.h"
 #include "extension/uri.h"
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +29,7 @@ struct router {
 };
 
 static _Atomic(struct router *) routers;
+static _Thread_local bool was_path_absent; /* the last one that the VFS `holdfast` has resolved */
 
 /* A program's own VFS may copy methods of the default one, and call them with itself. It precedes that one in SQLite's
  * list, or has its pAppData. */
@@ -121,12 +123,27 @@ static int on_full_name(sqlite3_vfs *vfs, const char *name, int size, char *out)
     const sqlite3_api_routines *api = host->api;
     bool has_login = api->uri_parameter(name, "user") != NULL || api->uri_parameter(name, "tenant") != NULL;
 
-    if (api->uri_parameter(name, "vfs") == NULL && strpbrk(name, "./?") != NULL)
+    if (api->uri_parameter(name, "vfs") == NULL && strpbrk(name, "./?") != NULL) {
+        was_path_absent = access(name, F_OK) != 0 && errno == ENOENT;
         return on_full_pathname(vfs, name, size, out);
+    }
     if (check_name(host, name) != SQLITE_OK)
         return SQLITE_CANTOPEN;
     /* Without its login, the result would name the database of another tenant. */
     return name_uri(host, MARK_PARSED_URI, name, has_login ? "?vfs=" URI_VFS "&tenant=*" : "?vfs=" URI_VFS, size, out);
+}
+
+int router_check_local(const struct host *host, sqlite3 *db)
+{
+    const char *path = host->api->db_filename(db, "main");
+    sqlite3_vfs *vfs = NULL;
+
+    host->api->file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
+    if (vfs == NULL || vfs->xFullPathname != on_full_name)
+        return SQLITE_OK;
+    if (path != NULL && *path != '\0' && was_path_absent)
+        unlink(path); /* SQLite has just created it */
+    return SQLITE_CANTOPEN;
 }
 
 /* ---- files --------------------------------------------------------------------------------------- */

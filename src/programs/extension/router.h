@@ -9,5 +9,7 @@
 int router_install(const sqlite3_api_routines *api);
 /* Returns NULL unless this instance has registered them. */
 const struct host *router_host(const sqlite3_api_routines *api);
+/* For a new connection whose main database is local: returns an error if it has asked for the VFS `holdfast`. */
+int router_check_local(const struct host *host, sqlite3 *db);
 
 #endif
