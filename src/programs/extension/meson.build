@@ -6,12 +6,16 @@ sources = files(
   'channel.c',
   'client.c',
   'cluster.c',
+  'commands.c',
   'commit.c',
   'decode.c',
   'dial.c',
   'draft.c',
+  'entry.c',
   'file.c',
   'journal.c',
+  'link.c',
+  'links.c',
   'locks.c',
   'login.c',
   'pool.c',
@@ -19,11 +23,13 @@ sources = files(
   'prefetch.c',
   'report.c',
   'request.c',
+  'router.c',
   'secure.c',
   'session.c',
   'settings.c',
   'snapshot.c',
   'spill.c',
+  'uri.c',
   'wire.c',
 )
 sources += reach_files + base_plain_files
@@ -35,7 +41,7 @@ extension_options = {
 }
 extension_lib = static_library('hf_extension', sources, pic: true, override_options: ['b_lto=false'],
   c_args: ['-fno-lto', '-ffunction-sections', '-fdata-sections'], kwargs: extension_options)
-extension_preload = files()
+extension_preload = files('preload.c')
 extension_exports = meson.current_source_dir() / 'exports.map'
 
 # The static library has one object, whose only global symbol is the entry point.
