@@ -1,8 +1,6 @@
 /* page_job.c: see page_job.h. */
 #include "tables/page_job.h"
 
-#define QUICK_PAGES_MAX 16u
-
 void hf_page_view_free(struct hf_page_view *view)
 {
     hf_pages_release(view->snapshot);
@@ -35,7 +33,7 @@ static int read_pages(struct hf_page_job *job, bool may_wait)
                         !hf_pages_version_eq(view->version, hf_pages_version_of(view->snapshot));
     int err = 0;
 
-    if (!may_wait && (needs_rewind || job->request.n_pages > QUICK_PAGES_MAX))
+    if (!may_wait && (needs_rewind || job->request.n_pages > HF_PAGE_JOB_QUICK_PAGES))
         return HF_E_AGAIN;
     hf_pages_watch(view->snapshot);
     if (needs_rewind)

@@ -4,6 +4,8 @@
 
 #include "sql/pages.h"
 
+#define HF_PAGE_JOB_QUICK_PAGES 16u /* a longer READ is part of a scan */
+
 /* The pages of one version. A zeroed view has none. */
 struct hf_page_view {
     struct hf_pages_version version;

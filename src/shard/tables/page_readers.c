@@ -3,7 +3,7 @@
  * A request first needs a view: that of its lane, or a new snapshot. The state thread takes the snapshot unless it is
  * idle, so the loop knows all changes of users and slots that the snapshot contains (R692). The loop then builds a
  * small reply from memory. All other replies are built on threads, for which the users take turns. A job reads at most
- * HF_SQL_PAGES_READ_MAX pages, so it is never interrupted.
+ * HF_SQL_PAGES_READ_MAX pages, so it is never interrupted. Scans have a pool of their own.
  *
  * A lane may lose its view at any time between requests, because READ names its version. */
 #include "tables/page_readers.h"
@@ -19,7 +19,8 @@
 #include "tables/probe.h"
 #include "tables/readers.h"
 
-#define TIMER_MS 100u
+#define TIMER_MS   100u
+#define POOL_SHARE 4u /* of sql-readers: the threads of each pool */
 /* The loop builds replies for at most this long in each period. */
 #define LOOP_BUDGET_NS 1000000u
 #define LOOP_PERIOD_NS 4000000u
@@ -56,10 +57,16 @@ struct page_client {
 };
 
 struct page_thread {
+    struct page_pool *pool;
     struct hf_executor *executor;
     struct hf_job job;
     struct page_client *client; /* NULL = idle */
     uint64_t duration_ns;
+};
+
+struct page_pool {
+    struct hf_fair_queue queue;
+    struct page_thread threads[HF_SQL_READERS_MAX / POOL_SHARE];
 };
 
 struct hf_page_readers {
@@ -70,8 +77,7 @@ struct hf_page_readers {
     struct hf_table clients;
     struct hf_list keepers; /* the clients that have a view; the newest first */
     struct hf_tally kept;   /* the weights of these views */
-    struct hf_fair_queue queue;
-    struct page_thread threads[HF_SQL_READERS_MAX / 2];
+    struct page_pool quick, scans;
     uint64_t period_ns, spent_ns; /* of LOOP_BUDGET_NS */
     struct hf_timer timer;
     bool is_stopped;
@@ -242,7 +248,7 @@ static void finish_job(struct page_client *c)
 
 /* ---- jobs --------------------------------------------------------------------------------------------- */
 
-static void start_jobs(struct hf_page_readers *r);
+static void start_jobs(struct hf_page_readers *r, struct page_pool *pool);
 
 static void run_on_thread(struct hf_job *job)
 {
@@ -263,13 +269,15 @@ static void on_thread_done(struct hf_job *job)
     t->client = NULL;
     hf_dispatch_meter_sql(c->req, t->duration_ns, 0);
     finish_job(c);
-    start_jobs(r);
+    start_jobs(r, t->pool);
 }
 
 /* Returns NULL if all are busy, or no further thread can be started now. */
-static struct page_thread *find_idle(struct hf_page_readers *r)
+static struct page_thread *find_idle(struct hf_page_readers *r, struct page_pool *pool)
 {
-    for (struct page_thread *t = r->threads; t < r->threads + (r->limits->readers + 1) / 2; t++) {
+    uint64_t n = (r->limits->readers + POOL_SHARE - 1) / POOL_SHARE;
+
+    for (struct page_thread *t = pool->threads; t < pool->threads + n; t++) {
         if (t->executor == NULL && r->env->executor_open(r->env, "hf-sql-pages", &t->executor) != 0)
             return NULL;
         if (t->client == NULL)
@@ -283,16 +291,17 @@ static struct page_client *queued_client(struct hf_fair_node *node)
     return HF_FAIR_ITEM(struct page_client, node, in_queue);
 }
 
-static void start_jobs(struct hf_page_readers *r)
+static void start_jobs(struct hf_page_readers *r, struct page_pool *pool)
 {
-    for (struct page_thread *t; r->queue.users.n != 0 && (t = find_idle(r)) != NULL;) {
-        t->client = queued_client(hf_fair_first(&r->queue));
+    for (struct page_thread *t; pool->queue.users.n != 0 && (t = find_idle(r, pool)) != NULL;) {
+        t->pool = pool;
+        t->client = queued_client(hf_fair_first(&pool->queue));
         t->job = (struct hf_job){.data = t, .run = run_on_thread, .done = on_thread_done};
-        hf_fair_remove(&r->queue, &t->client->in_queue);
-        hf_fair_end_turn(&r->queue, hf_tables_user_of(t->client->req));
+        hf_fair_remove(&pool->queue, &t->client->in_queue);
+        hf_fair_end_turn(&pool->queue, hf_tables_user_of(t->client->req));
         r->env->executor_submit(r->env, t->executor, &t->job);
     }
-    if (r->queue.users.n != 0)
+    if (pool->queue.users.n != 0)
         keep_timer(r);
 }
 
@@ -317,14 +326,16 @@ static bool run_on_loop(struct page_client *c)
 
 static void run_job(struct page_client *c, struct hf_page_view *view)
 {
+    struct page_pool *pool = c->job.request.n_pages > HF_PAGE_JOB_QUICK_PAGES ? &c->r->scans : &c->r->quick;
+
     c->job.view = view;
     if (run_on_loop(c)) {
         finish_job(c);
         return;
     }
     c->queued_ms = c->r->env->boot_ms(c->r->env);
-    hf_fair_append(&c->r->queue, hf_tables_user_of(c->req), &c->in_queue);
-    start_jobs(c->r);
+    hf_fair_append(&pool->queue, hf_tables_user_of(c->req), &c->in_queue);
+    start_jobs(c->r, pool);
 }
 
 /* ---- new snapshots ------------------------------------------------------------------------------------ */
@@ -405,13 +416,13 @@ static void ask_state(struct page_client *c)
 
 /* ---- time limits -------------------------------------------------------------------------------------- */
 
-static void expire_queue(struct hf_page_readers *r, uint64_t now_ms)
+static void expire_queue(struct hf_page_readers *r, struct page_pool *pool, uint64_t now_ms)
 {
-    for (struct page_client *c = queued_client(hf_fair_first(&r->queue)), *next; c != NULL; c = next) {
+    for (struct page_client *c = queued_client(hf_fair_first(&pool->queue)), *next; c != NULL; c = next) {
         next = queued_client(hf_fair_next(&c->in_queue));
         if (hf_dispatch_wants_sql_read(c->req) && now_ms - c->queued_ms < r->limits->queue_ms)
             continue;
-        hf_fair_remove(&r->queue, &c->in_queue);
+        hf_fair_remove(&pool->queue, &c->in_queue);
         c->req->outcome = HF_OUTCOME_OVERLOADED;
         hf_reply_error(&c->job.reply, "OVERLOADED no SQL reader became free within sql-queue-timeout; see sql-readers");
         end_request(c, HF_SQL_READ_DONE);
@@ -434,8 +445,10 @@ static void on_timer(struct hf_timer *timer)
 
     HF_LIST_EACH_SAFE (struct page_client, c, &r->keepers, in_keepers)
         expire_view(c, now_ms);
-    expire_queue(r, now_ms);
-    start_jobs(r);
+    expire_queue(r, &r->quick, now_ms);
+    expire_queue(r, &r->scans, now_ms);
+    start_jobs(r, &r->quick);
+    start_jobs(r, &r->scans);
     if (!hf_list_is_empty(&r->keepers))
         keep_timer(r);
 }
@@ -508,15 +521,21 @@ struct hf_page_readers *hf_page_readers_open(const struct hf_tables_parts *parts
     return r;
 }
 
+static void stop_pool(struct hf_page_readers *r, struct page_pool *pool)
+{
+    expire_queue(r, pool, r->env->boot_ms(r->env)); /* a stopped dispatcher wants no reply */
+    for (size_t i = 0; i < HF_SQL_READERS_MAX / POOL_SHARE && pool->threads[i].executor != NULL; i++) {
+        r->env->executor_close(r->env, pool->threads[i].executor);
+        pool->threads[i].executor = NULL;
+    }
+}
+
 void hf_page_readers_stop(struct hf_page_readers *r)
 {
     r->is_stopped = true;
     r->env->timer_stop(r->env, &r->timer);
-    expire_queue(r, r->env->boot_ms(r->env)); /* a stopped dispatcher wants no reply */
-    for (size_t i = 0; i < sizeof r->threads / sizeof r->threads[0] && r->threads[i].executor != NULL; i++) {
-        r->env->executor_close(r->env, r->threads[i].executor);
-        r->threads[i].executor = NULL;
-    }
+    stop_pool(r, &r->quick);
+    stop_pool(r, &r->scans);
     for (struct page_client *c = hf_table_first(&r->clients), *next; c != NULL; c = next) {
         next = hf_table_next(&r->clients, &c->link);
         remove_client(c);
@@ -525,7 +544,8 @@ void hf_page_readers_stop(struct hf_page_readers *r)
 
 void hf_page_readers_close(struct hf_page_readers *r)
 {
-    hf_fair_free(&r->queue);
+    hf_fair_free(&r->quick.queue);
+    hf_fair_free(&r->scans.queue);
     hf_table_free(&r->clients);
     hf_free(r);
 }
