@@ -162,7 +162,7 @@ PUBLIC = {
              "realm_garbage "
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote",
-    "dialect": "computed dialect",
+    "dialect": "computed dialect missing",
     "engine": "btree schema",
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 
@@ -197,7 +197,7 @@ PUBLIC = {
 
     "local": "client pubsub route",
     "client": "certificates drain rates",
-    "pipeline": "ddl schema_events summary",
+    "pipeline": "ddl probe_format schema_events summary",
     "redis": "net session",
     "http": "admin",
 

@@ -18,6 +18,10 @@
 #define HF_SUMMARY_ITEMS_MAX 1000u
 #define HF_SUMMARY_BYTES_MAX (64u << 20) /* the caller must refuse further statements; only DDL can reach it */
 
+/* A client's pages come without statements. Their text is this word and the names of the changed tables. A list
+ * continues with a statement for each changed object of the schema. */
+#define HF_SUMMARY_PAGES "PAGES"
+
 struct hf_summary_item {
     uint64_t count;
     struct hf_slice text;

@@ -124,7 +124,7 @@ static bool take_names(const struct hf_option *option, char *value)
         if (hf_slice_is(name, "sql")) { /* these change tables too */
             hf_buf_put_slice(option->data, hf_slice_str("sql.import"));
             hf_buf_put_slice(option->data, hf_slice_str("sql.database"));
-        } else if (hf_slice_is(name, "sql.exec") || hf_slice_is(name, "sql.run")) {
+        } else if (hf_slice_is(name, "sql.exec") || hf_slice_is(name, "sql.run") || hf_slice_is(name, "sql.pages")) {
             name = hf_slice_str("sql");
         }
         hf_buf_put_slice(option->data, hf_slice_is(name, "exec") ? hf_slice_str("multi") : name);

@@ -775,6 +775,12 @@ static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, ui
     if (item.text.len == 0 && item.count != 0) {
         hf_buf_printf(&r->text, "-- statements omitted: %" PRIu64, item.count);
         render_text(r, start, HF_RENDER_VALUE);
+    } else if (r->command.op == HF_OP_SQL_ONCE && hf_has_prefix_str(item.text, HF_SUMMARY_PAGES)) {
+        size_t n = strlen(HF_SUMMARY_PAGES);
+
+        hf_buf_printf(&r->text, "-- pages%s", item.text.len != n ? " of" : "");
+        hf_buf_put(&r->text, item.text.ptr + n, item.text.len - n);
+        render_text(r, start, HF_RENDER_PLAIN);
     } else {
         render_word(r, item.text, hf_ddl_parse(item.text, &ddl) ? HF_RENDER_PLAIN : HF_RENDER_VALUE);
     }

@@ -163,6 +163,9 @@ static void run_queries(struct hf_read_job *job)
             continue;
         job->start_ns = now_ns;
         q->end = run_query(job, q, &scratch, &results);
+        if (hf_engine_take_leader_preference(job->engine) && q->end == HF_QUERY_DONE && job->continued == NULL &&
+            job->opener == NULL)
+            q->end = HF_QUERY_UNREADABLE;
         q->pragma = hf_engine_take_pragma(job->engine);
         if (q->end != HF_QUERY_DONE || q->pragma != HF_ENGINE_NO_PRAGMA) /* the loop may pass it to the writer */
             skipped = q->owner;

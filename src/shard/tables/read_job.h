@@ -15,7 +15,7 @@
 enum hf_query_end {
     HF_QUERY_NOT_RUN = 0,
     HF_QUERY_DONE,
-    HF_QUERY_UNREADABLE,   /* like DONE, but the reply reports a fault of this node's state */
+    HF_QUERY_UNREADABLE,   /* like DONE, but a follower forwards it, usually for a fault of its state */
     HF_QUERY_STOPPED,      /* it was canceled, has yielded or has exceeded the job's budget, and has no reply */
     HF_QUERY_NEEDS_WRITER, /* it has no reply */
 };

@@ -68,6 +68,14 @@ static struct item take_item(struct hf_slice *text)
     return item;
 }
 
+bool column_take_item(struct hf_slice *list, struct hf_slice *item)
+{
+    struct item taken = take_item(list);
+
+    *item = taken.text;
+    return hf_slice_is(taken.end, ",");
+}
+
 static bool takes_word(struct hf_slice *text, const char *word)
 {
     return hf_slice_is(hf_ddl_token(text), word);

@@ -8,6 +8,7 @@
 #include "engine/guard_internal.h"
 #include "engine/objects.h"
 #include "engine/preempt.h"
+#include "engine/probe.h"
 #include "engine/schema.h"
 #include "engine/triggers.h"
 
@@ -220,6 +221,8 @@ static int open_connection(struct hf_engine *e)
         rc = commands_attach(e->commands, e->db);
     if (rc == SQLITE_OK)
         rc = reads_add_functions(&e->reads, e->db);
+    if (rc == SQLITE_OK)
+        rc = probe_add_function(e);
     if (rc == SQLITE_OK)
         rc = sqlite3_create_function(e->db, "changes", 0, flags, e, function_changes, NULL, NULL);
     if (rc == SQLITE_OK)
@@ -437,6 +440,7 @@ void hf_engine_reset(struct hf_engine *e)
     commands_drop(e->commands);
     overlay_rewind(&e->overlay, 0);
     hf_buf_free(&e->patch.schema_pages);
+    patch_tables_free(&e->patch.tables);
     e->patch = (struct patch){0};
     if (e->vacuum_change != 0)
         hf_engine_end_vacuum(e);

@@ -213,6 +213,9 @@ enum hf_engine_verification {
 enum hf_engine_verification hf_engine_verify_indexes(struct hf_engine *e, const struct hf_engine_caller *caller);
 /* Call it if another writer may have changed the database, or if the state that was verified has been dropped. */
 void hf_engine_forget_indexes(struct hf_engine *e);
+/* Reports whether a run since the last call has returned the probes of another library than the requested one
+ * (pipeline/probe_format.h). A follower should then let the leader answer. */
+bool hf_engine_take_leader_preference(struct hf_engine *e);
 
 struct hf_engine_indexes {
     uint32_t n_verified, n_rebuilt; /* tables, since the last report */

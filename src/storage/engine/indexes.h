@@ -29,6 +29,7 @@ struct indexes {
     uint32_t cookie;      /* of the schema that was listed */
     struct hf_buf barred; /* a page set: the roots of the indexes that must not be used */
     bool is_verified;     /* in a reader: nothing is barred */
+    bool prefers_leader;  /* see hf_engine_take_leader_preference */
     /* Only in the writer. */
     bool records;          /* hf_engine_caller.records_indexes */
     bool has_failed;       /* to rebuild an index */
@@ -47,8 +48,8 @@ void indexes_after_statement(struct hf_engine *e, enum statement_kind kind, bool
 /* reindex.c. The functions return SQLite's result code. */
 int reindex_list(struct hf_engine *e, struct computed_table **out);
 void reindex_free(struct computed_table *tables);
-/* Rebuilds the table's computed indexes unless they match its rows, and sets has_duplicates. After an error, the caller
- * must close the connection. */
+/* Rebuilds the table's computed indexes unless they match its rows, and sets has_duplicates. Those that need a function
+ * or collation of a program are left as they are (R739). After an error, the caller must close the connection. */
 int reindex_verify(struct hf_engine *e, struct computed_table *t);
 /* Clears *matches if a partial index has surplus entries, which integrity_check misses in newer versions. The table
  * must have passed that check. */

@@ -107,6 +107,7 @@ static int patch_page(struct hf_engine *e, uint32_t number, struct hf_slice runs
     if (memcmp(page, before, HF_PAGE_BYTES) == 0)
         return 0;
     vacuum_note_write(&e->vacuum, number);
+    patch_tables_note(e, number);
     return overlay_write(&e->overlay, number, page);
 }
 
@@ -265,6 +266,7 @@ static bool commit_pages(struct patching *p, uint32_t n_pages)
     p->may_change_schema = p->changes_cookie || is_shorter ||
                            memcmp(first.before + FILE_HEADER_BYTES, first.after + FILE_HEADER_BYTES,
                                   HF_PAGE_BYTES - FILE_HEADER_BYTES) != 0;
+    patch_tables_summarize(e, load_number(first.after + SCHEMA_COOKIE_OFFSET));
     if (is_shorter)
         vacuum_clear(&e->vacuum);
     return settle(p, n_pages, is_shorter || (p->changes_cookie && load_number(first.after + FREE_COUNT_OFFSET) == 0)) &&
@@ -297,6 +299,8 @@ static bool begin(struct patching *p, const struct hf_engine_caller *caller, str
         hf_engine_rollback(e);
         temp_end_transaction(&e->space);
         e->space.adds_no_page = e->space.only_removes = true;
+        e->patch.tables.written.len = e->patch.tables.summary.len = 0;
+        hf_buf_put(&e->patch.tables.summary, HF_SUMMARY_PAGES, strlen(HF_SUMMARY_PAGES));
     }
     temp_begin(&e->space, &caller->limits, caller->user);
     e->interruption = NOT_INTERRUPTED;
@@ -317,6 +321,7 @@ static bool end(struct patching *p, bool is_ok)
     e->overlay.is_readable = false;
     e->overlay.source_err = 0;
     if (!is_ok) {
+        patch_tables_free(&e->patch.tables);
         hf_engine_discard(e);
         p->result->is_exact = p->result->shrinks = p->result->needs_vacuum = false;
     }
@@ -354,5 +359,5 @@ void patch_take(struct hf_engine *e, struct hf_engine_change *change)
     e->patch.is_untaken = false;
     e->patch.schema_sum = change->pages.after.sum;
     if (change->summary.len == 0)
-        change->summary = hf_slice_str(HF_PATCH_SUMMARY);
+        change->summary = hf_buf_slice(&e->patch.tables.summary);
 }

@@ -13,10 +13,6 @@
 
 #include "engine/engine.h"
 
-/* The summary of such a change (pipeline/summary.h). If the schema has changed, it is a list that begins with this
- * item, and continues with CREATE, DROP or ALTER for each object that differs. */
-#define HF_PATCH_SUMMARY "PAGES"
-
 struct hf_patch_commit {
     struct hf_pages_state base; /* on which the client has run the transaction */
     uint32_t n_pages;           /* afterwards */

@@ -1,11 +1,19 @@
 /* patch_internal.h: declarations shared by the parts of patch.h.
  *
  *   patch.c         the pages, the header and the size
- *   patch_schema.c  the checks of a changed schema */
+ *   patch_schema.c  the checks of a changed schema
+ *   patch_tables.c  the names of the changed tables */
 #ifndef HF_ENGINE_PATCH_INTERNAL_H
 #define HF_ENGINE_PATCH_INTERNAL_H
 
 #include "engine/patch.h"
+
+struct patch_tables {
+    struct hf_buf written;      /* u32 numbers of pages */
+    struct hf_buf trees, names; /* of the schema with this cookie */
+    uint32_t cookie;
+    struct hf_buf summary;
+};
 
 /* In the engine. */
 struct patch {
@@ -14,6 +22,7 @@ struct patch {
     /* The u32 numbers of the pages of the schema in the state with this sum; empty if they are not known. */
     struct hf_buf schema_pages;
     struct hf_pages_sum schema_sum;
+    struct patch_tables tables;
 };
 
 /* One call. */
@@ -31,6 +40,11 @@ bool patch_fail_as_vfs(struct patching *p);
 
 /* Call it after the transaction has committed in the overlay. It adds the summary and the events of a new schema. */
 bool patch_check_schema(struct patching *p);
+/* Call it for each page that the client changes. */
+void patch_tables_note(struct hf_engine *e, uint32_t number);
+/* Appends the tables of these pages to `summary`. `cookie` is that of the current schema. */
+void patch_tables_summarize(struct hf_engine *e, uint32_t cookie);
+void patch_tables_free(struct patch_tables *t);
 /* Completes the change of a commit. */
 void patch_take(struct hf_engine *e, struct hf_engine_change *change);
 

@@ -93,7 +93,7 @@ static bool describe(struct patching *p, const struct objects *before, const str
     struct hf_buf events = {0};
     bool fits;
 
-    hf_summary_add(&e->committed_summary, hf_slice_str(HF_PATCH_SUMMARY));
+    hf_summary_add(&e->committed_summary, hf_buf_slice(&e->patch.tables.summary));
     objects_summarize(before, after, &e->committed_summary);
     if (e->caller.has_trigger_level)
         objects_put_events(before, after, &events);

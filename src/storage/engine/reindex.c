@@ -1,5 +1,6 @@
 /* reindex.c: lists, verifies and rebuilds computed indexes with ordinary statements. See indexes.h. */
 #include "base/mem.h"
+#include "dialect/missing.h"
 #include "engine/column.h"
 #include "engine/connection.h"
 #include "pipeline/ddl.h"
@@ -65,6 +66,11 @@ static int run(struct hf_engine *e, const char *format, ...)
     return finish(e, stmt, rc);
 }
 
+static bool is_missing(const struct hf_engine *e, int rc)
+{
+    return rc == SQLITE_ERROR && hf_dialect_is_missing(sqlite3_errmsg(e->db));
+}
+
 /* The value must not be NULL. */
 static const char *text_of(sqlite3_stmt *stmt, int column, int *rc)
 {
@@ -118,11 +124,24 @@ static struct computed_table *table_named(struct computed_table **tables, const 
     return *tables;
 }
 
-/* The comparison applies the column's affinity to the expression. */
+struct stored_columns {
+    struct hf_engine *e;
+    struct computed_table *table;
+};
+
+/* The comparison applies the column's affinity to the expression. Only a program computes one with its own functions.
+ */
 static void add_stored_column(void *data, struct hf_slice name, struct hf_slice expression)
 {
-    struct hf_buf *sql = data;
+    const struct stored_columns *s = data;
+    struct hf_buf *sql = &s->table->outdated_sql;
+    sqlite3_stmt *stmt;
+    int rc = prepare(s->e, &stmt, "SELECT (%.*s) FROM main.\"%w\"", (int)expression.len, (const char *)expression.ptr,
+                     s->table->name);
 
+    sqlite3_finalize(stmt);
+    if (is_missing(s->e, rc))
+        return;
     hf_buf_printf(sql, "%st.%.*s COLLATE BINARY IS NOT +(%.*s)", sql->len != 0 ? " OR " : "", (int)name.len,
                   (const char *)name.ptr, (int)expression.len, (const char *)expression.ptr);
 }
@@ -163,9 +182,10 @@ int reindex_list(struct hf_engine *e, struct computed_table **out)
         if (sqlite3_column_int(stmt, 1) != 0) {
             hf_buf_put(&t->indexes, text, strlen(text) + 1);
             hf_buf_put_u32(&t->roots, (uint32_t)sqlite3_column_int64(stmt, 2));
-        } else {
-            column_visit_stored(hf_slice_str(text), add_stored_column, &t->outdated_sql);
-            hf_buf_put_u8(&t->outdated_sql, 0);
+        } else if (e->config.is_writer) {
+            column_visit_stored(hf_slice_str(text), add_stored_column, &(struct stored_columns){e, t});
+            if (t->outdated_sql.len != 0)
+                hf_buf_put_u8(&t->outdated_sql, 0);
         }
     }
     sqlite3_finalize(stmt);
@@ -246,11 +266,16 @@ static int rebuild_with_duplicates(struct hf_engine *e, const char *index)
 static int rebuild(struct hf_engine *e, struct computed_table *t)
 {
     int rc = run(e, "SAVEPOINT rebuild");
+    bool has_rebuilt = false;
 
     for (size_t at = 0; at < t->indexes.len && rc == SQLITE_OK;) {
         const char *index = (const char *)t->indexes.data + at;
 
         rc = run(e, "REINDEX main.\"%w\"", index);
+        if (is_missing(e, rc))
+            rc = SQLITE_OK;
+        else
+            has_rebuilt = true;
         if (rc == SQLITE_CONSTRAINT) {
             t->has_duplicates = true;
             e->vfs.record.flags |= HF_COMPUTED_DUPLICATES;
@@ -260,7 +285,7 @@ static int rebuild(struct hf_engine *e, struct computed_table *t)
     }
     if (rc == SQLITE_OK)
         rc = run(e, "RELEASE rebuild");
-    e->indexes.report.n_rebuilt += rc == SQLITE_OK;
+    e->indexes.report.n_rebuilt += rc == SQLITE_OK && has_rebuilt;
     return rc;
 }
 

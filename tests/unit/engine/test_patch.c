@@ -56,7 +56,7 @@ START_TEST(a_commit_is_an_ordinary_change)
     EXPECT(client_commit("INSERT INTO t VALUES (2, 'two')"), "");
     ck_assert(client.result.is_exact && !client.result.needs_vacuum);
     ck_assert_uint_le(client.diff_bytes, server_bytes);
-    EXPECT((char *)client.summary.data, HF_PATCH_SUMMARY);
+    EXPECT((char *)client.summary.data, "PAGES t");
     EXPECT(query("SELECT v FROM t"), "one;two");
     EXPECT(commit("SELECT v FROM t"), "one;two");
 }
@@ -256,7 +256,7 @@ START_TEST(a_migration_has_a_summary_and_events)
     EXPECT((char *)text.data, migrations[_i][2]);
     hf_buf_free(&text);
     if (migrations[_i][1] != NULL)
-        EXPECT((char *)client.summary.data + sizeof HF_PATCH_SUMMARY, migrations[_i][1]);
+        EXPECT(strchr((char *)client.summary.data, ';') + 1, migrations[_i][1]);
 }
 END_TEST
 
