@@ -22,7 +22,6 @@ struct login {
     struct cluster *cluster;
     const char *user, *password, *tenant;
     struct session session;
-    uint64_t n_commits;
 };
 
 /* Returns the login with n_users incremented, or NULL. */

@@ -33,7 +33,6 @@ struct pooled {
     struct channel channel;
     /* The state of the connection on the node. */
     struct level level;
-    uint64_t n_commits; /* those of the login that its reads of this database reflect */
     char database[POOL_DATABASE_SIZE];
     struct hf_wire_version version;
     enum holding holds;

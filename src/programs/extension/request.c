@@ -65,10 +65,7 @@ static bool is_usable(struct pooled *p, const struct request *r)
 static void adopt(struct hf_wire *w, struct pooled *p)
 {
     w->socket = p;
-    if (strcmp(p->database, w->database) != 0) {
-        memcpy(p->database, w->database, sizeof p->database);
-        p->n_commits = 0;
-    }
+    memcpy(p->database, w->database, sizeof p->database);
     if (w->has_snapshot) {
         p->holds = w->has_lock ? HOLDS_LOCK : HOLDS_SNAPSHOT;
         p->due_ms = 0;
@@ -174,10 +171,9 @@ static bool learn(struct hf_wire *w)
 }
 
 /* The level `session` belongs to a socket. A linearizable read brings another socket up to date (R719). */
-static struct level level_on(const struct hf_wire *w, struct level wanted, uint64_t n_commits)
+static struct level level_on(const struct hf_wire *w, struct level wanted)
 {
-    const struct pooled *p = w->socket;
-    bool has_seen_all = p->n_commits == n_commits && (w->read_socket == 0 || w->read_socket == p->id);
+    bool has_seen_all = w->read_socket == 0 || w->read_socket == w->socket->id;
 
     return wanted.kind == LEVEL_SESSION && !has_seen_all ? (struct level){0} : wanted;
 }
@@ -200,23 +196,19 @@ static bool exchange_begin(struct attempt *a)
     struct hf_wire *w = a->w;
     struct pooled *p = w->socket;
     bool asks_nodes, sets_level;
-    uint64_t n_commits;
 
     client_lock();
     asks_nodes = !cluster_is_fresh(w->login->cluster, w->key, a->sent_ms);
-    n_commits = w->login->n_commits;
     client_unlock();
     if (asks_nodes)
         channel_queue(&p->channel, WORDS(W("SQL.PAGES"), W("NODES"), W(w->database)));
-    sets_level = queue_level(p, level_on(w, a->r->level, n_commits));
+    sets_level = queue_level(p, level_on(w, a->r->level));
     channel_queue(&p->channel, a->r->begin);
     if (a->r->command.n != 0)
         channel_queue(&p->channel, a->r->command);
     if ((asks_nodes && !(succeeds(a, false) && learn(w))) || (sets_level && !succeeds(a, false)) ||
         !succeeds(a, a->r->command.n == 0))
         return false;
-    if (p->level.kind == LEVEL_LINEARIZABLE)
-        p->n_commits = n_commits;
     w->read_socket = a->r->begun_on = p->id;
     return true;
 }

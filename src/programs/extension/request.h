@@ -16,7 +16,6 @@ struct hf_wire {
     bool has_snapshot, has_lock;
     struct hf_wire_version version;
     uint32_t n_parts;
-    bool may_extend_turn;  /* once, for the BEGIN with which SQLite retries */
     uint64_t generation;   /* see pool_generation */
     struct pooled *socket; /* may be NULL */
     uint64_t last_socket;

@@ -201,6 +201,5 @@ void session_return(struct hf_wire *w, const struct ticket *ticket, enum ticket_
         (void)retire(s);
     if (ticket->session == s->id && fate == TICKET_ANSWERED && ticket->taken_ms > s->used_ms)
         s->used_ms = ticket->taken_ms;
-    w->login->n_commits++;
     client_unlock();
 }

@@ -138,9 +138,6 @@ static enum hf_wire_result begin(struct hf_wire *w, const struct hf_wire_version
     if (!request_run(w, &r) || !(decode_snapshot(w->reply.answer, 0, &w->room, out) || reject(w)))
         return finish(w, false);
     hold(w, &out->version);
-    if (w->socket->turn_until_ms != 0 && w->may_extend_turn)
-        w->socket->turn_until_ms = client_now_ms() + TURN_MS;
-    w->may_extend_turn = false;
     return finish(w, true);
 }
 
@@ -181,22 +178,14 @@ static bool build_read(struct hf_wire *w, const struct hf_wire_version *version,
     return true;
 }
 
-/* A node that lacks the version may not have applied it yet, which it has after a linearizable read. */
-static bool run_read(struct hf_wire *w, const struct hf_wire_version *version, struct words command)
-{
-    return request_run(w, &(struct request){.command = command}) ||
-           (w->failure.result == HF_WIRE_LOST &&
-            request_run(w, &(struct request){.begin = WORDS(PAGES(w, "BEGIN"), VERSION(version)), .command = command}));
-}
-
 enum hf_wire_result hf_wire_read(struct hf_wire *w, const struct hf_wire_version *version,
                                  const struct hf_wire_range *ranges, size_t n_ranges, const struct hf_wire_page **pages)
 {
-    struct words command;
+    struct request r = {0};
     bool ok;
 
     request_enter(w);
-    ok = build_read(w, version, ranges, n_ranges, &command) && run_read(w, version, command) &&
+    ok = build_read(w, version, ranges, n_ranges, &r.command) && request_run(w, &r) &&
          (n_ranges == 0 || decode_pages(w->reply.answer, ranges, n_ranges, &w->room, pages) || reject(w));
     if (ok && w->has_snapshot && !w->has_lock)
         hold(w, version);
@@ -267,12 +256,10 @@ enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version
     if (!wait_for_writer(w, (struct request){.wait_ms = wait_ms}, version, w->patience ? SERVER_TURN_MS : 0, newer))
         return finish(w, false);
     *is_current = w->has_lock = hf_answer_at(w->reply.answer, 0)->number == 1;
-    if (w->has_lock) {
+    if (w->has_lock)
         hold(w, &newer->version);
-    } else if (w->patience) {
+    else if (w->patience)
         w->socket->turn_until_ms = client_now_ms() + TURN_MS;
-        w->may_extend_turn = true;
-    }
     return finish(w, true);
 }
 
