@@ -1,9 +1,10 @@
-/* database.c: `holdfast database`, which lists, creates, copies, limits, drops and migrates SQL databases. */
+/* database.c: `holdfast database`, which lists, creates, copies, limits, links, drops and migrates SQL databases. */
 #include "database/migrate.h"
 
 #include "base/mem.h"
 #include "base/util.h"
 #include "data/state_file.h"
+#include "database/link_file.h"
 #include "database/triggers.h"
 #include "import/copy.h"
 #include "store/pages.h"
@@ -22,7 +23,7 @@ struct call {
     const char *max_bytes;
     struct hf_import_copy copy;
     struct migrate_options migrate;
-    bool is_confirmed;
+    bool is_confirmed, is_unchecked;
 };
 
 static void print_help(void)
@@ -32,6 +33,7 @@ static void print_help(void)
            "  list [PATTERN [FILE]]       list the databases with their sizes and limits in bytes, and options\n"
            "  create NAME [FILE]          create a database; takes --from and the options of alter\n"
            "  alter NAME                  change --max-bytes, --commands or --recursive-triggers\n"
+           "  link NAME PATH              write a file that a program under holdfast exec opens as this database\n"
            "  drop NAME                   delete a database with all its tables\n"
            "  migrate PATTERN PATH...     apply the migrations in these files and directories to each matching\n"
            "                              database that lacks them\n"
@@ -48,6 +50,7 @@ static void print_help(void)
            "      --from SOURCE           copy this database\n"
            "      --tmp DIR               directory for unpacking a backup or replaying an archive\n"
            "      --yes                   drop without asking\n"
+           "      --no-check              write a link without connecting to the cluster\n"
            "      --tenants               PATTERN selects tenants, in migrate, notices and dismiss\n"
            "      --dry-run               list the migrations that each database lacks, and change nothing\n"
            "      --record-only           record the migrations as applied, without running them\n"
@@ -244,6 +247,11 @@ static int run_drop(struct call *c)
     return run_change(c);
 }
 
+static int run_link(struct call *c)
+{
+    return database_link(c->tool, c->operands[1], c->operands[2], !c->is_unchecked);
+}
+
 static int run_migrate(struct call *c)
 {
     if (c->migrate.jobs == 0)
@@ -265,7 +273,8 @@ static int run_dismiss(struct call *c)
 
 #define PROPERTIES "[--max-bytes SIZE] [--commands run|discard] [--recursive-triggers on|off]"
 
-enum { PROPERTY = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16, TENANTS = 32 }; /* groups of options */
+/* Groups of options. */
+enum { PROPERTY = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16, TENANTS = 32, CHECK = 64 };
 
 static const struct command {
     const char *name, *usage;
@@ -278,6 +287,7 @@ static const struct command {
     {"create", "NAME " PROPERTIES " [--from SOURCE [FILE|ARCHIVE] [--at TIME | --index N | --before N]]", 1, 2, true,
      PROPERTY | COPY | STATE, 0, run_create},
     {"alter", "NAME " PROPERTIES, 1, 1, true, PROPERTY, PROPERTY, run_change},
+    {"link", "NAME PATH [--no-check]", 2, 2, true, CHECK, 0, run_link},
     {"drop", "NAME [--yes]", 1, 1, true, CONFIRMATION, 0, run_drop},
     {"migrate", "[--tenants] PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--require-triggers] [--jobs N]", 2,
      INT32_MAX, false, MIGRATION | TENANTS, 0, run_migrate},
@@ -290,7 +300,7 @@ static int run(struct call *c)
     unsigned given =
         (c->max_bytes || c->copy.switches.on || c->copy.switches.off ? PROPERTY : 0) | (c->copy.source ? COPY : 0) |
         (needs_stored_state(c) ? STATE : 0) | (c->is_confirmed ? CONFIRMATION : 0) |
-        (c->migrate.selects_tenants ? TENANTS : 0) |
+        (c->migrate.selects_tenants ? TENANTS : 0) | (c->is_unchecked ? CHECK : 0) |
         (c->migrate.is_dry || c->migrate.only_records || c->migrate.requires_triggers || c->migrate.jobs != 0
              ? MIGRATION
              : 0);
@@ -313,7 +323,7 @@ static int run(struct call *c)
     }
     return hf_tool_fail(
         HF_TOOL_USAGE,
-        "database takes list, create, alter, drop, migrate, notices or dismiss (try holdfast database --help)");
+        "database takes list, create, alter, link, drop, migrate, notices or dismiss (try holdfast database --help)");
 }
 
 static bool take_size(const struct hf_option *option, char *text)
@@ -354,6 +364,7 @@ int hf_tool_database(struct hf_tool *tool, int argc, char **argv)
          .data = &(struct choice){&c.copy.switches, HF_PAGES_RECURSIVE_TRIGGERS, "on", "off"}},
         {"--tmp", .text = &c.copy.replay.tmp},
         {"--yes", .flag = &c.is_confirmed},
+        {"--no-check", .flag = &c.is_unchecked},
         {"--tenants", .flag = &c.migrate.selects_tenants},
         {"--dry-run", .flag = &c.migrate.is_dry},
         {"--record-only", .flag = &c.migrate.only_records},

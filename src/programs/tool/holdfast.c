@@ -1,4 +1,5 @@
 /* holdfast.c: the entry point of the command-line tool, which finds and calls the subcommand. See tools.h. */
+#include "tool/exec.h"
 #include "tool/options.h"
 #include "tool/secure.h"
 #include "tool/tenants.h"
@@ -45,7 +46,8 @@ static const struct {
     {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, LOCAL},
     {"import", "load a running Redis, its files, a backup or an archive moment", hf_tool_import, TENANT},
     {"sql", "start an SQL shell on the cluster, or query a backup, an archive or a stopped node", hf_tool_sql, TENANT},
-    {"database", "list, create, copy, limit, drop or migrate SQL databases", hf_tool_database, TENANT},
+    {"database", "list, create, copy, limit, link, drop or migrate SQL databases", hf_tool_database, TENANT},
+    {"exec", "run a program whose SQLite uses the cluster: holdfast exec -- PROGRAM", hf_tool_exec, TENANT},
     {"export", "write the keys to an RDB file for Redis, or to a plain SQLite database", hf_tool_export, TENANT},
     {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, ROOT},
     {"recover", "make a node serve again after the loss of a majority, or restore one shard", hf_tool_recover, ROOT},
@@ -87,9 +89,9 @@ int main(int argc, char **argv)
     struct hf_tool tool = {.timeout_ms = HF_TOOL_TIMEOUT_MS};
     const char *name = NULL;
     int i = 1, code = HF_TOOL_USAGE;
+    sighandler_t inherited = signal(SIGPIPE, SIG_IGN);
 
     open_standard_streams();
-    signal(SIGPIPE, SIG_IGN);
     hf_tool_secure_defaults(&tool);
     for (; i < argc && !name; i++) {
         i = hf_options_read(&tool, NULL, argc, argv, i);
@@ -126,6 +128,8 @@ int main(int argc, char **argv)
             tool.root_only = subcommands[k].scope == TENANT ? NULL : name;
             if (tool.root_only && hf_tool_refuses_tenant(&tool, name))
                 return HF_TOOL_USAGE;
+            if (subcommands[k].run == hf_tool_exec)
+                signal(SIGPIPE, inherited);
             code = subcommands[k].run(&tool, argc - i + 1, argv + i - 1);
             hf_tool_disconnect(&tool);
             hf_secure_finish();
