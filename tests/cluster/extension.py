@@ -60,6 +60,13 @@ def environment(where, preload=True, **variables):
     return {name: str(value) for name, value in {**env, **variables}.items() if value is not None}
 
 
+def exports():
+    """A shell command after which programs can load a sanitized library."""
+    env = environment([], preload=False)
+    names = ("LD_PRELOAD", "ASAN_OPTIONS", "TSAN_OPTIONS")
+    return "export " + " ".join(f"{name}='{env[name]}'" for name in names) if sanitizers() else ":"
+
+
 def uri(database="default", **parameters):
     return f"file:{database}?vfs=holdfast" + "".join(f"&{name}={value}" for name, value in parameters.items())
 

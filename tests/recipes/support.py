@@ -82,9 +82,9 @@ class Dev:
         return self.programs[-1]
 
 
-def check_page(name):
+def check_page(name, before=":"):
     """The commands of docs/recipes/NAME.md print what the page shows, apart from numbers."""
-    manual.check(f"recipes/{name}.md", before=f"ln -s '{EXAMPLES}' examples; holdfast dev up",
+    manual.check(f"recipes/{name}.md", before=f"ln -s '{EXAMPLES}' examples; holdfast dev up; {before}",
                  rewrite="--rewrite" in sys.argv)
 
 
