@@ -228,6 +228,15 @@ sql.query: DATABASE {{database}} "SELECT * FROM rows"
 sql.exec: "DELETE FROM rows RETURNING v"
 sql.exec: DATABASE {{database}} "DELETE FROM rows RETURNING v"
 sql.run: {{steps}} # rows
+sql.pages|begin sql.pages|end sql.pages|unlock sql.pages|nodes: {{database}} # rows
+sql.pages|begin: default {{version}} # rows
+sql.pages|read: default {{version}} 2 1 # rows
+sql.pages|read: {{database}} {{version}} 2 1 # rows
+sql.pages|lock: default {{version}} 10000 # rows
+sql.pages|lock: {{database}} {{version}} 10000 # rows
+sql.pages|write: {{database}} {{differences}} # rows < SQL.PAGES LOCK {{database}} {{version}} 10000
+sql.pages|commit: default {{version}} 2 0 '' '' {{session}} 1 0 # rows
+sql.pages|commit: {{database}} {{version}} 2 0 '' '' {{session}} 1 0 # rows
 """
 
 # Commands without a successful case, and their errors.
@@ -237,7 +246,7 @@ AFTER_USE = {"sql.database|alter", "sql.database|dismiss", "sql.database|list", 
              "sql.export", "hf.tenant|complete"}
 # The numbers in these replies depend on the clock, the connection or the cluster.
 VARYING = {"time", "hello", "client|id", "client|info", "wait", "waitaof", "hf.token", "hf.wait", "info",
-           "object|idletime", "xinfo|consumers", "hf.watch", "acl|genpass", "sql.run"}
+           "object|idletime", "xinfo|consumers", "hf.watch", "acl|genpass", "sql.run", "sql.pages|nodes"}
 
 
 def command_cases():

@@ -30,6 +30,7 @@ class Resident:
         self.node, self.broker, self.user, self.mark, self.database = node, broker, user, mark, database
         self.lease = self.session = self.token = self.client = self.producer = 1 << 40
         self.address, self.member, self.generation, self.topic_id = "127.0.0.1:1", "nobody", 1, bytes(range(16))
+        self.version = bytes(range(24))
 
     def connect(self):
         conn = self.node.conn()
@@ -53,6 +54,7 @@ class Resident:
                  "HF.TOPIC CREATE {mark}", "HF.GROUP COMMIT {mark} {mark} 0 0", "SQL.EXEC 'CREATE TABLE {mark}(v)'",
                  "PUBLISH channel {mark}", "SPUBLISH channel {mark}", "RPUSH queue {mark}", "DEL queue",
                  "XADD events 1-1 f {mark}", "DEL events", "SELECT 1", "SET string {mark}")
+        self.version = self.run("SQL.PAGES BEGIN default")[0][0]
         k, mark = self.kafka(), self.mark.encode()
         assert create(k, new("t", settings=[("placement.tag", "06S")])) == [0]  # the root's is with its groups
         assert k.produce("t", 0, batch([mark]))[0] == 0

@@ -30,6 +30,8 @@ SETTINGS = {"apply-memory": "16mb", "script-memory": "16mb", "sql-memory": "16mb
 OMITTED = {"eval_ro", "evalsha_ro", "fcall_ro", "function|delete", "function|load", "function|restore", "hf.atomic",
            "hf.fenced", "hf.once", "hf.read", "hf.session|keepalive", "hf.tier|adopt", "hf.topic|create", "hf.txn",
            "hf.watch", "himport|set", "restore", "sql.run"}
+# These read at most 256 pages, or send them.
+OMITTED |= {f"sql.pages|{name}" for name in ("begin", "read", "end", "lock", "unlock", "write", "commit")}
 
 FORMS = {
     "alone": lambda commands: commands[:1],

@@ -205,6 +205,7 @@ def test_leases_and_sessions_of_the_previous_level():
 
 # ---- every command -----------------------------------------------------------------------------------------------
 
+VERSION = "v" * 24
 # Arguments that aim a command at the other user's data. One that needs none is also tried without any.
 ARGUMENTS = {
     "hf.lease|grant": "1", "hf.lease|keepalive": "{lease}", "hf.lease|revoke": "{lease}", "hf.lease|info": "{lease}",
@@ -222,8 +223,11 @@ ARGUMENTS = {
     "hf.group|describe": "secret", "hf.group|reset": "secret secret FIRST", "hf.group|delete": "secret",
     "sql.exec": "DATABASE secret 'DELETE FROM t'", "sql.query": "DATABASE secret 'SELECT * FROM t'",
     "sql.run": "DATABASE secret x",
+    "sql.pages|begin": "secret", "sql.pages|read": f"secret {VERSION} 1 1", "sql.pages|end": "secret",
+    "sql.pages|lock": f"secret {VERSION} 0", "sql.pages|unlock": "secret", "sql.pages|write": "secret ''",
+    "sql.pages|commit": f"secret {VERSION} 1 0 '' '' {{session}} 5 5", "sql.pages|nodes": "secret",
 }
-HARMLESS = {"hf.lease|grant", "hf.read", "hf.node", "hf.wait"}
+HARMLESS = {"hf.lease|grant", "hf.read", "hf.node", "hf.wait", "sql.pages|nodes"}
 
 
 class Neighbour:

@@ -14,7 +14,7 @@ import threading
 import tenants
 from clusters import Audited
 from harness import HOLDFASTD, SUITE, Cluster, Conn, at, only_in_full, run_tests, tool, wait_for
-from operations import SMALL, cut_journals, lead
+from operations import SMALL, fill, lead
 from relay import Relays
 from releases import LAST_LEVEL, old_server
 from replies import checked_pipeline, error_of, login, outcome, pipeline
@@ -306,6 +306,11 @@ def test_a_tenant_reads_only_its_own_pages():
     assert admin.begin().version == version
     admin.conn.call("HF.TENANT", "USE", "b")
     assert is_gone(admin, version)
+    Database(b.conn, "default", 1)
+    replaced = b.begin().version
+    tenants.switch(node, "b", *tenants.staged(node, "b"))  # as a restore does
+    b = Pages(tenants.login(node, "b"))
+    assert b.begin(replaced).changed is None and is_gone(b, replaced)
     node.call("HF.TENANT", "DROP", "a")
     tenants.create(node, "a")
     assert is_gone(Pages(tenants.login(node, "a")), version)
@@ -438,18 +443,42 @@ def test_a_transaction_continues_on_other_nodes():
         relays.heal()
         assert waiting.conn.read() == b"".join(new_pages) and cache.client.conn.read()[0] == new
 
+        assert held.begin().version == db.client().begin().version == new
+        relays.isolate(lagging)
+        relays.broken, relays.stalled = relays.stalled, set()
         db.run(TOUCH)
-        first, db.node = db.node, other
-        first.kill()
-        c.leader()
-        assert db.client(lagging).read_all(new) == db.client(other).read_all(new) == new_pages
-        db.run(REWRITE)
-        cut_journals(c)
-        first.start()
-        first.wait_ready()
+        index, file = int(db.node.info()["raft_last_index"]), lagging.state_file()
+        wait_for("a shorter journal", lambda: fill(db.node, 50, 20000) and
+                 int(db.node.info()["raft_first_index"]) > index + 1)
+        relays.heal()
         c.same_digest()
-        cache.client = db.client(first)  # it has received a copy
-        assert cache.refresh() == db.export() and cache.changed is None and is_gone(cache.client, new)
+        assert lagging.state_file() != file  # it has installed a copy
+        assert cache.refresh() == db.export() and cache.changed is None
+        assert held.read_all(new) == new_pages
+
+        version, pages = db.client().begin().version, db.export()
+        db.run(TOUCH)
+        db.node.kill()
+        db.node = c.leader()
+        assert db.client(lagging).read_all(version) == db.client(other).read_all(version) == pages
+        db.run(REWRITE)
+        assert is_gone(db.client(other), version)
+
+
+def test_a_small_node_reads_from_its_disk_and_stops_during_scans():
+    with Cluster(1, [*PATIENT, "--state-memory", "2mb"]) as c:
+        node = c.settle()
+        db = Database(node, "large", 1000)
+        client = db.client()
+        version = client.begin().version
+        db.run(REWRITE)
+        assert error_of(client, "READ", version, 700, 256).startswith("SNAPSHOTGONE")
+        cache, conns = Cache(client), [node.conn() for _ in range(8)]
+        assert cache.refresh() == db.export()
+        for conn in conns:
+            conn.raw(Conn.encode("SQL.PAGES", "READ", db.name, *cache.since, 1, 50) * 50)
+        conns[0].read()
+        assert node.stop() == 0
 
 
 def test_a_transaction_continues_after_its_slot_has_moved():

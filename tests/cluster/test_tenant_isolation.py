@@ -48,9 +48,14 @@ def comparable(name, reply):
     """Omits revisions, times, UUIDs, and the order of elements, which differs between stores."""
     if isinstance(reply, (list, tuple, dict)):
         parts = reply.items() if isinstance(reply, dict) else reply
-        return f"[{' '.join(sorted(comparable(name, part) for part in parts))}]"
+        texts = [comparable(name, part) for part in parts]
+        if name == "sql.pages|nodes":  # the clusters differ in their number of members
+            texts = set(texts)
+        return f"[{' '.join(sorted(texts))}]"
     if name == "client|list":  # it can include a connection that is closing
         return str(sorted(set(re.findall(r"user=\S+", repr(reply)))))
+    if name.startswith("sql.pages") and isinstance(reply, bytes) and len(reply) == 24:
+        reply = reply[4:]  # a version begins with a file number, which the shard counts like revisions
     text = re.sub(r"~[0-9a-f]{16}|named", "DATABASE", repr(reply)) if name.startswith("sql.") else repr(reply)
     return re.sub(r"[0-9a-f]*\d[0-9a-f.]*" if name in cases.VARYING else r"\b[0-9a-f]{32}\b|\d{5,}", "N", text)
 
@@ -73,7 +78,7 @@ class Probe:
         self.actor = Resident(node, owner, ACTOR, "public")
         self.targets = [Resident(node, owner, "nobody", MARK, "named")]
         self.replies, self.problems, self.removal = collections.defaultdict(list), [], []
-        self.values = {"password": PASSWORD, "steps": b"\1\0" + bytes(52) + struct.pack(
+        self.values = {"password": PASSWORD, "differences": b"", "steps": b"\1\0" + bytes(52) + struct.pack(
             "<II", 0, len(DELETE)) + DELETE.encode() + bytes(4)}
 
     def renew_actor(self):
@@ -136,6 +141,9 @@ class Probe:
             if is_own and f"{{{grant}}}" in line:
                 setattr(target, grant, self.exchange(preparation, [words])[0])
                 preparation = []
+        if is_own and "{version}" in line:
+            preparation = preparation + commands_of(cases.DATA["rows"], vars(target))
+            target.version, preparation = self.exchange(preparation, [["SQL.PAGES", "BEGIN", "default"]])[0][0], []
         values = {**vars(target), **self.values, "login": self.actor.user}
         words = name.split("|") + sum(commands_of(rest.partition(" # ")[0], values), [])
         if form not in forms_of(words):
@@ -176,7 +184,7 @@ class Probe:
         self.actor.client, _, self.values["dumped"], self.values["functions"], _ = pipeline(
             own, ("CLIENT", "ID"), ("SET", "k", 1), ("DUMP", "k"), ("FUNCTION", "DUMP"), ("DEL", "k"))
         for name, line in lines:
-            has_ids = re.search(r"{(lease|session|token|client|address|user|database)}", line)
+            has_ids = re.search(r"{(lease|session|token|client|address|user|database|version)}", line)
             has_data = has_ids or cases.DATA.keys() & set(re.findall(r"\w+", line))
             for target in (self.targets if has_ids else self.targets[:1] if has_data else []) + [self.actor]:
                 for form in ["direct"] if name == "command" or name.endswith("|help") else forms_of([]):

@@ -229,9 +229,9 @@ static void local_nodes(struct hf_local_ctx *cx, const struct hf_args *args, str
 
 #define ROW(name_, arity_, flags_)                                                                                     \
     .name = "sql.pages|" name_, .level = HF_LEVEL_PAGES, .arity = (arity_), .slot = slot_of_database,                  \
-    .flags = HF_CMD_SQL | HF_CMD_NO_MULTI | HF_CMD_TENANT | (flags_)
+    .plan = plan_request, .flags = HF_CMD_SQL | HF_CMD_NO_MULTI | HF_CMD_TENANT | (flags_)
 #define READ(name_, arity_)  ROW(name_, arity_, HF_CMD_READ), .read = refuse_read, .visit = visit_to_read
-#define WRITE(name_, arity_) ROW(name_, arity_, HF_CMD_WRITE), .plan = plan_request, .visit = visit_to_write
+#define WRITE(name_, arity_) ROW(name_, arity_, HF_CMD_WRITE), .visit = visit_to_write
 #define DOC(...)             HF_DOC(HF_GROUP_SQL, "0.5.0", __VA_ARGS__)
 
 static const struct hf_command subcommands[] = {

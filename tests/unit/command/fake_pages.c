@@ -1,6 +1,6 @@
 /* fake_pages.c: store/pages.h for the model in fake_store.c. It has no SQL tables, so no change matches. */
 #include "store/lost_triggers.h"
-#include "store/pages.h"
+#include "store/page_history.h"
 
 bool hf_store_pages_select(struct hf_store *s, struct hf_slice name)
 {
@@ -156,4 +156,26 @@ struct hf_slice hf_store_pages_selected_name(const struct hf_store *s)
 {
     (void)s;
     return hf_slice_str("");
+}
+
+void hf_store_pages_watch(struct hf_store *s)
+{
+    (void)s;
+}
+
+void hf_pages_watch(const struct hf_pages_snapshot *snapshot)
+{
+    (void)snapshot;
+}
+
+bool hf_pages_changed_since(const struct hf_pages_snapshot *snapshot, struct hf_pages_version since,
+                            struct hf_buf *numbers)
+{
+    (void)snapshot, (void)since, (void)numbers;
+    return false;
+}
+
+int hf_pages_read_cached(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *out)
+{
+    return hf_pages_read(snapshot, number, out);
 }

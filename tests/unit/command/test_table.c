@@ -60,7 +60,9 @@ static void check_handlers(const struct hf_command *row)
     }
     ck_assert_msg(is_write + is_read + is_local + is_operate == 1, "%s", row->name);
     if (row->flags & HF_CMD_SQL) { /* shard/tables runs them; each has a plan for its level and for nesting */
-        ck_assert_msg((is_write || is_read) && row->plan != NULL && row->level == HF_LEVEL_SQL, "%s", row->name);
+        uint32_t level = strstr(row->name, "sql.pages|") != NULL ? HF_LEVEL_PAGES : HF_LEVEL_SQL;
+
+        ck_assert_msg((is_write || is_read) && row->plan != NULL && row->level == level, "%s", row->name);
         return;
     }
     ck_assert_msg((row->op != 0) == is_write, "%s", row->name);

@@ -9,6 +9,7 @@
 #include "command/hidden.h"
 #include "command/local_ops.h"
 #include "command/metrics.h"
+#include "sql/pages.h"
 #include "sql/sql.h"
 
 #include <stdio.h>
@@ -436,6 +437,13 @@ uint32_t hf_client_drop_fieldsets(struct hf_client *client)
 struct hf_slice hf_sql_database_name(const struct hf_args *args)
 {
     return args->at[0];
+}
+
+const char *hf_sql_pages_parse(const struct hf_args *args, struct hf_sql_pages_request *out)
+{
+    (void)args;
+    (void)out;
+    return "ERR";
 }
 
 bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct hf_slice *out, struct hf_reply *err)
