@@ -1,16 +1,13 @@
 /* preload.c: adds the extension to the system's SQLite if the library is in LD_PRELOAD (R730).
  *
  * It does not load SQLite itself: that would slow the start of every child process, and replace the libsqlite3 that a
- * program finds through its own search path. Two exported hooks wait for it instead:
- * - The startup code of every shared library calls __gmon_start__ if that exists. This reveals a later dlopen.
- * - sqlite3_initialize calls sqlite3_os_init. Registering there lets the program call sqlite3_config first.
- * With RTLD_DEEPBIND, as in PHP, or -Bsymbolic, SQLite does not call the second hook, and is initialized at once. */
+ * program finds through its own search path. The startup code of every shared library calls __gmon_start__ if that
+ * exists, which reveals a later dlopen. */
 #include "extension/links.h"
 
 #include <dlfcn.h>
 #include <holdfast/sqlite.h>
 #include <link.h>
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,8 +18,6 @@
 #define SYSTEM_SQLITE           "libsqlite3.so"
 
 static bool is_watching; /* the dynamic linker's lock protects it */
-static _Atomic(void *) system_sqlite;
-static _Thread_local bool has_seen_initialization;
 
 /* Only an extension's entry point receives the table of functions, so a connection is needed. */
 static void add_extension(void *sqlite)
@@ -35,26 +30,6 @@ static void add_extension(void *sqlite)
         fprintf(stderr, "holdfast: %s\n", FUNCTION(sqlite, sqlite3_errmsg)(db));
     FUNCTION(sqlite, sqlite3_close)(db);
     FUNCTION(sqlite, sqlite3_cancel_auto_extension)(entry);
-}
-
-/* A driver's own copy of SQLite can arrive here too, and must reach its own function. */
-EXPORTED int sqlite3_os_init(void)
-{
-    Dl_info info;
-    void *caller = dladdr(__builtin_return_address(0), &info) ? dlopen(info.dli_fname, RTLD_LAZY | RTLD_NOLOAD) : NULL;
-    int (*original)(void) = caller != NULL ? FUNCTION(caller, sqlite3_os_init) : NULL;
-    int rc;
-
-    if (original == NULL || original == sqlite3_os_init)
-        original = FUNCTION(RTLD_NEXT, sqlite3_os_init);
-    rc = original != NULL ? original() : SQLITE_ERROR;
-    has_seen_initialization = true;
-    if (caller == NULL)
-        return rc;
-    if (rc == SQLITE_OK && caller == system_sqlite)
-        add_extension(caller);
-    dlclose(caller);
-    return rc;
 }
 
 static int find_sqlite(struct dl_phdr_info *info, size_t size, void *path)
@@ -75,12 +50,7 @@ __attribute__((noinline)) static void look_for_sqlite(void)
     sqlite = dlopen(path, RTLD_LAZY | RTLD_NOLOAD); /* never closed */
     if (sqlite == NULL || FUNCTION(sqlite, sqlite3_cancel_auto_extension) == NULL)
         return;
-    has_seen_initialization = false;
-    if (FUNCTION(sqlite, sqlite3_initialize)() == SQLITE_OK && has_seen_initialization)
-        FUNCTION(sqlite, sqlite3_shutdown)();
-    else
-        add_extension(sqlite);
-    system_sqlite = sqlite;
+    add_extension(sqlite);
     links_start();
 }
 
