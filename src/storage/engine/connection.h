@@ -10,8 +10,6 @@
 #include "engine/vfs.h"
 #include "pipeline/summary.h"
 
-#define NO_DEADLINE (UINT64_MAX / 2)
-
 /* Why the engine has interrupted the current statement. */
 enum interruption { NOT_INTERRUPTED, INTERRUPTED_BY_CALLER, INTERRUPTED_BY_TIME, INTERRUPTED_BY_SPACE };
 

@@ -80,7 +80,7 @@ struct hf_engine_caller {
     bool is_nested;            /* part of MULTI or the like: BEGIN, COMMIT, ROLLBACK, SAVEPOINT and RELEASE fail */
     bool is_disk_full;         /* a transaction that makes the database larger fails with SQLITE_FULL */
     bool may_vacuum;           /* the cluster has HF_LEVEL_VACUUM */
-    bool may_check;            /* PRAGMA integrity_check with an argument has no time limit */
+    bool may_check;            /* PRAGMA integrity_check with an argument gets time for the whole database */
     bool checks_indexes;       /* see hf_engine_verify_indexes */
     bool records_indexes;      /* the cluster has HF_LEVEL_INDEXES */
     uint32_t pages_max;        /* as is_disk_full beyond this size, unless it only deletes or drops; 0 = no limit */
@@ -207,8 +207,8 @@ enum hf_engine_verification {
     HF_ENGINE_VERIFIED,
     HF_ENGINE_CHANGED, /* likewise, and there is a change to take */
 };
-/* Verifies the indexes if another library may have computed them, and rebuilds those that differ. The limits on time
- * and on the size of the database do not apply. With checks_indexes, the writer must call it before each run, and a
+/* Verifies the indexes if another library may have computed them, and rebuilds those that differ. Its time grows with
+ * the database, whose size limit does not apply. With checks_indexes, the writer must call it before each run, and a
  * reader returns HF_ENGINE_NEEDS_WRITER instead of using such an index. */
 enum hf_engine_verification hf_engine_verify_indexes(struct hf_engine *e, const struct hf_engine_caller *caller);
 /* Call it if another writer may have changed the database, or if the state that was verified has been dropped. */

@@ -232,7 +232,7 @@ static bool settle(struct patching *p, uint32_t n_pages, bool compacts)
     overlay_truncate(o, n_pages);
     overlay_extend(o, n_pages > n_before ? n_pages : n_before);
     if (compacts && n_pages <= n_before) /* the copies of moved pages last only until the steps of VACUUM */
-        e->caller.pages_max = e->caller.pages_cap;
+        e->caller.pages_max = (uint32_t)hf_min_u64(pages_cap(&e->caller), PAGES_MAX);
     e->vfs.may_add_data = true;
     rc = vfs_prepare_commit(&e->vfs);
     has_moved = e->vfs.has_relocated;
@@ -242,7 +242,6 @@ static bool settle(struct patching *p, uint32_t n_pages, bool compacts)
     if (!has_moved && n_pages < n_before)
         overlay_truncate(o, n_before - (uint32_t)hf_min_u64(n_before - n_pages, CUT_PAGES_MAX));
     p->result->is_exact &= !has_moved && overlay_size(o) == n_pages;
-    p->result->shrinks = overlay_size(o) < n_before;
     p->result->needs_vacuum = compacts && overlay_size(o) > n_pages;
     overlay_commit(o);
     return true;
@@ -323,7 +322,7 @@ static bool end(struct patching *p, bool is_ok)
     if (!is_ok) {
         patch_tables_free(&e->patch.tables);
         hf_engine_discard(e);
-        p->result->is_exact = p->result->shrinks = p->result->needs_vacuum = false;
+        p->result->is_exact = p->result->needs_vacuum = false;
     }
     return is_ok;
 }

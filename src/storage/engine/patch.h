@@ -27,7 +27,6 @@ struct hf_patch_result {
     bool is_stale; /* the reason is that `base` is not the current state, or that parts are missing */
     /* After a commit: */
     bool is_exact;     /* the pages are the client's, except for the fields of the header that the leader owns */
-    bool shrinks;      /* nothing may run on the engine until this change has left the overlay */
     bool needs_vacuum; /* the client has compacted the database, and hf_engine_vacuum must release the unused pages */
 };
 

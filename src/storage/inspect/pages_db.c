@@ -90,12 +90,20 @@ static bool read_value(sqlite3_stmt *stmt, int i, struct hf_sql_value *value)
     return true;
 }
 
-static int visit_rows(sqlite3_stmt *stmt, hf_pages_db_row_cb cb, void *data)
+/* A malformed table can repeat its rows without end. A well-formed one has fewer rows than bytes. */
+static uint64_t rows_max(const struct hf_pages_db *db)
+{
+    return db->vfs.snapshot != NULL ? ((uint64_t)db->vfs.snapshot->state.n_pages + 1) * HF_PAGE_SIZE : UINT64_MAX;
+}
+
+static int visit_rows(sqlite3_stmt *stmt, uint64_t n_left, hf_pages_db_row_cb cb, void *data)
 {
     int n = sqlite3_column_count(stmt), rc;
     struct hf_sql_value *values = hf_calloc((size_t)n + 1, sizeof *values);
 
     while ((rc = sqlite3_step(stmt)) == SQLITE_ROW) {
+        if (n_left-- == 0)
+            rc = SQLITE_CORRUPT;
         for (int i = 0; i < n && rc == SQLITE_ROW; i++)
             rc = read_value(stmt, i, &values[i]) ? rc : SQLITE_NOMEM;
         if (rc != SQLITE_ROW || !cb(data, values, (uint32_t)n))
@@ -114,9 +122,10 @@ const char *hf_pages_db_query(struct hf_pages_db *db, const char *sql, const cha
     if (rc == SQLITE_OK && sqlite3_bind_parameter_count(stmt) != 0)
         rc = sqlite3_bind_text(stmt, 1, text, -1, SQLITE_STATIC);
     if (rc == SQLITE_OK)
-        rc = visit_rows(stmt, cb, data);
+        rc = visit_rows(stmt, rows_max(db), cb, data);
     if (rc != SQLITE_OK)
-        snprintf(db->why, sizeof db->why, "%s", sqlite3_errmsg(db->db));
+        snprintf(db->why, sizeof db->why, "%s",
+                 sqlite3_errcode(db->db) == SQLITE_ROW ? sqlite3_errstr(rc) : sqlite3_errmsg(db->db));
     sqlite3_finalize(stmt);
     return rc == SQLITE_OK ? NULL : db->why;
 }

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 /* ATTACH reads the schema and the statistics, which are endless in some malformed databases. */
-#define ATTACH_INSTRUCTIONS_MAX 50000000
+#define ATTACH_INSTRUCTIONS_MAX 10000000
 
 struct show_pages {
     struct pages_vfs vfs;
