@@ -262,6 +262,12 @@ START_TEST(test_pages_a_lock_has_the_time_limits_of_a_transaction)
     ck_assert_str_eq(sql_ask(s, 1, "INSERT INTO t VALUES (1, 1)"), "OK");
     expect_commit(s, 0, (struct commit){.version = v, .seq = 2},
                   "ROLLEDBACK TRANSACTION_TIMEOUT the transaction was rolled back because it was open");
+
+    /* A kept turn also ends for clients that do not wait. */
+    v = expect_lock(s, 0, v, "stale");
+    expect_lock(s, 1, v, "SQLITE_BUSY");
+    story_run(s, HF_SQL_PAGES_KEEP_MS);
+    expect_lock(s, 1, v, "current");
     end_with(s, l, "0", "0");
 }
 END_TEST

@@ -165,24 +165,6 @@ static bool needs_lock(const struct hf_sql_pages_request *args)
     return args->kind == HF_SQL_PAGES_WRITE || args->n_parts != 0;
 }
 
-bool hf_lock_answer_at_once(struct hf_sql_writer *s, struct hf_write *w)
-{
-    enum hf_sql_pages_kind kind = w->request.pages->args.kind;
-
-    if (kind == HF_SQL_PAGES_WRITE && !w->request.continues) {
-        report_loss(s, w);
-        return true;
-    }
-    if (kind == HF_SQL_PAGES_UNLOCK)
-        hf_reply_ok(&w->req->reply);
-    else if (kind == HF_SQL_PAGES_LOCK && w->request.continues)
-        (void)reply_version(s, w, s->open.snapshot);
-    else
-        return false;
-    hf_sql_writer_answer(s, w, 0);
-    return true;
-}
-
 bool hf_lock_take_turn(struct hf_sql_writer *s, struct hf_write *w, struct hf_pages_snapshot *snapshot)
 {
     struct hf_page_write *p = w->request.pages;
@@ -222,20 +204,45 @@ static bool has_waited_enough(const struct hf_sql_writer *s, const struct hf_wri
     return w->is_abandoned || now_ms - w->queued_ms >= hf_min_u64(p->args.wait_ms, s->all->limits->queue_ms);
 }
 
+static void give_up(struct hf_sql_writer *s, struct hf_write *w)
+{
+    if (w->request.pages->args.kind != HF_SQL_PAGES_LOCK) {
+        report_loss(s, w);
+        return;
+    }
+    hf_counter_add(s->all->locks.busy_total, 1);
+    hf_reply_error(&w->req->reply, ERR_BUSY);
+    hf_sql_writer_reject(s, w);
+}
+
 void hf_lock_expire_waiting(struct hf_sql_writer *s, uint64_t now_ms)
 {
     for (struct hf_write *w = s->n_page_writes != 0 ? s->waiting : NULL, *next; w != NULL; w = next) {
         next = HF_LIST_NEXT(struct hf_write, w, in_writes);
-        if (!has_waited_enough(s, w, now_ms))
-            continue;
-        if (w->request.pages->args.kind != HF_SQL_PAGES_LOCK) {
-            report_loss(s, w);
-            continue;
-        }
-        hf_counter_add(s->all->locks.busy_total, 1);
-        hf_reply_error(&w->req->reply, ERR_BUSY);
-        hf_sql_writer_reject(s, w);
+        if (has_waited_enough(s, w, now_ms))
+            give_up(s, w);
     }
+}
+
+bool hf_lock_answer_at_once(struct hf_sql_writer *s, struct hf_write *w)
+{
+    enum hf_sql_pages_kind kind = w->request.pages->args.kind;
+
+    if (kind == HF_SQL_PAGES_LOCK && !w->request.continues) /* some limits apply only while a write waits */
+        hf_open_check_time(s, w->queued_ms);
+    if ((kind == HF_SQL_PAGES_WRITE && !w->request.continues) ||
+        (kind == HF_SQL_PAGES_LOCK && has_waited_enough(s, w, w->queued_ms))) {
+        give_up(s, w);
+        return true;
+    }
+    if (kind == HF_SQL_PAGES_UNLOCK)
+        hf_reply_ok(&w->req->reply);
+    else if (kind == HF_SQL_PAGES_LOCK && w->request.continues)
+        (void)reply_version(s, w, s->open.snapshot);
+    else
+        return false;
+    hf_sql_writer_answer(s, w, 0);
+    return true;
 }
 
 /* ---- the end of WRITE and COMMIT ---------------------------------------------------------------------- */
