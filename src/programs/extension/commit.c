@@ -124,6 +124,8 @@ static int translate_first_page(struct file *f, struct commit *c)
     increment = c->cookie != f->cookie ? c->cookie - f->cookie : f->was_schema_writable;
     format_store_u32(page + HEADER_COOKIE, format_u32(f->first_page + HEADER_COOKIE) + increment);
     memcpy(page + HEADER_RECORD, f->first_page + HEADER_RECORD, HEADER_BYTES - HEADER_RECORD);
+    if (format_u32(page + HEADER_RECORD_FLAGS) != 0) /* as the leader does (R738) */
+        memset(page + HEADER_RECORD, 0, HEADER_VALID_FOR - HEADER_RECORD);
     memcpy(page + HEADER_COUNTER, f->first_page + HEADER_COUNTER, 4);
     memcpy(page + HEADER_VALID_FOR, f->first_page + HEADER_COUNTER, 4);
     return SQLITE_OK;
@@ -260,6 +262,8 @@ int commit_phase_one(struct file *f, bool has_super_journal)
     rc = file_check_draft(f, draft_read(&f->draft, 1, page));
     if (rc == SQLITE_OK && (fault = find_fault(f, page)) != NULL)
         rc = refuse(f, fault);
+    if (rc == SQLITE_OK)
+        rc = indexes_check_commit(f, format_u32(page + HEADER_COOKIE) != f->cookie || f->was_schema_writable);
     if (rc == SQLITE_OK && has_super_journal) {
         /* ROLLBACK TO can leave pages after the end, which SQLite cuts off in the second phase. */
         if (f->n_pages > format_u32(page + HEADER_PAGES))

@@ -100,6 +100,7 @@ static void destroy(struct file *f)
 {
     draft_clear(&f->draft);
     bytes_free(&f->commands);
+    indexes_free(&f->indexes);
     hf_wire_close(f->wire);
     cache_close(f->cache);
     free(f);

@@ -4,6 +4,7 @@
  *   locks.c      SQLite's locks as a snapshot and the writer; the busy handler
  *   snapshot.c   the pages and the counters that SQLite sees
  *   commit.c     the checks and the differences of a commit
+ *   indexes.c    the indexes that the program would compute differently
  *   pragmas.c    the pragmas that the library answers
  *   journal.c    the rollback journal */
 #ifndef HF_EXTENSION_FILE_STATE_H
@@ -11,6 +12,7 @@
 
 #include "extension/draft.h"
 #include "extension/file.h"
+#include "extension/indexes.h"
 #include "extension/prefetch.h"
 #include "extension/report.h"
 
@@ -54,6 +56,7 @@ struct file {
     uint32_t n_pages;               /* with the draft */
     uint8_t first_page[PAGE_BYTES]; /* of `view`, as stored */
     struct prefetch prefetch;
+    struct indexes indexes;
 
     enum write_stage stage;
     struct draft draft;
@@ -62,7 +65,7 @@ struct file {
 
     const char *journal_mode, *locking_mode; /* accepted without effect, or NULL */
     struct {
-        uint64_t snapshots, locks, commits, fetches, pages_fetched, pages_read, bytes_sent;
+        uint64_t snapshots, locks, commits, fetches, pages_fetched, pages_read, bytes_sent, probes;
     } stats;
     char error[REPORT_BYTES];
     char database[];
@@ -100,6 +103,10 @@ enum hf_wire_result snapshot_request(struct file *f, bool with_writer, struct ca
 int snapshot_enter(struct file *f, const struct cache_view *view);
 /* Copies PAGE_BYTES of the snapshot. Without one, page 1 is that of an empty database. */
 int snapshot_read(struct file *f, uint32_t number, uint8_t *out);
+/* Likewise for the library itself, also while SQLite takes its lock. */
+int snapshot_read_stored(struct file *f, uint32_t number, uint8_t *out);
+/* Fetches page 1 again. After an own commit, the cached one lacks the leader's fields. */
+int snapshot_refresh_record(struct file *f);
 /* The size that SQLite sees without a draft. */
 uint32_t snapshot_pages(const struct file *f);
 

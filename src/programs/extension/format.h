@@ -18,7 +18,9 @@ enum {
     HEADER_SCHEMA_FORMAT = 44,
     HEADER_AUTO_VACUUM = 52,
     HEADER_ENCODING = 56,
-    HEADER_RECORD = 72,    /* the server's, up to the next field */
+    HEADER_RECORD = 72, /* the server's, up to HEADER_VALID_FOR */
+    HEADER_RECORD_FLAGS = 80,
+    HEADER_RECORD_COUNTER = 88,
     HEADER_VALID_FOR = 92, /* HEADER_PAGES is valid only if this equals the counter */
     HEADER_BYTES = 100,
 };

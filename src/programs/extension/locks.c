@@ -128,18 +128,30 @@ static enum hf_wire_result request_view(struct file *f, struct cache_view *view)
     return snapshot_request(f, false, view);
 }
 
+static int enter_view(struct file *f)
+{
+    int rc = INDEXES_RETRY;
+
+    for (int n = 1; rc == INDEXES_RETRY; n++) {
+        struct cache_view view;
+        enum hf_wire_result result = request_view(f, &view);
+
+        rc = result == HF_WIRE_OK ? snapshot_enter(f, &view) : file_fail_request(f, result, SQLITE_IOERR_RDLOCK);
+        if (rc == SQLITE_OK)
+            rc = indexes_begin(f, n < INDEXES_ATTEMPTS);
+    }
+    return rc;
+}
+
 static int lock_shared(struct file *f)
 {
-    struct cache_view view;
-    enum hf_wire_result result;
     int rc = f->expects_retry ? SQLITE_OK : pragmas_check_inherited(f); /* which restarts the busy timeout */
 
     if (rc == SQLITE_OK && f->view.epoch == 0)
         rc = commands_attached(f->host, *f->db);
     if (rc != SQLITE_OK)
         return rc;
-    result = request_view(f, &view);
-    rc = result == HF_WIRE_OK ? snapshot_enter(f, &view) : file_fail_request(f, result, SQLITE_IOERR_RDLOCK);
+    rc = enter_view(f);
     if (rc != SQLITE_OK) {
         locks_end_write(f);
         hf_wire_end(f->wire);
@@ -238,7 +250,9 @@ int locks_lower(struct file *f, int level)
     f->is_outdated |= keeps_refused_pages;
     locks_end_write(f);
     f->lock = level;
-    if (level == SQLITE_LOCK_NONE)
+    if (level == SQLITE_LOCK_NONE) {
+        indexes_end(f);
         hf_wire_end(f->wire);
+    }
     return keeps_refused_pages && level == SQLITE_LOCK_SHARED ? SQLITE_IOERR_UNLOCK : SQLITE_OK;
 }

@@ -20,9 +20,9 @@ static int show_stats(struct file *f, char **arguments)
 {
     arguments[RESULT] = f->host->api->mprintf(
         "{\"snapshots\":%llu,\"locks\":%llu,\"commits\":%llu,\"fetches\":%llu,\"pages_fetched\":%llu,"
-        "\"pages_read\":%llu,\"bytes_sent\":%llu,\"cache_bytes\":%llu}",
+        "\"pages_read\":%llu,\"bytes_sent\":%llu,\"probes\":%llu,\"cache_bytes\":%llu}",
         f->stats.snapshots, f->stats.locks, f->stats.commits, f->stats.fetches, f->stats.pages_fetched,
-        f->stats.pages_read, f->stats.bytes_sent, (uint64_t)cache_size() * PAGE_STRIDE);
+        f->stats.pages_read, f->stats.bytes_sent, f->stats.probes, (uint64_t)cache_size() * PAGE_STRIDE);
     return arguments[RESULT] != NULL ? SQLITE_OK : SQLITE_NOMEM;
 }
 

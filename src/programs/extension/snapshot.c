@@ -156,6 +156,16 @@ uint32_t snapshot_pages(const struct file *f)
     return n != 0 ? n : 1;
 }
 
+int snapshot_read_stored(struct file *f, uint32_t number, uint8_t *out)
+{
+    return load(f, &f->view, number, out);
+}
+
+int snapshot_refresh_record(struct file *f)
+{
+    return fetch(f, &f->view, 1, f->first_page);
+}
+
 static void present_first_page(const struct file *f, uint8_t *out)
 {
     memcpy(out, f->first_page, PAGE_BYTES);
@@ -179,8 +189,11 @@ int snapshot_read(struct file *f, uint32_t number, uint8_t *out)
     if (f->is_outdated)
         return file_fail(f, FILE_ABORTED,
                          "the snapshot ended with the last commit; close the open cursors and run the statement again");
-    if (number != 1)
-        return load(f, &f->view, number, out);
+    if (number != 1) {
+        int rc = indexes_check_read(f, number);
+
+        return rc == SQLITE_OK ? load(f, &f->view, number, out) : rc;
+    }
     present_first_page(f, out);
     return SQLITE_OK;
 }
