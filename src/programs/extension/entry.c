@@ -57,9 +57,6 @@ __attribute__((visibility("default"))) int sqlite3_holdfastsqlite_init(sqlite3 *
         *error = api->mprintf("Holdfast needs SQLite 3.39 or later, and this program has %s", api->libversion());
         return SQLITE_ERROR;
     }
-    rc = router_install(api);
-    if (rc != SQLITE_OK || router_host(api) == NULL)
-        return rc;
-    rc = api->auto_extension((void (*)(void))on_connection);
-    return rc == SQLITE_OK ? check_loader(router_host(api), db, error) : rc;
+    rc = router_install(api, on_connection);
+    return rc == SQLITE_OK && router_host(api) != NULL ? check_loader(router_host(api), db, error) : rc;
 }

@@ -25,6 +25,7 @@ enum mark { MARK_LINK = 1, MARK_PARSED_URI, MARK_RAW_URI };
 struct router {
     struct host host;
     sqlite3_vfs by_name, by_link;
+    sqlite3_loadext_entry prepare;
     struct router *next;
 };
 
@@ -204,13 +205,21 @@ static int open_marked(struct opening *o, char *path)
     return links_find(path, name) == LINK_VALID ? open_database(o, name, path) : refuse_lost_link(o->host, path);
 }
 
+/* sqlite3_shutdown and sqlite3_reset_auto_extension remove it. SQLite runs it after it has opened the main file. */
+static int add_automatic(const struct router *r)
+{
+    return r->host.api->auto_extension((void (*)(void))r->prepare);
+}
+
 static int on_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int flags, int *out_flags)
 {
     const struct host *host = &router_of(vfs)->host;
 
+    file->pMethods = NULL;
+    if ((flags & SQLITE_OPEN_MAIN_DB) && add_automatic(router_of(vfs)) != SQLITE_OK)
+        return SQLITE_NOMEM;
     if (!is_marked(path))
         return host->local->xOpen(host->local, path, file, flags, out_flags);
-    file->pMethods = NULL;
     if (flags & SQLITE_OPEN_MAIN_DB)
         return open_marked(&(struct opening){host, file, flags, out_flags}, (char *)(uintptr_t)path);
     if (flags & SQLITE_OPEN_MAIN_JOURNAL)
@@ -301,7 +310,7 @@ static sqlite3_vfs wrap(const sqlite3_vfs *local)
         .iVersion = local->iVersion < VFS_VERSION ? local->iVersion : VFS_VERSION,
         .szOsFile = local->szOsFile > FILE_HANDLE_BYTES ? local->szOsFile : FILE_HANDLE_BYTES,
         .mxPathname = local->mxPathname,
-        .zName = URI_VFS "-links",
+        .zName = ROUTER_DEFAULT_VFS,
         .xOpen = on_open,
         .xDelete = local->xDelete != NULL ? on_delete : NULL,
         .xAccess = on_access,
@@ -330,13 +339,14 @@ static struct router *find_router(const sqlite3_api_routines *api)
     return r;
 }
 
-static struct router *add_router(const sqlite3_api_routines *api, sqlite3_vfs *local)
+static struct router *add_router(const sqlite3_api_routines *api, sqlite3_vfs *local, sqlite3_loadext_entry prepare)
 {
     struct router *r = calloc(1, sizeof *r);
 
     if (r == NULL)
         return NULL;
     r->host = (struct host){.api = api, .local = local};
+    r->prepare = prepare;
     r->by_link = wrap(local);
     r->by_link.pAppData = r;
     r->by_name = r->by_link;
@@ -347,7 +357,7 @@ static struct router *add_router(const sqlite3_api_routines *api, sqlite3_vfs *l
     return r;
 }
 
-static int install(const sqlite3_api_routines *api)
+static int install(const sqlite3_api_routines *api, sqlite3_loadext_entry prepare)
 {
     sqlite3_vfs *current = api->vfs_find(NULL);
     struct router *r = find_router(api);
@@ -358,14 +368,14 @@ static int install(const sqlite3_api_routines *api)
     if (api->vfs_find(URI_VFS) != NULL) /* sqlite3_initialize restores the former default after a shutdown */
         return r != NULL && current == r->host.local ? api->vfs_register(&r->by_link, 1) : SQLITE_OK;
     links_start();
-    r = add_router(api, current);
+    r = add_router(api, current, prepare);
     if (r == NULL)
         return SQLITE_NOMEM;
     rc = api->vfs_register(&r->by_link, 1);
     return rc == SQLITE_OK ? api->vfs_register(&r->by_name, 0) : rc;
 }
 
-int router_install(const sqlite3_api_routines *api)
+int router_install(const sqlite3_api_routines *api, sqlite3_loadext_entry prepare)
 {
     /* A copy that was compiled without threads has no such functions. */
     sqlite3_mutex *mutex = api->mutex_alloc != NULL ? api->mutex_alloc(SQLITE_MUTEX_STATIC_VFS2) : NULL;
@@ -373,10 +383,10 @@ int router_install(const sqlite3_api_routines *api)
 
     if (mutex != NULL)
         api->mutex_enter(mutex);
-    rc = install(api);
+    rc = install(api, prepare);
     if (mutex != NULL)
         api->mutex_leave(mutex);
-    return rc;
+    return rc == SQLITE_OK && find_router(api) != NULL ? add_automatic(find_router(api)) : rc;
 }
 
 const struct host *router_host(const sqlite3_api_routines *api)

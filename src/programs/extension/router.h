@@ -5,8 +5,11 @@
 
 #include "extension/host.h"
 
-/* Registers them, unless this or another instance of the library has done so. Returns SQLite's result code. */
-int router_install(const sqlite3_api_routines *api);
+#define ROUTER_DEFAULT_VFS "holdfast-links"
+
+/* Registers them and the automatic extension `prepare`, unless another instance of the library has done so. Returns
+ * SQLite's result code. */
+int router_install(const sqlite3_api_routines *api, sqlite3_loadext_entry prepare);
 /* Returns NULL unless this instance has registered them. */
 const struct host *router_host(const sqlite3_api_routines *api);
 /* For a new connection whose main database is local: returns an error if it has asked for the VFS `holdfast`. */
