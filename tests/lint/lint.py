@@ -201,10 +201,10 @@ PUBLIC = {
     "redis": "net session",
     "http": "admin",
 
-    "extension": "link",
+    "extension": "link wire",
     "config": "keep lines processes",
     "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop tenants "
-            "times tools top",
+            "times tools top exec",
     "follow": "apply compare cut source",
     "replay": "applier cut moment stopped",
     "shell": "csv_import load print session split",
