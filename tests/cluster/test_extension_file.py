@@ -47,7 +47,7 @@ def raised(program, source):
 
 
 class Scene(contextlib.ExitStack):
-    """A new database with the table t and one row, and a program whose connection db1 has it open."""
+    """A new database with the table t and one row, and a program."""
 
     def __init__(self, node):
         super().__init__()
@@ -72,13 +72,14 @@ class Scene(contextlib.ExitStack):
         return self.node.call("SQL.QUERY", "DATABASE", self.name, sql)[3][0][0]
 
     def program(self, where=None, **variables):
-        return self.enter_context(Program(where or self.node, cwd=self.dir, **variables))
+        return self.enter_context(Program(where or self.node, cwd=self.dir, HOLDFAST_SQLITE_NODES="given", **variables))
 
     def connect(self, program=None, **options):
         return (program or self.p).connect(uri(self.name), **options)
 
 
 def scene(test):
+    """The test gets a Scene, and the connection db1 of its program."""
     @functools.wraps(test)
     def run():
         with shared(1) as c, Scene(c.node(1)) as s:
@@ -179,10 +180,10 @@ def test_a_cursor_stays_open_across_commits(s, db):
         for _ in range(100):
             db1.execute("UPDATE t SET n = 1 WHERE id = ?", (cursor.fetchone()[0] + 200,))""")
     assert s.value("SELECT sum(n) FROM t") == 100
-    s.write("UPDATE t SET n = 7 WHERE id > 2900")
+    s.write("UPDATE t SET n = 7, pad = randomblob(900) WHERE id > 2000")  # more than the history of changes keeps
     assert failure(db, "UPDATE t SET n = 2") == "SQLITE_BUSY_SNAPSHOT"
     assert s.p.run("sum(n for _, n in cursor)") == 100
-    assert db.value("SELECT sum(n) FROM t") == 800
+    assert db.value("SELECT sum(n) FROM t") == 7100
 
 
 @scene
@@ -296,7 +297,7 @@ def test_messages_reach_the_log_of_sqlite(s, _):
 @scene
 def test_an_unknown_outcome_has_its_own_code(s, _):
     tap = s.enter_context(Tap(s.node))
-    db = s.program(tap).connect(uri(s.name, timeout="1"))
+    db = s.program(tap).connect(uri(s.name, timeout=2000))
     tap.last = b"COMMIT"
     assert failure(db, "UPDATE t SET n = 1") == UNKNOWN
     assert "may have been committed" in db.value("PRAGMA holdfast_error")
@@ -491,9 +492,13 @@ def test_scans_read_ahead(s, _):
     assert stats(db)["pages_fetched"] - seen["pages_fetched"] < 70
 
 
-@scene
-def test_a_commit_whose_pages_the_leader_moves(s, db):
+def test_a_commit_whose_pages_the_leader_moves():
     only_in_full()
+    rewrite_under_a_cursor()
+
+
+@scene
+def rewrite_under_a_cursor(s, db):
     db.execute(fill(50000))
     s.p.run("cursor = db1.execute('SELECT n FROM t')")
     db.execute("UPDATE t SET n = 1, pad = randomblob(900)")
@@ -512,7 +517,7 @@ def test_a_stale_reader_sees_the_writes_of_its_process():
         c.settle()
         tap = s.enter_context(Tap(s.node))
         p = s.program(tap)
-        reader = p.connect(uri(s.name, consistency="stale"))
+        reader = p.connect(uri(s.name, consistency="eventual"))
         relays.stalled.add((s.node.number, behind.number))
         s.connect(p).execute("UPDATE t SET n = 1")
         tap.to_port, tap.sent = behind.port, b""
@@ -530,7 +535,7 @@ def test_a_snapshot_continues_elsewhere_or_fails():
         tap = s.enter_context(Tap(first))
         db = s.connect(s.program(tap))
         db.script("UPDATE t SET n = 1 WHERE id = 1; BEGIN; SELECT n FROM t WHERE id = 1")
-        s.write("UPDATE t SET n = 5")
+        s.write("UPDATE t SET n = 5 WHERE id < 20")
         c.settle()
         tap.to_port = second.port
         first.kill()
