@@ -240,6 +240,26 @@ void locks_end_write(struct file *f)
     bytes_free(&f->commands);
 }
 
+/* The statement that commits is still running too. */
+static bool has_open_cursor(const struct file *f)
+{
+    const sqlite3_api_routines *api = f->host->api;
+    int n_running = 0;
+
+    for (sqlite3_stmt *s = NULL; n_running < 2 && (s = api->next_stmt(*f->db, s)) != NULL;)
+        n_running += api->stmt_busy(s) != 0;
+    return n_running == 2;
+}
+
+/* The node has no snapshot of the version of a lock or a commit, and can reconstruct it only after small changes. A
+ * failure is reported when the cursor needs a page. */
+static void retain_version(struct file *f)
+{
+    const struct hf_wire_page *none;
+
+    (void)hf_wire_read(f->wire, &f->view.version, NULL, 0, &none);
+}
+
 int locks_lower(struct file *f, int level)
 {
     /* SQLite skips the rollback if it does not find its super-journal. An error makes it discard its cache. */
