@@ -19,8 +19,8 @@ struct walk {
     uint32_t reads_left;  /* ends the walk through pages that form a cycle */
     struct bytes pending; /* the u32 numbers of pages */
     struct bytes record;
-    struct bytes plain, generating; /* tables: (name, sql)*; the latter may have generated columns */
-    struct bytes indexes;           /* (u32 root, name, table, sql)* */
+    struct bytes plain, generating; /* tables: (u32 root, name, sql)*; the latter may have generated columns */
+    struct bytes indexes;           /* (name, u32 root, table, sql)* */
 };
 
 /* ---- texts ------------------------------------------------------------------------------------------- */
@@ -151,14 +151,14 @@ static int add_row(struct walk *w)
     if (types.failed || values.failed)
         return SQLITE_CORRUPT;
     if (is_same(fields[TYPE], hf_slice_str("index"))) {
-        values = hf_reader(fields[ROOT]);
-        bytes_put_u32(list, read_number(&values, fields[ROOT].len));
         bytes_put_slice(list, fields[NAME]);
     } else if (is_same(fields[TYPE], hf_slice_str("table"))) {
         list = has_word(fields[SQL], hf_slice_str("as")) ? &w->generating : &w->plain;
     } else {
         return SQLITE_OK;
     }
+    values = hf_reader(fields[ROOT]);
+    bytes_put_u32(list, read_number(&values, fields[ROOT].len));
     bytes_put_slice(list, fields[TABLE]);
     bytes_put_slice(list, fields[SQL]);
     return list->failed ? SQLITE_NOMEM : SQLITE_OK;
@@ -207,12 +207,14 @@ static int read_schema(struct walk *w)
 
 /* ---- indexes ----------------------------------------------------------------------------------------- */
 
-static bool find_table(const struct bytes *tables, struct hf_slice name, struct hf_slice *sql)
+static bool find_table(const struct bytes *tables, struct hf_slice name, struct catalog_index *index)
 {
     for (struct hf_reader in = hf_reader(bytes_slice(tables)); hf_reader_left(&in) != 0;) {
-        bool is_found = is_same(hf_read_slice(&in), name);
+        bool is_found;
 
-        *sql = hf_read_slice(&in);
+        index->table_root = hf_read_u32(&in);
+        is_found = is_same(hf_read_slice(&in), name);
+        index->table_sql = hf_read_slice(&in);
         if (is_found)
             return true;
     }
@@ -225,14 +227,13 @@ int catalog_visit(const struct catalog_source *source, catalog_visit_fn *cb, voi
     int rc = source->n_pages != 0 ? read_schema(&w) : SQLITE_OK;
 
     for (struct hf_reader in = hf_reader(bytes_slice(&w.indexes)); rc == SQLITE_OK && hf_reader_left(&in) != 0;) {
-        struct catalog_index index = {.root = hf_read_u32(&in)};
+        struct catalog_index index = {.name = hf_read_slice(&in)};
         struct hf_slice table;
 
-        index.name = hf_read_slice(&in);
+        index.root = hf_read_u32(&in);
         table = hf_read_slice(&in);
         index.sql = hf_read_slice(&in);
-        if (find_table(&w.generating, table, &index.table_sql) ||
-            (may_compute(index.sql) && find_table(&w.plain, table, &index.table_sql)))
+        if (find_table(&w.generating, table, &index) || (may_compute(index.sql) && find_table(&w.plain, table, &index)))
             rc = cb(data, &index);
     }
     bytes_free(&w.pending);

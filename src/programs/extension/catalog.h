@@ -13,7 +13,7 @@ struct catalog_source {
 };
 
 struct catalog_index {
-    uint32_t root;
+    uint32_t root, table_root;
     struct hf_slice name, table_sql;
     struct hf_slice sql; /* empty for the index of a constraint */
 };

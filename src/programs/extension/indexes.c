@@ -15,12 +15,13 @@
 
 struct watched_index {
     struct watched_index *next;
-    uint32_t root;
+    uint32_t root, table_root;
     char name[NAME_BYTES];
     struct bytes key;     /* in the cache of the process; begins with the library */
     struct bytes probes;  /* empty once the index agrees */
     struct bytes refusal; /* why it cannot be probed */
-    bool is_exempt;       /* SQLite has received the root in this snapshot, without an agreement */
+    bool is_suspect;      /* SQLite has received either root in this snapshot, without an agreement */
+    bool is_dropped;      /* so its root may be reused */
 };
 
 struct listing {
@@ -63,6 +64,7 @@ static struct watched_index *new_index(const struct file *f, const struct catalo
     if (w == NULL)
         return NULL;
     w->root = index->root;
+    w->table_root = index->table_root;
     memcpy(w->name, index->name.ptr, index->name.len < NAME_BYTES ? index->name.len : NAME_BYTES - 1);
     bytes_put_u64(&w->key, recorded_library(f));
     bytes_put_u64(&w->key, hf_wire_login(f->wire));
@@ -189,9 +191,20 @@ int indexes_begin(struct file *f, bool may_retry)
 
 /* ---- comparing --------------------------------------------------------------------------------------- */
 
-static void exempt(struct file *f, struct watched_index *w)
+static bool agrees(const struct watched_index *w)
 {
-    w->is_exempt = f->indexes.has_exempt = true;
+    return w->probes.len == 0 && w->refusal.len == 0;
+}
+
+static enum probe_result run_probes(const struct file *f, struct watched_index *w, struct hf_slice *expression)
+{
+    enum probe_result result = probe_run(f->host, *f->db, bytes_slice(&w->probes), expression);
+
+    if (result == PROBE_AGREES) {
+        bytes_free(&w->probes);
+        probe_remember(bytes_slice(&w->key), bytes_slice(&w->probes));
+    }
+    return result;
 }
 
 static int compare(struct file *f, struct watched_index *w, int code)
@@ -205,7 +218,7 @@ static int compare(struct file *f, struct watched_index *w, int code)
         return file_fail(f, code, "%sthe index %s cannot be used: %s", outcome, w->name, (const char *)w->refusal.data);
     if (w->probes.len == 0)
         return SQLITE_OK;
-    result = probe_run(f->host, *f->db, bytes_slice(&w->probes), &text);
+    result = run_probes(f, w, &text);
     len = text.len < EXPRESSION_BYTES ? (int)text.len : EXPRESSION_BYTES;
     if (result == PROBE_DIFFERS)
         return file_fail(f, code,
@@ -217,12 +230,6 @@ static int compare(struct file *f, struct watched_index *w, int code)
         return file_fail(f, code,
                          "%sthe index %s cannot be used: its probes were interrupted or refused in this connection",
                          outcome, w->name);
-    if (result == PROBE_INCOMPLETE) {
-        exempt(f, w);
-    } else {
-        bytes_free(&w->probes);
-        probe_remember(bytes_slice(&w->key), bytes_slice(&w->probes));
-    }
     return SQLITE_OK;
 }
 
@@ -249,18 +256,25 @@ static bool is_dropping(const struct file *f)
     return false;
 }
 
+/* A write can break an index without reading it: it omits a row from a partial index, or computes a stored column
+ * again. A transaction may therefore read the table, but cannot commit then. */
 int indexes_check_read(struct file *f, uint32_t number)
 {
-    struct watched_index *w = f->indexes.watched;
+    int rc = SQLITE_OK;
 
-    while (w != NULL && w->root != number)
-        w = w->next;
-    if (w == NULL || w->is_exempt || (w->probes.len == 0 && w->refusal.len == 0))
-        return SQLITE_OK;
-    if (!is_dropping(f))
-        return compare(f, w, SQLITE_IOERR_READ);
-    exempt(f, w);
-    return SQLITE_OK;
+    for (struct watched_index *w = f->indexes.watched; w != NULL && rc == SQLITE_OK; w = w->next) {
+        if ((number != w->root && number != w->table_root) || agrees(w) || w->is_dropped)
+            continue;
+        if (number == w->root && is_dropping(f))
+            w->is_dropped = true;
+        else if (number == w->root)
+            rc = compare(f, w, SQLITE_IOERR_READ);
+        else if (w->refusal.len == 0)
+            (void)run_probes(f, w, &(struct hf_slice){0});
+        if (rc == SQLITE_OK && !agrees(w))
+            w->is_suspect = f->indexes.has_suspects = true;
+    }
+    return rc;
 }
 
 static int check_drafted(void *data, const struct catalog_index *index)
@@ -273,8 +287,8 @@ static int check_drafted(void *data, const struct catalog_index *index)
         return SQLITE_IOERR_NOMEM;
     while (former != NULL && (former->root != w->root || strcmp(former->name, w->name) != 0))
         former = former->next;
-    /* An index whose root SQLite has not received is unchanged. */
-    if (former == NULL || former->is_exempt || draft_has(&f->draft, w->root)) {
+    /* Otherwise neither the index nor its table has changed. */
+    if (former == NULL || former->is_suspect || draft_has(&f->draft, w->root)) {
         rc = find_probes(f, index, w);
         if (rc == SQLITE_OK)
             rc = compare(f, w, SQLITE_IOERR_WRITE);
@@ -286,11 +300,11 @@ static int check_drafted(void *data, const struct catalog_index *index)
 int indexes_check_commit(struct file *f, bool changes_schema)
 {
     f->indexes.is_listed &= !changes_schema;
-    return changes_schema || f->indexes.has_exempt ? visit_indexes(f, check_drafted, f) : SQLITE_OK;
+    return changes_schema || f->indexes.has_suspects ? visit_indexes(f, check_drafted, f) : SQLITE_OK;
 }
 
 void indexes_end(struct file *f)
 {
-    if (f->indexes.has_exempt)
+    if (f->indexes.has_suspects)
         indexes_free(&f->indexes);
 }

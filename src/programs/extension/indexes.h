@@ -18,7 +18,7 @@ struct indexes {
     bool is_listed;                /* for the following values */
     uint32_t cookie;
     uint64_t library;
-    bool has_exempt;
+    bool has_suspects;
 };
 
 /* Call it for each new snapshot, before SQLite reads it. If the leader had to verify the indexes first, it releases
@@ -26,7 +26,7 @@ struct indexes {
 int indexes_begin(struct file *f, bool may_retry);
 /* Call it before SQLite receives a page of the snapshot. */
 int indexes_check_read(struct file *f, uint32_t number);
-/* Checks the indexes that the draft adds. */
+/* Checks the indexes that the draft adds, and those of the tables that the transaction has used. */
 int indexes_check_commit(struct file *f, bool changes_schema);
 /* Call it when the snapshot ends. */
 void indexes_end(struct file *f);
