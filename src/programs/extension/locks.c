@@ -111,7 +111,7 @@ static bool is_about_to_write(const struct file *f)
 
 static enum hf_wire_result request_view(struct file *f, struct cache_view *view)
 {
-    bool writes = is_about_to_write(f);
+    bool writes = f->has_writer || is_about_to_write(f);
 
     f->expects_retry = false;
     sleeps.skip_before_us = 0;
@@ -251,7 +251,7 @@ static bool has_open_cursor(const struct file *f)
     return n_running == 2;
 }
 
-/* The node has no snapshot of the version of a lock or a commit, and can reconstruct it only after small changes. A
+/* The node has no snapshot of the version of a commit, and can reconstruct it only after small changes. A
  * failure is reported when the cursor needs a page. */
 static void retain_version(struct file *f)
 {
@@ -264,6 +264,7 @@ int locks_lower(struct file *f, int level)
 {
     /* SQLite skips the rollback if it does not find its super-journal. An error makes it discard its cache. */
     bool keeps_refused_pages = f->stage == WRITE_REFUSED && commit_is_drafted(f);
+    bool is_committed = f->stage == WRITE_NONE; /* a rollback can be part of closing the connection */
 
     if (level >= f->lock)
         return SQLITE_OK;
@@ -273,6 +274,8 @@ int locks_lower(struct file *f, int level)
     if (level == SQLITE_LOCK_NONE) {
         indexes_end(f);
         hf_wire_end(f->wire);
+    } else if (is_committed && !f->is_outdated && has_open_cursor(f)) {
+        retain_version(f);
     }
     return keeps_refused_pages && level == SQLITE_LOCK_SHARED ? SQLITE_IOERR_UNLOCK : SQLITE_OK;
 }
