@@ -199,6 +199,7 @@ START_TEST(random_damage_yields_only_valid_changes)
         (void)client_send();
         (void)query("SELECT sum(length(v)) FROM t|PRAGMA integrity_check(t)");
         (void)commit("UPDATE t SET v = printf('%.*c', k * 99, 'x')|REINDEX|DELETE FROM t WHERE k % 7 = 0");
+        hf_engine_end_vacuum(fx.writer); /* so that both attempts scan all pages */
         if (try_vacuum() == 0) {
             propose_vacuum();
             apply(1);
