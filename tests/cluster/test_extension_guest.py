@@ -349,8 +349,8 @@ def test_words_are_those_of_the_server():
             expected = app.pushed()
             db.execute(f"INSERT INTO hf_commands {values}")
             assert app.pushed() == expected != []
-        for words, message in (None, "JSON array"), ("[", "malformed"), ("[]", "one word"), ('["\\u0000"]', "zero byte"):
-            assert message in str(db.error("INSERT INTO hf_commands VALUES (?)", words))
+        for words, cause in (None, "JSON array"), ("[", "malformed"), ("[]", "one word"), ('["\\u0000"]', "zero byte"):
+            assert cause in str(db.error("INSERT INTO hf_commands VALUES (?)", words))
         many = ("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT ?) "
                 "INSERT INTO hf_commands(arg1, arg2) SELECT 'INCR', 'n' FROM c")
         db.execute("BEGIN")
@@ -369,9 +369,10 @@ def test_commands_follow_savepoints_like_rows():
         for n in range(600):
             point = rng.choice("ab")
             conflict = f"INSERT OR {rng.choice(['ABORT', 'FAIL', 'IGNORE', 'ROLLBACK'])} INTO t VALUES ({n}), ({n})"
+            rare = ["BEGIN", "COMMIT", "ROLLBACK", f"RELEASE {point}", f"CREATE TABLE u{n}(n)"]
+            frequent = [f"SAVEPOINT {point}", f"ROLLBACK TO {point}", f"INSERT INTO t VALUES ({n})", conflict]
             try:
-                db.execute(rng.choice(["BEGIN", "COMMIT", "ROLLBACK", f"RELEASE {point}", f"CREATE TABLE u{n}(n)"] + 3 * [
-                    f"SAVEPOINT {point}", f"ROLLBACK TO {point}", f"INSERT INTO t VALUES ({n})", conflict]))
+                db.execute(rng.choice(rare + 3 * frequent))
             except sqlite3.Error as e:
                 assert any(word in str(e) for word in ("UNIQUE", "savepoint", "transaction")), e
         db.close()
@@ -480,15 +481,15 @@ def test_exec_passes_tls_and_the_other_members():
     app, c = App(), Cluster(3)
     link(app.dir, "default", "app.db")
     app.tool("certificates", "tls", "1=127.0.0.1", "--client", "app")
-    port, tls = free_ports(1), app.dir / "tls"
-    c.node(1).extra += ["--tls-listen", f"127.0.0.1:{port}", "--tls-cert-file", f"{tls}/node-1/node.crt", "--tls-key-file",
-                        f"{tls}/node-1/node.key", "--tls-ca-cert-file", f"{tls}/ca.crt", "--tls-auth-clients", "yes"]
+    port, tls = free_ports(1), app.dir / "tls/node-1"
+    c.node(1).extra += ["--tls-listen", f"127.0.0.1:{port}", "--tls-cert-file", f"{tls}/node.crt", "--tls-key-file",
+                        f"{tls}/node.key", "--tls-ca-cert-file", f"{tls}/ca.crt", "--tls-auth-clients", "yes"]
     with c:
         listed = app.tool("exec", "--server", servers(c.node(2)), "printenv", "HOLDFAST_SERVER").stdout.strip()
         assert sorted(listed.split(",")) == servers(c).split(",") and listed.startswith(servers(c.node(2))), listed
-        app.tool("exec", "--server", f"127.0.0.1:{port}", "--tls", "--cacert", "tls/ca.crt", "--cert", "tls/client-app/client.crt",
-                 "--key", "tls/client-app/client.key", "sh", "-c", 'cd /; sqlite3 "$0" "CREATE TABLE t(n)"', app.link,
-                 HOLDFAST_SQLITE_NODES="given")
+        app.tool("exec", "--server", f"127.0.0.1:{port}", "--tls", "--cacert", "tls/ca.crt",
+                 "--cert", "tls/client-app/client.crt", "--key", "tls/client-app/client.key",
+                 "sh", "-c", 'cd /; sqlite3 "$0" "CREATE TABLE t(n)"', app.link, HOLDFAST_SQLITE_NODES="given")
 
 
 def test_exec_names_the_cause():
