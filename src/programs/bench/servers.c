@@ -88,7 +88,7 @@ bool hf_bench_ask_version(struct hf_tool *tool, struct hf_bench_plan *plan)
     static const char *const names[] = {"holdfast", "valkey", "redis"};
     redisReply *info = redisCommand(tool->link, "INFO server");
     bool is_refused = !info || (info->type == REDIS_REPLY_ERROR &&
-                                (hf_tool_is_error(info, "NOAUTH") || strstr(info->str, HF_TOOL_NEEDS_TLS)));
+                                (hf_tool_is_error(info, "NOAUTH") || strstr(info->str, HF_REACH_NEEDS_TLS)));
 
     if (is_refused)
         hf_tool_error("%s: %s", tool->link_server, info ? info->str : hf_tool_trouble(tool->link));

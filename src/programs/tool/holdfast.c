@@ -92,7 +92,7 @@ int main(int argc, char **argv)
     sighandler_t inherited = signal(SIGPIPE, SIG_IGN);
 
     open_standard_streams();
-    hf_tool_secure_defaults(&tool);
+    hf_tool_read_variables(&tool);
     for (; i < argc && !name; i++) {
         i = hf_options_read(&tool, NULL, argc, argv, i);
         if (i < 0)

@@ -318,7 +318,7 @@ bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int a
 
 /* ---- defaults ----------------------------------------------------------------------------------------------- */
 
-void hf_tool_secure_defaults(struct hf_tool *tool)
+void hf_tool_read_variables(struct hf_tool *tool)
 {
     struct hf_reach_variables v = hf_reach_read_variables();
 

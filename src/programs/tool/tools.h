@@ -4,6 +4,7 @@
 #define HF_TOOL_TOOLS_H
 
 #include "base/buf.h"
+#include "reach/reach.h"
 
 #include <hiredis/hiredis.h>
 #include <signal.h>
@@ -11,16 +12,13 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define HF_TOOL_SERVERS_MAX    64
-#define HF_TOOL_SERVER_SIZE    272 /* the longest host name, with brackets and port */
-#define HF_TOOL_HOST_DEFAULT   "127.0.0.1"
-#define HF_TOOL_PORT_DEFAULT   "7379"
-#define HF_TOOL_SERVER_DEFAULT HF_TOOL_HOST_DEFAULT ":" HF_TOOL_PORT_DEFAULT
-#define HF_TOOL_NEEDS_TLS      "requires TLS" /* in the error that a TLS port returns to a client without TLS */
-/* A node closes the connection after an error with this text. */
-#define HF_TOOL_IS_FULL    "max number of clients reached"
-#define HF_TOOL_TIMEOUT_MS 30000u
-#define HF_WHY_BYTES       2048
+#define HF_TOOL_SERVERS_MAX    HF_REACH_SERVERS_MAX
+#define HF_TOOL_SERVER_SIZE    HF_REACH_SERVER_SIZE
+#define HF_TOOL_HOST_DEFAULT   HF_REACH_HOST_DEFAULT
+#define HF_TOOL_PORT_DEFAULT   HF_REACH_PORT_DEFAULT
+#define HF_TOOL_SERVER_DEFAULT HF_REACH_SERVER_DEFAULT
+#define HF_TOOL_TIMEOUT_MS     HF_REACH_TIMEOUT_MS
+#define HF_WHY_BYTES           2048
 
 /* The files of an installed node; see deploy/holdfast.service. */
 #define HF_SERVICE_SETTINGS     "/etc/holdfast.conf"
@@ -146,8 +144,8 @@ void hf_tool_change_server(struct hf_tool *tool, const char *server);
 /* Splits "HOST:PORT". Returns false if the host is empty or too long, or the port is not in 1 to 65535. */
 bool hf_tool_split_server(const char *server, char *host, size_t host_size, int *port);
 
-/* Loads the TLS settings from the environment. */
-void hf_tool_secure_defaults(struct hf_tool *tool);
+/* Loads the login and the TLS settings from the environment. */
+void hf_tool_read_variables(struct hf_tool *tool);
 /* Connects to one server, sends AUTH if there is a password, and binds the connection to tool->tenant. On failure,
  * returns NULL and fills `why`. */
 redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
