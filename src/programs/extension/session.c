@@ -13,6 +13,7 @@
 #define CROWD        100u /* sessions; a tenant has 1,000 by default */
 #define YOUTH_MS     10000u
 #define REPLIES_MAX  512u /* that one slow commit may keep from being acknowledged; the server stores 1,024 */
+#define REPLACE_MS   3000u
 #define EXIT_WAIT_MS 500u
 
 /* ---- under client_mutex -------------------------------------------------------------------------------- */
@@ -138,7 +139,7 @@ static bool open_session(struct hf_wire *w, uint64_t ttl_ms, uint64_t *id)
     struct request r = {.command = WORDS(W("HF.SESSION"), W("OPEN"), NUMBER(ttl_ms))};
 
     if (!request_run(w, &r))
-        return r.error && FAIL(&w->failure, w->failure.result, "cannot open a session for writing: %s", w->failure.why);
+        return false;
     if (w->reply.answer->kind != HF_ANSWER_INTEGER || w->reply.answer->number <= 0)
         return request_reject(w);
     *id = (uint64_t)w->reply.answer->number;
@@ -146,14 +147,20 @@ static bool open_session(struct hf_wire *w, uint64_t ttl_ms, uint64_t *id)
     return true;
 }
 
-static bool replace(struct hf_wire *w, bool is_first, uint64_t needed_ms, struct ticket *ticket)
+static bool replace(struct hf_wire *w, struct session before, uint64_t needed_ms, struct ticket *ticket)
 {
-    uint64_t ttl_ms = 3 * (uint64_t)w->timeout_ms + TTL_EXTRA_MS, now_ms = client_now_ms(), id = 0, spare;
+    uint32_t timeout_ms = w->timeout_ms;
+    uint64_t ttl_ms = 3 * (uint64_t)timeout_ms + TTL_EXTRA_MS, now_ms = client_now_ms(), id = 0, spare;
+    bool is_first = before.brief_until_ms == 0, ok;
     size_t n_sessions = 0;
     struct session *s;
 
-    if ((is_first && !count_sessions(w, &n_sessions)) || !open_session(w, ttl_ms, &id))
-        return false;
+    if (before.id != 0 && timeout_ms > REPLACE_MS)
+        w->timeout_ms = REPLACE_MS;
+    ok = (!is_first || count_sessions(w, &n_sessions)) && open_session(w, ttl_ms, &id);
+    w->timeout_ms = timeout_ms;
+    if (!ok)
+        return FAIL(&w->failure, w->failure.result, "cannot open a session for writing: %s", w->failure.why);
     client_lock();
     s = session_of(w->login);
     if (is_first)
@@ -171,19 +178,35 @@ static bool replace(struct hf_wire *w, bool is_first, uint64_t needed_ms, struct
     return true;
 }
 
-bool session_take(struct hf_wire *w, uint64_t needed_ms, struct ticket *ticket)
+/* No session can be opened at their limit, or while shard 0 is down. The old one is still safe to try. */
+static bool keep_old(struct hf_wire *w, struct ticket *ticket)
 {
-    bool is_usable, is_first;
     struct session *s;
+    bool exists;
 
     client_lock();
     s = session_of(w->login);
-    is_usable = is_fit(s, needed_ms);
-    is_first = s->brief_until_ms == 0;
-    if (is_usable)
+    exists = s->id != 0;
+    if (exists) {
+        s->used_ms = client_now_ms();
         issue(s, ticket);
+    }
     client_unlock();
-    return is_usable || replace(w, is_first, needed_ms, ticket);
+    return exists;
+}
+
+bool session_take(struct hf_wire *w, uint64_t needed_ms, struct ticket *ticket)
+{
+    struct session before;
+    bool is_usable;
+
+    client_lock();
+    before = *session_of(w->login);
+    is_usable = is_fit(&before, needed_ms);
+    if (is_usable)
+        issue(&w->login->session, ticket);
+    client_unlock();
+    return is_usable || replace(w, before, needed_ms, ticket) || keep_old(w, ticket);
 }
 
 void session_return(struct hf_wire *w, const struct ticket *ticket, enum ticket_fate fate)
