@@ -11,6 +11,8 @@ check_names_dep = check_library_dep.partial_dependency(compile_args: true, inclu
 standalone_lib = static_library('fuzz_standalone', files('standalone.c'), dependencies: base_dep)
 fuzz_targets = {
   'acl': {'deps': [acl_dep, local_dep]},
+  'answer': {'deps': [reach_dep],
+    'objects': extension_lib.extract_objects('answer.c', 'bytes.c', 'client.c', 'cluster.c', 'decode.c', 'settings.c')},
   'aof': {'deps': [resp_dep], 'objects': import_lib.extract_objects('aof_format.c')},
   'archive': {'deps': [memory_store_dep, archive_dep], 'inc': [sim_inc]},
   'backup': {'deps': [cipher_dep, zstd_dep, jansson_dep, hiredis_tool_dep],
