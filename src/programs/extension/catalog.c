@@ -1,7 +1,6 @@
 /* catalog.c: see catalog.h, and https://sqlite.org/fileformat.html */
 #include "extension/catalog.h"
 
-#include "extension/bytes.h"
 #include "extension/host.h"
 #include "extension/wire.h"
 
@@ -10,6 +9,7 @@
 #define LOCAL_BYTES_MAX   (PAGE_BYTES - 35)
 #define LOCAL_BYTES_MIN   ((PAGE_BYTES - 12) * 32 / 255 - 23)
 #define OVERFLOW_BYTES    (PAGE_BYTES - 4)
+#define LIST_BYTES_MAX    (256u << 20) /* each index repeats the text of its table */
 
 enum { INTERIOR = 5, LEAF = 13 };
 enum { TYPE, NAME, TABLE, ROOT, SQL, N_FIELDS };
@@ -221,7 +221,27 @@ static bool find_table(const struct bytes *tables, struct hf_slice name, struct 
     return false;
 }
 
-int catalog_visit(const struct catalog_source *source, catalog_visit_fn *cb, void *data)
+static int put_index(struct bytes *out, const struct catalog_index *index)
+{
+    bytes_put_u32(out, index->root);
+    bytes_put_u32(out, index->table_root);
+    bytes_put_slice(out, index->name);
+    bytes_put_slice(out, index->table_sql);
+    bytes_put_slice(out, index->sql);
+    return out->failed || out->len > LIST_BYTES_MAX ? SQLITE_NOMEM : SQLITE_OK;
+}
+
+bool catalog_next(struct hf_reader *list, struct catalog_index *out)
+{
+    out->root = hf_read_u32(list);
+    out->table_root = hf_read_u32(list);
+    out->name = hf_read_slice(list);
+    out->table_sql = hf_read_slice(list);
+    out->sql = hf_read_slice(list);
+    return !list->failed;
+}
+
+int catalog_list(const struct catalog_source *source, struct bytes *out)
 {
     struct walk w = {.source = source, .reads_left = source->n_pages};
     int rc = source->n_pages != 0 ? read_schema(&w) : SQLITE_OK;
@@ -234,7 +254,7 @@ int catalog_visit(const struct catalog_source *source, catalog_visit_fn *cb, voi
         table = hf_read_slice(&in);
         index.sql = hf_read_slice(&in);
         if (find_table(&w.generating, table, &index) || (may_compute(index.sql) && find_table(&w.plain, table, &index)))
-            rc = cb(data, &index);
+            rc = put_index(out, &index);
     }
     bytes_free(&w.pending);
     bytes_free(&w.record);

@@ -3,7 +3,7 @@
 #ifndef HF_EXTENSION_CATALOG_H
 #define HF_EXTENSION_CATALOG_H
 
-#include "base/buf.h"
+#include "extension/bytes.h"
 
 struct catalog_source {
     /* Copies HF_WIRE_PAGE_BYTES, and returns SQLite's result code. The pages may have any content. */
@@ -18,10 +18,10 @@ struct catalog_index {
     struct hf_slice sql; /* empty for the index of a constraint */
 };
 
-typedef int catalog_visit_fn(void *data, const struct catalog_index *index);
-
-/* Omits only indexes that are certainly a list of ordinary columns. Returns the first result of a callback other than
- * SQLITE_OK, or SQLITE_CORRUPT, or SQLITE_NOMEM. */
-int catalog_visit(const struct catalog_source *source, catalog_visit_fn *cb, void *data);
+/* Appends all indexes except those that are certainly a list of ordinary columns. Returns SQLITE_OK, an error of the
+ * source, SQLITE_CORRUPT or SQLITE_NOMEM. */
+int catalog_list(const struct catalog_source *source, struct bytes *out);
+/* Reads the next index of such a list. Returns false at its end. */
+bool catalog_next(struct hf_reader *list, struct catalog_index *out);
 
 #endif

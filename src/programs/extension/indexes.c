@@ -24,11 +24,6 @@ struct watched_index {
     bool is_dropped;      /* so its root may be reused */
 };
 
-struct listing {
-    struct file *file;
-    bool may_retry;
-};
-
 static void free_index(struct watched_index *w)
 {
     bytes_free(&w->key);
@@ -117,12 +112,11 @@ static int find_probes(struct file *f, const struct catalog_index *index, struct
 
 /* The probes are those of another library than the record's. The cached page 1 may come from a commit of this
  * process, and then lacks what the leader has recorded in it. */
-static int update_record(const struct listing *l, const struct catalog_index *index, struct watched_index *w)
+static int update_record(struct file *f, const struct catalog_index *index, bool may_retry, struct watched_index *w)
 {
-    struct file *f = l->file;
     int rc;
 
-    if (!l->may_retry) {
+    if (!may_retry) {
         bytes_printf(&w->refusal, "this snapshot precedes its verification by the leader; retry the transaction");
         return w->refusal.failed ? SQLITE_IOERR_NOMEM : SQLITE_OK;
     }
@@ -134,10 +128,8 @@ static int update_record(const struct listing *l, const struct catalog_index *in
     return rc == SQLITE_OK && w->refusal.len == 0 ? INDEXES_RETRY : rc;
 }
 
-static int watch(void *data, const struct catalog_index *index)
+static int watch(struct file *f, const struct catalog_index *index, bool may_retry)
 {
-    const struct listing *l = data;
-    struct file *f = l->file;
     struct watched_index *w = new_index(f, index);
     int rc;
 
@@ -145,7 +137,7 @@ static int watch(void *data, const struct catalog_index *index)
         return SQLITE_IOERR_NOMEM;
     rc = find_probes(f, index, w);
     if (rc == SQLITE_OK && hf_load_u64(w->key.data) != recorded_library(f))
-        rc = update_record(l, index, w);
+        rc = update_record(f, index, may_retry, w);
     if (w->probes.len == 0 && w->refusal.len == 0) {
         free_index(w);
         return rc;
@@ -166,11 +158,29 @@ static int read_page(void *data, uint32_t number, uint8_t *out)
 }
 
 /* SQLite and the leader report a malformed schema themselves, and the program must be able to replace it. */
-static int visit_indexes(struct file *f, catalog_visit_fn *cb, void *data)
+static int list_indexes(struct file *f, struct bytes *out)
 {
-    int rc = catalog_visit(&(struct catalog_source){read_page, f, f->n_pages}, cb, data);
+    int rc = catalog_list(&(struct catalog_source){read_page, f, f->n_pages}, out);
 
     return rc == SQLITE_CORRUPT ? SQLITE_OK : rc == SQLITE_NOMEM ? SQLITE_IOERR_NOMEM : rc;
+}
+
+/* The connections of a process share the list. Its key is shorter than that of any index. */
+static int watch_all(struct file *f, bool may_retry)
+{
+    const uint64_t key[] = {f->view.epoch, format_u32(f->first_page + HEADER_COOKIE)};
+    struct catalog_index index;
+    struct bytes list = {0};
+    int rc;
+
+    if (probe_recall(hf_slice(key, sizeof key), &list))
+        rc = list.failed ? SQLITE_IOERR_NOMEM : SQLITE_OK;
+    else if ((rc = list_indexes(f, &list)) == SQLITE_OK)
+        probe_remember(hf_slice(key, sizeof key), bytes_slice(&list));
+    for (struct hf_reader in = hf_reader(bytes_slice(&list)); rc == SQLITE_OK && catalog_next(&in, &index);)
+        rc = watch(f, &index, may_retry);
+    bytes_free(&list);
+    return rc;
 }
 
 int indexes_begin(struct file *f, bool may_retry)
@@ -182,7 +192,7 @@ int indexes_begin(struct file *f, bool may_retry)
         return SQLITE_OK;
     indexes_free(x);
     *x = (struct indexes){.is_listed = true, .cookie = f->cookie, .library = recorded_library(f)};
-    rc = visit_indexes(f, watch, &(struct listing){f, may_retry});
+    rc = watch_all(f, may_retry);
     x->is_listed &= rc == SQLITE_OK;
     if (x->watched != NULL)
         f->counter += 2; /* SQLite may have cached a root */
@@ -277,9 +287,8 @@ int indexes_check_read(struct file *f, uint32_t number)
     return rc;
 }
 
-static int check_drafted(void *data, const struct catalog_index *index)
+static int check_drafted(struct file *f, const struct catalog_index *index)
 {
-    struct file *f = data;
     struct watched_index *w = new_index(f, index), *former = f->indexes.watched;
     int rc = SQLITE_OK;
 
@@ -299,8 +308,15 @@ static int check_drafted(void *data, const struct catalog_index *index)
 
 int indexes_check_commit(struct file *f, bool changes_schema)
 {
+    struct catalog_index index;
+    struct bytes list = {0};
+    int rc = changes_schema || f->indexes.has_suspects ? list_indexes(f, &list) : SQLITE_OK;
+
     f->indexes.is_listed &= !changes_schema;
-    return changes_schema || f->indexes.has_suspects ? visit_indexes(f, check_drafted, f) : SQLITE_OK;
+    for (struct hf_reader in = hf_reader(bytes_slice(&list)); rc == SQLITE_OK && catalog_next(&in, &index);)
+        rc = check_drafted(f, &index);
+    bytes_free(&list);
+    return rc;
 }
 
 void indexes_end(struct file *f)
