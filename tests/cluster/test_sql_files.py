@@ -122,7 +122,7 @@ def test_an_import_replaces_tables_only_on_request_and_refuses_unusable_files():
 
         for i, (message, script) in enumerate([
                 ("only UTF-8", "PRAGMA encoding = 'UTF-16'; CREATE TABLE t(a)"),
-                ("virtual table old", "CREATE VIRTUAL TABLE old USING fts4(a)"),
+                ("virtual table old", "CREATE VIRTUAL TABLE old USING fts5(a); UPDATE old_config SET v = 99"),
                 ("named hf_commands", "CREATE TABLE hf_commands(words)"),
                 ("Holdfast node", "PRAGMA application_id = 0x48467374"),
                 ("it is damaged", "CREATE TABLE t(a, b); CREATE INDEX i ON t(a); INSERT INTO t VALUES (1, 2);"

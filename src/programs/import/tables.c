@@ -63,12 +63,27 @@ static bool show_conversion(void *data, bool is_checking, uint64_t done, uint64_
 }
 
 /* Names from the file must not control the terminal. */
-static void print_reason(char *why)
+static char *make_printable(char *text)
 {
-    for (char *c = why; *c; c++)
+    for (char *c = text; *c; c++)
         if ((uint8_t)*c < ' ' || *c == 0x7f)
             *c = ' ';
-    hf_tool_error("%s; nothing was imported", why);
+    return text;
+}
+
+static void print_reason(char *why)
+{
+    hf_tool_error("%s; nothing was imported", make_printable(why));
+}
+
+static void print_missing(void *data, const char *table, const char *message)
+{
+    char text[HF_WHY_BYTES];
+
+    (void)data;
+    snprintf(text, sizeof text, "%.100s (%.100s)", table, message);
+    hf_tool_error("the table %s was not checked; only a program that uses the SQLite extension can write to it",
+                  make_printable(text));
 }
 
 /* Adds the voter, if the line of INFO describes one. */
@@ -122,8 +137,9 @@ static bool convert(struct transfer *t, const char *path, const char *name, cons
         return false;
     }
     hf_tool_progress_begin(&progress, "copying", 0, true, t->im->plan->is_quiet);
-    err = hf_sqlite_file_convert(path, name, copy, &(struct hf_sqlite_file_progress){show_conversion, &progress},
-                                 voters, why, sizeof why);
+    err = hf_sqlite_file_convert(path, name, copy,
+                                 &(struct hf_sqlite_file_progress){show_conversion, print_missing, &progress}, voters,
+                                 why, sizeof why);
     hf_tool_progress_end(&progress);
     hf_tool_remove_database(copy);
     hf_free(copy);

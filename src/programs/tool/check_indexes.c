@@ -3,6 +3,7 @@
 #include "tool/check_indexes.h"
 
 #include "base/json.h"
+#include "dialect/missing.h"
 #include "tool/sql_database.h"
 #include "tool/targets.h"
 
@@ -17,6 +18,7 @@ struct index_check {
     struct hf_buf *faults;
     struct hf_tool_progress clock;
     size_t n_databases, n_tables; /* that are done */
+    const char *indexes;          /* the names of those of the current table */
     bool lacks_permission;
 };
 
@@ -39,10 +41,18 @@ static bool is_limit(const char *error)
     return strstr(error, ": OVERLOADED ") != NULL; /* after the client's own attempts */
 }
 
+/* SQLite checks all indexes of a table or none. */
+static bool needs_program(const char *error)
+{
+    const char *message = strchr(error, ' ');
+
+    return message != NULL && hf_dialect_is_missing(message + 1);
+}
+
 static void report(struct index_check *c, const char *database, const char *table, const char *result,
                    const char *detail)
 {
-    struct hf_buf warning = {0}, *out = is_limit(detail) ? &warning : c->faults;
+    struct hf_buf warning = {0}, *out = is_limit(detail) || needs_program(detail) ? &warning : c->faults;
 
     if (strncmp(detail, "NOPERM", 6) == 0 || strncmp(detail, "SQLITE_AUTH", 11) == 0) {
         c->lacks_permission = true;
@@ -64,6 +74,8 @@ static void report(struct index_check *c, const char *database, const char *tabl
         put_printable(out, ", table ", table);
         put_printable(out, ": ", out == c->faults ? result : "not checked");
         put_printable(out, ": ", detail);
+        if (c->indexes != NULL && needs_program(detail))
+            put_printable(out, "; run PRAGMA integrity_check in the program to check ", c->indexes);
         hf_buf_put_u8(out, '\n');
     }
     if (warning.len != 0)
@@ -111,17 +123,21 @@ static const char *text_at(const redisReply *rows, size_t row, size_t column)
 
 static void check_database(void *data, const struct hf_tool_sql_database *database)
 {
-    static const char list[] = "SELECT DISTINCT tbl_name, 'PRAGMA integrity_check(' || quote(tbl_name) || ')' "
-                               "FROM sqlite_master WHERE type = 'index'";
+    static const char list[] =
+        "SELECT tbl_name, 'PRAGMA integrity_check(' || quote(tbl_name) || ')', "
+        "group_concat(name, ', ') FROM sqlite_master WHERE type = 'index' GROUP BY 1 ORDER BY min(rowid)";
     struct hf_tool_request listing = {0}, r = {0};
     struct index_check *c = data;
     const redisReply *tables = database->bytes != 0 ? query(c, &listing, database->name, "", W(list)) : NULL;
 
     for (size_t i = 0; tables != NULL && i < tables->elements; i++) {
         const char *table = text_at(tables, i, 0);
-        const redisReply *rows = query(c, &r, database->name, table, W(text_at(tables, i, 1)));
+        const redisReply *rows;
         size_t row = 0;
 
+        c->indexes = text_at(tables, i, 2);
+        rows = query(c, &r, database->name, table, W(text_at(tables, i, 1)));
+        c->indexes = NULL;
         /* Another library may have accepted the row, and no index is affected. */
         while (rows != NULL && row < rows->elements && strncmp(text_at(rows, row, 0), "CHECK ", 6) == 0)
             row++;

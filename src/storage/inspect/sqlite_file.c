@@ -4,7 +4,9 @@
 
 #include "base/mem.h"
 #include "dialect/computed.h"
+#include "dialect/missing.h"
 #include "disk/file.h"
+#include "inspect/bare_trees.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +20,7 @@
 #define BUSY_MS        10000
 
 #define FIND_DAMAGE                                                                                                    \
-    "SELECT 'it is damaged: ' || integrity_check FROM temp.pragma_integrity_check(2000000000) "                        \
+    "SELECT 'it is damaged: ' || integrity_check FROM temp.pragma_integrity_check(ifnull(?1, 2000000000)) "            \
     "WHERE integrity_check != 'ok'"
 /* Another library may have computed these indexes. The copy has no record, so the leader verifies them. */
 #define EXCEPT_COMPUTED                                                                                                \
@@ -42,6 +44,7 @@ struct conversion {
     const char *to;
     uint64_t total;
     bool is_checking;
+    bool allows_missing; /* the cluster has the level at which a program can use its own functions */
 };
 
 static int report(void *data)
@@ -53,12 +56,21 @@ static int report(void *data)
     return !c->progress->report(c->progress->data, c->is_checking, done < c->total ? done : c->total, c->total);
 }
 
+/* Reports whether the last statement has failed only because it needs the database's program. */
+static bool needs_program(const struct conversion *c)
+{
+    return c->allows_missing && hf_dialect_is_missing(sqlite3_errmsg(c->r.db));
+}
+
 static int fail(const struct conversion *c, int sqlite_rc, const char *doing)
 {
     struct hf_buf message = {0};
 
     hf_buf_printf(&message, "%s", sqlite3_errmsg(c->r.db));
-    if ((sqlite_rc & 0xff) == SQLITE_ERROR || (sqlite_rc & 0xff) == SQLITE_CORRUPT)
+    if (!c->allows_missing && hf_dialect_is_missing(sqlite3_errmsg(c->r.db)))
+        hf_buf_printf(&message, " (feature level 7 allows that)");
+    /* The explanation replaces the connection's error. */
+    if (!needs_program(c) && ((sqlite_rc & 0xff) == SQLITE_ERROR || (sqlite_rc & 0xff) == SQLITE_CORRUPT))
         hf_dialect_explain_schema(c->r.db, &message);
     snprintf(c->r.why, c->r.why_size, "%s %s: %.*s", doing, c->r.path, (int)message.len, (const char *)message.data);
     hf_buf_free(&message);
@@ -91,11 +103,14 @@ static int open_file(struct conversion *c, const char *path, const char *mode)
     return 0;
 }
 
-static int check(const struct conversion *c, const char *sql)
+/* `table` is the parameter of the query, or NULL. */
+static int check(const struct conversion *c, const char *sql, const char *table)
 {
     sqlite3_stmt *st = NULL;
     int err = 0, rc = sqlite3_prepare_v2(c->r.db, sql, -1, &st, NULL);
 
+    if (rc == SQLITE_OK && table != NULL)
+        rc = sqlite3_bind_text(st, 1, table, -1, SQLITE_STATIC);
     if (rc == SQLITE_OK)
         rc = sqlite3_step(st);
     if (rc != SQLITE_DONE)
@@ -104,8 +119,36 @@ static int check(const struct conversion *c, const char *sql)
     return err;
 }
 
-/* A virtual table whose module the cluster lacks could be neither used nor dropped there. The list is that of
- * engine/guard.c. */
+static int check_each_table(const struct conversion *c, const char *sql)
+{
+    sqlite3_stmt *st = NULL;
+    int err = 0, rc = sqlite3_prepare_v2(
+                     c->r.db, "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage > 0", -1, &st, NULL);
+
+    while (st && err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
+        const char *table = (const char *)sqlite3_column_text(st, 0);
+
+        err = check(c, sql, table);
+        if (err != 0 && table != NULL && needs_program(c)) {
+            c->progress->note_missing(c->progress->data, table, sqlite3_errmsg(c->r.db));
+            err = 0;
+        }
+    }
+    if (err == 0 && rc != SQLITE_DONE)
+        err = fail(c, rc, "cannot read");
+    sqlite3_finalize(st);
+    return err;
+}
+
+static int check_integrity(const struct conversion *c, const char *sql)
+{
+    int err = check(c, sql, NULL);
+
+    return err != 0 && needs_program(c) ? check_each_table(c, sql) : err;
+}
+
+/* Only its program can use or drop a virtual table whose module the cluster lacks. The list is that of engine/guard.c.
+ */
 static int check_modules(const struct conversion *c)
 {
     static const char *modules[] = {"fts5", "fts5vocab", "rtree", "rtree_i32", NULL};
@@ -117,8 +160,12 @@ static int check_modules(const struct conversion *c)
                                 -1, &st, NULL);
     while (st && err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         char *sql = sqlite3_mprintf("SELECT 1 FROM \"%w\" LIMIT 0", sqlite3_column_text(st, 0));
+        bool has_failed = sql && sqlite3_exec(c->r.db, sql, NULL, NULL, NULL) != SQLITE_OK;
 
-        if (sql && sqlite3_exec(c->r.db, sql, NULL, NULL, NULL) != SQLITE_OK) {
+        if (has_failed && needs_program(c)) {
+            c->progress->note_missing(c->progress->data, (const char *)sqlite3_column_text(st, 0),
+                                      sqlite3_errmsg(c->r.db));
+        } else if (has_failed) {
             struct hf_buf reason = {0};
 
             hf_buf_printf(&reason, "the cluster could not use the virtual table %s (%s)", sqlite3_column_text(st, 0),
@@ -201,7 +248,20 @@ static int duplicate(struct conversion *c, const char *path)
     return rc == SQLITE_INTERRUPT ? HF_E_CANCELED : disk_translate(rc);
 }
 
-static int copy_from_duplicate(struct conversion *c)
+/* The file is temporary, so it needs no journal. */
+static int edit(struct conversion *c, const char *path, const char *sql)
+{
+    int rc, err = open_file(c, path, "mode=rw");
+
+    if (err != 0)
+        return err;
+    rc = sqlite3_exec(c->r.db, "PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(c->r.db, sql, NULL, NULL, NULL);
+    return rc == SQLITE_OK ? 0 : fail(c, rc, "cannot make a temporary copy of");
+}
+
+static int copy_from_duplicate(struct conversion *c, bool is_bare)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     char *path = hf_asprintf("%s.XXXXXX", c->to);
@@ -215,14 +275,28 @@ static int copy_from_duplicate(struct conversion *c)
     close(fd);
     err = duplicate(c, path);
     if (err == 0)
-        err = open_file(c, path, "mode=rw");
+        err = edit(c, path, is_bare ? STRIP_SCHEMA_SQL : "");
     if (err == 0)
         err = copy(c);
+    if (err == 0 && is_bare)
+        err = edit(c, c->to, RESTORE_SCHEMA_SQL);
     sqlite3_close(c->r.db);
     c->r.db = NULL;
     (void)vfs->xDelete(vfs, path, 0);
     hf_free(path);
     return err;
+}
+
+/* A missing function or collation ends VACUUM before it has copied any rows, and leaves its target empty. */
+static int copy_as_needed(struct conversion *c)
+{
+    if (!needs_writable_source(c)) {
+        int err = copy(c);
+
+        if (err == 0 || !needs_program(c))
+            return err;
+    }
+    return copy_from_duplicate(c, c->allows_missing);
 }
 
 static int check_members(const struct conversion *c, const struct hf_dialect_members *members)
@@ -242,22 +316,25 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
                            const struct hf_sqlite_file_progress *progress, const struct hf_dialect_members *members,
                            char *why, size_t why_size)
 {
-    struct conversion c = {.r = {name, NULL, false, why, why_size}, .progress = progress, .to = to};
+    struct conversion c = {.r = {name, NULL, false, why, why_size},
+                           .progress = progress,
+                           .to = to,
+                           .allows_missing = !members->trust_indexes};
     int err = open_file(&c, path, "mode=ro");
 
     if (err == 0)
         err = check_members(&c, members);
     for (size_t i = 0; err == 0 && i < sizeof refusals / sizeof refusals[0]; i++)
-        err = check(&c, refusals[i]);
+        err = check(&c, refusals[i], NULL);
     if (err == 0)
         err = check_modules(&c);
     if (err == 0)
-        err = needs_writable_source(&c) ? copy_from_duplicate(&c) : copy(&c);
+        err = copy_as_needed(&c);
     c.is_checking = true;
     if (err == 0)
         err = open_file(&c, to, "mode=ro");
     if (err == 0)
-        err = check(&c, members->trust_indexes ? FIND_DAMAGE : FIND_DAMAGE EXCEPT_COMPUTED);
+        err = check_integrity(&c, members->trust_indexes ? FIND_DAMAGE : FIND_DAMAGE EXCEPT_COMPUTED);
     sqlite3_close(c.r.db);
     return err;
 }

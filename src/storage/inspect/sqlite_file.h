@@ -8,6 +8,8 @@
 struct hf_sqlite_file_progress {
     /* Receives the bytes copied and an estimate of their total. Returning false cancels (HF_E_CANCELED). */
     bool (*report)(void *data, bool is_checking, uint64_t done, uint64_t total);
+    /* Receives each table that needs a function, collation or module of its program, with SQLite's message. */
+    void (*note_missing)(void *data, const char *table, const char *message);
     void *data;
 };
 /* Copies one consistent state of the database, which other programs may be using, to the empty file `to`, and runs
