@@ -32,6 +32,7 @@ fuzz_targets = {
   'heal': {'deps': [integrity_dep, local_dep]},
   'history': {'deps': [jepsen_check_dep]},
   'hrana': {'deps': [hrana_dep, jansson_dep]},
+  'indexes': {'deps': [engine_dep], 'objects': extension_lib.extract_objects('bytes.c', 'catalog.c')},
   'journal': {'deps': [journal_dep, sim_world_dep]},
   'kafka': {'deps': [kafka_dep]},
   'peer': {'deps': [peer_dep, sim_world_dep]},
