@@ -509,7 +509,8 @@ def test_a_child_shares_no_socket_session_or_lock():
         finally:
             os.kill(child, signal.SIGKILL)
         db.execute("COMMIT")
-        assert db.value(COUNT) == 3 and [proxy.count(name) for name in ("OPEN", "CLOSE", "UNLOCK")] == [2, 1, 0]
+        assert db.value(COUNT) == proxy.count("COMMIT") == 3
+        assert [proxy.count(name) for name in ("OPEN", "CLOSE", "UNLOCK")] == [2, 1, 0]
 
 
 def test_threads_work_among_signals():
