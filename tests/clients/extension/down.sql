@@ -1,0 +1,5 @@
+CREATE TABLE new_orders(id INTEGER PRIMARY KEY, number INTEGER, item TEXT);
+INSERT INTO new_orders SELECT * FROM orders;
+DROP TABLE orders;
+ALTER TABLE new_orders RENAME TO orders;
+PRAGMA user_version = 1;

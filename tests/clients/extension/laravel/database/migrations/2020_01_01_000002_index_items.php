@@ -1,0 +1,8 @@
+<?php
+use Illuminate\Support\Facades\Schema;
+
+return new class extends Illuminate\Database\Migrations\Migration {
+    public function up() { Schema::table('orders', fn ($table) => $table->index('item')); }
+
+    public function down() { Schema::table('orders', fn ($table) => $table->dropIndex(['item'])); }
+};

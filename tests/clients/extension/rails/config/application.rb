@@ -1,0 +1,9 @@
+require "logger"
+require "rails"
+require "active_record/railtie"
+require "sqlite3"
+
+class Shop < Rails::Application
+  config.load_defaults 6.1
+  config.eager_load = false
+end

@@ -1,0 +1,3 @@
+test:
+  adapter: sqlite3
+  database: tmp/test.sqlite3

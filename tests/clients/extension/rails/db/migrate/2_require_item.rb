@@ -1,0 +1,5 @@
+class RequireItem < ActiveRecord::Migration[6.1]
+  def change
+    change_column_null :orders, :item, false
+  end
+end
