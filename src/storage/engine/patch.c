@@ -234,7 +234,7 @@ static bool settle(struct patching *p, uint32_t n_pages, bool compacts)
     if (compacts && n_pages <= n_before) /* the copies of moved pages last only until the steps of VACUUM */
         e->caller.pages_max = (uint32_t)hf_min_u64(pages_cap(&e->caller), PAGES_MAX);
     e->vfs.may_add_data = true;
-    rc = vfs_prepare_commit(&e->vfs);
+    rc = vfs_prepare_commit(&e->vfs, compacts);
     has_moved = e->vfs.has_relocated;
     e->vfs.has_relocated = false;
     if (rc != SQLITE_OK)

@@ -121,13 +121,18 @@ static bool redirect(uint8_t *pointer, uint32_t to)
     return changes;
 }
 
+static bool should_visit(const struct walk *w, uint32_t number)
+{
+    return w->r->reads_all || overlay_is_written(w->o, number);
+}
+
 /* Returns the new number of the first page. */
 static uint32_t walk_overflow(struct walk *w, uint32_t first)
 {
     uint8_t pages[2][HF_PAGE_BYTES];
     uint32_t number = first, previous = 0;
 
-    for (unsigned i = 0; number > 1 && overlay_is_written(w->o, number) && visit_page(w, number, pages[i]); i = !i) {
+    for (unsigned i = 0; number > 1 && should_visit(w, number) && visit_page(w, number, pages[i]); i = !i) {
         uint32_t to = place(w, number, pages[i]);
 
         if (previous == 0)
@@ -148,7 +153,7 @@ static uint32_t walk_tree(struct walk *w, uint32_t number, unsigned depth)
     struct btree_cell cell = {0};
     bool has_changed = false;
 
-    if (!expect(w, depth < BTREE_DEPTH_MAX) || (depth == w->leaf_depth && !overlay_is_written(w->o, number)) ||
+    if (!expect(w, depth < BTREE_DEPTH_MAX) || (depth == w->leaf_depth && !should_visit(w, number)) ||
         !visit_page(w, number, page) || !expect(w, number != 1 && btree_open(&p, number, page)))
         return number;
     if (p.last_child_at == 0)

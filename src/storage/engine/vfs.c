@@ -232,7 +232,7 @@ static bool can_afford_move(const struct vfs *v, const struct relocation *r, str
 }
 
 /* This is the last moment at which a commit can fail: all its pages are written. */
-int vfs_prepare_commit(struct vfs *v)
+int vfs_prepare_commit(struct vfs *v, bool compacts)
 {
     const struct hf_engine_caller *caller = v->caller;
     struct relocation r = {v->overlay, v->vacuum, .pages_max = caller->pages_max != 0 ? caller->pages_max : UINT32_MAX};
@@ -254,6 +254,7 @@ int vfs_prepare_commit(struct vfs *v)
     if (err == 0 && may_move && (changes.bytes > goal || is_widespread) && can_afford_move(v, &r, changes) &&
         (err = move_pages(v, &r, is_widespread ? 1 : REWRITTEN_BYTES)) == 0)
         err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
+    r.reads_all = compacts;
     if (err == 0 && may_move && changes.bytes > limit && (err = move_pages(v, &r, 1)) == 0)
         err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
     if (err != 0)
@@ -275,7 +276,7 @@ static int database_control(sqlite3_file *file, int op, void *argument)
 
     (void)argument;
     if (op == SQLITE_FCNTL_SYNC)
-        return v->is_committing ? vfs_prepare_commit(v) : SQLITE_OK;
+        return v->is_committing ? vfs_prepare_commit(v, false) : SQLITE_OK;
     if (op != SQLITE_FCNTL_COMMIT_PHASETWO)
         return SQLITE_NOTFOUND;
     overlay_commit(v->overlay);

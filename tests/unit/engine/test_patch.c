@@ -292,6 +292,19 @@ START_TEST(a_large_vacuum_works_or_fails_whole)
 }
 END_TEST
 
+/* The long value shifts by two pages, which does not change those that hold its uniform beginning. */
+START_TEST(r746_a_vacuum_moves_the_pages_after_an_unchanged_one)
+{
+    EXPECT(client_commit("INSERT INTO t VALUES (2, randomblob(8500)),"
+                         "(3, hex(zeroblob(20000)) || hex(randomblob(250000))); DELETE FROM t WHERE k = 2"),
+           "");
+    fx.caller.limits.transaction_bytes = 100000;
+    EXPECT(client_commit("VACUUM"), "");
+    finish_vacuum();
+    EXPECT(query("SELECT length(v) FROM t WHERE k = 3|PRAGMA integrity_check"), "540000|ok");
+}
+END_TEST
+
 START_TEST(growth_beyond_one_change_is_sent_ahead)
 {
     struct hf_patch_commit last = {.base = fx.state, .n_pages = 2 * HF_PAGES_RESIZE_MAX};
@@ -397,6 +410,7 @@ void add_patch_tests(Suite *suite)
     tcase_add_loop_test(c, a_migration_has_a_summary_and_events, 0, COUNT(migrations));
     tcase_add_loop_test(c, a_full_database_can_delete_and_vacuum, 0, 2);
     tcase_add_loop_test(c, a_large_vacuum_works_or_fails_whole, 0, 3);
+    tcase_add_test(c, r746_a_vacuum_moves_the_pages_after_an_unchanged_one);
     tcase_add_test(c, growth_beyond_one_change_is_sent_ahead);
     tcase_add_test(c, pages_that_were_cut_off_return_as_zeros_before_that_is_applied);
     tcase_add_loop_test(c, clients_statements_and_vacuum_alternate, 0,
