@@ -320,8 +320,8 @@ def rails_reset_and_test_commands(app):
     check_lost_link(app, "db/shop.db", f"{RAKE} db:drop", fails=False)
     check_lost_link(app, "db/shop.db", f"{RAKE} db:reset", fails=True)
     check_resets(app, f"{RAKE} db:schema:load", f"{RAKE} db:seed:replant")
-    check_lost_link(app, "db/shop.db", f"RAILS_ENV=test DATABASE_URL=sqlite3:db/shop.db {RAKE} db:test:prepare",
-                    fails=True)
+    linked_tests = "RAILS_ENV=test DATABASE_URL=sqlite3:db/shop.db DISABLE_DATABASE_ENVIRONMENT_CHECK=1"
+    check_lost_link(app, "db/shop.db", f"{linked_tests} {RAKE} db:test:prepare", fails=True)
 
 
 def laravel_reset_commands(app):
