@@ -21,7 +21,7 @@ jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.
   'relay.c', 'disk.c', 'client.c', 'load.c', 'workload.c', 'work_read.c', 'work_txn.c', 'work_lock.c', 'work_log.c',
   'work_queue.c', 'work_pop.c', 'work_set.c', 'work_news.c', 'work_cache.c', 'work_broker.c', 'work_sql.c',
   'work_copy.c', 'work_tenants.c', 'kafka.c', 'kafka_ops.c', 'restore.c', 'faults.c', 'fault_disk.c', 'fault_net.c',
-  'fault_member.c', 'fault_damage.c', 'fault_shard.c', 'shard_tools.c', 'damage.c',
+  'fault_member.c', 'fault_damage.c', 'fault_shard.c', 'shard_tools.c', 'damage.c', 'sql.c',
   'report.c', 'report_time.c', 'report_anomaly.c', 'report_json.c'), install: get_option('jepsen'),
   # From the program, so that an installation can be moved (DESTDIR), and where it was meant to be.
   c_args: ['-DHJ_SHIMS_FROM_BIN="' + '..' / get_option('libdir') / 'holdfast' + '"',

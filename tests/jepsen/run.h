@@ -15,6 +15,7 @@
  *     restore.c   restore points, and the restore of one of them
  *     client.c    connections, and the classification of replies
  *     kafka.c     connections that use Kafka's protocol; with kafka_ops.c
+ *     sql.c       SQL transactions
  *     load.c      client threads and their rate
  *     workload.c  the clients' requests; with work_read.c, work_txn.c, work_lock.c, work_log.c,
  *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c, work_broker.c, work_copy.c,

@@ -1,57 +1,24 @@
 /* work_sql.c: SQL workloads. `sql` appends to lists in rows and keys, and `ledger` transfers between rows, keys and a
  * topic. A transaction is one statement, one pipeline, a sequence of requests, MULTI or HF.TXN. SQL changes keys and
  * topics through hf_commands. */
-#include "jepsen/workload.h"
-
-#include "base/mem.h"
-#include "pipeline/pipeline.h"
+#include "jepsen/sql.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 
-#define LISTS          5u /* the last one is a key, and the others are rows */
-#define LIST_OPS       48u
-#define STATEMENTS_MAX 6u
-#define ROW_ACCOUNTS   8u /* the others are keys, except for the last */
+#define LISTS        5u /* the last one is a key, and the others are rows */
+#define LIST_OPS     48u
+#define ROW_ACCOUNTS 8u /* the others are keys, except for the last */
 /* Its balance is the number of records in the topic plus a row, which counts what was withdrawn. */
 #define TOPIC_ACCOUNT   (HJ_ACCOUNTS - 1)
 #define RESTORED_OFFSET INT64_C(1000000000000) /* of the first record after a restore */
 
 /* ---- requests ---- */
 
-struct transaction {
-    char statements[STATEMENTS_MAX][256];
-    uint32_t n;
-    bool is_of_ledger;
-    struct hf_sql_stream stream;
-    char *values[STATEMENTS_MAX]; /* the first value of each statement's result as text, or NULL */
-};
-
-__attribute__((format(printf, 2, 3))) static void add(struct transaction *t, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(t->statements[t->n++], sizeof t->statements[0], format, args);
-    va_end(args);
-}
-
 /* With shards, the hash tag of the ledger's keys is the name of its database and the placement.tag of its topic. */
-static const char *ledger_database(const struct hj_client *c)
-{
-    return c->cluster->o->shards ? " DATABASE " HJ_SHARD_TAG : "";
-}
-
 static const char *topic_suffix(const struct hj_client *c)
 {
     return c->cluster->o->shards ? "" : c->cluster->o->tag;
-}
-
-static void free_values(struct transaction *t)
-{
-    for (uint32_t i = 0; i < t->n; i++)
-        hf_free(t->values[i]);
 }
 
 /* hj_ask_all splits words at spaces, so the statement has tabs instead. */
@@ -71,75 +38,6 @@ static enum hj_fate ask_text(struct hj_client *c, struct hf_buf *text)
     fate = hj_ask_all(c, (char *)text->data);
     hf_buf_free(text);
     return fate;
-}
-
-static enum hj_fate read_results(struct hj_client *c, struct transaction *t, uint32_t first, uint32_t n)
-{
-    enum hj_fate fate = HJ_FATE_REPLY;
-    struct hf_step_result step;
-    struct hf_results results;
-
-    if (c->reply->type != REDIS_REPLY_STRING || hf_results_parse(hf_slice(c->reply->str, c->reply->len), &results) ||
-        results.count != n)
-        return hj_wrong_kind(c);
-    t->stream = results.stream;
-    for (uint32_t i = first; hf_result_next(&results.steps, &step); i++) {
-        if (step.status == HF_STEP_FAILED && fate != HJ_FATE_UNKNOWN) {
-            snprintf(c->why, sizeof c->why, "%.*s %.*s", (int)step.code.len, (const char *)step.code.ptr,
-                     (int)step.message.len, (const char *)step.message.ptr);
-            fate = hf_slice_is(step.code, HF_SQL_UNKNOWN) ? HJ_FATE_UNKNOWN : HJ_FATE_FAILED;
-        } else if (step.status == HF_STEP_OK && step.row_count != 0) {
-            struct hf_sql_value value = hf_sql_value_read(&step.rows);
-
-            t->values[i] = value.type == HF_SQL_INTEGER
-                               ? hf_asprintf("%" PRId64, value.integer)
-                               : hf_asprintf("%.*s", (int)value.bytes.len, (const char *)value.bytes.ptr);
-        }
-    }
-    return fate;
-}
-
-/* Runs n statements in one request. Each requires the success of the one before. */
-static enum hj_fate run(struct hj_client *c, struct transaction *t, uint32_t first, uint32_t n, unsigned flags)
-{
-    struct hf_buf request = {0}, condition = {0};
-    char command[64];
-    enum hj_fate fate;
-
-    hf_pipeline_begin(&request, flags, &t->stream);
-    for (uint32_t i = 0; i < n; i++) {
-        hf_step_put(&request, &(struct hf_step){.kind = HF_STEP_EXECUTE,
-                                                .condition = hf_buf_slice(&condition),
-                                                .sql = hf_slice_str(t->statements[first + i])});
-        condition.len = 0;
-        hf_condition_put(&condition, HF_IF_OK, i);
-    }
-    snprintf(command, sizeof command, "SQL.RUN%s", t->is_of_ledger ? ledger_database(c) : "");
-    fate = hj_ask_bytes(c, command, hf_buf_slice(&request));
-    hf_buf_free(&request);
-    hf_buf_free(&condition);
-    return fate == HJ_FATE_REPLY ? read_results(c, t, first, n) : fate;
-}
-
-/* Runs statements of an open transaction, each in its own request. After a failure the transaction is abandoned. */
-static bool run_open(struct hj_client *c, struct transaction *t, uint32_t first, uint32_t end)
-{
-    for (uint32_t i = first; i < end; i++) {
-        if (run(c, t, i, 1, 0) != HJ_FATE_REPLY) {
-            hj_disconnect(c);
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Runs the statements from `first` on, of which the last is COMMIT. */
-static enum hj_fate commit(struct hj_client *c, struct transaction *t, uint32_t first, bool is_interactive)
-{
-    if (is_interactive && !run_open(c, t, first, t->n - 1))
-        return HJ_FATE_FAILED;
-    first = is_interactive ? t->n - 1 : first;
-    return run(c, t, first, t->n - first, HF_PIPELINE_CLOSE);
 }
 
 /* Returns the rows in a reply of SQL.EXEC or SQL.QUERY, or NULL if it is something else. */
@@ -166,39 +64,19 @@ static enum hj_fate check_exec(struct hj_client *c, enum hj_fate fate, size_t n)
     return fate;
 }
 
-/* A transaction whose node is cut off holds the writer until this timeout. The default is longer than most faults. */
-static bool shorten_idle_timeout(struct hj_client *c)
-{
-    return c->cluster->o->cluster != NULL || hj_ask(c, "CONFIG SET sql-idle-timeout 300") == HJ_FATE_REPLY;
-}
-
-static bool prepare(struct hj_client *c, bool (*attempt)(struct hj_client *c))
-{
-    int64_t until = hj_now() + (int64_t)(c->cluster->o->recover_s * 1e9);
-
-    while (!attempt(c) || !shorten_idle_timeout(c)) {
-        if (hj_now() > until || !hj_sleep_until(hj_now() + 50000000)) {
-            fprintf(stderr, "holdfast-jepsen: cannot create the tables: %s\n", c->why);
-            return false;
-        }
-        hj_move(c);
-    }
-    return true;
-}
-
 /* ---- lists ---- */
 
 static bool create_lists(struct hj_client *c)
 {
-    struct transaction t = {0};
+    struct hj_sql t = {0};
 
-    add(&t, "CREATE TABLE IF NOT EXISTS jepsen_lists (name TEXT PRIMARY KEY, list TEXT)");
-    return run(c, &t, 0, t.n, 0) == HJ_FATE_REPLY;
+    hj_sql_add(&t, "CREATE TABLE IF NOT EXISTS jepsen_lists (name TEXT PRIMARY KEY, list TEXT)");
+    return hj_sql_run(c, &t, 0, t.n, 0) == HJ_FATE_REPLY;
 }
 
 bool hj_prepare_sql(struct hj_client *c)
 {
-    return prepare(c, create_lists);
+    return hj_sql_prepare(c, create_lists);
 }
 
 static bool is_key(const struct hj_micro *m)
@@ -206,34 +84,36 @@ static bool is_key(const struct hj_micro *m)
     return m->key[1] == '0' + LISTS - 1;
 }
 
-static void add_micro(struct transaction *t, const struct hj_micro *m)
+static void add_micro(struct hj_sql *t, const struct hj_micro *m)
 {
     if (is_key(m))
-        add(t, "INSERT INTO hf_commands(words) VALUES (json_array('APPEND', '%s', '%" PRId64 ",'))", m->key, m->value);
+        hj_sql_add(t, "INSERT INTO hf_commands(words) VALUES (json_array('APPEND', '%s', '%" PRId64 ",'))", m->key,
+                   m->value);
     else if (m->is_append)
-        add(t, "INSERT INTO jepsen_lists VALUES ('%s', '%" PRId64 ",') ON CONFLICT DO UPDATE SET list = list || %s",
-            m->key, m->value, "excluded.list");
+        hj_sql_add(t,
+                   "INSERT INTO jepsen_lists VALUES ('%s', '%" PRId64 ",') ON CONFLICT DO UPDATE SET list = list || %s",
+                   m->key, m->value, "excluded.list");
     else
-        add(t, "SELECT list FROM jepsen_lists WHERE name = '%s'", m->key);
+        hj_sql_add(t, "SELECT list FROM jepsen_lists WHERE name = '%s'", m->key);
 }
 
 static enum hj_fate lists_by_pipelines(struct hj_client *c, uint32_t op, const struct hj_micro *m, uint32_t n)
 {
     bool is_read_only = true;
-    struct transaction t = {0};
+    struct hj_sql t = {0};
     enum hj_fate fate;
 
     for (uint32_t i = 0; i < n; i++)
         is_read_only &= !m[i].is_append;
-    add(&t, "BEGIN%s", is_read_only && hf_prng_below(&c->rng, 4) ? " TRANSACTION READONLY" : "");
+    hj_sql_add(&t, "BEGIN%s", is_read_only && hf_prng_below(&c->rng, 4) ? " TRANSACTION READONLY" : "");
     for (uint32_t i = 0; i < n; i++)
         add_micro(&t, &m[i]);
-    add(&t, "COMMIT");
-    fate = commit(c, &t, 0, hf_prng_below(&c->rng, 2));
+    hj_sql_add(&t, "COMMIT");
+    fate = hj_sql_commit(c, &t, 0, hf_prng_below(&c->rng, 2));
     for (uint32_t i = 0; i < n && fate == HJ_FATE_REPLY; i++)
         if (!m[i].is_append)
             hj_answer_list(c, op, i, t.values[1 + i]);
-    free_values(&t);
+    hj_sql_free(&t);
     return fate;
 }
 
@@ -253,7 +133,7 @@ static enum hj_fate answer_read(struct hj_client *c, uint32_t op, uint32_t i, co
 
 static enum hj_fate lists_by_commands(struct hj_client *c, uint32_t op, const struct hj_micro *m, uint32_t n)
 {
-    struct transaction t = {0};
+    struct hj_sql t = {0};
     struct hf_buf text = {0};
     enum hj_fate fate;
     char level[64];
@@ -295,12 +175,12 @@ void hj_run_sql(struct hj_client *c, const struct hj_micro *m, uint32_t n)
 /* A new schema makes every connection recompile its statements. */
 static void change_schema(struct hj_client *c)
 {
-    struct transaction t = {0};
+    struct hj_sql t = {0};
 
-    add(&t, "%s",
-        hf_prng_below(&c->rng, 2) ? "CREATE INDEX IF NOT EXISTS jepsen_index ON jepsen_lists (name, list)"
-                                  : "DROP INDEX IF EXISTS jepsen_index");
-    (void)run(c, &t, 0, t.n, 0);
+    hj_sql_add(&t, "%s",
+               hf_prng_below(&c->rng, 2) ? "CREATE INDEX IF NOT EXISTS jepsen_index ON jepsen_lists (name, list)"
+                                         : "DROP INDEX IF EXISTS jepsen_index");
+    (void)hj_sql_run(c, &t, 0, t.n, 0);
 }
 
 /* The setting also applies to the ledger. It fails while a member runs an earlier release. */
@@ -312,8 +192,8 @@ static void change_mode(struct hj_client *c)
 
 void hj_step_sql(struct hj_shared *s, struct hj_client *c)
 {
-    uint32_t n = 1 + (uint32_t)hf_prng_below(&c->rng, STATEMENTS_MAX - 2);
-    struct hj_micro m[STATEMENTS_MAX - 2];
+    uint32_t n = 1 + (uint32_t)hf_prng_below(&c->rng, HJ_STATEMENTS_MAX - 2);
+    struct hj_micro m[HJ_STATEMENTS_MAX - 2];
 
     if (hf_prng_below(&c->rng, 50) == 0)
         change_schema(c);
@@ -333,26 +213,24 @@ static bool create_ledger(struct hj_client *c)
 {
     const char *tag = c->cluster->o->tag;
     const char *placement = c->cluster->o->shards ? " SET placement.tag " HJ_SHARD_TAG : "";
-    struct transaction t = {.is_of_ledger = true};
+    struct hj_sql t = {.is_tagged = true};
 
     if (hj_ask(c, "HF.TOPIC CREATE ledger%s PARTITIONS 1%s", topic_suffix(c), placement) != HJ_FATE_REPLY &&
         !strstr(c->why, "TOPICEXISTS"))
         return false;
-    if (c->cluster->o->shards && hj_ask(c, "SQL.DATABASE CREATE " HJ_SHARD_TAG) != HJ_FATE_REPLY &&
-        !strstr(c->why, "exists"))
-        return false;
-    add(&t, "CREATE TABLE IF NOT EXISTS \"ledger%s\" (id INTEGER PRIMARY KEY, balance CHECK (balance >= 0 OR id = %u))",
+    hj_sql_add(
+        &t, "CREATE TABLE IF NOT EXISTS \"ledger%s\" (id INTEGER PRIMARY KEY, balance CHECK (balance >= 0 OR id = %u))",
         tag, TOPIC_ACCOUNT);
-    add(&t,
-        "WITH RECURSIVE n(id) AS (SELECT 0 UNION SELECT id + 1 FROM n LIMIT %u) "
-        "INSERT OR IGNORE INTO \"ledger%s\" SELECT id, %u FROM n UNION SELECT %u, 0",
-        ROW_ACCOUNTS, tag, HJ_TOTAL / ROW_ACCOUNTS, TOPIC_ACCOUNT);
-    return run(c, &t, 0, t.n, 0) == HJ_FATE_REPLY;
+    hj_sql_add(&t,
+               "WITH RECURSIVE n(id) AS (SELECT 0 UNION SELECT id + 1 FROM n LIMIT %u) "
+               "INSERT OR IGNORE INTO \"ledger%s\" SELECT id, %u FROM n UNION SELECT %u, 0",
+               ROW_ACCOUNTS, tag, HJ_TOTAL / ROW_ACCOUNTS, TOPIC_ACCOUNT);
+    return hj_sql_create_database(c) && hj_sql_run(c, &t, 0, t.n, 0) == HJ_FATE_REPLY;
 }
 
 bool hj_prepare_ledger(struct hj_client *c)
 {
-    return prepare(c, create_ledger);
+    return hj_sql_prepare(c, create_ledger);
 }
 
 static bool is_key_account(unsigned account)
@@ -396,14 +274,14 @@ void hj_read_ledger(struct hj_shared *s, struct hj_client *c)
 {
     const char *tag = c->cluster->o->tag;
     struct hj_micro m[HJ_ACCOUNTS] = {0};
-    struct transaction t = {0};
+    struct hj_sql t = {0};
     struct hf_buf text = {0};
     enum hj_fate fate;
     uint32_t op;
 
-    add(&t, "SELECT balance FROM \"ledger%s\" ORDER BY id", tag);
+    hj_sql_add(&t, "SELECT balance FROM \"ledger%s\" ORDER BY id", tag);
     hf_buf_printf(&text, "MULTI\nSQL.QUERY");
-    put_statement(&text, ledger_database(c), t.statements[0]);
+    put_statement(&text, hj_sql_database(c), t.statements[0]);
     hf_buf_printf(&text, "MGET");
     for (unsigned i = 0; i < HJ_ACCOUNTS; i++) {
         snprintf(m[i].key, sizeof m[i].key, "ledger:%u%s", i, tag);
@@ -416,20 +294,20 @@ void hj_read_ledger(struct hj_shared *s, struct hj_client *c)
     hj_end(c, op, fate == HJ_FATE_REPLY ? answer_balances(s, c, op) : fate, HJ_NIL, HJ_NIL);
 }
 
-static void add_posting(struct transaction *t, const struct hj_client *c, unsigned account, int64_t amount)
+static void add_posting(struct hj_sql *t, const struct hj_client *c, unsigned account, int64_t amount)
 {
     const char *tag = c->cluster->o->tag;
 
     if (is_key_account(account))
-        add(t, "INSERT INTO hf_commands(words) VALUES (json_array('INCRBY', 'ledger:%u%s', %" PRId64 "))", account, tag,
-            amount);
+        hj_sql_add(t, "INSERT INTO hf_commands(words) VALUES (json_array('INCRBY', 'ledger:%u%s', %" PRId64 "))",
+                   account, tag, amount);
     else if (account == TOPIC_ACCOUNT && amount > 0)
-        add(t,
-            "WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n LIMIT %" PRId64 ") "
-            "INSERT INTO hf_commands(words) SELECT json_array('HF.PRODUCE', 'ledger%s', 'VALUE', i) FROM n",
-            amount, topic_suffix(c));
+        hj_sql_add(t,
+                   "WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n LIMIT %" PRId64 ") "
+                   "INSERT INTO hf_commands(words) SELECT json_array('HF.PRODUCE', 'ledger%s', 'VALUE', i) FROM n",
+                   amount, topic_suffix(c));
     else
-        add(t, "UPDATE \"ledger%s\" SET balance = balance + %" PRId64 " WHERE id = %u", tag, amount, account);
+        hj_sql_add(t, "UPDATE \"ledger%s\" SET balance = balance + %" PRId64 " WHERE id = %u", tag, amount, account);
 }
 
 /* The credit comes first, so that a debit which violates the constraint must take it back. An interactive transaction
@@ -439,27 +317,28 @@ static enum hj_fate transfer_by_pipelines(struct hj_client *c, unsigned from, un
 {
     const char *tag = c->cluster->o->tag;
     bool is_interactive = hf_prng_below(&c->rng, 2);
-    struct transaction t = {.is_of_ledger = true};
+    struct hj_sql t = {.is_tagged = true};
     enum hj_fate fate = HJ_FATE_FAILED;
     uint32_t n_done = 0;
 
-    add(&t, "BEGIN");
+    hj_sql_add(&t, "BEGIN");
     add_posting(&t, c, to, amount);
     if (is_interactive && from < ROW_ACCOUNTS) {
-        add(&t, "SELECT balance FROM \"ledger%s\" WHERE id = %u", tag, from);
+        hj_sql_add(&t, "SELECT balance FROM \"ledger%s\" WHERE id = %u", tag, from);
         n_done = t.n;
     }
-    if (run_open(c, &t, 0, n_done)) {
+    if (hj_sql_run_open(c, &t, 0, n_done)) {
         if (n_done != 0)
-            add(&t, "UPDATE \"ledger%s\" SET balance = %s - %" PRId64 " WHERE id = %u", tag, t.values[2], amount, from);
+            hj_sql_add(&t, "UPDATE \"ledger%s\" SET balance = %s - %" PRId64 " WHERE id = %u", tag, t.values[2], amount,
+                       from);
         else
             add_posting(&t, c, from, -amount);
         if (hf_prng_below(&c->rng, 16) == 0)
-            add(&t, "INSERT INTO hf_commands(words) VALUES (json_array('LSET', 'ledger:none%s', 0, 0))", tag);
-        add(&t, "COMMIT");
-        fate = commit(c, &t, n_done, is_interactive);
+            hj_sql_add(&t, "INSERT INTO hf_commands(words) VALUES (json_array('LSET', 'ledger:none%s', 0, 0))", tag);
+        hj_sql_add(&t, "COMMIT");
+        fate = hj_sql_commit(c, &t, n_done, is_interactive);
     }
-    free_values(&t);
+    hj_sql_free(&t);
     return fate;
 }
 
@@ -467,7 +346,7 @@ static enum hj_fate transfer_by_pipelines(struct hj_client *c, unsigned from, un
 static enum hj_fate transfer_by_commands(struct hj_client *c, unsigned from, unsigned to, int64_t amount)
 {
     const char *tag = c->cluster->o->tag;
-    struct transaction t = {0};
+    struct hj_sql t = {0};
     struct hf_buf text = {0};
     int64_t balance;
 
@@ -479,7 +358,7 @@ static enum hj_fate transfer_by_commands(struct hj_client *c, unsigned from, uns
     balance = c->reply->type == REDIS_REPLY_NIL ? 0 : hj_number_of(c->reply);
     add_posting(&t, c, to, amount);
     hf_buf_printf(&text, "MULTI\nSQL.EXEC");
-    put_statement(&text, ledger_database(c), t.statements[0]);
+    put_statement(&text, hj_sql_database(c), t.statements[0]);
     hf_buf_printf(&text, "SET ledger:%u%s %" PRId64 "\nEXEC", from, tag, balance - amount);
     return check_exec(c, ask_text(c, &text), 2);
 }
@@ -516,7 +395,7 @@ static void put_sql(const struct hj_client *c, struct atomic *a, const char *opt
 {
     char words[64];
 
-    snprintf(words, sizeof words, "SQL.EXEC%s%s", ledger_database(c), options);
+    snprintf(words, sizeof words, "SQL.EXEC%s%s", hj_sql_database(c), options);
     put_command(a, words, statement);
 }
 
@@ -524,18 +403,18 @@ static void put_sql(const struct hj_client *c, struct atomic *a, const char *opt
 static void put_posting(struct hj_client *c, struct atomic *a, unsigned account, int64_t amount)
 {
     const char *tag = c->cluster->o->tag;
-    struct transaction t = {0};
+    struct hj_sql t = {0};
 
     if (is_key_account(account)) {
-        add(&t, "INCRBY ledger:%u%s %" PRId64, account, tag, amount);
+        hj_sql_add(&t, "INCRBY ledger:%u%s %" PRId64, account, tag, amount);
         put_command(a, t.statements[0], NULL);
     } else if (account == TOPIC_ACCOUNT && amount > 0) {
-        add(&t, "HF.PRODUCE ledger%s VALUE 0", topic_suffix(c));
+        hj_sql_add(&t, "HF.PRODUCE ledger%s VALUE 0", topic_suffix(c));
         for (int64_t i = 0; i < amount; i++)
             put_command(a, t.statements[0], NULL);
     } else if (account < ROW_ACCOUNTS && amount < 0 && hf_prng_below(&c->rng, 2)) {
-        add(&t, "UPDATE \"ledger%s\" SET balance = balance - %" PRId64 " WHERE id = %u AND balance >= %" PRId64, tag,
-            -amount, account, -amount);
+        hj_sql_add(&t, "UPDATE \"ledger%s\" SET balance = balance - %" PRId64 " WHERE id = %u AND balance >= %" PRId64,
+                   tag, -amount, account, -amount);
         put_sql(c, a, " CHANGES 1", t.statements[0]);
     } else {
         add_posting(&t, c, account, amount);
@@ -547,23 +426,23 @@ static void put_posting(struct hj_client *c, struct atomic *a, unsigned account,
 static void put_failure(struct hj_client *c, struct atomic *a)
 {
     const char *tag = c->cluster->o->tag;
-    struct transaction t = {0};
+    struct hj_sql t = {0};
 
     switch (hf_prng_below(&c->rng, 4)) {
     case 0:
-        add(&t, "INSERT INTO \"ledger%s\" VALUES (0, 0)", tag);
+        hj_sql_add(&t, "INSERT INTO \"ledger%s\" VALUES (0, 0)", tag);
         put_sql(c, a, "", t.statements[0]);
         break;
     case 1:
-        add(&t, "UPDATE \"ledger%s\" SET balance = balance + 1", tag);
+        hj_sql_add(&t, "UPDATE \"ledger%s\" SET balance = balance + 1", tag);
         put_sql(c, a, " CHANGES 1", t.statements[0]);
         break;
     case 2:
-        add(&t, "INSERT INTO hf_commands(words) VALUES (json_array('LSET', 'ledger:none%s', 0, 0))", tag);
+        hj_sql_add(&t, "INSERT INTO hf_commands(words) VALUES (json_array('LSET', 'ledger:none%s', 0, 0))", tag);
         put_sql(c, a, "", t.statements[0]);
         break;
     default:
-        add(&t, "LSET ledger:none%s 0 0", tag);
+        hj_sql_add(&t, "LSET ledger:none%s 0 0", tag);
         put_command(a, t.statements[0], NULL);
     }
 }
