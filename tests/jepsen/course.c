@@ -1,6 +1,6 @@
 /* course.c: the phases of a run: cluster start, load with faults, recovery, final reads, a restore, verdict and output
  * files. */
-#include "jepsen/run.h"
+#include "jepsen/application.h"
 
 #include "base/mem.h"
 
@@ -132,7 +132,9 @@ static void let_clients_work(struct hj_load *l, unsigned seconds)
     while (!hj_interrupted && hj_now() < end && l->answered < wanted) {
         hj_sleep_until(hj_now() + 20000000);
         hj_cluster_watch(l->cluster);
+        hj_applications_watch(l);
     }
+    hj_applications_await_commits(l);
 }
 
 /* Performs the final reads, and examines the nodes. */
@@ -194,6 +196,7 @@ static void describe(const struct hj_options *o, const struct hj_cluster *c, con
         hf_buf_printf(out, " none");
     if (hj_has_short_journals(o) && c->mode != HJ_MODE_FOREIGN)
         hf_buf_printf(out, "; short journals");
+    hj_applications_describe(f, out);
     if (f->shards)
         hj_shards_describe(f->shards, out);
     hf_buf_put_u8(out, 0);

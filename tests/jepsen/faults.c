@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "jepsen/application.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -13,8 +14,8 @@
 
 #define ADVANCE_MS 20
 
-const char *const hj_fault_names[HJ_F_COUNT] = {"kill",   "pause", "partition", "clock",
-                                                "member", "disk",  "net",       "damage"};
+const char *const hj_fault_names[HJ_F_COUNT] = {"kill", "pause", "partition", "clock", "member",
+                                                "disk", "net",   "damage",    "client"};
 
 uint64_t hj_dice(struct hj_faults *f, uint64_t n)
 {
@@ -33,6 +34,7 @@ void hj_wait_ms(struct hj_faults *f, int64_t ms)
     }
     hj_sleep_until(until);
     hj_cluster_watch(f->cluster);
+    hj_applications_watch(f->load);
 }
 
 int64_t hj_a_while(struct hj_faults *f)
@@ -323,12 +325,17 @@ static bool goes_on_top(const struct hj_faults *f, enum hj_fault other, enum hj_
     return other != kind && other != HJ_F_DAMAGE && !(other == HJ_F_MEMBER && (kind == HJ_F_DAMAGE || f->shards));
 }
 
+static enum hj_fault choose_kind(struct hj_faults *f)
+{
+    return (enum hj_fault)hj_dice(f, f->o->uses_extension ? HJ_F_COUNT : HJ_F_CLIENT);
+}
+
 void hj_last_for(struct hj_faults *f, enum hj_fault kind, int64_t ms, unsigned depth)
 {
     int64_t until = hj_now() + ms * HJ_MS;
 
     if (depth == 0 && hj_dice(f, 3) == 0) {
-        enum hj_fault other = (enum hj_fault)hj_dice(f, HJ_F_COUNT);
+        enum hj_fault other = choose_kind(f);
 
         if (goes_on_top(f, other, kind) && (hj_possible(f) >> other & 1)) {
             hj_wait_ms(f, ms / 4);
@@ -383,6 +390,9 @@ static void do_fault(struct hj_faults *f, enum hj_fault kind, unsigned depth)
         break;
     case HJ_F_DAMAGE:
         hj_damage_fault(f);
+        break;
+    case HJ_F_CLIENT:
+        hj_client_fault(f, depth);
         break;
     case HJ_F_NET:
         hj_net_fault(f, depth);
@@ -487,7 +497,7 @@ void hj_faults_run(struct hj_faults *f, int64_t until)
         if (!left)
             left = hj_possible(f);
         do
-            kind = (enum hj_fault)hj_dice(f, HJ_F_COUNT);
+            kind = choose_kind(f);
         while (!(left >> kind & 1));
         left &= ~(1u << kind);
         do_fault(f, kind, 0);

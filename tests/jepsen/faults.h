@@ -37,7 +37,8 @@ bool hj_wait_caught_up(struct hj_faults *f, int64_t index, const struct hj_node 
 void hj_cut_sides(struct hj_cluster *c, unsigned side, bool to_side, bool from_side);
 void hj_heal_links(struct hj_cluster *c);
 
-/* fault_disk.c, fault_damage.c, fault_net.c, fault_member.c */
+/* fault_disk.c, fault_damage.c, fault_net.c, fault_member.c, fault_client.c */
+void hj_client_fault(struct hj_faults *f, unsigned depth);
 void hj_damage_fault(struct hj_faults *f);
 void hj_disk_fault(struct hj_faults *f, unsigned depth);
 void hj_net_fault(struct hj_faults *f, unsigned depth);

@@ -1,5 +1,6 @@
 /* load.c: the client threads, one per client, each with one operation in flight. Operations are due at fixed times, at
  * a common rate; a client that is late skips those it missed. */
+#include "jepsen/application.h"
 #include "jepsen/workload.h"
 
 #include "base/mem.h"
@@ -15,6 +16,8 @@ static bool uses_cluster_port(const struct hj_worker *worker)
     enum hj_workload w = worker->workload;
 
     if (!worker->load->o->shards)
+        return false;
+    if (w == HJ_W_BANK && worker->load->o->uses_extension)
         return false;
     return w == HJ_W_CACHE || w == HJ_W_NEWS || ((w == HJ_W_APPEND || w == HJ_W_BANK) && worker->rank % 2 == 1);
 }
@@ -117,6 +120,8 @@ void hj_load_resume(struct hj_load *l, const struct hj_load *earlier, int64_t fr
 
 bool hj_load_start(struct hj_load *l)
 {
+    if (!hj_applications_start(l))
+        return false;
     for (unsigned i = 0; i < l->n_threads; i++)
         if (pthread_create(&l->threads[i], NULL, run_worker, &l->workers[i]) != 0) {
             l->n_threads = i;
@@ -137,6 +142,7 @@ void hj_load_stop(struct hj_load *l)
         hj_disconnect(&l->workers[i].client);
         hj_disconnect(&l->workers[i].cache.told);
     }
+    hj_applications_stop(l);
 }
 
 void hj_load_finish(struct hj_load *l)
@@ -161,6 +167,7 @@ void hj_load_free(struct hj_load *l)
         pthread_mutex_destroy(&l->recorders[w].lock);
         hj_workload_free(l->shared[w]);
     }
+    hf_free(l->applications);
     hf_free(l->threads);
     hf_free(l->workers);
 }

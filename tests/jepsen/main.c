@@ -1,7 +1,7 @@
 /* main.c: holdfast-jepsen. Starts a cluster (or uses an existing one), runs clients while it injects faults, and checks
  * the clients' observations against the guarantees. Exit codes: 0 valid, 1 invalid, 2 undecided, 64 usage error, 70 the
  * run could not be performed. The manual is docs/internals/jepsen.md. */
-#include "jepsen/run.h"
+#include "jepsen/application.h"
 
 #include "base/mem.h"
 
@@ -60,6 +60,8 @@ static const char help[] =
     "      disk          power is lost, calls fail or hang, disks are full\n"
     "      damage        a file is damaged, a disk is lost or an entry is misapplied; the node must repair itself\n"
     "      net           networks are slow, delay packets or lose them\n"
+    "      client        with --extension: its processes lose their connections, are stopped, and are killed\n"
+    "  --extension       bank, sql, ledger and tenants also use SQLite with the extension, in separate processes\n"
     "  --shards N        split the cluster into N shards and move replicas with holdfast rebalance; kill the tool\n"
     "                    and the leader of shard 0 in each step. It needs a server that was built with\n"
     "                    crash_points\n"
@@ -83,6 +85,7 @@ static const char help[] =
     "  --verbose         print each fault as it happens\n"
     "  --server PATH     holdfastd (default: next to this program, else from $PATH)\n"
     "  --tool PATH       holdfast, for --shards and --restore (default: found in the same way)\n"
+    "  --library PATH    libholdfast-sqlite.so (default: that of this build or installation)\n"
     "  --server-args TEXT  additional arguments for the server\n"
     "  --shims DIR       the libraries that inject clock and disk faults (default: next to this program, else\n"
     "                    their installed location)\n"
@@ -162,6 +165,17 @@ static char *beside(const char *const *places, unsigned n)
     return NULL;
 }
 
+/* Returns the given path, that in this installation or build, or else the name, for the system to search. */
+static char *locate(const char *given, const char *installed_in, const char *name)
+{
+    char *installed = hf_asprintf("%s/%s", installed_in, name), *built = hf_asprintf("../../%s", name);
+    char *path = given ? hf_strdup(given) : beside((const char *[]){installed, built}, 2);
+
+    hf_free(installed);
+    hf_free(built);
+    return path ? path : hf_strdup(name);
+}
+
 static const struct option long_options[] = {
     {"workload", required_argument, NULL, 'w'},
     {"faults", required_argument, NULL, 'f'},
@@ -171,6 +185,8 @@ static const struct option long_options[] = {
     {"shards", required_argument, NULL, 'D'},
     {"restore", required_argument, NULL, 'B'},
     {"tool", required_argument, NULL, 'O'},
+    {"extension", no_argument, NULL, 'E'},
+    {"library", required_argument, NULL, 'L'},
     {"clients", required_argument, NULL, 'c'},
     {"seed", required_argument, NULL, 's'},
     {"level", required_argument, NULL, 'l'},
@@ -233,18 +249,31 @@ static int check_restore(struct hj_options *o, bool has_all_faults)
     return -1;
 }
 
+/* Likewise. */
+static int check_extension(struct hj_options *o, bool has_all_faults)
+{
+    if (o->uses_extension)
+        return o->workloads & HJ_WITH_EXTENSION ? -1 : usage("--extension requires bank, sql, ledger or tenants", "");
+    if (has_all_faults)
+        o->faults &= ~(1u << HJ_F_CLIENT);
+    return o->faults >> HJ_F_CLIENT & 1 ? usage("--faults client requires --extension", "") : -1;
+}
+
 static int check_options(struct hj_options *o)
 {
     bool has_all_faults = o->faults == (1u << HJ_F_COUNT) - 1;
+    unsigned node_faults = o->faults & ~(1u << HJ_F_CLIENT);
     int code = o->restore ? check_restore(o, has_all_faults) : -1;
 
+    if (code < 0)
+        code = check_extension(o, has_all_faults);
     if (code >= 0)
         return code;
     if (o->shards)
         return check_shards(o);
-    if (o->cluster && o->faults && !o->hook)
+    if (o->cluster && node_faults && !o->hook)
         return usage("faults in an existing cluster require --hook", "");
-    if (o->cluster && o->faults >> HJ_F_MEMBER)
+    if (o->cluster && node_faults >> HJ_F_MEMBER)
         return usage("faults of members, disks and network quality cannot be used with --cluster", "");
     if (o->cluster && o->workloads == (1u << HJ_W_COUNT) - 1)
         o->workloads &= ~(HJ_WITH_KAFKA | 1u << HJ_W_TENANTS);
@@ -292,6 +321,12 @@ static int parse_options(int argc, char **argv, struct hj_options *o)
         case 'B':
             o->restore = strcmp(optarg, "archive") == 0 ? HJ_RESTORE_ARCHIVE : HJ_RESTORE_BACKUP;
             ok = o->restore == HJ_RESTORE_ARCHIVE || strcmp(optarg, "backup") == 0;
+            break;
+        case 'E':
+            o->uses_extension = true;
+            break;
+        case 'L':
+            o->library = optarg;
             break;
         case 'O':
             o->tool = optarg;
@@ -389,8 +424,6 @@ static bool has_shims(const struct hj_options *o)
 
 int main(int argc, char **argv)
 {
-    static const char *const servers[] = {"holdfastd", "../../holdfastd"};
-    static const char *const tools[] = {"holdfast", "../../holdfast"};
     static const char *const shims[] = {"libholdfast_clock.so", HJ_SHIMS_FROM_BIN "/libholdfast_clock.so"};
     struct hj_options o = {.workloads = 1u << HJ_W_REGISTER,
                            .seconds = 60,
@@ -402,7 +435,7 @@ int main(int argc, char **argv)
                            .seed = 1,
                            .recover_s = HJ_RECOVER_S};
     struct sigaction action = {.sa_handler = on_signal};
-    char *server = NULL, *tool = NULL, *shim = NULL, *dir = NULL, absolute[PATH_MAX];
+    char *server = NULL, *tool = NULL, *library = NULL, *shim = NULL, *dir = NULL, absolute[PATH_MAX];
     int code;
 
     if (argc == 2 && is_command(argv[1]))
@@ -413,19 +446,16 @@ int main(int argc, char **argv)
         return hj_draw_files(argc - 2, argv + 2);
     if (argc > 2 && strcmp(argv[1], "edn") == 0)
         return hj_print_edn(argv[2], argc > 3 ? argv[3] : NULL);
+    if (argc == 4 && strcmp(argv[1], HJ_APPLICATION_COMMAND) == 0)
+        return hj_application_main(argv + 2);
     code = parse_options(argc, argv, &o);
     if (code >= 0)
         return code;
     if (o.cluster)
         snprintf(o.tag, sizeof o.tag, "-%" PRIx64, (uint64_t)time(NULL));
-    if (!o.server && !o.cluster)
-        o.server = server = beside(servers, 2);
-    if (!o.server)
-        o.server = "holdfastd";
-    if (!o.tool)
-        o.tool = tool = beside(tools, 2);
-    if (!o.tool)
-        o.tool = "holdfast";
+    o.server = server = locate(o.server, ".", "holdfastd");
+    o.tool = tool = locate(o.tool, ".", "holdfast");
+    o.library = library = locate(o.library, HJ_SHIMS_FROM_BIN "/..", "libholdfast-sqlite.so");
     if (!o.shims && !o.cluster && (shim = beside(shims, 2)) != NULL)
         o.shims = dirname(shim);
     if (!o.shims && access(HJ_SHIMS_INSTALLED, R_OK) == 0)
@@ -451,6 +481,7 @@ int main(int argc, char **argv)
 free_paths:
     hf_free(server);
     hf_free(tool);
+    hf_free(library);
     hf_free(shim);
     hf_free(dir);
     return code;

@@ -21,16 +21,17 @@ jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.
   'relay.c', 'disk.c', 'client.c', 'load.c', 'workload.c', 'work_read.c', 'work_txn.c', 'work_lock.c', 'work_log.c',
   'work_queue.c', 'work_pop.c', 'work_set.c', 'work_news.c', 'work_cache.c', 'work_broker.c', 'work_sql.c',
   'work_copy.c', 'work_tenants.c', 'kafka.c', 'kafka_ops.c', 'restore.c', 'faults.c', 'fault_disk.c', 'fault_net.c',
-  'fault_member.c', 'fault_damage.c', 'fault_shard.c', 'shard_tools.c', 'damage.c', 'sql.c',
+  'fault_member.c', 'fault_damage.c', 'fault_shard.c', 'shard_tools.c', 'damage.c', 'sql.c', 'work_accounts.c',
+  'applications.c', 'application_main.c', 'application_client.c', 'fault_client.c',
   'report.c', 'report_time.c', 'report_anomaly.c', 'report_json.c'), install: get_option('jepsen'),
   # From the program, so that an installation can be moved (DESTDIR), and where it was meant to be.
   c_args: ['-DHJ_SHIMS_FROM_BIN="' + '..' / get_option('libdir') / 'holdfast' + '"',
     '-DHJ_SHIMS_INSTALLED="' + get_option('prefix') / get_option('libdir') / 'holdfast' + '"'],
-  dependencies: [jepsen_check_dep, batch_dep, pipeline_dep, hiredis_tool_dep, threads_dep,
+  dependencies: [jepsen_check_dep, batch_dep, pipeline_dep, hiredis_tool_dep, sqlite_dep, threads_dep,
     cc.find_library('m', required: false)])
 if get_option('tests')
   # The short matrix; `tests/jepsen/matrix.py --long` is the long one.
   test('jepsen-matrix', find_program('python3'), args: [files('matrix.py')], suite: 'jepsen', timeout: 900,
-    depends: [jepsen_exe, holdfastd_exe, holdfast_exe], is_parallel: false,
+    depends: [jepsen_exe, holdfastd_exe, holdfast_exe, extension_so], is_parallel: false,
     env: ['HOLDFAST_JEPSEN=' + jepsen_exe.full_path(), 'HOLDFASTD=' + holdfastd_exe.full_path()])
 endif

@@ -16,10 +16,11 @@
  *     client.c    connections, and the classification of replies
  *     kafka.c     connections that use Kafka's protocol; with kafka_ops.c
  *     sql.c       SQL transactions
+ *     applications.c  processes that use the SQLite extension; see application.h
  *     load.c      client threads and their rate
  *     workload.c  the clients' requests; with work_read.c, work_txn.c, work_lock.c, work_log.c,
  *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c, work_broker.c, work_copy.c,
- *                 work_tenants.c
+ *                 work_sql.c, work_accounts.c, work_tenants.c
  *     report.c    the HTML page and the JSON; see report.h */
 #ifndef HF_JEPSEN_RUN_H
 #define HF_JEPSEN_RUN_H
@@ -66,7 +67,8 @@ enum hj_workload {
     HJ_W_TENANTS,
     HJ_W_COUNT,
 };
-#define HJ_WITH_KAFKA (1u << HJ_W_BROKER | 1u << HJ_W_COPY)
+#define HJ_WITH_KAFKA     (1u << HJ_W_BROKER | 1u << HJ_W_COPY)
+#define HJ_WITH_EXTENSION (1u << HJ_W_BANK | 1u << HJ_W_SQL | 1u << HJ_W_LEDGER | 1u << HJ_W_TENANTS)
 /* The workloads that continue on a restored cluster. */
 #define HJ_RESTORABLE                                                                                                  \
     (1u << HJ_W_APPEND | 1u << HJ_W_BANK | 1u << HJ_W_SET | 1u << HJ_W_COUNTER | 1u << HJ_W_SQL | 1u << HJ_W_LEDGER |  \
@@ -82,6 +84,7 @@ enum hj_fault {
     HJ_F_DISK,
     HJ_F_NET,
     HJ_F_DAMAGE,
+    HJ_F_CLIENT,
     HJ_F_COUNT,
 };
 extern const char *const hj_fault_names[HJ_F_COUNT];
@@ -104,9 +107,9 @@ struct hj_options {
     enum hj_restore restore;
     uint64_t seed;
     const char *level, *level_ms; /* read level of the register and session workloads */
-    const char *server, *server_args, *tool, *shims /* directory */, *dir, *cluster, *hook, *password;
+    const char *server, *server_args, *tool, *library, *shims /* directory */, *dir, *cluster, *hook, *password;
     double recover_s;
-    bool json, keep, use_relay, is_verbose;
+    bool json, keep, use_relay, is_verbose, uses_extension;
     bool omits_atomic; /* the ledger workload sends its atomic transactions as plain ones */
     char tag[24];      /* key suffix, for a cluster that may contain keys of an earlier run; or a hash tag */
 };
@@ -255,6 +258,20 @@ enum hj_fate {
     HJ_FATE_UNKNOWN,   /* UNKNOWN, no reply, or a connection broken after sending */
 };
 
+enum hj_stage { HJ_STAGE_IDLE = 0, HJ_STAGE_READING, HJ_STAGE_WRITING, HJ_STAGE_COMMITTING, HJ_STAGES };
+
+/* A client's SQLite connection; see application.h. */
+struct hj_sqlite {
+    struct hj_application *application; /* NULL if the client does not use the extension */
+    struct redisContext *conn;
+    struct hf_buf uri;
+    unsigned busy_ms;
+    enum hj_stage stage; /* of its explicit transaction */
+    bool has_failed;     /* its last statement */
+    unsigned n_commits[HJ_FATE_UNKNOWN + 1];
+    _Atomic int64_t committed_at;
+};
+
 struct hj_client {
     const struct hj_cluster *cluster;
     struct hj_recorder *recorder;
@@ -266,6 +283,7 @@ struct hj_client {
     bool uses_cluster_port, is_misplaced /* it has received MOVED, and must try another node */;
     bool is_impatient; /* it always uses a short timeout */
     struct redisContext *conn;
+    struct hj_sqlite sqlite;
     struct hj_kafka *kafka;   /* its connections with Kafka's protocol, or NULL; see kafka.h */
     unsigned broker;          /* 1 + the node that receives its next Kafka request; 0 = `node` */
     struct redisReply *reply; /* the last reply, valid until the next request */
@@ -323,7 +341,8 @@ struct hj_load {
     struct hj_shared *shared[HJ_W_COUNT];
     pthread_t *threads;
     struct hj_worker *workers;
-    unsigned n_threads;
+    struct hj_application *applications;
+    unsigned n_threads, n_applications /* that are running */;
     atomic_bool is_over;
     atomic_ulong answered;
 };
@@ -423,7 +442,8 @@ struct hj_faults {
     unsigned fired[HJ_F_COUNT];
     unsigned lost_writes, stopped /* by a failing disk */;
     unsigned damaged[HJ_DAMAGES], repaired[HJ_DAMAGES];
-    struct hj_shards *shards; /* NULL without --shards */
+    unsigned client_kills, client_pauses, client_disconnections; /* during a transaction */
+    struct hj_shards *shards;                                    /* NULL without --shards */
     int64_t term;
     unsigned elections[HJ_F_COUNT]; /* faults during which a new term began */
 };

@@ -2,9 +2,12 @@
 #include "jepsen/sql.h"
 
 #include "base/mem.h"
+#include "jepsen/application.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
+
+#define READER_DELAY_NS 50000000u
 
 void hj_sql_add(struct hj_sql *t, const char *format, ...)
 {
@@ -13,6 +16,18 @@ void hj_sql_add(struct hj_sql *t, const char *format, ...)
     va_start(args, format);
     vsnprintf(t->statements[t->n++], sizeof t->statements[0], format, args);
     va_end(args);
+}
+
+void hj_sql_add_begin(struct hj_client *c, struct hj_sql *t)
+{
+    hj_sql_add(t, "BEGIN%s", t->uses_extension && hf_prng_below(&c->rng, 2) ? " IMMEDIATE" : "");
+}
+
+bool hj_sql_choose_extension(struct hj_client *c, struct hj_sql *t)
+{
+    t->uses_extension =
+        hj_application_choose(c, t->is_tagged && c->cluster->o->shards ? HJ_SHARD_TAG : "default", NULL, NULL);
+    return t->uses_extension;
 }
 
 const char *hj_sql_database(const struct hj_client *c)
@@ -52,7 +67,7 @@ static enum hj_fate read_results(struct hj_client *c, struct hj_sql *t, uint32_t
     return fate;
 }
 
-enum hj_fate hj_sql_run(struct hj_client *c, struct hj_sql *t, uint32_t first, uint32_t n, unsigned flags)
+static enum hj_fate run_on_server(struct hj_client *c, struct hj_sql *t, uint32_t first, uint32_t n, unsigned flags)
 {
     struct hf_buf request = {0}, condition = {0};
     char command[64];
@@ -71,6 +86,24 @@ enum hj_fate hj_sql_run(struct hj_client *c, struct hj_sql *t, uint32_t first, u
     hf_buf_free(&request);
     hf_buf_free(&condition);
     return fate == HJ_FATE_REPLY ? read_results(c, t, first, n) : fate;
+}
+
+/* Some readers are slow, so that commits and faults occur between their statements. */
+static enum hj_fate run_in_application(struct hj_client *c, struct hj_sql *t, uint32_t first, uint32_t n)
+{
+    enum hj_fate fate = HJ_FATE_REPLY;
+
+    for (uint32_t i = first; i < first + n && fate == HJ_FATE_REPLY; i++) {
+        if (c->sqlite.stage == HJ_STAGE_READING && hf_prng_below(&c->rng, 8) == 0)
+            (void)hj_sleep_until(hj_now() + (int64_t)hf_prng_below(&c->rng, READER_DELAY_NS));
+        fate = hj_application_run(c, t->statements[i], &t->values[i]);
+    }
+    return fate;
+}
+
+enum hj_fate hj_sql_run(struct hj_client *c, struct hj_sql *t, uint32_t first, uint32_t n, unsigned flags)
+{
+    return t->uses_extension ? run_in_application(c, t, first, n) : run_on_server(c, t, first, n, flags);
 }
 
 bool hj_sql_run_open(struct hj_client *c, struct hj_sql *t, uint32_t first, uint32_t end)

@@ -12,10 +12,15 @@ struct hj_sql {
     char statements[HJ_STATEMENTS_MAX][256];
     uint32_t n;
     bool is_tagged; /* with shards, its database is HJ_SHARD_TAG */
+    bool uses_extension;
     struct hf_sql_stream stream;
     char *values[HJ_STATEMENTS_MAX]; /* the first value of each statement's result as text, or NULL */
 };
 
+/* Decides whether the transaction runs in the client's application instead of the server. */
+bool hj_sql_choose_extension(struct hj_client *c, struct hj_sql *t);
+/* Through the extension, half of these are immediate. */
+void hj_sql_add_begin(struct hj_client *c, struct hj_sql *t);
 void hj_sql_add(struct hj_sql *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void hj_sql_free(struct hj_sql *t);
 /* Runs n statements in one request. Each requires the success of the one before. */

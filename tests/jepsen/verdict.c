@@ -103,7 +103,8 @@ int hj_tell(const struct hj_outcome_of_run *r)
     if (!bad)
         bad = bad_restored;
     if (!bad && *r->troubles)
-        bad = "problem with a node";
+        bad = hf_has_prefix_str(hf_slice_str(r->troubles), "application") ? "problem with an application"
+                                                                          : "problem with a node";
     fprintf(to, "report: %s/report.html\n", o->dir);
     fprintf(to, "verdict: %s%s%s\n",
             r->is_valid       ? "valid"

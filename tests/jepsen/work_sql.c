@@ -97,19 +97,22 @@ static void add_micro(struct hj_sql *t, const struct hj_micro *m)
         hj_sql_add(t, "SELECT list FROM jepsen_lists WHERE name = '%s'", m->key);
 }
 
-static enum hj_fate lists_by_pipelines(struct hj_client *c, uint32_t op, const struct hj_micro *m, uint32_t n)
+static enum hj_fate lists_by_statements(struct hj_client *c, uint32_t op, const struct hj_micro *m, uint32_t n)
 {
-    bool is_read_only = true;
     struct hj_sql t = {0};
+    bool is_implicit = hj_sql_choose_extension(c, &t) && n == 1, is_read_only = true;
     enum hj_fate fate;
 
     for (uint32_t i = 0; i < n; i++)
         is_read_only &= !m[i].is_append;
-    hj_sql_add(&t, "BEGIN%s", is_read_only && hf_prng_below(&c->rng, 4) ? " TRANSACTION READONLY" : "");
+    if (is_read_only && hf_prng_below(&c->rng, 4))
+        hj_sql_add(&t, "BEGIN%s", t.uses_extension ? "" : " TRANSACTION READONLY");
+    else
+        hj_sql_add_begin(c, &t);
     for (uint32_t i = 0; i < n; i++)
         add_micro(&t, &m[i]);
     hj_sql_add(&t, "COMMIT");
-    fate = hj_sql_commit(c, &t, 0, hf_prng_below(&c->rng, 2));
+    fate = is_implicit ? hj_sql_run(c, &t, 1, 1, 0) : hj_sql_commit(c, &t, 0, hf_prng_below(&c->rng, 2));
     for (uint32_t i = 0; i < n && fate == HJ_FATE_REPLY; i++)
         if (!m[i].is_append)
             hj_answer_list(c, op, i, t.values[1 + i]);
@@ -169,7 +172,7 @@ void hj_run_sql(struct hj_client *c, const struct hj_micro *m, uint32_t n)
 
     for (uint32_t i = 0; i < n; i++) /* SQL cannot read a key */
         uses_commands |= is_key(&m[i]) && !m[i].is_append;
-    hj_end(c, op, uses_commands ? lists_by_commands(c, op, m, n) : lists_by_pipelines(c, op, m, n), HJ_NIL, HJ_NIL);
+    hj_end(c, op, uses_commands ? lists_by_commands(c, op, m, n) : lists_by_statements(c, op, m, n), HJ_NIL, HJ_NIL);
 }
 
 /* A new schema makes every connection recompile its statements. */
@@ -180,7 +183,9 @@ static void change_schema(struct hj_client *c)
     hj_sql_add(&t, "%s",
                hf_prng_below(&c->rng, 2) ? "CREATE INDEX IF NOT EXISTS jepsen_index ON jepsen_lists (name, list)"
                                          : "DROP INDEX IF EXISTS jepsen_index");
+    (void)hj_sql_choose_extension(c, &t);
     (void)hj_sql_run(c, &t, 0, t.n, 0);
+    hj_sql_free(&t);
 }
 
 /* The setting also applies to the ledger. It fails while a member runs an earlier release. */
@@ -313,7 +318,7 @@ static void add_posting(struct hj_sql *t, const struct hj_client *c, unsigned ac
 /* The credit comes first, so that a debit which violates the constraint must take it back. An interactive transaction
  * writes the balance that it has computed itself. Some transactions end with a command that fails when it is
  * applied. */
-static enum hj_fate transfer_by_pipelines(struct hj_client *c, unsigned from, unsigned to, int64_t amount)
+static enum hj_fate transfer_by_statements(struct hj_client *c, unsigned from, unsigned to, int64_t amount)
 {
     const char *tag = c->cluster->o->tag;
     bool is_interactive = hf_prng_below(&c->rng, 2);
@@ -321,7 +326,8 @@ static enum hj_fate transfer_by_pipelines(struct hj_client *c, unsigned from, un
     enum hj_fate fate = HJ_FATE_FAILED;
     uint32_t n_done = 0;
 
-    hj_sql_add(&t, "BEGIN");
+    (void)hj_sql_choose_extension(c, &t);
+    hj_sql_add_begin(c, &t);
     add_posting(&t, c, to, amount);
     if (is_interactive && from < ROW_ACCOUNTS) {
         hj_sql_add(&t, "SELECT balance FROM \"ledger%s\" WHERE id = %u", tag, from);
@@ -485,7 +491,7 @@ void hj_step_ledger(struct hj_shared *s, struct hj_client *c)
         hj_read_ledger(s, c);
         return;
     }
-    if (hf_prng_below(&c->rng, 2)) {
+    if (hf_prng_below(&c->rng, s->o->uses_extension ? 5 : 2) == 1) {
         amount = to == TOPIC_ACCOUNT ? 1 + amount % ATOMIC_RECORDS_MAX : amount;
         op = hj_begin(c, HJ_TRANSFER, "atomic", from, to, amount);
         hj_end(c, op, transfer_atomically(c, from, to, amount), 1, HJ_NIL);
@@ -493,6 +499,6 @@ void hj_step_ledger(struct hj_shared *s, struct hj_client *c)
     }
     op = hj_begin(c, HJ_TRANSFER, "-", from, to, amount);
     fate = is_key_account(from) && hf_prng_below(&c->rng, 4) ? transfer_by_commands(c, from, to, amount)
-                                                             : transfer_by_pipelines(c, from, to, amount);
+                                                             : transfer_by_statements(c, from, to, amount);
     hj_end(c, op, fate, 1, HJ_NIL);
 }

@@ -4,13 +4,15 @@
  *
  * A tenant's password is the number of its life, which a restore continues. Clients identify a realm by the version of
  * a key that is written once, and again by each restore. */
+#include "jepsen/application.h"
 #include "jepsen/shards.h"
-#include "jepsen/workload.h"
+#include "jepsen/sql.h"
 
 #include "base/mem.h"
 
 #include <inttypes.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -59,6 +61,57 @@ static bool log_in(struct hj_shared *s, struct hj_client *c, unsigned tenant, st
     return true;
 }
 
+/* ---- the extension ---- */
+
+static bool choose_extension(struct hj_client *c, const struct hj_login *l)
+{
+    char password[24];
+
+    snprintf(password, sizeof password, "%" PRId64, l->life);
+    return hj_application_choose(c, "default", names[l->tenant], password);
+}
+
+/* After a restore, the extension logs in to the new realm by itself. Its snapshot belongs to the realm of the client's
+ * own connection if that still exists afterwards. */
+static bool confirm_realm(struct hj_client *c)
+{
+    if (is_reply(hj_ask(c, "LLEN orders")))
+        return true;
+    if (c->sqlite.stage != HJ_STAGE_IDLE)
+        hj_application_leave(c);
+    return false;
+}
+
+static void insert_order(struct hj_shared *s, struct hj_client *c, const struct hj_login *l)
+{
+    int64_t value = hj_new_value(s);
+    uint32_t op = hj_begin(c, HJ_ORDER, names[l->tenant], l->life, l->realm, value);
+    struct hj_sql t = {.uses_extension = true};
+    enum hj_fate fate = HJ_FATE_FAILED;
+
+    hj_sql_add_begin(c, &t);
+    hj_sql_add(&t, "INSERT INTO orders VALUES (%" PRId64 ") RETURNING rowid", value);
+    hj_sql_add(&t,
+               "INSERT INTO hf_commands(words) VALUES (json_array('RPUSH', 'orders', %" PRId64 ")), "
+               "(json_array('HF.PRODUCE', 'orders', 'VALUE', %" PRId64 "))",
+               value, value);
+    if (is_reply(hj_sql_run(c, &t, 0, t.n, 0)) && confirm_realm(c))
+        fate = hj_application_run(c, "COMMIT", NULL);
+    hj_end(c, op, fate, is_reply(fate) ? strtoll(t.values[1], NULL, 10) : HJ_NIL, HJ_NIL);
+    hj_sql_free(&t);
+}
+
+static enum hj_fate select_orders(struct hj_client *c, struct hf_buf *list)
+{
+    char *text = NULL;
+    bool ok = is_reply(hj_application_run(c, "SELECT n || ',' FROM orders ORDER BY rowid", &text)) && confirm_realm(c);
+
+    if (ok)
+        hf_buf_printf(list, "%s", text);
+    hf_free(text);
+    return ok ? HJ_FATE_REPLY : HJ_FATE_FAILED;
+}
+
 /* ---- orders ---- */
 
 static void send_order(struct hj_shared *s, struct hj_client *c, const struct hj_login *l)
@@ -102,6 +155,7 @@ static bool read_orders(struct hj_client *c, const struct hj_login *l, enum hj_v
     static const char *const views[HJ_VIEWS] = {"key", "table", "topic"};
     struct hj_history *h = &c->recorder->h;
     const int64_t in[3] = {l->life, l->realm};
+    bool uses_extension = view == HJ_VIEW_TABLE && choose_extension(c, l);
     struct hf_buf list = {0};
     enum hj_fate fate;
     uint32_t op;
@@ -110,10 +164,11 @@ static bool read_orders(struct hj_client *c, const struct hj_login *l, enum hj_v
     op = hj_invoke(h, hj_now(), c->process, hj_target_of(c), HJ_ORDERS, hj_key(h, names[l->tenant]), in);
     hj_invoke_mop(h, op, false, hj_key(h, views[view]), 0);
     pthread_mutex_unlock(&c->recorder->lock);
-    fate = view == HJ_VIEW_TOPIC ? fetch_all(c, &list)
-           : view == HJ_VIEW_KEY ? hj_ask(c, "LRANGE orders 0 -1")
-                                 : hj_ask(c, "SQL.QUERY SELECT\tn\tFROM\torders\tORDER\tBY\trowid");
-    if (is_reply(fate) && view != HJ_VIEW_TOPIC)
+    fate = uses_extension          ? select_orders(c, &list)
+           : view == HJ_VIEW_TOPIC ? fetch_all(c, &list)
+           : view == HJ_VIEW_KEY   ? hj_ask(c, "LRANGE orders 0 -1")
+                                   : hj_ask(c, "SQL.QUERY SELECT\tn\tFROM\torders\tORDER\tBY\trowid");
+    if (is_reply(fate) && view != HJ_VIEW_TOPIC && !uses_extension)
         put_numbers(&list, view == HJ_VIEW_KEY ? c->reply : element_of(c->reply, 3), 0);
     if (strstr(c->why, "NOTOPIC") || strstr(c->why, "no such table")) /* it has lost all orders */
         fate = HJ_FATE_REPLY;
@@ -231,6 +286,8 @@ void hj_step_tenants(struct hj_shared *s, struct hj_client *c, struct hj_worker 
         (void)log_in(s, c, (unsigned)hf_prng_below(&c->rng, TENANTS), l);
     else if (what < HJ_VIEWS)
         (void)read_orders(c, l, (enum hj_view)what);
+    else if (choose_extension(c, l))
+        insert_order(s, c, l);
     else
         send_order(s, c, l);
 }

@@ -199,7 +199,7 @@ bool hj_workload_prepare(enum hj_workload w, struct hj_shared *s, struct hj_clie
         return hj_prepare_sql(c);
     if (w == HJ_W_LEDGER)
         return hj_prepare_ledger(c);
-    return w != HJ_W_BANK || hj_prepare_bank(c);
+    return w != HJ_W_BANK || (s->o->uses_extension ? hj_prepare_accounts(c) : hj_prepare_bank(c));
 }
 
 void hj_workload_step(enum hj_workload w, struct hj_shared *s, struct hj_client *c, struct hj_worker *worker)
@@ -212,7 +212,10 @@ void hj_workload_step(enum hj_workload w, struct hj_shared *s, struct hj_client 
         hj_step_append(s, c);
         break;
     case HJ_W_BANK:
-        hj_step_bank(s, c);
+        if (s->o->uses_extension)
+            hj_step_accounts(c);
+        else
+            hj_step_bank(s, c);
         break;
     case HJ_W_SESSION:
         hj_step_session(s, c, worker);
@@ -320,7 +323,10 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
     case HJ_W_TENANTS:
         return hj_last_orders(s, c, key);
     case HJ_W_BANK:
-        hj_read_bank(c);
+        if (s->o->uses_extension)
+            hj_read_accounts(c);
+        else
+            hj_read_bank(c);
         break;
     case HJ_W_SQL:
         hj_run_sql(c, &m, 1);

@@ -13,6 +13,7 @@
  *     work_broker.c topics, through Kafka's protocol
  *     work_copy.c  exactly-once copying between topics
  *     work_sql.c   list-append and transfers with SQL tables
+ *     work_accounts.c the bank in a SQL table
  *     work_tenants.c tenants that are restored, dropped and created again
  *
  * Values are unique within a workload, so a reply identifies the write that it reflects. Keys are retired after a
@@ -103,6 +104,9 @@ void hj_step_append(struct hj_shared *s, struct hj_client *c);
 bool hj_prepare_bank(struct hj_client *c);
 void hj_step_bank(struct hj_shared *s, struct hj_client *c);
 void hj_read_bank(struct hj_client *c);
+bool hj_prepare_accounts(struct hj_client *c);
+void hj_step_accounts(struct hj_client *c);
+void hj_read_accounts(struct hj_client *c);
 void hj_step_once(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
 void hj_step_lock(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
 /* w: HJ_W_STREAM or HJ_W_TOPIC */
