@@ -81,31 +81,35 @@ static bool attach(struct hj_client *c)
 static void choose_settings(struct hj_client *c)
 {
     static const char *const nodes[HJ_APPLICATIONS] = {"leader", "any", "given"};
-    static const unsigned busy_ms[] = {0, 20, 500, HOLDFAST_SQLITE_BUSY_TIMEOUT_MS};
+    static const unsigned busy_ms[] = {0, 20, 500};
     const struct hj_options *o = c->cluster->o;
     struct hj_sqlite *s = &c->sqlite;
     bool is_hasty = s->application->number == HJ_APPLICATIONS && hf_prng_below(&c->rng, 3) == 0;
+    unsigned timeout_ms = is_hasty ? 1 + (unsigned)hf_prng_below(&c->rng, HASTY_MAX_MS) : hj_choose_timeout(c);
 
     hf_buf_printf(&s->uri, "nodes=%s&timeout=%u&consistency=%s%s%s", nodes[s->application->number - 1],
-                  is_hasty ? 1 + (unsigned)hf_prng_below(&c->rng, HASTY_MAX_MS) : hj_choose_timeout(c),
-                  o->level ? o->level : "linearizable", o->level_ms ? ":" : "", o->level_ms ? o->level_ms : "");
+                  s->must_commit ? o->timeout_ms : timeout_ms, o->level ? o->level : "linearizable",
+                  o->level_ms ? ":" : "", o->level_ms ? o->level_ms : "");
     hf_buf_put_u8(&s->uri, 0);
-    s->busy_ms = busy_ms[hf_prng_below(&c->rng, sizeof busy_ms / sizeof busy_ms[0])];
+    s->busy_ms = HOLDFAST_SQLITE_BUSY_TIMEOUT_MS;
+    if (!s->must_commit && hf_prng_below(&c->rng, 2))
+        s->busy_ms = busy_ms[hf_prng_below(&c->rng, sizeof busy_ms / sizeof busy_ms[0])];
 }
 
 /* Most connections continue after an error, because what it has left in SQLite's cache must not become visible. */
 bool hj_application_choose(struct hj_client *c, const char *database, const char *user, const char *password)
 {
     struct hj_sqlite *s = &c->sqlite;
+    unsigned n_uses = !s->has_failed ? 40 : s->must_commit ? 1 : 4; /* on average */
     struct hf_buf uri = {0};
 
-    if (!s->application || hf_prng_below(&c->rng, 3) == 0)
+    if (!s->application || (!s->must_commit && hf_prng_below(&c->rng, 3) == 0))
         return false;
     hf_buf_printf(&uri, "file:%s?vfs=holdfast%s%s&password=", database, user ? "&user=" : "", user ? user : "");
     for (const char *p = user ? password : c->cluster->o->password; p && *p; p++)
         hf_buf_printf(&uri, "%%%02x", (unsigned char)*p);
     hf_buf_put_u8(&uri, '&');
-    if (hf_has_prefix(hf_buf_slice(&s->uri), hf_buf_slice(&uri)) && hf_prng_below(&c->rng, s->has_failed ? 4 : 40)) {
+    if (hf_has_prefix(hf_buf_slice(&s->uri), hf_buf_slice(&uri)) && hf_prng_below(&c->rng, n_uses)) {
         hf_buf_free(&uri);
         return true;
     }
@@ -185,7 +189,7 @@ enum hj_fate hj_application_run(struct hj_client *c, const char *sql, char **tex
     s->has_failed = fate != HJ_FATE_REPLY;
     s->n_commits[fate] += is_commit;
     if (is_commit && !s->has_failed)
-        s->committed_at = hj_now();
+        s->must_commit = false;
     if (reply && text && !s->has_failed)
         *text = hf_strdup(reply->element[HJ_REPLY_TEXT]->str);
     freeReplyObject(reply);

@@ -131,12 +131,14 @@ void hj_applications_watch(struct hj_load *l)
 
 void hj_applications_await_commits(struct hj_load *l)
 {
-    int64_t since = hj_now(), until = since + (int64_t)(l->o->recover_s * 1e9);
+    int64_t until = hj_now() + (int64_t)(l->o->recover_s * 1e9);
 
+    for (struct hj_worker *w = l->workers; w < l->workers + l->n_threads; w++)
+        w->client.sqlite.must_commit = true;
     for (const struct hj_worker *w = l->workers; w < l->workers + l->n_threads; w++) {
         const struct hj_sqlite *s = &w->client.sqlite;
 
-        while (s->application && s->committed_at < since) {
+        while (s->application && s->must_commit) {
             if (hj_now() > until || !hj_sleep_until(hj_now() + 20 * HJ_MS)) {
                 hf_buf_printf(&l->cluster->troubles,
                               "application %u: a client of %s has committed nothing since the last fault\n",

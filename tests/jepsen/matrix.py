@@ -31,6 +31,8 @@ WORKLOADS = ("register", "append", "bank", "session", "bounded", "once", "lock",
              "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker", "sql", "ledger",
              "copy", "tenants")
 FAULTS = ("kill", "pause", "partition", "clock", "member", "disk", "net", "damage")
+EXTENSION = "--extension --workload bank,sql,ledger,tenants"
+CLIENTS_HIT = "in transactions: [1-9][0-9]* kills, [1-9][0-9]* pauses, [1-9][0-9]* disconnections"
 # Shards, the voters of each, and the other faults.
 SHARDED = ((5, 3, "none"), (2, 5, "all"), (4, 3, "all"), *((3, 3, fault) for fault in FAULTS))
 # Shards (0: one), the source of the restore, and the faults. Few workloads share the rate, so that many writes of the
@@ -55,6 +57,14 @@ SHORT = [
      "--workload broker --faults kill,pause,partition --time 10 --seed 10"),
     ("tables", VALID, "[1-9][0-9]* atomic transfers committed, [1-9][0-9]* undone",
      "--workload sql,ledger --faults kill,pause,partition --time 10 --seed 11"),
+    ("applications", VALID, CLIENTS_HIT,
+     f"{EXTENSION} --faults client,kill,pause,partition --rate 300 --quiet 0.5 --time 10 --seed 1"),
+    ("extension faults", VALID, CLIENTS_HIT, f"{EXTENSION} --faults all --rate 400 --quiet 1 --time 40 --seed 2"),
+    ("extension split", VALID, r"1 splits, 1 moves(.|\n)*from the archive",
+     f"{EXTENSION} --shards 2 --restore archive --faults client,kill --rate 250 --quiet 1 --time 15 --seed 1"),
+    # Only the extension uses the level in this workload.
+    ("extension stale", INVALID, "lost order",
+     "--extension --workload tenants --level eventual --faults partition --time 4 --seed 6"),
     ("members", VALID, "", "--workload all --faults member,clock --time 12 --seed 4"),
     ("disks", VALID, "[1-9][0-9]* unsynced writes lost",
      "--workload register,stream,queue,set,append,list,zset,sql --faults disk --quiet 1 --time 14 --seed 4"),
@@ -94,6 +104,11 @@ def long_matrix(seconds, seeds):
             yield (f"restore-{shards}-{source}-{fault}-{seed}", VALID, "copies restored",
                    f"--workload copy,broker,ledger,sql,set --restore {source} --faults {fault} --time {seconds} "
                    f"--rate 1000 --clients 30 --seed {seed}" + (f" --shards {shards}" if shards else ""))
+        for name, options in (*((fault, f"--faults client,{fault}") for fault in FAULTS),
+                              ("five", "--faults all --nodes 5"),
+                              ("leases", "--faults all --server-args '--lease-ms 400'"),
+                              ("shards", "--faults all --shards 3 --restore backup")):
+            yield f"extension-{name}-{seed}", VALID, "", f"{EXTENSION} {options} --time {seconds} --seed {seed}"
         for nodes in (3, 5):
             for fault in FAULTS:
                 yield (f"all-{fault}-{nodes}-{seed}", VALID, "",
@@ -193,8 +208,8 @@ def own_cluster(out):
         if up.returncode != 0:
             return f"no cluster: {up.stdout}{up.stderr}"
         nodes = ",".join(f"127.0.0.1:{port + i}" for i in range(3))
-        code, text = jepsen(["--cluster", nodes, "--hook", hook, "--faults", "kill,pause", "--time", "6",
-                             "--workload", "register,append,queue"], out)
+        code, text = jepsen(["--cluster", nodes, "--hook", hook, "--faults", "kill,pause,client", "--time", "6",
+                             "--workload", "register,append,queue,bank", "--extension"], out)
         if code != VALID or not re.search(r"faults: kill [1-9]", text):
             return f"exit code {code}; {text}"
         # This hook cannot shift clocks: then nothing is shown.
@@ -210,6 +225,8 @@ def misuse(out):
     for arguments, says in ((["--faults", "disk", "--shims", out], "the shims were not found"),
                             (["--faults", "kil"], "invalid argument: kil"),
                             (["--restore", "archive"], "--restore requires append"),
+                            (["--faults", "client"], "requires --extension"),
+                            (["--extension"], "--extension requires bank"),
                             (["--shards", "6"], "at most 15 in all"),
                             (["check"], "a history file is required")):
         done = subprocess.run([JEPSEN, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True,

@@ -269,7 +269,7 @@ struct hj_sqlite {
     enum hj_stage stage; /* of its explicit transaction */
     bool has_failed;     /* its last statement */
     unsigned n_commits[HJ_FATE_UNKNOWN + 1];
-    _Atomic int64_t committed_at;
+    atomic_bool must_commit; /* until it has, it avoids short timeouts and deferred transactions */
 };
 
 struct hj_client {

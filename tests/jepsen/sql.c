@@ -20,7 +20,9 @@ void hj_sql_add(struct hj_sql *t, const char *format, ...)
 
 void hj_sql_add_begin(struct hj_client *c, struct hj_sql *t)
 {
-    hj_sql_add(t, "BEGIN%s", t->uses_extension && hf_prng_below(&c->rng, 2) ? " IMMEDIATE" : "");
+    bool is_immediate = t->uses_extension && (c->sqlite.must_commit || hf_prng_below(&c->rng, 2));
+
+    hj_sql_add(t, "BEGIN%s", is_immediate ? " IMMEDIATE" : "");
 }
 
 bool hj_sql_choose_extension(struct hj_client *c, struct hj_sql *t)
