@@ -1,4 +1,4 @@
-"""What the soak test records of a node and of a directory."""
+"""What the soak test records of a process, a node and a directory."""
 import contextlib
 import os
 import re
@@ -40,16 +40,21 @@ def heap_bytes(proc):
     return next(int(name[5:]) << 10 for name in names if name.startswith("heap="))
 
 
+def of_process(pid):
+    proc = Path(f"/proc/{pid}")
+    status = {name: int(n) for name, n in re.findall(r"(\w+):\s+(\d+)", (proc / "status").read_text())}
+    return {"memory": status["RssAnon"] + status["VmSwap"] << 10, "mappings": (proc / "maps").read_text().count("\n"),
+            "descriptors": len(os.listdir(proc / "fd")), "threads": status["Threads"]}
+
+
 def of_node(node, tag):
     """`tag` names a key, a topic and a database of the node's shard. The gauges only help to explain a trend."""
-    proc = Path(f"/proc/{node.proc.pid}")
-    status = {name: int(n) for name, n in re.findall(r"(\w+):\s+(\d+)", (proc / "status").read_text())}
+    proc, process = Path(f"/proc/{node.proc.pid}"), of_process(node.proc.pid)
     gauges = {name: int(n) for name, n in re.findall(r"\nholdfast_(\w+)_bytes (\d+)", node.http("/metrics")[1])}
     cached = gauges.get("tier_cache", 0)
     assert cached <= 65 << 20  # its limit has no setting, and takes days to reach at this load
-    return {"memory": (status["RssAnon"] + status["VmSwap"] << 10) - cached, "heap": heap_bytes(proc) - cached,
-            "mappings": (proc / "maps").read_text().count("\n"), "descriptors": len(os.listdir(proc / "fd")),
-            "threads": status["Threads"], **of_directory(node.dir),
+    return {**process, "memory": process["memory"] - cached, "heap": heap_bytes(proc) - cached,
+            **of_directory(node.dir),
             "database": gauges["store_database"] - gauges["store_reusable"],
             "redis_us": latency_us(node.conn(), lambda conn: conn.call("INCR", tag)),
             "kafka_us": latency_us(Kafka(node.kafka_port), lambda conn: need(conn.fetch(tag, 0, 0)[0])),

@@ -17,7 +17,7 @@ from archives import Directory  # noqa: E402
 from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, free_ports, run_tests, wait_for  # noqa: E402
 from shards import MACHINES, Sharded  # noqa: E402
 from stores import BUCKET, KEY, SECRET, Cloud  # noqa: E402
-from workloads import FAILURES, READ_AFTER_S, WORKLOADS, create_topic  # noqa: E402
+from workloads import FAILURES, READ_AFTER_S, WORKLOADS, Pages, create_topic  # noqa: E402
 
 MINUTES = int(os.environ.get("HF_SOAK_MINUTES", "120"))
 OUTPUT = os.environ.get("HF_SOAK_DIR", "build-soak")
@@ -145,6 +145,8 @@ def take_sample(c, control):
     time.sleep(max(0, began + SAMPLE_EVERY_S - time.monotonic()))
     for (name, node, _), before in zip(nodes, used):
         sample[name]["processor_us"] = int((measures.processor_ns(node) - before) / (time.monotonic() - began) / 1000)
+    for shard, program in enumerate(c.programs):
+        sample[f"sqlite{shard}"] = measures.of_process(program.proc.pid)
     with c.tier.lock:
         sample["tier"] = {"files": len(c.tier.objects), "disk": sum(map(len, c.tier.objects.values()))}
     return {**sample, "archive": measures.of_directory(c.archive.files),
@@ -171,6 +173,7 @@ def test_nothing_grows_and_nothing_is_lost():
     with contextlib.ExitStack() as stack, open(f"{OUTPUT}/samples.jsonl", "w", encoding="ascii") as samples:
         c = start_cluster(stack)
         clients = [kind(c, shard) for kind in WORKLOADS for shard in range(2)]
+        c.programs = [stack.enter_context(client.program) for client in clients if isinstance(client, Pages)]
         for client in clients:
             client.start()
         began = time.monotonic()

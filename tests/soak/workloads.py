@@ -5,9 +5,11 @@ import contextlib
 import http.client
 import itertools
 import random
+import sqlite3
 import threading
 import time
 
+from extension import Program, uri
 from fetch_sessions import Session
 from harness import Conn, ReplyError
 from hrana_wire import CLOSE, Refused, Stream, execute
@@ -17,7 +19,7 @@ from kafka_wire import Kafka, batch
 CONSUMER_HEARTBEAT, DELETE_GROUPS = 68, 42
 OUT_OF_RANGE, NO_GROUP = 1, 69
 READ_AFTER_S, KEPT_S = 40, 240
-FAILURES = (OSError, ReplyError, Refused, http.client.HTTPException)
+FAILURES = (OSError, ReplyError, Refused, http.client.HTTPException, sqlite3.OperationalError)
 
 
 def value(n):
@@ -153,6 +155,33 @@ class Rows(Workload):
         assert [row[0]["value"] for row in rows[0]["result"]["rows"]] == [value(n).decode()], n
 
 
+class Pages(Workload):
+    """One process uses the SQLite extension throughout, and shares its database with Rows. Large values fill the nodes'
+    lists of recent changes within the warm-up."""
+    COPIES = 8
+
+    def prepare(self):
+        self.c.call("SQL.EXEC", "DATABASE", self.tag, "CREATE TABLE pages(n INTEGER PRIMARY KEY, v)")
+        self.program = Program(self.nodes, HOLDFAST_CACHE_MB=4, HOLDFAST_QUIET=1)
+
+    def connect(self, node):
+        return self.program.connect(uri(self.tag, nodes="leader" if node in self.members else "any"))
+
+    def write(self, conn, n):
+        key = f"{{{self.tag}}}:page:{n}"
+        conn.execute("BEGIN IMMEDIATE")
+        conn.execute("INSERT INTO pages VALUES (?, ?)", n, value(n) * self.COPIES)
+        conn.execute("INSERT INTO hf_commands(words) VALUES (json_array('SET', ?, ?, 'EX', ?))", key, n, KEPT_S)
+        conn.execute("DELETE FROM pages WHERE n < ?", n - KEPT_S)
+        conn.execute("COMMIT")
+        return key
+
+    def check(self, conn, n, key):
+        assert conn.execute("SELECT v FROM pages WHERE n = ?", n) == [(value(n) * self.COPIES,)], n
+        with contextlib.closing(self.members[0].conn()) as redis:
+            assert redis.call("GET", key) == b"%d" % n, key
+
+
 class Records(Workload):
     """A record is in the tier when it is read."""
     SETTINGS = {"remote.storage.enable": "true", "local.retention.ms": 5000, "retention.ms": KEPT_S * 1000}
@@ -273,4 +302,4 @@ class Deserters(Workload):
         assert conn.call("GET", key) == b"%d" % n, key
 
 
-WORKLOADS = (Keys, Overwrites, Rows, Records, Transactions, Groups, Tenants, Deserters)
+WORKLOADS = (Keys, Overwrites, Rows, Pages, Records, Transactions, Groups, Tenants, Deserters)
