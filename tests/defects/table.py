@@ -109,14 +109,15 @@ def failing_cases(groups, d):
     return found
 
 
-def check_named_cases(build, picked, jobs):
+def check_named_cases(build, picked, jobs, runs):
     """Returns whether the tests that each defect names pass without it and fail with it."""
     @functools.cache
     def result(program, test, defect):
         return run_tests(build, program, HOLDFAST_DEFECT=defect, HF_TEST_NAME=test)[0]
 
     def one(d):
-        problems = [] if cases_of(d) else ["it names no test"]
+        is_tested = cases_of(d) or d.jepsen and harness(build, d, runs)["seconds"]
+        problems = [] if is_tested else ["it names no test, and the harness does not detect it"]
         for program, test in cases_of(d):
             if result(program, test, "") != 0:
                 problems.append(f"{test} of {program} fails without it")
@@ -219,7 +220,7 @@ def judge(results, name, d):
     noticed = bool(cases) or bool(sim and sim["failed"]) or bool(jepsen and jepsen["seconds"])
     if d is None:
         return "a test fails without any defect" if noticed else None
-    if cases is None and sim is None:
+    if cases is None and sim is None and not noticed:
         return "not run yet"
     if jepsen and jepsen.get("error"):
         return "the harness could not be run: " + jepsen["error"]
@@ -321,7 +322,7 @@ def main():
         weave.write(tree, woven)
         weave.build(tree, build, args.target)
         if args.named:
-            sys.exit(not check_named_cases(build, picked, args.jobs))
+            sys.exit(not check_named_cases(build, picked, args.jobs, args.runs))
         work(args, build, results, picked)
     if not args.keep_page:
         write_page(results)
