@@ -77,17 +77,19 @@ static bool attach(struct hj_client *c)
 }
 
 /* Some connections have a timeout near the duration of a commit, which makes unknown outcomes frequent. They are all in
- * the last application, because a process avoids a node after a timeout. */
+ * the last application, because a process avoids a node after a timeout. Readers have another value of `nodes` than the
+ * other clients of their process, and therefore their own sockets. */
 static void choose_settings(struct hj_client *c)
 {
     static const char *const nodes[HJ_APPLICATIONS] = {"leader", "any", "given"};
     static const unsigned busy_ms[] = {0, 20, 500};
     const struct hj_options *o = c->cluster->o;
     struct hj_sqlite *s = &c->sqlite;
-    bool is_hasty = s->application->number == HJ_APPLICATIONS && hf_prng_below(&c->rng, 3) == 0;
+    bool is_hasty = !s->is_reader && s->application->number == HJ_APPLICATIONS && hf_prng_below(&c->rng, 3) == 0;
     unsigned timeout_ms = is_hasty ? 1 + (unsigned)hf_prng_below(&c->rng, HASTY_MAX_MS) : hj_choose_timeout(c);
 
-    hf_buf_printf(&s->uri, "nodes=%s&timeout=%u&consistency=%s%s%s", nodes[s->application->number - 1],
+    hf_buf_printf(&s->uri, "nodes=%s&timeout=%u&consistency=%s%s%s",
+                  nodes[(s->application->number - 1 + s->is_reader) % HJ_APPLICATIONS],
                   s->must_commit ? o->timeout_ms : timeout_ms, o->level ? o->level : "linearizable",
                   o->level_ms ? ":" : "", o->level_ms ? o->level_ms : "");
     hf_buf_put_u8(&s->uri, 0);
@@ -103,7 +105,7 @@ bool hj_application_choose(struct hj_client *c, const char *database, const char
     unsigned n_uses = !s->has_failed ? 40 : s->must_commit ? 1 : 4; /* on average */
     struct hf_buf uri = {0};
 
-    if (!s->application || (!s->must_commit && hf_prng_below(&c->rng, 3) == 0))
+    if (!s->application || (!s->must_commit && !s->is_reader && hf_prng_below(&c->rng, 3) == 0))
         return false;
     hf_buf_printf(&uri, "file:%s?vfs=holdfast%s%s&password=", database, user ? "&user=" : "", user ? user : "");
     for (const char *p = user ? password : c->cluster->o->password; p && *p; p++)
@@ -188,7 +190,7 @@ enum hj_fate hj_application_run(struct hj_client *c, const char *sql, char **tex
     fate = reply ? judge_reply(c, sql, reply, may_commit) : judge_silence(c, sql, may_commit);
     s->has_failed = fate != HJ_FATE_REPLY;
     s->n_commits[fate] += is_commit;
-    if (is_commit && !s->has_failed)
+    if ((s->is_reader ? may_commit : is_commit) && !s->has_failed)
         s->must_commit = false;
     if (reply && text && !s->has_failed)
         *text = hf_strdup(reply->element[HJ_REPLY_TEXT]->str);

@@ -79,9 +79,11 @@ bool hj_applications_start(struct hj_load *l)
         a->number = ++l->n_applications;
         spawn(l, a, O_TRUNC);
     }
-    for (struct hj_worker *w = l->workers; w < l->workers + l->n_threads; w++)
+    for (struct hj_worker *w = l->workers; w < l->workers + l->n_threads; w++) {
+        w->client.sqlite.is_reader = w->workload == HJ_W_SQL && w->rank % 4 == 2;
         if (needs_application(w))
             w->client.sqlite.application = &l->applications[(w->rank + w->workload) % HJ_APPLICATIONS];
+    }
     return true;
 }
 

@@ -63,8 +63,8 @@ SHORT = [
     ("extension split", VALID, r"1 splits, 1 moves(.|\n)*from the archive",
      f"{EXTENSION} --shards 2 --restore archive --faults client,kill --rate 250 --quiet 1 --time 15 --seed 1"),
     # Only the extension uses the level in this workload.
-    ("extension stale", INVALID, "lost order",
-     "--extension --workload tenants --level eventual --faults partition --time 4 --seed 6"),
+    ("extension stale", INVALID, "sql +INVALID",
+     "--extension --workload sql --level eventual --faults partition --quiet 0.5 --time 6 --seed 6"),
     ("members", VALID, "", "--workload all --faults member,clock --time 12 --seed 4"),
     ("disks", VALID, "[1-9][0-9]* unsynced writes lost",
      "--workload register,stream,queue,set,append,list,zset,sql --faults disk --quiet 1 --time 14 --seed 4"),

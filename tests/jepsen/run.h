@@ -266,6 +266,7 @@ struct hj_sqlite {
     struct redisContext *conn;
     struct hf_buf uri;
     unsigned busy_ms;
+    bool is_reader;      /* no failed write delays it, or moves it away from an isolated node (R745) */
     enum hj_stage stage; /* of its explicit transaction */
     bool has_failed;     /* its last statement */
     unsigned n_commits[HJ_FATE_UNKNOWN + 1];

@@ -143,7 +143,7 @@ static enum hj_fate lists_by_commands(struct hj_client *c, uint32_t op, const st
 
     if (n > 1)
         hf_buf_printf(&text, "MULTI\n");
-    else if (!m->is_append)
+    else if (!m->is_append && !c->cluster->o->uses_extension)
         hf_buf_printf(&text, "%s ", hj_level_words(c->cluster->o, NULL, level, sizeof level));
     for (uint32_t i = 0; i < n; i++) {
         if (is_key(&m[i]) && m[i].is_append) {
@@ -195,11 +195,25 @@ static void change_mode(struct hj_client *c)
         (void)hj_ask(c, "CONFIG SET sql-begin %s", hf_prng_below(&c->rng, 2) ? "deferred" : "immediate");
 }
 
+static void read_row(struct hj_shared *s, struct hj_client *c)
+{
+    struct hj_micro m = {.is_append = false};
+    uint32_t op;
+
+    hj_choose_key(s, c, "h", LISTS - 1, 0, m.key, sizeof m.key);
+    op = hj_begin_txn(c, HJ_TXN, NULL, &m, 1);
+    hj_end(c, op, lists_by_statements(c, op, &m, 1), HJ_NIL, HJ_NIL);
+}
+
 void hj_step_sql(struct hj_shared *s, struct hj_client *c)
 {
     uint32_t n = 1 + (uint32_t)hf_prng_below(&c->rng, HJ_STATEMENTS_MAX - 2);
     struct hj_micro m[HJ_STATEMENTS_MAX - 2];
 
+    if (c->sqlite.is_reader) {
+        read_row(s, c);
+        return;
+    }
     if (hf_prng_below(&c->rng, 50) == 0)
         change_schema(c);
     if (hf_prng_below(&c->rng, 100) == 0)
