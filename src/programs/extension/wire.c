@@ -337,6 +337,9 @@ static enum ticket_fate judge_failure(struct hf_wire *w, const struct request *r
 
     if (cause)
         failure_set(&w->failure, failure_classify(cause), "%s", cause);
+    else if (r->is_in_doubt && ends_session(r->error)) /* its message says that nothing was executed */
+        failure_set(&w->failure, HF_WIRE_UNKNOWN, "the reply was lost, and its session no longer has it (%.*s)",
+                    (int)strcspn(r->error, " "), r->error);
     else if (r->is_in_doubt)
         w->failure.result = HF_WIRE_UNKNOWN;
     if (w->failure.result == HF_WIRE_BUSY)
