@@ -3,7 +3,7 @@ from defects import defect
 
 LIBRARY = "src/programs/extension/"
 LISTS = "--extension --workload sql --faults client,pause --quiet 0.5"
-BANK = "--extension --workload bank --faults client --quiet 0.5"
+BANK = "--extension --workload bank --faults client,net --clients 12 --quiet 0.5"
 
 defect("unknown-commit-had-no-effect", "R714 R742", "the extension reports a commit without a reply as rolled back",
        (LIBRARY + "commit.c", "    result = hf_wire_commit(f->wire, &request, &reply);\n",

@@ -205,10 +205,11 @@ def test_installed_from_source(release):
 
 
 def test_fault_harness(release):
-    """It is a package of its own, which finds the server and what it needs to spoil disks and clocks."""
+    """It is a package of its own, which finds the server, the extension and the libraries that inject faults."""
     with release.machines(1) as (m,):
         m.run(f"apt install /srv/{release.version}/*.deb")
-        verdict = m.run("cd /tmp; holdfast-jepsen --time 5 --rate 100 --faults kill,clock,disk --relay", 200)
+        verdict = m.run("cd /tmp; holdfast-jepsen --time 5 --rate 100 --faults kill,clock,disk,client --relay "
+                        "--workload register,bank --extension", 200)
         assert re.search(r"\bvalid\b", verdict.splitlines()[-1]), verdict
 
 
