@@ -9,12 +9,15 @@ import os
 import sqlite3
 import tempfile
 
+import tenants
 from extension import Program, uri
 from harness import Cluster, only_in_full, run_tests, shared, wait_for
 from relay import Relay, Relays
+from shards import SLOTS, Sharded
 
 ABORTED, UNKNOWN = "SQLITE_IOERR_ROLLBACK_ATOMIC", "SQLITE_IOERR_COMMIT_ATOMIC"
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n, pad)"
+INCR = "INSERT INTO hf_commands(words) VALUES (json_array('INCR', '%s'))"
 # The C interface, for what Python's module lacks.
 C_API = """
 import ctypes
@@ -49,9 +52,9 @@ def raised(program, source):
 class Scene(contextlib.ExitStack):
     """A new database with the table t and one row, and a program."""
 
-    def __init__(self, node):
+    def __init__(self, node, name=None):
         super().__init__()
-        self.node, self.name = node, f"file{next(numbers)}"
+        self.node, self.name = node, name or f"file{next(numbers)}"
         self.dir = self.enter_context(tempfile.TemporaryDirectory())
         self.create(TABLE, "INSERT INTO t(n) VALUES (0)")
         self.p = self.program()
@@ -113,19 +116,23 @@ class Tap(Relay):
 
 @scene
 def test_pragmas_of_frameworks_have_no_effect(s, db):
-    assert db.value("PRAGMA locking_mode = EXCLUSIVE") == db.value("PRAGMA main.locking_mode") == "exclusive"
+    def by_name(name, rest=""):
+        return s.p.run("sqlite3.Row(c := db1.execute(sql), c.fetchone())[name]", sql=f"PRAGMA {name}{rest}", name=name)
+
+    assert by_name("locking_mode", " = EXCLUSIVE") == db.value("PRAGMA main.locking_mode") == "normal"
     for pragma in ("synchronous = OFF", "page_size = 8192", "auto_vacuum = FULL", "encoding = 'UTF-16'",
                    "cache_size = 5"):
         assert db.execute(f"PRAGMA {pragma}") == []
     assert db.value("PRAGMA mmap_size = 1000000") == 0
     for i, mode in enumerate(("wal", "off", "memory", "persist", "truncate", "delete"), 1):
-        assert db.value(f"PRAGMA journal_mode = {mode.upper()}") == db.value("PRAGMA journal_mode") == mode
+        assert db.value(f"PRAGMA journal_mode = {mode.upper()}") == ("delete" if mode == "off" else mode)
+        assert by_name("journal_mode") == ("delete" if mode in ("wal", "off") else mode)
         db.script(f"BEGIN; {fill(100)}; ROLLBACK; BEGIN; UPDATE t SET n = n + 1; SAVEPOINT a; {fill(100)};"
                   "UPDATE t SET n = -1; ROLLBACK TO a; COMMIT")
         assert s.value("SELECT sum(n) FROM t") == 2 * i - 1
         s.write("UPDATE t SET n = n + 1")
         assert db.execute("SELECT n FROM t") == [(2 * i,)]
-    assert db.value("PRAGMA journal_mode = o") == "off"
+    assert by_name("journal_mode", " = o") == "delete"
     assert db.value("PRAGMA wal_checkpoint(TRUNCATE)") == 0
     db.execute("VACUUM")
     assert [db.value(f"PRAGMA {name}") for name in ("page_size", "auto_vacuum", "encoding")] == [4096, 0, "UTF-8"]
@@ -147,9 +154,10 @@ def test_pragmas_that_an_attached_database_inherits(s, _):
     assert db.value("SELECT n FROM t") == s.value("SELECT n FROM t") == 1
     db.script("PRAGMA journal_mode = DELETE; BEGIN; UPDATE t SET n = 3; PRAGMA locking_mode = EXCLUSIVE; COMMIT")
     s.write("UPDATE t SET n = n + 1")
-    db.error("PRAGMA journal_mode = WAL")
-    db.error("UPDATE t SET n = 5")
-    assert s.value("SELECT n FROM t") == 4
+    assert failure(db, "SELECT n FROM t") == failure(db, "UPDATE t SET n = 5") == "SQLITE_IOERR_LOCK"
+    db.script("PRAGMA locking_mode = NORMAL; PRAGMA journal_mode = PERSIST; BEGIN IMMEDIATE;"
+              f"{INCR % s.name}; PRAGMA locking_mode = EXCLUSIVE; COMMIT")
+    assert s.value("SELECT n FROM t") == 4 and s.node.call("GET", s.name) == b"1"
 
 
 @scene
@@ -258,7 +266,7 @@ def test_a_custom_busy_handler_runs_during_the_wait(s, db):
 @scene
 def test_a_refused_commit_leaves_nothing(s, db):
     s.node.call("SET", "text", "x")
-    refused = "INSERT INTO hf_commands(words) VALUES (json_array('INCR', 'text'))"
+    refused = INCR % "text"
     assert db.value("PRAGMA holdfast_error") == ""
     db.script(f"BEGIN; UPDATE t SET n = 1; CREATE TABLE u(mine); {refused}")
     assert failure(db, "COMMIT") == "SQLITE_IOERR_WRITE"
@@ -306,6 +314,27 @@ def test_an_unknown_outcome_has_its_own_code(s, _):
     tap.last, tap.refuses = None, False
     db.execute("UPDATE t SET n = n + 10")
     assert db.value("SELECT n FROM t") == s.value("SELECT n FROM t") in (10, 11)
+
+
+@scene
+def test_a_failed_query_or_lock_leaves_the_transaction_open(s, _):
+    s.write(fill(2000))
+    tap = s.enter_context(Tap(s.node))
+    db = s.program(tap).connect(uri(s.name, timeout=2000))
+    db.script("BEGIN; UPDATE t SET n = 1 WHERE id = 1")
+    tap.refuses = True
+    assert failure(db, "SELECT sum(n) FROM t") == "SQLITE_ABORT"
+    tap.refuses = False
+    db.execute("UPDATE t SET n = 1 WHERE id = 2")
+    assert failure(db, "COMMIT") == ABORTED and "could not read" in db.value("PRAGMA holdfast_error")
+    db.execute("UPDATE t SET n = 5 WHERE id = 3")
+    assert s.value("SELECT sum(n) FROM t") == 5
+
+    db.execute("BEGIN")
+    s.node.call("SQL.DATABASE", "DROP", s.name)
+    assert failure(db, "DELETE FROM t") == "SQLITE_ABORT"
+    db.execute("ROLLBACK")
+    s.create()
 
 
 # ---- counters ----
@@ -386,16 +415,15 @@ def test_vacuum_and_backups(s, db):
 @scene
 def test_a_transaction_writes_to_one_file(s, db):
     s.node.call("SET", "text", "x")
-    command = "INSERT INTO hf_commands(words) VALUES (json_array('INCR', '%s'))"
     local = s.p.connect("local.db")
     local.script(f"CREATE TABLE l(n); INSERT INTO l VALUES (0); ATTACH '{uri(s.name)}' AS h")
     db.execute("ATTACH 'local.db' AS l")
     # SQLite uses a super-journal only with the first setting.
     for each, synchronous in itertools.product((db, local), ("FULL", "OFF")):
         each.execute(f"PRAGMA synchronous = {synchronous}")
-        for script in ("BEGIN; UPDATE l SET n = 9; UPDATE t SET n = 9", f"BEGIN; UPDATE l SET n = 9; {command % 'k'}",
-                       f"BEGIN IMMEDIATE; UPDATE t SET n = 9; {command % 'text'}",
-                       f"BEGIN IMMEDIATE; {command % 'text'}")[:4 if each is db else 1]:
+        for script in ("BEGIN; UPDATE l SET n = 9; UPDATE t SET n = 9", f"BEGIN; UPDATE l SET n = 9; {INCR % 'k'}",
+                       f"BEGIN IMMEDIATE; UPDATE t SET n = 9; {INCR % 'text'}",
+                       f"BEGIN IMMEDIATE; {INCR % 'text'}")[:4 if each is db else 1]:
             each.script(script)
             assert failure(each, "COMMIT") == "SQLITE_IOERR_WRITE", script
             assert each.execute("SELECT t.n, l.n FROM t, l") == [(0, 0)]
@@ -405,6 +433,42 @@ def test_a_transaction_writes_to_one_file(s, db):
     assert s.node.call("GET", "k") is None and os.listdir(s.dir) == ["local.db"]
     db.script(f"DETACH l; ATTACH '{uri()}' AS d; BEGIN; CREATE TABLE d.u(a); UPDATE t SET n = 9")
     assert failure(db, "COMMIT") == "SQLITE_IOERR_WRITE" and "another attached" in db.value("PRAGMA holdfast_error")
+
+
+@scene
+def test_an_attached_file_hides_no_failed_commit(s, db):
+    s.node.call("SET", "text", "x")
+    db.script(f"{fill(5)}; ATTACH 'local.db' AS l; CREATE TABLE l.l(n)")
+    for mode in ("PERSIST", "TRUNCATE"):
+        db.execute(f"PRAGMA main.journal_mode = {mode}")
+        s.p.run("cursor = db1.execute('SELECT n FROM t')")  # keeps the journal open
+        db.script(f"BEGIN IMMEDIATE; UPDATE t SET n = n + 1; {INCR % s.name}; COMMIT; BEGIN IMMEDIATE; {INCR % 'text'}")
+        assert failure(db, "COMMIT") == "SQLITE_IOERR_WRITE"
+        s.p.run("cursor.close()")
+    db.script(f"PRAGMA l.journal_mode = OFF; BEGIN; INSERT INTO l VALUES (1); UPDATE t SET n = 9; {INCR % 'text'}")
+    assert failure(db, "COMMIT") == "SQLITE_IOERR_WRITE"
+    assert db.value("SELECT max(n) FROM t") == 2 and s.node.call("GET", s.name) == b"2"
+
+
+@scene
+def test_a_full_temporary_directory(s, _):
+    s.write(fill(2999))
+    s.p.run(C_API)
+    s.p.run("""
+        class Vfs(ctypes.Structure):
+            _fields_ = [("numbers", ctypes.c_int * 3), ("pointers", ctypes.c_void_p * 16),
+                        ("set_call", ctypes.CFUNCTYPE(ctypes.c_int, *[ctypes.c_void_p] * 3))]
+        lib.sqlite3_vfs_find.restype = ctypes.POINTER(Vfs)
+        vfs, write_nothing = lib.sqlite3_vfs_find(b"unix"), ctypes.CFUNCTYPE(ctypes.c_ssize_t)(lambda: 0)
+        for name in (b"write", b"pwrite", b"pwrite64"):
+            assert vfs.contents.set_call(vfs, name, write_nothing) == 0""")
+    # The journal fails, or the written pages do, during the statement or its commit.
+    for n, (sql, cache) in enumerate(itertools.product(("UPDATE t SET n = 9", fill(3000)), (10, 10000)), 1):
+        db = s.connect()
+        db.execute(f"PRAGMA cache_size = {cache}")
+        assert failure(db, sql) == "SQLITE_FULL" and "SQLITE_TMPDIR" in db.value("PRAGMA holdfast_error")
+        db.execute("UPDATE t SET n = n + 1 WHERE id = 1")
+        assert db.execute("SELECT count(*), sum(n) FROM t") == [(3000, n)]
 
 
 @scene
@@ -548,6 +612,25 @@ def test_a_snapshot_continues_elsewhere_or_fails():
         assert failure(db, "SELECT sum(n) FROM t") == "SQLITE_ABORT"
         db.execute("ROLLBACK")
         assert db.value("SELECT sum(n) FROM t") == 0
+
+
+def test_a_slot_moves_during_a_snapshot():
+    with Sharded(1, voters=1, extra=["--sql-transaction-timeout", "600000"], room=1) as c:
+        names = [tenants.name_with_slot(range(SLOTS // 2, SLOTS), prefix) for prefix in ("same", "changed")]
+        with Scene(c.nodes[0], names[0]) as same, Scene(c.nodes[0], names[1]) as changed:
+            for s in (same, changed):
+                s.write(fill(400))
+            continues, fails = same.connect(), changed.connect()
+            for db in (continues, fails):
+                db.script("BEGIN; SELECT n FROM t WHERE id = 1")
+            changed.write("UPDATE t SET n = 1, pad = randomblob(900)")
+            c.split()
+            assert continues.value("SELECT sum(n) FROM t") == 0
+            continues.execute("UPDATE t SET n = 1")
+            continues.execute("COMMIT")
+            assert failure(fails, "SELECT sum(n) FROM t") == "SQLITE_ABORT"
+            fails.execute("ROLLBACK")
+            assert fails.value("SELECT sum(n) FROM t") == same.value("SELECT sum(n) FROM t") == 401
 
 
 if __name__ == "__main__":

@@ -18,12 +18,21 @@ static int refuse(struct file *f, const char *why)
 }
 
 /* SQLite opens a rollback journal at the first change. A WAL is always open. */
-static bool has_journal(const struct file *f, const char *schema)
+static sqlite3_file *journal_of(const struct file *f, const char *schema)
 {
     sqlite3_file *journal = NULL;
 
-    return f->host->api->file_control(*f->db, schema, SQLITE_FCNTL_JOURNAL_POINTER, &journal) == SQLITE_OK &&
-           journal != NULL && journal->pMethods != NULL;
+    f->host->api->file_control(*f->db, schema, SQLITE_FCNTL_JOURNAL_POINTER, &journal);
+    return journal != NULL && journal->pMethods != NULL ? journal : NULL;
+}
+
+/* In the modes PERSIST and TRUNCATE, a cursor keeps the journal of an earlier transaction open, without its header. */
+static bool has_changed_pages(const struct file *f)
+{
+    sqlite3_file *journal = journal_of(f, file_schema(f));
+    uint8_t first = 0;
+
+    return journal != NULL && journal->pMethods->xRead(journal, &first, 1, 0) == SQLITE_OK && first != 0;
 }
 
 /* BEGIN IMMEDIATE locks all attached files, so a lock does not imply a change. Temporary databases do not count. */
@@ -36,7 +45,7 @@ static bool writes_another_file(const struct file *f, bool counts_locks)
         const char *path = api->db_filename(*f->db, schema);
 
         if (path != NULL && *path != '\0' && api->txn_state(*f->db, schema) == SQLITE_TXN_WRITE &&
-            file_of(f->host, *f->db, schema) != f && (counts_locks || has_journal(f, schema)))
+            file_of(f->host, *f->db, schema) != f && (counts_locks || journal_of(f, schema) != NULL))
             return true;
     }
     return false;
@@ -52,7 +61,7 @@ static const char *find_fault(const struct file *f, const uint8_t *header)
         return "the database cannot use auto_vacuum";
     if (format_u32(header + HEADER_ENCODING) > SQLITE_UTF8)
         return "the encoding must be UTF-8";
-    if (!has_journal(f, file_schema(f)))
+    if (journal_of(f, file_schema(f)) == NULL)
         return "journal_mode=OFF was inherited from a local database; use PRAGMA main.journal_mode";
     return writes_another_file(f, false) ? TWO_FILES : NULL;
 }
@@ -65,8 +74,9 @@ int file_set_commands(struct file *f, struct hf_slice commands)
     if (f->stage != WRITE_OPEN)
         return refuse(f, "hf_commands was used outside a write transaction of this database");
     /* Without a changed page there is no first phase, and with other files SQLite can ignore errors in the second. */
-    if (writes_another_file(f, !has_journal(f, file_schema(f))))
+    if (writes_another_file(f, !has_changed_pages(f)))
         return refuse(f, TWO_FILES);
+    pragmas_reset_inherited(f); /* SQLite could otherwise omit the second phase too */
     bytes_put(&f->commands, commands.ptr, commands.len);
     return f->commands.failed ? SQLITE_IOERR_NOMEM : SQLITE_OK;
 }
@@ -228,6 +238,8 @@ static int commit(struct file *f)
     memcpy(c.first_page, f->first_page, PAGE_BYTES);
     if (f->writer_pid != getpid())
         rc = file_fail(f, FILE_ABORTED, "the transaction had no effect in this process: it began before fork()");
+    else if (f->has_failed_read)
+        rc = file_fail(f, FILE_ABORTED, "the transaction had no effect: one of its statements could not read a page");
     else if ((rc = put_pages(f, &c)) == SQLITE_OK)
         rc = send_commit(f, &c);
     bytes_free(&c.differences);
@@ -284,5 +296,6 @@ int commit_phase_two(struct file *f)
     if (f->stage == WRITE_OPEN)
         rc = commit(f);
     locks_end_write(f);
+    pragmas_reset_inherited(f);
     return rc;
 }

@@ -44,19 +44,28 @@ static int code_of(enum hf_wire_result result, int otherwise)
     return result == HF_WIRE_NO_MEMORY ? SQLITE_IOERR_NOMEM : otherwise;
 }
 
-/* After SQLITE_IOERR, SQLite rolls back by itself, which some drivers do not notice. Only a write requires that. */
-static bool can_stay_open(const struct file *f)
+/* After SQLITE_IOERR, SQLite rolls back by itself. A driver that does not notice then commits each later statement
+ * alone, so the transaction stays open for its ROLLBACK (R723). */
+static int keep_transaction(const struct file *f, int rc)
+{
+    return (rc & 0xff) == SQLITE_IOERR && f->db != NULL && !f->host->api->get_autocommit(*f->db) ? SQLITE_ABORT : rc;
+}
+
+/* Only SQLite's own rollback repairs a tree that a statement has changed halfway. A module can also lose buffered
+ * changes in a query, so the transaction must not commit. */
+static int fail_read(struct file *f, int rc)
 {
     const sqlite3_api_routines *api = f->host->api;
 
-    return f->stage == WRITE_NONE && !api->get_autocommit(*f->db) && api->txn_state(*f->db, NULL) != SQLITE_TXN_WRITE;
+    f->has_failed_read = true;
+    for (sqlite3_stmt *s = NULL; f->db != NULL && (s = api->next_stmt(*f->db, s)) != NULL;)
+        if (api->stmt_busy(s) && !api->stmt_readonly(s))
+            return rc;
+    return keep_transaction(f, rc);
 }
 
 int file_fail_request(struct file *f, enum hf_wire_result result, int otherwise)
 {
-    if (code_of(result, otherwise) == FILE_ABORTED && can_stay_open(f))
-        return file_fail(f, SQLITE_ABORT, "the transaction had no effect, and should be rolled back: %s",
-                         hf_wire_why(f->wire));
     if (result == HF_WIRE_UNKNOWN)
         return file_fail(f, FILE_UNKNOWN, "the transaction may have been committed: %s", hf_wire_why(f->wire));
     return file_fail(f, code_of(result, otherwise), "the transaction had no effect: %s", hf_wire_why(f->wire));
@@ -64,7 +73,10 @@ int file_fail_request(struct file *f, enum hf_wire_result result, int otherwise)
 
 int file_check_draft(struct file *f, int rc)
 {
-    return rc == SQLITE_OK ? rc : file_fail(f, rc, FILE_SPILL_FAILURE, f->host->api->errstr(rc));
+    return rc == SQLITE_OK
+               ? rc
+               : file_fail(f, rc, "the temporary file of the transaction is unusable (%s); see SQLITE_TMPDIR",
+                           f->host->api->errstr(rc));
 }
 
 /* ---- methods ------------------------------------------------------------------------------------------- */
@@ -137,12 +149,12 @@ static int database_read(sqlite3_file *handle, void *out, int amount, sqlite3_in
         memset(out, 0, n);
         return SQLITE_IOERR_SHORT_READ;
     }
-    if (n == PAGE_STRIDE)
-        return read_page(f, (uint32_t)number, out);
-    rc = read_page(f, (uint32_t)number, page);
-    if (rc == SQLITE_OK)
+    rc = read_page(f, (uint32_t)number, n == PAGE_STRIDE ? out : page);
+    if (rc != SQLITE_OK)
+        return fail_read(f, rc);
+    if (n != PAGE_STRIDE)
         memcpy(out, page + start, n);
-    return rc;
+    return SQLITE_OK;
 }
 
 static int check_writable(struct file *f)
@@ -187,7 +199,7 @@ static int database_size(sqlite3_file *handle, sqlite3_int64 *out)
 
 static int database_lock(sqlite3_file *handle, int level)
 {
-    return locks_raise(state_of(handle), level);
+    return keep_transaction(state_of(handle), locks_raise(state_of(handle), level));
 }
 
 static int database_unlock(sqlite3_file *handle, int level)
@@ -211,9 +223,6 @@ static int database_control(sqlite3_file *handle, int op, void *argument)
         return SQLITE_OK;
     case SQLITE_FCNTL_BUSYHANDLER:
         memcpy(&f->busy, argument, sizeof f->busy);
-        return SQLITE_OK;
-    case SQLITE_FCNTL_LOCKSTATE:
-        *(int *)argument = f->lock;
         return SQLITE_OK;
     case SQLITE_FCNTL_VFSNAME:
         *(char **)argument = f->host->api->mprintf("holdfast");

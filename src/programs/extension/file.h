@@ -15,7 +15,7 @@ int file_open(const struct host *host, const char *database, const char *name, s
               int *out_flags);
 /* xOpen for that database's journal. It is private and ends when it is closed, so xAccess must deny that a journal or
  * a WAL exists, and xDelete has nothing to do. */
-int file_open_journal(const struct host *host, sqlite3_file *out, int flags, int *out_flags);
+int file_open_journal(const struct host *host, const char *name, sqlite3_file *out, int flags, int *out_flags);
 /* xSleep calls this first, and returns at once if the result is true. A busy handler then waits for the writer instead
  * of a fixed time. */
 bool file_takes_sleep(int microseconds);

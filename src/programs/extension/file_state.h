@@ -20,8 +20,6 @@
 #define FILE_UNKNOWN SQLITE_IOERR_COMMIT_ATOMIC
 #define FILE_ABORTED SQLITE_IOERR_ROLLBACK_ATOMIC
 
-#define FILE_SPILL_FAILURE "the transaction had no effect: its temporary file is unusable (%s); see SQLITE_TMPDIR"
-
 /* The argument of SQLITE_FCNTL_BUSYHANDLER. */
 struct busy_handler {
     int (*call)(void *argument);
@@ -59,11 +57,11 @@ struct file {
     struct indexes indexes;
 
     enum write_stage stage;
+    bool has_failed_read; /* since the reserved lock */
     struct draft draft;
     struct bytes commands;
     bool is_schema_writable, was_schema_writable; /* the pragma: now, and at some time in this transaction */
 
-    const char *journal_mode, *locking_mode; /* accepted without effect, or NULL */
     struct {
         uint64_t snapshots, locks, commits, fetches, pages_fetched, pages_read, bytes_sent, probes;
     } stats;
@@ -77,7 +75,7 @@ struct file {
 int file_fail(struct file *f, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* During a write, the code is SQLITE_FULL or an extended SQLITE_IOERR. `otherwise` is the default. */
 int file_fail_request(struct file *f, enum hf_wire_result result, int otherwise);
-/* For a result of the draft, which may be SQLITE_OK. */
+/* For a result of the draft or the journal, which may be SQLITE_OK. */
 int file_check_draft(struct file *f, int rc);
 /* The name of the file in its connection, or NULL. */
 const char *file_schema(const struct file *f);
@@ -123,5 +121,7 @@ bool commit_is_drafted(struct file *f);
 int pragmas_answer(struct file *f, char **arguments);
 /* Fails if the file has inherited exclusive locking from a local main database. */
 int pragmas_check_inherited(struct file *f);
+/* Ends exclusive locking that the file has inherited during the transaction that is now committing. */
+void pragmas_reset_inherited(const struct file *f);
 
 #endif

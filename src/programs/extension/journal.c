@@ -6,6 +6,7 @@
 
 struct journal {
     sqlite3_file base;
+    struct file *database; /* NULL if the program's own VFS wraps it */
     struct spill spill;
 };
 _Static_assert(sizeof(struct journal) <= FILE_HANDLE_BYTES, "a journal fits into SQLite's handle");
@@ -15,9 +16,11 @@ static struct spill *spill_of(sqlite3_file *handle)
     return &((struct journal *)handle)->spill;
 }
 
-static int checked(const struct spill *s, int rc)
+static int checked(sqlite3_file *handle, int rc)
 {
-    return rc == SQLITE_OK ? rc : report(s->host, rc, FILE_SPILL_FAILURE, s->host->api->errstr(rc));
+    struct file *f = ((struct journal *)handle)->database;
+
+    return f != NULL ? file_check_draft(f, rc) : rc;
 }
 
 static int journal_close(sqlite3_file *handle)
@@ -31,7 +34,7 @@ static int journal_read(sqlite3_file *handle, void *out, int amount, sqlite3_int
     struct spill *s = spill_of(handle);
     uint64_t at = (uint64_t)offset;
     size_t wanted = (size_t)amount, n = at < s->size ? (size_t)hf_min_u64(wanted, s->size - at) : 0;
-    int rc = checked(s, spill_read(s, at, out, n));
+    int rc = checked(handle, spill_read(s, at, out, n));
 
     memset((uint8_t *)out + n, 0, wanted - n);
     return rc == SQLITE_OK && n < wanted ? SQLITE_IOERR_SHORT_READ : rc;
@@ -39,12 +42,12 @@ static int journal_read(sqlite3_file *handle, void *out, int amount, sqlite3_int
 
 static int journal_write(sqlite3_file *handle, const void *bytes, int amount, sqlite3_int64 offset)
 {
-    return checked(spill_of(handle), spill_write(spill_of(handle), (uint64_t)offset, bytes, (size_t)amount));
+    return checked(handle, spill_write(spill_of(handle), (uint64_t)offset, bytes, (size_t)amount));
 }
 
 static int journal_truncate(sqlite3_file *handle, sqlite3_int64 size)
 {
-    return checked(spill_of(handle), spill_truncate(spill_of(handle), (uint64_t)size));
+    return checked(handle, spill_truncate(spill_of(handle), (uint64_t)size));
 }
 
 static int journal_size(sqlite3_file *handle, sqlite3_int64 *out)
@@ -77,9 +80,11 @@ static const sqlite3_io_methods methods = {
     .xDeviceCharacteristics = file_characteristics,
 };
 
-int file_open_journal(const struct host *host, sqlite3_file *out, int flags, int *out_flags)
+int file_open_journal(const struct host *host, const char *name, sqlite3_file *out, int flags, int *out_flags)
 {
-    *(struct journal *)out = (struct journal){.base.pMethods = &methods, .spill.host = host};
+    struct file *database = file_from(host->api->database_file_object(name));
+
+    *(struct journal *)out = (struct journal){.base.pMethods = &methods, .database = database, .spill.host = host};
     if (out_flags != NULL)
         *out_flags = flags;
     return SQLITE_OK;

@@ -11,12 +11,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define STATEMENTS_MAX 2048   /* a longer search would cost more than the round trip that it saves */
-#define POLL_US        100u   /* between the calls of a busy handler that sleeps by itself */
-#define RETRY_US       20000u /* SQLite calls the busy handler within this time after a stale lock */
-#define UPGRADE_WAIT_MS                                                                                                \
-    10u /* for a transaction that has read, which can succeed only if the holder does not commit                       \
-         */
+#define STATEMENTS_MAX  2048   /* a longer search would cost more than the round trip that it saves */
+#define POLL_US         100u   /* between the calls of a busy handler that sleeps by itself */
+#define RETRY_US        20000u /* SQLite calls the busy handler within this time after a stale lock */
+#define UPGRADE_WAIT_MS 10u    /* a transaction that has read succeeds only if the holder does not commit */
 
 /* ---- the busy handler ---------------------------------------------------------------------------------- */
 
@@ -145,7 +143,8 @@ static int enter_view(struct file *f)
 
 static int lock_shared(struct file *f)
 {
-    int rc = f->expects_retry ? SQLITE_OK : pragmas_check_inherited(f); /* which restarts the busy timeout */
+    /* The check would restart the busy timeout of a retry. */
+    int rc = f->expects_retry && is_about_to_write(f) ? SQLITE_OK : pragmas_check_inherited(f);
 
     if (rc == SQLITE_OK && f->view.epoch == 0)
         rc = commands_attached(f->host, *f->db);
@@ -206,6 +205,7 @@ static int lock_reserved(struct file *f)
 
     if (rc == SQLITE_OK) {
         f->stage = WRITE_OPEN;
+        f->has_failed_read = false;
         f->writer_pid = getpid();
         f->was_schema_writable = f->is_schema_writable;
     }

@@ -1,5 +1,5 @@
 /* pragmas.c: the library's own pragmas, and those that it accepts without effect (R720). SQLite names the column of an
- * answered pragma after its value, so all that are harmless are left to SQLite. */
+ * answered pragma after its value, so as many as possible are left to SQLite. */
 #include "extension/file_state.h"
 
 enum { RESULT, NAME, VALUE };
@@ -26,42 +26,33 @@ static int show_stats(struct file *f, char **arguments)
     return arguments[RESULT] != NULL ? SQLITE_OK : SQLITE_NOMEM;
 }
 
-/* SQLite accepts any prefix of a mode, and takes other values for a query. */
-static int journal_mode(struct file *f, char **arguments)
-{
-    static const struct {
-        const char *name;
-        bool is_harmless;
-    } modes[] = {{"delete", true}, {"persist", true}, {"truncate", true},
-                 {"memory", true}, {"off", false},    {"wal", false}};
-    const char *value = arguments[VALUE];
-
-    for (size_t i = 0; value != NULL && i < sizeof modes / sizeof *modes; i++) {
-        if (f->host->api->strnicmp(value, modes[i].name, (int)strlen(value)) == 0) {
-            f->journal_mode = modes[i].is_harmless ? NULL : modes[i].name;
-            break;
-        }
-    }
-    return f->journal_mode != NULL ? answer(f, arguments, f->journal_mode) : SQLITE_NOTFOUND;
-}
-
-static int locking_mode(struct file *f, char **arguments)
-{
-    if (f->host->api->stricmp(arguments[VALUE], "exclusive") == 0)
-        f->locking_mode = "exclusive";
-    else if (f->host->api->stricmp(arguments[VALUE], "normal") == 0)
-        f->locking_mode = NULL;
-    return f->locking_mode != NULL ? answer(f, arguments, f->locking_mode) : SQLITE_NOTFOUND;
-}
-
-/* The setting would make the next VACUUM fail. These pragmas return no column, which an answer cannot imitate, so
- * SQLite's copy of the value becomes 0. That keeps the page size, and turns auto_vacuum off. */
-static int keep_layout(struct file *f, char **arguments)
+/* SQLite's copy of the value becomes 0. That keeps the page size and turns auto_vacuum off, which the next VACUUM
+ * needs, and it makes a query of a change of mode. */
+static int ignore_value(struct file *f, char **arguments)
 {
     (void)f;
     if (arguments[VALUE] != NULL && arguments[VALUE][0] != '\0')
         memcpy(arguments[VALUE], "0", 2);
     return SQLITE_NOTFOUND;
+}
+
+/* SQLite accepts any prefix of a journal mode. */
+static bool is_mode(const struct file *f, const char *value, const char *mode)
+{
+    return value != NULL && *value != '\0' && f->host->api->strnicmp(value, mode, (int)strlen(value)) == 0;
+}
+
+/* Some programs do not start unless their request for WAL mode is confirmed. */
+static int journal_mode(struct file *f, char **arguments)
+{
+    if (is_mode(f, arguments[VALUE], "wal"))
+        return answer(f, arguments, "wal");
+    return is_mode(f, arguments[VALUE], "off") ? ignore_value(f, arguments) : SQLITE_NOTFOUND;
+}
+
+static int locking_mode(struct file *f, char **arguments)
+{
+    return is_mode(f, arguments[VALUE], "exclusive") ? ignore_value(f, arguments) : SQLITE_NOTFOUND;
 }
 
 static int writable_schema(struct file *f, char **arguments)
@@ -84,7 +75,7 @@ int pragmas_answer(struct file *f, char **arguments)
         int (*run)(struct file *f, char **arguments);
     } pragmas[] = {
         {"holdfast_error", show_error},       {"holdfast_stats", show_stats}, {"journal_mode", journal_mode},
-        {"locking_mode", locking_mode},       {"page_size", keep_layout},     {"auto_vacuum", keep_layout},
+        {"locking_mode", locking_mode},       {"page_size", ignore_value},    {"auto_vacuum", ignore_value},
         {"writable_schema", writable_schema},
     };
 
@@ -96,13 +87,31 @@ int pragmas_answer(struct file *f, char **arguments)
 
 /* A pragma without a schema affects all files, but only the main one sees it. SQLite would then keep its first
  * snapshot for ever. */
+static bool can_inherit(const struct file *f)
+{
+    return f->host->api->db_name(*f->db, 2) != NULL && file_of(f->host, *f->db, "main") == NULL;
+}
+
+/* The pragma takes effect when it is compiled. This cannot replace the check, because SQLite rejects a qualified name
+ * while it loads a schema. */
+void pragmas_reset_inherited(const struct file *f)
+{
+    const sqlite3_api_routines *api = f->host->api;
+    char *sql = can_inherit(f) ? api->mprintf("PRAGMA \"%w\".locking_mode = NORMAL", file_schema(f)) : NULL;
+    sqlite3_stmt *s = NULL;
+
+    if (sql != NULL && api->prepare_v2(*f->db, sql, -1, &s, NULL) == SQLITE_OK)
+        api->finalize(s);
+    api->free(sql);
+}
+
 int pragmas_check_inherited(struct file *f)
 {
     const sqlite3_api_routines *api = f->host->api;
     sqlite3_stmt *s = NULL;
     bool is_exclusive;
 
-    if (api->db_name(*f->db, 2) == NULL || file_of(f->host, *f->db, "main") != NULL)
+    if (!can_inherit(f))
         return SQLITE_OK;
     is_exclusive = api->prepare_v2(*f->db, "PRAGMA locking_mode", -1, &s, NULL) == SQLITE_OK &&
                    api->step(s) == SQLITE_ROW && api->stricmp((const char *)api->column_text(s, 0), "exclusive") == 0;

@@ -223,7 +223,7 @@ static int on_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int f
     if (flags & SQLITE_OPEN_MAIN_DB)
         return open_marked(&(struct opening){host, file, flags, out_flags}, (char *)(uintptr_t)path);
     if (flags & SQLITE_OPEN_MAIN_JOURNAL)
-        return file_open_journal(host, file, flags, out_flags);
+        return file_open_journal(host, path, file, flags, out_flags);
     return report(host, SQLITE_CANTOPEN, "a Holdfast database cannot have a WAL file");
 }
 

@@ -2,39 +2,15 @@
  * schema while the cookie is. Different databases can have equal values, so each connection has its own (R722). */
 #include "extension/file_state.h"
 
-static const uint8_t empty_header[] = {
-    'S',
-    'Q',
-    'L',
-    'i',
-    't',
-    'e',
-    ' ',
-    'f',
-    'o',
-    'r',
-    'm',
-    'a',
-    't',
-    ' ',
-    '3',
-    0,
-    PAGE_STRIDE >> 8,
-    0,
-    1,
-    1,
-    PAGE_STRIDE - PAGE_BYTES,
-    64,
-    32,
-    32,
-};
-
 static void make_empty_database(uint8_t *page)
 {
+    static const char magic[] = "SQLite format 3";
+    static const uint8_t layout[] = {PAGE_STRIDE >> 8, 0, 1, 1, PAGE_STRIDE - PAGE_BYTES, 64, 32, 32};
     uint8_t *tree = page + HEADER_BYTES;
 
     memset(page, 0, PAGE_BYTES);
-    memcpy(page, empty_header, sizeof empty_header);
+    memcpy(page, magic, sizeof magic);
+    memcpy(page + HEADER_PAGE_SIZE, layout, sizeof layout);
     format_store_u32(page + HEADER_PAGES, 1);
     format_store_u32(page + HEADER_SCHEMA_FORMAT, 4);
     format_store_u32(page + HEADER_ENCODING, SQLITE_UTF8);
