@@ -230,6 +230,8 @@ def test_machine_of_an_application(release):
         assert rows.strip() == "7", rows
         release.install(app)
         app.wait_for_write("beside")
+        for m, package in (node, "holdfast-client"), (app, "holdfast"):
+            m.run(f"apt-get remove -y {package} && holdfast --version && test ! -e /usr/bin/holdfast.distrib")
 
 
 class Cluster:
