@@ -13,6 +13,7 @@
 struct owner {
     _Atomic(sqlite3 *) db;
     const struct host *host;
+    bool has_joined; /* the open transaction */
     struct owner *next;
 };
 
@@ -23,6 +24,7 @@ struct mark {
 struct table {
     sqlite3_vtab base;
     const struct host *host;
+    struct owner *owner;
     sqlite3 *db;
     struct file *file; /* whose commit carries the rows; NULL before the first */
     struct bytes rows;
@@ -46,25 +48,13 @@ static int on_connect(sqlite3 *db, void *data, int argc, const char *const *argv
     t = malloc(sizeof *t);
     if (t == NULL)
         return SQLITE_NOMEM;
-    *t = (struct table){.host = host, .db = db};
+    *t = (struct table){.host = host, .owner = data, .db = db};
     *out = (sqlite3_vtab *)t;
-    return SQLITE_OK;
-}
-
-static int on_forget(sqlite3_vtab *vtab)
-{
-    struct table *t = (struct table *)vtab;
-
-    bytes_free(&t->rows);
-    bytes_free(&t->savepoints);
-    t->n_rows = 0;
-    t->file = NULL;
     return SQLITE_OK;
 }
 
 static int on_disconnect(sqlite3_vtab *vtab)
 {
-    on_forget(vtab);
     free(vtab);
     return SQLITE_OK;
 }
@@ -227,6 +217,39 @@ static int on_update(sqlite3_vtab *vtab, int argc, sqlite3_value **argv, sqlite3
 
 /* ---- transactions -------------------------------------------------------------------------------- */
 
+/* A statement that has outlasted sqlite3_close keeps its own instance, whose rows would replace those of the other. */
+static int on_begin(sqlite3_vtab *vtab)
+{
+    struct table *t = (struct table *)vtab;
+
+    if (t->owner->has_joined)
+        return fail(t, SQLITE_ERROR, "the transaction uses two instances of the table; open the connection again");
+    t->owner->has_joined = true;
+    return SQLITE_OK;
+}
+
+static int on_end(sqlite3_vtab *vtab)
+{
+    struct table *t = (struct table *)vtab;
+
+    bytes_free(&t->rows);
+    bytes_free(&t->savepoints);
+    t->n_rows = 0;
+    t->file = NULL;
+    t->owner->has_joined = false;
+    return SQLITE_OK;
+}
+
+/* R734: if statements remain, sqlite3_close rolls back only the virtual tables, and the rest can still commit. */
+static int on_rollback(sqlite3_vtab *vtab)
+{
+    struct table *t = (struct table *)vtab;
+
+    if (t->n_rows != 0)
+        file_lose_commands(t->file);
+    return on_end(vtab);
+}
+
 /* After SQLITE_BUSY the transaction continues, and this is called again, perhaps with fewer rows. */
 static int on_sync(sqlite3_vtab *vtab)
 {
@@ -278,10 +301,10 @@ static const sqlite3_module module = {
     .xFilter = on_filter,
     .xEof = on_eof,
     .xUpdate = on_update,
-    .xBegin = on_forget,
+    .xBegin = on_begin,
     .xSync = on_sync,
-    .xCommit = on_forget,
-    .xRollback = on_forget,
+    .xCommit = on_end,
+    .xRollback = on_rollback,
     .xSavepoint = on_savepoint,
     .xRelease = on_release,
     .xRollbackTo = on_rollback_to,

@@ -8,7 +8,8 @@
 #define WORD_BYTES       8u
 #define CACHED_PAGES_MAX 1024u /* of one commit */
 
-#define TWO_FILES "a transaction cannot write to a Holdfast database and to another attached file"
+#define LOST_COMMANDS "sqlite3_close has discarded its rows of hf_commands; finish all statements first"
+#define TWO_FILES     "a transaction cannot write to a Holdfast database and to another attached file"
 
 /* ---- checks -------------------------------------------------------------------------------------------- */
 
@@ -66,8 +67,15 @@ static const char *find_fault(const struct file *f, const uint8_t *header)
     return writes_another_file(f, false) ? TWO_FILES : NULL;
 }
 
+void file_lose_commands(struct file *f)
+{
+    f->commands.failed = f->stage == WRITE_OPEN;
+}
+
 int file_set_commands(struct file *f, struct hf_slice commands)
 {
+    if (f->commands.failed)
+        return refuse(f, LOST_COMMANDS);
     bytes_free(&f->commands);
     if (commands.len == 0)
         return SQLITE_OK;
@@ -240,6 +248,8 @@ static int commit(struct file *f)
         rc = file_fail(f, FILE_ABORTED, "the transaction had no effect in this process: it began before fork()");
     else if (f->has_failed_read)
         rc = file_fail(f, FILE_ABORTED, "the transaction had no effect: one of its statements could not read a page");
+    else if (f->commands.failed)
+        rc = refuse(f, LOST_COMMANDS);
     else if ((rc = put_pages(f, &c)) == SQLITE_OK)
         rc = send_commit(f, &c);
     bytes_free(&c.differences);

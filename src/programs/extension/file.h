@@ -27,5 +27,7 @@ struct file *file_of(const struct host *host, sqlite3 *db, const char *schema);
 /* Sets the rows of hf_commands for the commit that follows, and copies them. Call it in the table's xSync, and return
  * its result. The end of the write transaction clears them. */
 int file_set_commands(struct file *f, struct hf_slice commands);
+/* Makes the commit fail if the write transaction is still open. */
+void file_lose_commands(struct file *f);
 
 #endif
