@@ -1,7 +1,6 @@
 /* preload.c: adds the extension to the system's SQLite if the library is in LD_PRELOAD (R730).
  *
- * It does not load SQLite itself: that would slow the start of every child process, and replace the libsqlite3 that a
- * program finds through its own search path. Two exported hooks wait for it instead:
+ * Two exported hooks wait for the program to load SQLite. docs/internals/dependencies.md has the reasons.
  * - The startup code of every shared library calls __gmon_start__ if that exists. This reveals a later dlopen.
  * - sqlite3_initialize calls sqlite3_os_init, which resets the default VFS. The hook restores it, so SQLite can be shut
  *   down after the registration, and the program can still call sqlite3_config.
