@@ -285,10 +285,12 @@ def check_resets(app, *commands):
 
 
 def check_lost_link(app, link, command, fails):
-    """R733: the command reports the loss, and neither changes the database nor creates a local one."""
+    """R733: the command or the next one reports the loss, and neither changes the database nor creates a local one."""
     order_on_the_server()
     rows, path = query("SELECT * FROM orders"), app.dir / link
     output = app.run(command, fails)
+    if not fails:
+        output = app.run(app.framework.up, fails=True)
     assert "holdfast database link" in output, output
     assert not path.exists() or path.read_bytes() == b""
     assert query("SELECT * FROM orders") == rows
@@ -329,8 +331,7 @@ def laravel_reset_commands(app):
     assert "Permission denied" in app.run(f"{as_a_user}{ARTISAN} migrate:fresh", fails=True)
     check_resets(app, f"{ARTISAN} migrate:refresh", f"{ARTISAN} migrate:reset; {ARTISAN} migrate")
     check_lost_link(app, link, f"chmod u+w {link}; {ARTISAN} migrate:fresh", fails=True)
-    app.run(f"chmod u+w {link}; {ARTISAN} db:wipe")
-    assert "there is no link" in app.run(f"{ARTISAN} --version")
+    check_lost_link(app, link, f"chmod u+w {link}; {ARTISAN} db:wipe", fails=False)
 
 
 def case(framework, name, check):

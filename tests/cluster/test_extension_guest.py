@@ -328,10 +328,35 @@ def test_a_lost_link_does_not_become_a_database():
         assert app.files() == ["emptied.db"] and os.path.getsize(emptied) == 0
         assert outcome(p, link(app.dir, app.name, "app.db")) == 7
     done = app.tool("exec", "sh", "-c", "rm app.db; sqlite3 app.db 'CREATE TABLE t(n)'", status=1)
-    assert "was deleted" in done.stderr and app.files() == ["emptied.db"]
-    assert "there is no link in" in app.tool("exec", "true").stderr
-    done = app.run("sqlite3", link(app.dir, app.name, "app.db"), "SELECT n FROM t", ".system rm app.db")
-    assert "app.db was deleted" in done.stderr, done
+    assert "was deleted" in done.stderr and app.files() == [".app.db.holdfast", "emptied.db"]
+    assert "there is no link in" in app.tool("exec", "true", status=1).stderr
+    app.tool("exec", "--links", "", "true")
+
+
+def test_a_later_process_notices_a_lost_link():
+    """R733"""
+    app, create = App(), ("sqlite3", "lost.db", "CREATE TABLE u(n)")
+    app.tool("database", "link", app.name, "lost.db")
+    os.remove(app.dir / "lost.db")
+    assert "was deleted" in app.tool("exec", *create, status=1).stderr and "lost.db" not in app.files()
+    app.write("lost.db", "")
+    assert ".lost.db.holdfast" in app.run(*create, status=1, HOLDFAST_LINKS=None).stderr
+    os.remove(app.dir / ".lost.db.holdfast")
+    app.tool("exec", *create)
+
+
+def test_a_name_that_misses_its_link_does_not_become_a_database():
+    """R733"""
+    app = App()
+    app.c_api("""
+        lib = ctypes.CDLL("libsqlite3.so.0")
+        assert lib.sqlite3_config(CONFIG_URI, 0) == 0
+        for path in "file:app.db?timeout=1", "app.db?timeout=1", os.path.abspath("file:app.db"):
+            assert not connect(lib, path), path
+        os.mkdir("other"), os.chdir("other")
+        assert not connect(lib, "app.db") and not connect(lib, "./app.db") and not os.listdir()
+        assert connect(lib, "pp.db") and connect(lib, os.path.abspath("app.db")) and connect(lib, "app.db")""")
+    assert app.files() == ["app.db", "other"]
 
 
 # ---- hf_commands ---------------------------------------------------------------------------------------------
@@ -395,6 +420,26 @@ def test_commands_commit_with_the_rows_or_alone():
             assert db.execute("SELECT n FROM t") == [(7,)]
         db.execute("INSERT INTO t VALUES (9)")
         assert app.pushed() == [b"alone"]
+
+
+def test_rows_do_not_commit_after_closing_has_discarded_their_commands():
+    """R734"""
+    app = App()
+    app.sql("CREATE TRIGGER push AFTER INSERT ON t BEGIN "
+            f"INSERT INTO hf_commands VALUES (json_array('RPUSH', '{app.name}', new.n)); END")
+    app.c_api("""
+        lib, kept = ctypes.CDLL("libsqlite3.so.0"), ctypes.c_void_p()
+        ERROR, BUSY, IOERR, ROW = 1, 5, 10, 100
+        db = connect(lib, "app.db")
+        assert lib.sqlite3_prepare_v2(db, b"INSERT INTO t VALUES (1) RETURNING n", -1, ctypes.byref(kept), None) == 0
+        for rest in "COMMIT", "INSERT INTO t VALUES (3); COMMIT":
+            assert execute(lib, db, "BEGIN; INSERT INTO t VALUES (2)") == [] and lib.sqlite3_close(db) == BUSY
+            assert execute(lib, db, rest) == IOERR
+        assert execute(lib, db, "BEGIN; INSERT INTO t VALUES (4)") == [] and lib.sqlite3_step(kept) == ERROR
+        assert execute(lib, db, "COMMIT") == []
+        assert lib.sqlite3_step(kept) == ROW and lib.sqlite3_close_v2(db) == 0
+        assert lib.sqlite3_finalize(kept) == IOERR""")
+    assert app.pushed() == [b"4"] and app.run("sqlite3", "app.db", "SELECT n FROM t ORDER BY n").stdout == "4\n7\n"
 
 
 def test_commands_with_attached_databases():
@@ -503,7 +548,7 @@ def test_exec_names_the_cause():
     assert "database absent" in app.tool("exec", "true").stderr
     os.remove(app.link)
     assert "database absent" in app.tool("exec", "true", status=1).stderr
-    assert not app.tool("exec", "--no-check", "true").stderr and app.files() == ["absent.db"]
+    assert not app.tool("exec", "--no-check", "true").stderr and "app.db" not in app.files()
 
 
 def test_exec_refuses_an_old_cluster():

@@ -19,12 +19,11 @@
 #define HF_LIBRARY_FROM_BIN "../lib"
 #endif
 #define CHECKED_LINKS_MAX 16
-#define KNOWN_BYTES_MAX   16384 /* the library finds further links when the program loads SQLite */
 
 enum { CANNOT_RUN = 126, NOT_FOUND = 127 }; /* as in a shell */
 
 struct links {
-    struct hf_buf directories, known; /* lists with colons */
+    struct hf_buf directories; /* a list with colons */
     bool is_given;
     char names[CHECKED_LINKS_MAX][HF_LINK_NAME_SIZE];
     size_t n;
@@ -39,13 +38,14 @@ static void print_help(void)
         "file:NAME?vfs=holdfast. A driver with its own SQLite must load " LIBRARY ", whose path is\n"
         "in HOLDFAST_SQLITE_LIBRARY.\n\n"
         "The program gets the connection options as variables, but never the password or key of\n" HF_SERVICE_SETTINGS
-        ". It is not started if it cannot be preloaded, or if the cluster refuses the login or\n"
-        "all linked databases. If the cluster is unavailable, it is started after a warning.\n\n"
+        ". It is not started if it cannot be preloaded, if the directories have no link, or if the\n"
+        "cluster refuses the login or all linked databases. If the cluster is unavailable, it is started after a\n"
+        "warning.\n\n"
         "      --links DIR             follow the links that are directly in this directory (or HOLDFAST_LINKS);\n"
         "                              repeat it for several, or use '' for none. Default: the current directory\n"
-        "      --no-check              examine neither the program nor the cluster\n"
+        "      --no-check              do not examine the program, the links or the cluster\n"
         "%s\n"
-        "Exit status: that of the program; otherwise 1 a check of the cluster failed, or the library is absent;\n"
+        "Exit status: that of the program; otherwise 1 a check failed, or the library is absent;\n"
         "2 invalid usage; 126 the program cannot be run or preloaded; 127 it was not found.\n",
         hf_tool_options_help);
 }
@@ -105,24 +105,13 @@ static bool export_library(void)
 
 /* ---- links ----------------------------------------------------------------------------------------------- */
 
-static void add_element(struct hf_buf *list, const char *element)
-{
-    hf_buf_printf(list, "%s%s", list->len != 0 ? ":" : "", element);
-}
-
-static void add_known(struct links *links, const char *path)
-{
-    if (links->known.len < KNOWN_BYTES_MAX && !strchr(path, ':'))
-        add_element(&links->known, path);
-}
-
 static void add_link(void *data, const struct hf_link *link)
 {
     struct links *links = data;
 
-    add_known(links, link->path);
+    hf_link_add_marker(link->path); /* the link may have been copied without it */
     if (strcmp(link->path, link->target) != 0)
-        add_known(links, link->target);
+        hf_link_add_marker(link->target);
     if (links->n < CHECKED_LINKS_MAX)
         snprintf(links->names[links->n], HF_LINK_NAME_SIZE, "%s", link->name);
     links->n++;
@@ -139,7 +128,7 @@ static bool add_directory(struct links *links, const char *directory)
     } else if (!realpath(path, real) || stat(real, &st) != 0 || !S_ISDIR(st.st_mode)) {
         hf_tool_error("%s is not a directory (--links or " HF_LINKS_VARIABLE ")", path);
     } else {
-        add_element(&links->directories, path);
+        hf_buf_printf(&links->directories, "%s%s", links->directories.len != 0 ? ":" : "", path);
         hf_link_visit(real, add_link, links);
         ok = true;
     }
@@ -171,9 +160,7 @@ static bool export_links(struct links *links)
     if (!links->is_given && !add_directories(links, list ? list : "."))
         return false;
     hf_buf_put_u8(&links->directories, 0);
-    hf_buf_put_u8(&links->known, 0);
     setenv(HF_LINKS_VARIABLE, (const char *)links->directories.data, 1);
-    setenv(HF_KNOWN_LINKS_VARIABLE, (const char *)links->known.data, 1);
     return true;
 }
 
@@ -216,8 +203,11 @@ static bool check_cluster(struct hf_tool *tool, const struct links *links)
     enum verdict verdict;
 
     if (links->n == 0 && links->directories.len > 1)
-        hf_tool_error("there is no link in %s, so all paths are local files (--links '' omits this warning)",
-                      (const char *)links->directories.data);
+        return hf_tool_fail(false,
+                            "there is no link in %s, so the program would use local files. Run `holdfast database "
+                            "link`, name the link's directory with --links, or use --links '' if the program opens "
+                            "only file:NAME?vfs=holdfast",
+                            (const char *)links->directories.data);
     if (tool->is_default)
         access_add_members(tool);
     verdict = check_databases(links);
@@ -282,6 +272,5 @@ int hf_tool_exec(struct hf_tool *tool, int argc, char **argv)
     else
         code = hf_options_unknown(argc, argv, i, print_help);
     hf_buf_free(&links.directories);
-    hf_buf_free(&links.known);
     return code;
 }

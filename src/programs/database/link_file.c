@@ -87,7 +87,9 @@ int database_link(struct hf_tool *tool, const char *name, const char *path, bool
     if ((exists && !may_replace(path, &st)) || has_leftover(path, "-wal") || has_leftover(path, "-journal"))
         return HF_TOOL_FAILED;
     code = write_link(name, path, exists);
-    if (code == HF_TOOL_OK)
-        printf(tool->style == HF_TOOL_JSON ? "\"OK\"\n" : "OK\n");
-    return code;
+    if (code != HF_TOOL_OK)
+        return code;
+    hf_link_add_marker(path);
+    printf(tool->style == HF_TOOL_JSON ? "\"OK\"\n" : "OK\n");
+    return HF_TOOL_OK;
 }

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -79,6 +80,31 @@ bool hf_link_read(const char *path, char name[HF_LINK_NAME_SIZE])
     if (is_link || !is_locked_by_process(fd))
         close(fd);
     return is_link;
+}
+
+static bool name_marker(const char *path, char marker[PATH_MAX])
+{
+    const char *name = basename(path);
+
+    return snprintf(marker, PATH_MAX, "%.*s.%s" HF_LINK_MARKER_SUFFIX, (int)(name - path), path, name) < PATH_MAX;
+}
+
+/* A user who cannot write the directory cannot delete the link either. */
+void hf_link_add_marker(const char *path)
+{
+    char marker[PATH_MAX];
+    int fd = name_marker(path, marker) ? open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644) : -1;
+
+    if (fd >= 0)
+        close(fd);
+}
+
+bool hf_link_has_marker(const char *path)
+{
+    char marker[PATH_MAX];
+    struct stat st;
+
+    return name_marker(path, marker) && stat(marker, &st) == 0;
 }
 
 void hf_link_visit(const char *directory, void (*visit)(void *data, const struct hf_link *link), void *data)

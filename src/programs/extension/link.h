@@ -9,15 +9,20 @@
 #define HF_LINK_BYTES_MAX 511 /* less than any SQLite database */
 #define HF_LINK_NAME_SIZE 129
 
-/* Lists with colons: the directories in which links are valid, and the links that `holdfast exec` has found. */
-#define HF_LINKS_VARIABLE       "HOLDFAST_LINKS"
-#define HF_KNOWN_LINKS_VARIABLE "HOLDFAST_KNOWN_LINKS"
+#define HF_LINKS_VARIABLE "HOLDFAST_LINKS" /* the directories in which links are valid, with colons */
+
+/* R733: the marker of the link DIR/NAME is the empty file DIR/.NAME.holdfast. It outlasts the link. */
+#define HF_LINK_MARKER_SUFFIX ".holdfast"
 
 /* Reports whether a database can have this name. */
 bool hf_link_is_name(struct hf_slice name);
 /* These return false for anything but a link. Reading never releases a lock of the process. */
 bool hf_link_parse(struct hf_slice text, char name[HF_LINK_NAME_SIZE]);
 bool hf_link_read(const char *path, char name[HF_LINK_NAME_SIZE]);
+
+/* Creates the marker if that is possible. */
+void hf_link_add_marker(const char *path);
+bool hf_link_has_marker(const char *path);
 
 struct hf_link {
     const char *path;

@@ -2,12 +2,9 @@
 #include "extension/links.h"
 
 #include "extension/bytes.h"
-#include "extension/report.h"
 
-#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -16,8 +13,8 @@ static char *setting;
 /* Sets of absolute paths. A zero byte precedes and follows each. */
 static struct bytes directories, known;
 static struct bytes targets; /* of symbolic links in the directories */
-static struct bytes opened;
 
+/* A relative path matches the last components of an element. */
 static bool has_path(const struct bytes *set, const char *path)
 {
     size_t size = strlen(path) + 1;
@@ -25,7 +22,7 @@ static bool has_path(const struct bytes *set, const char *path)
     for (size_t at = 1; at < set->len;) {
         const uint8_t *found = memmem(set->data + at, set->len - at, path, size);
 
-        if (found == NULL || found[-1] == '\0')
+        if (found == NULL || found[-1] == '\0' || (found[-1] == '/' && *path != '/'))
             return found != NULL;
         at = (size_t)(found - set->data) + size;
     }
@@ -104,23 +101,18 @@ static void add_directory(struct hf_slice given)
     free(current);
 }
 
-static const char *variable(const char *name)
-{
-    const char *value = secure_getenv(name);
-
-    return value != NULL ? value : "";
-}
-
 static bool is_complete(void)
 {
     return setting != NULL && !directories.failed && !known.failed && !targets.failed;
 }
 
-static void read_variables(void)
+static void read_setting(void)
 {
-    const char *list = variable(HF_LINKS_VARIABLE);
+    const char *list = secure_getenv(HF_LINKS_VARIABLE);
     struct hf_slice element;
 
+    if (list == NULL)
+        list = "";
     if (is_complete() && strcmp(setting, list) == 0)
         return;
     free(setting);
@@ -130,9 +122,6 @@ static void read_variables(void)
     bytes_truncate(&known, known.len);
     while ((element = take_element(&list)).len != 0)
         add_directory(element);
-    list = variable(HF_KNOWN_LINKS_VARIABLE);
-    while ((element = take_element(&list)).len != 0)
-        put_path(&known, element);
 }
 
 static bool is_directly_in(const char *directory, const char *path)
@@ -183,7 +172,7 @@ void links_start(void)
 
     pthread_once(&once, prepare_for_fork);
     lock();
-    read_variables();
+    read_setting();
     unlock();
 }
 
@@ -193,33 +182,33 @@ enum link_state links_find(const char *path, char name[HF_LINK_NAME_SIZE])
     enum link_state state;
 
     lock();
-    read_variables();
+    read_setting();
     if (is_link)
         state = is_trusted(path) ? LINK_VALID : LINK_OUTSIDE;
     else
-        state = has_path(&known, path) ? LINK_LOST : LINK_NONE; /* R733 */
-    if (state == LINK_VALID) {
+        state = has_path(&known, path) || hf_link_has_marker(path) ? LINK_LOST : LINK_NONE; /* R733 */
+    if (state == LINK_VALID)
         add_path(&known, path);
-        add_path(&opened, path);
-    }
     if (!is_complete())
         state = LINK_NO_MEMORY;
     unlock();
     return state;
 }
 
-/* The next process cannot know that the path had a link. */
-__attribute__((destructor)) static void report_lost_links(void)
+bool links_resemble(const char *name)
 {
-    struct stat st;
+    const char *scheme = strstr(name, "file:");
+    bool is_found;
+    char *path;
 
-    if (pthread_mutex_trylock(&mutex) != 0)
-        return;
-    for (const char *path = next_path(&opened, NULL); path != NULL; path = next_path(&opened, path))
-        if (stat(path, &st) == 0 ? st.st_size == 0 : errno == ENOENT)
-            report(NULL, SQLITE_WARNING,
-                   "the link %s was deleted or emptied, which does not change its database. Restore it with `holdfast "
-                   "database link`, or the next run will create a local database",
-                   path);
+    if (scheme != NULL)
+        name = scheme + strlen("file:");
+    while (strncmp(name, "./", 2) == 0 || strncmp(name, "///", 3) == 0)
+        name += 2;
+    path = strndup(name, strcspn(name, "?"));
+    lock();
+    is_found = path == NULL || has_path(&known, path);
     unlock();
+    free(path);
+    return is_found;
 }

@@ -16,5 +16,8 @@ enum link_state {
 void links_start(void);
 /* `path` is absolute and has no symbolic links. Fills `name` for LINK_VALID. */
 enum link_state links_find(const char *path, char name[HF_LINK_NAME_SIZE]);
+/* Reports whether a name, as the program has given it, seems to mean a link: it is the end of a link's path, apart from
+ * the scheme and the parameters of a URI. */
+bool links_resemble(const char *name);
 
 #endif

@@ -79,9 +79,20 @@ static int name_uri(const struct host *host, enum mark mark, const char *name, c
 
 static int refuse_lost_link(const struct host *host, const char *path)
 {
+    return report(
+        host, SQLITE_CANTOPEN,
+        "the link %s was deleted or overwritten, or cannot be read; no local database is opened in its "
+        "place. Restore it with `holdfast database link`. To use a local file, delete .%s" HF_LINK_MARKER_SUFFIX
+        " beside it and restart",
+        path, basename(path));
+}
+
+/* R733: the program has changed its directory, or its driver does not accept URIs. */
+static int refuse_missed_link(const struct host *host, const char *path)
+{
     return report(host, SQLITE_CANTOPEN,
-                  "the link %s was deleted or overwritten, or cannot be read; no local database is opened in its "
-                  "place. Restore it with `holdfast database link`",
+                  "the local database %s is not created, because a link has that name. Open either by its absolute "
+                  "path, without parameters",
                   path);
 }
 
@@ -111,6 +122,8 @@ static int on_full_pathname(sqlite3_vfs *vfs, const char *path, int size, char *
     case LINK_NO_MEMORY:
         return SQLITE_NOMEM;
     case LINK_NONE:
+        if (links_resemble(path) && access(out, F_OK) != 0)
+            return refuse_missed_link(host, out);
         break;
     }
     return rc;
