@@ -14,7 +14,7 @@ import threading
 
 import certificates
 import tenants
-from extension import Program, python, uri
+from extension import Program, environment, python, uri
 from harness import SUITE, Cluster, at, free_ports, only_in_full, pause, run_tests, tool, wait_for
 from relay import Relay, Relays, shut
 from releases import old_server
@@ -36,11 +36,13 @@ class Proxy(Relay):
     def __init__(self, node):
         super().__init__(node.port)
         self.writes, self.faults, self.pending, self.before_lock = [], [], {}, None
+        self.unlocked = []
 
     def forward(self, conn, is_reply, data):
         if not is_reply:
             names = re.findall(rb"(?:SQL\.PAGES|HF\.SESSION)\r\n\$\d+\r\n(\w+)", data)
             self.writes.append([name.decode() for name in names])
+            self.unlocked += re.findall(rb"UNLOCK\r\n\$\d+\r\n(\w+)", data)
             if b"LOCK" in names and self.before_lock:
                 self.before_lock()
             if b"COMMIT" in names and self.faults:
@@ -172,6 +174,8 @@ def test_invalid_settings_are_named():
         refuses(p, "leader, any or given", uri(nodes="all"))
         refuses(p, "user is empty", uri(user=""))
         refuses(p, "tenant is empty", uri(tenant=""))
+        refuses(p, "HOLDFAST_USER", USER="")
+        refuses(p, "HOLDFAST_SQLITE_TENANT", SQLITE_TENANT="")
         refuses(p, "separated by &", uri(user=f"me?password={SECRET}"))
 
 
@@ -313,6 +317,31 @@ def test_another_cluster_is_refused():
         assert "another cluster" in db.value("PRAGMA holdfast_error")
         proxy.to_port = single().port
         assert db.value(COUNT) == 0
+
+
+def test_an_unreachable_member_does_not_use_up_the_timeout():
+    """As behind a load balancer. A listener with a full queue does not answer."""
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()), \
+            Cluster(1, ["--advertise", f"127.0.0.1:{full.getsockname()[1]}"]) as c, \
+            Proxy(c.nodes[0]) as proxy, Program([proxy]) as p:
+        db = p.connect(uri(new_database(c.nodes[0]), timeout=2000))
+        proxy.faults = [lambda: b"-UNKNOWN x\r\n"]
+        db.execute(INSERT)
+        assert not proxy.faults and db.value(COUNT) == 1
+
+
+def test_an_advertised_address_of_another_cluster_is_not_used():
+    with Relay(single().port) as other, Cluster(1, ["--advertise", other.address]) as c, Proxy(c.nodes[0]) as proxy, \
+            Program([proxy]) as p:
+        path = uri(new_database(c.nodes[0], new_database(single())))
+        remote = f"0x7f000001:{proxy.port}"  # this spelling counts as another machine, whose loopback is not tried
+        for n, server in enumerate([remote, proxy.address]):
+            db = open_with(p, path, SERVER=server)
+            proxy.faults = [lambda: b"-UNKNOWN x\r\n"]
+            db.execute(INSERT)
+            listed = tool("exec", "--server", server, "--links", "", "printenv", "HOLDFAST_SERVER",
+                          env=environment(c, preload=False))[1]
+            assert (listed.strip(), db.value(COUNT), other.n_accepted > 0) == (server, n + 1, server != remote)
 
 
 # ---- commits (R714, R715) ----
@@ -480,6 +509,11 @@ def test_an_unused_turn_is_returned():
         proxy.before_lock = lambda: single().call("SQL.EXEC", "DATABASE", patient.database, INSERT)
         assert db.error("CREATE TABLE u(a)").sqlite_errorname == "SQLITE_BUSY"
         wait_for("the end of the turn", lambda: proxy.count("UNLOCK") == 1)
+        other = db.program.connect(uri(new_database(single()), nodes="given"))  # it borrows the same socket
+        db.program.run(f"try: {db.name}.execute('CREATE TABLE v(a)')\nexcept sqlite3.Error: {other.name}.execute(sql)",
+                       sql=COUNT)
+        wait_for("the end of the turn", lambda: len(proxy.unlocked) == 2)
+        assert proxy.unlocked == [patient.database.encode()] * 2, proxy.unlocked
 
 
 def test_the_thread_blocks_signals_and_does_not_wake_for_each_query():

@@ -12,6 +12,8 @@
 
 #define TIMEOUT_VARIABLE "HOLDFAST_SQLITE_TIMEOUT"
 #define CHECK_MS         "3000"
+#define MEMBER_MS        1000u
+#define FAILURES_MAX     2u /* after which the other members are not tried */
 
 char *access_absolute(const char *path)
 {
@@ -73,6 +75,33 @@ void access_export(const struct hf_tool *tool)
     export_text(TIMEOUT_VARIABLE, tool->is_timeout_given ? timeout : NULL);
 }
 
+static bool leads_to_cluster(const struct hf_tool *tool, const char *address)
+{
+    struct hf_tool member;
+    bool is_same;
+
+    if (!hf_reach_may_try(tool->link_server, address))
+        return false;
+    is_same =
+        hf_tool_open_member(&member, tool, address, 0) && strcmp(member.client.cluster, tool->client.cluster) == 0;
+    hf_tool_disconnect(&member);
+    return is_same;
+}
+
+/* A new process accepts whichever cluster answers at an address of HOLDFAST_SERVER (R716). */
+static void verify_members(struct hf_tool *tool)
+{
+    char(*learned)[HF_REACH_SERVER_SIZE] = tool->servers + tool->n_servers;
+    uint32_t n = 0;
+
+    if (tool->timeout_ms > MEMBER_MS)
+        tool->timeout_ms = MEMBER_MS;
+    for (uint32_t i = 0; i < tool->client.n_learned && i - n < FAILURES_MAX; i++)
+        if (leads_to_cluster(tool, learned[i]))
+            memmove(learned[n++], learned[i], sizeof *learned);
+    tool->client.n_learned = n;
+}
+
 /* A process that starts later must find the cluster, even if the given node has failed by then. */
 void access_add_members(struct hf_tool *tool)
 {
@@ -81,8 +110,10 @@ void access_add_members(struct hf_tool *tool)
     if (nodes && strcmp(nodes, "given") == 0)
         return;
     tool->timeout_ms = hf_tool_probe_ms(tool);
-    if (hf_tool_open(tool))
+    if (hf_tool_open(tool)) {
+        verify_members(tool);
         export_servers(tool);
+    }
     hf_tool_disconnect(tool);
     hf_secure_finish();
 }

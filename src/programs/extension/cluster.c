@@ -76,14 +76,12 @@ static uint32_t make_room(struct cluster *c)
     return oldest;
 }
 
-static uint32_t add_member(struct cluster *c, const char *address)
+static uint32_t add_member(struct cluster *c, uint32_t origin, const char *address)
 {
     uint32_t i = hf_reach_find_server(c->addresses, c->n_nodes, address);
 
     if (i == c->n_nodes) {
-        bool is_valid = address[0] != '/' && strlen(address) < HF_REACH_SERVER_SIZE && hf_reach_is_server(address);
-
-        i = is_valid && c->choice != NODES_GIVEN ? make_room(c) : NODE_NONE;
+        i = c->choice != NODES_GIVEN && hf_reach_may_try(c->addresses[origin], address) ? make_room(c) : NODE_NONE;
         if (i == NODE_NONE)
             return i;
         snprintf(c->addresses[i], sizeof c->addresses[i], "%s", address);
@@ -106,7 +104,7 @@ static uint32_t find_leader(struct cluster *c, uint32_t node, const char *self, 
 
     if (*leader && strcmp(self, leader) == 0)
         return node;
-    i = add_member(c, leader);
+    i = add_member(c, node, leader);
     return i < c->n_given || is_direct(c->addresses[node], self) ? i : NODE_NONE;
 }
 
@@ -134,7 +132,7 @@ bool cluster_learn(struct cluster *c, uint32_t node, uint32_t key, const struct 
     c->renewal_ms = hf_min_u64((uint64_t)idle_ms->number / 4 + 1, RENEWAL_MAX_MS);
     c->nodes[node] = (struct node){.is_verified = true, .listed_ms = client_now_ms()};
     for (size_t n = hf_answer_count(members); n != 0; n--, member = hf_answer_next(member))
-        (void)add_member(c, hf_answer_text(member));
+        (void)add_member(c, node, hf_answer_text(member));
     c->last_leader = find_leader(c, node, self, leader);
     c->places[key % CLUSTER_PLACES] =
         (struct place){key, c->last_leader, client_now_ms() + (*leader ? FRESH_MS : FRESH_LEADERLESS_MS)};

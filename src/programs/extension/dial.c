@@ -5,8 +5,8 @@
 
 #include <holdfast/errors.h>
 
-/* For a leader whose address may not be reachable from here at all. */
-#define DETOUR_MS    250u
+/* For a member's address that may not be reachable from here at all. */
+#define UNTRUSTED_MS 250u
 #define LIMIT_MIN_MS 100u
 
 /* ---- logging in ---------------------------------------------------------------------------------------- */
@@ -78,12 +78,14 @@ static bool greet(const struct dial *d, struct pooled *p, uint64_t limit_ms, str
 
 /* ---- searching. These hold client_mutex, except while they connect ------------------------------------- */
 
+enum rank { RANK_NONE, RANK_UNTRUSTED, RANK_OUTAGE, RANK_ERROR };
+
 struct search {
     struct dial *d;
     struct cluster *cluster;
     uint64_t tried;
     struct failure *failure; /* the most informative one */
-    int rank;                /* of that; 0 = none */
+    enum rank rank;          /* of that */
     bool is_refused;         /* all nodes would give the same answer */
     bool has_outage, has_timeout, has_starting_node;
 };
@@ -97,7 +99,7 @@ static bool is_trusted(const struct cluster *c, uint32_t node)
 static void note_failure(struct search *s, uint32_t node, const struct failure *f)
 {
     bool is_outage = f->result == HF_WIRE_UNAVAILABLE, counts = is_trusted(s->cluster, node);
-    int rank = counts ? 2 + !is_outage : 1;
+    enum rank rank = !counts ? RANK_UNTRUSTED : is_outage ? RANK_OUTAGE : RANK_ERROR;
 
     s->is_refused = f->result == HF_WIRE_NO_MEMORY || (counts && !is_outage && f->result != HF_WIRE_MISCONFIGURED);
     s->has_outage |= is_outage;
@@ -113,19 +115,22 @@ static void note_failure(struct search *s, uint32_t node, const struct failure *
         cluster_avoid(s->cluster, node);
 }
 
-static struct channel_limits limits_of(const struct dial *d, bool is_detour)
+static struct channel_limits limits_of(const struct dial *d, uint32_t node)
 {
     uint64_t now_ms = client_now_ms();
     uint64_t left_ms = d->deadline_ms > now_ms + LIMIT_MIN_MS ? d->deadline_ms - now_ms : LIMIT_MIN_MS;
     uint64_t limit_ms = hf_backoff_ms(HF_REACH_CONNECT_MS, left_ms, d->n_slow);
+    uint64_t name_ms = hf_min_u64(HF_REACH_NAME_MS, left_ms);
 
-    return is_detour ? (struct channel_limits){DETOUR_MS, DETOUR_MS, limit_ms}
-                     : (struct channel_limits){hf_min_u64(HF_REACH_NAME_MS, left_ms), limit_ms, limit_ms};
+    if (is_trusted(d->login->cluster, node))
+        return (struct channel_limits){name_ms, limit_ms, limit_ms};
+    name_ms = hf_backoff_ms(UNTRUSTED_MS, name_ms, d->n_slow);
+    return (struct channel_limits){name_ms, hf_min_u64(name_ms, HF_REACH_CONNECT_MS), limit_ms};
 }
 
-static struct pooled *connect_to(struct search *s, uint32_t node, bool is_detour)
+static struct pooled *connect_to(struct search *s, uint32_t node)
 {
-    struct channel_limits limits = limits_of(s->d, is_detour);
+    struct channel_limits limits = limits_of(s->d, node);
     struct pooled *p = pool_add(s->d->login, node);
     char address[HF_REACH_SERVER_SIZE];
     struct failure f;
@@ -154,10 +159,11 @@ static struct pooled *try_leader(struct search *s)
     if (node == NODE_NONE || node == d->left || (s->tried >> node & 1))
         return NULL;
     p = pool_borrow(d->login, node, d->last_socket);
-    return p ? p : connect_to(s, node, !is_trusted(s->cluster, node));
+    return p ? p : connect_to(s, node);
 }
 
-/* A node that has just named the leader is left at once, because the process may run only one transaction. */
+/* A node that has just named the leader is left at once, because the process may run only one transaction. Addresses
+ * that have never worked cannot use up the time before another is tried. */
 static struct pooled *try_others(struct search *s)
 {
     struct pooled *p = NULL, *better;
@@ -165,9 +171,9 @@ static struct pooled *try_others(struct search *s)
     while (!p) {
         uint32_t node = cluster_choose(s->cluster, s->tried, s->d->left);
 
-        if (node == NODE_NONE || s->is_refused || (s->rank != 0 && client_now_ms() >= s->d->deadline_ms))
+        if (node == NODE_NONE || s->is_refused || (s->rank > RANK_UNTRUSTED && client_now_ms() >= s->d->deadline_ms))
             return NULL;
-        p = connect_to(s, node, false);
+        p = connect_to(s, node);
     }
     better = try_leader(s);
     if (better)
@@ -186,6 +192,7 @@ static bool is_hopeless(const struct search *s)
 struct pooled *dial_any(struct dial *d, struct failure *f)
 {
     struct search s = {.d = d, .cluster = d->login->cluster, .failure = f};
+    uint64_t start_ms = client_now_ms();
     struct pooled *p;
 
     client_lock();
@@ -195,7 +202,7 @@ struct pooled *dial_any(struct dial *d, struct failure *f)
     if (!p)
         p = try_others(&s);
     d->is_hopeless = !p && is_hopeless(&s);
-    d->n_slow += !p && s.has_timeout;
+    d->n_slow += s.has_timeout || client_now_ms() >= start_ms + UNTRUSTED_MS;
     client_unlock();
     return p;
 }

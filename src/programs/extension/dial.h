@@ -13,7 +13,7 @@ struct dial {
     uint64_t last_socket;
     uint32_t left; /* the node on which the request has last failed, or NODE_NONE */
     uint64_t deadline_ms;
-    unsigned n_slow;  /* the searches that have failed with a timeout; each doubles the time limits */
+    unsigned n_slow;  /* the searches that were slow; each doubles the time limits */
     bool is_hopeless; /* after a failure: waiting will not help */
 };
 

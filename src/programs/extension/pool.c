@@ -51,6 +51,13 @@ static void renew_or_end(struct pooled *p, uint64_t now_ms)
     }
 }
 
+void pool_return_turn(struct pooled *p)
+{
+    if (p->turn_until_ms != 0)
+        channel_post(&p->channel, WORDS(W("SQL.PAGES"), W("UNLOCK"), W(p->database)));
+    p->turn_until_ms = 0;
+}
+
 /* Returns false if the socket is of no further use. */
 static bool do_duties(struct pooled *p, uint64_t now_ms)
 {
@@ -58,10 +65,8 @@ static bool do_duties(struct pooled *p, uint64_t now_ms)
         return false;
     if (p->holds != HOLDS_NOTHING && now_ms >= p->due_ms)
         renew_or_end(p, now_ms);
-    if (p->turn_until_ms != 0 && now_ms >= p->turn_until_ms) {
-        channel_post(&p->channel, WORDS(W("SQL.PAGES"), W("UNLOCK"), W(p->database)));
-        p->turn_until_ms = 0;
-    }
+    if (now_ms >= p->turn_until_ms)
+        pool_return_turn(p);
     return channel_check(&p->channel);
 }
 

@@ -49,6 +49,8 @@ uint64_t pool_generation(void);
  * it prefers the socket `last`, and takes a kept turn only from that. */
 struct pooled *pool_add(struct login *login, uint32_t node);
 struct pooled *pool_borrow(const struct login *login, uint32_t node, uint64_t last);
+/* Returns the turn, if the socket has kept one. A busy socket needs no mutex. */
+void pool_return_turn(struct pooled *p);
 /* Ends a call. An idle socket may be freed at once. */
 void pool_release(struct pooled *p, enum socket_use use);
 /* Closes and frees the socket. */

@@ -65,6 +65,8 @@ static bool is_usable(struct pooled *p, const struct request *r)
 static void adopt(struct hf_wire *w, struct pooled *p)
 {
     w->socket = p;
+    if (strcmp(p->database, w->database) != 0)
+        pool_return_turn(p);
     memcpy(p->database, w->database, sizeof p->database);
     if (w->has_snapshot) {
         p->holds = w->has_lock ? HOLDS_LOCK : HOLDS_SNAPSHOT;

@@ -103,6 +103,13 @@ static void register_exit(void)
     (void)atexit(close_all);
 }
 
+void session_prepare_exit(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    (void)pthread_once(&once, register_exit);
+}
+
 void session_rest(struct hf_wire *w)
 {
     struct session *s;
@@ -135,7 +142,6 @@ static bool count_sessions(struct hf_wire *w, size_t *n)
 
 static bool open_session(struct hf_wire *w, uint64_t ttl_ms, uint64_t *id)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct request r = {.command = WORDS(W("HF.SESSION"), W("OPEN"), NUMBER(ttl_ms))};
 
     if (!request_run(w, &r))
@@ -143,7 +149,6 @@ static bool open_session(struct hf_wire *w, uint64_t ttl_ms, uint64_t *id)
     if (w->reply.answer->kind != HF_ANSWER_INTEGER || w->reply.answer->number <= 0)
         return request_reject(w);
     *id = (uint64_t)w->reply.answer->number;
-    (void)pthread_once(&once, register_exit); /* after OpenSSL has started, so that it runs before OpenSSL ends */
     return true;
 }
 

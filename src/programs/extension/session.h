@@ -23,5 +23,8 @@ bool session_take(struct hf_wire *w, uint64_t needed_ms, struct ticket *ticket);
 void session_return(struct hf_wire *w, const struct ticket *ticket, enum ticket_fate fate);
 /* Call it at the end of a write transaction. */
 void session_rest(struct hf_wire *w);
+/* Makes exit() close the sessions and stop the pool's thread. Call it once a socket exists, so that this happens before
+ * OpenSSL's own exit handler frees what the thread uses. */
+void session_prepare_exit(void);
 
 #endif

@@ -86,13 +86,13 @@ static bool read_nodes(const struct source *from, enum node_choice *out)
 }
 
 /* An empty name is an error, because it would select the root. The name appears in messages. */
-static bool read_name(const struct source *from, const char *name, const char *otherwise, const char **out)
+static bool read_name(const struct source *from, const char *name, const char *variable, const char **out)
 {
-    const char *text = look_up(from, name, otherwise);
+    const char *text = look_up(from, name, getenv(variable));
 
     *out = or_empty(text);
     if (text && !*text)
-        return FAIL(from->failure, HF_WIRE_MISCONFIGURED, "the parameter %s is empty", name);
+        return FAIL(from->failure, HF_WIRE_MISCONFIGURED, "%s or the parameter %s is empty", variable, name);
     return !strstr(*out, "password=") ||
            FAIL(from->failure, HF_WIRE_MISCONFIGURED, "the parameters %s and password must be separated by &", name);
 }
@@ -120,9 +120,9 @@ bool settings_read(struct settings *s, hf_wire_parameter_fn *parameter, void *da
 
     *s = (struct settings){.servers = v.servers ? v.servers : HF_REACH_SERVER_DEFAULT,
                            .password = or_empty(look_up(&from, "password", v.password))};
-    return read_tls(&v, &s->tls, f) && read_name(&from, "user", v.user, &s->user) &&
-           read_name(&from, "tenant", hf_reach_variable("HOLDFAST_SQLITE_TENANT"), &s->tenant) &&
-           read_timeout(&from, &s->timeout_ms) && read_level(&from, &s->level) && read_nodes(&from, &s->nodes);
+    return read_tls(&v, &s->tls, f) && read_name(&from, "user", "HOLDFAST_USER", &s->user) &&
+           read_name(&from, "tenant", "HOLDFAST_SQLITE_TENANT", &s->tenant) && read_timeout(&from, &s->timeout_ms) &&
+           read_level(&from, &s->level) && read_nodes(&from, &s->nodes);
 }
 
 void *settings_keep(size_t size, const char **const texts[])

@@ -79,6 +79,8 @@ const char *hf_wire_why(const struct hf_wire *w)
 
 static enum hf_wire_result finish(struct hf_wire *w, bool ok)
 {
+    if (w->socket)
+        session_prepare_exit();
     request_leave(w);
     return ok ? HF_WIRE_OK : w->failure.result;
 }

@@ -61,6 +61,12 @@ bool hf_reach_is_local(const char *server)
            hf_slice_eq(host, hf_slice_str("::1"));
 }
 
+bool hf_reach_may_try(const char *origin, const char *advertised)
+{
+    return advertised[0] != '/' && strlen(advertised) < HF_REACH_SERVER_SIZE && hf_reach_is_server(advertised) &&
+           (origin[0] == '/' || hf_reach_is_local(origin) || !hf_reach_is_local(advertised));
+}
+
 bool hf_reach_add_servers(char servers[][HF_REACH_SERVER_SIZE], uint32_t *n, const char *list, const char *origin,
                           char *why, size_t why_size)
 {

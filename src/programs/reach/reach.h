@@ -39,6 +39,9 @@ bool hf_reach_split_server(const char *server, char *host, size_t host_size, int
 bool hf_reach_is_server(const char *server);
 /* Whether the host has one of the usual spellings of the loopback address. */
 bool hf_reach_is_local(const char *server);
+/* Whether a client may try an address that the node at `origin` has advertised. The loopback address of another
+ * machine would lead to an unrelated program, which would receive the password. */
+bool hf_reach_may_try(const char *origin, const char *advertised);
 /* Appends the servers of a list with commas or blanks between them. On failure, `why` has an error about `origin`. */
 bool hf_reach_add_servers(char servers[][HF_REACH_SERVER_SIZE], uint32_t *n, const char *list, const char *origin,
                           char *why, size_t why_size);
