@@ -8,8 +8,8 @@ LOCK = "src/machine/coord/lock.c"
 # ---- HF.ONCE -------------------------------------------------------------------------------------------------
 
 defect("once-executes-again", "R24", "HF.ONCE executes again what has a reply",
-       (ONCE, "    } else if (hf_store_session_result(cx->store, once.session, once.seq, &kept)) {",
-        "    } else if (hf_store_session_result(cx->store, once.session, once.seq, &kept) &&\n"
+       (ONCE, "    } else if (hf_store_session_result(cx->store, once->session, once->seq, &kept)) {",
+        "    } else if (hf_store_session_result(cx->store, once->session, once->seq, &kept) &&\n"
         "               !$once-executes-again) {"),
        (ONCE, "        hf_store_session_keep(cx->store, once->session, &result);\n",
         "        struct hf_session_result had;\n"
@@ -19,10 +19,10 @@ defect("once-executes-again", "R24", "HF.ONCE executes again what has a reply",
        jepsen="--workload once --faults kill,pause")
 
 defect("once-executes-what-is-acknowledged", "R24", "HF.ONCE executes what is below the lowest number",
-       (ONCE, "    if (once.seq < session.lowest_seq) {",
-        "    if (once.seq < session.lowest_seq && $once-executes-what-is-acknowledged) {\n"
-        "        hf_apply_nested(cx, &command, out);\n"
-        "    } else if (once.seq < session.lowest_seq) {"),
+       (ONCE, "    if (once->seq < session.lowest_seq) {",
+        "    if (once->seq < session.lowest_seq && $once-executes-what-is-acknowledged) {\n"
+        "        return true;\n"
+        "    } else if (once->seq < session.lowest_seq) {"),
        case="schedules test_r24_a_numbered_write_has_one_answer",
        jepsen="--workload once --faults kill,pause")
 
@@ -38,9 +38,9 @@ defect("session-not-renewed", "R24", "a session is not renewed by its writes",
        case="schedules test_r24_a_session_lives_as_long_as_it_is_used")
 
 defect("session-outlives-its-end", "R24", "a session outlives its end",
-       (ONCE, "    if (!hf_store_session_get(cx->store, once.session, &session)) {\n",
-        "    session = (struct hf_session){.id = once.session, .ttl_ms = 1000, .lowest_seq = 1};\n"
-        "    if (!hf_store_session_get(cx->store, once.session, &session) && !$session-outlives-its-end) {\n"),
+       (ONCE, "    if (!hf_store_session_get(cx->store, once->session, &session)) {\n",
+        "    session = (struct hf_session){.id = once->session, .ttl_ms = 1000, .lowest_seq = 1};\n"
+        "    if (!hf_store_session_get(cx->store, once->session, &session) && !$session-outlives-its-end) {\n"),
        case="schedules test_r24_a_session_lives_as_long_as_it_is_used")
 
 # ---- transactions --------------------------------------------------------------------------------------------

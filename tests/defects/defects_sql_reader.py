@@ -5,8 +5,7 @@ READ = "src/shard/dispatch/read.c"
 READERS = "src/shard/tables/readers.c"
 
 defect("query-before-the-gate", "R130", "an SQL query is prepared without the read gate",
-       (READ, "    if (is_sql(d, req) && has_snapshot(req))\n",
-        "    if (is_sql(d, req) && (has_snapshot(req) || $query-before-the-gate))\n"),
+       (READ, ": has_snapshot(req))\n", ": has_snapshot(req) || $query-before-the-gate)\n"),
        case="schedules test_a_query_sees_a_table_that_its_node_has_not_received")
 
 defect("snapshot-before-apply", "R130", "an SQL query takes its snapshot before the entries of its gate are applied",
