@@ -95,7 +95,13 @@ static bool add_tenant_growth(void *data, const struct hf_command *row, const st
     return false;
 }
 
-/* Of SQL.PAGES, only COMMIT adds data. It disregards the writes in flight, which may wait for its lock (R703). */
+/* Such a request disregards the writes in flight, which may wait for the end of its transaction (R703). */
+static bool goes_first(const struct hf_dispatch_req *req)
+{
+    return req->turn.has_sql && hf_dispatch_holds_writer(req);
+}
+
+/* Of SQL.PAGES, only COMMIT adds data. */
 static bool is_pages(const struct hf_dispatch_req *req)
 {
     return (req->command->flags & HF_CMD_SQL) && hf_sql_is_pages(&req->args);
@@ -120,7 +126,7 @@ static __attribute__((noinline)) enum hf_admission admit_tenant(struct hf_dispat
     if (is_pages(req) && hf_sql_pages_kind_of(&req->args) != HF_SQL_PAGES_COMMIT)
         return ADMIT;
     evicts = t->limits.eviction != HF_POLICY_NOEVICTION;
-    if (!guard->admit(guard->data, t->realm, evicts, is_pages(req))) {
+    if (!guard->admit(guard->data, t->realm, evicts, goes_first(req))) {
         d->has_waiting_tenants = true;
         return ADMIT_LATER;
     }
@@ -140,12 +146,11 @@ enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_
     req->growing_bytes = 0;
     if (growth == HF_GROWTH_NONE)
         return req->context.carrier.realm != 0 ? admit_tenant(d, req) : ADMIT;
+    if (is_pages(req) && !has_commands(req))
+        return ADMIT;
     growing = d->growing;
-    if (is_pages(req)) {
-        if (!has_commands(req))
-            return ADMIT;
+    if (goes_first(req))
         growing.in_flight = 0;
-    }
     switch (d->admit(d->admit_data, growing)) {
     case HF_FULLNESS_ROOM:
         (void)hf_nested_find(req->command, &req->args, add_growth, &req->growing_bytes);
