@@ -13,9 +13,13 @@ static bool is_sql_run(const struct hf_command *command)
     return (command->flags & HF_CMD_SQL) != 0 && strcmp(command->name, HF_COMMAND_SQL_RUN) == 0;
 }
 
-static bool is_sql_pages(const struct hf_command *command)
+/* The SQLite extension may query the database and open its session while it has the lock. */
+static bool continues_transaction(const struct hf_command *command)
 {
-    return hf_has_prefix_str(hf_slice_str(command->name), "sql.pages|");
+    struct hf_slice name = hf_slice_str(command->name);
+
+    return is_sql_run(command) || hf_has_prefix_str(name, "sql.pages|") || hf_slice_is(name, "sql.query") ||
+           hf_has_prefix_str(name, "hf.session|");
 }
 
 /* Reports whether the client has the lock after this write of SQL.PAGES. */
@@ -49,7 +53,7 @@ static bool uses_data(const struct hf_net_conn *c, const struct hf_command *comm
     if (c->client.is_in_multi) /* a redirection has aborted the transaction */
         return command->special == HF_SPECIAL_EXEC && !c->is_redirected;
     /* Writes in flight may wait for the end of its transaction. */
-    if (c->has_sql_writer && (is_sql_run(command) || is_sql_pages(command)))
+    if (c->has_sql_writer && continues_transaction(command))
         return false;
     return (command->flags & (HF_CMD_READ | HF_CMD_WRITE)) != 0 || command->special == HF_SPECIAL_IMPORT;
 }
