@@ -227,6 +227,7 @@ def check_workers(c, conn, full):
     wait_for("the critical level", lambda: is_refused(conn, "HF.LEASE", "GRANT", 1))
     assert is_refused(conn, "HF.LOCK", "newer", 1000) and is_refused(conn, "EVAL", take, 0, "now")
     assert all(conn.call(*words) for words in renewals) and conn.call("LMOVE", "list", "taken", "LEFT", "LEFT") == b"d"
+    assert conn.call("HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, "DEL", "n") == 1
 
 
 def test_a_disk_fills_up():

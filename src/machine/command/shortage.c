@@ -48,12 +48,12 @@ static enum hf_need need_of(uint16_t op)
     case HF_OP_BLMOVE:
     case HF_OP_BRPOPLPUSH:
     case HF_OP_LEASE_ATTACH:
-    case HF_OP_LOCK: /* only apply can distinguish a renewal from a new lock */
+    case HF_OP_SESSION_OPEN: /* SQL.PAGES needs one to delete rows, and their number is limited */
+    case HF_OP_LOCK:         /* only apply can distinguish a renewal from a new lock */
         return HF_NEED_NONE;
     case HF_OP_XGROUP_CREATE:
     case HF_OP_XGROUP_CREATECONSUMER:
     case HF_OP_LEASE_GRANT:
-    case HF_OP_SESSION_OPEN:
     case HF_OP_SCRIPT_LOAD:
         return HF_NEED_LITTLE;
     case HF_OP_EVAL:

@@ -11,7 +11,7 @@
 /* In ascending order. Scripts depend on the need of each command, so it is part of the replicated semantics. */
 enum hf_need {
     HF_NEED_NONE,   /* it deletes, consumes, moves or renews */
-    HF_NEED_LITTLE, /* a worker needs it to start, such as a session: refused only when a disk is critical */
+    HF_NEED_LITTLE, /* a worker needs it to start, such as a lease: refused only when a disk is critical */
     HF_NEED_SCRIPT, /* it depends on the commands that the script calls */
     HF_NEED_DATA,
 };
