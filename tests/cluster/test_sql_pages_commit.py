@@ -10,6 +10,7 @@ import struct
 import restores
 import tenants
 from harness import Cluster, ReplyError, only_in_full, run_tests, wait_for
+from hrana_wire import Stream, execute
 from replies import checked_pipeline, error_of, login, outcome, pipeline, rows
 from shards import Sharded
 from sql_pages import PAGE_BYTES, Pages, differences, file_of, from_image, to_image
@@ -183,15 +184,65 @@ def test_permissions_and_pauses():
         assert (count(node), node.call("GET", "own")) == (2, b"1")
 
 
-def commit_before_others(leader, w, words, connect):
-    """R703: the estimated growth of the waiting writes exceeds the room that is left."""
+def queue_writes(leader, connect):
+    """R703: the estimated growth of the waiting writes exceeds the room that is left. Returns their connections."""
     *lockers, other = [connect() for _ in range(41)]
     for conn in lockers:
         conn.send("SQL.PAGES", "LOCK", "default", bytes(24), HOUR, 0)
     wait_queue(leader, len(lockers))
     other.raw(other.encode("SQL.EXEC", "DELETE FROM t WHERE 0") * 100)
     wait_for("waiting statements", lambda: leader.counter("sql_write_queue") > len(lockers))
-    return w.conn.call(*words)
+    return [*lockers, other]
+
+
+def commit_before_others(leader, w, words, connect):
+    others = queue_writes(leader, connect)
+    reply = w.conn.call(*words)
+    assert others[0].read()[0] == 0
+    return reply
+
+
+def test_a_transaction_of_libsql_also_commits_before_others():
+    with Cluster(1, PATIENT).with_sql() as c:
+        node = c.settle()
+        node.call("SQL.EXEC", "CREATE TABLE t(v)")
+        stream = Stream(node)
+        stream.call(execute("BEGIN IMMEDIATE"), execute(INSERT))
+        node.call("CONFIG", "SET", "maxmemory", 10)
+        others = queue_writes(node, node.conn)
+        stream.sql("COMMIT")
+        assert others[0].read()[0] == 0 and count(node) == 1
+
+
+def test_a_user_with_many_locks_leaves_some_for_others():
+    with Cluster(1, PATIENT) as c:
+        node = c.settle()
+        w, names = with_table(node.conn()), [f"d{i}" for i in range(1030)]
+        checked_pipeline(w.conn, [("SQL.DATABASE", "CREATE", name) for name in names])
+        greedy = login(w.conn, node, "greedy", "+@all", "~*")
+        begun = checked_pipeline(greedy, [("SQL.PAGES", "BEGIN", name) for name in names])
+        replies = pipeline(greedy, *(("SQL.PAGES", "LOCK", name, b[0], 0) for name, b in zip(names, begun)))
+        assert [str(reply).split()[0] for reply in replies] == ["[1,"] * 1024 + ["OVERLOADED"] * 6
+        w.run(INSERT)
+        greedy.close()
+        wait_for("the end of the locks", lambda: node.counter("sql_write_transactions") == 0)
+
+
+def test_the_holder_commits_before_its_node_is_removed():
+    with Cluster(3, PATIENT) as c:
+        c.prevent_elections()
+        leader, old = c.leader(), c.followers()[0]
+        w, blocked, operator = with_table(old.conn()), old.conn(), leader.conn()
+        words = w.prepare(INSERT)
+        blocked.send("BLPOP", "q", 0)
+        wait_for("the client to block", lambda: old.info("clients")["blocked_clients"] == "1")
+        operator.send("HF.MEMBER", "REMOVE", old.number)
+        assert blocked.read() is None  # the commands of other clients no longer start
+        assert count(w.conn) == 0 and w.conn.call("HF.SESSION", "LIST") == [w.session]
+        w.conn.call(*words[:8], w.conn.call("HF.SESSION", "OPEN"), 1, 0)
+        assert not isinstance(operator.read(), ReplyError) and count(leader) == 1
+        old.wait_end()
+        c.forget(old)
 
 
 def test_limits_on_space_and_memory():
@@ -201,13 +252,18 @@ def test_limits_on_space_and_memory():
         with_table(node.conn(), "small").fails("SQLITE_FULL", GROW)
         w = with_table(node.conn())
         w.run(GROW, "SET key a")
+        node.call("CONFIG", "SET", "sql-max-bytes", "500kb")
+        wait_for("the limit", lambda: "sql-max-bytes" in str(outcome(node, "SQL.EXEC", GROW)))
+        assert "sql-max-bytes" in error_of(w.conn, *w.fails("", GROW))
+        node.call("CONFIG", "SET", "sql-max-bytes", 0)
 
         node.call("CONFIG", "SET", "maxmemory", 1)
         wait_for("the limit", lambda: outcome(node, "SET", "key", 1).startswith("OOM"))
+        w = Writer(node.conn())
         w.fails("OOM", INSERT, "SET key b")
         w.run(INSERT, "DEL key")
 
-        node.call("CONFIG", "SET", "maxmemory", 1000)
+        node.call("CONFIG", "SET", "maxmemory", 10)
         words = w.prepare("", "INCR n")
         reply = commit_before_others(node, w, words, node.conn)
 
@@ -238,8 +294,10 @@ def test_tenants_in_another_shard():
         assert [conn.call("GET", "n") for conn in (w.conn, neighbor.conn, node)] == [b"1", b"7", None]
         w.run(GROW)
         w.fails("NOSPACE", GROW)
-        w.run("DELETE FROM t")
-        node.call("HF.TENANT", "LIMIT", name, "EVICTION", "allkeys-lru")
+        node.call("HF.TENANT", "LIMIT", name, "MAX-BYTES", "100kb")
+        assert outcome(w.conn, "SET", "key", 1).startswith(("OOM", "NOSPACE"))
+        Writer(tenants.login(node, name)).run("DELETE FROM t")
+        node.call("HF.TENANT", "LIMIT", name, "MAX-BYTES", "500kb", "EVICTION", "allkeys-lru")
         commit_before_others(child, w, w.prepare(INSERT), lambda: tenants.login(child, name))
 
         assert w.lock(w.begin().version)[0]

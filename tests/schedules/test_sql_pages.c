@@ -196,6 +196,57 @@ START_TEST(test_pages_locks_and_statements_are_served_in_order)
 }
 END_TEST
 
+static void use_other_user(struct sim *s, unsigned client)
+{
+    ck_assert_str_eq(story_ask(s, ADMIN, "ACL SETUSER u on nopass allkeys +@all"), "OK");
+    s->clients[client].user = "u";
+}
+
+START_TEST(test_pages_users_take_turns)
+{
+    struct node *l;
+    struct sim *s = pages_story(5711, &l);
+    struct version v = lock(s, 0);
+    struct reply same, other;
+
+    use_other_user(s, 2);
+    send_lock(s, 1, v, "60000", &same);
+    story_run(s, 50);
+    send_lock(s, 2, v, "60000", &other);
+    story_run(s, 50);
+    story_connect(s, 0, l);
+    expect(s, &other, "current");
+    ck_assert(!same.a.is_done);
+    story_connect(s, 2, l);
+    expect(s, &same, "current");
+    end_with(s, l, "0", "0");
+}
+END_TEST
+
+/* R701. The second COMMIT ends the transaction while the first one waits. */
+START_TEST(test_pages_an_ended_transaction_does_not_continue_under_a_lock)
+{
+    struct node *l;
+    struct sim *s = pages_story(5712, &l);
+    struct version v = expect_commit(s, 0, (struct commit){.version = lock(s, 0), .seq = 1}, "committed");
+    struct story_answer first, second;
+    struct reply other;
+
+    use_other_user(s, 1);
+    ck_assert_str_eq(sql_ask(s, 0, "BEGIN|INSERT INTO t VALUES (1, 1)"), "OK");
+    send_lock(s, 1, v, "60000", &other);
+    story_run(s, 50);
+    sql_send(s, 0, "COMMIT", &first);
+    sql_send(s, 0, "COMMIT", &second);
+    expect(s, &other, "current");
+    story_run(s, 50);
+    expect_commit(s, 1, (struct commit){.version = v, .seq = 2}, "committed");
+    story_await(s, &second, 1000);
+    story_assert_begins(first.text, "TRANSACTION_");
+    end_with(s, l, "2", "2");
+}
+END_TEST
+
 /* R697 */
 START_TEST(test_pages_a_lock_does_not_reveal_a_commit_that_is_lost)
 {
@@ -331,6 +382,23 @@ START_TEST(test_pages_a_repetition_waits_for_a_slow_attempt)
 }
 END_TEST
 
+START_TEST(test_pages_a_commit_outlasts_its_connection)
+{
+    struct node *l;
+    struct sim *s = pages_story(5714, &l);
+    struct commit c = {.version = lock(s, 0), .seq = 1, .n_parts = 1};
+    struct reply first;
+
+    expect_write(s, 0, "OK");
+    story_hang(s, l, "hf-sql", 1000);
+    send_commit(s, 0, c, &first);
+    story_run(s, 5);
+    story_connect(s, 0, l);
+    expect_commit(s, 0, c, "committed");
+    end_with(s, l, "1", "257");
+}
+END_TEST
+
 /* The leader crashes after a growing number of events, until the commit is answered first. */
 START_TEST(test_pages_a_commit_happens_once_wherever_the_leader_fails)
 {
@@ -430,12 +498,15 @@ TCase *sql_pages_cases(void)
 
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_pages_locks_and_statements_are_served_in_order);
+    tcase_add_test(tc, test_pages_users_take_turns);
+    tcase_add_test(tc, test_pages_an_ended_transaction_does_not_continue_under_a_lock);
     tcase_add_test(tc, test_pages_a_lock_does_not_reveal_a_commit_that_is_lost);
     tcase_add_test(tc, test_pages_a_deposed_leader_does_not_offer_an_older_version);
     tcase_add_test(tc, test_pages_a_lock_has_the_time_limits_of_a_transaction);
     tcase_add_test(tc, test_pages_parts_end_with_their_lock);
     tcase_add_loop_test(tc, test_pages_a_delayed_attempt_does_not_follow_its_refusal, 0, 2);
     tcase_add_loop_test(tc, test_pages_a_repetition_waits_for_a_slow_attempt, 0, 2);
+    tcase_add_test(tc, test_pages_a_commit_outlasts_its_connection);
     tcase_add_loop_test(tc, test_pages_a_commit_happens_once_wherever_the_leader_fails, 0, 3);
     tcase_add_test(tc, test_pages_an_outcome_outlasts_its_database_but_not_its_session);
     tcase_add_test(tc, test_pages_commits_happen_once_across_a_split);
