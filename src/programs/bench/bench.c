@@ -177,7 +177,7 @@ static bool is_possible(const struct options *o)
 
     if ((o->n_words > 0) + (o->list != NULL) + (o->mix != NULL) > 1)
         why = "-t, --mix and a command are mutually exclusive";
-    else if (o->versus && !hf_tool_split_server(o->versus, host, sizeof host, &port))
+    else if (o->versus && !hf_reach_split_server(o->versus, host, sizeof host, &port))
         why = "--versus must be HOST:PORT";
     else if (o->plan.is_showing_seconds && o->plan.style == HF_TOOL_CSV)
         why = "--interval does not support CSV: use --json";

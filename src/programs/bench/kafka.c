@@ -187,7 +187,7 @@ bool hf_bench_kafka_open(struct hf_bench_kafka *k, const struct hf_tool *tool, c
     int port, error;
 
     *k = (struct hf_bench_kafka){.fd = -1};
-    if (!hf_tool_split_server(address, host, sizeof host, &port))
+    if (!hf_reach_split_server(address, host, sizeof host, &port))
         return hf_bench_kafka_fail(k, "'%s' is not HOST:PORT", address);
     snprintf(service, sizeof service, "%d", port);
     error = getaddrinfo(host, service, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);

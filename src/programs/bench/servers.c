@@ -26,7 +26,7 @@ static void add_server(struct hf_bench_servers *servers, const redisContext *lin
         memcpy(&s->address, found->ai_addr, found->ai_addrlen);
         s->size = found->ai_addrlen;
         freeaddrinfo(found);
-        hf_tool_split_server(server, s->host, sizeof s->host, &(int){0});
+        hf_reach_split_server(server, s->host, sizeof s->host, &(int){0});
     }
     snprintf(s->name, sizeof s->name, "%s", server);
     servers->n++;

@@ -431,7 +431,7 @@ static bool check_options(struct recovery *r)
         return hf_tool_fail(false, "restoring a shard needs --shard, --from, --dir, --name and --peer-address");
     if (!hf_member_name_is_good(hf_slice_str(plan->name)))
         return hf_tool_fail(false, "--name takes 1 to %u letters, digits, '.', '_' and '-'", HF_MEMBER_NAME_BYTES);
-    if (!hf_tool_split_server(plan->address, host, sizeof host, &port) || !hf_address_is_dialable(plan->address) ||
+    if (!hf_reach_split_server(plan->address, host, sizeof host, &port) || !hf_address_is_dialable(plan->address) ||
         strpbrk(plan->address, ", "))
         return hf_tool_fail(false, "--peer-address must be a HOST:PORT that other nodes can connect to");
     if (!is_archive(from->archive) &&

@@ -507,7 +507,7 @@ static int restore_archive(struct hf_restore_plan plan)
     int code, port;
 
     /* Otherwise this is reported only after the replay. */
-    if (!hf_tool_split_server(plan.address, host, sizeof host, &port) || !hf_address_is_dialable(plan.address))
+    if (!hf_reach_split_server(plan.address, host, sizeof host, &port) || !hf_address_is_dialable(plan.address))
         return hf_tool_fail(HF_TOOL_USAGE, "--peer-address must be a HOST:PORT that other nodes can connect to");
     code = hf_source_open(NULL, &plan.in.from, &source);
     if (code == HF_TOOL_OK)

@@ -95,7 +95,7 @@ static bool is_reachable(const char *address, uint32_t n_ports)
     char host[HF_TOOL_SERVER_SIZE];
     int port;
 
-    return hf_tool_split_server(address, host, sizeof host, &port) && hf_address_is_dialable(address) &&
+    return hf_reach_split_server(address, host, sizeof host, &port) && hf_address_is_dialable(address) &&
            !strpbrk(address, ", ") && (uint32_t)port + n_ports - 1 <= UINT16_MAX;
 }
 

@@ -5,10 +5,10 @@
  * keeps its turn, and is known to write when SQLite tries again (R721). */
 #include "extension/file_state.h"
 
+#include "extension/client.h"
 #include "extension/commands.h"
 
 #include <strings.h>
-#include <time.h>
 #include <unistd.h>
 
 #define STATEMENTS_MAX  2048   /* a longer search would cost more than the round trip that it saves */
@@ -23,21 +23,13 @@ static _Thread_local struct {
     uint64_t skip_before_us; /* the next sleep would waste a turn */
 } sleeps;
 
-static uint64_t now_us(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
 bool file_takes_sleep(int microseconds)
 {
     uint64_t skip_before_us = sleeps.skip_before_us;
 
     sleeps.skip_before_us = 0;
     if (sleeps.wanted_us == NULL)
-        return skip_before_us != 0 && now_us() < skip_before_us;
+        return skip_before_us != 0 && client_now_us() < skip_before_us;
     *sleeps.wanted_us = microseconds > 0 ? (uint32_t)microseconds : 0;
     sleeps.wanted_us = NULL;
     return true;
@@ -172,7 +164,7 @@ static int prepare_retry(struct file *f)
     (void)find_writing_statement(f, &s);
     f->retried = s;
     f->expects_retry = true;
-    sleeps.skip_before_us = now_us() + RETRY_US;
+    sleeps.skip_before_us = client_now_us() + RETRY_US;
     return SQLITE_BUSY;
 }
 

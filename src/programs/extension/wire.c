@@ -125,6 +125,13 @@ static void end_write(struct hf_wire *w, bool may_have_lock)
     schedule(w, PIN_MS);
 }
 
+static void end_transaction(struct hf_wire *w)
+{
+    if (w->has_lock)
+        end_write(w, true);
+    w->has_snapshot = false;
+}
+
 /* ---- reading ------------------------------------------------------------------------------------------- */
 
 static enum hf_wire_result begin(struct hf_wire *w, const struct hf_wire_version *known, struct level level,
@@ -134,9 +141,7 @@ static enum hf_wire_result begin(struct hf_wire *w, const struct hf_wire_version
                         .level = level};
 
     request_enter(w);
-    if (w->has_lock)
-        end_write(w, true);
-    w->has_snapshot = false;
+    end_transaction(w);
     if (!request_run(w, &r) || !(decode_snapshot(w->reply.answer, 0, &w->room, out) || reject(w)))
         return finish(w, false);
     hold(w, &out->version);
@@ -197,9 +202,7 @@ enum hf_wire_result hf_wire_read(struct hf_wire *w, const struct hf_wire_version
 void hf_wire_end(struct hf_wire *w)
 {
     request_enter(w);
-    if (w->has_lock)
-        end_write(w, true);
-    w->has_snapshot = false;
+    end_transaction(w);
     request_leave(w);
     if (w->reply.input.cap > CHANNEL_KEPT_BYTES) {
         received_free(&w->reply);
@@ -272,9 +275,7 @@ enum hf_wire_result hf_wire_begin_locked(struct hf_wire *w, const struct hf_wire
     struct request r = {.begin = WORDS(PAGES(w, "BEGIN"), VERSION(known))};
 
     request_enter(w);
-    if (w->has_lock)
-        end_write(w, true);
-    w->has_snapshot = false;
+    end_transaction(w);
     w->has_lock = session_take(w, w->timeout_ms, NULL) && wait_for_writer(w, r, known, SERVER_KEEP_MS, out);
     if (w->has_lock)
         hold(w, &out->version);

@@ -53,7 +53,7 @@ static bool are_servers(const char *list)
 
         snprintf(server, sizeof server, "%.*s", (int)n, list);
         if (strpbrk(server, " /?#") ||
-            (strchr(server, ':') && server[n - 1] != ']' && !hf_tool_split_server(server, host, sizeof host, &port)))
+            (strchr(server, ':') && server[n - 1] != ']' && !hf_reach_split_server(server, host, sizeof host, &port)))
             return false;
         if (list[n] == 0)
             return true;

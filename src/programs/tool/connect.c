@@ -120,7 +120,7 @@ redisContext *hf_tool_connect_root(const struct hf_tool *tool, const char *serve
 
     if (is_unix) {
         link = connect_to_socket(server, limit, reason, sizeof reason);
-    } else if (hf_tool_split_server(server, host, sizeof host, &port)) {
+    } else if (hf_reach_split_server(server, host, sizeof host, &port)) {
         link = connect_to_any(host, port, limit, reason, sizeof reason);
     } else {
         snprintf(why, why_size, "%s is not HOST:PORT", server);

@@ -1,6 +1,7 @@
 /* neighbour.c: failover for a local `holdfast dev` cluster. If no server is given, the tool connects to the first node.
  * If that node is down, it uses a node on one of the following ports, but only if that node lists the first one as a
  * member. A command therefore never reaches an unintended cluster. */
+#include "base/address.h"
 #include "reach/reach.h"
 #include "tool/tenants.h"
 #include "tool/tools.h"
@@ -15,11 +16,7 @@
 
 static bool is_default_node(const char *address)
 {
-    char host[HF_TOOL_SERVER_SIZE];
-    int port;
-
-    return hf_tool_split_server(address, host, sizeof host, &port) && port == PORT_DEFAULT &&
-           hf_reach_is_local(address);
+    return hf_address_port(address) == PORT_DEFAULT && hf_reach_is_local(address);
 }
 
 static bool has_default_member(const redisReply *list)

@@ -38,11 +38,6 @@ const char hf_tool_options_help[] =
     "      --json                  print JSON\n"
     "      --help                  print this help, as does -h alone\n";
 
-bool hf_tool_split_server(const char *server, char *host, size_t host_size, int *port)
-{
-    return hf_reach_split_server(server, host, host_size, port);
-}
-
 static bool add_servers(struct hf_tool *tool, const char *list, const char *origin)
 {
     char why[HF_WHY_BYTES];

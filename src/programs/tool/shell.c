@@ -53,7 +53,7 @@ static void change_server(struct hf_cli *cli, const struct hf_cli_words *w)
         snprintf(server, sizeof server, "%.260s", w->at[1]);
     else
         snprintf(server, sizeof server, strchr(w->at[1], ':') ? "[%.250s]:%.6s" : "%.250s:%.6s", w->at[1], w->at[2]);
-    if (w->n > 3 || (server[0] != '/' && !hf_tool_split_server(server, host, sizeof host, &port))) {
+    if (w->n > 3 || (server[0] != '/' && !hf_reach_split_server(server, host, sizeof host, &port))) {
         hf_tool_error("connect takes HOST PORT");
         return;
     }

@@ -141,8 +141,6 @@ void hf_tool_use_local_node(struct hf_tool *tool);
 bool hf_tool_has_local_credentials(const struct hf_tool *tool);
 /* Makes `server` the only server and drops the credentials of the local node. */
 void hf_tool_change_server(struct hf_tool *tool, const char *server);
-/* Splits "HOST:PORT". Returns false if the host is empty or too long, or the port is not in 1 to 65535. */
-bool hf_tool_split_server(const char *server, char *host, size_t host_size, int *port);
 
 /* Loads the login and the TLS settings from the environment. */
 void hf_tool_read_variables(struct hf_tool *tool);
