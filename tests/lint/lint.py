@@ -116,12 +116,12 @@ LAYERS = {
     },
     "programs": {
         "reach": "",
-        "extension": "reach",
+        "extension": "dialect pipeline reach",
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
                   "members notify object records redis replica script store supervisor trace ui uv acl load tenant",
-        "tool": "acl command config local reach resp store tls uv",
+        "tool": "acl command config dialect local reach resp store tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
                   "records acl coord pipeline placement script sql store tenant topic transaction types uv",
         "shell": "tool inspect pipeline",
@@ -159,11 +159,11 @@ PUBLIC = {
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_grants realm_pages "
-             "realm_garbage "
+             "page_history realm_garbage "
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote",
     "dialect": "computed dialect missing",
-    "engine": "btree schema",
+    "engine": "btree patch schema",
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
@@ -182,7 +182,7 @@ PUBLIC = {
              "visit",
     "group": "beat ops visit",
     "transaction": "ops shards",
-    "sql": "once ops realm triggers",
+    "sql": "once ops pages realm triggers",
     "common": "absent peek realms",
     "apply": "current halt limit outline point replay rewrite",
 
