@@ -119,16 +119,18 @@ void page_discard(struct hf_pages *p, struct page *page)
         page_enter_clean(p, page);
 }
 
-/* `newest` is the newest snapshot of any file that precedes the replacement of this version, or NULL. */
-static void keep_for(struct hf_pages *p, struct snapshot *newest, struct page *page)
+/* `newest` is the newest snapshot of any file that precedes the replacement of this version, or NULL. Returns the
+ * snapshot at which the search for another version of the same file can begin. */
+static struct snapshot *keep_for(struct hf_pages *p, struct snapshot *newest, struct page *page)
 {
     for (; newest && newest->shown.index >= page->version; newest = HF_LIST_PREV(struct snapshot, newest, in_snapshots))
         if (newest->shown.file == page->id >> 32 || newest->shown.file == PAGE_FILE_CATALOG) {
             page_list_append(&newest->kept, page);
             p->n_kept++;
-            return;
+            return newest;
         }
     page_discard(p, page);
+    return newest;
 }
 
 /* Returns false if the version must be kept, because the file of a snapshot is not known yet. */
@@ -148,7 +150,7 @@ void page_retire(struct hf_pages *p, struct page *page, bool was_free)
     if (was_free && p->n_kept * sizeof(struct page) >= p->memory_max / PAGES_KEPT_SHARE / 2 && drop_version(p, page))
         page_discard(p, page);
     else
-        keep_for(p, HF_LIST_LAST(struct snapshot, &p->snapshots, in_snapshots), page);
+        (void)keep_for(p, HF_LIST_LAST(struct snapshot, &p->snapshots, in_snapshots), page);
 }
 
 void pages_trim(struct hf_pages *p)
@@ -194,12 +196,17 @@ void pages_outdate(struct hf_pages *p, uint32_t file)
 /* Passes each kept version to the newest snapshot from `newest` on that sees it. */
 static void pass_kept(struct hf_pages *p, struct snapshot *snap, struct snapshot *newest)
 {
+    struct snapshot *next = newest; /* for the file of `snap`; thousands of snapshots may belong to others */
+
     p->n_kept -= snap->kept.n;
     for (uint32_t n = snap->kept.n; n != 0; n--) {
         struct page *page = page_list_first(&snap->kept);
 
         page_list_remove(&snap->kept, page);
-        keep_for(p, newest, page);
+        if (page->id >> 32 == snap->shown.file)
+            next = keep_for(p, next, page);
+        else
+            (void)keep_for(p, newest, page);
     }
 }
 
@@ -593,6 +600,8 @@ const char *hf_pages_strerror(int err)
         return "the snapshot is too old: the pages that have changed since it began exceed their share of state-memory";
     if (err == HF_E_CANCELED)
         return "the state of this node was closed or replaced during the read; try again";
+    if (err == HF_E_INVALID)
+        return "the changed pages are invalid, or repeat the checksum of an earlier version";
     if (err == HF_E_CORRUPT)
         return "the state database is damaged";
     return err == HF_E_NOMEM ? "out of memory" : "cannot read the state database";
