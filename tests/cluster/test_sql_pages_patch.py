@@ -5,6 +5,7 @@ import http.client
 import os
 import struct
 
+import tenants
 from extension import Program, uri
 from harness import Cluster, ReplyError, at, only_in_full, run_tests, tool, wait_for
 from hrana_wire import Stream
@@ -30,9 +31,9 @@ def size(node, database="default"):
     return size_of(Pages(node, database).begin().version)
 
 
-def make_endless(node, roots):
+def make_endless(conn, roots):
     """Commits tables of which each interior page has one page as all of its 201 children."""
-    client = Pages(node.conn())
+    client = Pages(conn)
     version = client.begin().version
     before = client.read_all(version)
     pages = list(before)
@@ -43,7 +44,7 @@ def make_endless(node, roots):
         pages[root - 1] = header.ljust(start, b"\0") + struct.pack(">IB", len(pages), 100) * 200
     pages[0] = pages[0][:28] + struct.pack(">I", len(pages)) + pages[0][32:]
     assert client.lock(version)[0]
-    client.commit(version, len(pages), differences(before, pages), node.call("HF.SESSION", "OPEN"), 1)
+    client.commit(version, len(pages), differences(before, pages), conn.call("HF.SESSION", "OPEN"), 1)
     client.conn.close()
 
 
@@ -54,7 +55,7 @@ def test_a_malformed_database_affects_nothing_else():
         for sql in ("CREATE TABLE t(v UNIQUE)", "INSERT INTO t VALUES (0)" + "".join(f", ({i})" for i in range(1, 90)), "ANALYZE"):
             node.call("SQL.EXEC", sql)
         succeed("export", *at(node), "--sqlite", sound)
-        make_endless(node, [2])
+        make_endless(node.conn(), [2])
 
         try:
             raise AssertionError(Stream(node).fetch("/dump"))
@@ -64,7 +65,7 @@ def test_a_malformed_database_affects_nothing_else():
         assert code != 0 and "table t: damaged" in out, out
         succeed("export", *at(node), "--sqlite", broken)
         succeed("database", "create", "copy", "--from", "default", *at(node))
-        make_endless(node, [4])  # sqlite_stat1
+        make_endless(node.conn(), [4])  # sqlite_stat1
         succeed("backup", *at(node), "--out", backup)
         succeed("backup", "verify", backup)
         succeed("sql", backup, "SELECT 1")
@@ -77,6 +78,28 @@ def test_a_malformed_database_affects_nothing_else():
         node.call("CONFIG", "SET", "sql-statement-timeout", 30000)
         assert node.call("SQL.QUERY", query)[3] == [[sum(range(90))]]
         cluster.same_digest()
+
+
+def test_a_malformed_database_is_copied_whole_but_not_by_rows():
+    with Cluster(1) as cluster:
+        node = cluster.leader()
+        export, backup = (os.path.join(cluster.dir, name) for name in ("export.zst", "backup.zst"))
+        tenants.create(node, "broken")
+        for conn in node.conn(), tenants.login(node, "broken"):
+            conn.call("SQL.EXEC", "CREATE TABLE t AS SELECT 1 AS v")
+            make_endless(conn, [2])
+        succeed("tenant", "export", "broken", "--out", export, *at(node))
+        succeed("backup", "verify", export)
+        tenants.create(node, "copy")
+        succeed("tenant", "import", "copy", export, "--yes", *at(node))
+        broken, copy = (Pages(tenants.login(node, name)) for name in ("broken", "copy"))
+        assert broken.read_all(broken.begin().version)[1:] == copy.read_all(copy.begin().version)[1:]
+        succeed("check", "--node", f"127.0.0.1:{node.port}", *at(node))
+
+        succeed("backup", *at(node), "--out", backup)
+        node.call("SQL.EXEC", "ALTER TABLE t RENAME TO former")
+        code, _, errors = tool("import", backup, "--table", "t", *at(node))
+        assert code != 0 and "malformed" in errors, errors
 
 
 def test_a_rebuild_gives_notice_of_a_lost_trigger():

@@ -11,6 +11,7 @@ import resource
 import sqlite3
 import threading
 
+import restores
 import tenants
 from clusters import Audited
 from harness import HOLDFASTD, SUITE, Cluster, Conn, at, only_in_full, run_tests, tool, wait_for
@@ -463,6 +464,21 @@ def test_a_transaction_continues_on_other_nodes():
         assert db.client(lagging).read_all(version) == db.client(other).read_all(version) == pages
         db.run(REWRITE)
         assert is_gone(db.client(other), version)
+
+
+def test_a_restored_cluster_has_no_version_of_the_lost_history():
+    with Cluster(1, PATIENT) as c:
+        db = Database(c.settle(), "shop", 3)
+        saved, pages, go_back = db.client().begin().version, db.export(), restores.backup(c)
+        db.run(TOUCH)
+        lost = db.client().begin().version
+        go_back()
+        db.node = c.leader()
+        assert db.client().begin(lost)[:2] == (saved, None)
+        for _ in range(2):  # the first has the counters of the lost version
+            db.run(TOUCH)
+            assert db.client().begin(lost).changed is None and is_gone(db.client(), lost)
+            assert db.client().read_all(saved) == pages
 
 
 def test_a_small_node_reads_from_its_disk_and_stops_during_scans():
