@@ -19,9 +19,12 @@
 /* The engine's own work lasts beyond a request, so it is not canceled before this time, which it has in addition to
  * that of a statement. */
 #define WORK_GRACE_MS 1000u
-/* A check or rebuild of indexes has this time in addition to that of a statement. */
-#define SCAN_MS        60000u
-#define SCAN_MS_A_PAGE 20u
+/* A check or rebuild of indexes has this time in addition to that of a statement. In a large database, each of
+ * the hundreds of entries in a page can need a read from the disk. */
+#define SCAN_MS                60000u
+#define SCAN_MS_A_PAGE         20u
+#define SCAN_CACHED_PAGES      16384u
+#define SCAN_MS_A_FURTHER_PAGE 4000u
 
 /* With secure_delete, which is on in Debian's build, DROP TABLE would put all of the table's pages into the log. */
 #define SETTINGS        "PRAGMA secure_delete=OFF; PRAGMA temp_store=FILE; PRAGMA threads=0;"
@@ -60,8 +63,10 @@ bool connection_must_end_work(struct hf_engine *e)
 uint64_t connection_scan_deadline(const struct hf_engine *e)
 {
     uint64_t now_ms = e->config.monotonic_ms != NULL ? e->config.monotonic_ms(e->config.data) : 0;
+    uint64_t n_pages = overlay_size(&e->overlay), n_cached = n_pages < SCAN_CACHED_PAGES ? n_pages : SCAN_CACHED_PAGES;
 
-    return now_ms + e->caller.limits.statement_ms + SCAN_MS + (uint64_t)overlay_size(&e->overlay) * SCAN_MS_A_PAGE;
+    return now_ms + e->caller.limits.statement_ms + SCAN_MS + n_cached * SCAN_MS_A_PAGE +
+           (n_pages - n_cached) * SCAN_MS_A_FURTHER_PAGE;
 }
 
 bool connection_is_overdue(void *engine)
@@ -212,7 +217,8 @@ static int open_connection(struct hf_engine *e)
     int rc = sqlite3_open_v2("holdfast", &e->db, mode | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE, e->vfs.name);
 
     if (rc == SQLITE_OK)
-        rc = sqlite3_exec(e->db, "PRAGMA page_size=4096; PRAGMA foreign_keys=ON", NULL, NULL, NULL);
+        rc = sqlite3_exec(e->db, "PRAGMA page_size=4096; PRAGMA foreign_keys=ON; PRAGMA cell_size_check=ON", NULL, NULL,
+                          NULL);
     if (rc == SQLITE_OK)
         rc = sqlite3_file_control(e->db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserve);
     if (rc == SQLITE_OK && (e->guard = hf_guard_open(e->db)) == NULL)
@@ -267,6 +273,8 @@ static int parse_within_limits(struct hf_engine *e)
     guard_memory_begin(&memory, limit > least ? limit : least);
     if (!preempt_run(parse_schema, &parsing, connection_is_overdue, e))
         connection_abandon(e);
+    else /* SQLite ignores malformed pages of the statistics, and would not check them again (R747) */
+        (void)sqlite3_db_release_memory(e->db);
     (void)hf_guard_suspend();
     e->work_began_ms = 0;
     return parsing.rc;
@@ -510,6 +518,8 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
     hf_summary_clear(&e->taken_summary);
     hf_summary_move(&e->taken_summary, &e->committed_summary);
     out->summary = hf_buf_slice(&e->taken_summary.bytes);
+    if (e->patch.is_untaken || e->caller.is_nested || out->commands.len != 0)
+        overlay_note_conditional(&e->overlay, out);
     if (e->patch.is_untaken)
         patch_take(e, out);
     if (out->changes_schema) {

@@ -596,6 +596,46 @@ static int take_reused(struct overlay *o, struct comparison *c)
     return 0;
 }
 
+struct conditional {
+    uint64_t change;
+    struct hf_pages_sum before;
+};
+
+static struct conditional conditional_at(const struct overlay *o, size_t at)
+{
+    struct conditional c;
+
+    memcpy(&c, o->conditionals.data + at, sizeof c);
+    return c;
+}
+
+/* Returns the bytes of those up to this change. */
+static size_t conditionals_up_to(const struct overlay *o, uint64_t change)
+{
+    size_t at = 0;
+
+    while (at < o->conditionals.len && conditional_at(o, at).change <= change)
+        at += sizeof(struct conditional);
+    return at;
+}
+
+void overlay_note_conditional(struct overlay *o, const struct hf_engine_change *change)
+{
+    struct conditional c = {change->number, change->pages.before};
+
+    hf_buf_put(&o->conditionals, &c, sizeof c);
+}
+
+/* Each commit increments the change counter, so only pages that were chosen for their hash repeat a sum. */
+static bool repeats_sum(const struct overlay *o, const struct hf_pages_change *change)
+{
+    for (size_t at = 0; at < o->conditionals.len; at += sizeof(struct conditional))
+        if (hf_pages_sum_eq(change->after.sum, conditional_at(o, at).before))
+            return true;
+    return hf_pages_sum_eq(change->after.sum, change->before) ||
+           hf_pages_sum_eq(change->after.sum, o->source.state.sum);
+}
+
 int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs, struct hf_engine_change *change)
 {
     struct comparison c = comparison_of(o, o->layers, may_send_ahead);
@@ -608,6 +648,8 @@ int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs, s
     forget_free_leaves(o);
     if (err != 0)
         return err;
+    if (diffs->len != 0 && repeats_sum(o, &c.change.pages))
+        return HF_E_INVALID;
     c.change.number = ++o->number;
     c.change.pages.diffs = hf_buf_slice(diffs);
     *change = c.change;
@@ -642,6 +684,11 @@ void overlay_rewind(struct overlay *o, uint64_t number)
     forget_free_leaves(o);
     while (o->layers != NULL && o->layers->change > number)
         o->layers = drop_layer(o, o->layers);
+    o->conditionals.len = conditionals_up_to(o, number);
+    if (number == 0) {
+        hf_buf_free(&o->conditionals);
+        o->has_first = false;
+    }
 }
 
 void overlay_use(struct overlay *o, const struct hf_engine_source *source, uint64_t applied)
@@ -651,6 +698,8 @@ void overlay_use(struct overlay *o, const struct hf_engine_source *source, uint6
     if (!hf_pages_sum_eq(source->state.sum, o->source.state.sum))
         o->has_first = false;
     o->source = *source;
+    if (o->conditionals.len != 0)
+        hf_buf_consume(&o->conditionals, conditionals_up_to(o, applied));
     while (*link != NULL && (*link)->change > applied) {
         oldest = *link;
         link = &oldest->below;

@@ -26,6 +26,7 @@ struct overlay {
     bool has_first;       /* `first` is page 1 of the source */
     bool is_large;        /* the next change is, so `free_leaves` has those of the base */
     struct hf_buf free_leaves;
+    struct hf_buf conditionals; /* the unapplied changes of overlay_note_conditional, the oldest first */
     uint8_t first[HF_PAGE_BYTES];
     uint8_t scratch[2][HF_PAGE_BYTES];
 };
@@ -76,9 +77,12 @@ struct overlay_changes {
  * underestimate. */
 HF_MUST_CHECK int overlay_measure(struct overlay *o, bool may_send_ahead, uint64_t goal, uint64_t limit,
                                   struct overlay_changes *out);
-/* Fills all of *change but its commands, and appends its differences to `diffs`, which must be empty. */
+/* Fills all of *change but its commands, and appends its differences to `diffs`, which must be empty. Returns
+ * HF_E_INVALID if the sum afterwards is that of another state on which the next change may be applied (R696). */
 HF_MUST_CHECK int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs,
                                struct hf_engine_change *change);
+/* Call it after overlay_take if the change can fail when it is applied. */
+void overlay_note_conditional(struct overlay *o, const struct hf_engine_change *change);
 HF_MUST_CHECK int overlay_read_ahead(struct overlay *o, uint64_t change, uint32_t first, uint32_t n,
                                      struct hf_buf *out);
 HF_MUST_CHECK int overlay_read_reused(struct overlay *o, uint64_t change, uint32_t position, struct hf_buf *diffs,

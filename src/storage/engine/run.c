@@ -444,6 +444,12 @@ static void compile_and_execute(void *data)
     a->rc = s->step->kind == HF_STEP_DESCRIBE ? describe(a->r, s) : execute(a->r, s);
 }
 
+/* SQLite keeps a page that has failed cell_size_check in its cache, and does not check it again (R747). */
+static bool has_met_malformed_page(const struct run *r)
+{
+    return r->code != NULL && r->extended_code == SQLITE_CORRUPT;
+}
+
 static void end_statement(struct run *r, const struct statement *s, int rc)
 {
     struct hf_engine *e = r->e;
@@ -471,7 +477,7 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
     reported = hf_guard_end(e->guard, rc, &message);
     if (message != NULL && r->code != NULL)
         fail(r, reported, message);
-    if (connection_is_stuck(e) || e->vfs.has_relocated) {
+    if (connection_is_stuck(e) || e->vfs.has_relocated || has_met_malformed_page(r)) {
         if (r->code == NULL && hf_engine_in_transaction(e))
             fail_interrupted(r);
         connection_end(e);

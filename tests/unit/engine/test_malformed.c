@@ -180,6 +180,24 @@ START_TEST(vacuum_ends_if_two_trunks_list_each_other)
 }
 END_TEST
 
+/* The second cell begins in the last used bytes of its page, and has 900 bytes. In the second case, SQLite first reads
+ * the page as a part of the statistics, and ignores the error. */
+START_TEST(a_cell_past_the_end_of_its_page_is_never_used)
+{
+    static const char twice[] = "SELECT v FROM t WHERE k = 1|SELECT v FROM t WHERE k = 1|SELECT * FROM other";
+    uint32_t root = root_of("t");
+
+    client_run("UPDATE t SET v = zeroblob(8)");
+    memcpy(client_page(root) + 10, (uint8_t[]){0x0f, 0x9c}, 2);
+    memcpy(client_page(root) + HF_PAGE_BYTES - 4, (uint8_t[]){0x87, 0x04, 2}, 3);
+    if (_i == 1)
+        point_to(root_of("sqlite_stat1"), root, 1);
+    client_import();
+    EXPECT(query(twice), "!SQLITE_CORRUPT|!SQLITE_CORRUPT|fine");
+    EXPECT(commit(twice), "!SQLITE_CORRUPT|!SQLITE_CORRUPT|fine");
+}
+END_TEST
+
 /* apply verifies that each change has the sums that the store expects. */
 START_TEST(random_damage_yields_only_valid_changes)
 {
@@ -240,6 +258,7 @@ void add_malformed_tests(Suite *suite)
     tcase_add_loop_test(c, a_malformed_schema_moves_no_leader_and_can_be_replaced, 0, 2);
     tcase_add_test(c, a_deep_tree_does_not_exhaust_the_stack);
     tcase_add_test(c, vacuum_ends_if_two_trunks_list_each_other);
+    tcase_add_loop_test(c, a_cell_past_the_end_of_its_page_is_never_used, 0, 2);
     tcase_add_loop_test(c, random_damage_yields_only_valid_changes, 0,
                         seeds != NULL ? (int)strtol(seeds, NULL, 10) : 20);
     tcase_add_loop_test(c, a_slow_expression_of_the_schema_is_preempted, 0, 2);

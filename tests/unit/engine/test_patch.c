@@ -8,6 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #define COUNT(array) ((int)(sizeof(array) / sizeof(array)[0]))
 #define FILL(count)  NUMBERS(count) "INSERT INTO t(v) SELECT randomblob(3000) FROM n;"
 #define WRITABLE     "PRAGMA writable_schema = ON;"
@@ -338,6 +341,66 @@ START_TEST(pages_that_were_cut_off_return_as_zeros_before_that_is_applied)
 }
 END_TEST
 
+/* XXH3 adds up a term for each word of a block, so a word of a later stripe can take the opposite step. Returns the
+ * offset of that word, and its values before and after. */
+static size_t find_counterweight(size_t stripe, uint64_t from, uint64_t to, uint64_t values[2])
+{
+    for (size_t other = 2 + stripe; other < 16; other += 2) {
+        uint64_t key = hf_load_u64(XXH3_kSecret + CHANGE_COUNTER_OFFSET + 8 * stripe) ^
+                       hf_load_u64(XXH3_kSecret + CHANGE_COUNTER_OFFSET + 8 * other);
+
+        values[0] = to ^ key;
+        values[1] = from ^ key;
+        if (from + values[0] == to + values[1])
+            return CHANGE_COUNTER_OFFSET + 64 * other;
+    }
+    ck_abort_msg("no stripe fits");
+    return 0;
+}
+
+/* Returns the result of hf_engine_take. The change is not applied. */
+static int take_first_page(const uint8_t *page)
+{
+    struct hf_patch_commit last = {.base = hf_engine_state(fx.writer), .n_pages = fx.state.n_pages};
+    uint8_t diff[10 + HF_PAGE_BYTES] = {1, 0, 0, 0, 1};
+    struct hf_engine_change change;
+
+    hf_store_u16(diff + 8, HF_PAGE_BYTES);
+    memcpy(diff + 10, page, HF_PAGE_BYTES);
+    last.diffs = hf_slice(diff, sizeof diff);
+    ck_assert(hf_engine_commit_patch(fx.writer, &fx.caller, &last, &client.result));
+    return hf_engine_take(fx.writer, &change);
+}
+
+/* In the second case, another change is between the two pages. */
+START_TEST(r696_a_change_cannot_repeat_a_sum)
+{
+    uint8_t before[HF_PAGE_BYTES], after[HF_PAGE_BYTES];
+    struct hf_pages_sum sum = {0};
+
+    memcpy(before, fx.pages.data, sizeof before);
+    memcpy(after, before, sizeof after);
+    before[CHANGE_COUNTER_OFFSET + 3] = before[SIZE_VERSION_OFFSET + 3] = 2;
+    after[CHANGE_COUNTER_OFFSET + 3] = after[SIZE_VERSION_OFFSET + 3] = (uint8_t)(3 + _i);
+    for (size_t stripe = 0; stripe < 2; stripe++) {
+        size_t at = CHANGE_COUNTER_OFFSET + 64 * stripe;
+        uint64_t values[2] = {0};
+
+        at = find_counterweight(stripe, hf_load_u64(before + at), hf_load_u64(after + at), values);
+        hf_store_u64(before + at, values[0]);
+        hf_store_u64(after + at, values[1]);
+    }
+    hf_pages_sum_change(&sum, 1, before, after);
+    ck_assert(hf_pages_sum_eq(sum, (struct hf_pages_sum){0}));
+    ck_assert_int_eq(take_first_page(before), 0);
+    if (_i == 1)
+        ck_assert_int_eq(take_first_page(fx.pages.data), 0);
+    ck_assert_int_eq(take_first_page(after), HF_E_INVALID);
+    lose();
+    EXPECT(client_commit("DELETE FROM t"), "");
+}
+END_TEST
+
 static void write_at_random(struct hf_prng *prng, char *sql, size_t size)
 {
     unsigned kind = (unsigned)hf_prng_below(prng, 6), n = 1 + (unsigned)hf_prng_below(prng, 120);
@@ -413,6 +476,7 @@ void add_patch_tests(Suite *suite)
     tcase_add_test(c, r746_a_vacuum_moves_the_pages_after_an_unchanged_one);
     tcase_add_test(c, growth_beyond_one_change_is_sent_ahead);
     tcase_add_test(c, pages_that_were_cut_off_return_as_zeros_before_that_is_applied);
+    tcase_add_loop_test(c, r696_a_change_cannot_repeat_a_sum, 0, 2);
     tcase_add_loop_test(c, clients_statements_and_vacuum_alternate, 0,
                         seeds != NULL ? (int)strtol(seeds, NULL, 10) : 3);
     suite_add_tcase(suite, c);
