@@ -52,7 +52,8 @@ def test_a_malformed_database_affects_nothing_else():
     with Cluster(3).with_sql() as cluster:
         node = cluster.leader()
         sound, broken, backup = (os.path.join(cluster.dir, name) for name in ("sound.db", "broken.db", "backup.zst"))
-        for sql in ("CREATE TABLE t(v UNIQUE)", "INSERT INTO t VALUES (0)" + "".join(f", ({i})" for i in range(1, 90)), "ANALYZE"):
+        rows = ", ".join(f"({i})" for i in range(90))
+        for sql in "CREATE TABLE t(v UNIQUE)", f"INSERT INTO t VALUES {rows}", "ANALYZE":
             node.call("SQL.EXEC", sql)
         succeed("export", *at(node), "--sqlite", sound)
         make_endless(node.conn(), [2])

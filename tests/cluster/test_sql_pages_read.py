@@ -333,7 +333,8 @@ def test_logs_show_the_database_but_no_pages():
         if seq == 2:
             monitor.call("MONITOR")
         client.commit(version, len(after), diffs, session, seq)
-    shown = ["SQL.PAGES", "COMMIT", db.name, "(24 bytes)", "3", "0", f"({len(diffs)} bytes)", "", str(session), "2", "0"]
+    shown = ["SQL.PAGES", "COMMIT", db.name, "(24 bytes)", "3", "0", f"({len(diffs)} bytes)", "",
+             str(session), "2", "0"]
     assert monitor.read().endswith(" ".join(f'"{word}"' for word in shown))
     assert [word.decode() for word in client.conn.call("SLOWLOG", "GET", 1)[0][3]] == shown
     monitor.close()

@@ -105,6 +105,8 @@ redisReply *table_send(struct table_import *t, struct steps *steps, struct hf_re
 bool table_query(struct table_import *t, enum side side, const char *sql, const char *text, struct grid *out);
 /* Runs a query that returns one count. */
 bool table_count(struct table_import *t, enum side side, const char *sql, const char *text, uint64_t *out);
+/* Counts the rows of the table in the source, if it has its own. */
+bool table_count_rows(struct table_import *t, uint64_t *out);
 /* Appends `before`, and then an identifier or a string in quotes. */
 void table_put_name(struct hf_buf *out, const char *before, const char *name);
 void table_put_string(struct hf_buf *out, const char *before, const char *text);

@@ -117,10 +117,7 @@ static bool plan_tables(struct addition *a)
     for (struct table_import *t = a->tables; is_ok && t < a->tables + a->n; t++) {
         uint64_t n_rows = 0;
 
-        sql.len = 0;
-        table_put_name(&sql, "SELECT count(*) FROM ", t->from);
-        is_ok = table_plan_new(t) && note_absent_parents(t) &&
-                (!table_has_rows(&t->source) || table_count(t, SOURCE, table_text(&sql), NULL, &n_rows));
+        is_ok = table_plan_new(t) && note_absent_parents(t) && table_count_rows(t, &n_rows);
         a->n_rows += n_rows;
         if (t->source.kind != TABLE_EXTERNAL)
             continue;

@@ -296,22 +296,19 @@ static bool copy_rows(struct batch *b, uint64_t n_rows)
 bool table_copy(struct table_import *t)
 {
     struct batch *b = hf_calloc(1, sizeof *b);
-    struct hf_buf count = {0};
     uint64_t n_rows = 0;
     bool is_ok;
 
     b->t = t;
     b->is_fresh = t->is_new;
     b->is_ok = true;
-    table_put_name(&count, "SELECT count(*) FROM ", t->from);
-    is_ok = !table_has_rows(&t->source) || table_count(t, SOURCE, table_text(&count), NULL, &n_rows);
+    is_ok = table_count_rows(t, &n_rows);
     if (t->is_new && t->im->pass == IMPORT_LISTING) {
         t->im->counts[IMPORT_ROWS] += n_rows;
         t->n_written = n_rows;
     } else if (is_ok) {
         is_ok = copy_rows(b, n_rows);
     }
-    hf_buf_free(&count);
     hf_buf_free(&b->args);
     hf_buf_free(&b->name);
     hf_buf_free(&b->first_different);

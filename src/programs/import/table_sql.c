@@ -217,3 +217,24 @@ bool table_count(struct table_import *t, enum side side, const char *sql, const 
     grid_free(&g);
     return is_ok;
 }
+
+/* A malformed table can repeat its rows without end. A well-formed one has fewer rows than its database has bytes. */
+bool table_count_rows(struct table_import *t, uint64_t *out)
+{
+    uint64_t n_pages, page_bytes;
+    struct hf_buf sql = {0};
+    bool is_ok;
+
+    *out = 0;
+    if (!table_has_rows(&t->source))
+        return true;
+    if (!table_count(t, SOURCE, "PRAGMA page_count", NULL, &n_pages) ||
+        !table_count(t, SOURCE, "PRAGMA page_size", NULL, &page_bytes))
+        return false;
+    table_put_name(&sql, "SELECT count(*) FROM (SELECT 1 FROM ", t->from);
+    hf_buf_printf(&sql, " LIMIT %" PRIu64 ")", n_pages * page_bytes);
+    is_ok = table_count(t, SOURCE, table_text(&sql), NULL, out);
+    hf_buf_free(&sql);
+    return is_ok &&
+           (*out < n_pages * page_bytes || table_fail(t, "the source is malformed: the table repeats its rows"));
+}
