@@ -124,7 +124,7 @@ bool hj_application_choose(struct hj_client *c, const char *database, const char
 /* ---- statements ---- */
 
 /* R743. A refused commit has one code for all causes, so its message is examined too. */
-static bool is_expected(int code, const char *message, bool may_commit)
+static bool is_expected(const struct hj_client *c, int code, const char *message, bool may_commit)
 {
     switch (code) {
     case HOLDFAST_SQLITE_UNKNOWN:
@@ -136,8 +136,10 @@ static bool is_expected(int code, const char *message, bool may_commit)
     case SQLITE_CANTOPEN:
     case SQLITE_CONSTRAINT_CHECK:
     case SQLITE_FULL:
-    case SQLITE_IOERR_AUTH: /* the tenant was dropped */
         return true;
+    case SQLITE_IOERR_AUTH:
+    case SQLITE_READONLY: /* the login of a dropped tenant fails */
+        return strcmp(c->recorder->h.workload, hj_workload_names[HJ_W_TENANTS]) == 0;
     case SQLITE_IOERR_WRITE:
         return strstr(message, "no such key") != NULL;
     default:
@@ -157,7 +159,7 @@ static enum hj_fate judge_reply(struct hj_client *c, const char *sql, const redi
         return HJ_FATE_REPLY;
     snprintf(error, sizeof error, "SQLite %d: %s", code, text);
     snprintf(c->why, sizeof c->why, "%.127s", error);
-    if (!is_expected(code, text, may_commit))
+    if (!is_expected(c, code, text, may_commit))
         hj_application_blame(c, sql, error);
     if (c->sqlite.stage != HJ_STAGE_IDLE) {
         hj_application_blame(c, "ROLLBACK", "the transaction is still open");
