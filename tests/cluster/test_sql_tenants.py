@@ -123,7 +123,14 @@ def check_files(node, folder):
     run(node, *own, "export", "--sqlite", out, "--sql-database", "acme")  # this user cannot take a backup
     assert file_rows(out, "SELECT t.v, length(large.v) FROM t, large") == [("of acme", 2500000)]
 
-    assert "NODATABASE" in refused(node, "import", out, "--sql-database", "absent")
+    damaged = write(folder, "damaged.db", "SQLite format 3\0" + "x" * 5000)
+    assert "nothing was imported" in refused(node, "import", damaged, "--sql-database", "absent")
+    assert "NODATABASE" in refused(node, "import", out, "--sql-database", "absent", "--add")
+    assert "would create the database absent" in run(node, "import", out, "--sql-database", "absent", "--dry-run")
+    assert listed(node, "absent") == {}
+    assert "created the database absent" in run(node, "import", out, "--sql-database", "absent")
+    assert rows(node, "absent", "SELECT v FROM t") == [("of acme",)]
+    node.call("SQL.DATABASE", "DROP", "absent")
     assert "--existing replace" in refused(node, "import", out, "--sql-database", "bolt")
     run(node, "import", out, "--sql-database", "bolt", "--existing", "replace")
     assert rows(node, "bolt", "SELECT v FROM t") == [("of acme",)] and run(node, "sql", ".tables") == ""

@@ -53,7 +53,7 @@ static void print_help(void)
         "      --tables                the whole SQL database, like a SQLite file; not with other options above\n\n"
         "      --sql-database NAME     import SQL into this database instead of `default`. From a backup or an\n"
         "                              archive, it takes the database of this name, as a whole unless --table is\n"
-        "                              given, and creates it again if it was dropped\n"
+        "                              given. The import of a whole database creates it if it is absent\n"
         "      --add                   add the tables of a SQLite file or a dump, or those of --table, in one\n"
         "                              transaction; fail if one of their names is in use\n"
         "      --format FORMAT         csv, tsv or sql, if neither the name nor the content of the file shows it\n"

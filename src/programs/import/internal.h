@@ -275,6 +275,8 @@ const char *import_source_database(const struct import *im);
 struct hf_store *import_find_database(struct import *im, const struct import_source *s);
 /* Fails if the database that plan->copy must create exists, so that no archive is replayed in vain. */
 bool import_check_copy(struct import *im);
+/* Creates the target of a file if it is absent, and reports whether it has. A failure sets `exit`. */
+bool import_create_if_absent(struct import *im);
 /* Returns the exit code. */
 int import_tables(struct import *im, const struct import_source *s);
 

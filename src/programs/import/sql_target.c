@@ -65,6 +65,19 @@ static int change(struct import *im, const char *subcommand, uint64_t max_bytes,
     return hf_tool_change_sql_database(im->tool, words, n);
 }
 
+bool import_create_if_absent(struct import *im)
+{
+    bool is_dry = im->plan->is_dry;
+
+    if (im->plan->copy || !hf_tool_is_named_database(im->tool->sql_database) || exists(im))
+        return false;
+    if (!is_dry && (im->exit = change(im, "CREATE", 0, 0)) != HF_TOOL_OK)
+        return false;
+    fprintf(im->tool->style == HF_TOOL_JSON ? stderr : stdout, "%s the database %s\n",
+            is_dry ? "would create" : "created", im->tool->sql_database);
+    return !is_dry;
+}
+
 /* An existing database keeps its options, so that an import cannot make a rehearsal run its commands. */
 static int import_into_existing(struct import *im, struct hf_pages_snapshot *snapshot)
 {

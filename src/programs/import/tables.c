@@ -309,6 +309,17 @@ static int run(struct transfer *t)
     return im->exit == HF_TOOL_FAILED ? HF_TOOL_FAILED : HF_TOOL_OK;
 }
 
+/* The file has passed its checks. A new database is never dropped, because another client may have written to it. */
+static int create_and_run(struct transfer *t)
+{
+    bool is_new = t->state.n_pages != 0 && import_create_if_absent(t->im);
+    int code = t->im->exit == HF_TOOL_OK ? run(t) : t->im->exit;
+
+    if (is_new && code != HF_TOOL_OK)
+        hf_tool_error("the database %s was created, and remains", t->im->tool->sql_database);
+    return code;
+}
+
 int import_sqlite_file(struct import *im, const char *path, const char *name, const char *tmp)
 {
     struct transfer t = {.im = im};
@@ -317,7 +328,7 @@ int import_sqlite_file(struct import *im, const char *path, const char *name, co
 
     if (!read_voters(im, &voters))
         return im->exit;
-    code = convert(&t, path, name, tmp, &voters) ? run(&t) : HF_TOOL_FAILED;
+    code = convert(&t, path, name, tmp, &voters) ? create_and_run(&t) : HF_TOOL_FAILED;
     if (t.fd >= 0)
         close(t.fd);
     return code;
