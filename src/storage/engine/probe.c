@@ -103,6 +103,8 @@ static int begin(struct probe *p)
 {
     int rc = sqlite3_open_v2(":memory:", &p->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, NULL);
 
+    if (rc == SQLITE_OK) /* the files of the default VFS have no limit, and would stay open after a preemption */
+        rc = sqlite3_exec(p->db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
     if (rc == SQLITE_OK)
         rc = hf_guard_extend(p->e->guard, p->db);
     if (rc != SQLITE_OK)
