@@ -4,6 +4,7 @@ tenants, imports, the page at /ui and an upgrade."""
 import json
 import os
 import sqlite3
+import statistics
 import subprocess
 from contextlib import closing
 
@@ -63,6 +64,34 @@ def test_the_log_names_the_tables_and_a_mistake_is_undone():
         db.execute("INSERT INTO notes VALUES ('again')")
         assert log(node, "--command", "sql")[-1]["command"] == lines[-1]["command"]
         assert node.call("GET", "{shop}sold") == b"1"
+
+
+def test_the_log_names_a_table_without_rowids_or_shows_that_it_may_be_missing():
+    with Directory() as store, Cluster(1) as c, Program(c) as p:
+        start_archive(c, store)
+        db = p.connect()
+        db.script(SHOP)
+        for name, width, expected in ("narrow", 100, "narrow"), ("wide", 900, "orders ..."):
+            db.script(f"""CREATE TABLE {name}(k PRIMARY KEY, v, padding) WITHOUT ROWID;
+                          INSERT INTO {name} SELECT id, 2, zeroblob({width}) FROM orders;
+                          INSERT INTO {name} SELECT -k, v, padding FROM {name}""")
+            db.execute("DELETE FROM orders WHERE id = 1" if name == "wide" else "UPDATE narrow SET v = 3 WHERE k = 500")
+            assert log(c.leader(), "--command", "sql")[-1]["command"][1] == f"-- pages of {expected}"
+
+
+def test_an_insert_needs_no_more_of_the_log_than_on_the_server():
+    with Cluster(1) as c, Program(c) as p:
+        node, db = c.leader(), p.connect()
+        db.script("CREATE TABLE a(x); CREATE TABLE b(x)")
+
+        def size(run, *words):
+            before = int(node.info("everything")["journal_tail_bytes"])
+            run(*words, "text")
+            return int(node.info("everything")["journal_tail_bytes"]) - before
+
+        pages, statement = (statistics.median(size(*way) for _ in range(21)) for way in (
+            (db.execute, "INSERT INTO a VALUES (?)"), (node.call, "SQL.EXEC", "INSERT INTO b VALUES (?)")))
+        assert 0 < pages <= statement, (pages, statement)
 
 
 def test_a_restored_cluster_has_the_commits_and_refuses_a_program_of_the_former_one():
@@ -134,7 +163,6 @@ def test_the_file_of_an_application_is_imported_linked_and_used():
         for size, vacuum, more in ((512, "FULL", ""),
                                    (65536, "INCREMENTAL", "CREATE TABLE t(a CHECK (a), b AS (a + 1) UNIQUE);")):
             name, path = f"shop{size}", os.path.join(c.dir, f"{size}.sqlite3")
-            node.call("SQL.DATABASE", "CREATE", name)
             with closing(sqlite3.connect(path)) as local:  # it stays open, so the rows are only in the WAL
                 local.executescript(f"""PRAGMA page_size = {size}; PRAGMA auto_vacuum = {vacuum};
                     PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; {SHOP} {more} PRAGMA user_version = 17;
