@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Computed indexes when the program's SQLite or functions differ from the server's, and schemas that only the program
-can compute (R736 to R740). NEWER_SQLITE is the path of a current libsqlite3.so.0."""
+can compute (R736 to R741). NEWER_SQLITE is the path of a current libsqlite3.so.0."""
 import json
 import os
 import random
@@ -206,6 +206,41 @@ def test_functions_that_the_program_replaces_or_lacks():
         assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
 
 
+def test_callbacks_of_the_program_during_probes():
+    with Cluster(1) as c, Program(c) as p:
+        node, db = c.leader(), p.connect()
+        sql(node, "CREATE TABLE t(a TEXT); CREATE INDEX low ON t(lower(a)); INSERT INTO t VALUES ('A'); "
+                  "CREATE TABLE plain(a TEXT)")
+        find = "SELECT count(*) FROM t INDEXED BY low WHERE lower(a) = 'a'"
+        p.run(f"""
+            db, seen = {db.name}, set()
+            def trace(text):
+                if "WITH hf_" in text:
+                    seen.update(db.execute("SELECT a FROM t NOT INDEXED"), db.execute(find + " "))
+            db.set_authorizer(lambda action, *_: sqlite3.SQLITE_DENY * (action == sqlite3.SQLITE_SELECT))
+        """, find=find)
+        assert "refused in this connection" in refusal(db, "INSERT INTO t VALUES ('B')")
+        p.run("db.set_authorizer(None); db.set_trace_callback(trace)")
+        db.execute("INSERT INTO plain(rowid) VALUES (76), (77)")
+        assert db.value(find) == 1 and p.run("seen") == {("A",), (1,)}
+        assert db.execute("SELECT last_insert_rowid(), changes()") == [(77, 2)]
+        db.script("BEGIN; CREATE INDEX up ON plain(upper(a))")
+        assert "a callback used the connection" in refusal(db, "COMMIT")
+        p.run("db.set_trace_callback(None)")
+        db.execute("CREATE INDEX up ON plain(upper(a))")
+        assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
+
+
+def test_a_probe_reads_no_table_of_the_program():
+    with Cluster(1) as c, Program(c) as p:
+        db = p.connect()
+        db.script("CREATE TABLE t(a INT); CREATE INDEX i ON t(a) WHERE a; PRAGMA writable_schema = ON")
+        edit = "UPDATE sqlite_schema SET sql = sql || ? WHERE name = 'i'"
+        db.execute("BEGIN")
+        db.execute(edit, " + abs((SELECT 1 FROM json_each('[1]')))")
+        assert "refused in this connection" in refusal(db, "COMMIT")
+
+
 def wait_for_level(node):
     wait_for("the feature level", lambda: level(node) >= 7)
 
@@ -230,7 +265,6 @@ def test_a_schema_with_the_functions_collations_and_modules_of_its_program():
     with Cluster(1) as c, Program(c) as p:
         node, source, saved = c.leader(), os.path.join(c.dir, "source"), os.path.join(c.dir, "saved")
         wait_for_level(node)
-        node.call("SQL.DATABASE", "CREATE", "imported")
         with open_local(source) as local:
             local.executescript("PRAGMA page_size = 1024; PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = WAL;"
                                 + OWN_SCHEMA)
@@ -309,6 +343,13 @@ def test_probes_of_any_text_stay_within_the_limits_and_permissions():
                 conn.call(*query, *case)
             except ReplyError as e:
                 assert str(e).startswith("SQLITE_"), (case, e)
+
+
+def test_a_probe_creates_no_temporary_file():
+    large = ("t((WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 500) "
+             "SELECT count(DISTINCT i || zeroblob(60000)) FROM n WHERE x = 255))")
+    with Cluster(1, ["--sql-memory", "16mb"]) as c:
+        assert "sql-memory" in error_of(c.leader(), "SQL.QUERY", "SELECT hf_probe('t(x)', ?, 0, 0)", large)
 
 
 if __name__ == "__main__":

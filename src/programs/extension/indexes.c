@@ -206,15 +206,26 @@ static bool agrees(const struct watched_index *w)
     return w->probes.len == 0 && w->refusal.len == 0;
 }
 
-static enum probe_result run_probes(const struct file *f, struct watched_index *w, struct hf_slice *expression)
+static enum probe_result run_probes(struct file *f, struct watched_index *w, struct hf_slice *expression)
 {
-    enum probe_result result = probe_run(f->host, *f->db, bytes_slice(&w->probes), expression);
+    enum probe_result result;
 
+    f->indexes.is_probing = true;
+    result = probe_run(f->host, *f->db, bytes_slice(&w->probes), expression);
+    f->indexes.is_probing = false;
     if (result == PROBE_AGREES) {
         bytes_free(&w->probes);
         probe_remember(bytes_slice(&w->key), bytes_slice(&w->probes));
     }
     return result;
+}
+
+static int fail_thrown(struct file *f, const struct watched_index *w, int code)
+{
+    return file_fail(f, code,
+                     "the index %s cannot be used, because a function of this program throws an exception for a sample "
+                     "value, such as NULL; let it return NULL instead",
+                     w->name);
 }
 
 static int compare(struct file *f, struct watched_index *w, int code)
@@ -236,6 +247,8 @@ static int compare(struct file *f, struct watched_index *w, int code)
                          "from the server; %s, or use the same SQLite and functions on both",
                          outcome, w->name, f->host->api->libversion(), len, (const char *)text.ptr,
                          code == SQLITE_IOERR_WRITE ? "change the index" : "run DROP INDEX");
+    if (result == PROBE_THROWN)
+        return fail_thrown(f, w, code);
     if (result == PROBE_FAILED)
         return file_fail(f, code,
                          "%sthe index %s cannot be used: its probes were interrupted or refused in this connection",
@@ -266,6 +279,19 @@ static bool is_dropping(const struct file *f)
     return false;
 }
 
+static int check_root(struct file *f, struct watched_index *w, bool is_of_index)
+{
+    if (is_dropping(f)) {
+        w->is_dropped = is_of_index;
+        return SQLITE_OK;
+    }
+    if (is_of_index)
+        return compare(f, w, SQLITE_IOERR_READ);
+    if (w->refusal.len == 0 && run_probes(f, w, &(struct hf_slice){0}) == PROBE_THROWN)
+        return fail_thrown(f, w, SQLITE_IOERR_READ);
+    return SQLITE_OK;
+}
+
 /* A write can break an index without reading it: it omits a row from a partial index, or computes a stored column
  * again. A transaction may therefore read the table, but cannot commit then. */
 int indexes_check_read(struct file *f, uint32_t number)
@@ -275,12 +301,8 @@ int indexes_check_read(struct file *f, uint32_t number)
     for (struct watched_index *w = f->indexes.watched; w != NULL && rc == SQLITE_OK; w = w->next) {
         if ((number != w->root && number != w->table_root) || agrees(w) || w->is_dropped)
             continue;
-        if (number == w->root && is_dropping(f))
-            w->is_dropped = true;
-        else if (number == w->root)
-            rc = compare(f, w, SQLITE_IOERR_READ);
-        else if (w->refusal.len == 0)
-            (void)run_probes(f, w, &(struct hf_slice){0});
+        if (!f->indexes.is_probing)
+            rc = check_root(f, w, number == w->root);
         if (rc == SQLITE_OK && !agrees(w))
             w->is_suspect = f->indexes.has_suspects = true;
     }
@@ -306,17 +328,28 @@ static int check_drafted(struct file *f, const struct catalog_index *index)
     return rc;
 }
 
+/* During COMMIT, SQLite commits again at the end of a callback's query. Both attempts must then fail. */
+static int check_not_nested(struct file *f)
+{
+    if (!f->indexes.is_probing && f->stage == WRITE_OPEN)
+        return SQLITE_OK;
+    return file_fail(f, SQLITE_IOERR_WRITE,
+                     "the transaction had no effect: a callback used the connection while an index was probed");
+}
+
 int indexes_check_commit(struct file *f, bool changes_schema)
 {
     struct catalog_index index;
     struct bytes list = {0};
-    int rc = changes_schema || f->indexes.has_suspects ? list_indexes(f, &list) : SQLITE_OK;
+    int rc = check_not_nested(f);
 
+    if (rc == SQLITE_OK && (changes_schema || f->indexes.has_suspects))
+        rc = list_indexes(f, &list);
     f->indexes.is_listed &= !changes_schema;
     for (struct hf_reader in = hf_reader(bytes_slice(&list)); rc == SQLITE_OK && catalog_next(&in, &index);)
         rc = check_drafted(f, &index);
     bytes_free(&list);
-    return rc;
+    return rc == SQLITE_OK ? check_not_nested(f) : rc;
 }
 
 void indexes_end(struct file *f)

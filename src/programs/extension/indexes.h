@@ -19,12 +19,13 @@ struct indexes {
     uint32_t cookie;
     uint64_t library;
     bool has_suspects;
+    bool is_probing; /* a callback of the program can use the connection meanwhile */
 };
 
 /* Call it for each new snapshot, before SQLite reads it. If the leader had to verify the indexes first, it releases
  * the writer and returns INDEXES_RETRY, and the caller must take a later snapshot. */
 int indexes_begin(struct file *f, bool may_retry);
-/* Call it before SQLite receives a page of the snapshot. */
+/* Call it before SQLite receives a page of the snapshot. Its buffer must be filled, since a callback can read it. */
 int indexes_check_read(struct file *f, uint32_t number);
 /* Checks the indexes that the draft adds, and those of the tables that the transaction has used. */
 int indexes_check_commit(struct file *f, bool changes_schema);

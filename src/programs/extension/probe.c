@@ -4,10 +4,98 @@
 #include "dialect/missing.h"
 #include "pipeline/probe_format.h"
 
+#include <dlfcn.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define BUCKETS 512u
+
+/* ---- exceptions -------------------------------------------------------------------------------------- */
+
+struct step {
+    const sqlite3_api_routines *api;
+    sqlite3_stmt *stmt;
+    int rc;
+};
+
+static void *call_step(void *data)
+{
+    struct step *s = data;
+
+    s->rc = s->api->step(s->stmt) & 0xff;
+    return NULL;
+}
+
+/* Returns false after an exception. The drivers of JavaScript and PHP report it as an empty error, and throw it when
+ * the program's statement returns. That of Ruby jumps out of SQLite, which within a page read would leave the page
+ * referenced, and the connection in its snapshot forever (R741). */
+static bool try_step(struct step *s)
+{
+    int (*is_in_ruby)(void) = (int (*)(void))dlsym(RTLD_DEFAULT, "ruby_thread_has_gvl_p");
+    void *(*protect)(void *(*)(void *), void *, int *) = (__typeof__(protect))dlsym(RTLD_DEFAULT, "rb_protect");
+    void (*set_exception)(void *) = (void (*)(void *))dlsym(RTLD_DEFAULT, "rb_set_errinfo");
+    sqlite3 *db = s->api->db_handle(s->stmt);
+    int jump = 0;
+    void *nil;
+
+    if (is_in_ruby == NULL || protect == NULL || set_exception == NULL || !is_in_ruby()) {
+        (void)call_step(s);
+        return s->rc != SQLITE_ERROR || s->api->errmsg(db)[0] != '\0';
+    }
+    nil = protect(call_step, s, &jump);
+    if (jump == 0)
+        return true;
+    set_exception(nil);
+    if (s->api->db_mutex(db) != NULL)
+        s->api->mutex_leave(s->api->db_mutex(db));
+    return false;
+}
+
+/* ---- untrusted queries ------------------------------------------------------------------------------- */
+
+static const char *text_at(const sqlite3_api_routines *api, sqlite3_stmt *stmt, int column)
+{
+    const char *text = (const char *)api->column_text(stmt, column);
+
+    return text != NULL ? text : "";
+}
+
+/* `call` is "name(arguments)". An authorizer may refuse the list, and then decides about the functions itself. */
+static bool is_direct_only(const sqlite3_api_routines *api, sqlite3 *db, const char *call)
+{
+    enum { NAME = 0, FLAGS = 5 };
+    size_t len = strcspn(call, "(");
+    sqlite3_stmt *list = NULL;
+    bool is_found = false;
+
+    (void)api->prepare_v2(db, "PRAGMA function_list", -1, &list, NULL);
+    while (list != NULL && !is_found && api->step(list) == SQLITE_ROW)
+        is_found = (api->column_int(list, FLAGS) & SQLITE_DIRECTONLY) != 0 && strlen(text_at(api, list, NAME)) == len &&
+                   strncasecmp(text_at(api, list, NAME), call, len) == 0;
+    (void)api->finalize(list);
+    return is_found;
+}
+
+/* The server may do no more than a schema can: a query must use no table, and no function such as load_extension. */
+static bool is_harmless(const sqlite3_api_routines *api, sqlite3 *db, sqlite3_stmt *query)
+{
+    enum { OPCODE = 1, P4 = 5 };
+    char *sql = api->mprintf("EXPLAIN %s", api->sql(query));
+    sqlite3_stmt *program = NULL;
+    int rc = sql != NULL ? api->prepare_v2(db, sql, -1, &program, NULL) : SQLITE_NOMEM;
+
+    while (program != NULL && (rc = api->step(program)) == SQLITE_ROW) {
+        const char *opcode = text_at(api, program, OPCODE);
+
+        if (strcmp(opcode, "Transaction") == 0 || strcmp(opcode, "VOpen") == 0 || strncmp(opcode, "Agg", 3) == 0 ||
+            (strstr(opcode, "Func") != NULL && is_direct_only(api, db, text_at(api, program, P4))))
+            break;
+    }
+    (void)api->finalize(program);
+    api->free(sql);
+    return rc == SQLITE_DONE && api->stmt_readonly(query);
+}
 
 /* ---- running ----------------------------------------------------------------------------------------- */
 
@@ -60,19 +148,20 @@ static uint64_t digest_of(const sqlite3_api_routines *api, sqlite3_stmt *stmt)
 static enum probe_result run_case(const struct cases *c, sqlite3_stmt *stmt, struct hf_reader *values,
                                   uint64_t expected)
 {
+    struct step step = {.api = c->api, .stmt = stmt};
     enum probe_result result;
-    int rc;
 
     for (uint32_t k = 0; k < c->n_parameters; k++)
         if (bind_value(c->api, stmt, (int)k + 1, values) != SQLITE_OK)
             return PROBE_FAILED;
     if (expected == 0)
         return PROBE_AGREES;
-    rc = c->api->step(stmt) & 0xff;
-    if (rc == SQLITE_ROW)
+    if (!try_step(&step))
+        result = PROBE_THROWN;
+    else if (step.rc == SQLITE_ROW)
         result = digest_of(c->api, stmt) == expected ? PROBE_AGREES : PROBE_DIFFERS;
     else
-        result = rc == SQLITE_ERROR || rc == SQLITE_TOOBIG ? PROBE_AGREES : PROBE_FAILED;
+        result = step.rc == SQLITE_ERROR || step.rc == SQLITE_TOOBIG ? PROBE_AGREES : PROBE_FAILED;
     (void)c->api->reset(stmt);
     return result;
 }
@@ -88,7 +177,7 @@ static enum probe_result run_query(const struct cases *c, sqlite3 *db, struct hf
         return PROBE_FAILED;
     if (c->api->prepare_v2(db, (const char *)query.ptr, (int)query.len, &stmt, NULL) != SQLITE_OK)
         return hf_dialect_is_missing(c->api->errmsg(db)) ? PROBE_INCOMPLETE : PROBE_FAILED;
-    result = c->api->stmt_readonly(stmt) ? PROBE_AGREES : PROBE_FAILED;
+    result = is_harmless(c->api, db, stmt) ? PROBE_AGREES : PROBE_FAILED;
     for (size_t at = 0; at < digests.len && result == PROBE_AGREES; at += 8)
         result = run_case(c, stmt, &values, hf_load_u64(digests.ptr + at));
     (void)c->api->finalize(stmt);
@@ -111,7 +200,7 @@ enum probe_result probe_run(const struct host *host, sqlite3 *db, struct hf_slic
         query = hf_read_slice(&in);
         digests = hf_read_bytes(&in, (size_t)c.n * 8);
         result = in.failed || db == NULL ? PROBE_FAILED : run_query(&c, db, query, digests);
-        if (result == PROBE_DIFFERS || result == PROBE_FAILED)
+        if (result != PROBE_AGREES && result != PROBE_INCOMPLETE)
             return result;
         is_complete &= result == PROBE_AGREES;
     } while (hf_reader_left(&in) != 0);

@@ -11,6 +11,7 @@ enum probe_result {
     PROBE_AGREES,
     PROBE_DIFFERS,
     PROBE_INCOMPLETE, /* the connection lacks a function, so SQLite will not compute the index */
+    PROBE_THROWN,     /* a function of the program has thrown an exception that its driver does not absorb */
     PROBE_FAILED,     /* for example, it was interrupted */
 };
 

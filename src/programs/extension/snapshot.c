@@ -166,9 +166,9 @@ int snapshot_read(struct file *f, uint32_t number, uint8_t *out)
         return file_fail(f, FILE_ABORTED,
                          "the snapshot ended with the last commit; close the open cursors and run the statement again");
     if (number != 1) {
-        int rc = indexes_check_read(f, number);
+        int rc = load(f, &f->view, number, out);
 
-        return rc == SQLITE_OK ? load(f, &f->view, number, out) : rc;
+        return rc == SQLITE_OK ? indexes_check_read(f, number) : rc;
     }
     present_first_page(f, out);
     return SQLITE_OK;
