@@ -334,6 +334,39 @@ def laravel_reset_commands(app):
     check_lost_link(app, link, f"chmod u+w {link}; {ARTISAN} db:wipe", fails=False)
 
 
+def check_throwing_function(app, command, name, source):
+    """The script replaces `lower` with a function that throws for NULL, and inserts a row that is not NULL (R741)."""
+    (app.dir / name).write_text(source)
+    for statement in "CREATE TABLE names(a TEXT)", "CREATE INDEX low ON names(lower(a))":
+        call("SQL.EXEC", "DATABASE", "shop", statement)
+    output = app.run(f"{command} {name}")
+    assert "throws an exception" in output and query("SELECT a FROM names") == [[b"after"]], output
+    call("SQL.EXEC", "DATABASE", "shop", "DROP TABLE names")
+    return output
+
+
+def rails_function_that_throws_or_is_direct_only(app):
+    assert "refused in this connection" in check_throwing_function(app, "holdfast exec --links db -- ruby", "f.rb", """
+        require 'sqlite3'
+        db, other = Array.new(2) { SQLite3::Database.new('db/shop.db') }
+        db.define_function_with_flags('lower', 0x801) { |a| a.downcase(:ascii) }
+        db.execute("INSERT INTO names VALUES ('thrown')") rescue nil
+        other.execute('SELECT 1 FROM orders')
+        other.define_function_with_flags('lower', 0x80801) { |a| exit!(1) }
+        other.execute('DELETE FROM names') rescue nil
+        other.execute('DROP INDEX low')
+        Thread.new { db.execute("INSERT INTO names VALUES ('after')") }.join
+        db.close""")
+
+
+def node_function_that_throws(app):
+    check_throwing_function(app, "env HOLDFAST_LINKS=$PWD node", "f.js", """
+        import { db } from './orders.js';
+        db.function('lower', { deterministic: true }, (a) => a.replace(/[A-Z]/g, (c) => c.toLowerCase()));
+        try { db.exec("INSERT INTO names VALUES ('thrown')"); } catch {}
+        db.exec("DROP INDEX low; INSERT INTO names VALUES ('after')");""")
+
+
 def case(framework, name, check):
     def test():
         for node in cluster().nodes:
