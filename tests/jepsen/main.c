@@ -261,8 +261,8 @@ static int check_extension(struct hj_options *o, bool has_all_faults)
 
 static int check_options(struct hj_options *o)
 {
-    bool has_all_faults = o->faults == (1u << HJ_F_COUNT) - 1;
     unsigned node_faults = o->faults & ~(1u << HJ_F_CLIENT);
+    bool has_all_faults = node_faults == (1u << HJ_F_CLIENT) - 1;
     int code = o->restore ? check_restore(o, has_all_faults) : -1;
 
     if (code < 0)
