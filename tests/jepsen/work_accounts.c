@@ -92,6 +92,13 @@ static void transfer(struct hj_client *c)
     hj_sql_free(&t);
 }
 
+/* integrity_check reports a failed read as a finding, and then also the pages that it could not reach. */
+static bool shows_damage(const char *findings)
+{
+    return strcmp(findings, "ok") != 0 && !strstr(findings, "unable to get the page") &&
+           !strstr(findings, "failed to get page");
+}
+
 /* These statements process the whole database, which can be large in an existing cluster. */
 static void maintain(struct hj_client *c)
 {
@@ -99,7 +106,7 @@ static void maintain(struct hj_client *c)
     bool is_check = hj_sql_choose_extension(c, &t) && hf_prng_below(&c->rng, 2);
 
     hj_sql_add(&t, "%s", is_check ? "PRAGMA integrity_check" : "VACUUM");
-    if (hj_sql_run(c, &t, 0, 1, 0) == HJ_FATE_REPLY && is_check && strcmp(t.values[0], "ok") != 0)
+    if (hj_sql_run(c, &t, 0, 1, 0) == HJ_FATE_REPLY && is_check && shows_damage(t.values[0]))
         hj_application_blame(c, t.statements[0], t.values[0]);
     hj_sql_free(&t);
 }
