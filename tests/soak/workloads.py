@@ -9,7 +9,7 @@ import sqlite3
 import threading
 import time
 
-from extension import Program, uri
+from extension import Connection, Program, uri
 from fetch_sessions import Session
 from harness import Conn, ReplyError
 from hrana_wire import CLOSE, Refused, Stream, execute
@@ -42,6 +42,16 @@ class Sql(Stream):
 
     def close(self):
         self.http.close()
+
+
+class Sqlite(Connection):
+    def __init__(self, program, path):
+        super().__init__(program, program.connect(path).name)
+
+    def close(self):
+        """Closed connections would otherwise accumulate in the process, whose memory is judged."""
+        super().close()
+        self.program.run(f"del {self.name}")
 
 
 class Workload(threading.Thread):
@@ -165,7 +175,7 @@ class Pages(Workload):
         self.program = Program(self.nodes, HOLDFAST_CACHE_MB=4, HOLDFAST_QUIET=1)
 
     def connect(self, node):
-        return self.program.connect(uri(self.tag, nodes="leader" if node in self.members else "any"))
+        return Sqlite(self.program, uri(self.tag, nodes="leader" if node in self.members else "any"))
 
     def write(self, conn, n):
         key = f"{{{self.tag}}}:page:{n}"
