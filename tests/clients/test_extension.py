@@ -95,6 +95,7 @@ class Application:
         for script in HERE.glob("extension/*.sql"):
             shutil.copy(script, self.dir)
         section = PAGE.split(f"\n## {framework.heading}\n")[1].split("\n## ")[0]
+        self.exported = dict(re.findall(r"(?m)^export (\w+)=(\w+)", edit(section)))
         for language, block in re.findall(r"(?s)```(\w+)\n(.*?)```", section):
             if language == "sh":
                 self.setup = block
@@ -107,7 +108,7 @@ class Application:
     def options(self, where=None, **variables):
         return {"cwd": self.dir, "text": True, "env": environment(
             where or cluster(), preload=False, HOLDFAST_LINKS=None, LD_LIBRARY_PATH=BUILD,
-            PATH=f"{BUILD}:/usr/bin:{CLEAN['PATH']}", **variables)}
+            PATH=f"{BUILD}:/usr/bin:{CLEAN['PATH']}", **self.exported, **variables)}
 
     def run(self, script, fails=False):
         done = subprocess.run(["sh", "-ec", script], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
@@ -233,10 +234,72 @@ def each_recovers_from_a_failed_read_in_a_transaction(app):
         assert sold() == ["first", "a"]
 
 
-def each_needs_its_setting_for_immediate_transactions(app):
-    deferred = Application(app.framework, lambda block: re.sub("(?i)immediate", "deferred", block))
+def edited(app, edit):
+    variant = Application(app.framework, edit)
     for link in app.dir.glob("**/shop.db"):
-        shutil.copy(link, deferred.dir / link.relative_to(app.dir))
+        shutil.copy(link, variant.dir / link.relative_to(app.dir))
+    return variant
+
+
+def check_missed_rollbacks(app):
+    """R723. Only the order's INSERT reads the table `wide`."""
+    def write(statement):
+        call("SQL.EXEC", "DATABASE", "shop", statement)
+
+    write("CREATE TABLE wide AS WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n LIMIT 900) "
+          "SELECT i, randomblob(900) FROM n")
+    write("CREATE TRIGGER scan AFTER INSERT ON orders WHEN new.item = 'unread' BEGIN SELECT sum(i) FROM wide; END")
+    with relayed(app, HOLDFAST_SQLITE_TIMEOUT=3000) as (relay, order):
+        relay.arm("READ", before=relay.disconnect)
+        lines = [order("unread")]
+        relay.refuses = False
+        lines += [order(""), order("a")]
+    write("DROP TRIGGER scan")
+    write("DROP TABLE wide")
+    with app.process() as order:
+        call("RENAME", "sold", "kept")
+        call("SET", "sold", "no list")
+        lines.append(order("refused"))
+        call("RENAME", "kept", "sold")
+        lines += [order(""), order("b")]
+    assert sold() == ["first", "a"] + ["b"] * (lines[-1] == "ok"), lines
+    assert [line.split()[0] for line in lines[:-1]] == ["failed", "failed", "ok", "failed", "failed"], lines
+    assert "cannot rollback" not in lines[0]
+
+
+def rails_misses_no_rollback_without_the_initializer(app):
+    check_missed_rollbacks(edited(app, lambda block: "" if block.startswith("# config/initializers") else block))
+
+
+def laravel_misses_no_rollback_without_the_class(app):
+    check_missed_rollbacks(edited(app, lambda block: "" if block.startswith("// bootstrap") else re.sub(
+        r"(?s)DB::transaction.*?{(.*?)}\);",
+        r"DB::beginTransaction(); try {\1 DB::commit(); } catch (Throwable $e) { DB::rollBack(); throw $e; }", block)))
+
+
+def with_one_connection(block):
+    return (block.replace("class Shop {", "class Shop { static Connection db;")
+            .replace("try (Connection db = connect()) {", "if (db == null) db = connect(); try {")
+            .replace("insert.execute();", "count.close(); insert.execute();")
+            .replace("db.commit();", "db.commit(); } catch (SQLException e) { db.rollback(); throw e;"))
+
+
+def jdbc_misses_no_rollback_on_a_reused_connection(app):
+    check_missed_rollbacks(edited(app, with_one_connection))
+
+
+def jdbc_commits_nothing_after_a_failed_begin(app):
+    eager = edited(app, lambda block: with_one_connection(block).replace("&begin=", "&transaction_mode="))
+    with relayed(eager, HOLDFAST_SQLITE_TIMEOUT=3000) as (relay, order):
+        relay.disconnect()
+        expect(order(""), "failed")
+        relay.refuses = False
+        expect(order("a"), "failed")
+    assert sold() == ["first"]
+
+
+def each_needs_its_setting_for_immediate_transactions(app):
+    deferred = edited(app, lambda block: re.sub("(?i)immediate", "deferred", block))
     for variant, outcome in ((app, "ok"), (deferred, "failed.*database is locked")):
         with relayed(variant) as (relay, order):
             relay.arm("LOCK", before=order_on_the_server)

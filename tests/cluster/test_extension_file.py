@@ -337,6 +337,45 @@ def test_a_failed_query_or_lock_leaves_the_transaction_open(s, _):
     s.create()
 
 
+@scene
+def test_a_failed_write_leaves_the_transaction_open_and_read_only(s, _):
+    s.write(fill(2000))
+    tap = s.enter_context(Tap(s.node))
+    for n, end in enumerate(("ROLLBACK", "COMMIT", "close")):
+        db = s.program(tap).connect(uri(s.name, timeout=2000))
+        db.script("BEGIN; UPDATE t SET n = 100 WHERE id = 1")
+        tap.refuses = True
+        assert failure(db, "UPDATE t SET n = 100") == "SQLITE_ABORT"
+        tap.refuses = False
+        assert failure(db, "DELETE FROM t") == "SQLITE_READONLY"
+        if end == "ROLLBACK":
+            db.execute(end)
+        elif end == "COMMIT":
+            assert failure(db, end) == ABORTED
+        else:
+            db.close()
+            db = s.connect(db.program)
+        db.execute("UPDATE t SET n = n + 1 WHERE id = 2")
+        assert db.value("SELECT sum(n) FROM t") == s.value("SELECT sum(n) FROM t") == n + 1
+
+
+@scene
+def test_a_setting_makes_a_plain_begin_immediate(s, _):
+    p, other = s.program(HOLDFAST_SQLITE_BEGIN="immediate"), s.connect(timeout=0)
+    db = s.connect(p)
+    for end in ("COMMIT", "ROLLBACK", "UPDATE t SET n = 1"):
+        db.script("BEGIN; SELECT * FROM t")
+        assert failure(other, "DELETE FROM t") == "SQLITE_BUSY"
+        db.execute(end)
+    db.execute("COMMIT")
+    for parameters in ({"begin": "deferred"}, {"mode": "ro"}):
+        reader = p.connect(uri(s.name, **parameters))
+        reader.script("BEGIN; SELECT * FROM t")
+        other.execute("UPDATE t SET n = n + 1")
+    assert db.value("SELECT n FROM t") == 3
+    assert raised(p, f"sqlite3.connect('{uri(s.name, begin='now')}', uri=True)") == "SQLITE_CANTOPEN"
+
+
 # ---- counters ----
 
 

@@ -4,7 +4,6 @@ from typing import Any
 from urllib.parse import quote
 
 import redis
-from django.db.backends.signals import connection_created
 
 NODES = os.environ["HOLDFAST_SERVER"].split(",")
 LOGIN = ":".join(quote(os.environ[name], safe="") for name in ("HOLDFAST_USER", "HOLDFAST_PASSWORD"))
@@ -24,16 +23,9 @@ class AnyNode(redis.Connection):  # type: ignore[misc]
         raise OSError("no node accepts connections")
 
 
-def immediate(connection: Any, **_: Any) -> None:
-    """From Django 5.1 on, this is the option "transaction_mode": "IMMEDIATE"."""
-    connection._start_transaction_under_autocommit = lambda: connection.cursor().execute("BEGIN IMMEDIATE")
-
-
-connection_created.connect(immediate)
-
 DATABASES = {"default": {
     "ENGINE": "django.db.backends.sqlite3",
-    "NAME": "file:default?vfs=holdfast",
+    "NAME": "file:default?vfs=holdfast&begin=immediate",
     "OPTIONS": {"timeout": 30},
 }}
 CACHES = {"default": {

@@ -37,7 +37,7 @@ static bool has_changed_pages(const struct file *f)
 }
 
 /* BEGIN IMMEDIATE locks all attached files, so a lock does not imply a change. Temporary databases do not count. */
-static bool writes_another_file(const struct file *f, bool counts_locks)
+bool commit_writes_another_file(const struct file *f, bool counts_locks)
 {
     const sqlite3_api_routines *api = f->host->api;
     const char *schema;
@@ -64,7 +64,7 @@ static const char *find_fault(const struct file *f, const uint8_t *header)
         return "the encoding must be UTF-8";
     if (journal_of(f, file_schema(f)) == NULL)
         return "journal_mode=OFF was inherited from a local database; use PRAGMA main.journal_mode";
-    return writes_another_file(f, false) ? TWO_FILES : NULL;
+    return commit_writes_another_file(f, false) ? TWO_FILES : NULL;
 }
 
 void file_lose_commands(struct file *f)
@@ -82,7 +82,7 @@ int file_set_commands(struct file *f, struct hf_slice commands)
     if (f->stage != WRITE_OPEN)
         return refuse(f, "hf_commands was used outside a write transaction of this database");
     /* Without a changed page there is no first phase, and with other files SQLite can ignore errors in the second. */
-    if (writes_another_file(f, !has_changed_pages(f)))
+    if (commit_writes_another_file(f, !has_changed_pages(f)))
         return refuse(f, TWO_FILES);
     pragmas_reset_inherited(f); /* SQLite could otherwise omit the second phase too */
     bytes_put(&f->commands, commands.ptr, commands.len);
@@ -250,7 +250,7 @@ static int commit(struct file *f)
         rc = file_fail(f, FILE_ABORTED, "the transaction had no effect: one of its statements could not read a page");
     else if (f->commands.failed)
         rc = refuse(f, LOST_COMMANDS);
-    else if ((rc = put_pages(f, &c)) == SQLITE_OK)
+    else if ((rc = drivers_check_commit(f)) == SQLITE_OK && (rc = put_pages(f, &c)) == SQLITE_OK)
         rc = send_commit(f, &c);
     bytes_free(&c.differences);
     if (rc == SQLITE_OK) {

@@ -2,6 +2,7 @@
 #include "extension/file_state.h"
 
 #include "base/util.h"
+#include "reach/reach.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -30,6 +31,7 @@ int file_fail(struct file *f, int code, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(f->error, sizeof f->error, format, arguments);
     va_end(arguments);
+    drivers_note_failure(f, code);
     return report(f->host, code, "database %s: %s", f->database, f->error);
 }
 
@@ -42,26 +44,6 @@ static int code_of(enum hf_wire_result result, int otherwise)
     if (result == HF_WIRE_FULL)
         return SQLITE_FULL;
     return result == HF_WIRE_NO_MEMORY ? SQLITE_IOERR_NOMEM : otherwise;
-}
-
-/* After SQLITE_IOERR, SQLite rolls back by itself. A driver that does not notice then commits each later statement
- * alone, so the transaction stays open for its ROLLBACK (R723). */
-static int keep_transaction(const struct file *f, int rc)
-{
-    return (rc & 0xff) == SQLITE_IOERR && f->db != NULL && !f->host->api->get_autocommit(*f->db) ? SQLITE_ABORT : rc;
-}
-
-/* Only SQLite's own rollback repairs a tree that a statement has changed halfway. A module can also lose buffered
- * changes in a query, so the transaction must not commit. */
-static int fail_read(struct file *f, int rc)
-{
-    const sqlite3_api_routines *api = f->host->api;
-
-    f->has_failed_read = true;
-    for (sqlite3_stmt *s = NULL; f->db != NULL && (s = api->next_stmt(*f->db, s)) != NULL;)
-        if (api->stmt_busy(s) && !api->stmt_readonly(s))
-            return rc;
-    return keep_transaction(f, rc);
 }
 
 int file_fail_request(struct file *f, enum hf_wire_result result, int otherwise)
@@ -127,7 +109,7 @@ static int database_close(sqlite3_file *handle)
 static int read_page(struct file *f, uint32_t number, uint8_t out[PAGE_STRIDE])
 {
     /* SQLite asks for the reserved lock directly after page 1, so this statement does not write. */
-    if (f->has_writer && f->lock == SQLITE_LOCK_SHARED && number != 1)
+    if (f->has_writer && f->lock == SQLITE_LOCK_SHARED && number != 1 && !locks_is_immediate(f))
         locks_end_write(f);
     memset(out + PAGE_BYTES, 0, PAGE_STRIDE - PAGE_BYTES);
     if (draft_has(&f->draft, number))
@@ -151,7 +133,7 @@ static int database_read(sqlite3_file *handle, void *out, int amount, sqlite3_in
     }
     rc = read_page(f, (uint32_t)number, n == PAGE_STRIDE ? out : page);
     if (rc != SQLITE_OK)
-        return fail_read(f, rc);
+        return drivers_fail_read(f, rc);
     if (n != PAGE_STRIDE)
         memcpy(out, page + start, n);
     return SQLITE_OK;
@@ -199,7 +181,7 @@ static int database_size(sqlite3_file *handle, sqlite3_int64 *out)
 
 static int database_lock(sqlite3_file *handle, int level)
 {
-    return keep_transaction(state_of(handle), locks_raise(state_of(handle), level));
+    return drivers_keep_transaction(state_of(handle), locks_raise(state_of(handle), level));
 }
 
 static int database_unlock(sqlite3_file *handle, int level)
@@ -300,6 +282,16 @@ static size_t cache_pages_max(void)
     return mb >= CACHE_MB_MIN && mb <= CACHE_MB_MAX ? mb * ((1u << 20) / PAGE_STRIDE) : 0;
 }
 
+static bool read_begin(struct file *f, const char *name)
+{
+    const char *text = f->host->api->uri_parameter(name, "begin");
+
+    if (text == NULL)
+        text = hf_reach_variable("HOLDFAST_SQLITE_BEGIN");
+    f->begins_immediate = text != NULL && strcmp(text, "immediate") == 0;
+    return text == NULL || f->begins_immediate || strcmp(text, "deferred") == 0;
+}
+
 /* Only the first connection of a process pays a round trip to fail early. */
 static int check_access(struct file *f)
 {
@@ -328,6 +320,9 @@ static int start(struct file *f, const char *name)
     if (pages_max == 0)
         return file_fail(f, SQLITE_CANTOPEN, "HOLDFAST_CACHE_MB must be a number from %lu to %lu", CACHE_MB_MIN,
                          CACHE_MB_MAX);
+    if (!read_begin(f, name))
+        return file_fail(f, SQLITE_CANTOPEN,
+                         "the parameter begin or HOLDFAST_SQLITE_BEGIN must be deferred or immediate");
     if (hf_wire_open(f->database, parameter_of, &(struct uri){f->host, name}, &f->wire, why) != HF_WIRE_OK)
         return file_fail(f, SQLITE_CANTOPEN, "%s", why);
     f->cache = cache_open(hf_wire_login(f->wire), f->database, pages_max);

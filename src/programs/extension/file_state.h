@@ -4,6 +4,7 @@
  *   locks.c      SQLite's locks as a snapshot and the writer; the busy handler
  *   snapshot.c   the pages and the counters that SQLite sees
  *   commit.c     the checks and the differences of a commit
+ *   drivers.c    the drivers that miss a rollback
  *   indexes.c    the indexes that the program would compute differently
  *   pragmas.c    the pragmas that the library answers
  *   journal.c    the rollback journal */
@@ -33,13 +34,15 @@ enum write_stage {
     WRITE_COMMITTED, /* in phase one */
 };
 
+enum driver { DRIVER_NONE, DRIVER_JDBC, DRIVER_PDO };
+
 struct file {
     const struct host *host;
     sqlite3 **db; /* where SQLite keeps the connection that is using the file */
     struct busy_handler busy;
     struct hf_wire *wire;
     struct cache *cache;
-    bool is_read_only;
+    bool is_read_only, begins_immediate;
 
     int lock;        /* SQLite's level */
     bool has_writer; /* possibly before SQLite asks for it */
@@ -58,6 +61,8 @@ struct file {
 
     enum write_stage stage;
     bool has_failed_read; /* since the reserved lock */
+    bool is_query_only;   /* the library has set that pragma */
+    enum driver unaware;  /* of the rollback after a failed commit */
     struct draft draft;
     struct bytes commands;
     bool is_schema_writable, was_schema_writable; /* the pragma: now, and at some time in this transaction */
@@ -90,6 +95,8 @@ int file_characteristics(sqlite3_file *handle);
 
 int locks_raise(struct file *f, int level);
 int locks_lower(struct file *f, int level);
+/* Whether the setting `begin` gives the open transaction the writer with its snapshot. */
+bool locks_is_immediate(const struct file *f);
 /* Releases the writer, and discards what has not been committed. */
 void locks_end_write(struct file *f);
 
@@ -114,11 +121,25 @@ int commit_phase_one(struct file *f, bool has_super_journal);
 int commit_phase_two(struct file *f);
 /* Whether the draft has the page 1 of a commit, as opposed to that of a rollback. */
 bool commit_is_drafted(struct file *f);
+bool commit_writes_another_file(const struct file *f, bool counts_locks);
+
+/* ---- drivers.c ----------------------------------------------------------------------------------------- */
+
+/* These return the code for SQLite, given the result of a lock or of a failed read. */
+int drivers_keep_transaction(const struct file *f, int rc);
+int drivers_fail_read(struct file *f, int rc);
+void drivers_end_transaction(struct file *f);
+/* After a failure during COMMIT, the checks refuse the writes whose outcome the driver would misreport. */
+void drivers_note_failure(struct file *f, int code);
+int drivers_check_write(struct file *f);
+int drivers_check_commit(struct file *f);
 
 /* ---- pragmas.c ----------------------------------------------------------------------------------------- */
 
 /* SQLITE_FCNTL_PRAGMA. */
 int pragmas_answer(struct file *f, char **arguments);
+/* For a pragma that takes effect when it is compiled, which is possible during another statement. */
+bool pragmas_compile(const struct file *f, const char *sql);
 /* Fails if the file has inherited exclusive locking from a local main database. */
 int pragmas_check_inherited(struct file *f);
 /* Ends exclusive locking that the file has inherited during the transaction that is now committing. */

@@ -99,9 +99,14 @@ static bool is_about_to_write(const struct file *f)
 
 /* ---- locks --------------------------------------------------------------------------------------------- */
 
+bool locks_is_immediate(const struct file *f)
+{
+    return f->begins_immediate && !f->is_read_only && !f->host->api->get_autocommit(*f->db);
+}
+
 static enum hf_wire_result request_view(struct file *f, struct cache_view *view)
 {
-    bool writes = f->has_writer || is_about_to_write(f);
+    bool writes = f->has_writer || locks_is_immediate(f) || is_about_to_write(f);
 
     f->expects_retry = false;
     sleeps.skip_before_us = 0;
@@ -111,6 +116,7 @@ static enum hf_wire_result request_view(struct file *f, struct cache_view *view)
         hf_wire_set_patience(f->wire, ask_busy_handler, f);
         result = snapshot_request(f, true, view);
         f->has_writer = result == HF_WIRE_OK;
+        f->writer_pid = getpid();
         /* Other failures are reported when SQLite asks for the reserved lock. */
         if (result == HF_WIRE_OK || result == HF_WIRE_UNAVAILABLE)
             return result;
@@ -188,17 +194,21 @@ static int request_writer(struct file *f)
     if (!is_current)
         return can_retry ? prepare_retry(f) : fail_stale(f);
     f->has_writer = true;
+    f->writer_pid = getpid();
     return SQLITE_OK;
 }
 
 static int lock_reserved(struct file *f)
 {
-    int rc = f->has_writer ? SQLITE_OK : request_writer(f);
+    int rc = drivers_check_write(f);
 
-    if (rc == SQLITE_OK) {
+    if (rc == SQLITE_OK && !f->has_writer)
+        rc = request_writer(f);
+    if (rc != SQLITE_OK) {
+        locks_end_write(f);
+    } else {
         f->stage = WRITE_OPEN;
         f->has_failed_read = false;
-        f->writer_pid = getpid();
         f->was_schema_writable = f->is_schema_writable;
     }
     return rc;
@@ -262,6 +272,7 @@ int locks_lower(struct file *f, int level)
         return SQLITE_OK;
     f->is_outdated |= keeps_refused_pages;
     locks_end_write(f);
+    drivers_end_transaction(f);
     f->lock = level;
     if (level == SQLITE_LOCK_NONE) {
         indexes_end(f);

@@ -12,6 +12,7 @@ sources = files(
   'decode.c',
   'dial.c',
   'draft.c',
+  'drivers.c',
   'entry.c',
   'file.c',
   'indexes.c',

@@ -92,16 +92,23 @@ static bool can_inherit(const struct file *f)
     return f->host->api->db_name(*f->db, 2) != NULL && file_of(f->host, *f->db, "main") == NULL;
 }
 
-/* The pragma takes effect when it is compiled. This cannot replace the check, because SQLite rejects a qualified name
- * while it loads a schema. */
+bool pragmas_compile(const struct file *f, const char *sql)
+{
+    sqlite3_stmt *s = NULL;
+    int rc = f->host->api->prepare_v2(*f->db, sql, -1, &s, NULL);
+
+    f->host->api->finalize(s);
+    return rc == SQLITE_OK;
+}
+
+/* This cannot replace the check, because SQLite rejects a qualified name while it loads a schema. */
 void pragmas_reset_inherited(const struct file *f)
 {
     const sqlite3_api_routines *api = f->host->api;
     char *sql = can_inherit(f) ? api->mprintf("PRAGMA \"%w\".locking_mode = NORMAL", file_schema(f)) : NULL;
-    sqlite3_stmt *s = NULL;
 
-    if (sql != NULL && api->prepare_v2(*f->db, sql, -1, &s, NULL) == SQLITE_OK)
-        api->finalize(s);
+    if (sql != NULL)
+        (void)pragmas_compile(f, sql);
     api->free(sql);
 }
 
