@@ -72,6 +72,7 @@ SECTIONS = {
                       "redis-server"),
     "hits": Section("cache", "hits --keys 20000 --policy allkeys-lru --policy allkeys-lfu", "--keys 500", "$REDIS_8"),
     # These come last, because the disk is slow while it discards their files.
+    "extension": Section("sqlite_extension", "--build {build}", "--smoke", "cc strace psql pg_config"),
     "stalls": Section("stalls", "--build {build}", "--megabytes 8 --seconds 0.3"),
     "sizes": Section("keys", "sizes --build {build}", "--seconds 0.05 --sizes 1000,3000"),
     "topics": Section("topics", "--build {build}",
@@ -88,6 +89,7 @@ def for_manual(name, block):
 
 def measure(section, options, folder):
     os.setpgrp()
+    os.chmod(folder, 0o711)  # PostgreSQL may run as another user
     os.environ["TMPDIR"] = tempfile.tempdir = folder
     words = f"{section.options} {section.smoke if options.smoke else ''}".split()
     blocks = importlib.import_module(section.script).run([word.format(**vars(options)) for word in words])

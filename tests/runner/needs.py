@@ -65,7 +65,7 @@ NEEDS = {
                            "golang-github-mattn-go-sqlite3-dev"),
     "better-sqlite3": Need("nodejs npm g++ make", "get_better_sqlite3", 60, 55),
     "compilers": Need("clang libclang-rt-dev g++"),
-    "linters": npm("tests/lint", packages="clang-format clang-tidy cppcheck flake8 mypy mkdocs"),
+    "linters": npm("tests/lint", packages="clang-format clang-tidy cppcheck flake8 mypy mkdocs libpq-dev"),
     "man": Need("man-db zsh"),
     "valgrind": Need("valgrind"),
     "qemu": Need("gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user", "tests/arm64/run build", 300, 600),
