@@ -33,12 +33,13 @@ struct cache {
     char name[];
 };
 TAILQ_HEAD(caches, cache);
+TAILQ_HEAD(entries, entry);
 
 static struct {
     pthread_mutex_t mutex;
     struct bucket *buckets;
     size_t n_entries, entries_max; /* the latter is also the number of buckets */
-    TAILQ_HEAD(, entry) entries;   /* the least recently used is first */
+    struct entries entries;        /* the least recently used is first */
     struct caches databases;       /* the most recently opened is first */
     size_t n_idle;
     uint64_t last_epoch;

@@ -19,7 +19,7 @@ static bool is_alphanumeric(uint8_t c)
 bool hf_link_is_name(struct hf_slice name)
 {
     for (size_t i = 0; i < name.len; i++)
-        if (!is_alphanumeric(name.ptr[i]) && (i == 0 || memchr("-_.", name.ptr[i], 3) == NULL))
+        if (!is_alphanumeric(name.ptr[i]) && (i == 0 || name.ptr[i] == '\0' || strchr("-_.", name.ptr[i]) == NULL))
             return false;
     return name.len > 0 && name.len < HF_LINK_NAME_SIZE;
 }

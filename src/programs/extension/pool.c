@@ -132,7 +132,8 @@ struct pooled *pool_add(struct login *login, uint32_t node)
         return NULL;
     *p = (struct pooled){.next = pool.sockets, .id = ++pool.last_id, .login = login, .node = node, .channel.fd = -1};
     login->n_users++;
-    return pool.sockets = p;
+    pool.sockets = p;
+    return p;
 }
 
 void pool_drop(struct pooled *p)

@@ -177,7 +177,9 @@ static struct level level_on(const struct hf_wire *w, struct level wanted)
 {
     bool has_seen_all = w->read_socket == 0 || w->read_socket == w->socket->id;
 
-    return wanted.kind == LEVEL_SESSION && !has_seen_all ? (struct level){0} : wanted;
+    if (wanted.kind == LEVEL_SESSION && !has_seen_all)
+        return (struct level){0};
+    return wanted;
 }
 
 static bool queue_level(struct pooled *p, struct level level)

@@ -11,7 +11,8 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#define LIBSSL "libssl.so." OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
+#define LIBSSL "libssl.so.3"
+_Static_assert(OPENSSL_SHLIB_VERSION == 3, "the headers must match LIBSSL");
 
 /* clang-format off */
 #define FUNCTIONS(X) \
