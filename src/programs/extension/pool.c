@@ -93,7 +93,8 @@ static void *run_thread(void *arg)
         uint64_t now_ms = client_now_ms();
         struct timespec until;
 
-        pool.wake_ms = now_ms + POOL_IDLE_MS;
+        if (pool.wake_ms <= now_ms) /* postponing it would make every commit wake the thread */
+            pool.wake_ms = now_ms + POOL_IDLE_MS;
         for (struct pooled *p = pool.sockets, *next; p; p = next) {
             next = p->next;
             pool.wake_ms = hf_min_u64(pool.wake_ms, attend(p, now_ms));
