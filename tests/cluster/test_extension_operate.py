@@ -92,6 +92,8 @@ def test_an_insert_needs_no_more_of_the_log_than_on_the_server():
         pages, statement = (statistics.median(size(*way) for _ in range(21)) for way in (
             (db.execute, "INSERT INTO a VALUES (?)"), (node.call, "SQL.EXEC", "INSERT INTO b VALUES (?)")))
         assert 0 < pages <= statement, (pages, statement)
+        db.execute("INSERT INTO a VALUES (randomblob(200000))")
+        assert size(db.execute, "DELETE FROM a WHERE x != ?") < 20000  # freed pages are not overwritten (R134)
 
 
 def test_a_restored_cluster_has_the_commits_and_refuses_a_program_of_the_former_one():

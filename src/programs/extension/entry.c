@@ -22,6 +22,7 @@ static int on_connection(sqlite3 *db, char **error, const sqlite3_api_routines *
 
     if (file_of(host, db, "main") != NULL) {
         api->busy_timeout(db, HOLDFAST_SQLITE_BUSY_TIMEOUT_MS);
+        (void)api->exec(db, "PRAGMA main.secure_delete = OFF", NULL, NULL, NULL); /* R134 */
         return commands_attached(host, db);
     }
     if (router_check_local(host, db) == SQLITE_OK)
