@@ -1,5 +1,5 @@
-"""The Django application of sqlite_extension.py, with the input and output of sqlite_load.c. An operation is one call of the WSGI
-application, whose page has ten queries and one insert.
+"""The Django application of sqlite_extension.py, with the input and output of sqlite_load.c.
+An operation is one call of the WSGI application, whose page has ten queries and one insert.
 
   sqlite_django.py create|autocommit|atomic DATABASE     DATABASE is the value of DATABASES["default"] in JSON"""
 import json
