@@ -7,6 +7,7 @@ docs/internals/tuning.md describes the method. Any error of a client ends the ru
 import argparse
 import contextlib
 import functools
+import itertools
 import json
 import os
 import pathlib
@@ -58,7 +59,13 @@ class Clients:
         return [median(ms for process in turn for ms in process) for turn in self.turns]
 
     def rates(self) -> list[float]:
-        return [1000 * sum(map(len, turn)) / max(map(sum, turn)) for turn in self.turns]
+        """Counts until the first process stops, because the others may then sleep in their busy handlers."""
+        rates = []
+        for turn in self.turns:
+            ends = [list(itertools.accumulate(process)) for process in turn]
+            until_ms = min(process[-1] for process in ends)
+            rates.append(1000 * sum(ms <= until_ms for process in ends for ms in process) / until_ms)
+        return rates
 
     def latency(self) -> str:
         ms = median(self.latencies())
@@ -270,9 +277,8 @@ def scan(b: Bench) -> None:
         rates.append(1000 * b.options.megabytes / client.run()[0][0])
         peaks.append(client.peak_mb())
         client.close()
-    print("scans:", ", ".join(f"{rate:.0f} MB/s" for rate in rates), file=sys.stderr)
     AIMS.add(f"A scan of {b.options.megabytes:,} MB by a new process",
-             f"{median(rates):.0f} MB/s, peak memory {max(peaks):.0f} MB", "", "",
+             f"{median(rates):.0f} MB/s (slowest: {min(rates):.0f}), peak memory {max(peaks):.0f} MB", "", "",
              f"{verdict('100 MB/s', median(rates) >= 100)}; {verdict('100 MB', max(peaks) <= 100)}")
 
 
