@@ -1,6 +1,8 @@
 /* cache.c: the process's pages. See cache.h. */
 #include "extension/cache.h"
 
+#include "extension/hash.h"
+
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/queue.h>
@@ -8,6 +10,7 @@
 #define LOG_ENTRIES        512u
 #define RECENT_VIEWS       8u
 #define IDLE_DATABASES_MAX 1024u
+#define DATABASE_BUCKETS   4096u
 #define CUT_PAGES_MAX      65536u /* a larger truncation begins a new path */
 #define CURRENT            UINT64_MAX
 
@@ -23,7 +26,8 @@ struct entry {
 LIST_HEAD(bucket, entry);
 
 struct cache {
-    TAILQ_ENTRY(cache) by_use;
+    LIST_ENTRY(cache) in_bucket;
+    TAILQ_ENTRY(cache) in_idle;
     uint64_t login;
     size_t n_users;
     uint64_t n_commits;
@@ -32,6 +36,7 @@ struct cache {
     uint32_t log[LOG_ENTRIES]; /* a ring: the page that changes after each position */
     char name[];
 };
+LIST_HEAD(database_bucket, cache);
 TAILQ_HEAD(caches, cache);
 TAILQ_HEAD(entries, entry);
 
@@ -40,14 +45,14 @@ static struct {
     struct bucket *buckets;
     size_t n_entries, entries_max; /* the latter is also the number of buckets */
     struct entries entries;        /* the least recently used is first */
-    struct caches databases;       /* the most recently opened is first */
+    struct caches idle;            /* the databases without users, in the order of their closing */
     size_t n_idle;
     uint64_t last_epoch;
     bool has_forgotten_commits, handles_fork;
 } all = {
     .mutex = PTHREAD_MUTEX_INITIALIZER,
     .entries = TAILQ_HEAD_INITIALIZER(all.entries),
-    .databases = TAILQ_HEAD_INITIALIZER(all.databases),
+    .idle = TAILQ_HEAD_INITIALIZER(all.idle),
 };
 
 static void lock(void)
@@ -64,7 +69,7 @@ static void unlock(void)
 
 static struct bucket *bucket_of(uint64_t epoch, uint32_t number)
 {
-    return &all.buckets[((epoch * UINT64_C(0x9e3779b97f4a7c15) >> 32) + number) % all.entries_max];
+    return &all.buckets[(hash_number(epoch) + number) % all.entries_max];
 }
 
 static struct entry *find(uint64_t epoch, uint32_t number, bool is_current)
@@ -308,23 +313,25 @@ void cache_forget(struct cache *c)
 
 static struct cache *use_database(uint64_t login, const char *name)
 {
-    struct cache *c = TAILQ_FIRST(&all.databases);
+    static struct database_bucket buckets[DATABASE_BUCKETS];
+    struct database_bucket *bucket = &buckets[hash_text(hash_number(login), name) % DATABASE_BUCKETS];
+    struct cache *c = LIST_FIRST(bucket);
     size_t name_bytes = strlen(name) + 1;
 
     while (c != NULL && (c->login != login || strcmp(c->name, name) != 0))
-        c = TAILQ_NEXT(c, by_use);
-    if (c != NULL) {
-        TAILQ_REMOVE(&all.databases, c, by_use);
-        all.n_idle -= c->n_users == 0;
-    } else {
+        c = LIST_NEXT(c, in_bucket);
+    if (c == NULL) {
         c = calloc(1, sizeof *c + name_bytes);
         if (c == NULL)
             return NULL;
         c->login = login;
         c->n_commits = all.has_forgotten_commits;
         memcpy(c->name, name, name_bytes);
+        LIST_INSERT_HEAD(bucket, c, in_bucket);
+    } else if (c->n_users == 0) {
+        TAILQ_REMOVE(&all.idle, c, in_idle);
+        all.n_idle--;
     }
-    TAILQ_INSERT_HEAD(&all.databases, c, by_use);
     c->n_users++;
     return c;
 }
@@ -356,12 +363,15 @@ void cache_close(struct cache *c)
     if (c == NULL)
         return;
     lock();
-    if (--c->n_users == 0 && ++all.n_idle > IDLE_DATABASES_MAX) {
-        struct cache *oldest = TAILQ_LAST(&all.databases, caches);
+    if (--c->n_users == 0) {
+        TAILQ_INSERT_TAIL(&all.idle, c, in_idle);
+        all.n_idle++;
+    }
+    if (all.n_idle > IDLE_DATABASES_MAX) {
+        struct cache *oldest = TAILQ_FIRST(&all.idle);
 
-        while (oldest->n_users != 0)
-            oldest = TAILQ_PREV(oldest, caches, by_use);
-        TAILQ_REMOVE(&all.databases, oldest, by_use);
+        TAILQ_REMOVE(&all.idle, oldest, in_idle);
+        LIST_REMOVE(oldest, in_bucket);
         all.has_forgotten_commits |= oldest->n_commits != 0;
         all.n_idle--;
         free(oldest);

@@ -4,12 +4,15 @@
 #include "base/sql_commands.h"
 #include "extension/bytes.h"
 #include "extension/file.h"
+#include "extension/hash.h"
 
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
-/* A connection that has the module. These are reused and never freed, so the list needs no lock. */
+#define OWNER_BUCKETS 4093u
+
+/* A connection that has the module. These are reused and never freed, so their lists need no lock. */
 struct owner {
     _Atomic(sqlite3 *) db;
     const struct host *host;
@@ -31,8 +34,6 @@ struct table {
     size_t n_rows;
     struct bytes savepoints; /* struct mark, by level */
 };
-
-static _Atomic(struct owner *) owners;
 
 static int on_connect(sqlite3 *db, void *data, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
 {
@@ -312,11 +313,11 @@ static const sqlite3_module module = {
 
 /* ---- connections --------------------------------------------------------------------------------- */
 
-static struct owner *add_owner(sqlite3 *db)
+static struct owner *add_owner(_Atomic(struct owner *) *bucket, sqlite3 *db)
 {
     struct owner *o;
 
-    for (o = owners; o != NULL; o = o->next) {
+    for (o = *bucket; o != NULL; o = o->next) {
         sqlite3 *none = NULL;
 
         if (o->db == NULL && atomic_compare_exchange_strong(&o->db, &none, db))
@@ -326,7 +327,7 @@ static struct owner *add_owner(sqlite3 *db)
     if (o == NULL)
         return NULL;
     o->db = db;
-    while (!atomic_compare_exchange_weak(&owners, &o->next, o))
+    while (!atomic_compare_exchange_weak(bucket, &o->next, o))
         continue;
     return o;
 }
@@ -339,12 +340,14 @@ static void remove_owner(void *data)
 /* A second module would replace the first, and lose the rows of an open transaction. */
 int commands_attached(const struct host *host, sqlite3 *db)
 {
+    static _Atomic(struct owner *) buckets[OWNER_BUCKETS];
+    _Atomic(struct owner *) *bucket = &buckets[hash_number((uintptr_t)db) % OWNER_BUCKETS];
     struct owner *o;
 
-    for (o = owners; o != NULL; o = o->next)
+    for (o = *bucket; o != NULL; o = o->next)
         if (o->db == db)
             return SQLITE_OK;
-    o = add_owner(db);
+    o = add_owner(bucket, db);
     if (o == NULL)
         return SQLITE_NOMEM;
     o->host = host;

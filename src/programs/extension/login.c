@@ -1,6 +1,8 @@
 /* login.c: see login.h. */
 #include "extension/login.h"
 
+#include "extension/hash.h"
+
 #include <stdlib.h>
 
 #define BUCKETS 1024u
@@ -9,14 +11,6 @@
 
 static struct login *buckets[BUCKETS]; /* the most recently used comes first */
 static uint64_t last_id;
-
-/* FNV-1a */
-static uint32_t hash_text(uint32_t hash, const char *text)
-{
-    for (; *text; text++)
-        hash = (hash ^ (uint8_t)*text) * 16777619u;
-    return hash;
-}
 
 uint32_t login_key(const struct login *l, const char *database)
 {

@@ -129,6 +129,27 @@ START_TEST(a_late_reply_does_not_count_as_including_a_commit)
 }
 END_TEST
 
+START_TEST(open_databases_are_distinct_and_never_forgotten)
+{
+    enum { N = 5000 }; /* more than the buckets */
+    static struct cache *caches[N];
+
+    for (uint32_t i = 0; i < N; i++) {
+        cache_close(cache_open(i, "open", CACHE_PAGES));
+        caches[i] = cache_open(i, "open", CACHE_PAGES);
+        cache_advance(caches[i], &(struct cache_view){0}, &(struct hf_wire_snapshot){.version = version_at(i, 1)}, 0);
+    }
+    for (uint32_t i = 0; i < N; i++) {
+        struct cache *again = cache_open(i, "open", CACHE_PAGES);
+        struct cache_view latest = cache_latest(again, &(uint64_t){0});
+
+        ck_assert(again == caches[i] && time_of(&latest) == i);
+        cache_close(again);
+        cache_close(caches[i]);
+    }
+}
+END_TEST
+
 static void make_interior_page(uint8_t *page, uint32_t number)
 {
     uint8_t *tree = number == 1 ? page + HEADER_BYTES : page;
@@ -176,6 +197,7 @@ int main(void)
 
     tcase_add_loop_test(t, replies_in_any_order_never_mix_versions, 0, 10);
     tcase_add_test(t, a_late_reply_does_not_count_as_including_a_commit);
+    tcase_add_test(t, open_databases_are_distinct_and_never_forgotten);
     tcase_add_test(t, malformed_pages_give_valid_requests);
     suite_add_tcase(s, t);
     r = srunner_create(s);
