@@ -637,6 +637,18 @@ def test_a_leader_that_is_cut_off_is_left():
         assert db.value(COUNT) == 1
 
 
+def test_a_transaction_that_begins_with_the_writer_passes_the_read_gate():
+    """A leader without a majority still grants the lock until it steps down."""
+    with Cluster(2) as c, Program(leader := c.leader(), HOLDFAST_SQLITE_NODES="given") as p:
+        path = uri(new_database(leader), begin="immediate")
+        p.connect(path).execute(INSERT)
+        db = p.connect(path + "&timeout=1500")
+        assert db.value(COUNT) == 1
+        db.execute("BEGIN")
+        c.followers()[0].kill()
+        fails(db, COUNT, sqlite3.SQLITE_ABORT, "unavailable")
+
+
 def test_a_pooled_socket_does_not_keep_a_lower_read_level():
     """R719"""
     with Cluster(2) as c, Program(follower := c.followers()[0], HOLDFAST_SQLITE_NODES="given") as p:

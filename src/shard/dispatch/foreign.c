@@ -1,6 +1,7 @@
 /* foreign.c: starts the commands of a dispatcher without a replica (foreign.h). It acts as a follower whose state is
  * bypassed, so start.c forwards them and handles the results. */
 #include "dispatch/internal.h"
+#include "sql/pages.h"
 
 bool hf_dispatcher_awaits(const struct hf_dispatcher *d, uint64_t member)
 {
@@ -28,6 +29,13 @@ static enum hf_wait refuse(struct hf_lane *lane, struct hf_dispatch_req *req)
     return WAIT_NOTHING;
 }
 
+/* LOCK relies on the gate of the preceding BEGIN, but the mesh can return to a deposed leader (R698). */
+static bool is_lock_in_earlier_term(const struct hf_lane *lane, const struct hf_dispatch_req *req, uint64_t term)
+{
+    return term < lane->term && (req->command->flags & HF_CMD_SQL) && hf_sql_is_pages(&req->args) &&
+           hf_sql_pages_kind_of(&req->args) == HF_SQL_PAGES_LOCK;
+}
+
 enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
 {
     struct hf_foreign_shard *shard = d->foreign;
@@ -41,7 +49,7 @@ enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *
     if (!hf_dispatch_bind(lane, req))
         return WAIT_LANE;
     shard->on_use(shard);
-    if (shard->leader == 0)
+    if (shard->leader == 0 || is_lock_in_earlier_term(lane, req, shard->term))
         return WAIT_LEADER;
     if (lane->guard && !(req->command->flags & HF_CMD_READ)) {
         enum hf_clearance clearance = lane->guard(req);

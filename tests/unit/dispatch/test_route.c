@@ -222,6 +222,33 @@ START_TEST(test_a_pipeline_fills_all_shards_and_stops_at_a_fence)
 END_TEST
 
 /* The split is in the log, but not applied. That holds for a write without a user too. */
+START_TEST(test_r698_a_lock_does_not_go_to_an_earlier_term_than_its_gate)
+{
+    struct request *gate, *lock;
+
+    open_shards(SPLIT);
+    mesh.shard.term = 2;
+    gate = send_line("sql.pages begin a");
+    settle();
+    ck_assert_uint_eq(n_arrived, 1);
+    answer_error(0, "ERR first");
+    settle();
+    check_prefix(gate, "");
+    mesh.shard.term = 1;
+    lock = send_line("sql.pages lock a 012345678901234567890123 0");
+    pass(100);
+    ck_assert_uint_eq(n_arrived, 1);
+    mesh.shard.term = 2;
+    hf_dispatcher_on_role(mesh.foreign);
+    pass(100);
+    ck_assert_uint_eq(n_arrived, 2);
+    answer_error(1, "ERR second");
+    settle();
+    check_prefix(lock, "");
+    close_shards();
+}
+END_TEST
+
 START_TEST(test_r230_a_write_does_not_follow_a_split_into_the_log)
 {
     struct hf_lane *lane;
@@ -682,6 +709,7 @@ TCase *route_case(void)
     TCase *tc = tcase_create("route");
 
     tcase_add_test(tc, test_a_pipeline_fills_all_shards_and_stops_at_a_fence);
+    tcase_add_test(tc, test_r698_a_lock_does_not_go_to_an_earlier_term_than_its_gate);
     tcase_add_test(tc, test_r230_a_write_does_not_follow_a_split_into_the_log);
     tcase_add_loop_test(tc, test_r230_a_read_is_checked_with_its_answer, 0, 2);
     tcase_add_test(tc, test_r231_a_lane_refuses_the_commands_after_a_misrouted_one);
