@@ -244,8 +244,10 @@ static void send_in_pieces(struct end *e)
 
 static void resume_reading(struct hf_timer *t)
 {
-    (void)t;
-    hf_stream_read_start(client.s);
+    if (echo_queued_max == 0) /* the first pause lasts until the kernel's buffers are full */
+        env->timer_start(env, t, 1);
+    else
+        hf_stream_read_start(client.s);
 }
 
 static void read_slowly(struct end *e, const uint8_t *bytes, size_t n)
@@ -255,7 +257,7 @@ static void read_slowly(struct end *e, const uint8_t *bytes, size_t n)
         end_close(e, true);
         return;
     }
-    if (e->n_data % 16 == 0) {
+    if (e->n_data % 16 == 1) {
         e->is_in_call = true;
         hf_stream_read_stop(e->s);
         e->is_in_call = false;
