@@ -1,4 +1,5 @@
 /* test_sql_nested.c: SQL inside other commands, and hf_commands. Tabs separate the words of a statement. */
+#include "store/pages.h"
 #include "suites.h"
 #include "topics.h"
 
@@ -186,6 +187,139 @@ START_TEST(test_a_failed_temporary_file_refuses_the_whole_transaction)
 }
 END_TEST
 
+/* ---- different pages with equal sums (R696) ----------------------------------------------------------- */
+
+/* The value fills the last block of XXH3 in its page. Two of its words cancel half of their secret, so that the hash
+ * depends only on a + b. */
+#define SET_TWIN(a, b)                                                                                                 \
+    "SQL.EXEC UPDATE\tc\tSET\tv=CAST(x'b8fe6c390" #a "'||zeroblob(59)||x'7c01812c0" #b "'||zeroblob(859)AS\tBLOB)"
+#define TWIN_BYTES 928u
+#define CLEAR      "SQL.EXEC UPDATE\tc\tSET\tv=zeroblob(928)"
+#define IF_FALSE   "HF.TXN IF 1 EXISTS key "
+
+static struct sim *twins_of(uint64_t seed)
+{
+    struct sim *s = tables_of(seed);
+
+    topics_ask(s, 0, "SQL.EXEC CREATE\tTABLE\tc\tAS\tSELECT\tzeroblob(928)v");
+    return s;
+}
+
+static void end_cleared(struct sim *s)
+{
+    expect_text(topics_ask(s, 0, "SQL.QUERY SELECT\tv=zeroblob(928)FROM\tc"), "[[1]]");
+    story_end(s);
+}
+
+START_TEST(test_r696_two_paths_cannot_reach_different_pages_with_one_sum)
+{
+    struct sim *s = twins_of(9);
+
+    expect_text(topics_ask(s, 0, IF_FALSE "THEN 1 2 " SET_TWIN(1, 0) " ELSE 1 2 " SET_TWIN(0, 1)),
+                "repeat the checksum");
+    expect_text(topics_ask(s, 0, CLEAR), "changes 1");
+    end_cleared(s);
+}
+END_TEST
+
+START_TEST(test_r696_two_paths_can_reach_the_same_pages)
+{
+    struct sim *s = twins_of(10);
+
+    expect_text(topics_ask(s, 0, IF_FALSE "THEN 3 2 %s 2 %s 3 %s 7 ELSE 3 3 %s 7 2 %s 2 %s", SET_TWIN(1, 0), CLEAR,
+                           INSERT, INSERT, SET_TWIN(2, 2), CLEAR),
+                "changes 1");
+    expect_rows(s, "[[1 7]]");
+    end_cleared(s);
+}
+END_TEST
+
+/* The leader expects the first command to change nothing. */
+START_TEST(test_r696_a_later_write_is_not_applied_to_the_pages_of_another_path)
+{
+    static const char *const first[] = {IF_FALSE "THEN 0 ELSE 1 2 " SET_TWIN(0, 1),
+                                        "HF.TXN ATOMIC THEN 2 2 " SET_TWIN(0, 1) " 10 " IF_FALSE
+                                                                                 "THEN 1 2 SQL.EXEC wrong"};
+    static struct topics_answer answers[3];
+    struct sim *s = twins_of(11);
+
+    topics_send(s, 0, &answers[0], "%s", first[_i]);
+    topics_send(s, 0, &answers[1], SET_TWIN(1, 0));
+    topics_send(s, 0, &answers[2], CLEAR);
+    for (int i = 0; i < 3; i++)
+        expect_text(topics_await(s, &answers[i], WAIT_MS), "changes 1");
+    end_cleared(s);
+}
+END_TEST
+
+static void send_import(struct sim *s, struct topics_answer *a, const char *step, const char *n, struct hf_slice bytes)
+{
+    struct hf_slice words[] = {
+        hf_slice_str("SQL.IMPORT"), hf_slice_str(step), hf_slice_str("1"), hf_slice_str(n), bytes,
+        hf_slice_str("REPLACE")};
+
+    topics_send_words(s, 1, a, &(struct hf_args){.at = words, .n = 6});
+}
+
+/* The write runs while the import is in the log. In the second case, the import fails. */
+START_TEST(test_r696_a_write_is_not_applied_to_an_import_with_the_same_sum)
+{
+    static struct topics_answer import, write;
+    static uint8_t pages[3][HF_PAGE_BYTES];
+    struct sim *s = twins_of(12);
+    struct node *leader = story_leader(s, NULL, WAIT_MS);
+    struct hf_pages_snapshot *snapshot;
+    uint8_t sum[16];
+
+    topics_ask(s, 0, SET_TWIN(1, 0));
+    snapshot = hf_pages_snapshot(hf_state_pages(hf_replica_state(leader->node)));
+    for (uint32_t i = 0; i < 3; i++)
+        ck_assert_int_eq(hf_pages_read(snapshot, i + 1, pages[i]), 0);
+    hf_store_u64(sum, snapshot->state.sum.half[0]);
+    hf_store_u64(sum + 8, snapshot->state.sum.half[1]);
+    hf_pages_release(snapshot);
+    pages[2][HF_PAGE_BYTES - TWIN_BYTES + 4] = 0;
+    pages[2][HF_PAGE_BYTES - TWIN_BYTES + 68] = (uint8_t)(1 + _i);
+    send_import(s, &import, "PAGES", "1", hf_slice(pages, sizeof pages));
+    expect_text(topics_await(s, &import, WAIT_MS), "OK");
+    story_hang(s, leader, "hf-state", 200);
+    send_import(s, &import, "FINISH", "3", hf_slice(sum, sizeof sum));
+    story_run(s, 20);
+    topics_send(s, 0, &write, CLEAR);
+    expect_text(topics_await(s, &import, WAIT_MS), _i ? "another sum" : "OK");
+    expect_text(topics_await(s, &write, WAIT_MS), "changes 1");
+    ck_assert_uint_eq(hf_counter_get(hf_stats_counter(leader->stats, "sql_reruns_total", NULL, "")), _i ? 0 : 1);
+    end_cleared(s);
+}
+END_TEST
+
+static void give_up_soon(const struct sim *s, struct hf_replica_config *c)
+{
+    (void)s;
+    c->proposer.unknown_timeout_ms = 300;
+}
+
+/* A part with free pages could change them and keep the sum. */
+START_TEST(test_r696_no_write_runs_while_a_part_has_an_unknown_fate)
+{
+    static struct topics_answer write;
+    struct sim *s = story_new(13);
+    struct node *leader;
+
+    s->sizes = give_up_soon;
+    topics_begin(s, 3, 3);
+    leader = story_leader(s, NULL, WAIT_MS);
+    topics_ask(s, 0, "SQL.EXEC CREATE\tTABLE\tc(v)");
+    for (unsigned i = 0; i < 3; i++)
+        if (&s->nodes[i] != leader)
+            story_hang(s, &s->nodes[i], "hf-journal", 1000);
+    topics_send(s, 0, &write, "SQL.EXEC INSERT\tINTO\tc\tVALUES(zeroblob(1100000))");
+    expect_text(topics_await(s, &write, WAIT_MS), "changes 1");
+    ck_assert_uint_eq(hf_counter_get(hf_stats_counter(leader->stats, "sql_reruns_total", NULL, "")), 1);
+    story_end(s);
+}
+END_TEST
+
 TCase *sql_nested_cases(void)
 {
     TCase *tc = tcase_create("sql_nested");
@@ -199,5 +333,10 @@ TCase *sql_nested_cases(void)
     tcase_add_test(tc, test_r164_maxmemory_in_a_trigger_refuses_a_plain_transaction);
     tcase_add_test(tc, test_a_full_disk_refuses_the_whole_transaction);
     tcase_add_loop_test(tc, test_a_failed_temporary_file_refuses_the_whole_transaction, 0, 2);
+    tcase_add_test(tc, test_r696_two_paths_cannot_reach_different_pages_with_one_sum);
+    tcase_add_test(tc, test_r696_two_paths_can_reach_the_same_pages);
+    tcase_add_loop_test(tc, test_r696_a_later_write_is_not_applied_to_the_pages_of_another_path, 0, 2);
+    tcase_add_loop_test(tc, test_r696_a_write_is_not_applied_to_an_import_with_the_same_sum, 0, 2);
+    tcase_add_test(tc, test_r696_no_write_runs_while_a_part_has_an_unknown_fate);
     return tc;
 }

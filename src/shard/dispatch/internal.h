@@ -262,6 +262,7 @@ struct hf_dispatcher {
     const struct hf_command *in, *in_read; /* wrap.c */
     struct hf_feed_listener *listeners;
     struct hf_dispatch_sql sql;
+    bool has_import;              /* imports.h */
     const struct hf_delay *delay; /* NULL = none */
     hf_local_handler *local_handler;
     void *local_data;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/nest.h"
+#include "dispatch/imports.h"
 #include "dispatch/internal.h"
 #include "pipeline/pipeline.h"
 #include "sql/pages.h"
@@ -11,6 +12,14 @@
 void hf_dispatcher_set_sql(struct hf_dispatcher *d, const struct hf_dispatch_sql *sql)
 {
     d->sql = *sql;
+}
+
+bool hf_dispatcher_take_import(struct hf_dispatcher *d)
+{
+    bool has_import = d->has_import;
+
+    d->has_import = false;
+    return has_import;
 }
 
 static bool is_sql(void *data, const struct hf_command *row, const struct hf_args *args)

@@ -17,6 +17,7 @@
 #include "command/operation.h"
 #include "command/ops.h"
 #include "dispatch/internal.h"
+#include "sql/ops.h"
 #include "sql/sql.h"
 
 #include <inttypes.h>
@@ -298,6 +299,12 @@ static uint64_t delayed_writer(const struct hf_dispatch_req *req)
     return op == HF_OP_LEASE_KEEPALIVE || op == HF_OP_SESSION_KEEPALIVE ? UINT64_MAX : req->seq + 1;
 }
 
+static void note_import(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
+{
+    if (req->command->op == HF_OP_SQL_IMPORT_FINISH && req->context.carrier.realm == 0)
+        d->has_import |= hf_pages_is_default(hf_sql_imported_database(&req->args));
+}
+
 static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                 uint64_t term)
 {
@@ -371,6 +378,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     if (rc == 0) {
         hf_dispatch_note_growth(d, req, false);
         hf_dispatch_take_off(lane, req, KIND_WRITE, writer, term);
+        note_import(d, req);
         if (req->command->flags & HF_CMD_RIGHTS)
             hf_dispatch_begin_change(d, req);
         return WAIT_NOTHING;

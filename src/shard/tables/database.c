@@ -2,6 +2,7 @@
  *
  * A write is meant for the database that had its name when it arrived. File numbers only grow, so the write fails if it
  * finds a file that is newer than itself. Apply does the same for a write that is already in the log. */
+#include "dispatch/imports.h"
 #include "tables/writer.h"
 
 /* How often a writer that keeps others waiting checks whether its database still exists. */
@@ -36,6 +37,29 @@ bool hf_database_admit(struct hf_sql_writer *s, struct hf_write *w, const struct
     w->file_max = snapshot->file;
     w->request.sender.database = (struct hf_sql_database){s->database, snapshot->file};
     return true;
+}
+
+/* The commands of `default` name no file, so apply cannot recognize an import that has the same sum (R696). */
+bool hf_database_is_current(struct hf_sql_writer *s)
+{
+    struct hf_pages_snapshot *snapshot;
+
+    if (!hf_pages_is_default(s->database))
+        return true;
+    if (hf_dispatcher_take_import(s->all->parts.dispatcher)) {
+        s->may_be_replaced = true;
+        hf_sql_writers_unsettle(s->all);
+    }
+    if (!s->may_be_replaced)
+        return true;
+    if (!hf_sql_writers_settle(s->all))
+        return false;
+    s->may_be_replaced = false;
+    snapshot = hf_pages_snapshot(pages_of(s));
+    if (snapshot == NULL || snapshot->epoch != s->epoch)
+        hf_sql_writer_break(s);
+    hf_pages_release(snapshot);
+    return !s->is_broken;
 }
 
 void hf_database_watch(struct hf_sql_writer *s, uint64_t now_ms)

@@ -19,6 +19,7 @@
 #include "pipeline/summary.h"
 #include "sql/ops.h"
 #include "store/page_set.h"
+#include "tables/fingerprints.h"
 
 #define REPLY_BYTES_MIN 1024u /* that a statement may return after the others have reached the limit */
 
@@ -42,7 +43,10 @@ struct nested {
     uint64_t change_bytes, page_bytes;
     struct hf_buf pages; /* the set of those that the statements have changed */
     uint32_t scripts_hash;
-    bool grows;
+    struct fingerprints fingerprints;
+    bool has_alternatives;  /* a statement can run on a path other than the main one */
+    bool has_atomic_branch; /* an atomic list that fails on the main path can succeed on another */
+    bool grows, is_barrier;
     bool is_atomic; /* `compile` is inside such a list */
     struct hf_reply *refusal;
     struct hf_buf results;
@@ -186,10 +190,25 @@ static uint64_t compile(struct nested *x, uint16_t op, struct hf_slice payload)
     paths += shape.n_lists == 2 ? compile_body(x, &in, true) : 1;
     x->program[branch].target = jump + 1;
     x->program[jump].target = x->n;
-    if (x->n != branch + 2)
+    if (x->n != branch + 2) {
+        x->has_atomic_branch |= x->is_atomic;
         return paths;
+    }
     x->n = branch; /* no statement depends on this condition */
     return 1;
+}
+
+static bool has_alternatives(const struct nested *x)
+{
+    uint32_t first_target = UINT32_MAX;
+
+    for (uint32_t i = 0; i < x->n; i++) {
+        if (x->program[i].kind == STATEMENT && i >= first_target)
+            return true;
+        if (x->program[i].kind != STATEMENT && x->program[i].target < first_target)
+            first_target = x->program[i].target;
+    }
+    return false;
 }
 
 static uint16_t op_of_results(const struct instruction *statement)
@@ -243,6 +262,7 @@ static void rewrite(struct nested *x, uint16_t op, struct hf_slice payload, stru
 /* The state on one path. The stream carries last_insert_rowid() from one statement to the next. */
 struct path {
     struct hf_pages_sum sum;
+    struct fingerprint fingerprint; /* only with has_alternatives */
     struct hf_sql_stream stream;
 };
 
@@ -309,7 +329,7 @@ static bool fits_budget(struct nested *x, struct hf_slice diffs)
 }
 
 /* Leaves the statement's reply in x->reply. */
-static int run_statement(struct nested *x, struct instruction *statement, struct path *path)
+static int run_statement(struct nested *x, struct instruction *statement, struct path *path, bool is_main)
 {
     struct hf_engine_caller caller = x->caller;
     struct hf_engine_change change;
@@ -334,9 +354,11 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
     is_met = hf_sql_meets(statement->demand, hf_buf_slice(&x->results), &x->reply);
     if (!is_met)
         hf_engine_discard(x->engine);
-    err = hf_engine_take(x->engine, &change);
+    err = x->has_alternatives ? fingerprints_take(&x->fingerprints, x->engine, &path->fingerprint, &change)
+                              : hf_engine_take(x->engine, &change);
     if (err != 0)
         return err;
+    x->is_barrier |= !is_main && change.pages.diffs.len != 0;
     x->change_bytes += change.pages.diffs.len + change.commands.len;
     if (x->change_bytes > caller.limits.transaction_bytes)
         return refuse(x, "SQLITE_TOOBIG",
@@ -379,7 +401,7 @@ static int run_paths(struct nested *x, uint32_t at, struct path *path, bool is_m
         } else if (instruction->kind == STATEMENT) {
             if (has_result(instruction, path->sum)) /* another path has continued from here */
                 break;
-            err = run_statement(x, instruction, path);
+            err = run_statement(x, instruction, path, is_main);
             if (err != 0 || !instruction->is_atomic ||
                 hf_reply_first_tag(hf_buf_slice(&x->reply.buf)) != HF_REPLY_ERROR)
                 continue;
@@ -387,6 +409,7 @@ static int run_paths(struct nested *x, uint32_t at, struct path *path, bool is_m
                 break;
             if (!hf_pages_sum_eq(path->sum, undone.path.sum))
                 hf_engine_rewind(x->engine, undone.mark);
+            x->is_barrier |= x->has_atomic_branch;
             *path = undone.path;
             at = undone.at;
         } else if (instruction->target < x->n) {
@@ -411,6 +434,7 @@ static int run_all(struct nested *x, const struct hf_sql_sender *sender, struct 
     if (err != 0)
         return err;
     path = (struct path){.sum = base.pages.after.sum};
+    x->has_alternatives = has_alternatives(x);
     err = run_paths(x, 0, &path, true);
     if (err != 0)
         return err;
@@ -436,7 +460,8 @@ int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, 
                         "ERR the request was not executed: the SQL statements depend on more than %u combinations of "
                         "conditions; put them in one HF.TXN or HF.FENCED",
                         NESTED_PATHS_MAX);
-    *out = (struct nested_result){x.grows};
+    *out = (struct nested_result){x.grows, x.is_barrier};
+    fingerprints_free(&x.fingerprints);
     for (uint32_t i = 0; i < x.n; i++)
         hf_buf_free(&x.program[i].results);
     hf_free(x.program);

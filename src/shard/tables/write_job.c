@@ -148,6 +148,7 @@ static void run_nested(struct hf_write_job *job, const struct hf_engine_caller *
     hf_buf_put(&result->plan.payload, request->payload.data, request->payload.len);
     rc = nested_run(job->engine, caller, &request->sender, &result->plan, &nested);
     result->is_conditional = true;
+    result->is_barrier = nested.is_barrier;
     result->is_refused = result->plan.refusal.buf.len != 0;
     if (result->is_refused)
         hf_buf_move(&result->reply.buf, &result->plan.refusal.buf);

@@ -485,7 +485,8 @@ static bool propose(struct hf_sql_writer *s, struct hf_write *w)
     struct hf_write_result *result = &w->request.result;
     int rc;
 
-    if (!is_cleared(s, w) || !record_pragma(s, w) || (result->n_ahead != 0 && !hf_ahead_send(s, w)))
+    if (!is_cleared(s, w) || !hf_database_is_current(s) || !record_pragma(s, w) ||
+        (result->n_ahead != 0 && !hf_ahead_send(s, w)))
         return false;
     if (result->is_private) {
         take_reply(w);

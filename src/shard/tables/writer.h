@@ -187,6 +187,7 @@ struct hf_sql_writer {
     struct hf_database_lookup lookup;
     struct hf_absence absence;
     bool is_absent;
+    bool may_be_replaced; /* by an import, since its unproposed writes have run */
     uint64_t checked_ms;
 
     /* All writes, in the order of execution: proposed or missed, then ran, running and waiting. */
@@ -282,6 +283,8 @@ struct hf_pages_snapshot *hf_database_open(struct hf_sql_writer *s, uint64_t *n_
 void hf_database_forget(struct hf_sql_writer *s);
 /* Binds a waiting write to the snapshot's database, or ends it and returns false. */
 bool hf_database_admit(struct hf_sql_writer *s, struct hf_write *w, const struct hf_pages_snapshot *snapshot);
+/* Call it before each proposal. Returns false if the write must wait for an import, or run again after it. */
+bool hf_database_is_current(struct hf_sql_writer *s);
 /* Asks for a tick that raises absence.n_confirmed, and wakes the writer. */
 void hf_database_confirm(struct hf_sql_writer *s);
 /* Ends the job or the open transaction if its database has been dropped. */

@@ -499,6 +499,15 @@ static int append_schema(struct hf_engine *e)
     return rc;
 }
 
+/* Reports whether apply can decline the change. For apply-memory, each byte of the differences counts as a page. */
+static bool can_fail(const struct hf_engine *e, const struct hf_engine_change *change)
+{
+    uint64_t budget = e->caller.limits.apply_bytes;
+
+    return e->patch.is_untaken || e->caller.is_nested || change->commands.len != 0 ||
+           (budget != 0 && change->pages.diffs.len > budget / HF_PAGE_SIZE);
+}
+
 int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
 {
     int err;
@@ -518,7 +527,7 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
     hf_summary_clear(&e->taken_summary);
     hf_summary_move(&e->taken_summary, &e->committed_summary);
     out->summary = hf_buf_slice(&e->taken_summary.bytes);
-    if (e->patch.is_untaken || e->caller.is_nested || out->commands.len != 0)
+    if (can_fail(e, out))
         overlay_note_conditional(&e->overlay, out);
     if (e->patch.is_untaken)
         patch_take(e, out);
@@ -527,6 +536,17 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
         e->schema_bytes = 0;
     }
     return 0;
+}
+
+int hf_engine_take_observed(struct hf_engine *e, const struct hf_engine_observer *observer,
+                            struct hf_engine_change *out)
+{
+    int err;
+
+    e->overlay.observer = observer;
+    err = hf_engine_take(e, out);
+    e->overlay.observer = NULL;
+    return err;
 }
 
 void hf_engine_take_schemas(struct hf_engine *e, struct hf_buf *out)

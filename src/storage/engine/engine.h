@@ -175,6 +175,14 @@ struct hf_engine_change {
 /* Returns all transactions that have committed since the last call as one change, which may be empty. A later
  * transaction may be open. After an error, which concerns the source or a temporary file, the engine must be reset. */
 HF_MUST_CHECK int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out);
+struct hf_engine_observer {
+    void (*on_page)(void *data, uint32_t number, const uint8_t *page);
+    void *data;
+};
+/* The same after a nested statement. The observer receives each written page twice: with its former content, which is
+ * zeros for a new page, and with its new content. */
+HF_MUST_CHECK int hf_engine_take_observed(struct hf_engine *e, const struct hf_engine_observer *observer,
+                                          struct hf_engine_change *out);
 /* Returns the number of the last change, and makes the state after it available to hf_engine_rewind. */
 uint64_t hf_engine_mark(struct hf_engine *e);
 /* Forgets everything after a mark, as after one branch of HF.TXN. hf_engine_use must not have been called since. */

@@ -465,6 +465,10 @@ static int compare_page(struct overlay *o, struct comparison *c, const struct la
         err = read_from(o, c->base, number, o->scratch[1], &before);
     if (err != 0)
         return err;
+    if (o->observer != NULL) {
+        o->observer->on_page(o->observer->data, number, is_new ? zeros : before);
+        o->observer->on_page(o->observer->data, number, after);
+    }
     if (is_ahead)
         hf_pages_sum_change(&c->change.pages.after.sum, number, NULL, after);
     else

@@ -26,7 +26,8 @@ struct overlay {
     bool has_first;       /* `first` is page 1 of the source */
     bool is_large;        /* the next change is, so `free_leaves` has those of the base */
     struct hf_buf free_leaves;
-    struct hf_buf conditionals; /* the unapplied changes of overlay_note_conditional, the oldest first */
+    struct hf_buf conditionals;                /* the unapplied changes of overlay_note_conditional, the oldest first */
+    const struct hf_engine_observer *observer; /* of overlay_take, or NULL */
     uint8_t first[HF_PAGE_BYTES];
     uint8_t scratch[2][HF_PAGE_BYTES];
 };

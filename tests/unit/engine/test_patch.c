@@ -372,7 +372,8 @@ static int take_first_page(const uint8_t *page)
     return hf_engine_take(fx.writer, &change);
 }
 
-/* In the second case, another change is between the two pages. */
+/* In the second case, another change is between the two pages. In the third, it is a plain one that can exceed
+ * apply-memory. */
 START_TEST(r696_a_change_cannot_repeat_a_sum)
 {
     uint8_t before[HF_PAGE_BYTES], after[HF_PAGE_BYTES];
@@ -381,7 +382,7 @@ START_TEST(r696_a_change_cannot_repeat_a_sum)
     memcpy(before, fx.pages.data, sizeof before);
     memcpy(after, before, sizeof after);
     before[CHANGE_COUNTER_OFFSET + 3] = before[SIZE_VERSION_OFFSET + 3] = 2;
-    after[CHANGE_COUNTER_OFFSET + 3] = after[SIZE_VERSION_OFFSET + 3] = (uint8_t)(3 + _i);
+    after[CHANGE_COUNTER_OFFSET + 3] = after[SIZE_VERSION_OFFSET + 3] = _i == 0 ? 3 : 4;
     for (size_t stripe = 0; stripe < 2; stripe++) {
         size_t at = CHANGE_COUNTER_OFFSET + 64 * stripe;
         uint64_t values[2] = {0};
@@ -395,6 +396,11 @@ START_TEST(r696_a_change_cannot_repeat_a_sum)
     ck_assert_int_eq(take_first_page(before), 0);
     if (_i == 1)
         ck_assert_int_eq(take_first_page(fx.pages.data), 0);
+    if (_i == 2) {
+        fx.caller.limits.apply_bytes = HF_PAGE_SIZE;
+        EXPECT(run("PRAGMA user_version = 1"), "");
+        (void)propose();
+    }
     ck_assert_int_eq(take_first_page(after), HF_E_INVALID);
     lose();
     EXPECT(client_commit("DELETE FROM t"), "");
@@ -476,7 +482,7 @@ void add_patch_tests(Suite *suite)
     tcase_add_test(c, r746_a_vacuum_moves_the_pages_after_an_unchanged_one);
     tcase_add_test(c, growth_beyond_one_change_is_sent_ahead);
     tcase_add_test(c, pages_that_were_cut_off_return_as_zeros_before_that_is_applied);
-    tcase_add_loop_test(c, r696_a_change_cannot_repeat_a_sum, 0, 2);
+    tcase_add_loop_test(c, r696_a_change_cannot_repeat_a_sum, 0, 3);
     tcase_add_loop_test(c, clients_statements_and_vacuum_alternate, 0,
                         seeds != NULL ? (int)strtol(seeds, NULL, 10) : 3);
     suite_add_tcase(suite, c);
