@@ -189,7 +189,7 @@ PUBLIC = {
     "archiver": "metrics",
     "distributor": "holder",
     "broker": "agenda names stale",
-    "dispatch": "delay foreign growth meter node outage realm space",
+    "dispatch": "delay foreign imports growth meter node outage realm space",
     "mesh": "follow outage realms view",
     "route": "collect realm",
     "integrity": "compare heal scrub",
