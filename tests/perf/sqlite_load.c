@@ -26,12 +26,16 @@ static redisContext *redis;
 static PGconn *postgres;
 static sqlite3 *db;
 
-static void require(bool ok, const char *why)
+static _Noreturn void fail(const char *why)
 {
-    if (ok)
-        return;
     fprintf(stderr, "sqlite_load: %s: %s\n", target, why);
     exit(1);
+}
+
+static void require(bool ok, const char *why)
+{
+    if (!ok)
+        fail(why);
 }
 
 static int64_t now_ns(void)
@@ -68,7 +72,8 @@ static void open_redis(void)
 
 static void expect_reply(redisReply *reply)
 {
-    require(reply != NULL, redis->errstr);
+    if (reply == NULL)
+        fail(redis->errstr);
     require(reply->type != REDIS_REPLY_ERROR, reply->str);
     require(reply->type != REDIS_REPLY_NIL, "no value");
     freeReplyObject(reply);
@@ -116,7 +121,7 @@ static void postgres_reads(void)
 static void expect_code(int code, int expected)
 {
     if (code != expected)
-        require(false, sqlite3_errmsg(db));
+        fail(sqlite3_errmsg(db));
 }
 
 static void open_sqlite(void)
