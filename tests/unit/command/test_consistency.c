@@ -66,7 +66,7 @@ START_TEST(test_unwrap_takes_every_read_and_nothing_else)
     for (uint16_t id = 0; id < hf_command_count(); id++) {
         const struct hf_command *row = hf_command_at(id);
         const char *bar = strchr(row->name, '|');
-        struct hf_slice at[12] = {hf_slice_str("HF.READ"), hf_slice_str("eventual")};
+        struct hf_slice at[16] = {hf_slice_str("HF.READ"), hf_slice_str("eventual")};
         struct hf_args args = {at, 2 + (uint32_t)(row->arity < 0 ? -row->arity : row->arity)}, words;
         const struct hf_command *inner;
         enum hf_read_level level;
@@ -78,6 +78,7 @@ START_TEST(test_unwrap_takes_every_read_and_nothing_else)
 
         if (row->subcommands != NULL)
             continue;
+        ck_assert_uint_le(args.n, sizeof at / sizeof *at);
         for (uint32_t i = 2; i < args.n; i++)
             at[i] = hf_slice_str("1");
         words = (struct hf_args){at + 2, args.n - 2};
