@@ -4,8 +4,10 @@
 
 #include "base/assert.h"
 #include "base/examples.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/series.h"
+#include "base/table.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -14,7 +16,9 @@
 enum metric_kind { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM, METRIC_SERIES };
 
 struct metric {
-    struct metric *next; /* order of registration */
+    struct hf_table_link link;
+    struct metric *next, *next_of_name; /* order of registration */
+    struct metric *last_of_name;        /* NULL unless this is the first */
     const char *name, *help;
     char *labels; /* "" = none */
     enum metric_kind kind;
@@ -33,6 +37,7 @@ struct metric {
 struct hf_stats {
     pthread_mutex_t lock;
     struct metric *first, **last;
+    struct hf_table table; /* by name and labels */
     struct hf_examples *examples;
 };
 
@@ -59,6 +64,7 @@ void hf_stats_free(struct hf_stats *st)
         hf_free(m->labels);
         hf_free(m);
     }
+    hf_table_free(&st->table);
     hf_examples_free(st->examples);
     pthread_mutex_destroy(&st->lock);
     hf_free(st);
@@ -69,30 +75,46 @@ struct hf_examples *hf_stats_examples(struct hf_stats *st)
     return st->examples;
 }
 
+static void append(struct hf_stats *st, struct metric *m)
+{
+    struct metric *first = st->first;
+
+    while (first != NULL && (first->last_of_name == NULL || strcmp(first->name, m->name) != 0))
+        first = first->next;
+    if (first != NULL) {
+        HF_ASSERT(first->kind == m->kind); /* one name, one type, whatever the labels */
+        first->last_of_name->next_of_name = m;
+        first->last_of_name = m;
+    } else {
+        m->last_of_name = m;
+    }
+    *st->last = m;
+    st->last = &m->next;
+}
+
 static struct metric *find_or_add(struct hf_stats *st, enum metric_kind kind, const char *name, const char *labels,
                                   const char *help)
 {
     struct metric *m;
+    uint64_t hash;
 
     if (labels == NULL)
         labels = "";
+    hash = hf_hash64(labels, strlen(labels), hf_hash64(name, strlen(name), 0));
     pthread_mutex_lock(&st->lock);
-    for (m = st->first; m != NULL; m = m->next) {
-        if (strcmp(m->name, name) == 0) {
-            HF_ASSERT(m->kind == kind); /* one name, one type, whatever the labels */
-            if (strcmp(m->labels, labels) == 0)
-                break;
-        }
-    }
+    m = hf_table_find(&st->table, hash);
+    while (m != NULL && (strcmp(m->name, name) != 0 || strcmp(m->labels, labels) != 0))
+        m = hf_table_find_next(&m->link);
     if (m == NULL) {
         m = hf_calloc(1, sizeof(*m));
         m->name = name;
         m->help = help;
         m->labels = hf_strdup(labels);
         m->kind = kind;
-        *st->last = m;
-        st->last = &m->next;
+        append(st, m);
+        hf_table_add(&st->table, &m->link, hash);
     }
+    HF_ASSERT(m->kind == kind);
     pthread_mutex_unlock(&st->lock);
     return m;
 }
@@ -363,15 +385,6 @@ static const char *kind_name(enum metric_kind kind)
     HF_UNREACHABLE();
 }
 
-static bool is_first_of_name(const struct hf_stats *st, const struct metric *m)
-{
-    const struct metric *other = st->first;
-
-    while (strcmp(other->name, m->name) != 0)
-        other = other->next;
-    return other == m;
-}
-
 void hf_stats_prometheus(struct hf_stats *st, struct hf_buf *out)
 {
     hf_stats_prometheus_of(st, "", out);
@@ -381,17 +394,14 @@ void hf_stats_prometheus_of(struct hf_stats *st, const char *prefix, struct hf_b
 {
     size_t n = strlen(prefix);
 
-    /* Quadratic in the number of metrics (some hundred) and off every hot path. */
     pthread_mutex_lock(&st->lock);
     for (const struct metric *m = st->first; m != NULL; m = m->next) {
-        if (strncmp(m->name, prefix, n) != 0 || !is_first_of_name(st, m))
+        if (m->last_of_name == NULL || strncmp(m->name, prefix, n) != 0)
             continue;
         hf_buf_printf(out, "# HELP holdfast_%s %s\n# TYPE holdfast_%s %s\n", m->name, m->help, m->name,
                       kind_name(m->kind));
-        for (const struct metric *same = m; same != NULL; same = same->next) {
-            if (strcmp(same->name, m->name) == 0)
-                print_metric(out, same);
-        }
+        for (const struct metric *same = m; same != NULL; same = same->next_of_name)
+            print_metric(out, same);
     }
     pthread_mutex_unlock(&st->lock);
 }
