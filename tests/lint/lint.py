@@ -683,7 +683,7 @@ BAD_FILES = [
     ("includes", "src/machine/apply/bad.c", '#include "apply/gone.h"\n', "there is no apply/gone.h"),
     ("includes", "src/raft/journal/bad.c", "  #  include <raft.h>\n", "in consensus only"),
     ("includes", "src/front/redis/bad.c", '#include "raft/uv.h"\n', "in consensus only"),
-    ("includes", "src/machine/apply/bad.c", "#include <sqlite3.h>\n", "in storage only"),
+    ("includes", "src/machine/apply/bad.c", "#include <sqlite3.h>\n", "in storage extension only"),
     ("scripts", "tests/bad.py", "from test_other import helper\n", "bad.py:1: imports a module with tests"),
     ("includes", "src/utils/bad.c", "\n", "no row in the table"),
     ("includes", "src/raft/store/bad.c", "\n", "no row in the table"),
