@@ -325,6 +325,14 @@ class Machines(Sharded):
                 machine.add_kafka()
         return self
 
+    def with_sql(self):
+        for machine in self.machines:
+            machine.sql_port = free_ports(self.processes)
+            machine.extra += ["--sql-listen", f"127.0.0.1:{machine.sql_port}"]
+            for node in machine.nodes:
+                node.sql_port = machine.sql_port + node.index
+        return self
+
     def machine(self, name):
         return next(machine for machine in self.machines if machine.name == name)
 
