@@ -661,23 +661,34 @@ bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_no
     return victim != NULL;
 }
 
-void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,
+static inline void visit(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash, bool has_clean,
                          void (*cb)(void *data, const struct row *r), void *data)
 {
     const struct table *t = &c->keys;
     uint64_t first = home(t, first_hash, false), last = home(t, last_hash, false);
 
-    if (c->changed_bytes + c->frozen_bytes == 0)
-        return;
     /* With linear probing, a row may be anywhere from its home cell to the next empty one, wrapping at the end. */
     for (uint64_t i = first; i <= first + mask_of(t); i++) {
-        const struct row *r = t->cells[i & mask_of(t)].row;
+        const struct cell *cell = &t->cells[i & mask_of(t)];
 
-        if (!r && i >= last)
+        if (!cell->row && i >= last)
             break;
-        if (r && !row_is_clean(r) && r->hash >= first_hash && r->hash <= last_hash)
-            cb(data, r);
+        if (cell->row && cell->hash >= first_hash && cell->hash <= last_hash && (has_clean || !row_is_clean(cell->row)))
+            cb(data, cell->row);
     }
+}
+
+void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,
+                         void (*cb)(void *data, const struct row *r), void *data)
+{
+    if (c->changed_bytes + c->frozen_bytes != 0)
+        visit(c, first_hash, last_hash, false, cb, data);
+}
+
+void cache_visit(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,
+                 void (*cb)(void *data, const struct row *r), void *data)
+{
+    visit(c, first_hash, last_hash, true, cb, data);
 }
 
 /* ---- invariants ---------------------------------------------------------------------------------- */

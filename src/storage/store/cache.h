@@ -128,6 +128,9 @@ bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_no
  * cache. */
 void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,
                          void (*cb)(void *data, const struct row *r), void *data);
+/* The same with clean keys. */
+void cache_visit(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,
+                 void (*cb)(void *data, const struct row *r), void *data);
 /* Returns a changed row whose current version is in no redo file, and marks it as saved. Returns NULL if there is
  * none. */
 const struct row *cache_save_next(struct row_cache *c);

@@ -14,7 +14,7 @@
  *   redo.c         writing redo files; restore.c reads them at a start
  *   settings.c     replicated settings; also offset.c, scripts.c, users.c and subscribers.c
  *   databases.c    the places of the numbered databases
- *   realms.c       realms; also realm_format.c, realm_keyspaces.c and realm_scripts.c
+ *   realms.c       realms; also realm_directory.c, realm_format.c, realm_keyspaces.c and realm_scripts.c
  *   size.c         the size of keys and values
  *   grants.c       the common part of leases.c and sessions.c
  *   changes.c      the record of changed keys; watch.c reports changes of the small tables
@@ -399,6 +399,8 @@ void redo_freeze(struct hf_store *s);
 int store_load_runs(const struct refusal *r, struct hf_store *s);
 /* After the rewrite, whose file has no runs. */
 void store_forget_runs(struct hf_store *s);
+/* Whether the read transaction sees any of the runs in the index. */
+bool store_sees_runs(struct hf_store *s);
 /* Like runs_get, within the read transaction. */
 bool store_get_from_runs(struct hf_store *s, int64_t *first, struct hf_slice key, struct run_row *out);
 struct run_limits store_run_limits(const struct hf_store *s);

@@ -55,8 +55,8 @@ static bool survives_clear(const struct hf_store *s, enum stmt which, unsigned p
     if (which == STMT_DUE || which == STMT_NEXT_DUE || which == STMT_ITEMS_DUE || which == STMT_ITEMS_NEXT ||
         which == STMT_DUE_LEASE)
         return place == HF_DATABASE_BROKER && store_has_realms(s);
-    return place == HF_DATABASE_BROKER &&
-           (which == STMT_GET || which == STMT_PEEK || which == STMT_SCAN || which == STMT_NODE);
+    return place == HF_DATABASE_BROKER && (which == STMT_GET || which == STMT_PEEK || which == STMT_SCAN ||
+                                           which == STMT_VIEW_SCAN || which == STMT_NODE);
 }
 
 /* The view is slower than the table, so it is used only while there are runs. The root's broker has no rows in them. */

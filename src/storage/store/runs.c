@@ -93,6 +93,11 @@ static bool are_runs_cleared(struct hf_store *s)
     return (uint64_t)index != s->durable_meta.applied_index;
 }
 
+bool store_sees_runs(struct hf_store *s)
+{
+    return s->writer->runs.n_entries != 0 && !(s->hides_below && are_runs_cleared(s));
+}
+
 bool store_get_from_runs(struct hf_store *s, int64_t *first, struct hf_slice key, struct run_row *out)
 {
     if (s->hides_below && (runs_find(&s->writer->runs, *first) == 0 || are_runs_cleared(s)))
