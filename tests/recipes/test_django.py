@@ -17,7 +17,7 @@ from harness import free_ports
 
 class Shop:
     def __init__(self, dev):
-        self.dev, self.address = dev, f"127.0.0.1:{free_ports(1)}"
+        self.dev, self.address, self.worker = dev, f"127.0.0.1:{free_ports(1)}", None
         dev.client().call("HF.TENANT", "CREATE", "shop", "a/secret")
         self.call = dev.client(username="shop", password="a/secret").call
         self.call("HF.TOPIC", "CREATE", "orders")
@@ -29,8 +29,10 @@ class Shop:
         return self.dev.start(HOLDFAST, "exec", "--links", "", "--", sys.executable, "-m", *words, env=env,
                               cwd=EXAMPLES / "django", stdout=subprocess.DEVNULL)
 
-    def worker(self):
-        return self.start("celery", "--app", "shop.commit", "worker", "--pool", "solo", "--without-mingle")
+    def supervise_worker(self):
+        """The page requires a supervisor, because Celery exits at an error reply such as UNKNOWN."""
+        if self.worker is None or self.worker.poll() is not None:
+            self.worker = self.start("celery", "--app", "shop.commit", "worker", "--pool", "solo", "--without-mingle")
 
     def request(self, path, cents=None):
         def attempt():
@@ -46,7 +48,10 @@ class Shop:
         return [tuple(record[2:4]) for record in self.call("HF.FETCH", "orders", 0, 0, "COUNT", 10000)[0][2]]
 
     def wait_for_shipments(self, n):
-        wait_for(f"{n} shipments", lambda: self.request("totals")["shipped"] >= n, 2 * PATIENCE, every=0.1)
+        def are_shipped():
+            self.supervise_worker()
+            return self.request("totals")["shipped"] >= n
+        wait_for(f"{n} shipments", are_shipped, 2 * PATIENCE, every=0.1)
 
 
 @contextlib.contextmanager
@@ -68,7 +73,6 @@ def test_an_order_has_all_its_parts_or_none():
         shop.call("SQL.EXEC", "UPDATE shop_order SET cents = 7")  # bypasses the cache
         assert "CHECK" in shop.request("orders/b", -1)["error"]
         assert (shop.request("totals"), shop.call("LLEN", "celery"), shop.events()) == (totals, 1, [("a", "placed")])
-        shop.worker()
         shop.wait_for_shipments(1)
         assert shop.request("totals") == {"orders": 1, "shipped": 1, "cents": 7}
         assert shop.dev.client().call("DBSIZE") == 0
@@ -86,18 +90,16 @@ def test_each_order_is_shipped_once():
     with running_shop() as shop, ThreadPoolExecutor() as pool:
         placed.append(shop.request("orders/lost", 3)["id"])
         shop.call("DEL", "celery")
-        worker = shop.worker()
         clients = [pool.submit(keep_ordering, name) for name in "ab"]
         try:
             shop.wait_for_shipments(10)
             shop.dev.kill_leader()
             shop.wait_for_shipments(shop.request("totals")["shipped"] + 20)
-            worker.kill()
+            shop.worker.kill()
         finally:
             is_done.set()
         for client in clients:
             client.result()
-        shop.worker()
         shop.start("celery", "--app", "shop.commit", "beat", SWEEP_SECONDS=1)
         shop.wait_for_shipments(len(placed))
         assert shop.request("totals") == {"orders": len(placed), "shipped": len(placed), "cents": 3 * len(placed)}
