@@ -230,7 +230,13 @@ def test_empty_founders_stop_and_return_to_their_cluster():
             empty_first_node(machine)
             if machine is a:
                 restore(a, 0, source, b.nodes[1])
-            machine.start()
+        # Without a leader of shard 1, the recovery waits, and the map still lists the former members.
+        a.start().nodes[1].pause()
+        size = b.nodes[0].log_size()
+        b.start()
+        wait_for("a reply to the claim", lambda: "not admitted yet" in b.nodes[0].log_since(size))
+        a.nodes[1].resume()
+        c.machines[2].start()
         assert [served(a, "GET", tag) for tag in TAGS] == [b"old", b"new"]
         c.wait_idle(2)
         succeed("rebalance", *at(a))

@@ -430,6 +430,11 @@ enum hf_joined_code hf_members_place_join(const struct hf_consensus *c, const ch
         snprintf(a->text, sizeof a->text, "TRYAGAIN a split is in progress");
         return HF_JOINED_AGAIN;
     }
+    /* After a removal or a recovery, the map follows the configuration. A refusal would end the claim for good. */
+    if (shard == c->identity.shard && *other == HF_CLAIM_MARK && !is_in_configuration(c, name, 0)) {
+        snprintf(a->text, sizeof a->text, "TRYAGAIN the map lists this node, but its shard does not");
+        return HF_JOINED_AGAIN;
+    }
     if (shard == c->identity.shard)
         return HF_JOINED_YES;
     snprintf(a->text, sizeof a->text, "TRYAGAIN this node belongs to shard %" PRIu32, shard);
