@@ -72,11 +72,11 @@ const struct hf_setting hf_settings_table[] = {
      "master name under which Redis Sentinel clients look up the leader; must be the same on all nodes"},
     {"kafka-listen", LISTEN, AT(kafka_listen), "", 0, 0, FIXED, NULL, NULL, NULL,
      "host:port for Kafka clients; empty = none"},
-    {"kafka-advertise", ADDRESS, AT(kafka_advertise), "", 0, 1, FIXED, NULL, NULL, NULL,
+    {"kafka-advertise", ADDRESS, AT(kafka_advertise), "", 0, 1, LIVE, NULL, NULL, NULL,
      "host:port at which Kafka clients reach this node; empty = the host of advertise with the port of kafka-listen"},
     {"kafka-second-listen", LISTEN, AT(kafka_second_listen), "", 0, 0, FIXED, NULL, NULL, NULL,
      "host:port for Kafka clients in another network, such as outside a container network; empty = none"},
-    {"kafka-second-advertise", ADDRESS, AT(kafka_second_advertise), "", 0, 1, FIXED, NULL, NULL, NULL,
+    {"kafka-second-advertise", ADDRESS, AT(kafka_second_advertise), "", 0, 1, LIVE, NULL, NULL, NULL,
      "host:port at which the clients of kafka-second-listen reach this node; empty = the host of advertise with the "
      "port of kafka-second-listen"},
     {"sql-listen", LISTEN, AT(sql_listen), "", 0, 0, FIXED, NULL, NULL, NULL,

@@ -1,5 +1,6 @@
 server_files = files(
   'admission.c',
+  'advertise.c',
   'breakage.c',
   'cgroup.c',
   'cores.c',

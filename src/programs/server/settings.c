@@ -5,9 +5,11 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "config/keep.h"
+#include "members/endpoints.h"
 #include "members/idle.h"
 #include "notify/notify.h"
 #include "replica/space.h"
+#include "server/advertise.h"
 #include "server/descriptors.h"
 #include "server/memory.h"
 
@@ -170,6 +172,7 @@ void hf_server_apply_settings(struct hf_server *s)
         hf_ui_set_rules(s->ui, &rules);
     }
     if (s->node && !hf_replica_is_idle(s->node)) {
+        struct hf_endpoints endpoints = hf_advertise_endpoints(&s->config);
         struct hf_sql_limits sql =
             hf_memory_for_sql(s->config.sql, hf_memory_there(s->config.processes) / s->config.processes);
 
@@ -194,6 +197,7 @@ void hf_server_apply_settings(struct hf_server *s)
         hf_consensus_set_timeouts(hf_replica_consensus(s->node), (uint32_t)s->config.election_timeout_ms,
                                   (uint32_t)hf_config_heartbeat_ms(&s->config));
         hf_consensus_set_lease(hf_replica_consensus(s->node), (uint32_t)s->config.lease_ms);
+        hf_members_set_endpoints(hf_replica_consensus(s->node), &endpoints);
         hf_replica_set_spare_after(s->node, s->config.spare_after_s * 1000);
         hf_consensus_set_journal(hf_replica_consensus(s->node), s->config.journal_retain_bytes,
                                  s->config.journal_max_bytes, s->config.snapshot_journal_bytes);
@@ -237,6 +241,8 @@ static bool settings_check(void *data, const struct hf_slice *names, const struc
     for (uint32_t i = 0; i < n; i++) {
         int64_t clients;
 
+        if (!hf_advertise_check(&((struct hf_server *)data)->config, names[i], values[i], err, err_size))
+            return false;
         if (hf_slice_is(names[i], "maxclients") && hf_parse_int64(values[i], &clients) &&
             !clients_fit(&((struct hf_server *)data)->config, clients, err, err_size))
             return false;

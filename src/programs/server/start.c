@@ -12,6 +12,7 @@
 #include "local/local.h"
 #include "records/owner.h"
 #include "script/script.h"
+#include "server/advertise.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
 #include "server/stall.h"
@@ -33,30 +34,6 @@
 #define NAME_POLL_MS 100u
 
 /* ---- the replica ---------------------------------------------------------------------------------- */
-
-/* Advertises a further port for clients to the other nodes, if it is enabled. */
-static void add_port(struct hf_endpoints *list, enum hf_protocol protocol, const struct hf_config *c,
-                     const char *listen, const char *advertise)
-{
-    char address[sizeof list->items[0].address];
-
-    if (!*listen)
-        return;
-    hf_address_with_port(address, sizeof address, *c->advertise ? c->advertise : listen,
-                         (unsigned)hf_address_port(listen));
-    hf_endpoints_add(list, (uint8_t)protocol, *advertise ? advertise : address);
-}
-
-/* The client address that is advertised to the other nodes: the port without TLS, if there is one. */
-static void find_client_address(const struct hf_config *c, char out[HF_CONFIG_LISTEN_BYTES])
-{
-    if (*c->advertise)
-        snprintf(out, HF_CONFIG_LISTEN_BYTES, "%s", c->advertise);
-    else
-        hf_config_plain_address(c, out, HF_CONFIG_LISTEN_BYTES);
-    if (!*out)
-        hf_config_tls_address(c, out, HF_CONFIG_LISTEN_BYTES);
-}
 
 uint64_t hf_server_random(void)
 {
@@ -230,12 +207,8 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
     nc.operate.users_source = *c->aclfile ? c->aclfile : c->config_file;
     nc.operate.rescue_password = c->rescue_password;
     nc.operate.first_users = first_users;
-    find_client_address(c, s->client_address);
-    hf_endpoints_add(&nc.consensus.endpoints, HF_PROTOCOL_REDIS, s->client_address);
-    add_port(&nc.consensus.endpoints, HF_PROTOCOL_REDIS_CLUSTER, c, c->cluster_listen, c->cluster_advertise);
-    add_port(&nc.consensus.endpoints, HF_PROTOCOL_SENTINEL, c, c->sentinel_listen, c->sentinel_advertise);
-    add_port(&nc.consensus.endpoints, HF_PROTOCOL_KAFKA, c, c->kafka_listen, c->kafka_advertise);
-    add_port(&nc.consensus.endpoints, HF_PROTOCOL_KAFKA_SECOND, c, c->kafka_second_listen, c->kafka_second_advertise);
+    hf_advertise_client_address(c, s->client_address);
+    nc.consensus.endpoints = hf_advertise_endpoints(c);
     hf_server_open_settings(s);
     s->stall = hf_stall_open(s->env, c->dir);
     int rc = hf_replica_open(s->env, &nc, s->stats, &s->node, why, why_size);

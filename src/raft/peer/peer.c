@@ -6,6 +6,7 @@
 #include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "peer/announce.h"
 #include "peer/internal.h"
 
 #include <inttypes.h>
@@ -581,6 +582,23 @@ static void dial_stop(struct dial *dial, const char *why)
     if (link != NULL) {
         link->dial = NULL;
         hf_peers_end_link(link, true, why);
+    }
+}
+
+void hf_peers_announce(struct hf_peers *p, const struct hf_hello *self)
+{
+    static const char why[] = "this node's addresses changed";
+
+    hf_peers_update_self(p, self);
+    /* A handshake that has begun could deliver the former hello after the new one. */
+    for (struct hf_link *link = p->links, *next; link != NULL; link = next) {
+        next = link->next;
+        if (link->state != LINK_UP && link->sequence != 0 && hf_link_is_of_member(link))
+            hf_peers_end_link(link, false, why);
+    }
+    for (struct member *m = p->members; m != NULL; m = m->next) {
+        dial_stop(&m->dials[HF_CHANNEL_RAFT], why);
+        dial_now(&m->dials[HF_CHANNEL_RAFT]);
     }
 }
 
