@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """holdfast dev, the cluster on one machine, also by its old name deploy/cluster.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_dev.py [part of a test's name ...]"""
+import concurrent.futures
+import contextlib
 import json
 import os
 import pty
@@ -32,7 +34,8 @@ class Deploy:
         self.env = {**CLEAN, "HOLDFASTD": SERVER, "HOLDFAST_KAFKA_LISTEN": "", **(env or {})}
 
     def command(self, *words, base=True):
-        return [*self.program, "--dir", self.dir, *(["--base-port", str(self.base)] if base else []), *words]
+        ports = ["--base-port", str(self.base)] if base and self.base is not None else []
+        return [*self.program, "--dir", self.dir, *ports, *words]
 
     def __call__(self, *words, **options):
         p = subprocess.run(self.command(*words, **options), capture_output=True, text=True, timeout=PATIENCE * 3,
@@ -343,6 +346,64 @@ def test_it_finds_ports_beside_the_service():
         shell.close()
 
 
+def free(directory):
+    """A cluster without a base port, and with the Kafka port."""
+    d = Deploy(None, directory)
+    del d.env["HOLDFAST_KAFKA_LISTEN"]
+    return d
+
+
+def ports_of(status):
+    return [int(status[name].rpartition(":")[2]) for name in ("redis", "cluster", "kafka", "sql", "http")]
+
+
+def test_free_ports_for_simultaneous_runs():
+    up = ("up", "1", "--free-ports", "--json")
+    with tempfile.TemporaryDirectory(prefix='holdfast "test" ') as home, contextlib.ExitStack() as stack:
+        late, *runs = [free(f"{home}/{i}") for i in range(7)]
+        for d in (late, *runs):
+            stack.callback(d, "wipe")
+        with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:
+            started = list(pool.map(lambda d: json.loads(d.ok(*up)), runs))
+        ports = {port for status in started for port in ports_of(status)}
+        assert len(ports) == 5 * len(runs), started
+        for port in ports:
+            socket.create_connection(("127.0.0.1", port)).close()
+
+        d, first = min(zip(runs, started), key=lambda run: ports_of(run[1]))
+        assert (first["dir"], first["leader"], first["tls"]) == (os.path.realpath(d.dir), 1, None), first
+        assert [(n["pid"], n["role"], ports_of(n)) for n in first["nodes"]] == [(d.pid(1), "leader", ports_of(first))]
+        assert tool("tenant", "create", "a", "--server", first["redis"])[0] == 0
+        assert d.ok("kill", "leader") == "node 1 killed\n"
+        d.refused("no running node is the leader", "kill", "leader")
+        stopped = json.loads(d.ok("status", "--json"))
+        assert (stopped["leader"], stopped["nodes"][0]["pid"], ports_of(stopped)) == (None, None, ports_of(first))
+        assert not ports & set(ports_of(json.loads(late.ok(*up))))
+        with socket.create_server(("127.0.0.1", ports_of(first)[2])):
+            d.refused("is in use", "start", "1")
+        d.ok("start", "1")
+        assert ports_of(json.loads(d.ok(*up))) == ports_of(first)
+        d.ok("add")
+        grown = json.loads(d.ok("status", "--json"))
+        assert grown["kafka"] == f"{first['kafka']},{grown['nodes'][1]['kafka']}" and grown["sql"] == first["sql"]
+
+
+def test_one_node():
+    with deployed() as d:
+        d.refused("cannot be combined", "up", "1", "--free-ports")
+        d.refused("at least 3 nodes", "up", "1", "--shards", "2")
+        d.refused("--json applies only to", "down", "--json")
+        assert "ready: node 1 leads" in d.ok("up", "1")
+        d.refused("created without --free-ports", "up", "--free-ports", base=False)
+        d.refused("was created with 1 node;", "up", "3")
+        assert d.call(1, "SET", "k", "v") == "OK"
+        d.ok("rolling-restart")
+        d.ok("add")
+        assert d.call(2, "GET", "k") == b"v"
+        status = json.loads(d.ok("status", "--json"))
+        assert (status["redis"], status["kafka"]) == (f"127.0.0.1:{d.base},127.0.0.1:{d.base + 1}", None), status
+
+
 def test_it_leaves_processes_of_others_alone():
     """A pid file that outlived its process names a stranger: no command may touch it."""
     with deployed() as d:
@@ -377,6 +438,8 @@ def test_shards():
         d.refused("one shard", "add", "--learner")
         assert "machine node7 has 2 idle nodes" in d.ok("add")
         assert table()[6:] == [("idle", "-", "node7")] * 2
+        nodes = json.loads(d.ok("status", "--json"))["nodes"]
+        assert [n["shard"] for n in nodes] == [0, 0, 0, 1, 1, 1, None, None] and nodes[7]["redis"] is None, nodes
         d.ok("kill", "4")
         d.ok("start", "4")
         d.ok("down")

@@ -14,6 +14,7 @@
 #define LOOK_MS             10 /* between two looks */
 #define NODE_PATIENCE_MS    30000u
 #define LEADER_PATIENCE_MS  60000u
+#define ELECTION_MS         10000u
 #define RESTART_PATIENCE_S  120
 #define RESTART_PATIENCE_IN "HOLDFAST_RESTART_PATIENCE" /* seconds */
 
@@ -168,6 +169,28 @@ uint32_t hf_dev_wait_for_leader(const struct hf_dev *d)
         }
         hf_dev_wait_a_moment();
     } while (hf_tool_now_ms() < end);
+    return 0;
+}
+
+uint32_t hf_dev_find_first_leader(const struct hf_dev *d)
+{
+    uint64_t end = hf_tool_now_ms() + ELECTION_MS;
+    bool is_any_running = false;
+
+    do {
+        for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+            struct hf_dev_info info;
+            pid_t pid = hf_dev_pid(d, n);
+
+            if (pid == 0 || hf_dev_is_paused(pid))
+                continue;
+            is_any_running = true;
+            if (hf_dev_ask(d, n, &info) && strcmp(info.role, "leader") == 0 &&
+                (d->shards == 0 || strcmp(info.shard, "0") == 0))
+                return n;
+        }
+        hf_dev_wait_a_moment();
+    } while (is_any_running && hf_tool_now_ms() < end);
     return 0;
 }
 

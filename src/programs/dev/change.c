@@ -48,9 +48,8 @@ int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms)
         hf_dev_fail(d, "node %u joined but did not become a %s; see %s/node%u/log", n, role, d->dir, n);
         return HF_TOOL_FAILED;
     }
-    printf("node %u (name node%u) joined%s: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", n, n,
-           is_learner ? " as a learner" : "", hf_dev_port(d, n, HF_DEV_CLIENT), hf_dev_port(d, n, HF_DEV_HTTP));
-    fflush(stdout);
+    hf_dev_say(d, "node %u (name node%u) joined%s: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u", n, n,
+               is_learner ? " as a learner" : "", hf_dev_port(d, n, HF_DEV_CLIENT), hf_dev_port(d, n, HF_DEV_HTTP));
     return HF_TOOL_OK;
 }
 
@@ -163,9 +162,8 @@ int hf_dev_restore(struct hf_dev *d, const char *file, uint32_t shards, const st
         return HF_TOOL_FAILED;
     if (!hf_dev_save(d) || !hf_dev_launch(d, 1) || !hf_dev_wait_for_node(d, 1))
         return HF_TOOL_FAILED;
-    printf("node 1 started: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", hf_dev_port(d, 1, HF_DEV_CLIENT),
-           hf_dev_port(d, 1, HF_DEV_HTTP));
-    fflush(stdout);
+    hf_dev_say(d, "node 1 started: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u", hf_dev_port(d, 1, HF_DEV_CLIENT),
+               hf_dev_port(d, 1, HF_DEV_HTTP));
     code = hf_dev_add(d, false, 0);
     return code == HF_TOOL_OK ? hf_dev_add(d, false, 0) : code;
 }

@@ -14,13 +14,14 @@
 #define NAME          "holdfast dev"
 #define DIR_DEFAULT   "./holdfast-cluster"
 #define NODES_DEFAULT 3u
+#define SHARD_VOTERS  3u /* the minimum of holdfast rebalance */
 
 static void print_help(FILE *to, const char *called)
 {
     fprintf(
         to,
-        "usage: %s [--base-port P] [--dir DIR] COMMAND\n\n"
-        "  up [3|5]     start all nodes (default 3) and wait for a leader; --tls creates certificates for a new\n"
+        "usage: %s [--base-port P | --free-ports] [--dir DIR] [--json] COMMAND\n\n"
+        "  up [1|3|5]   start all nodes (default 3) and wait for a leader; --tls creates certificates for a new\n"
         "               cluster in DIR/tls. --shards N (at most 16) gives each of these nodes N-1 further ones on its\n"
         "               machine, and splits the cluster, which may exist already, into N shards\n"
         "  down         stop all nodes cleanly\n"
@@ -38,19 +39,23 @@ static void print_help(FILE *to, const char *called)
         "  pause N      suspend node N (SIGSTOP); resume N continues it\n"
         "  start N      start node N; restart N stops it cleanly first\n"
         "  logs N       print the last lines of node N's log; logs N -f follows it\n"
-        "  wipe         stop all nodes and delete their data\n\n",
+        "  wipe         stop all nodes and delete their data\n\n"
+        "N can also be the word leader; with several shards, that is the leader of shard 0.\n\n",
         called);
-    fprintf(to,
-            "Node N serves clients on P+N-1, Redis Cluster clients on P+500+N-1, HTTP on P+1000+N-1, Kafka\n"
-            "clients on P+2000+N-1 and libSQL clients on P+3000+N-1 (if those ports are free), and peers on\n"
-            "P+10000+N-1, all on 127.0.0.1. With --tls, it also serves TLS on P+250+N-1 to clients that present the\n"
-            "certificate in DIR/tls/client-local. If the peer ports would fall into the kernel's ephemeral range\n"
-            "(usually 32768 to 60999), a new cluster uses others. A node with --delay also uses P+750+N-1.\n\n"
-            "By default, P is %u or the next free port, and DIR is " DIR_DEFAULT ". Clusters with different ports and\n"
-            "directories can run side by side. The server is $HOLDFASTD, or holdfastd next to this program. To\n"
-            "configure all nodes, set environment variables such as HOLDFAST_LOG_LEVEL=debug (see holdfastd\n"
-            "--help), or put flags into HOLDFASTD_FLAGS.\n",
-            HF_DEV_PORT_DEFAULT);
+    fprintf(
+        to,
+        "Node N serves clients on P+N-1, Redis Cluster clients on P+500+N-1, HTTP on P+1000+N-1, Kafka\n"
+        "clients on P+2000+N-1 and libSQL clients on P+3000+N-1 (if those ports are free), and peers on\n"
+        "P+10000+N-1, all on 127.0.0.1. With --tls, it also serves TLS on P+250+N-1 to clients that present the\n"
+        "certificate in DIR/tls/client-local. If the peer ports would fall into the kernel's ephemeral range\n"
+        "(usually 32768 to 60999), a new cluster uses others. A node with --delay also uses P+750+N-1.\n\n"
+        "With --free-ports, up and restore choose unused ports instead, also if several run at once. The cluster\n"
+        "keeps them until wipe. With --json, up, restore and status print the nodes and their addresses as JSON.\n\n"
+        "By default, P is %u or the next free port, and DIR is " DIR_DEFAULT ". Clusters with different ports and\n"
+        "directories can run side by side. The server is $HOLDFASTD, or holdfastd next to this program. To\n"
+        "configure all nodes, set environment variables such as HOLDFAST_LOG_LEVEL=debug (see holdfastd\n"
+        "--help), or put flags into HOLDFASTD_FLAGS.\n",
+        HF_DEV_PORT_DEFAULT);
 }
 
 bool hf_dev_fail(const struct hf_dev *d, const char *fmt, ...)
@@ -64,6 +69,19 @@ bool hf_dev_fail(const struct hf_dev *d, const char *fmt, ...)
     va_end(args);
     fputc('\n', stderr);
     return false;
+}
+
+void hf_dev_say(const struct hf_dev *d, const char *fmt, ...)
+{
+    va_list args;
+
+    if (d->wants_json)
+        return;
+    va_start(args, fmt);
+    vprintf(fmt, args);
+    va_end(args);
+    putchar('\n');
+    fflush(stdout);
 }
 
 /* ---- the command line ---------------------------------------------------------------------------------------- */
@@ -151,6 +169,8 @@ static bool read_words(struct hf_dev *d, struct call *c, int argc, char **argv)
     const struct hf_option options[] = {
         {"--dir", .text = &c->dir},
         {"--base-port", .needs = "a value", .take = take_port, .data = d},
+        {"--free-ports", .flag = &d->has_free_ports},
+        {"--json", .flag = &d->wants_json},
         {"--as", .text = &d->called}, /* the name in messages, for wrapper scripts */
         {"--key-file", .text = &c->source.key_file},
         {"--history", .text = &c->source.history},
@@ -179,6 +199,8 @@ static bool read_words(struct hf_dev *d, struct call *c, int argc, char **argv)
     }
     if (c->dir && !*c->dir)
         return hf_dev_fail(d, "--dir needs a directory");
+    if (d->has_free_ports && d->base_port >= 0)
+        return hf_dev_fail(d, "--free-ports and --base-port cannot be combined");
     return true;
 }
 
@@ -202,6 +224,8 @@ static bool check_words(const struct hf_dev *d, struct call *c)
             break;
     if (c->command == N_COMMANDS)
         return hf_dev_fail(d, "unknown command '%s'", c->words[0]);
+    if (d->wants_json && c->command != UP && c->command != RESTORE && c->command != STATUS)
+        return hf_dev_fail(d, "--json applies only to up, restore and status");
     if (c->wants_tls && c->command != UP)
         return hf_dev_fail(d, "--tls applies only to up");
     if (c->shards_text && c->command != UP)
@@ -221,7 +245,7 @@ static bool check_words(const struct hf_dev *d, struct call *c)
         return hf_dev_fail(d, "--key-file, --history, --at, --index and --before apply only to restore");
     if (c->command == UP)
         return c->n_words == 1 || (c->n_words == 2 && take_number(c->words[1], &c->number)) ||
-               hf_dev_fail(d, "up takes 3 or 5, not '%s'", c->words[1]);
+               hf_dev_fail(d, "up takes 1, 3 or 5, not '%s'", c->words[1]);
     if (c->command == RESTORE)
         return c->n_words == 2 || hf_dev_fail(d, "restore takes a backup or an archive");
     if (commands[c->command].takes_node)
@@ -255,12 +279,13 @@ static int up(struct hf_dev *d, const struct call *c)
     bool is_new = d->formed == 0;
     struct stat st;
 
-    if (n != 3 && n != 5 && n != d->formed) {
-        hf_dev_fail(d, "up takes 3 or 5, not '%s'", c->words[1]);
+    if (n != 1 && n != 3 && n != 5 && n != d->formed) {
+        hf_dev_fail(d, "up takes 1, 3 or 5, not '%s'", c->words[1]);
         return misuse(d);
     }
     if (d->formed != 0 && n != d->formed) {
-        hf_dev_fail(d, "the cluster in %s was created with %u nodes; wipe it first to get %u", d->dir, d->formed, n);
+        hf_dev_fail(d, "the cluster in %s was created with %u node%s; wipe it first to get %u", d->dir, d->formed,
+                    d->formed == 1 ? "" : "s", n);
         return HF_TOOL_FAILED;
     }
     snprintf(tls, sizeof tls, "%.4000s/tls", d->dir);
@@ -272,11 +297,24 @@ static int up(struct hf_dev *d, const struct call *c)
         return HF_TOOL_FAILED;
     }
     d->formed = n;
+    if (c->shards > 1 && hf_dev_nodes(d) < SHARD_VOTERS) {
+        hf_dev_fail(d, "--shards needs a cluster with at least %u nodes", SHARD_VOTERS);
+        return misuse(d);
+    }
     if (c->shards != 0 && !hf_dev_plan_shards(d, c->shards))
         return HF_TOOL_FAILED;
     if (!hf_dev_check_ports(d))
-        return misuse(d);
+        return d->has_free_ports ? HF_TOOL_FAILED : misuse(d);
     return !c->wants_tls || hf_dev_make_dir(d, tls) ? hf_dev_up(d, is_new, c->shards > 1) : HF_TOOL_FAILED;
+}
+
+/* Replaces the word `leader` with the number of that node. */
+static bool resolve_leader(const struct hf_dev *d, struct call *c)
+{
+    if (d->formed == 0 || !commands[c->command].takes_node || !c->words[1] || strcmp(c->words[1], "leader") != 0)
+        return true;
+    c->number = hf_dev_find_first_leader(d);
+    return c->number != 0 || hf_dev_fail(d, "no running node is the leader; see %s status", d->called);
 }
 
 static int run(struct hf_dev *d, const struct call *c)
@@ -305,7 +343,7 @@ static int run(struct hf_dev *d, const struct call *c)
         return misuse(d);
     }
     /* Scripts that know this program by another name also know the ports. */
-    if (d->base_port < 0 && strcmp(d->called, NAME) == 0)
+    if (d->base_port < 0 && !d->has_free_ports && strcmp(d->called, NAME) == 0)
         hf_dev_choose_base_port(d, (c->number ? c->number : NODES_DEFAULT) * (c->shards ? c->shards : 1));
     else if (d->base_port < 0)
         d->base_port = HF_DEV_PORT_DEFAULT;
@@ -366,8 +404,9 @@ int hf_tool_dev(struct hf_tool *tool, int argc, char **argv)
     if ((commands[call.command].needs_server && !hf_dev_need_server(&dev)) || !hf_dev_find_dir(&dev, call.dir) ||
         !open_cluster(&dev, &call))
         return HF_TOOL_FAILED;
-    code = run(&dev, &call);
-    if (call.command == UP || call.command == RESTORE)
-        hf_dev_leave(&dev);
-    return code;
+    code = resolve_leader(&dev, &call) ? run(&dev, &call) : HF_TOOL_FAILED;
+    if (call.command != UP && call.command != RESTORE)
+        return code;
+    hf_dev_leave(&dev);
+    return code == HF_TOOL_OK && dev.wants_json ? hf_dev_status(&dev) : code;
 }

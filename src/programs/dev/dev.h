@@ -26,6 +26,9 @@ struct hf_dev {
     uint32_t delays_ms[HF_DEV_NODES_MAX + 1]; /* by node: its --delay; 0 = none */
     uint32_t shards;                          /* of --shards; 0 = one, and no node has a machine */
     uint32_t machines[HF_DEV_NODES_MAX + 1];  /* by node: the first node of its machine; 0 = it has no such setting */
+    bool has_free_ports;                      /* created with --free-ports */
+    uint32_t blocks[HF_DEV_NODES_MAX + 1];    /* by node, with --free-ports: its first port; 0 = not chosen yet */
+    bool wants_json;                          /* stdout has only the final status */
 };
 
 static inline uint32_t hf_dev_nodes(const struct hf_dev *d)
@@ -47,6 +50,8 @@ static inline const char *hf_dev_name_prefix(const struct hf_dev *d, uint32_t n)
 
 /* Prints the message on stderr after the name of the program, and returns false. */
 bool hf_dev_fail(const struct hf_dev *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Prints a line of progress on stdout, unless JSON is wanted. */
+void hf_dev_say(const struct hf_dev *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 /* ---- saved.c: the directory -------------------------------------------------------------------------- */
 
@@ -74,20 +79,28 @@ enum hf_dev_port {
     HF_DEV_KAFKA,
     HF_DEV_SQL,
     HF_DEV_RELAY,
-    HF_DEV_PEER
+    HF_DEV_PEER,
+    HF_DEV_PORT_KINDS
 };
 uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind);
-/* Checks that the ports of all nodes are in range, and chooses peer ports if there are none yet. */
+/* Checks that the ports of all nodes are in range, and chooses those that are not chosen yet. */
 bool hf_dev_check_ports(struct hf_dev *d);
 /* For a new cluster without --base-port: chooses the default ports or, if they are in use, the next free ones, and
  * reports that. */
 void hf_dev_choose_base_port(struct hf_dev *d, uint32_t nodes);
 /* Whether a server could listen on this port. */
 bool hf_dev_is_port_free(uint32_t port);
-/* Whether the ports of node n are free, except the optional ones for Kafka and SQL clients. */
+/* Whether the ports of node n are free. Those for Kafka and SQL clients are required only with --free-ports. */
 bool hf_dev_check_free(const struct hf_dev *d, uint32_t n);
 /* Finds the directory of a running local cluster that uses this port; 0 matches any port. */
 bool hf_dev_find_other(uint32_t port, char *out, size_t size);
+
+/* ---- reserve.c --------------------------------------------------------------------------------------- */
+
+/* Chooses ports for each node that has none. They stay reserved if this process saves the cluster. */
+bool hf_dev_reserve_ports(struct hf_dev *d);
+/* Call it before deleting cluster.conf. */
+void hf_dev_release_ports(const struct hf_dev *d);
 
 /* ---- process.c: the processes of the nodes ----------------------------------------------------------- */
 
@@ -136,6 +149,8 @@ bool hf_dev_ask(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out);
 bool hf_dev_wait_for_node(const struct hf_dev *d, uint32_t n);
 /* Returns the number of the leader once it answers a read. Returns 0 after a minute, without printing an error. */
 uint32_t hf_dev_wait_for_leader(const struct hf_dev *d);
+/* Returns the leader of shard 0. Waits a few seconds for an election if a node runs, and then returns 0. */
+uint32_t hf_dev_find_first_leader(const struct hf_dev *d);
 /* Waits until node n is ready and has applied everything that the leader had committed when the node returned, or
  * until the cluster lists it as idle. */
 bool hf_dev_wait_until_caught_up(const struct hf_dev *d, uint32_t n, char *why, size_t why_size);
@@ -154,13 +169,14 @@ bool hf_dev_start_missing(const struct hf_dev *d, uint32_t first);
 int hf_dev_up(struct hf_dev *d, bool is_new, bool splits);
 int hf_dev_down(const struct hf_dev *d);
 int hf_dev_wipe(const struct hf_dev *d);
-int hf_dev_status(const struct hf_dev *d);
 int hf_dev_kill(const struct hf_dev *d, uint32_t n);
 int hf_dev_pause(const struct hf_dev *d, uint32_t n);
 int hf_dev_resume(const struct hf_dev *d, uint32_t n);
 int hf_dev_start(const struct hf_dev *d, uint32_t n);
 int hf_dev_restart(const struct hf_dev *d, uint32_t n);
 int hf_dev_logs(const struct hf_dev *d, uint32_t n, bool follow);
+/* status.c */
+int hf_dev_status(const struct hf_dev *d);
 /* change.c */
 int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms);
 /* Options for `holdfast restore`; NULL = not given. */

@@ -5,9 +5,11 @@ sources = files(
   'dev.c',
   'port.c',
   'process.c',
+  'reserve.c',
   'run.c',
   'saved.c',
   'shards.c',
+  'status.c',
 )
 dev_lib = static_library('hf_dev', sources, dependencies: tool_deps)
 tool_libs += [dev_lib]

@@ -22,6 +22,8 @@ uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind)
         [HF_DEV_CLIENT] = 0,   [HF_DEV_TLS] = 250,  [HF_DEV_CLUSTER] = 500, [HF_DEV_HTTP] = 1000,
         [HF_DEV_KAFKA] = 2000, [HF_DEV_SQL] = 3000, [HF_DEV_RELAY] = 750};
 
+    if (d->has_free_ports)
+        return d->blocks[n] + (uint32_t)kind;
     if (kind == HF_DEV_PEER)
         return (uint32_t)d->peer_port + n - 1;
     return (uint32_t)d->base_port + shifts[kind] + n - 1;
@@ -56,6 +58,8 @@ bool hf_dev_check_ports(struct hf_dev *d)
 {
     int64_t nodes = hf_dev_nodes(d);
 
+    if (d->has_free_ports)
+        return hf_dev_reserve_ports(d);
     if (d->base_port < 1 || d->base_port + 10000 + nodes - 1 > UINT16_MAX)
         return hf_dev_fail(
             d, "base port %" PRId64 " is out of range: with %" PRId64 " nodes it must be between 1 and %" PRId64,
@@ -133,11 +137,15 @@ bool hf_dev_is_port_free(uint32_t port)
 /* A port of node n that somebody else has; 0 = none. */
 static uint32_t find_taken(const struct hf_dev *d, uint32_t n)
 {
-    static const enum hf_dev_port kinds[] = {HF_DEV_CLIENT, HF_DEV_CLUSTER, HF_DEV_PEER, HF_DEV_HTTP};
+    static const enum hf_dev_port kinds[] = {HF_DEV_CLIENT, HF_DEV_CLUSTER, HF_DEV_PEER,
+                                             HF_DEV_HTTP,   HF_DEV_KAFKA,   HF_DEV_SQL};
 
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
-        if (!hf_dev_is_port_free(hf_dev_port(d, n, kinds[i])))
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        bool is_optional = !d->has_free_ports && (kinds[i] == HF_DEV_KAFKA || kinds[i] == HF_DEV_SQL);
+
+        if (!is_optional && !hf_dev_is_port_free(hf_dev_port(d, n, kinds[i])))
             return hf_dev_port(d, n, kinds[i]);
+    }
     return 0;
 }
 
@@ -148,6 +156,8 @@ bool hf_dev_check_free(const struct hf_dev *d, uint32_t n)
 
     if (port == 0)
         return true;
+    if (d->has_free_ports)
+        return hf_dev_fail(d, "node %u cannot start: port %u is in use by another program", n, port);
     if (hf_dev_find_other(port, other, sizeof other))
         return hf_dev_fail(d,
                            "node %u cannot start: port %u is in use by the cluster in %s (select that cluster with "
@@ -173,9 +183,9 @@ void hf_dev_choose_base_port(struct hf_dev *d, uint32_t nodes)
         if (taken != 0)
             continue;
         if (first != 0 && hf_dev_find_other(first, other, sizeof other))
-            printf("port %u is in use by the cluster in %s: using other ports\n", first, other);
+            hf_dev_say(d, "port %u is in use by the cluster in %s: using other ports", first, other);
         else if (first != 0)
-            printf("port %u is in use by another program: using other ports\n", first);
+            hf_dev_say(d, "port %u is in use by another program: using other ports", first);
         return;
     }
     d->base_port = HF_DEV_PORT_DEFAULT; /* the start will say what is wrong with it */

@@ -303,7 +303,7 @@ static char **make_environment(const struct hf_dev *d, uint32_t n, char added[OP
     all = hf_calloc(count + OPTIONAL_PORTS + 1, sizeof *all);
     for (size_t i = 0; i < OPTIONAL_PORTS; i++) {
         uint32_t port = hf_dev_port(d, n, optional_ports[i].kind);
-        bool is_for_peers = port >= d->peer_port && port < d->peer_port + HF_DEV_NODES_MAX;
+        bool is_for_peers = !d->has_free_ports && port >= d->peer_port && port < d->peer_port + HF_DEV_NODES_MAX;
 
         if (getenv(optional_ports[i].variable))
             continue;
@@ -311,7 +311,8 @@ static char **make_environment(const struct hf_dev *d, uint32_t n, char added[OP
         if (!is_for_peers && hf_dev_is_port_free(port))
             all[at++] = added[i];
         else
-            printf("node %u does not serve %s clients: port %u is in use\n", n, optional_ports[i].clients, port);
+            fprintf(d->wants_json ? stderr : stdout, "node %u does not serve %s clients: port %u is in use\n", n,
+                    optional_ports[i].clients, port);
     }
     memcpy(all + at, environ, count * sizeof *all);
     return all;

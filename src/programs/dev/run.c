@@ -1,4 +1,4 @@
-/* run.c: the basic commands of `holdfast dev`, which start, stop, inspect and disrupt a local cluster. */
+/* run.c: the basic commands of `holdfast dev`, which start, stop and disrupt a local cluster. */
 #include "base/err.h"
 #include "base/mem.h"
 #include "dev/dev.h"
@@ -17,9 +17,8 @@
 
 static void print_started(const struct hf_dev *d, uint32_t n)
 {
-    printf("node %u started: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", n, hf_dev_port(d, n, HF_DEV_CLIENT),
-           hf_dev_port(d, n, HF_DEV_HTTP));
-    fflush(stdout);
+    hf_dev_say(d, "node %u started: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u", n, hf_dev_port(d, n, HF_DEV_CLIENT),
+               hf_dev_port(d, n, HF_DEV_HTTP));
 }
 
 /* The nodes that another build of the server runs on, " 1 2"; "" = none. */
@@ -43,9 +42,9 @@ bool hf_dev_start_missing(const struct hf_dev *d, uint32_t first)
     /* All ports before the first start: a cluster that cannot be whole is not started. */
     for (uint32_t n = first; n <= hf_dev_nodes(d); n++) {
         if (hf_dev_pid(d, n) != 0)
-            printf("node %u is already running\n", n);
+            hf_dev_say(d, "node %u is already running", n);
         else if (hf_dev_is_removed(d, n))
-            printf("node %u was removed from the cluster\n", n);
+            hf_dev_say(d, "node %u was removed from the cluster", n);
         else
             is_wanted[n] = true;
         if (is_wanted[n] && !hf_dev_check_free(d, n))
@@ -83,9 +82,30 @@ static void print_addresses(const struct hf_dev *d, enum hf_dev_port kind, const
         printf("\n");
 }
 
-int hf_dev_up(struct hf_dev *d, bool is_new, bool splits)
+static void print_ready(const struct hf_dev *d, uint32_t leader)
 {
     char outdated[HF_DEV_NODES_MAX * 4 + 1];
+
+    if (d->shards == 0)
+        printf("ready: node %u leads\n", leader);
+    else
+        printf("ready: holdfast status lists the shards\n");
+    print_addresses(d, HF_DEV_KAFKA, "for Kafka clients: ", ",");
+    print_addresses(d, HF_DEV_SQL, "for libSQL clients: http://", " http://");
+    if (d->base_port != HF_DEV_PORT_DEFAULT) { /* where holdfast looks by itself */
+        printf("for holdfast: export HOLDFAST_SERVER=");
+        for (uint32_t n = 1; n <= hf_dev_nodes(d); n++)
+            printf("%s127.0.0.1:%u", n > 1 ? "," : "", hf_dev_port(d, n, HF_DEV_CLIENT));
+        printf("\n");
+    }
+    list_outdated(d, outdated, sizeof outdated);
+    if (*outdated)
+        printf("a build other than %s is running on node%s; run %s rolling-restart to update\n", d->server, outdated,
+               d->called);
+}
+
+int hf_dev_up(struct hf_dev *d, bool is_new, bool splits)
+{
     uint32_t leader;
 
     if (!hf_dev_start_missing(d, 1))
@@ -103,24 +123,10 @@ int hf_dev_up(struct hf_dev *d, bool is_new, bool splits)
     }
     if (splits && !hf_dev_split(d, leader))
         return HF_TOOL_FAILED;
-    if (d->shards == 0)
-        printf("ready: node %u leads\n", leader);
-    else if (hf_dev_wait_for_all(d))
-        printf("ready: holdfast status lists the shards\n");
-    else
+    if (d->shards != 0 && !hf_dev_wait_for_all(d))
         return HF_TOOL_FAILED;
-    print_addresses(d, HF_DEV_KAFKA, "for Kafka clients: ", ",");
-    print_addresses(d, HF_DEV_SQL, "for libSQL clients: http://", " http://");
-    if (d->base_port != HF_DEV_PORT_DEFAULT) { /* where holdfast looks by itself */
-        printf("for holdfast: export HOLDFAST_SERVER=");
-        for (uint32_t n = 1; n <= hf_dev_nodes(d); n++)
-            printf("%s127.0.0.1:%u", n > 1 ? "," : "", hf_dev_port(d, n, HF_DEV_CLIENT));
-        printf("\n");
-    }
-    list_outdated(d, outdated, sizeof outdated);
-    if (*outdated)
-        printf("a build other than %s is running on node%s; run %s rolling-restart to update\n", d->server, outdated,
-               d->called);
+    if (!d->wants_json)
+        print_ready(d, leader);
     return HF_TOOL_OK;
 }
 
@@ -196,46 +202,11 @@ int hf_dev_wipe(const struct hf_dev *d)
     snprintf(path, sizeof path, "%.4000s/tls", d->dir);
     if (!hf_dev_delete_dir(d, path))
         return HF_TOOL_FAILED;
+    hf_dev_release_ports(d);
     snprintf(path, sizeof path, "%.4000s/cluster.conf", d->dir);
     (void)unlink(path);
     hf_dev_leave(d);
     printf("the cluster in %s was deleted\n", d->dir);
-    return HF_TOOL_OK;
-}
-
-/* ---- status -------------------------------------------------------------------------------------------------- */
-
-static const char *or_dash(const char *text)
-{
-    return *text ? text : "-";
-}
-
-int hf_dev_status(const struct hf_dev *d)
-{
-    printf("%-5s %-8s %-8s %-16s %-16s %-12s %6s %10s %10s%s\n", "NODE", "PID", "PROCESS", "CLIENTS", "HTTP", "ROLE",
-           "TERM", "COMMIT", "APPLIED", d->shards != 0 ? " SHARD MACHINE" : "");
-    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
-        struct hf_dev_info info = {0};
-        pid_t pid = hf_dev_pid(d, n);
-        const char *process = "stopped";
-        char number[16] = "-", client[32], http[32];
-
-        if (pid != 0) {
-            snprintf(number, sizeof number, "%d", (int)pid);
-            process = hf_dev_is_paused(pid) ? "paused" : hf_dev_is_outdated(d, pid) ? "outdated" : "running";
-            if (!hf_dev_is_paused(pid))
-                (void)hf_dev_ask(d, n, &info);
-        } else if (hf_dev_is_removed(d, n)) {
-            process = "removed";
-        }
-        snprintf(client, sizeof client, "127.0.0.1:%u", hf_dev_port(d, n, HF_DEV_CLIENT));
-        snprintf(http, sizeof http, "127.0.0.1:%u", hf_dev_port(d, n, HF_DEV_HTTP));
-        printf("%-5u %-8s %-8s %-16s %-16s %-12s %6s %10s %10s", n, number, process, client, http, or_dash(info.role),
-               or_dash(info.term), or_dash(info.commit), or_dash(info.applied));
-        if (d->shards != 0)
-            printf(" %5s %s%u", or_dash(info.shard), hf_dev_name_prefix(d, hf_dev_machine(d, n)), hf_dev_machine(d, n));
-        printf("\n");
-    }
     return HF_TOOL_OK;
 }
 

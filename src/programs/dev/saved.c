@@ -165,11 +165,12 @@ static bool take_number(const char *line, const char *name, int64_t *out)
     return hf_parse_int64(hf_slice_str(line + n + 1), out) && *out >= 0 && *out <= UINT16_MAX;
 }
 
-/* The line `learnerN=MS` marks node N as a learner with this delay, and `machineN=FIRST` gives it a machine. */
+/* The line `learnerN=MS` marks node N as a learner with this delay, `machineN=FIRST` gives it a machine, and
+ * `portsN=FIRST` a block of ports. */
 static bool take_node(struct hf_dev *d, const char *line)
 {
     for (uint32_t n = 1; n <= HF_DEV_NODES_MAX; n++) {
-        int64_t delay = -1, machine = 0;
+        int64_t delay = -1, machine = 0, block = 0;
         char name[32];
 
         snprintf(name, sizeof name, "learner%u", n);
@@ -184,6 +185,11 @@ static bool take_node(struct hf_dev *d, const char *line)
             return false;
         if (machine > 0)
             d->machines[n] = (uint32_t)machine;
+        snprintf(name, sizeof name, "ports%u", n);
+        if (!take_number(line, name, &block))
+            return false;
+        if (block > 0)
+            d->blocks[n] = (uint32_t)block;
     }
     return true;
 }
@@ -212,6 +218,9 @@ bool hf_dev_load(struct hf_dev *d)
         return hf_dev_fail(d, "%s is damaged; remove it", path);
     if (d->base_port >= 0 && d->base_port != base)
         return hf_dev_fail(d, "the cluster in %s has base port %" PRId64 ", not %" PRId64, d->dir, base, d->base_port);
+    if (d->has_free_ports && d->blocks[1] == 0)
+        return hf_dev_fail(d, "the cluster in %s was created without --free-ports; wipe it first", d->dir);
+    d->has_free_ports = d->blocks[1] != 0;
     d->base_port = base;
     d->peer_port = peer > 0 ? peer : base + 10000;
     d->formed = (uint32_t)formed;
@@ -235,7 +244,8 @@ bool hf_dev_save(const struct hf_dev *d)
         ok = ok && (d->shards == 0 || fprintf(f, "shards=%u\n", d->shards) > 0);
         for (uint32_t n = 1; ok && n <= hf_dev_nodes(d); n++)
             ok = (!d->is_learner[n] || fprintf(f, "learner%u=%u\n", n, d->delays_ms[n]) > 0) &&
-                 (d->machines[n] == 0 || fprintf(f, "machine%u=%u\n", n, d->machines[n]) > 0);
+                 (d->machines[n] == 0 || fprintf(f, "machine%u=%u\n", n, d->machines[n]) > 0) &&
+                 (d->blocks[n] == 0 || fprintf(f, "ports%u=%u\n", n, d->blocks[n]) > 0);
         ok = fclose(f) == 0 && ok && rename(part, path) == 0;
     }
     return ok || hf_dev_fail(d, "cannot write %s: %s", path, hf_strerror(hf_err_from_errno(errno)));

@@ -66,8 +66,7 @@ bool hf_dev_split(const struct hf_dev *d, uint32_t leader)
     unsetenv("HOLDFAST_USER");
     snprintf(server, sizeof server, "127.0.0.1:%u", hf_dev_port(d, leader, HF_DEV_CLIENT));
     snprintf(shards, sizeof shards, "%u", d->shards);
-    printf("rebalancing for %u shards\n", d->shards);
-    fflush(stdout);
+    hf_dev_say(d, "rebalancing for %u shards", d->shards);
     return (hf_dev_wait_for_all(d) && hf_dev_run_tool(d, words)) ||
            hf_dev_fail(d, "the cluster is running, but its %u shards are not complete; see holdfast status", d->shards);
 }
