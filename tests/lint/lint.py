@@ -152,9 +152,9 @@ PUBLIC = {
     "tls": "pem",
     "batch": "empty gaps portable",
 
-    "peer": "shards",
+    "peer": "announce shards",
     "consensus": "core zones",
-    "members": "drain idle",
+    "members": "drain endpoints idle",
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",

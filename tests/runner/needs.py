@@ -58,6 +58,8 @@ NEEDS = {
     "tools": Need("redis-server redis-tools sqlite3 zstd curl kcat python3-redis python3-kafka"),
     "frameworks": Need("python3-rq python3-celery ruby-sidekiq php-cli php-redis php-illuminate-queue "
                        "php-illuminate-redis python3-django-redis"),
+    "pytest": Need("python3-pytest"),
+    "containers": Need("python3-yaml socat"),
     "django": Need("python3-django"),
     "django-recipe": Need("python3-django-redis python3-celery gunicorn"),
     "sqlite-drivers": Need("python3-alembic ruby-activerecord ruby-railties ruby-sqlite3 rake php-cli php-sqlite3 "

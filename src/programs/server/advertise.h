@@ -3,7 +3,7 @@
 #define HF_SERVER_ADVERTISE_H
 
 #include "config/config.h"
-#include "peer/peer.h"
+#include "members/endpoints.h"
 
 /* The address for Redis clients: the port without TLS, if there is one. */
 void hf_advertise_client_address(const struct hf_config *c, char out[HF_CONFIG_LISTEN_BYTES]);
