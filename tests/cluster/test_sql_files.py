@@ -62,6 +62,17 @@ def finish(process):
     return process.returncode, err
 
 
+def test_an_import_leaves_no_files_beside_its_source():
+    with Cluster(1) as c:
+        path, source = create(c, "wal.db", "PRAGMA journal_mode = WAL; CREATE TABLE t(a); INSERT INTO t VALUES (1)")
+        source.close()
+        before = sorted(os.listdir(c.dir)), os.stat(path).st_mtime_ns
+        for options in ["--add"], ["--existing", "replace"]:
+            code, _, err = tool("import", path, *options, *at(c.nodes[0]))
+            assert code == 0, err
+            assert (sorted(os.listdir(c.dir)), os.stat(path).st_mtime_ns) == before, options
+
+
 def test_an_import_survives_a_failover_and_a_damaged_node_is_repaired():
     """The database is three times as large as state-memory."""
     need_crash_points()

@@ -5,6 +5,7 @@
 #include "dialect/dialect.h"
 #include "disk/file.h"
 #include "inspect/pages_vfs.h"
+#include "inspect/sqlite_file.h"
 
 #include <stdio.h>
 
@@ -12,7 +13,8 @@
 
 struct hf_pages_db {
     struct pages_vfs vfs;
-    bool is_file; /* vfs is unused */
+    bool is_file;           /* vfs is unused */
+    char *path_without_wal; /* of a file that had none; else NULL */
     sqlite3 *db;
     int status; /* of opening it */
     char why[1024];
@@ -52,6 +54,7 @@ struct hf_pages_db *hf_pages_db_open_file(const char *path)
     char *uri = disk_make_uri(path, "mode=ro");
 
     db->is_file = true;
+    db->path_without_wal = hf_sqlite_file_has_wal(path) ? NULL : hf_strdup(path);
     connect_to(db, uri, "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1");
     hf_free(uri);
     return db;
@@ -60,6 +63,9 @@ struct hf_pages_db *hf_pages_db_open_file(const char *path)
 void hf_pages_db_close(struct hf_pages_db *db)
 {
     sqlite3_close(db->db);
+    if (db->path_without_wal)
+        hf_sqlite_file_drop_wal(db->path_without_wal);
+    hf_free(db->path_without_wal);
     if (!db->is_file) {
         pages_vfs_unregister(&db->vfs);
         hf_pages_release(db->vfs.snapshot);

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -312,6 +313,35 @@ static int check_members(const struct conversion *c, const struct hf_dialect_mem
     return err;
 }
 
+/* Returns -1 if there is no WAL. It is next to the file itself, not next to a symbolic link. */
+static off_t wal_bytes(const char *path)
+{
+    char real[PATH_MAX];
+    char *wal = hf_asprintf("%s-wal", realpath(path, real) ? real : path);
+    struct stat st;
+    off_t bytes = stat(wal, &st) == 0 ? st.st_size : -1;
+
+    hf_free(wal);
+    return bytes;
+}
+
+bool hf_sqlite_file_has_wal(const char *path)
+{
+    return wal_bytes(path) >= 0;
+}
+
+/* Another program may have opened the database meanwhile. SQLite deletes the files only if none has. */
+void hf_sqlite_file_drop_wal(const char *path)
+{
+    char *uri = disk_make_uri(path, "mode=rw");
+    sqlite3 *db = NULL;
+
+    if (wal_bytes(path) == 0 && sqlite3_open_v2(uri, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, NULL) == SQLITE_OK)
+        (void)sqlite3_exec(db, "PRAGMA schema_version", NULL, NULL, NULL);
+    sqlite3_close(db);
+    hf_free(uri);
+}
+
 int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
                            const struct hf_sqlite_file_progress *progress, const struct hf_dialect_members *members,
                            char *why, size_t why_size)
@@ -320,6 +350,7 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
                            .progress = progress,
                            .to = to,
                            .allows_missing = !members->trust_indexes};
+    bool had_wal = hf_sqlite_file_has_wal(path);
     int err = open_file(&c, path, "mode=ro");
 
     if (err == 0)
@@ -336,6 +367,8 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
     if (err == 0)
         err = check_integrity(&c, members->trust_indexes ? FIND_DAMAGE : FIND_DAMAGE EXCEPT_COMPUTED);
     sqlite3_close(c.r.db);
+    if (!had_wal)
+        hf_sqlite_file_drop_wal(path);
     return err;
 }
 

@@ -18,6 +18,10 @@ struct hf_sqlite_file_progress {
 HF_MUST_CHECK int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
                                          const struct hf_sqlite_file_progress *progress,
                                          const struct hf_dialect_members *members, char *why, size_t why_size);
+/* A read-only connection to a database in WAL mode creates the files -wal and -shm, and cannot delete them. Call the
+ * first function before it opens. If that returned false, call the second after it has closed. */
+bool hf_sqlite_file_has_wal(const char *path);
+void hf_sqlite_file_drop_wal(const char *path);
 /* Writes HF_PAGE_BYTES: the only page of a database without tables. */
 void hf_sqlite_file_empty_page(uint8_t *page);
 
