@@ -254,6 +254,9 @@ def test_cli_gives_the_password():
         assert code == 1 and out.startswith("NOAUTH")
         assert tool("cli", *s, "--password", "secret", "SET", "k", "v")[0] == 0
         assert tool("cli", *s, "GET", "k", env={"HOLDFAST_PASSWORD": "secret"})[1] == "v\n"
+        application = {"HOLDFAST_USER": "absent", "HOLDFAST_PASSWORD": "secret"}
+        assert "WRONGPASS" in tool("cli", *s, "GET", "k", env=application)[2]
+        assert tool("cli", *s, "-a", "secret", "GET", "k", env=application)[1] == "v\n"
         code, _, err = tool("cli", *s, "--password", "wrong", "GET", "k")
         assert code == 3 and "WRONGPASS" in err, err
         assert tool("status", *s)[0] == 3

@@ -220,8 +220,11 @@ static bool check_cluster(struct hf_tool *tool, const struct links *links)
 
 static int prepare(struct hf_tool *tool, struct links *links, const char *command, bool checks)
 {
+    const char *user = tool->user; /* the program inherits HOLDFAST_USER, wherever the password is from */
+
     if (!export_links(links) || !hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
+    tool->user = user;
     if (!export_library())
         return HF_TOOL_FAILED;
     if (checks && !program_can_preload(command))

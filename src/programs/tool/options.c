@@ -329,10 +329,13 @@ void hf_tool_read_variables(struct hf_tool *tool)
 
 bool hf_tool_default_server(struct hf_tool *tool)
 {
-    const char *list = hf_reach_read_variables().servers;
+    struct hf_reach_variables v = hf_reach_read_variables();
 
     if (tool->is_asking_password)
         tool->password = getpass("Password: ");
+    /* A password from another source belongs to `default`, also in the environment of an application. */
+    if (tool->user == v.user && (!v.password || tool->password != v.password))
+        tool->user = NULL;
     if (tool->host || tool->port) {
         int64_t port = 0;
 
@@ -347,8 +350,8 @@ bool hf_tool_default_server(struct hf_tool *tool)
     }
     if (tool->n_servers > 0)
         return true;
-    if (list)
-        return add_servers(tool, list, "HOLDFAST_SERVER");
+    if (v.servers)
+        return add_servers(tool, v.servers, "HOLDFAST_SERVER");
     snprintf(tool->servers[tool->n_servers++], HF_TOOL_SERVER_SIZE, "%s", HF_TOOL_SERVER_DEFAULT);
     tool->is_default = true;
     hf_tool_use_local_node(tool);
