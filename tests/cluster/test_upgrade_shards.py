@@ -330,8 +330,31 @@ def a_cluster_without_tenants_has_the_same_rows(old):
     assert {row for _, row in added} <= {"apply.default-bytes"}, added  # the default of apply-memory
 
 
+def requests_keep_their_limits(old):
+    """R779. The script exceeds its steps only if the collector counts."""
+    script = ("local t = {} for i = 1, 16384 do t[i] = {} end collectgarbage('setpause', 0) "
+              "collectgarbage('setstepmul', 0) collectgarbage() for i = 1, 300 do local x = {} end return 1")
+    for choice in ("CONFIG", "SET", "apply-memory", 0), ("HF.TENANT", "CREATE", "first", "password"):
+        with old_machines(1, old) as c:
+            machine, keys = c.machines[0], [c.key_in(0), c.key_in(1)]
+            c.call("CONFIG", "SET", "script-steps", 2000000)
+            for _ in "upgrade", "restart":
+                assert machine.stop() == 0
+                machine.binary = HOLDFASTD
+                machine.start()
+                wait_levels(c, NEW_LEVEL, NEW_LEVEL)
+                c.settle_shards(2)
+                for node, key in zip(c.nodes, keys):
+                    assert node.call("EVAL", script, 1, key) == 1
+                    assert node.info("stats")["apply_memory"] == "0"
+            c.call(*choice)
+            for node, key in zip(c.nodes, keys):
+                wait_for("the default", lambda node=node: node.info("stats")["apply_memory"] != "0")
+                assert "script-steps" in error_of(node, "EVAL", script, 1, key)
+
+
 if __name__ == "__main__":
     with_shards = [known for known in RELEASES if known >= LEVEL_OF_SHARDS]
     tests = (rolling_upgrade_under_load, each_shard_raises_its_level_and_shard_0_is_last,
-             data_backups_and_archives_open, a_cluster_without_tenants_has_the_same_rows)
+             data_backups_and_archives_open, a_cluster_without_tenants_has_the_same_rows, requests_keep_their_limits)
     run_tests([each for test in tests for each in for_each_release(test, with_shards)])

@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-#define UNLIMITED_BYTES (UINT64_C(1) << 50) /* until a leader has recorded the default */
+#define UNLIMITED_BYTES (UINT64_C(1) << 50) /* until a leader has recorded a number as the default */
 
 static uint64_t parse_setting(struct hf_slice value)
 {
@@ -25,10 +25,12 @@ static uint64_t parse_setting(struct hf_slice value)
 
 void hf_budget_follow(struct hf_budget_settings *s, struct hf_slice name, struct hf_slice value)
 {
-    if (hf_slice_is(name, HF_SETTING_BUDGET))
+    if (hf_slice_is(name, HF_SETTING_BUDGET)) {
         s->set_bytes = parse_setting(value);
-    else if (hf_slice_is(name, HF_SETTING_BUDGET_DEFAULT))
+    } else if (hf_slice_is(name, HF_SETTING_BUDGET_DEFAULT)) {
         s->default_bytes = parse_setting(value);
+        s->is_waived = hf_slice_is(value, HF_BUDGET_WAIVED);
+    }
     s->bytes = s->set_bytes != 0 ? s->set_bytes : s->default_bytes;
 }
 
@@ -49,6 +51,14 @@ struct hf_budget hf_budget_of(struct hf_store *s)
     if (bytes == 0)
         bytes = read_setting(s, HF_SETTING_BUDGET_DEFAULT);
     return (struct hf_budget){.bytes = bytes != 0 ? bytes : UNLIMITED_BYTES};
+}
+
+bool hf_budget_is_waived(struct hf_store *s)
+{
+    struct hf_slice value;
+
+    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_BUDGET_DEFAULT), &value) &&
+           hf_slice_eq(value, hf_slice_str(HF_BUDGET_WAIVED));
 }
 
 static void reply_exceeded(const struct hf_budget *b, uint64_t limit_bytes, const char *prefix, struct hf_reply *out)

@@ -17,6 +17,9 @@
 #define HF_METRIC_BUDGET_HELP     "The value of apply-memory that is in effect in this shard; 0 = none yet"
 #define HF_ERR_BUDGET             "ERR the request needs more memory than apply-memory allows"
 
+/* The default of an upgraded cluster, in which requests keep the limits of the earlier release (R779). */
+#define HF_BUDGET_WAIVED "none"
+
 #define HF_ENTRY_WEIGHT_MAX (32u << 20) /* unless the entry has only one request */
 
 struct hf_weight {
@@ -58,11 +61,13 @@ enum hf_guard hf_guard_of(const struct hf_command *row);
 struct hf_budget_settings {
     uint64_t set_bytes, default_bytes;
     uint64_t bytes; /* in effect */
+    bool is_waived; /* the default is HF_BUDGET_WAIVED */
 };
 /* Call with each change of a replicated setting. */
 void hf_budget_follow(struct hf_budget_settings *s, struct hf_slice name, struct hf_slice value);
 /* The budget for the next entry. */
 struct hf_budget hf_budget_of(struct hf_store *s);
+bool hf_budget_is_waived(struct hf_store *s);
 /* Calls row->apply. Unless the command is part of a request, it is one: if it exceeds the budget, it has no effect, its
  * reply is an error, and cx->is_refused is set. */
 void hf_apply_request(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in,

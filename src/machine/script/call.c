@@ -325,13 +325,16 @@ bool script_is_legacy(struct hf_store *store)
     return hf_store_level(store) < HF_LEVEL_LONG_SCRIPTS;
 }
 
-void script_set_level(struct script_code *code, struct hf_store *store)
+static void set_level(struct script_code *code, struct hf_store *store, uint32_t level)
 {
-    uint32_t level = hf_store_level(store);
-
     code->realm = hf_store_entered(store);
     code->is_legacy = level < HF_LEVEL_LONG_SCRIPTS;
-    code->counts_collector = level >= HF_LEVEL_COLLECTOR;
+    code->counts_collector = level >= HF_LEVEL_COLLECTOR && !hf_budget_is_waived(store);
+}
+
+void script_set_level(struct script_code *code, struct hf_store *store)
+{
+    set_level(code, store, hf_store_level(store));
 }
 
 static uint64_t find_memory(struct hf_store *store)
@@ -443,11 +446,11 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     size_t start = out->buf.len;
     bool is_answered;
 
-    script_set_level(&code, w->store);
+    call.level = w->level = find_level(w->store);
+    set_level(&code, w->store, w->level);
     set_limits(w, &call);
     hf_prng_seed(&w->prng, seed);
     w->is_in_entry = w->apply || w->read->is_in_entry;
-    call.level = w->level = find_level(w->store);
     w->is_read_only = r->is_read_only;
     w->user_name = w->apply ? w->apply->user : w->read->user;
     w->user = script_hold_user(w->store, w->user_name);

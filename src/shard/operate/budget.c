@@ -1,6 +1,7 @@
 /* budget.c: the default of apply-memory. Apply reads it, so the leader records in the log what the smallest member of
  * its shard has announced. */
 #include "command/budget.h"
+#include "acl/tenants.h"
 #include "command/hidden.h"
 #include "operate/internal.h"
 
@@ -15,6 +16,16 @@ static void on_recorded(struct hf_propose_req *req, enum hf_fate fate, struct hf
     (void)fate; /* the next check repeats a write that has failed */
     (void)reply;
     ((struct hf_operator *)req->data)->budget.is_recording = false;
+}
+
+/* A new cluster rises from level 1. */
+static bool keeps_earlier_limits(struct hf_operator *o)
+{
+    uint32_t level = hf_state_level(o->state);
+    bool is_upgrading = level > 1 && level < HF_LEVEL_BUDGET;
+
+    return (o->budget.settings.is_waived || is_upgrading) && hf_operate_known_value(o, "apply-memory").len == 0 &&
+           (o->config.rights == NULL || hf_tenants_count(o->config.rights) == 0);
 }
 
 void hf_operate_budget_record(struct hf_operator *o)
@@ -35,6 +46,11 @@ void hf_operate_budget_record(struct hf_operator *o)
         return;
     if (!is_complete && recorded != 0 && bytes > recorded) /* the smallest member may be down (R372) */
         return;
+    if (keeps_earlier_limits(o)) {
+        if (o->budget.settings.is_waived)
+            return;
+        words[2] = hf_slice_str(HF_BUDGET_WAIVED);
+    }
     o->budget.write = (struct hf_propose_req){.data = o, .cb = on_recorded};
     o->budget.is_recording =
         hf_command_plan(hf_command_internal(words[0]), &o->plan, &(struct hf_args){words, 3}) == 0 &&
