@@ -19,6 +19,7 @@ import time
 from typing import Any, Callable
 
 from measure import dirty_bytes
+from page import Table, show
 from quota import busy_s
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
@@ -162,10 +163,10 @@ def bench(node: Any, is_tenant: bool, requests: int, keys: int, *command: str) -
     return json.loads(text.splitlines()[-1])["per_s"], 1e6 * (busy_s(node.proc.pid) - busy) / requests
 
 
-def measure_keys(keys: int, requests: int, turns: int) -> None:
+def measure_keys(keys: int, requests: int, turns: int, details: Table) -> list[float]:
+    """Returns the ratios of the tenant's rates to the root's."""
     from harness import Cluster
-    print(f"\n| {keys:,} keys in all | root, 1/s | tenant, 1/s | ratio | root, µs | tenant, µs |")
-    print("| --- " * 6 + "|")
+    ratios = []
     with Cluster(1) as c:
         node = c.leader()
         node.call(*user("tenants", "acme"))
@@ -179,32 +180,46 @@ def measure_keys(keys: int, requests: int, turns: int) -> None:
                 is_tenant = (turn + turn // 2) % 2 == 1  # neither is always the first
                 runs[is_tenant].append(bench(node, is_tenant, requests, n, *command.replace("TURN", str(turn)).split()))
             root, tenant = ([statistics.median(figures) for figures in zip(*side)] for side in runs)
-            ratio = statistics.median(b[0] / a[0] for a, b in zip(*runs))
-            print(f"| {name} | {root[0]:,.0f} | {tenant[0]:,.0f} | {ratio:.2f} | {root[1]:.2f} | {tenant[1]:.2f} |")
+            ratios.append(statistics.median(b[0] / a[0] for a, b in zip(*runs)))
+            details.add(f"{keys:,}", name, f"{root[0]:,.0f}", f"{tenant[0]:,.0f}", f"{root[1]:.2f}", f"{tenant[1]:.2f}")
+    return ratios
 
 
-def main() -> None:
+def keys_tables(options: argparse.Namespace) -> dict[str, Table]:
+    rows = Table("Keys in all, at the start", "`SET`", "`GET`", "New keys")
+    details = Table("Keys in all", "Command", "Root, 1/s", "Tenant, 1/s", "Root, µs", "Tenant, µs")
+    for keys in options.keys:
+        ratios = measure_keys(keys, options.requests, options.turns, details)
+        rows.add(f"{keys:,}", *(f"{100 * ratio:.0f} %" for ratio in ratios))
+    return {"tenant-keys": rows, "tenant-rates": details}
+
+
+def crowd_table(kind: str, options: argparse.Namespace) -> Table:
+    columns = [measure_crowd(kind, n, options.seconds) for n in options.sizes]
+    rows = Table(kind.capitalize(), *(f"{n:,}" for n in options.sizes))
+    for name in columns[0]:
+        rows.add(name, *(f"{round(column[name], 2 if column[name] < 1 else 1):,g}" for column in columns))
+    return rows
+
+
+def run(argv: list[str]) -> dict[str, Table]:
     parts = ["tags", "tenants", "empty", "keys"]
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default="build", help="the directory with the programs")
     parser.add_argument("--parts", nargs="+", choices=parts, default=parts)
     parser.add_argument("--sizes", nargs="+", type=int, default=[1000, 100000], help="numbers of tenants")
     parser.add_argument("--seconds", type=int, default=20, help="for each share of a core")
-    parser.add_argument("--keys", type=int, default=200000, help="half of them are in the tenant")
+    parser.add_argument("--keys", nargs="+", type=int, default=[200000], help="half of them are in the tenant")
     parser.add_argument("--requests", type=int, default=300000, help="in each turn")
     parser.add_argument("--turns", type=int, default=6, help="of each side")
-    options = parser.parse_args()
+    options = parser.parse_args(argv)
     for program in "holdfastd", "holdfast":
         os.environ[program.upper()] = os.path.abspath(os.path.join(options.build, program))
+    blocks: dict[str, Table] = {}
     for part in options.parts:
-        if part == "keys":
-            measure_keys(options.keys, options.requests, options.turns)
-            continue
-        columns = [measure_crowd(part, n, options.seconds) for n in options.sizes]
-        print(f"\n| {part} |", *(f"{n:,} |" for n in options.sizes), "\n" + "| --- " * (1 + len(columns)) + "|")
-        for name in columns[0]:
-            print(f"| {name} |", *(f"{round(column[name], 2):,g} |" for column in columns), flush=True)
+        blocks |= keys_tables(options) if part == "keys" else {part: crowd_table(part, options)}
+    return blocks
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(show(run(sys.argv[1:])))

@@ -29,7 +29,7 @@ OTHER_PAGES = {"figures": "README.md", "zones": "docs/operate/zones.md", "thread
                "archive": "docs/operate/archive.md", "moving": "docs/use/moving-from-redis.md",
                "hits": "docs/use/caching.md", "sizing": "docs/operate/shards.md"}
 # What only the scripts print: details, and figures that mostly show the variation of a shared machine.
-OMITTED_BLOCKS = {"stalls"}
+OMITTED_BLOCKS = {"stalls", "tenant-rates"}
 OMITTED_COLUMNS = {"scaling": "Against separate clusters"}
 OMITTED_TEXT = r", which is \d+ % of a sixth of the disk's \S+ MB/s"
 OMITTED_ROWS = {
@@ -44,6 +44,7 @@ OMITTED_ROWS = {
     "shards": "^State on|^All files|that stays|another shard|^Restore points in|idle node",
     "topics": "^Processor|^Bytes|^Three groups|^One record|^The same with|^1,000 `SET`/s beside [0-9]|`byte-rate`|lz4|"
               "^A node with",
+    "tenants": "^time to load|^memory|^files|^creating a user",
     "sql-limits": "^The same|^`SQL.DATABASE|^Creating"}
 
 
@@ -75,6 +76,8 @@ SECTIONS = {
     "extension": Section("sqlite_extension", "--build {build}", "--smoke", "cc strace psql pg_config"),
     "stalls": Section("stalls", "--build {build}", "--megabytes 8 --seconds 0.3"),
     "sizes": Section("keys", "sizes --build {build}", "--seconds 0.05 --sizes 1000,3000"),
+    "tenants": Section("crowd", "--build {build} --parts tenants keys --keys 200000 10000000 --seconds 10 --turns 4",
+                       "--sizes 5 10 --keys 1000 2000 --requests 1000 --seconds 1 --turns 1"),
     "topics": Section("topics", "--build {build}",
                       "--runs 1 --seconds 2 --long-seconds 2 --gigabytes 0.05 --warm-megabytes 0 "
                       "--moved-records 20000", "nats-server kcat"),
