@@ -1,5 +1,6 @@
 """Hooks for MkDocs (mkdocs.yml). The menu follows the index of the manual, and the files outside docs that its pages
-link to become a part of the site, so that the same links work there and in the repository."""
+link to become a part of the site, so that the same links work there and in the repository. The pages are
+written in GitHub's Markdown, so the hooks also convert what MkDocs reads differently."""
 import os
 import re
 from pathlib import Path
@@ -28,26 +29,48 @@ def on_config(config: Any) -> None:
     config["nav"] = [{"Index": "README.md"}]
     for part in (DOCS / "README.md").read_text(encoding="utf-8").split("\n## ")[1:]:
         pages: list[dict[str, Any]] = []
+        config["nav"].append({part.split("\n")[0]: pages})
         for title, link in re.findall(r"(?m)^\| \[(.*?)\]\((.*?)\)", part):
             path = Path(os.path.normpath(DOCS / link))
-            entry = [place_of(child) for child in sorted(path.iterdir())] if path.is_dir() else place_of(path)
-            pages.append({title.replace("`", ""): entry})
-        config["nav"].append({part.split("\n")[0]: pages})
+            if path.is_dir():  # The theme would scroll the menu to a nested section on every page.
+                config["nav"].append({title: [place_of(child) for child in sorted(path.iterdir())]})
+            else:
+                pages.append({title.replace("`", ""): place_of(path)})
+
+
+def add_file(files: Any, config: Any, place: str, path: Path) -> None:
+    file = File(place, config["docs_dir"], config["site_dir"], config["use_directory_urls"])
+    file.abs_src_path = str(path)
+    files.append(file)
 
 
 def on_files(files: Any, config: Any) -> None:
+    add_file(files, config, "css/site.css", Path(__file__).with_name("site.css"))
     pages = [Path(file.abs_src_path) for file in files.documentation_pages()]
     for page in pages:
         for link in LINK.findall(page.read_text(encoding="utf-8")):
             path = target_of(page, link)
             if path.exists() and place_of(path) not in files.src_paths:
-                file = File(place_of(path), config["docs_dir"], config["site_dir"], config["use_directory_urls"])
-                file.abs_src_path = str(path)
-                files.append(file)
-                pages += [path] if file.is_documentation_page() else []
+                add_file(files, config, place_of(path), path)
+                pages += [path] if path.suffix == ".md" else []
 
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     source = Path(page.file.abs_src_path)
     folder = os.path.dirname(place_of(source)) or "."
+    markdown = re.sub(r"(?m)^(\*\*.*\n)(?=- )", r"\1\n", markdown)  # a list directly below a bold title
     return LINK.sub(lambda link: os.path.relpath(place_of(target_of(source, link[0])), folder), markdown)
+
+
+def on_page_content(html: str, **_: Any) -> str:
+    """In a table, a backslash escapes a vertical bar even within code."""
+    return re.sub(r"(?s)<table>.*?</table>", lambda table: table[0].replace("\\|", "|"), html)
+
+
+def on_post_build(config: Any) -> None:
+    """The theme of Debian 12 lacks two scripts that its pages load. Without jQuery, which it has under another name,
+    the menu does not open on a narrow screen."""
+    site = Path(config["site_dir"])
+    for name in re.findall(r'<script src="(js/.*?)" defer', (site / "index.html").read_text(encoding="utf-8")):
+        if not (site / name).exists():
+            (site / name).write_bytes(next(site.glob("js/jquery*.js")).read_bytes() if "jquery" in name else b"")
