@@ -72,8 +72,7 @@ def test_examples_for_operators():
     for name in ("operate/install.md", "operate/operations.md", "operate/disasters.md", "operate/topics.md",
                  "operate/space.md"):
         check(name, rewrite="--rewrite" in sys.argv)
-    for name in ("../README.md", "operate/monitoring.md", "operate/backups.md", "operate/upgrading.md",
-                 "operate/archive.md"):
+    for name in ("operate/monitoring.md", "operate/backups.md", "operate/upgrading.md", "operate/archive.md"):
         check(name, before=up, rewrite="--rewrite" in sys.argv)
     check("operate/zones.md")
     check("operate/security.md", before=up, is_exact=True)

@@ -60,6 +60,7 @@ NEEDS = {
                        "php-illuminate-redis python3-django-redis"),
     "pytest": Need("python3-pytest"),
     "containers": Need("python3-yaml socat"),
+    "tutorial": Need("python3-confluent-kafka"),
     "django": Need("python3-django"),
     "django-recipe": Need("python3-django-redis python3-celery gunicorn"),
     "sqlite-drivers": Need("python3-alembic ruby-activerecord ruby-railties ruby-sqlite3 rake php-cli php-sqlite3 "
