@@ -73,6 +73,31 @@ def check_functions(conn):
     assert conn.call("FUNCTION", "LIST") == listed and conn.call("FCALL", "twin", 0) == b"twin"
 
 
+def test_restore_finds_conflicts_in_any_case():
+    """The model loads the libraries one by one."""
+    rng = random.Random(1)
+
+    def load_some(conn):
+        conn.call("FUNCTION", "FLUSH")
+        names = [rng.choice((str.lower, str.upper, str.title))(f) for f in rng.sample(["ab", "cd", "ef", "gh"], 3)]
+        libraries = dict(zip(rng.sample("wxyz", 3), names))
+        for pair in libraries.items():
+            conn.call("FUNCTION", "LOAD", library(*pair))
+        return libraries
+
+    with Cluster(1) as c:
+        conn = c.nodes[0].conn()
+        for _ in range(40):
+            dumped, dump = load_some(conn), conn.call("FUNCTION", "DUMP")
+            stored, expected = load_some(conn), "OK"
+            for name, function in sorted(dumped.items()):
+                stored[name] = function
+                if [f.lower() for f in stored.values()].count(function.lower()) > 1:
+                    expected = f"Function {function} already exists"
+                    break
+            assert expected in str(answer(conn, ("FUNCTION", "RESTORE", dump, "REPLACE")))
+
+
 def test_mixed_cluster_and_upgrade():
     with Cluster(3, binary=old_server(4)) as c:
         for node in c.nodes[:2]:

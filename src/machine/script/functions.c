@@ -17,6 +17,7 @@
 #include "rdb/rdb.h"
 #include "script/call.h"
 #include "script/script.h"
+#include "script/spellings.h"
 
 #include "base/mem.h"
 #include "base/util.h"
@@ -58,9 +59,7 @@ static struct hf_slice function_row(const struct hf_store *store, uint8_t to[NAM
     struct hf_slice row = make_name(to, 'f', name);
 
     if (folds_names(store))
-        for (size_t i = 1; i < row.len; i++)
-            if (to[i] >= 'A' && to[i] <= 'Z')
-                to[i] += 'a' - 'A';
+        spellings_fold(to + 1, row.len - 1);
     return row;
 }
 
@@ -255,73 +254,99 @@ static void delete_library(struct hf_store *store, const struct library *l)
     hf_buf_free(&names);
 }
 
-/* Whether one of these functions has the name, in any case. */
-static bool has_name(struct hf_slice functions, struct hf_slice name)
+/* Whether a stored function can conflict with a name whose row is different. */
+static bool needs_spellings(struct hf_store *store)
 {
-    struct hf_reader in = hf_reader(functions);
-    char wanted[SCRIPT_NAME_MAX + 1] = {0};
-
-    memcpy(wanted, name.ptr, name.len);
-    while (hf_reader_left(&in) != 0)
-        if (hf_slice_is(next_function(&in).name, wanted))
-            return true;
-    return false;
+    return !folds_names(store) && !script_is_legacy(store);
 }
 
-struct others {
-    struct hf_slice ignored_library;
-    struct hf_buf names;
-};
-
-static bool add_other(void *data, struct hf_slice name, struct hf_slice library)
+/* A name in lower case is omitted, because its row can be looked up. */
+static void note_spelling(struct hf_table *spellings, struct hf_slice name)
 {
-    struct others *o = data;
+    for (size_t i = 0; i < name.len; i++) {
+        if (name.ptr[i] >= 'A' && name.ptr[i] <= 'Z') {
+            spellings_add(spellings, name);
+            return;
+        }
+    }
+}
 
-    if (!hf_slice_eq(library, o->ignored_library))
-        hf_buf_put_slice(&o->names, hf_slice(name.ptr + 1, name.len - 1));
+static bool note_stored_spelling(void *spellings, struct hf_slice row, struct hf_slice library)
+{
+    (void)library;
+    note_spelling(spellings, hf_slice(row.ptr + 1, row.len - 1));
     return true;
 }
 
-static bool is_taken(struct hf_store *store, const struct others *o, struct hf_slice name, bool is_legacy)
+/* The result serves a series of loads, up to the first that fails. It may keep the names of replaced functions. */
+static struct hf_table collect_spellings(struct hf_store *store)
 {
-    char wanted[SCRIPT_NAME_MAX + 1] = {0};
+    struct hf_table spellings = {0};
+
+    if (needs_spellings(store))
+        hf_store_script_visit(store, hf_slice("f", 1), note_stored_spelling, &spellings);
+    return spellings;
+}
+
+static bool is_in_other_library(struct hf_store *store, struct hf_slice row, struct hf_slice library)
+{
+    struct hf_slice owner;
+
+    return hf_store_script_get(store, row, &owner) && !hf_slice_eq(owner, library);
+}
+
+/* Returns false if another library has the name. Otherwise the name replaces its other spellings. */
+static bool claim_name(struct hf_store *store, struct hf_table *spellings, struct hf_slice library,
+                       struct hf_slice name)
+{
     uint8_t stored[NAME_BYTES];
-    struct hf_slice library;
+    struct hf_slice row = function_row(store, stored, name);
 
-    if (folds_names(store))
-        return hf_store_script_get(store, function_row(store, stored, name), &library) &&
-               !hf_slice_eq(library, o->ignored_library);
-    memcpy(wanted, name.ptr, name.len);
-    for (struct hf_reader in = hf_reader(hf_buf_slice(&o->names)); hf_reader_left(&in) != 0;) {
-        struct hf_slice other = hf_read_slice(&in);
+    if (!needs_spellings(store))
+        return !is_in_other_library(store, row, library);
+    spellings_fold(stored + 1, name.len);
+    do {
+        if (is_in_other_library(store, row, library))
+            return false;
+    } while (spellings_take(spellings, name, stored + 1));
+    note_spelling(spellings, name);
+    return true;
+}
 
-        if (is_legacy ? hf_slice_eq(other, name) : hf_slice_is(other, wanted))
-            return true;
-    }
-    return false;
+/* Removes the name, and returns whether it occurred more than once. */
+static bool is_repeated(struct hf_table *names, struct hf_slice name)
+{
+    uint8_t spelling[SCRIPT_NAME_MAX];
+    unsigned n = 0;
+
+    while (spellings_take(names, name, spelling))
+        n++;
+    return n > 1;
 }
 
 /* Whether their names differ from each other and from those in other libraries. */
-static bool are_free(struct hf_store *store, struct hf_slice library, const struct found *found, struct hf_reply *err)
+static bool are_free(struct hf_store *store, struct hf_table *spellings, struct hf_slice library,
+                     const struct found *found, struct hf_reply *err)
 {
     struct hf_reader in = hf_reader(hf_buf_slice(&found->functions));
-    struct others others = {.ignored_library = library};
-    bool is_legacy = script_is_legacy(store), is_free = true;
+    struct hf_table own = {0};
+    bool is_free = true;
 
-    if (!folds_names(store))
-        hf_store_script_visit(store, hf_slice("f", 1), add_other, &others);
+    if (!script_is_legacy(store))
+        for (struct hf_reader all = in; hf_reader_left(&all) != 0;)
+            spellings_add(&own, next_function(&all).name);
     while (is_free && hf_reader_left(&in) != 0) {
         struct hf_slice name = next_function(&in).name;
 
-        if (!is_legacy && has_name(hf_slice(in.p, hf_reader_left(&in)), name)) {
+        if (is_repeated(&own, name)) {
             hf_reply_error(err, "ERR Error registering functions: ERR Function already exists in the library");
             is_free = false;
-        } else if (is_taken(store, &others, name, is_legacy)) {
+        } else if (!claim_name(store, spellings, library, name)) {
             hf_reply_errorf(err, "ERR Function %.*s already exists", (int)name.len, (const char *)name.ptr);
             is_free = false;
         }
     }
-    hf_buf_free(&others.names);
+    spellings_free(&own);
     return is_free;
 }
 
@@ -363,8 +388,8 @@ bool hf_script_copy_row(struct hf_store *to, struct hf_slice name, struct hf_sli
 }
 
 /* Loads one library. False with the error in err, and the state as it was. */
-static bool load(struct hf_store *store, struct hf_slice code, bool may_replace, struct hf_slice *name,
-                 struct hf_reply *err)
+static bool load(struct hf_store *store, struct hf_table *spellings, struct hf_slice code, bool may_replace,
+                 struct hf_slice *name, struct hf_reply *err)
 {
     uint8_t id[SCRIPT_ID_BYTES];
     struct script_code parsed = {.id = hf_slice(id, sizeof id), .is_library = true};
@@ -388,7 +413,7 @@ static bool load(struct hf_store *store, struct hf_slice code, bool may_replace,
         if (found.n == 0)
             hf_reply_error(err, "ERR No functions registered");
         else
-            is_loaded = are_free(store, *name, &found, err);
+            is_loaded = are_free(store, spellings, *name, &found, err);
     }
     if (is_loaded) {
         if (is_there) {
@@ -453,13 +478,16 @@ static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     bool may_replace = hf_read_u8(in) != 0;
     struct hf_slice code = hf_read_slice(in), name;
     struct hf_reply problem = {0};
+    struct hf_table spellings;
 
     if (!hf_reader_done(in) || hf_common_refuses(cx, true, out))
         return;
-    if (load(cx->store, code, may_replace, &name, &problem))
+    spellings = collect_spellings(cx->store);
+    if (load(cx->store, &spellings, code, may_replace, &name, &problem))
         hf_reply_bulk(out, name);
     else
         put_result(out, &problem);
+    spellings_free(&spellings);
     hf_reply_free(&problem);
 }
 
@@ -845,6 +873,7 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     struct hf_slice *codes = script_read_words(in, &n), name;
     struct hf_reply problem = {0};
     struct hf_buf before = {0};
+    struct hf_table spellings = {0};
     bool is_loaded = true;
 
     if (hf_reader_done(in) && !hf_common_refuses(cx, true, out)) {
@@ -852,8 +881,9 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         hf_store_script_visit(cx->store, hf_slice("l", 1), save_row, &before);
         if (policy == RESTORE_FLUSH)
             delete_all(cx->store);
+        spellings = collect_spellings(cx->store);
         for (uint32_t i = 0; i < n && is_loaded; i++)
-            is_loaded = load(cx->store, codes[i], policy == RESTORE_REPLACE, &name, &problem);
+            is_loaded = load(cx->store, &spellings, codes[i], policy == RESTORE_REPLACE, &name, &problem);
         if (is_loaded) {
             hf_reply_ok(out);
         } else {
@@ -861,6 +891,7 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
             put_result(out, &problem);
         }
     }
+    spellings_free(&spellings);
     hf_buf_free(&before);
     hf_reply_free(&problem);
     hf_free(codes);
