@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "store/hold.h"
+#include "store/hold_cursor.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -166,8 +167,10 @@ void expiry_reset(struct hf_store *s)
 {
     if (!store_has_realms(s))
         s->due_keys.due_ms = s->due_items.due_ms = 0;
-    reset(&s->due_keys);
-    reset(&s->due_items);
+    if (!s->due_keys.skips_root)
+        reset(&s->due_keys);
+    if (!s->due_items.skips_root)
+        reset(&s->due_items);
     s->due_lease = 0;
 }
 
@@ -208,15 +211,61 @@ static bool observe_hold(struct hf_store *s, struct due_index *x)
 {
     bool is_held = hf_store_is_expiry_held(s);
 
-    if (is_held && !store_has_realms(s))
-        return false;
     if (x->skips_root != is_held) {
         x->skips_root = is_held;
         reset(x);
         if (!is_held)
             x->due_ms = 1;
     }
+    if (is_held && !store_has_realms(s)) { /* the first realm need not pass the rows that are overdue by now */
+        forget_ahead(x);
+        go_on_from(x, s->meta.log_time_ms, hf_slice(NULL, 0));
+        x->due_ms = 0;
+        return false;
+    }
     return true;
+}
+
+static bool saves_cursor(struct hf_store *s)
+{
+    return store_has_realms(s) && hf_store_is_expiry_held(s);
+}
+
+void expiry_freeze_cursor(struct hf_store *s)
+{
+    const struct row *key = hf_heap_first(&s->broker.due), *items = hf_heap_first(&s->broker.items);
+    int64_t due[] = {s->due_keys.due_ms, key ? row_expires(key) : 0, s->due_items.due_ms, items ? row_due(items) : 0};
+    int64_t at = s->meta.log_time_ms + 1;
+
+    if (!saves_cursor(s))
+        return;
+    for (unsigned i = 0; i < 4; i++)
+        if (due[i] != 0 && due[i] < at)
+            at = due[i];
+    steps_put(&s->table_steps, STMT_SIZE_PUT, "iii", (int64_t)HF_DATABASE_BROKER, at, (int64_t)0);
+}
+
+static void resume_hold(struct due_index *x, int64_t at)
+{
+    x->skips_root = true;
+    x->from_at = at;
+    if (x->due_ms != 0 && x->due_ms < at)
+        x->due_ms = at;
+}
+
+int expiry_load_cursor(const struct refusal *r, struct hf_store *s)
+{
+    int64_t at = 0;
+    int rc;
+
+    if (!saves_cursor(s)) /* the row may be left from an earlier hold */
+        return 0;
+    rc = disk_query_int(r->db, "SELECT bytes FROM sizes WHERE id = " SQL_HOLD_CURSOR_ID, &at);
+    if (rc != SQLITE_OK)
+        return disk_refuse_sqlite(r, rc, "cannot read table sizes");
+    resume_hold(&s->due_keys, at);
+    resume_hold(&s->due_items, at);
+    return 0;
 }
 
 void hf_store_set_following(struct hf_store *s, bool is_following)

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "store/hold_cursor.h"
 
 #include <string.h>
 
@@ -70,6 +71,7 @@ void generation_freeze_tables(struct hf_store *s)
     sessions_freeze(s);
     freeze_databases(s);
     size_freeze(s);
+    expiry_freeze_cursor(s);
     pages_freeze_head(s);
 }
 

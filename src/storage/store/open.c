@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "store/hold_cursor.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -77,6 +78,8 @@ static int read_databases(const struct refusal *r, struct hf_store *s)
     sqlite3_finalize(st);
     for (unsigned i = 0; i < 2; i++)
         s->digest[i] -= s->databases[HF_DATABASE_BROKER].digest[i];
+    if (err == 0)
+        err = expiry_load_cursor(r, s);
     return err == 0 ? size_load(r, s) : err;
 }
 

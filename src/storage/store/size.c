@@ -4,6 +4,7 @@
  * A place that has keys but no stored sum is measured in scan order, between entries. Its sum then covers the positions
  * before `unmeasured`, and changes at later positions are ignored. */
 #include "store/size.h"
+#include "store/hold_cursor.h"
 #include "store/internal.h"
 
 #define LEVEL_OF_SIZES 5 /* an earlier release would change keys without updating the sums */
@@ -148,7 +149,8 @@ void hf_store_size_some(struct hf_store *s, uint64_t n_max)
 int size_load(const struct refusal *r, struct hf_store *s)
 {
     sqlite3_stmt *st = NULL;
-    int err = 0, rc = sqlite3_prepare_v2(r->db, "SELECT id, bytes, unmeasured FROM sizes", -1, &st, NULL);
+    int err = 0, rc = sqlite3_prepare_v2(
+                     r->db, "SELECT id, bytes, unmeasured FROM sizes WHERE id != " SQL_HOLD_CURSOR_ID, -1, &st, NULL);
 
     for (unsigned place = 0; place < HF_DATABASES_MAX; place++)
         s->databases[place].size =

@@ -1,6 +1,7 @@
 /* test_realms.c: realms in single cases. test_realm_model.c has the random ones. */
 #include "fixture.h"
 
+#include "base/util.h"
 #include "inspect/show.h"
 #include "store/hold.h"
 #include "store/internal.h"
@@ -213,6 +214,128 @@ START_TEST(a_hold_on_expiry_applies_only_to_the_root)
     end(s);
     ck_assert_uint_eq(expire_at(62), 301);
     ck_assert_int_eq(hf_store_next_due_ms(s), 0);
+}
+END_TEST
+
+static void hold_expiry(int64_t now_ms, bool is_held)
+{
+    begin(s, now_ms);
+    hf_store_hold_expiry(s, is_held);
+    end(s);
+}
+
+static void restart(void)
+{
+    close_store();
+    s = open_store();
+}
+
+static void start_without_realms(void)
+{
+    close_store();
+    remove_dir();
+    make_dir();
+    s = open_store();
+}
+
+static int take_expiry_steps(void)
+{
+    return sqlite3_stmt_status(s->c.stmt[STMT_DUE], SQLITE_STMTSTATUS_VM_STEP, 1);
+}
+
+/* R775. _i: 0 = after two starts, 1 = after FLUSHALL, 2 = after the first realm was created. */
+START_TEST(a_hold_passes_the_overdue_keys_of_the_root_only_once)
+{
+    enum { N = 1000 };
+
+    if (_i == 2)
+        start_without_realms();
+    fill(ROOT, N, "v", 40);
+    hold_expiry(1, true);
+    free_all(s);
+    begin(s, 50);
+    ck_assert_uint_eq(hf_store_expire(s, 1000), 0);
+    hf_store_realm_put(s, &(struct hf_realm){ONE, 1, HF_REALM_LIVE, S("one")});
+    enter(ONE);
+    put(s, "k", "v", 60);
+    finish();
+    free_all(s);
+    for (unsigned i = 0; i < 2 && _i == 0; i++) {
+        restart();
+        hold_expiry(51, true);
+    }
+    begin(s, 52);
+    if (_i == 1)
+        hf_store_clear(s);
+    end(s);
+    (void)take_expiry_steps();
+    ck_assert_uint_eq(expire_at(60), 1);
+    ck_assert_int_lt(take_expiry_steps(), N);
+    hold_expiry(61, false);
+    if (_i == 0)
+        restart();
+    ck_assert_uint_eq(expire_at(62), _i == 1 ? 0 : N);
+}
+END_TEST
+
+/* R775. The bits of _i select whether the row is stored, and whether it is a key or has an item. */
+START_TEST(a_start_during_a_hold_finds_the_overdue_rows_of_realms)
+{
+    hold_expiry(1, true);
+    fill(TWO, 1, "v", 30);
+    if (_i & 2)
+        put_expiring_item(ONE, 40);
+    else
+        fill(ONE, 1, "v", 40);
+    if (_i & 1)
+        free_all(s);
+    ck_assert_uint_eq(expire_at(30), 1);
+    hold_expiry(50, true);
+    restart();
+    ck_assert_uint_eq(expire_at(51), 1);
+}
+END_TEST
+
+static void apply_random_expiry(struct hf_store *to, int64_t now_ms, struct hf_prng prng)
+{
+    int64_t at_ms = now_ms - 20 + (int64_t)hf_prng_below(&prng, 50);
+    char key[2] = {(char)('a' + hf_prng_below(&prng, 20))};
+
+    begin(to, now_ms);
+    hf_store_expire_each(to, hf_prng_below(&prng, 3));
+    hf_store_hold_expiry(to, now_ms % 100 < 80);
+    if (hf_prng_below(&prng, 30) == 0)
+        hf_store_clear(to);
+    if (now_ms == 150)
+        hf_store_realm_put(to, &(struct hf_realm){ONE, 1, HF_REALM_LIVE, S("one")});
+    (void)hf_store_enter(to, now_ms >= 150 && hf_prng_below(&prng, 2) ? ONE : ROOT);
+    if (key[0] < 'n')
+        put(to, key, "v", at_ms);
+    else
+        (void)hf_store_item_put(to, S(key), HF_TYPE_HASH, 1, &(struct hf_item){.name = S("f"), .expires_at_ms = at_ms});
+    (void)hf_store_enter(to, ROOT);
+    end(to);
+}
+
+/* R775. The other store never commits, so it uses no cursor. */
+START_TEST(commits_and_starts_do_not_change_what_expires_during_a_hold)
+{
+    struct hf_store *other;
+    struct hf_prng prng;
+
+    start_without_realms();
+    other = open_with("b.db", 0);
+    hf_prng_seed(&prng, (uint64_t)_i);
+    for (int64_t now_ms = 100; now_ms < 400; now_ms++) {
+        apply_random_expiry(s, now_ms, prng);
+        apply_random_expiry(other, now_ms, prng);
+        ck_assert_mem_eq(&hf_store_meta(s)->digest, &hf_store_meta(other)->digest, 16);
+        for (unsigned i = 0; i < 5; i++)
+            (void)step_writer(s, 1 + hf_prng_below(&prng, 3));
+        if (hf_prng_below(&prng, 20) == 0)
+            restart();
+    }
+    hf_store_close(other);
 }
 END_TEST
 
@@ -552,6 +675,9 @@ Suite *suite_realms(void)
     tcase_add_test(tc, lists_follow_the_heads_and_deleted_realms_leave_no_row);
     tcase_add_loop_test(tc, stored_keys_expire_after_a_flushall_of_the_root, 0, 2);
     tcase_add_loop_test(tc, a_hold_on_expiry_applies_only_to_the_root, 0, 5);
+    tcase_add_loop_test(tc, a_hold_passes_the_overdue_keys_of_the_root_only_once, 0, 3);
+    tcase_add_loop_test(tc, a_start_during_a_hold_finds_the_overdue_rows_of_realms, 0, 4);
+    tcase_add_loop_test(tc, commits_and_starts_do_not_change_what_expires_during_a_hold, 0, 4);
     tcase_add_test(tc, rows_in_runs_survive_a_flushall_of_the_root);
     tcase_add_test(tc, a_flushed_key_expires_unnoticed);
     tcase_add_test(tc, a_wrapped_counter_skips_the_keyspaces_in_use);
