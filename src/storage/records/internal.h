@@ -36,6 +36,7 @@ struct step {
     uint64_t deleted; /* a segment, or 0 */
     /* Results. */
     uint32_t n_written;
+    bool has_shrunk; /* the deletion needs another step */
     int err, delete_err;
     char why[512];
 };
@@ -81,6 +82,7 @@ struct hf_records {
     uint64_t examined;        /* the spare segment that the tier has taken, or 0 */
     struct segment_queue due; /* numbered by n_due */
     uint64_t n_due;
+    uint64_t deleting;    /* the segment whose deletion has begun, or 0 */
     struct hf_list holds; /* oldest first */
 
     struct {
@@ -107,7 +109,7 @@ void records_finish_reads(struct hf_records *r);
 
 /* remove.c */
 void records_note_unneeded(struct hf_records *r, const struct hf_records_changes *changes);
-/* Removes and returns a segment whose file may be deleted now, or returns 0. */
+/* Returns a segment whose file may be deleted now, or 0. It is the same one until `deleting` is cleared. */
 uint64_t records_next_deletion(struct hf_records *r);
 
 #endif

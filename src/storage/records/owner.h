@@ -44,7 +44,7 @@ void hf_records_judge(struct hf_store *s, struct hf_records_changes *changes);
 void hf_records_take(struct hf_records *r, struct hf_records_changes *changes);
 /* Reports that the store has committed this index. */
 void hf_records_on_durable(struct hf_records *r, uint64_t index);
-/* Cancels all deletions that have not begun, because the store is replaced. */
+/* Cancels all deletions, because the store is replaced. One that has begun may leave a shortened file. */
 void hf_records_keep_files(struct hf_records *r);
 
 #define HF_RECORDS_UNWRITTEN_HELP "Bytes of blocks that wait in memory to be written"

@@ -83,7 +83,7 @@ void hf_records_keep_files(struct hf_records *r)
     clear(&r->remote_only);
     clear(&r->spare);
     clear(&r->due);
-    r->examined = 0;
+    r->examined = r->deleting = 0;
 }
 
 uint64_t hf_records_next_spare(struct hf_records *r)
@@ -106,7 +106,9 @@ uint64_t records_next_deletion(struct hf_records *r)
 {
     const struct hf_records_hold *oldest = HF_LIST_FIRST(struct hf_records_hold, &r->holds, in_holds);
 
-    return pop(&r->due, oldest ? oldest->mark : UINT64_MAX);
+    if (r->deleting == 0)
+        r->deleting = pop(&r->due, oldest ? oldest->mark : UINT64_MAX);
+    return r->deleting;
 }
 
 void hf_records_hold(struct hf_records *r, struct hf_records_hold *hold)

@@ -1,5 +1,5 @@
 /* write.c: the queue of unwritten blocks, and the thread "hf-records". The thread runs one step at a time: some writes,
- * a sync if one is requested for them, and one deletion.
+ * a sync if one is requested for them, and a part of one deletion (R776).
  *
  * A sync of the journal waits for all earlier writes to its disk, so files are also synced as they grow
  * (base/sync_steps.h). A file is closed only after a sync, because the kernel may forget the write errors of a closed
@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #define STEP_BYTES (4u << 20)
+#define CUT_BYTES  (2 * STEP_BYTES) /* deleted in a step, so that retention outpaces the writes */
 #define RETRY_MS   1000u
 
 /* ---- on the thread ------------------------------------------------------------------------------- */
@@ -135,7 +136,8 @@ static int delete_file(struct hf_records *r, uint64_t segment)
         if (r->files[i].segment == segment)
             close_file(r, i);
     }
-    err = hf_fs_unlink_large(r->env->fs, path);
+    r->step.has_shrunk = hf_fs_shrink(r->env->fs, path, CUT_BYTES);
+    err = r->step.has_shrunk ? 0 : r->env->fs->unlink(r->env->fs, path);
     hf_free(path);
     return err;
 }
@@ -282,9 +284,12 @@ static void note_step(struct hf_records *r)
         r->is_full = p->err == HF_E_NOSPC;
     if (p->err != 0 && p->err != HF_E_NOSPC)
         r->is_failed = true;
-    if (p->deleted != 0 && p->delete_err == 0)
+    if (p->deleted == 0 || p->has_shrunk)
+        return;
+    r->deleting = 0;
+    if (p->delete_err == 0)
         hf_counter_add(r->stats.deleted, 1);
-    else if (p->deleted != 0 && p->delete_err != HF_E_NOENT)
+    else if (p->delete_err != HF_E_NOENT)
         HF_LOG_WARN("records", "cannot delete a segment file", "dir=%s segment=%" PRIu64 " error=\"%s\"", r->dir,
                     p->deleted, hf_strerror(p->delete_err));
 }

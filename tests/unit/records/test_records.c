@@ -1,8 +1,7 @@
 /* test_records.c: the segment table in a real store, and the files on a simulated disk. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "records/owner.h"
-#include "records/remote.h"
+#include "records/internal.h"
 #include "sim/world.h"
 #include "store/store.h"
 
@@ -369,6 +368,36 @@ START_TEST(a_file_outlives_the_commit_and_older_holds)
 }
 END_TEST
 
+static void expect_no_deletion(struct hf_records_sync *sync)
+{
+    ck_assert_uint_eq(hf_counter_get(records->stats.deleted), 0);
+    on_synced(sync);
+}
+
+/* R776. With _i, the store is replaced during the deletion. */
+START_TEST(blocks_are_written_during_the_deletion_of_a_large_file)
+{
+    struct hf_block dropped = new_segment("dropped");
+    struct hf_records_sync sync = {.cb = expect_no_deletion};
+    struct hf_buf end = {0};
+
+    hf_buf_put_u8(&end, 1);
+    hf_records_write(records, dropped.segment, 17u << 20, &end);
+    next_entry();
+    sync_all();
+    hf_segment_drop(store, &changes, 1, dropped.segment);
+    hf_records_on_durable(records, next_entry());
+    if (_i)
+        hf_records_keep_files(records);
+    new_segment("new");
+    next_entry();
+    ck_assert(!hf_records_sync(records, &sync));
+    run();
+    ck_assert_uint_eq(n_synced, 2);
+    ck_assert_int_eq(load(&dropped), _i ? 0 : HF_E_NOENT);
+}
+END_TEST
+
 START_TEST(cleaning_spares_the_files_of_later_states)
 {
     struct hf_block kept = new_segment("kept"), dropped = new_segment("same"), later = dropped;
@@ -456,6 +485,7 @@ int main(void)
     tcase_add_test(c, finishing_writes_the_rest);
     tcase_add_test(c, damage_is_reported_and_never_served);
     tcase_add_test(c, a_file_outlives_the_commit_and_older_holds);
+    tcase_add_loop_test(c, blocks_are_written_during_the_deletion_of_a_large_file, 0, 2);
     tcase_add_test(c, cleaning_spares_the_files_of_later_states);
     tcase_add_test(c, objects_are_abandoned_when_replaced_or_dropped);
     tcase_add_test(c, the_file_of_a_remote_segment_waits_for_the_tier);
