@@ -248,7 +248,7 @@ void expiry_freeze_cursor(struct hf_store *s)
 static void resume_hold(struct due_index *x, int64_t at)
 {
     x->skips_root = true;
-    x->from_at = at;
+    go_on_from(x, at, hf_slice(NULL, 0));
     if (x->due_ms != 0 && x->due_ms < at)
         x->due_ms = at;
 }
