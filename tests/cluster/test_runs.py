@@ -26,10 +26,11 @@ class Keys:
         self.write(range(KEYS))
 
     def write(self, numbers, deleted=()):
-        """One entry has enough keys for a run."""
+        """One entry has enough keys for a run. Some of them expire, after the test."""
         self.n_changes += 1
         pairs = [(b"key:%d" % n, b"value %d of %d.%80s" % (self.n_changes, n, b"")) for n in numbers]
         commands = [("MSET", *sum(pairs[i:i + 500], ())) for i in range(0, len(pairs), 500)]
+        commands += [("EXPIRE", key, 86400) for key, _ in pairs[::20]]
         write_all(self.cluster.leader(), [*commands, ("DEL", "none", *deleted)])
         self.values.update(pairs)
         for key in deleted:
@@ -68,7 +69,7 @@ def test_crashes_while_runs_are_written_and_merged():
     need_crash_points()
     with Cluster(3, OPTIONS) as c:
         keys, node = Keys(c), c.followers()[0]
-        for point in ("runs-writing", "runs-merging", "state-committed"):
+        for point in ("indexes-writing", "runs-writing", "runs-merging", "state-committed"):
             node.kill()
             node.start(env={"HOLDFAST_CRASH_AT": point})
             keys.change_until(point, lambda: not node.alive())

@@ -40,11 +40,11 @@ defect("results-written-later", "R34", "results of HF.ONCE are written with a la
        case="schedules test_s02_a_result_that_came_after_the_freezing_is_not_written, " + ONCE)
 
 defect("freed-before-the-deletion", "R35", "the nodes of a hash are freed before its deletion is committed",
-       (WRITER, "    run(w, STMT_BEGIN);\n    if (w->gen.is_cleared) {\n",
+       (WRITER, "    run(w, STMT_BEGIN);\n    if (w->runs.n_runs",
         "    if ($freed-before-the-deletion) {\n        steps_run(&w->c, &w->gen.steps);\n"
         "        w->committed_dropped = w->gen.last_dropped;\n        w->has_garbage = true;\n"
         "        dropped_free(w, 100);\n    }\n"
-        "    run(w, STMT_BEGIN);\n    if (w->gen.is_cleared) {\n"),
+        "    run(w, STMT_BEGIN);\n    if (w->runs.n_runs"),
        case="schedules test_s03_a_deleted_hash_is_whole_until_that_is_committed, "
             "test_store test_r35_a_deleted_hash_is_whole_until_that_is_committed")
 

@@ -14,7 +14,8 @@
 #define SQL_MEASURE(table)                                                                                             \
     "SELECT type, key, length(value), CASE WHEN type & 15 >= 3 THEN value END FROM " table                             \
     " WHERE slot BETWEEN ?1 AND ?2"
-#define SQL_FILTER(table) "SELECT slot FROM " table " WHERE slot > ?1 ORDER BY slot"
+#define SQL_FILTER(table)                 "SELECT slot FROM " table " WHERE slot > ?1 ORDER BY slot"
+#define SQL_INDEXES(which, before, after) [which] = (before " keys_by_expiry " after), (before " keys_by_lease " after)
 
 static const char *const stmt_sql[STMT_N] = {
     [STMT_GET] = "SELECT slot, type, version, expires_at, value FROM keys WHERE slot BETWEEN ?1 AND ?2 AND key = ?3",
@@ -105,6 +106,11 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_BLOCK_PUT] = "INSERT INTO run_blocks (id, bytes) VALUES (?1, ?2)",
     [STMT_BLOCKS_DELETE] = "DELETE FROM run_blocks WHERE id BETWEEN ?1 AND ?1 + 255",
     [STMT_BLOCKS_CLEAR] = "DELETE FROM run_blocks",
+    SQL_INDEXES(STMT_INDEX_PUT, "INSERT OR IGNORE INTO", "VALUES (?1, ?2, ?3)"),
+    SQL_INDEXES(STMT_INDEX_DELETE, "DELETE FROM", "WHERE expires_at = ?1 AND key = ?2 AND slot = ?3"),
+    SQL_INDEXES(STMT_INDEX_REALMS, "SELECT expires_at, key, slot FROM", "WHERE " SQL_IS_BROKER_ROW),
+    SQL_INDEXES(STMT_INDEX_CLEAR, "DELETE FROM", ""),
+    SQL_INDEXES(STMT_INDEX_CLEAR_ROOT, "DELETE FROM", "WHERE NOT " SQL_IS_BROKER_ROW),
 };
 
 /* ---- errors -------------------------------------------------------------------------------------- */

@@ -83,7 +83,14 @@ enum stmt {
     STMT_BLOCK_PUT,
     STMT_BLOCKS_DELETE, /* id of a run's first block */
     STMT_BLOCKS_CLEAR,
-    STMT_N,
+    STMT_WRITE_N,
+    /* the same, while the indexes are detached (indexes.h). Each is followed by its equivalent for keys_by_lease */
+    STMT_INDEX_PUT = STMT_WRITE_N, /* expires_at, key, rowid */
+    STMT_INDEX_DELETE = STMT_INDEX_PUT + 2,
+    STMT_INDEX_REALMS = STMT_INDEX_DELETE + 2, /* -> the parameters of STMT_INDEX_PUT */
+    STMT_INDEX_CLEAR = STMT_INDEX_REALMS + 2,
+    STMT_INDEX_CLEAR_ROOT = STMT_INDEX_CLEAR + 2,
+    STMT_N = STMT_INDEX_CLEAR_ROOT + 2,
 };
 
 /* Used by one thread at a time. After an error, all further calls do nothing. */

@@ -253,7 +253,7 @@ int writer_prepare(const struct refusal *r, struct hf_writer *w)
     if (rc == SQLITE_OK)
         rc = run_view_register(w->c.db, &w->runs);
     if (rc == SQLITE_OK)
-        rc = connection_prepare(&w->c, STMT_READ_N, STMT_N);
+        rc = connection_prepare(&w->c, STMT_READ_N, STMT_WRITE_N);
     if (rc != SQLITE_OK) /* a required table or column is missing */
         return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "unexpected schema");
     rc = disk_query_int(w->c.db, "PRAGMA page_count", &pages);

@@ -31,7 +31,7 @@ enum row_form {
  * tree node. The patch of a leaf (store/patch.c) has the same id and one more byte in its key.
  *
  * A frozen row belongs to the writer. Its bytes do not change, and the state thread must not rely on the fields that
- * describe the stored row (rowid, needs_table, due_at) until the row is settled. */
+ * describe the stored row (rowid, needs_table, due_at, indexed_at) until the row is settled. */
 struct row {
     uint64_t hash; /* of the key; see key_hash */
     int64_t rowid; /* in table `keys`; 0 = not in the database; or ROWID_UNKNOWN */
@@ -42,6 +42,7 @@ struct row {
     uint32_t due_pos;   /* likewise in the heap of collections with expiring items */
     uint32_t undo_mark; /* the last command that saved a copy for undo */
     int64_t due_at;     /* its time in table `due`; 0 = none */
+    int64_t indexed_at; /* row_indexed_at of the stored row */
     uint8_t generation; /* 0 = clean (equal to the stored row); the cache's number = changed; else frozen */
     bool present;       /* false: deleted, and the deletion is not written yet */
     bool referenced;    /* the eviction clock skips it once */
@@ -87,12 +88,16 @@ static inline bool row_is_patch(const struct row *r)
 {
     return r->is_node && row_key_len(r) == PATCH_KEY_BYTES;
 }
-/* Whether a change from or to this row must be written to table `keys`, and not to a sorted run. An expiry or a lease
- * has an index entry. A large row would gain little, and would keep its space after it is replaced. */
+/* The value of a key in keys_by_expiry or keys_by_lease; 0 = it has no entry. */
+static inline int64_t row_indexed_at(const struct row *r)
+{
+    return r->present ? row_expires(r) : 0;
+}
+/* Whether a change from or to this row must be written to table `keys`, and not to a sorted run. A large row would gain
+ * little, and would keep its space after it is replaced. */
 static inline bool row_needs_table(const struct row *r)
 {
-    return r->present &&
-           (row_expires(r) != 0 || r->form == ROW_BARE || (uint64_t)row_key_len(r) + r->value_len > RUN_ROW_MAX);
+    return r->present && (r->form == ROW_BARE || (uint64_t)row_key_len(r) + r->value_len > RUN_ROW_MAX);
 }
 static inline bool type_has_items(enum hf_type type)
 {

@@ -221,7 +221,7 @@ static int get_run_column(struct cursor *c, sqlite3_context *out, enum column wh
     else if (which == COLUMN_VERSION)
         sqlite3_result_int64(out, (int64_t)c->row.version);
     else
-        sqlite3_result_int(out, which == COLUMN_TYPE ? c->row.type : 0);
+        sqlite3_result_int64(out, which == COLUMN_TYPE ? c->row.type : c->row.expires);
     return SQLITE_OK;
 }
 

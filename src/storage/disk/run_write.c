@@ -17,8 +17,10 @@ void run_generation_free(struct run_generation *g)
 
 /* ---- planning ------------------------------------------------------------------------------------ */
 
-static bool is_suitable(const struct row *r)
+static bool is_suitable(const struct run_limits *limits, const struct row *r)
 {
+    if (!limits->takes_expiring && (r->indexed_at != 0 || row_expires(r) != 0))
+        return false;
     return r->present && !r->is_node && !r->needs_table && !row_needs_table(r) &&
            (!row_is_brokers(r) || row_is_in_realm(r));
 }
@@ -33,7 +35,7 @@ static uint64_t count_suitable(const struct generation *gen)
         return 0;
     for (uint32_t i = 0; i < gen->rows.n; i++) {
         row_vec_prefetch(&gen->rows, i);
-        n += is_suitable(gen->rows.at[i].row);
+        n += is_suitable(limits, gen->rows.at[i].row);
     }
     return n >= limits->rows_min && n <= limits->entries_max ? n : 0;
 }
@@ -95,7 +97,7 @@ static void merge_row(struct hf_writer *w, int64_t rowid, uint64_t block)
         bind_slice(st, 2, row.key);
         sqlite3_bind_int(st, 3, row.type);
         sqlite3_bind_int64(st, 4, (int64_t)row.version);
-        sqlite3_bind_int64(st, 5, 0);
+        sqlite3_bind_int64(st, 5, row.expires);
         bind_slice(st, 6, row.value);
         run_with_id(w, STMT_PUT, rowid);
         connection_done(&w->c, STMT_BLOCK_GET);
@@ -130,7 +132,7 @@ bool writer_merge_runs(struct hf_writer *w, uint64_t n_max)
 
 static bool goes_to_run(const struct run_generation *g, const struct row *r)
 {
-    return g->n_rows != 0 && is_suitable(r) && (r->rowid & STORE_ORDINAL_MAX) == 0;
+    return g->n_rows != 0 && is_suitable(&g->limits, r) && (r->rowid & STORE_ORDINAL_MAX) == 0;
 }
 
 bool writer_concerns_runs(const struct hf_writer *w, const struct row *r)
@@ -179,7 +181,7 @@ static void put_run(struct hf_writer *w)
         uint32_t where = RUN_IN_TABLE;
 
         if (e->row) {
-            if (block.len + RUN_ROW_HEADER + row_key_len(e->row) + e->row->value_len > BLOCK_BYTES_MAX)
+            if (block.len + run_row_size(e->row) > BLOCK_BYTES_MAX)
                 put_block(w, number++, &block);
             run_row_put(&block, e->row);
             where = number;

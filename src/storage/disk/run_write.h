@@ -10,6 +10,7 @@ struct run_limits {
     uint64_t entries_max; /* that may remain unmerged; 0 = no run is written */
     uint64_t rows_min;    /* fewer suitable rows are written to the table */
     uint64_t merged_max;  /* entries that a generation without new runs may merge */
+    bool takes_expiring;  /* keys with an expiry or a lease are suitable */
 };
 
 struct run_generation {

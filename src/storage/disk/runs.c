@@ -256,13 +256,20 @@ int runs_load(const struct refusal *r, struct run_index *x)
 
 /* ---- blocks -------------------------------------------------------------------------------------- */
 
+size_t run_row_size(const struct row *r)
+{
+    return (size_t)RUN_ROW_HEADER + row_key_len(r) + r->value_len + (row_expires(r) != 0 ? 8 : 0);
+}
+
 void run_row_put(struct hf_buf *block, const struct row *r)
 {
     hf_buf_put_u64(block, (uint64_t)r->rowid);
     hf_buf_put_u64(block, row_version(r));
-    hf_buf_put_u16(block, (uint16_t)row_key_len(r));
+    hf_buf_put_u16(block, (uint16_t)(row_key_len(r) | (row_expires(r) != 0 ? RUN_ROW_EXPIRES : 0)));
     hf_buf_put_u16(block, (uint16_t)r->value_len);
     hf_buf_put(block, r->canon + CANON_HEADER - 1, (size_t)1 + row_key_len(r) + r->value_len); /* type, key, value */
+    if (row_expires(r) != 0)
+        hf_buf_put_u64(block, (uint64_t)row_expires(r));
 }
 
 int run_row_read(sqlite3_stmt *st, uint64_t block, int64_t rowid, struct run_row *out)
@@ -277,12 +284,17 @@ int run_row_read(sqlite3_stmt *st, uint64_t block, int64_t rowid, struct run_row
     bytes = column_slice(st, 0);
     for (size_t at = 0; at + RUN_ROW_HEADER <= bytes.len;) {
         const uint8_t *p = bytes.ptr + at;
-        size_t key_len = hf_load_u16(p + 16), value_len = hf_load_u16(p + 18);
+        size_t key_len = hf_load_u16(p + 16) & ~RUN_ROW_EXPIRES, value_len = hf_load_u16(p + 18);
+        bool expires = (hf_load_u16(p + 16) & RUN_ROW_EXPIRES) != 0;
 
-        at += RUN_ROW_HEADER + key_len + value_len;
+        at += RUN_ROW_HEADER + key_len + value_len + (expires ? 8 : 0);
         if ((int64_t)hf_load_u64(p) == rowid && at <= bytes.len) {
-            *out = (struct run_row){rowid, hf_load_u64(p + 8), p[20], hf_slice(p + RUN_ROW_HEADER, key_len),
-                                    hf_slice(p + RUN_ROW_HEADER + key_len, value_len)};
+            *out = (struct run_row){rowid,
+                                    hf_load_u64(p + 8),
+                                    p[20],
+                                    hf_slice(p + RUN_ROW_HEADER, key_len),
+                                    hf_slice(p + RUN_ROW_HEADER + key_len, value_len),
+                                    expires ? (int64_t)hf_load_u64(bytes.ptr + at - 8) : 0};
             return SQLITE_OK;
         }
     }

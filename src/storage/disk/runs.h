@@ -6,7 +6,7 @@
  *   run_write.c  writes runs, merges them into the table, and deletes them
  *
  * A run maps rowids to their new content. It has only the first rowid of a scan position, and only rows for which
- * row_needs_table is false before and after the change. The indexes of table `keys` are therefore always current.
+ * row_needs_table is false before and after the change. The indexes of table `keys` include the runs (indexes.h).
  * Deletions go to the table too, so that a scan never has to skip deleted rows.
  *
  * The rowids are divided into RUN_BUCKETS ranges. The merge visits them in a cycle, and its cursor counts the visits. A
@@ -22,10 +22,11 @@
 #define RUN_BLOCK_BITS 8u   /* the id of a block is that of its run, followed by its number */
 #define RUN_IN_TABLE   255u /* in place of that number: the table has a newer change than any earlier run */
 
-#define RUN_ROW_HEADER 21u
-#define RUN_VIEW_NAME  "current_keys"
-#define RUN_VIEW       "main." RUN_VIEW_NAME
-#define SQL_RUN_BLOCK  "SELECT bytes FROM run_blocks WHERE id = ?1"
+#define RUN_ROW_HEADER  21u
+#define RUN_ROW_EXPIRES 0x8000u /* in the length of the key: i64 expires_at follows the value */
+#define RUN_VIEW_NAME   "current_keys"
+#define RUN_VIEW        "main." RUN_VIEW_NAME
+#define SQL_RUN_BLOCK   "SELECT bytes FROM run_blocks WHERE id = ?1"
 
 struct run {
     uint32_t id, n_entries, n_blocks;
@@ -57,6 +58,7 @@ struct run_row {
     uint64_t version;
     uint8_t type;
     struct hf_slice key, value;
+    int64_t expires; /* as row_expires */
 };
 
 /* Maps rowids to unsigned numbers of the same order, and back. */
@@ -93,6 +95,7 @@ uint64_t runs_next(const struct run_index *x, int64_t *rowid, int64_t last);
 /* Returns the first value of the cursor, from `cursor` to before `end`, whose bucket has entries; otherwise `end`. */
 uint64_t runs_next_bucket(const struct run_index *x, uint64_t cursor, uint64_t end);
 
+size_t run_row_size(const struct row *r);
 void run_row_put(struct hf_buf *block, const struct row *r);
 /* Reads a row with the statement SQL_RUN_BLOCK, which the caller resets. Returns SQLite's result code. */
 int run_row_read(sqlite3_stmt *st, uint64_t block, int64_t rowid, struct run_row *out);

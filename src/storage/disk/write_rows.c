@@ -166,7 +166,7 @@ static int64_t find_rowid(struct hf_writer *w, const struct row *r)
 static bool has_new_content_only(const struct row *r)
 {
     return r->present && r->rowid != 0 && r->rowid != ROWID_UNKNOWN && !r->needs_table && row_expires(r) == 0 &&
-           !r->is_node && r->due_at == row_due(r);
+           r->indexed_at == 0 && !r->is_node && r->due_at == row_due(r);
 }
 
 static void replace_content(struct hf_writer *w, const struct row *r)
@@ -244,6 +244,8 @@ static void write_row(struct hf_writer *w, struct row *r)
         return;
     }
     write_due(w, r);
+    if (w->gen.indexes.is_detached)
+        writer_note_expiry(w, r);
     if (r->rowid == ROWID_UNKNOWN || w->is_retry)
         r->rowid = find_rowid(w, r);
     if (r->form == ROW_BARE)

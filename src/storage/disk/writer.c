@@ -35,10 +35,11 @@ void writer_note_progress(struct hf_writer *w)
 {
     const struct generation *g = &w->gen;
     uint64_t n = g->runs.n_to_merge + g->rows.n + (uint64_t)g->pages.n * PAGE_ROWS;
+    uint64_t n_rows = w->next - g->indexes.n_pending / 3; /* a row has up to two such changes */
 
     if (n != 0)
         w->rows_permille =
-            (uint32_t)(1000 * (g->runs.n_merged + w->next + (uint64_t)g->pages.n_written * PAGE_ROWS) / n);
+            (uint32_t)(1000 * (g->runs.n_merged + n_rows + (uint64_t)g->pages.n_written * PAGE_ROWS) / n);
 }
 
 /* ---- transactions -------------------------------------------------------------------------------- */
@@ -67,7 +68,10 @@ static void clear_keys(struct hf_writer *w)
         bytes_max = (uint64_t)sqlite3_column_int64(w->c.stmt[STMT_KEY_COUNT], 0) * KEPT_BYTES_A_KEY;
         connection_done(&w->c, STMT_KEY_COUNT);
     }
-    if (save_broker_rows(w, bytes_max < KEPT_BYTES_MAX ? bytes_max : KEPT_BYTES_MAX, &kept)) {
+    bytes_max = hf_min_u64(bytes_max, KEPT_BYTES_MAX);
+    if (w->gen.indexes.is_detached)
+        writer_clear_indexes(w, bytes_max);
+    if (save_broker_rows(w, bytes_max, &kept)) {
         run(w, STMT_CLEAR);
         steps_run(&w->c, &kept);
     } else {
@@ -84,6 +88,8 @@ static void begin(struct hf_writer *w)
     sort_refs(w->gen.rows.at, w->gen.rows.n);
     writer_begin_pages(w);
     run(w, STMT_BEGIN);
+    if (w->runs.n_runs != 0 || w->gen.runs.limits.entries_max != 0)
+        writer_detach_indexes(w);
     if (w->gen.is_cleared) {
         clear_keys(w);
         run(w, STMT_DUE_CLEAR);
@@ -134,6 +140,7 @@ static void commit(struct hf_writer *w)
     bool has_discarded;
 
     write_meta(w);
+    writer_attach_indexes(w);
     hf_crash_point("state-before-commit");
     run(w, STMT_COMMIT);
     if (w->c.err != 0)
@@ -273,9 +280,14 @@ static enum phase phase_after_runs(const struct generation *g)
     return g->pages.n != 0 || g->pages.has_garbage ? PHASE_PAGES : PHASE_FREE;
 }
 
-static enum phase phase_after_rows(const struct generation *g)
+static enum phase phase_after_indexes(const struct generation *g)
 {
     return g->runs.entries.n != 0 || g->runs.before->n_runs != 0 ? PHASE_RUNS : phase_after_runs(g);
+}
+
+static enum phase phase_after_rows(const struct generation *g)
+{
+    return g->indexes.n_pending != 0 ? PHASE_INDEXES : phase_after_indexes(g);
 }
 
 static enum hf_written work(struct hf_writer *w, uint64_t n_max)
@@ -296,6 +308,11 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
         writer_put_rows(w, n_max);
         if (w->next == w->gen.rows.n)
             w->phase = phase_after_rows(&w->gen);
+        break;
+    case PHASE_INDEXES:
+        if (writer_put_indexes(w, n_max))
+            w->phase = phase_after_indexes(&w->gen);
+        writer_note_progress(w);
         break;
     case PHASE_RUNS:
         if (writer_put_runs(w, n_max))
@@ -332,6 +349,7 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
     }
     if (w->c.err != 0) {
         vfs_gather_end(w->c.db);
+        writer_attach_indexes(w);
         return HF_WRITE_FAILED;
     }
     return w->phase == PHASE_IDLE ? HF_WRITTEN : HF_WRITTEN_PART;
@@ -398,6 +416,7 @@ void generation_free(struct generation *g)
         hf_free(g->pages.at[i]);
     hf_free(g->pages.at);
     run_generation_free(&g->runs);
+    index_generation_free(&g->indexes);
     hf_buf_free(&g->steps);
     hf_buf_free(&g->configuration);
     memset(g, 0, sizeof *g);

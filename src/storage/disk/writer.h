@@ -4,6 +4,7 @@
 
 #include "base/stats.h"
 #include "disk/connection.h"
+#include "disk/indexes.h"
 #include "disk/page.h"
 #include "disk/run_write.h"
 
@@ -20,6 +21,7 @@ struct generation {
     uint32_t n_settled;
     struct page_generation pages;
     struct run_generation runs;
+    struct index_generation indexes;
     struct hf_buf steps;
     bool is_cleared; /* delete all stored keys first */
     uint64_t nodes_made, last_dropped;
@@ -33,6 +35,7 @@ enum phase {
     PHASE_BEGIN,
     PHASE_MERGE,
     PHASE_ROWS,
+    PHASE_INDEXES,
     PHASE_RUNS,
     PHASE_PAGES,
     PHASE_FREE,

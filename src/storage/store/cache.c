@@ -16,20 +16,22 @@
 #define EVICT_STEPS      (64u * STRIPES)
 #define EVICT_AHEAD      (16u * STRIPES) /* prefetch distance in cells; rows are scattered in memory */
 #define CACHED_BYTES_MAX 1032u           /* see reallocate */
-#define CROWDED_64THS    47u             /* a table doubles when it is 48/64 full */
+#define SPARE_BYTES      8u
+#define CROWDED_64THS    47u /* a table doubles when it is 48/64 full */
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 /* Sizes are rounded so that values of similar length reuse each other's memory in place: to 32 bytes when small,
- * to an eighth of the power of two below when large. */
+ * to an eighth of the power of two below when large. malloc provides SPARE_BYTES beyond such a size at no cost. */
 static uint32_t round_size(uint64_t n)
 {
     uint64_t step = 32;
 
     HF_ASSERT(n < UINT32_MAX / 2);
+    n -= SPARE_BYTES;
     while (step * 16 < n)
         step *= 2;
-    return (uint32_t)((n + step - 1) / step * step);
+    return (uint32_t)((n + step - 1) / step * step + SPARE_BYTES);
 }
 
 static uint64_t needed_size(uint64_t key_len, uint64_t value_len)
@@ -405,6 +407,7 @@ void cache_settle(struct row_cache *c, struct row *r)
         r->generation = 0;
         r->needs_table = row_needs_table(r);
         r->due_at = row_due(r);
+        r->indexed_at = row_indexed_at(r);
         heaps_remove(c, r);
         if (!r->present || r->size > STORE_CLEAN_ROW_MAX || row_is_patch(r) || r->form == ROW_BARE)
             cache_remove(c, cell);
@@ -439,10 +442,12 @@ struct row *row_copy(const struct row_cache *c, const struct row *r, uint64_t va
         copy->rowid = r->is_node ? (int64_t)hf_load_u64(r->canon + CANON_HEADER) : r->rowid;
         copy->needs_table = !r->is_node && r->needs_table;
         copy->due_at = r->is_node ? 0 : r->due_at;
+        copy->indexed_at = r->indexed_at;
     } else {
         copy->rowid = ROWID_UNKNOWN; /* even if deleted: the database has the row until the deletion is written */
         copy->needs_table = row_needs_table(r);
         copy->due_at = row_due(r);
+        copy->indexed_at = row_indexed_at(r);
     }
     memcpy(copy->canon, r->canon, CANON_HEADER + (size_t)row_key_len(r) + kept);
     return copy;

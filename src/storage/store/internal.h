@@ -180,6 +180,7 @@ struct store_runs {
     uint64_t free_bytes, spare_bytes; /* on the disk; spare_bytes 0 = no run is written */
     uint64_t n_entries, n_pages;      /* of all stored runs */
     uint64_t memory_bytes;            /* of the index */
+    bool takes_expiring;              /* see struct run_limits */
     bool freezes_early;               /* the last generation would have gained nothing from growing */
     bool has_garbage;                 /* a generation without rows would merge or delete some */
 };

@@ -115,13 +115,13 @@ void store_done(struct hf_store *s, enum stmt which)
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-static struct row *make_row(const struct run_row *from, uint64_t hash, int64_t expires)
+struct row *store_row_from_run(const struct run_row *from, uint64_t hash)
 {
     struct row *r = row_new(hash, from->key, (uint32_t)from->value.len);
 
     r->rowid = from->rowid;
     hf_store_u64(r->canon, from->version);
-    hf_store_u64(r->canon + 8, (uint64_t)expires);
+    hf_store_u64(r->canon + 8, (uint64_t)from->expires);
     r->canon[20] = from->type;
     r->value_len = (uint32_t)from->value.len;
     if (r->value_len != 0)
@@ -129,20 +129,20 @@ static struct row *make_row(const struct run_row *from, uint64_t hash, int64_t e
     r->present = true;
     r->needs_table = row_needs_table(r);
     r->due_at = row_due(r);
+    r->indexed_at = from->expires;
     return r;
 }
 
 struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_slice key)
 {
-    struct run_row from = {sqlite3_column_int64(st, 0), (uint64_t)sqlite3_column_int64(st, 2),
-                           (uint8_t)sqlite3_column_int(st, 1), key, column_slice(st, 4)};
+    struct run_row from = {sqlite3_column_int64(st, 0),
+                           (uint64_t)sqlite3_column_int64(st, 2),
+                           (uint8_t)sqlite3_column_int(st, 1),
+                           key,
+                           column_slice(st, 4),
+                           sqlite3_column_int64(st, 3)};
 
-    return make_row(&from, hash, sqlite3_column_int64(st, 3));
-}
-
-struct row *store_row_from_run(const struct run_row *from, uint64_t hash)
-{
-    return make_row(from, hash, 0);
+    return store_row_from_run(&from, hash);
 }
 
 struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)

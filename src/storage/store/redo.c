@@ -171,6 +171,7 @@ static void put_row(struct hf_buf *out, const struct row *r)
     hf_buf_put_u64(out, r->hash);
     hf_buf_put_u64(out, (uint64_t)r->rowid);
     hf_buf_put_u64(out, (uint64_t)r->due_at);
+    hf_buf_put_u64(out, (uint64_t)r->indexed_at);
     hf_buf_put_u32(out, r->value_len);
     hf_buf_put(out, r->canon, CANON_HEADER + (size_t)row_key_len(r) + r->value_len);
 }

@@ -4,7 +4,8 @@
  *   piece    u32 length of the body, u64 checksum of the body, body
  *   body     u8 flags, u64 link, bytes removed, u32 number of rows, the rows, and in a point: the rest
  *   removed  for each changed row that left the cache without a tombstone: u64 hash, u8 1 = tree node, bytes key
- *   row      u8 flags, u64 hash, i64 rowid, i64 due_at, u32 length of the value, canonical encoding (disk/row.h)
+ *   row      u8 flags, u64 hash, i64 rowid, i64 due_at, i64 indexed_at, u32 length of the value,
+ *            canonical encoding (disk/row.h)
  *   rest     the facts (redo_put_facts), u64 next tree node, u64 the same of the broker, u64 next row of `dropped`,
  *            u64 tree nodes created, u64 memory held, u64 redo_tables_sum, bytes steps for `dropped`, bytes the same of
  *            the broker, bytes steps for the other small tables, u32 number of SQL pages, and
@@ -22,7 +23,7 @@
 
 #include "store/internal.h"
 
-#define REDO_FORMAT       5u /* files of another format are ignored */
+#define REDO_FORMAT       6u /* files of another format are ignored */
 #define REDO_HEADER_BYTES 12u
 
 enum { REDO_IS_POINT = 1, REDO_BASE_IS_COMMITTED = 2 };

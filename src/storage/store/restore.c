@@ -73,7 +73,7 @@ static bool read_row(struct restore *t, struct hf_reader *in)
 {
     uint8_t flags = hf_read_u8(in);
     uint64_t hash = hf_read_u64(in);
-    int64_t rowid = (int64_t)hf_read_u64(in), due_at = (int64_t)hf_read_u64(in);
+    int64_t rowid = (int64_t)hf_read_u64(in), due_at = (int64_t)hf_read_u64(in), indexed_at = (int64_t)hf_read_u64(in);
     uint32_t value_len = hf_read_u32(in);
     const uint8_t *header = hf_reader_take(in, CANON_HEADER);
     struct hf_slice key = hf_read_bytes(in, header ? hf_load_u32(header + 16) : 0);
@@ -89,6 +89,7 @@ static bool read_row(struct restore *t, struct hf_reader *in)
     r->value_len = value_len;
     r->rowid = rowid;
     r->due_at = due_at;
+    r->indexed_at = indexed_at;
     r->present = (flags & REDO_ROW_PRESENT) != 0;
     r->needs_table = (flags & REDO_ROW_NEEDS_TABLE) != 0;
     r->is_node = (flags & REDO_ROW_NODE) != 0;
@@ -115,6 +116,7 @@ static void take_row(struct row_cache *c, struct row *r)
         r->rowid = cell->row->rowid == 0 && !r->present ? ROWID_UNKNOWN : cell->row->rowid;
         r->needs_table = cell->row->needs_table;
         r->due_at = cell->row->due_at;
+        r->indexed_at = cell->row->indexed_at;
     }
     cache_replace(c, cell, r);
 }

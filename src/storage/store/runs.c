@@ -12,11 +12,13 @@
 #define NEW_SHARE       4u   /* ... as does one with a larger share of new keys */
 #define MEMORY_AN_ENTRY 80u  /* the index takes an eighth of the memory at most */
 #define DISK_SHARE      4u
+#define LEVEL_EXPIRING  7u /* earlier releases would misread runs with keys that expire (R761) */
 
 void hf_store_allow_runs(struct hf_store *s, uint64_t free_bytes, uint64_t free_bytes_min)
 {
     s->runs.keys_min = hf_min_u64((uint64_t)s->redo.rows_min * KEYS_MIN_FACTOR, s->memory_max / MEMORY_A_KEY);
     s->runs.rows_min = s->redo.rows_min / SMALL_SHARE;
+    s->runs.takes_expiring = hf_store_level(s) >= LEVEL_EXPIRING;
     s->runs.free_bytes = free_bytes;
     s->runs.spare_bytes = free_bytes - hf_min_u64(free_bytes, free_bytes_min);
 }
@@ -45,6 +47,7 @@ struct run_limits store_run_limits(const struct hf_store *s)
 {
     return (struct run_limits){.entries_max = entries_max(s),
                                .rows_min = s->runs.rows_min,
+                               .takes_expiring = s->runs.takes_expiring,
                                .merged_max = s->runs.free_bytes / DISK_SHARE / STORE_PAGE_BYTES};
 }
 
@@ -109,7 +112,7 @@ bool store_settle_runs(struct hf_store *s, struct generation *gen, uint64_t n_ma
 {
     struct run_index *x = &s->writer->runs;
     struct run_generation *g = &gen->runs;
-    uint64_t n_other = gen->rows.n - g->n_rows + gen->pages.n;
+    uint64_t n_other = gen->rows.n - g->n_rows + gen->pages.n + gen->indexes.n_changes / 2;
 
     if (!g->is_advanced) {
         if (gen->is_cleared)

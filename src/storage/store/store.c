@@ -368,7 +368,7 @@ static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct 
         row->type = type_shown((enum hf_type)(in_run.type & TYPE_MASK));
         row->version = in_run.version;
         store_done(s, STMT_BLOCK);
-        return true;
+        return store_judge(s, in_run.expires, row);
     }
     sqlite3_bind_int64(st, 1, first);
     sqlite3_bind_int64(st, 2, first | STORE_ORDINAL_MAX);

@@ -85,6 +85,7 @@ void allow_runs(struct hf_store *s)
 {
     hf_store_allow_runs(s, UINT64_MAX, 0);
     s->runs.keys_min = s->runs.rows_min = 0;
+    s->runs.takes_expiring = true;
 }
 
 struct hf_store *open_with(const char *name, uint64_t memory_max)

@@ -8,6 +8,7 @@
 #include "store/runs.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #define KEYS 4000u
 #define ROWS 200u /* of a generation */
@@ -163,6 +164,7 @@ END_TEST
 START_TEST(test_r362_a_row_in_the_table_supersedes_older_runs)
 {
     allow_runs(s);
+    s->runs.takes_expiring = false;
     begin(s, 1);
     for (unsigned i = 0; i < 120; i++)
         set(i, 0);
@@ -178,6 +180,106 @@ START_TEST(test_r362_a_row_in_the_table_supersedes_older_runs)
     ck_assert_uint_eq(hf_store_expire(s, 1000), 100);
     commit_entry();
     ck_assert(hf_store_digest_is_right(s));
+}
+END_TEST
+
+/* The later a key is, the earlier it expires. */
+static void expire_first_keys(unsigned n, int64_t last_ms)
+{
+    begin(s, 1);
+    for (unsigned i = 0; i < n; i++)
+        set(i, last_ms != 0 ? last_ms - i : 0);
+}
+
+static int64_t count_expiring_in_table(void)
+{
+    hf_store_rest(s);
+    return query(s, "SELECT count(*) FROM keys NOT INDEXED WHERE expires_at != 0");
+}
+
+static void merge_all(void)
+{
+    hf_store_allow_runs(s, UINT64_MAX, UINT64_MAX);
+    write_generations(1);
+    free_all(s);
+    ck_assert_int_eq(count_runs(), 0);
+    ck_assert_int_eq(query(s, "SELECT count(*) FROM pragma_integrity_check WHERE integrity_check != 'ok'"), 0);
+}
+
+START_TEST(test_r759_keys_in_runs_expire_at_their_latest_time)
+{
+    expire_first_keys(100, 1000);
+    commit_entry();
+    allow_runs(s);
+    expire_first_keys(300, 2000);
+    commit_entry();
+    expire_first_keys(50, 0);
+    commit_entry();
+    ck_assert_int_eq(count_expiring_in_table(), 100);
+    reopen();
+    ck_assert_int_eq(hf_store_next_due_ms(s), 1701);
+    begin(s, 1800);
+    commit_entry();
+    memset(values + 200, 0, 100 * sizeof values[0]);
+    check_keys();
+    begin(s, 1800);
+    ck_assert_uint_eq(hf_store_expire(s, 1000), 100);
+    commit_entry();
+    merge_all();
+    reopen();
+}
+END_TEST
+
+START_TEST(test_r760_the_schema_is_unchanged_after_a_failure_and_a_commit)
+{
+    const char *sql = "SELECT sum(length(type || tbl_name || sql)) FROM sqlite_schema";
+    int64_t before = query(s, sql), n = 0;
+
+    allow_runs(s);
+    expire_first_keys(1000, 2000);
+    end(s);
+    ck_assert(hf_store_freeze(s));
+    while (s->writer->phase != PHASE_INDEXES)
+        ck_assert_int_eq(hf_writer_work(s->writer, 100), HF_WRITTEN_PART);
+    sqlite3_exec(s->writer->c.db, "PRAGMA max_page_count = 1", NULL, NULL, NULL);
+    ck_assert_int_eq(hf_writer_work(s->writer, 1000), HF_WRITE_FAILED);
+    ck_assert_int_eq(disk_query_int(s->writer->c.db, "SELECT 1 FROM keys_by_expiry", &n), SQLITE_ERROR);
+    ck_assert(hf_writer_retry(s->writer));
+    sqlite3_exec(s->writer->c.db, "PRAGMA max_page_count = 100000", NULL, NULL, NULL);
+    reopen();
+    ck_assert_int_eq(query(s, sql), before);
+    merge_all();
+}
+END_TEST
+
+START_TEST(test_r761_keys_that_expire_go_to_runs_from_level_7)
+{
+    expire_first_keys(300, 2000);
+    hf_store_setting_put(s, hf_slice_str("level"), hf_slice_str(_i == 6 ? "6" : "7"));
+    hf_store_allow_runs(s, UINT64_MAX, 0);
+    s->runs.keys_min = 0;
+    commit_entry();
+    ck_assert_int_eq(count_expiring_in_table(), _i == 6 ? 300 : 0);
+    expire_first_keys(300, 0);
+    commit_entry();
+    ck_assert_int_eq(count_runs(), _i == 6 ? 0 : 2);
+}
+END_TEST
+
+START_TEST(test_each_page_of_an_index_is_written_about_once)
+{
+    int pages = 0, highest = 0;
+
+    allow_runs(s);
+    sqlite3_exec(s->writer->c.db, "PRAGMA cache_size = 12", NULL, NULL, NULL);
+    for (int64_t at_ms = 10000; at_ms <= 20000; at_ms += 10000) {
+        begin(s, 1);
+        for (unsigned i = 0; i < KEYS; i++)
+            set(i, at_ms + (_i == 0 ? i : 0));
+        commit_entry();
+        sqlite3_db_status(s->writer->c.db, SQLITE_DBSTATUS_CACHE_WRITE, &pages, &highest, true);
+    }
+    ck_assert_uint_lt((unsigned)pages, 2 * s->writer->database_pages);
 }
 END_TEST
 
@@ -345,6 +447,10 @@ Suite *suite_runs(void)
     tcase_add_test(seeded, test_runs_write_less_than_half_the_pages_in_bounded_space);
     tcase_add_test(tc, test_r360_keys_are_readable_between_a_merge_and_its_settling);
     tcase_add_test(tc, test_r362_a_row_in_the_table_supersedes_older_runs);
+    tcase_add_test(tc, test_r759_keys_in_runs_expire_at_their_latest_time);
+    tcase_add_test(tc, test_r760_the_schema_is_unchanged_after_a_failure_and_a_commit);
+    tcase_add_loop_test(tc, test_r761_keys_that_expire_go_to_runs_from_level_7, 6, 8);
+    tcase_add_loop_test(tc, test_each_page_of_an_index_is_written_about_once, 0, 2);
     tcase_add_test(tc, test_replacing_a_large_row_frees_its_space_at_once);
     tcase_add_test(tc, test_runs_are_merged_and_deleted_when_the_disk_is_short);
     tcase_add_test(tc, test_a_run_is_written_again_after_the_disk_was_full);
