@@ -2,7 +2,7 @@
 """Measure key commands on a three-node cluster.
 
   [REDIS_SERVER=path] tests/perf/keys.py [--build DIR] rates     beside Redis and etcd; read levels, sessions and TLS
-  tests/perf/keys.py [--build DIR] sizes                         with growing numbers of keys"""
+  tests/perf/keys.py [--build DIR] sizes                         with more keys and with expiry, also on one node"""
 import argparse
 import contextlib
 import os
@@ -12,8 +12,9 @@ import time
 
 import measure
 import plot
+import states
 from measure import GET, SET, fill, load
-from page import number, show, table
+from page import Table, number, show, table
 
 CLIENTS = (1, 16, 64, 256)
 COMMANDS = {"incr": "`INCR`", "mset": "`MSET` of 10 keys", "hset": "`HSET`", "hgetall": "`HGETALL` of 10 fields",
@@ -111,27 +112,44 @@ def options(cluster, tls_ports):
     return table(*rows)
 
 
-def sizes():
-    from harness import Cluster, wait_for
-    rows, base = [["Keys", "Rate", "p99", "Peak memory", "Disk", "Restart after `kill -9`"]], None
-    with Cluster(3) as cluster:
-        for keys in map(int, measure.OPTIONS.sizes.split(",")):
-            port = cluster.leader().port
-            fill(port, keys)
-            result = load([port], *SET, clients=256, keys=keys, seconds=10 * measure.OPTIONS.seconds)
-            base = base or result
-            memory, disk = measure.most_mb(cluster), max(map(measure.disk_mb, cluster.nodes))
-            for node in cluster.nodes:
-                node.kill()
-            began = time.monotonic()
-            for node in cluster.nodes:
-                node.start()
-            wait_for("an answer", lambda: cluster.nodes[0].call("GET", "key:000000000001"), 300)
-            rows.append([plot.short(keys), percent(result["per_s"] / base["per_s"]),
-                         f"{result['p99_ms'] / base['p99_ms']:.1f} ×", f"{memory:,} MB", f"{disk:,.0f} MB",
-                         f"{time.monotonic() - began:.1f} s"])
+def restart_seconds(cluster):
+    from harness import wait_for
+    for node in cluster.nodes:
+        node.kill()
+    began = time.monotonic()
+    for node in cluster.nodes:
+        node.start()
+    wait_for("an answer", lambda: cluster.nodes[0].call("GET", "key:000000000001"), 300)
+    return time.monotonic() - began
+
+
+def measure_size(nodes, keys, expiry):
+    """The result of the load, and the other cells of its row. A long load covers several generations."""
+    from harness import Cluster
+    with Cluster(nodes, states.SETTINGS) as cluster:
+        states.load_and_settle(cluster, keys, *expiry)
+        leader = cluster.leader()
+        before, n = states.transferred(leader), leader.counter("commands_processed_total")
+        result = load([leader.port], *SET, *expiry, clients=256, keys=keys,
+                      seconds=(40 if keys > 1000000 else 10) * measure.OPTIONS.seconds)
+        written = (states.transferred(leader) - before)["written"] / (leader.counter("commands_processed_total") - n)
+        cells = [number(written), f"{measure.most_mb(cluster):,} MB",
+                 f"{max(map(measure.disk_mb, cluster.nodes)):,.0f} MB", f"{restart_seconds(cluster):.1f} s"]
         cluster.same_digest()
-    return table(*rows)
+    return result, cells
+
+
+def sizes():
+    rows = Table("Nodes", "Keys", "Rate", "p99", "Bytes for a `SET`", "Peak memory", "Disk", "Restart after `kill -9`")
+    counts = list(map(int, measure.OPTIONS.sizes.split(",")))
+    for nodes in (1, 3):
+        base = None
+        for keys, expiry in [*((n, ()) for n in counts), (counts[-1], states.EXPIRY)]:
+            result, cells = measure_size(nodes, keys, expiry)
+            base = base or result
+            rows.add(str(nodes), plot.short(keys) + " with `EX`" * bool(expiry),
+                     percent(result["per_s"] / base["per_s"]), f"{result['p99_ms'] / base['p99_ms']:.1f} ×", *cells)
+    return rows
 
 
 def comparison():
@@ -170,7 +188,7 @@ def run(argv):
     p.add_argument("--runs", type=int, default=3, help="turns for each figure")
     p.add_argument("--seconds", type=float, default=2, help="length of a turn")
     p.add_argument("--keys", type=int, default=100000, help="written before the rates are measured")
-    p.add_argument("--sizes", default="100000,1000000,3000000,10000000", help="numbers of keys")
+    p.add_argument("--sizes", default="100000,1000000,10000000", help="numbers of keys")
     p.add_argument("--plot", metavar="FILE.svg", help="draw the rate and p99 of SET against the number of clients")
     measure.OPTIONS = args = p.parse_args(argv)
     args.bench = os.path.join(args.build, "holdfast")

@@ -3,8 +3,9 @@
 
   tests/perf/states.py [--build DIR] [--sizes N,...]
 
-Bytes and pages are those of the system calls. Cachegrind counts the instructions of all threads, in a process that
-starts with an empty cache. A writer that lacks processor time writes larger generations, and redo files with them."""
+Bytes are the kernel's write_bytes, which counts each page of a file whenever it becomes dirty. Pages read are those of
+the system calls. Cachegrind counts the instructions of all threads, in a process that starts with an empty cache.
+A writer that lacks processor time writes larger generations, and redo files with them."""
 import argparse
 import collections
 import os
@@ -20,13 +21,16 @@ from page import Table, number, show
 PAGE_BYTES = 4096
 PATIENCE = 600
 DISTRIBUTIONS = {"uniform": "uniform", "zipf": "Zipf"}
+SETTINGS = ["--state-memory", "1280mb", "--scrub-period", "0"]
+EXPIRY = ("EX", "86400")
+SETTLING_MAX = 10000000  # sorted runs have fewer entries with this state-memory
 
 
 def transferred(node: Any) -> collections.Counter[str]:
     """The main thread is omitted, because it has the sockets."""
     total: collections.Counter[str] = collections.Counter()
     for task in pathlib.Path(f"/proc/{node.proc.pid}/task").iterdir():
-        read, written = map(int, re.findall(r"[rw]char: (\d+)", (task / "io").read_text()))
+        read, written = map(int, re.findall(r"^(?:rchar|write_bytes): (\d+)", (task / "io").read_text(), re.M))
         if task.name != str(node.proc.pid):
             total.update(read=read, written=written)
         if (task / "comm").read_text() == "hf-writer\n":
@@ -37,6 +41,12 @@ def transferred(node: Any) -> collections.Counter[str]:
 def write(node: Any, keys: int, n: int, *command: str) -> None:
     measure.fill(node.port, keys, "--timeout", str(1000 * PATIENCE), *command, requests=n)
     measure.wait_written(node.cluster)
+
+
+def load_and_settle(cluster: Any, keys: int, *expiry: str) -> None:
+    """Random overwrites follow the load, so that the cache and the sorted runs are those of the steady state."""
+    write(cluster.leader(), keys, keys, *measure.FILL, *expiry)
+    write(cluster.leader(), keys, min(keys // 2, SETTLING_MAX), *measure.SET, *expiry)
 
 
 def restart(node: Any, binary: str) -> None:
@@ -64,7 +74,7 @@ def count_instructions(node: Any, keys: int, n: int, distribution: str) -> int:
 
 
 def measure_size(node: Any, keys: int, args: argparse.Namespace, table: Table) -> None:
-    write(node, keys, keys, *measure.FILL)
+    load_and_settle(node.cluster, keys)
     costs = {}
     for distribution in DISTRIBUTIONS:
         before = transferred(node)
@@ -92,7 +102,7 @@ def run(argv: list[str]) -> dict[str, Table]:
     from harness import Cluster
     table = Table("Keys", "Distribution", "Bytes written", "To the database", "Pages read", "Instructions")
     for keys in map(int, args.sizes.split(",")):
-        with Cluster(1, ["--state-memory", "1280mb", "--scrub-period", "0"]) as cluster:
+        with Cluster(1, SETTINGS) as cluster:
             measure_size(cluster.nodes[0], keys, args, table)
     return {"costs": table}
 
