@@ -1,7 +1,8 @@
-"""Elections without the election timeout."""
+"""Elections on evidence that the leader is gone."""
 from defects import defect
 
 FAILOVER = "src/raft/consensus/failover.c"
+SILENCE = "src/raft/consensus/silence.c"
 
 defect("any-failed-dial-is-evidence", "R143", "failover: a timeout or an unreachable host counts as a closed port",
        ("src/raft/peer/link.c", "LINK_CONNECTING && rc == HF_E_REFUSED;",
@@ -40,3 +41,21 @@ defect("closed-port-ends-the-promise", "R7", "failover: a refusal releases a vot
         "    if ($closed-port-ends-the-promise && f->gone_ms != 0)\n        hf_consensus_void_promise(c);\n"
         "    if (hf_consensus_can_step(c) && is_asking(c))\n"),
        case="schedules test_r07_a_closed_port_ends_no_promise")
+
+defect("pauses-are-forgotten", "R753", "failover: a leader that has just paused gets no more time",
+       (SILENCE, "unsteady_until_ms = now + UNSTEADY_MS;",
+        "unsteady_until_ms = $pauses-are-forgotten ? 0 : now + UNSTEADY_MS;"),
+       case="schedules test_r753_a_pause_extends_the_limit_for_a_while")
+
+defect("own-stall-counts-as-silence", "R754", "failover: a follower's own stall counts against its leader",
+       (SILENCE, "s->stalled_ms = now;", "s->stalled_ms = $own-stall-counts-as-silence ? 0 : now;"),
+       case="schedules test_r754_a_stall_of_all_nodes_deposes_nobody")
+
+defect("silence-outlasts-contact", "R755", "failover: a leader remains silent after it has been heard again",
+       (SILENCE, "found_ms > contact_ms(c);", "found_ms > ($silence-outlasts-contact ? 0 : contact_ms(c));"),
+       case="schedules test_r755_silences_do_not_add_up_over_time")
+
+defect("silence-ends-the-promise", "R7", "failover: a silent leader loses its lease promises",
+       (SILENCE, "    s->found_ms = now;\n",
+        "    s->found_ms = now;\n    if ($silence-ends-the-promise)\n        hf_consensus_void_promise(c);\n"),
+       case="schedules test_r07_silence_ends_no_promise")

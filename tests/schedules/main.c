@@ -30,7 +30,8 @@ int main(void)
                                      point_cases,        shard_archive_cases,
                                      fork_cases,         common_log_cases,
                                      placed_topic_cases, shard_transaction_cases,
-                                     month_cases,        sql_pages_cases};
+                                     month_cases,        sql_pages_cases,
+                                     silence_cases};
     Suite *suite = suite_create("schedules");
     SRunner *runner;
     int failed;

@@ -7,7 +7,7 @@ schedules = executable('schedules', files('main.c', 'story.c', 'test_topics.c', 
   'test_sql_databases.c', 'test_sql_deferred.c', 'test_sql_pages.c', 'test_sql_realms.c', 'test_sql_versions.c',
   'shards.c', 'test_shards.c', 'test_shards_child.c', 'test_shards_points.c', 'test_shards_archive.c', 'test_shards_slots.c',
   'test_shards_fork.c', 'test_shards_topics.c', 'test_shards_transactions.c',
-  'test_shards_topic_commands.c', 'test_months.c',
+  'test_shards_topic_commands.c', 'test_months.c', 'test_silence.c',
   'test_shards_common.c'),
   link_args: ['-Wl,--wrap=hf_link_send'],
   dependencies: [hf_sim_dep, consensus_dep, raft_dep, peer_dep, journal_dep, entry_dep, batch_dep, base_dep, check_dep])

@@ -10,6 +10,7 @@ TCase *sql_read_cases(void);
 TCase *disk_cases(void);
 TCase *distance_cases(void);
 TCase *failover_cases(void);
+TCase *silence_cases(void);
 TCase *command_cases(void);
 TCase *compaction_cases(void);
 TCase *copy_cases(void);

@@ -446,7 +446,7 @@ static enum story_fate meet_by_pings(void *data, const struct story_message *m)
 
 /* Node 2 asks who would vote for it, and the answer is on its way for long. In the meantime it is pinged by the leader,
  * whose term is still its own. What it then promised would not be kept: the answer makes a candidate of it, and node 3
- * votes for that. */
+ * votes for that. In the second run it asks as a follower (failover.c), so it promises and ignores the answer. */
 START_TEST(test_r07_who_campaigns_promises_nothing)
 {
     struct sim *s = patient_leader(3, 701, true);
@@ -456,9 +456,8 @@ START_TEST(test_r07_who_campaigns_promises_nothing)
     uint64_t term = hf_consensus_term(second);
 
     story_judge(meet_by_pings, &c);
-    while (story_held() == 0)
-        story_run(s, 1);
-    ck_assert_int_eq(second->raft.state, RAFT_CANDIDATE);
+    story_until(s, 1, story_held() != 0 && second->raft.state == (_i == 0 ? RAFT_CANDIDATE : RAFT_FOLLOWER));
+    story_run(s, 20);
     ck_assert_uint_eq(hf_consensus_term(second), term);
     c.has_contact = true;
     story_send(s, 0, "GET k", &a);
@@ -467,8 +466,9 @@ START_TEST(test_r07_who_campaigns_promises_nothing)
     ck_assert(a.is_done); /* its term is no later one: that confirms the read */
     ck_assert_str_eq(a.text, "old");
     c.holds_grants = false;
+    c.has_contact = _i == 0; /* reads would renew the promise indefinitely */
     story_release(s);
-    ck_assert(!read_until_deposed(s));
+    ck_assert_int_eq(read_until_deposed(s), _i == 1);
     story_end(s);
 }
 END_TEST
@@ -908,7 +908,7 @@ TCase *read_cases(void)
     tcase_add_test(tc, test_r05_a_read_waits_until_the_state_is_new_enough);
     tcase_add_loop_test(tc, test_r06_a_new_leader_shows_what_the_last_one_acknowledged, 0, 2);
     tcase_add_test(tc, test_r06_idle_clusters_serve_reads_after_a_failover);
-    tcase_add_test(tc, test_r07_who_campaigns_promises_nothing);
+    tcase_add_loop_test(tc, test_r07_who_campaigns_promises_nothing, 0, 2);
     tcase_add_test(tc, test_r07_who_promised_votes_for_nobody);
     tcase_add_test(tc, test_r07_promises_are_for_one_reign);
     tcase_add_test(tc, test_r08_no_lease_after_a_handover_that_failed);

@@ -201,6 +201,15 @@ struct hf_failover {
     struct hf_counter *elections;
 };
 
+/* See silence.c. */
+struct hf_silence {
+    struct hf_timer timer;
+    uint64_t check_ms;          /* when the timer should fire; 0 = it has never been started */
+    uint64_t stalled_ms;        /* when it first fired late after a contact with the leader */
+    uint64_t found_ms;          /* when a leader was last found silent */
+    uint64_t unsteady_until_ms; /* a silence that begins earlier has the longer limit */
+};
+
 /* See first.c. */
 struct hf_first_election {
     struct hf_timer timer;
@@ -251,6 +260,7 @@ struct hf_consensus {
     struct hf_timer timer;
     struct hf_pace pace;
     struct hf_failover failover;
+    struct hf_silence silence;
     struct hf_first_election first_election;
     bool has_skipped_turn; /* a late timer was postponed once, so that waiting messages are read first */
     uint64_t stepped_ms;   /* the time of the core's last event */

@@ -620,25 +620,24 @@ static void on_timer(struct hf_timer *timer)
 {
     struct hf_consensus *c = timer->data;
     struct raft_event event = {.type = RAFT_TIMEOUT};
-    uint64_t now = hf_consensus_now(c), due = due_ms(c);
+    uint64_t now = hf_consensus_now(c), due = due_ms(c), fallback = hf_consensus_fallback_ms(c);
+    bool has_skipped_turn = c->has_skipped_turn;
 
     if (!hf_consensus_can_step(c))
         return; /* release_held restarts the timer */
+    c->has_skipped_turn = false;
     if (now < due) {
         hf_consensus_arm(c);
         return;
     }
-    /* After a stall of the whole process, messages are waiting in the sockets. Read them before timing out. */
-    if (now - due > c->config.heartbeat_ms / 2 && !c->has_skipped_turn) {
-        c->has_skipped_turn = true;
-        c->env->timer_start(c->env, &c->timer, 5);
+    if (now < fallback) {
+        c->env->timer_start(c->env, &c->timer, fallback - now);
         return;
     }
-    c->has_skipped_turn = false;
-    /* A large entry that is arriving from the leader counts as contact, as long as its bytes keep arriving. */
-    if (c->raft.state == RAFT_FOLLOWER && c->progress_ms != 0 && now - c->progress_ms < c->config.election_timeout_ms &&
-        hf_consensus_leader(c) != 0) {
-        c->env->timer_start(c->env, &c->timer, c->config.heartbeat_ms);
+    /* After a stall of the whole process, messages are waiting in the sockets. Read them before timing out. */
+    if (now - due > c->config.heartbeat_ms / 2 && !has_skipped_turn) {
+        c->has_skipped_turn = true;
+        c->env->timer_start(c->env, &c->timer, 5);
         return;
     }
     if (hf_consensus_yields(c))
@@ -742,6 +741,7 @@ void hf_consensus_init_callbacks(struct hf_consensus *c)
 {
     c->timer.data = c;
     c->timer.cb = on_timer;
+    hf_consensus_silence_init(c);
     c->status_timer.data = c;
     c->status_timer.cb = on_status_timer;
     c->status_timer.is_lax = true;

@@ -1,9 +1,9 @@
-/* failover.c: an election without the election timeout, when the leader is known to be gone.
+/* failover.c: an election without the core's random timeout, when there is evidence that the leader is gone.
  *
- * A follower has that evidence while the leader's port refuses connections and no link with it is up, or when the
- * leader has reported that it no longer leads its term (HF_MSG_RESIGNED), as it does after a quick restart. A reject
- * rule or a stopped relay also refuses connections, so a refusal shows only that this follower is not part of the
- * leader's majority. Therefore:
+ * A follower has that evidence while the leader's port refuses connections and no link with it is up, while the leader
+ * is silent (silence.c), or when it has reported that it no longer leads its term (HF_MSG_RESIGNED), as it does after a
+ * quick restart. A reject rule or a stopped relay also refuses connections, so a refusal or a silence shows only that
+ * this follower is not part of the leader's majority. Therefore:
  *
  *   - The pre-vote runs here, and the node remains a follower until a majority has granted it. If the evidence
  *     disappears, nothing needs to be undone.
@@ -12,7 +12,7 @@
  *   - Lease promises and the quiet period after a start apply as in any election: the leader may be alive.
  *
  * Voters ask in the order of their ranks, and a node that has granted a pre-vote does not compete with its candidate.
- * If no leader results, the core's timer, which runs all the while, starts an ordinary election. The requests are
+ * If no leader results, the core's timer starts an ordinary election. The requests are
  * ordinary pre-votes, which older releases deny while they have a leader. */
 #include "consensus/internal.h"
 
@@ -29,7 +29,8 @@ static bool is_leader_gone(struct hf_consensus *c)
 {
     const struct hf_other *o = hf_consensus_other(c, hf_consensus_leader(c));
 
-    return o && (o->resigned_term == raft_current_term(&c->raft) || hf_peers_is_port_closed(c->peers, o->id));
+    return o && (o->resigned_term == raft_current_term(&c->raft) || hf_peers_is_port_closed(c->peers, o->id) ||
+                 hf_consensus_is_leader_silent(c));
 }
 
 /* The core's own conditions for a campaign, and ours. A suspended node leaves the election to the others (R70). */
@@ -112,23 +113,33 @@ static void on_round(struct hf_timer *timer)
         ask(c);
 }
 
-/* Examines the evidence until the core's timer has certainly expired, if `id` is this follower's leader. */
-void hf_consensus_suspect(struct hf_consensus *c, uint64_t id)
+/* The core's timer has expired after this time. */
+static uint64_t examination_ms(const struct hf_consensus *c)
+{
+    return 3ull * c->config.election_timeout_ms + HF_LEASE_MAX_MS;
+}
+
+void hf_consensus_examine_leader(struct hf_consensus *c)
 {
     struct hf_failover *f = &c->failover;
-    uint64_t ms = 2ull * c->config.election_timeout_ms + HF_LEASE_MAX_MS;
 
-    if (c->is_closing || id != hf_consensus_leader(c))
-        return;
-    hf_peers_probe(c->peers, id, ms);
     if (f->term != c->raft.current_term)
         f->gone_ms = 0;
     f->term = c->raft.current_term;
-    f->until_ms = hf_consensus_now(c) + ms;
+    f->until_ms = hf_consensus_now(c) + examination_ms(c);
     f->timer.data = c;
     f->timer.cb = on_round;
     if (!hf_timer_is_active(&f->timer))
         c->env->timer_start(c->env, &f->timer, ROUND_MS / 2);
+}
+
+/* Looks for evidence, if `id` is this follower's leader. */
+void hf_consensus_suspect(struct hf_consensus *c, uint64_t id)
+{
+    if (c->is_closing || id != hf_consensus_leader(c))
+        return;
+    hf_peers_probe(c->peers, id, examination_ms(c));
+    hf_consensus_examine_leader(c);
 }
 
 /* ---- the candidate ------------------------------------------------------------------------------------ */
@@ -156,7 +167,8 @@ void hf_consensus_count_grant(struct hf_consensus *c, uint64_t from, const struc
         return;
     HF_LOG_INFO("consensus", "a majority has lost the leader; starting an election",
                 "leader=%" PRIu64 " after_ms=%" PRIu64, c->leader_id, hf_consensus_now(c) - c->failover.gone_ms);
-    hf_counter_add(c->failover.elections, 1);
+    if (!hf_consensus_is_leader_silent(c))
+        hf_counter_add(c->failover.elections, 1);
     /* The core's timer expires now, and its own pre-vote is skipped. */
     c->raft.follower_state.randomized_election_timeout = 0;
     raft_set_pre_vote(&c->raft, false);

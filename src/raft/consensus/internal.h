@@ -61,7 +61,18 @@ void hf_consensus_install_free(struct hf_consensus *c);
 /* suspend.c */
 bool hf_consensus_is_member_suspended(struct hf_consensus *c, uint64_t member);
 
+/* silence.c */
+void hf_consensus_silence_init(struct hf_consensus *c);
+/* Computes the deadline again, as is necessary after a change of the election timeout. */
+void hf_consensus_check_silence(struct hf_consensus *c);
+/* Records an AppendEntries of the current or a later term. */
+void hf_consensus_hear_leader(struct hf_consensus *c, uint64_t id, uint64_t term);
+bool hf_consensus_is_leader_silent(const struct hf_consensus *c);
+/* Returns the time before which the core's timeout would compete with the election by ranks; 0 = there is none. */
+uint64_t hf_consensus_fallback_ms(const struct hf_consensus *c);
+
 /* failover.c */
+void hf_consensus_examine_leader(struct hf_consensus *c);
 void hf_consensus_suspect(struct hf_consensus *c, uint64_t id);
 void hf_consensus_count_grant(struct hf_consensus *c, uint64_t from, const struct raft_request_vote_result *m);
 bool hf_consensus_disowns_leader(struct hf_consensus *c, const struct raft_request_vote *m);

@@ -392,6 +392,7 @@ void hf_consensus_free(struct hf_consensus *c)
     hf_consensus_reads_close(c);
     c->env->timer_stop(c->env, &c->timer);
     c->env->timer_stop(c->env, &c->failover.timer);
+    c->env->timer_stop(c->env, &c->silence.timer);
     c->env->timer_stop(c->env, &c->first_election.timer);
     c->env->timer_stop(c->env, &c->status_timer);
     c->env->timer_stop(c->env, &c->clock_timer);
@@ -455,6 +456,7 @@ void hf_consensus_set_timeouts(struct hf_consensus *c, uint32_t election_timeout
         return;
     raft_set_heartbeat_timeout(&c->raft, heartbeat_ms);
     raft_set_election_timeout(&c->raft, election_timeout_ms);
+    hf_consensus_check_silence(c);
     hf_consensus_arm(c);
 }
 

@@ -292,11 +292,8 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
             m.append_entries.entries = hf_consensus_stage(c, entries, m.append_entries.n_entries);
         }
         c->is_leader_stale = m.append_entries.term < raft_current_term(&c->raft);
-        /* R30: a leader is known only from its own messages in the current term. */
         if (m.append_entries.term >= raft_current_term(&c->raft)) {
-            c->leader_id = from;
-            c->leader_term = m.append_entries.term;
-            c->append_heard_ms = hf_consensus_now(c);
+            hf_consensus_hear_leader(c, from, m.append_entries.term);
             hf_consensus_tell_pressure(c, from);
             if (m.append_entries.term > c->lease.promised_term)
                 hf_consensus_void_promise(c);
