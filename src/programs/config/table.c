@@ -237,7 +237,7 @@ const struct hf_setting hf_settings_table[] = {
      "maximum number of uncommitted log entries; further commands are batched for the next entry. 0 = from 4 to 60, "
      "according to the time that a commit takes"},
     {"election-timeout", MILLIS, AT(election_timeout_ms), "600", 100, 60000, CLUSTER, NULL, NULL, "Consensus",
-     "how long followers wait for a silent leader before they start an election; each waits between one and two times "
+     "how long a leader may be silent; followers elect another a sixth later, or with signs of overload after twice "
      "this value"},
     {"heartbeat", MILLIS, AT(heartbeat_ms), "100", 10, 10000, CLUSTER, NULL, NULL, NULL,
      "interval between messages of an idle leader; at most a quarter of election-timeout"},
