@@ -22,6 +22,11 @@ from tool_runs import refuse
 LEVEL_OF_SHARDS = 6
 LEVEL_OF_RELAY = 7
 LEVEL_OF_TENANTS = 7
+# For a test that tolerates no failed command. Release 0.4.0 can close its clients at the moment when the leader
+# changes, unless no-leader-disconnect is 0.
+PATIENT = ["--no-leader-disconnect", "0", "--no-leader-timeout", "15000"]
+# A busy machine must not cause an election. A stop waits twice as long for its successor, and is limited to 10 s.
+ELECTION_TIMEOUT_MS = 4000
 
 
 def run(program, *args):
@@ -32,9 +37,9 @@ def run(program, *args):
     return p.stdout
 
 
-def old_machines(n, old):
+def old_machines(n, old, extra=()):
     """Each machine has a node of both shards."""
-    c = Machines(n, processes=2, shards=2, extra=OPTIONS).with_kafka()
+    c = Machines(n, processes=2, shards=2, extra=[*OPTIONS, *extra]).with_kafka()
     for machine in c.machines:
         machine.binary = old_server(old)
     return c
@@ -152,8 +157,9 @@ def rolling_upgrade_under_load(old):
         for load in loads:
             load.wait(20)
 
-    with Directory() as store, old_machines(3, old) as c, contextlib.ExitStack() as stack:
+    with Directory() as store, old_machines(3, old, PATIENT) as c, contextlib.ExitStack() as stack:
         first, second, third = c.machines
+        c.call("CONFIG", "SET", "election-timeout", ELECTION_TIMEOUT_MS)
         content, changes = Content(c), []
         start_archive(c, store)
         content.step(c, first)
