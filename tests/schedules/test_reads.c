@@ -346,6 +346,7 @@ START_TEST(test_r06_a_new_leader_shows_what_the_last_one_acknowledged)
         story_send(s, 1 + i, "GET k", &read[i]);
         story_run(s, 50);
         ck_assert(!read[i].is_done || strcmp(read[i].text, "new") == 0);
+        ck_assert(!hf_consensus_has_lease(story_member(n)));
     }
     story_judge(NULL, NULL);
     for (unsigned i = 0; i < 2; i++) {
@@ -594,8 +595,7 @@ START_TEST(test_r08_a_handover_does_not_wait_for_promises)
     rc = 1;
     since = hf_sim_now_ms(s);
     hf_consensus_transfer(story_member(&s->nodes[0]), s->nodes[1].id, 3000, on_transferred, &rc);
-    while (story_leader_now(s) != &s->nodes[1])
-        story_run(s, 1);
+    ck_assert_ptr_eq(story_leader(s, &s->nodes[0], 100), &s->nodes[1]);
     ck_assert_uint_lt(hf_sim_now_ms(s) - since, 100);
     story_end(s);
 }
