@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url';
 import { browser, cluster, url_of } from './browser.js';
 
-const SECONDS = 310; /* of load, which fills the charts */
+const SECONDS = 70; /* of load, which fills the charts */
 const PRODUCTS = 12000;
 
 const take = (page, name) =>
@@ -44,6 +44,7 @@ async function serve_customers() {
                 i % 9,
             ]);
         if (i % 16 === 0) commands.push(['HF.PRODUCE', 'orders', 'KEY', customer, 'VALUE', ITEMS[(i / 16) % 6]]);
+        if (i % 3 === 0) commands.push(['HF.TENANT', 'USE', i % 4 ? 'acme' : 'globex'], ['INCR', `visits:${customer}`]);
         await cluster.run(...commands);
     }
 }
@@ -74,9 +75,14 @@ async function create_products() {
 export async function pictures() {
     await create_tables();
     await create_products();
+    await cluster.run(
+        ['HF.TENANT', 'CREATE', 'acme', 'secret', 'MAX-BYTES', 1e9],
+        ['HF.TENANT', 'CREATE', 'globex', 'secret', 'MAX-BYTES', 1e8, 'REQUEST-RATE', 1000],
+        ['HF.TENANT', 'CREATE', 'staging', 'secret'],
+    );
     await cluster.back_up(2);
     await cluster.check();
-    const page = await browser.open(url_of(1), { viewport: { width: 1120, height: 800 } });
+    const page = await browser.open(url_of(1), { viewport: { width: 1120, height: 840 } });
 
     await serve_customers();
     await take(page, 'overview');
@@ -87,6 +93,10 @@ export async function pictures() {
     await take(phone, 'phone');
 
     await page.setViewportSize({ width: 1120, height: 520 });
+    await page.goto(url_of(1, 'tenants'));
+    await page.getByRole('table', { name: 'By name' }).waitFor();
+    await take(page, 'tenants');
+
     await page.goto(url_of(1, 'keys?db=0&key=settings:prices'));
     await page.locator('#key tbody tr').first().waitFor();
     await page.locator('.folder > button', { hasText: 'settings:' }).click();

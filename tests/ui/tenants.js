@@ -21,6 +21,13 @@ async function enter(page, line, answer) {
     await page.locator('.answer').last().getByText(answer).waitFor();
 }
 
+export const the_overview_states_that_it_omits_the_keys_of_tenants = () =>
+    with_tenants(['omitted'], async () => {
+        const page = await browser.open(url_of(1));
+
+        await page.locator('.summary [data-key=Keys]').getByText('outside tenants').waitFor();
+    });
+
 export function tenants_are_listed_with_the_busiest_first() {
     const names = Array.from({ length: 60 }, (_, i) => `t${100 + i}`);
 

@@ -4,7 +4,7 @@ import { error_of, fields, number } from './reply.js';
 
 const HOUR_MS = 3600e3;
 /* The shortest time that is shown, while no node has more to tell. */
-const SPAN_MIN_MS = 300e3;
+const SPAN_MIN_MS = 60e3;
 /* How rows of several nodes become one: they share a rate, but the slowest of them decides how long something takes. */
 const SUMS = new Set(['reads', 'writes', 'errors', 'clients']);
 

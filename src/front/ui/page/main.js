@@ -92,7 +92,7 @@ function show_choice() {
         by_id('scope'),
         is_sharded() &&
             VIEWS_OF_SHARD.includes(view) &&
-            `This view covers the nodes of shard ${cluster.here.shard}. The view Shards leads to the others.`,
+            `This view covers the nodes of shard ${cluster.here.shard}. See Shards for the others.`,
     );
 }
 

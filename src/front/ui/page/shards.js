@@ -69,7 +69,7 @@ function details(shard) {
 }
 
 const SHARDS = [
-    { title: 'Shard', class: 'titled', cell: (s) => h('a', { href: `#/shards?shard=${s.id}` }, `Shard ${s.id}`) },
+    { title: 'Shard', cell: (s) => h('a', { href: `#/shards?shard=${s.id}` }, `Shard ${s.id}`) },
     { title: 'Slots', cell: (s) => h('span', { title: s.slots }, slots_text(s.slots)) },
     { title: 'State', cell: state_of },
     { title: 'Keys', class: 'number', cell: if_reached((s) => count(s.keys)) },

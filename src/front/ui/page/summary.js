@@ -98,7 +98,7 @@ function last_check(infos, silent) {
 export function summary({ infos, ids, leading, archive, shards }) {
     const silent = ids.filter((id) => !infos.has(id));
     const figures = {
-        Keys: shards ? total(shards, 'keys', count) : keys(leading),
+        Keys: [...(shards ? total(shards, 'keys', count) : keys(leading)), leading?.tenants > 0 && 'outside tenants'],
         'Database size': shards ? total(shards, 'bytes', size) : database_size(leading),
         Release: release(infos, silent),
         'Last backup': last_backup(infos, silent, archive),

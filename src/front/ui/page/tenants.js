@@ -62,8 +62,8 @@ const COLUMNS = [
     of_load('Bytes/s', (load) => size(Math.round(load.bytes))),
     { title: 'Keys', class: 'number', cell: (row) => count(number(row.keys)) },
     { title: 'Size', class: 'number', cell: (row) => size(number(row.bytes)) },
-    { title: 'Size limit', class: 'number', cell: size_limit },
-    { title: 'Other limits', cell: other_limits },
+    { title: 'Size limit', class: 'number wide-on-phone', cell: size_limit },
+    { title: 'Other limits', class: 'wide-on-phone', cell: other_limits },
 ];
 const BROWSE = { title: 'Browse', class: 'views wide-on-phone', cell: links };
 
