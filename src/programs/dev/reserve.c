@@ -16,10 +16,18 @@
 #define PORT_FIRST 20000u
 #define PORT_END   30000u
 #define BLOCK_NAME "holdfast-dev-ports-%u"
-/* Not $TMPDIR, which often differs between test runs. */
-#define LINK_NAME  "/tmp/" BLOCK_NAME
 #define LINK_BYTES 64
 #define CONF_BYTES 8192
+
+/* Not in $TMPDIR, which often differs between test runs. Like the ports and the lock, a link belongs to one network
+ * namespace. */
+static void name_link(char out[LINK_BYTES], uint32_t first)
+{
+    struct stat st;
+    uintmax_t network = stat("/proc/self/ns/net", &st) == 0 ? st.st_ino : 0;
+
+    snprintf(out, LINK_BYTES, "/tmp/" BLOCK_NAME "-%ju", first, network);
+}
 
 /* Returns a descriptor, or -1 if another process has the block. */
 static int lock_block(uint32_t first)
@@ -67,7 +75,7 @@ static bool reserve_block(const struct hf_dev *d, uint32_t first)
 
     if (lock < 0)
         return false;
-    snprintf(link, sizeof link, LINK_NAME, first);
+    name_link(link, first);
     if (!is_available(d, link, first)) {
         close(lock);
         return false;
@@ -104,7 +112,7 @@ void hf_dev_release_ports(const struct hf_dev *d)
     for (uint32_t n = 1; d->has_free_ports && n <= hf_dev_nodes(d); n++) {
         char link[LINK_BYTES], target[HF_DEV_PATH_BYTES] = "";
 
-        snprintf(link, sizeof link, LINK_NAME, d->blocks[n]);
+        name_link(link, d->blocks[n]);
         if (readlink(link, target, sizeof target - 1) > 0 && strcmp(target, conf) == 0)
             (void)unlink(link);
     }
