@@ -15,7 +15,10 @@
 /* Zero it before use. */
 struct hf_sync_steps {
     uint64_t unsynced_bytes;
-    unsigned doublings;
+    unsigned doublings;       /* of the current step */
+    unsigned next_doublings;  /* of the next step above the minimum */
+    uint64_t minimum_step_ms; /* the time of the last minimum step's sync */
+    unsigned n_larger;        /* steps since that one */
 };
 
 /* Records written bytes and returns whether a sync is due. */
