@@ -2,6 +2,8 @@
 #include "story.h"
 #include "suites.h"
 
+#include "apply/internal.h"
+
 static struct hf_integrity *integrity_of(const struct node *n)
 {
     return hf_replica_integrity(n->node);
@@ -230,6 +232,27 @@ START_TEST(test_r73_the_verdict_survives_a_power_loss)
 }
 END_TEST
 
+START_TEST(test_r772_the_source_is_hurried_only_if_its_commit_takes_long)
+{
+    struct sim *s = story_new(7720);
+    struct node *bad = begin_with_a_verdict(s, 3), *source = story_other(s, story_leader_now(s), bad);
+    const struct commits *c = &hf_replica_state(source->node)->commits;
+
+    story_until(s, 100, !c->has_changes && !c->is_writing);
+    story_hang(s, source, "hf-writer", 20000);
+    ck_assert_str_eq(story_ask(s, 0, "SET late value"), "OK");
+    story_run(s, 50);
+    allow_repair(s, bad);
+    story_run(s, 3000);
+    ck_assert(c->is_writing);
+    ck_assert(!c->is_asked);
+    story_run(s, 8000);
+    ck_assert(c->is_asked);
+    story_hang(s, source, "hf-writer", 0);
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
 TCase *heal_cases(void)
 {
     TCase *tc = tcase_create("heal");
@@ -243,5 +266,6 @@ TCase *heal_cases(void)
     tcase_add_test(tc, test_r72_a_node_without_a_state_keeps_acknowledging);
     tcase_add_test(tc, test_r72_it_keeps_the_entries_that_a_member_lacks);
     tcase_add_test(tc, test_r73_the_verdict_survives_a_power_loss);
+    tcase_add_test(tc, test_r772_the_source_is_hurried_only_if_its_commit_takes_long);
     return tc;
 }

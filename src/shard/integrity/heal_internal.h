@@ -42,6 +42,7 @@ struct hf_heal_member {
     uint64_t tried_ms; /* when it was last asked for a copy */
     /* Its request; at_least 0 = none. */
     uint64_t attempt, at_least;
+    uint64_t next_commit_ms; /* no further commit is requested for it before this time */
     bool is_sending, has_failed;
     char why[HF_HEAL_WHY_BYTES];
 };

@@ -10,6 +10,10 @@
 
 #include <stdio.h>
 
+/* Requesting a commit again ends the writer's pauses and adds a generation (R772). Only a long commit justifies that,
+ * because the copy must then wait for a long checkpoint, and has a time limit. */
+#define COMMIT_AGAIN_MS 10000u
+
 void hf_heal_put(struct hf_buf *out, const struct hf_heal_message *m)
 {
     hf_buf_put_u8(out, m->is_answer);
@@ -68,7 +72,7 @@ static void end_request(struct hf_healer *h, struct hf_heal_member *m)
 {
     if (m->is_sending)
         hf_snapshots_stop(h->parts.snapshots, m->id);
-    m->at_least = 0;
+    m->at_least = m->next_commit_ms = 0;
     m->is_sending = m->has_failed = false;
 }
 
@@ -109,7 +113,8 @@ static void serve_request(struct hf_healer *h, struct hf_heal_member *m)
     if (h->durable_index >= m->at_least) {
         m->is_sending = true;
         hf_snapshots_send(h->parts.snapshots, m->id, m->at_least);
-    } else if (hf_state_applied_index(h->parts.state) >= m->at_least) {
+    } else if (hf_state_applied_index(h->parts.state) >= m->at_least && hf_heal_now(h) >= m->next_commit_ms) {
+        m->next_commit_ms = hf_heal_now(h) + COMMIT_AGAIN_MS;
         hf_state_commit(h->parts.state);
     }
     if (!hf_timer_is_active(&h->timer))
