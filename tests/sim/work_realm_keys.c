@@ -10,6 +10,8 @@
 #define FLUSHES_MAX 16u
 #define TTL_MAX_MS  1500u
 #define ALL_KEYS    REALM_KEYS
+#define BATCHES     8u
+#define BATCH_KEYS  35u /* two batches split a bucket of the directory */
 
 struct key_op {
     unsigned key;
@@ -66,6 +68,36 @@ static void send_op(struct sim *s, struct client *c, struct sim_realm *realm, st
     hf_buf_put(&realm->key_ops, &k, sizeof k);
 }
 
+static void on_batch(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    (void)reply;
+    (void)hf_sim_realm_answer(s, r, answer);
+}
+
+static void on_listed(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    struct hf_reader in = hf_reader(reply);
+
+    if (hf_sim_realm_answer(s, r, answer) == ANSWER_GIVEN && hf_sim_read_array(&in) % BATCH_KEYS != 0)
+        hf_sim_complain(s, "KEYS returns a part of a batch in realm %" PRIu64, hf_sim_realm_of(s, r)->id);
+}
+
+/* The keys of a batch are created and deleted together. */
+static void use_batch(struct sim *s, struct client *c)
+{
+    unsigned kind = realm_below(s, 5), batch = realm_below(s, BATCHES);
+    struct hf_sim_text t = {0};
+
+    if (kind == 0) {
+        (void)hf_sim_send(s, c, "KEYS {0}b*", HF_READ_LINEARIZABLE, 0, on_listed);
+        return;
+    }
+    hf_sim_add(&t, "%s", kind == 1 ? "DEL" : "MSET");
+    for (unsigned i = 0; i < BATCH_KEYS; i++)
+        hf_sim_add(&t, " {0}b%u%s", batch * BATCH_KEYS + i, kind == 1 ? "" : " 1");
+    (void)hf_sim_send(s, c, t.s, HF_READ_LINEARIZABLE, 0, on_batch);
+}
+
 /* Every second realm keeps its keys, and so does the root if it has those of other workloads. */
 static bool may_flush(const struct sim *s, const struct sim_realm *realm)
 {
@@ -80,6 +112,10 @@ void hf_sim_realm_use_keys(struct sim *s, struct client *c, struct sim_realm *re
     if (may_flush(s, realm) && realm_below(s, 12) == 0) {
         realm->n_flushes++;
         send_op(s, c, realm, (struct key_op){.key = ALL_KEYS, .op.kind = HF_HISTORY_WRITE});
+        return;
+    }
+    if (realm->id != 0 && realm_below(s, 4) == 0) {
+        use_batch(s, c);
         return;
     }
     if (k.key >= REALM_KEYS)

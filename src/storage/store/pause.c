@@ -212,12 +212,12 @@ bool scan_is_live(const struct scan *scan, const struct hf_row *row)
 static bool is_ahead(const struct hf_store *s, const struct scan *scan, const struct row *r, struct hf_slice *key)
 {
     *key = row_key(r);
-    if (hash_database(r->hash) != scan->place)
+    if (hash_database(r->hash) != scan->place || hash_group(r->hash, store_group_bits(s, scan->place)) < scan->next)
         return false;
     if (!row_is_in_realm(r))
-        return scan->prefix[0] == 0 && hash_group(r->hash, store_group_bits(s, scan->place)) >= scan->next;
+        return scan->prefix[0] == 0;
     *key = name_of_key(*key);
-    return memcmp(row_key(r).ptr, scan->prefix, sizeof scan->prefix) == 0 && keyspace_position(s, *key) >= scan->next;
+    return memcmp(row_key(r).ptr, scan->prefix, sizeof scan->prefix) == 0;
 }
 
 void scan_touch(struct hf_store *s, const struct row *r, bool was_there)

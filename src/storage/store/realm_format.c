@@ -1,4 +1,4 @@
-/* realm_format.c: encodes the head of a realm, and verifies it against the realm's other rows. */
+/* realm_format.c: encodes the store's own rows of a realm, and verifies them against its keys. */
 #include "store/realm_format.h"
 
 #include "base/hash.h"
@@ -89,6 +89,23 @@ unsigned realm_head_database(const struct realm_head *h, uint32_t keyspace)
     return i;
 }
 
+uint64_t realm_head_keys(const struct realm_head *h, uint32_t keyspace)
+{
+    unsigned database = realm_head_database(h, keyspace);
+
+    return database < REALM_DATABASES ? h->sums[database].keys : 0;
+}
+
+/* ---- directories --------------------------------------------------------------------------------- */
+
+bool bucket_read(struct tag_bucket *b, uint32_t first, struct hf_slice value)
+{
+    if (value.len % TAG_BYTES != 1 || value.ptr[0] > TAG_BITS || (first & (bucket_width(value.ptr[0]) - 1)) != 0)
+        return false;
+    *b = (struct tag_bucket){first, (uint32_t)(value.len / TAG_BYTES), value.ptr[0], value.ptr + 1};
+    return true;
+}
+
 /* ---- verification -------------------------------------------------------------------------------- */
 
 /* Each quantity is added where it arises and subtracted where it is recorded. Each has its own odd factor, so that two
@@ -107,23 +124,43 @@ static uint64_t term_of_sums(uint64_t realm, struct keyspace_sums sums)
            sums.bytes * factor(realm, OWN_HEAD, 2);
 }
 
-/* The lower half of the item's part in the hash of its tree. */
-static uint64_t term_of_item(struct hf_slice name, struct hf_slice value)
+/* The lower half of the realm's part in the hash of a list. Its item has no expiry and no name. */
+static uint64_t term_of_member(uint64_t realm)
 {
-    struct hf_buf canon = {0};
+    uint8_t canon[CANON_ITEM + SCORE_BYTES] = {0};
     uint64_t hash[2];
 
-    hf_buf_put_u64(&canon, 0);
-    hf_buf_put_slice(&canon, name);
-    hf_buf_put(&canon, value.ptr, value.len);
-    item_hash_canon(hf_buf_slice(&canon), hash);
-    hf_buf_free(&canon);
+    hf_store_u64(canon + CANON_ITEM, realm);
+    item_hash_canon(hf_slice(canon, sizeof canon), hash);
     return hash[0];
+}
+
+static uint64_t term_of_tag(uint64_t seed, uint32_t tag)
+{
+    return hf_hash64(&tag, sizeof tag, seed);
+}
+
+static bool check_bucket(uint64_t *sum, uint64_t realm, struct hf_slice name, struct hf_slice value)
+{
+    uint64_t seed = factor(realm, OWN_DIRECTORY, hf_load_u32(name.ptr + 1));
+    uint32_t least = hf_load_u32(name.ptr + OWN_NAME_BYTES);
+    struct tag_bucket b;
+
+    if (!bucket_read(&b, least, value))
+        return false;
+    /* Each bucket ends where another begins, and the last one wraps to 0. */
+    *sum += term_of_tag(~seed, b.first) - term_of_tag(~seed, (uint32_t)bucket_end(&b));
+    for (uint32_t i = 0; i < b.n; i++) {
+        if (bucket_tag(&b, i) < least)
+            return false;
+        least = bucket_tag(&b, i);
+        *sum -= term_of_tag(seed, least);
+    }
+    return least < bucket_end(&b);
 }
 
 static bool check_head(uint64_t *sum, uint64_t realm, struct hf_slice value)
 {
-    uint8_t place[SCORE_BYTES];
     struct realm_head h;
 
     if (!realm_head_read(&h, realm, value))
@@ -131,33 +168,33 @@ static bool check_head(uint64_t *sum, uint64_t realm, struct hf_slice value)
     for (unsigned i = 0; i <= REALM_DATABASES; i++)
         *sum -= term_of_sums(realm, h.sums[i]);
     *sum += h.n_flushed * factor(realm, OWN_FLUSHED, 0);
-    hf_store_u64(place, realm);
     for (unsigned list = 0; list < REALM_LISTS; list++)
         if (realm_head_lists(&h) >> list & 1)
-            *sum += term_of_item(hf_slice("", 0), hf_slice(place, sizeof place)) * factor(0, OWN_LIST, list);
+            *sum += term_of_member(realm) * factor(0, OWN_LIST, list);
     return true;
 }
 
 static bool check_own(uint64_t *sum, uint64_t realm, enum hf_type type, struct hf_slice name, struct hf_slice value)
 {
     struct item_sum items;
-    enum hf_type set_type;
     enum own_row letter;
 
+    if (name.len == BUCKET_NAME_BYTES && name.ptr[0] == OWN_DIRECTORY)
+        return type == HF_TYPE_STRING && check_bucket(sum, realm, name, value);
     if (name.len != OWN_NAME_BYTES)
         return false;
     letter = (enum own_row)name.ptr[0];
     if (letter == OWN_HEAD)
         return type == HF_TYPE_STRING && check_head(sum, realm, value);
-    set_type = letter == OWN_FLUSHED ? HF_TYPE_ZSET : HF_TYPE_SET;
-    if (type != (letter == OWN_LIST ? HF_TYPE_STREAM : set_type) || value.len < SUM_BYTES)
+    if (type != (letter == OWN_LIST ? HF_TYPE_STREAM : HF_TYPE_ZSET) || value.len < SUM_BYTES)
         return false;
     sum_read(value.ptr, &items);
     *sum -= (letter == OWN_FLUSHED ? items.count : items.hash[0]) * factor(realm, letter, hf_load_u32(name.ptr + 1));
     return true;
 }
 
-bool realm_check_row(uint64_t *sum, enum hf_type type, bool expires, struct hf_slice key, struct hf_slice value)
+bool realm_check_row(uint64_t *sum, uint64_t hash, enum hf_type type, bool expires, struct hf_slice key,
+                     struct hf_slice value)
 {
     uint64_t realm = realm_of_key(key);
     struct hf_slice name = name_of_key(key);
@@ -165,6 +202,6 @@ bool realm_check_row(uint64_t *sum, enum hf_type type, bool expires, struct hf_s
     if (keyspace_of_key(key) == KEYSPACE_OWN)
         return check_own(sum, realm, type, name, value);
     *sum += term_of_sums(realm, (struct keyspace_sums){1, expires, size_of(type, name.len, value)});
-    *sum += term_of_item(name, hf_slice("", 0)) * factor(realm, OWN_DIRECTORY, keyspace_of_key(key));
+    *sum += term_of_tag(factor(realm, OWN_DIRECTORY, keyspace_of_key(key)), tag_of_hash(hash));
     return true;
 }

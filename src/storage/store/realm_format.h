@@ -15,7 +15,7 @@
 #define OWN_NAME_BYTES 5u
 enum own_row {
     OWN_HEAD = 'h',
-    OWN_DIRECTORY = 'd', /* with a keyspace: the set of its names */
+    OWN_DIRECTORY = 'd', /* with a keyspace, and a further u32: the bucket that begins at this tag */
     OWN_FLUSHED = 'f',   /* the set of the u32 keyspaces that are garbage */
     OWN_LIST = 'l',      /* in realm 0, with an hf_realm_list: a stream that has the ids as places */
 };
@@ -69,9 +69,46 @@ void realm_head_write(const struct realm_head *h, struct hf_buf *to);
 unsigned realm_head_lists(const struct realm_head *h);
 /* Returns the database that has this keyspace, or REALM_DATABASES if it was flushed. */
 unsigned realm_head_database(const struct realm_head *h, uint32_t keyspace);
+/* Returns the number of keys in a keyspace, or 0 if it was flushed. */
+uint64_t realm_head_keys(const struct realm_head *h, uint32_t keyspace);
+
+/* The directory of a keyspace has the tag of each key, which is the upper half of its hash and so locates its row. The
+ * range of all tags is halved until each part has at most BUCKET_TAGS_MAX, and no further (R766). Each part is a
+ * bucket: a string of u8 depth, which counts the halvings, and its tags in ascending order. An empty keyspace has no
+ * bucket. */
+#define TAG_BITS          32u
+#define TAG_BYTES         sizeof(uint32_t)
+#define BUCKET_TAGS_MAX   64u /* unless all are equal */
+#define BUCKET_NAME_BYTES (OWN_NAME_BYTES + TAG_BYTES)
+
+struct tag_bucket {
+    uint32_t first, n;
+    unsigned depth;
+    const uint8_t *tags;
+};
+
+static inline uint32_t tag_of_hash(uint64_t hash)
+{
+    return (uint32_t)(hash >> TAG_BITS);
+}
+static inline uint32_t bucket_tag(const struct tag_bucket *b, uint32_t i)
+{
+    return hf_load_u32(b->tags + i * TAG_BYTES);
+}
+static inline uint64_t bucket_width(unsigned depth)
+{
+    return UINT64_C(1) << TAG_BITS >> depth;
+}
+static inline uint64_t bucket_end(const struct tag_bucket *b)
+{
+    return b->first + bucket_width(b->depth);
+}
+/* Returns false, and leaves *b unchanged, if the length or the depth is invalid. */
+bool bucket_read(struct tag_bucket *b, uint32_t first, struct hf_slice value);
 
 /* Adds a row to *sum, which is 0 over all rows of realms if heads, directories and lists agree with the keys. Returns
  * false if the row is invalid. */
-bool realm_check_row(uint64_t *sum, enum hf_type type, bool expires, struct hf_slice key, struct hf_slice value);
+bool realm_check_row(uint64_t *sum, uint64_t hash, enum hf_type type, bool expires, struct hf_slice key,
+                     struct hf_slice value);
 
 #endif

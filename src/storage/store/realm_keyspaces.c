@@ -7,64 +7,32 @@
 #define METERED_FLUSH_BYTES 64u
 #define LISTED_BYTES_MAX    (4u << 20) /* of the names that one step deletes */
 
-/* ---- directories --------------------------------------------------------------------------------- */
-
-/* A scan position is the upper part of the position in the directory. */
-static unsigned position_shift(const struct hf_store *s)
-{
-    return s->position_mask == POSITION_LAST ? POSITION_BITS - OTHER_GROUP_BITS : 0; /* tests use fewer bits */
-}
-
-uint64_t keyspace_position(const struct hf_store *s, struct hf_slice name)
-{
-    return tree_position(s, name) >> position_shift(s);
-}
+/* ---- listing ------------------------------------------------------------------------------------- */
 
 struct listing {
-    uint64_t from, to; /* positions in the directory */
     uint64_t n_left, bytes_max;
     struct hf_buf *names;
 };
 
-static bool add_name(void *data, const struct hf_item *item)
+static bool add_name(void *data, uint64_t position, struct hf_slice name, const struct hf_row *row)
 {
     struct listing *l = data;
 
-    if (item->position >= l->to)
-        return false;
-    hf_buf_put_slice(l->names, item->name);
-    return --l->n_left != 0 && l->names->len < l->bytes_max;
+    (void)position;
+    (void)row;
+    hf_buf_put_slice(l->names, name);
+    l->n_left -= l->n_left != 0;
+    return l->n_left != 0 && l->names->len < l->bytes_max;
 }
 
 static void list(struct hf_store *s, uint32_t keyspace, struct listing *l)
 {
-    uint8_t bytes[OWN_NAME_BYTES];
-    struct aside before;
-
-    realms_write_back(s);
-    before = aside_begin(s, s->realms.entered, KEYSPACE_OWN);
-    (void)hf_store_items_visit(s, own_name(bytes, OWN_DIRECTORY, keyspace), l->from, UINT64_MAX, add_name, l);
-    aside_end(s, &before);
+    (void)directory_visit(s, keyspace, 0, UINT64_MAX, add_name, l);
 }
 
-void keyspace_list(struct hf_store *s, unsigned database, uint64_t from, uint64_t to, struct hf_buf *names)
+void keyspace_list(struct hf_store *s, unsigned database, struct hf_buf *names)
 {
-    struct listing l = {from << position_shift(s), to << position_shift(s), UINT64_MAX, UINT64_MAX, names};
-
-    list(s, realms_head(&s->realms)->keyspaces[database], &l);
-}
-
-void keyspace_peek(struct hf_store *s, struct hf_slice name, struct hf_row *row)
-{
-    struct aside before = aside_begin(s, s->realms.entered, realms_head(&s->realms)->keyspaces[s->number]);
-
-    *row = (struct hf_row){0};
-    (void)hf_store_peek(s, name, row);
-    if (row->type == HF_TYPE_NONE)
-        store_damaged(s, "the directory of a realm has a missing key");
-    if (row->lease != 0)
-        row->expires_at_ms = -(int64_t)row->lease;
-    aside_end(s, &before);
+    list(s, realms_head(&s->realms)->keyspaces[database], &(struct listing){UINT64_MAX, UINT64_MAX, names});
 }
 
 /* ---- flushing ------------------------------------------------------------------------------------ */
@@ -184,7 +152,7 @@ int64_t hf_store_realm_flushed_ms(struct hf_store *s, uint64_t id)
 bool hf_store_realm_delete_some(struct hf_store *s, uint64_t id, uint32_t n_max)
 {
     struct hf_buf names = {0};
-    struct listing l = {.to = UINT64_MAX, .n_left = n_max, .bytes_max = LISTED_BYTES_MAX, .names = &names};
+    struct listing l = {.n_left = n_max, .bytes_max = LISTED_BYTES_MAX, .names = &names};
     const struct realm_head *h;
     uint64_t previous;
     bool is_done;

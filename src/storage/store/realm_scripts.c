@@ -135,7 +135,7 @@ void realm_script_visit(struct hf_store *s, struct hf_slice prefix,
     struct hf_buf listed = {0};
     struct hf_reader in;
 
-    keyspace_list(s, REALM_SCRIPTS, 0, UINT64_C(1) << OTHER_GROUP_BITS, &listed);
+    keyspace_list(s, REALM_SCRIPTS, &listed);
     in = hf_reader(hf_buf_slice(&listed));
     while (hf_reader_left(&in) != 0 && n < n_all) {
         names[n] = hf_read_slice(&in);

@@ -12,6 +12,15 @@ struct cached_head {
     bool is_changed;       /* it may differ from the row */
 };
 
+/* A key that enters or leaves its directory, or a realm that enters or leaves a list. */
+struct queued_change {
+    uint64_t realm;
+    uint64_t n_keys; /* realm_head_keys at that time */
+    uint32_t number; /* of the keyspace or list */
+    uint32_t tag;
+    bool is_list, is_new;
+};
+
 struct realms {
     uint64_t entered;
     uint8_t prefix[REALM_PREFIX_BYTES]; /* of the selected database; its first byte is 0 in the root */
@@ -19,7 +28,7 @@ struct realms {
     bool is_undoing;
     unsigned current; /* the head of the entered realm, or in the root that of the last one */
     struct cached_head heads[2];
-    struct hf_buf pending; /* changes of directories and lists: u8 1 = insert, and the key as a slice */
+    struct hf_buf pending; /* struct queued_change */
     struct hf_buf keys[2]; /* see store_key */
     struct hf_buf encoded;
     struct hf_table scripts; /* borrowed texts, all of one realm */
@@ -67,15 +76,22 @@ void realms_undone(struct hf_store *s);
 void realms_rest(struct realms *t);
 void realms_free(struct realms *t);
 
+/* ---- realm_directory.c --------------------------------------------------------------------------- */
+
+/* Call between aside_begin and aside_end. */
+void directory_change(struct hf_store *s, const struct queued_change *c);
+/* Gets the type, the version and the expiry column of a key. It must not call the store. */
+typedef bool (*directory_cb)(void *data, uint64_t position, struct hf_slice name, const struct hf_row *row);
+/* Visits the keys of a keyspace of the entered realm with from <= scan position < to, even expired ones. If cb returns
+ * false, the range ends after that key's tag and position. Returns the end of the range. The order of keys with one tag
+ * differs between nodes. */
+uint64_t directory_visit(struct hf_store *s, uint32_t keyspace, uint64_t from, uint64_t to, directory_cb cb,
+                         void *data);
+
 /* ---- realm_keyspaces.c; all in the entered realm ------------------------------------------------- */
 
-/* The scan position of a name. */
-uint64_t keyspace_position(const struct hf_store *s, struct hf_slice name);
-/* Appends the names of a database with from <= position < to, as slices. */
-void keyspace_list(struct hf_store *s, unsigned database, uint64_t from, uint64_t to, struct hf_buf *names);
-/* Gets the type, the version and the expiry column of a listed name in the selected database, even if it has expired.
- */
-void keyspace_peek(struct hf_store *s, struct hf_slice name, struct hf_row *row);
+/* Appends the names in a database, as slices and in no particular order. */
+void keyspace_list(struct hf_store *s, unsigned database, struct hf_buf *names);
 /* Flushes the databases from `first` to before `end`. */
 void keyspaces_flush(struct hf_store *s, unsigned first, unsigned end);
 void keyspaces_swap(struct hf_store *s, unsigned a, unsigned b);

@@ -10,8 +10,8 @@
 
 #include <string.h>
 
-#define KEPT_BUFFER_BYTES  (256u << 10)
-#define METERED_NAME_BYTES 256u /* an item of a directory, and the patch of its leaf */
+#define KEPT_BUFFER_BYTES (256u << 10)
+#define METERED_TAG_BYTES 384u /* a queued change, and a bucket of a directory */
 
 /* ---- prefixes ------------------------------------------------------------------------------------ */
 
@@ -61,34 +61,34 @@ bool realms_show_key(const struct hf_store *s, unsigned place, struct hf_slice *
 
 /* ---- directories and lists ----------------------------------------------------------------------- */
 
-static void queue(struct realms *t, struct hf_slice key, bool is_new)
+static void queue(struct realms *t, struct queued_change c)
 {
-    hf_buf_put_u8(&t->pending, is_new);
-    hf_buf_put_slice(&t->pending, key);
+    hf_buf_put(&t->pending, &c, sizeof c);
 }
 
 void realms_note_key(struct hf_store *s, struct hf_slice key, bool is_new)
 {
-    if (keyspace_of_key(key) == KEYSPACE_OWN)
+    uint32_t keyspace = keyspace_of_key(key);
+
+    if (keyspace == KEYSPACE_OWN)
         return;
     if (meter_is_on(s))
-        s->meter.now.bytes += METERED_NAME_BYTES + 3 * (uint64_t)key.len; /* with the queue and realms.keys */
-    queue(&s->realms, key, is_new);
+        s->meter.now.bytes += METERED_TAG_BYTES + 2 * (uint64_t)key.len; /* with realms.keys */
+    queue(&s->realms, (struct queued_change){.realm = realm_of_key(key),
+                                             .n_keys = realm_head_keys(realms_head(&s->realms), keyspace),
+                                             .number = keyspace,
+                                             .tag = tag_of_hash(key_hash(s->key_seed, HF_DATABASE_BROKER, key)),
+                                             .is_new = is_new});
 }
 
-/* A member of a list is queued as the key with realm 0, the list as its keyspace, and the id as its name. */
 static void queue_lists(struct realms *t, struct cached_head *h)
 {
     unsigned lists = realm_head_lists(&h->now);
-    uint8_t key[REALM_PREFIX_BYTES + sizeof h->now.id];
 
-    for (unsigned list = 0; list < REALM_LISTS; list++) {
-        if (((lists ^ h->lists) >> list & 1) == 0)
-            continue;
-        realm_prefix(key, 0, list);
-        hf_store_u64(key + REALM_PREFIX_BYTES, h->now.id);
-        queue(t, hf_slice(key, sizeof key), lists >> list & 1);
-    }
+    for (unsigned list = 0; list < REALM_LISTS; list++)
+        if ((lists ^ h->lists) >> list & 1)
+            queue(t, (struct queued_change){
+                         .realm = h->now.id, .number = list, .is_list = true, .is_new = lists >> list & 1});
     h->lists = lists;
 }
 
@@ -103,30 +103,17 @@ static void change_list(struct hf_store *s, uint32_t list, uint64_t id, bool is_
         hf_store_stream_cut(s, row, 0, hf_store_items_before(s, row, &(struct hf_bound){.place = id}), 1);
 }
 
-static void change_directory(struct hf_store *s, uint32_t keyspace, struct hf_slice name, bool is_new)
-{
-    uint8_t bytes[OWN_NAME_BYTES];
-    struct hf_slice row = own_name(bytes, OWN_DIRECTORY, keyspace);
-
-    if (is_new ? !hf_store_item_put(s, row, HF_TYPE_SET, 0, &(struct hf_item){.name = name})
-               : !hf_store_item_del(s, row, 0, name))
-        store_damaged(s, "the directory of a realm does not match its keys");
-}
-
 static void write_pending(struct hf_store *s)
 {
-    struct hf_reader in = hf_reader(hf_buf_slice(&s->realms.pending));
     struct aside before = aside_begin(s, 0, KEYSPACE_OWN);
+    struct queued_change c;
 
-    while (hf_reader_left(&in) != 0) {
-        bool is_new = hf_read_u8(&in) != 0;
-        struct hf_slice key = hf_read_slice(&in);
-
-        realm_prefix(s->realms.prefix, realm_of_key(key), KEYSPACE_OWN);
-        if (realm_of_key(key) == 0)
-            change_list(s, keyspace_of_key(key), hf_load_u64(name_of_key(key).ptr), is_new);
+    for (size_t at = 0; at < s->realms.pending.len; at += sizeof c) {
+        memcpy(&c, s->realms.pending.data + at, sizeof c);
+        if (c.is_list)
+            change_list(s, c.number, c.realm, c.is_new);
         else
-            change_directory(s, keyspace_of_key(key), name_of_key(key), is_new);
+            directory_change(s, &c);
     }
     s->realms.pending.len = 0;
     aside_end(s, &before);

@@ -152,7 +152,8 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
     struct hf_slice value = hf_slice(sqlite3_column_blob(st, 5), (size_t)sqlite3_column_bytes(st, 5));
     int64_t rowid = sqlite3_column_int64(st, 0), expires_at_ms = sqlite3_column_int64(st, 3);
     unsigned database = rowid_database(rowid), type_byte = (unsigned)sqlite3_column_int(st, 1);
-    uint64_t group = hash_group(key_hash(facts->key_seed, database, key), group_bits_in(STORE_GROUP_BITS, database));
+    uint64_t hash = key_hash(facts->key_seed, database, key);
+    uint64_t group = hash_group(hash, group_bits_in(STORE_GROUP_BITS, database));
     enum hf_type type = (enum hf_type)(type_byte & TYPE_MASK);
     uint8_t *p;
     struct hf_hash128 h;
@@ -162,7 +163,7 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
     if (key_is_in_realm(database, key)) {
         v->databases[SUMS_OF_REALMS].keys++;
         v->databases[SUMS_OF_BROKERS].keys += keyspace_of_key(key) == HF_DATABASE_BROKER;
-        if (!realm_check_row(&v->realm_sum, type, expires_at_ms != 0, key, value))
+        if (!realm_check_row(&v->realm_sum, hash, type, expires_at_ms != 0, key, value))
             return false;
     }
     value.len = type_digest_len(type, value.len);

@@ -2,7 +2,7 @@
  *
  * The scan order is (position, key), where the position is the upper 43 bits of the key's hash. It depends only on the
  * key, so a cursor, which is the next position to visit, stays valid indefinitely and on every node. In a realm, the
- * order is that of the keyspace's directory. */
+ * keyspace's directory has the positions to look at. */
 #include "store/internal.h"
 #include "store/scatter.h"
 #include "store/tree_check.h"
@@ -30,6 +30,7 @@ struct found {
 struct range {
     const struct hf_store *s;
     uint64_t from, to; /* positions; `to` is excluded */
+    uint64_t n_enough; /* in a realm, the range ends early after more rows than this */
     bool has_dead;     /* also visit expired rows */
     bool has_pauses;
     struct scan *scan; /* NULL: changes during a pause need not be hidden */
@@ -112,20 +113,12 @@ static void gather_in_root(struct hf_store *s, struct range *g)
     cache_visit_changed(store_cache(s), g->from <= 1 ? 0 : g->from << shift, (g->to << shift) - 1, add_changed, g);
 }
 
-/* Gathers only the names. Each row needs a lookup, which visit_position makes. */
-static void gather_in_realm(struct hf_store *s, struct range *g)
+static bool add_listed(void *range, uint64_t position, struct hf_slice name, const struct hf_row *row)
 {
-    struct hf_buf names = {0};
-    struct hf_reader in;
+    struct range *g = range;
 
-    keyspace_list(s, s->number, g->from, g->to, &names);
-    in = hf_reader(hf_buf_slice(&names));
-    while (hf_reader_left(&in) != 0) {
-        struct hf_slice name = hf_read_slice(&in);
-
-        add_found(g, keyspace_position(s, name), name, HF_TYPE_NONE, 0, 0);
-    }
-    hf_buf_free(&names);
+    add_found(g, position, name, row->type, row->version, row->expires_at_ms);
+    return g->n <= g->n_enough;
 }
 
 static void gather(struct hf_store *s, struct range *g)
@@ -133,7 +126,7 @@ static void gather(struct hf_store *s, struct range *g)
     g->n = 0;
     g->keys.len = 0;
     if (s->realms.entered != 0)
-        gather_in_realm(s, g);
+        g->to = directory_visit(s, realms_head(&s->realms)->keyspaces[s->number], g->from, g->to, add_listed, g);
     else
         gather_in_root(s, g);
     if (g->n > 1)
@@ -150,8 +143,6 @@ static uint64_t visit_position(struct hf_store *s, struct range *g, uint32_t i, 
     for (; i < end && *go_on; i++) {
         struct found *r = &g->rows[i];
 
-        if (s->realms.entered != 0)
-            keyspace_peek(s, found_key(g, r), &r->row);
         if (!store_judge(s, r->row.expires_at_ms, &r->row) && !g->has_dead && !scan_is_live(g->scan, &r->row))
             continue;
         if (g->scan && scan_has_touched(g->scan, hf_store_hash_key(s, store_key(s, found_key(g, r))), found_key(g, r)))
@@ -211,6 +202,7 @@ static uint64_t scan_until(struct hf_store *s, struct range *g, uint64_t cursor,
             return g->to;
         g->from = g->to;
         g->to = end - g->from > width ? g->from + width : end;
+        g->n_enough = hf_min_u64(count - hf_min_u64(count, visited), GATHER_ROWS_MAX);
         gather(s, g);
         for (uint32_t i = 0, k; i < g->n && go_on; i = k) {
             is_full = visited != 0 && visited >= count; /* and more rows remain */
@@ -420,7 +412,8 @@ bool hf_store_digest_is_right(struct hf_store *s)
         keys += !row_is_brokers(r);
         sizes[hash_database(r->hash)] += size_of_row(r);
         expiring += row_expires(r) != 0 && !row_is_brokers(r);
-        if (row_is_in_realm(r) && !realm_check_row(&realms, row_type(r), row_expires(r) != 0, key, row_value(r)))
+        if (row_is_in_realm(r) &&
+            !realm_check_row(&realms, r->hash, row_type(r), row_expires(r) != 0, key, row_value(r)))
             is_right = false;
         is_right = is_right && (!type_has_items(row_type(r)) ||
                                 trees_add_row(&trees, hash_database(r->hash), row_type(r), key, row_value(r)));

@@ -3,6 +3,7 @@
 
 #include "store/internal.h"
 #include "store/long.h"
+#include "store/scatter.h"
 #include "store/size.h"
 
 #define REALMS    4u /* including the root */
@@ -43,7 +44,7 @@ static unsigned draw(struct turn *t, unsigned n)
     return (unsigned)hf_prng_below(&t->prng, n);
 }
 
-/* A name has its number as its first byte. The last ones are too long for a leaf of a directory. */
+/* A name has its number as its first byte. */
 static struct hf_slice name_of(unsigned k)
 {
     static uint8_t names[KEYS][KEYS * 3];
@@ -330,6 +331,96 @@ START_TEST(the_time_of_commits_affects_no_digest_and_no_work)
 }
 END_TEST
 
+/* ---- directories with many buckets --------------------------------------------------------------- */
+
+#define MANY_KEYS   (8 * BUCKET_TAGS_MAX)
+#define MANY_REALMS 2u
+
+struct many {
+    bool has[MANY_REALMS][MANY_KEYS];
+};
+
+static bool mark_seen(void *data, struct hf_slice name, const struct hf_row *row)
+{
+    bool *is_seen = data;
+
+    HF_ASSERT(row->version == hf_load_u32(name.ptr) && !is_seen[row->version]);
+    is_seen[row->version] = true;
+    return true;
+}
+
+static void compare_many(const void *world, struct hf_store *s)
+{
+    for (unsigned i = 0; i < MANY_REALMS; i++) {
+        bool is_seen[MANY_KEYS] = {false};
+        uint64_t cursor = 0;
+
+        (void)hf_store_enter(s, 1 + i);
+        do
+            cursor = (i == 0 ? hf_store_scan : hf_store_scan_scattered)(s, cursor, 50, mark_seen, is_seen);
+        while (cursor != 0);
+        ck_assert_mem_eq(is_seen, ((const struct many *)world)->has[i], sizeof is_seen);
+    }
+    (void)hf_store_enter(s, 0);
+}
+
+static void change_many(struct turn *t, bool *has_key)
+{
+    bool creates = draw(t, 2);
+    uint8_t name[sizeof(uint32_t)];
+
+    for (unsigned k = draw(t, MANY_KEYS), n = draw(t, MANY_KEYS / 2); n != 0; n--, k = (k + 1) % MANY_KEYS) {
+        hf_store_u32(name, k);
+        if (creates)
+            hf_store_put(t->s, hf_slice(name, sizeof name), &(struct hf_row){.type = HF_TYPE_STRING, .version = k});
+        else
+            (void)hf_store_del(t->s, hf_slice(name, sizeof name));
+        has_key[k] = creates;
+    }
+    if (draw(t, 20) == 0) {
+        hf_store_clear(t->s);
+        memset(has_key, 0, MANY_KEYS * sizeof has_key[0]);
+    }
+    (void)hf_store_realm_delete_some(t->s, hf_store_entered(t->s), draw(t, 100));
+}
+
+static void apply_many(void *world, struct hf_store *s, uint64_t seed)
+{
+    uint64_t index = hf_store_meta(s)->applied_index + 1, i = index % MANY_REALMS;
+    struct many *m = world;
+    struct turn t = {.s = s};
+
+    hf_prng_seed(&t.prng, seed << 32 | index);
+    begin(s, 1);
+    if (draw(&t, 10) == 0)
+        hf_store_clear(s);
+    hf_store_realm_put(s, &(struct hf_realm){.id = 1 + i, .state = HF_REALM_LIVE});
+    (void)hf_store_enter(s, 1 + i);
+    change_many(&t, m->has[i]);
+    if (draw(&t, 4) == 0) {
+        struct many undone = *m;
+
+        hf_store_save(s);
+        change_many(&t, undone.has[i]);
+        compare_many(&undone, s);
+        hf_store_undo(s);
+    }
+    (void)hf_store_enter(s, 0);
+    end(s);
+}
+
+START_TEST(directories_split_and_merge_through_undos_and_crashes)
+{
+    struct history h = {sizeof(struct many), 150, _i == 0 ? 6 : 0, apply_many, compare_many};
+    struct hf_store *s;
+
+    uses_runs = _i >= 2;
+    s = run_history(&h, (uint64_t)_i);
+    ck_assert(hf_store_digest_is_right(s));
+    hf_store_close(s);
+}
+END_TEST
+
 Suite *suite_realm_model(void)
 {
     Suite *suite = suite_create("realm_model");
@@ -337,5 +428,6 @@ Suite *suite_realm_model(void)
 
     tcase_add_loop_test(tc, realms_match_the_model_after_crashes, 0, 4);
     tcase_add_loop_test(tc, the_time_of_commits_affects_no_digest_and_no_work, 0, 3);
+    tcase_add_loop_test(tc, directories_split_and_merge_through_undos_and_crashes, 0, 4);
     return suite;
 }

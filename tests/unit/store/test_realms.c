@@ -11,6 +11,7 @@
 #include "store/size.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define S(text) hf_slice_str(text)
 
@@ -356,7 +357,9 @@ START_TEST(rows_in_runs_survive_a_flushall_of_the_root)
     enter(ONE);
     for (char key[] = "1"; key[0] <= '3'; key[0]++) { /* before the commit, after it, and when it is settled */
         struct hf_row row;
+        uint64_t n = 0;
 
+        ck_assert(hf_store_scan(s, 0, UINT64_MAX, count_key, &n) == 0 && n == 3000);
         ck_assert(hf_store_get(s, S(key), &row) && hf_slice_eq(row.value, S("new")));
         hf_store_rest(s);
         ck_assert(hf_store_settle(s, UINT64_MAX) || hf_store_settle(s, UINT64_MAX));
@@ -425,6 +428,118 @@ START_TEST(a_scan_reads_only_its_own_rows)
     ck_assert_uint_eq(hf_store_count(s), 0);
     ck_assert_uint_ne(hf_store_scan_scattered(s, 0, 100, count_key, &n), 0); /* each step is bounded */
     ck_assert_uint_eq(n, 50);
+}
+END_TEST
+
+static uint32_t tag_of_number(uint32_t n)
+{
+    return tag_of_hash(hf_store_hash_key(s, store_key(s, hf_slice(&n, sizeof n))));
+}
+
+static void put_number(uint32_t n)
+{
+    hf_store_put(s, hf_slice(&n, sizeof n), &(struct hf_row){.type = HF_TYPE_STRING});
+}
+
+static void delete_number(uint32_t n)
+{
+    (void)hf_store_del(s, hf_slice(&n, sizeof n));
+}
+
+static uint64_t count_by_scan(void)
+{
+    uint64_t n = 0, cursor = 0;
+
+    do
+        cursor = hf_store_scan(s, cursor, 1, count_key, &n);
+    while (cursor != 0);
+    ck_assert_int_eq(hf_store_error(s, NULL), 0);
+    return n;
+}
+
+/* R766. The keys that stay are in a narrow range, as after a client has deleted what a scan returned. */
+START_TEST(a_directory_depends_only_on_its_keys)
+{
+    const uint32_t n_all = 5000, range = _i == 0 ? 0 : _i == 1 ? 21 : 31;
+    uint8_t digest[16];
+
+    begin_in(ONE, 1);
+    for (uint32_t n = 0; n < n_all; n++)
+        if (tag_of_number(n) >> 27 == range)
+            put_number(n);
+    ck_assert_uint_eq(count_by_scan(), hf_store_count(s));
+    finish();
+    memcpy(digest, hf_store_meta(s)->digest, sizeof digest);
+    begin_in(ONE, 1);
+    for (uint32_t n = 0; n < n_all; n++)
+        put_number(n);
+    for (uint32_t n = 0; n < n_all; n++)
+        if (tag_of_number(n) >> 27 != range)
+            delete_number(n);
+    finish();
+    ck_assert_mem_eq(digest, hf_store_meta(s)->digest, sizeof digest);
+    free_all(s);
+    ck_assert_int_le(query(s, "SELECT max(length(value)) FROM keys"), 1 + BUCKET_TAGS_MAX * TAG_BYTES);
+}
+END_TEST
+
+static int compare_u64(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return x < y ? -1 : x > y;
+}
+
+/* Finds a name in ONE and a name in the other realm that have the same tag. */
+static void find_twins(uint64_t other, uint32_t twins[2])
+{
+    static uint64_t all[300000];
+    const uint32_t n_all = sizeof all / sizeof all[0];
+
+    for (uint32_t n = 0; n < n_all; n++) {
+        enter(n % 2 ? other : ONE);
+        all[n] = (uint64_t)tag_of_number(n) << 32 | n;
+    }
+    qsort(all, n_all, sizeof all[0], compare_u64);
+    for (uint32_t i = 1; i < n_all; i++) {
+        twins[all[i] % 2] = (uint32_t)all[i];
+        twins[all[i - 1] % 2] = (uint32_t)all[i - 1];
+        if (all[i] >> 32 == all[i - 1] >> 32 && all[i] % 2 != all[i - 1] % 2)
+            return;
+    }
+    ck_abort_msg("no two names have the same tag");
+}
+
+/* R767 */
+START_TEST(keys_with_one_tag_stay_distinct)
+{
+    const uint64_t other = _i == 0 ? ONE : TWO, n = _i == 0 ? 2 : 1;
+    uint32_t twins[2] = {0};
+
+    find_twins(other, twins);
+    begin_in(ONE, 1);
+    put_number(twins[0]);
+    enter(other);
+    put_number(twins[1]);
+    ck_assert_uint_eq(count_by_scan(), n);
+    finish();
+    close_store();
+    s = open_store();
+    begin_in(ONE, 1);
+    ck_assert_uint_eq(count_by_scan(), n);
+    put_number(twins[0]); /* only this one is cached */
+    ck_assert_uint_eq(count_by_scan(), n);
+    hf_store_save(s);
+    delete_number(twins[0]);
+    enter(other);
+    ck_assert_uint_eq(count_by_scan(), 1);
+    hf_store_undo(s);
+    hf_store_clear(s);
+    (void)hf_store_realm_delete_some(s, other, 1);
+    ck_assert_uint_eq(hf_store_realm_size(s, other).garbage_keys, 0);
+    enter(ONE);
+    ck_assert_uint_eq(count_by_scan(), 2 - n);
+    finish();
 }
 END_TEST
 
@@ -615,7 +730,7 @@ START_TEST(verification_finds_a_wrong_head_directory_or_list)
     if (_i == 0)
         realms_change(s)->sums[0].bytes++;
     else if (_i == 1)
-        s->realms.pending.data[s->realms.pending.len - 1]++;
+        s->realms.pending.data[offsetof(struct queued_change, tag)]++;
     else
         realms_load(s, ONE)->lists |= 1u << HF_REALMS_HIDDEN;
     finish();
@@ -682,6 +797,8 @@ Suite *suite_realms(void)
     tcase_add_test(tc, a_flushed_key_expires_unnoticed);
     tcase_add_test(tc, a_wrapped_counter_skips_the_keyspaces_in_use);
     tcase_add_test(tc, a_scan_reads_only_its_own_rows);
+    tcase_add_loop_test(tc, a_directory_depends_only_on_its_keys, 0, 3);
+    tcase_add_loop_test(tc, keys_with_one_tag_stay_distinct, 0, 2);
     tcase_add_loop_test(tc, a_paused_scan_depends_only_on_its_realm, 0, NOTHING);
     tcase_add_test(tc, scripts_are_private_and_survive_a_flush);
     tcase_add_test(tc, samples_stay_in_their_realm);
