@@ -3,6 +3,7 @@ link to become a part of the site, so that the same links work there and in the 
 written in GitHub's Markdown, so the hooks also convert what MkDocs reads differently."""
 import os
 import re
+import textwrap
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ from mkdocs.structure.files import File
 TOP = Path(__file__).resolve().parents[2]
 DOCS = TOP / "docs"
 OUTSIDE = "repository"  # the folder of the site that has the files from outside docs
+CODE_IN_LIST = re.compile(r"(?m)^(- .*\n(?:  \S.*\n)*\n)((?: {6}.*\n)+)")  # MkDocs requires eight spaces
 LINK = re.compile(r"(?<=\]\()(?!\w+://)[^)#\s]+")
 
 
@@ -59,6 +61,7 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     source = Path(page.file.abs_src_path)
     folder = os.path.dirname(place_of(source)) or "."
     markdown = re.sub(r"(?m)^(\*\*.*\n)(?=- )", r"\1\n", markdown)  # a list directly below a bold title
+    markdown = CODE_IN_LIST.sub(lambda item: item[1] + textwrap.indent(item[2], "  "), markdown)
     return LINK.sub(lambda link: os.path.relpath(place_of(target_of(source, link[0])), folder), markdown)
 
 
