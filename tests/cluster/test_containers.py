@@ -83,6 +83,7 @@ def test_compose():
         host.up(yaml.safe_load(read("deploy/compose.yaml"))["services"])
         for i in range(3):
             host.wait_until_ready(8379 + i, 7379 + i)
+        wait_for("a stable leader", lambda: host.run("holdfast cli CONFIG SET election-timeout 15000") == "OK")
         host.ok("holdfast tenant create acme --password secret")
         for i in range(3):
             wait_for("the user", lambda: host.run(f"redis-cli -p {7379 + i} AUTH acme secret") == "OK")

@@ -9,7 +9,7 @@ import re
 import time
 from pathlib import Path
 
-from harness import PATIENCE, run_tests
+from harness import PATIENCE, run_tests, wait_for
 from manual import Page
 from releases import TOP
 from shells import Shell
@@ -43,11 +43,22 @@ class Reader(Page):
             command = f"ln -s '{MODULES}' {folder}"
         elif command == "report":
             self.wait_for_consumer(expected)
+        elif command.endswith("| order"):
+            self.wait_for_followers()
         elif "kill leader" in command:
             command = command.replace("sleep 2", ORDERS_ARRIVE)
         answer = super().ask(command, expected)
         assert not self.wrong, self.wrong[0] + "\n" + self.shell.run("tail -n 20 shop/*.log | cut -c 1-300")
         return answer
+
+    def wait_for_followers(self):
+        """The program would report a retry if its node applied the tenant's creation or restore after the login."""
+        def indexes(kind):
+            out = self.shell.run("for port in 7379 7380 7381; do redis-cli -p $port INFO raft; done")
+            return [int(index) for index in re.findall(rf"raft_{kind}_index:(\d+)", out)]
+
+        committed = max(indexes("commit"))
+        wait_for("the followers", lambda: min(indexes("applied")) >= committed, every=0.2)
 
     def wait_for_consumer(self, expected):
         end = time.monotonic() + 4 * PATIENCE
@@ -71,7 +82,10 @@ def follow(name, language, leader=1):
     shell = AnyLeaderShell()
     try:
         shell.run("shopt -s expand_aliases; deploy/cluster up 3")
-        shell.run(f"holdfast transfer {leader}")
+        # On a busy machine, an unplanned election would change the output.
+        wait_for("the timeout", lambda: shell.run("holdfast cli CONFIG SET election-timeout 8000") == "OK")
+        wait_for("the transfer", lambda: "raft_state:leader" in shell.run(
+            f"holdfast transfer {leader}; redis-cli -p {7378 + leader} INFO raft"), every=0.2)
         Reader(name, shell, is_exact=True).follow(language)
     finally:
         shell.close()
