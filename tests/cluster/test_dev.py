@@ -388,6 +388,16 @@ def test_free_ports_for_simultaneous_runs():
         assert grown["kafka"] == f"{first['kafka']},{grown['nodes'][1]['kafka']}" and grown["sql"] == first["sql"]
 
 
+def test_each_network_namespace_has_its_own_reservations():
+    with contextlib.closing(Shell()) as one, contextlib.closing(Shell()) as other:
+        for shell in (one, other):
+            status = json.loads(shell.run("holdfast dev up 1 --free-ports --json"))
+            link = f"/tmp/holdfast-dev-ports-{ports_of(status)[0]}-$(stat -Lc %i /proc/self/ns/net)"
+            assert shell.run(f"link={link}; readlink $link") == f"{status['dir']}/cluster.conf"
+        for shell in (one, other):
+            assert shell.run("holdfast dev wipe > /dev/null; readlink $link") == ""
+
+
 def test_one_node():
     with deployed() as d:
         d.refused("cannot be combined", "up", "1", "--free-ports")

@@ -3,9 +3,10 @@
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_kafka_advertise.py [part of a test's name ...]"""
 import contextlib
 
-from harness import Cluster, ReplyError, free_ports, run_tests, wait_for
+from harness import Cluster, ReplyError, free_ports, only_in_full, run_tests, wait_for
 from kafka_wire import FIND_COORDINATOR, Kafka
-from shards import Sharded
+from releases import old_server
+from shards import Machines, Sharded
 
 DESCRIBE_CLUSTER = 60
 
@@ -51,6 +52,33 @@ def test_every_shard_reports_it():
         c.split(nodes=[c.add_idle("a")])
         c.assign([c.add_idle("b")], 1)
         wait_for_addresses(c.nodes, move(c.nodes, "mapped.example"))
+
+
+def test_each_process_keeps_its_own_address():
+    only_in_full()
+    with Machines(3, processes=2, shards=2).with_kafka() as c:
+        first, second = c.machine("a").nodes
+        assert first.call("CONFIG", "SET", "kafka-advertise", "mapped.example:65535") == "OK"
+        assert first.call("CONFIG", "REWRITE") == "OK"
+        assert c.machine("a").stop() == 0
+        c.machine("a").start()
+        others = {("127.0.0.1", node.kafka_port) for node in c.nodes if node is not first}
+        wait_for_addresses([first, second], others | {("mapped.example", 65535)})
+
+
+def test_members_of_0_4_0_report_it():
+    only_in_full()
+    c = Cluster(3).with_kafka()
+    new, *old = c.nodes
+    for node in old:
+        node.binary = old_server(6)
+    with c:
+        others = {("127.0.0.1", node.kafka_port) for node in old}
+        wait_for_addresses(c.nodes, others | move([new], "mapped.example"))
+        assert new.stop() == 0
+        new.binary = old_server(6)  # which ignores the stored value
+        new.start().wait_ready()
+        wait_for_addresses(c.nodes, others | {("127.0.0.1", new.kafka_port)})
 
 
 def refusal(conn, name, value):
