@@ -221,6 +221,39 @@ START_TEST(test_r755_silences_do_not_add_up_over_time)
 }
 END_TEST
 
+static enum story_fate drop_votes(void *data, const struct story_message *m)
+{
+    (void)data;
+    return m->type == HF_MSG_REQUEST_VOTE_RESULT ? STORY_DROP : STORY_PASS;
+}
+
+/* In a partial partition, the voter may be the only node that reaches a majority. */
+START_TEST(test_r756_grants_postpone_a_campaign_only_for_a_while)
+{
+    struct sim *s = cluster(3, 75385);
+    struct hf_consensus *voter = story_member(&s->nodes[2]);
+    struct raft_message m = {.type = RAFT_REQUEST_VOTE,
+                             .request_vote = {.version = HF_REQUEST_VOTE_VERSION,
+                                              .term = hf_consensus_term(voter) + 1,
+                                              .candidate_id = s->nodes[1].id,
+                                              .last_log_index = voter->raft.last_stored + 1,
+                                              .last_log_term = hf_consensus_term(voter),
+                                              .pre_vote = true}};
+    unsigned ms = 0;
+
+    story_pause(s, &s->nodes[0]);
+    story_judge(drop_votes, NULL);
+    for (; voter->raft.state == RAFT_FOLLOWER; ms += 50) {
+        ck_assert_uint_lt(ms, 7 * TIMEOUT_MS);
+        story_hand_in(&s->nodes[2], s->nodes[1].id, &m);
+        story_run(s, 50);
+    }
+    ck_assert_uint_gt(ms, 4 * TIMEOUT_MS);
+    story_judge(NULL, NULL);
+    story_end(s);
+}
+END_TEST
+
 /* The followers' timeout is much shorter than the lease, and the leader's is longer. */
 START_TEST(test_r07_silence_ends_no_promise)
 {
@@ -252,6 +285,7 @@ TCase *silence_cases(void)
     tcase_add_loop_test(tc, test_r753_a_pause_extends_the_limit_for_a_while, 0, 2);
     tcase_add_test(tc, test_r754_a_stall_of_all_nodes_deposes_nobody);
     tcase_add_test(tc, test_r755_silences_do_not_add_up_over_time);
+    tcase_add_test(tc, test_r756_grants_postpone_a_campaign_only_for_a_while);
     tcase_add_test(tc, test_r07_silence_ends_no_promise);
     return tc;
 }

@@ -12,8 +12,8 @@
  *   - Lease promises and the quiet period after a start apply as in any election: the leader may be alive.
  *
  * Voters ask in the order of their ranks, and a node that has granted a pre-vote does not compete with its candidate.
- * If no leader results, the core's timer starts an ordinary election. The requests are
- * ordinary pre-votes, which older releases deny while they have a leader. */
+ * If no leader results, the core's timer starts an ordinary election. The requests are ordinary pre-votes, which older
+ * releases deny while they have a leader. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>
