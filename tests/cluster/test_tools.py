@@ -256,7 +256,10 @@ def test_cli_gives_the_password():
         assert tool("cli", *s, "GET", "k", env={"HOLDFAST_PASSWORD": "secret"})[1] == "v\n"
         application = {"HOLDFAST_USER": "absent", "HOLDFAST_PASSWORD": "secret"}
         assert "WRONGPASS" in tool("cli", *s, "GET", "k", env=application)[2]
-        assert tool("cli", *s, "-a", "secret", "GET", "k", env=application)[1] == "v\n"
+        assert "WRONGPASS" in tool("cli", *s, "-a", "secret", "GET", "k", env=application)[2]
+        assert tool("cli", *s, "--user", "default", "GET", "k", env=application)[1] == "v\n"
+        code, _, err = tool("cli", *s, "GET", "k", env={"HOLDFAST_USER": "absent"})
+        assert code == 2 and "without a password" in err, err
         code, _, err = tool("cli", *s, "--password", "wrong", "GET", "k")
         assert code == 3 and "WRONGPASS" in err, err
         assert tool("status", *s)[0] == 3

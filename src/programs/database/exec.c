@@ -220,8 +220,9 @@ static bool check_cluster(struct hf_tool *tool, const struct links *links)
 
 static int prepare(struct hf_tool *tool, struct links *links, const char *command, bool checks)
 {
-    const char *user = tool->user; /* the program inherits HOLDFAST_USER, wherever the password is from */
+    const char *user = tool->user;
 
+    tool->user = NULL; /* the program may supply the password itself */
     if (!export_links(links) || !hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
     tool->user = user;

@@ -333,9 +333,9 @@ bool hf_tool_default_server(struct hf_tool *tool)
 
     if (tool->is_asking_password)
         tool->password = getpass("Password: ");
-    /* A password from another source belongs to `default`, also in the environment of an application. */
-    if (tool->user == v.user && (!v.password || tool->password != v.password))
-        tool->user = NULL;
+    /* Without a login, the commands of a tenant's user would run as `default`, outside the tenant. */
+    if (v.user && tool->user == v.user && strcmp(v.user, "default") != 0 && !(tool->password && *tool->password))
+        return hf_tool_fail(false, "HOLDFAST_USER is set without a password; set HOLDFAST_PASSWORD, or use --askpass");
     if (tool->host || tool->port) {
         int64_t port = 0;
 
