@@ -2,12 +2,18 @@
  * its shard has announced. */
 #include "command/budget.h"
 #include "acl/tenants.h"
+#include "base/log.h"
 #include "command/hidden.h"
 #include "operate/internal.h"
 
 void hf_operate_budget_on_setting(struct hf_operator *o, struct hf_slice name, struct hf_slice value)
 {
+    bool was_waived = o->budget.settings.is_waived;
+
     hf_budget_follow(&o->budget.settings, name, value);
+    if (o->budget.settings.is_waived && !was_waived)
+        HF_LOG_WARN("operate", "this upgraded cluster does not limit the memory of a request, which can end all nodes",
+                    "remedy=\"%s\"", "CONFIG SET apply-memory 0 enables the default limit");
     hf_gauge_set(o->budget.gauge, (int64_t)o->budget.settings.bytes);
 }
 
