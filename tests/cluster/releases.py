@@ -22,6 +22,11 @@ NEW_LEVEL = 7
 # Scripts can observe the address of Lua's memory, which AddressSanitizer moves (src/machine/script/memory.c).
 # Nodes with different addresses refuse each other, so every cluster of mixed releases needs this.
 ASAN_ADDRESS = "-DFIXED_ADDRESS=0x200000000000"
+# For a test that tolerates no failed command. Release 0.4.0 can close its clients at the moment when the leader
+# changes, unless no-leader-disconnect is 0.
+PATIENT = ["--no-leader-disconnect", "0", "--no-leader-timeout", "15000"]
+# A busy machine must not cause an election. A stop waits twice as long for its successor, and is limited to 10 s.
+ELECTION_TIMEOUT_MS = 4000
 
 
 def has_asan():

@@ -9,13 +9,27 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
 from load import INCR, SET, Load
-from releases import NEW_LEVEL, for_each_release, level, old_server
+from releases import ELECTION_TIMEOUT_MS, LAST_LEVEL, NEW_LEVEL, PATIENT, for_each_release, level, old_server
 from replies import error_of
 from shards import Machines
 
 
 def is_new(node):
     return node.binary == HOLDFASTD
+
+
+@contextlib.contextmanager
+def patient_cluster(old):
+    """Releases before the last may lack these settings, or need the timeout to replace a killed leader."""
+    with Cluster(3, binary=old_server(old), extra=PATIENT if old == LAST_LEVEL else []) as c:
+        set_election_timeout(c, old, ELECTION_TIMEOUT_MS)
+        yield c
+
+
+def set_election_timeout(c, old, ms):
+    if old == LAST_LEVEL:
+        c.leader().call("CONFIG", "SET", "election-timeout", ms)
+        c.settle()
 
 
 def works_through_all(c, word):
@@ -138,7 +152,7 @@ def lead_by(c, wanted):
 
 
 def test_rolling_upgrade_and_no_way_back_after_it(old):
-    with Cluster(3, binary=old_server(old)) as c, Load(c.nodes, rate=400, clients=24, failover=False) as load:
+    with patient_cluster(old) as c, Load(c.nodes, rate=400, clients=24, failover=False) as load:
         load.wait(200)
         assert c.nodes[0].call("SETRANGE", "long", 99999, "x") == 100000  # stored in another way from level 4 on
         works_through_all(c, "old")
@@ -200,7 +214,7 @@ def fingerprint(top):
 
 
 def test_back_to_the_old_release_before_the_level_rose(old):
-    with Cluster(3, binary=old_server(old)) as c, Load(c.nodes, rate=300, clients=24, failover=False) as load:
+    with patient_cluster(old) as c, Load(c.nodes, rate=300, clients=24, failover=False) as load:
         load.wait(200)
         changes = [change_release(c, node, HOLDFASTD, load) for node in c.nodes[:2]]
         lead_by(c, is_new)
@@ -214,6 +228,7 @@ def test_back_to_the_old_release_before_the_level_rose(old):
         changes += [change_release(c, node, old_server(old), load) for node in c.nodes[:2]]
         works_through_all(c, "old again")
         lead_by(c, lambda n: n in c.nodes[:2])
+        set_election_timeout(c, old, 600)
         load.wait(100)
         for node in c.nodes:
             node.kill()
@@ -317,7 +332,7 @@ def messages_arrive(asking, other, channel):
 
 
 def requests_cross_releases(old):
-    with Cluster(3, binary=old_server(old)) as c:
+    with patient_cluster(old) as c:
         c.leader().call("ACL", "SETUSER", "ann", "on", ">secret", "~key*", "+@all")
         new, earlier = c.followers()
         assert new.stop() == 0

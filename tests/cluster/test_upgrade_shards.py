@@ -11,7 +11,7 @@ import time
 from archives import Directory, status
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, at, run_tests, wait_for
 from load import Load
-from releases import NEW_LEVEL, RELEASES, for_each_release, level, old_server, old_tool
+from releases import ELECTION_TIMEOUT_MS, NEW_LEVEL, PATIENT, RELEASES, for_each_release, level, old_server, old_tool
 from replies import error_of
 from shards import Machines, Sharded, format_slots, parse_slots, slot_of
 from tenant_data import OPTIONS, Tenant
@@ -22,11 +22,6 @@ from tool_runs import refuse
 LEVEL_OF_SHARDS = 6
 LEVEL_OF_RELAY = 7
 LEVEL_OF_TENANTS = 7
-# For a test that tolerates no failed command. Release 0.4.0 can close its clients at the moment when the leader
-# changes, unless no-leader-disconnect is 0.
-PATIENT = ["--no-leader-disconnect", "0", "--no-leader-timeout", "15000"]
-# A busy machine must not cause an election. A stop waits twice as long for its successor, and is limited to 10 s.
-ELECTION_TIMEOUT_MS = 4000
 
 
 def run(program, *args):
@@ -340,12 +335,14 @@ def requests_keep_their_limits(old):
     """R779. The script exceeds its steps only if the collector counts."""
     script = ("local t = {} for i = 1, 16384 do t[i] = {} end collectgarbage('setpause', 0) "
               "collectgarbage('setstepmul', 0) collectgarbage() for i = 1, 300 do local x = {} end return 1")
+    warning = "does not limit the memory of a request"
     for choice in ("CONFIG", "SET", "apply-memory", 0), ("HF.TENANT", "CREATE", "first", "password"):
         with old_machines(1, old) as c:
             machine, keys = c.machines[0], [c.key_in(0), c.key_in(1)]
             c.call("CONFIG", "SET", "script-steps", 2000000)
             for _ in "upgrade", "restart":
                 assert machine.stop() == 0
+                before = c.nodes[1].log_text().count(warning)
                 machine.binary = HOLDFASTD
                 machine.start()
                 wait_levels(c, NEW_LEVEL, NEW_LEVEL)
@@ -353,6 +350,7 @@ def requests_keep_their_limits(old):
                 for node, key in zip(c.nodes, keys):
                     assert node.call("EVAL", script, 1, key) == 1
                     assert node.info("stats")["apply_memory"] == "0"
+                wait_for("the warning", lambda: c.nodes[1].log_text().count(warning) > before)
             c.call(*choice)
             for node, key in zip(c.nodes, keys):
                 wait_for("the default", lambda node=node: node.info("stats")["apply_memory"] != "0")
