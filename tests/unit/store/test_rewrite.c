@@ -8,6 +8,7 @@
 #include "store/internal.h"
 #include "store/items.h"
 #include "store/rewrite.h"
+#include "store/runs.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -263,6 +264,9 @@ START_TEST(test_r61_rows_that_change_during_a_rewrite_are_copied_again)
     ck_assert_int_eq(hf_writer_usage(hf_store_writer(s)).has_checksums, _i % 2 == 0);
     ck_assert_msg(hf_store_digest_is_right(s), "%s", s->err_text);
     write_generation(100, false);
+    hf_store_allow_runs(s, UINT64_MAX, UINT64_MAX); /* SQLite can compare the indexes only with a merged table */
+    write_generation(1, false);
+    free_all(s);
     check_placed_file();
 }
 END_TEST
