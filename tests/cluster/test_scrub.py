@@ -139,6 +139,24 @@ def test_slow_scrub_gives_way_and_its_record_survives_a_restart():
         assert node.start().wait_ready().counter("scrub_last_completed_seconds") == completed
 
 
+def test_an_idle_node_truncates_the_wal_that_a_scrub_has_held():
+    with Cluster(1, extra=("--scrub-period", "0", "--commit-interval", "50")) as c:
+        node = c.node(1)
+        fill(node, n=8000)
+        wait_for("page checksums", node.is_past_first_rewrite)
+        c.settle()
+        node.call("CONFIG", "SET", "scrub-rate", "1mb")
+        node.call("CONFIG", "SET", "scrub-period", "1")
+        wait_for("a step that holds the database", lambda: node.info("integrity")["scrub_step"] == "structure")
+        node.call("CONFIG", "SET", "scrub-rate", "1")
+        node.call("CONFIG", "SET", "scrub-period", "86400")
+        node.call("SET", "large", b"x" * (36 << 20))
+        index = int(node.info()["raft_applied_index"])
+        wait_for("a commit", lambda: node.counter("state_durable_index") >= index, 180)
+        node.call("CONFIG", "SET", "scrub-rate", "0")
+        wait_for("the truncation", lambda: os.path.getsize(node.state_file() + "-wal") <= 32 << 20, 180)
+
+
 def test_inspect_reads_the_wal_of_a_killed_node_and_changes_nothing():
     def files():
         paths = glob.glob(f"{node.dir}/**", recursive=True)

@@ -10,6 +10,7 @@
  *   - enough changes for a sorted run have accumulated, or
  *   - the entries since the last one would take long to replay after a crash, or
  *   - changed SQL pages fill their share of the free disk space, or
+ *   - the node is idle and has a large WAL file, which only a small generation truncates, or
  *   - a caller requests it, as a backup does.
  *
  * A generation is written only after the blocks that it names are synced (records/records.h): once it is committed, the
@@ -23,6 +24,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "store/rewrite.h"
 
 #include <inttypes.h>
 
@@ -31,6 +33,7 @@
 #define PAUSE_MAX_MS   60000u
 #define LOG_BYTES_MAX  (192ull << 20)
 #define STEP_ROWS      8192u
+#define CUT_INTERVALS  10u /* a shorter pause of the load keeps the WAL file */
 #define RETRY_MS       1000u
 #define DISK_SHARE     4u         /* of the free space, for the SQL pages of one generation ... */
 #define PAGE_BYTES_MIN (4u << 20) /* ... unless that is very little */
@@ -137,6 +140,8 @@ static void on_step(struct hf_job *job)
         c->written_ms = st->env->boot_ms(st->env);
         c->pause_ms = hf_writer_is_disk_short(c->writer) ? 0 : PAUSE_FACTOR * (c->written_ms - c->begun_ms);
         c->pause_ms = c->pause_ms < PAUSE_MAX_MS ? c->pause_ms : PAUSE_MAX_MS;
+        if (!st->is_closing && hf_writer_can_cut_wal(c->writer))
+            st->env->timer_start(st->env, &c->cut_timer, CUT_INTERVALS * c->interval_ms);
         rewriter_on_written(st);
         break;
     case HF_WRITE_FAILED:
@@ -179,6 +184,8 @@ static bool wants_freeze(const struct hf_state *st)
 {
     const struct commits *c = &st->commits;
 
+    if (c->is_cut_due)
+        return true;
     /* Above half of the memory writes are about to be slowed down (pressure.h). */
     return c->has_changes &&
            (c->is_asked || c->is_run_due || c->changed_bytes >= c->bytes_max || c->log_bytes >= c->log_bytes_max ||
@@ -194,13 +201,21 @@ static bool is_pressed(const struct hf_state *st)
            hf_state_pressure(st) > PRESSURE_EASY;
 }
 
+static void cancel_cut(struct hf_state *st)
+{
+    st->commits.is_cut_due = false;
+    st->env->timer_stop(st->env, &st->commits.cut_timer);
+}
+
 static void submit_maintenance(struct hf_state *st, enum job_kind kind)
 {
     struct commits *c = &st->commits;
 
     c->is_maintaining = true;
     if (kind == JOB_FREEZE) {
+        c->may_be_empty = c->is_cut_due;
         c->is_asked = false;
+        cancel_cut(st);
         c->log_bytes = 0;
         c->free_bytes_min = 2 * rewriter_spare_bytes(st); /* the threshold of the warning */
         c->begun_ms = st->env->boot_ms(st->env);
@@ -270,6 +285,14 @@ static void on_timer(struct hf_timer *timer)
         start_timer(st);
 }
 
+static void on_cut_timer(struct hf_timer *timer)
+{
+    struct hf_state *st = timer->data;
+
+    st->commits.is_cut_due = !st->commits.has_changes; /* otherwise a generation follows anyway */
+    go_on(st);
+}
+
 void hf_state_commit(struct hf_state *st)
 {
     HF_ASSERT(!st->is_closing);
@@ -302,6 +325,7 @@ void commit_change_writer(struct hf_state *st, struct hf_writer *old, struct hf_
     struct end_job *end;
 
     rewriter_leave_writer(st);
+    cancel_cut(st);
     st->commits.writer = next;
     if (!old)
         return;
@@ -373,6 +397,7 @@ void commit_start(struct hf_state *st, const struct hf_state_config *config)
 
     c->timer = (struct hf_timer){.data = st, .cb = on_timer};
     c->retry_timer = (struct hf_timer){.data = st, .cb = on_retry};
+    c->cut_timer = (struct hf_timer){.data = st, .cb = on_cut_timer};
     c->job = (struct hf_job){.data = st, .run = write_step, .done = on_step};
     c->sync = (struct hf_records_sync){.data = st, .cb = on_blocks_synced};
     c->writer = hf_store_writer(st->store);
@@ -393,6 +418,7 @@ void commit_stop(struct hf_state *st)
 {
     st->env->timer_stop(st->env, &st->commits.timer);
     st->env->timer_stop(st->env, &st->commits.retry_timer);
+    cancel_cut(st);
     if (st->commits.writer)
         hf_writer_end_soon(st->commits.writer);
     rewriter_stop(st);

@@ -95,7 +95,7 @@ struct state_job {
 /* The state of writing to the database; see commit.c. Loop thread only. */
 struct commits {
     uint64_t interval_ms, bytes_max, log_bytes_max, step_rows;
-    struct hf_timer timer, retry_timer;
+    struct hf_timer timer, retry_timer, cut_timer;
     struct hf_job job;            /* the writer's job */
     struct hf_records_sync sync;  /* of the blocks that the frozen generation names */
     struct hf_writer *writer;     /* of the current database */
@@ -111,6 +111,8 @@ struct commits {
     bool awaits_reader;           /* the checkpoint waits until the state thread sees that commit */
     bool is_retrying;             /* the last attempt to write failed */
     bool is_asked;                /* the next generation should begin as soon as possible */
+    bool is_cut_due;              /* the same, even without changes, so that the WAL is truncated */
+    bool may_be_empty;            /* is_cut_due for the job that freezes */
     uint64_t begun_ms, written_ms, pause_ms;
     uint64_t log_bytes_seen;       /* when the timer was started */
     uint64_t stepped_ms, progress; /* when the writer last made progress, and how far it was */

@@ -20,6 +20,7 @@
 #include "command/metrics.h"
 #include "map/invariants.h"
 #include "store/pages.h"
+#include "store/rewrite.h"
 #include "store/runs.h"
 #include "store/users.h"
 #include "trace/trace.h"
@@ -324,6 +325,8 @@ static void run_in_turn(struct state_job *j)
         run_items(j);
         break;
     case JOB_FREEZE:
+        if (j->st->commits.may_be_empty)
+            hf_store_request_generation(j->st->store);
         j->is_frozen = state_freeze(j);
         break;
     case JOB_SETTLE:

@@ -207,7 +207,7 @@ static bool is_wal_too_large(const struct hf_writer *w, uint64_t n_pages)
     return w->wal_file_bytes > STORE_WAL_KEEP_BYTES && n_pages * STORE_PAGE_BYTES * 4 < w->wal_file_bytes;
 }
 
-static bool is_checkpoint_due(const struct hf_writer *w)
+bool writer_is_checkpoint_due(const struct hf_writer *w)
 {
     return w->wal_pages >= CHECKPOINT_PAGES || is_wal_too_large(w, (uint64_t)w->wal_pages);
 }
@@ -339,7 +339,7 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
         break;
     case PHASE_CHECKPOINT:
         w->is_disk_short = is_disk_short(w);
-        w->phase = is_checkpoint_due(w) && checkpoint(w) ? PHASE_CUT : PHASE_IDLE;
+        w->phase = writer_is_checkpoint_due(w) && checkpoint(w) ? PHASE_CUT : PHASE_IDLE;
         show_wal_bytes(w);
         break;
     case PHASE_CUT:

@@ -111,6 +111,7 @@ void writer_put_meta(struct connection *c, const struct hf_store_meta *meta, uin
 sqlite3_file *writer_wal_file(struct hf_writer *w);
 /* Returns the size of the WAL file, or 0 if there is none. */
 uint64_t writer_measure_wal(struct hf_writer *w);
+bool writer_is_checkpoint_due(const struct hf_writer *w);
 /* Frees at most n_max tree nodes in the open transaction, and returns their number. */
 uint64_t dropped_free(struct hf_writer *w, uint64_t n_max);
 

@@ -87,6 +87,16 @@ uint64_t hf_rewrite_needs_bytes(const struct hf_store_usage *usage)
     return live_bytes + live_bytes / 16;
 }
 
+bool hf_writer_can_cut_wal(const struct hf_writer *w)
+{
+    return w->wal_file_bytes > STORE_WAL_KEEP_BYTES && writer_is_checkpoint_due(w);
+}
+
+void hf_store_request_generation(struct hf_store *s)
+{
+    s->has_garbage = true;
+}
+
 static int measure_disk(struct hf_rewrite *rw, uint64_t *free_bytes)
 {
     int err = rw->config.fs->free_bytes(rw->config.fs, rw->dir, free_bytes);

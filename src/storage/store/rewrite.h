@@ -27,6 +27,10 @@ struct hf_store_usage {
 struct hf_store_usage hf_writer_usage(struct hf_writer *w);
 /* The disk space that a rewrite of such a database takes until the old file is deleted. */
 uint64_t hf_rewrite_needs_bytes(const struct hf_store_usage *usage);
+/* Between generations: whether empty ones would truncate the WAL file, once no hold prevents that. */
+bool hf_writer_can_cut_wal(const struct hf_writer *w);
+/* Makes the next hf_store_freeze create a generation even if nothing has changed. */
+void hf_store_request_generation(struct hf_store *s);
 
 struct hf_rewrite_config {
     struct hf_fs *fs;
