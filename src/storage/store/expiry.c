@@ -111,6 +111,8 @@ static const struct due *first_stored_by_now(struct hf_store *s, struct due_inde
 
     if (x->due_ms == 0 || x->due_ms > now)
         return NULL;
+    if (x->skips_root && x->from_at < x->due_ms) /* any number of the root's rows may be in between (R775) */
+        go_on_from(x, x->due_ms, hf_slice(NULL, 0));
     d = first_stored(s, x, now);
     if (d) {
         x->due_ms = d->at;
@@ -219,7 +221,6 @@ static bool observe_hold(struct hf_store *s, struct due_index *x)
     }
     if (is_held && !store_has_realms(s)) { /* the first realm need not pass the rows that are overdue by now */
         forget_ahead(x);
-        go_on_from(x, s->meta.log_time_ms, hf_slice(NULL, 0));
         x->due_ms = 0;
         return false;
     }
@@ -248,7 +249,6 @@ void expiry_freeze_cursor(struct hf_store *s)
 static void resume_hold(struct due_index *x, int64_t at)
 {
     x->skips_root = true;
-    go_on_from(x, at, hf_slice(NULL, 0));
     if (x->due_ms != 0 && x->due_ms < at)
         x->due_ms = at;
 }

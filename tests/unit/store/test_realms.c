@@ -1,5 +1,5 @@
 /* test_realms.c: realms in single cases. test_realm_model.c has the random ones. */
-#include "fixture.h"
+#include "redo_disk.h"
 
 #include "base/util.h"
 #include "inspect/show.h"
@@ -244,15 +244,20 @@ static int take_expiry_steps(void)
     return sqlite3_stmt_status(s->c.stmt[STMT_DUE], SQLITE_STMTSTATUS_VM_STEP, 1);
 }
 
-/* R775. _i: 0 = after two starts, 1 = after FLUSHALL, 2 = after the first realm was created. */
+/* R775. _i: 0 = after two starts, 1 = after FLUSHALL, 2 = after the first realm was created, 3 = the keys are written
+ * during the hold. */
 START_TEST(a_hold_passes_the_overdue_keys_of_the_root_only_once)
 {
     enum { N = 1000 };
 
     if (_i == 2)
         start_without_realms();
-    fill(ROOT, N, "v", 40);
     hold_expiry(1, true);
+    begin(s, 1);
+    if (_i == 3)
+        ck_assert_uint_eq(hf_store_expire(s, 1000), 0);
+    end(s);
+    fill(ROOT, N, "v", 40);
     free_all(s);
     begin(s, 50);
     ck_assert_uint_eq(hf_store_expire(s, 1000), 0);
@@ -318,24 +323,39 @@ static void apply_random_expiry(struct hf_store *to, int64_t now_ms, struct hf_p
     end(to);
 }
 
-/* R775. The other store never commits, so it uses no cursor. */
+/* R759, R775. The other store never commits, so it uses no cursor. The bits of _i select sorted runs, and crashes with
+ * redo files. */
 START_TEST(commits_and_starts_do_not_change_what_expires_during_a_hold)
 {
+    enum { START_MS = 100, N = 300 };
+    struct hf_prng prng, entries[N];
+    struct redo_disk redo = {0};
     struct hf_store *other;
-    struct hf_prng prng;
 
     start_without_realms();
+    uses_runs = (_i & 1) != 0; /* from the first restart on */
     other = open_with("b.db", 0);
     hf_prng_seed(&prng, (uint64_t)_i);
-    for (int64_t now_ms = 100; now_ms < 400; now_ms++) {
-        apply_random_expiry(s, now_ms, prng);
-        apply_random_expiry(other, now_ms, prng);
+    for (uint64_t n = 0; n < N; n++) {
+        hf_prng_seed(&entries[n], hf_prng_below(&prng, UINT32_MAX));
+        for (uint64_t i = hf_store_meta(s)->applied_index; i <= n; i++)
+            apply_random_expiry(s, START_MS + (int64_t)i, entries[i]);
+        apply_random_expiry(other, START_MS + (int64_t)n, entries[n]);
         ck_assert_mem_eq(&hf_store_meta(s)->digest, &hf_store_meta(other)->digest, 16);
         for (unsigned i = 0; i < 5; i++)
-            (void)step_writer(s, 1 + hf_prng_below(&prng, 3));
-        if (hf_prng_below(&prng, 20) == 0)
+            (void)redo_disk_step_writer(&redo, s, 1 + hf_prng_below(&prng, 3));
+        if (hf_prng_below(&prng, 15) != 0)
+            continue;
+        if (_i & 2) {
+            hf_store_abandon(s);
+            s = open_store();
+            (void)redo_disk_restore(&redo, s, 1, n + 1);
+        } else {
             restart();
+        }
     }
+    ck_assert_int_eq(redo.n_restored != 0, (_i & 2) != 0);
+    redo_disk_free(&redo);
     hf_store_close(other);
 }
 END_TEST
@@ -790,9 +810,9 @@ Suite *suite_realms(void)
     tcase_add_test(tc, lists_follow_the_heads_and_deleted_realms_leave_no_row);
     tcase_add_loop_test(tc, stored_keys_expire_after_a_flushall_of_the_root, 0, 2);
     tcase_add_loop_test(tc, a_hold_on_expiry_applies_only_to_the_root, 0, 5);
-    tcase_add_loop_test(tc, a_hold_passes_the_overdue_keys_of_the_root_only_once, 0, 3);
+    tcase_add_loop_test(tc, a_hold_passes_the_overdue_keys_of_the_root_only_once, 0, 4);
     tcase_add_loop_test(tc, a_start_during_a_hold_finds_the_overdue_rows_of_realms, 0, 4);
-    tcase_add_loop_test(tc, commits_and_starts_do_not_change_what_expires_during_a_hold, 0, 4);
+    tcase_add_loop_test(tc, commits_and_starts_do_not_change_what_expires_during_a_hold, 0, 8);
     tcase_add_test(tc, rows_in_runs_survive_a_flushall_of_the_root);
     tcase_add_test(tc, a_flushed_key_expires_unnoticed);
     tcase_add_test(tc, a_wrapped_counter_skips_the_keyspaces_in_use);
