@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "journal/internal.h"
 
-#define ZERO_CHUNK (256u * 1024u)
-#define PAGE_BYTES 4096u
+#define ZERO_CHUNK      (256u * 1024u)
+#define PAGE_BYTES      4096u
 #define PAGED_BYTES_MIN (4u << 20) /* a new node waits for its smaller segments, and soon replaces them */
 /* If a small sync takes this long, more is written per sync. */
 #define SLOW_SYNC_MS    50u
