@@ -2,7 +2,7 @@
  *
  * The scan order is (position, key), where the position is the upper 43 bits of the key's hash. It depends only on the
  * key, so a cursor, which is the next position to visit, stays valid indefinitely and on every node. In a realm, the
- * keyspace's directory has the positions to look at. */
+ * position comes from order_of_hash, and the keyspace's directory lists those that have keys. */
 #include "store/internal.h"
 #include "store/scatter.h"
 #include "store/tree_check.h"
@@ -163,7 +163,7 @@ static uint64_t rows_to_scan(const struct hf_store *s)
     return hf_store_count(s) + (skips_realms ? s->databases[SUMS_OF_REALMS].keys / SKIPPED_A_VISIT : 0);
 }
 
-/* Returns the width of a range of positions that has about `count` rows. */
+/* Returns the width of a range of positions that has about `count` rows. In a realm, n_enough ends the range. */
 static uint64_t width_for(const struct hf_store *s, uint64_t count)
 {
     uint64_t positions = 1ull << store_group_bits(s, s->selected), keys = rows_to_scan(s), rows = count;
@@ -172,7 +172,7 @@ static uint64_t width_for(const struct hf_store *s, uint64_t count)
         rows = GATHER_ROWS_MAX;
     if (rows < GATHER_ROWS_MIN)
         rows = GATHER_ROWS_MIN;
-    return keys <= rows ? positions : positions / keys * rows + 1;
+    return keys <= rows || s->realms.entered != 0 ? positions : positions / keys * rows + 1;
 }
 
 static void range_free(struct range *g)

@@ -503,6 +503,76 @@ START_TEST(a_directory_depends_only_on_its_keys)
 }
 END_TEST
 
+static uint64_t longest_run_of_cells(void)
+{
+    const struct table *t = &s->broker.keys;
+    uint64_t longest = 0;
+
+    for (uint64_t i = 0, n = 0; i >> t->bits == 0; i++) {
+        n = t->cells[i].row ? n + 1 : 0;
+        longest = n > longest ? n : longest;
+    }
+    return longest;
+}
+
+/* R768 */
+START_TEST(deleting_in_scan_order_leaves_no_long_run_of_cells)
+{
+    fill(ONE, 20000, "", 0);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    close_store();
+    s = open_store();
+    begin_in(ONE, 1);
+    hf_store_clear(s);
+    (void)hf_store_realm_delete_some(s, ONE, 2000);
+    finish();
+    ck_assert_uint_ge(s->broker.keys.n, 2000);
+    ck_assert_uint_lt(longest_run_of_cells(), 200);
+}
+END_TEST
+
+START_TEST(a_scan_passes_an_empty_range_at_once)
+{
+    uint64_t n = 0, before;
+
+    begin_in(ONE, 1);
+    for (uint32_t i = 0; i < 40000; i++)
+        if (tag_of_number(i) >> 29 == 7)
+            put_number(i);
+    finish();
+    enter(ONE);
+    before = hf_counter_get(s->stats.hits) + hf_counter_get(s->stats.misses);
+    ck_assert_uint_ne(hf_store_scan(s, 0, 1, count_key, &n), 0);
+    ck_assert_uint_lt(hf_counter_get(s->stats.hits) + hf_counter_get(s->stats.misses) - before, 20);
+    enter(ROOT);
+}
+END_TEST
+
+START_TEST(a_scan_judges_keys_by_their_expiry_in_runs)
+{
+    fill(ONE, 3000, "old", 20);
+    free_all(s);
+    allow_runs(s);
+    fill(ONE, 500, "new", 10);
+    fill(ONE, 200, "new", 30);
+    close_store();
+    s = open_store();
+    ck_assert_uint_ge(s->writer->runs.n_entries, 500);
+    for (int64_t now_ms = 10; now_ms <= 30; now_ms += 10) {
+        uint64_t n_live = now_ms == 10 ? 2700 : now_ms == 20 ? 200 : 0;
+
+        begin_in(ONE, now_ms);
+        ck_assert_uint_eq(count_by_scan(), n_live);
+        enter(ROOT);
+        while (hf_store_expire(s, 100) != 0)
+            continue;
+        enter(ONE);
+        ck_assert(hf_store_count(s) == n_live && count_by_scan() == n_live);
+        finish();
+    }
+}
+END_TEST
+
 static int compare_u64(const void *a, const void *b)
 {
     uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
@@ -597,6 +667,48 @@ START_TEST(a_paused_scan_depends_only_on_its_realm)
     ck_assert(_i >= FLUSH_OWN ? pauses.is_over : n == 600 && has(s, "7") && has(s, "8") && !pauses.is_over);
     hf_store_end_pauses(s, &pauses);
     ck_assert_uint_eq(hf_store_entered(s), ONE);
+}
+END_TEST
+
+static uint64_t n_scanned;
+
+static bool see_number_once(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    bool *is_seen = data;
+    uint32_t n;
+
+    memcpy(&n, key.ptr, sizeof n);
+    ck_assert(!is_seen[n]);
+    is_seen[n] = true;
+    return count_key(&n_scanned, key, row);
+}
+
+/* Deletes all keys, and so merges all buckets, when the scan has passed some. */
+static bool delete_midway(struct hf_pauses *p)
+{
+    hf_store_pause(s, p);
+    begin_in(ONE, 1);
+    for (uint32_t i = 0; n_scanned != 0 && i < 1000; i++)
+        delete_number(i);
+    finish();
+    return hf_store_resume(s, p);
+}
+
+START_TEST(a_paused_scan_returns_each_deleted_key_once)
+{
+    struct hf_pauses pauses = {.may_go_on = delete_midway};
+    bool is_seen[1000] = {false};
+
+    begin_in(ONE, 1);
+    for (uint32_t i = 0; i < 1000; i++)
+        put_number(i);
+    finish();
+    enter(ONE);
+    hf_store_begin_pauses(s, &pauses, true);
+    (void)hf_store_scan(s, 0, UINT64_MAX, see_number_once, is_seen);
+    hf_store_end_pauses(s, &pauses);
+    ck_assert_uint_eq(n_scanned, 1000);
+    ck_assert_uint_eq(hf_store_count(s), 0);
 }
 END_TEST
 
@@ -818,8 +930,12 @@ Suite *suite_realms(void)
     tcase_add_test(tc, a_wrapped_counter_skips_the_keyspaces_in_use);
     tcase_add_test(tc, a_scan_reads_only_its_own_rows);
     tcase_add_loop_test(tc, a_directory_depends_only_on_its_keys, 0, 3);
+    tcase_add_test(tc, deleting_in_scan_order_leaves_no_long_run_of_cells);
+    tcase_add_test(tc, a_scan_passes_an_empty_range_at_once);
+    tcase_add_test(tc, a_scan_judges_keys_by_their_expiry_in_runs);
     tcase_add_loop_test(tc, keys_with_one_tag_stay_distinct, 0, 2);
     tcase_add_loop_test(tc, a_paused_scan_depends_only_on_its_realm, 0, NOTHING);
+    tcase_add_test(tc, a_paused_scan_returns_each_deleted_key_once);
     tcase_add_test(tc, scripts_are_private_and_survive_a_flush);
     tcase_add_test(tc, samples_stay_in_their_realm);
     tcase_add_test(tc, a_sample_of_rare_keys_makes_a_bounded_number_of_lookups);
