@@ -13,6 +13,7 @@ import time
 import measure
 import plot
 import states
+from machine import written_bytes
 from measure import GET, SET, fill, load
 from page import Table, number, show, table
 
@@ -130,10 +131,12 @@ def measure_size(nodes, keys, expiry):
         states.load_and_settle(cluster, keys, *expiry)
         leader = cluster.leader()
         before, n = states.transferred(leader), leader.counter("commands_processed_total")
+        disk_before = written_bytes()
         result = load([leader.port], *SET, *expiry, clients=256, keys=keys,
                       seconds=(40 if keys > 1000000 else 10) * measure.OPTIONS.seconds)
-        written = (states.transferred(leader) - before)["written"] / (leader.counter("commands_processed_total") - n)
-        cells = [number(written), f"{measure.most_mb(cluster):,} MB",
+        n = leader.counter("commands_processed_total") - n
+        counted, received = (states.transferred(leader) - before)["written"], (written_bytes() - disk_before) / nodes
+        cells = [f"{number(received / n)} ({number(counted / n)})", f"{measure.most_mb(cluster):,} MB",
                  f"{max(map(measure.disk_mb, cluster.nodes)):,.0f} MB", f"{restart_seconds(cluster):.1f} s"]
         cluster.same_digest()
     return result, cells

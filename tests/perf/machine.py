@@ -17,6 +17,13 @@ def version(*command):
     return re.search(r"\d+\.\d+\.\d+", subprocess.check_output(command, text=True))[0]
 
 
+def written_bytes() -> int:
+    """By the whole disk. The figure of a process is too high, because it counts a whole folio for a short write."""
+    os.sync()
+    device = os.stat(tempfile.gettempdir()).st_dev
+    return 512 * int(pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()[6])
+
+
 def run(_):
     model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30

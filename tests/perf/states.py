@@ -3,9 +3,10 @@
 
   tests/perf/states.py [--build DIR] [--sizes N,...]
 
-Bytes are the kernel's write_bytes, which counts each page of a file whenever it becomes dirty. Pages read are those of
-the system calls. Cachegrind counts the instructions of all threads, in a process that starts with an empty cache.
-A writer that lacks processor time writes larger generations, and redo files with them."""
+Bytes written are those that the whole disk receives, so nothing else may run. The database's share is the kernel's
+write_bytes of its thread, and pages read are those of the system calls. Cachegrind counts the instructions of all
+threads, in a process that starts with an empty cache. A writer that lacks processor time writes larger generations,
+and redo files with them."""
 import argparse
 import collections
 import os
@@ -16,6 +17,7 @@ from typing import Any
 
 import measure
 import plot
+from machine import written_bytes
 from page import Table, number, show
 
 PAGE_BYTES = 4096
@@ -77,10 +79,10 @@ def measure_size(node: Any, keys: int, args: argparse.Namespace, table: Table) -
     load_and_settle(node.cluster, keys)
     costs = {}
     for distribution in DISTRIBUTIONS:
-        before = transferred(node)
+        before, disk_before = transferred(node), written_bytes()
         write(node, keys, args.requests, "--distribution", distribution, *measure.SET)
-        cost = transferred(node) - before
-        costs[distribution] = [number(cost["written"] / args.requests), number(cost["database"] / args.requests),
+        cost, received = transferred(node) - before, written_bytes() - disk_before
+        costs[distribution] = [number(received / args.requests), number(cost["database"] / args.requests),
                                f"{cost['read'] / PAGE_BYTES / args.requests:.2f}"]
     idle = count_instructions(node, keys, 1, "uniform") if args.counted else 0
     for distribution, name in DISTRIBUTIONS.items():

@@ -18,7 +18,7 @@ import sys
 import tempfile
 import time
 
-from machine import unused
+from machine import unused, written_bytes
 from page import Table, number, show, verdict
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
@@ -70,13 +70,6 @@ def bench(c, *words, seconds=None):
 def cpu_us(processes):
     ticks = sum(int(n) for p in processes for n in pathlib.Path(f"/proc/{p.pid}/stat").read_text().split()[13:15])
     return ticks * 1e6 / os.sysconf("SC_CLK_TCK")
-
-
-def written_bytes():
-    """By the whole disk. The figure of a process is too high, because it counts a whole folio for a short write."""
-    os.sync()
-    device = os.stat(tempfile.gettempdir()).st_dev
-    return 512 * int(pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()[6])
 
 
 def in_turns(ways):

@@ -5,9 +5,7 @@
 #include "base/mem.h"
 #include "journal/internal.h"
 
-#define ZERO_CHUNK      (256u * 1024u)
-#define PAGE_BYTES      4096u
-#define PAGED_BYTES_MIN (4u << 20) /* a new node waits for its smaller segments, and soon replaces them */
+#define ZERO_CHUNK (256u * 1024u)
 /* If a small sync takes this long, more is written per sync. */
 #define SLOW_SYNC_MS    50u
 #define SLOW_CHUNKS_MAX 16u
@@ -25,16 +23,9 @@ char *hf_jfiles_segment_path(const char *dir, uint64_t id)
     return hf_jfiles_path(dir, name);
 }
 
-/* Linux caches a file in folios as large as the writes that created them. Each small batch would then dirty a whole
- * chunk, for as long as the segment is recycled. */
 static int write_chunk(struct hf_jprepare *p, struct hf_file *f, uint64_t at, const uint8_t *zero, uint64_t n)
 {
-    uint64_t step = p->bytes >= PAGED_BYTES_MIN ? PAGE_BYTES : n;
-    int rc = atomic_load(p->stop) ? HF_E_CANCELED : HF_OK;
-
-    for (uint64_t done = 0; rc == HF_OK && done < n; done += step)
-        rc = p->fs->write(p->fs, f, at + done, zero, (size_t)(n - done < step ? n - done : step));
-    return rc;
+    return atomic_load(p->stop) ? HF_E_CANCELED : p->fs->write(p->fs, f, at, zero, (size_t)n);
 }
 
 static int sync_part(struct hf_jprepare *p, struct hf_file *f, uint64_t *took_ms)
