@@ -19,6 +19,15 @@
 #define SPARE_BYTES      8u
 #define CROWDED_64THS    47u /* a table doubles when it is 48/64 full */
 
+/* A section is a range of hashes with the same upper 16 bits. Its keys are in hash order in the table, so that a scan
+ * finds them. Consecutive sections are far apart, because keys that are used in scan order would otherwise fill one run
+ * of cells (R768). The stride spreads any number of them evenly: its ratio to 2^16 has a continued fraction of only
+ * ones and twos. */
+#define SECTION_SHIFT  48u
+#define SECTION_MASK   ((UINT64_C(1) << SECTION_SHIFT) - 1)
+#define SECTION_STRIDE 46073u
+#define SECTION_CELLS  4u /* visiting a section costs about as much as passing this many cells */
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 /* Sizes are rounded so that values of similar length reuse each other's memory in place: to 32 bytes when small,
@@ -101,7 +110,7 @@ static uint64_t mask_of(const struct table *t)
 /* The upper bits of a tree node's hash are its id and mostly zero, so the lower half selects its cell. */
 static uint64_t home(const struct table *t, uint64_t hash, bool is_node)
 {
-    return (is_node ? hash << 32 : hash) >> (64u - t->bits);
+    return (is_node ? hash << 32 : hash + (hash & ~SECTION_MASK) * (SECTION_STRIDE - 1)) >> (64u - t->bits);
 }
 
 static struct table *table_of(struct row_cache *c, bool is_node)
@@ -140,8 +149,8 @@ static void table_resize(struct row_cache *c, struct table *t, unsigned bits)
     c->hand.at = 0;
 }
 
-/* Keeps scans of all cells fast. Frozen rows are settled in the order of their hashes, so those that remain may be too
- * dense for a smaller table. */
+/* Keeps scans of all cells fast. Frozen rows are settled in the order of their hashes, so the sections that remain may
+ * be too dense for a smaller table. */
 static void table_shrink(struct row_cache *c, struct table *t)
 {
     unsigned bits = t->bits;
@@ -666,20 +675,38 @@ bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_no
     return victim != NULL;
 }
 
-static inline void visit(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash, bool has_clean,
-                         void (*cb)(void *data, const struct row *r), void *data)
-{
-    const struct table *t = &c->keys;
-    uint64_t first = home(t, first_hash, false), last = home(t, last_hash, false);
+struct visitor {
+    uint64_t first_hash, last_hash;
+    bool has_clean;
+    void (*cb)(void *data, const struct row *r);
+    void *data;
+};
 
-    /* With linear probing, a row may be anywhere from its home cell to the next empty one, wrapping at the end. */
+/* With linear probing, a row may be anywhere from its home cell to the next empty one, wrapping at the end. */
+static inline void visit_homes(const struct table *t, uint64_t first, uint64_t last, struct visitor v)
+{
     for (uint64_t i = first; i <= first + mask_of(t); i++) {
         const struct cell *cell = &t->cells[i & mask_of(t)];
 
         if (!cell->row && i >= last)
             break;
-        if (cell->row && cell->hash >= first_hash && cell->hash <= last_hash && (has_clean || !row_is_clean(cell->row)))
-            cb(data, cell->row);
+        if (cell->row && cell->hash >= v.first_hash && cell->hash <= v.last_hash &&
+            (v.has_clean || !row_is_clean(cell->row)))
+            v.cb(v.data, cell->row);
+    }
+}
+
+static void visit(const struct table *t, struct visitor v)
+{
+    if (((v.last_hash - v.first_hash) >> SECTION_SHIFT) * SECTION_CELLS > mask_of(t)) {
+        visit_homes(t, 0, mask_of(t), v);
+        return;
+    }
+    for (struct visitor part = v;; part.first_hash = part.last_hash + 1) {
+        part.last_hash = hf_min_u64(part.first_hash | SECTION_MASK, v.last_hash);
+        visit_homes(t, home(t, part.first_hash, false), home(t, part.last_hash, false), part);
+        if (part.last_hash == v.last_hash)
+            return;
     }
 }
 
@@ -687,13 +714,13 @@ void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_
                          void (*cb)(void *data, const struct row *r), void *data)
 {
     if (c->changed_bytes + c->frozen_bytes != 0)
-        visit(c, first_hash, last_hash, false, cb, data);
+        visit(&c->keys, (struct visitor){first_hash, last_hash, false, cb, data});
 }
 
 void cache_visit(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,
                  void (*cb)(void *data, const struct row *r), void *data)
 {
-    visit(c, first_hash, last_hash, true, cb, data);
+    visit(&c->keys, (struct visitor){first_hash, last_hash, true, cb, data});
 }
 
 /* ---- invariants ---------------------------------------------------------------------------------- */

@@ -211,10 +211,8 @@ bool scan_is_live(const struct scan *scan, const struct hf_row *row)
 /* Whether the scan has yet to reach this row. If so, sets the key that it would show. */
 static bool is_ahead(const struct hf_store *s, const struct scan *scan, const struct row *r, struct hf_slice *key)
 {
-    uint64_t order = row_is_in_realm(r) ? order_of_hash(r->hash) : r->hash;
-
     *key = row_key(r);
-    if (hash_database(r->hash) != scan->place || hash_group(order, store_group_bits(s, scan->place)) < scan->next)
+    if (hash_database(r->hash) != scan->place || hash_group(r->hash, store_group_bits(s, scan->place)) < scan->next)
         return false;
     if (!row_is_in_realm(r))
         return scan->prefix[0] == 0;

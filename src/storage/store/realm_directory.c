@@ -201,14 +201,14 @@ struct visit {
     bool is_enough;
 };
 
-static uint64_t first_order(uint32_t tag)
+static uint64_t first_hash(uint32_t tag)
 {
     return (uint64_t)tag << TAG_BITS;
 }
 
-static uint64_t last_order(uint32_t tag)
+static uint64_t last_hash(uint32_t tag)
 {
-    return first_order(tag) | UINT32_MAX;
+    return first_hash(tag) | UINT32_MAX;
 }
 
 static bool is_in_keyspace(const struct hf_store *s, struct hf_slice key)
@@ -218,7 +218,7 @@ static bool is_in_keyspace(const struct hf_store *s, struct hf_slice key)
 
 static void show(struct visit *v, uint64_t hash, struct hf_slice key, struct hf_row row)
 {
-    uint64_t position = hash_group(order_of_hash(hash), v->bits);
+    uint64_t position = hash_group(hash, v->bits);
 
     v->n_found++;
     row.type = type_shown(row.type);
@@ -235,7 +235,7 @@ static void show_cached(void *visit, const struct row *r)
              (struct hf_row){.type = row_type(r), .version = row_version(r), .expires_at_ms = row_expires(r)});
 }
 
-static void show_stored(struct visit *v, uint64_t first_hash, uint64_t last_hash)
+static void show_stored(struct visit *v, uint32_t tag)
 {
     struct hf_store *s = v->s;
     /* The first call begins the transaction, which decides whether the runs exist. */
@@ -245,13 +245,13 @@ static void show_stored(struct visit *v, uint64_t first_hash, uint64_t last_hash
     if (!st)
         return;
     hf_counter_add(s->stats.misses, 1);
-    sqlite3_bind_int64(st, 1, rowid_at(HF_DATABASE_BROKER, hash_group(first_hash, v->bits), 0));
-    sqlite3_bind_int64(st, 2, rowid_at(HF_DATABASE_BROKER, hash_group(last_hash, v->bits), STORE_ORDINAL_MAX));
+    sqlite3_bind_int64(st, 1, rowid_at(HF_DATABASE_BROKER, hash_group(first_hash(tag), v->bits), 0));
+    sqlite3_bind_int64(st, 2, rowid_at(HF_DATABASE_BROKER, hash_group(last_hash(tag), v->bits), STORE_ORDINAL_MAX));
     while (store_step(s, which)) {
         struct hf_slice key = column_slice(st, 4);
         uint64_t hash = hf_store_hash_key(s, key);
 
-        if (is_in_keyspace(s, key) && hash >= first_hash && hash <= last_hash && !cache_find(&s->broker, hash, key))
+        if (is_in_keyspace(s, key) && tag_of_hash(hash) == tag && !cache_find(&s->broker, hash, key))
             show(v, hash, key,
                  (struct hf_row){.type = (enum hf_type)(sqlite3_column_int(st, 1) & (int)TYPE_MASK),
                                  .version = (uint64_t)sqlite3_column_int64(st, 2),
@@ -262,22 +262,20 @@ static void show_stored(struct visit *v, uint64_t first_hash, uint64_t last_hash
 /* Shows the n keys that have this tag (R767). */
 static void visit_tag(struct visit *v, uint32_t tag, uint32_t n)
 {
-    uint64_t first_hash = hash_of_order(first_order(tag)), last_hash = hash_of_order(last_order(tag));
-
     v->n_found = 0;
-    cache_visit(&v->s->broker, first_hash, last_hash, show_cached, v);
+    cache_visit(&v->s->broker, first_hash(tag), last_hash(tag), show_cached, v);
     hf_counter_add(v->s->stats.hits, v->n_found);
     if (v->n_found < n)
-        show_stored(v, first_hash, last_hash);
+        show_stored(v, tag);
     if (v->n_found != n)
         store_damaged(v->s, MISMATCH);
     if (v->is_enough)
-        v->to = hf_min_u64(v->to, hash_group(last_order(tag), v->bits) + 1);
+        v->to = hf_min_u64(v->to, hash_group(last_hash(tag), v->bits) + 1);
 }
 
 static bool reaches(const struct visit *v, uint64_t tag)
 {
-    return v->s->err == 0 && tag <= UINT32_MAX && hash_group(first_order((uint32_t)tag), v->bits) < v->to;
+    return v->s->err == 0 && tag <= UINT32_MAX && hash_group(first_hash((uint32_t)tag), v->bits) < v->to;
 }
 
 static void visit_bucket(struct visit *v, const struct tag_bucket *b, uint32_t from_tag)
@@ -292,7 +290,7 @@ static void visit_bucket(struct visit *v, const struct tag_bucket *b, uint32_t f
 uint64_t directory_visit(struct hf_store *s, uint32_t keyspace, uint64_t from, uint64_t to, directory_cb cb, void *data)
 {
     struct visit v = {s, store_group_bits(s, HF_DATABASE_BROKER), from, to, cb, data, 0, false};
-    uint32_t tag = from <= 1 ? 0 : (uint32_t)(from << (64u - v.bits) >> TAG_BITS); /* position 1 includes 0 */
+    uint32_t tag = from <= 1 ? 0 : tag_of_hash(from << (64u - v.bits)); /* position 1 has the hashes of 0, too */
     struct bucket_row r;
     struct aside before;
     bool has_bucket;

@@ -72,23 +72,7 @@ unsigned realm_head_database(const struct realm_head *h, uint32_t keyspace);
 /* Returns the number of keys in a keyspace, or 0 if it was flushed. */
 uint64_t realm_head_keys(const struct realm_head *h, uint32_t keyspace);
 
-/* The keys of a realm are scanned by their order, which is the hash with its upper 16 bits permuted. A scan thus
- * reads the database in 65,536 sequential parts, which spread evenly over the cache's table (R768). */
-#define ORDER_KEPT_MASK (UINT64_MAX >> 16)
-#define ORDER_TO_HASH   46073u /* its ratio to 2^16 has a continued fraction of only ones and twos */
-#define HASH_TO_ORDER   40521u
-_Static_assert((uint16_t)(ORDER_TO_HASH *HASH_TO_ORDER) == 1, "the permutations must be inverse");
-
-static inline uint64_t order_of_hash(uint64_t hash)
-{
-    return (hash & ~ORDER_KEPT_MASK) * HASH_TO_ORDER | (hash & ORDER_KEPT_MASK);
-}
-static inline uint64_t hash_of_order(uint64_t order)
-{
-    return (order & ~ORDER_KEPT_MASK) * ORDER_TO_HASH | (order & ORDER_KEPT_MASK);
-}
-
-/* The directory of a keyspace has the tag of each key, which is the upper half of its order and so locates its row. The
+/* The directory of a keyspace has the tag of each key, which is the upper half of its hash and so locates its row. The
  * range of all tags is halved until each part has at most BUCKET_TAGS_MAX, and no further (R766). Each part is a
  * bucket: a string of u8 depth, which counts the halvings, and its tags in ascending order. An empty keyspace has no
  * bucket. */
@@ -105,7 +89,7 @@ struct tag_bucket {
 
 static inline uint32_t tag_of_hash(uint64_t hash)
 {
-    return (uint32_t)(order_of_hash(hash) >> TAG_BITS);
+    return (uint32_t)(hash >> TAG_BITS);
 }
 static inline uint32_t bucket_tag(const struct tag_bucket *b, uint32_t i)
 {

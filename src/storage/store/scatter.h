@@ -1,7 +1,7 @@
 /* scatter.h: a scan for callers that load or change the keys that they find. This header extends store.h.
  *
- * The cache's table is in scan order. Rows that enter it in that order form one run of occupied cells, so the time to
- * insert them is quadratic. This scan divides the order into parts, and spreads consecutive parts over the table. */
+ * Each section of the cache's table is in scan order (cache.c). In a very large state, rows that enter it in that order
+ * form a long run of occupied cells. This scan divides the order into small parts, and spreads consecutive ones. */
 #ifndef HF_STORE_SCATTER_H
 #define HF_STORE_SCATTER_H
 

@@ -2,7 +2,7 @@
  *
  * The scan order is (position, key), where the position is the upper 43 bits of the key's hash. It depends only on the
  * key, so a cursor, which is the next position to visit, stays valid indefinitely and on every node. In a realm, the
- * position comes from order_of_hash, and the keyspace's directory lists those that have keys. */
+ * keyspace's directory lists the positions that have keys. */
 #include "store/internal.h"
 #include "store/scatter.h"
 #include "store/tree_check.h"

@@ -212,6 +212,52 @@ START_TEST(test_rows_leave_evenly_and_before_the_table_doubles)
 }
 END_TEST
 
+static bool collect_key(void *keys, struct hf_slice key, const struct hf_row *row)
+{
+    (void)row;
+    hf_buf_put_slice(keys, key);
+    return true;
+}
+
+/* The scans before the commit find the rows in the cache: by sections, and in one pass over the table. */
+START_TEST(test_r768_reading_in_scan_order_leaves_no_long_run_of_cells)
+{
+    struct hf_store *s = open_with("a.db", 64 << 20);
+    struct hf_buf keys = {0};
+    struct hf_reader in;
+    uint64_t cursor = 0;
+    uint32_t n = _i == 0 ? 20000 : 100;
+    char key[16];
+
+    begin(s, 1);
+    for (unsigned i = 0; i < n; i++) {
+        snprintf(key, sizeof key, "%05u", i);
+        put(s, key, "v", 0);
+    }
+    end(s);
+    do
+        cursor = hf_store_scan(s, cursor, 50, collect_key, &keys);
+    while (cursor != 0);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    hf_store_close(s);
+
+    s = open_with("a.db", 64 << 20);
+    in = hf_reader(hf_buf_slice(&keys));
+    for (unsigned i = 1; i <= n; i++) {
+        struct hf_slice next = hf_read_slice(&in);
+
+        snprintf(key, sizeof key, "%.*s", (int)next.len, (const char *)next.ptr);
+        ck_assert(has(s, key));
+        if (i % 1000 == 0)
+            ck_assert_uint_lt(longest_run(&s->cache.keys), 500);
+    }
+    ck_assert(hf_reader_done(&in));
+    ck_assert_uint_eq(s->cache.keys.n, n);
+    hf_buf_free(&keys);
+    hf_store_close(s);
+}
+END_TEST
+
 START_TEST(test_empty_store_has_nothing_at_index_0)
 {
     struct hf_store *s = open_store();
@@ -1214,6 +1260,7 @@ Suite *suite_store(void)
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_set_timeout(tc, 300);
     tcase_add_test(tc, test_rows_leave_evenly_and_before_the_table_doubles);
+    tcase_add_loop_test(tc, test_r768_reading_in_scan_order_leaves_no_long_run_of_cells, 0, 2);
     tcase_add_test(tc, test_empty_store_has_nothing_at_index_0);
     tcase_add_test(tc, test_files_are_not_readable_by_everyone);
     tcase_add_test(tc, test_log_time_never_goes_back);
