@@ -12,12 +12,13 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../cluster"))
 import measures  # noqa: E402
+import tenants  # noqa: E402
 import trend  # noqa: E402
 from archives import Directory  # noqa: E402
 from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, free_ports, run_tests, wait_for  # noqa: E402
 from shards import MACHINES, Sharded  # noqa: E402
 from stores import BUCKET, KEY, SECRET, Cloud  # noqa: E402
-from workloads import FAILURES, READ_AFTER_S, WORKLOADS, Pages, create_topic  # noqa: E402
+from workloads import FAILURES, READ_AFTER_S, TENANT_WORKLOADS, WORKLOADS, Pages, create_topic  # noqa: E402
 
 MINUTES = int(os.environ.get("HF_SOAK_MINUTES", "120"))
 OUTPUT = os.environ.get("HF_SOAK_DIR", "build-soak")
@@ -129,6 +130,9 @@ def start_cluster(stack):
     c.split(nodes=c.nodes[3:])
     c.tier, c.archive, c.shards = tier, archive, (c.nodes[:3], c.nodes[3:])
     c.tags = [add_tag(c, c.key_in(shard)) for shard in range(2)]
+    for tag, members in zip(c.tags, c.shards):
+        tenants.create(c, tag, "MAX-BYTES", "100mb")
+        tenants.login(members[0], tag).close()
     fill_common_log(c)
     fill_trails(c)
     for setting in {**CLUSTER_SETTINGS, "archive": archive.url}.items():
@@ -145,8 +149,8 @@ def take_sample(c, control):
     time.sleep(max(0, began + SAMPLE_EVERY_S - time.monotonic()))
     for (name, node, _), before in zip(nodes, used):
         sample[name]["processor_us"] = int((measures.processor_ns(node) - before) / (time.monotonic() - began) / 1000)
-    for shard, program in enumerate(c.programs):
-        sample[f"sqlite{shard}"] = measures.of_process(program.proc.pid)
+    for i, program in enumerate(c.programs):
+        sample[f"sqlite{i}"] = measures.of_process(program.proc.pid)
     with c.tier.lock:
         sample["tier"] = {"files": len(c.tier.objects), "disk": sum(map(len, c.tier.objects.values()))}
     return {**sample, "archive": measures.of_directory(c.archive.files),
@@ -173,6 +177,7 @@ def test_nothing_grows_and_nothing_is_lost():
     with contextlib.ExitStack() as stack, open(f"{OUTPUT}/samples.jsonl", "w", encoding="ascii") as samples:
         c = start_cluster(stack)
         clients = [kind(c, shard) for kind in WORKLOADS for shard in range(2)]
+        clients += [kind(c, shard, is_in_tenant=True) for kind in TENANT_WORKLOADS for shard in range(2)]
         c.programs = [stack.enter_context(client.program) for client in clients if isinstance(client, Pages)]
         for client in clients:
             client.start()
@@ -194,6 +199,7 @@ def test_nothing_grows_and_nothing_is_lost():
             client.join(READ_AFTER_S + PATIENCE)
             print(f"{client.name}: {client.verified} verified; failures: {dict(client.failures)}")
             assert client.verified == client.acknowledged > MINUTES * 60 / client.PERIOD_S / 2, client.name
+        assert [row["name"] for row in tenants.listing(c)] == sorted(c.tags)
         c.same_digests()
         for counter in ("tier_read_bytes_total", "store_rows_merged_total"):
             assert all(members[0].counter(counter) > 0 for members in c.shards), counter

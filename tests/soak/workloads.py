@@ -9,17 +9,19 @@ import sqlite3
 import threading
 import time
 
+import kafka_clients
+import tenants
 from extension import Connection, Program, uri
 from fetch_sessions import Session
 from harness import Conn, ReplyError
 from hrana_wire import CLOSE, Refused, Stream, execute
-from kafka_clients import COMMIT, JOIN, OFFSET_FETCH, SYNC, TRANSACTIONAL, Producer
+from kafka_clients import COMMIT, JOIN, OFFSET_FETCH, SYNC, TRANSACTIONAL, Login, Producer
 from kafka_wire import Kafka, batch
 
 CONSUMER_HEARTBEAT, DELETE_GROUPS = 68, 42
 OUT_OF_RANGE, NO_GROUP = 1, 69
-READ_AFTER_S, KEPT_S = 40, 240
-FAILURES = (OSError, ReplyError, Refused, http.client.HTTPException, sqlite3.OperationalError)
+READ_AFTER_S, KEPT_S, DAY_S = 40, 240, 86400
+FAILURES = (OSError, ReplyError, Refused, kafka_clients.Refused, http.client.HTTPException, sqlite3.OperationalError)
 
 
 def value(n):
@@ -36,9 +38,24 @@ def create_topic(server, name, tag, settings=()):
     server.call("HF.TOPIC", "CREATE", name, *words)
 
 
+def log_in(node, tenant):
+    """Without a tenant, the connection stays in the root."""
+    conn = node.conn()
+    if tenant:
+        conn.call("AUTH", tenant, tenants.password_of(tenant))
+    return conn
+
+
+def listen(conn, key):
+    for command in (("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("GET", key), ("WATCH", key), ("HF.WATCH", key),
+                    ("SUBSCRIBE", key)):
+        conn.call(*command)
+    conn.send("BLPOP", key + ":list", 0)
+
+
 class Sql(Stream):
-    def __init__(self, node, database):
-        super().__init__(node, prefix=f"/db/{database}")
+    def __init__(self, node, database, tenant=None):
+        super().__init__(node, tenant and f"{tenant}:{tenants.password_of(tenant)}", prefix=f"/db/{database}")
 
     def close(self):
         self.http.close()
@@ -55,13 +72,14 @@ class Sqlite(Connection):
 
 
 class Workload(threading.Thread):
-    """Uses the hash tag and the SQL database c.tags[shard]. write(conn, n) returns a receipt, which
-    check(conn, n, receipt) gets later. remove(conn, n) follows, also if the write has failed."""
+    """Uses the hash tag and the SQL database c.tags[shard], or the tenant of that name. write(conn, n) returns a
+    receipt, which check(conn, n, receipt) gets later. remove(conn, n) follows, also if the write has failed."""
     PERIOD_S = 1
 
-    def __init__(self, c, shard):
-        super().__init__(name=f"{type(self).__name__} {shard}", daemon=True)
+    def __init__(self, c, shard, is_in_tenant=False):
+        super().__init__(name=f"{type(self).__name__} {shard}" + " in a tenant" * is_in_tenant, daemon=True)
         self.c, self.tag, self.nodes, self.members = c, c.tags[shard], c.nodes, c.shards[shard]
+        self.tenant, self.database = (self.tag, "default") if is_in_tenant else (None, self.tag)
         self.random, self.kept, self.unread = random.Random(self.name), {}, collections.deque()
         self.acknowledged, self.verified, self.failures = 0, 0, collections.Counter()
         self.is_ending = False
@@ -71,7 +89,11 @@ class Workload(threading.Thread):
         pass
 
     def connect(self, node):
-        return node.conn()
+        return log_in(node, self.tenant)
+
+    def call(self, *words):
+        with contextlib.closing(log_in(self.members[0], self.tenant)) as conn:
+            return conn.call(*words)
 
     def remove(self, conn, n):
         pass
@@ -150,10 +172,10 @@ class Overwrites(Workload):
 
 class Rows(Workload):
     def prepare(self):
-        self.c.call("SQL.EXEC", "DATABASE", self.tag, "CREATE TABLE t(n INTEGER PRIMARY KEY, v UNIQUE)")
+        self.call("SQL.EXEC", "DATABASE", self.database, "CREATE TABLE t(n INTEGER PRIMARY KEY, v UNIQUE)")
 
     def connect(self, node):
-        return Sql(node, self.tag)
+        return Sql(node, self.database, self.tenant)
 
     def write(self, conn, n):
         conn.call(execute("BEGIN"), execute("INSERT INTO t VALUES (?, ?)", {"type": "integer", "value": str(n)},
@@ -171,11 +193,12 @@ class Pages(Workload):
     COPIES = 8
 
     def prepare(self):
-        self.c.call("SQL.EXEC", "DATABASE", self.tag, "CREATE TABLE pages(n INTEGER PRIMARY KEY, v)")
-        self.program = Program(self.nodes, HOLDFAST_CACHE_MB=4, HOLDFAST_QUIET=1)
+        self.call("SQL.EXEC", "DATABASE", self.database, "CREATE TABLE pages(n INTEGER PRIMARY KEY, v)")
+        self.program = Program(self.nodes, HOLDFAST_CACHE_MB=4, HOLDFAST_QUIET=1, HOLDFAST_USER=self.tenant,
+                               HOLDFAST_PASSWORD=self.tenant and tenants.password_of(self.tenant))
 
     def connect(self, node):
-        return Sqlite(self.program, uri(self.tag, nodes="leader" if node in self.members else "any"))
+        return Sqlite(self.program, uri(self.database, nodes="leader" if node in self.members else "any"))
 
     def write(self, conn, n):
         key = f"{{{self.tag}}}:page:{n}"
@@ -188,8 +211,7 @@ class Pages(Workload):
 
     def check(self, conn, n, key):
         assert conn.execute("SELECT v FROM pages WHERE n = ?", n) == [(value(n) * self.COPIES,)], n
-        with contextlib.closing(self.members[0].conn()) as redis:
-            assert redis.call("GET", key) == b"%d" % n, key
+        assert self.call("GET", key) == b"%d" % n, key
 
 
 class Records(Workload):
@@ -198,9 +220,11 @@ class Records(Workload):
 
     def prepare(self):
         self.nodes, self.topic = self.members, self.name.replace(" ", "-")
-        create_topic(self.c, self.topic, self.tag, {"segment.ms": 15000, **self.SETTINGS})
+        create_topic(self, self.topic, self.tag, {"segment.ms": 15000, **self.SETTINGS})
 
     def connect(self, node):
+        if self.tenant:
+            return Login(node, "PLAIN").enter(self.tenant, tenants.password_of(self.tenant))
         return Kafka(node.kafka_port)
 
     def write(self, conn, n):
@@ -261,7 +285,7 @@ class Groups(Records):
         need(conn.ask(DELETE_GROUPS, 0, [f"{{{self.tag}}}{n}"])[1][0][1], NO_GROUP)
 
 
-class Tenants(Workload):
+class Names(Workload):
     """Users, topics and databases come and go."""
     PERIOD_S = 10
 
@@ -287,6 +311,52 @@ class Tenants(Workload):
                     raise
 
 
+class Tenants(Workload):
+    """Tenants are created, used, flushed and dropped. Each has a lock, a session and a blocked listener at its end."""
+    PERIOD_S = 10
+    KEYS = 150  # several buckets of a directory
+
+    def prepare(self):
+        self.listeners = {}
+
+    def name_of(self, n):
+        return f"tenant-{self.tag}-{n}"
+
+    def enter(self, name):
+        return log_in(self.random.choice([node for node in self.nodes if node.alive()]), name)
+
+    def write(self, conn, n):
+        name = self.name_of(n)
+        tenants.create(conn, name, "MAX-BYTES", "1mb", "REQUEST-RATE", 1000)
+        with contextlib.closing(self.enter(name)) as user:
+            user.call("MSET", *(word for i in range(self.KEYS) for word in (i, n)))
+            user.call("SQL.EXEC", f"CREATE TABLE t AS SELECT {n} AS n")
+            create_topic(user, "events", name, Records.SETTINGS)
+            user.call("HF.PRODUCE", "events", "VALUE", value(n) * 10)
+            user.call("HF.GROUP", "COMMIT", "group", "events", 0, 1)
+            user.call("FLUSHALL")
+            user.call("EVAL", f"redis.call('SET', 'key', {n}, 'EX', {DAY_S})", 0)
+            user.call("HF.LOCK", "lock", "LEASE", user.call("HF.LEASE", "GRANT", DAY_S * 1000))
+            user.call("HF.ONCE", user.call("HF.SESSION", "OPEN", DAY_S * 1000), 1, "INCR", "once")
+        listener = self.listeners[n] = self.enter(name)
+        listen(listener, "key")
+        return name
+
+    def check(self, conn, n, name):
+        assert conn.call("HF.TENANT", "INFO", name), name
+        with contextlib.closing(self.enter(name)) as user:
+            assert sorted(user.call("KEYS", "*")) == [b"key", b"lock", b"once"], name
+            assert user.call("MGET", "key", "once") == [b"%d" % n, b"1"], name
+            assert user.call("SQL.QUERY", "SELECT n FROM t")[3] == [[n]], name
+            assert user.call("HF.FETCH", "events", 0, 0)[0][2][0][3] == value(n) * 10, name
+            assert user.call("HF.GROUP", "OFFSET", "group", "events", 0) == 1, name
+
+    def remove(self, conn, n):
+        conn.call("HF.TENANT", "DROP", self.name_of(n))
+        if n in self.listeners:
+            self.listeners.pop(n).close()
+
+
 class Deserters(Workload):
     """Clients disconnect without releasing what they hold."""
     PERIOD_S = 2
@@ -295,10 +365,7 @@ class Deserters(Workload):
         key, node = f"{{{self.tag}}}:left:{n}", self.random.choice(self.members[:2])
         leader = next((m for m in self.members[:2] if m.info()["raft_state"] == "leader"), node)
         with contextlib.closing(Conn(leader.cluster_port)) as redis:
-            for command in (("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("GET", key), ("WATCH", key),
-                            ("HF.WATCH", key), ("SUBSCRIBE", key)):
-                redis.call(*command)
-            redis.send("BLPOP", key + ":list", 0)
+            listen(redis, key)
             with contextlib.closing(Kafka(node.kafka_port)) as kafka, contextlib.closing(Sql(node, self.tag)) as sql:
                 session = Session(kafka, {(self.tag, 0): 0})
                 session.fetch()
@@ -312,4 +379,5 @@ class Deserters(Workload):
         assert conn.call("GET", key) == b"%d" % n, key
 
 
-WORKLOADS = (Keys, Overwrites, Rows, Pages, Records, Transactions, Groups, Tenants, Deserters)
+WORKLOADS = (Keys, Overwrites, Rows, Pages, Records, Transactions, Groups, Names, Tenants, Deserters)
+TENANT_WORKLOADS = (Keys, Rows, Pages, Records)
