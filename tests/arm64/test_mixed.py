@@ -1,20 +1,31 @@
 #!/usr/bin/env python3
-"""Clusters of $HOLDFASTD and of a build of the same source for another processor, which the command
-$HOLDFASTD_OTHER runs. Neither may have AddressSanitizer, which moves the memory of scripts."""
+"""Clusters of $HOLDFASTD and of a build of the same source for arm64. Neither may have AddressSanitizer, which moves
+the memory of scripts."""
 import os
 import random
+import shlex
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
-from harness import Cluster, run_tests, wait_for  # noqa: E402
+from emulator import BUILD, QEMU  # noqa: E402
+from extension import Program, uri  # noqa: E402
+from harness import Cluster, ReplyError, run_tests, wait_for  # noqa: E402
 from lua_scripts import store_golden_results  # noqa: E402
+from shards import SLOTS, Sharded  # noqa: E402
+from tenant_sample import Sample  # noqa: E402
+from tenants import info, name_with_slot  # noqa: E402
+
+STORE_SCAN = """local found = redis.call('SCAN', ARGV[1], 'COUNT', 50)
+    redis.call('RPUSH', 'order', found[1], redis.call('RANDOMKEY'), unpack(found[2]))
+    return found[1]"""
 
 
-def use_other_build(node):
-    node.binary = os.path.join(node.cluster.dir, "other")
-    with open(node.binary, "w", encoding="utf-8") as f:
-        f.write(f'#!/bin/sh\nexec {os.environ["HOLDFASTD_OTHER"]} "$@"\n')
-    os.chmod(node.binary, 0o755)
+def other_build(c):
+    path = os.path.join(c.dir, "other")
+    with open(path, "w", encoding="utf-8") as f:
+        f.write(f'#!/bin/sh\nexec {shlex.join([*QEMU, str(BUILD / "holdfastd")])} "$@"\n')
+    os.chmod(path, 0o755)
+    return path
 
 
 def calculations(rng, tag):
@@ -40,31 +51,83 @@ def calculations(rng, tag):
 def work(node, tag):
     store_golden_results(node, tag)
     conn = node.conn()
-    for command in calculations(random.Random(tag), tag):
-        conn.call(*command)
+    commands = list(calculations(random.Random(tag), tag))
+    conn.raw(b"".join(conn.encode(*command) for command in commands))
+    for command in commands:
+        assert not isinstance(reply := conn.read(), ReplyError), (command, reply)
     conn.close()
+
+
+def scan_and_expire(node, tenant):
+    """The keys divide the buckets of the tenant's directory, and their expiry merges them."""
+    keys = [f"é{i}".encode() for i in range(600)]
+    with tenant.connect(node) as conn:
+        conn.call("SELECT", 1)
+        conn.call("MSET", *(word for key in keys for word in (key, 1)))
+        cursor = conn.call("EVAL", STORE_SCAN, 0, 0)
+        while cursor != b"0":
+            cursor = conn.call("EVAL", STORE_SCAN, 0, cursor)
+        assert set(conn.call("LRANGE", "order", 0, -1)) >= set(keys)
+        conn.call("EVAL", "for i, key in ipairs(KEYS) do redis.call('PEXPIRE', key, i) end", 500, *keys[100:])
+        wait_for("the keys to expire", lambda: conn.call("DBSIZE") == 101)
+        node.cluster.same_digest()
+        conn.call("FLUSHDB")
+
+
+def commit_pages(c, table, **parameters):
+    """The extension commits through each node, and each node then serves its pages."""
+    for node in c.nodes:
+        with Program(node) as p:
+            db = p.connect(uri(nodes="given", **parameters))
+            db.script(f"""BEGIN; CREATE TABLE IF NOT EXISTS {table}(n, v UNIQUE);
+                WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 200)
+                    INSERT INTO {table} SELECT n, randomblob(100 + n) FROM c;
+                DELETE FROM {table} WHERE n % 2;
+                INSERT INTO hf_commands VALUES (json_array('INCRBYFLOAT', '{table}', 0.1)); COMMIT""")
+    for node in c.nodes:
+        with Program(node) as p:
+            db = p.connect(uri(nodes="given", **parameters))
+            assert db.value(f"SELECT count(*) FROM {table}") == 300 and db.value("PRAGMA integrity_check") == "ok"
 
 
 def test_both_builds_compute_the_same_state():
     c = Cluster(3, extra=["--auto-repair", "no"])  # a repair would hide a difference
-    use_other_build(c.node(3))
+    c.node(3).binary = other_build(c)
     with c:
+        c.prevent_elections()
         for node in (c.node(1), c.node(3)):  # the leader plans the commands
             if c.leader() is not node:
                 c.leader().call("HF.TRANSFER", node.number)
                 wait_for("the handover", lambda: c.leader() is node)
             work(node, f"led by {node.number}")
+            tenant = Sample(node, f"tenant{node.number}")
+            scan_and_expire(node, tenant)
+            for reader in c.nodes:
+                tenant.check(reader)
+            commit_pages(c, f"pages{node.number}")
+            commit_pages(c, "pages", tenant=tenant.name)
             c.same_digest()
+            node.call("HF.TENANT", "DROP", tenant.name)
+        c.same_digest()
 
 
 def test_a_node_of_the_other_build_joins():
     with Cluster(1, room=1) as c:
         c.node(1).call("SET", "k", "v")
         other = c.add("other", start=False)
-        use_other_build(other)
+        other.binary = other_build(c)
         other.start().wait_ready()
         assert other.call("GET", "k") == b"v"
         c.same_digest()
+
+
+def test_a_split_moves_a_tenant_to_the_other_build():
+    with Sharded(1, voters=1, room=1) as c:
+        tenant = Sample(c.node(1), name_with_slot(range(SLOTS // 2, SLOTS)))
+        c.binary = other_build(c)
+        assert c.split() == info(c, tenant.name)["shard"]
+        for node in c.nodes:
+            tenant.check_writable(node)
 
 
 if __name__ == "__main__":
