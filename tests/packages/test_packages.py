@@ -7,6 +7,7 @@ import contextlib
 import glob
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -27,6 +28,13 @@ peer-listen 10.0.0.{n}:17379
 http-listen 10.0.0.{n}:8379
 peers 1=10.0.0.1:17379,2=10.0.0.2:17379,3=10.0.0.3:17379
 peer-secret {secret}
+"""
+# Python loads SQLite with dlopen, whereas the shell is linked with it. The extension has a hook for each case.
+ORDER = """
+import sqlite3
+with sqlite3.connect("app.db") as db:
+    db.execute("INSERT INTO orders VALUES ('lamp')")
+    db.execute("INSERT INTO hf_commands(words) VALUES (json_array('INCR', 'sold'))")
 """
 
 
@@ -51,7 +59,7 @@ def commit_source(to):
 
 
 def prepare_builder(root):
-    """What the page expects, the tools of this test, and what installing.md installs, so that it is there next time."""
+    """What the page expects, the tools of this test, and what install.md installs, so that it is there next time."""
     inside(root, "apt-get update -q; apt-get install -q -y --no-install-recommends git ca-certificates ccache lintian "
                  f"{MACHINE}")
     shutil.copy(os.path.join(TOP, "deploy/packages.sh"), root)
@@ -80,6 +88,8 @@ class Release:
             self.has_failed = False
         self.files = {v: sorted(p for p in glob.glob(f"{out}/*.deb") if f"_{v}_" in p and "dbgsym" not in p)
                       for v in (self.version, self.version + "+1")}
+        with open(os.path.join(out, "lintian.txt"), encoding="utf-8") as f:
+            self.complaints = f.read()
         return self.files
 
     def build_into(self, out):
@@ -95,13 +105,15 @@ class Release:
             try:
                 commands = page("The Debian package")[0].replace("REPOSITORY", "/repository")
                 inside(root, f"cd /source; {quick} {commands}")
-                self.complaints = inside(root, "cd /source; lintian --allow-root --fail-on none *.changes")
+                complaints = inside(root, "cd /source; lintian --allow-root --fail-on none *.changes")
                 inside(root, f"cd /source/holdfast; {quick} sed -i '1s/{self.version}/&+1/' debian/changelog; "
                              "dpkg-buildpackage -b -us -uc")
             finally:
                 run("umount", os.path.join(root, "ccache"))
             for path in glob.glob(os.path.join(root, "source/*.deb")):
                 shutil.copy(path, out)
+        with open(os.path.join(out, "lintian.txt"), "w", encoding="utf-8") as f:
+            f.write(complaints)
 
     @contextlib.contextmanager
     def machines(self, n):
@@ -115,7 +127,7 @@ class Release:
                 os.makedirs(os.path.join(ready, "srv", version))
                 for path in paths:
                     shutil.copy(path, os.path.join(ready, "srv", version))
-            inside(ready, f"apt-get install -q -y --download-only /srv/{self.version}/*.deb sqlite3")
+            inside(ready, f"apt-get install -q -y --download-only /srv/{self.version}/*.deb sqlite3 python3")
             roots = []
             for _ in range(n):
                 root = stack.enter_context(layer(plain))
@@ -202,6 +214,10 @@ def test_installed_from_source(release):
             m.run(f"set -e; cd /srv/holdfast; {block}", BUILD_SECONDS)
         m.wait_for_write("greeting")
         assert m.run("stat -c %U /proc/$(systemctl show -P MainPID holdfast)").strip() == "holdfast"
+        m.run("set -e; cd /srv; holdfast sql 'CREATE TABLE orders(item)'; holdfast database link default app.db; "
+              f"holdfast exec python3 -c {shlex.quote(ORDER)}")
+        assert m.run("holdfast cli GET sold").strip() == "1"
+        m.run("python3 -c 'import ctypes; ctypes.CDLL(\"libholdfast-sqlite.so\")'")  # without its directory
 
 
 def test_fault_harness(release):
@@ -232,6 +248,53 @@ def test_machine_of_an_application(release):
         app.wait_for_write("beside")
         for m, package in (node, "holdfast-client"), (app, "holdfast"):
             m.run(f"apt-get remove -y {package} && holdfast --version && test ! -e /usr/bin/holdfast.distrib")
+
+
+def test_tenant_in_a_shard(release):
+    """`holdfast setup` makes three machines with two nodes each. An unprivileged program on a fourth uses a tenant
+    through the extension and TLS: before a split moves the tenant, afterwards, and after an upgrade and a reboot."""
+    with release.machines(4) as (*nodes, app):
+        app.run(f"set -e; cd /srv/{release.version}; apt-get install -y sqlite3 python3; "
+                + page("An application's machine")[0])
+        app.run("cd /srv; holdfast setup 10.0.0.1 10.0.0.2 10.0.0.3 --processes 2 --tls --password admin")
+        app.run("install -d -o nobody /srv/app && install -m 644 /srv/holdfast-setup/node1/ca.crt /srv/app")
+        for m in nodes:
+            release.install(m)
+            run("cp", "-a", f"{app.root}/srv/holdfast-setup/node{m.number}", f"{m.root}/srv")
+            m.run(f"cd /srv; sh node{m.number}/install")
+        admin = nodes[0]
+        admin.wait_for_write("formed")
+        admin.run("until holdfast tenant create acme --password secret; do sleep 0.1; done", 30)
+
+        def as_tenant(command):
+            return app.run("cd /srv/app; export HOLDFAST_SERVER=10.0.0.1:7379,10.0.0.2:7379,10.0.0.3:7379 "
+                           "HOLDFAST_TLS=yes HOLDFAST_CACERT=ca.crt HOLDFAST_USER=acme HOLDFAST_PASSWORD=secret; "
+                           f"runuser -u nobody -- holdfast {command}").strip()
+
+        def order(total):
+            as_tenant(f"exec python3 -c {shlex.quote(ORDER)}")
+            counts = [as_tenant(command) for command in ("exec sqlite3 app.db 'SELECT count(*) FROM orders'",
+                                                         "sql 'SELECT count(*) FROM orders'", "cli GET sold")]
+            assert counts == [str(total)] * 3, counts
+
+        as_tenant("database link default app.db")
+        as_tenant("exec sqlite3 app.db 'CREATE TABLE orders(item)'")
+        order(1)
+        admin.run("until holdfast rebalance --shards 2 --dry-run; do sleep 0.1; done", 60)  # the idle nodes have joined
+        admin.run("holdfast rebalance --shards 2")
+        tenants = admin.run("holdfast tenant list")
+        assert re.search(r"^acme +1 ", tenants, re.M), tenants
+        order(2)
+        for total, m in enumerate(nodes, 3):
+            m.run(f"set -e; cd /srv/{release.version}+1; " + page("The Debian package")[-1])
+            order(total)
+        app.run(f"set -e; cd /srv/{release.version}+1; " + page("An application's machine")[0])
+        for m in nodes:
+            m.reboot()
+        admin.run("until holdfast status; do sleep 0.1; done", 60)
+        order(6)
+        root = admin.run("holdfast cli EXISTS sold; holdfast sql 'SELECT count(*) FROM sqlite_schema'")
+        assert root.split() == ["0", "0"], root
 
 
 class Cluster:
