@@ -225,8 +225,9 @@ def test_a_busy_database_does_not_delay_the_others():
 
         # With all threads in use, a write waits until one is free. These statements wait for memory, without computing.
         node.call("CONFIG", "SET", "sql-total-memory", "64mb")
-        for name, other in list(zip(names, endless))[1:]:
-            other.send(*write(name, ENDLESS.replace("SELECT 1", "SELECT zeroblob(9000000) || ''")))
+        for n in range(1, THREADS_MAX):  # under TSan, threads that start together starve the loop, and /metrics fails
+            endless[n].send(*write(names[n], ENDLESS.replace("SELECT 1", "SELECT zeroblob(9000000) || ''")))
+            wait_for("a statement", lambda n=n: node.counter("sql_write_queue") == n + 1)
         wait_for("the statements", lambda: node.counter("sql_write_queue") == THREADS_MAX == writer_threads())
         waiting.send(*write("free", "INSERT INTO t VALUES (2)"))
         wait_for("the write", lambda: node.counter("sql_write_queue") == THREADS_MAX + 1)
