@@ -247,7 +247,8 @@ static void exchange_sizes(struct node *n)
     hf_space_set_limits(hf_replica_space(n->node), 0, 0, (struct hf_quota_limits){0});
 }
 
-/* Each side's keys fit into half of maxmemory, and those of both do not. */
+/* Each side's keys fit into half of maxmemory, and those of both do not. In the second run, a slow disk delays the
+ * cleanup of the child until the shards have exchanged their sizes. */
 START_TEST(test_r214_no_key_is_evicted_for_the_data_of_the_other_side)
 {
     struct sim *s = story_new(5);
@@ -261,7 +262,10 @@ START_TEST(test_r214_no_key_is_evicted_for_the_data_of_the_other_side)
     exchange_sizes(&s->nodes[0]);
     story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
     exchange_sizes(&s->nodes[1]);
+    story_continue(s, STORY_RESUMED);
+    story_slow(&s->nodes[1], _i == 0 ? 0 : 300);
     story_continue(s, STORY_COMPLETE);
+    story_slow(&s->nodes[1], 0);
     for (unsigned i = 0; i < 2 * N_KEYS; i++)
         ck_assert_str_eq(story_askf(s, 0, "EXISTS {%c}k%03u", "ab"[i % 2], i / 2), "1");
     add_keys(s, "{a}m");
@@ -286,6 +290,6 @@ TCase *child_cases(void)
     tcase_add_test(tc, test_r213_a_slow_learner_is_not_promoted_after_the_decision);
     tcase_add_test(tc, test_a_learner_repeats_a_slow_commit_twice_before_a_split);
     tcase_add_test(tc, test_r204_a_child_of_shard_0_neither_ends_leases_nor_logs_changes);
-    tcase_add_test(tc, test_r214_no_key_is_evicted_for_the_data_of_the_other_side);
+    tcase_add_loop_test(tc, test_r214_no_key_is_evicted_for_the_data_of_the_other_side, 0, 2);
     return tc;
 }
