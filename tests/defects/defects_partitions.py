@@ -73,4 +73,4 @@ defect("fetch-waits-after-a-split", "R308", "a fetch continues to wait for a par
 defect("duties-rest-after-a-split", "R308", "the leader's duties do not resume when a split has been decided",
        ("src/machine/command/stored_map.c", "    hf_feed_broker(cx->feed, HF_FEED_NAME_MAP);",
         "    if (!$duties-rest-after-a-split)\n        hf_feed_broker(cx->feed, HF_FEED_NAME_MAP);"),
-       case=RETENTION)
+       case="schedules test_r308_retention_resumes_after_a_second_split_is_canceled")

@@ -217,6 +217,27 @@ START_TEST(test_r304_retention_waits_for_the_decision_of_a_split)
 }
 END_TEST
 
+/* The cancellation of a first split also removes the shard's id, which starts the duties by itself (R636). */
+START_TEST(test_r308_retention_resumes_after_a_second_split_is_canceled)
+{
+    struct sim *s = begin(3082, false, "SET retention.ms 10000");
+
+    story_split(s, 0, "100-101", 1, 1, STORY_COMPLETE);
+    story_assign(s, 0, 2, 1);
+    fill(s, "a", 0);
+    story_split(s, 0, STORY_UPPER, 2, 1, STORY_FORKED);
+    story_cut_shards(s, 0, 2);
+    story_run(s, 20000);
+    ck_assert_uint_eq(count_files(&s->nodes[0]), 3);
+    story_continue(s, STORY_RESUMED);
+    story_heal_links(s);
+    story_continue(s, STORY_COMPLETE);
+    ck_assert_uint_eq(story_map(s, 0)->n_shards, 2);
+    story_until(s, 500, count_files(&s->nodes[0]) == 0);
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_r308_a_waiting_fetch_ends_when_its_partition_leaves)
 {
     struct sim *s = begin(3081, false, "");
@@ -383,6 +404,7 @@ TCase *placed_topic_cases(void)
     tcase_add_test(tc, test_r302_a_tag_is_fixed_from_the_first_split_on);
     tcase_add_loop_test(tc, test_r301_r303_records_and_new_topics_survive_a_split_and_its_cancellation, 0, 2);
     tcase_add_loop_test(tc, test_r304_retention_waits_for_the_decision_of_a_split, 0, 2);
+    tcase_add_test(tc, test_r308_retention_resumes_after_a_second_split_is_canceled);
     tcase_add_test(tc, test_r308_a_waiting_fetch_ends_when_its_partition_leaves);
     tcase_add_test(tc, test_the_cleanup_takes_many_partitions_and_segments_in_steps);
     tcase_add_loop_test(tc, test_r305_r306_a_child_and_a_grandchild_keep_the_objects_of_their_ancestors, 0, 2);
