@@ -25,7 +25,7 @@ OUTPUT = os.environ.get("HF_SOAK_DIR", "build-soak")
 FAULT_EVERY_S, SAMPLE_EVERY_S, PAUSE_S, OUTAGE_S = 150, 10, 8, 30
 # Everything that has a limit or a period reaches it within the warm-up.
 SETTINGS = """--state-memory 2mb --store-page-cache-bytes 256kb --watch-history 128kb --sql-readers 2 --io-threads 2
-    --journal-segment-bytes 128kb --journal-tail-bytes 64kb --journal-retain-bytes 128kb --journal-max-bytes 2mb
+    --journal-segment-bytes 128kb --journal-tail-bytes 64kb --journal-retain-bytes 128kb --journal-max-bytes 4mb
     --snapshot-journal-bytes 128kb --commit-interval 3000 --election-timeout 2000 --heartbeat 400""".split()
 CLUSTER_SETTINGS = {"tier-grace": 30, "archive-base-interval": 150, "archive-retention": 60, "scrub-period": 300,
                     "topic-block-bytes": "8kb", "topic-group-session-timeout-ms": 10000}
