@@ -6,6 +6,7 @@ import random
 import shlex
 import sys
 
+os.environ.setdefault("HF_TEST_PATIENCE", "150")  # an emulated script can occupy its node for many seconds
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
 from emulator import BUILD, QEMU  # noqa: E402
 from extension import Program, uri  # noqa: E402
@@ -121,10 +122,12 @@ def test_a_node_of_the_other_build_joins():
         c.same_digest()
 
 
-def test_a_split_moves_a_tenant_to_the_other_build():
-    with Sharded(1, voters=1, room=1) as c:
+def test_a_split_moves_a_tenant_from_the_other_build():
+    """The child's node restarts with exec, which qemu-user does not emulate."""
+    c = Sharded(1, voters=1, room=1)
+    c.node(1).binary = other_build(c)
+    with c:
         tenant = Sample(c.node(1), name_with_slot(range(SLOTS // 2, SLOTS)))
-        c.binary = other_build(c)
         assert c.split() == info(c, tenant.name)["shard"]
         for node in c.nodes:
             tenant.check_writable(node)
