@@ -682,15 +682,16 @@ struct visitor {
     void *data;
 };
 
-/* With linear probing, a row may be anywhere from its home cell to the next empty one, wrapping at the end. */
+/* With linear probing, a row may be anywhere from its home cell to the next empty one, wrapping at the end. The
+ * predictable conditions come first. */
 static inline void visit_homes(const struct table *t, uint64_t first, uint64_t last, struct visitor v)
 {
     for (uint64_t i = first; i <= first + mask_of(t); i++) {
         const struct cell *cell = &t->cells[i & mask_of(t)];
 
-        if (!cell->row && i >= last)
+        if (i >= last && !cell->row)
             break;
-        if (cell->row && cell->hash >= v.first_hash && cell->hash <= v.last_hash &&
+        if (cell->hash - v.first_hash <= v.last_hash - v.first_hash && cell->row &&
             (v.has_clean || !row_is_clean(cell->row)))
             v.cb(v.data, cell->row);
     }
@@ -698,6 +699,8 @@ static inline void visit_homes(const struct table *t, uint64_t first, uint64_t l
 
 static void visit(const struct table *t, struct visitor v)
 {
+    if (v.first_hash > v.last_hash)
+        return;
     if (((v.last_hash - v.first_hash) >> SECTION_SHIFT) * SECTION_CELLS > mask_of(t)) {
         visit_homes(t, 0, mask_of(t), v);
         return;
