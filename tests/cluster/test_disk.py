@@ -15,7 +15,8 @@ import threading
 import time
 
 from clusters import MIB, SHIM, ShimCluster
-from harness import HOLDFASTD, PATIENCE, Cluster, Conn, Load, ReplyError, at, only_in_full, run_tests, tool, wait_for
+from harness import (HOLDFASTD, PATIENCE, Cluster, Conn, Load, ReplyError, Skip, at, only_in_full, run_tests, tool,
+                     wait_for)
 from small_disks import fill, small_disk
 
 STATE_MIB = int(os.environ.get("HF_TEST_STATE_MIB", "64"))
@@ -431,17 +432,53 @@ def test_a_disk_that_is_really_full():
         shutil.rmtree(c.dir, ignore_errors=True)
 
 
+@contextlib.contextmanager
+def node_on_small_disk(mib, *settings):
+    c = Cluster(1, extra=["--min-free-disk", "40mb", "--journal-segment-bytes", "1mb", "--journal-retain-bytes", "1mb",
+                          "--snapshot-journal-bytes", "4mb", *settings])
+    node = c.nodes[0]
+    if why := small_disk(node.dir, mib):
+        shutil.rmtree(c.dir)
+        raise Skip(why)
+    try:
+        with c:
+            yield node
+    finally:
+        subprocess.run(["umount", "-l", node.dir], check=False)
+        shutil.rmtree(c.dir, ignore_errors=True)
+
+
+def commit_all(node):
+    node.call("CONFIG", "SET", "commit-interval", 100)
+    wait_for("the commit", lambda: node.counter("store_dirty_bytes") == 0 or "cannot be written" in node.log_text())
+    assert "cannot be written" not in node.log_text()
+
+
+def test_accepted_values_fit_into_the_database():
+    """R785. The journal alone could take three times as many as the WAL then has room for."""
+    with node_on_small_disk(200, "--commit-interval", "5000", "--journal-max-bytes", "1gb") as node:
+        value = os.urandom(MIB)
+        assert next(filter(None, (refusal(node, "SET", i, value) for i in range(200)))).startswith("NOSPACE")
+        commit_all(node)
+
+
+def test_scattered_deletions_fit_into_the_wal():
+    """R785. Each deletion takes a few bytes in the journal, and a page in the WAL."""
+    with node_on_small_disk(400, "--journal-max-bytes", "64mb") as node:
+        for first in range(0, 80000, 1000):
+            node.call("MSET", *(word for i in range(first, first + 1000) for word in (i, "v" * 700)))
+        assert tool("compact", *at(node))[0] == 0  # it also empties the WAL
+        node.call("CONFIG", "SET", "commit-interval", 5000)
+        fill(node.dir, leave=20 * MIB)
+        wait_for("a refusal", lambda: refusal(node, "SET", "k", "v").startswith("NOSPACE"))
+        for first in range(0, 40000, 500):
+            assert node.call("DEL", *range(first, first + 500)) == 500
+        commit_all(node)
+
+
 def test_deleting_makes_room_on_a_full_disk():
     """Filled by the state itself: all that clients can do then is delete, and that brings service back."""
     only_in_full()
-    c = Cluster(1, extra=["--min-free-disk", "40mb", "--journal-segment-bytes", "1mb", "--journal-max-bytes", "16mb",
-                          "--journal-retain-bytes", "1mb", "--snapshot-journal-bytes", "4mb"])
-    node = c.nodes[0]
-    why = small_disk(node.dir, 200)
-    if why:
-        print(f"     skipped: {why}", flush=True)
-        shutil.rmtree(c.dir)
-        return
     value = os.urandom(400000)
 
     def is_refused(key):
@@ -452,6 +489,7 @@ def test_deleting_makes_room_on_a_full_disk():
     def is_full(key):
         """Changes on their way into the database take space twice, so a refusal counts once none is left."""
         while is_refused(key):
+            assert "cannot be written" not in node.log_text()
             if node.counter("store_dirty_bytes") == 0:
                 until = time.monotonic() + 2  # the disk is looked at ten times a second
                 while is_refused(key):
@@ -468,49 +506,33 @@ def test_deleting_makes_room_on_a_full_disk():
                 return i
         raise AssertionError("never full")
 
-    try:
-        with c:
-            n = fill_up()
-            for i in range(n):
-                assert node.call("DEL", f"k{i}") == 1
-            wait_for("service again", lambda: refusal(node, "SET", "again", "1") == "")
-            wait_for("the space of the values", lambda: node.counter("store_reusable_bytes") > n * len(value) * 0.9)
-            again = fill_up()
-            assert again > n // 2, f"{n} values the first time, then {again}"
-            assert node.alive() and node.call("GET", "again") == b"1"
-            assert node.counter("store_reusable_bytes") < n * 100000  # taken again
-    finally:
-        subprocess.run(["umount", "-l", node.dir], check=False)
-        shutil.rmtree(c.dir, ignore_errors=True)
+    with node_on_small_disk(200, "--journal-max-bytes", "16mb") as node:
+        n = fill_up()
+        for i in range(n):
+            assert node.call("DEL", f"k{i}") == 1
+        wait_for("service again", lambda: refusal(node, "SET", "again", "1") == "")
+        wait_for("the space of the values", lambda: node.counter("store_reusable_bytes") > n * len(value) * 0.9)
+        again = fill_up()
+        assert again > n // 2, f"{n} values the first time, then {again}"
+        assert node.alive() and node.call("GET", "again") == b"1"
+        assert node.counter("store_reusable_bytes") < n * 100000  # taken again
 
 
 def test_vacuum_needs_less_room_than_it_releases():
-    c = Cluster(1, extra=["--min-free-disk", "40mb", "--journal-segment-bytes", "1mb", "--journal-max-bytes", "16mb",
-                          "--journal-retain-bytes", "1mb", "--snapshot-journal-bytes", "4mb"])
-    node = c.nodes[0]
-    why = small_disk(node.dir, 300)
-    if why:
-        print(f"     skipped: {why}", flush=True)
-        shutil.rmtree(c.dir)
-        return
-    try:
-        with c:
-            node.call("SQL.EXEC", "CREATE TABLE gone(v)")
-            for _ in range(20):
-                node.call("SQL.EXEC", "INSERT INTO gone VALUES (zeroblob(3000000))")
-            node.call("SQL.EXEC", "CREATE TABLE kept AS SELECT 1")
-            assert tool("compact", *at(node))[0] == 0  # it also empties the WAL
-            node.call("CONFIG", "SET", "commit-interval", 60000)
-            fill(node.dir, leave=30 * MIB)
-            wait_for("a refusal", lambda: refusal(node, "SET", "k", "v").startswith("NOSPACE"))
-            node.call("SQL.EXEC", "DROP TABLE gone")
-            node.call("SQL.EXEC", "VACUUM")
-            assert tool("compact", *at(node))[0] == 0
-            assert os.path.getsize(node.state_file()) < MIB and "cannot be written" not in node.log_text()
-            wait_for("service again", lambda: refusal(node, "SQL.EXEC", "INSERT INTO kept VALUES (2)") == "")
-    finally:
-        subprocess.run(["umount", "-l", node.dir], check=False)
-        shutil.rmtree(c.dir, ignore_errors=True)
+    with node_on_small_disk(300, "--journal-max-bytes", "16mb") as node:
+        node.call("SQL.EXEC", "CREATE TABLE gone(v)")
+        for _ in range(20):
+            node.call("SQL.EXEC", "INSERT INTO gone VALUES (zeroblob(3000000))")
+        node.call("SQL.EXEC", "CREATE TABLE kept AS SELECT 1")
+        assert tool("compact", *at(node))[0] == 0  # it also empties the WAL
+        node.call("CONFIG", "SET", "commit-interval", 60000)
+        fill(node.dir, leave=30 * MIB)
+        wait_for("a refusal", lambda: refusal(node, "SET", "k", "v").startswith("NOSPACE"))
+        node.call("SQL.EXEC", "DROP TABLE gone")
+        node.call("SQL.EXEC", "VACUUM")
+        assert tool("compact", *at(node))[0] == 0
+        assert os.path.getsize(node.state_file()) < MIB and "cannot be written" not in node.log_text()
+        wait_for("service again", lambda: refusal(node, "SQL.EXEC", "INSERT INTO kept VALUES (2)") == "")
 
 
 def write_much(c, stopping):

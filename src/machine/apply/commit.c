@@ -9,7 +9,7 @@
  *   - changes fill their share of the memory, or
  *   - enough changes for a sorted run have accumulated, or
  *   - the entries since the last one would take long to replay after a crash, or
- *   - changed SQL pages fill their share of the free disk space, or
+ *   - writing the changes would take their share of the free disk space, or
  *   - the node is idle and has a large WAL file, which only a small generation truncates, or
  *   - a caller requests it, as a backup does.
  *
@@ -24,19 +24,20 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "store/rewrite.h"
 
 #include <inttypes.h>
 
-#define INTERVAL_MS    1000u
-#define PAUSE_FACTOR   29u
-#define PAUSE_MAX_MS   60000u
-#define LOG_BYTES_MAX  (192ull << 20)
-#define STEP_ROWS      8192u
-#define CUT_INTERVALS  10u /* a shorter pause of the load keeps the WAL file */
-#define RETRY_MS       1000u
-#define DISK_SHARE     4u         /* of the free space, for the SQL pages of one generation ... */
-#define PAGE_BYTES_MIN (4u << 20) /* ... unless that is very little */
+#define INTERVAL_MS   1000u
+#define PAUSE_FACTOR  29u
+#define PAUSE_MAX_MS  60000u
+#define LOG_BYTES_MAX (192ull << 20)
+#define STEP_ROWS     8192u
+#define CUT_INTERVALS 10u /* a shorter pause of the load keeps the WAL file */
+#define RETRY_MS      1000u
+#define DISK_COPIES   3u /* of a changed byte: in the WAL, in the database, and a margin for the previous generation */
+#define DISK_ROOM_MIN (12u << 20)
 /* At the end: as long as that, if there is so little left that it should be enough. */
 #define END_COMMIT_MS    1000u
 #define END_COMMIT_BYTES (256ull << 20)
@@ -159,13 +160,24 @@ static bool is_full_to(const struct commits *c, uint64_t eighths)
     return c->held_bytes >= c->memory_max / 8 * eighths;
 }
 
-/* A generation must fit into the WAL as a whole. VACUUM changes many pages with short entries, and is meant for a disk
- * that is nearly full. */
-static bool has_many_pages(const struct hf_state *st)
+/* R785. The disk space that a generation may need: it must fit into the WAL as a whole, and the journal is not
+ * truncated before. A generation that does not fit also blocks the deletions that would make room. */
+static uint64_t disk_demand(const struct commits *c)
 {
-    uint64_t free_bytes = (uint64_t)hf_gauge_get(st->stats.disk_free_bytes), bytes = st->commits.changed_page_bytes;
+    return c->has_changes ? DISK_COPIES * c->changed_bytes + c->touched_bytes : 0;
+}
 
-    return free_bytes != 0 && bytes >= PAGE_BYTES_MIN && bytes >= free_bytes / DISK_SHARE;
+/* The limit of disk_demand; UINT64_MAX if the free space is unknown. */
+static uint64_t disk_room(const struct hf_state *st)
+{
+    uint64_t room = (uint64_t)hf_gauge_get(st->stats.disk_free_bytes) / 4 * 3;
+
+    return room == 0 ? UINT64_MAX : room > DISK_ROOM_MIN ? room : DISK_ROOM_MIN;
+}
+
+static bool is_disk_room_half_used(const struct hf_state *st)
+{
+    return disk_demand(&st->commits) >= disk_room(st) / 2;
 }
 
 bool commit_is_memory_full(const struct hf_state *st)
@@ -174,7 +186,7 @@ bool commit_is_memory_full(const struct hf_state *st)
 
     if (hf_records_unwritten_bytes(st->records) >= HF_RECORDS_UNWRITTEN_MAX)
         return true;
-    if (has_many_pages(st) && !c->is_retrying)
+    if (disk_demand(c) >= disk_room(st) && !c->is_retrying)
         return true;
     /* Writing them is what gives memory back. */
     return is_full_to(c, 7) && (c->has_changes || c->is_writing || c->is_unsettled);
@@ -189,7 +201,7 @@ static bool wants_freeze(const struct hf_state *st)
     /* Above half of the memory writes are about to be slowed down (pressure.h). */
     return c->has_changes &&
            (c->is_asked || c->is_run_due || c->changed_bytes >= c->bytes_max || c->log_bytes >= c->log_bytes_max ||
-            is_full_to(c, 4) || has_many_pages(st) || rewriter_wants_commit(st));
+            is_full_to(c, 4) || is_disk_room_half_used(st) || rewriter_wants_commit(st));
 }
 
 /* The journal or the memory gets short, or clients wait for the writer. */
@@ -197,7 +209,7 @@ static bool is_pressed(const struct hf_state *st)
 {
     const struct commits *c = &st->commits;
 
-    return c->log_bytes >= c->log_bytes_max || is_full_to(c, 4) || has_many_pages(st) ||
+    return c->log_bytes >= c->log_bytes_max || is_full_to(c, 4) || is_disk_room_half_used(st) ||
            hf_state_pressure(st) > PRESSURE_EASY;
 }
 
@@ -348,6 +360,7 @@ static void on_swap(struct hf_state *st)
 void commit_on_job(struct hf_state *st, struct state_job *j)
 {
     struct commits *c = &st->commits;
+    uint64_t demand_before = disk_demand(c);
 
     if (j->kind == JOB_FREEZE || j->kind == JOB_SETTLE || j->kind == JOB_FREE)
         c->is_maintaining = false;
@@ -360,7 +373,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
     if (j->database != st->database) /* a swap is on its way */
         return;
     c->changed_bytes = j->changed_bytes;
-    c->changed_page_bytes = j->changed_page_bytes;
+    c->touched_bytes = j->touched_bytes;
     c->frozen_bytes = j->frozen_bytes;
     c->held_bytes = j->held_bytes;
     c->has_changes = j->has_changes;
@@ -370,6 +383,8 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
         c->is_writing = true;
         c->is_committed = false;
         c->generation_bytes = j->frozen_bytes;
+        c->generation_demand = demand_before;
+        c->generation_room = disk_room(st);
         room_note_frozen(&st->room);
         c->awaits_blocks = !hf_records_sync(st->records, &c->sync);
         submit_step(st);
@@ -507,6 +522,19 @@ bool hf_state_is_stuck(struct hf_state *st, uint64_t patience_ms)
            (st->commits.is_retrying || hf_records_is_disk_full(st->records) || hf_state_stall_ms(st) >= patience_ms);
 }
 
+/* Shares the room on the disk between two generations in the same way as the memory, so that clients are throttled
+ * before applying stops. It uses the room at the freeze, because the growing WAL is part of the plan. */
+static uint32_t disk_pressure(const struct commits *c, struct pressure_facts f)
+{
+    if (f.stage == WRITER_IDLE || c->is_retrying)
+        return 0;
+    f.memory_max = c->generation_room;
+    f.held_bytes = f.changed_bytes = disk_demand(c);
+    f.frozen_bytes = 0;
+    f.generation_bytes = c->generation_demand;
+    return (uint32_t)hf_min_u64(pressure_of(&f), PRESSURE_HIGH);
+}
+
 uint32_t hf_state_pressure(const struct hf_state *st)
 {
     const struct commits *c = &st->commits;
@@ -515,13 +543,15 @@ uint32_t hf_state_pressure(const struct hf_state *st)
                                .changed_bytes = c->changed_bytes,
                                .frozen_bytes = c->frozen_bytes};
     uint64_t of_blocks = hf_records_unwritten_bytes(st->records) * PRESSURE_FULL / HF_RECORDS_UNWRITTEN_MAX;
-    uint32_t of_rows;
+    uint32_t of_memory, of_disk, of_rows;
 
     if (c->is_writing && c->writer) {
         f.stage = c->is_committed ? WRITER_CHECKPOINTS : WRITER_COMMITS;
         f.generation_bytes = c->generation_bytes;
         f.done_permille = c->awaits_blocks ? 0 : hf_writer_done_permille(c->writer, c->is_committed);
     }
-    of_rows = pressure_of(&f);
+    of_memory = pressure_of(&f);
+    of_disk = disk_pressure(c, f);
+    of_rows = of_memory > of_disk ? of_memory : of_disk;
     return of_blocks <= of_rows ? of_rows : of_blocks < 1000 ? (uint32_t)of_blocks : 1000;
 }

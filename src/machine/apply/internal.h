@@ -65,7 +65,7 @@ struct state_job {
     bool is_damaged;    /* err concerns the database */
     char why[512];
     int64_t next_due_ms, log_time_ms;
-    uint64_t changed_bytes, changed_page_bytes, frozen_bytes, held_bytes;
+    uint64_t changed_bytes, touched_bytes, frozen_bytes, held_bytes;
     uint64_t grown_bytes;         /* ITEMS: bytes added to the changes */
     bool has_changes;             /* not yet in the database */
     bool is_run_due;              /* see store/runs.h */
@@ -118,9 +118,11 @@ struct commits {
     uint64_t stepped_ms, progress; /* when the writer last made progress, and how far it was */
     uint64_t free_bytes_min;       /* that sorted runs leave on the disk; read by the job that freezes */
     uint64_t generation_bytes;     /* memory of the last frozen generation */
+    uint64_t generation_demand;    /* disk space that it may need ... */
+    uint64_t generation_room;      /* ... and the limit of that when it was frozen */
     uint64_t log_bytes;            /* of entries since the last freeze */
     /* As reported by the last job of the state thread. */
-    uint64_t changed_bytes, changed_page_bytes, frozen_bytes, held_bytes, memory_max;
+    uint64_t changed_bytes, touched_bytes, frozen_bytes, held_bytes, memory_max;
     bool has_changes, has_old, is_run_due;
 };
 

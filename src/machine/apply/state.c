@@ -372,7 +372,7 @@ static void run_in_turn(struct state_job *j)
     j->next_due_ms = hf_store_next_due_ms(st->store);
     j->log_time_ms = hf_store_log_time_ms(st->store);
     j->changed_bytes = hf_store_changed_bytes(st->store);
-    j->changed_page_bytes = hf_store_pages_changed_bytes(st->store);
+    j->touched_bytes = hf_store_touched_bytes(st->store);
     j->frozen_bytes = hf_store_frozen_bytes(st->store);
     j->held_bytes = hf_store_held_bytes(st->store);
     j->has_changes =
@@ -604,7 +604,7 @@ static void finish_void_job(struct state_job *j)
     if (j->kind == JOB_SUSPEND) {
         st->commits.is_maintaining = st->commits.is_writing = false;
         st->commits.changed_bytes = st->commits.frozen_bytes = st->commits.held_bytes = 0;
-        st->commits.changed_page_bytes = 0;
+        st->commits.touched_bytes = 0;
     }
     if (j->kind == JOB_SWAP)
         j->swap->cb(j->swap);

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "store/hold_cursor.h"
 
 #include <string.h>
@@ -17,6 +18,13 @@ uint64_t hf_store_changed_bytes(const struct hf_store *s)
 {
     return store_changed_row_bytes(s) + s->sessions.unsaved_bytes + s->dropped_steps.len + s->broker_steps.len +
            s->table_steps.len + pages_changed_bytes(&s->pages);
+}
+
+uint64_t hf_store_touched_bytes(const struct hf_store *s)
+{
+    uint64_t database_bytes = (uint64_t)hf_gauge_get(s->writer->stats.database_bytes) + hf_store_frozen_bytes(s);
+
+    return hf_min_u64(store_changed_rows(s) * STORE_PAGE_BYTES, database_bytes);
 }
 
 uint64_t hf_store_frozen_bytes(const struct hf_store *s)

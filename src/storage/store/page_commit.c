@@ -86,11 +86,6 @@ uint64_t pages_changed_bytes(const struct page_state *t)
     return ((uint64_t)t->unsaved.n + t->saved.n) * sizeof(struct page);
 }
 
-uint64_t hf_store_pages_changed_bytes(const struct hf_store *s)
-{
-    return pages_changed_bytes(&s->pages);
-}
-
 uint64_t pages_held_bytes(const struct page_state *t)
 {
     uint32_t n_clean = t->shared->n_clean, n_allocated = t->shared->n_allocated;

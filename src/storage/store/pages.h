@@ -150,8 +150,6 @@ struct hf_slice hf_store_pages_selected_name(const struct hf_store *s);
 /* ---- applying (state thread, between hf_store_begin and hf_store_end) ---------------------------- */
 
 struct hf_pages_state hf_store_pages_state(const struct hf_store *s); /* also between entries */
-/* Between entries: the size of the pages that the next generation will write. */
-uint64_t hf_store_pages_changed_bytes(const struct hf_store *s);
 
 /* The pages by which one change may grow or shrink the file, not counting pages sent ahead. */
 #define HF_PAGES_RESIZE_MAX 65536u
