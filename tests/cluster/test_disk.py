@@ -456,24 +456,38 @@ def commit_all(node):
 
 def test_accepted_values_fit_into_the_database():
     """R785. The journal alone could take three times as many as the WAL then has room for."""
-    with node_on_small_disk(200, "--commit-interval", "5000", "--journal-max-bytes", "1gb") as node:
+    with node_on_small_disk(200, "--commit-interval", "60000", "--journal-max-bytes", "1gb") as node:
         value = os.urandom(MIB)
         assert next(filter(None, (refusal(node, "SET", i, value) for i in range(200)))).startswith("NOSPACE")
         commit_all(node)
 
 
-def test_scattered_deletions_fit_into_the_wal():
+def delete_scattered_keys(is_replayed):
     """R785. Each deletion takes a few bytes in the journal, and a page in the WAL."""
-    with node_on_small_disk(400, "--journal-max-bytes", "64mb") as node:
+    with node_on_small_disk(400, "--journal-max-bytes", "32mb") as node:
         for first in range(0, 80000, 1000):
             node.call("MSET", *(word for i in range(first, first + 1000) for word in (i, "v" * 700)))
         assert tool("compact", *at(node))[0] == 0  # it also empties the WAL
-        node.call("CONFIG", "SET", "commit-interval", 5000)
-        fill(node.dir, leave=20 * MIB)
-        wait_for("a refusal", lambda: refusal(node, "SET", "k", "v").startswith("NOSPACE"))
-        for first in range(0, 40000, 500):
+        node.call("CONFIG", "SET", "commit-interval", 60000)
+        if not is_replayed:
+            fill(node.dir, leave=20 * MIB)
+            wait_for("the next sample", lambda: node.counter("disk_free_bytes") < 100 * MIB)
+        for first in range(0, 20000, 500):
             assert node.call("DEL", *range(first, first + 500)) == 500
+        if is_replayed:
+            node.kill()
+            fill(node.dir, leave=20 * MIB)
+            node.start()
+        wait_for("the deletions", lambda: node.call("DBSIZE") == 60000)
         commit_all(node)
+
+
+def test_scattered_deletions_fit_into_the_wal():
+    delete_scattered_keys(is_replayed=False)
+
+
+def test_replayed_deletions_fit_into_the_wal():
+    delete_scattered_keys(is_replayed=True)
 
 
 def test_deleting_makes_room_on_a_full_disk():

@@ -113,7 +113,6 @@ static void on_write_failed(struct hf_state *st)
     rewriter_on_disk_full(st);
     HF_LOG_WARN("state", "the database cannot be written now; retrying", "error=\"%s\"", text);
     st->env->timer_start(st->env, &c->retry_timer, RETRY_MS);
-    state_give_room(st);
 }
 
 static void on_step(struct hf_job *job)
@@ -150,7 +149,7 @@ static void on_step(struct hf_job *job)
         break;
     }
     go_on(st);
-    stall_go_on(st);
+    state_give_room(st);
 }
 
 /* ---- when ---------------------------------------------------------------------------------------- */
@@ -160,24 +159,26 @@ static bool is_full_to(const struct commits *c, uint64_t eighths)
     return c->held_bytes >= c->memory_max / 8 * eighths;
 }
 
-/* R785. The disk space that a generation may need: it must fit into the WAL as a whole, and the journal is not
- * truncated before. A generation that does not fit also blocks the deletions that would make room. */
-static uint64_t disk_demand(const struct commits *c)
+/* R785. A generation must fit into the WAL as a whole, and the journal is not truncated before. One that does not fit
+ * also blocks the deletions that would make room. */
+uint64_t commit_disk_demand(const struct hf_store *store)
 {
-    return c->has_changes ? DISK_COPIES * c->changed_bytes + c->touched_bytes : 0;
+    return DISK_COPIES * hf_store_changed_bytes(store) + hf_store_touched_bytes(store);
 }
 
-/* The limit of disk_demand; UINT64_MAX if the free space is unknown. */
-static uint64_t disk_room(const struct hf_state *st)
+/* While a commit is retried, the node serves from memory for as long as that lasts. */
+uint64_t commit_disk_room(const struct hf_state *st)
 {
-    uint64_t room = (uint64_t)hf_gauge_get(st->stats.disk_free_bytes) / 4 * 3;
+    uint64_t free_bytes = (uint64_t)hf_gauge_get(st->stats.disk_free_bytes), room = free_bytes / 4 * 3;
 
-    return room == 0 ? UINT64_MAX : room > DISK_ROOM_MIN ? room : DISK_ROOM_MIN;
+    if (free_bytes == 0 || st->commits.is_retrying)
+        return UINT64_MAX;
+    return room > DISK_ROOM_MIN ? room : DISK_ROOM_MIN;
 }
 
 static bool is_disk_room_half_used(const struct hf_state *st)
 {
-    return disk_demand(&st->commits) >= disk_room(st) / 2;
+    return st->commits.disk_demand >= commit_disk_room(st) / 2;
 }
 
 bool commit_is_memory_full(const struct hf_state *st)
@@ -186,7 +187,7 @@ bool commit_is_memory_full(const struct hf_state *st)
 
     if (hf_records_unwritten_bytes(st->records) >= HF_RECORDS_UNWRITTEN_MAX)
         return true;
-    if (disk_demand(c) >= disk_room(st) && !c->is_retrying)
+    if (c->disk_demand >= commit_disk_room(st) && c->has_changes)
         return true;
     /* Writing them is what gives memory back. */
     return is_full_to(c, 7) && (c->has_changes || c->is_writing || c->is_unsettled);
@@ -360,7 +361,7 @@ static void on_swap(struct hf_state *st)
 void commit_on_job(struct hf_state *st, struct state_job *j)
 {
     struct commits *c = &st->commits;
-    uint64_t demand_before = disk_demand(c);
+    uint64_t demand_before = c->disk_demand;
 
     if (j->kind == JOB_FREEZE || j->kind == JOB_SETTLE || j->kind == JOB_FREE)
         c->is_maintaining = false;
@@ -373,7 +374,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
     if (j->database != st->database) /* a swap is on its way */
         return;
     c->changed_bytes = j->changed_bytes;
-    c->touched_bytes = j->touched_bytes;
+    c->disk_demand = j->disk_demand;
     c->frozen_bytes = j->frozen_bytes;
     c->held_bytes = j->held_bytes;
     c->has_changes = j->has_changes;
@@ -384,7 +385,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
         c->is_committed = false;
         c->generation_bytes = j->frozen_bytes;
         c->generation_demand = demand_before;
-        c->generation_room = disk_room(st);
+        c->generation_room = commit_disk_room(st);
         room_note_frozen(&st->room);
         c->awaits_blocks = !hf_records_sync(st->records, &c->sync);
         submit_step(st);
@@ -420,6 +421,7 @@ void commit_start(struct hf_state *st, const struct hf_state_config *config)
     /* What redo files have brought is committed even if no entry comes. */
     c->has_changes = !hf_store_is_durable(st->store);
     c->changed_bytes = hf_store_changed_bytes(st->store);
+    c->disk_demand = commit_disk_demand(st->store);
     c->held_bytes = hf_store_held_bytes(st->store);
     c->interval_ms = config->commit_interval_ms ? config->commit_interval_ms : INTERVAL_MS;
     c->bytes_max =
@@ -485,7 +487,12 @@ void commit_end(struct hf_state *st)
 
 void hf_state_set_commit_interval(struct hf_state *st, uint64_t commit_interval_ms)
 {
-    st->commits.interval_ms = commit_interval_ms ? commit_interval_ms : INTERVAL_MS;
+    struct commits *c = &st->commits;
+    uint64_t before_ms = c->interval_ms;
+
+    c->interval_ms = commit_interval_ms ? commit_interval_ms : INTERVAL_MS;
+    if (c->interval_ms < before_ms && hf_timer_is_active(&c->timer))
+        st->env->timer_start(st->env, &c->timer, c->interval_ms);
 }
 
 void hf_state_set_commit_log_bytes(struct hf_state *st, uint64_t bytes)
@@ -529,7 +536,7 @@ static uint32_t disk_pressure(const struct commits *c, struct pressure_facts f)
     if (f.stage == WRITER_IDLE || c->is_retrying)
         return 0;
     f.memory_max = c->generation_room;
-    f.held_bytes = f.changed_bytes = disk_demand(c);
+    f.held_bytes = f.changed_bytes = c->disk_demand;
     f.frozen_bytes = 0;
     f.generation_bytes = c->generation_demand;
     return (uint32_t)hf_min_u64(pressure_of(&f), PRESSURE_HIGH);

@@ -54,7 +54,7 @@ struct state_job {
     uint64_t entry_bytes;
     uint64_t database; /* the database that it was submitted for; counts swaps */
     struct hf_state_swap *swap;
-    uint64_t submitted_ns;
+    uint64_t submitted_ns, disk_room;
     bool is_resumed; /* it has the items that earlier jobs have left */
     /* Results. */
     bool is_cut; /* the rest must be submitted again */
@@ -65,7 +65,7 @@ struct state_job {
     bool is_damaged;    /* err concerns the database */
     char why[512];
     int64_t next_due_ms, log_time_ms;
-    uint64_t changed_bytes, touched_bytes, frozen_bytes, held_bytes;
+    uint64_t changed_bytes, disk_demand, frozen_bytes, held_bytes;
     uint64_t grown_bytes;         /* ITEMS: bytes added to the changes */
     bool has_changes;             /* not yet in the database */
     bool is_run_due;              /* see store/runs.h */
@@ -122,7 +122,7 @@ struct commits {
     uint64_t generation_room;      /* ... and the limit of that when it was frozen */
     uint64_t log_bytes;            /* of entries since the last freeze */
     /* As reported by the last job of the state thread. */
-    uint64_t changed_bytes, touched_bytes, frozen_bytes, held_bytes, memory_max;
+    uint64_t changed_bytes, disk_demand, frozen_bytes, held_bytes, memory_max;
     bool has_changes, has_old, is_run_due;
 };
 
@@ -273,8 +273,12 @@ void commit_end(struct hf_state *st);
 void commit_change_writer(struct hf_state *st, struct hf_writer *old, struct hf_writer *next);
 void commit_on_job(struct hf_state *st, struct state_job *j); /* a job of the state thread is done */
 void commit_on_turn(struct hf_state *st);                     /* once per loop iteration */
-/* Reports whether changes or blocks have reached their limit in memory, or SQL pages their share of the free disk
- * space, so that no entry should be applied until some are written. */
+/* Reports whether changes or blocks have reached their limit in memory or on the disk, so that no entry should be
+ * applied until some are written. */
 bool commit_is_memory_full(const struct hf_state *st);
+/* On the state thread: the disk space that the next generation may need. */
+uint64_t commit_disk_demand(const struct hf_store *store);
+/* The limit of that, or UINT64_MAX. */
+uint64_t commit_disk_room(const struct hf_state *st);
 
 #endif

@@ -1,5 +1,5 @@
-/* stall.c: interrupts the queue of the state thread while memory is short. The loop limits the queue by the size of its
- * entries, but each short entry may use a whole budget (command/budget.h).
+/* stall.c: interrupts the queue of the state thread while memory or disk space is short. The loop limits the queue by
+ * the size of its entries, but each short entry may use a whole budget (command/budget.h).
  *
  * The state thread then cuts its job before the next entry, and returns all later jobs of entries and reads unrun.
  * Maintenance continues. The loop collects the items in order, and submits them again when there is room (R373). */
@@ -27,7 +27,8 @@ bool stall_cuts_entry(struct state_job *j)
     if (j->is_resumed && j->n_done == 0) /* the loop has decided that there is room */
         return false;
     j->is_cut = j->reply_bytes + j->feed.records.len > OUTPUT_BYTES_MAX ||
-                hf_store_held_bytes(store) > hf_store_memory_max(store) + SLACK_BYTES;
+                hf_store_held_bytes(store) > hf_store_memory_max(store) + SLACK_BYTES ||
+                commit_disk_demand(store) >= j->disk_room;
     j->st->stall.is_cutting = j->is_cut;
     return j->is_cut;
 }

@@ -372,7 +372,7 @@ static void run_in_turn(struct state_job *j)
     j->next_due_ms = hf_store_next_due_ms(st->store);
     j->log_time_ms = hf_store_log_time_ms(st->store);
     j->changed_bytes = hf_store_changed_bytes(st->store);
-    j->touched_bytes = hf_store_touched_bytes(st->store);
+    j->disk_demand = commit_disk_demand(st->store);
     j->frozen_bytes = hf_store_frozen_bytes(st->store);
     j->held_bytes = hf_store_held_bytes(st->store);
     j->has_changes =
@@ -398,6 +398,7 @@ static void run_job(struct hf_job *job)
 void state_submit(struct hf_state *st, struct state_job *j)
 {
     j->submitted_ns = st->env->boot_ns(st->env);
+    j->disk_room = commit_disk_room(st);
     j->database = st->database;
     atomic_fetch_add(&st->longs.n_jobs, 1);
     st->env->executor_submit(st->env, st->executor, &j->job);
@@ -604,7 +605,7 @@ static void finish_void_job(struct state_job *j)
     if (j->kind == JOB_SUSPEND) {
         st->commits.is_maintaining = st->commits.is_writing = false;
         st->commits.changed_bytes = st->commits.frozen_bytes = st->commits.held_bytes = 0;
-        st->commits.touched_bytes = 0;
+        st->commits.disk_demand = 0;
     }
     if (j->kind == JOB_SWAP)
         j->swap->cb(j->swap);

@@ -862,6 +862,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     struct hf_replica *node = hf_calloc(1, sizeof *node);
     struct hf_space_config space = {config->consensus.dir, config->state.records_dir, config->free_bytes_min};
     struct hf_store_meta meta;
+    uint64_t free_bytes;
     int rc;
 
     node->env = env;
@@ -869,7 +870,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     node->stats = stats;
     node->dir = hf_strdup(config->consensus.dir);
     register_stats(node);
-    hf_space_make_room(env, &space);
+    free_bytes = hf_space_make_room(env, &space);
     rc = hf_role_open(node, why, why_size);
     if (rc == 0 && hf_replica_is_idle(node)) {
         *out = node;
@@ -891,6 +892,9 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     if (rc < 0)
         goto fail;
     open_services(node);
+    /* R785. The replay of the journal begins before the first sample. */
+    hf_gauge_set(hf_stats_gauge(stats, "disk_free_bytes", NULL, "Free bytes on the data directory's disk"),
+                 (int64_t)free_bytes);
     rc = start(node, &meta, why, why_size);
     if (rc < 0)
         goto fail;

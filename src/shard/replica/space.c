@@ -154,7 +154,7 @@ static void run_sample(struct hf_job *job)
         take_sample(space, &space->samples[i]);
 }
 
-void hf_space_make_room(struct hf_env *env, const struct hf_space_config *config)
+uint64_t hf_space_make_room(struct hf_env *env, const struct hf_space_config *config)
 {
     struct hf_fs *fs = env->fs;
     uint64_t free_bytes = 0;
@@ -168,6 +168,7 @@ void hf_space_make_room(struct hf_env *env, const struct hf_space_config *config
         HF_LOG_WARN("node", "the disk is nearly full, so the reserve was released at startup",
                     "free=%" PRIu64 " reserve=%s", free_bytes, path);
     hf_free(path);
+    return free_bytes;
 }
 
 void hf_space_give_up(struct hf_space *space)

@@ -47,8 +47,9 @@ struct hf_space_config {
     uint64_t free_bytes_min; /* threshold of level 2 (min-free-disk); 0 = no monitoring and no reserve */
 };
 
-/* Deletes the reserve if the disk is full. Call before anything in the directory is opened. */
-void hf_space_make_room(struct hf_env *env, const struct hf_space_config *config);
+/* Deletes the reserve if the disk is full. Call before anything in the directory is opened. Returns the bytes that were
+ * free, or 0 if they are unknown. */
+uint64_t hf_space_make_room(struct hf_env *env, const struct hf_space_config *config);
 
 /* All arguments except `config` are borrowed for the life of the object. */
 HF_MUST_CHECK int hf_space_open(struct hf_env *env, const struct hf_space_config *config,

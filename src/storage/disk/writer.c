@@ -11,6 +11,7 @@
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +26,7 @@
 #define FREED_FOR_ONE_MADE   2u      /* tree nodes that a commit frees for each one that it creates ... */
 #define FREED_MIN            20000u  /* ... plus this many, so that freeing keeps up with any load (R36) */
 #define FREED_ALONE          100000u /* tree nodes freed by a commit without rows */
+#define FREED_ALWAYS         256u    /* the least of these two on a full disk */
 
 static void run(struct hf_writer *w, enum stmt which)
 {
@@ -97,7 +99,9 @@ static void begin(struct hf_writer *w)
     }
     writer_plan_runs(w);
     steps_run(&w->c, &w->gen.steps);
-    w->n_free = w->gen.rows.n == 0 ? FREED_ALONE : FREED_FOR_ONE_MADE * w->gen.nodes_made + FREED_MIN;
+    /* R785. Like a merged entry, each freed node may be on another page. */
+    w->n_free = FREED_FOR_ONE_MADE * w->gen.nodes_made +
+                hf_min_u64(w->gen.rows.n == 0 ? FREED_ALONE : FREED_MIN, w->gen.runs.limits.merged_max + FREED_ALWAYS);
     if (!w->has_garbage)
         w->n_free = 0;
 }
