@@ -432,8 +432,8 @@ void hf_dev_forget_pid(const struct hf_dev *d, uint32_t n)
 
 void hf_dev_stop(pid_t pid)
 {
+    (void)kill(pid, SIGCONT); /* first, as in the supervisor */
     (void)kill(pid, SIGTERM);
-    (void)kill(pid, SIGCONT);
 }
 
 bool hf_dev_wait_until_gone(pid_t pid, uint32_t seconds)

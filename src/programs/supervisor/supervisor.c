@@ -153,8 +153,8 @@ static void stop(struct supervisor *s, int signum)
     s->kill_ms = now_ms() + STOP_MS;
     for (unsigned i = 0; i < s->n; i++)
         s->children[i].due_ms = NEVER;
+    signal_nodes(s, SIGCONT); /* first: it would cancel the SIGSTOP that LeakSanitizer awaits at a node's exit */
     signal_nodes(s, SIGTERM);
-    signal_nodes(s, SIGCONT);
 }
 
 /* Like a node, the supervisor ends with its terminal unless it has a log file. */
