@@ -21,6 +21,7 @@ SEED = int(os.environ.get("SEED", "1"))
 MB = 1 << 20
 DATA_BYTES = 128 * MB
 MEMORY_CAP = 96 * MB  # above that of a node that has just started
+REPLIES_CAP = 112 * MB  # when the replies of a transaction or an entry fill their own limit of 64 MB
 PROCESSOR_SECONDS_CAP = 30  # a pass over the data takes about one
 KEY_COUNTS = (1, 64, 2560)  # that share the data
 IS_THOROUGH = "HOLDFAST_LONG" in os.environ or "COMMANDS" in os.environ
@@ -108,11 +109,13 @@ class Data:
                 ("SQL.QUERY", "SELECT rowid, n FROM t WHERE rowid IN (1, (SELECT max(rowid) FROM t))"),
                 *((*words, key) for key in ends for words in (("MEMORY", "USAGE"), ("PEXPIRETIME",)))])
 
-    def memory_cap(self, template, form):
+    def memory_cap(self, template, form, reply):
         if template.kind == "string" and len(self.keys) == 1 and form in ("alone", "pipelined"):
             return MEMORY_CAP + 3 * DATA_BYTES  # a read returns a single value of any size
         if template.kind == "table" and form == "pipelined":
             return 2 * MEMORY_CAP  # the leader keeps the pages of the writes in flight
+        if reply is None or (isinstance(reply, ReplyError) and "RESPONSE_TOO_LARGE" in str(reply)):
+            return REPLIES_CAP
         return MEMORY_CAP
 
     def problem(self, template, form):
@@ -124,7 +127,7 @@ class Data:
             reply = exchange(node, self.commands(template, form))
             node.call("PUBLISH", "after", "all entries")
             memory, seconds = node.rss(is_peak=True) - memory, processor_seconds(node) - seconds
-            if memory > self.memory_cap(template, form) or seconds > PROCESSOR_SECONDS_CAP:
+            if memory > self.memory_cap(template, form, reply) or seconds > PROCESSOR_SECONDS_CAP:
                 return f"it took {memory // MB} MB and {seconds:.1f} s; the reply was {str(reply)[:80]}"
             if is_refusal(reply) and form != "pipelined" and self.contents() != before:
                 return "it was refused, but had an effect"
@@ -199,6 +202,23 @@ def test_some_commands_on_large_data():
     copying = [template for template in cases if template.kind == "set" and TARGET in template.words]
     creating = [template for template in cases if template.kind == "absent" and "500000" in template.words]
     check((rng.choice(some), KEY_COUNTS[-1], form) for some in (copying, creating) for form in FORMS)
+
+
+def test_some_commands_merge_many_sets_of_long_members():
+    """Each source is read in batches of one member."""
+    rng = random.Random(SEED)
+    members = [b"%30000d" % i for i in range(12)]
+    sets = {f"k{i}": {*members[:8], *rng.sample(members[8:], 2)} for i in range(500)}
+    with Cluster(1, OPTIONS) as c:
+        node = c.leader()
+        for key, some in sets.items():
+            node.call("SADD", key, *some)
+        assert node.stop() == 0
+        node.start().wait_ready()
+        memory = node.rss()
+        assert sorted(node.call("SINTER", *sets)) == members[:8]
+        assert sorted(node.call("SUNION", *sets)) == members
+        assert node.rss(is_peak=True) - memory < MEMORY_CAP
 
 
 def test_every_command_on_large_data():

@@ -3,14 +3,16 @@
 
 #include "base/heap.h"
 #include "base/mem.h"
+#include "entry/entry.h"
 
 #include <string.h>
 
 /* Members read at once, of all sources together and of one. */
-#define BATCHES_MAX 65536u
-#define BATCH_MAX   512u
-#define BATCH_MIN   8u
-#define BATCH_BYTES (1u << 20) /* names may be long */
+#define BATCHES_MAX   65536u
+#define BATCH_MAX     512u
+#define BATCH_MIN     8u
+#define BATCH_BYTES   (1u << 20) /* names may be long */
+#define BATCHES_BYTES (8u << 20)
 /* A source with so many times the members of the walked one is searched: that costs less than to pass them all. */
 #define PASS_MAX 8u
 
@@ -38,7 +40,7 @@ static bool keep_member(void *data, const struct hf_item *item)
                                                 .name_at = s->bytes.len,
                                                 .name_len = (uint32_t)item->name.len};
     hf_buf_put(&s->bytes, item->name.ptr, item->name.len);
-    return s->bytes.len < BATCH_BYTES;
+    return s->bytes.len < s->bytes_max;
 }
 
 /* The cursor does not pass a position before all of its members were visited. */
@@ -53,6 +55,14 @@ static void move_cursor(struct hf_merge_source *s, uint64_t cursor)
     s->is_at_end = cursor == 0;
 }
 
+/* The number of batches counts for the steps of a script, so it depends on the feature level. */
+static uint32_t batch_bytes(const struct hf_merge *m)
+{
+    uint32_t share = BATCHES_BYTES / m->n_sources;
+
+    return share < BATCH_BYTES && hf_store_level(m->store) >= HF_LEVEL_BUDGET ? share : BATCH_BYTES;
+}
+
 /* The source's next member, NULL at its end. */
 static const struct hf_merge_member *look(struct hf_merge *m, struct hf_merge_source *s)
 {
@@ -61,6 +71,7 @@ static const struct hf_merge_member *look(struct hf_merge *m, struct hf_merge_so
     while (s->i == s->n_at && !s->is_at_end) {
         s->i = s->n_at = 0;
         s->bytes.len = 0;
+        s->bytes_max = batch_bytes(m);
         n = n > BATCH_MAX ? BATCH_MAX : n < BATCH_MIN ? BATCH_MIN : n;
         move_cursor(s, hf_store_items_visit(m->store, s->key, s->cursor, n, keep_member, s));
     }

@@ -21,7 +21,7 @@ struct hf_merge_source {
     bool is_passed, is_at_end; /* is_passed: scanned alongside the base source instead of searched */
     struct hf_buf bytes;
     struct hf_merge_member *at;
-    uint32_t i, n_at, cap;
+    uint32_t i, n_at, cap, bytes_max;
     uint32_t heap_position;
 };
 
