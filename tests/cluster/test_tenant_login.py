@@ -8,7 +8,7 @@ import re
 import certificates
 from browser import Page, code_of
 from clusters import Audited, add_sentinel_ports
-from harness import Cluster, Conn, ReplyError, free_ports, only_in_full, run_tests, wait_for
+from harness import PATIENCE, Cluster, Conn, ReplyError, free_ports, only_in_full, run_tests, wait_for
 from hrana_wire import Stream
 from kafka_clients import Login
 from shards import Sharded
@@ -280,7 +280,8 @@ def test_the_limit_on_users():
         conn.call("ACL", "DELUSER", "u0")  # the file also has `default`
         conn.call("ACL", "SAVE"), conn.call("ACL", "LOAD")
         node.stop()
-        names = node.start().wait_ready().call("ACL", "USERS")
+        node.start().wait_ready(4 * PATIENCE)  # loading all users is slow with sanitizers
+        names = node.call("ACL", "USERS")
         assert names == sorted(set(names)) and len(names) == 250000 and as_user(node, "u249999").call("PING")
 
 
