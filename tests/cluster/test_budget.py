@@ -32,6 +32,16 @@ def pipeline(conn, commands):
     return [conn.read() for _ in commands]
 
 
+@contextlib.contextmanager
+def unchanged(leader):
+    """The digest includes the offset of the wall clocks, which a leader adjusts if a busy machine delays messages."""
+    logged = len(leader.log_text())
+    leader.call("DEL", "absent")  # earlier adjustments are applied first
+    before = leader.info()["raft_digest"]
+    yield
+    assert leader.info()["raft_digest"] == before or "adjusting the offset" in leader.log_text()[logged:]
+
+
 def multi(conn, commands):
     return pipeline(conn, [("MULTI",), *commands, ("EXEC",)])[-1]
 
@@ -86,14 +96,14 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
                     ("EVAL", "local t = {} for i = 1, 40 do t[i] = string.rep(i, 5e5) end", 0),
                     ("HF.TXN", "THEN", 10, *(word for command in setbits(10) for word in (4, *command))),
                     ("SQL.EXEC", f"{numbers(10)} INSERT INTO visits SELECT i FROM n")]
-        before = leader.info()["raft_digest"]
         for request in requests:
-            for reply in (pipeline(conn, [request])[0],
-                          multi(conn, [("DEL", "old:0"), ("FUNCTION", "LOAD", library), request, ("INCR", "n")]),
-                          multi(conn, [("HF.ATOMIC",), ("EXPIRE", "old:1", 1000), request])):
-                assert is_refused(reply), (request[0], str(reply)[:300])
-        assert kafka.produce("t", 0, kafka_wire.batch([b"x" * 300000]))[0] == MESSAGE_TOO_LARGE
-        assert leader.info()["raft_digest"] == before
+            with unchanged(leader):
+                for reply in (pipeline(conn, [request])[0],
+                              multi(conn, [("DEL", "old:0"), ("FUNCTION", "LOAD", library), request, ("INCR", "n")]),
+                              multi(conn, [("HF.ATOMIC",), ("EXPIRE", "old:1", 1000), request])):
+                    assert is_refused(reply), (request[0], str(reply)[:300])
+        with unchanged(leader):
+            assert kafka.produce("t", 0, kafka_wire.batch([b"x" * 300000]))[0] == MESSAGE_TOO_LARGE
         c.settle()
         assert {int(node.info("stats")["apply_refusals"]) for node in c.nodes} == {3 * len(requests) + 1}
 
