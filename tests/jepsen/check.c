@@ -162,7 +162,9 @@ static void summarize_atomic_transfers(const struct hj_history *h, struct hj_ver
 {
     uint64_t committed = 0, undone = 0;
 
-    for (const struct hj_op *op = h->ops; op < h->ops + h->n; op++) {
+    for (uint32_t i = 0; i < h->n; i++) {
+        const struct hj_op *op = &h->ops[i];
+
         if (op->fn != HJ_TRANSFER || strcmp(hj_key_text(h, op->key), "atomic") != 0)
             continue;
         committed += op->outcome == HJ_OK;
