@@ -21,7 +21,6 @@ SEED = int(os.environ.get("SEED", "1"))
 MB = 1 << 20
 DATA_BYTES = 128 * MB
 MEMORY_CAP = 96 * MB  # above that of a node that has just started
-REPLIES_CAP = 112 * MB  # when the replies of a transaction or an entry fill their own limit of 64 MB
 PROCESSOR_SECONDS_CAP = 30  # a pass over the data takes about one
 KEY_COUNTS = (1, 64, 2560)  # that share the data
 IS_THOROUGH = "HOLDFAST_LONG" in os.environ or "COMMANDS" in os.environ
@@ -109,13 +108,11 @@ class Data:
                 ("SQL.QUERY", "SELECT rowid, n FROM t WHERE rowid IN (1, (SELECT max(rowid) FROM t))"),
                 *((*words, key) for key in ends for words in (("MEMORY", "USAGE"), ("PEXPIRETIME",)))])
 
-    def memory_cap(self, template, form, reply):
+    def memory_cap(self, template, form):
         if template.kind == "string" and len(self.keys) == 1 and form in ("alone", "pipelined"):
             return MEMORY_CAP + 3 * DATA_BYTES  # a read returns a single value of any size
         if template.kind == "table" and form == "pipelined":
             return 2 * MEMORY_CAP  # the leader keeps the pages of the writes in flight
-        if reply is None or (isinstance(reply, ReplyError) and "RESPONSE_TOO_LARGE" in str(reply)):
-            return REPLIES_CAP
         return MEMORY_CAP
 
     def problem(self, template, form):
@@ -127,7 +124,7 @@ class Data:
             reply = exchange(node, self.commands(template, form))
             node.call("PUBLISH", "after", "all entries")
             memory, seconds = node.rss(is_peak=True) - memory, processor_seconds(node) - seconds
-            if memory > self.memory_cap(template, form, reply) or seconds > PROCESSOR_SECONDS_CAP:
+            if memory > self.memory_cap(template, form) or seconds > PROCESSOR_SECONDS_CAP:
                 return f"it took {memory // MB} MB and {seconds:.1f} s; the reply was {str(reply)[:80]}"
             if is_refusal(reply) and form != "pipelined" and self.contents() != before:
                 return "it was refused, but had an effect"
