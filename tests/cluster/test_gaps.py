@@ -157,7 +157,7 @@ def test_replacement_with_shards():
         assert [produce(node, "t", "c", i) for i in range(4)] == [3, 4, 5, 6]
 
         c.nodes[1].kill()
-        run(node, *replace, "--timeout", 2, code=4)
+        run(node, *replace, "--timeout", 3000, code=4)
         c.nodes[1].start().wait_ready()
         assert sorted(consume(node, "t")) == sorted("ababcccc") and produce(node, "t", "d") == 4
 
