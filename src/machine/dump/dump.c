@@ -4,6 +4,7 @@
  * without its version and checksum, because an entry has its own checksum. */
 #include "types/collection.h"
 
+#include "base/assert.h"
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -234,7 +235,7 @@ struct dumping {
     uint64_t n;
 };
 
-#define BYTES_A_STEP 16u /* copied twice, and summed up */
+#define BYTES_A_STEP 16u /* for the copy and the checksum */
 
 static struct hf_rdb_item convert_item(struct hf_store *s, enum hf_rdb_kind kind, const struct hf_item *from)
 {
@@ -293,7 +294,6 @@ static void dump_stream(struct dumping *d, struct hf_slice key, struct hf_reply 
 static void read_dump(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct dumping d = {.cx = cx};
-    struct hf_buf dump = {0};
     struct hf_row row;
 
     if (!hf_read_row(cx, args->at[1], &row)) {
@@ -315,15 +315,19 @@ static void read_dump(struct hf_read_ctx *cx, const struct hf_args *args, struct
     }
     if (d.n == 0) { /* all fields have expired */
         hf_reply_null(out);
-    } else if (hf_read_has_all(cx, d.items.buf.len / BYTES_A_STEP)) {
-        hf_buf_reserve(&dump, d.items.buf.len + 32);
+    } else if (hf_read_has_all(cx, d.items.buf.len / BYTES_A_STEP) && !out->discard) {
+        size_t start;
+
+        /* The string grows in place, which saves copies of a large value. */
+        hf_reply_bulk_str(out, "");
+        start = out->buf.len;
         if (d.kind != HF_RDB_STREAM) /* which is complete */
-            hf_rdb_put_begin(&dump, d.kind, d.n, d.earliest_ms);
-        hf_buf_put(&dump, d.items.buf.data, d.items.buf.len);
-        hf_rdb_seal(&dump, 0);
-        hf_reply_bulk(out, hf_buf_slice(&dump));
+            hf_rdb_put_begin(&out->buf, d.kind, d.n, d.earliest_ms);
+        hf_buf_move(&out->buf, &d.items.buf);
+        hf_rdb_seal(&out->buf, start);
+        HF_ASSERT(out->buf.len - start <= UINT32_MAX);
+        hf_reply_end(out, start - sizeof(uint32_t), (uint32_t)(out->buf.len - start));
     }
-    hf_buf_free(&dump);
     hf_reply_free(&d.items);
 }
 
