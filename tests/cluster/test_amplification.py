@@ -218,6 +218,20 @@ def test_some_commands_merge_many_sets_of_long_members():
         assert node.rss(is_peak=True) - memory < MEMORY_CAP
 
 
+def test_some_commands_of_one_entry_return_large_values():
+    """The memory of each reply is released while its neighbors are still in use. Followers receive them too."""
+    rng = random.Random(SEED)
+    sizes = [rng.choice((10, 70000, MB, 3 * MB)) for _ in range(24)]
+    with Cluster(2) as c:
+        c.prevent_elections()
+        for node, middle in zip(c.nodes * 2, (1, 1, 40 * MB, 40 * MB), strict=True):
+            values = [rng.randbytes(size) for size in (*sizes[:12], middle, *sizes[12:])]
+            with connect(node) as conn:
+                for key, value in enumerate(values):
+                    conn.call("SET", key, value)
+                assert pipeline(conn, [("GETDEL", key) for key in range(len(values))]) == values
+
+
 def test_every_command_on_large_data():
     rng = random.Random(SEED)
     check((rng.choice(templates), n_keys, form) for templates in generate().values() for n_keys in KEY_COUNTS

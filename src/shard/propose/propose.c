@@ -23,6 +23,8 @@
 #include "entry/senders.h"
 #include "trace/trace.h"
 
+#include <sys/mman.h>
+
 #include <inttypes.h>
 
 /* No plan is larger: with its header, an entry must fit HF_JENTRY_BYTES_MAX of the journal. */
@@ -149,6 +151,21 @@ static void take_reply(struct hf_apply_result *result, uint32_t position, struct
     out->len = reply.len;
 }
 
+#define RELEASE_BYTES (2u << 20) /* a multiple of every page size */
+
+/* Returns the pages of the replies up to this delivered one to the kernel. The receivers keep copies, so the replies of
+ * an entry would otherwise be in memory twice. */
+static void release_delivered(const struct hf_buf *replies, struct hf_slice reply)
+{
+    size_t start = (size_t)(reply.ptr - replies->data), skew = (uintptr_t)replies->data % RELEASE_BYTES;
+    size_t first = (skew + start) / RELEASE_BYTES, end = (skew + start + reply.len) / RELEASE_BYTES;
+
+    if (first == 0) /* that range begins before the buffer */
+        first = 1;
+    if (first < end)
+        (void)madvise(replies->data + (first * RELEASE_BYTES - skew), (end - first) * RELEASE_BYTES, MADV_DONTNEED);
+}
+
 /* Tell every request of a batch, which must be out of all lists: callbacks may propose again. */
 static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate)
 {
@@ -173,11 +190,14 @@ static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate
         if (req->reply && reply.len > HF_BUF_LARGE_BYTES && reply.len > b->apply.result.replies.buf.len / 2) {
             hf_buf_free(req->reply);
             take_reply(&b->apply.result, position, req->reply);
+            reply.len = 0;
         } else if (req->reply && reply.len != 0) {
             hf_buf_take_spare(req->reply, req->spare);
             hf_buf_put(req->reply, reply.ptr, reply.len);
         }
         req->cb(req, fate, req->reply ? hf_buf_slice(req->reply) : reply);
+        if (reply.len != 0 && b->apply.result.replies.buf.len > RELEASE_BYTES)
+            release_delivered(&b->apply.result.replies.buf, reply);
     }
     for (; tick; tick = next) {
         next = tick->next;
