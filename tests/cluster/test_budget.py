@@ -20,6 +20,7 @@ def cap(node, mib):
 
 @contextlib.contextmanager
 def capped(n, mib, *extra):
+    extra = ("--unknown-timeout", "60000", *extra)  # these tests can saturate a shared disk for seconds
     cluster = Cluster(n, extra=["--election-timeout", "3000", *extra] if n > 1 else extra)
     for node in cluster.nodes:
         cap(node, mib)
