@@ -56,6 +56,36 @@ START_TEST(test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_agai
 }
 END_TEST
 
+static bool is_idle(struct sim *s, void *node)
+{
+    (void)s;
+    return ((const struct node *)node)->idle != NULL;
+}
+
+START_TEST(test_a_repaired_node_of_a_canceled_child_becomes_idle)
+{
+    struct sim *s = story_new(2);
+    struct node *child = &s->nodes[1];
+
+    story_begin_idle(s, 1, 2);
+    story_assign(s, 0, 1, 1);
+    story_split(s, 0, STORY_UPPER, 1, 1, STORY_FORKED);
+    story_cut_shards(s, 0, 1);
+    story_continue(s, STORY_RESUMED);
+    hf_sim_stop(s, child, false);
+    ck_assert(hf_sim_rejoin(s, child));
+    story_heal_links(s);
+    story_run(s, 2000);
+    hf_sim_start(s, child);
+    story_wait(s, is_idle, child, 10000, "an idle node");
+    story_continue(s, STORY_COMPLETE);
+    story_assign(s, 0, 1, 1);
+    story_split(s, 0, STORY_UPPER, 1, 1, STORY_COMPLETE);
+    ck_assert_str_eq(story_ask_at(s, child, "INCR {a}n"), "1");
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_the_child_of_a_child_has_the_common_state_of_shard_0)
 {
     struct sim *s = story_of_two(1, 1, 3);
@@ -109,6 +139,7 @@ TCase *shard_cases(void)
 
     tcase_add_test(tc, test_a_write_that_waits_for_a_split_runs_once_in_the_child);
     tcase_add_test(tc, test_a_child_that_does_not_report_is_canceled_and_its_id_is_used_again);
+    tcase_add_test(tc, test_a_repaired_node_of_a_canceled_child_becomes_idle);
     tcase_add_test(tc, test_the_child_of_a_child_has_the_common_state_of_shard_0);
     tcase_add_test(tc, test_a_view_of_a_member_without_a_state_does_not_lower_the_level);
     tcase_add_loop_test(tc, test_the_trouble_of_a_shard_delays_no_other, 0, 10);

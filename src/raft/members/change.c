@@ -697,8 +697,7 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
         return;
     }
     if (*ask->other && !old && !was_member(c, ask->other) && strcmp(ask->other, ask->node) != 0) {
-        snprintf(why, sizeof why, "ERR there is no member called %.64s that could be replaced: correct --replaces",
-                 ask->other);
+        snprintf(why, sizeof why, HF_NAME_UNKNOWN "%.64s that could be replaced: correct --replaces", ask->other);
         finish(c, CODE_REFUSED, why, 0);
         return;
     }

@@ -250,6 +250,7 @@ enum hf_member_mark hf_members_mark(const struct raft_server *s);
 #define HF_CLAIM_GRANTED "OK replaces " /* followed by "voter" or "learner", and the id */
 #define HF_CLAIM_UNKNOWN "ERR this node is not a former member"
 #define HF_NAME_TAKEN    "ERR there is a member called "
+#define HF_NAME_UNKNOWN  "ERR there is no member called "
 /* Handles the damage to the directory that `why` describes. 0: the node starts as lost. HF_E_CORRUPT: it cannot. */
 HF_MUST_CHECK int hf_members_lose(struct hf_consensus *c, char *why, size_t why_size);
 void hf_members_claim_start(struct hf_consensus *c);

@@ -271,6 +271,16 @@ static void follow(struct hf_consensus *c, const struct hf_addresses *addresses)
     c->env->timer_start(c->env, &m->join_timer, JOIN_INTERVAL_MS / 5);
 }
 
+/* A repair has recorded the node's number in a new shard, whose split was then canceled. A number from the setting
+ * `replaces` may be misspelled instead. */
+static bool has_lost_its_shard(const struct hf_consensus *c, const char *refusal)
+{
+    int64_t number;
+
+    return strstr(refusal, HF_NAME_UNKNOWN) == refusal && !*c->replaces &&
+           hf_parse_int64(hf_slice_str(c->identity.replaces), &number) && number > HF_SHARD_IDS;
+}
+
 static void on_joined(struct hf_consensus *c, struct hf_slice payload)
 {
     struct hf_addresses addresses;
@@ -293,6 +303,10 @@ static void on_joined(struct hf_consensus *c, struct hf_slice payload)
     }
     if (code == HF_JOINED_IDLE && !c->membership->claim.is_lost && hf_addresses_read(&r, &addresses)) {
         hf_members_become_idle(c, &addresses, "the cluster has several shards");
+        return;
+    }
+    if (has_lost_its_shard(c, text)) {
+        hf_members_become_idle(c, NULL, "the shard in which it was to be repaired does not exist");
         return;
     }
     HF_LOG_WARN("consensus", "not admitted yet", "reason=\"%.200s\"", text);
