@@ -107,6 +107,25 @@ def test_waiting_clients_and_an_sql_transaction_end_before_the_removal():
         assert other.call("RPUSH", "q", "job") == other.call("LLEN", "q") == 1
 
 
+def test_a_blocking_command_that_has_not_started_does_not_report_an_empty_list():
+    with Cluster() as c:
+        old, other = c.followers()[0], c.leader()
+        started, queued, operator = old.conn(), old.conn(), other.conn()
+        old.call("RPUSH", "q", "job")
+        started.send("XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        old.call("CLIENT", "PAUSE", 60000, "WRITE")
+        queued.send("BLPOP", "q", 0)
+        wait_for("the clients to block", lambda: old.info("clients")["blocked_clients"] == "2")
+        operator.send("HF.MEMBER", "REMOVE", old.number)
+        assert started.read() is None
+        with contextlib.suppress(ConnectionError):
+            assert isinstance(reply := queued.read(), ReplyError), reply
+        assert not isinstance(operator.read(), ReplyError)
+        old.wait_end()
+        c.forget(old)
+        assert other.call("LLEN", "q") == 1
+
+
 def test_a_node_serves_again_if_it_is_not_removed():
     need_crash_points()
     with Cluster(1, room=1) as c:

@@ -94,7 +94,7 @@ bool hf_net_drain(struct hf_net *net, enum hf_drain phase)
             c->is_held = c->is_redirected = false;
             hf_net_conn_mark(c);
         } else if (c->route != NULL && (phase == HF_DRAIN_FINISH || c->client.is_cluster)) {
-            (void)hf_route_unblock(c->route, HF_UNBLOCK_TIMEOUT);
+            (void)hf_route_unblock(c->route, HF_UNBLOCK_STARTED);
         }
         has_ended &= has_ended_phase(c);
     }

@@ -284,8 +284,9 @@ void hf_lane_set_guard(struct hf_lane *lane, enum hf_clearance (*guard)(struct h
 void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req *req));
 /* Never fails. cb is called exactly once, after this function returns. */
 void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req);
-/* CLIENT UNBLOCK: ends the lane's blocking command with null or with an error. Returns false if there is none. */
-enum hf_unblock { HF_UNBLOCK_NOT = 0, HF_UNBLOCK_TIMEOUT, HF_UNBLOCK_ERROR };
+/* CLIENT UNBLOCK: ends the lane's blocking command with null or with an error. Returns false if there is none.
+ * STARTED is like TIMEOUT, but ignores a command that is still queued, whose null would not mean an empty key. */
+enum hf_unblock { HF_UNBLOCK_NOT = 0, HF_UNBLOCK_TIMEOUT, HF_UNBLOCK_ERROR, HF_UNBLOCK_STARTED };
 bool hf_lane_unblock(struct hf_lane *lane, enum hf_unblock how);
 /* The client has received it; or it cannot any more, and the data is put back. */
 void hf_taken_arrived(struct hf_taken *t);

@@ -563,7 +563,7 @@ bool hf_lane_is_blocked(const struct hf_lane *lane)
 
 bool hf_lane_unblock(struct hf_lane *lane, enum hf_unblock how)
 {
-    struct hf_dispatch_req *req = lane->blocked ? lane->blocked : lane->waiting.first;
+    struct hf_dispatch_req *req = lane->blocked || how == HF_UNBLOCK_STARTED ? lane->blocked : lane->waiting.first;
 
     if (req == NULL || req->waiter == NULL || req->waiter->unblocked != HF_UNBLOCK_NOT)
         return false;

@@ -647,7 +647,7 @@ bool hf_route_unblock(struct hf_route *route, enum hf_unblock how)
 {
     struct hf_lane *lane;
 
-    if (holds_blocked(route)) { /* the lane ends it before it can start */
+    if (how != HF_UNBLOCK_STARTED && holds_blocked(route)) { /* the lane ends it before it can start */
         route->layout = LAYOUT_UNKNOWN;
         dequeue(route, route->own, NULL);
     }
