@@ -116,6 +116,9 @@ def change_release(c, node, binary, load):
     """Stop the node cleanly, start it with the other release, under load. Clients on the other nodes see no failure:
     the times to look at are returned. A leader of the old release leaves without an answer to the last commands of
     other nodes: it hands over first."""
+    if not is_new(node) and level(node) == 1:  # HF.TRANSFER does not exist yet
+        lead_by(c, lambda n: n is not node)
+        load.wait(150)
     begin = time.monotonic()
     others = [n for n in c.nodes if n is not node]
     if not is_new(node) and c.leader() is node:
