@@ -209,8 +209,8 @@ def test_responses_keep_their_order_and_wait_for_a_slow_client():
         def unread():
             line, = (line for line in node.call("CLIENT", "LIST").decode().splitlines() if "name=test " in line)
             return int(dict(field.split("=", 1) for field in line.split())["omem"])
-        # The node stops at 256 KiB, but the kernel may then take a part of that. Any rest counts as a whole response.
-        wait_for("responses to pile up", lambda: unread() > 200000)
+        # The node stops at 256 KiB until all is sent, and the kernel may meanwhile take any part of that.
+        wait_for("the unsent responses to stop growing", lambda: 0 < unread() == unread())
         for _ in range(300):
             assert unread() < MIB
             assert len(kafka.receive(response_layout)[1][0][1][0][5]) > 200000
