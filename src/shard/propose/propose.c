@@ -23,9 +23,8 @@
 #include "entry/senders.h"
 #include "trace/trace.h"
 
-#include <sys/mman.h>
-
 #include <inttypes.h>
+#include <sys/mman.h>
 
 /* No plan is larger: with its header, an entry must fit HF_JENTRY_BYTES_MAX of the journal. */
 #define COMMAND_BYTES_MAX ((UINT64_C(1) << 30) - (1u << 20))
