@@ -19,6 +19,7 @@ import subprocess
 import sys
 import time
 
+from machine import thread_ns
 from page import Table, number, show, verdict
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
@@ -55,11 +56,7 @@ def settle(c, is_archiving):
 
 def busy_seconds(nodes, name=""):
     """The processor time of the threads whose name begins with `name`."""
-    total = 0
-    for task in (f"/proc/{n.proc.pid}/task/{t}" for n in nodes for t in os.listdir(f"/proc/{n.proc.pid}/task")):
-        with open(f"{task}/comm", encoding="ascii") as comm, open(f"{task}/schedstat", encoding="ascii") as stat:
-            total += int(stat.read().split()[0]) if comm.read().startswith(name) else 0
-    return total / 1e9
+    return sum(ns for n in nodes for thread, ns in thread_ns(n.proc.pid) if thread.startswith(name)) / 1e9
 
 
 def turn(c, url, load, seconds):

@@ -1,5 +1,6 @@
 """The description of the machine for report.py, and the bounds without Holdfast that measure.py shows."""
 import collections
+import contextlib
 import os
 import pathlib
 import re
@@ -22,6 +23,21 @@ def written_bytes() -> int:
     os.sync()
     device = os.stat(tempfile.gettempdir()).st_dev
     return 512 * int(pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()[6])
+
+
+def thread_files(pid: int, name: str) -> list[tuple[str, str]]:
+    """Returns the name of each thread, "loop" for the main one, and the text of its file in /proc."""
+    files = []
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            thread = "loop" if task.name == str(pid) else (task / "comm").read_text().strip()
+            files.append((thread, (task / name).read_text()))
+    return files
+
+
+def thread_ns(pid: int) -> list[tuple[str, int]]:
+    """Returns the name and the processor time of each thread."""
+    return [(thread, int(text.split()[0])) for thread, text in thread_files(pid, "schedstat")]
 
 
 def run(_):

@@ -23,7 +23,8 @@ import tempfile
 import threading
 import time
 
-from machine import overwrite, percent_of_machine, sync_beside_busy_cores, unused, watch_disk, watch_machine
+from machine import (overwrite, percent_of_machine, sync_beside_busy_cores, thread_files, thread_ns, unused, watch_disk,
+                     watch_machine)
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
@@ -104,8 +105,7 @@ RATES = [("SET 256 clients", 256, 1, SET), ("SET 50 clients pipeline 16", 50, 16
 
 def busy_us(process):
     """Processor time of all its threads."""
-    folder = f"/proc/{process.pid}/task"
-    return sum(int(open(f"{folder}/{task}/schedstat").read().split()[0]) for task in os.listdir(folder)) / 1000
+    return sum(ns for _, ns in thread_ns(process.pid)) / 1000
 
 
 def take_turns(c, name, clients, pipeline, command, ways):
@@ -321,11 +321,10 @@ def spent(c):
     the bytes that SQLite has written. Of the machine: what was unused."""
     so_far = collections.Counter()
     for node in c.nodes:
-        for task in pathlib.Path(f"/proc/{node.proc.pid}/task").iterdir():
-            name = {"hf-state": "state", "hf-writer": "writer"}.get((task / "comm").read_text().strip(), "rest")
-            so_far[f"{name}_us"] += int((task / "schedstat").read_text().split()[0]) / 1000
-            if name == "writer":
-                so_far["writer_bytes"] += int(re.search(r"wchar: (\d+)", (task / "io").read_text())[1])
+        for thread, ns in thread_ns(node.proc.pid):
+            so_far[{"hf-state": "state_us", "hf-writer": "writer_us"}.get(thread, "rest_us")] += ns / 1000
+        so_far["writer_bytes"] += sum(int(re.search(r"wchar: (\d+)", text)[1])
+                                      for thread, text in thread_files(node.proc.pid, "io") if thread == "hf-writer")
     so_far.update(unused())
     return so_far
 

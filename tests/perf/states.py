@@ -17,7 +17,7 @@ from typing import Any
 
 import measure
 import plot
-from machine import written_bytes
+from machine import thread_files, written_bytes
 from page import Table, number, show
 
 PAGE_BYTES = 4096
@@ -31,11 +31,11 @@ SETTLING_MAX = 10000000  # sorted runs have fewer entries with this state-memory
 def transferred(node: Any) -> collections.Counter[str]:
     """The main thread is omitted, because it has the sockets."""
     total: collections.Counter[str] = collections.Counter()
-    for task in pathlib.Path(f"/proc/{node.proc.pid}/task").iterdir():
-        read, written = map(int, re.findall(r"^(?:rchar|write_bytes): (\d+)", (task / "io").read_text(), re.M))
-        if task.name != str(node.proc.pid):
+    for thread, text in thread_files(node.proc.pid, "io"):
+        read, written = map(int, re.findall(r"^(?:rchar|write_bytes): (\d+)", text, re.M))
+        if thread != "loop":
             total.update(read=read, written=written)
-        if (task / "comm").read_text() == "hf-writer\n":
+        if thread == "hf-writer":
             total.update(database=written)
     return total
 

@@ -13,7 +13,6 @@ import argparse
 import collections
 import contextlib
 import os
-import pathlib
 import signal
 import statistics
 import subprocess
@@ -23,6 +22,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from machine import thread_ns
 from page import Table, show
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
@@ -47,19 +47,15 @@ class Turn(NamedTuple):
     us: dict[str, float]  # for a request, by kind of thread
 
 
-def kind_of(task: pathlib.Path, pid: int) -> str:
-    name = (task / "comm").read_text().strip()
-    if task.name == str(pid):
-        return "loop"
+def kind_of(name: str) -> str:
     return "I/O" if name.startswith(("hf-io", "io_thd")) else {"hf-state": "state"}.get(name, name)
 
 
 def thread_times(pid: int) -> collections.Counter[str]:
     """Nanoseconds of processor time so far, by kind of thread."""
     times: collections.Counter[str] = collections.Counter()
-    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
-            times[kind_of(task, pid)] += int((task / "schedstat").read_text().split()[0])
+    for thread, ns in thread_ns(pid):
+        times[kind_of(thread)] += ns
     return times
 
 
