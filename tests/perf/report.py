@@ -41,7 +41,7 @@ OMITTED_ROWS = {
     "costs": "Zipf",
     "distance": r"^[04] ms|^2 ms(?!.*`SET`, 256)|pipeline|, 16 clients|`GET`, 256 clients\|",
     "failover": "^Idle|lease-ms 100",
-    "shards": "^State on|^All files|that stays|another shard|^Restore points in|idle node",
+    "shards": "^State on|^All files|another shard|^Restore points in|idle node",
     "topics": "^Processor|^Bytes|^Three groups|^One record|^The same with|^1,000 `SET`/s beside [0-9]|`byte-rate`|lz4|"
               "^A node with",
     "tenants": "^time to load|^memory|^files|^creating a user",
