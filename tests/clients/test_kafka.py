@@ -20,12 +20,13 @@ import threading
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+import in_tenant  # noqa: E402
 import restores  # noqa: E402
 from harness import PATIENCE, Cluster, Skip, at, pause, run_tests, tool, wait_for  # noqa: E402
 from kafka_wire import Kafka, batch_at  # noqa: E402
 from operations import LONG  # noqa: E402
 from programs import debian_python  # noqa: E402
-from shards import Machines, Sharded  # noqa: E402
+from shards import Machines, Sharded, parse_slots, slot_of  # noqa: E402
 
 PARTITIONS = 4
 OFFSET_FETCH = 9
@@ -171,7 +172,13 @@ def also_with_shards(in_ci=False):
 
 
 def members_of(c, shard):
-    return c.members_of(shard) if isinstance(c, Sharded) else c.nodes
+    """In a tenant, shards are counted from the tenant's, which has all its partitions and coordinators."""
+    if not isinstance(c, Sharded):
+        return c.nodes
+    if in_tenant.NAME:
+        owned = [parse_slots(row["slots"]) for row in c.listing()["shards"]]
+        shard = (shard + next(i for i, slots in enumerate(owned) if slot_of(in_tenant.NAME) in slots)) % len(owned)
+    return c.members_of(shard)
 
 
 @contextlib.contextmanager
@@ -445,7 +452,7 @@ def test_kafkajs_commits_after_a_reconnect_or_a_transfer(cluster):
         first.call("HF.TOPIC", "CREATE", "t")
 
         def transfer(node):
-            assert tool("transfer", node.number, *at(c.leader(members)))[0] == 0 and c.leader([node])
+            assert tool("transfer", node.name, *at(c.leader(members)))[0] == 0 and c.leader([node])
 
         def disconnect():
             ids = [re.match(r"id=(\d+)", line)[1] for line in first.call("CLIENT", "LIST").decode().splitlines()

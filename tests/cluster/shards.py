@@ -299,6 +299,9 @@ class Machines(Sharded):
             for machine in self.machines:
                 machine.start()
             self.settle([machine.nodes[0] for machine in self.machines], self.password)
+            if in_tenant.NAME:
+                self.call("HF.TENANT", "CREATE", in_tenant.NAME, in_tenant.PASSWORD)
+                self.settle_shards()
             for i in range(1, self.first_shards):
                 self.split(nodes=[machine.nodes[i] for machine in self.machines])
         except BaseException:
