@@ -107,7 +107,8 @@ def test_each_order_is_shipped_once():
 
 
 def test_the_page():
-    check_page("django", exports())
+    # curl hangs if the runtime of ASan is preloaded.
+    check_page("django", 'curl() { LD_PRELOAD= command curl "$@"; }; export -f curl; ' + exports())
 
 
 if __name__ == "__main__":
