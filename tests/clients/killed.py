@@ -128,6 +128,7 @@ def through_a_killed_worker_and_a_killed_leader(chosen):
             c.leader()
             leader.start().wait_ready()
             for jobs in chosen:
+                jobs.workers[str(follower.port)].wait(PATIENCE)  # or Sidekiq finishes its job while it shuts down
                 jobs.release()
                 jobs.send(30)
             for jobs in chosen:

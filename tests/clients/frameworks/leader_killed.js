@@ -88,8 +88,10 @@ async function main() {
   await until('the death of the leader', () => isCut.includes(true));
   // A node that has not noticed it yet sends writes to the dead leader, and their outcome is UNKNOWN.
   const nodes = [0, 1, 2].filter((i) => !isCut[i]);
-  const leaderAt = async (i) => Number(/raft_leader_id:(\d+)/.exec(await clients[i].info('raft'))[1]) - 1;
-  await until('the next leader', async () => (await Promise.all(nodes.map(leaderAt))).every((i) => nodes.includes(i)));
+  // A tenant's INFO does not name the leader.
+  const admins = nodes.map((i) => clients[i].duplicate({ username: 'default', password: 'any' }));
+  const leaderAt = async (admin) => Number(/raft_leader_id:(\d+)/.exec(await admin.info('raft'))[1]) - 1;
+  await until('the next leader', async () => (await Promise.all(admins.map(leaderAt))).every((i) => nodes.includes(i)));
   await Promise.all(cases.map(({ left }) => left(nodes)));
   console.log('BACK');
   await until('all nodes', () => clients.every((client) => client.status === 'ready'));
