@@ -321,14 +321,21 @@ def test_a_rebuild_that_lacks_disk_space_is_repeated():
         assert check(node) == [] and metric(node, "index_faults") == 0
 
 
-def test_an_import_still_refuses_a_damaged_ordinary_index():
+def test_an_import_with_either_library_accepts_differences_only_in_computed_indexes():
+    """The differences in the computed index precede the damage, and exceed SQLite's default limit of 100 messages."""
     with Cluster(1) as c:
-        path = os.path.join(c.dir, "damaged.db")
-        with closing(sqlite3.connect(path)) as db:
-            db.executescript("CREATE TABLE t(a, b); CREATE INDEX i ON t(a); INSERT INTO t VALUES (1, 2);"
-                             "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = replace(sql, '(a)', '(b)')")
-        code, _, err = tool("import", path, *at(c.leader()))
-        assert code == 1 and "missing from index i" in err, err
+        for i, env in enumerate([None, newer_environment()]):
+            for is_damaged in False, True:
+                path = os.path.join(c.dir, f"{i}-{is_damaged}.db")
+                with closing(sqlite3.connect(path)) as db:
+                    db.executescript(
+                        "CREATE TABLE t(a, b); CREATE INDEX i ON t(a); CREATE INDEX computed ON t(a + 1);"
+                        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300) INSERT INTO t "
+                        f"SELECT i, i + (i = 300 AND {is_damaged}) FROM n; PRAGMA writable_schema = ON;"
+                        "UPDATE sqlite_master SET sql = replace(replace(sql, '(a)', '(b)'), '+ 1', '+ 2')")
+                code, _, err = tool("import", path, "--existing", "replace", *at(c.leader()), env=env)
+                assert code == is_damaged and ("row 300 missing from index i" in err) == is_damaged, err
+                assert rows(c.leader(), "SELECT b FROM t WHERE a + 2 = 302") == [[300]]
 
 
 def test_a_rolling_upgrade_from_0_4_0():

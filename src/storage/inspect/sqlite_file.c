@@ -13,21 +13,13 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define STEPS_A_REPORT 2000
 #define PAGES_A_REPORT 1000
 #define BUSY_MS        10000
-
-#define FIND_DAMAGE                                                                                                    \
-    "SELECT 'it is damaged: ' || integrity_check FROM temp.pragma_integrity_check(ifnull(?1, 2000000000)) "            \
-    "WHERE integrity_check != 'ok'"
-/* Another library may have computed these indexes. The copy has no record, so the leader verifies them. */
-#define EXCEPT_COMPUTED                                                                                                \
-    " AND integrity_check NOT GLOB 'index * imprecise floating-point *' "                                              \
-    "AND substr(integrity_check, instr(integrity_check, ' index ') + 7) NOT IN "                                       \
-    "(SELECT name FROM sqlite_master m WHERE " HF_COMPUTED_INDEX_SQL ")"
 
 /* Each of these queries returns the reason for a refusal, or no row. */
 static const char *const refusals[] = {
@@ -104,14 +96,11 @@ static int open_file(struct conversion *c, const char *path, const char *mode)
     return 0;
 }
 
-/* `table` is the parameter of the query, or NULL. */
-static int check(const struct conversion *c, const char *sql, const char *table)
+static int check(const struct conversion *c, const char *sql)
 {
     sqlite3_stmt *st = NULL;
     int err = 0, rc = sqlite3_prepare_v2(c->r.db, sql, -1, &st, NULL);
 
-    if (rc == SQLITE_OK && table != NULL)
-        rc = sqlite3_bind_text(st, 1, table, -1, SQLITE_STATIC);
     if (rc == SQLITE_OK)
         rc = sqlite3_step(st);
     if (rc != SQLITE_DONE)
@@ -120,7 +109,54 @@ static int check(const struct conversion *c, const char *sql, const char *table)
     return err;
 }
 
-static int check_each_table(const struct conversion *c, const char *sql)
+static int add_name(void *names, int n, char **values, char **columns)
+{
+    (void)n, (void)columns;
+    hf_buf_put_slice(names, hf_slice_str(values[0]));
+    return 0;
+}
+
+/* Another library may have computed the indexes in `computed`. The copy has no record, so the leader verifies them. */
+static bool is_damage(const char *message, struct hf_slice computed)
+{
+    const char *index = strstr(message, " index ");
+    struct hf_reader names = hf_reader(computed);
+
+    if (computed.len != 0 && sqlite3_strglob("index * imprecise floating-point *", message) == 0)
+        return false;
+    while (index && hf_reader_left(&names) != 0)
+        if (hf_slice_eq(hf_read_slice(&names), hf_slice_str(index + strlen(" index "))))
+            return false;
+    return strcmp(message, "ok") != 0;
+}
+
+/* Checks the whole database if `table` is NULL. The table-valued form of the pragma cannot raise the limit of 100
+ * messages, because newer libraries take its argument for the name of a table. */
+static int find_damage(const struct conversion *c, const char *table, struct hf_slice computed)
+{
+    char *sql = table ? sqlite3_mprintf("PRAGMA integrity_check(%Q)", table)
+                      : sqlite3_mprintf("PRAGMA integrity_check(2000000000)");
+    sqlite3_stmt *st = NULL;
+    int err = 0, rc = sql ? sqlite3_prepare_v2(c->r.db, sql, -1, &st, NULL) : SQLITE_NOMEM;
+
+    while (st && err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
+        const char *message = (const char *)sqlite3_column_text(st, 0);
+
+        if (is_damage(message, computed)) {
+            char *reason = hf_asprintf("it is damaged: %s", message);
+
+            err = refuse(c, reason);
+            hf_free(reason);
+        }
+    }
+    if (err == 0 && rc != SQLITE_DONE)
+        err = fail(c, rc, "cannot read");
+    sqlite3_finalize(st);
+    sqlite3_free(sql);
+    return err;
+}
+
+static int check_each_table(const struct conversion *c, struct hf_slice computed)
 {
     sqlite3_stmt *st = NULL;
     int err = 0, rc = sqlite3_prepare_v2(
@@ -129,7 +165,7 @@ static int check_each_table(const struct conversion *c, const char *sql)
     while (st && err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         const char *table = (const char *)sqlite3_column_text(st, 0);
 
-        err = check(c, sql, table);
+        err = find_damage(c, table, computed);
         if (err != 0 && table != NULL && needs_program(c)) {
             c->progress->note_missing(c->progress->data, table, sqlite3_errmsg(c->r.db));
             err = 0;
@@ -141,11 +177,17 @@ static int check_each_table(const struct conversion *c, const char *sql)
     return err;
 }
 
-static int check_integrity(const struct conversion *c, const char *sql)
+static int check_integrity(const struct conversion *c, bool trust_indexes)
 {
-    int err = check(c, sql, NULL);
+    static const char sql[] = "SELECT name FROM sqlite_master m WHERE " HF_COMPUTED_INDEX_SQL;
+    struct hf_buf computed = {0};
+    int rc = trust_indexes ? SQLITE_OK : sqlite3_exec(c->r.db, sql, add_name, &computed, NULL);
+    int err = rc == SQLITE_OK ? find_damage(c, NULL, hf_buf_slice(&computed)) : fail(c, rc, "cannot read");
 
-    return err != 0 && needs_program(c) ? check_each_table(c, sql) : err;
+    if (err != 0 && needs_program(c))
+        err = check_each_table(c, hf_buf_slice(&computed));
+    hf_buf_free(&computed);
+    return err;
 }
 
 /* Only its program can use or drop a virtual table whose module the cluster lacks. The list is that of engine/guard.c.
@@ -356,7 +398,7 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
     if (err == 0)
         err = check_members(&c, members);
     for (size_t i = 0; err == 0 && i < sizeof refusals / sizeof refusals[0]; i++)
-        err = check(&c, refusals[i], NULL);
+        err = check(&c, refusals[i]);
     if (err == 0)
         err = check_modules(&c);
     if (err == 0)
@@ -365,7 +407,7 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
     if (err == 0)
         err = open_file(&c, to, "mode=ro");
     if (err == 0)
-        err = check_integrity(&c, members->trust_indexes ? FIND_DAMAGE : FIND_DAMAGE EXCEPT_COMPUTED);
+        err = check_integrity(&c, members->trust_indexes);
     sqlite3_close(c.r.db);
     if (!had_wal)
         hf_sqlite_file_drop_wal(path);
