@@ -201,7 +201,7 @@ enum acl_problem acl_user_apply(struct hf_acl_user *u, struct hf_slice plain)
         return acl_tenant_apply(u, plain);
     if (acl_is_kafka_rule(plain))
         return acl_kafka_apply(u, plain);
-    if (plain.ptr[0] != '(')
+    if (plain.ptr[0] != '(' || plain.ptr[plain.len - 1] != ')')
         return change_selector(&u->selectors[0], plain);
     if (u->n == ACL_SELECTORS_MAX)
         return ACL_TOO_MANY;

@@ -238,6 +238,15 @@ START_TEST(test_passwords_are_checked)
 }
 END_TEST
 
+START_TEST(test_a_text_with_an_unclosed_selector_grants_nothing)
+{
+    struct hf_acl_user *u = hf_acl_user_parse(hf_slice_str(_i == 0 ? "on nopass (" : "on nopass (+@all ~*x"));
+
+    check_text(u, "off sanitize-payload resetchannels -@all");
+    hf_acl_user_free(u);
+}
+END_TEST
+
 /* What another release has written, and this one does not know. */
 START_TEST(test_unknown_words_grant_nothing)
 {
@@ -266,6 +275,7 @@ int main(void)
     tcase_add_loop_test(tc, test_commands_are_checked, 0, N(checks));
     tcase_add_test(tc, test_subscriptions_are_checked);
     tcase_add_test(tc, test_passwords_are_checked);
+    tcase_add_loop_test(tc, test_a_text_with_an_unclosed_selector_grants_nothing, 0, 2);
     tcase_add_test(tc, test_unknown_words_grant_nothing);
     suite_add_tcase(suite, tc);
     suite_add_tcase(suite, case_inside());
