@@ -14,8 +14,10 @@ static void read_as_pipeline(struct hf_slice input)
     if (hf_pipeline_parse(input, &pipeline) != NULL)
         return;
     hf_pipeline_begin(&again, pipeline.flags, &pipeline.stream);
-    if (pipeline.flags & HF_PIPELINE_RESUMES)
+    if (pipeline.flags & HF_PIPELINE_RESUMES) {
         hf_buf_put_slice(&again, pipeline.reads);
+        hf_buf_put_u32(&again, pipeline.file);
+    }
     while (hf_step_next(&pipeline.steps, &step)) {
         hf_buf_put_u8(&statuses, hf_condition_holds(step.condition, statuses.data, true) ? HF_STEP_OK : HF_STEP_FAILED);
         hf_step_put(&again, &step);
