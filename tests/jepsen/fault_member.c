@@ -188,21 +188,22 @@ void hj_settle_members(struct hj_faults *f)
     if (f->cluster->mode == HJ_MODE_FOREIGN || !(hj_possible(f) >> HJ_F_MEMBER & 1))
         return;
     while ((name = who_has_no_vote(f)) != NULL && !hj_interrupted) {
-        char command[96];
+        char assign[96], promote[96];
 
         if (hj_now() > until) {
             hf_buf_printf(&f->cluster->troubles, "%s did not become a voter within %u s\n", *name ? name : "some node",
                           SETTLE_MS / 1000);
             return;
         }
-        /* With shards, a node that joins is idle. */
-        snprintf(command, sizeof command, "HF.SHARD ASSIGN %s %u", name, f->cluster->shard);
-        if (*name && f->shards)
-            ask_some(f, NULL, 1, command);
-        /* Who joins gets its vote by itself; who was demoted does not. */
-        snprintf(command, sizeof command, "HF.MEMBER PROMOTE %s", name);
-        if (*name)
-            ask_some(f, NULL, 1, command);
+        /* The node may rejoin during a request, which frees its name. */
+        snprintf(assign, sizeof assign, "HF.SHARD ASSIGN %s %u", name, f->cluster->shard);
+        snprintf(promote, sizeof promote, "HF.MEMBER PROMOTE %s", name);
+        if (*name) {
+            if (f->shards) /* a node that joins is idle */
+                ask_some(f, NULL, 1, assign);
+            /* A joining node requests its own promotion, but a demoted one does not. */
+            ask_some(f, NULL, 1, promote);
+        }
         hj_wait_ms(f, 100);
     }
 }
