@@ -157,14 +157,15 @@ void teardown(void)
 {
     for (uint32_t i = 0; i < N_STORES; i++) {
         hf_store_abandon(shards[i].store);
-        for (const char *const *suffix = (const char *const[]){"", "-wal", "-shm", NULL}; *suffix; suffix++) {
+        for (const char *const *suffix = (const char *const[]){"", "-wal", "-shm", "-synced", NULL}; *suffix;
+             suffix++) {
             char path[300];
 
             snprintf(path, sizeof path, "%s/%u.db%s", dir, i, *suffix);
             (void)unlink(path);
         }
     }
-    (void)rmdir(dir);
+    ck_assert_int_eq(rmdir(dir), 0);
     hf_free(map);
     hf_apply_result_free(&result);
 }

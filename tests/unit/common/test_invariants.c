@@ -86,11 +86,11 @@ static void setup(void)
 static void teardown(void)
 {
     hf_store_abandon(store);
-    for (const char *const *suffix = (const char *const[]){"", "-wal", "-shm", NULL}; *suffix; suffix++) {
+    for (const char *const *suffix = (const char *const[]){"", "-wal", "-shm", "-synced", NULL}; *suffix; suffix++) {
         snprintf(path, sizeof path, "%s/state.db%s", dir, *suffix);
         (void)unlink(path);
     }
-    (void)rmdir(dir);
+    ck_assert_int_eq(rmdir(dir), 0);
 }
 
 START_TEST(a_wrong_head_is_found)

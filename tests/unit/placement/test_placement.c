@@ -191,7 +191,7 @@ static void setup(void)
 
 static void teardown(void)
 {
-    static const char *const endings[] = {"", "-wal", "-shm"};
+    static const char *const endings[] = {"", "-wal", "-shm", "-synced"};
     char file[80];
 
     hf_store_close(store);
@@ -201,7 +201,7 @@ static void teardown(void)
         snprintf(file, sizeof file, "%s%s", path, endings[i]);
         (void)unlink(file);
     }
-    (void)rmdir(dir);
+    ck_assert_int_eq(rmdir(dir), 0);
 }
 
 /* Deletes what the search finds, and returns the number of objects. */
