@@ -92,7 +92,7 @@ static bool is_position(struct hf_slice setting)
     return setting.len == SETTING_BYTES && memcmp(setting.ptr, PREFIX, PREFIX_BYTES) == 0;
 }
 
-/* The slices of *p are borrowed until a setting changes. */
+/* The slices of *p are borrowed until the next call on the store. */
 static bool load(struct hf_store *s, struct hf_slice name, struct position *p)
 {
     char text[SETTING_BYTES + 1];
@@ -180,10 +180,12 @@ static void apply_claim(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     in->failed = in->failed || name.len > HF_FOLLOW_NAME_MAX;
     if (!hf_reader_done(in))
         return;
-    is_new = !load(cx->store, name, &p);
     if (hf_stored_is_sharded(cx->store)) { /* R215 */
         hf_reply_error(out, HF_ERR_ONE_SHARD);
-    } else if (p.run == run) {
+        return;
+    }
+    is_new = !load(cx->store, name, &p);
+    if (p.run == run) {
         hf_reply_ok(out);
     } else if (p.run != previous) {
         hf_reply_error(out, is_new ? ERR_ENDED : ERR_TAKEN);
