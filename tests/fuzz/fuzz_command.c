@@ -61,12 +61,18 @@ static bool may_write_far(const struct hf_args *args)
     return false;
 }
 
+/* The model has only the root realm. */
+static bool needs_realms(const struct hf_args *args)
+{
+    return hf_arg_is(args, 0, "hf.tenant");
+}
+
 static void run(struct harness *h, const struct hf_args *args)
 {
     struct hf_buf wire = {0};
     struct hf_slice reply;
 
-    if (is_for_net(h, args) || may_write_far(args))
+    if (is_for_net(h, args) || may_write_far(args) || needs_realms(args))
         return;
     reply = harness_run(h, args);
     HF_ASSERT(is_one_value(reply));

@@ -10,7 +10,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 RUNS = {**dict.fromkeys("batch codec entry frame kafka reply resp scram ui".split(), 50000), "backup": 150,
-        "command": 150}
+        "command": 250}
 RUNS_DEFAULT = 1500
 COMMANDS_PER_INPUT = 30
 
@@ -29,7 +29,7 @@ def main():
     if not is_long:
         shutil.rmtree(found, ignore_errors=True)
     found.mkdir(parents=True, exist_ok=True)
-    if is_long and name == "command":
+    if name == "command":
         add_golden_commands(found)
     limit = "-max_total_time=300" if is_long else f"-runs={RUNS.get(name, RUNS_DEFAULT)}"
     status = subprocess.call([build / f"tests/fuzz/fuzz_{name}", "-seed=1", limit, "-timeout=600", "-rss_limit_mb=3072",
