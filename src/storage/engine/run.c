@@ -450,6 +450,13 @@ static bool has_met_malformed_page(const struct run *r)
     return r->code != NULL && r->extended_code == SQLITE_CORRUPT;
 }
 
+/* After an error has rolled back a write to an FTS5 table, SQLite 3.40 keeps its shared lock. The next statement would
+ * then use the cached pages without validating them (R786). */
+static bool has_leaked_lock(const struct hf_engine *e)
+{
+    return sqlite3_get_autocommit(e->db) && sqlite3_txn_state(e->db, "main") != SQLITE_TXN_NONE;
+}
+
 static void end_statement(struct run *r, const struct statement *s, int rc)
 {
     struct hf_engine *e = r->e;
@@ -477,7 +484,7 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
     reported = hf_guard_end(e->guard, rc, &message);
     if (message != NULL && r->code != NULL)
         fail(r, reported, message);
-    if (connection_is_stuck(e) || e->vfs.has_relocated || has_met_malformed_page(r)) {
+    if (connection_is_stuck(e) || e->vfs.has_relocated || has_met_malformed_page(r) || has_leaked_lock(e)) {
         if (r->code == NULL && hf_engine_in_transaction(e))
             fail_interrupted(r);
         connection_end(e);
