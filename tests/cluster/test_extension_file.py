@@ -13,6 +13,7 @@ import tenants
 from extension import Program, uri
 from harness import Cluster, only_in_full, run_tests, shared, wait_for
 from relay import Relay, Relays
+from replies import error_of
 from shards import SLOTS, Sharded
 
 ABORTED, UNKNOWN = "SQLITE_IOERR_ROLLBACK_ATOMIC", "SQLITE_IOERR_COMMIT_ATOMIC"
@@ -192,6 +193,37 @@ def test_a_cursor_stays_open_across_commits(s, db):
     assert failure(db, "UPDATE t SET n = 2") == "SQLITE_BUSY_SNAPSHOT"
     assert s.p.run("sum(n for _, n in cursor)") == 100
     assert db.value("SELECT sum(n) FROM t") == 7100
+
+
+def test_r725_a_cursor_does_not_read_the_new_pages_of_a_moved_commit_as_zeros():
+    with Cluster(1, ["--sql-transaction-bytes", "512kb"]) as c, Scene(c.leader()) as s:
+        s.write(fill(2000))
+        s.write("CREATE TABLE notes AS SELECT 'first' AS text UNION ALL SELECT 'second'")
+        db = s.connect()
+        s.p.run("cursor = db1.execute('SELECT text FROM notes')")
+        db.script("BEGIN; INSERT INTO notes VALUES (printf('%.5000c', 'x')); PRAGMA cache_size = 10;"
+                  "UPDATE t SET pad = randomblob(900); SELECT count(*) FROM notes; COMMIT")
+        assert raised(s.p, "cursor.fetchall()") == ABORTED
+        assert db.value("SELECT max(text) FROM notes") == "x" * 5000
+
+
+@scene
+def test_r786_a_failed_write_to_fts5_leaves_no_outdated_pages_on_the_server(s, db):
+    db.script("CREATE VIRTUAL TABLE f USING fts5(a);"
+              "CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO f VALUES (new.id); END")
+    write = ("SQL.EXEC", "DATABASE", s.name)
+    duplicate = (*write, "INSERT INTO t(id) VALUES (2), (1)")
+    assert "UNIQUE" in error_of(s.node, *duplicate)
+    db.execute("UPDATE t SET n = 10")
+    s.write("UPDATE t SET n = n + 1")
+    assert s.value("SELECT n FROM t") == 11
+
+    with contextlib.closing(s.node.conn()) as conn:
+        for words in ["MULTI"], ["HF.ATOMIC"], [*write, "UPDATE t SET n = 1000"], duplicate:
+            conn.call(*words)
+        assert "UNIQUE" in error_of(conn, "EXEC")
+    s.write("UPDATE t SET n = n + 1")
+    assert s.value("SELECT n FROM t") == 12
 
 
 @scene

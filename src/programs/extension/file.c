@@ -127,7 +127,7 @@ static int database_read(sqlite3_file *handle, void *out, int amount, sqlite3_in
 
     if (start + n > PAGE_STRIDE)
         return file_fail(f, SQLITE_IOERR_READ, "the page size must be %u", PAGE_STRIDE);
-    if (number > f->n_pages) {
+    if (number > f->n_pages && !f->is_outdated) { /* an outdated size may omit pages of the last commit (R725) */
         memset(out, 0, n);
         return SQLITE_IOERR_SHORT_READ;
     }
