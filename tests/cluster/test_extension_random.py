@@ -85,6 +85,13 @@ class Session:
             self.db.execute(f"PRAGMA {pragma}")
 
     def execute(self, sql):
+        # SQLite 3.40, also on a local file, reports a table with two FTS5 triggers as missing if the cached schema is
+        # outdated. The twins reload it at different times, because only one of them sees the server's VACUUM.
+        try:
+            return self.db.execute(sql).fetchall()
+        except sqlite3.OperationalError as e:
+            if e.sqlite_errorname != "SQLITE_SCHEMA":
+                raise
         return self.db.execute(sql).fetchall()
 
     def scan(self, sql):
@@ -113,6 +120,9 @@ class Session:
                                    for row in getattr(self, method)(*args) or []]
         except sqlite3.Error as e:
             error, result = e.sqlite_errorname, str(e)
+            # SQLite 3.40 can keep the snapshot after its own rollback, depending on what FTS5 has cached.
+            if isinstance(e, sqlite3.IntegrityError) and not self.db.in_transaction:
+                self.db.execute("SELECT 1 FROM sqlite_master LIMIT 0")
         return error, result, self.db.in_transaction, self.cursor is not None
 """
 
@@ -313,6 +323,7 @@ class History:
                 result = self.send(self.program(client), client, "execute", sql).read()
             assert result[0] == "SQLITE_IOERR_WRITE" and not result[2], result
             self.totals[result[0]] += 1
+            self.note_write(client)  # free pages that were sent ahead have changed the version
             self.both(client, "reset")
 
     def reconnect(self, client):
