@@ -450,7 +450,7 @@ static bool has_met_malformed_page(const struct run *r)
     return r->code != NULL && r->extended_code == SQLITE_CORRUPT;
 }
 
-/* After an error has rolled back a write to an FTS5 table, SQLite 3.40 keeps its shared lock. The next statement would
+/* After an error has rolled back a write to FTS5 or R*Tree, SQLite 3.40 keeps its shared lock. The next statement would
  * then use the cached pages without validating them (R786). */
 static bool has_leaked_lock(const struct hf_engine *e)
 {
