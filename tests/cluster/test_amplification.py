@@ -113,8 +113,6 @@ class Data:
             return MEMORY_CAP + 3 * DATA_BYTES  # a read returns a single value of any size
         if template.kind == "table" and form == "pipelined":
             return 2 * MEMORY_CAP  # the leader keeps the pages of the writes in flight
-        if form in ("in MULTI", "atomic"):
-            return (64 + 3 * 16) * MB  # the limit of the replies, state-memory, apply-memory and the page cache
         return MEMORY_CAP
 
     def problem(self, template, form):
