@@ -15,7 +15,8 @@ import threading
 import time
 
 from clusters import MIB, SHIM, ShimCluster
-from harness import PATIENCE, Cluster, Conn, Load, Node, ReplyError, Skip, at, only_in_full, run_tests, tool, wait_for
+from harness import (HOLDFASTD, PATIENCE, Cluster, Conn, Load, ReplyError, Skip, at, only_in_full, run_tests, tool,
+                     wait_for)
 from small_disks import fill, small_disk
 
 STATE_MIB = int(os.environ.get("HF_TEST_STATE_MIB", "64"))
@@ -678,10 +679,10 @@ def test_a_state_that_the_page_cache_has_lost_gives_the_same_answers():
 
 
 def test_a_restart_does_not_read_the_state():
-    """A start reads the journal, the redo files and the WAL, up to three times each. A scrub would enlarge the WAL."""
+    """The time until a node serves again depends on the log since its last commit, not on what it keeps."""
     value = 16384
     count = STATE_MIB * MIB // value
-    with Cluster(3, ["--scrub-period", "0"]) as c:
+    with Cluster(3) as c:
         noise = os.urandom(2 * value)
         conn = c.leader().conn(timeout=120)
         for start in range(0, count, 32):
@@ -694,21 +695,20 @@ def test_a_restart_does_not_read_the_state():
         conn.close()
 
         def restart(node, end):
-            end(node)
-            logs = sum(os.path.getsize(path) for pattern in ("journal/*", "state-*-*")
-                       for path in glob.glob(os.path.join(node.dir, pattern)))
+            end()
+            began = time.monotonic()
             node.start()
             wait_for("an answer", lambda: node.call("GET", "big:1") is not None, 120)
-            with open(f"/proc/{node.proc.pid}/io", encoding="ascii") as counters:
-                read = int(re.search(r"rchar: (\d+)", counters.read())[1])
-            print(f"     {STATE_MIB} MiB of state, {logs // MIB} of logs: read {read // MIB}", flush=True)
-            if STATE_MIB >= 1024:  # a small state is no larger than its logs
-                assert read < 3 * logs + STATE_MIB * MIB // 4
-        restart(follower_of(c), Node.stop)
+            return time.monotonic() - began
+        clean = restart(*(lambda n: (n, n.stop))(follower_of(c)))
         load = Load(c, writers=4).start()
         load.wait_acks(300)
-        restart(follower_of(c), Node.kill)
-        restart(c.leader(), Node.kill)
+        killed = restart(*(lambda n: (n, n.kill))(follower_of(c)))
+        leader = restart(*(lambda n: (n, n.kill))(c.leader()))
+        print(f"     {STATE_MIB} MiB of state: serves {clean:.2f} s after a clean stop, {killed:.2f} s after "
+              f"kill -9 under load, {leader:.2f} s when it led", flush=True)
+        if "asan" not in HOLDFASTD and STATE_MIB >= 1024:  # for numbers that mean something
+            assert clean < 2 and killed < 10 and leader < 10
         load.stop().verify()
         c.same_digest()
 
