@@ -261,24 +261,28 @@ struct refusal hold_connection(const struct hf_store_hold *h, char *why, size_t 
     return (struct refusal){h->path, h->db, false, why, why_size};
 }
 
+void hold_end_transaction(struct hf_store_hold *h)
+{
+    if (h->db && !sqlite3_get_autocommit(h->db))
+        execute(h->db, "ROLLBACK");
+    h->main = NULL;
+}
+
 static void release(struct hf_store_hold *h)
 {
     bool was_held = h->writer && h->main;
     int64_t pages;
 
-    if (h->db && !sqlite3_get_autocommit(h->db))
-        execute(h->db, "ROLLBACK");
+    hold_end_transaction(h);
     /* Checkpoints as much as other readers allow, while the store continues. Its next checkpoint then has little left,
      * and resets the WAL. A failure is harmless: SQLite counts no frames as copied, so the store copies them again, and
      * gets the error itself if it persists. */
     if (was_held && begin(h, &pages) == SQLITE_OK)
         run_checkpoint(h, NULL, NULL);
-    if (h->db && !sqlite3_get_autocommit(h->db))
-        execute(h->db, "ROLLBACK");
+    hold_end_transaction(h);
     sqlite3_close(h->db);
     sqlite3_close(h->writer);
     h->db = h->writer = NULL;
-    h->main = NULL;
 }
 
 int hold_switch_to_file(struct hf_store_hold *h, const char *path, char *why, size_t why_size)

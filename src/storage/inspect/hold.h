@@ -12,6 +12,8 @@ int inspect_open_with_wal(struct refusal *r);
 
 /* The connection whose read transaction is the hold. */
 struct refusal hold_connection(const struct hf_store_hold *h, char *why, size_t why_size);
+/* Lets checkpoints write the main file again. That connection remains open. */
+void hold_end_transaction(struct hf_store_hold *h);
 /* Ends the hold; from now on h reads the closed file at path. After an error only closing is allowed. */
 int hold_switch_to_file(struct hf_store_hold *h, const char *path, char *why, size_t why_size);
 

@@ -4,6 +4,7 @@
 #include "inspect/scrub.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 #include "disk/pace.h"
 #include "disk/rewrite_copy.h"
 #include "disk/wal.h"
@@ -34,9 +35,9 @@ struct reading {
     int stop;             /* the error with which the hook has failed a read */
     /* In a node. */
     struct hf_throttle *throttle;
-    struct hf_store_hold *hold;
+    struct hf_store_hold *hold; /* NULL: the reading does not make the WAL grow */
     uint64_t wal_bytes_before, owed_us;
-    bool is_resumable, is_in_hurry;
+    bool is_in_hurry;
     /* In a tool. */
     hf_store_progress_cb *progress;
     void *data;
@@ -49,7 +50,7 @@ static uint64_t free_bytes(const struct hf_throttle *t)
     return t->fs->free_bytes(t->fs, t->dir, &n) == 0 ? n : UINT64_MAX;
 }
 
-/* R65. Work that a later hold can resume stops early; other work speeds up, and stops only at the limit. */
+/* R65. A later hold could not resume the work, so it speeds up, and stops only at the limit. */
 static void look_at_wal(struct reading *g)
 {
     uint64_t bytes = hf_store_hold_wal_bytes(g->hold), limit, room;
@@ -60,7 +61,7 @@ static void look_at_wal(struct reading *g)
     room = free_bytes(g->throttle);
     limit = WAL_LIMIT_TIMES * hf_store_hold_info(g->hold)->file_bytes;
     g->is_in_hurry = g->is_in_hurry || bytes > WAL_HURRY_BYTES || bytes > room / 8;
-    if ((g->is_in_hurry && g->is_resumable) || (bytes > WAL_LIMIT_BYTES && bytes > limit) || bytes > room)
+    if ((bytes > WAL_LIMIT_BYTES && bytes > limit) || bytes > room)
         g->stop = HF_E_AGAIN;
 }
 
@@ -71,10 +72,10 @@ static void look(struct reading *g)
     g->looked = g->done;
     if (g->progress && !g->progress(g->data, done, g->total))
         g->stop = HF_E_CANCELED;
-    if (g->throttle) {
+    if (g->throttle)
         atomic_store(&g->throttle->permille, (uint32_t)(1000 * done / (g->total + 1)));
+    if (g->throttle && g->hold)
         look_at_wal(g);
-    }
 }
 
 static void pause_for(struct reading *g, size_t n)
@@ -198,14 +199,22 @@ static void begin_held(struct reading *g, struct hf_store_hold *h, struct hf_thr
     vfs_watch_reads(g->r.db, on_read, g);
 }
 
+/* R787. A page also fails if a checkpoint writes it during the read, so only a failure under the hold is damage. */
 int hf_store_check_pages(struct hf_store_hold *h, uint64_t *offset, struct hf_throttle *t, char *why, size_t why_size)
 {
-    struct reading g;
+    struct reading g = {.r = hold_connection(h, why, why_size),
+                        .done = *offset,
+                        .total = hf_store_hold_info(h)->file_bytes,
+                        .throttle = t};
+    int err = check_pages(&g, offset, hf_min_u64(*offset + PIECE_BYTES, g.total));
 
-    begin_held(&g, h, t, 1, why, why_size);
-    g.is_resumable = true;
-    g.done = g.looked = *offset;
-    return end_reading(&g, check_pages(&g, offset, g.total));
+    if (err != 0)
+        return err;
+    hold_end_transaction(h);
+    (void)on_read(&g, (size_t)(*offset - g.done));
+    vfs_watch_reads(g.r.db, on_read, &g);
+    err = check_pages(&g, offset, g.total);
+    return end_reading(&g, err == HF_E_CORRUPT ? HF_E_AGAIN : err);
 }
 
 int hf_store_check_structure(struct hf_store_hold *h, struct hf_throttle *t, char *why, size_t why_size)

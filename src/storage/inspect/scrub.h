@@ -24,8 +24,8 @@ struct hf_throttle {
     atomic_bool is_canceled;
 };
 
-/* Verifies the checksum of every page from *offset on, including free ones. *offset advances, so a later hold can
- * resume. */
+/* Verifies the checksum of every page from *offset on, including free ones, and advances *offset. The hold ends after
+ * the first pages, and h can then only be closed. HF_E_AGAIN: a new hold must resume at *offset. */
 HF_MUST_CHECK int hf_store_check_pages(struct hf_store_hold *h, uint64_t *offset, struct hf_throttle *t, char *why,
                                        size_t why_size);
 /* Verifies SQLite's B-trees and its list of free pages. */

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define KEYS 2000u
 #define RATE (1u << 20)
@@ -167,20 +168,56 @@ static void write_much(void)
 
 START_TEST(test_scrub_bounds_the_wal)
 {
-    uint64_t offset = 0;
-
     throttle.rate_bytes = RATE;
     on_pause = write_much;
     disk_free = 64u << 20;
-    ck_assert_int_eq(check_pages_from(&offset), HF_E_AGAIN); /* and keeps its place */
-    ck_assert_uint_gt(offset, 0);
-    ck_assert_uint_lt(offset, file_size("a.db"));
-    n_pauses = 0;
     ck_assert_int_eq(run_check(hf_store_check_rows), 0); /* without pauses from some point on */
     ck_assert_uint_lt(n_pauses, 20);
     ck_assert_uint_lt(file_size("a.db-wal"), 48u << 20);
     disk_free = 1;
     ck_assert_int_eq(run_check(hf_store_check_rows), HF_E_AGAIN);
+}
+END_TEST
+
+/* R787 */
+START_TEST(test_wal_is_reset_while_pages_are_checked)
+{
+    uint64_t offset = 0;
+
+    throttle.rate_bytes = UINT64_C(4) * RATE;
+    on_pause = write_much;
+    ck_assert_int_eq(check_pages_from(&offset), 0);
+    ck_assert_uint_gt(n_pauses, 20); /* each writes 2 MB */
+    ck_assert_uint_lt(file_size("a.db-wal"), 24u << 20);
+}
+END_TEST
+
+static void shorten_file(void)
+{
+    if (n_pauses != 1)
+        return;
+    copy_file("a.db", "b.db");
+    ck_assert_int_eq(truncate(path_of("a.db"), RATE), 0);
+}
+
+/* R787 */
+START_TEST(test_only_a_held_page_counts_as_damaged)
+{
+    struct hf_store_hold *h;
+    uint64_t offset = 0;
+
+    throttle.rate_bytes = RATE;
+    on_pause = shorten_file;
+    ck_assert_int_eq(check_pages_from(&offset), HF_E_AGAIN);
+    ck_assert_uint_eq(offset, RATE);
+    copy_file("b.db", "a.db");
+    h = hold();
+    ck_assert_int_eq(truncate(path_of("a.db"), RATE), 0);
+    ck_assert_int_eq(hf_store_check_pages(h, &offset, &throttle, why, sizeof why), HF_E_CORRUPT);
+    copy_file("b.db", "a.db");
+    hf_store_hold_close(h);
+    ck_assert_int_eq(check_pages_from(&offset), 0);
+    ck_assert_uint_eq(offset, file_size("a.db"));
 }
 END_TEST
 
@@ -233,6 +270,8 @@ Suite *suite_scrub(void)
     tcase_add_test(tc, test_scrub_pauses_for_what_it_reads);
     tcase_add_test(tc, test_canceled_scrub_is_not_damage);
     tcase_add_test(tc, test_scrub_bounds_the_wal);
+    tcase_add_test(tc, test_wal_is_reset_while_pages_are_checked);
+    tcase_add_test(tc, test_only_a_held_page_counts_as_damaged);
     tcase_add_test(tc, test_copy_of_a_damaged_database_is_refused);
     tcase_add_test(tc, test_copy_for_a_member_is_rewritten_if_mostly_free);
     suite_add_tcase(suite, tc);
