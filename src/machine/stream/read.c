@@ -222,12 +222,14 @@ static void read_history(struct stream_handing *h, struct delivery *d, struct st
 /* One stream; its reply, if there is any, is a row of the table. */
 static bool read_stream(struct stream_handing *h, struct delivery *d, bool is_new, struct stream_id after)
 {
-    struct hf_reply *out = d->out, entries = {.discard = out->discard};
+    struct hf_reply *out = d->out;
     int64_t claim_ms = d->claim_ms;
-    size_t mark = hf_reply_begin(&entries, HF_REPLY_ARRAY);
+    size_t start = out->buf.len, mark;
     bool is_shown;
 
-    d->out = &entries;
+    hf_reply_row(out);
+    hf_reply_bulk(out, h->st->key);
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     d->bytes_max = stream_reply_bytes_max(h->st);
     d->n = 0;
     d->ids.len = 0;
@@ -238,16 +240,10 @@ static bool read_stream(struct stream_handing *h, struct delivery *d, bool is_ne
     if (is_new)
         read_new(h, d);
     stream_end_handing(h);
-    hf_reply_end(&entries, mark, d->n);
+    hf_reply_end(out, mark, d->n);
     is_shown = !is_new || d->n != 0;
-    if (is_shown) {
-        hf_reply_row(out);
-        hf_reply_bulk(out, h->st->key);
-        if (!out->discard)
-            hf_buf_put(&out->buf, entries.buf.data, entries.buf.len);
-    }
-    hf_reply_free(&entries);
-    d->out = out;
+    if (!is_shown)
+        out->buf.len = start;
     d->claim_ms = claim_ms;
     return is_shown;
 }
@@ -276,13 +272,12 @@ static bool may_read(struct hf_apply_ctx *cx, struct hf_reader keys, uint32_t n,
 
 static void apply_xreadgroup(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    struct delivery d = {.is_not_pending = hf_read_u8(in) != 0};
+    struct delivery d = {.out = out, .is_not_pending = hf_read_u8(in) != 0};
     int64_t count = hf_payload_int64(in);
-    struct hf_reply found = {.discard = out->discard};
     struct hf_slice group, who;
     struct hf_reader keys;
     uint32_t n, n_shown = 0;
-    size_t mark;
+    size_t start = out->buf.len, mark;
 
     d.count = count < 0 ? UINT64_MAX : (uint64_t)count;
     d.claim_ms = hf_payload_int64(in);
@@ -297,8 +292,7 @@ static void apply_xreadgroup(struct hf_apply_ctx *cx, struct hf_reader *in, stru
     }
     if (!hf_reader_done(in) || !may_read(cx, keys, n, group, out))
         return;
-    d.out = &found;
-    mark = hf_reply_begin(&found, HF_REPLY_TABLE);
+    mark = hf_reply_begin(out, HF_REPLY_TABLE);
     for (uint32_t i = 0; i < n; i++) {
         bool is_new = hf_read_u8(&keys) != 0;
         struct hf_slice key = hf_read_slice(&keys), id = hf_read_bytes(&keys, STREAM_ID_BYTES);
@@ -308,12 +302,11 @@ static void apply_xreadgroup(struct hf_apply_ctx *cx, struct hf_reader *in, stru
         if (stream_open_to_write(cx, key, out, &st) && stream_begin_handing(&h, &st, group, who))
             n_shown += read_stream(&h, &d, is_new, stream_load_id(id.ptr));
     }
-    hf_reply_end(&found, mark, n_shown);
-    if (n_shown == 0)
+    hf_reply_end(out, mark, n_shown);
+    if (n_shown == 0) {
+        out->buf.len = start;
         hf_reply_null_array(out);
-    else if (!out->discard)
-        hf_buf_put(&out->buf, found.buf.data, found.buf.len);
-    hf_reply_free(&found);
+    }
     hf_buf_free(&d.ids);
 }
 
