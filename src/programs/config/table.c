@@ -413,7 +413,8 @@ const struct hf_setting hf_settings_table[] = {
     {"commit-bytes", BYTES, AT(commit_bytes_max), "0", 0, 1024 * GB, FIXED, NULL, NULL, NULL,
      "amount of pending changes that triggers an early commit; 0 = about a third of state-memory"},
     {"store-page-cache-bytes", BYTES, AT(page_cache_bytes), "16mb", 256 * KB, 1024 * GB, FIXED, NULL, NULL, NULL,
-     "size of each of the two page caches of the database, for reading and for writing"},
+     "size of each of the two page caches of the database, for reading and for writing. Unless this is set, each has "
+     "at most a quarter of state-memory"},
     {"topic-block-bytes", BYTES, AT(topic_block_bytes), "256kb", KB, 16 * MB, REPLICATED, NULL, NULL, NULL,
      "amount of new records at which a partition moves them from the database to its segment file"},
     {"store-cache-bytes", BYTES, AT(cache_bytes), "0", 0, 1024 * GB, FIXED, NULL, NULL, "Deprecated",

@@ -72,6 +72,11 @@ uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64
     return share < DIVIDED_BYTES_MIN ? DIVIDED_BYTES_MIN : share;
 }
 
+uint64_t hf_memory_for_page_cache(uint64_t state_memory, uint64_t usual_bytes)
+{
+    return state_memory / 4 < usual_bytes ? state_memory / 4 : usual_bytes;
+}
+
 uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes)
 {
     uint64_t beyond = state_memory > WITHOUT_RESERVE_BYTES ? state_memory - WITHOUT_RESERVE_BYTES : 0;

@@ -125,6 +125,11 @@ static struct hf_object_config archive_objects(const struct hf_config *c)
 static int open_node(struct hf_server *s, struct hf_slice first_users, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
+    uint64_t state_memory = hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes,
+                                                hf_memory_there(c->processes), c->processes);
+    uint64_t page_cache_bytes = hf_config_is_default(c, "store-page-cache-bytes")
+                                    ? hf_memory_for_page_cache(state_memory, c->page_cache_bytes)
+                                    : c->page_cache_bytes;
     struct hf_replica_config nc = {
         .consensus = {.dir = c->dir,
                       .node_id = c->id,
@@ -154,11 +159,8 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                       .lease_ms = (uint32_t)c->lease_ms},
         .state = {.ends_with_process = true,
                   .records_dir = *c->topics_dir ? c->topics_dir : NULL,
-                  .store = {.memory_max =
-                                hf_memory_for_rows(hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes,
-                                                                       hf_memory_there(c->processes), c->processes),
-                                                   c->page_cache_bytes),
-                            .page_cache_bytes = c->page_cache_bytes},
+                  .store = {.memory_max = hf_memory_for_rows(state_memory, page_cache_bytes),
+                            .page_cache_bytes = page_cache_bytes},
                   .commit_interval_ms = c->commit_interval_ms,
                   .commit_bytes_max = c->commit_bytes_max,
                   .commit_log_bytes_max = c->journal_max_bytes / 4,

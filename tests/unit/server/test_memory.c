@@ -38,6 +38,17 @@ START_TEST(test_share_of_the_machine)
 }
 END_TEST
 
+START_TEST(test_page_caches_fit_into_a_small_budget)
+{
+    for (uint64_t budget = MIB; budget <= GIB; budget *= 2) {
+        uint64_t cache = hf_memory_for_page_cache(budget, 16 * MIB);
+
+        ck_assert_uint_le(hf_memory_for_rows(budget, cache) + 2 * cache, budget);
+        ck_assert(cache == 16 * MIB || budget < 64 * MIB);
+    }
+}
+END_TEST
+
 START_TEST(test_rows_have_most_of_it)
 {
     ck_assert_uint_eq(hf_memory_for_rows(1000 * MIB, 16 * MIB), 668 * MIB);
@@ -58,6 +69,7 @@ int main(void)
     tcase_add_test(tc, test_state_memory_is_set);
     tcase_add_test(tc, test_settings_of_version_0_1);
     tcase_add_test(tc, test_share_of_the_machine);
+    tcase_add_test(tc, test_page_caches_fit_into_a_small_budget);
     tcase_add_test(tc, test_rows_have_most_of_it);
     suite_add_tcase(suite, tc);
     runner = srunner_create(suite);
