@@ -157,6 +157,30 @@ def test_an_idle_node_truncates_the_wal_that_a_scrub_has_held():
         wait_for("the truncation", lambda: os.path.getsize(node.state_file() + "-wal") <= 32 << 20, 180)
 
 
+def postpone_scrub(node):
+    """Without a later commit, the WAL keeps the size of the large one."""
+    wait_for("page checksums", node.is_past_first_rewrite)
+    node.call("CONFIG", "SET", "commit-interval", "60000")
+    node.call("SET", "large", b"x" * (65 << 20))
+    wait_for("a large WAL", lambda: os.path.getsize(node.state_file() + "-wal") > 64 << 20, 180)
+    node.call("CONFIG", "SET", "scrub-period", "1")
+    wait_for("a scrub", lambda: node.counter("scrub_running") == 1)
+    node.call("CONFIG", "SET", "scrub-period", "86400")
+    node.call("CONFIG", "SET", "scrub-rate", "0")
+    wait_for("the postponement", lambda: "scrub waits" in node.log_text())
+    assert scrubs(node, "ok") == 0
+
+
+def test_scrub_waits_for_heavy_writing_to_end_but_not_forever():
+    for words in ("CONFIG SET commit-interval 50", "CONFIG SET scrub-period 1", "HF.CHECK START"):
+        with Cluster(1, extra=("--scrub-period", "0", "--scrub-rate", "1", "--commit-bytes", "32mb")) as c:
+            node = c.node(1)
+            postpone_scrub(node)
+            node.call(*words.split())
+            wait_for(f"the end of the scrub after {words}", lambda n=node: scrubs(n, "ok") > 0, 180)
+            assert (os.path.getsize(node.state_file() + "-wal") <= 64 << 20) == ("commit-interval" in words), words
+
+
 def test_inspect_reads_the_wal_of_a_killed_node_and_changes_nothing():
     def files():
         paths = glob.glob(f"{node.dir}/**", recursive=True)

@@ -23,6 +23,8 @@
 #define PAGE_BLOCKS    1024u        /* listed at one time */
 #define BLOCKS_BYTES   (1u << 20)   /* of blocks in one job */
 #define RECORD_BYTES   16u          /* i64 completed_ms, u64 verified_index */
+#define BUSY_WAL_BYTES (64u << 20)  /* the file is truncated below this soon after heavy writing has ended */
+#define PATIENCE_SHARE 24u          /* a step waits for that for at most this fraction of the period */
 
 enum step { STEP_IDLE = 0, STEP_JOURNAL, STEP_PAGES, STEP_STRUCTURE, STEP_ROWS, STEP_BLOCKS, STEP_RECORD };
 
@@ -58,10 +60,10 @@ struct hf_scrub {
     /* The scrub in progress. */
     enum step step;
     uint64_t check; /* its number; 0 = it is periodic */
-    uint64_t start_ms;
+    uint64_t start_ms, step_start_ms;
     int64_t start_wall_ms;
     unsigned attempts;
-    bool is_reading, is_repeated;
+    bool is_reading, is_repeated, was_postponed;
     uint64_t counted_bytes; /* of throttle.read_bytes, in the metric */
     uint32_t percent;
     struct hf_log_check log;
@@ -77,6 +79,7 @@ struct hf_scrub {
     struct hf_block_list blocks;
     uint32_t n_checked, n_bad; /* of that page; n_bad: in this job */
     uint64_t piece_bytes;
+    bool may_postpone, is_postponed;
     int rc;
     char why[HF_FAULT_TEXT_BYTES];
 
@@ -94,7 +97,29 @@ static bool needs_hold(enum step step)
     return step >= STEP_PAGES && step <= STEP_ROWS;
 }
 
+/* The WAL keeps all that is written during such a step, and a restart meanwhile must read it. */
+static bool keeps_hold(enum step step)
+{
+    return step == STEP_STRUCTURE || step == STEP_ROWS;
+}
+
 /* ---- on the scrub's thread ----------------------------------------------------------------------- */
+
+static bool is_written_heavily(const struct hf_scrub *s)
+{
+    struct hf_fs *fs = s->env->fs;
+    char *path = hf_asprintf("%s-wal", s->path);
+    struct hf_file *wal;
+    uint64_t bytes = 0;
+    int rc = fs->open(fs, path, HF_FS_READ, &wal);
+
+    if (rc == 0) {
+        rc = fs->size(fs, wal, &bytes);
+        fs->close(fs, wal);
+    }
+    hf_free(path);
+    return rc == 0 && bytes > BUSY_WAL_BYTES;
+}
 
 static int check_database(struct hf_scrub *s)
 {
@@ -154,6 +179,9 @@ static void run_step(struct hf_job *job)
     uint8_t record[RECORD_BYTES];
 
     s->why[0] = 0;
+    s->is_postponed = s->may_postpone && is_written_heavily(s);
+    if (s->is_postponed)
+        return;
     if (s->step == STEP_RECORD) {
         hf_store_u64(record, (uint64_t)s->start_wall_ms);
         hf_store_u64(record + 8, s->index);
@@ -183,7 +211,8 @@ static void enter(struct hf_scrub *s, enum step step)
     s->step = step;
     s->attempts = 0;
     s->offset = 0;
-    s->is_repeated = false;
+    s->step_start_ms = now_ms(s);
+    s->is_repeated = s->was_postponed = false;
     s->percent = steps[step].from_percent;
     hf_gauge_set(s->running_gauge, step != STEP_IDLE);
     hf_gauge_set(s->percent_gauge, s->percent);
@@ -314,6 +343,11 @@ static void step_done(struct hf_job *job)
         end(s, HF_SCRUB_OK, "");
     } else if (needs_hold(s->step) && is_file_replaced(s)) {
         enter(s, STEP_PAGES);
+    } else if (s->is_postponed) {
+        if (!s->was_postponed)
+            HF_LOG_INFO("scrub", "scrub waits for heavy writing to end", "step=%s", steps[s->step].name);
+        s->was_postponed = true;
+        s->away_until_ms = now_ms(s) + AWAY_MS;
     } else if (s->rc == 0) {
         enter(s, s->step == STEP_ROWS && !s->config.records ? STEP_RECORD : s->step + 1);
     } else if (s->rc == HF_E_CORRUPT) {
@@ -323,7 +357,7 @@ static void step_done(struct hf_job *job)
     } else {
         /* A step that starts from its beginning runs at full speed now, or frequent backups would keep it from
          * completing. */
-        s->is_repeated = s->step == STEP_STRUCTURE || s->step == STEP_ROWS;
+        s->is_repeated = keeps_hold(s->step);
         s->away_until_ms = now_ms(s) + (s->rc == HF_E_CANCELED ? TICK_MS : AWAY_MS);
     }
     s->env->timer_start(s->env, &s->timer, 0);
@@ -389,6 +423,8 @@ static void start_step(struct hf_scrub *s)
     atomic_store(&s->throttle.permille, 0);
     s->is_reading = true;
     s->first_offset = s->offset;
+    s->may_postpone = keeps_hold(s->step) && s->check == 0 &&
+                      now_ms(s) - s->step_start_ms < s->config.policy.period_ms / PATIENCE_SHARE;
     s->job = (struct hf_job){.data = s, .run = run_step, .done = step_done};
     hf_worker_submit(env, &s->worker, &s->job);
 }
@@ -521,6 +557,8 @@ void hf_scrub_close(struct hf_scrub *s)
 
 void hf_scrub_set_policy(struct hf_scrub *s, struct hf_scrub_policy policy)
 {
+    if (policy.rate_bytes != s->config.policy.rate_bytes)
+        s->next_piece_ms = 0;
     s->config.policy = policy;
     if (policy.period_ms != 0)
         s->not_before_ms = hf_min_u64(s->not_before_ms, now_ms(s) + policy.period_ms);
