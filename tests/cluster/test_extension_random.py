@@ -20,6 +20,7 @@ STEPS = 1200
 PATIENT = [word for name in ("idle", "transaction", "queue", "statement")
            for word in (f"--sql-{name}-timeout", "600000")]
 NO_EFFECT = ("SQLITE_ABORT", "SQLITE_IOERR_ROLLBACK_ATOMIC")
+NO_EFFECT_IN_FTS5 = ("SQLITE_IOERR", "vtable constructor failed: notes")  # it drops the extended code
 TICK = "UPDATE clock SET n = n + 1"
 PUSH = "INSERT INTO hf_commands(arg1, arg2, arg3)"
 
@@ -227,7 +228,7 @@ class History:
         result = program.read()
         self.trace.append((client.number, *args, result[0]))
         self.totals[result[0] or "ok"] += 1
-        if result[0] in NO_EFFECT and client.may_abort:
+        if (result[0] in NO_EFFECT or result[:2] == NO_EFFECT_IN_FTS5) and client.may_abort:
             client.may_abort = False
             self.both(client, "reset")
         else:
