@@ -26,7 +26,8 @@ struct walk {
     uint64_t max_term;
     char *why;
     size_t why_size;
-    uint8_t *data; /* contents of the current file */
+    uint8_t *data; /* contents of the current file; reused, because new pages cost more than reading does */
+    size_t data_cap;
 };
 
 #define WHAT_TO_DO                                                                                                     \
@@ -47,28 +48,28 @@ static int refuse(struct walk *w, const struct head *h, uint64_t offset, const c
 
 /* ---- reading files ------------------------------------------------------------------------------- */
 
-static int load_range(struct walk *w, uint64_t id, uint64_t n_max, uint8_t **out, uint64_t *size, size_t *got)
+static int load_range(struct walk *w, uint64_t id, uint64_t n_max, uint64_t *size, size_t *got)
 {
     char *path = hf_jfiles_segment_path(w->dir, id);
     struct hf_file *f;
     int rc = w->fs->open(w->fs, path, HF_FS_READ, &f);
 
-    *out = NULL;
     if (rc == HF_OK) {
         rc = w->fs->size(w->fs, f, size);
         if (rc == HF_OK) {
             uint64_t n = *size < n_max ? *size : n_max;
 
-            *out = hf_malloc((size_t)n + 1);
-            rc = w->fs->read(w->fs, f, 0, *out, (size_t)n, got);
+            if (w->data == NULL || n > w->data_cap) {
+                hf_free(w->data);
+                w->data = hf_malloc((size_t)n);
+                w->data_cap = (size_t)n;
+            }
+            rc = w->fs->read(w->fs, f, 0, w->data, (size_t)n, got);
         }
         w->fs->close(w->fs, f);
     }
-    if (rc != HF_OK) {
+    if (rc != HF_OK)
         snprintf(w->why, w->why_size, "journal: cannot read %s: %s", path, hf_strerror(rc));
-        hf_free(*out);
-        *out = NULL;
-    }
     hf_free(path);
     return rc;
 }
@@ -80,9 +81,9 @@ static bool belongs(const struct hf_jbatch *b, const struct head *h, uint64_t of
 
 static int look_at_head(struct walk *w, struct head *h)
 {
-    uint8_t *data;
     size_t got = 0;
-    int rc = load_range(w, h->id, HF_JSEG_HEADER_BYTES + HF_JBATCH_HEADER_BYTES, &data, &h->size, &got);
+    int rc = load_range(w, h->id, HF_JSEG_HEADER_BYTES + HF_JBATCH_HEADER_BYTES, &h->size, &got);
+    const uint8_t *data = w->data;
 
     if (rc != HF_OK)
         return rc;
@@ -99,7 +100,6 @@ static int look_at_head(struct walk *w, struct head *h)
     }
     if (rc == HF_E_VERSION)
         snprintf(w->why, w->why_size, "journal %s was written by a newer release; start that release", w->dir);
-    hf_free(data);
     return rc;
 }
 
@@ -262,7 +262,7 @@ static int walk_segment(struct walk *w, size_t i, size_t oldest)
     if (next != NULL && !h->has_first)
         return refuse(w, h, HF_JSEG_HEADER_BYTES, "the first batch of the segment is unreadable");
 
-    rc = load_range(w, h->id, UINT64_MAX, &w->data, &size, &got);
+    rc = load_range(w, h->id, UINT64_MAX, &size, &got);
     if (rc != HF_OK)
         return rc;
     size = got;
@@ -296,8 +296,6 @@ static int walk_segment(struct walk *w, size_t i, size_t oldest)
     r->segments[r->n++] = s;
     s = NULL;
 spare:
-    hf_free(w->data);
-    w->data = NULL;
     if (rc == HF_OK)
         r->spare = s;
     else
@@ -338,17 +336,13 @@ static int check_unfinished_creation(struct walk *w)
         return HF_E_CORRUPT;
     }
     if (w->n_heads == 1) {
-        uint8_t *data;
         uint64_t size;
         size_t got = 0;
-        int rc = load_range(w, 1, UINT64_MAX, &data, &size, &got);
-        bool has_more;
+        int rc = load_range(w, 1, UINT64_MAX, &size, &got);
 
         if (rc != HF_OK)
             return rc;
-        has_more = is_proven_damage(&w->heads[0], data, got, HF_JSEG_HEADER_BYTES);
-        hf_free(data);
-        if (has_more) {
+        if (is_proven_damage(&w->heads[0], w->data, got, HF_JSEG_HEADER_BYTES)) {
             snprintf(w->why, w->why_size,
                      "journal damaged: %s/vote is missing, so this node no longer knows how it voted. " WHAT_TO_DO,
                      w->dir, w->owner_len, w->dir);
@@ -451,6 +445,7 @@ int hf_jrecover(struct hf_fs *fs, const char *dir, struct hf_jrecovery *r, char 
     r->next_index = 1;
     rc = walk_all(&w);
     hf_free(w.heads);
+    hf_free(w.data);
     if (rc != HF_OK)
         hf_jrecovery_free(r);
     return rc;
