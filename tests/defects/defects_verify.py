@@ -16,6 +16,11 @@ defect("canceled-scrub-is-damage", "R65", "a read that was canceled is reported 
         "if (!$canceled-scrub-is-damage && g->stop != 0 && err != 0)"),
        case="test_store test_canceled_scrub_is_not_damage")
 
+defect("scrub-holds-for-pages", "R787", "the scrub keeps its hold while it verifies the pages",
+       ("src/storage/inspect/scrub.c", "    hold_end_transaction(h);",
+        "    if (!$scrub-holds-for-pages)\n        hold_end_transaction(h);"),
+       case="test_store test_wal_is_reset_while_pages_are_checked")
+
 defect("backup-not-verified", "R66", "the digest of a backup is not compared with its rows",
        ("src/storage/inspect/scrub.c", "    if (err == 0)\n        err = hf_store_check_rows(h, t, why, why_size);",
         "    if (err == 0 && !$backup-not-verified)\n        err = hf_store_check_rows(h, t, why, why_size);"),

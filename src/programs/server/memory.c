@@ -74,7 +74,9 @@ uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64
 
 uint64_t hf_memory_for_page_cache(uint64_t state_memory, uint64_t usual_bytes)
 {
-    return state_memory / 4 < usual_bytes ? state_memory / 4 : usual_bytes;
+    uint64_t share = (state_memory < MIB ? MIB : state_memory) / 4;
+
+    return share < usual_bytes ? share : usual_bytes;
 }
 
 uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes)

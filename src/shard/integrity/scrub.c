@@ -1,6 +1,6 @@
 /* scrub.c: the schedule of the scrub and its steps. The journal is read by its own thread, a piece at a time, and
  * the blocks of topics by one job for each piece; every other step is one job. A step that reads the database holds it
- * (inspect/scrub.h) for its own duration only, so an interruption costs one step and not the whole scrub. */
+ * (inspect/scrub.h) at most for its own duration, so an interruption costs one step and not the whole scrub. */
 #include "integrity/scrub.h"
 
 #include "base/log.h"
@@ -24,7 +24,7 @@
 #define BLOCKS_BYTES   (1u << 20)   /* of blocks in one job */
 #define RECORD_BYTES   16u          /* i64 completed_ms, u64 verified_index */
 #define BUSY_WAL_BYTES (64u << 20)  /* the file is truncated below this soon after heavy writing has ended */
-#define PATIENCE_SHARE 24u          /* a step waits for that for at most this fraction of the period */
+#define PATIENCE_SHARE 24u          /* a scrub waits for that until this fraction of the period has passed */
 
 enum step { STEP_IDLE = 0, STEP_JOURNAL, STEP_PAGES, STEP_STRUCTURE, STEP_ROWS, STEP_BLOCKS, STEP_RECORD };
 
@@ -60,7 +60,7 @@ struct hf_scrub {
     /* The scrub in progress. */
     enum step step;
     uint64_t check; /* its number; 0 = it is periodic */
-    uint64_t start_ms, step_start_ms;
+    uint64_t start_ms;
     int64_t start_wall_ms;
     unsigned attempts;
     bool is_reading, is_repeated, was_postponed;
@@ -211,7 +211,6 @@ static void enter(struct hf_scrub *s, enum step step)
     s->step = step;
     s->attempts = 0;
     s->offset = 0;
-    s->step_start_ms = now_ms(s);
     s->is_repeated = s->was_postponed = false;
     s->percent = steps[step].from_percent;
     hf_gauge_set(s->running_gauge, step != STEP_IDLE);
@@ -423,8 +422,8 @@ static void start_step(struct hf_scrub *s)
     atomic_store(&s->throttle.permille, 0);
     s->is_reading = true;
     s->first_offset = s->offset;
-    s->may_postpone = keeps_hold(s->step) && s->check == 0 &&
-                      now_ms(s) - s->step_start_ms < s->config.policy.period_ms / PATIENCE_SHARE;
+    s->may_postpone =
+        keeps_hold(s->step) && s->check == 0 && now_ms(s) - s->start_ms < s->config.policy.period_ms / PATIENCE_SHARE;
     s->job = (struct hf_job){.data = s, .run = run_step, .done = step_done};
     hf_worker_submit(env, &s->worker, &s->job);
 }

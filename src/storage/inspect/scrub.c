@@ -33,6 +33,7 @@ struct reading {
     uint64_t done, total; /* bytes; the total is an estimate */
     uint64_t looked;      /* `done` at the last check of the WAL */
     int stop;             /* the error with which the hook has failed a read */
+    bool has_disk_failed;
     /* In a node. */
     struct hf_throttle *throttle;
     struct hf_store_hold *hold; /* NULL: the reading does not make the WAL grow */
@@ -138,7 +139,8 @@ static int check_pages(struct reading *g, uint64_t *offset, uint64_t file_bytes)
             *offset += n;
     }
     hf_free(piece);
-    if (rc == SQLITE_IOERR_SHORT_READ || rc == SQLITE_IOERR_CORRUPTFS)
+    g->has_disk_failed = rc == SQLITE_IOERR_CORRUPTFS;
+    if (rc == SQLITE_IOERR_SHORT_READ || g->has_disk_failed)
         return disk_refuse(&g->r, HF_E_CORRUPT, "damaged: a part of the file is missing or cannot be read");
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(&g->r, rc, "cannot read the state database");
 }
@@ -199,7 +201,7 @@ static void begin_held(struct reading *g, struct hf_store_hold *h, struct hf_thr
     vfs_watch_reads(g->r.db, on_read, g);
 }
 
-/* R787. A page also fails if a checkpoint writes it during the read, so only a failure under the hold is damage. */
+/* R787. A page also appears damaged if a checkpoint writes it during the read, so a read under the hold decides. */
 int hf_store_check_pages(struct hf_store_hold *h, uint64_t *offset, struct hf_throttle *t, char *why, size_t why_size)
 {
     struct reading g = {.r = hold_connection(h, why, why_size),
@@ -214,7 +216,7 @@ int hf_store_check_pages(struct hf_store_hold *h, uint64_t *offset, struct hf_th
     (void)on_read(&g, (size_t)(*offset - g.done));
     vfs_watch_reads(g.r.db, on_read, &g);
     err = check_pages(&g, offset, g.total);
-    return end_reading(&g, err == HF_E_CORRUPT ? HF_E_AGAIN : err);
+    return end_reading(&g, err == HF_E_CORRUPT && !g.has_disk_failed ? HF_E_AGAIN : err);
 }
 
 int hf_store_check_structure(struct hf_store_hold *h, struct hf_throttle *t, char *why, size_t why_size)
