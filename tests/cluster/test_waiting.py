@@ -120,8 +120,10 @@ def test_streams_wake_all_readers_and_one_of_a_group():
             group.append(node.conn())
             group[-1].send("XREADGROUP", "GROUP", "g", f"c{i}", "COUNT", 1, "BLOCK", 0, "STREAMS", "s", ">")
             wait_in_line(c, i + 2)
-        ids = [leader.call("XADD", "s", "*", "n", i) for i in range(3)]
-        assert [r.read() for r in readers] == [[[b"s", [[ids[0], [b"n", b"0"]]]]]] * 3
+        ids = [leader.call("XADD", "s", "*", "n", 0)]
+        got = [r.read() for r in readers]  # before the next entries, which a follower that lags would return too
+        assert got == [[[b"s", [[ids[0], [b"n", b"0"]]]]]] * 3, got
+        ids += [leader.call("XADD", "s", "*", "n", i) for i in (1, 2)]
         got = [r.read() for r in group]
         assert got == [[[b"s", [[ids[i], [b"n", b"%d" % i]]]]] for i in range(3)], got
         assert leader.call("XPENDING", "s", "g")[0] == 3
