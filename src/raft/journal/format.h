@@ -85,7 +85,8 @@
  * is damage too if `synced` is above the spot, or if any valid batch header further on (searched in steps of 8 bytes)
  * has a durable_to above it. Otherwise it is the tail of a write that was never reported, and is cut off. Damage makes
  * the open fail without changing anything. The last batch and both copies of the vote are written and synced again,
- * because their first sync may have failed, after which Linux treats the pages as written. */
+ * because their first sync may have failed, after which Linux treats the pages as written.
+ * A file is created only after the first batch of its predecessor is synced, so that batch must be valid too. */
 #ifndef HF_JOURNAL_FORMAT_H
 #define HF_JOURNAL_FORMAT_H
 

@@ -279,6 +279,10 @@ static int walk_segment(struct walk *w, size_t i, size_t oldest)
     rc = walk_batches(w, h, s, size, limit, i == oldest, &end);
     if (rc != HF_OK)
         goto spare;
+    if (next != NULL && end == HF_JSEG_HEADER_BYTES) {
+        rc = refuse(w, h, end, "the first batch of the segment is unreadable");
+        goto spare;
+    }
     if (is_followed && end != limit) {
         rc = refuse(w, h, end, "a batch that was synced (according to the next segment) cannot be read");
         goto spare;
