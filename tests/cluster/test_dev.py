@@ -308,6 +308,17 @@ def test_it_refuses():
         d.refused("unknown option", "up")
 
 
+def test_it_ignores_clusters_in_other_networks():
+    alone = ["unshare", "--net"]
+    if os.geteuid() != 0 or subprocess.run([*alone, "true"], capture_output=True).returncode != 0:
+        raise Skip("needs root and network namespaces")
+    with deployed() as d:
+        d.ok("up", "1")
+        Deploy(d.base, d.dir + "2").refused("A cluster is running", "status")
+        _, _, err = Deploy(d.base, d.dir + "2", [*alone, *DEV])("status")
+        assert "there is no cluster" in err and "A cluster is running" not in err, err
+
+
 def test_it_chooses_peer_ports():
     """None that the kernel gives to outgoing connections; a cluster that was saved without a choice keeps P+10000."""
     # In a network of its own, where no outgoing connection has one of these ports just now.

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define BASE_PORTS 10u /* that are tried when none was asked for */
@@ -95,6 +96,16 @@ static bool take_dir(const char *words, size_t len, uint32_t port, char *out, si
     return true;
 }
 
+/* Such a process, for example in a container, has its own loopback interface. */
+static bool has_other_network(const char *pid)
+{
+    struct stat own, other;
+    char path[300];
+
+    snprintf(path, sizeof path, "/proc/%s/ns/net", pid);
+    return stat("/proc/self/ns/net", &own) == 0 && stat(path, &other) == 0 && own.st_ino != other.st_ino;
+}
+
 bool hf_dev_find_other(uint32_t port, char *out, size_t size)
 {
     size_t words_size = (size_t)1 << 17;
@@ -105,7 +116,7 @@ bool hf_dev_find_other(uint32_t port, char *out, size_t size)
     for (const struct dirent *e; proc && !is_found && (e = readdir(proc));) {
         size_t len;
 
-        if (!isdigit((unsigned char)e->d_name[0]))
+        if (!isdigit((unsigned char)e->d_name[0]) || has_other_network(e->d_name))
             continue;
         snprintf(path, sizeof path, "/proc/%s/cmdline", e->d_name);
         len = hf_dev_read(path, words, words_size);
