@@ -339,6 +339,28 @@ START_TEST(r75_damage_at_the_end_is_not_taken_for_a_torn_write)
 }
 END_TEST
 
+/* The spare proves that the first batch of its predecessor was synced, even without the file `synced`. */
+START_TEST(damaged_first_batch_before_a_spare_is_refused)
+{
+    struct fixture f;
+
+    fixture_init(&f, 3, 16384);
+    fixture_must_open(&f);
+    for (uint64_t index = 1; index <= 2; index++) { /* one in each segment */
+        fixture_append(&f, 1, 1, 10000);
+        fixture_wait_durable(&f, index);
+        fixture_run_ms(&f, 50);
+    }
+    fixture_crash(&f, LOSS_NOTHING);
+    ck_assert_uint_ne(fixture_file_size(&f, "/j/0000000000000003.seg"), NO_FILE);
+    remove_file(&f, "/j/synced");
+    ck_assert(hf_sim_disk_flip(f.disk, SEGMENT_2, HF_JSEG_HEADER_BYTES + HF_JBATCH_HEADER_BYTES + 30, 0));
+    ck_assert_int_eq(fixture_open(&f), HF_E_CORRUPT);
+    ck_assert_msg(strstr(f.why, SEGMENT_2) && strstr(f.why, "the first batch"), "%s", f.why);
+    fixture_free(&f);
+}
+END_TEST
+
 static void on_checked(struct hf_log_check *check, int rc)
 {
     *(int *)check->data = rc;
@@ -540,6 +562,7 @@ Suite *damage_suite(void)
     tcase_add_test(t, look_sees_what_open_finds);
     tcase_add_test(t, damage_names_the_repair);
     tcase_add_test(t, last_batch_before_publication_is_cut);
+    tcase_add_test(t, damaged_first_batch_before_a_spare_is_refused);
     tcase_add_loop_test(t, r75_damage_at_the_end_is_not_taken_for_a_torn_write, 0, 3);
     tcase_add_test(t, scrub_finds_damage_and_nothing_else);
     tcase_add_test(t, missing_files_are_named);
