@@ -354,6 +354,9 @@ static void step_done(struct hf_job *job)
     } else if (s->rc != HF_E_CANCELED && s->offset == s->first_offset && ++s->attempts >= ATTEMPTS_MAX) {
         end(s, HF_SCRUB_FAILED, s->why);
     } else {
+        if (s->step == STEP_PAGES && s->rc == HF_E_AGAIN && s->offset != s->first_offset)
+            HF_LOG_INFO("scrub", "scrub reads pages again that a checkpoint may have been writing", "offset=%" PRIu64,
+                        s->offset);
         /* A step that starts from its beginning runs at full speed now, or frequent backups would keep it from
          * completing. */
         s->is_repeated = keeps_hold(s->step);
