@@ -202,7 +202,7 @@ static void check_open(struct hf_sim_world *world, struct hf_fs *fs, struct hf_j
     if (has_room && (mode & TRUNCATE) != 0 && kept > state->first_index)
         kept--;
     before.until = kept;
-    HF_ASSERT(hf_journal_scan(j, state->first_index, take_entry, &before) == 0);
+    HF_ASSERT(hf_journal_scan(j, state->first_index, HF_JOURNAL_WHOLE, take_entry, &before) == 0);
     HF_ASSERT(before.n == state->next_index - state->first_index);
     HF_ASSERT(state->term >= before.term);
     if (kept < state->next_index)

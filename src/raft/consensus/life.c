@@ -111,7 +111,7 @@ int hf_consensus_begin_raft(struct hf_consensus *c, char *why, size_t why_size)
             hf_log_entry_unref(e);
         }
     } else {
-        rv = hf_journal_scan(c->journal, event.start.start_index, collect_entry, &entries);
+        rv = hf_journal_scan(c->journal, event.start.start_index, HF_JOURNAL_OUTLINE, collect_entry, &entries);
     }
     if (rv != 0) {
         snprintf(why, why_size, "the journal in %s cannot be read: %s", c->dir, hf_strerror(rv));

@@ -37,7 +37,8 @@ struct hf_jsegment {
     struct hf_file *file; /* for writing; NULL once sealed */
     struct hf_jpoint *points;
     size_t n_points, cap_points;
-    uint32_t reads; /* reads in progress */
+    uint32_t reads;        /* reads in progress */
+    uint64_t command_term; /* if recovery has found only commands of one term: that term; otherwise 0 */
 };
 
 struct hf_jsegment *hf_jsegment_new(uint64_t id, uint64_t salt, uint64_t capacity);

@@ -174,9 +174,14 @@ struct hf_log_check {
 };
 void hf_journal_check(struct hf_journal *j, struct hf_log_check *check);
 
+enum hf_journal_detail {
+    HF_JOURNAL_WHOLE,
+    HF_JOURNAL_OUTLINE, /* commands may lack their data, so most segments need not be read again */
+};
+
 /* Synchronously passes all entries from `first` on to cb, in order. For the start only, before the first append. Each
  * entry is borrowed. If cb returns non-zero, the scan stops and returns that value. */
-HF_MUST_CHECK int hf_journal_scan(struct hf_journal *j, uint64_t first, int (*cb)(void *data, struct hf_log_entry *e),
-                                  void *data);
+HF_MUST_CHECK int hf_journal_scan(struct hf_journal *j, uint64_t first, enum hf_journal_detail detail,
+                                  int (*cb)(void *data, struct hf_log_entry *e), void *data);
 
 #endif

@@ -105,8 +105,22 @@ int hf_jwalk_run(const struct hf_jwalk *w, int (*cb)(void *data, struct hf_log_e
 
 /* ---- the scan at the start ----------------------------------------------------------------------- */
 
+static int list_commands(const struct hf_jwalk *w, uint64_t term, int (*cb)(void *data, struct hf_log_entry *e),
+                         void *data)
+{
+    int rc = 0;
+
+    for (uint64_t index = w->first; index <= w->last && rc == 0; index++) {
+        struct hf_log_entry *e = hf_log_entry_new(HF_ENTRY_COMMAND, index, term, 0);
+
+        rc = cb(data, e);
+        hf_log_entry_unref(e);
+    }
+    return rc;
+}
+
 static int scan(struct hf_fs *fs, const char *dir, struct hf_jsegment *const *segments, size_t n, uint64_t first,
-                int (*cb)(void *data, struct hf_log_entry *e), void *data)
+                enum hf_journal_detail detail, int (*cb)(void *data, struct hf_log_entry *e), void *data)
 {
     for (size_t i = 0; i < n; i++) {
         const struct hf_jsegment *s = segments[i];
@@ -119,17 +133,21 @@ static int scan(struct hf_fs *fs, const char *dir, struct hf_jsegment *const *se
         w.last = s->last_index;
         w.offset = hf_jsegment_find(s, w.first)->offset;
         w.end = s->end;
-        rc = hf_jwalk_run(&w, cb, data);
+        if (detail == HF_JOURNAL_OUTLINE && s->command_term != 0)
+            rc = list_commands(&w, s->command_term, cb, data);
+        else
+            rc = hf_jwalk_run(&w, cb, data);
         if (rc != 0)
             return rc;
     }
     return 0;
 }
 
-int hf_journal_scan(struct hf_journal *j, uint64_t first, int (*cb)(void *data, struct hf_log_entry *e), void *data)
+int hf_journal_scan(struct hf_journal *j, uint64_t first, enum hf_journal_detail detail,
+                    int (*cb)(void *data, struct hf_log_entry *e), void *data)
 {
     HF_ASSERT(j->tail.first == j->next_index); /* before the first append */
-    return scan(j->fs, j->dir, j->segments, j->n_segments, first, cb, data);
+    return scan(j->fs, j->dir, j->segments, j->n_segments, first, detail, cb, data);
 }
 
 int hf_journal_look(struct hf_fs *fs, const char *dir, struct hf_journal_state *state,
@@ -141,7 +159,7 @@ int hf_journal_look(struct hf_fs *fs, const char *dir, struct hf_journal_state *
     if (rc != HF_OK)
         return rc;
     *state = hf_jrecovery_state(&r);
-    rc = scan(fs, dir, r.segments, r.n, state->first_index, cb, data);
+    rc = scan(fs, dir, r.segments, r.n, state->first_index, HF_JOURNAL_WHOLE, cb, data);
     if (rc < 0)
         snprintf(why, why_size, "journal: cannot read the entries in %s: %s", dir, hf_strerror(rc));
     hf_jrecovery_free(&r);

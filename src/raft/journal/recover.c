@@ -198,12 +198,16 @@ static bool take_batch(struct walk *w, struct hf_jsegment *s, const struct hf_jb
         s->last_index = b->first_index - 1;
     }
     if (b->count > 0) {
+        bool is_first = hf_jsegment_is_empty(s);
+
         hf_jsegment_add_batch(s, b->offset, b->first_index, b->count, r->cum);
         r->next_index += b->count;
         r->cum += b->body_bytes;
-        while (hf_jrecord_next(&in, &rec))
+        for (; hf_jrecord_next(&in, &rec); is_first = false) {
             if (rec.term > w->max_term)
                 w->max_term = rec.term;
+            s->command_term = rec.type == HF_ENTRY_COMMAND && (is_first || rec.term == s->command_term) ? rec.term : 0;
+        }
     }
     s->end = b->offset + HF_JBATCH_HEADER_BYTES + b->body_bytes;
     r->last_crc = b->header_crc;

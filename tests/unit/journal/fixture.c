@@ -266,7 +266,7 @@ void fixture_check_scan(struct fixture *f, uint64_t first, uint64_t next)
 {
     uint64_t at = first;
 
-    ck_assert_int_eq(hf_journal_scan(f->journal, first, check_next, &at), 0);
+    ck_assert_int_eq(hf_journal_scan(f->journal, first, HF_JOURNAL_WHOLE, check_next, &at), 0);
     ck_assert_uint_eq(at, next);
 }
 

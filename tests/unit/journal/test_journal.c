@@ -3,6 +3,8 @@
 
 #include "base/mem.h"
 
+#include <inttypes.h>
+
 START_TEST(new_journal_is_empty)
 {
     struct fixture f;
@@ -710,7 +712,61 @@ START_TEST(scan_stops_when_told)
     fixture_append(&f, 1, 10, 10);
     fixture_close(&f);
     fixture_must_open(&f);
-    ck_assert_int_eq(hf_journal_scan(f.journal, 1, stop_at_5, NULL), 42);
+    ck_assert_int_eq(hf_journal_scan(f.journal, 1, HF_JOURNAL_WHOLE, stop_at_5, NULL), 42);
+    fixture_free(&f);
+}
+END_TEST
+
+struct outline {
+    struct hf_buf lines;
+    unsigned n_unread;
+};
+
+static int add_to_outline(void *data, struct hf_log_entry *e)
+{
+    struct outline *o = data;
+
+    hf_buf_printf(&o->lines, "%" PRIu64 " %" PRIu64 " %d %u\n", e->index, e->term, (int)e->type,
+                  e->type == HF_ENTRY_COMMAND ? 0 : e->len);
+    o->n_unread += e->len == 0;
+    return 0;
+}
+
+START_TEST(an_outline_has_all_terms_and_types)
+{
+    struct outline whole = {0}, outline = {0};
+    struct fixture f;
+    uint64_t term = 1, first;
+
+    fixture_init(&f, (uint64_t)_i, 16384);
+    fixture_must_open(&f);
+    for (int i = 0; i < 600; i++) {
+        uint64_t event = fixture_draw(&f, 100), index = hf_journal_next_index(f.journal);
+        struct hf_log_entry *e;
+
+        if (event == 0 && index > 20) {
+            index -= 1 + fixture_draw(&f, 19);
+            hf_journal_truncate_suffix(f.journal, index);
+            f.durable = hf_journal_durable_index(f.journal);
+        }
+        term += event <= 1;
+        e = fixture_entry(index, term, 900);
+        e->type = event == 2 ? HF_ENTRY_BARRIER : event == 3 ? HF_ENTRY_CONFIGURATION : HF_ENTRY_COMMAND;
+        hf_journal_append(f.journal, &e, 1);
+        hf_log_entry_unref(e);
+        if (i % 3 == 2)
+            fixture_wait_durable(&f, index);
+    }
+    fixture_close(&f);
+    fixture_must_open(&f);
+    first = 1 + fixture_draw(&f, 30);
+    ck_assert_int_eq(hf_journal_scan(f.journal, first, HF_JOURNAL_WHOLE, add_to_outline, &whole), 0);
+    ck_assert_int_eq(hf_journal_scan(f.journal, first, HF_JOURNAL_OUTLINE, add_to_outline, &outline), 0);
+    ck_assert(hf_slice_eq(hf_buf_slice(&whole.lines), hf_buf_slice(&outline.lines)));
+    ck_assert_uint_eq(whole.n_unread, 0);
+    ck_assert_uint_gt(outline.n_unread, 100);
+    hf_buf_free(&whole.lines);
+    hf_buf_free(&outline.lines);
     fixture_free(&f);
 }
 END_TEST
@@ -796,6 +852,7 @@ Suite *journal_suite(void)
     tcase_add_test(t, full_disk_that_is_freed_in_time_is_survived);
     tcase_add_test(t, every_failing_operation_is_reported_and_loses_nothing);
     tcase_add_test(t, scan_stops_when_told);
+    tcase_add_loop_test(t, an_outline_has_all_terms_and_types, 0, 10);
     tcase_add_test(t, stall_is_seen_while_the_disk_hangs);
     tcase_add_test(t, the_time_of_a_vote_is_known);
     suite_add_tcase(s, t);

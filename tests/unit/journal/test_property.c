@@ -99,7 +99,7 @@ static void check_after_open(struct run *r)
     ck_assert_uint_ge(f->state.first_index, m->reset_first);
     if (m->durable > 0 && m->first <= m->durable)
         ck_assert_uint_le(f->state.first_index, m->first);
-    ck_assert_int_eq(hf_journal_scan(f->journal, f->state.first_index, take_entry, r), 0);
+    ck_assert_int_eq(hf_journal_scan(f->journal, f->state.first_index, HF_JOURNAL_WHOLE, take_entry, r), 0);
     m->vote_maybe = m->vote_maybe || m->vote_pending;
     m->vote_pending = false;
     ck_assert_msg(f->state.term >= m->vote_term, "term %lu, was %lu", f->state.term, m->vote_term);
