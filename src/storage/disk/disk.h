@@ -11,7 +11,7 @@
  *   run*.c          sorted runs; see runs.h
  *   garbage.c       frees the tree nodes of deleted collections
  *   rewrite_copy.c  copies the live rows to a new file
- *   synced.c        the records of DB-synced, and the check of the WAL before recovery
+ *   synced.c        the records of DB-synced, and the checks of the WAL's recovery
  *   recover.c       writes the unsynced part of the WAL again before recovery
  *   vfs*.c          the VFS: page checksums, fingerprints, system calls
  *   gather.c        joins small writes to the WAL

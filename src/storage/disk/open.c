@@ -264,13 +264,21 @@ int writer_prepare(const struct refusal *r, struct hf_writer *w)
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");
 }
 
-int writer_open(struct refusal *r, struct hf_writer *w, const struct hf_store_config *config)
+int writer_open(struct refusal *r, struct hf_writer *w, const struct hf_store_config *config, wal_verify_fn *verify)
 {
     bool is_new = false;
-    int err = wal_write_again(r, config->vfs);
+    uint32_t n_needed = 0;
+    int err = synced_check_wal(r, config->vfs, verify, &n_needed);
 
+    if (err != 0)
+        return err;
+    err = wal_write_again(r, config->vfs, n_needed);
+    if (err != 0 && n_needed != 0 && synced_check_wal(r, config->vfs, verify, NULL) == HF_E_CORRUPT)
+        return HF_E_CORRUPT; /* a node can repair damage, but not a failed write */
     if (err == 0)
         err = open_connection(r, &w->c, config, SQLITE_OPEN_CREATE);
+    if (err == 0)
+        err = synced_check_recovery(r, config->vfs, verify, n_needed);
     if (err == 0)
         err = disk_identify(r, &is_new); /* before any write: a foreign database must remain unchanged */
     if (err == 0)

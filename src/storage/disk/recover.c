@@ -38,12 +38,14 @@ static void hide_uncommitted(sqlite3_file *f, const uint8_t *header, sqlite3_int
 }
 
 /* Rewrites the committed frames of the current WAL in place, except those that are known to be synced. */
-static int write_frames_again(sqlite3_file *f, uint8_t *frame, const struct synced *synced)
+static int write_frames_again(sqlite3_file *f, uint8_t *frame, const struct synced *synced, uint32_t n_needed)
 {
     uint8_t header[WAL_HEADER_BYTES] = {0};
     int n = WAL_FRAME_HEADER_BYTES + (int)STORE_PAGE_BYTES, rc = f->pMethods->xRead(f, header, WAL_HEADER_BYTES, 0);
     bool is_known = synced->end > 0 && memcmp(header + WAL_SALTS_AT, synced->salts, WAL_SALTS_BYTES) == 0;
-    sqlite3_int64 begin = is_known ? synced->end : WAL_HEADER_BYTES, end = begin;
+    sqlite3_int64 begin = is_known ? synced->end : WAL_HEADER_BYTES;
+    sqlite3_int64 needed_end = WAL_HEADER_BYTES + (sqlite3_int64)n_needed * n;
+    sqlite3_int64 end = begin > needed_end ? begin : needed_end;
 
     if (rc == SQLITE_OK)
         rc = find_end(f, header, &end);
@@ -66,7 +68,7 @@ static int write_frames_again(sqlite3_file *f, uint8_t *frame, const struct sync
 /* After a failed sync, Linux marks the unwritten pages as clean. A restarted process would find a commit in the WAL
  * that is not on disk, and append to it. A power loss would then lose all later commits, although the journal has been
  * truncated. The frames are therefore written again before they are trusted, unless synced.c records them as synced. */
-int wal_write_again(const struct refusal *r, const char *vfs_name)
+int wal_write_again(const struct refusal *r, const char *vfs_name, uint32_t n_needed)
 {
     uint8_t *frame = hf_malloc(WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES);
     struct synced synced = synced_read(r->path, vfs_name);
@@ -74,7 +76,7 @@ int wal_write_again(const struct refusal *r, const char *vfs_name)
     int rc = vfs_open_beside(r->path, "-wal", vfs_name, false, &f);
 
     if (f)
-        rc = write_frames_again(f, frame, &synced);
+        rc = write_frames_again(f, frame, &synced, n_needed);
     vfs_close_beside(f);
     hf_free(frame);
     return rc == SQLITE_OK ? 0 : disk_refuse(r, disk_translate(rc), "cannot rewrite the end of the write-ahead log");

@@ -60,16 +60,21 @@ void synced_write(struct hf_writer *w)
     vfs_close_beside(f);
 }
 
+static struct vfs_file *main_file(sqlite3 *db)
+{
+    sqlite3_file *f = NULL;
+
+    (void)sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &f);
+    HF_ASSERT(f != NULL);
+    return (struct vfs_file *)f;
+}
+
 /* The state is an earlier one, so the journal completes it or the start fails (consensus/life.c). */
 static void warn_of_lost_commits(const struct refusal *r, const char *vfs_name)
 {
     struct synced synced = synced_read(r->path, vfs_name);
-    struct wal_extent recovered;
-    sqlite3_file *db;
+    struct wal_extent recovered = frames_committed(main_file(r->db));
 
-    if (sqlite3_file_control(r->db, "main", SQLITE_FCNTL_FILE_POINTER, &db) != SQLITE_OK)
-        return;
-    recovered = frames_committed((struct vfs_file *)db);
     if (memcmp(recovered.salts, synced.salts, WAL_SALTS_BYTES) == 0 &&
         WAL_HEADER_BYTES + (int64_t)recovered.n_frames * WAL_FRAME_BYTES < synced.end)
         HF_LOG_WARN("store", "the write-ahead log is damaged; its later commits are applied again from the journal",
@@ -132,7 +137,7 @@ int synced_prepare(const struct refusal *r, const char *vfs_name)
 {
     const struct wal_extent none = {0};
     sqlite3_int64 size = 0;
-    sqlite3_file *f, *db;
+    sqlite3_file *f;
     int rc;
 
     warn_of_lost_commits(r, vfs_name);
@@ -144,14 +149,12 @@ int synced_prepare(const struct refusal *r, const char *vfs_name)
     if (rc == SQLITE_OK && size < CHECKPOINT_AT + CHECKPOINT_BYTES)
         rc = write_checkpoint(f, &none, true);
     vfs_close_beside(f);
-    if (rc == SQLITE_OK)
-        rc = sqlite3_file_control(r->db, "main", SQLITE_FCNTL_FILE_POINTER, &db);
     if (rc == SQLITE_OK) /* saves the fingerprints of a rewrite */
-        rc = prints_save((struct vfs_file *)db);
+        rc = prints_save(main_file(r->db));
     return rc == SQLITE_OK ? 0 : disk_refuse(r, disk_translate(rc), "cannot create its " SYNCED_SUFFIX " file");
 }
 
-/* ---- the check before recovery ------------------------------------------------------------------- */
+/* ---- the checks of recovery ---------------------------------------------------------------------- */
 
 static bool is_stored(const uint32_t sum[2], const uint8_t *big_endian)
 {
@@ -161,10 +164,9 @@ static bool is_stored(const uint32_t sum[2], const uint8_t *big_endian)
     return true;
 }
 
-/* Counts the frames of the extent that SQLite's recovery will accept; -1 if the header is not that of this WAL. */
-static int count_valid_frames(sqlite3_file *wal, const struct wal_extent *extent, int64_t *n)
+/* Counts the frames that SQLite's recovery accepts, up to n_max; -1 if the header is invalid or has other salts. */
+static int count_valid_frames(sqlite3_file *wal, const uint8_t *salts, uint32_t n_max, int64_t *n)
 {
-    const uint8_t *salts = extent->salts;
     uint8_t frame[WAL_FRAME_BYTES];
     uint32_t sum[2] = {0, 0};
     int rc = wal->pMethods->xRead(wal, frame, WAL_HEADER_BYTES, 0);
@@ -175,7 +177,7 @@ static int count_valid_frames(sqlite3_file *wal, const struct wal_extent *extent
         if (is_stored(sum, frame + WAL_HEADER_BYTES - 8) && memcmp(frame + WAL_SALTS_AT, salts, WAL_SALTS_BYTES) == 0)
             *n = 0;
     }
-    while (*n >= 0 && *n < extent->n_frames) {
+    while (*n >= 0 && *n < n_max) {
         sqlite3_int64 at = WAL_HEADER_BYTES + *n * WAL_FRAME_BYTES;
 
         rc = wal->pMethods->xRead(wal, frame, sizeof frame, at);
@@ -218,7 +220,7 @@ static int refuse_wal(const struct refusal *r, int64_t n_valid)
     return disk_refuse(r, HF_E_CORRUPT, what);
 }
 
-int synced_check_wal(const struct refusal *r, const char *vfs_name, wal_verify_fn *verify)
+int synced_check_wal(const struct refusal *r, const char *vfs_name, wal_verify_fn *verify, uint32_t *n_needed)
 {
     struct wal_extent extent = {0};
     sqlite3_file *note, *wal = NULL;
@@ -231,13 +233,39 @@ int synced_check_wal(const struct refusal *r, const char *vfs_name, wal_verify_f
     if (rc == SQLITE_OK && extent.n_frames != 0)
         rc = vfs_open_beside(r->path, "-wal", vfs_name, false, &wal);
     if (wal)
-        rc = count_valid_frames(wal, &extent, &n_valid);
+        rc = count_valid_frames(wal, extent.salts, n_needed ? 0 : extent.n_frames, &n_valid);
     has_wal = wal != NULL;
     vfs_close_beside(wal);
     vfs_close_beside(note);
     if (rc != SQLITE_OK)
         return disk_refuse(r, disk_translate(rc), "cannot read the write-ahead log or the " SYNCED_SUFFIX " file");
-    if (n_valid < 0 ? is_complete : n_valid >= extent.n_frames)
+    if (n_needed)
+        *n_needed = n_valid < 0 ? 0 : extent.n_frames;
+    if (n_valid < 0 ? is_complete : n_needed || n_valid >= extent.n_frames)
         return 0;
     return has_wal ? refuse_wal(r, n_valid) : verify_without_wal(r, vfs_name, verify);
+}
+
+int synced_check_recovery(const struct refusal *r, const char *vfs_name, wal_verify_fn *verify, uint32_t n_needed)
+{
+    struct vfs_file *db = main_file(r->db);
+    enum vfs_checksums checksums;
+    int64_t version;
+    int rc, err;
+
+    if (n_needed == 0)
+        return 0;
+    /* Without the first page, recovery ignores trailers, and SQLite deletes the WAL of an empty file. */
+    if (pages_read_signs(db, &checksums) != SQLITE_OK || checksums != CHECKSUMS_ON)
+        return synced_check_wal(r, vfs_name, verify, NULL);
+    rc = disk_query_int(r->db, "PRAGMA schema_version", &version); /* the first read runs the recovery */
+    if (rc == SQLITE_OK && frames_committed(db).n_frames >= n_needed)
+        return 0;
+    /* Closing would otherwise copy the recovered frames over later pages, and delete the WAL. */
+    sqlite3_db_config(r->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    err = synced_check_wal(r, vfs_name, verify, NULL);
+    if (err != 0)
+        return err;
+    return rc != SQLITE_OK ? disk_refuse_sqlite(r, rc, "cannot read the state database")
+                           : disk_refuse(r, HF_E_CORRUPT, "damaged: its write-ahead log was not recovered completely");
 }

@@ -56,6 +56,8 @@ int pages_write(struct vfs_file *db, const uint8_t *bytes, size_t n, sqlite3_int
 int pages_synced(struct vfs_file *db);
 int frames_read(struct vfs_file *wal, uint8_t *bytes, size_t n, sqlite3_int64 at);
 int frames_write(struct vfs_file *wal, const uint8_t *bytes, size_t n, sqlite3_int64 at);
+/* Whether the first page in the file, which may be torn, indicates checksums. */
+int pages_read_signs(struct vfs_file *db, enum vfs_checksums *checksums);
 /* Whether the trailer of a complete frame matches its content, salts and offset. */
 bool frame_is_sealed(const uint8_t *frame, sqlite3_int64 frame_at);
 /* Returns the committed frames; none unless the database is in WAL mode with shared memory. */

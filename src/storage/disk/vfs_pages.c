@@ -79,6 +79,17 @@ static enum vfs_checksums read_signs(const uint8_t *page)
     return is_sqlite ? CHECKSUMS_OFF : CHECKSUMS_UNKNOWN;
 }
 
+int pages_read_signs(struct vfs_file *db, enum vfs_checksums *checksums)
+{
+    uint8_t page[STORE_PAGE_BYTES];
+    int rc = vfs_read(db, page, sizeof page, 0);
+
+    if (rc != SQLITE_OK && rc != SQLITE_IOERR_SHORT_READ)
+        return rc;
+    *checksums = read_signs(page);
+    return SQLITE_OK;
+}
+
 static void learn_from_first_page(struct vfs_file *db, const uint8_t *page)
 {
     db->checksums = read_signs(page);
@@ -354,15 +365,10 @@ bool frame_is_sealed(const uint8_t *frame, sqlite3_int64 frame_at)
  * here, because its first page may be torn too. */
 static int end_recovery_if_torn(struct vfs_file *wal, uint8_t *frame, sqlite3_int64 frame_at)
 {
-    uint8_t page[STORE_PAGE_BYTES];
+    int rc = wal->checksums == CHECKSUMS_UNKNOWN ? pages_read_signs(wal->database, &wal->checksums) : SQLITE_OK;
 
-    if (wal->checksums == CHECKSUMS_UNKNOWN) {
-        int rc = vfs_read(wal->database, page, sizeof page, 0);
-
-        if (rc != SQLITE_OK && rc != SQLITE_IOERR_SHORT_READ)
-            return rc;
-        wal->checksums = read_signs(page);
-    }
+    if (rc != SQLITE_OK)
+        return rc;
     if (wal->checksums == CHECKSUMS_ON && !frame_is_sealed(frame, frame_at))
         frame[WAL_FRAME_SALTS_AT] = (uint8_t)~wal->salts[0];
     return SQLITE_OK;

@@ -7,6 +7,7 @@
 #include "disk/indexes.h"
 #include "disk/page.h"
 #include "disk/run_write.h"
+#include "disk/wal.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -82,8 +83,8 @@ struct hf_writer {
     } stats;
 };
 
-/* open.c: opens or creates config->path on w->c, which becomes r->db. synced_check_wal must have accepted the WAL. */
-int writer_open(struct refusal *r, struct hf_writer *w, const struct hf_store_config *config);
+/* open.c: opens or creates config->path on w->c, which becomes r->db. `verify` is for synced_check_wal. */
+int writer_open(struct refusal *r, struct hf_writer *w, const struct hf_store_config *config, wal_verify_fn *verify);
 /* Prepares the writer's statements. Call it after the feature level has been checked. */
 int writer_prepare(const struct refusal *r, struct hf_writer *w);
 /* Opens the connection that the state thread reads with. It becomes r->db, and must be closed even after an error.

@@ -322,7 +322,7 @@ int hf_store_hold_prepare(struct hf_store_hold *h, const char *clean_path, struc
 int inspect_open_with_wal(struct refusal *r)
 {
     char *uri = disk_make_uri(r->path, "mode=ro");
-    int rc, err = synced_check_wal(r, NULL, store_verify_closed);
+    int rc, err = synced_check_wal(r, NULL, store_verify_closed, NULL);
 
     if (err == 0) {
         rc = vfs_connect(uri, &r->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_EXRESCODE, "unix-none");

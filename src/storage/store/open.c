@@ -128,10 +128,8 @@ int store_read_tables(const struct refusal *r, struct hf_store *s)
 
 static int open_database(struct refusal *r, struct hf_store *s, const struct hf_store_config *config)
 {
-    int err = synced_check_wal(r, config->vfs, store_verify_closed);
+    int err = writer_open(r, s->writer, config, store_verify_closed);
 
-    if (err == 0)
-        err = writer_open(r, s->writer, config);
     if (err == 0)
         err = read_state(r, s);
     if (err == 0)

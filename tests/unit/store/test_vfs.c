@@ -535,6 +535,52 @@ START_TEST(test_r60_the_wal_counts_until_it_is_reset)
 }
 END_TEST
 
+enum second_fault { NO_SECOND_FAULT, EMPTY_DATABASE, FAILING_WRITES, SECOND_FAULTS };
+
+/* Without the record of the synced part, the frames before damaged salts resemble an uncommitted transaction. */
+START_TEST(test_r60_a_refusal_keeps_the_commits)
+{
+    static const uint8_t no_salts[WAL_SALTS_BYTES];
+    static const char *const paths[] = {DB, WAL, NOTE};
+    struct hf_store *s = open_sim();
+    struct hf_sim_disk *after;
+    struct hf_buf before[3];
+    size_t frame, at;
+    char named[60];
+
+    commit_entry(s);
+    frame = (size_t)s->writer->wal_pages + 2;
+    at = WAL_HEADER_BYTES + frame * FRAME + WAL_FRAME_SALTS_AT;
+    commit_entry(s);
+    ck_assert_int_eq(checkpoint(s), SQLITE_OK);
+    after = hf_sim_disk_crash(disk, NULL);
+    hf_store_abandon(s);
+    use_disk(after);
+    overwrite(NOTE, 0, no_salts, sizeof no_salts);
+    ck_assert(hf_sim_disk_flip(disk, WAL, at, 0));
+    if (_i == EMPTY_DATABASE)
+        ck_assert(hf_sim_disk_shorten(disk, DB, 0));
+    if (_i == FAILING_WRITES)
+        hf_sim_disk_fail(disk, HF_SIM_WRITE, 1, HF_E_IO, true);
+    for (size_t i = 0; i < 3; i++)
+        before[i] = look(paths[i]);
+
+    ck_assert_int_eq(open_at(DB, VFS, &s), HF_E_CORRUPT);
+    snprintf(named, sizeof named, "frame %zu of the write-ahead log", frame + 1);
+    ck_assert_msg(strstr(why, named), "%s", why);
+    for (size_t i = 0; i < 3; i++) {
+        struct hf_buf now = look(paths[i]);
+
+        ck_assert_msg(hf_slice_eq(hf_buf_slice(&now), hf_buf_slice(&before[i])), "%s has changed", paths[i]);
+        hf_buf_free(&now);
+        hf_buf_free(&before[i]);
+    }
+    ck_assert(hf_sim_disk_flip(disk, WAL, at, 0));
+    if (_i == NO_SECOND_FAULT)
+        ck_assert_uint_eq(check_whole_state(open_sim()), 4);
+}
+END_TEST
+
 START_TEST(test_damaged_records_of_checkpoints_and_fingerprints_are_ignored)
 {
     struct hf_buf note = look(NOTE);
@@ -750,6 +796,7 @@ Suite *suite_vfs(void)
     tcase_add_loop_test(seeded, test_r60_recovery_of_a_damaged_wal_gives_a_true_state_or_an_error, 0, LOSSES);
     tcase_add_loop_test(tc, test_r60_a_frame_without_its_trailer_is_torn, 0, 2);
     tcase_add_test(tc, test_r60_the_wal_counts_until_it_is_reset);
+    tcase_add_loop_test(tc, test_r60_a_refusal_keeps_the_commits, 0, SECOND_FAULTS);
     tcase_add_test(tc, test_damaged_records_of_checkpoints_and_fingerprints_are_ignored);
     tcase_add_loop_test(tc, test_plain_sqlite_may_read_the_files_of_a_crashed_store, 0, 2);
     tcase_add_test(tc, test_a_copy_keeps_its_checksums_through_a_restore);
