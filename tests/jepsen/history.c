@@ -126,6 +126,8 @@ void hj_history_init(struct hj_history *h, const char *workload)
 {
     memset(h, 0, sizeof *h);
     h->workload = hf_strdup(workload);
+    GROW(h->mops, h->n_mops, h->cap_mops); /* so that an empty list has an address */
+    GROW(h->vals, h->n_vals, h->cap_vals);
     hj_name(&h->keys, "-", 1);
     hj_name(&h->reasons, "-", 1);
 }
@@ -262,7 +264,7 @@ static void rewind_op(struct hj_history *to, const struct hj_history *h, const s
 
         hj_invoke_mop(to, copy, m->is_append, m->key, m->value);
         if (!m->is_append && m->is_known && !is_near)
-            hj_answer_mop(to, copy, i, m->n != 0 ? h->vals + m->first : NULL, m->n);
+            hj_answer_mop(to, copy, i, h->vals + m->first, m->n);
     }
     if (is_near)
         hj_complete(to, copy, op->end, HJ_INFO, op->out, HJ_NEAR_POINT);
