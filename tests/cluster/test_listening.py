@@ -195,19 +195,22 @@ def test_history_ends_and_says_so():
         for i in range(4000):
             client.read()
         other = c.leader().conn()
-        try:
-            other.call("HF.WATCH", "quiet", "FROM", index)
-            raise AssertionError("there is no such history any more")
-        except ReplyError as e:
-            assert str(e).startswith("NOHISTORY"), e
-        # Whoever watches something that never changes is told how far it is, and can go on from there.
-        last = client.call("HF.TOKEN")
-        while index < last:  # a report from the time of the writes may be too old as well
+
+        def resumes(after):
+            try:
+                assert other.call("HF.WATCH", "quiet", "FROM", after) == after
+                return True
+            except ReplyError as e:
+                assert str(e).startswith("NOHISTORY"), e
+                return False
+        assert not resumes(index)
+        # A watch receives an empty report while its index is older than the middle of the history. Early reports may
+        # be outdated, and the last one need not have the latest index.
+        while not resumes(index):
             name, key, index, changes = quiet.read()
             assert (name, key, changes) == (b"hf.watch", b"quiet", [])
-        assert other.call("HF.WATCH", "quiet", "FROM", index) == index
         client.call("FLUSHALL")
-        assert other.read()[3] == [[None, None]]
+        assert (other.read()[3] or other.read()[3]) == [[None, None]]  # one more report may precede it
 
 
 if __name__ == "__main__":
