@@ -333,6 +333,7 @@ def main():
     parser.add_argument("--long", action="store_true")
     parser.add_argument("--time", type=int, default=60)
     parser.add_argument("--seeds", type=int, default=5)
+    parser.add_argument("--percent", default="1..100", metavar="A..B", help="only this part of the runs")
     parser.add_argument("--round", type=int, default=0, help="other seeds for the short matrix")
     parser.add_argument("--skip", nargs="*", default=[], metavar="NAME", help="runs to leave out")
     parser.add_argument("names", nargs="*")
@@ -342,6 +343,8 @@ def main():
     tests = [(name, functools.partial(one_run, *rest)) for name, *rest in runs]
     tests += [("own-cluster", own_cluster), ("misuse", misuse), ("interrupted", interrupted),
               ("nothing-left", nothing_left)]
+    first, last = map(int, options.percent.split(".."))
+    tests = tests[len(tests) * (first - 1) // 100:len(tests) * last // 100]
     sys.argv[1:] = options.names
     run_tests([as_test(name, test) for name, test in tests if name not in options.skip], programs=[JEPSEN])
 

@@ -68,6 +68,20 @@ def default_command(name):
     return f"meson:{last}" if group in ("unit", "slow") else f"tests/{group}/test_{last}.py"
 
 
+def parts_of(name: str, command: str) -> list[tuple[str, str]]:
+    """The name and the command of each suite of a row."""
+    if "*" not in name:
+        return [(name, command)]
+    if numbers := re.search(r"(\d+)\.\.(\d+)/(\d+)", command):
+        first, last, size = map(int, numbers.groups())
+        marker = numbers[0]
+        parts = [f"{begin}..{min(begin + size - 1, last)}" for begin in range(first, last + 1, size)]
+    else:
+        marker = "*"
+        parts = [fuzzer.stem.removeprefix("fuzz_") for fuzzer in sorted(TOP.glob("tests/fuzz/fuzz_*.c"))]
+    return [(name.replace("*", part), command.replace(marker, part)) for part in parts]
+
+
 def parse_row(line):
     columns, _, command = line.partition("|")
     name, *builds, seconds, processor_seconds, needs = columns.split()
@@ -81,11 +95,9 @@ def parse_row(line):
         raise ValueError(f"{min(unknown)} is unknown")
     if not builds:  # it runs only by its name, and a build among its needs is the one that it runs on
         builds = ((next(iter(needs & BUILDS.keys()), NO_BUILD), None),)
-    for fuzzer in sorted(TOP.glob("tests/fuzz/fuzz_*.c")) if "*" in name else [None]:
-        target = fuzzer.stem.removeprefix("fuzz_") if fuzzer else ""
-        yield Suite(name.replace("*", target), builds, float(seconds), float(processor_seconds),
-                    frozenset(needs - watched), tuple(sorted(watched)),
-                    tuple(shlex.split(command.replace("*", target) or default_command(name))))
+    for part, words in parts_of(name, command or default_command(name)):
+        yield Suite(part, builds, float(seconds), float(processor_seconds), frozenset(needs - watched),
+                    tuple(sorted(watched)), tuple(shlex.split(words)))
 
 
 def read():

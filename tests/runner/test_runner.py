@@ -166,6 +166,15 @@ def test_a_full_run_continues_and_records_its_commit():
     assert p.run("full")[0] == 0 and p.ran == ["a", "b"] and not last_full.exists(), p.lines
 
 
+def test_a_range_runs_in_parts_and_continues():
+    command = f'''sh -c "echo $0 >>build-ran; test ! -e build-$0 && {PASSES}" 1..8/3'''
+    p = Project(row("seeds/*", command, "- - - none"))
+    p.write("build-4..6", "")
+    assert p.run("long") == (1, "2 passed, 1 failed, 0 skipped") and p.ran == ["1..3", "4..6", "7..8"], p.lines
+    (p.top / "build-4..6").unlink()
+    assert p.run("long") == (0, "3 passed, 0 failed, 0 skipped") and p.ran == ["4..6"], p.lines
+
+
 def test_an_unexpected_skip_prevents_the_record_of_a_full_run():
     for name, is_recorded in (("expected", True), ("other", False)):
         p = Project(row(name, "suite.py"))
