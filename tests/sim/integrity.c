@@ -39,8 +39,9 @@ bool hf_sim_is_suspect(const struct node *n)
     return n->integrity.harm == HARM_APPLY;
 }
 
-/* A wrong state can be consistent in itself, so its copy passes every check. */
-static void note_copy(struct sim *s, const struct node *from, uint64_t member)
+/* A wrong state can be consistent in itself, so its copy passes every check. A copy that `is_taken` already does
+ * not contain a value that is stored now. */
+static void note_copy(struct sim *s, const struct node *from, uint64_t member, bool is_taken)
 {
     for (unsigned i = 0; i < s->n_all && from->integrity.harm == HARM_APPLY; i++) {
         struct node *n = &s->nodes[i];
@@ -51,7 +52,7 @@ static void note_copy(struct sim *s, const struct node *from, uint64_t member)
         if (st.node_id != member || n->shard != from->shard)
             continue;
         mark(s, n, HARM_APPLY);
-        n->integrity.is_wrong |= from->integrity.is_wrong;
+        n->integrity.is_wrong |= from->integrity.is_wrong && !is_taken;
     }
 }
 
@@ -62,7 +63,7 @@ static void note_copies(struct sim *s, const struct node *n)
 
     for (uint32_t i = 0; i < n_copies && i < NODES_MAX; i++)
         if (copies[i].is_sending)
-            note_copy(s, n, copies[i].member);
+            note_copy(s, n, copies[i].member, copies[i].index != 0);
 }
 
 void hf_sim_harm(struct sim *s, struct node *n, enum harm harm)
@@ -78,7 +79,7 @@ void __wrap_hf_snapshots_send(struct hf_snapshots *snapshots, uint64_t member, u
 {
     for (unsigned i = 0; watched && i < watched->n_all; i++)
         if (watched->nodes[i].node && hf_replica_snapshots(watched->nodes[i].node) == snapshots)
-            note_copy(watched, &watched->nodes[i], member);
+            note_copy(watched, &watched->nodes[i], member, false);
     __real_hf_snapshots_send(snapshots, member, at_least);
 }
 
