@@ -9,6 +9,7 @@
  *
  * This happens in several databases. The last one is dropped and created again, so it may lack any transfer. */
 #include "sim/sim.h"
+#include "store/pages.h"
 #include "tables/tables.h"
 
 #include <inttypes.h>
@@ -103,6 +104,13 @@ static bool has_failed(struct sim *s, const struct request *r, enum answer answe
     return true;
 }
 
+/* A node keeps only a few replaced pages here, so a query on a stalled worker can lose its snapshot. */
+static bool has_expired(const struct request *r, const struct hf_step_result *step)
+{
+    return !r->client->batch[r->place].is_write && r->req.index < hf_model_index(r->shard->model) &&
+           hf_slice_is(step->code, "SQLITE_ABORT") && hf_slice_is(step->message, hf_pages_strerror(HF_E_LIMIT));
+}
+
 /* Returns true with the last step if all steps have succeeded. A failure needs an explanation. */
 static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice reply, struct hf_step_result *step)
 {
@@ -123,7 +131,8 @@ static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice repl
             return false;
         if (is_early && database_of(r) == DROPPED)
             s->sql.databases[DROPPED].has_tables = false;
-        if (!is_early && !may_be_damaged && !hf_slice_is(step->code, HF_SQL_TRANSACTION_ABORTED) &&
+        if (!is_early && !may_be_damaged && !has_expired(r, step) &&
+            !hf_slice_is(step->code, HF_SQL_TRANSACTION_ABORTED) &&
             !hf_slice_is(step->code, HF_SQL_TRANSACTION_TIMEOUT))
             hf_sim_complain(s, "an SQL statement has failed: %.*s", (int)step->message.len,
                             (const char *)step->message.ptr);
