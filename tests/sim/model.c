@@ -62,6 +62,7 @@ void hf_model_free(struct hf_model *m)
     }
     hf_free(m->mortals);
     hf_buf_free(&m->functions);
+    hf_buf_free(&m->absences);
     hf_model_free_taken(m);
     hf_model_free_hashes(m);
     free_things(m->leases);

@@ -34,7 +34,7 @@ uint64_t hf_model_index(const struct hf_model *m);
  * entry contains something that the model does not implement. */
 bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char **why);
 /* Makes it the model of a shard other than 0, which follows the common log of `origin` from this position. */
-void hf_model_become_child(struct hf_model *m, struct hf_model *origin, uint64_t position);
+void hf_model_become_child(struct hf_model *m, struct hf_model *origin, uint32_t shard, uint64_t position);
 /* The model does not implement the map, so it is given this for the next entry. */
 void hf_model_set_sharded(struct hf_model *m, bool is_sharded);
 /* Returns true if e equals the model's entry at e->index. */

@@ -11,8 +11,9 @@ static void hold(struct hf_model *m, struct model_thing *first)
             hf_model_change(m, t)->is_held = true;
 }
 
-void hf_model_become_child(struct hf_model *m, struct hf_model *origin, uint64_t position)
+void hf_model_become_child(struct hf_model *m, struct hf_model *origin, uint32_t shard, uint64_t position)
 {
+    m->shard = shard;
     if (m->origin)
         return;
     m->origin = origin;
@@ -27,9 +28,27 @@ void hf_model_set_sharded(struct hf_model *m, bool is_sharded)
     m->is_sharded = is_sharded;
 }
 
+/* The shard was marked as absent before this id was issued, and has not received the end of the mark (R472). */
+static bool is_deferred(const struct hf_model *m, uint64_t id)
+{
+    uint64_t since = UINT64_MAX;
+
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&m->origin->absences)); hf_reader_left(&in) != 0;) {
+        uint64_t revision = hf_read_u64(&in), shards = hf_read_u64(&in);
+
+        if (revision >> 16 > m->followed)
+            break;
+        if (!(shards >> m->shard & 1))
+            since = UINT64_MAX;
+        else if (since == UINT64_MAX)
+            since = revision;
+    }
+    return since < id;
+}
+
 bool hf_model_awaits(const struct hf_model *m, uint64_t id)
 {
-    return m->origin && id >> 16 > m->followed;
+    return m->origin && (id >> 16 > m->followed || is_deferred(m, id));
 }
 
 static void follow_things(struct hf_model *m, const struct model_thing *theirs, struct model_thing **first,
@@ -81,6 +100,11 @@ static void run_batch(struct hf_model *m, struct hf_reader *in)
 
 bool hf_model_run_common(struct hf_model *m, uint16_t op, struct hf_reader *in)
 {
+    if (op == HF_OP_COMMON_ABSENT) {
+        hf_buf_put_u64(&m->absences, m->revision);
+        hf_buf_put_u64(&m->absences, hf_read_u64(in));
+        return true;
+    }
     if (op != HF_OP_COMMON && op != HF_OP_COMMON_RIGHTS)
         return false;
     run_batch(m, in);

@@ -415,7 +415,7 @@ static void run_lease_attach(struct hf_model *m, struct hf_reader *in, struct hf
 
         is_lock |= r && r->type == HF_TYPE_LOCK;
     }
-    if (!live(m, m->leases, id)) {
+    if (!live(m, m->leases, id) || hf_model_awaits(m, id)) {
         hf_reply_error(out, hf_model_awaits(m, id) ? "TRYAGAIN" : "LEASEEXPIRED");
         return;
     }
@@ -446,7 +446,7 @@ static void run_lock(struct hf_model *m, struct hf_reader *in, struct hf_reply *
     struct model_row row = {
         .type = HF_TYPE_LOCK, .version = m->revision, .lease = lease, .expires_at_ms = lease ? 0 : m->now_ms + ttl_ms};
 
-    if (lease != 0 && !live(m, m->leases, lease)) {
+    if (lease != 0 && (!live(m, m->leases, lease) || hf_model_awaits(m, lease))) {
         hf_reply_error(out, hf_model_awaits(m, lease) ? "TRYAGAIN" : "LEASEEXPIRED");
         return;
     }

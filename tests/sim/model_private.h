@@ -111,6 +111,8 @@ struct hf_model {
     uint64_t key_seed; /* determines the iteration order of hash fields */
     struct hf_model_command *by_sum[MODEL_BUCKETS];
     bool is_sharded;
+    uint32_t shard;
+    struct hf_buf absences;      /* in shard 0, for each change of the absent shards: u64 revision, u64 their bits */
     struct hf_model *origin;     /* that of shard 0, or NULL in that shard */
     uint64_t position, followed; /* in the common log, and the index of shard 0 that made its last change */
     /* the running command */

@@ -74,7 +74,7 @@ bool hf_sim_apply(struct sim *s, struct shard *sh, struct hf_log_entry *e, const
     if (s->may_split)
         keep_entry(sh, e);
     if (m && first->parent && e->index == first->fork_index + 1)
-        hf_model_become_child(sh->model, s->shards[0]->model, m->position);
+        hf_model_become_child(sh->model, s->shards[0]->model, first->id, m->position);
     hf_model_set_sharded(sh->model, m && hf_map_is_sharded(m->map));
     return hf_model_apply(sh->model, e, why);
 }
