@@ -253,6 +253,27 @@ START_TEST(test_r772_the_source_is_hurried_only_if_its_commit_takes_long)
 }
 END_TEST
 
+START_TEST(test_r788_a_state_that_was_full_is_repaired)
+{
+    struct sim *s = story_new(7880);
+    struct node *bad = begin_with_a_wrong_follower(s, 3);
+
+    story_hang(s, bad, "hf-writer", 20000);
+    for (unsigned i = 0; !story_member(bad)->is_delivery_paused; i++) {
+        ck_assert(!is_bad(s, bad));
+        story_askf(s, 0, "SETRANGE key%u 3000 x", i);
+    }
+    story_wait(s, is_bad, bad, 5000, "verdict");
+    story_hang(s, bad, "hf-writer", 0);
+    ck_assert_str_eq(story_ask(s, 0, "SET late value"), "OK");
+    story_run(s, 500);
+    allow_repair(s, bad);
+    story_wait(s, is_repaired, bad, 10000, "repair");
+    ck_assert_uint_eq(hf_counter_get(story_member(bad)->installs), 0);
+    story_end(s);
+}
+END_TEST
+
 TCase *heal_cases(void)
 {
     TCase *tc = tcase_create("heal");
@@ -267,5 +288,6 @@ TCase *heal_cases(void)
     tcase_add_test(tc, test_r72_it_keeps_the_entries_that_a_member_lacks);
     tcase_add_test(tc, test_r73_the_verdict_survives_a_power_loss);
     tcase_add_test(tc, test_r772_the_source_is_hurried_only_if_its_commit_takes_long);
+    tcase_add_test(tc, test_r788_a_state_that_was_full_is_repaired);
     return tc;
 }

@@ -576,11 +576,17 @@ static uint64_t queue_limit(const struct hf_state *st)
     return room_for_queue(&st->room, st->commits.held_bytes);
 }
 
+/* A suspended state discards its entries, and its repair waits for their delivery (R788). */
+static bool has_room(const struct hf_state *st)
+{
+    return st->is_suspended ||
+           (!st->is_failed && st->queued_bytes <= queue_limit(st) / 2 && !commit_is_memory_full(st));
+}
+
 void state_give_room(struct hf_state *st)
 {
     stall_go_on(st);
-    if (!st->wants_room || st->is_closing || st->is_failed || st->queued_bytes > queue_limit(st) / 2 ||
-        commit_is_memory_full(st))
+    if (!st->wants_room || st->is_closing || !has_room(st))
         return;
     st->wants_room = false;
     if (st->events.on_room)
@@ -606,6 +612,7 @@ static void finish_void_job(struct state_job *j)
         st->commits.is_maintaining = st->commits.is_writing = false;
         st->commits.changed_bytes = st->commits.frozen_bytes = st->commits.held_bytes = 0;
         st->commits.disk_demand = 0;
+        state_give_room(st);
     }
     if (j->kind == JOB_SWAP)
         j->swap->cb(j->swap);
