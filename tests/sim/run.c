@@ -293,7 +293,7 @@ static void check_topics(struct sim *s, struct node *n)
         hf_sim_check_kafka(s, n);
 }
 
-/* Several members that share a low transfer-rate can need longer than CONVERGE_MS for their copies. */
+/* Several members that share a low transfer-rate can need longer than SERVE_MS or CONVERGE_MS for their copies. */
 static void lift_transfer_rate(struct sim *s)
 {
     s->snapshot_rate = 0;
@@ -481,8 +481,11 @@ static void serve_again(struct sim *s)
 
     hf_sim_heal(s);
     run_turns(s, hf_sim_now_ms(s) + HEAL_MS, true);
-    while (!hf_sim_is_over(s) && (s->reads == reads || s->acked == acked) && hf_sim_now_ms(s) < s->heal_ms + SERVE_MS)
+    while (!hf_sim_is_over(s) && (s->reads == reads || s->acked == acked) && hf_sim_now_ms(s) < s->heal_ms + SERVE_MS) {
+        if (s->snapshot_rate != 0 && hf_sim_now_ms(s) >= s->heal_ms + SERVE_MS / 2) /* a voter may need a copy */
+            lift_transfer_rate(s);
         run_turns(s, hf_sim_now_ms(s) + 100, true);
+    }
     if (!hf_sim_is_over(s) && s->reads == reads)
         hf_sim_complain(s, "no read succeeded within %u ms after everything healed", SERVE_MS);
     if (!hf_sim_is_over(s) && s->acked == acked)
