@@ -386,11 +386,13 @@ static int rejoin(struct sim *s, struct node *n, char *why, size_t why_size)
     struct hf_sim_node *fake = hf_sim_node_new(s->world, n->number);
     struct hf_sim_disk *survivor;
     char dir[32], join[256];
-    bool is_learner = false;
+    /* An assigned node is a learner even before it has received a configuration that lists it. */
+    bool is_learner = n->standing == STANDING_MEMBER && n->was_demoted;
     int rc;
 
     for (unsigned i = 0; i < n->view.n; i++)
-        is_learner |= n->view.members[i].id == n->id && !n->view.members[i].is_voter;
+        if (n->view.members[i].id == n->id)
+            is_learner = !n->view.members[i].is_voter;
     is_learner &= n->was_voter; /* somebody wanted it to be one */
     snprintf(dir, sizeof dir, "/n%u", n->number + 1);
     list_members(s, n, join, sizeof join);
