@@ -373,20 +373,22 @@ void hf_sim_work_group(struct sim *s, struct client *c)
 {
     struct hf_sim_group *g = s->group;
     struct sim_consumer *k = consumer_of(s, c);
+    uint32_t level = hf_state_level(hf_replica_state(s->nodes[c->at].node));
 
     if (k->suspicion.is_due && k->next.len == 0)
         commit(k, &k->suspicion.id, k->suspicion.bit, on_tested);
     if (k->next.len == 0) {
         if (k == g->consumers && change_topics(s, c))
             return;
-        if (g->partitions == 0 || hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_ASSIGNORS)
+        if (g->partitions == 0 || level < HF_LEVEL_ASSIGNORS)
             return;
         if (g->has_short_sessions)
             choose_next(s, k);
         else if (k == g->consumers)
             shorten_sessions(s, c);
     }
-    if (k->next.len != 0)
+    /* The checks order replies by their indexes, which a node that still waits for its state does not report. */
+    if (k->next.len != 0 && level >= HF_LEVEL_READS)
         send_next(s, k);
 }
 
