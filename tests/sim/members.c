@@ -45,6 +45,15 @@ static bool spares_child(struct sim *s, const struct node *victim)
     return true;
 }
 
+/* A voter of a child that is still in the parent may never fork: it deletes its data if the parent removes it first, or
+ * sends it a later copy (R242). */
+static bool lacks_data(const struct sim *s, const struct shard *sh, uint64_t id)
+{
+    const struct holder *h = &sh->ids[id];
+
+    return h->is_lost || (h->life != 0 && s->nodes[h->number].shard == sh->parent);
+}
+
 bool hf_sim_may_wipe(struct sim *s, const struct node *victim)
 {
     if (s->is_asking || hf_sim_now_ms(s) < s->answered_ms + ASK_APART_MS)
@@ -57,7 +66,7 @@ bool hf_sim_may_wipe(struct sim *s, const struct node *victim)
             continue;
         for (unsigned k = 0; k < x->view.n; k++) {
             uint64_t id = x->view.members[k].id;
-            bool is_lost = id == victim->id || (id < IDS_MAX && x->shard->ids[id].is_lost);
+            bool is_lost = id == victim->id || (id < IDS_MAX && lacks_data(s, x->shard, id));
 
             /* A learner that is lost may become a voter by a request of its own that is still on its way. */
             voters += x->view.members[k].is_voter || is_lost;
