@@ -430,14 +430,14 @@ static bool may_run(const struct shard *sh, int32_t slot, uint64_t index)
     return slot < 0 || hf_sim_serves(sh, (uint32_t)slot, index);
 }
 
-/* A child checks ownership when it replies, so a read may have run just before `finish`. Until then the slot has not
- * changed since the fork. */
+/* A shard checks ownership when it replies, so a read may have run in the child just before `finish`, or in the parent
+ * just before `cancel`. Until then the slot has not changed since the fork. */
 static bool was_awaited(const struct shard *sh, int32_t slot, uint64_t index)
 {
     const struct shard_map *m = hf_sim_map_at(sh, index);
 
-    return slot >= 0 && m && m->map->n_shards == sh->id && hf_map_is_waiting(m->map, (uint32_t)slot) &&
-           hf_sim_serves(sh, (uint32_t)slot, UINT64_MAX);
+    return slot >= 0 && m && (m->map->n_shards == sh->id || m->map->split.parent == sh->id) &&
+           hf_map_is_waiting(m->map, (uint32_t)slot) && hf_sim_serves(sh, (uint32_t)slot, UINT64_MAX);
 }
 
 /* Sets r->shard. A slot's indexes rise from a parent to its child, so only one shard has served it at an index. */
