@@ -84,3 +84,8 @@ defect("point-refuses-forwarded", "R354", "a leader refuses forwarded writes dur
        (PAUSE, "lane->is_remote && hf_dispatch_has_client_pause(d)",
         "lane->is_remote && (hf_dispatch_has_client_pause(d) || $point-refuses-forwarded)"),
        case="schedules test_r354_a_forwarded_write_follows_resume_without_a_timer")
+
+defect("failed-hold-remains", "R796", "a shard is not released after the extension of its hold has failed",
+       ("src/shard/distributor/holder.c", "p->is_held = error.len != 0 ||",
+        "p->is_held = (!$failed-hold-remains && error.len != 0) ||"),
+       case="schedules test_r796_a_shard_is_released_after_its_hold_has_failed")

@@ -156,6 +156,31 @@ START_TEST(test_r560_a_lease_survives_a_long_hold)
 }
 END_TEST
 
+/* The first hold is slow, so it is extended to 11 s. The extension is committed after its time limit. */
+START_TEST(test_r796_a_shard_is_released_after_its_hold_has_failed)
+{
+    struct sim *s = story_of_two(1, 0, 796);
+    struct node *slow = &s->nodes[_i % 2];
+    uint64_t stall_ms = _i < 2 ? 4000 : 8000;
+    struct story_answer made, write;
+
+    s->has_no_model = true;
+    story_connect(s, 0, slow);
+    story_connect(s, MAKER, &s->nodes[0]);
+    story_hang(s, slow, "hf-state", 2500);
+    story_send(s, MAKER, MAKE, &made);
+    while (!has_paused(s, slow))
+        ck_assert(story_step(s));
+    story_hang(s, slow, "hf-journal", stall_ms);
+    story_run(s, stall_ms + 200);
+    ck_assert_msg(made.is_done && strstr(made.text, "UNKNOWN") != NULL, "%s", made.text);
+    story_send(s, 0, _i % 2 ? "SET {d}k v" : "SET {b}k v", &write);
+    story_await(s, &write, 200);
+    ck_assert_str_eq(write.text, "OK");
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_r561_two_points_at_once_both_succeed)
 {
     struct sim *s = story_of_two(1, 0, 561);
@@ -221,6 +246,7 @@ TCase *point_cases(void)
     tcase_add_test(tc, test_r250_no_point_is_made_during_a_split);
     tcase_add_loop_test(tc, test_r560_no_shard_waits_for_a_slower_one, 0, 3);
     tcase_add_test(tc, test_r560_a_lease_survives_a_long_hold);
+    tcase_add_loop_test(tc, test_r796_a_shard_is_released_after_its_hold_has_failed, 0, 4);
     tcase_add_test(tc, test_r561_two_points_at_once_both_succeed);
     tcase_add_test(tc, test_r562_a_partial_point_is_void_after_its_hold_has_expired);
     return tc;

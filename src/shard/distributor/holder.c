@@ -81,15 +81,17 @@ static void on_held(void *data, struct hf_dispatch_req *req)
 {
     struct part *p = data;
     struct hf_reader in = hf_reader(hf_dispatch_reply(req));
+    struct hf_slice error = hf_value_error(hf_dispatch_reply(req));
     uint64_t now = now_ms(p->h);
 
-    p->is_held = hf_take_int(&in) == 1 && !in.failed;
+    /* After an error, this hold or the one that it extends may be in effect (R796). */
+    p->is_held = error.len != 0 || (hf_take_int(&in) == 1 && !in.failed);
     if (now - p->since_ms > p->latency_ms)
         p->latency_ms = now - p->since_ms;
     p->since_ms = now;
     if (!p->is_held)
         p->h->yield_until_ms = now + YIELD_MS + p->h->hold.id % YIELD_MS;
-    note_error(p, hf_value_error(hf_dispatch_reply(req)));
+    note_error(p, error);
 }
 
 static void hold_part(struct part *p)
