@@ -74,6 +74,28 @@ START_TEST(test_r615_a_delayed_sql_write_is_refused_in_a_dead_realm)
 }
 END_TEST
 
+START_TEST(test_r125_a_deposed_leader_does_not_take_a_new_realm_for_a_dead_one)
+{
+    struct node *l;
+    struct sim *s = sql_story(6151, &l);
+    struct story_answer a;
+    uint64_t realm;
+
+    story_isolate(s, l);
+    story_pause(s, l);
+    story_connect(s, ADMIN, story_leader(s, l, 10000));
+    realm = create(s);
+    story_resume(l);
+    connect_in(s, 0, l, realm);
+    sql_send(s, 0, "CREATE TABLE t(k)", &a);
+    story_run(s, 50);
+    story_heal_links(s);
+    story_await(s, &a, 3000);
+    ck_assert_str_eq(a.text, "OK");
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_r616_a_query_does_not_take_a_deleted_realm_for_an_empty_one)
 {
     struct node *l;
@@ -123,6 +145,7 @@ TCase *sql_realm_cases(void)
 
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, test_r615_a_delayed_sql_write_is_refused_in_a_dead_realm, 0, 3);
+    tcase_add_test(tc, test_r125_a_deposed_leader_does_not_take_a_new_realm_for_a_dead_one);
     tcase_add_test(tc, test_r616_a_query_does_not_take_a_deleted_realm_for_an_empty_one);
     tcase_add_test(tc, test_a_read_transaction_does_not_continue_in_another_realm);
     return tc;

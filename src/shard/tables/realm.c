@@ -1,6 +1,7 @@
 /* realm.c: what a writer does for the database of a tenant. It creates the database before the first write, and learns
  * before each job how large it may be. Apply alone decides whether a write may still happen in the realm (R615). */
 #include "acl/tenants.h"
+#include "base/util.h"
 #include "tables/writer.h"
 
 static void on_probed(void *data)
@@ -26,6 +27,15 @@ static void refuse_waiting(struct hf_sql_writer *s, uint64_t n_arrived, const st
     }
 }
 
+/* A leader that has been deposed may not know of the realm, so it answers only after a later entry (R125). */
+static void report_unusable(struct hf_sql_writer *s)
+{
+    hf_reply_free(&s->realm.refusal); /* it does not apply to the writes of another tick */
+    refuse_waiting(s, hf_min_u64(s->realm.n_probed, s->absence.n_confirmed), &s->realm.probe.error);
+    if (s->waiting != NULL && !s->is_broken)
+        hf_database_confirm(s);
+}
+
 /* A rewind also needs a probe, or a write that misses in an unusable realm would run again forever. */
 bool hf_writer_realm_admit(struct hf_sql_writer *s, uint64_t *n_arrived)
 {
@@ -44,7 +54,7 @@ bool hf_writer_realm_admit(struct hf_sql_writer *s, uint64_t *n_arrived)
         return false;
     }
     if (realm->probe.error.buf.len != 0) {
-        refuse_waiting(s, realm->n_probed, &realm->probe.error);
+        report_unusable(s);
         return false;
     }
     s->job.allowance = realm->probe.allowance;
