@@ -321,7 +321,7 @@ static int finish_fork(struct hf_env *env, const char *dir, struct hf_identity *
 
 static int delete_data(struct hf_fs *fs, const char *dir, char *why, size_t why_size)
 {
-    static const char *const names[] = {"ballast", HF_UNCONFIRMED_NAME, "split-check"};
+    static const char *const names[] = {"ballast", "split-check"};
     int rc = 0;
 
     for (size_t i = 0; rc == 0 && i < sizeof names / sizeof names[0]; i++) {

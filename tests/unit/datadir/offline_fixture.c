@@ -264,6 +264,7 @@ void offline_build(struct offline_place *p)
     offline_write_file(p, offline_path(p, "state-1.db-wal"), "its log");
     offline_write_file(p, offline_path(p, "copy-7.db"), "a copy");
     offline_write_file(p, offline_path(p, "incoming.db"), "half a copy");
+    offline_write_file(p, offline_path(p, HF_UNCONFIRMED_NAME), "");
     offline_write_file(p, offline_path(p, "holdfast.conf"), "somebody's settings");
     offline_write_journal(p, 1, OLD_LAST, 2, &first, 1);
     ck_assert_int_eq(hf_marker_save(p->fs, p->dir, &marker), 0);
