@@ -205,8 +205,9 @@ struct hf_link *hf_consensus_state_link(struct hf_consensus *c, uint64_t node_id
 
 /* Makes `from`, a synced and closed database at this delivered index, the current one, and then calls cb with its new
  * path. Journal, term and vote are unchanged, and delivery continues. HF_E_AGAIN: try later; HF_E_INVALID: the marker
- * is beyond the index. hf_consensus_may_switch returns the same result without doing anything. */
-HF_MUST_CHECK int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t index,
+ * is beyond the index. hf_consensus_may_switch returns the same result without doing anything. is_copy: the database
+ * comes from another member (R69). */
+HF_MUST_CHECK int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t index, bool is_copy,
                                             void (*cb)(void *data, const char *path), void *data);
 int hf_consensus_may_switch(const struct hf_consensus *c, uint64_t index);
 /* The owner now uses the new database. With `redeliver`, delivery restarts after its index and the old database is

@@ -457,7 +457,7 @@ static void on_switched(struct hf_job *job)
     c->switching.on_placed(c->switching.data, c->install.path);
 }
 
-int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t index,
+int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t index, bool is_copy,
                               void (*cb)(void *data, const char *path), void *data)
 {
     int rc = hf_consensus_may_switch(c, index);
@@ -474,7 +474,7 @@ int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t
     c->install.marker.file_number++;
     c->install.marker.configuration = (struct hf_buf){0};
     hf_buf_put(&c->install.marker.configuration, c->marker.configuration.data, c->marker.configuration.len);
-    c->install.is_copy = c->suspension.is_active;
+    c->install.is_copy = is_copy;
     submit(c, place_files, on_switched);
     return 0;
 }

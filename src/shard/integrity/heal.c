@@ -256,8 +256,8 @@ static void place_copy(struct hf_healer *h)
     if (h->is_working || h->wants_aside || hf_consensus_may_switch(h->parts.consensus, info.index) != 0)
         return;
     hf_crash_point("heal-received");
-    if (hf_consensus_switch_begin(h->parts.consensus, hf_snapshots_take(h->parts.snapshots), info.index, on_placed,
-                                  h) != 0)
+    if (hf_consensus_switch_begin(h->parts.consensus, hf_snapshots_take(h->parts.snapshots), info.index, true,
+                                  on_placed, h) != 0)
         HF_UNREACHABLE();
     end_fetch(h, HF_HEAL_PLACING);
 }

@@ -438,7 +438,7 @@ static int place(void *data, const char *from, uint64_t index)
 
     if (c->is_stopped)
         return HF_E_AGAIN;
-    return hf_consensus_switch_begin(c->parts.consensus, from, index, on_placed, c);
+    return hf_consensus_switch_begin(c->parts.consensus, from, index, false, on_placed, c);
 }
 
 static void on_switched(void *data)
