@@ -93,6 +93,34 @@ START_TEST(test_r62_power_loss_at_each_step_of_a_compaction)
 }
 END_TEST
 
+/* The connection to the new file may be open already. The simulator aborts if the loop thread closes it. The
+ * rewrite starts again while the repaired node catches up, and must not mark its file as an unconfirmed copy. */
+START_TEST(test_damage_is_found_at_each_step_of_the_switch)
+{
+    bool has_ended = false;
+
+    for (unsigned n_events = 0; !has_ended; n_events++) {
+        struct sim *s = story_of(3, 6205);
+        struct node *n = story_other(s, story_leader_now(s), NULL);
+        struct hf_integrity *integrity = hf_replica_integrity(n->node);
+
+        s->heals = true;
+        hf_replica_set_repair_policy(n->node, (struct hf_repair_policy){.is_enabled = true});
+        story_run(s, 3000); /* the databases get their checksums */
+        hf_state_rewrite(hf_replica_state(n->node));
+        while (!is_at_step(n, "switching"))
+            ck_assert(story_step(s));
+        for (unsigned i = 0; i < n_events; i++)
+            ck_assert(story_step(s));
+        has_ended = !is_at_step(n, "switching");
+        hf_integrity_report(integrity, HF_FAULT_STATE, 0, "a page fails its checksum");
+        ck_assert(hf_integrity_is_state_bad(integrity));
+        story_until(s, 100, !hf_integrity_is_state_bad(integrity));
+        story_end(s);
+    }
+}
+END_TEST
+
 TCase *compaction_cases(void)
 {
     TCase *tc = tcase_create("compaction");
@@ -100,5 +128,6 @@ TCase *compaction_cases(void)
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_r62_what_is_written_during_a_rewrite_is_in_the_new_file, 0, 4);
     tcase_add_test(tc, test_r62_power_loss_at_each_step_of_a_compaction);
+    tcase_add_test(tc, test_damage_is_found_at_each_step_of_the_switch);
     return tc;
 }

@@ -245,15 +245,37 @@ static void end(struct rewriter *r, int err, const char *why)
 
 /* ---- switching ----------------------------------------------------------------------------------- */
 
-static void end_switch(struct rewriter *r)
+static void end_switch(struct rewriter *r);
+
+static void run_close_reader(struct hf_job *job)
 {
+    struct rewriter *r = job->data;
+
     hf_rewrite_reader_free(r->reader);
     r->reader = NULL;
-    if (r->st->is_closing)
-        return;
-    r->is_switching = false;
-    r->events.on_switched(r->events.data);
-    commit_on_turn(r->st);
+}
+
+static void on_reader_closed(struct hf_job *job)
+{
+    struct rewriter *r = job->data;
+
+    r->is_busy = r->is_at_work = false;
+    end_switch(r);
+}
+
+/* A reader that the store has not adopted is closed first, because a repair may move its file after the switch. */
+static void end_switch(struct rewriter *r)
+{
+    if (r->st->is_closing) {
+        hf_rewrite_reader_free(r->reader);
+        r->reader = NULL;
+    } else if (r->reader) {
+        submit(r, r->st->write_executor, run_close_reader, on_reader_closed);
+    } else {
+        r->is_switching = false;
+        r->events.on_switched(r->events.data);
+        commit_on_turn(r->st);
+    }
 }
 
 /* On the state's thread. */
