@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "script/script.h"
 #include "sim/sim.h"
+#include "snapshot/internal.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -302,9 +303,33 @@ static void lift_transfer_rate(struct sim *s)
             hf_snapshots_set_rate(hf_replica_snapshots(s->nodes[i].node), 0);
 }
 
+static bool has_copy_for_base(const struct sim *s, uint64_t since_ms)
+{
+    for (unsigned i = 0; i < s->n_all; i++) {
+        const struct hf_snapshots *snapshots = s->nodes[i].node ? hf_replica_snapshots(s->nodes[i].node) : NULL;
+
+        for (const struct copy *c = snapshots ? snapshots->copies : NULL; c; c = c->next)
+            if (c->wants.is_clean && hf_snapshots_now(snapshots) - c->started_ms < hf_sim_now_ms(s) - since_ms)
+                return true;
+    }
+    return false;
+}
+
+/* A short journal can leave a gap in the archive even in a quiet cluster. The copy for the base that follows is kept
+ * for reuse, and so are its segment files. */
+static void outlast_late_bases(struct sim *s, uint64_t settled_ms)
+{
+    uint64_t deadline = hf_sim_now_ms(s) + QUIET_MS;
+
+    if (!s->archive.disk || !(s->faults & FAULT_SHORT))
+        return;
+    while (!s->is_broken && hf_sim_now_ms(s) < deadline && has_copy_for_base(s, settled_ms))
+        hf_sim_world_run_until(s->world, hf_sim_now_ms(s) + 100);
+}
+
 void hf_sim_settle(struct sim *s)
 {
-    uint64_t deadline, settled_index;
+    uint64_t deadline, settled_index, settled_ms;
     bool is_settled = false;
     char why[800] = "a client waits";
 
@@ -335,12 +360,14 @@ void hf_sim_settle(struct sim *s)
         return;
     hf_sim_trust_all(s);
     settled_index = hf_model_index(s->shards[0]->model);
-    hf_sim_world_run_until(s->world, hf_sim_now_ms(s) + QUIET_MS);
+    settled_ms = hf_sim_now_ms(s);
+    hf_sim_world_run_until(s->world, settled_ms + QUIET_MS);
     if (s->may_split)
         hf_sim_check_ownership(s);
     hf_sim_check_archive(s, settled_index);
     hf_sim_check_points(s);
     hf_sim_check_tier(s);
+    outlast_late_bases(s, settled_ms);
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node) {
             hf_sim_check_reports(s, &s->nodes[i], false);
