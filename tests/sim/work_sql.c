@@ -111,6 +111,13 @@ static bool has_expired(const struct request *r, const struct hf_step_result *st
            hf_slice_is(step->code, "SQLITE_ABORT") && hf_slice_is(step->message, hf_pages_strerror(HF_E_LIMIT));
 }
 
+/* A named database is looked up before the first step, so a disk error there fails the whole request. */
+static bool is_catalog_unreadable(const struct sim *s, const struct request *r)
+{
+    return s->tally[TALLY_EIO] != 0 && database_of(r) != 0 &&
+           is_error(r, "SQLITE_IOERR cannot read the state database");
+}
+
 /* Returns true with the last step if all steps have succeeded. A failure needs an explanation. */
 static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice reply, struct hf_step_result *step)
 {
@@ -118,7 +125,8 @@ static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice repl
     struct hf_results results;
 
     if (!hf_sim_sql_results(reply, &results)) {
-        hf_sim_complain(s, "an SQL request has a reply without results");
+        if (!is_catalog_unreadable(s, r))
+            hf_sim_complain_of_reply(s, r, reply);
         return false;
     }
     while (hf_result_next(&results.steps, step)) {
