@@ -5,7 +5,9 @@
  *
  * The last point that all histories can restore has every acknowledged write. */
 #include "archive/point.h"
+#include "sim/kafka.h"
 #include "sim/sim.h"
+#include "topic/errors.h"
 
 #include <inttypes.h>
 
@@ -14,11 +16,20 @@ struct write {
     uint64_t index, sent_ms, acknowledged_ms;
 };
 
+/* Such a reply may come from the child of a canceled split, which no point includes. */
+static bool is_refused_batch(const struct request *r)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&r->req.reply.buf));
+
+    return hf_slice_is(r->words[0], "_produce") && hf_sim_read_array(&in) == 1 && hf_sim_read_array(&in) == 4 &&
+           hf_sim_read_int(&in) != HF_KAFKA_NONE;
+}
+
 void hf_sim_note_write(struct sim *s, const struct request *r)
 {
     struct write w = {r->shard, r->req.index, r->started_ms, hf_sim_now_ms(s)};
 
-    if (s->archive.disk && s->may_split)
+    if (s->archive.disk && s->may_split && !is_refused_batch(r))
         hf_buf_put(&s->archive.writes, &w, sizeof w);
 }
 
