@@ -192,6 +192,42 @@ START_TEST(test_r311_a_repeated_request_waits_for_the_shard_of_its_partition)
 }
 END_TEST
 
+static void restart_coordinator(struct sim *s)
+{
+    story_crash(s, &s->nodes[0]);
+    story_start(s, &s->nodes[0]);
+    story_until(s, 5000, hf_sim_leader_of(s, s->shards[0]) != NULL);
+    ck_assert(hf_sim_connect(&s->clients[0], &s->nodes[0]));
+}
+
+/* A delayed request opens an empty transaction, which the repetition then commits. */
+START_TEST(test_r311_a_repeated_commit_waits_after_a_delayed_request)
+{
+    struct sim *s = two_shards(2, 4);
+    struct producer p = producer_transactional(s, "x", LONG_MS);
+
+    write_near(s, &p, "one");
+    write_far(s, &p, "one");
+    story_cut_shards(s, 0, 1);
+    ck_assert_int_eq(producer_end(s, &p, true), PRODUCER_UNKNOWN);
+    ck_assert_int_eq(producer_add(s, &p, "near", NEAR), HF_KAFKA_NONE);
+    ck_assert_int_eq(producer_end(s, &p, true), PRODUCER_UNKNOWN);
+    restart_coordinator(s);
+    ck_assert_int_eq(producer_end(s, &p, true), PRODUCER_UNKNOWN);
+    story_heal_links(s);
+    story_until(s, 100, producer_end(s, &p, true) == HF_KAFKA_NONE);
+    ck_assert_str_eq(far_values(s), "one");
+
+    /* A shard that has its marker delays no later commit, even under a new leader. */
+    write_near(s, &p, "two");
+    story_cut_shards(s, 0, 1);
+    restart_coordinator(s);
+    ck_assert_int_eq(producer_end(s, &p, true), HF_KAFKA_NONE);
+    story_heal_links(s);
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_r311_a_shard_that_is_down_delays_no_other_transaction)
 {
     struct sim *s = two_shards(3, 5);
@@ -356,6 +392,7 @@ TCase *shard_transaction_cases(void)
     tcase_add_test(tc, test_r310_a_timeout_reaches_the_child_of_the_first_split);
     tcase_add_test(tc, test_r310_a_delayed_marker_does_not_end_the_next_transaction);
     tcase_add_test(tc, test_r311_a_repeated_request_waits_for_the_shard_of_its_partition);
+    tcase_add_test(tc, test_r311_a_repeated_commit_waits_after_a_delayed_request);
     tcase_add_test(tc, test_r311_a_shard_that_is_down_delays_no_other_transaction);
     tcase_add_test(tc, test_r314_the_first_split_aborts_a_transaction_with_a_tagged_group);
     tcase_add_loop_test(tc, test_r312_the_second_batch_does_not_overtake_the_first_in_another_shard, 0, 2);

@@ -1,6 +1,7 @@
 /* commands.c: the internal commands of transactions. */
 #include "command/args.h"
 #include "command/common_head.h"
+#include "command/debts.h"
 #include "command/realm.h"
 #include "command/stored_map.h"
 #include "group/group.h"
@@ -319,6 +320,19 @@ static int plan_end(struct hf_plan *plan, const struct hf_args *args)
     return plan_form(plan, args, &end_form);
 }
 
+/* R311: a delayed request can open another transaction between a commit and its repetition, which then commits that
+ * one. So a commit also waits for the shards that lack the markers of an earlier one in its epoch. */
+static void await_commits(struct hf_apply_ctx *cx, struct hf_producer_epoch sender, uint64_t new_shards)
+{
+    uint8_t name[10];
+
+    if (hf_store_level(cx->store) < HF_LEVEL_ISOLATION || hf_store_entered(cx->store) != 0)
+        return;
+    hf_store_u64(name, (uint64_t)sender.producer);
+    hf_store_u16(name + 8, (uint16_t)sender.epoch);
+    hf_debts_await_named(cx, hf_slice(name, sizeof name), new_shards);
+}
+
 static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in, uint64_t *shards)
 {
     struct hf_transaction t;
@@ -327,6 +341,7 @@ static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in, ui
     enum hf_kafka_error error = check_sender(is_known ? &t : NULL, sender);
     uint64_t seen = hf_read_u64(in);
     bool is_commit = hf_payload_int64(in) != 0;
+    uint64_t new_shards = 0;
 
     /* There is nothing to abort: the transaction has not begun, or it has timed out. */
     if (is_known && !is_commit && t.state == HF_TRANSACTION_NONE &&
@@ -338,12 +353,15 @@ static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in, ui
         if (seen < t.end_floor)
             return HF_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
         hf_transaction_end(cx, &t, is_commit);
+        new_shards = t.shards;
     } else if (t.state != (is_commit ? HF_TRANSACTION_COMMITTED : HF_TRANSACTION_ABORTED)) {
         return HF_KAFKA_INVALID_TXN_STATE;
     }
     /* Also for a repetition: an attempt between the first and this one may still be on its way. */
     t.end_floor = cx->revision;
     hf_transaction_save(cx, &t);
+    if (is_commit)
+        await_commits(cx, sender, new_shards);
     *shards = t.shards;
     return HF_KAFKA_NONE;
 }
