@@ -376,6 +376,22 @@ static void ask(struct hf_compare *c, enum round_kind kind)
         c->events.send(c->events.data, c->others[i].id, HF_MSG_DIGEST_QUESTION, hf_buf_slice(&c->message));
 }
 
+/* A majority that includes a copy may agree without confirming anything (R69). If another voter lacks the start of the
+ * range, every later round would end the same way. That start is skipped, since this node cannot be outvoted on it. */
+static void skip_undecidable(struct hf_compare *c)
+{
+    const struct round *r = &c->rounds[RECENT];
+
+    if (c->dispute.range.to != 0 || count_with_sum(c, RECENT, r->own_sum, false) + c->is_voter < majority(c))
+        return;
+    for (uint32_t i = 0; i < c->n_others; i++) {
+        const struct member *m = &c->others[i];
+
+        if (is_available(c, m) && m->latest.offer.from > r->range.from)
+            c->settled_index = higher(c->settled_index, lower(m->latest.offer.from - 1, r->range.to));
+    }
+}
+
 static void advance(struct hf_compare *c)
 {
     const struct round *recent = &c->rounds[RECENT];
@@ -383,8 +399,10 @@ static void advance(struct hf_compare *c)
 
     if (!is_same(origin, c->rounds[ORIGIN].range))
         begin_round(c, ORIGIN, origin);
-    if (review(c) || recent->range.to == 0 || c->tick - recent->begun_tick >= ROUND_TICKS)
+    if (review(c) || recent->range.to == 0 || c->tick - recent->begun_tick >= ROUND_TICKS) {
+        skip_undecidable(c);
         begin_round(c, RECENT, choose_recent(c));
+    }
 }
 
 static void on_tick(struct hf_timer *timer)

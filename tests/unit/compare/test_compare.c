@@ -431,6 +431,29 @@ START_TEST(test_r69_a_copy_of_a_right_state_gets_its_vote)
 }
 END_TEST
 
+/* The copy has no vote on the start of the range that `a` has yet to compare, and the restarted voter lacks it. With
+ * _i == 1, the rest of that range has a difference. */
+START_TEST(test_r69_indexes_without_enough_votes_do_not_block_later_ones)
+{
+    begin(3, 0, 1);
+    stop(b);
+    c->lag = 1000;
+    run(1000);
+    copy(a, c);
+    c->lag = 0;
+    run(PROMISED_MS);
+    t.entries_per_step = 0;
+    b->index = t.log_index;
+    start(b);
+    go_wrong(a, (uint64_t)_i);
+    go_wrong(a, 0);
+    run(PROMISED_MS);
+    if (_i == 0)
+        ck_assert_int_eq(hf_gauge_get(hf_stats_gauge(a->stats, "integrity_confirmed_index", NULL, "")), a->index);
+    ck_assert(had_no_alarm(a) == (_i == 0));
+}
+END_TEST
+
 static void disturb(struct hf_prng *prng)
 {
     struct node *n = &t.nodes[hf_prng_next(prng) % t.n];
@@ -530,6 +553,7 @@ int main(void)
     tcase_add_loop_test(cluster, test_r69_a_copy_of_a_wrong_state_has_no_vote, 0, 2);
     tcase_add_test(cluster, test_r69_a_copy_has_no_vote_on_indexes_before_its_confirmation);
     tcase_add_test(cluster, test_r69_a_copy_of_a_right_state_gets_its_vote);
+    tcase_add_loop_test(cluster, test_r69_indexes_without_enough_votes_do_not_block_later_ones, 0, 2);
     tcase_add_loop_test(cluster, test_disturbances_raise_no_alarm_and_leave_the_comparison_working, 0, 24);
     tcase_add_test(trail, test_a_sum_does_not_depend_on_the_start_of_the_trail);
     suite_add_tcase(suite, cluster);
