@@ -212,10 +212,16 @@ struct node *hf_sim_leader_of(struct sim *s, const struct shard *sh)
     return best;
 }
 
+/* A node that has lost its log deletes nothing unless it is admitted (R74), so it stops instead of becoming idle. */
+static bool is_refused(const struct node *n)
+{
+    return !n->node && n->standing == STANDING_REMOVED && n->integrity.may_rejoin;
+}
+
 bool hf_sim_has_nodes(const struct sim *s, const struct shard *sh)
 {
     for (unsigned i = 0; i < s->n_all; i++)
-        if (s->nodes[i].shard == sh && s->nodes[i].id != 0)
+        if (s->nodes[i].shard == sh && s->nodes[i].id != 0 && !is_refused(&s->nodes[i]))
             return true;
     return sh->id == 0;
 }
