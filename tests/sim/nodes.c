@@ -576,7 +576,8 @@ static void check_file(void *data, const char *name)
     struct file_check *f = data;
     bool is_state = strncmp(name, f->state, strlen(f->state)) == 0;
     bool is_reserve = hf_sim_free_bytes_min(f->s) > 0 && strcmp(name, "ballast") == 0;
-    bool is_kept = f->s->heals && strncmp(name, "damaged-", strlen("damaged-")) == 0;
+    /* A failed sync may damage the state. Even without auto-repair, a copy replaces it if the node falls behind. */
+    bool is_kept = (f->s->heals || f->n->disk_trouble.has_failed) && strncmp(name, "damaged-", strlen("damaged-")) == 0;
 
     for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
         is_kept |= strcmp(name, records[i]) == 0;
