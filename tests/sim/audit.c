@@ -510,8 +510,10 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         return hf_sim_is_by_suspect(s, r) ? ANSWER_UNKNOWN : ANSWER_GIVEN;
     if (s->was_sharded && index != 0 && !find_shard(s, r, is_write))
         complain_of(s, r, "where no shard served it; slot", (uint64_t)r->slot);
-    if (index == 0 && !r->has_level) /* a node without a state may have learned its shard since the request */
+    if (index == 0 && !r->has_level) { /* a node without a state may have learned its shard since the request */
+        hf_sim_place(&s->nodes[c->at]);
         r->shard = s->nodes[c->at].shard;
+    }
     if (r->shard != s->nodes[c->at].shard)
         r->floor = 0;
     /* A request within an open SQL transaction has no index. */
