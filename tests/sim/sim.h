@@ -248,6 +248,7 @@ struct shard {
     } digests[DIGESTS_MAX];
     struct holder ids[IDS_MAX];
     struct node *trusted; /* the operator's choice when replicas differ and no majority agrees */
+    uint64_t copied_ms;   /* when the operator last saw a transfer of a copy */
     /* the shard's clock: one reading, the time of that reading, and the latest term in which it was read */
     int64_t clock_began_at;
     uint64_t clock_began_ms, clock_term;

@@ -8,6 +8,7 @@
 
 #define TURNS_PER_REQUEST 300u   /* on average, of 5 ms */
 #define UNDECIDED_MS      20000u /* after everything healed: until then, members that return may decide it */
+#define COMPARE_MS        7000u  /* after a copy: one round of comparison confirms it, and the next counts its vote */
 
 static void request(struct sim *s)
 {
@@ -75,14 +76,27 @@ static void choose_trusted(struct sim *s, struct shard *sh, const struct member_
         hf_sim_complain(s, "no voter is known to have the right state");
 }
 
+static bool is_copying(const struct sim *s, const struct shard *sh)
+{
+    struct hf_snapshot_progress copy;
+
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (s->nodes[i].node && s->nodes[i].shard == sh &&
+            hf_snapshots_progress(hf_replica_snapshots(s->nodes[i].node), &copy, 1) != 0)
+            return true;
+    return false;
+}
+
 /* As the alarm says: demote every voter but one that is right. */
 static void decide(struct sim *s, struct shard *sh)
 {
     struct node *leader = hf_sim_leader_of(s, sh);
 
+    if (is_copying(s, sh))
+        sh->copied_ms = hf_sim_now_ms(s);
     if (!leader || s->is_asking || hf_sim_now_ms(s) < s->heal_ms + UNDECIDED_MS || !is_undecided(s, sh))
         return;
-    if (!sh->trusted)
+    if (!sh->trusted && hf_sim_now_ms(s) >= sh->copied_ms + COMPARE_MS)
         choose_trusted(s, sh, &leader->view);
     for (unsigned i = 0; i < leader->view.n && sh->trusted && !s->is_asking; i++)
         if (leader->view.members[i].is_voter && leader->view.members[i].id != sh->trusted->id)
