@@ -7,6 +7,7 @@
 #include "apply/internal.h"
 #include "base/mem.h"
 #include "sim/sim.h"
+#include "snapshot/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,9 +40,8 @@ bool hf_sim_is_suspect(const struct node *n)
     return n->integrity.harm == HARM_APPLY;
 }
 
-/* A wrong state can be consistent in itself, so its copy passes every check. A copy that `is_taken` already does
- * not contain a value that is stored now. */
-static void note_copy(struct sim *s, const struct node *from, uint64_t member, bool is_taken)
+/* A wrong state can be consistent in itself, so its copy passes every check. */
+static void note_copy(struct sim *s, const struct node *from, uint64_t member)
 {
     for (unsigned i = 0; i < s->n_all && from->integrity.harm == HARM_APPLY; i++) {
         struct node *n = &s->nodes[i];
@@ -52,7 +52,6 @@ static void note_copy(struct sim *s, const struct node *from, uint64_t member, b
         if (st.node_id != member || n->shard != from->shard)
             continue;
         mark(s, n, HARM_APPLY);
-        n->integrity.is_wrong |= from->integrity.is_wrong && !is_taken;
     }
 }
 
@@ -63,7 +62,7 @@ static void note_copies(struct sim *s, const struct node *n)
 
     for (uint32_t i = 0; i < n_copies && i < NODES_MAX; i++)
         if (copies[i].is_sending)
-            note_copy(s, n, copies[i].member, copies[i].index != 0);
+            note_copy(s, n, copies[i].member);
 }
 
 void hf_sim_harm(struct sim *s, struct node *n, enum harm harm)
@@ -79,8 +78,39 @@ void __wrap_hf_snapshots_send(struct hf_snapshots *snapshots, uint64_t member, u
 {
     for (unsigned i = 0; watched && i < watched->n_all; i++)
         if (watched->nodes[i].node && hf_replica_snapshots(watched->nodes[i].node) == snapshots)
-            note_copy(watched, &watched->nodes[i], member, false);
+            note_copy(watched, &watched->nodes[i], member);
     __real_hf_snapshots_send(snapshots, member, at_least);
+}
+
+static bool is_wrong_at(const struct sim *s, const struct shard *sh, uint64_t member, uint64_t index)
+{
+    for (unsigned i = 0; i < s->n_all; i++) {
+        const struct node *n = &s->nodes[i];
+
+        if (n->shard == sh && n->id == member)
+            return n->integrity.wrong_index != 0 && n->integrity.wrong_index <= index;
+    }
+    return false;
+}
+
+static void note_install(struct sim *s, struct node *n, uint64_t sender, uint64_t index)
+{
+    bool is_wrong = is_wrong_at(s, n->shard, sender, index);
+
+    if (is_wrong)
+        hf_sim_trace(s, "node %u takes a copy of a wrong state", n->number + 1);
+    n->integrity.wrong_index = is_wrong ? index : 0;
+}
+
+const char *__real_hf_snapshots_take(struct hf_snapshots *snapshots);
+const char *__wrap_hf_snapshots_take(struct hf_snapshots *snapshots);
+
+const char *__wrap_hf_snapshots_take(struct hf_snapshots *snapshots)
+{
+    for (unsigned i = 0; watched && i < watched->n_all; i++)
+        if (watched->nodes[i].node && hf_replica_snapshots(watched->nodes[i].node) == snapshots)
+            note_install(watched, &watched->nodes[i], snapshots->in.member, snapshots->in.held.info.index);
+    return __real_hf_snapshots_take(snapshots);
 }
 
 /* ---- a wrong apply ------------------------------------------------------------------------------------ */
@@ -108,7 +138,8 @@ void __wrap_hf_store_put(struct hf_store *store, struct hf_slice key, const stru
         hf_sim_trace(watched, "node %u stores a wrong value in %.*s", i + 1, (int)key.len, (const char *)key.ptr);
         watched->tally[TALLY_WRONG_APPLY]++;
         n->integrity.will_misapply = false;
-        n->integrity.is_wrong = true;
+        if (n->integrity.wrong_index == 0)
+            n->integrity.wrong_index = hf_store_meta(store)->applied_index + 1;
         note_copies(watched, n);
         bytes = hf_memdup(row->value.ptr, row->value.len);
         bytes[row->value.len - 1] ^= 1;
@@ -229,7 +260,8 @@ static void forget_harm(struct sim *s, struct node *n)
 {
     hf_sim_trace(s, "node %u is whole again", n->number + 1);
     n->integrity.harm = HARM_NONE;
-    n->integrity.is_replaced = n->integrity.is_wrong = false;
+    n->integrity.is_replaced = false;
+    n->integrity.wrong_index = 0;
     hf_sim_set_lost(s, n, false);
 }
 
@@ -245,10 +277,8 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
         if (s->knows_harm && !has_cause(s, n, now->kind))
             hf_sim_complain(s, "node %u is healthy and reports %s: %s", n->number + 1, hf_fault_name(now->kind),
                             now->why);
-        if (!is_bad(before) && is_bad(now)) {
+        if (!is_bad(before) && is_bad(now))
             n->integrity.is_harmed_again = n->integrity.will_misapply;
-            n->integrity.is_wrong = false; /* that state is given up */
-        }
         if (is_bad(before) && !is_bad(now)) {
             s->tally[TALLY_HEALED]++;
             check_range(s, n, hf_integrity_last(hf_replica_integrity(n->node)));

@@ -310,7 +310,7 @@ struct node {
         bool has_bad_blocks;           /* they stay when the state is replaced */
         bool is_harmed_again;          /* since the node reported its fault */
         bool is_replaced;              /* its state is a copy that is not confirmed yet */
-        bool is_wrong;                 /* it has stored a wrong value, or has a copy from a node that has */
+        uint64_t wrong_index;          /* where it stored a wrong value, or took a copy with one; 0 = neither */
         bool will_misapply;            /* corrupt the next string that it stores */
         uint64_t wrong_from, wrong_to; /* indexes of wrong replies that no report has covered yet; 0 = none */
         uint64_t check;                /* the number of the scrub that ends the run; 0 = none is requested */

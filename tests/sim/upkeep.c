@@ -62,7 +62,7 @@ static void choose_trusted(struct sim *s, struct shard *sh, const struct member_
         struct node *n = &s->nodes[i];
         bool is_copy = false;
 
-        if (!n->node || n->shard != sh || !is_voter(view, n->id) || n->integrity.is_wrong)
+        if (!n->node || n->shard != sh || !is_voter(view, n->id) || n->integrity.wrong_index != 0)
             continue;
         hf_sim_disk_each(hf_sim_disk_of(n), find_unconfirmed, &is_copy);
         witnesses += !is_copy;
