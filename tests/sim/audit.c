@@ -544,7 +544,7 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
 static void on_read_all(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
     (void)reply;
-    if (answer != ANSWER_GIVEN)
+    if (answer != ANSWER_GIVEN && !(answer == ANSWER_UNKNOWN && hf_sim_is_by_suspect(s, r)))
         complain_of(s, r, "a read of a quiet cluster has no answer", 0);
 }
 

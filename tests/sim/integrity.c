@@ -99,6 +99,9 @@ static void note_install(struct sim *s, struct node *n, uint64_t sender, uint64_
 
     if (is_wrong)
         hf_sim_trace(s, "node %u takes a copy of a wrong state", n->number + 1);
+    if (is_wrong && n->integrity.wrong_index == 0 &&
+        hf_integrity_fault(hf_replica_integrity(n->node))->kind == HF_FAULT_OUTVOTED)
+        n->shard->has_misjudged = true;
     n->integrity.wrong_index = is_wrong ? index : 0;
 }
 
@@ -358,9 +361,21 @@ bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
     return true;
 }
 
+bool hf_sim_is_right_state_lost(struct sim *s, const struct shard *sh)
+{
+    const struct node *leader = hf_sim_leader_of(s, sh);
+
+    if (!leader || leader->view.n == 0 || sh->has_misjudged)
+        return false;
+    for (unsigned i = 0; i < leader->view.n; i++)
+        if (leader->view.members[i].is_voter && !is_wrong_at(s, sh, leader->view.members[i].id, UINT64_MAX))
+            return false;
+    return true;
+}
+
 void hf_sim_trust_all(struct sim *s)
 {
     for (unsigned i = 0; i < s->n_all; i++)
-        if (hf_sim_is_suspect(&s->nodes[i]))
+        if (hf_sim_is_suspect(&s->nodes[i]) && !hf_sim_is_right_state_lost(s, s->nodes[i].shard))
             forget_harm(s, &s->nodes[i]);
 }

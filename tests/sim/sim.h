@@ -249,6 +249,7 @@ struct shard {
     struct holder ids[IDS_MAX];
     struct node *trusted; /* the operator's choice when replicas differ and no majority agrees */
     uint64_t copied_ms;   /* when the operator last saw a transfer of a copy */
+    bool has_misjudged;   /* a right state was outvoted, and replaced by a wrong one */
     /* the shard's clock: one reading, the time of that reading, and the latest term in which it was read */
     int64_t clock_began_at;
     uint64_t clock_began_ms, clock_term;
@@ -970,8 +971,10 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last);
 /* Called after all faults have ended. Returns false with `why` if a node has a fault or a different state, or has not
  * been scrubbed since. */
 bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size);
-/* From now on no wrong reply and no differing digest is excused. */
+/* From now on no wrong reply and no differing digest is excused, unless the right state is lost. */
 void hf_sim_trust_all(struct sim *s);
+/* Whether every right voter has lagged and received a copy of a wrong state, which R69 does not prevent. */
+bool hf_sim_is_right_state_lost(struct sim *s, const struct shard *sh);
 
 /* ---- upkeep.c */
 void hf_sim_upkeep_turn(struct sim *s);

@@ -68,6 +68,8 @@ static void choose_trusted(struct sim *s, struct shard *sh, const struct member_
         witnesses += !is_copy;
         sh->trusted = n;
     }
+    if (hf_sim_is_right_state_lost(s, sh))
+        sh->trusted = hf_sim_leader_of(s, sh);
     s->tally[TALLY_UNDECIDED]++;
     if (witnesses > voters / 2)
         hf_sim_complain(s, "%u of %u voters computed the right state, and the others are not outvoted", witnesses,
