@@ -365,6 +365,32 @@ START_TEST(test_a_laggard_fetches_only_the_blocks_that_it_lacks)
 }
 END_TEST
 
+/* The laggard restarts after a round, and finds blocks that no commit names. */
+START_TEST(test_r82_a_failed_sync_of_found_blocks_stops_the_node)
+{
+    struct sim *s = story_new(9520);
+    struct node *f = &s->nodes[LAGGARD];
+
+    begin_with_a_laggard(s);
+    story_heal_links(s);
+    reach(s, "receiving");
+    hf_sim_exit(s, f);
+    story_start(s, f);
+    story_stop_probes(s, f);
+    hf_sim_disk_fail_at(hf_sim_disk_of(f), HF_SIM_SYNC, path_of(f, 5), 1, HF_E_IO, false, 1);
+    while (!f->has_failed && !is_installing(s, NULL))
+        ck_assert(story_step(s));
+    ck_assert_uint_eq(hf_sim_disk_failures(hf_sim_disk_of(f), NULL), 1);
+    ck_assert(f->has_failed);
+    hf_sim_exit(s, f);
+    story_start(s, f);
+    story_wait(s, is_installing, NULL, 20000, "install");
+    story_crash(s, f);
+    story_start(s, f);
+    end_with_records(s, f, 0, LAG);
+}
+END_TEST
+
 /* The leader also deletes blocks that are in the laggard's list. */
 START_TEST(test_rounds_hold_neither_the_journal_nor_files)
 {
@@ -536,6 +562,7 @@ TCase *topic_file_cases(void)
     tcase_add_test(tc, test_a_script_that_fails_seals_nothing);
     tcase_add_loop_test(tc, test_a_copy_is_not_installed_before_its_blocks, 0, 2);
     tcase_add_test(tc, test_a_laggard_fetches_only_the_blocks_that_it_lacks);
+    tcase_add_test(tc, test_r82_a_failed_sync_of_found_blocks_stops_the_node);
     tcase_add_test(tc, test_rounds_hold_neither_the_journal_nor_files);
     tcase_add_test(tc, test_the_last_round_holds_its_files);
     tcase_add_loop_test(tc, test_a_damaged_block_is_neither_served_nor_skipped, 0, DAMAGES);

@@ -678,7 +678,8 @@ static int open_snapshots(struct hf_replica *node, char *why, size_t why_size)
                                          .on_delivered = on_delivered,
                                          .on_send_failed = on_send_failed,
                                          .may_receive = may_receive,
-                                         .next_lender = next_lender};
+                                         .next_lender = next_lender,
+                                         .on_failed = on_failed};
     struct hf_snapshots_config config = {.dir = node->dir,
                                          .vfs = node->config.state.store.vfs,
                                          .records = hf_state_records(node->state),

@@ -100,7 +100,7 @@ static void trust_run(struct hf_job *job)
         const struct hf_block *b = &f->own.blocks[i];
 
         if (i == 0 || b->segment != b[-1].segment)
-            size = hf_snapshots_measure_segment(f->s, b->segment, false);
+            size = hf_snapshots_measure_segment(f->s, b->segment);
         if (b->position + b->length <= size)
             add_known(f, b);
     }
@@ -129,13 +129,30 @@ static bool write_again(const struct hf_fill *f, const struct hf_block *b, const
     return err == 0;
 }
 
+static bool note_sync(struct hf_fill *f, int err, const char *path)
+{
+    if (err != 0) {
+        f->has_sync_failed = true;
+        snprintf(f->job_why, sizeof(f->job_why), "cannot sync %s: %s", path, hf_strerror(err));
+    }
+    return err == 0;
+}
+
 /* An earlier process may have written these blocks without syncing them or the names that lead to them. */
-static bool make_durable(const struct hf_fill *f, uint64_t segment)
+static bool make_durable(struct hf_fill *f, uint64_t segment)
 {
     struct hf_fs *fs = f->s->env->fs;
+    char *path = hf_segment_path(dir_of(f), segment);
+    struct hf_file *file;
+    bool is_synced = false;
 
-    return hf_snapshots_measure_segment(f->s, segment, true) != 0 && fs->sync_dir(fs, dir_of(f)) == 0 &&
-           fs->sync_dir(fs, f->s->config.dir) == 0;
+    if (fs->open(fs, path, HF_FS_WRITE, &file) == 0) {
+        is_synced = note_sync(f, fs->sync(fs, file), path);
+        fs->close(fs, file);
+    }
+    hf_free(path);
+    return is_synced && note_sync(f, fs->sync_dir(fs, dir_of(f)), dir_of(f)) &&
+           note_sync(f, fs->sync_dir(fs, f->s->config.dir), f->s->config.dir);
 }
 
 /* Skips the known blocks, and reads some of the first segment that has others. */
@@ -229,6 +246,11 @@ static void job_done(struct hf_job *job)
     f->is_working = false;
     if (f->s->is_closing)
         return;
+    if (f->has_sync_failed) { /* a second sync could succeed without storing what the first has lost */
+        hf_fill_stop(f);
+        f->s->events.on_failed(f->s->events.data, HF_E_IO, f->job_why);
+        return;
+    }
     note_progress(f);
     if (f->must_forget)
         hf_fill_forget(f);

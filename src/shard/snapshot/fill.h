@@ -61,6 +61,7 @@ struct hf_fill {
     uint32_t n_checked, n_wanted; /* the lacking blocks are moved to the front of the list */
     uint64_t good_bytes, wanted_bytes, free_bytes;
     struct hf_known_blocks known; /* checked or written earlier, and not read again */
+    bool has_sync_failed;
     int job_rc;
     char job_why[HF_COPY_WHY_MAX + 1];
 };

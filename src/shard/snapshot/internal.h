@@ -342,8 +342,8 @@ void hf_snapshots_poke(struct hf_snapshots *s);
 void hf_snapshots_poke_in(struct hf_snapshots *s, uint64_t ms);
 /* Removes a database file and SQLite's auxiliary files. Any thread. */
 int hf_snapshots_unlink(struct hf_fs *fs, const char *path);
-/* Returns the size of a segment's file, after syncing it if is_synced, or 0 after an error. Any thread. */
-uint64_t hf_snapshots_measure_segment(const struct hf_snapshots *s, uint64_t segment, bool is_synced);
+/* Returns the size of a segment's file, or 0 after an error. Any thread. */
+uint64_t hf_snapshots_measure_segment(const struct hf_snapshots *s, uint64_t segment);
 /* Sends one whole message. Returns the link's errors, such as HF_E_CLOSED and HF_E_BUSY. */
 HF_MUST_CHECK int hf_snapshots_say(struct hf_link *link, const struct hf_transfer_wire *w);
 /* Sends FAILED. If that is not possible, the other end times out. */

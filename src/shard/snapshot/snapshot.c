@@ -73,15 +73,15 @@ int hf_snapshots_unlink(struct hf_fs *fs, const char *path)
     return result;
 }
 
-uint64_t hf_snapshots_measure_segment(const struct hf_snapshots *s, uint64_t segment, bool is_synced)
+uint64_t hf_snapshots_measure_segment(const struct hf_snapshots *s, uint64_t segment)
 {
     struct hf_fs *fs = s->env->fs;
     char *path = hf_segment_path(hf_records_dir(s->config.records), segment);
     struct hf_file *file;
     uint64_t size = 0;
 
-    if (fs->open(fs, path, is_synced ? HF_FS_WRITE : HF_FS_READ, &file) == 0) {
-        if (fs->size(fs, file, &size) != 0 || (is_synced && fs->sync(fs, file) != 0))
+    if (fs->open(fs, path, HF_FS_READ, &file) == 0) {
+        if (fs->size(fs, file, &size) != 0)
             size = 0;
         fs->close(fs, file);
     }

@@ -80,6 +80,8 @@ struct hf_snapshots_events {
     /* Returns the member to ask for a damaged block after this one (0 at first), in a cycle over the reachable members.
      * Returns 0 if there is none, or if repairs are not allowed. Required with `records`. */
     uint64_t (*next_lender)(void *data, uint64_t member);
+    /* A segment file cannot be synced; the node must stop. Required with `records`. */
+    void (*on_failed)(void *data, int err, const char *why);
 };
 
 /* Also removes files left by an earlier process. */

@@ -19,7 +19,7 @@ static void run(struct hf_job *job)
         const struct hf_block *b = &v->list.blocks[i];
         bool is_last = i + 1 == v->list.n || b[1].segment != b->segment;
 
-        if (is_last && hf_snapshots_measure_segment(s, b->segment, false) < b->position + b->length)
+        if (is_last && hf_snapshots_measure_segment(s, b->segment) < b->position + b->length)
             hf_buf_put_u64(&v->short_segments, b->segment);
     }
 }
