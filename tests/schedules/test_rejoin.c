@@ -186,6 +186,31 @@ START_TEST(test_r74_a_second_process_evicts_nobody)
 }
 END_TEST
 
+/* B is demoted for its damage, and misses the reply to its claim. The leader removes its old id before it asks again.
+ */
+START_TEST(test_r74_a_claim_is_granted_again_after_the_old_id_is_removed)
+{
+    struct sim *s = story_that_repairs(3, 7404);
+    struct node *a = story_leader(s, NULL, 1000), *b = story_other(s, a, NULL);
+    uint64_t old_id = b->id;
+
+    ck_assert_str_eq(story_ask_at(s, a, "SET k 1"), "OK");
+    report_damage(s, b);
+    story_until(s, 1, hf_members_is_claiming(story_member(b)));
+    while (hf_consensus_id_max(story_member(a)) == s->n)
+        ck_assert(story_step(s));
+    story_isolate(s, b);
+    story_run(s, 4ull * HF_AWAY_MS);
+    ck_assert_ptr_null(hf_consensus_server(story_member(a), old_id));
+    ck_assert(hf_members_is_claiming(story_member(b)));
+    story_heal_links(s);
+    story_wait(s, is_back, b, REJOIN_MS, "voter in the place of the damaged one");
+    ck_assert_uint_eq(b->id, s->n + 1);
+    ck_assert_str_eq(story_ask_at(s, b, "GET k"), "1");
+    story_end(s);
+}
+END_TEST
+
 /* ---- R75 ------------------------------------------------------------------------------------------------ */
 
 /* The last batch of B has a write that is on A and B only. If B took its loss for a torn write, it would elect C. */
@@ -338,6 +363,7 @@ TCase *rejoin_cases(void)
     tcase_add_loop_test(tc, test_r74_a_damaged_node_waits_for_a_majority_of_others, 0, 2);
     tcase_add_test(tc, test_r74_a_lost_node_answers_no_read_from_its_scratch_state);
     tcase_add_test(tc, test_r74_a_second_process_evicts_nobody);
+    tcase_add_test(tc, test_r74_a_claim_is_granted_again_after_the_old_id_is_removed);
     tcase_add_test(tc, test_r75_a_node_without_its_last_batch_does_not_vote);
     tcase_add_test(tc, test_r75_the_leader_finds_entries_that_a_member_has_lost);
     tcase_add_test(tc, test_r76_damaged_voters_leave_one_at_a_time);

@@ -751,20 +751,24 @@ static bool is_claimed(const struct hf_member *m, const struct ask *ask)
            ((!m->name[0] || is_same_address) && m->id == strtoull(ask->other + 1, NULL, 10));
 }
 
-/* If several members match, a connected one comes first, then a voter, then the latest. */
+/* If several members match, a connected one comes first, then a voter, then the latest. Last comes the learner that
+ * this claim has already added: if the reply was lost, drop_shadowed may have removed its predecessor since. */
 static const struct raft_server *find_claimed(const struct hf_consensus *c, const struct ask *ask,
                                               struct hf_member *out)
 {
     const struct raft_server *found = NULL;
-    int best = 0;
+    int best = -1;
 
     for (unsigned i = 0; i < c->raft.configuration.n; i++) {
         const struct raft_server *s = &c->raft.configuration.servers[i];
         int rank = 2 * is_reachable(c, s->id) + (s->role == RAFT_VOTER);
         struct hf_member m;
 
-        if (s->role == RAFT_SPARE || rank < best || hf_member_parse(s->id, s->address, &m) != 0 ||
-            m.store_id == ask->store_id || !is_claimed(&m, ask))
+        if (s->role == RAFT_SPARE || hf_member_parse(s->id, s->address, &m) != 0 || !is_claimed(&m, ask))
+            continue;
+        if (m.store_id == ask->store_id)
+            rank = -1;
+        if (rank < best || (rank < 0 && s->role == RAFT_VOTER))
             continue;
         found = s;
         best = rank;
