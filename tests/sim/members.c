@@ -142,7 +142,23 @@ static bool is_stranded(const struct sim *s, const struct node *n)
     return n->fake && n->is_joiner && n->id == 0;
 }
 
-static bool is_ghost_over(const struct sim *s, const struct node *n)
+/* A founder was removed, and so were all nodes on its command line. No member can tell it that it has no place. */
+static bool is_forgotten(struct sim *s, const struct node *n)
+{
+    const struct node *leader = hf_sim_leader_of(s, n->shard);
+
+    if (n->is_joiner || !leader)
+        return false;
+    for (unsigned i = 0; i < s->n; i++)
+        if (i != n->number && s->nodes[i].standing != STANDING_REMOVED)
+            return false;
+    for (unsigned i = 0; i < leader->view.n; i++)
+        if (leader->view.members[i].id == n->old_id)
+            return false;
+    return true;
+}
+
+static bool is_ghost_over(struct sim *s, const struct node *n)
 {
     struct hf_consensus_status st = {0};
 
@@ -150,7 +166,7 @@ static bool is_ghost_over(const struct sim *s, const struct node *n)
         return hf_sim_now_ms(s) >= n->ghost_until_ms || s->is_healing;
     if (n->node)
         hf_consensus_status(hf_replica_consensus(n->node), &st);
-    return n->node && strstr(st.problem, "is not a former member");
+    return n->node && (strstr(st.problem, "is not a former member") || (s->is_healing && is_forgotten(s, n)));
 }
 
 static void look_after(struct sim *s, struct node *n)
