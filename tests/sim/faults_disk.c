@@ -46,6 +46,14 @@ static bool is_busy(const struct sim *s, const struct node *n)
     return is_writing && n->node && hf_consensus_role(hf_replica_consensus(n->node)) == HF_ROLE_LEADER;
 }
 
+/* A node that started alone has no addresses in its settings. If it joins again, only its identity names the members
+ * until it receives a configuration. Without that file it needs an operator. */
+static bool has_lost_all_addresses(const struct sim *s, const struct node *n, const char *why)
+{
+    return s->n == 1 && !n->is_joiner && n->view.n == 0 && n->integrity.may_rejoin && strstr(why, "/identity") &&
+           strstr(why, "knows no other member");
+}
+
 bool hf_sim_may_fail(struct sim *s, struct node *n, int err, const char *why)
 {
     struct hf_sim_disk *f = hf_sim_disk_of(n);
@@ -64,7 +72,7 @@ bool hf_sim_may_fail(struct sim *s, struct node *n, int err, const char *why)
         n->disk_trouble.needs_repair = true;
         return true;
     }
-    if (!s->heals && n->disk_trouble.damaged[0] && n->node && err == HF_E_CORRUPT) {
+    if (err == HF_E_CORRUPT && (s->heals ? has_lost_all_addresses(s, n, why) : n->disk_trouble.damaged[0] && n->node)) {
         s->tally[TALLY_ROT_FOUND]++;
         n->disk_trouble.needs_repair = true;
         return true;
