@@ -245,12 +245,19 @@ static void check_range(struct sim *s, struct node *n, const struct hf_fault *f)
     n->integrity.wrong_from = n->integrity.wrong_to = 0;
 }
 
-/* A failed sync may lose written bytes. A node that is cut off stays undecided after the wrong one is repaired. */
+/* Includes the failures of this turn, which faults_disk.c has not seen yet. */
+static bool has_disk_failed(const struct node *n)
+{
+    return n->disk_trouble.has_failed || hf_sim_disk_failures(hf_sim_disk_of(n), NULL) > n->disk_trouble.seen;
+}
+
+/* A failed sync may lose written bytes, and an unreadable page counts as damaged. A node that is cut off stays
+ * undecided after the wrong one is repaired. */
 static bool has_cause(const struct sim *s, const struct node *n, enum hf_fault_kind kind)
 {
     if (kind == HF_FAULT_NONE || kind == HF_FAULT_UNDECIDED)
         return kind == HF_FAULT_NONE || s->tally[TALLY_WRONG_APPLY] != 0;
-    return n->integrity.harm != HARM_NONE || (kind == HF_FAULT_STATE && n->disk_trouble.has_failed);
+    return n->integrity.harm != HARM_NONE || (kind == HF_FAULT_STATE && has_disk_failed(n));
 }
 
 static uint64_t confirmed_index(const struct node *n)
