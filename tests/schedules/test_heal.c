@@ -1,8 +1,13 @@
-/* test_heal.c: the repair of a node whose state is wrong (R70 to R73). */
+/* test_heal.c: the repair of a node whose state is wrong (R69 to R73). */
 #include "story.h"
 #include "suites.h"
 
 #include "apply/internal.h"
+#include "integrity/compare_wire.h"
+#include "replica/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 static struct hf_integrity *integrity_of(const struct node *n)
 {
@@ -274,11 +279,166 @@ START_TEST(test_r788_a_state_that_was_full_is_repaired)
 }
 END_TEST
 
+/* ---- R69 ------------------------------------------------------------------------------------------------ */
+
+struct dispute {
+    struct sim *s;
+    struct node *leader, *right;
+    uint64_t file_number;
+    struct hf_store_meta meta; /* of the right state when it fell behind */
+};
+
+static enum story_fate drop_comparisons(void *data, const struct story_message *m)
+{
+    (void)data;
+    return m->type == HF_MSG_DIGEST_QUESTION ? STORY_DROP : STORY_PASS;
+}
+
+/* The leader is wrong, and the third voter has a copy of its state. Nothing has been compared since. */
+static struct dispute begin_with_a_wrong_leader(uint64_t seed)
+{
+    struct sim *s = story_new(seed);
+    struct dispute d = {.s = s};
+    struct node *third;
+
+    s->journal_max = s->journal_pin = 32u << 10;
+    story_begin(s, 3, 3);
+    story_run(s, 3000); /* the databases get their checksums */
+    d.leader = story_leader_now(s);
+    d.right = story_other(s, d.leader, NULL);
+    third = story_other(s, d.leader, d.right);
+    story_connect(s, 0, d.leader);
+    story_crash(s, third);
+    story_fill(s, "key", 300, 20);
+    story_judge(drop_comparisons, NULL);
+    hf_sim_misapply(s, d.leader);
+    ck_assert_str_eq(story_ask(s, 0, "SET victim right"), "OK");
+    story_fill(s, "key", 300, 20);
+    story_start(s, third);
+    story_until(s, 100, hf_counter_get(story_member(third)->installs) != 0);
+    story_run(s, 1000);
+    return d;
+}
+
+static void learn_of_the_difference(struct dispute *d)
+{
+    story_judge(NULL, NULL);
+    story_until(d->s, 10, hf_compare_is_deciding(d->right->node->compare));
+}
+
+/* Its last entry is applied, but not in the database. */
+static void fall_behind(struct dispute *d)
+{
+    struct hf_state *state = hf_replica_state(d->right->node);
+
+    story_run(d->s, 1000);
+    hf_state_set_commit_interval(state, 600000);
+    ck_assert_str_eq(story_ask(d->s, 0, "SET late value"), "OK");
+    story_run(d->s, 300);
+    story_isolate(d->s, d->right);
+    story_fill(d->s, "key", 300, 20);
+    ck_assert(!hf_store_is_durable(state->store));
+    d->meta = *hf_store_meta(state->store);
+    d->file_number = hf_consensus_file_number(story_member(d->right));
+}
+
+static void await_install(struct dispute *d)
+{
+    story_heal_links(d->s);
+    story_until(d->s, 10, hf_consensus_file_number(story_member(d->right)) > d->file_number);
+}
+
+static void assert_reported(const struct dispute *d)
+{
+    ck_assert_int_eq(hf_integrity_last(integrity_of(d->right))->kind, HF_FAULT_UNDECIDED);
+    ck_assert_uint_eq(
+        hf_counter_get(hf_stats_counter(d->right->stats, "integrity_faults_total", "kind=\"undecided\"", "")), 1);
+}
+
+static void end_with_a_kept_state(struct dispute *d)
+{
+    struct hf_store_config config = hf_replica_state(d->right->node)->store_config;
+    struct hf_store *kept;
+    char path[64], why[512];
+
+    story_run(d->s, 3000);
+    snprintf(path, sizeof path, "/n%u/damaged-%" PRIu64 ".db", d->right->number + 1, d->file_number);
+    config.path = path;
+    ck_assert_msg(hf_store_open(&config, d->right->stats, &kept, why, sizeof why) == 0, "%s", why);
+    ck_assert_uint_eq(hf_store_meta(kept)->applied_index, d->meta.applied_index);
+    ck_assert_mem_eq(hf_store_meta(kept)->digest, d->meta.digest, sizeof d->meta.digest);
+    hf_store_close(kept);
+    end_with_a_repair(d->s, d->right);
+}
+
+/* With _i == 1 the node restarts, and compares nothing before the install. */
+START_TEST(test_r69_a_disputed_state_is_kept)
+{
+    struct dispute d = begin_with_a_wrong_leader(6900);
+
+    learn_of_the_difference(&d);
+    fall_behind(&d);
+    if (_i == 1) {
+        hf_state_commit(hf_replica_state(d.right->node));
+        story_run(d.s, 500);
+        story_judge(drop_comparisons, NULL);
+        story_crash(d.s, d.right);
+        story_start(d.s, d.right);
+    }
+    await_install(&d);
+    story_judge(NULL, NULL);
+    assert_reported(&d);
+    end_with_a_kept_state(&d);
+}
+END_TEST
+
+START_TEST(test_r69_power_loss_at_each_step_of_keeping)
+{
+    struct dispute d = begin_with_a_wrong_leader(6910 + (uint64_t)_i);
+
+    learn_of_the_difference(&d);
+    fall_behind(&d);
+    story_heal_links(d.s);
+    for (int step = 0, phase = HF_INSTALL_IDLE; step <= _i; step++) {
+        while ((int)story_member(d.right)->install.phase == phase)
+            ck_assert(story_step(d.s));
+        phase = (int)story_member(d.right)->install.phase;
+        if (phase == HF_INSTALL_SWAP && step == _i) { /* the copy is confirmed before the files are moved */
+            story_hang(d.s, d.right, "hf-heal", 10000);
+            story_run(d.s, 5000);
+        }
+    }
+    story_crash(d.s, d.right);
+    story_start(d.s, d.right);
+    await_install(&d);
+    end_with_a_kept_state(&d);
+}
+END_TEST
+
+START_TEST(test_r69_a_stalled_commit_does_not_prevent_the_install)
+{
+    struct dispute d = begin_with_a_wrong_leader(6920);
+    uint64_t began_ms;
+
+    learn_of_the_difference(&d);
+    fall_behind(&d);
+    story_hang(d.s, d.right, "hf-writer", 15000);
+    began_ms = hf_sim_now_ms(d.s);
+    await_install(&d);
+    ck_assert_uint_lt(hf_sim_now_ms(d.s) - began_ms, 10000);
+    assert_reported(&d);
+    end_with_a_repair(d.s, d.right);
+}
+END_TEST
+
 TCase *heal_cases(void)
 {
     TCase *tc = tcase_create("heal");
 
     tcase_set_timeout(tc, 20);
+    tcase_add_loop_test(tc, test_r69_a_disputed_state_is_kept, 0, 2);
+    tcase_add_loop_test(tc, test_r69_power_loss_at_each_step_of_keeping, 0, 5);
+    tcase_add_test(tc, test_r69_a_stalled_commit_does_not_prevent_the_install);
     tcase_add_test(tc, test_r70_a_read_in_flight_is_answered_by_the_leader);
     tcase_add_test(tc, test_a_pipeline_waits_for_a_leader_at_a_node_without_a_state);
     tcase_add_test(tc, test_r70_the_only_complete_log_is_passed_on);

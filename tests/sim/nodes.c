@@ -582,7 +582,8 @@ static void check_file(void *data, const char *name)
     for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
         is_kept |= strcmp(name, records[i]) == 0;
     /* The confirmation of a copy may need every voter. */
-    is_kept |= strcmp(name, "unconfirmed") == 0 && hf_sim_has_dead_member(f->s, f->n);
+    is_kept |=
+        (strcmp(name, "unconfirmed") == 0 || strcmp(name, "disputed") == 0) && hf_sim_has_dead_member(f->s, f->n);
     /* Left by a power loss, until the file is replaced again. */
     is_kept |= strcmp(name, "CURRENT.tmp") == 0;
     if (!is_state && !is_reserve && !is_kept)

@@ -46,6 +46,11 @@ void hf_saved_set(struct hf_saved *s, int64_t value)
         hf_saved_overwrite(s, value);
 }
 
+bool hf_saved_is_writing(const struct hf_saved *s)
+{
+    return s->is_writing;
+}
+
 void hf_saved_close(struct hf_saved *s)
 {
     hf_worker_close(&s->worker);

@@ -26,6 +26,7 @@ void hf_saved_open(struct hf_saved *s, struct hf_env *env, const char *dir, cons
 void hf_saved_set(struct hf_saved *s, int64_t value);
 /* Writes the file even if the value is unchanged, for when something else has changed the file. */
 void hf_saved_overwrite(struct hf_saved *s, int64_t value);
+bool hf_saved_is_writing(const struct hf_saved *s);
 /* Completes the writes. Accepts a zeroed object. */
 void hf_saved_close(struct hf_saved *s);
 

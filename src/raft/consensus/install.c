@@ -12,7 +12,7 @@
  *   3. The journal is reset to index + 1. Term and vote are kept.
  *   4. CURRENT is written without "install pending".
  *   5. The owner swaps the state, delivery continues at index + 1, and the core learns that the snapshot is stored.
- *   6. state-<N>.db and its auxiliary files are deleted.
+ *   6. state-<N>.db and its auxiliary files are deleted, unless the owner has set them aside (R69).
  *
  * A start that finds "install pending" repeats steps 3 and 4. Every start deletes databases with other file numbers.
  * From the core's request until step 5, nothing is delivered, no entry is reported as stored (R12), and no marker is

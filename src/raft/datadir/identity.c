@@ -689,18 +689,25 @@ int hf_marker_save(struct hf_fs *fs, const char *dir, const struct hf_marker *m)
     return write_file(fs, dir, "CURRENT", &b);
 }
 
-int hf_marker_note_unconfirmed(struct hf_fs *fs, const char *dir)
+int hf_flag_create(struct hf_fs *fs, const char *dir, const char *path)
 {
-    char *path = hf_asprintf("%s/" HF_UNCONFIRMED_NAME, dir);
     struct hf_file *file;
     int rc = fs->open(fs, path, HF_FS_WRITE | HF_FS_CREATE, &file); /* no temporary file: two threads may do this */
 
-    hf_free(path);
     if (rc != 0)
         return rc;
     rc = fs->sync(fs, file);
     fs->close(fs, file);
     return rc == 0 ? fs->sync_dir(fs, dir) : rc;
+}
+
+int hf_marker_note_unconfirmed(struct hf_fs *fs, const char *dir)
+{
+    char *path = hf_asprintf("%s/" HF_UNCONFIRMED_NAME, dir);
+    int rc = hf_flag_create(fs, dir, path);
+
+    hf_free(path);
+    return rc;
 }
 
 void hf_marker_free(struct hf_marker *m)

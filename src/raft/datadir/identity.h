@@ -100,6 +100,10 @@ void hf_marker_free(struct hf_marker *m);
 /* Durably creates the empty file that marks the state as a copy which no comparison has confirmed (R69). */
 #define HF_UNCONFIRMED_NAME "unconfirmed"
 HF_MUST_CHECK int hf_marker_note_unconfirmed(struct hf_fs *fs, const char *dir);
+/* The empty file that marks the state as different from another member's, without a verdict (R69). */
+#define HF_DISPUTED_NAME "disputed"
+/* Durably creates the empty file `path`, which is in `dir`. */
+HF_MUST_CHECK int hf_flag_create(struct hf_fs *fs, const char *dir, const char *path);
 
 /* Parses "1=host:port,2=host:port,..." and sorts it by id. Ids start at 1, ids and addresses must be unique, and there
  * are at most HF_MEMBERS_MAX members. */

@@ -311,7 +311,8 @@ static bool is_state(const char *name)
            strncmp(name, "incoming.db", 11) == 0 || strcmp(name, "restored") == 0 || strcmp(name, "offline") == 0 ||
            strncmp(name, "damaged", 7) == 0 || strncmp(name, "scrubbed", 8) == 0 ||
            strncmp(name, "backed-up", 9) == 0 || strcmp(name, HF_ATTEMPT_FILE_NAME) == 0 ||
-           strcmp(name, HF_DUPLICATE_NAME) == 0 || strcmp(name, HF_UNCONFIRMED_NAME) == 0;
+           strcmp(name, HF_DUPLICATE_NAME) == 0 || strcmp(name, HF_UNCONFIRMED_NAME) == 0 ||
+           strcmp(name, HF_DISPUTED_NAME) == 0;
 }
 
 static bool is_scratch(const char *name)

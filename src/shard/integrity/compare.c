@@ -10,7 +10,8 @@
  *
  * A difference without a verdict is a dispute. The question is repeated for one round, so that a slow member can still
  * decide it. Later rounds ask about a single index that all members have, because a restarted member lacks the disputed
- * range. If that gives no verdict either, the node is undecided.
+ * range. If that gives no verdict either, the node is undecided. The empty file DIR/disputed exists during a
+ * dispute, because a node that restarts may receive a copy before it has compared anything.
  *
  * Time is counted in ticks, so that members get their usual time to reply after this process was paused. */
 #include "integrity/compare.h"
@@ -71,6 +72,8 @@ struct hf_compare {
         uint64_t begun_tick;
         bool has_converged; /* a member that differed agrees at a later index */
     } dispute;
+    struct hf_saved disputed; /* 1 from the start of a dispute, possibly in an earlier process, until its end */
+    bool is_keeping;          /* the disputed database was replaced, and is not set aside yet */
 
     struct hf_buf message;
     struct hf_gauge *confirmed_gauge;
@@ -246,6 +249,7 @@ static void end_dispute(struct hf_compare *c)
     c->dispute = (struct dispute){0};
     for (uint32_t i = 0; i < c->n_others; i++)
         c->others[i].differs = false;
+    hf_saved_set(&c->disputed, c->is_keeping);
     if (hf_integrity_fault(c->integrity)->kind == HF_FAULT_UNDECIDED)
         hf_integrity_clear(c->integrity);
 }
@@ -284,8 +288,10 @@ static bool review(struct hf_compare *c)
         end_dispute(c);
         return true;
     }
-    if (any_differs && !was_disputed)
+    if (any_differs && !was_disputed) {
         c->dispute = (struct dispute){.range = {first_suspect(c, range), range.to}, .begun_tick = c->tick};
+        hf_saved_set(&c->disputed, 1);
+    }
     if (any_differs && c->tick - c->dispute.begun_tick >= DISPUTE_TICKS) {
         report_undecided(c);
         hf_integrity_set_action(c->integrity,
@@ -491,23 +497,54 @@ void hf_compare_on_swap(struct hf_compare *c, uint64_t index, const uint8_t dige
     end_dispute(c);
 }
 
+bool hf_compare_check_dispute(struct hf_compare *c)
+{
+    if (is_self_sound(c) && c->dispute.range.to == 0)
+        review(c); /* the answers since the last tick */
+    return c->disputed.value;
+}
+
+bool hf_compare_is_saving(const struct hf_compare *c)
+{
+    return hf_saved_is_writing(&c->disputed);
+}
+
+void hf_compare_begin_keeping(struct hf_compare *c)
+{
+    c->is_keeping = true;
+    if (!is_self_sound(c))
+        return;
+    if (c->dispute.range.to != 0)
+        report_undecided(c);
+    else
+        hf_integrity_report(c->integrity, HF_FAULT_UNDECIDED, 1,
+                            "the state differed from that of another member before the restart, and was replaced");
+    end_dispute(c);
+}
+
+void hf_compare_end_keeping(struct hf_compare *c)
+{
+    c->is_keeping = false;
+    hf_saved_set(&c->disputed, c->dispute.range.to != 0);
+}
+
 /* ---- life --------------------------------------------------------------------------------------------- */
 
-static int write_unconfirmed(struct hf_fs *fs, const char *dir, const char *path, int64_t is_set)
+static int write_flag(struct hf_fs *fs, const char *dir, const char *path, int64_t is_set)
 {
-    int rc = is_set ? hf_marker_note_unconfirmed(fs, dir) : fs->unlink(fs, path);
+    int rc = is_set ? hf_flag_create(fs, dir, path) : fs->unlink(fs, path);
 
     return rc == HF_E_NOENT ? 0 : rc;
 }
 
-static void open_unconfirmed(struct hf_compare *c, const char *dir)
+static void open_flag(struct hf_compare *c, struct hf_saved *flag, const char *dir, const char *name)
 {
     struct hf_fs *fs = c->env->fs;
     struct hf_file *file;
 
-    hf_saved_open(&c->unconfirmed, c->env, dir, HF_UNCONFIRMED_NAME, write_unconfirmed);
-    c->unconfirmed.value = fs->open(fs, c->unconfirmed.path, HF_FS_READ, &file) == 0;
-    if (c->unconfirmed.value)
+    hf_saved_open(flag, c->env, dir, name, write_flag);
+    flag->value = fs->open(fs, flag->path, HF_FS_READ, &file) == 0;
+    if (flag->value)
         fs->close(fs, file);
 }
 
@@ -521,7 +558,8 @@ struct hf_compare *hf_compare_open(struct hf_env *env, const char *dir, struct h
     c->events = *events;
     c->confirmed_gauge = hf_stats_gauge(stats, "integrity_confirmed_index", NULL,
                                         "Highest index at which a majority of the voters has this node's digest");
-    open_unconfirmed(c, dir);
+    open_flag(c, &c->unconfirmed, dir, HF_UNCONFIRMED_NAME);
+    open_flag(c, &c->disputed, dir, HF_DISPUTED_NAME);
     c->timer = (struct hf_timer){.data = c, .cb = on_tick, .is_lax = true};
     env->timer_start(env, &c->timer, TICK_MS);
     return c;
@@ -533,6 +571,7 @@ void hf_compare_close(struct hf_compare *c)
         return;
     c->env->timer_stop(c->env, &c->timer);
     hf_saved_close(&c->unconfirmed);
+    hf_saved_close(&c->disputed);
     hf_trail_clear(&c->trail);
     hf_buf_free(&c->message);
     hf_free(c);

@@ -23,7 +23,7 @@ struct hf_compare_events {
     void (*send)(void *data, uint64_t member, uint8_t type, struct hf_slice payload);
 };
 
-/* Reads a file in the data directory `dir`. */
+/* Reads files in the data directory `dir`. */
 struct hf_compare *hf_compare_open(struct hf_env *env, const char *dir, struct hf_integrity *integrity,
                                    const struct hf_compare_events *events, struct hf_stats *stats);
 void hf_compare_close(struct hf_compare *c);
@@ -34,6 +34,15 @@ void hf_compare_on_digest(struct hf_compare *c, uint64_t index, const uint8_t di
 void hf_compare_on_swap(struct hf_compare *c, uint64_t index, const uint8_t digest[16]);
 /* Ignores types other than its own. */
 void hf_compare_on_message(struct hf_compare *c, uint64_t member, uint8_t type, struct hf_slice payload);
+
+/* Returns whether the state differs from a member's without a verdict, as found by this or an earlier process. */
+bool hf_compare_check_dispute(struct hf_compare *c);
+/* Whether a restart would not know that result yet. */
+bool hf_compare_is_saving(const struct hf_compare *c);
+/* A copy has replaced the disputed state, which makes HF_FAULT_UNDECIDED the last fault. Call it before
+ * hf_compare_on_swap. A restart finds the dispute until the second call says that the database has been set aside. */
+void hf_compare_begin_keeping(struct hf_compare *c);
+void hf_compare_end_keeping(struct hf_compare *c);
 
 /* Whether this node differs from a member, and a verdict may still come within seconds. */
 bool hf_compare_is_deciding(const struct hf_compare *c);

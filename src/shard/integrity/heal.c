@@ -35,6 +35,8 @@
 /* A node that cannot gain on the writes serves again after so many rounds, like any follower that lags. */
 #define CATCH_UP_ROUNDS_MAX 20u
 #define TRANSFERS_MAX       (HF_MEMBERS_MAX + 1)
+/* The leader repeats its request to install a copy every second, and may need this node for its quorum. */
+#define POSTPONED_MAX 3u
 
 enum hf_heal_condition hf_heal_condition(const struct hf_healer *h)
 {
@@ -91,6 +93,67 @@ static void start_work(struct hf_healer *h)
     h->wants_verdict = h->wants_record = h->wants_aside = h->wants_room = false;
     h->is_working = true;
     hf_worker_submit(h->env, &h->worker, &w->job);
+}
+
+/* ---- a copy that replaces a disputed state (R69) ------------------------------------------------------ */
+
+/* An install discards the journal and all changes that the database lacks. Returns whether nothing remains to write. */
+static bool save_disputed(struct hf_healer *h)
+{
+    if (hf_state_is_suspended(h->parts.state) || !hf_compare_check_dispute(h->parts.compare))
+        return true;
+    if (h->durable_index >= hf_state_applied_index(h->parts.state))
+        return !hf_compare_is_saving(h->parts.compare);
+    hf_state_commit(h->parts.state);
+    return false;
+}
+
+bool hf_healer_may_install(struct hf_healer *h)
+{
+    return !h->is_closed && (save_disputed(h) || h->n_postponed++ >= POSTPONED_MAX);
+}
+
+static void on_kept(struct hf_job *job)
+{
+    struct hf_healer *h = HF_CONTAINER_OF(job, struct hf_healer, keeping.job);
+
+    if (h->is_closed)
+        return;
+    hf_compare_end_keeping(h->parts.compare);
+    hf_consensus_installed(h->parts.consensus);
+}
+
+static struct hf_job *keeping_job(struct hf_healer *h, uint64_t file_number)
+{
+    h->keeping = (struct hf_heal_work){.job = {.data = &h->keeping, .run = hf_heal_run_keeping, .done = on_kept},
+                                       .fs = h->env->fs,
+                                       .dir = h->parts.dir,
+                                       .file_number = file_number};
+    return &h->keeping.job;
+}
+
+bool hf_healer_keep_disputed(struct hf_healer *h)
+{
+    h->n_postponed = 0;
+    if (h->is_closed || h->phase == HF_HEAL_PLACING || !hf_compare_check_dispute(h->parts.compare))
+        return false;
+    hf_compare_begin_keeping(h->parts.compare);
+    hf_worker_submit(h->env, &h->worker, keeping_job(h, hf_consensus_file_number(h->parts.consensus)));
+    return true;
+}
+
+/* The previous process may have ended during an install, when CURRENT already named the copy. */
+static void keep_disputed_at_start(struct hf_healer *h)
+{
+    uint64_t file_number = hf_consensus_file_number(h->parts.consensus);
+
+    if (file_number < 2 || !hf_compare_check_dispute(h->parts.compare))
+        return;
+    hf_heal_run_keeping(keeping_job(h, file_number - 1));
+    if (h->keeping.rc == HF_E_NOENT)
+        return;
+    hf_compare_begin_keeping(h->parts.compare);
+    hf_compare_end_keeping(h->parts.compare);
 }
 
 /* ---- fetching ----------------------------------------------------------------------------------------- */
@@ -205,8 +268,11 @@ bool hf_healer_may_receive(struct hf_healer *h, uint64_t member, const struct hf
 {
     struct hf_consensus_status status;
 
-    if (h->phase == HF_HEAL_IDLE)
+    if (h->phase == HF_HEAL_IDLE) {
+        if (has_room && !h->is_closed)
+            save_disputed(h); /* during the transfer */
         return has_room;
+    }
     hf_consensus_status(h->parts.consensus, &status);
     if (member != h->fetch.source || info->index < h->fetch.at_least) {
         if (member != status.leader_id || info->index <= status.commit_index) {
@@ -486,6 +552,7 @@ struct hf_healer *hf_healer_open(struct hf_env *env, const struct hf_healer_part
     h->timer = (struct hf_timer){.data = h, .cb = on_timer};
     h->fetch.attempt = h->epoch = (uint64_t)env->wall_ms(env) << 20;
     hf_rights_set_supplier(parts->rights, hf_heal_are_rights_outdated, h);
+    keep_disputed_at_start(h);
     return h;
 }
 

@@ -8,6 +8,7 @@
 #include "apply/apply.h"
 #include "consensus/consensus.h"
 #include "datadir/repairs.h"
+#include "integrity/compare.h"
 #include "integrity/integrity.h"
 #include "snapshot/snapshot.h"
 
@@ -21,6 +22,7 @@ struct hf_healer;
 struct hf_healer_parts {
     const char *dir;
     struct hf_integrity *integrity;
+    struct hf_compare *compare;
     struct hf_consensus *consensus;
     struct hf_state *state;
     struct hf_snapshots *snapshots;
@@ -48,6 +50,7 @@ HF_MUST_CHECK int hf_heal_open_state(struct hf_env *env, const struct hf_healer_
                                      struct hf_stats *stats, struct hf_state **out, struct hf_store_meta *meta,
                                      char *why, size_t why_size);
 
+/* Call before consensus starts, which deletes replaced databases. */
 struct hf_healer *hf_healer_open(struct hf_env *env, const struct hf_healer_parts *parts,
                                  const struct hf_healer_events *events);
 /* Call after consensus has started. HF_E_CORRUPT with `why`: the state is unusable, and there is no other member. */
@@ -71,6 +74,11 @@ bool hf_healer_may_receive(struct hf_healer *h, uint64_t member, const struct hf
                            char *why, size_t why_size);
 /* snapshots.next_lender */
 uint64_t hf_healer_next_lender(struct hf_healer *h, uint64_t member);
+/* consensus.take_copy. False for a few seconds at most, while a disputed state is being written. */
+bool hf_healer_may_install(struct hf_healer *h);
+/* Call first when a swap has ended. Returns true if an install has replaced a disputed database (R69): the healer then
+ * sets that aside, and calls hf_consensus_installed. */
+bool hf_healer_keep_disputed(struct hf_healer *h);
 /* A swap has ended, possibly by failing and leaving the state suspended. Returns true if on_placed requested it. */
 bool hf_healer_on_swapped(struct hf_healer *h);
 /* state.on_durable */

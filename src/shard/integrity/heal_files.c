@@ -5,7 +5,8 @@
  *
  *   u8 kind, u8 1 if the repair was counted, u64 first and u64 last suspect index, u32 length, the reason
  *
- * DIR/damaged-N.db and damaged-N.db-wal are the replaced database, kept for diagnosis. */
+ * DIR/damaged-N.db and damaged-N.db-wal are the replaced database, kept for diagnosis, or because it was disputed and
+ * may have been the right one (R69). */
 #include "integrity/heal_internal.h"
 
 #include "base/crashpoint.h"
@@ -125,15 +126,17 @@ static void make_room(const struct hf_heal_work *w)
     delete_file(w->fs, state_path(w->dir, w->file_number, ""));
 }
 
-static void move_aside(const struct hf_heal_work *w, const char *suffix)
+static int move_aside(const struct hf_heal_work *w, const char *suffix)
 {
     char *from = state_path(w->dir, w->file_number, suffix);
     char *to = hf_asprintf("%s/" ASIDE_PREFIX "%" PRIu64 ".db%s", w->dir, w->file_number, suffix);
+    int rc = w->fs->rename(w->fs, from, to);
 
-    if (w->fs->rename(w->fs, from, to) == 0)
+    if (rc == 0)
         HF_LOG_INFO("integrity", "damaged file set aside", "file=%s", to);
     hf_free(from);
     hf_free(to);
+    return rc;
 }
 
 /* At most two databases are kept. Files that cannot be moved here are deleted with the old database. */
@@ -165,6 +168,54 @@ void hf_heal_run_work(struct hf_job *job)
         make_room(w);
     else if (w->sets_aside)
         set_aside(w);
+}
+
+static int state_bytes(const struct hf_heal_work *w, uint64_t *out)
+{
+    char *path = state_path(w->dir, w->file_number, "");
+    struct hf_file *file;
+    int rc = w->fs->open(w->fs, path, HF_FS_READ, &file);
+
+    hf_free(path);
+    if (rc != 0)
+        return rc;
+    rc = w->fs->size(w->fs, file, out);
+    w->fs->close(w->fs, file);
+    return rc;
+}
+
+/* As in set_aside, space for one more copy must remain. The database may still be open, so it is not truncated here. */
+static int move_disputed(const struct hf_heal_work *w)
+{
+    uint64_t bytes = 0, free_bytes = 0;
+    int rc;
+
+    if (state_bytes(w, &bytes) == HF_E_NOENT)
+        return move_aside(w, "-wal"); /* after a crash between the two files */
+    delete_aside(w, true);
+    if (w->fs->free_bytes(w->fs, w->dir, &free_bytes) == 0 && free_bytes < bytes)
+        return HF_E_NOSPC;
+    rc = move_aside(w, "");
+    if (rc != 0)
+        return rc;
+    hf_crash_point("heal-disputed-moved");
+    rc = move_aside(w, "-wal");
+    return rc == HF_E_NOENT ? 0 : rc;
+}
+
+void hf_heal_run_keeping(struct hf_job *job)
+{
+    struct hf_heal_work *w = job->data;
+
+    w->rc = move_disputed(w);
+    if (w->rc == 0)
+        w->rc = w->fs->sync_dir(w->fs, w->dir);
+    if (w->rc == 0)
+        HF_LOG_WARN("integrity", "a disputed state was replaced, and is kept because it may be the right one",
+                    "file=%s/" ASIDE_PREFIX "%" PRIu64 ".db", w->dir, w->file_number);
+    else if (w->rc != HF_E_NOENT)
+        HF_LOG_WARN("integrity", "a disputed state was replaced, and cannot be kept",
+                    "file=%s/state-%" PRIu64 ".db error=\"%s\"", w->dir, w->file_number, hf_strerror(w->rc));
 }
 
 /* ---- opening the state -------------------------------------------------------------------------------- */

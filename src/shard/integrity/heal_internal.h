@@ -116,6 +116,9 @@ struct hf_healer {
     uint64_t save_not_before_ms;
     bool wants_verdict, wants_record, wants_aside, wants_room, is_aside;
     uint64_t copy_bytes;
+
+    struct hf_heal_work keeping; /* for hf_heal_run_keeping */
+    unsigned n_postponed;        /* requests to install a copy, since the last swap */
 };
 
 static inline uint64_t hf_heal_now(const struct hf_healer *h)
@@ -154,6 +157,8 @@ bool hf_heal_end_loan(struct hf_healer *h);
 
 /* heal_files.c */
 void hf_heal_run_work(struct hf_job *job);
+/* Sets the replaced database `file_number` aside, and may be repeated after a crash. rc is HF_E_NOENT if it is gone. */
+void hf_heal_run_keeping(struct hf_job *job);
 /* Returns false if there is no verdict. */
 bool hf_verdict_load(struct hf_fs *fs, const char *dir, uint64_t file_number, struct hf_verdict *out);
 

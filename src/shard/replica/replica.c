@@ -148,7 +148,7 @@ static bool take_copy(void *data, uint64_t index, uint64_t term, const char **pa
     struct hf_replica *node = data;
     struct hf_snapshot_info info;
 
-    if (!hf_snapshots_received(node->snapshots, index, term, &info))
+    if (!hf_snapshots_received(node->snapshots, index, term, &info) || !hf_healer_may_install(node->healer))
         return false;
     *path = hf_snapshots_take(node->snapshots);
     return true;
@@ -157,16 +157,18 @@ static bool take_copy(void *data, uint64_t index, uint64_t term, const char **pa
 static void on_swapped(struct hf_state_swap *swap)
 {
     struct hf_replica *node = swap->data;
+    bool is_keeping;
 
     if (node->is_closing)
         return;
+    is_keeping = hf_healer_keep_disputed(node->healer);
     if (!hf_state_is_suspended(node->state)) {
         hf_compare_on_swap(node->compare, swap->meta.applied_index, swap->meta.digest);
         hf_progress_on_swap(node->progress);
         hf_propose_on_swap(node->proposer, swap->meta.log_time_ms);
         set_durable(node, swap->meta.applied_index);
     }
-    if (!hf_healer_on_swapped(node->healer))
+    if (!hf_healer_on_swapped(node->healer) && !is_keeping)
         hf_consensus_installed(node->consensus);
     hf_dispatcher_on_delivered(node->dispatcher, swap->meta.applied_index);
 }
@@ -624,6 +626,7 @@ static struct hf_healer_parts healer_parts(struct hf_replica *node)
 {
     return (struct hf_healer_parts){.dir = node->dir,
                                     .integrity = node->integrity,
+                                    .compare = node->compare,
                                     .consensus = node->consensus,
                                     .state = node->state,
                                     .snapshots = node->snapshots,
