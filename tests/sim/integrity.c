@@ -6,6 +6,7 @@
  * undamaged data must report nothing. */
 #include "apply/internal.h"
 #include "base/mem.h"
+#include "replica/internal.h"
 #include "sim/sim.h"
 #include "snapshot/internal.h"
 
@@ -114,6 +115,27 @@ const char *__wrap_hf_snapshots_take(struct hf_snapshots *snapshots)
         if (watched->nodes[i].node && hf_replica_snapshots(watched->nodes[i].node) == snapshots)
             note_install(watched, &watched->nodes[i], snapshots->in.member, snapshots->in.held.info.index);
     return __real_hf_snapshots_take(snapshots);
+}
+
+/* Notes what the node knew when its state was replaced, regardless of what the healer decides. */
+static void note_swap(struct node *n)
+{
+    struct hf_integrity *integrity = hf_replica_integrity(n->node);
+
+    if (!hf_integrity_is_state_bad(integrity) &&
+        (hf_integrity_fault(integrity)->kind == HF_FAULT_UNDECIDED || hf_compare_is_deciding(n->node->compare)))
+        n->integrity.disputed_number = hf_consensus_file_number(hf_replica_consensus(n->node));
+}
+
+bool __real_hf_healer_keep_disputed(struct hf_healer *h);
+bool __wrap_hf_healer_keep_disputed(struct hf_healer *h);
+
+bool __wrap_hf_healer_keep_disputed(struct hf_healer *h)
+{
+    for (unsigned i = 0; watched && i < watched->n_all; i++)
+        if (watched->nodes[i].node && watched->nodes[i].node->healer == h)
+            note_swap(&watched->nodes[i]);
+    return __real_hf_healer_keep_disputed(h);
 }
 
 /* ---- a wrong apply ------------------------------------------------------------------------------------ */
@@ -260,6 +282,26 @@ static bool has_cause(const struct sim *s, const struct node *n, enum hf_fault_k
     return n->integrity.harm != HARM_NONE || (kind == HF_FAULT_STATE && has_disk_failed(n));
 }
 
+/* R69 */
+static void check_disputed(struct sim *s, struct node *n)
+{
+    struct hf_fs *fs = hf_sim_node_env(n->fake)->fs;
+    uint64_t number = n->integrity.disputed_number;
+    struct hf_file *file;
+    char path[64];
+
+    if (number == 0 || hf_consensus_file_number(hf_replica_consensus(n->node)) == number)
+        return;
+    n->integrity.disputed_number = 0;
+    if (hf_integrity_last(hf_replica_integrity(n->node))->kind != HF_FAULT_UNDECIDED)
+        hf_sim_complain(s, "node %u replaced a disputed state without reporting it", n->number + 1);
+    snprintf(path, sizeof path, "/n%u/damaged-%" PRIu64 ".db", n->number + 1, number);
+    if (fs->open(fs, path, HF_FS_READ, &file) == 0)
+        fs->close(fs, file);
+    else if (n->disk_trouble.full_until_ms == 0 && !has_disk_failed(n))
+        hf_sim_complain(s, "node %u replaced a disputed state without keeping it", n->number + 1);
+}
+
 static uint64_t confirmed_index(const struct node *n)
 {
     return (uint64_t)hf_gauge_get(hf_stats_gauge(n->stats, "integrity_confirmed_index", NULL, ""));
@@ -282,6 +324,7 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
 
     if (!now)
         return;
+    check_disputed(s, n);
     if (now->kind != before->kind) {
         hf_sim_trace(s, "node %u reports %s %s", n->number + 1, hf_fault_name(now->kind), now->why);
         if (s->knows_harm && !has_cause(s, n, now->kind))
@@ -305,7 +348,7 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
         check_range(s, n, now);
     /* The next process may apply the entry correctly, and cannot know of these answers. */
     n->integrity.wrong_from = n->integrity.wrong_to = 0;
-    n->integrity.check = 0;
+    n->integrity.check = n->integrity.disputed_number = 0;
     before->kind = HF_FAULT_NONE;
 }
 

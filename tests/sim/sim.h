@@ -312,6 +312,7 @@ struct node {
         bool is_harmed_again;          /* since the node reported its fault */
         bool is_replaced;              /* its state is a copy that is not confirmed yet */
         uint64_t wrong_index;          /* where it stored a wrong value, or took a copy with one; 0 = neither */
+        uint64_t disputed_number;      /* of the disputed database that it is replacing; 0 = none */
         bool will_misapply;            /* corrupt the next string that it stores */
         uint64_t wrong_from, wrong_to; /* indexes of wrong replies that no report has covered yet; 0 = none */
         uint64_t check;                /* the number of the scrub that ends the run; 0 = none is requested */
