@@ -392,6 +392,28 @@ START_TEST(test_r69_a_disputed_state_is_kept)
 }
 END_TEST
 
+static enum story_fate drop_other_indexes(void *index, const struct story_message *m)
+{
+    struct hf_range range;
+
+    if (m->type != HF_MSG_DIGEST_QUESTION || !hf_digest_question_read(m->payload, &range))
+        return STORY_PASS;
+    return range.from == *(const uint64_t *)index ? STORY_PASS : STORY_DROP;
+}
+
+START_TEST(test_r69_the_offer_of_a_copy_reveals_a_difference)
+{
+    struct dispute d = begin_with_a_wrong_leader(6905);
+
+    fall_behind(&d);
+    story_judge(drop_other_indexes, &d.meta.applied_index);
+    await_install(&d);
+    story_judge(NULL, NULL);
+    assert_reported(&d);
+    end_with_a_kept_state(&d);
+}
+END_TEST
+
 START_TEST(test_r69_power_loss_at_each_step_of_keeping)
 {
     struct dispute d = begin_with_a_wrong_leader(6910 + (uint64_t)_i);
@@ -437,6 +459,7 @@ TCase *heal_cases(void)
 
     tcase_set_timeout(tc, 20);
     tcase_add_loop_test(tc, test_r69_a_disputed_state_is_kept, 0, 2);
+    tcase_add_test(tc, test_r69_the_offer_of_a_copy_reveals_a_difference);
     tcase_add_loop_test(tc, test_r69_power_loss_at_each_step_of_keeping, 0, 5);
     tcase_add_test(tc, test_r69_a_stalled_commit_does_not_prevent_the_install);
     tcase_add_test(tc, test_r70_a_read_in_flight_is_answered_by_the_leader);

@@ -66,6 +66,7 @@ struct hf_compare {
     uint64_t confirmed_index; /* 0 = none since the state was opened or installed */
     uint64_t witness_index;   /* a copy was first confirmed there, and may have been wrong before */
     uint64_t settled_index;   /* ranges begin after it */
+    uint64_t hurried_index;   /* of hf_compare_ask_now, whose repetition must not displace the regular rounds */
     struct round rounds[ROUNDS];
     struct dispute {
         struct hf_range range; /* none: there is no dispute */
@@ -502,6 +503,16 @@ bool hf_compare_check_dispute(struct hf_compare *c)
     if (is_self_sound(c) && c->dispute.range.to == 0)
         review(c); /* the answers since the last tick */
     return c->disputed.value;
+}
+
+void hf_compare_ask_now(struct hf_compare *c)
+{
+    if (!is_self_sound(c) || c->trail.last == c->hurried_index || hf_compare_check_dispute(c))
+        return;
+    c->hurried_index = c->trail.last;
+    update_members(c);
+    begin_round(c, RECENT, (struct hf_range){c->trail.last, c->trail.last});
+    ask(c, RECENT);
 }
 
 bool hf_compare_is_saving(const struct hf_compare *c)

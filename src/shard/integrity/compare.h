@@ -35,6 +35,8 @@ void hf_compare_on_swap(struct hf_compare *c, uint64_t index, const uint8_t dige
 /* Ignores types other than its own. */
 void hf_compare_on_message(struct hf_compare *c, uint64_t member, uint8_t type, struct hf_slice payload);
 
+/* Compares the last applied index without waiting for a tick, because a copy is about to replace the state. */
+void hf_compare_ask_now(struct hf_compare *c);
 /* Returns whether the state differs from a member's without a verdict, as found by this or an earlier process. */
 bool hf_compare_check_dispute(struct hf_compare *c);
 /* Whether a restart would not know that result yet. */

@@ -269,8 +269,10 @@ bool hf_healer_may_receive(struct hf_healer *h, uint64_t member, const struct hf
     struct hf_consensus_status status;
 
     if (h->phase == HF_HEAL_IDLE) {
-        if (has_room && !h->is_closed)
-            save_disputed(h); /* during the transfer */
+        if (has_room && !h->is_closed) { /* both proceed during the transfer */
+            hf_compare_ask_now(h->parts.compare);
+            save_disputed(h);
+        }
         return has_room;
     }
     hf_consensus_status(h->parts.consensus, &status);
