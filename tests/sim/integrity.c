@@ -109,11 +109,12 @@ static void note_install(struct sim *s, struct node *n, uint64_t sender, uint64_
 const char *__real_hf_snapshots_take(struct hf_snapshots *snapshots);
 const char *__wrap_hf_snapshots_take(struct hf_snapshots *snapshots);
 
+/* The bytes are from next_member. `member` may be a later leader that has adopted the complete file. */
 const char *__wrap_hf_snapshots_take(struct hf_snapshots *snapshots)
 {
     for (unsigned i = 0; watched && i < watched->n_all; i++)
         if (watched->nodes[i].node && hf_replica_snapshots(watched->nodes[i].node) == snapshots)
-            note_install(watched, &watched->nodes[i], snapshots->in.member, snapshots->in.held.info.index);
+            note_install(watched, &watched->nodes[i], snapshots->in.next_member, snapshots->in.held.info.index);
     return __real_hf_snapshots_take(snapshots);
 }
 
