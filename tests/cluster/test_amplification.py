@@ -233,9 +233,14 @@ def test_some_commands_of_one_entry_return_large_values():
 
 
 def test_every_command_on_large_data():
+    """With PERCENT=A..B, it runs that part of the cases of all forms."""
     rng = random.Random(SEED)
-    check((rng.choice(templates), n_keys, form) for templates in generate().values() for n_keys in KEY_COUNTS
-          for form in (FORMS if IS_THOROUGH else [rng.choice(list(FORMS))]))
+    has_all_forms = "PERCENT" in os.environ or "COMMANDS" in os.environ
+    cases = [(rng.choice(templates), n_keys, form) for templates in generate().values() for n_keys in KEY_COUNTS
+             for form in (FORMS if has_all_forms else [rng.choice(list(FORMS))])]
+    cases.sort(key=lambda case: (case[0].kind, case[1]))  # so that a part loads few kinds of data
+    first, last = map(int, os.environ.get("PERCENT", "1..100").split(".."))
+    check(cases[len(cases) * (first - 1) // 100:len(cases) * last // 100])
 
 
 if __name__ == "__main__":
