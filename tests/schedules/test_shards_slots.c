@@ -4,6 +4,9 @@
 #include "sql.h"
 #include "suites.h"
 
+#include "replica/replica.h"
+#include "store/pages.h"
+
 #include <stdlib.h>
 
 #define TABLE   "CREATE TABLE t(k PRIMARY KEY, v)"
@@ -167,6 +170,84 @@ START_TEST(test_r24_the_child_has_the_reply_for_a_retry)
 }
 END_TEST
 
+/* ---- a follower that installs a copy ------------------------------------------------------------------ */
+
+/* Nodes 3 to 5 become the child. Client 0 is at the leader, and client 1 at the follower. */
+static struct node *begin_with_a_follower(struct sim *s)
+{
+    struct node *follower;
+
+    s->has_no_model = true;
+    s->journal_max = s->journal_pin = 32u << 10;
+    s->chunk_bytes = 8u << 10;
+    story_begin_idle(s, 3, 6);
+    follower = story_other(s, story_leader_now(s), NULL);
+    story_connect(s, 0, story_leader_now(s));
+    story_connect(s, 1, follower);
+    story_assign(s, 0, 3, 3);
+    story_run(s, 2000);
+    return follower;
+}
+
+/* Returns when the isolated follower has asked its state thread to open a copy. */
+static void reach_swap(struct sim *s, struct node *follower)
+{
+    uint64_t next_index = hf_journal_next_index(story_member(follower)->journal);
+
+    story_run(s, 3000); /* what its streams hold is lost */
+    while (hf_journal_first_index(story_member(story_leader_now(s))->journal) <= next_index)
+        story_fill(s, "{b}", 20, 5);
+    story_heal_links(s);
+    while (story_member(follower)->install.phase != HF_INSTALL_SWAP)
+        ck_assert(story_step(s));
+}
+
+static bool has_unreported_pages(struct sim *s, void *node)
+{
+    struct hf_state *state = hf_replica_state(((struct node *)node)->node);
+    struct hf_pages_snapshot *snapshot = hf_pages_snapshot(hf_state_pages(state));
+    bool is_ahead = snapshot != NULL && snapshot->index > hf_state_applied_index(state);
+
+    (void)s;
+    hf_pages_release(snapshot);
+    return is_ahead;
+}
+
+/* In the copy, the database has left, or the user has lost its permissions. */
+START_TEST(test_r230_a_query_does_not_use_a_copy_before_its_map_and_users)
+{
+    struct sim *s = story_new(7);
+    struct node *follower = begin_with_a_follower(s);
+    struct story_answer query;
+
+    s->clients[0].sql.database = s->clients[1].sql.database = "a";
+    ck_assert_str_eq(story_ask(s, 0, "SQL.DATABASE CREATE a"), "OK");
+    ck_assert_str_eq(sql_ask(s, 0, TABLE), "OK");
+    ck_assert_str_eq(story_ask(s, 0, "ACL SETUSER u on nopass allkeys +@all"), "OK");
+    story_run(s, 500);
+    s->clients[1].user = "u";
+    ck_assert_str_eq(sql_ask(s, 1, "SELECT count(*) FROM t"), "0");
+    hf_sim_node_ration(follower->fake, "hf-sql-read", 0);
+    sql_send(s, 1, "SELECT k FROM t", &query);
+    story_run(s, 100);
+    story_isolate(s, follower);
+    if (_i == 0)
+        story_split(s, 0, STORY_UPPER, 3, 3, STORY_RESUMED);
+    else
+        ck_assert_str_eq(story_ask(s, 0, "ACL SETUSER u -@all"), "OK");
+    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('later', 1)"), "OK");
+    reach_swap(s, follower);
+    story_slow(follower, 100);
+    story_wait(s, has_unreported_pages, follower, WAIT_MS, "open copy");
+    story_slow(follower, 0);
+    ck_assert(!query.is_done);
+    hf_sim_node_ration(follower->fake, "hf-sql-read", UINT64_MAX);
+    story_await(s, &query, WAIT_MS);
+    story_assert_begins(query.text, _i == 0 ? "later" : "NOPERM");
+    story_end(s);
+}
+END_TEST
+
 TCase *slot_cases(void)
 {
     TCase *tc = tcase_create("slots");
@@ -180,5 +261,6 @@ TCase *slot_cases(void)
     tcase_add_loop_test(tc, test_r128_the_rest_of_a_transaction_does_not_run_in_the_child, 0, n_steps);
     tcase_add_loop_test(tc, test_r128_a_snapshot_of_the_parent_does_not_continue_in_the_child, 0, n_steps);
     tcase_add_loop_test(tc, test_r24_the_child_has_the_reply_for_a_retry, 0, n_steps);
+    tcase_add_loop_test(tc, test_r230_a_query_does_not_use_a_copy_before_its_map_and_users, 0, 2);
     return tc;
 }

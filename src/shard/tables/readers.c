@@ -544,15 +544,17 @@ static void on_probed(void *data)
     finish_held(r);
 }
 
-static void refuse_job(struct hf_read_job *work, const struct hf_realm_probe *probe)
+/* `error` is an encoded reply, or NULL if the state is not available. */
+static void refuse_job(struct hf_read_job *work, const struct hf_buf *error)
 {
     work->opener = NULL;
     for (struct hf_query *q = work->queries; q < work->queries + work->n; q++) {
-        q->end = HF_QUERY_UNREADABLE; /* the leader may know the realm */
+        q->end = HF_QUERY_UNREADABLE; /* the leader may be able to answer */
         q->pragma = HF_ENGINE_NO_PRAGMA;
         q->reply.buf.len = 0;
-        hf_buf_put(&q->reply.buf, probe->error.buf.data, probe->error.buf.len);
-        if (probe->is_failed)
+        if (error != NULL)
+            hf_buf_put(&q->reply.buf, error->data, error->len);
+        else
             hf_reply_error(&q->reply, ERR_LOADING);
     }
 }
@@ -587,7 +589,7 @@ static bool confirm_realm(struct reader *reader)
         return false;
     r->probed = NULL;
     if (r->probe.is_failed || r->probe.error.buf.len != 0)
-        refuse_job(&reader->work, &r->probe);
+        refuse_job(&reader->work, r->probe.is_failed ? NULL : &r->probe.error.buf);
     else if (r->is_probed_live)
         *usable = reader->work.realm;
     return true;
@@ -723,11 +725,11 @@ static void finish_job(struct reader *reader)
 {
     struct hf_read_job *work = &reader->work;
     struct hf_readers *r = reader->r;
+    bool is_unreported = hf_state_applied_index(r->config.state) < work->snapshot->index;
     bool stays_open, runs_again;
 
-    /* A snapshot can be newer than what the state has reported, which includes changes of permissions. */
-    reader->is_held =
-        hf_state_applied_index(r->config.state) < work->snapshot->index && will_reach(r, work->snapshot->index);
+    /* A snapshot can be newer than what the state has reported, which includes the users and the map (R230). */
+    reader->is_held = is_unreported && will_reach(r, work->snapshot->index);
     if (reader->is_held) {
         wait_for_state(r);
         return;
@@ -735,6 +737,8 @@ static void finish_job(struct reader *reader)
     reader->is_held = work->realm != 0 && !confirm_realm(reader);
     if (reader->is_held)
         return;
+    if (is_unreported) /* it belongs to a copy that is being installed, or to a state that has failed */
+        refuse_job(work, NULL);
     stays_open = work->opener != NULL && hf_dispatch_wants_sql_read(work->opener->req);
     runs_again = work->queries[0].end == HF_QUERY_STOPPED && hf_dispatch_wants_sql_read(work->queries[0].req);
     if (work->has_found_damage && !r->is_stopped)
