@@ -248,6 +248,29 @@ START_TEST(test_r230_a_query_does_not_use_a_copy_before_its_map_and_users)
 }
 END_TEST
 
+/* The split and the read are still queued for the old database when the swap is requested. */
+START_TEST(test_r230_a_read_before_a_swap_is_checked_against_its_map)
+{
+    struct sim *s = story_new(8);
+    struct node *follower = begin_with_a_follower(s);
+    struct story_answer get;
+
+    ck_assert_str_eq(story_ask(s, 1, "SET {a}k old"), "OK");
+    hf_sim_node_ration(follower->fake, "hf-state", 0);
+    story_split(s, 0, STORY_UPPER, 3, 3, STORY_RESUMED);
+    ck_assert_str_eq(story_ask(s, 0, "SET {a}k new"), "OK");
+    story_send(s, 1, "GET {a}k", &get);
+    story_run(s, 100);
+    story_isolate(s, follower);
+    reach_swap(s, follower);
+    ck_assert(!get.is_done);
+    hf_sim_node_ration(follower->fake, "hf-state", UINT64_MAX);
+    story_await(s, &get, WAIT_MS);
+    ck_assert_str_eq(get.text, "new");
+    story_end(s);
+}
+END_TEST
+
 TCase *slot_cases(void)
 {
     TCase *tc = tcase_create("slots");
@@ -262,5 +285,6 @@ TCase *slot_cases(void)
     tcase_add_loop_test(tc, test_r128_a_snapshot_of_the_parent_does_not_continue_in_the_child, 0, n_steps);
     tcase_add_loop_test(tc, test_r24_the_child_has_the_reply_for_a_retry, 0, n_steps);
     tcase_add_loop_test(tc, test_r230_a_query_does_not_use_a_copy_before_its_map_and_users, 0, 2);
+    tcase_add_test(tc, test_r230_a_read_before_a_swap_is_checked_against_its_map);
     return tc;
 }

@@ -457,9 +457,10 @@ static void tell_settings_and_users(struct state_job *j)
 {
     struct hf_state *st = j->st;
 
-    if (j->has_settings && j->database == st->database)
+    /* Also of a database that is about to be replaced: its remaining reads are checked against them (R230), and the
+     * swap reports what has changed since its last entry. */
+    if (j->has_settings)
         tell_settings(st, &j->settings, j->level, j->kind == JOB_SWAP);
-    /* Also of a database that is about to be replaced: the swap tells what has changed since its last entry. */
     if (j->has_all_users && st->events.on_users)
         st->events.on_users(st->events.data, hf_buf_slice(&j->feed.users));
     else

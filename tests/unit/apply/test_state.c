@@ -847,7 +847,7 @@ START_TEST(test_swap_has_its_place_in_the_queue)
     ck_assert_uint_eq(hf_state_applied_index(w.st), 52);
     ck_assert_uint_eq(hf_state_queued_index(w.st), 52);
     ck_assert_uint_eq(hf_state_level(w.st), 2);
-    ck_assert(told(&w, "a=9;level=2;swapped;")); /* "gone" was never told: its database was given up before */
+    ck_assert(told(&w, "gone=1;a=9;gone=;level=2;swapped;"));
     ck_assert_uint_eq(swap.meta.applied_index, 51);
     ck_assert_uint_eq(swap.meta.configuration_index, 1);
     for (unsigned i = 0; i < 6; i++)
