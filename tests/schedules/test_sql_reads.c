@@ -2,6 +2,9 @@
 #include "suites.h"
 #include "topics.h"
 
+#include "apply/internal.h"
+#include "replica/replica.h"
+
 #include <string.h>
 
 #define ROWS(text) "[columns [n] rows [" text "] changes 0 last-rowid 0]"
@@ -66,6 +69,38 @@ START_TEST(test_a_query_sees_a_table_that_its_node_has_not_applied)
 }
 END_TEST
 
+/* The first query waits for an entry under which the state fails. */
+START_TEST(test_a_query_waits_for_a_state_that_was_repaired)
+{
+    static struct topics_answer a, set;
+    struct sim *s = topics_of(3, 4);
+    struct node *n = warm_follower(s);
+    struct hf_state *state = hf_replica_state(n->node);
+
+    s->heals = true;
+    hf_replica_set_repair_policy(n->node, (struct hf_repair_policy){.is_enabled = true});
+    story_run(s, 3000); /* the databases get their checksums */
+    story_hang(s, n, "hf-state", 500);
+    exec(s, "UPDATE old SET n = 2");
+    send_sql(s, 1, &a, "SQL.QUERY", "SELECT n FROM old");
+    story_run(s, 200);
+    hf_sim_harm(s, n, HARM_DAMAGE);
+    hf_store_fail(state->store, HF_E_CORRUPT, "a damaged page");
+    story_until(s, 1, hf_state_is_suspended(state));
+    ck_assert_str_eq(topics_await(s, &a, 3000), ROWS("[2]"));
+    story_until(s, 100, !hf_integrity_is_state_bad(hf_replica_integrity(n->node)));
+    story_run(s, 3000);
+    story_hand_over(s, n);
+    ck_assert_str_eq(topics_ask(s, 1, "SET k 1"), "OK");
+    story_hang(s, n, "hf-state", 200);
+    topics_send(s, 0, &set, "SET k 2");
+    story_run(s, 50);
+    send_sql(s, 1, &a, "SQL.QUERY", "SELECT n FROM old");
+    ck_assert_str_eq(topics_await(s, &a, 3000), ROWS("[2]"));
+    story_end(s);
+}
+END_TEST
+
 /* The second query takes its snapshot after the writes, so the GET after it must see them too. */
 START_TEST(test_a_read_of_a_key_does_not_overtake_a_query)
 {
@@ -97,5 +132,6 @@ TCase *sql_read_cases(void)
     tcase_add_test(tc, test_a_query_sees_a_table_that_its_node_has_not_received);
     tcase_add_test(tc, test_a_query_sees_a_table_that_its_node_has_not_applied);
     tcase_add_test(tc, test_a_read_of_a_key_does_not_overtake_a_query);
+    tcase_add_test(tc, test_a_query_waits_for_a_state_that_was_repaired);
     return tc;
 }

@@ -985,6 +985,7 @@ static void start_jobs(struct hf_task *task)
         continue;
     while (start_job(r, TIER_MEDIUM, may_start_unbounded(r) ? 0 : MEDIUM_NS))
         continue;
+    r->has_state_failed = false; /* the waiting queries were refused, and a copy may replace the state */
     if (r->lines.n > 0)
         keep_timer(r);
 }
