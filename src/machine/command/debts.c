@@ -127,11 +127,31 @@ static void await_recovery(struct hf_apply_ctx *cx, const struct hf_common_head 
         report(cx, position > head->confirmed ? HF_DEBTS_EACH : head->skipped, position, true);
 }
 
+static struct hf_slice item_of(uint8_t room[2], struct hf_slice name)
+{
+    hf_store_u16(room, (uint16_t)hf_hash64(name.ptr, name.len, 0));
+    return hf_slice(room, 2);
+}
+
+/* Appends the unconfirmed debts of an item, without the shards of `omitted`. */
+static void put_unconfirmed(struct hf_buf *debts, struct hf_store *s, struct hf_slice item, uint64_t omitted)
+{
+    struct hf_common_head head = hf_common_head(s);
+
+    for (struct hf_reader in = load(s, item); hf_reader_left(&in) != 0;) {
+        uint64_t shards = hf_read_u64(&in), position = hf_read_u64(&in);
+
+        if (position > hf_common_position_of(&head, shards))
+            put_debt(debts, shards & ~omitted, position);
+    }
+}
+
 void hf_debts_await_named(struct hf_apply_ctx *cx, struct hf_slice name, uint64_t shards)
 {
     struct hf_common_head head;
     struct hf_buf debts = {0};
-    uint8_t hash[2];
+    uint8_t room[2];
+    struct hf_slice item = item_of(room, name);
 
     if (!keeps_debts(cx->store)) {
         hf_debts_await(cx, HF_DEBTS_EACH);
@@ -140,18 +160,29 @@ void hf_debts_await_named(struct hf_apply_ctx *cx, struct hf_slice name, uint64_
     shards &= ~SHARD_0;
     head = hf_common_head(cx->store);
     await_recovery(cx, &head);
-    hf_store_u16(hash, (uint16_t)hf_hash64(name.ptr, name.len, 0));
-    for (struct hf_reader in = load(cx->store, hf_slice(hash, sizeof hash)); hf_reader_left(&in) != 0;) {
-        uint64_t earlier = hf_read_u64(&in), position = hf_read_u64(&in);
-
-        if (position > hf_common_position_of(&head, earlier))
-            put_debt(&debts, earlier & ~shards, position);
-    }
+    put_unconfirmed(&debts, cx->store, item, shards);
     put_debt(&debts, shards, head.position + 1);
     if (shards != 0)
-        save(cx, hf_slice(hash, sizeof hash), hf_buf_slice(&debts));
+        save(cx, item, hf_buf_slice(&debts));
     for (size_t at = 0; at < debts.len; at += 16)
         report(cx, hf_load_u64(debts.data + at), hf_load_u64(debts.data + at + 8), true);
+    hf_buf_free(&debts);
+}
+
+void hf_debts_forget_named(struct hf_apply_ctx *cx, struct hf_slice name)
+{
+    unsigned before = hf_store_selected(cx->store);
+    struct hf_buf debts = {0};
+    uint8_t room[2];
+    struct hf_slice item = item_of(room, name);
+
+    if (!keeps_debts(cx->store))
+        return;
+    put_unconfirmed(&debts, cx->store, item, 0);
+    hf_store_select(cx->store, HF_DATABASE_BROKER);
+    if (debts.len == 0)
+        hf_store_item_del(cx->store, HF_DEBTS_KEY, cx->revision, item);
+    hf_store_select(cx->store, before);
     hf_buf_free(&debts);
 }
 

@@ -13,6 +13,8 @@
 void hf_debts_await(struct hf_apply_ctx *cx, uint64_t shards);
 /* The same, and it also waits for what earlier calls with this name have awaited (R471). */
 void hf_debts_await_named(struct hf_apply_ctx *cx, struct hf_slice name, uint64_t shards);
+/* For a name that is not used again. Its record stays if a shard has not confirmed it, since names share records. */
+void hf_debts_forget_named(struct hf_apply_ctx *cx, struct hf_slice name);
 /* After HF.ONCE has run its command, and when it repeats the reply: the repetition waits for the same shards. */
 void hf_debts_keep_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq);
 void hf_debts_repeat_once(struct hf_apply_ctx *cx, uint64_t session, uint64_t seq);

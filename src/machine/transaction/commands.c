@@ -1,7 +1,6 @@
 /* commands.c: the internal commands of transactions. */
 #include "command/args.h"
 #include "command/common_head.h"
-#include "command/debts.h"
 #include "command/realm.h"
 #include "command/stored_map.h"
 #include "group/group.h"
@@ -320,19 +319,6 @@ static int plan_end(struct hf_plan *plan, const struct hf_args *args)
     return plan_form(plan, args, &end_form);
 }
 
-/* R311: a delayed request can open another transaction between a commit and its repetition, which then commits that
- * one. So a commit also waits for the shards that lack the markers of an earlier one in its epoch. */
-static void await_commits(struct hf_apply_ctx *cx, struct hf_producer_epoch sender, uint64_t new_shards)
-{
-    uint8_t name[10];
-
-    if (hf_store_level(cx->store) < HF_LEVEL_ISOLATION || hf_store_entered(cx->store) != 0)
-        return;
-    hf_store_u64(name, (uint64_t)sender.producer);
-    hf_store_u16(name + 8, (uint16_t)sender.epoch);
-    hf_debts_await_named(cx, hf_slice(name, sizeof name), new_shards);
-}
-
 static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in, uint64_t *shards)
 {
     struct hf_transaction t;
@@ -361,7 +347,7 @@ static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in, ui
     t.end_floor = cx->revision;
     hf_transaction_save(cx, &t);
     if (is_commit)
-        await_commits(cx, sender, new_shards);
+        hf_transaction_await_commits(cx, &t, new_shards);
     *shards = t.shards;
     return HF_KAFKA_NONE;
 }

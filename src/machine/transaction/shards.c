@@ -1,6 +1,8 @@
 /* shards.c: see shards.h. */
 #include "transaction/shards.h"
 
+#include "command/debts.h"
+#include "command/realm.h"
 #include "group/group.h"
 #include "store/items.h"
 #include "topic/events.h"
@@ -8,6 +10,39 @@
 #include "transaction/state.h"
 
 #include <stdlib.h>
+
+#define DEBT_NAME_BYTES 10u
+
+/* ---- commits that a shard may lack --------------------------------------------------------------- */
+
+static bool has_debts(struct hf_store *s)
+{
+    return hf_store_level(s) >= HF_LEVEL_ISOLATION && hf_store_entered(s) == 0;
+}
+
+static struct hf_slice debt_name(uint8_t room[DEBT_NAME_BYTES], const struct hf_transaction *t)
+{
+    hf_store_u64(room, (uint64_t)t->current.producer);
+    hf_store_u16(room + 8, (uint16_t)t->current.epoch);
+    return hf_slice(room, DEBT_NAME_BYTES);
+}
+
+void hf_transaction_await_commits(struct hf_apply_ctx *cx, const struct hf_transaction *t, uint64_t new_shards)
+{
+    uint8_t room[DEBT_NAME_BYTES];
+
+    if (has_debts(cx->store))
+        hf_debts_await_named(cx, debt_name(room, t), new_shards);
+}
+
+void hf_transaction_forget_commits(struct hf_apply_ctx *cx, struct hf_slice id)
+{
+    uint8_t room[DEBT_NAME_BYTES];
+    struct hf_transaction t;
+
+    if (has_debts(cx->store) && hf_transaction_load(cx->store, id, &t))
+        hf_debts_forget_named(cx, debt_name(room, &t));
+}
 
 /* ---- replies ------------------------------------------------------------------------------------- */
 

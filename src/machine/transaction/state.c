@@ -109,7 +109,9 @@ static void delete_idle(struct hf_apply_ctx *cx, struct hf_slice id)
     struct hf_slice key = key_of(&room, KEY_ROW, id);
 
     /* The id may point into the store, so only its copy is used. */
-    hf_store_item_del(cx->store, HF_TRANSACTIONS_IDLE, cx->revision, hf_slice(key.ptr + 2, key.len - 2));
+    id = hf_slice(key.ptr + 2, key.len - 2);
+    hf_transaction_forget_commits(cx, id);
+    hf_store_item_del(cx->store, HF_TRANSACTIONS_IDLE, cx->revision, id);
     hf_store_del(cx->store, key);
 }
 
@@ -282,6 +284,7 @@ void hf_transaction_end(struct hf_apply_ctx *cx, struct hf_transaction *t, bool 
 void hf_transaction_next_epoch(struct hf_apply_ctx *cx, struct hf_transaction *t, bool is_new)
 {
     if (!is_new) {
+        hf_transaction_forget_commits(cx, t->id);
         t->current.epoch++;
         (void)run_event(cx, t, HF_BROKER_EVENT_FENCE, 0, 0);
     }

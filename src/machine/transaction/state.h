@@ -77,6 +77,11 @@ void hf_transaction_forget_all(struct hf_apply_ctx *cx);
 
 /* Appends the element with the bits of shards (transaction.h), unless there is none. */
 void hf_transaction_reply_shards(struct hf_reply *out, uint64_t shards);
+/* R311: a delayed request can open another transaction between a commit and its repetition, which then commits that
+ * one. So a commit waits for new_shards, and for the shards that lack the markers of an earlier one in its epoch. */
+void hf_transaction_await_commits(struct hf_apply_ctx *cx, const struct hf_transaction *t, uint64_t new_shards);
+/* Call before the stored epoch of this id ends. */
+void hf_transaction_forget_commits(struct hf_apply_ctx *cx, struct hf_slice id);
 
 /* The handlers of _txn-describe and _txn-list. */
 void hf_transaction_read_describe(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
