@@ -1,9 +1,11 @@
 /* test_sql_reads.c: the snapshot at which an SQL query runs, and its order in a lane. */
+#include "sql.h"
 #include "suites.h"
 #include "topics.h"
 
 #include "apply/internal.h"
 #include "replica/replica.h"
+#include "store/page_cache.h"
 
 #include <string.h>
 
@@ -101,6 +103,65 @@ START_TEST(test_a_query_waits_for_a_state_that_was_repaired)
 }
 END_TEST
 
+/* Client 1 is at a follower that has "wrong" instead of "right" in its page of the table t. */
+static struct node *begin_with_a_wrong_page(struct sim *s)
+{
+    struct node *n = story_other(s, story_leader_now(s), NULL);
+    const struct hf_table *pages = &hf_state_pages(hf_replica_state(n->node))->table;
+    struct hf_slice wrong = hf_slice_str("wrong");
+
+    s->heals = true;
+    hf_replica_set_repair_policy(n->node, (struct hf_repair_policy){.is_enabled = true});
+    exec(s, "CREATE TABLE t AS SELECT 'right' AS v");
+    story_run(s, 3000); /* the databases get their checksums */
+    hf_sim_harm(s, n, HARM_DAMAGE);
+    for (struct page *page = hf_table_first(pages); page != NULL; page = hf_table_next(pages, &page->link)) {
+        void *at = memmem(page->bytes, sizeof page->bytes, "right", wrong.len);
+
+        if (at != NULL)
+            memcpy(at, wrong.ptr, wrong.len);
+    }
+    story_connect(s, 1, n);
+    return n;
+}
+
+static void fail_and_repair(struct sim *s, const struct node *n)
+{
+    struct hf_state *state = hf_replica_state(n->node);
+
+    hf_store_fail(state->store, HF_E_CORRUPT, "a damaged page");
+    hf_state_check(state);
+    story_until(s, 1, hf_state_is_suspended(state));
+    story_until(s, 10, !hf_state_is_suspended(state));
+    story_run(s, 1000);
+}
+
+/* Its connection has the page in its cache. The next request arrives after the repair, or is running during it. */
+START_TEST(test_r70_a_transaction_does_not_outlast_a_repair)
+{
+    struct sim *s = topics_of(3, 5);
+    struct node *n = begin_with_a_wrong_page(s);
+    struct story_answer query;
+
+    ck_assert_str_eq(sql_ask(s, 1, "BEGIN TRANSACTION READONLY|SELECT v FROM t"), "wrong");
+    if (_i == 0)
+        fail_and_repair(s, n);
+    hf_sim_node_ration(n->fake, "hf-sql-long", 0);
+    sql_send(s, 1, "SELECT v FROM t", &query);
+    story_run(s, 20);
+    if (_i == 1)
+        fail_and_repair(s, n);
+    ck_assert(!query.is_done);
+    hf_sim_node_ration(n->fake, "hf-sql-long", UINT64_MAX);
+    story_await(s, &query, 3000);
+    ck_assert_str_eq(query.text, "TRANSACTION_ABORTED");
+    ck_assert_str_eq(sql_ask(s, 1, "ROLLBACK"), "OK");
+    ck_assert_str_eq(sql_ask(s, 1, "BEGIN TRANSACTION READONLY|SELECT v FROM t"), "right");
+    ck_assert_str_eq(sql_ask(s, 1, "COMMIT"), "OK");
+    story_end(s);
+}
+END_TEST
+
 /* The second query takes its snapshot after the writes, so the GET after it must see them too. */
 START_TEST(test_a_read_of_a_key_does_not_overtake_a_query)
 {
@@ -133,5 +194,6 @@ TCase *sql_read_cases(void)
     tcase_add_test(tc, test_a_query_sees_a_table_that_its_node_has_not_applied);
     tcase_add_test(tc, test_a_read_of_a_key_does_not_overtake_a_query);
     tcase_add_test(tc, test_a_query_waits_for_a_state_that_was_repaired);
+    tcase_add_loop_test(tc, test_r70_a_transaction_does_not_outlast_a_repair, 0, 2);
     return tc;
 }

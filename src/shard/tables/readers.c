@@ -88,6 +88,7 @@ struct transaction {
     bool is_unread;  /* its next request takes a new snapshot */
     bool is_adopted; /* from a writer; it belongs to its lane */
     bool is_running;
+    bool is_void; /* its engine may have pages of a wrong state */
 };
 
 struct reader {
@@ -105,6 +106,7 @@ struct reader {
     bool is_overdue; /* its query must yield, and then fails */
     bool is_ahead;   /* its snapshot may be newer than the permissions that its queries got */
     bool is_held;    /* its job is done, and waits for the state */
+    bool is_void;    /* the state was suspended during its job */
     struct hf_query queries[];
 };
 
@@ -737,7 +739,7 @@ static void finish_job(struct reader *reader)
     reader->is_held = work->realm != 0 && !confirm_realm(reader);
     if (reader->is_held)
         return;
-    if (is_unreported) /* it belongs to a copy that is being installed, or to a state that has failed */
+    if (is_unreported || reader->is_void) /* it has read a copy that is being installed, or a state that has failed */
         refuse_job(work, NULL);
     stays_open = work->opener != NULL && hf_dispatch_wants_sql_read(work->opener->req);
     runs_again = work->queries[0].end == HF_QUERY_STOPPED && hf_dispatch_wants_sql_read(work->queries[0].req);
@@ -896,6 +898,10 @@ static void continue_transaction(struct reader *reader)
         work->timeout = find_timeout(reader->r, pipeline.stream.id);
         return;
     }
+    if (t->is_void) {
+        end_transaction(reader->r, t);
+        return;
+    }
     /* A dump renews its transaction. */
     if (pipeline.count == 0 && (pipeline.flags & HF_PIPELINE_READ_ONLY) && !t->is_deferred)
         t->began_ms = now_ms(reader->r);
@@ -961,7 +967,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
                        !hf_pages_is_default(work->database);
     reader->started_ms = now_ms(r);
     reader->number = ++r->n_jobs;
-    reader->is_overdue = false;
+    reader->is_overdue = reader->is_void = false;
     hf_fair_end_turn(&r->queues[tier], work->queries[0].user);
     if (budget_ns == 0)
         hf_tally_add(&r->unbounded, work->queries[0].user, 1);
@@ -1149,6 +1155,20 @@ void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane)
         next = t->next;
         if ((t->is_deferred || t->is_adopted) && t->lane == lane && !t->is_running)
             end_transaction(r, t);
+    }
+}
+
+void hf_readers_check_state(struct hf_readers *r)
+{
+    if (r->is_stopped || !hf_state_is_suspended(r->config.state))
+        return;
+    for (struct transaction *t = r->transactions; t != NULL; t = t->next)
+        t->is_void = !t->is_unread;
+    for (uint32_t i = 0; i < HF_SQL_READERS_MAX; i++) {
+        if (r->quick[i])
+            r->quick[i]->is_void = true;
+        if (r->slow[i])
+            r->slow[i]->is_void = true;
     }
 }
 

@@ -98,6 +98,7 @@ void hf_tables_on_role(void *data, uint64_t led_term)
 
     hf_versions_exchange(t->versions);
     hf_sql_writers_on_role(t->writers, led_term);
+    hf_readers_check_state(t->readers);
 }
 
 void hf_tables_on_setting(void *data, struct hf_slice name, struct hf_slice value)
