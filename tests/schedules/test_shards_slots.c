@@ -8,6 +8,7 @@
 #include "store/pages.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define TABLE   "CREATE TABLE t(k PRIMARY KEY, v)"
 #define WAIT_MS 5000u
@@ -271,6 +272,35 @@ START_TEST(test_r230_a_read_before_a_swap_is_checked_against_its_map)
 }
 END_TEST
 
+/* The large value interrupts the queue of the old database (R373), and the swap discards the rest of that queue. */
+START_TEST(test_a_read_that_a_swap_discards_runs_again)
+{
+    static const char *const reads[] = {"GET k", "EVAL_RO return(redis.call('GET',KEYS[1])) 1 k",
+                                        "XREAD BLOCK 0 STREAMS stream 0"};
+    struct sim *s = story_new(9);
+    struct node *follower = begin_with_a_follower(s);
+    struct story_answer read, next;
+
+    ck_assert_str_eq(story_ask(s, 0, "SET k value"), "OK");
+    hf_sim_node_ration(follower->fake, "hf-state", 0);
+    ck_assert_str_eq(story_ask(s, 0, "EVAL return(redis.call('SET',KEYS[1],string.rep('x',2e7))) 1 large"), "OK");
+    ck_assert_str_eq(story_ask(s, 0, "DEL large"), "1");
+    story_send(s, 1, reads[_i], &read);
+    story_send(s, 1, "STRLEN k", &next);
+    story_run(s, 100);
+    story_isolate(s, follower);
+    reach_swap(s, follower);
+    ck_assert(!read.is_done);
+    hf_sim_node_ration(follower->fake, "hf-state", UINT64_MAX);
+    story_run(s, 500);
+    ck_assert_str_eq(story_ask(s, 0, "XADD stream 1-1 field value"), "1-1");
+    story_await(s, &next, WAIT_MS);
+    ck_assert_msg(strstr(read.text, "value") != NULL, "%s", read.text);
+    ck_assert_str_eq(next.text, "5");
+    story_end(s);
+}
+END_TEST
+
 TCase *slot_cases(void)
 {
     TCase *tc = tcase_create("slots");
@@ -286,5 +316,6 @@ TCase *slot_cases(void)
     tcase_add_loop_test(tc, test_r24_the_child_has_the_reply_for_a_retry, 0, n_steps);
     tcase_add_loop_test(tc, test_r230_a_query_does_not_use_a_copy_before_its_map_and_users, 0, 2);
     tcase_add_test(tc, test_r230_a_read_before_a_swap_is_checked_against_its_map);
+    tcase_add_loop_test(tc, test_a_read_that_a_swap_discards_runs_again, 0, 3);
     return tc;
 }

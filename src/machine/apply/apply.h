@@ -77,7 +77,7 @@ struct hf_state_read {
     bool is_bounded;                     /* it limits its own work, and is never restarted as a long read */
     const struct hf_node_status *status; /* for INFO and similar commands; must stay valid until cb */
     struct hf_buf *spare;                /* NULL, or an empty buffer whose memory the reply may take over */
-    bool is_failed;                      /* out: no reply, because the state has failed */
+    bool is_failed;                      /* out: no reply, because the state has failed or was swapped */
     struct hf_reply reply;               /* out; owned by the caller in cb */
     uint64_t index;                      /* out: applied index of the state that was read */
     bool needs_tick;                     /* out: a key has expired by clock_ms but not by log time, and the reply is
@@ -164,6 +164,7 @@ void hf_state_swap(struct hf_state *st, struct hf_state_swap *swap);
  * settings do not change. A swap requested after this call ends the suspension; an earlier swap still gets its cb. */
 void hf_state_suspend(struct hf_state *st);
 bool hf_state_is_suspended(const struct hf_state *st);
+bool hf_state_has_failed(const struct hf_state *st); /* also while it is suspended */
 /* Returns the name and value of each reported setting, encoded by hf_buf_put_slice. Valid until the next event. */
 struct hf_slice hf_state_settings(const struct hf_state *st);
 /* Return the map in the reported settings, or NULL, and the shard that has this state. on_setting reports

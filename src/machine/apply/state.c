@@ -834,6 +834,11 @@ bool hf_state_is_suspended(const struct hf_state *st)
     return st->is_suspended;
 }
 
+bool hf_state_has_failed(const struct hf_state *st)
+{
+    return st->is_failed;
+}
+
 struct hf_slice hf_state_settings(const struct hf_state *st)
 {
     return hf_buf_slice(&st->settings);

@@ -252,6 +252,18 @@ static void wait_for_tick(struct hf_dispatcher *d, struct hf_dispatch_req *req, 
         await(d, req, index + 1, d->config.read_wait_ms);
 }
 
+/* On a node that continues, a swap has discarded it: it was a long read, or in an interrupted queue (R373). */
+static void end_failed_read(const struct hf_dispatcher *d, struct hf_dispatch_req *req)
+{
+    if (d->is_stopped || hf_state_has_failed(d->state)) {
+        hf_dispatch_landed(req);
+        hf_dispatch_fail(req, HF_CAUSE_STOPPING);
+        return;
+    }
+    hf_dispatch_leave_lines(req);
+    give_back(req);
+}
+
 static void on_read(struct hf_state_read *read)
 {
     struct hf_dispatch_req *req = read->data;
@@ -277,8 +289,7 @@ static void on_read(struct hf_state_read *read)
     if (read->is_failed) {
         if (lane->has_ticked)
             end_ticking(lane->ticking, true);
-        hf_dispatch_landed(req);
-        hf_dispatch_fail(req, HF_CAUSE_STOPPING);
+        end_failed_read(d, req);
         return;
     }
     if (lane->ticking || (read->needs_tick && (lane->kind == KIND_READ || lane->kind == KIND_INDEXED))) {

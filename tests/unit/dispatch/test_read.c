@@ -509,7 +509,7 @@ END_TEST
 static void answer_nothing(struct hf_state *st, struct hf_state_read *read)
 {
     (void)st;
-    read->is_failed = true;
+    read->is_failed = state.has_failed = true;
 }
 
 /* Its reads come back without an answer, with log time moved on before that or after it. */

@@ -360,6 +360,11 @@ uint64_t hf_state_queued_index(const struct hf_state *st)
     return st->queued_index;
 }
 
+bool hf_state_has_failed(const struct hf_state *st)
+{
+    return st->has_failed;
+}
+
 uint32_t hf_state_level(const struct hf_state *st)
 {
     return st->level;
