@@ -93,6 +93,52 @@ START_TEST(test_r70_a_read_in_flight_is_answered_by_the_leader)
 }
 END_TEST
 
+static struct hf_rights_user *user_at(const struct node *n, const char *name)
+{
+    return hf_rights_find(hf_replica_rights(n->node), hf_slice_str(name));
+}
+
+/* _i selects how the follower learns of the changes. It holds the users as connections do. */
+START_TEST(test_r47_a_gap_does_not_hide_that_a_user_was_recreated)
+{
+    enum { BY_ENTRIES, BY_COPY, BY_LOAN };
+    static const char *const names[] = {"recreated", "deleted", "rotated", "extended", "same"};
+    const bool is_dropped[] = {true, true, _i != BY_ENTRIES, false, false};
+    struct sim *s = story_new(7047);
+    struct node *bad = begin_with_a_verdict(s, 3);
+    struct hf_rights_user *held[5];
+    uint64_t next_index;
+
+    s->has_no_model = true;
+    if (_i != BY_LOAN) {
+        allow_repair(s, bad);
+        story_wait(s, is_repaired, bad, 30000, "repair");
+    }
+    for (unsigned i = 0; i < 5; i++)
+        ck_assert_str_eq(story_askf(s, 0, "ACL SETUSER %s on >old", names[i]), "OK");
+    story_run(s, 3000);
+    for (unsigned i = 0; i < 5; i++)
+        held[i] = hf_rights_hold(user_at(bad, names[i]));
+    story_isolate(s, bad);
+    next_index = hf_journal_next_index(story_member(bad)->journal);
+    ck_assert_str_eq(story_ask(s, 0, "ACL DELUSER recreated deleted"), "2");
+    ck_assert_str_eq(story_ask(s, 0, "ACL SETUSER recreated on >new allkeys allchannels +@all"), "OK");
+    ck_assert_str_eq(story_ask(s, 0, "ACL SETUSER rotated <old >new"), "OK");
+    ck_assert_str_eq(story_ask(s, 0, "ACL SETUSER extended >new"), "OK");
+    story_run(s, 3000); /* what its streams hold is lost */
+    while (_i == BY_COPY && first_index(story_leader_now(s)) <= next_index)
+        story_fill(s, "key", 20, 5);
+    story_heal_links(s);
+    story_run(s, 10000);
+    ck_assert(user_at(bad, "recreated")->may_all);
+    for (unsigned i = 0; i < 5; i++) {
+        ck_assert_msg((held[i]->acl == NULL) == is_dropped[i], "%s", names[i]);
+        hf_rights_release(held[i]);
+    }
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
 /* HF.WAIT ends as it starts, and the read after it has to wait for a leader. */
 START_TEST(test_a_pipeline_waits_for_a_leader_at_a_node_without_a_state)
 {
@@ -469,6 +515,7 @@ TCase *heal_cases(void)
     tcase_add_loop_test(tc, test_r71_power_loss_at_each_step_of_the_switch, 0, 8);
     tcase_add_test(tc, test_r72_a_node_without_a_state_keeps_acknowledging);
     tcase_add_test(tc, test_r72_it_keeps_the_entries_that_a_member_lacks);
+    tcase_add_loop_test(tc, test_r47_a_gap_does_not_hide_that_a_user_was_recreated, 0, 3);
     tcase_add_test(tc, test_r73_the_verdict_survives_a_power_loss);
     tcase_add_test(tc, test_r772_the_source_is_hurried_only_if_its_commit_takes_long);
     tcase_add_test(tc, test_r788_a_state_that_was_full_is_repaired);

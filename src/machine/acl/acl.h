@@ -67,6 +67,9 @@ bool hf_acl_user_needs_password(const struct hf_acl_user *u); /* false: nopass *
 bool hf_acl_user_takes(const struct hf_acl_user *u, struct hf_slice password);
 /* Reports whether the user has the password with this hash. Not in constant time. */
 bool hf_acl_user_has_hash(const struct hf_acl_user *u, struct hf_slice hash);
+/* R47: reports whether a user counts as deleted and recreated if the changes between these two versions are unknown. */
+bool hf_acl_user_seems_recreated(struct hf_slice name, const struct hf_acl_user *before,
+                                 const struct hf_acl_user *after);
 /* Reports whether the user may run all commands on all keys and channels, so that no check is needed. */
 bool hf_acl_user_may_all(const struct hf_acl_user *u);
 

@@ -165,7 +165,8 @@ void hf_rights_close(struct hf_rights *r)
 
 /* `u` is the user that has this name, or NULL. If its tenant differs, it was deleted in entries that a copy of the
  * state has replaced. Such a copy reports all users, so an unchanged one is not parsed again. */
-static void define(struct hf_rights *r, struct hf_rights_user *u, struct hf_slice name, struct hf_slice text)
+static void define(struct hf_rights *r, struct hf_rights_user *u, struct hf_slice name, struct hf_slice text,
+                   bool is_after_gap)
 {
     struct hf_hash128 hash = hf_hash128(text.ptr, text.len);
     struct hf_acl_user *acl;
@@ -179,7 +180,8 @@ static void define(struct hf_rights *r, struct hf_rights_user *u, struct hf_slic
     acl->text_hash[0] = hash.low64;
     acl->text_hash[1] = hash.high64;
     tenant = hf_acl_user_tenant(acl);
-    if (u != NULL && !hf_slice_eq(hf_acl_user_tenant(u->acl), tenant)) {
+    if (u != NULL && (!hf_slice_eq(hf_acl_user_tenant(u->acl), tenant) ||
+                      (is_after_gap && hf_acl_user_seems_recreated(name, u->acl, acl)))) {
         drop(r, u);
         u = NULL;
     }
@@ -192,7 +194,7 @@ static void define(struct hf_rights *r, struct hf_rights_user *u, struct hf_slic
     give(u, acl, r->era);
 }
 
-static void set_user(struct hf_rights *r, struct hf_slice name, struct hf_slice text)
+static void set_user(struct hf_rights *r, struct hf_slice name, struct hf_slice text, bool is_after_gap)
 {
     struct hf_rights_user *u = hf_rights_find(r, name);
     bool is_default = hf_slice_eq(name, hf_slice_str(default_name)), existed = u != NULL;
@@ -202,7 +204,7 @@ static void set_user(struct hf_rights *r, struct hf_slice name, struct hf_slice 
     if (is_default)
         r->is_default_told = text.len != 0;
     if (text.len != 0)
-        define(r, u, name, text);
+        define(r, u, name, text, is_after_gap);
     else if (is_default)
         give(u, hf_acl_user_default(), r->era);
     else if (u)
@@ -216,7 +218,7 @@ static void set_user(struct hf_rights *r, struct hf_slice name, struct hf_slice 
 void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text)
 {
     if (!hf_store_is_tenant_name(name))
-        set_user(r, name, text);
+        set_user(r, name, text, false);
     else if (hf_tenant_is_name(hf_slice(name.ptr + 1, name.len - 1)))
         acl_tenants_set(r, hf_slice(name.ptr + 1, name.len - 1), text);
 }
@@ -250,7 +252,10 @@ void hf_rights_replace(struct hf_rights *r, struct hf_slice list)
     while (hf_reader_left(&in) != 0) {
         struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in);
 
-        hf_rights_set(r, name, text);
+        if (hf_store_is_tenant_name(name))
+            hf_rights_set(r, name, text);
+        else
+            set_user(r, name, text, true);
     }
     for (struct hf_rights_user *u = hf_table_first(&r->users), *next; u; u = next) {
         next = hf_table_next(&r->users, &u->link);

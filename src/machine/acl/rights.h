@@ -36,7 +36,7 @@ void hf_rights_close(struct hf_rights *r); /* all users must have been released 
 void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text);
 /* Appends the name and text of each user that was set, encoded by hf_buf_put_slice. */
 void hf_rights_list(const struct hf_rights *r, struct hf_buf *out);
-/* Sets the users in such a list and deletes all others. */
+/* Sets the users in such a list and deletes all others. A user that seems recreated (acl.h) is deleted first. */
 void hf_rights_replace(struct hf_rights *r, struct hf_slice list);
 /* Reports whether this node has no usable state and the users that another member supplied are older than this log
  * index. The supplier's callback decides this and requests newer ones. */

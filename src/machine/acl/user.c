@@ -317,6 +317,25 @@ bool hf_acl_user_has_hash(const struct hf_acl_user *u, struct hf_slice hash)
     return acl_list_find(&u->passwords, hash) != NULL;
 }
 
+/* The passwords of a user that was off count too, because `off` leaves its connections open. */
+bool hf_acl_user_seems_recreated(struct hf_slice name, const struct hf_acl_user *before,
+                                 const struct hf_acl_user *after)
+{
+    if (hf_slice_eq(name, hf_slice_str("default")))
+        return false;
+    if (before->is_on && !after->is_on)
+        return true;
+    if (after->is_without_password)
+        return false;
+    for (unsigned i = 0; i < HF_SCRAM_HASHES; i++)
+        if (before->credentials[i].len != 0 && !hf_acl_user_has_hash(after, hf_buf_slice(&before->credentials[i])))
+            return true;
+    for (uint32_t i = 0; i < before->passwords.n; i++)
+        if (!hf_acl_user_has_hash(after, acl_slice(&before->passwords.at[i])))
+            return true;
+    return before->is_without_password;
+}
+
 bool hf_acl_user_takes(const struct hf_acl_user *u, struct hf_slice password)
 {
     char hash[HF_ACL_HASH_CHARS + 1];

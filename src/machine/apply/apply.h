@@ -118,8 +118,8 @@ struct hf_state_events {
     /* Reports the value of a replicated setting ("" = deleted): every setting after open and after a swap, and then
      * each change. May be NULL. */
     void (*on_setting)(void *data, struct hf_slice name, struct hf_slice value);
-    /* Reports the text of a user ("" = deleted): every user after open and after a swap, and then each change, before
-     * the replies of the entry that made it. May be NULL. */
+    /* Reports the text of a user ("" = deleted): every user after open, and then each change, before the replies of the
+     * entry that made it. May be NULL. */
     void (*on_user)(void *data, struct hf_slice name, struct hf_slice text);
     /* Reports the digest of the state at this index: from within hf_state_open, and then after each entry. May be
      * NULL. */
@@ -131,7 +131,7 @@ struct hf_state_events {
     void (*on_room)(void *data);
     /* Delivers the requested feed records (command/feed.h), before the replies of their entries. May be NULL. */
     void (*on_feed)(void *data, struct hf_slice records);
-    /* Replaces on_user after a suspension: the name and text of all users, encoded by hf_buf_put_slice. */
+    /* Replaces on_user after a swap or a loan: the name and text of all users, encoded by hf_buf_put_slice. */
     void (*on_users)(void *data, struct hf_slice list);
     /* The database is damaged, and the state has suspended itself. If NULL, on_failed is called instead. */
     void (*on_damaged)(void *data, const char *why);

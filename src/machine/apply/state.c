@@ -225,34 +225,14 @@ static void put_user(void *data, struct hf_slice name, struct hf_slice text)
     hf_buf_put_slice(data, text);
 }
 
-/* before: those of the old database. Who is in both is never told to be gone. */
-static void tell_swapped_users(struct state_job *j, const struct hf_buf *before)
-{
-    struct hf_reader in = hf_reader(hf_buf_slice(before));
-    struct hf_slice text;
-
-    while (hf_reader_left(&in) != 0) {
-        struct hf_slice name = hf_read_slice(&in);
-
-        (void)hf_read_slice(&in);
-        if (!hf_store_account_get(j->st->store, name, &text))
-            put_user(&j->feed.users, name, hf_slice("", 0));
-    }
-    hf_store_account_visit(j->st->store, put_user, &j->feed.users);
-}
-
 /* What the old database still had in memory is worth nothing: the log goes on behind the new one. So nothing that it
  * meets while closing can matter, and it is not asked. */
 static void run_swap(struct state_job *j)
 {
     struct hf_state *st = j->st;
     struct hf_store_config config = st->store_config;
-    struct hf_buf users = {0};
 
     long_reads_leave(st);
-    j->has_all_users = st->is_blank;
-    if (!st->is_blank)
-        hf_store_account_visit(st->store, put_user, &users);
     st->is_blank = false;
     j->old_writer = hf_store_abandon_at_work(st->store);
     st->store = NULL;
@@ -262,9 +242,8 @@ static void run_swap(struct state_job *j)
         j->err = hf_accept_store(st->store, config.path, j->why, sizeof j->why);
     if (j->err == 0) {
         hf_store_use_pages(st->store, st->pages);
-        tell_swapped_users(j, &users);
+        hf_store_account_visit(st->store, put_user, &j->feed.users);
     }
-    hf_buf_free(&users);
     if (j->err != 0) {
         j->is_damaged = j->err == HF_E_CORRUPT;
         hf_store_abandon(st->store);
@@ -275,7 +254,7 @@ static void run_swap(struct state_job *j)
     hf_settings_list(st->store, &j->settings, &j->level);
     hf_records_find_files(st->env->fs, hf_records_dir(st->records), &j->records);
     hf_records_judge(st->store, &j->records);
-    j->is_swapped = j->has_settings = true;
+    j->is_swapped = j->has_settings = j->has_all_users = true;
     j->halt = halt_check(st);
     st->is_noting = false;
     j->feed.index = j->meta.applied_index;
@@ -457,8 +436,7 @@ static void tell_settings_and_users(struct state_job *j)
 {
     struct hf_state *st = j->st;
 
-    /* Also of a database that is about to be replaced: its remaining reads are checked against them (R230), and the
-     * swap reports what has changed since its last entry. */
+    /* Also of a database that is about to be replaced: its remaining reads are checked against them (R230). */
     if (j->has_settings)
         tell_settings(st, &j->settings, j->level, j->kind == JOB_SWAP);
     if (j->has_all_users && st->events.on_users)

@@ -617,6 +617,31 @@ static int compare_objects(const struct effect *a, const struct effect *b)
     return a->kind != b->kind ? a->kind - b->kind : hf_slice_cmp(a->name, b->name);
 }
 
+static struct hf_slice user_text(const struct effect *e)
+{
+    struct hf_reader in = hf_reader(e->value);
+
+    return hf_read_slice(&in);
+}
+
+/* R47: closes the user's connections through the feed, which is not replicated. The old text is reported again because
+ * the store may have no room for the new one. */
+static void report_if_recreated(struct hf_feed *feed, const struct effect *old, const struct effect *new)
+{
+    struct hf_acl_user *before, *after;
+
+    if (new->kind != COMMON_USER || hf_store_is_tenant_name(new->name) || hf_slice_eq(old->value, new->value))
+        return;
+    before = hf_acl_user_parse(user_text(old));
+    after = hf_acl_user_parse(user_text(new));
+    if (hf_acl_user_seems_recreated(new->name, before, after)) {
+        hf_feed_user(feed, old->name, NONE);
+        hf_feed_user(feed, old->name, user_text(old));
+    }
+    hf_acl_user_free(before);
+    hf_acl_user_free(after);
+}
+
 /* Only the differences are applied, so an unchanged user keeps its connections. */
 bool common_replace_state(struct hf_apply_ctx *cx, struct hf_slice change)
 {
@@ -631,6 +656,8 @@ bool common_replace_state(struct hf_apply_ctx *cx, struct hf_slice change)
     for (has_old = next_effect(&olds, &old); has_old || has_new;) {
         int order = has_old && has_new ? compare_objects(&old, &new) : has_new - has_old;
 
+        if (order == 0)
+            report_if_recreated(cx->feed, &old, &new);
         if (order < 0)
             put_effect(&difference, &old, NONE);
         else if (order > 0 || !hf_slice_eq(old.value, new.value) ||

@@ -54,6 +54,53 @@ START_TEST(test_r595_a_copy_of_the_state_does_not_move_a_user)
 }
 END_TEST
 
+#define HEX         "123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define OLD         " #0" HEX
+#define NEW         " #1" HEX
+#define SCRAM(salt) " scram-sha-256=4096:" salt ":0" HEX "0" HEX
+
+static const struct {
+    const char *name, *before, *after;
+    bool is_dropped;
+} gaps[] = {
+    {"u", "on" OLD, "on" NEW, true},
+    {"u", "on" NEW OLD, "on" NEW, true},
+    {"u", "on nopass", "on" NEW, true},
+    {"u", "on" OLD, "off" OLD, true},
+    {"u", "off" OLD, "on" NEW, true},
+    {"u", "on tenant=a" OLD, "on tenant=a" NEW, true},
+    {"u", "on" SCRAM("00"), "on" SCRAM("01"), true},
+    {"u", "on" SCRAM("00"), "on" SCRAM("00") NEW, false},
+    {"u", "on" OLD, "on" OLD, false},
+    {"u", "on" OLD, "on" NEW OLD, false},
+    {"u", "on" OLD, "on nopass", false},
+    {"u", "on nopass", "on nopass +get", false},
+    {"u", "off" OLD, "off +get" OLD, false},
+    {"default", "on" OLD, "off" NEW, false},
+};
+
+START_TEST(test_r47_only_a_gap_drops_a_user_that_loses_a_password)
+{
+    struct hf_rights *r = hf_rights_open();
+    const char *name = gaps[_i].name;
+    struct hf_rights_user *old;
+    struct hf_buf list = {0};
+
+    set(r, name, gaps[_i].before);
+    old = hf_rights_hold(find(r, name));
+    set(r, name, gaps[_i].after);
+    hf_rights_list(r, &list);
+    set(r, name, gaps[_i].before);
+    ck_assert_ptr_eq(find(r, name), old);
+    hf_rights_replace(r, hf_buf_slice(&list));
+    ck_assert_int_eq(old->acl == NULL, gaps[_i].is_dropped);
+    ck_assert(!hf_rights_differ(r, hf_buf_slice(&list)));
+    hf_rights_release(old);
+    hf_buf_free(&list);
+    hf_rights_close(r);
+}
+END_TEST
+
 START_TEST(test_a_copy_of_the_state_parses_only_changed_users)
 {
     struct hf_rights *r = hf_rights_open();
@@ -97,6 +144,7 @@ TCase *case_rights(void)
     TCase *tc = tcase_create("rights");
 
     tcase_add_test(tc, test_r595_a_copy_of_the_state_does_not_move_a_user);
+    tcase_add_loop_test(tc, test_r47_only_a_gap_drops_a_user_that_loses_a_password, 0, sizeof gaps / sizeof gaps[0]);
     tcase_add_test(tc, test_a_copy_of_the_state_parses_only_changed_users);
     tcase_add_test(tc, test_sql_rights_have_the_owners_of_one_instant_and_realm);
     return tc;

@@ -175,6 +175,29 @@ const struct hf_command *hf_command_by_op(uint16_t op)
     return op == OP_READ_ONLY ? &fake_get : NULL;
 }
 
+/* The parser of users is linked with these four. */
+uint16_t hf_command_count(void)
+{
+    return 0;
+}
+
+const struct hf_command *hf_command_at(uint16_t id)
+{
+    (void)id;
+    return NULL;
+}
+
+const struct hf_command *hf_command_find(struct hf_slice name)
+{
+    (void)name;
+    return NULL;
+}
+
+const struct hf_command *hf_command_find_full(struct hf_slice name)
+{
+    return hf_command_find(name);
+}
+
 uint32_t hf_command_raised_level(uint16_t op, struct hf_slice payload)
 {
     struct hf_reader in = hf_reader(payload);

@@ -74,6 +74,19 @@ static void on_failed(void *data, int err, const char *why)
     snprintf(w->why, sizeof w->why, "%s", why);
 }
 
+static void on_users(void *data, struct hf_slice list)
+{
+    struct world *w = data;
+
+    if (list.len != 0)
+        hf_buf_printf(&w->settings, "all:");
+    for (struct hf_reader in = hf_reader(list); hf_reader_left(&in) != 0;) {
+        struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in);
+
+        on_user(w, name, text);
+    }
+}
+
 #define QUEUE_BYTES_MAX 1000u
 
 static void on_room(void *data)
@@ -89,6 +102,7 @@ static void world_open_with(struct world *w, const struct hf_state_config *confi
     struct hf_state_events events = {.on_durable = on_durable,
                                      .on_setting = on_setting,
                                      .on_user = on_user,
+                                     .on_users = on_users,
                                      .on_next_due = on_next_due,
                                      .on_room = on_room,
                                      .on_failed = on_failed,
@@ -978,7 +992,7 @@ START_TEST(test_users_are_told)
     world_open(&w, 1000000);
     hf_state_swap(w.st, &swap);
     run_until(&w, is_swapped);
-    ck_assert(told(&w, "user ann=on;user bob=off;user bob=;user ann=on;user eve=off;swapped;"));
+    ck_assert(told(&w, "user ann=on;user bob=off;all:user ann=on;user eve=off;swapped;"));
     world_close(&w);
 }
 END_TEST

@@ -3,9 +3,10 @@
 #include "apply/replay.h"
 #include "base/mem.h"
 #include "batch/batch.h"
+#include "command/feed.h"
 #include "command/pause.h"
 #include "command/stored_map.h"
-#include "common/common.h"
+#include "common/internal.h"
 #include "coord/coord.h"
 #include "local/local.h"
 #include "placement/placement.h"
@@ -543,6 +544,38 @@ START_TEST(damaged_batches_are_refused_or_harmless)
 END_TEST
 
 /* ---- recoveries ---------------------------------------------------------------------------------- */
+
+START_TEST(r47_an_image_does_not_hide_that_a_user_was_recreated)
+{
+    static const char *const names[] = {"default", "extended", "recreated", "same"};
+    struct hf_store *s = shards[1].store;
+    struct hf_buf change = {0}, told = {0};
+    struct hf_feed feed = {0};
+
+    for (unsigned i = 0; i < 4; i++)
+        ck_assert_str_eq(run(0, "ACL SETUSER %s on >old", names[i]), "OK");
+    split(0);
+    ck_assert_str_eq(run(0, "ACL SETUSER default >new <old"), "OK");
+    ck_assert_str_eq(run(0, "ACL SETUSER extended >new"), "OK");
+    ck_assert_str_eq(run(0, "ACL DELUSER recreated"), "1");
+    ck_assert_str_eq(run(0, "ACL SETUSER recreated on >new"), "OK");
+    common_put_state(shards[0].store, hf_common_head(shards[0].store).index, &change);
+    hf_store_begin(s, hf_store_meta(s)->applied_index + 1, 1, 0);
+    ck_assert(common_replace_state(&(struct hf_apply_ctx){.store = s, .feed = &feed}, hf_buf_slice(&change)));
+    hf_store_end(s, hf_slice_str("entry"));
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&feed.users)); hf_reader_left(&in) != 0;) {
+        struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in);
+
+        hf_buf_printf(&told, "%c%.*s", text.len != 0 ? '+' : '-', (int)name.len, (const char *)name.ptr);
+    }
+    hf_buf_put_u8(&told, 0);
+    ck_assert_str_eq((const char *)told.data, "-recreated+recreated+default+extended+recreated");
+    hf_buf_free(&feed.records);
+    hf_buf_free(&feed.users);
+    hf_buf_free(&change);
+    hf_buf_free(&told);
+}
+END_TEST
 
 START_TEST(an_image_completes_no_restore_point)
 {
@@ -1177,6 +1210,7 @@ int main(void)
     tcase_add_test(t, a_lease_or_session_on_its_way_is_retryable);
     tcase_add_test(t, the_barrier_is_for_the_map_users_and_pauses);
     tcase_add_loop_test(t, a_restore_point_needs_an_unbroken_pause, 0, 3);
+    tcase_add_test(t, r47_an_image_does_not_hide_that_a_user_was_recreated);
     tcase_add_test(t, an_image_completes_no_restore_point);
     tcase_add_test(t, no_change_shares_the_entry_of_a_restore_point);
     tcase_add_test(t, a_restore_point_excludes_splits_and_other_points);
