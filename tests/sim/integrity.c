@@ -233,13 +233,26 @@ bool hf_sim_is_by_suspect(const struct sim *s, const struct request *r)
     return false;
 }
 
+static bool is_bad(const struct hf_fault *f)
+{
+    return f->kind > HF_FAULT_UNDECIDED;
+}
+
+/* A node that was outvoted during a read has passed it to the leader, which may be wrong too. */
+static bool has_stopped_before(const struct node *n, uint64_t index)
+{
+    const struct hf_fault *f = n->node ? hf_integrity_fault(hf_replica_integrity(n->node)) : NULL;
+
+    return f && f->kind == HF_FAULT_OUTVOTED && f->to_index < index;
+}
+
 bool hf_sim_excuse(struct sim *s, const struct request *r)
 {
     for (unsigned i = 0; i < s->n_all; i++) {
         struct node *n = &s->nodes[i];
         uint64_t index = r->req.index;
 
-        if (!(r->served_by >> i & 1) || !hf_sim_is_suspect(n))
+        if (!(r->served_by >> i & 1) || !hf_sim_is_suspect(n) || has_stopped_before(n, index))
             continue;
         hf_sim_trace(s, "node %u has answered wrongly at index %" PRIu64, i + 1, index);
         s->tally[TALLY_WRONG_ANSWER]++;
@@ -250,11 +263,6 @@ bool hf_sim_excuse(struct sim *s, const struct request *r)
         return true;
     }
     return false;
-}
-
-static bool is_bad(const struct hf_fault *f)
-{
-    return f->kind > HF_FAULT_UNDECIDED;
 }
 
 static void check_range(struct sim *s, struct node *n, const struct hf_fault *f)
