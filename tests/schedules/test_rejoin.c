@@ -211,6 +211,38 @@ START_TEST(test_r74_a_claim_is_granted_again_after_the_old_id_is_removed)
 }
 END_TEST
 
+static enum hf_members_verdict refuse_changes(void *n_calls, uint64_t store_id)
+{
+    (void)store_id;
+    ck_assert_msg(++*(unsigned *)n_calls < 100000, "the leader repeats a change without pausing");
+    return HF_MEMBERS_SPLITTING;
+}
+
+/* The old id of B is due for removal while the members cannot change, as during a split or a transfer. */
+START_TEST(test_a_refused_removal_of_an_old_id_does_not_occupy_the_leader)
+{
+    struct sim *s = story_that_repairs(3, 7405);
+    struct node *a = story_leader(s, NULL, 1000), *b = story_other(s, a, NULL);
+    uint64_t old_id = b->id;
+    unsigned n_calls = 0;
+
+    ck_assert_str_eq(story_ask_at(s, a, "SET k 1"), "OK");
+    report_damage(s, b);
+    story_until(s, 1, hf_members_is_claiming(story_member(b)));
+    while (hf_consensus_id_max(story_member(a)) == s->n)
+        ck_assert(story_step(s));
+    story_isolate(s, b);
+    hf_members_set_guard(story_member(a), refuse_changes, &n_calls);
+    story_run(s, 4ull * HF_AWAY_MS);
+    ck_assert_ptr_nonnull(hf_consensus_server(story_member(a), old_id));
+    hf_members_set_guard(story_member(a), NULL, NULL);
+    story_until(s, 100, hf_consensus_server(story_member(a), old_id) == NULL);
+    story_heal_links(s);
+    story_wait(s, is_back, b, REJOIN_MS, "voter in the place of the damaged one");
+    story_end(s);
+}
+END_TEST
+
 /* ---- R75 ------------------------------------------------------------------------------------------------ */
 
 /* The last batch of B has a write that is on A and B only. If B took its loss for a torn write, it would elect C. */
@@ -364,6 +396,7 @@ TCase *rejoin_cases(void)
     tcase_add_test(tc, test_r74_a_lost_node_answers_no_read_from_its_scratch_state);
     tcase_add_test(tc, test_r74_a_second_process_evicts_nobody);
     tcase_add_test(tc, test_r74_a_claim_is_granted_again_after_the_old_id_is_removed);
+    tcase_add_test(tc, test_a_refused_removal_of_an_old_id_does_not_occupy_the_leader);
     tcase_add_test(tc, test_r75_a_node_without_its_last_batch_does_not_vote);
     tcase_add_test(tc, test_r75_the_leader_finds_entries_that_a_member_has_lost);
     tcase_add_test(tc, test_r76_damaged_voters_leave_one_at_a_time);

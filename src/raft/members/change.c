@@ -1176,7 +1176,8 @@ static void drop_shadowed(struct hf_consensus *c)
         start_own(c, HF_MEMBER_REMOVE, s->id);
         snprintf(c->membership->operation.text, sizeof c->membership->operation.text,
                  "OK learner %" PRIu64 " was removed: its node has joined again", (uint64_t)s->id);
-        advance(c);
+        if (!submit_edit(c, &edit, why, sizeof why)) /* finish() would repeat it at once, and starve the loop */
+            memset(&c->membership->operation, 0, sizeof c->membership->operation);
         return;
     }
 }
