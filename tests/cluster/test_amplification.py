@@ -25,7 +25,7 @@ PROCESSOR_SECONDS_CAP = 30  # a pass over the data takes about one
 KEY_COUNTS = (1, 64, 2560)  # that share the data
 IS_THOROUGH = "HOLDFAST_LONG" in os.environ or "COMMANDS" in os.environ
 OPTIONS = ["--state-memory", "16mb", "--client-output-buffer-limit", "normal 16mb 0 0", "--watch-history", "1mb"]
-SETTINGS = {"apply-memory": "16mb", "script-memory": "16mb", "sql-memory": "16mb"}
+SETTINGS = {"apply-memory": "16mb", "script-memory": "16mb", "sql-memory": "16mb", "sql-result-bytes": "16mb"}
 # These contain other commands or code, as the forms do, or their cost follows the size of the request.
 OMITTED = {"eval_ro", "evalsha_ro", "fcall_ro", "function|delete", "function|load", "function|restore", "hf.atomic",
            "hf.fenced", "hf.once", "hf.read", "hf.session|keepalive", "hf.tier|adopt", "hf.topic|create", "hf.txn",
