@@ -499,6 +499,32 @@ START_TEST(test_r69_a_stalled_commit_does_not_prevent_the_install)
 }
 END_TEST
 
+START_TEST(test_r69_a_disputed_state_is_not_kept_without_space)
+{
+    struct dispute d = begin_with_a_wrong_leader(6930);
+    struct hf_sim_disk *disk = hf_sim_disk_of(d.right);
+    char old[64], kept[64], byte;
+
+    learn_of_the_difference(&d);
+    fall_behind(&d);
+    snprintf(old, sizeof old, "/n%u/state-%" PRIu64 ".db", d.right->number + 1, d.file_number);
+    snprintf(kept, sizeof kept, "/n%u/damaged-%" PRIu64 ".db", d.right->number + 1, d.file_number);
+    story_heal_links(d.s);
+    while (story_member(d.right)->install.phase != HF_INSTALL_SWAP)
+        ck_assert(story_step(d.s));
+    story_hang(d.s, d.right, "hf-heal", 3000);
+    story_run(d.s, 2500);
+    ck_assert_uint_eq(hf_sim_disk_look(disk, old, 0, &byte, 1), 1);
+    d.right->disk_trouble.full_until_ms = UINT64_MAX;
+    hf_sim_disk_limit(disk, hf_sim_disk_used(disk) + 8192);
+    story_until(d.s, 10, hf_sim_disk_look(disk, old, 0, &byte, 1) == 0);
+    ck_assert_uint_eq(hf_sim_disk_look(disk, kept, 0, &byte, 1), 0);
+    hf_sim_disk_limit(disk, 0);
+    assert_reported(&d);
+    end_with_a_repair(d.s, d.right);
+}
+END_TEST
+
 TCase *heal_cases(void)
 {
     TCase *tc = tcase_create("heal");
@@ -508,6 +534,7 @@ TCase *heal_cases(void)
     tcase_add_test(tc, test_r69_the_offer_of_a_copy_reveals_a_difference);
     tcase_add_loop_test(tc, test_r69_power_loss_at_each_step_of_keeping, 0, 5);
     tcase_add_test(tc, test_r69_a_stalled_commit_does_not_prevent_the_install);
+    tcase_add_test(tc, test_r69_a_disputed_state_is_not_kept_without_space);
     tcase_add_test(tc, test_r70_a_read_in_flight_is_answered_by_the_leader);
     tcase_add_test(tc, test_a_pipeline_waits_for_a_leader_at_a_node_without_a_state);
     tcase_add_test(tc, test_r70_the_only_complete_log_is_passed_on);
