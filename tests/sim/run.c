@@ -130,6 +130,13 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
     }
 }
 
+/* Each run must end with a successful read, and these workloads hardly read. */
+static void ensure_reads(struct sim *s)
+{
+    if (!(s->works & ~(1u << WORK_ONCE | 1u << WORK_LOCK | 1u << WORK_RIGHTS)))
+        s->works |= 1u << WORK_READS;
+}
+
 /* The registers in most seeds, so that histories are checked that know nothing of the log. */
 static void choose_works(struct sim *s)
 {
@@ -138,9 +145,7 @@ static void choose_works(struct sim *s)
     for (unsigned w = WORK_READS; w < WORK_GROUP; w++)
         if (hf_prng_below(&s->prng, 3) == 0)
             s->works |= 1u << w;
-    /* Sessions and locks alone read nothing to speak of. */
-    if (!(s->works & ~(1u << WORK_ONCE | 1u << WORK_LOCK)))
-        s->works |= 1u << WORK_READS;
+    ensure_reads(s);
     if (hf_prng_below(&s->prng, 5) == 0)
         s->works |= 1u << WORK_GROUP;
     for (unsigned w = WORK_GROUP + 1; w < WORK_REALM && s->may_split; w++)
@@ -248,6 +253,7 @@ static void begin_random(struct sim *s)
     choose_works(s);
     if (s->spec.works != 0)
         s->works = s->spec.works;
+    ensure_reads(s);
     if (s->works >> WORK_KAFKA & 1)
         hf_sim_kafka_begin(s);
     if (s->works >> WORK_GROUP & 1)
