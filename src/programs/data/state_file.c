@@ -111,8 +111,8 @@ static struct hf_show *open_tenant(const struct hf_state_input *in, struct hf_sh
 static void warn_if_unclosed(const struct hf_state_input *in, const char *path, const struct hf_show *show)
 {
     if (show && hf_show_is_unclosed(show) && (!in->from.is_quiet || in->needs_store))
-        hf_tool_error("the node of %s did not stop cleanly: this is its state at index %" PRIu64
-                      "; later changes are in its journal only",
+        hf_tool_error("%s was not closed cleanly: it has the state at index %" PRIu64
+                      ", and its node may have applied later entries",
                       path, hf_show_info(show)->meta.applied_index);
 }
 
