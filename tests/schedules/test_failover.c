@@ -134,6 +134,25 @@ START_TEST(test_slow_disks_need_one_fast_election)
 }
 END_TEST
 
+/* After one slow sync, a grant lasts for seconds. It must end with its election. */
+START_TEST(test_a_second_failover_does_not_wait_for_the_first_candidate)
+{
+    struct sim *s = cluster(5, 14035, false);
+
+    story_slow(&s->nodes[1], 900);
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[0], "INCR n"), "1");
+    story_run(s, 100);
+    story_slow(&s->nodes[1], 0);
+    story_run(s, 2000);
+    ck_assert_ptr_eq(succeed(s, FAST_MS), &s->nodes[1]);
+    ck_assert_str_eq(story_ask_at(s, &s->nodes[1], "INCR n"), "2");
+    story_run(s, 100);
+    story_crash(s, &s->nodes[1]);
+    ck_assert_ptr_eq(story_leader(s, &s->nodes[1], FAST_MS), &s->nodes[2]);
+    story_end(s);
+}
+END_TEST
+
 /* No follower finds the port closed. Later the same node leads again, and its old report must not count. */
 START_TEST(test_r145_a_restarted_leader_resigns_one_term)
 {
@@ -264,6 +283,7 @@ TCase *failover_cases(void)
     tcase_add_test(tc, test_distant_voters_do_not_split_the_vote);
     tcase_add_test(tc, test_a_lagging_first_rank_is_passed_over);
     tcase_add_loop_test(tc, test_slow_disks_need_one_fast_election, 0, 2);
+    tcase_add_test(tc, test_a_second_failover_does_not_wait_for_the_first_candidate);
     tcase_add_test(tc, test_r145_a_restarted_leader_resigns_one_term);
     tcase_add_test(tc, test_r143_broken_links_are_no_evidence);
     tcase_add_test(tc, test_r143_a_refused_minority_deposes_nobody);

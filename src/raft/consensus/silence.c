@@ -83,7 +83,9 @@ void hf_consensus_hear_leader(struct hf_consensus *c, uint64_t id, uint64_t term
 {
     uint64_t now = hf_consensus_now(c);
 
-    if (term == c->leader_term && now - contact_ms(c) > c->config.heartbeat_ms + c->config.election_timeout_ms / 4)
+    if (term != c->leader_term)
+        c->failover.backed_until_ms = 0; /* that election has ended */
+    else if (now - contact_ms(c) > c->config.heartbeat_ms + c->config.election_timeout_ms / 4)
         c->silence.unsteady_until_ms = now + UNSTEADY_MS;
     c->leader_id = id;
     c->leader_term = term;
