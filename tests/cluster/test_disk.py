@@ -566,16 +566,8 @@ def write_much(c, stopping):
 
 
 def make_leader(c, node):
-    """Lets the others stand aside until this node leads."""
-    leader = c.leader()
-    if leader is node:
-        return True
-    leader.pause()
-    try:
-        wait_for("another leader",
-                 lambda: any(n.info()["raft_state"] == "leader" for n in c.nodes if n is not leader), 10)
-    finally:
-        leader.resume()
+    if (leader := c.leader()) is not node:
+        leader.call("HF.TRANSFER", node.name)
     return c.leader() is node
 
 
