@@ -134,7 +134,7 @@ START_TEST(test_slow_disks_need_one_fast_election)
 }
 END_TEST
 
-/* After one slow sync, a grant lasts for seconds. It must end with its election. */
+/* After one slow sync of a candidate, its voters wait seconds for it. That wait must end with the election. */
 START_TEST(test_a_second_failover_does_not_wait_for_the_first_candidate)
 {
     struct sim *s = cluster(5, 14035, false);
