@@ -9,13 +9,15 @@ jepsen_check_lib = static_library('hf_jepsen_check', files('history.c', 'text.c'
 jepsen_check_dep = declare_dependency(link_with: jepsen_check_lib, include_directories: [inc, jepsen_inc],
   dependencies: [base_dep])
 # A node's clock that is off, loaded by LD_PRELOAD. Never sanitized: it lies below the sanitizers' own calls.
-shared_module('holdfast_clock', files('clock_shim.c'), install: get_option('jepsen'), install_dir: get_option('libdir') / 'holdfast',
-  dependencies: [cc.find_library('dl', required: false)], override_options: ['b_sanitize=none', 'b_lundef=false'])
+jepsen_shims = [shared_module('holdfast_clock', files('clock_shim.c'),
+  install: get_option('jepsen'), install_dir: get_option('libdir') / 'holdfast',
+  dependencies: [cc.find_library('dl', required: false)], override_options: ['b_sanitize=none', 'b_lundef=false'])]
 # Disks that fail on command (the cluster suite's, under a name of its own) and that lose what was not synced.
 foreach shim : [['holdfast_disk', files('../cluster/disk_shim.c')], ['holdfast_undo', files('undo_shim.c')]]
   last_shim = shared_module(shim[0], shim[1], install: get_option('jepsen'), install_dir: get_option('libdir') / 'holdfast',
     dependencies: [threads_dep, cc.find_library('dl', required: false)],
     override_options: ['b_sanitize=none', 'b_lundef=false'])
+  jepsen_shims += last_shim
 endforeach
 jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.c', 'again.c', 'cluster.c', 'network.c',
   'relay.c', 'disk.c', 'client.c', 'load.c', 'workload.c', 'work_read.c', 'work_txn.c', 'work_lock.c', 'work_log.c',
@@ -32,6 +34,6 @@ jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.
 if get_option('tests')
   # The short matrix; `tests/jepsen/matrix.py --long` is the long one.
   test('jepsen-matrix', find_program('python3'), args: [files('matrix.py')], suite: 'jepsen', timeout: 900,
-    depends: [jepsen_exe, holdfastd_exe, holdfast_exe, extension_so], is_parallel: false,
+    depends: [jepsen_exe, jepsen_shims, holdfastd_exe, holdfast_exe, extension_so], is_parallel: false,
     env: ['HOLDFAST_JEPSEN=' + jepsen_exe.full_path(), 'HOLDFASTD=' + holdfastd_exe.full_path()])
 endif
