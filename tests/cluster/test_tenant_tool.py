@@ -581,6 +581,26 @@ def test_a_dead_shard():
         run(node, "drop", far, "--yes")
 
 
+def test_an_import_needs_the_switch_in_its_own_shard():
+    """R654"""
+    only_in_full()
+    need_crash_points()
+    with Sharded(2, voters=1) as c:
+        node, owner, near, far = c.nodes[0], c.members_of(1)[0], name_in(c, 0), name_in(c, 1)
+        shop(node, near)
+        order(shop(node, far))
+        run(node, "export", near, "--out", f"{c.dir}/export")
+        options = (f"{c.dir}/export", "--yes", *at(node))
+        with paused_at("tenant-complete", "tenant", "import", far, *options, "--timeout", 8000) as finish:
+            owner.kill()
+            code, errors = finish()
+        assert code == 4 and "may still serve the old data" in errors, errors
+        succeed("tenant", "import", near, *options)
+        owner.start()
+        wait_for("the new realm", lambda: info(node, far)["realm"] == int(errors.split()[-1]))
+        assert count_orders(inside(node, far)) == 1
+
+
 def test_an_older_member():
     only_in_full()
     c = Cluster(2)
@@ -643,4 +663,5 @@ if __name__ == "__main__":
                test_the_later_of_two_imports_wins, test_a_full_tenant_is_restored, test_no_offset_is_used_twice,
                test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap,
                test_lost_replies, test_failover_during_a_copy, test_restores_across_a_split_a_restore_and_a_drop,
-               test_a_dead_shard, test_an_older_member, test_a_full_disk_refuses_an_export, test_a_large_tenant])
+               test_a_dead_shard, test_an_import_needs_the_switch_in_its_own_shard, test_an_older_member,
+               test_a_full_disk_refuses_an_export, test_a_large_tenant])

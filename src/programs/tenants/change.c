@@ -87,6 +87,22 @@ int tenant_measure(struct hf_tool *tool, const char *name, uint64_t *bytes)
     return code;
 }
 
+bool tenant_await_end_of_realm(struct hf_tool *tool, const char *name, uint64_t realm)
+{
+    struct hf_tool_outage outage = {0};
+    bool is_answered, has_ended;
+
+    do {
+        struct hf_tool_request r = {0};
+
+        is_answered = get_info(tool, name, false, &r) == HF_TOOL_OK && r.replies[0];
+        has_ended = is_answered && hf_tool_uint(r.replies[0], "realm") != realm;
+        hf_tool_request_free(&r);
+        snprintf(tool->client.why, sizeof tool->client.why, "the shard of the tenant still has the old data");
+    } while (is_answered && !has_ended && hf_tool_pause(tool, &outage));
+    return has_ended;
+}
+
 /* ---- create and limit ------------------------------------------------------------------------------------ */
 
 size_t tenant_count_limits(const struct tenant_limits *limits)

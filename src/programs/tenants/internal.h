@@ -52,6 +52,8 @@ struct tenant_state {
 /* The first asks only shard 0, and the second only the shard of the tenant. */
 int tenant_look_up(struct hf_tool *tool, const char *name, struct tenant_state *out);
 int tenant_measure(struct hf_tool *tool, const char *name, uint64_t *bytes);
+/* Waits until the shard of the tenant no longer serves this realm. Returns false if that is not confirmed in time. */
+bool tenant_await_end_of_realm(struct hf_tool *tool, const char *name, uint64_t realm);
 size_t tenant_count_limits(const struct tenant_limits *limits);
 /* Creates a hidden realm, and gives c->limits to a new tenant. */
 int tenant_stage(const struct tenant_call *c, bool is_oversized, uint64_t *realm);

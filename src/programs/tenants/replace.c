@@ -143,6 +143,19 @@ static int switch_realm(const struct replacement *r, uint64_t receipt)
     return HF_TOOL_NO_ANSWER;
 }
 
+/* R654. The commands of a new tenant wait for its shard (R584). */
+static int confirm_switch(const struct replacement *r)
+{
+    const struct tenant_call *c = r->c;
+
+    if (r->before.realm == 0 || tenant_await_end_of_realm(c->tool, c->name, r->before.realm))
+        return HF_TOOL_OK;
+    return hf_tool_fail(HF_TOOL_NO_ANSWER,
+                        "the shard of the tenant may still serve the old data, and will discard it with all further "
+                        "writes: wait until `holdfast cli HF.TENANT INFO %s` shows the realm %" PRIu64,
+                        c->name, r->realm);
+}
+
 static const char *plural(uint64_t n)
 {
     return n == 1 ? "" : "s";
@@ -197,6 +210,8 @@ static int replace(struct replacement *r)
         code = switch_realm(r, receipt);
     else if (r->realm != 0)
         give_up(r);
+    if (code == HF_TOOL_OK)
+        code = confirm_switch(r);
     if (code == HF_TOOL_OK)
         print_result(r);
     else if (code != HF_TOOL_NO_ANSWER)
