@@ -71,7 +71,7 @@ SHORT = [
     ("damage", VALID, "[1-9][0-9]* of [0-9]+ damaged files",
      "--workload register,bank,once,stream,zset,ledger --faults damage --quiet 0 --time 20 --seed 1"),
     ("wrong apply", VALID, "1 of 1 wrong applies",
-     "--workload register,append --faults damage --time 1 --seed 2"),
+     "--workload register,append,cache --faults damage --time 1 --seed 2"),
     ("relays", VALID, "", "--workload all --faults partition,kill,net --relay --time 10 --seed 5"),
     # One split, one move and a restore. The verdict is undecided unless each step has had its kills.
     ("shards", VALID, r"1 splits, 1 moves.* cleanup 1, move 1(.|\n)*from the archive: 2 shards(.|\n)*copies restored",

@@ -8,6 +8,7 @@
 #include "jepsen/workload.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* The promise: docs/use/messages.md, "Caches in clients". */
@@ -79,15 +80,28 @@ static bool listen(struct hj_cache *cache)
     return false;
 }
 
+/* During a repair, HF.WAIT succeeds before the node has applied the token (R70). */
+static bool has_applied(struct hj_client *c, long long token)
+{
+    static const char name[] = "raft_applied_index:";
+    const char *at = hj_ask(c, "INFO raft") == HJ_FATE_REPLY && c->reply->str ? strstr(c->reply->str, name) : NULL;
+
+    return at && strtoll(at + strlen(name), NULL, 10) >= token;
+}
+
 /* The client's node has applied, and told, everything that was acknowledged before this. */
 static bool catch_up(struct hj_client *c)
 {
     int64_t value, version;
+    long long token;
     char key[HJ_KEY_BYTES];
 
     snprintf(key, sizeof key, "k%s", c->cluster->o->tag);
-    return hj_get_version(c, "", key, &value, &version) == HJ_FATE_REPLY && hj_ask(c, "HF.TOKEN") == HJ_FATE_REPLY &&
-           c->reply->type == REDIS_REPLY_INTEGER && hj_ask(c, "HF.WAIT %lld 1000", c->reply->integer) == HJ_FATE_REPLY;
+    if (hj_get_version(c, "", key, &value, &version) != HJ_FATE_REPLY || hj_ask(c, "HF.TOKEN") != HJ_FATE_REPLY ||
+        c->reply->type != REDIS_REPLY_INTEGER)
+        return false;
+    token = c->reply->integer;
+    return hj_ask(c, "HF.WAIT %lld 1000", token) == HJ_FATE_REPLY && has_applied(c, token);
 }
 
 static void use_kept(struct hj_client *c, struct hj_cache *cache, unsigned slot)
