@@ -251,8 +251,8 @@ static void on_looked(struct hf_state_read *read)
         earlier->is_called = true;
         hf_waiter_call(earlier->waiter);
     }
-    /* Before the line opens there may be enough for both, and only the log can tell. */
-    if (key != 0 && (!earlier || (w->is_over && !w->req->lane->is_closed && !is_line_open(w->d)))) {
+    /* There may be enough for both, so only the log can justify a null reply. */
+    if (key != 0 && (!earlier || (w->is_over && !w->req->lane->is_closed))) {
         w->is_called = false;
         if (key <= w->n_spots)
             w->spots[key - 1].is_called = true;

@@ -3,6 +3,7 @@
 #include "fixture.h"
 
 #include "command/feed.h"
+#include "command/pause.h"
 
 static void find_nothing(struct hf_state *st, struct hf_state_read *read)
 {
@@ -94,6 +95,42 @@ START_TEST(test_a_time_that_ends_before_the_line_opens)
 }
 END_TEST
 
+/* There are two elements. The leader cannot propose for the first in line yet, and the second times out. */
+START_TEST(test_a_timeout_after_a_deferred_waiter_still_takes)
+{
+    struct hf_lane *lanes[2];
+    struct request *first, *next;
+
+    begin();
+    state.level = HF_LEVEL_MAX;
+    state.on_read = find_nothing;
+    role(HF_ROLE_LEADER, 1, 1);
+    test_env_pass(&te, 200);
+    for (int i = 0; i < 2; i++)
+        lanes[i] = hf_lane_open(d);
+    first = submit(lanes[0], "blpop q 0");
+    next = submit(lanes[1], "blpop q 0.02");
+    settle();
+    hf_dispatcher_on_setting(d, hf_slice_str(HF_SETTING_PAUSE), hf_slice_str("w9000000000000"));
+    state.on_read = find_something;
+    call_lines();
+    test_env_pass(&te, 21);
+    test_consensus_answer_gates(&consensus, 0);
+    settle();
+    ck_assert_int_eq(next->calls, 0);
+    hf_dispatcher_on_setting(d, hf_slice_str(HF_SETTING_PAUSE), hf_slice_str(""));
+    test_env_pass(&te, 20);
+    settle();
+    hf_taken_arrived(first->req.taken);
+    hf_taken_arrived(next->req.taken);
+    check_done(first, "1.0");
+    check_done(next, "1.1");
+    for (int i = 0; i < 2; i++)
+        hf_lane_close(lanes[i], release);
+    finish();
+}
+END_TEST
+
 static void count_feed(void *data, struct hf_slice records)
 {
     ck_assert_uint_ne(records.len, 0);
@@ -137,6 +174,7 @@ TCase *wait_case(void)
 
     tcase_add_test(t, test_a_call_at_the_end_of_the_time_goes_to_the_next);
     tcase_add_test(t, test_a_time_that_ends_before_the_line_opens);
+    tcase_add_test(t, test_a_timeout_after_a_deferred_waiter_still_takes);
     tcase_add_test(t, test_listeners_and_waiters_share_the_feed);
     return t;
 }
