@@ -21,6 +21,7 @@
 
 static void look(struct hf_waiter *w);
 static void take(struct hf_waiter *w);
+static void end_soon(struct hf_waiter *w);
 
 static uint64_t now_ms(const struct hf_dispatcher *d)
 {
@@ -202,10 +203,12 @@ static void wait_on(struct hf_waiter *w)
         w->is_called = false;
         w->state = WAITING;
         hf_waiter_call(w);
-    } else if (w->is_over) {
+    } else if (w->is_over && (w->is_confirmed || w->req->command->flags & HF_CMD_READ)) {
         finish(w);
     } else {
         w->state = WAITING;
+        if (w->is_over) /* the timeout has expired during a look at a state that may be outdated */
+            end_soon(w);
     }
 }
 
@@ -299,6 +302,7 @@ static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
     switch (fate) {
     case HF_FATE_APPLIED:
         w->req->index = op->index;
+        w->is_confirmed = true;
         if (is_nothing(reply)) {
             if (w->waits.is_timed && !w->is_over)
                 look(w);
@@ -410,6 +414,7 @@ static void on_checked(struct hf_gate *gate, int rc)
 {
     struct hf_waiter *w = gate->data;
 
+    w->is_confirmed = rc == 0;
     if (rc == 0)
         look(w);
     else
@@ -511,7 +516,7 @@ void hf_dispatch_start_wait(struct hf_dispatch_req *req)
 {
     struct hf_waiter *w = req->waiter;
 
-    w->is_called = w->has_waited = false;
+    w->is_called = w->has_waited = w->is_confirmed = false;
     update_header(w);
     hf_waiter_join_lines(w);
     hf_waiter_start_timer(w);

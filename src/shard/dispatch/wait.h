@@ -45,6 +45,7 @@ struct hf_waiter {
     bool is_uncertain; /* a former leader may have taken something for it ... */
     bool is_alone;     /* ... and no other leader has reported the result */
     bool has_waited;   /* it has found nothing before, on this leader */
+    bool is_confirmed; /* the gate or the log has shown since its start that this leader's state is current */
     bool has_looked_twice;
     bool is_sent_to_wait; /* by another node, with a header */
     bool has_stood;       /* it has been in line on some leader; from then on its ticket decides */

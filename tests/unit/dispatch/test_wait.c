@@ -131,6 +131,33 @@ START_TEST(test_a_timeout_after_a_deferred_waiter_still_takes)
 }
 END_TEST
 
+/* The timeout expires during the first look, which a deposed or a new leader makes in an outdated state. */
+START_TEST(test_a_timeout_during_the_first_look_needs_the_gate)
+{
+    struct hf_lane *lane;
+    struct request *r;
+
+    begin();
+    state.level = HF_LEVEL_MAX;
+    state.on_read = find_nothing;
+    role(HF_ROLE_LEADER, 1, 1);
+    test_env_pass(&te, 200);
+    lane = hf_lane_open(d);
+    r = submit(lane, "blpop q 0.001");
+    test_env_pass(&te, 2);
+    ck_assert_ptr_nonnull(state.reads);
+    test_state_answer_reads(&state);
+    test_env_turn(&te);
+    ck_assert_int_eq(r->calls, 0);
+    state.on_read = find_something;
+    settle();
+    hf_taken_arrived(r->req.taken);
+    check_done(r, "1.0");
+    hf_lane_close(lane, release);
+    finish();
+}
+END_TEST
+
 static void count_feed(void *data, struct hf_slice records)
 {
     ck_assert_uint_ne(records.len, 0);
@@ -175,6 +202,7 @@ TCase *wait_case(void)
     tcase_add_test(t, test_a_call_at_the_end_of_the_time_goes_to_the_next);
     tcase_add_test(t, test_a_time_that_ends_before_the_line_opens);
     tcase_add_test(t, test_a_timeout_after_a_deferred_waiter_still_takes);
+    tcase_add_test(t, test_a_timeout_during_the_first_look_needs_the_gate);
     tcase_add_test(t, test_listeners_and_waiters_share_the_feed);
     return t;
 }
