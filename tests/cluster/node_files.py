@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -53,6 +54,15 @@ def contents(top):
                 found[os.path.relpath(os.path.join(at_, name), top)] = hash(f.read())
     found.pop("lock", None)
     return found
+
+
+def files_with(directory, text):
+    def has_text(path):
+        try:
+            return path.is_file() and text.encode() in path.read_bytes()
+        except FileNotFoundError:
+            return False
+    return [path.name for path in pathlib.Path(directory).rglob("*") if has_text(path)]
 
 
 def flip(path, where=0.5, n=16):

@@ -17,7 +17,7 @@ import time
 from harness import (CLEAN, HOLDFASTD, Cluster, Conn, Remote, ReplyError, at, free_ports, only_in_full, run_tests,
                      same_digest, tool, wait_for)
 from load import Load
-from node_files import generation, one_database
+from node_files import files_with, generation, one_database
 from operations import LEAN, LONG, SMALL, cut_journals, fill, finish, role, wait_caught_up, wait_role
 from relay import Relays
 from releases import TOP
@@ -591,8 +591,7 @@ def test_a_password_for_all_nodes():
         other.kill()
         assert first_answer(other.start()).startswith("NOAUTH"), "it knew the password"
         for node in c.nodes:
-            for file in glob.glob(f"{node.dir}/**", recursive=True) + [node.log]:
-                assert os.path.isdir(file) or b"tulip" not in open(file, "rb").read(), file
+            assert not files_with(node.dir, "tulip") and "tulip" not in node.log_text()
         # Who lost it gets in through a node with a password of its own.
         other.kill()
         other.start("--requirepass", "rose")

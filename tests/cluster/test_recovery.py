@@ -3,7 +3,6 @@
 quorum; and death at every step of what replaces state, members or directories.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_recovery.py [part of a test's name ...]
 The crash points need a build with -Dcrash_points=true."""
-import glob
 import json
 import os
 import pathlib
@@ -79,12 +78,8 @@ def test_wrong_directories_are_refused():
         assert code > 0 and "another process" in said, said
 
 
-def newest(pattern):
-    return max(glob.glob(pattern), key=os.path.getmtime)
-
-
 def damage_state(node):
-    path = newest(os.path.join(node.dir, "state-*.db"))
+    path = node.state_file()
     with open(path, "r+b") as f:
         f.write(os.urandom(4096))
     return path
@@ -100,6 +95,7 @@ def test_damaged_and_wiped_nodes_are_repaired_from_their_peers():
             old = c.leader().members()[name]["id"]
             everything = {m["id"] for m in c.leader().member_rows()}
             load.wait(50)
+            wait_for("the first rewrite", node.is_past_first_rewrite)  # until then, the node may have two databases
             node.stop()
             load.wait(50)
             if damage is damage_state:  # the node runs without it, and forwards its clients

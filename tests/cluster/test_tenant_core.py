@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Creating, listing, restoring and dropping tenants, and their keys and scripts, with one shard and with several."""
-import pathlib
 import shutil
 
 from clusters import Audited, ShimCluster
 from harness import Cluster, Conn, at, need_crash_points, only_in_full, run_tests, tool, wait_for
+from node_files import files_with
 from replies import checked_pipeline, error_of, outcome, pipeline
 from shards import Sharded, slot_of
 from tenants import create, info, listing, login, name_in, name_with_slot, password_of, staged, switch
@@ -16,15 +16,6 @@ UPPER_SLOTS = range(8192, 16384)
 def succeeds(*args):
     code, out, errors = tool(*args)
     assert code == 0, (args, code, out, errors)
-
-
-def files_with(directory, text):
-    def has_text(path):
-        try:
-            return path.is_file() and text.encode() in path.read_bytes()
-        except FileNotFoundError:
-            return False
-    return [path.name for path in pathlib.Path(directory).rglob("*") if has_text(path)]
 
 
 def scan(conn):
