@@ -7,7 +7,7 @@
  *
  * A waiter that is called while it is busy tries again. A waiter that ends passes on each call that it has not used: it
  * may have failed, or have taken from another of its keys. A new waiter joins the end of the line and leaves what it
- * finds to the earlier ones.
+ * finds to the earlier ones, until its timeout expires. It then proposes its command too, as there may be enough.
  *
  * When the leader changes, all waiters return to their nodes and queue at the next leader in the order of their
  * tickets. They keep their sequence numbers, under which they find what was taken for them (types/take.c), so the
@@ -41,7 +41,7 @@ struct hf_waiter {
     enum waiter_state state;
     bool is_in_line;
     bool is_called;    /* a key grew while it was busy */
-    bool is_over;      /* the timeout has expired or the client has left: null is a valid reply now */
+    bool is_over;      /* the timeout has expired or the client has left: it waits for no further call */
     bool is_uncertain; /* a former leader may have taken something for it ... */
     bool is_alone;     /* ... and no other leader has reported the result */
     bool has_waited;   /* it has found nothing before, on this leader */
