@@ -1,9 +1,10 @@
-/* test_members.c: membership: admission and identity (R9, R18 to R20, R32). */
+/* test_members.c: membership: admission and identity (R9, R18 to R20, R32, R502). */
 #include "story.h"
 #include "suites.h"
 
 #include "command/command.h"
 #include "datadir/offline.h"
+#include "members/drain.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -491,6 +492,32 @@ START_TEST(test_r32_a_learner_votes_for_who_counts_it_as_a_voter)
 }
 END_TEST
 
+/* ---- R502 ----------------------------------------------------------------------------------------------- */
+
+static bool never_drains(void *data)
+{
+    (void)data;
+    return false;
+}
+
+/* A follower forwards the removal of the leader, and then again to its successor, which waits for the whole drain. */
+START_TEST(test_r502_a_forwarded_removal_of_the_leader_outlasts_the_drain)
+{
+    struct sim *s = story_of(5, 50201);
+    struct node *old = story_leader(s, NULL, 1000), *by = &s->nodes[(old->number + 1 + (unsigned)_i) % 5];
+    uint64_t began_ms = hf_sim_now_ms(s);
+    const char *text;
+    char id[16];
+
+    for (unsigned i = 0; i < 5; i++)
+        hf_members_set_drain(story_member(&s->nodes[i]), never_drains, NULL);
+    snprintf(id, sizeof id, "%u", old->number + 1);
+    ck_assert_msg(story_operate(s, by, HF_MEMBER_REMOVE, id, "", &text) == 0, "%s", text);
+    ck_assert_uint_ge(hf_sim_now_ms(s) - began_ms, HF_DRAIN_MS);
+    story_end(s);
+}
+END_TEST
+
 TCase *member_cases(void)
 {
     TCase *tc = tcase_create("members");
@@ -510,5 +537,6 @@ TCase *member_cases(void)
     tcase_add_test(tc, test_r32_a_change_leaves_a_majority_that_is_there);
     tcase_add_test(tc, test_r32_a_sole_voter_comes_back_in_a_new_term);
     tcase_add_test(tc, test_r32_a_learner_votes_for_who_counts_it_as_a_voter);
+    tcase_add_loop_test(tc, test_r502_a_forwarded_removal_of_the_leader_outlasts_the_drain, 0, 4);
     return tc;
 }

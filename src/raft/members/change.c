@@ -1198,6 +1198,7 @@ static void forward(struct hf_consensus *c, struct hf_member_request *req, uint6
     hf_buf_free(&buf);
     req->sent_to = leader;
     req->sent_term = hf_consensus_term(c);
+    req->reply_deadline_ms = req->deadline_ms;
 }
 
 static void place(struct hf_consensus *c, struct hf_member_request *req)
@@ -1226,7 +1227,6 @@ static void place(struct hf_consensus *c, struct hf_member_request *req)
         switch (is_ready(c)) {
         case READY:
             req->sent_to = c->config.node_id;
-            req->sent_term = hf_consensus_term(c);
             start_operation(c, &ask, req, 0, 0);
             return;
         case BUSY:
@@ -1251,13 +1251,13 @@ static void watch(struct hf_consensus *c, struct hf_member_request *req)
 
     if (req->sent_to == c->config.node_id)
         return; /* the active operation completes it */
-    /* The leader may have stepped down for this very request, in which case its reply follows shortly. */
+    /* The leader may have stepped down for this very request, in which case its reply follows shortly. The next leader
+     * then has the rest of the request's timeout. */
     if (req->sent_term != 0 && hf_consensus_term(c) != req->sent_term) {
         req->sent_term = 0;
-        if (req->deadline_ms > now + DEPOSED_PATIENCE_MS)
-            req->deadline_ms = now + DEPOSED_PATIENCE_MS;
+        req->reply_deadline_ms = hf_min_u64(req->deadline_ms, now + DEPOSED_PATIENCE_MS);
     }
-    if (now > req->deadline_ms || !hf_peers_link(c->peers, req->sent_to, HF_CHANNEL_RAFT))
+    if (now > req->reply_deadline_ms || !hf_peers_link(c->peers, req->sent_to, HF_CHANNEL_RAFT))
         answer_own(c, req, CODE_UNKNOWN, "UNKNOWN the leader did not answer: check HF.MEMBER LIST before retrying", 0,
                    nowhere);
 }

@@ -33,7 +33,7 @@ struct hf_member_request {
     uint64_t index, term; /* out: the last log entry that the change produced; 0 = unknown */
     /* private */
     struct hf_member_request *next;
-    uint64_t id, deadline_ms, sent_term, sent_to, store_id, result_id;
+    uint64_t id, deadline_ms, reply_deadline_ms, sent_term, sent_to, store_id, result_id;
     char address[256];
     int step;
     bool is_half_done; /* a former leader has carried out the removal of a REPLACE */
