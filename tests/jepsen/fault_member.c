@@ -162,12 +162,25 @@ void hj_member_fault(struct hj_faults *f, unsigned depth)
 
 /* ---- afterwards ---- */
 
+/* A removal is not in the list while its node drains. The leader refuses other requests meanwhile, even one that would
+ * change nothing. */
+static bool has_no_pending_change(const struct hj_faults *f, const struct hj_node *leader)
+{
+    char *command = hf_asprintf("HF.MEMBER PROMOTE %s", leader->name);
+    char *answer = hj_ask_node(leader, f->o->password, 2000, command);
+    bool is_accepted = answer != NULL;
+
+    hf_free(answer);
+    hf_free(command);
+    return is_accepted;
+}
+
 /* By the list of a leader that has just committed something: what was asked for before is in it, or will never be. NULL
  * when all are, "" when nobody can tell. */
 static const char *who_has_no_vote(struct hj_faults *f)
 {
     const struct hj_node *leader = hj_write_in_shard(f, "holdfast-jepsen", "settled");
-    char *list = leader ? hj_member_roles(leader, f->o->password) : NULL;
+    char *list = leader && has_no_pending_change(f, leader) ? hj_member_roles(leader, f->o->password) : NULL;
     const char *without = list ? NULL : "";
 
     for (unsigned i = 0; i < f->cluster->n && !without; i++) {
