@@ -19,7 +19,7 @@ static void close_listeners(struct hf_notify *nt)
         n++;
     }
     if (n != 0)
-        HF_LOG_WARN("net", "clients closed that may have missed messages: this node has installed a copy of the state",
+        HF_LOG_WARN("net", "clients closed that may have missed messages: the state of this node is replaced by a copy",
                     "clients=%" PRIu64, n);
 }
 

@@ -19,7 +19,7 @@ enum hf_feed_kind {
     HF_FEED_ENTRY = 1, /* the following records have this index */
     HF_FEED_KEY = 2,
     HF_FEED_MESSAGE = 3,
-    HF_FEED_GAP = 4,       /* entries were skipped: the node has installed a copy of the state */
+    HF_FEED_GAP = 4,       /* entries are skipped: the state of the node is replaced by a copy */
     HF_FEED_REPORTERS = 5, /* a node's session for subscriber counts began or ended; always produced */
     HF_FEED_BROKER = 6,    /* a partition, group or transaction has changed; always produced */
     HF_FEED_APPEND = 7,    /* the size of a batch that was appended to a topic; always produced */
