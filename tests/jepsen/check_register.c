@@ -138,12 +138,12 @@ static void explain(const struct hj_history *h, uint32_t key, struct hj_reg_op *
                     struct hj_verdict *v)
 {
     struct hj_reg_op *part = hf_memdup(ops, n * sizeof *ops);
-    uint32_t stuck_op = ops[stuck].op, n_part, ignored;
+    uint32_t stuck_op = ops[stuck].op, n_part;
     struct hj_anomaly *a;
     uint32_t *numbers;
 
     n_part = cut(part, n, stuck);
-    if (hj_reg_search(part, n_part, HJ_REG_FEW, &ignored) != HJ_INVALID) {
+    if (hj_reg_search(part, n_part, HJ_REG_FEW, NULL) != HJ_INVALID) {
         memcpy(part, ops, n * sizeof *ops);
         n_part = n;
     }

@@ -10,6 +10,7 @@
  * - An operation of unknown outcome has no return. It is tried after those that must happen, and only while a remaining
  *   operation could see its value. Such writes are interchangeable if no remaining operation names their values, so
  *   only the first of them is tried.
+ * - A value is not overwritten while an answered operation must still see it and no remaining one writes it again.
  * - A pipelined operation does not fit until the last answered one before it on its connection is linearized.
  * - The set is kept as a 128-bit hash (the XOR of one random word pair per operation), so the memory per configuration
  *   does not depend on the length of the history. The probability of a collision is about n^2 / 2^129. */
@@ -92,6 +93,9 @@ struct search {
     uint32_t n;
     uint32_t *from, *to; /* values as small numbers; 0 is HJ_NIL */
     uint32_t *observers; /* by value: operations not yet linearized that expect it, or any value but it */
+    uint32_t *readers;   /* by value: answered operations not yet linearized that expect it */
+    uint32_t *writers;   /* by value: operations not yet linearized that write it */
+    bool is_locating;    /* the history is invalid, and the search continues to the operation that does not fit */
     uint32_t n_not;      /* operations not yet linearized that saw some other value */
     uint32_t *call, *ret;
     uint32_t *after; /* the operation that must be linearized first, or n */
@@ -127,6 +131,28 @@ static uint32_t number_of(const int64_t *values, uint32_t n, int64_t value)
     return (uint32_t)(at - values);
 }
 
+static bool changes(const struct search *s, uint32_t op)
+{
+    return s->ops[op].kind == HJ_REG_WRITE || s->ops[op].kind == HJ_REG_CAS;
+}
+
+static bool is_reader(const struct search *s, uint32_t op)
+{
+    return s->ops[op].end != HJ_NEVER && (s->ops[op].kind == HJ_REG_READ || s->ops[op].kind == HJ_REG_CAS);
+}
+
+static void count_remaining(struct search *s, uint32_t op, uint32_t change)
+{
+    if (s->ops[op].kind != HJ_REG_WRITE)
+        s->observers[s->from[op]] += change;
+    if (s->ops[op].kind == HJ_REG_NOT)
+        s->n_not += change;
+    if (is_reader(s, op))
+        s->readers[s->from[op]] += change;
+    if (changes(s, op))
+        s->writers[s->to[op]] += change;
+}
+
 /* HJ_NIL is the smallest of all values, so it gets number 0. */
 static void number_values(struct search *s)
 {
@@ -143,13 +169,12 @@ static void number_values(struct search *s)
         if (i == 0 || values[i] != values[distinct - 1])
             values[distinct++] = values[i];
     s->observers = hf_calloc(distinct, sizeof *s->observers);
+    s->readers = hf_calloc(distinct, sizeof *s->readers);
+    s->writers = hf_calloc(distinct, sizeof *s->writers);
     for (uint32_t i = 0; i < s->n; i++) {
         s->from[i] = number_of(values, distinct, s->ops[i].from);
         s->to[i] = number_of(values, distinct, s->ops[i].to);
-        if (s->ops[i].kind != HJ_REG_WRITE)
-            s->observers[s->from[i]]++;
-        if (s->ops[i].kind == HJ_REG_NOT)
-            s->n_not++;
+        count_remaining(s, i, 1);
     }
     hf_free(values);
 }
@@ -233,9 +258,10 @@ static bool fits(const struct search *s, uint32_t op)
     return false;
 }
 
-static bool changes(const struct search *s, uint32_t op)
+/* `op` fits and changes the value. */
+static bool destroys_needed_value(const struct search *s, uint32_t op)
 {
-    return s->ops[op].kind == HJ_REG_WRITE || s->ops[op].kind == HJ_REG_CAS;
+    return s->writers[s->value] == 0 && s->readers[s->value] > (is_reader(s, op) ? 1u : 0u);
 }
 
 static struct pair with(struct pair set, uint32_t op)
@@ -243,20 +269,12 @@ static struct pair with(struct pair set, uint32_t op)
     return (struct pair){set.a ^ mix((uint64_t)op * 2 + 1), set.b ^ mix(~((uint64_t)op * 2))};
 }
 
-static void count_observer(struct search *s, uint32_t op, uint32_t change)
-{
-    if (s->ops[op].kind != HJ_REG_WRITE)
-        s->observers[s->from[op]] += change;
-    if (s->ops[op].kind == HJ_REG_NOT)
-        s->n_not += change;
-}
-
 static void take(struct search *s, uint32_t op, bool is_free, bool is_second_pass)
 {
     s->stack[s->depth++] = (struct frame){op, s->value, is_free, is_second_pass};
     s->set = with(s->set, op);
     s->is_taken[op] = true;
-    count_observer(s, op, (uint32_t)-1);
+    count_remaining(s, op, (uint32_t)-1);
     unlink_entry(s, s->call[op]);
     if (s->ret[op]) {
         unlink_entry(s, s->ret[op]);
@@ -275,7 +293,7 @@ static struct frame untake(struct search *s)
         s->rest++;
     }
     relink_entry(s, s->call[f.op]);
-    count_observer(s, f.op, 1);
+    count_remaining(s, f.op, 1);
     s->set = with(s->set, f.op);
     s->is_taken[f.op] = false;
     s->value = f.value;
@@ -328,6 +346,8 @@ static bool take_next(struct search *s, uint32_t e, bool is_second_pass)
             struct pair p;
 
             if (is_unknown != is_second_pass || !changes(s, op) || !fits(s, op))
+                continue;
+            if (!s->is_locating && destroys_needed_value(s, op))
                 continue;
             if (is_unknown && ((s->n_not == 0 && s->observers[s->to[op]] == 0) || has_twin(s, e)))
                 continue;
@@ -436,6 +456,12 @@ enum hj_result hj_reg_search(struct hj_reg_op *given, uint32_t n, uint64_t confi
     order_pipelines(&s);
     make_list(&s);
     result = explore(&s, &stuck);
+    if (result == HJ_INVALID && stuck_at) {
+        hf_free(s.seen.slots);
+        s.seen = (struct seen){.max = s.seen.max};
+        s.is_locating = true;
+        (void)explore(&s, &stuck);
+    }
     /* By the number that the caller knows. */
     if (stuck_at)
         for (uint32_t i = 0; i < n; i++)
@@ -451,6 +477,8 @@ enum hj_result hj_reg_search(struct hj_reg_op *given, uint32_t n, uint64_t confi
     hf_free(s.after);
     hf_free(s.is_taken);
     hf_free(s.observers);
+    hf_free(s.readers);
+    hf_free(s.writers);
     hf_free(s.entries);
     hf_free(s.seen.slots);
     hf_free(ops);
@@ -462,13 +490,13 @@ enum hj_result hj_reg_search(struct hj_reg_op *given, uint32_t n, uint64_t confi
 static bool is_wrong(const struct hj_reg_op *ops, const bool *is_dropped, uint32_t n)
 {
     struct hj_reg_op *left = hf_malloc(n * sizeof *left + 1);
-    uint32_t n_left = 0, stuck;
+    uint32_t n_left = 0;
     enum hj_result result;
 
     for (uint32_t i = 0; i < n; i++)
         if (!is_dropped[i])
             left[n_left++] = ops[i];
-    result = hj_reg_search(left, n_left, HJ_REG_FEW, &stuck);
+    result = hj_reg_search(left, n_left, HJ_REG_FEW, NULL);
     hf_free(left);
     return result == HJ_INVALID;
 }

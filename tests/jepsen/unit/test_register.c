@@ -218,6 +218,31 @@ START_TEST(test_unseen_writes_do_not_multiply_the_search)
 }
 END_TEST
 
+/* The write that began first took effect last, as one that waits through a partition does. */
+START_TEST(test_a_slow_write_does_not_multiply_the_search)
+{
+    struct hj_reg_op ops[22];
+
+    ops[0] = (struct hj_reg_op){HJ_REG_WRITE, HJ_NIL, 0, 0, 100, 0, 0};
+    for (uint32_t i = 1; i <= 20; i++)
+        ops[i] = (struct hj_reg_op){HJ_REG_WRITE, HJ_NIL, i, i, 50, i, 0};
+    ops[21] = (struct hj_reg_op){HJ_REG_READ, 0, HJ_NIL, 200, 201, 21, 0};
+    ck_assert_int_eq(hj_reg_search(ops, 22, 1000, NULL), HJ_VALID);
+}
+END_TEST
+
+START_TEST(test_a_stale_read_is_located)
+{
+    struct hj_reg_op ops[] = {{HJ_REG_WRITE, HJ_NIL, 1, 0, 1, 0, 0},
+                              {HJ_REG_WRITE, HJ_NIL, 2, 2, 3, 1, 0},
+                              {HJ_REG_READ, 1, HJ_NIL, 4, 5, 2, 0}};
+    uint32_t stuck = 0;
+
+    ck_assert_int_eq(hj_reg_search(ops, 3, 0, &stuck), HJ_INVALID);
+    ck_assert_uint_eq(stuck, 2);
+}
+END_TEST
+
 /* ---- against brute force ---- */
 
 static bool precedes(const struct hj_reg_op *a, const struct hj_reg_op *b)
@@ -400,6 +425,8 @@ void add_register_tests(Suite *s)
     tcase_add_test(t, test_versions_must_rise);
     tcase_add_test(t, test_a_pipeline_keeps_its_order);
     tcase_add_test(t, test_unseen_writes_do_not_multiply_the_search);
+    tcase_add_test(t, test_a_slow_write_does_not_multiply_the_search);
+    tcase_add_test(t, test_a_stale_read_is_located);
     tcase_add_test(t, test_values_with_a_time);
     tcase_add_test(t, test_the_smallest_part_is_shown);
     tcase_add_test(t, test_memory_is_bounded);
