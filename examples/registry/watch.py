@@ -3,6 +3,7 @@
 import argparse
 import json
 import signal
+import sys
 
 from registry import Service, connect
 
@@ -12,4 +13,6 @@ parser.add_argument("position", nargs="?", help="resume after this position")
 args = parser.parse_args()
 signal.signal(signal.SIGINT, signal.SIG_DFL)
 for event in Service(connect(), args.service).watch(args.position):
-    print(json.dumps({"kind": "snapshot", **event._asdict()}), flush=True)
+    # With PYTHONUNBUFFERED, print() writes the newline separately, and a killed watcher could leave a line without one.
+    sys.stdout.write(json.dumps({"kind": "snapshot", **event._asdict()}) + "\n")
+    sys.stdout.flush()

@@ -4,6 +4,7 @@ import itertools
 import json
 import pathlib
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -119,6 +120,17 @@ def test_leader_instance_and_watcher_are_killed():
         assert service.snapshot()[1:] == ({"steady": "steady:80"}, {"mode": values[-1], "end": ""})
         assert watchers[0].kinds("steady") == ["up"]
         assert_alternate(watchers[0].kinds("victim"))
+
+
+def test_a_killed_watcher_cannot_leave_part_of_a_line():
+    """Each write of the watcher arrives as one packet."""
+    reader, writer = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with Dev() as dev, reader, writer:
+        dev.client().load(LIBRARY)
+        dev.env["PYTHONUNBUFFERED"] = "1"
+        start(dev, dev.nodes, "watch.py", stdout=writer)
+        reader.settimeout(PATIENCE)
+        assert reader.recv(4096).endswith(b"}\n")
 
 
 def test_instance_is_cut_off_and_returns():
