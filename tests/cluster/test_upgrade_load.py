@@ -62,7 +62,8 @@ class Writer(threading.Thread):
             return "UNKNOWN" if self.conn else "unreachable"
         except (ReplyError, Refused) as e:
             code = e.args[1] if isinstance(e, Refused) else str(e).split()[0]
-            assert code in ("UNKNOWN", *REFUSALS), (self.key, e)
+            is_stopping = code == "OVERLOADED" and "is stopping" in str(e)
+            assert is_stopping or code in ("UNKNOWN", *REFUSALS), (self.key, e)
             return code
 
     def run(self):
