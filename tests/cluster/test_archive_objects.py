@@ -94,6 +94,7 @@ def restored_cluster_leaves_its_parent_alone(store):
             node.call("CONFIG", "SET", "archive-retention", 1)
             new = wait_for("a history", lambda: status(node)["history"])
             assert new != old
+            wait_archived(child)  # otherwise the first log object may have the last write, and never be obsolete
             for c, name in (parent, "parent"), (child, "child"):
                 c.leader().call("SET", "owner", name)
                 wait_archived(c)
