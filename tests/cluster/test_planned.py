@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What clients see of planned changes: a node that joins, one that is removed, and the restart of a fork.
+"""What clients see of planned changes: a node that joins, one that is removed or stopped, and the restart of a fork.
 
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_planned.py [part of a test's name ...]"""
 import concurrent.futures
@@ -145,6 +145,16 @@ def test_a_node_serves_again_if_it_is_not_removed():
         leader.start()
         learner.wait_ready()
         assert learner.call("INCR", "k") == 2
+
+
+def test_a_leader_stops_in_order_although_its_successor_hangs():
+    """The election timeout is longer than the limit of a stop."""
+    with Cluster(3) as c:
+        leader = c.prevent_elections().leader()
+        for follower in c.followers():
+            follower.pause()
+        assert leader.stop() == 0
+        assert "cannot transfer leadership" in leader.log_text() and "took too long" not in leader.log_text()
 
 
 def test_a_node_that_knows_no_broker_does_not_answer():

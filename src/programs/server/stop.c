@@ -7,6 +7,7 @@
 #include "audit/audit.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "cipher/cipher.h"
 #include "client/rates.h"
 #include "config/keep.h"
@@ -27,8 +28,9 @@
 #define STOP_MS 10000u
 /* The same for a node that leaves its shard. The clients of a split wait for it, and its own may wait for the split. */
 #define LEAVE_MS 500u
-/* Of that time, at most this much is spent on the archive. */
-#define DRAIN_MS 3000u
+/* Of that time, at most this much is spent on a successor that does not respond, and on the archive. */
+#define TRANSFER_MS_MAX 5000u
+#define DRAIN_MS        3000u
 
 static void on_drained(void *data)
 {
@@ -102,7 +104,7 @@ void hf_server_stop(struct hf_server *s, const char *why)
     }
     s->env->timer_start(s->env, &s->stop_timer, stop_ms(s));
     hf_clients_stop_accepting(s->clients);
-    hf_replica_retire(s->node, s->config.election_timeout_ms * 2 + 500, close_fronts, s);
+    hf_replica_retire(s->node, hf_min_u64(s->config.election_timeout_ms * 2 + 500, TRANSFER_MS_MAX), close_fronts, s);
 }
 
 static void on_signal(void *data, int signum)
