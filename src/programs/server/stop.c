@@ -28,7 +28,7 @@
 #define STOP_MS 10000u
 /* The same for a node that leaves its shard. The clients of a split wait for it, and its own may wait for the split. */
 #define LEAVE_MS 500u
-/* Of that time, at most this much is spent on a successor that does not respond, and on the archive. */
+/* Of STOP_MS, at most this much is spent on a successor that does not respond, and on the archive. */
 #define TRANSFER_MS_MAX 5000u
 #define DRAIN_MS        3000u
 
