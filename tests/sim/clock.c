@@ -9,14 +9,15 @@
 #define DRIFT_PER_MILLE 55
 /* The clock may be ahead by this: a node that was just told of it adds what its own boot clock has gained. */
 #define AHEAD_MS 50
-/* And behind by this: a word of the last leader may have been on its way for so long, while all who knew more stood
- * still (faults.c has pauses of up to eight seconds). */
-#define BEHIND_MS 9000
+/* It may be behind by the delay of the last leader's reading. A single fault delays a message by up to DELAY_MS, and
+ * consecutive pauses of the receiver by their sum. */
+#define DELAY_MS  8000
+#define BEHIND_MS 1000
 
 static void check_shard(struct sim *s, struct shard *sh)
 {
     uint64_t now = hf_sim_now_ms(s), term = 0, from;
-    int64_t passed, counted;
+    int64_t passed, counted, delay_ms = s->longest_pause_ms > DELAY_MS ? (int64_t)s->longest_pause_ms : DELAY_MS;
     struct node *leader = NULL;
     bool is_new = false, is_known = false; /* the clock that was the cluster's, by somebody */
 
@@ -53,7 +54,7 @@ static void check_shard(struct sim *s, struct shard *sh)
     if (counted > passed + passed * DRIFT_PER_MILLE / 1000 + AHEAD_MS)
         hf_sim_complain(s, "the cluster's clock is ahead: it counted %" PRId64 " ms in %" PRId64 " at node %u", counted,
                         passed, leader->number + 1);
-    if (counted < passed - passed * DRIFT_PER_MILLE / 1000 - BEHIND_MS)
+    if (counted < passed - passed * DRIFT_PER_MILLE / 1000 - delay_ms - BEHIND_MS)
         hf_sim_complain(s, "the cluster's clock is behind: it counted %" PRId64 " ms in %" PRId64 " at node %u",
                         counted, passed, leader->number + 1);
 }

@@ -175,6 +175,10 @@ static void pause_node(struct sim *s, struct node *n, uint64_t ms)
     s->pauses++;
     hf_sim_node_pause(n->fake);
     n->resume_at_ms = hf_sim_now_ms(s) + ms;
+    if (n->resumed_ms != hf_sim_now_ms(s))
+        n->paused_since_ms = hf_sim_now_ms(s);
+    if (n->resume_at_ms - n->paused_since_ms > s->longest_pause_ms)
+        s->longest_pause_ms = n->resume_at_ms - n->paused_since_ms;
 }
 
 static void isolate(struct sim *s, const struct node *n)
@@ -313,6 +317,7 @@ static void bring_back(struct sim *s)
             hf_sim_trace(s, "resume node %u", i + 1);
             hf_sim_node_resume(x->fake);
             x->resume_at_ms = 0;
+            x->resumed_ms = hf_sim_now_ms(s);
             hf_sim_visit(s, x);
         }
         if (!x->fake && x->standing == STANDING_MEMBER && !s->is_broken &&

@@ -278,6 +278,8 @@ struct node {
     bool has_failed;        /* it reported a fatal error and runs no more events */
     bool is_ending;         /* being shut down; its reports are ignored */
     bool wants_restart;     /* to repair itself */
+    /* A node that is paused again in the turn in which it resumes has run no event, so its pause continues. */
+    uint64_t paused_since_ms, resumed_ms;
     struct hf_lane *probe_lane;
     bool is_probing, is_transferring;
     /* membership */
@@ -642,7 +644,7 @@ struct sim {
     struct hf_member_request ask;
     bool is_asking;
     struct shard *asked;
-    uint64_t asked_ms, answered_ms, wiped_ms;
+    uint64_t asked_ms, answered_ms, wiped_ms, longest_pause_ms;
     unsigned crashes, pauses, partitions, hangs, wipes, installs, joins, changes, removals, refusals;
     uint64_t tally[TALLIES];
     struct hf_sim_shape shape;
