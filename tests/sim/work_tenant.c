@@ -141,6 +141,8 @@ static void on_counter(struct sim *s, struct request *r, enum answer answer, str
     struct hf_reader in = hf_reader(reply);
     int64_t count = 0;
 
+    if (answer == ANSWER_UNKNOWN && hf_sim_is_by_suspect(s, r)) /* the right state is lost (R69) */
+        return;
     (void)hf_parse_int64(hf_sim_read_bulk(&in), &count);
     if (answer != ANSWER_GIVEN || count != (int64_t)r->args[0])
         hf_sim_complain(s, "node %u counts %" PRId64 " of %" PRIu64 " orders", r->client->at + 1, count, r->args[0]);
